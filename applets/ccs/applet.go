@@ -426,8 +426,8 @@ func (t *tool) backup(doc *xmldoc.Document) error {
 	}
 	dir := path.Join(home, ".ccs", "backup")
 	name := path.Join(dir,
-		fmt.Sprintf("%s-%s-%s.conf", strings.ReplaceAll(doc.Root.Get("name"), "/", "_"),
-			doc.Root.Get("config_version"), t.env.Clock.Now().Format("20060102-150405")))
+		fmt.Sprintf("%s-%d-%s.conf", strings.ReplaceAll(config.NameOf(doc), "/", "_"),
+			config.VersionOf(doc), t.env.Clock.Now().Format("20060102-150405")))
 	err := t.env.FS.MkdirAll(dir, 0o700)
 	if err == nil {
 		err = t.env.FS.WriteFile(name, doc.Bytes(), 0o600)

@@ -34,7 +34,7 @@ func (t *tool) ricci(conf *xmldoc.Document) *client.Dialer {
 	}
 	c.Cluster = ""
 	if conf != nil {
-		c.Cluster = cmp.Or(conf.Root.Get("name"), "a cluster without a name")
+		c.Cluster = cmp.Or(config.NameOf(conf), "a cluster without a name")
 		if t.source != nil {
 			c.Follow(t.ctx, t.source, nodes(conf))
 		}
@@ -216,8 +216,8 @@ func (t *tool) check(doc *xmldoc.Document) error {
 		case other == nil:
 			return fmt.Errorf("%s has no configuration", s.Host)
 		case string(config.Dump(other)) != want:
-			return fmt.Errorf("%s has another configuration: its version is %s, that of %s is %s",
-				s.Host, other.Root.Get("config_version"), doc.Name, doc.Root.Get("config_version"))
+			return fmt.Errorf("%s has another configuration: its version is %d, that of %s is %d",
+				s.Host, config.VersionOf(other), doc.Name, config.VersionOf(doc))
 		}
 		return nil
 	})

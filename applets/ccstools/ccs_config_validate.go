@@ -167,8 +167,8 @@ func (t *validateCmd) checkNewer(c *cli.Context, doc *xmldoc.Document) error {
 		return exit.Errorf(validateExitError, "Error: invalid options. -R needs a number, not '%s'",
 			c.String("newer-than"))
 	}
-	offered, err := strconv.Atoi(doc.Root.Get("config_version"))
-	if err != nil {
+	offered := config.VersionOf(doc)
+	if offered < 1 {
 		return exit.Errorf(validateExitNoVersion, "Error: Unable to determine new config version!")
 	}
 	if offered <= running {

@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -47,7 +48,7 @@ func (t *toolCmd) commands() []*cli.Command {
 			Action: t.addPlain("fence", "agent"), Flags: editFlags()},
 		{Name: "addservice", Usage: "add a service", ArgsUsage: "NAME [name=value...]", Action: t.addPlain("service"),
 			Flags: editFlags(str("domain", "d", "its failover `DOMAIN`"), str("autostart", "a", "0 or 1"),
-				str("exclusive", "x", "0 or 1"), str("recovery", "r", "its `POLICY`"))},
+				str("exclusive", "x", "0 or 1"), str(resource.AttrRecovery, "r", "its `POLICY`"))},
 		{Name: "addscript", Usage: "add a shared script", ArgsUsage: "NAME FILE [name=value...]",
 			Action: t.addPlain("script", "file"), Flags: editFlags()},
 		{Name: "addip", Usage: "add a shared address", ArgsUsage: "ADDRESS [name=value...]", Action: t.addPlain("ip"),
@@ -111,7 +112,7 @@ func (t *toolCmd) addPlain(word string, attrs ...string) cli.ActionFunc {
 		for i, a := range attrs {
 			args = append(args, config.Arg{Name: a, Value: words[1+i]})
 		}
-		for _, opt := range []string{"domain", "autostart", "exclusive", "recovery"} {
+		for _, opt := range []string{"domain", "autostart", "exclusive", resource.AttrRecovery} {
 			if c.IsSet(opt) {
 				args = append(args, config.Arg{Name: opt, Value: c.String(opt)})
 			}

@@ -87,18 +87,22 @@ func lsFence(l listing) {
 func lsService(l listing) {
 	l.header()
 	fmt.Fprintln(l.out, "Name                             Autostart Exclusive Recovery")
-	for _, e := range edit.KindOf("service").List(l.Doc) {
-		autostart, recovery := 0, "restart"
-		if resource.Autostart(e.Get("autostart")) {
-			autostart = 1
+	for _, n := range l.Outline().Tree {
+		if n.Resource.Rule.Type != "service" {
+			continue
 		}
-		if v, ok := e.Attr("recovery"); ok {
-			recovery = v
-		}
+		s := n.Service()
 		fmt.Fprintf(l.out, "%-32s       %3d       %3d %s\n",
-			e.Get("name"), autostart, resource.Exclusive(e.Get("exclusive")), recovery)
-		l.properties(e, "name", "autostart", "exclusive", "recovery")
+			n.Resource.Name(), bit(s.Autostart), s.Exclusive, s.Recovery)
+		l.properties(n.Resource.Elem, "name", resource.AttrAutostart, resource.AttrExclusive, resource.AttrRecovery)
 	}
+}
+
+func bit(on bool) int {
+	if on {
+		return 1
+	}
+	return 0
 }
 
 // lsResource lists shared resources with one attribute beside the name.
@@ -116,16 +120,12 @@ func lsResource(word, first, second, attr string) func(listing) {
 func lsDomains(l listing) {
 	l.header()
 	fmt.Fprintln(l.out, "Name                             Ordered Restricted Nofailback Nodes")
-	for _, e := range edit.KindOf("fdomain").List(l.Doc) {
+	for _, d := range l.Outline().Domains {
 		var nodes []string
-		for _, n := range e.ChildrenNamed("failoverdomainnode") {
-			s := n.Get("name")
-			if p := n.Get("priority"); p != "" {
-				s += ":" + p
-			}
-			nodes = append(nodes, s)
+		for _, n := range d.Elem.ChildrenNamed("failoverdomainnode") { // as addfdomain takes them
+			nodes = append(nodes, strings.TrimSuffix(n.Get("name")+":"+n.Get("priority"), ":"))
 		}
-		fmt.Fprintf(l.out, "%-32s     %3d        %3d        %3d %s\n", e.Get("name"), resource.Atoi(e.Get("ordered")),
-			resource.Atoi(e.Get("restricted")), resource.Atoi(e.Get("nofailback")), strings.Join(nodes, " "))
+		fmt.Fprintf(l.out, "%-32s     %3d        %3d        %3d %s\n", d.Name, bit(d.Ordered), bit(d.Restricted),
+			bit(d.NoFailback), strings.Join(nodes, " "))
 	}
 }

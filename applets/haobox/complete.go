@@ -145,10 +145,9 @@ func (t tool) names(placeholder string) (out []string) {
 	if conf == nil {
 		return nil
 	}
-	rm := conf.Doc.Root.Child("rm")
-	if strings.Contains(placeholder, "SERVICE") && rm != nil {
-		for _, e := range slices.Concat(rm.ChildrenNamed("service"), rm.ChildrenNamed("vm")) {
-			out = append(out, e.Get("name"))
+	if strings.Contains(placeholder, "SERVICE") {
+		for _, n := range conf.Outline().Tree {
+			out = append(out, n.Resource.Name())
 		}
 	}
 	for _, n := range conf.Nodes {

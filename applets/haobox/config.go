@@ -121,8 +121,8 @@ func (t tool) applyFile(c *cli.Context, cluster operate.Cluster) error {
 	}
 	change, err := operate.ApplyFile(c.Context, cluster, doc, o, c.Bool("overwrite"))
 	if errors.Is(err, operate.ErrOutdated) {
-		return fmt.Errorf(`%w; "haobox config diff %s" shows their changes: add those to the file and give it `+
-			"version %d, or drop them with --overwrite", err, doc.Root.Get("config_version"), change.Version)
+		return fmt.Errorf(`%w; "haobox config diff %d" shows their changes: add those to the file and give it `+
+			"version %d, or drop them with --overwrite", err, config.VersionOf(doc), change.Version)
 	}
 	if err != nil {
 		return err
@@ -243,7 +243,7 @@ func (t tool) diffConfig(c *cli.Context, cluster operate.Cluster) error {
 	if err != nil {
 		return err
 	}
-	name := func(doc *xmldoc.Document) string { return "version " + doc.Root.Get("config_version") }
+	name := func(doc *xmldoc.Document) string { return "version " + strconv.Itoa(config.VersionOf(doc)) }
 	var result struct {
 		From string   `json:"from"`
 		To   string   `json:"to"`
@@ -311,7 +311,7 @@ func (t tool) undoConfig(c *cli.Context, cluster operate.Cluster) error {
 	if err != nil {
 		return err
 	}
-	o, version := t.applyOptions(c), doc.Root.Get("config_version")
+	o, version := t.applyOptions(c), strconv.Itoa(config.VersionOf(doc))
 	o.Base, o.Reason = config.Decode(now).Version, c.Command.HelpName+" "+version
 	change, err := t.reviewAndApply(c, cluster, doc, o, "Go back to what version "+version+" says?")
 	if errors.Is(err, operate.ErrOutdated) {

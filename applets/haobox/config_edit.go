@@ -76,7 +76,7 @@ func (e *editing) run() (change api.Change, err error) {
 		}
 		change, err = e.apply()
 		if change.RolledBack {
-			e.base.Root.SetAttr("config_version", strconv.Itoa(change.Version)) // It is in force again.
+			config.SetVersion(e.base, change.Version) // It is in force again.
 		}
 		_, declined := errors.AsType[*exit.Error](err)
 		if err == nil || declined || errors.Is(err, errCannotMerge) || e.c.Bool("yes") || e.c.Err() != nil {
@@ -129,7 +129,7 @@ func (e *editing) apply() (api.Change, error) {
 			return change, err
 		}
 		e.base = theirs
-		e.progress("somebody else has activated version " + theirs.Root.Get("config_version") +
+		e.progress("somebody else has activated version " + strconv.Itoa(config.VersionOf(theirs)) +
 			" meanwhile; your edit is now made on that")
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
 )
 
@@ -128,7 +129,8 @@ func (o *specOptions) flags() []cli.Flag {
 		o.flag("prefer", "NODE,...", "the nodes on which it should run, the best first", s.Prefer),
 		&cli.BoolFlag{Name: "only", Usage: "run it on no other nodes than those"},
 		&cli.BoolFlag{Name: "stay", Usage: "do not move it back when a better node returns"},
-		o.flag("recovery", "WHAT", "after a failure: "+strings.Join(service.Recoveries, ", ")+" (default: restart)",
+		o.flag(resource.AttrRecovery, "WHAT",
+			"after a failure: "+strings.Join(resource.Choices(resource.AttrRecovery), ", ")+" (default: restart)",
 			func(value string) error { return s.Attribute("recovery=" + value) }),
 		o.flag("copies", "all|NUMBER", "run it on all nodes, or on so many",
 			func(value string) error { return s.Attribute("copies=" + value) }),
@@ -309,8 +311,8 @@ func (t tool) showService(c *cli.Context, o service.Operator) error {
 		row("failover", s.Failover.Text)
 	}
 	row("nodes", nodes)
-	row("recovery", s.Recovery)
-	row("attributes", pairs(s.Attributes, "name", "domain", "recovery"))
+	row(resource.AttrRecovery, s.Recovery)
+	row("attributes", pairs(s.Attributes, "name", resource.AttrDomain, resource.AttrRecovery))
 	label = "resources"
 	for _, r := range s.Resources {
 		line := fmt.Sprintf("%s:%s  %s", r.Type, r.Name, pairs(r.Attributes, "name", "address", "service"))

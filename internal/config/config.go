@@ -41,7 +41,9 @@ func RunningFile(getenv func(string) string, exists func(file string) bool) stri
 // Config is the meaning of a file: what it says, and defaults for what it
 // leaves out. It is read-only after Decode.
 type Config struct {
-	Name    string
+	Name string
+	// Alias is the name for people. It is Name unless the file has one.
+	Alias   string
 	Version int
 	Nodes   []Node
 	Cman    Cman
@@ -68,10 +70,13 @@ type Config struct {
 
 // Node is a clusternode.
 type Node struct {
-	Name    string
-	ID      int
-	Votes   int
+	Name  string
+	ID    int
+	Votes int
+	// AltName is the first of AltNames with its element, or nil.
 	AltName *AltName
+	// AltNames are the names on further rings.
+	AltNames []string
 	// Address is the node's IP address on the first ring. If it is "", the name must resolve.
 	Address string
 	// FenceDelay is the wait before this node is fenced.
@@ -383,6 +388,9 @@ func MulticastAddress(id int) string {
 // Set loads the resources of the configuration with these rules, which are
 // changed by resource-defaults.
 func (c *Config) Set(rules resource.Rules) *resource.Set { return resource.Load(rules, c.Doc.Root) }
+
+// Outline loads the services, virtual machines and failover domains, without the resources in them.
+func (c *Config) Outline() *resource.Set { return resource.Outline(c.Doc.Root) }
 
 // parseAddr reads an IP address with an optional prefix length, as the
 // parameter of a virtual address is written.

@@ -127,7 +127,7 @@ func (v *validator) nodes(c *Config) {
 }
 
 // links returns how many links of corosync a node has: its name and its altnames.
-func links(n Node) int { return 1 + len(n.Elem.ChildrenNamed("altname")) }
+func links(n Node) int { return 1 + len(n.AltNames) }
 
 func (v *validator) votes(c *Config) {
 	cman := c.Doc.Root.Child("cman")
@@ -454,13 +454,14 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 			v.err(n.Elem, "name", "the name %s is longer than %d bytes with its type",
 				clip(n.ID()), resource.RGNameMax)
 		}
-		if d, ok := n.Value("domain"); ok && d != "" {
-			v.domainHasNode(c, set, n, d)
+		s := n.Service()
+		if s.Domain != "" {
+			v.domainHasNode(c, set, n, s.Domain)
 		}
-		r, _ := n.Value("recovery")
-		v.recoveryPolicy(n.Elem, "recovery", r)
-		n.All(func(x *resource.Node) { v.recoveryPolicy(x.Elem, "__recovery", x.Recovery) })
-		if n.HardRecovery() &&
+		v.choice(n.Elem, resource.AttrRecovery, "recovery policy", n.Get(resource.AttrRecovery))
+		v.choice(n.Elem, resource.AttrDependMode, "mode of a dependency", n.Get(resource.AttrDependMode))
+		n.All(func(x *resource.Node) { v.choice(x.Elem, "__recovery", "recovery policy", x.Elem.Get("__recovery")) })
+		if s.HardRecovery &&
 			(len(c.Nodes) < 2 || !slices.ContainsFunc(c.Nodes, func(x Node) bool { return len(x.Methods) > 0 })) {
 			v.warn(n.Elem, "hardrecovery", "hardrecovery has no effect without a fence method and a second node")
 		}
@@ -522,11 +523,12 @@ func (v *validator) addresses(set *resource.Set) {
 	}
 }
 
-// recoveryPolicy checks the value of an attribute that names a recovery policy.
-func (v *validator) recoveryPolicy(e *xmldoc.Element, attr, value string) {
-	known := []string{"restart", "relocate", "disable", "restart-disable", "fence"}
-	if value != "" && !slices.Contains(known, strings.ToLower(value)) {
-		v.add(Warning, e, attr, "unknown recovery policy: it counts as restart", strings.Join(known, ", "), value)
+// choice checks the value of an attribute that has resource.Choices, or of its twin for a subtree.
+func (v *validator) choice(e *xmldoc.Element, attr, what, value string) {
+	kind := strings.TrimPrefix(attr, "__")
+	if counts, legal := resource.Choose(kind, value); !legal {
+		v.add(Warning, e, attr, "unknown "+what+": it counts as "+counts, strings.Join(resource.Choices(kind), ", "),
+			value)
 	}
 }
 

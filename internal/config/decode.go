@@ -103,8 +103,7 @@ func (r reader) sec(name string, def time.Duration) time.Duration {
 // daemons. Validate says what is wrong.
 func Decode(doc *xmldoc.Document) *Config {
 	root := doc.Root
-	top := reader{root}
-	c := &Config{Name: top.Get("name"), Version: top.num("config_version", 0), Doc: doc}
+	c := &Config{Name: NameOf(doc), Alias: cmp.Or(root.Get("alias"), NameOf(doc)), Version: VersionOf(doc), Doc: doc}
 	c.redactor = sync.OnceValue(func() *Redactor { return RedactorOf(doc) })
 	decodeNodes(c, root)
 	for _, e := range root.Child("fencedevices").ChildrenNamed("fencedevice") {
@@ -151,6 +150,9 @@ func decodeNodes(c *Config, root *xmldoc.Element) {
 			Capacity: r.Get("capacity"), Elem: e}
 		for _, a := range e.ChildrenNamed("attribute") {
 			n.Attributes = append(n.Attributes, Arg{Name: a.Get("name"), Value: a.Get("value")})
+		}
+		for _, a := range e.ChildrenNamed("altname") {
+			n.AltNames = append(n.AltNames, a.Get("name"))
 		}
 		if a := e.Child("altname"); a != nil {
 			n.AltName = &AltName{Name: a.Get("name"), Elem: a}
@@ -399,9 +401,19 @@ func (l *Logging) apply(attr func(name string) string) {
 	l.Logfile = cmp.Or(attr("logfile"), l.Logfile)
 }
 
+// NameOf returns Config.Name without decoding the rest.
+func NameOf(doc *xmldoc.Document) string { return doc.Root.Get("name") }
+
+// VersionOf returns Config.Version without decoding the rest.
+func VersionOf(doc *xmldoc.Document) int { return resource.Atoi(doc.Root.Get("config_version")) }
+
+// SetVersion sets config_version.
+func SetVersion(doc *xmldoc.Document, version int) {
+	doc.Root.SetAttr("config_version", strconv.Itoa(version))
+}
+
 // Bump adds one to config_version and returns the new number.
 func Bump(doc *xmldoc.Document) int {
-	n := resource.Atoi(doc.Root.Get("config_version")) + 1
-	doc.Root.SetAttr("config_version", strconv.Itoa(n))
-	return n
+	SetVersion(doc, VersionOf(doc)+1)
+	return VersionOf(doc)
 }

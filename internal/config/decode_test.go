@@ -40,7 +40,7 @@ func TestDecode_Defaults(t *testing.T) {
 	c := decode(t, twoNodes+`<quorumd label="q"/>`)
 	c.Doc, c.Nodes[0].Elem, c.Nodes[1].Elem, c.Quorumd.Elem = nil, nil, nil, nil
 	want := &Config{
-		Name: "alpha", Version: 7,
+		Name: "alpha", Alias: "alpha", Version: 7,
 		Nodes: []Node{{Name: "a.example", ID: 1, Votes: 1}, {Name: "b", ID: 2, Votes: 1}},
 		Cman: Cman{QuorumDevPoll: 10 * time.Second, Port: 5405, ClusterID: 3169,
 			Transport: "udp", Multicast: "239.192.12.109"},

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"strconv"
 	"strings"
 
@@ -44,33 +43,4 @@ func (c *Config) LocalNode(hostname string) string {
 
 // Dump writes only elements and attributes, one element per line and indented with
 // tabs, as ccs_config_dump(8) does.
-func Dump(doc *xmldoc.Document) []byte {
-	var b bytes.Buffer
-	b.WriteString("<?xml version=\"1.0\"?>\n")
-	dump(&b, doc.Root, 0)
-	return b.Bytes()
-}
-
-func dump(b *bytes.Buffer, e *xmldoc.Element, depth int) {
-	indent := strings.Repeat("\t", depth)
-	b.WriteString(indent + "<" + e.Name)
-	for _, a := range e.Attrs {
-		b.WriteString(" " + a.Name + `="` + xmldoc.Escape(a.Value) + `"`)
-	}
-	children := e.Elements()
-	text := strings.TrimSpace(e.Text())
-	if len(children) == 0 && text == "" {
-		b.WriteString("/>\n")
-		return
-	}
-	b.WriteByte('>')
-	b.WriteString(xmldoc.Escape(text))
-	if len(children) > 0 {
-		b.WriteByte('\n')
-		for _, c := range children {
-			dump(b, c, depth+1)
-		}
-		b.WriteString(indent)
-	}
-	b.WriteString("</" + e.Name + ">\n")
-}
+func Dump(doc *xmldoc.Document) []byte { return xmldoc.Layout{Indent: "\t"}.Write(doc.Root) }

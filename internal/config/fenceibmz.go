@@ -20,29 +20,18 @@ const killsAllGuests = "would deactivate the partition of its z/VM system, with 
 
 // devicesWith returns the devices in a node's methods that run an agent.
 func (c *Config) devicesWith(n Node, agent string) (all []Device) {
-	for _, m := range n.Methods {
-		for _, d := range m.Devices {
-			if c.agent(d) == agent {
-				all = append(all, d)
-			}
+	for _, d := range n.Devices() {
+		if c.Agent(d) == agent {
+			all = append(all, d)
 		}
 	}
 	return all
 }
 
-// plug returns the plug that a known device's agent sees. Unlike arg, it keeps the case, which matters to the HMC.
-func (c *Config) plug(d Device) (value string) {
-	for _, a := range slices.Concat(d.Args, c.FenceDevice(d.Name).Args) {
-		if a.Name == "plug" || a.Name == "port" {
-			value = a.Value
-		}
-	}
-	return value
-}
-
 // partitions returns the names in a device's plug, without their CPCs. A part without both names gives "".
 func (c *Config) partitions(d Device) (names []string) {
-	for plug := range strings.SplitSeq(c.plug(d), cmp.Or(c.arg(d, "plug_separator"), ",")) {
+	options := c.FenceOptions(d)
+	for plug := range strings.SplitSeq(options.Plug(), cmp.Or(options.word("plug_separator"), ",")) {
 		cpc, name, _ := strings.Cut(strings.TrimSpace(plug), "/")
 		if cpc == "" {
 			name = ""
@@ -57,7 +46,7 @@ func (v *validator) fenceIBMZ(c *Config) {
 	for _, n := range c.Nodes {
 		power, host := c.devicesWith(n, AgentLPAR), c.devicesWith(n, AgentHostLPAR)
 		for _, d := range slices.Concat(power, host) {
-			switch agent, zvm := c.agent(d), c.ZVMAddresses(n); {
+			switch agent, zvm := c.Agent(d), c.ZVMAddresses(n); {
 			case agent == AgentLPAR && zvm != nil:
 				v.err(d.Elem, "", "%s is a z/VM guest, and %s %s: use %s", clip(n.Name), agent, killsAllGuests,
 					AgentHostLPAR)
@@ -104,7 +93,7 @@ func (c *Config) HostLPARFault(node string, l HostLPAR) (fault, remedy string) {
 		if !slices.ContainsFunc(c.partitions(d), l.mayBe) {
 			return fmt.Sprintf("the z/VM system of %s runs in the partition %s, but fence device %s asks the HMC "+
 					"about %s, so the node could count as off while it runs",
-					node, cmp.Or(l.LongName, l.Name), d.Name, c.plug(d)),
+					node, cmp.Or(l.LongName, l.Name), d.Name, c.FenceOptions(d).Plug()),
 				"correct the port of that device in cluster.conf"
 		}
 	}

@@ -1,11 +1,8 @@
 package config
 
 import (
-	"path"
 	"slices"
 	"time"
-
-	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // AgentQdisk is the fence agent that relies on the victim's own watchdog.
@@ -22,28 +19,16 @@ func QdiskFenceWait(watchdog time.Duration) time.Duration { return watchdog * 5 
 // QdiskFenceLimit returns when AgentQdisk gives up. Its wait begins again with each new membership. Our choice.
 func QdiskFenceLimit(watchdog time.Duration) time.Duration { return 2 * QdiskFenceWait(watchdog) }
 
-// isQdisk reports whether a device of a method runs AgentQdisk.
-func (c *Config) isQdisk(d Device) bool {
-	fd := c.FenceDevice(d.Name)
-	return fd != nil && path.Base(fd.Agent) == AgentQdisk
-}
-
 // usesQdisk reports whether a method of any node runs AgentQdisk.
 func (c *Config) usesQdisk() bool {
-	return slices.ContainsFunc(c.Nodes, func(n Node) bool {
-		return slices.ContainsFunc(n.Methods, func(m Method) bool { return slices.ContainsFunc(m.Devices, c.isQdisk) })
-	})
+	return slices.ContainsFunc(c.Nodes, func(n Node) bool { return len(c.devicesWith(n, AgentQdisk)) > 0 })
 }
 
 // fenceQdisk checks the devices that run AgentQdisk.
 func (v *validator) fenceQdisk(c *Config) {
 	for _, n := range c.Nodes {
-		for _, m := range n.Methods {
-			for _, d := range m.Devices {
-				if c.isQdisk(d) {
-					v.qdiskDevice(c, d)
-				}
-			}
+		for _, d := range c.devicesWith(n, AgentQdisk) {
+			v.qdiskDevice(c, d)
 		}
 	}
 }
@@ -53,18 +38,18 @@ func (v *validator) qdiskDevice(c *Config, d Device) {
 		v.err(d.Elem, "", "fence_qdisk needs a quorum disk: add <quorumd>, or remove this device")
 		return
 	}
-	args := slices.Concat(d.Args, c.FenceDevice(d.Name).Args)
+	options := c.FenceOptions(d)
 	for _, name := range []string{"nodename", "plug", "port"} {
-		if lastArg(args, name) != "" {
+		if slices.ContainsFunc(options, func(a Arg) bool { return a.Name == name && a.Value != "" }) {
 			v.err(d.Elem, name, "fence_qdisk gets the node's name from fenced, and %s could name another: remove it",
 				name)
 		}
 	}
-	if lastArg(args, "verify") == "1" {
+	if options.Verify() {
 		v.err(d.Elem, "verify", `fence_qdisk never has the status "off", so the method would always fail: `+
 			"remove verify")
 	}
-	limit := time.Duration(resource.Atoi(lastArg(args, "agent_limit"))) * time.Second
+	limit := options.AgentLimit()
 	if needed := QdiskFenceLimit(c.Quorumd.WatchdogTimeout); limit > 0 && limit < needed {
 		v.err(d.Elem, "agent_limit", "fence_qdisk would be ended after %v, but may need %v: remove agent_limit",
 			limit, needed)

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 )
 
@@ -27,22 +26,9 @@ func (c *Config) SBDSlots(n *Node) (all []SBDSlot) {
 	if n == nil {
 		return nil
 	}
-	for _, m := range n.Methods {
-		for _, d := range m.Devices {
-			if c.agent(d) != AgentSBD {
-				continue
-			}
-			var devices, port string
-			for _, a := range slices.Concat(d.Args, c.FenceDevice(d.Name).Args) { // The agent takes the last.
-				switch a.Name {
-				case "devices":
-					devices = a.Value
-				case "port", "plug":
-					port = a.Value
-				}
-			}
-			all = append(all, SBDSlot{Devices: SBDDevices(devices), Name: cmp.Or(port, n.Name)})
-		}
+	for _, d := range c.devicesWith(*n, AgentSBD) {
+		options := c.FenceOptions(d)
+		all = append(all, SBDSlot{Devices: SBDDevices(options.Get("devices")), Name: cmp.Or(options.Plug(), n.Name)})
 	}
 	return all
 }
@@ -50,12 +36,10 @@ func (c *Config) SBDSlots(n *Node) (all []SBDSlot) {
 // fenceSBD checks the devices that run AgentSBD.
 func (v *validator) fenceSBD(c *Config) {
 	for _, n := range c.Nodes {
-		for _, m := range n.Methods {
-			for _, d := range m.Devices {
-				if c.agent(d) == AgentSBD && c.arg(d, "verify") == "1" {
-					v.err(d.Elem, "verify", `fence_sbd never has the status "off", so the method would always fail: `+
-						"remove verify")
-				}
+		for _, d := range c.devicesWith(n, AgentSBD) {
+			if c.FenceOptions(d).Verify() {
+				v.err(d.Elem, "verify", `fence_sbd never has the status "off", so the method would always fail: `+
+					"remove verify")
 			}
 		}
 		if q := c.Quorumd; q != nil && q.Watchdog == firstWatchdog && c.SBDSlots(&n) != nil {

@@ -56,7 +56,7 @@ func TestGrammar_EffectOrWarning(t *testing.T) {
 	if again := effects(t, with(t, config.GrammarAttr{}, ""), rules); again != plain {
 		t.Fatalf("one file has two effects:\n%s\n%s", plain, again)
 	}
-	code := source(t, "../services/agents/*.go") + source(t, "../services/state/policy.go") +
+	code := source(t, "../services/agents/*.go") + source(t, "resource/service.go") +
 		source(t, "../services/postgres/*.go") + source(t, "resource/relations.go")
 	for _, a := range config.GrammarAttrs(rules) {
 		if a.Rule != nil && reaches(a, rules, code) {

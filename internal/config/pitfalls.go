@@ -13,11 +13,6 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// isYes reads a flag as the agents do.
-func isYes(v string) bool {
-	return slices.Contains([]string{"1", "yes", "on", "true", "enabled"}, strings.ToLower(v))
-}
-
 // pitfall is a set-up that is valid, but known to cause outages or to destroy data.
 type pitfall struct {
 	name string
@@ -145,23 +140,13 @@ func (v *validator) pitfalls(c *Config, set *resource.Set) {
 	}
 }
 
-// lastArg returns the last value of an argument, which is the one that agents use.
-func lastArg(args []Arg, name string) (value string) {
-	for _, a := range args {
-		if a.Name == name {
-			value = strings.ToLower(strings.TrimSpace(a.Value))
-		}
-	}
-	return value
-}
-
 // onlyAgents calls warn for each node that has no other fence agents.
 func (p *pitfallFinder) onlyAgents(warn warnFunc, text string, agents ...string) {
 	for _, n := range p.Nodes {
 		only := len(n.Methods) > 0
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
-				only = only && slices.Contains(agents, p.agent(d))
+				only = only && slices.Contains(agents, p.Agent(d))
 			}
 		}
 		if only && len(n.Methods[0].Devices) > 0 {
@@ -214,11 +199,9 @@ func startOrder(n *resource.Node) []*resource.Node {
 // fenceUses yields each device of each node's fence methods.
 func (p *pitfallFinder) fenceUses(yield func(Node, Device) bool) {
 	for _, n := range p.Nodes {
-		for _, m := range n.Methods {
-			for _, d := range m.Devices {
-				if !yield(n, d) {
-					return
-				}
+		for _, d := range n.Devices() {
+			if !yield(n, d) {
+				return
 			}
 		}
 	}
@@ -229,7 +212,7 @@ func (p *pitfallFinder) kdumpLate(warn warnFunc) {
 		power := false
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
-				if p.agent(d) != "fence_kdump" {
+				if p.Agent(d) != "fence_kdump" {
 					power = true
 				} else if power {
 					warn(d.Elem, "", "fence_kdump comes after a device that switches the node off: "+
@@ -247,9 +230,9 @@ func (p *pitfallFinder) kdumpAlone(warn warnFunc) {
 
 func (p *pitfallFinder) noUnfence(warn warnFunc) {
 	for n, d := range p.fenceUses {
-		a := p.agent(d)
+		a := p.Agent(d)
 		if (a == "fence_scsi" || a == "fence_mpath") &&
-			!slices.ContainsFunc(n.Unfence, func(u Device) bool { return p.agent(u) == a }) {
+			!slices.ContainsFunc(n.Unfence, func(u Device) bool { return p.Agent(u) == a }) {
 			warn(d.Elem, "",
 				"%s without unfencing: node %s has no key on the disks, so it cannot be fenced, or never gets back "+
 					"after it was; add <unfence><device name=%q action=\"on\"/></unfence>", a, n.Name, d.Name)
@@ -275,7 +258,7 @@ func (p *pitfallFinder) sharedPower(warn warnFunc) {
 
 func (p *pitfallFinder) ipmiCycle(warn warnFunc) {
 	for _, d := range p.fenceUses {
-		if p.arg(d, "method") == "cycle" {
+		if p.FenceOptions(d).word("method") == "cycle" {
 			warn(d.Elem, "", "method=\"cycle\" reports success before the node is off: "+
 				"another node may write to its disks at the same time; use method=\"onoff\"")
 		}
@@ -303,7 +286,7 @@ func (p *pitfallFinder) wrongAction(warn warnFunc) {
 		for _, m := range n.Methods {
 			off := len(m.Devices) == 0
 			for _, d := range m.Devices {
-				a := p.arg(d, "action", "option")
+				a := p.FenceOptions(d).Action()
 				off = off || a != "on" && a != "enable"
 				switch a {
 				case "status", "monitor", "list", "list-status", "metadata", "manpage", "validate-all", "diag":
@@ -319,10 +302,10 @@ func (p *pitfallFinder) wrongAction(warn warnFunc) {
 
 func (p *pitfallFinder) zvmGuest(warn warnFunc) {
 	for n, d := range p.fenceUses {
-		if a := p.agent(d); a != "fence_zvmip" && a != "fence_zvm" {
+		if !IsZVM(p.Agent(d)) {
 			continue
 		}
-		guest := p.arg(d, "port", "plug", "target")
+		guest := p.FenceOptions(d).word("plug")
 		switch {
 		case guest == "":
 			warn(d.Elem, "", "no port: the agent does not know which guest %s is, and fencing fails; "+
@@ -336,11 +319,16 @@ func (p *pitfallFinder) zvmGuest(warn warnFunc) {
 	}
 }
 
+// ownPlug returns the plug that a use names itself, in lower case.
+func (p *pitfallFinder) ownPlug(d Device) string {
+	return FenceOptions(slices.Concat(d.Args, []Arg{{"agent", p.Agent(d)}})).word("plug")
+}
+
 func (p *pitfallFinder) fenceSelf(warn warnFunc) {
 	type plug struct{ device, port string }
 	seen := map[plug]string{}
 	for n, d := range p.fenceUses {
-		target := plug{d.Name, lastArg(d.Args, "port") + lastArg(d.Args, "plug")}
+		target := plug{d.Name, p.ownPlug(d)}
 		if o := seen[target]; target.port != "" && o != "" && o != n.Name {
 			warn(d.Elem, "port", "plug %s of %s belongs to node %s, too: one of the two is switched off for the other",
 				clip(target.port), clip(target.device), o)
@@ -476,7 +464,7 @@ func (p *pitfallFinder) balancerAddress(warn warnFunc) {
 
 func (p *pitfallFinder) noForceUnmount(warn warnFunc) {
 	for _, r := range resourcesOf(p.set, "fs") {
-		if !isYes(r.Value("force_unmount")) && !isYes(r.Value("self_fence")) {
+		if !resource.IsYes(r.Value("force_unmount")) && !resource.IsYes(r.Value("self_fence")) {
 			warn(r.Elem, "", "without force_unmount one open file keeps the service from moving: "+
 				"the stop fails, and an administrator has to fix it")
 		}
@@ -620,8 +608,7 @@ func (p *pitfallFinder) singleNodeDomain(warn warnFunc) {
 		return
 	}
 	for _, top := range p.set.Tree {
-		name, _ := top.Value("domain")
-		if d := p.set.Domain(name); name != "" && d != nil && d.Restricted && len(d.Nodes) == 1 {
+		if d := p.set.DomainOf(top); d != nil && d.Restricted && len(d.Nodes) == 1 {
 			warn(top.Elem, "domain", "the restricted failover domain %s has one node: nothing takes the service over",
 				d.Name)
 		}
@@ -631,7 +618,7 @@ func (p *pitfallFinder) singleNodeDomain(warn warnFunc) {
 func (p *pitfallFinder) tooManyExclusive(warn warnFunc) {
 	var alone []*resource.Node
 	for _, top := range p.set.Tree {
-		if v, _ := top.Value("exclusive"); resource.Exclusive(v) > 0 {
+		if top.Service().Exclusive > 0 {
 			alone = append(alone, top)
 		}
 	}

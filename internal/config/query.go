@@ -325,10 +325,5 @@ func (n *navigator) MoveTo(other xpath.NodeNavigator) bool {
 // Host returns what leads to the node on the first ring: its address if it has one, or else its name.
 func (n *Node) Host() string { return cmp.Or(n.Address, n.Name) }
 
-// Names returns the Host of the node, and the name of its second interface if it has one.
-func (n *Node) Names() []string {
-	if n.AltName != nil {
-		return []string{n.Host(), n.AltName.Name}
-	}
-	return []string{n.Host()}
-}
+// Names returns what leads to the node on each ring: its Host, and then its AltNames.
+func (n *Node) Names() []string { return append([]string{n.Host()}, n.AltNames...) }

@@ -42,10 +42,10 @@ func newWord(e *xmldoc.Element) string {
 		attrs = []string{"capacity"}
 	case "service", "vm":
 		attrs = relationAttrs
-		if strings.EqualFold(e.Get("recovery"), "fence") {
+		if resource.ParseRecovery(e.Get(resource.AttrRecovery)) == resource.RecoverFence {
 			return `recovery="fence"`
 		}
-		if strings.EqualFold(e.Get("depend_mode"), "ordered") {
+		if strings.EqualFold(e.Get(resource.AttrDependMode), string(resource.DependOrdered)) {
 			return `depend_mode="ordered"`
 		}
 		depend := e.Get("depend")
@@ -133,30 +133,27 @@ func (v *validator) relations(c *Config, set *resource.Set) {
 	k.cycles()
 }
 
-func valueOf(n *resource.Node, name string) string {
-	v, _ := n.Value(name)
-	return v
-}
-
 // syntax reports the words that Set.Relations leaves out.
 func (k *relationChecker) syntax(n *resource.Node) {
-	copies := valueOf(n, "copies")
+	copies := n.Get("copies")
 	if number, err := strconv.ParseUint(copies, 10, 15); copies != "" && copies != "all" &&
 		(err != nil || number == 0) {
 		k.add(Contradiction, n.Elem, "copies", "not a number of copies", "all, or a number from 1", copies)
 	}
-	if word := valueOf(n, "on_standby"); word != "" && word != "stay" && word != "stop" {
-		k.add(Contradiction, n.Elem, "on_standby", "not what a service can do on standby", "stay, stop", word)
+	if word, legal := n.Get(resource.AttrOnStandby), resource.Choices(resource.AttrOnStandby); word != "" &&
+		!slices.Contains(legal, word) {
+		k.add(Contradiction, n.Elem, resource.AttrOnStandby, "not what a service can do on standby",
+			strings.Join(legal, ", "), word)
 	}
 	for _, attr := range []string{"require", "prefer", "prefer_at_start"} {
-		_, err := resource.ParseConditions(valueOf(n, attr))
+		_, err := resource.ParseConditions(n.Get(attr))
 		if err != nil {
 			k.add(Contradiction, n.Elem, attr, clip(err.Error()),
 				"service:NAME, vm:NAME, ATTRIBUTE, ATTRIBUTE=VALUE, or any(A,B) or all(A,B) of attributes, "+
 					"each with or without ! in front")
 		}
 	}
-	_, err := resource.ParseAmounts(valueOf(n, "uses"))
+	_, err := resource.ParseAmounts(n.Get("uses"))
 	if err != nil {
 		k.err(n.Elem, "uses", `%s: write amounts such as uses="memory=8 cpu=2"`, clip(err.Error()))
 	}
@@ -164,7 +161,7 @@ func (k *relationChecker) syntax(n *resource.Node) {
 
 // central refuses what central processing would ignore.
 func (k *relationChecker) central(n *resource.Node) {
-	i := slices.IndexFunc(relationAttrs, func(attr string) bool { return valueOf(n, attr) != "" })
+	i := slices.IndexFunc(relationAttrs, func(attr string) bool { return n.Get(attr) != "" })
 	if k.conf.RM.CentralProcessing && i >= 0 {
 		k.err(n.Elem, relationAttrs[i], "%s does not work with central_processing of rm: remove one of the two",
 			relationAttrs[i])
@@ -255,13 +252,13 @@ func (k *relationChecker) fits(n *resource.Node, uses []resource.Amount) {
 	}
 	if len(nodes) > 0 {
 		k.err(n.Elem, "uses", "%s never starts: no node that may run it has the capacity %q; "+
-			"a node has 0 of what the capacity of its clusternode does not name", n.ID(), clip(valueOf(n, "uses")))
+			"a node has 0 of what the capacity of its clusternode does not name", n.ID(), clip(n.Get("uses")))
 	}
 }
 
 // copies checks a service with copies.
 func (k *relationChecker) copies(n *resource.Node) {
-	if resource.Exclusive(valueOf(n, "exclusive")) > 0 {
+	if n.Service().Exclusive > 0 {
 		k.err(n.Elem, "exclusive", "a service with copies cannot be exclusive: remove one of the two")
 	}
 	if nodes := len(k.allowed(n)); n.Copies() > nodes {
@@ -306,7 +303,7 @@ func (k *relationChecker) promote(role, p *resource.Node, count int) {
 	all := target.Promotables()
 	synchronous := slices.IndexFunc(all, (*resource.Node).Synchronous)
 	switch {
-	case valueOf(target, "copies") == "":
+	case target.Get("copies") == "":
 		k.err(p.Elem, "", `%s has no copies to promote: add copies="all" to it`, name)
 	case len(all) == 0:
 		k.err(p.Elem, "", "%s has nothing to promote: it needs a postgres, or an ocf whose agent has roles", name)
@@ -318,14 +315,14 @@ func (k *relationChecker) promote(role, p *resource.Node, count int) {
 			all[synchronous].ID())
 	}
 	for _, x := range all {
-		a, named := resource.ParseOCFAgent(valueOf(x, "agent"))
+		a, named := resource.ParseOCFAgent(x.Get("agent"))
 		if synchronous >= 0 || x.Resource.Rule.Type != "ocf" || !named {
 			continue
 		}
 		promotes := func(a resource.Action) bool { return a.Name == resource.ActionPromote }
 		if agent := k.ocfAgent(a); agent != nil && !slices.ContainsFunc(agent.Actions, promotes) {
 			k.err(x.Resource.Elem, "", `%s promotes %s, but %s has no action promote: add promotable="0"`,
-				role.ID(), x.ID(), valueOf(x, "agent"))
+				role.ID(), x.ID(), x.Get("agent"))
 		}
 	}
 }
@@ -353,7 +350,7 @@ func (k *relationChecker) synchronous(n *resource.Node) {
 	}
 	others := slices.DeleteFunc(n.Promotables(), func(y *resource.Node) bool { return y == x })
 	switch {
-	case valueOf(n, "copies") == "":
+	case n.Get("copies") == "":
 		k.err(x.Elem, "", `%s is replicated, so its service needs copies="all"; `+
 			"for one server on a shared disk, use postgres-8", x.ID())
 	case n.Copies() > 0:

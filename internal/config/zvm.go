@@ -1,7 +1,6 @@
 package config
 
 import (
-	"path"
 	"slices"
 	"strings"
 )
@@ -13,26 +12,9 @@ import (
 func (c *Config) SplitGuests(n Node) []string {
 	type device struct{ name, guest, address string }
 	var all []device
-	for _, m := range n.Methods {
-		for _, d := range m.Devices {
-			fd := c.FenceDevice(d.Name)
-			if fd == nil {
-				continue
-			}
-			if agent := path.Base(fd.Agent); agent != "fence_zvm" && agent != "fence_zvmip" {
-				continue
-			}
-			x := device{name: d.Name}
-			// Agents take the last value, and those of the fence device come last.
-			for _, a := range slices.Concat(d.Args, fd.Args) {
-				switch a.Name {
-				case "port", "plug", "target":
-					x.guest = strings.ToUpper(a.Value)
-				case "ip", "ipaddr", "members":
-					x.address = a.Value
-				}
-			}
-			all = append(all, x)
+	for _, d := range n.Devices() {
+		if options := c.FenceOptions(d); IsZVM(c.Agent(d)) {
+			all = append(all, device{d.Name, strings.ToUpper(options.Plug()), options.Get("ip")})
 		}
 	}
 	var names []string

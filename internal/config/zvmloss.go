@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 )
@@ -45,14 +44,9 @@ func (c *Config) ZVMSystems() (all []ZVMSystem) {
 // with fence_zvm. It is nil if the node is not fenced as a z/VM guest.
 func (c *Config) ZVMAddresses(n Node) []string {
 	for _, agent := range []string{"fence_zvmip", "fence_zvm"} {
-		for _, m := range n.Methods {
-			for _, d := range m.Devices {
-				if c.agent(d) != agent {
-					continue
-				}
-				if addresses := c.smapiAddresses(d); len(addresses) > 0 {
-					return addresses
-				}
+		for _, d := range c.devicesWith(n, agent) {
+			if addresses := c.smapiAddresses(d); len(addresses) > 0 {
+				return addresses
 			}
 		}
 	}
@@ -61,12 +55,12 @@ func (c *Config) ZVMAddresses(n Node) []string {
 
 // smapiAddresses returns the sorted addresses of a z/VM device, each with its port if the device names one.
 func (c *Config) smapiAddresses(d Device) []string {
-	text := c.arg(d, "ip", "ipaddr", "members")
-	if c.agent(d) == "fence_zvm" {
+	text := c.FenceOptions(d).word("ip")
+	if c.Agent(d) == "fence_zvm" {
 		text = strings.ToUpper(cmp.Or(text, "VSMREQIU")) // the SMAPI server for IUCV in z/VM's default set-up
 	}
 	all := strings.Fields(strings.ReplaceAll(text, ",", " "))
-	if port := c.arg(d, "ipport"); port != "" && port != "44444" {
+	if port := c.FenceOptions(d).word("ipport"); port != "" && port != "44444" {
 		for i, a := range all {
 			if !strings.Contains(a, ":") {
 				all[i] += ":" + port
@@ -75,24 +69,6 @@ func (c *Config) smapiAddresses(d Device) []string {
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
-}
-
-// agent returns the name of a device's fence agent.
-func (c *Config) agent(d Device) string {
-	if fd := c.FenceDevice(d.Name); fd != nil {
-		return path.Base(fd.Agent)
-	}
-	return ""
-}
-
-// arg returns the value that a device's agent sees for the first of names that has one.
-func (c *Config) arg(d Device, names ...string) (value string) {
-	if fd := c.FenceDevice(d.Name); fd != nil {
-		for _, name := range names {
-			value = cmp.Or(value, lastArg(slices.Concat(d.Args, fd.Args), name))
-		}
-	}
-	return value
 }
 
 // HostProof is a fence method that can succeed when the node's z/VM system is gone.
@@ -126,9 +102,9 @@ func (c *Config) HostProofs(n Node) (all []HostProof) {
 func (c *Config) hostProof(m Method) (p HostProof, works bool) {
 	p.Method = m.Name
 	for _, d := range m.Devices {
-		switch agent := c.agent(d); agent {
+		switch agent := c.Agent(d); agent {
 		case "fence_zvm", "fence_zvmip":
-			if len(c.smapiAddresses(d)) < 2 || c.arg(d, "ssi_unreachable") == "fail" {
+			if len(c.smapiAddresses(d)) < 2 || c.FenceOptions(d).word("ssi_unreachable") == "fail" {
 				return p, false
 			}
 			p.Agent, p.Condition = agent, ifSeenDown
@@ -157,7 +133,7 @@ func (c *Config) holdsAll(s ZVMSystem) bool {
 	known := 0
 	for _, n := range c.Nodes {
 		if slices.ContainsFunc(n.Methods, func(m Method) bool {
-			return slices.ContainsFunc(m.Devices, func(d Device) bool { return c.agent(d) != "" })
+			return slices.ContainsFunc(m.Devices, func(d Device) bool { return c.Agent(d) != "" })
 		}) {
 			known++
 		}
@@ -242,7 +218,7 @@ func (p *pitfallFinder) zvmLost(warn warnFunc) {
 func (p *pitfallFinder) ssiIgnored(warn warnFunc) {
 	warned := map[string]bool{}
 	for _, d := range p.fenceUses {
-		if p.arg(d, "ssi_unreachable") == "ignore" && !warned[d.Name] {
+		if p.FenceOptions(d).word("ssi_unreachable") == "ignore" && !warned[d.Name] {
 			warned[d.Name] = true
 			warn(d.Elem, "", "ssi_unreachable=\"ignore\" of %s is dangerous: a running guest counts as off when its "+
 				"SMAPI server is out of reach; leave it out, and add a second method", clip(d.Name))

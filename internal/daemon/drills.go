@@ -184,10 +184,8 @@ func (k *drillKeeper) dropRemoved(conf *config.Config) {
 		return
 	}
 	present := map[string]bool{}
-	if rm := conf.Doc.Root.Child("rm"); rm != nil {
-		for _, e := range rm.Elements() {
-			present[strings.TrimPrefix(e.Name+":"+cmp.Or(e.Get("name"), e.Get("ref")), "service:")] = true
-		}
+	for _, n := range conf.Outline().Tree {
+		present[strings.TrimPrefix(n.ID(), "service:")] = true
 	}
 	if k.book.forget(func(service string) bool { return !present[service] }) {
 		go k.saveOrWarn()

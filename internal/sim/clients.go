@@ -58,7 +58,7 @@ type repeat struct {
 
 // loadMembers notes what the rules of this file need to know about the resources of a service.
 func (s *service) loadMembers(top *resource.Node) {
-	s.members, s.vital, s.noticeLimit, s.hardRecovery = nil, nil, 0, top.HardRecovery()
+	s.members, s.vital, s.noticeLimit, s.hardRecovery = nil, nil, 0, top.Service().HardRecovery
 	top.All(func(n *resource.Node) {
 		if n.Resource.Rule.Type == "service" || !slices.Contains(s.parts, n.ID()) {
 			return

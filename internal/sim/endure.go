@@ -2,7 +2,6 @@ package sim
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -88,7 +87,7 @@ func (s *service) loadExtras(top *resource.Node) {
 	var server *resource.Node
 	s.server, s.extras = "", nil
 	top.All(func(n *resource.Node) {
-		s.disables = s.disables || strings.HasSuffix(n.Recovery, "disable")
+		s.disables = s.disables || n.Recovery.Disables()
 		switch {
 		case !isServer(n):
 			return

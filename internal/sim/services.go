@@ -2,7 +2,6 @@ package sim
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -104,16 +103,9 @@ func (w *world) loadService(set *resource.Set, n *resource.Node, name string) *s
 		}
 	})
 	s.loadMembers(n)
-	s.domain = nil
-	if v, ok := n.Value("domain"); ok {
-		s.domain = set.Domain(v)
-	}
-	auto, _ := n.Value("autostart")
-	s.autostart = resource.Autostart(auto)
-	x, _ := n.Value("exclusive")
-	s.exclusive = resource.Exclusive(x)
-	policy, _ := n.Value("recovery")
-	s.disables = s.disables || strings.HasSuffix(strings.ToLower(policy), "disable")
+	own := n.Service()
+	s.domain, s.autostart, s.exclusive = set.DomainOf(n), own.Autostart, own.Exclusive
+	s.disables = s.disables || own.Recovery.Disables()
 	return s
 }
 

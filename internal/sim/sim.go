@@ -242,7 +242,7 @@ func (w *world) build() {
 	}
 	slices.SortFunc(w.hosts, func(a, b *host) int { return int(a.id) - int(b.id) })
 	w.sim = clustersim.New(sc)
-	w.failureMemory = longestMemory(c.Doc.Root)
+	w.failureMemory = longestMemory(c.Set(resource.Builtin()))
 	w.loadServices(c)
 	if w.cfg.Fencing {
 		w.fences = newFences(w)

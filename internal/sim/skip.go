@@ -6,7 +6,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -17,14 +16,11 @@ const (
 	healthCheckInterval = 3 * time.Second
 )
 
-// longestMemory returns how long rgmanager remembers restarts and failures of the
-// services below an element.
-func longestMemory(e *xmldoc.Element) (d time.Duration) {
-	for _, name := range []string{"restart_expire_time", "__restart_expire_time", "__failure_expire_time"} {
-		d = max(d, time.Duration(resource.ParseTime(e.Get(name)))*time.Second)
-	}
-	for _, child := range e.Elements() {
-		d = max(d, longestMemory(child))
+// longestMemory returns how long rgmanager remembers restarts and failures of services.
+func longestMemory(set *resource.Set) (d time.Duration) {
+	for _, top := range set.Tree {
+		d = max(d, time.Duration(top.Service().RestartExpire)*time.Second)
+		top.All(func(n *resource.Node) { d = max(d, n.RestartWindow, n.FailureWindow) })
 	}
 	return d
 }

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/config"
@@ -14,7 +13,7 @@ import (
 // that both have gets its fencing from the backup. If the nodes differ, so do the votes, and the present ones stay.
 func keepNodes(saved, present *config.Config) (doc *xmldoc.Document, notes []string) {
 	doc = saved.Doc.Clone()
-	conf, list := config.Decode(doc), child(doc.Root, "clusternodes")
+	conf, list := config.Decode(doc), doc.Root.Ensure("clusternodes")
 	var added, gone []string
 	same := true
 	for _, n := range conf.Nodes {
@@ -57,14 +56,11 @@ func keepNodes(saved, present *config.Config) (doc *xmldoc.Document, notes []str
 
 // keepDevices adds the fence devices that a present node uses, and that doc lacks.
 func keepDevices(doc *xmldoc.Document, present *config.Config, n config.Node) {
-	n.Elem.Walk(func(e *xmldoc.Element) {
-		named := func(d *xmldoc.Element) bool { return e.Name == "device" && d.Get("name") == e.Get("name") }
-		devices := present.Doc.Root.Child("fencedevices").ChildrenNamed("fencedevice")
-		i := slices.IndexFunc(devices, named)
-		if i >= 0 && !slices.ContainsFunc(doc.Root.Child("fencedevices").ChildrenNamed("fencedevice"), named) {
-			child(doc.Root, "fencedevices").Append(devices[i].Clone())
+	for _, use := range append(n.Devices(), n.Unfence...) {
+		if d := present.FenceDevice(use.Name); d != nil && config.Decode(doc).FenceDevice(d.Name) == nil {
+			doc.Root.Ensure("fencedevices").Append(d.Elem.Clone())
 		}
-	})
+	}
 }
 
 // keepVotes gives doc all that decides about quorum from the present configuration, which has the same nodes.
@@ -79,14 +75,6 @@ func keepVotes(doc *xmldoc.Document, present *config.Config) {
 	if disk := present.Doc.Root.Child("quorumd"); disk != nil {
 		doc.Root.Append(disk.Clone())
 	}
-}
-
-// child returns a child of e, and makes it if it is missing.
-func child(e *xmldoc.Element, name string) *xmldoc.Element {
-	if c := e.Child(name); c != nil {
-		return c
-	}
-	return e.Prepend(xmldoc.NewElement(name))
 }
 
 func copyAttr(to, from *xmldoc.Element, name string) {

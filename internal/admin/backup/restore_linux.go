@@ -181,13 +181,9 @@ func (a *Archive) disabledBeyond(present *config.Config) (names []string) {
 		Settings []state.Setting `json:"choices"`
 	}
 	_ = json.Unmarshal(a.files[api.SettingsFile].data, &saved) // Without that file, nothing was disabled.
-	has := func(conf *config.Config, name string) bool {
-		return slices.ContainsFunc(conf.Doc.Root.Child("rm").Elements(), func(e *xmldoc.Element) bool {
-			return e.Name+":"+e.Get("name") == name
-		})
-	}
+	then, now := a.Conf.Outline(), present.Outline()
 	for _, s := range saved.Settings {
-		if s.What == state.SettingDisabled && s.On && has(a.Conf, s.Name) && !has(present, s.Name) {
+		if s.What == state.SettingDisabled && s.On && then.ByID(s.Name) != nil && now.ByID(s.Name) == nil {
 			names = append(names, s.Name)
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"io/fs"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -125,7 +124,7 @@ func (r *Restore) raiseAbove(present *config.Config) {
 	case !confchange.Differs(present.Doc, r.doc):
 		r.doc = present.Doc
 	case present.Version >= r.archive.Conf.Version:
-		r.doc.Root.SetAttr("config_version", strconv.Itoa(present.Version+1))
+		config.SetVersion(r.doc, present.Version+1)
 	}
 }
 

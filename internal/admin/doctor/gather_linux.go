@@ -504,7 +504,7 @@ func (e examiner) smapi(
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
 				fd := conf.FenceDevice(d.Name)
-				if guests[n.Name] != "" || fd == nil || !strings.HasPrefix(path.Base(fd.Agent), "fence_zvm") {
+				if guests[n.Name] != "" || fd == nil || !config.IsZVM(fd.Agent) {
 					continue
 				}
 				clients, plugs, err := (&zvm.Agent{Name: path.Base(fd.Agent), Dial: zvm.Dial}).Clients(ctx,

@@ -27,7 +27,7 @@ func (e examiner) ssi(ctx context.Context, f *Facts) (answer, error) {
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
 				fd := f.Conf.FenceDevice(d.Name)
-				if fd == nil || !strings.HasPrefix(path.Base(fd.Agent), "fence_zvm") {
+				if fd == nil || !config.IsZVM(fd.Agent) {
 					continue
 				}
 				agent := &zvm.Agent{Name: path.Base(fd.Agent), Dial: zvm.Dial}

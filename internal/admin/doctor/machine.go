@@ -197,12 +197,8 @@ func checkFencing(f *Facts, r *report) string {
 
 // devices are the names of a node's fence devices.
 func (f *Facts) devices(node string) (out []string) {
-	if n := f.Conf.Node(node); n != nil {
-		for _, m := range n.Methods {
-			for _, d := range m.Devices {
-				out = append(out, d.Name)
-			}
-		}
+	for _, d := range f.Conf.Node(node).Devices() {
+		out = append(out, d.Name)
 	}
 	return out
 }
@@ -210,15 +206,9 @@ func (f *Facts) devices(node string) (out []string) {
 // plugs are the names of a node at its fence devices, as agents write them.
 func (f *Facts) plugs(node string) []string {
 	out := []string{}
-	if n := f.Conf.Node(node); n != nil {
-		for _, m := range n.Methods {
-			for _, d := range m.Devices {
-				for _, a := range d.Args {
-					if a.Value != "" && (a.Name == "port" || a.Name == "plug") {
-						out = append(out, strings.ToUpper(a.Value))
-					}
-				}
-			}
+	for _, d := range f.Conf.Node(node).Devices() {
+		if plug := f.Conf.FenceOptions(d).Plug(); plug != "" {
+			out = append(out, strings.ToUpper(plug))
 		}
 	}
 	return append(out, strings.ToUpper(node))

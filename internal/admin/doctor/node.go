@@ -323,10 +323,7 @@ func nodeNames(c *config.Config) (out []string) {
 // allNames are the names of all nodes on all links.
 func allNames(c *config.Config) (out []string) {
 	for _, n := range c.Nodes {
-		out = append(out, n.Host())
-		for _, e := range n.Elem.ChildrenNamed("altname") {
-			out = append(out, e.Get("name"))
-		}
+		out = append(out, n.Names()...)
 	}
 	return out
 }

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -79,10 +78,7 @@ func Times(c *config.Config) []Time {
 			from(fd, "fence_race_delay", "token + 5 s for the agent, and the longest delay of a node"))
 	}
 	for _, x := range c.FenceDevices {
-		limit := method.DefaultAgentLimit
-		if n, err := strconv.Atoi(x.Elem.Get("agent_limit")); err == nil && n > 0 {
-			limit = time.Duration(n) * time.Second
-		}
+		limit := method.Limit(c, config.Device{Name: x.Name}, method.DefaultAgentLimit)
 		add("a hanging agent of fence device "+x.Name+" is ended", limit, from(x.Elem, "agent_limit", "default"))
 	}
 	add("an attempt to fence waits for fence_ack_manual", d.OverrideTime, from(fd, "override_time", "default"))

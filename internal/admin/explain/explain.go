@@ -11,7 +11,6 @@
 package explain
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -345,20 +344,11 @@ func disk(c *config.Config) *Disk {
 	return d
 }
 
-// ranked are the members of a domain, best first: by priority if it is ordered.
-func ranked(d resource.Domain) []resource.DomainNode {
-	nodes := slices.Clone(d.Nodes)
-	if d.Ordered {
-		slices.SortStableFunc(nodes, func(a, b resource.DomainNode) int { return cmp.Compare(a.Priority, b.Priority) })
-	}
-	return nodes
-}
-
 func domain(d resource.Domain) Domain {
 	out := Domain{
 		Name: d.Name, Ordered: d.Ordered, Restricted: d.Restricted, NoFailback: d.NoFailback, Nodes: []string{},
 	}
-	for _, n := range ranked(d) {
+	for _, n := range d.Ranked() {
 		s := n.Name
 		if d.Ordered {
 			s += ":" + strconv.Itoa(n.Priority)

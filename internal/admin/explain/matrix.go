@@ -99,7 +99,7 @@ func cells(c *config.Config, d *resource.Domain) []Cell {
 	choice := map[string]int{}
 	if d != nil {
 		rank, priority := 0, 0
-		for _, member := range ranked(*d) {
+		for _, member := range d.Ranked() {
 			if n := c.Node(member.Name); n != nil {
 				if rank == 0 || d.Ordered && member.Priority != priority {
 					rank, priority = rank+1, member.Priority

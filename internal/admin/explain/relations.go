@@ -30,7 +30,7 @@ func rules(set *resource.Set, n *resource.Node) (out []string) {
 	if r.Copies == resource.AllCopies {
 		out = append(out, "Copies: one on every node that may run it")
 	} else {
-		say("Copies: %s, on the best nodes", value(n, "copies"))
+		say("Copies: %s, on the best nodes", n.Get("copies"))
 	}
 	for _, name := range r.Promotes {
 		if isSynchronous(byID(set, name)) {
@@ -45,7 +45,7 @@ func rules(set *resource.Set, n *resource.Node) (out []string) {
 	say("Prefers, and moves to: a node where %s", conditionsText(r.Prefer, "; then where "))
 	say("Prefers when it starts anyway: a node where %s", conditionsText(r.PreferAtStart, "; then where "))
 	say("Waits while these are starting: %s", strings.Join(r.After, ", "))
-	say("Uses of the node's capacity: %s", value(n, "uses"))
+	say("Uses of the node's capacity: %s", n.Get("uses"))
 	return out
 }
 
@@ -84,11 +84,11 @@ func combinationText(c resource.Condition) string {
 }
 
 // copyFailure says what follows a failed check of a copy.
-func copyFailure(n *resource.Node, s *Service) string {
-	switch s.Recovery {
-	case "disable":
+func copyFailure(n *resource.Node) string {
+	switch n.Service().Recovery {
+	case resource.RecoverDisable:
 		return "that copy is stopped and disabled: you have to enable it"
-	case "relocate":
+	case resource.RecoverRelocate:
 		return "that copy is stopped, and " + replacement(n)
 	}
 	return "that copy is stopped and started again; if that fails, " + replacement(n)
@@ -102,16 +102,16 @@ func replacement(n *resource.Node) string {
 }
 
 // copyOutcomes are the outcomes that differ for a service with copies.
-func copyOutcomes(n *resource.Node, s *Service) []Outcome {
+func copyOutcomes(n *resource.Node) []Outcome {
 	start, lost := replacement(n), "the other copies keep running"
-	if strings.HasSuffix(s.Recovery, "disable") {
+	if n.Service().Recovery.Disables() {
 		start = "that copy is disabled: you have to enable it"
 	}
 	if n.Copies() > 0 {
 		lost += "; once it is fenced, " + replacement(n)
 	}
 	stop := "that copy is marked failed, and the others keep running"
-	if n.HardRecovery() {
+	if n.Service().HardRecovery {
 		stop = "its node is fenced (hardrecovery), if the cluster can lose it; otherwise " + stop
 	}
 	return []Outcome{
@@ -127,7 +127,7 @@ func relationOutcomes(set *resource.Set, n *resource.Node) (out []Outcome) {
 	r := set.Relations(n)
 	for _, name := range r.Depend {
 		then := "it is stopped too, and started again after it"
-		if strings.EqualFold(value(n, "depend_mode"), "soft") {
+		if n.Service().DependMode == resource.DependSoft {
 			then = "it keeps running, but cannot start again before that does"
 		}
 		if other := byID(set, name); other != nil && other.Copies() != 0 {

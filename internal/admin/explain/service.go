@@ -12,14 +12,10 @@ import (
 
 // settings is the part of a Service that its own elements say.
 func settings(n *resource.Node) Service {
-	s := Service{ID: n.ID(), Domain: value(n, "domain"), RunsOn: []string{},
-		Recovery: strings.ToLower(value(n, "recovery")), Depends: value(n, "depend"),
-		Exclusive: resource.Exclusive(value(n, "exclusive")) > 0, Addresses: []string{}, StopOrder: []string{}}
-	s.Copies = value(n, "copies")
-	s.Autostart = resource.Autostart(value(n, "autostart"))
-	if !slices.Contains([]string{"relocate", "disable", "restart-disable", "fence"}, s.Recovery) {
-		s.Recovery = "restart"
-	}
+	own := n.Service()
+	s := Service{ID: n.ID(), Domain: own.Domain, RunsOn: []string{}, Recovery: string(own.Recovery),
+		Depends: n.Get("depend"), Copies: n.Get("copies"), Autostart: own.Autostart, Exclusive: own.Exclusive > 0,
+		Addresses: []string{}, StopOrder: []string{}}
 	n.All(func(x *resource.Node) {
 		if x.Resource.Rule.Type == "ip" {
 			s.Addresses = append(s.Addresses, x.Resource.Name())
@@ -36,7 +32,7 @@ func service(c *config.Config, set *resource.Set, n *resource.Node) Service {
 			s.RunsOn = append(s.RunsOn, x.Name)
 		}
 	} else {
-		for _, x := range ranked(*d) {
+		for _, x := range d.Ranked() {
 			if c.Node(x.Name) != nil {
 				s.RunsOn = append(s.RunsOn, x.Name)
 			}
@@ -156,9 +152,9 @@ func mark(n *resource.Node) string {
 	}
 	switch {
 	case ownsPolicy(n) && n.MaxRestarts == 0:
-		return "recovery policy " + n.Recovery
+		return "recovery policy " + string(n.Recovery)
 	case ownsPolicy(n):
-		return "independent: restarted in place" + limit + ", then recovery policy " + n.Recovery
+		return "independent: restarted in place" + limit + ", then recovery policy " + string(n.Recovery)
 	case n.NonCritical:
 		return "non-critical: the service keeps running without it" + limit
 	case n.Independent:
@@ -181,16 +177,16 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 			add(x.ID()+" fails",
 				"it is restarted in place; over its limit it is stopped and the service keeps running without it")
 		case ownsPolicy(x) && x.MaxRestarts == 0:
-			add(x.ID()+" fails", "the whole service is recovered, with the policy "+x.Recovery)
+			add(x.ID()+" fails", "the whole service is recovered, with the policy "+string(x.Recovery))
 		case x.Independent:
 			add(x.ID()+" fails", "it is restarted in place with what is below it; the rest of the service is "+
 				"not touched; if that fails or does not hold, the service moves")
 		}
 	})
 	if s.Copies != "" {
-		return append(out, copyOutcomes(n, s)...)
+		return append(out, copyOutcomes(n)...)
 	}
-	if strings.HasSuffix(s.Recovery, "disable") {
+	if n.Service().Recovery.Disables() {
 		add("it does not start",
 			"what was started is stopped again, and the service is disabled: you have to enable it")
 	} else if hasOneNode(s) {
@@ -201,7 +197,7 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 			"what was started is stopped again, and it is tried on the other nodes"+candidatesText(s)+
 				"; if none can, it stays stopped until the membership changes")
 	}
-	if n.HardRecovery() && !hasOneNode(s) {
+	if n.Service().HardRecovery && !hasOneNode(s) {
 		add("it does not stop",
 			"its node is fenced (hardrecovery), if another node can take over; otherwise it is marked failed")
 	} else {
@@ -227,8 +223,8 @@ func candidatesText(s *Service) string {
 func hasOneNode(s *Service) bool { return len(s.RunsOn) < 2 && !s.Elsewhere }
 
 func resourceFailure(n *resource.Node, s *Service) string {
-	times := resource.Atoi(value(n, "max_restarts"))
-	window := resource.ParseTime(value(n, "restart_expire_time"))
+	own := n.Service()
+	times, window := own.MaxRestarts, own.RestartExpire
 	limit := ""
 	if times > 0 {
 		limit = "; after " + plural(times, "restart")
@@ -237,32 +233,27 @@ func resourceFailure(n *resource.Node, s *Service) string {
 		}
 	}
 	switch {
-	case s.Recovery == "fence" && !hasOneNode(s):
+	case own.Recovery == resource.RecoverFence && !hasOneNode(s):
 		return "its node is fenced, if another node can take over, and the service starts there"
 	case s.Copies != "":
-		return copyFailure(n, s)
-	case s.Recovery == "relocate" && hasOneNode(s):
+		return copyFailure(n)
+	case own.Recovery == resource.RecoverRelocate && hasOneNode(s):
 		return "the service is stopped; there is no other node for it"
-	case s.Recovery == "relocate":
+	case own.Recovery == resource.RecoverRelocate:
 		return "the service is stopped and started on another node" + candidatesText(s)
-	case s.Recovery == "disable":
+	case own.Recovery == resource.RecoverDisable:
 		return "the service is stopped and disabled: you have to enable it"
 	}
 	last := "; if that fails, on another node" + candidatesText(s)
 	if hasOneNode(s) {
 		last = "; if that fails, it stays stopped"
 	}
-	if limit != "" && s.Recovery == "restart-disable" {
+	if limit != "" && own.Recovery == resource.RecoverRestartDisable {
 		limit += " it is disabled"
 	} else if limit != "" {
 		limit += " it moves to another node"
 	}
 	return "the service is stopped and started on the same node" + limit + last
-}
-
-func value(n *resource.Node, name string) string {
-	v, _ := n.Value(name)
-	return v
 }
 
 func nodeFailure(c *config.Config, s *Service) string {

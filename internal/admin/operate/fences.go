@@ -52,10 +52,7 @@ func FenceRows(conf *config.Config, proofs []api.ProofStatus, node string) []Fen
 		before := len(rows)
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
-				row := FenceRow{Node: n.Name, Method: m.Name, Device: d.Name, Port: d.Elem.Get("port")}
-				if row.Port == "" {
-					row.Port = d.Elem.Get("plug")
-				}
+				row := FenceRow{Node: n.Name, Method: m.Name, Device: d.Name, Port: conf.FenceOptions(d).Plug()}
 				device := conf.FenceDevice(d.Name)
 				if device != nil {
 					row.Agent = device.Agent

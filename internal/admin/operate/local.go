@@ -189,7 +189,7 @@ func (l Local) History(ctx context.Context) ([]api.Revision, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := revision.List(l.Env.FS, doc.Root.Get("name"))
+	all, err := revision.List(l.Env.FS, config.NameOf(doc))
 	// The other nodes have told fenced who made the changes that this node has missed.
 	events, _ := l.daemons().Events(ctx, api.Fenced, api.EventQuery{Kind: api.EventConfigured})
 	for _, e := range events {

@@ -187,7 +187,7 @@ func (t *translation) scores(s *service) ladder {
 	if s.Copies == resource.AllCopies { // it has no choice, and a score would count for the promotion
 		return l
 	}
-	d := cmp.Or(t.set.Domain(s.get("domain")), &resource.Domain{Restricted: true})
+	d := cmp.Or(t.set.Domain(s.Domain), &resource.Domain{Restricted: true})
 	members := func() {
 		if !d.Restricted && len(d.Nodes) < len(t.conf.Nodes) {
 			score := l.rung(1)
@@ -339,7 +339,7 @@ func disjointCases(c resource.Condition) (cases [][]expression) {
 
 // relate adds what a service waits for, and what waits for it.
 func (t *translation) relate(s *service) {
-	hard := !strings.EqualFold(s.get("depend_mode"), "soft")
+	hard := s.DependMode != resource.DependSoft
 	for _, id := range s.Depend {
 		other := t.find(id)
 		t.order(other.last().start(), s.first().start(), "Mandatory", hard)

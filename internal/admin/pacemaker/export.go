@@ -232,13 +232,7 @@ func (x *exporter) unfencing() {
 
 // action is what is configured; the last one counts.
 func action(d config.Device, fd config.FenceDevice) string {
-	out := ""
-	for _, a := range slices.Concat(d.Args, fd.Args) {
-		if a.Name == "action" || a.Name == "option" {
-			out = strings.ToLower(a.Value)
-		}
-	}
-	return out
+	return config.FenceOptions(slices.Concat(d.Args, fd.Args)).Action()
 }
 
 // switchesOn reports whether a device of a whole method switches its node on.
@@ -254,7 +248,8 @@ func (x *exporter) switchesOnAgain(m config.Method, device string) bool {
 
 // resource finds or makes the resource for a node's device.
 func (x *exporter) resource(n config.Node, d config.Device, fd config.FenceDevice, again bool) *stonith {
-	plug := ""
+	options := config.FenceOptions(slices.Concat(d.Args, fd.Args))
+	plug := options.Plug()
 	var params []config.Arg
 	seen := map[string]int{}
 	set := func(name, value string) {
@@ -265,20 +260,19 @@ func (x *exporter) resource(n config.Node, d config.Device, fd config.FenceDevic
 		seen[name] = len(params)
 		params = append(params, config.Arg{Name: name, Value: value})
 	}
-	for _, a := range slices.Concat(d.Args, fd.Args) {
-		switch a.Name {
-		case "port", "plug":
-			plug = a.Value
-		case "agent", "nodename", "action", "option":
+	for _, a := range options {
+		switch config.FenceOptionName(fd.Agent, a.Name) {
+		case "plug", "agent", "nodename", "action":
 			continue // Pacemaker passes these itself
 		case "verify":
-			if a.Value == "1" {
+			if options.Verify() {
 				x.note("fence device %s: verify has no counterpart; Pacemaker believes the agent's exit status",
 					d.Name)
 			}
 		case "agent_limit":
-			for _, what := range []string{"reboot", "off"} {
-				set("pcmk_"+what+"_timeout", a.Value+"s")
+			if limit := options.AgentLimit(); limit > 0 {
+				set("pcmk_reboot_timeout", seconds(int(limit/time.Second)))
+				set("pcmk_off_timeout", seconds(int(limit/time.Second)))
 			}
 		default:
 			set(a.Name, a.Value)

@@ -21,6 +21,7 @@ const retryAfter = "60s"
 // service is a service or a virtual machine of cluster.conf on its way into the model.
 type service struct {
 	Node *resource.Node
+	resource.Service
 	resource.Relations
 	// members are its resources, in the order of a start.
 	members []*resource.Node
@@ -33,8 +34,7 @@ type service struct {
 	keptAtStart []resource.Condition
 }
 
-func (s *service) id() string             { return s.Node.ID() }
-func (s *service) get(name string) string { v, _ := s.Node.Value(name); return v }
+func (s *service) id() string { return s.Node.ID() }
 
 // translation makes the model of the services.
 type translation struct {
@@ -97,7 +97,7 @@ func (t *translation) find(id string) *service {
 // choose keeps the services that Pacemaker can run. One that lacks a part, or something it needs, is worse than none.
 func (t *translation) choose() {
 	for _, top := range t.set.Tree {
-		s := &service{Node: top, Relations: t.set.Relations(top)}
+		s := &service{Node: top, Service: top.Service(), Relations: t.set.Relations(top)}
 		resource.OperateNode(resource.Validate, top, resource.Shell{Run: func(c resource.Call) int {
 			if c.Node.Resource.Rule.Type != "service" {
 				s.members = append(s.members, c.Node)
@@ -233,13 +233,13 @@ func (t *translation) wrap(s *service, p *part) {
 		}
 	}
 	switch {
-	case !resource.Autostart(s.get("autostart")):
+	case !s.Autostart:
 		p.meta.add("target-role", "Stopped")
-	case p.promotable && !resource.Autostart(s.promoter.get("autostart")):
+	case p.promotable && !s.promoter.Autostart:
 		p.meta.add("target-role", unpromoted)
 	}
-	if priority := resource.Atoi(s.get("priority")); priority > 0 {
-		p.meta.add("priority", strconv.Itoa(max(101-priority, 1))) // ours go from 1, the first, to 100
+	if s.Priority > 0 {
+		p.meta.add("priority", strconv.Itoa(max(101-s.Priority, 1))) // ours go from 1, the first, to 100
 	}
 	if stay := t.scores(s).stay; stay > 0 {
 		p.meta.add("resource-stickiness", strconv.Itoa(stay))
@@ -271,14 +271,12 @@ func (l limit) meta() (all args) {
 	return all
 }
 
-func (s *service) recovery() string { return strings.ToLower(s.get("recovery")) }
-
 // limit returns the limit of the service, or of one of its resources.
 func (s *service) limit(n *resource.Node) (l limit) {
 	switch {
-	case n.Recovery == "relocate" && !n.NonCritical:
+	case n.Recovery == resource.RecoverRelocate && !n.NonCritical:
 		l.failures = n.MaxRestarts + 1
-	case n.Recovery == "restart" && !n.Independent && s.recovery() == "relocate":
+	case n.Recovery == resource.RecoverRestart && !n.Independent && s.Recovery == resource.RecoverRelocate:
 		return s.restartLimit()
 	case n.Independent && !n.NonCritical && n.MaxRestarts == 0:
 		return l // it is restarted in place forever
@@ -288,9 +286,9 @@ func (s *service) limit(n *resource.Node) (l limit) {
 		l.failures = min((n.MaxRestarts+1)*s.limit(n.Parent).failures, infinity)
 	case n != s.Node:
 		return s.limit(n.Parent)
-	case s.recovery() == "relocate" && s.Copies != 0, s.isSensor():
+	case s.Recovery == resource.RecoverRelocate && s.Copies != 0, s.isSensor():
 		return limit{1, retryAfter}
-	case s.recovery() == "relocate":
+	case s.Recovery == resource.RecoverRelocate:
 		return limit{failures: 1}
 	default:
 		return s.restartLimit()
@@ -306,20 +304,23 @@ const neverExpires = 365 * 24 * time.Hour
 
 // restartLimit returns the limit of the policy restart.
 func (s *service) restartLimit() (l limit) {
-	if n := resource.Atoi(s.get("max_restarts")); n > 0 {
-		l.failures = n + 1
+	if s.MaxRestarts > 0 {
+		l.failures = s.MaxRestarts + 1
 	}
-	if window := resource.ParseTime(s.get("restart_expire_time")); window > 0 {
-		l.expire = seconds(window)
+	if s.RestartExpire > 0 {
+		l.expire = seconds(s.RestartExpire)
 	}
 	return l
 }
 
+// onFail has the policies that Pacemaker expresses by on-fail.
+var onFail = map[resource.Recovery]string{resource.RecoverDisable: "stop", resource.RecoverFence: "fence"}
+
 // recoveryOf returns the recovery policy that answers the first failure of a resource, or "" for a restart in place.
-func (s *service) recoveryOf(n *resource.Node) string {
+func (s *service) recoveryOf(n *resource.Node) resource.Recovery {
 	switch {
 	case n == s.Node:
-		return s.recovery()
+		return s.Recovery
 	case n.Recovery != "" && n.MaxRestarts == 0 && !n.NonCritical:
 		return n.Recovery
 	case n.Independent:
@@ -345,7 +346,7 @@ func isNonCritical(n *resource.Node) bool { return n.NonCritical }
 // primitive makes the primitive of a resource.
 func (t *translation) primitive(s *service, n *resource.Node, in *part) *primitive {
 	p := &primitive{id: t.primitiveIDs[n], agent: "ocf:haobox:" + n.Resource.Rule.Type}
-	get := func(name string) string { v, _ := n.Value(name); return v }
+	get := n.Get
 	var actions []string
 	switch typ := n.Resource.Rule.Type; {
 	case typ == "ocf":
@@ -461,7 +462,7 @@ func (t *translation) operation(s *service, n *resource.Node, name string) opera
 	}
 	op := operation{name: name, attrs: args{{Name: "interval", Value: "0s"}}}
 	op.attrs.add("timeout", t.timeout(n, a))
-	if name == "stop" && !s.Node.HardRecovery() {
+	if name == "stop" && !s.HardRecovery {
 		op.attrs.add("on-fail", "block") // Pacemaker would fence
 	}
 	return op
@@ -490,7 +491,7 @@ func (t *translation) monitors(s *service, n *resource.Node, promotable bool) (a
 			op.attrs.add("interval", seconds(a.Interval))
 			op.attrs.add("timeout", t.timeout(n, a))
 			op.attrs.add("role", role)
-			op.attrs.add("on-fail", map[string]string{"disable": "stop", "fence": "fence"}[s.recoveryOf(n)])
+			op.attrs.add("on-fail", onFail[s.recoveryOf(n)])
 			all = append(all, op)
 		}
 	}
@@ -504,10 +505,11 @@ func (t *translation) noteRest(s *service) {
 			t.note("%s: %s", s.id(), fmt.Sprintf(format, args...))
 		}
 	}
-	say(resource.Exclusive(s.get("exclusive")) > 0, "exclusive has no counterpart; give it a node's whole capacity")
-	say(s.recovery() == "restart-disable", "after its last restart Pacemaker moves it, and does not disable it")
+	say(s.Exclusive > 0, "exclusive has no counterpart; give it a node's whole capacity")
+	say(s.Recovery == resource.RecoverRestartDisable,
+		"after its last restart Pacemaker moves it, and does not disable it")
 	say(len(s.parts) == 0 && len(s.Uses) > 0, "uses has no counterpart for a role")
-	say(len(s.needs()) > 0 && !slices.Contains([]string{"ordered", "soft"}, strings.ToLower(s.get("depend_mode"))),
+	say(len(s.needs()) > 0 && s.DependMode == resource.DependHard,
 		`when what it needs restarts, Pacemaker may keep it on its node, as with depend_mode="ordered"`)
 	say(len(s.parts) == 0, "it has become the promoted role, which follows the recovery policy of its copies")
 	for i, n := range s.members {

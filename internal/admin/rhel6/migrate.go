@@ -94,7 +94,7 @@ func New(doc *xmldoc.Document, m Machine) *Result {
 		rule(g, config.Decode(g.doc)) // each sees what the one before it corrected
 	}
 	if slices.ContainsFunc(g.rows, func(r Row) bool { return r.Corrected != "" }) {
-		g.doc.Root.SetAttr("config_version", strconv.Itoa(config.Decode(g.doc).Version+1))
+		config.Bump(g.doc)
 	}
 	g.faults()
 	slices.SortStableFunc(g.rows, func(a, b Row) int {

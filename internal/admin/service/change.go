@@ -12,7 +12,6 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -61,7 +60,7 @@ func (o Operator) Add(ctx context.Context, name string, spec *Spec) (Result, err
 	}
 	result := resultOf(s, change.Changed)
 	switch {
-	case s.State == api.ServiceStopped && !resource.Autostart(added.elem.Get("autostart")):
+	case s.State == api.ServiceStopped && !added.settings().Autostart:
 		o.Progress("with autostart=0 the cluster does not start it by itself")
 	case s.State == api.ServiceDisabled && s.Reason == "" && !change.Changed:
 		err = fmt.Errorf(`%s exists already, and somebody has stopped it; run "haobox service start %[1]s"`, name)

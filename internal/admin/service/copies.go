@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
 )
@@ -254,9 +253,7 @@ func (d definition) promoted() (all []definition) {
 
 // checkUnused returns an error if a service that stays names this one. leaving are removed together.
 func (d definition) checkUnused(leaving []definition) error {
-	isThis := func(word string) bool {
-		return config.FullName(word, func(string) bool { return false }) == d.id() || word == d.name()
-	}
+	set := resource.Outline(d.doc.Root)
 	for _, other := range definitions(d.doc) {
 		if slices.Contains(leaving, other) {
 			continue
@@ -264,16 +261,13 @@ func (d definition) checkUnused(leaving []definition) error {
 		if slices.Contains(other.promoted(), d) {
 			return fmt.Errorf(`%s promotes %s; "haobox service remove %[1]s" removes both`, other.name(), d.name())
 		}
-		if on := other.elem.Get("depend"); isThis(on) || slices.ContainsFunc(strings.Fields(on), isThis) {
+		switch attr := set.Relations(set.At(other.elem)).Naming(d.id()); {
+		case attr == "depend":
 			return fmt.Errorf(`%s depends on %s; remove it first, or run "haobox service set %[1]s depend="`,
 				other.name(), d.name())
-		}
-		for _, attr := range []string{"after", "require", "prefer", "prefer_at_start"} {
-			words := strings.Fields(strings.ReplaceAll(other.elem.Get(attr), "!", ""))
-			if slices.Contains(words, d.id()) || attr == "after" && slices.ContainsFunc(words, isThis) {
-				return fmt.Errorf(`%s names %s in %s; remove it first, or run "haobox service set %[1]s %[3]s="`,
-					other.name(), d.name(), attr)
-			}
+		case attr != "":
+			return fmt.Errorf(`%s names %s in %s; remove it first, or run "haobox service set %[1]s %[3]s="`,
+				other.name(), d.name(), attr)
 		}
 	}
 	return nil

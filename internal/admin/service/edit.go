@@ -123,13 +123,6 @@ func attributes(e *xmldoc.Element) map[string]string {
 	return all
 }
 
-func child(parent *xmldoc.Element, name string, add func(*xmldoc.Element) *xmldoc.Element) *xmldoc.Element {
-	if e := parent.Child(name); e != nil {
-		return e
-	}
-	return add(xmldoc.NewElement(name))
-}
-
 func setAttrs(e *xmldoc.Element, attrs []xmldoc.Attr) {
 	for _, a := range attrs {
 		if a.Value == "" {
@@ -147,7 +140,7 @@ var errExists = errors.New("exists already, with other settings")
 func (s *Spec) add(doc *xmldoc.Document, name string) error {
 	d, err := find(doc, name)
 	if err != nil {
-		rm := child(doc.Root, "rm", doc.Root.Append)
+		rm := doc.Root.Ensure("rm")
 		return s.edit(definition{doc, rm.Append(xmldoc.NewElement("service", "name", name))})
 	}
 	before := string(doc.Bytes())
@@ -382,14 +375,15 @@ func (d definition) remove() (ids []string, err error) {
 	return ids, nil
 }
 
+// settings returns what the service says about itself, as rgmanager reads it.
+func (d definition) settings() resource.Service {
+	return resource.Outline(d.doc.Root).At(d.elem).Service()
+}
+
 // domain returns the failover domain of the service, or nil.
-func (d definition) domain() *xmldoc.Element {
-	for _, e := range d.rm().Child("failoverdomains").ChildrenNamed("failoverdomain") {
-		if strings.EqualFold(e.Get("name"), d.resolve(d.elem).Get("domain")) {
-			return e
-		}
-	}
-	return nil
+func (d definition) domain() *resource.Domain {
+	set := resource.Outline(d.doc.Root)
+	return set.DomainOf(set.At(d.elem))
 }
 
 // domainPrefix begins the name of a failover domain that --prefer has made.
@@ -397,12 +391,13 @@ const domainPrefix = "prefer-"
 
 // ownDomain returns the failover domain that was made for this service and serves no other, or nil.
 func (d definition) ownDomain() *xmldoc.Element {
-	domain := d.domain()
-	shares := func(other definition) bool { return other.elem != d.elem && other.domain() == domain }
-	if !strings.HasPrefix(domain.Get("name"), domainPrefix) || slices.ContainsFunc(definitions(d.doc), shares) {
+	set := resource.Outline(d.doc.Root)
+	domain := set.DomainOf(set.At(d.elem))
+	shares := func(other *resource.Node) bool { return other.Elem != d.elem && set.DomainOf(other) == domain }
+	if domain == nil || !strings.HasPrefix(domain.Name, domainPrefix) || slices.ContainsFunc(set.Tree, shares) {
 		return nil
 	}
-	return domain
+	return domain.Elem
 }
 
 func (d definition) leaveDomain() {
@@ -413,19 +408,13 @@ func (d definition) leaveDomain() {
 			d.rm().Remove(list)
 		}
 	}
-	d.elem.RemoveAttr("domain")
+	d.elem.RemoveAttr(resource.AttrDomain)
 }
 
 // preferred returns the nodes of a failover domain, the best first.
-func preferred(domain *xmldoc.Element) (names []string) {
-	nodes := domain.ChildrenNamed("failoverdomainnode")
-	if resource.Atoi(domain.Get("ordered")) != 0 {
-		slices.SortStableFunc(nodes, func(a, b *xmldoc.Element) int {
-			return resource.Atoi(a.Get("priority")) - resource.Atoi(b.Get("priority"))
-		})
-	}
-	for _, e := range nodes {
-		names = append(names, e.Get("name"))
+func preferred(domain *resource.Domain) (names []string) {
+	for _, n := range domain.Ranked() {
+		names = append(names, n.Name)
 	}
 	return names
 }
@@ -459,14 +448,18 @@ func (s *Spec) editPreferences(d definition) error {
 	if domain == nil {
 		name := d.freeName("failoverdomain", domainPrefix+d.name())
 		domain = xmldoc.NewElement("failoverdomain", "name", name, "ordered", "1")
-		for _, key := range []string{"restricted", "nofailback"} {
-			setAttrs(domain, []xmldoc.Attr{{Name: key, Value: before.Get(key)}})
+		if before != nil {
+			domain.Set("restricted", xmldoc.Flag(before.Restricted), "nofailback", xmldoc.Flag(before.NoFailback))
 		}
-		child(d.rm(), "failoverdomains", d.rm().Prepend).Append(domain)
-		d.elem.SetAttr("domain", name)
+		list := d.rm().Child("failoverdomains")
+		if list == nil {
+			list = d.rm().Prepend(xmldoc.NewElement("failoverdomains"))
+		}
+		list.Append(domain)
+		d.elem.SetAttr(resource.AttrDomain, name)
 	}
 	setAttrs(domain, s.domainAttrs)
-	if slices.Equal(preferred(domain), nodes) {
+	if slices.Equal(preferred(d.domain()), nodes) {
 		return nil
 	}
 	for _, e := range domain.Elements() {

@@ -51,12 +51,17 @@ type Resource struct {
 	Attributes map[string]string `json:"attributes"`
 }
 
-func (d definition) info() Info {
-	own, domain := d.resolve(d.elem), d.domain()
+func (d definition) info() Info { return d.infoIn(resource.Outline(d.doc.Root)) }
+
+// infoIn is info for those who have the outline of the document.
+func (d definition) infoIn(set *resource.Set) Info {
+	top := set.At(d.elem)
 	info := Info{
-		Name: shortName(d.id()), Recovery: cmp.Or(own.Get("recovery"), "restart"), Prefers: preferred(domain),
-		Only: resource.Atoi(domain.Get("restricted")) != 0, Stays: resource.Atoi(domain.Get("nofailback")) != 0,
-		Attributes: attributes(own), Resources: []Resource{},
+		Name: shortName(d.id()), Recovery: string(top.Service().Recovery), Attributes: attributes(d.resolve(d.elem)),
+		Resources: []Resource{},
+	}
+	if domain := set.DomainOf(top); domain != nil {
+		info.Prefers, info.Only, info.Stays = preferred(domain), domain.Restricted, domain.NoFailback
 	}
 	depths := map[*xmldoc.Element]int{d.elem: -1}
 	for _, use := range d.uses() {
@@ -70,8 +75,8 @@ func (d definition) info() Info {
 	return info
 }
 
-func (d definition) infoWith(st *api.Status) Info {
-	info := d.info()
+func (d definition) infoWith(set *resource.Set, st *api.Status) Info {
+	info := d.infoIn(set)
 	s := st.Summary(d.id())
 	if s == nil {
 		info.State, info.Note = "unknown", cmp.Or(st.Error, `rgmanager does not have it; see "haobox status"`)
@@ -102,9 +107,9 @@ func (o Operator) List(ctx context.Context) ([]Info, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := []Info{}
+	all, set := []Info{}, resource.Outline(doc.Root)
 	for _, d := range definitions(doc) {
-		all = append(all, d.infoWith(st))
+		all = append(all, d.infoWith(set, st))
 	}
 	return all, nil
 }
@@ -122,5 +127,5 @@ func (o Operator) Show(ctx context.Context, name string) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	return d.infoWith(st), nil
+	return d.infoWith(resource.Outline(doc.Root), st), nil
 }

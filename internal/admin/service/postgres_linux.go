@@ -151,7 +151,7 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 	if _, err := find(doc, a.id()); err == nil {
 		return fmt.Errorf("%s %w; choose another name", a.name, errExists)
 	}
-	rm := child(doc.Root, "rm", doc.Root.Append)
+	rm := doc.Root.Ensure("rm")
 	copies := definition{doc, rm.Append(xmldoc.NewElement("service", "name", a.name+copiesSuffix, "copies", "all"))}
 	server := xmldoc.NewElement("postgres", "name", copies.freeName("postgres", a.name), "data", a.data)
 	for _, p := range a.server.Params {
@@ -163,7 +163,8 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 	server.SetAttr("rebuild", "1")
 	copies.elem.Append(server)
 
-	role := definition{doc, rm.Append(xmldoc.NewElement("service", "name", a.name, "recovery", "relocate"))}
+	role := definition{doc, rm.Append(xmldoc.NewElement("service", "name", a.name))}
+	role.elem.SetAttr(resource.AttrRecovery, string(resource.RecoverRelocate))
 	if err := a.spec.edit(role); err != nil {
 		return err
 	}
@@ -175,8 +176,8 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 		e.SetAttr("__independent_subtree", "1") // Its restart needs no new promotion.
 		promote.Append(e)
 	}
-	if role.domain().Get("restricted") == "1" {
-		copies.elem.SetAttr("domain", role.elem.Get("domain"))
+	if domain := role.domain(); domain != nil && domain.Restricted {
+		copies.elem.SetAttr(resource.AttrDomain, domain.Name)
 	}
 	return nil
 }

@@ -33,9 +33,6 @@ type Spec struct {
 	domainAttrs []xmldoc.Attr
 }
 
-// Recoveries are the things that the cluster can do when a service fails.
-var Recoveries = []string{"restart", "relocate", "disable", "restart-disable", "fence"}
-
 // systemFolders must not get a file system of a service: its stop kills all who use it.
 var systemFolders = []string{"/", "/boot", "/dev", "/etc", "/proc", "/run", "/sys", "/tmp", "/usr", "/var", "/var/lib"}
 
@@ -160,14 +157,14 @@ func (s *Spec) Drop(word string) error {
 // Attribute takes "KEY=VALUE" for the service itself.
 func (s *Spec) Attribute(word string) error {
 	key, value, isPair := strings.Cut(word, "=")
-	switch {
+	switch legal := resource.Choices(key); {
 	case !isPair:
 		return fmt.Errorf("'%s' is an unexpected argument; an attribute is written like max_restarts=3", word)
 	case key == "name":
 		return fmt.Errorf("a service keeps its name; remove it, and add %s", value)
-	case key == "recovery" && value != "" && !slices.Contains(Recoveries, value):
-		return fmt.Errorf("the recovery '%s' is not one of %s%s",
-			value, strings.Join(Recoveries, ", "), suggest.Hint(value, Recoveries))
+	case legal != nil && value != "" && !slices.Contains(legal, value):
+		return fmt.Errorf("the %s '%s' is not one of %s%s",
+			key, value, strings.Join(legal, ", "), suggest.Hint(value, legal))
 	}
 	s.attrs = append(s.attrs, xmldoc.Attr{Name: key, Value: value})
 	return checkKey("service", key)
@@ -194,11 +191,7 @@ func (s *Spec) Only(on bool) { s.domainSwitch("restricted", on) }
 func (s *Spec) Stay(on bool) { s.domainSwitch("nofailback", on) }
 
 func (s *Spec) domainSwitch(name string, on bool) {
-	a := xmldoc.Attr{Name: name}
-	if on {
-		a.Value = "1"
-	}
-	s.domainAttrs = append(s.domainAttrs, a)
+	s.domainAttrs = append(s.domainAttrs, xmldoc.Attr{Name: name, Value: xmldoc.Flag(on)})
 }
 
 // ruleOf returns the rule of one of our own resource types, or nil. The nodes judge all others.

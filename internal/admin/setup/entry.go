@@ -6,7 +6,6 @@ package setup
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,44 +37,15 @@ type Entry struct {
 	FenceArgs []config.Arg `json:"fence_args,omitempty"`
 }
 
-// synonyms are the old names of the options that all fence agents share.
-var synonyms = map[string]string{
-	"port": "plug", "target": "plug", "ipaddr": "ip", "members": "ip", "login": "username", "passwd": "password",
-	"passwd_script": "password_script", "ca_file": "ssl_ca",
-}
+// canonical returns the present name of an option of a fence agent.
+func canonical(option string) string { return config.FenceOptionName("", option) }
 
-func canonical(option string) string { return cmp.Or(synonyms[option], option) }
-
-// valueOf returns the value that an agent takes for an option under any of its names: the last one.
-func valueOf(args []config.Arg, option string) (value string) {
-	for _, a := range args {
-		if canonical(a.Name) == canonical(option) {
-			value = a.Value
-		}
-	}
-	return value
-}
-
-// argsOf returns all options that the agent of a device gets, with "agent".
-func argsOf(conf *config.Config, d config.Device) []config.Arg {
-	if fd := conf.FenceDevice(d.Name); fd != nil {
-		return slices.Concat(d.Args, fd.Args)
-	}
-	return d.Args
-}
-
-func devicesOf(n *config.Node) (all []config.Device) {
-	for _, m := range n.Methods {
-		all = append(all, m.Devices...)
-	}
-	return all
-}
-
-func isZVM(agent string) bool { return strings.HasPrefix(path.Base(agent), "fence_zvm") }
+// valueOf returns the value that an agent takes for an option under any of its names.
+func valueOf(args config.FenceOptions, option string) string { return args.Get(option) }
 
 // spell returns a guest's name as the hypervisor behind an agent writes it.
 func spell(guest, agent string) string {
-	if isZVM(agent) {
+	if config.IsZVM(agent) {
 		return strings.ToUpper(guest)
 	}
 	return guest
@@ -83,8 +53,8 @@ func spell(guest, agent string) string {
 
 // GuestOf returns a node's name at its first fence device that takes one, or "".
 func GuestOf(conf *config.Config, n *config.Node) (guest string) {
-	for _, d := range devicesOf(n) {
-		guest = cmp.Or(guest, valueOf(argsOf(conf, d), "plug"))
+	for _, d := range n.Devices() {
+		guest = cmp.Or(guest, conf.FenceOptions(d).Plug())
 	}
 	return guest
 }
@@ -168,7 +138,7 @@ func AddNode(doc *xmldoc.Document, e Entry, like string) (Passwords, error) {
 	if model == nil {
 		return nil, fmt.Errorf("node %s is not in cluster %s: invite on another node", like, conf.Name)
 	}
-	if rings := len(model.Elem.ChildrenNamed("altname")); rings != len(e.AltNames) {
+	if rings := len(model.AltNames); rings != len(e.AltNames) {
 		return nil, fmt.Errorf("the nodes have %d further rings: give --altname once for each", rings)
 	}
 	node, err := e.addTo(doc, id)
@@ -203,7 +173,8 @@ func (e Entry) adapt(conf *config.Config, use *xmldoc.Element, passwords Passwor
 	}
 	use.RemoveAttr("delay")
 	args := e.FenceArgs
-	if use.Has("port") || use.Has("plug") || use.Has("target") || valueOf(shared.Args, "plug") != "" {
+	isPlug := func(a xmldoc.Attr) bool { return config.FenceOptionName(shared.Agent, a.Name) == "plug" }
+	if slices.ContainsFunc(use.Attrs, isPlug) || valueOf(shared.Args, "plug") != "" {
 		args = append(slices.Clone(args), config.Arg{Name: "port", Value: spell(e.Guest, shared.Agent)})
 	}
 	own := shared.Name + "-" + e.Name
@@ -229,20 +200,20 @@ func secretName(device string) string { return strings.ReplaceAll(device, ".", "
 // checkOwnFencing refuses a node whose fencing would switch another node off.
 func checkOwnFencing(conf *config.Config, name string) error {
 	target := func(d config.Device) (machine string) {
-		args := argsOf(conf, d)
+		args := conf.FenceOptions(d)
 		plug, ip, key := valueOf(args, "plug"), valueOf(args, "ip"), valueOf(args, "key")
 		if plug == "" && (ip+key == "" || valueOf(args, "nodename_as_plug") != "") {
 			return "" // The agent goes by the node's name.
 		}
 		return strings.ToLower(fmt.Sprintln(valueOf(args, "agent"), ip, valueOf(args, "ipport"), plug, key))
 	}
-	for _, d := range devicesOf(conf.Node(name)) {
+	for _, d := range conf.Node(name).Devices() {
 		same := func(o config.Device) bool { return target(d) != "" && target(o) == target(d) }
 		for _, n := range conf.Nodes {
-			if n.Name == name || !slices.ContainsFunc(devicesOf(&n), same) {
+			if n.Name == name || !slices.ContainsFunc(n.Devices(), same) {
 				continue
 			}
-			if guest := valueOf(argsOf(conf, d), "plug"); guest != "" {
+			if guest := conf.FenceOptions(d).Plug(); guest != "" {
 				return fmt.Errorf("guest %s is node %s: give the guest of this machine with --guest", guest, n.Name)
 			}
 			return fmt.Errorf("the fence device %s would switch node %s off: "+

@@ -69,7 +69,7 @@ func TestAddNode(t *testing.T) {
 			}
 			conf := config.Decode(doc)
 			node := conf.Node("n2")
-			d := devicesOf(node)[0]
+			d := node.Devices()[0]
 			got := strings.Join(strings.Fields(string(config.FenceArgs(d, *conf.FenceDevice(d.Name), "n2"))), " ")
 			if len(node.Unfence) > 0 {
 				got += ", and unfencing"

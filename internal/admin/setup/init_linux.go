@@ -125,10 +125,10 @@ func (m Machine) resume(ctx context.Context, p Plan, own *config.Config) (Result
 	fits := func(d config.Device) bool {
 		return !slices.ContainsFunc(wanted, func(a config.Arg) bool {
 			return a.Value != "" && !config.Password("device", a.Name) &&
-				!strings.EqualFold(valueOf(argsOf(own, d), a.Name), a.Value)
+				!strings.EqualFold(valueOf(own.FenceOptions(d), a.Name), a.Value)
 		})
 	}
-	if !slices.ContainsFunc(devicesOf(node), fits) || p.Address != "" && p.Address != node.Address {
+	if !slices.ContainsFunc(node.Devices(), fits) || p.Address != "" && p.Address != node.Address {
 		return Result{}, fmt.Errorf(`cluster %s exists, with other settings: change them with "haobox config edit", `+
 			`or begin again after "haobox destroy"`, own.Name)
 	}
@@ -154,7 +154,7 @@ func (m Machine) firstFiles(ctx context.Context, p Plan) (f Files, node string, 
 		return f, "", err
 	}
 	takesGuest := func(o edit.Param) bool { return canonical(o.Name) == "plug" && o.Required }
-	if p.givenGuest() == "" && !isZVM(p.Agent) && !slices.ContainsFunc(agent.Params, takesGuest) {
+	if p.givenGuest() == "" && !config.IsZVM(p.Agent) && !slices.ContainsFunc(agent.Params, takesGuest) {
 		e.Guest = ""
 	}
 	_, _, err = firstConf(p.Name, p.Agent, e)

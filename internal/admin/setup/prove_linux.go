@@ -25,10 +25,10 @@ func (m Machine) TryOwn(ctx context.Context, f Files, name string) error {
 		return err
 	}
 	actual := m.zvmGuest()
-	for _, d := range devicesOf(conf.Node(name)) {
-		args := argsOf(conf, d)
+	for _, d := range conf.Node(name).Devices() {
+		args := conf.FenceOptions(d)
 		guest := valueOf(args, "plug")
-		if actual != "" && isZVM(valueOf(args, "agent")) && !strings.EqualFold(guest, actual) {
+		if actual != "" && config.IsZVM(valueOf(args, "agent")) && !strings.EqualFold(guest, actual) {
 			return fmt.Errorf("z/VM runs this machine as guest %s, not as %s: leave out --guest", actual, guest)
 		}
 	}

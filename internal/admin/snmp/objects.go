@@ -10,7 +10,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/platform/agentx"
@@ -228,14 +227,12 @@ func startModes(conf *config.Config) map[string]string {
 	if conf == nil {
 		return modes
 	}
-	for kind, prefix := range map[string]string{"service": "", "vm": "vm:"} {
-		for _, e := range conf.Doc.Root.Child("rm").ChildrenNamed(kind) {
-			mode := "manual"
-			if resource.Autostart(e.Get("autostart")) {
-				mode = "automatic"
-			}
-			modes[prefix+e.Get("name")] = mode
+	for _, n := range conf.Outline().Tree {
+		mode := "manual"
+		if n.Service().Autostart {
+			mode = "automatic"
 		}
+		modes[strings.TrimPrefix(n.ID(), "service:")] = mode
 	}
 	return modes
 }

@@ -14,9 +14,9 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/util/unixhttp"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -176,8 +176,7 @@ func configuredNode(conf *config.Config, name string) string {
 
 // configuredService reports whether conf has a service or virtual machine of this name.
 func configuredService(conf *config.Config, name string) bool {
-	rm := conf.Doc.Root.Child("rm")
-	return rm != nil && slices.ContainsFunc(rm.Elements(), func(e *xmldoc.Element) bool {
-		return e.Get("name") == name || e.Name+":"+e.Get("name") == name
+	return slices.ContainsFunc(conf.Outline().Tree, func(n *resource.Node) bool {
+		return n.Resource.Name() == name || n.ID() == name
 	})
 }

@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strconv"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/channel"
@@ -144,7 +143,7 @@ func (a *activation) complete(ctx context.Context, running *config.Config, steps
 }
 
 func withVersion(doc *xmldoc.Document, version int) *config.Config {
-	doc.Root.SetAttr("config_version", strconv.Itoa(version))
+	config.SetVersion(doc, version)
 	return config.Decode(doc)
 }
 

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -76,7 +77,7 @@ func (n *Node) Send(ctx context.Context, o SendOptions) (Sent, error) {
 		}
 		hosts = slices.DeleteFunc(NodeNames(conf), func(name string) bool { return name == local })
 	}
-	fallback := o.Transport(doc.Root.Get("name"))
+	fallback := o.Transport(config.NameOf(doc))
 	checked := CheckOn(ctx, channelFirst{n.tellMembers(ctx, hosts, CheckTopic, text), fallback}, hosts, doc)
 	err = checked.Refusal()
 	if err != nil {
@@ -93,7 +94,7 @@ func (n *Node) Send(ctx context.Context, o SendOptions) (Sent, error) {
 	}
 	hosts = checked.Reached()
 	stored, errs := StoreOn(ctx, channelFirst{n.tellMembers(ctx, hosts, StoreTopic, text), fallback}, hosts, doc)
-	return Sent{doc.Root.Get("config_version"), stored}, errors.Join(append(checked.Errors, errs...)...)
+	return Sent{strconv.Itoa(config.VersionOf(doc)), stored}, errors.Join(append(checked.Errors, errs...)...)
 }
 
 // tellMembers gives a file to those hosts that are running members, this node included, and returns their

@@ -76,10 +76,9 @@ func RemoveNode(doc *xmldoc.Document, name string) error {
 // checkLastNode names the services that only this node may run.
 func checkLastNode(conf *config.Config, node *config.Node) error {
 	var services, domains []string
-	set := conf.Set(resource.Builtin())
+	set := conf.Outline()
 	for _, top := range set.Tree {
-		name, _ := top.Value("domain")
-		d := set.Domain(name)
+		d := set.DomainOf(top)
 		if d == nil || !d.Restricted {
 			continue
 		}
@@ -110,10 +109,7 @@ func LeaveDomains(doc *xmldoc.Document, node string) {
 // usersOf returns the names of the nodes that a fence device fences or unfences.
 func usersOf(conf *config.Config, device string) (nodes []string) {
 	for _, n := range conf.Nodes {
-		uses := slices.Clone(n.Unfence)
-		for _, m := range n.Methods {
-			uses = append(uses, m.Devices...)
-		}
+		uses := append(n.Devices(), n.Unfence...)
 		if slices.ContainsFunc(uses, func(d config.Device) bool { return d.Name == device }) {
 			nodes = append(nodes, n.Name)
 		}

@@ -35,12 +35,23 @@ func (s *Set) Domain(name string) *Domain {
 	return nil
 }
 
+// DomainOf returns the failover domain of a service, or nil. One that does not exist counts as none.
+func (s *Set) DomainOf(top *Node) *Domain { return s.Domain(top.Get(AttrDomain)) }
+
 // Allows reports whether the failover domain of a service lets a node run it.
 func (s *Set) Allows(top *Node, node string) bool {
-	name, _ := top.Value("domain")
-	d := s.Domain(name)
-	return d == nil || !d.Restricted ||
-		slices.ContainsFunc(d.Nodes, func(n DomainNode) bool { return strings.EqualFold(n.Name, node) })
+	d := s.DomainOf(top)
+	return d == nil || !d.Restricted || slices.ContainsFunc(d.Nodes, func(n DomainNode) bool { return n.Name == node })
+}
+
+// Ranked returns the members of a domain, the best first. d may be nil.
+func (d *Domain) Ranked() []DomainNode {
+	if d == nil {
+		return nil
+	}
+	return slices.SortedStableFunc(slices.Values(d.Nodes), func(a, b DomainNode) int {
+		return cmp.Compare(a.Priority, b.Priority)
+	})
 }
 
 // loadDomains reads the failover domains. A domain that has no name or was

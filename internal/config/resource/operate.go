@@ -147,7 +147,7 @@ type Operation struct {
 	stop   func()
 	result Result
 	// recovery is walk.recovery at the end.
-	recovery string
+	recovery Recovery
 }
 
 // BeginNode begins an operation on one resource group. Shell.Run is not used.
@@ -179,7 +179,7 @@ func (o *Operation) Next() ([]Step, bool) { return o.next() }
 func (o *Operation) Result() Result { return o.result }
 
 // Recovery returns Node.Recovery of the subtree that has made a status check fail, or "".
-func (o *Operation) Recovery() string { return o.recovery }
+func (o *Operation) Recovery() string { return string(o.recovery) }
 
 // Close ends an operation early: the remaining calls count as failed.
 func (o *Operation) Close() { o.stop() }
@@ -194,7 +194,7 @@ type walk struct {
 	// exits holds the results of the batch that has just run.
 	exits map[*Node]int
 	// recovery is set once a subtree has passed its failure to the service, past the subtrees around it.
-	recovery string
+	recovery Recovery
 }
 
 func (w *walk) note(kind Kind, text string) {

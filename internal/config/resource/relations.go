@@ -2,6 +2,7 @@ package resource
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -117,19 +118,40 @@ type Relations struct {
 }
 
 // Relations reads them from a service of the set. It leaves out what is malformed; the validator reports that.
+// n may be nil.
 func (s *Set) Relations(n *Node) Relations {
-	get := func(name string) string { v, _ := n.Value(name); return v }
-	r := Relations{Copies: n.Copies(), Depend: s.serviceList(get("depend")), After: s.serviceList(get("after"))}
-	r.Require, _ = ParseConditions(get("require"))
-	r.Prefer, _ = ParseConditions(get("prefer"))
-	r.PreferAtStart, _ = ParseConditions(get("prefer_at_start"))
-	r.Uses, _ = ParseAmounts(get("uses"))
+	r := Relations{Copies: n.Copies(), Depend: s.serviceList(n.Get("depend")), After: s.serviceList(n.Get("after"))}
+	r.Require, _ = ParseConditions(n.Get("require"))
+	r.Prefer, _ = ParseConditions(n.Get("prefer"))
+	r.PreferAtStart, _ = ParseConditions(n.Get("prefer_at_start"))
+	r.Uses, _ = ParseAmounts(n.Get("uses"))
+	if n == nil {
+		return r
+	}
 	n.All(func(x *Node) {
 		if name := x.Promotes(); name != "" {
 			r.Promotes = append(r.Promotes, name)
 		}
 	})
 	return r
+}
+
+// Naming returns the first attribute that names a service, or "". It does not look at Promotes.
+func (r Relations) Naming(service string) string {
+	names := func(c Condition) bool { return c.Service == service }
+	switch {
+	case slices.Contains(r.Depend, service):
+		return "depend"
+	case slices.Contains(r.After, service):
+		return "after"
+	case slices.ContainsFunc(r.Require, names):
+		return "require"
+	case slices.ContainsFunc(r.Prefer, names):
+		return "prefer"
+	case slices.ContainsFunc(r.PreferAtStart, names):
+		return "prefer_at_start"
+	}
+	return ""
 }
 
 // serviceList splits a list of services at its blanks, unless all of it is the name of one.
@@ -157,7 +179,7 @@ func serviceID(name string) string {
 
 // Copies returns Relations.Copies of a service.
 func (n *Node) Copies() int {
-	v, _ := n.Value("copies")
+	v := n.Get("copies")
 	if v == "all" {
 		return AllCopies
 	}
@@ -175,7 +197,7 @@ func (n *Node) Promotes() string {
 // Promotables returns the resources of a service that a <promote> acts on, in the order of a start.
 func (n *Node) Promotables() (all []*Node) {
 	n.inStartOrder(func(x *Node) {
-		if v, _ := x.Value("promotable"); x.hasAction(ActionPromote) && (v == "" || Autostart(v)) {
+		if x.hasAction(ActionPromote) && !IsNo(x.Get("promotable")) {
 			all = append(all, x)
 		}
 	})

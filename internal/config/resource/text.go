@@ -2,6 +2,7 @@ package resource
 
 import (
 	"math"
+	"strconv"
 	"strings"
 )
 
@@ -104,27 +105,24 @@ func unitSeconds(c byte) int {
 	return 0
 }
 
-// Autostart parses a service's autostart attribute. It is true unless explicitly
-// turned off.
-func Autostart(v string) bool {
-	switch strings.ToLower(v) {
-	case "", "yes", "true", "on":
+// IsYes reports whether a value switches something on: yes, y, true or on in any case, or a number other than 0.
+// rgmanager's agents take "yes" and 1, and the fs family later also on and true.
+func IsYes(v string) bool {
+	switch strings.ToLower(strings.TrimSpace(v)) {
+	case "yes", "y", "true", "on":
 		return true
 	}
 	return Atoi(v) != 0
 }
 
-// HardRecovery reports whether the node of a service is to be fenced when its stop fails.
-func (n *Node) HardRecovery() bool {
-	v, _ := n.Value("hardrecovery")
-	return v != "" && Autostart(v) // the same words mean yes
-}
-
-// Exclusive reads the attribute exclusive of a service: 0 is not exclusive, and of those that
-// are, the lower number goes first.
-func Exclusive(v string) int {
-	if strings.EqualFold(v, "yes") {
-		return 1
+// IsNo reports whether a value switches something off: no, n, false or off in any case, or 0. It is for switches that
+// are on by default.
+func IsNo(v string) bool {
+	v = strings.ToLower(strings.TrimSpace(v))
+	switch v {
+	case "no", "n", "false", "off":
+		return true
 	}
-	return max(Atoi(v), 0)
+	n, err := strconv.Atoi(v)
+	return err == nil && n == 0
 }

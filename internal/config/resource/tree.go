@@ -46,8 +46,8 @@ type Node struct {
 	// too.
 	MadeCritical bool
 	// Recovery replaces the recovery policy of the service for a failure that this subtree does not repair in place.
-	// It is in lower case, or "".
-	Recovery string
+	// It is "" if the subtree has none.
+	Recovery Recovery
 	// EnforceTimeouts is true if the agent is ended when its action's timeout is over.
 	EnforceTimeouts bool
 	// MaxFailures status failures within FailureWindow are tolerated; without
@@ -91,6 +91,15 @@ func (n *Node) Value(name string) (string, bool) {
 		return n.resolve(a)
 	}
 	return "", false
+}
+
+// Get is Value for those to whom a missing attribute is an empty one. n may be nil.
+func (n *Node) Get(name string) string {
+	if n == nil {
+		return ""
+	}
+	v, _ := n.Value(name)
+	return v
 }
 
 // resolve returns the value of an attribute of n's resource.
@@ -471,7 +480,9 @@ func (s *Set) readOccurrence(n *Node) {
 	if v, ok := n.Elem.Attr("__enforce_timeouts"); ok {
 		n.EnforceTimeouts = strings.EqualFold(v, "yes") || Atoi(v) > 0
 	}
-	n.Recovery = strings.ToLower(n.Elem.Get("__recovery"))
+	if v := n.Elem.Get("__recovery"); v != "" {
+		n.Recovery = ParseRecovery(v)
+	}
 	n.MaxFailures, n.FailureWindow = counter(n.Elem, "__max_failures", "__failure_expire_time")
 	if n.Independent {
 		n.MaxRestarts, n.RestartWindow = counter(n.Elem, "__max_restarts", "__restart_expire_time")

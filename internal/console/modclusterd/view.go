@@ -89,10 +89,7 @@ func View(f Facts) *Cluster {
 	if f.Conf == nil {
 		return &Cluster{}
 	}
-	c := &Cluster{Name: f.Conf.Name, Alias: f.Conf.Doc.Root.Get("alias"), Version: f.Conf.Version}
-	if c.Alias == "" {
-		c.Alias = c.Name
-	}
+	c := &Cluster{Name: f.Conf.Name, Alias: f.Conf.Alias, Version: f.Conf.Version}
 	st := f.Status
 	if st == nil {
 		st = &api.Status{}
@@ -116,19 +113,15 @@ func View(f Facts) *Cluster {
 		}
 	}
 	c.Quorum = f.Conf.Quorum(c.Votes)
-	if rm := f.Conf.Doc.Root.Child("rm"); rm != nil {
-		for _, e := range rm.Elements() {
-			if e.Name == "service" || e.Name == "vm" {
-				c.Services = append(c.Services, service(f.Now, st, e))
-			}
-		}
+	for _, n := range f.Conf.Outline().Tree {
+		c.Services = append(c.Services, service(f.Now, st, n))
 	}
 	return c
 }
 
-func service(now time.Time, st *api.Status, e *xmldoc.Element) Service {
-	s := Service{Name: e.Get("name"), VM: e.Name == "vm", Autostart: resource.Autostart(e.Get("autostart"))}
-	x := st.Summary(e.Name + ":" + s.Name)
+func service(now time.Time, st *api.Status, n *resource.Node) Service {
+	s := Service{Name: n.Resource.Name(), VM: n.Resource.Rule.Type == "vm", Autostart: n.Service().Autostart}
+	x := st.Summary(n.ID())
 	if x == nil {
 		return s
 	}

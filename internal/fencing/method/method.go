@@ -71,9 +71,6 @@ const (
 // for off and for on.
 const DefaultAgentLimit = 5 * time.Minute
 
-// maxAgentLimit is the most that agent_limit may say.
-const maxAgentLimit = time.Hour
-
 // ErrSelf means that a node was asked to fence itself. Nobody would be left to see the result.
 var ErrSelf = errors.New("a node does not fence itself")
 
@@ -376,8 +373,7 @@ func (r *Run) statusSteps(m int, devices []config.Device) (g []step) {
 // HasStatus reports whether a device can be asked for the status. fence_kdump(8) has no
 // such action: it only waits for a node that writes a dump.
 func HasStatus(conf *config.Config, d config.Device) bool {
-	fd := conf.FenceDevice(d.Name)
-	return fd == nil || path.Base(fd.Agent) != "fence_kdump"
+	return conf.Agent(d) != "fence_kdump"
 }
 
 // methodNamed returns the first method of a name. fenced(8) looks methods up in this way.
@@ -412,7 +408,7 @@ func (r *Run) powerSteps(m int, devices []config.Device) []step {
 		if OnlyAsks(r.action(d)) {
 			o.code = api.CodeConfigArgs
 		}
-		verify := r.attr(d, "verify") == "1"
+		verify := r.conf.FenceOptions(d).Verify()
 		switch {
 		case r.reboots(d) && (offDevices > 1 || verify || r.opt.Early):
 			o.action = "off"
@@ -448,8 +444,7 @@ func (r *Run) cutsOff(d config.Device) bool {
 // asksHost reports whether a device only knows the partition of a node's z/VM system. Its "off" is a proof, but its
 // "on" says nothing about the node.
 func (r *Run) asksHost(d config.Device) bool {
-	fd := r.conf.FenceDevice(d.Name)
-	return fd != nil && path.Base(fd.Agent) == config.AgentHostLPAR
+	return r.conf.Agent(d) == config.AgentHostLPAR
 }
 
 // Off returns the result as soon as it is certain: the node is off, and the run
@@ -511,38 +506,8 @@ func Builtin(agent string) bool {
 	return path.Base(agent) == config.AgentQdisk
 }
 
-// action is the configured action in effect: agents take the last of several.
-func (r *Run) action(d config.Device) string {
-	last := ""
-	take := func(args []config.Arg) {
-		for _, a := range args {
-			if a.Name == "action" || a.Name == "option" {
-				last = strings.ToLower(strings.TrimSpace(a.Value))
-			}
-		}
-	}
-	take(d.Args)
-	if fd := r.conf.FenceDevice(d.Name); fd != nil {
-		take(fd.Args)
-	}
-	return last
-}
-
-// attr is an attribute of ours: of the device, else of the fence device.
-func (r *Run) attr(d config.Device, name string) string {
-	lists := [][]config.Arg{d.Args}
-	if fd := r.conf.FenceDevice(d.Name); fd != nil {
-		lists = append(lists, fd.Args)
-	}
-	for _, l := range lists {
-		for _, a := range l {
-			if a.Name == name {
-				return a.Value
-			}
-		}
-	}
-	return ""
-}
+// action is the configured action in effect.
+func (r *Run) action(d config.Device) string { return r.conf.FenceOptions(d).Action() }
 
 // configFault returns why a device cannot be used, or 0.
 func (r *Run) configFault(d config.Device) api.FenceCode {
@@ -727,7 +692,7 @@ func (r *Run) proceed(now time.Time) []Action {
 		r.id++
 		s := Start{
 			ID: r.id, Victim: r.victim, Agent: fd.Agent, Stdin: agentInput(o.dev, fd, r.victim, o.action),
-			Limit: r.limit(o.dev),
+			Limit: Limit(r.conf, o.dev, r.opt.AgentLimit),
 		}
 		if Builtin(fd.Agent) {
 			s.Stdin = append(r.builtinDefaults(o), s.Stdin...)
@@ -768,17 +733,17 @@ func (r *Run) skipUnusable(now time.Time, o step) []Action {
 	return r.failMethod(now)
 }
 
-func (r *Run) limit(d config.Device) time.Duration {
-	if n, err := strconv.Atoi(r.attr(d, "agent_limit")); err == nil && n > 0 {
-		return min(time.Duration(n)*time.Second, maxAgentLimit)
+// Limit returns after how long the agent of a device is ended. usual is the limit for a device that needs no other.
+func Limit(conf *config.Config, d config.Device, usual time.Duration) time.Duration {
+	switch own := conf.FenceOptions(d).AgentLimit(); {
+	case own > 0:
+		return own
+	case conf.Agent(d) == config.AgentQdisk && conf.Quorumd != nil:
+		return max(usual, config.QdiskFenceLimit(conf.Quorumd.WatchdogTimeout))
+	case conf.Agent(d) == config.AgentSBD:
+		return config.MaxAgentLimit // The agent has its limits from the disks.
 	}
-	if fd, q := r.conf.FenceDevice(d.Name), r.conf.Quorumd; q != nil && path.Base(fd.Agent) == config.AgentQdisk {
-		return max(r.opt.AgentLimit, config.QdiskFenceLimit(q.WatchdogTimeout))
-	}
-	if path.Base(r.conf.FenceDevice(d.Name).Agent) == config.AgentSBD {
-		return maxAgentLimit // The agent has its limits from the disks.
-	}
-	return r.opt.AgentLimit
+	return usual
 }
 
 // addEntry keeps an entry.

@@ -230,21 +230,6 @@ func TestNewCall_ReadsTheEnvironment(t *testing.T) {
 	}
 }
 
-func TestYes(t *testing.T) {
-	t.Parallel()
-	for v, want := range map[string]bool{
-		"1": true, "yes": true, "YES": true, "true": true, "on": true, "2": true,
-		"0": false, "no": false, "": false, "off": false, "maybe": false,
-	} {
-		if IsYes(v) != want {
-			t.Errorf("Yes(%q) is %v", v, !want)
-		}
-		if no := !want && v != "" && v != "maybe"; IsNo(v) != no {
-			t.Errorf("No(%q) is %v", v, !no)
-		}
-	}
-}
-
 func TestLog_Dialects(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

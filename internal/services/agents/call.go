@@ -108,32 +108,8 @@ func alphanumeric(s, extra string) bool {
 	})
 }
 
-// Bool reads a switch: yes, true, on and numbers but 0 are true, in any case
-// (rgmanager's agents take "yes" and 1; the fs family later also on and true).
-func (c *Call) Bool(name string) bool { return IsYes(c.Param(name)) }
-
-// IsYes reports whether a value switches something on: yes, true, on, or a number other than 0.
-func IsYes(v string) bool {
-	v = strings.ToLower(strings.TrimSpace(v))
-	switch v {
-	case "yes", "y", "true", "on":
-		return true
-	}
-	n, err := strconv.Atoi(v)
-	return err == nil && n != 0
-}
-
-// IsNo reports whether a value switches something off: no, false, off or 0, in any case.
-// It is for switches that are on by default.
-func IsNo(v string) bool {
-	v = strings.ToLower(strings.TrimSpace(v))
-	switch v {
-	case "no", "n", "false", "off":
-		return true
-	}
-	n, err := strconv.Atoi(v)
-	return err == nil && n == 0
-}
+// Bool reads a switch, as resource.IsYes does.
+func (c *Call) Bool(name string) bool { return resource.IsYes(c.Param(name)) }
 
 // Seconds reads a number of seconds, or returns def if none is given.
 func (c *Call) Seconds(name string, def time.Duration) (time.Duration, error) {

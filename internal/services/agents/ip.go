@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -154,7 +155,7 @@ func parseAddress(c *Call) (address, error) {
 }
 
 // monitorLink reports whether the interface must have a link.
-func monitorLink(c *Call) bool { return !IsNo(c.Param("monitor_link")) }
+func monitorLink(c *Call) bool { return !resource.IsNo(c.Param("monitor_link")) }
 
 func (ip *ipAgent) validate(_ context.Context, c *Call) error {
 	if _, err := parseAddress(c); err != nil {
@@ -251,7 +252,7 @@ func awaitInterface(
 	return n, l, p, err
 }
 
-func checkDuplicate(c *Call) bool { return IsYes(cmp.Or(c.Param("check_duplicate"), "yes")) }
+func checkDuplicate(c *Call) bool { return resource.IsYes(cmp.Or(c.Param("check_duplicate"), "yes")) }
 
 // announceAddress announces the address, now and, without waiting for it, again.
 func (ip *ipAgent) announceAddress(

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -251,7 +252,7 @@ func (n nfsClient) status(ctx context.Context, c *Call) error {
 }
 
 func (n nfsClient) recover(ctx context.Context, c *Call) error {
-	if IsNo(c.Param("allow_recover")) {
+	if resource.IsNo(c.Param("allow_recover")) {
 		return Fail(Generic, "nfsclient:%s: recovery in place is not allowed (allow_recover)", c.Name)
 	}
 	if err := n.stop(ctx, c); err != nil {

@@ -118,7 +118,7 @@ func (o *ocf) validate(ctx context.Context, c *Call) error {
 	if err := checkOCFAgent(c); err != nil {
 		return err
 	}
-	if c.Action == "validate-all" && !IsNo(c.Param("validate")) {
+	if c.Action == "validate-all" && !resource.IsNo(c.Param("validate")) {
 		return o.run(ctx, c, "validate-all")
 	}
 	return nil
@@ -166,7 +166,7 @@ func (o *ocf) environ(c *Call, a resource.OCFAgent, word string) []string {
 	}
 	for _, p := range c.Params {
 		ours := c.rule != nil && c.rule.Param(p.Name) != nil
-		if !ours && (!IsNo(c.Param("promotable")) || !isAboutRoles(p.Name)) {
+		if !ours && (!resource.IsNo(c.Param("promotable")) || !isAboutRoles(p.Name)) {
 			env = append(env, "OCF_RESKEY_"+strings.TrimPrefix(p.Name, resource.OCFPrefix)+"="+p.Value)
 		}
 	}

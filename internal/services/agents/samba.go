@@ -7,6 +7,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -241,7 +242,7 @@ func sambaGlobal(text, param, def string) string {
 	return last
 }
 
-func noNetBIOS(text string) bool { return IsYes(sambaGlobal(text, "disablenetbios", "no")) }
+func noNetBIOS(text string) bool { return resource.IsYes(sambaGlobal(text, "disablenetbios", "no")) }
 
 // sambaConf is the given configuration without its own interfaces and pid
 // folder, and with those of the resource in a global section at its end, where

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -88,7 +89,7 @@ func (v vm) findGuest(ctx context.Context, c *Call) (*guest, error) {
 
 // checkParameters checks those that a stop does not need.
 func (v vm) checkParameters(c *Call) error {
-	if u := c.Param("use_virsh"); u != "" && !IsYes(u) {
+	if u := c.Param("use_virsh"); u != "" && !resource.IsYes(u) {
 		return Fail(BadArguments, "%s: use_virsh is %q, but the xm command of Xen is gone and only virsh is supported",
 			c.Instance(), u)
 	}

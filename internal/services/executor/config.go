@@ -74,8 +74,7 @@ func (c *Core) warnDomains(p *state.Policy) {
 func (c *Core) setTree(set *resource.Set) {
 	c.conf.tree = make(map[string]*resource.Node, len(set.Tree))
 	for _, n := range set.Tree {
-		domain, _ := n.Value("domain")
-		if n.Copies() == 0 || c.conf.policy.Domain(domain).Allows(c.self.Node) {
+		if n.Copies() == 0 || c.conf.policy.Domain(n.Service().Domain).Allows(c.self.Node) {
 			c.conf.tree[c.nameHere(n)] = n
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // stop.
 func (c *Core) wantsFencing(l *localService) bool {
 	n := c.conf.tree[l.name]
-	return n != nil && n.HardRecovery() && c.mayBeFenced()
+	return n != nil && n.Service().HardRecovery && c.mayBeFenced()
 }
 
 // mayBeFenced reports whether the others have a fence method for this node, and quorum without it.

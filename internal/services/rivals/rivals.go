@@ -89,7 +89,7 @@ func Claims(set *resource.Set, node string) (out []Claim) {
 }
 
 func claim(n *resource.Node) Claim {
-	value := func(name string) string { v, _ := n.Value(name); return v }
+	value := n.Get
 	c := Claim{Resource: n.ID(), Units: serverUnits[n.Resource.Rule.Type]}
 	switch n.Resource.Rule.Type {
 	case "systemd":
@@ -114,7 +114,7 @@ func claim(n *resource.Node) Claim {
 	case "fs":
 		c.Point, c.Device = value("mountpoint"), value("device")
 	case "netfs":
-		if !agents.IsYes(value("no_unmount")) {
+		if !resource.IsYes(value("no_unmount")) {
 			c.Point = value("mountpoint")
 		}
 	}

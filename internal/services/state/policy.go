@@ -2,6 +2,7 @@ package state
 
 import (
 	"hash/fnv"
+	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -21,23 +22,16 @@ const (
 	recoverFence
 )
 
-func (r recovery) String() string {
-	return [...]string{"restart", "relocate", "disable", "restart-disable", "fence"}[min(r, recoverFence)]
+// recoveries has the policies by their numbers, which are on the wire.
+var recoveries = []resource.Recovery{
+	recoverRestart: resource.RecoverRestart, recoverRelocate: resource.RecoverRelocate,
+	recoverDisable: resource.RecoverDisable, recoverRestartDisable: resource.RecoverRestartDisable,
+	recoverFence: resource.RecoverFence,
 }
 
-func parseRecovery(s string) recovery {
-	switch strings.ToLower(s) {
-	case "relocate":
-		return recoverRelocate
-	case "disable":
-		return recoverDisable
-	case "restart-disable":
-		return recoverRestartDisable
-	case "fence":
-		return recoverFence
-	}
-	return recoverRestart
-}
+func (r recovery) String() string { return string(recoveries[min(r, recoverFence)]) }
+
+func recoveryOf(r resource.Recovery) recovery { return recovery(slices.Index(recoveries, r)) }
 
 // ServicePolicy is what decisions need to know of a service. Each field comes from the attribute of the same name.
 type ServicePolicy struct {
@@ -74,7 +68,7 @@ func (p *ServicePolicy) FencesOnFailure(own string) bool { return p.recovery(own
 // recovery returns the policy for a failure of a resource that has the policy own, which may be "".
 func (p *ServicePolicy) recovery(own string) recovery {
 	if own != "" {
-		return parseRecovery(own)
+		return recoveryOf(resource.ParseRecovery(own))
 	}
 	return p.Recovery
 }
@@ -154,17 +148,14 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 		trees[n.ID()] = n
 	}
 	for _, n := range set.Tree {
-		get := func(name string) string { v, _ := n.Value(name); return v }
+		own := n.Service()
 		s := ServicePolicy{
-			Name: n.ID(), Autostart: resource.Autostart(get("autostart")), Recovery: parseRecovery(get("recovery")),
-			DependSoft:    strings.EqualFold(get("depend_mode"), "soft"),
-			MaxRestarts:   max(resource.Atoi(get("max_restarts")), 0),
-			RestartExpire: resource.ParseTime(get("restart_expire_time")),
-			Priority:      resource.Atoi(get("priority")), Exclusive: resource.Exclusive(get("exclusive")),
-			Domain:    get("domain"),
+			Name: n.ID(), Autostart: own.Autostart, Recovery: recoveryOf(own.Recovery), Domain: own.Domain,
+			DependSoft: own.DependMode == resource.DependSoft, Priority: own.Priority, Exclusive: own.Exclusive,
+			MaxRestarts: own.MaxRestarts, RestartExpire: own.RestartExpire,
 			Migratory: !n.HasChildren() && n.Resource.Rule.HasAction("migrate"),
 		}
-		s.Ordered, s.StopsOnStandby = strings.EqualFold(get("depend_mode"), "ordered"), get("on_standby") == "stop"
+		s.Ordered, s.StopsOnStandby = own.DependMode == resource.DependOrdered, own.StopsOnStandby
 		n.All(func(x *resource.Node) { s.OwnRestarts = max(s.OwnRestarts, x.MaxRestarts) })
 		s.relate(n, set.Relations(n), trees)
 		for _, x := range p.expand(s) {

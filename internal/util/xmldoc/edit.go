@@ -19,7 +19,7 @@ func NewElement(name string, attrs ...string) *Element {
 // that document: pass a Clone of an element that others use.
 func New(name string, root *Element) *Document {
 	d := &Document{Name: name, Root: root, lines: []int{0}, nodes: []Node{
-		{Kind: KindOther, Raw: `<?xml version="1.0"?>`},
+		{Kind: KindOther, Raw: declaration},
 		text("\n"),
 		{Kind: KindElement, Element: root},
 		text("\n"),
@@ -48,6 +48,30 @@ func (e *Element) SetAttr(name, value string) {
 		lead = e.Attrs[n-1].lead
 	}
 	e.Attrs = append(e.Attrs, Attr{Name: name, Value: value, off: -1, lead: lead})
+}
+
+// Set takes names and values in turn, and sets those attributes whose value is not "".
+func (e *Element) Set(attrs ...string) {
+	for pair := range slices.Chunk(attrs, 2) {
+		if pair[1] != "" {
+			e.SetAttr(pair[0], pair[1])
+		}
+	}
+}
+
+// Flag returns "1", or for false the empty value that Set leaves out.
+func Flag(on bool) string {
+	if on {
+		return "1"
+	}
+	return ""
+}
+
+// Add appends a new child and returns it. attrs are as for Set.
+func (e *Element) Add(name string, attrs ...string) *Element {
+	c := e.Append(NewElement(name))
+	c.Set(attrs...)
+	return c
 }
 
 // RemoveAttr removes the attribute name and reports whether it was there.

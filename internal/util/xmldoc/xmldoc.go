@@ -109,6 +109,9 @@ type Attr struct {
 	lead        string // that white space
 }
 
+// text returns the attribute as a start tag has it.
+func (a Attr) text() string { return a.Name + `="` + Escape(a.Value) + `"` }
+
 // Element is an element with its content. Attr, Get, Has, Elements, Child,
 // ChildrenNamed and the positions treat nil as an empty element, so that calls
 // can be chained.
@@ -117,6 +120,8 @@ type Element struct {
 	Attrs  []Attr
 	Nodes  []Node
 	Parent *Element
+	// Note is a comment that Layout.Write puts above the element. Parse leaves it empty.
+	Note string
 
 	doc    *Document
 	off    int    // of '<', -1 if added
@@ -211,7 +216,7 @@ func (e *Element) write(b *strings.Builder) {
 			b.WriteString(a.raw)
 			continue
 		}
-		b.WriteString(cmp.Or(a.lead, " ") + a.Name + `="` + Escape(a.Value) + `"`)
+		b.WriteString(cmp.Or(a.lead, " ") + a.text())
 	}
 	b.WriteString(e.tail)
 	if len(e.Nodes) == 0 && e.endRaw == "" {

@@ -61,15 +61,15 @@ func (p Plan) settings(conf *config.Config, at time.Time) state.SavedSettings {
 	for _, node := range p.Standby {
 		add(state.SettingStandby, node)
 	}
-	for _, service := range conf.Doc.Root.Child("rm").ChildrenNamed("service") {
-		name, what := "service:"+service.Get("name"), state.SettingFrozen
+	for _, service := range conf.Outline().Tree {
+		name, what := service.ID(), state.SettingFrozen
 		if !slices.Contains(p.Frozen, name) {
-			if service.Get("autostart") != "0" {
+			if service.Service().Autostart {
 				continue
 			}
 			what = state.SettingDisabled // Otherwise it would wait for the arming, which disables it.
 		}
-		if !service.Has("copies") {
+		if service.Copies() == 0 {
 			add(what, name)
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // defaultTimeout is that of an operation without one (Pacemaker Explained, "Operation Properties").
@@ -47,20 +48,20 @@ func (m *importer) agent(a resource.OCFAgent) *resource.Rule {
 }
 
 // writeItem writes an item and those inside it. whole says that this is all of its service.
-func (m *importer) writeItem(parent *tag, x *item, whole bool) {
-	var t *tag
+func (m *importer) writeItem(parent *xmldoc.Element, x *item, whole bool) {
+	var t *xmldoc.Element
 	if x.role {
-		t = parent.add("promote", "service", m.members(x.res)[0].service.name)
+		t = parent.Add("promote", "service", m.members(x.res)[0].service.name)
 		// Each check of the role runs the agent once more, which Pacemaker does not.
-		t.add("action", "name", "status", "interval", "3600").comment = "The copy's check notices a lost role."
+		t.Add("action", "name", "status", "interval", "3600").Note = "The copy's check notices a lost role."
 	} else {
 		t = m.primitive(parent, x)
 		m.subtree(t, x, whole)
-		m.same(x.res.Elem, "<%s> in service %s", t.name, x.service.name)
+		m.same(x.res.Elem, "<%s> in service %s", t.Name, x.service.name)
 		if top := x.res.Top(); top != x.res && m.members(top)[0] == x {
 			m.same(top.Elem, "service %s", x.service.name)
 		}
-		m.result.Members[x.res.ID] = Member{x.service.id(), t.name + ":" + cmp.Or(t.get("name"), t.get("address"))}
+		m.result.Members[x.res.ID] = Member{x.service.id(), t.Name + ":" + cmp.Or(t.Get("name"), t.Get("address"))}
 	}
 	for _, child := range x.children {
 		m.writeItem(t, child, false)
@@ -68,8 +69,8 @@ func (m *importer) writeItem(parent *tag, x *item, whole bool) {
 }
 
 // primitive writes the agent of an item with its parameters and operations.
-func (m *importer) primitive(parent *tag, x *item) *tag {
-	r, t := x.res, parent.add("ocf")
+func (m *importer) primitive(parent *xmldoc.Element, x *item) *xmldoc.Element {
+	r, t := x.res, parent.Add("ocf")
 	params := m.effective(r.Params)
 	for _, v := range params {
 		m.kept(v.Elem)
@@ -79,22 +80,22 @@ func (m *importer) primitive(parent *tag, x *item) *tag {
 	}
 	switch {
 	case r.Class == "lsb":
-		t.name = "script"
-		t.set("name", r.ID, "file", path.Join("/etc/init.d", r.Type))
+		t.Name = "script"
+		t.Set("name", r.ID, "file", path.Join("/etc/init.d", r.Type))
 		if path.IsAbs(r.Type) {
-			t.set("file", r.Type)
+			t.Set("file", r.Type)
 		}
 	case r.Class != "ocf":
-		t.name = "systemd"
-		t.set("name", r.ID, "unit", unitName(r.Type), "start_timeout", m.timeout(r, "start"),
+		t.Name = "systemd"
+		t.Set("name", r.ID, "unit", unitName(r.Type), "start_timeout", m.timeout(r, "start"),
 			"stop_timeout", m.timeout(r, "stop"))
 	case r.Provider == "haobox" && builtin().Find(r.Type) != nil:
-		t.name = r.Type
+		t.Name = r.Type
 		if builtin().Find(r.Type).Param("name") != nil {
-			t.set("name", r.ID)
+			t.Set("name", r.ID)
 		}
 		for _, v := range params {
-			t.set(v.Name, v.Value)
+			t.Set(v.Name, v.Value)
 		}
 	case !m.opt.Native || r.Top().Numbered || !m.native(t, x):
 		m.ocf(t, r, params)
@@ -116,10 +117,10 @@ func unitName(name string) string {
 }
 
 // ocf writes an OCF agent. A parameter gets resource.OCFPrefix if <ocf> would take it for its own, or refuse it.
-func (m *importer) ocf(t *tag, r *cib.Resource, params cib.Values) {
-	t.set("name", r.ID, "agent", r.Provider+":"+r.Type)
+func (m *importer) ocf(t *xmldoc.Element, r *cib.Resource, params cib.Values) {
+	t.Set("name", r.ID, "agent", r.Provider+":"+r.Type)
 	var agent *resource.Rule
-	if a, ok := resource.ParseOCFAgent(t.get("agent")); ok {
+	if a, ok := resource.ParseOCFAgent(t.Get("agent")); ok {
 		agent = m.agent(a)
 	}
 	for _, v := range params {
@@ -136,7 +137,7 @@ func (m *importer) ocf(t *tag, r *cib.Resource, params cib.Values) {
 		case v.Value == "":
 			m.differs(v.Elem, "left out, because it is empty")
 		default:
-			t.set(name, v.Value)
+			t.Set(name, v.Value)
 		}
 	}
 }
@@ -172,19 +173,19 @@ func (m *importer) timeout(r *cib.Resource, name string) string {
 }
 
 // operations writes the timeouts and the interval. A resource has one check, so the most frequent one counts.
-func (m *importer) operations(t *tag, x *item) {
+func (m *importer) operations(t *xmldoc.Element, x *item) {
 	r := x.res
-	if t.name != "systemd" {
-		t.set("__enforce_timeouts", "1")
+	if t.Name != "systemd" {
+		t.Set("__enforce_timeouts", "1")
 		names := []string{"start", "stop"}
-		if r.Top().Promotable && t.name == "ocf" {
+		if r.Top().Promotable && t.Name == "ocf" {
 			names = append(names, "promote", "demote")
 		}
-		if x.copies != "" && r.Meta.Bool("notify", false) && t.name == "ocf" {
+		if x.copies != "" && r.Meta.Bool("notify", false) && t.Name == "ocf" {
 			names = append(names, "notify")
 		}
 		for _, name := range names {
-			t.add("action", "name", name, "timeout", m.timeout(r, name))
+			t.Add("action", "name", name, "timeout", m.timeout(r, name))
 		}
 	}
 	monitors, interval := r.Monitors(), time.Duration(0)
@@ -194,14 +195,14 @@ func (m *importer) operations(t *tag, x *item) {
 		byInterval := func(a, b cib.Op) int { return cmp.Compare(a.Interval, b.Interval) }
 		interval = slices.MinFunc(monitors, byInterval).Interval
 	}
-	t.add("action", "name", "status", "interval", formatSeconds(interval), "timeout", m.timeout(r, "monitor"))
+	t.Add("action", "name", "status", "interval", formatSeconds(interval), "timeout", m.timeout(r, "monitor"))
 	for _, o := range r.Ops {
 		m.operation(t, x, o, interval)
 	}
 }
 
 // operation accounts for one operation. interval is that of the check of the resource.
-func (m *importer) operation(t *tag, x *item, o cib.Op, interval time.Duration) {
+func (m *importer) operation(t *xmldoc.Element, x *item, o cib.Op, interval time.Duration) {
 	m.kept(o.Elem)
 	switch checks := slices.ContainsFunc(x.res.Monitors(), func(y cib.Op) bool { return y.Elem == o.Elem }); {
 	case checks && o.Interval != interval:
@@ -220,13 +221,13 @@ func (m *importer) operation(t *tag, x *item, o cib.Op, interval time.Duration) 
 		}
 	}
 	for _, v := range m.effective(o.Params) {
-		if v.Name != "OCF_CHECK_LEVEL" || o.Name != "monitor" || t.name != "ocf" {
+		if v.Name != "OCF_CHECK_LEVEL" || o.Name != "monitor" || t.Name != "ocf" {
 			m.differs(v.Elem, "left out: all actions have the same parameters")
 			continue
 		}
 		m.kept(v.Elem)
-		if cib.Score(v.Value) > cib.Score(t.get("check_level")) {
-			t.set("check_level", v.Value)
+		if cib.Score(v.Value) > cib.Score(t.Get("check_level")) {
+			t.Set("check_level", v.Value)
 		}
 	}
 }
@@ -238,7 +239,7 @@ var alternativeAgents = map[string]string{
 }
 
 // native writes one of haobox's own agents if that can take all parameters of a primitive, and reports whether it did.
-func (m *importer) native(t *tag, x *item) bool {
+func (m *importer) native(t *xmldoc.Element, x *item) bool {
 	r := x.res
 	get := r.Params.Get
 	only := func(names ...string) bool {
@@ -248,31 +249,38 @@ func (m *importer) native(t *tag, x *item) bool {
 	length := get("cidr_netmask")
 	switch {
 	case r.Type == "IPaddr2" && x.copies == "" && only("ip", "cidr_netmask", "nic") && !strings.Contains(length, "."):
-		t.name = "ip"
-		t.set("address", strings.TrimSuffix(get("ip")+"/"+length, "/"), "prefer_interface", get("nic"))
-		t.comment = describe(r.Elem)
+		t.Name = "ip"
+		t.Set("address", strings.TrimSuffix(get("ip")+"/"+length, "/"), "prefer_interface", get("nic"))
+		t.Note = describe(r.Elem)
 	case r.Type == "Filesystem" && only("device", "directory", "fstype", "options", "force_unmount"):
 		device := strings.NewReplacer("-U ", "UUID=", "-L ", "LABEL=").Replace(get("device"))
 		host, export, remote := strings.Cut(device, ":/")
-		t.name = cmp.Or(map[string]string{"gfs2": "clusterfs", "nfs": "netfs", "nfs4": "netfs"}[get("fstype")], "fs")
-		if remote != (t.name == "netfs") || t.name == "fs" && (x.copies != "" || strings.HasPrefix(device, "//")) {
-			t.name = "ocf"
+		t.Name = cmp.Or(map[string]string{"gfs2": "clusterfs", "nfs": "netfs", "nfs4": "netfs"}[get("fstype")], "fs")
+		if remote != (t.Name == "netfs") || t.Name == "fs" && (x.copies != "" || strings.HasPrefix(device, "//")) {
+			t.Name = "ocf"
 			return false
 		}
-		t.set("name", r.ID)
+		t.Set("name", r.ID)
 		if remote {
-			t.set("host", host, "export", "/"+export)
+			t.Set("host", host, "export", "/"+export)
 		} else {
-			t.set("device", device)
+			t.Set("device", device)
 		}
-		t.set("mountpoint", get("directory"), "fstype", get("fstype"), "options", get("options"),
-			"force_unmount", flag(r.Params.Bool("force_unmount", true)))
+		t.Set("mountpoint", get("directory"), "fstype", get("fstype"), "options", get("options"),
+			"force_unmount", xmldoc.Flag(r.Params.Bool("force_unmount", true)))
 	default:
 		if own := alternativeAgents[r.Type]; own != "" {
-			t.comment = "<" + own + "> does this job, too, but is set up differently: see " + own + ".sh(8)."
+			t.Note = "<" + own + "> does this job, too, but is set up differently: see " + own + ".sh(8)."
 		}
 		return false
 	}
-	m.differs(r.Elem, "haobox's own <%s> runs instead of %s", t.name, r.Type)
+	m.differs(r.Elem, "haobox's own <%s> runs instead of %s", t.Name, r.Type)
 	return true
+}
+
+// isName reports whether a text can be the name of an attribute.
+func isName(text string) bool {
+	const letters = "abcdefghijklmnopqrstuvwxyz_"
+	text = strings.ToLower(text)
+	return text != "" && strings.Contains(letters, text[:1]) && strings.Trim(text, letters+"0123456789-.") == ""
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // habit is a setting for which cluster.conf has no word.
@@ -71,12 +72,12 @@ var properties = func() map[string]habit {
 }()
 
 // cluster returns the root element, with the nodes.
-func (m *importer) cluster() *tag {
+func (m *importer) cluster() *xmldoc.Element {
 	id := corosyncconf.IdentityOf(m.opt.Corosync)
-	root := &tag{name: "cluster"}
-	root.set("name", cmp.Or(id.Cluster, m.Properties.Get("cluster-name"), "cluster"), "config_version", "1")
-	if name := []rune(root.get("name")); len(name) > config.MaxClusterName {
-		root.set("name", string(name[:config.MaxClusterName]))
+	root := xmldoc.NewElement("cluster")
+	root.Set("name", cmp.Or(id.Cluster, m.Properties.Get("cluster-name"), "cluster"), "config_version", "1")
+	if name := []rune(root.Get("name")); len(name) > config.MaxClusterName {
+		root.Set("name", string(name[:config.MaxClusterName]))
 		m.addRow(Row{Verdict: Refused, What: "the name of the cluster", Text: fmt.Sprintf("it has more than %d "+
 			"characters: shorten it, which needs a restart of corosync on all nodes", config.MaxClusterName)})
 	}
@@ -90,22 +91,22 @@ func (m *importer) cluster() *tag {
 	m.corosync(root)
 	for _, v := range m.effective(m.Properties) {
 		if v.Name == "priority-fencing-delay" && cib.Score(v.Value) > 0 {
-			root.add("fence_daemon", "fence_race", "services", "fence_race_delay", seconds(v.Value))
+			root.Add("fence_daemon", "fence_race", "services", "fence_race_delay", seconds(v.Value))
 			m.differs(v.Elem, "the side with more services fences first, whatever their priority")
 		} else if !m.sbdProperty(v) && !m.account(properties, v) && !slices.Contains(m.ResourceDefaults, v) {
 			m.differs(v.Elem, `left out: if an agent reads it, set it with "haobox attribute set"`)
 		}
 	}
-	list := root.add("clusternodes")
+	list := root.Add("clusternodes")
 	numbered := !slices.ContainsFunc(m.nodes, func(n *cib.Node) bool {
 		number, err := strconv.ParseInt(n.ID, 10, 32)
 		return err != nil || number < 1
 	})
 	for i, n := range m.nodes {
-		t := list.add("clusternode", "name", n.Name, "nodeid", n.ID)
+		t := list.Add("clusternode", "name", n.Name, "nodeid", n.ID)
 		m.same(n.Elem, "<clusternode>")
 		if !numbered && m.opt.Corosync == nil {
-			t.set("nodeid", strconv.Itoa(i+1))
+			t.Set("nodeid", strconv.Itoa(i+1))
 			m.differs(n.Elem, "its nodeid is now %d", i+1)
 		}
 		m.links(t, n, id)
@@ -129,7 +130,7 @@ func isEntryOf(x corosyncconf.Node, n *cib.Node) bool {
 }
 
 // links gives a node the number and the addresses that corosync.conf has for it.
-func (m *importer) links(t *tag, n *cib.Node, id corosyncconf.Identity) {
+func (m *importer) links(t *xmldoc.Element, n *cib.Node, id corosyncconf.Identity) {
 	i := slices.IndexFunc(id.Nodes, func(x corosyncconf.Node) bool { return isEntryOf(x, n) })
 	if i < 0 {
 		if m.opt.Corosync != nil {
@@ -138,14 +139,14 @@ func (m *importer) links(t *tag, n *cib.Node, id corosyncconf.Identity) {
 		return
 	}
 	if id.Nodes[i].ID > 0 {
-		t.set("nodeid", strconv.Itoa(id.Nodes[i].ID))
+		t.Set("nodeid", strconv.Itoa(id.Nodes[i].ID))
 	}
 	for k, link := range id.Nodes[i].Links {
 		switch _, err := netip.ParseAddr(link); {
 		case k > 0 && link != "":
-			t.add("altname", "name", link)
+			t.Add("altname", "name", link)
 		case err == nil:
-			t.set("address", link)
+			t.Set("address", link)
 		case link != n.Name:
 			m.differs(n.Elem, "corosync reaches it as %s: put the address of that name into its address", link)
 		}
@@ -153,7 +154,7 @@ func (m *importer) links(t *tag, n *cib.Node, id corosyncconf.Identity) {
 }
 
 // nodeValues writes the attributes and the capacity of a node.
-func (m *importer) nodeValues(t *tag, n *cib.Node) {
+func (m *importer) nodeValues(t *xmldoc.Element, n *cib.Node) {
 	if n.Standby {
 		m.result.Standby = append(m.result.Standby, n.Name)
 	}
@@ -170,11 +171,11 @@ func (m *importer) nodeValues(t *tag, n *cib.Node) {
 		case !resource.IsAttributeName(v.Name) || strings.Contains(v.Name, ":") || v.Value == "":
 			m.differs(v.Elem, `left out: an attribute needs a value, and a name of letters, digits and "-_.#"`)
 		default:
-			t.add("attribute", "name", v.Name, "value", v.Value)
+			t.Add("attribute", "name", v.Name, "value", v.Value)
 			m.kept(v.Elem)
 		}
 	}
-	t.set("capacity", formatAmounts(m.amounts(n.Utilization)))
+	t.Set("capacity", formatAmounts(m.amounts(n.Utilization)))
 }
 
 var nodeStates = map[string]habit{
@@ -215,7 +216,7 @@ const (
 )
 
 // corosync writes the quorum and the times of corosync.conf, and accounts for its keys.
-func (m *importer) corosync(root *tag) {
+func (m *importer) corosync(root *xmldoc.Element) {
 	values := map[string]string{}
 	carried := strings.Fields(`totem.version totem.cluster_name totem.token totem.token_coefficient totem.consensus
 		quorum.provider quorum.two_node quorum.expected_votes nodelist.node.name nodelist.node.nodeid
@@ -245,9 +246,9 @@ func (m *importer) corosync(root *tag) {
 			Text: "not given, so addresses, quorum and times are haobox's defaults: name it with --corosync"})
 	}
 	if twoNode {
-		root.add("cman", "two_node", "1", "expected_votes", "1")
+		root.Add("cman", "two_node", "1", "expected_votes", "1")
 	} else if votes := values["quorum.expected_votes"]; votes != "" {
-		root.add("cman", "expected_votes", votes)
+		root.Add("cman", "expected_votes", votes)
 	}
 	m.qdevice(root, values)
 	if m.opt.Corosync != nil {
@@ -256,7 +257,7 @@ func (m *importer) corosync(root *tag) {
 		}
 		token := number("totem.token", corosyncToken) +
 			max(len(m.nodes)-2, 0)*number("totem.token_coefficient", corosyncCoefficient)
-		root.add("totem", "token", strconv.Itoa(token),
+		root.Add("totem", "token", strconv.Itoa(token),
 			"consensus", strconv.Itoa(number("totem.consensus", (token*6+4)/5)))
 	}
 }

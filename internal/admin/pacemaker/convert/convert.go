@@ -16,7 +16,6 @@
 //	gap.go       the differences that the check can see
 //	agent.go     the element of a primitive
 //	calls.go     what agents ask of Pacemaker in vain
-//	tag.go       the text of the file
 package convert
 
 import (
@@ -97,20 +96,23 @@ func Import(c *cib.CIB, opt Options) *Result {
 	m.formServices()
 	m.relate()
 	if len(m.services) > 0 {
-		m.writeServices(root.add("rm"))
+		m.writeServices(root.Add("rm"))
 	}
 	m.bans()
 	m.result.items = m.items
 	m.rest()
-	root.comment = "Imported from Pacemaker. The comments name the elements of its CIB."
-	m.validate(root.bytes())
+	root.Note = "Imported from Pacemaker. The comments name the elements of its CIB."
+	m.validate(layout.Write(root))
 	m.result.Rows = m.rows(c.Configuration)
 	if m.result.Refused() {
-		root.comment += "\n     INCOMPLETE: the import has refused some of them. Do not use this file as it is."
+		root.Note += "\n     INCOMPLETE: the import has refused some of them. Do not use this file as it is."
 	}
-	m.result.Conf = root.bytes()
+	m.result.Conf = layout.Write(root)
 	return &m.result
 }
+
+// layout is that of the file that is written.
+var layout = xmldoc.Layout{Indent: "  ", Width: 120}
 
 // validate turns what the validator says of the result into rows. So a file without refusals is a valid one.
 func (m *importer) validate(text []byte) {

@@ -29,19 +29,19 @@ var fenceOptions = func() map[string]habit {
 }()
 
 // fencing writes the fence devices, and the methods of each node.
-func (m *importer) fencing(root *tag) {
+func (m *importer) fencing(root *xmldoc.Element) {
 	if !m.Fencing() {
 		m.addRow(Row{Verdict: Refused, What: "property stonith-enabled", Fencing: true,
 			Text: `haobox does not run without fencing: add a device with "pcs stonith create", and set this to true`})
 	}
-	list := &tag{name: "fencedevices"}
+	list := xmldoc.NewElement("fencedevices")
 	var devices []*cib.Resource
 	for _, r := range m.Primitives() {
 		if r.IsFenceDevice() && m.fenceDevice(list, r) {
 			devices = append(devices, r)
 		}
 	}
-	nodes := root.children[len(root.children)-1].children
+	nodes := root.Child("clusternodes").Elements()
 	for i, n := range m.nodes {
 		m.methods(nodes[i], n, devices)
 	}
@@ -51,12 +51,12 @@ func (m *importer) fencing(root *tag) {
 		}
 	}
 	if len(devices) > 0 {
-		root.children = append(root.children, list)
+		root.Append(list)
 	}
 }
 
 // fenceDevice writes a device, and reports whether it can be used.
-func (m *importer) fenceDevice(list *tag, r *cib.Resource) bool {
+func (m *importer) fenceDevice(list *xmldoc.Element, r *cib.Resource) bool {
 	r.Elem.Walk(m.overridden) // how the device is placed and recovered has no meaning: fenced runs on all nodes
 	for _, v := range slices.Concat(r.Meta, r.Params, r.Utilization) {
 		m.overridden(v.Elem)
@@ -72,14 +72,14 @@ func (m *importer) fenceDevice(list *tag, r *cib.Resource) bool {
 		m.differs(r.Elem, "left out: sbd's watchdog alone proves nothing without Pacemaker; see docs/sbd.md")
 		return false
 	}
-	t := list.add("fencedevice", "name", r.ID, "agent", r.Type)
+	t := list.Add("fencedevice", "name", r.ID, "agent", r.Type)
 	m.same(r.Elem, "<fencedevice>")
 	if r.IsSBD() {
 		m.sbdDevice(t, r)
 		return true
 	}
 	if !strings.HasPrefix(r.Type, "fence_") {
-		t.set("agent", "fence_legacy", "plugin", r.Type)
+		t.Set("agent", "fence_legacy", "plugin", r.Type)
 		m.differs(r.Elem, "a plugin of cluster-glue needs Pacemaker's fence_legacy: keep that installed")
 	}
 	for _, v := range r.Params.Effective() {
@@ -91,7 +91,7 @@ func (m *importer) fenceDevice(list *tag, r *cib.Resource) bool {
 		case !isName(v.Name) || v.Name == "name" || v.Name == "agent":
 			m.refuse(v.Elem, "a fence device cannot have a parameter of this name")
 		default:
-			t.set(v.Name, v.Value)
+			t.Set(v.Name, v.Value)
 		}
 	}
 	m.agentLimit(t, r)
@@ -111,14 +111,14 @@ func (m *importer) pacemakersOption(v cib.Value) bool {
 }
 
 // agentLimit writes the one limit of a device. Of Pacemaker's two it takes the longer, so no fencing is cut short.
-func (m *importer) agentLimit(t *tag, r *cib.Resource) {
+func (m *importer) agentLimit(t *xmldoc.Element, r *cib.Resource) {
 	names := []string{"pcmk_reboot_timeout", "pcmk_off_timeout"}
 	var longest time.Duration
 	for _, name := range names {
 		limit := cmp.Or(r.Params.Get(name), m.Properties.Get("fencing-timeout", "stonith-timeout"))
 		longest = max(longest, duration(limit))
 	}
-	t.set("agent_limit", formatSeconds(longest))
+	t.Set("agent_limit", formatSeconds(longest))
 	for _, v := range r.Params.Effective() {
 		if slices.Contains(names, v.Name) && duration(v.Value) != longest {
 			m.differs(v.Elem, "a device has one limit for all actions: %s s", formatSeconds(longest))
@@ -259,7 +259,7 @@ func excludes(r *cib.Resource, n *cib.Node) bool {
 }
 
 // methods writes how a node is fenced, and let in again.
-func (m *importer) methods(node *tag, n *cib.Node, devices []*cib.Resource) {
+func (m *importer) methods(node *xmldoc.Element, n *cib.Node, devices []*cib.Resource) {
 	levels := m.levels(n, devices)
 	if len(levels) == 0 {
 		text := `no device can fence it: add one with "pcs stonith create"`
@@ -271,26 +271,26 @@ func (m *importer) methods(node *tag, n *cib.Node, devices []*cib.Resource) {
 		}
 		return
 	}
-	fence, unfence := node.add("fence"), &tag{name: "unfence"}
-	fence.set("delay", formatSeconds(m.delay(n, levels)))
+	fence, unfence := node.Add("fence"), xmldoc.NewElement("unfence")
+	fence.Set("delay", formatSeconds(m.delay(n, levels)))
 	for i, level := range levels {
-		method := fence.add("method", "name", strconv.Itoa(i+1))
+		method := fence.Add("method", "name", strconv.Itoa(i+1))
 		for _, r := range level {
 			m.use(method, r, n)
 			provides := cmp.Or(r.Meta.Get("provides"), r.Params.Get("provides"))
 			if provides == "unfencing" || r.Type == "fence_scsi" || r.Type == "fence_mpath" {
-				m.use(unfence, r, n).set("action", "on")
+				m.use(unfence, r, n).Set("action", "on")
 			}
 		}
 	}
-	if len(unfence.children) > 0 {
-		node.children = append(node.children, unfence)
+	if len(unfence.Elements()) > 0 {
+		node.Append(unfence)
 	}
 }
 
 // use writes the use of a device for a node.
-func (m *importer) use(parent *tag, r *cib.Resource, n *cib.Node) *tag {
-	t := parent.add("device", "name", r.ID)
+func (m *importer) use(parent *xmldoc.Element, r *cib.Resource, n *cib.Node) *xmldoc.Element {
+	t := parent.Add("device", "name", r.ID)
 	port, mapped := perNode(r.Params.Get("pcmk_host_map"), n)
 	argument := cmp.Or(r.Params.Get("pcmk_host_argument"), "port")
 	// These agents read nodename, which fenced always sends.
@@ -300,12 +300,12 @@ func (m *importer) use(parent *tag, r *cib.Resource, n *cib.Node) *tag {
 		fixed = r.Params.Get("port", "plug")
 	}
 	if argument != "none" && isName(argument) && fixed == "" && (mapped || !byName) {
-		t.set(argument, cmp.Or(port, n.Name))
+		t.Set(argument, cmp.Or(port, n.Name))
 	}
 	off := func(action string) bool { return action == "off" || action == "poweroff" }
 	if off(r.Params.Get("pcmk_reboot_action", "action")) || r.Type == "fence_kdump" ||
 		off(m.Properties.Get("fencing-action", "stonith-action")) {
-		t.set("action", "off")
+		t.Set("action", "off")
 	}
 	// Each node checks for itself that it has a slot on the disks of sbd.
 	if r.Params.Get("pcmk_host_list", "pcmk_host_map", "hostlist", "hostname") == "" && !r.IsSBD() {

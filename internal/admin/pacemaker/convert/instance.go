@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Each instance of a numbered clone (globally-unique) becomes a service of its own.
@@ -16,10 +17,10 @@ func instancesPerNode(clone *cib.Resource) int {
 }
 
 // writeInstance gives an agent the variables by which it tells the instances apart.
-func writeInstance(t *tag, r *cib.Resource) {
+func writeInstance(t *xmldoc.Element, r *cib.Resource) {
 	const meta = resource.OCFPrefix + resource.MetaPrefix
 	if clone := r.Top(); clone.Numbered {
-		t.set(meta+"globally_unique", "true", meta+"clone", strconv.Itoa(r.Instance),
+		t.Set(meta+"globally_unique", "true", meta+"clone", strconv.Itoa(r.Instance),
 			meta+"clone_max", strconv.Itoa(len(clone.Children)),
 			meta+"clone_node_max", strconv.Itoa(instancesPerNode(clone)))
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // qdeviceKeys are the keys of corosync.conf that <qdevice> has words for.
@@ -16,7 +17,7 @@ var qdeviceKeys = strings.Fields(`quorum.device.model quorum.device.votes quorum
 
 // qdevice writes the quorum device of corosync.conf, whose values it gets by their keys. The validator refuses most of
 // what would be unsafe. What is left here depends on how corosync.conf is written.
-func (m *importer) qdevice(root *tag, values map[string]string) {
+func (m *importer) qdevice(root *xmldoc.Element, values map[string]string) {
 	refuse := func(key, format string, args ...any) {
 		m.addRow(Row{Verdict: Refused, What: "corosync.conf " + key, Text: fmt.Sprintf(format, args...)})
 	}
@@ -27,14 +28,14 @@ func (m *importer) qdevice(root *tag, values map[string]string) {
 		}
 		return
 	}
-	t := root.add("qdevice")
+	t := root.Add("qdevice")
 	for _, name := range []string{"host", "port", "algorithm", "tls", "tie_breaker"} {
-		t.set(name, values["quorum.device.net."+name])
+		t.Set(name, values["quorum.device.net."+name])
 	}
 	nodes, written := len(m.nodes), values["quorum.device.votes"]
 	votes := cib.Score(cmp.Or(written, strconv.Itoa(nodes-1))) // corosync's default, whatever the algorithm
-	if votes != config.QdeviceVotes(t.get("algorithm"), nodes) {
-		t.set("votes", strconv.Itoa(votes))
+	if votes != config.QdeviceVotes(t.Get("algorithm"), nodes) {
+		t.Set("votes", strconv.Itoa(votes))
 	}
 	// A corosync that starts does not add written votes to the expected ones.
 	if written != "" && values["quorum.expected_votes"] == "" && config.TwoQuorums(nodes, nodes+votes) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // longestStreak is the most failures in a row that rgmanager allows on one node (docs/adr/0109).
@@ -72,18 +73,18 @@ func (x *item) limited() bool { return x.threshold() > 1 && x.threshold() < cib.
 func (x *item) expiry() string { return seconds(x.res.Meta.Get("failure-timeout")) }
 
 // recovery writes the recovery policy of a service. It is that of the item that all others are inside.
-func (m *importer) recovery(t *tag, s *service, roots []*item) {
+func (m *importer) recovery(t *xmldoc.Element, s *service, roots []*item) {
 	s.recovery = "restart"
 	if len(roots) == 1 && roots[0].policy() != s.recovery && !roots[0].disablesAlone() {
 		s.recovery = roots[0].policy()
-		t.set("recovery", s.recovery)
+		t.Set(resource.AttrRecovery, s.recovery)
 	}
 	counted := slices.DeleteFunc(slices.Clone(s.items), func(x *item) bool {
 		return !x.limited() || x.policy() != "restart" || !x.concernsService() && !slices.Equal(roots, []*item{x})
 	})
 	if len(counted) > 0 {
 		strictest := slices.MinFunc(counted, func(a, b *item) int { return a.threshold() - b.threshold() })
-		t.set("max_restarts", strconv.Itoa(strictest.threshold()-1), "restart_expire_time", strictest.expiry())
+		t.Set("max_restarts", strconv.Itoa(strictest.threshold()-1), "restart_expire_time", strictest.expiry())
 	}
 	if len(counted) > 1 {
 		m.differs(counted[0].res.Elem, "its failures count together with those of %s", counted[1])
@@ -132,7 +133,7 @@ func (m *importer) leavesInPlace(l link, score int) {
 }
 
 // hardRecovery writes what follows a failed stop.
-func (m *importer) hardRecovery(t *tag, s *service) {
+func (m *importer) hardRecovery(t *xmldoc.Element, s *service) {
 	// A failed stop fences the node, unless the operation says otherwise.
 	blocks := func(x *item) bool {
 		settings := m.OpDefaults
@@ -142,7 +143,7 @@ func (m *importer) hardRecovery(t *tag, s *service) {
 		return !x.role && cmp.Or(settings.Get("on-fail"), "fence") != "fence"
 	}
 	hard := !slices.ContainsFunc(s.items, blocks)
-	t.set("hardrecovery", flag(hard))
+	t.Set("hardrecovery", xmldoc.Flag(hard))
 	if hard && s.hasOneNode() {
 		m.announce(s.items[0].res.Elem, gap{FailedStop, s.has, anyPlace | Fences},
 			"no other node may run it, so a failed stop fences the node only if another service waits for that stop")
@@ -170,18 +171,18 @@ func (s *service) hasOneNode() bool {
 const neverExpires = "1y"
 
 // subtree writes how the failure of one item is recovered. whole says that all of its service is inside it.
-func (m *importer) subtree(t *tag, x *item, whole bool) {
+func (m *importer) subtree(t *xmldoc.Element, x *item, whole bool) {
 	ignored := x.onFail() == "ignore" || x.onFail() == "block"
 	if ignored { // Two failures within a second would count, and checks are further apart.
-		t.set("__max_failures", "2", "__failure_expire_time", "1")
+		t.Set("__max_failures", "2", "__failure_expire_time", "1")
 	}
 	switch {
 	case whole && x.disablesAlone():
-		t.set("__recovery", x.policy())
+		t.Set("__recovery", x.policy())
 	case whole:
 		return
 	case x.onFail() == "stop":
-		t.set("__independent_subtree", "2")
+		t.Set("__independent_subtree", "2")
 		m.announce(x.res.Elem, gap{FailedStart | StartsNowhere, x.holds, anyPlace},
 			"if it does not start, the others run without it, and do not try another node")
 		if m.neededOutside(x) {
@@ -190,7 +191,7 @@ func (m *importer) subtree(t *tag, x *item, whole bool) {
 		}
 	case x.concernsService():
 		if !ignored && (x.policy() != "restart" || x.belowOtherPolicy()) {
-			t.set("__recovery", x.policy())
+			t.Set("__recovery", x.policy())
 		}
 		if !ignored && x.policy() == "restart" {
 			m.announce(x.res.Elem, gap{FailedCheck, x.is, Restarts},
@@ -209,15 +210,15 @@ func (x *item) belowOtherPolicy() bool {
 }
 
 // independent writes an item that is restarted in place up to its own threshold, and that may be left out.
-func (m *importer) independent(t *tag, x *item, ignored bool) {
-	t.set("__independent_subtree", "1")
+func (m *importer) independent(t *xmldoc.Element, x *item, ignored bool) {
+	t.Set("__independent_subtree", "1")
 	switch {
 	case ignored:
 		return
 	case x.policy() != "restart":
-		t.set("__recovery", x.policy())
+		t.Set("__recovery", x.policy())
 	case x.limited():
-		t.set("__max_restarts", strconv.Itoa(x.threshold()-1),
+		t.Set("__max_restarts", strconv.Itoa(x.threshold()-1),
 			"__restart_expire_time", cmp.Or(x.expiry(), neverExpires), "__recovery", "relocate")
 	}
 	if m.neededOutside(x) {

@@ -479,7 +479,7 @@ func (s *service) goesWith(other *service) bool {
 }
 
 // writeRelations writes what a service says about nodes and other services.
-func (m *importer) writeRelations(t *tag, s *service) {
+func (m *importer) writeRelations(t *xmldoc.Element, s *service) {
 	names := func(all []*service) string {
 		var words []string
 		for _, x := range all {
@@ -503,14 +503,14 @@ func (m *importer) writeRelations(t *tag, s *service) {
 	for _, c := range s.require {
 		required = append(required, wish{condition: c})
 	}
-	t.set("require", conditions(required), "prefer", conditions(s.prefer),
+	t.Set("require", conditions(required), "prefer", conditions(s.prefer),
 		"prefer_at_start", conditions(s.preferAtStart), "depend", names(s.depend), "after", names(s.after))
 	neededCopies := func(x *service) bool { return x.copies() != "" && s.needs(x) }
 	switch {
 	case len(s.depend) > 0 && len(s.hard) == 0:
-		t.set("depend_mode", "soft")
+		t.Set("depend_mode", "soft")
 	case len(s.depend) > 0 || slices.ContainsFunc(s.leaders, neededCopies):
-		t.set("depend_mode", "ordered")
+		t.Set("depend_mode", "ordered")
 	}
 	if len(s.hard) > 0 && len(s.hard) < len(s.depend) {
 		m.differs(s.items[0].res.Elem, "it stops with all that it depends on, also where the order is not symmetrical")

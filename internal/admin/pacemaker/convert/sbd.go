@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // sbdOptions are the parameters of fence_sbd and external/sbd that our agent does not have.
@@ -22,18 +23,18 @@ var sbdOptions = func() map[string]habit {
 }()
 
 // sbdDevice writes a device that sends poison pills. Both agents of Pacemaker become ours: docs/adr/0113.
-func (m *importer) sbdDevice(t *tag, r *cib.Resource) {
-	t.set("agent", config.AgentSBD)
+func (m *importer) sbdDevice(t *xmldoc.Element, r *cib.Resource) {
+	t.Set("agent", config.AgentSBD)
 	m.differs(r.Elem, "sbd keeps running, but without Pacemaker it resets a node that loses most of its sbd disks, "+
 		"even one with quorum; see docs/sbd.md")
 	for _, v := range r.Params.Effective() {
 		switch {
 		case v.Name == "devices" || v.Name == "sbd_device":
-			t.set("devices", strings.Join(config.SBDDevices(v.Value), ","))
+			t.Set("devices", strings.Join(config.SBDDevices(v.Value), ","))
 		case m.account(sbdOptions, v):
 			continue
 		case slices.Contains([]string{"delay", "port", "plug", "sbd_path"}, v.Name):
-			t.set(v.Name, v.Value)
+			t.Set(v.Name, v.Value)
 		case !m.pacemakersOption(v):
 			m.differs(v.Elem, "left out: the agent of haobox has no such parameter")
 		}

@@ -258,12 +258,12 @@ func (m *importer) nest(s *service) (roots []*item) {
 }
 
 // writeServices fills the element rm.
-func (m *importer) writeServices(rm *tag) {
-	domains, services := &tag{name: "failoverdomains"}, &tag{}
+func (m *importer) writeServices(rm *xmldoc.Element) {
+	domains, services := xmldoc.NewElement("failoverdomains"), xmldoc.NewElement("rm")
 	for _, s := range m.services {
-		t := services.add("service", "name", s.name, "copies", s.copies(), "domain", m.domain(domains, s))
+		t := services.Add("service", "name", s.name, "copies", s.copies(), "domain", m.domain(domains, s))
 		if s.items[0].stopped {
-			t.set("autostart", "0")
+			t.Set("autostart", "0")
 		}
 		if s.items[0].frozen {
 			m.result.Frozen = append(m.result.Frozen, s.id())
@@ -275,22 +275,24 @@ func (m *importer) writeServices(rm *tag) {
 		for _, x := range roots {
 			m.writeItem(t, x, len(roots) == 1)
 		}
-		t.comment = sourceComment(s)
+		t.Note = sourceComment(s)
 		for _, marker := range s.markers {
-			t := services.add("service", "name", marker.name)
-			t.comment = "It runs where a copy of " + s.name + " does. Who depends on it needs no copy on its own node."
+			t := services.Add("service", "name", marker.name)
+			t.Note = "It runs where a copy of " + s.name + " does. Who depends on it needs no copy on its own node."
 			m.writeRelations(t, marker)
-			t.set("depend_mode", "ordered")
+			t.Set("depend_mode", "ordered")
 		}
 	}
-	if len(domains.children) > 0 {
-		rm.children = append(rm.children, domains)
+	if len(domains.Elements()) > 0 {
+		rm.Append(domains)
 	}
-	defaults := rm.add("resource-defaults")
-	defaults.comment = "As under Pacemaker, standby empties a node, and no agent is asked for validate-all."
-	defaults.add("service", "on_standby", "stop")
-	defaults.add("ocf", "validate", "0")
-	rm.children = append(rm.children, services.children...)
+	defaults := rm.Add("resource-defaults")
+	defaults.Note = "As under Pacemaker, standby empties a node, and no agent is asked for validate-all."
+	defaults.Add("service", "on_standby", "stop")
+	defaults.Add("ocf", "validate", "0")
+	for _, s := range services.Elements() {
+		rm.Append(s)
+	}
 }
 
 // sourceComment names the resources and constraints that a service comes from.
@@ -315,7 +317,7 @@ func sourceComment(s *service) string {
 	for _, word := range words[1:] {
 		separator := ", "
 		width += len(separator + word)
-		if width > lineWidth-len("    <!--  -->") {
+		if width > layout.Width-len("    <!--  -->") {
 			separator, width = ",\n     ", len(word)
 		}
 		text += separator + word
@@ -324,7 +326,7 @@ func sourceComment(s *service) string {
 }
 
 // writeUses writes what a service takes of a node. Pacemaker places the higher priority first, and we the lower one.
-func (m *importer) writeUses(t *tag, s *service) {
+func (m *importer) writeUses(t *xmldoc.Element, s *service) {
 	var uses []resource.Amount
 	priority := func(x *item) int { return cib.Score(x.res.Meta.Get("priority")) }
 	for _, x := range s.items {
@@ -332,7 +334,7 @@ func (m *importer) writeUses(t *tag, s *service) {
 			uses = append(uses, m.amounts(x.res.Utilization)...)
 		}
 	}
-	t.set("uses", formatAmounts(uses))
+	t.Set("uses", formatAmounts(uses))
 	own := priority(slices.MaxFunc(s.items, func(a, b *item) int { return cmp.Compare(priority(a), priority(b)) }))
 	if len(uses) > 0 && own > 0 {
 		higher := map[int]bool{}
@@ -341,12 +343,12 @@ func (m *importer) writeUses(t *tag, s *service) {
 				higher[priority(x)] = true
 			}
 		}
-		t.set("priority", strconv.Itoa(len(higher)+1))
+		t.Set("priority", strconv.Itoa(len(higher)+1))
 	}
 }
 
 // domain returns the failover domain of a service, or "". Services that need the same one share it.
-func (m *importer) domain(list *tag, s *service) string {
+func (m *importer) domain(list *xmldoc.Element, s *service) string {
 	scores := s.scores()
 	ranks := slices.DeleteFunc(slices.Clone(scores), func(score int) bool { return score < 0 })
 	restricted := len(ranks) < len(scores)
@@ -364,30 +366,31 @@ func (m *importer) domain(list *tag, s *service) string {
 			}
 		}
 	}
-	d, stickiness := &tag{name: "failoverdomain"}, s.stickiness()
+	d, stickiness := xmldoc.NewElement("failoverdomain"), s.stickiness()
 	stays := stickiness >= ranks[0]-ranks[len(ranks)-1]
-	d.set("name", s.name, "ordered", flag(ordered), "restricted", flag(restricted),
-		"nofailback", flag(ordered && stays))
+	d.Set("name", s.name, "ordered", xmldoc.Flag(ordered), "restricted", xmldoc.Flag(restricted),
+		"nofailback", xmldoc.Flag(ordered && stays))
 	for i, score := range scores {
 		rank := slices.Index(ranks, score)
 		if rank < 0 {
 			continue
 		}
-		node := d.add("failoverdomainnode", "name", m.nodes[i].Name)
+		node := d.Add("failoverdomainnode", "name", m.nodes[i].Name)
 		if ordered {
-			node.set("priority", strconv.Itoa(rank+1))
+			node.Set("priority", strconv.Itoa(rank+1))
 		}
 		if ordered && !stays && rank > 0 && stickiness >= ranks[rank-1]-score {
 			m.differs(s.items[0].res.Elem, "it moves to every better node, also where its stickiness held it")
 		}
 	}
-	for _, other := range list.children {
-		sameNode := func(a, b *tag) bool { return slices.Equal(a.attrs, b.attrs) }
-		if slices.Equal(other.attrs[2:], d.attrs[2:]) && slices.EqualFunc(other.children, d.children, sameNode) {
-			return other.get("name")
+	// All attributes but the first, which is the name, must be the same.
+	sameNode := func(a, b *xmldoc.Element) bool { return slices.Equal(a.Attrs, b.Attrs) }
+	for _, other := range list.Elements() {
+		if slices.Equal(other.Attrs[1:], d.Attrs[1:]) && slices.EqualFunc(other.Elements(), d.Elements(), sameNode) {
+			return other.Get("name")
 		}
 	}
-	list.children = append(list.children, d)
+	list.Append(d)
 	return s.name
 }
 

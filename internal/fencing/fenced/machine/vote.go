@@ -3,6 +3,7 @@
 package machine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,17 +50,14 @@ func nodeOf(conf *config.Config, name string) cluster.NodeID {
 	if n := method.FindNode(conf, name); n != nil {
 		return cluster.NodeID(n.ID)
 	}
-	names := func(a config.Arg) bool {
-		return slices.Contains([]string{"port", "plug", "domain", "target"}, a.Name) &&
-			strings.EqualFold(a.Value, name)
+	names := func(d config.Device) bool {
+		options := conf.FenceOptions(d)
+		plug := cmp.Or(options.Plug(), options.Get("domain")) // fence_xvm and fence_virt have the latter.
+		return plug != "" && strings.EqualFold(plug, name)
 	}
 	for _, n := range conf.Nodes {
-		for _, m := range n.Methods {
-			if slices.ContainsFunc(m.Devices, func(d config.Device) bool {
-				return slices.ContainsFunc(d.Args, names)
-			}) {
-				return cluster.NodeID(n.ID)
-			}
+		if slices.ContainsFunc(n.Devices(), names) {
+			return cluster.NodeID(n.ID)
 		}
 	}
 	return 0

@@ -9,9 +9,9 @@
 package setup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -124,46 +124,24 @@ func Files(c *config.Config, directoryManager string) ([]File, error) {
 func (s *setup) node(n config.Node) error {
 	short, _, _ := strings.Cut(n.Name, ".")
 	guest := ""
-	for _, m := range n.Methods {
-		for _, d := range m.Devices {
-			fd := s.conf.FenceDevice(d.Name)
-			if fd == nil {
-				continue
+	for _, d := range n.Devices() {
+		get := func(name string) string { return strings.ToUpper(strings.TrimSpace(s.conf.FenceOptions(d).Get(name))) }
+		switch s.conf.Agent(d) {
+		case "fence_zvm":
+			s.iucv = cmp.Or(get("ip"), server)
+			if err := userID(s.iucv, "the SMAPI server of fence device "+d.Name); err != nil {
+				return err
 			}
-			get := func(names ...string) (out string) { // agents take the last one
-				for _, a := range slices.Concat(d.Args, fd.Args) {
-					if slices.Contains(names, a.Name) {
-						out = strings.ToUpper(strings.TrimSpace(a.Value))
-					}
-				}
-				return out
+		case "fence_zvmip":
+			login := cmp.Or(get("username"), fencer)
+			if err := userID(login, "the login of fence device "+d.Name); err != nil {
+				return err
 			}
-			agent := path.Base(fd.Agent)
-			switch agent {
-			case "fence_zvm":
-				s.iucv = get("ip", "ipaddr")
-				if s.iucv == "" {
-					s.iucv = server
-				}
-				if err := userID(s.iucv, "the SMAPI server of fence device "+d.Name); err != nil {
-					return err
-				}
-			case "fence_zvmip":
-				login := get("login", "username")
-				if login == "" {
-					login = fencer
-				}
-				if err := userID(login, "the login of fence device "+d.Name); err != nil {
-					return err
-				}
-				s.requester(login)
-			default:
-				continue
-			}
-			if guest == "" {
-				guest = get("port", "plug", "target")
-			}
+			s.requester(login)
+		default:
+			continue
 		}
+		guest = cmp.Or(guest, get("plug"))
 	}
 	if guest == "" {
 		guest = strings.ToUpper(short)

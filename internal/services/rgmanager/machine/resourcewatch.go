@@ -194,7 +194,7 @@ func (x *resourceWatch) setTargets(key string, t []watch.Target) {
 
 // targetOf returns what there is to watch for a resource besides its processes.
 func targetOf(n *resource.Node) (watch.Target, bool) {
-	value := func(name string) string { v, _ := n.Value(name); return v }
+	value := n.Get
 	switch n.Resource.Rule.Type {
 	case "ip":
 		a, _, _ := strings.Cut(value("address"), "/")
