@@ -421,7 +421,7 @@ func sourceFault(pkg string, n ast.Node) string {
 	case (text == "os.Executable" || text == `"/proc/self/exe"`) && selfStarters[pkg] == "":
 		return text + " would run one of our commands: call its function"
 	}
-	return hiddenFlow(n)
+	return cmp.Or(rawAccess(pkg, n), hiddenFlow(n))
 }
 
 var route = regexp.MustCompile(`^"([A-Z]+ )?/v1/`)
@@ -492,6 +492,7 @@ func TestDeps_SourceRulesBite(t *testing.T) {
 	for body, want := range map[string]int{
 		`time.Now()`: 1, `get("GET /v1/status")`: 1, `run("/proc/self/exe")`: 1,
 		`if n++; n > 1 {}`: 1, `switch { case a: default: b() }`: 1,
+		`e.Get("recovery")`: 1, `n.Value(resource.AttrDomain)`: 1, `e.Get("mountpoint")`: 0,
 		`if n := f(); n > 1 {}`: 0, `if n, err = f(); err != nil {}`: 0,
 	} {
 		faults, err := sourceFaults(token.NewFileSet(), "internal/fencing/a.go", "package p; func f() {"+body+"}")

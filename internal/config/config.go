@@ -66,6 +66,7 @@ type Config struct {
 	deviceByName map[string]*FenceDevice
 
 	redactor func() *Redactor
+	outline  func() *resource.Set
 }
 
 // Node is a clusternode.
@@ -389,8 +390,9 @@ func MulticastAddress(id int) string {
 // changed by resource-defaults.
 func (c *Config) Set(rules resource.Rules) *resource.Set { return resource.Load(rules, c.Doc.Root) }
 
-// Outline loads the services, virtual machines and failover domains, without the resources in them.
-func (c *Config) Outline() *resource.Set { return resource.Outline(c.Doc.Root) }
+// Outline returns the services, virtual machines and failover domains, without the resources in them. They are loaded
+// once, and are read-only.
+func (c *Config) Outline() *resource.Set { return c.outline() }
 
 // parseAddr reads an IP address with an optional prefix length, as the
 // parameter of a virtual address is written.

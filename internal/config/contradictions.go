@@ -461,6 +461,10 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 		v.choice(n.Elem, resource.AttrRecovery, "recovery policy", n.Get(resource.AttrRecovery))
 		v.choice(n.Elem, resource.AttrDependMode, "mode of a dependency", n.Get(resource.AttrDependMode))
 		n.All(func(x *resource.Node) { v.choice(x.Elem, "__recovery", "recovery policy", x.Elem.Get("__recovery")) })
+		if word := n.Get(resource.AttrExclusive); s.Exclusive == 0 && resource.IsYes(word) {
+			v.add(Warning, n.Elem, resource.AttrExclusive, "the service is not exclusive with this value",
+				"yes, or a number from 1", word)
+		}
 		if s.HardRecovery &&
 			(len(c.Nodes) < 2 || !slices.ContainsFunc(c.Nodes, func(x Node) bool { return len(x.Methods) > 0 })) {
 			v.warn(n.Elem, "hardrecovery", "hardrecovery has no effect without a fence method and a second node")

@@ -105,6 +105,7 @@ func Decode(doc *xmldoc.Document) *Config {
 	root := doc.Root
 	c := &Config{Name: NameOf(doc), Alias: cmp.Or(root.Get("alias"), NameOf(doc)), Version: VersionOf(doc), Doc: doc}
 	c.redactor = sync.OnceValue(func() *Redactor { return RedactorOf(doc) })
+	c.outline = sync.OnceValue(func() *resource.Set { return resource.Outline(root) })
 	decodeNodes(c, root)
 	for _, e := range root.Child("fencedevices").ChildrenNamed("fencedevice") {
 		c.FenceDevices = append(c.FenceDevices,

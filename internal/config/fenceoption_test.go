@@ -56,6 +56,7 @@ func TestValidate_ReadsAsTheDaemons(t *testing.T) {
 		{`port="A"`, `agent="fence_zvmip" plug="MUCHTOOLONG"`, "", "no z/VM guest can have the name", true},
 		{"", apc, fs("enabled"), "without force_unmount", true},
 		{"", apc, fs("y"), "without force_unmount", false},
+		{"", apc, `<rm><service name="s" exclusive="true"/></rm>`, "is not exclusive", true},
 		{"", apc, `<rm><service name="s" depend_mode="sotf"/></rm>`, "it counts as hard", true},
 	} {
 		issues := Validate(withFenceDevice(t, tt.use, tt.device, tt.rest).Doc, Options{}).Issues

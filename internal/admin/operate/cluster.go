@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/why"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -67,7 +68,7 @@ func Change(
 		if err != nil {
 			return api.Change{}, err
 		}
-		o.Base = versionOf(doc)
+		o.Base = config.VersionOf(doc)
 		err = edit(doc)
 		if err != nil {
 			return api.Change{}, err

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -20,13 +21,13 @@ import (
 func ApplyFile(
 	ctx context.Context, c Cluster, file *xmldoc.Document, o api.ApplyOptions, force bool,
 ) (api.Change, error) {
-	from := versionOf(file)
+	from := config.VersionOf(file)
 	for attempt := 1; ; attempt++ {
 		now, err := c.Config(ctx)
 		if err != nil {
 			return api.Change{}, err
 		}
-		o.Base = versionOf(now)
+		o.Base = config.VersionOf(now)
 		if !force && from > 0 && from < o.Base && confchange.Differs(now, file) {
 			last, err := lastChange(ctx, c, o.Base)
 			if err != nil {

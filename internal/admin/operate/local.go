@@ -210,5 +210,3 @@ func (l Local) Revision(_ context.Context, version int) (*xmldoc.Document, error
 	}
 	return doc, err
 }
-
-func versionOf(doc *xmldoc.Document) int { return config.Decode(doc).Version }

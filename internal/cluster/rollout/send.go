@@ -46,7 +46,7 @@ type SendOptions struct {
 
 // Sent is the result of Send.
 type Sent struct {
-	// Version is the config_version of the file, as it is written there.
+	// Version is the config_version of the file.
 	Version string
 	// Hosts have the file now.
 	Hosts []string

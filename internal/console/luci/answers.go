@@ -256,7 +256,7 @@ func (r clusterAnswers) getConfig(none) (webapi.Config, error) {
 	if err != nil {
 		return webapi.Config{}, err
 	}
-	return webapi.Config{Version: versionOf(b.doc), XML: r.maskedText(b.doc)}, nil
+	return webapi.Config{Version: config.VersionOf(b.doc), XML: r.maskedText(b.doc)}, nil
 }
 
 func (r clusterAnswers) listRevisions(none) ([]api.Revision, error) { return r.history() }
@@ -283,7 +283,7 @@ func (r clusterAnswers) applyConfig(in webapi.Application) (api.Change, error) {
 			"start it, or change its file in luci with Review and Apply")
 	}
 	base := b.doc
-	if in.Base != 0 && in.Base != versionOf(base) {
+	if in.Base != 0 && in.Base != config.VersionOf(base) {
 		return api.Change{}, operate.ErrOutdated
 	}
 	doc, err := r.unmask(base, in.XML)

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -133,11 +134,6 @@ func (r *clusterScope) proposal(base *xmldoc.Document, changes []change) *propos
 	return &proposal{doc, findings, string(sum[:])}
 }
 
-func versionOf(doc *xmldoc.Document) int {
-	n, _ := strconv.Atoi(doc.Root.Get("config_version"))
-	return n
-}
-
 func nodeNames(doc *xmldoc.Document) (names []string) {
 	for _, e := range element(doc.Root, "clusternodes").Elements() {
 		names = append(names, e.Get("name"))
@@ -241,9 +237,11 @@ func (v *review) take(change api.Change, err error) {
 	for _, text := range change.Interruptions {
 		v.effects = append(v.effects, say(busy, text))
 	}
-	for _, e := range serviceGroups(v.doc) {
-		if err == nil && named(element(v.base.Root, "rm"), nameOf(e)) == nil && autostarts(e) {
-			v.effects = append(v.effects, say(good, "the new service group "+nameOf(e)+" starts automatically"))
+	before := resource.Outline(v.base.Root)
+	for _, n := range resource.Outline(v.doc.Root).Tree {
+		if err == nil && before.ByID(n.ID()) == nil && n.Service().Autostart {
+			v.effects = append(v.effects,
+				say(good, "the new service group "+n.Resource.Name()+" starts automatically"))
 		}
 	}
 	notes := slices.Clone(change.Notes)
@@ -359,7 +357,7 @@ func (r *clusterScope) applyPending(force bool) error {
 		return errors.New("the configuration has changed since you opened the review; look at it again")
 	}
 	r.action = fmt.Sprintf("%s after version %d: %s",
-		applyVerb(force), versionOf(b.doc), strings.Join(script(b.node.Host, changes), "; "))
+		applyVerb(force), config.VersionOf(b.doc), strings.Join(script(b.node.Host, changes), "; "))
 	if err := r.record(restoredLines(b.doc, next.doc, changes)...); err != nil {
 		return err
 	}
@@ -388,8 +386,9 @@ func (r configPages) syncNodes() error {
 			return err
 		}
 	}
-	r.action = fmt.Sprintf("Send version %d to all nodes", versionOf(newest))
-	if r.FormValue("version") != strconv.Itoa(versionOf(newest)) || versionOf(newest) < versionOf(b.doc) {
+	r.action = fmt.Sprintf("Send version %d to all nodes", config.VersionOf(newest))
+	if r.FormValue("version") != strconv.Itoa(config.VersionOf(newest)) ||
+		config.VersionOf(newest) < config.VersionOf(b.doc) {
 		return errors.New("the configuration has changed since you opened the page; look at it again")
 	}
 	if err := r.record(); err != nil {

@@ -58,7 +58,7 @@ func (c command) run(doc *xmldoc.Document) error {
 		return fmt.Errorf("this release of ccs has no --%s", c.Name)
 	}
 	if c.Name != "setversion" {
-		defer doc.Root.SetAttr("config_version", doc.Root.Get("config_version"))
+		defer config.SetVersion(doc, config.VersionOf(doc))
 	}
 	_, err := tool.Edit(doc, c.Args)
 	return err
@@ -103,11 +103,11 @@ func (c change) replay(base *xmldoc.Document) (doc *xmldoc.Document, notes []str
 		if err != nil {
 			return nil, nil, err
 		}
-		if c.Uploaded && versionOf(doc) < versionOf(base) {
+		if c.Uploaded && config.VersionOf(doc) < config.VersionOf(base) {
 			notes = []string{fmt.Sprintf("The file has version %d, and the cluster has version %d. It may undo what "+
-				"others have changed since; read the difference.", versionOf(doc), versionOf(base))}
+				"others have changed since; read the difference.", config.VersionOf(doc), config.VersionOf(base))}
 		}
-		doc.Root.SetAttr("config_version", base.Root.Get("config_version"))
+		config.SetVersion(doc, config.VersionOf(base))
 		return doc, notes, nil
 	}
 	doc = base.Clone()

@@ -271,7 +271,7 @@ func (c *cluster) fileOf(ctx context.Context, p *peer) (*xmldoc.Document, error)
 	if err != nil {
 		return nil, err
 	}
-	if doc == nil || doc.Root.Get("name") != c.name {
+	if doc == nil || config.NameOf(doc) != c.name {
 		return nil, fmt.Errorf("node %s does not have the cluster.conf of %s", p.Name, c.name)
 	}
 	return doc, checkSize(doc)

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -87,8 +88,8 @@ func generalDialog(root *xmldoc.Element) *dialog {
 	return newDialog("General Properties", func(e *editor) string {
 		if v := head.get("config_version"); v.changed() {
 			n, err := strconv.ParseInt(v.Value, 10, 31)
-			if err != nil || int(n) < versionOf(e.doc) {
-				e.fail(fmt.Errorf("the version must be at least %d, and below a billion", versionOf(e.doc)))
+			if err != nil || int(n) < config.VersionOf(e.doc) {
+				e.fail(fmt.Errorf("the version must be at least %d, and below a billion", config.VersionOf(e.doc)))
 			}
 			e.ccs("setversion", v.Value)
 		}

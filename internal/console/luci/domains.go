@@ -1,30 +1,33 @@
 package luci
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 func (r servicePages) domainsPage() error {
 	root := r.draft().Root
 	table := &card{Head: []string{"Name", "Members", "Prioritized", "Restricted", "No Failback", "Used By", ""}}
-	users := usage(root)
+	users, set := usage(root), resource.Outline(root)
 	p := &page{
 		Title: "Failover Domains", Lead: "A domain says which nodes a service group prefers.", Tab: "failovers",
 		Search: "Find a domain", Buttons: r.addButton("domain"), Cards: []*card{table},
 	}
 	for _, d := range r.searchPage(p, element(root, "rm", "failoverdomains").Elements()) {
 		var members []string
+		is := cmp.Or(set.Domain(nameOf(d)), &resource.Domain{})
 		for _, m := range d.Elements() {
 			name := nameOf(m)
-			if isTrue(d.Get("ordered")) && m.Get("priority") != "" {
+			if is.Ordered && m.Get("priority") != "" {
 				name += " (" + m.Get("priority") + ")"
 			}
 			members = append(members, name)
 		}
-		table.add(cell{Text: nameOf(d)}, cell{Text: list(members)}, yesNo(isTrue(d.Get("ordered"))),
-			yesNo(isTrue(d.Get("restricted"))), yesNo(isTrue(d.Get("nofailback"))),
+		table.add(cell{Text: nameOf(d)}, cell{Text: list(members)}, yesNo(is.Ordered),
+			yesNo(is.Restricted), yesNo(is.NoFailback),
 			cell{Text: list(users[describe(d)])}, cell{Buttons: r.rowButtons("domain", d)})
 	}
 	return r.show(p)

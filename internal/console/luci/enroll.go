@@ -153,7 +153,7 @@ func (s *fleet) importNodes(ctx context.Context, all []*candidate) (*cluster, *x
 	if doc == nil {
 		return nil, nil, fmt.Errorf("node %s belongs to no cluster; create one instead", all[0].Name)
 	}
-	name := doc.Root.Get("name")
+	name := config.NameOf(doc)
 	if err := cmp.Or(checkSize(doc), belongTo(name, all), listedIn(doc, all)); err != nil {
 		return nil, nil, err
 	}

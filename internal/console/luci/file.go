@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/platform"
 )
@@ -81,7 +82,7 @@ func (r *clusterScope) queueFile(name, text string) error {
 	if err != nil {
 		return err
 	}
-	if other := doc.Root.Get("name"); other != r.c.name {
+	if other := config.NameOf(doc); other != r.c.name {
 		return fmt.Errorf("the file is for the cluster %.40q, not for %s", other, r.c.name)
 	}
 	return r.queue(change{Title: "Upload " + quoted(name, maxQuoted), Restore: webapi.XML(doc), Uploaded: true})

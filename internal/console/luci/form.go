@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -79,17 +80,12 @@ func tick(on bool) string {
 	return ""
 }
 
-func isTrue(value string) bool {
-	n, _ := strconv.Atoi(value)
-	return n != 0 || slices.Contains([]string{"yes", "on", "true"}, strings.ToLower(value))
-}
-
 // attribute is the field's value in cluster.conf, "" for none.
 func (f *field) attribute() string {
 	switch {
 	case f.Kind != checkbox:
 		return f.Value
-	case f.on() == isTrue(f.Default):
+	case f.on() == resource.IsYes(f.Default):
 		return ""
 	}
 	return cmp.Or(f.Value, "0")
@@ -129,7 +125,7 @@ func bind(title, prefix string, e *xmldoc.Element, fields ...field) *section {
 		case f.Value == masked || config.Password(e.Name, f.Attr):
 			f.Kind, f.Options = secret, nil
 		case f.Kind == checkbox:
-			f.Value = tick(isTrue(cmp.Or(f.Value, f.Default)))
+			f.Value = tick(resource.IsYes(cmp.Or(f.Value, f.Default)))
 		case f.Options != nil && labelOf(f.Options, f.Value) == "":
 			f.Options = append(slices.Clone(f.Options), option{f.Value, cmp.Or(f.Value, "Default")})
 		}

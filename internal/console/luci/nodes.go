@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -261,9 +262,11 @@ func (r nodePages) propertiesCard(node *xmldoc.Element) *card {
 			r.ifPermitted(access.ChangeNodes,
 				button{Label: "Connect", Href: r.url("connect", "name", nameOf(node))})...)}
 	uptime, host := r.uptimeAndHost(nameOf(node))
-	c.add(cell{Text: "Number of votes"}, cell{Text: cmp.Or(node.Get("votes"), "1")})
-	if node.Get("capacity") != "" {
-		c.add(cell{Text: "Capacity"}, cell{Text: r.redact(node.Get("capacity"))})
+	if n := config.Decode(r.draft()).Node(nameOf(node)); n != nil {
+		c.add(cell{Text: "Number of votes"}, cell{Text: strconv.Itoa(n.Votes)})
+		if n.Capacity != "" {
+			c.add(cell{Text: "Capacity"}, cell{Text: r.redact(n.Capacity)})
+		}
 	}
 	c.add(cell{Text: "ricci host"}, host)
 	if p := r.state.peer(nameOf(node)); p != nil {

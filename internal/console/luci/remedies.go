@@ -363,8 +363,8 @@ func (x remedyFinder) startDependency() []button {
 	if e == nil {
 		return nil
 	}
-	depend := e.Get("depend")
-	for _, other := range slices.Concat([]string{depend}, strings.Fields(depend), x.state.services[name].Promotes) {
+	set := x.state.conf.Outline()
+	for _, other := range slices.Concat(set.Relations(set.At(e)).Depend, x.state.services[name].Promotes) {
 		if other := status.Short(other); x.state.services[other].State == api.ServiceDisabled.String() {
 			return x.serviceRemedy("Start "+other, "start", other)
 		}
@@ -380,15 +380,15 @@ func (x remedyFinder) makePlace() (out []button) {
 	if e == nil {
 		return nil
 	}
-	domain := named(element(doc.Root, "rm", "failoverdomains"), e.Get("domain"))
+	set := x.state.conf.Outline()
 	for _, node := range x.state.status.Standby {
-		if len(out) < most && (domain == nil || !isTrue(domain.Get("restricted")) || named(domain, node) != nil) {
+		if len(out) < most && set.Allows(set.At(e), node) {
 			out = append(out, x.offer("End Standby of "+node, "node-action", "do", "resume", "name", node)...)
 		}
 	}
 	out = append(out, x.startMissing()...)
-	if domain != nil {
-		out = append(out, x.ifPermitted(access.Configure, x.dialogButton("Edit Failover Domain", "domain", domain))...)
+	if d := set.DomainOf(set.At(e)); d != nil {
+		out = append(out, x.ifPermitted(access.Configure, x.dialogButton("Edit Failover Domain", "domain", d.Elem))...)
 	}
 	return out
 }

@@ -69,7 +69,7 @@ var knownParams = []field{
 	{Attr: "exclusive", Label: "Run Exclusive", Kind: checkbox, Advanced: true,
 		Help: "It runs only on a node that has no other service."},
 	{Attr: "domain", Label: "Failover Domain"},
-	{Attr: "recovery", Label: "Recovery Policy",
+	{Attr: resource.AttrRecovery, Label: "Recovery Policy",
 		Options: []option{{"", "Default (Restart)"}, {"relocate", "Relocate"}, {"restart", "Restart"},
 			{"restart-disable", "Restart-Disable"}, {"disable", "Disable"}, {"fence", "Fence Its Node"}}},
 	{Attr: "copies", Label: "Copies", Help: "Empty: it runs on one node. all: on every node. Or a number of nodes."},
@@ -285,9 +285,12 @@ func (r servicePages) resourceDialog(_, at *xmldoc.Element) (*dialog, error) {
 // usage lists the service groups that use each failover domain and global resource. The
 // keys are those of describe.
 func usage(root *xmldoc.Element) map[string][]string {
-	users := map[string][]string{}
+	users, set := map[string][]string{}, resource.Outline(root)
 	for _, group := range element(root, "rm").Elements() {
-		keys := []string{describe(xmldoc.NewElement("failoverdomain", "name", group.Get("domain")))}
+		var keys []string
+		if d := set.DomainOf(set.At(group)); d != nil {
+			keys = append(keys, describe(d.Elem))
+		}
 		for _, e := range descendants(group) {
 			if e.Get("ref") != "" && !slices.Contains(keys, describe(e)) {
 				keys = append(keys, describe(e))

@@ -27,7 +27,7 @@ func groupOf(conf *config.Config, name string) string {
 	if at < 0 || conf.Node(name[at+1:]) == nil || findService(conf.Doc, name) != nil {
 		return name
 	}
-	if e := findService(conf.Doc, name[:at]); e != nil && e.Get("copies") != "" {
+	if e := findService(conf.Doc, name[:at]); e != nil && conf.Outline().At(e).Copies() != 0 {
 		return name[:at]
 	}
 	return name

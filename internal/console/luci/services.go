@@ -36,8 +36,6 @@ func findService(doc *xmldoc.Document, name string) *xmldoc.Element {
 	return nil
 }
 
-func autostarts(e *xmldoc.Element) bool { return isTrue(cmp.Or(e.Get("autostart"), "1")) }
-
 // serviceButtons act on one service group, or with "" on the ticked ones.
 func (r clusterPage) serviceButtons(name, node string, verbs ...string) (out []button) {
 	if !r.mayRunService(name) && (name != "" || !r.may(access.RunSomeService)) {
@@ -192,13 +190,15 @@ func (r servicePages) servicesPage() error {
 				button{Label: "New Replicated PostgreSQL", Href: r.url("edit/database")},
 				button{Label: "New Virtual Machine", Href: r.url("edit/service", "type", "vm")}),
 			r.addButton("service")...)}
-	for _, e := range r.searchPage(p, serviceGroups(r.draft())) {
-		name, box := serviceName(e), cell{}
+	doc := r.draft()
+	set := resource.Outline(doc.Root)
+	for _, e := range r.searchPage(p, serviceGroups(doc)) {
+		name, box, own := serviceName(e), cell{}, set.At(e).Service()
 		if r.mayRunService(name) {
 			box.Tick = name
 		}
 		table.add(box, r.link("services", name), r.draftState(name), cell{Text: r.ago(r.state.services[name].Since)},
-			yesNo(autostarts(e)), cell{Text: cmp.Or(e.Get("domain"), "None")},
+			yesNo(own.Autostart), cell{Text: cmp.Or(own.Domain, "None")},
 			cell{Buttons: r.rowButtons("service", e)})
 	}
 	return r.show(p)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -56,7 +55,7 @@ const checkLimit = 2 * time.Minute
 func (b basis) check(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptions) (api.Change, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkLimit)
 	defer cancel()
-	o.Base, o.Check = versionOf(b.doc), true
+	o.Base, o.Check = config.VersionOf(b.doc), true
 	return client.CallApply.On(ctx, b.node.client, client.Application{Text: doc.Bytes(), Options: o})
 }
 
@@ -176,7 +175,7 @@ func (r *clusterScope) submit(s submission) (api.Change, error) {
 		return r.storeOnNodes(s)
 	}
 	o := s.options
-	o.Base, o.By, o.Reason = versionOf(s.doc), r.user.Name, quoted(o.Reason, maxQuoted)
+	o.Base, o.By, o.Reason = config.VersionOf(s.doc), r.user.Name, quoted(o.Reason, maxQuoted)
 	step := client.CallApply.Step("applying the change", client.Application{Text: s.next.Bytes(), Options: o})
 	what := transaction{Changes: s.changes, Sum: contentSum(s.next)}
 	results, err := r.transact("Apply: "+strings.TrimPrefix(o.Reason, "luci: "), s.node, what, s.wait, step)
@@ -205,7 +204,7 @@ func withoutSecretsOf(err error, docs ...*xmldoc.Document) error {
 func (c *cluster) nextStored(base, next *xmldoc.Document) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return max(versionOf(base)+1, c.record.Stored+1, versionOf(next))
+	return max(config.VersionOf(base)+1, c.record.Stored+1, config.VersionOf(next))
 }
 
 // storeOnNodes is submit for a stopped cluster, where no daemon can pass a file on. The node with the newest file
@@ -213,10 +212,10 @@ func (c *cluster) nextStored(base, next *xmldoc.Document) int {
 func (r *clusterScope) storeOnNodes(s submission) (api.Change, error) {
 	doc := s.next.Clone()
 	if s.next != s.doc {
-		doc.Root.SetAttr("config_version", strconv.Itoa(r.c.nextStored(s.doc, doc)))
+		config.SetVersion(doc, r.c.nextStored(s.doc, doc))
 	}
-	change := api.Change{Changed: true, Version: versionOf(doc)}
-	if err := s.node.client.Store(r.Context(), doc, versionOf(s.doc)); err != nil {
+	change := api.Change{Changed: true, Version: config.VersionOf(doc)}
+	if err := s.node.client.Store(r.Context(), doc, config.VersionOf(s.doc)); err != nil {
 		return api.Change{}, withoutSecretsOf(err, s.doc, doc)
 	}
 	others := slices.DeleteFunc(nodeNames(s.doc), func(name string) bool {

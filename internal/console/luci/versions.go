@@ -57,7 +57,7 @@ func (c *cluster) saveLastSeen(doc *xmldoc.Document) error {
 	if c.ctx.Err() != nil { // a removed cluster must not come back
 		return nil
 	}
-	name := strconv.Itoa(max(0, versionOf(doc)))
+	name := strconv.Itoa(max(0, config.VersionOf(doc)))
 	if err := c.s.save(lastSeenFolder(c.name), name, lastSeen{string(doc.Bytes())}); err != nil {
 		return err
 	}

@@ -138,10 +138,7 @@ func (m *machine) hello() ricci.Hello {
 		}
 	}
 	if c := status.Conf(m.env); c != nil {
-		h.Cluster, h.Alias = c.Name, c.Doc.Root.Get("alias")
-		if h.Alias == "" {
-			h.Alias = c.Name
-		}
+		h.Cluster, h.Alias = c.Name, c.Alias
 	}
 	return h
 }
