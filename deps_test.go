@@ -395,6 +395,7 @@ var selfStarters = map[string]string{
 	"internal/admin/install":              "nothing: it copies the binary",
 	"internal/admin/report":               "the commands whose output a support case wants",
 	"internal/admin/storage":              "nothing: it names the binary in a file",
+	"internal/console/invitation":         "the listener, where no systemd starts it",
 	"internal/console/retire":             "the unit that stops this node's daemons, and so must outlive them",
 	"internal/daemon":                     "nothing: it notices that the binary was replaced",
 	"internal/fencing/runner":             "fence agents",

@@ -90,7 +90,7 @@ func (t tool) replaceNode(c *cli.Context) error {
 		return t.printRetirement(c, retirement{Result: r}, "The old "+node+" has left, but is still trusted. "+
 			"Mend that, and repeat this command.")
 	}
-	ticket, err := invitation.Invite(c.Context, t.env, node, "", invitation.Lifetime)
+	ticket, err := invitation.Invite(c.Context, t.env, invitation.Terms{Node: node})
 	if err != nil {
 		return failed(c, fmt.Errorf(`invite the new machine: %w; then run "haobox invite %s"`, err, node))
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/console/invitation"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/prompt"
+	"github.com/haobox/haobox/platform/argv"
 	"github.com/haobox/haobox/platform/proc"
 )
 
@@ -119,7 +120,7 @@ func (t tool) runInit(c *cli.Context) error {
 	if !out.Started {
 		return t.result(c, out, notStarted)
 	}
-	ticket, err := invitation.Invite(c.Context, t.env, "", "", invitation.Lifetime)
+	ticket, err := invitation.Invite(c.Context, t.env, invitation.Terms{})
 	if err != nil {
 		return failed(c, fmt.Errorf(`the cluster runs, but "haobox invite" fails: %w`, err))
 	}
@@ -160,7 +161,9 @@ func (t tool) invite() *cli.Command {
 		Description: "Without NODE, the first machine that shows the token may join. " +
 			"A NODE that is in cluster.conf keeps its entry.",
 		Flags: []cli.Flag{&cli.DurationFlag{Name: "valid", Usage: "for how long", Value: invitation.Lifetime},
-			&cli.StringFlag{Name: "from", Usage: "the `ADDRESS` from which the node comes, or any"}, jsonFlag()},
+			&cli.StringFlag{Name: "from", Usage: "the `ADDRESS` from which the node comes, or any"},
+			&cli.BoolFlag{Name: "secret", Usage: "print a token for the prompt of \"haobox join\", not a command"},
+			jsonFlag()},
 		Action: func(c *cli.Context) error {
 			if err := operands(c, 0, 1); err != nil {
 				return err
@@ -168,14 +171,20 @@ func (t tool) invite() *cli.Command {
 			if c.Duration("valid") <= 0 {
 				return usage(c, "--valid must be a time such as 30m")
 			}
-			ticket, err := invitation.Invite(c.Context, t.env, c.Args().First(), c.String("from"), c.Duration("valid"))
+			ticket, err := invitation.Invite(c.Context, t.env, invitation.Terms{Node: c.Args().First(),
+				From: c.String("from"), Valid: c.Duration("valid"), Secret: c.Bool("secret")})
 			if err != nil {
 				return failed(c, err)
 			}
 			if !ticket.Served {
 				t.progress(`No systemd runs for this node: run "haobox invitations" here until the other has joined.`)
 			}
-			t.progress("Run this on the new node. It works once, until " + ticket.Until.Format(time.DateTime) + ".\n")
+			until := "It works once, until " + ticket.Until.Format(time.DateTime) + ".\n"
+			if c.Bool("secret") {
+				t.progress(fmt.Sprintf("Run %q on the new node, and give it this token. %s", ticket.Join, until))
+				return t.result(c, ticket, ticket.Token+"\n")
+			}
+			t.progress("Run this as root on the new node. " + until)
 			return t.result(c, ticket, ticket.Join+"\n")
 		},
 	}
@@ -186,12 +195,20 @@ func (t tool) invitations() *cli.Command {
 	return &cli.Command{
 		Name:  "invitations",
 		Usage: "let invited nodes in, until no invitation is open; haobox-invitations.service calls this",
-		Flags: []cli.Flag{&cli.IntFlag{Name: "port", Usage: "the TCP port", Value: invitation.Port}},
+		Flags: []cli.Flag{&cli.IntFlag{Name: "port", Usage: "the TCP port", Value: invitation.Port},
+			&cli.BoolFlag{Name: "listener", Usage: "be only the part without rights, which talks to the network"},
+			&cli.BoolFlag{Name: "worker", Usage: "be only the part that runs as root"}},
 		Action: func(c *cli.Context) error {
 			if err := operands(c, 0, 0); err != nil {
 				return err
 			}
 			s := invitation.Server{Env: t.env, Cluster: t.local(), Log: t.progress}
+			switch {
+			case c.Bool("listener"):
+				return failed(c, invitation.Listen(c.Context, t.env, c.Int("port")))
+			case c.Bool("worker"):
+				return failed(c, s.Work(c.Context))
+			}
 			return failed(c, s.Run(c.Context, c.Int("port")))
 		},
 	}
@@ -220,13 +237,8 @@ func (t tool) runJoin(c *cli.Context) (err error) {
 	j := invitation.Joiner{Host: c.Args().First(), Port: c.Int("port")}
 	words, token := c.Args().Tail(), ""
 	if len(words) > 0 && !strings.Contains(words[0], "=") {
-		token, words = words[0], words[1:]
+		token, words = argv.Hide(words[0]), words[1:]
 	}
-	j.Machine, j.Options, err = t.machine(c, words)
-	if err != nil {
-		return err
-	}
-	j.AltNames = c.StringSlice("altname")
 	if token == "" {
 		token, err = t.askSecret(c)("token")
 		if err != nil {
@@ -239,6 +251,12 @@ func (t tool) runJoin(c *cli.Context) (err error) {
 	if err != nil {
 		return usage(c, "%v", err)
 	}
+	j.Claim(c.Context, t.env)
+	j.Machine, j.Options, err = t.machine(c, words)
+	if err != nil {
+		return err
+	}
+	j.AltNames = c.StringSlice("altname")
 	j.FenceArgs, err = setup.AskPasswords(j.FenceArgs, t.askSecret(c))
 	if err != nil {
 		return failed(c, err)

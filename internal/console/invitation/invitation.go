@@ -1,11 +1,13 @@
 // Package invitation lets a new node join a cluster once, without a password. A node of the cluster calls Invite,
 // and runs a Server while an invitation is open. A person takes the token to the new machine, which calls Join.
-// The records of the invitations are among ricci's trusts. See docs/adr/0086.
+// The records of the invitations are among ricci's trusts. See docs/adr/0086 and 0120.
+//
+// The Server is root's. It never touches the network: Listen does that, in a process without rights.
 //
 // A join is one connection with TLS, and the token names the server's certificate. Each side sends lines of JSON:
 //
 //	new node                      inviting node
-//	secret                     →  ← cluster.conf and the secrets, so that the node can try its fencing
+//	token and claim            →  ← cluster.conf and the secrets, so that the node can try its fencing
 //	entry                      →  ← all files, with the key, once the entry is in force
 //	"started" or "gave up"     →  ← whether it can fence the node; or it takes the entry out again
 package invitation
@@ -14,6 +16,7 @@ import (
 	"bufio"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"time"
@@ -36,7 +39,11 @@ const (
 
 // request is a line of the new node.
 type request struct {
+	// Secret and Claim are in the first line. See server.Visitor.
 	Secret string `json:"secret,omitempty"`
+	Claim  string `json:"claim,omitempty"`
+	// OnlyClaim says that the node wants nothing yet.
+	OnlyClaim bool `json:"only_claim,omitempty"`
 	// Entry has only the name if the node is in cluster.conf already, and Known is true.
 	Entry *setup.Entry `json:"entry,omitempty"`
 	Known bool         `json:"known,omitempty"`
@@ -83,4 +90,16 @@ func (w wire) receive(v any, limit time.Duration) error {
 		return cmp.Or(w.lines.Err(), io.ErrUnexpectedEOF)
 	}
 	return json.Unmarshal(w.lines.Bytes(), v)
+}
+
+// relay passes all further lines on, and closes the other connection after the last.
+func (w wire) relay(to net.Conn) {
+	defer to.Close()
+	_ = w.SetReadDeadline(time.Time{}) // The Server has the limits.
+	for w.lines.Scan() {
+		_ = to.SetWriteDeadline(time.Now().Add(talkLimit))
+		if _, err := fmt.Fprintf(to, "%s\n", w.lines.Bytes()); err != nil {
+			return
+		}
+	}
 }

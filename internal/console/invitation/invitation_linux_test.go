@@ -3,10 +3,15 @@ package invitation
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
+	"net/netip"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -17,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -44,10 +50,13 @@ type inviter struct {
 	// token is that of n2. ended is closed when the Server has ended.
 	token ricci.Invitation
 	ended chan struct{}
+	// control is the listener's connection to the Server. n2 is the machine for the token.
+	control *net.UnixConn
+	n2      platform.Env
 }
 
 func newInviter(t *testing.T) *inviter {
-	n := &inviter{t: t, env: machine(t, "n1"), ended: make(chan struct{})}
+	n := &inviter{t: t, env: machine(t, "n1"), n2: machine(t, "n2"), ended: make(chan struct{})}
 	files := setup.Files{Conf: []byte(testConf), Key: []byte("key"),
 		Secrets:      secrets.All{"fence": {Value: "hush", Time: 1}},
 		Certificates: map[string][]byte{setup.CAFile: []byte("certificate")}}
@@ -61,9 +70,20 @@ func newInviter(t *testing.T) *inviter {
 	}
 	n.address = l.Addr().(*net.TCPAddr)
 	ctx, cancel := context.WithCancel(t.Context())
+	control, theirs, err := socketPair()
+	if err == nil {
+		n.control, err = connOf(theirs)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Server{Env: n.env, Cluster: operate.Local{Node: &rollout.Node{Env: n.env}}, Log: func(string) {}}
+	served := make(chan error, 1)
+	go func() { served <- s.serve(ctx, control) }()
 	go func() {
 		defer close(n.ended)
-		if err := (&Server{Env: n.env, Log: func(string) {}}).serve(ctx, l); err != nil {
+		err := errors.Join((&listener{clock: n.env.Clock, control: n.control}).serve(ctx, l), <-served)
+		if err != nil {
 			t.Error(err)
 		}
 	}()
@@ -71,9 +91,14 @@ func newInviter(t *testing.T) *inviter {
 	return n
 }
 
+// invite returns a secret token, which also works where the test cannot have a privileged port.
 func (n *inviter) invite(node, from string) ricci.Invitation {
+	return n.inviteWith(Terms{Node: node, From: from, Secret: true})
+}
+
+func (n *inviter) inviteWith(terms Terms) ricci.Invitation {
 	n.t.Helper()
-	ticket, err := Invite(n.t.Context(), n.env, node, from, Lifetime)
+	ticket, err := Invite(n.t.Context(), n.env, terms)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -91,7 +116,7 @@ func (n *inviter) joiner(env platform.Env, i ricci.Invitation) Joiner {
 
 // offers fails unless n2 gets an offer, without the key.
 func (n *inviter) offers() {
-	w, offer, err := n.joiner(n.env, n.token).greet(n.t.Context())
+	w, offer, err := n.joiner(n.n2, n.token).greet(n.t.Context(), request{})
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -111,6 +136,8 @@ func TestJoin(t *testing.T) {
 	join := func(what, name, conf string, i ricci.Invitation, want string) platform.Env {
 		t.Helper()
 		env := machine(t, name)
+		_ = env.FS.MkdirAll("/var/lib/haobox", 0o755)
+		_ = env.FS.WriteFile(claimFile, []byte("the same machine each time"), 0o600)
 		if conf != "" {
 			_ = env.FS.MkdirAll("/etc/cluster", 0o755)
 			_ = env.FS.WriteFile(config.Path, []byte(conf), 0o640)
@@ -145,6 +172,124 @@ func TestJoin(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-n.ended
+}
+
+// arrive speaks to the Server as its listener does.
+func (n *inviter) arrive(v server.Visitor) (w wire, a answer) {
+	n.t.Helper()
+	conn, err := handOver(n.control)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	n.t.Cleanup(func() { conn.Close() })
+	w = newWire(conn, maxAnswer)
+	if err := errors.Join(w.send(arrival{Visitor: v}, talkLimit), w.receive(&a, talkLimit)); err != nil {
+		n.t.Fatal(err)
+	}
+	return w, a
+}
+
+// TestToken_IsWorthNothingToOthers: a user of the new machine has seen the command line.
+func TestToken_IsWorthNothingToOthers(t *testing.T) {
+	t.Parallel()
+	n := newInviter(t)
+	token := n.inviteWith(Terms{Node: "n2", From: "any"}).Secret
+	for _, step := range []struct{ what, from, claim, want string }{
+		{"the user, before root", "192.0.2.2:1024", "user", "only from a privileged port"},
+		{"root without a claim", "192.0.2.2:1023", "", "only from a privileged port"},
+		{"root", "192.0.2.2:1023", "root", ""},
+		{"the user, if all ports are open to users", "192.0.2.2:700", "user", "belongs to another machine"},
+		{"the user, as root of another machine", "192.0.2.66:700", "user", "belongs to another machine, at 192.0.2.2"},
+		{"root again", "192.0.2.2:700", "root", ""},
+	} {
+		_, a := n.arrive(server.Visitor{Token: token, Claim: step.claim, From: netip.MustParseAddrPort(step.from)})
+		if !strings.Contains(a.Error, step.want) || (a.Files != nil) != (step.want == "") {
+			t.Errorf("%s: got %+v, want %q", step.what, a, step.want)
+		}
+	}
+}
+
+// TestClaim: a machine that has claimed a token keeps it, although its join has not begun.
+func TestClaim(t *testing.T) {
+	t.Parallel()
+	n := newInviter(t)
+	Joiner{Host: "127.0.0.1", Port: n.address.Port, Invitation: n.token}.Claim(t.Context(), n.n2)
+	_, err := n.joiner(machine(t, "n2"), n.token).Join(t.Context())
+	if err == nil || !strings.Contains(err.Error(), "belongs to another machine") {
+		t.Errorf("another machine gets %v", err)
+	}
+	n.offers()
+}
+
+// TestToken_NoFilesOfAMember: neither a token for a member, nor one for anybody, yields that member's files.
+func TestToken_NoFilesOfAMember(t *testing.T) {
+	t.Parallel()
+	n := newInviter(t)
+	conf, _ := setup.OwnConfig(n.env)
+	for _, name := range []string{"n1", "n2"} {
+		env := n.env
+		env.Hostname = func() (string, error) { return name, nil }
+		e, err := localnode.OpenEngine(t.Context(), env, conf, corosync.Config{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer e.Close()
+	}
+	from := netip.MustParseAddrPort("127.0.0.1:700")
+	if _, a := n.arrive(server.Visitor{Token: n.token.Secret, From: from}); a.Files != nil ||
+		!strings.Contains(a.Error, "n2 is a member already") {
+		t.Errorf("the token of n2 gets %+v", a)
+	}
+	anybody, err := server.Invite(n.env, conf, server.Guest{New: true, Secret: true}, Lifetime)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range [][2]string{{"n1", "a member already"}, {"n2", "a member already"}, {"n3", ""}} {
+		w, _ := n.arrive(server.Visitor{Token: anybody.Secret, From: from})
+		a, _ := n.joiner(n.n2, anybody).ask(w,
+			request{Entry: &setup.Entry{Name: step[0]}, Known: true, NoStart: step[1] != ""})
+		if !strings.Contains(a.Error, step[1]) || (a.Files != nil) != (step[1] == "") {
+			t.Errorf("as %s: got %+v", step[0], a)
+		}
+	}
+	if _, a := n.arrive(server.Visitor{Token: anybody.Secret, From: from}); a.Node != "n3" {
+		t.Errorf("after n3 has got its files, the token is for %q", a.Node)
+	}
+}
+
+// TestWork_OnlyItsOwner: other users cannot tell the Server where they come from.
+func TestWork_OnlyItsOwner(t *testing.T) {
+	t.Parallel()
+	env := machine(t, "n1")
+	env.FS = host.NewFS(platformtest.ShortDir(t))
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- (&Server{Env: env}).Work(ctx) }()
+	defer func() { cancel(); <-ended }()
+	for len(ended) == 0 {
+		if info, err := os.Stat(env.FS.Path(workerSocket)); err == nil && info.Mode().Perm() == 0o600 {
+			return
+		}
+		time.Sleep(time.Millisecond)
+	}
+	t.Error("there was no socket with the mode 0600")
+}
+
+// FuzzInvitationWorker lets a listener that was broken into send anything.
+func FuzzInvitationWorker(f *testing.F) {
+	f.Add([]byte(`{"token":"X","claim":"X","from":"127.0.0.1:1"}` + "\n" + `{"entry":{"name":"n2"}}` + "\n"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		n := newInviter(t)
+		conn, err := handOver(n.control)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = n.control.Write([]byte("no descriptor"))
+		if got := platformtest.Feed(t, conn, data); strings.Contains(string(got), `"files"`) {
+			t.Errorf("it got %s", got)
+		}
+		n.offers()
+	})
 }
 
 func TestInvitationPort_Strangers(t *testing.T) {

@@ -5,15 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/identity"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/platform"
@@ -23,15 +22,17 @@ import (
 const (
 	// Lifetime is how long an invitation is valid, unless a person says otherwise. Our choice.
 	Lifetime = time.Hour
-	// unit runs the Server.
+	// unit runs Listen, and requires the unit of the Server.
 	unit = "haobox-invitations.service"
 	// unitLimit bounds its start, and unitPause is between two attempts. Our choice.
-	unitLimit, unitPause = 30 * time.Second, 100 * time.Millisecond
+	unitLimit, unitPause = 30 * time.Second, 200 * time.Millisecond
+	// unitFailures is how often its start may fail, as it does while the last Server ends. Our choice.
+	unitFailures = 3
 )
 
 // Ticket is what a person takes to the new node.
 type Ticket struct {
-	// Join is the command to run there. It has Host and Token.
+	// Join is the command to run there. It has Host, and Token unless that is secret.
 	Join  string    `json:"join"`
 	Host  string    `json:"host"`
 	Token string    `json:"token"`
@@ -40,10 +41,21 @@ type Ticket struct {
 	Served bool `json:"served"`
 }
 
-// Invite invites a node, and has this node listen for it. node is "" for any new one. A node that is in
-// cluster.conf keeps its entry. from is the address or name from which it will come: "" means its own
-// addresses, and "any" means anywhere.
-func Invite(ctx context.Context, env platform.Env, node, from string, valid time.Duration) (Ticket, error) {
+// Terms say who is invited.
+type Terms struct {
+	// Node is "" for any new one. A node that is in cluster.conf keeps its entry.
+	Node string
+	// From is the address or name from which it will come: "" means its own addresses, and "any" means anywhere.
+	From string
+	// Valid is Lifetime if it is 0.
+	Valid time.Duration
+	// Secret asks for a token that is not for a command line. See server.Guest.
+	Secret bool
+}
+
+// Invite invites a node, and has this node listen for it.
+func Invite(ctx context.Context, env platform.Env, terms Terms) (Ticket, error) {
+	valid := cmp.Or(terms.Valid, Lifetime)
 	conf, err := setup.OwnConfig(env)
 	if err != nil {
 		return Ticket{}, err
@@ -55,23 +67,16 @@ func Invite(ctx context.Context, env platform.Env, node, from string, valid time
 	if err != nil {
 		return Ticket{}, err
 	}
-	guest := server.Guest{Node: node, New: conf.Node(node) == nil,
+	guest := server.Guest{Node: terms.Node, New: conf.Node(terms.Node) == nil, Secret: terms.Secret,
 		By: cmp.Or(env.Getenv("SUDO_USER"), identity.Account())}
 	if guest.New {
 		if s, err := localnode.Status(ctx, env); err != nil || !s.Quorate {
 			return Ticket{}, errors.New(`only a node with quorum can add another; "haobox status" says what is wrong`)
 		}
 	}
-	var names []string
-	switch {
-	case from != "" && from != "any":
-		names = []string{from}
-	case from == "" && !guest.New:
-		names = conf.Node(node).Names()
-	}
-	guest.From = server.Addresses(ctx, env.Runner, names...)
-	if len(names) > 0 && len(guest.From) == 0 {
-		return Ticket{}, fmt.Errorf("found no address of %s: add it to /etc/hosts, or give --from", names[0])
+	guest.From, err = terms.addresses(ctx, env, conf)
+	if err != nil {
+		return Ticket{}, err
 	}
 	i, err := server.Invite(env, conf, guest, valid)
 	if err != nil {
@@ -82,16 +87,37 @@ func Invite(ctx context.Context, env platform.Env, node, from string, valid time
 	if local.Address != "" && slices.Contains(setup.Resolve(ctx, env, local.Name), address) {
 		t.Host = local.Name
 	}
-	t.Join = "haobox join " + t.Host + " " + t.Token
+	t.Join = "haobox join " + t.Host
+	if !terms.Secret {
+		t.Join += " " + t.Token
+	}
 	// The unit does not see the files of a node that lives in a folder.
 	t.Served = t.Served && env.FS.Path("/") == "/"
 	if t.Served {
-		err = startUnit(ctx, env.Clock)
+		err = startUnit(ctx, env.Clock, i)
 	}
 	if err != nil {
 		_ = server.EndInvitation(env.FS, i.Secret) // Nobody has got its token.
 	}
 	return t, err
+}
+
+// addresses returns those from which the node may come, or none for any.
+func (t Terms) addresses(ctx context.Context, env platform.Env, conf *config.Config) ([]string, error) {
+	names := []string{t.From}
+	switch node := conf.Node(t.Node); {
+	case t.From == "any", t.From+t.Node == "":
+		return nil, nil
+	case t.From == "" && node == nil: // The name of a new node need not resolve.
+		return server.Addresses(ctx, env.Runner, t.Node), nil
+	case t.From == "":
+		names = node.Names()
+	}
+	all := server.Addresses(ctx, env.Runner, names...)
+	if len(all) == 0 {
+		return nil, fmt.Errorf("found no address of %s: add it to /etc/hosts, or give --from", names[0])
+	}
+	return all, nil
 }
 
 // localNode returns the entry of this node.
@@ -103,21 +129,20 @@ func localNode(ctx context.Context, env platform.Env, conf *config.Config) (*con
 	return n, nil
 }
 
-// startUnit returns when a Server listens that knows all invitations. One that is just ending does not.
-func startUnit(ctx context.Context, clock platform.Clock) error {
+// startUnit returns when a Server answers that knows the invitation. One that is just ending does not.
+func startUnit(ctx context.Context, clock platform.Clock, i ricci.Invitation) error {
 	ctx, cancel := context.WithTimeout(ctx, unitLimit)
 	defer cancel()
-	for {
+	for failures := 0; ; {
 		err := systemd.Manager{}.Start(ctx, unit)
 		if err != nil {
-			return fmt.Errorf(`listen on TCP port %d: %w; "journalctl -u %s" says why`, Port, err, unit)
+			failures++
+		} else if (Joiner{Host: "127.0.0.1", Port: Port, Invitation: i}).isServed(ctx) {
+			return nil
 		}
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(Port)))
-		if err == nil {
-			return conn.Close()
-		}
-		if clock.Sleep(ctx, unitPause) != nil {
-			return fmt.Errorf("%s does not answer: %w", unit, err)
+		if failures == unitFailures || clock.Sleep(ctx, unitPause) != nil {
+			return fmt.Errorf(`listen on TCP port %d: %w; "journalctl -u 'haobox-invitations*'" says why`, Port,
+				cmp.Or(err, ctx.Err()))
 		}
 	}
 }

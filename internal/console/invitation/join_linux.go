@@ -3,14 +3,11 @@ package invitation
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
-	"strconv"
-	"syscall"
 
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -45,12 +42,11 @@ func (j Joiner) Join(ctx context.Context) (setup.Result, error) {
 	if err != nil {
 		return none, err
 	}
-	if s, err := localnode.Status(ctx, j.Env); err == nil && s.Quorate && own != nil && s.Cluster == own.Name &&
-		!j.NoStart {
+	if j.hasJoined(ctx, own) {
 		return j.resume(ctx, own)
 	}
 	j.Sayf("asking %s for the cluster", j.Host)
-	w, offer, err := j.greet(ctx)
+	w, offer, err := j.greet(ctx, request{})
 	if err != nil {
 		return none, err
 	}
@@ -76,6 +72,15 @@ func (j Joiner) Join(ctx context.Context) (setup.Result, error) {
 		return none, cmp.Or(ctx.Err(), fmt.Errorf("%s has sent no files: update haobox there", j.Host))
 	}
 	return j.start(ctx, w, *a.Files, r.Entry.Name, offer.Inviter, own != nil && r.Known)
+}
+
+// hasJoined reports whether this machine has quorum in the cluster of own, and so does not use the token.
+func (j Joiner) hasJoined(ctx context.Context, own *config.Config) bool {
+	if own == nil || j.NoStart {
+		return false
+	}
+	s, err := localnode.Status(ctx, j.Env)
+	return err == nil && s.Quorate && s.Cluster == own.Name
 }
 
 // start writes the files, starts the node, and tells the inviting node what has become of that. A machine that
@@ -151,75 +156,6 @@ func (j Joiner) resume(ctx context.Context, own *config.Config) (setup.Result, e
 	return j.prove(ctx, own, local.Name, nil)
 }
 
-// dial connects to a host, from an address unless that is zero.
-func (j Joiner) dial(ctx context.Context, to string, from netip.Addr) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: greetLimit}
-	if from.IsValid() {
-		dialer.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
-	}
-	return dialer.DialContext(ctx, "tcp", net.JoinHostPort(to, strconv.Itoa(j.Port)))
-}
-
-// greet shows the token, and returns the offer.
-func (j Joiner) greet(ctx context.Context) (wire, answer, error) {
-	w, a, refusal := j.greetFrom(ctx, netip.Addr{})
-	if refusal == nil {
-		return w, a, nil
-	}
-	// The route to the host may begin at another address than the node's.
-	for _, expected := range a.From {
-		from, err := netip.ParseAddr(expected)
-		if err != nil {
-			continue
-		}
-		if w, a, err := j.greetFrom(ctx, from); err == nil {
-			return w, a, nil
-		}
-	}
-	return w, a, refusal
-}
-
-func (j Joiner) greetFrom(ctx context.Context, from netip.Addr) (w wire, a answer, err error) {
-	raw, err := j.dial(ctx, j.Host, from)
-	switch {
-	case errors.As(err, new(*net.DNSError)):
-		return w, a, fmt.Errorf("found no address of %s: correct the name, or give that node's address", j.Host)
-	case errors.Is(err, syscall.ECONNREFUSED):
-		return w, a, fmt.Errorf(`%s has no open invitation: check the name, or run "haobox invite" there`, j.Host)
-	case err != nil:
-		return w, a, fmt.Errorf("connect to %s: %w; check the name, and that its firewall lets TCP port %d through",
-			j.Host, err, j.Port)
-	}
-	conn := tls.Client(raw, &tls.Config{
-		MinVersion: tls.VersionTLS13,
-		// VerifyConnection takes the place of the check that this turns off.
-		InsecureSkipVerify: true,
-		VerifyConnection: func(s tls.ConnectionState) error {
-			if !j.Invitation.From(s.PeerCertificates[0].Raw) {
-				return errors.New("it is not the host that gave this token: copy the whole line again")
-			}
-			return nil
-		},
-	})
-	greeting, cancel := context.WithTimeout(ctx, greetLimit)
-	defer cancel()
-	err = conn.HandshakeContext(greeting)
-	if err != nil {
-		raw.Close()
-		return w, a, fmt.Errorf("connect to %s: %w", j.Host, err)
-	}
-	w = newWire(conn, maxAnswer)
-	defer context.AfterFunc(ctx, func() { raw.Close() })()
-	a, err = j.ask(w, request{Secret: j.Invitation.Secret})
-	if err == nil && a.Files == nil {
-		err = fmt.Errorf("%s has sent no cluster.conf: update haobox there", j.Host)
-	}
-	if err != nil {
-		w.Close()
-	}
-	return w, a, err
-}
-
 // ask sends a request and returns its answer.
 func (j Joiner) ask(w wire, r request) (a answer, err error) {
 	err = w.send(r, talkLimit)
@@ -241,6 +177,9 @@ func (j Joiner) ask(w wire, r request) (a answer, err error) {
 
 // check finds all that would keep this machine out of the offered cluster, and returns its request to join.
 func (j Joiner) check(ctx context.Context, w wire, offer answer, own *config.Config) (r request, err error) {
+	if offer.Files == nil {
+		return r, fmt.Errorf("%s has sent no cluster.conf: update haobox there", j.Host)
+	}
 	f := *offer.Files
 	conf, err := f.Config()
 	if err != nil || conf.Node(offer.Inviter) == nil {
@@ -329,7 +268,7 @@ func (j Joiner) newEntry(ctx context.Context, w wire, inviter *config.Node) (set
 	if err != nil {
 		return e, err
 	}
-	conn, err := j.dial(ctx, peer.String(), netip.MustParseAddr(e.Address))
+	conn, err := j.dial(ctx, peer.String(), netip.AddrPortFrom(netip.MustParseAddr(e.Address), 0))
 	if err != nil {
 		return e, fmt.Errorf("the address %s does not reach node %s at %v: give another with --address",
 			e.Address, inviter.Name, peer)

@@ -2,18 +2,14 @@ package invitation
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	sd "github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/setup"
@@ -25,9 +21,9 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
 )
 
 const (
@@ -47,28 +43,13 @@ type Server struct {
 	// Log gets a line for each step of a join.
 	Log func(line string)
 
-	room gate.Room
+	// ending is held while the Server decides to end, so that it answers nobody between the look and the end.
+	ending sync.RWMutex
 	// guests counts the conversations that have shown a good token.
 	guests atomic.Int32
 	// joining is held from the adding of a node until it is a member or withdrawn. Two nodes that are both missing
 	// could cost the cluster its quorum.
 	joining sync.Mutex
-}
-
-// Run listens on a TCP port until no invitation is open and no join is under way, or ctx ends.
-func (s *Server) Run(ctx context.Context, port int) error {
-	for {
-		l, err := new(net.ListenConfig).Listen(ctx, "tcp", ":"+strconv.Itoa(port))
-		if err != nil {
-			return err
-		}
-		_, _ = sd.SdNotify(false, sd.SdNotifyReady)
-		err = s.serve(ctx, l)
-		// Who has invited just now may have found the port still open.
-		if err != nil || ctx.Err() != nil || !s.wanted() {
-			return err
-		}
-	}
 }
 
 // wanted reports whether an invitation is open, or a join is under way.
@@ -81,47 +62,51 @@ func (s *Server) wanted() bool {
 	return len(open) > 0 || s.guests.Load() > 0
 }
 
-// serve answers on l while that is wanted, and closes it.
-func (s *Server) serve(ctx context.Context, l net.Listener) error {
+// serve answers the visitors that a listener hands over on control. It ends when no invitation is open and no join
+// is under way, or with the listener, or with ctx.
+func (s *Server) serve(ctx context.Context, control *net.UnixConn) error {
+	defer control.Close()
+	err := sendCertificate(control, s.Env.FS)
+	if err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer cancel()
 	all.Go(func() {
-		for s.wanted() && s.Env.Clock.Sleep(ctx, idlePause) == nil {
+		defer control.Close()
+		for s.Env.Clock.Sleep(ctx, idlePause) == nil {
+			s.ending.Lock()
+			if !s.wanted() {
+				cancel()
+			}
+			s.ending.Unlock()
+		}
+	})
+	for {
+		conn, err := takeOver(control)
+		if errors.Is(err, errNoDescriptor) {
 			continue
 		}
-		cancel()
-		l.Close()
-	})
-	pair, err := server.InviterCertificate(s.Env.FS)
-	if err != nil {
-		return fmt.Errorf("read the certificate: %w", err)
-	}
-	secure := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS13}
-	for gated := s.room.Listener(l); ctx.Err() == nil; {
-		raw, err := gated.Accept()
 		if err != nil {
-			_ = s.Env.Clock.Sleep(ctx, memberPause) // Descriptors may be short.
-			continue
+			return nil // One of the two has closed it.
 		}
 		all.Go(func() {
-			conn := s.room.Admit(raw)
 			defer conn.Close()
 			defer context.AfterFunc(ctx, func() { conn.Close() })()
-			v := visit{Server: s, wire: newWire(tls.Server(conn, secure), maxRequest)}
-			v.converse(ctx, conn)
+			v := visit{Server: s, wire: newWire(conn, maxRequest)}
+			v.converse(ctx)
 		})
 	}
-	return nil
 }
 
 // visit is the conversation with one machine.
 type visit struct {
 	*Server
-	wire   wire
-	secret string
-	guest  server.Guest
+	wire wire
+	arrival
+	guest server.Guest
 	// inviter is the name of this node.
 	inviter string
 }
@@ -136,25 +121,28 @@ func (v *visit) reply(a answer, err error) {
 
 func (v *visit) logf(format string, args ...any) { v.Log(fmt.Sprintf(format, args...)) }
 
-func (v *visit) converse(ctx context.Context, conn *gate.Conn) {
-	var r request
-	if v.wire.receive(&r, greetLimit) != nil {
+func (v *visit) converse(ctx context.Context) {
+	if v.wire.receive(&v.arrival, greetLimit) != nil {
 		return
 	}
-	v.secret = r.Secret
-	from := gate.Address(conn.RemoteAddr().String()).Unmap().WithZone("").String()
-	conf, err := v.admit(from)
+	conf, err := v.admit()
+	if !v.enter(ctx, err == nil) {
+		return
+	}
 	if err != nil {
 		_ = v.wire.send(answer{Error: err.Error(), From: v.guest.From}, greetLimit) // A stranger may be gone.
 		return
 	}
-	conn.Known(from)
-	v.guests.Add(1)
 	defer v.guests.Add(-1)
-	v.logf("%s has shown an invitation of %s", from, v.guest.By)
+	if v.OnlyClaim {
+		v.logf("%s has claimed an invitation of %s", v.Address(), v.guest.By)
+		v.reply(answer{}, nil)
+		return
+	}
+	v.logf("%s has shown an invitation of %s", v.Address(), v.guest.By)
 	offer, err := v.offer(ctx, conf)
 	v.reply(offer, err)
-	r = request{}
+	var r request
 	if err != nil || v.wire.receive(&r, talkLimit) != nil || r.Entry == nil {
 		return
 	}
@@ -163,7 +151,7 @@ func (v *visit) converse(ctx context.Context, conn *gate.Conn) {
 		v.joining.Lock()
 	}
 	defer v.joining.Unlock()
-	_, err = v.admit(from) // It may have been used or revoked meanwhile.
+	_, err = v.admit() // It may have been used or revoked meanwhile.
 	if err == nil {
 		err = v.join(ctx, r)
 	}
@@ -173,22 +161,38 @@ func (v *visit) converse(ctx context.Context, conn *gate.Conn) {
 	v.reply(answer{}, err)
 }
 
-// admit checks the secret, and returns this node's cluster.conf. Its errors are fit for strangers.
-func (v *visit) admit(from string) (*config.Config, error) {
+// enter counts a visitor that was admitted. It reports false if the Server has decided to end.
+func (v *visit) enter(ctx context.Context, admitted bool) bool {
+	v.ending.RLock()
+	defer v.ending.RUnlock()
+	if admitted {
+		v.guests.Add(1)
+	}
+	return ctx.Err() == nil
+}
+
+// admit checks the token, and returns this node's cluster.conf. Its errors are fit for strangers.
+func (v *visit) admit() (*config.Config, error) {
 	conf, _ := setup.OwnConfig(v.Env)
 	if conf == nil {
 		return nil, errors.New("its cluster.conf cannot be read")
 	}
 	var err error
-	v.guest, err = server.ShowInvitation(v.Env, conf, v.secret, from)
+	v.guest, err = server.ShowInvitation(v.Env, conf, v.Visitor)
 	switch {
+	case errors.Is(err, server.ErrNotRoot):
+		return nil, fmt.Errorf(`%w: run this as root; behind NAT or with haobox 0.1.0, run "haobox invite --secret" `+
+			"there", err)
+	case errors.Is(err, server.ErrClaimed):
+		return nil, fmt.Errorf(`%w, at %s: run "haobox invite" there; if that machine is not yours, revoke its token `+
+			"and change the passwords", err, strings.Join(v.guest.From, " or "))
 	case errors.Is(err, server.ErrNotGuest):
-		return nil, fmt.Errorf(`%w, not for %s: run "haobox invite" there; behind NAT, add --from %[2]s`, err, from)
+		return nil, fmt.Errorf(`%w, not for %s: run "haobox invite --from %[2]s" there`, err, v.Address())
 	case errors.Is(err, server.ErrNotInvited):
 		return nil, fmt.Errorf(`%w: run "haobox invite" there`, err)
 	case err != nil:
 		v.logf("%v", err)
-		return nil, errors.New(`it cannot read its invitations: see "journalctl -u haobox-invitations" there`)
+		return nil, errors.New(`it cannot read its invitations: see "journalctl -u haobox-invitations-worker" there`)
 	}
 	return conf, nil
 }
@@ -213,6 +217,10 @@ func (v *visit) offer(ctx context.Context, conf *config.Config) (answer, error) 
 		return answer{}, err
 	}
 	v.inviter = local.Name
+	err = v.checkAbsent(ctx, v.guest.Node)
+	if err != nil {
+		return answer{}, err
+	}
 	f, err := v.files(ctx, conf)
 	if err != nil {
 		return answer{}, err
@@ -224,7 +232,7 @@ func (v *visit) offer(ctx context.Context, conf *config.Config) (answer, error) 
 // join lets a node in. The result is the last answer.
 func (v *visit) join(ctx context.Context, r request) error {
 	e := *r.Entry
-	if v.guest.Node != "" && !sameHost(v.guest.Node, e.Name) {
+	if v.guest.Node != "" && !sameHost(v.guest.Node, e.Name) || !v.guest.New && e.Name != v.guest.Node {
 		return fmt.Errorf("the token is for node %s", v.guest.Node)
 	}
 	withdraw := func() error { return nil }
@@ -250,7 +258,7 @@ func (v *visit) join(ctx context.Context, r request) error {
 		return withdraw()
 	}
 	v.logf("%s is a member", e.Name)
-	err = server.EndInvitation(v.Env.FS, v.secret)
+	err = server.EndInvitation(v.Env.FS, v.Token)
 	if err != nil || !last.Started {
 		return err
 	}
@@ -319,7 +327,7 @@ func (v *visit) add(ctx context.Context, e setup.Entry) (withdraw func() error, 
 	})
 }
 
-// handOver sends a node all its files. With final, that ends the invitation.
+// handOver sends a node all its files. With final, that ends the invitation; otherwise it stays for that node.
 func (v *visit) handOver(ctx context.Context, node string, final bool) error {
 	own, err := config.Load(v.Env.FS, config.File(v.Env.Getenv))
 	if err != nil {
@@ -335,33 +343,52 @@ func (v *visit) handOver(ctx context.Context, node string, final bool) error {
 		return err
 	case conf.Node(node) == nil:
 		return fmt.Errorf("node %s is not in the configuration that is in force: activate it first", node)
-	case !final && v.isMember(ctx, node):
-		return fmt.Errorf("node %s is a member already: give this machine another host name", node)
-	case final:
-		err = server.EndInvitation(v.Env.FS, v.secret)
-		if err != nil {
-			return err
-		}
+	}
+	err = v.checkAbsent(ctx, node)
+	if err != nil {
+		return err
+	}
+	if final {
+		err = server.EndInvitation(v.Env.FS, v.Token)
+	} else {
+		err = server.NameInvitation(v.Env.FS, v.Token, node)
+	}
+	if err != nil {
+		return err
 	}
 	v.logf("%s gets its files", node)
 	return v.wire.send(answer{Files: f}, talkLimit)
 }
 
-func (v *visit) isMember(ctx context.Context, node string) bool {
+// checkAbsent fails for this node, and for one that is or may be a member: whoever asks for its files is not it.
+func (v *visit) checkAbsent(ctx context.Context, node string) error {
+	member, err := v.isMember(ctx, node)
+	switch {
+	case member || node == v.inviter:
+		return fmt.Errorf("node %s is a member already: give this machine another host name, or stop that node", node)
+	case err != nil && !errors.Is(err, cluster.ErrNotRunning) && !errors.Is(err, corosync.ErrNotRunning):
+		return fmt.Errorf("ask for the members: %w", err)
+	}
+	return nil
+}
+
+func (v *visit) isMember(ctx context.Context, node string) (bool, error) {
 	s, err := localnode.Status(ctx, v.Env)
 	return err == nil && slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool {
 		return n.Name == node && n.State == cluster.NodeMember
-	})
+	}), err
 }
 
 // awaitMember reports whether a node becomes a member within silenceLimit.
 func (v *visit) awaitMember(ctx context.Context, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, silenceLimit)
 	defer cancel()
-	for !v.isMember(ctx, node) {
+	for {
+		if member, _ := v.isMember(ctx, node); member { // After an error it asks again.
+			return true
+		}
 		if v.Env.Clock.Sleep(ctx, memberPause) != nil {
 			return false
 		}
 	}
-	return true
 }

@@ -184,7 +184,8 @@ func stopAndWipe(ctx context.Context, env platform.Env) (left []string, err erro
 	if stopErr == nil {
 		atBoot := slices.Concat(daemonUnits, []string{"haobox-cluster.target", "haobox-cman.service"})
 		err = cmp.Or(systemctl(ctx, env, callLimit, "disable", atBoot...),
-			systemctl(ctx, env, callLimit, "stop", "haobox-agents.service", "haobox-invitations.service"))
+			systemctl(ctx, env, callLimit, "stop", "haobox-agents.service", "haobox-invitations.service",
+				"haobox-invitations-worker.service"))
 		if err != nil {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"path"
 	"slices"
 	"sync"
@@ -35,7 +36,25 @@ type Guest struct {
 	By string `json:"by"`
 	// From are the addresses from which it may come. Without any, it belongs to the first that shows it.
 	From []string `json:"from,omitempty"`
+	// Secret is true if the token is not for a command line, so that knowing it is proof enough. Any other token
+	// counts only from a privileged port.
+	Secret bool `json:"secret,omitempty"`
 }
+
+// FirstUserPort is the lowest port that a user other than root can bind (ip(7)).
+const FirstUserPort = 1024
+
+// Visitor is a machine that shows a token.
+type Visitor struct {
+	// Token is the part of it that names the invitation.
+	Token string `json:"token"`
+	// Claim is a secret that the machine has made. Release 0.1.0 sends none.
+	Claim string         `json:"claim"`
+	From  netip.AddrPort `json:"from"`
+}
+
+// Address returns its address, in the form of Addresses.
+func (v Visitor) Address() string { return v.From.Addr().Unmap().WithZone("").String() }
 
 // invitation is such a file.
 type invitation struct {
@@ -47,6 +66,8 @@ type invitation struct {
 	Version int    `json:"version"`
 	// Written is the time of that file.
 	Written time.Time `json:"written"`
+	// Claim is the hash of the Claim of the first Visitor that was let in.
+	Claim string `json:"claim,omitempty"`
 }
 
 // fits reports whether the node has been in cluster.conf ever since. It may have been
@@ -130,8 +151,8 @@ func Invite(env platform.Env, conf *config.Config, guest Guest, valid time.Durat
 	}
 	i := ricci.NewInvitation(pair.Certificate[0], rand.Text())
 	now := env.Clock.Now()
-	return i, save(env.FS, inviteFile(i.Secret),
-		invitation{guest, now, now.Add(valid), conf.Name, conf.Version, confWritten(env.FS)}, 0o600)
+	return i, save(env.FS, inviteFile(i.Secret), invitation{Guest: guest, Since: now, Until: now.Add(valid),
+		Cluster: conf.Name, Version: conf.Version, Written: confWritten(env.FS)}, 0o600)
 }
 
 // OpenInvitations returns the invitations that are still good, by their ID. It removes those whose time is over.
@@ -153,33 +174,55 @@ func OpenInvitations(env platform.Env, conf *config.Config) (map[string]Guest, e
 var (
 	ErrNotInvited = errors.New("the token was used, or is too old or revoked, or its node has left cluster.conf")
 	ErrNotGuest   = errors.New("the token is for another machine")
+	ErrClaimed    = errors.New("the token belongs to another machine")
+	ErrNotRoot    = errors.New("the token counts only from a privileged port")
 )
 
-// ShowInvitation returns who is invited with a secret that has come from an address. An invitation without
-// addresses belongs to that one from now on. It stays open until EndInvitation, so a join can be repeated.
-// With ErrNotGuest, the result says where it must come from.
-func ShowInvitation(env platform.Env, conf *config.Config, secret, from string) (Guest, error) {
+// ShowInvitation returns who is invited with the token of a visitor. The invitation belongs to that visitor from
+// now on. It stays open until EndInvitation, so a join can be repeated. With ErrNotGuest and ErrClaimed, the result
+// says where its owner is.
+func ShowInvitation(env platform.Env, conf *config.Config, v Visitor) (Guest, error) {
 	invitationsMu.Lock()
 	defer invitationsMu.Unlock()
+	var i invitation
 	open, err := OpenInvitations(env, conf)
-	guest, found := open[trust.ID([]byte(secret))]
+	_, found := open[trust.ID([]byte(v.Token))]
+	if found && err == nil {
+		err = load(env.FS, inviteFile(v.Token), &i)
+	}
+	claim := trust.ID([]byte(v.Claim))
 	switch {
 	case err != nil:
 		return Guest{}, fmt.Errorf("read the invitations: %w", err)
 	case !found:
 		return Guest{}, ErrNotInvited
-	case slices.Contains(guest.From, from):
-		return guest, nil
-	case len(guest.From) > 0:
-		return guest, ErrNotGuest
+	case !i.Secret && (v.From.Port() >= FirstUserPort || v.Claim == ""):
+		return Guest{}, ErrNotRoot
+	case i.Claim != "" && i.Claim != claim:
+		return i.Guest, ErrClaimed
+	case len(i.From) > 0 && !slices.Contains(i.From, v.Address()):
+		return i.Guest, ErrNotGuest
+	case i.Claim != "":
+		return i.Guest, nil
 	}
+	i.Claim = claim
+	if len(i.From) == 0 {
+		i.From = []string{v.Address()}
+	}
+	return i.Guest, save(env.FS, inviteFile(v.Token), i, 0o600)
+}
+
+// NameInvitation makes an invitation good for one node only.
+func NameInvitation(files platform.FS, secret, node string) error {
+	invitationsMu.Lock()
+	defer invitationsMu.Unlock()
 	var i invitation
-	err = load(env.FS, inviteFile(secret), &i)
+	err := load(files, inviteFile(secret), &i)
 	if err != nil {
-		return Guest{}, err
+		return err
 	}
-	i.From = []string{from}
-	return i.Guest, save(env.FS, inviteFile(secret), i, 0o600)
+	i.Node = node
+	return save(files, inviteFile(secret), i, 0o600)
 }
 
 // EndInvitation makes the secret of an invitation worthless.

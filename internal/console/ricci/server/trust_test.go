@@ -269,7 +269,8 @@ func TestInvitation_EndsWithItsNode(t *testing.T) {
 
 // show shows the secret of an invitation from an address.
 func (d *door) show(secret, from string) error {
-	_, err := ShowInvitation(d.env.Env, must(d.worker.conf()), secret, from)
+	_, err := ShowInvitation(d.env.Env, must(d.worker.conf()),
+		Visitor{Token: secret, Claim: "claim", From: netip.AddrPortFrom(netip.MustParseAddr(from), FirstUserPort-1)})
 	return err
 }
 
