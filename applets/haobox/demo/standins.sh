@@ -74,7 +74,7 @@ systemctl() {
 
 case ${0##*/} in
 systemctl) systemctl "$@" ;;
-unix_chkpwd) [ "$(tr -d '\0')" = "$(cat "$HAOBOX_STORY/password")" ] || exit 7 ;;
+unix_chkpwd) [ "$2" = chkexpiry ] || [ "$(tr -d '\0')" = "$(cat "$HAOBOX_STORY/password")" ] || exit 7 ;;
 rpm | dpkg-query) echo demo ;;
 apt-get | dnf | zypper | journalctl) ;;
 esac

@@ -5,11 +5,13 @@ package sysaccount
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/console/luci"
+	"github.com/haobox/haobox/internal/console/shadow"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -17,9 +19,9 @@ import (
 const notFound = 2
 
 // run returns the output and the exit status of a program that has ended by itself.
-func (s System) run(ctx context.Context, input string, args ...string) (string, int, error) {
+func (s System) run(ctx context.Context, args ...string) (string, int, error) {
 	var out strings.Builder
-	cmd := platform.Cmd{Path: args[0], Args: args, Stdin: strings.NewReader(input), Stdout: &out, Limit: passwordLimit}
+	cmd := platform.Cmd{Path: args[0], Args: args, Stdout: &out, Limit: passwordLimit}
 	res, err := s.Env.Runner.Run(ctx, cmd)
 	switch {
 	case err != nil:
@@ -36,7 +38,7 @@ func (s System) run(ctx context.Context, input string, args ...string) (string, 
 // A directory may find "ANN" for ann, and getent takes "0" for root; only the real name counts, or a lock in luci
 // would not.
 func (s System) entry(ctx context.Context, database, user string) ([]string, error) {
-	out, status, err := s.run(ctx, "", "getent", database, user)
+	out, status, err := s.run(ctx, "getent", database, user)
 	fields := strings.Split(out, ":")
 	switch {
 	case err != nil || status == notFound:
@@ -55,23 +57,23 @@ func (s System) lookUp(ctx context.Context, user string, rules bool) (none luci.
 	if passwd == nil {
 		return none, err
 	}
-	shadow, err := s.entry(ctx, "shadow", user)
+	local, err := s.entry(ctx, "shadow", user)
 	if err != nil {
 		return none, err
 	}
 	hash := passwd[1]
-	if hash == "x" && shadow != nil {
-		hash = shadow[1]
+	if hash == "x" && local != nil {
+		hash = local[1]
 	}
 	if hash == "" { // With nullok, which Debian and RHEL set, PAM would take any password.
 		return none, nil
 	}
 	if rules { // before id, because sssd now fetches the groups again
-		if open, err := s.mayLogIn(ctx, user, shadow != nil); !open {
+		if open, err := s.mayLogIn(ctx, user, local != nil); !open {
 			return none, err
 		}
 	}
-	out, status, err := s.run(ctx, "", "id", "-Gnz", user)
+	out, status, err := s.run(ctx, "id", "-Gnz", user)
 	if err != nil {
 		return none, err
 	}
@@ -92,11 +94,13 @@ func (s System) mayLogIn(ctx context.Context, user string, local bool) (bool, er
 	case pam && !local:
 		return false, fmt.Errorf("%s%s is missing; run luci --setup-pam", pamDir, pamAccountService)
 	}
-	return s.chkpwd(ctx, user, "chkexpiry", "")
+	return verdict(shadow.Open(ctx, s.Env.Runner, user))
 }
 
-// chkpwd asks the program with which PAM reads /etc/shadow.
-func (s System) chkpwd(ctx context.Context, user, mode, password string) (bool, error) {
-	_, status, err := s.run(ctx, password+"\x00", "unix_chkpwd", user, mode)
-	return err == nil && status == 0, err
+// verdict refuses a user whom /etc/shadow does not have, like any other: anybody can type a name.
+func verdict(ok bool, err error) (bool, error) {
+	if errors.Is(err, shadow.ErrNoEntry) {
+		return false, nil
+	}
+	return ok, err
 }

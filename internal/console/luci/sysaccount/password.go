@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/console/luci"
+	"github.com/haobox/haobox/internal/console/shadow"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -23,8 +24,7 @@ const (
 	// other accounts, so systemd starts "luci --check-password" for each connection.
 	passwordSocket = "/run/haobox-luci-password.sock"
 	passwordLimit  = 20 * time.Second
-	// maxPassword is PAM_MAX_RESP_SIZE; maxQuestion has room for it in JSON.
-	maxPassword = 512
+	// maxQuestion has room for the longest password in JSON.
 	maxQuestion = 8 << 10
 )
 
@@ -89,7 +89,7 @@ func (s System) ask(q question) (a luci.Account, err error) {
 
 func (q question) valid() bool {
 	return q.User != "" && q.User[0] != '-' && (q.Password != "") == (q.About == aboutPassword) &&
-		len(q.Password) <= maxPassword && !strings.ContainsRune(q.User+q.Password, 0)
+		len(q.Password) <= shadow.MaxPassword && !strings.ContainsRune(q.User+q.Password, 0)
 }
 
 // check answers a question. It needs root.
@@ -108,7 +108,7 @@ func (s System) check(ctx context.Context, q question) (a luci.Account, err erro
 // only that decides: /etc/shadow in its place would skip the site's rules.
 func (s System) checkPassword(ctx context.Context, user, password string) (right bool, err error) {
 	if !s.hasService(pamService) {
-		right, err = s.chkpwd(ctx, user, "nonull", password)
+		right, err = verdict(shadow.Password(ctx, s.Env.Runner, user, password))
 		if !right {
 			return false, err
 		}

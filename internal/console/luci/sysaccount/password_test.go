@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/console/luci"
+	"github.com/haobox/haobox/internal/console/shadow"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -63,7 +64,7 @@ func TestPassword(t *testing.T) {
 			conn.Close()
 		}
 	}()
-	longest := "right" + strings.Repeat("<", maxPassword-len("right"))
+	longest := "right" + strings.Repeat("<", shadow.MaxPassword-len("right"))
 	for pair, want := range map[[2]string]string{
 		{"ann", "right"}:                     "true",
 		{"ann", longest}:                     "true",

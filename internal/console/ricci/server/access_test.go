@@ -210,7 +210,8 @@ func newDoor(t *testing.T) *door {
 	// Like the real one, this unix_chkpwd reads up to the first zero byte.
 	d.env.Runner.Programs = map[string]platformtest.Program{"unix_chkpwd": {
 		Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
-			if !strings.HasPrefix(string(must(io.ReadAll(cmd.Stdin))), rightPassword+"\x00") {
+			if cmd.Args[2] == "nonull" &&
+				!strings.HasPrefix(string(must(io.ReadAll(cmd.Stdin))), rightPassword+"\x00") {
 				return platform.Result{ExitCode: 7}, nil
 			}
 			return platform.Result{}, nil

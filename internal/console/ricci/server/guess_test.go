@@ -40,7 +40,7 @@ func TestGuesses_FromManyAddresses(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if n := len(d.env.Runner.Started()) - 1; n != gate.AccountBurst {
+		if n := len(d.env.Runner.Started()) - 2; n != gate.AccountBurst { // The first contact took two.
 			t.Errorf("%d guesses were checked", n)
 		}
 		tries("a new client", fresh, rightPassword, ricci.TooManyGuesses)

@@ -21,6 +21,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/shadow"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -149,7 +150,7 @@ func TestGuesses_RightOnesAreFree(t *testing.T) {
 
 func TestPasswords_Odd(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
-		for _, password := range []string{"", rightPassword + "\x00x", strings.Repeat("x", maxPassword+1)} {
+		for _, password := range []string{"", rightPassword + "\x00x", strings.Repeat("x", shadow.MaxPassword+1)} {
 			if right, err := d.worker.password(t.Context(), password); right || err != nil {
 				t.Errorf("%.20q: %t, %v", password, right, err)
 			}

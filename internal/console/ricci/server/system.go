@@ -9,50 +9,32 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/shadow"
 	"github.com/haobox/haobox/internal/util/xmldoc"
-	"github.com/haobox/haobox/platform"
 )
 
 // User is whose password clients give.
 const User = "ricci"
 
-const (
-	// passwordLimit bounds the check; yescrypt takes a quarter of a second.
-	passwordLimit = 20 * time.Second
-	// maxPassword is PAM's (PAM_MAX_RESP_SIZE).
-	maxPassword = 512
-)
-
-// password checks the password of User by the helper that PAM has for it: it knows
-// all hashes of /etc/shadow, and gets the password on its standard input.
+// password reports whether the password of User is right, and that account has not expired.
 func (w *Worker) password(ctx context.Context, password string) (right bool, err error) {
-	if password == "" || len(password) > maxPassword || strings.ContainsRune(password, 0) {
-		return false, nil
-	}
 	select { // a check is expensive on purpose
 	case w.passwords <- struct{}{}:
 		defer func() { <-w.passwords }()
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}
-	const helper = "unix_chkpwd"
-	res, err := w.Env.Runner.Run(ctx,
-		platform.Cmd{
-			Path: helper, Args: []string{helper, User, "nonull"}, Stdin: strings.NewReader(password + "\x00"),
-			Limit: passwordLimit,
-		})
-	switch {
-	case err != nil:
-		return false, fmt.Errorf("run %s, which belongs to PAM: %w", helper, err)
-	case res.OK():
-		return true, nil
-	case res.ExitCode == 7: // PAM_AUTH_ERR
-		return false, nil
+	right, err = shadow.Password(ctx, w.Env.Runner, User, password)
+	if !right {
+		return false, err
 	}
-	return false, fmt.Errorf("%s ended with status %d: is there a user %s?", helper, res.ExitCode, User)
+	open, err := shadow.Open(ctx, w.Env.Runner, User)
+	if !open && err == nil { // The client only hears that the password is wrong.
+		w.Log.Warnf(`refusing the right password: it or the account has expired; see "chage -l %s"`, User)
+	}
+	return open, err
 }
 
 // unit is a service of the cluster suite and what it is today. Nothing else can be

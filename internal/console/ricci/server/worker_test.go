@@ -200,10 +200,13 @@ func TestWorker_Password(t *testing.T) {
 	t.Parallel()
 	env := platformtest.NewEnv(t)
 	var got string
-	code := 0
+	code, account := 0, 0
 	env.Runner.Programs = map[string]platformtest.Program{"unix_chkpwd": {Do: func(
 		_ context.Context, cmd platform.Cmd,
 	) (platform.Result, error) {
+		if cmd.Args[2] == "chkexpiry" {
+			return platform.Result{ExitCode: account}, nil
+		}
 		in, _ := io.ReadAll(cmd.Stdin)
 		got = string(in)
 		return platform.Result{ExitCode: code}, nil
@@ -213,10 +216,11 @@ func TestWorker_Password(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, tc := range []struct {
-		status int
-		want   ricci.Code
-	}{{0, ricci.OK}, {7, ricci.AuthenticationFailed}, {9, ricci.InternalError}} {
-		code = tc.status
+		status, account int
+		want            ricci.Code
+	}{{0, 0, ricci.OK}, {7, 0, ricci.AuthenticationFailed}, {9, 0, ricci.InternalError},
+		{0, 13, ricci.AuthenticationFailed}} {
+		code, account = tc.status, tc.account
 		if a := w.answer(t.Context(),
 			&ricci.Request{Function: ricci.Authenticate, Password: "pässword"}); a.Code != tc.want ||
 			got != "pässword\x00" {

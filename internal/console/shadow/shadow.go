@@ -1,0 +1,64 @@
+// Package shadow checks passwords and accounts of /etc/shadow for ricci and luci. It asks unix_chkpwd, the program
+// with which PAM reads that file, and so knows all its hashes. It needs root.
+package shadow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// MaxPassword is PAM_MAX_RESP_SIZE, in bytes.
+	MaxPassword = 512
+	// limit bounds one question. Our choice: yescrypt takes a quarter of a second.
+	limit  = 20 * time.Second
+	helper = "unix_chkpwd"
+)
+
+// These exit statuses of the helper are the codes of <security/_pam_types.h>.
+const (
+	wrongPassword, mustChange, accountExpired, passwordExpired = 7, 12, 13, 27
+	// tooYoung says that the password may not be changed yet. It is good for a login.
+	tooYoung = 20
+)
+
+// ErrNoEntry means that the helper has no verdict, mostly because there is no such user.
+var ErrNoEntry = errors.New("no entry in /etc/shadow")
+
+// Password reports whether the password is right, also that of an account that has expired: ask Open, too.
+// An error means that this is unknown.
+func Password(ctx context.Context, runner platform.Runner, user, password string) (bool, error) {
+	if password == "" || len(password) > MaxPassword || strings.ContainsRune(password, 0) {
+		return false, nil
+	}
+	return ask(ctx, runner, user, "nonull", password)
+}
+
+// Open reports whether neither the account nor its password has expired.
+func Open(ctx context.Context, runner platform.Runner, user string) (bool, error) {
+	return ask(ctx, runner, user, "chkexpiry", "")
+}
+
+func ask(ctx context.Context, runner platform.Runner, user, mode, password string) (bool, error) {
+	res, err := runner.Run(ctx, platform.Cmd{Path: helper, Args: []string{helper, user, mode},
+		Stdin: strings.NewReader(password + "\x00"), Limit: limit})
+	switch {
+	case err != nil:
+		return false, fmt.Errorf("run %s, which belongs to PAM: %w", helper, err)
+	case res.TimedOut:
+		return false, fmt.Errorf("%s did not answer within %v", helper, limit)
+	case res.Signal != 0:
+		return false, fmt.Errorf("%s was ended by signal %d", helper, res.Signal)
+	case res.ExitCode == 0, res.ExitCode == tooYoung && mode == "chkexpiry":
+		return true, nil
+	case slices.Contains([]int{wrongPassword, mustChange, accountExpired, passwordExpired}, res.ExitCode):
+		return false, nil
+	}
+	return false, fmt.Errorf("%s ended with status %d: user %s has %w", helper, res.ExitCode, user, ErrNoEntry)
+}
