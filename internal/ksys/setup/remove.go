@@ -84,9 +84,10 @@ func (r *remover) confirm() (code int, sure bool) {
 	if answer == r.name {
 		return ExitOK, true
 	}
-	r.printStderr("that is not the cluster's name; nothing was changed")
-	if end {
-		return ExitOK, false
+	if end && answer == "" {
+		r.printStderr("no answer has come; nothing was changed; a script gives --yes --cluster-name " + r.name)
+	} else {
+		r.printStderr("that is not the cluster's name; nothing was changed")
 	}
 	return ExitInvalid, false
 }

@@ -725,7 +725,7 @@ func TestRemoval(t *testing.T) {
 		for _, tc := range []struct {
 			input []string
 			code  int
-		}{{[]string{"other"}, ExitInvalid}, {nil, ExitOK}, {[]string{"ksys810_cluster"}, ExitOK}} {
+		}{{[]string{"other"}, ExitInvalid}, {nil, ExitInvalid}, {[]string{"ksys810_cluster"}, ExitOK}} {
 			r := made(t)
 			r.input = tc.input
 			code := r.remove(r.options())
