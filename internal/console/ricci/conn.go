@@ -127,6 +127,9 @@ func (m *message) read() error {
 	dec := xml.NewDecoder(m)
 	for depth, elements := 0, 0; ; {
 		token, err := dec.RawToken()
+		if syntax, ok := errors.AsType[*xml.SyntaxError](err); ok {
+			syntax.Msg = xmldoc.Fault(syntax)
+		}
 		if err != nil {
 			return err
 		}

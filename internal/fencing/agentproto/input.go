@@ -189,7 +189,12 @@ func (v *Values) readLine(n int, line string) error {
 			return usagef("Parse error: line %d of standard input, '%s', looks like a misspelt action=; "+
 				"nothing was done", n, abbreviate(line))
 		}
-		if !silentlyIgnored(key) {
+		switch {
+		case silentlyIgnored(key):
+			return nil
+		case !ok && o == nil: // It may be the rest of a password with a line break.
+			v.Notes = append(v.Notes, fmt.Sprintf("line %d of standard input is ignored: it is not NAME=VALUE", n))
+		default:
 			v.Notes = append(v.Notes,
 				fmt.Sprintf("line %d of standard input is ignored: unknown option '%s'", n, abbreviate(key)))
 		}

@@ -497,7 +497,7 @@ func SplitWords(text string) ([]string, error) {
 		}
 	}
 	if quote != 0 || escaped {
-		return nil, fmt.Errorf("%q ends inside a quote", text)
+		return nil, errors.New("its value ends inside a quote")
 	}
 	if open {
 		out = append(out, b.String())

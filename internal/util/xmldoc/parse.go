@@ -147,12 +147,26 @@ func (p *parser) read() error {
 
 // decoderError turns an error of encoding/xml into one of ours.
 func (p *parser) decoderError(off int, err error) error {
+	return p.fail(off, ErrSyntax, Fault(err))
+}
+
+// Fault returns what an error of encoding/xml says, without its quotations: they may be parts of a password.
+func Fault(err error) string {
 	text := err.Error()
-	var syn *xml.SyntaxError
-	if errors.As(err, &syn) {
+	if syn, ok := errors.AsType[*xml.SyntaxError](err); ok {
 		text = syn.Msg
 	}
-	return p.fail(off, ErrSyntax, strings.Join(strings.Fields(text), " "))
+	for _, quoting := range [][2]string{
+		{"invalid character entity", "invalid character entity; write & as &amp;"},
+		{"illegal character code", "a character that XML does not allow"},
+		{"invalid XML name", "invalid XML name"},
+		{"invalid characters between", "invalid characters in an end tag"},
+	} {
+		if strings.HasPrefix(text, quoting[0]) {
+			return quoting[1]
+		}
+	}
+	return strings.Join(strings.Fields(text), " ")
 }
 
 // add appends content to the open element, or to the document outside of it.
@@ -224,7 +238,7 @@ func (p *parser) attrs(e *Element, values []xml.Attr, start, end int) error {
 		raw := src[i+1 : i+1+close]
 		i += close + 2
 		if at == from {
-			return p.fail(at, ErrSyntax, "no white space before attribute "+name)
+			return p.fail(at, ErrSyntax, "no white space after a value; write a quote in it as &quot; or &apos;")
 		}
 		if e.Has(name) {
 			return p.fail(at, ErrSyntax, fmt.Sprintf("attribute %s twice in <%s>", name, e.Name))

@@ -165,7 +165,8 @@ func TestParse_Errors(t *testing.T) {
 		{"attribute twice", "<a b='1' c='' b='2'/>", "f:1:15: /: not well-formed: attribute b twice in <a>",
 			ErrSyntax},
 		{"no quotes", "<a b=1/>", "", ErrSyntax},
-		{"attributes not separated", "<a b='1'c='2'/>", "f:1:9: /: not well-formed: no white space before attribute c",
+		{"attributes not separated", "<a b='1'c='2'/>",
+			"f:1:9: /: not well-formed: no white space after a value; write a quote in it as &quot; or &apos;",
 			ErrSyntax},
 		{"less-than in a value", "<a b='<'/>", "", ErrSyntax},
 		{"control character in a value", "<a b='\x01'/>", "", ErrSyntax},
@@ -246,4 +247,16 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("after an edit: %v: %q", err, d.Bytes())
 		}
 	})
+}
+
+// TestParse_QuotesNoValue: a template has put a password into an attribute without escaping it.
+func TestParse_QuotesNoValue(t *testing.T) {
+	t.Parallel()
+	for _, password := range []string{"x&S3CRET", "x&S3CRET;", "x&#S3CRET;", "x<S3CRET", `x"S3CRET`, `x"S3CRET="y`,
+		`x"3S3CRET`, `x" 3S3CRET`, `x"/></S3CRET`, "\xffS3CRET"} {
+		_, err := Parse("f", []byte(`<a><b passwd="`+password+`"/></a>`))
+		if err == nil || strings.Contains(err.Error(), "S3CRET") {
+			t.Errorf("%s: got %v", password, err)
+		}
+	}
 }
