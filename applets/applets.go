@@ -11,6 +11,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/haobox"
+	"github.com/haobox/haobox/internal/config/sensitive"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
@@ -60,6 +61,7 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 		return exit.Errorf(ExitNotFound, "%s: no applet of this name; 'haobox --list' prints those in this binary",
 			name)
 	}
+	sensitive.UseAgentsOf(env.FS)
 	return a.Run(ctx, env, append([]string{name}, argv[1:]...))
 }
 

@@ -16,7 +16,7 @@ func printRedacted[T any](t *rgTestCmd, write func(io.Writer, T), what T) {
 	for line := range strings.Lines(b.String()) {
 		name, value, _ := strings.Cut(line, " = ")
 		name = strings.TrimSpace(name)
-		if value != "" && config.Secret("", name) {
+		if value != "" && config.Sensitive("", name) {
 			line = strings.Replace(line, value, "***\n", 1)
 		}
 		t.out.WriteString(t.redactor.Text(line))

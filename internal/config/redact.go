@@ -191,7 +191,7 @@ func (r *Redactor) Value(element, attr, value string) string {
 	switch {
 	case value == "", isReference(value):
 		return value
-	case Secret(element, attr):
+	case Sensitive(element, attr):
 		return hidden
 	case strings.HasSuffix(attr, "_script"): // it may only echo the password
 		if text, ok := strings.CutPrefix(r.Text(attr+"="+value), attr+"="); ok {
@@ -207,6 +207,7 @@ type SecretSources struct{ Files, Scripts []string }
 
 // LearnConfig learns the secrets of a document, and adds to where the others are.
 func (r *Redactor) LearnConfig(doc *xmldoc.Document, to *SecretSources) {
+	readAgents(doc)
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
 			name := strings.ToLower(a.Name)
@@ -230,7 +231,7 @@ func (r *Redactor) LearnValue(element, attr, value string) {
 	switch {
 	case isReference(value):
 		return
-	case Secret(element, attr):
+	case Sensitive(element, attr):
 		r.learn(value, Password(element, attr))
 	case strings.HasSuffix(attr, "_script"):
 		value = attr + "=" + value
@@ -244,6 +245,9 @@ func (r *Redactor) Learn(secret string) { r.learn(secret, true) }
 // openTag matches a tag with attributes, without its end.
 var openTag = regexp.MustCompile(`<[\w-]+\s[^<>]*`)
 
+// looseAttr matches an attribute, whatever its value has.
+var looseAttr = regexp.MustCompile(`([\w-]+)\s*=\s*(?:"([^"]*)|'([^']*))`)
+
 // LearnBroken is LearnConfig for a text that cannot be read as a whole: it reads the
 // tags one by one.
 func (r *Redactor) LearnBroken(text string, to *SecretSources) {
@@ -251,6 +255,11 @@ func (r *Redactor) LearnBroken(text string, to *SecretSources) {
 	for _, tag := range openTag.FindAllString(text, -1) {
 		if doc, err := xmldoc.Parse("", []byte(strings.TrimRight(tag, "/ \t\r\n")+"/>")); err == nil {
 			r.LearnConfig(doc, to)
+			continue
+		}
+		// The fault may be in the secret itself.
+		for _, m := range looseAttr.FindAllStringSubmatch(tag, -1) {
+			r.LearnValue(strings.Fields(tag)[0][1:], m[1], m[2]+m[3])
 		}
 	}
 }
@@ -408,6 +417,7 @@ func Hidden(doc, known *xmldoc.Document) (where string) {
 // WithoutSecrets returns a document as text without the values of secret attributes
 // and without comments: people write passwords there, too.
 func WithoutSecrets(doc *xmldoc.Document) string {
+	readAgents(doc)
 	doc = doc.Clone()
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range slices.Clone(e.Attrs) {

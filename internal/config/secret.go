@@ -1,8 +1,11 @@
 package config
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/sensitive"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -21,7 +24,50 @@ func Password(element, attr string) bool {
 	return a == "token" || element == "alert" && a == "url" // whoever knows a webhook can post to it
 }
 
-// Secret reports whether the value of an attribute must not be shown or logged.
+// Sensitive reports whether the value of an attribute must not be shown or logged: by its name, or by the metadata
+// of an agent. element is "" for a resource of any type. Unlike Secret, it can differ between nodes and releases.
+func Sensitive(element, attr string) bool {
+	switch {
+	case Secret(element, attr):
+		return true
+	case attr == "name", attr == "agent", attr == "ref":
+		return false
+	case element == "fencedevice", element == "device":
+		return sensitive.Has(sensitive.Fence, attr)
+	case element != "ocf" && element != "":
+		return false
+	}
+	name := strings.TrimPrefix(attr, resource.OCFPrefix)
+	return sensitive.Has(sensitive.OCF, name) || slices.ContainsFunc(secretEndings, func(end string) bool {
+		return strings.HasSuffix("_"+strings.ToLower(name), end)
+	})
+}
+
+// secretEndings are further names of secrets of OCF agents, for a machine that does not have the agent.
+var secretEndings = []string{"cookie", "_pin", "_psk", "authkey", "auth_key", "shared_key", "license_key"}
+
+// readAgents learns which parameters the agents of a document declare as secrets.
+func readAgents(doc *xmldoc.Document) {
+	seen := map[string]bool{"": true}
+	doc.Root.Walk(func(e *xmldoc.Element) {
+		agent := e.Get("agent")
+		if seen[agent] {
+			return
+		}
+		seen[agent] = true
+		switch ocf, ok := resource.ParseOCFAgent(agent); {
+		case e.Name == "ocf" && ok:
+			sensitive.ReadAgent(sensitive.OCF, ocf.File())
+		case e.Name == "fencedevice" && strings.HasPrefix(agent, "/"):
+			sensitive.ReadAgent(sensitive.Fence, agent)
+		case e.Name == "fencedevice":
+			sensitive.ReadAgent(sensitive.Fence, "/usr/sbin/"+agent)
+			sensitive.ReadAgent(sensitive.Fence, "/usr/local/sbin/"+agent)
+		}
+	})
+}
+
+// Secret reports whether the name of an attribute makes its value a secret.
 // Each fence agent has parameters of its own: those that none of the known agents
 // has count as secret.
 func Secret(element, attr string) bool {

@@ -126,6 +126,9 @@ func Parse(name string, text []byte) (*xmldoc.Document, error) {
 		return nil, &xmldoc.SyntaxError{Pos: doc.Root.Pos(), Path: "/", Err: errRoot,
 			Text: fmt.Sprintf("the root element is <%s>, not <cluster>", clip(doc.Root.Name))}
 	}
+	if err == nil {
+		readAgents(doc) // before anybody can show a value of it
+	}
 	return doc, err
 }
 

@@ -119,7 +119,7 @@ func Passwords(doc *xmldoc.Document) (places []string) {
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
 			base := strings.TrimSuffix(strings.TrimSuffix(a.Name, "_file"), "_script")
-			hidden := config.Secret(e.Name, a.Name) || config.Password(e.Name, base) ||
+			hidden := config.Sensitive(e.Name, a.Name) || config.Password(e.Name, base) ||
 				config.WithoutPasswords(a.Value) != a.Value
 			if hidden && a.Value != "" {
 				places = append(places, strings.TrimSpace(e.Name+" "+e.Get("name"))+": "+a.Name)

@@ -15,6 +15,7 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
+	"github.com/haobox/haobox/internal/config/sensitive"
 	"github.com/haobox/haobox/internal/console/luci"
 	"github.com/haobox/haobox/internal/console/luci/hostcert"
 	"github.com/haobox/haobox/internal/console/luci/statedir"
@@ -38,6 +39,7 @@ func Open(o luci.Options) (server *luci.Server, release func(), err error) {
 		release()
 		return nil, nil, fmt.Errorf("read the certificate for ricci in %s/certs: %w", o.Dir, err)
 	}
+	sensitive.Keep(o.Env.FS, o.Dir+"/secret-parameters.json")
 	o.Env.Log = o.Env.Log.With(platform.AppletKey, "luci")
 	o.Certificate, o.Dial = &own, new(net.Dialer).DialContext
 	system := sysaccount.System{Env: o.Env}

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/sensitive"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -97,6 +98,7 @@ func (w *watcher) awaitChange(ctx context.Context) (*status.Status, error) {
 	if err := w.client.budget("status").decode(vars, &s); err != nil {
 		return nil, err
 	}
+	sensitive.Learn(vars.Strings("sensitive")) // This machine may lack the agents.
 	w.tag = shorten(vars.String("tag"))
 	return &s, nil
 }

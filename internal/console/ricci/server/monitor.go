@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/sensitive"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -212,7 +213,8 @@ func (w *Worker) liveStatus(ctx context.Context, in ricci.Vars) (ricci.Vars, err
 	for {
 		s := w.monitor.current()
 		if s.status != nil && s.tag != known && (known != "" || !s.beganAt.Before(asked)) {
-			return ricci.Vars{ricci.String("tag", s.tag), ricci.String(client.Result, s.json)}, nil
+			return ricci.Vars{ricci.String("tag", s.tag), ricci.String(client.Result, s.json),
+				ricci.Strings("sensitive", sensitive.Known()...)}, nil
 		}
 		recheck, stop := w.Env.Clock.After(recheckPause)
 		select {

@@ -1,0 +1,174 @@
+// Package sensitive knows which parameters the metadata of agents declare as secrets (docs/adr/0120).
+//
+// There is one list for the whole process, and it only grows: what is a secret for one agent is hidden for all of
+// its kind. So whoever shows a value needs to know neither its agent nor the machine on which that is installed.
+package sensitive
+
+import (
+	"encoding/json"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// Kind is a kind of agent.
+type Kind string
+
+// These are the kinds of agents that others write.
+const (
+	OCF   Kind = "ocf"
+	Fence Kind = "fence"
+)
+
+const (
+	// maxAgent is the size of the largest file that is read, in bytes. Our choice: five times the largest script
+	// of resource-agents.
+	maxAgent = 1 << 20
+	// maxKnown and maxEntry bound what other machines can make this one keep. Our choice.
+	maxKnown, maxEntry = 4096, 80
+)
+
+// list is what this process knows.
+var list struct {
+	sync.Mutex
+	// agents has their files. If it is nil, none is read.
+	agents platform.FS
+	// read has the time of each file that was read.
+	read map[string]time.Time
+	// known has entries of the form KIND:NAME.
+	known map[string]bool
+	// save is called when Learn has added something.
+	save func(text []byte)
+}
+
+// UseAgentsOf lets ReadAgent read the files of a machine.
+func UseAgentsOf(files platform.FS) {
+	list.Lock()
+	defer list.Unlock()
+	list.agents, list.read = files, map[string]time.Time{}
+}
+
+// ReadAgent learns the secrets of an agent from the metadata in its file, if that is installed. The agent does not
+// run: daemons and users without rights come here, and none of them may have to wait.
+func ReadAgent(kind Kind, file string) {
+	list.Lock()
+	defer list.Unlock()
+	if list.agents == nil {
+		return
+	}
+	info, err := list.agents.Stat(file)
+	if err != nil || !info.Mode().IsRegular() || info.Size() > maxAgent {
+		return
+	}
+	if was, read := list.read[file]; read && was.Equal(info.ModTime()) {
+		return
+	}
+	text, err := list.agents.ReadFile(file)
+	if err != nil {
+		return
+	}
+	list.read[file] = info.ModTime()
+	for _, name := range Declared(string(text)) {
+		add(string(kind) + ":" + name)
+	}
+}
+
+func add(entry string) (isNew bool) {
+	if list.known[entry] || len(list.known) >= maxKnown || len(entry) > maxEntry {
+		return false
+	}
+	if list.known == nil {
+		list.known = map[string]bool{}
+	}
+	list.known[entry] = true
+	return true
+}
+
+// Has reports whether an agent of that kind has declared a secret of that name.
+func Has(kind Kind, name string) bool {
+	list.Lock()
+	defer list.Unlock()
+	return len(list.known) > 0 && list.known[string(kind)+":"+name]
+}
+
+// Known returns the list, for Learn on a machine that lacks the agents.
+func Known() []string {
+	list.Lock()
+	defer list.Unlock()
+	return slices.Sorted(maps.Keys(list.known))
+}
+
+// Learn adds a result of Known.
+func Learn(entries []string) {
+	list.Lock()
+	defer list.Unlock()
+	grown := false
+	for _, entry := range entries {
+		grown = add(strings.Clone(entry)) || grown
+	}
+	if grown && list.save != nil {
+		text, _ := json.Marshal(slices.Sorted(maps.Keys(list.known))) // Strings always marshal.
+		list.save(text)
+	}
+}
+
+// Keep makes what Learn adds outlast the process, in a file: old versions of cluster.conf are shown although no
+// node answers, or has their agents. If the file fails, the nodes say it again.
+func Keep(files platform.FS, name string) {
+	var entries []string
+	text, _ := files.ReadFile(name)
+	_ = json.Unmarshal(text, &entries)
+	list.Lock()
+	defer list.Unlock()
+	for _, entry := range entries {
+		add(entry)
+	}
+	list.save = func(text []byte) { _ = files.WriteFile(name, text, 0o600) }
+}
+
+// syntax finds the metadata in a script: XML in a here document or in quotes, or the calls of Python's ocf.py.
+type syntax struct{ parameter, name, marked, summary, secret, place *regexp.Regexp }
+
+var expressions = sync.OnceValue(func() syntax {
+	const quote = `\\?["']`
+	return syntax{
+		parameter: regexp.MustCompile(`(?s)<parameter\s.*?(?:</parameter>|\z)|add_parameter\(.*?\)\s*\n`),
+		name:      regexp.MustCompile(`(?:\bname\s*=|add_parameter\()\s*` + quote + `([\w.-]+)`),
+		marked: regexp.MustCompile(`\b(?:private|secret|sensitive)\s*=\s*` + quote + `(?:1|true|yes)|` +
+			`type\s*=\s*` + quote + `(?:password|secret)`),
+		summary: regexp.MustCompile(`(?:<(?:short|long)desc[^>]*>|(?:short|long)desc\s*=\s*["']+)\s*([^<".;(]*)`),
+		secret: regexp.MustCompile(`(?i)\b(?:pass ?(?:word|phrase|code)|secret|cookie|token|credentials?|pin|` +
+			`(?:api|access|private|shared|licen[cs]e|auth\w*|encryption) key)\b`),
+		place: regexp.MustCompile(`(?i)\b(?:file|path|directory|script|command|timeout|whether|if|user ?name)\b`),
+	}
+})
+
+// Declared returns the parameters that the metadata in a text mark as private or as a password, or whose
+// descriptions begin with a sentence that names a secret, and not its place.
+func Declared(text string) (names []string) {
+	x := expressions()
+	for _, p := range x.parameter.FindAllString(text, -1) {
+		name := x.name.FindStringSubmatch(p)
+		says := func(m []string) bool { return x.namesSecret(m[1]) }
+		if name != nil && (x.marked.MatchString(p) || slices.ContainsFunc(x.summary.FindAllStringSubmatch(p, -1), says)) {
+			names = append(names, name[1])
+		}
+	}
+	return names
+}
+
+// namesSecret is true for "the password of the file server", and false for "the file with the password" and for
+// "the password file".
+func (x syntax) namesSecret(sentence string) bool {
+	at := x.secret.FindStringIndex(sentence)
+	if at == nil {
+		return false
+	}
+	next, _, _ := strings.Cut(strings.TrimSpace(sentence[at[1]:]), " ")
+	return !x.place.MatchString(sentence[:at[0]] + " " + next)
+}
