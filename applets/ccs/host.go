@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/argv"
 )
 
 // host is that of -h.
@@ -27,6 +28,7 @@ func (t *tool) host() string {
 func (t *tool) ricci(conf *xmldoc.Document) *client.Dialer {
 	c := t.client
 	if c == nil {
+		argv.Hide(t.set["password"])
 		c = &client.Dialer{
 			Env: t.env, Password: t.set["password"], Debug: t.has("debug"), Fingerprints: t.fingerprints,
 		}

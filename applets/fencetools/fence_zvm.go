@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/argv"
 )
 
 // RunZVM runs a fence agent for z/VM. kind is zvm.IUCV or zvm.IP. Without arguments, the
@@ -57,6 +58,9 @@ func agentFlags(options []agentproto.Option, line *agentproto.CommandLine) []cli
 	flags := make([]cli.Flag, 0, 2*len(options))
 	add := func(o *agentproto.Option, dashes, name string, aliases []string) {
 		f := &cmdline.FuncFlag{Name: name, Aliases: aliases, Set: cmdline.NeverFails(func(value string) {
+			if o.Name == "password" {
+				argv.Hide(value)
+			}
 			line.Settings = append(line.Settings,
 				agentproto.Setting{Name: o.Name, Spelling: dashes + name, Value: value})
 		})}

@@ -48,6 +48,7 @@ func (t tool) machine(c *cli.Context, words []string) (setup.Machine, setup.Opti
 			return m, setup.Options{}, usage(c, "the cluster sets %s itself: leave it out", a.Name)
 		}
 		if config.Password("device", a.Name) && a.Value != "" {
+			argv.Hide(a.Value)
 			t.progress(fmt.Sprintf("warning: others can see a command line; %s= without a value asks for it", a.Name))
 		}
 	}
@@ -237,7 +238,8 @@ func (t tool) runJoin(c *cli.Context) (err error) {
 	j := invitation.Joiner{Host: c.Args().First(), Port: c.Int("port")}
 	words, token := c.Args().Tail(), ""
 	if len(words) > 0 && !strings.Contains(words[0], "=") {
-		token, words = argv.Hide(words[0]), words[1:]
+		token, words = words[0], words[1:]
+		argv.Hide(token)
 	}
 	if token == "" {
 		token, err = t.askSecret(c)("token")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/argv"
 )
 
 // passwordScriptLimit bounds --password-script: the fence agents' limit.
@@ -34,6 +35,7 @@ func (t *tool) password(c *cli.Context) (smapi.Secret, error) {
 	}
 	switch {
 	case c.IsSet("password"):
+		argv.Hide(c.String("password"))
 		fmt.Fprintln(t.env.Stderr,
 			"smapictl: warning: every user of this machine can read a password on the command line; "+
 				"use --password-file")

@@ -233,6 +233,9 @@ func (r *Redactor) LearnValue(element, attr, value string) {
 		return
 	case Sensitive(element, attr):
 		r.learn(value, Password(element, attr))
+		if value != "" && len(value) <= shortSecret && !Secret(element, attr) { // No pattern knows this name.
+			r.learn(attr+"="+value, true)
+		}
 	case strings.HasSuffix(attr, "_script"):
 		value = attr + "=" + value
 	}

@@ -7,10 +7,11 @@ import (
 )
 
 func TestHide(t *testing.T) {
-	want := strings.Clone(os.Args[0])
-	got := Hide(os.Args[0])
-	shown, err := os.ReadFile("/proc/self/cmdline")
-	if got != want || err != nil || !strings.HasPrefix(string(shown), strings.Repeat("*", len(want))+"\x00") {
-		t.Errorf("got %q, and others see %q (%v)", got, shown, err)
+	program := strings.Clone(os.Args[0])
+	shown = []string{"", shown[0]} // The name of the program is the one argument that a test surely has.
+	Hide(".test")
+	seen, err := os.ReadFile("/proc/self/cmdline")
+	if os.Args[0] != program || !strings.HasPrefix(string(seen), strings.TrimSuffix(program, ".test")+"*****\x00") {
+		t.Errorf("the program sees %q, and others %q (%v)", os.Args[0], seen, err)
 	}
 }

@@ -130,7 +130,11 @@ func (n *Node) installCorosync(text []byte) error {
 	}
 	_, noBackup := n.Env.FS.Stat(backup)
 	if err == nil && !corosyncconf.Ours(old) && errors.Is(noBackup, fs.ErrNotExist) {
-		err = n.Env.FS.WriteFile(backup, old, 0o644)
+		mode := fs.FileMode(0o600)
+		if info, err := n.Env.FS.Stat(corosyncconf.Path); err == nil {
+			mode = info.Mode().Perm() // It may have the key in it.
+		}
+		err = n.Env.FS.WriteFile(backup, old, mode)
 		if err != nil {
 			return fmt.Errorf("keep %s: %w", corosyncconf.Path, err)
 		}

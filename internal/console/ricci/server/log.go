@@ -160,18 +160,12 @@ func (w *Worker) log(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 		return nil, missingError("tags")
 	}
 	now := w.Env.Clock.Now()
-	q := &search{since: now.Add(-time.Duration(age) * time.Second), now: now, redactor: config.NewRedactor(),
-		words: strings.Fields(strings.ToLower(in.String(client.LogWords)))}
-	if conf, err := w.conf(); err == nil {
-		q.redactor.LearnConfig(conf.Doc, &config.SecretSources{})
-	}
-	named, err := secrets.Load(w.Env.FS)
+	redactor, err := w.logRedactor()
 	if err != nil {
 		return nil, fmt.Errorf("find out which secrets to hide: %w", err)
 	}
-	for _, e := range named {
-		q.redactor.Learn(e.Value)
-	}
+	q := &search{since: now.Add(-time.Duration(age) * time.Second), now: now, redactor: redactor,
+		words: strings.Fields(strings.ToLower(in.String(client.LogWords)))}
 	sources := sourcesOf(tags)
 	found, errs := make([]excerpt, len(sources)), make([]error, len(sources))
 	var all sync.WaitGroup
@@ -380,4 +374,30 @@ func (w *Worker) logFile(program string, q *search) (x excerpt) {
 	}
 	x.truncated = longer
 	return x
+}
+
+// logRedactor knows the secrets that a report knows, but for those that only a script can tell: a viewer must not
+// make programs run.
+func (w *Worker) logRedactor() (*config.Redactor, error) {
+	r := config.NewRedactor()
+	var elsewhere config.SecretSources
+	for _, file := range []string{config.Path, config.Path + ".old", config.RunningPath} {
+		text, _ := config.Read(w.Env.FS, file) // One that is missing has no secrets.
+		if doc, err := config.Parse(file, text); err == nil {
+			r.LearnConfig(doc, &elsewhere)
+		} else {
+			r.LearnBroken(string(text), &elsewhere)
+		}
+	}
+	for _, file := range elsewhere.Files {
+		if info, err := w.Env.FS.Stat(file); err == nil && info.Mode().IsRegular() { // A pipe would never end.
+			text, _ := config.Read(w.Env.FS, file)
+			r.LearnFile(string(text))
+		}
+	}
+	named, err := secrets.Load(w.Env.FS)
+	for _, e := range named {
+		r.Learn(e.Value)
+	}
+	return r, err
 }

@@ -136,9 +136,11 @@ func TestLog_FilesFillTheGaps(t *testing.T) {
 
 func TestLog_SearchTellsNoPassword(t *testing.T) {
 	n := newLogs(t)
-	conf := `<cluster name="c"><fencedevices><fencedevice name="d" passwd="open-sesame"/></fencedevices></cluster>`
+	conf := `<cluster name="c"><fencedevices><fencedevice name="d" passwd="open-sesame"/>
+<fencedevice name="e" passwd_file="/pw"/><fencedevice name="f" passwd="x&broken-cadabra"/></fencedevices></cluster>`
+	check(t, n.env.FS.WriteFile("/pw", []byte("file-cadabra\n"), 0o600))
 	check(t, n.env.FS.WriteFile(config.Path, []byte(conf), 0o600))
-	n.write("0", "haobox-fenced.service", "fenced", "the agent says open-sesame")
+	n.write("0", "haobox-fenced.service", "fenced", "the agent says open-sesame file-cadabra x&broken-cadabra")
 	_, err := secrets.Merge(n.env.FS, secrets.All{"zvm": {Time: 1, Value: "abra-cadabra"}}, nil)
 	check(t, err)
 	n.write("0", "haobox-fenced.service", "fenced", "the agent says abra-cadabra")

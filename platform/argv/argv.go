@@ -1,0 +1,31 @@
+// Package argv takes secrets out of the command line that other users see in /proc/PID/cmdline.
+package argv
+
+import (
+	"os"
+	"runtime"
+	"strings"
+	"unsafe"
+)
+
+// shown are the arguments in the memory that the kernel shows. The runtime makes no copy of them.
+var shown = os.Args
+
+// init gives the program copies, which Hide leaves alone.
+func init() {
+	os.Args = make([]string, len(shown))
+	for i, arg := range shown {
+		os.Args[i] = strings.Clone(arg)
+	}
+}
+
+// Hide overwrites a secret at the end of each argument of this process, on Linux. That only shortens the time for
+// which others can see it, and a parent such as sudo still shows it.
+func Hide(secret string) {
+	for i, arg := range shown {
+		if runtime.GOOS == "linux" && i > 0 && strings.HasSuffix(arg, secret) {
+			memory := unsafe.Slice(unsafe.StringData(arg), len(arg))
+			copy(memory[len(arg)-len(secret):], strings.Repeat("*", len(secret)))
+		}
+	}
+}
