@@ -297,7 +297,7 @@ func (r clusterAnswers) applyConfig(in webapi.Application) (api.Change, error) {
 	r.action = "Check a configuration: " + in.Reason
 	var details []string
 	if !in.Check {
-		r.action, details = applyVerb(in.Force)+" a configuration: "+in.Reason, diffLines(base, doc)
+		r.action, details = "Apply a configuration"+withForce(in.Force)+": "+in.Reason, diffLines(base, doc)
 	}
 	if err := r.record(details...); err != nil {
 		return api.Change{}, err

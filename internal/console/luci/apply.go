@@ -356,8 +356,8 @@ func (r *clusterScope) applyPending(force bool) error {
 	if reviewed != next.digest || firstBad(next.findings) != nil {
 		return errors.New("the configuration has changed since you opened the review; look at it again")
 	}
-	r.action = fmt.Sprintf("%s after version %d: %s",
-		applyVerb(force), config.VersionOf(b.doc), strings.Join(script(b.node.Host, changes), "; "))
+	r.action = fmt.Sprintf("Apply version %d%s: %s",
+		r.c.nextVersion(b, next.doc), withForce(force), strings.Join(script(b.node.Host, changes), "; "))
 	if err := r.record(restoredLines(b.doc, next.doc, changes)...); err != nil {
 		return err
 	}
@@ -365,12 +365,12 @@ func (r *clusterScope) applyPending(force bool) error {
 		options: api.ApplyOptions{Force: force, Reason: "luci: " + titles(changes)}})
 }
 
-// applyVerb begins a line of the audit log.
-func applyVerb(force bool) string {
+// withForce returns the words by which the audit log marks a forced action, or "".
+func withForce(force bool) string {
 	if force {
-		return "Apply with force"
+		return " with force"
 	}
-	return "Apply"
+	return ""
 }
 
 // syncNodes applies the newest file that a node has. That also completes an activation which was cut off.

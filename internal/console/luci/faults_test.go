@@ -94,8 +94,8 @@ func TestApply_ThroughTheCluster(t *testing.T) {
 	b.post(strings.Replace(b.target("Apply Anyway"), "force=1", "", 1), nil).sees("wbe", "Your changes are kept")
 	b.click("Apply Anyway").sees("Force the change?")
 	n1.has(t, "!wbe")
-	if !n1.Runs("web") {
-		t.Errorf("a refused change has stopped the service:\n%s", n1.Read("/rgmanager.err"))
+	if !n1.Runs("web") && !n2.Runs("web") {
+		t.Error("a refused change has stopped the service")
 	}
 	b.click("Apply Anyway")
 	n2.has(t, "wbe")
@@ -122,6 +122,23 @@ func TestApply_OutlivesLuci(t *testing.T) {
 	c.finished()
 	c.as(root).open("/cluster/c/review").sees("no pending changes")
 	nodes[0].uses(t, 2)
+}
+
+// TestApply_LosesItsNode: a user is not kept waiting for a node that has left in the middle of a change.
+func TestApply_LosesItsNode(t *testing.T) {
+	c := newConsole(t)
+	nodes := install(t, sample("c", "n1", "n2"), "n1", "n2")
+	run(nodes[:1])
+	c.add(nodes)
+	nodes[1].StopListener()
+	k := c.cluster("c")
+	p := k.progress(task{Node: "n2", Began: c.now(), Transaction: &transaction{}})
+	if !p.Done || p.Err == nil {
+		t.Errorf("a change: %+v", p)
+	}
+	if p := k.progress(task{Node: "n2", Began: c.now()}); p.Done {
+		t.Errorf("a task that may reboot its node: %+v", p)
+	}
 }
 
 // TestApply_Stopped: where no daemon runs, each node that answers takes the file.

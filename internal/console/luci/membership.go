@@ -168,8 +168,8 @@ func (r memberPages) removeNodes(names []string) error {
 	if !r.confirmed("") {
 		return r.confirmRemoval(names, plan, r.forceField())
 	}
-	r.action = "Delete nodes " + strings.Join(names, ", ")
-	if err := r.record(append(plan, fmt.Sprint("force=", force))...); err != nil {
+	r.action = "Delete nodes " + strings.Join(names, ", ") + withForce(force)
+	if err := r.record(plan...); err != nil {
 		return err
 	}
 	var steps []client.Step

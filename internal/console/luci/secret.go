@@ -23,10 +23,7 @@ func (r configPages) secretPage() error {
 			return "", errNoNode
 		}
 		force := s.get("force").on()
-		r.action = "Set the secret " + name
-		if force {
-			r.action += " with force"
-		}
+		r.action = "Set the secret " + name + withForce(force)
 		if err := r.record(); err != nil {
 			return "", err
 		}

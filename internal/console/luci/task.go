@@ -151,7 +151,8 @@ func (c *cluster) progress(t task) client.Progress {
 		Step: t.Step, Done: true,
 		Err: fmt.Errorf("the result is unknown: node %s has not reported it; see History and Logs", t.Node),
 	}
-	node := c.snapshot().peer(t.Node)
+	state := c.snapshot()
+	node := state.peer(t.Node)
 	if node == nil {
 		return lost
 	}
@@ -161,6 +162,8 @@ func (c *cluster) progress(t task) client.Progress {
 	switch {
 	case errors.Is(err, ricci.BatchUnknown), !p.Done && c.s.now().Sub(t.Began) > taskLimit:
 		return lost
+	case err != nil && t.Transaction != nil && state.status.Member && !state.member(t.Node):
+		return lost // The other members finish the change, and their history has the result.
 	case err != nil:
 		return client.Progress{Step: t.Step}
 	}

@@ -83,6 +83,9 @@ func (c *cluster) conclude(t task, end client.Progress) {
 	if t.Transaction == nil {
 		return
 	}
+	if state := c.snapshot(); state.contact != nil && !state.member(t.Node) {
+		t.Node = state.contact.Name
+	}
 	c.reload(t.Node)
 	applied := end.Err == nil || contentSum(c.snapshot().conf.Doc) == t.Transaction.Sum
 	removed := t.Transaction.Nodes
@@ -200,11 +203,16 @@ func withoutSecretsOf(err error, docs ...*xmldoc.Document) error {
 	return err
 }
 
-// nextStored is the version for a changed file of a stopped cluster. A node that is down may have luci's last one.
-func (c *cluster) nextStored(base, next *xmldoc.Document) int {
+// nextVersion is the version that a changed file gets. In a stopped cluster, a node that is down may have the last one
+// that luci has given out.
+func (c *cluster) nextVersion(b basis, next *xmldoc.Document) int {
+	n := max(config.VersionOf(b.doc)+1, config.VersionOf(next))
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return max(config.VersionOf(base)+1, c.record.Stored+1, config.VersionOf(next))
+	if b.stopped {
+		return max(n, c.record.Stored+1)
+	}
+	return n
 }
 
 // storeOnNodes is submit for a stopped cluster, where no daemon can pass a file on. The node with the newest file
@@ -212,7 +220,7 @@ func (c *cluster) nextStored(base, next *xmldoc.Document) int {
 func (r *clusterScope) storeOnNodes(s submission) (api.Change, error) {
 	doc := s.next.Clone()
 	if s.next != s.doc {
-		config.SetVersion(doc, r.c.nextStored(s.doc, doc))
+		config.SetVersion(doc, r.c.nextVersion(s.basis, doc))
 	}
 	change := api.Change{Changed: true, Version: config.VersionOf(doc)}
 	if err := s.node.client.Store(r.Context(), doc, config.VersionOf(s.doc)); err != nil {
