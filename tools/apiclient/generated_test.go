@@ -33,6 +33,24 @@ func (e NewClusterPackages) Valid() bool {
 	}
 }
 
+// Defines values for NewNodesPackages.
+const (
+	NewNodesPackagesDownload NewNodesPackages = "download"
+	NewNodesPackagesLocal    NewNodesPackages = "local"
+)
+
+// Valid indicates whether the value is a known member of the NewNodesPackages enum.
+func (e NewNodesPackages) Valid() bool {
+	switch e {
+	case NewNodesPackagesDownload:
+		return true
+	case NewNodesPackagesLocal:
+		return true
+	default:
+		return false
+	}
+}
+
 // Defines values for NodeActionAction.
 const (
 	ConfirmOff     NodeActionAction = "confirm-off"
@@ -114,24 +132,6 @@ func (e ServiceActionAction) Valid() bool {
 	case Start:
 		return true
 	case Unfreeze:
-		return true
-	default:
-		return false
-	}
-}
-
-// Defines values for SetupPackages.
-const (
-	SetupPackagesDownload SetupPackages = "download"
-	SetupPackagesLocal    SetupPackages = "local"
-)
-
-// Valid indicates whether the value is a known member of the SetupPackages enum.
-func (e SetupPackages) Valid() bool {
-	switch e {
-	case SetupPackagesDownload:
-		return true
-	case SetupPackagesLocal:
 		return true
 	default:
 		return false
@@ -245,12 +245,18 @@ type Application struct {
 	// Check Check changes nothing, and only finds out what would change.
 	Check *bool `json:"check,omitempty"`
 
-	// Force Force goes on although that finds a problem.
+	// Force Force goes on although the preflight finds a problem, and does not roll back.
 	Force  *bool   `json:"force,omitempty"`
 	Reason *string `json:"reason,omitempty"`
 
-	// TryServices TryServices has all nodes check the resources that are new or changed, and take their units over: see Trial.
+	// SkipNew SkipNew does not wait for the services that the change adds. The caller does that.
+	SkipNew *bool `json:"skip_new,omitempty"`
+
+	// TryServices TryServices has no effect: each change tries its services. Clients of release 0.1.0 send it.
 	TryServices *bool `json:"try_services,omitempty"`
+
+	// Wait Wait bounds the wait for the services, in nanoseconds. With 0 it is 5 minutes.
+	Wait *int64 `json:"wait,omitempty"`
 
 	// Xml XML is the whole file. Its config_version does not matter.
 	Xml string `json:"xml"`
@@ -309,8 +315,17 @@ type Change struct {
 	// Interruptions Interruptions say which services stop or restart.
 	Interruptions *[]string `json:"interruptions,omitempty"`
 
+	// NotStarted NotStarted are the new services that have failed to start. They stay in the configuration. Notes has the reasons.
+	NotStarted *[]string `json:"not_started,omitempty"`
+
 	// Notes Notes are the other consequences that a person should know.
 	Notes *[]string `json:"notes,omitempty"`
+
+	// Problems Problems are the reasons for which the preflight refuses the file. ApplyOptions.Force overrides them.
+	Problems *[]string `json:"problems,omitempty"`
+
+	// RolledBack RolledBack says that a service did not run with the file, so that the old one is in force again.
+	RolledBack *bool `json:"rolled_back,omitempty"`
 
 	// Version Version is the config_version that is in force afterwards, or would be.
 	Version int `json:"version"`
@@ -342,6 +357,20 @@ type ConfchangeDifference struct {
 	What string  `json:"what"`
 }
 
+// ConfchangeOrigin Origin says who has activated a configuration. What is not known is empty.
+type ConfchangeOrigin struct {
+	// By By is the person, and Node the node that has led the activation.
+	By *string `json:"by,omitempty"`
+
+	// Command Command is what the person has run, without secrets.
+	Command *string `json:"command,omitempty"`
+
+	// Forced Forced says that the person wanted the change whatever the preflight finds, and without a rollback.
+	Forced *bool      `json:"forced,omitempty"`
+	Node   *string    `json:"node,omitempty"`
+	Time   *time.Time `json:"time,omitempty"`
+}
+
 // ConfchangeRevision Revision is a version of the configuration that has been in force.
 type ConfchangeRevision struct {
 	// By By is the person, and Node the node that has led the activation.
@@ -350,14 +379,26 @@ type ConfchangeRevision struct {
 	// Command Command is what the person has run, without secrets.
 	Command *string `json:"command,omitempty"`
 
+	// Forced Forced says that the person wanted the change whatever the preflight finds, and without a rollback.
+	Forced *bool `json:"forced,omitempty"`
+
 	// From From is the config_version of the file from which it was made, or 0.
 	From *int    `json:"from,omitempty"`
 	Node *string `json:"node,omitempty"`
 
 	// Replaces Replaces is the version that was in force before it, or 0 if the node has not seen that.
-	Replaces *int       `json:"replaces,omitempty"`
-	Time     *time.Time `json:"time,omitempty"`
-	Version  int        `json:"version"`
+	Replaces *int `json:"replaces,omitempty"`
+
+	// Result Result is "" unless the services did not all run with this version. It then says why, and what was done.
+	Result *string `json:"result,omitempty"`
+
+	// RolledBack RolledBack says that the next version has taken this one back.
+	RolledBack *bool `json:"rolled_back,omitempty"`
+
+	// Secrets Secrets are the changes of named secrets while this version was in force, the oldest first.
+	Secrets *[]ConfchangeOrigin `json:"secrets,omitempty"`
+	Time    *time.Time          `json:"time,omitempty"`
+	Version int                 `json:"version"`
 }
 
 // Config Config is a cluster.conf.
@@ -765,11 +806,14 @@ type HealthNode struct {
 	Fencing string `json:"fencing"`
 
 	// FencingProven Proven says that its fencing was seen to work.
-	FencingProven bool   `json:"fencing_proven"`
-	Level         string `json:"level"`
-	Local         *bool  `json:"local,omitempty"`
-	Name          string `json:"name"`
-	Services      *int   `json:"services"`
+	FencingProven bool `json:"fencing_proven"`
+
+	// Lacks Lacks is what the node lacks for the services that it may have to take.
+	Lacks    *[]Shortfall `json:"lacks,omitempty"`
+	Level    string       `json:"level"`
+	Local    *bool        `json:"local,omitempty"`
+	Name     string       `json:"name"`
+	Services *int         `json:"services"`
 
 	// State State is "online" or "offline".
 	State string `json:"state"`
@@ -906,6 +950,18 @@ type Hosts struct {
 	Nodes []Host `json:"nodes"`
 }
 
+// Interrupted Interrupted is a running service that an event stops, restarts or moves.
+type Interrupted struct {
+	// From From is the node that runs it now.
+	From string `json:"from"`
+
+	// Service Service is the full name of the service.
+	Service string `json:"service"`
+
+	// To To is the node that runs it afterwards, or "" if none does.
+	To *string `json:"to,omitempty"`
+}
+
 // LogLine LogLine is a line that a cluster daemon has logged.
 type LogLine struct {
 	Node    string    `json:"node"`
@@ -959,6 +1015,21 @@ type NewGroup struct {
 	Name string  `json:"name"`
 }
 
+// NewNodes NewNodes adds nodes to a cluster.
+type NewNodes struct {
+	// Force Force goes on despite the preflight, and does not roll back a change that fails.
+	Force *bool  `json:"force,omitempty"`
+	Nodes []Host `json:"nodes"`
+
+	// Packages Packages is download to update installed packages too. The default is local.
+	Packages      *NewNodesPackages `json:"packages,omitempty"`
+	Reboot        *bool             `json:"reboot,omitempty"`
+	SharedStorage *bool             `json:"shared_storage,omitempty"`
+}
+
+// NewNodesPackages Packages is download to update installed packages too. The default is local.
+type NewNodesPackages string
+
 // NewToken NewToken is a token with its secret.
 type NewToken struct {
 	// Secret Secret goes after "Authorization: Bearer". luci cannot show it again.
@@ -978,6 +1049,8 @@ type NewUser struct {
 
 // Node Node is a member of the cluster, a node of its configuration, or the quorum disk.
 type Node struct {
+	// Checking Checking says that the node's rgmanager has just started, and has not checked that yet.
+	Checking   *bool `json:"checking,omitempty"`
 	DeviceVote *bool `json:"device_vote,omitempty"`
 
 	// Estranged Estranged says that the engine knows the node, and the configuration does not.
@@ -986,6 +1059,9 @@ type Node struct {
 
 	// Joining Joining says that the node's rgmanager runs, but is not a working member.
 	Joining *bool `json:"joining,omitempty"`
+
+	// Lacks Lacks is what the node lacks for the services that it may have to take.
+	Lacks *[]Shortfall `json:"lacks,omitempty"`
 
 	// Local Local marks the node that has answered.
 	Local *bool `json:"local,omitempty"`
@@ -1038,13 +1114,6 @@ type NodeFile struct {
 	Node    string `json:"node"`
 }
 
-// Nodes Nodes names nodes.
-type Nodes struct {
-	// Confirm Confirm answers the page's question with yes. Without it, such a request gets the status 428 and the warning.
-	Confirm *bool    `json:"confirm,omitempty"`
-	Nodes   []string `json:"nodes"`
-}
-
 // Notice Notice is a sentence for people.
 type Notice struct {
 	// Level Level is good, idle, busy, unknown or bad.
@@ -1087,6 +1156,9 @@ type Plan struct {
 
 	// Event Event is the event in other words.
 	Event string `json:"event"`
+
+	// Others Others are the running services that the event interrupts besides those that it is about.
+	Others *[]Interrupted `json:"others,omitempty"`
 
 	// Result Result is the answer that the event would get, if it is a request.
 	Result *string `json:"result,omitempty"`
@@ -1200,6 +1272,16 @@ type Proposal struct {
 	Xml string `json:"xml"`
 }
 
+// Removal Removal deletes nodes.
+type Removal struct {
+	// Confirm Confirm answers the page's question with yes. Without it, such a request gets the status 428 and the warning.
+	Confirm *bool `json:"confirm,omitempty"`
+
+	// Force Force goes on despite the preflight, and does not roll back a change that fails.
+	Force *bool    `json:"force,omitempty"`
+	Nodes []string `json:"nodes"`
+}
+
 // Replication Replication is the state of the data below a service with <promote>.
 type Replication struct {
 	// Copies Copies are the full names of the services whose copies it promotes.
@@ -1302,17 +1384,27 @@ type Review struct {
 	// Notices Notices are the checks and the effects. One with the level bad keeps the changes from being applied.
 	Notices *[]Notice `json:"notices,omitempty"`
 
+	// Refused Refused takes its place if the cluster's preflight refuses the changes. applyPending takes it with force.
+	Refused *string `json:"refused,omitempty"`
+
 	// Reviewed Reviewed is what applyPending needs. It is missing if the changes cannot be applied.
 	Reviewed *string `json:"reviewed,omitempty"`
 }
 
 // Reviewed Reviewed applies the pending changes, if they are still those of a Review.
 type Reviewed struct {
+	// Confirm Confirm answers the page's question with yes. Without it, such a request gets the status 428 and the warning.
+	Confirm *bool `json:"confirm,omitempty"`
+
+	// Force Force goes on despite the preflight, and does not roll back a change that fails.
+	Force    *bool  `json:"force,omitempty"`
 	Reviewed string `json:"reviewed"`
 }
 
 // Secret Secret is a named secret. No operation returns one.
 type Secret struct {
+	// Force Force goes on despite the preflight, and does not roll back a change that fails.
+	Force *bool  `json:"force,omitempty"`
 	Name  string `json:"name"`
 	Value string `json:"value"`
 }
@@ -1400,19 +1492,6 @@ type ServiceName struct {
 	Service string `json:"service"`
 }
 
-// Setup Setup makes nodes of machines.
-type Setup struct {
-	Nodes []Host `json:"nodes"`
-
-	// Packages Packages is download to update installed packages too. The default is local.
-	Packages      *SetupPackages `json:"packages,omitempty"`
-	Reboot        *bool          `json:"reboot,omitempty"`
-	SharedStorage *bool          `json:"shared_storage,omitempty"`
-}
-
-// SetupPackages Packages is download to update installed packages too. The default is local.
-type SetupPackages string
-
 // SetupRetry SetupRetry goes on with setups that have failed. With other choices, they begin again.
 type SetupRetry struct {
 	// Node Node is one node. Without it, all are meant.
@@ -1424,6 +1503,18 @@ type SetupRetry struct {
 
 // SetupRetryPackages defines model for SetupRetry.Packages.
 type SetupRetryPackages string
+
+// Shortfall Shortfall is something that a node lacks in order to start a service (docs/adr/0118).
+type Shortfall struct {
+	// Resource Resource is "type:name" of the resource that could not start, or "".
+	Resource *string `json:"resource,omitempty"`
+
+	// Service Service is the full name of the service. It is "" if all services are affected, as by a full disk.
+	Service *string `json:"service,omitempty"`
+
+	// Text Text says what is wrong. It is "" if the node has too many shortfalls to describe them all.
+	Text *string `json:"text,omitempty"`
+}
 
 // StandbyRequest StandbyRequest takes a node out of service, or brings it back.
 type StandbyRequest struct {
@@ -1632,6 +1723,9 @@ type Why struct {
 
 	// Service Service is the status of a service or virtual machine. It is the only such struct: other forms, such as clustat's, are made from it.
 	Service Service `json:"service"`
+
+	// Unready Unready says what the nodes lack to start the service, one sentence for each shortfall.
+	Unready *[]string `json:"unready,omitempty"`
 }
 
 // WhyExplanation Explanation is an Answer in a form that can be read from JSON. One of Service and Node is set.
@@ -1719,7 +1813,7 @@ type GiveUpJSONRequestBody = Confirmation
 type NewKeyJSONRequestBody = Confirmation
 
 // AddNodesJSONRequestBody defines body for AddNodes for application/json ContentType.
-type AddNodesJSONRequestBody = Setup
+type AddNodesJSONRequestBody = NewNodes
 
 // ActOnNodesJSONRequestBody defines body for ActOnNodes for application/json ContentType.
 type ActOnNodesJSONRequestBody = NodeAction
@@ -1728,7 +1822,7 @@ type ActOnNodesJSONRequestBody = NodeAction
 type ConnectNodesJSONRequestBody = Hosts
 
 // DeleteNodesJSONRequestBody defines body for DeleteNodes for application/json ContentType.
-type DeleteNodesJSONRequestBody = Nodes
+type DeleteNodesJSONRequestBody = Removal
 
 // RestoreFileJSONRequestBody defines body for RestoreFile for application/json ContentType.
 type RestoreFileJSONRequestBody = NodeFile
@@ -2166,14 +2260,14 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/nodes/connect (the `ConnectNodes` operationId).
 	ConnectNodes(ctx context.Context, cluster string, body ConnectNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// DeleteNodesWithBody Delete nodes that are stopped. With all nodes, the cluster is deleted.
+	// DeleteNodesWithBody Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
 	DeleteNodesWithBody(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// DeleteNodes Delete nodes that are stopped. With all nodes, the cluster is deleted.
+	// DeleteNodes Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -2422,7 +2516,7 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/trusts/revoke (the `RevokeTrust` operationId).
 	RevokeTrust(ctx context.Context, cluster string, body RevokeTrustJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ListVersions List the versions of cluster.conf that luci keeps.
+	// ListVersions List the same versions in short, the oldest first.
 	//
 	// Corresponds with GET /clusters/{cluster}/versions (the `ListVersions` operationId).
 	ListVersions(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error)
@@ -3362,7 +3456,7 @@ func (c *Client) ConnectNodes(ctx context.Context, cluster string, body ConnectN
 	return c.Client.Do(req)
 }
 
-// DeleteNodesWithBody Delete nodes that are stopped. With all nodes, the cluster is deleted.
+// DeleteNodesWithBody Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
 //
 // Takes any type of body and a specified content type.
 //
@@ -3379,7 +3473,7 @@ func (c *Client) DeleteNodesWithBody(ctx context.Context, cluster string, conten
 	return c.Client.Do(req)
 }
 
-// DeleteNodes Delete nodes that are stopped. With all nodes, the cluster is deleted.
+// DeleteNodes Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -4018,7 +4112,7 @@ func (c *Client) RevokeTrust(ctx context.Context, cluster string, body RevokeTru
 	return c.Client.Do(req)
 }
 
-// ListVersions List the versions of cluster.conf that luci keeps.
+// ListVersions List the same versions in short, the oldest first.
 //
 // Corresponds with GET /clusters/{cluster}/versions (the `ListVersions` operationId).
 func (c *Client) ListVersions(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -8049,14 +8143,14 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/nodes/connect (the `ConnectNodes` operationId).
 	ConnectNodesWithResponse(ctx context.Context, cluster string, body ConnectNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*ConnectNodesReply, error)
 
-	// DeleteNodesWithBodyWithResponse Delete nodes that are stopped. With all nodes, the cluster is deleted.
+	// DeleteNodesWithBodyWithResponse Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
 	DeleteNodesWithBodyWithResponse(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*DeleteNodesReply, error)
 
-	// DeleteNodesWithResponse Delete nodes that are stopped. With all nodes, the cluster is deleted.
+	// DeleteNodesWithResponse Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -8329,7 +8423,7 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/trusts/revoke (the `RevokeTrust` operationId).
 	RevokeTrustWithResponse(ctx context.Context, cluster string, body RevokeTrustJSONRequestBody, reqEditors ...RequestEditorFn) (*RevokeTrustReply, error)
 
-	// ListVersionsWithResponse List the versions of cluster.conf that luci keeps.
+	// ListVersionsWithResponse List the same versions in short, the oldest first.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
@@ -12927,7 +13021,7 @@ func (c *ClientWithResponses) ConnectNodesWithResponse(ctx context.Context, clus
 	return ParseConnectNodesReply(rsp)
 }
 
-// DeleteNodesWithBodyWithResponse Delete nodes that are stopped. With all nodes, the cluster is deleted.
+// DeleteNodesWithBodyWithResponse Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -12940,7 +13034,7 @@ func (c *ClientWithResponses) DeleteNodesWithBodyWithResponse(ctx context.Contex
 	return ParseDeleteNodesReply(rsp)
 }
 
-// DeleteNodesWithResponse Delete nodes that are stopped. With all nodes, the cluster is deleted.
+// DeleteNodesWithResponse Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -13447,7 +13541,7 @@ func (c *ClientWithResponses) RevokeTrustWithResponse(ctx context.Context, clust
 	return ParseRevokeTrustReply(rsp)
 }
 
-// ListVersionsWithResponse List the versions of cluster.conf that luci keeps.
+// ListVersionsWithResponse List the same versions in short, the oldest first.
 //
 // Returns a wrapper object for the known response body format(s).
 //
