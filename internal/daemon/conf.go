@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/reserve"
 )
@@ -172,6 +173,9 @@ func (d *Daemon) reload() error {
 // depend on the configuration.
 func (d *Daemon) Refresh() {
 	d.keepRunningLate()
+	if d.hasSeenRunning() {
+		return
+	}
 	info, err := d.Env.FS.Stat(config.RunningPath)
 	d.mu.Lock()
 	same := err != nil || d.seen == fileID{info.Size(), info.ModTime()}
@@ -213,4 +217,13 @@ func (d *Daemon) OpenEngine(ctx context.Context, limit time.Duration) (cluster.E
 		}
 	}
 	return e, err
+}
+
+// hasSeenRunning reports whether the file of the running configuration is known to be the one that was read last.
+// It is cheap enough to be called every second.
+func (d *Daemon) hasSeenRunning() bool {
+	size, changed, ok := host.Peek(d.Env.FS.Path(config.RunningPath))
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return ok && d.seen.size == size && d.seen.at.Equal(changed)
 }

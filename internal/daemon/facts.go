@@ -50,7 +50,7 @@ func GatherFacts(
 	if f.Fenced == nil {
 		f.Nodes, f.Fenced = client.FenceNodes(ctx)
 	}
-	if f.Fenced == nil {
+	if slices.ContainsFunc(f.Nodes, func(n api.FenceNode) bool { return n.State == api.NodeVictim }) {
 		f.History, f.Fenced = client.FenceHistory(ctx)
 	}
 	if f.Fenced == nil {

@@ -97,6 +97,13 @@ func (l *Log) Configure(c *config.Config) {
 		Handler()
 }
 
+// Debugging reports whether lines of level debug go anywhere but into the ring buffer.
+func (l *Log) Debugging() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.stderr != nil || min(l.syslogLevel, l.fileLevel) <= platform.LevelDebug
+}
+
 // Debugf writes a line of level debug.
 func (l *Log) Debugf(format string, args ...any) {
 	l.Line(platform.LevelDebug, fmt.Sprintf(format, args...))

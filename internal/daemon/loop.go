@@ -105,10 +105,11 @@ func (l *Loop) run(ctx context.Context) {
 	if l.timers != nil {
 		defer l.timers.close()
 	}
+	var all []func()
 	for {
+		clear(all)
 		l.mu.Lock()
-		all := l.queue
-		l.queue = nil
+		all, l.queue = l.queue, all[:0] // Two arrays take turns, so that a loop at rest makes no garbage.
 		if ctx.Err() != nil {
 			l.closed = true
 			l.mu.Unlock()

@@ -20,8 +20,11 @@ type timers struct {
 	alarm  *host.Alarm
 	failed bool // there is no alarm, and never will be
 	closed bool
-	all    []*timer // in the order in which they are due
-	ended  chan struct{}
+	// ringing says that the loop is running what was due. It sets the alarm afterwards, so that a timer which plans
+	// its next run costs one system call and not two.
+	ringing bool
+	all     []*timer // in the order in which they are due
+	ended   chan struct{}
 }
 
 type timer struct {
@@ -56,7 +59,7 @@ func (t *timers) add(d time.Duration, run func()) (stop func(), ok bool) {
 		}
 		return -1
 	})
-	if i == 0 {
+	if i == 0 && !t.ringing {
 		err := t.alarm.Set(d)
 		if err != nil {
 			return nil, false
@@ -79,7 +82,8 @@ func (t *timers) drop(x *timer) {
 // own pauses: should the alarm ever fail, package time takes over.
 func (t *timers) wait(a *host.Alarm) {
 	defer close(t.ended)
-	for err := a.Wait(); err == nil; {
+	setNext := t.setNext
+	for a.Wait() == nil {
 		t.mu.Lock()
 		now, n := time.Now(), 0
 		for n < len(t.all) && !t.all[n].at.After(now) {
@@ -87,13 +91,9 @@ func (t *timers) wait(a *host.Alarm) {
 			n++
 		}
 		t.all = slices.Delete(t.all, 0, n)
-		if len(t.all) > 0 {
-			err = a.Set(t.all[0].at.Sub(now))
-		}
+		t.ringing = true
+		t.post(setNext)
 		t.mu.Unlock()
-		if err == nil {
-			err = a.Wait()
-		}
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -102,6 +102,17 @@ func (t *timers) wait(a *host.Alarm) {
 		time.AfterFunc(time.Until(x.at), func() { t.post(x.run) })
 	}
 	t.all = nil
+}
+
+// setNext sets the alarm for the first timer. If that fails, the end of the alarm makes wait use package time.
+func (t *timers) setNext() {
+	t.mu.Lock()
+	t.ringing = false
+	failed := len(t.all) > 0 && t.alarm.Set(time.Until(t.all[0].at)) != nil
+	t.mu.Unlock()
+	if failed {
+		t.alarm.Close()
+	}
 }
 
 // close drops all timers.

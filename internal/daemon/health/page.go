@@ -34,7 +34,7 @@ type Facts struct {
 	Domain api.FenceDomain
 	// Nodes is fenced's word on each node.
 	Nodes []api.FenceNode
-	// History holds the operations of the fence domain.
+	// History holds the operations of the fence domain. It may be left out while no node is a victim.
 	History []api.FenceOp
 	// Fenced says why fenced did not answer, and is nil if it did.
 	Fenced error

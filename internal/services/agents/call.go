@@ -68,6 +68,8 @@ type Call struct {
 	Params []Param
 	// Log gets the agent's messages; nil means those of the dialect.
 	Log func(level slog.Level, text string)
+	// Terse says that nobody reads the lines of a check that goes well.
+	Terse bool
 	// Scanner is shared by the calls of a daemon. It may be nil.
 	Scanner *ProcessScanner
 	// Report is set by some actions of a copy. It reaches rgmanager only from an action that runs in its process.

@@ -416,7 +416,7 @@ func (ip *ipAgent) status(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	c.Debugf("Checking %s, Level %d", a.Text(), c.Depth)
+	c.tracef("Checking %s, Level %d", a.Text(), c.Depth)
 	net, have, state, err := ip.locate(c, a)
 	lost := have == nil || !state.Link(have.Link).Up || monitorLink(c) && !state.HasLink(have.Link)
 	if err == nil && !c.IsProbe() && lost {
@@ -442,7 +442,7 @@ func (ip *ipAgent) checkPresent(
 	ctx context.Context, c *Call, net Net, state *platform.Network, have *platform.LinkAddr, a address,
 ) error {
 	l := state.Link(have.Link)
-	c.Debugf("%s present on %s", a.Text(), l.Name)
+	c.tracef("%s present on %s", a.Text(), l.Name)
 	// rgmanager's agent gives 7 for what follows, and 2 for an interface that
 	// is down. For Pacemaker 7 would mean that the address is not here.
 	broken, down := c.Dialect.code(NotRunning, Generic), c.Dialect.code(BadArguments, Generic)
@@ -458,8 +458,8 @@ func (ip *ipAgent) checkPresent(
 			c.Warnf("No link on %s...", l.Name)
 			return Quiet(broken)
 		}
-		c.Debugf("Link for %s: Detected", l.Name)
-		c.Debugf("Link detected on %s", l.Name)
+		c.tracef("Link for %s: Detected", l.Name)
+		c.tracef("Link detected on %s", l.Name)
 	}
 	if c.Dialect == InProcess {
 		ip.virtual.Store(a.Addr, true)
@@ -472,7 +472,7 @@ func (ip *ipAgent) checkPresent(
 			c.Warnf("Failed to ping %v: %v", a.Addr, err)
 			return Quiet(broken)
 		}
-		c.Debugf("Local ping to %v succeeded", a.Addr)
+		c.tracef("Local ping to %v succeeded", a.Addr)
 	}
 	if c.Bool("arp_refresh") {
 		c.Warn(net.Announce(l, a.Addr))

@@ -19,6 +19,14 @@ const LogVariable = "HAOBOX_AGENT_LOG"
 // Debugf logs details for troubleshooting.
 func (c *Call) Debugf(format string, args ...any) { c.logf(slog.LevelDebug, format, args...) }
 
+// tracef is Debugf for the steps of a check that goes well. Without a reader it writes nothing: the lines would cost
+// more than the check, and push all others out of the daemon's ring buffer.
+func (c *Call) tracef(format string, args ...any) {
+	if !c.Terse {
+		c.Debugf(format, args...)
+	}
+}
+
 // Infof logs a step of an action.
 func (c *Call) Infof(format string, args ...any) { c.logf(slog.LevelInfo, format, args...) }
 

@@ -235,6 +235,8 @@ type Runner struct {
 	// Log gets the messages about a job, with "[type] " in front of those of
 	// agents.
 	Log func(j Job, level slog.Level, text string)
+	// Debugging reports whether anybody reads lines of level debug. nil means yes.
+	Debugging func() bool
 
 	lookedUpAt sync.Map // by file name: the time.Time when the file was last found missing, or to be ours
 	scanner    agents.ProcessScanner
@@ -386,6 +388,7 @@ func (r *Runner) call(a *agents.Agent, j Job) (*agents.Call, error) {
 		return nil, err
 	}
 	c.Others, c.Scanner = j.Others, &r.scanner
+	c.Terse = r.Debugging != nil && !r.Debugging()
 	if j.Enforced {
 		c.Enforced = j.Timeout
 	} else {

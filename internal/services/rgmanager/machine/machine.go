@@ -70,6 +70,8 @@ type machine struct {
 	ready bool
 	// unsaved is the list of services that could not be written for the next process, or nil.
 	unsaved []api.SavedService
+	// refreshedAt is when refresh was last asked for.
+	refreshedAt time.Time
 	// published marks the last decision that was published.
 	published executor.Mark
 	// nextChange is closed when the status may have changed. It is nil while nobody waits for that.
@@ -103,7 +105,7 @@ func (m *machine) start(ctx context.Context) error {
 	m.runs.ctx, m.runs.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	m.d.OnStop(m.endAgents)
 	m.runs.runner = runner.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: NativeAgents(m.runs.machine),
-		LookupTTL: agentLookupTTL, Log: m.logAgent}
+		LookupTTL: agentLookupTTL, Log: m.logAgent, Debugging: m.d.Debugging}
 	var err error
 	if m.watch, err = newResourceWatch(m); err != nil {
 		return err
@@ -159,7 +161,6 @@ func (m *machine) join(e cluster.Engine) error {
 	m.scheduleInspection()
 	go m.followFenced()
 	go m.watchHealth()
-	m.refresh()
 	return nil
 }
 
@@ -171,7 +172,6 @@ func (m *machine) refresh() {
 		m.saveServices(m.unsaved)
 	}
 	m.writeSettings()
-	m.After(refreshEvery, m.refresh)
 }
 
 // loadRules asks the agents of the machine for their metadata; ours are known
@@ -272,6 +272,10 @@ func (m *machine) evict(reason string) {
 func (m *machine) Stepped() {
 	m.publishDecisions()
 	m.checkNewReadiness()
+	if now := m.Now(); now.Sub(m.refreshedAt) >= refreshEvery { // The ticks spare it a timer of its own.
+		m.refreshedAt = now
+		m.d.Loop.Post(m.refresh)
+	}
 	if m.lvs.resources != m.Resources() {
 		m.lvs.resources = m.Resources()
 		m.keepLVSBackup()

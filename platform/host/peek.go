@@ -1,0 +1,26 @@
+//go:build linux
+
+package host
+
+import (
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// Peek returns the size of a file and the time of its last change, without waking the monitor of Go's run time. That
+// would cost more than the look itself (docs/adr/0017). Other goroutines may have to wait meanwhile, so the file must
+// be in memory, as those in /run are. ok is false after any error.
+func Peek(file string) (size int64, changed time.Time, ok bool) {
+	const wanted = unix.STATX_SIZE | unix.STATX_MTIME
+	name, err := unix.BytePtrFromString(file)
+	if err != nil {
+		return 0, changed, false
+	}
+	var st unix.Statx_t
+	folder := unix.AT_FDCWD
+	_, _, errno := unix.RawSyscall6(unix.SYS_STATX, uintptr(folder), uintptr(unsafe.Pointer(name)), 0, wanted,
+		uintptr(unsafe.Pointer(&st)), 0)
+	return int64(st.Size), time.Unix(st.Mtime.Sec, int64(st.Mtime.Nsec)), errno == 0 && st.Mask&wanted == wanted
+}
