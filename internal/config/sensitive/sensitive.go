@@ -154,8 +154,10 @@ func Declared(text string) (names []string) {
 	x := expressions()
 	for _, p := range x.parameter.FindAllString(text, -1) {
 		name := x.name.FindStringSubmatch(p)
-		says := func(m []string) bool { return x.namesSecret(m[1]) }
-		if name != nil && (x.marked.MatchString(p) || slices.ContainsFunc(x.summary.FindAllStringSubmatch(p, -1), says)) {
+		described := slices.ContainsFunc(x.summary.FindAllStringSubmatch(p, -1), func(m []string) bool {
+			return x.namesSecret(m[1])
+		})
+		if name != nil && (described || x.marked.MatchString(p)) {
 			names = append(names, name[1])
 		}
 	}

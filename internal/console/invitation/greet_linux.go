@@ -35,7 +35,7 @@ const (
 // anything that can fail or wait. If it fails, Join says why.
 func (j Joiner) Claim(ctx context.Context, env platform.Env) {
 	j.Machine = setup.Machine{Node: &rollout.Node{Env: env}, Progress: func(string) {}}
-	own, _ := setup.OwnConfig(env) // With a broken one it is no member.
+	own, _ := setup.OwnConfig(env) // With a broken one it is not a member.
 	if j.hasJoined(ctx, own) {
 		return
 	}
