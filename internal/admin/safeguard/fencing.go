@@ -19,8 +19,8 @@ import (
 )
 
 // tryFenceDevices asks the devices whose arguments or secret change for the status of their nodes. It stops at the
-// first that fails, so that a wrong password is sent only once. The failure is a warning if the node is no member: its
-// guest may not exist now.
+// first that fails, so that a wrong password is sent only once. The failure is a warning if the node is not a member:
+// its guest may not exist now.
 func tryFenceDevices(ctx context.Context, env platform.Env, c rollout.Candidate) (problems, warnings []string) {
 	conf := changedMethods(c)
 	nodes := slices.DeleteFunc(slices.Clone(conf.Nodes), func(n config.Node) bool { return n.Methods == nil })

@@ -23,7 +23,9 @@ const (
 	downLimit = 2 * time.Second
 	// promotionLimit is downLimit for a service with <promote>: its copies must say where their data end.
 	promotionLimit = 30 * time.Second
-	// silenceLimit is how long rgmanager may be without an answer or without quorum: a restart, or the loss of a node.
+	// restartLimit is how long rgmanager may be away. After that, another member verifies the change.
+	restartLimit = 5 * time.Second
+	// silenceLimit is how long rgmanager may be without an answer or without quorum, as after the loss of a node.
 	silenceLimit = time.Minute
 )
 
@@ -57,7 +59,7 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v rollout.Verificati
 		st, err := daemons.Status(ctx)
 		now, l := env.Clock.Now(), look{}
 		switch {
-		case api.IsNotRunning(err):
+		case api.IsNotRunning(err) && now.Sub(answered) > restartLimit:
 			return rollout.Verdict{Unknown: rollout.ErrDaemonNotRunning}
 		case err != nil:
 			l.waits = "rgmanager does not answer"

@@ -129,9 +129,6 @@ func (t *transaction) carryOut(ctx context.Context, a *activation, old *config.C
 		return errors.Join(err, t.restore(ctx))
 	}
 	t.outcome.Activated = true
-	if t.pending.Services == nil {
-		return err
-	}
 	return t.conclude(ctx, err)
 }
 
@@ -188,6 +185,10 @@ func (v Verdict) err() error {
 // conclude verifies a change that is in force, rolls it back if need be, and tells all members the result. incomplete
 // is the error of the activation, or nil.
 func (t *transaction) conclude(ctx context.Context, incomplete error) (err error) {
+	if t.pending.Services == nil { // A member that knows of services still verifies them.
+		t.endPending(t.pending.Version)
+		return incomplete
+	}
 	v, result := t.verify(ctx, false), ""
 	switch {
 	case errors.Is(v.Unknown, ErrDaemonNotRunning):
