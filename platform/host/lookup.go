@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -15,8 +16,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// LookupLimit bounds each question to the resolver.
-const LookupLimit = 5 * time.Second
+const (
+	// LookupLimit bounds each question to the resolver.
+	LookupLimit = 5 * time.Second
+	// hostsCacheAge is how long Go's resolver uses an old /etc/hosts (cacheMaxAge in net/hosts.go), and one second
+	// for coarse times of files.
+	hostsCacheAge = 6 * time.Second
+)
 
 // Local returns the addresses of this machine, without loopback.
 func Local() (out []netip.Addr) {
@@ -60,29 +66,42 @@ func Names(ctx context.Context, a netip.Addr) []string {
 
 // Addresses returns the addresses of a name, or none if it is unknown. It fails if
 // the name service does not answer. It also asks getent(1), because corosync uses
-// the C library, which has more sources than Go.
+// the C library, which has more sources than Go, and sees a new /etc/hosts at once.
 func Addresses(ctx context.Context, runner platform.Runner, name string) ([]netip.Addr, error) {
+	_, notLiteral := netip.ParseAddr(name)
+	info, err := os.Stat("/etc/hosts")
+	if notLiteral != nil && err == nil && time.Since(info.ModTime()).Abs() <= hostsCacheAge {
+		all, _ := getent(ctx, runner, name) // Without an answer, Go's has to do.
+		if all != nil {
+			return all, nil
+		}
+	}
 	limited, cancel := context.WithTimeout(ctx, LookupLimit)
 	defer cancel()
 	all, err := net.DefaultResolver.LookupNetIP(limited, "ip", name)
 	if err == nil || limited.Err() != nil {
 		return all, platform.NoAnswer(err)
 	}
-	var out bytes.Buffer
-	if _, err := runner.Run(ctx,
-		platform.Cmd{Path: "getent", Args: []string{"getent", "ahosts", name}, Stdout: &out,
-			Limit: LookupLimit}); err != nil {
-		return nil, nil
-	}
-	all = nil
-	for line := range strings.Lines(out.String()) {
-		if a, err := netip.ParseAddr(strings.TrimSpace(strings.SplitN(line, " ", 2)[0])); err == nil &&
-			!slices.Contains(all, a) {
-			all = append(all, a)
-		}
-	}
-	if unknown := (*net.DNSError)(nil); len(all) == 0 && !(errors.As(err, &unknown) && unknown.IsNotFound) {
+	all, ran := getent(ctx, runner, name)
+	if unknown := (*net.DNSError)(nil); ran && len(all) == 0 && !(errors.As(err, &unknown) && unknown.IsNotFound) {
 		return nil, platform.NoAnswer(err)
 	}
 	return all, nil
+}
+
+// getent returns the addresses that the C library has for a name. ran is false if it could not be asked.
+func getent(ctx context.Context, runner platform.Runner, name string) (all []netip.Addr, ran bool) {
+	var out bytes.Buffer
+	_, err := runner.Run(ctx,
+		platform.Cmd{Path: "getent", Args: []string{"getent", "ahosts", name}, Stdout: &out, Limit: LookupLimit})
+	if err != nil {
+		return nil, false
+	}
+	for line := range strings.Lines(out.String()) {
+		a, err := netip.ParseAddr(strings.TrimSpace(strings.SplitN(line, " ", 2)[0]))
+		if err == nil && !slices.Contains(all, a) {
+			all = append(all, a)
+		}
+	}
+	return all, true
 }
