@@ -73,7 +73,8 @@ func (n Node) MissingUnits(ctx context.Context, claims []Claim) map[string]api.F
 	running := n.Units.Running()
 	if running {
 		var err error
-		if units, err = n.Units.Describe(ctx, names...); err != nil || !n.ownsUnits() {
+		units, err = n.Units.Describe(ctx, names...)
+		if err != nil || !n.ownsUnits() {
 			return nil
 		}
 	}
