@@ -265,7 +265,8 @@ func TestScript_Interpreter(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]int{
 		"#!/bin/sh -e\n": OK, "#! /usr/bin/env sh\n": OK, "#!/usr/bin/env -S a b\n": OK, "exit 0\n": OK,
-		"#!/no/such/shell\n": NotInstalled, "#!/bin/sh\r\n": NotInstalled, "#!/usr/bin/env no-such-shell": NotInstalled,
+		"#!/no/such/shell\n": NotInstalled, "#!/bin/sh\r\n": NotInstalled,
+		"#!/usr/bin/env no-such-shell": NotInstalled,
 	} {
 		env := platformtest.NewEnv(t)
 		if err := os.WriteFile(filepath.Join(env.Root, "s"), []byte(text), 0o755); err != nil {

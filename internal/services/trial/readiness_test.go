@@ -83,7 +83,8 @@ func TestWatch_Check(t *testing.T) {
 		"no space":                  {full: true, want: "all"},
 		"unknown is not unready":    {resources: address + unit, silent: true},
 		"a script may bring the disk, the network and other scripts": {
-			resources: `<script name="s" file="/opt/s">` + disk + address + `<script name="t" file="/srv/t"/></script>`,
+			resources: `<script name="s" file="/opt/s">` + disk + address +
+				`<script name="t" file="/srv/t"/></script>`,
 		},
 		"no script brings a program": {
 			resources: `<script name="s" file="/opt/s"/><script name="t" file="/usr/bin/t"/>`, want: "script:t",
