@@ -13,7 +13,8 @@ func TestNewIssues(t *testing.T) {
 	t.Parallel()
 	parse := func(resources string) *xmldoc.Document {
 		doc, err := config.Parse("c", []byte(`<cluster name="c" config_version="1"><clusternodes>`+
-			`<clusternode name="a" nodeid="1"/></clusternodes><rm><resources>`+resources+`</resources></rm></cluster>`))
+			`<clusternode name="a" nodeid="1"/></clusternodes>`+
+			`<rm><resources>`+resources+`</resources></rm></cluster>`))
 		if err != nil {
 			t.Fatal(err)
 		}
