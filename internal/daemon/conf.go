@@ -173,7 +173,7 @@ func (d *Daemon) reload() error {
 // depend on the configuration.
 func (d *Daemon) Refresh() {
 	d.keepRunningLate()
-	if d.hasSeenRunning() {
+	if d.cfg.OneProcessor && d.hasSeenRunning() {
 		return
 	}
 	info, err := d.Env.FS.Stat(config.RunningPath)
@@ -220,7 +220,8 @@ func (d *Daemon) OpenEngine(ctx context.Context, limit time.Duration) (cluster.E
 }
 
 // hasSeenRunning reports whether the file of the running configuration is known to be the one that was read last.
-// It is cheap enough to be called every second.
+// It is cheap enough to be called every second. But it would stop the whole process if it hung, so it is not for
+// qdiskd, whose heartbeat must go on.
 func (d *Daemon) hasSeenRunning() bool {
 	size, changed, ok := host.Peek(d.Env.FS.Path(config.RunningPath))
 	d.mu.Lock()

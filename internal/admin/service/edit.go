@@ -18,9 +18,6 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// storageTypes are the resources on which the others of a service keep their files.
-var storageTypes = []string{"lvm", "fs", "clusterfs", "netfs"}
-
 // definition is a service or virtual machine in a document.
 type definition struct {
 	doc  *xmldoc.Document
