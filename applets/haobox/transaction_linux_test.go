@@ -17,6 +17,7 @@ on=$HAOBOX_ROOT/${0##*/}.on
 case ${0##*/}.$1 in
 late.start) echo >>$HAOBOX_ROOT/tried; until [ -e $HAOBOX_ROOT/go ]; do sleep 0.05; done; echo out of order; exit 1 ;;
 dies.start) ;;
+slow.start) sleep 3; : >$on ;;
 *.start) : >$on ;;
 *.stop) rm -f $on ;;
 *.status) test -e $on ;;
@@ -66,7 +67,7 @@ func startThree(t *testing.T) (c threeNodes) {
 		}
 		n.Write("/etc/cluster/secrets/fence", "right")
 		n.Write("/usr/sbin/fence_test", fenceAgent)
-		for _, name := range []string{"/good", "/late", "/dies"} {
+		for _, name := range []string{"/good", "/late", "/dies", "/slow"} {
 			n.Write(name, strings.ReplaceAll(testScript, "$HAOBOX_ROOT", n.Root))
 		}
 		c.first = []*cmdtest.Daemon{n.Start("fenced", "-D", "--join")}
@@ -137,6 +138,29 @@ func TestTransaction_RollsBack(t *testing.T) {
 	c.n1.run(1, added, "apply -", "the new service new does not start", "version 8 is in force")
 	c.n1.run(0, strings.Replace(c.conf, "/good", "/late", 1), "apply - --overwrite --force", "because it was forced")
 	c.n3.run(0, "", "config history", "(forced); web does not run")
+}
+
+func TestTransaction_RollsBackNoGoodChange(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	c.n1.run(0, strings.NewReplacer(`name="web" domain`, `name="web" depend="service:db" domain`,
+		"</rm>", `<service name="db"><script name="db" file="/slow"/></service></rm>`).Replace(c.conf),
+		"apply -", "changed: version 2")
+}
+
+func TestTransaction_RestoresWhatWas(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	more := strings.Replace(c.conf, "</rm>", `<service name="x"/></rm>`, 1)
+	c.n1.run(0, more, "apply -")
+	c.n1.run(0, "", "service stop x")
+	broken := strings.Replace(c.conf, "/good", "/dies", 1)
+	c.n1.run(1, broken, "apply - --overwrite", "runs on n2 again")
+	c.n1.Await("disabled", "clustat", "-s", "x")
+	// A node that cannot see the services does not lead their change.
+	c.first[1].Signal(syscall.SIGTERM)
+	c.n1.Await("is not running", "haobox", "service", "list")
+	c.n1.run(1, broken, "apply - --overwrite", "rgmanager does not run on n1")
 }
 
 func TestTransaction_OutlivesItsClient(t *testing.T) {

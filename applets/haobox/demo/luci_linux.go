@@ -40,6 +40,8 @@ const (
 	// mountGFS2 is a helper for mount(8). All nodes share one kernel, so they can
 	// mount an ext4 at the same time.
 	mountGFS2 = "#!/bin/sh\nexec mount -t ext4 \"$@\"\n"
+	// blkidGFS2 calls that ext4 a GFS2, or the preflight would refuse it. %s is the real blkid.
+	blkidGFS2 = "#!/bin/sh\nsaid=$('%s' \"$@\") || exit\necho \"$said\" | sed s/^TYPE=ext4/TYPE=gfs2/\n"
 )
 
 // playground is "haobox demo luci": machines that are left to the user.
@@ -189,9 +191,25 @@ func copyDevice(from, to string) error {
 	return syscall.Chmod(to, st.Mode&0o777)
 }
 
+// disguiseDisk gives the nodes blkidGFS2. It hides the real program, so that is copied.
+func (p *playground) disguiseDisk() error {
+	program, err := os.ReadFile("/sbin/blkid")
+	if err != nil {
+		return err
+	}
+	errs := []error{writeFile(p.dir+"/blkid", string(program), 0o755)}
+	for _, m := range p.nodes {
+		errs = append(errs, writeFile(m.dir+"/usr/sbin/blkid", fmt.Sprintf(blkidGFS2, p.dir+"/blkid"), 0o755))
+	}
+	return errors.Join(errs...)
+}
+
 // makeDisks makes the manual's file system and its quorum disk.
 func (p *playground) makeDisks(ctx context.Context) error {
 	if err := p.makeDisk(ctx, p.lifetime); err != nil {
+		return err
+	}
+	if err := p.disguiseDisk(); err != nil {
 		return err
 	}
 	file := p.dir + "/qdisk"

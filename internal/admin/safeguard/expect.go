@@ -86,10 +86,13 @@ func (Checks) Expect(ctx context.Context, env platform.Env, old, next *config.Co
 	}
 	byService := effects(old, next)
 	for _, s := range st.Services {
+		e, stays := byService[s.ConfiguredName()]
+		if s.State == api.ServiceDisabled && !stays { // rgmanager forgets that with the service.
+			all = append(all, rollout.Expectation{Service: s.Name, Disabled: true})
+		}
 		if s.State != api.ServiceStarted || s.Flags&api.FlagFrozen != 0 {
 			continue
 		}
-		e := byService[s.ConfiguredName()]
 		all = append(all, rollout.Expectation{
 			Service: s.Name, Failures: s.Failures.Count, Partial: s.Flags&api.FlagPartial != 0,
 			Changed: e.changed, NeedsStop: e.needsStop,

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -117,7 +118,11 @@ func (w *watch) look(now time.Time, st *api.Status) (l look) {
 	for _, e := range w.Services {
 		s := serviceFor(st, e.Service)
 		switch {
-		case s == nil || leftAlone(st, s):
+		case e.Disabled && w.Restore && s != nil && !w.asked[s.Name]:
+			w.asked[s.Name] = true
+			l.requests = append(l.requests, api.Request{Service: s.Name, Action: "disable"})
+			l.waits = "disabling " + short(s.Name) + " again"
+		case s == nil || e.Disabled || leftAlone(st, s):
 			continue
 		case !w.Restore && e.Changed && !e.Partial && s.Failures.Count > e.Failures:
 			return look{verdict: verdictOn(s)}
@@ -125,6 +130,8 @@ func (w *watch) look(now time.Time, st *api.Status) (l look) {
 			l.waits = cmp.Or(l.waits, short(s.Name)+" "+s.Busy())
 		case s.State == api.ServiceStarted && (e.Partial || s.Flags&api.FlagPartial == 0):
 			l.verdict.Nodes[short(e.Service)] = s.OwnerName
+		case awaitsAnother(st, s):
+			l.waits = cmp.Or(l.waits, short(s.Name)+" waits: "+s.Wait.Text)
 		default:
 			down = append(down, s)
 		}
@@ -154,6 +161,13 @@ func (w *watch) look(now time.Time, st *api.Status) (l look) {
 		}
 	}
 	return l
+}
+
+// awaitsAnother reports whether a service needs others, and one may be about to run: a new one is not expected itself.
+func awaitsAnother(st *api.Status, s *api.Service) bool {
+	needs := []api.Obstacle{api.WaitForDependency, api.WaitForCondition, api.WaitForCopy}
+	return slices.Contains(needs, s.Wait.For) &&
+		slices.ContainsFunc(st.Services, func(other api.Service) bool { return other.Busy() != "" })
 }
 
 // remedy returns the request that may make a service run, or "".

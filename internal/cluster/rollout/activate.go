@@ -119,6 +119,10 @@ type activation struct {
 	rollback bool
 	// proposed says that the members have checked and kept the file before the first order.
 	proposed bool
+	// verified says that a member has services that must run afterwards.
+	verified bool
+	// slow says that nothing has failed but the wait for the daemons and the services.
+	slow bool
 	// prepare, unless it is nil, is called when all members have agreed. Its error is a refusal.
 	prepare func() error
 
@@ -294,6 +298,7 @@ func (a *activation) commit(ctx context.Context, steps []confchange.Step) (err e
 		default:
 			stepErr = a.do(ctx, step, a.nodes...)
 		}
+		a.slow = step == confchange.Settle && err == nil && stepErr != nil
 		err = cmp.Or(err, stepErr) // The first failure is reported.
 	}
 	after, statusErr := localnode.Status(ctx, a.Env)

@@ -98,7 +98,12 @@ func (t *transaction) apply(ctx context.Context) error {
 		return t.preflight(ctx, old, a.conf)
 	}
 	err = a.keepAndThen(ctx, func() error {
-		err := t.preflight(ctx, old, a.conf)
+		_, _, err := t.Daemons.Changeover(ctx)
+		if errors.Is(err, ErrDaemonNotRunning) && a.verified && !a.origin.Forced {
+			return fmt.Errorf("rgmanager does not run on %s, so it cannot see whether the services run with the "+
+				`change: use another node, or run "systemctl start haobox-rgmanager" there`, a.origin.Node)
+		}
+		err = t.preflight(ctx, old, a.conf)
 		if err != nil {
 			return err
 		}
@@ -197,6 +202,7 @@ func (a *activation) bringIntoForce(ctx context.Context) error {
 // settle waits until all members use their running configuration. earlier is the error of the step before, or nil.
 func (a *activation) settle(ctx context.Context, earlier error) error {
 	_, err := a.propose(ctx, a.proposal(actSettle))
+	a.slow = earlier == nil && err != nil
 	err = cmp.Or(earlier, err)
 	if err != nil {
 		return &IncompleteError{Version: a.conf.Version, Reason: err}
@@ -247,6 +253,7 @@ func (a *activation) propose(ctx context.Context, p proposal) (plan confchange.P
 			refuseIfOld(&receipt.Plan, host, word)
 		}
 		checked.Plans, err = append(checked.Plans, receipt.Plan), cmp.Or(err, fault)
+		a.verified = a.verified || receipt.Plan.Verifies
 		longer := len(receipt.Plan.Steps) > len(plan.Steps)
 		if longer || len(plan.Differences) == 0 && len(receipt.Plan.Differences) > 0 {
 			plan = receipt.Plan
@@ -322,7 +329,9 @@ func (n *Node) checkProposal(ctx context.Context, p proposal, file []byte) (plan
 	if p.Action == actCheck && confchange.Same(running.Doc, doc) {
 		return plan, nil
 	}
-	err = n.firstFault(ctx, doc)
+	if !p.Rollback { // The cluster has run with the faults of that file.
+		err = n.firstFault(ctx, doc)
+	}
 	if err != nil {
 		return plan, err
 	}
@@ -351,7 +360,10 @@ func (n *Node) checkProposal(ctx context.Context, p proposal, file []byte) (plan
 	if err != nil {
 		return plan, err
 	}
-	return plan, n.agree(ctx, next, plan.Steps, p.Origin, p.Terms)
+	err = n.agree(ctx, next, plan.Steps, p.Origin, p.Terms)
+	own, _ := ReadPending(n.Env)
+	plan.Verifies = own.Version == next.Version && own.Services != nil
+	return plan, err
 }
 
 // hasPendingEdit reports whether next would replace something in cluster.conf that was never in force.

@@ -7,6 +7,7 @@ package rollout
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -58,6 +59,10 @@ func (n *Node) agree(
 	old, _ := n.loadRunning() // It is nil if no daemon has run yet.
 	if terms == nil || old == nil || old.Version >= next.Version {
 		return nil
+	}
+	last, found := ReadPending(n.Env)
+	if found && last.Version == old.Version && last.Services != nil && !by.Forced {
+		return fmt.Errorf("it has yet to verify the services with version %d: try again in a moment", old.Version)
 	}
 	p := Pending{Version: next.Version, Origin: by, Terms: *terms, Old: old.Doc.Bytes(), Steps: steps}
 	if n.Safeguards != nil {

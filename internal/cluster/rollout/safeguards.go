@@ -53,6 +53,8 @@ type Expectation struct {
 	Partial bool `json:"partial,omitempty"`
 	// Changed says that its own resources change. Its first failure then counts against the change.
 	Changed bool `json:"changed,omitempty"`
+	// Disabled stands for a service that did not run. A person had disabled it, and the change removes it.
+	Disabled bool `json:"disabled,omitempty"`
 	// NeedsStop says that all of it has to stop before the change.
 	NeedsStop bool `json:"needs_stop,omitempty"`
 }

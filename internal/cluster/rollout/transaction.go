@@ -129,7 +129,7 @@ func (t *transaction) carryOut(ctx context.Context, a *activation, old *config.C
 		return errors.Join(err, t.restore(ctx))
 	}
 	t.outcome.Activated = true
-	return t.conclude(ctx, err)
+	return t.conclude(ctx, a, err)
 }
 
 // prepare is the last thing before a file that all members have agreed to comes into force.
@@ -184,7 +184,7 @@ func (v Verdict) err() error {
 
 // conclude verifies a change that is in force, rolls it back if need be, and tells all members the result. incomplete
 // is the error of the activation, or nil.
-func (t *transaction) conclude(ctx context.Context, incomplete error) (err error) {
+func (t *transaction) conclude(ctx context.Context, a *activation, incomplete error) (err error) {
 	if t.pending.Services == nil { // A member that knows of services still verifies them.
 		t.endPending(t.pending.Version)
 		return incomplete
@@ -203,7 +203,7 @@ func (t *transaction) conclude(ctx context.Context, incomplete error) (err error
 		err, result = incomplete, v.Down+" does not run: "+v.Reason
 	case v.Down != "":
 		result, err = t.rollBack(ctx, v)
-	default:
+	case !a.slow || a.settle(ctx, nil) != nil: // The services may take longer than a step.
 		err = incomplete
 	}
 	t.end(ctx, result)
@@ -214,7 +214,7 @@ func (t *transaction) conclude(ctx context.Context, incomplete error) (err error
 func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, err error) {
 	t.infof("%s does not start, so the change is taken back", v.Down)
 	cause := fmt.Sprintf("%s does not start with the change: %s", v.Down, v.Reason)
-	err = t.activateOld(ctx)
+	err = t.activateOld(ctx, v.Down)
 	_, incomplete := errors.AsType[*IncompleteError](err)
 	if err != nil && !incomplete {
 		return "not rolled back: " + cause, fmt.Errorf(`%s; take the change back: %w; then run "haobox config undo"`,
@@ -230,7 +230,8 @@ func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, e
 		fmt.Errorf("%s; it runs on %s again, with its old settings", cause, cmp.Or(back.Nodes[v.Down], "its node"))
 }
 
-func (t *transaction) activateOld(ctx context.Context) error {
+// activateOld activates the file from before the change. The service down is being stopped already.
+func (t *transaction) activateOld(ctx context.Context, down string) error {
 	doc, err := config.Parse("the last configuration", t.pending.Old)
 	if err != nil {
 		return err
@@ -241,6 +242,16 @@ func (t *transaction) activateOld(ctx context.Context) error {
 	}
 	a.conf, a.rollback = withVersion(doc, t.pending.Version+1), true
 	a.origin.By, a.origin.Command = t.pending.Origin.By, strings.TrimSpace(t.pending.Origin.Command+" (taken back)")
+	a.prepare = func() error {
+		for _, e := range t.pending.Services {
+			v := t.verification(true)
+			v.Services = []Expectation{e}
+			if strings.TrimPrefix(e.Service, "service:") != down {
+				_ = t.Safeguards.Stop(ctx, t.Env, v) // The others need the rollback all the same.
+			}
+		}
+		return nil
+	}
 	return a.keepAndThen(ctx, func() error { return a.bringIntoForce(ctx) })
 }
 
@@ -282,7 +293,7 @@ func (op *operation) resume(ctx context.Context) {
 		if p.Steps != nil {
 			err = a.complete(ctx, running, p.Steps)
 		}
-		err = t.conclude(ctx, err)
+		err = t.conclude(ctx, a, err)
 	case running.Version == p.Version+1 && err == nil && !confchange.SaysMore(old, running.Doc):
 		op.infof("finishing the rollback of version %d", p.Version)
 		err = a.complete(ctx, running, nil)
