@@ -105,7 +105,9 @@ func (c threeNodes) applyLate(t *testing.T) (signal func(syscall.Signal), wait f
 // awaitRollback lets the start fail, and checks that the service runs as before.
 func (c threeNodes) awaitRollback(t *testing.T) {
 	t.Helper()
-	c.n2.Write("/go", "")
+	for _, n := range []changeable{c.n1, c.n3, c.n2} {
+		n.Write("/go", "")
+	}
 	c.n3.Await("rolled back", "haobox", "config", "history")
 	c.n3.run(0, "", "config history", "web does not start with the change", "out of order", "(taken back)")
 	c.n3.Await("started", "clustat", "-s", "web")
@@ -130,9 +132,6 @@ func TestTransaction_RollsBack(t *testing.T) {
 	// A service that waits for one that is stopped has not failed, but is down all the same.
 	c.n1.run(1, "", "service set web depend=service:off --yes", "web does not start with the change", "again")
 	c.n1.run(1, "", "config undo --yes", "no configuration from before version 1")
-	for _, n := range []changeable{c.n1, c.n3} {
-		n.Write("/go", "")
-	}
 	added := strings.Replace(c.conf, "</rm>",
 		`<service name="new"><script name="new" file="/late"/></service></rm>`, 1)
 	c.n1.run(1, added, "apply -", "the new service new does not start", "version 8 is in force")
