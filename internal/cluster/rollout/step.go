@@ -111,6 +111,10 @@ func (op *operation) check(ctx context.Context, conf *config.Config, invalid err
 
 // advance does a step after the check.
 func (op *operation) advance(ctx context.Context, order confchange.Order) error {
+	if order.Step == confchange.End {
+		op.endPending(order.Version)
+		return nil
+	}
 	status, err := localnode.Status(ctx, op.Env)
 	if err != nil {
 		return err

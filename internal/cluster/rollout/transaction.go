@@ -263,6 +263,13 @@ func (t *transaction) end(ctx context.Context, result string) {
 		t.record(r)
 		return
 	}
+	a.conf, _ = t.loadRunning()
+	if result == "" && localnode.OnCorosync(t.Env) && a.conf != nil && a.conf.Version == r.Version {
+		a.plan.Steps = []confchange.Step{confchange.End} // An order needs no keys, which cost time on purpose.
+		_ = a.lead(ctx)
+		t.endPending(r.Version)
+		return
+	}
 	_, _ = a.propose(ctx, proposal{Action: actEnd, Revision: r})
 }
 

@@ -72,6 +72,8 @@ const (
 	RestartDisk Step = "restart qdiskd"
 	// Settle waits until the daemons and the services use the file.
 	Settle Step = "wait for the daemons"
+	// End says that the services run with the file. It is in no plan.
+	End Step = "end the change"
 )
 
 // Plan is the result of Compare. It has no differences if the file is the running one.
