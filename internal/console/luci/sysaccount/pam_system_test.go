@@ -71,7 +71,7 @@ func newMachine(t *testing.T) *machine {
 
 func (m *machine) sh(script string) {
 	m.t.Helper()
-	if out, status, err := m.run(m.t.Context(), "", "sh", "-ec", "exec 2>&1; "+script); err != nil || status != 0 {
+	if out, status, err := m.run(m.t.Context(), "sh", "-ec", "exec 2>&1; "+script); err != nil || status != 0 {
 		m.t.Fatalf("%s: status %d, %v: %s", script, status, err, out)
 	}
 }
