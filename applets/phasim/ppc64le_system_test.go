@@ -43,7 +43,10 @@ func TestPPC64LE(t *testing.T) {
 		defer cancel()
 		cmd := exec.CommandContext(ctx, qemu, append([]string{bin}, args...)...)
 		// With the slice allocator of GLib before 2.76, a child of the emulator can hang (QEMU issue 285).
-		cmd.Env = []string{"HAOBOX_ROOT=" + root, "G_SLICE=always-malloc"}
+		// It has hung all the same, so the program also does without parallel threads and their signals.
+		cmd.Env = []string{
+			"HAOBOX_ROOT=" + root, "G_SLICE=always-malloc", "GOMAXPROCS=1", "GODEBUG=asyncpreemptoff=1",
+		}
 		cmd.WaitDelay = platformtest.Patience // such a child keeps the output open
 		out, err := cmd.CombinedOutput()
 		if ctx.Err() != nil {

@@ -133,9 +133,13 @@ func TestReal_PositionsAreExact(t *testing.T) {
 	b.signal("walreceiver", syscall.SIGSTOP)
 	a.signal("walwriter", syscall.SIGSTOP)
 	before := a.position("followers")
-	a.sql("SET synchronous_commit = local; INSERT INTO t VALUES (2)")
-	a.sql("SELECT pg_logical_emit_message(false, 'x', repeat('x', 3000000))")
-	alone := a.position("followers")
+	until(t, "the primary reports a position", func() bool { // On a busy machine, the read may exceed glanceLimit.
+		a.sql("SET synchronous_commit = local; INSERT INTO t VALUES (2)")
+		a.sql("SELECT pg_logical_emit_message(false, 'x', repeat('x', 3000000))")
+		a.want(agents.OK, "followers", resource.Copy{})
+		return a.report.Position != nil
+	})
+	alone := *a.report.Position
 	a.want(agents.OK, "followers", resource.Copy{SyncStandby: b.name})
 	both := *a.report.Position
 	a.want(agents.OK, "followers", resource.Copy{SyncStandby: "3-n.example"})
