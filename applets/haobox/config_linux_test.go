@@ -37,16 +37,22 @@ type changeable struct {
 	t *testing.T
 }
 
+// giveKey gives a node the cluster's key, and makes fred the user of its commands.
+func giveKey(t *testing.T, n *cmdtest.Node) {
+	t.Helper()
+	n.Vars["USER"] = "fred"
+	n.Write("/etc/corosync/authkey", key)
+	err := os.Chmod(filepath.Join(n.Root, "/etc/corosync/authkey"), 0o400)
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 func startToChange(t *testing.T) (n1, n2 changeable) {
 	t.Helper()
 	nodes := cmdtest.Nodes(t, twoToChange, "n1", "n2")
 	for _, n := range nodes {
-		n.Vars["USER"] = "fred"
-		n.Write("/etc/corosync/authkey", key)
-		err := os.Chmod(filepath.Join(n.Root, "/etc/corosync/authkey"), 0o400)
-		if err != nil {
-			t.Fatal(err)
-		}
+		giveKey(t, n)
 		n.Start("fenced", "-D", "--join")
 	}
 	nodes[0].Await("wait state none members 1 2", "fence_tool", "ls")

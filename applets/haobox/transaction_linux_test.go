@@ -3,7 +3,6 @@ package haobox
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -49,22 +48,18 @@ type threeNodes struct {
 	first []*cmdtest.Daemon
 }
 
-func startThree(t *testing.T) (c threeNodes) {
+// startThree starts the cluster. edits are pairs of a text in its file and what replaces that.
+func startThree(t *testing.T, edits ...string) (c threeNodes) {
 	t.Helper()
 	var entries string
 	for i := 1; i <= 3; i++ {
 		entries += fmt.Sprintf(`<clusternode name="n%d" nodeid="%[1]d"><fence><method name="m">`+
 			`<device name="d" port="n%[1]d"/></method></fence></clusternode>`, i)
 	}
-	c.conf = fmt.Sprintf(threeToChange, entries)
+	c.conf = strings.NewReplacer(edits...).Replace(fmt.Sprintf(threeToChange, entries))
 	nodes := cmdtest.Nodes(t, c.conf, "n3", "n2", "n1")
 	for _, n := range nodes {
-		n.Vars["USER"] = "fred"
-		n.Write("/etc/corosync/authkey", key)
-		err := os.Chmod(filepath.Join(n.Root, "/etc/corosync/authkey"), 0o400)
-		if err != nil {
-			t.Fatal(err)
-		}
+		giveKey(t, n)
 		n.Write("/etc/cluster/secrets/fence", "right")
 		n.Write("/usr/sbin/fence_test", fenceAgent)
 		for _, name := range []string{"/good", "/late", "/dies", "/slow"} {
@@ -145,6 +140,14 @@ func TestTransaction_RollsBackNoGoodChange(t *testing.T) {
 	c.n1.run(0, strings.NewReplacer(`name="web" domain`, `name="web" depend="service:db" domain`,
 		"</rm>", `<service name="db"><script name="db" file="/slow"/></service></rm>`).Replace(c.conf),
 		"apply -", "changed: version 2")
+}
+
+// An inherited file may have faults with which the cluster runs. They must not keep it from coming back.
+func TestTransaction_RollsBackToAFileWithFaults(t *testing.T) {
+	t.Parallel()
+	c := startThree(t, `name="off"`, `name="off" colour="red"`)
+	c.n1.run(1, strings.NewReplacer(` colour="red"`, "", "/good", "/dies").Replace(c.conf),
+		"apply -", "runs on n2 again")
 }
 
 func TestTransaction_RestoresWhatWas(t *testing.T) {
