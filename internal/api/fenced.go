@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -239,6 +240,10 @@ const (
 	VoteFailed VoteVerb = "failed"
 	// VoteOff reports that the node has lost its power.
 	VoteOff VoteVerb = "off"
+	// VoteMoving reports that the hypervisor is relocating the node. It counts for fencing.WatchLease.
+	VoteMoving VoteVerb = "moving"
+	// VoteArrived reports that a relocation has ended, on the new host or on the old one.
+	VoteArrived VoteVerb = "arrived"
 )
 
 // maxVoter bounds the name of a voter, in bytes.
@@ -256,8 +261,8 @@ type VoteRequest struct {
 // Check returns what is wrong with a request, in words for its sender.
 func (r VoteRequest) Check() error {
 	switch {
-	case r.Verb != VoteWatch && r.Verb != VoteFailed && r.Verb != VoteOff:
-		return fmt.Errorf("unknown verb %.32q: use watch, failed or off", r.Verb)
+	case !slices.Contains([]VoteVerb{VoteWatch, VoteFailed, VoteOff, VoteMoving, VoteArrived}, r.Verb):
+		return fmt.Errorf("unknown verb %.32q: use watch, failed, off, moving or arrived", r.Verb)
 	case r.Verb != VoteWatch && r.Name == "":
 		return fmt.Errorf("%q needs the name of a node", r.Verb)
 	case r.Voter == "" || len(r.Voter) > maxVoter || strings.ContainsFunc(r.Voter, unicode.IsControl):

@@ -135,6 +135,9 @@ func (c *Core) vote(v Vote) {
 		}
 		return
 	}
+	if v.Verb == api.VoteMoving || v.Verb == api.VoteArrived {
+		return
+	}
 	c.reportVote(v)
 	if v.Node == c.self.Node || c.state.member(v.Node) == nil || !c.mayActEarly() {
 		return
