@@ -87,8 +87,14 @@ func TestFiles_InZVM(t *testing.T) {
 			if power, err := client.ImageStatus(t.Context(), "LNX1"); power != smapi.PowerOn {
 				t.Errorf("the state of a node: %v, %v", power, err)
 			}
-			if power, err := client.ImageStatus(t.Context(), "OTHER"); err == nil {
-				t.Errorf("the state of a guest outside of the cluster: %v, want a refusal", power)
+			_, _, err = client.Images(t.Context())
+			err = errors.Join(err, client.CheckAuthentication(t.Context()))
+			if err != nil {
+				t.Errorf("what the actions list and monitor ask: %v", err)
+			}
+			_, err = client.ImageDeactivate(t.Context(), "OTHER", smapi.Immediate)
+			if !errors.Is(err, &smapi.ResultError{Return: 100, Reason: 16}) {
+				t.Errorf("the logoff of a guest outside of the cluster: %v, want a refusal", err)
 			}
 		})
 	}

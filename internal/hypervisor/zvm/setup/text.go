@@ -114,12 +114,21 @@ func (s *setup) authList() string {
 		for _, n := range s.nodes {
 			allow(r, n.guest, "IMAGE_OPERATIONS")
 		}
-		for _, f := range []string{smapi.SSIQuery, smapi.ImageNameQueryDM, smapi.ImageMDISKLinkQuery,
-			smapi.EventSubscribe, smapi.EventStreamAdd} {
+		for _, f := range forAllGuests {
 			allow(r, "ALL", f)
 		}
 	}
 	return b.String()
+}
+
+// forAllGuests are the functions that change no guest, and are about none or about all.
+var forAllGuests = []string{
+	smapi.CheckAuthentication,                      // the action monitor
+	smapi.ImageStatusQuery, smapi.ImageNameQueryDM, // the action list
+	smapi.SSIQuery, smapi.VMRelocateStatus, // where a guest may be
+	smapi.ImageMDISKLinkQuery,                                          // haobox doctor
+	smapi.EventSubscribe, smapi.EventStreamAdd, smapi.EventUnsubscribe, // events and their heartbeat
+	smapi.QueryAPIFunctionalLevel, // smapictl selftest
 }
 
 // buses are the addresses of the shared disks in Linux.
