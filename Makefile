@@ -245,9 +245,9 @@ test-gfs2: tools ## as root: docs/gfs2.md on one s390x guest with systemd; takes
 check: ## as root: golangci-lint, other lints, the builds for all targets, packages
 	tools/check $(CHECKS)
 
-# Two at a time: a case waits most of its time.
+# Two at a time: a case waits most of its time. z/VM answers at once, but for the cases that are about its latency.
 lab: tools ## as root: boot clusters of real machines and let some things happen to them
-	tools/lab/run -2 -j 2 $(LAB)
+	SMAPID_INSTANT=1 tools/lab/run -2 -j 2 $(LAB)
 
 lab-all: tools ## as root: all cases of docs/faults.md three times, and all pairs of faults; takes hours
 	tools/lab/run -j 2 -n 3 -o bin/lab
@@ -259,7 +259,7 @@ oracle: tools ## as root: 200 random stories on booted nodes, under Pacemaker 3 
 	tools/lab/oracle $(ORACLE)
 
 vmlab: ## as root: cases on virtual machines with kernels of their own: LVM, NFS, watchdogs; VMLAB names some
-	tools/vmlab/run $(VMLAB)
+	SMAPID_INSTANT=1 tools/vmlab/run $(VMLAB)
 
 mainframe: mainframe-packages ## as root: the manual's cluster on three emulated s390x guests; writes docs/mainframe.md
 	go -C tools test -c -tags browser,mainframe -o $(CURDIR)/bin/tools/ ./browser

@@ -89,7 +89,7 @@ func (l *lab) startZVM() {
 		l.t.Fatal(err)
 	}
 	cmd := exec.Command(l.bin, "smapid", "--listen", "unix:"+l.zvm+"/smapi", "--guests", "GUEST1,GUEST2,GUEST3",
-		"--authorize", "CMANAGER:SECRET",
+		"--authorize", "CMANAGER:SECRET", "--instant",
 		"--control", l.zvm+"/ctl", "--logoff-delay", "10ms", "--logon-delay", "10ms", "--quiet", "--on-logoff",
 		l.zvm+"/hook")
 	cmd.Stderr = os.Stderr

@@ -43,6 +43,9 @@ const (
 // controlVariable names the control socket for both sides.
 const controlVariable = "SMAPID_CONTROL"
 
+// instantVariable stands for --instant where another program starts smapid, such as the demo or the lab.
+const instantVariable = "SMAPID_INSTANT"
+
 func run(ctx context.Context, env platform.Env, args []string) error {
 	control := ctlCommand(ctx, env)
 	var f smapid.Flags
@@ -60,6 +63,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 					c.Args().First())
 			}
 			takeDurations(c, &f)
+			f.Instant = c.Bool("instant") || env.Getenv(instantVariable) == "1"
 			return serve(c.Context, env, f, quiet)
 		},
 		Commands:                  []*cli.Command{control},
@@ -95,6 +99,8 @@ func daemonFlags(f *smapid.Flags) []cli.Flag {
 			"vsock:PORT or iucv:PROGRAM, with the options ,member=NAME ,peer=USERID ,tls=FAULT; may be repeated"),
 		text(&f.Guests, "guests", "`NAMES` of guests with commas between them, logged on; NAME=off is not"),
 		list(&f.Authorize, "authorize", "let `USER:PASSWORD` do everything; may be repeated"),
+		list(&f.AuthorizeFencing, "authorize-fencing",
+			"give `USER:PASSWORD` only the five functions that IBM prescribes for fencing; may be repeated"),
 		text(&f.AuthList, "authlist", "read the AUTHLIST of all members from `FILE`"),
 		text(&f.NameList, "namelist", "read the NAMELIST of all members from `FILE`"),
 		list(&f.Faults, "fault",
@@ -103,7 +109,9 @@ func daemonFlags(f *smapid.Flags) []cli.Flag {
 		&cli.DurationFlag{Name: "logoff-delay", Usage: "a forced logoff takes `TIME` (1.5s)"},
 		&cli.DurationFlag{Name: "logoff-spread", Usage: "and a random part of up to `TIME` (0)"},
 		&cli.DurationFlag{Name: "logon-delay", Usage: "an activation takes `TIME` (500ms)"},
-		&cli.DurationFlag{Name: "answer-delay", Usage: "a request takes `TIME` (0)"},
+		&cli.DurationFlag{Name: "answer-delay", Usage: "a request takes `TIME` (500ms)"},
+		&cli.DurationFlag{Name: "directory-delay", Usage: "one for the directory manager takes `TIME` longer (1.5s)"},
+		&cli.BoolFlag{Name: "instant", Usage: "these two are 0 by default (" + instantVariable + "=1)"},
 		text(&f.OnLogoff, "on-logoff",
 			"run `COMMAND` when a guest is logged off, and report the logoff only when it is done"),
 		text(&f.OnLogon, "on-logon", "run `COMMAND` when a guest is activated"),
@@ -130,7 +138,7 @@ func takeDurations(c *cli.Context, f *smapid.Flags) {
 		return new(c.Duration(name))
 	}
 	f.Logoff, f.LogoffSpread = take("logoff-delay"), take("logoff-spread")
-	f.Logon, f.Answer = take("logon-delay"), take("answer-delay")
+	f.Logon, f.Answer, f.Directory = take("logon-delay"), take("answer-delay"), take("directory-delay")
 	f.HookLimit = c.Duration("hook-limit")
 }
 

@@ -80,7 +80,7 @@ func startSmapid(t *testing.T, args ...string) *smapid {
 	s := &smapid{cert: filepath.Join(t.TempDir(), "cert.pem")}
 	args = append([]string{
 		"--listen", "tcp:127.0.0.1:0", "--listen", "tls:127.0.0.1:0", "--tls-write-cert", s.cert,
-		"--guests", "CNODE1,CNODE2", "--authorize", "CMANAGER:SECRET",
+		"--guests", "CNODE1,CNODE2", "--authorize", "CMANAGER:SECRET", "--instant",
 	}, args...)
 	cmd := exec.Command(applet(t, "smapid"), args...)
 	out, err := cmd.StdoutPipe()

@@ -47,6 +47,7 @@ func check(t testing.TB, err error) {
 func serve(t testing.TB, ready string, args ...string) (output string, pid int) {
 	t.Helper()
 	cmd := exec.Command(*haobox, args...)
+	cmd.Env = append(os.Environ(), "SMAPID_INSTANT=1")
 	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	out, err := cmd.StdoutPipe()
 	check(t, err)

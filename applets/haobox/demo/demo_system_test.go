@@ -193,7 +193,7 @@ func TestDemoPostgres(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), demoPatience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, "demo", "postgres")
-	cmd.Dir, cmd.Env = room, append(os.Environ(), "TMPDIR="+room)
+	cmd.Dir, cmd.Env = room, append(os.Environ(), "TMPDIR="+room, "SMAPID_INSTANT=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 	out, err := cmd.CombinedOutput()
 	if err != nil || len(regexp.MustCompile(`\b0 of [1-9][0-9]* `).FindAll(out, -1)) != 4 ||

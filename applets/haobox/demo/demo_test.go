@@ -45,7 +45,7 @@ func (w *watchedBuffer) String() string {
 func start(ctx context.Context, t *testing.T, binary, room string, args ...string) *telling {
 	t.Helper()
 	s := &telling{cmd: exec.CommandContext(ctx, binary, append([]string{"demo"}, args...)...)}
-	s.cmd.Env = append(os.Environ(), "TMPDIR="+room)
+	s.cmd.Env = append(os.Environ(), "TMPDIR="+room, "SMAPID_INSTANT=1")
 	s.cmd.Stdout, s.cmd.Stderr = &s.out, &s.errs
 	s.cmd.Cancel = func() error { return s.cmd.Process.Signal(os.Interrupt) }
 	s.cmd.WaitDelay = 20 * time.Second

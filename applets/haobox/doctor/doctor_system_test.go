@@ -66,7 +66,7 @@ ln -s "$2" "$1/bin/fence_zvmip"
 	}
 	n1.Daemon(
 		fmt.Sprintf("exec %[1]s smapid --listen unix:%[2]s/smapi --control %[2]s/ctl --guests GUEST1,GUEST2 "+
-			"--authorize CMANAGER:SECRET --quiet", bin, zvm))
+			"--authorize CMANAGER:SECRET --instant --quiet", bin, zvm))
 	n2.Daemon(environ(n2) + " exec " + bin + " fenced -D --join")
 
 	examine := func() (all []doctor.Finding, status int) {

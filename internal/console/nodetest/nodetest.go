@@ -123,7 +123,7 @@ type ZVM struct {
 func (w *Network) StartZVM(account string, guests ...string) *ZVM {
 	w.t.Helper()
 	z, ready := &ZVM{log: w.dir + "/logoffs", network: w}, w.dir+"/zvm.ready"
-	cmd := &exec.Cmd{Path: w.binary, Env: []string{"HAOBOX_STORY=" + w.dir}, Args: []string{"smapid",
+	cmd := &exec.Cmd{Path: w.binary, Env: []string{"HAOBOX_STORY=" + w.dir}, Args: []string{"smapid", "--instant",
 		"--listen", "tcp:127.0.0.1:0", "--guests", strings.Join(guests, "=off,") + "=off", "--authorize", account,
 		"--ready-file", ready, "--control", w.dir + "/zvm.sock", "--logoff-delay", "0s", "--logon-delay", "0s",
 		"--on-logoff", `echo "$1" >>'` + z.log + `'`}}

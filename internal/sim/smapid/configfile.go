@@ -38,8 +38,13 @@ import (
 // files that it names; their names are taken relative to its folder. All
 // faults are in the error, which is an ErrConfigFile.
 func ParseConfig(name string, text []byte, read func(name string) ([]byte, error)) (Setup, error) {
+	return parseConfig(name, text, read, zvmsim.DefaultDelays())
+}
+
+// parseConfig is ParseConfig with the delays that count where the file names none.
+func parseConfig(name string, text []byte, read func(string) ([]byte, error), delays zvmsim.Delays) (Setup, error) {
 	var setup Setup
-	r := &reader{name: name, readFile: read}
+	r := &reader{name: name, readFile: read, delays: delays}
 	root := r.parse(text)
 	if len(r.errs) > 0 {
 		return Setup{}, errors.Join(r.errs...)
@@ -171,7 +176,7 @@ func (r *reader) system(setup *Setup, other []field) setter {
 	return func(n ast.Node, path string) {
 		s := &system{setup: setup}
 		s.Name = "ZVM1"
-		s.OtherUsers, s.Level, s.Delays = zvmsim.DefaultOtherUsers, zvmsim.DefaultLevel, zvmsim.DefaultDelays()
+		s.OtherUsers, s.Level, s.Delays = zvmsim.DefaultOtherUsers, zvmsim.DefaultLevel, r.delays
 		r.mapping(n, path, append(other, s.fields(r)...))
 		s.finish(r, n, path)
 	}
@@ -241,6 +246,7 @@ func delayFields(r *reader, d *zvmsim.Delays) []field {
 		{"logon_spread", r.duration(&d.LogonSpread)},
 		{"answer", r.duration(&d.Answer)},
 		{"answer_spread", r.duration(&d.AnswerSpread)},
+		{"directory", r.duration(&d.Directory)},
 		{"relocation", r.duration(&d.Relocation)},
 		{"signal", r.duration(&d.Signal)},
 		{"max_force", r.duration(&d.MaxForce)},
@@ -251,7 +257,12 @@ func switchFields(r *reader, s *zvmsim.Switches) []field {
 	return []field{
 		{"password_any_case", r.boolean(&s.PasswordAnyCase)},
 		{"strict_case", r.boolean(&s.StrictCase)},
-		{"strict_check", r.boolean(&s.StrictCheck)},
+		{"strict_check", func(n ast.Node, path string) {
+			strict := true
+			r.boolean(&strict)(n, path)
+			s.LenientCheck = !strict
+		}},
+		{"one_subscription", r.boolean(&s.OneSubscription)},
 		{"no_comments", r.boolean(&s.NoComments)},
 		{"no_builtin_lists", r.boolean(&s.NoBuiltinLists)},
 		{"status_star_filters", r.boolean(&s.StatusStarFilters)},

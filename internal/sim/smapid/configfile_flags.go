@@ -20,16 +20,20 @@ type Flags struct {
 	Guests string
 	// Authorize are NAME:PASSWORD of users who may do everything.
 	Authorize []string
-	Faults    []string
+	// AuthorizeFencing are the same of users who have only the five functions of a fence agent.
+	AuthorizeFencing []string
+	Faults           []string
 	// Switches are NAME or NAME=VALUE, by their names in the file.
 	Switches []string
 	// AuthList and NameList are files for all members.
 	AuthList, NameList string
 	OnLogoff, OnLogon  string
 	HookLimit          time.Duration
-	// Logoff, LogoffSpread, Logon and Answer are delays of all systems; nil
+	// Instant makes systems answer at once, unless the file or an option names a delay.
+	Instant bool
+	// Logoff, LogoffSpread, Logon, Answer and Directory are delays of all systems; nil
 	// leaves them.
-	Logoff, LogoffSpread, Logon, Answer *time.Duration
+	Logoff, LogoffSpread, Logon, Answer, Directory *time.Duration
 	// Seed and Rate are text; "" leaves them.
 	Seed, Rate string
 
@@ -41,12 +45,15 @@ type Flags struct {
 // Setup makes the setup of a simulator. All faults are in the error.
 func (f Flags) Setup(read func(name string) ([]byte, error)) (Setup, error) {
 	setup := Setup{Sim: zvmsim.Default()}
+	if f.Instant {
+		setup.Sim.Systems[0].Delays = zvmsim.InstantDelays()
+	}
 	if f.Config != "" {
 		text, err := read(f.Config)
 		if err != nil {
 			return Setup{}, fmt.Errorf("read the configuration: %w", err)
 		}
-		if setup, err = ParseConfig(f.Config, text, read); err != nil {
+		if setup, err = parseConfig(f.Config, text, read, setup.Sim.Systems[0].Delays); err != nil {
 			return Setup{}, err
 		}
 	}
@@ -93,6 +100,12 @@ func (f Flags) apply(setup *Setup, read func(name string) ([]byte, error), note 
 			setup.Sim.Authorize(u.Name, u.Password)
 		}
 	}
+	for _, text := range f.AuthorizeFencing {
+		u, err := ParseUser(text)
+		if note("authorize-fencing", err) {
+			setup.Sim.AuthorizeFencing(u.Name, u.Password)
+		}
+	}
 	for _, text := range f.Faults {
 		if fault, err := zvmsim.ParseFault(text); note("fault", err) {
 			setup.Sim.Faults = append(setup.Sim.Faults, fault)
@@ -111,6 +124,7 @@ func (f Flags) applySystem(s *zvmsim.System, read func(name string) ([]byte, err
 	d.LogoffSpread = *cmp.Or(f.LogoffSpread, &d.LogoffSpread)
 	d.Logon = *cmp.Or(f.Logon, &d.Logon)
 	d.Answer = *cmp.Or(f.Answer, &d.Answer)
+	d.Directory = *cmp.Or(f.Directory, &d.Directory)
 	for j := range s.Members {
 		if f.AuthList != "" {
 			text, err := read(f.AuthList)

@@ -73,7 +73,7 @@ systems:
       :nick.NODES
       :list.CNODE1 CNODE2
     delays: {logoff: 2s, logoff_spread: 1s, logon: 0s, answer: 5ms, answer_spread: 1ms, ` +
-		`relocation: 4s, signal: 1m, max_force: 1h, logon_spread: 3s}
+		`directory: 6s, relocation: 4s, signal: 1m, max_force: 1h, logon_spread: 3s}
     switches: {strict_case: yes, errors: bare, elsewhere_activate: 45}
     directory_manager: {down: true, deny: X1}
     security_manager: {deny: [X2, X3]}
@@ -121,7 +121,7 @@ systems:
 		Sim: zvmsim.Config{Seed: 7, Faults: []zvmsim.Fault{fault}, Systems: []zvmsim.System{{
 			Name: "HAOSSI", Level: 640, OtherUsers: 3,
 			Delays: zvmsim.Delays{Logoff: 2 * time.Second, LogoffSpread: time.Second, LogonSpread: 3 * time.Second,
-				Answer:       5 * time.Millisecond,
+				Answer: 5 * time.Millisecond, Directory: 6 * time.Second,
 				AnswerSpread: time.Millisecond, Relocation: 4 * time.Second, Signal: time.Minute, MaxForce: time.Hour},
 			Switches: zvmsim.Switches{
 				StrictCase: true, Errors: zvmsim.ErrorsBare, ElsewhereActivate: 45, IgnoreHooks: true,
@@ -310,4 +310,30 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("accepted, but %v", err)
 		}
 	})
+}
+
+// TestFlags_Instant: --instant changes only the defaults, with and without a file.
+func TestFlags_Instant(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		flags Flags
+		want  string
+	}{
+		"default":       {Flags{}, "500ms 1.5s"},
+		"instant":       {Flags{Instant: true}, "0s 0s"},
+		"file":          {Flags{Config: "f"}, "500ms 7s"},
+		"instant, file": {Flags{Instant: true, Config: "f"}, "0s 7s"},
+		"instant, flag": {Flags{Instant: true, Answer: new(time.Second)}, "1s 0s"},
+	} {
+		tc.flags.Control = "ctl"
+		setup, err := tc.flags.Setup(func(string) ([]byte, error) { return []byte("delays: {directory: 7s}"), nil })
+		if err != nil {
+			t.Fatal(err)
+		}
+		d := setup.Sim.Systems[0].Delays
+		got := d.Answer.String() + " " + d.Directory.String()
+		if got != tc.want {
+			t.Errorf("%s: answer and directory take %s, want %s", name, got, tc.want)
+		}
+	}
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
+
+	"github.com/haobox/haobox/internal/sim/zvmsim"
 )
 
 // reader reads one YAML file. It collects the faults, so that a person sees all
@@ -21,6 +23,8 @@ type reader struct {
 	readFile func(name string) ([]byte, error)
 	errs     []error
 	anchors  map[string]ast.Node
+	// delays are those of a system that names none.
+	delays zvmsim.Delays
 }
 
 // A setter reads the node at a path and stores what it finds.

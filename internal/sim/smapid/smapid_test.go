@@ -156,6 +156,7 @@ func start(t *testing.T, runner platform.Runner, change func(*Setup)) *rig {
 func (r *rig) run(runner platform.Runner, change func(*Setup)) {
 	r.t.Helper()
 	sim := zvmsim.Default("CNODE1", "CNODE2")
+	sim.Systems[0].Delays = zvmsim.InstantDelays()
 	sim.Authorize("CMANAGER", "SECRET")
 	setup := Setup{Sim: sim, Endpoints: []Endpoint{{Text: "tcp:one"}}, Control: "/ctl"}
 	if change != nil {

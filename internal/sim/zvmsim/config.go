@@ -105,6 +105,8 @@ type Delays struct {
 	Logon, LogonSpread time.Duration
 	// Answer is the time a worker takes for a request.
 	Answer, AnswerSpread time.Duration
+	// Directory is how much longer a request takes that the directory manager answers. It holds its worker.
+	Directory time.Duration
 	// Relocation is the time until a guest has moved to another member.
 	Relocation time.Duration
 	// Signal is the system's own time between a shutdown signal and the force
@@ -125,9 +127,11 @@ type Switches struct {
 	// StrictCase refuses names in lower case with a syntax error (24) and does
 	// not fold them.
 	StrictCase bool
-	// StrictCheck makes Check_Authentication and Query_API_Functional_Level
-	// need an AUTHLIST entry.
-	StrictCheck bool
+	// LenientCheck lets Check_Authentication and Query_API_Functional_Level
+	// pass without an AUTHLIST entry. A real z/VM wants one (Red Hat's article 1543363).
+	LenientCheck bool
+	// OneSubscription lets a user have one subscription at a member: a new one ends the old one.
+	OneSubscription bool
 	// NoComments takes AUTHLIST lines that start with an asterisk as records.
 	NoComments bool
 	// NoBuiltinLists makes IMAGE_OPERATIONS and IMAGE_CHARACTERISTICS unknown
@@ -187,7 +191,7 @@ const (
 )
 
 // Default returns an installation of one member, ZVM1, with the given guests
-// logged on and with delays of a quick real system. Nobody may do anything:
+// logged on and with DefaultDelays. Nobody may do anything:
 // see Authorize.
 func Default(guests ...string) Config {
 	s := System{
@@ -207,8 +211,16 @@ const DefaultOtherUsers = 58
 // DefaultLevel is the functional level of z/VM 7.2.
 const DefaultLevel = 720
 
-// DefaultDelays are the delays of a quick system: a real logoff takes 1 to 30 s.
+// DefaultDelays are the delays of a realistic system. A real logoff takes 1 to 30 s. Nobody has published the time
+// of a request, so Answer and Directory are our estimates (docs/real-zvm.md).
 func DefaultDelays() Delays {
+	d := InstantDelays()
+	d.Answer, d.Directory = 500*time.Millisecond, 1500*time.Millisecond
+	return d
+}
+
+// InstantDelays are those of a system that answers at once. Its guests still take their time.
+func InstantDelays() Delays {
 	return Delays{
 		Logoff: 1500 * time.Millisecond, Logon: 500 * time.Millisecond, Relocation: 3 * time.Second,
 		Signal: 30 * time.Second,
@@ -216,13 +228,25 @@ func DefaultDelays() Delays {
 }
 
 // Authorize lets a user with that password do everything on every system.
-func (c *Config) Authorize(user string, password smapi.Secret) {
+func (c *Config) Authorize(user string, password smapi.Secret) { c.grant(user, password, allWord) }
+
+// AuthorizeFencing gives a user the five functions that IBM and Red Hat prescribe for fence_zvmip, on every system.
+// That user gets no events, and cannot ask whether a system is in an SSI cluster.
+func (c *Config) AuthorizeFencing(user string, password smapi.Secret) {
+	c.grant(user, password, smapi.ImageActivate, smapi.ImageDeactivate, smapi.ImageStatusQuery,
+		smapi.CheckAuthentication, smapi.ImageNameQueryDM)
+}
+
+// grant adds a user to every system, who may call the functions on all guests.
+func (c *Config) grant(user string, password smapi.Secret, functions ...string) {
 	for i := range c.Systems {
 		s := &c.Systems[i]
 		s.Users = append(s.Users, User{Name: user, Password: password})
 		for j := range s.Members {
 			m := &s.Members[j]
-			m.AuthList = append(m.AuthList, FormatEntry(Entry{upper(user), allWord, allWord})+"\n"...)
+			for _, f := range functions {
+				m.AuthList = append(m.AuthList, FormatEntry(Entry{upper(user), allWord, upper(f)})+"\n"...)
+			}
 		}
 	}
 }
@@ -282,7 +306,7 @@ func (c *Config) Validate() error {
 		}
 		d := &s.Delays
 		for _, v := range []time.Duration{d.Logoff, d.LogoffSpread, d.Logon, d.LogonSpread, d.Answer, d.AnswerSpread,
-			d.Relocation, d.Signal, d.MaxForce} {
+			d.Directory, d.Relocation, d.Signal, d.MaxForce} {
 			if v < 0 {
 				bad("system %s has a negative delay, %v", s.Name, v)
 			}

@@ -47,6 +47,7 @@ func newBench(t *testing.T, cfg Config) *bench {
 // authorized is a configuration in which CMANAGER may do everything.
 func authorized(guests ...string) Config {
 	cfg := Default(guests...)
+	cfg.Systems[0].Delays = InstantDelays()
 	cfg.Authorize("CMANAGER", "SECRET")
 	return cfg
 }
@@ -258,6 +259,7 @@ func TestUnknownGuest(t *testing.T) {
 func TestChecksComeInTheirOrder(t *testing.T) {
 	t.Parallel()
 	cfg := Default("CNODE1", "CNODE2")
+	cfg.Systems[0].Delays = InstantDelays()
 	s := &cfg.Systems[0]
 	s.Users = []User{{Name: "CMANAGER", Password: "SECRET"}, {Name: "OLD", Password: "SECRET", Expired: true}}
 	s.SecurityDenies = []string{"ESMNO"}
@@ -318,8 +320,8 @@ func TestChecksComeInTheirOrder(t *testing.T) {
 			with(func(r *smapi.Request) { r.Function, r.Target = smapi.ImageNameQueryDM, "CMANAGER" }), "100/16"},
 		{"directory manager refuses", "DMNO", smapi.Request{Function: smapi.ImageNameQueryDM, Target: "DMNO"},
 			"100/12"},
-		{"authentication alone", "", with(func(r *smapi.Request) { r.Function = smapi.CheckAuthentication }), "0/0"},
-		{"functional level", "", with(func(r *smapi.Request) { r.Function = smapi.QueryAPIFunctionalLevel }), "0/720"},
+		{"authentication", "", with(func(r *smapi.Request) { r.Function = smapi.CheckAuthentication }), "100/16"},
+		{"level", "", with(func(r *smapi.Request) { r.Function = smapi.QueryAPIFunctionalLevel }), "100/16"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			b.want(tc.req.Function, b.askAt("", tc.peer, tc.req), tc.want)
@@ -337,11 +339,13 @@ func TestSwitchesOfTheChecks(t *testing.T) {
 		req  smapi.Request
 		want string
 	}{
-		{"strict check needs an entry", func(s *System) {
-			s.Switches.StrictCheck = true
+		{"the check needs an entry", func(s *System) { s.Members[0].AuthList = []byte{} },
+			request(smapi.CheckAuthentication, ""), "100/16"},
+		{"a lenient check needs none", func(s *System) {
+			s.Switches.LenientCheck = true
 			s.Members[0].AuthList = []byte{}
 		},
-			request(smapi.CheckAuthentication, ""), "100/16"},
+			request(smapi.CheckAuthentication, ""), "0/0"},
 		{"passwords in any case", func(s *System) { s.Switches.PasswordAnyCase = true },
 			smapi.Request{Function: smapi.CheckAuthentication, User: "CMANAGER", Password: "secret"}, "0/0"},
 		{"strict case", func(s *System) { s.Switches.StrictCase = true }, request(smapi.ImageStatusQuery, "cnode1"),
@@ -371,6 +375,7 @@ func TestSwitchesOfTheChecks(t *testing.T) {
 // second.
 func cluster(change func(*System)) Config {
 	cfg := Default("CNODE1", "CNODE2")
+	cfg.Systems[0].Delays = InstantDelays()
 	s := &cfg.Systems[0]
 	s.Name = "HAOSSI"
 	s.Members = append(s.Members, Member{Name: "ZVM2", AuthList: []byte{}})
@@ -716,6 +721,47 @@ func TestWorkers(t *testing.T) {
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("no queue %v (-want +got):\n%s", noQueue, diff)
 		}
+	}
+}
+
+// TestDefault_IsSlow: the directory takes longer than other functions, but only if it is asked.
+func TestDefault_IsSlow(t *testing.T) {
+	t.Parallel()
+	cfg := Default("CNODE1")
+	cfg.AuthorizeFencing("CMANAGER", "SECRET")
+	b := newBench(t, cfg)
+	for _, function := range []string{smapi.ImageStatusQuery, smapi.ImageNameQueryDM, smapi.ImageQueryDM} {
+		b.send("", "", request(function, "CNODE1"))
+	}
+	b.wait(time.Minute)
+	var got []string
+	for _, a := range b.audits {
+		got = append(got, fmt.Sprintf("%s %d/%d %v", a.Function, a.Return, a.Reason, a.LatencyMS))
+	}
+	want := []string{"Image_Status_Query 0/0 500", "Image_Query_DM 100/16 500", "Image_Name_Query_DM 0/0 2000"}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("answers (-want +got):\n%s", diff)
+	}
+}
+
+// TestOneSubscription: only the newest subscription gets an added event, which has the type 1 and then its id.
+func TestOneSubscription(t *testing.T) {
+	t.Parallel()
+	cfg := authorized("CNODE1")
+	cfg.Systems[0].Switches.OneSubscription = true
+	b := newBench(t, cfg)
+	for range 2 {
+		b.send("", "", request(smapi.EventSubscribe, "CMANAGER", 0, 0, 0, 0))
+	}
+	var got []Push
+	for _, a := range b.send("", "", request(smapi.EventStreamAdd, "CMANAGER", 1, 0, 0, 0, 'x')) {
+		if p, is := a.(Push); is {
+			got = append(got, p)
+		}
+	}
+	want := []Push{{Conn: 2, Event: smapi.Event{Type: 1, Data: []byte{1, 0, 0, 0, 'x'}}}}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("events (-want +got):\n%s", diff)
 	}
 }
 

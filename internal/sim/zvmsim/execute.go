@@ -133,20 +133,33 @@ func (c *Core) eventSubscribe(j *job, pretend bool) answer {
 // eventUnsubscribe is Event_Unsubscribe.
 func (c *Core) eventUnsubscribe(j *job, pretend bool) answer {
 	if !pretend {
-		for _, cn := range slices.Clone(c.subscribers) {
-			if cn.member == j.conn.member && cn.requester == j.requester {
-				c.closeConn(cn.id, EndClose)
-			}
-		}
+		c.unsubscribe(j.conn.member, j.requester)
 	}
 	return answer{idOnly: true}
 }
 
-// eventStreamAdd is Event_Stream_Add.
+// unsubscribe ends all subscriptions of a user at a member.
+func (c *Core) unsubscribe(m *member, requester string) {
+	for _, cn := range slices.Clone(c.subscribers) {
+		if cn.member == m && cn.requester == requester {
+			c.closeConn(cn.id, EndClose)
+		}
+	}
+}
+
+// addedEvent is the type of an event that came by Event_Stream_Add. Its data begins with the id that it was given,
+// as Feilong and pysmapi read it.
+const addedEvent = 1
+
+// eventStreamAdd is Event_Stream_Add. With the id 0, which z/VM reserves, a test can play any event of CP.
 func (c *Core) eventStreamAdd(j *job, pretend bool) answer {
+	id, data := binary.BigEndian.Uint32(j.req.Params), j.req.Params[4:]
+	e := smapi.Event{Type: addedEvent, Data: j.req.Params}
+	if id == smapi.GuestEvents {
+		e = smapi.Event{Type: smapi.GuestEvents, Data: data}
+	}
 	if !pretend {
-		e := smapi.Event{Type: int(int32(binary.BigEndian.Uint32(j.req.Params))), Data: j.req.Params[4:]}
-		c.publish(j.conn.member, e, string(e.Data))
+		c.publish(j.conn.member, e, string(data))
 	}
 	return answer{}
 }

@@ -126,7 +126,11 @@ func (c *Core) begin(j *job) {
 	j.audit.Worker = j.worker()
 	j.answer = c.work(j)
 	d := &m.sys.Delays
-	c.schedule(c.spread(d.Answer, d.AnswerSpread)+j.effect.BeforeResponse, timer{kind: timerFinish, job: j})
+	takes := c.spread(d.Answer, d.AnswerSpread) + j.effect.BeforeResponse
+	if j.fn.Directory && j.audit.Executed {
+		takes += d.Directory
+	}
+	c.schedule(takes, timer{kind: timerFinish, job: j})
 }
 
 // work makes the answer and, as far as the job's fault lets it, does what was
@@ -186,6 +190,9 @@ func (c *Core) finish(j *job) {
 		c.closeConn(j.conn.id, EndClose)
 	case j.answer.keepOpen && c.conns[j.conn.id] != nil:
 		c.auditEnd(j, true)
+		if m.sys.Switches.OneSubscription {
+			c.unsubscribe(m, j.requester)
+		}
 		j.conn.subscribed = true
 		c.subscribers = append(c.subscribers, j.conn)
 	default:
@@ -387,7 +394,7 @@ func (c *Core) admit(j *job) (a answer, granted bool) {
 	if containsFold(s.SecurityDenies, j.requester) {
 		return no(100, 8)
 	}
-	lenient := !s.Switches.StrictCheck &&
+	lenient := s.Switches.LenientCheck &&
 		(j.fn.Name == smapi.CheckAuthentication || j.fn.Name == smapi.QueryAPIFunctionalLevel)
 	if !lenient {
 		if m.auth.missing {

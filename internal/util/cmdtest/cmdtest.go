@@ -65,6 +65,7 @@ func Scripts(t *testing.T, dir string, update bool) {
 			e.Setenv("PACKAGING", packaging)
 			e.Setenv("LC_ALL", "C.UTF-8")
 			e.Setenv("TZ", "UTC")
+			e.Setenv("SMAPID_INSTANT", "1") // A script that is about latency names its delays.
 			return nil
 		},
 	})

@@ -27,9 +27,10 @@ const (
 )
 
 // Config returns one system with these guests logged on, which User may
-// control.
+// control. It answers at once.
 func Config(guests ...string) zvmsim.Config {
 	c := zvmsim.Default(guests...)
+	c.Systems[0].Delays = zvmsim.InstantDelays()
 	c.Authorize(User, Password)
 	return c
 }
