@@ -193,9 +193,11 @@ type Bus struct {
 	ring   RingID
 	token  time.Duration // of the hub
 	err    error
-	events []Event
-	queued int
-	ready  chan struct{}
+	// closing is set by Close before it says goodbye. The hub then hangs up, and that is no reason to reconnect.
+	closing bool
+	events  []Event
+	queued  int
+	ready   chan struct{}
 	// devices is what the hub said last; calls wait for its answers.
 	devices  []Device
 	calls    map[uint64]chan frameHeader
@@ -483,7 +485,7 @@ func (b *Bus) reconnect() net.Conn {
 	b.mu.Lock()
 	b.conn = nil
 	b.dropCalls()
-	if b.err != nil {
+	if b.err != nil || b.closing {
 		b.mu.Unlock()
 		return nil
 	}
@@ -508,7 +510,7 @@ func (b *Bus) reconnect() net.Conn {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.err != nil {
+	if b.err != nil || b.closing {
 		conn.Close()
 		return nil
 	}
@@ -696,6 +698,7 @@ func (b *Bus) Next(ctx context.Context) (Event, error) {
 func (b *Bus) Close() error {
 	b.mu.Lock()
 	h, alive := b.hub, b.err == nil
+	b.closing = true
 	if alive {
 		b.post(frameHeader{Kind: kindBye}, nil)
 	}

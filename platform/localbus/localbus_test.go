@@ -500,3 +500,19 @@ func TestBus_Since(t *testing.T) {
 		t.Errorf("a third node %+v (-want +got):\n%s", got[2], diff)
 	}
 }
+
+// TestBus_ClosingDoesNotReconnect: the hub hangs up on a client that has said goodbye. If the client came back before
+// its Close has ended, the others would see it join again and fail.
+func TestBus_ClosingDoesNotReconnect(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	open(t, dir, 1)
+	b := open(t, dir, 2)
+	b.mu.Lock()
+	b.closing = true
+	b.mu.Unlock()
+	if conn := b.reconnect(); conn != nil {
+		t.Error("it has reconnected")
+		conn.Close()
+	}
+}
