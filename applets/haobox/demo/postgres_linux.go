@@ -347,7 +347,7 @@ func (d *database) count(ctx context.Context, primary *member, since time.Time) 
 	return nil
 }
 
-// stall freezes the process that sends the WAL, and waits until a commit hangs.
+// stall freezes the process that sends the WAL, and waits until a commit hangs that the standby does not have.
 func (d *database) stall(ctx context.Context, primary *member) error {
 	rows, err := d.ask(ctx, primary, "SELECT pid FROM pg_stat_replication")
 	for _, text := range slices.Concat(rows...) {
@@ -358,8 +358,12 @@ func (d *database) stall(ctx context.Context, primary *member) error {
 	if err != nil {
 		return err
 	}
+	// The client's last commit may have been sent already, and only its confirmation be missing. This one is later.
+	const insert = "INSERT INTO t VALUES (0)"
+	go func() { _, _ = d.ask(ctx, primary, insert) }() // It ends with the server.
 	err = d.eventually(ctx, "a commit waits", func() bool {
-		rows, _ := d.ask(ctx, primary, "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
+		rows, _ := d.ask(ctx, primary,
+			"SELECT 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query = '"+insert+"'")
 		return len(rows) > 0
 	})
 	d.story.log("client", "waits for a commit that only %s has", primary.name)
