@@ -185,7 +185,7 @@ type Totem struct {
 	Consensus time.Duration
 	RRPMode   string
 	SecAuth   bool
-	// PingInterval is how often knet tries a cluster's only link. It is 0 for corosync's default.
+	// PingInterval is how often knet tries each link. It is 0 if cluster.conf does not say.
 	PingInterval time.Duration
 }
 

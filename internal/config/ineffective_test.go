@@ -62,9 +62,6 @@ func TestGrammar_EffectOrWarning(t *testing.T) {
 		if a.Rule != nil && reaches(a, rules, code) {
 			continue
 		}
-		if a.Name == "knet_ping_interval" { // It is for one ring, and this file has two: see TestAddress.
-			continue
-		}
 		if !slices.ContainsFunc(a.Values, func(v string) bool {
 			doc := with(t, a, v)
 			return warned(doc, a, rules) || effects(t, doc, rules) != plain

@@ -220,34 +220,32 @@ func (t *translator) totem() {
 	})
 }
 
-// link writes the settings of a link, unless corosync's defaults do.
+// link writes the settings of a link.
 func (t *translator) link(link int) {
 	port := cmp.Or(t.o.Port, t.c.Cman.Port)
 	if link > 0 {
 		port = t.altPort(link)
 	}
-	ownPort := port != 0 && port != defaultPort
-	if !ownPort && t.links() == 1 && t.c.Totem.PingInterval == 0 {
-		return
+	timeout := t.c.Totem.Token / 2 // corosync takes no interval without a timeout. This is its default.
+	if t.links() > 1 {
+		timeout = LinkTimeout(t.c)
 	}
 	t.section("interface", func() {
 		t.key("linknumber", link)
-		if ownPort {
+		if port != 0 && port != defaultPort {
 			t.key("mcastport", port)
 		}
-		if timeout := LinkTimeout(t.c); t.links() > 1 {
-			t.key("knet_ping_interval", (timeout / 2).Milliseconds())
-			t.key("knet_ping_timeout", timeout.Milliseconds())
-		} else if interval := t.c.Totem.PingInterval; interval > 0 {
-			t.key("knet_ping_interval", interval.Milliseconds())
-			// corosync takes neither value without the other. This is its default (corosync.conf(5)).
-			t.key("knet_ping_timeout", (t.c.Totem.Token / 2).Milliseconds())
-		}
+		t.key("knet_ping_interval", cmp.Or(t.c.Totem.PingInterval, min(PingInterval, timeout/2)).Milliseconds())
+		t.key("knet_ping_timeout", timeout.Milliseconds())
 	})
 }
 
+// PingInterval is the default time between two of knet's heartbeats: the shortest that its timer allows. fenced
+// notices by them that a node is silent (docs/adr/0121), and a node that starts is heard after two.
+const PingInterval = 200 * time.Millisecond
+
 // LinkTimeout returns the time after which knet gives a silent link up and uses another. That is
-// a fifth of the token, asked for at twice that rate. Its own value is half the
+// a fifth of the token. Its own value is half the
 // token, in which the token is lost together with the link when it has to be
 // sent again a few times: with corosync 3.1.7 and a token of 5 s a cut link was
 // given up after 2.5 to 3.5 s. Not below what corosync has for a token of a
