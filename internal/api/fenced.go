@@ -3,8 +3,8 @@ package api
 import (
 	"errors"
 	"fmt"
-	"strconv"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -157,8 +157,10 @@ type FenceNode struct {
 	// ProvenOffAt is when a member of Ring was logged off, in Unix milliseconds. It is 0 unless the node is proven
 	// off and the others keep quorum.
 	ProvenOffAt int64 `json:"off_at,omitempty"`
-	// Watched says of this node that a voter would report its failure.
+	// Watched says of this node that the others would learn of its failure before the token timeout.
 	Watched bool `json:"watched,omitempty"`
+	// Moving says that the node's hypervisor is relocating it. Fencing waits for that, within a limit.
+	Moving bool `json:"moving,omitempty"`
 	// Instance identifies the node's fenced while that is a member or a victim. It is 0 if none is known.
 	Instance uint32 `json:"-"`
 }

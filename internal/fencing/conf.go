@@ -50,7 +50,7 @@ type Config struct {
 	// Unfence says that this node has unfence devices, to be run before it
 	// joins.
 	Unfence bool
-	// Events lets voters speed up a failover.
+	// Events lets voters and missed heartbeats speed up a failover.
 	Events bool
 	// Prove lets the daemon prove fencing by itself.
 	Prove bool
@@ -67,6 +67,8 @@ type Node struct {
 	Delay time.Duration
 	// HasMethods says that there is a method to fence it.
 	HasMethods bool
+	// HasPowerStatus says that one of those methods can tell whether it has power. [ConfigOf] leaves it false.
+	HasPowerStatus bool
 	// Fingerprint is the result of [Fingerprint] for the node.
 	Fingerprint uint64
 	// Votes are what it counts toward quorum.

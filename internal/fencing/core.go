@@ -68,6 +68,7 @@ type Core struct {
 	change         changeProgress  // change.go
 	work           masterWork      // fence.go
 	early          earlyState      // early.go
+	moving         relocations     // relocation.go
 	externalFences []externalFence // manual.go
 	savedDecision  DisarmDecision  // disarm.go: the one on this node's disk
 	logins         loginState      // login.go
@@ -96,6 +97,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 	before := c.visibleStatus()
 	if !c.exited {
 		c.handleEvent(ev)
+		c.expireRelocations()
 		c.decide()
 		c.advanceEarly()
 		c.advanceLogins()
@@ -114,13 +116,17 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 // visibleStatus is what Info and Nodes show beside the state.
 type visibleStatus struct {
 	ready, blocked bool
+	watched, voter bool
 	wait           api.DomainPhase
 	master         cluster.NodeID
 	ring           uint64
 }
 
 func (c *Core) visibleStatus() visibleStatus {
-	return visibleStatus{c.ready(), c.change.blocked, c.change.phase, c.change.master, c.engine.processedRing}
+	return visibleStatus{
+		c.ready(), c.change.blocked, c.isWatched(), c.HasVoter(), c.change.phase, c.change.master,
+		c.engine.processedRing,
+	}
 }
 
 // Next returns when Step must be called with a Tick at the latest. It is zero if no Tick is needed.
@@ -140,8 +146,11 @@ func (c *Core) handleEvent(ev Event) {
 		c.attemptEnded(ev)
 		c.earlyRunEnded(ev)
 		c.switchOnEnded(ev)
+		c.rivalProbed(ev)
 	case Vote:
 		c.vote(ev)
+	case Heartbeats:
+		c.early.heartbeatsVisible = ev.Visible
 	case Unfenced:
 		c.unfenceEnded(ev.Result)
 	case Ack:

@@ -121,6 +121,9 @@ func (c *Core) releaseTimes(j *job, end time.Time) (base, grace time.Time) {
 // armed. base is the end of the delays.
 func (c *Core) awaitRelease(j *job) (base time.Time, over bool) {
 	base = j.releasedAt
+	if j.rivalIsOff() {
+		base = c.now
+	}
 	// A node that rebooted within the token timeout leaves and joins in one membership.
 	v := c.state.victim(j.node)
 	if c.engine.has(j.node) && !v.fenceIssued &&

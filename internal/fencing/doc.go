@@ -38,6 +38,8 @@
 //	login.go       sends a wrong password to a fence device twice at most
 //	nodeevent.go   what happens to nodes, for "haobox why"
 //	early.go       acts on a hypervisor's report before corosync notices a failure
+//	silence.go     asks the hypervisor about a member that misses heartbeats
+//	relocation.go  waits for a node that its hypervisor is moving
 //
 // The folders below hold the rest of fencing:
 //
@@ -94,7 +96,7 @@
 //	rank 2, waits two turns:  unconfirmed, has the lower node
 //	rank 3, waits three:      unconfirmed, has not
 //
-// The price: a survivor that would have lost the race waits for a turn even if
-// the other side is really dead. With more than two nodes quorum decides, so the
+// A side that has to wait asks the fence devices for the other side's status, and
+// goes ahead if that is off. With more than two nodes quorum decides, so the
 // default is "services" for clusters of two and "none" for others.
 package fencing

@@ -46,6 +46,8 @@ type Vote struct {
 	Spare int
 	// Lease takes the place of WatchLease if it is not 0.
 	Lease time.Duration
+	// SilentFor is how long the node has been silent, with VoteSilent.
+	SilentFor time.Duration
 }
 
 func (Vote) event() {}
@@ -54,6 +56,9 @@ func (Vote) event() {}
 type earlyState struct {
 	// watchedUntil is how long a voter has promised to report this node's failure. It is zero if none has.
 	watchedUntil time.Time
+	// heartbeatsVisible is the last Heartbeats event.
+	heartbeatsVisible bool
+	budget            probeBudget
 	// ring is the ring that the suspects belong to.
 	ring uint64
 	// spareVotes is how many votes the cluster could lose at the last report, and keep quorum.
@@ -77,10 +82,19 @@ type switchOn struct {
 	retryAt time.Time
 }
 
-// suspect is a member that a voter has reported.
+// suspect is a member that a voter has reported, or that has missed heartbeats.
 type suspect struct {
-	node  cluster.NodeID
+	node cluster.NodeID
+	// voter is the first that has reported the node. It is empty if none has.
 	voter string
+	// failed says that a voter has reported api.VoteFailed. Only then is the node switched off early.
+	failed bool
+	// silent says that the node has missed heartbeats, and that its devices can be asked about that.
+	silent bool
+	// aliveAt is about the last time at which a silent node had power. It only serves the history.
+	aliveAt time.Time
+	// probes are the questions about a silent node.
+	probes probeSeries
 	// refutedBy is the echo whose return shows that the node passes the token on.
 	refutedBy int
 	// stallAt is when the ring counts as stalled, unless an echo has refuted the report.
@@ -126,31 +140,45 @@ func (c *Core) mayActEarly() bool {
 // vote takes a report.
 func (c *Core) vote(v Vote) {
 	e := &c.early
-	if v.Verb == api.VoteWatch {
+	switch v.Verb {
+	case api.VoteWatch:
 		if v.Node == c.self.Node {
-			if e.watchedUntil.IsZero() {
-				c.revision++
-			}
 			e.watchedUntil = c.now.Add(cmp.Or(v.Lease, WatchLease))
 		}
-		return
+	case api.VoteMoving, api.VoteArrived:
+		c.reportRelocation(v)
+	case VoteSilent:
+		c.suspect(v)
+	default:
+		c.reportVote(v)
+		c.suspect(v)
 	}
-	if v.Verb == api.VoteMoving || v.Verb == api.VoteArrived {
-		return
-	}
-	c.reportVote(v)
+}
+
+// suspect takes a report of a failure or of silence.
+func (c *Core) suspect(v Vote) {
 	if v.Node == c.self.Node || c.state.member(v.Node) == nil || !c.mayActEarly() {
 		return
 	}
+	e := &c.early
 	s := e.suspect(v.Node)
 	if s == nil {
-		c.log(slog.LevelInfo, "%s reports %s as %s", v.Voter, c.nodeName(v.Node), v.Verb)
 		s = &suspect{
-			node: v.Node, voter: v.Voter, refutedBy: e.echoesSent + echoesToRefute, stallAt: c.now.Add(stallTime),
+			node: v.Node, refutedBy: e.echoesSent + echoesToRefute, stallAt: c.now.Add(stallTime),
+			aliveAt: c.now.Add(-v.SilentFor),
 		}
 		e.suspects = append(e.suspects, s)
 	}
 	e.ring, e.spareVotes = c.engine.members.Ring.Seq, v.Spare
+	if v.Verb == VoteSilent {
+		s.silent = c.statusIsProven(v.Node)
+		return
+	}
+	if s.voter == "" {
+		c.log(slog.LevelInfo, "%s reports %s as %s", v.Voter, c.nodeName(v.Node), v.Verb)
+		s.voter = v.Voter
+	}
+	s.failed = s.failed || v.Verb == api.VoteFailed
 	if v.Verb == api.VoteOff && s.offAt.IsZero() {
 		s.offAt = c.now
 	}
@@ -161,9 +189,8 @@ func (c *Core) advanceEarly() {
 	e := &c.early
 	if c.cfg.Events && c.now.Before(e.watchedUntil) {
 		c.wakeAt(e.watchedUntil)
-	} else if !e.watchedUntil.IsZero() {
+	} else {
 		e.watchedUntil = time.Time{}
-		c.revision++
 	}
 	c.dropSuspects()
 	c.switchOnAgain()
@@ -176,8 +203,13 @@ func (c *Core) advanceEarly() {
 	quorate := c.quorateWithoutSuspects()
 	for _, s := range e.suspects {
 		c.awaitStall(s)
+		if c.moving.has(s.node) && !s.proven {
+			c.forgetAnswers(s)
+			continue
+		}
 		c.checkSuspect(s)
 		if s.stalled && quorate {
+			c.probeSilent(s)
 			c.actOnReport(s)
 		} else if s.stalled && !s.quorumLogged {
 			s.quorumLogged = true
@@ -185,6 +217,13 @@ func (c *Core) advanceEarly() {
 				c.nodeName(s.node))
 		}
 	}
+}
+
+// forgetAnswers discards what the devices have said of a suspect, or are about to say.
+func (c *Core) forgetAnswers(s *suspect) {
+	c.cancelEarly(&s.statusRun)
+	c.cancelEarly(&s.probes.run)
+	s.seenOff, s.probes = false, probeSeries{}
 }
 
 // sendEcho sends a message whose return shows that the ring still turns. An echo has no kind of its own on the
@@ -214,15 +253,23 @@ func (c *Core) dropSuspects() {
 			continue
 		}
 		if !over {
-			c.log(slog.LevelWarn, "ignoring the report of %s: %s still answers in the cluster",
-				s.voter, c.nodeName(s.node))
-			c.reportEarly(api.EventRefuted, s.node, s.voter, "")
+			c.refute(s)
 		}
 		c.cancelEarly(&s.offRun)
-		c.cancelEarly(&s.statusRun)
+		c.forgetAnswers(s)
 		c.revision++
 	}
 	e.suspects = remaining
+}
+
+// refute notes that a suspect still answers in the cluster.
+func (c *Core) refute(s *suspect) {
+	if s.voter == "" {
+		c.silenceEnded(s)
+		return
+	}
+	c.log(slog.LevelWarn, "ignoring the report of %s: %s still answers in the cluster", s.voter, c.nodeName(s.node))
+	c.reportEarly(api.EventRefuted, s.node, s.voter, "")
 }
 
 // switchOnAgain finishes early attempts if the next ring has no quorum. Nobody fences
@@ -325,7 +372,7 @@ func (c *Core) actOnReport(s *suspect) {
 		c.revision++
 		c.cancelEarly(&s.offRun) // Somebody may switch it on from now on.
 		c.log(slog.LevelInfo, "%s is off; its services need not wait for the token timeout", c.nodeName(s.node))
-	case s.offAt.IsZero() && !s.offTried && c.cfg.PostFailDelay == 0 && c.isEarlyMaster():
+	case s.failed && s.offAt.IsZero() && !s.offTried && c.cfg.PostFailDelay == 0 && c.isEarlyMaster():
 		c.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", c.nodeName(s.node))
 		c.reportEarly(api.EventSwitchedOff, s.node, c.nodeName(c.self.Node), "")
 		s.offTried, s.offRun = true, c.startEarlyRun(s, false)
@@ -361,6 +408,10 @@ func (c *Core) cancelEarly(run *int) {
 // earlyRunEnded takes the end of a run. Only a status check proves that a node is off.
 func (c *Core) earlyRunEnded(ev FenceEnded) {
 	for _, s := range c.early.suspects {
+		if s.probes.ended(c.now, ev) {
+			c.silenceProbed(s, ev.Result)
+			return
+		}
 		last := false
 		switch ev.Run {
 		case s.offRun:
@@ -374,8 +425,8 @@ func (c *Core) earlyRunEnded(ev FenceEnded) {
 				})
 			}
 		case s.statusRun:
-			s.statusRun, s.seenOff, s.nextCheckAt = 0, ev.Result.OK, c.now.Add(statusCheckPause)
-			last = s.checks == maxStatusChecks
+			s.statusRun, s.seenOff, s.nextCheckAt = 0, s.seenOff || ev.Result.OK, c.now.Add(statusCheckPause)
+			last = s.checks == maxStatusChecks && !s.seenOff
 		}
 		if last && !ev.Result.OK {
 			c.log(slog.LevelWarn, "cannot prove that %s is off (%s); waiting for the token timeout",
@@ -395,7 +446,8 @@ func lastFault(r Result) string {
 
 // addEarlyStatus adds what is known from voters to the view of a node.
 func (c *Core) addEarlyStatus(n *api.FenceNode) {
-	n.Watched = n.ID == c.self.Node && !c.early.watchedUntil.IsZero()
+	n.Watched = n.ID == c.self.Node && c.isWatched()
+	n.Moving = c.moving.has(n.ID)
 	if s := c.early.suspect(n.ID); s != nil && s.proven && n.Ring == c.early.ring {
 		n.ProvenOffAt = s.offAt.UnixMilli()
 	}

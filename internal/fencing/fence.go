@@ -46,6 +46,9 @@ type job struct {
 	// graceUntil takes the place of releasedAt while the node is in the cluster without its old daemon.
 	graceUntil time.Time
 
+	// probes ask whether the victim is off, while the next attempt waits for a fence race.
+	probes probeSeries
+
 	// attempt counts the attempts that have begun.
 	attempt int
 	// running says that the newest attempt has no result yet.
@@ -72,6 +75,8 @@ type job struct {
 	logAgainAt time.Time
 	// raceLogged says that the log has mentioned the wait for a fence race.
 	raceLogged bool
+	// arrivalLogged says that it has mentioned the wait for a relocation.
+	arrivalLogged bool
 	// wasLinked says that corosync had a link to the node at the last status check.
 	wasLinked bool
 }
@@ -92,6 +97,8 @@ func (c *Core) dropFinishedJobs() {
 			remaining = append(remaining, j)
 		case j.running:
 			c.detachOrCancel(j)
+		default:
+			c.cancelEarly(&j.probes.run)
 		}
 	}
 	c.work.jobs = remaining
@@ -159,6 +166,11 @@ func (c *Core) advanceJob(j *job) {
 		c.checkUnseen(j)
 		return
 	}
+	if c.awaitsArrival(j) {
+		c.dropProbes(j)
+		return
+	}
+	c.probeRival(j, v)
 	base, over := c.awaitRelease(j)
 	if !over {
 		return
@@ -196,6 +208,7 @@ func (c *Core) advanceJob(j *job) {
 // beginAttempt asks the daemon to fence a victim.
 func (c *Core) beginAttempt(j *job, v *victim) {
 	name := c.nodeName(j.node)
+	c.dropProbes(j)
 	c.work.lastRun++
 	j.attempt++
 	j.running, j.run, j.startedAt = true, c.work.lastRun, c.now
@@ -322,6 +335,7 @@ func (c *Core) dropJobs() {
 		if j.running {
 			c.actions = append(c.actions, Cancel{j.run})
 		}
+		c.dropProbes(j)
 	}
 	c.work.jobs, c.work.delay = nil, fenceDelay{}
 }

@@ -166,10 +166,12 @@ func (c *Core) proverOf(id cluster.NodeID) cluster.NodeID {
 	return 0
 }
 
-// MayProve reports whether this node may ask devices now: nobody is to be fenced, or is suspected.
+// MayProve reports whether this node may ask devices now: nobody is to be fenced, is reported as failed, or is
+// moving.
 func (c *Core) MayProve() bool {
 	return c.cfg.Prove && c.CheckProof() == nil && c.localMember() != nil && len(c.state.victims) == 0 &&
-		len(c.early.suspects) == 0
+		!slices.ContainsFunc(c.early.suspects, func(s *suspect) bool { return s.voter != "" || s.stalled }) &&
+		len(c.moving) == 0
 }
 
 // NextProof returns the node that this one is to prove next, and when. The node is 0 if there is none.
@@ -313,6 +315,8 @@ func (c *Core) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 			s.WaitReason = `cluster.conf has fence_proof="0"`
 		case len(c.state.victims) > 0:
 			s.WaitReason = "a node is to be fenced first"
+		case len(c.moving) > 0:
+			s.WaitReason = c.nodeName(c.moving[0].node) + " is moving to another host"
 		case c.proverOf(n.ID) == 0:
 			s.WaitReason = "no other node is in the fence domain"
 		}

@@ -155,10 +155,49 @@ func (c *Core) sendRaceInput(mine *member) {
 // If not, at is when to ask again.
 func (c *Core) nextTurn(j *job, v *victim, base time.Time) (due bool, at time.Time) {
 	due, at = c.cfg.mayStart(v, base, c.now)
+	if j.rivalIsOff() {
+		due, at = true, c.now
+	}
 	if j.retryAt.After(at) {
 		return !c.now.Before(j.retryAt), j.retryAt
 	}
 	return due, at
+}
+
+// probeRival asks whether a victim is off, while only a fence race or the victim's delay holds the next attempt
+// back. There is no race with a node that is off.
+func (c *Core) probeRival(j *job, v *victim) {
+	if c.engine.has(j.node) || c.disarmed() {
+		c.dropProbes(j)
+		return
+	}
+	due, _ := c.cfg.mayStart(v, j.releasedAt, c.now)
+	switch {
+	case due || j.running || !c.configuredNode(j.node).HasPowerStatus:
+		return
+	case c.now.Before(j.retryAt):
+		c.wakeAt(j.retryAt)
+	case c.probeIsDue(&j.probes):
+		c.beginProbe(&j.probes, j.node, false)
+	}
+}
+
+// rivalProbed takes the answer to such a probe.
+func (c *Core) rivalProbed(ev FenceEnded) {
+	for _, j := range c.work.jobs {
+		if j.probes.ended(c.now, ev) && j.rivalIsOff() {
+			c.log(slog.LevelInfo, "%s is off, so there is no fence race to wait for", c.nodeName(j.node))
+		}
+	}
+}
+
+// rivalIsOff reports whether a probe has found the victim off since the last attempt.
+func (j *job) rivalIsOff() bool { return j.probes.last == api.CodeStatusOff }
+
+// dropProbes ends the probes of a victim, and discards their answers.
+func (c *Core) dropProbes(j *job) {
+	c.cancelEarly(&j.probes.run)
+	j.probes = probeSeries{}
 }
 
 // logRaceWait says once that the first attempt waits for the other side of a fence race.

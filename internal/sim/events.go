@@ -57,10 +57,11 @@ func (w *world) eventFault(h *host, s *service) {
 
 // sendGuestEvent sends an event about a host to the subscription of every fenced.
 func (h *host) sendGuestEvent(verb api.VoteVerb) {
-	if !h.watched {
+	if !h.watched || h.w.cfg.Unsubscribed {
 		return
 	}
 	w, now := h.w, h.w.sim.Now()
+	h.reportedFailed = h.reportedFailed || verb == api.VoteFailed
 	for _, o := range w.hosts {
 		d := o.fenced
 		if d == nil || now < d.deafUntil {
@@ -118,6 +119,10 @@ func (h *host) diesInPartition() {
 func (h *host) relocates() {
 	w, hv := h.w, h.w.fences.hv
 	hv.Do(zvmsim.Relocate{Guest: h.guest, Member: hv.Members[w.rng.IntN(len(hv.Members))]})
+	if w.chance(70) {
+		h.sendGuestEvent(api.VoteMoving)
+		w.sim.After(w.noteFaultDuration(w.upTo(20*time.Second)), func() { h.sendGuestEvent(api.VoteArrived) })
+	}
 	if !w.sim.Frozen(h.id) {
 		h.freeze()
 		h.thawIn(w.between(200*time.Millisecond, 2*time.Second))
@@ -250,6 +255,10 @@ func (d *fencedProcess) checkEarlyAttempt(a fencing.Fence) {
 		return
 	}
 	w.count("early attempts")
+	if !w.host(a.Node).reportedFailed {
+		w.violation("fencing who is well", "%s switches %s off early, and nobody has reported a failure",
+			d.h.name, a.Name)
+	}
 	w.fences.lastFaultAt = max(w.fences.lastFaultAt, w.elapsed()) // it takes no part in a race
 	ring, members := w.sim.Ring(d.h.id)
 	troubled := func(id cluster.NodeID) bool {

@@ -30,7 +30,7 @@ func TestEvents(t *testing.T) {
 		})
 	}
 	_, counts := play(t, 1000, 60, run)
-	want := []string{"early attempts", "takeovers", "dismissals"}
+	want := []string{"early attempts", "takeovers", "dismissals", "probes of silent members"}
 	for _, f := range eventFaults {
 		want = append(want, f.name)
 	}
@@ -58,6 +58,30 @@ func TestEvents_DiskMaster(t *testing.T) {
 			kept.Outages > 0 {
 			t.Errorf("node %d is logged off: %v, %v, %+v", i+1, w.res.wrong(), w.res.Counts, w.res.Services)
 		}
+	}
+}
+
+// TestSilence: without events, heirs take over because the devices are asked at the first silence. All rules hold.
+func TestSilence(t *testing.T) {
+	t.Parallel()
+	var all []*config.Config
+	for _, text := range confs() {
+		all = append(all, decode(t, withFences(strings.Replace(text, " CENTRAL", "", 1), 0)))
+	}
+	rules := resource.Builtin()
+	_, counts := play(t, 1000, 40, func(seed uint64, trace bool) *Result {
+		return Run(Config{
+			Conf: all[seed%uint64(len(all))], Rules: rules, Seed: seed, Fencing: true, Events: 60, Unsubscribed: true,
+			Faults: 30 * time.Second, Every: 5 * time.Second, Trace: trace, Together: together(seed),
+		})
+	})
+	for _, name := range []string{"probes of silent members", "probes in a fence race", "takeovers"} {
+		if counts[name] == 0 && *oneSeed < 0 {
+			t.Errorf("%q never happened: the seeds do not test it", name)
+		}
+	}
+	if n := counts["early attempts"]; n > 0 {
+		t.Errorf("silence alone has switched a node off %d times", n)
 	}
 }
 

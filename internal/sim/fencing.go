@@ -73,6 +73,8 @@ type fencedProcess struct {
 	transfers uint64
 	// Its subscription loses events until deafUntil, and holds them back until lateUntil.
 	deafUntil, lateUntil time.Duration
+	// silences counts the calls of noticeSilence. Only the reports of the newest one are repeated.
+	silences int
 }
 
 // reportedNode is what a daemon last said of a node.
@@ -308,7 +310,8 @@ func (h *host) startFenced() {
 	h.w.fences.newest[h.id] = d.Self().Instance
 	d.Step(h.w.fences.decisions[h.id])
 	d.Step(fencing.Join{})
-	if h.watched {
+	d.Step(fencing.Heartbeats{Visible: h.w.seesHeartbeats()})
+	if h.watched && !h.w.cfg.Unsubscribed {
 		d.Vote(fencing.Vote{Verb: api.VoteWatch, Node: h.id, Lease: wholeRun})
 	}
 }
@@ -456,13 +459,18 @@ func (d *fencedProcess) End(silently bool) {
 func (d *fencedProcess) Do(a fencing.Action) {
 	switch a := a.(type) {
 	case fencing.Fence:
-		if a.Early {
+		switch {
+		case a.Probe && a.Early:
+			d.h.w.count("probes of silent members")
+		case a.Probe:
+			d.h.w.count("probes in a fence race")
+		case a.Early:
 			d.checkEarlyAttempt(a)
-		} else {
+		default:
 			d.begin(a)
 		}
 	case fenced.Attempted:
-		if !a.Early {
+		if !a.Early && !a.Probe {
 			d.ended(a)
 		}
 	case fencing.DisarmDecision:

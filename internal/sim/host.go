@@ -49,6 +49,7 @@ type host struct {
 	qdiskd                *qdiskdProcess
 	guest                 string // of z/VM, "" if it is none
 	watched               bool   // z/VM reports its failures
+	reportedFailed        bool   // z/VM has reported a failure condition of it, at any time
 	fencedOff             bool   // switched off by fencing, and not on since
 	halted                bool   // it stays off, and its daemons too, until somebody boots it
 	systemLost            bool   // its z/VM system has failed for good

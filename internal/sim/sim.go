@@ -68,6 +68,8 @@ type Config struct {
 	// Events is how many of a hundred faults z/VM reports to fenced, truly or not
 	// (eventFaults). With 0 it reports nothing. It needs Fencing.
 	Events int
+	// Unsubscribed lets those faults happen, but z/VM sends no events, as with the usual authority of a fence user.
+	Unsubscribed bool
 	// HandOvers is how many of a hundred faults are these: fenced and rgmanager of a node
 	// do not hear each other for a while, and fenced may be stopped meanwhile. It needs Fencing.
 	HandOvers int
@@ -224,7 +226,7 @@ func (w *world) build() {
 	c := w.cfg.Conf
 	sc := clustersim.Config{
 		TwoNode: c.Cman.TwoNode && len(c.Nodes) == 2, Seed: w.cfg.Seed, Token: c.Totem.Token,
-		Consensus: c.Totem.Consensus,
+		Consensus: c.Totem.Consensus, Silenced: w.noticeSilence,
 	}
 	if w.story != nil {
 		sc.Token, sc.Consensus, sc.LinkUp = w.story.token, 0, w.story.token/2

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -66,6 +67,16 @@ func (l Links) Down(ctx context.Context, node int, links []int) (down []int, err
 		return nil
 	})
 	return down, err
+}
+
+// Heartbeats returns how many of knet's heartbeats another node has answered on a link. It fails if the link does not
+// exist, as with a transport other than knet.
+func (l Links) Heartbeats(ctx context.Context, node cluster.NodeID, link int) (answered uint64, err error) {
+	err = l.stats.do(ctx, func(c *corosync.CMap) error {
+		answered, err = c.Uint(ctx, fmt.Sprintf("stats.knet.node%d.link%d.rx_pong_packets", node, link))
+		return err
+	})
+	return answered, err
 }
 
 // Close ends the connection.

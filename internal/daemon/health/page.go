@@ -250,6 +250,9 @@ func (p *Page) judgeFencing(f Facts) {
 		case disarmed:
 			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name, n.Name+" is not fenced while the cluster is disarmed",
 				`"haobox arm" ends that`)
+		case n.Moving && !tried:
+			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
+				n.Name+" is moving to another host, and fencing waits up to a minute for its arrival", "")
 		case tried && !last.OK:
 			text := fmt.Sprintf("%s could not be fenced: %s (attempts: %d)",
 				n.Name, cmp.Or(last.Detail, last.Code.String()), max(last.Attempts, 1))

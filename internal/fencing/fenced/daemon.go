@@ -92,7 +92,11 @@ func (d *Daemon) Self() cluster.Member { return d.group.Self() }
 func (d *Daemon) Reload() { d.Step(fencing.Reconfigured{Config: d.config()}) }
 
 func (d *Daemon) config() fencing.Config {
-	c := fencing.ConfigOf(d.world.Conf(), d.self.ID)
+	conf := d.world.Conf()
+	c := fencing.ConfigOf(conf, d.self.ID)
+	for i, n := range c.Nodes {
+		c.Nodes[i].HasPowerStatus = method.HasPowerStatus(conf, conf.NodeByID(int(n.ID)))
+	}
 	if d.adjust != nil {
 		c = d.adjust(c)
 	}
@@ -152,7 +156,7 @@ func (d *Daemon) Ack(name string) bool {
 
 // Vote takes what a hypervisor or another voter says about a node.
 func (d *Daemon) Vote(v fencing.Vote) {
-	if v.Verb == api.VoteWatch {
+	if v.Verb == api.VoteWatch || v.Verb == api.VoteMoving || v.Verb == api.VoteArrived {
 		d.Step(v)
 		return
 	}
@@ -299,7 +303,7 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 				d.log(level, "fence %s dev %d.%d: %s", a.Name, e.Method, e.Device, e.Detail)
 			}
 		}
-		if !a.StatusOnly || a.Early || r.OK {
+		if !a.StatusOnly || a.Early || a.Probe || r.OK {
 			d.endAttempt(at, r, false)
 			return
 		}

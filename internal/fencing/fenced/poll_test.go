@@ -3,6 +3,7 @@ package fenced
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -161,7 +162,7 @@ func TestPoll_DecideRaces(t *testing.T) {
 		first.sim.Crash(2)
 		first.sim.Until(time.Hour, func() bool { return first.states() == "member victim" })
 		first.sim.Run(2 * time.Second)
-		if (len(first.did) > 0) != tc.atOnce {
+		if slices.Contains(first.did, "reboot") != tc.atOnce {
 			t.Errorf("%+v: did %q", tc, first.did)
 		}
 	}

@@ -100,6 +100,9 @@ type Options struct {
 	// the node off, and uses no method that cuts it off without stopping it. It does
 	// not switch it off by a method behind such a one: nobody would switch it on again.
 	Early bool
+	// Probe is for a status that decides something about a node that may be healthy. The run uses no method that
+	// only cuts the node off, and each Start has Probe.
+	Probe bool
 	// SwitchOn only runs what Early left out: it switches the node on again.
 	SwitchOn bool
 	// SkipWaitOn asks our own agents not to wait for the logon after a reboot.
@@ -131,6 +134,8 @@ type Start struct {
 	Hide []string
 	// Limit is when the agent is to be killed; never 0.
 	Limit time.Duration
+	// Probe says that the agent must not run unless it is known to understand the action status.
+	Probe bool
 }
 
 // Done ends the run.
@@ -276,7 +281,7 @@ func Fence(now time.Time, conf *config.Config, victim string, opt Options) (*Run
 
 // Attempt is New for what a fence daemon asks for. Done.Answer is its result.
 func Attempt(now time.Time, conf *config.Config, a fencing.Fence, opt Options) (*Run, []Action, error) {
-	opt.Early, opt.SwitchOn, opt.SkipWaitOn = a.Early, a.SwitchOn, true
+	opt.Early, opt.Probe, opt.SwitchOn, opt.SkipWaitOn = a.Early, a.Probe, a.SwitchOn, true
 	if a.StatusOnly {
 		return New(now, ModeStatus, conf, a.Name, opt)
 	}
@@ -338,12 +343,12 @@ func (r *Run) plan(n *config.Node) {
 		devices := methodNamed(methods, methods[m].Name).Devices
 		devices = devices[:min(len(devices), MaxDevices)]
 		switch {
-		case r.opt.Early && slices.ContainsFunc(devices, r.cutsOff):
+		case (r.opt.Early || r.opt.Probe) && slices.ContainsFunc(devices, r.cutsOff):
 			if r.mode == ModeFence && !r.opt.SwitchOn {
 				return
 			}
 		case r.opt.Early && slices.ContainsFunc(devices, r.asksHost):
-			continue // z/VM has reported this guest, so its partition is on. The HMC would only cost time.
+			continue // An early proof needs the answer of z/VM, so the partition is on. The HMC would only cost time.
 		case len(devices) == 0:
 			r.methods = append(r.methods, fault(m, api.CodeNoDevice))
 		case r.mode == ModeStatus:
@@ -374,6 +379,13 @@ func (r *Run) statusSteps(m int, devices []config.Device) (g []step) {
 // such action: it only waits for a node that writes a dump.
 func HasStatus(conf *config.Config, d config.Device) bool {
 	return conf.Agent(d) != "fence_kdump"
+}
+
+// HasPowerStatus reports whether a node has a method that can tell whether it has power.
+func HasPowerStatus(conf *config.Config, n *config.Node) bool {
+	r := &Run{conf: conf, mode: ModeStatus, opt: Options{Probe: true}}
+	r.plan(n)
+	return slices.ContainsFunc(r.methods, func(steps []step) bool { return steps[0].code == 0 })
 }
 
 // methodNamed returns the first method of a name. fenced(8) looks methods up in this way.
@@ -692,7 +704,7 @@ func (r *Run) proceed(now time.Time) []Action {
 		r.id++
 		s := Start{
 			ID: r.id, Victim: r.victim, Agent: fd.Agent, Stdin: agentInput(o.dev, fd, r.victim, o.action),
-			Limit: Limit(r.conf, o.dev, r.opt.AgentLimit),
+			Limit: Limit(r.conf, o.dev, r.opt.AgentLimit), Probe: r.opt.Probe,
 		}
 		if Builtin(fd.Agent) {
 			s.Stdin = append(r.builtinDefaults(o), s.Stdin...)

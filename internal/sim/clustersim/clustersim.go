@@ -51,6 +51,8 @@ type Config struct {
 	// delivered; 0 means 1 ms.
 	Delay time.Duration
 	Seed  uint64
+	// Silenced, if it is not nil, is called when nodes may have stopped hearing each other: see [Sim.Hears].
+	Silenced func()
 }
 
 // NodeConfig is a node of the configuration.
@@ -435,7 +437,18 @@ func (s *Sim) resume() {
 }
 
 // detect makes silence noticed after the token and the consensus.
-func (s *Sim) detect() { s.After(s.cfg.Token+s.cfg.Consensus, s.reform) }
+func (s *Sim) detect() {
+	s.After(s.cfg.Token+s.cfg.Consensus, s.reform)
+	if s.cfg.Silenced != nil {
+		s.cfg.Silenced()
+	}
+}
+
+// Hears reports whether the engine of another node answers a node's heartbeats.
+func (s *Sim) Hears(id, other cluster.NodeID) bool {
+	n := s.nodes[other]
+	return n.up && !n.frozen && s.partitionOf[id] == s.partitionOf[other]
+}
 
 // partitions are the nodes that can talk to each other at the moment, each list
 // sorted, in the order of their lowest node.

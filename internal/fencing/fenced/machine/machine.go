@@ -84,6 +84,9 @@ type machine struct {
 	// stopWatchers ends those watchers. It is nil before the first ones.
 	stopWatchers context.CancelFunc
 
+	// heartbeats says whose heartbeats are watched. Any goroutine may read it. It is nil before the first change.
+	heartbeats atomic.Pointer[heartbeatPlan]
+
 	// turns are the logins that wait for their turn, by ID.
 	turns map[int]chan<- fencing.MayLogin
 	// lastLogin is the newest of those IDs. Any goroutine may take the next one.
@@ -140,6 +143,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	go m.saveDomains()
 	m.shareSecrets()
 	m.watchHypervisors(d.Conf())
+	m.watchHeartbeats()
 	d.ReportOnNode(m.engine, m.watchedDevices)
 	d.OnReload(func(c *config.Config) {
 		m.Reload()
@@ -193,7 +197,12 @@ func (m *machine) Run(agent method.Start, ended func(method.Ended)) (kill func()
 	go func() {
 		defer cancel()
 		m.secrets.awaitFirst(ctx)
-		e := runner.Runner{Env: m.agentEnv, Debugf: m.d.Debugf}.Run(ctx, agent)
+		agents := runner.Runner{Env: m.agentEnv, Debugf: m.d.Debugf}
+		run := agents.Run
+		if agent.Probe {
+			run = agents.AskStatus
+		}
+		e := run(ctx, agent)
 		m.d.Loop.Post(func() { ended(e) })
 		if refused && e.Exit == 0 {
 			m.reportAccepted(agent)
@@ -247,6 +256,7 @@ func (m *machine) Do(a fencing.Action) {
 func (m *machine) Changed() {
 	m.publish()
 	in := m.Core().Info()
+	m.updateHeartbeats(in)
 	m.finder.domainChanged(in, m.Core().History())
 	ready := in.Current && !in.Stale && (in.Joined || !m.opts.Join)
 	switch {

@@ -1,0 +1,46 @@
+package fenced
+
+import "time"
+
+const (
+	// HeartbeatPoll is how often the heartbeats of the other members are counted. It is corosyncconf.PingInterval.
+	HeartbeatPoll = 200 * time.Millisecond
+	// SlowHeartbeatPoll takes its place while a voter reports failures, so that a cluster at rest wakes up less
+	// often. Silence is then only the fallback for a lost event. Ours.
+	SlowHeartbeatPoll = time.Second
+	// SilenceRepeat is how often a silence is reported while it lasts. The core drops a report that comes during a
+	// change of the ring. Ours.
+	SilenceRepeat = time.Second
+)
+
+// SilenceDetector finds out that a node has missed a heartbeat, from a counter of heartbeats that is read at regular
+// times. It learns how many readings lie between two heartbeats, because corosync.conf need not be ours. It counts
+// readings and not time, so a pause of this node is no silence of the other. The zero value is ready for use.
+type SilenceDetector struct {
+	// count is the last reading.
+	count uint64
+	// readings is the number of readings since the counter last changed.
+	readings int
+	// changes is how often it has changed, up to 3. The first is no heartbeat, and the second ends no whole gap.
+	changes int
+	// gaps are the last two distances between changes, in readings. The shorter one counts: the other may have been
+	// a silence.
+	gaps [2]int
+}
+
+// Observe takes a reading. It returns for how many readings the counter has stood still if a heartbeat is overdue,
+// and 0 otherwise.
+func (s *SilenceDetector) Observe(count uint64) (silentReadings int) {
+	s.readings++
+	if count != s.count {
+		s.gaps = [2]int{s.gaps[1], s.readings}
+		if s.changes < 3 {
+			s.changes, s.gaps[0] = s.changes+1, s.readings
+		}
+		s.count, s.readings = count, 0
+	}
+	if s.changes < 3 || s.readings <= min(s.gaps[0], s.gaps[1]) {
+		return 0
+	}
+	return s.readings
+}

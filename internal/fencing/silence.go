@@ -1,0 +1,164 @@
+package fencing
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Without events, the first sign of a failure is that a member misses heartbeats. The fence devices are then asked
+// for its status. "Off" starts the early takeover of early.go, and "on" changes nothing. See docs/adr/0121.
+
+const (
+	// maxProbes is how often the devices are asked during one wait. The pause between two probes doubles from
+	// probePause. Ours: a guest that panics may be logged off seconds later, and four probes cover a token of 10 s.
+	maxProbes  = 4
+	probePause = time.Second
+	// silenceBudget is how many probes of silent members this node makes in budgetPeriod. Ours: a hypervisor that
+	// pauses its guests all the time is overloaded already.
+	silenceBudget = 20
+	budgetPeriod  = time.Minute
+)
+
+// VoteSilent is the verb of a [Vote] that the daemon makes itself: the node has missed heartbeats. The daemon repeats
+// it while that lasts. Voters cannot send it.
+const VoteSilent api.VoteVerb = "silent"
+
+// Heartbeats is the event that says whether the daemon can see the heartbeats of the other members.
+type Heartbeats struct{ Visible bool }
+
+func (Heartbeats) event() {}
+
+// probeSeries is the probes of one node's power during one wait. The zero value has made none.
+type probeSeries struct {
+	// run is the Run that is asking, or 0.
+	run int
+	// count is the number of probes that have begun.
+	count int
+	// nextAt is the earliest time for the next one.
+	nextAt time.Time
+	// last is the last answer: api.CodeStatusOn, api.CodeStatusOff, api.CodeStatusError, or 0 before the first.
+	last api.FenceCode
+}
+
+// open reports whether another probe may follow. Only "on" is asked about again, because a failure may be a wrong
+// password.
+func (p *probeSeries) open() bool {
+	return p.run == 0 && p.count < maxProbes && (p.last == 0 || p.last == api.CodeStatusOn)
+}
+
+// ended takes the end of a run, and reports whether it was the probe of this series.
+func (p *probeSeries) ended(now time.Time, ev FenceEnded) bool {
+	if p.run == 0 || p.run != ev.Run {
+		return false
+	}
+	p.run, p.nextAt = 0, now.Add(probePause<<(p.count-1))
+	switch {
+	case ev.Result.OK:
+		p.last = api.CodeStatusOff
+	case slices.ContainsFunc(ev.Result.Entries, func(e Entry) bool { return e.Code == api.CodeStatusOn }):
+		p.last = api.CodeStatusOn
+	default:
+		p.last = api.CodeStatusError
+	}
+	return true
+}
+
+// probeIsDue reports whether the next probe of a series may begin now. If it may later, it asks for a Tick.
+func (c *Core) probeIsDue(p *probeSeries) bool {
+	if p.open() && c.now.Before(p.nextAt) {
+		c.wakeAt(p.nextAt)
+		return false
+	}
+	return p.open()
+}
+
+// beginProbe asks the devices whether a node has power. early says that corosync still counts it as a member.
+func (c *Core) beginProbe(p *probeSeries, id cluster.NodeID, early bool) {
+	c.work.lastRun++
+	p.run = c.work.lastRun
+	p.count++
+	c.actions = append(c.actions,
+		Fence{Run: p.run, Node: id, Name: c.nodeName(id), Attempt: 1, StatusOnly: true, Probe: true, Early: early})
+}
+
+// probeBudget holds the times of this node's last probes of silent members, oldest first.
+type probeBudget []time.Time
+
+// spend takes one probe from the budget, and reports whether there was one left.
+func (b *probeBudget) spend(now time.Time) bool {
+	*b = slices.DeleteFunc(*b, func(t time.Time) bool { return now.Sub(t) >= budgetPeriod })
+	if len(*b) >= silenceBudget {
+		return false
+	}
+	*b = append(*b, now)
+	return true
+}
+
+// statusIsProven reports whether the devices have said "on" of a node while it ran, with the present configuration.
+// Without that, their "off" may be about another machine, and a pause of a second would start its services twice.
+func (c *Core) statusIsProven(id cluster.NodeID) bool {
+	n, p := c.configuredNode(id), c.state.proofs.find(id)
+	return n.HasPowerStatus && p != nil && p.Sum == n.Fingerprint && !p.Authoritative && p.Works() &&
+		p.Failure() == nil
+}
+
+// isWatched reports whether the others would learn of this node's failure before the token timeout.
+func (c *Core) isWatched() bool {
+	return c.HasVoter() || c.cfg.Events && c.early.heartbeatsVisible && c.statusIsProven(c.self.Node)
+}
+
+// HasVoter reports whether a voter has promised to report failures.
+func (c *Core) HasVoter() bool { return !c.early.watchedUntil.IsZero() }
+
+// probeSilent asks the devices about a member that is silent while the ring stands still.
+func (c *Core) probeSilent(s *suspect) {
+	if !s.silent || s.seenOff || !s.offAt.IsZero() || !c.probeIsDue(&s.probes) {
+		return
+	}
+	name := c.nodeName(s.node)
+	if c.AnyRefused() || !c.early.budget.spend(c.now) {
+		s.probes.count = maxProbes
+		c.log(slog.LevelInfo, "%s has missed heartbeats, but its fence devices are spared another login; "+
+			"waiting for the token timeout", name)
+		return
+	}
+	if s.probes.count == 0 {
+		c.log(slog.LevelInfo, "%s has missed heartbeats; asking its fence devices whether it is off", name)
+	}
+	c.beginProbe(&s.probes, s.node, true)
+}
+
+// silenceProbed takes the answer to a probe of a silent member.
+func (c *Core) silenceProbed(s *suspect, r Result) {
+	switch name := c.nodeName(s.node); {
+	case s.probes.last == api.CodeStatusOff:
+		s.seenOff = true
+		if s.offAt.IsZero() {
+			s.offAt = s.aliveAt
+			c.reportEarly(api.EventReported, s.node, "its fence device", "off")
+		}
+	case s.probes.last == api.CodeStatusError:
+		c.log(slog.LevelWarn, "cannot find out whether %s is off (%s); waiting for the token timeout",
+			name, lastFault(r))
+	case s.probes.count == 1:
+		c.log(slog.LevelInfo, "%s has power, so it gets the whole token timeout", name)
+	}
+	if s.probes.last == api.CodeStatusOn {
+		s.aliveAt = c.now
+	}
+}
+
+// silenceEnded notes that a member answers again. Unless its devices have said "on" meanwhile, they are proven
+// again: the pause may have been a relocation to a host that they do not know.
+func (c *Core) silenceEnded(s *suspect) {
+	if s.probes.count > 0 && s.probes.last != api.CodeStatusOn {
+		delete(c.proving.attempts, s.node)
+	}
+	if s.stalled {
+		c.log(slog.LevelInfo, "%s answers again", c.nodeName(s.node))
+	}
+}

@@ -1,0 +1,293 @@
+package fencing
+
+import (
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// withPowerStatus gives all nodes a device that can tell whether they have power.
+func withPowerStatus(c *Config) {
+	c.Prove = true
+	for i := range c.Nodes {
+		c.Nodes[i].HasPowerStatus = true
+	}
+}
+
+// provenRig returns a domain in which node 1 has seen the devices of the last node say "on". change edits that proof.
+func provenRig(t *testing.T, nodes int, change ...func(*api.Proof)) *rig {
+	t.Helper()
+	r := newRig(t, nodes, withPowerStatus)
+	r.prove(cluster.NodeID(nodes), change...)
+	return r
+}
+
+func (r *rig) prove(id cluster.NodeID, change ...func(*api.Proof)) {
+	p := api.Proof{Node: id, Answers: []api.DeviceAnswer{{Method: "m", Device: "d", Outcome: api.OutcomeWorks}}}
+	for _, f := range change {
+		f(&p)
+	}
+	r.tell(1, Proved{p})
+	r.did = nil
+}
+
+// silence stops the ring, and tells node 1 that nodes miss heartbeats.
+func (r *rig) silence(ids ...cluster.NodeID) {
+	r.still = true
+	for _, id := range ids {
+		r.tell(1, Vote{Verb: VoteSilent, Node: id, Spare: (len(r.in) - 1) / 2, SilentFor: 400 * time.Millisecond})
+	}
+}
+
+func (r *rig) answer(line string, code api.FenceCode) {
+	r.t.Helper()
+	r.endWith(line, Result{OK: code == api.CodeStatusOff, Entries: []Entry{{Code: code}}})
+}
+
+func TestSilence_OffStartsTheTakeover(t *testing.T) {
+	t.Parallel()
+	r := provenRig(t, 3)
+	began := r.now
+	r.silence(3)
+	r.after(stallTime, "1: look 3")
+	r.wantNodes(1, "member member member")
+	r.answer("1: look 3", api.CodeStatusOff)
+	r.wantNodes(1, "member member proven")
+	if at := r.core(1).Nodes()[2].ProvenOffAt; at != began.Add(-400*time.Millisecond).UnixMilli() {
+		t.Errorf("it is said to be off since %d", at)
+	}
+	r.wait(time.Minute)
+	r.want()
+}
+
+// TestSilence_OnChangesNothing: a paused guest is asked about four times, and is never switched off.
+func TestSilence_OnChangesNothing(t *testing.T) {
+	t.Parallel()
+	r := provenRig(t, 3)
+	r.silence(3)
+	for _, pause := range []time.Duration{stallTime, time.Second, 2 * time.Second, 4 * time.Second} {
+		r.after(pause, "1: look 3")
+		r.answer("1: look 3", api.CodeStatusOn)
+		r.silence(3)
+	}
+	r.wait(time.Minute)
+	r.want()
+	r.wantNodes(1, "member member member")
+	r.wantLog(1, "n3 has power, so it gets the whole token timeout")
+	r.resume()
+	r.wantLog(1, "n3 answers again")
+	r.wantLog(0, "ignoring")
+}
+
+func TestSilence_OffAfterAHang(t *testing.T) {
+	t.Parallel()
+	r := provenRig(t, 3)
+	r.silence(3)
+	r.after(stallTime, "1: look 3")
+	r.answer("1: look 3", api.CodeStatusOn)
+	r.after(probePause, "1: look 3")
+	r.answer("1: look 3", api.CodeStatusOff)
+	r.wantNodes(1, "member member proven")
+}
+
+func TestSilence_NobodyIsAsked(t *testing.T) {
+	t.Parallel()
+	failed := api.DeviceAnswer{Method: "second", Device: "e", Outcome: api.OutcomeFailed}
+	proof := func(change func(*api.Proof)) func(*testing.T) *rig {
+		return func(t *testing.T) *rig { return provenRig(t, 3, change) }
+	}
+	then := func(do func(*rig)) func(*testing.T) *rig {
+		return func(t *testing.T) *rig {
+			r := provenRig(t, 3)
+			do(r)
+			return r
+		}
+	}
+	for name, prepare := range map[string]func(*testing.T) *rig{
+		"without a proof":          func(t *testing.T) *rig { return newRig(t, 3, withPowerStatus) },
+		"with an old proof":        proof(func(p *api.Proof) { p.Sum++ }),
+		"with a proof by fencing":  proof(func(p *api.Proof) { p.Authoritative = true }),
+		"if status is unknown":     proof(func(p *api.Proof) { p.Answers[0].Outcome = api.OutcomeUnknown }),
+		"if another device fails":  proof(func(p *api.Proof) { p.Answers = append(p.Answers, failed) }),
+		"if no device tells power": then(func(r *rig) { r.core(1).cfg.Nodes[2].HasPowerStatus = false }),
+		"with events off":          then(func(r *rig) { r.core(1).cfg.Events = false }),
+		"if quorum would be lost":  then(func(r *rig) { r.silence(2) }),
+		"while it is moving":       then(func(r *rig) { r.report(api.VoteMoving, 3, 1) }),
+		"after a refused password": then(func(r *rig) {
+			r.tell(1, LoginEnded{Login: Login{PasswordID: "p"}, Verdict: api.VerdictRefused})
+		}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := prepare(t)
+			r.silence(3)
+			r.wait(time.Minute)
+			r.want()
+		})
+	}
+}
+
+func TestSilence_RingTurns(t *testing.T) {
+	t.Parallel()
+	r := provenRig(t, 3)
+	r.silence(3)
+	r.resume()
+	r.wait(time.Minute)
+	r.want()
+	r.wantLog(0, "n3 answers again")
+}
+
+// TestSilence_FailureEndsTheProbes: it may be a wrong password. The devices are proven again afterwards.
+func TestSilence_FailureEndsTheProbes(t *testing.T) {
+	t.Parallel()
+	for code, again := range map[api.FenceCode]bool{api.CodeStatusError: true, api.CodeStatusOn: false} {
+		r := provenRig(t, 3)
+		r.silence(3)
+		r.after(stallTime, "1: look 3")
+		r.answer("1: look 3", code)
+		if again {
+			r.wait(time.Minute)
+		}
+		r.resume()
+		r.want()
+		if _, proven := r.core(1).proving.attempts[3]; proven == again {
+			t.Errorf("after %v, the proof counts as made: %v", code, proven)
+		}
+	}
+}
+
+func TestSilence_Budget(t *testing.T) {
+	t.Parallel()
+	r := provenRig(t, 3)
+	pause := func(lines ...string) {
+		t.Helper()
+		r.silence(3)
+		r.wait(stallTime)
+		r.resume()
+		r.want(lines...)
+	}
+	for range silenceBudget {
+		pause("1: look 3", "1: cancel look 3")
+	}
+	pause()
+	r.wait(budgetPeriod)
+	pause("1: look 3", "1: cancel look 3")
+}
+
+// TestSilence_ThenAReport: an event about a member that is silent already counts as without the silence.
+func TestSilence_ThenAReport(t *testing.T) {
+	t.Parallel()
+	for verb, line := range map[api.VoteVerb]string{api.VoteFailed: "1: off 3", api.VoteOff: "1: look 3"} {
+		r := provenRig(t, 3)
+		r.silence(3)
+		r.after(stallTime, "1: look 3")
+		r.answer("1: look 3", api.CodeStatusOn)
+		r.report(verb, 3, 1)
+		r.want(line)
+	}
+}
+
+func TestSilence_Watched(t *testing.T) {
+	t.Parallel()
+	r := provenRig(t, 3)
+	watched := func(id cluster.NodeID) bool { return r.core(id).Nodes()[id-1].Watched }
+	if watched(3) {
+		t.Error("it is watched without heartbeats")
+	}
+	r.tellAll(Heartbeats{Visible: true})
+	if !watched(3) || watched(2) {
+		t.Errorf("the proven node is watched: %v; the other one: %v", watched(3), watched(2))
+	}
+}
+
+// TestRace_NoneWithANodeThatIsOff: node 2 would wait for its turn, or for the delay of node 1.
+func TestRace_NoneWithANodeThatIsOff(t *testing.T) {
+	t.Parallel()
+	for _, policy := range []func(*Config){byLowest, func(c *Config) { c.Nodes[0].Delay = 12 * time.Second }} {
+		split := func() *rig {
+			r := newRig(t, 2, withPowerStatus, policy)
+			r.fail(1)
+			r.want("2: look 1")
+			return r
+		}
+		r := split()
+		r.answer("2: look 1", api.CodeStatusOff)
+		r.want("2: fence 1")
+
+		r = split()
+		r.answer("2: look 1", api.CodeStatusOn)
+		r.after(probePause, "2: look 1")
+		r.after(12*time.Second-probePause, "2: cancel look 1", "2: fence 1")
+
+		r = split()
+		r.answer("2: look 1", api.CodeStatusError)
+		r.after(12*time.Second, "2: fence 1")
+	}
+}
+
+// TestRace_OffCountsOnce: the node may have been started while the attempt failed.
+func TestRace_OffCountsOnce(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2, withPowerStatus, byLowest)
+	r.fail(1)
+	r.answer("2: look 1", api.CodeStatusOff)
+	r.end("2: fence 1", false)
+	r.want("2: look 1", "2: fence 1")
+	r.after(defaultOverrideTime, "2: look 1")
+}
+
+func TestRelocation_FencingWaits(t *testing.T) {
+	t.Parallel()
+	lost := func(lease time.Duration) *rig {
+		r := newRig(t, 3)
+		r.tell(1, Vote{Verb: api.VoteMoving, Node: 3, Voter: "z/VM", Lease: lease})
+		r.fail(3)
+		return r
+	}
+	r := lost(0)
+	r.wait(10 * time.Second)
+	r.want()
+	if !r.core(1).Nodes()[2].Moving {
+		t.Error("the status does not say that it is moving")
+	}
+	r.wantLog(1, "fencing waits for its arrival, for at most 1m0s")
+	r.report(api.VoteArrived, 3, 1)
+	r.want("1: fence 3")
+
+	lost(0).after(RelocationLimit, "1: fence 3")
+	lost(20*time.Second).after(20*time.Second, "1: fence 3")
+}
+
+// TestRelocation_OffDoesNotCount: the host that a guest leaves reports its end, and calls it inactive.
+func TestRelocation_OffDoesNotCount(t *testing.T) {
+	t.Parallel()
+	r := seenOff(t)
+	r.report(api.VoteMoving, 3, 1)
+	r.report(api.VoteFailed, 3, 1)
+	r.wait(10 * time.Second)
+	r.want()
+	r.wantNodes(1, "member member member")
+	r.report(api.VoteArrived, 3, 1)
+	r.want("1: look 3")
+	r.wantNodes(1, "member member member")
+}
+
+func TestRelocation_ProvesAgain(t *testing.T) {
+	t.Parallel()
+	r := provenRig(t, 2)
+	c := r.core(1)
+	due := func() bool {
+		_, at := c.NextProof()
+		return c.MayProve() && !at.After(r.now)
+	}
+	r.report(api.VoteMoving, 2, 1)
+	if c.MayProve() {
+		t.Error("a guest that is moving may be asked about")
+	}
+	r.report(api.VoteArrived, 2, 1)
+	if !due() {
+		t.Error("no proof is due after the arrival")
+	}
+}

@@ -1,0 +1,42 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/fenced"
+)
+
+// missedHeartbeats is how long after a fault fenced finds a heartbeat overdue, at the earliest.
+const missedHeartbeats = 2 * fenced.HeartbeatPoll
+
+// seesHeartbeats reports whether the fence daemons of a run notice silence. A scenario file has no knet.
+func (w *world) seesHeartbeats() bool { return w.cfg.Fencing && w.story == nil }
+
+// noticeSilence is called when nodes may have stopped hearing each other. Single heartbeats are not simulated.
+func (w *world) noticeSilence() {
+	for _, h := range w.hosts {
+		if d := h.fenced; d != nil && w.seesHeartbeats() && w.cfg.Conf.FenceDaemon.Events {
+			d.silences++
+			d.reportSilenceIn(w.between(missedHeartbeats, missedHeartbeats+fenced.HeartbeatPoll))
+		}
+	}
+}
+
+// reportSilenceIn reports the members of the ring that this node does not hear, after a time and then again and again.
+func (d *fencedProcess) reportSilenceIn(wait time.Duration) {
+	w, silence := d.h.w, d.silences
+	d.After(wait, func() {
+		_, members := w.sim.Ring(d.h.id)
+		silent := false
+		for _, id := range members {
+			if !w.sim.Hears(d.h.id, id) {
+				silent = true
+				d.Vote(fencing.Vote{Verb: fencing.VoteSilent, Node: id, SilentFor: missedHeartbeats})
+			}
+		}
+		if silent && silence == d.silences {
+			d.reportSilenceIn(fenced.SilenceRepeat)
+		}
+	})
+}
