@@ -151,8 +151,8 @@ func run(w io.Writer, args []string) error {
 	if err != nil {
 		return err
 	}
-	// One z/VM that does what it is told at once, and one that takes its
-	// time, as a real one does.
+	// One z/VM whose guests go off and on at once, and one whose guests take their time. Both need smapid's
+	// default time for a request; SMAPID_INSTANT=1 leaves only the time of the agents themselves.
 	quick, err := startServer(dir, "--logoff-delay", "0s", "--logon-delay", "0s")
 	if err != nil {
 		return err

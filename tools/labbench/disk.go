@@ -62,10 +62,8 @@ func (l *lab) diskLoss(ctx context.Context, name string) error {
 	if name != "disk-master" {
 		victim = other
 	}
-	for _, words := range [][]string{{"-d", "web"}, {"-e", "web", "-m", victim.Name}} {
-		if _, err := victim.command(ctx, append([]string{l.Haobox, "clusvcadm"}, words...)...); err != nil {
-			return err
-		}
+	if err := l.gather(ctx, victim, "web"); err != nil {
+		return err
 	}
 	_, _, survivor, err := l.crash(ctx, name, webURL)
 	if err == nil && survivor == victim {

@@ -180,8 +180,8 @@ func TestWords(t *testing.T) {
 func TestConfigurations_AreXML(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{
-		"cluster.conf": conf(storyServices+manyServices(3), "none", shortToken),
-		"with a disk":  conf(storyServices, "", totem{disk: "/dev/loop0"}),
+		"cluster.conf": conf(storyServices+manyServices(3), "none", shortToken, generous),
+		"with a disk":  conf(storyServices, "", totem{disk: "/dev/loop0"}, fiveFunctions),
 		"cib":          cib("<group id=\"web\">" + ipPrimitive("a", address(0), 10) + nginxPrimitive + "</group>"),
 	} {
 		var any struct {

@@ -7,7 +7,7 @@
 // haobox. It passes no judgement: its exit status says only whether everything
 // could be measured.
 //
-//	labbench [-rounds N] [-only PEERS] [-cases CASES] [-json FILE] [-keep DIR]
+//	labbench [-rounds N] [-only PEERS] [-cases CASES] [-pauses N] [-json FILE] [-keep DIR]
 //
 // The cases:
 //
@@ -17,6 +17,9 @@
 //	crash    the node of the service is cut off and all its processes killed;
 //	         with corosync's default consensus timeout, and again with cman's
 //	logoff   z/VM logs that node off; with a token of 1 s, and again with 10 s
+//	zvm      the logoff with a token of 10 s on three kinds of z/VM: with events,
+//	         with only five functions, and with a directory manager that sleeps
+//	pause    a node stands still for 8 s, again and again; only in the first round
 //	disk     that logoff in the manual's cluster, which has a quorum disk; of the
 //	         disk's master, and of the other node
 //	panic    as crash, but z/VM reports a failure condition; with both tokens
@@ -87,6 +90,7 @@ func main() {
 // options are the command line's, and what the stage needs to know.
 type options struct {
 	Rounds int
+	Pauses int
 	Only   []string
 	Cases  []string
 	// Haobox is our binary, Self this program.
@@ -124,6 +128,7 @@ type file struct {
 func run(ctx context.Context, w io.Writer, args []string) error {
 	fs := flag.NewFlagSet("labbench", flag.ContinueOnError)
 	rounds := fs.Int("rounds", 5, "`rounds`; each measures every case of every peer once")
+	pauses := fs.Int("pauses", 10, "so many `pauses` in the case pause")
 	only := fs.String("only", "", "`peers` to measure, with commas: "+strings.Join(peerNames, ","))
 	cases := fs.String("cases", "", "`cases` to measure, with commas: "+strings.Join(caseNames, ","))
 	out := fs.String("json", "", "write every value to this `file`")
@@ -132,10 +137,11 @@ func run(ctx context.Context, w io.Writer, args []string) error {
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
-	o := options{Rounds: *rounds}
+	o := options{Rounds: *rounds, Pauses: *pauses}
 	var err error
-	if o.Rounds < 1 || fs.NArg() > 0 {
-		return errors.New("usage: labbench [-rounds N] [-only PEERS] [-cases CASES] [-json FILE] [-keep DIR]")
+	if o.Rounds < 1 || o.Pauses < 1 || fs.NArg() > 0 {
+		return errors.New(
+			"usage: labbench [-rounds N] [-only PEERS] [-cases CASES] [-pauses N] [-json FILE] [-keep DIR]")
 	}
 	if o.Only, err = words("only", *only, peerNames); err != nil {
 		return err

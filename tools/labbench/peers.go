@@ -27,7 +27,7 @@ const (
 
 var (
 	peerNames = []string{haobox, pacemaker, keepalived}
-	caseNames = []string{"kill", "move", "address", "crash", "logoff", "disk", "panic", "cpu", "memory"}
+	caseNames = []string{"kill", "move", "address", "crash", "logoff", "zvm", "pause", "disk", "panic", "cpu", "memory"}
 )
 
 // peer is one of those that are compared.
@@ -63,7 +63,11 @@ func address(i int) string { return fmt.Sprintf("10.77.%d.%d", 10+i/200, 1+i%200
 
 // conf is a cluster.conf with the services given, and the fence race given, ""
 // for the default.
-func conf(services, race string, t totem) string {
+func conf(services, race string, t totem, s site) string {
+	declared := ""
+	if s == fiveFunctions {
+		declared = ` all_systems="1"`
+	}
 	if race != "" {
 		race = ` fence_race="` + race + `"`
 	}
@@ -83,13 +87,13 @@ func conf(services, race string, t totem) string {
 %s  </clusternodes>
   <fencedevices>
     <fencedevice name="zvm" agent="fence_zvmip" ipaddr="%s" ipport="%s" disable_ssl="1"
-                 login="CMANAGER" passwd="SECRET"/>
+                 login="CMANAGER" passwd="SECRET"%s/>
   </fencedevices>
   <fence_daemon post_join_delay="60"%s/>
   <rm>
 %s  </rm>
 </cluster>
-`, votes, t.token, t.consensus, nodes, stageAddress, zvmPort, race, services)
+`, votes, t.token, t.consensus, nodes, stageAddress, zvmPort, declared, race, services)
 }
 
 // nginxScript is an init script for nginx. Debian's own sleeps for a second in
@@ -139,7 +143,7 @@ func (l *lab) startHaobox(ctx context.Context, services, race string, count int)
 		return err
 	}
 	for _, n := range l.nodes {
-		if err := n.write("etc/cluster/cluster.conf", conf(services, race, l.totem)); err != nil {
+		if err := n.write("etc/cluster/cluster.conf", conf(services, race, l.totem, l.site)); err != nil {
 			return err
 		}
 		if err := os.WriteFile(filepath.Join(n.Dir, scriptPath), []byte(nginxScript), 0o755); err != nil {
@@ -180,8 +184,16 @@ func (l *lab) haoboxStarted(ctx context.Context, count int) error {
 
 // haobox measures ours.
 func (l *lab) haobox(ctx context.Context) error {
-	if err := l.losses(ctx,
-		func(race string) error { return l.startHaobox(ctx, storyServices, race, 2) }); err != nil {
+	err := l.losses(ctx, func(race string) error {
+		if err := l.startHaobox(ctx, storyServices, race, 2); err != nil {
+			return err
+		}
+		return l.gather(ctx, l.nodes[0], "web", "vip") // The survivor is the side that would wait in a fence race.
+	})
+	if err == nil && l.has("pause") && l.round == 1 {
+		err = l.pauses(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	if l.has("disk") {
@@ -241,22 +253,26 @@ func (l *lab) haobox(ctx context.Context) error {
 // losses measures the losses of a node that need a cluster of their own. start boots
 // one, with the fence race given if the peer has one.
 func (l *lab) losses(ctx context.Context, start func(race string) error) error {
-	defer func() { l.totem = shortToken }()
+	defer func() { l.totem, l.site = shortToken, generous }()
 	for _, c := range []struct {
 		name, race string
 		totem      totem
+		site       site
 	}{
-		{"logoff-1s", "", shortToken},
-		{"logoff-10s", "", longToken},
-		{"disk", "", manualToken}, // without the disk; for haobox see diskLoss
-		{"panic-1s", "", shortToken},
-		{"panic-10s", "", longToken},
-		{"crash-cman", "none", cmanConsensus},
+		{"logoff-1s", "", shortToken, generous},
+		{"logoff-10s", "", longToken, generous},
+		{"zvm-events", "", longToken, generous},
+		{"zvm-five", "", longToken, fiveFunctions},
+		{"zvm-asleep", "", longToken, directoryAsleep},
+		{"disk", "", manualToken, generous}, // without the disk; for haobox see diskLoss
+		{"panic-1s", "", shortToken, generous},
+		{"panic-10s", "", longToken, generous},
+		{"crash-cman", "none", cmanConsensus, generous},
 	} {
 		if !l.has(caseOf(c.name)) || c.name == "disk" && l.peer == haobox {
 			continue
 		}
-		l.totem = c.totem
+		l.totem, l.site = c.totem, c.site
 		if err := start(c.race); err != nil {
 			return err
 		}
@@ -406,7 +422,8 @@ func childTime(stat string) time.Duration {
 	return time.Duration(user+system) * tickTime
 }
 
-// cib is a configuration of Pacemaker with the resources given.
+// cib is a configuration of Pacemaker with the resources given. The fence agent is told to leave the directory
+// alone, and that there is no other system: Pacemaker shall not wait for questions that only our agent would ask.
 func cib(resources string) string {
 	return `<cib crm_feature_set="3.16.0" validate-with="pacemaker-3.8" epoch="5" num_updates="0" admin_epoch="1">
 <configuration>
@@ -421,6 +438,7 @@ func cib(resources string) string {
 		zvmPort + `"/>
 <nvpair id="zvm-user" name="username" value="CMANAGER"/><nvpair id="zvm-pw" name="password" value="SECRET"/>
 <nvpair id="zvm-ssl" name="disable_ssl" value="1"/>
+<nvpair id="zvm-verify" name="verify_plug" value="0"/><nvpair id="zvm-all" name="all_systems" value="1"/>
 <nvpair id="zvm-map" name="pcmk_host_map" value="n1:N1;n2:N2"/>
 <nvpair id="zvm-check" name="pcmk_host_check" value="static-list"/>
 </instance_attributes></primitive>

@@ -95,7 +95,9 @@ var (
 type lab struct {
 	options
 	round int
+	boots int // It counts the clusters, so that each keeps its logs.
 	totem totem
+	site  site
 	peer  string
 	nodes [2]*node
 	vm    *exec.Cmd
@@ -228,8 +230,11 @@ http {
 func corosyncConf(t totem) string {
 	b := &strings.Builder{}
 	fmt.Fprintf(b, "totem {\n  version: 2\n  cluster_name: lab\n  transport: knet\n  crypto_cipher: aes256\n"+
-		"  crypto_hash: sha256\n  key: %s\n  token: %d\n  consensus: %d\n  token_coefficient: 0\n}\nnodelist {\n",
+		"  crypto_hash: sha256\n  key: %s\n  token: %d\n  consensus: %d\n  token_coefficient: 0\n",
 		strings.Repeat("labbench", 16), t.token, t.consensus)
+	// knet's heartbeats are as "haobox corosync-conf" has them.
+	fmt.Fprintf(b, "  interface {\n    linknumber: 0\n    knet_ping_interval: 200\n    knet_ping_timeout: %d\n  }\n"+
+		"}\nnodelist {\n", t.token/2)
 	for i := 1; i <= 2; i++ {
 		fmt.Fprintf(b, "  node {\n    ring0_addr: 10.77.0.%d\n    nodeid: %d\n    name: n%d\n  }\n", i, i, i)
 	}
@@ -289,11 +294,12 @@ func (l *lab) prepare(withCorosync bool) error {
 
 // boot starts the simulated z/VM and the nodes.
 func (l *lab) boot(ctx context.Context) error {
+	l.boots++
 	ready := filepath.Join(stageDir, "zvm")
-	_ = os.Remove(ready)
+	_, _ = os.Remove(ready), os.Remove(zvmAudit)
 	l.vm = exec.Command(l.Haobox, "smapid", "--listen", "tcp:"+stageAddress+":"+zvmPort, "--guests", "N1,N2",
-		"--authorize", "CMANAGER:SECRET", "--quiet", "--control", zvmSocket, "--ready-file", ready, "--on-logoff",
-		l.Self+" "+partOff+" "+stageDir+` "$1"`)
+		l.site.authorize(), "CMANAGER:SECRET", "--quiet", "--control", zvmSocket, "--ready-file", ready,
+		"--audit", zvmAudit, "--on-logoff", l.Self+" "+partOff+" "+stageDir+` "$1"`)
 	l.vm.Stderr = os.Stderr
 	if err := l.vm.Start(); err != nil {
 		return err
@@ -340,9 +346,10 @@ func (l *lab) end() {
 		}
 		n.off()
 		if l.Keep != "" {
-			to := filepath.Join(l.Keep, fmt.Sprintf("%d-%s-%s", l.round, l.peer, n.Name))
+			to := filepath.Join(l.Keep, fmt.Sprintf("%d-%s-%d-%s", l.round, l.peer, l.boots, n.Name))
 			if os.MkdirAll(to, 0o755) == nil {
-				_ = exec.Command("cp", "-r", filepath.Join(n.Dir, "log"), filepath.Join(n.Dir, "ring"), to).Run()
+				_ = exec.Command("cp", "-r", filepath.Join(n.Dir, "log"), filepath.Join(n.Dir, "ring"), zvmAudit,
+					to).Run()
 			}
 		}
 		_ = os.RemoveAll(n.Dir)
@@ -488,20 +495,22 @@ func (l *lab) crash(ctx context.Context, name, url string) (from, ring time.Time
 	if err != nil {
 		return from, ring, nil, err
 	}
-	pause(ctx, settle)
+	pause(ctx, warmUp+rand.N(settle)) // The fault has nothing to do with the heartbeats.
 	n, to, err := l.node(on)
+	if err == nil && l.site == directoryAsleep {
+		err = l.putDirectoryToSleep(ctx)
+	}
 	if err != nil {
 		return from, ring, nil, err
 	}
 	from = time.Now()
-	how := strings.Replace(caseOf(name), "disk", "logoff", 1)
+	how := strings.NewReplacer("disk", "logoff", "zvm", "logoff").Replace(caseOf(name))
 	if how != "logoff" { // there z/VM takes the power
 		n.off()
 	}
 	if how != "crash" {
-		if out, err := exec.CommandContext(ctx, l.Haobox, "smapid", "ctl", "--control", zvmSocket, how, n.Name).
-			CombinedOutput(); err != nil {
-			return from, ring, to, fmt.Errorf("smapid ctl %s: %w: %s", how, err, out)
+		if err := l.zvm(ctx, how, n.Name); err != nil {
+			return from, ring, to, err
 		}
 	}
 	if _, err := c.served(ctx, from, to.Name, true); err != nil {

@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -33,6 +34,7 @@ type lab struct {
 	ctx               context.Context
 	script, name, dir string
 	build, network    string
+	env               []string      // is for every program
 	slack             time.Duration // a factor
 	commands          io.Writer     // gets each command that changes something or fails, with its output
 	writer            *exec.Cmd     // the client of a database, or nil
@@ -44,7 +46,7 @@ func (l *lab) run(ctx context.Context, limit time.Duration, env []string, argv .
 	defer cancel()
 	var out, complaint bytes.Buffer
 	c := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	c.Env = append(append(os.Environ(), "LAB_NAME="+l.name, "LAB_BUILD="+l.build), env...)
+	c.Env = slices.Concat(os.Environ(), []string{"LAB_NAME=" + l.name, "LAB_BUILD=" + l.build}, l.env, env)
 	c.Stdout, c.Stderr, c.WaitDelay = &out, &complaint, time.Second
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }

@@ -30,6 +30,8 @@ type options struct {
 	keep, out          string
 	only, with         []string
 	oracle             bool
+	// noEvents gives the fence user only the five functions that existing sites grant.
+	noEvents bool
 	// limit is the time for a cluster to become well, with LAB_SLACK.
 	limit time.Duration
 	// replay has the rounds of the command line.
@@ -54,6 +56,8 @@ func parseOptions(args []string) (o options, err error) {
 	f.Func("only", "draw only these `actions`", list(&o.only))
 	f.Func("with", "also draw these optional `actions`", list(&o.with))
 	f.BoolVar(&o.oracle, "oracle", true, "crash nodes of which haobox status says that they can be lost")
+	f.BoolVar(&o.noEvents, "no-events", false,
+		"z/VM grants only the five functions of a fence agent, and is declared as the only system")
 	f.DurationVar(&o.limit, "limit", 2*time.Minute,
 		"the `time` in which a cluster must be well again, before LAB_SLACK")
 	f.Usage = func() {
@@ -148,6 +152,9 @@ func run(o options) (stops int, err error) {
 	model := lab{
 		ctx: ctx, name: "nemesis", network: cmp.Or(os.Getenv("LAB_NET"), "10.77.0"), slack: slack(),
 		build: os.Getenv("LAB_BUILD"),
+	}
+	if o.noEvents {
+		model.env = []string{"LAB_FIVE_FUNCTIONS=1"}
 	}
 	if model.script, err = filepath.Abs("tools/lab/lab"); err != nil {
 		return 0, err
