@@ -29,6 +29,7 @@ func common() []applet.Entry {
 		{Applet: &ccstools.Tool, Links: []string{"sbin/ccs_tool"}},
 		{Applet: &fencetools.IBMZ, Links: []string{"sbin/fence_ibmz"}},
 		{Applet: &fencetools.IBMZHost, Links: []string{"sbin/fence_ibmz_host"}},
+		{Applet: &fencetools.Libvirt, Links: []string{"sbin/fence_libvirt"}},
 		{Applet: zvmAgent("fence_zvm", "fence z/VM guests through SMAPI over IUCV", zvm.IUCV),
 			Links: []string{"sbin/fence_zvm"}},
 		{Applet: zvmAgent("fence_zvmip", "fence z/VM guests through SMAPI over TCP/IP", zvm.IP),

@@ -19,10 +19,11 @@ package hypervisor
 import (
 	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/hypervisor/hmc"
+	"github.com/haobox/haobox/internal/hypervisor/libvirt"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 )
 
 // Drivers returns the drivers of all kinds of hypervisor.
 func Drivers() guestwatch.Set {
-	return guestwatch.Set{zvm.Driver{}, hmc.Driver{}}
+	return guestwatch.Set{zvm.Driver{}, hmc.Driver{}, libvirt.Driver{}}
 }

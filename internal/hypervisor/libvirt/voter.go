@@ -1,5 +1,3 @@
-// Package libvirt tells fenced what libvirt knows of KVM guests, so that a failover need not wait for the token
-// timeout. fenced checks each report before it acts.
 package libvirt
 
 import (
@@ -18,10 +16,10 @@ import (
 
 // Follow reads the output of "virsh event" from env.Stdin, and reports each guest that fails or stops to this node's
 // fenced. It calls undelivered for a report that fenced did not take, and goes on: it outlives a restart of fenced.
-// It returns nil when ctx ends, and an error when the input ends.
+// It returns nil when ctx ends, and an error when the input ends. It serves guests that another agent fences.
 func Follow(ctx context.Context, env platform.Env, undelivered func(error)) error {
 	report := func(q api.VoteRequest) {
-		q.Voter = "libvirt"
+		q.Voter = voterName
 		err := api.NewClient(env.FS).Vote(ctx, q)
 		if e, is := errors.AsType[*unixhttp.Error](err); is && e.Status == http.StatusNotFound && q.Name != "" {
 			return // The host has other guests, too.

@@ -1,0 +1,26 @@
+package fencetools
+
+import (
+	"context"
+
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/hypervisor/libvirt"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/version"
+	"github.com/haobox/haobox/platform"
+)
+
+// Libvirt is the fence agent for KVM guests.
+var Libvirt = applet.Applet{Name: libvirt.AgentName, Section: 8, Class: applet.Agent, Run: runLibvirt,
+	Summary: "fence KVM guests through libvirt"}
+
+// runLibvirt runs the agent. Without arguments, it reads its options from standard input.
+func runLibvirt(ctx context.Context, env platform.Env, args []string) error {
+	a := libvirt.Agent{Version: version.String()}
+	run := func(line *agentproto.CommandLine) error { return exit.With(a.Run(ctx, env, line)) }
+	if len(args) == 1 {
+		return run(nil)
+	}
+	return parseAgentLine(ctx, env, libvirt.Options(), args, run)
+}

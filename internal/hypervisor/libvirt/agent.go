@@ -1,0 +1,185 @@
+// Package libvirt fences KVM guests through libvirt, and tells fenced what happens to them.
+//
+//	agent.go    fence_libvirt: reads the options and prints the result
+//	host.go     reads a URI
+//	dial.go     reaches the daemon through its socket, TCP or TLS; ssh.go through ssh
+//	conn.go     makes calls, each within a limit
+//	verdict.go  decides what the answers of the hosts prove
+//	power.go    switches a guest off and on
+//	watcher.go  follows the events of the hosts for fenced; reports.go decides what they mean
+//	voter.go    passes on the output of "virsh event", for guests that another agent fences
+//
+// Sources: libvirt's manuals, and runs of libvirtd. docs/adr/0124 has the decisions.
+package libvirt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	rpc "github.com/digitalocean/go-libvirt"
+
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/platform"
+)
+
+// Agent is one run of fence_libvirt.
+type Agent struct {
+	// Version is what the action version prints.
+	Version string
+}
+
+// Run runs the agent with the options of line or, if line is nil, with those on standard input. It writes all
+// texts, and returns the exit status.
+func (a Agent) Run(ctx context.Context, env platform.Env, line *agentproto.CommandLine) int {
+	frame := agentproto.Frame{Description: description(), Version: a.Version}
+	return frame.Run(env, line, func(action string, v *agentproto.Values, log *agentproto.Log) int {
+		hosts, err := Hosts(v)
+		switch {
+		case err != nil:
+			return log.Usage(err)
+		case agentproto.NeedsPlug(action) && v.Text("plug") == "":
+			return log.Usage(usagef("You have to enter plug number or machine identification"))
+		case action == agentproto.ValidateAll:
+			return agentproto.ExitOK
+		}
+		r := request{env: env, log: log, values: v, action: action}
+		status, err := r.execute(ctx, hosts)
+		if err != nil {
+			what := strings.TrimSuffix(action+" of "+v.Text("plug"), " of ")
+			f, _ := errors.AsType[failure](err)
+			log.Fail(f.fault.String(), what+": "+err.Error())
+			return agentproto.ExitFailed
+		}
+		return status
+	})
+}
+
+// request is what a run was asked for.
+type request struct {
+	env    platform.Env
+	log    *agentproto.Log
+	values *agentproto.Values
+	action string
+}
+
+// execute does what was asked for, prints the result, and returns the exit status.
+func (r request) execute(ctx context.Context, hosts []Host) (int, error) {
+	if r.action == agentproto.Off || r.action == agentproto.Reboot {
+		err := r.env.Clock.Sleep(ctx, r.values.Duration("delay"))
+		if err != nil {
+			return 0, errors.New("interrupted during the delay; nothing was done")
+		}
+	}
+	conns, err := Connect(ctx, r.env, hosts)
+	if err != nil {
+		return 0, err
+	}
+	defer CloseAll(conns)
+	if !agentproto.NeedsPlug(r.action) {
+		return r.list(ctx, conns)
+	}
+	on, changed, err := r.act(ctx, r.guest(conns, r.values.Text("plug")))
+	if err != nil {
+		return 0, err
+	}
+	text, status := agentproto.Result(r.action, on, !changed)
+	if r.action != agentproto.Status {
+		r.log.Success(text, "guest", r.values.Text("plug"))
+	}
+	_, _ = io.WriteString(r.env.Stdout, text+"\n") // The result does not depend on a reader.
+	return status, nil
+}
+
+func (r request) guest(conns []*Conn, plug string) *guest {
+	g := &guest{
+		plug: plug, clock: r.env.Clock, log: r.log,
+		missingAsOff: r.values.Bool("missing_as_off") && r.values.Text("verify_plug") == "",
+	}
+	for _, c := range conns {
+		g.hosts = append(g.hosts, c)
+	}
+	return g
+}
+
+// act does status, on, off or reboot. on is the answer of status.
+func (r request) act(ctx context.Context, g *guest) (on, changed bool, err error) {
+	if r.action == agentproto.Status {
+		on, err = g.isOn(ctx)
+		return on, false, err
+	}
+	if r.action != agentproto.On {
+		offCtx, cancel := within(ctx, limit(r.values, "power_timeout"))
+		defer cancel()
+		changed, err = g.switchOff(offCtx)
+		if err != nil || r.action == agentproto.Off {
+			return false, changed, err
+		}
+	}
+	onCtx, cancel := within(ctx, limit(r.values, "power_timeout"))
+	defer cancel()
+	changed, err = g.switchOn(onCtx, r.action == agentproto.On || !r.values.Bool("skip_wait_on"))
+	if err != nil && r.action == agentproto.Reboot { // It was off, so the reboot has fenced.
+		r.log.Warn(agentproto.WaitingOn.String() + ": " + err.Error())
+		err = nil
+	}
+	return false, changed, err
+}
+
+// list does monitor, list and list-status. A line has the guest's name, its UUID as an alias, and the state.
+func (r request) list(ctx context.Context, conns []*Conn) (int, error) {
+	lists, err := each(conns, func(c *Conn) ([]rpc.Domain, error) {
+		return Ask(ctx, c, func(l *rpc.Libvirt) ([]rpc.Domain, error) {
+			domains, _, err := l.ConnectListAllDomains(1, 0)
+			return domains, err
+		})
+	})
+	if err != nil || r.action == agentproto.Monitor {
+		return agentproto.ExitOK, err
+	}
+	names := map[string]string{}
+	for _, d := range slices.Concat(lists...) {
+		names[formatUUID(d.UUID)] = d.Name
+	}
+	var lines []string
+	for _, id := range slices.Sorted(maps.Keys(names)) {
+		fields := []string{names[id], id}
+		if r.action == agentproto.ListStatus {
+			v, err := r.guest(conns, id).survey(ctx)
+			if err != nil {
+				return 0, err
+			}
+			fields = append(fields, statusWord(v))
+		}
+		lines = append(lines, strings.Join(fields, r.values.Text("separator"))+"\n")
+	}
+	slices.Sort(lines)
+	return agentproto.Print(r.env, strings.Join(lines, "")), nil
+}
+
+func statusWord(v survey) string {
+	on, err := v.isOn(false)
+	switch {
+	case err != nil:
+		return "UNKNOWN"
+	case on:
+		return "ON"
+	}
+	return "OFF"
+}
+
+// failure is an error with one of the texts that scripts look for.
+type failure struct {
+	fault agentproto.Fault
+	error
+}
+
+func (f failure) Unwrap() error { return f.error }
+
+func failf(fault agentproto.Fault, format string, args ...any) error {
+	return failure{fault, fmt.Errorf(format, args...)}
+}

@@ -1,0 +1,314 @@
+package libvirt
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	rpc "github.com/digitalocean/go-libvirt"
+	"github.com/digitalocean/go-libvirt/socket/dialers"
+
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// minPacket and maxPacket bound the length of a message, in bytes. Source: libvirt.org/kbase/internals/rpc.html.
+	minPacket = 28
+	maxPacket = 32<<20 + 4
+	// jobLimit bounds the question for a guest's job, which waits behind any other call to a QEMU that hangs. Ours.
+	jobLimit = time.Second
+)
+
+// errNoAnswer means that a wait for libvirt has reached its limit.
+var errNoAnswer = errors.New("no answer")
+
+// Conn is a connection to the libvirt of one host. Any goroutine may use it.
+type Conn struct {
+	Host
+	client *rpc.Libvirt
+	stream *packets
+}
+
+// Connect logs in at the host. ctx bounds only the login. The error names the host.
+func (h Host) Connect(ctx context.Context, env platform.Env) (*Conn, error) {
+	ctx, cancel := within(ctx, h.loginLimit)
+	defer cancel()
+	fail := func(err error) (*Conn, error) {
+		if ctx.Err() != nil {
+			err = context.Cause(ctx)
+		}
+		return nil, failf(agentproto.LoginDenied, "connect to %s: %w", h.URI, err)
+	}
+	stream, err := h.dial(ctx, env)
+	if err != nil {
+		return fail(err)
+	}
+	c := &Conn{Host: h, stream: &packets{Conn: stream, in: bufio.NewReader(stream), ended: make(chan struct{})}}
+	c.client = rpc.NewWithDialer(dialers.NewAlreadyConnected(c.stream))
+	_, err = await(ctx, c, func(l *rpc.Libvirt) (any, error) { return nil, l.ConnectToURI(rpc.ConnectURI(h.name)) })
+	if err != nil {
+		c.Close()
+		if hasCode(err, rpc.ErrAuthFailed, rpc.ErrAuthUnavailable) || strings.Contains(err.Error(), "authentication") {
+			err = fmt.Errorf("%w; the user must be in the group libvirt, and SASL is not supported", err)
+		}
+		return fail(err)
+	}
+	return c, nil
+}
+
+// Close ends the connection, and with it all calls. It does not wait for the daemon.
+func (c *Conn) Close() { c.stream.Close() }
+
+// Ask calls f, which asks libvirt a question, within the limit for that. The error names the host.
+func Ask[T any](ctx context.Context, c *Conn, f func(*rpc.Libvirt) (T, error)) (T, error) {
+	ctx, cancel := within(ctx, c.answerLimit)
+	defer cancel()
+	value, err := await(ctx, c, f)
+	if err != nil {
+		err = fmt.Errorf("ask %s: %w", c.URI, err)
+	}
+	return value, err
+}
+
+// within returns a context that ends after limit, with errNoAnswer as its cause.
+func within(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, limit, failf(agentproto.TimedOut, "%w in %v", errNoAnswer, limit))
+}
+
+// await calls f, and returns when that does or when ctx ends. The library has no limits of its own, so a call that
+// was given up goes on until the connection is closed.
+func await[T any](ctx context.Context, c *Conn, f func(*rpc.Libvirt) (T, error)) (value T, err error) {
+	if ctx.Err() != nil {
+		return value, context.Cause(ctx)
+	}
+	var result T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		result, err = f(c.client)
+		done <- err
+	}()
+	select {
+	case <-ctx.Done():
+		return value, context.Cause(ctx)
+	case err = <-done:
+	}
+	if _, said := errors.AsType[rpc.Error](err); err != nil && !said && c.stream.lost() != nil {
+		err = c.stream.lost()
+	}
+	if hasCode(err, rpc.ErrOperationDenied, rpc.ErrAccessDenied) {
+		err = failure{agentproto.PrivilegesMissing, err}
+	}
+	return result, err
+}
+
+// hasCode reports whether libvirt has answered with one of these errors.
+func hasCode(err error, codes ...rpc.ErrorNumber) bool {
+	said, is := errors.AsType[rpc.Error](err)
+	for _, code := range codes {
+		if is && said.Code == uint32(code) {
+			return true
+		}
+	}
+	return false
+}
+
+// packets passes the daemon's messages on to the library, which trusts their lengths, and takes some errors of a
+// connection for passing. Here, the first fault ends the stream.
+type packets struct {
+	net.Conn
+	in   *bufio.Reader
+	left int // So many bytes of the present message are unread.
+
+	once  sync.Once
+	ended chan struct{}
+	why   error // It is set before ended is closed.
+}
+
+func (p *packets) Read(b []byte) (n int, err error) {
+	if p.lost() != nil {
+		return 0, io.EOF
+	}
+	if p.left == 0 {
+		p.left, err = p.nextLength()
+	}
+	if err == nil {
+		n, err = p.in.Read(b[:min(len(b), p.left)])
+		p.left -= n
+	}
+	if err != nil {
+		p.once.Do(func() {
+			p.why = failf(agentproto.ConnectionLost, "the connection has ended: %w", err)
+			close(p.ended)
+		})
+		return n, io.EOF
+	}
+	return n, nil
+}
+
+func (p *packets) nextLength() (int, error) {
+	head, err := p.in.Peek(4)
+	if err != nil {
+		return 0, err
+	}
+	length := binary.BigEndian.Uint32(head)
+	if length < minPacket || length > maxPacket {
+		return 0, errors.New("what answers there is not libvirt")
+	}
+	return int(length), nil
+}
+
+// lost returns why the stream has ended, or nil.
+func (p *packets) lost() error {
+	select {
+	case <-p.ended:
+		return p.why
+	default:
+		return nil
+	}
+}
+
+// parseUUID reads a UUID with or without hyphens.
+func parseUUID(text string) (id rpc.UUID, ok bool) {
+	raw, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
+	if err != nil || len(raw) != len(id) {
+		return id, false
+	}
+	return rpc.UUID(raw), true
+}
+
+// formatUUID writes a UUID as libvirt does.
+func formatUUID(id rpc.UUID) string {
+	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+}
+
+// Lookup finds a guest by its UUID or its name. Unlike virsh, it never takes a number for the ID of a running guest.
+func Lookup(l *rpc.Libvirt, plug string) (rpc.Domain, error) {
+	if id, ok := parseUUID(plug); ok {
+		domain, err := l.DomainLookupByUUID(id)
+		if !rpc.IsNotFound(err) {
+			return domain, err
+		}
+	}
+	return l.DomainLookupByName(plug)
+}
+
+// look implements [hypervisor]. It makes two calls for a guest that runs, and three for one that does not.
+func (c *Conn) look(ctx context.Context, plug string) (sighting, error) {
+	return Ask(ctx, c, func(l *rpc.Libvirt) (sighting, error) {
+		s := sighting{host: c.URI, known: true}
+		var state, image int32
+		var err error
+		s.domain, err = Lookup(l, plug)
+		if err == nil {
+			state, s.reason, err = l.DomainGetState(s.domain, 0)
+			s.state = rpc.DomainState(state)
+		}
+		if err == nil && s.state == rpc.DomainShutoff {
+			image, err = l.DomainHasManagedSaveImage(s.domain, 0)
+			s.image = image != 0
+		}
+		if rpc.IsNotFound(err) {
+			return sighting{host: c.URI}, nil
+		}
+		return s, err
+	})
+}
+
+// isLeaving implements [hypervisor].
+func (c *Conn) isLeaving(ctx context.Context, domain rpc.Domain) (bool, error) {
+	leaving, err := Ask(ctx, c, func(l *rpc.Libvirt) (bool, error) {
+		_, stats, err := l.DomainGetJobStats(domain, 0)
+		for _, p := range stats {
+			if p.Field == rpc.DomainJobOperationStr {
+				return p.Value.I == any(int32(rpc.DomainJobOperationStrMigrationOut)), nil
+			}
+		}
+		return false, err
+	})
+	if isOvertaken(err) {
+		return false, nil
+	}
+	return leaving, err
+}
+
+// isOvertaken reports whether a call has failed because the guest's state has changed since the last look.
+func isOvertaken(err error) bool { return hasCode(err, rpc.ErrOperationInvalid, rpc.ErrNoDomain) }
+
+// order calls f, which changes a guest. Only ctx bounds it.
+func (c *Conn) order(ctx context.Context, what string, f func(*rpc.Libvirt) error) error {
+	_, err := await(ctx, c, func(l *rpc.Libvirt) (any, error) { return nil, f(l) })
+	if err != nil {
+		return fmt.Errorf("%s at %s: %w", what, c.URI, err)
+	}
+	return nil
+}
+
+// abortJob implements [hypervisor].
+func (c *Conn) abortJob(ctx context.Context, domain rpc.Domain) error {
+	return c.order(ctx, "abort the migration", func(l *rpc.Libvirt) error { return l.DomainAbortJob(domain) })
+}
+
+// destroy implements [hypervisor].
+func (c *Conn) destroy(ctx context.Context, domain rpc.Domain) error {
+	return c.order(ctx, "destroy it", func(l *rpc.Libvirt) error { return l.DomainDestroy(domain) })
+}
+
+// start implements [hypervisor].
+func (c *Conn) start(ctx context.Context, domain rpc.Domain, paused bool) error {
+	flags := rpc.DomainStartForceBoot
+	if paused {
+		flags |= rpc.DomainStartPaused | rpc.DomainStartAutodestroy
+	}
+	return c.order(ctx, "start it", func(l *rpc.Libvirt) error {
+		_, err := l.DomainCreateWithFlags(domain, uint32(flags))
+		return err
+	})
+}
+
+// Connect logs in at all hosts at the same time. If one fails, it returns that error and no connections.
+func Connect(ctx context.Context, env platform.Env, hosts []Host) ([]*Conn, error) {
+	conns, err := each(hosts, func(h Host) (*Conn, error) { return h.Connect(ctx, env) })
+	if err == nil {
+		return conns, nil
+	}
+	CloseAll(conns)
+	if len(hosts) > 1 {
+		err = fmt.Errorf("%w; the guest could be there, so every host in uri must answer", err)
+	}
+	return nil, err
+}
+
+// CloseAll closes the connections that are not nil.
+func CloseAll(conns []*Conn) {
+	for _, c := range conns {
+		if c != nil {
+			c.Close()
+		}
+	}
+}
+
+// each calls f for all items at the same time. It returns all results, and the first error in the order of items.
+func each[T, R any](items []T, f func(T) (R, error)) ([]R, error) {
+	results, errs := make([]R, len(items)), make([]error, len(items))
+	var calls sync.WaitGroup
+	for i, item := range items {
+		calls.Go(func() { results[i], errs[i] = f(item) })
+	}
+	calls.Wait()
+	for _, err := range errs {
+		if err != nil {
+			return results, err
+		}
+	}
+	return results, nil
+}

@@ -1,0 +1,86 @@
+package libvirt
+
+// The client library has dialers too. Theirs have no limit for the handshake, never close the connection of ssh, and
+// refuse a host of which known_hosts has only some keys.
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"path"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// dial returns a stream to the daemon. ctx bounds only the dialing.
+func (h Host) dial(ctx context.Context, env platform.Env) (conn net.Conn, err error) {
+	var dialer net.Dialer
+	if h.transport == "unix" {
+		for _, socket := range h.sockets() {
+			conn, err = dialer.DialContext(ctx, "unix", socket)
+			if err == nil {
+				break
+			}
+		}
+		return conn, err
+	}
+	tcp, err := dialer.DialContext(ctx, "tcp", h.address)
+	if err != nil {
+		return nil, err
+	}
+	defer context.AfterFunc(ctx, func() { tcp.Close() })()
+	switch h.transport {
+	case "ssh":
+		conn, err = h.overSSH(env, tcp)
+	case "tls":
+		conn, err = h.overTLS(ctx, env.FS, tcp)
+	default:
+		conn = tcp
+	}
+	if err != nil {
+		tcp.Close()
+	}
+	return conn, err
+}
+
+// overTLS logs in with the certificates that virsh uses. Source: libvirt.org/kbase/tlscerts.html.
+func (h Host) overTLS(ctx context.Context, fs platform.FS, tcp net.Conn) (net.Conn, error) {
+	var pem [3][]byte
+	for i, name := range []string{
+		"/etc/pki/CA/cacert.pem", "/etc/pki/libvirt/clientcert.pem", "/etc/pki/libvirt/private/clientkey.pem",
+	} {
+		if h.pkiPath != "" {
+			name = path.Join(h.pkiPath, path.Base(name))
+		}
+		text, err := fs.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		pem[i] = text
+	}
+	authorities := x509.NewCertPool()
+	if !authorities.AppendCertsFromPEM(pem[0]) {
+		return nil, errors.New("cacert.pem has no certificate")
+	}
+	own, err := tls.X509KeyPair(pem[1], pem[2])
+	if err != nil {
+		return nil, fmt.Errorf("read clientcert.pem and clientkey.pem: %w", err)
+	}
+	server, _, _ := net.SplitHostPort(h.address) // parseURI has joined it.
+	conn := tls.Client(tcp, &tls.Config{
+		ServerName: server, RootCAs: authorities, Certificates: []tls.Certificate{own}, MinVersion: tls.VersionTLS12,
+	})
+	if err := conn.HandshakeContext(ctx); err != nil {
+		return nil, err
+	}
+	// The daemon sends the byte 1 if it accepts the client.
+	var accepted [1]byte
+	if _, err := io.ReadFull(conn, accepted[:]); err != nil || accepted[0] != 1 {
+		return nil, errors.New("libvirt does not accept clientcert.pem; its log says why")
+	}
+	return conn, nil
+}

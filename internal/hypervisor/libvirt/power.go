@@ -1,0 +1,198 @@
+package libvirt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	rpc "github.com/digitalocean/go-libvirt"
+
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// lookPause is the pause between two looks at a guest whose state is about to change. Ours.
+	lookPause = 50 * time.Millisecond
+	// maxSurveys is how often the hosts are asked until they say the same twice. Ours.
+	maxSurveys = 5
+)
+
+// hypervisor is one host, as far as fencing needs it. [Conn] is the real one.
+type hypervisor interface {
+	// look returns what the host says about a guest.
+	look(ctx context.Context, plug string) (sighting, error)
+	// isLeaving reports whether the host is sending the guest to another one.
+	isLeaving(ctx context.Context, domain rpc.Domain) (bool, error)
+	// abortJob asks the host to stop that.
+	abortJob(ctx context.Context, domain rpc.Domain) error
+	// destroy returns when QEMU has ended.
+	destroy(ctx context.Context, domain rpc.Domain) error
+	// start boots the guest, and discards a managed save image. A paused one ends with the connection.
+	start(ctx context.Context, domain rpc.Domain, paused bool) error
+}
+
+// guest is one guest on all its hosts, during one run of the agent.
+type guest struct {
+	plug         string
+	hosts        []hypervisor
+	missingAsOff bool
+	clock        platform.Clock
+	log          *agentproto.Log
+
+	// destroyed says that this run has ended the guest. A transient guest leaves no other trace of that.
+	destroyed bool
+	// home is the URI of the host that the guest was last on, or "" before switchOff.
+	home string
+}
+
+// survey asks all hosts. A guest can migrate from a host that is asked later to one that was asked earlier. So if
+// none of several hosts has it, they are asked until they say the same twice.
+func (g *guest) survey(ctx context.Context) (survey, error) {
+	var before survey
+	for range maxSurveys {
+		seen, err := each(g.hosts, func(h hypervisor) (sighting, error) { return h.look(ctx, g.plug) })
+		if err != nil {
+			return nil, err
+		}
+		v := survey(seen)
+		for _, s := range v {
+			g.log.Debug(fmt.Sprintf("%s: known %t, state %d, reason %d, managed save image %t",
+				s.host, s.known, s.state, s.reason, s.image))
+		}
+		if len(v) == 1 || v.condition() == active || slices.Equal(v, before) {
+			return v, v.checkIdentity()
+		}
+		before = v
+	}
+	return nil, failf(agentproto.StatusUnknown, "the answers of its hosts keep changing; try again")
+}
+
+// isOn is the action status.
+func (g *guest) isOn(ctx context.Context) (bool, error) {
+	v, err := g.survey(ctx)
+	if err != nil {
+		return false, err
+	}
+	return v.isOn(g.missingAsOff)
+}
+
+// switchOff returns no error only after a survey has shown that the guest is off. changed says that it was on.
+func (g *guest) switchOff(ctx context.Context) (changed bool, err error) {
+	for {
+		v, err := g.survey(ctx)
+		if err != nil {
+			return changed, err
+		}
+		c := v.condition()
+		if c == active || g.home == "" {
+			g.home = v[v.decisive()].host
+		}
+		switch {
+		case c == active:
+			changed, err = true, g.destroy(ctx, v)
+		case c == saved:
+			changed, err = true, g.probe(ctx, v)
+		case g.destroyed:
+			return changed, nil
+		case c == unexplained:
+			err = g.probe(ctx, v)
+		default:
+			_, err = v.isOn(g.missingAsOff)
+			return changed, err
+		}
+		if err == nil {
+			continue
+		}
+		passing := isOvertaken(err) || errors.Is(err, errMigrating)
+		if !passing || g.clock.Sleep(ctx, lookPause) != nil {
+			return changed, err
+		}
+	}
+}
+
+// errMigrating means that the guest must not be destroyed yet.
+var errMigrating = errors.New("it is migrating, and no other host in uri has it; name all its hosts in uri")
+
+// destroy ends the guest wherever it is active. If only one end of a migration is in sight, the guest could survive
+// at the other one, so the migration must end first.
+func (g *guest) destroy(ctx context.Context, v survey) error {
+	hosts := v.where(active)
+	if len(hosts) == 1 {
+		h, s := g.hosts[hosts[0]], v[hosts[0]]
+		brief, cancel := within(ctx, jobLimit)
+		defer cancel()
+		leaving, err := h.isLeaving(brief, s.domain)
+		if err != nil { // QEMU hangs. A migration that still ends would pause the guest first, so look again.
+			g.log.Debug(err.Error())
+			s, err = h.look(ctx, g.plug)
+		}
+		if err != nil {
+			return err
+		}
+		if leaving {
+			g.log.Debug(fmt.Sprint("abort of the migration: ", h.abortJob(ctx, s.domain)))
+		}
+		if leaving || s.inTransit() {
+			return failure{agentproto.WaitingOff, errMigrating}
+		}
+	}
+	errs, _ := each(hosts, func(i int) (error, error) { return g.hosts[i].destroy(ctx, v[i].domain), nil })
+	g.destroyed = g.destroyed || slices.Contains(errs, nil)
+	return cmp.Or(errs...)
+}
+
+// probe starts the guest paused and destroys it, so that libvirt sees it end. No instruction of the guest runs. The
+// start discards a managed save image, and fails if a QEMU that libvirt has forgotten still holds the guest's files.
+func (g *guest) probe(ctx context.Context, v survey) error {
+	for _, i := range v.where(v.condition()) {
+		err := g.hosts[i].start(ctx, v[i].domain, true)
+		if err != nil {
+			return failf(agentproto.StatusUnknown, "libvirt has not seen it end, and a paused start does not show "+
+				"that it has: %w; look for its QEMU on that host", err)
+		}
+		if err := g.hosts[i].destroy(ctx, v[i].domain); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// switchOn boots the guest. changed says that it was not active. Without wait, it returns when the start has begun.
+func (g *guest) switchOn(ctx context.Context, wait bool) (changed bool, err error) {
+	v, err := g.survey(ctx)
+	if err != nil || v.condition() == active {
+		return false, err
+	}
+	switch c := v.condition(); {
+	case c == missing && g.destroyed:
+		return false, errors.New("it was transient, so libvirt has forgotten it; start it with virsh create")
+	case c == missing, c == migrated && !g.destroyed:
+		_, err = v.isOn(false)
+		return false, err
+	}
+	i := slices.IndexFunc(v, func(s sighting) bool { return s.known && s.host == g.home })
+	if i < 0 {
+		i = v.decisive()
+	}
+	started := make(chan error, 1)
+	go func() { started <- g.hosts[i].start(ctx, v[i].domain, false) }()
+	for !wait && len(started) == 0 && g.clock.Sleep(ctx, lookPause) == nil {
+		if g.isActive(ctx, i) {
+			return true, nil
+		}
+	}
+	err = <-started
+	if isOvertaken(err) && g.isActive(ctx, i) { // Somebody else was faster.
+		return false, nil
+	}
+	return true, err
+}
+
+func (g *guest) isActive(ctx context.Context, host int) bool {
+	s, err := g.hosts[host].look(ctx, g.plug)
+	return err == nil && s.condition() == active
+}

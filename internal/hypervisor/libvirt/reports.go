@@ -1,0 +1,99 @@
+package libvirt
+
+import (
+	"slices"
+	"time"
+
+	rpc "github.com/digitalocean/go-libvirt"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/fencing"
+)
+
+const (
+	// voterName is the name under which libvirt's reports appear in the log and in the history.
+	voterName = "libvirt"
+	// renewEvery is how often a migration is reported again, and movingLease how long one report counts. Ours: the
+	// lease outlasts the pause of a guest that reports its own migration.
+	renewEvery  = 10 * time.Second
+	movingLease = 3 * renewEvery
+)
+
+// presence is what a host last said about a guest.
+type presence int
+
+const (
+	// absent means that the host has no QEMU of the guest, or does not answer.
+	absent presence = iota
+	// present means that it has one.
+	present
+	// moving means that it has one end of a migration.
+	moving
+)
+
+// tracker turns what the hosts say about one node's guest into reports for fenced. It does no I/O.
+type tracker struct {
+	node cluster.NodeID
+	plug string
+	// at has an entry for each host.
+	at []presence
+	// reportedAt is when a migration was last reported. It is zero after the arrival.
+	reportedAt time.Time
+}
+
+// matches reports whether a domain is this guest.
+func (t *tracker) matches(d rpc.Domain) bool {
+	id, isUUID := parseUUID(t.plug)
+	return d.Name == t.plug || isUUID && d.UUID == id
+}
+
+func (t *tracker) vote(verb api.VoteVerb, event string) fencing.Vote {
+	return fencing.Vote{Verb: verb, Node: t.node, Voter: voterName, Event: event}
+}
+
+// saw takes what a host says now.
+func (t *tracker) saw(now time.Time, host int, p presence) []fencing.Vote {
+	t.at[host] = p
+	isMoving, reported := slices.Contains(t.at, moving), !t.reportedAt.IsZero()
+	switch {
+	case isMoving && (!reported || now.Sub(t.reportedAt) >= renewEvery):
+		t.reportedAt = now
+		v := t.vote(api.VoteMoving, "migration of guest "+t.plug)
+		v.Lease = movingLease
+		return []fencing.Vote{v}
+	case !isMoving && reported:
+		t.reportedAt = time.Time{}
+		return []fencing.Vote{t.vote(api.VoteArrived, "end of the migration of guest "+t.plug)}
+	}
+	return nil
+}
+
+// lost takes the end of the connection to a host. That is no arrival: the lease runs out by itself.
+func (t *tracker) lost(host int) { t.at[host] = absent }
+
+// endings describes the ways in which a guest stops for good. One that migrates or is saved stops too, but lives on.
+var endings = map[rpc.DomainEventStoppedDetailType]string{
+	rpc.DomainEventStoppedShutdown:  "has shut down",
+	rpc.DomainEventStoppedDestroyed: "was destroyed",
+	rpc.DomainEventStoppedCrashed:   "has crashed",
+	rpc.DomainEventStoppedFailed:    "has lost its QEMU",
+}
+
+// heard takes an event of a host.
+func (t *tracker) heard(now time.Time, host int, e rpc.DomainEventLifecycleMsg) []fencing.Vote {
+	switch kind := rpc.DomainEventType(e.Event); {
+	case kind == rpc.DomainEventStopped:
+		votes := t.saw(now, host, absent)
+		how, isEnd := endings[rpc.DomainEventStoppedDetailType(e.Detail)]
+		// The target of a migration that fails reports the end of its QEMU, while the guest runs on at the source.
+		if isEnd && slices.Max(t.at) == absent {
+			votes = append(votes, t.vote(api.VoteOff, "guest "+t.plug+" "+how))
+		}
+		return votes
+	// A guest that has loaded a crash kernel may finish its dump.
+	case kind == rpc.DomainEventCrashed && e.Detail == int32(rpc.DomainEventCrashedPanicked):
+		return []fencing.Vote{t.vote(api.VoteFailed, "kernel panic of guest "+t.plug)}
+	}
+	return nil
+}

@@ -1,0 +1,178 @@
+package libvirt
+
+import (
+	"cmp"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os/user"
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+	"golang.org/x/crypto/ssh/knownhosts"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// tunnel is a stream inside a connection of ssh. Its other methods, such as Close, are those of the whole connection.
+type tunnel struct {
+	net.Conn
+	in  io.Reader
+	out io.Writer
+}
+
+func (t tunnel) Read(p []byte) (int, error)  { return t.in.Read(p) }
+func (t tunnel) Write(p []byte) (int, error) { return t.out.Write(p) }
+
+// overSSH logs in with a key, and reaches the daemon's socket. Where the server forwards none, it runs
+// virt-ssh-helper as virsh does, which takes longer.
+func (h Host) overSSH(env platform.Env, tcp net.Conn) (net.Conn, error) {
+	config, err := h.sshConfig(env.FS, tcp.RemoteAddr())
+	if err != nil {
+		return nil, err
+	}
+	conn, channels, requests, err := ssh.NewClientConn(tcp, h.address, config)
+	if changed, is := errors.AsType[*knownhosts.KeyError](err); is && len(changed.Want) > 0 {
+		return nil, fmt.Errorf("the host's key is not the one in %s; if the host has a new key, replace that line",
+			changed.Want[0].Filename)
+	}
+	if err != nil && strings.Contains(err.Error(), "unable to authenticate") {
+		return nil, fmt.Errorf("the host does not accept the key; add it to authorized_keys of %s there", config.User)
+	}
+	if err != nil {
+		return nil, err
+	}
+	client := ssh.NewClient(conn, channels, requests)
+	for _, socket := range h.sockets() {
+		stream, err := client.Dial("unix", socket)
+		if err == nil {
+			return tunnel{tcp, stream, stream}, nil
+		}
+		if h.socket != "" { // The helper could reach another daemon.
+			return nil, fmt.Errorf("open %s as %s: %w", socket, config.User, err)
+		}
+	}
+	return runHelper(client, tcp, h.name)
+}
+
+// runHelper runs virt-ssh-helper on the host. When that ends, its message is the error of the next read.
+func runHelper(client *ssh.Client, tcp net.Conn, name string) (net.Conn, error) {
+	session, err := client.NewSession()
+	if err != nil {
+		return nil, err
+	}
+	in, stdout := io.Pipe()
+	stderr := platform.Head{Limit: 512}
+	session.Stdout, session.Stderr = stdout, &stderr
+	out, err := session.StdinPipe()
+	if err == nil {
+		err = session.Start("virt-ssh-helper " + name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("run virt-ssh-helper: %w", err)
+	}
+	go func() {
+		_ = session.Wait() // Its message says more than its status.
+		said := strings.Join(strings.Fields(stderr.String()), " ")
+		stdout.CloseWithError(errors.New(cmp.Or(said, "virt-ssh-helper has ended")))
+	}()
+	go func() {
+		_ = client.Wait() // It only waits for the end.
+		_, _ = io.Copy(io.Discard, in)
+	}()
+	return tunnel{tcp, in, out}, nil
+}
+
+// sshConfig reads the keys. It does not read ~/.ssh/config, and asks no ssh-agent: a daemon has none.
+func (h Host) sshConfig(fs platform.FS, remote net.Addr) (*ssh.ClientConfig, error) {
+	me, err := user.Current()
+	if err != nil {
+		me = &user.User{Username: "root", HomeDir: "/root"}
+	}
+	folder := path.Join(me.HomeDir, ".ssh")
+	config := &ssh.ClientConfig{User: cmp.Or(h.user, me.Username)}
+	config.HostKeyCallback, config.HostKeyAlgorithms, err = h.hostKeys(fs, folder, remote)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := h.ownKeys(fs, folder)
+	config.Auth = []ssh.AuthMethod{ssh.PublicKeys(keys...)}
+	return config, err
+}
+
+// ownKeys returns the key that was named, or else those in folder that need no passphrase.
+func (h Host) ownKeys(fs platform.FS, folder string) (keys []ssh.Signer, err error) {
+	read := func(name string) error {
+		text, err := fs.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		key, err := ssh.ParsePrivateKey(text)
+		if err != nil {
+			return fmt.Errorf("%s is not a private key without a passphrase", name)
+		}
+		keys = append(keys, key)
+		return nil
+	}
+	if h.keyFile != "" {
+		err = read(h.keyFile)
+		return keys, err
+	}
+	for _, name := range []string{"id_ed25519", "id_ecdsa", "id_rsa"} {
+		_ = read(path.Join(folder, name)) // One is enough.
+	}
+	if len(keys) == 0 {
+		return nil, fmt.Errorf("%s has no key without a passphrase; make one with ssh-keygen, or set identity_file",
+			folder)
+	}
+	return keys, nil
+}
+
+// hostKeys returns the check of the host's key, and the algorithms of the keys that are known. A host has several
+// keys, and must be asked for one of those.
+func (h Host) hostKeys(fs platform.FS, folder string, remote net.Addr) (ssh.HostKeyCallback, []string, error) {
+	files := []string{h.knownHosts}
+	if h.knownHosts == "" {
+		files = []string{path.Join(folder, "known_hosts"), "/etc/ssh/ssh_known_hosts"}
+	}
+	check, err := knownhosts.New(slices.DeleteFunc(slices.Clone(files), func(name string) bool {
+		_, err := fs.Stat(name)
+		return err != nil
+	})...)
+	if err != nil {
+		return nil, nil, err
+	}
+	// The refusal of a key that no host has lists the known ones.
+	nobodys, err := ssh.NewPublicKey(make(ed25519.PublicKey, ed25519.PublicKeySize))
+	if err != nil {
+		return nil, nil, err
+	}
+	refusal, is := errors.AsType[*knownhosts.KeyError](check(h.address, remote, nobodys))
+	if !is || len(refusal.Want) == 0 {
+		return nil, nil, fmt.Errorf("%s has no key of the host; log in once with ssh, or add it with ssh-keyscan",
+			files[0])
+	}
+	var algorithms []string
+	for _, known := range refusal.Want {
+		switch {
+		case isAuthority(fs, known):
+			algorithms = append(algorithms, ssh.CertAlgoED25519v01, ssh.CertAlgoECDSA256v01, ssh.CertAlgoRSASHA512v01)
+		case known.Key.Type() == ssh.KeyAlgoRSA:
+			algorithms = append(algorithms, ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256)
+		default:
+			algorithms = append(algorithms, known.Key.Type())
+		}
+	}
+	return check, algorithms, nil
+}
+
+// isAuthority reports whether a known key is one that signs the keys of hosts.
+func isAuthority(fs platform.FS, known knownhosts.KnownKey) bool {
+	text, _ := fs.ReadFile(known.Filename) // Without the text, it counts as a plain key.
+	lines := strings.Split(string(text), "\n")
+	return known.Line <= len(lines) && strings.HasPrefix(strings.TrimSpace(lines[known.Line-1]), "@cert-authority")
+}

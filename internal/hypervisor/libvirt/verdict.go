@@ -1,0 +1,146 @@
+package libvirt
+
+import (
+	"slices"
+
+	rpc "github.com/digitalocean/go-libvirt"
+
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+)
+
+// sighting is what one host says about a guest.
+type sighting struct {
+	// host is the URI.
+	host string
+	// known says that the host has such a guest. The fields below are zero otherwise.
+	known  bool
+	domain rpc.Domain
+	state  rpc.DomainState
+	// reason says why it is in that state. Each state has its own numbers.
+	reason int32
+	// image says that it is shut off, and has a managed save image.
+	image bool
+}
+
+// condition is what sightings mean. Of the conditions at several hosts, the highest one is that of the guest.
+type condition int
+
+const (
+	// missing means that the host has no such guest. The name may be wrong, or the guest may be elsewhere.
+	missing condition = iota
+	// unexplained means "shut off" from a daemon that has not seen the guest end. It says so after its own restart,
+	// and also while QEMU runs, if it has lost its state.
+	unexplained
+	// migrated means that the guest has left for another host.
+	migrated
+	// ended means that the daemon has seen QEMU end. Only this is off.
+	ended
+	// exported means that the guest's memory was saved to a file that libvirt does not manage.
+	exported
+	// saved means that the next start would resume the guest from its managed save image.
+	saved
+	// active means that QEMU exists: the guest runs, or is paused, suspended, crashed or shutting down.
+	active
+)
+
+func (s sighting) condition() condition {
+	switch {
+	case !s.known:
+		return missing
+	case s.state != rpc.DomainShutoff:
+		return active
+	case s.image:
+		return saved
+	}
+	switch rpc.DomainShutoffReason(s.reason) {
+	case rpc.DomainShutoffShutdown, rpc.DomainShutoffDestroyed, rpc.DomainShutoffCrashed,
+		rpc.DomainShutoffFromSnapshot, rpc.DomainShutoffDaemon:
+		return ended
+	case rpc.DomainShutoffMigrated:
+		return migrated
+	case rpc.DomainShutoffSaved:
+		return exported
+	default: // A start that has failed says nothing about a QEMU from before.
+		return unexplained
+	}
+}
+
+// inTransit reports whether the state shows one end of a migration. The source also migrates while it is running.
+func (s sighting) inTransit() bool {
+	switch s.state {
+	case rpc.DomainPaused:
+		return slices.Contains([]rpc.DomainPausedReason{
+			rpc.DomainPausedMigration, rpc.DomainPausedPostcopy, rpc.DomainPausedPostcopyFailed,
+		}, rpc.DomainPausedReason(s.reason))
+	case rpc.DomainRunning:
+		return slices.Contains([]rpc.DomainRunningReason{rpc.DomainRunningPostcopy, rpc.DomainRunningPostcopyFailed},
+			rpc.DomainRunningReason(s.reason))
+	default:
+		return false
+	}
+}
+
+// survey has what all hosts say about a guest, in the order of uri.
+type survey []sighting
+
+// decisive returns the index of the first sighting with the highest condition.
+func (v survey) decisive() int {
+	best := 0
+	for i, s := range v {
+		if s.condition() > v[best].condition() {
+			best = i
+		}
+	}
+	return best
+}
+
+func (v survey) condition() condition { return v[v.decisive()].condition() }
+
+// where returns the indexes of the hosts with a condition.
+func (v survey) where(c condition) (hosts []int) {
+	for i, s := range v {
+		if s.condition() == c {
+			hosts = append(hosts, i)
+		}
+	}
+	return hosts
+}
+
+// checkIdentity fails if two hosts mean different guests by the name.
+func (v survey) checkIdentity() error {
+	first := v[v.decisive()]
+	for _, s := range v {
+		if s.known && s.domain.UUID != first.domain.UUID {
+			return failf(agentproto.StatusUnknown, "%s and %s have different guests of that name; set port to the UUID",
+				first.host, s.host)
+		}
+	}
+	return nil
+}
+
+// isOn is the answer of status. The error says why the guest is neither on nor off.
+func (v survey) isOn(missingAsOff bool) (bool, error) {
+	host := v[v.decisive()].host
+	doubt := func(format string, args ...any) (bool, error) {
+		return false, failf(agentproto.StatusUnknown, format, args...)
+	}
+	switch v.condition() {
+	case active, saved:
+		return true, nil
+	case ended:
+		return false, nil
+	case exported:
+		return doubt("%s has saved it to a file, from which it can go on; delete that file, and start the guest", host)
+	case migrated:
+		return doubt("it has migrated from %s, and no host in uri has it or has seen it end; "+
+			"name all its hosts in uri", host)
+	case unexplained:
+		return doubt("%s calls it shut off, but has not seen it end, as after a restart of libvirt; "+
+			"the action off makes sure", host)
+	default:
+		if missingAsOff {
+			return false, nil
+		}
+		return doubt("no host in uri has such a guest; the action list prints the names")
+	}
+}

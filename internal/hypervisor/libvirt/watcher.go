@@ -1,0 +1,407 @@
+package libvirt
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	rpc "github.com/digitalocean/go-libvirt"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
+	"github.com/haobox/haobox/platform"
+)
+
+// The pauses of a watcher. Ours.
+const (
+	// heartbeatEvery is the time between two looks at the guests. They show that a silent daemon is still there.
+	heartbeatEvery = 30 * time.Second
+	// movingEvery takes its place during a migration: the source has no event for one that is aborted.
+	movingEvery = 500 * time.Millisecond
+	// The pause before the next connection doubles from reconnectFirst to reconnectMax.
+	reconnectFirst = 500 * time.Millisecond
+	reconnectMax   = 30 * time.Second
+)
+
+// Driver is the [guestwatch.Driver] of libvirt.
+type Driver struct{}
+
+// Account returns nil, because the agent sends no password.
+func (Driver) Account(context.Context, platform.Env, string, []byte) *guestwatch.Account { return nil }
+
+// Watch keeps a connection to each host of the fence devices in conf, and turns its events into votes.
+func (Driver) Watch(
+	ctx context.Context, host guestwatch.Host, conf *config.Config, subscribe bool,
+) guestwatch.Watcher {
+	w := &watcher{fenced: host}
+	if !subscribe {
+		return w
+	}
+	for _, n := range conf.Nodes {
+		for _, d := range n.Devices() {
+			w.addDevice(conf, n, d)
+		}
+	}
+	for _, dev := range w.devices {
+		for i := range dev.hosts {
+			go (&listener{watcher: w, dev: dev, index: i}).run(ctx)
+		}
+	}
+	return w
+}
+
+// watcher is the [guestwatch.Watcher] of the libvirt fence devices of one configuration.
+type watcher struct {
+	fenced  guestwatch.Host
+	devices []*watchedDevice // It does not change after Watch has returned.
+	// mu guards the trackers, conns and broken of all devices. It is held while votes are passed on, to keep their
+	// order.
+	mu sync.Mutex
+}
+
+// watchedDevice is a fence device with one list of hosts, and the guests that it fences.
+type watchedDevice struct {
+	name   string
+	hosts  []Host
+	guests []*tracker
+	// conns has the connection to each host, or nil. broken says why the last one has ended, or is nil.
+	conns  []*Conn
+	broken []error
+	// invalid says what is wrong with the options. There are no hosts then.
+	invalid error
+}
+
+// addDevice reads the options of a node's device as the agent does. It ignores the devices of other agents.
+func (w *watcher) addDevice(conf *config.Config, n config.Node, d config.Device) {
+	fd := conf.FenceDevice(d.Name)
+	if fd == nil || path.Base(fd.Agent) != AgentName {
+		return
+	}
+	var hosts []Host
+	v, err := agentproto.FromText(options, config.FenceArgs(d, *fd, n.Name))
+	if err == nil {
+		hosts, err = Hosts(v)
+	}
+	i := slices.IndexFunc(w.devices, func(dev *watchedDevice) bool {
+		return dev.name == fd.Name && slices.Equal(dev.hosts, hosts)
+	})
+	if i < 0 {
+		i = len(w.devices)
+		w.devices = append(w.devices, &watchedDevice{
+			name: fd.Name, hosts: hosts, conns: make([]*Conn, len(hosts)), broken: make([]error, len(hosts)),
+			invalid: err,
+		})
+		if err != nil {
+			w.warnNoEvents(fd.Name, err)
+		}
+	}
+	dev, node := w.devices[i], cluster.NodeID(n.ID)
+	if err != nil || v.Text("plug") == "" {
+		return
+	}
+	// A node has the device twice if one entry switches it off and the other one on.
+	if !slices.ContainsFunc(dev.guests, func(t *tracker) bool { return t.node == node && t.plug == v.Text("plug") }) {
+		dev.guests = append(dev.guests, &tracker{node: node, plug: v.Text("plug"), at: make([]presence, len(hosts))})
+	}
+}
+
+func (w *watcher) warnNoEvents(device string, err error) {
+	w.fenced.Warnf("no libvirt events from fence device %s: %v", device, err)
+}
+
+// CanProveOff implements [guestwatch.Watcher]. It is false for a transient guest, which leaves no trace when it is
+// switched off, and while a host does not answer.
+func (w *watcher) CanProveOff(ctx context.Context, node cluster.NodeID, voter string) bool {
+	for _, dev := range w.devices {
+		for _, t := range dev.guests {
+			if t.node != node {
+				continue
+			}
+			if err := w.checkProvable(ctx, dev, t.plug); err != nil {
+				w.fenced.Warnf("ignoring the report of %s on node %d, so failover waits for the token timeout: "+
+					"fence device %s: %v", voter, node, dev.name, err)
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (w *watcher) checkProvable(ctx context.Context, dev *watchedDevice, plug string) error {
+	w.mu.Lock()
+	conns := slices.Clone(dev.conns)
+	w.mu.Unlock()
+	if i := slices.Index(conns, nil); i >= 0 {
+		return errors.New("there is no connection to " + dev.hosts[i].URI)
+	}
+	_, err := each(conns, func(c *Conn) (any, error) {
+		return Ask(ctx, c, func(l *rpc.Libvirt) (any, error) {
+			persistent := int32(1)
+			domain, err := Lookup(l, plug)
+			if err == nil {
+				persistent, err = l.DomainIsPersistent(domain)
+			}
+			switch {
+			case rpc.IsNotFound(err):
+				return nil, nil
+			case err == nil && persistent == 0:
+				return nil, errors.New("the guest is transient there; define it with virsh define")
+			}
+			return nil, err
+		})
+	})
+	return err
+}
+
+// Devices implements [guestwatch.Watcher].
+func (w *watcher) Devices() (all []selfcheck.Device) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	add := func(device, name string, err error) {
+		if err == nil {
+			return
+		}
+		i := slices.IndexFunc(all, func(d selfcheck.Device) bool { return d.Name == device })
+		if i < 0 {
+			i, all = len(all), append(all, selfcheck.Device{Name: device})
+		}
+		all[i].Broken = append(all[i].Broken, selfcheck.Failure{Name: name, Error: err.Error()})
+	}
+	for _, dev := range w.devices {
+		add(dev.name, dev.name, dev.invalid)
+		for i, err := range dev.broken {
+			add(dev.name, dev.label(i), err)
+		}
+	}
+	slices.SortFunc(all, func(a, b selfcheck.Device) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}
+
+// label names one host of the device.
+func (dev *watchedDevice) label(host int) string {
+	if len(dev.hosts) == 1 {
+		return dev.name
+	}
+	return dev.name + " at " + dev.hosts[host].URI
+}
+
+// listener follows one host of a device. It belongs to one goroutine.
+type listener struct {
+	*watcher
+	dev   *watchedDevice
+	index int
+	// pause comes before the next connection.
+	pause time.Duration
+	// watchedAt is when the last look at all guests has ended.
+	watchedAt time.Time
+}
+
+// run keeps a connection until ctx ends.
+func (l *listener) run(ctx context.Context) {
+	for {
+		err := l.follow(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		l.setConn(nil, err)
+		l.pause = min(max(2*l.pause, reconnectFirst), reconnectMax)
+		_ = l.fenced.Env().Clock.Sleep(ctx, l.pause) // follow notices the end.
+	}
+}
+
+// setConn records a connection that works, or why there is none.
+func (l *listener) setConn(c *Conn, err error) {
+	l.mu.Lock()
+	worked, wasBroken := l.dev.conns[l.index] != nil, l.dev.broken[l.index] != nil
+	l.dev.conns[l.index], l.dev.broken[l.index] = c, err
+	if err != nil {
+		for _, t := range l.dev.guests {
+			t.lost(l.index)
+		}
+	}
+	l.mu.Unlock()
+	switch {
+	case err == nil:
+		l.fenced.Infof("receiving libvirt events from fence device %s", l.dev.label(l.index))
+	case !wasBroken:
+		l.warnNoEvents(l.dev.label(l.index), err)
+	}
+	if worked || wasBroken && err == nil {
+		l.fenced.ProveAgain()
+	}
+}
+
+// follow reports events until ctx ends or the connection breaks, and returns why.
+func (l *listener) follow(ctx context.Context) error {
+	env := l.fenced.Env()
+	c, err := l.dev.hosts[l.index].Connect(ctx, env)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	events, err := subscribe(ctx, c)
+	if err == nil {
+		err = l.lookAtAll(ctx, c, true)
+	}
+	if err != nil {
+		return err
+	}
+	l.setConn(c, nil)
+	for l.renewWatch(); err == nil; {
+		due, stop := env.Clock.After(l.untilNextLook())
+		select {
+		case e := <-events:
+			err = l.hear(ctx, c, e)
+		case <-due:
+			l.pause, err = 0, l.lookAtAll(ctx, c, false)
+			if err == nil && env.Clock.Now().Sub(l.watchedAt) >= heartbeatEvery {
+				l.renewWatch()
+			}
+		case <-c.stream.ended:
+			err = c.stream.lost()
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+		stop()
+	}
+	return err
+}
+
+// subscribe returns the events of all guests, until ctx ends: their changes of state, and the passes of migrations.
+func subscribe(ctx context.Context, c *Conn) (<-chan any, error) {
+	all := make(chan any)
+	for _, kind := range []rpc.DomainEventID{rpc.DomainEventIDLifecycle, rpc.DomainEventIDMigrationIteration} {
+		_, err := Ask(ctx, c, func(l *rpc.Libvirt) (any, error) {
+			// The library closes events when the connection ends. Until then, it needs a reader.
+			events, err := l.SubscribeEvents(context.WithoutCancel(ctx), kind, nil)
+			if err == nil {
+				go forward(ctx, events, all)
+			}
+			return nil, err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+func forward(ctx context.Context, from <-chan any, to chan<- any) {
+	for e := range from {
+		select {
+		case to <- e:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// renewWatch promises fenced to report the end of the guests, if all hosts are connected.
+func (l *listener) renewWatch() {
+	l.watchedAt = l.fenced.Env().Clock.Now()
+	for _, t := range l.dev.guests {
+		l.report(func() []fencing.Vote {
+			if slices.Contains(l.dev.conns, nil) {
+				return nil
+			}
+			return []fencing.Vote{t.vote(api.VoteWatch, "")}
+		})
+	}
+}
+
+// report passes on the votes of f, which runs under the lock.
+func (l *listener) report(f func() []fencing.Vote) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, v := range f() {
+		l.fenced.Vote(v)
+	}
+}
+
+// isMoving reports whether the host had one end of the guest's migration at the last look.
+func (l *listener) isMoving(t *tracker) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return t.at[l.index] == moving
+}
+
+func (l *listener) untilNextLook() time.Duration {
+	if slices.ContainsFunc(l.dev.guests, l.isMoving) {
+		return movingEvery
+	}
+	return heartbeatEvery - l.fenced.Env().Clock.Now().Sub(l.watchedAt)
+}
+
+// hear takes an event. It reports an end at once, and then looks at the guest.
+func (l *listener) hear(ctx context.Context, c *Conn, event any) error {
+	for _, t := range l.dev.guests {
+		var err error
+		switch e := event.(type) {
+		case *rpc.DomainEventCallbackLifecycleMsg:
+			if t.matches(e.Msg.Dom) {
+				l.lifecycle(ctx, t, e.Msg)
+				err = l.lookAt(ctx, c, t, false)
+			}
+		case *rpc.DomainEventCallbackMigrationIterationMsg:
+			// A save has passes too. During a migration, the next look is soon enough.
+			if t.matches(e.Dom) && !l.isMoving(t) {
+				err = l.lookAt(ctx, c, t, true)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *listener) lifecycle(ctx context.Context, t *tracker, e rpc.DomainEventLifecycleMsg) {
+	if rpc.DomainEventType(e.Event) == rpc.DomainEventCrashed && !l.CanProveOff(ctx, t.node, voterName) {
+		return
+	}
+	l.report(func() []fencing.Vote { return t.heard(l.fenced.Env().Clock.Now(), l.index, e) })
+}
+
+func (l *listener) lookAtAll(ctx context.Context, c *Conn, askJob bool) error {
+	for _, t := range l.dev.guests {
+		if err := l.lookAt(ctx, c, t, askJob); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lookAt asks the host about a guest. The question for its job can wait behind a QEMU that hangs, so it is asked only
+// with askJob, or during a migration.
+func (l *listener) lookAt(ctx context.Context, c *Conn, t *tracker, askJob bool) error {
+	s, err := c.look(ctx, t.plug)
+	if err != nil {
+		return err
+	}
+	p := present
+	switch {
+	case s.condition() != active:
+		p = absent
+	case s.inTransit():
+		p = moving
+	case askJob || l.isMoving(t):
+		brief, cancel := within(ctx, jobLimit)
+		defer cancel()
+		leaving, err := c.isLeaving(brief, s.domain)
+		if leaving || err != nil && l.isMoving(t) { // Without an answer, the last one stands.
+			p = moving
+		}
+	}
+	l.report(func() []fencing.Vote { return t.saw(l.fenced.Env().Clock.Now(), l.index, p) })
+	return nil
+}
