@@ -68,8 +68,8 @@ func proofOf(conf *config.Config, n *config.Node, entries []fencing.Entry,
 	return p
 }
 
-// AgentMessage returns the Detail of an entry without the exit status, and without the time stamp and the level with
-// which fence agents begin their lines.
+// AgentMessage returns the Detail of an entry without the exit status, and without the time stamp and the level that
+// release 0.1.0 has left in it.
 func AgentMessage(detail string) string {
 	prefix := regexp.MustCompile(`^exit status \d+: (\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} [A-Z]+: )?`)
 	return prefix.ReplaceAllString(detail, "")

@@ -27,8 +27,6 @@ const (
 	// read and thrown away, so that no agent ever waits for a reader.
 	maxLines = 100
 	maxLine  = 1000
-	// maxDetail bounds the line of an agent's output in the history.
-	maxDetail = 200
 )
 
 // Runner runs agents.
@@ -97,6 +95,9 @@ func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 		ev.Failure, ev.Detail = method.CannotExec, err.Error()
 	case res.TimedOut:
 		ev.Failure, ev.Detail = method.TimedOut, fmt.Sprintf("ended after %v", s.Limit)
+		if out.said.reason != "" {
+			ev.Detail += "; it had said: " + out.said.reason
+		}
 		if ctx.Err() != nil {
 			ev.Failure, ev.Detail = method.Killed, "ended with this program"
 		}
@@ -106,9 +107,9 @@ func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 		ev.Exit = res.ExitCode
 		switch {
 		case ev.Exit == 0:
-			ev.Detail = truncate(out.remark, maxDetail)
-		case out.last != "":
-			ev.Detail = fmt.Sprintf("exit status %d: %s", res.ExitCode, truncate(out.last, maxDetail))
+			ev.Detail = out.said.remark
+		case out.said.reason != "":
+			ev.Detail = fmt.Sprintf("exit status %d: %s", res.ExitCode, out.said.reason)
 		}
 	}
 	if res.Confined && ev.Detail != "" && ev.Exit != 0 {
@@ -146,11 +147,7 @@ type output struct {
 	lines int
 	// dropped counts the bytes that are not shown.
 	dropped int
-	// last is the last line that is not empty.
-	last string
-	// remark is the last thing that an agent warned of or wanted to be known, in
-	// a line of the Fence Agent API's log: "DATE TIME LEVEL: TEXT".
-	remark string
+	said    statement
 }
 
 func (o *output) Write(p []byte) (int, error) {
@@ -186,13 +183,7 @@ func (o *output) flush() {
 	if text == "" {
 		return
 	}
-	o.last = text
-	for _, level := range []string{" WARNING: ", " INFO: "} {
-		at := strings.Index(text, level)
-		if at >= 0 && at < len("2006-01-02 15:04:05,000 ") && !strings.Contains(text, "Success: ") {
-			o.remark = text[at+len(level):]
-		}
-	}
+	o.said.add(text)
 	o.lines++
 	if o.lines > maxLines {
 		o.dropped += len(text)
@@ -206,11 +197,4 @@ func (o *output) end() {
 	if o.dropped > 0 && o.debugf != nil {
 		o.debugf("%s: %d bytes of output not shown", o.name, o.dropped)
 	}
-}
-
-func truncate(s string, most int) string {
-	if len(s) > most {
-		return s[:most]
-	}
-	return s
 }
