@@ -85,6 +85,8 @@ type ProofStatus struct {
 	Name string `json:"name"`
 	// HasMethods says that the node has a fence method.
 	HasMethods bool `json:"methods"`
+	// Postponed says that it has an empty fence element, as "haobox init --no-fencing" writes it.
+	Postponed bool `json:"postponed,omitempty"`
 	// Member says that the node is in the fence domain.
 	Member bool `json:"member"`
 	// WaitReason says why no proof comes by itself now. It is empty if one does.
@@ -102,6 +104,10 @@ type ProofStatus struct {
 	// ZVM has the address of the node's z/VM system, or those of all members of its SSI cluster. It is empty if
 	// the node is not fenced as a z/VM guest.
 	ZVM []string `json:"zvm,omitempty"`
+	// Hypervisor names the kind of hypervisor that the node is fenced as a guest of, or is "". Hosts may run it.
+	// Release 0.1.0 has only ZVM.
+	Hypervisor string   `json:"hypervisor,omitempty"`
+	Hosts      []string `json:"hosts,omitempty"`
 	// HostProofs are the methods that can succeed when that system is gone, the best first.
 	HostProofs []HostProof `json:"host_proofs,omitempty"`
 }

@@ -7,14 +7,6 @@ import (
 	"strings"
 )
 
-// The fence agents that speak to the HMC of IBM Z (docs/adr/0095).
-const (
-	// AgentLPAR switches off the partition that a node runs in.
-	AgentLPAR = "fence_ibmz"
-	// AgentHostLPAR only reads whether the partition of a node's z/VM system is off.
-	AgentHostLPAR = "fence_ibmz_host"
-)
-
 // killsAllGuests completes a sentence about AgentLPAR and a z/VM guest.
 const killsAllGuests = "would deactivate the partition of its z/VM system, with all guests"
 

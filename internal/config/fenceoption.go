@@ -14,26 +14,24 @@ import (
 // MaxAgentLimit is the most that agent_limit may say.
 const MaxAgentLimit = time.Hour
 
-var (
-	// oldOptionNames are the old names of the options that all fence agents share, with the present ones.
-	oldOptionNames = map[string]string{
-		"port": "plug", "ipaddr": "ip", "login": "username", "passwd": "password", "passwd_script": "password_script",
-		"ca_file": "ssl_ca", "option": "action",
-	}
-	// zvmOptionNames are further names that only the agents for z/VM have. fence_ipmilan has another "target".
-	zvmOptionNames = map[string]string{"target": "plug", "members": "ip"}
-)
+// oldOptionNames are the old names of the options that all fence agents share, with the present ones.
+var oldOptionNames = map[string]string{
+	"port": "plug", "ipaddr": "ip", "login": "username", "passwd": "password", "passwd_script": "password_script",
+	"ca_file": "ssl_ca", "option": "action",
+}
 
 // IsZVM reports whether a fence agent, by its name or path, speaks to z/VM.
-func IsZVM(agent string) bool {
-	return path.Base(agent) == "fence_zvm" || path.Base(agent) == "fence_zvmip"
-}
+func IsZVM(agent string) bool { return FenceAgentNamed(agent).Hypervisor == ZVM }
 
 // FenceOptionName returns the present name of an agent's option, such as "plug" for "port". With the agent "", the
 // names of all agents count.
 func FenceOptionName(agent, name string) string {
-	if agent == "" || IsZVM(agent) {
-		name = cmp.Or(zvmOptionNames[name], name)
+	if agent != "" {
+		name = cmp.Or(FenceAgentNamed(agent).Synonyms[name], name)
+	} else {
+		for _, row := range fenceAgentTable {
+			name = cmp.Or(row.Synonyms[name], name)
+		}
 	}
 	return cmp.Or(oldOptionNames[name], name)
 }
@@ -115,3 +113,6 @@ func (n *Node) Devices() (all []Device) {
 	}
 	return all
 }
+
+// FencingPostponed reports whether a node has a fence element without a method: its fencing is still to be set up.
+func (n *Node) FencingPostponed() bool { return len(n.Methods) == 0 && n.Elem.Child("fence") != nil }

@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// AgentQdisk is the fence agent that relies on the victim's own watchdog.
-const AgentQdisk = "fence_qdisk"
-
 // firstWatchdog is the device that AgentQdisk uses unless quorumd names another.
 const firstWatchdog = "/dev/watchdog"
 

@@ -5,9 +5,6 @@ import (
 	"strings"
 )
 
-// AgentSBD is the fence agent that writes a poison pill to the disks of sbd(8).
-const AgentSBD = "fence_sbd"
-
 // SBDSlot is where AgentSBD writes a node's poison pill.
 type SBDSlot struct {
 	// Devices is empty if cluster.conf leaves them to the settings of sbd.

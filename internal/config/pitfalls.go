@@ -140,13 +140,13 @@ func (v *validator) pitfalls(c *Config, set *resource.Set) {
 	}
 }
 
-// onlyAgents calls warn for each node that has no other fence agents.
-func (p *pitfallFinder) onlyAgents(warn warnFunc, text string, agents ...string) {
+// onlyAgents calls warn for each node that has only fence agents of one sort.
+func (p *pitfallFinder) onlyAgents(warn warnFunc, text string, isOfSort func(FenceAgent) bool) {
 	for _, n := range p.Nodes {
 		only := len(n.Methods) > 0
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
-				only = only && slices.Contains(agents, p.Agent(d))
+				only = only && isOfSort(p.FenceAgent(d))
 			}
 		}
 		if only && len(n.Methods[0].Devices) > 0 {
@@ -212,7 +212,7 @@ func (p *pitfallFinder) kdumpLate(warn warnFunc) {
 		power := false
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
-				if p.Agent(d) != "fence_kdump" {
+				if !p.FenceAgent(d).AwaitsDump {
 					power = true
 				} else if power {
 					warn(d.Elem, "", "fence_kdump comes after a device that switches the node off: "+
@@ -225,13 +225,14 @@ func (p *pitfallFinder) kdumpLate(warn warnFunc) {
 
 func (p *pitfallFinder) kdumpAlone(warn warnFunc) {
 	p.onlyAgents(warn, "fence_kdump succeeds only for a node that writes a crash dump: "+
-		"one that hangs is never fenced; add a method with a power device", "fence_kdump")
+		"one that hangs is never fenced; add a method with a power device",
+		func(a FenceAgent) bool { return a.AwaitsDump })
 }
 
 func (p *pitfallFinder) noUnfence(warn warnFunc) {
 	for n, d := range p.fenceUses {
 		a := p.Agent(d)
-		if (a == "fence_scsi" || a == "fence_mpath") &&
+		if p.FenceAgent(d).Reserves &&
 			!slices.ContainsFunc(n.Unfence, func(u Device) bool { return p.Agent(u) == a }) {
 			warn(d.Elem, "",
 				"%s without unfencing: node %s has no key on the disks, so it cannot be fenced, or never gets back "+
@@ -243,17 +244,15 @@ func (p *pitfallFinder) noUnfence(warn warnFunc) {
 func (p *pitfallFinder) fabricWithQdisk(warn warnFunc) {
 	if p.Quorumd != nil {
 		p.onlyAgents(warn, "reservations of disks as the only fencing beside a quorum disk: "+
-			"the node is cut off, but keeps running; add a method with a power device", "fence_scsi", "fence_mpath")
+			"the node is cut off, but keeps running; add a method with a power device",
+			func(a FenceAgent) bool { return a.Reserves })
 	}
 }
 
 func (p *pitfallFinder) sharedPower(warn warnFunc) {
 	p.onlyAgents(warn, "the only fence device has its power from the node itself: "+
 		"without power the node cannot be fenced, and its services stay down; add a second method",
-		"fence_ipmilan", "fence_ilo", "fence_ilo2", "fence_ilo3", "fence_ilo4", "fence_ilo5", "fence_ilo_ssh",
-		"fence_ilo_mp", "fence_ilo3_ssh", "fence_ilo4_ssh",
-		"fence_drac", "fence_drac5", "fence_idrac", "fence_imm", "fence_rsa", "fence_rsb", "fence_amt", "fence_amt_ws",
-		"fence_redfish")
+		func(a FenceAgent) bool { return a.SharesPower })
 }
 
 func (p *pitfallFinder) ipmiCycle(warn warnFunc) {
@@ -267,7 +266,7 @@ func (p *pitfallFinder) ipmiCycle(warn warnFunc) {
 
 func (p *pitfallFinder) fenceManual(warn warnFunc) {
 	for _, d := range p.FenceDevices {
-		if a := path.Base(d.Agent); a == "fence_manual" || a == "fence_ack_manual" {
+		if a := path.Base(d.Agent); FenceAgentNamed(a).Manual {
 			warn(d.Elem, "agent", "%s waits for an administrator: failover is not automatic", a)
 		}
 	}
@@ -275,7 +274,7 @@ func (p *pitfallFinder) fenceManual(warn warnFunc) {
 
 func (p *pitfallFinder) fenceNothing(warn warnFunc) {
 	for _, d := range p.FenceDevices {
-		if a := path.Base(d.Agent); a == "true" || a == "fence_dummy" || a == "fence_null" {
+		if a := path.Base(d.Agent); FenceAgentNamed(a).Dummy {
 			warn(d.Elem, "agent", "%s switches nothing off: two nodes will write to the same disk", a)
 		}
 	}

@@ -43,7 +43,7 @@ func (c *Config) ZVMSystems() (all []ZVMSystem) {
 // ZVMAddresses returns the sorted addresses that a node's first device with fence_zvmip names, or else those of one
 // with fence_zvm. It is nil if the node is not fenced as a z/VM guest.
 func (c *Config) ZVMAddresses(n Node) []string {
-	for _, agent := range []string{"fence_zvmip", "fence_zvm"} {
+	for _, agent := range []string{AgentZVMIP, AgentZVMIUCV} {
 		for _, d := range c.devicesWith(n, agent) {
 			if addresses := c.smapiAddresses(d); len(addresses) > 0 {
 				return addresses
@@ -56,7 +56,7 @@ func (c *Config) ZVMAddresses(n Node) []string {
 // smapiAddresses returns the sorted addresses of a z/VM device, each with its port if the device names one.
 func (c *Config) smapiAddresses(d Device) []string {
 	text := c.FenceOptions(d).word("ip")
-	if c.Agent(d) == "fence_zvm" {
+	if c.Agent(d) == AgentZVMIUCV {
 		text = strings.ToUpper(cmp.Or(text, "VSMREQIU")) // the SMAPI server for IUCV in z/VM's default set-up
 	}
 	all := strings.Fields(strings.ReplaceAll(text, ",", " "))
@@ -102,15 +102,15 @@ func (c *Config) HostProofs(n Node) (all []HostProof) {
 func (c *Config) hostProof(m Method) (p HostProof, works bool) {
 	p.Method = m.Name
 	for _, d := range m.Devices {
-		switch agent := c.Agent(d); agent {
-		case "fence_zvm", "fence_zvmip":
+		switch agent, facts := c.Agent(d), c.FenceAgent(d); {
+		case facts.Hypervisor == ZVM:
 			if len(c.smapiAddresses(d)) < 2 || c.FenceOptions(d).word("ssi_unreachable") == "fail" {
 				return p, false
 			}
 			p.Agent, p.Condition = agent, ifSeenDown
-		case AgentHostLPAR:
+		case facts.AsksHost:
 			p.Agent, p.Condition = agent, ifDeactivated
-		case "", "fence_kdump", "fence_manual", "fence_ack_manual":
+		case agent == "", facts.HostOption != "", facts.AwaitsDump, facts.Manual:
 			return p, false
 		default:
 			if p.Condition == "" {

@@ -73,7 +73,10 @@ type Node struct {
 	Fingerprint uint64
 	// Votes are what it counts toward quorum.
 	Votes int
-	// ZVM and HostProofs are those of [api.ProofStatus].
+	// The other fields are those of [api.ProofStatus].
+	Postponed  bool
+	Hypervisor config.Hypervisor
+	Hosts      []string
 	ZVM        []string
 	HostProofs []api.HostProof
 }
@@ -128,8 +131,9 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 	out.Race, _ = ParseRace(fd.Race)
 	for _, n := range c.Nodes {
 		node := Node{ID: cluster.NodeID(n.ID), Name: n.Name, Delay: n.FenceDelay, HasMethods: len(n.Methods) > 0,
-			Votes: n.Votes, Fingerprint: Fingerprint(c, &n), ZVM: c.ZVMAddresses(n)}
-		if node.ZVM != nil {
+			Votes: n.Votes, Fingerprint: Fingerprint(c, &n), ZVM: c.ZVMAddresses(n), Postponed: n.FencingPostponed()}
+		node.Hypervisor, node.Hosts = c.Hosts(n)
+		if node.Hosts != nil {
 			for _, p := range c.HostProofs(n) {
 				node.HostProofs = append(node.HostProofs, api.HostProof{Method: p.Method, Condition: p.Condition})
 			}

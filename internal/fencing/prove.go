@@ -307,7 +307,8 @@ func (c *Core) shareProofs() {
 func (c *Core) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 	for _, n := range c.cfg.Nodes {
 		s := api.ProofStatus{Name: n.Name, HasMethods: n.HasMethods, Member: c.state.member(n.ID) != nil,
-			ZVM: n.ZVM, HostProofs: n.HostProofs}
+			ZVM: n.ZVM, HostProofs: n.HostProofs, Postponed: n.Postponed, Hypervisor: string(n.Hypervisor),
+			Hosts: n.Hosts}
 		switch err := c.CheckProof(); {
 		case err != nil:
 			s.WaitReason = err.Error()

@@ -338,7 +338,7 @@ func (x *exporter) hide(device string, params []config.Arg) []config.Arg {
 			continue
 		}
 		name, named := secrets.Named(a.Value)
-		if fd := x.conf.FenceDevice(device); named && fd != nil && method.Builtin(fd.Agent) {
+		if fd := x.conf.FenceDevice(device); named && fd != nil && config.FenceAgentNamed(fd.Agent).Builtin {
 			continue // the agent reads it
 		}
 		if named {
@@ -706,7 +706,8 @@ func (x *exporter) dlmMethod(n config.Node, m config.Method) (out []dlmLine) {
 	for _, d := range off {
 		fd := *x.conf.FenceDevice(d.Name)
 		if a := action(d,
-			fd); len(off) > 1 && (a == "reboot" || a == "cycle" || a == "" && !method.CutsOffForGood(fd.Agent)) {
+			fd); len(off) > 1 &&
+			(a == "reboot" || a == "cycle" || a == "" && !config.FenceAgentNamed(fd.Agent).CutsOff) {
 			// Reboots at the same time need not take the power away.
 			d.Args, fd.Args = without(d.Args, "action", "option"), without(fd.Args, "action", "option")
 			d.Args = append(d.Args, config.Arg{Name: "action", Value: "off"})

@@ -196,15 +196,15 @@ func (g *migration) fencing(c *config.Config) {
 	for _, d := range c.FenceDevices {
 		what := "fencedevice " + d.Name
 		switch agent := path.Base(d.Agent); {
-		case agent == "fence_manual":
+		case config.FenceAgentNamed(agent).Manual:
 			g.missing["fencedevice:"+d.Name] = true
-			g.addRow(Missing, d.Elem, what, "fence_manual no longer exists: it only waited for a person", "",
+			g.addRow(Missing, d.Elem, what, agent+" no longer exists: it only waited for a person", "",
 				"take it out of the methods; fence_ack_manual says that a node is off")
 		case d.Agent != "" && !g.machine.HasAgent(d.Agent):
 			g.missing["fencedevice:"+d.Name] = true
 			g.addRow(Missing, d.Elem, what, "there is no agent "+d.Agent+" on this machine", "",
 				"install the package with it (fence-agents)")
-		case agent == "fence_zvmip" &&
+		case agent == config.AgentZVMIP &&
 			!slices.ContainsFunc(d.Args, func(a config.Arg) bool { return strings.Contains(a.Name, "ssl") }):
 			d.Elem.SetAttr("disable_ssl", "1")
 			g.addRow(Changed, d.Elem, what, "fence_zvmip uses TLS; that of RHEL 6 had none", `disable_ssl="1"`,

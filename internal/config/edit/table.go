@@ -171,8 +171,7 @@ func refuseIfUsed(x *editor) error {
 func unfence(x *editor) error {
 	node, name := x.e.Parent.Parent.Parent, x.words[0]
 	cuts := slices.ContainsFunc(x.doc.Root.Child("fencedevices").Elements(), func(d *xmldoc.Element) bool {
-		a := path.Base(d.Get("agent"))
-		return d.Get("name") == name && (a == "fence_scsi" || a == "fence_mpath")
+		return d.Get("name") == name && config.FenceAgentNamed(d.Get("agent")).Reserves
 	})
 	if x.c.NoUnfence || !cuts ||
 		slices.ContainsFunc(node.Child("unfence").Elements(), func(d *xmldoc.Element) bool {

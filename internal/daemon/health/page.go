@@ -106,7 +106,9 @@ type Page struct {
 	Nodes    []Node       `json:"nodes"`
 	Services []ServiceRow `json:"services"`
 	// Systems says for each z/VM system with a member whether the cluster survives its loss.
-	Systems []ZVMSystem `json:"zvm_systems,omitempty"`
+	Systems []System `json:"zvm_systems,omitempty"`
+	// Hosts says the same for the hosts of other hypervisors.
+	Hosts []System `json:"hosts,omitempty"`
 	// Drills has the last result of each step of each service that has had a drill.
 	Drills []api.DrillResult `json:"drills,omitempty"`
 }
@@ -253,6 +255,9 @@ func (p *Page) judgeFencing(f Facts) {
 		case n.Moving && !tried:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
 				n.Name+" is moving to another host, and fencing waits up to a minute for its arrival", "")
+		case tried && last.Code == api.CodeNoMethod:
+			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name,
+				n.Name+" is missing and has no fencing, so no service of it starts elsewhere", confirmOff(n.Name))
 		case tried && !last.OK:
 			text := fmt.Sprintf("%s could not be fenced: %s (attempts: %d)",
 				n.Name, cmp.Or(last.Detail, last.Code.String()), max(last.Attempts, 1))

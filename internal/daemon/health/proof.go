@@ -26,7 +26,7 @@ func (p *Page) judgeProofs(f Facts) {
 	for _, s := range f.Proofs {
 		x := api.Problem{Level: api.LevelBad, Object: s.Name}
 		switch {
-		case !s.HasMethods && len(f.Proofs) > 1: // nobody would fence the only node
+		case !s.HasMethods && (len(f.Proofs) > 1 || s.Postponed): // nobody would fence the only node
 			x.Kind = KindFencingMissing
 			x.Text = "there is no fencing for " + s.Name + ": if it fails, its services wait for a person"
 			x.Remedy = `add a fence device and a method to cluster.conf; "man fenced" tells how`

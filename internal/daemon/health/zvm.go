@@ -9,9 +9,11 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// ZVMSystem says whether the cluster would survive the loss of a z/VM system now, with all its guests.
-type ZVMSystem struct {
-	// Name is the address of its SMAPI server. A member of an SSI cluster has the name of its LPAR, or all
+// System says whether the cluster would survive the loss of a z/VM system or another host now, with all its guests.
+type System struct {
+	// Hypervisor is its kind. It is empty for z/VM.
+	Hypervisor string `json:"hypervisor,omitempty"`
+	// Name is the address of its server. A member of an SSI cluster has the name of its LPAR, or all
 	// addresses of the cluster if a node does not say where it runs.
 	Name string `json:"name"`
 	// Nodes are the members of our cluster that run on it.
@@ -22,31 +24,37 @@ type ZVMSystem struct {
 	Condition string `json:"condition,omitempty"`
 }
 
-// judgeSystems groups the members by their z/VM systems, and judges the loss of each. It follows judgeLosses.
+// judgeSystems groups the members by the machines that run them, and judges the loss of each. It follows judgeLosses.
 func (p *Page) judgeSystems(f Facts) {
+	p.Systems, p.Hosts = p.systemsBy(f, f.systemOf), p.systemsBy(f, f.hostOf)
+}
+
+// systemsBy judges the systems on which locate finds members. doubt says why a name may stand for several systems.
+func (p *Page) systemsBy(f Facts, locate func(node string) (name, doubt string)) (all []System) {
 	for _, row := range p.Nodes {
-		name, placed := f.systemOf(row.Name)
+		name, doubt := locate(row.Name)
 		if name == "" || row.State != "online" {
 			continue
 		}
-		i := slices.IndexFunc(p.Systems, func(s ZVMSystem) bool { return s.Name == name })
+		i := slices.IndexFunc(all, func(s System) bool { return s.Name == name })
 		if i < 0 {
-			i, p.Systems = len(p.Systems), append(p.Systems, ZVMSystem{Name: name})
+			i, all = len(all), append(all, System{Name: name})
 		}
-		s := &p.Systems[i]
+		s := &all[i]
 		condition, why := hostProof(f.proofOf(row.Name))
-		if !placed {
-			why = row.Name + " does not say on which member of the SSI cluster it runs"
+		why = cmp.Or(doubt, why)
+		if proof := f.proofOf(row.Name); proof.ZVM == nil {
+			s.Hypervisor = proof.Hypervisor
 		}
 		s.Nodes = append(s.Nodes, row.Name)
 		s.CannotLose, s.Condition = cmp.Or(s.CannotLose, row.CannotLose, why), cmp.Or(s.Condition, condition)
 	}
-	unplaced := slices.IndexFunc(p.Systems, func(s ZVMSystem) bool { return strings.Contains(s.Name, ",") })
-	for i := range p.Systems {
-		s := &p.Systems[i]
+	unplaced := slices.IndexFunc(all, func(s System) bool { return strings.Contains(s.Name, ",") })
+	for i := range all {
+		s := &all[i]
 		switch {
 		case unplaced >= 0: // That node may run on any of the systems.
-			s.CannotLose = p.Systems[unplaced].CannotLose
+			s.CannotLose = all[unplaced].CannotLose
 		case f.othersOf(s.Nodes) == 0:
 			s.CannotLose = "all nodes run on it"
 		default:
@@ -56,6 +64,7 @@ func (p *Page) judgeSystems(f Facts) {
 			s.Condition = ""
 		}
 	}
+	return all
 }
 
 // proofOf returns fenced's word on the fencing of a node, or the zero value.
@@ -66,18 +75,30 @@ func (f Facts) proofOf(node string) api.ProofStatus {
 	return api.ProofStatus{}
 }
 
-// systemOf names the z/VM system of a node, "" if it has none. placed is false if that is a whole SSI cluster.
-func (f Facts) systemOf(node string) (name string, placed bool) {
+// systemOf names the z/VM system of a node, "" if it has none. There is a doubt if that is a whole SSI cluster.
+func (f Facts) systemOf(node string) (name, doubt string) {
 	addresses := f.proofOf(node).ZVM
 	if len(addresses) < 2 {
-		return strings.Join(addresses, ""), true
+		return strings.Join(addresses, ""), ""
 	}
 	for _, r := range f.Reports {
 		if r.Node == node && r.LPAR != "" {
-			return r.LPAR, true
+			return r.LPAR, ""
 		}
 	}
-	return strings.Join(addresses, ","), false
+	return strings.Join(addresses, ","), node + " does not say on which member of the SSI cluster it runs"
+}
+
+// hostOf is systemOf for the guests of other hypervisors, which cannot tell where they run.
+func (f Facts) hostOf(node string) (name, doubt string) {
+	s := f.proofOf(node)
+	if s.ZVM != nil {
+		return "", ""
+	}
+	if len(s.Hosts) > 1 {
+		doubt = "any of these hosts may run all nodes"
+	}
+	return strings.Join(s.Hosts, ","), doubt
 }
 
 // hostProof returns the condition of the best method that was seen to work and does not need the node's z/VM
@@ -94,24 +115,31 @@ func hostProof(s api.ProofStatus) (condition, why string) {
 	return "", "only that system can prove that its nodes are off"
 }
 
-// SystemLosses says in sentences which z/VM systems the cluster can lose, and why not the others. It says nothing
-// while the cluster cannot even lose a node.
+// SystemLosses says in sentences which systems and hosts the cluster can lose, and why not the others. It says
+// nothing while the cluster cannot even lose a node.
 func (p *Page) SystemLosses() (lines []string) {
 	if len(p.CanLose) == 0 {
 		return nil
 	}
-	for i, s := range p.Systems {
-		same := func(o ZVMSystem) bool { return o.CannotLose == s.CannotLose && o.Condition == s.Condition }
-		if slices.ContainsFunc(p.Systems[:i], same) {
+	all := slices.Concat(p.Systems, p.Hosts)
+	for i, s := range all {
+		same := func(o System) bool {
+			return o.Hypervisor == s.Hypervisor && o.CannotLose == s.CannotLose && o.Condition == s.Condition
+		}
+		if slices.ContainsFunc(all[:i], same) {
 			continue
 		}
 		var names []string
-		for _, o := range p.Systems {
+		for _, o := range all {
 			if same(o) {
 				names = append(names, o.Name)
 			}
 		}
-		what := "the loss of z/VM " + strings.Join(names, " or ")
+		kind := "z/VM"
+		if s.Hypervisor != "" {
+			kind = "the " + s.Hypervisor + " host"
+		}
+		what := "the loss of " + kind + " " + strings.Join(names, " or ")
 		switch {
 		case s.CannotLose != "":
 			lines = append(lines, "Does not survive "+what+": "+s.CannotLose+".")

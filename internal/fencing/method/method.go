@@ -45,7 +45,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -378,7 +377,7 @@ func (r *Run) statusSteps(m int, devices []config.Device) (g []step) {
 // HasStatus reports whether a device can be asked for the status. fence_kdump(8) has no
 // such action: it only waits for a node that writes a dump.
 func HasStatus(conf *config.Config, d config.Device) bool {
-	return conf.Agent(d) != "fence_kdump"
+	return !conf.FenceAgent(d).AwaitsDump
 }
 
 // HasPowerStatus reports whether a node has a method that can tell whether it has power.
@@ -448,15 +447,14 @@ func (r *Run) powerSteps(m int, devices []config.Device) []step {
 // cutsOff reports whether a device fences a node without taking its power. fence_kdump
 // keeps its place in a run that switches off: it protects the dump.
 func (r *Run) cutsOff(d config.Device) bool {
-	fd := r.conf.FenceDevice(d.Name)
-	return fd != nil && CutsOffForGood(fd.Agent) &&
-		(r.mode != ModeFence || r.opt.SwitchOn || path.Base(fd.Agent) != "fence_kdump")
+	agent := r.conf.FenceAgent(d)
+	return agent.CutsOff && (r.mode != ModeFence || r.opt.SwitchOn || !agent.AwaitsDump)
 }
 
 // asksHost reports whether a device only knows the partition of a node's z/VM system. Its "off" is a proof, but its
 // "on" says nothing about the node.
 func (r *Run) asksHost(d config.Device) bool {
-	return r.conf.Agent(d) == config.AgentHostLPAR
+	return r.conf.FenceAgent(d).AsksHost
 }
 
 // Off returns the result as soon as it is certain: the node is off, and the run
@@ -489,33 +487,9 @@ func (r *Run) reboots(d config.Device) bool {
 		return true
 	case "":
 		fd := r.conf.FenceDevice(d.Name)
-		return fd != nil && !CutsOffForGood(fd.Agent)
+		return fd != nil && !config.FenceAgentNamed(fd.Agent).CutsOff
 	}
 	return false
-}
-
-// CutsOffForGood reports whether a fence agent, by its name, switches off when no
-// action is given. All others reboot: the agents' API says so, and the metadata
-// of Debian's fence-agents 4.12 and the manual pages of RHEL 6.
-func CutsOffForGood(agent string) bool {
-	switch path.Base(agent) {
-	// ports of a fabric
-	case "fence_brocade", "fence_cisco_mds", "fence_ifmib", "fence_mcdata", "fence_sanbox2", "fence_vixel",
-		"fence_scsi", "fence_mpath", // reservations of disks
-		config.AgentQdisk, config.AgentSBD, // They cannot switch on.
-		"fence_kdump", "fence_compute", "fence_legacy":
-		return true
-	}
-	return false
-}
-
-// Builtin reports whether a fence agent is an applet of this binary, by its name.
-func Builtin(agent string) bool {
-	switch path.Base(agent) {
-	case "fence_zvm", "fence_zvmip", config.AgentLPAR, config.AgentHostLPAR, config.AgentSBD:
-		return true
-	}
-	return path.Base(agent) == config.AgentQdisk
 }
 
 // action is the configured action in effect.
@@ -706,7 +680,7 @@ func (r *Run) proceed(now time.Time) []Action {
 			ID: r.id, Victim: r.victim, Agent: fd.Agent, Stdin: agentInput(o.dev, fd, r.victim, o.action),
 			Limit: Limit(r.conf, o.dev, r.opt.AgentLimit), Probe: r.opt.Probe,
 		}
-		if Builtin(fd.Agent) {
+		if config.FenceAgentNamed(fd.Agent).Builtin {
 			s.Stdin = append(r.builtinDefaults(o), s.Stdin...)
 		}
 		s.Hide = secretValues(o.dev.Args, fd.Args)

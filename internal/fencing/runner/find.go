@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -45,7 +45,7 @@ func search(env platform.Env, agent string, realPath func(string) string) (strin
 	for _, dir := range append(dirs, env.FS.Path("/usr/sbin"), env.FS.Path("/sbin")) {
 		file := filepath.Join(dir, agent)
 		err := checkExecutable(file)
-		if err == nil && method.Builtin(agent) && isPython(file) {
+		if err == nil && config.FenceAgentNamed(agent).Builtin && isPython(file) {
 			continue
 		}
 		if err == nil {
@@ -55,7 +55,7 @@ func search(env platform.Env, agent string, realPath func(string) string) (strin
 			why = err
 		}
 	}
-	if method.Builtin(agent) && errors.Is(why, os.ErrNotExist) {
+	if config.FenceAgentNamed(agent).Builtin && errors.Is(why, os.ErrNotExist) {
 		return "/proc/self/exe", nil
 	}
 	return "", why

@@ -36,7 +36,7 @@ const (
 // ignores the action would switch a healthy node off. With monitor alone, it can fail but not prove.
 func (r Runner) AskStatus(ctx context.Context, s method.Start) method.Ended {
 	file, err := Find(r.Env, s.Agent)
-	if err != nil || method.Builtin(s.Agent) {
+	if err != nil || config.FenceAgentNamed(s.Agent).Builtin {
 		return r.Run(ctx, s)
 	}
 	declared, err := r.declaredActions(ctx, file, s.Agent)
@@ -100,7 +100,7 @@ func PasswordID(s method.Start) string {
 			io.WriteString(sum, line)
 		}
 	}
-	if !has || method.Builtin(s.Agent) {
+	if !has || config.FenceAgentNamed(s.Agent).Builtin {
 		return ""
 	}
 	return fmt.Sprintf("%s/%x", path.Base(s.Agent), sum.Sum(nil)[:2])

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 )
 
@@ -11,9 +12,9 @@ import (
 const (
 	// IUCV is fence_zvm: SMAPI over AF_IUCV, the guest's own name is its
 	// credential.
-	IUCV = "fence_zvm"
+	IUCV = config.AgentZVMIUCV
 	// IP is fence_zvmip: SMAPI over TCP with user id and password.
-	IP = "fence_zvmip"
+	IP = config.AgentZVMIP
 )
 
 // ServerGuest is the SMAPI server for IUCV in z/VM's default configuration.

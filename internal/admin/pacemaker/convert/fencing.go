@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -156,7 +157,7 @@ func (m *importer) delay(n *cib.Node, levels [][]*cib.Resource) (sum time.Durati
 				}
 			}
 		}
-		counts = counts && slices.ContainsFunc(level, func(r *cib.Resource) bool { return r.Type == "fence_kdump" })
+		counts = counts && slices.ContainsFunc(level, awaitsDump)
 	}
 	return sum
 }
@@ -278,7 +279,7 @@ func (m *importer) methods(node *xmldoc.Element, n *cib.Node, devices []*cib.Res
 		for _, r := range level {
 			m.use(method, r, n)
 			provides := cmp.Or(r.Meta.Get("provides"), r.Params.Get("provides"))
-			if provides == "unfencing" || r.Type == "fence_scsi" || r.Type == "fence_mpath" {
+			if provides == "unfencing" || config.FenceAgentNamed(r.Type).Reserves {
 				m.use(unfence, r, n).Set("action", "on")
 			}
 		}
@@ -294,7 +295,7 @@ func (m *importer) use(parent *xmldoc.Element, r *cib.Resource, n *cib.Node) *xm
 	port, mapped := perNode(r.Params.Get("pcmk_host_map"), n)
 	argument := cmp.Or(r.Params.Get("pcmk_host_argument"), "port")
 	// These agents read nodename, which fenced always sends.
-	byName := r.Type == "fence_kdump" || r.IsSBD() || !strings.HasPrefix(r.Type, "fence_")
+	byName := awaitsDump(r) || r.IsSBD() || !strings.HasPrefix(r.Type, "fence_")
 	fixed := r.Params.Get(argument)
 	if argument == "port" || argument == "plug" { // two names of one parameter
 		fixed = r.Params.Get("port", "plug")
@@ -303,7 +304,7 @@ func (m *importer) use(parent *xmldoc.Element, r *cib.Resource, n *cib.Node) *xm
 		t.Set(argument, cmp.Or(port, n.Name))
 	}
 	off := func(action string) bool { return action == "off" || action == "poweroff" }
-	if off(r.Params.Get("pcmk_reboot_action", "action")) || r.Type == "fence_kdump" ||
+	if off(r.Params.Get("pcmk_reboot_action", "action")) || awaitsDump(r) ||
 		off(m.Properties.Get("fencing-action", "stonith-action")) {
 		t.Set("action", "off")
 	}
@@ -313,3 +314,6 @@ func (m *importer) use(parent *xmldoc.Element, r *cib.Resource, n *cib.Node) *xm
 	}
 	return t
 }
+
+// awaitsDump reports whether a fence device only waits for a crash dump.
+func awaitsDump(r *cib.Resource) bool { return config.FenceAgentNamed(r.Type).AwaitsDump }

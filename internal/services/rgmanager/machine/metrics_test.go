@@ -81,7 +81,7 @@ func page() (string, *metrics) {
 	frozen := api.Problem{Level: api.LevelBusy, Kind: health.KindServiceFrozen, Object: "vm:two", Since: at(0)}
 	healthMetrics(p, &health.Page{Level: api.LevelBad,
 		Problems: []api.Problem{disarmed, disarmed, frozen},
-		Systems:  []health.ZVMSystem{{Name: "vm1"}, {Name: "vm2", CannotLose: "X"}},
+		Systems:  []health.System{{Name: "vm1"}, {Name: "vm2", CannotLose: "X"}},
 		Nodes: []health.Node{{Name: "n1", State: "online", CannotLose: "it is the only member"},
 			{Name: "n2", State: "offline"}}})
 	return p.String(), m
