@@ -16,7 +16,7 @@ func (t tool) vote() *cli.Command {
 	return &cli.Command{
 		Name:      "vote",
 		Usage:     "tell fenced that a node is down before corosync notices",
-		ArgsUsage: "watch | failed NODE | off NODE",
+		ArgsUsage: "watch | failed NODE | off NODE | moving NODE | arrived NODE",
 		Description: "Run it on every node. \"watch\" promises reports for the next 90 seconds. " +
 			"\"failed\" reports a node that has power\n" +
 			"but cannot run, \"off\" one that has no power. fenced checks each report before it acts. " +
@@ -32,7 +32,8 @@ func (t tool) vote() *cli.Command {
 func (t tool) castVote(c *cli.Context) error {
 	q := api.VoteRequest{Verb: api.VoteVerb(c.Args().Get(0)), Name: c.Args().Get(1), Voter: "haobox vote"}
 	if c.NArg() > 2 || c.Bool("virsh") == c.Args().Present() {
-		return exit.Errorf(cmdline.ExitUsage, "haobox vote: use one of: watch, failed NODE, off NODE, --virsh")
+		return exit.Errorf(cmdline.ExitUsage,
+			"haobox vote: use one of: watch, failed NODE, off NODE, moving NODE, arrived NODE, --virsh")
 	}
 	if c.Bool("virsh") {
 		err := libvirt.Follow(c.Context, t.env, func(err error) {

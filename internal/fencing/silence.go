@@ -14,12 +14,13 @@ import (
 
 const (
 	// maxProbes is how often the devices are asked during one wait. The pause between two probes doubles from
-	// probePause. Ours: a guest that panics may be logged off seconds later, and four probes cover a token of 10 s.
-	maxProbes  = 4
-	probePause = time.Second
+	// probePause. Ours: a guest is silent a moment before its logoff is complete, one that panics may be logged off
+	// seconds later, and six probes cover a token of 10 s.
+	maxProbes  = 6
+	probePause = 250 * time.Millisecond
 	// silenceBudget is how many probes of silent members this node makes in budgetPeriod. Ours: a hypervisor that
 	// pauses its guests all the time is overloaded already.
-	silenceBudget = 20
+	silenceBudget = 30
 	budgetPeriod  = time.Minute
 )
 

@@ -62,13 +62,13 @@ func TestSilence_OffStartsTheTakeover(t *testing.T) {
 	r.want()
 }
 
-// TestSilence_OnChangesNothing: a paused guest is asked about four times, and is never switched off.
+// TestSilence_OnChangesNothing: a paused guest is asked about six times, and is never switched off.
 func TestSilence_OnChangesNothing(t *testing.T) {
 	t.Parallel()
 	r := provenRig(t, 3)
 	r.silence(3)
-	for _, pause := range []time.Duration{stallTime, time.Second, 2 * time.Second, 4 * time.Second} {
-		r.after(pause, "1: look 3")
+	for _, pause := range []time.Duration{150, 250, 500, 1000, 2000, 4000} {
+		r.after(pause*time.Millisecond, "1: look 3")
 		r.answer("1: look 3", api.CodeStatusOn)
 		r.silence(3)
 	}
