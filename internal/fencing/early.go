@@ -178,8 +178,10 @@ func (c *Core) suspect(v Vote) {
 		c.log(slog.LevelInfo, "%s reports %s as %s", v.Voter, c.nodeName(v.Node), v.Verb)
 		s.voter = v.Voter
 	}
-	s.failed = s.failed || v.Verb == api.VoteFailed
-	if v.Verb == api.VoteOff && s.offAt.IsZero() {
+	switch {
+	case v.Verb == api.VoteFailed:
+		s.failed = true
+	case s.offAt.IsZero():
 		s.offAt = c.now
 	}
 }
@@ -209,8 +211,8 @@ func (c *Core) advanceEarly() {
 		}
 		c.checkSuspect(s)
 		if s.stalled && quorate {
-			c.probeSilent(s)
 			c.actOnReport(s)
+			c.probeSilent(s)
 		} else if s.stalled && !s.quorumLogged {
 			s.quorumLogged = true
 			c.log(slog.LevelWarn, "the cluster would have no quorum without %s; waiting for the token timeout",
@@ -426,7 +428,7 @@ func (c *Core) earlyRunEnded(ev FenceEnded) {
 			}
 		case s.statusRun:
 			s.statusRun, s.seenOff, s.nextCheckAt = 0, s.seenOff || ev.Result.OK, c.now.Add(statusCheckPause)
-			last = s.checks == maxStatusChecks && !s.seenOff
+			last = s.checks == maxStatusChecks
 		}
 		if last && !ev.Result.OK {
 			c.log(slog.LevelWarn, "cannot prove that %s is off (%s); waiting for the token timeout",

@@ -53,7 +53,7 @@ func (p *probeSeries) open() bool {
 
 // ended takes the end of a run, and reports whether it was the probe of this series.
 func (p *probeSeries) ended(now time.Time, ev FenceEnded) bool {
-	if p.run == 0 || p.run != ev.Run {
+	if p.run != ev.Run {
 		return false
 	}
 	p.run, p.nextAt = 0, now.Add(probePause<<(p.count-1))
@@ -70,11 +70,14 @@ func (p *probeSeries) ended(now time.Time, ev FenceEnded) bool {
 
 // probeIsDue reports whether the next probe of a series may begin now. If it may later, it asks for a Tick.
 func (c *Core) probeIsDue(p *probeSeries) bool {
-	if p.open() && c.now.Before(p.nextAt) {
+	if !p.open() {
+		return false
+	}
+	if c.now.Before(p.nextAt) {
 		c.wakeAt(p.nextAt)
 		return false
 	}
-	return p.open()
+	return true
 }
 
 // beginProbe asks the devices whether a node has power. early says that corosync still counts it as a member.
@@ -117,7 +120,9 @@ func (c *Core) HasVoter() bool { return !c.early.watchedUntil.IsZero() }
 
 // probeSilent asks the devices about a member that is silent while the ring stands still.
 func (c *Core) probeSilent(s *suspect) {
-	if !s.silent || s.seenOff || !s.offAt.IsZero() || !c.probeIsDue(&s.probes) {
+	// While a report is acted on, its agents tell as much as a probe would.
+	checking := s.statusRun != 0 || s.offRun != 0 || !s.offAt.IsZero() && s.checks < maxStatusChecks
+	if !s.silent || s.seenOff || checking || !c.probeIsDue(&s.probes) {
 		return
 	}
 	name := c.nodeName(s.node)

@@ -87,8 +87,60 @@ func TestSilence_OffAfterAHang(t *testing.T) {
 	r.silence(3)
 	r.after(stallTime, "1: look 3")
 	r.answer("1: look 3", api.CodeStatusOn)
+	on := r.now
 	r.after(probePause, "1: look 3")
 	r.answer("1: look 3", api.CodeStatusOff)
+	r.wantNodes(1, "member member proven")
+	if at := r.core(1).Nodes()[2].ProvenOffAt; at != on.UnixMilli() {
+		t.Errorf("it is said to be off since %d, and was on at %d", at, on.UnixMilli())
+	}
+	if e := r.seen[len(r.seen)-1]; e.Kind != api.EventReported || e.Detail != "off" {
+		t.Errorf("the history has %+v", e)
+	}
+}
+
+// TestSilence_AfterTheChecksOfAReport: a slow logoff outlasts the checks that follow its event.
+func TestSilence_AfterTheChecksOfAReport(t *testing.T) {
+	t.Parallel()
+	for _, offAtCheck := range []bool{false, true} {
+		r := provenRig(t, 3)
+		r.silence(3)
+		r.report(api.VoteOff, 3, 1)
+		reported := r.now
+		for range maxStatusChecks - 1 {
+			r.wait(time.Second)
+			r.want("1: look 3")
+			r.answer("1: look 3", api.CodeStatusOn)
+		}
+		r.wait(time.Second)
+		r.want("1: look 3")
+		if !offAtCheck {
+			r.answer("1: look 3", api.CodeStatusOn)
+			r.want("1: look 3")
+		}
+		r.answer("1: look 3", api.CodeStatusOff)
+		r.want()
+		if at := r.core(1).Nodes()[2].ProvenOffAt; at != reported.UnixMilli() {
+			t.Errorf("it is said to be off since %d, and was reported at %d", at, reported.UnixMilli())
+		}
+	}
+}
+
+// TestSilence_ProofStays: a late check that fails, or a late report of a relocation, takes nothing back.
+func TestSilence_ProofStays(t *testing.T) {
+	t.Parallel()
+	r := provenRig(t, 3)
+	r.silence(3)
+	r.after(stallTime, "1: look 3")
+	probe := r.runs["1: look 3"]
+	r.report(api.VoteOff, 3, 1)
+	r.tell(1, FenceEnded{Run: probe, Result: Result{OK: true}})
+	r.answer("1: look 3", api.CodeStatusError)
+	r.want("1: look 3")
+	r.report(api.VoteMoving, 3, 1)
+	r.report(api.VoteArrived, 3, 1)
+	r.wait(time.Minute)
+	r.want()
 	r.wantNodes(1, "member member proven")
 }
 
@@ -137,6 +189,9 @@ func TestSilence_RingTurns(t *testing.T) {
 	r.wait(time.Minute)
 	r.want()
 	r.wantLog(0, "n3 answers again")
+	if _, proven := r.core(1).proving.attempts[3]; !proven {
+		t.Error("a late heartbeat makes the devices be proven again")
+	}
 }
 
 // TestSilence_FailureEndsTheProbes: it may be a wrong password. The devices are proven again afterwards.
@@ -149,6 +204,7 @@ func TestSilence_FailureEndsTheProbes(t *testing.T) {
 		r.answer("1: look 3", code)
 		if again {
 			r.wait(time.Minute)
+			r.wantLog(1, "cannot find out whether n3 is off")
 		}
 		r.resume()
 		r.want()
@@ -165,6 +221,7 @@ func TestSilence_Budget(t *testing.T) {
 		t.Helper()
 		r.silence(3)
 		r.wait(stallTime)
+		r.tell(1, Tick{})
 		r.resume()
 		r.want(lines...)
 	}
@@ -172,8 +229,19 @@ func TestSilence_Budget(t *testing.T) {
 		pause("1: look 3", "1: cancel look 3")
 	}
 	pause()
-	r.wait(budgetPeriod)
+	r.wantLog(1, "spared another login")
+	r.wait(budgetPeriod - (silenceBudget+1)*stallTime)
 	pause("1: look 3", "1: cancel look 3")
+}
+
+// TestSilence_AfterAPanic: the node is switched off, and not asked about beside that.
+func TestSilence_AfterAPanic(t *testing.T) {
+	t.Parallel()
+	r := provenRig(t, 3)
+	r.still = true
+	r.report(api.VoteFailed, 3, 1)
+	r.tell(1, Vote{Verb: VoteSilent, Node: 3, Spare: 1})
+	r.after(stallTime, "1: off 3")
 }
 
 // TestSilence_ThenAReport: an event about a member that is silent already counts as without the silence.
@@ -199,6 +267,11 @@ func TestSilence_Watched(t *testing.T) {
 	r.tellAll(Heartbeats{Visible: true})
 	if !watched(3) || watched(2) {
 		t.Errorf("the proven node is watched: %v; the other one: %v", watched(3), watched(2))
+	}
+	r.cfg.Events = false
+	r.tellAll(Reconfigured{r.cfg})
+	if watched(3) {
+		t.Error("it is watched with events off")
 	}
 }
 
@@ -227,6 +300,25 @@ func TestRace_NoneWithANodeThatIsOff(t *testing.T) {
 	}
 }
 
+// TestRace_NoProbe: the winner need not ask, a node that is back has power, and a disarmed cluster fences nobody.
+func TestRace_NoProbe(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2, withPowerStatus, byLowest)
+	r.fail(2)
+	r.want("1: fence 2")
+
+	for _, change := range []func(*rig){
+		func(r *rig) { r.setRing([]cluster.NodeID{1, 2}) },
+		func(r *rig) { r.tell(2, Disarm{Until: r.now.Add(time.Hour)}) },
+	} {
+		r = newRig(t, 2, withPowerStatus, byLowest)
+		r.fail(1)
+		change(r)
+		r.answer("2: look 1", api.CodeStatusOff)
+		r.want("2: look 1", "2: cancel look 1")
+	}
+}
+
 // TestRace_OffCountsOnce: the node may have been started while the attempt failed.
 func TestRace_OffCountsOnce(t *testing.T) {
 	t.Parallel()
@@ -252,12 +344,23 @@ func TestRelocation_FencingWaits(t *testing.T) {
 	if !r.core(1).Nodes()[2].Moving {
 		t.Error("the status does not say that it is moving")
 	}
-	r.wantLog(1, "fencing waits for its arrival, for at most 1m0s")
+	r.wantLog(1, "fencing waits for its arrival")
 	r.report(api.VoteArrived, 3, 1)
 	r.want("1: fence 3")
+	if e := r.seen[len(r.seen)-1]; e.Kind != api.EventReported || e.Name != "n3" {
+		t.Errorf("the history has %+v", e)
+	}
 
-	lost(0).after(RelocationLimit, "1: fence 3")
-	lost(20*time.Second).after(20*time.Second, "1: fence 3")
+	r = lost(20 * time.Second)
+	r.wait(10 * time.Second)
+	r.tell(1, Vote{Verb: api.VoteMoving, Node: 3, Lease: 20 * time.Second})
+	r.after(20*time.Second, "1: fence 3")
+	r.wantLog(1, "reports that n3 is moving")
+
+	r = lost(0)
+	r.wait(time.Second)
+	r.tell(1, Tick{}) // The regular Ticks no longer fall on the limit.
+	r.after(RelocationLimit-time.Second, "1: fence 3")
 }
 
 // TestRelocation_OffDoesNotCount: the host that a guest leaves reports its end, and calls it inactive.
@@ -281,6 +384,10 @@ func TestRelocation_ProvesAgain(t *testing.T) {
 	due := func() bool {
 		_, at := c.NextProof()
 		return c.MayProve() && !at.After(r.now)
+	}
+	r.report(api.VoteMoving, 7, 1)
+	if !c.MayProve() || due() {
+		t.Error("a guest that is no node counts")
 	}
 	r.report(api.VoteMoving, 2, 1)
 	if c.MayProve() {
