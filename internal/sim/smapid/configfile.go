@@ -273,6 +273,7 @@ func switchFields(r *reader, s *zvmsim.Switches) []field {
 		{"elsewhere_visible", r.boolean(&s.ElsewhereVisible)},
 		{"elsewhere_activate", r.integer(&s.ElsewhereActivate, 0, 1<<31-1)},
 		{"isolated_loses_guests", r.boolean(&s.IsolatedLosesGuests)},
+		{"relocation_logoff", r.boolean(&s.RelocationLogoff)},
 		{"no_queue", r.boolean(&s.NoQueue)},
 		{"half_close_aborts", r.boolean(&s.HalfCloseAborts)},
 		{"errors", value(r, &s.Errors, func(t string) (zvmsim.ErrorOutput, error) {

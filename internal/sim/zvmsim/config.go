@@ -163,6 +163,8 @@ type Switches struct {
 	// IsolatedLosesGuests logs the guests of a member off when it becomes
 	// isolated, as when it was restarted without joining.
 	IsolatedLosesGuests bool
+	// RelocationLogoff makes the member that a guest has left report its logoff.
+	RelocationLogoff bool
 	// NoQueue answers 900/8 when all workers are busy; else requests wait.
 	NoQueue bool
 	// HalfCloseAborts drops a request whose client shut its sending side down

@@ -450,7 +450,9 @@ func TestRelocation(t *testing.T) {
 	b.want("after it, where it is", b.askAt("ZVM2", "", status), "0/0")
 	b.want("no relocation any longer", b.ask(moving), "4/3001")
 	want := []smapi.GuestEvent{{Kind: smapi.GuestLeaves, Guest: "CNODE1", System: "ZVM2"},
-		{Kind: smapi.GuestArrives, Guest: "CNODE1", System: "ZVM1"}}
+		{Kind: smapi.GuestArrives, Guest: "CNODE1", System: "ZVM1"},
+		{Kind: smapi.GuestHasLeft, Guest: "CNODE1", System: "ZVM2"},
+		{Kind: smapi.GuestHasArrived, Guest: "CNODE1", System: "ZVM1"}}
 	if diff := cmp.Diff(want, events); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}

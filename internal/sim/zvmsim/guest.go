@@ -53,7 +53,7 @@ func (c *Core) guestTimer(g *guest, d time.Duration) {
 
 func (c *Core) setState(g *guest, to State) {
 	from := g.state
-	g.moveTo = nil // a relocation ends with any change
+	c.abortRelocation(g) // A relocation ends with any change.
 	g.state = to
 	c.emit(Changed{
 		Time: c.now, System: g.sys.Name, Member: g.member.name, Guest: g.name, From: from, To: to, By: g.cause,
@@ -82,18 +82,38 @@ func (c *Core) hook(g *guest, event State) uint64 {
 	return c.ticket
 }
 
-// completeRelocation completes a relocation. The members tell of it with an event each, and
-// none of them is a logon or logoff.
+// completeRelocation completes a relocation. The members tell of it with an event each.
 func (c *Core) completeRelocation(g *guest) {
 	from, to := g.member, g.moveTo
 	if to.state != MemberUp {
-		g.moveTo = nil
+		c.abortRelocation(g)
 		return
 	}
-	c.pushEvent(g, smapi.GuestEvent{Kind: smapi.GuestLeaves, Guest: g.name, System: to.name})
+	c.pushRelocation(g, smapi.GuestHasLeft, smapi.GuestHasArrived)
+	if g.sys.Switches.RelocationLogoff {
+		c.push(g, smapi.GuestLogoff)
+	}
 	g.member, g.moveTo = to, nil
-	c.pushEvent(g, smapi.GuestEvent{Kind: smapi.GuestArrives, Guest: g.name, System: from.name})
 	c.operatorLine(from, "USER %s HAS BEEN RELOCATED FROM %s TO %s", g.name, from.name, to.name)
+}
+
+// abortRelocation ends the relocation of a guest, if one is under way, and leaves the guest where it is.
+func (c *Core) abortRelocation(g *guest) {
+	if g.moveTo == nil {
+		return
+	}
+	reason := []byte{1} // No source has the codes.
+	c.pushEvent(g, smapi.GuestEvent{Kind: smapi.GuestStays, Guest: g.name, Extra: reason})
+	c.publish(g.moveTo,
+		smapi.EncodeGuestEvents(smapi.GuestEvent{Kind: smapi.GuestStaysAway, Guest: g.name, Extra: reason}), g.name)
+	g.moveTo = nil
+}
+
+// pushRelocation tells the subscribers at both members of a step of a relocation.
+func (c *Core) pushRelocation(g *guest, source, destination smapi.GuestEventKind) {
+	c.pushEvent(g, smapi.GuestEvent{Kind: source, Guest: g.name, System: g.moveTo.name})
+	c.publish(g.moveTo,
+		smapi.EncodeGuestEvents(smapi.GuestEvent{Kind: destination, Guest: g.name, System: g.member.name}), g.name)
 }
 
 // completeLogon completes a logon.
@@ -308,6 +328,7 @@ func (c *Core) relocate(g *guest, m *member) error {
 		return m.stateError()
 	}
 	g.moveTo, g.moveBegan = m, c.now
+	c.pushRelocation(g, smapi.GuestLeaves, smapi.GuestArrives)
 	c.schedule(g.sys.Delays.Relocation, timer{kind: timerMove, guest: g, gen: g.gen})
 	return nil
 }
@@ -338,7 +359,8 @@ func (c *Core) setGuest(g *guest, m *member, to State) error {
 		return m.stateError()
 	}
 	g.gen++
-	g.ticket, g.hookFailed, g.recycle, g.moveTo = 0, false, nil, nil
+	g.ticket, g.hookFailed, g.recycle = 0, false, nil
+	c.abortRelocation(g)
 	g.cause = operatorName
 	was := g.state
 	if to == On {

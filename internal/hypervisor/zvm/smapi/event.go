@@ -46,8 +46,8 @@ type GuestEvent struct {
 // GuestEventKind is the type of a guest event.
 type GuestEventKind int
 
-// The kinds that this package gives a meaning. GuestLeaves and GuestArrives
-// are a relocation to and from System; the guest runs on.
+// The kinds that this package gives a meaning. Each step of a relocation has two: the member that the guest
+// leaves sends the first, and the other member the second. The guest runs on (docs/adr/0122).
 const (
 	GuestLogon        GuestEventKind = 0
 	GuestLogoff       GuestEventKind = 1
@@ -58,6 +58,10 @@ const (
 	MemberState       GuestEventKind = 7 // of class 2 and 3
 	GuestLeaves       GuestEventKind = 9
 	GuestArrives      GuestEventKind = 10
+	GuestHasLeft      GuestEventKind = 11
+	GuestHasArrived   GuestEventKind = 12
+	GuestStays        GuestEventKind = 13 // The relocation was given up.
+	GuestStaysAway    GuestEventKind = 14
 )
 
 // eventLayout is the form of some kinds of events.
@@ -80,15 +84,15 @@ var eventLayouts = []eventLayout{
 	{[2]int{0, 1}, [2]int{4, 4}, 8, "can run again"},
 	{[2]int{0, 0}, [2]int{5, 5}, 8, "runnable"},
 	{[2]int{0, 1}, [2]int{6, 6}, 8, "no longer to be forced off"},
-	{[2]int{0, 1}, [2]int{9, 10}, 16, "relocation"},
-	{[2]int{0, 0}, [2]int{11, 12}, 16, "relocation"},
-	{[2]int{0, 1}, [2]int{13, 14}, 9, ""},
+	{[2]int{0, 1}, [2]int{9, 10}, 16, "relocation started"},
+	{[2]int{0, 0}, [2]int{11, 12}, 16, "relocation complete"},
+	{[2]int{0, 1}, [2]int{13, 14}, 9, "relocation terminated"},
 	{[2]int{0, 1}, [2]int{26, 26}, 9, ""},
 	{[2]int{0, 0}, [2]int{15, 15}, 8, ""},
 	{[2]int{0, 0}, [2]int{27, 27}, 8, ""},
 	{[2]int{2, 3}, [2]int{7, 7}, 10, "SSI member state"},
 	{[2]int{2, 3}, [2]int{8, 8}, 18, "SSI member state"},
-	{[2]int{4, 4}, [2]int{16, 19}, 26, "virtual network"},
+	{[2]int{4, 4}, [2]int{16, 19}, 24, "virtual network"},
 	{[2]int{4, 4}, [2]int{20, 21}, 12, "virtual network"},
 	{[2]int{4, 4}, [2]int{22, 23}, 50, "virtual network"},
 	{[2]int{4, 4}, [2]int{24, 25}, 10, "virtual network"},
@@ -118,7 +122,7 @@ func (g GuestEvent) String() string {
 
 // relocation reports whether the event names another system.
 func (g *GuestEvent) relocation() bool {
-	return g.Class <= 1 && g.Kind >= GuestLeaves && g.Kind <= 12
+	return g.Class <= 1 && g.Kind >= GuestLeaves && g.Kind <= GuestHasArrived
 }
 
 // EncodeGuestEvents makes one event of several guest events, as z/VM bundles
@@ -280,5 +284,12 @@ func readFrame(r io.Reader, limit int) ([]byte, error) {
 func (c *Client) AddEvent(ctx context.Context, e Event) error {
 	params := append(AppendInt4(nil, uint32(int32(e.Type))), e.Data...)
 	_, err := c.call(ctx, EventStreamAdd, c.self(), params)
+	return err
+}
+
+// Unsubscribe ends all subscriptions of the client's user, also those of other machines. z/VM does not say whether
+// it has done so.
+func (c *Client) Unsubscribe(ctx context.Context) error {
+	_, err := c.Do(ctx, Request{Function: EventUnsubscribe, Target: c.self()})
 	return err
 }

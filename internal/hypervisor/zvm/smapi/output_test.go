@@ -2,6 +2,7 @@ package smapi
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -122,6 +123,10 @@ func TestDecodeGuestEvents(t *testing.T) {
 		{
 			"a relocation before a logoff", "0000000a c3d5d6c4c5f14040 e9e5d4f240404040" + logoff, GuestEvents,
 			[]GuestEvent{{Kind: GuestArrives, Guest: "CNODE1", System: "ZVM2"}, first[0]}, false,
+		},
+		{
+			"a virtual switch before a logoff", "00040012 c3d5d6c4c5f14040" + strings.Repeat("00", 16) + logoff,
+			GuestEvents, []GuestEvent{{Class: 4, Kind: 18, Guest: "CNODE1", Extra: make([]byte, 16)}, first[0]}, false,
 		},
 		{"a failure that is cut", "00000002 c3d5d6c4c5f14040", GuestEvents, nil, true},
 		{"cut", logoff + "0000", GuestEvents, first, true},
