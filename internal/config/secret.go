@@ -103,7 +103,8 @@ func hasHarmlessSuffix(attr string) bool {
 // that are no more. What may be a command or an address with a password in it is
 // not among them.
 const harmless = `
-action address agent agent_limit api_type apitimeout apiversion aptpl auth auth_url authuser baremetalsolution blade
+action address agent agent_limit all_systems api_type apitimeout apiversion aptpl auth auth_url authuser
+baremetalsolution blade
 boot_option boto3_debug cacert channel channel_address cipher cloud cmd_prompt command_prompt compute_domain
 connect_retries console crn crosscableip cserver debug delay device devices disable_http_filter disable_ssl domain
 earlyexit email endpoint_type errortimeout esh family filter force force_time graceful hash host_os hostname

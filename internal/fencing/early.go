@@ -42,6 +42,9 @@ type Vote struct {
 	Voter string
 	// Event is what the voter has seen, for the history: "logoff". "" stands for the verb.
 	Event string
+	// Device is the fence device whose hypervisor has named Guest in its report, which shows that this guest
+	// exists. Both are "" for a report of another voter.
+	Device, Guest string
 	// Spare is how many votes of quorum the cluster can lose and keep quorum.
 	Spare int
 	// Lease takes the place of WatchLease if it is not 0.

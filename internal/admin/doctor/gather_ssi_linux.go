@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"path"
 	"slices"
 	"strings"
@@ -39,8 +40,8 @@ func (e examiner) ssi(ctx context.Context, f *Facts) (answer, error) {
 				}
 				asked = append(asked, key)
 				// The check "fencing" says what is wrong with a device that has an error.
-				if c, err := agent.Survey(ctx, e.env, options,
-					connectLimit); err == nil && (c.Addresses > 1 || len(c.SSI.Members) > 0) {
+				c, err := agent.Survey(ctx, e.env, options, connectLimit)
+				if err == nil && (c.Addresses > 1 || len(c.SSI.Members) > 0 || c.Gap != nil) {
 					all = append(all, ssiFact(d.Name, c))
 				}
 			}
@@ -52,6 +53,7 @@ func (e examiner) ssi(ctx context.Context, f *Facts) (answer, error) {
 func ssiFact(device string, c zvm.Survey) SSI {
 	s := SSI{
 		Device: device, Away: len(c.SSI.Away()) > 0, Unnamed: len(c.SSI.Members) > c.Addresses, Forbidden: c.Forbidden,
+		Undeclared: errors.Is(c.Gap, zvm.ErrUndeclared),
 	}
 	if len(c.SSI.Members) > 0 {
 		s.Summary = c.SSI.Summary()

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
 )
 
 // SSI is what a z/VM fence device says about its SSI cluster.
@@ -16,6 +17,8 @@ type SSI struct {
 	Away, Unnamed bool
 	// Forbidden says that the SMAPI user may not call SSI_Query.
 	Forbidden bool
+	// Undeclared says that neither z/VM nor the device says which systems can run a guest.
+	Undeclared bool
 	// Gap says why the device cannot prove now that a guest is off; it is "" if it can.
 	Gap string
 }
@@ -25,6 +28,8 @@ func checkSSI(f *Facts, r *report) string {
 	for _, s := range f.SSI {
 		fix := "see fence_zvmip(8), SSI clusters"
 		switch {
+		case s.Undeclared:
+			fix = zvm.DeclareAdvice
 		case s.Forbidden:
 			fix = "add SSI_QUERY for the user of the fence device to VSMWORK1 AUTHLIST on z/VM"
 		case s.Unnamed:

@@ -196,6 +196,8 @@ type Device struct {
 	Name string
 	// Broken are the subscriptions to events that do not work, one for each such address.
 	Broken []Failure
+	// Limited are the subscriptions that the hypervisor gives to another node. Nobody has to act on them.
+	Limited []Failure
 	// Summary describes the cluster of hypervisors behind the device.
 	Summary string
 	// Away is how many members of that cluster are not joined. It is 0 if the system stands alone, or has not said.
@@ -210,6 +212,12 @@ func Devices(node string, all []Device) (out []api.Problem) {
 	advice := ""
 	for _, d := range all {
 		out = append(out, d.memberAway()...)
+		if len(d.Limited) > 0 && len(d.Broken) == 0 {
+			f := d.Limited[0]
+			out = append(out, api.Problem{Level: api.LevelBusy, Kind: health.KindEventsOff, Object: node,
+				Text:   node + " leaves the events of fence device " + f.Name + " to another node: " + f.Error,
+				Remedy: f.Advice})
+		}
 		// A member that is shut down has no guests, and so no events.
 		if len(d.Broken) > d.Down {
 			for _, f := range d.Broken {
@@ -220,7 +228,8 @@ func Devices(node string, all []Device) (out []api.Problem) {
 	if len(texts) == 0 {
 		return out
 	}
-	text := node + " gets no z/VM events, so failover waits for the token timeout: " + joinFirst(texts)
+	text := node + " gets no z/VM events, so a kernel panic is noticed only after the token timeout: " +
+		joinFirst(texts)
 	remedy := cmp.Or(advice, `test the device with "haobox fence check"`) +
 		`; "systemctl restart haobox-fenced" there subscribes again at once`
 	return append(out, problem(health.KindEventsOff, node, text, remedy)...)

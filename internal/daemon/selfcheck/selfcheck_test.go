@@ -72,6 +72,8 @@ func TestChecks(t *testing.T) {
 		{"no key", NoKey(edited(t), "/k"), `good no-secret-key : .*`},
 		{"all members", zvm("Joined", 0, 0), ``},
 		{"events off", zvm("Joined", 0, 0, refused), `bad events-off a: .*z: refused -> correct it; .*`},
+		{"events on another node", Devices("a", []Device{{Name: "z", Limited: []Failure{refused}}}),
+			`busy events-off a: .*to another node.*`},
 		{"a member in maintenance has no events", zvm("Down", 1, 1, refused),
 			`busy ssi-member-away z: .*B Down.*`},
 		{"the other member has none either", zvm("Down", 1, 1, refused, refused),

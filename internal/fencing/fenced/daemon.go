@@ -156,6 +156,7 @@ func (d *Daemon) Ack(name string) bool {
 
 // Vote takes what a hypervisor or another voter says about a node.
 func (d *Daemon) Vote(v fencing.Vote) {
+	d.noteGuest(v)
 	if v.Verb == api.VoteWatch || v.Verb == api.VoteMoving || v.Verb == api.VoteArrived {
 		d.Step(v)
 		return
@@ -273,7 +274,8 @@ func (d *Daemon) carryOut(a fencing.Action) {
 // beginAttempt begins an attempt. The configuration is looked at again for each.
 func (d *Daemon) beginAttempt(a fencing.Fence) {
 	conf := d.world.Conf()
-	run, actions, err := method.Attempt(d.world.Now(), conf, a, method.Options{Local: d.self.Name})
+	opt := method.Options{Local: d.self.Name, Seen: d.seenGuests(conf, a)}
+	run, actions, err := method.Attempt(d.world.Now(), conf, a, opt)
 	if err != nil {
 		d.log(slog.LevelError, "%v", err)
 		d.Step(fencing.FenceEnded{Run: a.Run})

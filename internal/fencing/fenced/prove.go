@@ -33,6 +33,15 @@ type proofState struct {
 	heldUntil time.Time
 	// timerAt is when the earliest timer for a proof fires. It is zero if there is none.
 	timerAt time.Time
+	// named holds the guest that a hypervisor has last named in a report about each node.
+	named map[cluster.NodeID]namedGuest
+}
+
+// namedGuest is a guest that a hypervisor has named.
+type namedGuest struct {
+	method.Guest
+	// conf is the configuration at that time. In another one, the device may be another hypervisor.
+	conf *config.Config
 }
 
 // advanceProof begins the next proof if it is due, and ends one that could be in the way of fencing.
@@ -78,7 +87,7 @@ func (d *Daemon) beginProof(world Prover, id cluster.NodeID) {
 	}
 	// Only fencing can be refused.
 	run, actions, _ := method.New(d.world.Now(), method.ModeStatus, conf, n.Name,
-		method.Options{AgentLimit: proofLimit})
+		method.Options{AgentLimit: proofLimit, Running: true})
 	kill = run.Go(d.world.Now, actions, world.AskStatus, func(done method.Done) {
 		d.proving.kill = nil
 		d.Step(fencing.Proved{Proof: method.ProofOfStatus(conf, n, done.Result.Entries, true)})
@@ -98,4 +107,30 @@ func (d *Daemon) proveByFencing(conf *config.Config, a fencing.Fence, r fencing.
 	if n := conf.NodeByID(int(a.Node)); can && n != nil && !a.StatusOnly && !a.Early {
 		d.Step(fencing.Proved{Proof: method.ProofOfFencing(conf, n, r)})
 	}
+}
+
+// noteGuest remembers the guest that a report names.
+func (d *Daemon) noteGuest(v fencing.Vote) {
+	if v.Guest == "" {
+		return
+	}
+	if d.proving.named == nil {
+		d.proving.named = map[cluster.NodeID]namedGuest{}
+	}
+	d.proving.named[v.Node] = namedGuest{method.Guest{Device: v.Device, Plug: v.Guest}, d.world.Conf()}
+}
+
+// seenGuests returns the guests of an attempt's node that are known to exist.
+func (d *Daemon) seenGuests(conf *config.Config, a fencing.Fence) (seen []method.Guest) {
+	named := d.proving.named[a.Node]
+	if named.conf == conf {
+		seen = append(seen, named.Guest)
+	}
+	n := conf.NodeByID(int(a.Node))
+	for _, s := range d.core.ProofStatuses(d.world.Now()) {
+		if n != nil && s.Name == n.Name && s.Proof != nil {
+			seen = append(seen, method.SeenBy(conf, n, *s.Proof)...)
+		}
+	}
+	return seen
 }

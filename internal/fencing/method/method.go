@@ -106,6 +106,10 @@ type Options struct {
 	SwitchOn bool
 	// SkipWaitOn asks our own agents not to wait for the logon after a reboot.
 	SkipWaitOn bool
+	// Seen are the node's guests that are known to exist, so that no agent has to look them up.
+	Seen []Guest
+	// Running says of ModeStatus that the node is known to run: the run is a test of its devices.
+	Running bool
 }
 
 // Secret is text that no log may show. Its String is redacted.
@@ -683,6 +687,7 @@ func (r *Run) proceed(now time.Time) []Action {
 		if config.FenceAgentNamed(fd.Agent).Builtin {
 			s.Stdin = append(r.builtinDefaults(o), s.Stdin...)
 		}
+		s.Stdin = append(s.Stdin, r.knowledge(o.dev)...)
 		s.Hide = secretValues(o.dev.Args, fd.Args)
 		r.args = append(r.args,
 			deviceArgs{Method: o.method, Device: o.device, Text: redactedInput(o.dev, fd, r.victim, o.action)})

@@ -120,9 +120,10 @@ func (c *Checker) RecordErr() error { return c.recordErr }
 
 // checkMethod asks the devices of one method, which counts from 1.
 func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (MethodResult, []api.DeviceAnswer) {
-	// New refuses only to fence.
-	run, actions, _ := method.New(c.env.Clock.Now(), method.ModeStatus, c.conf, n.Name, method.Options{Method: number})
 	wasMember := c.isMember(ctx, n)
+	// New refuses only to fence.
+	run, actions, _ := method.New(c.env.Clock.Now(), method.ModeStatus, c.conf, n.Name,
+		method.Options{Method: number, Running: wasMember})
 	entries := runner.Runner{Env: c.env, Passwords: &c.passwords}.RunAll(ctx, run, actions).Result.Entries
 	proof := method.ProofOfStatus(c.conf, n, entries, wasMember && c.isMember(ctx, n))
 	result := MethodResult{Node: n.Name, Method: number, Failed: !proof.Works(), Refused: proof.Failure() != nil}

@@ -6,7 +6,9 @@
 //	verify.go    rules out a misspelt name, and an SSI member that was not asked
 //	activate.go  switches a guest on
 //	device.go    makes the SMAPI calls that the core asks for
+//	directory.go keeps a directory manager that sleeps from using up SMAPI's workers
 //	watcher.go   turns z/VM's events into reports for fenced; listen.go keeps the subscription
+//	moves.go     follows the relocations of guests
 //	driver.go    tries a password with one login
 //	smapi/       the protocol
 //	setup/       the files that prepare z/VM for a cluster
@@ -295,7 +297,8 @@ func (r *request) clients(env platform.Env, trace func(direction byte, data []by
 func (r *request) device(env platform.Env, log *agentproto.Log) *device {
 	return &device{names: r.names, clients: r.clients(env, traceTo(log)), clock: env.Clock, log: log,
 		self:        cmp.Or(r.user, "ALL"),
-		unreachable: UnreachableOf(r.values.Text("ssi_unreachable"))}
+		unreachable: UnreachableOf(r.values.Text("ssi_unreachable")),
+		allSystems:  r.values.Bool(AllSystems), fs: env.FS}
 }
 
 // execute does what was asked for and returns the exit status.
@@ -340,7 +343,7 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 		CallLimit:        login + shell, PowerTimeout: power,
 		PowerWait: v.Duration("power_wait"), PollInterval: v.Duration("stonith_status_sleep"),
 		OnAttempts: v.Int("retry_on"), SkipWaitOn: v.Bool("skip_wait_on"),
-		Unreachable: UnreachableOf(v.Text("ssi_unreachable")),
+		Unreachable: UnreachableOf(v.Text("ssi_unreachable")), AllSystems: v.Bool(AllSystems),
 	}
 	if r.action == agentproto.On {
 		p.OnAttempts++ // the first one and retry_on more
@@ -350,6 +353,8 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 		p.Verify = VerifyAlways
 	case "0":
 		p.Verify = VerifyNever
+	case "device":
+		p.Verify = VerifyDevice
 	}
 	return p
 }

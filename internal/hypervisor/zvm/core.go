@@ -41,12 +41,14 @@ type Verify int
 const (
 	// VerifyAuto needs a proof for off and reboot. Status only warns without one.
 	VerifyAuto Verify = iota
-	// VerifyAlways needs a proof for status too, and also a proof that no other
-	// member of an SSI cluster can run the guest.
+	// VerifyAlways needs a proof for status too.
 	VerifyAlways
 	// VerifyNever does not ask. An answer that the guest does not exist counts
 	// anyway.
 	VerifyNever
+	// VerifyDevice is VerifyNever for the test of a device. Status then fails for a guest that is on, unless the
+	// device names every system that can run it.
+	VerifyDevice
 )
 
 // Plan describes the operation on one guest.
@@ -67,6 +69,8 @@ type Plan struct {
 	// MissingAsOff treats a guest that does not exist as off.
 	MissingAsOff bool
 	Unreachable  Unreachable
+	// AllSystems declares that only Members can run the guest. It counts where SSI_Query gives no answer.
+	AllSystems bool
 	// FirstAnswerLimit is how long the first answer of a member may take, with
 	// repeated calls; a call whose own limit is longer may take more.
 	FirstAnswerLimit time.Duration
@@ -167,8 +171,8 @@ type member struct {
 	missing bool
 	// changedAt is when it last accepted a Deactivate, Recycle or Activate, or zero.
 	changedAt time.Time
-	// forced says that it accepted a Deactivate or Recycle, or that a logoff
-	// was pending there: the guest went off, it did not move away.
+	// forced says that it has begun a logoff for a Deactivate or Recycle: the guest went off, it did not move away.
+	// A logoff that was pending already does not count, because the end of a relocation may look like one.
 	forced bool
 	// seenOn says that the guest was seen on here.
 	seenOn bool
@@ -232,6 +236,8 @@ type Core struct {
 	onSince time.Time
 	// query is the call in flight that is not about one member's guest. Its ID is 0 if there is none.
 	query Call
+	// ahead is the SSI_Query that goes out beside the first questions of a status, or nil.
+	ahead *queryAhead
 	// ssiAskedEarly says that SSI_Query was asked about silent members when the others had said "off".
 	ssiAskedEarly bool
 	// ssiAsked says that it was asked when the silent members were given up.
@@ -263,7 +269,8 @@ func (c *Core) Step(now time.Time, a *Answer) Actions {
 	if c.done != nil {
 		return Actions{}
 	}
-	if c.begunAt.IsZero() {
+	first := c.begunAt.IsZero()
+	if first {
 		c.begunAt = now
 		if c.stage == stageOn {
 			c.onSince = now
@@ -279,6 +286,9 @@ func (c *Core) Step(now time.Time, a *Answer) Actions {
 	var acts Actions
 	if c.done == nil {
 		acts = c.advance(now)
+	}
+	if first {
+		c.askAhead(now, &acts)
 	}
 	acts.Warnings, c.warnings = c.warnings, nil
 	acts.Notices, c.notices = c.notices, nil
@@ -322,6 +332,10 @@ func (c *Core) answer(now time.Time, a *Answer) {
 		} else {
 			c.answerSSI(now, a)
 		}
+		return
+	}
+	if c.ahead != nil && c.ahead.call.ID == a.ID {
+		c.ahead.answer = a
 		return
 	}
 	for i := range c.members {
@@ -409,7 +423,7 @@ func (c *Core) answerStatus(now time.Time, i int, res result, names []string) {
 			m.nextCallAt = now // The next call is not a poll, so it need not wait.
 		}
 	case res.is(200, 16):
-		m.power, m.forced = guestGoingOff, true
+		m.power = guestGoingOff
 	default:
 		m.power = guestUnknown
 		c.takeRefusal(i, res)
@@ -451,7 +465,7 @@ func (c *Core) answerChange(now time.Time, i int, function string, res result) {
 	case accepted:
 		if function == smapi.ImageActivate {
 			c.answerActivate(now, i, res)
-		} else {
+		} else if res.ret == 0 {
 			m.forced = true
 		}
 		m.changedAt, m.pause, m.nextCallAt = now, firstPause, now.Add(c.plan.PowerWait)
@@ -600,18 +614,20 @@ func (c *Core) secondRound(now time.Time) {
 // stays, or silence for FirstAnswerLimit since the start.
 func (c *Core) givenUp(now time.Time, i int) bool {
 	m := &c.members[i]
-	return m.permanentFault || !m.answered && (m.fault != nil || c.forcedOff()) &&
+	return m.permanentFault || !m.answered && (m.fault != nil || c.needsNoOthers()) &&
 		!now.Before(c.begunAt.Add(c.plan.FirstAnswerLimit))
 }
 
-// forcedOff reports whether the guest is gone from the member that forced it off. Silent members
+// forcedOff reports whether the guest is gone from the member that forced it off. Other members
 // do not matter then: an SSI cluster has a guest on one member at a time. A guest that was
 // given time to shut down may have been moved in that time.
 func (c *Core) forcedOff() bool {
 	h := &c.members[c.home]
-	return c.plan.Unreachable == UnreachableDown &&
-		(h.recycleProven || h.forced && c.reportsOff(c.home) && c.plan.ForceTime == smapi.Immediate)
+	return h.recycleProven || h.forced && c.reportsOff(c.home) && c.plan.ForceTime == smapi.Immediate
 }
+
+// needsNoOthers reports whether the plan lets a guest that was forced off excuse the silent members.
+func (c *Core) needsNoOthers() bool { return c.plan.Unreachable == UnreachableDown && c.forcedOff() }
 
 // advanceOff drives every member to "off", or only looks for status.
 func (c *Core) advanceOff(now time.Time, acts *Actions) {
@@ -640,7 +656,7 @@ func (c *Core) advanceOff(now time.Time, acts *Actions) {
 		c.askSSI(now, acts)
 	}
 	if c.plan.Action == agentproto.Status && c.anyOn() {
-		c.finish(Outcome{On: true})
+		c.statusOn(now)
 		return
 	}
 	if open > 0 {
@@ -780,7 +796,7 @@ func (c *Core) answerSSI(now time.Time, a *Answer) {
 		why = "SSI_Query says that it is down"
 	case !c.ssiAsked:
 		return // They may still answer.
-	case c.forcedOff() && !(result{smapi.SSIQuery, a.Return, a.Reason}).standalone():
+	case c.needsNoOthers() && !(result{smapi.SSIQuery, a.Return, a.Reason}).standalone():
 		why, c.excusedMayRun = "guest "+c.plan.Guest+" was forced off on "+c.plan.Members[c.home], true
 	default:
 		c.ssi = a.SSI

@@ -62,7 +62,7 @@ func TestCore(t *testing.T) {
 				w.members[0].until = w.now.Add(time.Second)
 				return w
 			}(),
-			want: "ok", calls: "Status_Query",
+			want: "ok", calls: "Status_Query SSI_Query",
 		},
 		{
 			name: "a misspelt guest is not fenced", action: "off",
@@ -111,7 +111,7 @@ func TestCore(t *testing.T) {
 				w.members[0].noDirectory, w.members[0].noRecycle = true, true
 				return w
 			}(),
-			want: "ok", calls: "Status_Query SSI_Query Recycle Name_Query_DM Query_DM Activate Status_Query",
+			want: "ok", calls: "Status_Query SSI_Query Recycle Activate Status_Query",
 		},
 		{
 			name: "reboot is disproven by Activate", action: "reboot",
@@ -121,7 +121,7 @@ func TestCore(t *testing.T) {
 				return w
 			}(),
 			want:  "Failed: Unable to obtain correct plug status or plug is not available: z/VM has no guest CNODE1",
-			calls: "Status_Query SSI_Query Recycle Name_Query_DM Query_DM Activate",
+			calls: "Status_Query SSI_Query Recycle Activate",
 		},
 		{
 			name: "a guest that is logged on while it is asked about is not off", action: "off",
@@ -237,17 +237,6 @@ func TestCore(t *testing.T) {
 			calls: "Status_Query Deactivate Status_Query SSI_Query",
 		},
 		{
-			name: "without authority for SSI_Query off is believed, with a warning", action: "off",
-			world: func() *world { w := newWorld(powerOff); w.members[0].noSSI = true; return w }(),
-			want:  "already", calls: "Status_Query SSI_Query Recycle", warning: "may not call SSI_Query",
-		},
-		{
-			name: "with verify_plug=1 it is not", action: "status",
-			world: func() *world { w := newWorld(powerOff); w.members[0].noSSI = true; return w }(),
-			plan:  func(p *Plan) { p.Verify = VerifyAlways },
-			want:  "Failed: The user does not have the correct privileges", calls: "Status_Query SSI_Query",
-		},
-		{
 			name: "an SSI_Query without an answer is asked again, then off is unknown", action: "off",
 			world: func() *world {
 				w := newWorld(powerOff)
@@ -304,7 +293,7 @@ func TestCore(t *testing.T) {
 				w.faults = []fault{{function: smapi.ImageStatusQuery}, {kind: "lose"}}
 				return w
 			}(),
-			want: "ok", calls: "Status_Query Deactivate Status_Query",
+			want: "ok", calls: "Status_Query Deactivate Status_Query SSI_Query",
 		},
 		{
 			name: "a Deactivate that was dropped is sent again", action: "off",
@@ -371,7 +360,7 @@ func TestCore(t *testing.T) {
 			name: "WITHIN is not sent twice", action: "off",
 			world: func() *world { w := newWorld(powerOn); w.logoff = 8 * time.Second; return w }(),
 			plan:  func(p *Plan) { p.ForceTime = "WITHIN 8" },
-			want:  "ok", calls: "Status_Query Deactivate Status_Query",
+			want:  "ok", calls: "Status_Query Deactivate Status_Query SSI_Query",
 		},
 		{
 			name: "on of a guest that is off", action: "on", world: newWorld(powerOff),
@@ -577,7 +566,10 @@ func TestCore_NeverLies(t *testing.T) {
 			w.members[home].power = powerOn
 		}
 		for i := range w.members {
-			switch rapid.SampledFrom([]string{"", "", "", "closed", "dead", "no directory"}).Draw(t, "system") {
+			switch rapid.SampledFrom([]string{"", "", "", "closed", "dead", "no directory", "no SSI"}).
+				Draw(t, "system") {
+			case "no SSI":
+				w.members[i].noSSI = true
 			case "closed":
 				w.members[i].closed = true
 			case "dead":
@@ -613,19 +605,19 @@ func TestCore_NeverLies(t *testing.T) {
 			Draw(t, "action"))
 		p.Cycle = rapid.Bool().Draw(t, "cycle")
 		p.Console = rapid.Bool().Draw(t, "console")
-		p.Verify = rapid.SampledFrom([]Verify{VerifyAuto, VerifyAlways, VerifyNever}).Draw(t, "verify")
+		p.Verify = rapid.SampledFrom([]Verify{VerifyAuto, VerifyAlways, VerifyNever, VerifyDevice}).Draw(t, "verify")
+		p.AllSystems = !w.elsewhere && rapid.Bool().Draw(t, "declared")
 		p.MissingAsOff = rapid.Bool().Draw(t, "missing")
 		lies, escapes := false, false
 		for _, f := range w.faults {
 			// A server that forges the answer of a status query, or an
 			// activation time, cannot be seen through.
 			lies = lies || f.kind == "code" && f.ret == 0 && f.reason == 12
-			// Without authority for SSI_Query, off is believed with a warning
-			// (docs/adr/0025). So is a z/VM that claims not to know the function.
-			lies = lies || f.kind == "code" && (f.ret == 100 || f.ret == 900 && f.reason == 12) && w.elsewhere
+			// Nor can a member of an SSI cluster that claims not to know SSI_Query.
+			lies = lies || f.kind == "code" && f.ret == 900 && f.reason == 12 && w.elsewhere
 			// Nor can one that confirms a force, and lets the guest move to a silent member
 			// instead (docs/adr/0060).
-			escapes = escapes || (f.kind == "lie" || f.ret == 200 && f.reason == 16) && w.moves != nil
+			escapes = escapes || f.kind == "lie" && w.moves != nil
 		}
 		o, took := w.run(t, p)
 		lies = lies || escapes && strings.Contains(strings.Join(w.log, "\n"), "was forced off on")

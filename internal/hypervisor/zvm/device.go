@@ -22,6 +22,9 @@ type device struct {
 	log   *agentproto.Log
 	// unreachable is the option ssi_unreachable.
 	unreachable Unreachable
+	// allSystems is the option of that name.
+	allSystems bool
+	fs         platform.FS
 }
 
 // interrupted is why an operation ends when the agent is told to stop.
@@ -91,7 +94,7 @@ func (d *device) send(ctx context.Context, call Call) Answer {
 // needs. An answer that reports success but cannot be read does not count.
 func (d *device) do(ctx context.Context, id, member int, req smapi.Request) Answer {
 	started := d.clock.Now()
-	resp, err := d.clients[member].Do(ctx, req)
+	resp, err := d.exchange(ctx, member, req)
 	a := Answer{ID: id, Return: resp.Return, Reason: resp.Reason, Err: err}
 	if err == nil && resp.Return == 0 {
 		switch req.Function {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,8 +41,25 @@ const (
 	passwordPause = 15 * time.Second
 )
 
+// z/VM may allow only one subscription for each user, and the nodes share a user. They must not take it from each
+// other all the time. The numbers are ours.
+const (
+	// steadyAfter is how long a subscription must work until the losses before it are forgotten. One that z/VM
+	// drops without a word is found out after HeartbeatEvery.
+	steadyAfter = 5 * time.Minute
+	// maxLosses is how many subscriptions in a row a node may lose before it leaves the events to another.
+	maxLosses = 3
+	// yieldPause is how long it does so. It is also the least time between two calls of Event_Unsubscribe.
+	yieldPause = 15 * time.Minute
+	// maxDuds is how many subscriptions in a row may be refused, or stay silent, before that call is made.
+	maxDuds = 2
+)
+
 // PasswordAdvice says what to do about a wrong password.
 const PasswordAdvice = `correct the password; if it is right by now, run "fence_check -f -r"`
+
+// displacedAdvice goes with ErrDisplaced.
+const displacedAdvice = "to have events on all nodes, use fence_zvm, with which each node is a user of its own"
 
 // RetryAdvice is the advice for a fault that may pass by itself.
 const RetryAdvice = "trying again"
@@ -51,6 +69,10 @@ var (
 	ErrNoHeartbeat = errors.New("the subscription no longer delivers events")
 	// ErrMembers means that a fence device cannot prove that a guest is off.
 	ErrMembers = errors.New("the fence device does not name all members of the SSI cluster")
+	// ErrUndeclared means that neither z/VM nor the option all_systems says which systems can run a guest.
+	ErrUndeclared = errors.New("SSI_Query does not say whether z/VM is a member of an SSI cluster")
+	// ErrDisplaced means that the listener has given up for a while, because its subscriptions do not last.
+	ErrDisplaced = errors.New("z/VM keeps ending the subscription, and may allow only one for each user")
 	// ErrWithheld means that a password was not sent, because z/VM has refused it before.
 	ErrWithheld = errors.New(
 		"z/VM has refused this password (BAD_USER_PW or PW_EXPIRED), and may revoke the user if it is sent again")
@@ -70,14 +92,20 @@ type Listener struct {
 	Guard func(ctx context.Context, c *smapi.Client, login func() error) error
 	// OnAlive is called whenever the subscription has shown that it works.
 	OnAlive func()
-	// OnEvent is called for each logoff and each failure condition of any guest.
+	// OnEvent is called for each logoff, failure condition and step of a relocation of any guest.
 	OnEvent func(smapi.GuestEvent)
-	// OnBroken is called whenever a subscription has ended. err is ErrMembers, ErrWithheld,
-	// ErrNoHeartbeat, a fault of the options, or an error of package smapi.
+	// OnUnreadable is called for a message whose end cannot be read. It may hide any event.
+	OnUnreadable func(err error)
+	// OnBroken is called whenever a subscription has ended. err is ErrMembers, ErrUndeclared, ErrDisplaced,
+	// ErrWithheld, ErrNoHeartbeat, a fault of the options, or an error of package smapi.
 	OnBroken func(err error, advice string)
 
 	pause           time.Duration // It comes before the next subscription.
 	unreachable     bool          // The last subscription got no connection.
+	aliveSince      time.Time     // The last subscription has worked since then. It is zero if it never did.
+	losses          int           // So many subscriptions in a row have worked, but not for steadyAfter.
+	duds            int           // So many in a row have reached z/VM, and never worked.
+	unsubscribedAt  time.Time     // It is the time of the last Event_Unsubscribe.
 	standalone      atomic.Bool   // The device has one address, and its system is not in an SSI cluster.
 	passwordRefused atomic.Bool   // z/VM does not take the password.
 }
@@ -92,6 +120,7 @@ func (l *Listener) Listen(ctx context.Context) {
 		l.unreachable = errors.Is(err, smapi.ErrConnect)
 		l.passwordRefused.Store(WrongPassword(err))
 		l.pause = min(max(2*l.pause, resubscribeFirst), resubscribeMax)
+		l.countEnd(err)
 		switch {
 		case WrongPassword(err):
 			l.OnBroken(err, PasswordAdvice)
@@ -102,10 +131,45 @@ func (l *Listener) Listen(ctx context.Context) {
 		case errors.Is(err, ErrMembers):
 			l.OnBroken(err, "name them all in ipaddr, separated by commas")
 			l.pause = refusedPause
+		case errors.Is(err, ErrUndeclared):
+			l.OnBroken(err, DeclareAdvice)
+			l.pause = refusedPause
+		case l.losses >= maxLosses:
+			l.OnBroken(ErrDisplaced, displacedAdvice)
+			l.pause = yieldPause
 		default:
 			l.OnBroken(err, RetryAdvice)
 		}
 		_ = l.Env.Clock.Sleep(ctx, l.pause) // subscribe notices the end
+	}
+}
+
+// countEnd counts a subscription that has ended as a loss or as a dud. Anything else ends both rows: a server that
+// restarts has no other subscriber.
+func (l *Listener) countEnd(err error) {
+	refusal, refused := errors.AsType[*smapi.ResultError](err)
+	refused = refused && refusal.Function == smapi.EventSubscribe && !Forbidden(err) && !WrongPassword(err)
+	lost, closed := errors.AsType[*smapi.TransportError](err)
+	closed = closed && lost.Function == smapi.EventSubscribe && errors.Is(err, io.EOF)
+	switch worked := !l.aliveSince.IsZero(); {
+	case worked && l.Env.Clock.Now().Sub(l.aliveSince) < steadyAfter, !worked && closed:
+		l.losses, l.duds = l.losses+1, 0
+	case !worked && (refused || errors.Is(err, ErrNoHeartbeat)):
+		l.losses, l.duds = 0, l.duds+1
+	default:
+		l.losses, l.duds = 0, 0
+	}
+	l.aliveSince = time.Time{}
+}
+
+// clearWay ends the user's subscriptions if they may be in the way: z/VM may keep that of a node that has failed.
+// IBM's client does so each time. We do it seldom, because it also ends those of the other nodes.
+func (l *Listener) clearWay(ctx context.Context, client *smapi.Client) {
+	now := l.Env.Clock.Now()
+	if l.duds >= maxDuds && now.Sub(l.unsubscribedAt) >= yieldPause {
+		l.unsubscribedAt = now
+		_ = client.Unsubscribe(ctx) // The subscription shows whether it has helped.
+		_ = l.Env.Clock.Sleep(ctx, resubscribeFirst)
 	}
 }
 
@@ -158,18 +222,13 @@ func (l *Listener) subscribe(ctx context.Context) error {
 		return err
 	}
 	l.passwordRefused.Store(false)
+	l.clearWay(ctx, client)
 	ctx, cancel := context.WithCancelCause(ctx)
 	heard := make(chan struct{}, 1)
 	var heartbeat sync.WaitGroup
 	heartbeat.Go(func() { cancel(l.heartbeat(ctx, heard)) })
 	cancel(client.Subscribe(ctx, "", func(e smapi.Event) error {
-		// Other types give no events; a damaged bundle gives those before the damage.
-		events, _ := smapi.DecodeGuestEvents(e)
-		for _, g := range events {
-			if g.Class <= 1 && (g.Kind == smapi.GuestLogoff || g.Kind == smapi.GuestFailure) {
-				l.OnEvent(g)
-			}
-		}
+		l.report(e)
 		select {
 		case heard <- struct{}{}:
 		default:
@@ -180,11 +239,53 @@ func (l *Listener) subscribe(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
+// report passes on what a message of z/VM says about guests.
+func (l *Listener) report(e smapi.Event) {
+	if e.Type != smapi.GuestEvents {
+		return
+	}
+	events, err := smapi.DecodeGuestEvents(e)
+	for _, g := range events {
+		if g.Class <= 1 && (g.Kind == smapi.GuestLogoff || g.Kind == smapi.GuestFailure || movesGuest(g.Kind)) {
+			l.OnEvent(g)
+		}
+	}
+	if err != nil {
+		l.OnUnreadable(err)
+	}
+}
+
+// Inactive reports whether every address of the device calls a guest inactive. That is a hint, and no proof. It
+// does not ask Guard, which needs the ring. The first error ends it, so a wrong password is sent once.
+func (l *Listener) Inactive(ctx context.Context, guest string) (bool, error) {
+	if l.passwordRefused.Load() {
+		return false, ErrWithheld
+	}
+	clients, _, err := l.Agent.Clients(ctx, l.Env, l.Options)
+	for _, c := range clients {
+		resp, err := c.Do(ctx, smapi.Request{Function: smapi.ImageStatusQuery, Target: guest})
+		switch r := (result{smapi.ImageStatusQuery, resp.Return, resp.Reason}); {
+		case err != nil:
+			return false, err
+		case r.is(0, 0), r.is(200, 16):
+			return false, nil
+		case !r.is(0, 12) && !r.is(200, 12):
+			err = &smapi.ResultError{Function: r.function, Return: r.ret, Reason: r.reason}
+			l.passwordRefused.Store(WrongPassword(err))
+			return false, err
+		}
+	}
+	return err == nil, err
+}
+
 // checkMembers refuses a device that names only some running members of an SSI cluster. It
 // can fence a guest that runs, but not one that was forced off after an event
-// (docs/adr/0025).
+// (docs/adr/0025). So it is with a device that may not ask, and lacks the option all_systems.
 func (l *Listener) checkMembers(ctx context.Context, client *smapi.Client, addresses int) error {
 	ssi, alone, err := querySSI(ctx, client)
+	if Forbidden(err) {
+		alone, err = true, l.declared()
+	}
 	if err != nil {
 		return err
 	}
@@ -193,6 +294,15 @@ func (l *Listener) checkMembers(ctx context.Context, client *smapi.Client, addre
 		return fmt.Errorf("%w (%s)", ErrMembers, smapi.SystemNames(ssi.Members))
 	}
 	return nil
+}
+
+// declared returns ErrUndeclared unless the device has the option all_systems.
+func (l *Listener) declared() error {
+	r, err := l.Agent.request(l.Env, l.Options)
+	if err == nil && !r.values.Bool(AllSystems) {
+		return ErrUndeclared
+	}
+	return err
 }
 
 // heartbeat sends an event whenever the subscription is silent. Any event counts as
@@ -207,6 +317,9 @@ func (l *Listener) heartbeat(ctx context.Context, heard <-chan struct{}) error {
 		case <-heard:
 			stop()
 			l.OnAlive()
+			if l.aliveSince.IsZero() {
+				l.aliveSince = l.Env.Clock.Now()
+			}
 			wait, tries, l.pause = HeartbeatEvery, 0, 0
 		case <-silent:
 			if tries == heartbeatTries {

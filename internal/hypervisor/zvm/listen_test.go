@@ -159,7 +159,7 @@ func TestListen_Trouble(t *testing.T) {
 		reports  []string
 		alive    bool // after a minute
 	}{
-		{"code,rc=100,rs=16", []string{"add the AUTHLIST lines"}, false},
+		{"code,rc=100,rs=16", []string{"set all_systems=1"}, false},
 		{"code,rc=900,rs=99", []string{"; trying again"}, true},
 		{"drop", []string{smapi.SSIQuery}, true},
 		{"code,rc=900,rs=12", nil, true}, // a z/VM without SSI clusters
@@ -176,7 +176,7 @@ func TestListen_Trouble(t *testing.T) {
 	}
 }
 
-// TestListen_Kinds: a logon, a relocation or news of something else than a guest must not get a node fenced.
+// TestListen_Kinds: a logon or news of something else than a guest must not get a node fenced.
 func TestListen_Kinds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -194,7 +194,7 @@ func TestListen_Kinds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		h.expect(t, time.Second, "C cannot run on")
+		h.expect(t, time.Second, "B relocation started", "C cannot run on")
 	})
 }
 

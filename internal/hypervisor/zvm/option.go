@@ -17,6 +17,14 @@ const (
 	IP = config.AgentZVMIP
 )
 
+// AllSystems is the option by which an administrator declares that a device names every z/VM system that can run
+// its guests. It takes the place of an answer to SSI_Query (docs/adr/0122).
+const AllSystems = "all_systems"
+
+// DeclareAdvice says what to do about a device that cannot learn whether its z/VM is a member of an SSI cluster.
+const DeclareAdvice = "set " + AllSystems + "=1 in the fence device if it names every z/VM system that can run " +
+	"the guest, or allow SSI_Query in VSMWORK1 AUTHLIST"
+
 // ServerGuest is the SMAPI server for IUCV in z/VM's default configuration.
 const ServerGuest = "VSMREQIU"
 
@@ -113,10 +121,13 @@ var options = slices.Concat([]agentproto.Option{
 		Summary: "Use IPv6 addresses only"},
 	{Name: "missing_as_off", Long: "missing-as-off", Kind: agentproto.Boolean,
 		Summary: "Treat a guest that does not exist as off, for instance one with a misspelt name"},
-	{Name: "verify_plug", Long: "verify-plug", Arg: "0|1|auto", Kind: agentproto.Select,
-		Choices: []string{"auto", "0", "1"}, Default: "auto",
-		Summary: "Ask whether the guest exists if it is off already: " +
-			"auto for off and reboot, 1 for status as well, 0 never"},
+	{Name: "verify_plug", Long: "verify-plug", Arg: "0|1|auto|device", Kind: agentproto.Select,
+		Choices: []string{"auto", "0", "1", "device"}, Default: "auto",
+		Summary: "Ask whether the guest exists if it is off already: auto for off and reboot, 1 for status as well, " +
+			"0 never; device is 0, and status fails for a guest that is on if the device could not prove it off"},
+	{Name: AllSystems, Long: "all-systems", Kind: agentproto.Boolean,
+		Summary: "Declare that ip names every z/VM system that can run the guest: a single system, " +
+			"or all members of its SSI cluster; needed if the user may not call SSI_Query"},
 	{Name: "ssi_unreachable", Long: "ssi-unreachable", Arg: "fail|ignore|down", Kind: agentproto.Select,
 		Choices: []string{"fail", "ignore", "down"}, Default: "down",
 		Summary: "What to do if an SSI member does not answer: " +

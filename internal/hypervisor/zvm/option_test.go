@@ -135,8 +135,12 @@ func TestAgent_Options(t *testing.T) {
 		both    = "plug=CNODE1,CNODE2"
 	)
 	runCalls(t, []call{
-		{"action=status; plug=LONGNAME", noSSI, "exit 2; WARNING: the SMAPI user may not call SSI_Query; !elapsed"},
-		{"action=status; plug=LONGNAME; verify_plug=1", noSSI, "exit 1; status of LONGNAME: "},
+		{"action=status; plug=LONGNAME", noSSI, "exit 1; may not call SSI_Query; set all_systems=1"},
+		{"action=status; plug=LONGNAME; all_systems=1", noSSI, "exit 2; !WARNING; !elapsed"},
+		{"action=status; verify_plug=device", noSSI, "exit 1; set all_systems=1"},
+		{"action=monitor", noSSI, "exit 0; WARNING: ; set all_systems=1"},
+		{"action=monitor; all_systems=1", noSSI, "exit 0; !WARNING"},
+		{"action=list-status", noSSI, "exit 0; LONGNAME,,unknown"},
 		{"action=status; plug=LONGNAME; verbose=1", "", "exit 2; Image_Name_Query_DM CMANAGER: 0/0"},
 		{"action=off; plug=LONGNAME", "ssi", "exit 1; name the addresses of all members"},
 		{"action=off; plug=CNODE9; verify_plug=0", "", "exit 0"},

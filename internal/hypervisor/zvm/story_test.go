@@ -111,8 +111,8 @@ func down(states string) func(*world, *Plan) {
 func TestStories_Off(t *testing.T) {
 	runStories(t, []story{
 		{"200/12 is not active as well", "off", "on; Status: - 200/12", nil, "0s Deactivate, 0s ok"},
-		{"a logoff that is pending counts as forced", "off", "off; Status: on; Deactivate: 200/16", nil,
-			"0s Deactivate, 0s ok"},
+		{"a logoff that is pending may be the end of a relocation", "off", "off; Status: on; Deactivate: 200/16", nil,
+			"0s Deactivate, 0s SSI_Query, 0s ok"},
 		{"a guest that has left the directory", "off", "off; Status: on; Deactivate: 200/4", nil,
 			"0s Deactivate, 0s SSI_Query, 0s ok"},
 		{"a force without effect is repeated after 5 s", "off", "on; Deactivate: lie", nil,
@@ -366,4 +366,59 @@ func TestPace(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestStories_Undeclared has a user who may not call SSI_Query (docs/adr/0122).
+func TestStories_Undeclared(t *testing.T) {
+	const no, doubt = "; SSI: 100/16...", " *it is not known whether*all_systems=1*"
+	declared := func(_ *world, p *Plan) { p.AllSystems, p.Verify = true, VerifyNever }
+	known := func(_ *world, p *Plan) { p.Verify = VerifyNever }
+	test := func(_ *world, p *Plan) { p.Verify = VerifyDevice }
+	runStories(t, []story{
+		{"off", "off", "off" + no, known, "0s SSI_Query, 0s" + doubt},
+		{"status", "status", "off" + no, nil, "0s SSI_Query, 0s" + doubt},
+		{"several addresses need not be all", "status", "off" + no + " | off", known, "0s SSI_Query@1, 0s" + doubt},
+		{"an error says no more", "off", "off; SSI: 900/99...", nil,
+			"0s SSI_Query, 0s SSI_Query, 1s SSI_Query, 1s" + doubt},
+		{"a logoff that we have not begun", "off", "stopping" + no, nil, "1s SSI_Query, 1s" + doubt},
+		{"a guest that had time to move", "off", "on" + no, func(_ *world, p *Plan) { p.ForceTime = "WITHIN 8" },
+			"0s Deactivate, 1s SSI_Query, 1s" + doubt},
+		{"a guest that we have forced off is off", "off", "on" + no, nil, "0s Deactivate, 1s ok"},
+		{"so was one that z/VM logs on", "reboot", "off" + no, known, "0s SSI_Query, 0s Activate, 0s ok"},
+		{"a guest that is on is on", "status", "on" + no, known, "0s SSI_Query, 0s on"},
+		{"but the test of the device fails", "status", "on" + no, test, "0s SSI_Query, 0s" + doubt},
+		{"as it does without a member", "status", "on", func(w *world, p *Plan) {
+			declared(w, p)
+			test(w, p)
+			down("Joined Joined")(w, p)
+		}, "0s SSI_Query, 0s *is on*another member*"},
+		{"and passes with all", "status", "off | on", test, "0s SSI_Query@2, 0s on"},
+		{"it needs no directory", "status", "off", test, "0s SSI_Query, 0s off"},
+
+		{"declared: off", "off", "off" + no, declared, "0s SSI_Query, 0s already"},
+		{"declared: an error", "status", "off; SSI: 900/99...", declared, "0s SSI_Query, 0s off"},
+		{"declared: z/VM knows better", "status", "off", func(w *world, p *Plan) {
+			declared(w, p)
+			down("Joined Joined")(w, p)
+		}, "0s SSI_Query, 0s *another member*"},
+		{"declared: a silent member is not down", "status", "off" + no + " | closed", declared,
+			"0s SSI_Query@1, 0s SSI_Query@1, 10s SSI_Query@1, 10s Unable to connect*"},
+	})
+}
+
+// TestStories_RoundTrips: with a second for each call, the time is the number of round trips.
+// The members of a cluster answer a little sooner, so that they do not count as silent, and are asked twice.
+func TestStories_RoundTrips(t *testing.T) {
+	const slow = "off; Status: -@1s...; SSI: -@1s..."
+	known := func(_ *world, p *Plan) { p.Verify = VerifyNever }
+	runStories(t, []story{
+		{"one system", "status", slow, known, "0s SSI_Query, 1s off"},
+		{"a late SSI_Query is not sent twice", "status", "off; SSI: -@1s", known, "0s SSI_Query, 1s off"},
+		{"a declared system", "status", "off; Status: -@1s; SSI: 100/16@1s",
+			func(w *world, p *Plan) { known(w, p); p.AllSystems = true }, "0s SSI_Query, 1s off"},
+		{"an SSI cluster", "status", strings.ReplaceAll(slow+" | "+slow+" | "+slow, "1s", "900ms"), known,
+			"0s SSI_Query@1, 1s off"},
+		{"that a member is down is asked last", "status", slow,
+			func(w *world, p *Plan) { known(w, p); down("Joined Down")(w, p) }, "0s SSI_Query, 1s SSI_Query, 2s off"},
+	})
 }

@@ -62,6 +62,8 @@ type Survey struct {
 	SSI smapi.SSI
 	// Forbidden says that the SMAPI user may not call SSI_Query.
 	Forbidden bool
+	// Declared says that the device has the option all_systems.
+	Declared bool
 	// Addresses is the number of addresses.
 	Addresses int
 	// Gap says why the device cannot prove now that a guest is off; it is nil if it can.
@@ -98,7 +100,7 @@ func (d *device) limitConnect(limit time.Duration) {
 func (d *device) survey(
 	ctx context.Context, ask func(ctx context.Context, member int) (Answer, error),
 ) (Survey, error) {
-	c := Survey{Addresses: len(d.clients)}
+	c := Survey{Addresses: len(d.clients), Declared: d.allSystems}
 	first := -1
 	for i := range d.clients {
 		a, err := ask(ctx, i)
@@ -128,15 +130,22 @@ func (d *device) survey(
 		c.Gap = &agentproto.FaultError{Fault: c.silent[0].Fault, Detail: c.silent[0].Detail + notDown(c.SSI)}
 	case len(d.unreachable.hosts(c.SSI)) > c.Addresses:
 		c.Gap = fmt.Errorf("%w (%s)", ErrMembers, smapi.SystemNames(c.SSI.Members))
+	case !c.Declared && len(c.SSI.Members) == 0 && !(result{smapi.SSIQuery, a.Return, a.Reason}).standalone():
+		c.Gap = ErrUndeclared
 	}
 	return c, nil
 }
 
 // report returns the fault of a silent member that is not excused, and warns of the others.
-// With unnamed, it also warns of members without an address.
+// With unnamed, it also warns of members that have no address, or may have none. That is no failure: Pacemaker would
+// give up a device that can still fence a guest that hangs.
 func (d *device) report(c Survey, unnamed bool) error {
-	if c.Gap != nil && !errors.Is(c.Gap, ErrMembers) {
+	undeclared := errors.Is(c.Gap, ErrUndeclared)
+	if c.Gap != nil && !errors.Is(c.Gap, ErrMembers) && !undeclared {
 		return c.Gap
+	}
+	if unnamed && undeclared {
+		d.log.Warn(ErrUndeclared.Error() + `, so "not active" does not prove that a guest is off: ` + DeclareAdvice)
 	}
 	for _, f := range c.silent {
 		d.log.Warn(f.Detail)

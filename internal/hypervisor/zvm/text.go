@@ -28,5 +28,6 @@ func longText(agent string) string {
 		"In the file VSMWORK1 AUTHLIST of the directory VMSYS:VSMWORK1. an entry has to allow " + who +
 		" the functions used. The name starts in column 1, the guests it may act on (or ALL) in column 66, " +
 		"the functions (IMAGE_OPERATIONS, or ALL) in column 131. SSI_QUERY lets the agent see whether the system " +
-		"belongs to an SSI cluster, IMAGE_NAME_QUERY_DM is for the actions list and list-status."
+		"belongs to an SSI cluster; without it, set all_systems. " +
+		"IMAGE_NAME_QUERY_DM is for the actions list and list-status."
 }

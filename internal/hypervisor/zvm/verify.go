@@ -1,6 +1,8 @@
 package zvm
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -17,6 +19,8 @@ type verification struct {
 	systemQuestions []question
 	// existenceQuestions are the calls that are left to find out whether the guest exists.
 	existenceQuestions []question
+	// on says that the guest is on, and that the questions only test the device.
+	on bool
 	// tries is how often the first question was asked without an answer.
 	tries int
 	// systems are the members of the addresses' SSI clusters that can run a guest.
@@ -36,12 +40,51 @@ type question struct {
 	member           int
 }
 
+// queryAhead is an SSI_Query that was sent before it was known to be needed.
+type queryAhead struct {
+	call Call
+	// answer is nil while the call is under way.
+	answer *Answer
+}
+
 // verifyTries is how often a question about the systems is asked that gets no
 // answer, and verifyPause is the pause in between.
 const (
 	verifyTries = 3
 	verifyPause = 500 * time.Millisecond
 )
+
+// askAhead sends SSI_Query beside the first questions of a status that services wait for, so that "off" takes one
+// round trip. Other runs ask it only if they need it: each call repeats a wrong password.
+func (c *Core) askAhead(now time.Time, acts *Actions) {
+	if c.plan.Action == agentproto.Status && (c.plan.Verify == VerifyAlways || c.plan.Verify == VerifyNever) {
+		c.ahead = &queryAhead{call: c.newCall(now, 0, smapi.SSIQuery, "ALL", "")}
+		acts.Calls = append(acts.Calls, c.ahead.call)
+	}
+}
+
+// takeAhead lets the call of askAhead be the first question of the verification.
+func (c *Core) takeAhead(now time.Time) {
+	if c.ahead == nil || slices.ContainsFunc(c.members, func(m member) bool { return m.excused }) {
+		return // That a member is down has to be said again, after the others have said "off".
+	}
+	if c.ahead.answer == nil {
+		c.query = c.ahead.call
+		return
+	}
+	c.answerVerification(now, c.ahead.call, c.ahead.answer)
+}
+
+// statusOn ends the status of a guest that is on. The test of a device first asks the guest's system for the others.
+func (c *Core) statusOn(now time.Time) {
+	if c.plan.Verify != VerifyDevice {
+		c.finish(Outcome{On: true})
+		return
+	}
+	on := slices.IndexFunc(c.members, func(m member) bool { return m.power == guestOn || m.power == guestGoingOff })
+	c.stage, c.query = stageVerify, Call{}
+	c.verification = verification{on: true, systemQuestions: []question{{smapi.SSIQuery, "ALL", on}}}
+}
 
 // startVerify lists what has to be asked about a guest that every member
 // calls off.
@@ -58,23 +101,34 @@ func (c *Core) startVerify(now time.Time) {
 			}
 		}
 	}
-	if h := &c.members[c.home]; c.seenOn && (h.forced || h.recycleProven) {
+	if c.forcedOff() {
 		d.systemQuestions = nil
 	}
-	if c.seenOn || c.plan.MissingAsOff {
-		return
+	if !c.seenOn && !c.plan.MissingAsOff {
+		c.listExistenceQuestions(first)
 	}
+	if c.done == nil {
+		c.takeAhead(now)
+	}
+}
+
+// listExistenceQuestions lists what the member first is asked about a guest that nobody has seen.
+func (c *Core) listExistenceQuestions(first int) {
+	d := &c.verification
 	if slices.ContainsFunc(c.members, func(m member) bool { return m.missing }) {
 		c.failMissing()
 		return
 	}
-	if c.plan.Verify == VerifyNever {
+	if c.plan.Verify == VerifyNever || c.plan.Verify == VerifyDevice {
 		return
 	}
 	if c.plan.Action != agentproto.Status {
 		// It does nothing to a guest that is off. One that was logged on this
 		// moment goes off and on, and the next attempt finds it.
 		d.existenceQuestions = append(d.existenceQuestions, question{smapi.ImageRecycle, c.plan.Guest, first})
+	}
+	if c.plan.Action == agentproto.Reboot {
+		return // Image_Activate will tell, and it does not wait for the directory manager.
 	}
 	// The list comes before the entry, which holds the guest's password.
 	d.existenceQuestions = append(d.existenceQuestions, question{smapi.ImageNameQueryDM, "", first},
@@ -122,7 +176,7 @@ func (c *Core) advanceVerify(now time.Time, acts *Actions) {
 func (c *Core) verified(now time.Time) {
 	switch c.plan.Action {
 	case agentproto.Status:
-		c.finish(Outcome{})
+		c.finish(Outcome{On: c.verification.on})
 	case agentproto.Reboot:
 		c.startOn(now)
 	default:
@@ -156,6 +210,8 @@ func (c *Core) answerVerification(now time.Time, q Call, a *Answer) {
 		case res.ret == 0, res.is(200, 16), res.is(200, 8):
 			c.fail(&agentproto.FaultError{Fault: agentproto.WaitingOff, Detail: "guest " + c.plan.Guest +
 				" was logged on while it was being fenced, and is on its way off and on again; fence it once more"})
+		case len(d.existenceQuestions) == 0:
+			c.existenceUnproven()
 		}
 	case smapi.ImageNameQueryDM:
 		switch {
@@ -163,6 +219,9 @@ func (c *Core) answerVerification(now time.Time, q Call, a *Answer) {
 			d.existenceQuestions = nil
 		case res.is(0, 0) && len(a.Names) > 0:
 			c.failMissing()
+		case errors.Is(a.Err, smapi.ErrTimeout): // The next question would wait as well, and take another worker.
+			d.existenceQuestions = nil
+			c.existenceUnproven()
 		}
 	case smapi.ImageQueryDM:
 		switch {
@@ -176,13 +235,14 @@ func (c *Core) answerVerification(now time.Time, q Call, a *Answer) {
 
 // existenceUnproven decides what to make of a guest that is off, if it exists.
 func (c *Core) existenceUnproven() {
-	const hint = "check the name, and let the SMAPI user call Image_Recycle or Image_Name_Query_DM (VSMWORK1 AUTHLIST)"
+	const hint = "check the name and the directory manager, and let the SMAPI user call Image_Recycle or " +
+		"Image_Name_Query_DM (VSMWORK1 AUTHLIST)"
 	text := fmt.Sprintf("guest %s is not active, and z/VM does not say whether it exists", c.plan.Guest)
 	switch {
 	case c.plan.Action == agentproto.Status && c.plan.Verify != VerifyAlways:
 		c.warnf("%s; a misspelt name looks the same", text)
 	case c.plan.Action == agentproto.Reboot:
-		c.verification.assumption = text + ": " + hint
+		c.verification.assumption = cmp.Or(c.verification.assumption, text+": check the name")
 	default:
 		c.fail(&agentproto.FaultError{
 			Fault: agentproto.StatusUnknown, Detail: text + ": " + hint + "; missing_as_off=1 accepts it as off",
@@ -202,41 +262,16 @@ func (c *Core) answerSystems(now time.Time, q Call, a *Answer, res result) {
 	switch {
 	case res.standalone():
 		d.standalone++
+	case c.ahead != nil && q.ID == c.ahead.call.ID && len(a.SSI.Away()) > 0:
+		return // The member may have come back, and taken the guest, before the others said "off".
 	case res.ret == 0 && len(a.SSI.Members) > 0:
 		for _, m := range c.plan.Unreachable.hosts(a.SSI) {
 			if !slices.ContainsFunc(d.systems, func(have smapi.SSIMember) bool { return have.System == m.System }) {
 				d.systems = append(d.systems, m)
 			}
 		}
-	case smapi.Classify(res.function, res.ret, res.reason) == smapi.Privilege && down == 0:
-		text := "the SMAPI user may not call SSI_Query, which says whether the z/VM system belongs to an SSI " +
-			"cluster: a guest that runs on a member not named in ip looks as if it were off"
-		switch {
-		case c.plan.Action == agentproto.Reboot:
-			d.assumption = text
-		case c.plan.Verify == VerifyAlways:
-			c.fail(&agentproto.FaultError{
-				Fault: agentproto.PrivilegesMissing, Detail: text + "; verify_plug=1 needs it (VSMWORK1 AUTHLIST)",
-			})
-			return
-		default:
-			c.warnf("%s", text)
-		}
-		d.systemQuestions = nil
-		return
 	default:
-		d.tries++
-		if d.tries < verifyTries {
-			c.deadline = now.Add(verifyPause)
-			return
-		}
-		fault := res.fault(c.prefix(q.Member))
-		if a.Err != nil {
-			fault = transportFault(c.plan.Members[q.Member], a.Err)
-		}
-		fault.Detail = fmt.Sprintf("guest %s is not active here, and it is not known whether other z/VM systems can "+
-			"run it: %s", c.plan.Guest, fault.Detail)
-		c.fail(fault)
+		c.systemsUnknown(now, q, a, res, down > 0)
 		return
 	}
 	d.tries = 0
@@ -252,6 +287,46 @@ func (c *Core) answerSystems(now time.Time, q Call, a *Answer, res result) {
 		advice = "a member that does not answer is no longer down, or ip names a system outside the cluster"
 	}
 	c.fail(&agentproto.FaultError{Fault: agentproto.StatusUnknown, Detail: fmt.Sprintf(
-		"guest %s is not active here, but it can run on another member of the SSI cluster (%s): %s",
-		c.plan.Guest, smapi.SystemNames(d.systems), advice)})
+		"%s it can run on another member of the SSI cluster (%s): %s",
+		c.doubt("but"), smapi.SystemNames(d.systems), advice)})
+}
+
+// systemsUnknown takes in an SSI_Query that says nothing. Then "not active" is no proof, unless the administrator has
+// declared the systems. A declaration cannot say that a member is down.
+func (c *Core) systemsUnknown(now time.Time, q Call, a *Answer, res result, someDown bool) {
+	d := &c.verification
+	forbidden := !someDown && smapi.Classify(res.function, res.ret, res.reason) == smapi.Privilege
+	d.tries++
+	if c.plan.AllSystems && !someDown {
+		d.systemQuestions, d.tries = nil, 0
+		return
+	}
+	if !forbidden && d.tries < verifyTries {
+		c.deadline = now.Add(verifyPause)
+		return
+	}
+	fault := res.fault(c.prefix(q.Member))
+	if a.Err != nil {
+		fault = transportFault(c.plan.Members[q.Member], a.Err)
+	}
+	if forbidden {
+		fault = &agentproto.FaultError{Fault: agentproto.StatusUnknown, Detail: "the user may not call SSI_Query"}
+	}
+	fault.Detail = c.doubt("and") + " it is not known whether other z/VM systems can run it: " + fault.Detail
+	if !someDown {
+		fault.Detail += "; " + DeclareAdvice
+	}
+	if forbidden && c.plan.Action == agentproto.Reboot {
+		d.assumption, d.systemQuestions, d.tries = fault.Detail, nil, 0 // Image_Activate can still prove it.
+		return
+	}
+	c.fail(fault)
+}
+
+// doubt begins a message about the systems that can run the guest. It ends with a conjunction.
+func (c *Core) doubt(conjunction string) string {
+	if c.verification.on {
+		return "guest " + c.plan.Guest + " is on, but could not be proven off after a logoff, because"
+	}
+	return "guest " + c.plan.Guest + " is not active here, " + conjunction
 }

@@ -103,10 +103,10 @@ func TestVerify(t *testing.T) {
 			entry + unknown},
 		{"also without the guest", 1, nil, answers{alone, forbidden, code(8, 0, "OTHER"), code(0, 0)},
 			entry + ": off"},
-		{"a silent directory", 1, nil, answers{alone, forbidden, nil, nil},
-			one + " Name_Query_DM@1 10s Query_DM@1 10s" + unknown},
+		{"a silent directory", 1, nil, answers{alone, forbidden, nil},
+			one + " Name_Query_DM@1 10s" + unknown},
 		{"an empty list", 1, nil, answers{alone, forbidden, code(0, 0), code(400, 4)}, entry + missing},
-		{"no entry", 1, nil, answers{alone, forbidden, lost, code(200, 4)}, entry + missing},
+		{"no entry", 1, nil, answers{alone, forbidden, forbidden, code(200, 4)}, entry + missing},
 	} {
 		c := NewCore(newWorld(make([]power, tc.members)...).plan("off"))
 		for i := range c.members {

@@ -2,12 +2,14 @@ package zvm
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -21,6 +23,10 @@ import (
 // voterName is the name under which z/VM's reports appear in the log and in the history.
 const voterName = "z/VM"
 
+// lookPause is the least time between two looks at the guests of a device. Ours: it bounds the logins and the lines
+// in the log if z/VM keeps sending events that we cannot read.
+const lookPause = 10 * time.Second
+
 // watcher is the [guestwatch.Watcher] of the z/VM fence devices of one configuration.
 type watcher struct {
 	host    guestwatch.Host
@@ -29,6 +35,8 @@ type watcher struct {
 	mu sync.Mutex // It guards the fields below.
 	// broken holds the subscriptions that do not work.
 	broken map[subscriptionID]selfcheck.Failure
+	// displaced holds the subscriptions that are left to another node.
+	displaced map[subscriptionID]selfcheck.Failure
 	// ssi holds the last answer to SSI_Query, by the name of the device.
 	ssi map[string]smapi.SSI
 }
@@ -47,13 +55,16 @@ type watchedDevice struct {
 	listener atomic.Pointer[Listener]
 	// subscriptionChanged wakes pollMembers when a subscription has begun or ended.
 	subscriptionChanged chan struct{}
+	// doubts holds the reason for the next look at the guests, if one is due.
+	doubts chan error
+	moves  moves
 }
 
 // Watch subscribes to the events of every SMAPI server in conf, and follows the members of SSI clusters.
 func (Driver) Watch(
 	ctx context.Context, host guestwatch.Host, conf *config.Config, subscribe bool,
 ) guestwatch.Watcher {
-	w := &watcher{host: host, broken: map[subscriptionID]selfcheck.Failure{}, ssi: map[string]smapi.SSI{}}
+	w := newWatcher(host)
 	for _, n := range conf.Nodes {
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
@@ -66,14 +77,41 @@ func (Driver) Watch(
 		}
 	}
 	for _, dev := range w.devices {
-		if len(dev.addresses) > 1 {
-			go w.pollMembers(ctx, dev)
-		}
-		for i := 0; subscribe && i < len(dev.addresses); i++ {
-			go w.listen(ctx, dev, i)
-		}
+		w.start(ctx, dev, subscribe)
 	}
 	return w
+}
+
+func newWatcher(host guestwatch.Host) *watcher {
+	return &watcher{
+		host: host, ssi: map[string]smapi.SSI{},
+		broken: map[subscriptionID]selfcheck.Failure{}, displaced: map[subscriptionID]selfcheck.Failure{},
+	}
+}
+
+// newDevice adds a device that has no nodes yet.
+func (w *watcher) newDevice(name string, agent *Agent, options []byte, addresses []string) *watchedDevice {
+	dev := &watchedDevice{
+		name: name, agent: agent, options: options, addresses: addresses, nodes: map[string]cluster.NodeID{},
+		subscriptionChanged: make(chan struct{}, 1), doubts: make(chan error, 1),
+	}
+	dev.moves.report = func(verb api.VoteVerb, guest, event string) { w.vote(dev, verb, guest, event) }
+	w.devices = append(w.devices, dev)
+	return dev
+}
+
+// start follows a device until ctx ends.
+func (w *watcher) start(ctx context.Context, dev *watchedDevice, subscribe bool) {
+	if len(dev.addresses) > 1 {
+		go w.pollMembers(ctx, dev)
+	}
+	if !subscribe {
+		return
+	}
+	go w.settleDoubts(ctx, dev)
+	for i := range dev.addresses {
+		go w.listen(ctx, dev, i)
+	}
 }
 
 // addDevice reads the options of a node's device as its agent does. It ignores the devices of other agents.
@@ -94,10 +132,7 @@ func (w *watcher) addDevice(conf *config.Config, n config.Node, d config.Device)
 	})
 	if i < 0 {
 		i = len(w.devices)
-		w.devices = append(w.devices, &watchedDevice{
-			name: fd.Name, agent: agent, options: options, addresses: addresses,
-			nodes: map[string]cluster.NodeID{}, subscriptionChanged: make(chan struct{}, 1),
-		})
+		w.newDevice(fd.Name, agent, options, addresses)
 	}
 	for _, guest := range guests {
 		w.devices[i].nodes[guest] = cluster.NodeID(n.ID)
@@ -110,9 +145,6 @@ func (w *watcher) listen(ctx context.Context, dev *watchedDevice, server int) {
 	id, label := subscriptionID{dev.name, dev.addresses[server]}, dev.name
 	if len(dev.addresses) > 1 {
 		label += " at " + id.address
-	}
-	vote := func(verb api.VoteVerb, node cluster.NodeID, event string) {
-		w.host.Vote(fencing.Vote{Verb: verb, Node: node, Voter: voterName, Event: event})
 	}
 	works, lastAdvice := false, ""
 	l := w.newListener(dev, server)
@@ -127,8 +159,9 @@ func (w *watcher) listen(ctx context.Context, dev *watchedDevice, server int) {
 		}
 		works, lastAdvice = true, ""
 		for _, node := range dev.nodes {
-			vote(api.VoteWatch, node, "")
+			w.host.Vote(fencing.Vote{Verb: api.VoteWatch, Node: node, Voter: voterName})
 		}
+		dev.moves.renew(l.Env.Clock.Now())
 	}
 	l.OnBroken = func(err error, advice string) {
 		if advice != lastAdvice {
@@ -136,25 +169,79 @@ func (w *watcher) listen(ctx context.Context, dev *watchedDevice, server int) {
 			dev.wakePoll()
 		}
 		if works {
+			dev.moves.forget()
 			w.host.ProveAgain()
 		}
 		w.setBroken(id, err, advice)
 		works, lastAdvice = false, advice
 	}
-	l.OnEvent = func(e smapi.GuestEvent) {
-		node, isNode := dev.nodes[e.Guest]
-		if !isNode {
-			return
-		}
-		if e.Kind == smapi.GuestLogoff {
-			vote(api.VoteOff, node, "logoff of guest "+e.Guest)
-		} else if w.deviceCanProveOff(ctx, dev, node, voterName) {
-			vote(api.VoteFailed, node, "guest "+e.Guest+" cannot run on, as after a kernel panic")
-		}
-	}
+	l.OnEvent = func(e smapi.GuestEvent) { w.takeEvent(ctx, dev, e) }
+	l.OnUnreadable = dev.doubt
 	dev.listener.Store(l)
 	w.host.AwaitSecrets(ctx)
 	l.Listen(ctx)
+}
+
+// takeEvent turns an event about a node's guest into a vote.
+func (w *watcher) takeEvent(ctx context.Context, dev *watchedDevice, e smapi.GuestEvent) {
+	node, isNode := dev.nodes[e.Guest]
+	if !isNode {
+		return
+	}
+	now := w.host.Env().Clock.Now()
+	switch {
+	case movesGuest(e.Kind):
+		dev.moves.take(now, e)
+	case e.Kind == smapi.GuestLogoff && dev.moves.recent(now, e.Guest):
+		dev.doubt(nil) // It may be logged on at another member.
+	case e.Kind == smapi.GuestLogoff:
+		w.vote(dev, api.VoteOff, e.Guest, "logoff of guest "+e.Guest)
+	case w.deviceCanProveOff(ctx, dev, node, voterName):
+		w.vote(dev, api.VoteFailed, e.Guest, "guest "+e.Guest+" cannot run on, as after a kernel panic")
+	}
+}
+
+// vote reports on a guest that z/VM has named in an event.
+func (w *watcher) vote(dev *watchedDevice, verb api.VoteVerb, guest, event string) {
+	w.host.Vote(fencing.Vote{
+		Verb: verb, Node: dev.nodes[guest], Voter: voterName, Event: event, Device: dev.name, Guest: guest,
+	})
+}
+
+// doubt makes settleDoubts look at the guests. why is for the log, and may be nil. It does not wait.
+func (dev *watchedDevice) doubt(why error) {
+	select {
+	case dev.doubts <- why:
+	default:
+	}
+}
+
+// settleDoubts asks for the status of a device's guests whenever the events leave it open, and reports those that
+// are inactive.
+func (w *watcher) settleDoubts(ctx context.Context, dev *watchedDevice) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case why := <-dev.doubts:
+			if why != nil {
+				w.host.Warnf("cannot read a z/VM event from fence device %s, so asking for the status of its "+
+					"guests: %v", dev.name, why)
+			}
+		}
+		for _, guest := range slices.Sorted(maps.Keys(dev.nodes)) {
+			inactive, err := dev.listener.Load().Inactive(ctx, guest)
+			if err != nil {
+				w.host.Warnf("ask fence device %s for the status of guest %s: %v", dev.name, guest, err)
+				break
+			}
+			if inactive { // The vote names no guest: a misspelt one is inactive too.
+				event := "guest " + guest + " is not active"
+				w.host.Vote(fencing.Vote{Verb: api.VoteOff, Node: dev.nodes[guest], Voter: voterName, Event: event})
+			}
+		}
+		_ = w.host.Env().Clock.Sleep(ctx, lookPause) // The select notices the end.
+	}
 }
 
 func (w *watcher) newListener(dev *watchedDevice, server int) *Listener {
@@ -180,8 +267,13 @@ func (w *watcher) guardLogin(ctx context.Context, c *smapi.Client, login func() 
 	return loginErr
 }
 
+// warnNoEvents logs why a device gives no events. A logoff is noticed without them, so their authority is optional.
 func (w *watcher) warnNoEvents(device string, err error, advice string) {
-	w.host.Warnf("no z/VM events from fence device %s, so failover waits for the token timeout: %v; %s",
+	log := w.host.Warnf
+	if Forbidden(err) {
+		log = w.host.Infof
+	}
+	log("no z/VM events from fence device %s, so a kernel panic is noticed only after the token timeout: %v; %s",
 		device, err, advice)
 }
 
@@ -242,12 +334,14 @@ func (dev *watchedDevice) wakePoll() {
 	}
 }
 
-// setBroken records why a subscription has ended. A nil error says that it works.
+// setBroken records why a subscription has ended. A nil error says that it works. An authority that the site has not
+// granted is no problem, and the proofs of fencing report a missing declaration.
 func (w *watcher) setBroken(id subscriptionID, err error, advice string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err == nil {
-		delete(w.broken, id)
+	delete(w.broken, id)
+	delete(w.displaced, id)
+	if err == nil || Forbidden(err) || errors.Is(err, ErrUndeclared) {
 		return
 	}
 	if advice == RetryAdvice {
@@ -257,7 +351,11 @@ func (w *watcher) setBroken(id subscriptionID, err error, advice string) {
 	if id.address != "" {
 		name += " at " + id.address
 	}
-	w.broken[id] = selfcheck.Failure{Name: name, Error: err.Error(), Advice: advice}
+	list := w.broken
+	if errors.Is(err, ErrDisplaced) {
+		list = w.displaced
+	}
+	list[id] = selfcheck.Failure{Name: name, Error: err.Error(), Advice: advice}
 }
 
 // Devices implements [guestwatch.Watcher].
@@ -274,6 +372,11 @@ func (w *watcher) Devices() []selfcheck.Device {
 	for _, id := range slices.SortedFunc(maps.Keys(w.broken), byAddress) {
 		d := byName[id.device]
 		d.Name, d.Broken = id.device, append(d.Broken, w.broken[id])
+		byName[id.device] = d
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(w.displaced), byAddress) {
+		d := byName[id.device]
+		d.Name, d.Limited = id.device, append(d.Limited, w.displaced[id])
 		byName[id.device] = d
 	}
 	return slices.SortedFunc(maps.Values(byName), func(a, b selfcheck.Device) int {

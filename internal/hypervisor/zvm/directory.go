@@ -1,0 +1,72 @@
+package zvm
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/url"
+	"path"
+	"time"
+
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+)
+
+// SMAPI has only a few worker servers, and a request keeps its worker until the directory manager has answered, even
+// if the client has given up. So the agents of a machine have at most one request for the directory at each server.
+// A symbolic link stands for it, and its target is the time at which the request was sent.
+
+const (
+	// directoryLink begins the name of that link. The address follows.
+	directoryLink = "/run/haobox/smapi-directory-"
+	// directorySleep is how long a request that was given up counts as open. DirMaint sleeps for two minutes by
+	// default (Red Hat's article 1543363).
+	directorySleep = 150 * time.Second
+	// directoryPoll is how often an agent looks whether the request of another one has ended. Ours.
+	directoryPoll = 50 * time.Millisecond
+)
+
+// errDirectoryAsleep means that a request was not sent, because an earlier one still has a worker.
+var errDirectoryAsleep = errors.New("not sent, because the directory manager has not answered an earlier request")
+
+// exchange sends a request to a member. One for the directory waits for its turn.
+func (d *device) exchange(ctx context.Context, member int, req smapi.Request) (smapi.Response, error) {
+	client := d.clients[member]
+	if f, _ := smapi.LookupFunction(req.Function); !f.Directory {
+		return client.Do(ctx, req)
+	}
+	link := directoryLink + url.PathEscape(d.names[member])
+	err := d.awaitDirectory(ctx, link, client.ExchangeLimit)
+	if err != nil {
+		return smapi.Response{}, &smapi.TransportError{Function: req.Function, Kind: smapi.ErrLost, Err: err}
+	}
+	resp, err := client.Do(ctx, req)
+	abandoned := errors.Is(err, smapi.ErrLost) && (errors.Is(err, smapi.ErrTimeout) || ctx.Err() != nil)
+	if !abandoned {
+		_ = d.fs.Remove(link) // If it stays, it expires.
+	}
+	return resp, err
+}
+
+// awaitDirectory makes the link. It waits for an earlier request until that is older than limit. An agent that
+// cannot make links, as one without root, goes on without.
+func (d *device) awaitDirectory(ctx context.Context, link string, limit time.Duration) error {
+	_ = d.fs.MkdirAll(path.Dir(link), 0o755) // Symlink has the same error.
+	for {
+		now := d.clock.Now()
+		err := d.fs.Symlink(now.Format(time.RFC3339Nano), link)
+		if !errors.Is(err, fs.ErrExist) {
+			return nil
+		}
+		text, _ := d.fs.Readlink(link)
+		sent, _ := time.Parse(time.RFC3339Nano, text) // The zero time is long ago.
+		switch age := now.Sub(sent).Abs(); {
+		case age >= directorySleep:
+			err = d.fs.Remove(link)
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil
+			}
+		case age >= limit, d.clock.Sleep(ctx, directoryPoll) != nil:
+			return errDirectoryAsleep
+		}
+	}
+}

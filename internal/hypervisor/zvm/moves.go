@@ -1,0 +1,91 @@
+package zvm
+
+import (
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+)
+
+const (
+	// moveLimit is how long a relocation counts without a word of its end. Ours: z/VM sets no limit by default,
+	// and copies the memory of a large guest in minutes.
+	moveLimit = 15 * time.Minute
+	// moveEcho is how long after a relocation a logoff may still be the end of the guest's old place. Ours.
+	moveEcho = 30 * time.Second
+	// moveRenewal is the least time between two reports of one relocation. The subscription shows that it works at
+	// least every HeartbeatEvery, so the report comes within fencing.WatchLease.
+	moveRenewal = HeartbeatEvery / 2
+)
+
+// movesGuest reports whether an event is a step of a relocation.
+func movesGuest(k smapi.GuestEventKind) bool {
+	return k >= smapi.GuestLeaves && k <= smapi.GuestStaysAway
+}
+
+// moves follows the relocations of a device's guests. Both members report each step, in either order. Any goroutine
+// may call its methods.
+type moves struct {
+	// report tells fenced. It is called with mu held, so that no renewal overtakes the end.
+	report func(verb api.VoteVerb, guest, event string)
+
+	mu sync.Mutex
+	// last holds the last relocation of each guest.
+	last map[string]move
+}
+
+// move is one relocation.
+type move struct {
+	begun, reported time.Time
+	// ended is zero while the guest moves.
+	ended time.Time
+}
+
+func (m move) underWay(now time.Time) bool { return m.ended.IsZero() && now.Sub(m.begun) < moveLimit }
+
+// take reports the start or the end of a relocation, once for both members. It reports an end also if the start was
+// missed.
+func (all *moves) take(now time.Time, e smapi.GuestEvent) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.last == nil {
+		all.last = map[string]move{}
+	}
+	m, event := all.last[e.Guest], "guest "+e.Guest+": "+e.String()
+	switch starts := e.Kind == smapi.GuestLeaves || e.Kind == smapi.GuestArrives; {
+	case starts && !m.underWay(now):
+		all.last[e.Guest] = move{begun: now, reported: now}
+		all.report(api.VoteMoving, e.Guest, event)
+	case !starts && now.Sub(m.ended) >= moveEcho:
+		all.last[e.Guest] = move{ended: now}
+		all.report(api.VoteArrived, e.Guest, event)
+	}
+}
+
+// renew repeats the reports of the relocations that are under way.
+func (all *moves) renew(now time.Time) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for guest, m := range all.last {
+		if m.underWay(now) && now.Sub(m.reported) >= moveRenewal {
+			all.last[guest] = move{begun: m.begun, reported: now}
+			all.report(api.VoteMoving, guest, "guest "+guest+": relocation goes on")
+		}
+	}
+}
+
+// recent reports whether a logoff of a guest may belong to a relocation.
+func (all *moves) recent(now time.Time, guest string) bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	m := all.last[guest]
+	return m.underWay(now) || now.Sub(m.ended) < moveEcho
+}
+
+// forget drops all relocations, because their ends may have been missed.
+func (all *moves) forget() {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	clear(all.last)
+}
