@@ -259,7 +259,7 @@ func TestImport(t *testing.T) {
 		"a cluster that switches off": {
 			cluster{properties: "stonith-action=off", resources: `<primitive id="f" class="stonith" type="fence_x">` +
 				`(pcmk_host_list=n1 pcmk_reboot_action=reboot pcmk_off_action=off)</primitive>`},
-			`<device name="f" port="n1" action="off"/>.*Differs \(1\)`,
+			`<device name="f" port="n1" action="off"/>.*Differs \(2\).*all_systems`,
 		},
 		"a level with the device of another node": {
 			cluster{
