@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/hex"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
@@ -224,21 +225,66 @@ func (c *Conn) look(ctx context.Context, plug string) (sighting, error) {
 	})
 }
 
-// isLeaving implements [hypervisor].
-func (c *Conn) isLeaving(ctx context.Context, domain rpc.Domain) (bool, error) {
-	leaving, err := Ask(ctx, c, func(l *rpc.Libvirt) (bool, error) {
-		_, stats, err := l.DomainGetJobStats(domain, 0)
+// job returns a job of the guest. flags choose between the present one and the last.
+func (c *Conn) job(ctx context.Context, domain rpc.Domain, flags rpc.DomainGetJobStatsFlags) (transfer, error) {
+	return Ask(ctx, c, func(l *rpc.Libvirt) (t transfer, err error) {
+		_, stats, err := l.DomainGetJobStats(domain, flags)
 		for _, p := range stats {
-			if p.Field == rpc.DomainJobOperationStr {
-				return p.Value.I == any(int32(rpc.DomainJobOperationStrMigrationOut)), nil
+			switch p.Field {
+			case rpc.DomainJobOperationStr:
+				operation, _ := p.Value.I.(int32)
+				t.direction = rpc.DomainJobOperation(operation)
+			case rpc.DomainJobDowntime:
+				t.downtime, _ = p.Value.I.(uint64)
+			case rpc.DomainJobDataProcessed:
+				t.bytes, _ = p.Value.I.(uint64)
 			}
 		}
-		return false, err
+		// libvirt before 6.0 cannot show the last job without forgetting it.
+		if isOvertaken(err) || hasCode(err, rpc.ErrInvalidArg) {
+			return transfer{}, nil
+		}
+		return t, err
 	})
-	if isOvertaken(err) {
-		return false, nil
+}
+
+// isLeaving implements [hypervisor].
+func (c *Conn) isLeaving(ctx context.Context, domain rpc.Domain) (bool, error) {
+	t, err := c.job(ctx, domain, 0)
+	return t.direction == rpc.DomainJobOperationStrMigrationOut, err
+}
+
+// lastTransfer implements [hypervisor].
+func (c *Conn) lastTransfer(ctx context.Context, domain rpc.Domain) (transfer, error) {
+	return c.job(ctx, domain, rpc.DomainJobStatsCompleted|rpc.DomainJobStatsKeepCompleted)
+}
+
+// hasLockedDisk implements [hypervisor].
+func (c *Conn) hasLockedDisk(ctx context.Context, domain rpc.Domain) (bool, error) {
+	text, err := Ask(ctx, c, func(l *rpc.Libvirt) (string, error) { return l.DomainGetXMLDesc(domain, 0) })
+	return namesLockedDisk(text), err
+}
+
+// namesLockedDisk reports whether the definition of a guest has a disk in a file that only this guest may write.
+func namesLockedDisk(definition string) bool {
+	var domain struct {
+		Disks []struct {
+			Type      string    `xml:"type,attr"`
+			Device    string    `xml:"device,attr"`
+			ReadOnly  *struct{} `xml:"readonly"`
+			Shareable *struct{} `xml:"shareable"`
+			Transient *struct{} `xml:"transient"`
+		} `xml:"devices>disk"`
 	}
-	return leaving, err
+	if xml.Unmarshal([]byte(definition), &domain) != nil {
+		return false
+	}
+	for _, d := range domain.Disks {
+		if d.Type == "file" && d.Device == "disk" && d.ReadOnly == nil && d.Shareable == nil && d.Transient == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // isOvertaken reports whether a call has failed because the guest's state has changed since the last look.

@@ -47,7 +47,9 @@ func usagef(format string, args ...any) error {
 }
 
 // limit returns an option in seconds that bounds a wait.
-func limit(v *agentproto.Values, name string) time.Duration { return cmp.Or(v.Duration(name), unlimited) }
+func limit(v *agentproto.Values, name string) time.Duration {
+	return cmp.Or(v.Duration(name), unlimited)
+}
 
 // Hosts returns the hosts that the agent's options name. The error is an [agentproto.UsageError].
 func Hosts(v *agentproto.Values) ([]Host, error) {

@@ -29,6 +29,10 @@ type hypervisor interface {
 	isLeaving(ctx context.Context, domain rpc.Domain) (bool, error)
 	// abortJob asks the host to stop that.
 	abortJob(ctx context.Context, domain rpc.Domain) error
+	// lastTransfer returns what the host remembers of the guest's last migration.
+	lastTransfer(ctx context.Context, domain rpc.Domain) (transfer, error)
+	// hasLockedDisk reports whether the guest has a disk in a file that QEMU locks, also against other hosts.
+	hasLockedDisk(ctx context.Context, domain rpc.Domain) (bool, error)
 	// destroy returns when QEMU has ended.
 	destroy(ctx context.Context, domain rpc.Domain) error
 	// start boots the guest, and discards a managed save image. A paused one ends with the connection.
@@ -64,11 +68,35 @@ func (g *guest) survey(ctx context.Context) (survey, error) {
 				s.host, s.known, s.state, s.reason, s.image))
 		}
 		if len(v) == 1 || v.condition() == active || slices.Equal(v, before) {
-			return v, v.checkIdentity()
+			return v, cmp.Or(v.checkIdentity(), g.trace(ctx, v))
 		}
 		before = v
 	}
 	return nil, failf(agentproto.StatusUnknown, "the answers of its hosts keep changing; try again")
+}
+
+// trace marks the hosts that the guest has left, unless it went to a host that has seen it end. libvirt does not say
+// when a guest has ended, so an old end could hide a migration to a host that is not in uri.
+func (g *guest) trace(ctx context.Context, v survey) error {
+	left := v.where(migrated)
+	if v.condition() != ended || len(left) == 0 {
+		return nil
+	}
+	records, err := each(slices.Concat(left, v.where(ended)), func(i int) (transfer, error) {
+		return g.hosts[i].lastTransfer(ctx, v[i].domain)
+	})
+	if err != nil {
+		return err
+	}
+	for _, out := range records[:len(left)] {
+		if slices.ContainsFunc(records[len(left):], out.arrivedAs) {
+			return nil
+		}
+	}
+	for _, i := range left {
+		v[i].untraced = true
+	}
+	return nil
 }
 
 // isOn is the action status.
@@ -96,9 +124,10 @@ func (g *guest) switchOff(ctx context.Context) (changed bool, err error) {
 			changed, err = true, g.destroy(ctx, v)
 		case c == saved:
 			changed, err = true, g.probe(ctx, v)
+			g.destroyed = g.destroyed || err == nil
 		case g.destroyed:
 			return changed, nil
-		case c == unexplained:
+		case c == unexplained, c == untraced && g.hasLockedDisk(ctx, v):
 			err = g.probe(ctx, v)
 		default:
 			_, err = v.isOn(g.missingAsOff)
@@ -115,7 +144,14 @@ func (g *guest) switchOff(ctx context.Context) (changed bool, err error) {
 }
 
 // errMigrating means that the guest must not be destroyed yet.
-var errMigrating = errors.New("it is migrating, and no other host in uri has it; name all its hosts in uri")
+var errMigrating = errors.New(
+	"it is migrating or starting, and no other host in uri has it; name all its hosts in uri")
+
+// hasLockedDisk reports whether a probe would fail if the guest ran on another host.
+func (g *guest) hasLockedDisk(ctx context.Context, v survey) bool {
+	locked, err := g.hosts[v.decisive()].hasLockedDisk(ctx, v[v.decisive()].domain)
+	return err == nil && locked
+}
 
 // destroy ends the guest wherever it is active. If only one end of a migration is in sight, the guest could survive
 // at the other one, so the migration must end first.
@@ -130,13 +166,13 @@ func (g *guest) destroy(ctx context.Context, v survey) error {
 			g.log.Debug(err.Error())
 			s, err = h.look(ctx, g.plug)
 		}
-		if err != nil {
+		if err != nil || s.condition() != active {
 			return err
 		}
 		if leaving {
 			g.log.Debug(fmt.Sprint("abort of the migration: ", h.abortJob(ctx, s.domain)))
 		}
-		if leaving || s.inTransit() {
+		if leaving || s.inTransit() || s.isStarting() {
 			return failure{agentproto.WaitingOff, errMigrating}
 		}
 	}
@@ -170,7 +206,7 @@ func (g *guest) switchOn(ctx context.Context, wait bool) (changed bool, err erro
 	switch c := v.condition(); {
 	case c == missing && g.destroyed:
 		return false, errors.New("it was transient, so libvirt has forgotten it; start it with virsh create")
-	case c == missing, c == migrated && !g.destroyed:
+	case c == missing, (c == migrated || c == untraced) && !g.destroyed:
 		_, err = v.isOn(false)
 		return false, err
 	}

@@ -91,6 +91,8 @@ func (t *tracker) heard(now time.Time, host int, e rpc.DomainEventLifecycleMsg) 
 			votes = append(votes, t.vote(api.VoteOff, "guest "+t.plug+" "+how))
 		}
 		return votes
+	case kind == rpc.DomainEventStarted && e.Detail == int32(rpc.DomainEventStartedMigrated):
+		return t.saw(now, host, moving)
 	// A guest that has loaded a crash kernel may finish its dump.
 	case kind == rpc.DomainEventCrashed && e.Detail == int32(rpc.DomainEventCrashedPanicked):
 		return []fencing.Vote{t.vote(api.VoteFailed, "kernel panic of guest "+t.plug)}

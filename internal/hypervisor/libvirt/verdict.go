@@ -20,6 +20,22 @@ type sighting struct {
 	reason int32
 	// image says that it is shut off, and has a managed save image.
 	image bool
+	// untraced says that the guest has migrated from here, and that the end which another host has seen may be older.
+	untraced bool
+}
+
+// transfer is what a host says about a job of a guest. Both ends of a migration have the same figures.
+type transfer struct {
+	// direction is rpc.DomainJobOperationStrMigrationIn or Out for a migration, and 0 without a job.
+	direction rpc.DomainJobOperation
+	// downtime is in milliseconds.
+	downtime, bytes uint64
+}
+
+// arrivedAs reports whether t and in are the two ends of one migration.
+func (t transfer) arrivedAs(in transfer) bool {
+	return t.direction == rpc.DomainJobOperationStrMigrationOut &&
+		in == transfer{rpc.DomainJobOperationStrMigrationIn, t.downtime, t.bytes}
 }
 
 // condition is what sightings mean. Of the conditions at several hosts, the highest one is that of the guest.
@@ -35,6 +51,8 @@ const (
 	migrated
 	// ended means that the daemon has seen QEMU end. Only this is off.
 	ended
+	// untraced is migrated, where another host has seen the guest end but does not remember that it came from here.
+	untraced
 	// exported means that the guest's memory was saved to a file that libvirt does not manage.
 	exported
 	// saved means that the next start would resume the guest from its managed save image.
@@ -51,6 +69,8 @@ func (s sighting) condition() condition {
 		return active
 	case s.image:
 		return saved
+	case s.untraced:
+		return untraced
 	}
 	switch rpc.DomainShutoffReason(s.reason) {
 	case rpc.DomainShutoffShutdown, rpc.DomainShutoffDestroyed, rpc.DomainShutoffCrashed,
@@ -78,6 +98,11 @@ func (s sighting) inTransit() bool {
 	default:
 		return false
 	}
+}
+
+// isStarting reports whether libvirt is starting QEMU, for a boot or for a migration to this host.
+func (s sighting) isStarting() bool {
+	return s.state == rpc.DomainPaused && s.reason == int32(rpc.DomainPausedStartingUp)
 }
 
 // survey has what all hosts say about a guest, in the order of uri.
@@ -134,6 +159,9 @@ func (v survey) isOn(missingAsOff bool) (bool, error) {
 	case migrated:
 		return doubt("it has migrated from %s, and no host in uri has it or has seen it end; "+
 			"name all its hosts in uri", host)
+	case untraced:
+		return doubt("it has migrated from %s, and no host in uri remembers its arrival; "+
+			"name all its hosts in uri; if you have, restart libvirt on that one", host)
 	case unexplained:
 		return doubt("%s calls it shut off, but has not seen it end, as after a restart of libvirt; "+
 			"the action off makes sure", host)
