@@ -524,7 +524,7 @@ func TestDeps_Licences(t *testing.T) {
 	for _, module := range slices.Sorted(maps.Keys(modules)) {
 		found := false
 		for _, name := range []string{"LICENSE", "LICENSE.md", "LICENSE.txt", "LICENSE-BSD", "LICENSE-MIT",
-			"NOTICE", "PATENTS"} {
+			"NOTICE", "PATENTS", "internal/go-xdr/LICENSE"} { // go-libvirt has a copy of go-xdr.
 			text, err := os.ReadFile(filepath.Join(modules[module], name))
 			if errors.Is(err, fs.ErrNotExist) {
 				continue

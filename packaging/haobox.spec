@@ -47,13 +47,13 @@ rgmanager and Pacemaker, and a quorum disk. Corosync is the cluster engine.
 No daemon starts before haobox-cluster.target is enabled.
 
 %package fence-agents
-Summary: Fence agents for z/VM and IBM Z
+Summary: Fence agents for z/VM, IBM Z and KVM
 BuildArch: noarch
 AutoReqProv: no
 Requires: haobox = %{version}
 
 %description fence-agents
-These agents make sure that a node on IBM Z is off. Pacemaker and
+These agents make sure that a node on IBM Z or KVM is off. Pacemaker and
 dlm_controld find them by this package; fenced has them without it.
 
 %package ksys

@@ -1,7 +1,7 @@
 // Package hypervisor lists the kinds of hypervisor that haobox speaks to. Each kind has a folder here, with the
 // code that switches a guest off and the code that hears of a guest's end. For z/VM, these are zvm/core.go and
-// zvm/watcher.go. KVM guests are switched off by a third-party agent, so libvirt only reports their end, as an
-// external voter ("haobox vote"). hmc switches partitions of IBM Z off, and hears of nothing.
+// zvm/watcher.go. For KVM, they are libvirt/power.go and libvirt/watcher.go.
+// hmc switches partitions of IBM Z off, and hears of nothing.
 //
 // # Adding a kind
 //

@@ -1,7 +1,7 @@
 package libvirt
 
-// The client library has dialers too. Theirs have no limit for the handshake, never close the connection of ssh, and
-// refuse a host of which known_hosts has only some keys.
+// The client library has dialers too. Theirs have no limit for the handshake, and never close the connection
+// of ssh.
 
 import (
 	"context"

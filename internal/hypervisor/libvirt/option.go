@@ -3,11 +3,12 @@ package libvirt
 import (
 	"slices"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 )
 
 // AgentName is the name of the fence agent.
-const AgentName = "fence_libvirt"
+const AgentName = config.AgentLibvirt
 
 // Options returns the options of the agent.
 func Options() []agentproto.Option { return slices.Clone(options) }
