@@ -334,6 +334,7 @@ func TestRelocation_FencingWaits(t *testing.T) {
 	t.Parallel()
 	lost := func(lease time.Duration) *rig {
 		r := newRig(t, 3)
+		r.wait(time.Second) // The limit must not fall on the regular comparison of the states.
 		r.tell(1, Vote{Verb: api.VoteMoving, Node: 3, Voter: "z/VM", Lease: lease})
 		r.fail(3)
 		return r
@@ -358,9 +359,7 @@ func TestRelocation_FencingWaits(t *testing.T) {
 	r.wantLog(1, "reports that n3 is moving")
 
 	r = lost(0)
-	r.wait(time.Second)
-	r.tell(1, Tick{}) // The regular Ticks no longer fall on the limit.
-	r.after(RelocationLimit-time.Second, "1: fence 3")
+	r.after(RelocationLimit, "1: fence 3")
 }
 
 // TestRelocation_OffDoesNotCount: the host that a guest leaves reports its end, and calls it inactive.
