@@ -20,6 +20,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/proc"
@@ -233,8 +234,8 @@ func corosyncConf(t totem) string {
 		"  crypto_hash: sha256\n  key: %s\n  token: %d\n  consensus: %d\n  token_coefficient: 0\n",
 		strings.Repeat("labbench", 16), t.token, t.consensus)
 	// knet's heartbeats are as "haobox corosync-conf" has them.
-	fmt.Fprintf(b, "  interface {\n    linknumber: 0\n    knet_ping_interval: 200\n    knet_ping_timeout: %d\n  }\n"+
-		"}\nnodelist {\n", t.token/2)
+	fmt.Fprintf(b, "  interface {\n    linknumber: 0\n    knet_ping_interval: %d\n    knet_ping_timeout: %d\n  }\n"+
+		"}\nnodelist {\n", corosyncconf.PingInterval.Milliseconds(), t.token/2)
 	for i := 1; i <= 2; i++ {
 		fmt.Fprintf(b, "  node {\n    ring0_addr: 10.77.0.%d\n    nodeid: %d\n    name: n%d\n  }\n", i, i, i)
 	}
