@@ -21,12 +21,14 @@ func (t tool) zvmSetup() *cli.Command {
 	return &cli.Command{
 		Name:      "zvm-setup",
 		Usage:     "write the files that z/VM needs for a cluster",
-		UsageText: "haobox zvm-setup [--conf FILE] [--for MANAGER] [-o FOLDER]",
+		UsageText: "haobox zvm-setup [--conf FILE | --guests NAMES [--user USER]] [--for MANAGER] [-o FOLDER]",
 		Description: "Directory entries, PROFILE EXEC, the virtual switch, who may fence, the shared disks, " +
 			"and a README with the steps.\n" +
 			"It only writes files, which you then apply to z/VM. Passwords are left out.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "conf", Usage: "the `FILE` to read instead of " + config.Path},
+			&cli.StringFlag{Name: "guests", Usage: "before there is a cluster: the `NAMES` of its guests, with commas"},
+			&cli.StringFlag{Name: "user", Usage: "with --guests: the `USER` that will fence them (default: HAO)"},
 			&cli.StringFlag{
 				Name: "for", Value: setup.DirMaint,
 				Usage: "the directory `MANAGER`: " + strings.Join(setup.Managers(), " or "),
@@ -37,17 +39,12 @@ func (t tool) zvmSetup() *cli.Command {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errors.New("zvm-setup takes no arguments; --conf names the file"), true)
 			}
-			file := cmp.Or(c.String("conf"), config.File(t.env.Getenv))
-			doc, err := t.readConf("haobox zvm-setup", file)
-			if err != nil {
-				return err
-			}
-			files, err := setup.Files(config.Decode(doc), c.String("for"))
+			files, err := t.setupFiles(c)
 			switch {
 			case errors.Is(err, setup.ErrManager):
 				return exit.Errorf(cmdline.ExitUsage, "haobox zvm-setup: --for %w", err)
 			case err != nil:
-				return cmdline.Fail("haobox zvm-setup: %s: %v", file, err)
+				return err
 			case c.IsSet("o"):
 				return t.writeSetup(c.String("o"), files)
 			}
@@ -58,6 +55,37 @@ func (t tool) zvmSetup() *cli.Command {
 			return cmdline.Print(t.env.Stdout, b.String())
 		},
 	}
+}
+
+// setupFiles returns the files for the guests of the command line, or else for a configuration.
+func (t tool) setupFiles(c *cli.Context) ([]setup.File, error) {
+	switch {
+	case c.IsSet("guests") && c.IsSet("conf"):
+		return nil, cmdline.UsageError(c, errors.New("give --guests or --conf, not both"), true)
+	case c.IsSet("guests"):
+		files, err := setup.FilesForGuests(strings.Split(c.String("guests"), ","), c.String("user"), c.String("for"))
+		if err != nil && !errors.Is(err, setup.ErrManager) {
+			return nil, exit.Errorf(cmdline.ExitUsage, "haobox zvm-setup: %v", err)
+		}
+		return files, err
+	case c.IsSet("user"):
+		return nil, cmdline.UsageError(c, errors.New("--user needs --guests"), true)
+	}
+	file := cmp.Or(c.String("conf"), config.File(t.env.Getenv))
+	_, err := t.env.FS.Lstat(file)
+	if errors.Is(err, fs.ErrNotExist) && !c.IsSet("conf") {
+		return nil, cmdline.Fail("haobox zvm-setup: there is no %s yet; for the AUTHLIST lines and the other files "+
+			"of a new cluster, name its guests: haobox zvm-setup --guests CNODE1,CNODE2", file)
+	}
+	doc, err := t.readConf("haobox zvm-setup", file)
+	if err != nil {
+		return nil, err
+	}
+	files, err := setup.Files(config.Decode(doc), c.String("for"))
+	if err != nil && !errors.Is(err, setup.ErrManager) {
+		return nil, cmdline.Fail("haobox zvm-setup: %s: %v", file, err)
+	}
+	return files, err
 }
 
 // writeSetup makes a folder for root alone: somebody writes passwords into the files.

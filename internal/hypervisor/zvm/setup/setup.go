@@ -63,7 +63,7 @@ var (
 
 // setup is what a configuration means to z/VM.
 type setup struct {
-	conf     *config.Config
+	conf     *config.Config // It is nil before there is a cluster.
 	dirMaint bool
 	nodes    []node
 	shared   []disk // The user id owner has them for all nodes.
@@ -75,21 +75,38 @@ type setup struct {
 
 type node struct{ name, guest string }
 
+// FilesForGuests are the files for a cluster that has no configuration yet. user fences the guests over TCP; ""
+// means HAO.
+func FilesForGuests(guests []string, user, directoryManager string) ([]File, error) {
+	s := &setup{}
+	for _, g := range guests {
+		guest := strings.ToUpper(strings.TrimSpace(g))
+		err := userID(guest, "a guest")
+		if err != nil {
+			return nil, err
+		}
+		s.nodes = append(s.nodes, node{guest: guest})
+	}
+	user = strings.ToUpper(cmp.Or(user, fencer))
+	err := userID(user, "the user that fences")
+	if err != nil {
+		return nil, err
+	}
+	s.requester(user)
+	return s.files(directoryManager)
+}
+
 // Files are the files for a cluster, in the order in which they are needed.
 func Files(c *config.Config, directoryManager string) ([]File, error) {
-	if !slices.Contains(Managers(), directoryManager) {
-		return nil, fmt.Errorf("'%s' is unknown: %w", directoryManager, ErrManager)
-	}
 	if len(c.Nodes) == 0 {
 		return nil, errors.New("the configuration has no nodes")
 	}
-	s := &setup{conf: c, dirMaint: directoryManager == DirMaint}
+	s := &setup{conf: c}
 	for _, n := range c.Nodes {
 		if err := s.node(n); err != nil {
 			return nil, err
 		}
 	}
-	s.authority()
 	if slices.ContainsFunc(c.Set(resource.Builtin()).Resources, func(r *resource.Resource) bool {
 		return slices.Contains([]string{"fs", "clusterfs", "lvm"}, r.Rule.Type)
 	}) {
@@ -98,6 +115,15 @@ func Files(c *config.Config, directoryManager string) ([]File, error) {
 	if c.Quorumd != nil {
 		s.shared = append(s.shared, quorumDisk)
 	}
+	return s.files(directoryManager)
+}
+
+func (s *setup) files(directoryManager string) ([]File, error) {
+	if !slices.Contains(Managers(), directoryManager) {
+		return nil, fmt.Errorf("'%s' is unknown: %w", directoryManager, ErrManager)
+	}
+	s.dirMaint = directoryManager == DirMaint
+	s.authority()
 	files := []File{{"README", s.readme()}, {"CLUSTER.EXEC", s.exec()}, {owner + ".DIRECT", s.owner()},
 		{manager + ".DIRECT", s.guest(manager, nil)}}
 	for _, n := range s.nodes {

@@ -166,7 +166,11 @@ func (s *setup) readme() string {
 		step++
 		say("\n%d. "+format, append([]any{step}, args...)...)
 	}
-	say("z/VM for the cluster %s", s.conf.Name)
+	if s.conf == nil {
+		say("z/VM for a new cluster")
+	} else {
+		say("z/VM for the cluster %s", s.conf.Name)
+	}
 	say("\nFirst replace the values in angle brackets, in all files:\n")
 	say("  <PASSWORD>  a password for each user id; z/VM refuses this word itself")
 	say("  <VSWITCH>   the name of the virtual switch, for example VSWITCH2")
@@ -187,7 +191,7 @@ func (s *setup) readme() string {
 	say("     VMLINK .DIR VMSYS:VSMWORK1. (WRITE\n     XEDIT VSMWORK1 AUTHLIST")
 	next("Install Linux on the disks %s and %s of each guest:\n", linuxDisks[0].address, linuxDisks[1].address)
 	for _, n := range s.nodes {
-		say("     %-8s  %s", n.guest, n.name)
+		say("     %s", strings.TrimSpace(fmt.Sprintf("%-8s  %s", n.guest, n.name)))
 	}
 	if len(s.shared) > 0 {
 		next("On the first node run linux.sh, then prepare the shared disks. This destroys what is on them:\n")
@@ -206,7 +210,12 @@ func (s *setup) readme() string {
 	} else if s.iucv != "" {
 		next("Run linux.sh on every node.")
 	}
-	if len(s.users) > 0 {
+	if s.conf == nil {
+		next("Try the user that fences, and make the cluster. Both commands need its password:\n")
+		say("     smapictl -c tls:<HOST> -u %s --password-file <FILE> selftest", s.requesters[0])
+		say("     haobox init <NAME> --zvm <HOST> --user %s", s.requesters[0])
+		say("\n   When the cluster has services or a quorum disk, haobox zvm-setup also writes their shared disks.")
+	} else if len(s.users) > 0 {
 		name := append(s.conf.NamedSecrets(), "zvm")[0]
 		next("On one node, run haobox secret set %s, and type the password of the user id that fences. cluster.conf\n"+
 			"   only names it: passwd=\"secret:%s\".", name, name)
