@@ -45,6 +45,7 @@ func (t *tool) commands() []*cli.Command {
 		t.command("recycle", "GUEST ...", "log guests off and on again, as the RECYCLE EXEC does", t.recycle),
 		t.command("relocations", "[GUEST ...]", "print which guests are moving to another member of the SSI cluster",
 			t.relocations),
+		t.selftestCommand(),
 		t.command("ssi", "", "print the state of the single-system image cluster", t.ssi),
 		t.command("status", "[GUEST ...]", "print whether guests are active; without GUEST all that are", t.status),
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -243,6 +244,7 @@ type traceLog struct {
 	w     io.Writer
 	file  io.Closer // nil for standard output
 	clock platform.Clock
+	mu    sync.Mutex // It guards w and err: selftest has several connections.
 	err   error
 }
 
@@ -259,6 +261,8 @@ func openTrace(env platform.Env, name string) (*traceLog, error) {
 }
 
 func (l *traceLog) write(b []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if _, err := l.w.Write(b); l.err == nil {
 		l.err = err
 	}
