@@ -2,6 +2,7 @@ package fenced
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -213,4 +214,21 @@ func TestProve_Fencing(t *testing.T) {
 	b.Close()
 	a.sim.Crash(2)
 	a.knows(t, 5*time.Minute, "failed by n2, proven by n1")
+}
+
+// TestProve_SeenGuests: a proof or an event shows that a guest exists, but only in the configuration of that time.
+func TestProve_SeenGuests(t *testing.T) {
+	t.Parallel()
+	a, _ := provers(t)
+	seen := func(want ...method.Guest) {
+		t.Helper()
+		if got := a.seenGuests(a.conf, fencing.Fence{Node: 2}); !slices.Equal(got, want) {
+			t.Errorf("seen %v, want %v", got, want)
+		}
+	}
+	seen(method.Guest{Device: "d"})
+	a.Vote(fencing.Vote{Verb: api.VoteArrived, Node: 2, Device: "d", Guest: "G"})
+	seen(method.Guest{Device: "d", Plug: "G"}, method.Guest{Device: "d"})
+	a.conf = configure(t, oneDevice, strings.Replace(oneDevice, `"d"`, `"d" ipaddr="other"`, 1))
+	seen()
 }

@@ -12,9 +12,14 @@ import (
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 )
 
-// wrongMachineDetail is the fault of a device that says "off" of a node that runs.
-const wrongMachineDetail = "the device says that the node is off, but it runs: " +
-	"its port names another machine, or the node is not unfenced"
+// wrongMachine returns the fault of a device that says "off" of a node that runs. z/VM says so of a misspelt name too.
+func wrongMachine(conf *config.Config, d config.Device) string {
+	const off = "the device says that the node is off, but it runs: "
+	if plug := GuestOf(conf, d).Plug; plug != "" && config.IsZVM(conf.Agent(d)) {
+		return off + "z/VM has no guest " + plug + " that is logged on; correct the port of the device"
+	}
+	return off + "its port names another machine, or the node is not unfenced"
+}
 
 // ProofOfStatus is what the entries of ModeStatus prove, with one answer for each.
 // runs says that the node is known to run.
@@ -22,7 +27,7 @@ func ProofOfStatus(conf *config.Config, n *config.Node, entries []fencing.Entry,
 	return proofOf(conf, n, entries, func(e fencing.Entry, a *api.DeviceAnswer) {
 		switch {
 		case e.Code == api.CodeStatusOff && runs:
-			a.Detail = wrongMachineDetail
+			a.Detail = wrongMachine(conf, methodNamed(n.Methods, a.Method).Devices[e.Device])
 		case e.Code == api.CodeStatusOn, e.Code == api.CodeStatusOff:
 			a.Outcome, a.Detail = api.OutcomeWorks, e.Code.String()
 		case e.Code == api.CodeNotAsked:
