@@ -21,6 +21,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/testskip"
 )
@@ -455,7 +456,11 @@ func sourceFaults(fset *token.FileSet, name string, source any) (faults []string
 		return nil, err
 	}
 	for n := range ast.Preorder(f) {
-		if fault := sourceFault(filepath.Dir(name), n); fault != "" {
+		fault := sourceFault(filepath.Dir(name), n)
+		if namesAgent(n) && !mayNameAgents(name) {
+			fault = "this names a fence agent: ask config.FenceAgentNamed, or the agent's driver"
+		}
+		if fault != "" {
 			faults = append(faults, fmt.Sprintf("%s: %s", fset.Position(n.Pos()), fault))
 		}
 	}
@@ -499,6 +504,49 @@ func TestDeps_SourceRulesBite(t *testing.T) {
 		faults, err := sourceFaults(token.NewFileSet(), "internal/fencing/a.go", "package p; func f() {"+body+"}")
 		if err != nil || len(faults) != want {
 			t.Errorf("%s: %q, %v; want %d faults", body, faults, err, want)
+		}
+	}
+}
+
+// agentNamers are the files and folders that may know a fence agent by its name, with the reason.
+var agentNamers = map[string]string{
+	"internal/config/fenceagent.go": "the table",
+	"internal/hypervisor":           "the drivers",
+	"internal/config/fenceibmz.go":  "the rules for devices of the HMC in cluster.conf",
+	"internal/config/zvmloss.go":    "the rules for devices of z/VM in cluster.conf",
+	"internal/admin/rhel6":          "what has changed for each agent since RHEL 6",
+	"internal/sim":                  "the simulators",
+	"applets/table.go":              "the names of the commands",
+	"applets/fencetools":            "their command lines",
+}
+
+// namesAgent reports whether a piece of source is the name of a hypervisor's fence agent, or a constant for one.
+func namesAgent(n ast.Node) bool {
+	constants := []string{"AgentZVMIP", "AgentZVMIUCV", "AgentLPAR", "AgentHostLPAR", "AgentLibvirt",
+		"zvm.IP", "zvm.IUCV", "hmc.Power", "hmc.Host", "libvirt.AgentName"}
+	switch n := n.(type) {
+	case *ast.BasicLit:
+		name := strings.Trim(n.Value, "\"`")
+		return !strings.Contains(name, "/") && config.FenceAgentNamed(name).Hypervisor != ""
+	case *ast.Ident, *ast.SelectorExpr:
+		return slices.Contains(constants, types.ExprString(n.(ast.Expr)))
+	}
+	return false
+}
+
+// mayNameAgents reports whether a file is in agentNamers.
+func mayNameAgents(file string) bool {
+	return file != "." && (agentNamers[file] != "" || mayNameAgents(filepath.Dir(file)))
+}
+
+// TestDeps_AgentNames shows that TestDeps_Sources keeps the names of agents in their places (docs/adr/0125).
+func TestDeps_AgentNames(t *testing.T) {
+	t.Parallel()
+	const source = `package p; var _ = []any{"fence_libvirt", config.AgentLPAR, zvm.IP, "see fence_zvmip(8)"}`
+	for file, want := range map[string]int{"internal/admin/doctor/a.go": 3, "internal/hypervisor/zvm/a.go": 0} {
+		faults, err := sourceFaults(token.NewFileSet(), file, source)
+		if err != nil || len(faults) != want {
+			t.Errorf("%s: %q, %v; want %d faults", file, faults, err, want)
 		}
 	}
 }

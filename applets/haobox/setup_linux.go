@@ -18,6 +18,8 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/invitation"
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/platform/argv"
 	"github.com/haobox/haobox/platform/proc"
@@ -25,11 +27,14 @@ import (
 
 const notStarted = `the files are written; "systemctl enable --now haobox-cluster.target" starts the node` + "\n"
 
+const noFencing = "It has no fencing, so \"haobox status\" shows a problem until you add a fence device.\n" +
+	"If a node fails, make sure that it is off, and run \"haobox fence confirm NODE\": only then do its services move.\n"
+
 // machineFlags are the options that init and join share.
 func machineFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "guest",
-			Usage: "this machine's `NAME` at the fence device (default: what z/VM says, or the host name)"},
+			Usage: "this machine's `NAME` at the fence device (default: what the hypervisor says, or the host name)"},
 		&cli.StringFlag{Name: "address", Usage: "this machine's `IP` address in the cluster (default: found out)"},
 		&cli.BoolFlag{Name: "no-start", Usage: "only write the files"},
 		jsonFlag(),
@@ -68,22 +73,100 @@ func (t tool) askSecret(c *cli.Context) func(string) (string, error) {
 
 // initCluster is "haobox init".
 func (t tool) initCluster() *cli.Command {
+	var flags []cli.Flag
+	for _, a := range guidedAgents() {
+		for _, f := range a.Setup.Flags {
+			if f.Switch {
+				flags = append(flags, &cli.BoolFlag{Name: f.Name, Usage: f.Usage})
+			} else {
+				flags = append(flags, &cli.StringFlag{Name: f.Name, Usage: f.Usage})
+			}
+		}
+	}
 	return &cli.Command{
 		Name:      "init",
 		Usage:     "make this machine the first node of a new cluster, with proven fencing",
-		ArgsUsage: "NAME (--zvm HOST --user USER | --fence AGENT KEY=VALUE...)",
+		ArgsUsage: "NAME (" + strings.Join(fencingWays(), " | ") + ")",
 		Description: "Asks for the password, tries the fence device, makes the key, and starts the cluster, now and " +
 			"at each boot.\nThen it prints the command for the second node. After a failure, run it again.",
-		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: "zvm", Usage: "z/VM's SMAPI server, as `HOST[:PORT]`; for SSI all, with commas"},
-			&cli.StringFlag{Name: "user", Usage: "the z/VM `USER` that may log the guests off"},
-			&cli.BoolFlag{Name: "no-tls", Usage: "send the password to z/VM in clear"},
-			&cli.StringFlag{Name: "ca", Usage: "trust the authorities in this `FILE` for z/VM's certificate"},
-			&cli.StringSliceFlag{Name: "fingerprint", Usage: "trust z/VM's certificate if it has this `SHA256`"},
+		Flags: slices.Concat(flags, []cli.Flag{
+			&cli.StringSliceFlag{Name: "fingerprint",
+				Usage: "trust the hypervisor's certificate or host key if it has this `SHA256`"},
 			&cli.StringFlag{Name: "fence", Usage: "another fence `AGENT`; its options follow as KEY=VALUE"},
-		}, machineFlags()...),
+			&cli.BoolFlag{Name: "no-fencing", Usage: "only for a trial: each failover waits for \"haobox fence confirm\""},
+		}, machineFlags()),
 		Action: t.runInit,
 	}
+}
+
+// guidedAgents returns the fence agents for which init has flags.
+func guidedAgents() []driver.Agent {
+	return slices.DeleteFunc(hypervisor.Agents(), func(a driver.Agent) bool { return a.Setup == nil })
+}
+
+// fencingWays returns the ways to tell init how nodes are fenced.
+func fencingWays() (ways []string) {
+	for _, a := range guidedAgents() {
+		ways = append(ways, a.Setup.Synopsis)
+	}
+	return append(ways, "--fence AGENT KEY=VALUE...", "--no-fencing")
+}
+
+// isGiven reports whether the command line has a flag with a value that is neither empty nor false.
+func isGiven(c *cli.Context, flag string) bool {
+	return c.IsSet(flag) && c.Value(flag) != "" && c.Value(flag) != false
+}
+
+// chooseFencing puts the fence agent of the command line into p, and the options that its flags set.
+func chooseFencing(c *cli.Context, p *setup.Plan) error {
+	p.Agent = c.String("fence")
+	choices := []string{"fence", "no-fencing"}
+	for _, a := range guidedAgents() {
+		choices = append(choices, a.Setup.Flags[0].Name)
+		if isGiven(c, a.Setup.Flags[0].Name) {
+			p.Agent, p.Setup = a.Name, a.Setup
+		}
+	}
+	if len(slices.DeleteFunc(choices, func(flag string) bool { return !isGiven(c, flag) })) != 1 {
+		return usage(c, "say how nodes are fenced, in one of these ways: %s", strings.Join(fencingWays(), " | "))
+	}
+	var options []config.Arg
+	for _, a := range guidedAgents() {
+		set, err := optionsOfFlags(c, a.Setup.Flags)
+		if err != nil {
+			return err
+		}
+		options = append(options, set...)
+	}
+	switch {
+	case p.Setup == nil && c.IsSet("fingerprint"):
+		return usage(c, "--fingerprint is of no use with --fence or --no-fencing")
+	case p.Agent == "" && (p.NamesGuest() || len(p.FenceArgs) > 0):
+		return usage(c, "with --no-fencing there is no fence device: leave out --guest and KEY=VALUE")
+	}
+	p.FenceArgs = append(options, p.FenceArgs...)
+	return nil
+}
+
+// optionsOfFlags returns the options that the flags of one driver set. The first flag chooses that driver.
+func optionsOfFlags(c *cli.Context, flags []driver.Flag) (options []config.Arg, err error) {
+	chosen := isGiven(c, flags[0].Name)
+	for _, f := range flags {
+		given, clash := isGiven(c, f.Name), slices.IndexFunc(f.Excludes, c.IsSet)
+		switch {
+		case given && !chosen:
+			return nil, usage(c, "--%s belongs to --%s: leave it out", f.Name, flags[0].Name)
+		case !given && chosen && f.Required:
+			return nil, usage(c, "--%s needs --%s, %s", flags[0].Name, f.Name, strings.ReplaceAll(f.Usage, "`", ""))
+		case given && clash >= 0:
+			return nil, usage(c, "with --%s, --%s is of no use: leave one out", f.Name, f.Excludes[clash])
+		case given && f.Switch:
+			options = append(options, config.Arg{Name: f.Option, Value: "1"})
+		case given:
+			options = append(options, config.Arg{Name: f.Option, Value: c.String(f.Name)})
+		}
+	}
+	return options, nil
 }
 
 func (t tool) runInit(c *cli.Context) error {
@@ -91,24 +174,16 @@ func (t tool) runInit(c *cli.Context) error {
 		return err
 	}
 	m, options, err := t.machine(c, c.Args().Tail())
-	p := setup.Plan{Options: options, Name: c.Args().First(), Agent: c.String("fence"), Password: t.askSecret(c),
-		Trust: func(host, fingerprint string) error { return t.trustCertificate(c, host, fingerprint) }}
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case strings.Contains(p.Name, "="):
+	}
+	p := setup.Plan{Options: options, Name: c.Args().First(), Password: t.askSecret(c),
+		Trust: func(x driver.Credential) error { return t.trustCredential(c, x) }}
+	if strings.Contains(p.Name, "=") {
 		return usage(c, "the name of the cluster comes first: haobox init NAME --fence AGENT KEY=VALUE...")
-	case (c.String("zvm") == "") == (p.Agent == ""):
-		return usage(c, "say how nodes are fenced: either --zvm HOST --user USER, or --fence AGENT KEY=VALUE...")
-	case p.Agent != "" && slices.ContainsFunc([]string{"user", "no-tls", "ca", "fingerprint"}, c.IsSet):
-		return usage(c, "--user, --no-tls, --ca and --fingerprint belong to --zvm; an agent takes KEY=VALUE")
-	case p.Agent == "" && c.String("user") == "":
-		return usage(c, "--zvm needs --user, the z/VM user that may log the guests off")
-	case c.Bool("no-tls") && (c.IsSet("ca") || c.IsSet("fingerprint")):
-		return usage(c, "with --no-tls there is no certificate to trust")
-	case p.Agent == "":
-		p.ZVM = &setup.ZVM{Hosts: c.String("zvm"), User: c.String("user"), NoTLS: c.Bool("no-tls"),
-			CAFile: c.String("ca")}
+	}
+	if err := chooseFencing(c, &p); err != nil {
+		return err
 	}
 	var out struct {
 		setup.Result
@@ -126,29 +201,32 @@ func (t tool) runInit(c *cli.Context) error {
 		return failed(c, fmt.Errorf(`the cluster runs, but "haobox invite" fails: %w`, err))
 	}
 	out.Ticket = &ticket
-	return t.result(c, out, fmt.Sprintf("Cluster %s runs on %s, and its fencing is proven. "+
-		"Within an hour, run this on the next node:\n\n%s\n", out.Cluster, out.Node, ticket.Join))
+	fencing := ", and its fencing is proven. "
+	if !out.Proven {
+		fencing = ". " + noFencing
+	}
+	return t.result(c, out, fmt.Sprintf("Cluster %s runs on %s%sWithin an hour, run this on the next node:\n\n%s\n",
+		out.Cluster, out.Node, fencing, ticket.Join))
 }
 
-// trustCertificate has the person confirm a certificate that no known authority has signed.
-func (t tool) trustCertificate(c *cli.Context, host, fingerprint string) error {
-	plain := func(s string) string { return strings.ToUpper(strings.ReplaceAll(s, ":", "")) }
+// trustCredential has the person confirm a certificate or a host key that nothing on this machine vouches for.
+func (t tool) trustCredential(c *cli.Context, x driver.Credential) error {
 	if c.IsSet("fingerprint") {
-		same := func(s string) bool { return plain(s) == plain(fingerprint) }
-		if slices.ContainsFunc(c.StringSlice("fingerprint"), same) {
+		if slices.ContainsFunc(c.StringSlice("fingerprint"), x.Has) {
 			return nil
 		}
-		return fmt.Errorf("the certificate of %s has another fingerprint, %s: ask z/VM's administrator which is right",
-			host, fingerprint)
+		return fmt.Errorf("the %s of %s has another fingerprint, %s: ask its administrator which is right",
+			x.Kind, x.Host, x.Fingerprint)
 	}
-	answer, err := t.prompter.Line(c.Context, t.env, fmt.Sprintf("No known authority has signed the certificate "+
-		"of %s. Its SHA-256 fingerprint is\n  %s\nIs that the one of your z/VM? [y/N] ", host, fingerprint))
+	answer, err := t.prompter.Line(c.Context, t.env, fmt.Sprintf(
+		"This machine does not know the %s of %s. Its SHA-256 fingerprint is\n  %s\n%s [y/N] ",
+		x.Kind, x.Host, x.Fingerprint, x.Question))
 	if err != nil && !errors.Is(err, prompt.ErrNoAnswer) {
 		return err
 	}
 	if !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
-		return fmt.Errorf("the certificate of %s is not trusted, and no password was sent: "+
-			"answer 'y', or give --fingerprint SHA256 or --ca FILE", host)
+		return fmt.Errorf("the %s of %s is not trusted, and no password was sent: "+
+			"answer 'y', or give --fingerprint SHA256 or %s", x.Kind, x.Host, x.Alternative)
 	}
 	return nil
 }
@@ -275,7 +353,7 @@ func (t tool) runJoin(c *cli.Context) (err error) {
 	case r.Proven:
 		text += "Fencing is proven.\nNext: \"haobox service add\", or \"haobox invite\" for one more node.\n"
 	default:
-		text += "It has no fence device: add one with \"haobox config edit\".\n"
+		text += noFencing + "Next: \"haobox service add\".\n"
 	}
 	if r.Started {
 		var warning string

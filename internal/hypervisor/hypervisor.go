@@ -1,29 +1,62 @@
-// Package hypervisor lists the kinds of hypervisor that haobox speaks to. Each kind has a folder here, with the
-// code that switches a guest off and the code that hears of a guest's end. For z/VM, these are zvm/core.go and
-// zvm/watcher.go. For KVM, they are libvirt/power.go and libvirt/watcher.go.
-// hmc switches partitions of IBM Z off, and hears of nothing.
+// Package hypervisor lists the kinds of hypervisor that haobox speaks to. Each kind has a folder here, with its fence
+// agents and its driver. For z/VM, zvm/core.go switches a guest off and zvm/watcher.go hears of its end. For KVM, these
+// are libvirt/power.go and libvirt/watcher.go. hmc switches partitions of IBM Z off, and hears of nothing.
 //
 // # Adding a kind
 //
-// A new kind gets a folder beside zvm, and provides two things:
+// A new kind gets a folder beside these, and provides three things:
 //
 //   - A fence agent, built on package fencing/agentproto. It exits with 0 for "off" and "reboot" only if the
-//     hypervisor confirms that the guest is off. Like every command, it has a row in applets/table.go. Add its name to
-//     method.Builtin too, so that fenced runs it without a file and trusts its action "status". The agent then gets
-//     the options verify_plug and skip_wait_on, which it must accept.
-//   - A [guestwatch.Driver], which reports the end of a guest and tries a password. Register it in [Drivers].
+//     hypervisor confirms that the guest is off. It accepts the options verify_plug and skip_wait_on. Like every
+//     command, it has a row in applets/table.go.
+//   - A row in the table of config/fenceagent.go, with what the lower floors must know of the agent. "Can lose" and
+//     the checks of cluster.conf follow from it.
+//   - A [driver.Driver], listed in [All]. It reports the end of a guest, tries a password, finds the guest that a
+//     machine is, and gives init its flags, doctor its checks and luci its form. A drill needs only the agent.
 //
-// A simulator of the hypervisor belongs in internal/sim.
+// No other file names the agent; TestDeps_AgentNames sees to that. A simulator belongs in internal/sim.
 package hypervisor
 
 import (
+	"path"
+
 	"github.com/haobox/haobox/internal/fencing/guestwatch"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/hypervisor/hmc"
 	"github.com/haobox/haobox/internal/hypervisor/libvirt"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 )
 
-// Drivers returns the drivers of all kinds of hypervisor.
-func Drivers() guestwatch.Set {
-	return guestwatch.Set{zvm.Driver{}, hmc.Driver{}, libvirt.Driver{}}
+// All returns the drivers of all kinds of hypervisor.
+func All() []driver.Driver {
+	return []driver.Driver{zvm.Driver{}, hmc.Driver{}, libvirt.Driver{}}
+}
+
+// Drivers returns the part of all drivers that package fencing needs.
+func Drivers() (set guestwatch.Set) {
+	for _, d := range All() {
+		set = append(set, d)
+	}
+	return set
+}
+
+// Agents returns the fence agents of all drivers.
+func Agents() (all []driver.Agent) {
+	for _, d := range All() {
+		all = append(all, d.Agents()...)
+	}
+	return all
+}
+
+// Find returns the driver and the description of a fence agent, by its name or path. The driver is nil for an agent
+// that has none.
+func Find(agent string) (driver.Driver, driver.Agent) {
+	for _, d := range All() {
+		for _, a := range d.Agents() {
+			if a.Name == path.Base(agent) {
+				return d, a
+			}
+		}
+	}
+	return nil, driver.Agent{}
 }

@@ -5,12 +5,14 @@
 //	findings := doctor.Judge(facts)
 //
 // What could not be found out is an answer of its own, neither good nor bad. Each check is a row of the table in
-// this file, and has a question of the same name in gather_linux.go.
+// this file, and has a question of the same name in gather_linux.go. The drivers of the hypervisors add
+// their own.
 package doctor
 
 import (
 	"io/fs"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -20,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/services/agents/qeth"
 )
 
@@ -136,12 +139,8 @@ type Facts struct {
 
 	// Guest is the name of this z/VM guest, or "" elsewhere.
 	Guest string
-	// WrongLPAR says how the HMC devices of this guest do not fit its partition, or is "". LPARRemedy says what to do.
-	WrongLPAR, LPARRemedy string
-	// VMCP is true if there is /dev/vmcp.
-	VMCP bool
-	// IUCV says why z/VM's SMAPI server cannot be reached over IUCV, or is "".
-	IUCV string
+	// FromDrivers has what the checks of the hypervisors' drivers have found, by their names.
+	FromDrivers map[string]driver.Findings
 
 	// Fencing holds the answers of the fence methods that were checked.
 	Fencing []ondemand.MethodResult
@@ -198,12 +197,15 @@ type Disk struct {
 	AtBoot bool
 }
 
-// checks lists all checks. look reports what it finds, and returns what to say if that is
+// check is a row of the answer. look reports what it finds, and returns what to say if that is
 // nothing; "" leaves the row out.
-var checks = []struct {
+type check struct {
 	name string
 	look func(f *Facts, r *report) string
-}{
+}
+
+// checks lists all checks.
+var checks = slices.Concat([]check{
 	{"config", checkConfig},
 	{"members", checkMembers},
 	{"cluster", checkCluster},
@@ -215,7 +217,7 @@ var checks = []struct {
 	{"qeth", checkQeth},
 	{"clock", checkClock},
 	{"kernel", checkKernel},
-	{"zvm", checkZVM},
+}, driverRows(), []check{
 	{"fencing", checkFencing},
 	{"ssi", checkSSI},
 	{"zvm-loss", checkZVMLoss},
@@ -229,7 +231,7 @@ var checks = []struct {
 	{"sbd", checkSBD},
 	{"qdevice", checkQdevice},
 	{"selinux", checkSELinux},
-}
+})
 
 // report collects what one check finds.
 type report struct {

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/services/agents/qeth"
 )
 
@@ -68,13 +69,14 @@ func healthy(t *testing.T) *Facts {
 		Cards: []qeth.Card{
 			{Interface: "encf500", Bus: "0.0.f500", Address: netip.MustParseAddr("10.0.0.9"), Enabled: true},
 		},
-		Loaded: map[string]bool{"af_iucv": true}, Installed: map[string]bool{"xfs": true}, Guest: "GUEST1", VMCP: true,
-		Fencing:   []ondemand.MethodResult{{Node: "cnode1", Method: 1}, {Node: "cnode2", Method: 1}},
-		Directory: time.Second,
-		Agents:    map[string]string{},
-		Files:     map[string]bool{"/etc/init.d/app": true, "/usr/lib/ocf/resource.d/heartbeat/pgsql": true},
-		Volumes:   []Volume{{Resource: "lvm:data", Guard: "its system ID"}},
-		Disks:     []Disk{{Path: "/dev/dasde1", Bus: "0.0.0200", Type: "dasd", AtBoot: true}}, Unlinked: []string{},
+		Loaded: map[string]bool{"af_iucv": true}, Installed: map[string]bool{"xfs": true}, Guest: "GUEST1",
+		FromDrivers: map[string]driver.Findings{"zvm": {{Verdict: driver.OK}}, "libvirt": {{Verdict: driver.OK}}},
+		Fencing:     []ondemand.MethodResult{{Node: "cnode1", Method: 1}, {Node: "cnode2", Method: 1}},
+		Directory:   time.Second,
+		Agents:      map[string]string{},
+		Files:       map[string]bool{"/etc/init.d/app": true, "/usr/lib/ocf/resource.d/heartbeat/pgsql": true},
+		Volumes:     []Volume{{Resource: "lvm:data", Guard: "its system ID"}},
+		Disks:       []Disk{{Path: "/dev/dasde1", Bus: "0.0.0200", Type: "dasd", AtBoot: true}}, Unlinked: []string{},
 		SSI:      []SSI{{Device: "ZVM", Summary: "all joined"}},
 		Reports:  []api.NodeReport{{ID: 1, Node: "cnode1"}, {ID: 2, Node: "cnode2"}},
 		Watchdog: &Watchdog{Min: 15 * time.Second, Max: time.Hour},
@@ -206,14 +208,9 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			`^problem kernel this kernel has no xfs, which fs:data needs -> install`},
 		{"no list of modules", plant(func(f *Facts) { f.Installed = nil }),
 			`^unknown kernel cannot tell whether this kernel has xfs`},
-		{"fence_zvm outside of z/VM", plant(func(f *Facts) { f.Guest = "" }),
-			`^problem zvm fence_zvm needs IUCV.* -> use fence_zvmip`},
-		{"the HMC is asked about another partition", plant(func(f *Facts) { f.WrongLPAR, f.LPARRemedy = "X", "Y" }),
-			`^problem zvm X -> Y`},
-		{"no vmcp", plant(func(f *Facts) { f.VMCP = false }),
-			`^warning zvm there is no /dev/vmcp.* -> modprobe vmcp .* safe$`},
-		{"no IUCV authority", plant(func(f *Facts) { f.IUCV = "z/VM does not allow it: add the statement IUCV ANY" }),
-			`^warning zvm .*IUCV ANY`},
+		{"what a driver has found", plant(func(f *Facts) {
+			f.FromDrivers["libvirt"] = driver.Findings{{Verdict: driver.Warning, Text: "X", Fix: "Y", Safe: true}}
+		}), `^warning libvirt X -> Y safe$`},
 		{"a wrong password", refused("SMAPI returned 120/0 (BAD_USER_PW)"),
 			`^problem fencing cnode1 and cnode2 cannot be fenced by method 1: ` +
 				`SMAPI returned 120/0 \(BAD_USER_PW\) GUEST1 -> correct login and passwd`},

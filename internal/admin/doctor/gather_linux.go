@@ -28,6 +28,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
@@ -44,15 +45,15 @@ import (
 // The time limits of the checks, all ours: an answer that takes longer is too slow
 // for a cluster either. haobox(8) has them.
 const (
-	machineLimit   = 15 * time.Second // files and programs of this machine; all questions may share one slow processor
-	corosyncLimit  = 15 * time.Second // corosync of this node
-	nameLimit      = 15 * time.Second // the name service
-	memberLimit    = 3 * time.Second  // other nodes, which answer at once
-	diskLimit      = 15 * time.Second // all block devices; qdiskd gives up a disk earlier
-	zvmLimit       = 15 * time.Second // z/VM and its directory manager
-	fenceLimit     = 60 * time.Second // all fence devices together
-	progressDelay  = 4 * time.Second  // until the person is told what takes so long
-	questionsGrace = 2 * time.Second  // for a question to end by its limit with half an answer
+	machineLimit    = 15 * time.Second // files and programs of this machine; all questions may share one slow processor
+	corosyncLimit   = 15 * time.Second // corosync of this node
+	nameLimit       = 15 * time.Second // the name service
+	memberLimit     = 3 * time.Second  // other nodes, which answer at once
+	diskLimit       = 15 * time.Second // all block devices; qdiskd gives up a disk earlier
+	hypervisorLimit = 15 * time.Second // a hypervisor, or the directory manager of z/VM
+	fenceLimit      = 60 * time.Second // all fence devices together
+	progressDelay   = 4 * time.Second  // until the person is told what takes so long
+	questionsGrace  = 2 * time.Second  // for a question to end by its limit with half an answer
 )
 
 // errRoot is the answer to other users.
@@ -81,32 +82,28 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 	}
 	base := &Facts{
 		Unanswered: map[string]string{}, Host: hostname, Arch: runtime.GOARCH, Local: host.Local(),
-		Program: "/usr/sbin/haobox",
+		Program: "/usr/sbin/haobox", FromDrivers: map[string]driver.Findings{},
 	}
 	e.readConfig(ctx, base)
 	sysinfo, _ := e.env.FS.ReadFile("/proc/sysinfo") // only Linux on IBM Z has it
 	base.Guest, _ = iucv.Identity(string(sysinfo))
-	if base.Conf != nil && base.Guest != "" {
-		local, _ := localnode.LocalName(e.env, base.Conf) // Another check reports a host that is not a node.
-		base.WrongLPAR, base.LPARRemedy = base.Conf.HostLPARFault(local, localnode.HostLPAR(e.env))
-	}
 	tell := func(checks []string) {
 		fmt.Fprintf(e.env.Stderr, "waiting for an answer about %s\n", strings.Join(checks, ", "))
 	}
 	login := firstLogin{done: make(chan struct{})}
-	f := gather(ctx, base, questions, tell, []question{
+	f := gather(ctx, base, questions, tell, append([]question{
 		{"cluster", corosyncLimit, e.cluster}, {"members", nameLimit + memberLimit, e.members},
 		{"corosync", machineLimit, e.corosync},
 		{"names", nameLimit, e.names}, {"ports", machineLimit, e.ports}, {"firewall", nameLimit, e.firewall},
 		{"clock", nameLimit + memberLimit, e.clock}, {"qeth", machineLimit, e.takeover},
-		{"kernel", machineLimit, e.kernel}, {"zvm", zvmLimit, e.zvm}, {"fencing", fenceLimit, login.first(e.fencing)},
-		{"directory", fenceLimit + zvmLimit, login.after(zvmLimit, e.directory)},
+		{"kernel", machineLimit, e.kernel}, {"fencing", fenceLimit, login.first(e.fencing)},
+		{"directory", fenceLimit + hypervisorLimit, login.after(hypervisorLimit, e.directory)},
 		{"agents", machineLimit, e.agents}, {"quorum-disk", diskLimit, e.quorumDisk},
-		{"lvm", diskLimit + machineLimit, e.volumes}, {"ssi", fenceLimit + zvmLimit, login.after(zvmLimit, e.ssi)},
-		{"disk-links", fenceLimit + diskLimit + zvmLimit, login.after(diskLimit+zvmLimit, e.diskLinks)},
+		{"lvm", diskLimit + machineLimit, e.volumes}, {"ssi", fenceLimit + hypervisorLimit, login.after(hypervisorLimit, e.ssi)},
+		{"disk-links", fenceLimit + diskLimit + hypervisorLimit, login.after(diskLimit+hypervisorLimit, e.diskLinks)},
 		{"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
 		{"resources", machineLimit, e.resources}, {"daemons", machineLimit, e.daemons}, {"sbd", diskLimit, e.sbd},
-	})
+	}, e.driverQuestions(&login)...))
 	return f, ctx.Err()
 }
 
@@ -447,22 +444,24 @@ func (e examiner) kernel(context.Context, *Facts) (answer, error) {
 	return func(f *Facts) { f.Loaded, f.Installed = loaded, installed }, nil
 }
 
-func (e examiner) zvm(ctx context.Context, f *Facts) (answer, error) {
-	if f.Guest == "" {
-		return nil, nil
-	}
-	_, err := e.env.FS.Stat("/dev/vmcp")
-	fault := ""
-	if f.Conf == nil { // else the fence devices say more
-		switch conn, err := (&iucv.Dialer{Guest: smapi.RequestServer, Program: smapi.Program,
-			Clock: e.env.Clock}).Dial(ctx); err {
-		case nil:
-			conn.Close()
-		default:
-			fault = err.Error()
+// driverQuestions returns a question for each check of a hypervisor's driver. Those that log in wait for login.
+func (e examiner) driverQuestions(login *firstLogin) (all []question) {
+	for _, c := range driverChecks() {
+		ask := func(ctx context.Context, f *Facts) (answer, error) {
+			n := driver.Node{Conf: f.Conf}
+			if f.Conf != nil {
+				n.Name, _ = localnode.LocalName(e.env, f.Conf) // Another check reports a host that is not a node.
+			}
+			found, err := c.Run(ctx, e.env, n)
+			return func(f *Facts) { f.FromDrivers[c.Name] = found }, err
+		}
+		if c.SendsPassword {
+			all = append(all, question{c.Name, fenceLimit + hypervisorLimit, login.after(hypervisorLimit, ask)})
+		} else {
+			all = append(all, question{c.Name, hypervisorLimit, ask})
 		}
 	}
-	return func(f *Facts) { f.VMCP, f.IUCV = err == nil, fault }, nil
+	return all
 }
 
 // fencing asks all fence devices for their status. The check stops when fenced has to fence.
@@ -527,14 +526,14 @@ func (e examiner) directory(ctx context.Context, f *Facts) (answer, error) {
 	if client == nil {
 		return nil, nil // fencing says what is wrong
 	}
-	client.ExchangeLimit = zvmLimit
+	client.ExchangeLimit = hypervisorLimit
 	begin := e.env.Clock.Now()
 	_, err := client.DirectoryManagerLevel(ctx)
 	took := e.env.Clock.Now().Sub(begin)
 	if errors.Is(err, smapi.ErrTimeout) {
 		return nil,
 			fmt.Errorf("z/VM's directory manager gave no answer within %v; "+
-				"if it is DirMaint, have it sleep 10 seconds instead of 2 minutes", zvmLimit)
+				"if it is DirMaint, have it sleep 10 seconds instead of 2 minutes", hypervisorLimit)
 	}
 	if err != nil {
 		return nil, nil // the user may not ask it, or fencing says why

@@ -36,7 +36,7 @@ func TestGather(t *testing.T) {
 					return nil, nil
 				}},
 				{"answers", time.Second, func(context.Context, *Facts) (answer, error) {
-					return func(f *Facts) { f.VMCP = true }, nil
+					return func(f *Facts) { f.Firewall = true }, nil
 				}},
 				{"half", 5 * time.Second, func(ctx context.Context, _ *Facts) (answer, error) {
 					<-ctx.Done()
@@ -52,8 +52,8 @@ func TestGather(t *testing.T) {
 		want := map[string]string{
 			"hangs": "no answer within 10s", "forbidden": errRoot.Error(), "fails": "no such thing",
 		}
-		if diff := cmp.Diff(want, f.Unanswered); diff != "" || !f.VMCP || f.FencingStopped != "half" {
-			t.Errorf("facts %v, %q (-want +got)\n%s", f.VMCP, f.FencingStopped, diff)
+		if diff := cmp.Diff(want, f.Unanswered); diff != "" || !f.Firewall || f.FencingStopped != "half" {
+			t.Errorf("facts %v, %q (-want +got)\n%s", f.Firewall, f.FencingStopped, diff)
 		}
 		if !slices.Equal(told, []string{"hangs", "half"}) {
 			t.Errorf("told to wait for %q", told)

@@ -14,7 +14,7 @@ import (
 )
 
 // connectLimit is how long one of several SSI members gets to accept a connection. Ours:
-// three members that are down fit into zvmLimit.
+// three members that are down fit into hypervisorLimit.
 const connectLimit = 3 * time.Second
 
 // ssi asks each z/VM fence device about its SSI cluster, once for each list of addresses.

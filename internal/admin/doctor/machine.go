@@ -27,11 +27,15 @@ func (f *Facts) resourceSet() *resource.Set {
 	return f.Conf.Set(rules.Clone())
 }
 
-// uses reports whether a fence device has that agent.
-func (f *Facts) uses(agent string) bool {
-	return f.Conf != nil && slices.ContainsFunc(f.Conf.FenceDevices, func(d config.FenceDevice) bool {
-		return path.Base(d.Agent) == agent
-	})
+// fenceAgents returns the names of the agents of the fence devices.
+func (f *Facts) fenceAgents() (names []string) {
+	if f.Conf == nil {
+		return nil
+	}
+	for _, d := range f.Conf.FenceDevices {
+		names = append(names, path.Base(d.Agent))
+	}
+	return names
 }
 
 // checkKernel checks the modules that cluster.conf needs. The kernel loads them itself
@@ -56,8 +60,10 @@ func checkKernel(f *Facts, r *report) string {
 					"linux-modules-extra), or boot the kernel that is installed")
 		}
 	}
-	if f.uses("fence_zvm") {
-		need("af_iucv", "the fence agent fence_zvm")
+	for _, agent := range f.fenceAgents() {
+		if module := config.FenceAgentNamed(agent).Module; module != "" {
+			need(module, "the fence agent "+agent)
+		}
 	}
 	if f.Conf != nil && f.Conf.Doc.Root.Child("clvmd") != nil {
 		need("dlm", "clvmd")
@@ -81,28 +87,6 @@ func checkKernel(f *Facts, r *report) string {
 		return ""
 	}
 	return "has " + list(needed) + ", which cluster.conf needs"
-}
-
-// checkZVM checks z/VM around this guest.
-func checkZVM(f *Facts, r *report) string {
-	if f.Guest == "" {
-		if f.uses("fence_zvm") {
-			r.add(Problem, "fence_zvm needs IUCV, and this Linux does not run in a z/VM guest",
-				"use fence_zvmip, which reaches z/VM over TCP")
-		}
-		return ""
-	}
-	if f.WrongLPAR != "" {
-		r.add(Problem, f.WrongLPAR, f.LPARRemedy)
-	}
-	if !f.VMCP {
-		r.addSafe(Warning, "there is no /dev/vmcp: vmcp cannot ask z/VM anything from here",
-			"modprobe vmcp && echo vmcp >/etc/modules-load.d/vmcp.conf")
-	}
-	if f.IUCV != "" {
-		r.add(Warning, "z/VM's SMAPI server cannot be reached over IUCV, as fence_zvm would: "+f.IUCV, "")
-	}
-	return "guest " + f.Guest
 }
 
 // remedies are what to do about answers of fence agents. The first that fits counts.

@@ -45,7 +45,7 @@ func valueOf(args config.FenceOptions, option string) string { return args.Get(o
 
 // spell returns a guest's name as the hypervisor behind an agent writes it.
 func spell(guest, agent string) string {
-	if config.IsZVM(agent) {
+	if config.FenceAgentNamed(agent).UpperCase {
 		return strings.ToUpper(guest)
 	}
 	return guest
@@ -85,6 +85,7 @@ func (e Entry) addTo(doc *xmldoc.Document, id int) (*xmldoc.Element, error) {
 }
 
 // firstConf returns the cluster.conf of a cluster with one node. e.FenceArgs are the options of its fence device.
+// Without an agent, the node gets an empty fence element, which says that its fencing is still missing.
 func firstConf(name, agent string, e Entry) (*xmldoc.Document, Passwords, error) {
 	doc := xmldoc.New(config.Path, xmldoc.NewElement("cluster", "name", name, "config_version", "0"))
 	doc.Root.Append(xmldoc.NewElement("totem", "knet_ping_interval", pingInterval))
@@ -92,7 +93,13 @@ func firstConf(name, agent string, e Entry) (*xmldoc.Document, Passwords, error)
 	if err != nil {
 		return nil, nil, err
 	}
-	node.Append(xmldoc.NewElement("fence")).Append(xmldoc.NewElement("method", "name", deviceName))
+	fence := node.Append(xmldoc.NewElement("fence"))
+	if agent == "" {
+		doc.Root.SetAttr("config_version", "1")
+		doc.Root.Append(xmldoc.NewElement("fencedevices"))
+		return doc, nil, validate(doc)
+	}
+	fence.Append(xmldoc.NewElement("method", "name", deviceName))
 	device := doc.Root.Append(xmldoc.NewElement("fencedevices")).
 		Append(xmldoc.NewElement("fencedevice", "name", deviceName, "agent", agent))
 	passwords := Passwords{}
@@ -201,7 +208,8 @@ func secretName(device string) string { return strings.ReplaceAll(device, ".", "
 func checkOwnFencing(conf *config.Config, name string) error {
 	target := func(d config.Device) (machine string) {
 		args := conf.FenceOptions(d)
-		plug, ip, key := valueOf(args, "plug"), valueOf(args, "ip"), valueOf(args, "key")
+		plug, key := valueOf(args, "plug"), valueOf(args, "key")
+		ip := valueOf(args, cmp.Or(conf.FenceAgent(d).HostOption, "ip"))
 		if plug == "" && (ip+key == "" || valueOf(args, "nodename_as_plug") != "") {
 			return "" // The agent goes by the node's name.
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -12,8 +13,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// CAFile has the certificates by which the nodes know the first fence device.
-const CAFile = "/etc/cluster/fence-ca.pem"
+// trustOptions are the options of fence agents that name a file by which the nodes know the device.
+var trustOptions = []string{"ssl_ca", "known_hosts"}
 
 // Files are what a node needs on its disk.
 type Files struct {
@@ -21,8 +22,10 @@ type Files struct {
 	// Key is that of corosync. It is nil in a cluster without one.
 	Key     []byte      `json:"key,omitempty"`
 	Secrets secrets.All `json:"secrets,omitempty"`
-	// Certificates are the files that fence devices name with ssl_ca, by their paths.
+	// Certificates are the files that fence devices name with trustOptions, by their paths.
 	Certificates map[string][]byte `json:"certificates,omitempty"`
+	// FenceKey is the content of [config.FenceKeyFile], if a fence device names that. No other private key is sent.
+	FenceKey []byte `json:"fence_key,omitempty"`
 }
 
 // ReadFiles returns the files of this node, whose configuration is conf.
@@ -34,9 +37,15 @@ func ReadFiles(files platform.FS, conf *config.Config) (f Files, err error) {
 		return f, err
 	}
 	for _, d := range conf.FenceDevices {
-		name := valueOf(d.Args, "ssl_ca")
-		if text, err := files.ReadFile(name); err == nil { // If it is missing, the trial of the device says so.
-			f.Certificates[name] = text
+		// If a file is missing, the trial of the device says so.
+		for _, option := range trustOptions {
+			name := valueOf(d.Args, option)
+			if text, err := files.ReadFile(name); err == nil {
+				f.Certificates[name] = text
+			}
+		}
+		if valueOf(d.Args, "identity_file") == config.FenceKeyFile {
+			f.FenceKey, _ = files.ReadFile(config.FenceKeyFile)
 		}
 	}
 	f.Secrets, err = secrets.Load(files)
@@ -73,8 +82,14 @@ func (f Files) Write(env platform.Env) error {
 			return err
 		}
 	}
+	if len(f.FenceKey) > 0 {
+		err = writeFile(env.FS, config.FenceKeyFile, f.FenceKey, 0o600)
+		if err != nil {
+			return err
+		}
+	}
 	for name, text := range f.Certificates {
-		if _, err := env.FS.Stat(name); err == nil && name != CAFile {
+		if _, err := env.FS.Stat(name); err == nil && !slices.Contains(config.FenceFiles(), name) {
 			continue // It is the administrator's, or the distribution's.
 		}
 		err = writeFile(env.FS, name, text, 0o644)

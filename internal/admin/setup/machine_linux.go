@@ -141,6 +141,9 @@ func (m Machine) Entry(ctx context.Context, o Options, peer netip.Addr) (e Entry
 	return e, err
 }
 
+// NamesGuest reports whether the person has said which guest the machine is.
+func (o Options) NamesGuest() bool { return o.givenGuest() != "" }
+
 func (o Options) givenGuest() string { return cmp.Or(o.Guest, valueOf(o.FenceArgs, "plug")) }
 
 // zvmGuest returns the user id under which z/VM runs this machine, or "".
@@ -341,7 +344,7 @@ func (m Machine) Retreat(ctx context.Context, f Files) (done bool, err error) {
 		return false, err
 	}
 	key, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
-	names := []string{config.File(m.Env.Getenv), key, CAFile}
+	names := append([]string{config.File(m.Env.Getenv), key}, config.FenceFiles()...)
 	for _, name := range f.Secrets.Names() {
 		names = append(names, path.Join(secrets.Dir, path.Base(name)))
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path"
 	"slices"
 	"strings"
 
@@ -13,23 +14,61 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
-// TryOwn is Try for this machine, which would be the node of that name. It also holds the node's guest against
-// what z/VM has told the kernel.
-func (m Machine) TryOwn(ctx context.Context, f Files, name string) error {
-	conf, err := f.Config()
+// FindGuest gives e the guest that a hypervisor knows this machine as, if one can tell. The machine will be fenced as
+// the node named like is in f.
+func (m Machine) FindGuest(ctx context.Context, f Files, like string, e *Entry) error {
+	conf, remove, err := f.stage()
 	if err != nil {
 		return err
 	}
-	actual := m.zvmGuest()
+	defer remove()
+	for _, d := range conf.Node(like).Devices() {
+		options := conf.FenceOptions(d)
+		for _, a := range e.FenceArgs {
+			if like != e.Name { // Else the device has them already.
+				options = options.With(a.Name, a.Value)
+			}
+		}
+		guest, err := m.identify(ctx, options.With("plug", e.Guest))
+		if err != nil || guest.Name != "" {
+			e.Guest = guest.Name
+			return err
+		}
+	}
+	return nil
+}
+
+// identify asks the driver of a fence device which guest this machine is. The result is zero if it cannot tell.
+func (m Machine) identify(ctx context.Context, options config.FenceOptions) (driver.Guest, error) {
+	d, _ := hypervisor.Find(options.Get("agent"))
+	if d == nil {
+		return driver.Guest{}, nil
+	}
+	return d.Identify(ctx, m.Env, options)
+}
+
+// TryOwn is Try for this machine, which would be the node of that name. It also holds the node's guest against
+// the one that the hypervisor knows this machine as.
+func (m Machine) TryOwn(ctx context.Context, f Files, name string) error {
+	conf, remove, err := f.stage()
+	if err != nil {
+		return err
+	}
+	defer remove()
 	for _, d := range conf.Node(name).Devices() {
-		args := conf.FenceOptions(d)
-		guest := valueOf(args, "plug")
-		if actual != "" && config.IsZVM(valueOf(args, "agent")) && !strings.EqualFold(guest, actual) {
-			return fmt.Errorf("z/VM runs this machine as guest %s, not as %s: leave out --guest", actual, guest)
+		options := conf.FenceOptions(d)
+		actual, err := m.identify(ctx, options)
+		if err != nil {
+			return err
+		}
+		if actual.Name != "" && !actual.Is(options.Plug()) {
+			return fmt.Errorf("%s runs this machine as guest %s, not as %s: leave out --guest",
+				conf.FenceAgent(d).Hypervisor, actual.Name, options.Plug())
 		}
 	}
 	if guest := GuestOf(conf, conf.Node(name)); guest != "" {
@@ -40,32 +79,54 @@ func (m Machine) TryOwn(ctx context.Context, f Files, name string) error {
 	return Try(ctx, m.Env, f, name)
 }
 
-// Try asks the fence devices of nodes that run, with files that need not be on the disk. It leaves no proof.
-func Try(ctx context.Context, env platform.Env, f Files, nodes ...string) error {
-	conf, err := f.Config()
+// stage returns the configuration of f in a form that works before f is on the disk: with the values of its secrets,
+// and with temporary copies of its files. remove deletes these.
+func (f Files) stage() (conf *config.Config, remove func(), err error) {
+	conf, err = f.Config()
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	dir, err := os.MkdirTemp("", "haobox-setup")
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	defer os.RemoveAll(dir)
+	remove = func() { os.RemoveAll(dir) }
 	conf.Doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
 			if name, named := secrets.Named(a.Value); named && f.Secrets[name].Value != "" {
 				e.SetAttr(a.Name, f.Secrets[name].Value)
-			} else if text := f.Certificates[a.Value]; text != nil && canonical(a.Name) == "ssl_ca" {
-				file := fmt.Sprintf("%s/%d.pem", dir, e.Offset())
+			} else if text := f.namedBy(a); text != nil {
+				file := fmt.Sprintf("%s/%d-%s", dir, e.Offset(), path.Base(a.Value))
 				err = cmp.Or(err, os.WriteFile(file, text, 0o600))
 				e.SetAttr(a.Name, file)
 			}
 		}
 	})
 	if err != nil {
+		remove()
+		return nil, nil, err
+	}
+	return config.Decode(conf.Doc), remove, nil
+}
+
+// namedBy returns the file of f that an attribute names, or nil.
+func (f Files) namedBy(a xmldoc.Attr) []byte {
+	switch {
+	case a.Value == config.FenceKeyFile:
+		return f.FenceKey
+	case slices.Contains(trustOptions, canonical(a.Name)):
+		return f.Certificates[a.Value]
+	}
+	return nil
+}
+
+// Try asks the fence devices of nodes that run, with files that need not be on the disk. It leaves no proof.
+func Try(ctx context.Context, env platform.Env, f Files, nodes ...string) error {
+	conf, remove, err := f.stage()
+	if err != nil {
 		return err
 	}
-	conf = config.Decode(conf.Doc)
+	defer remove()
 	// A node that is cut off from its disks counts as off until its first start has unfenced it.
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return conf.Node(name).Unfence != nil })
 	return check(ctx, env, conf, ondemand.CheckOptions{Trial: true, Running: nodes}, nodes)
@@ -101,7 +162,7 @@ func explain(conf *config.Config, r ondemand.MethodResult) error {
 	guest := GuestOf(conf, conf.Node(r.Node))
 	off := slices.ContainsFunc(r.Faults, func(d ondemand.DeviceFault) bool { return d.Code == api.CodeStatusOff })
 	switch {
-	case (off || strings.Contains(r.Reason(), "has no guest")) && guest != "": // The words are those of fence_zvmip.
+	case (off || strings.Contains(r.Reason(), "has no guest")) && guest != "": // The words are those of our agents.
 		return fmt.Errorf("guest %s is off or does not exist, so it is not %s: give the right one with --guest",
 			guest, r.Node)
 	case off:

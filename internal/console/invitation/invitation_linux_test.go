@@ -59,7 +59,7 @@ func newInviter(t *testing.T) *inviter {
 	n := &inviter{t: t, env: machine(t, "n1"), n2: machine(t, "n2"), ended: make(chan struct{})}
 	files := setup.Files{Conf: []byte(testConf), Key: []byte("key"),
 		Secrets:      secrets.All{"fence": {Value: "hush", Time: 1}},
-		Certificates: map[string][]byte{setup.CAFile: []byte("certificate")}}
+		Certificates: map[string][]byte{config.FenceCAFile: []byte("certificate")}}
 	if err := files.Write(n.env); err != nil {
 		t.Fatal(err)
 	}
@@ -158,7 +158,7 @@ func TestJoin(t *testing.T) {
 	env := join("the invited machine", "n2.example.org", "", n.token, "")
 	for name, want := range map[string]string{
 		config.Path: testConf, corosyncconf.KeyPath: "key", secrets.Dir + "/fence": "hush",
-		setup.CAFile: "certificate",
+		config.FenceCAFile: "certificate",
 	} {
 		if got, err := env.FS.ReadFile(name); string(got) != want {
 			t.Errorf("%s has %q (%v), want %q", name, got, err, want)

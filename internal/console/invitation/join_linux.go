@@ -114,7 +114,9 @@ func (j Joiner) start(
 		return none, fmt.Errorf("%w; the same command can be run again", err)
 	}
 	defer context.AfterFunc(ctx, func() { w.Close() })()
-	j.Sayf("proving that %s and %s can fence each other", name, inviter)
+	if len(conf.Node(name).Methods) > 0 {
+		j.Sayf("proving that %s and %s can fence each other", name, inviter)
+	}
 	_, err = j.ask(w, request{Started: true})
 	return j.prove(ctx, conf, name, err)
 }
@@ -214,12 +216,10 @@ func (j Joiner) check(ctx context.Context, w wire, offer answer, own *config.Con
 	case !r.Known && j.NoStart:
 		return r, errors.New("the cluster would miss the vote of a new node that does not start: leave out --no-start")
 	case !r.Known:
-		passwords, err := setup.AddNode(conf.Doc, *r.Entry, offer.Inviter)
+		err = j.addTo(ctx, &f, conf, r.Entry, offer.Inviter)
 		if err != nil {
 			return r, err
 		}
-		f.Conf = conf.Doc.Bytes()
-		f.Keep(passwords, j.Env.Clock.Now())
 	}
 	if j.NoStart {
 		return r, nil
@@ -232,6 +232,25 @@ func (j Joiner) check(ctx context.Context, w wire, offer answer, own *config.Con
 		j.Sayf("adding node %s with the address %s to cluster %s", r.Entry.Name, r.Entry.Address, conf.Name)
 	}
 	return r, err
+}
+
+// addTo adds the new node to f, whose configuration is conf. It finds the guest of e, if nobody has named it.
+func (j Joiner) addTo(ctx context.Context, f *setup.Files, conf *config.Config, e *setup.Entry, inviter string) error {
+	if len(conf.Node(inviter).Methods) == 0 && (j.NamesGuest() || len(j.FenceArgs) > 0) {
+		return fmt.Errorf("%s has no fence device, so the new node gets none: leave out --guest and KEY=VALUE", inviter)
+	}
+	if !j.NamesGuest() {
+		if err := j.FindGuest(ctx, *f, inviter, e); err != nil {
+			return err
+		}
+	}
+	passwords, err := setup.AddNode(conf.Doc, *e, inviter)
+	if err != nil {
+		return err
+	}
+	f.Conf = conf.Doc.Bytes()
+	f.Keep(passwords, j.Env.Clock.Now())
+	return nil
 }
 
 // knownAs returns the name under which conf has this machine, or "" if it is a new node. It finds the node as

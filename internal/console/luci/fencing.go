@@ -9,43 +9,46 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/edit"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// fenceTypes are the agents that have a name in the manual or in the original.
-var fenceTypes = []option{
-	{"fence_zvmip", "IBM z/VM – SNA over TCP/IP"}, {"fence_zvm", "IBM z/VM – SMAPI over IUCV"},
+// ownFenceTypes returns the agents that the drivers offer. Every node has them.
+func ownFenceTypes() (types []option) {
+	for _, a := range hypervisor.Agents() {
+		if a.Title != "" {
+			types = append(types, option{a.Name, a.Title})
+		}
+	}
+	return types
+}
+
+// fenceTypes are those, and the agents that have a name in the manual or in the original.
+var fenceTypes = append(ownFenceTypes(), []option{
 	{"fence_apc", "APC Power Switch"}, {"fence_ipmilan", "IPMI LAN"}, {"fence_scsi", "SCSI Reservation"},
 	{"fence_vmware_soap", "VMware SOAP"}, {"fence_xvm", "Fence virt (multicast)"},
 	{"fence_virt", "Fence virt (serial)"}, {"fence_pcmk", "Pacemaker Redirect"},
-}
+}...)
 
 func fenceType(agent string) string { return cmp.Or(labelOf(fenceTypes, agent), agent) }
 
-// zvmFields are figures 12 and 17 of the manual. Other agents have none.
-func zvmFields(agent string, instance bool) []field {
-	switch {
-	case agent != "fence_zvmip" && agent != "fence_zvm":
-		return nil
-	case instance:
-		return []field{
-			{Attr: "port", Label: "Target Virtual Machine to Fence", Required: true,
-				Help: "The z/VM user ID of the node."},
-			{Attr: "timeout", Label: "Shutdown timeout (optional)", Kind: number,
-				Help: "Kept for old configurations. The agent ignores it."},
+// driverFields are the main fields for an agent, if it has a driver that names them.
+func driverFields(agent string, instance bool) (fields []field) {
+	_, described := hypervisor.Find(agent)
+	form := described.DeviceForm
+	if instance {
+		form = described.InstanceForm
+	}
+	for _, x := range form {
+		f := field{Attr: x.Option, Label: x.Label, Help: x.Help, Required: x.Required}
+		if x.Number {
+			f.Kind = number
 		}
-	case agent == "fence_zvm":
-		return []field{{Attr: "ipaddr", Label: "SMAPI Server Virtual Machine", Required: true}}
+		fields = append(fields, f)
 	}
-	return []field{
-		{Attr: "ipaddr", Label: "SNA Virtual Machine Host IP Name/Address", Required: true},
-		{Attr: "login", Label: "SNA Authorized User Name", Required: true, Help: "As in VSMWORK1 AUTHLIST."},
-		{Attr: "passwd", Label: "SNA Authorized User Password",
-			Help: "Or " + secrets.Prefix + "NAME, which keeps it out of cluster.conf."},
-	}
+	return fields
 }
 
 // newerNames are the second names that the fence agent API has for some parameters.
@@ -95,7 +98,7 @@ func isParamOf(p edit.Param, instance bool) bool {
 // fenceFields are the fields of e, a fence device or an instance of one.
 func (r nodePages) fenceFields(agent string, e *xmldoc.Element) []field {
 	instance := e.Name == "device"
-	fields := zvmFields(agent, instance)
+	fields := driverFields(agent, instance)
 	for i, f := range fields {
 		if newer := labelOf(newerNames, f.Attr); e.Get(newer) != "" {
 			fields[i].Attr = newer
@@ -137,7 +140,7 @@ func (r nodePages) addDeviceDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	if agent == "" {
 		types := fenceTypes
 		if names, err := ask(r, r.state.contact, (*client.Client).FenceAgentNames); err == nil {
-			types = slices.Clone(fenceTypes[:2]) // ours are always there
+			types = ownFenceTypes()
 			for _, name := range names {
 				if labelOf(types, name) == "" {
 					types = append(types, option{name, fenceType(name)})

@@ -87,7 +87,7 @@ func findCopies(env platform.Env, cluster string, homes []string) (c copies, err
 			continue // It belongs to another cluster.
 		case strings.HasPrefix(name, state+"/"), strings.HasPrefix(name, secrets.Dir+"/"),
 			strings.HasPrefix(name, run+"/") && path.Ext(name) != ".lock" && dir != reserve.Folder+"/",
-			name == "/etc/cluster/fence-ca.pem", name == corosyncconf.KeepPath,
+			slices.Contains(config.FenceFiles(), name), name == corosyncconf.KeepPath,
 			strings.Contains(base, "cluster.conf"), // a damaged copy, or an editor's
 			dir == "/etc/corosync/" && strings.Contains(base, "authkey"):
 			c.others = append(c.others, name)

@@ -1,0 +1,29 @@
+package config
+
+// The files that "haobox init" makes for the first fence device. Each node has the same ones.
+const (
+	// FenceCAFile has the certificates by which the nodes know the hypervisor.
+	FenceCAFile = "/etc/cluster/fence-ca.pem"
+	// FenceHostsFile has its ssh host keys.
+	FenceHostsFile = "/etc/cluster/fence-known-hosts"
+	// FenceKeyFile is the private key with which the nodes log in there.
+	FenceKeyFile = "/etc/cluster/fence-key"
+	// FencePublicKeyFile is for ssh-copy-id. Only the first node has it.
+	FencePublicKeyFile = FenceKeyFile + ".pub"
+)
+
+// FenceFiles returns all of these files.
+func FenceFiles() []string {
+	return []string{FenceCAFile, FenceHostsFile, FenceKeyFile, FencePublicKeyFile}
+}
+
+// With returns the options with one value for an option, in the place of those that it had under any of its names.
+func (o FenceOptions) With(name, value string) FenceOptions {
+	var rest FenceOptions
+	for _, a := range o {
+		if FenceOptionName("", a.Name) != FenceOptionName("", name) {
+			rest = append(rest, a)
+		}
+	}
+	return append(rest, Arg{Name: name, Value: value})
+}

@@ -1,0 +1,160 @@
+// Package driver is the contract between a kind of hypervisor and the commands of an administrator: what
+// "haobox init" asks and writes, what "haobox doctor" checks, and which form luci shows. Package guestwatch has the
+// part that fenced needs, and package hypervisor lists the drivers. See docs/adr/0125.
+package driver
+
+import (
+	"context"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
+	"github.com/haobox/haobox/platform"
+)
+
+// Driver is one kind of hypervisor. Any goroutine may call its methods.
+type Driver interface {
+	guestwatch.Driver
+	// Agents describes its fence agents.
+	Agents() []Agent
+	// Identify asks which guest this machine is. options are those of a fence device, and their plug is the best
+	// guess. The result is the zero value if the driver cannot tell.
+	Identify(ctx context.Context, env platform.Env, options config.FenceOptions) (Guest, error)
+	// Checks are its rows in "haobox doctor".
+	Checks() []Check
+}
+
+// Guest is a virtual machine or a partition.
+type Guest struct {
+	// Name is what cluster.conf should call it. UUID is another name that the agent takes, or "".
+	Name, UUID string
+}
+
+// Is reports whether the plug of a fence device means this guest.
+func (g Guest) Is(plug string) bool {
+	digits := func(uuid string) string { return strings.ReplaceAll(uuid, "-", "") }
+	return strings.EqualFold(plug, g.Name) || g.UUID != "" && strings.EqualFold(digits(plug), digits(g.UUID))
+}
+
+// Agent describes a fence agent of this binary.
+type Agent struct {
+	// Name is that of its row in the table of package config.
+	Name    string
+	Options []agentproto.Option
+	// Title is its name in luci, which always offers an agent that has one.
+	Title string
+	// DeviceForm and InstanceForm are the main fields of luci's forms. The other options follow them.
+	DeviceForm, InstanceForm []Field
+	// Setup is nil if "haobox init" takes the agent only with --fence.
+	Setup *Setup
+}
+
+// Field is a field of a form in luci.
+type Field struct {
+	// Option is the attribute that it sets.
+	Option, Label, Help string
+	Required, Number    bool
+}
+
+// Setup is how "haobox init" makes the first fence device.
+type Setup struct {
+	// Synopsis shows the flags that are required.
+	Synopsis string
+	// Flags are those of the command. The first one chooses this agent.
+	Flags []Flag
+	// Prepare reaches the hypervisor before a password is asked for, and settles whom the nodes trust.
+	Prepare func(ctx context.Context, env platform.Env, r Request) (Access, error)
+}
+
+// Flag is a flag of "haobox init" that sets an option of the agent.
+type Flag struct {
+	Name, Usage, Option string
+	// Switch says that it has no value, and sets the option to 1.
+	Switch   bool
+	Required bool
+	// Excludes names the flags that make no sense beside it.
+	Excludes []string
+}
+
+// Request is what [Setup.Prepare] gets.
+type Request struct {
+	// Options are what the person has said, by flags and as KEY=VALUE.
+	Options config.FenceOptions
+	// Progress gets a line for each step.
+	Progress func(format string, args ...any)
+	// Trust returns nil if the person knows the credential as that of the host.
+	Trust func(Credential) error
+}
+
+// Credential is a certificate or a key by which a host wants to be known.
+type Credential struct {
+	Host string
+	// Kind is "certificate" or "host key".
+	Kind string
+	// Fingerprint is its SHA-256, as the usual tool prints it.
+	Fingerprint string
+	// Question is what the person is asked. Alternative names the other ways to trust it.
+	Question, Alternative string
+}
+
+// Has reports whether a person's text is the fingerprint. Hexadecimal digits may have any case, and lack the colons.
+func (c Credential) Has(text string) bool {
+	if base64, is := strings.CutPrefix(c.Fingerprint, "SHA256:"); is {
+		return strings.TrimPrefix(text, "SHA256:") == base64
+	}
+	return strings.EqualFold(strings.ReplaceAll(text, ":", ""), strings.ReplaceAll(c.Fingerprint, ":", ""))
+}
+
+// Access is what the nodes need to reach a hypervisor.
+type Access struct {
+	// Options are all options of the fence device.
+	Options config.FenceOptions
+	// Files are those of [config.FenceFiles] that the options name, by their paths.
+	Files map[string][]byte
+}
+
+// Check is a row of "haobox doctor".
+type Check struct {
+	Name string
+	// SendsPassword says that it must wait until the password was tried once: a few wrong ones may lock the user out.
+	SendsPassword bool
+	// Run returns no findings if the check does not concern the node. An error means that it could not find out.
+	Run func(ctx context.Context, env platform.Env, n Node) (Findings, error)
+}
+
+// Node is the machine that doctor examines.
+type Node struct {
+	// Conf is nil without a cluster.conf.
+	Conf *config.Config
+	// Name is its name in Conf, or "".
+	Name string
+}
+
+// Verdict is the result of a check.
+type Verdict string
+
+// The verdicts, which are those of doctor.
+const (
+	Problem Verdict = "problem"
+	Warning Verdict = "warning"
+	Unknown Verdict = "unknown"
+	OK      Verdict = "ok"
+)
+
+// Finding is one line of doctor's answer.
+type Finding struct {
+	Verdict Verdict
+	// Text says what is the matter, and Fix what to do about it.
+	Text, Fix string
+	// Safe says that Fix is a command that disturbs nothing that runs.
+	Safe bool
+}
+
+// Findings are the answer of a check.
+type Findings []Finding
+
+// Add appends a finding.
+func (f *Findings) Add(v Verdict, text, fix string) {
+	*f = append(*f, Finding{Verdict: v, Text: text, Fix: fix})
+}

@@ -1,0 +1,22 @@
+package hmc
+
+import (
+	"context"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/platform"
+)
+
+// Agents implements [driver.Driver]. luci makes their forms from the options.
+func (Driver) Agents() []driver.Agent {
+	return []driver.Agent{{Name: Power, Options: Options(Power)}, {Name: Host, Options: Options(Host)}}
+}
+
+// Identify cannot tell: a partition does not learn the name of its CPC.
+func (Driver) Identify(context.Context, platform.Env, config.FenceOptions) (driver.Guest, error) {
+	return driver.Guest{}, nil
+}
+
+// Checks returns none.
+func (Driver) Checks() []driver.Check { return nil }

@@ -1,0 +1,184 @@
+// This file settles how the nodes log in with ssh, for "haobox init".
+
+package libvirt
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+	"golang.org/x/crypto/ssh/knownhosts"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/platform"
+)
+
+// keyComment marks the cluster's key in authorized_keys.
+const keyComment = "haobox-fence"
+
+// prepareAccess gives the cluster a key of its own and the keys of the hosts, so that a node that joins needs nothing
+// in ~/.ssh. Files that a URI names stay as they are: each node needs its own.
+func prepareAccess(ctx context.Context, env platform.Env, r driver.Request) (a driver.Access, err error) {
+	hosts, err := hostsOfDevice(r.Options.With("identity_file", "").With("known_hosts", ""))
+	if err != nil {
+		return a, err
+	}
+	a = driver.Access{Options: r.Options, Files: map[string][]byte{}}
+	for _, h := range hosts {
+		r.Progress("connecting to libvirt at %s", h.URI)
+		exists := func(socket string) bool {
+			_, err := os.Stat(socket)
+			return !errors.Is(err, fs.ErrNotExist)
+		}
+		if h.transport == "unix" && !slices.ContainsFunc(h.sockets(), exists) {
+			return a, fmt.Errorf("%s means libvirt on this machine, where none listens: "+
+				"name the host that runs this guest, as in qemu+ssh://USER@HOST/system", h.URI)
+		}
+		if h.transport != "ssh" {
+			continue
+		}
+		hostKey, err := h.confirmHostKey(ctx, env, r)
+		if err != nil {
+			return a, err
+		}
+		if h.knownHosts == "" {
+			a.Options = a.Options.With("known_hosts", config.FenceHostsFile)
+			a.Files[config.FenceHostsFile] = fmt.Appendln(a.Files[config.FenceHostsFile],
+				knownhosts.Line([]string{h.address}, hostKey))
+		}
+		if h.keyFile != "" {
+			continue
+		}
+		a.Options = a.Options.With("identity_file", config.FenceKeyFile)
+		a.Files[config.FenceKeyFile], err = h.acceptedKey(ctx, env, r.Options.Get("identity_file"), hostKey)
+		if err != nil {
+			return a, err
+		}
+	}
+	return a, nil
+}
+
+// handshake logs in with ssh, and ends the connection.
+func (h Host) handshake(ctx context.Context, client *ssh.ClientConfig) error {
+	ctx, cancel := within(ctx, h.loginLimit)
+	defer cancel()
+	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", h.address)
+	if err == nil {
+		defer tcp.Close()
+		defer context.AfterFunc(ctx, func() { tcp.Close() })()
+		_, _, _, err = ssh.NewClientConn(tcp, h.address, client)
+	}
+	if err != nil {
+		return fmt.Errorf("connect to %s: %w", h.URI, cmp.Or(context.Cause(ctx), err))
+	}
+	return nil
+}
+
+// confirmHostKey returns the host's key, if this machine knows it already or the person confirms it.
+func (h Host) confirmHostKey(ctx context.Context, env platform.Env, r driver.Request) (ssh.PublicKey, error) {
+	h.knownHosts = cmp.Or(h.knownHosts, r.Options.Get("known_hosts"))
+	isKnown, algorithms, unknown := h.hostKeys(env.FS, "/root/.ssh", &net.TCPAddr{})
+	if unknown != nil && h.knownHosts != "" {
+		return nil, fmt.Errorf("connect to %s: %w", h.URI, unknown)
+	}
+	if unknown != nil { // This is the order of OpenSSH, so that people see the fingerprint that they know.
+		algorithms = []string{ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521,
+			ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256}
+	}
+	var key ssh.PublicKey
+	err := h.handshake(ctx, &ssh.ClientConfig{HostKeyAlgorithms: algorithms,
+		HostKeyCallback: func(_ string, _ net.Addr, shown ssh.PublicKey) error {
+			key = shown
+			return errors.New("only the host's key was wanted")
+		}})
+	if key == nil {
+		return nil, fmt.Errorf("%w; check the URI, and that this machine reaches the host's ssh server", err)
+	}
+	if unknown != nil {
+		return key, r.Trust(driver.Credential{
+			Host: strings.TrimSuffix(h.address, ":22"), Kind: "host key", Fingerprint: ssh.FingerprintSHA256(key),
+			Question: `Does "ssh-keyscan localhost | ssh-keygen -lf -" show it on the host?`, Alternative: "known_hosts=FILE",
+		})
+	}
+	if err := isKnown(h.address, &net.TCPAddr{}, key); err != nil {
+		return nil, fmt.Errorf("%s shows another host key than known_hosts has, %s: if the host has a new key, "+
+			`remove the old one with "ssh-keygen -R %s"`, h.URI, ssh.FingerprintSHA256(key), knownhosts.Normalize(h.address))
+	}
+	if certificate, is := key.(*ssh.Certificate); is {
+		return certificate.Key, nil
+	}
+	return key, nil
+}
+
+// acceptedKey returns the private key in a file, if the host accepts it. Without a file, that is the cluster's own key.
+func (h Host) acceptedKey(ctx context.Context, env platform.Env, file string, hostKey ssh.PublicKey) ([]byte, error) {
+	otherwise := ""
+	if file == "" {
+		file, otherwise = config.FenceKeyFile, ", or give a key that it accepts as identity_file=FILE"
+		if err := makeKey(env.FS); err != nil {
+			return nil, fmt.Errorf("make the cluster's key for ssh: %w", err)
+		}
+	}
+	text, err := env.FS.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("read the key for ssh: %w", err)
+	}
+	key, err := ssh.ParsePrivateKey(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s is not a private key without a passphrase: give another as identity_file=FILE", file)
+	}
+	algorithms := []string{hostKey.Type()}
+	if hostKey.Type() == ssh.KeyAlgoRSA {
+		algorithms = []string{ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256}
+	}
+	user := cmp.Or(h.user, "root")
+	err = h.handshake(ctx, &ssh.ClientConfig{User: user, Auth: []ssh.AuthMethod{ssh.PublicKeys(key)},
+		HostKeyCallback: ssh.FixedHostKey(hostKey), HostKeyAlgorithms: algorithms})
+	if err != nil && strings.Contains(err.Error(), "unable to authenticate") {
+		name, port, _ := net.SplitHostPort(h.address) // parseURI has joined it.
+		words := []string{"ssh-copy-id", "-i", file, "-p", port, user + "@" + name}
+		if port == "22" {
+			words = slices.Delete(words, 3, 5)
+		}
+		return nil, fmt.Errorf("%s does not accept the key %s yet: run %q and then this command again%s",
+			name, file, strings.Join(words, " "), otherwise)
+	}
+	return text, err
+}
+
+// makeKey makes the cluster's key, unless it is there. It outlives an init that fails, because the person has to
+// bring it to the host first.
+func makeKey(files platform.FS) error {
+	_, err := files.Stat(config.FenceKeyFile)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	_, private, _ := ed25519.GenerateKey(nil) // The system's source never fails.
+	block, err := ssh.MarshalPrivateKey(private, keyComment)
+	if err != nil {
+		return err
+	}
+	public, err := ssh.NewPublicKey(private.Public())
+	if err == nil {
+		err = files.MkdirAll(path.Dir(config.FenceKeyFile), 0o755)
+	}
+	if err == nil {
+		line := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(public))) + " " + keyComment + "\n"
+		err = files.WriteFile(config.FencePublicKeyFile, []byte(line), 0o644)
+	}
+	if err != nil {
+		return err
+	}
+	return files.WriteFile(config.FenceKeyFile, pem.EncodeToMemory(block), 0o600)
+}

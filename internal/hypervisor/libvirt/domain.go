@@ -1,0 +1,133 @@
+package libvirt
+
+import (
+	"context"
+	"encoding/xml"
+	"fmt"
+	"slices"
+	"strings"
+
+	rpc "github.com/digitalocean/go-libvirt"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/platform"
+)
+
+// domain is a guest as one host describes it. Source: libvirt.org/formatdomain.html.
+type domain struct {
+	// ID is there only while the guest is active.
+	ID      string `xml:"id,attr"`
+	Name    string `xml:"name"`
+	UUID    string `xml:"uuid"`
+	OnCrash string `xml:"on_crash"`
+	Panic   []struct {
+		Model string `xml:"model,attr"`
+	} `xml:"devices>panic"`
+	MACs []struct {
+		Address string `xml:"address,attr"`
+	} `xml:"devices>interface>mac"`
+
+	// uri is that of the host.
+	uri                                  string
+	active, persistent, autostart, saved bool
+}
+
+func (d domain) guest() driver.Guest { return driver.Guest{Name: d.Name, UUID: d.UUID} }
+
+// listDomains returns the guests of all hosts of a fence device. One that several hosts know is there for each.
+func listDomains(ctx context.Context, env platform.Env, device config.FenceOptions) ([]domain, error) {
+	hosts, err := hostsOfDevice(device)
+	if err != nil {
+		return nil, err
+	}
+	conns, err := Connect(ctx, env, hosts)
+	if err != nil {
+		return nil, err
+	}
+	defer CloseAll(conns)
+	lists, err := each(conns, func(c *Conn) ([]domain, error) { return c.domains(ctx) })
+	return slices.Concat(lists...), err
+}
+
+// domains returns the guests of one host.
+func (c *Conn) domains(ctx context.Context) (all []domain, err error) {
+	list := func(flags rpc.ConnectListAllDomainsFlags) (found []rpc.Domain) {
+		if err == nil {
+			found, err = Ask(ctx, c, func(l *rpc.Libvirt) ([]rpc.Domain, error) {
+				found, _, err := l.ConnectListAllDomains(1, flags)
+				return found, err
+			})
+		}
+		return found
+	}
+	known, persistent := list(0), list(rpc.ConnectListDomainsPersistent)
+	autostart, saved := list(rpc.ConnectListDomainsAutostart), list(rpc.ConnectListDomainsManagedsave)
+	if err != nil {
+		return nil, err
+	}
+	for _, k := range known {
+		text, err := Ask(ctx, c, func(l *rpc.Libvirt) (string, error) { return l.DomainGetXMLDesc(k, 0) })
+		if hasCode(err, rpc.ErrNoDomain) {
+			continue // It has just been removed.
+		}
+		if err != nil {
+			return nil, err
+		}
+		same := func(o rpc.Domain) bool { return o.UUID == k.UUID }
+		d := domain{uri: c.URI, persistent: slices.ContainsFunc(persistent, same),
+			autostart: slices.ContainsFunc(autostart, same), saved: slices.ContainsFunc(saved, same)}
+		if err := xml.Unmarshal([]byte(text), &d); err != nil {
+			return nil, fmt.Errorf("read the description of guest %s at %s: %w", k.Name, c.URI, err)
+		}
+		d.active = d.ID != ""
+		all = append(all, d)
+	}
+	return all, nil
+}
+
+// marks are what a machine can be recognised by among the guests. Each may be missing.
+type marks struct {
+	uuid string
+	macs []string
+}
+
+// marksOf reads the marks of this machine.
+func marksOf(files platform.FS) (m marks) {
+	read := func(name string) string {
+		text, _ := files.ReadFile(name) // Each kind of machine has only some of the files.
+		return strings.ToLower(strings.Trim(string(text), " \n\x00"))
+	}
+	// x86 and ARM have the first in SMBIOS, and POWER has the second.
+	m.uuid = read("/sys/class/dmi/id/product_uuid") + read("/proc/device-tree/vm,uuid")
+	for line := range strings.Lines(read("/proc/sysinfo")) {
+		if uuid, is := strings.CutPrefix(line, "vm00 uuid:"); is { // On IBM Z, VM00 is the innermost guest.
+			m.uuid = strings.TrimSpace(uuid)
+		}
+	}
+	cards, _ := files.ReadDir("/sys/class/net")
+	for _, card := range cards {
+		m.macs = append(m.macs, read("/sys/class/net/"+card.Name()+"/address"))
+	}
+	return m
+}
+
+// find returns the active guest with this UUID, or else the only one with one of these MAC addresses, or nil.
+func (m marks) find(all []domain) (found *domain) {
+	all = slices.DeleteFunc(slices.Clone(all), func(d domain) bool { return !d.active })
+	if i := slices.IndexFunc(all, func(d domain) bool { return d.UUID == m.uuid }); i >= 0 {
+		return &all[i]
+	}
+	for i, d := range all {
+		for _, mac := range d.MACs {
+			if !slices.Contains(m.macs, mac.Address) {
+				continue
+			}
+			if found != nil && found.UUID != d.UUID {
+				return nil // Clones on separate networks may share an address.
+			}
+			found = &all[i]
+		}
+	}
+	return found
+}

@@ -1,0 +1,124 @@
+// This file has what "haobox doctor" checks of libvirt.
+
+package libvirt
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/platform"
+)
+
+// Checks implements [driver.Driver].
+func (Driver) Checks() []driver.Check { return []driver.Check{{Name: "libvirt", Run: examine}} }
+
+// examine checks the guest that this node is fenced as.
+func examine(ctx context.Context, env platform.Env, n driver.Node) (all driver.Findings, err error) {
+	if n.Conf == nil {
+		return nil, nil
+	}
+	for _, d := range n.Conf.Node(n.Name).Devices() {
+		if n.Conf.FenceAgent(d).Hypervisor != config.Libvirt {
+			continue
+		}
+		device := n.Conf.FenceOptions(d)
+		domains, err := listDomains(ctx, env, device)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, judgeGuest(domains, marksOf(env.FS), device.Plug(), hasPanicDriver(env.FS))...)
+	}
+	return all, nil
+}
+
+// hasPanicDriver reports whether the kernel would tell a pvpanic device of a panic.
+func hasPanicDriver(files platform.FS) bool {
+	// The second and third are for a driver that is built in, since Linux 5.13 and before.
+	return slices.ContainsFunc([]string{
+		"/sys/module/pvpanic", "/sys/bus/platform/drivers/pvpanic-mmio", "/sys/bus/acpi/drivers/pvpanic",
+	}, func(name string) bool {
+		_, err := files.Stat(name)
+		return err == nil
+	})
+}
+
+// judgeGuest judges the guest that plug names, for the machine that has the marks own.
+func judgeGuest(domains []domain, own marks, plug string, panicDriver bool) (f driver.Findings) {
+	const correct = "correct port of the device below this node in cluster.conf"
+	actual := own.find(domains)
+	if actual != nil && !actual.guest().Is(plug) {
+		f.Add(driver.Problem, fmt.Sprintf("this machine is guest %s, but fencing would switch %s off, "+
+			"and the cluster would take this node for off", actual.Name, plug), correct)
+		return f
+	}
+	copies := slices.DeleteFunc(slices.Clone(domains), func(d domain) bool { return !d.guest().Is(plug) })
+	i := slices.IndexFunc(copies, func(d domain) bool { return d.active })
+	if i < 0 {
+		return nil // The check "fencing" says that the guest is off or does not exist.
+	}
+	if actual == nil {
+		f.Add(driver.Warning, "guest "+plug+" has neither the UUID nor a MAC address of this machine, so it may be "+
+			"another one", `prove it with "haobox drill", or `+correct)
+	}
+	f = slices.Concat(f, judgePanic(copies[i], panicDriver), judgeStarts(copies[i], copies))
+	if f == nil {
+		f.Add(driver.OK, fmt.Sprintf("guest %s at %s, which reports a kernel panic", copies[i].Name, copies[i].uri), "")
+	}
+	return f
+}
+
+// virsh returns a command for the guest's host.
+func (d domain) virsh(verb string) string {
+	return fmt.Sprintf("on the host: virsh %s %s", verb, d.Name)
+}
+
+// judgePanic judges whether the cluster learns of a kernel panic at once.
+func judgePanic(d domain, panicDriver bool) (f driver.Findings) {
+	const slow = ", so after a kernel panic the failover waits for the token timeout"
+	const restart = "; then switch the guest off and on"
+	switch {
+	case len(d.Panic) == 0:
+		f.Add(driver.Warning, "guest "+d.Name+" has no panic device"+slow,
+			d.virsh("edit")+", and add <panic/> to <devices>"+restart)
+	case !panicDriver && slices.Contains([]string{"", "isa", "pvpanic"}, d.Panic[0].Model):
+		f.Add(driver.Warning, "this kernel has not loaded the driver pvpanic"+slow,
+			"modprobe -a pvpanic-mmio pvpanic-pci; some distributions have them in a package of extra modules")
+	}
+	if d.OnCrash != "" && d.OnCrash != "destroy" && d.OnCrash != "preserve" {
+		f.Add(driver.Warning, fmt.Sprintf("guest %s has on_crash %s, so after a kernel panic libvirt restarts or "+
+			"dumps it while the cluster tries to switch it off", d.Name, d.OnCrash),
+			d.virsh("edit")+", and set <on_crash>destroy</on_crash>"+restart)
+	}
+	return f
+}
+
+// judgeStarts judges whether an active guest starts again when it should, and only then. copies are its definitions
+// on all hosts.
+func judgeStarts(d domain, copies []domain) (f driver.Findings) {
+	var starters []string
+	for _, c := range copies {
+		if c.autostart {
+			starters = append(starters, c.uri)
+		}
+		if c.saved {
+			f.Add(driver.Warning, fmt.Sprintf("guest %s has a managed save image at %s: a start there resumes a node "+
+				"that believes it still owns its services", c.Name, c.uri), c.virsh("managedsave-remove"))
+		}
+	}
+	switch {
+	case !d.persistent:
+		f.Add(driver.Warning, "guest "+d.Name+" is transient: libvirt forgets it when it ends, so nobody can prove "+
+			"that it is off, or start it again", d.virsh("dumpxml")+" | virsh define /dev/stdin")
+	case len(starters) > 1, len(starters) == 1 && !d.autostart:
+		f.Add(driver.Warning, fmt.Sprintf("guest %s runs at %s and has autostart at %s: the boot of a host may "+
+			"start it a second time", d.Name, d.uri, strings.Join(starters, " and ")), d.virsh("autostart --disable"))
+	case len(starters) == 0 && len(copies) == 1:
+		f.Add(driver.Warning, "guest "+d.Name+" has no autostart: it stays off after a reboot of its host",
+			d.virsh("autostart"))
+	}
+	return f
+}

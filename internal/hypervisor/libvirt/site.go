@@ -1,0 +1,88 @@
+// This file has what init, join and luci need of libvirt.
+
+package libvirt
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/platform"
+)
+
+// maxListed is how many guests an error names. Our choice.
+const maxListed = 8
+
+// Agents implements [driver.Driver].
+func (Driver) Agents() []driver.Agent {
+	return []driver.Agent{{
+		Name: AgentName, Options: Options(), Title: "KVM – libvirt",
+		DeviceForm: []driver.Field{
+			{Option: "uri", Label: "libvirt URI", Required: true,
+				Help: "Such as qemu+ssh://USER@HOST/system. If the guests migrate, name all hosts, with commas."},
+			{Option: "identity_file", Label: "SSH Private Key File", Help: "Each node needs this file."},
+			{Option: "known_hosts", Label: "SSH Known Hosts File", Help: "Each node needs this file."},
+		},
+		InstanceForm: []driver.Field{
+			{Option: "port", Label: "Domain", Required: true, Help: "The name or the UUID of the node's guest."},
+		},
+		Setup: &driver.Setup{Synopsis: "--libvirt URI", Prepare: prepareAccess, Flags: []driver.Flag{{
+			Name: "libvirt", Option: "uri",
+			Usage: "the KVM host, as a `URI` like qemu+ssh://USER@HOST/system; for migration all, with commas",
+		}}},
+	}}
+}
+
+// hostsOfDevice returns the hosts that a fence device names.
+func hostsOfDevice(device config.FenceOptions) ([]Host, error) {
+	var text strings.Builder
+	for _, a := range device {
+		fmt.Fprintf(&text, "%s=%s\n", a.Name, a.Value)
+	}
+	values, err := agentproto.FromText(options, []byte(text.String()))
+	var hosts []Host
+	if err == nil {
+		hosts, err = Hosts(values)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("check the fence device: %s", strings.TrimPrefix(err.Error(), "Failed: "))
+	}
+	return hosts, nil
+}
+
+// Identify finds this machine among the guests of the device's hosts. If it finds none, the plug must at least name
+// a guest.
+func (Driver) Identify(ctx context.Context, env platform.Env, device config.FenceOptions) (driver.Guest, error) {
+	all, err := listDomains(ctx, env, device)
+	if err != nil {
+		return driver.Guest{}, err
+	}
+	return identify(all, marksOf(env.FS), device.Plug())
+}
+
+func identify(all []domain, own marks, plug string) (driver.Guest, error) {
+	if d := own.find(all); d != nil {
+		return d.guest(), nil
+	}
+	var running []string
+	for _, d := range all {
+		if d.guest().Is(plug) {
+			return driver.Guest{}, nil
+		}
+		if d.active {
+			running = append(running, d.Name)
+		}
+	}
+	slices.Sort(running)
+	if len(running) > maxListed {
+		running = append(running[:maxListed], "...")
+	}
+	return driver.Guest{}, fmt.Errorf("libvirt has no guest %s, and none with this machine's UUID or MAC address "+
+		"(running: %s): correct the URI, or give the guest with --guest", plug,
+		cmp.Or(strings.Join(running, ", "), "none"))
+}

@@ -1,0 +1,67 @@
+// This file has what "haobox doctor" checks of z/VM.
+
+package zvm
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/iucv"
+)
+
+// Checks implements [driver.Driver].
+func (Driver) Checks() []driver.Check { return []driver.Check{{Name: "zvm", Run: examineGuest}} }
+
+// examineGuest checks z/VM around this guest.
+func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, _ error) {
+	guest := ownGuest(env)
+	if guest == "" {
+		needsIUCV := func(d config.FenceDevice) bool { return path.Base(d.Agent) == IUCV }
+		if n.Conf != nil && slices.ContainsFunc(n.Conf.FenceDevices, needsIUCV) {
+			f.Add(driver.Problem, "fence_zvm needs IUCV, and this Linux does not run in a z/VM guest",
+				"use fence_zvmip, which reaches z/VM over TCP")
+		}
+		return f, nil
+	}
+	if n.Conf == nil { // Else the fence devices say more.
+		conn, err := (&iucv.Dialer{Guest: smapi.RequestServer, Program: smapi.Program, Clock: env.Clock}).Dial(ctx)
+		if err == nil {
+			conn.Close()
+		} else {
+			f.Add(driver.Warning, "z/VM's SMAPI server cannot be reached over IUCV, as fence_zvm would: "+err.Error(), "")
+		}
+	} else if fault, remedy := n.Conf.HostLPARFault(n.Name, localnode.HostLPAR(env)); fault != "" {
+		f.Add(driver.Problem, fault, remedy)
+	}
+	if _, err := env.FS.Stat("/dev/vmcp"); err != nil {
+		f = append(f, driver.Finding{Verdict: driver.Warning, Safe: true,
+			Text: "there is no /dev/vmcp: vmcp cannot ask z/VM anything from here",
+			Fix:  "modprobe vmcp && echo vmcp >/etc/modules-load.d/vmcp.conf"})
+	}
+	if stopsOnPanic(env.FS) {
+		f.Add(driver.Warning, "after a kernel panic this guest stays logged on, so without z/VM's events the "+
+			"failover waits for the token timeout",
+			`if you need no dump, have it log off: ON_PANIC=vmcmd and VMCMD_1="LOGOFF" for dumpconf(8)`)
+	}
+	if f == nil {
+		f.Add(driver.OK, "guest "+guest, "")
+	}
+	return f, nil
+}
+
+// stopsOnPanic reports whether a kernel panic only halts the guest: nobody has chosen kdump or another action.
+// Source: "Shutdown actions" in IBM's Device Drivers, Features, and Commands.
+func stopsOnPanic(files platform.FS) bool {
+	read := func(name string) string {
+		text, _ := files.ReadFile(name) // What cannot be read gives no warning.
+		return strings.TrimSpace(string(text))
+	}
+	return read("/sys/firmware/shutdown_actions/on_panic") == "stop" && read("/sys/kernel/kexec_crash_loaded") != "1"
+}

@@ -1,0 +1,169 @@
+// This file has what init, join and luci need of z/VM.
+
+package zvm
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/iucv"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+const (
+	// smapiPort is the default of fence_zvmip(8).
+	smapiPort = 44444
+	// reachLimit bounds the first connection to z/VM, as login_timeout of fence_zvmip(8) does.
+	reachLimit = 5 * time.Second
+)
+
+// Agents implements [driver.Driver]. The forms are figures 12 and 17 of the manual.
+func (Driver) Agents() []driver.Agent {
+	instance := []driver.Field{
+		{Option: "port", Label: "Target Virtual Machine to Fence", Required: true,
+			Help: "The z/VM user ID of the node."},
+		{Option: "timeout", Label: "Shutdown timeout (optional)", Number: true,
+			Help: "Kept for old configurations. The agent ignores it."},
+	}
+	return []driver.Agent{{
+		Name: IP, Options: Options(IP), Title: "IBM z/VM – SNA over TCP/IP", InstanceForm: instance,
+		DeviceForm: []driver.Field{
+			{Option: "ipaddr", Label: "SNA Virtual Machine Host IP Name/Address", Required: true},
+			{Option: "login", Label: "SNA Authorized User Name", Required: true, Help: "As in VSMWORK1 AUTHLIST."},
+			{Option: "passwd", Label: "SNA Authorized User Password",
+				Help: "Or " + secrets.Prefix + "NAME, which keeps it out of cluster.conf."},
+		},
+		Setup: &driver.Setup{Synopsis: "--zvm HOST --user USER", Prepare: prepareAccess, Flags: []driver.Flag{
+			{Name: "zvm", Option: "ip", Usage: "z/VM's SMAPI server, as `HOST[:PORT]`; for SSI all, with commas"},
+			{Name: "user", Option: "username", Required: true, Usage: "the z/VM `USER` that may log the guests off"},
+			{Name: "all-systems", Option: "all_systems", Switch: true,
+				Usage: "declare that --zvm names every z/VM system on which the guests can run"},
+			{Name: "no-tls", Option: "disable_ssl", Switch: true, Excludes: []string{"ca", "fingerprint"},
+				Usage: "send the password to z/VM in clear"},
+			{Name: "ca", Option: "ssl_ca", Usage: "trust the authorities in this `FILE` for z/VM's certificate"},
+		}},
+	}, {
+		Name: IUCV, Options: Options(IUCV), Title: "IBM z/VM – SMAPI over IUCV", InstanceForm: instance,
+		DeviceForm: []driver.Field{{Option: "ipaddr", Label: "SMAPI Server Virtual Machine", Required: true}},
+	}}
+}
+
+// Identify returns the user ID that z/VM has told the kernel.
+func (Driver) Identify(_ context.Context, env platform.Env, _ config.FenceOptions) (driver.Guest, error) {
+	return driver.Guest{Name: ownGuest(env)}, nil
+}
+
+// ownGuest returns the user ID under which z/VM runs this machine, or "".
+func ownGuest(env platform.Env) string {
+	sysinfo, _ := env.FS.ReadFile("/proc/sysinfo") // Only Linux on IBM Z has it.
+	guest, _ := iucv.Identity(string(sysinfo))
+	return guest
+}
+
+// prepareAccess connects to each z/VM system, and collects the certificates that the nodes must trust beside those
+// of the system.
+func prepareAccess(ctx context.Context, env platform.Env, r driver.Request) (a driver.Access, err error) {
+	var trusted []byte
+	if file := r.Options.Get("ssl_ca"); file != "" {
+		trusted, err = env.FS.ReadFile(file)
+		if err != nil {
+			return a, fmt.Errorf("read the certificates of --ca: %w", err)
+		}
+	}
+	for host := range strings.SplitSeq(r.Options.Get("ip"), ",") {
+		r.Progress("connecting to z/VM at %s", host)
+		confirmed, err := reachSystem(ctx, env, r, host)
+		if err != nil {
+			return a, err
+		}
+		trusted = append(trusted, confirmed...)
+	}
+	if trusted == nil {
+		return driver.Access{Options: r.Options}, nil
+	}
+	return driver.Access{Options: r.Options.With("ssl_ca", config.FenceCAFile),
+		Files: map[string][]byte{config.FenceCAFile: trusted}}, nil
+}
+
+// reachSystem connects to one system. It returns its certificate if the person had to confirm that.
+func reachSystem(ctx context.Context, env platform.Env, r driver.Request, host string) (confirmed []byte, err error) {
+	endpoint := endpointOfHost(host, r.Options)
+	check := transport.ClientTLS{Insecure: r.Options.Get("ssl_insecure") != ""}
+	if file := r.Options.Get("ssl_ca"); file != "" {
+		check.CAFile = env.FS.Path(file)
+	}
+	_, err = certificateOf(ctx, endpoint, check)
+	if errors.Is(err, transport.ErrUntrusted) && check.CAFile == "" {
+		var der []byte
+		der, err = certificateOf(ctx, endpoint, transport.ClientTLS{Insecure: true})
+		if err == nil {
+			return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), r.Trust(driver.Credential{
+				Host: host, Kind: "certificate", Fingerprint: fingerprint(der), Alternative: "--ca FILE",
+				Question: "Is that the one of your z/VM?",
+			})
+		}
+	}
+	switch {
+	case errors.Is(err, transport.ErrPlainServer), errors.Is(err, transport.ErrNoHandshake),
+		errors.Is(err, transport.ErrSilentServer):
+		return nil, fmt.Errorf("%s does not speak TLS: give its TLS port as --zvm HOST:PORT, "+
+			"or allow with --no-tls that the password crosses the network in clear", host)
+	case errors.As(err, new(*net.DNSError)):
+		return nil, fmt.Errorf("found no address of %s: check --zvm HOST[:PORT], and the name service", host)
+	case err != nil:
+		return nil, fmt.Errorf("reach the SMAPI server of z/VM: %w; check --zvm HOST[:PORT]", err)
+	}
+	return nil, nil
+}
+
+// endpointOfHost writes a host as package transport takes it.
+func endpointOfHost(host string, options config.FenceOptions) string {
+	scheme := "tls:"
+	if plain, _ := agentproto.ParseBool(options.Get("disable_ssl")); plain {
+		scheme = "tcp:"
+	}
+	if a, err := netip.ParseAddr(host); err == nil && a.Is6() {
+		return scheme + "[" + host + "]"
+	}
+	if port := options.Get("ipport"); port != "" && !strings.Contains(host, ":") {
+		return scheme + host + ":" + port
+	}
+	return scheme + host
+}
+
+// certificateOf connects to an endpoint, sends nothing, and returns the server's certificate if it has TLS.
+func certificateOf(ctx context.Context, endpoint string, check transport.ClientTLS) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, reachLimit)
+	defer cancel()
+	dialer, err := transport.NewDialer(endpoint, transport.Defaults{Port: smapiPort}, check)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := dialer.Dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	if c, ok := conn.(*tls.Conn); ok {
+		return c.ConnectionState().PeerCertificates[0].Raw, nil
+	}
+	return nil, nil
+}
+
+// fingerprint returns the SHA-256 of a certificate as "openssl x509 -fingerprint -sha256" prints it.
+func fingerprint(der []byte) string {
+	return strings.ReplaceAll(fmt.Sprintf("% X", sha256.Sum256(der)), " ", ":")
+}
