@@ -49,7 +49,7 @@ type guest struct {
 
 	// destroyed says that this run has ended the guest. A transient guest leaves no other trace of that.
 	destroyed bool
-	// home is the URI of the host that the guest was last on, or "" before switchOff.
+	// home is the URI of the host that switchOff has last seen the guest active on, or "".
 	home string
 }
 
@@ -116,11 +116,9 @@ func (g *guest) switchOff(ctx context.Context) (changed bool, err error) {
 			return changed, err
 		}
 		c := v.condition()
-		if c == active || g.home == "" {
-			g.home = v[v.decisive()].host
-		}
 		switch {
 		case c == active:
+			g.home = v[v.decisive()].host
 			changed, err = true, g.destroy(ctx, v)
 		case c == saved:
 			changed, err = true, g.probe(ctx, v)
@@ -149,8 +147,8 @@ var errMigrating = errors.New(
 
 // hasLockedDisk reports whether a probe would fail if the guest ran on another host.
 func (g *guest) hasLockedDisk(ctx context.Context, v survey) bool {
-	locked, err := g.hosts[v.decisive()].hasLockedDisk(ctx, v[v.decisive()].domain)
-	return err == nil && locked
+	locked, _ := g.hosts[v.decisive()].hasLockedDisk(ctx, v[v.decisive()].domain) // Without an answer, it has none.
+	return locked
 }
 
 // destroy ends the guest wherever it is active. If only one end of a migration is in sight, the guest could survive
@@ -229,6 +227,6 @@ func (g *guest) switchOn(ctx context.Context, wait bool) (changed bool, err erro
 }
 
 func (g *guest) isActive(ctx context.Context, host int) bool {
-	s, err := g.hosts[host].look(ctx, g.plug)
-	return err == nil && s.condition() == active
+	s, _ := g.hosts[host].look(ctx, g.plug) // Without an answer, it is missing.
+	return s.condition() == active
 }

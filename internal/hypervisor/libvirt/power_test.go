@@ -85,6 +85,7 @@ func (h *fakeHost) look(context.Context, string) (sighting, error) {
 	}
 	s := sighting{host: h.name, known: true, state: rpc.DomainState(states[now][0]), reason: states[now][1]}
 	s.image = h.has("image") && s.state == rpc.DomainShutoff
+	s.domain.UUID[1] = 1
 	if h.has("namesake") {
 		s.domain.UUID[0] = 1
 	}
@@ -149,6 +150,13 @@ func (h *fakeHost) start(_ context.Context, _ rpc.Domain, paused bool) error {
 	}
 	h.note(order)
 	h.drop("image")
+	if h.has("overtaken") {
+		return rpc.Error{Code: uint32(rpc.ErrOperationInvalid), Message: "not now"}
+	}
+	if h.has("hangs") {
+		h.looks = []string{"starting"}
+		return errNoAnswer
+	}
 	if h.has("locked") {
 		h.looks = []string{"failed"}
 		return errors.New("failed to get the write lock")
@@ -202,7 +210,11 @@ func TestPower(t *testing.T) {
 	for _, c := range []struct{ action, hosts, orders, fault string }{
 		{"off", "running", "destroy a", ""},
 		{"off", "pmsuspended", "destroy a", ""},
+		{"off", "paused", "destroy a", ""},
 		{"off", "crashed", "", ""},
+		{"off", "running,missing", "destroy a", ""},
+		{"off", "running>silent hangs", "", "no answer"},
+		{"off", "unknown unkillable", "destroy a, probe a", "cannot kill"},
 		{"off", "running transient", "destroy a", ""},
 		{"off", "running hangs", "destroy a", ""},
 		{"off", "running restarts", "destroy a, destroy a", ""},
@@ -237,6 +249,11 @@ func TestPower(t *testing.T) {
 		{"off", "starting", "", "is migrating"},
 		{"off", "starting>running", "destroy a", ""},
 		{"on", "paused", "", ""},
+		{"on", "silent", "", "no answer"},
+		{"on", "destroyed,destroyed", "start a", ""},
+		{"on", "destroyed>running overtaken", "start a", ""},
+		{"on", "destroyed overtaken", "start a", "not now"},
+		{"on", "destroyed hangs", "start a", "no answer"},
 		{"on", "unknown", "start a", ""},
 		{"on", "unknown,destroyed", "start b", ""},
 		{"on", "destroyed,running", "", ""},
@@ -244,6 +261,7 @@ func TestPower(t *testing.T) {
 		{"on", "migrated,destroyed", "", "remembers its arrival"},
 		{"on", "missing", "", "no host in uri has"},
 		{"on", "destroyed locked", "start a", "write lock"},
+		{"reboot", "running,crashed image", "destroy a, destroy b, probe b, start a", ""},
 		{"reboot", "destroyed,running", "destroy b, start b", ""},
 		{"reboot", "migrated,running transient", "destroy b, start a", ""},
 		{"reboot", "running transient", "destroy a", "was transient"},
@@ -261,6 +279,23 @@ func TestPower(t *testing.T) {
 		if orders != c.orders || (err == nil) != (c.fault == "") || !strings.Contains(fmt.Sprint(err), c.fault) {
 			t.Errorf("%s of %s: %q, %v; want %q, %q", c.action, c.hosts, orders, err, c.orders, c.fault)
 		}
+	}
+}
+
+// slowHost is a host whose start does not end.
+type slowHost struct{ hypervisor }
+
+func (slowHost) start(ctx context.Context, _ rpc.Domain, _ bool) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestSkipWaitOn(t *testing.T) {
+	t.Parallel()
+	g, w := newGuest("destroyed>destroyed>starting")
+	g.hosts[0] = slowHost{g.hosts[0]}
+	if changed, err := g.switchOn(t.Context(), false); !changed || err != nil || w.pauses != 2 {
+		t.Errorf("changed %t after %d pauses: %v", changed, w.pauses, err)
 	}
 }
 

@@ -57,7 +57,7 @@ func (t *tracker) saw(now time.Time, host int, p presence) []fencing.Vote {
 	t.at[host] = p
 	isMoving, reported := slices.Contains(t.at, moving), !t.reportedAt.IsZero()
 	switch {
-	case isMoving && (!reported || now.Sub(t.reportedAt) >= renewEvery):
+	case isMoving && now.Sub(t.reportedAt) >= renewEvery:
 		t.reportedAt = now
 		v := t.vote(api.VoteMoving, "migration of guest "+t.plug)
 		v.Lease = movingLease

@@ -7,6 +7,7 @@ import (
 
 	rpc "github.com/digitalocean/go-libvirt"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
 )
 
@@ -15,7 +16,8 @@ func TestTracker(t *testing.T) {
 	looks := map[string]presence{"absent": absent, "present": present, "moving": moving}
 	events := map[string][2]int32{
 		"shutdown": {5, 0}, "destroyed": {5, 1}, "crashed": {5, 2}, "migrated": {5, 3}, "saved": {5, 4},
-		"failed": {5, 5}, "incoming": {2, 1}, "suspended": {3, 0}, "panicked": {8, 0}, "crashloaded": {8, 1},
+		"failed": {5, 5}, "booted": {2, 0}, "incoming": {2, 1},
+		"suspended": {3, 0}, "panicked": {8, 0}, "crashloaded": {8, 1},
 	}
 	// A step is a host and what it says, or "wait".
 	for story, want := range map[string]string{
@@ -26,6 +28,8 @@ func TestTracker(t *testing.T) {
 		"a:present b:incoming a:moving b:failed a:present":             "moving arrived",
 		"a:moving b:moving a:failed b:failed":                          "moving arrived off",
 		"a:moving a:moving wait a:moving a:moving a:present a:present": "moving moving arrived",
+		"a:booted":                     "",
+		"a:incoming":                   "moving",
 		"a:moving a:lost":              "moving",
 		"a:present a:lost b:destroyed": "off",
 	} {
@@ -49,10 +53,27 @@ func TestTracker(t *testing.T) {
 		}
 		var verbs []string
 		for _, v := range votes {
+			if (v.Verb == api.VoteMoving) != (v.Lease > renewEvery) {
+				t.Errorf("%s: %s has the lease %v", story, v.Verb, v.Lease)
+			}
 			verbs = append(verbs, string(v.Verb))
 		}
 		if got := strings.Join(verbs, " "); got != want {
 			t.Errorf("%s: %q, want %q", story, got, want)
+		}
+	}
+}
+
+func TestTracker_Matches(t *testing.T) {
+	t.Parallel()
+	guest := rpc.Domain{Name: "g", UUID: rpc.UUID{0xab}}
+	for plug, want := range map[string]bool{
+		"g": true, "G": false, formatUUID(guest.UUID): true, "AB000000000000000000000000000000": true,
+		formatUUID(rpc.UUID{1}): false,
+	} {
+		tr := &tracker{plug: plug}
+		if tr.matches(guest) != want || tr.matches(rpc.Domain{Name: "other"}) {
+			t.Errorf("%s: want %t", plug, want)
 		}
 	}
 }

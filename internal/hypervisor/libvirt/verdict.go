@@ -136,8 +136,8 @@ func (v survey) checkIdentity() error {
 	first := v[v.decisive()]
 	for _, s := range v {
 		if s.known && s.domain.UUID != first.domain.UUID {
-			return failf(agentproto.StatusUnknown, "%s and %s have different guests of that name; set port to the UUID",
-				first.host, s.host)
+			return failf(agentproto.StatusUnknown,
+				"%s and %s have different guests of that name; set port to the UUID", first.host, s.host)
 		}
 	}
 	return nil
