@@ -28,7 +28,8 @@ import (
 const notStarted = `the files are written; "systemctl enable --now haobox-cluster.target" starts the node` + "\n"
 
 const noFencing = "It has no fencing, so \"haobox status\" shows a problem until you add a fence device.\n" +
-	"If a node fails, make sure that it is off, and run \"haobox fence confirm NODE\": only then do its services move.\n"
+	"If a node fails, make sure that it is off, and run \"haobox fence confirm NODE\": " +
+	"only then do its services move.\n"
 
 // machineFlags are the options that init and join share.
 func machineFlags() []cli.Flag {
@@ -93,7 +94,8 @@ func (t tool) initCluster() *cli.Command {
 			&cli.StringSliceFlag{Name: "fingerprint",
 				Usage: "trust the hypervisor's certificate or host key if it has this `SHA256`"},
 			&cli.StringFlag{Name: "fence", Usage: "another fence `AGENT`; its options follow as KEY=VALUE"},
-			&cli.BoolFlag{Name: "no-fencing", Usage: "only for a trial: each failover waits for \"haobox fence confirm\""},
+			&cli.BoolFlag{Name: "no-fencing",
+				Usage: "only for a trial: each failover waits for \"haobox fence confirm\""},
 		}, machineFlags()),
 		Action: t.runInit,
 	}

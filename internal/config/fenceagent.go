@@ -3,7 +3,6 @@
 package config
 
 import (
-	"maps"
 	"net/url"
 	"path"
 	"slices"
@@ -53,6 +52,9 @@ type FenceAgent struct {
 	Synonyms map[string]string
 	// UpperCase says that the hypervisor writes the names of guests in capitals.
 	UpperCase bool
+	// UnknownIsOff says that the hypervisor calls a guest inactive also if no such guest exists. The agent then has to
+	// look the name up, unless verify_plug tells it that the guest was seen.
+	UnknownIsOff bool
 	// Module is a kernel module that the agent needs.
 	Module string
 	// AsksHost says that it only knows the machine that holds the node's hypervisor. Its "off" is a proof, but its
@@ -81,9 +83,10 @@ var fenceAgentTable = []struct {
 	names string
 	FenceAgent
 }{
-	{AgentZVMIP, FenceAgent{Hypervisor: ZVM, Builtin: true, HostOption: "ip", Synonyms: zvmSynonyms, UpperCase: true}},
+	{AgentZVMIP, FenceAgent{Hypervisor: ZVM, Builtin: true, HostOption: "ip", Synonyms: zvmSynonyms, UpperCase: true,
+		UnknownIsOff: true}},
 	{AgentZVMIUCV, FenceAgent{Hypervisor: ZVM, Builtin: true, HostOption: "ip", Synonyms: zvmSynonyms, UpperCase: true,
-		Module: "af_iucv"}},
+		UnknownIsOff: true, Module: "af_iucv"}},
 	{AgentLPAR, FenceAgent{Hypervisor: HMC, Builtin: true}},
 	{AgentHostLPAR, FenceAgent{Hypervisor: HMC, Builtin: true, AsksHost: true}},
 	{AgentLibvirt, FenceAgent{Hypervisor: Libvirt, Builtin: true, HostOption: "uri"}},
@@ -112,9 +115,6 @@ var fenceAgents = func() map[string]FenceAgent {
 
 // FenceAgentNamed returns what is known of a fence agent, by its name or its path.
 func FenceAgentNamed(agent string) FenceAgent { return fenceAgents[path.Base(agent)] }
-
-// KnownFenceAgents returns the sorted names of the agents of which something is known.
-func KnownFenceAgents() []string { return slices.Sorted(maps.Keys(fenceAgents)) }
 
 // FenceAgent returns what is known of the agent behind a use of a fence device.
 func (c *Config) FenceAgent(d Device) FenceAgent { return FenceAgentNamed(c.Agent(d)) }

@@ -1,6 +1,6 @@
 // Package hypervisor lists the kinds of hypervisor that haobox speaks to. Each kind has a folder here, with its fence
-// agents and its driver. For z/VM, zvm/core.go switches a guest off and zvm/watcher.go hears of its end. For KVM, these
-// are libvirt/power.go and libvirt/watcher.go. hmc switches partitions of IBM Z off, and hears of nothing.
+// agents and its driver. For z/VM, zvm/core.go switches a guest off and zvm/watcher.go hears of its end. For KVM,
+// these are libvirt/power.go and libvirt/watcher.go. hmc switches partitions of IBM Z off, and hears of nothing.
 //
 // # Adding a kind
 //

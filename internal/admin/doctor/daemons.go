@@ -6,6 +6,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
 )
 
 // here is the name of this node in the texts of package selfcheck.
@@ -37,7 +38,8 @@ func checkDaemons(f *Facts, r *report) string {
 		case health.KindNoSecretKey:
 			return !f.Options.HaveKey
 		case health.KindSSIMemberAway:
-			return slices.ContainsFunc(f.SSI, func(s SSI) bool { return s.Away })
+			return slices.ContainsFunc(f.FromDrivers["ssi"],
+				func(x driver.Finding) bool { return x.Verdict != driver.OK })
 		}
 		return false
 	}))

@@ -146,11 +146,6 @@ type Facts struct {
 	Fencing []ondemand.MethodResult
 	// FencingStopped says why the check did not get to all methods, or is "".
 	FencingStopped string
-	// SSI has the z/VM fence devices that belong to an SSI cluster or have several addresses.
-	SSI []SSI
-	// Directory is how long z/VM's directory manager took to answer, 0 if it was
-	// not asked.
-	Directory time.Duration
 
 	// Agents says what is wrong with each fence agent, or has "" for it.
 	Agents map[string]string
@@ -217,11 +212,9 @@ var checks = slices.Concat([]check{
 	{"qeth", checkQeth},
 	{"clock", checkClock},
 	{"kernel", checkKernel},
-}, driverRows(), []check{
 	{"fencing", checkFencing},
-	{"ssi", checkSSI},
+}, driverRows(), []check{
 	{"zvm-loss", checkZVMLoss},
-	{"directory", checkDirectory},
 	{"agents", checkAgents},
 	{"lvm", checkVolumes},
 	{"resources", checkResources},

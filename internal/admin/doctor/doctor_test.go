@@ -53,6 +53,7 @@ func parse(t *testing.T, text string) *config.Config {
 // healthy is a node of a cluster on z/VM with which nothing is wrong.
 func healthy(t *testing.T) *Facts {
 	one, two := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
+	fine := driver.Findings{{Verdict: driver.OK}}
 	return &Facts{
 		Unanswered: map[string]string{}, Host: "cnode1", Arch: "s390x", File: config.Path, Mode: 0o600,
 		Conf: parse(t, conf), Running: parse(t, conf),
@@ -70,14 +71,12 @@ func healthy(t *testing.T) *Facts {
 			{Interface: "encf500", Bus: "0.0.f500", Address: netip.MustParseAddr("10.0.0.9"), Enabled: true},
 		},
 		Loaded: map[string]bool{"af_iucv": true}, Installed: map[string]bool{"xfs": true}, Guest: "GUEST1",
-		FromDrivers: map[string]driver.Findings{"zvm": {{Verdict: driver.OK}}, "libvirt": {{Verdict: driver.OK}}},
+		FromDrivers: map[string]driver.Findings{"zvm": fine, "ssi": fine, "directory": fine, "libvirt": fine},
 		Fencing:     []ondemand.MethodResult{{Node: "cnode1", Method: 1}, {Node: "cnode2", Method: 1}},
-		Directory:   time.Second,
 		Agents:      map[string]string{},
 		Files:       map[string]bool{"/etc/init.d/app": true, "/usr/lib/ocf/resource.d/heartbeat/pgsql": true},
 		Volumes:     []Volume{{Resource: "lvm:data", Guard: "its system ID"}},
 		Disks:       []Disk{{Path: "/dev/dasde1", Bus: "0.0.0200", Type: "dasd", AtBoot: true}}, Unlinked: []string{},
-		SSI:      []SSI{{Device: "ZVM", Summary: "all joined"}},
 		Reports:  []api.NodeReport{{ID: 1, Node: "cnode1"}, {ID: 2, Node: "cnode2"}},
 		Watchdog: &Watchdog{Min: 15 * time.Second, Max: time.Hour},
 		SBD:      &SBD{Enabled: true},
@@ -225,16 +224,6 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a fence device that hangs", plant(func(f *Facts) {
 			f.Fencing, f.FencingStopped = f.Fencing[:1], "no answer within 1m0s"
 		}), `^unknown fencing 1 of 2 methods of fencing could not be tried: no answer within 1m0s`},
-		{"an SSI member in maintenance", plant(func(f *Facts) { f.SSI[0].Away = true }),
-			`^warning ssi fence device ZVM works, but`},
-		{"a silent SSI member", plant(func(f *Facts) { f.SSI[0].Gap = "why" }),
-			`^problem ssi fence device ZVM cannot fence .*: why -> see`},
-		{"an SSI member without an address", plant(func(f *Facts) { f.SSI[0].Unnamed = true }),
-			`^warning ssi .* stay down.* -> name the`},
-		{"no authority for SSI_Query", plant(func(f *Facts) { f.SSI[0].Forbidden = true }),
-			`^warning ssi .* -> add SSI_QUERY`},
-		{"DirMaint that sleeps", plant(func(f *Facts) { f.Directory = 70 * time.Second }),
-			`^warning directory .*took 1m10s.* -> have DirMaint sleep 10 seconds`},
 		{"no fence agent", plant(func(f *Facts) { f.Agents["fence_zvm"] = "file does not exist" }),
 			`^problem agents fence device ZVM cannot work: there is no agent fence_zvm`},
 		{"no OCF agent", plant(func(f *Facts) { delete(f.Files, "/usr/lib/ocf/resource.d/heartbeat/pgsql") }),

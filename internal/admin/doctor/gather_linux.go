@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"path"
 	"runtime"
 	"slices"
 	"strings"
@@ -45,15 +44,14 @@ import (
 // The time limits of the checks, all ours: an answer that takes longer is too slow
 // for a cluster either. haobox(8) has them.
 const (
-	machineLimit    = 15 * time.Second // files and programs of this machine; all questions may share one slow processor
-	corosyncLimit   = 15 * time.Second // corosync of this node
-	nameLimit       = 15 * time.Second // the name service
-	memberLimit     = 3 * time.Second  // other nodes, which answer at once
-	diskLimit       = 15 * time.Second // all block devices; qdiskd gives up a disk earlier
-	hypervisorLimit = 15 * time.Second // a hypervisor, or the directory manager of z/VM
-	fenceLimit      = 60 * time.Second // all fence devices together
-	progressDelay   = 4 * time.Second  // until the person is told what takes so long
-	questionsGrace  = 2 * time.Second  // for a question to end by its limit with half an answer
+	machineLimit   = 15 * time.Second // files and programs of this machine; all questions may share one slow processor
+	corosyncLimit  = 15 * time.Second // corosync of this node
+	nameLimit      = 15 * time.Second // the name service
+	memberLimit    = 3 * time.Second  // other nodes, which answer at once
+	diskLimit      = 15 * time.Second // all block devices; qdiskd gives up a disk earlier
+	fenceLimit     = 60 * time.Second // all fence devices together
+	progressDelay  = 4 * time.Second  // until the person is told what takes so long
+	questionsGrace = 2 * time.Second  // for a question to end by its limit with half an answer
 )
 
 // errRoot is the answer to other users.
@@ -97,10 +95,10 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 		{"names", nameLimit, e.names}, {"ports", machineLimit, e.ports}, {"firewall", nameLimit, e.firewall},
 		{"clock", nameLimit + memberLimit, e.clock}, {"qeth", machineLimit, e.takeover},
 		{"kernel", machineLimit, e.kernel}, {"fencing", fenceLimit, login.first(e.fencing)},
-		{"directory", fenceLimit + hypervisorLimit, login.after(hypervisorLimit, e.directory)},
 		{"agents", machineLimit, e.agents}, {"quorum-disk", diskLimit, e.quorumDisk},
-		{"lvm", diskLimit + machineLimit, e.volumes}, {"ssi", fenceLimit + hypervisorLimit, login.after(hypervisorLimit, e.ssi)},
-		{"disk-links", fenceLimit + diskLimit + hypervisorLimit, login.after(diskLimit+hypervisorLimit, e.diskLinks)},
+		{"lvm", diskLimit + machineLimit, e.volumes},
+		{"disk-links", fenceLimit + diskLimit + driver.CheckLimit,
+			login.after(diskLimit+driver.CheckLimit, e.diskLinks)},
 		{"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
 		{"resources", machineLimit, e.resources}, {"daemons", machineLimit, e.daemons}, {"sbd", diskLimit, e.sbd},
 	}, e.driverQuestions(&login)...))
@@ -456,9 +454,9 @@ func (e examiner) driverQuestions(login *firstLogin) (all []question) {
 			return func(f *Facts) { f.FromDrivers[c.Name] = found }, err
 		}
 		if c.SendsPassword {
-			all = append(all, question{c.Name, fenceLimit + hypervisorLimit, login.after(hypervisorLimit, ask)})
+			all = append(all, question{c.Name, fenceLimit + driver.CheckLimit, login.after(driver.CheckLimit, ask)})
 		} else {
-			all = append(all, question{c.Name, hypervisorLimit, ask})
+			all = append(all, question{c.Name, driver.CheckLimit, ask})
 		}
 	}
 	return all
@@ -488,57 +486,6 @@ func (e examiner) fencing(ctx context.Context, f *Facts) (answer, error) {
 		stopped = "interrupted"
 	}
 	return func(f *Facts) { f.Fencing, f.FencingStopped = results, stopped }, nil
-}
-
-// smapi returns a client for the first z/VM fence device, with the guests of all
-// nodes by name, or nil.
-func (e examiner) smapi(
-	ctx context.Context, conf *config.Config,
-) (client *smapi.Client, guests map[string]string, err error) {
-	guests = map[string]string{}
-	if conf == nil {
-		return nil, nil, nil
-	}
-	for _, n := range conf.Nodes {
-		for _, m := range n.Methods {
-			for _, d := range m.Devices {
-				fd := conf.FenceDevice(d.Name)
-				if guests[n.Name] != "" || fd == nil || !config.IsZVM(fd.Agent) {
-					continue
-				}
-				clients, plugs, err := (&zvm.Agent{Name: path.Base(fd.Agent), Dial: zvm.Dial}).Clients(ctx,
-					e.env, config.FenceArgs(d, *fd, n.Name))
-				if err != nil {
-					return nil, nil, err
-				}
-				if client == nil {
-					client = reachable(ctx, clients)
-				}
-				guests[n.Name] = plugs[0]
-			}
-		}
-	}
-	return client, guests, nil
-}
-
-func (e examiner) directory(ctx context.Context, f *Facts) (answer, error) {
-	client, _, _ := e.smapi(ctx, f.Conf)
-	if client == nil {
-		return nil, nil // fencing says what is wrong
-	}
-	client.ExchangeLimit = hypervisorLimit
-	begin := e.env.Clock.Now()
-	_, err := client.DirectoryManagerLevel(ctx)
-	took := e.env.Clock.Now().Sub(begin)
-	if errors.Is(err, smapi.ErrTimeout) {
-		return nil,
-			fmt.Errorf("z/VM's directory manager gave no answer within %v; "+
-				"if it is DirMaint, have it sleep 10 seconds instead of 2 minutes", hypervisorLimit)
-	}
-	if err != nil {
-		return nil, nil // the user may not ask it, or fencing says why
-	}
-	return func(f *Facts) { f.Directory = took }, nil
 }
 
 func (e examiner) agents(_ context.Context, f *Facts) (answer, error) {
@@ -628,7 +575,7 @@ func (e examiner) diskLinks(ctx context.Context, f *Facts) (answer, error) {
 	if err != nil || len(found) == 0 || found[0].Type != "dasd" || f.Guest == "" {
 		return nil, nil // quorumDisk says what is wrong
 	}
-	client, guests, err := e.smapi(ctx, f.Conf)
+	client, guests, err := zvm.FirstClient(ctx, e.env, f.Conf)
 	if client == nil {
 		return nil, err
 	}

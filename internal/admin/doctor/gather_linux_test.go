@@ -84,19 +84,6 @@ func TestUnlinked(t *testing.T) {
 	})
 }
 
-// TestReachable: the questions about z/VM go to a member that is there.
-func TestReachable(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		sim := zvmtest.Start(t, zvmtest.Config("CNODE1"))
-		away, there := &smapi.Client{Dialer: sim.Dialer("NOBODY", "")}, &smapi.Client{Dialer: sim.Dialer("", "")}
-		if reachable(t.Context(), []*smapi.Client{away, there}) != there ||
-			reachable(t.Context(), []*smapi.Client{away, away}) != away {
-			t.Error("the wrong member is asked")
-		}
-	})
-}
-
 // TestFix: only commands that are safe are run, and each is said before.
 func TestFix(t *testing.T) {
 	t.Parallel()

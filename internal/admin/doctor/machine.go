@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -197,23 +196,6 @@ func (f *Facts) plugs(node string) []string {
 		}
 	}
 	return append(out, strings.ToUpper(node))
-}
-
-// maxDirectoryDelay is how long a directory manager may take. Our choice: with its sleep of 2
-// minutes it is a minute on average, without a few seconds.
-const maxDirectoryDelay = 10 * time.Second
-
-// checkDirectory checks z/VM's directory manager.
-func checkDirectory(f *Facts, r *report) string {
-	if f.Directory > maxDirectoryDelay {
-		r.add(Warning,
-			fmt.Sprintf("z/VM's directory manager took %v to answer, and fencing may have to ask it whether a "+
-				"guest exists", f.Directory.Round(time.Second)), "have DirMaint sleep 10 seconds instead of 2 minutes")
-	}
-	if f.Directory == 0 {
-		return ""
-	}
-	return "z/VM's directory manager answers"
 }
 
 // Need is a file without which a resource cannot start.

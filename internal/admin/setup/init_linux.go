@@ -103,7 +103,8 @@ func (m Machine) resume(ctx context.Context, p Plan, own *config.Config) (Result
 				!slices.Contains(config.FenceFiles(), has) // That is a copy of the file that was given.
 		})
 	}
-	sameFencing := p.Agent == "" && len(node.Methods) == 0 || p.Agent != "" && slices.ContainsFunc(node.Devices(), fits)
+	sameFencing := p.Agent == "" && len(node.Methods) == 0 ||
+		p.Agent != "" && slices.ContainsFunc(node.Devices(), fits)
 	if !sameFencing || p.Address != "" && p.Address != node.Address {
 		return Result{}, fmt.Errorf(`cluster %s exists, with other settings: change them with "haobox config edit", `+
 			`or begin again after "haobox destroy"`, own.Name)
@@ -167,7 +168,8 @@ func (m Machine) settleDevice(ctx context.Context, p Plan, e *Entry) (f Files, e
 		return f, err
 	}
 	if p.Setup != nil {
-		access, err := p.Setup.Prepare(ctx, m.Env, driver.Request{Options: e.FenceArgs, Progress: m.Sayf, Trust: p.Trust})
+		access, err := p.Setup.Prepare(ctx, m.Env,
+			driver.Request{Options: e.FenceArgs, Progress: m.Sayf, Trust: p.Trust})
 		if err != nil {
 			return f, err
 		}

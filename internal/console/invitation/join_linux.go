@@ -237,7 +237,8 @@ func (j Joiner) check(ctx context.Context, w wire, offer answer, own *config.Con
 // addTo adds the new node to f, whose configuration is conf. It finds the guest of e, if nobody has named it.
 func (j Joiner) addTo(ctx context.Context, f *setup.Files, conf *config.Config, e *setup.Entry, inviter string) error {
 	if len(conf.Node(inviter).Methods) == 0 && (j.NamesGuest() || len(j.FenceArgs) > 0) {
-		return fmt.Errorf("%s has no fence device, so the new node gets none: leave out --guest and KEY=VALUE", inviter)
+		return fmt.Errorf("%s has no fence device, so the new node gets none: leave out --guest and KEY=VALUE",
+			inviter)
 	}
 	if !j.NamesGuest() {
 		if err := j.FindGuest(ctx, *f, inviter, e); err != nil {

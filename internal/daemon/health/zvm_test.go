@@ -65,7 +65,8 @@ func TestSystemLosses(t *testing.T) {
 			f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "C", Online: true, RGManager: true, Votes: 1})
 			f.Nodes = append(f.Nodes, api.FenceNode{Name: "C", State: api.NodeMember})
 		}, "Does not survive the loss of z/VM a: the others have only 1 of the 2 votes for quorum."},
-		{"one libvirt host", libvirt("kvm1"), "Does not survive the loss of the libvirt host kvm1: all nodes run on it."},
+		{"one libvirt host", libvirt("kvm1"),
+			"Does not survive the loss of the libvirt host kvm1: all nodes run on it."},
 		{"guests that migrate", libvirt("a", "b"),
 			"Does not survive the loss of the libvirt host a,b: any of these hosts may run all nodes."},
 		{"locked", func(f *Facts) { on(f, "a", "b"); f.Status.Locked = true }, ""},

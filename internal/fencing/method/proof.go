@@ -15,7 +15,7 @@ import (
 // wrongMachine returns the fault of a device that says "off" of a node that runs. z/VM says so of a misspelt name too.
 func wrongMachine(conf *config.Config, d config.Device) string {
 	const off = "the device says that the node is off, but it runs: "
-	if plug := GuestOf(conf, d).Plug; plug != "" && config.IsZVM(conf.Agent(d)) {
+	if plug := GuestOf(conf, d).Plug; plug != "" && conf.FenceAgent(d).UnknownIsOff {
 		return off + "z/VM has no guest " + plug + " that is logged on; correct the port of the device"
 	}
 	return off + "its port names another machine, or the node is not unfenced"

@@ -43,7 +43,7 @@ func SeenBy(conf *config.Config, n *config.Node, p api.Proof) (seen []Guest) {
 // because it takes the place of the look-up that a configured verify_plug asks for.
 func (r *Run) knowledge(d config.Device) string {
 	switch {
-	case !config.IsZVM(r.conf.Agent(d)):
+	case !r.conf.FenceAgent(d).UnknownIsOff:
 		return ""
 	case r.opt.Running:
 		return "verify_plug=device\n"

@@ -14,7 +14,8 @@ func TestStatement(t *testing.T) {
 			at + "ERROR: Failed: Identity file /k does not exist\n" + at + "ERROR: Please use '-h' for usage",
 			"Failed: Identity file /k does not exist"},
 		"fence_virsh with an unknown option": {
-			"WARNING:root:Parse error: Ignoring unknown option 'a=1'\nERROR:root:Unable to connect", "Unable to connect"},
+			"WARNING:root:Parse error: Ignoring unknown option 'a=1'\nERROR:root:Unable to connect",
+			"Unable to connect"},
 		"a logout after the error": {at + "ERROR: no such plug\n" + at + "DEBUG: Sent: quit\nbye", "no such plug"},
 		"an exception after an error": {
 			at + "ERROR: retrying\n" + traceback + "\nFile \"x\", line 1\nKeyError: 'a'", "KeyError: 'a'"},

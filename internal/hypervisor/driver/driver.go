@@ -6,6 +6,7 @@ package driver
 import (
 	"context"
 	"strings"
+	"time"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
@@ -113,6 +114,9 @@ type Access struct {
 	// Files are those of [config.FenceFiles] that the options name, by their paths.
 	Files map[string][]byte
 }
+
+// CheckLimit bounds a check. Ours: a hypervisor that takes longer is too slow for a cluster either.
+const CheckLimit = 15 * time.Second
 
 // Check is a row of "haobox doctor".
 type Check struct {

@@ -108,12 +108,14 @@ func (h Host) confirmHostKey(ctx context.Context, env platform.Env, r driver.Req
 	if unknown != nil {
 		return key, r.Trust(driver.Credential{
 			Host: strings.TrimSuffix(h.address, ":22"), Kind: "host key", Fingerprint: ssh.FingerprintSHA256(key),
-			Question: `Does "ssh-keyscan localhost | ssh-keygen -lf -" show it on the host?`, Alternative: "known_hosts=FILE",
+			Question:    `Does "ssh-keyscan localhost | ssh-keygen -lf -" show it on the host?`,
+			Alternative: "known_hosts=FILE",
 		})
 	}
 	if err := isKnown(h.address, &net.TCPAddr{}, key); err != nil {
 		return nil, fmt.Errorf("%s shows another host key than known_hosts has, %s: if the host has a new key, "+
-			`remove the old one with "ssh-keygen -R %s"`, h.URI, ssh.FingerprintSHA256(key), knownhosts.Normalize(h.address))
+			`remove the old one with "ssh-keygen -R %s"`,
+			h.URI, ssh.FingerprintSHA256(key), knownhosts.Normalize(h.address))
 	}
 	if certificate, is := key.(*ssh.Certificate); is {
 		return certificate.Key, nil
@@ -121,7 +123,7 @@ func (h Host) confirmHostKey(ctx context.Context, env platform.Env, r driver.Req
 	return key, nil
 }
 
-// acceptedKey returns the private key in a file, if the host accepts it. Without a file, that is the cluster's own key.
+// acceptedKey returns the private key in a file, if the host accepts it. The default is the cluster's own key.
 func (h Host) acceptedKey(ctx context.Context, env platform.Env, file string, hostKey ssh.PublicKey) ([]byte, error) {
 	otherwise := ""
 	if file == "" {
@@ -136,7 +138,8 @@ func (h Host) acceptedKey(ctx context.Context, env platform.Env, file string, ho
 	}
 	key, err := ssh.ParsePrivateKey(text)
 	if err != nil {
-		return nil, fmt.Errorf("%s is not a private key without a passphrase: give another as identity_file=FILE", file)
+		return nil, fmt.Errorf("%s is not a private key without a passphrase: give another as identity_file=FILE",
+			file)
 	}
 	algorithms := []string{hostKey.Type()}
 	if hostKey.Type() == ssh.KeyAlgoRSA {

@@ -66,7 +66,7 @@ func judgeGuest(domains []domain, own marks, plug string, panicDriver bool) (f d
 	}
 	f = slices.Concat(f, judgePanic(copies[i], panicDriver), judgeStarts(copies[i], copies))
 	if f == nil {
-		f.Add(driver.OK, fmt.Sprintf("guest %s at %s, which reports a kernel panic", copies[i].Name, copies[i].uri), "")
+		f.Add(driver.OK, "guest "+copies[i].Name+" at "+copies[i].uri+", which reports a kernel panic", "")
 	}
 	return f
 }

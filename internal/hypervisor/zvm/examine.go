@@ -17,7 +17,13 @@ import (
 )
 
 // Checks implements [driver.Driver].
-func (Driver) Checks() []driver.Check { return []driver.Check{{Name: "zvm", Run: examineGuest}} }
+func (Driver) Checks() []driver.Check {
+	return []driver.Check{
+		{Name: "zvm", Run: examineGuest},
+		{Name: "ssi", Run: examineSSI, SendsPassword: true},
+		{Name: "directory", Run: examineDirectory, SendsPassword: true},
+	}
+}
 
 // examineGuest checks z/VM around this guest.
 func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, _ error) {
@@ -35,7 +41,8 @@ func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f drive
 		if err == nil {
 			conn.Close()
 		} else {
-			f.Add(driver.Warning, "z/VM's SMAPI server cannot be reached over IUCV, as fence_zvm would: "+err.Error(), "")
+			f.Add(driver.Warning, "z/VM's SMAPI server cannot be reached over IUCV, as fence_zvm would: "+
+				err.Error(), "")
 		}
 	} else if fault, remedy := n.Conf.HostLPARFault(n.Name, localnode.HostLPAR(env)); fault != "" {
 		f.Add(driver.Problem, fault, remedy)

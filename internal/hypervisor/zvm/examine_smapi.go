@@ -1,0 +1,178 @@
+// This file has the checks of "haobox doctor" that ask the SMAPI server.
+
+package zvm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// memberConnectLimit is how long one of several SSI members gets to accept a connection. Ours: three members
+	// that are down fit into [driver.CheckLimit].
+	memberConnectLimit = 3 * time.Second
+	// maxDirectoryDelay is how long a directory manager may take. Our choice: with its sleep of 2 minutes it is a
+	// minute on average, without a few seconds.
+	maxDirectoryDelay = 10 * time.Second
+)
+
+// deviceUse is a z/VM fence device in a method of a node.
+type deviceUse struct {
+	node, device string
+	agent        *Agent
+	// input is what the agent reads.
+	input []byte
+}
+
+// deviceUses yields all uses of z/VM fence devices. conf may be nil.
+func deviceUses(conf *config.Config) iter.Seq[deviceUse] {
+	return func(yield func(deviceUse) bool) {
+		if conf == nil {
+			return
+		}
+		for _, n := range conf.Nodes {
+			for _, d := range n.Devices() {
+				if conf.FenceAgent(d).Hypervisor != config.ZVM {
+					continue
+				}
+				agent := &Agent{Name: conf.Agent(d), Dial: Dial}
+				if !yield(deviceUse{n.Name, d.Name, agent, config.FenceArgs(d, *conf.FenceDevice(d.Name), n.Name)}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// FirstClient returns a client for the first z/VM fence device, or nil, and the guests of all nodes by their names.
+func FirstClient(
+	ctx context.Context, env platform.Env, conf *config.Config,
+) (client *smapi.Client, guests map[string]string, err error) {
+	guests = map[string]string{}
+	for use := range deviceUses(conf) {
+		if guests[use.node] != "" {
+			continue
+		}
+		clients, plugs, err := use.agent.Clients(ctx, env, use.input)
+		if err != nil {
+			return nil, nil, err
+		}
+		if client == nil {
+			client = firstReachable(ctx, clients)
+		}
+		guests[use.node] = plugs[0]
+	}
+	return client, guests, nil
+}
+
+// firstReachable returns the first of the members that accepts a connection, or else the first of all.
+func firstReachable(ctx context.Context, members []*smapi.Client) *smapi.Client {
+	if len(members) == 1 {
+		return members[0]
+	}
+	return members[max(0, slices.IndexFunc(members, func(c *smapi.Client) bool {
+		ctx, cancel := context.WithTimeout(ctx, memberConnectLimit)
+		defer cancel()
+		conn, err := c.Dialer.Dial(ctx)
+		if err == nil {
+			_ = conn.Close() // Nothing was sent.
+		}
+		return err == nil
+	}))]
+}
+
+// examineDirectory checks how long z/VM's directory manager takes to answer.
+func examineDirectory(ctx context.Context, env platform.Env, n driver.Node) (driver.Findings, error) {
+	client, _, _ := FirstClient(ctx, env, n.Conf)
+	if client == nil {
+		return nil, nil // The check "fencing" says what is wrong.
+	}
+	client.ExchangeLimit = driver.CheckLimit
+	begin := env.Clock.Now()
+	_, err := client.DirectoryManagerLevel(ctx)
+	if errors.Is(err, smapi.ErrTimeout) {
+		return nil, fmt.Errorf("z/VM's directory manager gave no answer within %v; "+
+			"if it is DirMaint, have it sleep 10 seconds instead of 2 minutes", driver.CheckLimit)
+	}
+	if err != nil {
+		return nil, nil // The user may not ask it, or the check "fencing" says why.
+	}
+	return judgeDirectory(env.Clock.Now().Sub(begin)), nil
+}
+
+func judgeDirectory(took time.Duration) (f driver.Findings) {
+	if took > maxDirectoryDelay {
+		f.Add(driver.Warning, fmt.Sprintf("z/VM's directory manager took %v to answer, and fencing may have to ask "+
+			"it whether a guest exists", took.Round(time.Second)),
+			"have DirMaint sleep 10 seconds instead of 2 minutes")
+	} else {
+		f.Add(driver.OK, "z/VM's directory manager answers", "")
+	}
+	return f
+}
+
+// examineSSI asks each z/VM fence device about its SSI cluster, once for each list of addresses (docs/adr/0060).
+func examineSSI(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, err error) {
+	var asked, summaries []string
+	for use := range deviceUses(n.Conf) {
+		addresses, _, _ := use.agent.Names(env, use.input)
+		key := use.device + " " + strings.Join(addresses, ",")
+		if slices.Contains(asked, key) {
+			continue
+		}
+		asked = append(asked, key)
+		// The check "fencing" says what is wrong with a device that has an error.
+		s, err := use.agent.Survey(ctx, env, use.input, memberConnectLimit)
+		if err != nil || s.Addresses < 2 && len(s.SSI.Members) == 0 && s.Gap == nil {
+			continue
+		}
+		f = append(f, judgeSurvey(use.device, s)...)
+		if len(s.SSI.Members) > 0 {
+			summaries = append(summaries, s.SSI.Summary())
+		}
+	}
+	if f == nil && summaries != nil {
+		f.Add(driver.OK, summaries[0], "")
+	}
+	return f, ctx.Err()
+}
+
+// judgeSurvey returns what is wrong with the SSI cluster of a fence device.
+func judgeSurvey(device string, s Survey) (f driver.Findings) {
+	unnamed := len(s.SSI.Members) > s.Addresses
+	fix := "see fence_zvmip(8), SSI clusters"
+	switch {
+	case errors.Is(s.Gap, ErrUndeclared):
+		fix = DeclareAdvice
+	case s.Forbidden:
+		fix = "add SSI_QUERY for the user of the fence device to VSMWORK1 AUTHLIST on z/VM"
+	case unnamed:
+		fix = "name the addresses of all members in ipaddr, separated by commas"
+	}
+	switch subject := "fence device " + device; {
+	case s.Gap != nil:
+		f.Add(driver.Problem, subject+" cannot fence a node that is logged off or runs on a member that it does not "+
+			"reach: "+s.Gap.Error(), fix)
+	case s.Forbidden:
+		f.Add(driver.Warning, subject+" may not call SSI_Query, so it cannot tell when a member is shut down", fix)
+	case unnamed:
+		f.Add(driver.Warning, subject+" works only while the members without an address stay down: "+
+			s.SSI.Summary(), fix)
+	case len(s.SSI.Away()) > 0:
+		for _, x := range selfcheck.MemberDown(device, s.SSI.Summary()) {
+			f.Add(driver.Warning, x.Text, x.Remedy)
+		}
+	}
+	return f
+}
