@@ -69,7 +69,13 @@ var configActions = []*action{
 	{"change-service", "S", 1, 0, func(r *round, s step) {
 		r.configure(r.conf.secondAddress(s.service(), r.lab.network))
 	}},
-	{"totem", "", 1, 0, func(r *round, _ step) { r.configure(r.conf.set("token", r.conf.number("token")+1000)) }},
+	{"totem", "", 1, 0, func(r *round, _ step) {
+		longer := 1000
+		if r.shape.qdisk { // A whole second would change the disk's tko, which a running cluster refuses.
+			longer = 100
+		}
+		r.configure(r.conf.set("token", r.conf.number("token")+longer))
+	}},
 	{"fence-values", "", 1, 0, func(r *round, _ step) { r.configure(r.conf.fenceValues()) }},
 	{"typo", "", 1, 0, func(r *round, _ step) {
 		r.typo = true
