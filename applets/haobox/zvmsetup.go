@@ -27,7 +27,7 @@ func (t tool) zvmSetup() *cli.Command {
 			"It only writes files, which you then apply to z/VM. Passwords are left out.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "conf", Usage: "the `FILE` to read instead of " + config.Path},
-			&cli.StringFlag{Name: "guests", Usage: "before there is a cluster: the `NAMES` of its guests, with commas"},
+			&cli.StringFlag{Name: "guests", Usage: "for a new cluster: the `NAMES` of its guests, with commas"},
 			&cli.StringFlag{Name: "user", Usage: "with --guests: the `USER` that will fence them (default: HAO)"},
 			&cli.StringFlag{
 				Name: "for", Value: setup.DirMaint,

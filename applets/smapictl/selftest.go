@@ -9,7 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/hypervisor/zvm/selftest"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/assumption"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/util/exit"
 )
@@ -17,7 +17,9 @@ import (
 func (t *tool) selftestCommand() *cli.Command {
 	return t.command("selftest", "[GUEST ...]",
 		"try what haobox assumes about z/VM, and print a report; it changes nothing, and takes a minute", t.selftest,
-		&cli.StringFlag{Name: "listen", Value: selftest.DefaultListen.String(), Usage: "wait so long for events: `TIME`"},
+		&cli.StringFlag{
+			Name: "listen", Value: assumption.DefaultListen.String(), Usage: "wait for events for this `TIME`",
+		},
 		&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "also write the report to `FILE`"})
 }
 
@@ -33,13 +35,13 @@ func (t *tool) selftest(c *cli.Context) error {
 		}
 	}
 	if !c.IsSet("timeout") {
-		t.client.ExchangeLimit = selftest.CallLimit
+		t.client.ExchangeLimit = assumption.CallLimit
 	}
 	save, err := t.openReport(c.String("output"))
 	if err != nil {
 		return exit.Errorf(exitUsage, "smapictl: --output: %v", err)
 	}
-	report, err := selftest.Test{
+	report, err := assumption.Test{
 		Client: t.client, Clock: t.env.Clock, Guests: guests, Listen: listen,
 		OnListening: func() { t.invite(guests, listen) },
 	}.Run(c.Context)
@@ -52,15 +54,15 @@ func (t *tool) selftest(c *cli.Context) error {
 }
 
 // openReport opens the file before the run, so that nobody logs a guest off in vain.
-func (t *tool) openReport(name string) (save func(selftest.Report) error, err error) {
+func (t *tool) openReport(name string) (save func(assumption.Report) error, err error) {
 	if name == "" {
-		return func(selftest.Report) error { return nil }, nil
+		return func(assumption.Report) error { return nil }, nil
 	}
 	f, err := t.env.FS.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	return func(report selftest.Report) error {
+	return func(report assumption.Report) error {
 		p := printer{w: f, json: t.out.json}
 		p.print(report.Text(), report)
 		return errors.Join(p.err, f.Close())
@@ -73,7 +75,8 @@ func (t *tool) invite(guests []string, listen time.Duration) {
 	if len(guests) > 0 {
 		guest = strings.ToUpper(guests[0])
 	}
-	fmt.Fprintf(t.env.Stderr, `smapictl: listening to events for %v. To learn more, do one of these now, with a guest that you can spare:
+	fmt.Fprintf(t.env.Stderr, `smapictl: listening to events for %v.
+To learn more, do one of these now, with a guest that you can spare:
   log it off         CP FORCE %[2]s
   let it panic       echo c > /proc/sysrq-trigger, in %[2]s, without kdump
   move it (SSI)      CP VMRELOCATE MOVE %[2]s TO MEMBER

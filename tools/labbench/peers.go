@@ -27,7 +27,9 @@ const (
 
 var (
 	peerNames = []string{haobox, pacemaker, keepalived}
-	caseNames = []string{"kill", "move", "address", "crash", "logoff", "zvm", "pause", "disk", "panic", "cpu", "memory"}
+	caseNames = []string{
+		"kill", "move", "address", "crash", "logoff", "zvm", "pause", "disk", "panic", "cpu", "memory",
+	}
 )
 
 // peer is one of those that are compared.

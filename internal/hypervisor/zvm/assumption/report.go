@@ -1,4 +1,4 @@
-package selftest
+package assumption
 
 import (
 	"fmt"
@@ -121,7 +121,7 @@ func (r *Report) find(name string) *Finding {
 			return &r.Findings[i]
 		}
 	}
-	panic("selftest: there is no finding " + name)
+	panic("assumption: there is no finding " + name)
 }
 
 // judge records evidence. One counterexample stands against any number of examples.

@@ -1,4 +1,4 @@
-package selftest
+package assumption
 
 import (
 	"context"
@@ -81,16 +81,18 @@ func TestRun_Verdicts(t *testing.T) {
 		site
 		holds, differs string
 	}{
-		"nothing happens":        {holds: calls + events},
-		"a logoff":               {site{meanwhile: logsOff}, calls + events + "event-lengths logoff", ""},
-		"another guest logs off": {site{meanwhile: does(zvmsim.Die{Guest: "OTHER"})}, calls + events + eventLengths, ""},
+		"nothing happens": {holds: calls + events},
+		"a logoff":        {site{meanwhile: logsOff}, calls + events + "event-lengths logoff", ""},
+		"another guest logs off": {site{meanwhile: does(zvmsim.Die{Guest: "OTHER"})},
+			calls + events + eventLengths, ""},
 		"a logoff that is none": {
 			site{meanwhile: adds(smapi.EncodeGuestEvents(smapi.GuestEvent{Kind: smapi.GuestLogoff, Guest: "TEST"}))},
 			calls + events + eventLengths, logoff},
 		"a panic": {site{meanwhile: does(zvmsim.Panic{Guest: "TEST"})}, calls + events + "event-lengths panic", ""},
 		"a relocation": {site{meanwhile: does(zvmsim.Relocate{Guest: "TEST", Member: "ZVM2"})},
 			calls + events + "event-lengths relocation elsewhere", ""},
-		"an unknown event": {site{meanwhile: adds(smapi.Event{Data: []byte{0, 9, 0, 9}})}, calls + events, eventLengths},
+		"an unknown event": {site{meanwhile: adds(smapi.Event{Data: []byte{0, 9, 0, 9}})},
+			calls + events, eventLengths},
 		"another program's event": {site{meanwhile: adds(smapi.Event{Type: 1 << 24, Data: []byte("SECRET")})},
 			calls + events, ""},
 		"one subscription": {site{change: func(s *zvmsim.System) { s.Switches.OneSubscription = true }},
