@@ -206,6 +206,9 @@ type FenceDomain struct {
 	Current bool `json:"current"`
 	// Stale says that this node was cut off from the cluster, and must be restarted.
 	Stale bool `json:"stale"`
+	// Racing says that this node has lost the other one of a pair, and has not begun to fence it. The other node may
+	// be running, and fence this one first.
+	Racing bool `json:"racing,omitempty"`
 	// DisarmedUntil is when fencing begins again. It is zero while the cluster is armed.
 	DisarmedUntil time.Time `json:"disarmed_until,omitzero"`
 	// DisarmedBy says who has disarmed the cluster, and why.

@@ -117,6 +117,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 type visibleStatus struct {
 	ready, blocked bool
 	watched, voter bool
+	racing         bool
 	wait           api.DomainPhase
 	master         cluster.NodeID
 	ring           uint64
@@ -124,7 +125,7 @@ type visibleStatus struct {
 
 func (c *Core) visibleStatus() visibleStatus {
 	return visibleStatus{
-		c.ready(), c.change.blocked, c.isWatched(), c.HasVoter(), c.change.phase, c.change.master,
+		c.ready(), c.change.blocked, c.isWatched(), c.HasVoter(), c.racing(), c.change.phase, c.change.master,
 		c.engine.processedRing,
 	}
 }

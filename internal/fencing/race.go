@@ -164,6 +164,14 @@ func (c *Core) nextTurn(j *job, v *victim, base time.Time) (due bool, at time.Ti
 	return due, at
 }
 
+// racing reports whether the first attempt at a node that has failed is still to come, in a cluster where that node
+// may have quorum too.
+func (c *Core) racing() bool {
+	return c.cfg.TwoNode && !c.disarmed() && slices.ContainsFunc(c.work.jobs, func(j *job) bool {
+		return !j.statusOnly && j.attempt == 0 && !c.engine.has(j.node)
+	})
+}
+
 // probeRival asks whether a victim is off, while only a fence race or the victim's delay holds the next attempt
 // back. There is no race with a node that is off.
 func (c *Core) probeRival(j *job, v *victim) {

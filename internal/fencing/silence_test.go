@@ -300,6 +300,28 @@ func TestRace_NoneWithANodeThatIsOff(t *testing.T) {
 	}
 }
 
+func TestRace_IsShown(t *testing.T) {
+	t.Parallel()
+	for name, x := range map[string]struct {
+		then   func(*rig)
+		racing bool
+	}{
+		"while it waits":      {func(*rig) {}, true},
+		"once it has begun":   {func(r *rig) { r.wait(12 * time.Second) }, false},
+		"if the node is back": {func(r *rig) { r.setRing([]cluster.NodeID{1, 2}) }, false},
+		"if it is disarmed":   {func(r *rig) { r.tell(2, Disarm{Until: r.now.Add(time.Hour)}) }, false},
+		"if it was not seen":  {func(r *rig) { r.core(2).work.jobs[0].statusOnly = true }, false},
+		"if it is no pair":    {func(r *rig) { r.core(2).cfg.TwoNode = false }, false},
+	} {
+		r := newRig(t, 2, byLowest)
+		r.fail(1)
+		x.then(r)
+		if got := r.core(2).Info().Racing; got != x.racing {
+			t.Errorf("%s: racing is %v", name, got)
+		}
+	}
+}
+
 // TestRace_NoProbe: the winner need not ask, a node that is back has power, and a disarmed cluster fences nobody.
 func TestRace_NoProbe(t *testing.T) {
 	t.Parallel()

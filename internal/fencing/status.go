@@ -28,7 +28,7 @@ func (c *Core) Info() api.FenceDomain {
 	for _, v := range c.state.victims {
 		in.Victims = append(in.Victims, v.node)
 	}
-	in.VictimNow = c.work.victimNow()
+	in.VictimNow, in.Racing = c.work.victimNow(), c.racing()
 	for _, id := range c.knownNodes() {
 		n := api.DomainNode{
 			ID: id, Name: c.nodeName(id), Member: c.state.member(id) != nil, Victim: c.state.victim(id) != nil,

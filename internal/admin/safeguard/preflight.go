@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -32,10 +33,37 @@ func (Checks) Preflight(ctx context.Context, env platform.Env, c rollout.Candida
 		problems, warnings := tryFenceDevices(ctx, env, c)
 		f.Problems, f.Warnings = append(f.Problems, problems...), append(f.Warnings, warnings...)
 	}
+	if f.Problems == nil && !c.Force {
+		f.Problems = awaitRace(ctx, env)
+	}
 	if c.Force {
 		f.Problems, f.Warnings = nil, append(f.Problems, f.Warnings...)
 	}
 	return f
+}
+
+const (
+	// raceLimit is how long a change waits for a fence race. Ours: the three turns of a side that waits longest, with
+	// the default token, and some more.
+	raceLimit = time.Minute
+	// racePoll is how often fenced is asked meanwhile.
+	racePoll = 200 * time.Millisecond
+)
+
+// awaitRace waits while this node of a pair may still be fenced by the other one. A change that it made alone would be
+// lost with it. Once it has tried to fence, changes go on: they may be the repair of a fence device.
+func awaitRace(ctx context.Context, env platform.Env) (problems []string) {
+	for range raceLimit / racePoll {
+		domain, err := api.NewClient(env.FS).FenceDomain(ctx)
+		if err != nil || !domain.Racing {
+			return nil // Without fenced there is no race.
+		}
+		if env.Clock.Sleep(ctx, racePoll) != nil {
+			break
+		}
+	}
+	return []string{"the other node is lost and not fenced yet, so it may be running the cluster by itself; " +
+		"wait until it is fenced"}
 }
 
 // touchesServices reports whether two files differ in anything that decides what runs where.
