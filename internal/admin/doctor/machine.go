@@ -100,7 +100,7 @@ var remedies = []struct{ text, fix string }{
 	{"PW_CHECK_FAIL", "look at the console of RACF (or another security manager) on z/VM"},
 	{"NOT_AUTH_SERVER",
 		"add the user of the fence device to VSMWORK1 AUTHLIST on z/VM: fence_zvmip(8), AUTHORISATION"},
-	{"all_systems=1", `give the fence device all_systems="1" if ipaddr names every z/VM system that can run the guest`},
+	{"all_systems=1", `give the fence device all_systems="1" if it names every z/VM system that can run the guest`},
 	{"has no guest", "correct port of the device below this node in cluster.conf: it is the name of the guest"},
 	{"but it runs", "correct port of the device below this node in cluster.conf"},
 	{"certificate", "give the fence device ssl_ca=\"FILE\" with the authority's certificate"},
