@@ -17,7 +17,7 @@ saved() {
 
 # domain GUEST prints its definition. After a panic it stays as it is, so that somebody has to force it off.
 domain() {
-	local n=${number[$1]} type=kvm cpu='<cpu mode="host-passthrough"/>' tcg= unused
+	local n=${number[$1]} type=kvm cpu='<cpu mode="host-passthrough"/>' tcg='' unused
 	# These have nothing to do here, and take half of a boot.
 	unused=$(printf ' systemd.mask=%s.service' postgresql nfs-{server,blkmap} rpcbind multipathd open-iscsi lvm2-monitor keepalived ipvsadm logd)
 	if [ "$(cat "$dir/accelerator")" = tcg ]; then

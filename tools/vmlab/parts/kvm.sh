@@ -25,7 +25,7 @@ logins() {
 kvm_cluster() {
 	local uris
 	uris=$(printf 'qemu+ssh://fence@%s/system,' "$@")
-	must n1 "haobox init vmlab --libvirt ${uris%,}"
+	must n1 "haobox init vmlab --libvirt ${uris%,} identity_file=/root/.ssh/id_ed25519"
 	must n2 "$(tail -n 1 "$TMP/out.n1")"
 	must n1 "haobox service add web --yes --ip $VIP/24 --unit nginx"
 	both sync
@@ -38,13 +38,12 @@ kvm_cluster() {
 # web_to NODE moves the service, and waits until the other node could take it over.
 web_to() {
 	runs web "$1" || must n1 haobox service move web "$1"
-	all_good "a move"
+	all_good
 }
 
-# all_good AFTER
 all_good() {
-	within 180 on n1 'haobox status --wait-for good --timeout 5s | grep -F "Can lose n1 or n2."' ||
-		wrong "expected a healthy cluster after $1, seen: $(on n1 haobox status)"
+	within 180 on n1 'haobox status --wait-for good --timeout 5s; haobox status | grep -F "Can lose n1 or n2."' ||
+		wrong "expected a healthy cluster after ${STEP:-the start}, seen: $(on n1 haobox status)"
 }
 
 # asker starts the client. $TMP/answers gets the time of each answer, and the node that gave it.
@@ -53,11 +52,11 @@ asker() { "$LAB" client python3 "$here/asker.py" "$VIP" "$TMP" >"$TMP/answers" &
 # answers_since TIME NODE
 answers_since() { awk -v from="$1" -v node="$2" '$1 > from && $2 == node {found = 1} END {exit !found}' "$TMP/answers"; }
 
-# taken_over TIME NODE AFTER sets OUTAGE to the seconds from the last answer of another node to the first one of NODE.
+# taken_over NODE sets OUTAGE to the seconds from the last answer of the other node to the first one of NODE.
 taken_over() {
-	within 120 answers_since "$1" "$2" || wrong "expected the page from $2 after $3, seen: $(journal "$2" . 20)"
-	OUTAGE=$(awk -v from="$1" -v node="$2" '$1 > from && $2 == node {printf "%.2f", $1 - last; exit} {last = $1}' "$TMP/answers")
-	say "$2 answers after $3; the outage was $OUTAGE s"
+	within 120 answers_since "$BEGAN" "$1" || wrong "expected the page from $1 after $STEP, seen: $(logged "$1" .)"
+	OUTAGE=$(awk -v from="$BEGAN" -v node="$1" '$1 > from && $2 == node {printf "%.2f", $1 - last; exit} {last = $1}' "$TMP/answers")
+	say "$1 answers after an outage of $OUTAGE s, at a load of $(cut -d ' ' -f 1 /proc/loadavg)"
 }
 
 # running GUEST prints the hosts on which it has an emulator, whatever libvirt says.
@@ -70,3 +69,36 @@ running() {
 
 # panics GUEST returns at once.
 panics() { must "$1" '(sleep 1; echo c >/proc/sysrq-trigger) >/dev/null 2>&1 &'; }
+
+# step TEXT begins a step: what follows looks only at later answers and messages. It keeps cursors, because the clock of a paused guest falls behind.
+step() {
+	local n
+	say "--- $1"
+	STEP=$1 LIVES=$(lives)
+	both 'journalctl -q -n 0 --show-cursor'
+	for n in n1 n2; do sed 's/^-- cursor: //' "$TMP/out.$n" >"$TMP/cursor.$n"; done
+	BEGAN=$EPOCHREALTIME
+}
+lives() { echo "$(life n1) $(life n2)"; }
+
+# logged NODE PATTERN prints what its daemons have said about that.
+logged() { on "$1" "journalctl -q --no-hostname -o short-precise -t rgmanager -t fenced --after-cursor '$(cat "$TMP/cursor.$1")' | grep -E '$2'"; }
+
+# logs NODE PATTERN waits for it.
+logs() { within 120 logged "$@" || wrong "expected \"$2\" in the log of $1 after $STEP, seen: $(logged "$1" .)"; }
+
+# undisturbed: no node has booted, and only n1 has served.
+undisturbed() {
+	all_good
+	[ "$(lives)" = "$LIVES" ] || wrong "expected no fencing after $STEP, seen: $(on kvm1 cat /var/lib/libvirt/images/power.log)"
+	if answers_since "$BEGAN" n2; then wrong "expected the service to stay on n1 after $STEP"; fi
+	within 30 answers_since "$EPOCHREALTIME" n1 || wrong "expected the page from n1 after $STEP"
+}
+
+# comes_back NODE HOST: fencing has switched it on again, there and nowhere else.
+comes_back() {
+	within 120 runs_at "$@" || wrong "expected $1 to run on $2 alone, seen: \"$(running "$1")\""
+	"$LAB" wait "$1"
+	all_good
+}
+runs_at() { [ "$(running "$1")" = "$2" ]; }
