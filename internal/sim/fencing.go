@@ -472,6 +472,8 @@ func (d *fencedProcess) Do(a fencing.Action) {
 	case fenced.Attempted:
 		if !a.Early && !a.Probe {
 			d.ended(a)
+		} else if o := d.h.w.host(a.Node); a.StatusOnly && a.Result.OK && !o.poweredOn {
+			d.h.w.markIdle(o) // An agent other than z/VM's also knows of a crash.
 		}
 	case fencing.DisarmDecision:
 		d.h.w.fences.decisions[d.h.id] = a
