@@ -345,6 +345,10 @@ func (m Machine) Retreat(ctx context.Context, f Files) (done bool, err error) {
 	}
 	key, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 	names := append([]string{config.File(m.Env.Getenv), key}, config.FenceFiles()...)
+	_, notMadeHere := m.Env.FS.Stat(config.FencePublicKeyFile)
+	if notMadeHere == nil { // The person has brought this key to the hypervisor, and the next init needs it.
+		names = slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, config.FenceKeyFile) })
+	}
 	for _, name := range f.Secrets.Names() {
 		names = append(names, path.Join(secrets.Dir, path.Base(name)))
 	}
