@@ -181,7 +181,7 @@ func (c *Core) probeRival(j *job, v *victim) {
 	}
 	due, _ := c.cfg.mayStart(v, j.releasedAt, c.now)
 	switch {
-	case due || j.running || !c.configuredNode(j.node).HasPowerStatus:
+	case due || j.running || !c.statusIsProven(j.node) || c.AnyRefused():
 		return
 	case c.now.Before(j.retryAt):
 		c.wakeAt(j.retryAt)

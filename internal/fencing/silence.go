@@ -102,12 +102,16 @@ func (b *probeBudget) spend(now time.Time) bool {
 	return true
 }
 
-// statusIsProven reports whether the devices have said "on" of a node while it ran, with the present configuration.
-// Without that, their "off" may be about another machine, and a pause of a second would start its services twice.
+// statusIsProven reports whether the devices have lately said "on" of a node while it ran, with the present
+// configuration. Without that, their "off" may be about another machine.
 func (c *Core) statusIsProven(id cluster.NodeID) bool {
 	n, p := c.configuredNode(id), c.state.proofs.find(id)
-	return n.HasPowerStatus && p != nil && p.Sum == n.Fingerprint && !p.Authoritative && p.Works() &&
-		p.Failure() == nil
+	if !n.HasPowerStatus || p == nil || p.Sum != n.Fingerprint || c.now.Sub(p.Time) > api.ProofMaxAge {
+		return false
+	}
+	// Of a node that was no member, "off" is an answer that works.
+	saidOff := func(a api.DeviceAnswer) bool { return a.Detail == api.CodeStatusOff.String() }
+	return !p.Authoritative && p.Works() && p.Failure() == nil && !slices.ContainsFunc(p.Answers, saidOff)
 }
 
 // isWatched reports whether the others would learn of this node's failure before the token timeout.

@@ -33,6 +33,15 @@ func (r *rig) prove(id cluster.NodeID, change ...func(*api.Proof)) {
 	r.did = nil
 }
 
+// racers returns a pair whose fence devices are proven.
+func racers(t *testing.T, policy func(*Config)) *rig {
+	t.Helper()
+	r := newRig(t, 2, withPowerStatus, policy)
+	r.prove(1)
+	r.prove(2)
+	return r
+}
+
 // silence stops the ring, and tells node 1 that nodes miss heartbeats.
 func (r *rig) silence(ids ...cluster.NodeID) {
 	r.still = true
@@ -158,10 +167,14 @@ func TestSilence_NobodyIsAsked(t *testing.T) {
 		}
 	}
 	for name, prepare := range map[string]func(*testing.T) *rig{
-		"without a proof":          func(t *testing.T) *rig { return newRig(t, 3, withPowerStatus) },
-		"with an old proof":        proof(func(p *api.Proof) { p.Sum++ }),
-		"with a proof by fencing":  proof(func(p *api.Proof) { p.Authoritative = true }),
-		"if status is unknown":     proof(func(p *api.Proof) { p.Answers[0].Outcome = api.OutcomeUnknown }),
+		"without a proof":         func(t *testing.T) *rig { return newRig(t, 3, withPowerStatus) },
+		"with an old proof":       proof(func(p *api.Proof) { p.Sum++ }),
+		"with a proof by fencing": proof(func(p *api.Proof) { p.Authoritative = true }),
+		"if status is unknown":    proof(func(p *api.Proof) { p.Answers[0].Outcome = api.OutcomeUnknown }),
+		"if the proof saw it off": proof(func(p *api.Proof) { p.Answers[0].Detail = api.CodeStatusOff.String() }),
+		"if the proof has expired": then(func(r *rig) {
+			r.core(1).state.proofs[0].Time = r.now.Add(-api.ProofMaxAge - 1)
+		}),
 		"if another device fails":  proof(func(p *api.Proof) { p.Answers = append(p.Answers, failed) }),
 		"if no device tells power": then(func(r *rig) { r.core(1).cfg.Nodes[2].HasPowerStatus = false }),
 		"with events off":          then(func(r *rig) { r.core(1).cfg.Events = false }),
@@ -280,7 +293,7 @@ func TestRace_NoneWithANodeThatIsOff(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []func(*Config){byLowest, func(c *Config) { c.Nodes[0].Delay = 12 * time.Second }} {
 		split := func() *rig {
-			r := newRig(t, 2, withPowerStatus, policy)
+			r := racers(t, policy)
 			r.fail(1)
 			r.want("2: look 1")
 			return r
@@ -325,7 +338,7 @@ func TestRace_IsShown(t *testing.T) {
 // TestRace_NoProbe: the winner need not ask, a node that is back has power, and a disarmed cluster fences nobody.
 func TestRace_NoProbe(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 2, withPowerStatus, byLowest)
+	r := racers(t, byLowest)
 	r.fail(2)
 	r.want("1: fence 2")
 
@@ -333,7 +346,7 @@ func TestRace_NoProbe(t *testing.T) {
 		func(r *rig) { r.setRing([]cluster.NodeID{1, 2}) },
 		func(r *rig) { r.tell(2, Disarm{Until: r.now.Add(time.Hour)}) },
 	} {
-		r = newRig(t, 2, withPowerStatus, byLowest)
+		r = racers(t, byLowest)
 		r.fail(1)
 		change(r)
 		r.answer("2: look 1", api.CodeStatusOff)
@@ -341,10 +354,24 @@ func TestRace_NoProbe(t *testing.T) {
 	}
 }
 
+// TestRace_OnlyProvenDevicesAreAsked: the "off" of another device would let both sides fence at once.
+func TestRace_OnlyProvenDevicesAreAsked(t *testing.T) {
+	t.Parallel()
+	for _, spoil := range []func(*rig){
+		func(r *rig) { r.prove(1, func(p *api.Proof) { p.Answers[0].Outcome = api.OutcomeFailed }) },
+		func(r *rig) { r.tell(2, LoginEnded{Login: Login{PasswordID: "p"}, Verdict: api.VerdictRefused}) },
+	} {
+		r := racers(t, byLowest)
+		spoil(r)
+		r.fail(1)
+		r.after(12*time.Second, "2: fence 1")
+	}
+}
+
 // TestRace_OffCountsOnce: the node may have been started while the attempt failed.
 func TestRace_OffCountsOnce(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 2, withPowerStatus, byLowest)
+	r := racers(t, byLowest)
 	r.fail(1)
 	r.answer("2: look 1", api.CodeStatusOff)
 	r.end("2: fence 1", false)
