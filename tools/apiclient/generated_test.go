@@ -829,7 +829,10 @@ type HealthPage struct {
 	Complete bool `json:"complete"`
 
 	// Drills Drills has the last result of each step of each service that has had a drill.
-	Drills   *[]DrillResult     `json:"drills,omitempty"`
+	Drills *[]DrillResult `json:"drills,omitempty"`
+
+	// Hosts Hosts says the same for the hosts of other hypervisors.
+	Hosts    *[]HealthSystem    `json:"hosts,omitempty"`
 	Level    string             `json:"level"`
 	Nodes    []HealthNode       `json:"nodes"`
 	Problems []Problem          `json:"problems"`
@@ -837,7 +840,7 @@ type HealthPage struct {
 	Services []HealthServiceRow `json:"services"`
 
 	// ZvmSystems Systems says for each z/VM system with a member whether the cluster survives its loss.
-	ZvmSystems *[]HealthZVMSystem `json:"zvm_systems,omitempty"`
+	ZvmSystems *[]HealthSystem `json:"zvm_systems,omitempty"`
 }
 
 // HealthServiceRow ServiceRow is how a page shows an api.Service: judged, and in words.
@@ -868,15 +871,18 @@ type HealthServiceRow struct {
 	Waits *string `json:"waits,omitempty"`
 }
 
-// HealthZVMSystem ZVMSystem says whether the cluster would survive the loss of a z/VM system now, with all its guests.
-type HealthZVMSystem struct {
+// HealthSystem System says whether the cluster would survive the loss of a z/VM system or another host now, with all its guests.
+type HealthSystem struct {
 	// CannotLose CannotLose says why the cluster would not survive. It is empty if it would.
 	CannotLose *string `json:"cannot_lose,omitempty"`
 
 	// Condition Condition completes "it survives if". It is empty if the way in which the system fails does not matter.
 	Condition *string `json:"condition,omitempty"`
 
-	// Name Name is the address of its SMAPI server. A member of an SSI cluster has the name of its LPAR, or all addresses of the cluster if a node does not say where it runs.
+	// Hypervisor Hypervisor is its kind. It is empty for z/VM.
+	Hypervisor *string `json:"hypervisor,omitempty"`
+
+	// Name Name is the address of its server. A member of an SSI cluster has the name of its LPAR, or all addresses of the cluster if a node does not say where it runs.
 	Name string `json:"name"`
 
 	// Nodes Nodes are the members of our cluster that run on it.
@@ -1241,6 +1247,10 @@ type ProofStatus struct {
 
 	// HostProofs HostProofs are the methods that can succeed when that system is gone, the best first.
 	HostProofs *[]HostProof `json:"host_proofs,omitempty"`
+	Hosts      *[]string    `json:"hosts,omitempty"`
+
+	// Hypervisor Hypervisor names the kind of hypervisor that the node is fenced as a guest of, or is "". Hosts may run it. Release 0.1.0 has only ZVM.
+	Hypervisor *string `json:"hypervisor,omitempty"`
 
 	// Member Member says that the node is in the fence domain.
 	Member bool `json:"member"`
@@ -1256,6 +1266,9 @@ type ProofStatus struct {
 
 	// Own SelfChecked says that the node has only asked about itself.
 	Own *bool `json:"own,omitempty"`
+
+	// Postponed Postponed says that it has an empty fence element, as "haobox init --no-fencing" writes it.
+	Postponed *bool `json:"postponed,omitempty"`
 
 	// Proof Proof is what the devices of a node have said last.
 	Proof *Proof `json:"proof,omitempty"`
