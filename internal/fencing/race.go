@@ -213,7 +213,7 @@ func (c *Core) logRaceWait(j *job, v *victim, until time.Time) {
 	if !j.raceLogged && j.attempt == 0 && c.cfg.rank(v) > 0 {
 		j.raceLogged = true
 		c.log(slog.LevelInfo, "fence race with %s by %s: the other side goes first, waiting %s",
-			c.nodeName(j.node), c.raceText(v), until.Sub(c.now))
+			c.nodeName(j.node), c.raceText(v), until.Sub(c.now).Round(time.Millisecond))
 	}
 }
 

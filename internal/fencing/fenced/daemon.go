@@ -1,6 +1,7 @@
 package fenced
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -163,7 +164,8 @@ func (d *Daemon) Vote(v fencing.Vote) {
 	}
 	d.world.Ask(SpareVotes{}, func(n uint32, err error) {
 		if err != nil {
-			d.log(slog.LevelWarn, "ignoring the report of %s: cannot count the votes of the cluster: %v", v.Voter, err)
+			d.log(slog.LevelWarn, "ignoring the report of %s: cannot count the votes of the cluster: %v",
+				cmp.Or(v.Voter, "missed heartbeats"), err)
 			return
 		}
 		v.Spare = int(n)
