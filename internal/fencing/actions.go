@@ -25,8 +25,8 @@ type (
 		Attempt int
 		// StatusOnly only finds out whether the node is off, and changes nothing.
 		StatusOnly bool
-		// Probe, with StatusOnly, says that the node may be healthy. Only devices that control its power are asked, and
-		// only by agents that are known to understand the question.
+		// Probe, with StatusOnly, says that the node may be healthy. Only devices that control its power are asked,
+		// and only by agents that are known to understand the question.
 		Probe bool
 		// Early says that the node is still a member. It is not switched on again.
 		Early bool

@@ -32,8 +32,8 @@ func (m *machine) updateHeartbeats(domain api.FenceDomain) {
 	conf := m.d.Conf()
 	plan := &heartbeatPlan{links: len(corosyncconf.Ports(conf)), every: fenced.SlowHeartbeatPoll}
 	if conf.FenceDaemon.Events && domain.Joined {
-		self := m.engine.Local().ID
-		plan.peers = slices.DeleteFunc(slices.Clone(domain.Members), func(id cluster.NodeID) bool { return id == self })
+		isSelf := func(id cluster.NodeID) bool { return id == m.engine.Local().ID }
+		plan.peers = slices.DeleteFunc(slices.Clone(domain.Members), isSelf)
 	}
 	if len(plan.peers) > 0 && !m.Core().HasVoter() {
 		plan.every = fenced.HeartbeatPoll
