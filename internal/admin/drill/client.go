@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	// requestEvery is the time between two requests of the client. Our choice: a move takes about 100 ms.
-	requestEvery = 20 * time.Millisecond
+	// RequestEvery is the time between two requests of the client. Our choice: a move takes about 100 ms.
+	RequestEvery = 20 * time.Millisecond
 	// answerLimit is when a request counts as lost. Our choice: TCP has repeated its first packet by then.
 	answerLimit = 2 * time.Second
 	// noticeable is the shortest silence that is an outage although no request was lost. Our choice.
@@ -37,8 +37,8 @@ const (
 	mysqlPort = 3306
 )
 
-// parseURL checks what a person wants the client to ask.
-func parseURL(text string) (*url.URL, error) {
+// ParseURL checks what a person wants the client to ask.
+func ParseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil || u.Hostname() == "" || !slices.Contains([]string{"http", "https", "tcp", "ping"}, u.Scheme),
@@ -50,8 +50,8 @@ func parseURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// shown returns a URL without its query, which may hold a secret.
-func shown(u *url.URL) string {
+// Shown returns a URL without its query, which may hold a secret.
+func Shown(u *url.URL) string {
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
 }
 
@@ -81,8 +81,8 @@ func candidates(t api.Targets) (all []*url.URL) {
 	return all
 }
 
-// ask sends one request over a new connection.
-func ask(ctx context.Context, u *url.URL) error {
+// Ask sends one request over a new connection.
+func Ask(ctx context.Context, u *url.URL) error {
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
 	if u.Scheme == "ping" {
@@ -165,6 +165,8 @@ func ping(ctx context.Context, host string) error {
 
 // tally counts what a client sees. It reads no clock.
 type tally struct {
+	// pause is the time between two requests.
+	pause          time.Duration
 	requests, lost int
 	// lastAnswer is at first the time at which the client began.
 	lastAnswer time.Time
@@ -201,14 +203,14 @@ func (t *tally) outage(now time.Time) time.Duration {
 	if !t.lastServed.After(t.lastLost) {
 		silence = max(silence, now.Sub(t.lastAnswer))
 	}
-	if t.lost == 0 && silence < noticeable {
+	if t.lost == 0 && silence < noticeable+t.pause {
 		return 0
 	}
 	return silence
 }
 
-// client asks a service at a steady rate, without waiting for its answers.
-type client struct {
+// Client asks a service at a steady rate, without waiting for its answers.
+type Client struct {
 	url     *url.URL
 	clock   platform.Clock
 	cancel  func()
@@ -218,20 +220,21 @@ type client struct {
 	seen tally
 }
 
-func startClient(ctx context.Context, clock platform.Clock, u *url.URL) *client {
+// StartClient sends a request to u after each pause, until ctx ends or Stop is called.
+func StartClient(ctx context.Context, clock platform.Clock, u *url.URL, pause time.Duration) *Client {
 	sending, cancel := context.WithCancel(ctx)
-	c := &client{url: u, clock: clock, cancel: cancel, seen: tally{lastAnswer: clock.Now()}}
+	c := &Client{url: u, clock: clock, cancel: cancel, seen: tally{lastAnswer: clock.Now(), pause: pause}}
 	c.running.Go(func() {
 		for next := clock.Now(); sending.Err() == nil; {
 			c.running.Go(func() {
 				sent := clock.Now()
-				err := ask(context.WithoutCancel(ctx), u)
+				err := Ask(context.WithoutCancel(ctx), u)
 				c.mu.Lock()
 				defer c.mu.Unlock()
 				c.seen.add(sent, clock.Now(), err)
 			})
 			now := clock.Now()
-			next = next.Add(requestEvery)
+			next = next.Add(pause)
 			if next.Before(now) {
 				next = now // It does not catch up after a pause.
 			}
@@ -241,22 +244,22 @@ func startClient(ctx context.Context, clock platform.Clock, u *url.URL) *client 
 	return c
 }
 
-// servedSince returns nil if the client has been served without a fault since a time, or else why not.
-func (c *client) servedSince(since time.Time) error {
+// ServedSince returns nil if the client has been served without a fault since a time, or else why not.
+func (c *Client) ServedSince(since time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.seen.servedSince(since) {
 		return nil
 	}
-	return fmt.Errorf("%s does not answer: %w", shown(c.url), cmp.Or(c.seen.lastError, context.DeadlineExceeded))
+	return fmt.Errorf("%s does not answer: %w", Shown(c.url), cmp.Or(c.seen.lastError, context.DeadlineExceeded))
 }
 
-// stop waits for the requests that are under way, and returns what the client has seen.
-func (c *client) stop() *api.DrillClient {
+// Stop waits for the requests that are under way, and returns what the client has seen.
+func (c *Client) Stop() *api.DrillClient {
 	now := c.clock.Now()
 	c.cancel()
 	c.running.Wait()
 	return &api.DrillClient{
-		URL: shown(c.url), Requests: c.seen.requests, Lost: c.seen.lost, OutageMS: c.seen.outage(now).Milliseconds(),
+		URL: Shown(c.url), Requests: c.seen.requests, Lost: c.seen.lost, OutageMS: c.seen.outage(now).Milliseconds(),
 	}
 }

@@ -56,7 +56,7 @@ func TestCandidates(t *testing.T) {
 	}
 	var got []string
 	for _, u := range candidates(targets) {
-		got = append(got, shown(u))
+		got = append(got, Shown(u))
 	}
 	want := []string{"https://[fd00::5]:443/", "tcp://[fd00::5]:22", "tcp://[fd00::5]:443", "ping://[fd00::5]"}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -70,7 +70,7 @@ func TestParseURL(t *testing.T) {
 		"http://shop/health": true, "tcp://db:5432": true, "ping://[::1]": true,
 		"shop": false, "tcp://db": false, "ftp://shop": false, "https://me:secret@shop": false,
 	} {
-		if _, err := parseURL(text); (err == nil) != valid {
+		if _, err := ParseURL(text); (err == nil) != valid {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

@@ -301,18 +301,16 @@ func canLose(page *health.Page, node string) error {
 // chooseURL takes the first URL at which the service answers now.
 func (d *drill) chooseURL(ctx context.Context, t api.Targets) error {
 	if d.request.URL != "" {
-		d.url, _ = parseURL(d.request.URL) // Check has passed.
-		d.URL = shown(d.url)
-		if err := ask(ctx, d.url); err != nil {
+		d.url, _ = ParseURL(d.request.URL) // Check has passed.
+		d.URL = Shown(d.url)
+		if err := Ask(ctx, d.url); err != nil {
 			return fmt.Errorf("%s does not answer even now: %w; check the URL", d.URL, err)
 		}
 		return nil
 	}
-	for _, u := range candidates(t) {
-		if ask(ctx, u) == nil {
-			d.url, d.URL = u, shown(u)
-			break
-		}
+	d.url = firstToAnswer(ctx, t)
+	if d.url != nil {
+		d.URL = Shown(d.url)
 	}
 	return ctx.Err()
 }
@@ -360,7 +358,7 @@ func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.Targets) 
 	if d.url == nil {
 		d.Plan = append(d.Plan, "No client watches, as the service answers at no known address. A URL would give one.")
 	} else {
-		d.Plan = append(d.Plan, fmt.Sprintf("A client on %s asks %s every %v.", d.local, d.URL, requestEvery))
+		d.Plan = append(d.Plan, fmt.Sprintf("A client on %s asks %s every %v.", d.local, d.URL, RequestEvery))
 	}
 	return nil
 }

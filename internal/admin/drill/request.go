@@ -28,6 +28,6 @@ func Check(r api.DrillRequest) error {
 	if r.URL == "" {
 		return nil
 	}
-	_, err := parseURL(r.URL)
+	_, err := ParseURL(r.URL)
 	return err
 }

@@ -126,15 +126,15 @@ func (d *drill) take(ctx, lingering context.Context, step api.DrillStep) error {
 		}
 		do = d.fence
 	}
-	var c *client
+	var c *Client
 	if d.url != nil {
-		c = startClient(lingering, d.env.Clock, d.url)
+		c = StartClient(lingering, d.env.Clock, d.url, RequestEvery)
 	}
 	r := api.DrillResult{Step: step}
 	var err error
 	r.Detail, err = do(lingering, c)
 	if c != nil {
-		r.Client = c.stop()
+		r.Client = c.Stop()
 	}
 	if err == nil {
 		d.say("%s.%s", r.Detail, clientText(r.Client))
@@ -216,7 +216,7 @@ func givenUp(g *api.Service) bool {
 
 // awaitWell waits until the service has been running and answering on one node for steadyTime, and returns that node.
 // lacks says what else is missing while it runs there. c may be nil.
-func (d *drill) awaitWell(ctx context.Context, c *client, lacks func(owner string) error) (owner string, err error) {
+func (d *drill) awaitWell(ctx context.Context, c *Client, lacks func(owner string) error) (owner string, err error) {
 	var since time.Time
 	err = d.await(ctx, d.limit, func() (bool, error) {
 		now := d.env.Clock.Now()
@@ -240,7 +240,7 @@ func (d *drill) awaitWell(ctx context.Context, c *client, lacks func(owner strin
 			owner, since = g.OwnerName, now
 		}
 		if c != nil && now.Sub(since) >= steadyTime {
-			if err := c.servedSince(now.Add(-steadyTime)); err != nil {
+			if err := c.ServedSince(now.Add(-steadyTime)); err != nil {
 				return false, failed("%s, but %w", d.describe(g), err)
 			}
 		}
@@ -275,7 +275,7 @@ func (d *drill) relocate(ctx context.Context, node string) error {
 	return nil
 }
 
-func (d *drill) move(ctx context.Context, c *client) (string, error) {
+func (d *drill) move(ctx context.Context, c *Client) (string, error) {
 	d.say("Moving %s from %s to %s.", d.Service, d.home, d.away)
 	if err := d.relocate(ctx, d.away); err != nil {
 		return "", err
@@ -287,7 +287,7 @@ func (d *drill) move(ctx context.Context, c *client) (string, error) {
 	return fmt.Sprintf("%s moved from %s to %s", d.Service, d.home, owner), err
 }
 
-func (d *drill) kill(ctx context.Context, c *client) (string, error) {
+func (d *drill) kill(ctx context.Context, c *Client) (string, error) {
 	_, g, err := d.look(ctx)
 	if err != nil {
 		return "", err
@@ -335,10 +335,10 @@ func (d *drill) aim(ctx, lingering context.Context) error {
 			return d.record(lingering, api.DrillResult{Step: api.DrillMove}, err)
 		}
 	}
-	var c *client
+	var c *Client
 	if d.url != nil {
-		c = startClient(lingering, d.env.Clock, d.url)
-		defer c.stop()
+		c = StartClient(lingering, d.env.Clock, d.url, RequestEvery)
+		defer c.Stop()
 	}
 	owner, err := d.awaitWell(ctx, c, nil)
 	if err != nil {
@@ -354,7 +354,7 @@ func (d *drill) aim(ctx, lingering context.Context) error {
 	return cmp.Or(canLose(page, d.Victim), ctx.Err())
 }
 
-func (d *drill) fence(ctx context.Context, c *client) (string, error) {
+func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
 	_, before, err := d.look(ctx)
 	if err != nil {
 		return "", err
@@ -421,11 +421,11 @@ func (d *drill) putBack(ctx context.Context) error {
 			d.Service, g.OwnerName, d.home)
 	}
 	d.say("Putting %s back on %s.", d.Service, d.home)
-	var c *client
+	var c *Client
 	err = d.relocate(ctx, d.home)
 	if err == nil && d.url != nil {
-		c = startClient(ctx, d.env.Clock, d.url)
-		defer c.stop()
+		c = StartClient(ctx, d.env.Clock, d.url, RequestEvery)
+		defer c.Stop()
 		_, err = d.awaitWell(ctx, c, nil)
 	}
 	if err != nil {

@@ -10,19 +10,26 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/platform"
 )
 
-// ProveFencing implements Cluster. Another member proves the fencing of this node, because that one would do it.
+// ProveFencing implements Cluster.
 func (l Local) ProveFencing(ctx context.Context, node string, insist bool) ([]api.ProofStatus, error) {
-	conf, err := localnode.RunningConfig(l.Env)
+	return ProveFencing(ctx, l.Env, node, insist)
+}
+
+// ProveFencing is Cluster.ProveFencing on a member. Another member proves the fencing of this node, because that one
+// would do it.
+func ProveFencing(ctx context.Context, env platform.Env, node string, insist bool) ([]api.ProofStatus, error) {
+	conf, err := localnode.RunningConfig(env)
 	if err != nil {
 		return nil, err
 	}
-	local, err := localnode.LocalName(l.Env, conf)
+	local, err := localnode.LocalName(env, conf)
 	if err != nil {
 		return nil, err
 	}
-	proofs, err := l.Proofs(ctx)
+	proofs, err := askProofs(ctx, env)
 	if err != nil {
 		return nil, err
 	}
@@ -35,14 +42,14 @@ func (l Local) ProveFencing(ctx context.Context, node string, insist bool) ([]ap
 	other := slices.IndexFunc(proofs, func(s api.ProofStatus) bool { return s.Member && s.Name != local })
 	if other >= 0 && slices.Contains(request.Nodes, local) {
 		order, _ := json.Marshal(ondemand.ProofOrder{Nodes: []string{local}, Insist: insist}) // It has only texts.
-		replies := channel.TellIfMember(ctx, l.Env, conf, []string{proofs[other].Name}, ondemand.ProofTopic, order)
+		replies := channel.TellIfMember(ctx, env, conf, []string{proofs[other].Name}, ondemand.ProofTopic, order)
 		if len(replies) == 1 && replies[0].Err == nil { // Otherwise this node asks about itself.
 			request.Nodes = slices.DeleteFunc(request.Nodes, func(name string) bool { return name == local })
 		}
 	}
-	err = ondemand.Prove(ctx, l.Env, conf, hypervisor.Drivers(), request)
+	err = ondemand.Prove(ctx, env, conf, hypervisor.Drivers(), request)
 	if err != nil {
 		return nil, err
 	}
-	return l.Proofs(ctx)
+	return askProofs(ctx, env)
 }

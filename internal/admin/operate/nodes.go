@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/suggest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -116,8 +117,10 @@ func (l Local) Standby(ctx context.Context, node string, on bool, limit time.Dur
 }
 
 // Proofs implements Cluster.
-func (l Local) Proofs(ctx context.Context) ([]api.ProofStatus, error) {
-	proofs, err := l.daemons().Proofs(ctx)
+func (l Local) Proofs(ctx context.Context) ([]api.ProofStatus, error) { return askProofs(ctx, l.Env) }
+
+func askProofs(ctx context.Context, env platform.Env) ([]api.ProofStatus, error) {
+	proofs, err := api.NewClient(env.FS).Proofs(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("ask fenced for its proofs: %w", err)
 	}

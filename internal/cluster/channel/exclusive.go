@@ -104,7 +104,7 @@ func (c *Caller) awaitAlone(ctx context.Context, clock platform.Clock, conf *con
 					return nil
 				}
 				if other >= 0 && !errors.Is(refusal, ErrBusy) {
-					refusal = busy(conf, ev.Members[other].Node, "a drill or the removal of a node")
+					refusal = busy(conf, ev.Members[other].Node, "a drill, a roll or the removal of a node")
 					stop()
 					late, stop = clock.After(holderLimit)
 				}

@@ -4,6 +4,8 @@ package channel
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -41,4 +43,20 @@ func TellIfMember(
 		}
 	}
 	return replies
+}
+
+// AskMember is TellIfMember for one other node, with a request and a reply in JSON. The error does not name the node.
+func AskMember(ctx context.Context, env platform.Env, conf *config.Config, node, topic string, in, out any) error {
+	payload, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	replies := TellIfMember(ctx, env, conf, []string{node}, topic, payload)
+	if len(replies) == 0 {
+		return errors.New("this node is not a member")
+	}
+	if replies[0].Err != nil {
+		return replies[0].Err
+	}
+	return json.Unmarshal(replies[0].Data, out)
 }
