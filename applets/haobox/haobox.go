@@ -37,6 +37,8 @@ const (
 type tool struct {
 	env platform.Env
 	all []applet.Entry
+	// args is the command line as it was typed.
+	args []string
 	// prompter is the only reader of standard input.
 	prompter *prompt.Prompter
 	server   *server
@@ -48,7 +50,7 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 	if wantsJSON(args) { // else commands must see whether the output is a terminal
 		env.Stdout = out
 	}
-	t := tool{env: env, all: all, prompter: new(prompt.Prompter), server: &server{given: map[string]string{}}}
+	t := tool{env: env, all: all, args: args, prompter: new(prompt.Prompter), server: &server{given: map[string]string{}}}
 	app := t.app()
 	if len(args) > 1 && args[1] == completeCommand {
 		return t.complete(app, args[2:])
@@ -110,6 +112,7 @@ func (t tool) app() *cli.App {
 			report.Command(env),
 			t.restore(),
 			t.retire(),
+			t.roll(),
 			t.secret(),
 			t.service(),
 			simulate.Command(env),

@@ -27,6 +27,10 @@ func (o *jsonOutput) Write(p []byte) (int, error) {
 }
 
 func wantsJSON(args []string) bool {
+	end := slices.Index(args, "--")
+	if end >= 0 {
+		args = args[:end]
+	}
 	return slices.Contains(args, "--json") || slices.Contains(args, "-json")
 }
 

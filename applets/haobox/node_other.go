@@ -17,6 +17,8 @@ func (tool) testAlert() *cli.Command { return linuxOnly("test-alert") }
 
 func (tool) restore() *cli.Command { return linuxOnly("restore") }
 
+func (tool) roll() *cli.Command { return linuxOnly("roll") }
+
 func (tool) trust() *cli.Command { return linuxOnly("trust") }
 
 func (tool) initCluster() *cli.Command { return linuxOnly("init") }

@@ -56,6 +56,7 @@ func GatherFacts(
 	if f.Fenced == nil {
 		f.Proofs, _ = client.Proofs(ctx) // without an answer, nothing is proven
 		f.Drills, _ = client.Drills(ctx)
+		f.Roll, _ = client.Roll(ctx)
 		f.Reports = AskReports(ctx, env, limit)
 	}
 	return f, err

@@ -161,6 +161,8 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindWaitRetry:      all(onService("Try Again Now", "start"), f.why),
 
 		health.KindDrillFailed: all(f.drillAgain, page("Drills", "drills")),
+		health.KindRolling:     logs,
+		health.KindRollStopped: logs,
 
 		kindSilent:       f.openNode,
 		kindNotConnected: func(x f) []button { return x.offer("Connect", "connect", "name", x.object) },

@@ -42,6 +42,8 @@ type Facts struct {
 	Proofs []api.ProofStatus
 	// Drills are the last results of drills. It is empty if fenced does not say.
 	Drills []api.DrillResult
+	// Roll is the last roll. It is nil if there was none, or if fenced does not say.
+	Roll *api.Roll
 	// Rivals is what the nodes found that starts resources outside the cluster.
 	Rivals []api.Finding
 	// Surveyed is true if they were asked for that just now, so that their older reports on it do not count.
@@ -121,6 +123,7 @@ func Judge(f Facts) *Page {
 	p.judgeRivals(f.Rivals)
 	p.judgeReports(f)
 	p.judgeDrills(f)
+	p.judgeRoll(f.Roll)
 	return p.finish(f)
 }
 

@@ -1,0 +1,164 @@
+package roll
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/health"
+)
+
+// maxLag is how many bytes a standby may lack and still count as having caught up. It is one segment of PostgreSQL's
+// log: under load a standby is never quite level.
+const maxLag = 16 << 20
+
+// snapshot is the cluster at one moment. Each of its checks returns nil, or says what is missing.
+type snapshot struct {
+	st   *api.Status
+	page *health.Page
+}
+
+// harmless reports whether a kind of problem says nothing about how the cluster survives the loss of a node. An
+// update of haobox causes the first one, and a reboot ends it.
+func harmless(kind api.ProblemKind) bool {
+	return slices.Contains([]api.ProblemKind{
+		health.KindProgramReplaced, health.KindRolling, health.KindRollStopped, health.KindNodeStandby,
+		health.KindDrillFailed, health.KindEventsOff, health.KindAlertMissing, health.KindAlertUndelivered,
+	}, kind)
+}
+
+// obstacle returns the worst problem that forbids the next node, or nil.
+func (s snapshot) obstacle() *api.Problem {
+	for _, x := range s.page.Problems {
+		if x.Level != api.LevelGood && !harmless(x.Kind) {
+			return &x
+		}
+	}
+	return nil
+}
+
+// healthy checks that the cluster has no problem, and that all standbys have caught up.
+func (s snapshot) healthy() error {
+	x := s.obstacle()
+	if x != nil {
+		return fmt.Errorf("the cluster is not healthy: %s", x.Line())
+	}
+	for _, g := range s.st.Services {
+		if g.Replication == nil {
+			continue
+		}
+		for _, f := range g.Replication.Followers {
+			if f.Lag+f.Backlog > maxLag {
+				return fmt.Errorf("the standby of %s on %s is %d MiB behind",
+					status.Short(g.Name), f.Node, (f.Lag+f.Backlog)>>20)
+			}
+		}
+	}
+	return nil
+}
+
+// canLose checks that the cluster would survive the sudden loss of a node.
+func (s snapshot) canLose(node string) error {
+	if slices.Contains(s.page.CanLose, node) {
+		return nil
+	}
+	why := "it is not online"
+	for _, n := range s.page.Nodes {
+		if n.Name == node {
+			why = cmp.Or(n.CannotLose, why)
+		}
+	}
+	return fmt.Errorf("the cluster cannot lose %s: %s", node, why)
+}
+
+// allRun checks the services that ran when the roll began. One that a person has stopped or removed does not count.
+func (s snapshot) allRun(r *api.Roll) error {
+	if !s.st.Quorate || !s.page.Complete {
+		return errors.New("the cluster has no quorum, or rgmanager does not say what runs")
+	}
+	for _, wanted := range r.Services {
+		g := s.st.Service(wanted.Name)
+		if g != nil && g.State != api.ServiceStarted && (g.State != api.ServiceDisabled || g.Failures.Disabled) {
+			return errors.New(describe(g))
+		}
+	}
+	return nil
+}
+
+func describe(g *api.Service) string {
+	text := status.Short(g.Name) + " is " + g.State.String()
+	if g.Owner != 0 {
+		text += " on " + g.OwnerName
+	}
+	why := cmp.Or(g.Wait.Text, g.Reason)
+	if why != "" {
+		text += " (" + why + ")"
+	}
+	return text
+}
+
+// drained checks that a node may go: it runs nothing and gets nothing, and the others run all services.
+func (s snapshot) drained(r *api.Roll, node string) error {
+	n := s.st.Node(node)
+	if n == nil || !n.Standby {
+		return fmt.Errorf("%s is not on standby", node)
+	}
+	for _, g := range s.st.Services {
+		if g.Owner == n.ID {
+			return errors.New(describe(&g))
+		}
+	}
+	return cmp.Or(s.allRun(r), s.canLose(node))
+}
+
+// joined checks that a node works in the cluster, and has what the services need.
+func (s snapshot) joined(node string) error {
+	switch n := s.st.Node(node); {
+	case n == nil || !n.Online:
+		return fmt.Errorf("%s has not joined the cluster", node)
+	case !n.RGManager:
+		return fmt.Errorf("rgmanager is not working on %s", node)
+	case n.Checking:
+		return fmt.Errorf("%s is still checking what it needs for the services", node)
+	}
+	return nil
+}
+
+// needs reports whether a service is down only because nodes are on standby, and this is one of them.
+func (s snapshot) needs(node string) bool {
+	n := s.st.Node(node)
+	return n != nil && n.Standby && n.RGManager && slices.ContainsFunc(s.st.Services, func(g api.Service) bool {
+		return g.CopyOf == "" && g.Wait.For == api.WaitForStandby
+	})
+}
+
+// failures holds the time of the last failure of each service that has had one.
+type failures map[string]time.Time
+
+func (s snapshot) failures() failures {
+	all := failures{}
+	for _, g := range s.st.Services {
+		all[g.Name] = g.Failures.Last
+	}
+	return all
+}
+
+// doubt returns why the roll must stop, or nil: a node other than the one whose turn it is has left, or a service has
+// failed since known was taken.
+func (s snapshot) doubt(current string, known failures) error {
+	for _, n := range s.st.Nodes {
+		if !n.QDisk && !n.Online && n.Name != current {
+			return fmt.Errorf("%s has left the cluster, although it was the turn of %s", n.Name, current)
+		}
+	}
+	for _, g := range s.st.Services {
+		if !g.Failures.Last.IsZero() && !g.Failures.Last.Equal(known[g.Name]) {
+			return fmt.Errorf(`%s has failed meanwhile ("haobox why %[1]s" tells more)`, status.Short(g.Name))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,150 @@
+package roll
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/daemon/health"
+)
+
+// wellCluster has db on n1, which is this node, web on n2, and n3 on standby.
+func wellCluster() (snapshot, *api.Roll) {
+	st := &api.Status{Quorate: true, Local: 1, Nodes: []api.Node{
+		{ID: 1, Name: "n1", Online: true, RGManager: true, Local: true},
+		{ID: 2, Name: "n2", Online: true, RGManager: true},
+		{ID: 3, Name: "n3", Online: true, RGManager: true, Standby: true},
+		{Name: "/dev/qdisk", QDisk: true},
+	}, Services: []api.Service{
+		{Name: "service:db", State: api.ServiceStarted, Owner: 1, OwnerName: "n1", Replication: &api.Replication{}},
+		{Name: "service:web", State: api.ServiceStarted, Owner: 2, OwnerName: "n2"},
+		{Name: "service:pg@n3", CopyOf: "service:pg", State: api.ServiceStopped},
+	}}
+	page := &health.Page{Complete: true, CanLose: []string{"n1", "n2", "n3"}, Problems: []api.Problem{
+		{Level: api.LevelBad, Kind: health.KindProgramReplaced}, {Level: api.LevelGood, Kind: health.KindLinkDown},
+	}}
+	return snapshot{st, page}, &api.Roll{Services: []api.RollService{{Name: "service:db"}, {Name: "service:web"}, {}}}
+}
+
+func TestChecks(t *testing.T) {
+	t.Parallel()
+	web := func(s snapshot) *api.Service { return s.st.Service("service:web") }
+	behind := func(lag, backlog uint64) func(snapshot) {
+		return func(s snapshot) {
+			data := s.st.Services[0].Replication
+			data.Followers = append(data.Followers, resource.Follower{Node: "n2", Lag: lag, Backlog: backlog})
+		}
+	}
+	problem := func(level api.Level) func(snapshot) {
+		return func(s snapshot) { s.page.Problems[1].Level, s.page.Problems[1].Text = level, "a link is down" }
+	}
+	for i, c := range []struct {
+		change func(snapshot)
+		want   string
+	}{
+		{func(snapshot) {}, ""},
+		{problem(api.LevelBusy), "not healthy: a link is down"},
+		{problem(api.LevelBad), "not healthy: a link is down"},
+		{behind(maxLag, 0), ""},
+		{behind(maxLag, 1), "on n2 is 16 MiB behind"},
+		{func(s snapshot) { s.page.CanLose = nil }, "cannot lose n3"},
+		{func(s snapshot) { s.st.Quorate = false }, "no quorum"},
+		{func(s snapshot) { s.page.Complete = false }, "rgmanager does not say"},
+		{func(s snapshot) { web(s).State = api.ServiceStarting }, "web is starting on n2"},
+		{func(s snapshot) { web(s).State = api.ServiceDisabled }, ""},
+		{func(s snapshot) { web(s).State, web(s).Failures.Disabled = api.ServiceDisabled, true }, "web is disabled"},
+		{func(s snapshot) { s.st.Services[2].Owner = 3 }, "pg@n3 is stopped"},
+		{func(s snapshot) { s.st.Nodes[2].Standby = false }, "n3 is not on standby"},
+		{func(s snapshot) { s.st.Nodes[2].Online = false }, "n3 has not joined"},
+		{func(s snapshot) { s.st.Nodes[2].RGManager = false }, "not working on n3"},
+		{func(s snapshot) { s.st.Nodes[2].Checking = true }, "still checking"},
+		{func(s snapshot) { s.st.Nodes[1].Online = false }, "n2 has left"},
+		{func(s snapshot) { web(s).Failures.Last = time.Unix(2, 0) }, "web has failed meanwhile"},
+		{func(s snapshot) { web(s).Failures.Last = time.Time{} }, ""},
+	} {
+		s, r := wellCluster()
+		web(s).Failures.Last = time.Unix(1, 0)
+		known := s.failures()
+		c.change(s)
+		got := ""
+		for _, err := range []error{s.healthy(), s.drained(r, "n3"), s.joined("n3"), s.doubt("n3", known)} {
+			if err != nil {
+				got += err.Error()
+			}
+		}
+		if !strings.Contains(got, c.want) || c.want == "" && got != "" || strings.Contains(got, "n3 has left") {
+			t.Errorf("row %d: the checks say %q, want %q", i, got, c.want)
+		}
+	}
+}
+
+func TestNeeds(t *testing.T) {
+	t.Parallel()
+	s, _ := wellCluster()
+	s.st.Services[2].Wait.For = api.WaitForStandby
+	if s.needs("n3") {
+		t.Error("a copy takes its node off standby")
+	}
+	s.st.Services[1].Wait.For = api.WaitForStandby
+	if !s.needs("n3") || s.needs("n2") || s.needs("n4") {
+		t.Error("a service that waits does not need just the node on standby")
+	}
+	s.st.Nodes[2].RGManager = false
+	if s.needs("n3") {
+		t.Error("a node without rgmanager is needed")
+	}
+}
+
+func TestOrder(t *testing.T) {
+	t.Parallel()
+	s, r := wellCluster()
+	s.st.Services = append(s.st.Services, api.Service{Name: "service:more", Owner: 2, OwnerName: "n2"})
+	turns := func(only ...string) (all []string) {
+		nodes, err := order(s.st, only)
+		if err != nil {
+			return []string{err.Error()}
+		}
+		for r.Nodes = nodes; r.Current() != nil; r.Current().Step = api.RollFinished {
+			all = append(all, fmt.Sprint(r.Current().Name, "/", chooseLeader(r, s.st), destinations(r, s.st)))
+		}
+		return all
+	}
+	for got, want := range map[string]string{
+		fmt.Sprint(turns()):     "[n3/n1[] n2/n1[n3] n1/n2[n3 n2]]",
+		fmt.Sprint(turns("n2")): "[n2/n1[n3 n1]]",
+		fmt.Sprint(turns("n9")): `[there is no node "n9"`,
+	} {
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestMerge(t *testing.T) {
+	t.Parallel()
+	running := &api.Roll{ID: "a", Attempt: 1, Term: 1, Serial: 9, Leader: "n1", State: api.RollRunning}
+	halted := clone(running)
+	halted.Serial, halted.Halt = 3, api.RollHaltAfterNode
+	passedOn := successor(running, "n2")
+	resumed := successor(stopped(halted, "why"), "n1")
+	resumed.Attempt, resumed.Halt = 2, 0
+	for _, c := range []struct {
+		a, b *api.Roll
+		want string
+	}{
+		{running, halted, "1 9 n1 1"},
+		{halted, passedOn, "2 0 n2 1"},
+		{halted, resumed, "3 0 n1 0"},
+		{passedOn, successor(running, "n3"), "2 0 n3 0"},
+	} {
+		for _, r := range []*api.Roll{merge(c.a, c.b), merge(c.b, c.a)} {
+			got := fmt.Sprint(r.Term, " ", r.Serial, " ", r.Leader, " ", r.Halt)
+			if got != c.want {
+				t.Errorf("got %s, want %s", got, c.want)
+			}
+		}
+	}
+}

@@ -1,0 +1,337 @@
+package roll
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/channel"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// topic carries a request over the members' channel.
+	topic = "roll"
+	// commandUnit is the transient unit that runs the command. It outlives our daemons, which an update restarts, and
+	// systemd starts no second one.
+	commandUnit = "haobox-roll-command"
+	// CommandFile has the last command of a roll on this node, and its result.
+	CommandFile = "/var/lib/haobox/roll-command.json"
+	// searchPath is where the program of a command is looked for. It is systemd's own.
+	searchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+	// callLimit bounds a call of systemd that waits for no job. Our choice: it is below channel.Limit.
+	callLimit = 20 * time.Second
+	// stopGrace is how long a command gets to end when a person stops its unit. Our choice.
+	stopGrace = 30 * time.Second
+	// maxOutput is how many bytes of a command's output its result keeps. The journal has all of it.
+	maxOutput = 2048
+)
+
+// verb is what a request asks of a node.
+type verb string
+
+const (
+	// verbLook asks only for the report.
+	verbLook verb = "look"
+	// verbCheck asks whether the node could carry out the roll.
+	verbCheck verb = "check"
+	// verbRun starts the command, unless that runs, has succeeded, or was started in the same attempt.
+	verbRun verb = "run"
+	// verbReboot reboots the node if it still has the request's BootID.
+	verbReboot verb = "reboot"
+	// verbLead starts a leader for the request's Term.
+	verbLead verb = "lead"
+)
+
+// request is what the leader or a person's command asks of one node. Each can be repeated without harm.
+type request struct {
+	Verb verb `json:"verb"`
+	job
+	Reboot bool   `json:"reboot,omitempty"`
+	BootID string `json:"boot_id,omitempty"`
+	Term   uint64 `json:"term,omitempty"`
+}
+
+// job is the command of one attempt of a roll. With its Result, it is the content of CommandFile.
+type job struct {
+	ID      string   `json:"id"`
+	Attempt int      `json:"attempt"`
+	Command []string `json:"command,omitempty"`
+	By      string   `json:"by,omitempty"`
+	// Result is nil until the command has ended.
+	Result *result `json:"result,omitempty"`
+}
+
+// result says how a command has ended.
+type result struct {
+	// Failure is "" after the exit status 0, and otherwise completes the sentence "The command ...".
+	Failure string `json:"failure,omitempty"`
+	Output  string `json:"output,omitempty"`
+}
+
+// report is a node's answer to each request.
+type report struct {
+	// Refusal says why the node has not done what was asked.
+	Refusal string `json:"refusal,omitempty"`
+	BootID  string `json:"boot_id"`
+	// ShuttingDown says that systemd is stopping the machine.
+	ShuttingDown bool `json:"shutting_down,omitempty"`
+	// Running says that the command of any roll is running.
+	Running bool `json:"running,omitempty"`
+	// Result is that of the command of this roll, or nil.
+	Result *result `json:"result,omitempty"`
+}
+
+// refusal is the error of a request that has reached its node, and has failed there.
+type refusal struct{ error }
+
+// newRequest returns a request that belongs to a roll.
+func newRequest(r *api.Roll, v verb) request {
+	return request{
+		Verb: v, Reboot: r.Reboot, Term: r.Term, job: job{ID: r.ID, Attempt: r.Attempt, Command: r.Command, By: r.By},
+	}
+}
+
+// ask has any node carry out a request. After an error that is no refusal, the node may have done so.
+func ask(ctx context.Context, env platform.Env, node string, q request) (answer report, err error) {
+	conf, err := localnode.RunningConfig(env)
+	if err != nil {
+		return answer, err
+	}
+	local, err := localnode.LocalName(env, conf)
+	switch {
+	case err != nil:
+		return answer, err
+	case node == local:
+		answer, err = machine{env}.serve(ctx, q)
+	default:
+		err = channel.AskMember(ctx, env, conf, node, topic, q, &answer)
+	}
+	if err != nil {
+		return report{}, fmt.Errorf("ask %s: %w", node, err)
+	}
+	if answer.Refusal != "" {
+		return answer, refusal{errors.New(node + " " + answer.Refusal)}
+	}
+	return answer, nil
+}
+
+// machine carries out requests on this node. Its env must run programs without a sandbox.
+type machine struct{ env platform.Env }
+
+// serve returns an error only if it cannot find out the state of the machine. It has done nothing then.
+func (m machine) serve(ctx context.Context, q request) (report, error) {
+	answer, last, err := m.look(ctx, q.ID)
+	if err != nil {
+		return answer, err
+	}
+	switch q.Verb {
+	case verbLook:
+		return answer, nil
+	case verbCheck:
+		err = m.check(ctx, q)
+	case verbRun:
+		succeeded := last.Result != nil && last.Result.Failure == ""
+		if !answer.Running && (last.ID != q.ID || last.Attempt != q.Attempt && !succeeded) {
+			err = m.start(ctx, q.job)
+			answer.Running, answer.Result = err == nil, nil
+		}
+	case verbReboot:
+		if answer.BootID == q.BootID && !answer.ShuttingDown {
+			err = m.reboot(ctx, q)
+		}
+	case verbLead:
+		err = m.spawn(ctx, fmt.Sprint("haobox-roll-leader-", q.Term), "Leader of a roll", "--lead", fmt.Sprint(q.Term))
+	default:
+		err = fmt.Errorf("does not know the request %q: update haobox there", q.Verb)
+	}
+	if err != nil {
+		answer.Refusal = err.Error()
+	}
+	return answer, nil
+}
+
+// look returns the state of the machine, and its last job. It asks for the unit before it reads the result, because
+// the unit ends after it has written that.
+func (m machine) look(ctx context.Context, id string) (answer report, last job, err error) {
+	boot, err := m.env.FS.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return answer, last, err
+	}
+	answer.BootID = strings.TrimSpace(string(boot))
+	system, _, err := m.run(ctx, "systemctl", "is-system-running")
+	if err != nil {
+		return answer, last, err
+	}
+	unit, _, err := m.run(ctx, "systemctl", "is-active", commandUnit)
+	if err != nil {
+		return answer, last, err
+	}
+	answer.ShuttingDown = system == "stopping"
+	answer.Running = slices.Contains([]string{"active", "activating", "deactivating"}, unit)
+	if !answer.Running && unit != "inactive" && unit != "failed" {
+		return answer, last, fmt.Errorf("systemd does not say whether %s runs: %s", commandUnit, unit)
+	}
+	last, err = m.readJob()
+	if last.ID == id && !answer.Running {
+		answer.Result = last.Result
+	}
+	return answer, last, err
+}
+
+// readJob returns the zero value if there has been no job, or if its file is damaged.
+func (m machine) readJob() (j job, err error) {
+	text, err := m.env.FS.ReadFile(CommandFile)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return j, err
+	}
+	if json.Unmarshal(text, &j) != nil {
+		return job{}, nil
+	}
+	return j, nil
+}
+
+// save writes a file of ours that only root may read.
+func save(files platform.FS, name string, content any) error {
+	text, err := json.Marshal(content)
+	if err != nil {
+		return err
+	}
+	_ = files.MkdirAll(path.Dir(name), 0o755) // The write says what is wrong.
+	return files.WriteFile(name, text, 0o600)
+}
+
+// run returns the output of a program in one line, and whether its exit status was 0.
+func (m machine) run(ctx context.Context, args ...string) (out string, ok bool, err error) {
+	text := &platform.Tail{Limit: maxOutput}
+	res, err := m.env.Runner.Run(ctx,
+		platform.Cmd{Path: args[0], Args: args, Stdout: text, Stderr: text, Limit: callLimit})
+	if err == nil && res.ExitCode < 0 {
+		err = fmt.Errorf("%s was ended by a signal, or has not answered in %v", args[0], callLimit)
+	}
+	return strings.Join(strings.Fields(string(text.Bytes())), " "), res.OK(), err
+}
+
+// check finds out before the first service moves what would make a later step fail.
+func (m machine) check(ctx context.Context, q request) error {
+	if len(q.Command) > 0 && m.findProgram(q.Command[0]) == "" {
+		hint := "install it there"
+		if strings.ContainsAny(q.Command[0], " \t") {
+			hint = "give each word as an argument of its own, or put sh -c in front"
+		}
+		return fmt.Errorf("has no program %q: %s", q.Command[0], hint)
+	}
+	if !q.Reboot {
+		return nil
+	}
+	_, enabled, err := m.run(ctx, "systemctl", "is-enabled", "haobox-cluster.target", "haobox-rgmanager.service")
+	if err == nil && !enabled { // The status is 0 if any of them is enabled.
+		return errors.New(`would not join the cluster after a reboot: ` +
+			`run "systemctl enable haobox-cluster.target" there`)
+	}
+	return err
+}
+
+// findProgram returns the real path of a program, or "".
+func (m machine) findProgram(name string) string {
+	candidates := []string{name}
+	if !path.IsAbs(name) {
+		candidates = nil
+		for dir := range strings.SplitSeq(searchPath, ":") {
+			candidates = append(candidates, path.Join(dir, name))
+		}
+	}
+	for _, file := range candidates {
+		info, err := m.env.FS.Stat(file)
+		if err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0 {
+			return m.env.FS.Path(file)
+		}
+	}
+	return ""
+}
+
+// start has the command run in its unit. A job that cannot be recorded is not started.
+func (m machine) start(ctx context.Context, j job) error {
+	j.Result = nil
+	err := save(m.env.FS, CommandFile, j)
+	if err != nil {
+		return fmt.Errorf("could not record the command, and has not run it: %w", err)
+	}
+	return m.spawn(ctx, commandUnit, "Command of a roll", "--run")
+}
+
+// spawn starts "haobox roll ARGS" in a transient unit. What a command leaves running, such as a daemon that a package
+// has started, outlives the unit.
+func (m machine) spawn(ctx context.Context, unit, description string, args ...string) error {
+	program, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("could not find the file of haobox: %w", err)
+	}
+	out, ok, err := m.run(ctx, append([]string{"systemd-run", "--quiet", "--collect", "--unit=" + unit,
+		"--description=" + description + " (haobox)", "--property=KillMode=process", program, "roll"}, args...)...)
+	if !ok {
+		return fmt.Errorf("could not start the unit %s: %w", unit, cmp.Or(err, errors.New(out)))
+	}
+	return nil
+}
+
+// reboot checks again that the node will come back, because the command may have changed that. The shutdown may end
+// systemctl before it has returned, so its failure counts only if the machine is known to stay up.
+func (m machine) reboot(ctx context.Context, q request) error {
+	q.Command = nil
+	err := m.check(ctx, q)
+	if err != nil {
+		return err
+	}
+	out, ok, err := m.run(ctx, "systemctl", "reboot")
+	if ok || err != nil {
+		return nil
+	}
+	now, _, err := m.look(ctx, q.ID)
+	if err == nil && !now.ShuttingDown {
+		return fmt.Errorf("has refused to reboot: %s", out)
+	}
+	return nil
+}
+
+// RunCommand is the process of the command's unit. It runs the job of CommandFile as root, without input, and adds
+// the result to that file. The output goes to env.Stdout, which is the journal. When ctx ends, so does the command.
+func RunCommand(ctx context.Context, env platform.Env) error {
+	m := machine{env}
+	j, err := m.readJob()
+	if err != nil || len(j.Command) == 0 || j.Result != nil {
+		return cmp.Or(err, errors.New("no command is waiting to be run"))
+	}
+	fmt.Fprintf(env.Stdout, "Running %s for %s.\n", CommandLine(j.Command), j.By)
+	tail := &platform.Tail{Limit: maxOutput}
+	out := io.MultiWriter(tail, env.Stdout)
+	res, err := env.Runner.Run(ctx, platform.Cmd{
+		Path: cmp.Or(m.findProgram(j.Command[0]), j.Command[0]), Args: j.Command, Dir: "/", Stdout: out, Stderr: out,
+		Env: append(env.Environ(), "HOME=/root", "USER=root"), Grace: stopGrace,
+		LateOutput: func() platform.File { return nil },
+	})
+	j.Result = &result{Output: string(tail.Bytes())}
+	switch {
+	case err != nil:
+		j.Result.Failure = "could not be started (" + err.Error() + ")"
+	case res.TimedOut:
+		j.Result.Failure = "was stopped"
+	case res.Signal != 0:
+		j.Result.Failure = fmt.Sprint("was ended by signal ", res.Signal)
+	case res.ExitCode != 0:
+		j.Result.Failure = fmt.Sprint("has ended with status ", res.ExitCode)
+	}
+	return save(env.FS, CommandFile, j)
+}

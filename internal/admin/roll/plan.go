@@ -1,0 +1,200 @@
+package roll
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/drill"
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/suggest"
+)
+
+const (
+	// DefaultTimeout bounds the command and each other wait. Our choice: enough for the updates of a quarter.
+	DefaultTimeout = 30 * time.Minute
+	// DefaultSettle is how long services that have moved must run well. It is the time after which rgmanager counts a
+	// start as having held.
+	DefaultSettle = 20 * time.Second
+)
+
+// Check returns what is wrong with a request, whatever the cluster.
+func Check(r api.RollRequest) error {
+	switch {
+	case len(r.Command) == 0 && !r.Reboot:
+		return errors.New("give a command after --, or --reboot, or both")
+	case len(r.Command) > 0 && r.Command[0] == "":
+		return errors.New("the name of the program is empty")
+	case len(r.Command) > 0 && strings.Contains(r.Command[0], "/") && !strings.HasPrefix(r.Command[0], "/"):
+		return fmt.Errorf("%q is a relative path: give the full one, which all nodes must have", r.Command[0])
+	case r.TimeoutSeconds < 1:
+		return errors.New("--timeout must be at least 1s")
+	case r.SettleSeconds < 0:
+		return errors.New("--settle must not be negative")
+	}
+	for i, name := range r.Only {
+		if slices.Contains(r.Only[:i], name) {
+			return fmt.Errorf("--nodes names %s twice", name)
+		}
+	}
+	for _, text := range r.URLs {
+		_, err := drill.ParseURL(text)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// machines returns the names of the nodes, without a quorum device.
+func machines(st *api.Status) (names []string) {
+	for _, n := range st.Nodes {
+		if !n.QDisk {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// movable returns the services of a node that move when it goes on standby. Its copies only stop.
+func movable(st *api.Status, node string) (all []api.Service) {
+	for _, g := range st.Services {
+		if g.CopyOf == "" && g.Owner != 0 && g.OwnerName == node {
+			all = append(all, g)
+		}
+	}
+	return all
+}
+
+// order returns the nodes in the order of their turns. A service that moves to a node that is done moves only once,
+// so idle nodes come first. Primaries come last: their standbys are updated before them, and one switchover is enough.
+// Among equals this node is the last, so that the person sees as much as possible before it reboots.
+func order(st *api.Status, only []string) ([]api.RollNode, error) {
+	names := machines(st)
+	if len(names) < 2 {
+		return nil, errors.New("the cluster has one node, so its services have nowhere to go")
+	}
+	for _, name := range only {
+		if !slices.Contains(names, name) {
+			return nil, fmt.Errorf("there is no node %q%s", name, suggest.Hint(name, names))
+		}
+	}
+	cost := func(node string) []int {
+		services, primaries, local := movable(st, node), 0, 0
+		for _, g := range services {
+			if g.Replication != nil {
+				primaries++
+			}
+		}
+		if st.Node(node).Local {
+			local = 1
+		}
+		return []int{primaries, len(services), local}
+	}
+	slices.SortStableFunc(names, func(a, b string) int { return slices.Compare(cost(a), cost(b)) })
+	if len(only) > 0 {
+		names = only
+	}
+	var nodes []api.RollNode
+	for _, name := range names {
+		nodes = append(nodes, api.RollNode{Name: name, Step: api.RollPending})
+	}
+	return nodes, nil
+}
+
+// awaitsTurn reports whether the roll has yet to finish a node.
+func awaitsTurn(r *api.Roll, node string) bool {
+	return slices.ContainsFunc(r.Nodes, func(n api.RollNode) bool {
+		return n.Name == node && n.Step != api.RollFinished
+	})
+}
+
+// destinations returns the nodes that a service will not have to leave again, those with the fewest services first.
+func destinations(r *api.Roll, st *api.Status) []string {
+	names := slices.DeleteFunc(machines(st), func(name string) bool { return awaitsTurn(r, name) })
+	slices.SortStableFunc(names, func(a, b string) int { return len(movable(st, a)) - len(movable(st, b)) })
+	return names
+}
+
+// movesCleanly reports whether the forecast of a move puts a service on a node, and interrupts nothing but services
+// that go the same way.
+func movesCleanly(p api.Plan, service, from, to string) bool {
+	after := (&api.Status{Services: p.After}).Service(service)
+	return after != nil && after.State == api.ServiceStarted && after.OwnerName == to &&
+		!slices.ContainsFunc(p.Others, func(o api.Interrupted) bool { return o.From != from || o.To != to })
+}
+
+// chooseLeader returns a member other than the node whose turn it is, or "". The last node of the roll is the best,
+// because it can lead until its own turn.
+func chooseLeader(r *api.Roll, st *api.Status) string {
+	var names []string
+	for _, n := range slices.Backward(r.Nodes) {
+		names = append(names, n.Name)
+	}
+	for _, name := range append(names, machines(st)...) {
+		n := st.Node(name)
+		if n != nil && n.Online && name != r.Current().Name {
+			return name
+		}
+	}
+	return ""
+}
+
+// CommandLine returns a command as a person would type it.
+func CommandLine(words []string) string {
+	quoted := slices.Clone(words)
+	for i, word := range words {
+		if word == "" || strings.ContainsAny(word, " \t\n'\"\\$&|;<>()*?[]{}#~`!") {
+			quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(quoted, " ")
+}
+
+// Describe says in sentences what a roll has yet to do, if the services stay where st has them until then.
+func Describe(r *api.Roll, st *api.Status) (lines []string) {
+	for _, n := range r.Nodes {
+		if n.Step == api.RollFinished {
+			continue
+		}
+		var steps []string
+		services := movable(st, n.Name)
+		if len(services) > 0 && n.Step != api.RollRejoin {
+			steps = append(steps, "move "+names(services)+" away")
+		}
+		if len(r.Command) > 0 && n.Step != api.RollReboot && n.Step != api.RollRejoin {
+			steps = append(steps, "run "+CommandLine(r.Command))
+		}
+		if r.Reboot && n.Step != api.RollRejoin {
+			steps = append(steps, "reboot")
+		}
+		lines = append(lines, n.Name+": "+strings.Join(append(steps, "wait until the cluster is healthy"), ", ")+".")
+	}
+	for _, g := range r.Services {
+		if g.Client != nil {
+			lines = append(lines, fmt.Sprintf("A client watches %s at %s.",
+				cmp.Or(status.Short(g.Name), "the cluster"), g.Client.URL))
+		}
+	}
+	if r.Reboot && awaitsTurn(r, st.NodeName(st.Local)) {
+		lines = append(lines, `The roll goes on when this node reboots: "haobox roll --wait" shows it on any node.`)
+	}
+	return lines
+}
+
+// names lists some services for a sentence.
+func names(services []api.Service) string {
+	const most = 8
+	var words []string
+	for _, g := range services[:min(most, len(services))] {
+		words = append(words, status.Short(g.Name))
+	}
+	if len(services) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(words, ", "), len(services)-most)
+	}
+	return strings.Join(words, ", ")
+}

@@ -1,0 +1,210 @@
+package roll
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/cmdtest"
+)
+
+// threeNodes has services that a standby would send to the next node of the roll.
+const threeNodes = `<cluster name="c" config_version="1">
+<fence_daemon post_join_delay="600"/>
+<clusternodes>
+<clusternode name="n1" nodeid="1"><fence><method name="m"><device name="d" port="1"/></method></fence></clusternode>
+<clusternode name="n2" nodeid="2"><fence><method name="m"><device name="d" port="2"/></method></fence></clusternode>
+<clusternode name="n3" nodeid="3"><fence><method name="m"><device name="d" port="3"/></method></fence></clusternode>
+</clusternodes>
+<fencedevices><fencedevice name="d" agent="fence_switch" passwd="hush"/></fencedevices>
+<rm>
+<failoverdomains><failoverdomain name="d" ordered="1" nofailback="1">
+<failoverdomainnode name="n1" priority="1"/><failoverdomainnode name="n2" priority="2"/>
+<failoverdomainnode name="n3" priority="3"/>
+</failoverdomain></failoverdomains>
+<service name="shop" domain="d" autostart="0"><script name="shop" file="/etc/init.d/any"/></service>
+<service name="web" domain="d" autostart="0"><script name="web" file="/etc/init.d/web"/></service>
+</rm>
+</cluster>`
+
+// programs stand in for those of a node. The lab cases roll-reboot and roll-stops have the real systemd.
+var programs = map[string]string{
+	"usr/sbin/fence_switch": `case "$* $(cat)" in
+*metadata*) echo '<resource-agent><actions><action name="status"/></actions></resource-agent>' ;;
+esac`,
+	"etc/init.d/any": `case $1 in start) : >any ;; stop) rm -f any ;; status) [ -e any ] ;; esac`,
+	"etc/init.d/web": `case $1 in start) : >web ;; stop) rm -f web ;; status) [ -e web ] ;; esac`,
+	"usr/bin/patch-me": `echo "$HAOBOX_NODE runs $*" $(ls any web 2>/dev/null) >>../story
+if [ -e fail ]; then echo "no space left"; exit 3; fi
+while [ -e "$HAOBOX_ROOT/hang" ]; do sleep 0.05; done`,
+	"bin/systemctl": `case $1 in
+is-system-running) echo running ;;
+is-active) if [ -e "units/$2" ]; then echo active; else echo inactive; exit 3; fi ;;
+is-enabled) [ ! -e disabled ] ;;
+reboot) echo "$HAOBOX_NODE reboots" >>../story; echo "$$" >proc/sys/kernel/random/boot_id ;;
+*) exit 1 ;;
+esac`,
+	"bin/systemd-run": `unit=units/${3#--unit=}
+shift 5
+mkdir -p units && : >"$unit"
+("$@" & echo $! >"$unit"; wait; rm -f "$unit") >>journal 2>&1 </dev/null &`,
+}
+
+type node struct {
+	*cmdtest.Node
+	t *testing.T
+}
+
+func startCluster(t *testing.T) (all []node) {
+	t.Helper()
+	for _, n := range cmdtest.Nodes(t, threeNodes, "n1", "n2", "n3") {
+		for name, text := range programs {
+			n.Write(name, "#!/bin/sh\ncd \"$HAOBOX_ROOT\" || exit 1\n"+text+"\n")
+		}
+		n.Write("proc/sys/kernel/random/boot_id", "first")
+		n.Vars["PATH"] = n.Root + "/bin:" + os.Getenv("PATH")
+		n.Start("fenced", "-D", "--join")
+		n.Start("rgmanager", "-f")
+		all = append(all, node{n, t})
+		t.Cleanup(func() { node{n, t}.stopUnits("*") })
+	}
+	all[0].Await(`"can_lose": [ "n1", "n2", "n3" ]`, "haobox", "status", "--json")
+	return all
+}
+
+// stopUnits does what "systemctl stop" would.
+func (n node) stopUnits(pattern string) {
+	signal := "TERM"
+	if pattern == "*" {
+		signal = "KILL"
+	}
+	script := fmt.Sprintf("kill -%s $(cat %s/units/%s)", signal, n.Root, pattern)
+	_ = exec.Command("sh", "-c", script).Run() // It fails if none runs.
+}
+
+// roll runs "haobox roll", calls each with its lines of progress, and checks the exit status and the last line.
+func (n node) roll(each func(string, *exec.Cmd), status int, text string, args ...string) (r api.Roll) {
+	n.t.Helper()
+	cmd := n.Command(append([]string{"haobox", "roll", "--json"}, args...)...)
+	var out bytes.Buffer
+	cmd.Stdout = &out
+	progress, err := cmd.StderrPipe()
+	if err != nil || cmd.Start() != nil {
+		n.t.Fatal("haobox does not start")
+	}
+	defer cmd.Process.Kill()
+	said := ""
+	for lines := bufio.NewScanner(progress); lines.Scan(); {
+		n.t.Log(lines.Text())
+		said += lines.Text() + "\n"
+		if each != nil {
+			each(lines.Text(), cmd)
+		}
+	}
+	_ = cmd.Wait() // The status is compared below.
+	if cmd.ProcessState.ExitCode() != status || !strings.Contains(said, text) || json.Unmarshal(out.Bytes(), &r) != nil {
+		n.t.Fatalf("roll %v: %v, want status %d and %q:\n%s", args, cmd.ProcessState, status, text, &out)
+	}
+	return r
+}
+
+func (n node) remove(name string) {
+	n.t.Helper()
+	err := os.Remove(filepath.Join(n.Root, name))
+	if err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+// story checks what the nodes have done since the last call.
+func (n node) story(want string) {
+	n.t.Helper()
+	text, _ := os.ReadFile(n.Root + "/../story") // Without the file they have done nothing.
+	got := strings.ReplaceAll(strings.TrimSpace(string(text)), "\n", ", ")
+	if got != want {
+		n.t.Fatalf("the nodes did %q, want %q", got, want)
+	}
+	n.Write("../story", "")
+}
+
+func TestRoll(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t)
+	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
+	n1.Must("clusvcadm", "-e", "web", "-m", "n1")
+	n1.Must("clusvcadm", "-e", "shop", "-m", "n2")
+
+	n1.roll(nil, 2, "give a command")
+	n1.roll(nil, 2, "put -- in front", "patch-me", "-y")
+	n1.roll(nil, 2, "--reboot does not go with --resume", "--resume", "--reboot")
+	n1.roll(nil, 1, "no roll is under way", "--resume")
+	n1.roll(nil, 1, `n3 has no program "patch-you"`, "--", "patch-you")
+	n1.roll(nil, 1, "nothing was done", "--", "patch-me")
+	n1.roll(nil, 0, "", "--dry-run", "--reboot", "--", "patch-me")
+	n2.Write("disabled", "")
+	n1.roll(nil, 1, "n2 would not join the cluster", "--yes", "--reboot")
+	n2.remove("disabled")
+	n1.Must("clusvcadm", "-Z", "web")
+	n1.roll(nil, 1, "the cluster is not healthy", "--yes", "--reboot")
+	n1.Must("clusvcadm", "-U", "web")
+	n1.story("")
+
+	t.Log("a command that fails stops the roll, and --resume repeats only that")
+	n2.Write("fail", "")
+	n1.roll(nil, 1, "n2| no space left", "--yes", "--reboot", "--settle", "0s", "--", "patch-me", "--json")
+	n1.story("n3 runs --json, n3 reboots, n2 runs --json")
+	n3.Await("! the roll has stopped at n2: the command has ended with status 3", "haobox", "status")
+	n3.roll(nil, 1, "the last roll has stopped", "--yes", "--reboot")
+	n2.remove("fail")
+	r := n3.roll(nil, 0, "n1 is done", "--yes", "--resume")
+	n1.story("n2 runs --json, n2 reboots, n1 runs --json, n1 reboots")
+	if r.State != api.RollDone || r.Services[0].Moves != 1 || r.Services[1].Moves != 1 {
+		t.Errorf("the roll is %s, after these moves: %+v", r.State, r.Services)
+	}
+	n2.AwaitLog("fenced", "on n1 rolls patch-me")
+	n2.roll(nil, 0, "n3 (1 of 3)", "--wait")
+}
+
+func TestRoll_Interruptions(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t)
+	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
+	n1.Must("haobox", "node", "standby", "n1")
+	running := func(n node, then func(*exec.Cmd)) func(string, *exec.Cmd) {
+		n.Write("hang", "")
+		return func(line string, cmd *exec.Cmd) {
+			if strings.Contains(line, "Running patch-me") {
+				cmdtest.Eventually(t, func() error { _, err := os.Stat(n.Root + "/units/" + commandUnit); return err })
+				then(cmd)
+			}
+			if strings.HasPrefix(line, "Interrupted") {
+				n.remove("hang")
+			}
+		}
+	}
+
+	t.Log("Ctrl-C lets the node finish, and a person's standby stays")
+	interrupt := running(n1, func(cmd *exec.Cmd) { _ = cmd.Process.Signal(os.Interrupt) })
+	n1.roll(interrupt, 1, "stopped at n2: a person", "--yes", "--nodes", "n1,n2,n3", "--", "patch-me")
+	n1.story("n1 runs")
+	n1.Await("n1 is on standby", "haobox", "status")
+
+	t.Log("another node takes over from a leader that ends, and only stops the roll")
+	stopLeader := running(n2, func(*exec.Cmd) { n3.stopUnits("haobox-roll-leader-*") })
+	n1.roll(stopLeader, 1, "its leader on n3 was stopped", "--yes", "--resume")
+	n1.roll(nil, 1, "the command is still running on n2", "--yes", "--abort")
+	n2.stopUnits(commandUnit)
+	n1.Await("The roll is aborted", "haobox", "roll", "--yes", "--abort")
+	n1.story("n2 runs")
+	page := n1.Must("haobox", "status")
+	if strings.Contains(page, "n2 is on standby") || strings.Contains(page, "roll") {
+		t.Errorf("the roll has left something behind:\n%s", page)
+	}
+}

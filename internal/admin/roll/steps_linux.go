@@ -1,0 +1,383 @@
+package roll
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/drill"
+	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+)
+
+const (
+	// servedFor is how long all clients must have been served before the roll goes on. Our choice.
+	servedFor = time.Second
+	// shownLines is how much of the output of a command that has failed is shown. Our choice.
+	shownLines = 10
+)
+
+// rollNode takes a node through the steps that it has not completed. The record only says where to begin: each step
+// looks at the node and the cluster before it acts.
+func (l *leader) rollNode(ctx context.Context, node string) error {
+	r := l.get()
+	turn := slices.IndexFunc(r.Nodes, func(n api.RollNode) bool { return n.Name == node })
+	l.say(ctx, "%s (%d of %d)", node, turn+1, len(r.Nodes))
+	steps := []func(context.Context, string) error{l.findProgress, l.drain, l.runCommand, l.reboot, l.rejoin}
+	for _, step := range steps {
+		err := step(ctx, node)
+		if err != nil {
+			return err
+		}
+	}
+	l.say(ctx, "  %s is done.", node)
+	return l.commit(ctx, func(n *api.RollNode) { n.Step = api.RollFinished })
+}
+
+// past reports whether the node whose turn it is has completed a step.
+func (l *leader) past(step api.RollStep) bool {
+	steps := []api.RollStep{api.RollPending, api.RollDrain, api.RollCommand, api.RollReboot, api.RollRejoin}
+	return slices.Index(steps, l.get().Current().Step) > slices.Index(steps, step)
+}
+
+// ask sends a node a request of this roll. A refusal is fatal, and any other error may pass.
+func (l *leader) ask(ctx context.Context, node string, v verb) (report, error) {
+	r := l.get()
+	q := newRequest(r, v)
+	q.BootID = r.Current().BootID
+	answer, err := ask(ctx, l.env, node, q)
+	if errors.As(err, new(refusal)) {
+		return answer, fatal{err}
+	}
+	return answer, err
+}
+
+// findProgress finds out whether a node that was told to reboot in an earlier attempt has done so.
+func (l *leader) findProgress(ctx context.Context, node string) error {
+	before := l.get().Current()
+	if before.Step != api.RollReboot || before.BootID == "" {
+		return nil
+	}
+	var now report
+	err := l.await(ctx, l.limit, func(s snapshot) (err error) {
+		now, err = l.lookAtMember(ctx, s, node)
+		return err
+	})
+	if err != nil || now.BootID == before.BootID {
+		return err
+	}
+	return l.commit(ctx, func(n *api.RollNode) { n.Step = api.RollRejoin })
+}
+
+// lookAtMember returns the report of a node that is a member, and is not shutting down.
+func (l *leader) lookAtMember(ctx context.Context, s snapshot, node string) (report, error) {
+	n := s.st.Node(node)
+	if n == nil || !n.Online {
+		return report{}, fmt.Errorf("%s has not come back", node)
+	}
+	now, err := l.ask(ctx, node, verbLook)
+	if err == nil && now.ShuttingDown {
+		err = fmt.Errorf("%s is still shutting down", node)
+	}
+	return now, err
+}
+
+// drain checks that the cluster can lose the node, moves its services, and waits until they have held.
+func (l *leader) drain(ctx context.Context, node string) error {
+	if l.past(api.RollReboot) {
+		return nil
+	}
+	var member api.Node
+	err := l.await(ctx, min(l.limit, briefLimit), func(s snapshot) error {
+		err := s.canLose(node)
+		if err != nil {
+			return err
+		}
+		member = *s.st.Node(node)
+		if member.Standby && l.get().Current().Standby { // Its copies are stopped, which is a problem.
+			return nil
+		}
+		return s.healthy()
+	})
+	if err != nil {
+		return err
+	}
+	err = l.commit(ctx, func(n *api.RollNode) {
+		n.Standby = n.Standby || !member.Standby
+		if n.Step == api.RollPending {
+			n.Step = api.RollDrain
+		}
+	})
+	if err != nil {
+		return err
+	}
+	l.say(ctx, "  The cluster can lose %s. Putting it on standby.", node)
+	l.watch(ctx, drill.RequestEvery)
+	err = l.steer(ctx, node)
+	if err != nil {
+		return err
+	}
+	answer, err := l.daemons.Standby(ctx, api.Standby{Node: member.ID, On: true})
+	if err != nil || answer.Code != api.ResultOK {
+		return fmt.Errorf("put %s on standby: %w", node, cmp.Or(err, errors.New(answer.Refusal())))
+	}
+	return l.settle(ctx, func(s snapshot) error { return s.drained(l.get(), node) })
+}
+
+// steer moves those services to a node that is done which the standby would send to one that is not. It leaves a
+// service to the scheduler if a move of its own would cost another service an interruption.
+func (l *leader) steer(ctx context.Context, node string) error {
+	tried := map[string]bool{}
+	for {
+		var s snapshot
+		err := l.await(ctx, l.limit, func(now snapshot) error { s = now; return now.allRun(l.get()) })
+		if err != nil {
+			return err
+		}
+		service, to, err := l.nextMove(ctx, s.st, node, tried)
+		if err != nil || service == "" {
+			return err
+		}
+		tried[service] = true
+		answer, err := l.daemons.WithLimit(l.limit).
+			Request(ctx, api.Request{Service: service, Action: "relocate", Target: s.st.Node(to).ID})
+		if err != nil || answer.Code != api.ResultOK {
+			return fmt.Errorf("move %s to %s: %w", status.Short(service), to,
+				cmp.Or(err, errors.New(answer.Refusal())))
+		}
+	}
+}
+
+// nextMove returns the next move of steer, or no service.
+func (l *leader) nextMove(
+	ctx context.Context, st *api.Status, node string, tried map[string]bool,
+) (service, to string, err error) {
+	r := l.get()
+	standby, err := l.daemons.Plan(ctx, "standby "+node)
+	if err != nil {
+		return "", "", fmt.Errorf("ask rgmanager what would move: %w", err)
+	}
+	dependents, targets := map[string]bool{}, map[string]string{}
+	for _, g := range movable(st, node) {
+		after := (&api.Status{Services: standby.After}).Service(g.Name)
+		for _, to := range destinations(r, st) {
+			move, err := l.daemons.Plan(ctx, "relocate "+g.Name+" "+to)
+			if err != nil {
+				return "", "", fmt.Errorf("ask rgmanager where %s could run: %w", status.Short(g.Name), err)
+			}
+			for _, other := range move.Others {
+				dependents[other.Service] = true
+			}
+			if after != nil && awaitsTurn(r, after.OwnerName) && movesCleanly(move, g.Name, node, to) {
+				targets[g.Name] = to
+				break
+			}
+		}
+	}
+	for _, g := range movable(st, node) {
+		if targets[g.Name] != "" && !dependents[g.Name] && !tried[g.Name] {
+			return g.Name, targets[g.Name], nil
+		}
+	}
+	return "", "", nil
+}
+
+// settle waits until a check passes and all clients are served, and until the last move has held.
+func (l *leader) settle(ctx context.Context, check func(snapshot) error) error {
+	well := func(s snapshot) error {
+		return cmp.Or(check(s), l.clients.served(l.env.Clock.Now().Add(-servedFor)))
+	}
+	err := l.await(ctx, l.limit, well)
+	if err != nil {
+		return err
+	}
+	l.watch(ctx, idlePause)
+	hold := time.Duration(l.get().SettleSeconds) * time.Second
+	if l.env.Clock.Now().Sub(l.lastMove) >= hold {
+		return nil
+	}
+	l.say(ctx, "  Watching for %v whether the services keep running.", hold)
+	return l.await(ctx, l.limit+hold, func(s snapshot) error {
+		if l.env.Clock.Now().Sub(l.lastMove) < hold {
+			return errors.New("the services have not run for long enough")
+		}
+		return well(s)
+	})
+}
+
+// runCommand has the node run the command, and waits for the result. It never ends the command: a package manager
+// that is killed leaves more damage than one that hangs.
+func (l *leader) runCommand(ctx context.Context, node string) error {
+	r := l.get()
+	if len(r.Command) == 0 || l.past(api.RollCommand) {
+		return nil
+	}
+	err := l.commit(ctx, func(n *api.RollNode) { n.Step = api.RollCommand })
+	if err != nil {
+		return err
+	}
+	l.say(ctx, "  Running %s.", CommandLine(r.Command))
+	journal := fmt.Sprintf(`"journalctl -u %s" on %s`, commandUnit, node)
+	var now report
+	err = l.await(ctx, l.limit, func(snapshot) (err error) {
+		now, err = l.ask(ctx, node, verbRun)
+		if err == nil && now.Running {
+			err = fmt.Errorf("the command is still running on %s", node)
+		}
+		return err
+	})
+	switch {
+	case now.Running && errors.As(err, new(timeout)):
+		return fmt.Errorf(`%w (%s shows its output, and "systemctl stop %s" there ends it)`, err, journal, commandUnit)
+	case err != nil:
+		return err
+	case now.Result == nil:
+		return fmt.Errorf("the command has left no result: %s has restarted meanwhile, or its disk is full (see %s)",
+			node, journal)
+	case now.Result.Failure != "":
+		lines := strings.FieldsFunc(now.Result.Output, func(c rune) bool { return c == '\n' || c == '\r' })
+		for _, line := range lines[max(0, len(lines)-shownLines):] {
+			l.say(ctx, "  %s| %s", node, strings.ToValidUTF8(line, "?"))
+		}
+		return fmt.Errorf("the command %s on %s (see %s)", now.Result.Failure, node, journal)
+	}
+	return nil
+}
+
+// reboot checks once more that the node may go, because the command may have run for a long time. It then waits until
+// the node answers with another boot ID.
+func (l *leader) reboot(ctx context.Context, node string) error {
+	if !l.get().Reboot || l.past(api.RollReboot) {
+		return nil
+	}
+	err := l.commit(ctx, func(n *api.RollNode) { n.Step, n.BootID = api.RollReboot, "" })
+	if err != nil {
+		return err
+	}
+	var before report
+	err = l.await(ctx, l.limit, func(s snapshot) (err error) {
+		before, err = l.lookAtMember(ctx, s, node)
+		return cmp.Or(err, s.drained(l.get(), node))
+	})
+	if err == nil {
+		err = l.commit(ctx, func(n *api.RollNode) { n.BootID = before.BootID })
+	}
+	if err != nil {
+		return err
+	}
+	l.say(ctx, "  Rebooting %s.", node)
+	_, err = l.ask(ctx, node, verbReboot)
+	if errors.As(err, new(fatal)) { // Any other error may be the shutdown itself.
+		return cmp.Or(l.commit(ctx, func(n *api.RollNode) { n.BootID = "" }), err)
+	}
+	return l.await(ctx, l.limit, func(s snapshot) error {
+		now, err := l.lookAtMember(ctx, s, node)
+		if err == nil && now.BootID == before.BootID {
+			err = fmt.Errorf("%s has not rebooted", node)
+		}
+		return err
+	})
+}
+
+// rejoin gives the node services again once it works and can be fenced, and waits until the cluster is healthy.
+func (l *leader) rejoin(ctx context.Context, node string) error {
+	err := l.commit(ctx, func(n *api.RollNode) { n.Step = api.RollRejoin })
+	if err != nil {
+		return err
+	}
+	err = l.await(ctx, l.limit, func(s snapshot) error {
+		_, err := l.lookAtMember(ctx, s, node) // The command itself may have begun a shutdown.
+		return cmp.Or(err, s.joined(node))
+	})
+	if err == nil {
+		err = l.proveFencing(ctx, node)
+	}
+	if err != nil {
+		return err
+	}
+	l.say(ctx, "  %s is a member, and its fencing is proven. Waiting until the cluster is healthy.", node)
+	l.watch(ctx, drill.RequestEvery) // A service may fail back.
+	err = l.endStandby(ctx, node)
+	if err != nil {
+		return err
+	}
+	return l.settle(ctx, func(s snapshot) error { return cmp.Or(s.allRun(l.get()), s.healthy(), s.canLose(node)) })
+}
+
+// proveFencing asks the fence devices now, because the last proof may be older than the reboot.
+func (l *leader) proveFencing(ctx context.Context, node string) error {
+	return l.await(ctx, min(l.limit, briefLimit), func(snapshot) error {
+		_, err := operate.ProveFencing(ctx, l.env, node, false)
+		if err != nil {
+			return fmt.Errorf("prove the fencing of %s: %w", node, err)
+		}
+		s, err := look(ctx, l.env)
+		if err != nil {
+			return err
+		}
+		return s.canLose(node)
+	})
+}
+
+// endStandby ends the standby of the node whose turn it is, unless that is a person's.
+func (l *leader) endStandby(ctx context.Context, node string) error {
+	if !l.get().Current().Standby {
+		return nil
+	}
+	err := retry(ctx, l.env.Clock, briefLimit, func() error {
+		n, err := maintenance.FindNode(ctx, l.env, node)
+		if err == nil {
+			_, err = maintenance.EndStandby(ctx, l.env, n)
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("end the standby of %s: %w", node, err)
+	}
+	return l.commit(ctx, func(n *api.RollNode) { n.Standby = false })
+}
+
+// windDown leaves the cluster with all services running, as far as it can, and returns the fault with what is left to
+// do. It runs no command and reboots nothing. The node comes off standby if the roll has not touched it, if it has
+// come back from its reboot, or if a service can run nowhere else. Otherwise nobody knows in what state it is.
+func (l *leader) windDown(ctx context.Context, fault error) error {
+	n := l.get().Current()
+	if n == nil || ctx.Err() != nil || errors.Is(fault, errHalted) {
+		return fault
+	}
+	l.stopping = true
+	_ = l.update(ctx, func(r *api.Roll) { r.Fault = fault.Error() }) // It goes out with the next line.
+	l.say(ctx, "Stopping: %v.", fault)
+	rebooting := n.Step == api.RollReboot && n.BootID != "" && !errors.As(fault, new(timeout))
+	release := n.Step == api.RollDrain
+	if rebooting {
+		release = l.await(ctx, l.limit, func(s snapshot) error {
+			now, err := l.lookAtMember(ctx, s, n.Name)
+			if err == nil && now.BootID == n.BootID {
+				err = fmt.Errorf("%s has not rebooted", n.Name)
+			}
+			return cmp.Or(err, s.joined(n.Name))
+		}) == nil
+	}
+	err := l.await(ctx, max(briefLimit, min(l.limit, maintenance.DefaultMoveLimit)), func(s snapshot) error {
+		if s.st.Quorate && (release || s.needs(n.Name)) {
+			return cmp.Or(l.endStandby(ctx, n.Name), s.allRun(l.get()))
+		}
+		return s.allRun(l.get())
+	})
+	if errors.As(err, new(timeout)) {
+		l.say(ctx, `Not all services run: %v. "haobox status" says what to do.`, err)
+	} else if err == nil {
+		l.say(ctx, "All services run.")
+	}
+	if l.get().Current().Standby {
+		l.say(ctx, "%s stays on standby.", n.Name)
+	}
+	return fault
+}
