@@ -50,7 +50,9 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 	if wantsJSON(args) { // else commands must see whether the output is a terminal
 		env.Stdout = out
 	}
-	t := tool{env: env, all: all, args: args, prompter: new(prompt.Prompter), server: &server{given: map[string]string{}}}
+	t := tool{
+		env: env, all: all, args: args, prompter: new(prompt.Prompter), server: &server{given: map[string]string{}},
+	}
 	app := t.app()
 	if len(args) > 1 && args[1] == completeCommand {
 		return t.complete(app, args[2:])

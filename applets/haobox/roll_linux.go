@@ -27,8 +27,8 @@ func (t tool) roll() *cli.Command {
 		Usage: "run a command on one node after the other, and reboot each, while the services keep running",
 		Description: "For example: haobox roll --reboot -- apt-get -y upgrade\n" +
 			"For each node it checks that the cluster can lose it, moves its services, runs the command, reboots,\n" +
-			"and waits until the cluster is healthy. It stops at the first doubt. It goes on without this terminal,\n" +
-			"and when this node reboots. Ctrl-C stops it after the node that it is at.",
+			"and waits until the cluster is healthy. It stops at the first doubt. It goes on without this\n" +
+			"terminal, and when this node reboots. Ctrl-C stops it after the node that it is at.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "reboot", Usage: "reboot each node after the command"},
 			&cli.StringFlag{Name: "nodes", Usage: "take only the nodes in `LIST`, in that order"},
@@ -177,7 +177,8 @@ func (x rollCommand) begin(plan roll.Plan) error {
 	if len(interrupts) == 0 {
 		return x.finish(r, err)
 	}
-	ctx, cancel := signal.NotifyContext(context.WithoutCancel(x.c.Context), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	ctx := context.WithoutCancel(x.c.Context)
+	ctx, cancel := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer cancel()
 	err = roll.Halt(ctx, x.t.env, api.RollHaltAfterNode)
 	if err != nil {

@@ -314,7 +314,9 @@ func (l *leader) observe(ctx context.Context, s snapshot) error {
 		g := s.st.Service(was.Name)
 		if g != nil && g.State == api.ServiceStarted && g.OwnerName != was.Owner {
 			l.lastMove = l.env.Clock.Now()
-			_ = l.update(ctx, func(r *api.Roll) { r.Services[i].Owner, r.Services[i].Moves = g.OwnerName, was.Moves+1 })
+			_ = l.update(ctx, func(r *api.Roll) { // It goes out with the next line.
+				r.Services[i].Owner, r.Services[i].Moves = g.OwnerName, was.Moves+1
+			})
 			l.say(ctx, "  %s has moved from %s to %s.", status.Short(g.Name), was.Owner, g.OwnerName)
 		}
 	}

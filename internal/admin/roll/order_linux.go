@@ -85,7 +85,9 @@ type result struct {
 type report struct {
 	// Refusal says why the node has not done what was asked.
 	Refusal string `json:"refusal,omitempty"`
-	BootID  string `json:"boot_id"`
+	// BootID is when systemd has started, in microseconds after the kernel. It outlives an update of systemd. The
+	// kernel's own boot ID would not do: in a container, a unit with a sandbox sees that of the host (systemd 252).
+	BootID string `json:"boot_id"`
 	// ShuttingDown says that systemd is stopping the machine.
 	ShuttingDown bool `json:"shutting_down,omitempty"`
 	// Running says that the command of any roll is running.
@@ -166,20 +168,21 @@ func (m machine) serve(ctx context.Context, q request) (report, error) {
 // look returns the state of the machine, and its last job. It asks for the unit before it reads the result, because
 // the unit ends after it has written that.
 func (m machine) look(ctx context.Context, id string) (answer report, last job, err error) {
-	boot, err := m.env.FS.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return answer, last, err
+	system, ok, err := m.run(ctx, "systemctl", "show", "--property=SystemState,UserspaceTimestampMonotonic")
+	for property := range strings.FieldsSeq(system) {
+		name, value, _ := strings.Cut(property, "=")
+		if name == "UserspaceTimestampMonotonic" {
+			answer.BootID = value
+		}
+		answer.ShuttingDown = answer.ShuttingDown || property == "SystemState=stopping"
 	}
-	answer.BootID = strings.TrimSpace(string(boot))
-	system, _, err := m.run(ctx, "systemctl", "is-system-running")
-	if err != nil {
-		return answer, last, err
+	if !ok || answer.BootID == "" {
+		return answer, last, fmt.Errorf("ask systemd: %w", cmp.Or(err, errors.New(system)))
 	}
 	unit, _, err := m.run(ctx, "systemctl", "is-active", commandUnit)
 	if err != nil {
 		return answer, last, err
 	}
-	answer.ShuttingDown = system == "stopping"
 	answer.Running = slices.Contains([]string{"active", "activating", "deactivating"}, unit)
 	if !answer.Running && unit != "inactive" && unit != "failed" {
 		return answer, last, fmt.Errorf("systemd does not say whether %s runs: %s", commandUnit, unit)

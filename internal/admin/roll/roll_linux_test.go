@@ -45,10 +45,10 @@ esac`,
 if [ -e fail ]; then echo "no space left"; exit 3; fi
 while [ -e "$HAOBOX_ROOT/hang" ]; do sleep 0.05; done`,
 	"bin/systemctl": `case $1 in
-is-system-running) echo running ;;
+show) echo SystemState=running; echo "UserspaceTimestampMonotonic=$(cat boot)" ;;
 is-active) if [ -e "units/$2" ]; then echo active; else echo inactive; exit 3; fi ;;
 is-enabled) [ ! -e disabled ] ;;
-reboot) echo "$HAOBOX_NODE reboots" >>../story; echo "$$" >proc/sys/kernel/random/boot_id ;;
+reboot) echo "$HAOBOX_NODE reboots" >>../story; echo "$$" >boot ;;
 *) exit 1 ;;
 esac`,
 	"bin/systemd-run": `unit=units/${3#--unit=}
@@ -68,7 +68,7 @@ func startCluster(t *testing.T) (all []node) {
 		for name, text := range programs {
 			n.Write(name, "#!/bin/sh\ncd \"$HAOBOX_ROOT\" || exit 1\n"+text+"\n")
 		}
-		n.Write("proc/sys/kernel/random/boot_id", "first")
+		n.Write("boot", "1")
 		n.Vars["PATH"] = n.Root + "/bin:" + os.Getenv("PATH")
 		n.Start("fenced", "-D", "--join")
 		n.Start("rgmanager", "-f")
