@@ -226,7 +226,7 @@ func (x rollCommand) finish(r *api.Roll, lost error) error {
 		text = rollText(r)
 	}
 	if r.State == api.RollDone {
-		text += "\nThe roll is done, and the cluster is healthy.\n"
+		text += "\nThe roll is done.\n"
 	}
 	return cmp.Or(x.t.result(x.c, r, text), roll.Outcome(r))
 }

@@ -34,6 +34,8 @@ type Roll struct {
 	Nodes []RollNode `json:"nodes"`
 	// Services are those that ran at the beginning, without copies, and then the URLs of the request.
 	Services []RollService `json:"services"`
+	// Copies are the full names of the services with copies that ran at the beginning.
+	Copies []string `json:"copies,omitempty"`
 	// Log has the last lines of the progress, and Dropped counts those before them.
 	Log     []string `json:"log"`
 	Dropped int      `json:"dropped,omitempty"`

@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/services/postgres"
 )
 
 // maxLag is how many bytes a standby may lack and still count as having caught up. It is one segment of PostgreSQL's
@@ -28,6 +29,7 @@ func harmless(kind api.ProblemKind) bool {
 	return slices.Contains([]api.ProblemKind{
 		health.KindProgramReplaced, health.KindRolling, health.KindRollStopped, health.KindNodeStandby,
 		health.KindDrillFailed, health.KindEventsOff, health.KindAlertMissing, health.KindAlertUndelivered,
+		health.KindSettingsDiffer, postgres.PendingRestart,
 	}, kind)
 }
 
@@ -82,8 +84,43 @@ func (s snapshot) allRun(r *api.Roll) error {
 	}
 	for _, wanted := range r.Services {
 		g := s.st.Service(wanted.Name)
-		if g != nil && g.State != api.ServiceStarted && (g.State != api.ServiceDisabled || g.Failures.Disabled) {
+		if !unwanted(g) && g.State != api.ServiceStarted {
 			return errors.New(describe(g))
+		}
+	}
+	for _, name := range r.Copies {
+		started, wanted := false, false
+		for _, g := range s.st.Copies(name) {
+			if g.State == api.ServiceStarting { // It may replace one that has stopped.
+				return errors.New(describe(&g))
+			}
+			started, wanted = started || g.State == api.ServiceStarted, wanted || !unwanted(&g)
+		}
+		if wanted && !started {
+			return fmt.Errorf("no copy of %s is running", status.Short(name))
+		}
+	}
+	return nil
+}
+
+// unwanted reports whether a person has stopped a service, or has removed it, so that g is nil.
+func unwanted(g *api.Service) bool {
+	return g == nil || g.State == api.ServiceDisabled && !g.Failures.Disabled
+}
+
+// keepsCopies checks the forecast of a node's standby: each service with copies must keep one.
+func (s snapshot) keepsCopies(node string, standby api.Plan) error {
+	after := &api.Status{Services: standby.After}
+	for _, own := range s.st.Services {
+		if own.CopyOn != node || own.State != api.ServiceStarted {
+			continue
+		}
+		stays := func(g api.Service) bool {
+			return g.CopyOn != node && cmp.Or(after.Service(g.Name), &g).State == api.ServiceStarted
+		}
+		if !slices.ContainsFunc(s.st.Copies(own.CopyOf), stays) {
+			return fmt.Errorf("the cluster cannot lose %s: no other node would run a copy of %s", node,
+				status.Short(own.CopyOf))
 		}
 	}
 	return nil

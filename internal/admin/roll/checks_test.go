@@ -21,12 +21,15 @@ func wellCluster() (snapshot, *api.Roll) {
 	}, Services: []api.Service{
 		{Name: "service:db", State: api.ServiceStarted, Owner: 1, OwnerName: "n1", Replication: &api.Replication{}},
 		{Name: "service:web", State: api.ServiceStarted, Owner: 2, OwnerName: "n2"},
-		{Name: "service:pg@n3", CopyOf: "service:pg", State: api.ServiceStopped},
+		{Name: "service:pg@n3", CopyOf: "service:pg", CopyOn: "n3", State: api.ServiceStopped},
+		{Name: "service:pg@n1", CopyOf: "service:pg", CopyOn: "n1", State: api.ServiceStarted, Owner: 1},
 	}}
 	page := &health.Page{Complete: true, CanLose: []string{"n1", "n2", "n3"}, Problems: []api.Problem{
 		{Level: api.LevelBad, Kind: health.KindProgramReplaced}, {Level: api.LevelGood, Kind: health.KindLinkDown},
 	}}
-	return snapshot{st, page}, &api.Roll{Services: []api.RollService{{Name: "service:db"}, {Name: "service:web"}, {}}}
+	return snapshot{st, page}, &api.Roll{
+		Services: []api.RollService{{Name: "service:db"}, {Name: "service:web"}, {}}, Copies: []string{"service:pg"},
+	}
 }
 
 func TestChecks(t *testing.T) {
@@ -57,6 +60,9 @@ func TestChecks(t *testing.T) {
 		{func(s snapshot) { web(s).State = api.ServiceDisabled }, ""},
 		{func(s snapshot) { web(s).State, web(s).Failures.Disabled = api.ServiceDisabled, true }, "web is disabled"},
 		{func(s snapshot) { s.st.Services[2].Owner = 3 }, "pg@n3 is stopped"},
+		{func(s snapshot) { s.st.Services[2].State = api.ServiceStarting }, "pg@n3 is starting"},
+		{func(s snapshot) { s.st.Services[3].State = api.ServiceDisabled }, "no copy of pg"},
+		{func(s snapshot) { s.st.Services = s.st.Services[:2] }, ""},
 		{func(s snapshot) { s.st.Nodes[2].Standby = false }, "n3 is not on standby"},
 		{func(s snapshot) { s.st.Nodes[2].Online = false }, "n3 has not joined"},
 		{func(s snapshot) { s.st.Nodes[2].RGManager = false }, "not working on n3"},
@@ -95,6 +101,18 @@ func TestNeeds(t *testing.T) {
 	s.st.Nodes[2].RGManager = false
 	if s.needs("n3") {
 		t.Error("a node without rgmanager is needed")
+	}
+}
+
+func TestKeepsCopies(t *testing.T) {
+	t.Parallel()
+	s, _ := wellCluster()
+	replaced := api.Plan{After: []api.Service{{Name: "service:pg@n3", State: api.ServiceStarted}}}
+	if s.keepsCopies("n1", api.Plan{}) == nil {
+		t.Error("the only copy may be stopped")
+	}
+	if s.keepsCopies("n1", replaced) != nil || s.keepsCopies("n2", api.Plan{}) != nil {
+		t.Error("a node that leaves a copy running may not go")
 	}
 }
 

@@ -19,9 +19,12 @@ const (
 // clients has a client for each index of api.Roll.Services that has a URL.
 type clients map[int]*drill.Client
 
-// served checks that all services have answered without a fault since a time.
-func (all clients) served(since time.Time) error {
-	for _, c := range all {
+// served checks that all services that are still wanted have answered without a fault since a time.
+func (all clients) served(r *api.Roll, st *api.Status, since time.Time) error {
+	for i, c := range all {
+		if r.Services[i].Name != "" && unwanted(st.Service(r.Services[i].Name)) {
+			continue
+		}
 		err := c.ServedSince(since)
 		if err != nil {
 			return err

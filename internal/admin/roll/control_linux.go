@@ -62,7 +62,7 @@ func Prepare(ctx context.Context, env platform.Env, q api.RollRequest) (Plan, er
 		return Plan{}, err
 	}
 	for _, n := range r.Nodes {
-		err = s.canLose(n.Name)
+		err = mayDrain(ctx, env, s, n.Name)
 		if err != nil {
 			return Plan{}, fmt.Errorf("%w; repair that, or leave %s out with --nodes", err, n.Name)
 		}
@@ -118,6 +118,9 @@ func addServices(ctx context.Context, env platform.Env, r *api.Roll, st *api.Sta
 		r.Services = append(r.Services, row)
 	}
 	for _, g := range st.Services {
+		if g.CopyOf != "" && g.State == api.ServiceStarted && !slices.Contains(r.Copies, g.CopyOf) {
+			r.Copies = append(r.Copies, g.CopyOf)
+		}
 		if g.CopyOf != "" || g.State != api.ServiceStarted {
 			continue
 		}

@@ -77,9 +77,8 @@ func (p *progress) update(ctx context.Context, change func(*api.Roll)) error {
 	return nil
 }
 
-// say adds a line to the progress, and to the journal.
+// say adds a line to the progress.
 func (p *progress) say(ctx context.Context, format string, args ...any) {
-	fmt.Fprintf(p.env.Stdout, format+"\n", args...)
 	_ = p.update(ctx, func(r *api.Roll) { note(r, format, args...) }) // Nothing depends on a line.
 }
 

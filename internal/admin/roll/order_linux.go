@@ -283,7 +283,8 @@ func (m machine) spawn(ctx context.Context, unit, description string, args ...st
 		return fmt.Errorf("could not find the file of haobox: %w", err)
 	}
 	out, ok, err := m.run(ctx, append([]string{"systemd-run", "--quiet", "--collect", "--unit=" + unit,
-		"--description=" + description + " (haobox)", "--property=KillMode=process", program, "roll"}, args...)...)
+		"--description=" + description + " (haobox)", "--property=KillMode=process",
+		"--property=SyslogIdentifier=haobox-roll", program, "roll"}, args...)...)
 	if !ok {
 		return fmt.Errorf("could not start the unit %s: %w", unit, cmp.Or(err, errors.New(out)))
 	}

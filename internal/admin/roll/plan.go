@@ -120,6 +120,14 @@ func destinations(r *api.Roll, st *api.Status) []string {
 	return names
 }
 
+// moveAction returns the request that moves a service as a standby would: a virtual machine keeps running.
+func moveAction(service string) string {
+	if strings.HasPrefix(service, "vm:") {
+		return "migrate"
+	}
+	return "relocate"
+}
+
 // movesCleanly reports whether the forecast of a move puts a service on a node, and interrupts nothing but services
 // that go the same way.
 func movesCleanly(p api.Plan, service, from, to string) bool {

@@ -46,13 +46,13 @@ if [ -e fail ]; then echo "no space left"; exit 3; fi
 while [ -e "$HAOBOX_ROOT/hang" ]; do sleep 0.05; done`,
 	"bin/systemctl": `case $1 in
 show) echo SystemState=running; echo "UserspaceTimestampMonotonic=$(cat boot)" ;;
-is-active) if [ -e "units/$2" ]; then echo active; else echo inactive; exit 3; fi ;;
+is-active) echo >>asked; if [ -e "units/$2" ]; then echo active; else echo inactive; exit 3; fi ;;
 is-enabled) [ ! -e disabled ] ;;
 reboot) echo "$HAOBOX_NODE reboots" >>../story; echo "$$" >boot ;;
 *) exit 1 ;;
 esac`,
 	"bin/systemd-run": `unit=units/${3#--unit=}
-shift 5
+shift 6
 mkdir -p units && : >"$unit"
 ("$@" & echo $! >"$unit"; wait; rm -f "$unit") >>journal 2>&1 </dev/null &`,
 }
@@ -87,6 +87,18 @@ func (n node) stopUnits(pattern string) {
 	}
 	script := fmt.Sprintf("kill -%s $(cat %s/units/%s)", signal, n.Root, pattern)
 	_ = exec.Command("sh", "-c", script).Run() // It fails if none runs.
+}
+
+// awaitRequests waits until the node has been asked so many more times.
+func (n node) awaitRequests(count int) {
+	n.Write("asked", "")
+	cmdtest.Eventually(n.t, func() error {
+		text, err := os.ReadFile(n.Root + "/asked")
+		if len(text) < count {
+			return fmt.Errorf("%s was asked %d times (%w)", n.Name, len(text), err)
+		}
+		return nil
+	})
 }
 
 // roll runs "haobox roll", calls each with its lines of progress, and checks the exit status and the last line.
@@ -192,7 +204,8 @@ func TestRoll_Interruptions(t *testing.T) {
 
 	t.Log("Ctrl-C lets the node finish, and a person's standby stays")
 	interrupt := running(n1, func(cmd *exec.Cmd) { _ = cmd.Process.Signal(os.Interrupt) })
-	n1.roll(interrupt, 1, "stopped at n2: a person", "--yes", "--nodes", "n1,n2,n3", "--", "patch-me")
+	n1.roll(interrupt, 1, "stopped at n2: a person", "--yes", "--settle", "0s", "--nodes", "n1,n2,n3",
+		"--", "patch-me")
 	n1.story("n1 runs")
 	n1.Await("n1 is on standby", "haobox", "status")
 
@@ -200,8 +213,13 @@ func TestRoll_Interruptions(t *testing.T) {
 	stopLeader := running(n2, func(*exec.Cmd) { n3.stopUnits("haobox-roll-leader-*") })
 	n1.roll(stopLeader, 1, "its leader on n3 was stopped", "--yes", "--resume")
 	n1.roll(nil, 1, "the command is still running on n2", "--yes", "--abort")
-	n2.stopUnits(commandUnit)
-	n1.Await("The roll is aborted", "haobox", "roll", "--yes", "--abort")
+	n1.roll(func(line string, _ *exec.Cmd) { // The command of the last attempt ends, and is not started again.
+		if strings.Contains(line, "Running patch-me") {
+			n2.awaitRequests(2)
+			n2.stopUnits(commandUnit)
+		}
+	}, 1, "the command was stopped on n2", "--yes", "--resume")
+	n1.roll(nil, 0, "", "--yes", "--abort")
 	n1.story("n2 runs")
 	page := n1.Must("haobox", "status")
 	if strings.Contains(page, "n2 is on standby") || strings.Contains(page, "roll") {

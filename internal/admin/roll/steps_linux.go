@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -64,15 +65,25 @@ func (l *leader) findProgress(ctx context.Context, node string) error {
 	if before.Step != api.RollReboot || before.BootID == "" {
 		return nil
 	}
-	var now report
-	err := l.await(ctx, l.limit, func(s snapshot) (err error) {
-		now, err = l.lookAtMember(ctx, s, node)
-		return err
-	})
-	if err != nil || now.BootID == before.BootID {
+	err := l.awaitReboot(ctx, node)
+	if errors.As(err, new(stillUp)) {
+		return nil
+	}
+	if err != nil {
 		return err
 	}
 	return l.commit(ctx, func(n *api.RollNode) { n.Step = api.RollRejoin })
+}
+
+// awaitReboot waits for a node that may be rebooting. The error is a stillUp if it turns out not to be.
+func (l *leader) awaitReboot(ctx context.Context, node string) error {
+	return l.await(ctx, l.limit, func(s snapshot) error {
+		err := l.rebooted(ctx, s, node)
+		if errors.As(err, new(stillUp)) {
+			return fatal{err}
+		}
+		return err
+	})
 }
 
 // lookAtMember returns the report of a node that is a member, and is not shutting down.
@@ -88,6 +99,19 @@ func (l *leader) lookAtMember(ctx context.Context, s snapshot, node string) (rep
 	return now, err
 }
 
+// mayDrain checks that all services could go on without a node.
+func mayDrain(ctx context.Context, env platform.Env, s snapshot, node string) error {
+	err := s.canLose(node)
+	if err != nil {
+		return err
+	}
+	standby, err := api.NewClient(env.FS).Plan(ctx, "standby "+node)
+	if err != nil {
+		return fmt.Errorf("ask rgmanager what would move: %w", err)
+	}
+	return s.keepsCopies(node, standby)
+}
+
 // drain checks that the cluster can lose the node, moves its services, and waits until they have held.
 func (l *leader) drain(ctx context.Context, node string) error {
 	if l.past(api.RollReboot) {
@@ -95,7 +119,7 @@ func (l *leader) drain(ctx context.Context, node string) error {
 	}
 	var member api.Node
 	err := l.await(ctx, min(l.limit, briefLimit), func(s snapshot) error {
-		err := s.canLose(node)
+		err := mayDrain(ctx, l.env, s, node)
 		if err != nil {
 			return err
 		}
@@ -146,7 +170,7 @@ func (l *leader) steer(ctx context.Context, node string) error {
 		}
 		tried[service] = true
 		answer, err := l.daemons.WithLimit(l.limit).
-			Request(ctx, api.Request{Service: service, Action: "relocate", Target: s.st.Node(to).ID})
+			Request(ctx, api.Request{Service: service, Action: moveAction(service), Target: s.st.Node(to).ID})
 		if err != nil || answer.Code != api.ResultOK {
 			return fmt.Errorf("move %s to %s: %w", status.Short(service), to,
 				cmp.Or(err, errors.New(answer.Refusal())))
@@ -167,7 +191,7 @@ func (l *leader) nextMove(
 	for _, g := range movable(st, node) {
 		after := (&api.Status{Services: standby.After}).Service(g.Name)
 		for _, to := range destinations(r, st) {
-			move, err := l.daemons.Plan(ctx, "relocate "+g.Name+" "+to)
+			move, err := l.daemons.Plan(ctx, moveAction(g.Name)+" "+g.Name+" "+to)
 			if err != nil {
 				return "", "", fmt.Errorf("ask rgmanager where %s could run: %w", status.Short(g.Name), err)
 			}
@@ -191,13 +215,13 @@ func (l *leader) nextMove(
 // settle waits until a check passes and all clients are served, and until the last move has held.
 func (l *leader) settle(ctx context.Context, check func(snapshot) error) error {
 	well := func(s snapshot) error {
-		return cmp.Or(check(s), l.clients.served(l.env.Clock.Now().Add(-servedFor)))
+		return cmp.Or(check(s), l.clients.served(l.get(), s.st, l.env.Clock.Now().Add(-servedFor)))
 	}
+	defer l.watch(ctx, idlePause)
 	err := l.await(ctx, l.limit, well)
 	if err != nil {
 		return err
 	}
-	l.watch(ctx, idlePause)
 	hold := time.Duration(l.get().SettleSeconds) * time.Second
 	if l.env.Clock.Now().Sub(l.lastMove) >= hold {
 		return nil
@@ -225,9 +249,11 @@ func (l *leader) runCommand(ctx context.Context, node string) error {
 	l.say(ctx, "  Running %s.", CommandLine(r.Command))
 	journal := fmt.Sprintf(`"journalctl -u %s" on %s`, commandUnit, node)
 	var now report
+	next := verbRun
 	err = l.await(ctx, l.limit, func(snapshot) (err error) {
-		now, err = l.ask(ctx, node, verbRun)
+		now, err = l.ask(ctx, node, next)
 		if err == nil && now.Running {
+			next = verbLook // It may be that of an earlier attempt, whose result counts then.
 			err = fmt.Errorf("the command is still running on %s", node)
 		}
 		return err
@@ -272,18 +298,30 @@ func (l *leader) reboot(ctx context.Context, node string) error {
 		return err
 	}
 	l.say(ctx, "  Rebooting %s.", node)
-	_, err = l.ask(ctx, node, verbReboot)
-	if errors.As(err, new(fatal)) { // Any other error may be the shutdown itself.
-		return cmp.Or(l.commit(ctx, func(n *api.RollNode) { n.BootID = "" }), err)
-	}
+	acknowledged := false
 	return l.await(ctx, l.limit, func(s snapshot) error {
-		now, err := l.lookAtMember(ctx, s, node)
-		if err == nil && now.BootID == before.BootID {
-			err = fmt.Errorf("%s has not rebooted", node)
+		if !acknowledged && s.drained(l.get(), node) == nil {
+			_, err := l.ask(ctx, node, verbReboot)
+			if errors.As(err, new(fatal)) { // Any other error may be the shutdown itself.
+				return err
+			}
+			acknowledged = err == nil
 		}
-		return err
+		return l.rebooted(ctx, s, node)
 	})
 }
+
+// rebooted checks that the node whose turn it is has come back from the reboot that is recorded.
+func (l *leader) rebooted(ctx context.Context, s snapshot, node string) error {
+	now, err := l.lookAtMember(ctx, s, node)
+	if err == nil && now.BootID == l.get().Current().BootID {
+		return stillUp{fmt.Errorf("%s has not rebooted", node)}
+	}
+	return err
+}
+
+// stillUp is the error about a node that was to reboot, and is not even shutting down.
+type stillUp struct{ error }
 
 // rejoin gives the node services again once it works and can be fenced, and waits until the cluster is healthy.
 func (l *leader) rejoin(ctx context.Context, node string) error {
@@ -302,11 +340,12 @@ func (l *leader) rejoin(ctx context.Context, node string) error {
 		return err
 	}
 	l.say(ctx, "  %s is a member, and its fencing is proven. Waiting until the cluster is healthy.", node)
-	l.watch(ctx, drill.RequestEvery) // A service may fail back.
+	l.watch(ctx, drill.RequestEvery)
 	err = l.endStandby(ctx, node)
 	if err != nil {
 		return err
 	}
+	l.lastMove = l.env.Clock.Now() // Its copies start, and a service may fail back without notice.
 	return l.settle(ctx, func(s snapshot) error { return cmp.Or(s.allRun(l.get()), s.healthy(), s.canLose(node)) })
 }
 
@@ -354,17 +393,13 @@ func (l *leader) windDown(ctx context.Context, fault error) error {
 	l.stopping = true
 	_ = l.update(ctx, func(r *api.Roll) { r.Fault = fault.Error() }) // It goes out with the next line.
 	l.say(ctx, "Stopping: %v.", fault)
-	rebooting := n.Step == api.RollReboot && n.BootID != "" && !errors.As(fault, new(timeout))
-	release := n.Step == api.RollDrain
-	if rebooting {
-		release = l.await(ctx, l.limit, func(s snapshot) error {
-			now, err := l.lookAtMember(ctx, s, n.Name)
-			if err == nil && now.BootID == n.BootID {
-				err = fmt.Errorf("%s has not rebooted", n.Name)
-			}
-			return cmp.Or(err, s.joined(n.Name))
-		}) == nil
+	late := errors.As(fault, new(timeout))
+	back := n.Step == api.RollRejoin && !late
+	if n.Step == api.RollReboot && n.BootID != "" && !late {
+		back = l.awaitReboot(ctx, n.Name) == nil
 	}
+	release := n.Step == api.RollDrain ||
+		back && l.await(ctx, briefLimit, func(s snapshot) error { return s.joined(n.Name) }) == nil
 	err := l.await(ctx, max(briefLimit, min(l.limit, maintenance.DefaultMoveLimit)), func(s snapshot) error {
 		if s.st.Quorate && (release || s.needs(n.Name)) {
 			return cmp.Or(l.endStandby(ctx, n.Name), s.allRun(l.get()))
