@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 const (
@@ -67,13 +65,7 @@ func (Member) Serving(d *daemon.Daemon, e cluster.Engine) {
 	k.group = g
 	k.mu.Unlock()
 	_ = k.send() // The next view repeats it.
-	d.HandleFunc("GET /v1/roll", unixhttp.Answer(func(*http.Request) (any, error) {
-		return api.RollAnswer{Roll: k.current()}, nil
-	}))
-	d.HandleFunc("POST /v1/roll", unixhttp.Take(func(_ context.Context, r *api.Roll) (any, error) {
-		err := k.publish(r)
-		return api.RollAnswer{Roll: k.current()}, err
-	}))
+	d.ServeRoll(k.current, k.publish)
 	ctx, cancel := context.WithCancel(context.Background())
 	d.OnStop(cancel)
 	go k.run(ctx)

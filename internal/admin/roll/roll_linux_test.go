@@ -43,6 +43,7 @@ esac`,
 	"etc/init.d/web": `case $1 in start) : >web ;; stop) rm -f web ;; status) [ -e web ] ;; esac`,
 	"usr/bin/patch-me": `echo "$HAOBOX_NODE runs $*" $(ls any web 2>/dev/null) >>../story
 if [ -e fail ]; then echo "no space left"; exit 3; fi
+: >begun
 while [ -e "$HAOBOX_ROOT/hang" ]; do sleep 0.05; done`,
 	"bin/systemctl": `case $1 in
 show) echo SystemState=running; echo "UserspaceTimestampMonotonic=$(cat boot)" ;;
@@ -121,7 +122,8 @@ func (n node) roll(each func(string, *exec.Cmd), status int, text string, args .
 		}
 	}
 	_ = cmd.Wait() // The status is compared below.
-	if cmd.ProcessState.ExitCode() != status || !strings.Contains(said, text) || json.Unmarshal(out.Bytes(), &r) != nil {
+	err = json.Unmarshal(out.Bytes(), &r)
+	if cmd.ProcessState.ExitCode() != status || !strings.Contains(said, text) || err != nil {
 		n.t.Fatalf("roll %v: %v, want status %d and %q:\n%s", args, cmd.ProcessState, status, text, &out)
 	}
 	return r
@@ -193,7 +195,7 @@ func TestRoll_Interruptions(t *testing.T) {
 		n.Write("hang", "")
 		return func(line string, cmd *exec.Cmd) {
 			if strings.Contains(line, "Running patch-me") {
-				cmdtest.Eventually(t, func() error { _, err := os.Stat(n.Root + "/units/" + commandUnit); return err })
+				cmdtest.Eventually(t, func() error { _, err := os.Stat(n.Root + "/begun"); return err })
 				then(cmd)
 			}
 			if strings.HasPrefix(line, "Interrupted") {
