@@ -43,6 +43,8 @@ func (t tool) apply() *cli.Command {
 			"is, so that apply notices what others have changed since; or leave it out.",
 		Flags: []cli.Flag{checkFlag(), forceFlag(), jsonFlag(), &cli.BoolFlag{
 			Name: "overwrite", Usage: "also undo what others have changed since the file's config_version",
+		}, &cli.BoolFlag{
+			Name: "stopped", Usage: `after "haobox stop": give the file to all nodes, for their next start`,
 		}},
 		HideHelpCommand: true,
 		Action:          t.onCluster(1, 1, t.applyFile),
@@ -111,6 +113,9 @@ func (t tool) applyFile(c *cli.Context, cluster operate.Cluster) error {
 	doc, err := t.readFile(name)
 	if err != nil {
 		return err
+	}
+	if c.Bool("stopped") {
+		return lifecycleCommands{t}.applyStopped(c, doc)
 	}
 	o := t.applyOptions(c)
 	o.Check, o.Progress = c.Bool("check"), t.progress

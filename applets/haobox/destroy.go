@@ -16,12 +16,15 @@ func (t tool) destroy() *cli.Command {
 	}
 }
 
-// retire is "haobox retire": a member's part in "node remove" and "destroy".
+// retire is "haobox retire": a member's part in "node remove" and "destroy", and in the stops.
 func (t tool) retire() *cli.Command {
 	return &cli.Command{
 		Name: "retire", Usage: "wipe this machine on the order of another member; fenced has this called",
 		// It is no operand: "haobox retire 3" must not wipe the machine of somebody who means node 3.
-		Flags:  []cli.Flag{&cli.UintFlag{Name: "ordered-by", Usage: "the `ID` of that member"}},
+		Flags: []cli.Flag{
+			&cli.UintFlag{Name: "ordered-by", Usage: "the `ID` of that member"},
+			&cli.BoolFlag{Name: "keep", Usage: "only stop the cluster, and remove nothing"},
+		},
 		Action: t.obeyRetirement,
 	}
 }

@@ -162,7 +162,7 @@ func (t tool) confirmFence(c *cli.Context) error {
 			`"haobox status" says what the cluster waits for`, node))
 	case !page.Quorate:
 		return failed(c, errors.New(`without quorum no confirmation counts: start the other nodes, `+
-			`or make sure that they are off and run "cman_tool expected -e 1"`))
+			`or go on without them with "haobox start --alone"`))
 	}
 	t.progress(fmt.Sprintf("The cluster will take your word, and start the services of %s elsewhere. If %[1]s still "+
 		"runs,\nthey run twice and destroy their data. A node that does not answer may still be running.", node))

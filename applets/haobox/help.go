@@ -20,7 +20,8 @@ import (
 var tasks = []struct{ title, commands string }{
 	{"Build a cluster", "init join invite drill"},
 	{"See how it is", "status why doctor plan explain report"},
-	{"Maintain it", "roll disarm arm idle promote backup restore secret key trust test-alert qdisk destroy"},
+	{"Maintain it", "start stop roll disarm arm idle promote backup restore " +
+		"secret key trust test-alert qdisk destroy"},
 	{"Change it", "service node fence attribute config apply"},
 	{"Prepare, and move in or out", "zvm-setup migrate import export corosync-conf install uninstall"},
 	{"Try it without a cluster", "demo simulate"},

@@ -3,6 +3,7 @@ package haobox
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -24,11 +25,12 @@ func (t tool) node() *cli.Command {
 		return []cli.Flag{jsonFlag(), yesFlag(), moveLimitFlag("how long to wait until the services have moved")}
 	}
 	return &cli.Command{
-		Name: "node", Usage: "list the nodes, put one on standby, rename, remove or replace it", HideHelpCommand: true,
-		Subcommands: []*cli.Command{{
+		Name: "node", Usage: "list, start, stop, fence, rename, remove or replace nodes, or put one on standby",
+		HideHelpCommand: true,
+		Subcommands: slices.Concat([]*cli.Command{{
 			Name: "list", Usage: "print each node with its state, its fencing and its services",
 			Flags: []cli.Flag{jsonFlag()}, Action: t.listNodes,
-		}, t.standby(), t.nodeSet(), {
+		}}, lifecycleCommands{t}.ofNode(), []*cli.Command{t.standby(), t.nodeSet(), {
 			Name: "remove", Usage: "take a node out of the cluster for good", ArgsUsage: "NODE",
 			Description: "Run it on a node that stays. A running NODE hands its services over, leaves, and loses\n" +
 				"its configuration, key and secrets. The votes follow, and the cluster gets a new key.",
@@ -38,7 +40,7 @@ func (t tool) node() *cli.Command {
 			Description: "As \"remove\", but the name, id, fence entry and failover domains stay for the new\n" +
 				"machine. The last line is the command to run there.",
 			Flags: flags(), Action: t.replaceNode,
-		}},
+		}}),
 	}
 }
 

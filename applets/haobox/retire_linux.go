@@ -173,5 +173,5 @@ func (t tool) obeyRetirement(c *cli.Context) error {
 	if asker == 0 || c.NArg() != 0 {
 		return usage(c, `only fenced has this called; you may want "haobox node remove"`)
 	}
-	return failed(c, retire.Obey(c.Context, t.env, cluster.NodeID(asker)))
+	return failed(c, retire.Obey(c.Context, t.env, cluster.NodeID(asker), c.Bool("keep")))
 }

@@ -25,7 +25,7 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-const notStarted = `the files are written; "systemctl enable --now haobox-cluster.target" starts the node` + "\n"
+const notStarted = `the files are written; "haobox node start" starts the node` + "\n"
 
 const noFencing = "It has no fencing, so \"haobox status\" shows a problem until you add a fence device.\n" +
 	"If a node fails, make sure that it is off, and run \"haobox fence confirm NODE\": " +

@@ -79,7 +79,7 @@ type NotRunningError struct {
 
 func (e *NotRunningError) Error() string {
 	return fmt.Sprintf("%s is not running on this node: nothing is listening on %s (start it: "+
-		"systemctl start haobox-%s)", e.Daemon, e.Socket, e.Daemon)
+		"haobox node start)", e.Daemon, e.Socket)
 }
 
 func (e *NotRunningError) Unwrap() error { return e.Err }

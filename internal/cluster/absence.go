@@ -55,7 +55,7 @@ func (u *Unavailable) Error() string {
 	switch u.Why {
 	case NotRunning:
 		return `the cluster engine is not running on this node; ` +
-			`run "systemctl start haobox-cluster.target", or "cman_tool join" for corosync alone`
+			`run "haobox node start", or "cman_tool join" for corosync alone`
 	case Denied:
 		return "the cluster engine refuses this user; " +
 			"run the command as root, or name the user in uidgid of its configuration"

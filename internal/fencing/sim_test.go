@@ -428,7 +428,7 @@ func TestCore_StartedAlone(t *testing.T) {
 	l.wantFenced()
 	if log := strings.Join(l.nodes[1].log,
 		"\n"); strings.Count(log, "CNODE2 has not joined the cluster, and services wait for it; it is on: "+
-		"start the cluster there. If it hangs, run fence_node CNODE2") != 1 {
+		"start the cluster there. If it hangs, run haobox node fence CNODE2") != 1 {
 		t.Errorf("%s", log)
 	}
 	l.nodes[1].Step(fencing.ExternalFence{Node: 2, Ring: l.nodes[1].Core().Nodes()[1].Ring})

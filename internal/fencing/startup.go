@@ -82,7 +82,7 @@ func (c *Core) unseenChecked(j *job, r Result) {
 	if text != j.lastResult || !c.now.Before(j.logAgainAt) {
 		j.lastResult, j.logAgainAt = text, c.now.Add(retryLogEvery)
 		c.log(slog.LevelWarn, "%s has not joined the cluster, and services wait for it; %s. "+
-			"If it hangs, run fence_node %s", name, text, name)
+			"If it hangs, run haobox node fence %s", name, text, name)
 	}
 	j.retryAt = c.now.Add(c.retryPause(j.attempt))
 }

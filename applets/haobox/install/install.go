@@ -62,12 +62,18 @@ func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
 		Usage:     "remove the applets' symlinks, and without names everything but configuration",
 		ArgsUsage: "[APPLET ...]",
 		Description: "Only links that point to the installed binary are removed; " +
-			"files that install moved away come back. Configuration stays.",
+			"files that install moved away come back. Configuration stays.\n" +
+			"While the cluster is running on this machine, only single applets can be removed.",
 		Flags: placementFlags(),
 		Action: func(c *cli.Context) error {
 			p, links, err := readTarget(c, env, all)
 			if err != nil {
 				return err
+			}
+			running := runningDaemon(p.FS)
+			if p.Complete && running != "" {
+				return cmdline.Fail(`haobox uninstall: %s is running, and this node could neither stop its services `+
+					`nor fence without the program: run "haobox node stop" or "haobox node remove" first`, running)
 			}
 			return cmdline.FailAll([]error{p.Uninstall(links)})
 		},

@@ -126,7 +126,7 @@ func (r *Restore) prepareApply(ctx context.Context, status cluster.Status) error
 	}
 	if !status.Quorate {
 		return errors.New(`this node has no quorum, and other nodes may run without it: wait for quorum, or run ` +
-			`"systemctl stop haobox-cluster.target" here and restore again`)
+			`"haobox node stop" here and restore again`)
 	}
 	r.Mode, r.Quorate = Apply, true
 	notes := r.withPresentNodes(present)

@@ -183,7 +183,7 @@ func (g *migration) firstStart(c *config.Config) {
 		g.addRow(Changed, g.doc.Root.Child("cman"), "cman",
 			"two_node: at the first start each node waits for the other; "+
 				"cman started one alone, which then fenced the other", "",
-			"to start one alone, after a look at the other: cman_tool expected -e 1")
+			"to start one alone: haobox start --alone")
 	}
 	if d := g.doc.Root.Child("fence_daemon"); d != nil && d.Get("post_join_delay") != "" {
 		g.addRow(Changed, d, "fence_daemon",

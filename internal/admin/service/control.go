@@ -91,7 +91,7 @@ func hindrance(st *api.Status, s *api.Service, starts bool) error {
 	case s != nil && s.Flags&api.FlagFrozen != 0:
 		return fmt.Errorf(`%s is frozen; run "haobox service thaw %[1]s" first`, shortName(s.Name))
 	case starts && st.Locked:
-		return errors.New(`services are locked, so that none starts; run "clusvcadm -u" first`)
+		return errors.New(`services are locked, so that none starts; "haobox start" unlocks them`)
 	}
 	return nil
 }

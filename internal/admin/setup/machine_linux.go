@@ -320,6 +320,15 @@ func (m Machine) Enable(ctx context.Context) error {
 	return m.systemctl(ctx, "enable", "--now", clusterUnit)
 }
 
+// Launch is Enable, and waits until corosync is running.
+func (m Machine) Launch(ctx context.Context) error {
+	err := m.systemctl(ctx, "enable", clusterUnit)
+	if err != nil {
+		return err
+	}
+	return m.systemctl(ctx, "start", clusterUnit, "corosync.service")
+}
+
 // Stop stops the cluster on this node.
 func (m Machine) Stop(ctx context.Context) error {
 	return m.systemctl(ctx, "stop", clusterUnit, "corosync.service")

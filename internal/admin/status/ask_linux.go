@@ -2,6 +2,8 @@ package status
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -63,7 +65,11 @@ const pageLimit = 5 * time.Second
 // resources outside the cluster, which takes longer.
 func Page(ctx context.Context, env platform.Env, rivals bool) (*health.Page, error) {
 	f, err := Facts(ctx, env, pageLimit)
-	if err != nil {
+	if api.IsNotRunning(f.RGManager) && api.IsNotRunning(f.Fenced) {
+		_, noConf := localnode.RunningConfig(env)
+		f.NoCluster = errors.Is(noConf, fs.ErrNotExist)
+	}
+	if err != nil && !f.NoCluster {
 		return nil, err
 	}
 	if rivals && f.RGManager == nil {

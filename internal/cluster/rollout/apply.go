@@ -101,7 +101,7 @@ func (t *transaction) apply(ctx context.Context) error {
 		_, _, err := t.Daemons.Changeover(ctx)
 		if errors.Is(err, ErrDaemonNotRunning) && a.verified && !a.origin.Forced {
 			return fmt.Errorf("rgmanager does not run on %s, so it cannot see whether the services run with the "+
-				`change: use another node, or run "systemctl start haobox-rgmanager" there`, a.origin.Node)
+				`change: use another node, or run "haobox node start" there`, a.origin.Node)
 		}
 		err = t.preflight(ctx, old, a.conf)
 		if err != nil {

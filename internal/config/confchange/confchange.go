@@ -290,7 +290,7 @@ func (c *comparison) removed(was config.Node, now *config.Node) {
 		c.Refuse(what+", but it is a member", stopFirst(was.Name))
 	case c.member(was.ID):
 		c.Refuse(what+", but it is a member",
-			`run "systemctl disable --now haobox-cluster.target" there first, which moves its services`)
+			`run "haobox node stop `+was.Name+`" first, which moves its services`)
 	case slices.Contains(c.live.Unfenced, was.ID):
 		c.Refuse(what+", but it has not been fenced",
 			`wait for that, or switch it off and run "haobox fence confirm `+was.Name+`"`)

@@ -7,7 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-const regainQuorum = `start the other nodes, or make sure that they are off and run "cman_tool expected -e 1"`
+const regainQuorum = `start the other nodes, or go on without them with "haobox start --alone"`
 
 // disk compares the quorum disks, with the values that follow from the token and the nodes.
 func (c *comparison) disk() {
@@ -156,6 +156,9 @@ func (c *comparison) votes() {
 	// The members learn each other's votes one by one, and corosync lowers the quorum last.
 	disk := c.diskVotes(next, len(c.live.Members))
 	least, after := disk, disk+c.memberVotes(next)
+	if old.Quorumd != nil && !old.Quorumd.MasterWins {
+		least = c.diskVotes(next, 1) // master-wins begins only with the restart of qdiskd, which comes last.
+	}
 	for _, id := range c.live.Members {
 		least += min(votesOf(old, id), votesOf(next, id))
 		changed = changed || votesOf(old, id) != votesOf(next, id)

@@ -69,6 +69,10 @@ func RemoveNode(doc *xmldoc.Document, name string) error {
 			d.Elem.Parent.Remove(d.Elem)
 		}
 	}
+	// Votes that were written out as qdisk(5) advises follow the nodes, as the default does.
+	if q := conf.Quorumd; q != nil && !q.VotesAuto && q.Votes == len(conf.Nodes)-1 && q.Votes > 1 {
+		q.Elem.SetAttr("votes", strconv.Itoa(q.Votes-1))
+	}
 	FitVotes(doc)
 	return nil
 }

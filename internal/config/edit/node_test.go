@@ -6,7 +6,6 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 func TestRemoveNode(t *testing.T) {
@@ -40,29 +39,30 @@ func TestRemoveNode(t *testing.T) {
 	}
 }
 
-// These are the steps that docs/fencing.md gives for three nodes with a quorum disk, of which the third is off.
+// Three nodes have a quorum disk, and the third has left. One change gives what a new cluster of two would have.
 func TestRemoveNode_QuorumDisk(t *testing.T) {
 	t.Parallel()
-	doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><cman expected_votes="5"/>
-<quorumd label="q" votes="2"/><clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/>
-<clusternode name="c" nodeid="3"/></clusternodes></cluster>`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, step := range []func(){
-		func() { err = RemoveNode(doc, "c") },
-		func() { doc.Root.Remove(doc.Root.Child("quorumd")) },
-		func() { doc.Root.Append(xmldoc.NewElement("quorumd", "label", "q")) },
-	} {
+	for _, votes := range []string{"", `votes="2"`} {
+		doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1">
+<cman expected_votes="5"/><quorumd label="q" `+votes+`/><clusternodes><clusternode name="a" nodeid="1"/>
+<clusternode name="b" nodeid="2"/><clusternode name="c" nodeid="3"/></clusternodes></cluster>`))
+		if err != nil {
+			t.Fatal(err)
+		}
 		old := config.Decode(doc.Clone())
-		step()
-		FitVotes(doc)
+		err = RemoveNode(doc, "c")
 		_, invalid := Finish(old.Doc, doc)
-		plan := confchange.Compare(old, config.Decode(doc), confchange.Cluster{
+		next := config.Decode(doc)
+		live := confchange.Cluster{
 			Members: []int{1, 2}, Quorate: true, Needed: old.Quorum(0), DiskAlive: true, Systemd: true,
-		})
-		if err != nil || invalid != nil || plan.Err() != nil {
-			t.Errorf("step %d: %v, %v, %v", i+1, err, invalid, plan.Err())
+		}
+		refusal := confchange.Compare(old, next, live).Err()
+		if err != nil || invalid != nil || refusal != nil || next.ExpectedVotes() != 3 || !next.Quorumd.MasterWins {
+			t.Errorf("%s: %v, %v, %v\n%s", votes, err, invalid, refusal, doc.Bytes())
+		}
+		live.DiskAlive = false
+		if confchange.Compare(old, next, live).Err() == nil {
+			t.Errorf("%s: the change counts on a disk that does not vote", votes)
 		}
 	}
 }

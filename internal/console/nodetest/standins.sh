@@ -24,7 +24,7 @@ stop() {
 }
 
 systemctl() {
-	[ "$1" = --no-ask-password ] && shift
+	case $1 in --no-ask-password | --quiet) shift ;; esac
 	case $* in
 	show*)
 		echo LoadState=loaded

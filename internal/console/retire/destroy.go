@@ -58,7 +58,7 @@ func (c Cluster) Destroy(ctx context.Context, backup func() error) (Result, erro
 		return r, err
 	}
 	r.Changed = true
-	err = c.stopServices(ctx)
+	err = c.stopServices(ctx, "disable")
 	if err != nil {
 		return r, fmt.Errorf("%w; nothing was removed, and the services that have stopped stay disabled", err)
 	}
@@ -95,13 +95,7 @@ func (c Cluster) Destroy(ctx context.Context, backup func() error) (Result, erro
 // rollCall returns the other nodes that would retire, and why the rest would not. It fails for a member among the
 // rest: that one would go on with the services of the cluster.
 func (w *crew) rollCall(ctx context.Context, local string) (reached []string, missed []channel.Reply, err error) {
-	var others []string
-	for _, n := range w.conf.Nodes {
-		if n.Name != local {
-			others = append(others, n.Name)
-		}
-	}
-	replies, err := w.send(ctx, order{Check: true}, others)
+	replies, err := w.send(ctx, order{Check: true}, w.othersThan(local))
 	for _, reply := range replies {
 		switch {
 		case reply.Err == nil:
@@ -136,7 +130,8 @@ func (c Cluster) checkStoppable(ctx context.Context) (running []string, err erro
 		name := status.Short(s.Name)
 		switch {
 		case s.Owner != 0 && s.Flags&api.FlagFrozen != 0:
-			return nil, fmt.Errorf(`%s is frozen, and would go on running: run "clusvcadm -U %[1]s" first`, name)
+			return nil, fmt.Errorf(`%s is frozen, and would go on running: run "haobox service thaw %[1]s" first`,
+				name)
 		case s.State == api.ServiceFailed:
 			return nil, fmt.Errorf(`%s has failed, and part of it may still run: `+
 				`clean up, then run "haobox service stop %[1]s"`, name)
@@ -147,9 +142,9 @@ func (c Cluster) checkStoppable(ctx context.Context) (running []string, err erro
 	return running, nil
 }
 
-// stopServices disables all services, so that none moves from one node that ends to the next. Without quorum,
-// rgmanager has stopped them already.
-func (c Cluster) stopServices(ctx context.Context) error {
+// stopServices stops all services with the action "disable" or "stop", so that none moves from one node that ends to
+// the next. Without quorum, rgmanager has stopped them already.
+func (c Cluster) stopServices(ctx context.Context, action string) error {
 	running, err := c.checkStoppable(ctx)
 	if err != nil || running == nil {
 		return err
@@ -159,21 +154,7 @@ func (c Cluster) stopServices(ctx context.Context) error {
 		return err
 	}
 	c.progressf("Stopping %s (at most %v).", strings.Join(running, ", "), c.MoveLimit)
-	client := c.daemons().WithLimit(c.MoveLimit)
-	const atOnce = 16 // Our choice: rgmanager limits its clients.
-	turns := make(chan struct{}, atOnce)
-	var all sync.WaitGroup
-	for _, s := range st.Services {
-		if s.State == api.ServiceDisabled {
-			continue
-		}
-		turns <- struct{}{}
-		all.Go(func() {
-			_, _ = client.Request(ctx, api.Request{Service: s.Name, Action: "disable"}) // The status below decides.
-			<-turns
-		})
-	}
-	all.Wait()
+	c.requestForEach(ctx, st, action)
 	running, err = c.checkStoppable(ctx)
 	if err == nil && running != nil {
 		err = fmt.Errorf(`%s did not stop: "haobox why %s" tells more`, strings.Join(running, ", "), running[0])

@@ -1,7 +1,8 @@
 //go:build linux
 
-// Package retire takes machines out of a cluster for good: it is the work of "haobox node remove", "haobox node
-// replace" and "haobox destroy". It needs no ricci. See docs/adr/0088.
+// Package retire takes machines out of a cluster: for good in "haobox node remove", "haobox node replace" and
+// "haobox destroy", and for a while in "haobox node stop", "haobox node fence" and "haobox stop". It needs no ricci.
+// See docs/adr/0088 and 0127.
 package retire
 
 import (
@@ -31,6 +32,8 @@ import (
 const (
 	// topic is the request of the members' channel that takes an order.
 	topic = "retire"
+	// stopTopic takes an order that removes nothing. It is not a flag of the order, which an older node would ignore.
+	stopTopic = "stop"
 	// group is where machines report that they are wiped.
 	group = "haobox:retire"
 	// unit is the transient unit in which a machine retires. It is not part of what it stops.
@@ -50,10 +53,15 @@ var daemonUnits = []string{
 	"haobox-fenced.service", "haobox-qdiskd.service",
 }
 
+// daemons are those that must have ended before a node counts as stopped.
+var daemons = []string{"rgmanager", "fenced", "qdiskd"}
+
 // order asks a member to retire.
 type order struct {
 	// Check only asks whether it would.
 	Check bool `json:"check,omitempty"`
+	// Moves goes with Check and stopTopic. It asks instead which of these services are not running yet.
+	Moves *moves `json:"moves,omitempty"`
 }
 
 // report is what a machine says when it has ended its daemons and removed its files, or has failed to.
@@ -68,14 +76,23 @@ type Member struct{}
 
 // Topics answers an order. The work happens in a unit of its own, because it ends fenced.
 func (Member) Topics(d *daemon.Daemon) map[string]channel.Handler {
-	return map[string]channel.Handler{topic: func(ctx context.Context, from string, payload []byte) ([]byte, error) {
+	return map[string]channel.Handler{topic: takeOrder(d, false), stopTopic: takeOrder(d, true)}
+}
+
+// takeOrder returns the handler of one topic. keep is as for Obey.
+func takeOrder(d *daemon.Daemon, keep bool) channel.Handler {
+	return func(ctx context.Context, from string, payload []byte) ([]byte, error) {
 		var o order
 		err := json.Unmarshal(payload, &o)
-		if err != nil {
-			return nil, err
-		}
 		env := daemon.Unconfined(d)
-		if o.Check {
+		switch {
+		case err != nil:
+			return nil, err
+		case o.Moves != nil:
+			return answerPending(ctx, d.Env, *o.Moves)
+		case o.Check && keep:
+			return nil, run(ctx, env, callLimit, "systemd-run", "--version")
+		case o.Check:
 			return nil, cmp.Or(checkOwnCorosync(env), run(ctx, env, callLimit, "systemd-run", "--version"))
 		}
 		asker := d.Conf().Node(from)
@@ -83,20 +100,25 @@ func (Member) Topics(d *daemon.Daemon) map[string]channel.Handler {
 		if err != nil || asker == nil {
 			return nil, cmp.Or(err, fmt.Errorf("it knows no node %s", from))
 		}
-		d.Warnf("node %s takes this machine out of the cluster; see \"journalctl -u %s\"", from, unit)
+		args := []string{"systemd-run", "--quiet", "--collect", "--unit=" + unit,
+			"--description=Departure of this node from the cluster (haobox)", program,
+			"retire", "--ordered-by", strconv.Itoa(asker.ID)}
+		what := "takes this machine out of the cluster"
+		if keep {
+			args, what = append(args, "--keep"), "stops the cluster on this machine"
+		}
+		d.Warnf("node %s %s; see \"journalctl -u %s\"", from, what, unit)
 		ctx = context.WithoutCancel(ctx) // The unit may stop this daemon before systemd-run has ended.
-		return nil, run(ctx, env, callLimit, "systemd-run", "--quiet", "--collect", "--unit="+unit,
-			"--description=Retirement of this cluster node (haobox)", program,
-			"retire", "--ordered-by", strconv.Itoa(asker.ID))
-	}}
+		return nil, run(ctx, env, callLimit, args...)
+	}
 }
 
 // Serving does nothing: a Member only answers.
 func (Member) Serving(*daemon.Daemon, cluster.Engine) {}
 
 // Obey retires this machine on the order of the node asker. It reports to that node while corosync still runs, and
-// keeps its vote until the asker has heard all reports.
-func Obey(ctx context.Context, env platform.Env, asker cluster.NodeID) error {
+// keeps its vote until the asker has heard all reports. With keep, it only stops, and removes nothing.
+func Obey(ctx context.Context, env platform.Env, asker cluster.NodeID, keep bool) error {
 	conf, err := localnode.RunningConfig(env)
 	if err != nil {
 		return err
@@ -106,7 +128,11 @@ func Obey(ctx context.Context, env platform.Env, asker cluster.NodeID) error {
 		return err
 	}
 	var r report
-	left, failure := stopAndWipe(ctx, env)
+	work := stopAndWipe
+	if keep {
+		work = stopAndKeep
+	}
+	left, failure := work(ctx, env)
 	r.Left = left
 	if failure != nil {
 		r.Error = failure.Error()
@@ -131,6 +157,15 @@ func tell(ctx context.Context, e cluster.Engine, asker cluster.NodeID, r report)
 	return caller.Exchange(ctx, reportLimit, text, isOwn, func() bool {
 		return !slices.ContainsFunc(caller.Members, func(m cluster.Member) bool { return m.Node == asker })
 	})
+}
+
+// OwnConfig returns the configuration of this node's cluster, whether or not that is running.
+func OwnConfig(env platform.Env) (*config.Config, error) {
+	conf, err := localnode.RunningConfig(env)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.New("this machine belongs to no cluster: run this on a member")
+	}
+	return conf, err
 }
 
 // HasCluster reports whether this machine has a configuration, even one that cannot be read.
@@ -171,13 +206,7 @@ func stopAndWipe(ctx context.Context, env platform.Env) (left []string, err erro
 	if err != nil {
 		return nil, err
 	}
-	stopErr := systemctl(ctx, env, stopLimit, "stop", daemonUnits...)
-	for _, name := range []string{"rgmanager", "fenced", "qdiskd"} {
-		if daemon.LockHolder(env, name) != 0 {
-			why := cmp.Or(stopErr, errors.New("systemd has not started it"))
-			return nil, fmt.Errorf("%s has not ended (%w); see \"haobox status\" there", name, why)
-		}
-	}
+	stopErr := stopDaemons(ctx, env)
 	if stopErr != nil && !errors.Is(stopErr, errNoSystemd) {
 		return nil, stopErr
 	}
@@ -198,6 +227,45 @@ func stopAndWipe(ctx context.Context, env platform.Env) (left []string, err erro
 		}
 	}
 	return server.WipeOwn(env, name)
+}
+
+// stopDaemons ends all that works in the cluster, but not corosync. errNoSystemd means that none was running.
+func stopDaemons(ctx context.Context, env platform.Env) error {
+	err := systemctl(ctx, env, stopLimit, "stop", daemonUnits...)
+	for _, name := range daemons {
+		if daemon.LockHolder(env, name) != 0 {
+			why := cmp.Or(err, errors.New("systemd has not started it"))
+			return fmt.Errorf("%s has not ended (%s); see \"haobox status\" there", name, why.Error())
+		}
+	}
+	return err
+}
+
+// stopAndKeep stops the daemons, and keeps a boot from starting them. It leaves corosync running. ricci listens from
+// now on, because nothing else could take the order to start again. notes say what a person should know.
+func stopAndKeep(ctx context.Context, env platform.Env) (notes []string, err error) {
+	err = stopDaemons(ctx, env)
+	if err == nil {
+		// The target starts all of these again. corosync alone would be a member for which the services wait.
+		err = systemctl(ctx, env, callLimit, "disable", "haobox-cluster.target", "haobox-cman.service",
+			"haobox-rgmanager.service", "haobox-fenced.service", "haobox-qdiskd.service", "corosync.service")
+	}
+	if errors.Is(err, errNoSystemd) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	const onlyThere = `only "haobox node start" on the node itself can start it again: `
+	conf, _ := localnode.RunningConfig(env) // SecretKey takes nil.
+	if localnode.SecretKey(env, conf) == nil {
+		return []string{onlyThere + `the cluster has no key, which "haobox key" would make`}, nil
+	}
+	err = run(ctx, env, callLimit, "systemctl", "enable", "--now", "haobox-ricci.socket")
+	if err != nil {
+		notes = []string{onlyThere + err.Error()}
+	}
+	return notes, nil
 }
 
 // stopCorosync ends corosync, whether or not systemd has started it.

@@ -33,6 +33,8 @@ type Cluster struct {
 	Progress func(line string)
 	// MoveLimit bounds the wait for services that move or stop.
 	MoveLimit time.Duration
+	// Check keeps a stop from doing the work for which it would not ask.
+	Check bool
 }
 
 // Result is what a command has achieved.
@@ -98,6 +100,8 @@ type crew struct {
 	Cluster
 	conf   *config.Config
 	engine cluster.Engine
+	// topic says whether the orders wipe a node, or only stop it.
+	topic string
 	// reports is nil until the first order.
 	reports *channel.Caller
 }
@@ -107,18 +111,34 @@ func (c Cluster) call(ctx context.Context, conf *config.Config) (*crew, error) {
 	if err != nil {
 		return nil, fmt.Errorf("call the other members: %w", err)
 	}
-	return &crew{Cluster: c, conf: conf, engine: e}, nil
+	return &crew{Cluster: c, conf: conf, engine: e, topic: topic}, nil
+}
+
+// leaveGroup lets the members that have reported stop their corosync.
+func (w *crew) leaveGroup() {
+	if w.reports != nil {
+		w.reports.Close()
+	}
+	w.reports = nil
 }
 
 // close may be called again.
 func (w *crew) close() {
-	if w.reports != nil {
-		w.reports.Close()
-	}
+	w.leaveGroup()
 	if w.engine != nil {
 		w.engine.Close()
 	}
-	w.reports, w.engine = nil, nil
+	w.engine = nil
+}
+
+// othersThan returns all nodes but one.
+func (w *crew) othersThan(node string) (others []string) {
+	for _, n := range w.conf.Nodes {
+		if n.Name != node {
+			others = append(others, n.Name)
+		}
+	}
+	return others
 }
 
 // send gives an order to nodes, and returns a reply for each.
@@ -126,14 +146,14 @@ func (w *crew) send(ctx context.Context, o order, nodes []string) ([]channel.Rep
 	if len(nodes) == 0 {
 		return nil, nil
 	}
-	text, _ := json.Marshal(o) // It has only a flag.
-	return channel.TellSome(ctx, w.Env, w.engine, w.conf, topic, text, func(node string) bool {
+	text, _ := json.Marshal(o) // It has only flags and texts.
+	return channel.TellSome(ctx, w.Env, w.engine, w.conf, w.topic, text, func(node string) bool {
 		return slices.Contains(nodes, node)
 	})
 }
 
-// retire has nodes stop their daemons and remove their files. It adds those that did to r, and returns why the
-// others did not.
+// retire has nodes stop their daemons and, unless the topic is stopTopic, remove their files. It adds those that did
+// to r, and returns why the others did not.
 func (w *crew) retire(ctx context.Context, nodes []string, r *Result) (failures []channel.Reply, err error) {
 	w.reports, err = channel.JoinGroup(ctx, w.engine, group)
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/url"
 	"slices"
 	"strings"
@@ -20,7 +19,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/channel"
-	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -93,10 +91,7 @@ func (c Cluster) Replace(ctx context.Context, node string) (Result, error) {
 
 // begin keeps drills and other removals away until release is called. what names this command to them.
 func (c Cluster) begin(ctx context.Context, what string) (conf *config.Config, release func(), err error) {
-	conf, err = localnode.RunningConfig(c.Env)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, errors.New("this machine belongs to no cluster: run this on a member")
-	}
+	conf, err = OwnConfig(c.Env)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -128,6 +123,14 @@ func (c Cluster) takeOut(ctx context.Context, conf *config.Config, node string, 
 	if err != nil {
 		return err
 	}
+	if losesDisk(conf) {
+		c.progressf("Removing the quorum disk from the configuration.")
+		_, err = operate.Change(ctx, c.Local, o, removeDisk)
+		if err != nil {
+			return fmt.Errorf("remove the quorum disk: %w; then repeat this command", err)
+		}
+		r.Changed = true
+	}
 	err = c.depart(ctx, d, r)
 	if err != nil {
 		return err
@@ -141,6 +144,18 @@ func (c Cluster) takeOut(ctx context.Context, conf *config.Config, node string, 
 	if err != nil {
 		return fmt.Errorf("remove %s from the configuration: %w; then repeat this command", node, err)
 	}
+	return nil
+}
+
+// losesDisk reports whether the removal of a node leaves only one, which needs no quorum disk. The disk goes in a
+// change of its own, in which two_node keeps the quorum.
+func losesDisk(conf *config.Config) bool { return conf.Quorumd != nil && len(conf.Nodes) == 2 }
+
+func removeDisk(doc *xmldoc.Document) error {
+	if disk := doc.Root.Child("quorumd"); disk != nil {
+		doc.Root.Remove(disk)
+	}
+	edit.FitVotes(doc)
 	return nil
 }
 
@@ -192,7 +207,7 @@ func (c Cluster) examine(ctx context.Context, conf *config.Config, name string) 
 		return d, fmt.Errorf("%s is this machine: run the command on a node that stays", name)
 	case !st.Quorate:
 		return d, errors.New(`the cluster has no quorum: start the other nodes, ` +
-			`or make sure that they are off and run "cman_tool expected -e 1"`)
+			`or go on without them with "haobox start --alone"`)
 	case !st.DisarmedUntil.IsZero():
 		return d, errors.New(`the cluster is disarmed, so it neither moves services nor fences: run "haobox arm"`)
 	}
@@ -222,20 +237,12 @@ func (c Cluster) examine(ctx context.Context, conf *config.Config, name string) 
 	if err != nil || !node.Online {
 		return d, err
 	}
-	votes := d.engine.DeviceVotes
-	for _, id := range d.remaining() {
-		votes += conf.NodeByID(id).Votes
-	}
-	if conf.Quorumd != nil && conf.Quorumd.MasterWins && len(d.remaining()) == 1 {
-		votes += conf.DeviceVotes() - d.engine.DeviceVotes // The last node becomes the disk's master.
-	}
-	if votes < d.engine.Needed {
+	if loss := d.quorumLoss(); loss != "" {
 		remedy := "start " + strings.Join(d.absent, ", ") + " first"
 		if d.absent == nil {
 			remedy = `correct the votes, or set two_node="1" and expected_votes="1", with "haobox config edit"`
 		}
-		return d, fmt.Errorf("without %s the others have %d of the %d votes that make quorum, "+
-			"and all services would stop: %s", name, votes, d.engine.Needed, remedy)
+		return d, fmt.Errorf("%s: %s", loss, remedy)
 	}
 	replies, err := w.send(ctx, order{Check: true}, []string{name})
 	if err == nil {
@@ -255,6 +262,18 @@ func (d departure) remaining() (ids []int) {
 		}
 	}
 	return ids
+}
+
+// remainingVotes returns the votes of the members that stay, with those of a quorum device.
+func (d departure) remainingVotes() int {
+	votes := d.engine.DeviceVotes
+	if d.conf.Quorumd != nil && d.conf.Quorumd.MasterWins && len(d.remaining()) == 1 {
+		votes = d.conf.DeviceVotes() // The last node becomes the disk's master.
+	}
+	for _, id := range d.remaining() {
+		votes += d.conf.NodeByID(id).Votes
+	}
+	return votes
 }
 
 // planMoves says where the services of a node go. It fails if one has nowhere to go.
@@ -287,9 +306,9 @@ func (c Cluster) planMoves(ctx context.Context, st *api.Status, node *api.Node) 
 			return nil, fmt.Errorf(`%s may still run on %s, whose rgmanager does not answer; `+
 				`"haobox why %[1]s" says what to do`, name, node.Name)
 		case s.Flags&api.FlagFrozen != 0:
-			return nil, fmt.Errorf(`%s is frozen on %s: run "clusvcadm -U %[1]s" first`, name, node.Name)
+			return nil, fmt.Errorf(`%s is frozen on %s: run "haobox service thaw %[1]s" first`, name, node.Name)
 		case st.Locked:
-			return nil, errors.New(`services are locked, so none can move: run "clusvcadm -u" first`)
+			return nil, errors.New(`services are locked, so none can move: run "haobox start" first`)
 		case s.State != api.ServiceStarted:
 			return nil, fmt.Errorf("%s is %s on %s: try again when that has ended", name, s.State, node.Name)
 		default:
@@ -303,21 +322,27 @@ func (c Cluster) planMoves(ctx context.Context, st *api.Status, node *api.Node) 
 // checkWithout returns why the members that stay would refuse the configuration without the node, or else what
 // they have to say about it.
 func (c Cluster) checkWithout(ctx context.Context, d departure) (notes []string, err error) {
+	if losesDisk(d.conf) {
+		doc := d.conf.Doc.Clone()
+		_ = removeDisk(doc) // It never fails.
+		_, err = edit.Finish(d.conf.Doc, doc)
+		if err != nil {
+			return nil, fmt.Errorf("one node needs no quorum disk, but it cannot be removed: %w", err)
+		}
+		notes = []string{"The quorum disk is removed too, because one node needs none."}
+		d.conf = config.Decode(doc)
+		d.engine.Needed = d.conf.Quorum(0)
+	}
 	doc := d.conf.Doc.Clone()
 	err = edit.RemoveNode(doc, d.node.Name)
 	if err != nil {
 		return nil, err
 	}
-	next := config.Decode(doc)
-	if next.Quorumd != nil && len(next.Nodes) == 1 {
-		return nil, errors.New(`one node needs no quorum disk: with "haobox config edit", take <quorumd> out, ` +
-			`set two_node="1" and expected_votes="1" in <cman>, and repeat this command`)
-	}
 	_, err = edit.Finish(d.conf.Doc, doc)
 	if err != nil {
 		return nil, err
 	}
-	next = config.Decode(doc) // It has a new version now.
+	next := config.Decode(doc) // It has a new version now.
 	live := confchange.Cluster{
 		Members: d.remaining(), Quorate: true, Needed: d.engine.Needed, Systemd: systemd.Running(),
 		DiskAlive: next.Quorumd != nil || next.Qdevice != nil && d.engine.DeviceVotes > 0,
@@ -327,12 +352,7 @@ func (c Cluster) checkWithout(ctx context.Context, d departure) (notes []string,
 	}
 	plan := confchange.Compare(d.conf, next, live)
 	err = plan.Err()
-	switch {
-	case err != nil && next.Quorumd != nil && next.DeviceVotes() != d.conf.DeviceVotes():
-		return nil, fmt.Errorf(`the quorum disk cannot lose votes in the same change: write votes="%d" into `+
-			`<quorumd> with "haobox config edit", and repeat this command; then take <quorumd> out in one change, `+
-			"and add it without votes in the next", d.conf.DeviceVotes())
-	case err != nil:
+	if err != nil {
 		return nil, err
 	}
 	for _, n := range plan.Notes() {

@@ -24,6 +24,8 @@ type Facts struct {
 	Disk *api.DiskStatus
 	// sketch says that there is nothing but Status: see Sketch.
 	sketch bool
+	// NoCluster says that this machine has neither a cluster.conf nor daemons.
+	NoCluster bool
 	// Status is rgmanager's answer, or else the engine's. It is nil if neither answers.
 	Status *api.Status
 	// RGManager says why rgmanager did not answer, and is nil if it did.
@@ -113,10 +115,16 @@ type Page struct {
 	Hosts []System `json:"hosts,omitempty"`
 	// Drills has the last result of each step of each service that has had a drill.
 	Drills []api.DrillResult `json:"drills,omitempty"`
+	// NoCluster is that of Facts. It stays on this machine.
+	NoCluster bool `json:"-"`
 }
 
 // Judge returns the page for the facts.
 func Judge(f Facts) *Page {
+	if f.NoCluster {
+		f.Status = nil // It would be that of another program's corosync.
+		return f.begin().finish(f)
+	}
 	p := f.begin()
 	p.judgeFencing(f)
 	p.judgeProofs(f)
@@ -138,6 +146,12 @@ func Sketch(st *api.Status) *Page {
 func (f Facts) begin() *Page {
 	p := &Page{Problems: []api.Problem{}, CanLose: []string{}, Nodes: []Node{}, Services: []ServiceRow{}}
 	st := f.Status
+	if f.NoCluster {
+		p.NoCluster = true
+		p.addProblem(api.LevelBad, KindEngineDown, "", "it has no cluster.conf",
+			`"haobox init" creates a cluster, "haobox join" joins one, and "haobox restore" restores a backup`)
+		return p
+	}
 	if st == nil {
 		p.addProblem(api.LevelBad, KindEngineDown, "", fmt.Sprint(f.Engine), `"haobox doctor" tells more`)
 		return p
@@ -155,7 +169,7 @@ func (f Facts) begin() *Page {
 	}
 	if st.Locked {
 		p.addProblem(api.LevelBusy, KindLocked, "", "services are locked, so none starts",
-			`"clusvcadm -u" unlocks them`)
+			`"haobox start" unlocks them`)
 	}
 	p.judgeNodes(f)
 	return p
@@ -183,13 +197,10 @@ func (p *Page) addProblem(level api.Level, kind api.ProblemKind, object, text, r
 }
 
 // Remedies that several problems have.
-func startCluster(node string) string {
-	return `run "systemctl start haobox-cluster.target" on ` + node
-}
+func startCluster(node string) string { return `run "haobox node start ` + node + `"` }
 
-func startDaemon(name, node string) string {
-	return `run "systemctl start haobox-` + name + `" on ` + node
-}
+// startDaemons is for a member, which may not take orders from other nodes.
+func startDaemons(node string) string { return `run "haobox node start" on ` + node }
 
 func confirmOff(node string) string {
 	return `if it is off, say so with "haobox fence confirm ` + node + `"`
@@ -204,9 +215,10 @@ func (f Facts) quorumRemedy() string {
 		}
 	}
 	if len(missing) == 0 {
-		return `"cman_tool status" shows the votes`
+		return `"haobox node list" shows the votes, and "haobox config edit" corrects them`
 	}
-	return "check the network, or " + startCluster(strings.Join(missing, ", "))
+	return `check the network, or run "haobox start"; to go on without ` + strings.Join(missing, ", ") +
+		`, run "haobox start --alone"`
 }
 
 // localName is the name of this node, or "".
@@ -228,6 +240,8 @@ func (f Facts) fenceState(node string) api.FenceState {
 
 func (p *Page) judgeFencing(f Facts) {
 	switch in, self := f.Domain, f.localName(); {
+	case f.Fenced != nil && cluster.AbsenceOf(f.Engine) == cluster.NotRunning:
+		return // The whole node is stopped, which is one problem.
 	case f.Fenced != nil:
 		p.addProblem(api.LevelBad, KindFencedDown, self, "no node is fenced from here: "+f.Fenced.Error(),
 			"fenced.log tells more")
@@ -235,7 +249,7 @@ func (p *Page) judgeFencing(f Facts) {
 		p.addProblem(api.LevelBad, KindFencedDown, self, "this node was cut off from the cluster", "restart the node")
 	case !in.Joined && p.Quorate: // a join waits for quorum
 		p.addProblem(api.LevelBad, KindFencedDown, self, "this node is not in the fence domain",
-			`join it with "fence_tool join"`)
+			`"haobox node start" joins it`)
 	}
 	disarmed := f.Fenced == nil && !f.Domain.DisarmedUntil.IsZero()
 	if disarmed {
@@ -265,6 +279,9 @@ func (p *Page) judgeFencing(f Facts) {
 			text := fmt.Sprintf("%s could not be fenced: %s (attempts: %d)",
 				n.Name, cmp.Or(last.Detail, last.Code.String()), max(last.Attempts, 1))
 			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name, text, confirmOff(n.Name))
+		case f.RGManager != nil || !p.Complete: // The cluster is starting, and fences no node that it has never seen.
+			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is not known to be off",
+				`if it stays away, `+startCluster(n.Name)+`, or go on without it with "haobox start --alone"`)
 		default:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is being fenced", "")
 		}
@@ -360,7 +377,7 @@ func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
 		return worst
 	case n.Estranged:
 		report(api.LevelBad, KindNodeEstranged, n.Name+" is a member and not in cluster.conf",
-			"stop the cluster there, or add it to cluster.conf")
+			`run "haobox node stop" there, or add it to cluster.conf`)
 		return worst
 	case !p.Quorate: // its daemons wait for quorum
 		return api.LevelBad
@@ -369,14 +386,14 @@ func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
 			joinHint(n.Name))
 	case noRGManager:
 		report(api.LevelBad, KindRGManagerDown, n.Name+" gets no services: rgmanager is not running there",
-			startDaemon("rgmanager", n.Name))
+			startDaemons(n.Name))
 	}
 	// Only a member of the domain knows who else is one. A victim has a problem of its own.
 	state := f.fenceState(n.Name)
 	if f.fenceState(f.localName()) == api.NodeMember && state != api.NodeMember &&
 		state != api.NodeVictim {
 		report(api.LevelBad, KindFencedDown, n.Name+" is not in the fence domain",
-			startDaemon("fenced", n.Name)+`, or "fence_tool join" if it runs`)
+			startDaemons(n.Name))
 	}
 	if len(n.Lacks) > 0 {
 		level, text, remedy := notReady(n)

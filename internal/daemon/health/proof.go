@@ -83,7 +83,7 @@ func unproven(s api.ProofStatus) api.Problem {
 			x.Text += ": " + s.Proof.Answers[i].Detail
 		}
 		x.Remedy = fmt.Sprintf(
-			`use an agent that has a status, or try it with "fence_node %s", which switches the node off`, s.Name)
+			`use an agent that has a status, or try "haobox node fence %s", which switches the node off`, s.Name)
 		return x
 	default:
 		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(api.ProofMaxAge)

@@ -117,7 +117,7 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 	}
 	if g.Flags&api.FlagFrozen != 0 {
 		report(api.LevelBusy, KindServiceFrozen, time.Time{}, "is frozen: nobody checks, starts or stops it",
-			`"clusvcadm -U `+name+`" ends that`)
+			`"haobox service thaw `+name+`" ends that`)
 	}
 	if g.Flags&api.FlagPartial != 0 {
 		row.Reason = g.Reason
@@ -140,7 +140,7 @@ func lackOf(g api.Service) (text, remedy string) {
 	name := shortName(g.Name)
 	text = "runs without " + cmp.Or(g.Missing, "some of its resources")
 	if g.RetryAt.IsZero() && g.Wait.For != api.WaitForRepair {
-		return text, `"clusvcadm -c ` + name + `" starts them again`
+		return text, `"haobox service start ` + name + `" starts them again`
 	}
 	return text, `repair the cause, then "haobox service start ` + name + `" tries at once`
 }
@@ -189,9 +189,9 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 	case api.WaitForRefresh:
 		return bad(KindServiceDown, `"haobox service refresh `+name+`" looks again`)
 	case api.WaitForUnlock:
-		return bad(KindWaitPerson, `"clusvcadm -u" does that`)
+		return bad(KindWaitPerson, `"haobox start" does that`)
 	case api.WaitForThaw:
-		return bad(KindServiceDown, `"clusvcadm -U `+name+`" does that`)
+		return bad(KindServiceDown, `"haobox service thaw `+name+`" does that`)
 	case api.WaitForDependency:
 		if !j.disabled[g.Wait.On] { // that one has a problem of its own, or is on its way
 			return api.Problem{
@@ -239,10 +239,10 @@ func (j *serviceJudge) ofAbsent(w api.Wait) api.Problem {
 	case n.Joining:
 		x.Remedy = joinHint(w.On)
 	case w.For == api.WaitForNode:
-		x.Remedy = startDaemon("rgmanager", w.On) + `; if no service runs there, say so with "haobox idle ` + w.On +
+		x.Remedy = startDaemons(w.On) + `; if no service runs there, say so with "haobox idle ` + w.On +
 			`"`
 	default:
-		x.Remedy = startDaemon("rgmanager", w.On) + `, or fence it with "fence_node ` + w.On + `"`
+		x.Remedy = startDaemons(w.On) + `, or fence it with "haobox node fence ` + w.On + `"`
 	}
 	return x
 }
@@ -265,7 +265,8 @@ func (j *serviceJudge) ofWork(g api.Service) api.Problem {
 		}
 	}
 	if giver := shortName(g.Wait.On); g.Wait.For == api.WaitForResource {
-		x.Remedy = fmt.Sprintf(`if %s is frozen or failed: "clusvcadm -U %[1]s" or "haobox service stop %[1]s"`, giver)
+		x.Remedy = fmt.Sprintf(`if %s is frozen or failed: "haobox service thaw %[1]s" or "haobox service stop %[1]s"`,
+			giver)
 	}
 	return x
 }

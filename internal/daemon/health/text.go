@@ -124,6 +124,8 @@ func (p *Page) Text(v View) string {
 		}
 	}
 	switch {
+	case p.NoCluster:
+		b.WriteString("This machine is not in a cluster.\n")
 	case p.Cluster == "":
 		b.WriteString("The state of the cluster is unknown.\n")
 	case p.Quorate:

@@ -26,8 +26,8 @@ type Call[In, Out any] struct {
 	Describe func(In) string
 }
 
-// These are the calls. "get_" makes the node log who has asked. Release 0.1.0 lacks CallPromote, CallStore and
-// CallRemove.
+// These are the calls. "get_" makes the node log who has asked. Release 0.1.0 lacks CallPromote, CallStore,
+// CallRemove and CallLifecycle.
 var (
 	CallStatus   = Call[struct{}, *api.Status]{Name: "cluster_status"}
 	CallPage     = Call[struct{}, *health.Page]{Name: "cluster_page"}
@@ -52,6 +52,11 @@ var (
 	CallRemove = Call[RemovalOrder, Removal]{"cluster_remove", func(o RemovalOrder) string {
 		return fmt.Sprintf("%s, check only: %t, force: %t", o.Node, o.Options.Check, o.Options.Force)
 	}}
+	// CallLifecycle starts, stops or fences. The client has asked its user, or only wants the plan.
+	CallLifecycle = Call[operate.LifecycleOrder, operate.LifecycleResult]{"cluster_lifecycle",
+		func(o operate.LifecycleOrder) string {
+			return fmt.Sprintf("%s %s, check only: %t, force: %t, off: %v", o.Action, o.Node, o.Check, o.Force, o.Off)
+		}}
 	CallProofs  = Call[struct{}, []api.ProofStatus]{Name: "cluster_proofs"}
 	CallProve   = Call[ProofOrder, []api.ProofStatus]{"cluster_prove", func(o ProofOrder) string { return o.Node }}
 	CallStandby = Call[StandbyOrder, string]{"cluster_standby",
@@ -139,6 +144,15 @@ func (f Call[In, Out]) On(ctx context.Context, c *Client, in In) (out Out, err e
 	return f.Result(vars)
 }
 
+// Over is On for a Session.
+func (f Call[In, Out]) Over(s *Session, in In) (out Out, err error) {
+	vars, err := s.call(Module, f.Name, f.arguments(in)...)
+	if err != nil {
+		return out, err
+	}
+	return f.Result(vars)
+}
+
 func (f Call[In, Out]) arguments(in In) []ricci.Var {
 	text, _ := json.Marshal(in) // The arguments have nothing that cannot be encoded.
 	vars := []ricci.Var{ricci.String(Result, string(text))}
@@ -183,6 +197,8 @@ func Failure(function string, result ricci.Vars) (err error) {
 		_, err = CallApply.Result(result)
 	case CallRemove.Name:
 		_, err = CallRemove.Result(result)
+	case CallLifecycle.Name:
+		_, err = CallLifecycle.Result(result)
 	case CallStandby.Name:
 		err = unlessSaved(CallStandby.Result(result))
 	case CallRequest.Name:

@@ -402,7 +402,7 @@ func TestAccess_EachFunction(t *testing.T) {
 			"get_report report_part prepare_drill drill drill_progress stop_drill forget_drills " +
 			"cluster_status cluster_page cluster_why cluster_plan cluster_request get_cluster_config " +
 			"cluster_proofs cluster_prove cluster_standby cluster_history get_cluster_revision cluster_apply " +
-			"cluster_promote cluster_store cluster_remove",
+			"cluster_promote cluster_store cluster_remove cluster_lifecycle",
 	}
 	for _, f := range functions() {
 		if !slices.Contains(strings.Fields(documented[f.module]), f.name) {

@@ -57,6 +57,7 @@ func typedCalls() []typedCall {
 		}),
 		offerOwn(client.CallStore, (*Worker).storeStopped),
 		offerOwn(client.CallRemove, (*Worker).removeNode),
+		offerOwn(client.CallLifecycle, (*Worker).lifecycle),
 	}
 }
 
@@ -83,6 +84,10 @@ func (w *Worker) local() operate.Local { return operate.Local{Node: w.Rollout} }
 
 func (w *Worker) removeNode(ctx context.Context, o client.RemovalOrder) (client.Removal, error) {
 	return w.Node.RemoveNode(ctx, o)
+}
+
+func (w *Worker) lifecycle(ctx context.Context, o operate.LifecycleOrder) (operate.LifecycleResult, error) {
+	return w.Node.Lifecycle(ctx, o)
 }
 
 // storeStopped replaces cluster.conf where no daemon could carry out a change. The node uses it at its next start.

@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -38,6 +39,8 @@ type Node interface {
 	Doctor(ctx context.Context) ([]doctor.Finding, error)
 	// RemoveNode does what "haobox node remove" does.
 	RemoveNode(ctx context.Context, o client.RemovalOrder) (client.Removal, error)
+	// Lifecycle starts, stops or fences, as the commands of haobox do.
+	Lifecycle(ctx context.Context, o operate.LifecycleOrder) (operate.LifecycleResult, error)
 	// NewKey has the running cluster switch to a new key.
 	NewKey(ctx context.Context) (rollout.KeyChange, error)
 	// TestAlert sends a test event to an alert of conf.

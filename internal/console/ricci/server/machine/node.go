@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/clustertrust"
+	"github.com/haobox/haobox/internal/console/lifecycle"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/retire"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -108,6 +109,15 @@ func (m *machine) RemoveNode(ctx context.Context, o client.RemovalOrder) (out cl
 	out.Wiped, out.Passwords = len(r.Wiped) > 0, r.Passwords
 	out.Done, out.Notes, out.Left = r.Done, r.Notes, r.Left
 	return out, err
+}
+
+// Lifecycle starts, stops or fences. The client has asked its user, and the order has that person's word.
+func (m *machine) Lifecycle(ctx context.Context, o operate.LifecycleOrder) (operate.LifecycleResult, error) {
+	return lifecycle.Cluster{
+		Local: operate.Local{Node: m.rollout}, Progress: func(string) {},
+		Confirm:    func([]string) error { return nil },
+		ConfirmOff: func(string) error { return errors.New("nobody has confirmed it") },
+	}.Do(ctx, o)
 }
 
 // Name returns this node's name in conf, or "".
