@@ -8,7 +8,6 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/ecdh"
-	"crypto/hkdf"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
@@ -67,7 +66,7 @@ type Handler func(ctx context.Context, from string, payload []byte) ([]byte, err
 type kind int
 
 const (
-	kindHello   kind = iota + 1 // the asker's public key
+	kindHello   kind = iota + 1 // the asker's public keys
 	kindWelcome                 // a public key that serves for one request
 	kindRequest
 	kindReply // without Body: the request could not be opened
@@ -77,8 +76,10 @@ const (
 type envelope struct {
 	Format int  `json:"format"`
 	Kind   kind `json:"kind"`
-	// Asker is the public key of who asks. It names the exchange.
-	Asker  []byte `json:"asker"`
+	// Asker is the X25519 key of who asks. It names the exchange.
+	Asker []byte `json:"asker"`
+	// P256 is the other key that a hello offers. Release 0.1.0 neither sends nor reads it.
+	P256   []byte `json:"p256,omitempty"`
 	Public []byte `json:"public,omitempty"`
 	// Keys has the key of a request's Body, sealed for each node.
 	Keys map[cluster.NodeID][]byte `json:"keys,omitempty"`
@@ -92,8 +93,7 @@ func (m envelope) bytes() []byte {
 }
 
 func decodeEnvelope(b []byte) (m envelope, ok bool) {
-	const keySize = 32 // of X25519
-	if len(b) > maxEnvelope || json.Unmarshal(b, &m) != nil || m.Format != format || len(m.Asker) != keySize {
+	if len(b) > maxEnvelope || json.Unmarshal(b, &m) != nil || m.Format != format || len(m.Asker) != x25519Size {
 		return envelope{}, false
 	}
 	return m, true
@@ -117,23 +117,6 @@ func gcm(key []byte) (cipher.AEAD, error) {
 		return nil, err
 	}
 	return cipher.NewGCMWithRandomNonce(b)
-}
-
-// sharedCipher makes the cipher of two members from their X25519 keys. salt and info are those of HKDF.
-func sharedCipher(own *ecdh.PrivateKey, public, salt []byte, info string) (cipher.AEAD, error) {
-	other, err := ecdh.X25519().NewPublicKey(public)
-	if err != nil {
-		return nil, err
-	}
-	secret, err := own.ECDH(other)
-	if err != nil {
-		return nil, err
-	}
-	key, err := hkdf.Key(sha256.New, secret, salt, info, sha256.Size)
-	if err != nil {
-		return nil, err
-	}
-	return gcm(key)
 }
 
 // binding ties a cipher to a cluster, two of its nodes and one exchange.
@@ -179,32 +162,35 @@ type server struct {
 // exchange waits for its request.
 type exchange struct {
 	asker []byte
-	own   *ecdh.PrivateKey
+	// public is the key that was chosen from the asker's offer.
+	public []byte
+	own    *ecdh.PrivateKey
 }
 
 func (s *server) welcome(g cluster.Group, hello envelope) {
-	own, err := ecdh.X25519().GenerateKey(rand.Reader)
+	public := choose(hello.P256, hello.Asker)
+	own, err := answerKey(public)
 	if err != nil {
 		return
 	}
-	s.open = append(s.open[max(0, len(s.open)-maxOpen+1):], exchange{hello.Asker, own})
+	s.open = append(s.open[max(0, len(s.open)-maxOpen+1):], exchange{hello.Asker, public, own})
 	// fails with the engine only
 	_ = g.Send(envelope{Kind: kindWelcome, Asker: hello.Asker, Public: own.PublicKey().Bytes()}.bytes())
 }
 
 func (s *server) reply(ctx context.Context, g cluster.Group, from cluster.NodeID, m envelope) {
-	i := slices.IndexFunc(s.open, func(x exchange) bool { return slices.Equal(x.asker, m.Asker) })
+	i := slices.IndexFunc(s.open, func(o exchange) bool { return slices.Equal(o.asker, m.Asker) })
 	if i < 0 {
 		return
 	}
-	own, self := s.open[i].own, g.Self().Node
+	x, self := s.open[i], g.Self().Node
 	s.open = slices.Delete(s.open, i, i+1) // so a request that is played again finds no key
 	if m.Keys[self] == nil {
 		return
 	}
 	answer := envelope{Kind: kindReply, Asker: m.Asker}
 	conf := s.conf()
-	if a, body, err := unseal(localnode.Secret(s.env, conf), conf, own, from, self, m); err == nil {
+	if a, body, err := unseal(localnode.Secret(s.env, conf), conf, x, from, self, m); err == nil {
 		data, err := s.handle(ctx, conf, from, body)
 		fault := ""
 		if err != nil {
@@ -216,12 +202,12 @@ func (s *server) reply(ctx context.Context, g cluster.Group, from cluster.NodeID
 }
 
 // unseal opens a request, and returns the cipher for its reply.
-func unseal(salt []byte, conf *config.Config, own *ecdh.PrivateKey, from, self cluster.NodeID,
+func unseal(salt []byte, conf *config.Config, x exchange, from, self cluster.NodeID,
 	m envelope) (cipher.AEAD, []byte, error) {
 	if salt == nil {
 		return nil, nil, localnode.ErrNoSecret
 	}
-	a, err := sharedCipher(own, m.Asker, salt, binding(conf, from, self, m.Asker, own.PublicKey().Bytes()))
+	a, err := sharedCipher(x.own, x.public, salt, binding(conf, from, self, m.Asker, x.own.PublicKey().Bytes()))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -312,7 +298,7 @@ type asker struct {
 }
 
 func (t *asker) tell(ctx context.Context, e cluster.Engine, body []byte) error {
-	own, err := ecdh.X25519().GenerateKey(rand.Reader)
+	own, err := newEphemeralKeys()
 	if err != nil {
 		return err
 	}
@@ -327,16 +313,23 @@ func (t *asker) tell(ctx context.Context, e cluster.Engine, body []byte) error {
 		return err
 	}
 	defer t.caller.Close()
-	public := own.PublicKey().Bytes()
+	p256, public := own.offer()
 	request := envelope{
 		Kind: kindRequest, Asker: public, Keys: map[cluster.NodeID][]byte{}, Body: all.Seal(nil, nil, body, nil),
 	}
 	ciphers := map[cluster.Member]cipher.AEAD{}
-	unanswered := func(x cluster.Member) bool { return t.replies[x.Node] != nil && request.Keys[x.Node] == nil }
-	err = t.round(ctx, envelope{Kind: kindHello, Asker: public}, unanswered, func(from cluster.Member, m envelope) {
-		if a, err := sharedCipher(own, m.Public, t.salt,
-			binding(t.conf, t.caller.Self().Node, from.Node, public, m.Public)); err == nil {
+	unanswered := func(x cluster.Member) bool {
+		r := t.replies[x.Node]
+		return r != nil && request.Keys[x.Node] == nil && !errors.Is(r.Err, errOldCurve)
+	}
+	hello := envelope{Kind: kindHello, Asker: public, P256: p256}
+	err = t.round(ctx, hello, unanswered, func(from cluster.Member, m envelope) {
+		a, err := own.cipher(m.Public, t.salt, binding(t.conf, t.caller.Self().Node, from.Node, public, m.Public))
+		switch {
+		case err == nil:
 			ciphers[from], request.Keys[from.Node] = a, a.Seal(nil, nil, key, []byte(asRequest))
+		case errors.Is(err, errOldCurve):
+			t.replies[from.Node].Err = err
 		}
 	})
 	if err != nil || len(ciphers) == 0 {

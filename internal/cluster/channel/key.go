@@ -17,7 +17,7 @@ import (
 
 // KeyGroup is where members get a new key for corosync. What corosync sends may
 // be plain text or encrypted with a public key, so the key is encrypted for each
-// member (X25519, mixed with the cluster's Secret): who lacks that neither learns a key nor sets one.
+// member (ECDH, mixed with the cluster's Secret): who lacks that neither learns a key nor sets one.
 const KeyGroup = "haobox:key"
 
 // keyInfo is the info of HKDF for the exchange of a key.
@@ -51,6 +51,8 @@ type keyMessage struct {
 	Round  string `json:"round,omitempty"`
 	Answer bool   `json:"answer,omitempty"`
 	Public []byte `json:"public,omitempty"`
+	// P256 is the other key that the orders hello and stage offer. Release 0.1.0 neither sends nor reads it.
+	P256 []byte `json:"p256,omitempty"`
 	// Sealed has the key for each node that said hello.
 	Sealed map[cluster.NodeID][]byte `json:"sealed,omitempty"`
 	Error  string                    `json:"error,omitempty"`
@@ -96,7 +98,7 @@ func ListenForKeys(e cluster.Engine, secret func() []byte, stage func(key []byte
 			var err error
 			switch m.Step {
 			case stepHello:
-				own, err = ecdh.X25519().GenerateKey(rand.Reader)
+				own, err = answerKey(m.P256)
 				if err == nil {
 					answer.Public = own.PublicKey().Bytes()
 				}
@@ -126,7 +128,7 @@ func openKey(own *ecdh.PrivateKey, secret []byte, m keyMessage, node cluster.Nod
 	if own == nil {
 		return nil, errors.New("the key exchange was not started")
 	}
-	a, err := sharedCipher(own, m.Public, secret, keyInfo)
+	a, err := sharedCipher(own, choose(m.P256, m.Public), secret, keyInfo)
 	if err != nil {
 		return nil, err
 	}
@@ -164,17 +166,18 @@ func HandKey(ctx context.Context, e cluster.Engine, secret, key []byte, nodes []
 func (h *KeyHandover) stage(ctx context.Context, secret, key []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, Limit)
 	defer cancel()
-	hellos, err := h.ask(ctx, keyMessage{Step: stepHello})
+	own, err := newEphemeralKeys()
 	if err != nil {
 		return err
 	}
-	own, err := ecdh.X25519().GenerateKey(rand.Reader)
+	p256, public := own.offer()
+	hellos, err := h.ask(ctx, keyMessage{Step: stepHello, P256: p256})
 	if err != nil {
 		return err
 	}
-	m := keyMessage{Step: stepStage, Public: own.PublicKey().Bytes(), Sealed: map[cluster.NodeID][]byte{}}
+	m := keyMessage{Step: stepStage, Public: public, P256: p256, Sealed: map[cluster.NodeID][]byte{}}
 	for _, n := range h.nodes {
-		a, err := sharedCipher(own, hellos[n.ID].Public, secret, keyInfo)
+		a, err := own.cipher(hellos[n.ID].Public, secret, keyInfo)
 		if err != nil {
 			return fmt.Errorf("node %s: %w", n.Name, err)
 		}
