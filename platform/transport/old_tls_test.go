@@ -17,6 +17,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // TestTransport_OldTLS: what servers of older z/VM systems have, and OpenSSL
@@ -117,5 +119,23 @@ func TestExplainTLS_OldSignature(t *testing.T) {
 		if got := explainTLS(err); !errors.Is(got, ErrWeakSignature) {
 			t.Errorf("%v is explained as %v", err, got)
 		}
+	}
+}
+
+// TestFIPS: the error names FIPS mode if a server has only cipher suites that it forbids.
+func TestFIPS(t *testing.T) {
+	if !platformtest.InFIPSMode(t) {
+		return
+	}
+	config, _, err := ServerTLS{MaxVersion: tls.VersionTLS12}.Config(Endpoint{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	config.CipherSuites = []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA}
+	l := listen(t, "tls:127.0.0.1:0", config)
+	serve(t, l, echo)
+	d := Dialer{Endpoint: l.Endpoint, TLS: ClientTLS{Insecure: true}}
+	if _, err := d.Dial(t.Context()); !errors.Is(err, ErrFIPSCipherSuite) {
+		t.Errorf("error %v, want %v", err, ErrFIPSCipherSuite)
 	}
 }

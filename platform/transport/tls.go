@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
+	"crypto/fips140"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -50,6 +51,9 @@ var (
 	// ErrCipherSuite means that the server accepts none of the cipher suites.
 	ErrCipherSuite = errors.New("the server accepts none of the cipher suites offered: " +
 		"enable one there with AES and ECDHE, or AES and RSA")
+	// ErrFIPSCipherSuite takes the place of ErrCipherSuite in FIPS mode.
+	ErrFIPSCipherSuite = errors.New("the server accepts none of the cipher suites that FIPS mode allows: " +
+		"enable one there with AES-GCM and ECDHE on P-256")
 	// ErrCAFile means that the file with the authorities' certificates is unusable.
 	ErrCAFile = errors.New("no certificate authorities")
 )
@@ -202,6 +206,8 @@ func explainTLS(err error) error {
 		// The server's alert, or its choice of a version that was not
 		// offered. Package crypto/tls has no exported value for either.
 		why = ErrTLSVersion
+	case strings.Contains(err.Error(), "handshake failure") && fips140.Enabled():
+		why = ErrFIPSCipherSuite
 	case strings.Contains(err.Error(), "handshake failure"):
 		why = ErrCipherSuite // the alert has no exported value
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),

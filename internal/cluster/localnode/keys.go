@@ -17,7 +17,11 @@ const passwordRounds = 100_000
 
 // DeriveKey returns the key that haobox derives from corosync's key, which may be public.
 func DeriveKey(corosyncKey []byte) [sha256.Size]byte {
-	mac := hmac.New(sha256.New, corosyncKey)
+	// HMAC adds the same zeros. A key file that was cut short must not end the process in FIPS 140-only mode:
+	// corosyncconf.CheckKey reports it.
+	padded := make([]byte, max(len(corosyncKey), sha256.BlockSize))
+	copy(padded, corosyncKey)
+	mac := hmac.New(sha256.New, padded)
 	mac.Write([]byte("haobox configuration"))
 	return [sha256.Size]byte(mac.Sum(nil))
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 func withDevices(t testing.TB, devices string) *config.Config {
@@ -168,3 +169,5 @@ func TestSum(t *testing.T) {
 		}
 	}
 }
+
+func TestFIPS(t *testing.T) { platformtest.InFIPSMode(t, "TestSeal_Size") }

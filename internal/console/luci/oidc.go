@@ -3,6 +3,7 @@ package luci
 import (
 	"cmp"
 	"context"
+	"crypto/fips140"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -281,13 +282,20 @@ func (s *accountStore) useNonce(nonce string) bool {
 	return !again
 }
 
+// withProviderKeys makes a call that may fetch the provider's keys. The library takes the SHA-1 of each certificate
+// among them, which would end the process in FIPS 140-only mode. No signature with SHA-1 is accepted.
+func withProviderKeys[T any](call func() (T, error)) (result T, err error) {
+	fips140.WithoutEnforcement(func() { result, err = call() })
+	return result, err
+}
+
 // idToken checks the ID token that came with a token. It returns nil if there is none.
 func (p *provider) idToken(ctx context.Context, token *oauth2.Token) (*oidc.IDToken, error) {
 	raw, _ := token.Extra("id_token").(string)
 	if raw == "" {
 		return nil, nil
 	}
-	id, err := p.verifier.Verify(ctx, raw)
+	id, err := withProviderKeys(func() (*oidc.IDToken, error) { return p.verifier.Verify(ctx, raw) })
 	if err != nil {
 		return nil, fmt.Errorf("check the ID token: %w", err)
 	}
@@ -308,7 +316,9 @@ func (p *provider) describe(
 		_ = id.Claims(&all) // Verify has read them.
 	}
 	if all.get(p.options.GroupsClaim) == nil && p.UserInfoEndpoint() != "" {
-		info, err := p.UserInfo(ctx, oauth2.StaticTokenSource(token))
+		info, err := withProviderKeys(func() (*oidc.UserInfo, error) {
+			return p.UserInfo(ctx, oauth2.StaticTokenSource(token))
+		})
 		if err == nil {
 			err = info.Claims(&all)
 		}

@@ -1,7 +1,10 @@
 package luci
 
 import (
+	"crypto/fips140"
+	"crypto/pbkdf2"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
 	"fmt"
@@ -58,6 +61,8 @@ type user struct {
 	Member bool `json:"member,omitempty"`
 	// Subject is the issuer and the subject of OpenID Connect, with a space between them.
 	Subject string `json:"subject,omitempty"`
+	// Rounds is not 0 if the password was set in FIPS mode. Hash is then from PBKDF2, with so many rounds.
+	Rounds int `json:"pbkdf2_rounds,omitempty"`
 
 	// origin and groups belong to one login. Server.admit sets them.
 	origin *origin
@@ -69,12 +74,41 @@ type user struct {
 // minPassword is in characters (NIST SP 800-63B, revision 3).
 const minPassword = 8
 
+// minSalt is in bytes (NIST SP 800-132). FIPS 140-only mode refuses less.
+const minSalt = 16
+
 // hashCost is scrypt's N. Only tests change it: a hash takes seconds under the race detector.
 var hashCost = 1 << 14
 
 // hashPassword takes 16 MiB. The parameters are from OWASP's password storage guide.
 func hashPassword(password, salt string) []byte {
 	return must(scrypt.Key([]byte(password), []byte(salt), hashCost, 8, 5, 32))
+}
+
+// fipsRounds is for PBKDF2 with SHA-256, from the same guide. Only tests change it.
+var fipsRounds = 600_000
+
+// newRounds returns the Rounds of a password that is set now. FIPS 140-3 does not approve scrypt.
+func newRounds() int {
+	if fips140.Enabled() {
+		return fipsRounds
+	}
+	return 0
+}
+
+// hash returns what Hash is if the user has this password. For a user without one, it takes as long as for others.
+func (u *user) hash(password string) []byte {
+	salt, rounds := u.Salt, u.Rounds
+	if u.Hash == nil {
+		rounds = newRounds()
+	}
+	if len(salt) < minSalt && fips140.Enforced() {
+		salt = rand.Text() // No hash fits then.
+	}
+	if rounds > 0 {
+		return must(pbkdf2.Key(sha256.New, password, []byte(salt), rounds, sha256.Size))
+	}
+	return hashPassword(password, salt)
 }
 
 func (u *user) setPassword(password string) error {
@@ -84,13 +118,13 @@ func (u *user) setPassword(password string) error {
 	if len([]rune(password)) < minPassword {
 		return fmt.Errorf("the password is too short: use at least %d characters", minPassword)
 	}
-	u.Salt, u.Member = rand.Text(), false
-	u.Hash = hashPassword(password, u.Salt)
+	u.Salt, u.Rounds, u.Member = rand.Text(), newRounds(), false
+	u.Hash = u.hash(password)
 	return nil
 }
 
 func (u *user) hasPassword(password string) bool {
-	return subtle.ConstantTimeCompare(hashPassword(password, u.Salt), u.Hash) == 1
+	return subtle.ConstantTimeCompare(u.hash(password), u.Hash) == 1
 }
 
 // checkName refuses names that would not be safe in a file name, an address or a

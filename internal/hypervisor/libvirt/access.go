@@ -5,7 +5,12 @@ package libvirt
 import (
 	"cmp"
 	"context"
+	"crypto"
+	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/elliptic"
+	"crypto/fips140"
+	"crypto/rand"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -160,6 +165,15 @@ func (h Host) acceptedKey(ctx context.Context, env platform.Env, file string, ho
 	return text, err
 }
 
+// newKey makes a key for ssh. In FIPS mode, the sshd of RHEL 9 accepts none of Ed25519.
+func newKey() (crypto.Signer, error) {
+	if fips140.Enabled() {
+		return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	}
+	_, private, err := ed25519.GenerateKey(nil)
+	return private, err
+}
+
 // makeKey makes the cluster's key, unless it is there. It outlives an init that fails, because the person has to
 // bring it to the host first.
 func makeKey(files platform.FS) error {
@@ -167,7 +181,10 @@ func makeKey(files platform.FS) error {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	_, private, _ := ed25519.GenerateKey(nil) // The system's source never fails.
+	private, err := newKey()
+	if err != nil {
+		return err
+	}
 	block, err := ssh.MarshalPrivateKey(private, keyComment)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
+	"crypto/fips140"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -20,6 +21,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -98,7 +100,9 @@ func TestSSH(t *testing.T) {
 		err := platformtest.WriteFile(key, string(pem.EncodeToMemory(must(ssh.MarshalPrivateKey(keyOf(c.own), "")))),
 			0o600)
 		if c.knownHost != 0 && err == nil {
-			line := knownhosts.Line([]string{address}, must(ssh.NewPublicKey(keyOf(c.knownHost).Public())))
+			name := address
+			fips140.WithoutEnforcement(func() { name = knownhosts.HashHostname(knownhosts.Normalize(address)) })
+			line := knownhosts.Line([]string{name}, must(ssh.NewPublicKey(keyOf(c.knownHost).Public())))
 			err = platformtest.WriteFile(known, line+"\n", 0o600)
 		}
 		if err != nil {
@@ -159,5 +163,19 @@ func TestTLS(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%v; want %s", err, c.want)
 		}
+	}
+}
+
+func TestFIPS(t *testing.T) {
+	if !platformtest.InFIPSMode(t, "TestSSH", "TestTLS") {
+		return
+	}
+	files := platformtest.NewEnv(t).Env.FS
+	if err := makeKey(files); err != nil {
+		t.Fatal(err)
+	}
+	key := must(ssh.ParsePrivateKey(must(files.ReadFile(config.FenceKeyFile))))
+	if got := key.PublicKey().Type(); got != ssh.KeyAlgoECDSA256 {
+		t.Errorf("the cluster's key is of the type %s", got)
 	}
 }

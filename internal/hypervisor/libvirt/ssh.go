@@ -3,6 +3,7 @@ package libvirt
 import (
 	"cmp"
 	"crypto/ed25519"
+	"crypto/fips140"
 	"errors"
 	"fmt"
 	"io"
@@ -95,6 +96,11 @@ func (h Host) sshConfig(fs platform.FS, remote net.Addr) (*ssh.ClientConfig, err
 	}
 	folder := path.Join(me.HomeDir, ".ssh")
 	config := &ssh.ClientConfig{User: cmp.Or(h.user, me.Username)}
+	if fips140.Enforced() {
+		// The library would prefer X25519 and AES-GCM with its own nonces, and then fail.
+		config.KeyExchanges = []string{ssh.KeyExchangeECDHP256, ssh.KeyExchangeECDHP384, ssh.KeyExchangeECDHP521}
+		config.Ciphers = []string{ssh.CipherAES256CTR, ssh.CipherAES128CTR}
+	}
 	config.HostKeyCallback, config.HostKeyAlgorithms, err = h.hostKeys(fs, folder, remote)
 	if err != nil {
 		return nil, err
@@ -139,12 +145,17 @@ func (h Host) hostKeys(fs platform.FS, folder string, remote net.Addr) (ssh.Host
 	if h.knownHosts == "" {
 		files = []string{path.Join(folder, "known_hosts"), "/etc/ssh/ssh_known_hosts"}
 	}
-	check, err := knownhosts.New(slices.DeleteFunc(slices.Clone(files), func(name string) bool {
+	lookUp, err := knownhosts.New(slices.DeleteFunc(slices.Clone(files), func(name string) bool {
 		_, err := fs.Stat(name)
 		return err != nil
 	})...)
 	if err != nil {
 		return nil, nil, err
+	}
+	check := func(name string, remote net.Addr, key ssh.PublicKey) (err error) {
+		// HashKnownHosts hides the names of hosts with SHA-1. That does not protect the connection.
+		fips140.WithoutEnforcement(func() { err = lookUp(name, remote, key) })
+		return err
 	}
 	// The refusal of a key that no host has lists the known ones.
 	nobodys, err := ssh.NewPublicKey(make(ed25519.PublicKey, ed25519.PublicKeySize))

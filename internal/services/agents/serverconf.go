@@ -3,6 +3,7 @@ package agents
 import (
 	"cmp"
 	"context"
+	"crypto/fips140"
 	"crypto/sha1" // a mark of rgmanager's agents that tells an edited file, no protection
 	"errors"
 	"fmt"
@@ -229,7 +230,9 @@ func wasEdited(text string) bool {
 }
 
 func checksum(text string) string {
-	return fmt.Sprintf("%x", sha1.Sum([]byte(text))) // see the import
+	var sum [sha1.Size]byte
+	fips140.WithoutEnforcement(func() { sum = sha1.Sum([]byte(text)) }) // see the import
+	return fmt.Sprintf("%x", sum)
 }
 
 // generate writes the configuration for a resource, made from another one,

@@ -923,3 +923,5 @@ func FuzzServerText(f *testing.F) {
 		}
 	})
 }
+
+func TestFIPS(t *testing.T) { platformtest.InFIPSMode(t, "TestGenerate_EditedFileStays") }

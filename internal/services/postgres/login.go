@@ -30,13 +30,16 @@ func LoginSQL(password string) (string, error) {
 // scramVerifier returns what a server keeps of a password (RFC 5803).
 func scramVerifier(password string, salt []byte, rounds int) (string, error) {
 	salted, err := pbkdf2.Key(sha256.New, password, salt, rounds, sha256.Size)
+	if err != nil {
+		return "", err
+	}
 	key := func(purpose string) []byte {
 		h := hmac.New(sha256.New, salted)
 		h.Write([]byte(purpose))
 		return h.Sum(nil)
 	}
 	stored, text := sha256.Sum256(key("Client Key")), base64.StdEncoding.EncodeToString
-	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", rounds, text(salt), text(stored[:]), text(key("Server Key"))), err
+	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", rounds, text(salt), text(stored[:]), text(key("Server Key"))), nil
 }
 
 // verifies reports whether a verifier is that of a password.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/fips140"
 	"crypto/md5"
 	"crypto/rand"
 	"crypto/sha256"
@@ -315,7 +316,9 @@ func digest(r *cib.Resource) string {
 	for _, name := range slices.Sorted(maps.Keys(params)) {
 		text += " " + name + `="` + xmldoc.Escape(params[name]) + `"`
 	}
-	return fmt.Sprintf("%x", md5.Sum([]byte(text+"/>\n")))
+	var sum [md5.Size]byte
+	fips140.WithoutEnforcement(func() { sum = md5.Sum([]byte(text + "/>\n")) }) // It protects nothing.
+	return fmt.Sprintf("%x", sum)
 }
 
 // monitorInterval returns the interval of the check of a primitive in a role. For one without a check it invents one.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 	"github.com/haobox/haobox/internal/admin/pacemaker/convert"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // TestRehearsal asks only haobox about Red Hat's group for Apache.
@@ -33,5 +34,11 @@ func TestRehearsal(t *testing.T) {
 			t.Errorf("%s: the disk is on %s, the server on %s, and fenced are %v",
 				name, a.words("my_fs"), a.words("Website"), a.fenced)
 		}
+	}
+}
+
+func TestFIPS(t *testing.T) {
+	if platformtest.InFIPSMode(t) && len(digest(&cib.Resource{})) != 32 {
+		t.Error("the digest is not one of MD5")
 	}
 }
