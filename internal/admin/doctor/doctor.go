@@ -171,6 +171,8 @@ type Facts struct {
 	SELinux string
 	// Label is the SELinux label of Program.
 	Label string
+	// ConfinedDLM says that SELinux gives dlm_controld a domain of its own, and that our module is not installed.
+	ConfinedDLM bool
 	// Program is the path of the installed binary.
 	Program string
 }

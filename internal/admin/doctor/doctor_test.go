@@ -282,6 +282,8 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			`^warning watchdog .*of 7200 s`},
 		{"a program from a home folder", plant(func(f *Facts) { f.Label = "unconfined_u:object_r:user_home_t:s0" }),
 			`^problem selinux .*user_home_t -> restorecon -F -v /usr/sbin/haobox safe$`},
+		{"dlm_controld without our module", plant(func(f *Facts) { f.ConfinedDLM = true }),
+			`^problem selinux .*dlm_controld.* -> install the package haobox-selinux$`},
 		{"a check that hung", plant(func(f *Facts) { f.Unanswered["clock"] = "no answer within 3s" }),
 			`^unknown clock no answer within 3s`},
 	} {

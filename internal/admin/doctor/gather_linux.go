@@ -624,11 +624,39 @@ func (e examiner) selinux(ctx context.Context, f *Facts) (answer, error) {
 	if strings.TrimSpace(string(mode)) == "1" {
 		state = "enforcing"
 	}
-	var label bytes.Buffer
-	if _, err := e.env.Runner.Run(ctx,
-		platform.Cmd{Path: "stat", Args: []string{"stat", "-L", "-c", "%C", e.env.FS.Path(f.Program)}, Stdout: &label,
-			Limit: machineLimit}); err != nil {
+	label, err := e.selinuxLabel(ctx, f.Program)
+	if err != nil {
 		return nil, err
 	}
-	return func(f *Facts) { f.SELinux, f.Label = state, strings.TrimSpace(label.String()) }, nil
+	dlm, err := e.selinuxLabel(ctx, dlmControld)
+	confined := strings.Contains(dlm, ":dlm_controld_exec_t:") && lacksModule(e.env.FS)
+	return func(f *Facts) { f.SELinux, f.Label, f.ConfinedDLM = state, label, confined }, err
+}
+
+// selinuxLabel returns the label of a file, or "" if the file is not there.
+func (e examiner) selinuxLabel(ctx context.Context, file string) (string, error) {
+	var label bytes.Buffer
+	_, err := e.env.Runner.Run(ctx, platform.Cmd{
+		Path: "stat", Args: []string{"stat", "-L", "-c", "%C", e.env.FS.Path(file)},
+		Stdout: &label, Limit: machineLimit,
+	})
+	return strings.TrimSpace(label.String()), err
+}
+
+// lacksModule reports whether the policy "targeted" is known not to have our module. semodule keeps a folder for
+// each priority, and one that marks disabled modules. That store is in /var/lib or in /etc.
+func lacksModule(files platform.FS) bool {
+	var known, installed bool
+	for _, store := range []string{"/var/lib/selinux", "/etc/selinux"} {
+		modules := store + "/targeted/active/modules/"
+		folders, _ := files.ReadDir(modules) // Only root may look, and only one of the stores exists.
+		for _, folder := range folders {
+			_, err := files.Stat(modules + folder.Name() + "/haobox")
+			if err == nil && folder.Name() == "disabled" {
+				return true
+			}
+			known, installed = true, installed || err == nil
+		}
+	}
+	return known && !installed
 }

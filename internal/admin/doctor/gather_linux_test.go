@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/sim/zvmsim/zvmtest"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
 )
 
@@ -103,5 +104,21 @@ func TestFix(t *testing.T) {
 		"/safe\n  done\nhopeless\n  running: echo no way; exit 1\n  failed: no way\n"
 	if diff := cmp.Diff(want, said.String()); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
+	}
+}
+
+func TestLacksModule(t *testing.T) {
+	t.Parallel()
+	files := platformtest.NewEnv(t).Env.FS
+	for _, step := range []struct {
+		folder string
+		want   bool
+	}{{"", false}, {"100/rhcs", true}, {"200/haobox", false}, {"disabled/haobox", true}} {
+		if err := files.MkdirAll("/var/lib/selinux/targeted/active/modules/"+step.folder, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if got := lacksModule(files); got != step.want {
+			t.Errorf("after %q: %t", step.folder, got)
+		}
 	}
 }

@@ -243,6 +243,9 @@ func (f *Facts) wantedFiles() (out []string) {
 	return out
 }
 
+// dlmControld is the daemon of the lock manager.
+const dlmControld = "/usr/sbin/dlm_controld"
+
 // supportFile is a file that alerts or shared storage need, and what to say without it.
 type supportFile struct {
 	file      string
@@ -270,8 +273,8 @@ func (f *Facts) supportFiles() (out []supportFile) {
 	clvmd := f.Conf.Doc.Root.Child("clvmd") != nil
 	if gfs2 || clvmd {
 		out = append(out,
-			supportFile{"/usr/sbin/dlm_controld", Problem, "shared storage needs dlm_controld, which is not installed",
-				"install the package dlm (Debian: dlm-controld)"})
+			supportFile{dlmControld, Problem, "shared storage needs dlm_controld, which is not installed",
+				"install the package dlm (SUSE: libdlm, Debian: dlm-controld)"})
 	}
 	unit := func(name string) supportFile {
 		return supportFile{"/etc/systemd/system/haobox-cluster.target.wants/" + name + ".service", Warning,
@@ -366,17 +369,21 @@ func checkDiskLinks(f *Facts, r *report) string {
 }
 
 // checkSELinux checks the label of the program: systemd cannot start one that was moved
-// here from a home folder.
+// here from a home folder. It also checks that dlm_controld may ask fenced.
 func checkSELinux(f *Facts, r *report) string {
 	if f.SELinux == "" {
 		return ""
 	}
-	if parts := strings.Split(f.Label,
-		":"); len(parts) > 2 && parts[2] != "bin_t" && !strings.HasSuffix(parts[2], "_exec_t") {
-		v := Warning
-		if f.SELinux == "enforcing" {
-			v = Problem
-		}
+	v := Warning
+	if f.SELinux == "enforcing" {
+		v = Problem
+	}
+	if f.ConfinedDLM {
+		r.add(v, "SELinux keeps dlm_controld from asking fenced: GFS2 and lvmlockd stay blocked after a node fails",
+			"install the package haobox-selinux")
+	}
+	parts := strings.Split(f.Label, ":")
+	if len(parts) > 2 && parts[2] != "bin_t" && !strings.HasSuffix(parts[2], "_exec_t") {
 		r.addSafe(v, fmt.Sprintf("SELinux keeps systemd from starting %s: it has the type %s", f.Program, parts[2]),
 			"restorecon -F -v "+quote(f.Program))
 	}
