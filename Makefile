@@ -86,9 +86,9 @@ aix: ## build and vet for AIX what builds there
 	GOOS=aix GOARCH=ppc64 $(BUILD) -o dist/haobox-aix-ppc64 .
 	tools/check vet-aix
 
-# Resource agents are no commands: their short names (ip, named) belong to
-# other programs, which keep their completion. So do the commands that phasim simulates.
-AGENTS   = $(shell bin/haobox --list-full | awk -F '\t' '$$5 ~ /share\/cluster/ {gsub(",", " ", $$4); print $$1, $$4} $$1 == "phasim" {gsub(",", " ", $$4); print $$4}')
+# Only the commands that are installed get completion. The other names of the binary belong to other programs, which
+# keep theirs: those of resource agents (ip, named), of Pacemaker (crm_mon), and of what phasim simulates.
+COMMANDS = $(notdir $(shell bin/haobox --list-full | cut -f 5 | tr , '\n' | grep -E '^(sbin|lib/haobox)/'))
 SHARE   := $(DESTDIR)$(PREFIX)/share
 COMPDIR := $(SHARE)/bash-completion/completions
 FISHDIR := $(SHARE)/fish/vendor_completions.d
@@ -103,14 +103,15 @@ install: build ## install below DESTDIR and PREFIX (/usr): binary, symlinks, uni
 	install -D -m 644 packaging/completion/haobox.bash '$(COMPDIR)/haobox'
 	install -D -m 644 packaging/completion/haobox.zsh '$(ZSHDIR)/_haobox'
 	install -D -m 644 packaging/completion/haobox.fish '$(FISHDIR)/haobox.fish'
-	@set -e; for name in $$(ls bin/links); do \
-		case " haobox $(AGENTS) " in *" $$name "*) ;; *) ln -sf haobox '$(COMPDIR)'/$$name ;; esac; \
+	find '$(COMPDIR)' -maxdepth 1 -lname haobox -delete
+	@set -e; for name in $(COMMANDS); do \
+		[ -e '$(COMPDIR)'/$$name ] || ln -sf haobox '$(COMPDIR)'/$$name; \
 	done
 	@set -e; for part in defaults meta tasks; do \
 		install -D -m 644 packaging/ansible/haobox/$$part/main.yml '$(SHARE)'/ansible/roles/haobox/$$part/main.yml; \
 	done
 	install -d '$(SHARE)/doc/haobox/examples'
-	install -m 644 packaging/copyright CHANGELOG.md docs/automation.md docs/gfs2.md docs/monitoring.md docs/update.md '$(SHARE)/doc/haobox/'
+	install -m 644 packaging/copyright CHANGELOG.md docs/automation.md docs/fips.md docs/gfs2.md docs/monitoring.md docs/rhel-and-sles.md docs/update.md '$(SHARE)/doc/haobox/'
 	install -m 644 conf/cluster.conf.example conf/cluster.rng conf/alerts.yml conf/grafana.json conf/haobox.te conf/openapi.json '$(SHARE)/doc/haobox/examples/'
 	bin/haobox install --root '$(or $(DESTDIR),/)' --prefix '$(PREFIX)'
 
@@ -119,10 +120,8 @@ uninstall: build ## remove what install put there, but for configuration
 	@set -e; for page in man/*.[158]; do \
 		rm -f '$(SHARE)'/man/man$${page##*.}/$${page##*/}; \
 	done
-	@set -e; for name in $$(ls bin/links); do \
-		case " $(AGENTS) " in *" $$name "*) ;; *) rm -f '$(COMPDIR)'/$$name ;; esac; \
-	done
-	rm -f '$(ZSHDIR)/_haobox' '$(FISHDIR)/haobox.fish'
+	[ ! -d '$(COMPDIR)' ] || find '$(COMPDIR)' -maxdepth 1 -lname haobox -delete
+	rm -f '$(COMPDIR)/haobox' '$(ZSHDIR)/_haobox' '$(FISHDIR)/haobox.fish'
 	rm -rf '$(SHARE)/doc/haobox' '$(SHARE)/ansible/roles/haobox'
 
 demo: build ## move a web service between two nodes, through everything that happens to it

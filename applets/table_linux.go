@@ -47,7 +47,7 @@ func native() []applet.Entry {
 		{Applet: &luci.Applet, Links: []string{"sbin/luci"}},
 		{Applet: &mkqdisk.Applet, Links: []string{"sbin/mkqdisk"}},
 		{Applet: &modclusterd.Applet, Links: []string{"sbin/modclusterd"}},
-		{Applet: &qdiskd.Applet, Aliases: []string{"qdisk"}, Links: []string{"sbin/qdiskd"}},
+		{Applet: &qdiskd.Applet, Aliases: []string{"qdisk"}, Links: []string{"sbin/qdiskd", "sbin/qdisk"}},
 		{Applet: &rgmanager.Applet, Aliases: []string{"clurgmgrd"},
 			Links: []string{"sbin/rgmanager", "sbin/clurgmgrd"}},
 		{Applet: &ricci.Applet, Links: []string{"sbin/ricci"}},

@@ -33,6 +33,9 @@ BuildRequires: checkpolicy
 BuildRequires: make
 AutoReqProv: no
 Recommends: corosync >= 3
+# SLES 15 has corosync 2. Not Requires: a machine that only runs luci needs no corosync.
+Conflicts: corosync < 3
+Recommends: (haobox-selinux if selinux-policy-targeted)
 Suggests: haobox-fence-agents
 # Not cman: dlm, which GFS2 needs, conflicts with everything that provides it.
 Provides: luci = %{version}
@@ -74,9 +77,9 @@ Requires: haobox = %{version}
 Requires(post,preun): policycoreutils
 
 %description selinux
-This module lets dlm_controld run the fence agents for z/VM, and lets Apache
-serve files of a GFS2 file system that has no labels. With Debian's policy,
-corosync needs it to start.
+This module lets dlm_controld ask fenced, which GFS2 needs, and run our fence
+agents. It lets Apache serve files of a GFS2 file system that has no labels.
+With Debian's policy, corosync needs it to start.
 
 %package sim
 Summary: Simulators of z/VM and PowerHA for trials

@@ -89,9 +89,8 @@ _haobox() {
 	fi
 }
 
-# Every name and alias that this binary answers to, but for resource agents:
-# their short names (ip, service) are commands of others, as are those that phasim simulates.
-mapfile -t _haobox_names < <(haobox --list-full 2>/dev/null |
-	awk -F '\t' '$5 !~ /share\/cluster/ { print $1; if ($1 == "phasim") next; n = split($4, alias, ","); for (i = 1; i <= n; i++) print alias[i] }')
+# Only the commands that are installed. The other names of the binary belong to other programs: those of
+# resource agents (ip, service), of Pacemaker (crm_mon), and of what phasim simulates.
+mapfile -t _haobox_names < <(haobox --list-full 2>/dev/null | cut -f 5 | tr , '\n' | sed -nE 's#^(sbin|lib/haobox/ksys)/##p')
 complete -F _haobox haobox "${_haobox_names[@]}"
 unset _haobox_names

@@ -48,6 +48,8 @@ type manager struct {
 	// for others. repos prints something if there are sources of packages.
 	version, repos []string
 	deb            bool
+	// renamed has the packages whose names are not those of Red Hat.
+	renamed map[string]string
 }
 
 // managers are looked for in this order.
@@ -59,7 +61,7 @@ func managers() []manager {
 			repos: []string{"dnf", "-q", "repolist"}},
 		{install: []string{"zypper", "--non-interactive", "install"},
 			upgrade: []string{"zypper", "--non-interactive", "update"}, version: query,
-			repos: []string{"zypper", "-q", "repos"}},
+			repos: []string{"zypper", "-q", "repos"}, renamed: map[string]string{"dlm": "libdlm"}},
 		{install: []string{"apt-get", "-y", wait, "install", "--no-upgrade"},
 			upgrade: []string{"apt-get", "-y", wait, "install", "--only-upgrade"},
 			version: []string{"dpkg-query", "-W", "-f", "${Version}"}, repos: []string{"apt-get", "indextargets"},
@@ -83,7 +85,7 @@ func (m manager) packageOf(p product) string {
 	if m.deb {
 		return p.deb
 	}
-	return p.rpm
+	return cmp.Or(m.renamed[p.rpm], p.rpm)
 }
 
 // installed returns the version of a product, "" if it is not installed.

@@ -135,7 +135,7 @@ func TestWorker_Install(t *testing.T) {
 	}{
 		{"dnf", false, []string{"dnf -y install lvm2-lockd gfs2-utils dlm sg3_utils"}},
 		{"zypper", true,
-			[]string{"zypper --non-interactive install lvm2-lockd gfs2-utils dlm sg3_utils",
+			[]string{"zypper --non-interactive install lvm2-lockd gfs2-utils libdlm sg3_utils",
 				"zypper --non-interactive update corosync"}},
 		{"apt-get", true,
 			[]string{"apt-get -y -oDPkg::Lock::Timeout=600 install --no-upgrade lvm2-lockd gfs2-utils " +
