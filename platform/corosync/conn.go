@@ -75,7 +75,12 @@ type Config struct {
 // the full length of a socket address, since abstract names are compared by
 // length; or a file, if libqb was told to use files.
 func Address(service string) string {
-	if _, err := os.Stat("/etc/libqb/force-filesystem-sockets"); err == nil {
+	exists := func(file string) bool {
+		_, err := os.Stat(file)
+		return err == nil
+	}
+	// /run comes first. qdiskd connects when the disks are silent, and a look into /etc would wait for them.
+	if exists("/run/"+service) && exists("/etc/libqb/force-filesystem-sockets") {
 		return "/run/" + service
 	}
 	return abstractName(service)
