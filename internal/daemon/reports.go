@@ -51,12 +51,14 @@ type reporter struct {
 }
 
 // ReportOnNode starts the reports of this node, and serves those of all nodes. devices returns
-// what the daemon knows of z/VM; any goroutine may call it.
-func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Device) {
+// what the daemon knows of z/VM, and unfencing what the node's unfencing waits for, or "". Any goroutine may call
+// them.
+func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Device, unfencing func() string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &reporter{d: d, engine: e, ctx: ctx, loop: StartLoop(ctx, d.Env.Clock), stopTimer: func() {}}
 	r.inspector = inspector{
-		env: d.Env, node: e.Local(), devices: devices, links: engine.NewLinks(corosync.Config{Limit: inspectLimit}),
+		env: d.Env, node: e.Local(), devices: devices, unfencing: unfencing,
+		links: engine.NewLinks(corosync.Config{Limit: inspectLimit}),
 	}
 	r.loop.Post(r.report)
 	d.OnReload(func(*config.Config) { r.loop.Post(r.report) })

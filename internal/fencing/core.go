@@ -121,12 +121,13 @@ type visibleStatus struct {
 	wait           api.DomainPhase
 	master         cluster.NodeID
 	ring           uint64
+	unfencing      string
 }
 
 func (c *Core) visibleStatus() visibleStatus {
 	return visibleStatus{
 		c.ready(), c.change.blocked, c.isWatched(), c.HasVoter(), c.racing(), c.change.phase, c.change.master,
-		c.engine.processedRing,
+		c.engine.processedRing, c.Unfencing(),
 	}
 }
 
@@ -138,7 +139,7 @@ func (c *Core) handleEvent(ev Event) {
 	case Cluster:
 		c.engineEvent(ev.Event)
 	case Join:
-		c.join.joinWanted, c.join.leaveWanted = true, false
+		c.join.joinWanted, c.join.leaveWanted, c.join.unfenceAt = true, false, time.Time{}
 	case Leave:
 		c.join.joinWanted, c.join.leaveWanted, c.join.busy = false, true, ev.Busy
 	case PreviousDomain:

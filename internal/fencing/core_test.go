@@ -548,13 +548,38 @@ func TestCore_Unfence(t *testing.T) {
 			t.Errorf("unfencing works %v, joined %v\n%s", works, got, strings.Join(s.log, "\n"))
 		}
 		if !works {
-			// Asked again, it tries again.
-			s.acts = nil
-			s.feed(fencing.Join{})
-			if !slices.Contains(s.acts, fencing.Action(fencing.Unfence{})) {
-				t.Error("no second try")
-			}
+			unfenceLate(t, s, r)
 		}
+	}
+}
+
+// unfenceLate follows a failed unfencing: the node says why it waits, logs that once, and tries until it can join.
+func unfenceLate(t *testing.T, s *solo, failure fencing.Result) {
+	t.Helper()
+	tries := func() bool { return slices.Contains(s.acts, fencing.Action(fencing.Unfence{})) }
+	for range 100 {
+		s.acts = nil
+		s.tick(time.Second)
+		if tries() || s.core.Next().IsZero() || s.core.Unfencing() == "" {
+			t.Fatalf("after a second: %+v, next tick at %v, waits for %q", s.acts, s.core.Next(), s.core.Unfencing())
+		}
+		s.tick(4 * time.Second)
+		if !tries() {
+			t.Fatal("no further try")
+		}
+		s.feed(fencing.Unfenced{Result: failure})
+	}
+	if n := strings.Count(strings.Join(s.log, "\n"), "trying again"); n != 1 {
+		t.Errorf("the log has the fault %d times", n)
+	}
+	s.acts = nil
+	s.feed(fencing.Join{})
+	if !tries() {
+		t.Fatal("asked again, it does not try at once")
+	}
+	s.feed(fencing.Unfenced{Result: ok(s.now)})
+	if !s.core.Info().Joined || s.core.Unfencing() != "" {
+		t.Errorf("joined %v, waits for %q", s.core.Info().Joined, s.core.Unfencing())
 	}
 }
 

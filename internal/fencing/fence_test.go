@@ -469,7 +469,7 @@ func TestJoin_Unfence(t *testing.T) {
 			Entries: []Entry{{Agent: "good", Code: api.CodeSuccess}, {Agent: "bad", Code: api.CodeAgent}},
 		}})
 	r.wantLog(0, "good")
-	r.wantLog(1, "bad")
+	r.wantLog(1, "agent bad")
 }
 
 func TestManual_OnlyInTheDomain(t *testing.T) {

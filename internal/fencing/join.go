@@ -1,6 +1,7 @@
 package fencing
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -10,18 +11,25 @@ import (
 
 // joinState is this node's way into the fence domain, and out of it.
 type joinState struct {
-	// joinWanted says that Join was asked for, and neither Leave nor a failed unfencing has taken it back.
+	// joinWanted says that Join was asked for, and Leave has not taken it back.
 	joinWanted bool
 	// leaveWanted says that Leave was asked for, and this node is still a member.
 	leaveWanted bool
 	// busy is Leave.Busy.
 	busy    bool
 	unfence unfenceState
+	// unfenceFault says why the last unfencing has failed, and unfenceAt when the next one is due.
+	unfenceFault string
+	unfenceAt    time.Time
 	// previousDomain is the domain as the previous daemon of this node knew it.
 	previousDomain []cluster.NodeID
 	// orphanedAt is when the domain that was fencing this node lost its last member. It is zero otherwise.
 	orphanedAt time.Time
 }
+
+// unfencePause is between two attempts to unfence this node. Our choice: at a boot, a disk may come seconds or minutes
+// after fenced.
+const unfencePause = 5 * time.Second
 
 type unfenceState uint8
 
@@ -65,35 +73,75 @@ func (c *Core) askToJoin() {
 		return
 	}
 	if c.cfg.Unfence && c.join.unfence != unfenceDone {
-		if c.join.unfence == unfencePending {
-			c.join.unfence = unfenceRunning
-			c.actions = append(c.actions, Unfence{})
-		}
+		c.beginUnfencing()
 		return
 	}
 	c.sent.join = true
 	c.send(command{kind: kindJoin, startupVictims: c.startupVictims()})
 }
 
+// beginUnfencing begins an attempt if one is due.
+func (c *Core) beginUnfencing() {
+	switch {
+	case c.join.unfence != unfencePending:
+		return
+	case c.now.Before(c.join.unfenceAt):
+		c.wakeAt(c.join.unfenceAt)
+	default:
+		c.join.unfence = unfenceRunning
+		c.actions = append(c.actions, Unfence{})
+	}
+}
+
+// unfenceEnded takes the result of an attempt. Only a new fault is worth an error in the log.
 func (c *Core) unfenceEnded(r Result) {
 	if c.join.unfence != unfenceRunning {
 		return
 	}
-	name := c.nodeName(c.self.Node)
+	name, fault := c.nodeName(c.self.Node), unfenceFault(r)
+	news := fault != c.join.unfenceFault
 	for _, e := range r.Entries {
 		level := slog.LevelDebug
-		if e.Code != api.CodeSuccess {
+		if e.Code != api.CodeSuccess && news {
 			level = slog.LevelError
 		}
 		c.log(level, "unfence %s", e.Line(name))
 	}
-	if !r.OK {
-		c.join.unfence, c.join.joinWanted = unfencePending, false
-		c.log(slog.LevelError, "unfence %s failed: not joining the fence domain", name)
+	c.join.unfenceFault = fault
+	if r.OK {
+		c.join.unfence = unfenceDone
+		c.log(slog.LevelInfo, "unfence %s success", name)
 		return
 	}
-	c.join.unfence = unfenceDone
-	c.log(slog.LevelInfo, "unfence %s success", name)
+	c.join.unfence, c.join.unfenceAt = unfencePending, c.now.Add(unfencePause)
+	if news {
+		c.log(slog.LevelError, "unfence %s failed: %s; trying again every %v before joining the fence domain",
+			name, fault, unfencePause)
+	}
+}
+
+// unfenceFault returns why an unfencing has failed, or "".
+func unfenceFault(r Result) string {
+	if r.OK {
+		return ""
+	}
+	for _, e := range r.Entries {
+		if e.Code != api.CodeSuccess {
+			return e.Agent + ": " + cmp.Or(e.Detail, e.Code.String())
+		}
+	}
+	return "its devices could not be run"
+}
+
+// Unfencing returns what this node waits for before it joins the fence domain, or "" if that is not its unfencing.
+func (c *Core) Unfencing() string {
+	if !c.join.joinWanted || !c.cfg.Unfence || c.join.unfence == unfenceDone {
+		return ""
+	}
+	if c.join.unfence == unfenceRunning {
+		return cmp.Or(c.join.unfenceFault, "its agent has not ended yet")
+	}
+	return c.join.unfenceFault
 }
 
 // isBeingFenced reports whether this node is about to lose its power. If no node is left

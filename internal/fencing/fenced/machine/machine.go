@@ -8,6 +8,7 @@
 package machine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,6 +88,9 @@ type machine struct {
 	// heartbeats says whose heartbeats are watched. Any goroutine may read it. It is nil before the first change.
 	heartbeats atomic.Pointer[heartbeatPlan]
 
+	// unfencing is Core.Unfencing. Any goroutine may read it. It is nil before the first change.
+	unfencing atomic.Pointer[string]
+
 	// turns are the logins that wait for their turn, by ID.
 	turns map[int]chan<- fencing.MayLogin
 	// lastLogin is the newest of those IDs. Any goroutine may take the next one.
@@ -144,7 +148,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	m.shareSecrets()
 	m.watchHypervisors(d.Conf())
 	m.watchHeartbeats()
-	d.ReportOnNode(m.engine, m.watchedDevices)
+	d.ReportOnNode(m.engine, m.watchedDevices, m.unfencingFault)
 	d.OnReload(func(c *config.Config) {
 		m.Reload()
 		m.watchHypervisors(c)
@@ -259,15 +263,21 @@ func (m *machine) Changed() {
 	m.updateHeartbeats(in)
 	m.finder.domainChanged(in, m.Core().History())
 	ready := in.Current && !in.Stale && (in.Joined || !m.opts.Join)
+	m.unfencing.Store(new(m.Core().Unfencing()))
 	switch {
 	case m.ShutdownStatus() != "":
 		m.d.Status(m.ShutdownStatus())
+	case m.unfencingFault() != "":
+		m.d.Status("waiting to be unfenced: " + m.unfencingFault())
 	case ready && in.Joined:
 		m.d.Ready(fmt.Sprintf("in the fence domain, %d members, %d victims", len(in.Members), len(in.Victims)))
 	case ready:
 		m.d.Ready("not in the fence domain")
 	}
 }
+
+// unfencingFault returns what the unfencing of this node waits for, or "". Any goroutine may call it.
+func (m *machine) unfencingFault() string { return *cmp.Or(m.unfencing.Load(), new("")) }
 
 // signalBus sends the D-Bus signal of fenced(8), for failures too.
 func (m *machine) signalBus(a fenced.Attempted) {
