@@ -54,6 +54,7 @@ type Config struct {
 	Qdevice      *Qdevice
 	FenceDaemon  FenceDaemon
 	FenceDevices []FenceDevice
+	Storage      Storage
 	DLM          DLM
 	RM           RM
 

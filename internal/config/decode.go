@@ -130,6 +130,7 @@ func Decode(doc *xmldoc.Document) *Config {
 		Race:  fd.str("fence_race", defaultRace(c)), RaceDelay: fd.sec("fence_race_delay", 0),
 		RetryMax: fd.sec("retry_max", 0),
 	}
+	c.Storage = decodeStorage(root)
 	decodeDLM(c, root)
 	decodeRM(c, root)
 	return c

@@ -148,7 +148,7 @@ func newGrammar(rules resource.Rules) *grammar {
 		},
 		children: append(append(append(
 			one("cman", "totem", "quorumd", "qdevice", "fence_daemon", "fence_xvmd", "dlm", "gfs_controld", "group",
-				"logging"),
+				"logging", "storage"),
 			many("uidgid")...), childDef{def: "clusternodes", required: true}), one("fencedevices", "rm", "clvmd")...),
 	})
 	g.addCore()
@@ -179,6 +179,7 @@ func (g *grammar) addCore() {
 			})
 	}
 	g.add("uidgid", &elemDef{attrs: text("uid", "gid")})
+	g.add("storage", &elemDef{attrs: []attrDef{{name: "max_pause", typ: ranged, max: longestStoragePause}}})
 	g.add("totem", &elemDef{
 		attrs: slices.Concat(nats("token", "join", "consensus", "fail_recv_const"),
 			[]attrDef{choice("rrp_mode", "none", "active", "passive")}, nats("rrp_problem_count_threshold"),

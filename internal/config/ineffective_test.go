@@ -25,7 +25,7 @@ import (
 const everything = `<cluster name="c" config_version="1">
 <cman><multicast/><altmulticast/></cman><totem token="30000"><interface/></totem>
 <quorumd label="q"><heuristic program="true"/></quorumd><qdevice host="q"/>
-<fence_daemon/><fence_xvmd/><group/><clvmd/><gfs_controld/><uidgid/>
+<fence_daemon/><fence_xvmd/><group/><clvmd/><gfs_controld/><uidgid/><storage/>
 <dlm><lockspace name="l"><master name="a"/></lockspace></dlm>
 <logging><logging_daemon name="corosync" to_syslog="no"/>
 <alert name="a" url="https://example.org/"><header name="h" value="v"/></alert></logging>

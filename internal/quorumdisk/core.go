@@ -68,6 +68,7 @@ type Core struct {
 	ballot   ballot
 	faults   faults
 	watchdog watchdogState
+	pause    pauseState
 
 	// ringAt is when this node learned of its membership.
 	ringAt    time.Duration
@@ -190,6 +191,7 @@ func (c *Core) start() {
 	c.phase, c.own.State, c.initCyclesLeft = phaseInit, StateInitializing, c.cfg.TKO
 	c.io.lastGoodReadAt, c.io.lastGoodWriteAt, c.cycle.startedAt = c.now.Mono, c.now.Mono, c.now.Mono
 	c.watchdog.fedAt, c.fenceDisk.readAt = c.now.Mono, c.now.Mono
+	c.assumeLeases()
 	c.heartbeat()
 }
 
@@ -313,6 +315,7 @@ func (c *Core) heartbeat() {
 	}
 	c.own.Timestamp, c.lastWall = next, c.now.Wall
 	c.own.AverageWrite, c.own.LastWrite = c.io.writeStats()
+	c.offerLease()
 	c.write(c.own)
 }
 
@@ -366,9 +369,9 @@ func (c *Core) handleWrote(ev Wrote) {
 func (c *Core) finishCycle() {
 	c.publish()
 	took := c.now.Mono - c.cycle.startedAt
-	if c.cfg.Paranoid && c.phase == phaseRun && took > c.cfg.evictionTimeout() {
+	if c.cfg.Paranoid && c.phase == phaseRun && took > c.cfg.silenceLimit() {
 		c.logf(Emergency, "Failed to complete a cycle within %s (%s) - REBOOTING",
-			plural(c.cfg.evictionTimeout()), micros(took))
+			plural(c.cfg.silenceLimit()), micros(took))
 		c.reboot("a cycle took too long")
 		return
 	}
@@ -378,7 +381,7 @@ func (c *Core) finishCycle() {
 	}
 	// With a watchdog, giving up would reset the node.
 	if c.cfg.MaxErrorCycles > 0 && !c.cfg.IOTimeout && c.cfg.Watchdog == 0 &&
-		c.cycle.failuresInARow >= c.cfg.MaxErrorCycles {
+		c.cycle.failuresInARow >= c.cfg.MaxErrorCycles+int(c.cfg.MaxPause/c.cfg.Interval) {
 		c.logf(Alert, "Too many I/O errors; giving up.")
 		c.end(0, "too many I/O errors")
 		return
@@ -435,7 +438,7 @@ func (c *Core) peerHung(ev PeerHung) {
 	if again, due := c.faults.due(c.now.Mono, faultOfPeer+ev.Node, "a call hangs"); due {
 		c.logf(Warning, "qdiskd on node %d reports hung %s()%s", ev.Node, ev.Call, again)
 	}
-	c.peers[ev.Node].misses = 0
+	c.peers[ev.Node].misses, c.peers[ev.Node].paused = 0, c.cfg.MaxPause > 0
 }
 
 // reload takes over the settings that can change while the daemon runs (qdisk(5)).
@@ -443,6 +446,7 @@ func (c *Core) reload(n Config) {
 	was := c.cfg
 	c.cfg.StopCman, c.cfg.IOTimeout, c.cfg.Paranoid, c.cfg.AllowKill = n.StopCman, n.IOTimeout, n.Paranoid, n.AllowKill
 	c.cfg.MaxErrorCycles = n.MaxErrorCycles
+	c.cfg.MaxPause, c.cfg.NodeVotes, c.cfg.Quorum = n.MaxPause, n.NodeVotes, n.Quorum
 	c.cfg.Reboot = was.Reboot && n.Reboot // it can only be switched off
 	c.cfg.VoteTimeout = max(was.VoteTimeout, n.VoteTimeout)
 	if was.MasterWins && !n.MasterWins {

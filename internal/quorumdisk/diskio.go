@@ -79,19 +79,20 @@ func (c *Core) checkDiskTimeout() {
 	if c.phase == phaseNew || c.phase == phaseEnd {
 		return
 	}
+	c.outlastPause()
 	limit, silent := c.cfg.evictionTimeout(), c.io.silentFor(c.now.Mono)
-	if c.phase == phaseRun && silent >= limit && c.ballot.cast {
+	if c.phase == phaseRun && silent >= limit && c.ballot.cast && !c.leaseHolds() {
 		// Others may evict this node from now on, and count without it.
 		c.logf(Critical, "The quorum disk has been silent for %s; withdrawing its votes", seconds(silent))
 		c.poll(false)
 	}
 	switch {
-	case c.phase == phaseRun && silent >= limit && c.cfg.IOTimeout:
+	case c.phase == phaseRun && silent >= c.cfg.silenceLimit() && c.cfg.IOTimeout:
 		what, d := "send a heartbeat within", c.now.Mono-c.io.lastGoodWriteAt
-		if d < limit {
+		if d < c.cfg.silenceLimit() {
 			what, d = "read from qdisk within", silent
 		}
-		c.logf(Emergency, "Failed to %s %s (%s) - REBOOTING", what, plural(limit), micros(d))
+		c.logf(Emergency, "Failed to %s %s (%s) - REBOOTING", what, plural(c.cfg.silenceLimit()), micros(d))
 		c.reboot("the quorum disk is silent")
 	case c.phase == phaseRun && silent >= limit && c.stopping:
 		c.end(0, "stopped; the disk is silent, and says nothing of a successor")
@@ -119,7 +120,7 @@ func (c *Core) nextWakeUp() time.Duration {
 		}
 	}
 	for _, at := range []time.Duration{c.io.lastGoodWriteAt + limit, c.io.lastGoodReadAt + limit, c.ballot.holdUntil,
-		c.nextPing()} {
+		c.nextPing(), c.nextAnnouncement(), c.pause.leaseEnd} {
 		if at > now {
 			next = min(next, at)
 		}
@@ -132,7 +133,7 @@ func (c *Core) nextWakeUp() time.Duration {
 func (c *Core) reportHungCall(call Call, d time.Duration) {
 	if again, due := c.faults.due(c.now.Mono, faultOfCall, "a call hangs"); due {
 		c.logf(Warning, "qdiskd: %s (system call) has hung for %d seconds%s", call, int(d/time.Second), again)
-		c.logf(Warning, "In %d more seconds, we will be evicted", int((c.cfg.evictionTimeout()-d)/time.Second))
+		c.logf(Warning, "In %d more seconds, we will be evicted", int((c.cfg.silenceLimit()-d)/time.Second))
 	}
 	c.emit(Announce{call})
 }

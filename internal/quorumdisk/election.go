@@ -82,7 +82,7 @@ func (c *Core) elect() {
 	case c.own.State == StateMaster && c.election.master != me:
 		c.logf(Warning, "Master conflict: abdicating")
 		c.abdicate()
-	case c.own.State == StateMaster && late:
+	case c.own.State == StateMaster && late && !c.leaseHolds():
 		// The others may have gone on without this node; what it knows of
 		// being master is old.
 		c.logf(Critical, "The quorum disk was out of reach for too long: abdicating")

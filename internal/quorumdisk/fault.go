@@ -16,7 +16,8 @@ const (
 	faultOfPeer    = MaxNodes + 5           // plus its id: a node that reports a hung call
 	faultOfAbsent  = faultOfPeer + MaxNodes // plus its id: a member without qdiskd
 	faultOfFence   = faultOfAbsent + MaxNodes + 1
-	faultsOf       = faultOfFence + 1
+	faultOfLease   = faultOfFence + 1 // a lease of another node
+	faultsOf       = faultOfLease + 1
 )
 
 // faultFirst is when a fault that lasts is in the log again, and how long it has

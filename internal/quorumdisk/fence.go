@@ -145,9 +145,10 @@ func (c *Core) endFencing(id int, err error) {
 	c.emit(Fenced{id, err})
 }
 
-// provenAt returns when the wait for a victim is over. It begins again with each write and each membership.
-func (c *Core) provenAt(j *fenceJob) time.Duration {
-	return max(c.fenceDisk.writtenAt, c.ringAt) + config.QdiskFenceWait(j.pledge.Time)
+// provenAt returns when the wait for a victim is over. It begins again with each write and each membership, and not
+// before a lease has stopped feeding the victim's watchdog.
+func (c *Core) provenAt(id int, j *fenceJob) time.Duration {
+	return max(c.fenceDisk.writtenAt, c.ringAt, c.peers[id].leasedUntil) + config.QdiskFenceWait(j.pledge.Time)
 }
 
 // lacks returns what the proof for a victim still lacks, apart from a last look at the ring, or nil.
@@ -161,7 +162,7 @@ func (c *Core) lacks(id int, j *fenceJob) error {
 		return errNoBlock
 	case c.members.Has(id):
 		return errMember
-	case d.readAt < c.provenAt(j):
+	case d.readAt < c.provenAt(id, j):
 		return errUnsteady
 	}
 	return nil
@@ -219,7 +220,7 @@ func (c *Core) handleSurveyed(ev Surveyed) {
 				d.want.Notices[id-1] = j.pledge.Run
 				d.changed()
 			}
-		case c.lacks(id, j) == nil && ev.Sent >= c.provenAt(j):
+		case c.lacks(id, j) == nil && ev.Sent >= c.provenAt(id, j):
 			c.endFencing(id, nil)
 		}
 	}

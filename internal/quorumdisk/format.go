@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"time"
 )
 
 const (
@@ -275,7 +276,19 @@ type Status struct {
 	// MasterMask holds the nodes that may cast the disk's votes: the master, and those of Online that are in its
 	// membership. It is 0 unless State is StateMaster.
 	MasterMask Mask
+	// Lease is zero unless the node needs the disk's votes during a pause of the storage. An eviction notice keeps it.
+	Lease Lease
 }
+
+// Lease says that a node may keep the disk's votes without further heartbeats. The original left its bytes zero.
+type Lease struct {
+	// Seconds is for how long after this heartbeat.
+	Seconds uint16
+	// Members is the membership in which it may.
+	Members Mask
+}
+
+func (l Lease) duration() time.Duration { return time.Duration(l.Seconds) * time.Second }
 
 // Incarnation returns the value of Status.Incarnation for a daemon that started at a time, in Unix seconds.
 func Incarnation(start int64) uint64 { return uint64(uint32(start))<<32 | uint64(uint32(start)) }
@@ -313,6 +326,8 @@ func EncodeStatus(s Status, sector int) ([]byte, error) {
 	binary.BigEndian.PutUint32(p[4:], s.Updater)
 	binary.BigEndian.PutUint64(p[8:], s.Timestamp)
 	binary.BigEndian.PutUint32(p[16:], s.Node)
+	binary.BigEndian.PutUint16(p[20:], s.Lease.Seconds)
+	binary.LittleEndian.PutUint16(p[22:], uint16(s.Lease.Members))
 	p[24] = byte(s.State)
 	binary.BigEndian.PutUint16(p[26:], s.Flags)
 	binary.BigEndian.PutUint16(p[28:], s.Score)
@@ -447,5 +462,6 @@ func DecodeStatus(b []byte) (Status, error) {
 		Message:      Message(binary.BigEndian.Uint16(p[56:])), Sequence: binary.BigEndian.Uint16(p[58:]),
 		Argument: binary.BigEndian.Uint32(p[60:]),
 		Online:   Mask(binary.LittleEndian.Uint64(p[64:])), MasterMask: Mask(binary.LittleEndian.Uint64(p[72:])),
+		Lease: Lease{binary.BigEndian.Uint16(p[20:]), Mask(binary.LittleEndian.Uint16(p[22:]))},
 	}, nil
 }

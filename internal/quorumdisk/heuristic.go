@@ -28,7 +28,9 @@ var ErrUnclear = errors.New("cannot tell")
 type Heuristics struct {
 	// Limit is the longest run.
 	Limit time.Duration
-	all   []heuristic
+	// MaxPause is added to Limit for a heuristic that may have to wait for a disk.
+	MaxPause time.Duration
+	all      []heuristic
 	// scoreReported is true once lastScore was returned as an action.
 	scoreReported bool
 	lastScore     ScoreOf
@@ -83,6 +85,14 @@ func NewHeuristics(all []Heuristic, interval time.Duration, tko int) *Heuristics
 // At returns a heuristic.
 func (h *Heuristics) At(i int) Heuristic { return h.all[i].Heuristic }
 
+// LimitOf returns the longest run of a heuristic.
+func (h *Heuristics) LimitOf(i int) time.Duration {
+	if h.all[i].readsDisk() {
+		return h.Limit + h.MaxPause
+	}
+	return h.Limit
+}
+
 // Dump returns the state of all heuristics.
 func (h *Heuristics) Dump() []api.Heuristic {
 	out := []api.Heuristic{}
@@ -101,7 +111,7 @@ func (h *Heuristics) Tick(now time.Duration) []HeuristicAction {
 	for i := range h.all {
 		x := &h.all[i]
 		switch {
-		case x.running && !x.overdue && now-x.startedAt > h.Limit:
+		case x.running && !x.overdue && now-x.startedAt > h.LimitOf(i):
 			level := Notice
 			if x.lastRunHung {
 				level = Debug // nothing new
@@ -109,7 +119,7 @@ func (h *Heuristics) Tick(now time.Duration) []HeuristicAction {
 			x.overdue, x.lastRunHung, x.up, x.misses = true, true, false, x.TKO
 			out = append(out,
 				Log{level, fmt.Sprintf("Heuristic: '%s' DOWN - Exceeded timeout of %d seconds", x.redacted,
-					int(h.Limit/time.Second))}, EndHeuristic{i})
+					int(h.LimitOf(i)/time.Second))}, EndHeuristic{i})
 		case !x.running && now >= x.nextRunAt:
 			x.running, x.overdue, x.startedAt, x.nextRunAt = true, false, now, now+x.Interval
 			out = append(out, RunHeuristic{i})

@@ -26,6 +26,10 @@ type peer struct {
 	// lastActiveAt is when its heartbeat was last seen to change while it could have had a vote, or else when its
 	// block was first read.
 	lastActiveAt time.Duration
+	// paused is true if it has reported a silent disk since its last heartbeat, and the storage may pause.
+	paused bool
+	// leasedUntil is until when a lease may give it votes in a membership without this node.
+	leasedUntil time.Duration
 }
 
 // isUp reports whether the node is up and not about to leave.
@@ -76,7 +80,7 @@ func (p *peer) observe(now time.Duration, id int, b Status) bool {
 	case b.Timestamp == p.lastHeartbeat:
 		return false
 	default:
-		p.misses, p.lastHeartbeat = 0, b.Timestamp
+		p.misses, p.lastHeartbeat, p.paused = 0, b.Timestamp, false
 		p.heartbeats++
 		p.heartbeatChanges++
 		if b.State >= StateRunning {
@@ -174,6 +178,7 @@ func (c *Core) observeBlocks(all *Blocks) bool {
 		case b.Err != nil:
 			c.handleUnreadable(id, b.Err, broken == MaxNodes)
 		case id != c.cfg.Node:
+			c.noteLease(id, b.Status)
 			if !c.peers[id].observe(c.now.Mono, id, b.Status) {
 				c.countMiss(id)
 			}
@@ -255,6 +260,7 @@ func (c *Core) evictIfMaster(id int) {
 func (c *Core) evict(id int) {
 	c.write(Status{
 		Updater: uint32(c.cfg.Node), Timestamp: uint64(max(c.now.Wall, 0)), Node: uint32(id), State: StateEvicted,
+		Lease: c.peers[id].block.Lease,
 	})
 	if c.cfg.AllowKill && c.members.Has(id) {
 		c.emit(Kill{id})

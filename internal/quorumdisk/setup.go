@@ -73,6 +73,7 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 		Votes: q.Votes, Device: q.Device, Label: q.Label, Name: q.CmanLabel, StatusFile: q.StatusFile,
 		Scheduler: q.Scheduler, Priority: q.Priority,
 	}
+	s.takePause(conf)
 	s.Heuristics, s.WatchdogPath, s.WatchdogTimeout = heuristicsOf(q), q.Watchdog, q.WatchdogTimeout
 	if q.Watchdog != "" {
 		s.Watchdog = q.WatchdogTimeout
@@ -109,6 +110,20 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 	}
 	logMasterWins(conf, logf)
 	return s, logs, s.Config.Validate()
+}
+
+// takePause sets what the daemon needs for a pause of the storage.
+func (c *Config) takePause(conf *config.Config) {
+	c.MaxPause, c.NodeVotes, c.Quorum = conf.Storage.MaxPause, [MaxNodes + 1]int{}, 0
+	if c.MaxPause == 0 {
+		return
+	}
+	c.Quorum = conf.Quorum(conf.NodeVotes() + conf.DeviceVotes())
+	for _, n := range conf.Nodes {
+		if n.ID >= 1 && n.ID <= MaxNodes {
+			c.NodeVotes[n.ID] = n.Votes
+		}
+	}
 }
 
 type logFunc func(l slog.Level, format string, args ...any)
@@ -180,6 +195,7 @@ func (s Setup) Reloaded(conf *config.Config) (next Setup, logs []Log, removed bo
 	next.StatusFile, next.Scheduler, next.Priority = q.StatusFile, q.Scheduler, q.Priority
 	next.StopCman, next.IOTimeout, next.Paranoid, next.AllowKill = q.StopCman, q.IOTimeout, q.Paranoid, q.AllowKill
 	next.MaxErrorCycles = q.MaxErrorCycles
+	next.takePause(conf)
 	next.Reboot = s.Reboot && q.Reboot
 	next.VoteTimeout = max(s.VoteTimeout, conf.Cman.QuorumDevPoll)
 	known := true

@@ -50,6 +50,12 @@ type Config struct {
 	SyncTimeout time.Duration
 	// Watchdog is the timeout of the node's watchdog, or 0 without one.
 	Watchdog time.Duration
+	// MaxPause is config.Storage.MaxPause.
+	MaxPause time.Duration
+	// NodeVotes has the votes of the nodes by id, and Quorum is how many are needed. They only decide whether a node
+	// takes a lease, and no safety depends on that.
+	NodeVotes [MaxNodes + 1]int
+	Quorum    int
 	// Incarnation tells this daemon from earlier ones on the node; see Status.Incarnation.
 	Incarnation uint64
 	// Fencing says that the cluster uses fence_qdisk.

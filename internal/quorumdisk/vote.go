@@ -25,9 +25,9 @@ type ballot struct {
 
 // computeHold makes this node wait with its vote until the votes of nodes that fell silent outside of its membership
 // must have run out. It is called for a new master and for a new membership. Nodes that fall silent later had no vote,
-// because they did not have this master.
+// because they did not have this master. This node's own lease ends.
 func (c *Core) computeHold() {
-	c.ballot.holdUntil = 0
+	c.ballot.holdUntil, c.pause.leaseEnd = 0, 0
 	for id := range c.peers {
 		p := &c.peers[id]
 		switch {
@@ -75,9 +75,9 @@ func (c *Core) entitled() (cast, keep bool) {
 func (c *Core) voteValue() (cast, keep bool) {
 	cast, keep = c.entitled()
 	switch silent := c.io.silentFor(c.now.Mono); {
-	case silent >= c.cfg.evictionTimeout():
+	case silent >= c.cfg.evictionTimeout(), keep && c.leasedElsewhere():
 		return false, false
-	case silent > c.cfg.renewWindow() || c.cycle.failed:
+	case silent > c.cfg.renewWindow() || c.cycle.failed || c.masterIsPaused():
 		return false, cast || keep
 	}
 	return cast, keep
@@ -112,6 +112,9 @@ func (c *Core) vote(m voteMoment) {
 		c.poll(cast)
 	case cast && m == afterWrite:
 		c.poll(true)
+		c.takeLease()
+	case !cast && c.leaseHolds():
+		c.poll(true)
 	case cast, keep && c.voteStillValid():
 		return // the last vote stands
 	case m == afterWrite || c.ballot.cast:
@@ -139,6 +142,8 @@ func (c *Core) poll(cast bool) {
 	c.ballot.cast, c.ballot.ring = cast, c.ring
 	if cast {
 		c.ballot.castAt = c.now.Mono
+	} else {
+		c.pause.leaseEnd = 0
 	}
 	c.emit(Poll{c.ring, cast})
 }

@@ -6,12 +6,13 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// watchdogState is what a node remembers of its watchdog. Two things feed it (docs/adr/0056):
+// watchdogState is what a node remembers of its watchdog. Three things feed it (docs/adr/0056):
 //
 //   - A heartbeat that reached the disk. With fence_qdisk, see heartbeatFeeds too.
 //   - Without heartbeats, a proof that the nodes have quorum with their own votes. A
 //     message of this node has come back through the ring, and the engine has counted
 //     the votes after that. A silent engine or a broken ring gives no proof.
+//   - Such a message alone, while the node has the disk's votes by a lease (pause.go).
 type watchdogState struct {
 	// fedAt is when the watchdog was last fed.
 	fedAt time.Duration
@@ -62,7 +63,12 @@ func (c *Core) ping() {
 func (c *Core) proofIsTimely(sent time.Duration) bool { return c.now.Mono-sent <= c.cfg.ProofLimit() }
 
 func (c *Core) handleEcho(ev Echo) {
-	if c.proofIsTimely(ev.Sent) {
+	switch {
+	case !c.proofIsTimely(ev.Sent):
+		return
+	case c.leaseHolds():
+		c.feed()
+	default:
 		c.emit(Count(ev))
 	}
 }

@@ -33,6 +33,20 @@ func LockMemory() error {
 // they are touched. Call it before LockMemory.
 func TrimMemory() error {
 	debug.FreeOSMemory()
+	if fixed, err := fixedAddress(); err != nil || !fixed {
+		return err
+	}
+	return forProgramPages("give back pages of the program", "r-", unix.SYS_MADVISE, unix.MADV_DONTNEED)
+}
+
+// LockProgram reads the whole program from its file, and locks it in memory. Code that runs for the first time then
+// does not wait for a disk. All processes of the same file share these pages. Call it after LockMemory.
+func LockProgram() error {
+	return forProgramPages("lock the program in memory", "r", unix.SYS_MLOCK, 0)
+}
+
+// forProgramPages makes a system call for each mapping of the program whose permissions begin with mode.
+func forProgramPages(what, mode string, call, argument uintptr) error {
 	text, err := os.ReadFile("/proc/self/maps")
 	if err != nil {
 		return fmt.Errorf("list the mappings: %w", err)
@@ -41,21 +55,18 @@ func TrimMemory() error {
 	if err != nil {
 		return fmt.Errorf("find the program: %w", err)
 	}
-	if fixed, err := fixedAddress(); err != nil || !fixed {
-		return err
-	}
 	for line := range strings.Lines(string(text)) {
 		// 00400000-00a1b000 r-xp 00000000 fe:00 1234   /usr/sbin/haobox
 		f := strings.Fields(line)
-		if len(f) != 6 || f[5] != exe || !strings.HasPrefix(f[1], "r-") {
+		if len(f) < 6 || strings.Join(f[5:], " ") != exe || !strings.HasPrefix(f[1], mode) {
 			continue
 		}
 		var from, to uintptr
 		if n, err := fmt.Sscanf(f[0], "%x-%x", &from, &to); err != nil || n != 2 {
 			continue
 		}
-		if _, _, errno := unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_DONTNEED); errno != 0 {
-			return fmt.Errorf("give back pages of the program: %w", errno)
+		if _, _, errno := unix.Syscall(call, from, to-from, argument); errno != 0 {
+			return fmt.Errorf("%s: %w", what, errno)
 		}
 	}
 	return nil

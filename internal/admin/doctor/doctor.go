@@ -165,6 +165,9 @@ type Facts struct {
 	// that was not asked.
 	Unlinked []string
 
+	// DiskTimeouts is empty unless cluster.conf lets the storage pause.
+	DiskTimeouts []DiskTimeout
+
 	// Watchdog is nil if the device is missing.
 	Watchdog *Watchdog
 	// SELinux is "", "permissive" or "enforcing".
@@ -223,6 +226,7 @@ var checks = slices.Concat([]check{
 	{"quorum-disk", checkQuorumDisk},
 	{"disk-links", checkDiskLinks},
 	{"watchdog", checkWatchdog},
+	{"disk-pause", checkStoragePause},
 	{"sbd", checkSBD},
 	{"qdevice", checkQdevice},
 	{"selinux", checkSELinux},

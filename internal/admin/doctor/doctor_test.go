@@ -29,7 +29,7 @@ const conf = `<cluster name="Z" config_version="4">
     <clusternode name="cnode2" nodeid="2"><fence><method name="1"><device name="ZVM" port="GUEST2"/></method>` +
 	`</fence></clusternode>
   </clusternodes>
-  <quorumd label="QDISK" watchdog="/dev/watchdog"/>
+  <quorumd label="QDISK" watchdog="/dev/watchdog"/><storage max_pause="60"/>
   <fencedevices><fencedevice name="ZVM" agent="fence_zvm" ipaddr="VSMREQIU" passwd="SECRET"/></fencedevices>
   <rm>
     <service name="web">

@@ -101,6 +101,7 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 			login.after(diskLimit+driver.CheckLimit, e.diskLinks)},
 		{"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
 		{"resources", machineLimit, e.resources}, {"daemons", machineLimit, e.daemons}, {"sbd", diskLimit, e.sbd},
+		{"disk-pause", diskLimit, e.diskTimeouts},
 	}, e.driverQuestions(&login)...))
 	return f, ctx.Err()
 }

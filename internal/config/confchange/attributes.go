@@ -80,6 +80,7 @@ var rules = []rule{
 	{"dlm", all, atDLM},
 	{"gfs_controld", all, atDLM},
 
+	{"storage", "max_pause", atOnce},
 	{"rm", all, atOnce},
 	{"logging", all, atOnce},
 	{"uidgid", all, atOnce},

@@ -49,8 +49,10 @@ type Daemon struct {
 
 // New makes a daemon for Start.
 func New(w World, s quorumdisk.Setup) *Daemon {
-	return &Daemon{world: w, setup: s, core: quorumdisk.New(s.Config), killRuns: make([]func(), len(s.Heuristics)),
+	d := &Daemon{world: w, setup: s, core: quorumdisk.New(s.Config), killRuns: make([]func(), len(s.Heuristics)),
 		scores: quorumdisk.NewHeuristics(s.Heuristics, s.Interval, s.TKO)}
+	d.scores.MaxPause = s.MaxPause
+	return d
 }
 
 // Start joins the group of the other daemons and writes the first heartbeat.
@@ -137,7 +139,7 @@ func (d *Daemon) Reload(conf *config.Config) {
 		d.Step(quorumdisk.Stop{})
 		return
 	}
-	d.setup = next
+	d.setup, d.scores.MaxPause = next, next.MaxPause
 	d.Step(quorumdisk.Reload{Config: next.Config})
 }
 
@@ -319,7 +321,8 @@ func (d *Daemon) actOnHeuristics(all []quorumdisk.HeuristicAction) {
 		case quorumdisk.EndHeuristic:
 			d.killRuns[a.Index]()
 		case quorumdisk.RunHeuristic:
-			d.killRuns[a.Index] = d.world.Run(d.scores.At(a.Index).Program, d.scores.Limit, func(err error) {
+			program, limit := d.scores.At(a.Index).Program, d.scores.LimitOf(a.Index)
+			d.killRuns[a.Index] = d.world.Run(program, limit, func(err error) {
 				if errors.Is(err, quorumdisk.ErrUnclear) {
 					d.actOnHeuristics(d.scores.Unknown(a.Index, err.Error()))
 					return

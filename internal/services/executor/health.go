@@ -29,6 +29,7 @@ type checkup struct {
 	// seen is the result of the last check. A stop clears it.
 	seen      resource.Health
 	stalledAt time.Time // when a check has last seen a stall
+	stallFrom time.Time // when a check has first seen it
 	answerAt  time.Time // no check for a stall begins before
 	probedAt  time.Time // when the last probe of the settings began
 	saves     int       // Core.saves at that time
@@ -53,6 +54,7 @@ func (c *Core) noteHealth(l *localService, end AgentEnded) {
 	if h.Stalled != "" {
 		if l.checkup.seen.Stalled == "" {
 			c.log(platform.LevelErr, l.name, "%s is stalled: %s", l.name, h.Stalled)
+			l.checkup.stallFrom = c.now
 		}
 		l.checkup.stalledAt = c.now
 	}
@@ -109,6 +111,11 @@ func (c *Core) answerStall(l *localService, r *state.Record) {
 			c.broadcast(state.HealthMsg{Service: l.family, Health: c.health(l), Stall: stall})
 		}
 	})
+}
+
+// stallOutlastsPause reports whether a stall has lasted for longer than the storage may pause.
+func (c *Core) stallOutlastsPause(l *localService) bool {
+	return c.reached(l.checkup.stallFrom.Add(c.conf.current.Config.Storage.MaxPause))
 }
 
 // confirmStall checks a stalled primary once more after its standby has written, and fails it if nothing has changed.

@@ -221,7 +221,7 @@ func (c *Core) lead(l *localService, r *state.Record) {
 		return
 	}
 	switch {
-	case c.st.StandbyWrites(r) && c.reached(l.checkup.answerAt):
+	case c.st.StandbyWrites(r) && c.stallOutlastsPause(l) && c.reached(l.checkup.answerAt):
 		c.confirmStall(l, r)
 	case alone && want != nil && c.owns(r) && !c.pairUntold(r) && !c.now.Before(l.syncAt):
 		c.chooseStandby(l, r, want)

@@ -253,6 +253,22 @@ func TestPair_Stall(t *testing.T) {
 	}
 	playBench(t, 1, 2, []benchCase{
 		{"it is confirmed", "true", fails(func(*bench) {})},
+		{"it waits for as long as the storage may pause", "false true", func(b *bench) any {
+			conf := *b.conf.current.Config
+			conf.Storage.MaxPause, b.conf.current.Config = time.Minute, &conf
+			answered(b)
+			end := AgentEnded{Exit: resource.ExitPromoted, Report: resource.Report{Health: &stalled}}
+			b.results["status"] = []AgentEnded{end}
+			b.noteHealth(b.l, end)
+			failsAfter := func(d time.Duration) bool {
+				b.now = b.now.Add(d)
+				b.noteHealth(b.l, end)
+				b.lead(b.l, b.r)
+				b.run()
+				return b.l.checkFailed
+			}
+			return fmt.Sprint(failsAfter(59*time.Second), failsAfter(time.Second))
+		}},
 		{"the answer is to a later stall", "false", fails(answered)},
 		{"the standby has become unfit", "false", fails(func(b *bench) {
 			b.hear(2, state.HealthMsg{Service: pgFamily, Health: resource.Health{Unfit: "full"}})

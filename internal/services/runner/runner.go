@@ -69,6 +69,8 @@ type Job struct {
 	Timeout time.Duration
 	// Enforced makes Timeout the limit.
 	Enforced bool
+	// MaxPause is config.Storage.MaxPause.
+	MaxPause time.Duration
 	// ExpectFailure says that a failure is not worth a notice, as in a status check of what was not started.
 	ExpectFailure bool
 	// Unmounted are folders of file systems that are not mounted yet. A failure that they
@@ -95,6 +97,12 @@ func (s *failureReason) record(level slog.Level, text string) {
 	if s.text == "" || level >= s.level {
 		s.level, s.text = level, text
 	}
+}
+
+func (s *failureReason) clear() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.text = ""
 }
 
 // reason is why the job failed, without secrets. They are hidden only here, because
@@ -149,7 +157,7 @@ func FromCall(c resource.Call, dir string) Job {
 // Limit is how long the job may take.
 func (j Job) Limit() time.Duration {
 	if j.Enforced && j.Timeout > 0 {
-		return j.Timeout
+		return j.enforcedLimit()
 	}
 	base := ActionLimit
 	if j.isReadOnly() {
@@ -259,7 +267,7 @@ func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
 func (r *Runner) Run(ctx context.Context, j Job) Result {
 	start := r.Env.Clock.Now()
 	j.failure = &failureReason{}
-	res := r.dispatch(ctx, j)
+	res := r.dispatchPatiently(ctx, j)
 	res.Elapsed = r.Env.Clock.Now().Sub(start)
 	if j.OfCopy && j.Action == "status" && res.Exit == resource.ExitPromoted && !res.Canceled {
 		return res
@@ -390,7 +398,7 @@ func (r *Runner) call(a *agents.Agent, j Job) (*agents.Call, error) {
 	c.Others, c.Scanner = j.Others, &r.scanner
 	c.Terse = r.Debugging != nil && !r.Debugging()
 	if j.Enforced {
-		c.Enforced = j.Timeout
+		c.Enforced = j.enforcedLimit()
 	} else {
 		c.Timeout = j.Timeout
 	}

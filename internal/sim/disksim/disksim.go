@@ -86,7 +86,10 @@ func New(cfg Config) *World {
 	w.Disk, w.fenced = NewDisk(w.Sim, w.Rand), w.checkFenced
 	for _, node := range c.Nodes {
 		s := quorumdisk.Setup{Config: cfg.Quorumdisk}
-		s.Node = int(node.ID)
+		s.Node, s.Quorum = int(node.ID), (cfg.Nodes+votes)/2+1
+		for id := 1; id <= cfg.Nodes; id++ {
+			s.NodeVotes[id] = 1
+		}
 		n := &Node{w: w}
 		n.Member = w.Add(node.ID, node.Name, "disk", s, n)
 		w.Nodes = append(w.Nodes, n)

@@ -259,6 +259,7 @@ func TestFence_Seeds(t *testing.T) {
 	for s := first; s <= last; s++ {
 		c := random(s)
 		c.Quorumdisk.Fencing, c.Quorumdisk.Watchdog = true, time.Duration(8+s%20)*time.Second
+		c.Quorumdisk.MaxPause = time.Duration(s%3/2*(5+s%40)) * time.Second
 		if *seed != 0 {
 			c.Trace = func(line string) { fmt.Println(line) }
 		}

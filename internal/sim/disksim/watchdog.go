@@ -82,7 +82,10 @@ func (d *Daemon) recordActualState() {
 func (d *Daemon) feed() {
 	m, w, now := d.m, &d.watchdog, d.m.c.Sim.Now()
 	d.recordActualState()
-	if w.armed && now > w.wroteAt && now-w.quorateAt > m.Setup.ProofLimit() {
+	// During a pause of the storage, a lease may feed it (docs/adr/0130).
+	longestLease := m.Setup.MaxPause + 2*m.Setup.Interval*time.Duration(m.Setup.TKO)
+	leased := m.Setup.MaxPause > 0 && now-w.wroteAt <= longestLease
+	if w.armed && now > w.wroteAt && now-w.quorateAt > m.Setup.ProofLimit() && !leased {
 		m.c.Violate("%s feeds its watchdog without a heartbeat, and %v after the nodes last had quorum",
 			m.Name, now-w.quorateAt)
 	}

@@ -1,14 +1,14 @@
 # shellcheck shell=bash
 # A quorum disk, and the watchdog.
 
-# qdisk_cluster DEVICE: qdiskd feeds the guests' watchdog card, with a timeout of 15 s. Service "address" runs on n1.
+# qdisk_cluster DEVICE [ELEMENTS [RESOURCES]]: qdiskd feeds the guests' watchdog card, with a timeout of 15 s. Service "address" runs on n1.
 # An expired watchdog switches its guest off, which spares the boot.
 qdisk_cluster() {
 	local n
 	for n in n1 n2; do "$LAB" monitor $n watchdog_action poweroff; done
 	must n1 "mkqdisk -y -c $1 -l QDISK"
-	CMAN='<cman expected_votes="3"/><quorumd label="QDISK" watchdog="/dev/watchdog"/>' \
-		cluster "<service name=\"address\" autostart=\"0\"><ip address=\"$VIP/24\"/></service>"
+	CMAN='<cman expected_votes="3"/><quorumd label="QDISK" watchdog="/dev/watchdog"/>'${2:-} \
+		cluster "<service name=\"address\" autostart=\"0\"><ip address=\"$VIP/24\"/>${3:-}</service>"
 	within 90 on_disk "$1" || wrong "expected both nodes on the disk, seen: $(journal n1 qdiskd 3)"
 	for n in n1 n2; do
 		[ "$(watchdog $n)" = "active 15" ] || wrong "expected a watchdog with 15 s on $n, seen \"$(watchdog $n)\""

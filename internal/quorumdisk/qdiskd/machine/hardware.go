@@ -66,6 +66,7 @@ func (b *boot) hardware(local bool, e cluster.Engine) hardware {
 			if err := errors.Join(proc.TrimMemory(), proc.LockMemory()); err != nil {
 				b.d.Warnf("%v", err)
 			}
+			b.d.StayResident()
 		}
 		policy := proc.SchedRR
 		switch scheduler {

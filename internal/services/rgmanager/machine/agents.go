@@ -47,6 +47,7 @@ type agentRuns struct {
 func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 	j := runner.FromCall(a.Call, resource.AgentDir)
 	j.ExpectFailure, j.Unmounted = j.ExpectFailure || a.FailureExpected, a.UnmountedDirs
+	j.MaxPause = m.Conf().Storage.MaxPause
 	if a.ProvenOffOwner != "" {
 		j.Environ = append(j.Environ, agents.OffVariable+"="+a.ProvenOffOwner)
 	}

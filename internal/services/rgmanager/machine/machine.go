@@ -158,6 +158,7 @@ func (m *machine) join(e cluster.Engine) error {
 		return err
 	}
 	m.d.OnReload(func(*config.Config) { m.Reload(); m.scheduleInspection() })
+	m.d.StayResident()
 	m.scheduleInspection()
 	go m.followFenced()
 	go m.watchHealth()

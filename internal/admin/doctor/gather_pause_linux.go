@@ -1,0 +1,139 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sbd"
+)
+
+// multipathCheck is the default polling_interval of multipath.conf(5), which is the unit of no_path_retry.
+const multipathCheck = 5 * time.Second
+
+// diskTimeouts finds what gives up on a silent disk, if cluster.conf lets the storage pause.
+func (e examiner) diskTimeouts(ctx context.Context, f *Facts) (answer, error) {
+	if f.Conf == nil || f.Conf.Storage.MaxPause == 0 {
+		return nil, nil
+	}
+	if os.Geteuid() != 0 {
+		return nil, errRoot
+	}
+	paths, err := e.pathTimeouts(ctx)
+	if err != nil {
+		return nil, err
+	}
+	pills, err := e.sbdTimeouts(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	all := slices.Concat(paths, pills, dasdTimeouts(e.env.FS))
+	return func(f *Facts) { f.DiskTimeouts = all }, nil
+}
+
+// sysfsValues returns an attribute of each device of a class that has it, by the device's name.
+func sysfsValues(files platform.FS, class, attribute string) (all [][2]string) {
+	entries, _ := files.ReadDir(class) // Without the driver there is no such folder.
+	for _, entry := range entries {
+		text, err := files.ReadFile(path.Join(class, entry.Name(), attribute))
+		if err == nil {
+			all = append(all, [2]string{entry.Name(), strings.TrimSpace(string(text))})
+		}
+	}
+	return all
+}
+
+// pathTimeouts asks multipath if it has maps. It then holds the I/O that a path has given up.
+func (e examiner) pathTimeouts(ctx context.Context) ([]DiskTimeout, error) {
+	isMap := func(uuid [2]string) bool { return strings.HasPrefix(uuid[1], "mpath-") }
+	if !slices.ContainsFunc(sysfsValues(e.env.FS, "/sys/block", "dm/uuid"), isMap) {
+		return transportTimeouts(e.env.FS), nil
+	}
+	var out strings.Builder
+	res, err := e.env.Runner.Run(ctx, platform.Cmd{Path: e.env.FS.Path("/sbin/multipathd"), Stdout: &out,
+		Args: []string{"multipathd", "show", "maps", "raw", "format", "%n %Q"}, Limit: diskLimit})
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("ask multipathd for its maps: %w", err)
+	case !res.OK():
+		return nil, fmt.Errorf("ask multipathd for its maps: exit status %d; start multipathd.service", res.ExitCode)
+	}
+	return multipathTimeouts(out.String()), nil
+}
+
+// multipathTimeouts reads lines such as "data 12 chk". A map with "on" queues without a limit, and one with "sec" has
+// no path now.
+func multipathTimeouts(maps string) (all []DiskTimeout) {
+	for line := range strings.Lines(maps) {
+		f := strings.Fields(line)
+		if len(f) < 2 || f[1] == "on" || f[len(f)-1] == "sec" {
+			continue
+		}
+		checks, _ := strconv.Atoi(f[1]) // "off" and "-" are 0.
+		all = append(all, DiskTimeout{"multipath fails the I/O of " + f[0], time.Duration(checks) * multipathCheck,
+			`raise no_path_retry in /etc/multipath.conf, and run "multipathd reconfigure"`})
+	}
+	return all
+}
+
+// transportTimeouts returns those of iSCSI and Fibre Channel. A value that is no number, such as "off", is no limit.
+func transportTimeouts(files platform.FS) (all []DiskTimeout) {
+	for _, kind := range []struct{ class, attribute, what, fix string }{
+		{"iscsi_session", "recovery_tmo", "iSCSI", "raise node.session.timeo.replacement_timeout with iscsiadm"},
+		{"fc_remote_ports", "dev_loss_tmo", "Fibre Channel", "use multipath, or raise dev_loss_tmo"},
+		{"fc_remote_ports", "fast_io_fail_tmo", "Fibre Channel", "use multipath, or turn fast_io_fail_tmo off"},
+	} {
+		for _, v := range sysfsValues(files, "/sys/class/"+kind.class, kind.attribute) {
+			seconds, err := strconv.Atoi(v[1])
+			if err == nil && seconds >= 0 {
+				all = append(all, DiskTimeout{kind.what + " fails the I/O of " + v[0],
+					time.Duration(seconds) * time.Second, kind.fix})
+			}
+		}
+	}
+	return all
+}
+
+// dasdTimeouts returns those that somebody has set. By default a DASD waits without a limit.
+func dasdTimeouts(files platform.FS) (all []DiskTimeout) {
+	const class = "/sys/bus/ccw/devices"
+	for _, attribute := range []string{"failfast", "timeout"} {
+		for _, v := range sysfsValues(files, class, attribute) {
+			seconds, _ := strconv.Atoi(v[1])
+			if seconds == 0 {
+				continue
+			}
+			if attribute == "failfast" {
+				seconds = 0
+			}
+			all = append(all, DiskTimeout{"DASD " + v[0] + " fails its I/O", time.Duration(seconds) * time.Second,
+				"chzdev dasd " + v[0] + " " + attribute + "=0"})
+		}
+	}
+	return all
+}
+
+// sbdTimeouts returns the watchdog timeouts of the disks on which this node has a slot.
+func (e examiner) sbdTimeouts(ctx context.Context, f *Facts) (all []DiskTimeout, err error) {
+	for _, slot := range f.Conf.SBDSlots(f.Conf.Node(localnode.MemberName(ctx, e.env, f.Conf))) {
+		if len(slot.Devices) == 0 {
+			slot.Devices = sbd.Configured(e.env.FS)
+		}
+		disks, err := sbd.Client{Env: e.env}.Read(ctx, slot.Devices)
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range disks {
+			all = append(all, DiskTimeout{"without " + d.Path + ", sbd resets this node", d.Watchdog,
+				`with the cluster stopped, create the disk again with longer timeouts: "sbd -1" and "-4"`})
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,31 @@
+package doctor
+
+import (
+	"fmt"
+	"time"
+)
+
+// DiskTimeout is a setting outside of cluster.conf that gives up on a silent disk.
+type DiskTimeout struct {
+	// What says what happens, such as "multipath fails the I/O of data".
+	What string
+	// After is how long the disk may be silent before.
+	After time.Duration
+	// Fix says how to raise it.
+	Fix string
+}
+
+// checkStoragePause checks that the layers below the cluster outlast max_pause too (docs/adr/0130).
+func checkStoragePause(f *Facts, r *report) string {
+	if f.Conf == nil || f.Conf.Storage.MaxPause == 0 {
+		return ""
+	}
+	pause := f.Conf.Storage.MaxPause
+	for _, t := range f.DiskTimeouts {
+		if t.After <= pause {
+			r.add(Warning, fmt.Sprintf("%s after %.0f s, but the storage may pause for %.0f s",
+				t.What, t.After.Seconds(), pause.Seconds()), t.Fix)
+		}
+	}
+	return fmt.Sprintf("no timeout of multipath, iSCSI, FCP, DASD or sbd ends a pause of %.0f s", pause.Seconds())
+}

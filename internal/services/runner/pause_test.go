@@ -1,0 +1,64 @@
+package runner
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+// TestRun_StoragePause: only a check of a started resource that fails slowly is repeated, and only for the pause.
+func TestRun_StoragePause(t *testing.T) {
+	t.Parallel()
+	const s, never = time.Second, time.Hour
+	for _, tc := range []struct {
+		name string
+		edit func(*Job)
+		// Until back, a run takes so long and fails with code.
+		takes, back time.Duration
+		code        int
+		exit        int
+		elapsed     time.Duration
+	}{
+		{"the disk comes back", func(*Job) {}, 5 * s, 60 * s, 1, 0, 60 * s},
+		{"the disk stays away", func(*Job) {}, 5 * s, never, 1, 1, 75 * s},
+		{"a process has ended", func(*Job) {}, 0, never, 7, 7, 0},
+		{"no setting", func(j *Job) { j.MaxPause = 0 }, 5 * s, 60 * s, 1, 1, 5 * s},
+		{"not started", func(j *Job) { j.ExpectFailure = true }, 5 * s, 60 * s, 1, 1, 5 * s},
+		{"a start", func(j *Job) { j.Action = "start" }, 5 * s, 60 * s, 1, 1, 5 * s},
+		{"promoted", func(j *Job) { j.OfCopy = true }, 5 * s, never, resource.ExitPromoted, resource.ExitPromoted,
+			5 * s},
+		{"an enforced check", func(j *Job) { j.Enforced, j.Timeout = true, 20*s }, never, 60 * s, 1, 0, 60 * s},
+		{"an enforced stop", func(j *Job) { j.Action, j.Enforced, j.Timeout = "stop", true, 20*s }, never, never, 1, 1,
+			80 * s},
+	} {
+		env := platformtest.NewEnv(t).Env
+		synctest.Test(t, func(t *testing.T) {
+			env.Clock = platform.SystemClock{}
+			back := time.Now().Add(tc.back)
+			act := func(ctx context.Context, c *agents.Call) error {
+				if !time.Now().Before(back) {
+					return nil
+				}
+				_ = c.Sleep(ctx, tc.takes)
+				return agents.Quiet(tc.code)
+			}
+			agent := &agents.Agent{Type: "script", Start: act, Stop: act, Status: act,
+				InProcess: func(*agents.Call) bool { return true }}
+			r := Runner{Env: env, Native: map[string]*agents.Agent{"script": agent},
+				Log: func(Job, slog.Level, string) {}}
+			j := Job{Type: "script", Name: "x", Program: "script.sh", Action: "status", MaxPause: time.Minute,
+				Params: []agents.Param{{Name: "name", Value: "x"}, {Name: "file", Value: "/x"}}}
+			tc.edit(&j)
+			if got := r.Run(t.Context(), j); got.Exit != tc.exit || got.Elapsed != tc.elapsed {
+				t.Errorf("%s: %+v, want status %d after %v", tc.name, got, tc.exit, tc.elapsed)
+			}
+		})
+	}
+}

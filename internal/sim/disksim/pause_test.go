@@ -1,0 +1,167 @@
+package disksim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/quorumdisk"
+)
+
+// paused is a cluster whose storage may pause for a minute, with all that resets a node. n1 is the master.
+type paused struct {
+	*World
+	t     *testing.T
+	lines *[]string
+}
+
+// newPaused boots the first up of so many nodes.
+func newPaused(t *testing.T, seed uint64, nodes, up int) paused {
+	t.Helper()
+	q := base()
+	q.MaxPause, q.Watchdog, q.MasterWins = time.Minute, timeout, nodes == 2
+	q.IOTimeout, q.Paranoid, q.Fencing = seed%2 == 0, seed%2 == 0, seed%3 == 0
+	if seed%5 == 0 {
+		q.Watchdog, q.Fencing, q.MaxErrorCycles = 0, false, 3
+	}
+	p := paused{t: t, lines: new([]string)}
+	p.World = New(Config{Seed: seed, Nodes: nodes, Quorumdisk: q, NoRestart: true,
+		Trace: func(line string) { *p.lines = append(*p.lines, line) }})
+	for _, n := range p.Nodes[:up] {
+		n.Boot()
+		p.Run(15 * time.Second)
+	}
+	p.Run(2 * time.Minute)
+	return p
+}
+
+func (p paused) fail(format string, args ...any) {
+	p.t.Helper()
+	p.t.Fatalf("%s\n%s", fmt.Sprintf(format, args...), strings.Join(*p.lines, "\n"))
+}
+
+// cut takes the disk from a node for a time, which begins within a second.
+func (p paused) cut(n *Node, path Path, d time.Duration) {
+	from := time.Duration(p.Rand.Int64N(int64(time.Second)))
+	p.Sim.After(from, func() { n.Port.SetPath(path) })
+	p.Sim.After(from+d, func() { n.Port.SetPath(PathGood) })
+}
+
+// keep runs for a time in which these nodes must have a daemon and quorum. A new ring may wait for their votes.
+func (p paused) keep(d time.Duration, nodes ...*Node) {
+	p.t.Helper()
+	lacks := func(n *Node) bool { return n.Daemon() == nil || !p.quorate(n) }
+	p.Sim.Until(d, func() bool { return len(p.Broken) > 0 || slices.ContainsFunc(nodes, lacks) })
+	if i := slices.IndexFunc(nodes, lacks); i >= 0 || len(p.Broken) > 0 {
+		p.fail("node %d has lost its daemon or its quorum; broken: %q", i+1, p.Broken)
+	}
+}
+
+func (p paused) quorate(n *Node) bool {
+	quorate, _ := n.votes()
+	return quorate
+}
+
+// until runs until a condition holds, which must not take longer than limit.
+func (p paused) until(limit time.Duration, what string, holds func() bool) {
+	p.t.Helper()
+	p.Sim.Until(limit, holds)
+	if !holds() || len(p.Broken) > 0 {
+		p.fail("%s: not within %v; broken: %q", what, limit, p.Broken)
+	}
+}
+
+// aloneWithVotes reports whether a node has quorum in a ring of its own.
+func (p paused) aloneWithVotes(n *Node) func() bool {
+	return func() bool {
+		_, ring := p.Sim.Ring(n.ID)
+		return len(ring) == 1 && p.quorate(n)
+	}
+}
+
+// TestPause_All: a pause for all nodes costs nothing, whenever each gets the disk back, and even if they need its
+// votes. Nor does a second pause.
+func TestPause_All(t *testing.T) {
+	t.Parallel()
+	for seed := uint64(1); seed <= uint64(*seeds/20); seed++ {
+		for _, size := range [][2]int{{2, 2}, {3, 3}, {2, 1}, {3, 2}} {
+			p := newPaused(t, seed, size[0], size[1])
+			up := p.Nodes[:size[1]]
+			for _, path := range []Path{PathHangs, PathFails} {
+				for _, n := range up {
+					p.cut(n, path, time.Minute-time.Duration(p.Rand.IntN(2)*p.Rand.IntN(60))*time.Second)
+				}
+				p.keep(90*time.Second, up...)
+			}
+			if p.Stats.Evictions > 0 || len(up) == len(p.Nodes) && p.Settled() != "" {
+				p.fail("seed %d: %d evictions; %s", seed, p.Stats.Evictions, p.Settled())
+			}
+		}
+	}
+}
+
+// TestPause_One: a node that alone loses the disk goes down after the pause, and the other one goes on.
+func TestPause_One(t *testing.T) {
+	t.Parallel()
+	for seed := uint64(1); seed <= 4; seed++ {
+		for lost := range 2 {
+			for _, nodes := range []int{2, 3} {
+				p := newPaused(t, seed, nodes, 2)
+				victim, other := p.Nodes[lost], p.Nodes[1-lost]
+				p.cut(victim, PathFails+Path(seed/3), time.Hour)
+				p.keep(time.Minute, victim, other)
+				p.until(30*time.Second, "the end of the victim", func() bool { return !victim.up })
+				p.until(30*time.Second, "quorum without it", p.aloneWithVotes(other))
+			}
+		}
+	}
+}
+
+// TestPause_Crash: the failure of a master takes no longer for the setting, even if both nodes had a lease.
+func TestPause_Crash(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{2, 3} {
+		p := newPaused(t, 1, nodes, 2)
+		p.Nodes[0].Crash()
+		p.until(30*time.Second, "quorum without the master", p.aloneWithVotes(p.Nodes[1]))
+	}
+}
+
+// TestPause_Split: a node that has the disk but not the network gets no votes while a paused one keeps them.
+func TestPause_Split(t *testing.T) {
+	t.Parallel()
+	for seed := uint64(1); seed <= 5; seed++ {
+		p := newPaused(t, seed, 2, 1)
+		p.Sim.Partition([]cluster.NodeID{1})
+		p.cut(p.Nodes[0], PathHangs, time.Hour)
+		p.Nodes[1].Boot()
+		p.keep(35*time.Second, p.Nodes[0])
+		// Its next daemon finds only the eviction notice.
+		p.Nodes[1].Daemon().Deliver(quorumdisk.Stop{})
+		p.Nodes[1].Launch(5 * time.Second)
+		p.keep(25*time.Second, p.Nodes[0])
+		p.until(2*time.Minute, "quorum of the node with the disk", p.aloneWithVotes(p.Nodes[1]))
+	}
+}
+
+// TestPause_Seeds is TestSeeds for storage that may pause.
+func TestPause_Seeds(t *testing.T) {
+	t.Parallel()
+	first, last := uint64(1), uint64(*seeds/2)
+	if *seed != 0 {
+		first, last = *seed, *seed
+	}
+	for s := first; s <= last; s++ {
+		c := random(s)
+		c.Quorumdisk.MaxPause = time.Duration(5+s%40) * time.Second
+		if *seed != 0 {
+			c.Trace = func(line string) { fmt.Println(line) }
+		}
+		if fault := life(c); fault != "" {
+			t.Errorf("seed %d: %s (go test -run TestPause_Seeds -seed %[1]d replays it)", s, fault)
+		}
+	}
+}
