@@ -110,6 +110,7 @@ func (t tool) app() *cli.App {
 			t.plan(),
 			t.postgres(),
 			t.promote(),
+			qdeviceCommand(t),
 			t.qdisk(),
 			report.Command(env),
 			t.restore(),

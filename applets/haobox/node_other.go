@@ -26,6 +26,8 @@ func (tool) invite() *cli.Command      { return linuxOnly("invite") }
 func (tool) invitations() *cli.Command { return linuxOnly("invitations") }
 func (tool) join() *cli.Command        { return linuxOnly("join") }
 
+func qdeviceCommand(tool) *cli.Command { return linuxOnly("qdevice") }
+
 func linuxOnly(name string) *cli.Command {
 	return &cli.Command{Name: name, Hidden: true, Action: func(*cli.Context) error {
 		return cmdline.Fail("haobox %s runs on Linux only", name)

@@ -157,7 +157,7 @@ func effects(t *testing.T, doc *xmldoc.Document, rules resource.Rules) string {
 	disk, _, _ := quorumdisk.Prepare(c, 1) // a refusal shows in the result
 	page := explain.New(doc, rules)
 	all := []any{string(corosync), len(notes), pacemaker.DLMWithFenced(c, ""), fencing.ConfigOf(c, 1),
-		c.FenceDaemon.OverridePath,
+		c.FenceDaemon.OverridePath, c.NamedSecrets(),
 		disk, c.Logging("rgmanager"), c.RM, page.ClusterID, page.Nodes, page.Devices, page.Domains, page.Services}
 	for _, a := range c.Alerts() {
 		a.Elem = nil

@@ -30,6 +30,9 @@ func (c *Config) NamedSecrets() (names []string) {
 			})
 		}
 	}
+	if c.Qdevice != nil && c.Qdevice.Certificate != "" {
+		names = append(names, CertificateSecrets(c.Qdevice.Certificate)...)
+	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }

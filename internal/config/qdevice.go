@@ -1,8 +1,11 @@
 package config
 
 import (
+	"net/netip"
 	"slices"
+	"strings"
 
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -14,6 +17,12 @@ const (
 	QdeviceLMS = "lms"
 )
 
+// The values of the attribute tls. With "on", the nodes use TLS if corosync-qnetd offers it.
+const (
+	QdeviceTLSOff      = "off"
+	QdeviceTLSRequired = "required"
+)
+
 // defaultQnetdPort is that of corosync-qnetd(8).
 const defaultQnetdPort = 5403
 
@@ -23,9 +32,29 @@ type Qdevice struct {
 	Host                       string
 	Port                       int
 	Algorithm, TLS, TieBreaker string
+	// Certificate names the secrets with the cluster's certificate; see CertificateSecrets. If it is "", the
+	// administrator maintains the NSS database of each node.
+	Certificate string
 	// Votes are as configured, or else QdeviceVotes.
 	Votes int
 	Elem  *xmldoc.Element
+}
+
+// CertificateSecrets returns the names of the secrets that make up a Qdevice.Certificate: the certificate of
+// corosync-qnetd's CA, that of the cluster, and its private key. One secret would be too short for all three.
+func CertificateSecrets(name string) []string {
+	return []string{name + "-ca", name + "-cert", name + "-key"}
+}
+
+// SameQdevice reports whether corosync-qdevice can go on running when a becomes b. Both may be nil. The votes do not
+// count, because corosync takes them at a reload.
+func SameQdevice(a, b *Qdevice) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	x := *a
+	x.Elem, x.Votes = b.Elem, b.Votes
+	return x == *b
 }
 
 // QdeviceVotes returns the votes that an algorithm is made for, in a cluster of so many nodes.
@@ -42,9 +71,9 @@ func TwoQuorums(expected, total int) bool { return 2*(expected/2+1) <= total }
 func qdeviceDef() *elemDef {
 	return &elemDef{attrs: slices.Concat([]attrDef{
 		{name: "host", typ: nonEmpty, required: true}, {name: "port", typ: ranged, max: 65535},
-		choice("algorithm", QdeviceFFSplit, QdeviceLMS), choice("tls", "on", "off", "required"),
+		choice("algorithm", QdeviceFFSplit, QdeviceLMS), choice("tls", "on", QdeviceTLSOff, QdeviceTLSRequired),
 		{name: "votes", typ: ranged, max: maxVotes},
-	}, text("tie_breaker"))}
+	}, text("tie_breaker"), text("certificate"))}
 }
 
 func decodeQdevice(c *Config, root *xmldoc.Element) {
@@ -55,7 +84,8 @@ func decodeQdevice(c *Config, root *xmldoc.Element) {
 	r := reader{e}
 	q := &Qdevice{
 		Host: r.Get("host"), Port: r.num("port", defaultQnetdPort), Algorithm: r.str("algorithm", QdeviceFFSplit),
-		TLS: r.str("tls", "on"), TieBreaker: r.str("tie_breaker", "lowest"), Elem: e,
+		TLS: r.str("tls", "on"), TieBreaker: r.str("tie_breaker", "lowest"),
+		Certificate: r.Get("certificate"), Elem: e,
 	}
 	q.Votes = max(r.num("votes", QdeviceVotes(q.Algorithm, len(c.Nodes))), 0)
 	c.Qdevice = q
@@ -73,9 +103,20 @@ func (v *validator) qdevice(c *Config) {
 		v.err(q.Elem, "", "corosync takes only one quorum device: remove <qdevice> or <quorumd>")
 	case c.Cman.TwoNode:
 		v.err(cman, "two_node", "with two_node, both nodes have quorum whatever the quorum device says: remove it")
+	case len(c.Nodes) < 2:
+		v.err(q.Elem, "", "a quorum device needs at least two nodes: remove it, or add a node first")
 	case TwoQuorums(c.ExpectedVotes(), total):
 		v.err(cman, "expected_votes", "with %d expected votes, both sides of a split could have quorum: "+
 			"set expected_votes to %d", c.ExpectedVotes(), total)
+	case c.ExpectedVotes()-q.Votes < 2: // corosync would not start.
+		v.err(q.Elem, "votes", "corosync needs at least 2 expected votes beside the %d of the quorum device", q.Votes)
+	case q.Algorithm == QdeviceFFSplit && len(c.Nodes)%2 == 1:
+		v.warn(q.Elem, "", "with %d nodes, ffsplit lets no more of them fail, and one failure fewer while "+
+			"corosync-qnetd is down: remove the quorum device, or add a node", len(c.Nodes))
+	}
+	v.qnetdHost(c)
+	if q.Certificate != "" && secrets.CheckName(CertificateSecrets(q.Certificate)[1]) != nil {
+		v.err(q.Elem, "certificate", `this is not the name of a certificate: "haobox qdevice add" makes one`)
 	}
 	if q.Algorithm == QdeviceFFSplit && q.Votes != 1 {
 		v.err(q.Elem, "votes", "the quorum device has %d votes, but ffsplit works only with 1", q.Votes)
@@ -88,5 +129,32 @@ func (v *validator) qdevice(c *Config) {
 	named := c.NodeByID(reader{q.Elem}.num("tie_breaker", 0))
 	if q.TieBreaker != "lowest" && q.TieBreaker != "highest" && named == nil {
 		v.err(q.Elem, "tie_breaker", `tie_breaker must be "lowest", "highest" or the nodeid of a node`)
+	}
+}
+
+// qnetdHost refuses a corosync-qnetd inside the cluster. Each side of a split could have its own, or it would fail
+// together with a node.
+func (v *validator) qnetdHost(c *Config) {
+	const remedy = "run corosync-qnetd on a machine outside the cluster"
+	q := c.Qdevice
+	same := func(name string) bool { return strings.EqualFold(name, q.Host) }
+	address, _ := netip.ParseAddr(q.Host) // A name has the zero address.
+	if same("localhost") || address.IsLoopback() || address.IsUnspecified() {
+		v.err(q.Elem, "host", "each node would ask itself, so both sides of a split would have quorum: "+remedy)
+	}
+	for _, n := range c.Nodes {
+		if same(n.Name) || same(n.Host()) || slices.ContainsFunc(n.Elem.ChildrenNamed("altname"),
+			func(e *xmldoc.Element) bool { return same(e.Get("name")) }) {
+			v.err(q.Elem, "host", "the third vote would fail together with node %s: %s", n.Name, remedy)
+		}
+	}
+	for _, rm := range c.Doc.Root.ChildrenNamed("rm") {
+		rm.Walk(func(e *xmldoc.Element) {
+			ip, _, _ := strings.Cut(e.Get("address"), "/")
+			if e.Name == "ip" && same(ip) {
+				v.err(q.Elem, "host", "this is the address of a service, so both sides of a split could have quorum: "+
+					remedy)
+			}
+		})
 	}
 }

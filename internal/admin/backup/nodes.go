@@ -69,11 +69,13 @@ func keepVotes(doc *xmldoc.Document, present *config.Config) {
 		copyAttr(n.Elem, present.Node(n.Name).Elem, "votes")
 	}
 	edit.SetVotes(doc, edit.VotesOf(present))
-	if disk := doc.Root.Child("quorumd"); disk != nil {
-		doc.Root.Remove(disk)
-	}
-	if disk := present.Doc.Root.Child("quorumd"); disk != nil {
-		doc.Root.Append(disk.Clone())
+	for _, name := range []string{"quorumd", "qdevice"} {
+		if device := doc.Root.Child(name); device != nil {
+			doc.Root.Remove(device)
+		}
+		if device := present.Doc.Root.Child(name); device != nil {
+			doc.Root.Append(device.Clone())
+		}
 	}
 }
 

@@ -103,6 +103,8 @@ type Facts struct {
 	Reports []api.NodeReport
 	// SBD is nil unless a fence method of this node relies on sbd.
 	SBD *SBD
+	// QnetdFault says why this node cannot get the votes of the quorum device on the network, and what to do.
+	QnetdFault string
 	// Replaced lists the daemons of this machine whose program was replaced.
 	Replaced []string
 

@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -102,6 +103,7 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 		{"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
 		{"resources", machineLimit, e.resources}, {"daemons", machineLimit, e.daemons}, {"sbd", diskLimit, e.sbd},
 		{"disk-pause", diskLimit, e.diskTimeouts},
+		{"qdevice", nameLimit + qnetd.ProbeLimit, e.qdevice},
 	}, e.driverQuestions(&login)...))
 	return f, ctx.Err()
 }

@@ -34,10 +34,16 @@ func checkSBD(f *Facts, r *report) string {
 	return "sbd watches the slot of this node, and has a watchdog"
 }
 
-// checkQdevice checks that all members have the votes of the quorum device on the network.
+// checkQdevice checks that this node can use the quorum device on the network, and that all members have its votes.
 func checkQdevice(f *Facts, r *report) string {
-	if f.Conf == nil || f.Conf.Qdevice == nil || f.Status == nil {
+	if f.Conf == nil || f.Conf.Qdevice == nil {
 		return ""
+	}
+	if f.QnetdFault != "" {
+		r.add(Problem, "this node cannot use the quorum device: "+f.QnetdFault, "")
+	}
+	if f.Status == nil {
+		return "corosync-qnetd answers on " + f.Conf.Qdevice.Host
 	}
 	r.problems(Problem, health.Qdevice(api.FromCluster(*f.Status, f.Conf)))
 	return "all members have the votes of " + f.Conf.Qdevice.Host

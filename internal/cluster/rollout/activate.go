@@ -289,6 +289,10 @@ func (a *activation) undoAll(ctx context.Context) {
 // commit does the remaining steps. It goes on after a failure, so that as many members as possible agree.
 func (a *activation) commit(ctx context.Context, steps []confchange.Step) (err error) {
 	for _, step := range steps {
+		// A member that has missed a step may go back to its old quorum device, so the others get no other votes.
+		if err != nil && a.plan.ChangesQdevice() && step != confchange.Take && step != confchange.Settle {
+			continue
+		}
 		var stepErr error
 		switch step {
 		case confchange.Reload:

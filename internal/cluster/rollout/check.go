@@ -69,6 +69,7 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 		n.checkAddresses(ctx, &plan, old, next)
 		n.checkDisk(&plan, old, next)
 		n.checkHostLPAR(&plan, old, next)
+		n.checkQdevice(ctx, &plan, old, next)
 		if localnode.KeepsCorosyncConf(n.Env) {
 			checkKept(&plan, old, next, live)
 		} else {
@@ -139,6 +140,10 @@ func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live 
 		MissingSecrets: secrets.Missing(n.Env.FS, named),
 		NoKey:          named != nil && localnode.SecretKey(n.Env, next) == nil,
 		Alone:          !localnode.OnCorosync(n.Env), Systemd: systemd.Running(),
+	}
+	if old.Qdevice != nil { // corosync-qdevice is also alive without corosync-qnetd.
+		local, _ := status.Node(status.Local)
+		live.DiskAlive = local.DeviceVote
 	}
 	for _, node := range status.Nodes {
 		if node.State == cluster.NodeMember {
@@ -226,13 +231,15 @@ func (n *Node) checkDisk(plan *confchange.Plan, old, next *config.Config) {
 	}
 }
 
+// keptRemedy is the way to a change that needs another corosync.conf than the one that the administrator maintains.
+const keptRemedy = "you maintain " + corosyncconf.Path + ": change it on all nodes first, or remove " +
+	corosyncconf.KeepPath + " on all nodes to leave it to haobox"
+
 // checkKept refuses a file that needs another corosync.conf than the one that the administrator maintains.
 func checkKept(plan *confchange.Plan, old, next *config.Config, live confchange.Cluster) {
-	const remedy = "you maintain " + corosyncconf.Path + ": change it on all nodes first, or remove " +
-		corosyncconf.KeepPath + " on all nodes to leave it to haobox"
 	switch {
 	case len(live.Corosync) > 0:
-		plan.Refuse(live.Corosync[0].Text, remedy)
+		plan.Refuse(live.Corosync[0].Text, keptRemedy)
 	case old.Quorumd == nil && next.Quorumd != nil:
 		plan.Refuse("a quorum disk needs a corosync.conf that is made from cluster.conf",
 			"remove "+corosyncconf.KeepPath+" on all nodes first")

@@ -70,6 +70,7 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 		return err
 	}
 	p.reloading = true
+	before, _ := n.loadRunning() // It is nil if no daemon has run yet.
 	err = p.configure(ctx)
 	if err != nil {
 		return err
@@ -78,7 +79,7 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", errLoading, err)
 	}
-	return nil
+	return n.followQdevice(ctx, before)
 }
 
 // PrepareJoin is PrepareBoot for a person who waits, and starts corosync afterwards. It refuses a broken

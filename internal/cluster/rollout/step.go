@@ -141,6 +141,8 @@ func (op *operation) advance(ctx context.Context, order confchange.Order) error 
 		return op.handToDaemons(ctx, running, conf)
 	case confchange.StartDisk, confchange.AwaitDisk, confchange.RestartDisk:
 		return op.diskStep(ctx, order.Step, conf, status)
+	case confchange.StopQdevice, confchange.InstallCertificate, confchange.StartQdevice:
+		return op.qdeviceStep(ctx, order.Step, conf)
 	case confchange.Settle:
 		return op.awaitSettled(ctx, conf)
 	}
@@ -162,7 +164,7 @@ func (op *operation) undo(ctx context.Context, local string, running, next *conf
 		return stopErr
 	}
 	rewriteErr := op.rewriteCorosync(ctx, running, local)
-	return cmp.Or(rewriteErr, stopErr)
+	return cmp.Or(rewriteErr, stopErr, op.undoQdevice(ctx, running, next))
 }
 
 // handToDaemons makes next the running configuration. old may be nil.

@@ -185,6 +185,9 @@ func (v Verdict) err() error {
 // conclude verifies a change that is in force, rolls it back if need be, and tells all members the result. incomplete
 // is the error of the activation, or nil.
 func (t *transaction) conclude(ctx context.Context, a *activation, incomplete error) (err error) {
+	if incomplete != nil && !a.slow && a.plan.ChangesQdevice() && t.pending.Old != nil && !t.pending.Origin.Forced {
+		return t.rollBackQdevice(ctx, incomplete)
+	}
 	if t.pending.Services == nil { // A member that knows of services still verifies them.
 		t.endPending(t.pending.Version)
 		return incomplete

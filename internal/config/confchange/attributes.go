@@ -60,7 +60,7 @@ var rules = []rule{
 			"watchdog watchdog_timeout", byMeaning},
 	{"quorumd", "use_uptime", never},
 	{"quorumd/heuristic", "program score interval tko", byMeaning},
-	{"qdevice", "host port algorithm tls tie_breaker votes", byMeaning},
+	{"qdevice", "host port algorithm tls tie_breaker votes certificate", byMeaning},
 
 	{"clusternodes/clusternode", "name nodeid votes address", byMeaning},
 	{"clusternodes/clusternode", "weight", never},

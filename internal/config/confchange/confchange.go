@@ -56,9 +56,13 @@ const (
 	StartDisk Step = "start qdiskd"
 	// AwaitDisk waits until the members see each other on the disk, and it has a master.
 	AwaitDisk Step = "wait for the quorum disk"
+	// StopQdevice stops corosync-qdevice.
+	StopQdevice Step = "stop corosync-qdevice"
+	// InstallCertificate gives corosync-qdevice the certificate that the file names, or takes the last one away.
+	InstallCertificate Step = "install the certificate"
 	// Write writes corosync.conf.
 	Write Step = "write corosync.conf"
-	// Undo takes back StartDisk and Write.
+	// Undo takes back the steps up to Write.
 	Undo Step = "undo"
 	// Take makes the file the running configuration of the daemons.
 	Take Step = "hand the file to the daemons"
@@ -70,6 +74,8 @@ const (
 	AwaitAddresses Step = "wait for the new addresses"
 	// RestartDisk restarts qdiskd, on one member after the other.
 	RestartDisk Step = "restart qdiskd"
+	// StartQdevice starts corosync-qdevice, and waits for its votes.
+	StartQdevice Step = "start corosync-qdevice"
 	// Settle waits until the daemons and the services use the file.
 	Settle Step = "wait for the daemons"
 	// End says that the services run with the file. It is in no plan.
@@ -105,6 +111,9 @@ func (p Plan) Err() error {
 	return errors.New(strings.Join(texts, "; "))
 }
 
+// ChangesQdevice reports whether the steps add, change or remove the quorum device on the network.
+func (p Plan) ChangesQdevice() bool { return slices.Contains(p.Steps, InstallCertificate) }
+
 // Notes returns what a person should know about the differences that are not refused.
 func (p Plan) Notes() (lines []string) {
 	for _, d := range p.Differences {
@@ -133,7 +142,7 @@ type Cluster struct {
 	Needed int
 	// Kept is true if the administrator maintains corosync.conf.
 	Kept bool
-	// DiskAlive is true while qdiskd or corosync-qdevice is alive on this node.
+	// DiskAlive is true while qdiskd is alive on this node, or corosync-qdevice votes on it.
 	DiskAlive bool
 	// DiskFault is why qdiskd would not start with the new file. It is nil if it would, or if the file has no disk.
 	DiskFault error

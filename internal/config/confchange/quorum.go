@@ -40,26 +40,6 @@ func (c *comparison) disk() {
 	}
 }
 
-// qdevice compares the quorum devices on the network. No step starts or restarts corosync-qdevice, which ignores a
-// reload. So only a person can change it, in a corosync.conf of their own.
-func (c *comparison) qdevice() {
-	settings := func(q *config.Qdevice) (s config.Qdevice) {
-		if q != nil {
-			s = *q
-			s.Elem, s.Votes = nil, 0 // The votes follow the nodes, and are judged with theirs.
-		}
-		return s
-	}
-	switch {
-	case settings(c.old.Qdevice) == settings(c.next.Qdevice):
-		return
-	case c.live.Kept:
-		c.add(Live, "<qdevice> changes", "change corosync.conf in the same way, and restart corosync-qdevice")
-	default:
-		c.Refuse("<qdevice> changes", stopAll)
-	}
-}
-
 func timing(q *config.Quorumd) string {
 	return fmt.Sprintf("interval=%.0f tko=%d tko_up=%d upgrade_wait=%d master_wait=%d",
 		q.Interval.Seconds(), q.TKO, q.TKOUp, q.UpgradeWait, q.MasterWait)
@@ -118,7 +98,7 @@ func votesOf(conf *config.Config, id int) int {
 
 // diskVotes is what the disk of a file gives each of so many members. With master-wins, only one gets it.
 func (c *comparison) diskVotes(conf *config.Config, members int) int {
-	if conf.Qdevice != nil && c.live.DiskAlive {
+	if conf.Qdevice != nil && (c.live.DiskAlive || conf == c.next && c.ChangesQdevice()) {
 		return conf.DeviceVotes()
 	}
 	if q := conf.Quorumd; q == nil || q.MasterWins && members > 1 || c.old.Quorumd != nil && !c.live.DiskAlive {

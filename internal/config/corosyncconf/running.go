@@ -111,6 +111,17 @@ func (r Running) QdeviceDifferences(c *config.Config) (out []string) {
 			out = append(out, fmt.Sprintf("%s is %s instead of %s", x[0], have, x[2]))
 		}
 	}
+	total := c.NodeVotes() + q.Votes
+	expected, err := strconv.Atoi(r["quorum.expected_votes"])
+	if err != nil && r["quorum.device.votes"] == "" {
+		expected = total
+	} else if err != nil {
+		expected = c.NodeVotes() // A corosync that starts does not add written votes.
+	}
+	if config.TwoQuorums(expected, total) {
+		out = append(out, fmt.Sprintf("it needs quorum.expected_votes %d, or both sides of a split can have quorum",
+			total))
+	}
 	return out
 }
 

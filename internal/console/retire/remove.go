@@ -123,11 +123,11 @@ func (c Cluster) takeOut(ctx context.Context, conf *config.Config, node string, 
 	if err != nil {
 		return err
 	}
-	if losesDisk(conf) {
-		c.progressf("Removing the quorum disk from the configuration.")
-		_, err = operate.Change(ctx, c.Local, o, removeDisk)
+	if device := lostDevice(conf); device != "" {
+		c.progressf("Removing the %s from the configuration.", device)
+		_, err = operate.Change(ctx, c.Local, o, removeDevice)
 		if err != nil {
-			return fmt.Errorf("remove the quorum disk: %w; then repeat this command", err)
+			return fmt.Errorf("remove the %s: %w; then repeat this command", device, err)
 		}
 		r.Changed = true
 	}
@@ -147,13 +147,21 @@ func (c Cluster) takeOut(ctx context.Context, conf *config.Config, node string, 
 	return nil
 }
 
-// losesDisk reports whether the removal of a node leaves only one, which needs no quorum disk. The disk goes in a
-// change of its own, in which two_node keeps the quorum.
-func losesDisk(conf *config.Config) bool { return conf.Quorumd != nil && len(conf.Nodes) == 2 }
+// lostDevice returns "quorum disk" or "quorum device" if the removal of a node leaves only one, which needs none, and
+// otherwise "". It goes in a change of its own, in which two_node keeps the quorum.
+func lostDevice(conf *config.Config) string {
+	switch {
+	case len(conf.Nodes) == 2 && conf.Quorumd != nil:
+		return "quorum disk"
+	case len(conf.Nodes) == 2 && conf.Qdevice != nil:
+		return "quorum device"
+	}
+	return ""
+}
 
-func removeDisk(doc *xmldoc.Document) error {
-	if disk := doc.Root.Child("quorumd"); disk != nil {
-		doc.Root.Remove(disk)
+func removeDevice(doc *xmldoc.Document) error {
+	for _, e := range append(doc.Root.ChildrenNamed("quorumd"), doc.Root.ChildrenNamed("qdevice")...) {
+		doc.Root.Remove(e)
 	}
 	edit.FitVotes(doc)
 	return nil
@@ -239,7 +247,9 @@ func (c Cluster) examine(ctx context.Context, conf *config.Config, name string) 
 	}
 	if loss := d.quorumLoss(); loss != "" {
 		remedy := "start " + strings.Join(d.absent, ", ") + " first"
-		if d.absent == nil {
+		if d.absent == nil && conf.Qdevice != nil {
+			remedy = `see "haobox qdevice status"`
+		} else if d.absent == nil {
 			remedy = `correct the votes, or set two_node="1" and expected_votes="1", with "haobox config edit"`
 		}
 		return d, fmt.Errorf("%s: %s", loss, remedy)
@@ -264,9 +274,21 @@ func (d departure) remaining() (ids []int) {
 	return ids
 }
 
+// deviceVotes returns the votes of the quorum disk or device. corosync-qdevice is also alive without corosync-qnetd,
+// so its votes count only if all members that stay have them.
+func (d departure) deviceVotes() int {
+	for _, id := range d.remaining() {
+		node, _ := d.engine.Node(cluster.NodeID(id))
+		if d.conf.Qdevice != nil && !node.DeviceVote {
+			return 0
+		}
+	}
+	return d.engine.DeviceVotes
+}
+
 // remainingVotes returns the votes of the members that stay, with those of a quorum device.
 func (d departure) remainingVotes() int {
-	votes := d.engine.DeviceVotes
+	votes := d.deviceVotes()
 	if d.conf.Quorumd != nil && d.conf.Quorumd.MasterWins && len(d.remaining()) == 1 {
 		votes = d.conf.DeviceVotes() // The last node becomes the disk's master.
 	}
@@ -322,14 +344,14 @@ func (c Cluster) planMoves(ctx context.Context, st *api.Status, node *api.Node) 
 // checkWithout returns why the members that stay would refuse the configuration without the node, or else what
 // they have to say about it.
 func (c Cluster) checkWithout(ctx context.Context, d departure) (notes []string, err error) {
-	if losesDisk(d.conf) {
+	if device := lostDevice(d.conf); device != "" {
 		doc := d.conf.Doc.Clone()
-		_ = removeDisk(doc) // It never fails.
+		_ = removeDevice(doc) // It never fails.
 		_, err = edit.Finish(d.conf.Doc, doc)
 		if err != nil {
-			return nil, fmt.Errorf("one node needs no quorum disk, but it cannot be removed: %w", err)
+			return nil, fmt.Errorf("one node needs no %s, but it cannot be removed: %w", device, err)
 		}
-		notes = []string{"The quorum disk is removed too, because one node needs none."}
+		notes = []string{"The " + device + " is removed too, because one node needs none."}
 		d.conf = config.Decode(doc)
 		d.engine.Needed = d.conf.Quorum(0)
 	}
@@ -345,7 +367,7 @@ func (c Cluster) checkWithout(ctx context.Context, d departure) (notes []string,
 	next := config.Decode(doc) // It has a new version now.
 	live := confchange.Cluster{
 		Members: d.remaining(), Quorate: true, Needed: d.engine.Needed, Systemd: systemd.Running(),
-		DiskAlive: next.Quorumd != nil || next.Qdevice != nil && d.engine.DeviceVotes > 0,
+		DiskAlive: next.Quorumd != nil || next.Qdevice != nil && d.deviceVotes() > 0,
 	}
 	if next.Quorumd != nil {
 		live.DiskFault = c.QuorumDisk.CheckSettings(next)

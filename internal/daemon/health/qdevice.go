@@ -33,8 +33,13 @@ func QdeviceNotVoting(host, node string) api.Problem {
 	return api.Problem{
 		Level: api.LevelBad, Kind: KindQdeviceNotVoting, Object: node,
 		Text: "the quorum device at " + host + " does not vote on " + node,
-		Remedy: `check corosync-qnetd on ` + host + `; on the node, ` +
-			`"corosync-qdevice-tool -s" shows the connection, ` +
+		Remedy: `check corosync-qnetd on ` + host + `; on the node, "haobox qdevice status" tries the connection, ` +
 			`and "systemctl restart corosync-qdevice" asks for the vote again`,
 	}
+}
+
+// QuorumLostWith says why the members of a cluster with a quorum device on the network would have no quorum without a
+// node, or returns "".
+func QuorumLostWith(st *api.Status, node string) string {
+	return Facts{Status: st}.quorumWithout([]string{node})
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -88,6 +89,7 @@ func findCopies(env platform.Env, cluster string, homes []string) (c copies, err
 		case strings.HasPrefix(name, state+"/"), strings.HasPrefix(name, secrets.Dir+"/"),
 			strings.HasPrefix(name, run+"/") && path.Ext(name) != ".lock" && dir != reserve.Folder+"/",
 			slices.Contains(config.FenceFiles(), name), name == corosyncconf.KeepPath,
+			dir == qnetd.Database+"/" && qnetd.Installed(env.FS) != "",
 			strings.Contains(base, "cluster.conf"), // a damaged copy, or an editor's
 			dir == "/etc/corosync/" && strings.Contains(base, "authkey"):
 			c.others = append(c.others, name)

@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon"
@@ -92,6 +93,7 @@ func (m *machine) shareSecrets() {
 			for pause := shareFirst; ; pause *= 2 {
 				err := m.shareOnce()
 				fresh()
+				m.installCertificate()
 				if err == nil || m.ctx.Err() != nil {
 					break
 				}
@@ -106,6 +108,14 @@ func (m *machine) shareSecrets() {
 			}
 		}
 	}()
+}
+
+// installCertificate catches up on a change of the quorum device that this node has missed, or that it is new to.
+func (m *machine) installCertificate() {
+	err := (&rollout.Node{Env: m.d.Env}).CatchUpOnCertificate(m.ctx)
+	if err != nil && m.ctx.Err() == nil {
+		m.d.Warnf("give corosync-qdevice its certificate: %v", err)
+	}
 }
 
 // awaitDue returns false when the daemon ends.

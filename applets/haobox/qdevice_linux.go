@@ -1,0 +1,145 @@
+package haobox
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/qdevice"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/platform/proc"
+)
+
+// qdeviceTool is "haobox qdevice".
+type qdeviceTool struct {
+	tool
+	settings qdevice.Settings
+	// login is the destination for ssh, and manual says that the person runs the command there.
+	login  string
+	manual bool
+}
+
+func qdeviceCommand(t tool) *cli.Command {
+	q := &qdeviceTool{tool: t}
+	s := &q.settings
+	return &cli.Command{
+		Name: "qdevice", Usage: "add, show or remove a third vote over the network",
+		Subcommands: []*cli.Command{{
+			Name: "add", ArgsUsage: "HOST", Usage: "get votes from corosync-qnetd on HOST, or change the settings",
+			Description: "HOST needs the package corosync-qnetd, and each node corosync-qdevice. The command\n" +
+				"logs in to HOST with ssh, to have the cluster's certificate signed. No service is interrupted.",
+			Flags: []cli.Flag{
+				&cli.StringFlag{Name: "port", Usage: "its `PORT`, if that is not 5403", Destination: &s.Port},
+				&cli.StringFlag{Name: "algorithm", Usage: "`NAME`: ffsplit (the default) or lms",
+					Destination: &s.Algorithm},
+				&cli.StringFlag{Name: "tie-breaker", Destination: &s.TieBreaker,
+					Usage: "the node `ID` whose side wins an even split: lowest (the default), highest or a number"},
+				&cli.StringFlag{Name: "ssh", Destination: &q.login,
+					Usage: "log in as `USER@HOST` instead of root@HOST; other users need sudo without a password"},
+				&cli.BoolFlag{Name: "manual", Destination: &q.manual,
+					Usage: "do without ssh: print a command to run on HOST, and read its answer"},
+				&cli.BoolFlag{Name: "renew", Usage: "get a new certificate in any case", Destination: &s.Renew},
+				&cli.BoolFlag{Name: "no-tls", Usage: "use neither encryption nor certificates", Destination: &s.NoTLS},
+				jsonFlag(),
+			},
+			Action: t.onCluster(1, 1, q.add),
+		}, {
+			Name: "status", ArgsUsage: " ", Usage: "show which members have its votes, and try the connection",
+			Flags: []cli.Flag{jsonFlag()}, Action: t.onCluster(0, 0, q.show),
+		}, {
+			Name: "remove", ArgsUsage: " ", Usage: "go on without the quorum device",
+			Flags: []cli.Flag{checkFlag(), jsonFlag()}, Action: t.onCluster(0, 0, q.remove),
+		}},
+	}
+}
+
+func (q *qdeviceTool) add(c *cli.Context, _ operate.Cluster) error {
+	q.settings.Host = c.Args().First()
+	if q.settings.Host == "" || q.manual && q.login != "" {
+		return usage(c, "give a HOST, and at most one of --ssh and --manual")
+	}
+	sign := q.signOverSSH
+	if q.manual {
+		sign = q.signByHand
+	}
+	change, err := qdevice.Add(c.Context, q.local(), q.settings, sign, q.options(c))
+	return q.print(c, change, err)
+}
+
+func (q *qdeviceTool) remove(c *cli.Context, _ operate.Cluster) error {
+	change, err := qdevice.Remove(c.Context, q.local(), q.options(c))
+	return q.print(c, change, err)
+}
+
+func (q *qdeviceTool) options(c *cli.Context) api.ApplyOptions {
+	o := q.applyOptions(c)
+	o.Check, o.Progress = c.Bool("check"), q.progress
+	return o
+}
+
+func (q *qdeviceTool) print(c *cli.Context, change api.Change, err error) error {
+	if err != nil {
+		return err
+	}
+	return q.result(c, change, changeText(change)+outcomeText(change, c.Bool("check")))
+}
+
+// signOverSSH lets ssh have the terminal, for its questions about the host key and the password.
+func (q *qdeviceTool) signOverSSH(_ context.Context, command string) (string, error) {
+	// connectLimit is in seconds. Our choice: a firewall that drops the packets would cost minutes.
+	const connectLimit = "ConnectTimeout=20"
+	login := cmp.Or(q.login, "root@"+q.settings.Host)
+	if !strings.HasPrefix(login, "root@") {
+		command = `$([ "$(id -u)" = 0 ] || echo sudo -n) ` + command
+	}
+	answer, err := os.CreateTemp("", "haobox-qnetd-")
+	if err != nil {
+		return "", err
+	}
+	defer os.Remove(answer.Name())
+	answer.Close()
+	q.progress("asking " + login + " to sign the cluster's certificate")
+	err = proc.Interact([]string{"/bin/sh", "-c", `exec ssh -n -o ` + connectLimit + ` -- "$1" "$2" >"$3"`,
+		"sh", login, command, answer.Name()}, q.env.Environ())
+	if err != nil {
+		return "", fmt.Errorf("have the certificate signed by %s over ssh: %w; nothing was changed; "+
+			"--ssh names another login, and --manual does without ssh", login, err)
+	}
+	text, err := os.ReadFile(answer.Name())
+	return string(text), err
+}
+
+func (q *qdeviceTool) signByHand(ctx context.Context, command string) (string, error) {
+	q.progress("Run this as root on " + q.settings.Host + ":\n\n" + command + "\n")
+	answer, err := q.prompter.Line(ctx, q.env, "Paste the line that it prints: ")
+	if err != nil {
+		return "", fmt.Errorf("read the signed certificate: %w; nothing was changed", err)
+	}
+	return answer, nil
+}
+
+func (q *qdeviceTool) show(c *cli.Context, _ operate.Cluster) error {
+	s, err := qdevice.Inspect(c.Context, q.local())
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("Server:     %s, port %d, TLS %s\nAlgorithm:  %s\nVotes:      %d\nVotes on:   %s\n",
+		s.Host, s.Port, s.TLS, s.Algorithm, s.Votes, cmp.Or(strings.Join(s.Voting, ", "), "no node"))
+	err = q.result(c, s, text)
+	switch {
+	case err != nil:
+		return err
+	case s.Fault != "":
+		return errors.New(s.Fault)
+	case len(s.NotVoting) > 0:
+		return fmt.Errorf(`corosync-qnetd answers, but does not vote on %s; there, run `+
+			`"systemctl restart corosync-qdevice", or "haobox doctor"`, strings.Join(s.NotVoting, ", "))
+	}
+	return nil
+}

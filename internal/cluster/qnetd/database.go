@@ -1,0 +1,131 @@
+// This file keeps the NSS database of corosync-qdevice.
+
+package qnetd
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// Unit is that of corosync-qdevice.
+	Unit = "corosync-qdevice.service"
+	// Database is the folder from which corosync-qdevice reads its certificates: net_nss_db_dir in its manual.
+	Database = "/etc/corosync/qdevice/net/nssdb"
+	// backup keeps a database that somebody else has made, for as long as ours is in its place.
+	backup = Database + ".before-haobox"
+	// marker is the file in our databases that has the certificate's name.
+	marker = "/haobox"
+	// toolLimit bounds a tool of NSS, which takes a fraction of a second. Our choice.
+	toolLimit = 30 * time.Second
+)
+
+// Installed returns the name of the certificate in this node's database, or "" if Install has not made that.
+func Installed(files platform.FS) string {
+	name, _ := files.ReadFile(Database + marker)
+	return strings.TrimSpace(string(name))
+}
+
+// Install makes the database have the certificate of conf. If conf names none, the node gets back the database that it
+// had before, if any. corosync-qdevice reads it only at its start.
+func Install(ctx context.Context, env platform.Env, conf *config.Config) error {
+	files, name := env.FS, CertificateOf(conf)
+	if Installed(files) == name {
+		return nil
+	}
+	next := backup
+	if name != "" {
+		next = Database + "." + rand.Text()
+		defer removeFolder(files, next) // It is only left after a failure.
+		err := create(ctx, env, next, name)
+		if err != nil {
+			return fmt.Errorf("make the NSS database for corosync-qdevice: %w", err)
+		}
+	}
+	var err error
+	if Installed(files) == "" && name != "" && !exists(files, backup) {
+		err = ignoreMissing(files.Rename(Database, backup))
+	} else {
+		err = removeFolder(files, Database)
+	}
+	if err == nil && exists(files, next) {
+		err = files.Rename(next, Database)
+	}
+	if err != nil {
+		return fmt.Errorf("replace %s: %w", Database, err)
+	}
+	return nil
+}
+
+// create makes a database in a new folder, as corosync-qdevice-net-certutil(8) would.
+func create(ctx context.Context, env platform.Env, dir, name string) error {
+	c, err := load(env.FS, name)
+	if err != nil {
+		return err
+	}
+	password := rand.Text()
+	p12, err := c.pkcs12(password)
+	if err != nil {
+		return err
+	}
+	err = cmp.Or(env.FS.MkdirAll("/etc/corosync/qdevice/net", 0o755), env.FS.MkdirAll(dir, 0o700))
+	for file, text := range map[string][]byte{"/ca": c.ca.Raw, "/p12": p12, "/password": []byte(password)} {
+		err = cmp.Or(err, env.FS.WriteFile(dir+file, text, 0o600))
+		defer env.FS.Remove(dir + file)
+	}
+	at := env.FS.Path(dir)
+	for _, args := range [][]string{
+		{"certutil", "-N", "--empty-password"},
+		{"certutil", "-A", "-n", "QNet CA", "-t", "CT,c,c", "-i", at + "/ca"},
+		{"pk12util", "-i", at + "/p12", "-w", at + "/password"},
+	} {
+		if err == nil {
+			err = run(ctx, env, append(args, "-d", "sql:"+at))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return env.FS.WriteFile(dir+marker, []byte(name+"\n"), 0o600)
+}
+
+func run(ctx context.Context, env platform.Env, args []string) error {
+	out := platform.Tail{Limit: 1 << 10}
+	result, err := env.Runner.Run(ctx,
+		platform.Cmd{Path: args[0], Args: args, Stdout: &out, Stderr: &out, Limit: toolLimit})
+	if err == nil && !result.OK() {
+		return fmt.Errorf("%s has failed: %s", args[0], strings.Join(strings.Fields(string(out.Bytes())), " "))
+	}
+	return err
+}
+
+// removeFolder removes a database. Its marker goes first, so that half of one is never taken for installed.
+func removeFolder(files platform.FS, dir string) error {
+	err := ignoreMissing(files.Remove(dir + marker))
+	list, _ := files.ReadDir(dir) // What stays makes the last call fail.
+	for _, entry := range list {
+		err = cmp.Or(err, files.Remove(dir+"/"+entry.Name()))
+	}
+	return cmp.Or(err, ignoreMissing(files.Remove(dir)))
+}
+
+func exists(files platform.FS, name string) bool {
+	_, err := files.Stat(name)
+	return err == nil
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
