@@ -48,8 +48,7 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 	name := base(argv[0])
 	a, ok := Find(name)
 	if (!ok || a.Name == haobox.Name) && len(argv) > 1 {
-		// "haobox service" and "haobox qdisk" are commands of haobox; only links of those names are the applets.
-		if inner, found := Find(base(argv[1])); found && (inner.Name == argv[1] || !haobox.HasCommand(argv[1])) {
+		if inner, found := Find(base(argv[1])); found && !isHaoboxCommand(inner, argv[1:]) {
 			a, ok, argv = inner, true, argv[1:]
 			name = base(argv[0])
 		}
@@ -63,6 +62,16 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 	}
 	sensitive.UseAgentsOf(env.FS)
 	return a.Run(ctx, env, append([]string{name}, argv[1:]...))
+}
+
+// isHaoboxCommand reports whether words that begin with a name of an applet are a command of haobox. "haobox service"
+// and "haobox qdisk" are; only links of those names are the applets. "haobox luci" is the applet, but "haobox luci
+// enable" is not.
+func isHaoboxCommand(a *applet.Applet, words []string) bool {
+	if a.Name != words[0] {
+		return haobox.HasCommand(words[0])
+	}
+	return len(words) > 1 && !strings.HasPrefix(words[1], "-") && haobox.HasSubcommand(words[0], words[1])
 }
 
 // base is the last element of a path as a command is called; a login shell's

@@ -67,6 +67,12 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 // HasCommand reports whether haobox has a command of this name.
 func HasCommand(name string) bool { return tool{}.app().Command(name) != nil }
 
+// HasSubcommand reports whether two words are a command of haobox and one of its subcommands.
+func HasSubcommand(name, sub string) bool {
+	c := tool{}.app().Command(name)
+	return c != nil && findCommand(c.Subcommands, sub) != nil
+}
+
 // app returns all commands.
 func (t tool) app() *cli.App {
 	env, all := t.env, t.all
@@ -105,6 +111,7 @@ func (t tool) app() *cli.App {
 			t.invite(),
 			t.join(),
 			t.key(),
+			luciCommands{t}.command(),
 			t.migrate(),
 			t.node(),
 			t.plan(),

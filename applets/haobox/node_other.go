@@ -28,6 +28,10 @@ func (tool) join() *cli.Command        { return linuxOnly("join") }
 
 func qdeviceCommand(tool) *cli.Command { return linuxOnly("qdevice") }
 
+type luciCommands struct{ tool tool }
+
+func (luciCommands) command() *cli.Command { return linuxOnly("luci") }
+
 func linuxOnly(name string) *cli.Command {
 	return &cli.Command{Name: name, Hidden: true, Action: func(*cli.Context) error {
 		return cmdline.Fail("haobox %s runs on Linux only", name)

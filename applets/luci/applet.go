@@ -48,6 +48,8 @@ luci [--state DIR] --add-token USER | --list-tokens | --revoke-token ID
 luci [options] --add-cluster [NODE=]HOST[:PORT] ...
 luci [--state DIR] --backup FILE | --restore FILE
 
+On a node, "haobox luci enable" serves luci for that cluster; "haobox luci disable" ends that.
+
 {{options .Flags 2 21}}`
 
 // options are the command line, by name.
@@ -56,7 +58,7 @@ type options map[string]string
 func (o options) has(name string) bool { _, ok := o[name]; return ok }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	o := options{"listen": ":8084", "state": statedir.Default, "idle": luci.DefaultIdle.String()}
+	o := options{"listen": machine.DefaultListen, "state": statedir.Default, "idle": luci.DefaultIdle.String()}
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: help,
 		Flags: append(o.flags(), cmdline.HelpFlag("-h, --help", "this text"),

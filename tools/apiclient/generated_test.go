@@ -53,49 +53,61 @@ func (e NewNodesPackages) Valid() bool {
 
 // Defines values for NodeActionAction.
 const (
-	ConfirmOff     NodeActionAction = "confirm-off"
-	Fence          NodeActionAction = "fence"
-	Idle           NodeActionAction = "idle"
-	Join           NodeActionAction = "join"
-	Leave          NodeActionAction = "leave"
-	Reboot         NodeActionAction = "reboot"
-	RestartDaemons NodeActionAction = "restart-daemons"
-	RestartFenced  NodeActionAction = "restart-fenced"
-	RestartQdiskd  NodeActionAction = "restart-qdiskd"
-	Resume         NodeActionAction = "resume"
-	Standby        NodeActionAction = "standby"
-	StartFenced    NodeActionAction = "start-fenced"
-	StartRgmanager NodeActionAction = "start-rgmanager"
+	NodeActionActionConfirm        NodeActionAction = "confirm"
+	NodeActionActionConfirmOff     NodeActionAction = "confirm-off"
+	NodeActionActionFence          NodeActionAction = "fence"
+	NodeActionActionIdle           NodeActionAction = "idle"
+	NodeActionActionJoin           NodeActionAction = "join"
+	NodeActionActionLeave          NodeActionAction = "leave"
+	NodeActionActionReboot         NodeActionAction = "reboot"
+	NodeActionActionRestartDaemons NodeActionAction = "restart-daemons"
+	NodeActionActionRestartFenced  NodeActionAction = "restart-fenced"
+	NodeActionActionRestartQdiskd  NodeActionAction = "restart-qdiskd"
+	NodeActionActionResume         NodeActionAction = "resume"
+	NodeActionActionStandby        NodeActionAction = "standby"
+	NodeActionActionStandbyOff     NodeActionAction = "standby-off"
+	NodeActionActionStart          NodeActionAction = "start"
+	NodeActionActionStartFenced    NodeActionAction = "start-fenced"
+	NodeActionActionStartRgmanager NodeActionAction = "start-rgmanager"
+	NodeActionActionStop           NodeActionAction = "stop"
 )
 
 // Valid indicates whether the value is a known member of the NodeActionAction enum.
 func (e NodeActionAction) Valid() bool {
 	switch e {
-	case ConfirmOff:
+	case NodeActionActionConfirm:
 		return true
-	case Fence:
+	case NodeActionActionConfirmOff:
 		return true
-	case Idle:
+	case NodeActionActionFence:
 		return true
-	case Join:
+	case NodeActionActionIdle:
 		return true
-	case Leave:
+	case NodeActionActionJoin:
 		return true
-	case Reboot:
+	case NodeActionActionLeave:
 		return true
-	case RestartDaemons:
+	case NodeActionActionReboot:
 		return true
-	case RestartFenced:
+	case NodeActionActionRestartDaemons:
 		return true
-	case RestartQdiskd:
+	case NodeActionActionRestartFenced:
 		return true
-	case Resume:
+	case NodeActionActionRestartQdiskd:
 		return true
-	case Standby:
+	case NodeActionActionResume:
 		return true
-	case StartFenced:
+	case NodeActionActionStandby:
 		return true
-	case StartRgmanager:
+	case NodeActionActionStandbyOff:
+		return true
+	case NodeActionActionStart:
+		return true
+	case NodeActionActionStartFenced:
+		return true
+	case NodeActionActionStartRgmanager:
+		return true
+	case NodeActionActionStop:
 		return true
 	default:
 		return false
@@ -104,34 +116,43 @@ func (e NodeActionAction) Valid() bool {
 
 // Defines values for ServiceActionAction.
 const (
-	Convalesce ServiceActionAction = "convalesce"
-	Disable    ServiceActionAction = "disable"
-	Freeze     ServiceActionAction = "freeze"
-	Migrate    ServiceActionAction = "migrate"
-	Relocate   ServiceActionAction = "relocate"
-	Restart    ServiceActionAction = "restart"
-	Start      ServiceActionAction = "start"
-	Unfreeze   ServiceActionAction = "unfreeze"
+	ServiceActionActionConvalesce ServiceActionAction = "convalesce"
+	ServiceActionActionDisable    ServiceActionAction = "disable"
+	ServiceActionActionFreeze     ServiceActionAction = "freeze"
+	ServiceActionActionMigrate    ServiceActionAction = "migrate"
+	ServiceActionActionMove       ServiceActionAction = "move"
+	ServiceActionActionRelocate   ServiceActionAction = "relocate"
+	ServiceActionActionRestart    ServiceActionAction = "restart"
+	ServiceActionActionStart      ServiceActionAction = "start"
+	ServiceActionActionStop       ServiceActionAction = "stop"
+	ServiceActionActionThaw       ServiceActionAction = "thaw"
+	ServiceActionActionUnfreeze   ServiceActionAction = "unfreeze"
 )
 
 // Valid indicates whether the value is a known member of the ServiceActionAction enum.
 func (e ServiceActionAction) Valid() bool {
 	switch e {
-	case Convalesce:
+	case ServiceActionActionConvalesce:
 		return true
-	case Disable:
+	case ServiceActionActionDisable:
 		return true
-	case Freeze:
+	case ServiceActionActionFreeze:
 		return true
-	case Migrate:
+	case ServiceActionActionMigrate:
 		return true
-	case Relocate:
+	case ServiceActionActionMove:
 		return true
-	case Restart:
+	case ServiceActionActionRelocate:
 		return true
-	case Start:
+	case ServiceActionActionRestart:
 		return true
-	case Unfreeze:
+	case ServiceActionActionStart:
+		return true
+	case ServiceActionActionStop:
+		return true
+	case ServiceActionActionThaw:
+		return true
+	case ServiceActionActionUnfreeze:
 		return true
 	default:
 		return false
@@ -797,10 +818,41 @@ type HealthFailover struct {
 	To []string `json:"to"`
 }
 
+// HealthFenceFault FenceFault says which fence device has failed for a node, in a proof or in a real fencing.
+type HealthFenceFault struct {
+	// AskedBy AskedBy is the node that has asked the device.
+	AskedBy string `json:"asked_by"`
+	Device  string `json:"device"`
+
+	// Reason Reason is "password" if the device refuses the login, "authority" if it does not let its user switch the node off, and empty for any other failure.
+	Reason *string `json:"reason,omitempty"`
+}
+
+// HealthIncident Incident is one cause with all problems that follow from it.
+type HealthIncident struct {
+	// Cause Problem is something that is not as it should be. Kind and Object identify it.
+	Cause Problem `json:"cause"`
+
+	// Effects Effects are what follows from the cause, without the output of fence agents, and without remedies.
+	Effects []Problem `json:"effects"`
+
+	// FenceFault FenceFault says which fence device has failed for a node, in a proof or in a real fencing.
+	FenceFault *HealthFenceFault `json:"fence_fault,omitempty"`
+
+	// Level Level is that of its worst problem.
+	Level string `json:"level"`
+
+	// Problems Problems are those of the page that belong to the incident, unchanged.
+	Problems []Problem `json:"problems"`
+}
+
 // HealthNode Node is a row of the nodes.
 type HealthNode struct {
 	// CannotLose CannotLose says why the cluster would not survive the loss of this member.
 	CannotLose *string `json:"cannot_lose,omitempty"`
+
+	// FenceFault FenceFault says which fence device has failed for a node, in a proof or in a real fencing.
+	FenceFault *HealthFenceFault `json:"fence_fault,omitempty"`
 
 	// Fencing Fencing is the fence domain's word on the node, or "unknown" if fenced does not say.
 	Fencing string `json:"fencing"`
@@ -869,6 +921,9 @@ type HealthServiceRow struct {
 
 	// Waits Waits says what it waits for, and Remedy what ends that.
 	Waits *string `json:"waits,omitempty"`
+
+	// WaitsOn WaitsOn names the node or service that it waits for, if there is one.
+	WaitsOn *string `json:"waits_on,omitempty"`
 }
 
 // HealthSystem System says whether the cluster would survive the loss of a z/VM system or another host now, with all its guests.
@@ -1103,14 +1158,14 @@ type Node struct {
 
 // NodeAction NodeAction does something with nodes.
 type NodeAction struct {
-	// Action Action confirm-off gives your word that a node is off, and idle that it runs no services. A wrong word can destroy data.
+	// Action Action is a verb of "haobox node". confirm gives your word that a node is off, and idle that it runs no services. A wrong word can destroy data. join, leave, resume and confirm-off are the older names of start, stop, standby-off and confirm.
 	Action NodeActionAction `json:"action"`
 
 	// Confirm Confirm answers the page's question with yes. Without it, such a request gets the status 428 and the warning.
 	Confirm *bool `json:"confirm,omitempty"`
 }
 
-// NodeActionAction Action confirm-off gives your word that a node is off, and idle that it runs no services. A wrong word can destroy data.
+// NodeActionAction Action is a verb of "haobox node". confirm gives your word that a node is off, and idle that it runs no services. A wrong word can destroy data. join, leave, resume and confirm-off are the older names of start, stop, standby-off and confirm.
 type NodeActionAction string
 
 // NodeFile NodeFile names the node whose cluster.conf is meant.
@@ -1483,6 +1538,7 @@ type Service struct {
 
 // ServiceAction ServiceAction does something with services.
 type ServiceAction struct {
+	// Action Action is a verb of "haobox service". disable and unfreeze are the older names of stop and thaw. relocate and migrate are the two ways to move, and convalesce is start for a service that runs in part.
 	Action ServiceActionAction `json:"action"`
 
 	// Confirm Confirm answers the page's question with yes. Without it, such a request gets the status 428 and the warning.
@@ -1495,7 +1551,7 @@ type ServiceAction struct {
 	Services []string `json:"services"`
 }
 
-// ServiceActionAction defines model for ServiceAction.Action.
+// ServiceActionAction Action is a verb of "haobox service". disable and unfreeze are the older names of stop and thaw. relocate and migrate are the two ways to move, and convalesce is start for a service that runs in part.
 type ServiceActionAction string
 
 // ServiceName ServiceName names a service.
@@ -1836,6 +1892,9 @@ type ConnectNodesJSONRequestBody = Hosts
 
 // DeleteNodesJSONRequestBody defines body for DeleteNodes for application/json ContentType.
 type DeleteNodesJSONRequestBody = Removal
+
+// RemoveNodesJSONRequestBody defines body for RemoveNodes for application/json ContentType.
+type RemoveNodesJSONRequestBody = Removal
 
 // RestoreFileJSONRequestBody defines body for RestoreFile for application/json ContentType.
 type RestoreFileJSONRequestBody = NodeFile
@@ -2207,6 +2266,11 @@ type ClientInterface interface {
 	// Corresponds with GET /clusters/{cluster}/health (the `GetHealth` operationId).
 	GetHealth(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error)
 
+	// ListIncidents List the problems grouped by their causes, the worst first.
+	//
+	// Corresponds with GET /clusters/{cluster}/incidents (the `ListIncidents` operationId).
+	ListIncidents(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error)
+
 	// NewKeyWithBody Have all nodes switch to a new key.
 	//
 	// Takes any type of body and a specified content type.
@@ -2273,19 +2337,33 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/nodes/connect (the `ConnectNodes` operationId).
 	ConnectNodes(ctx context.Context, cluster string, body ConnectNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// DeleteNodesWithBody Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
+	// DeleteNodesWithBody The name of removeNodes in release 0.1.0.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
 	DeleteNodesWithBody(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// DeleteNodes Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
+	// DeleteNodes The name of removeNodes in release 0.1.0.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
 	DeleteNodes(ctx context.Context, cluster string, body DeleteNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// RemoveNodesWithBody Do what "haobox node remove" does. With all nodes, a stopped cluster is destroyed.
+	//
+	// Takes any type of body and a specified content type.
+	//
+	// Corresponds with POST /clusters/{cluster}/nodes/remove (the `RemoveNodes` operationId).
+	RemoveNodesWithBody(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// RemoveNodes Do what "haobox node remove" does. With all nodes, a stopped cluster is destroyed.
+	//
+	// Takes a body of the `application/json` content type.
+	//
+	// Corresponds with POST /clusters/{cluster}/nodes/remove (the `RemoveNodes` operationId).
+	RemoveNodes(ctx context.Context, cluster string, body RemoveNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
 	// RestoreFileWithBody Replace a node's cluster.conf by the one that it runs with.
 	//
@@ -3303,6 +3381,21 @@ func (c *Client) GetHealth(ctx context.Context, cluster string, reqEditors ...Re
 	return c.Client.Do(req)
 }
 
+// ListIncidents List the problems grouped by their causes, the worst first.
+//
+// Corresponds with GET /clusters/{cluster}/incidents (the `ListIncidents` operationId).
+func (c *Client) ListIncidents(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewListIncidentsRequest(c.Server, cluster)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
 // NewKeyWithBody Have all nodes switch to a new key.
 //
 // Takes any type of body and a specified content type.
@@ -3469,7 +3562,7 @@ func (c *Client) ConnectNodes(ctx context.Context, cluster string, body ConnectN
 	return c.Client.Do(req)
 }
 
-// DeleteNodesWithBody Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
+// DeleteNodesWithBody The name of removeNodes in release 0.1.0.
 //
 // Takes any type of body and a specified content type.
 //
@@ -3486,13 +3579,47 @@ func (c *Client) DeleteNodesWithBody(ctx context.Context, cluster string, conten
 	return c.Client.Do(req)
 }
 
-// DeleteNodes Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
+// DeleteNodes The name of removeNodes in release 0.1.0.
 //
 // Takes a body of the `application/json` content type.
 //
 // Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
 func (c *Client) DeleteNodes(ctx context.Context, cluster string, body DeleteNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
 	req, err := NewDeleteNodesRequest(c.Server, cluster, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// RemoveNodesWithBody Do what "haobox node remove" does. With all nodes, a stopped cluster is destroyed.
+//
+// Takes any type of body and a specified content type.
+//
+// Corresponds with POST /clusters/{cluster}/nodes/remove (the `RemoveNodes` operationId).
+func (c *Client) RemoveNodesWithBody(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewRemoveNodesRequestWithBody(c.Server, cluster, contentType, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// RemoveNodes Do what "haobox node remove" does. With all nodes, a stopped cluster is destroyed.
+//
+// Takes a body of the `application/json` content type.
+//
+// Corresponds with POST /clusters/{cluster}/nodes/remove (the `RemoveNodes` operationId).
+func (c *Client) RemoveNodes(ctx context.Context, cluster string, body RemoveNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewRemoveNodesRequest(c.Server, cluster, body)
 	if err != nil {
 		return nil, err
 	}
@@ -5635,6 +5762,40 @@ func NewGetHealthRequest(server string, cluster string) (*http.Request, error) {
 	return req, nil
 }
 
+// NewListIncidentsRequest constructs an http.Request for the ListIncidents method
+func NewListIncidentsRequest(server string, cluster string) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/clusters/" + pathParam0 + "/incidents"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	req, err := http.NewRequest(http.MethodGet, queryURL.String(), nil)
+	if err != nil {
+		return nil, err
+	}
+
+	return req, nil
+}
+
 // NewNewKeyRequest calls the generic NewKey builder with application/json body
 func NewNewKeyRequest(server string, cluster string, body NewKeyJSONRequestBody) (*http.Request, error) {
 	var bodyReader io.Reader
@@ -5970,6 +6131,53 @@ func NewDeleteNodesRequestWithBody(server string, cluster string, contentType st
 	}
 
 	operationPath := "/clusters/" + pathParam0 + "/nodes/delete"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	req, err := http.NewRequest(http.MethodPost, queryURL.String(), body)
+	if err != nil {
+		return nil, err
+	}
+
+	req.Header.Add("Content-Type", contentType)
+
+	return req, nil
+}
+
+// NewRemoveNodesRequest calls the generic RemoveNodes builder with application/json body
+func NewRemoveNodesRequest(server string, cluster string, body RemoveNodesJSONRequestBody) (*http.Request, error) {
+	var bodyReader io.Reader
+	buf, err := runtime.JSONMarshal(body)
+	if err != nil {
+		return nil, err
+	}
+	bodyReader = bytes.NewReader(buf)
+	return NewRemoveNodesRequestWithBody(server, cluster, "application/json", bodyReader)
+}
+
+// NewRemoveNodesRequestWithBody constructs an http.Request for the RemoveNodes method, with any body, and a specified content type
+func NewRemoveNodesRequestWithBody(server string, cluster string, contentType string, body io.Reader) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/clusters/" + pathParam0 + "/nodes/remove"
 	if operationPath[0] == '/' {
 		operationPath = "." + operationPath
 	}
@@ -8086,6 +8294,13 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with GET /clusters/{cluster}/health (the `GetHealth` operationId).
 	GetHealthWithResponse(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*GetHealthReply, error)
 
+	// ListIncidentsWithResponse List the problems grouped by their causes, the worst first.
+	//
+	// Returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with GET /clusters/{cluster}/incidents (the `ListIncidents` operationId).
+	ListIncidentsWithResponse(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*ListIncidentsReply, error)
+
 	// NewKeyWithBodyWithResponse Have all nodes switch to a new key.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
@@ -8156,19 +8371,33 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/nodes/connect (the `ConnectNodes` operationId).
 	ConnectNodesWithResponse(ctx context.Context, cluster string, body ConnectNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*ConnectNodesReply, error)
 
-	// DeleteNodesWithBodyWithResponse Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
+	// DeleteNodesWithBodyWithResponse The name of removeNodes in release 0.1.0.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
 	DeleteNodesWithBodyWithResponse(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*DeleteNodesReply, error)
 
-	// DeleteNodesWithResponse Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
+	// DeleteNodesWithResponse The name of removeNodes in release 0.1.0.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
 	DeleteNodesWithResponse(ctx context.Context, cluster string, body DeleteNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*DeleteNodesReply, error)
+
+	// RemoveNodesWithBodyWithResponse Do what "haobox node remove" does. With all nodes, a stopped cluster is destroyed.
+	//
+	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with POST /clusters/{cluster}/nodes/remove (the `RemoveNodes` operationId).
+	RemoveNodesWithBodyWithResponse(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*RemoveNodesReply, error)
+
+	// RemoveNodesWithResponse Do what "haobox node remove" does. With all nodes, a stopped cluster is destroyed.
+	//
+	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with POST /clusters/{cluster}/nodes/remove (the `RemoveNodes` operationId).
+	RemoveNodesWithResponse(ctx context.Context, cluster string, body RemoveNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*RemoveNodesReply, error)
 
 	// RestoreFileWithBodyWithResponse Replace a node's cluster.conf by the one that it runs with.
 	//
@@ -9875,6 +10104,54 @@ func (r GetHealthReply) ContentType() string {
 	return ""
 }
 
+type ListIncidentsReply struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *[]HealthIncident
+	// JSONDefault the response for an HTTP default `application/json` response
+	JSONDefault *Failure
+}
+
+// GetJSON200 returns the response for an HTTP 200 `application/json` response
+func (r ListIncidentsReply) GetJSON200() *[]HealthIncident {
+	return r.JSON200
+}
+
+// GetJSONDefault returns the response for an HTTP default `application/json` response
+func (r ListIncidentsReply) GetJSONDefault() *Failure {
+	return r.JSONDefault
+}
+
+// GetBody returns the raw response body bytes
+func (r ListIncidentsReply) GetBody() []byte {
+	return r.Body
+}
+
+// Status returns HTTPResponse.Status
+func (r ListIncidentsReply) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r ListIncidentsReply) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
+func (r ListIncidentsReply) ContentType() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Header.Get("Content-Type")
+	}
+	return ""
+}
+
 type NewKeyReply struct {
 	Body         []byte
 	HTTPResponse *http.Response
@@ -10240,6 +10517,61 @@ func (r DeleteNodesReply) StatusCode() int {
 
 // ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
 func (r DeleteNodesReply) ContentType() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Header.Get("Content-Type")
+	}
+	return ""
+}
+
+type RemoveNodesReply struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *Outcome
+	// JSON202 the response for an HTTP 202 `application/json` response
+	JSON202 *Outcome
+	// JSONDefault the response for an HTTP default `application/json` response
+	JSONDefault *Failure
+}
+
+// GetJSON200 returns the response for an HTTP 200 `application/json` response
+func (r RemoveNodesReply) GetJSON200() *Outcome {
+	return r.JSON200
+}
+
+// GetJSON202 returns the response for an HTTP 202 `application/json` response
+func (r RemoveNodesReply) GetJSON202() *Outcome {
+	return r.JSON202
+}
+
+// GetJSONDefault returns the response for an HTTP default `application/json` response
+func (r RemoveNodesReply) GetJSONDefault() *Failure {
+	return r.JSONDefault
+}
+
+// GetBody returns the raw response body bytes
+func (r RemoveNodesReply) GetBody() []byte {
+	return r.Body
+}
+
+// Status returns HTTPResponse.Status
+func (r RemoveNodesReply) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r RemoveNodesReply) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
+func (r RemoveNodesReply) ContentType() string {
 	if r.HTTPResponse != nil {
 		return r.HTTPResponse.Header.Get("Content-Type")
 	}
@@ -12904,6 +13236,19 @@ func (c *ClientWithResponses) GetHealthWithResponse(ctx context.Context, cluster
 	return ParseGetHealthReply(rsp)
 }
 
+// ListIncidentsWithResponse List the problems grouped by their causes, the worst first.
+//
+// Returns a wrapper object for the known response body format(s).
+//
+// Corresponds with GET /clusters/{cluster}/incidents (the `ListIncidents` operationId).
+func (c *ClientWithResponses) ListIncidentsWithResponse(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*ListIncidentsReply, error) {
+	rsp, err := c.ListIncidents(ctx, cluster, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseListIncidentsReply(rsp)
+}
+
 // NewKeyWithBodyWithResponse Have all nodes switch to a new key.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
@@ -13034,7 +13379,7 @@ func (c *ClientWithResponses) ConnectNodesWithResponse(ctx context.Context, clus
 	return ParseConnectNodesReply(rsp)
 }
 
-// DeleteNodesWithBodyWithResponse Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
+// DeleteNodesWithBodyWithResponse The name of removeNodes in release 0.1.0.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -13047,7 +13392,7 @@ func (c *ClientWithResponses) DeleteNodesWithBodyWithResponse(ctx context.Contex
 	return ParseDeleteNodesReply(rsp)
 }
 
-// DeleteNodesWithResponse Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.
+// DeleteNodesWithResponse The name of removeNodes in release 0.1.0.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -13058,6 +13403,32 @@ func (c *ClientWithResponses) DeleteNodesWithResponse(ctx context.Context, clust
 		return nil, err
 	}
 	return ParseDeleteNodesReply(rsp)
+}
+
+// RemoveNodesWithBodyWithResponse Do what "haobox node remove" does. With all nodes, a stopped cluster is destroyed.
+//
+// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
+//
+// Corresponds with POST /clusters/{cluster}/nodes/remove (the `RemoveNodes` operationId).
+func (c *ClientWithResponses) RemoveNodesWithBodyWithResponse(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*RemoveNodesReply, error) {
+	rsp, err := c.RemoveNodesWithBody(ctx, cluster, contentType, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseRemoveNodesReply(rsp)
+}
+
+// RemoveNodesWithResponse Do what "haobox node remove" does. With all nodes, a stopped cluster is destroyed.
+//
+// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+//
+// Corresponds with POST /clusters/{cluster}/nodes/remove (the `RemoveNodes` operationId).
+func (c *ClientWithResponses) RemoveNodesWithResponse(ctx context.Context, cluster string, body RemoveNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*RemoveNodesReply, error) {
+	rsp, err := c.RemoveNodes(ctx, cluster, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseRemoveNodesReply(rsp)
 }
 
 // RestoreFileWithBodyWithResponse Replace a node's cluster.conf by the one that it runs with.
@@ -14791,6 +15162,39 @@ func ParseGetHealthReply(rsp *http.Response) (*GetHealthReply, error) {
 	return response, nil
 }
 
+// ParseListIncidentsReply parses an HTTP response from a ListIncidentsWithResponse call
+func ParseListIncidentsReply(rsp *http.Response) (*ListIncidentsReply, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &ListIncidentsReply{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest []HealthIncident
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Failure
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
 // ParseNewKeyReply parses an HTTP response from a NewKeyWithResponse call
 func ParseNewKeyReply(rsp *http.Response) (*NewKeyReply, error) {
 	bodyBytes, err := io.ReadAll(rsp.Body)
@@ -15026,6 +15430,46 @@ func ParseDeleteNodesReply(rsp *http.Response) (*DeleteNodesReply, error) {
 	}
 
 	response := &DeleteNodesReply{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest Outcome
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 202:
+		var dest Outcome
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON202 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Failure
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
+// ParseRemoveNodesReply parses an HTTP response from a RemoveNodesWithResponse call
+func ParseRemoveNodesReply(rsp *http.Response) (*RemoveNodesReply, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &RemoveNodesReply{
 		Body:         bodyBytes,
 		HTTPResponse: rsp,
 	}

@@ -30,7 +30,7 @@ func TestMainframe(t *testing.T) {
 	u.see(bothMembers)
 	u.click("Timeline")
 	u.see("CNODE. was fenced")
-	u.click("Service Groups", "ZHA_WEBSERVICE", "Relocate to "+*target)
+	u.click("Service Groups", "ZHA_WEBSERVICE", "Move to "+*target)
 	u.see("Running on " + *target)
 	u.click("Overview")
 	u.see("Healthy")

@@ -165,7 +165,7 @@ func (u *user) addService() {
 
 func (u *user) disable() {
 	u.tick("Select ZHA_WEBSERVICE")
-	u.click("Disable", "Disable")
+	u.click("Stop", "Stop")
 	u.see("ZHA_WEBSERVICE Disabled")
 }
 
@@ -178,13 +178,13 @@ func (u *user) addQuorumDisk() {
 	u.see("Refused: the quorum disk is added.*stop the cluster on all nodes")
 	u.click("Nodes")
 	u.tick("Select CNODE1", "Select CNODE2")
-	u.click("Leave Cluster", "Leave Cluster")
+	u.click("Stop", "Stop")
 	u.see("CNODE1 1 1 Not a cluster member.*CNODE2 2 1 Not a cluster member")
 	u.do("idle")
 	u.apply()
 	u.click("Nodes")
 	u.tick("Select CNODE1", "Select CNODE2")
-	u.click("Join Cluster")
+	u.click("Start")
 	u.see(bothMembers)
 	u.click("CNODE2")
 	u.see("qdiskd Running")
@@ -261,11 +261,14 @@ func (u *user) repairWithoutScripts() {
 		check(u, err)
 	}
 	u.click("ARCHIVE")
-	u.see("ARCHIVE2 could not be fenced")
+	u.see("^(?!.*(BAD_USER_PW|Confirm It Is Off)).*ZVMPOWER refuses.*Edit ZVMPOWER.*ARCHIVE2 could not be fenced")
 	u.examine("Overview when fencing fails")
 	check(u, chromedp.Do(u.tab, chromedp.EmulateViewport(390, height)))
 	u.viewport("Remedies on a phone")
 	check(u, chromedp.Do(u.tab, chromedp.EmulateViewport(width, height)))
+	u.do("unfold")
+	u.see("Confirm It Is Off.*BAD_USER_PW")
+	u.examine("Incident with all its buttons")
 	u.click("Confirm It Is Off")
 	u.see("destroys the data.*Type ARCHIVE2 to confirm")
 	u.click("Cancel")
@@ -296,7 +299,7 @@ func (u *user) addViewer() {
 	u.logIn("guest", "only looking")
 	u.see("^(?!.*SHOP).*ZCLUSTER Healthy") // the crashed node is back
 	u.click("ZCLUSTER", "Service Groups")
-	u.see("^(?!.*Disable).*Running on CNODE1")
+	u.see("^(?!.*Restart).*Running on CNODE1")
 	u.open(u.luci + "/cluster/ZCLUSTER/configure/qdisk")
 	u.see("Not Allowed")
 	u.open(u.luci + "/nothing")

@@ -34,6 +34,7 @@ type Member struct{}
 func (Member) Topics(d *daemon.Daemon) map[string]channel.Handler {
 	return map[string]channel.Handler{
 		client.FingerprintTopic: client.FingerprintHandler(d.Env),
+		admitTopic:              admitHandler(d),
 		trust.Topic: func(_ context.Context, _ string, request []byte) ([]byte, error) {
 			return (&server.Clients{FS: d.Env.FS}).Exchange(d.Conf(), d.Env.Clock.Now(), request)
 		},

@@ -42,17 +42,17 @@ func TestActions(t *testing.T) {
 		on, starts string
 	}{
 		{web, "", "Running on n1", "n1", "1 0"},
-		{web, "Relocate to n2", "Running on n2", "n2", "1 1"},
-		{web, "Disable,Cancel", "Running on n2", "n2", "1 1"},
+		{web, "Move to n2", "Running on n2", "n2", "1 1"},
+		{web, "Stop,Cancel", "Running on n2", "n2", "1 1"},
 		{web, "Restart,Restart", "Running on n2", "n2", "1 2"},
-		{web, "Freeze", "Unfreeze", "n2", "1 2"},
-		{web, "Unfreeze", "!Unfreeze", "n2", "1 2"},
-		{web, "Disable,Disable", "Start on n2", "", "1 2"},
+		{web, "Freeze", "Thaw", "n2", "1 2"},
+		{web, "Thaw", "!Thaw", "n2", "1 2"},
+		{web, "Stop,Stop", "Start on n2", "", "1 2"},
 		{web, "Start on n2", "Running on n2", "n2", "1 3"},
 		{n2, "Standby,Standby", "Running on n1", "n1", "2 3"},
 		{n2, "End Standby", "!Standby", "n1", "2 3"},
-		{n1, "Leave Cluster,Leave Cluster", "Running on n2", "n2", "2 4"},
-		{n1, "Join Cluster", "Relocate to n1", "n2", "2 4"},
+		{n1, "Stop,Stop", "Running on n2", "n2", "2 4"},
+		{n1, "Start", "Move to n1", "n2", "2 4"},
 	} {
 		if labels := strings.Split(step.buttons, ","); step.buttons != "" {
 			b.open("/cluster/c/" + step.page).awaits(labels[0]).click(labels...)
@@ -98,20 +98,20 @@ func TestActions_NameOthers(t *testing.T) {
 	c.manage(strings.Replace(sample("c", "n1", "n2"), "</rm>", dependent, 1), "n1", "n2")
 	b := c.as(root)
 	b.open("/cluster/c/services/app").awaits("Running on n1")
-	b.open("/cluster/c/services/web").awaits("Relocate to n2").click("Relocate to n2").sees("app moves from n1 to n2")
-	b.click("Cancel", "Disable").sees("app stops on n1")
+	b.open("/cluster/c/services/web").awaits("Move to n2").click("Move to n2").sees("app moves from n1 to n2")
+	b.click("Cancel", "Stop").sees("app stops on n1")
 }
 
 // TestRelocate_StartsNoProcess: between the click and rgmanager, which runs the agents, nobody starts a process.
 func TestRelocate_StartsNoProcess(t *testing.T) {
 	c := newConsole(t)
 	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")
-	b := c.as(root).open("/cluster/c/services/web").awaits("Relocate to n2")
+	b := c.as(root).open("/cluster/c/services/web").awaits("Move to n2")
 	children := func() string {
 		return fmt.Sprintln("luci:", c.runner.Started()) + nodes[0].Children() + nodes[1].Children()
 	}
 	before := children()
-	b.click("Relocate to n2")
+	b.click("Move to n2")
 	c.finished()
 	b.awaits("Running on n2")
 	if after := children(); after != before || !nodes[1].Runs("web") {

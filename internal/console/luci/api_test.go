@@ -296,6 +296,11 @@ func TestAPI_Operates(t *testing.T) {
 	if !nodes[1].Runs("web") {
 		t.Error("web does not run on n2")
 	}
+	p.gets(200, "POST c/services/action", `{"action":"move","services":["web"],"node":"n2"}`, "already running")
+	p.gets(200, "GET c/incidents", "")
+	p.gets(428, "POST c/nodes/action", `{"action":"stop","nodes":["n2"]}`, "stays out of the cluster")
+	p.gets(428, "POST c/nodes/action", `{"action":"leave","nodes":["n2"]}`, "stays out of the cluster")
+	p.gets(428, "POST c/services/action", `{"action":"stop","services":["web"]}`, "stays stopped")
 	p.gets(428, "POST c/services/action", `{"action":"disable","services":["web"]}`, "stays stopped")
 	p.gets(400, "POST c/services/action", `{"action":"disable","services":["web"],"confirmed":true}`, "unknown field")
 	p.gets(400, "POST c/services/action", `{"action":"melt","services":["web"]}`, "must be one of")
@@ -334,7 +339,7 @@ func TestAPI_Operates(t *testing.T) {
 
 	// A task that fails is an error.
 	nodes[1].Jam("web")
-	p.gets(409, "POST c/services/action", `{"action":"disable","services":["web"],"confirm":true}`, "Disable web")
+	p.gets(409, "POST c/services/action", `{"action":"disable","services":["web"],"confirm":true}`, "Stop web")
 	p.gets(200, "GET c/tasks", "", `"error":`)
 	p.gets(200, "GET /audit?words=rename", "", `"user":"admin"`, "with token", "+<fencedevice")
 }

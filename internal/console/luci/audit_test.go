@@ -273,7 +273,7 @@ func TestAudit_NamesEverything(t *testing.T) {
 	b.post("/cluster/c/versions/1", nil).apply()
 	var log strings.Builder
 	check(t, c.copyAudit(&log))
-	want := []string{"Leave Cluster: " + strings.Join(nodes, ", "), `max_restarts=3`,
+	want := []string{"Stop: " + strings.Join(nodes, ", "), `max_restarts=3`,
 		`-<service name=\"web\"`, "! more"}
 	if !holds(log.String(), want) {
 		t.Errorf("want %q in:\n%s", want, &log)

@@ -121,7 +121,7 @@ func (s *fleet) allClusters() (all []*cluster) {
 	return all
 }
 
-// scan opens the clusters whose files are new.
+// scan opens the clusters whose files are new. A luci that is serving also takes the nodes that a command has left.
 func (s *fleet) scan() {
 	s.enrolling.Lock()
 	defer s.enrolling.Unlock()
@@ -129,6 +129,9 @@ func (s *fleet) scan() {
 		if s.cluster(name) == nil {
 			s.open(name)
 		}
+	}
+	if s.ctx != nil {
+		s.takeHandovers()
 	}
 }
 

@@ -172,13 +172,13 @@ func (r clusterPage) dialogButton(label, dialog string, e *xmldoc.Element) butto
 	return button{Label: label, Of: nameOf(e), Href: r.url("edit/"+dialog, "at", placeOf(e))}
 }
 
-func (r clusterPage) deleteButton(label string, e *xmldoc.Element) button {
-	return button{Label: label, Of: nameOf(e), Style: "danger", Post: r.url("delete", "at", placeOf(e))}
+func (r clusterPage) deleteButton(e *xmldoc.Element) button {
+	return button{Label: "Remove", Of: nameOf(e), Style: "danger", Post: r.url("delete", "at", placeOf(e))}
 }
 
-// rowButtons are Edit and Delete.
+// rowButtons are Edit and Remove.
 func (r clusterPage) rowButtons(dialog string, e *xmldoc.Element) []button {
-	return r.ifPermitted(access.Configure, r.dialogButton("Edit", dialog, e), r.deleteButton("Delete", e))
+	return r.ifPermitted(access.Configure, r.dialogButton("Edit", dialog, e), r.deleteButton(e))
 }
 
 // branchButtons adds Up, Down and Remove to the buttons of an element in a tree.
@@ -190,7 +190,7 @@ func (r clusterPage) branchButtons(e *xmldoc.Element, buttons ...button) []butto
 				button{Label: capital(way), Of: nameOf(e), Post: r.url("move", "at", placeOf(e), "way", way)})
 		}
 	}
-	return r.ifPermitted(access.Configure, append(buttons, r.deleteButton("Remove", e))...)
+	return r.ifPermitted(access.Configure, append(buttons, r.deleteButton(e))...)
 }
 
 // editElement proposes a change that needs no form. The review is its confirmation.
@@ -222,7 +222,7 @@ func (r configPages) deleteElement() error {
 	return r.editElement(func(e *editor, at *xmldoc.Element) string {
 		users := usage(e.doc.Root)[describe(at)]
 		if len(users) > 0 && (at.Name == "failoverdomain" || at.Parent.Name == "resources") {
-			e.fail(fmt.Errorf("cannot delete %s: it is used by %s", describe(at), list(users)))
+			e.fail(fmt.Errorf("cannot remove %s: it is used by %s", describe(at), list(users)))
 		}
 		switch role := roleOf(at); role {
 		case "fencedevice":

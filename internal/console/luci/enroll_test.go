@@ -54,7 +54,7 @@ func TestDeleteCluster(t *testing.T) {
 		return b.post("/cluster/c/delete-nodes", url.Values{"name": {"n1"}, "confirmed": {"1"}, "word": {word}})
 	}
 	send(ann, "c").sees("Not Allowed")
-	send(bob, "").sees("Delete the whole cluster?")
+	send(bob, "").sees("Destroy the whole cluster?")
 	send(bob, "n1").sees("That is not the name.")
 	if n.file() == "" || c.cluster("c") == nil {
 		t.Fatal("a refused request has deleted the cluster")

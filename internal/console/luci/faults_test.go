@@ -59,9 +59,9 @@ func TestTwoEditors(t *testing.T) {
 	n.has(t, `max_restarts="4"`)
 
 	// What somebody has deleted cannot be changed; other changes stay.
-	ann.editWeb(restarts, "6").click("Submit", "Resources", "Delete: share")
+	ann.editWeb(restarts, "6").click("Submit", "Resources", "Remove: share")
 	ann.editWeb(restarts, "77")
-	bob.click("Service Groups", "Delete").apply()
+	bob.click("Service Groups", "Remove").apply()
 	ann.click("Submit").sees("somebody may have removed it", "max_restarts 77")
 	ann.click("Review and Apply").sees("no longer fits", "cannot be applied").
 		click("Discard: Change service group web").apply()
@@ -164,10 +164,10 @@ func TestDeleteNode_AsTheCommand(t *testing.T) {
 	n1, n2 := run(nodes[:1])[0], nodes[1]
 	c.add(nodes)
 	b := c.as(root).post("/cluster/c/delete-nodes?name=n2", url.Values{"confirmed": {"1"}}).sees("may run batch")
-	b.open("/cluster/c/services").click("Delete: batch").apply()
+	b.open("/cluster/c/services").click("Remove: batch").apply()
 	b.post("/cluster/c/delete-nodes?name=n2", nil).sees("n2 is removed from cluster.conf, with its fence entry")
 	n1.has(t, `"n2"`)
-	b.click("Delete").sees("Node n2 is deleted", "Change the passwords", "!still has secrets", "!may still trust")
+	b.click("Remove").sees("Node n2 is removed", "Change the passwords", "!still has secrets", "!may still trust")
 	n1.has(t, `!"n2"`, "!two_node")
 	n2.has(t, "!cluster")
 	if c.cluster("c").snapshot().peer("n2") != nil {
@@ -318,15 +318,15 @@ func TestAddAndDeleteNodes(t *testing.T) {
 	b.click("Overview").sees("no fencing for n2").click("Nodes")
 	n2.has(t, `name="n2" nodeid="2"`, `two_node="1"`)
 	c.settle("c", func(s *status.Status) bool { return s.Member && s.Votes == 2 })
-	b.fill("Select n1", "on", "Select n2", "on").click("Delete").sees("must be stopped")
-	b.click("Nodes").fill("Select n1", "on", "Select n2", "on").click("Leave Cluster", "Leave Cluster").
+	b.fill("Select n1", "on", "Select n2", "on").click("Remove").sees("must be stopped")
+	b.click("Nodes").fill("Select n1", "on", "Select n2", "on").click("Stop", "Stop").
 		awaits("!leaving")
 	c.settle("c", func(s *status.Status) bool { return !s.Member })
-	b.fill("Select n2", "on").click("Delete", "Delete").
+	b.fill("Select n2", "on").click("Remove", "Remove").
 		sees("Change the passwords", "fencedevice zvm: passwd", "!still has secrets")
 	n1.has(t, "!n2", "!two_node")
 	n2.has(t, "!cluster")
-	b.fill("Select n1", "on").click("Delete").fill("Type c to confirm", "c").click("Delete").
+	b.fill("Select n1", "on").click("Remove").fill("Type c to confirm", "c").click("Destroy").
 		sees("no longer manages c")
 	n1.has(t, "!cluster")
 }

@@ -347,8 +347,8 @@ func (r nodePages) checkFencing() error {
 		return errNoNode
 	}
 	if insist && !r.confirmed("") {
-		return r.confirm(&page{Title: "Prove the fencing again?", Tab: "fences",
-			Form: &form{Button: "Prove Again", Back: r.back("fences"),
+		return r.confirm(&page{Title: "Check the fencing again?", Tab: "fences",
+			Form: &form{Button: "Check Again", Back: r.back("fences"),
 				Intro: "Nothing is switched off. Each device gets its password again, even if it has refused it. " +
 					"After a few wrong ones, z/VM may lock the account."}}, "")
 	}

@@ -45,7 +45,7 @@ func TestManual(t *testing.T) {
 	n2.uses(t, 2)
 
 	// The real agents would mount and start things on this machine. tools/browser lets them.
-	b.click("Nodes").fill("Select CNODE1", "on", "Select CNODE2", "on").click("Leave Cluster", "Leave Cluster").
+	b.click("Nodes").fill("Select CNODE1", "on", "Select CNODE2", "on").click("Stop", "Stop").
 		awaits("!leaving")
 	c.settle("c", func(s *status.Status) bool { return !s.Member })
 	for _, r := range [][]string{
@@ -114,7 +114,7 @@ func TestForms(t *testing.T) {
 	b.click("Fence Devices", "Edit").fill("Remove it", "on").click("Submit")
 	gives("!odd=")
 
-	b.click("Resources", "Delete: 10.0.0.1/24").sees("it is used by web").click("Failover Domains", "Delete").
+	b.click("Resources", "Remove: 10.0.0.1/24").sees("it is used by web").click("Failover Domains", "Remove").
 		sees("it is used by web")
 	b.click("Resources", "Edit: share").fill("Mount Options", "rw,password=***").click("Submit").
 		sees("Type the password again")
@@ -153,7 +153,7 @@ func TestForms(t *testing.T) {
 	b.click("Configure", "QDisk").fill("Do Not Use a Quorum Disk", "on").click("Review and Apply")
 	gives("!quorumd", `two_node="1"`)
 
-	b.click("Fence Devices", "Delete", "Service Groups", "Delete", "Configure", "History", "Version 1",
+	b.click("Fence Devices", "Remove", "Service Groups", "Remove", "Configure", "History", "Version 1",
 		"Restore This Version").sees("apply or discard them first")
 	gives("!zvm", "!<method", "!<service")
 	b.click("Configure", "History", "Version 1", "Restore This Version")

@@ -105,8 +105,8 @@ func (r memberPages) deleteNodes() error {
 func (r memberPages) checkStopped(names []string) error {
 	for _, name := range names {
 		if state := r.state.nodeState(name); r.state.member(name) || state.Level == unknown {
-			return fmt.Errorf("node %s must be stopped before it is deleted, but its status is %q; "+
-				"choose Leave Cluster first", name, state.Text)
+			return fmt.Errorf("node %s must be stopped before it is removed, but its status is %q; "+
+				"choose Stop first", name, state.Text)
 		}
 	}
 	return nil
@@ -118,8 +118,8 @@ func (r memberPages) confirmRemoval(names, plan []string, more []field) error {
 	for _, text := range plan {
 		c.Notices = append(c.Notices, notice{busy, r.redact(text)})
 	}
-	p := &page{Title: "Delete " + list(names) + "?", Tab: "nodes", Cards: []*card{c},
-		Form: &form{Button: "Delete", Back: r.url("nodes")}}
+	p := &page{Title: "Remove " + list(names) + "?", Tab: "nodes", Cards: []*card{c},
+		Form: &form{Button: "Remove", Back: r.url("nodes")}}
 	if more != nil {
 		p.Form.Sections = []*section{{Fields: more}}
 	}
@@ -137,7 +137,7 @@ func (r memberPages) planRemoval(names []string) (by *peer, plan []string, err e
 		if !errors.Is(err, client.ErrUnsupported) {
 			return by, plan, withoutSecretsOf(err, r.state.conf.Doc)
 		}
-		err = fmt.Errorf(`the release of haobox on the members is too old to delete a node for luci; `+
+		err = fmt.Errorf(`the release of haobox on the members is too old to remove a node for luci; `+
 			`update them, or run "haobox node remove %s" on %s`, names[0], by.Name)
 	}
 	return nil, nil, err
@@ -148,7 +148,7 @@ func planRemovalOn(ctx context.Context, by *peer, names []string) (plan []string
 		order := client.RemovalOrder{Node: name, Options: api.ApplyOptions{Check: true}}
 		removal, err := client.CallRemove.On(ctx, by.client, order)
 		if err != nil {
-			return nil, fmt.Errorf("cannot delete %s: %w", name, err)
+			return nil, fmt.Errorf("cannot remove %s: %w", name, err)
 		}
 		plan = append(plan, removal.Plan...)
 	}
@@ -168,14 +168,14 @@ func (r memberPages) removeNodes(names []string) error {
 	if !r.confirmed("") {
 		return r.confirmRemoval(names, plan, r.forceField())
 	}
-	r.action = "Delete nodes " + strings.Join(names, ", ") + withForce(force)
+	r.action = "Remove nodes " + strings.Join(names, ", ") + withForce(force)
 	if err := r.record(plan...); err != nil {
 		return err
 	}
 	var steps []client.Step
 	for _, name := range names {
-		o := api.ApplyOptions{Force: force, By: r.user.Name, Reason: "luci: Delete node " + name}
-		steps = append(steps, client.CallRemove.Step("deleting "+name, client.RemovalOrder{Node: name, Options: o}))
+		o := api.ApplyOptions{Force: force, By: r.user.Name, Reason: "luci: Remove node " + name}
+		steps = append(steps, client.CallRemove.Step("removing "+name, client.RemovalOrder{Node: name, Options: o}))
 	}
 	results, failure := r.transact(r.action, by, transaction{Nodes: names}, longWait, steps...)
 	for i, result := range results[:min(len(results), len(names))] {
@@ -191,7 +191,7 @@ func (r memberPages) removeNodes(names []string) error {
 
 // finishRemoval tells the user the result of a removal.
 func (r memberPages) finishRemoval(name string, by *peer, removal client.Removal) {
-	r.notify(good, "Node %s is deleted.", name)
+	r.notify(good, "Node %s is removed.", name)
 	for _, note := range removal.Notes {
 		r.notify(busy, "%s", r.redact(sentence(errors.New(note))))
 	}
@@ -246,7 +246,7 @@ func (r memberPages) removeStopped(names []string) error {
 	doc := b.doc.Clone()
 	for _, name := range names {
 		if err := edit.RemoveNode(doc, name); err != nil {
-			return fmt.Errorf("cannot delete %s: %w", name, err)
+			return fmt.Errorf("cannot remove %s: %w", name, err)
 		}
 	}
 	if !r.confirmed("") {
@@ -254,7 +254,7 @@ func (r memberPages) removeStopped(names []string) error {
 			"The nodes are removed from cluster.conf, with their fence entries and their places in failover domains.",
 			"They lose their copies of the cluster's secrets and all trust, and the cluster gets a new key."}, nil)
 	}
-	r.action = "Delete nodes " + strings.Join(names, ", ")
+	r.action = "Remove nodes " + strings.Join(names, ", ")
 	if err := r.submitNodes(b, doc); err != nil {
 		return err
 	}
@@ -270,11 +270,12 @@ func (r memberPages) deleteCluster(names []string) error {
 	}
 	if !r.confirmed(r.c.name) {
 		return r.confirm(
-			&page{Title: "Delete the whole cluster?", Tab: "nodes", Form: &form{Button: "Delete", Back: r.url("nodes"),
+			&page{Title: "Destroy the whole cluster?", Tab: "nodes", Form: &form{Button: "Destroy",
+				Back:  r.url("nodes"),
 				Intro: "All nodes lose their cluster.conf and its history. This cannot be undone."}},
 			r.c.name)
 	}
-	r.action = "Delete the cluster"
+	r.action = "Destroy the cluster"
 	if err := r.record("its nodes are " + strings.Join(names, ", ")); err != nil {
 		return err
 	}

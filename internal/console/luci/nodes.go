@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// nodeVerb is something that can be done to a node.
+// nodeVerb is something that can be done to a node. It has the name that the command line has for it.
 type nodeVerb struct {
 	name, label string
 	// warning is shown before it is done; without one it is done at once.
@@ -27,13 +27,12 @@ type nodeVerb struct {
 
 var nodeVerbs = []nodeVerb{
 	{"reboot", "Reboot", "The node stops its services, leaves the cluster and reboots.", "leave"},
-	{"join", "Join Cluster", "", ""},
-	{"leave", "Leave Cluster", "The node stops its services and stays out of the cluster, also after a reboot.",
-		"leave"},
+	{"start", "Start", "", ""},
+	{"stop", "Stop", "The node stops its services and stays out of the cluster, also after a reboot.", "leave"},
 	{"standby", "Standby", "The node keeps its vote, but hands its services to other nodes.", "standby"},
-	{"resume", "End Standby", "", ""},
+	{"standby-off", "End Standby", "", ""},
 	{"fence", "Fence", "The node is cut off at once. Data that it has not written is lost.", "kill"},
-	{"confirm-off", "Confirm It Is Off", "The cluster takes your word, and starts the node's services elsewhere at " +
+	{"confirm", "Confirm It Is Off", "The cluster takes your word, and starts the node's services elsewhere at " +
 		"once. If the node still runs, two nodes write to the same disks, and that destroys the data. Switch it off " +
 		"yourself first, and see that it is off. A node that does not answer may still be running.", ""},
 	{"idle", "Confirm It Is Idle", "The cluster takes your word, and starts the node's services elsewhere at once. " +
@@ -49,20 +48,27 @@ var nodeVerbs = []nodeVerb{
 		"Do this on one node at a time.", ""},
 }
 
+// nodeVerbOf returns the command line's verb for a word of release 0.1.0, and any other word as it is.
+func nodeVerbOf(word string) string {
+	older := map[string]string{"join": "start", "leave": "stop", "resume": "standby-off", "confirm-off": "confirm"}
+	return cmp.Or(older[word], word)
+}
+
 // destroysData reports whether a mistake with this verb can destroy data. The user then has to type the names.
 func (v nodeVerb) destroysData() bool {
-	return slices.Contains([]string{"fence", "confirm-off", "idle"}, v.name)
+	return slices.Contains([]string{"fence", "confirm", "idle"}, v.name)
 }
 
 // nodeButtons act on one node, or with "" on the ticked ones.
 func (r clusterPage) nodeButtons(node string, verbs ...string) (out []button) {
 	for _, v := range nodeVerbs {
 		if slices.Contains(verbs, v.name) {
-			out = append(out,
-				button{
-					Label: v.label,
-					Post:  r.url("node-action", "do", v.name, "name", node, "back", r.URL.EscapedPath()),
-				})
+			b := button{Label: v.label,
+				Post: r.url("node-action", "do", v.name, "name", node, "back", r.URL.EscapedPath())}
+			if v.destroysData() {
+				b.Style = danger
+			}
+			out = append(out, b)
 		}
 	}
 	return r.ifPermitted(access.RunNodes, out...)
@@ -73,7 +79,7 @@ func (r *clusterScope) selectedNodes() ([]string, error) {
 }
 
 func (r nodePages) nodeAction() error {
-	i := slices.IndexFunc(nodeVerbs, func(v nodeVerb) bool { return v.name == r.FormValue("do") })
+	i := slices.IndexFunc(nodeVerbs, func(v nodeVerb) bool { return v.name == nodeVerbOf(r.FormValue("do")) })
 	names, err := r.selectedNodes()
 	if i < 0 || err != nil {
 		return cmp.Or(err, error(errNotFound))
@@ -83,7 +89,7 @@ func (r nodePages) nodeAction() error {
 		word = list(names)
 	}
 	var signs []notice
-	if v.name == "confirm-off" {
+	if v.name == "confirm" {
 		if signs, err = r.signsOfLife(names); err != nil {
 			return err
 		}
@@ -160,16 +166,16 @@ func (r nodePages) startNodeTask(v nodeVerb, name string) error {
 	switch v.name {
 	case "reboot":
 		steps = []client.Step{client.StopNodeUntilBoot(), client.Reboot()}
-	case "leave":
+	case "stop":
 		steps[0] = client.StopNode()
-	case "standby", "resume":
+	case "standby", "standby-off":
 		on, steps[0] = r.state.contact, client.Standby(name, v.name == "standby")
 	case "fence":
 		on, steps[0] = r.state.otherMember(name), client.FenceNode(name)
 		if on == nil {
 			return fmt.Errorf("cannot fence %s: no other member answers", name)
 		}
-	case "confirm-off":
+	case "confirm":
 		on, steps[0] = r.state.contact, client.ConfirmOff(name)
 	case "idle":
 		on, steps[0] = r.state.contact, client.AssumeIdle(name, r.requester())
@@ -206,9 +212,9 @@ func (r nodePages) uptimeAndHost(name string) (uptime, host cell) {
 
 func (r nodePages) nodesPage() error {
 	table := &card{Head: []string{"", "Node Name", "Node ID", "Votes", "Status", "Uptime", "Hostname"},
-		Buttons: append(r.nodeButtons("", "reboot", "join", "leave"),
+		Buttons: append(r.nodeButtons("", "start", "stop", "reboot"),
 			r.ifPermitted(access.ChangeNodes,
-				button{Label: "Delete", Style: "danger", Post: r.url("delete-nodes")})...)}
+				button{Label: "Remove", Style: "danger", Post: r.url("delete-nodes")})...)}
 	for _, n := range r.state.conf.Nodes {
 		uptime, host := r.uptimeAndHost(n.Name)
 		table.add(cell{Tick: n.Name}, r.link("nodes", n.Name), cell{Text: strconv.Itoa(n.ID)},
@@ -224,14 +230,14 @@ func (r nodePages) nodePage() error {
 	if node == nil {
 		return errNotFound
 	}
-	state, verbs := r.state.nodeState(name), []string{"join"}
+	state, verbs := r.state.nodeState(name), []string{"start"}
 	if slices.Contains(r.state.status.Standby, name) && r.state.member(name) {
-		verbs = []string{"leave", "resume"}
+		verbs = []string{"stop", "standby-off"}
 	} else if r.state.member(name) {
-		verbs = []string{"leave", "standby"}
+		verbs = []string{"stop", "standby"}
 	}
 	if r.state.unfenced(name) {
-		verbs = append(verbs, "confirm-off")
+		verbs = append(verbs, "confirm")
 	}
 	services := &card{Title: "Services", Half: true, Head: []string{"Name", "Status"}}
 	for _, v := range r.state.status.Services {

@@ -47,6 +47,8 @@ func operations() []operation {
 
 		typed("getHealth", get+"/health", `Get problems, nodes and services, as "haobox status" shows them.`,
 			clusterAnswers.getHealth, shown+"{$}"),
+		typed("listIncidents", get+"/incidents", "List the problems grouped by their causes, the worst first.",
+			clusterAnswers.listIncidents, shown+"{$}"),
 		typed("getStatus", get+"/status", "Get nodes and services as rgmanager knows them.",
 			clusterAnswers.getStatus, shown+"services"),
 		typed("getWhy", get+"/why", "Say why a service is where it is, or what has happened to a node.",
@@ -86,8 +88,10 @@ func operations() []operation {
 		action[webapi.NewNodes]("addNodes", post+"/nodes", "Add nodes to the cluster.", c+"add-nodes"),
 		action[webapi.Hosts]("connectNodes", post+"/nodes/connect", "Let luci talk to nodes of the cluster.",
 			c+"connect"),
-		action[webapi.Removal]("deleteNodes", post+"/nodes/delete",
-			`Do what "haobox node remove" does. With all nodes, a stopped cluster is deleted.`, sent+"delete-nodes"),
+		action[webapi.Removal]("removeNodes", post+"/nodes/remove",
+			`Do what "haobox node remove" does. With all nodes, a stopped cluster is destroyed.`, sent+"delete-nodes"),
+		action[webapi.Removal]("deleteNodes", post+"/nodes/delete", "The name of removeNodes in release 0.1.0.",
+			sent+"delete-nodes"),
 
 		typed("listFenceProofs", get+"/fencing/proofs", "Say for each node whether its fencing is proven.",
 			clusterAnswers.listFenceProofs, shown+"fences"),

@@ -147,14 +147,14 @@ func (r overviewPages) overviewPage() error {
 		p.Cards = []*card{{Title: "Why It Would Move", Head: plan.Head, Rows: plan.Rows}}
 		plan.Head, plan.Rows = nil, nil
 	}
-	p.Data = map[string]any{"Tiles": r.state.tiles(), "Problems": r.problems(8), "Plan": plan,
+	p.Data = map[string]any{"Tiles": r.state.tiles(), "Incidents": r.incidents(8), "Plan": plan,
 		"Matrix": r.matrixView(p, moves), "Timeline": r.url("timeline")}
 	return r.show(p)
 }
 
 // questions are the events that rgmanager can plan for.
-var questions = []option{{"kill", "fails"}, {"leave", "leaves"}, {"standby", "goes on standby"},
-	{"fail", "fails"}, {"relocate", "moves"}, {"disable", "is disabled"}, {"enable", "starts"}}
+var questions = []option{{"kill", "fails"}, {"leave", "stops"}, {"standby", "goes on standby"},
+	{"fail", "fails"}, {"relocate", "moves"}, {"disable", "stops"}, {"enable", "starts"}}
 
 // whatIfCard answers the question in the address; it is nil without one.
 func (r overviewPages) whatIfCard() (*card, map[string]client.Move) {
@@ -168,13 +168,14 @@ func (r overviewPages) whatIfCard() (*card, map[string]client.Move) {
 	var do []button
 	switch {
 	case service == "":
-		others, open, do = questions[:3], r.link("nodes", node), r.nodeButtons(node, verb)
+		others, open, do = questions[:3], r.link("nodes", node), r.nodeButtons(node, nodeVerbOf(verb))
 	case verb == "enable":
 		title = strings.TrimSuffix(title+" on "+node, " on ")
 		others = nil
 		do = r.serviceButtons(service, node, "start")
 	case verb != "fail":
-		title, do = strings.TrimSuffix(title+" to "+node, " to "), r.serviceButtons(service, node, verb)
+		title = strings.TrimSuffix(title+" to "+node, " to ")
+		do = r.serviceButtons(service, node, map[string]string{"relocate": "move", "disable": "stop"}[verb])
 	}
 	c, moves := r.planCard("What if "+title+"?", strings.Join(strings.Fields(verb+" "+service+" "+node), " "))
 	if service != "" {
@@ -188,7 +189,7 @@ func (r overviewPages) whatIfCard() (*card, map[string]client.Move) {
 	c.Buttons = append(c.Buttons, button{Label: "Details", Of: open.Text, Href: open.Href},
 		button{Label: "Close", Href: r.whatIf("", "", "")})
 	for _, b := range do {
-		b.Style = "primary"
+		b.Style = cmp.Or(b.Style, "primary")
 		c.Buttons = append(c.Buttons, b)
 	}
 	return c, moves
@@ -204,6 +205,11 @@ func (s *snapshot) planWarnings(event string) (out []notice) {
 	}
 	if why := s.node(name).CannotLose; verb == "kill" && why != "" {
 		out = append(out, notice{bad, "Whatever this plan says, the cluster cannot lose " + name + ": " + why + "."})
+	}
+	for _, v := range s.status.Services {
+		if verb == "kill" && v.Node == name && v.Failover != nil && !v.Failover.Lossless {
+			out = append(out, notice{busy, s.conf.Redactor().Text(v.Name + ": " + v.Failover.Text + ".")})
+		}
 	}
 	if left := s.status.Votes - n.Votes; verb == "leave" && left < s.status.Quorum {
 		const format = "That leaves %s, and the quorum needs %d. Without a quorum all services stop, " +

@@ -80,12 +80,19 @@ type notice struct {
 // "current".
 type button struct{ Label, Href, Post, Of, Style string }
 
+// danger is the Style of a button that removes something, or can destroy data. No incident recommends such a button.
+const danger = "danger"
+
 // cell is a cell of a table. With a Level its text is a badge. Tick makes it a checkbox
 // with that value.
 type cell struct {
 	Text, Note, Href, Tick string
 	Level                  level
 	Buttons                []button
+	// Warning is a note that never has the colour of Level: something that runs well may still lose data.
+	Warning string
+	// Primary marks the badge of a promoted copy.
+	Primary bool
 }
 
 // card is a box on a page. It shows those parts that are set.

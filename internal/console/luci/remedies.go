@@ -3,24 +3,23 @@
 package luci
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/daemon/health"
 )
 
-// problem is an entry in the list of what needs a person. Text has all of it in one line.
+// problem is something that needs a person. Text has all of it in one line.
 type problem struct {
 	Level level
 	Text  string
 	// What is Text without Advice and Since, which the overview puts below it.
 	What, Advice, Since string
-	Buttons             []button
 
 	kind   api.ProblemKind
 	object string
@@ -34,27 +33,6 @@ const (
 	kindTooLarge     api.ProblemKind = "luci-too-large"
 	kindUnfinished   api.ProblemKind = "luci-unfinished"
 )
-
-// problems returns the n worst problems with the buttons that the user may press, and a line for the rest.
-func (r clusterPage) problems(n int) (out []problem) {
-	if r.FormValue("needs") == "all" {
-		n = maxProblems
-	}
-	// The box of its task says the same, on every page.
-	all := slices.DeleteFunc(slices.Clone(r.state.Problems), func(p problem) bool { return p.kind == kindUnfinished })
-	for i, p := range all {
-		if i == n && len(all) > n+1 {
-			rest := problem{Level: idle, What: fmt.Sprintf("and %d more", len(all)-n)}
-			if n < maxProblems {
-				rest.Buttons = []button{{Label: "Show All", Href: r.url("", "needs", "all")}}
-			}
-			return append(out, rest)
-		}
-		p.Buttons = r.remedies(p.kind, p.object)
-		out = append(out, p)
-	}
-	return out
-}
 
 // remedies returns the buttons for a problem. A kind of a newer release leads to the doctor.
 func (r clusterPage) remedies(kind api.ProblemKind, object string) []button {
@@ -105,11 +83,11 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindLocked:        page("Unlock", "unlock"),
 		health.KindWaitPerson:    f.endMaintenance,
 
-		health.KindNodeOffline:   all(onNode("join"), f.openNode),
+		health.KindNodeOffline:   all(onNode("start"), f.openNode),
 		health.KindNodeEstranged: all(history, logs),
-		health.KindNodeStandby:   onNode("resume"),
-		health.KindNodeUnfenced:  all(f.editDevices, f.confirmOff, f.arm, fences),
-		health.KindWaitFencing:   all(f.confirmOff, fences),
+		health.KindNodeStandby:   onNode("standby-off"),
+		health.KindNodeUnfenced:  all(f.arm, f.editDevices, f.addMissingFencing, fences, f.confirmOff),
+		health.KindWaitFencing:   all(fences, f.confirmOff),
 		health.KindRGManagerDown: all(f.startRGManager, logs),
 		health.KindFencedDown:    all(onNode("start-fenced"), logs),
 		health.KindWaitNode:      f.endWait,
@@ -141,13 +119,13 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindRival:            f.doctor,
 		health.KindNotReady:         all(f.openNode, logs),
 
-		health.KindServiceFailed:  all(onService("Clear and Start", "start"), onService("Clear", "disable"), f.why),
+		health.KindServiceFailed:  all(onService("Clear and Start", "start"), onService("Clear", "stop"), f.why),
 		health.KindServiceDown:    all(f.revive, f.why),
 		health.KindServiceFailing: all(f.why, logs),
-		health.KindServiceFrozen:  onService("Unfreeze", "unfreeze"),
-		health.KindServicePartial: all(onService("Start the Rest", "convalesce"), f.why),
+		health.KindServiceFrozen:  onService("Thaw", "thaw"),
+		health.KindServicePartial: all(onService("Start the Rest", "start"), f.why),
 		health.KindServiceSlow:    all(f.why, logs),
-		health.KindUnchecked:      all(onService("Relocate", "relocate"), f.why),
+		health.KindUnchecked:      all(onService("Move", "move"), f.why),
 		health.KindChanging:       page("Service Groups", "services"),
 		health.KindWaitDependency: all(f.startDependency, f.why),
 		health.KindWaitPlace:      all(f.makePlace, f.why),
@@ -219,11 +197,16 @@ func (x remedyFinder) why() []button {
 
 // nodeRemedy leaves out what the node itself would have to do while it does not answer.
 func (x remedyFinder) nodeRemedy(verb string) []button {
-	byOthers := slices.Contains([]string{"resume", "fence", "confirm-off", "idle"}, verb)
+	byOthers := slices.Contains([]string{"standby-off", "fence", "confirm", "idle"}, verb)
 	if x.state.conf.Node(x.object) == nil || !byOthers && x.state.peer(x.object).reachable() != nil {
 		return nil
 	}
-	return of(x.object, x.nodeButtons(x.object, verb))
+	buttons := x.nodeButtons(x.object, verb)
+	if verb == "start" && buttons != nil { // Among the buttons of services, the verb alone would mislead.
+		buttons[0].Label = "Start the Cluster on " + x.object
+		return buttons
+	}
+	return of(x.object, buttons)
 }
 
 func (x remedyFinder) serviceRemedy(label, verb, name string) []button {
@@ -236,7 +219,7 @@ func (x remedyFinder) serviceRemedy(label, verb, name string) []button {
 
 // startMissing starts the cluster on all nodes that answer, and on which it does not run.
 func (x remedyFinder) startMissing() []button {
-	query, names := []string{"do", "join"}, []string{}
+	query, names := []string{"do", "start"}, []string{}
 	for _, p := range x.state.peers {
 		if p.status != nil && !p.status.Member && p.status.ConfigVersion > 0 && x.state.conf.Node(p.Name) != nil {
 			query, names = append(query, "name", p.Name), append(names, p.Name)
@@ -269,7 +252,7 @@ func (x remedyFinder) confirmOff() []button {
 	if !x.state.unfenced(x.object) {
 		return nil
 	}
-	return x.nodeRemedy("confirm-off")
+	return x.nodeRemedy("confirm")
 }
 
 // startRGManager knows that rgmanager waits, at the start of a cluster, until the missing nodes are fenced.
@@ -283,22 +266,38 @@ func (x remedyFinder) startRGManager() []button {
 // endWait is for a node that may run services, and that nobody is fencing.
 func (x remedyFinder) endWait() []button {
 	if !x.state.member(x.object) {
-		return slices.Concat(x.nodeRemedy("join"), x.nodeRemedy("fence"), x.openNode())
+		return slices.Concat(x.nodeRemedy("start"), x.nodeRemedy("fence"), x.openNode())
 	}
-	return slices.Concat(x.nodeRemedy("start-rgmanager"), x.nodeRemedy("fence"), x.nodeRemedy("idle"))
+	return slices.Concat(x.nodeRemedy("start-rgmanager"), x.openNode(), x.nodeRemedy("fence"), x.nodeRemedy("idle"))
 }
 
-// editDevices leads to the forms of the node's first fence devices.
+// editDevices leads to the form of the fence device that has failed for the node, or else to those of its first
+// devices. A password that is a named secret has a form of its own.
 func (x remedyFinder) editDevices() (out []button) {
 	const most = 2
-	root := x.state.conf.Doc.Root
+	root, fault := x.state.conf.Doc.Root, x.state.node(x.object).FenceFault
 	node := named(element(root, "clusternodes"), x.object)
 	for _, d := range element(root, "fencedevices").Elements() {
-		if node != nil && len(out) < most && len(instancesOf(node, nameOf(d))) > 0 {
-			out = append(out, button{Label: "Edit " + nameOf(d), Href: x.url("edit/fence", "at", placeOf(d))})
+		if node == nil || len(out) >= most || len(instancesOf(node, nameOf(d))) == 0 ||
+			fault != nil && fault.Device != nameOf(d) {
+			continue
 		}
+		for _, a := range d.Attrs {
+			name, isNamed := secrets.Named(a.Value)
+			if isNamed && fault != nil && fault.Reason == health.FaultPassword {
+				out = append(out, of(nameOf(d), x.offer("Set the Password", "secret", "name", name))...)
+			}
+		}
+		out = append(out, button{Label: "Edit " + nameOf(d), Href: x.url("edit/fence", "at", placeOf(d))})
 	}
 	return x.ifPermitted(access.Configure, out...)
+}
+
+func (x remedyFinder) addMissingFencing() []button {
+	if !x.state.hasProblem(health.KindFencingMissing, x.object) {
+		return nil
+	}
+	return x.addFencing()
 }
 
 // addFencing leads to the next form on the way to a node that can be fenced. It follows the user's pending changes.
@@ -322,11 +321,11 @@ func (x remedyFinder) addFencing() []button {
 }
 
 func (x remedyFinder) prove() []button {
-	return of(x.object, x.offer("Prove Now", "fence-check", "node", x.object))
+	return of(x.object, x.offer("Check Now", "fence-check", "node", x.object))
 }
 
 func (x remedyFinder) proveAgain() []button {
-	return of(x.object, x.offer("Prove Again", "fence-check", "node", x.object, "insist", "1"))
+	return of(x.object, x.offer("Check Again", "fence-check", "node", x.object, "insist", "1"))
 }
 
 func (x remedyFinder) activate() []button {
@@ -353,7 +352,7 @@ func (x remedyFinder) testAlerts() []button {
 func (x remedyFinder) revive() []button {
 	switch v := x.state.row(x.object); {
 	case slices.Contains(v.Flags, "frozen"):
-		return x.serviceRemedy("Unfreeze", "unfreeze", x.object)
+		return x.serviceRemedy("Thaw", "thaw", x.object)
 	case v.State == api.ServiceStopped.String():
 		return x.serviceRemedy("Start", "start", x.object)
 	}
@@ -386,7 +385,7 @@ func (x remedyFinder) makePlace() (out []button) {
 	set := x.state.conf.Outline()
 	for _, node := range x.state.status.Standby {
 		if len(out) < most && set.Allows(set.At(e), node) {
-			out = append(out, x.offer("End Standby of "+node, "node-action", "do", "resume", "name", node)...)
+			out = append(out, x.offer("End Standby of "+node, "node-action", "do", "standby-off", "name", node)...)
 		}
 	}
 	out = append(out, x.startMissing()...)

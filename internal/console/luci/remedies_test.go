@@ -101,7 +101,7 @@ func TestRemedies(t *testing.T) {
 	mend("root in luci: new switch", "Arm")
 	for _, tc := range []struct{ cause, problem, button string }{
 		{"clusvcadm -l", "services are locked", "Unlock"},
-		{"clusvcadm -Z web", "web is frozen", "Unfreeze"},
+		{"clusvcadm -Z web", "web is frozen", "Thaw"},
 		{"clusvcadm -s web", "web is stopped", "Start"},
 	} {
 		n.Run(strings.Fields(tc.cause)...)
@@ -215,7 +215,7 @@ func TestAlerts_AddAndTest(t *testing.T) {
 	if calls.Load() != 2 {
 		t.Errorf("the webhook was called %d times", calls.Load())
 	}
-	b.click("Delete").apply()
+	b.click("Remove").apply()
 	n.has(t, "!alert")
 }
 

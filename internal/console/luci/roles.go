@@ -57,23 +57,91 @@ func (s *snapshot) copyState(c health.Copy) cell {
 	if !c.Started() && out.Level != bad && (c.Unneeded || c.State == api.ServiceDisabled.String()) {
 		out.Level = idle
 	}
+	if c.Role == api.RolePromoted {
+		out.Text, out.Primary = "Primary", true
+	}
 	return out
+}
+
+// primariesOf returns the nodes of the promoted copies of a service group.
+func primariesOf(v health.ServiceRow) (nodes []string) {
+	for _, c := range v.Copies {
+		if c.Role == api.RolePromoted {
+			nodes = append(nodes, c.Node)
+		}
+	}
+	return nodes
+}
+
+// roleOver returns the running service group that promotes one of the copies of a group, or an empty row.
+func (s *snapshot) roleOver(group string) health.ServiceRow {
+	for _, v := range s.status.Services {
+		if v.Failover != nil && slices.Contains(v.Promotes, group) {
+			return v
+		}
+	}
+	return health.ServiceRow{}
+}
+
+// canSwitchOver reports whether a role could move to the node of a copy now.
+func (s *snapshot) canSwitchOver(role health.ServiceRow, to health.Copy) bool {
+	// With synchronous replication, any standby that is fit can catch up. Otherwise the agent names the nodes.
+	if f := role.Failover; f == nil || !f.Lossless && !slices.Contains(f.To, to.Node) {
+		return false
+	}
+	unfit := func(kind api.ProblemKind) bool { return s.hasProblem(kind, to.Name) }
+	return to.Role == api.RoleUnpromoted && !to.Remote && s.active(to.Node) &&
+		!slices.Contains(role.Flags, "frozen") && !slices.Contains(to.Flags, "frozen") &&
+		!slices.ContainsFunc([]api.ProblemKind{
+			health.KindDiskStalled, health.KindStandbyUnfit, health.KindNotStreaming,
+		}, unfit)
+}
+
+// switchoverButton is "haobox service move" for the role of a copy.
+func (r servicePages) switchoverButton(role health.ServiceRow, to health.Copy) []button {
+	if !r.state.canSwitchOver(role, to) {
+		return nil
+	}
+	buttons := r.serviceButtons(role.Name, to.Node, "move")
+	for i := range buttons {
+		buttons[i].Label = "Move Primary to " + to.Node
+	}
+	return buttons
+}
+
+const switchoverHelp = "Moving the primary is a switchover: it is demoted first, and its clients must connect again."
+
+// failoverNotices says what a failure of the primary would mean. Only one that loses nothing is green.
+func (s *snapshot) failoverNotices(role health.ServiceRow) []notice {
+	if role.Failover == nil {
+		return nil
+	}
+	l := goodIf(role.Failover.Lossless, busy)
+	if s.hasProblem(health.KindNoFailover, role.Name) && levelOf(role.Level) == bad {
+		l = bad
+	}
+	return []notice{{l, capital(role.Failover.Text) + "."}}
 }
 
 // copiesCard is controlCard for a service group with copies.
 func (r servicePages) copiesCard(name string) *card {
-	v := r.state.services[name]
+	v, role := r.state.services[name], r.state.roleOver(name)
 	c := &card{Title: "Copies", Head: []string{"Node", "Status", "Replication", ""},
-		Help:    "A copy never moves. Start and Disable up here act on all copies.",
-		Buttons: r.serviceButtons(name, "", "start", "disable")}
+		Help:    "A copy never moves. Start and Stop up here act on all copies.",
+		Notices: r.state.failoverNotices(role),
+		Buttons: r.serviceButtons(name, "", "start", "stop")}
+	if role.Failover != nil {
+		c.Help += " " + switchoverHelp
+	}
 	for _, x := range v.Copies {
-		verbs := []string{"start", "disable"}
+		verbs := []string{"start", "stop"}
 		if slices.Contains(x.Flags, "frozen") {
-			verbs = []string{"unfreeze"}
+			verbs = []string{"thaw"}
 		} else if x.Started() {
-			verbs = []string{"restart", "disable", "freeze"}
+			verbs = []string{"restart", "stop", "freeze"}
 		}
-		buttons := append(of(x.Name, r.serviceButtons(x.Name, "", verbs...)), r.promoteButton(x.Name, x.Node)...)
+		buttons := slices.Concat(r.switchoverButton(role, x), of(x.Name, r.serviceButtons(x.Name, "", verbs...)),
+			r.promoteButton(x.Name, x.Node))
 		buttons = append(buttons, button{Label: "Why", Of: x.Name, Href: r.link("services", x.Name).Href})
 		c.add(r.link("nodes", x.Node), r.state.copyState(x), cell{Text: capital(x.Lag())}, cell{Buttons: buttons})
 	}
@@ -84,19 +152,12 @@ func (r servicePages) copiesCard(name string) *card {
 func (r servicePages) dataCards(name string) (out []*card) {
 	v := r.state.services[name]
 	for _, group := range v.Promotes {
-		c := &card{Title: "Copies of " + group, Head: []string{"Node", "Status", "Replication"},
+		c := &card{Title: "Copies of " + group, Head: []string{"Node", "Status", "Replication", ""},
+			Help: switchoverHelp, Notices: r.state.failoverNotices(v),
 			Buttons: []button{{Label: "Details", Of: group, Href: r.link("services", group).Href}}}
-		if f := v.Failover; f != nil {
-			l := idle
-			if f.Lossless {
-				l = good
-			} else if r.state.hasProblem(health.KindNoFailover, name) {
-				l = levelOf(v.Level)
-			}
-			c.Notices = []notice{{l, capital(f.Text) + "."}}
-		}
 		for _, x := range r.state.services[group].Copies {
-			c.add(r.link("nodes", x.Node), r.state.copyState(x), cell{Text: capital(x.Lag())})
+			c.add(r.link("nodes", x.Node), r.state.copyState(x), cell{Text: capital(x.Lag())},
+				cell{Buttons: r.switchoverButton(v, x)})
 		}
 		out = append(out, c)
 	}
@@ -180,7 +241,11 @@ func (r servicePages) promoteAction() error {
 	if err = cmp.Or(err, service.PromoteError(a, name, node)); err != nil {
 		return errors.New(r.redact(err.Error()))
 	}
-	r.notify(good, "%s is promoted on %s.", name, node)
+	if first {
+		r.notify(good, "%s is promoted on %s.", name, node)
+	} else {
+		r.notify(busy, "%s is promoted on %s. Data that only another copy had may be lost.", name, node)
+	}
 	return r.redirect(r.back("services"))
 }
 
@@ -274,6 +339,15 @@ func (r overviewPages) fillCopyCell(c *matrixCell, x health.Copy, moves map[stri
 		c.Choice = strings.Split(x.Lag(), ",")[0]
 		if x.Synchronous {
 			c.Text = "Sync standby"
+		}
+		switch x.Role {
+		case api.RolePromoted:
+			c.Class += " promoted"
+		case api.RoleUnpromoted:
+			c.Class = "replica " + string(state.Level)
+			if role := r.state.roleOver(groupOf(r.state.conf, x.Name)); r.state.canSwitchOver(role, x) {
+				c.Href = r.whatIf("relocate", role.Name, x.Node)
+			}
 		}
 	}
 }

@@ -38,13 +38,33 @@ func TestRoles_Promote(t *testing.T) {
 	if b.click("Promote"); nodes[1].Runs("promoted") {
 		t.Fatal("n2 was promoted although the user has not typed its name")
 	}
-	b.fill("Type n2 to confirm", "n2").click("Promote").awaits("Running on n2", "n2 Promoted", "!Promote n1")
+	b.fill("Type n2 to confirm", "n2").click("Promote").awaits("Running on n2", "n2 Primary", "!Promote n1")
 	if nodes[0].Runs("promoted") || !nodes[1].Runs("promoted") {
 		t.Error("n2 is not the one promoted node")
 	}
 
+	// A switchover is one click, once the agent allows it. That may lose data, which is not green.
+	b.sees("!Move Primary")
+	for _, n := range nodes {
+		n.Run("haobox", "attribute", "set", "--until-reboot", "master-box", "5")
+	}
+	b.awaits("may lose data", "Move Primary to n1")
+	for _, n := range withClass(b.doc, "good") {
+		if strings.Contains(textOf(n), "may lose data") {
+			t.Errorf("this is green: %s", textOf(n))
+		}
+	}
+	b.click("Move Primary to n1")
+	c.finished()
+	b.open("/cluster/c/services/data").awaits("n1 Primary", "Move Primary to n2").click("Move Primary to n2")
+	c.finished()
+	b.awaits("n2 Primary", "!n1 Primary")
+	if len(withClass(b.doc, "promoted")) != 1 || !nodes[1].Runs("promoted") {
+		t.Error("n2 is not the one primary after two switchovers")
+	}
+
 	b.open("/cluster/c/services/data").sees("!ask for one").click("Why: data@n2").
-		sees("service:data@n2 is started on n2").click("Disable: data@n1", "Disable")
+		sees("service:data@n2 is started on n2").click("Stop: data@n1", "Stop")
 	c.finished()
 	if nodes[0].Runs("box") || !nodes[1].Runs("promoted") {
 		t.Error("the button of one copy has not stopped just that copy")

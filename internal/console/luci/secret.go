@@ -5,7 +5,8 @@ import "github.com/haobox/haobox/internal/config/secrets"
 // secretPage sets a named secret. luci keeps no copy, and no node hands one out to it.
 func (r configPages) secretPage() error {
 	s := &section{Fields: []field{
-		{Name: "name", Label: "Name", Required: true, Help: "In use: " + list(r.state.conf.NamedSecrets()) + "."},
+		{Name: "name", Label: "Name", Required: true, Value: r.URL.Query().Get("name"),
+			Help: "In use: " + list(r.state.conf.NamedSecrets()) + "."},
 		{Name: "value", Label: "Value", Kind: secret, Required: true},
 		{Name: "force", Label: "Force the Change", Kind: checkbox,
 			Help: "The cluster then takes the value even if a fence device refuses it."},

@@ -63,7 +63,7 @@ func TestServiceGrants_OnlyTheNamedOnes(t *testing.T) {
 			t.Errorf("%s can be ticked", attr(box, "value"))
 		}
 	}
-	ann.fill("Select web", "on").click("Disable", "Disable")
+	ann.fill("Select web", "on").click("Stop", "Stop")
 	c.finished()
 	if name := exactName(c.cluster("c").snapshot().conf.Doc, "web"); n1.Runs("web") || name != "service:web" {
 		t.Errorf("web runs, or rgmanager could take %q for the virtual machine", name)

@@ -42,20 +42,46 @@ func (r clusterPage) serviceButtons(name, node string, verbs ...string) (out []b
 		return nil
 	}
 	for _, verb := range verbs {
-		out = append(out,
-			button{
-				Label: capital(verb),
-				Post:  r.url("service-action", "do", verb, "name", name, "node", node, "back", r.URL.EscapedPath()),
-			})
+		b := button{Label: capital(verb),
+			Post: r.url("service-action", "do", verb, "name", name, "node", node, "back", r.URL.EscapedPath())}
+		if r.state.clearsFailure(verb, name) {
+			b.Style = danger
+		}
+		out = append(out, b)
 	}
 	return out
+}
+
+// serviceVerbOf returns the verb of "haobox service" for a word of release 0.1.0, and any other word as it is.
+// relocate, migrate and convalesce also still work, as the special cases of move and start that they are.
+func serviceVerbOf(word string) string {
+	return cmp.Or(map[string]string{"disable": "stop", "unfreeze": "thaw"}[word], word)
+}
+
+// clearsFailure reports whether a verb makes the cluster forget that parts of a service may still be running.
+func (s *snapshot) clearsFailure(verb, name string) bool {
+	return slices.Contains([]string{"start", "move", "relocate", "stop"}, verb) && s.row(name).State == "failed"
+}
+
+// requestOf returns what rgmanager calls a verb. As in "haobox service", a virtual machine that is moved to a named
+// node migrates, and the start of a service that runs in part starts the rest.
+func (s *snapshot) requestOf(verb, name, node string) string {
+	v := s.row(name)
+	running := v.State == "started" && v.Copies == nil
+	switch {
+	case verb == "move" && running && node != "" && strings.HasPrefix(name, "vm:"):
+		return "migrate"
+	case verb == "start" && running && slices.Contains(v.Flags, "partial") && cmp.Or(node, v.Node) == v.Node:
+		return "convalesce"
+	}
+	return cmp.Or(map[string]string{"move": "relocate", "stop": "disable", "thaw": "unfreeze"}[verb], verb)
 }
 
 // serviceStep returns what a node has to do for a button. node is where the service group should run, or "".
 func (s *snapshot) serviceStep(verb, name, node string) (step client.Step, err error) {
 	// Copies never move.
 	running := s.services[name].State == "started" && s.services[name].Copies == nil
-	name = exactName(s.conf.Doc, name)
+	verb, name = s.requestOf(verb, name, node), exactName(s.conf.Doc, name)
 	switch verb {
 	case "start", "relocate":
 		if running && !s.status.Limited {
@@ -68,7 +94,7 @@ func (s *snapshot) serviceStep(verb, name, node string) (step client.Step, err e
 		return client.StartService(name, node), nil
 	case "migrate":
 		if !strings.HasPrefix(name, "vm:") { // ricci would take it for the virtual machine of that name
-			return step, fmt.Errorf("cannot migrate %s: it is not a virtual machine; relocate it", name)
+			return step, fmt.Errorf("cannot migrate %s: it is not a virtual machine; move it", name)
 		}
 		return client.MigrateService(name, node), nil
 	case "restart":
@@ -85,15 +111,14 @@ func (s *snapshot) serviceStep(verb, name, node string) (step client.Step, err e
 
 // serviceWarning is what the user has to confirm, or "".
 func (r servicePages) serviceWarning(verb string, names []string) string {
-	clears := slices.Contains([]string{"start", "relocate", "disable"}, verb)
 	for _, name := range names {
-		if clears && r.state.row(name).State == "failed" {
+		if r.state.clearsFailure(verb, name) {
 			return name + " has failed, and parts of it may still be running. Make sure that they are not: " +
 				"running it twice can destroy data."
 		}
 	}
 	switch verb {
-	case "disable":
+	case "stop":
 		return "The service group stops, and stays stopped until somebody starts it."
 	case "restart":
 		return "The service group stops and starts again. Its clients are interrupted."
@@ -107,9 +132,9 @@ func (r servicePages) othersWarning(verb, node string, names []string) (text str
 		return ""
 	}
 	for _, name := range names {
-		word := verb
+		word := r.state.requestOf(verb, name, node)
 		switch v := r.state.row(name); {
-		case v.State != "started" || verb == "start" && v.Copies != nil:
+		case v.State != "started" || verb == "start" && v.Copies != nil || word == "convalesce":
 			continue
 		case verb == "start":
 			word = "relocate"
@@ -129,7 +154,7 @@ func (r servicePages) serviceAction() error {
 	if err != nil {
 		return err
 	}
-	verb, node := r.FormValue("do"), r.FormValue("node")
+	verb, node := serviceVerbOf(r.FormValue("do")), r.FormValue("node")
 	if node != "" && r.state.conf.Node(node) == nil {
 		return fmt.Errorf("the cluster has no node %.80q", node)
 	}
@@ -146,7 +171,8 @@ func (r servicePages) serviceAction() error {
 		}
 		// A start of a running service would move it.
 		v := r.state.row(name)
-		if verb == "start" && v.State == "started" && v.Copies == nil && cmp.Or(node, v.Node) == v.Node {
+		inPlace := v.State == "started" && v.Copies == nil && cmp.Or(node, v.Node) == v.Node
+		if inPlace && (r.state.requestOf(verb, name, node) == "start" || verb == "move" && node != "") {
 			r.notify(idle, "%s is already running on %s.", name, v.Node)
 		} else {
 			steps, how.Services = append(steps, step), append(how.Services, name)
@@ -181,7 +207,7 @@ func (r servicePages) draftState(name string) cell {
 func (r servicePages) servicesPage() error {
 	table := &card{
 		Head:    []string{"", "Name", "Status", "Last Change", "Autostart", "Failover Domain", ""},
-		Buttons: r.serviceButtons("", "", "start", "restart", "disable"),
+		Buttons: r.serviceButtons("", "", "start", "restart", "stop"),
 	}
 	p := &page{Title: "Service Groups", Tab: "services", Live: true, Search: "Find a service group",
 		Cards: []*card{table},
@@ -220,7 +246,7 @@ func (r servicePages) servicePage() error {
 		p.Cards = append(p.Cards, r.treeCard(doc, e))
 	}
 	if _, known := r.state.services[name]; known {
-		p.Cards = slices.Concat(p.Cards, []*card{r.controlCard(name)}, r.dataCards(name))
+		p.Cards = slices.Concat(r.dataCards(name), p.Cards, []*card{r.controlCard(name)})
 		if asked := r.PathValue("name"); r.state.row(asked).Copies == nil { // each copy has a story of its own
 			p.Cards = append(p.Cards, r.whyCard(asked))
 		}
@@ -228,25 +254,22 @@ func (r servicePages) servicePage() error {
 	return r.show(p)
 }
 
-// moveVerbs are the ways to bring a service group to another node.
-func (r servicePages) moveVerbs(name string) []string {
-	switch {
-	case r.state.services[name].State != "started":
-		return []string{"start"}
-	case strings.HasPrefix(name, "vm:"):
-		return []string{"relocate", "migrate"}
+// moveVerb is the way to bring a service group to another node.
+func (r servicePages) moveVerb(name string) string {
+	if r.state.services[name].State != "started" {
+		return "start"
 	}
-	return []string{"relocate"}
+	return "move"
 }
 
 // controlCard is figure 31 of the manual: start a service group on a chosen node.
 func (r servicePages) controlCard(name string) *card {
-	v, verbs := r.state.services[name], []string{"start", "disable", "freeze"}
+	v, verbs := r.state.services[name], []string{"start", "stop", "freeze"}
 	if v.Copies != nil {
 		return r.copiesCard(name)
 	}
 	if slices.Contains(v.Flags, "frozen") {
-		verbs = []string{"unfreeze"}
+		verbs = []string{"thaw"}
 	} else if v.State == "started" {
 		verbs[0] = "restart"
 	}
@@ -258,7 +281,7 @@ func (r servicePages) controlCard(name string) *card {
 		if n.Name == v.Node {
 			state = r.state.serviceState(name)
 		} else if r.state.member(n.Name) {
-			state.Level, buttons = "", r.serviceButtons(name, n.Name, r.moveVerbs(name)...)
+			state.Level, buttons = "", r.serviceButtons(name, n.Name, r.moveVerb(name))
 			for i, b := range buttons {
 				buttons[i].Label = strings.Replace(b.Label+" to ", "Start to", "Start on", 1) + n.Name
 			}

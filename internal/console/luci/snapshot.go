@@ -39,6 +39,8 @@ type summary struct {
 	Nodes                     []notice
 	Joined, Running, Services int
 	Problems                  []problem
+	// Incidents has the same problems, grouped by cause.
+	Incidents []incident
 	// words are the names that a search finds it by.
 	words []string
 }
@@ -51,12 +53,15 @@ func (s summary) Health() string {
 	return map[level]string{good: "Healthy", busy: "Needs a look", bad: "Needs attention"}[s.Level]
 }
 
-// Worst returns the n worst problems, and a line that counts the rest.
-func (s summary) Worst(n int) []problem {
-	if len(s.Problems) <= n+1 {
-		return s.Problems
+// Worst returns the causes of the n worst incidents, and a line that counts the rest.
+func (s summary) Worst(n int) (out []problem) {
+	for i, x := range s.Incidents {
+		if i == n && len(s.Incidents) > n+1 {
+			return append(out, problem{Level: idle, Text: fmt.Sprintf("and %d more", len(s.Incidents)-n)})
+		}
+		out = append(out, x.problem)
 	}
-	return append(s.Problems[:n:n], problem{Level: idle, Text: fmt.Sprintf("and %d more", len(s.Problems)-n)})
+	return out
 }
 
 func (c *cluster) snapshot() *snapshot {
@@ -100,15 +105,6 @@ func (s *snapshot) summarize(name string) {
 	for _, t := range s.unfinished() {
 		s.problem(bad, kindUnfinished, t.Node, "The setup of node %s is unfinished. Try again, or give up.", t.Node)
 	}
-	for i, p := range s.status.Problems {
-		if i >= maxProblems {
-			p.Text, p.Remedy = "…", ""
-		}
-		// The setup says better than the node itself why it has no cluster.conf.
-		if p.Kind != health.KindEngineDown || !s.settingUp(s.contact.Name) {
-			s.adopt(p)
-		}
-	}
 	s.services = make(map[string]health.ServiceRow, len(s.status.Services))
 	for _, v := range s.status.Services {
 		s.services[v.Name] = v
@@ -139,9 +135,31 @@ func (s *snapshot) summarize(name string) {
 			"There is no fencing for %s, so services cannot fail over from there. "+
 				"Add a fence device, then a fence method on each node's page.", list(unfenced))
 	}
+	s.groupProblems(s.Problems)
+	s.adoptProblems()
+}
+
+// adoptProblems puts the problems that the cluster reports before luci's own of the same level.
+func (s *snapshot) adoptProblems() {
+	own := s.Problems
+	s.Problems = nil
+	for i, p := range s.status.Problems {
+		if i >= maxProblems {
+			p.Text, p.Remedy = "…", ""
+		}
+		if !s.explainedBySetup(p) {
+			s.add(s.describe(p))
+		}
+	}
+	s.Problems = append(s.Problems, own...)
 	slices.SortStableFunc(s.Problems, func(a, b problem) int {
 		return cmp.Compare(b.Level.urgency(), a.Level.urgency())
 	})
+}
+
+// explainedBySetup reports whether a setup says better than the node itself why it has no cluster.conf.
+func (s *snapshot) explainedBySetup(p api.Problem) bool {
+	return p.Kind == health.KindEngineDown && s.settingUp(s.contact.Name)
 }
 
 // countProblems counts the cluster's problems of some kinds.
@@ -154,29 +172,15 @@ func (s *snapshot) countProblems(kinds ...api.ProblemKind) (n int) {
 	return n
 }
 
-// adopt adds a problem that the cluster reports.
-func (s *snapshot) adopt(x api.Problem) {
-	l := levelOf(x.Level)
-	if l == good {
-		l = idle // advice must not look like something that works
-	}
-	s.problem(l, x.Kind, x.Object, "%s", x.Text)
-	p := &s.Problems[len(s.Problems)-1]
-	if x.Remedy != "" {
-		advice := s.conf.Redactor().Text(x.Remedy)
-		p.Text, p.Advice = p.Text+"; "+advice, sentence(errors.New(advice))
-	}
-	if !x.Since.IsZero() {
-		p.Since = x.Since.Local().Format("15:04 MST on 2 January")
-		p.Text += " (since " + p.Since + ")"
-	}
-}
-
 func (s *snapshot) problem(l level, kind api.ProblemKind, object, format string, args ...any) {
 	text := s.conf.Redactor().Text(fmt.Sprintf(format, args...))
-	s.Problems = append(s.Problems, problem{Level: l, Text: text, What: text, kind: kind, object: object})
-	if l.urgency() > s.Level.urgency() {
-		s.Level = l
+	s.add(problem{Level: l, Text: text, What: text, kind: kind, object: object})
+}
+
+func (s *snapshot) add(p problem) {
+	s.Problems = append(s.Problems, p)
+	if p.Level.urgency() > s.Level.urgency() {
+		s.Level = p.Level
 	}
 }
 
@@ -295,8 +299,13 @@ func (s *snapshot) serviceState(name string) cell {
 	case v.State == "disabled" && c.Level != bad:
 		c.Level = idle
 	}
-	if v.Failover != nil && c.Note == "" {
+	switch primaries := primariesOf(v); {
+	case v.Failover != nil && !v.Failover.Lossless:
+		c.Warning = capital(v.Failover.Text)
+	case v.Failover != nil && c.Note == "":
 		c.Note = capital(v.Failover.Text)
+	case primaries != nil && c.Note == "":
+		c.Note = "Primary on " + list(primaries)
 	}
 	if why := v.Why(); why != "" {
 		c.Note = s.conf.Redactor().Text(why)

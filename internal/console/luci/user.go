@@ -25,9 +25,9 @@ var globalPermissions = []option{
 var clusterPermissions = []option{
 	{string(access.View), "View This Cluster"},
 	{string(access.Configure), "Change the Cluster Configuration"},
-	{string(access.RunServices), "Enable, Disable, Relocate, and Migrate Service Groups"},
+	{string(access.RunServices), "Start, Stop, and Move Service Groups"},
 	{string(access.RunNodes), "Stop, Start, and Reboot Cluster Nodes"},
-	{string(access.ChangeNodes), "Add and Delete Nodes"},
+	{string(access.ChangeNodes), "Add and Remove Nodes"},
 	{string(access.RemoveCluster), "Remove This Cluster from Luci"},
 }
 

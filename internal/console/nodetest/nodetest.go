@@ -23,6 +23,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -273,6 +274,18 @@ func (n *Node) Join() {
 	cmd := n.Command(n.t.Context(), "systemctl", "start", "haobox-cluster.target")
 	cmd.Path = n.network.dir + "/bin/systemctl"
 	check(n.t, cmd.Run())
+}
+
+// Crash kills fenced, rgmanager and ricci's listener. The node must have joined.
+func (n *Node) Crash() {
+	n.t.Helper()
+	n.StopListener()
+	for _, name := range []string{"fenced", "rgmanager"} {
+		pid, err := strconv.Atoi(strings.TrimSpace(n.Read("/run/" + name + ".job")))
+		if err == nil { // rgmanager may have ended with fenced.
+			_ = syscall.Kill(pid, syscall.SIGKILL)
+		}
+	}
 }
 
 // AwaitProofs waits until this node knows of no proof of fencing that is under way.

@@ -269,15 +269,18 @@ type Nodes struct {
 
 // NodeAction does something with nodes.
 type NodeAction struct {
-	// Action confirm-off gives your word that a node is off, and idle that it runs no services. A wrong word can
-	// destroy data.
-	Action string `json:"action" form:"do" enum:"reboot,join,leave,standby,resume,fence,confirm-off,idle,start-rgmanager,start-fenced,restart-fenced,restart-qdiskd,restart-daemons"` //nolint:lll // A tag is one line.
+	// Action is a verb of "haobox node". confirm gives your word that a node is off, and idle that it runs no
+	// services. A wrong word can destroy data. join, leave, resume and confirm-off are the older names of start, stop,
+	// standby-off and confirm.
+	Action string `json:"action" form:"do" enum:"start,stop,reboot,standby,standby-off,fence,confirm,idle,start-rgmanager,start-fenced,restart-fenced,restart-qdiskd,restart-daemons,join,leave,resume,confirm-off"` //nolint:lll // A tag is one line.
 	Nodes
 }
 
 // ServiceAction does something with services.
 type ServiceAction struct {
-	Action string `json:"action" form:"do" enum:"start,restart,disable,relocate,migrate,freeze,unfreeze,convalesce"`
+	// Action is a verb of "haobox service". disable and unfreeze are the older names of stop and thaw. relocate and
+	// migrate are the two ways to move, and convalesce is start for a service that runs in part.
+	Action string `json:"action" form:"do" enum:"start,stop,restart,move,freeze,thaw,disable,unfreeze,relocate,migrate,convalesce"` //nolint:lll // A tag is one line.
 	// Services are names such as "web" or "vm:guest".
 	Services []string `json:"services" form:"name"`
 	// Node is where they should run.

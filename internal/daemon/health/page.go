@@ -67,6 +67,8 @@ type Node struct {
 	Services *int `json:"services"`
 	// Proven says that its fencing was seen to work.
 	Proven bool `json:"fencing_proven"`
+	// FenceFault is set if a fence device has failed for it.
+	FenceFault *FenceFault `json:"fence_fault,omitempty"`
 	// CannotLose says why the cluster would not survive the loss of this member.
 	CannotLose string `json:"cannot_lose,omitempty"`
 	// Lacks is what the node lacks for the services that it may have to take.
@@ -88,6 +90,8 @@ type ServiceRow struct {
 	// Waits says what it waits for, and Remedy what ends that.
 	Waits  string `json:"waits,omitempty"`
 	Remedy string `json:"remedy,omitempty"`
+	// WaitsOn names the node or service that it waits for, if there is one.
+	WaitsOn string `json:"waits_on,omitempty"`
 	// Copies is set for a service with copies. Node is "" then, and State is "started" if any copy is and none has
 	// failed.
 	Copies []Copy `json:"copies,omitempty"`
@@ -348,7 +352,7 @@ func (p *Page) judgeNodes(f Facts) {
 		}
 		row := Node{
 			Name: n.Name, Local: n.Local, State: "offline", Fencing: string(f.fenceState(n.Name)),
-			Level: p.judgeNode(f, n), Lacks: n.Lacks,
+			Level: p.judgeNode(f, n), Lacks: n.Lacks, FenceFault: f.fenceFault(n.Name),
 		}
 		if n.Online {
 			row.State = "online"

@@ -55,13 +55,18 @@ func broken(s api.ProofStatus) api.Problem {
 	switch {
 	case a.Outcome == api.OutcomeDenied:
 		remedy = `let the device's user switch the node off, then run "haobox fence check --retry-password"`
-	case strings.Contains(why, "BAD_USER_PW") || strings.Contains(why, "PW_EXPIRED"):
+	case refusesPassword(why):
 		why = "z/VM refuses the password (BAD_USER_PW or PW_EXPIRED), so it is no longer sent"
 		remedy = `correct the password; if it is right by now, run "haobox fence check --retry-password"`
 	}
 	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: s.Name, Since: s.Proof.Since,
 		Remedy: remedy,
 		Text:   fmt.Sprintf("%s: device %s, asked by %s: %s", what, cmp.Or(a.Device, "none"), s.By, why)}
+}
+
+// refusesPassword reports whether the answer of a device names one of SMAPI's codes for a refused login.
+func refusesPassword(detail string) bool {
+	return strings.Contains(detail, "BAD_USER_PW") || strings.Contains(detail, "PW_EXPIRED")
 }
 
 // unproven is Busy while a proof is under way, or if somebody chose an agent or a setting that gives none.

@@ -149,6 +149,9 @@ func lackOf(g api.Service) (text, remedy string) {
 func (j *serviceJudge) waits(g api.Service, row *ServiceRow) {
 	x := j.ofWait(g)
 	row.Level, row.Remedy = x.Level, x.Remedy
+	if g.Wait.For != api.WaitForCondition { // Its On is a condition.
+		row.WaitsOn = shortName(g.Wait.On)
+	}
 	x.Text = row.Name + ": " + g.Wait.Text
 	if strings.HasPrefix(g.Wait.Text, "waits") {
 		x.Text = row.Name + " " + g.Wait.Text

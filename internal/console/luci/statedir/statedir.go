@@ -69,6 +69,16 @@ func becomeOwner(dir string) error {
 	return proc.Become(int(owner.Uid), int(owner.Gid))
 }
 
+// AsOwner lets root call f with the rights of the state folder's owner, and then takes back its own. They change for
+// the whole process.
+func AsOwner(fsys platform.FS, dir string, f func() error) error {
+	var owner syscall.Stat_t
+	if err := syscall.Stat(fsys.Path(dir), &owner); err != nil {
+		return fmt.Errorf("open the state folder %s: %w", dir, err)
+	}
+	return asUser(int(owner.Uid), int(owner.Gid), f)
+}
+
 // asUser lets root call f with the rights of a user, and then takes back those that it had.
 func asUser(uid, gid int, f func() error) error {
 	if os.Getuid() != 0 || uid == os.Geteuid() {

@@ -129,7 +129,7 @@ func StartService(name, on string) Step {
 // RelocateService stops a service that runs, and starts it on another node. to is the id of that node, or 0.
 func RelocateService(name string, to int) Step {
 	request := api.Request{Action: "relocate", Service: name, Target: cluster.NodeID(to)}
-	return CallRequest.Step("relocating "+name, request)
+	return CallRequest.Step("moving "+name, request)
 }
 
 // MigrateService moves a virtual machine while it runs.
@@ -144,7 +144,7 @@ func RestartService(name string) Step {
 
 // DisableService stops a service and keeps it stopped.
 func DisableService(name string) Step {
-	return step("disabling "+name, "cluster", "stop_service", service(name))
+	return step("stopping "+name, "cluster", "stop_service", service(name))
 }
 
 // FreezeService makes rgmanager leave a service alone, or ends that.
@@ -152,7 +152,7 @@ func FreezeService(name string, on bool) Step {
 	if on {
 		return CallRequest.Step("freezing "+name, api.Request{Action: "freeze", Service: name})
 	}
-	return CallRequest.Step("unfreezing "+name, api.Request{Action: "unfreeze", Service: name})
+	return CallRequest.Step("thawing "+name, api.Request{Action: "unfreeze", Service: name})
 }
 
 // StartNode joins the cluster, now and at each boot.

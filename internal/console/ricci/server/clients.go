@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"path"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -57,7 +58,7 @@ type Clients struct {
 	mu sync.Mutex // changes are made one at a time
 }
 
-// clientFile is a file of CertDir/clients.
+// clientFile is a file of CertDir/clients, or one that Grant has written.
 type clientFile struct {
 	file    string
 	der     []byte
@@ -75,17 +76,27 @@ type note struct {
 
 // files returns the clients' files. What is not a certificate is left out.
 func (c *Clients) files() ([]clientFile, error) {
-	files, err := c.FS.ReadDir(CertDir + "/clients")
+	authenticated, err := c.filesIn(CertDir+"/clients", "")
+	granted, err2 := c.filesIn(CertDir, grantPrefix)
+	return append(granted, authenticated...), cmp.Or(err, err2)
+}
+
+// filesIn returns the certificates in a folder whose whole names begin with prefix.
+func (c *Clients) filesIn(dir, prefix string) ([]clientFile, error) {
+	files, err := c.FS.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	var out []clientFile
 	for _, f := range files {
+		name := path.Join(dir, f.Name())
+		if !strings.HasPrefix(name, prefix) {
+			continue
+		}
 		info, ierr := f.Info()
 		if ierr != nil || !info.Mode().IsRegular() || info.Size() >= maxCertFile {
 			continue
 		}
-		name := path.Join(CertDir, "clients", f.Name())
 		text, rerr := c.FS.ReadFile(name)
 		block, _ := pem.Decode(text)
 		if rerr != nil || block == nil {
@@ -141,6 +152,9 @@ func (c *Clients) client(f clientFile, now time.Time) (_ trust.Trust, valid bool
 	}
 	n := c.note(t.ID)
 	t.Kind, t.By, t.From, t.Since = trust.Client, "ricci's password", n.From, cmp.Or(n.Since, f.written)
+	if strings.HasPrefix(f.file, grantPrefix) {
+		t.By = "haobox luci enable"
+	}
 	if !n.Used.IsZero() {
 		t.Until, t.Renews = n.Used.Add(trust.MaxUnused), true
 	}

@@ -1,0 +1,68 @@
+package haobox
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/console/luci/machine"
+)
+
+// luciCommands is "haobox luci enable" and "haobox luci disable". With any other word, "haobox luci" is the applet.
+type luciCommands struct{ tool tool }
+
+func (l luciCommands) command() *cli.Command {
+	return &cli.Command{
+		Name: "luci", Usage: "enable or disable the web console for this cluster on this node",
+		Subcommands: []*cli.Command{{
+			Name: "enable", Usage: "start luci here and ricci on all members, and print the address and a login",
+			Description: "It needs no password of a node. Run it again when a node has joined, or was down.",
+			Flags:       []cli.Flag{jsonFlag()}, Action: l.enable,
+		}, {
+			Name: "disable", Usage: "stop luci here, and revoke the nodes' trust in it",
+			Flags: []cli.Flag{jsonFlag()}, Action: l.disable,
+		}},
+	}
+}
+
+func (l luciCommands) onNode() machine.OnNode {
+	return machine.OnNode{Cluster: l.tool.clusterTrust(), Progress: l.tool.progress}
+}
+
+func (l luciCommands) enable(c *cli.Context) error {
+	if err := operands(c, 0, 0); err != nil {
+		return err
+	}
+	r, err := l.onNode().Enable(c.Context)
+	if err != nil {
+		return failed(c, err)
+	}
+	login := "Log in as before. \"luci --set-password USER --admin\" sets a new password.\n"
+	if r.Password != "" {
+		login = fmt.Sprintf("Log in as %s with the password %s\nIt is not shown again; change it under Preferences.\n",
+			r.User, r.Password)
+	}
+	err = l.tool.result(c, r, fmt.Sprintf("luci serves cluster %s (%s) at %s\n"+
+		"Its certificate has the SHA-256 fingerprint %s\n%s",
+		r.Cluster, strings.Join(r.Nodes, ", "), r.URL, r.Fingerprint, login))
+	if err == nil && r.Left != nil {
+		err = fmt.Errorf("%s; fix that, and run this command again", strings.Join(r.Left, "; "))
+	}
+	return failed(c, err)
+}
+
+func (l luciCommands) disable(c *cli.Context) error {
+	if err := operands(c, 0, 0); err != nil {
+		return err
+	}
+	r, err := l.onNode().Disable(c.Context)
+	if err != nil {
+		return failed(c, err)
+	}
+	if len(r.Missed) > 0 {
+		return failed(c, fmt.Errorf("luci is stopped, but node %s may trust it until that node joins again: %s",
+			r.Missed[0].Node, r.Missed[0].Why))
+	}
+	return l.tool.result(c, r, "luci is stopped, and the nodes no longer trust it.\n")
+}

@@ -1,0 +1,173 @@
+// This file shows one incident for each cause, with one safe button (docs/adr/0131).
+
+package luci
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/health"
+)
+
+// incident is a box in the list of what needs a person. Its problem is the cause, with the level of the worst effect.
+type incident struct {
+	problem
+	Effects []string
+	// Messages are its problems in the cluster's own words. They are set if they say more than the rest.
+	Messages []string
+	// Safe has the one button that cannot destroy data and usually helps. Others has the rest.
+	Safe, Others []button
+
+	// group is zero for a problem between luci and the cluster.
+	group health.Incident
+}
+
+// Key identifies the incident across live updates.
+func (x incident) Key() string { return string(x.kind) + " " + x.object }
+
+// An incident lists so many effects and messages, and has the buttons of as many problems. Ours: it must fit a phone.
+const (
+	maxEffects  = 6
+	maxMessages = 12
+)
+
+// groupProblems makes the incidents. own are the problems between luci and the cluster.
+func (s *snapshot) groupProblems(own []problem) {
+	for i, group := range s.status.Incidents() {
+		switch {
+		case s.explainedBySetup(group.Cause):
+			continue
+		case i < maxProblems:
+			s.Incidents = append(s.Incidents, s.describeIncident(group))
+		default:
+			s.Incidents = append(s.Incidents, incident{problem: problem{Level: idle, Text: "…", What: "…"}})
+		}
+	}
+	for _, p := range own {
+		i := slices.IndexFunc(s.Incidents, func(x incident) bool { return x.explains(p) })
+		if i < 0 {
+			s.Incidents = append(s.Incidents, incident{problem: p})
+		} else if x := &s.Incidents[i]; len(x.Effects) < maxEffects {
+			x.Effects = append(x.Effects, p.What)
+		}
+	}
+	slices.SortStableFunc(s.Incidents, func(a, b incident) int { return b.Level.urgency() - a.Level.urgency() })
+}
+
+// explains reports whether a problem between luci and the cluster follows from the incident.
+func (x incident) explains(p problem) bool {
+	switch p.kind {
+	case kindSilent:
+		return x.group.Has(health.KindNodeOffline, p.object) || x.kind == kindSilent && x.object == ""
+	case kindDrifted:
+		return x.group.Has(health.KindConfigNotInForce, p.object) || x.group.Has(health.KindConfigsDiffer, "") ||
+			x.group.Has(health.KindConfigActivating, p.object) || x.kind == kindDrifted
+	}
+	return false
+}
+
+func (s *snapshot) describeIncident(group health.Incident) incident {
+	cause := group.Cause
+	cause.Level = group.Level
+	if group.Fault != nil {
+		cause.Text = capital(cause.Text) // The other texts may begin with a name.
+	}
+	x, redact := incident{problem: s.describe(cause), group: group}, s.conf.Redactor().Text
+	for i, e := range group.Effects {
+		if i == maxEffects {
+			x.Effects = append(x.Effects, fmt.Sprintf("and %d more", len(group.Effects)-i))
+			break
+		}
+		x.Effects = append(x.Effects, redact(e.Text))
+	}
+	if len(group.Effects) > 0 {
+		for _, p := range group.Problems[:min(len(group.Problems), maxMessages)] {
+			x.Messages = append(x.Messages, redact(p.Line()))
+		}
+	}
+	return x
+}
+
+// describe puts a problem that the cluster reports into words.
+func (s *snapshot) describe(x api.Problem) problem {
+	text := s.conf.Redactor().Text(x.Text)
+	p := problem{Level: levelOf(x.Level), Text: text, What: text, kind: x.Kind, object: x.Object}
+	if p.Level == good {
+		p.Level = idle // advice must not look like something that works
+	}
+	if x.Remedy != "" {
+		advice := s.conf.Redactor().Text(x.Remedy)
+		p.Text, p.Advice = p.Text+"; "+advice, sentence(errors.New(advice))
+	}
+	if !x.Since.IsZero() {
+		p.Since = x.Since.Local().Format("15:04 MST on 2 January")
+		p.Text += " (since " + p.Since + ")"
+	}
+	return p
+}
+
+// incidents returns the n worst incidents with the buttons that the user may press, and a line for the rest.
+func (r clusterPage) incidents(n int) (out []incident) {
+	if r.FormValue("needs") == "all" {
+		n = maxProblems
+	}
+	// The box of its task says the same, on every page.
+	unfinished := func(x incident) bool { return x.kind == kindUnfinished }
+	all := slices.DeleteFunc(slices.Clone(r.state.Incidents), unfinished)
+	for i, x := range all {
+		if i == n && len(all) > n+1 {
+			rest := incident{problem: problem{Level: idle, What: fmt.Sprintf("and %d more", len(all)-n)}}
+			if n < maxProblems {
+				rest.Safe = []button{{Label: "Show All", Href: r.url("", "needs", "all")}}
+			}
+			return append(out, rest)
+		}
+		x.Safe, x.Others = r.incidentButtons(x)
+		out = append(out, x)
+	}
+	return out
+}
+
+// incidentButtons returns the first remedy of the cause that cannot destroy data, and all other remedies.
+func (r clusterPage) incidentButtons(x incident) (safe, others []button) {
+	all := r.remedies(x.kind, x.object)
+	if i := slices.IndexFunc(all, func(b button) bool { return b.Style != danger }); i >= 0 {
+		safe = []button{all[i]}
+		safe[0].Style = "primary"
+	}
+	for _, p := range x.group.Problems[:min(len(x.group.Problems), maxMessages)] {
+		all = append(all, r.remedies(p.Kind, p.Object)...)
+	}
+	for _, b := range all {
+		same := func(o button) bool { return o.Href == b.Href && o.Post == b.Post }
+		if slices.ContainsFunc(safe, same) || slices.ContainsFunc(others, same) {
+			continue
+		}
+		others = append(others, b)
+	}
+	return safe, distinguish(others)
+}
+
+// distinguish adds to buttons with the same label what they act on.
+func distinguish(all []button) []button {
+	uses := map[string]int{}
+	for _, b := range all {
+		uses[b.Label]++
+	}
+	for i, b := range all {
+		if uses[b.Label] > 1 && b.Of != "" {
+			all[i].Label, all[i].Of = b.Label+": "+b.Of, ""
+		}
+	}
+	return all
+}
+
+func (r clusterAnswers) listIncidents(none) ([]health.Incident, error) {
+	page, err := r.getHealth(none{})
+	if err != nil {
+		return nil, err
+	}
+	return page.Incidents(), nil
+}
