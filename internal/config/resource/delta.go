@@ -21,7 +21,7 @@ func compare(old, now *Resource) difference {
 	for i := range old.Attrs {
 		l := &old.Attrs[i]
 		r := now.Attr(l.Name)
-		if r == nil && isPlacement(old, l) {
+		if r == nil && steers(old, l) {
 			res = needsReconfig
 			continue
 		}
@@ -30,7 +30,7 @@ func compare(old, now *Resource) difference {
 			return needsRestart
 		}
 		if l.Value != r.Value {
-			if !l.Reconfig {
+			if !l.Reconfig && !steers(old, l) {
 				return needsRestart
 			}
 			res = needsReconfig
@@ -41,7 +41,7 @@ func compare(old, now *Resource) difference {
 		if old.Attr(r.Name) != nil {
 			continue
 		}
-		if !isPlacement(now, r) {
+		if !steers(now, r) {
 			return needsRestart
 		}
 		res = needsReconfig
@@ -49,11 +49,19 @@ func compare(old, now *Resource) difference {
 	return res
 }
 
-// isPlacement reports whether an attribute only says where a service runs. Unlike all others, it may come and go
-// without a restart.
-func isPlacement(r *Resource, a *Attr) bool {
-	return (r.Rule.Type == "service" || r.Rule.Type == "vm") &&
-		slices.Contains([]string{"require", "prefer", "prefer_at_start", "after", "uses", "on_standby"}, a.Name)
+// steering are the attributes of a service or virtual machine that no start passes on to what runs. They say where
+// and when it runs, and how it is checked, recovered, migrated and stopped. "copies" is not among them: a service
+// that gets or loses that attribute changes its name.
+var steering = []string{
+	AttrDomain, AttrAutostart, AttrExclusive, "priority", "require", "prefer", "prefer_at_start", "after", "uses",
+	AttrOnStandby, AttrDepend, AttrDependMode, AttrRecovery, "hardrecovery", "max_restarts", "restart_expire_time",
+	"migrate", "migration_mapping", "migration_uri", "migrate_options", "tunnelled", "status_program", "no_kill",
+}
+
+// steers reports whether an attribute only tells the cluster what to do. Unlike all others, it may come, change and
+// go without a restart, whatever the agent's metadata say (docs/adr/0128).
+func steers(r *Resource, a *Attr) bool {
+	return (r.Rule.Type == "service" || r.Rule.Type == "vm") && slices.Contains(steering, a.Name)
 }
 
 // Delta marks on both sets what has to be stopped, started and reconfigured

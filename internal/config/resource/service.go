@@ -15,6 +15,7 @@ const (
 	AttrAutostart  = "autostart"
 	AttrExclusive  = "exclusive"
 	AttrRecovery   = "recovery"
+	AttrDepend     = "depend"
 	AttrDependMode = "depend_mode"
 	AttrOnStandby  = "on_standby"
 )

@@ -572,6 +572,31 @@ func TestDelta_Marks(t *testing.T) {
 	}
 }
 
+// Each attribute of a service either steers the cluster, and restarts nothing, or is named here.
+func TestDelta_SteeringRestartsNothing(t *testing.T) {
+	t.Parallel()
+	restarts := map[string]string{
+		"service": "nfslock nfs_client_cache copies",
+		"vm":      "use_virsh xmlfile path snapshot hypervisor hypervisor_uri",
+	}
+	for kind, want := range restarts {
+		var got []string
+		for _, p := range Builtin().Find(kind).Params[1:] {
+			with := func(value string) string { return "<" + kind + ` name="a" ` + p.Name + `="` + value + `"/>` }
+			without, stops := "<"+kind+` name="a"/>`, false
+			for _, pair := range [][2]string{{without, with("7")}, {with("7"), with("8")}, {with("7"), without}} {
+				old, now := load(t, pair[0]), load(t, pair[1])
+				Delta(old, now)
+				stops = stops || old.Tree[0].NeedStop
+			}
+			if stops {
+				got = append(got, p.Name)
+			}
+		}
+		same(t, kind, strings.Join(got, " "), want)
+	}
+}
+
 func marks(which string, s *Set) string {
 	var b strings.Builder
 	for _, n := range s.Tree {
