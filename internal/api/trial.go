@@ -12,6 +12,9 @@ type Trial struct {
 	Config string `json:"config"`
 	// TakeOver stops the units of those resources and disables them at boot, if no node has found a problem.
 	TakeOver bool `json:"take_over,omitempty"`
+	// GiveBack is 0, or a config_version that is not in force. It asks for nothing but to start and enable again
+	// the units that TakeOver has stopped and disabled for that version.
+	GiveBack int `json:"give_back,omitempty"`
 	// Force makes a warning of each problem.
 	Force bool `json:"force,omitempty"`
 }
@@ -22,7 +25,7 @@ type TrialResult struct {
 	Problems []string `json:"problems,omitempty"`
 	// Warnings are no reason to refuse the file.
 	Warnings []string `json:"warnings,omitempty"`
-	// Steps say what TakeOver has done, or would do.
+	// Steps say what TakeOver has done, or would do, or what GiveBack has done.
 	Steps []string `json:"steps,omitempty"`
 }
 

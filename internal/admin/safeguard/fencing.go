@@ -80,8 +80,7 @@ func changedMethods(c rollout.Candidate) *config.Config {
 	}
 	for i := range conf.Nodes {
 		node, was := &conf.Nodes[i], c.Old.NodeByID(conf.Nodes[i].ID)
-		// A new node's machine need not exist yet. One that is cut off from its disks is off until it unfences itself.
-		if was == nil || node.Unfence != nil {
+		if was == nil { // A new node's machine need not exist yet.
 			node.Methods = nil
 			continue
 		}
@@ -97,13 +96,21 @@ func changedMethods(c rollout.Candidate) *config.Config {
 			}
 			unknown := func(a config.Arg) bool { return a.Value == secrets.Unknown }
 			differs := was.Name != node.Name || slices.ContainsFunc(all, isNew) // Each agent gets the node's name.
-			if differs && !slices.ContainsFunc(slices.Concat(all...), unknown) {
+			if differs && !needsUnfencing(node, m) && !slices.ContainsFunc(slices.Concat(all...), unknown) {
 				changed = append(changed, m)
 			}
 		}
 		node.Methods = changed
 	}
 	return conf
+}
+
+// needsUnfencing reports whether a method cuts a node off from its disks. Such a device says "off" until the node has
+// unfenced itself.
+func needsUnfencing(node *config.Node, m config.Method) bool {
+	return slices.ContainsFunc(m.Devices, func(d config.Device) bool {
+		return slices.ContainsFunc(node.Unfence, func(u config.Device) bool { return u.Name == d.Name })
+	})
 }
 
 // argumentsOf returns what the agent of each device of a method gets, sorted, and without what cannot make it fail.

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -28,6 +29,9 @@ func (Checks) Preflight(ctx context.Context, env platform.Env, c rollout.Candida
 	if touchesServices(c.Old, c.New) {
 		f = tryResources(ctx, env, c)
 		f.Problems = append(f.Problems, stranded(c.Old, c.New)...)
+		if f.Steps != nil {
+			f.Added = addedWithUnits(c.Old, c.New)
+		}
 	}
 	if f.Problems == nil || c.Force {
 		problems, warnings := tryFenceDevices(ctx, env, c)
@@ -104,7 +108,8 @@ func tryResources(ctx context.Context, env platform.Env, c rollout.Candidate) ro
 	case err != nil:
 		return rollout.Findings{Problems: []string{"check the new resources: " + err.Error()}}
 	}
-	return rollout.Findings{Problems: result.Problems, Warnings: result.Warnings, Steps: result.Steps}
+	problems := append(result.Problems, unmetDependencies(st, c.Old, c.New)...)
+	return rollout.Findings{Problems: problems, Warnings: result.Warnings, Steps: result.Steps}
 }
 
 // TakeOver implements rollout.Safeguards.
@@ -115,6 +120,56 @@ func (Checks) TakeOver(ctx context.Context, env platform.Env, c rollout.Candidat
 		return nil, fmt.Errorf("take the units of the new resources over: %w", err)
 	}
 	return result.Steps, result.Err()
+}
+
+// GiveBack implements rollout.Safeguards.
+func (Checks) GiveBack(ctx context.Context, env platform.Env, version int) ([]string, error) {
+	result, err := api.NewClient(env.FS).TryServices(ctx, api.Trial{GiveBack: version})
+	if err != nil {
+		return nil, fmt.Errorf("give the units of the new resources back: %w; start and enable them by hand", err)
+	}
+	return result.Steps, result.Err()
+}
+
+// addedWithUnits returns the new services that have units, and that the cluster starts by itself. A replicated
+// database is not among them: its first start may copy all data, and waits for somebody to name the first primary.
+func addedWithUnits(old, next *config.Config) (added []rollout.Expectation) {
+	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
+	claims := rivals.Claims(after, "")
+	for _, top := range after.Tree {
+		hasUnits := slices.ContainsFunc(claims, func(c rivals.Claim) bool {
+			return c.Units != nil && slices.Contains(c.Services, top.ID())
+		})
+		replicated := top.Copies() != 0 && top.Promotables() != nil || after.Relations(top).Promotes != nil
+		if hasUnits && !replicated && top.Service().Autostart && before.ByID(top.ID()) == nil {
+			added = append(added, rollout.Expectation{Service: top.ID(), New: true})
+		}
+	}
+	return added
+}
+
+// unmetDependencies names the running services that would stop, because they get a dependency on one that stays down
+// until somebody starts it. st may be nil.
+func unmetDependencies(st *api.Status, old, next *config.Config) (problems []string) {
+	if st == nil {
+		return nil
+	}
+	before, after := old.Outline(), next.Outline()
+	for _, top := range after.Tree {
+		s, was := st.Summary(top.ID()), before.ByID(top.ID())
+		if s == nil || s.State != api.ServiceStarted || top.Service().DependMode == resource.DependSoft {
+			continue
+		}
+		for _, id := range after.Relations(top).Depend {
+			other := st.Summary(id)
+			isDown := other != nil && (other.State == api.ServiceDisabled || other.State == api.ServiceFailed)
+			if isDown && !slices.Contains(before.Relations(was).Depend, id) {
+				problems = append(problems, fmt.Sprintf(`%s would stop, because it depends on %s, which is %v; `+
+					`run "haobox service start %[2]s" first`, short(top.ID()), short(id), other.State))
+			}
+		}
+	}
+	return problems
 }
 
 // stranded names the services that may run on some node now, and on none after the change.

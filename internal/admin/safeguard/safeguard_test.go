@@ -67,6 +67,44 @@ func TestStranded(t *testing.T) {
 	}
 }
 
+func TestAddedWithUnits(t *testing.T) {
+	t.Parallel()
+	got := addedWithUnits(edited(t), edited(t, `<script name="s" file="/s"/>`, `<systemd name="s" unit="s"/>`,
+		"</rm>", `<service name="web"><systemd name="w" unit="w"/></service><service name="plain"/>
+		<service name="later" autostart="0"><systemd name="l" unit="l"/></service>
+		<service name="pg" copies="all"><postgres name="p" data="/var/lib/pgsql/data"/></service></rm>`))
+	if !slices.Equal(got, []rollout.Expectation{{Service: "service:web", New: true}}) {
+		t.Errorf("got %+v", got)
+	}
+}
+
+// A new service that does not start is rolled back, unless its stop has failed too.
+func TestWatch_NewService(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		state                api.ServiceState
+		restore              bool
+		down, unknown, waits bool
+	}{
+		{state: api.ServiceStarted},
+		{state: api.ServiceStarting, waits: true},
+		{state: api.ServiceStopped, down: true},
+		{state: api.ServiceFailed, unknown: true},
+		{state: api.ServiceStopping, restore: true, waits: true},
+		{state: api.ServiceStopped, restore: true},
+		{state: api.ServiceFailed, restore: true, unknown: true},
+	} {
+		w := newWatch(rollout.Verification{
+			Services: []rollout.Expectation{{Service: "service:a", New: true}}, Restore: c.restore,
+		})
+		st := &api.Status{Services: []api.Service{{Name: "service:a", State: c.state, Reason: "x"}}}
+		l := w.look(time.Time{}, st)
+		if l.verdict.Down != "" != c.down || l.verdict.Unknown != nil != c.unknown || l.waits != "" != c.waits {
+			t.Errorf("%+v: %+v", c, l)
+		}
+	}
+}
+
 func TestChangedMethods(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

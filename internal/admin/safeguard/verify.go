@@ -122,7 +122,11 @@ func (w *watch) look(now time.Time, st *api.Status) (l look) {
 			w.asked[s.Name] = true
 			l.requests = append(l.requests, api.Request{Service: s.Name, Action: "disable"})
 			l.waits = "disabling " + short(s.Name) + " again"
-		case s == nil || e.Disabled || leftAlone(st, s):
+		case s != nil && e.New && s.State == api.ServiceFailed: // A rollback would forget what is left of it.
+			return look{verdict: rollout.Verdict{Unknown: fmt.Errorf(
+				`%s has failed, and parts of it may still run: %s; repair that, then run "haobox service start %[1]s"`,
+				short(s.Name), verdictOn(s).Reason)}}
+		case s == nil || e.Disabled || leftAlone(st, s), e.New && w.Restore && s.Busy() == "":
 			continue
 		case !w.Restore && e.Changed && !e.Partial && s.Failures.Count > e.Failures:
 			return look{verdict: verdictOn(s)}
@@ -130,6 +134,8 @@ func (w *watch) look(now time.Time, st *api.Status) (l look) {
 			l.waits = cmp.Or(l.waits, short(s.Name)+" "+s.Busy())
 		case s.State == api.ServiceStarted && (e.Partial || s.Flags&api.FlagPartial == 0):
 			l.verdict.Nodes[short(e.Service)] = s.OwnerName
+		case e.New && s.Reason != "":
+			return look{verdict: verdictOn(s)}
 		case awaitsAnother(st, s):
 			l.waits = cmp.Or(l.waits, short(s.Name)+" waits: "+s.Wait.Text)
 		default:

@@ -41,6 +41,8 @@ const (
 	actSettle action = "settle"
 	// actEnd ends the change that has led to a version, with its result.
 	actEnd action = "end"
+	// actTakeOver announces that units are about to be taken over.
+	actTakeOver action = "take-over"
 	// actSecret adds the change of a secret to the history.
 	actSecret action = "secret"
 )
@@ -51,6 +53,8 @@ type proposal struct {
 	Terms *confchange.Terms `json:"terms,omitempty"`
 	// Rollback lets the file replace an edit that is not in force. That stays as cluster.conf.old.
 	Rollback bool `json:"rollback,omitempty"`
+	// Added is Findings.Added, for actTakeOver.
+	Added []Expectation `json:"added,omitempty"`
 }
 
 // Apply gives doc the next version, and has the cluster change to it. No cluster.conf is written before all members
@@ -304,6 +308,8 @@ func (n *Node) receiveProposal(ctx context.Context, request []byte) (plan confch
 	case actEnd:
 		n.record(p.Revision)
 		return plan, nil
+	case actTakeOver:
+		return plan, n.noteTakeover(p.Version, p.Added)
 	case actSecret:
 		return plan, revision.Amend(n.Env.FS, p.Version, func(r *confchange.Revision) {
 			r.Secrets = append(r.Secrets[max(0, len(r.Secrets)+1-revision.Most):], p.Origin)

@@ -37,6 +37,8 @@ type Pending struct {
 	// Steps are those of the activation. They are nil once this node has done them all.
 	Steps    []confchange.Step `json:"steps,omitempty"`
 	Services []Expectation     `json:"services,omitempty"`
+	// TakesOver says that units are stopped or disabled for it.
+	TakesOver bool `json:"takes_over,omitempty"`
 }
 
 // ReadPending returns the change that is under way on this node, if there is one.

@@ -15,6 +15,8 @@ type Safeguards interface {
 	Preflight(ctx context.Context, env platform.Env, c Candidate) Findings
 	// TakeOver does the steps that Preflight has found, and returns those that are done.
 	TakeOver(ctx context.Context, env platform.Env, c Candidate) ([]string, error)
+	// GiveBack undoes on all members what TakeOver has done for a version, and returns the steps that are done.
+	GiveBack(ctx context.Context, env platform.Env, version int) ([]string, error)
 	// Expect returns the services that run now, and that a change could take down.
 	Expect(ctx context.Context, env platform.Env, old, next *config.Config) []Expectation
 	// Stop stops those services that cannot change while they run. Verify starts them again.
@@ -41,6 +43,8 @@ type Findings struct {
 	Warnings []string
 	// Steps say which units have to be stopped or disabled first.
 	Steps []string
+	// Added are the new services that get units. If there are Steps, they have to run, or the change is rolled back.
+	Added []Expectation
 }
 
 // Expectation is a service, or a copy of one, that ran before a change and has to run after it.
@@ -55,6 +59,8 @@ type Expectation struct {
 	Changed bool `json:"changed,omitempty"`
 	// Disabled stands for a service that did not run. A person had disabled it, and the change removes it.
 	Disabled bool `json:"disabled,omitempty"`
+	// New stands for a service that the change adds, in place of units that ran or were enabled.
+	New bool `json:"new,omitempty"`
 	// NeedsStop says that all of it has to stop before the change.
 	NeedsStop bool `json:"needs_stop,omitempty"`
 }

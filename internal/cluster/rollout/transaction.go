@@ -27,6 +27,8 @@ type transaction struct {
 	pending Pending
 	// steps are the units to take over.
 	steps []string
+	// added are the new services that get such units.
+	added []Expectation
 }
 
 // submit has a daemon of this node carry out a request, and waits for the outcome. Only without a daemon does this
@@ -98,7 +100,7 @@ func (t *transaction) preflight(ctx context.Context, old, next *config.Config) e
 		return nil
 	}
 	f := t.Safeguards.Preflight(ctx, t.Env, Candidate{Old: old, New: next, Force: t.request.Origin.Forced})
-	t.outcome.Problems, t.steps = f.Problems, f.Steps
+	t.outcome.Problems, t.steps, t.added = f.Problems, f.Steps, f.Added
 	t.note("warning: ", f.Warnings...)
 	if t.request.Check {
 		t.note("this will ", f.Steps...)
@@ -122,26 +124,24 @@ func (t *transaction) note(prefix string, lines ...string) {
 // carryOut activates a file that has passed the preflight, and verifies the result. Nothing interrupts it.
 func (t *transaction) carryOut(ctx context.Context, a *activation, old *config.Config) error {
 	ctx = context.WithoutCancel(ctx)
-	a.prepare = func() error { return t.prepare(ctx, old, a.conf) }
+	a.prepare = func() error { return t.prepare(ctx, a, old) }
 	err := a.bringIntoForce(ctx)
 	_, incomplete := errors.AsType[*IncompleteError](err)
 	if err != nil && !incomplete {
-		return errors.Join(err, t.restore(ctx))
+		return errors.Join(err, t.restore(ctx), t.giveBack(ctx))
 	}
 	t.outcome.Activated = true
 	return t.conclude(ctx, a, err)
 }
 
 // prepare is the last thing before a file that all members have agreed to comes into force.
-func (t *transaction) prepare(ctx context.Context, old, next *config.Config) error {
+func (t *transaction) prepare(ctx context.Context, a *activation, old *config.Config) error {
 	p, found := ReadPending(t.Env)
-	if found && p.Version == next.Version {
+	if found && p.Version == a.conf.Version {
 		t.pending = p
 	}
 	if t.steps != nil {
-		t.infof("taking the units of the new resources over on all nodes")
-		done, err := t.Safeguards.TakeOver(ctx, t.Env, Candidate{Old: old, New: next, Force: t.request.Origin.Forced})
-		t.note("done: ", done...)
+		err := t.takeOver(ctx, a, old)
 		if err != nil {
 			return err
 		}
@@ -224,10 +224,13 @@ func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, e
 			cause, err)
 	}
 	t.outcome.RolledBack = true
-	back := t.verify(ctx, true)
-	err = cmp.Or(back.err(), err)
+	back, err := t.verifyRollback(ctx, err)
 	if err != nil {
 		return "rolled back: " + cause, fmt.Errorf("%s; the change is taken back, but %w", cause, err)
+	}
+	isNew := func(e Expectation) bool { return e.New && strings.TrimPrefix(e.Service, "service:") == v.Down }
+	if slices.ContainsFunc(t.pending.Services, isNew) {
+		return "rolled back: " + cause, fmt.Errorf("%s; it is removed again, and its units are as they were", cause)
 	}
 	return "rolled back: " + cause,
 		fmt.Errorf("%s; it runs on %s again, with its old settings", cause, cmp.Or(back.Nodes[v.Down], "its node"))
@@ -296,7 +299,7 @@ func (op *operation) resume(ctx context.Context) {
 		next, _ := op.load(NextPath, "checked configuration")
 		err = op.undo(ctx, a.origin.Node, running, cmp.Or(next, running))
 		op.withdraw(p.Version)
-		err = errors.Join(err, t.restore(ctx))
+		err = errors.Join(err, t.restore(ctx), t.giveBack(ctx))
 	case running.Version == p.Version:
 		op.infof("finishing the change to version %d, which %s began", p.Version, p.Origin.Node)
 		err = nil
@@ -306,8 +309,7 @@ func (op *operation) resume(ctx context.Context) {
 		err = t.conclude(ctx, a, err)
 	case running.Version == p.Version+1 && err == nil && !confchange.SaysMore(old, running.Doc):
 		op.infof("finishing the rollback of version %d", p.Version)
-		err = a.complete(ctx, running, nil)
-		err = errors.Join(err, t.verify(ctx, true).err())
+		_, err = t.verifyRollback(ctx, a.complete(ctx, running, nil))
 		t.outcome.RolledBack = true
 		t.end(ctx, "rolled back")
 	default:

@@ -28,7 +28,7 @@ const (
 
 // Limit is how long a node may take for its answer.
 func (q Question) Limit() time.Duration {
-	if q.TakeOver {
+	if q.TakeOver || q.GiveBack {
 		return takeOverLimit
 	}
 	return checkLimit
@@ -74,10 +74,13 @@ type newcomer struct {
 	node *resource.Node
 }
 
-// Answer checks the services of a question on this node, or takes their units over.
+// Answer checks the services of a question on this node, takes their units over, or gives them back.
 func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 	ctx, cancel := context.WithTimeout(ctx, q.Limit())
 	defer cancel()
+	if q.GiveBack {
+		return n.giveBack(ctx, q.Version)
+	}
 	var candidates []candidate
 	var claims []rivals.Claim
 	for _, s := range q.Services {
@@ -98,7 +101,7 @@ func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 			return !c.fresh[x.Resource]
 		})...)
 	}
-	found := n.answerForUnits(ctx, claims, q.TakeOver)
+	found := n.answerForUnits(ctx, claims, q)
 	if q.TakeOver {
 		return found
 	}
@@ -239,8 +242,8 @@ func (c *candidate) prepare(held, borrowed []string) {
 	}})
 }
 
-// answerForUnits returns the rivals of the claims, and the steps that end them. With takeOver it does those steps.
-func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, takeOver bool) []api.Finding {
+// answerForUnits returns the rivals of the claims, and the steps that end them. A takeover does those steps.
+func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Question) []api.Finding {
 	if len(claims) == 0 {
 		return nil
 	}
@@ -249,7 +252,7 @@ func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, takeOve
 	if err != nil {
 		return n.unknown(err)
 	}
-	if takeOver {
+	if q.TakeOver {
 		found = nil // The check has reported them.
 	}
 	for _, cure := range cures {
@@ -264,8 +267,11 @@ func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, takeOve
 			}}
 		}
 	}
-	if takeOver && len(cures) > 0 {
-		err = n.cure(ctx, cures)
+	if q.TakeOver && len(cures) > 0 {
+		err = n.recordTakeover(ctx, q.Version, claims, current)
+		if err == nil {
+			err = n.cure(ctx, cures)
+		}
 		if err == nil {
 			err = n.proveCured(ctx, claims, current)
 		}
@@ -292,19 +298,24 @@ func (n Node) cure(ctx context.Context, cures []rivals.Cure) error {
 				units = append(units, cure.Unit)
 			}
 		}
-		if units == nil {
-			continue
-		}
-		call := agents.Call{Env: n.Env}
-		o, err := call.Exec(ctx, takeOverLimit, "systemctl", append([]string{verb, "--"}, units...)...)
-		if err != nil {
+		if err := n.systemctl(ctx, verb, units); err != nil {
 			return err
-		}
-		if !o.OK() {
-			return fmt.Errorf("systemctl %s %s: %s", verb, strings.Join(units, " "), o.LastLine())
 		}
 	}
 	return nil
+}
+
+// systemctl does nothing without units.
+func (n Node) systemctl(ctx context.Context, verb string, units []string) error {
+	if len(units) == 0 {
+		return nil
+	}
+	call := agents.Call{Env: n.Env}
+	o, err := call.Exec(ctx, takeOverLimit, "systemctl", append([]string{verb, "--"}, units...)...)
+	if err == nil && !o.OK() {
+		err = fmt.Errorf("systemctl %s %s: %s", verb, strings.Join(units, " "), o.LastLine())
+	}
+	return err
 }
 
 // proveCured fails if a unit of the claims still runs, or would start at boot.

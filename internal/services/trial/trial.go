@@ -39,6 +39,10 @@ type Question struct {
 	Replaced []string `json:"replaced,omitempty"`
 	// TakeOver asks for the steps to be done, and for no check.
 	TakeOver bool `json:"take_over,omitempty"`
+	// GiveBack asks for those steps to be undone. The question then has no services.
+	GiveBack bool `json:"give_back,omitempty"`
+	// Version is the config_version that the steps are for.
+	Version int `json:"version,omitempty"`
 }
 
 // Service is a service of the new file.
@@ -83,7 +87,7 @@ func (c Change) Run(ctx context.Context, t api.Trial, ask Ask) (api.TrialResult,
 		if r.hasProblem() && !t.Force {
 			break
 		}
-		q := Question{Services: batch, Replaced: replaced}
+		q := Question{Services: batch, Replaced: replaced, Version: c.New.Version}
 		answers, err := ask(ctx, q)
 		if err != nil {
 			return api.TrialResult{}, err

@@ -23,6 +23,9 @@ import (
 
 // trial has all members check the services that a new configuration adds or changes.
 func (m *machine) trial(ctx context.Context, in *api.Trial) (any, error) {
+	if in.GiveBack != 0 {
+		return trial.GiveBack(ctx, in.GiveBack, m.askTrial)
+	}
 	doc, err := config.Parse("the new configuration", []byte(in.Config))
 	if err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
@@ -64,7 +67,7 @@ func (m *machine) answerTrial(s executor.Survey) {
 			s.Findings = node.Answer(m.ctx, q)
 		}
 		m.d.Loop.Post(func() {
-			if q.TakeOver {
+			if q.TakeOver || q.GiveBack {
 				for _, f := range s.Findings {
 					m.d.Infof("For a new configuration of %s: %s", m.nodeName(s.Asker.Node), f.Text)
 				}

@@ -1,0 +1,72 @@
+//go:build linux
+
+// This file takes the units of new resources over, and gives them back if the change does not stay; see docs/adr/0128.
+
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/config"
+)
+
+// takeOver stops and disables the units that the preflight has found. The members hear of it first, so that each of
+// them can undo it.
+func (t *transaction) takeOver(ctx context.Context, a *activation, old *config.Config) error {
+	t.infof("taking the units of the new resources over on all nodes")
+	p := a.proposal(actTakeOver)
+	p.Added = t.added
+	_, _ = a.propose(ctx, p) // A member that misses this only cannot finish that part in place of this node.
+	t.pending.Version = a.conf.Version
+	t.pending.addTakeover(t.added)
+	done, err := t.Safeguards.TakeOver(ctx, t.Env, Candidate{Old: old, New: a.conf, Force: t.request.Origin.Forced})
+	t.note("done: ", done...)
+	return err
+}
+
+// addTakeover notes that units are taken over, so that the new services that replace them have to run.
+func (p *Pending) addTakeover(added []Expectation) {
+	p.TakesOver = true
+	for _, e := range added {
+		if p.Old != nil && !slices.Contains(p.Services, e) { // Without the old file there is no rollback.
+			p.Services = append(p.Services, e)
+		}
+	}
+}
+
+// noteTakeover is a member's part in takeOver.
+func (n *Node) noteTakeover(version int, added []Expectation) error {
+	p, found := ReadPending(n.Env)
+	if !found || p.Version != version {
+		return nil
+	}
+	p.addTakeover(added)
+	return n.savePending(p)
+}
+
+// giveBack undoes takeOver, once the old configuration is in force on all members.
+func (t *transaction) giveBack(ctx context.Context) error {
+	if !t.pending.TakesOver || t.Safeguards == nil {
+		return nil
+	}
+	t.infof("giving the units back as they were")
+	done, err := t.Safeguards.GiveBack(ctx, t.Env, t.pending.Version)
+	t.note("done: ", done...)
+	return err
+}
+
+// verifyRollback waits until the services run with the old configuration again, and then gives the units back. They
+// stay stopped while a service that has replaced them may still be running. incomplete is the error of the rollback's
+// activation, or nil.
+func (t *transaction) verifyRollback(ctx context.Context, incomplete error) (Verdict, error) {
+	v := t.verify(ctx, true)
+	err := cmp.Or(v.err(), incomplete)
+	if t.pending.TakesOver && (v.Unknown != nil || incomplete != nil) {
+		return v, fmt.Errorf("%w; the units of the new resources stay stopped and disabled", err)
+	}
+	return v, errors.Join(err, t.giveBack(ctx))
+}
