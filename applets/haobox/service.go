@@ -132,6 +132,7 @@ func (o *specOptions) flags() []cli.Flag {
 		o.flag(resource.AttrRecovery, "WHAT",
 			"after a failure: "+strings.Join(resource.Choices(resource.AttrRecovery), ", ")+" (default: restart)",
 			func(value string) error { return s.Attribute("recovery=" + value) }),
+		o.flag("depend", "SERVICE,...", "the services that must run first; it stops when one of them does", s.Depend),
 		o.flag("copies", "all|NUMBER", "run it on all nodes, or on so many",
 			func(value string) error { return s.Attribute("copies=" + value) }),
 		o.flag("promote", "SERVICE", "promote the copy of that service on its node",
@@ -166,7 +167,8 @@ func (t tool) serviceAdd() *cli.Command {
 		ArgsUsage: "NAME [KEY=VALUE...]",
 		Description: "Example: haobox service add shop --ip 10.0.0.5/24 --fs LABEL=shop:/srv/www --unit nginx\n\n" +
 			"Nothing changes unless all nodes can run it. From then on only the cluster starts its units: they are\n" +
-			"stopped and disabled at boot on all nodes. Each option for a resource can be given several times.\n" +
+			"stopped and disabled at boot on all nodes. If it does not start, they are given back as they were.\n" +
+			"Each option for a resource can be given several times.\n" +
 			"KEY=VALUE is an attribute of the service, such as max_restarts=3, prefer=service:db or uses=memory=8.",
 		Flags: slices.Concat([]cli.Flag{&cli.StringFlag{Name: "postgres",
 			Usage: "replicate the PostgreSQL server that runs in this data `FOLDER` to all nodes"}},
@@ -198,7 +200,8 @@ func (t tool) serviceSet() *cli.Command {
 		Name: "set", Usage: "change a service, and wait until it runs again", ArgsUsage: "NAME [KEY=VALUE...]",
 		Description: "Example: haobox service set shop --ip 10.0.0.6/24\n\n" +
 			"--ip, --fs, --lvm, --unit and --script replace all resources of their kind. --resource changes the\n" +
-			"attributes of one, or adds it. An empty value removes an attribute, and --prefer '' all preferences.\n" +
+			"attributes of one, or adds it. An empty value removes an attribute, --prefer '' all preferences, and\n" +
+			"--depend '' all dependencies. Settings such as these, max_restarts and priority restart nothing.\n" +
 			"It asks before it interrupts the service. If the service then does not start, the change is taken back.",
 		Flags: slices.Concat(options.flags(), []cli.Flag{drop},
 			serviceFlags("change it although a node finds a problem, and keep the change if it does not start")),
@@ -312,7 +315,11 @@ func (t tool) showService(c *cli.Context, o service.Operator) error {
 	}
 	row("nodes", nodes)
 	row(resource.AttrRecovery, s.Recovery)
-	row("attributes", pairs(s.Attributes, "name", resource.AttrDomain, resource.AttrRecovery))
+	if s.DependsOn != nil {
+		row("depends on", strings.Join(s.DependsOn, ", ")+" ("+s.DependMode+")")
+	}
+	row("needed by", strings.Join(s.NeededBy, ", "))
+	row("attributes", pairs(s.Attributes, "name", resource.AttrDomain, resource.AttrRecovery, resource.AttrDepend))
 	label = "resources"
 	for _, r := range s.Resources {
 		line := fmt.Sprintf("%s:%s  %s", r.Type, r.Name, pairs(r.Attributes, "name", "address", "service"))

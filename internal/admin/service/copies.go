@@ -263,7 +263,7 @@ func (d definition) checkUnused(leaving []definition) error {
 		}
 		switch attr := set.Relations(set.At(other.elem)).Naming(d.id()); {
 		case attr == "depend":
-			return fmt.Errorf(`%s depends on %s; remove it first, or run "haobox service set %[1]s depend="`,
+			return fmt.Errorf(`%s depends on %s; remove it first, or run "haobox service set %[1]s --depend ''"`,
 				other.name(), d.name())
 		case attr != "":
 			return fmt.Errorf(`%s names %s in %s; remove it first, or run "haobox service set %[1]s %[3]s="`,

@@ -179,7 +179,29 @@ func (s *Spec) edit(d definition) error {
 		touched = append(touched, use)
 	}
 	setAttrs(d.elem, s.attrs)
-	return s.editPreferences(d)
+	return cmp.Or(s.editDependencies(d), s.editPreferences(d))
+}
+
+// editDependencies replaces the services that a service depends on. The validator refuses a cycle.
+func (s *Spec) editDependencies(d definition) error {
+	if s.depend == nil {
+		return nil
+	}
+	var ids []string
+	for _, name := range s.depend {
+		other, err := find(d.doc, name)
+		if err != nil {
+			return err
+		}
+		if !slices.Contains(ids, other.id()) {
+			ids = append(ids, other.id())
+		}
+	}
+	setAttrs(d.elem, []xmldoc.Attr{{Name: resource.AttrDepend, Value: strings.Join(ids, " ")}})
+	if ids == nil {
+		d.elem.RemoveAttr(resource.AttrDependMode)
+	}
+	return nil
 }
 
 // replace makes the resources in have those in wanted. Each keeps its name, other attributes and children.

@@ -5,6 +5,7 @@ package service
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -35,6 +36,11 @@ type Info struct {
 	// Only says that no other node may run it, and Stays that it does not go back to a better node.
 	Only  bool `json:"only,omitempty"`
 	Stays bool `json:"stays,omitempty"`
+	// DependsOn are the services that must run first. DependMode says what it does when one of them stops.
+	DependsOn  []string `json:"depends_on,omitempty"`
+	DependMode string   `json:"depend_mode,omitempty"`
+	// NeededBy are the services that depend on it. Only Show sets it.
+	NeededBy []string `json:"needed_by,omitempty"`
 	// Attributes are those of the service itself, as cluster.conf has them.
 	Attributes map[string]string `json:"attributes"`
 	Resources  []Resource        `json:"resources"`
@@ -62,6 +68,9 @@ func (d definition) infoIn(set *resource.Set) Info {
 	}
 	if domain := set.DomainOf(top); domain != nil {
 		info.Prefers, info.Only, info.Stays = preferred(domain), domain.Restricted, domain.NoFailback
+	}
+	for _, id := range set.Relations(top).Depend {
+		info.DependsOn, info.DependMode = append(info.DependsOn, shortName(id)), string(top.Service().DependMode)
 	}
 	depths := map[*xmldoc.Element]int{d.elem: -1}
 	for _, use := range d.uses() {
@@ -127,5 +136,12 @@ func (o Operator) Show(ctx context.Context, name string) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	return d.infoWith(resource.Outline(doc.Root), st), nil
+	set := resource.Outline(doc.Root)
+	info := d.infoWith(set, st)
+	for _, other := range set.Tree {
+		if slices.Contains(set.Relations(other).Depend, d.id()) {
+			info.NeededBy = append(info.NeededBy, shortName(other.ID()))
+		}
+	}
+	return info, nil
 }

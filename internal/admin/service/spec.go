@@ -27,6 +27,8 @@ type Spec struct {
 	// dropped are "TYPE" or "TYPE:NAME".
 	dropped []string
 
+	// depend is nil if the dependencies stay as they are, and empty to end them.
+	depend []string
 	// prefer is nil if the preferences stay as they are, and empty to end them.
 	prefer []string
 	// domainAttrs are those of the failover domain that holds the preferences.
@@ -38,7 +40,8 @@ var systemFolders = []string{"/", "/boot", "/dev", "/etc", "/proc", "/run", "/sy
 
 // IsEmpty reports whether nothing has been said.
 func (s *Spec) IsEmpty() bool {
-	return len(s.attrs)+len(s.lists)+len(s.resources)+len(s.dropped)+len(s.domainAttrs) == 0 && s.prefer == nil
+	return len(s.attrs)+len(s.lists)+len(s.resources)+len(s.dropped)+len(s.domainAttrs) == 0 && s.prefer == nil &&
+		s.depend == nil
 }
 
 // HasResources reports whether a resource has been named.
@@ -171,15 +174,21 @@ func (s *Spec) Attribute(word string) error {
 }
 
 // Prefer takes the names of nodes, separated by commas, the best first. An empty word ends all preferences.
-func (s *Spec) Prefer(word string) error {
-	if s.prefer == nil {
-		s.prefer = []string{}
+func (s *Spec) Prefer(word string) error { return addNames(&s.prefer, word) }
+
+// Depend takes the names of services that must run first, separated by commas. An empty word ends all dependencies.
+func (s *Spec) Depend(word string) error { return addNames(&s.depend, word) }
+
+// addNames adds names that are separated by commas to a list, which is not nil afterwards.
+func addNames(list *[]string, word string) error {
+	if *list == nil {
+		*list = []string{}
 	}
 	for name := range strings.FieldsFuncSeq(word, func(r rune) bool { return r == ',' }) {
-		if slices.Contains(s.prefer, name) {
+		if slices.Contains(*list, name) {
 			return fmt.Errorf("%s is given twice", name)
 		}
-		s.prefer = append(s.prefer, name)
+		*list = append(*list, name)
 	}
 	return nil
 }
