@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/drill"
+	"github.com/haobox/haobox/internal/admin/logs"
 	"github.com/haobox/haobox/internal/admin/roll"
 	"github.com/haobox/haobox/internal/console/clustertrust"
 	"github.com/haobox/haobox/internal/console/retire"
@@ -67,7 +68,9 @@ func serve(ctx context.Context, env platform.Env, args []string, o options) erro
 	o.debug = o.debug || env.Getenv("FENCED_DEBUG") != ""
 	o.foreground = o.foreground || o.AfterStop
 	o.Version, o.Drivers = cmdline.SuiteVersion, hypervisor.Drivers()
-	o.ChannelUsers = []machine.ChannelUser{clustertrust.Member{}, drill.Member{}, roll.Member{}, retire.Member{}}
+	o.ChannelUsers = []machine.ChannelUser{
+		clustertrust.Member{}, drill.Member{}, logs.Member{}, roll.Member{}, retire.Member{},
+	}
 	if o.AfterStop && !machine.StopUnfinished(ctx) {
 		return nil
 	}

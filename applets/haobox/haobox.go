@@ -111,6 +111,7 @@ func (t tool) app() *cli.App {
 			t.invite(),
 			t.join(),
 			t.key(),
+			logsCommand{t}.command(),
 			luciCommands{t}.command(),
 			t.migrate(),
 			t.node(),

@@ -23,7 +23,7 @@ import (
 // remoteCommands reach the cluster through tool.cluster only. A command that is not named here or in
 // machineFreeCommands refuses --server.
 var remoteCommands = []string{
-	"status", "why", "plan", "service", "node list", "node standby", "standby", "fence", "config", "apply",
+	"status", "why", "logs", "plan", "service", "node list", "node standby", "standby", "fence", "config", "apply",
 	"disarm", "arm", "drill", "promote",
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/admin/logs"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
@@ -22,22 +23,22 @@ import (
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
-// logs is a node with a stand-in for journalctl. The lab case luci-logs-pushed-out has the real one.
-type logs struct {
+// logNode is a node with a stand-in for journalctl. The lab case luci-logs-pushed-out has the real one.
+type logNode struct {
 	t       *testing.T
 	env     *platformtest.Env
 	journal []map[string]any
 }
 
-func newLogs(t *testing.T) *logs {
+func newLogs(t *testing.T) *logNode {
 	t.Parallel()
-	n := &logs{t: t, env: platformtest.NewEnv(t)}
+	n := &logNode{t: t, env: platformtest.NewEnv(t)}
 	n.env.Runner.Programs = map[string]platformtest.Program{"journalctl": {Do: n.journalctl}}
 	check(t, errors.Join(n.env.FS.MkdirAll("/var/log/cluster", 0o755), n.env.FS.MkdirAll("/etc/cluster", 0o755)))
 	return n
 }
 
-func (n *logs) journalctl(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+func (n *logNode) journalctl(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
 	for _, entry := range slices.Backward(n.journal) {
 		if !slices.ContainsFunc(cmd.Args[1:], func(arg string) bool {
 			field, value, _ := strings.Cut(arg, "=")
@@ -49,21 +50,21 @@ func (n *logs) journalctl(_ context.Context, cmd platform.Cmd) (platform.Result,
 	return platform.Result{}, nil
 }
 
-func (n *logs) write(uid, unit, tag string, text any) {
+func (n *logNode) write(uid, unit, tag string, text any) {
 	at := n.env.Clock.Now().Add(-time.Minute).UnixMicro() + int64(len(n.journal))
 	n.journal = append(n.journal,
 		map[string]any{"_UID": uid, "_SYSTEMD_UNIT": unit, "SYSLOG_IDENTIFIER": tag, "MESSAGE": text,
 			"__REALTIME_TIMESTAMP": fmt.Sprint(at)})
 }
 
-func (n *logs) file(program string, age time.Duration, texts ...string) {
+func (n *logNode) file(program string, age time.Duration, texts ...string) {
 	head := n.env.Clock.Now().Add(-age).Local().Format(time.Stamp) + " " + program + " "
 	check(n.t,
 		n.env.FS.WriteFile("/var/log/cluster/"+program+".log", []byte(head+strings.Join(texts, "\n"+head)+"\n"),
 			0o600))
 }
 
-func (n *logs) get(words string, tags ...string) (lines []string, leftOut string) {
+func (n *logNode) get(words string, tags ...string) (lines []string, leftOut string) {
 	n.t.Helper()
 	out, err := newWorker(n.t, n.env).log(n.t.Context(),
 		ricci.Vars{ricci.Int("age", 3600), ricci.Strings("tags", tags...), ricci.String(client.LogWords, words)})
@@ -98,11 +99,11 @@ func TestLog_CannotBePushedOut(t *testing.T) {
 	n := newLogs(t)
 	n.write("0", "haobox-fenced.service", "fenced", "fence n2 success")
 	n.write("999", "haobox-ricci.service", "ricci", "the first of many")
-	for range maxLines {
+	for range logs.MaxLines {
 		n.write("999", "haobox-ricci.service", "ricci", "wrong password")
 	}
-	for range maxText / maxLine / 4 {
-		n.write("0", corosync, "corosync", strings.Repeat("&", maxLine))
+	for range logs.MaxText / logs.MaxLine / 4 {
+		n.write("0", corosync, "corosync", strings.Repeat("&", logs.MaxLine))
 	}
 	lines, leftOut := n.get("", "cluster")
 	if lines[0] != "fenced: fence n2 success" || lines[1] != "ricci: wrong password" ||
@@ -126,7 +127,7 @@ func TestLog_FilesFillTheGaps(t *testing.T) {
 		t.Errorf("got %q and %q", got, leftOut)
 	}
 	n.env.Runner.Programs = nil
-	n.file("fenced", time.Minute, "far back", strings.Repeat("x", maxTail), "near")
+	n.file("fenced", time.Minute, "far back", strings.Repeat("x", logs.MaxTail), "near")
 	got, leftOut := n.get("ar", "cluster")
 	if !slices.Equal(got, []string{"fenced: near"}) || !strings.Contains(leftOut, "haobox-fenced are") ||
 		!strings.Contains(leftOut, "journal are") {

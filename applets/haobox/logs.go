@@ -1,0 +1,231 @@
+// This file has "haobox logs".
+
+package haobox
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/logs"
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/fold"
+)
+
+// logsCommand is "haobox logs".
+type logsCommand struct{ tool }
+
+// logTime is the layout of the times in its lines. --since and --until take it too.
+const logTime = "2006-01-02 15:04:05.000"
+
+func (l logsCommand) command() *cli.Command {
+	return &cli.Command{
+		Name: "logs", Usage: "show the logs of all nodes, merged by time", ArgsUsage: "[WORD...]",
+		Description: "Example: haobox logs --since 10m --service shop\n\n" +
+			"A line must have each WORD, in any case. TIME is an age such as 90s, 10m or 2d, or a time such as\n" +
+			"03:15 or '2026-05-17 03:15'. If a node does not answer, it is named, and the exit status is 1.",
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "since", Value: "1h", Usage: "leave out the lines before this `TIME`"},
+			&cli.StringFlag{Name: "until", Usage: "leave out the lines after this `TIME`"},
+			&cli.StringSliceFlag{Name: "node", Usage: "only the lines of this `NODE`"},
+			&cli.StringFlag{Name: "service", Usage: "only the lines about this `SERVICE`"},
+			&cli.StringSliceFlag{Name: "program",
+				Usage: "the lines of this `PROGRAM`, such as fenced or kernel (default: the cluster's daemons)"},
+			&cli.IntFlag{Name: "lines", Aliases: []string{"n"}, Value: logs.MaxLines,
+				Usage: "show only the newest `NUMBER` lines"},
+			&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "go on showing new lines, until Ctrl-C"},
+			jsonFlag(),
+		},
+		Action: func(c *cli.Context) error {
+			q, err := l.query(c)
+			if err != nil {
+				return usage(c, "%w", err)
+			}
+			cluster, err := l.cluster(c)
+			if err != nil {
+				return err
+			}
+			return failed(c, l.show(c, cluster, q))
+		},
+	}
+}
+
+// query returns what the command line asks for, apart from the nodes and the service.
+func (l logsCommand) query(c *cli.Context) (q logs.Query, err error) {
+	q = logs.Query{Tags: c.StringSlice("program"), Words: strings.Join(c.Args().Slice(), " ")}
+	if len(q.Tags) == 0 {
+		q.Tags = []string{"cluster"}
+	}
+	now := l.env.Clock.Now().In(cmdline.Zone(l.env))
+	q.Since, err = parseLogTime(c.String("since"), now)
+	if err == nil && c.IsSet("until") {
+		q.Until, err = parseLogTime(c.String("until"), now)
+	}
+	if c.IsSet("until") && !c.IsSet("since") {
+		q.Since = q.Until.Add(q.Since.Sub(now))
+	}
+	switch {
+	case err != nil:
+		return q, err
+	case c.Int("lines") < 1 || c.Int("lines") > logs.MaxLines:
+		return q, fmt.Errorf("--lines takes a number from 1 to %d; --until shows older lines", logs.MaxLines)
+	case c.IsSet("until") && (c.Bool("follow") || q.Until.Before(q.Since)):
+		return q, fmt.Errorf("--until %s must be later than --since, and excludes --follow", c.String("until"))
+	}
+	return q, nil
+}
+
+// parseLogTime reads an age, a date with or without a time, or the last time of day that is not in the future.
+func parseLogTime(word string, now time.Time) (time.Time, error) {
+	age, err := time.ParseDuration(word)
+	if number, inDays := strings.CutSuffix(word, "d"); inDays {
+		var days uint64
+		days, err = strconv.ParseUint(number, 10, 16)
+		age = time.Duration(days) * 24 * time.Hour
+	}
+	if err == nil {
+		return now.Add(-age.Abs()), nil
+	}
+	for _, layout := range []string{time.RFC3339, time.DateTime, "2006-01-02 15:04", time.DateOnly} {
+		at, err := time.ParseInLocation(layout, word, now.Location())
+		if err == nil {
+			return at, nil
+		}
+		at, err = time.ParseInLocation(layout, now.Format(time.DateOnly)+" "+word, now.Location())
+		if err == nil && at.After(now) {
+			return at.AddDate(0, 0, -1), nil
+		} else if err == nil {
+			return at, nil
+		}
+	}
+	return now, fmt.Errorf("'%s' is not a time; write it like 10m, 2d, 03:15 or '2026-05-17 03:15'", word)
+}
+
+func (l logsCommand) show(c *cli.Context, cluster operate.Cluster, q logs.Query) error {
+	doc, err := cluster.Config(c.Context)
+	if err != nil {
+		return err
+	}
+	conf := config.Decode(doc)
+	nodes, err := chosenNodes(conf, c.StringSlice("node"))
+	if err != nil {
+		return err
+	}
+	if name := c.String("service"); name != "" { // One that was removed has lines, too.
+		q.Service = config.FullName(name, func(id string) bool { return conf.Outline().ByID(id) != nil })
+	}
+	source := logs.FromMembers(l.env)
+	if l.server.cluster != nil {
+		source = l.server.cluster.Logs(l.env.Clock)
+	}
+	if c.Bool("follow") {
+		return l.follow(c, logs.NewFollower(source, l.env.Clock, nodes, q), nodes)
+	}
+	r, err := source(c.Context, nodes, q)
+	if err != nil {
+		return err
+	}
+	r.Trim(c.Int("lines"))
+	r.Lines = append([]logs.Line{}, r.Lines...)
+	err = l.result(c, r, l.text(r.Lines, nodes))
+	if err != nil {
+		return err
+	}
+	for _, note := range l.notes(r, !c.IsSet("lines") || len(r.Lines) < c.Int("lines")) {
+		l.progress(note)
+	}
+	if r.Missing == nil {
+		return nil
+	}
+	var silent []string
+	for _, g := range r.Missing {
+		silent = append(silent, g.Node)
+	}
+	return fmt.Errorf("the log is not complete without %s", strings.Join(slices.Compact(silent), ", "))
+}
+
+// chosenNodes returns the nodes that are named, or all.
+func chosenNodes(conf *config.Config, names []string) (nodes []string, err error) {
+	for _, name := range names {
+		if _, err := operate.FindNode(conf, name); err != nil {
+			return nil, err
+		}
+	}
+	for _, n := range conf.Nodes {
+		if len(names) == 0 || slices.Contains(names, n.Name) {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes, nil
+}
+
+// follow prints new lines until Ctrl-C. With --json, each is a JSON object on a line of its own.
+func (l logsCommand) follow(c *cli.Context, f *logs.Follower, nodes []string) error {
+	var told []string
+	for first, most := true, c.Int("lines"); ; first, most = false, len(nodes)*logs.MaxLines {
+		r, err := f.Next(c.Context)
+		if c.Err() != nil {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		r.Trim(most)
+		text := l.text(r.Lines, nodes)
+		if c.Bool("json") {
+			text = jsonLines(r.Lines)
+		}
+		if err := cmdline.Print(l.env.Stdout, text); err != nil {
+			return err
+		}
+		notes := l.notes(r, !first)
+		for _, note := range notes {
+			if !slices.Contains(told, note) {
+				l.progress(note)
+			}
+		}
+		told = notes
+	}
+}
+
+func jsonLines(lines []logs.Line) string {
+	var b strings.Builder
+	for _, line := range lines {
+		_ = json.NewEncoder(&b).Encode(line) // It writes to memory.
+	}
+	return b.String()
+}
+
+func (l logsCommand) text(lines []logs.Line, nodes []string) string {
+	var b strings.Builder
+	width, zone := 0, cmdline.Zone(l.env)
+	for _, node := range nodes {
+		width = max(width, len(node))
+	}
+	for _, x := range lines {
+		fmt.Fprintf(&b, "%s %-*s %s\n", x.Time.In(zone).Format(logTime), width, x.Node,
+			fold.Short(x.Program+": "+x.Text, 2*logs.MaxLine))
+	}
+	return b.String()
+}
+
+// notes returns what a reader has to know about the lines. withCut also says where they were cut off.
+func (l logsCommand) notes(r logs.Report, withCut bool) (notes []string) {
+	if withCut && !r.CutAt.IsZero() {
+		notes = append(notes, fmt.Sprintf("older lines are left out; --until '%s' shows them",
+			r.CutAt.In(cmdline.Zone(l.env)).Add(time.Millisecond).Format(logTime)))
+	}
+	for _, text := range r.Warnings {
+		notes = append(notes, "warning: "+text)
+	}
+	for _, g := range r.Missing {
+		notes = append(notes, g.String())
+	}
+	return notes
+}

@@ -1,0 +1,58 @@
+package haobox
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func TestLogs(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	line := func(minutes time.Duration, text string) string {
+		return time.Now().UTC().Add(-minutes*time.Minute).Format(time.Stamp) + " qdiskd " + text + "\n"
+	}
+	const file = "/var/log/cluster/qdiskd.log"
+	c.n1.Write(file, line(90, "too old")+line(30, "one for service:web")+line(10, "three for service:web2"))
+	c.n2.Write(file, line(20, "two has the password right")+line(5, "four"))
+	for args, want := range map[string]string{
+		"":                         "n1 one, n2 two, n1 three, n2 four",
+		"--since 2h --node n1":     "n1 too, n1 one, n1 three",
+		"--until 15m --since 100m": "n1 too, n1 one, n2 two",
+		"-n 2":                     "n1 three, n2 four",
+		"--service web":            "n1 one",
+		"PASSWORD two":             "n2 two",
+		"right":                    "",
+	} {
+		var got []string
+		for text := range strings.Lines(c.n3.run(0, "", "logs --program qdiskd "+args)) {
+			words := strings.Fields(text)
+			got = append(got, words[2]+" "+words[4])
+		}
+		if strings.Join(got, ", ") != want {
+			t.Errorf("%s: got %q, want %s", args, got, want)
+		}
+	}
+	c.n3.run(1, "", "logs --node n4", "not a node")
+	c.n3.run(2, "", "logs --since soon", "not a time")
+	for _, d := range c.first {
+		d.Signal(syscall.SIGKILL)
+	}
+	c.n2.run(1, "", "logs --program qdiskd", "qdiskd: four", "lines of n1 are missing", "not complete without n1")
+}
+
+func TestParseLogTime(t *testing.T) {
+	t.Parallel()
+	now := time.Date(2026, 5, 17, 3, 30, 0, 0, time.FixedZone("", 3600))
+	for word, want := range map[string]string{
+		"10m": "2026-05-17 03:20:00.000", "2d": "2026-05-15 03:30:00.000", "03:15": "2026-05-17 03:15:00.000",
+		"23:00:05": "2026-05-16 23:00:05.000", "2026-05-01": "2026-05-01 00:00:00.000", "": "", "d": "",
+		"2026-05-17 03:15:01.250": "2026-05-17 03:15:01.250", "2026-05-17T01:00:00Z": "2026-05-17 02:00:00.000",
+	} {
+		at, err := parseLogTime(word, now)
+		if got := at.In(now.Location()).Format(logTime); err == nil && got != want || err != nil && want != "" {
+			t.Errorf("%q: %s, %v", word, got, err)
+		}
+	}
+}

@@ -1,0 +1,145 @@
+// This file makes one list of the lines of several nodes.
+
+package logs
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
+)
+
+// These times are our choice.
+const (
+	// followPause is the time between two questions for new lines. Each runs journalctl on every node.
+	followPause = 2 * time.Second
+	// followOverlap is how far back each of them goes: a line reaches the journal late, and clocks differ.
+	followOverlap = 10 * time.Second
+	// maxSkew is the difference of two clocks from which on the order of the lines is in doubt.
+	maxSkew = time.Second
+)
+
+// Report has the lines of several nodes.
+type Report struct {
+	// Lines are in the order of time.
+	Lines []Line `json:"lines"`
+	// CutAt is zero unless older lines are left out for lack of room. No line is older than that.
+	CutAt time.Time `json:"cut_at,omitzero"`
+	// Missing are the nodes whose lines are missing, or some of them.
+	Missing []Gap `json:"missing,omitempty"`
+	// Warnings are other things that a reader should know.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Gap says why lines of a node are missing.
+type Gap struct {
+	Node   string `json:"node"`
+	Reason string `json:"reason"`
+}
+
+func (g Gap) String() string { return fmt.Sprintf("lines of %s are missing: %s", g.Node, g.Reason) }
+
+// Source returns what some nodes have logged. A node that does not answer is a Gap, and no error.
+type Source func(ctx context.Context, nodes []string, q Query) (Report, error)
+
+// Trim sorts the lines, and keeps the newest of them. What is left has no holes: it begins where the lines of all
+// nodes are complete.
+func (r *Report) Trim(most int) {
+	slices.SortStableFunc(r.Lines, byTime)
+	r.Lines = slices.DeleteFunc(r.Lines, func(l Line) bool { return l.Time.Before(r.CutAt) })
+	if len(r.Lines) > most {
+		r.Lines = r.Lines[len(r.Lines)-most:]
+		r.CutAt = r.Lines[0].Time
+	}
+}
+
+// Select drops the lines that a query does not want, for a source that cannot do that itself.
+func (r *Report) Select(q Query) {
+	s := newSearch(q, config.NewRedactor())
+	r.Lines = slices.DeleteFunc(r.Lines, func(l Line) bool {
+		return l.Time.Before(q.Since) || !s.finds(l, "") || q.Tags != nil && !slices.ContainsFunc(q.Tags, l.HasTag)
+	})
+}
+
+// add takes the lines of another report, and what it says about them.
+func (r *Report) add(other Report) {
+	r.Lines, r.CutAt = append(r.Lines, other.Lines...), later(r.CutAt, other.CutAt)
+	r.Missing, r.Warnings = append(r.Missing, other.Missing...), append(r.Warnings, other.Warnings...)
+}
+
+// Follower asks again and again, and returns each line once.
+type Follower struct {
+	source Source
+	clock  platform.Clock
+	query  Query
+	// since has for each node where its next question begins. That of a silent node stays, so that nothing is lost.
+	since map[string]time.Time
+	// shown counts the lines that a later answer may have again.
+	shown map[lineKey]int
+	begun bool
+}
+
+// lineKey tells lines apart. It has whole seconds, because the same line may come from a file and from the journal.
+type lineKey struct {
+	second              int64
+	node, program, text string
+}
+
+// NewFollower returns a Follower for some nodes.
+func NewFollower(source Source, clock platform.Clock, nodes []string, q Query) *Follower {
+	f := &Follower{source: source, clock: clock, query: q, since: map[string]time.Time{}, shown: map[lineKey]int{}}
+	for _, node := range nodes {
+		f.since[node] = q.Since
+	}
+	return f
+}
+
+// Next returns the lines that are new. Each call but the first one waits a moment.
+func (f *Follower) Next(ctx context.Context) (r Report, err error) {
+	if f.begun {
+		if err := f.clock.Sleep(ctx, followPause); err != nil {
+			return r, err
+		}
+	}
+	f.begun = true
+	groups := map[time.Time][]string{}
+	for _, node := range slices.Sorted(maps.Keys(f.since)) {
+		groups[f.since[node]] = append(groups[f.since[node]], node)
+	}
+	next, q := f.clock.Now().Add(-followOverlap).Truncate(time.Second), f.query
+	for since, nodes := range groups {
+		q.Since = since
+		part, err := f.source(ctx, nodes, q)
+		if err != nil {
+			return r, err
+		}
+		r.add(part)
+	}
+	r.Lines = f.unseen(r.Lines)
+	for node, since := range f.since {
+		if !slices.ContainsFunc(r.Missing, func(g Gap) bool { return g.Node == node }) {
+			f.since[node] = later(later(since, next), r.CutAt)
+		}
+	}
+	maps.DeleteFunc(f.shown, func(k lineKey, _ int) bool { return k.second < f.since[k.node].Unix() })
+	slices.SortFunc(r.Missing, func(a, b Gap) int { return strings.Compare(a.Node, b.Node) })
+	return r, nil
+}
+
+// unseen returns the lines that no earlier answer had.
+func (f *Follower) unseen(lines []Line) (fresh []Line) {
+	count := map[lineKey]int{}
+	for _, l := range lines {
+		k := lineKey{l.Time.Unix(), l.Node, l.Program, l.Text}
+		count[k]++
+		if count[k] > f.shown[k] {
+			fresh, f.shown[k] = append(fresh, l), count[k]
+		}
+	}
+	return fresh
+}
