@@ -150,6 +150,11 @@ func (t tool) names(placeholder string) (out []string) {
 			out = append(out, n.Resource.Name())
 		}
 	}
+	for _, d := range conf.FenceDevices {
+		if placeholder == "DEVICE" {
+			out = append(out, d.Name)
+		}
+	}
 	for _, n := range conf.Nodes {
 		if strings.Contains(placeholder, "NODE") {
 			out = append(out, n.Name)

@@ -20,8 +20,8 @@ import (
 // fence is "haobox fence": how nodes are switched off, and whether that works.
 func (t tool) fence() *cli.Command {
 	return &cli.Command{
-		Name: "fence", Usage: "list and prove the fence devices, or confirm that a node is off", HideHelpCommand: true,
-		Subcommands: []*cli.Command{{
+		Name: "fence", Usage: "add, change and prove fence devices, or confirm that a node is off",
+		Subcommands: slices.Insert([]*cli.Command{{
 			Name: "list", Usage: "print each node's methods and devices, and the age of their proofs",
 			Flags: []cli.Flag{jsonFlag()}, Action: t.listFences,
 		}, {
@@ -36,7 +36,7 @@ func (t tool) fence() *cli.Command {
 			Description: "The cluster takes your word, and starts the node's services elsewhere.\n" +
 				"If the node still runs, they run twice and destroy their data.",
 			Flags: []cli.Flag{jsonFlag(), yesFlag()}, Action: t.confirmFence,
-		}},
+		}}, 1, (&deviceCommands{tool: t}).commands()...),
 	}
 }
 
@@ -100,8 +100,8 @@ func (t tool) checkFences(c *cli.Context) error {
 		}
 	}
 	if faulty != nil {
-		return failed(c, fmt.Errorf(`the fencing of %s is not in order: mend the device, or its entry with `+
-			`"haobox config edit"`, strings.Join(slices.Compact(faulty), ", ")))
+		return failed(c, fmt.Errorf(`the fencing of %s is not in order: fix the device, or its entry with `+
+			`"haobox fence set"`, strings.Join(slices.Compact(faulty), ", ")))
 	}
 	return nil
 }

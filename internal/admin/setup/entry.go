@@ -204,8 +204,8 @@ func (e Entry) adapt(conf *config.Config, use *xmldoc.Element, passwords Passwor
 
 func secretName(device string) string { return strings.ReplaceAll(device, ".", "-") }
 
-// checkOwnFencing refuses a node whose fencing would switch another node off.
-func checkOwnFencing(conf *config.Config, name string) error {
+// SharesTarget returns another node for which a device switches the same machine off as a node's own does, or "".
+func SharesTarget(conf *config.Config, node string, own config.Device) string {
 	target := func(d config.Device) (machine string) {
 		args := conf.FenceOptions(d)
 		plug, key := valueOf(args, "plug"), valueOf(args, "key")
@@ -215,18 +215,27 @@ func checkOwnFencing(conf *config.Config, name string) error {
 		}
 		return strings.ToLower(fmt.Sprintln(valueOf(args, "agent"), ip, valueOf(args, "ipport"), plug, key))
 	}
-	for _, d := range conf.Node(name).Devices() {
-		same := func(o config.Device) bool { return target(d) != "" && target(o) == target(d) }
-		for _, n := range conf.Nodes {
-			if n.Name == name || !slices.ContainsFunc(n.Devices(), same) {
-				continue
-			}
-			if guest := conf.FenceOptions(d).Plug(); guest != "" {
-				return fmt.Errorf("guest %s is node %s: give the guest of this machine with --guest", guest, n.Name)
-			}
-			return fmt.Errorf("the fence device %s would switch node %s off: "+
-				"give the options of this machine's own, such as ip=ADDRESS", d.Name, n.Name)
+	same := func(d config.Device) bool { return target(own) != "" && target(d) == target(own) }
+	for _, n := range conf.Nodes {
+		if n.Name != node && slices.ContainsFunc(n.Devices(), same) {
+			return n.Name
 		}
+	}
+	return ""
+}
+
+// checkOwnFencing refuses a node whose fencing would switch another node off.
+func checkOwnFencing(conf *config.Config, name string) error {
+	for _, d := range conf.Node(name).Devices() {
+		other := SharesTarget(conf, name, d)
+		if other == "" {
+			continue
+		}
+		if guest := conf.FenceOptions(d).Plug(); guest != "" {
+			return fmt.Errorf("guest %s is node %s: give the guest of this machine with --guest", guest, other)
+		}
+		return fmt.Errorf("the fence device %s would switch node %s off: "+
+			"give the options of this machine's own, such as ip=ADDRESS", d.Name, other)
 	}
 	return nil
 }

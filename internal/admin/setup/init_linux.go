@@ -155,7 +155,7 @@ func (m Machine) firstFiles(ctx context.Context, p Plan) (f Files, node string, 
 // settleDevice completes the options of the first fence device in e, and returns the files that they name. It asks
 // the person last.
 func (m Machine) settleDevice(ctx context.Context, p Plan, e *Entry) (f Files, err error) {
-	agent, err := m.askAgent(ctx, p.Agent, e.FenceArgs)
+	agent, err := m.AskAgent(ctx, p.Agent, e.FenceArgs)
 	if err != nil {
 		return f, err
 	}
@@ -176,7 +176,7 @@ func (m Machine) settleDevice(ctx context.Context, p Plan, e *Entry) (f Files, e
 		e.FenceArgs, f.FenceKey, f.Certificates = access.Options, access.Files[config.FenceKeyFile], access.Files
 		delete(f.Certificates, config.FenceKeyFile)
 	}
-	if needsPassword(agent, e.FenceArgs) {
+	if NeedsPassword(agent, e.FenceArgs) {
 		e.FenceArgs = append(e.FenceArgs, config.Arg{Name: "password"})
 	}
 	e.FenceArgs, err = AskPasswords(e.FenceArgs, p.Password)
@@ -193,8 +193,8 @@ func (f *Files) Keep(passwords Passwords, now time.Time) {
 	f.Secrets = all
 }
 
-// needsPassword reports whether args name a user, but no way to log in.
-func needsPassword(agent edit.Agent, args []config.Arg) bool {
+// NeedsPassword reports whether args name a user, but no way to log in.
+func NeedsPassword(agent edit.Agent, args []config.Arg) bool {
 	return valueOf(args, "username") != "" &&
 		slices.ContainsFunc(agent.Params, func(o edit.Param) bool { return canonical(o.Name) == "password" }) &&
 		!slices.ContainsFunc(args, func(a config.Arg) bool {
@@ -221,8 +221,8 @@ func AskPasswords(args []config.Arg, ask func(of string) (string, error)) (_ []c
 	return args, nil
 }
 
-// askAgent returns the description of a fence agent. It refuses options that the agent would ignore.
-func (m Machine) askAgent(ctx context.Context, name string, args []config.Arg) (agent edit.Agent, err error) {
+// AskAgent returns the description of a fence agent. It refuses options that the agent would ignore.
+func (m Machine) AskAgent(ctx context.Context, name string, args []config.Arg) (agent edit.Agent, err error) {
 	if d, ours := hypervisor.Find(name); d != nil && !path.IsAbs(name) {
 		for _, o := range ours.Options {
 			for _, spelling := range slices.Concat([]string{o.Name}, o.Deprecated, o.Aliases) {

@@ -1,0 +1,222 @@
+// This file brings an edit into force, with the secrets that it needs.
+
+package fencedevice
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Secrets are the named secrets of a cluster.
+type Secrets interface {
+	// Value returns that of a secret, or "" if there is none.
+	Value(name string) string
+	// Change sets or removes one on all members. The fence devices that use it try a new value first.
+	Change(ctx context.Context, c secrets.Change) error
+}
+
+// Operator changes the fence devices of a cluster for a person.
+type Operator struct {
+	Cluster operate.Cluster
+	// Secrets may be nil if no Spec has a password.
+	Secrets Secrets
+	// Options go with each change of the configuration.
+	Options api.ApplyOptions
+	// Confirm asks the person. It returns an error unless they agree.
+	Confirm func(question string) error
+}
+
+// IsInline reports whether an option has a password itself, and not the name of a secret.
+func IsInline(a config.Arg) bool {
+	_, named := secrets.Named(a.Value)
+	return a.Value != "" && !named && IsPassword(a.Name)
+}
+
+// password is a new password in a document.
+type password struct {
+	elem        *xmldoc.Element
+	attr, value string
+	// old is what the attribute had before, and node is "" for the device itself.
+	old, node string
+}
+
+// Add defines a device, and gives it to its nodes. One that is as spec says stays as it is.
+func (o Operator) Add(ctx context.Context, spec *Spec) (api.Change, error) {
+	return (&change{Operator: o, spec: spec, add: true}).run(ctx)
+}
+
+// Set changes a device, or how its nodes use it.
+func (o Operator) Set(ctx context.Context, spec *Spec) (api.Change, error) {
+	return (&change{Operator: o, spec: spec}).run(ctx)
+}
+
+// change is one call of Add or Set.
+type change struct {
+	Operator
+	spec *Spec
+	add  bool
+	// created are the secrets that it has made.
+	created []string
+}
+
+// run has the devices try the change before a secret is stored, so that a refusal leaves nothing behind.
+func (c *change) run(ctx context.Context) (api.Change, error) {
+	var only *secrets.Change
+	check := c.Options
+	check.Check = true
+	result, err := operate.Change(ctx, c.Cluster, check, func(doc *xmldoc.Document) error {
+		before := doc.Clone()
+		passwords, err := c.edit(doc)
+		if err == nil {
+			only = onlySecret(before, doc, passwords)
+		}
+		return err
+	})
+	if err != nil || !result.Changed || c.Options.Check {
+		return result, err
+	}
+	if only != nil {
+		only.By, only.Force = c.Options.By, c.Options.Force
+		result = api.Change{Changed: true, Version: result.Version - 1}
+		result.Notes = []string{"the secret " + only.Name + " has the new password"}
+		return result, c.Secrets.Change(ctx, *only)
+	}
+	result, err = operate.Change(ctx, c.Cluster, c.Options, func(doc *xmldoc.Document) error {
+		passwords, err := c.edit(doc)
+		if err != nil {
+			return err
+		}
+		return c.store(ctx, doc, passwords)
+	})
+	for _, name := range c.created {
+		if err != nil && ctx.Err() == nil { // The cluster refuses this if it uses the secret after all.
+			_ = c.Secrets.Change(ctx, secrets.Change{Name: name, Remove: true, By: c.Options.By})
+		}
+	}
+	return result, err
+}
+
+// edit changes a document. It returns the passwords that are new, which the document now has in plain text.
+func (c *change) edit(doc *xmldoc.Document) (fresh []password, err error) {
+	before, e := doc.Clone(), &editor{Spec: c.spec, doc: doc}
+	if err := e.edit(c.add); err != nil {
+		return nil, err
+	}
+	for _, p := range e.passwords {
+		if name, named := secrets.Named(p.old); named && c.Secrets.Value(name) == p.value {
+			p.elem.SetAttr(p.attr, p.old)
+		} else {
+			fresh = append(fresh, p)
+		}
+	}
+	if c.add && config.Decode(before).FenceDevice(e.Name) != nil && confchange.Differs(before, doc) {
+		return nil, fmt.Errorf(`%s exists already, with other settings; see "haobox fence show %[1]s", `+
+			`and change it with "haobox fence set"`, e.Name)
+	}
+	if c.Options.Force {
+		return fresh, nil
+	}
+	return fresh, checkTargets(config.Decode(doc), e.Name)
+}
+
+// onlySecret returns the change of a secret that does all that an edit does, or nil. That secret keeps its name.
+func onlySecret(before, after *xmldoc.Document, passwords []password) *secrets.Change {
+	if len(passwords) != 1 {
+		return nil
+	}
+	p, users := passwords[0], 0
+	name, named := secrets.Named(p.old)
+	before.Root.Walk(func(e *xmldoc.Element) {
+		for _, a := range e.Attrs {
+			if a.Value == p.old {
+				users++
+			}
+		}
+	})
+	if !named || users != 1 {
+		return nil
+	}
+	p.elem.SetAttr(p.attr, p.old)
+	defer p.elem.SetAttr(p.attr, p.value)
+	if confchange.Differs(before, after) {
+		return nil
+	}
+	return &secrets.Change{Name: name, Value: p.value}
+}
+
+// store replaces passwords by named secrets. No secret that exists gets another value: the device must keep its old
+// password until it has its new address or user too, and "haobox config undo" brings both back.
+func (c *change) store(ctx context.Context, doc *xmldoc.Document, passwords []password) error {
+	used := config.Decode(doc).NamedSecrets()
+	for _, p := range passwords {
+		base := p.secretName(c.spec.Name)
+		taken := func(name string) bool {
+			value := c.Secrets.Value(name)
+			return slices.Contains(used, name) || value != "" && value != p.value
+		}
+		name := base
+		for n := 2; taken(name); n++ {
+			name = base + "-" + strconv.Itoa(n)
+		}
+		if c.Secrets.Value(name) == "" {
+			c.created = append(c.created, name)
+		}
+		err := c.Secrets.Change(ctx, secrets.Change{Name: name, Value: p.value, By: c.Options.By})
+		if err != nil {
+			return fmt.Errorf("give all nodes the secret %s: %w", name, err)
+		}
+		p.elem.SetAttr(p.attr, secrets.Prefix+name)
+	}
+	return nil
+}
+
+// secretName returns the name that the secret gets if that is free.
+func (p password) secretName(device string) string {
+	words := []string{device, p.node}
+	if config.FenceOptionName("", p.attr) != "password" {
+		words = append(words, p.attr)
+	}
+	name := strings.Trim(regexp.MustCompile(`\W+`).ReplaceAllString(strings.Join(words, "-"), "-"), "-")
+	if secrets.CheckName(name+"-9999") != nil {
+		return "fence"
+	}
+	return name
+}
+
+// Remove asks, and takes a device from some nodes, or without any out of the configuration. Only with Force may a
+// node lose its last device. The secrets stay, for "haobox config undo".
+func (o Operator) Remove(ctx context.Context, name string, nodes []string) (api.Change, error) {
+	edit := func(doc *xmldoc.Document) error {
+		unfenced, err := remove(doc, name, nodes)
+		if err == nil && unfenced != nil && !o.Options.Force {
+			err = fmt.Errorf(`nothing could fence %s without %s, so that no service would fail over; `+
+				`run "haobox fence add" first, or give --force`, strings.Join(unfenced, ", "), name)
+		}
+		return err
+	}
+	check := o.Options
+	check.Check = true
+	result, err := operate.Change(ctx, o.Cluster, check, edit)
+	if err != nil || !result.Changed || o.Options.Check {
+		return result, err
+	}
+	question := "Remove the fence device " + name
+	if nodes != nil {
+		question += " from " + strings.Join(nodes, ", ")
+	}
+	if err := o.Confirm(question + "?"); err != nil {
+		return api.Change{}, err
+	}
+	return operate.Change(ctx, o.Cluster, o.Options, edit)
+}
