@@ -5,7 +5,6 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -167,7 +166,7 @@ func (t *transaction) rollBackQdevice(ctx context.Context, failure error) error 
 		return fmt.Errorf(`%v; roll the change back: %v; see "haobox qdevice status"`, failure, err)
 	}
 	t.outcome.RolledBack = true
-	err = cmp.Or(t.verify(ctx, true).err(), reasonOf(err))
+	_, err = t.verifyRollback(ctx, reasonOf(err))
 	t.end(ctx, "rolled back: "+failure.Error())
 	if err != nil {
 		return fmt.Errorf("%v; the change is rolled back, but %v", failure, err)
