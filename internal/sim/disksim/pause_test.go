@@ -136,13 +136,14 @@ func TestPause_Split(t *testing.T) {
 	for seed := uint64(1); seed <= 5; seed++ {
 		p := newPaused(t, seed, 2, 1)
 		p.Sim.Partition([]cluster.NodeID{1})
-		p.cut(p.Nodes[0], PathHangs, time.Hour)
 		p.Nodes[1].Boot()
-		p.keep(35*time.Second, p.Nodes[0])
-		// Its next daemon finds only the eviction notice.
+		p.Run(time.Duration(seed%2) * 20 * time.Second)
+		p.cut(p.Nodes[0], PathHangs, time.Hour)
+		p.keep(25*time.Second, p.Nodes[0])
+		// If it has seen heartbeats, its next daemon finds only the eviction notice.
 		p.Nodes[1].Daemon().Deliver(quorumdisk.Stop{})
 		p.Nodes[1].Launch(5 * time.Second)
-		p.keep(25*time.Second, p.Nodes[0])
+		p.keep(35*time.Second, p.Nodes[0])
 		p.until(2*time.Minute, "quorum of the node with the disk", p.aloneWithVotes(p.Nodes[1]))
 	}
 }
