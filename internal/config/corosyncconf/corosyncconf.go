@@ -377,8 +377,8 @@ func (t *translator) quorum() {
 		case two && t.c.Qdevice != nil:
 			t.fatal(cman.AttrPos("two_node"), "two_node and a quorum device exclude each other: remove two_node")
 		case t.c.Qdevice != nil && config.TwoQuorums(expected, t.c.NodeVotes()+t.c.DeviceVotes()+max(t.o.Votes-1, 0)):
-			t.fatal(t.c.Qdevice.Elem.Pos(), fmt.Sprintf("with %d expected votes and a quorum device, "+
-				"both sides of a split could have quorum", expected))
+			t.fatal(t.c.Qdevice.Elem.Pos(), "with %d expected votes and a quorum device, "+
+				"both sides of a split could have quorum", expected)
 		case two && len(t.c.Nodes) != 2:
 			t.fatal(cman.AttrPos("two_node"), "two_node is set but there are not 2 nodes in cluster.conf")
 		case two && slices.ContainsFunc(t.c.Nodes, func(n config.Node) bool { return n.Votes != 1 }):
