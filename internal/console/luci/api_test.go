@@ -296,6 +296,9 @@ func TestAPI_Operates(t *testing.T) {
 	if !nodes[1].Runs("web") {
 		t.Error("web does not run on n2")
 	}
+	c.settle("c", func(s *status.Status) bool {
+		return len(s.Services) == 1 && s.Services[0].State == "started" && s.Services[0].Node == "n2"
+	})
 	p.gets(200, "POST c/services/action", `{"action":"move","services":["web"],"node":"n2"}`, "already running")
 	p.gets(200, "GET c/incidents", "")
 	p.gets(428, "POST c/nodes/action", `{"action":"stop","nodes":["n2"]}`, "stays out of the cluster")

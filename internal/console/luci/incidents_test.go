@@ -62,16 +62,15 @@ func TestIncident_WrongPassword(t *testing.T) {
 		n.Run("haobox", "status", "--wait-for", "web=started")
 	}
 	nodes[1].Crash()
-	b := c.as(root).click("c").
-		awaits("refuses the user name or the password", "luci cannot reach node n2", "BAD_USER_PW", "Confirm It Is").
-		awaits("n2 is offline", "n2 could not be fenced, so")
-	texts, buttons := b.inSight()
-	want := []string{"Fence device zvm refuses", "n2 could not be fenced", "n2 is offline", "luci cannot reach",
-		"!BAD_USER_PW", "!confirm"}
-	if !holds(texts[0], want) || buttons[0] != "Edit zvm" || len(buttons) > len(texts) ||
-		strings.Contains(fmt.Sprint(texts[1:]), "n2 ") {
-		t.Errorf("the incidents are %q, with the buttons %q", texts, buttons)
-	}
+	b := c.as(root).click("c").awaits("could not be fenced: ", "BAD_USER_PW", "Confirm It Is Off")
+	want := []string{"Fence device zvm refuses the user name or the password", "n2 could not be fenced",
+		"n2 is offline", "luci cannot reach node n2", "!BAD_USER_PW", "!confirm"}
+	var texts, buttons []string
+	nodetest.Eventually(t, func() string { return fmt.Sprintf("one incident in %q with %q", texts, buttons) },
+		func() bool {
+			texts, buttons = b.open("").inSight()
+			return len(texts) == 1 && holds(texts[0], want) && slices.Equal(buttons, []string{"Edit zvm"})
+		})
 }
 
 // TestIncident_NoRiskyButton: whatever the cause, the recommended button cannot destroy data.
