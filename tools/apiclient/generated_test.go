@@ -1162,7 +1162,8 @@ type NodeAction struct {
 	Action NodeActionAction `json:"action"`
 
 	// Confirm Confirm answers the page's question with yes. Without it, such a request gets the status 428 and the warning.
-	Confirm *bool `json:"confirm,omitempty"`
+	Confirm *bool    `json:"confirm,omitempty"`
+	Nodes   []string `json:"nodes"`
 }
 
 // NodeActionAction Action is a verb of "haobox node". confirm gives your word that a node is off, and idle that it runs no services. A wrong word can destroy data. join, leave, resume and confirm-off are the older names of start, stop, standby-off and confirm.

@@ -261,19 +261,14 @@ type Daemon struct {
 	Enabled bool `json:"enabled"`
 }
 
-// Nodes names nodes.
-type Nodes struct {
-	Nodes []string `json:"nodes" form:"name"`
-	Confirmation
-}
-
 // NodeAction does something with nodes.
 type NodeAction struct {
 	// Action is a verb of "haobox node". confirm gives your word that a node is off, and idle that it runs no
 	// services. A wrong word can destroy data. join, leave, resume and confirm-off are the older names of start, stop,
 	// standby-off and confirm.
-	Action string `json:"action" form:"do" enum:"start,stop,reboot,standby,standby-off,fence,confirm,idle,start-rgmanager,start-fenced,restart-fenced,restart-qdiskd,restart-daemons,join,leave,resume,confirm-off"` //nolint:lll // A tag is one line.
-	Nodes
+	Action string   `json:"action" form:"do" enum:"start,stop,reboot,standby,standby-off,fence,confirm,idle,start-rgmanager,start-fenced,restart-fenced,restart-qdiskd,restart-daemons,join,leave,resume,confirm-off"` //nolint:lll // A tag is one line.
+	Nodes  []string `json:"nodes" form:"name"`
+	Confirmation
 }
 
 // ServiceAction does something with services.
