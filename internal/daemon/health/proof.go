@@ -29,7 +29,7 @@ func (p *Page) judgeProofs(f Facts) {
 		case !s.HasMethods && (len(f.Proofs) > 1 || s.Postponed): // nobody would fence the only node
 			x.Kind = KindFencingMissing
 			x.Text = "there is no fencing for " + s.Name + ": if it fails, its services wait for a person"
-			x.Remedy = `add a fence device and a method to cluster.conf; "man fenced" tells how`
+			x.Remedy = `add a fence device with "haobox fence add"`
 		case !s.HasMethods:
 			continue
 		case s.Proof != nil && !s.ConfigChanged && s.Proof.Failure() != nil:
@@ -51,13 +51,14 @@ func broken(s api.ProofStatus) api.Problem {
 	if s.Proof.Works() {
 		what += " by method " + a.Method
 	}
-	why, remedy := a.Detail, `mend the device or its entry in cluster.conf; "haobox fence check" asks it again`
+	why, remedy := a.Detail, `repair the device, or correct it with "haobox fence set"; "haobox fence check" asks again`
 	switch {
 	case a.Outcome == api.OutcomeDenied:
 		remedy = `let the device's user switch the node off, then run "haobox fence check --retry-password"`
 	case refusesPassword(why):
 		why = "z/VM refuses the password (BAD_USER_PW or PW_EXPIRED), so it is no longer sent"
-		remedy = `correct the password; if it is right by now, run "haobox fence check --retry-password"`
+		remedy = `correct the password with "haobox fence set"; if it is right by now, ` +
+			`run "haobox fence check --retry-password"`
 	}
 	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: s.Name, Since: s.Proof.Since,
 		Remedy: remedy,
