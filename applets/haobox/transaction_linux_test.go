@@ -124,12 +124,12 @@ func TestTransaction_RollsBack(t *testing.T) {
 	}
 	// The file of version 1 is not outdated by that. A start that does not last is no start.
 	c.n1.run(1, strings.Replace(c.conf, "/good", "/dies", 1), "apply -", "its status check fails", "runs on n2 again")
-	// A service that waits for one that is stopped has not failed, but is down all the same.
-	c.n1.run(1, "", "service set web depend=service:off --yes", "web does not start with the change", "again")
+	// A service that would wait for one that is stopped has not failed, but would be down all the same.
+	c.n1.run(1, "", "service set web depend=service:off --yes", "it depends on off, which is disabled")
 	c.n1.run(1, "", "config undo --yes", "no configuration from before version 1")
 	added := strings.Replace(c.conf, "</rm>",
 		`<service name="new"><script name="new" file="/late"/></service></rm>`, 1)
-	c.n1.run(1, added, "apply -", "the new service new does not start", "version 8 is in force")
+	c.n1.run(1, added, "apply -", "the new service new does not start", "version 6 is in force")
 	c.n1.run(0, strings.Replace(c.conf, "/good", "/late", 1), "apply - --overwrite --force", "because it was forced")
 	c.n3.run(0, "", "config history", "(forced); web does not run")
 }

@@ -297,11 +297,12 @@ func TestReload(t *testing.T) {
 	}
 	a := len(l.journal("a"))
 	b := len(l.journal("b"))
-	// a: only its recovery policy; b: another attribute, so it restarts.
+	// a: only its recovery policy; b: an attribute for its resources, so it restarts.
 	// It gets a resource, too, that it could do without.
-	with := strings.Replace(service("a", ` recovery="relocate"`), "</service>",
+	with := strings.Replace(service("a", ` recovery="relocate" max_restarts="3" restart_expire_time="60"`),
+		"</service>",
 		`<script name="more" file="/more" __independent_subtree="2"/></service>`, 1)
-	l.configure(2, "", with+service("b", ` max_restarts="3" restart_expire_time="60"`)+service("fresh", ""))
+	l.configure(2, "", with+service("b", ` nfslock="1"`)+service("fresh", ""))
 	for _, m := range l.nodes {
 		m.kill(syscall.SIGHUP)
 	}

@@ -25,7 +25,7 @@ const (
 // foreignKeys are the keys of formats that others have defined: those of journalctl -o json,
 // and those of the HMC's Web Services API.
 var foreignKeys = []string{
-	"__REALTIME_TIMESTAMP", "MESSAGE", "SYSLOG_IDENTIFIER", "_PID", "_SYSTEMD_UNIT",
+	"__REALTIME_TIMESTAMP", "MESSAGE", "SYSLOG_IDENTIFIER", "_PID", "_SYSTEMD_UNIT", "SERVICE",
 	"api-session", "dpm-enabled", "job-reason-code", "job-results", "job-status-code", "job-uri",
 	"logical-partitions", "object-uri",
 }
