@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -93,6 +94,9 @@ func (l *leader) lookAtMember(ctx context.Context, s snapshot, node string) (rep
 		return report{}, fmt.Errorf("%s has not come back", node)
 	}
 	now, err := l.ask(ctx, node, verbLook)
+	if errors.Is(err, channel.ErrNoAnswer) {
+		return now, fmt.Errorf("%s is a member, but its fenced is not running", node)
+	}
 	if err == nil && now.ShuttingDown {
 		err = fmt.Errorf("%s is still shutting down", node)
 	}
