@@ -2,6 +2,7 @@ package roll
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -53,10 +54,17 @@ func TestChecks(t *testing.T) {
 		{problem(api.LevelBad), "not healthy: a link is down"},
 		{behind(maxLag, 0), ""},
 		{behind(maxLag, 1), "on n2 is 16 MiB behind"},
-		{func(s snapshot) { s.page.CanLose = nil }, "cannot lose n3"},
+		{func(s snapshot) {
+			s.page.CanLose = nil
+			s.page.Nodes = []health.Node{{Name: "n3", CannotLose: "its reason"}, {Name: "n2", CannotLose: "another"}}
+		}, "cannot lose n3: its reason"},
+		{func(s snapshot) { s.st.Nodes = s.st.Nodes[:2] }, "n3 is not on standby; n3 has not joined"},
+		{func(s snapshot) { slices.Reverse(s.st.Services) }, ""},
+		{func(s snapshot) { web(s).State, web(s).Owner, web(s).Reason = api.ServiceFailed, 0, "why" },
+			"web is failed (why);"},
 		{func(s snapshot) { s.st.Quorate = false }, "no quorum"},
 		{func(s snapshot) { s.page.Complete = false }, "rgmanager does not say"},
-		{func(s snapshot) { web(s).State = api.ServiceStarting }, "web is starting on n2"},
+		{func(s snapshot) { web(s).State = api.ServiceStarting }, "web is starting on n2;"},
 		{func(s snapshot) { web(s).State = api.ServiceDisabled }, ""},
 		{func(s snapshot) { web(s).State, web(s).Failures.Disabled = api.ServiceDisabled, true }, "web is disabled"},
 		{func(s snapshot) { s.st.Services[2].Owner = 3 }, "pg@n3 is stopped"},
@@ -78,7 +86,7 @@ func TestChecks(t *testing.T) {
 		got := ""
 		for _, err := range []error{s.healthy(), s.drained(r, "n3"), s.joined("n3"), s.doubt("n3", known)} {
 			if err != nil {
-				got += err.Error()
+				got += err.Error() + "; "
 			}
 		}
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" || strings.Contains(got, "n3 has left") {
@@ -113,6 +121,10 @@ func TestKeepsCopies(t *testing.T) {
 	}
 	if s.keepsCopies("n1", replaced) != nil || s.keepsCopies("n2", api.Plan{}) != nil {
 		t.Error("a node that leaves a copy running may not go")
+	}
+	s.st.Services[3].State = api.ServiceDisabled
+	if s.keepsCopies("n1", api.Plan{}) != nil {
+		t.Error("a copy that does not run keeps its node")
 	}
 }
 
