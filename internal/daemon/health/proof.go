@@ -51,7 +51,7 @@ func broken(s api.ProofStatus) api.Problem {
 	if s.Proof.Works() {
 		what += " by method " + a.Method
 	}
-	why, remedy := a.Detail, `repair the device, or correct it with "haobox fence set"; "haobox fence check" asks again`
+	why, remedy := a.Detail, `repair the device, or change it with "haobox fence set"; "haobox fence check" asks again`
 	switch {
 	case a.Outcome == api.OutcomeDenied:
 		remedy = `let the device's user switch the node off, then run "haobox fence check --retry-password"`
