@@ -402,6 +402,7 @@ var selfStarters = map[string]string{
 	"internal/daemon":                     "nothing: it notices that the binary was replaced",
 	"internal/fencing/runner":             "fence agents",
 	"internal/services/agents":            "a part of an agent that may hang",
+	"internal/services/agents/ocf":        "nothing: it links crm_attribute and the like to the binary",
 	"internal/services/rgmanager/machine": "the guard that outlives a hung rgmanager",
 	"internal/services/runner":            "resource agents",
 	"platform/proc":                       "the process that keeps reading an agent's output",
@@ -461,6 +462,7 @@ func sourceFaults(fset *token.FileSet, name string, source any) (faults []string
 		if namesAgent(n) && !mayNameAgents(name) {
 			fault = "this names a fence agent: ask config.FenceAgentNamed, or the agent's driver"
 		}
+		fault = cmp.Or(fault, proseFault(name, n))
 		if fault != "" {
 			faults = append(faults, fmt.Sprintf("%s: %s", fset.Position(n.Pos()), fault))
 		}

@@ -18,7 +18,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager"
 	"github.com/haobox/haobox/applets/rgtools"
 	"github.com/haobox/haobox/applets/ricci"
-	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/ocf"
 	"github.com/haobox/haobox/internal/services/catalog"
 	"github.com/haobox/haobox/platform"
 )
@@ -32,10 +32,10 @@ func native() []applet.Entry {
 		{Applet: &rgtools.Clustat, Links: []string{"sbin/clustat"}},
 		{Applet: &rgtools.Clusvcadm, Links: []string{"sbin/clusvcadm"}},
 		{Applet: &cmantool.Applet, Links: []string{"sbin/cman_tool"}},
-		{Applet: &haoboxcrm.Applet, Aliases: agents.PacemakerCommands()}, // linked in agents.CommandFolder
+		{Applet: &haoboxcrm.Applet, Aliases: ocf.PacemakerCommands()}, // linked in ocf.CommandFolder
 		{Applet: &fencetools.AckManual, Links: []string{"sbin/fence_ack_manual"}},
 		{Applet: &fencetools.Check, Links: []string{"sbin/fence_check"}},
-		{Applet: &fencetools.Domain, Links: []string{"sbin/fence_domain"}, Aliases: []string{agents.DLMFenceCommand}},
+		{Applet: &fencetools.Domain, Links: []string{"sbin/fence_domain"}, Aliases: []string{ocf.DLMFenceCommand}},
 		{Applet: &fencetools.History, Links: []string{"sbin/fence_history"}},
 		{Applet: &fencetools.Node, Links: []string{"sbin/fence_node"}},
 		{Applet: &fencetools.Qdisk, Links: []string{"sbin/fence_qdisk"}},

@@ -6,6 +6,7 @@
 // generate writes it and everything else that shows the metadata again.
 package conf
 
+//go:generate go test ../internal/config/resource -run TestBuiltin_Table -update
 //go:generate go test ../internal/config/resource ../internal/config -update
 //go:generate go test ../internal/admin/explain ../applets/rgtools -update
 //go:generate go test ../internal/console/luci -run TestOpenAPI -update

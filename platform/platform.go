@@ -1,6 +1,5 @@
-// Package platform holds the seam types between haobox and the machine. The
-// packages below it are the only ones with system calls; everything else sees
-// the machine through the values here, so that tests can hand in their own.
+// Package platform has the interfaces through which haobox uses the machine. The packages below it are the only ones
+// with system calls; everything else sees the machine through the values here, so that tests can hand in their own.
 // Package platformtest has the fakes, platform/host the real ones.
 package platform
 

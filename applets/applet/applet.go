@@ -1,6 +1,5 @@
-// Package applet is the contract between main, the table of applets and each
-// applet folder. It imports nothing of haobox but the seam types, because the
-// table imports the applets and the applets import this.
+// Package applet is the contract between main, the table of applets and each applet folder. It imports nothing of
+// haobox but the interfaces of package platform, because the table imports the applets and the applets import this.
 package applet
 
 import (

@@ -356,7 +356,7 @@ func (t *tool) create(place string, old *xmldoc.Document, name string) (*xmldoc.
 		return nil, fail("ccs: %s already exists: -i replaces it", place)
 	}
 	doc := edit.Create(place, name, 0, false, "")
-	malformed := func(i config.Issue) bool { return i.Class == config.Schema }
+	malformed := func(i config.Issue) bool { return i.Schema }
 	if slices.ContainsFunc(config.Validate(doc, config.Options{}).Issues, malformed) ||
 		utf8.RuneCountInString(name) > config.ShortClusterName {
 		return nil, fail("ccs: no cluster can be called '%s': a name has 1 to 15 characters", name)

@@ -173,7 +173,7 @@ func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 	case silent > 0 && t.has("activate") && !t.has("ignore"):
 		return nil,
 			fail("ccs: nothing was changed, because %d of %d nodes could not be asked: "+
-				"mend that, or -i goes on without them", silent, len(all))
+				"fix that, or use -i to continue without them", silent, len(all))
 	}
 	if err := t.preflight(doc, v); err != nil {
 		return nil, err
@@ -231,7 +231,7 @@ func (t *tool) check(doc *xmldoc.Document) error {
 		return fail("ccs: all nodes have the same file, but %v", v.Refusal())
 	}
 	if v.RunningAnotherFile() != nil {
-		t.warn("the file is not in force on %s: --sync --activate does that",
+		t.warn("the file is not active on %s: --sync --activate does that",
 			strings.Join(v.RunningAnotherFile(), ", "))
 	}
 	return t.print("All nodes in sync.\n")

@@ -146,7 +146,8 @@ func TestHosts(t *testing.T) {
 
 	// A node that does not answer keeps the new version from being activated.
 	second.StopListener()
-	expect("nothing was changed, because 1 of 2 nodes could not be asked: mend that, or -i goes on without them", 1,
+	expect("nothing was changed, because 1 of 2 nodes could not be asked: "+
+		"fix that, or use -i to continue without them", 1,
 		"", "-h", a, "--sync", "--activate")
 	uses(5)
 	expect("Unable to connect to "+b+", make sure the ricci server is started", 1, "", "-h", a, "-i",

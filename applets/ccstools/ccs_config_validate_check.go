@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -29,7 +30,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 		Resolve: localnode.Resolver(c.Context, t.env, doc),
 	})
 	for _, i := range report.Issues {
-		if i.Class != config.Warning || !c.Bool("quiet") {
+		if i.Severity == severity.Problem || !c.Bool("quiet") {
 			fmt.Fprintln(t.env.Stderr, i)
 		}
 	}

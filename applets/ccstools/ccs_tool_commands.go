@@ -174,7 +174,7 @@ func (t *toolCmd) create(c *cli.Context) error {
 	}
 	doc := edit.Create(file, c.Args().First(), nodes, c.Bool("two-node"), c.String("fence"))
 	for _, i := range config.Validate(doc, config.Options{}).Issues {
-		if i.Class == config.Schema {
+		if i.Schema {
 			return exit.Errorf(toolExitFailed, "ccs_tool create: %s: %s", i.Path, i.Text)
 		}
 	}

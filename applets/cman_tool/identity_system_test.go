@@ -79,9 +79,9 @@ func TestIdentity(t *testing.T) {
 	// A new node is in the running configuration before corosync has it. A restart of fenced must work then.
 	l.write(n, 2, 1000)
 	must(swap+reload, difference)
-	must(swap+`sed -i '/<cman /d; s|</clusternodes>|<clusternode name="n3" nodeid="3"/>&|' cluster.conf; `+reload+
-		"; cat fenced.log",
-		"new configuration, version 2")
+	must(swap+`sed -i '/<cman /d; s|</clusternodes>|<clusternode name="n3" nodeid="3"/>&|' cluster.conf; `+reload,
+		"{}")
+	soon("cat fenced.log", "new configuration, version 2") // The log is written in the background.
 	stopFenced()
 	fenced()
 	soon(works, "works")

@@ -96,10 +96,10 @@ func (o *options) flags() []cli.Flag {
 			Usage: "a folder that must be empty at the start; may be repeated,\nand \"-r -\" drops the default ones",
 		},
 		&cli.BoolFlag{
-			Name: "c", Usage: "nobody waits at the start for nodes that are missing", Destination: &o.CleanStart,
+			Name: "c", Usage: "do not wait for missing nodes at startup", Destination: &o.CleanStart,
 		},
 		&cli.BoolFlag{
-			Name: "s", Usage: "nobody waits at the start for missing nodes without a method",
+			Name: "s", Usage: "do not wait at startup for missing nodes without a method",
 			Destination: &o.SkipUndefined,
 		},
 		&cli.BoolFlag{Name: "q", Usage: "no D-Bus signals", Destination: &o.NoDBus},

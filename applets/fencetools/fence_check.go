@@ -133,7 +133,7 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 		return exit.Errorf(checkExitError, "fence_check: %w", err)
 	}
 	checker := ondemand.NewChecker(t.env, conf,
-		ondemand.CheckOptions{Drivers: hypervisor.Drivers(), Insist: t.retryPassword, Trial: t.file != ""})
+		ondemand.CheckOptions{Drivers: hypervisor.Drivers(), Insist: t.retryPassword, NoRecord: t.file != ""})
 	failed, warned := false, false
 	for _, n := range conf.Nodes {
 		err := t.checkCluster(ctx, conf)

@@ -44,7 +44,8 @@ var qdiskOptions = slices.Concat([]agentproto.Option{
 	{Name: "plug", Deprecated: []string{"port"}, Long: "plug", Short: "n", Arg: "node",
 		Summary: "Name of the node in cluster.conf"},
 	{Name: "nodename", Internal: true, Summary: "The same, as fenced passes it"},
-	// A qdiskd pledges about five cycles after its start, and fenced asks as soon as a node has joined.
+	// A qdiskd gives its watchdog guarantee about five cycles after its start, and fenced asks as soon as a node has
+	// joined.
 	{Name: "status_timeout", Long: "status-timeout", Arg: "seconds", Kind: agentproto.Seconds, Default: "20",
 		Summary: "How long the action status waits for a qdiskd that is starting"},
 }, agentproto.LogOptions, agentproto.HelpOptions)
@@ -83,7 +84,7 @@ func qdiskAction(ctx context.Context, env platform.Env, action string, v *agentp
 		_, err = client.DiskStatus(ctx)
 	case agentproto.Status:
 		attempt = "check that " + node + " can be fenced"
-		err = awaitPledge(ctx, env.Clock, client, node, v.Duration("status_timeout"))
+		err = awaitGuarantee(ctx, env.Clock, client, node, v.Duration("status_timeout"))
 	case agentproto.Off, agentproto.Reboot:
 		err = client.WithLimit(config.QdiskFenceLimit(longestWatchdog)).FenceByDisk(ctx, node)
 	default:
@@ -100,17 +101,16 @@ func qdiskAction(ctx context.Context, env platform.Env, action string, v *agentp
 	return agentproto.Print(env, text+"\n")
 }
 
-// awaitPledge returns nil if a node could be fenced now. It gives daemons that are starting some time.
-func awaitPledge(ctx context.Context, clock platform.Clock, c api.Client, node string, limit time.Duration) error {
-	end := clock.Now().Add(limit)
-	for {
-		err := c.CheckFenceByDisk(ctx, node)
+// awaitGuarantee returns nil if a node could be fenced now. It gives daemons that are starting some time.
+func awaitGuarantee(ctx context.Context, clock platform.Clock, c api.Client, node string, limit time.Duration) error {
+	var err error
+	for range platform.Poll(ctx, clock, qdiskStartPause, limit) {
+		err = c.CheckFenceByDisk(ctx, node)
 		var answer *unixhttp.Error
-		// qdiskd has the route only when it has opened its disk.
-		starting := api.IsNotRunning(err) || errors.As(err, &answer) &&
-			(answer.Status == http.StatusServiceUnavailable || answer.Status == http.StatusNotFound)
-		if !starting || !clock.Now().Before(end) || clock.Sleep(ctx, qdiskStartPause) != nil {
-			return err
+		starting := api.IsNotRunning(err) || errors.As(err, &answer) && answer.Status == http.StatusServiceUnavailable
+		if !starting {
+			break
 		}
 	}
+	return err
 }

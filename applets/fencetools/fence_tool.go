@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -170,10 +171,9 @@ func (t *toolCmd) ls() error {
 	b.WriteString(layout.FenceDomain(in))
 	if t.showAllNodes {
 		b.WriteString("all nodes\n")
-		bit := map[bool]int{true: 1}
 		for _, n := range in.Nodes {
 			fmt.Fprintf(&b, "nodeid %d member %d victim %d last fence master %d how %s\n",
-				n.ID, bit[n.Member], bit[n.Victim], n.LastMaster, n.LastHow)
+				n.ID, bit(n.Member), bit(n.Victim), n.LastMaster, n.LastHow)
 		}
 	}
 	b.WriteByte('\n')
@@ -265,7 +265,7 @@ func (t *toolCmd) leave() error {
 	err := t.client().LeaveFenceDomain(t.ctx)
 	var refused *unixhttp.Error
 	switch {
-	case errors.As(err, &refused):
+	case errors.As(err, &refused) && refused.Status == http.StatusConflict:
 		t.warn("%v", refused)
 		return t.die("cannot leave due to active systems")
 	case err != nil:
@@ -273,4 +273,12 @@ func (t *toolCmd) leave() error {
 	}
 	t.wait("leave", false)
 	return nil
+}
+
+// bit returns 1 for true and 0 for false.
+func bit(on bool) int {
+	if on {
+		return 1
+	}
+	return 0
 }

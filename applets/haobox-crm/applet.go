@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/ocf"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
@@ -58,7 +58,7 @@ type command struct {
 
 func run(ctx context.Context, env platform.Env, args []string) error {
 	if args[0] == Name {
-		if len(args) == 1 || !slices.Contains(agents.PacemakerCommands(), args[1]) {
+		if len(args) == 1 || !slices.Contains(ocf.PacemakerCommands(), args[1]) {
 			return explain(ctx, env, args)
 		}
 		args = args[1:]
@@ -70,7 +70,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		"pacemakerd": t.pacemakerd,
 	}[t.name]()
 	app.Flags = append(app.Flags, cmdline.VersionFlag("print the version of Pacemaker that it stands in for",
-		"Pacemaker "+agents.PacemakerVersion+" (stand-in of haobox)", "version", "$"))
+		"Pacemaker "+ocf.PacemakerVersion+" (stand-in of haobox)", "version", "$"))
 	app.HideHelpCommand = true
 	app.OnUsageError = func(_ *cli.Context, err error, _ bool) error {
 		if fault := (*getopt.SyntaxError)(nil); errors.As(err, &fault) {
@@ -90,7 +90,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 
 // explain is the applet without one of the commands.
 func explain(ctx context.Context, env platform.Env, args []string) error {
-	commands := strings.Join(agents.PacemakerCommands(), " | ")
+	commands := strings.Join(ocf.PacemakerCommands(), " | ")
 	return cmdline.Run(ctx, env, &cli.App{
 		Usage: "answer OCF agents in the place of Pacemaker", ArgsUsage: commands, HideHelpCommand: true,
 		Action: func(*cli.Context) error { return exit.Errorf(exitUsage, "%s: give a command: %s", Name, commands) },

@@ -12,7 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/ocf"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -57,8 +57,12 @@ func (t command) printCIB(c *cli.Context) error {
 }
 
 func newCIB(s *api.Status, primitives []primitive, attributes []api.Attribute) *xmldoc.Element {
-	root := xmldoc.NewElement("cib", "crm_feature_set", agents.FeatureSet, "validate-with", "none",
-		"have-quorum", map[bool]string{false: "0", true: "1"}[s.Quorate], "dc-uuid", strconv.Itoa(int(leader(s).ID)))
+	haveQuorum := "0"
+	if s.Quorate {
+		haveQuorum = "1"
+	}
+	root := xmldoc.NewElement("cib", "crm_feature_set", ocf.FeatureSet, "validate-with", "none",
+		"have-quorum", haveQuorum, "dc-uuid", strconv.Itoa(int(leader(s).ID)))
 	configuration, status := add(root, "configuration"), add(root, "status")
 	addPairs(add(configuration, "crm_config"), "cluster_property_set", "cib-bootstrap-options",
 		valuesOf(attributes, "", api.Forever))

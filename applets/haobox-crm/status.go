@@ -19,7 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/ocf"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -261,7 +261,7 @@ func leader(s *api.Status) api.Node {
 func (t command) printCluster(c *cli.Context, chosen sections) error {
 	root, version := "pacemaker-result", `api-version="2.25"`
 	if c.Bool("as-xml") {
-		root, version = "crm_mon", `version="`+agents.PacemakerVersion+`"`
+		root, version = "crm_mon", `version="`+ocf.PacemakerVersion+`"`
 	} else if c.String("output-as") != "xml" {
 		return t.refuse(c.Context, "give --output-as=xml; people use clustat")
 	}
@@ -295,7 +295,7 @@ func (t command) printCluster(c *cli.Context, chosen sections) error {
 func writeSummary(b *strings.Builder, s *api.Status, chosen sections) {
 	if dc := leader(s); chosen["dc"] {
 		fmt.Fprintf(b, `    <current_dc present="true" version="%s" name="%s" id="%d" with_quorum="%t"/>`+"\n",
-			agents.PacemakerVersion, html.EscapeString(dc.Name), dc.ID, s.Quorate)
+			ocf.PacemakerVersion, html.EscapeString(dc.Name), dc.ID, s.Quorate)
 	}
 	if chosen["options"] {
 		fmt.Fprintf(b, `    <cluster_options stonith-enabled="true" symmetric-cluster="true" no-quorum-policy="stop" `+

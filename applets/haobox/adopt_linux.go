@@ -16,7 +16,7 @@ import (
 )
 
 // runAdoption is "haobox import" with --adopt or --undo.
-func (t tool) runAdoption(c *cli.Context) error {
+func (ic importCommand) runAdoption(c *cli.Context) error {
 	switch {
 	case c.Bool("adopt") && c.Bool("undo"):
 		return usage(c, "give either --adopt or --undo")
@@ -25,49 +25,49 @@ func (t tool) runAdoption(c *cli.Context) error {
 	case c.NArg() > 0 || c.IsSet("corosync") || c.IsSet("output") || c.Bool("check"):
 		return usage(c, "--adopt and --undo work on the running cluster, and take no file and no option but --json")
 	case c.Bool("undo"):
-		return t.undoAdoption(c)
+		return ic.undoAdoption(c)
 	}
-	return t.adopt(c)
+	return ic.adopt(c)
 }
 
 // importer converts the running cluster. A difference in the check does not stop the adoption: the person sees it
 // before arming.
-func (t tool) importer(c *cli.Context) adopt.Importer {
+func (ic importCommand) importer(c *cli.Context) adopt.Importer {
 	return func(source *cib.CIB, review bool) (adopt.Plan, error) {
-		result, err := t.convert(c.Context, source, corosyncconf.Path, false)
+		result, err := ic.convert(c.Context, source, corosyncconf.Path, false)
 		if err != nil {
 			return adopt.Plan{}, err
 		}
 		if review {
-			fmt.Fprint(t.env.Stderr, result.Text())
+			fmt.Fprint(ic.env.Stderr, result.Text())
 		}
 		if result.Refused() {
-			return adopt.Plan{}, errors.New("the cluster.conf would be incomplete: mend what is refused")
+			return adopt.Plan{}, errors.New("the cluster.conf would be incomplete: fix what is refused")
 		}
 		if review {
-			report, err := compare.Check(c.Context, t.env, source, result)
+			report, err := compare.Check(c.Context, ic.env, source, result)
 			if err != nil {
 				return adopt.Plan{}, fmt.Errorf("check the import: %w", err)
 			}
-			fmt.Fprint(t.env.Stderr, report.Text())
+			fmt.Fprint(ic.env.Stderr, report.Text())
 		}
 		return adopt.Plan{Conf: result.Conf, Frozen: result.Frozen, Standby: result.Standby}, nil
 	}
 }
 
 // adopt is "haobox import --adopt".
-func (t tool) adopt(c *cli.Context) error {
-	m := setup.Machine{Node: assemble.Rollout(t.env), Progress: t.progress}
-	plan, err := adopt.Take(c.Context, m, t.importer(c))
+func (ic importCommand) adopt(c *cli.Context) error {
+	m := setup.Machine{Node: assemble.Rollout(ic.env), Progress: ic.progress}
+	plan, err := adopt.Take(c.Context, m, ic.importer(c))
 	if err != nil {
 		return cmdline.Fail("haobox import --adopt: %v", err)
 	}
 	const next = `Nothing is recovered or fenced until "haobox arm". ` +
 		`Until then, "haobox import --undo" gives everything back.`
 	if len(plan.After) == 0 {
-		return t.result(c, plan, plan.Text()+"Adopted. "+next+"\n")
+		return ic.result(c, plan, plan.Text()+"Adopted. "+next+"\n")
 	}
-	err = t.result(c, plan, plan.Text()+next+"\n")
+	err = ic.result(c, plan, plan.Text()+next+"\n")
 	if err != nil {
 		return err
 	}
@@ -75,10 +75,10 @@ func (t tool) adopt(c *cli.Context) error {
 }
 
 // undoAdoption is "haobox import --undo".
-func (t tool) undoAdoption(c *cli.Context) error {
-	err := adopt.Undo(c.Context, setup.Machine{Node: assemble.Rollout(t.env), Progress: t.progress})
+func (ic importCommand) undoAdoption(c *cli.Context) error {
+	err := adopt.Undo(c.Context, setup.Machine{Node: assemble.Rollout(ic.env), Progress: ic.progress})
 	if err != nil {
 		return cmdline.Fail("haobox import --undo: %v", err)
 	}
-	return t.result(c, map[string]bool{"undone": true}, "Pacemaker has the cluster, and no adoption is open.\n")
+	return ic.result(c, map[string]bool{"undone": true}, "Pacemaker has the cluster, and no adoption is open.\n")
 }

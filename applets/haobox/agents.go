@@ -7,8 +7,11 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
+// hostCommands run helpers and checks on this machine.
+type hostCommands struct{ terminal }
+
 // agents is "haobox agents": it runs programs for the daemons that systemd confines.
-func (t tool) agents() *cli.Command {
+func (hc hostCommands) agents() *cli.Command {
 	return &cli.Command{
 		Name:  "agents",
 		Usage: "run fence agents and heuristics for fenced and qdiskd; haobox-agents.service calls this",
@@ -17,7 +20,7 @@ func (t tool) agents() *cli.Command {
 				return exit.Errorf(cmdline.ExitUsage, "haobox agents: '%s' is an unexpected argument: "+
 					"it takes programs from fenced and qdiskd alone", c.Args().First())
 			}
-			if err := t.runAgents(c.Context); err != nil {
+			if err := hc.runAgents(c.Context); err != nil {
 				return cmdline.Fail("haobox agents: %v", err)
 			}
 			return nil

@@ -16,7 +16,7 @@ import (
 )
 
 // testAlert is "haobox test-alert".
-func (t tool) testAlert() *cli.Command {
+func (hc hostCommands) testAlert() *cli.Command {
 	return &cli.Command{
 		Name:      "test-alert",
 		Usage:     "send a test event from this node to the alerts in cluster.conf",
@@ -25,8 +25,8 @@ func (t tool) testAlert() *cli.Command {
 			if c.NArg() > 1 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox test-alert: name one alert, or none for all")
 			}
-			file, name := localnode.File(t.env), c.Args().First()
-			conf, err := localnode.ReadConfig(t.env, file, localnode.Valid)
+			file, name := localnode.File(hc.env), c.Args().First()
+			conf, err := localnode.ReadConfig(hc.env, file, localnode.Valid)
 			if err != nil {
 				return cmdline.Fail("haobox test-alert: %v", err)
 			}
@@ -38,16 +38,16 @@ func (t tool) testAlert() *cli.Command {
 			if len(all) == 0 {
 				return cmdline.Fail("haobox test-alert: %s has no alert '%s'", file, name)
 			}
-			host, _ := t.env.Hostname()
-			e := daemon.StampAlert(t.env, conf,
+			host, _ := hc.env.Hostname()
+			e := daemon.StampAlert(hc.env, conf,
 				alert.Notification{Kind: "test", Node: host, Text: "this is a test from " + host})
 			var failed error
 			for _, to := range all {
-				if err := daemon.SendAlert(c.Context, t.env, to, e); err != nil {
+				if err := daemon.SendAlert(c.Context, hc.env, to, e); err != nil {
 					failed = errors.Join(failed, fmt.Errorf("haobox test-alert: %s: %w", to.Name, err))
 					continue
 				}
-				fmt.Fprintf(t.env.Stdout, "%s: delivered\n", to.Name)
+				fmt.Fprintf(hc.env.Stdout, "%s: delivered\n", to.Name)
 			}
 			if failed != nil {
 				return cmdline.Fail("%v", failed)

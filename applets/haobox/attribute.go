@@ -14,8 +14,11 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
+// attributeCommands are the subcommands of "haobox attribute". They talk to this node's rgmanager.
+type attributeCommands struct{ terminal }
+
 // attribute is "haobox attribute": the node attributes that conditions test and that OCF agents keep.
-func (t tool) attribute() *cli.Command {
+func (ac attributeCommands) attribute() *cli.Command {
 	whose := func() []cli.Flag {
 		return []cli.Flag{
 			&cli.StringFlag{Name: "node", Usage: "the attribute of this `NODE` (default: this node)"},
@@ -27,39 +30,39 @@ func (t tool) attribute() *cli.Command {
 		Name: "attribute", Usage: "list, get, set and delete node attributes",
 		Subcommands: []*cli.Command{{
 			Name: "list", Usage: "list the attributes of all nodes",
-			Flags: []cli.Flag{jsonFlag()}, Action: t.listAttributes,
+			Flags: []cli.Flag{jsonFlag()}, Action: ac.listAttributes,
 		}, {
 			Name: "get", Usage: "print the value that conditions see", ArgsUsage: "NAME",
 			Description: "That is the first of: the node's value until its reboot, its lasting one, the one in\n" +
 				"cluster.conf, and that of the whole cluster. The exit status is 1 if there is none.",
-			Flags: whose(), Action: t.getAttribute,
+			Flags: whose(), Action: ac.getAttribute,
 		}, {
 			Name: "set", Usage: "set an attribute", ArgsUsage: "NAME VALUE",
 			Description: "Services whose require or prefer names the attribute may move or stop.",
 			Flags: append(whose(),
 				&cli.BoolFlag{Name: "until-reboot", Usage: "forget it when the node is fenced or boots"}),
-			Action: t.setAttribute,
+			Action: ac.setAttribute,
 		}, {
 			Name: "delete", Usage: "remove an attribute that was set at run time", ArgsUsage: "NAME",
-			Flags: whose(), Action: t.deleteAttribute,
+			Flags: whose(), Action: ac.deleteAttribute,
 		}},
 	}
 }
 
-func (t tool) listAttributes(c *cli.Context) error {
+func (ac attributeCommands) listAttributes(c *cli.Context) error {
 	if err := operands(c, 0, 0); err != nil {
 		return err
 	}
-	all, err := t.daemons().Attributes(c.Context)
+	all, err := ac.daemons().Attributes(c.Context)
 	if err != nil {
 		return failed(c, err)
 	}
-	waiting, err := t.waitingAttributes(c)
+	waiting, err := ac.waitingAttributes(c)
 	if err != nil {
 		return failed(c, err)
 	}
 	if len(all) == 0 {
-		return t.result(c, []api.Attribute{}, "No attribute is set.\n"+waiting)
+		return ac.result(c, []api.Attribute{}, "No attribute is set.\n"+waiting)
 	}
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
@@ -68,12 +71,12 @@ func (t tool) listAttributes(c *cli.Context) error {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", cmp.Or(a.Node, "(cluster)"), a.Name, a.Lifetime, a.Value)
 	}
 	_ = table.Flush() // a strings.Builder takes everything
-	return t.result(c, all, text.String()+waiting)
+	return ac.result(c, all, text.String()+waiting)
 }
 
 // waitingAttributes returns a line for each change that waits for the delay of its attribute.
-func (t tool) waitingAttributes(c *cli.Context) (string, error) {
-	all, err := t.daemons().Dampenings(c.Context)
+func (ac attributeCommands) waitingAttributes(c *cli.Context) (string, error) {
+	all, err := ac.daemons().Dampenings(c.Context)
 	var text strings.Builder
 	for _, d := range all {
 		for _, x := range d.Waiting {
@@ -82,14 +85,14 @@ func (t tool) waitingAttributes(c *cli.Context) (string, error) {
 				what = "is removed"
 			}
 			fmt.Fprintf(&text, "%s of %s %s in %d s, unless it changes again on a node.\n", d.Name, x.Node, what,
-				max(d.DueAt-t.env.Clock.Now().Unix(), 0))
+				max(d.DueAt-ac.env.Clock.Now().Unix(), 0))
 		}
 	}
 	return text.String(), err
 }
 
 // namedAttribute returns name and node of the attribute on a command line with so many operands.
-func (t tool) namedAttribute(c *cli.Context, count int) (api.Attribute, error) {
+func (ac attributeCommands) namedAttribute(c *cli.Context, count int) (api.Attribute, error) {
 	a := api.Attribute{Name: c.Args().First()}
 	if err := operands(c, count, count); err != nil {
 		return a, err
@@ -103,7 +106,7 @@ func (t tool) namedAttribute(c *cli.Context, count int) (api.Attribute, error) {
 	case c.Bool("cluster-wide"):
 		return a, nil
 	}
-	s, err := t.daemons().Status(c.Context)
+	s, err := ac.daemons().Status(c.Context)
 	if err != nil {
 		return a, failed(c, err)
 	}
@@ -115,8 +118,8 @@ func (t tool) namedAttribute(c *cli.Context, count int) (api.Attribute, error) {
 }
 
 // attributesLike returns the attributes with the name and node of a, and then those of the whole cluster.
-func (t tool) attributesLike(c *cli.Context, a api.Attribute) (own, shared []api.Attribute, err error) {
-	all, err := t.daemons().Attributes(c.Context)
+func (ac attributeCommands) attributesLike(c *cli.Context, a api.Attribute) (own, shared []api.Attribute, err error) {
+	all, err := ac.daemons().Attributes(c.Context)
 	for _, x := range all {
 		switch {
 		case x.Name == a.Name && x.Node == a.Node:
@@ -130,12 +133,12 @@ func (t tool) attributesLike(c *cli.Context, a api.Attribute) (own, shared []api
 
 func ownerOf(a api.Attribute) string { return cmp.Or(a.Node, "the cluster") }
 
-func (t tool) getAttribute(c *cli.Context) error {
-	a, err := t.namedAttribute(c, 1)
+func (ac attributeCommands) getAttribute(c *cli.Context) error {
+	a, err := ac.namedAttribute(c, 1)
 	if err != nil {
 		return err
 	}
-	own, shared, err := t.attributesLike(c, a)
+	own, shared, err := ac.attributesLike(c, a)
 	if err != nil {
 		return err
 	}
@@ -143,11 +146,11 @@ func (t tool) getAttribute(c *cli.Context) error {
 	if len(all) == 0 {
 		return failed(c, fmt.Errorf("%s has no attribute %s", ownerOf(a), a.Name))
 	}
-	return t.result(c, all[0], all[0].Value+"\n")
+	return ac.result(c, all[0], all[0].Value+"\n")
 }
 
-func (t tool) setAttribute(c *cli.Context) error {
-	a, err := t.namedAttribute(c, 2)
+func (ac attributeCommands) setAttribute(c *cli.Context) error {
+	a, err := ac.namedAttribute(c, 2)
 	if err != nil {
 		return err
 	}
@@ -155,23 +158,23 @@ func (t tool) setAttribute(c *cli.Context) error {
 	if c.Bool("until-reboot") {
 		a.Lifetime = api.UntilReboot
 	}
-	if err := t.changeAttribute(c, api.SetAttribute{Attribute: a}); err != nil {
+	if err := ac.changeAttribute(c, api.SetAttribute{Attribute: a}); err != nil {
 		return err
 	}
 	text := fmt.Sprintf("%s of %s is now %q.\n", a.Name, ownerOf(a), a.Value)
-	if own, _, _ := t.attributesLike(c, a); len(own) > 0 && own[0].Value != a.Value {
+	if own, _, _ := ac.attributesLike(c, a); len(own) > 0 && own[0].Value != a.Value {
 		text = fmt.Sprintf("%s of %s is set, but the value %q counts until the node reboots; "+
 			"'haobox attribute delete' removes both.\n", a.Name, ownerOf(a), own[0].Value)
 	}
-	return t.result(c, a, text)
+	return ac.result(c, a, text)
 }
 
-func (t tool) deleteAttribute(c *cli.Context) error {
-	a, err := t.namedAttribute(c, 1)
+func (ac attributeCommands) deleteAttribute(c *cli.Context) error {
+	a, err := ac.namedAttribute(c, 1)
 	if err != nil {
 		return err
 	}
-	own, _, err := t.attributesLike(c, a)
+	own, _, err := ac.attributesLike(c, a)
 	if err != nil {
 		return err
 	}
@@ -184,17 +187,17 @@ func (t tool) deleteAttribute(c *cli.Context) error {
 			text = fmt.Sprintf("%s of %s is now %q, as cluster.conf says.\n", a.Name, a.Node, x.Value)
 			continue
 		}
-		if err := t.changeAttribute(c, api.SetAttribute{Attribute: x, Delete: true}); err != nil {
+		if err := ac.changeAttribute(c, api.SetAttribute{Attribute: x, Delete: true}); err != nil {
 			return err
 		}
 		deleted = append(deleted, x)
 	}
-	return t.result(c, deleted, text)
+	return ac.result(c, deleted, text)
 }
 
-func (t tool) changeAttribute(c *cli.Context, s api.SetAttribute) error {
+func (ac attributeCommands) changeAttribute(c *cli.Context, s api.SetAttribute) error {
 	s.AwaitSaved = true
-	answer, err := t.daemons().SetAttribute(c.Context, s)
+	answer, err := ac.daemons().SetAttribute(c.Context, s)
 	switch {
 	case err != nil:
 		return failed(c, err)

@@ -9,8 +9,11 @@ import (
 	"github.com/haobox/haobox/internal/admin/backup"
 )
 
+// backupCommands are "haobox backup" and "haobox restore".
+type backupCommands struct{ connection }
+
 // backup is "haobox backup [FILE]".
-func (t tool) backup() *cli.Command {
+func (bc backupCommands) backup() *cli.Command {
 	return &cli.Command{
 		Name: "backup", ArgsUsage: "[FILE]", Usage: "save the configuration, the key and the secrets in one file",
 		Description: "Also saves what is disabled, frozen or on standby, but not the data of services.\n" +
@@ -21,11 +24,11 @@ func (t tool) backup() *cli.Command {
 			if err != nil {
 				return err
 			}
-			s, err := backup.Save(t.env, c.Args().First())
+			s, err := backup.Save(bc.env, c.Args().First())
 			if err != nil {
 				return failed(c, err)
 			}
-			return t.result(c, s, fmt.Sprintf("%s has version %d of cluster %s:\n  %s\n"+
+			return bc.result(c, s, fmt.Sprintf("%s has version %d of cluster %s:\n  %s\n"+
 				"It has secrets. Keep it in a safe place, away from the nodes.\n",
 				s.File, s.Version, s.Cluster, strings.Join(s.Files, "\n  ")))
 		},

@@ -24,6 +24,9 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
+// configCommands are "haobox apply" and "haobox config", which show and change cluster.conf as a whole.
+type configCommands struct{ connection }
+
 func checkFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "check", Usage: "only show what would change"}
 }
@@ -35,7 +38,7 @@ func forceFlag() cli.Flag {
 }
 
 // apply is "haobox apply FILE".
-func (t tool) apply() *cli.Command {
+func (cc configCommands) apply() *cli.Command {
 	return &cli.Command{
 		Name: "apply", ArgsUsage: "FILE", Usage: "make a file the configuration of the running cluster",
 		Description: "Shows the difference and what restarts, and raises the version. A file that says what is\n" +
@@ -47,12 +50,12 @@ func (t tool) apply() *cli.Command {
 			Name: "stopped", Usage: `after "haobox stop": give the file to all nodes, for their next start`,
 		}},
 		HideHelpCommand: true,
-		Action:          t.onCluster(1, 1, t.applyFile),
+		Action:          cc.onCluster(1, 1, cc.applyFile),
 	}
 }
 
 // config is "haobox config".
-func (t tool) config() *cli.Command {
+func (cc configCommands) config() *cli.Command {
 	sub := func(name, args, usage string, action cli.ActionFunc, flags ...cli.Flag) *cli.Command {
 		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Action: action,
 			Flags: append(flags, jsonFlag()), HideHelpCommand: true}
@@ -61,46 +64,31 @@ func (t tool) config() *cli.Command {
 		Name: "config", Usage: "show and edit the configuration, see who changed it, and undo that",
 		HideHelpCommand: true,
 		Subcommands: []*cli.Command{
-			sub("show", "[VERSION]", "print the configuration", t.onCluster(0, 1, t.showConfig),
+			sub("show", "[VERSION]", "print the configuration", cc.onCluster(0, 1, cc.showConfig),
 				&cli.BoolFlag{Name: "secrets", Usage: "also print passwords and comments"}),
-			sub("edit", " ", "change the configuration in $VISUAL or $EDITOR", t.onCluster(0, 0, t.editConfig),
+			sub("edit", " ", "change the configuration in $VISUAL or $EDITOR", cc.onCluster(0, 0, cc.editConfig),
 				forceFlag(), yesFlag()),
 			sub("diff", "[VERSION [VERSION] | FILE]",
 				"show the last change, the changes since a version, or what a file would change",
-				t.onCluster(0, 2, t.diffConfig)),
+				cc.onCluster(0, 2, cc.diffConfig)),
 			sub("history", " ", "list who has changed the configuration, when and how",
-				t.onCluster(0, 0, t.configHistory)),
-			sub("undo", "[VERSION]", "take back the last change, or go back to a version",
-				t.onCluster(0, 1, t.undoConfig), checkFlag(), forceFlag(), yesFlag()),
+				cc.onCluster(0, 0, cc.configHistory)),
+			sub("undo", "[VERSION]", "roll back the last change, or return to a version",
+				cc.onCluster(0, 1, cc.undoConfig), checkFlag(), forceFlag(), yesFlag()),
 		},
 		Action: func(c *cli.Context) error { return usage(c, "say show, edit, diff, history or undo") },
 	}
 }
 
-// onCluster makes the action of a command that has between least and most operands.
-func (t tool) onCluster(least, most int, run func(*cli.Context, operate.Cluster) error) cli.ActionFunc {
-	return func(c *cli.Context) error {
-		err := operands(c, least, most)
-		if err != nil {
-			return err
-		}
-		cluster, err := t.cluster(c)
-		if err != nil {
-			return err
-		}
-		return failed(c, run(c, cluster))
-	}
-}
-
 // readFile parses the cluster.conf in a file, or for "-" that on standard input.
-func (t tool) readFile(name string) (*xmldoc.Document, error) {
+func (cc configCommands) readFile(name string) (*xmldoc.Document, error) {
 	var text []byte
 	var err error
 	if name == "-" {
 		name = "standard input"
-		text, err = io.ReadAll(io.LimitReader(t.env.Stdin, xmldoc.MaxSize+1))
+		text, err = io.ReadAll(io.LimitReader(cc.env.Stdin, xmldoc.MaxSize+1))
 	} else {
-		text, err = config.Read(t.env.FS, name)
+		text, err = config.Read(cc.env.FS, name)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the configuration: %w", err)
@@ -108,19 +96,19 @@ func (t tool) readFile(name string) (*xmldoc.Document, error) {
 	return config.Parse(name, text)
 }
 
-func (t tool) applyFile(c *cli.Context, cluster operate.Cluster) error {
+func (cc configCommands) applyFile(c *cli.Context, cluster operate.Cluster) error {
 	name := c.Args().First()
-	doc, err := t.readFile(name)
+	doc, err := cc.readFile(name)
 	if err != nil {
 		return err
 	}
 	if c.Bool("stopped") {
-		return lifecycleCommands{t}.applyStopped(c, doc)
+		return lifecycleCommands(cc).applyStopped(c, doc)
 	}
-	o := t.applyOptions(c)
-	o.Check, o.Progress = c.Bool("check"), t.progress
+	o := cc.applyOptions(c)
+	o.Check, o.Progress = c.Bool("check"), cc.progress
 	whole, err := filepath.Abs(name)
-	host, noHost := t.env.Hostname()
+	host, noHost := cc.env.Hostname()
 	if err == nil && noHost == nil && name != "-" {
 		o.Reason = c.Command.HelpName + " " + host + ":" + whole
 	}
@@ -132,16 +120,16 @@ func (t tool) applyFile(c *cli.Context, cluster operate.Cluster) error {
 	if err != nil {
 		return err
 	}
-	return t.changeResult(c, change, changeText(change)+outcomeText(change, o.Check))
+	return cc.changeResult(c, change, changeText(change)+outcomeText(change, o.Check))
 }
 
 // changeResult prints the result of a change. It fails if a new service does not start, unless the change was forced.
-func (t tool) changeResult(c *cli.Context, change api.Change, text string) error {
-	err := t.result(c, change, text)
+func (cc configCommands) changeResult(c *cli.Context, change api.Change, text string) error {
+	err := cc.result(c, change, text)
 	if err != nil || change.NotStarted == nil || c.Bool("force") {
 		return err
 	}
-	return fmt.Errorf(`version %d is in force, but %s does not start: "haobox why %s" says why, and `+
+	return fmt.Errorf(`version %d is active, but %s does not start: "haobox why %s" says why, and `+
 		`"haobox config undo" takes the change back`, change.Version, strings.Join(change.NotStarted, ", "),
 		change.NotStarted[0])
 }
@@ -166,24 +154,24 @@ func changeText(change api.Change) string {
 func outcomeText(change api.Change, check bool) string {
 	switch {
 	case !change.Changed:
-		return fmt.Sprintf("unchanged: version %d says the same\n", change.Version)
+		return fmt.Sprintf("unchanged: the configuration is identical to version %d\n", change.Version)
 	case check:
 		return fmt.Sprintf("would change: all members accept it as version %d; nothing was done\n", change.Version)
 	}
-	return fmt.Sprintf("changed: version %d is in force\n", change.Version)
+	return fmt.Sprintf("changed: version %d is active\n", change.Version)
 }
 
 // reviewAndApply has the members check doc, shows what it does, asks, and applies it.
-func (t tool) reviewAndApply(
+func (cc configCommands) reviewAndApply(
 	c *cli.Context, cluster operate.Cluster, doc *xmldoc.Document, o api.ApplyOptions, question string,
 ) (api.Change, error) {
-	o.Check, o.Progress = true, t.progress
+	o.Check, o.Progress = true, cc.progress
 	change, err := cluster.Apply(c.Context, doc, o)
 	if err != nil || !change.Changed || c.Bool("check") {
 		return change, err
 	}
-	fmt.Fprint(t.env.Stderr, changeText(change))
-	err = t.confirm(c, question)
+	fmt.Fprint(cc.env.Stderr, changeText(change))
+	err = cc.confirm(c, question)
 	if err != nil {
 		return change, err
 	}
@@ -203,7 +191,7 @@ func reviewedText(c *cli.Context, change api.Change) string {
 func configOf(c *cli.Context, cluster operate.Cluster, word string) (*xmldoc.Document, error) {
 	version, err := strconv.Atoi(word)
 	if err != nil || version < 1 {
-		return nil, usage(c, "'%s' is no version; 'haobox config history' lists them", word)
+		return nil, usage(c, "'%s' is not a version; 'haobox config history' lists them", word)
 	}
 	now, err := cluster.Config(c.Context)
 	if err != nil || config.Decode(now).Version == version {
@@ -224,7 +212,7 @@ func earlierConfig(c *cli.Context, cluster operate.Cluster, now *xmldoc.Document
 	return cluster.Revision(c.Context, version)
 }
 
-func (t tool) showConfig(c *cli.Context, cluster operate.Cluster) error {
+func (cc configCommands) showConfig(c *cli.Context, cluster operate.Cluster) error {
 	doc, err := cluster.Config(c.Context)
 	if err == nil && c.Args().Present() {
 		doc, err = configOf(c, cluster, c.Args().First())
@@ -235,15 +223,15 @@ func (t tool) showConfig(c *cli.Context, cluster operate.Cluster) error {
 	text := string(doc.Bytes())
 	if shown := config.WithoutSecrets(doc); shown != text && !c.Bool("secrets") {
 		text = shown
-		t.progress("passwords and comments are hidden; --secrets prints a file that can be applied")
+		cc.progress("passwords and comments are hidden; --secrets prints a file that can be applied")
 	}
-	return t.result(c, struct {
+	return cc.result(c, struct {
 		Version int    `json:"version"`
 		Text    string `json:"text"`
 	}{config.Decode(doc).Version, text}, strings.TrimSuffix(text, "\n")+"\n")
 }
 
-func (t tool) diffConfig(c *cli.Context, cluster operate.Cluster) error {
+func (cc configCommands) diffConfig(c *cli.Context, cluster operate.Cluster) error {
 	now, err := cluster.Config(c.Context)
 	if err != nil {
 		return err
@@ -258,7 +246,7 @@ func (t tool) diffConfig(c *cli.Context, cluster operate.Cluster) error {
 	_, noNumber := strconv.Atoi(c.Args().First())
 	if c.NArg() == 1 && noNumber != nil {
 		result.To = c.Args().First()
-		to, err = t.readFile(result.To)
+		to, err = cc.readFile(result.To)
 	} else {
 		from, err = earlierConfig(c, cluster, now)
 	}
@@ -274,10 +262,10 @@ func (t tool) diffConfig(c *cli.Context, cluster operate.Cluster) error {
 	if len(result.Diff) == 0 {
 		text = fmt.Sprintf("%s and %s say the same\n", result.From, result.To)
 	}
-	return t.result(c, result, text)
+	return cc.result(c, result, text)
 }
 
-func (t tool) configHistory(c *cli.Context, cluster operate.Cluster) error {
+func (cc configCommands) configHistory(c *cli.Context, cluster operate.Cluster) error {
 	all, err := cluster.History(c.Context)
 	if err != nil {
 		return err
@@ -288,7 +276,7 @@ func (t tool) configHistory(c *cli.Context, cluster operate.Cluster) error {
 	row := func(version string, o confchange.Origin, result string) {
 		at := "-"
 		if !o.Time.IsZero() {
-			at = o.Time.In(cmdline.Zone(t.env)).Format(time.DateTime)
+			at = o.Time.In(cmdline.Zone(cc.env)).Format(time.DateTime)
 		}
 		command := cmp.Or(o.Command, "-")
 		if o.Forced {
@@ -304,10 +292,10 @@ func (t tool) configHistory(c *cli.Context, cluster operate.Cluster) error {
 		row(strconv.Itoa(r.Version), r.Origin, r.Result)
 	}
 	_ = table.Flush() // It writes to memory.
-	return t.result(c, append([]api.Revision{}, all...), text.String())
+	return cc.result(c, append([]api.Revision{}, all...), text.String())
 }
 
-func (t tool) undoConfig(c *cli.Context, cluster operate.Cluster) error {
+func (cc configCommands) undoConfig(c *cli.Context, cluster operate.Cluster) error {
 	now, err := cluster.Config(c.Context)
 	if err != nil {
 		return err
@@ -316,14 +304,14 @@ func (t tool) undoConfig(c *cli.Context, cluster operate.Cluster) error {
 	if err != nil {
 		return err
 	}
-	o, version := t.applyOptions(c), strconv.Itoa(config.VersionOf(doc))
+	o, version := cc.applyOptions(c), strconv.Itoa(config.VersionOf(doc))
 	o.Base, o.Reason = config.Decode(now).Version, c.Command.HelpName+" "+version
-	change, err := t.reviewAndApply(c, cluster, doc, o, "Go back to what version "+version+" says?")
+	change, err := cc.reviewAndApply(c, cluster, doc, o, "Go back to what version "+version+" says?")
 	if errors.Is(err, operate.ErrOutdated) {
 		return fmt.Errorf(`%w, so nothing was undone: see "haobox config history"`, err)
 	}
 	if err != nil {
 		return err
 	}
-	return t.changeResult(c, change, reviewedText(c, change))
+	return cc.changeResult(c, change, reviewedText(c, change))
 }

@@ -24,7 +24,7 @@ import (
 
 // editing is one call of "haobox config edit".
 type editing struct {
-	tool
+	configCommands
 	c       *cli.Context
 	cluster operate.Cluster
 	// file is the private copy, and base the configuration from which that was made.
@@ -34,37 +34,40 @@ type editing struct {
 
 var errCannotMerge = errors.New("somebody else has changed the same lines meanwhile")
 
-func (t tool) editConfig(c *cli.Context, cluster operate.Cluster) error {
+func (cc configCommands) editConfig(c *cli.Context, cluster operate.Cluster) error {
 	base, err := cluster.Config(c.Context)
 	if err != nil {
 		return err
 	}
 	// /var/tmp outlives a boot, as when this node is fenced while somebody types.
-	dir := path.Join(cmp.Or(t.env.Getenv("TMPDIR"), "/var/tmp"), "haobox-edit-"+rand.Text()[:12])
-	e := &editing{tool: t, c: c, cluster: cluster, file: path.Join(dir, "cluster.conf"), base: base}
-	err = cmp.Or(t.env.FS.MkdirAll(dir, 0o700), t.env.FS.WriteFile(e.file, base.Bytes(), 0o600))
+	dir := path.Join(cmp.Or(cc.env.Getenv("TMPDIR"), "/var/tmp"), "haobox-edit-"+rand.Text()[:12])
+	e := &editing{configCommands: cc, c: c, cluster: cluster, file: path.Join(dir, "cluster.conf"), base: base}
+	err = cc.env.FS.MkdirAll(dir, 0o700)
+	if err == nil {
+		err = cc.env.FS.WriteFile(e.file, base.Bytes(), 0o600)
+	}
 	if err != nil {
 		return fmt.Errorf("make a copy to edit: %w", err)
 	}
 	change, err := e.run()
-	text, gone := t.env.FS.ReadFile(e.file)
+	text, gone := cc.env.FS.ReadFile(e.file)
 	if err != nil && gone == nil && string(text) != string(e.base.Bytes()) {
-		t.progress(fmt.Sprintf(`your text is kept: "haobox apply %s" applies it`, e.file))
+		cc.progress(fmt.Sprintf(`your text is kept: "haobox apply %s" applies it`, e.file))
 		return err
 	}
-	left, _ := t.env.FS.ReadDir(dir)
+	left, _ := cc.env.FS.ReadDir(dir)
 	if err != nil && len(left) > 1 {
-		t.progress("what the editor has saved is kept in " + dir)
+		cc.progress("what the editor has saved is kept in " + dir)
 		return err
 	}
 	for _, entry := range left { // An editor's copies have the passwords too.
-		_ = t.env.FS.Remove(path.Join(dir, entry.Name()))
+		_ = cc.env.FS.Remove(path.Join(dir, entry.Name()))
 	}
-	_ = t.env.FS.Remove(dir) // Only its owner can read what stays.
+	_ = cc.env.FS.Remove(dir) // Only its owner can read what stays.
 	if err != nil {
 		return err
 	}
-	return t.changeResult(c, change, outcomeText(change, false))
+	return cc.changeResult(c, change, outcomeText(change, false))
 }
 
 // run opens the editor until the cluster takes the file, or the person gives up.

@@ -17,7 +17,7 @@ import (
 
 // corosyncConf is "haobox corosync-conf": the corosync.conf that cman_tool join
 // makes of a cluster.conf, printed or compared with the one that is there.
-func (t tool) corosyncConf() *cli.Command {
+func (fc fileCommands) corosyncConf() *cli.Command {
 	return &cli.Command{
 		Name:      "corosync-conf",
 		Usage:     "print or check corosync's configuration made from cluster.conf",
@@ -32,38 +32,38 @@ func (t tool) corosyncConf() *cli.Command {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errors.New("corosync-conf takes no arguments"), true)
 			}
-			return t.runCorosyncConf(c.Context, c.Bool("check"), c.String("config"))
+			return fc.runCorosyncConf(c.Context, c.Bool("check"), c.String("config"))
 		},
 	}
 }
 
-func (t tool) runCorosyncConf(ctx context.Context, check bool, file string) error {
+func (fc fileCommands) runCorosyncConf(ctx context.Context, check bool, file string) error {
 	var o corosyncconf.Options
 	if check || file == "" { // else it is for another machine
-		o.Crypto = localnode.Crypto(t.env)
+		o.Crypto = localnode.Crypto(fc.env)
 	}
-	file = cmp.Or(file, config.File(t.env.Getenv))
-	doc, err := t.readConf("haobox", file)
+	file = cmp.Or(file, config.File(fc.env.Getenv))
+	doc, err := fc.readConf("haobox", file)
 	if err != nil {
 		return err
 	}
 	cfg := config.Decode(doc)
-	faults := []error{localnode.ForCorosync(ctx, t.env, cfg, &o)}
+	faults := []error{localnode.ForCorosync(ctx, fc.env, cfg, &o)}
 	conf, notes := corosyncconf.Translate(cfg, o)
 	for _, n := range notes {
 		if n.Fatal {
 			faults = append(faults, errors.New(n.String()))
 		} else {
-			fmt.Fprintln(t.env.Stderr, n)
+			fmt.Fprintln(fc.env.Stderr, n)
 		}
 	}
 	if err := cmdline.FailAll(faults); err != nil {
 		return err
 	}
 	if !check {
-		return cmdline.Print(t.env.Stdout, string(conf))
+		return cmdline.Print(fc.env.Stdout, string(conf))
 	}
-	switch have, err := t.env.FS.ReadFile(corosyncconf.Path); {
+	switch have, err := fc.env.FS.ReadFile(corosyncconf.Path); {
 	case err != nil:
 		return cmdline.Fail("haobox: read corosync's configuration: %v", err)
 	case !bytes.Equal(have, conf):

@@ -2,8 +2,11 @@ package haobox
 
 import "github.com/urfave/cli/v2"
 
+// retireCommands remove or replace a node, and destroy the cluster.
+type retireCommands struct{ connection }
+
 // destroy is "haobox destroy": the end of a cluster.
-func (t tool) destroy() *cli.Command {
+func (rc retireCommands) destroy() *cli.Command {
 	return &cli.Command{
 		Name: "destroy", Usage: "stop all services and remove the cluster from all nodes",
 		Description: "Asks first, and keeps a backup on this machine. The data of the services stays.\n" +
@@ -12,12 +15,12 @@ func (t tool) destroy() *cli.Command {
 			jsonFlag(), yesFlag(), moveLimitFlag("how long to wait until a service has stopped"),
 			&cli.BoolFlag{Name: "local", Usage: "only on this machine, such as one that was off when it was removed"},
 		},
-		Action: t.destroyCluster,
+		Action: rc.destroyCluster,
 	}
 }
 
 // retire is "haobox retire": a member's part in "node remove" and "destroy", and in the stops.
-func (t tool) retire() *cli.Command {
+func (rc retireCommands) retire() *cli.Command {
 	return &cli.Command{
 		Name: "retire", Usage: "wipe this machine on the order of another member; fenced has this called",
 		// It is no operand: "haobox retire 3" must not wipe the machine of somebody who means node 3.
@@ -25,6 +28,6 @@ func (t tool) retire() *cli.Command {
 			&cli.UintFlag{Name: "ordered-by", Usage: "the `ID` of that member"},
 			&cli.BoolFlag{Name: "keep", Usage: "only stop the cluster, and remove nothing"},
 		},
-		Action: t.obeyRetirement,
+		Action: rc.obeyRetirement,
 	}
 }

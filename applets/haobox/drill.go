@@ -15,8 +15,11 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
+// drillCommand is "haobox drill".
+type drillCommand struct{ connection }
+
 // drill is "haobox drill".
-func (t tool) drill() *cli.Command {
+func (dc drillCommand) drill() *cli.Command {
 	return &cli.Command{
 		Name: "drill", ArgsUsage: "[SERVICE]",
 		Usage: "prove the cluster: move a service, kill it, fence its node, and show what a client saw",
@@ -31,14 +34,14 @@ func (t tool) drill() *cli.Command {
 			&cli.BoolFlag{Name: "forget", Usage: "only drop the results of SERVICE from the status"},
 			yesFlag(), jsonFlag(),
 		},
-		Action: t.runDrill,
+		Action: dc.runDrill,
 	}
 }
 
 // drillRequest reads the command line.
-func (t tool) drillRequest(c *cli.Context) (api.DrillRequest, error) {
+func (dc drillCommand) drillRequest(c *cli.Context) (api.DrillRequest, error) {
 	r := api.DrillRequest{
-		Service: c.Args().First(), Node: c.String("node"), URL: c.String("url"), By: t.requester(),
+		Service: c.Args().First(), Node: c.String("node"), URL: c.String("url"), By: dc.requester(),
 		TimeoutSeconds: int(c.Duration("timeout") / time.Second),
 	}
 	if c.IsSet("steps") {
@@ -57,12 +60,12 @@ func (t tool) drillRequest(c *cli.Context) (api.DrillRequest, error) {
 	return r, operands(c, 0, 1)
 }
 
-func (t tool) runDrill(c *cli.Context) error {
-	r, err := t.drillRequest(c)
+func (dc drillCommand) runDrill(c *cli.Context) error {
+	r, err := dc.drillRequest(c)
 	if err != nil {
 		return err
 	}
-	leader, err := t.drillLeader(c)
+	leader, err := dc.drillLeader(c)
 	if err != nil {
 		return err
 	}
@@ -70,7 +73,7 @@ func (t tool) runDrill(c *cli.Context) error {
 		if err := leader.ForgetDrills(c.Context, r.Service); err != nil {
 			return failed(c, err)
 		}
-		return t.result(c, map[string]string{"forgotten": r.Service}, "The drills of "+r.Service+" are forgotten.\n")
+		return dc.result(c, map[string]string{"forgotten": r.Service}, "The drills of "+r.Service+" are forgotten.\n")
 	}
 	plan, err := leader.PrepareDrill(c.Context, r)
 	if err != nil {
@@ -78,10 +81,10 @@ func (t tool) runDrill(c *cli.Context) error {
 	}
 	text := "The drill of " + plan.Service + ":\n  " + strings.Join(plan.Plan, "\n  ")
 	if c.Bool("check") {
-		return t.result(c, plan, text+"\n")
+		return dc.result(c, plan, text+"\n")
 	}
-	t.progress(text)
-	if err := t.confirm(c, "This interrupts "+plan.Service+". Go on?"); err != nil {
+	dc.progress(text)
+	if err := dc.confirm(c, "This interrupts "+plan.Service+". Go on?"); err != nil {
 		return err
 	}
 	_ = os.Chdir("/") // The present folder may be on a disk that has to move.
@@ -89,12 +92,12 @@ func (t tool) runDrill(c *cli.Context) error {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	r.Service, r.Node = plan.Service, plan.Victim
 	said := 0
-	result, err := leader.RunDrill(c.Context, t.env.Clock, r, func(d api.Drill) {
+	result, err := leader.RunDrill(c.Context, dc.env.Clock, r, func(d api.Drill) {
 		for ; said < len(d.Log); said++ {
-			t.progress(d.Log[said])
+			dc.progress(d.Log[said])
 		}
 	})
-	if err := t.result(c, result, drillText(result)); err != nil {
+	if err := dc.result(c, result, drillText(result)); err != nil {
 		return err
 	}
 	return failed(c, err)

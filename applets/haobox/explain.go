@@ -12,8 +12,11 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
+// fileCommands read a cluster.conf and derive something from it. They need no running cluster.
+type fileCommands struct{ terminal }
+
 // explain is "haobox explain FILE": what a cluster.conf does.
-func (t tool) explain() *cli.Command {
+func (fc fileCommands) explain() *cli.Command {
 	return &cli.Command{
 		Name:      "explain",
 		Usage:     "say what a cluster.conf does",
@@ -28,7 +31,7 @@ func (t tool) explain() *cli.Command {
 			if c.NArg() > 1 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox explain: one file at a time, not %d", c.NArg())
 			}
-			file := config.File(t.env.Getenv)
+			file := config.File(fc.env.Getenv)
 			if c.Args().Present() {
 				file = c.Args().First()
 			}
@@ -37,15 +40,15 @@ func (t tool) explain() *cli.Command {
 				format = "json"
 			}
 			write, ok := map[string]func(*explain.Page) error{
-				"text": func(p *explain.Page) error { return p.Text(t.env.Stdout) },
-				"json": func(p *explain.Page) error { return p.JSON(t.env.Stdout) },
-				"svg":  func(p *explain.Page) error { return p.SVG(t.env.Stdout) },
+				"text": func(p *explain.Page) error { return p.Text(fc.env.Stdout) },
+				"json": func(p *explain.Page) error { return p.JSON(fc.env.Stdout) },
+				"svg":  func(p *explain.Page) error { return p.SVG(fc.env.Stdout) },
 			}[format]
 			if !ok {
 				return exit.Errorf(cmdline.ExitUsage,
 					"haobox explain: unknown format '%s'; there are text, json and svg", format)
 			}
-			doc, err := t.readConf("haobox explain", file)
+			doc, err := fc.readConf("haobox explain", file)
 			if err != nil {
 				return err
 			}

@@ -15,7 +15,7 @@ import (
 )
 
 // export writes a cluster.conf for others.
-func (t tool) export() *cli.Command {
+func (fc fileCommands) export() *cli.Command {
 	return &cli.Command{
 		Name:      "export",
 		Usage:     "write a cluster.conf for Pacemaker, or its fencing for dlm_controld",
@@ -33,12 +33,12 @@ func (t tool) export() *cli.Command {
 				return exit.Errorf(cmdline.ExitUsage,
 					"haobox export: unexpected argument '%s'; see 'haobox export --help'", c.Args().Get(1))
 			}
-			conf, err := config.Load(t.env.FS, cmp.Or(c.Args().First(), config.File(t.env.Getenv)))
+			conf, err := config.Load(fc.env.FS, cmp.Or(c.Args().First(), config.File(fc.env.Getenv)))
 			if err != nil {
 				return cmdline.Fail("haobox export: %v", err)
 			}
 			text, err := pacemaker.Export(conf, c.String("to"), pacemaker.Options{
-				Secrets: c.Bool("secrets"), OnlyFencing: c.Bool("only-fencing"), OCF: localnode.OCF(c.Context, t.env),
+				Secrets: c.Bool("secrets"), OnlyFencing: c.Bool("only-fencing"), OCF: localnode.OCF(c.Context, fc.env),
 			})
 			switch {
 			case errors.Is(err, pacemaker.ErrFormat):
@@ -46,7 +46,7 @@ func (t tool) export() *cli.Command {
 			case err != nil:
 				return cmdline.Fail("haobox export: %v", err)
 			}
-			return cmdline.Print(t.env.Stdout, text)
+			return cmdline.Print(fc.env.Stdout, text)
 		},
 	}
 }

@@ -13,56 +13,37 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
 )
 
+// fenceCommands are "haobox fence". Its subcommands that change fence devices are deviceCommands.
+type fenceCommands struct{ connection }
+
 // fence is "haobox fence": how nodes are switched off, and whether that works.
-func (t tool) fence() *cli.Command {
+func (fc fenceCommands) fence() *cli.Command {
 	return &cli.Command{
 		Name: "fence", Usage: "add, change and prove fence devices, or confirm that a node is off",
 		Subcommands: slices.Insert([]*cli.Command{{
 			Name: "list", Usage: "print each node's methods and devices, and the age of their proofs",
-			Flags: []cli.Flag{jsonFlag()}, Action: t.listFences,
+			Flags: []cli.Flag{jsonFlag()}, Action: fc.listFences,
 		}, {
 			Name: "check", Usage: "prove now that the nodes could be fenced; none is switched off",
 			ArgsUsage: "[NODE]",
 			Flags: []cli.Flag{jsonFlag(), &cli.BoolFlag{
 				Name: "retry-password", Usage: "send a password again although the device has refused it twice",
 			}},
-			Action: t.checkFences,
+			Action: fc.checkFences,
 		}, {
 			Name: "confirm", Usage: "say that you have switched off a node that cannot be fenced", ArgsUsage: "NODE",
 			Description: "The cluster takes your word, and starts the node's services elsewhere.\n" +
 				"If the node still runs, they run twice and destroy their data.",
-			Flags: []cli.Flag{jsonFlag(), yesFlag()}, Action: t.confirmFence,
-		}}, 1, (&deviceCommands{tool: t}).commands()...),
+			Flags: []cli.Flag{jsonFlag(), yesFlag()}, Action: fc.confirmFence,
+		}}, 1, (&deviceCommands{connection: fc.connection}).commands()...),
 	}
 }
 
-// clusterOfNode returns the cluster and its configuration, for a command whose operands are least to most nodes.
-func (t tool) clusterOfNode(c *cli.Context, least, most int) (operate.Cluster, *config.Config, error) {
-	err := operands(c, least, most)
-	if err != nil {
-		return nil, nil, err
-	}
-	cluster, err := t.cluster(c)
-	if err != nil {
-		return nil, nil, failed(c, err)
-	}
-	doc, err := cluster.Config(c.Context)
-	if err != nil {
-		return nil, nil, failed(c, err)
-	}
-	conf := config.Decode(doc)
-	if c.Args().Present() {
-		_, err = operate.FindNode(conf, c.Args().First())
-	}
-	return cluster, conf, failed(c, err)
-}
-
-func (t tool) listFences(c *cli.Context) error {
-	cluster, conf, err := t.clusterOfNode(c, 0, 0)
+func (fc fenceCommands) listFences(c *cli.Context) error {
+	cluster, conf, err := fc.clusterOfNode(c, 0, 0)
 	if err != nil {
 		return err
 	}
@@ -70,22 +51,22 @@ func (t tool) listFences(c *cli.Context) error {
 	if err != nil {
 		return failed(c, err)
 	}
-	return t.printFences(c, operate.FenceRows(conf, proofs, ""))
+	return fc.printFences(c, operate.FenceRows(conf, proofs, ""))
 }
 
-func (t tool) checkFences(c *cli.Context) error {
-	cluster, conf, err := t.clusterOfNode(c, 0, 1)
+func (fc fenceCommands) checkFences(c *cli.Context) error {
+	cluster, conf, err := fc.clusterOfNode(c, 0, 1)
 	if err != nil {
 		return err
 	}
 	node := c.Args().First()
-	t.progress("Asking the fence devices about " + cmp.Or(node, "all nodes") + ". No node is switched off.")
+	fc.progress("Asking the fence devices about " + cmp.Or(node, "all nodes") + ". No node is switched off.")
 	proofs, err := cluster.ProveFencing(c.Context, node, c.Bool("retry-password"))
 	if err != nil {
 		return failed(c, err)
 	}
 	rows := operate.FenceRows(conf, proofs, node)
-	err = t.printFences(c, rows)
+	err = fc.printFences(c, rows)
 	if err != nil {
 		return err
 	}
@@ -106,14 +87,14 @@ func (t tool) checkFences(c *cli.Context) error {
 	return nil
 }
 
-func (t tool) printFences(c *cli.Context, rows []operate.FenceRow) error {
+func (fc fenceCommands) printFences(c *cli.Context, rows []operate.FenceRow) error {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tMETHOD\tDEVICE\tAGENT\tPORT\tCHECKED\tRESULT")
 	for _, r := range rows {
 		checked, result := "never", r.State
 		if !r.CheckedAt.IsZero() {
-			checked = roughly(t.env.Clock.Now().Sub(r.CheckedAt)) + " ago by " + r.CheckedBy
+			checked = roughly(fc.env.Clock.Now().Sub(r.CheckedAt)) + " ago by " + r.CheckedBy
 		}
 		if r.Detail != "" {
 			result += ": " + r.Detail
@@ -121,8 +102,8 @@ func (t tool) printFences(c *cli.Context, rows []operate.FenceRow) error {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Node, cmp.Or(r.Method, "-"), cmp.Or(r.Device, "-"),
 			cmp.Or(r.Agent, "-"), cmp.Or(r.Port, "-"), checked, result)
 	}
-	w.Flush()
-	return t.result(c, map[string]any{"devices": rows}, b.String())
+	_ = w.Flush()
+	return fc.result(c, map[string]any{"devices": rows}, b.String())
 }
 
 // roughly returns a time in one unit.
@@ -138,8 +119,8 @@ func roughly(d time.Duration) string {
 	return fmt.Sprintf("%d days", d/(24*time.Hour))
 }
 
-func (t tool) confirmFence(c *cli.Context) error {
-	cluster, _, err := t.clusterOfNode(c, 1, 1)
+func (fc fenceCommands) confirmFence(c *cli.Context) error {
+	cluster, _, err := fc.clusterOfNode(c, 1, 1)
 	if err != nil {
 		return err
 	}
@@ -156,22 +137,22 @@ func (t tool) confirmFence(c *cli.Context) error {
 	answer := map[string]any{"node": node, "changed": state != api.NodeOff}
 	switch {
 	case state == api.NodeOff:
-		return t.result(c, answer, node+" is known to be off already.\n")
+		return fc.result(c, answer, node+" is known to be off already.\n")
 	case state != api.NodeVictim:
-		return failed(c, fmt.Errorf(`nobody waits for the fencing of %s, so there is nothing to confirm; `+
+		return failed(c, fmt.Errorf(`no fencing of %s is pending, so there is nothing to confirm; `+
 			`"haobox status" says what the cluster waits for`, node))
 	case !page.Quorate:
 		return failed(c, errors.New(`without quorum no confirmation counts: start the other nodes, `+
 			`or go on without them with "haobox start --alone"`))
 	}
-	t.progress(fmt.Sprintf("The cluster will take your word, and start the services of %s elsewhere. If %[1]s still "+
+	fc.progress(fmt.Sprintf("The cluster will take your word, and start the services of %s elsewhere. If %[1]s still "+
 		"runs,\nthey run twice and destroy their data. A node that does not answer may still be running.", node))
-	err = t.confirm(c, fmt.Sprintf("Have you switched %s off, or seen that it is off?", node))
+	err = fc.confirm(c, fmt.Sprintf("Have you switched %s off, or seen that it is off?", node))
 	if err == nil {
 		err = cluster.ConfirmOff(c.Context, node)
 	}
 	if err != nil {
 		return failed(c, err)
 	}
-	return t.result(c, answer, node+" counts as off. The other nodes take its services over.\n")
+	return fc.result(c, answer, node+" counts as off. The other nodes take its services over.\n")
 }

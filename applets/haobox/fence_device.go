@@ -21,7 +21,7 @@ import (
 
 // deviceCommands are the commands of "haobox fence" that are about one device.
 type deviceCommands struct {
-	tool
+	connection
 	// nodes and unset are the values of those options.
 	nodes, unset []string
 }

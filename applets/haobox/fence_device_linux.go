@@ -43,14 +43,14 @@ func (s memberSecrets) Value(name string) string {
 }
 
 func (s memberSecrets) Change(ctx context.Context, c secrets.Change) error {
-	survey, alone, err := daemon.ChangeSecret(ctx, s.env, c)
+	inventory, alone, err := daemon.ChangeSecret(ctx, s.env, c)
 	switch {
 	case err != nil:
 		return err
 	case alone:
 		return errors.New("only this node has it, because fenced is not running here; use another node")
-	case survey.Faults() != nil:
-		return errors.New(strings.Join(survey.Faults(), "; "))
+	case inventory.Faults() != nil:
+		return errors.New(strings.Join(inventory.Faults(), "; "))
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ var errNoMember = errors.New("a cluster runs only on Linux")
 // consultAgent leaves the options to the nodes.
 func (*deviceCommands) consultAgent(*cli.Context, string, *fencedevice.Spec, bool) error { return nil }
 
-func (tool) askSecret(*cli.Context) func(string) (string, error) {
+func (terminal) askSecret(*cli.Context) func(string) (string, error) {
 	return func(string) (string, error) { return "", errNoMember }
 }
 

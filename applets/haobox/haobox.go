@@ -1,6 +1,14 @@
-// Package haobox is the "haobox" command. It is the one tool for people, where the
-// other applets keep the old names for scripts. A large subcommand has its
-// own folder, a small one its own file.
+// Package haobox is the "haobox" command. It is the one tool for people, while the other applets keep the old names
+// for scripts.
+//
+// Each group of related commands is a type, such as serviceCommands, and a large command is a package of its own.
+// A group embeds only what it needs:
+//
+//   - terminal (output.go) prints, asks questions, and reaches the files and daemons of this machine.
+//   - connection (server.go) adds the cluster on which the command acts, and the name of the person who asks.
+//     Only a group with a connection can support --server.
+//
+// To add a command, write it as a method of its group, and name it in tool.commands and in tasks (help.go).
 package haobox
 
 import (
@@ -17,12 +25,9 @@ import (
 	"github.com/haobox/haobox/applets/haobox/report"
 	"github.com/haobox/haobox/applets/haobox/simulate"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/internal/util/version"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -33,16 +38,16 @@ const (
 	Summary = "build, run and change a cluster"
 )
 
-// tool is what the subcommands share.
+// tool is the command as a whole. It assembles the groups of commands, and has the help and the completion.
 type tool struct {
-	env platform.Env
+	connection
 	all []applet.Entry
 	// args is the command line as it was typed.
 	args []string
-	// prompter is the only reader of standard input.
-	prompter *prompt.Prompter
-	server   *server
 }
+
+// setupCommands create a cluster on this machine, or add the machine to one.
+type setupCommands struct{ terminal }
 
 // Run runs "haobox ARGS" over the table all.
 func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []string) error {
@@ -50,9 +55,8 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 	if wantsJSON(args) { // else commands must see whether the output is a terminal
 		env.Stdout = out
 	}
-	t := tool{
-		env: env, all: all, args: args, prompter: new(prompt.Prompter), server: &server{given: map[string]string{}},
-	}
+	term := terminal{env: env, prompter: new(prompt.Prompter)}
+	t := tool{connection: connection{term, &server{given: map[string]string{}}}, all: all, args: args}
 	app := t.app()
 	if len(args) > 1 && args[1] == completeCommand {
 		return t.complete(app, args[2:])
@@ -73,9 +77,8 @@ func HasSubcommand(name, sub string) bool {
 	return c != nil && findCommand(c.Subcommands, sub) != nil
 }
 
-// app returns all commands.
+// app returns the command line with all commands.
 func (t tool) app() *cli.App {
-	env, all := t.env, t.all
 	app := &cli.App{
 		Name:  Name,
 		Usage: Summary,
@@ -86,66 +89,72 @@ func (t tool) app() *cli.App {
 			},
 			&cli.BoolFlag{Name: "version", Usage: "print the version"},
 		},
-		Commands: []*cli.Command{
-			t.agents(),
-			t.apply(),
-			t.arm(),
-			t.attribute(),
-			t.backup(),
-			t.config(),
-			t.corosyncConf(),
-			demo.Command(env, all),
-			t.destroy(),
-			t.disarm(),
-			t.drill(),
-			doctor.Command(env),
-			t.explain(),
-			t.export(),
-			t.help(),
-			t.fence(),
-			t.idle(),
-			t.importCIB(),
-			t.initCluster(),
-			install.Command(env, all),
-			t.invitations(),
-			t.invite(),
-			t.join(),
-			t.key(),
-			logsCommand{t}.command(),
-			luciCommands{t}.command(),
-			t.migrate(),
-			t.node(),
-			t.plan(),
-			t.postgres(),
-			t.promote(),
-			qdeviceCommand(t),
-			t.qdisk(),
-			report.Command(env),
-			t.restore(),
-			t.retire(),
-			t.roll(),
-			t.secret(),
-			t.service(),
-			simulate.Command(env),
-			t.standby(),
-			lifecycleCommands{t}.start(),
-			t.status(),
-			lifecycleCommands{t}.stop(),
-			t.storage(),
-			t.testAlert(),
-			t.trust(),
-			install.Uninstall(env, all),
-			t.version(),
-			t.vote(),
-			t.why(),
-			t.zvmSetup(),
-		},
-		Action: t.root, OnUsageError: cmdline.UsageError,
+		Commands: t.commands(),
+		Action:   t.root, OnUsageError: cmdline.UsageError,
 	}
 	groupByTask(app)
 	t.makeAlike(app.VisibleCommands())
 	t.offerServer(app)
 	return app
+}
+
+// commands returns the commands in the order of their names.
+func (t tool) commands() []*cli.Command {
+	env, all, term, conn := t.env, t.all, t.terminal, t.connection
+	return []*cli.Command{
+		hostCommands{term}.agents(),
+		configCommands{conn}.apply(),
+		maintenanceCommands{conn}.arm(),
+		attributeCommands{term}.attribute(),
+		backupCommands{conn}.backup(),
+		configCommands{conn}.config(),
+		fileCommands{term}.corosyncConf(),
+		demo.Command(env, all),
+		retireCommands{conn}.destroy(),
+		maintenanceCommands{conn}.disarm(),
+		drillCommand{conn}.drill(),
+		doctor.Command(env),
+		fileCommands{term}.explain(),
+		fileCommands{term}.export(),
+		t.help(),
+		fenceCommands{conn}.fence(),
+		maintenanceCommands{conn}.idle(),
+		importCommand{term}.importCIB(),
+		setupCommands{term}.initCluster(),
+		install.Command(env, all),
+		setupCommands{term}.invitations(),
+		setupCommands{term}.invite(),
+		setupCommands{term}.join(),
+		securityCommands{conn}.key(),
+		logsCommand{conn}.command(),
+		luciCommands{term}.command(),
+		fileCommands{term}.migrate(),
+		nodeCommands{conn}.node(),
+		statusCommands{conn}.plan(),
+		postgresCommands{conn}.postgres(),
+		serviceCommands{conn}.promote(),
+		qdeviceCommand(conn),
+		quorumCommands{term}.qdisk(),
+		report.Command(env),
+		backupCommands{conn}.restore(),
+		retireCommands{conn}.retire(),
+		rollCommand{connection: conn, args: t.args}.command(),
+		securityCommands{conn}.secret(),
+		serviceCommands{conn}.service(),
+		simulate.Command(env),
+		maintenanceCommands{conn}.standby(),
+		lifecycleCommands{conn}.start(),
+		statusCommands{conn}.status(),
+		lifecycleCommands{conn}.stop(),
+		hostCommands{term}.storage(),
+		hostCommands{term}.testAlert(),
+		securityCommands{conn}.trust(),
+		install.Uninstall(env, all),
+		t.version(),
+		quorumCommands{term}.vote(),
+		statusCommands{conn}.why(),
+		fileCommands{term}.zvmSetup(),
+	}
 }
 
 // makeAlike gives the commands what all have in common.
@@ -197,21 +206,4 @@ func (t tool) listing(full bool) string {
 		b.WriteByte('\n')
 	}
 	return b.String()
-}
-
-// readConf parses a cluster.conf. who begins the message if the file cannot be read.
-func (t tool) readConf(who, file string) (*xmldoc.Document, error) {
-	text, err := config.Read(t.env.FS, file)
-	if err != nil {
-		return nil, cmdline.Fail("%s: read the configuration: %v", who, err)
-	}
-	return config.Parse(file, text)
-}
-
-// daemons returns a client of this node's daemons.
-func (t tool) daemons() api.Client { return api.NewClient(t.env.FS) }
-
-// callFailed returns the error of a command whose call to a daemon has failed. doing describes the call.
-func callFailed(c *cli.Context, doing string, err error) error {
-	return cmdline.Fail("haobox %s: %s: %v", c.Command.Name, doing, err)
 }

@@ -19,7 +19,7 @@ import (
 // it, or it is an older name.
 var tasks = []struct{ title, commands string }{
 	{"Build a cluster", "init join invite drill"},
-	{"See how it is", "status why logs doctor plan explain report luci"},
+	{"Monitoring", "status why logs doctor plan explain report luci"},
 	{"Maintain it", "start stop roll disarm arm idle promote backup restore " +
 		"secret key trust test-alert qdisk destroy"},
 	{"Change it", "service node fence qdevice attribute config apply"},

@@ -10,12 +10,11 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/maintenance"
-	"github.com/haobox/haobox/internal/cluster/localnode"
 )
 
 // idle is "haobox idle NODE": a person confirms that a member of the cluster
 // without rgmanager runs no services.
-func (t tool) idle() *cli.Command {
+func (mc maintenanceCommands) idle() *cli.Command {
 	return &cli.Command{
 		Name:      "idle",
 		Usage:     "confirm that a node without rgmanager runs no services",
@@ -26,42 +25,42 @@ func (t tool) idle() *cli.Command {
 			"Check first.\n" +
 			"Without -y the name of the node has to be typed again. If it is off: haobox fence confirm.",
 		Flags:  []cli.Flag{yesFlag()},
-		Action: t.assumeIdle,
+		Action: mc.assumeIdle,
 	}
 }
 
 // maxAnswer bounds what is read of an answer, ours: a node's name with room.
 const maxAnswer = 1024
 
-func (t tool) assumeIdle(c *cli.Context) error {
-	n, err := t.namedNode(c)
+func (mc maintenanceCommands) assumeIdle(c *cli.Context) error {
+	n, err := mc.namedNode(c)
 	if err != nil {
 		return err
 	}
-	awaited, err := maintenance.AssumeIdle(c.Context, t.env, n, t.requester(), func() error {
+	awaited, err := maintenance.AssumeIdle(c.Context, mc.env, n, mc.requester(), func() error {
 		if c.Bool("yes") {
 			return nil
 		}
-		return t.confirmIdle(n.Name)
+		return mc.confirmIdle(n.Name)
 	})
 	if err != nil {
 		return cmdline.Fail("haobox idle: %v", err)
 	}
 	if !awaited {
-		return cmdline.Print(t.env.Stdout, fmt.Sprintf("Nothing waits for %s.\n", n.Name))
+		return cmdline.Print(mc.env.Stdout, fmt.Sprintf("Nothing waits for %s.\n", n.Name))
 	}
-	return cmdline.Print(t.env.Stdout,
+	return cmdline.Print(mc.env.Stdout,
 		fmt.Sprintf("%s runs no services, as you confirmed. Services that waited for it are started.\n", n.Name))
 }
 
 // confirmIdle has the person type the node's name.
-func (t tool) confirmIdle(name string) error {
+func (mc maintenanceCommands) confirmIdle(name string) error {
 	question := fmt.Sprintf("If part of a service runs on %[1]s, it will run twice and may destroy its data.\n"+
 		"Did you look on %[1]s, and nothing runs there? Then type its name: ", name)
-	if err := cmdline.Print(t.env.Stdout, question); err != nil {
+	if err := cmdline.Print(mc.env.Stdout, question); err != nil {
 		return err
 	}
-	line, err := bufio.NewReader(io.LimitReader(t.env.Stdin, maxAnswer)).ReadString('\n')
+	line, err := bufio.NewReader(io.LimitReader(mc.env.Stdin, maxAnswer)).ReadString('\n')
 	if err != nil && err != io.EOF {
 		return fmt.Errorf("read the answer: %w", err)
 	}
@@ -69,12 +68,4 @@ func (t tool) confirmIdle(name string) error {
 		return fmt.Errorf("that is not '%s'; nothing was sent to rgmanager", name)
 	}
 	return nil
-}
-
-// requester is the person, for the log.
-func (t tool) requester() string {
-	if t.server.opened {
-		return t.server.cluster.User
-	}
-	return localnode.Person(t.env)
 }

@@ -19,8 +19,11 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
+// importCommand is "haobox import", which converts the configuration of Pacemaker and may adopt its services.
+type importCommand struct{ terminal }
+
 // importCIB converts the configuration of a Pacemaker cluster.
-func (t tool) importCIB() *cli.Command {
+func (ic importCommand) importCIB() *cli.Command {
 	return &cli.Command{
 		Name:      "import",
 		Usage:     "turn the CIB of a Pacemaker cluster into a cluster.conf",
@@ -34,7 +37,7 @@ func (t tool) importCIB() *cli.Command {
 			&cli.BoolFlag{Name: "undo", Usage: "give it back to Pacemaker, unless it is armed; run it on all nodes"},
 			jsonFlag(),
 		},
-		Action: t.runImport,
+		Action: ic.runImport,
 	}
 }
 
@@ -45,43 +48,43 @@ type imported struct {
 	Check *compare.Report `json:"check,omitempty"`
 }
 
-func (t tool) runImport(c *cli.Context) error {
+func (ic importCommand) runImport(c *cli.Context) error {
 	if c.Bool("adopt") || c.Bool("undo") {
-		return t.runAdoption(c)
+		return ic.runAdoption(c)
 	}
 	if c.NArg() > 1 {
 		return exit.Errorf(cmdline.ExitUsage,
 			"haobox import: unexpected argument '%s'; see 'haobox import --help'", c.Args().Get(1))
 	}
-	source, err := t.readCIB(c.Args().First())
+	source, err := ic.readCIB(c.Args().First())
 	if err != nil {
 		return cmdline.Fail("haobox import: %v", err)
 	}
-	result, err := t.convert(c.Context, source, c.String("corosync"), c.Bool("native"))
+	result, err := ic.convert(c.Context, source, c.String("corosync"), c.Bool("native"))
 	if err != nil {
 		return cmdline.Fail("haobox import: %v", err)
 	}
 	out := imported{Conf: string(result.Conf), Rows: result.Rows}
 	if c.Bool("check") {
-		out.Check, err = compare.Check(c.Context, t.env, source, result)
+		out.Check, err = compare.Check(c.Context, ic.env, source, result)
 		if err != nil {
 			return cmdline.Fail("haobox import --check: %v", err)
 		}
 	}
-	err = t.printImport(c, out, result)
+	err = ic.printImport(c, out, result)
 	if err != nil {
 		return err
 	}
 	if err := source.Unsettled(); err != nil {
-		fmt.Fprintf(t.env.Stderr, "haobox import: this cluster cannot be adopted yet: %v\n", err)
+		fmt.Fprintf(ic.env.Stderr, "haobox import: this cluster cannot be adopted yet: %v\n", err)
 	}
 	if len(result.Missing) > 0 {
-		fmt.Fprintf(t.env.Stderr, "haobox import: these agents are not installed here, so their parameters "+
+		fmt.Fprintf(ic.env.Stderr, "haobox import: these agents are not installed here, so their parameters "+
 			"were not checked: %s\n", strings.Join(result.Missing, ", "))
 	}
 	switch {
 	case result.Refused():
-		return cmdline.Fail("haobox import: the cluster.conf is incomplete: mend what is refused, and import again")
+		return cmdline.Fail("haobox import: the cluster.conf is incomplete: fix what is refused, and import again")
 	case out.Check != nil && !out.Check.Clean():
 		return cmdline.Fail("haobox import: haobox would decide differently: read the table, and what differs")
 	}
@@ -89,38 +92,38 @@ func (t tool) runImport(c *cli.Context) error {
 }
 
 // printImport writes the file, the lists and the table. Standard output gets what was asked for.
-func (t tool) printImport(c *cli.Context, out imported, result *convert.Result) error {
+func (ic importCommand) printImport(c *cli.Context, out imported, result *convert.Result) error {
 	if name := c.String("output"); name != "" {
-		if _, err := t.env.FS.Lstat(name); err == nil {
+		if _, err := ic.env.FS.Lstat(name); err == nil {
 			return cmdline.Fail("haobox import: %s exists already: remove it, or name another file", name)
 		}
-		err := t.env.FS.WriteFile(name, result.Conf, 0o600)
+		err := ic.env.FS.WriteFile(name, result.Conf, 0o600)
 		if err != nil {
 			return cmdline.Fail("haobox import: cannot write the cluster.conf: %v", err)
 		}
 	}
 	if c.Bool("json") {
-		return cmdline.PrintJSON(t.env.Stdout, out)
+		return cmdline.PrintJSON(ic.env.Stdout, out)
 	}
-	fmt.Fprint(t.env.Stderr, result.Text())
+	fmt.Fprint(ic.env.Stderr, result.Text())
 	switch {
 	case out.Check != nil:
-		return cmdline.Print(t.env.Stdout, out.Check.Text())
+		return cmdline.Print(ic.env.Stdout, out.Check.Text())
 	case c.String("output") == "":
-		return cmdline.Print(t.env.Stdout, out.Conf)
+		return cmdline.Print(ic.env.Stdout, out.Conf)
 	}
 	return nil
 }
 
 // readCIB reads a file, or for "" and "-" standard input.
-func (t tool) readCIB(name string) (*cib.CIB, error) {
+func (ic importCommand) readCIB(name string) (*cib.CIB, error) {
 	var text []byte
 	var err error
 	if name == "" || name == "-" {
 		name = "standard input"
-		text, err = io.ReadAll(io.LimitReader(t.env.Stdin, xmldoc.MaxSize+1))
+		text, err = io.ReadAll(io.LimitReader(ic.env.Stdin, xmldoc.MaxSize+1))
 	} else {
-		text, err = config.Read(t.env.FS, name)
+		text, err = config.Read(ic.env.FS, name)
 	}
 	if err != nil {
 		return nil, fmt.Errorf(`cannot read the CIB: %w; save one with "cibadmin -Q >FILE"`, err)
@@ -129,14 +132,16 @@ func (t tool) readCIB(name string) (*cib.CIB, error) {
 }
 
 // convert imports a CIB with the agents of this machine. corosync names the corosync.conf, or is "".
-func (t tool) convert(ctx context.Context, source *cib.CIB, corosync string, native bool) (*convert.Result, error) {
-	options := convert.Options{Native: native, OCF: localnode.OCF(ctx, t.env)}
+func (ic importCommand) convert(
+	ctx context.Context, source *cib.CIB, corosync string, native bool,
+) (*convert.Result, error) {
+	options := convert.Options{Native: native, OCF: localnode.OCF(ctx, ic.env)}
 	options.Script = func(a resource.OCFAgent) []byte {
-		text, _ := t.env.FS.ReadFile(a.File()) // Result.Missing names an agent that is not there.
+		text, _ := ic.env.FS.ReadFile(a.File()) // Result.Missing names an agent that is not there.
 		return text
 	}
 	if corosync != "" {
-		text, err := config.Read(t.env.FS, corosync)
+		text, err := config.Read(ic.env.FS, corosync)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read corosync.conf: %w", err)
 		}

@@ -8,8 +8,11 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 )
 
+// securityCommands manage the key of the cluster, its secrets, and the clients that it trusts.
+type securityCommands struct{ connection }
+
 // key is "haobox key": a secret key for corosync on all nodes.
-func (t tool) key() *cli.Command {
+func (sc securityCommands) key() *cli.Command {
 	return &cli.Command{
 		Name:      "key",
 		Usage:     "make a secret key for corosync and give it to all members, without a pause",
@@ -23,7 +26,7 @@ func (t tool) key() *cli.Command {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errors.New("key takes no arguments"), true)
 			}
-			return t.runKey(c)
+			return sc.runKey(c)
 		},
 	}
 }

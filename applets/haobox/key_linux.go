@@ -8,10 +8,10 @@ import (
 )
 
 // runKey makes a key. A running cluster switches to it without a pause.
-func (t tool) runKey(c *cli.Context) error {
-	change, err := assemble.Rollout(t.env).NewKey(c.Context, c.Bool("force"))
+func (sc securityCommands) runKey(c *cli.Context) error {
+	change, err := assemble.Rollout(sc.env).NewKey(c.Context, c.Bool("force"))
 	if err != nil {
 		return cmdline.Fail("haobox key: %v", err)
 	}
-	return t.result(c, change, change.Report())
+	return sc.result(c, change, change.Report())
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // lifecycleCommands makes those commands.
-type lifecycleCommands struct{ tool }
+type lifecycleCommands struct{ connection }
 
 func (lifecycleCommands) flags(more ...cli.Flag) []cli.Flag {
 	return append(more, jsonFlag(), yesFlag(), &cli.DurationFlag{

@@ -20,7 +20,7 @@ import (
 )
 
 // logsCommand is "haobox logs".
-type logsCommand struct{ tool }
+type logsCommand struct{ connection }
 
 // logTime is the layout of the times in its lines. --since and --until take it too.
 const logTime = "2006-01-02 15:04:05.000"

@@ -10,7 +10,7 @@ import (
 )
 
 // luciCommands is "haobox luci enable" and "haobox luci disable". With any other word, "haobox luci" is the applet.
-type luciCommands struct{ tool tool }
+type luciCommands struct{ terminal }
 
 func (l luciCommands) command() *cli.Command {
 	return &cli.Command{
@@ -27,7 +27,7 @@ func (l luciCommands) command() *cli.Command {
 }
 
 func (l luciCommands) onNode() machine.OnNode {
-	return machine.OnNode{Cluster: l.tool.clusterTrust(), Progress: l.tool.progress}
+	return machine.OnNode{Cluster: clusterTrust(l.env), Progress: l.progress}
 }
 
 func (l luciCommands) enable(c *cli.Context) error {
@@ -43,7 +43,7 @@ func (l luciCommands) enable(c *cli.Context) error {
 		login = fmt.Sprintf("Log in as %s with the password %s\nIt is not shown again; change it under Preferences.\n",
 			r.User, r.Password)
 	}
-	err = l.tool.result(c, r, fmt.Sprintf("luci serves cluster %s (%s) at %s\n"+
+	err = l.result(c, r, fmt.Sprintf("luci serves cluster %s (%s) at %s\n"+
 		"Its certificate has the SHA-256 fingerprint %s\n%s",
 		r.Cluster, strings.Join(r.Nodes, ", "), r.URL, r.Fingerprint, login))
 	if err == nil && r.Left != nil {
@@ -64,5 +64,5 @@ func (l luciCommands) disable(c *cli.Context) error {
 		return failed(c, fmt.Errorf("luci is stopped, but node %s may trust it until that node joins again: %s",
 			r.Missed[0].Node, r.Missed[0].Why))
 	}
-	return l.tool.result(c, r, "luci is stopped, and the nodes no longer trust it.\n")
+	return l.result(c, r, "luci is stopped, and the nodes no longer trust it.\n")
 }

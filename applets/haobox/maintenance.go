@@ -16,8 +16,11 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
+// maintenanceCommands put a node on standby, and the cluster into maintenance mode and out of it.
+type maintenanceCommands struct{ connection }
+
 // standby is "haobox node standby NODE": a node is to run no services. Scripts may leave out "node".
-func (t tool) standby() *cli.Command {
+func (mc maintenanceCommands) standby() *cli.Command {
 	return &cli.Command{
 		Name:      "standby",
 		Usage:     "move all services away from a node, and give it none",
@@ -30,24 +33,24 @@ func (t tool) standby() *cli.Command {
 			&cli.BoolFlag{Name: "off", Usage: "the node may run services again"},
 			moveLimitFlag("how long to wait until the services have moved"), yesFlag(), jsonFlag(),
 		},
-		Action: t.putOnStandby,
+		Action: mc.putOnStandby,
 	}
 }
 
 // namedNode asks rgmanager for the node that is the command's only argument.
-func (t tool) namedNode(c *cli.Context) (*api.Node, error) {
+func (mc maintenanceCommands) namedNode(c *cli.Context) (*api.Node, error) {
 	if c.NArg() != 1 {
 		return nil, exit.Errorf(cmdline.ExitUsage, "haobox %s: the name of one node is needed", c.Command.Name)
 	}
-	n, err := maintenance.FindNode(c.Context, t.env, c.Args().First())
+	n, err := maintenance.FindNode(c.Context, mc.env, c.Args().First())
 	if err != nil {
 		return nil, cmdline.Fail("haobox %s: %v", c.Command.Name, err)
 	}
 	return n, nil
 }
 
-func (t tool) putOnStandby(c *cli.Context) error {
-	cluster, _, err := t.clusterOfNode(c, 1, 1)
+func (mc maintenanceCommands) putOnStandby(c *cli.Context) error {
+	cluster, _, err := mc.clusterOfNode(c, 1, 1)
 	if err != nil {
 		return err
 	}
@@ -55,7 +58,7 @@ func (t tool) putOnStandby(c *cli.Context) error {
 	done := " may run services again.\n"
 	if on {
 		done = " is on standby and runs no services.\n"
-		err = t.confirmStandby(c, cluster, node)
+		err = mc.confirmStandby(c, cluster, node)
 	}
 	if err != nil {
 		return err
@@ -64,7 +67,7 @@ func (t tool) putOnStandby(c *cli.Context) error {
 	if err != nil {
 		err = fmt.Errorf("%s: %w", c.Command.HelpName, err)
 	} else {
-		err = t.result(c, map[string]any{"node": node, "standby": on}, node+done)
+		err = mc.result(c, map[string]any{"node": node, "standby": on}, node+done)
 	}
 	if unsaved != "" {
 		err = errors.Join(err, errors.New(c.Command.HelpName+": "+unsaved))
@@ -73,13 +76,13 @@ func (t tool) putOnStandby(c *cli.Context) error {
 }
 
 // confirmStandby asks if services on other nodes are interrupted. A node without rgmanager has none to hand over.
-func (t tool) confirmStandby(c *cli.Context, cluster operate.Cluster, node string) error {
+func (mc maintenanceCommands) confirmStandby(c *cli.Context, cluster operate.Cluster, node string) error {
 	st, err := cluster.Status(c.Context)
 	if err != nil || !st.Quorate || st.Node(node) == nil || !st.Node(node).RGManager {
 		return nil // The request says what is wrong.
 	}
-	ask := func(question string) error { return t.confirm(c, question) }
-	return service.Operator{Cluster: cluster, Progress: t.progress, Confirm: ask}.
+	ask := func(question string) error { return mc.confirm(c, question) }
+	return service.Operator{Cluster: cluster, Progress: mc.progress, Confirm: ask}.
 		ConfirmOthers(c.Context, "standby", node)
 }
 
@@ -87,13 +90,13 @@ func (t tool) confirmStandby(c *cli.Context, cluster operate.Cluster, node strin
 const defaultDisarm = time.Hour
 
 // disarm is "haobox disarm": maintenance of the whole cluster.
-func (t tool) disarm() *cli.Command {
+func (mc maintenanceCommands) disarm() *cli.Command {
 	return &cli.Command{
 		Name:  "disarm",
 		Usage: "suspend fencing and recovery, for maintenance of the whole cluster",
-		Description: "For work on switches, storage or z/VM. Services run on as they are, also without quorum; " +
-			"nobody checks, starts or\n" +
-			"stops them, and no node is fenced. It ends by itself, or with \"haobox arm\". " +
+		Description: "For work on switches, storage or z/VM. Services keep running as they are, even " +
+			"without quorum. Nothing\n" +
+			"checks, starts or stops them, and no node is fenced. It ends by itself, or with \"haobox arm\". " +
 			"What is still missing then is fenced.\n" +
 			"A move that is under way is finished, and the command waits for that.",
 		Flags: []cli.Flag{
@@ -103,7 +106,7 @@ func (t tool) disarm() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			length := c.Duration("for")
-			in := api.Disarm{Seconds: int(length / time.Second), By: t.requester()}
+			in := api.Disarm{Seconds: int(length / time.Second), By: mc.requester()}
 			if c.String("reason") != "" {
 				in.By += ": " + c.String("reason")
 			}
@@ -118,8 +121,8 @@ func (t tool) disarm() *cli.Command {
 			if err != nil {
 				return exit.Errorf(cmdline.ExitUsage, "haobox disarm: %v", err)
 			}
-			until := t.env.Clock.Now().Add(length).Format("2006-01-02 15:04:05 MST")
-			return t.setDisarmed(c, in,
+			until := mc.env.Clock.Now().Add(length).Format("2006-01-02 15:04:05 MST")
+			return mc.setDisarmed(c, in,
 				fmt.Sprintf("Disarmed until %s: no node is fenced, and no service is monitored. "+
 					"\"haobox arm\" ends it.\n", until))
 		},
@@ -127,7 +130,7 @@ func (t tool) disarm() *cli.Command {
 }
 
 // arm is "haobox arm": the end of "disarm".
-func (t tool) arm() *cli.Command {
+func (mc maintenanceCommands) arm() *cli.Command {
 	return &cli.Command{
 		Name:  "arm",
 		Usage: "end \"disarm\": fence and recover again",
@@ -137,7 +140,7 @@ func (t tool) arm() *cli.Command {
 			if c.NArg() > 0 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox arm: '%s' is an unexpected argument", c.Args().First())
 			}
-			return t.setDisarmed(c, api.Disarm{By: t.requester()},
+			return mc.setDisarmed(c, api.Disarm{By: mc.requester()},
 				"Armed: failed nodes are fenced, and services monitored.\n")
 		},
 	}
@@ -145,9 +148,9 @@ func (t tool) arm() *cli.Command {
 
 // setDisarmed tells fenced and rgmanager. It prints done if both have taken it, even if they
 // could not save it.
-func (t tool) setDisarmed(c *cli.Context, in api.Disarm, done string) error {
+func (mc maintenanceCommands) setDisarmed(c *cli.Context, in api.Disarm, done string) error {
 	prefix := "haobox " + c.Command.Name + ": "
-	cluster, err := t.cluster(c)
+	cluster, err := mc.cluster(c)
 	if err != nil {
 		return err
 	}
@@ -155,7 +158,7 @@ func (t tool) setDisarmed(c *cli.Context, in api.Disarm, done string) error {
 	if err != nil {
 		return cmdline.Fail("%s%s", prefix, strings.ReplaceAll(err.Error(), "\n", "\n"+prefix))
 	}
-	operator := service.Operator{Cluster: cluster, Clock: t.env.Clock, Progress: t.progress}
+	operator := service.Operator{Cluster: cluster, Clock: mc.env.Clock, Progress: mc.progress}
 	var left error
 	if in.Seconds > 0 {
 		operator.Wait = c.Duration("wait")
@@ -163,7 +166,7 @@ func (t tool) setDisarmed(c *cli.Context, in api.Disarm, done string) error {
 	} else {
 		left = operator.Undecided(c.Context)
 	}
-	errs := []error{cmdline.Print(t.env.Stdout, done)}
+	errs := []error{cmdline.Print(mc.env.Stdout, done)}
 	if left != nil {
 		errs = append(errs, errors.New(prefix+strings.ReplaceAll(left.Error(), "\n", "\n"+prefix)))
 	}

@@ -20,7 +20,7 @@ import (
 const exitManualWork = 3
 
 // migrate is "haobox migrate FILE": what becomes of a cluster.conf of RHEL 6.
-func (t tool) migrate() *cli.Command {
+func (fc fileCommands) migrate() *cli.Command {
 	return &cli.Command{
 		Name:      "migrate",
 		Usage:     "check and convert a cluster.conf from RHEL 6",
@@ -43,40 +43,40 @@ func (t tool) migrate() *cli.Command {
 			if c.IsSet("o") && to == "" {
 				return exit.Errorf(cmdline.ExitUsage, "haobox migrate: -o needs the name of a file")
 			}
-			doc, err := t.readConf("haobox migrate", file)
+			doc, err := fc.readConf("haobox migrate", file)
 			if err != nil {
 				return err
 			}
 			r := rhel6.New(doc, rhel6.Machine{
-				Rules:       localnode.Rules(c.Context, t.env, doc, nil),
-				HasAgent:    func(agent string) bool { return runner.Installed(t.env, agent) },
+				Rules:       localnode.Rules(c.Context, fc.env, doc, nil),
+				HasAgent:    func(agent string) bool { return runner.Installed(fc.env, agent) },
 				WithoutGFS2: c.Bool("without-gfs2"),
-				HasFile:     t.exists,
+				HasFile:     fc.exists,
 				HasUnit: func(unit string) bool {
 					return slices.ContainsFunc(
 						[]string{"/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"},
-						func(dir string) bool { return t.exists(path.Join(dir, unit)) })
+						func(dir string) bool { return fc.exists(path.Join(dir, unit)) })
 				},
 			})
 			if to != "" {
-				if _, err := t.env.FS.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
+				if _, err := fc.env.FS.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
 					return cmdline.Fail("haobox migrate: %s already exists: give the corrected file another name", to)
 				}
 				// It has passwords, as the old one.
-				if err := t.env.FS.WriteFile(to, r.Doc.Bytes(), 0o640); err != nil {
+				if err := fc.env.FS.WriteFile(to, r.Doc.Bytes(), 0o640); err != nil {
 					return cmdline.Fail("haobox migrate: write the corrected file: %v", err)
 				}
 			}
 			if c.Bool("json") {
-				err = cmdline.PrintJSON(t.env.Stdout, r.Rows)
+				err = cmdline.PrintJSON(fc.env.Stdout, r.Rows)
 			} else {
-				err = cmdline.Print(t.env.Stdout, rhel6.Text(r.Rows))
+				err = cmdline.Print(fc.env.Stdout, rhel6.Text(r.Rows))
 			}
 			switch {
 			case err != nil:
 				return err
 			case to != "":
-				fmt.Fprintf(t.env.Stderr,
+				fmt.Fprintf(fc.env.Stderr,
 					"the corrected file is %s; what it does, and what is dangerous: haobox explain %s\n", to, to)
 			}
 			if !r.Done() {
@@ -87,7 +87,7 @@ func (t tool) migrate() *cli.Command {
 	}
 }
 
-func (t tool) exists(file string) bool {
-	_, err := t.env.FS.Stat(file)
+func (fc fileCommands) exists(file string) bool {
+	_, err := fc.env.FS.Stat(file)
 	return err == nil
 }

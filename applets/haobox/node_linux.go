@@ -7,6 +7,6 @@ import (
 	"github.com/haobox/haobox/internal/daemon"
 )
 
-func (t tool) runAgents(ctx context.Context) error {
-	return daemon.ServeUnconfined(ctx, t.env, assemble.Rollout)
+func (hc hostCommands) runAgents(ctx context.Context) error {
+	return daemon.ServeUnconfined(ctx, hc.env, assemble.Rollout)
 }

@@ -11,24 +11,29 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 )
 
-func (tool) secret() *cli.Command    { return linuxOnly("secret") }
-func (tool) storage() *cli.Command   { return linuxOnly("storage") }
-func (tool) testAlert() *cli.Command { return linuxOnly("test-alert") }
+func (securityCommands) secret() *cli.Command { return linuxOnly("secret") }
+func (hostCommands) storage() *cli.Command    { return linuxOnly("storage") }
+func (hostCommands) testAlert() *cli.Command  { return linuxOnly("test-alert") }
 
-func (tool) restore() *cli.Command { return linuxOnly("restore") }
+func (backupCommands) restore() *cli.Command { return linuxOnly("restore") }
 
-func (tool) roll() *cli.Command { return linuxOnly("roll") }
+type rollCommand struct {
+	connection
+	args []string
+}
 
-func (tool) trust() *cli.Command { return linuxOnly("trust") }
+func (rollCommand) command() *cli.Command { return linuxOnly("roll") }
 
-func (tool) initCluster() *cli.Command { return linuxOnly("init") }
-func (tool) invite() *cli.Command      { return linuxOnly("invite") }
-func (tool) invitations() *cli.Command { return linuxOnly("invitations") }
-func (tool) join() *cli.Command        { return linuxOnly("join") }
+func (securityCommands) trust() *cli.Command { return linuxOnly("trust") }
 
-func qdeviceCommand(tool) *cli.Command { return linuxOnly("qdevice") }
+func (setupCommands) initCluster() *cli.Command { return linuxOnly("init") }
+func (setupCommands) invite() *cli.Command      { return linuxOnly("invite") }
+func (setupCommands) invitations() *cli.Command { return linuxOnly("invitations") }
+func (setupCommands) join() *cli.Command        { return linuxOnly("join") }
 
-type luciCommands struct{ tool tool }
+func qdeviceCommand(connection) *cli.Command { return linuxOnly("qdevice") }
+
+type luciCommands struct{ terminal }
 
 func (luciCommands) command() *cli.Command { return linuxOnly("luci") }
 
@@ -38,12 +43,14 @@ func linuxOnly(name string) *cli.Command {
 	}}
 }
 
-func (t tool) runAgents(context.Context) error { return errors.New("fenced runs on Linux only") }
+func (hostCommands) runAgents(context.Context) error {
+	return errors.New("fenced runs on Linux only")
+}
 
-func (t tool) runKey(*cli.Context) error {
+func (securityCommands) runKey(*cli.Context) error {
 	return cmdline.Fail("haobox key: corosync runs on Linux only")
 }
 
-func (t tool) runAdoption(*cli.Context) error {
+func (importCommand) runAdoption(*cli.Context) error {
 	return cmdline.Fail("haobox import: --adopt and --undo run on Linux only")
 }

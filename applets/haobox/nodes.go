@@ -15,12 +15,17 @@ import (
 	"github.com/haobox/haobox/internal/config/edit"
 )
 
+// nodeCommands are "haobox node", which also offers commands of the groups for lifecycle, maintenance and
+// retirement.
+type nodeCommands struct{ connection }
+
 func moveLimitFlag(usage string) cli.Flag {
 	return &cli.DurationFlag{Name: "wait", Value: maintenance.DefaultMoveLimit, Usage: usage}
 }
 
 // node is "haobox node": the machines of the cluster.
-func (t tool) node() *cli.Command {
+func (nc nodeCommands) node() *cli.Command {
+	conn := nc.connection
 	flags := func() []cli.Flag {
 		return []cli.Flag{jsonFlag(), yesFlag(), moveLimitFlag("how long to wait until the services have moved")}
 	}
@@ -29,23 +34,23 @@ func (t tool) node() *cli.Command {
 		HideHelpCommand: true,
 		Subcommands: slices.Concat([]*cli.Command{{
 			Name: "list", Usage: "print each node with its state, its fencing and its services",
-			Flags: []cli.Flag{jsonFlag()}, Action: t.listNodes,
-		}}, lifecycleCommands{t}.ofNode(), []*cli.Command{t.standby(), t.nodeSet(), {
+			Flags: []cli.Flag{jsonFlag()}, Action: nc.listNodes,
+		}}, lifecycleCommands{conn}.ofNode(), []*cli.Command{maintenanceCommands{conn}.standby(), nc.nodeSet(), {
 			Name: "remove", Usage: "take a node out of the cluster for good", ArgsUsage: "NODE",
 			Description: "Run it on a node that stays. A running NODE hands its services over, leaves, and loses\n" +
 				"its configuration, key and secrets. The votes follow, and the cluster gets a new key.",
-			Flags: flags(), Action: t.removeNode,
+			Flags: flags(), Action: retireCommands{conn}.removeNode,
 		}, {
 			Name: "replace", Usage: "let a new machine take the place of a node", ArgsUsage: "NODE",
 			Description: "As \"remove\", but the name, id, fence entry and failover domains stay for the new\n" +
 				"machine. The last line is the command to run there.",
-			Flags: flags(), Action: t.replaceNode,
+			Flags: flags(), Action: retireCommands{conn}.replaceNode,
 		}}),
 	}
 }
 
 // nodeSet is "haobox node set".
-func (t tool) nodeSet() *cli.Command {
+func (nc nodeCommands) nodeSet() *cli.Command {
 	var to edit.Identity
 	return &cli.Command{
 		Name: "set", Usage: "give a node another address or name", ArgsUsage: "NODE",
@@ -58,24 +63,24 @@ func (t tool) nodeSet() *cli.Command {
 				Set: cmdline.NeverFails(func(name string) { to.AltNames = append(to.AltNames, name) })},
 			checkFlag(), jsonFlag(),
 		},
-		Action: t.onCluster(1, 1, func(c *cli.Context, cluster operate.Cluster) error {
-			o := t.applyOptions(c)
-			o.Check, o.Progress = c.Bool("check"), t.progress
+		Action: nc.onCluster(1, 1, func(c *cli.Context, cluster operate.Cluster) error {
+			o := nc.applyOptions(c)
+			o.Check, o.Progress = c.Bool("check"), nc.progress
 			change, err := operate.SetNode(c.Context, cluster, c.Args().First(), to, o)
 			if err != nil {
 				return err
 			}
-			return t.result(c, change, changeText(change)+outcomeText(change, o.Check))
+			return nc.result(c, change, changeText(change)+outcomeText(change, o.Check))
 		}),
 	}
 }
 
-func (t tool) listNodes(c *cli.Context) error {
+func (nc nodeCommands) listNodes(c *cli.Context) error {
 	err := operands(c, 0, 0)
 	if err != nil {
 		return err
 	}
-	cluster, err := t.cluster(c)
+	cluster, err := nc.cluster(c)
 	if err != nil {
 		return failed(c, err)
 	}
@@ -105,6 +110,6 @@ func (t tool) listNodes(c *cli.Context) error {
 		}
 		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", n.Name, n.ID, n.Votes, state, fencing, services)
 	}
-	w.Flush()
-	return t.result(c, map[string]any{"nodes": rows}, b.String())
+	_ = w.Flush()
+	return nc.result(c, map[string]any{"nodes": rows}, b.String())
 }

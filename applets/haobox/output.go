@@ -1,4 +1,4 @@
-// This file has what makes all commands behave alike: --json, --yes and exit statuses.
+// This file has the terminal, and what makes all commands behave alike: --json, --yes and exit statuses.
 
 package haobox
 
@@ -12,10 +12,22 @@ import (
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/prompt"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
 )
+
+// terminal is how a command talks to the person who runs it, and to the machine on which it runs. It knows nothing
+// of --server.
+type terminal struct {
+	env platform.Env
+	// prompter is the only reader of standard input. All copies of a terminal share it, because it reads ahead.
+	prompter *prompt.Prompter
+}
 
 func jsonFlag() cli.Flag { return &cli.BoolFlag{Name: "json", Usage: "print JSON"} }
 
@@ -51,7 +63,7 @@ func failed(c *cli.Context, err error) error {
 }
 
 // result prints what a command has achieved: value with --json, else text, which ends with a newline.
-func (t tool) result(c *cli.Context, value any, text string) error {
+func (t terminal) result(c *cli.Context, value any, text string) error {
 	if c.Bool("json") {
 		return cmdline.PrintJSON(t.env.Stdout, value)
 	}
@@ -59,10 +71,10 @@ func (t tool) result(c *cli.Context, value any, text string) error {
 }
 
 // progress tells the user on standard error what the command does now, or what it waits for.
-func (t tool) progress(line string) { fmt.Fprintln(t.env.Stderr, line) }
+func (t terminal) progress(line string) { fmt.Fprintln(t.env.Stderr, line) }
 
 // confirm asks a question, unless --yes answers it. It returns nil for "y" or "yes".
-func (t tool) confirm(c *cli.Context, question string) error {
+func (t terminal) confirm(c *cli.Context, question string) error {
 	if c.Bool("yes") {
 		return nil
 	}
@@ -78,14 +90,48 @@ func (t tool) confirm(c *cli.Context, question string) error {
 }
 
 // local returns the cluster of which this machine is a member.
-func (t tool) local() operate.Local {
+func (t terminal) local() operate.Local {
 	return operate.Local{Node: assemble.Rollout(t.env)}
 }
 
-// applyOptions say who changes the configuration with this command.
-func (t tool) applyOptions(c *cli.Context) api.ApplyOptions {
-	words := append([]string{c.Command.HelpName}, c.Args().First())
-	return api.ApplyOptions{
-		By: t.requester(), Reason: strings.TrimSpace(strings.Join(words, " ")), Force: c.Bool("force"),
+// readConf parses a cluster.conf. who begins the message if the file cannot be read.
+func (t terminal) readConf(who, file string) (*xmldoc.Document, error) {
+	text, err := config.Read(t.env.FS, file)
+	if err != nil {
+		return nil, cmdline.Fail("%s: read the configuration: %v", who, err)
 	}
+	return config.Parse(file, text)
+}
+
+// daemons returns a client of this node's daemons.
+func (t terminal) daemons() api.Client { return api.NewClient(t.env.FS) }
+
+// serviceResult returns the function that prints what a command has done with a service.
+func (t terminal) serviceResult(c *cli.Context) func(service.Result, error) error {
+	return func(r service.Result, err error) error {
+		if err != nil {
+			return err
+		}
+		text := r.Name + " is " + r.State
+		switch r.State {
+		case "started":
+			text = r.Name + " runs on " + r.Node
+		case "disabled":
+			text = fmt.Sprintf(`%s is stopped, and stays so until "haobox service start %[1]s"`, r.Name)
+		}
+		switch {
+		case c.Bool("check") && r.Changed:
+			text = changeText(*r.Change) + "All nodes accept that; nothing was done"
+		case c.Bool("check"):
+			text = r.Name + " is so already; nothing would change"
+		case !r.Changed:
+			text += "; nothing has changed"
+		}
+		return t.result(c, r, text+".\n")
+	}
+}
+
+// callFailed returns the error of a command whose call to a daemon has failed. doing describes the call.
+func callFailed(c *cli.Context, doing string, err error) error {
+	return cmdline.Fail("haobox %s: %s: %v", c.Command.Name, doing, err)
 }

@@ -2,17 +2,20 @@ package haobox
 
 import "github.com/urfave/cli/v2"
 
+// postgresCommands are the subcommands of "haobox postgres".
+type postgresCommands struct{ connection }
+
 // postgres is "haobox postgres".
-func (t tool) postgres() *cli.Command {
+func (pc postgresCommands) postgres() *cli.Command {
 	return &cli.Command{
 		Name: "postgres", Usage: "configure, rebuild, restore and upgrade a replicated PostgreSQL",
 		Subcommands: []*cli.Command{
 			// Sorted by name.
-			t.postgresHBA(),
-			t.postgresRebuild(),
-			t.postgresRestore(),
-			t.postgresSet(),
-			t.postgresUpgrade(),
+			pc.postgresHBA(),
+			pc.postgresRebuild(),
+			pc.postgresRestore(),
+			pc.postgresSet(),
+			pc.postgresUpgrade(),
 		},
 	}
 }

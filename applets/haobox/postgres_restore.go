@@ -9,7 +9,7 @@ import (
 )
 
 // postgresRestore is "haobox postgres restore".
-func (t tool) postgresRestore() *cli.Command {
+func (pc postgresCommands) postgresRestore() *cli.Command {
 	return &cli.Command{
 		Name: "restore", Usage: "put the database back to an earlier state, from a backup", ArgsUsage: "SERVICE",
 		Description: "It recovers the backup on this node, beside the running database. Then it shows what is\n" +
@@ -23,12 +23,12 @@ func (t tool) postgresRestore() *cli.Command {
 			&cli.Uint64Flag{Name: "timeline", DefaultText: "that of the present data",
 				Usage: "the `NUMBER` of the timeline that has the target"},
 		}, serviceFlags("")...),
-		Action: t.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
+		Action: pc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
 			q := service.RestoreRequest{
 				To: c.String("to"), Timeline: c.Uint64("timeline"), Command: c.String("command"),
 			}
 			switch {
-			case t.server.cluster != nil:
+			case pc.server.cluster != nil:
 				return usage(c, "a restore works only on a node")
 			case q.To == "":
 				return usage(c, "--to needs a time, an LSN, the name of a restore point, or latest")
@@ -39,7 +39,7 @@ func (t tool) postgresRestore() *cli.Command {
 			case c.IsSet("from"):
 				q.Folder = path.Clean(c.String("from"))
 			}
-			return t.serviceResult(c)(o.RestorePostgres(c.Context, t.env, c.Args().First(), q))
+			return pc.serviceResult(c)(o.RestorePostgres(c.Context, pc.env, c.Args().First(), q))
 		}),
 	}
 }

@@ -19,16 +19,16 @@ func sharedFlags(more ...cli.Flag) []cli.Flag {
 }
 
 // postgresSet is "haobox postgres set".
-func (t tool) postgresSet() *cli.Command {
+func (pc postgresCommands) postgresSet() *cli.Command {
 	return &cli.Command{
 		Name: "set", Usage: "change settings on all copies, or list them", ArgsUsage: "NAME [SETTING=VALUE...]",
 		Description: "Example: haobox postgres set db work_mem=64MB max_connections=200\n\n" +
 			"SETTING= removes one, so that postgresql.conf counts again. All nodes try the values first.\n" +
 			"Nothing is restarted; it says where a restart is pending.",
 		Flags: sharedFlags(),
-		Action: t.withOperator(1, -1, func(c *cli.Context, o service.Operator) error {
+		Action: pc.withOperator(1, -1, func(c *cli.Context, o service.Operator) error {
 			if c.NArg() > 1 {
-				return t.sharedResult(c)(o.SetShared(c.Context, c.Args().First(), c.Args().Tail()))
+				return pc.sharedResult(c)(o.SetShared(c.Context, c.Args().First(), c.Args().Tail()))
 			}
 			list, err := o.ListShared(c.Context, c.Args().First())
 			if err != nil {
@@ -38,13 +38,13 @@ func (t tool) postgresSet() *cli.Command {
 			for _, s := range list.Settings {
 				text += s.String() + "\n"
 			}
-			return t.result(c, list, cmp.Or(text, "cluster.conf has no settings for "+list.Name+".\n"))
+			return pc.result(c, list, cmp.Or(text, "cluster.conf has no settings for "+list.Name+".\n"))
 		}),
 	}
 }
 
 // postgresHBA is "haobox postgres hba".
-func (t tool) postgresHBA() *cli.Command {
+func (pc postgresCommands) postgresHBA() *cli.Command {
 	var add, remove []string
 	collect := func(name, text string, to *[]string) cli.Flag {
 		return &cmdline.FuncFlag{Name: name, Arg: "LINE", Usage: text,
@@ -55,34 +55,34 @@ func (t tool) postgresHBA() *cli.Command {
 		Description: "Example: haobox postgres hba db --add 'host shop shop 10.0.0.0/24 scram-sha-256'\n\n" +
 			"The lines come after each node's own, and the first line that matches counts. All nodes try them first.",
 		Flags: sharedFlags(collect("add", "append this line", &add), collect("remove", "remove this line", &remove)),
-		Action: t.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
+		Action: pc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
 			if len(add)+len(remove) > 0 {
-				return t.sharedResult(c)(o.ChangeRules(c.Context, c.Args().First(), add, remove))
+				return pc.sharedResult(c)(o.ChangeRules(c.Context, c.Args().First(), add, remove))
 			}
 			list, err := o.ListShared(c.Context, c.Args().First())
 			if err != nil {
 				return err
 			}
 			none := "cluster.conf has no lines of pg_hba.conf for " + list.Name + "."
-			return t.result(c, list, cmp.Or(strings.Join(list.Rules, "\n"), none)+"\n")
+			return pc.result(c, list, cmp.Or(strings.Join(list.Rules, "\n"), none)+"\n")
 		}),
 	}
 }
 
 // sharedResult returns the function that prints how far each copy has a change.
-func (t tool) sharedResult(c *cli.Context) func(service.SharedResult, error) error {
+func (pc postgresCommands) sharedResult(c *cli.Context) func(service.SharedResult, error) error {
 	return func(r service.SharedResult, err error) error {
 		switch {
 		case err != nil:
 			return err
 		case c.Bool("check") && r.Change.Changed:
-			return t.result(c, r, changeText(r.Change)+"All nodes accept that; nothing was done.\n")
+			return pc.result(c, r, changeText(r.Change)+"All nodes accept that; nothing was done.\n")
 		case c.Bool("check"):
-			return t.result(c, r, r.Name+" is so already; nothing would change.\n")
+			return pc.result(c, r, r.Name+" is so already; nothing would change.\n")
 		}
 		text, advice := "", ""
 		for _, on := range r.Copies {
-			state := "has it in force"
+			state := "has applied it"
 			if !on.Running {
 				state = "gets it when its server starts"
 			} else if on.Pending != "" {
@@ -91,6 +91,6 @@ func (t tool) sharedResult(c *cli.Context) func(service.SharedResult, error) err
 			}
 			text += fmt.Sprintf("%s@%s %s.\n", r.Name, on.Node, state)
 		}
-		return t.result(c, r, text+advice)
+		return pc.result(c, r, text+advice)
 	}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // promote is "haobox promote".
-func (t tool) promote() *cli.Command {
+func (sc serviceCommands) promote() *cli.Command {
 	return &cli.Command{
 		Name: "promote", Usage: "name the primary of a service when no copy is known to have all data",
 		ArgsUsage: "SERVICE NODE",
@@ -17,8 +17,8 @@ func (t tool) promote() *cli.Command {
 			`For a switchover, run "haobox service move".`,
 		Flags: append(serviceFlags(""),
 			&cli.BoolFlag{Name: "accept-loss", Usage: "promote it although it may lack acknowledged data"}),
-		Action: t.withOperator(2, 2, func(c *cli.Context, o service.Operator) error {
-			return t.serviceResult(c)(o.Promote(c.Context, c.Args().First(), c.Args().Get(1), c.Bool("accept-loss")))
+		Action: sc.withOperator(2, 2, func(c *cli.Context, o service.Operator) error {
+			return sc.serviceResult(c)(o.Promote(c.Context, c.Args().First(), c.Args().Get(1), c.Bool("accept-loss")))
 		}),
 	}
 }

@@ -16,17 +16,17 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// qdeviceTool is "haobox qdevice".
-type qdeviceTool struct {
-	tool
+// qdeviceCommands is "haobox qdevice".
+type qdeviceCommands struct {
+	connection
 	settings qdevice.Settings
 	// login is the destination for ssh, and manual says that the person runs the command there.
 	login  string
 	manual bool
 }
 
-func qdeviceCommand(t tool) *cli.Command {
-	q := &qdeviceTool{tool: t}
+func qdeviceCommand(conn connection) *cli.Command {
+	q := &qdeviceCommands{connection: conn}
 	s := &q.settings
 	return &cli.Command{
 		Name: "qdevice", Usage: "add, show or remove a third vote over the network",
@@ -48,18 +48,18 @@ func qdeviceCommand(t tool) *cli.Command {
 				&cli.BoolFlag{Name: "no-tls", Usage: "use neither encryption nor certificates", Destination: &s.NoTLS},
 				jsonFlag(),
 			},
-			Action: t.onCluster(1, 1, q.add),
+			Action: conn.onCluster(1, 1, q.add),
 		}, {
 			Name: "status", ArgsUsage: " ", Usage: "show which members have its votes, and try the connection",
-			Flags: []cli.Flag{jsonFlag()}, Action: t.onCluster(0, 0, q.show),
+			Flags: []cli.Flag{jsonFlag()}, Action: conn.onCluster(0, 0, q.show),
 		}, {
 			Name: "remove", ArgsUsage: " ", Usage: "go on without the quorum device",
-			Flags: []cli.Flag{checkFlag(), jsonFlag()}, Action: t.onCluster(0, 0, q.remove),
+			Flags: []cli.Flag{checkFlag(), jsonFlag()}, Action: conn.onCluster(0, 0, q.remove),
 		}},
 	}
 }
 
-func (q *qdeviceTool) add(c *cli.Context, _ operate.Cluster) error {
+func (q *qdeviceCommands) add(c *cli.Context, _ operate.Cluster) error {
 	q.settings.Host = c.Args().First()
 	if q.settings.Host == "" || q.manual && q.login != "" {
 		return usage(c, "give a HOST, and at most one of --ssh and --manual")
@@ -72,18 +72,18 @@ func (q *qdeviceTool) add(c *cli.Context, _ operate.Cluster) error {
 	return q.print(c, change, err)
 }
 
-func (q *qdeviceTool) remove(c *cli.Context, _ operate.Cluster) error {
+func (q *qdeviceCommands) remove(c *cli.Context, _ operate.Cluster) error {
 	change, err := qdevice.Remove(c.Context, q.local(), q.options(c))
 	return q.print(c, change, err)
 }
 
-func (q *qdeviceTool) options(c *cli.Context) api.ApplyOptions {
+func (q *qdeviceCommands) options(c *cli.Context) api.ApplyOptions {
 	o := q.applyOptions(c)
 	o.Check, o.Progress = c.Bool("check"), q.progress
 	return o
 }
 
-func (q *qdeviceTool) print(c *cli.Context, change api.Change, err error) error {
+func (q *qdeviceCommands) print(c *cli.Context, change api.Change, err error) error {
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (q *qdeviceTool) print(c *cli.Context, change api.Change, err error) error 
 }
 
 // signOverSSH lets ssh have the terminal, for its questions about the host key and the password.
-func (q *qdeviceTool) signOverSSH(_ context.Context, command string) (string, error) {
+func (q *qdeviceCommands) signOverSSH(_ context.Context, command string) (string, error) {
 	// connectLimit is in seconds. Our choice: a firewall that drops the packets would cost minutes.
 	const connectLimit = "ConnectTimeout=20"
 	login := cmp.Or(q.login, "root@"+q.settings.Host)
@@ -115,7 +115,7 @@ func (q *qdeviceTool) signOverSSH(_ context.Context, command string) (string, er
 	return string(text), err
 }
 
-func (q *qdeviceTool) signByHand(ctx context.Context, command string) (string, error) {
+func (q *qdeviceCommands) signByHand(ctx context.Context, command string) (string, error) {
 	q.progress("Run this as root on " + q.settings.Host + ":\n\n" + command + "\n")
 	answer, err := q.prompter.Line(ctx, q.env, "Paste the line that it prints: ")
 	if err != nil {
@@ -124,7 +124,7 @@ func (q *qdeviceTool) signByHand(ctx context.Context, command string) (string, e
 	return answer, nil
 }
 
-func (q *qdeviceTool) show(c *cli.Context, _ operate.Cluster) error {
+func (q *qdeviceCommands) show(c *cli.Context, _ operate.Cluster) error {
 	s, err := qdevice.Inspect(c.Context, q.local())
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 const watchPause = time.Second
 
 // qdisk is "haobox qdisk": a look at quorum disks.
-func (t tool) qdisk() *cli.Command {
+func (qc quorumCommands) qdisk() *cli.Command {
 	return &cli.Command{
 		Name:  "qdisk",
 		Usage: "look at a quorum disk",
@@ -31,17 +31,17 @@ func (t tool) qdisk() *cli.Command {
 				&cli.BoolFlag{Name: "watch", Usage: "again every second, until interrupted"},
 				&cli.BoolFlag{Name: "all", Usage: "also the blocks of nodes in state None"},
 			},
-			Action: t.qdiskShow,
+			Action: qc.qdiskShow,
 		}},
 	}
 }
 
-func (t tool) qdiskShow(c *cli.Context) error {
+func (qc quorumCommands) qdiskShow(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return exit.Errorf(cmdline.ExitUsage, "haobox qdisk show: one device at a time, not %d", c.NArg())
 	}
 	path := c.Args().First()
-	d, done, err := device.OpenReadOnly(t.env.FS.Path(path))
+	d, done, err := device.OpenReadOnly(qc.env.FS.Path(path))
 	if err != nil {
 		return cmdline.Fail("haobox qdisk show: %v", err)
 	}
@@ -55,13 +55,13 @@ func (t tool) qdiskShow(c *cli.Context) error {
 		if err != nil {
 			return cmdline.Fail("haobox qdisk show: %v", err)
 		}
-		if err := cmdline.Print(t.env.Stdout, text); err != nil {
+		if err := cmdline.Print(qc.env.Stdout, text); err != nil {
 			return err
 		}
 		if !c.Bool("watch") {
 			return nil
 		}
-		if t.env.Clock.Sleep(c.Context, watchPause) != nil {
+		if qc.env.Clock.Sleep(c.Context, watchPause) != nil {
 			return nil // interrupted: that is how it ends
 		}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // restore is "haobox restore FILE".
-func (t tool) restore() *cli.Command {
+func (bc backupCommands) restore() *cli.Command {
 	return &cli.Command{
 		Name: "restore", ArgsUsage: "FILE", Usage: "go back to a backup, or bring a node or a cluster back from one",
 		Description: "Where the cluster runs, this applies the saved configuration, and keeps the present nodes.\n" +
@@ -29,38 +29,38 @@ func (t tool) restore() *cli.Command {
 			},
 		},
 		HideHelpCommand: true,
-		Action:          func(c *cli.Context) error { return failed(c, t.restoreFile(c)) },
+		Action:          func(c *cli.Context) error { return failed(c, bc.restoreFile(c)) },
 	}
 }
 
-func (t tool) restoreFile(c *cli.Context) error {
+func (bc backupCommands) restoreFile(c *cli.Context) error {
 	err := operands(c, 1, 1)
 	if err != nil {
 		return err
 	}
-	archive, err := backup.Open(t.env.FS, c.Args().First())
+	archive, err := backup.Open(bc.env.FS, c.Args().First())
 	if err != nil {
 		return err
 	}
-	t.progress(fmt.Sprintf("the backup is from %s: version %d of cluster %s, with %s",
-		archive.Time.In(cmdline.Zone(t.env)).Format(time.DateTime), archive.Version, archive.Cluster,
+	bc.progress(fmt.Sprintf("the backup is from %s: version %d of cluster %s, with %s",
+		archive.Time.In(cmdline.Zone(bc.env)).Format(time.DateTime), archive.Version, archive.Cluster,
 		strings.Join(archive.Nodes, ", ")))
-	o := backup.Options{ApplyOptions: t.applyOptions(c), WithNodes: c.Bool("with-nodes")}
-	o.Progress = t.progress
-	o.Start = setup.Machine{Node: t.local().Node}.Enable
-	r, err := backup.Prepare(c.Context, t.local(), archive, o)
+	o := backup.Options{ApplyOptions: bc.applyOptions(c), WithNodes: c.Bool("with-nodes")}
+	o.Progress = bc.progress
+	o.Start = setup.Machine{Node: bc.local().Node}.Enable
+	r, err := backup.Prepare(c.Context, bc.local(), archive, o)
 	if err != nil {
 		return err
 	}
 	if c.Bool("check") {
-		return t.result(c, r, restorePlan(r)+restoreOutcome(r, true))
+		return bc.result(c, r, restorePlan(r)+restoreOutcome(r, true))
 	}
-	fmt.Fprint(t.env.Stderr, restorePlan(r))
+	fmt.Fprint(bc.env.Stderr, restorePlan(r))
 	switch {
 	case r.Mode == backup.Rebuild:
-		err = t.confirmOthersOff(c, r)
+		err = bc.confirmOthersOff(c, r)
 	case r.Changed:
-		err = t.confirm(c, "Restore it?")
+		err = bc.confirm(c, "Restore it?")
 	}
 	if err == nil {
 		err = r.Do(c.Context)
@@ -68,7 +68,7 @@ func (t tool) restoreFile(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return t.result(c, r, restoreOutcome(r, false)+asLines(r.Next))
+	return bc.result(c, r, restoreOutcome(r, false)+asLines(r.Next))
 }
 
 func restorePlan(r *backup.Restore) string {
@@ -101,14 +101,14 @@ func otherNodes(r *backup.Restore) string {
 }
 
 // confirmOthersOff wants more than --yes, which people give by habit.
-func (t tool) confirmOthersOff(c *cli.Context, r *backup.Restore) error {
+func (bc backupCommands) confirmOthersOff(c *cli.Context, r *backup.Restore) error {
 	if c.Bool("others-are-off") {
 		return nil
 	}
-	t.progress("No node with quorum answers, but one may run where this node cannot hear it. If so, services\n" +
+	bc.progress("No node with quorum answers, but one may run where this node cannot hear it. If so, services\n" +
 		"would run twice and could destroy their data. Make sure that " + otherNodes(r) + " are off.")
 	if !c.Bool("yes") {
-		answer, err := t.prompter.Line(c.Context, t.env, "If they are, type 'off': ")
+		answer, err := bc.prompter.Line(c.Context, bc.env, "If they are, type 'off': ")
 		if err == nil && strings.TrimSpace(answer) == "off" {
 			return nil
 		}

@@ -13,10 +13,10 @@ import (
 
 var errNoNode = errors.New("run this on a node of the cluster")
 
-func (tool) removeNode(c *cli.Context) error     { return failed(c, errNoNode) }
-func (tool) replaceNode(c *cli.Context) error    { return failed(c, errNoNode) }
-func (tool) destroyCluster(c *cli.Context) error { return failed(c, errNoNode) }
-func (tool) obeyRetirement(c *cli.Context) error { return failed(c, errNoNode) }
+func (retireCommands) removeNode(c *cli.Context) error     { return failed(c, errNoNode) }
+func (retireCommands) replaceNode(c *cli.Context) error    { return failed(c, errNoNode) }
+func (retireCommands) destroyCluster(c *cli.Context) error { return failed(c, errNoNode) }
+func (retireCommands) obeyRetirement(c *cli.Context) error { return failed(c, errNoNode) }
 
 func (lifecycleCommands) carryOut(*cli.Context, operate.LifecycleOrder) (operate.LifecycleResult, error) {
 	return operate.LifecycleResult{}, errNoNode

@@ -20,8 +20,16 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// roll is "haobox roll".
-func (t tool) roll() *cli.Command {
+// rollCommand is "haobox roll".
+type rollCommand struct {
+	connection
+	// args is the command line as it was typed.
+	args []string
+	// c is set when the command runs.
+	c *cli.Context
+}
+
+func (x rollCommand) command() *cli.Command {
 	return &cli.Command{
 		Name: "roll", ArgsUsage: "[-- COMMAND...]",
 		Usage: "run a command on one node after the other, and reboot each, while the services keep running",
@@ -46,14 +54,11 @@ func (t tool) roll() *cli.Command {
 			&cli.Uint64Flag{Name: "lead", Hidden: true}, &cli.BoolFlag{Name: "run", Hidden: true},
 			yesFlag(), jsonFlag(),
 		},
-		Action: func(c *cli.Context) error { return failed(c, rollCommand{t, c}.run()) },
+		Action: func(c *cli.Context) error {
+			x.c = c
+			return failed(c, x.run())
+		},
 	}
-}
-
-// rollCommand is one call of "haobox roll".
-type rollCommand struct {
-	t tool
-	c *cli.Context
 }
 
 func (x rollCommand) run() error {
@@ -63,16 +68,16 @@ func (x rollCommand) run() error {
 	case err != nil:
 		return err
 	case c.IsSet("lead"):
-		return roll.Lead(c.Context, x.t.env, c.Uint64("lead"))
+		return roll.Lead(c.Context, x.env, c.Uint64("lead"))
 	case c.Bool("run"):
-		return roll.RunCommand(c.Context, x.t.env)
+		return roll.RunCommand(c.Context, x.env)
 	case c.Bool("wait"):
-		r, err := roll.Last(c.Context, x.t.env)
+		r, err := roll.Last(c.Context, x.env)
 		if err != nil {
 			return err
 		}
 		r.Log = nil // It shows all lines.
-		return x.finish(roll.Follow(c.Context, x.t.env, r, x.t.progress))
+		return x.finish(roll.Follow(c.Context, x.env, r, x.progress))
 	case c.Bool("abort"):
 		return x.abort()
 	}
@@ -82,10 +87,10 @@ func (x rollCommand) run() error {
 	}
 	text := "The roll:\n  " + strings.Join(plan.Steps, "\n  ")
 	if c.Bool("dry-run") {
-		return x.t.result(c, plan, text+"\n")
+		return x.result(c, plan, text+"\n")
 	}
-	x.t.progress(text)
-	err = x.t.confirm(c, "Each service that moves is interrupted for a moment. Go on?")
+	x.progress(text)
+	err = x.confirm(c, "Each service that moves is interrupted for a moment. Go on?")
 	if err != nil {
 		return err
 	}
@@ -96,8 +101,8 @@ func (x rollCommand) run() error {
 // "apt-get -y upgrade" would be our --yes.
 func (x rollCommand) checkUsage() error {
 	c := x.c
-	dashes := slices.Index(x.t.args, "--")
-	if c.NArg() > 0 && (dashes < 0 || len(x.t.args)-dashes-1 != c.NArg()) {
+	dashes := slices.Index(x.args, "--")
+	if c.NArg() > 0 && (dashes < 0 || len(x.args)-dashes-1 != c.NArg()) {
 		return usage(c, "put -- in front of the command: haobox roll --reboot -- apt-get -y upgrade")
 	}
 	allowed := map[string][]string{
@@ -122,11 +127,11 @@ func (x rollCommand) checkUsage() error {
 
 // by names the person and the node.
 func (x rollCommand) by() string {
-	node, err := x.t.daemons().NodeName(x.c.Context)
+	node, err := x.daemons().NodeName(x.c.Context)
 	if err != nil {
-		return x.t.requester()
+		return x.requester()
 	}
-	return x.t.requester() + " on " + node
+	return x.requester() + " on " + node
 }
 
 func (x rollCommand) prepare() (roll.Plan, error) {
@@ -146,9 +151,9 @@ func (x rollCommand) prepare() (roll.Plan, error) {
 		return roll.Plan{}, usage(c, "%w", err)
 	}
 	if !c.Bool("resume") {
-		return roll.Prepare(c.Context, x.t.env, q)
+		return roll.Prepare(c.Context, x.env, q)
 	}
-	plan, err := roll.PrepareResume(c.Context, x.t.env, q.By)
+	plan, err := roll.PrepareResume(c.Context, x.env, q.By)
 	if err == nil && c.IsSet("timeout") {
 		plan.Roll.TimeoutSeconds = q.TimeoutSeconds
 	}
@@ -165,11 +170,11 @@ func (x rollCommand) begin(plan roll.Plan) error {
 	interrupts := make(chan os.Signal, 2)
 	signal.Notify(interrupts, os.Interrupt)
 	defer signal.Stop(interrupts)
-	r, err := roll.Begin(x.c.Context, x.t.env, plan)
+	r, err := roll.Begin(x.c.Context, x.env, plan)
 	if err != nil {
 		return err
 	}
-	r, err = roll.Follow(x.c.Context, x.t.env, r, x.t.progress)
+	r, err = roll.Follow(x.c.Context, x.env, r, x.progress)
 	if x.c.Context.Err() == nil || r.State != api.RollRunning {
 		return x.finish(r, err)
 	}
@@ -180,17 +185,17 @@ func (x rollCommand) begin(plan roll.Plan) error {
 	ctx := context.WithoutCancel(x.c.Context)
 	ctx, cancel := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer cancel()
-	err = roll.Halt(ctx, x.t.env, api.RollHaltAfterNode)
+	err = roll.Halt(ctx, x.env, api.RollHaltAfterNode)
 	if err != nil {
 		return fmt.Errorf("stop the roll: %w; %w", err, roll.Outcome(r))
 	}
-	x.t.progress(`Interrupted. The roll stops after this node; "haobox roll --abort" would stop it at once.`)
-	return x.finish(roll.Follow(ctx, x.t.env, r, x.t.progress))
+	x.progress(`Interrupted. The roll stops after this node; "haobox roll --abort" would stop it at once.`)
+	return x.finish(roll.Follow(ctx, x.env, r, x.progress))
 }
 
 // abort stops the roll if it runs, and gives it up.
 func (x rollCommand) abort() error {
-	ctx, env := x.c.Context, x.t.env
+	ctx, env := x.c.Context, x.env
 	r, err := roll.Last(ctx, env)
 	if err != nil || !r.Unfinished() {
 		return cmp.Or(err, roll.ErrNoRoll)
@@ -200,12 +205,12 @@ func (x rollCommand) abort() error {
 	if n != nil && n.Standby {
 		question += fmt.Sprintf(" %s, which is in the step %s, may run services again.", n.Name, n.Step)
 	}
-	err = x.t.confirm(x.c, question+" Give the roll up?")
+	err = x.confirm(x.c, question+" Give the roll up?")
 	if err == nil {
 		err = roll.Halt(ctx, env, api.RollHaltNow)
 	}
 	if err == nil {
-		_, err = roll.Follow(ctx, env, r, x.t.progress)
+		_, err = roll.Follow(ctx, env, r, x.progress)
 	}
 	if err == nil {
 		r, err = roll.Abort(ctx, env, x.by())
@@ -213,7 +218,7 @@ func (x rollCommand) abort() error {
 	if err != nil {
 		return err
 	}
-	return x.t.result(x.c, r, rollText(r)+"\nThe roll is aborted.\n")
+	return x.result(x.c, r, rollText(r)+"\nThe roll is aborted.\n")
 }
 
 // finish prints the result of a roll that was followed. Only a roll that is done gives the exit status 0.
@@ -228,7 +233,10 @@ func (x rollCommand) finish(r *api.Roll, lost error) error {
 	if r.State == api.RollDone {
 		text += "\nThe roll is done.\n"
 	}
-	return cmp.Or(x.t.result(x.c, r, text), roll.Outcome(r))
+	if err := x.result(x.c, r, text); err != nil {
+		return err
+	}
+	return roll.Outcome(r)
 }
 
 // rollText says how far the nodes have come, and what the clients saw.

@@ -1,4 +1,5 @@
-// This file has --server: the commands then act on a cluster behind luci, and never on this machine.
+// This file has the connection to the cluster. With --server, the commands act on a cluster behind luci, and never on
+// this machine.
 
 package haobox
 
@@ -15,12 +16,15 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/remote"
 	"github.com/haobox/haobox/platform"
 )
 
-// remoteCommands reach the cluster through tool.cluster only. A command that is not named here or in
+// remoteCommands reach the cluster through connection.cluster only. A command that is not named here or in
 // machineFreeCommands refuses --server.
 var remoteCommands = []string{
 	"status", "why", "logs", "plan", "service", "node list", "node standby", "standby", "fence", "config", "apply",
@@ -29,6 +33,14 @@ var remoteCommands = []string{
 
 // machineFreeCommands have nothing to do with a real cluster, so HAOBOX_SERVER does not hinder them.
 var machineFreeCommands = []string{"help", "version", "demo", "simulate"}
+
+// connection leads to the cluster on which a command acts: that of this machine, or with --server one behind luci.
+// The commands are built before the options are parsed, so all copies of a connection share one server, which
+// chooseServer fills in just before the action runs.
+type connection struct {
+	terminal
+	server *server
+}
 
 // server is what the options before the command say about luci.
 type server struct {
@@ -49,10 +61,10 @@ var serverOptions = [][3]string{
 }
 
 // offerServer adds the options for luci to app, and makes each command obey or refuse them.
-func (t tool) offerServer(app *cli.App) {
+func (cn connection) offerServer(app *cli.App) {
 	for _, o := range serverOptions {
 		app.Flags = append(app.Flags, &cli.StringFlag{Name: o[0], Usage: o[2],
-			Action: func(_ *cli.Context, value string) error { t.server.given[o[0]] = value; return nil }})
+			Action: func(_ *cli.Context, value string) error { cn.server.given[o[0]] = value; return nil }})
 	}
 	var guard func(above string, commands []*cli.Command)
 	guard = func(above string, commands []*cli.Command) {
@@ -63,11 +75,11 @@ func (t tool) offerServer(app *cli.App) {
 				continue
 			}
 			command.Action = func(c *cli.Context) error {
-				if err := t.chooseServer(name); err != nil {
+				if err := cn.chooseServer(name); err != nil {
 					return usage(c, "%w", err)
 				}
-				if t.server.cluster != nil {
-					defer t.server.cluster.Close()
+				if cn.server.cluster != nil {
+					defer cn.server.cluster.Close()
 				}
 				return action(c)
 			}
@@ -76,46 +88,46 @@ func (t tool) offerServer(app *cli.App) {
 	guard("", app.Commands)
 }
 
-// chooseServer sets t.server.cluster if the options or the environment name a server.
-func (t tool) chooseServer(command string) error {
+// chooseServer sets cn.server.cluster if the options or the environment name a server.
+func (cn connection) chooseServer(command string) error {
 	within := func(name string) bool { return command == name || strings.HasPrefix(command, name+" ") }
 	values := map[string]string{}
 	for _, o := range serverOptions {
-		value, given := t.server.given[o[0]]
+		value, given := cn.server.given[o[0]]
 		if given && value == "" { // A script with an empty variable must not act on its own machine.
 			return fmt.Errorf("--%s is empty", o[0])
 		}
-		values[o[0]] = cmp.Or(value, t.env.Getenv(o[1]))
+		values[o[0]] = cmp.Or(value, cn.env.Getenv(o[1]))
 	}
 	switch {
-	case values["server"] == "" && len(t.server.given) > 0:
+	case values["server"] == "" && len(cn.server.given) > 0:
 		return errors.New("the options before the command need --server URL")
 	case values["server"] == "" || slices.ContainsFunc(machineFreeCommands, within):
 		return nil
 	case !slices.ContainsFunc(remoteCommands, within):
 		return errors.New("this does not work through luci; run it on a node, without --server and HAOBOX_SERVER")
 	}
-	token, err := t.readOption(values["token-file"])
+	token, err := cn.readOption(values["token-file"])
 	if err != nil {
 		return fmt.Errorf("read the token: %w", err)
 	}
 	o := remote.Options{URL: values["server"], Cluster: values["cluster"], Fingerprint: values["fingerprint"]}
 	if token == nil {
-		token = []byte(t.env.Getenv("HAOBOX_TOKEN"))
+		token = []byte(cn.env.Getenv("HAOBOX_TOKEN"))
 	}
 	o.Token = strings.TrimSpace(string(token))
 	if o.Token == "" {
 		return errors.New("--server needs a token in HAOBOX_TOKEN or --token-file; make one on luci's page Tokens")
 	}
-	if o.CA, err = t.readOption(values["ca-file"]); err != nil {
+	if o.CA, err = cn.readOption(values["ca-file"]); err != nil {
 		return fmt.Errorf("read the authorities: %w", err)
 	}
-	t.server.cluster, err = remote.New(o)
+	cn.server.cluster, err = remote.New(o)
 	return err
 }
 
 // readOption returns the content of the file that an option names, or nil if it names none.
-func (t tool) readOption(file string) ([]byte, error) {
+func (cn connection) readOption(file string) ([]byte, error) {
 	if file == "" {
 		return nil, nil
 	}
@@ -123,15 +135,15 @@ func (t tool) readOption(file string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := t.env.FS.ReadFile(file)
+	text, err := cn.env.FS.ReadFile(file)
 	return append([]byte{}, text...), err
 }
 
 // cluster returns the cluster on which the command acts.
-func (t tool) cluster(c *cli.Context) (operate.Cluster, error) {
-	s := t.server
+func (cn connection) cluster(c *cli.Context) (operate.Cluster, error) {
+	s := cn.server
 	if s.cluster == nil {
-		return t.local(), nil
+		return cn.local(), nil
 	}
 	if !s.opened {
 		if err := s.cluster.Open(c.Context); err != nil {
@@ -149,12 +161,12 @@ type drillLeader interface {
 	ForgetDrills(ctx context.Context, service string) error
 }
 
-func (t tool) drillLeader(c *cli.Context) (drillLeader, error) {
-	if t.server.cluster == nil {
-		return localLeader{t.daemons(), t.env}, nil
+func (cn connection) drillLeader(c *cli.Context) (drillLeader, error) {
+	if cn.server.cluster == nil {
+		return localLeader{cn.daemons(), cn.env}, nil
 	}
-	_, err := t.cluster(c)
-	return t.server.cluster, err
+	_, err := cn.cluster(c)
+	return cn.server.cluster, err
 }
 
 type localLeader struct {
@@ -170,4 +182,71 @@ func (l localLeader) RunDrill(
 	ctx context.Context, _ platform.Clock, r api.DrillRequest, news func(api.Drill),
 ) (api.Drill, error) {
 	return drill.Run(ctx, l.env, r, news)
+}
+
+// onCluster makes the action of a command that has between least and most operands.
+func (cn connection) onCluster(least, most int, run func(*cli.Context, operate.Cluster) error) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		err := operands(c, least, most)
+		if err != nil {
+			return err
+		}
+		cluster, err := cn.cluster(c)
+		if err != nil {
+			return err
+		}
+		return failed(c, run(c, cluster))
+	}
+}
+
+// clusterOfNode returns the cluster and its configuration, for a command whose operands are least to most nodes.
+func (cn connection) clusterOfNode(c *cli.Context, least, most int) (operate.Cluster, *config.Config, error) {
+	err := operands(c, least, most)
+	if err != nil {
+		return nil, nil, err
+	}
+	cluster, err := cn.cluster(c)
+	if err != nil {
+		return nil, nil, failed(c, err)
+	}
+	doc, err := cluster.Config(c.Context)
+	if err != nil {
+		return nil, nil, failed(c, err)
+	}
+	conf := config.Decode(doc)
+	if c.Args().Present() {
+		_, err = operate.FindNode(conf, c.Args().First())
+	}
+	return cluster, conf, failed(c, err)
+}
+
+// withOperator returns an action that has between least and most operands, and works on the cluster's services.
+func (cn connection) withOperator(least, most int, do func(*cli.Context, service.Operator) error) cli.ActionFunc {
+	return cn.onCluster(least, most, func(c *cli.Context, cluster operate.Cluster) error {
+		if c.IsSet("wait") && c.Duration("wait") <= 0 {
+			return usage(c, "--wait needs a time, such as 90s")
+		}
+		options := cn.applyOptions(c)
+		options.Check, options.Force, options.Progress = c.Bool("check"), c.Bool("force"), cn.progress
+		return do(c, service.Operator{
+			Cluster: cluster, Clock: cn.env.Clock, Wait: c.Duration("wait"), Options: options, Progress: cn.progress,
+			Confirm: func(question string) error { return cn.confirm(c, question) },
+		})
+	})
+}
+
+// applyOptions say who changes the configuration with this command.
+func (cn connection) applyOptions(c *cli.Context) api.ApplyOptions {
+	words := append([]string{c.Command.HelpName}, c.Args().First())
+	return api.ApplyOptions{
+		By: cn.requester(), Reason: strings.TrimSpace(strings.Join(words, " ")), Force: c.Bool("force"),
+	}
+}
+
+// requester returns the name of the person who runs the command, for the log.
+func (cn connection) requester() string {
+	if cn.server.opened {
+		return cn.server.cluster.User
+	}
+	return localnode.Person(cn.env)
 }

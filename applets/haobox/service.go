@@ -12,61 +12,63 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
 )
 
+// serviceCommands are "haobox service" and "haobox promote".
+type serviceCommands struct{ connection }
+
 // service is "haobox service".
-func (t tool) service() *cli.Command {
+func (sc serviceCommands) service() *cli.Command {
 	return &cli.Command{
 		Name:  "service",
 		Usage: "add, change, start, stop and move services",
 		Subcommands: []*cli.Command{
-			t.serviceAdd(),
+			sc.serviceAdd(),
 			{Name: "list", Usage: "list the services, and where they run", Flags: []cli.Flag{jsonFlag()},
-				Action: t.withOperator(0, 0, t.listServices)},
+				Action: sc.withOperator(0, 0, sc.listServices)},
 			{Name: "show", Usage: "show the state, settings and resources of a service", ArgsUsage: "NAME",
-				Flags: []cli.Flag{jsonFlag()}, Action: t.withOperator(1, 1, t.showService)},
+				Flags: []cli.Flag{jsonFlag()}, Action: sc.withOperator(1, 1, sc.showService)},
 			{
 				Name: "start", Usage: "start a service, also one that has failed", ArgsUsage: "NAME [NODE]",
 				Description: "For a service that has failed, it asks first, and has the stop tried again.",
 				Flags:       serviceFlags("start a failed service although its stop fails again"),
-				Action: t.withOperator(1, 2, func(c *cli.Context, o service.Operator) error {
-					return t.serviceResult(c)(o.Start(c.Context, c.Args().First(), c.Args().Get(1)))
+				Action: sc.withOperator(1, 2, func(c *cli.Context, o service.Operator) error {
+					return sc.serviceResult(c)(o.Start(c.Context, c.Args().First(), c.Args().Get(1)))
 				}),
 			},
 			{
 				Name: "stop", Usage: "stop a service, and keep it stopped", ArgsUsage: "NAME",
 				Description: `It stays stopped until "haobox service start", even if all nodes restart.`,
 				Flags:       serviceFlags(""),
-				Action: t.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
-					return t.serviceResult(c)(o.Stop(c.Context, c.Args().First()))
+				Action: sc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
+					return sc.serviceResult(c)(o.Stop(c.Context, c.Args().First()))
 				}),
 			},
 			{
 				Name: "restart", Usage: "stop a service, and start it again", ArgsUsage: "NAME",
 				Flags: serviceFlags("stop it without checking that it can start again"),
-				Action: t.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
-					return t.serviceResult(c)(o.Restart(c.Context, c.Args().First()))
+				Action: sc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
+					return sc.serviceResult(c)(o.Restart(c.Context, c.Args().First()))
 				}),
 			},
 			{
 				Name: "move", Usage: "move a service to a node, or to the best other one", ArgsUsage: "NAME [NODE]",
 				Flags: serviceFlags("stop it without checking that the other node can start it"),
-				Action: t.withOperator(1, 2, func(c *cli.Context, o service.Operator) error {
-					return t.serviceResult(c)(o.Move(c.Context, c.Args().First(), c.Args().Get(1)))
+				Action: sc.withOperator(1, 2, func(c *cli.Context, o service.Operator) error {
+					return sc.serviceResult(c)(o.Move(c.Context, c.Args().First(), c.Args().Get(1)))
 				}),
 			},
-			t.serviceFreeze(), t.serviceThaw(), t.serviceRefresh(),
-			t.serviceSet(),
+			sc.serviceFreeze(), sc.serviceThaw(), sc.serviceRefresh(),
+			sc.serviceSet(),
 			{
 				Name: "remove", Usage: "stop a service, and take it out of the cluster", ArgsUsage: "NAME",
 				Description: "Its data stay on the disks, and its units stay disabled. A role takes its copies along.",
 				Flags:       append(serviceFlags("remove it although its stop fails"), checkFlag()),
-				Action: t.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
-					return t.serviceResult(c)(o.Remove(c.Context, c.Args().First()))
+				Action: sc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
+					return sc.serviceResult(c)(o.Remove(c.Context, c.Args().First()))
 				}),
 			},
 		},
@@ -83,21 +85,6 @@ func serviceFlags(force string) []cli.Flag {
 		flags = append(flags, &cli.BoolFlag{Name: "force", Usage: force})
 	}
 	return flags
-}
-
-// withOperator returns an action that has between least and most operands, and works on the cluster's services.
-func (t tool) withOperator(least, most int, do func(*cli.Context, service.Operator) error) cli.ActionFunc {
-	return t.onCluster(least, most, func(c *cli.Context, cluster operate.Cluster) error {
-		if c.IsSet("wait") && c.Duration("wait") <= 0 {
-			return usage(c, "--wait needs a time, such as 90s")
-		}
-		options := t.applyOptions(c)
-		options.Check, options.Force, options.Progress = c.Bool("check"), c.Bool("force"), t.progress
-		return do(c, service.Operator{
-			Cluster: cluster, Clock: t.env.Clock, Wait: c.Duration("wait"), Options: options, Progress: t.progress,
-			Confirm: func(question string) error { return t.confirm(c, question) },
-		})
-	})
 }
 
 // specOptions are the options that describe a service.
@@ -160,7 +147,7 @@ func (o *specOptions) finish(c *cli.Context) error {
 	return nil
 }
 
-func (t tool) serviceAdd() *cli.Command {
+func (sc serviceCommands) serviceAdd() *cli.Command {
 	var options specOptions
 	return &cli.Command{
 		Name: "add", Usage: "check a new service on all nodes, add it, and wait until it runs",
@@ -173,27 +160,27 @@ func (t tool) serviceAdd() *cli.Command {
 		Flags: slices.Concat([]cli.Flag{&cli.StringFlag{Name: "postgres",
 			Usage: "replicate the PostgreSQL server that runs in this data `FOLDER` to all nodes"}},
 			options.flags(), serviceFlags("add it although a node finds a problem")),
-		Action: t.withOperator(1, -1, func(c *cli.Context, o service.Operator) error {
+		Action: sc.withOperator(1, -1, func(c *cli.Context, o service.Operator) error {
 			options.fault = cmp.Or(service.CheckName(c.Args().First()), options.fault)
 			if err := options.finish(c); err != nil {
 				return err
 			}
 			if c.IsSet("postgres") {
-				if t.server.cluster != nil {
+				if sc.server.cluster != nil {
 					return usage(c, "--postgres works only on the node that runs the server")
 				}
-				return t.serviceResult(c)(o.AddPostgres(c.Context, t.env, c.Args().First(), c.String("postgres"),
+				return sc.serviceResult(c)(o.AddPostgres(c.Context, sc.env, c.Args().First(), c.String("postgres"),
 					&options.spec))
 			}
 			if !options.spec.HasResources() {
 				return usage(c, "say what it is made of, such as --ip 10.0.0.5/24 --unit nginx")
 			}
-			return t.serviceResult(c)(o.Add(c.Context, c.Args().First(), &options.spec))
+			return sc.serviceResult(c)(o.Add(c.Context, c.Args().First(), &options.spec))
 		}),
 	}
 }
 
-func (t tool) serviceSet() *cli.Command {
+func (sc serviceCommands) serviceSet() *cli.Command {
 	var options specOptions
 	drop := options.flag("drop", "TYPE[:NAME]", "take resources out, such as fs or ip:10.0.0.5", options.spec.Drop)
 	return &cli.Command{
@@ -202,53 +189,28 @@ func (t tool) serviceSet() *cli.Command {
 			"--ip, --fs, --lvm, --unit and --script replace all resources of their kind. --resource changes the\n" +
 			"attributes of one, or adds it. An empty value removes an attribute, --prefer '' all preferences, and\n" +
 			"--depend '' all dependencies. Settings such as these, max_restarts and priority restart nothing.\n" +
-			"It asks before it interrupts the service. If the service then does not start, the change is taken back.",
+			"It asks before it interrupts the service. If the service then does not start, the change is rolled back.",
 		Flags: slices.Concat(options.flags(), []cli.Flag{drop},
 			serviceFlags("change it although a node finds a problem, and keep the change if it does not start")),
-		Action: t.withOperator(1, -1, func(c *cli.Context, o service.Operator) error {
+		Action: sc.withOperator(1, -1, func(c *cli.Context, o service.Operator) error {
 			if err := options.finish(c); err != nil {
 				return err
 			}
 			if options.spec.IsEmpty() {
 				return usage(c, "say what is to change, such as --ip 10.0.0.6/24; see '%s --help'", c.Command.HelpName)
 			}
-			return t.serviceResult(c)(o.Set(c.Context, c.Args().First(), &options.spec))
+			return sc.serviceResult(c)(o.Set(c.Context, c.Args().First(), &options.spec))
 		}),
 	}
 }
 
-// serviceResult returns the function that prints what a command has done with a service.
-func (t tool) serviceResult(c *cli.Context) func(service.Result, error) error {
-	return func(r service.Result, err error) error {
-		if err != nil {
-			return err
-		}
-		text := r.Name + " is " + r.State
-		switch r.State {
-		case "started":
-			text = r.Name + " runs on " + r.Node
-		case "disabled":
-			text = fmt.Sprintf(`%s is stopped, and stays so until "haobox service start %[1]s"`, r.Name)
-		}
-		switch {
-		case c.Bool("check") && r.Changed:
-			text = changeText(*r.Change) + "All nodes accept that; nothing was done"
-		case c.Bool("check"):
-			text = r.Name + " is so already; nothing would change"
-		case !r.Changed:
-			text += "; nothing has changed"
-		}
-		return t.result(c, r, text+".\n")
-	}
-}
-
-func (t tool) listServices(c *cli.Context, o service.Operator) error {
+func (sc serviceCommands) listServices(c *cli.Context, o service.Operator) error {
 	all, err := o.List(c.Context)
 	if err != nil {
 		return err
 	}
 	if len(all) == 0 {
-		return t.result(c, all, `There are no services; "haobox service add" makes one.`+"\n")
+		return sc.result(c, all, `There are no services; "haobox service add" makes one.`+"\n")
 	}
 	var text, notes strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
@@ -268,14 +230,14 @@ func (t tool) listServices(c *cli.Context, o service.Operator) error {
 		}
 	}
 	_ = table.Flush() // It writes to memory.
-	return t.result(c, all, text.String()+notes.String())
+	return sc.result(c, all, text.String()+notes.String())
 }
 
 func serviceState(s service.Info) string {
 	return strings.Join(append([]string{s.State}, s.Flags...), ", ")
 }
 
-func (t tool) showService(c *cli.Context, o service.Operator) error {
+func (sc serviceCommands) showService(c *cli.Context, o service.Operator) error {
 	s, err := o.Show(c.Context, c.Args().First())
 	if err != nil {
 		return err
@@ -291,7 +253,7 @@ func (t tool) showService(c *cli.Context, o service.Operator) error {
 		state += " on " + s.Node
 	}
 	if !s.Since.IsZero() {
-		state += ", since " + s.Since.In(cmdline.Zone(t.env)).Format(time.DateTime)
+		state += ", since " + s.Since.In(cmdline.Zone(sc.env)).Format(time.DateTime)
 	}
 	nodes := cmp.Or(strings.Join(s.Prefers, ", "), "any")
 	if s.Only {
@@ -326,7 +288,7 @@ func (t tool) showService(c *cli.Context, o service.Operator) error {
 		row(label, strings.Repeat("  ", r.Depth)+strings.TrimSpace(line))
 		label = ""
 	}
-	return t.result(c, s, text.String())
+	return sc.result(c, s, text.String())
 }
 
 // pairs returns "KEY=VALUE ..." for all attributes but some.

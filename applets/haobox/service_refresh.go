@@ -10,45 +10,45 @@ import (
 	"github.com/haobox/haobox/internal/admin/service"
 )
 
-func (t tool) serviceFreeze() *cli.Command {
+func (sc serviceCommands) serviceFreeze() *cli.Command {
 	return &cli.Command{
 		Name: "freeze", Usage: "leave a service as it is, so that you can work on it by hand", ArgsUsage: "NAME",
 		Description: `Nobody checks, starts or stops it until "haobox service thaw". A role takes its copies along.`,
 		Flags:       serviceFlags(""),
-		Action: t.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
-			return t.serviceResult(c)(o.Freeze(c.Context, c.Args().First()))
+		Action: sc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
+			return sc.serviceResult(c)(o.Freeze(c.Context, c.Args().First()))
 		}),
 	}
 }
 
-func (t tool) serviceThaw() *cli.Command {
+func (sc serviceCommands) serviceThaw() *cli.Command {
 	return &cli.Command{
 		Name: "thaw", Usage: "look after a frozen service again", ArgsUsage: "NAME",
 		Description: "All nodes first look for it. If you have moved or promoted it by hand, it stays there.",
 		Flags:       serviceFlags(""),
-		Action: t.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
-			return t.serviceResult(c)(o.Thaw(c.Context, c.Args().First()))
+		Action: sc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
+			return sc.serviceResult(c)(o.Thaw(c.Context, c.Args().First()))
 		}),
 	}
 }
 
-func (t tool) serviceRefresh() *cli.Command {
+func (sc serviceCommands) serviceRefresh() *cli.Command {
 	return &cli.Command{
 		Name: "refresh", Usage: "look on all nodes where a service runs, or all of them", ArgsUsage: "[NAME]",
 		Description: "The cluster takes over what it finds. " +
 			"While the service is frozen or the cluster is disarmed,\n" +
 			"that starts and stops nothing.",
 		Flags: serviceFlags(""),
-		Action: t.withOperator(0, 1, func(c *cli.Context, o service.Operator) error {
+		Action: sc.withOperator(0, 1, func(c *cli.Context, o service.Operator) error {
 			if c.Args().Present() {
-				return t.serviceResult(c)(o.Refresh(c.Context, c.Args().First()))
+				return sc.serviceResult(c)(o.Refresh(c.Context, c.Args().First()))
 			}
 			all, err := o.RefreshAll(c.Context)
 			var text strings.Builder
 			for _, r := range all {
 				fmt.Fprintln(&text, strings.TrimSuffix(r.Name+" is "+r.State+" on "+r.Node, " on ")+".")
 			}
-			return errors.Join(t.result(c, append([]service.Result{}, all...), text.String()), err)
+			return errors.Join(sc.result(c, append([]service.Result{}, all...), text.String()), err)
 		}),
 	}
 }

@@ -43,8 +43,8 @@ func machineFlags() []cli.Flag {
 }
 
 // machine returns this machine, and what the command line says about it. words are KEY=VALUE.
-func (t tool) machine(c *cli.Context, words []string) (setup.Machine, setup.Options, error) {
-	m := setup.Machine{Node: assemble.Rollout(t.env), Progress: t.progress}
+func (sc setupCommands) machine(c *cli.Context, words []string) (setup.Machine, setup.Options, error) {
+	m := setup.Machine{Node: assemble.Rollout(sc.env), Progress: sc.progress}
 	args, err := config.ParseArgs(words)
 	if err != nil { // Its text has the word, which may be a password or a token.
 		return m, setup.Options{}, usage(c, "the options of a fence agent have the form KEY=VALUE")
@@ -55,7 +55,7 @@ func (t tool) machine(c *cli.Context, words []string) (setup.Machine, setup.Opti
 		}
 		if config.Password("device", a.Name) && a.Value != "" {
 			argv.Hide(a.Value)
-			t.progress(fmt.Sprintf("warning: others can see a command line; %s= without a value asks for it", a.Name))
+			sc.progress(fmt.Sprintf("warning: others can see a command line; %s= without a value asks for it", a.Name))
 		}
 	}
 	return m, setup.Options{
@@ -63,7 +63,7 @@ func (t tool) machine(c *cli.Context, words []string) (setup.Machine, setup.Opti
 	}, nil
 }
 
-func (t tool) askSecret(c *cli.Context) func(string) (string, error) {
+func (t terminal) askSecret(c *cli.Context) func(string) (string, error) {
 	return func(what string) (string, error) {
 		if !proc.IsTerminal(t.env.Stdin) {
 			defer t.progress("") // Nobody presses Enter.
@@ -73,7 +73,7 @@ func (t tool) askSecret(c *cli.Context) func(string) (string, error) {
 }
 
 // initCluster is "haobox init".
-func (t tool) initCluster() *cli.Command {
+func (sc setupCommands) initCluster() *cli.Command {
 	var flags []cli.Flag
 	for _, a := range guidedAgents() {
 		for _, f := range a.Setup.Flags {
@@ -95,9 +95,9 @@ func (t tool) initCluster() *cli.Command {
 				Usage: "trust the hypervisor's certificate or host key if it has this `SHA256`"},
 			&cli.StringFlag{Name: "fence", Usage: "another fence `AGENT`; its options follow as KEY=VALUE"},
 			&cli.BoolFlag{Name: "no-fencing",
-				Usage: "only for a trial: each failover waits for \"haobox fence confirm\""},
+				Usage: "only for testing: each failover waits for \"haobox fence confirm\""},
 		}, machineFlags()),
-		Action: t.runInit,
+		Action: sc.runInit,
 	}
 }
 
@@ -171,16 +171,16 @@ func optionsOfFlags(c *cli.Context, flags []driver.Flag) (options []config.Arg, 
 	return options, nil
 }
 
-func (t tool) runInit(c *cli.Context) error {
+func (sc setupCommands) runInit(c *cli.Context) error {
 	if err := operands(c, 1, -1); err != nil {
 		return err
 	}
-	m, options, err := t.machine(c, c.Args().Tail())
+	m, options, err := sc.machine(c, c.Args().Tail())
 	if err != nil {
 		return err
 	}
-	p := setup.Plan{Options: options, Name: c.Args().First(), Password: t.askSecret(c),
-		Trust: func(x driver.Credential) error { return t.trustCredential(c, x) }}
+	p := setup.Plan{Options: options, Name: c.Args().First(), Password: sc.askSecret(c),
+		Trust: func(x driver.Credential) error { return sc.trustCredential(c, x) }}
 	if strings.Contains(p.Name, "=") {
 		return usage(c, "the name of the cluster comes first: haobox init NAME --fence AGENT KEY=VALUE...")
 	}
@@ -196,9 +196,9 @@ func (t tool) runInit(c *cli.Context) error {
 		return failed(c, err)
 	}
 	if !out.Started {
-		return t.result(c, out, notStarted)
+		return sc.result(c, out, notStarted)
 	}
-	ticket, err := invitation.Invite(c.Context, t.env, invitation.Terms{})
+	ticket, err := invitation.Invite(c.Context, sc.env, invitation.Terms{})
 	if err != nil {
 		return failed(c, fmt.Errorf(`the cluster runs, but "haobox invite" fails: %w`, err))
 	}
@@ -207,12 +207,12 @@ func (t tool) runInit(c *cli.Context) error {
 	if !out.Proven {
 		fencing = ". " + noFencing
 	}
-	return t.result(c, out, fmt.Sprintf("Cluster %s runs on %s%sWithin an hour, run this on the next node:\n\n%s\n",
+	return sc.result(c, out, fmt.Sprintf("Cluster %s runs on %s%sWithin an hour, run this on the next node:\n\n%s\n",
 		out.Cluster, out.Node, fencing, ticket.Join))
 }
 
 // trustCredential has the person confirm a certificate or a host key that nothing on this machine vouches for.
-func (t tool) trustCredential(c *cli.Context, x driver.Credential) error {
+func (sc setupCommands) trustCredential(c *cli.Context, x driver.Credential) error {
 	if c.IsSet("fingerprint") {
 		if slices.ContainsFunc(c.StringSlice("fingerprint"), x.Has) {
 			return nil
@@ -220,7 +220,7 @@ func (t tool) trustCredential(c *cli.Context, x driver.Credential) error {
 		return fmt.Errorf("the %s of %s has another fingerprint, %s: ask its administrator which is right",
 			x.Kind, x.Host, x.Fingerprint)
 	}
-	answer, err := t.prompter.Line(c.Context, t.env, fmt.Sprintf(
+	answer, err := sc.prompter.Line(c.Context, sc.env, fmt.Sprintf(
 		"This machine does not know the %s of %s. Its SHA-256 fingerprint is\n  %s\n%s [y/N] ",
 		x.Kind, x.Host, x.Fingerprint, x.Question))
 	if err != nil && !errors.Is(err, prompt.ErrNoAnswer) {
@@ -234,7 +234,7 @@ func (t tool) trustCredential(c *cli.Context, x driver.Credential) error {
 }
 
 // invite is "haobox invite": a token with which one node joins once.
-func (t tool) invite() *cli.Command {
+func (sc setupCommands) invite() *cli.Command {
 	return &cli.Command{
 		Name:      "invite",
 		Usage:     "print the command with which one more node joins this cluster",
@@ -252,27 +252,27 @@ func (t tool) invite() *cli.Command {
 			if c.Duration("valid") <= 0 {
 				return usage(c, "--valid must be a time such as 30m")
 			}
-			ticket, err := invitation.Invite(c.Context, t.env, invitation.Terms{Node: c.Args().First(),
+			ticket, err := invitation.Invite(c.Context, sc.env, invitation.Terms{Node: c.Args().First(),
 				From: c.String("from"), Valid: c.Duration("valid"), Secret: c.Bool("secret")})
 			if err != nil {
 				return failed(c, err)
 			}
 			if !ticket.Served {
-				t.progress(`No systemd runs for this node: run "haobox invitations" here until the other has joined.`)
+				sc.progress(`No systemd runs for this node: run "haobox invitations" here until the other has joined.`)
 			}
 			until := "It works once, until " + ticket.Until.Format(time.DateTime) + ".\n"
 			if c.Bool("secret") {
-				t.progress(fmt.Sprintf("Run %q on the new node, and give it this token. %s", ticket.Join, until))
-				return t.result(c, ticket, ticket.Token+"\n")
+				sc.progress(fmt.Sprintf("Run %q on the new node, and give it this token. %s", ticket.Join, until))
+				return sc.result(c, ticket, ticket.Token+"\n")
 			}
-			t.progress("Run this as root on the new node. " + until)
-			return t.result(c, ticket, ticket.Join+"\n")
+			sc.progress("Run this as root on the new node. " + until)
+			return sc.result(c, ticket, ticket.Join+"\n")
 		},
 	}
 }
 
 // invitations is "haobox invitations", which haobox-invitations.service runs.
-func (t tool) invitations() *cli.Command {
+func (sc setupCommands) invitations() *cli.Command {
 	return &cli.Command{
 		Name:  "invitations",
 		Usage: "let invited nodes in, until no invitation is open; haobox-invitations.service calls this",
@@ -283,10 +283,10 @@ func (t tool) invitations() *cli.Command {
 			if err := operands(c, 0, 0); err != nil {
 				return err
 			}
-			s := invitation.Server{Env: t.env, Cluster: t.local(), Log: t.progress}
+			s := invitation.Server{Env: sc.env, Cluster: sc.local(), Log: sc.progress}
 			switch {
 			case c.Bool("listener"):
-				return failed(c, invitation.Listen(c.Context, t.env, c.Int("port")))
+				return failed(c, invitation.Listen(c.Context, sc.env, c.Int("port")))
 			case c.Bool("worker"):
 				return failed(c, s.Work(c.Context))
 			}
@@ -296,7 +296,7 @@ func (t tool) invitations() *cli.Command {
 }
 
 // join is "haobox join": this machine becomes a node of the cluster that invited it.
-func (t tool) join() *cli.Command {
+func (sc setupCommands) join() *cli.Command {
 	return &cli.Command{
 		Name:      "join",
 		Usage:     "make this machine a node of the cluster that invited it",
@@ -307,11 +307,11 @@ func (t tool) join() *cli.Command {
 		Flags: append(machineFlags(),
 			&cli.StringSliceFlag{Name: "altname", Usage: "this machine's `NAME` on a further ring"},
 			&cli.IntFlag{Name: "port", Usage: "the TCP port on HOST", Value: invitation.Port}),
-		Action: t.runJoin,
+		Action: sc.runJoin,
 	}
 }
 
-func (t tool) runJoin(c *cli.Context) (err error) {
+func (sc setupCommands) runJoin(c *cli.Context) (err error) {
 	if err := operands(c, 1, -1); err != nil {
 		return err
 	}
@@ -322,7 +322,7 @@ func (t tool) runJoin(c *cli.Context) (err error) {
 		argv.Hide(token)
 	}
 	if token == "" {
-		token, err = t.askSecret(c)("token")
+		token, err = sc.askSecret(c)("token")
 		if err != nil {
 			return failed(c, fmt.Errorf(`read the token that "haobox invite" printed: %w`, err))
 		}
@@ -333,13 +333,13 @@ func (t tool) runJoin(c *cli.Context) (err error) {
 	if err != nil {
 		return usage(c, "%v", err)
 	}
-	j.Claim(c.Context, t.env)
-	j.Machine, j.Options, err = t.machine(c, words)
+	j.Claim(c.Context, sc.env)
+	j.Machine, j.Options, err = sc.machine(c, words)
 	if err != nil {
 		return err
 	}
 	j.AltNames = c.StringSlice("altname")
-	j.FenceArgs, err = setup.AskPasswords(j.FenceArgs, t.askSecret(c))
+	j.FenceArgs, err = setup.AskPasswords(j.FenceArgs, sc.askSecret(c))
 	if err != nil {
 		return failed(c, err)
 	}
@@ -359,15 +359,15 @@ func (t tool) runJoin(c *cli.Context) (err error) {
 	}
 	if r.Started {
 		var warning string
-		r.Lacks, warning = t.shortfalls(c, r.Node)
+		r.Lacks, warning = sc.shortfalls(c, r.Node)
 		text += warning
 	}
-	return t.result(c, r, text)
+	return sc.result(c, r, text)
 }
 
 // shortfalls returns what this node lacks for the services that it may have to take, and the lines that say so.
-func (t tool) shortfalls(c *cli.Context, node string) (lacks []api.Shortfall, warning string) {
-	lacks, known := status.Shortfalls(c.Context, t.env)
+func (sc setupCommands) shortfalls(c *cli.Context, node string) (lacks []api.Shortfall, warning string) {
+	lacks, known := status.Shortfalls(c.Context, sc.env)
 	if !known {
 		return nil, "It is not known yet whether " + node + " could start the services: see \"haobox status\".\n"
 	}

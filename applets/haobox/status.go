@@ -21,8 +21,11 @@ const (
 	waitLimit   = 5 * time.Minute
 )
 
+// statusCommands are "haobox status", "haobox why" and "haobox plan". They change nothing.
+type statusCommands struct{ connection }
+
 // status is "haobox status": the whole cluster on one page.
-func (t tool) status() *cli.Command {
+func (sc statusCommands) status() *cli.Command {
 	return &cli.Command{
 		Name:  "status",
 		Usage: "show the whole cluster on one page: what needs you, nodes, services",
@@ -37,11 +40,11 @@ func (t tool) status() *cli.Command {
 			&cli.StringFlag{Name: "wait-for", Usage: "print nothing, and exit when the cluster has reached `STATE`"},
 			&cli.DurationFlag{Name: "timeout", Usage: "how long --wait-for waits", Value: waitLimit},
 		},
-		Action: t.showStatus,
+		Action: sc.showStatus,
 	}
 }
 
-func (t tool) showStatus(c *cli.Context) error {
+func (sc statusCommands) showStatus(c *cli.Context) error {
 	switch {
 	case c.Args().Present():
 		return exit.Errorf(cmdline.ExitUsage, "haobox status: '%s' is an unexpected argument; "+
@@ -49,35 +52,35 @@ func (t tool) showStatus(c *cli.Context) error {
 	case c.IsSet("wait-for") && (c.Bool("watch") || c.Bool("json")):
 		return exit.Errorf(cmdline.ExitUsage, "haobox status: --wait-for prints nothing: leave out --watch and --json")
 	case c.IsSet("wait-for"):
-		return t.waitFor(c)
+		return sc.waitFor(c)
 	case c.IsSet("timeout"):
 		return exit.Errorf(cmdline.ExitUsage, "haobox status: --timeout is for --wait-for")
 	case c.Bool("watch") && c.Bool("json"):
 		return exit.Errorf(cmdline.ExitUsage,
 			"haobox status: --watch is for people, --json for programs: use one of them")
 	}
-	return t.printStatus(c)
+	return sc.printStatus(c)
 }
 
 // printStatus prints the page once, or keeps it up to date with --watch.
-func (t tool) printStatus(c *cli.Context) error {
-	cluster, err := t.cluster(c)
+func (sc statusCommands) printStatus(c *cli.Context) error {
+	cluster, err := sc.cluster(c)
 	if err != nil {
 		return err
 	}
-	columns, _ := proc.ScreenSize(t.env.Stdout)
-	view := health.View{Colour: columns > 0 && t.env.Getenv("NO_COLOR") == ""}
+	columns, _ := proc.ScreenSize(sc.env.Stdout)
+	view := health.View{Colour: columns > 0 && sc.env.Getenv("NO_COLOR") == ""}
 	page := func() (*health.Page, error) {
 		p, err := cluster.Page(c.Context)
 		if err != nil {
 			return nil, cmdline.Fail("haobox status: %v", err)
 		}
-		view.Now = t.env.Clock.Now()
+		view.Now = sc.env.Clock.Now()
 		return p, nil
 	}
 	if c.Bool("watch") {
 		var fault error
-		err := cmdline.Redraw(c.Context, t.env, statusPause, func() func() string {
+		err := cmdline.Redraw(c.Context, sc.env, statusPause, func() func() string {
 			p, err := page()
 			fault = err
 			if err != nil {
@@ -95,9 +98,9 @@ func (t tool) printStatus(c *cli.Context) error {
 		return err
 	}
 	if c.Bool("json") {
-		err = cmdline.PrintJSON(t.env.Stdout, p)
+		err = cmdline.PrintJSON(sc.env.Stdout, p)
 	} else {
-		err = cmdline.Print(t.env.Stdout, p.Text(view))
+		err = cmdline.Print(sc.env.Stdout, p.Text(view))
 	}
 	if err == nil && p.Level == api.LevelBad {
 		err = exit.With(cmdline.ExitFailed)
@@ -106,16 +109,16 @@ func (t tool) printStatus(c *cli.Context) error {
 }
 
 // waitFor is --wait-for.
-func (t tool) waitFor(c *cli.Context) error {
-	cluster, err := t.cluster(c)
+func (sc statusCommands) waitFor(c *cli.Context) error {
+	cluster, err := sc.cluster(c)
 	if err != nil {
 		return err
 	}
 	want, look := c.String("wait-for"), cluster.Page
-	if t.server.cluster == nil && want != "good" { // This spares all nodes the search for rivals.
-		look = func(ctx context.Context) (*health.Page, error) { return status.Page(ctx, t.env, false) }
+	if sc.server.cluster == nil && want != "good" { // This spares all nodes the search for rivals.
+		look = func(ctx context.Context) (*health.Page, error) { return status.Page(ctx, sc.env, false) }
 	}
-	err = status.WaitFor(c.Context, t.env.Clock, look, want, c.Duration("timeout"))
+	err = status.WaitFor(c.Context, sc.env.Clock, look, want, c.Duration("timeout"))
 	if errors.Is(err, status.ErrUnknownState) {
 		return exit.Errorf(cmdline.ExitUsage, "haobox status: %v; --help lists them", err)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // storage is "haobox storage": the steps of the units for shared storage (docs/adr/0042).
-func (t tool) storage() *cli.Command {
+func (hc hostCommands) storage() *cli.Command {
 	step := func(name, usage string, do func(context.Context, platform.Env, *config.Config) error) *cli.Command {
 		return &cli.Command{Name: name, Usage: usage,
 			Action: func(c *cli.Context) error {
@@ -22,9 +22,9 @@ func (t tool) storage() *cli.Command {
 					return exit.Errorf(cmdline.ExitUsage, "haobox storage %s: unexpected argument '%s'",
 						name, c.Args().First())
 				}
-				conf, err := localnode.RunningConfig(t.env)
+				conf, err := localnode.RunningConfig(hc.env)
 				if err == nil {
-					err = do(c.Context, t.env, conf)
+					err = do(c.Context, hc.env, conf)
 				}
 				if err != nil {
 					return cmdline.Fail("haobox storage %s: %v", name, err)

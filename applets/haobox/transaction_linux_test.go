@@ -103,8 +103,8 @@ func (c threeNodes) awaitRollback(t *testing.T) {
 	for _, n := range []changeable{c.n1, c.n3, c.n2} {
 		n.Write("/go", "")
 	}
-	c.n3.Await("rolled back", "haobox", "config", "history")
-	c.n3.run(0, "", "config history", "web does not start with the change", "out of order", "(taken back)")
+	c.n3.Await("rolled back: ", "haobox", "config", "history")
+	c.n3.run(0, "", "config history", "web does not start with the change", "out of order", "(rolled back)")
 	c.n3.Await("started", "clustat", "-s", "web")
 	if got := inForce(c.n2, c.n3); !strings.Contains(got, "/good") || !strings.Contains(got, `version="3"`) {
 		t.Errorf("after the rollback:\n%s", got)
@@ -129,7 +129,7 @@ func TestTransaction_RollsBack(t *testing.T) {
 	c.n1.run(1, "", "config undo --yes", "no configuration from before version 1")
 	added := strings.Replace(c.conf, "</rm>",
 		`<service name="new"><script name="new" file="/late"/></service></rm>`, 1)
-	c.n1.run(1, added, "apply -", "the new service new does not start", "version 6 is in force")
+	c.n1.run(1, added, "apply -", "the new service new does not start", "version 6 is active")
 	c.n1.run(0, strings.Replace(c.conf, "/good", "/late", 1), "apply - --overwrite --force", "because it was forced")
 	c.n3.run(0, "", "config history", "(forced); web does not run")
 }

@@ -13,13 +13,14 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/console/clustertrust"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/platform"
 )
 
 // trust is "haobox trust": who has power over this cluster, and how that ends.
-func (t tool) trust() *cli.Command {
+func (sc securityCommands) trust() *cli.Command {
 	all := []*cli.Command{{
 		Name: "list", Usage: "print whom the nodes trust, since when, by whom and until when",
-		Flags: []cli.Flag{jsonFlag()}, Action: t.trustAction(0, 0, t.listTrust),
+		Flags: []cli.Flag{jsonFlag()}, Action: sc.trustAction(0, 0, sc.listTrust),
 	}, {
 		Name: "revoke", Usage: "end a trust on all nodes, or all trust in a node that was removed",
 		ArgsUsage: "[ID...]",
@@ -30,22 +31,22 @@ func (t tool) trust() *cli.Command {
 			},
 			&cli.StringFlag{Name: "keep", Usage: "with --node: keep this ID, such as that of a luci on that machine"},
 			&cli.BoolFlag{Name: "no-wipe", Usage: "with --node: do not contact that machine"}},
-		Action: t.trustAction(0, -1, t.revokeTrust),
+		Action: sc.trustAction(0, -1, sc.revokeTrust),
 	}, {
 		Name: "sync", Usage: "exchange revocations with the other members, as fenced does when one joins",
-		Flags: []cli.Flag{jsonFlag()}, Action: t.trustAction(0, 0, t.syncTrust),
+		Flags: []cli.Flag{jsonFlag()}, Action: sc.trustAction(0, 0, sc.syncTrust),
 	}, {
 		Name: "wipe", Usage: "on a node that was removed: delete its copies of the cluster's secrets",
 		ArgsUsage: "CLUSTER",
-		Flags:     []cli.Flag{jsonFlag()}, Action: t.trustAction(1, 1, t.wipeHere),
+		Flags:     []cli.Flag{jsonFlag()}, Action: sc.trustAction(1, 1, sc.wipeHere),
 	}}
 	return &cli.Command{Name: "trust",
-		Usage:       "list and end the trust in clients, authorities, invitations and removed nodes",
+		Usage:       "list and revoke trusted clients, authorities, invitations and removed nodes",
 		Subcommands: all}
 }
 
 // trustAction runs a subcommand with least to most operands, or any number for -1, and prints its report.
-func (t tool) trustAction(least, most int, do func(*cli.Context) (trust.Report, error)) cli.ActionFunc {
+func (sc securityCommands) trustAction(least, most int, do func(*cli.Context) (trust.Report, error)) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		name := "haobox trust " + c.Command.Name
 		r, err := trust.Report{}, error(clustertrust.UsageError("wrong number of arguments"))
@@ -58,14 +59,14 @@ func (t tool) trustAction(least, most int, do func(*cli.Context) (trust.Report, 
 			return cmdline.Fail("%s: %v", name, err)
 		}
 		listing := c.Command.Name == "list"
-		if err := t.result(c, r, trustText(r, listing)); err != nil {
+		if err := sc.result(c, r, trustText(r, listing)); err != nil {
 			return err
 		}
 		for _, m := range r.Missed {
-			fmt.Fprintf(t.env.Stderr, "%s: node %s was not reached: %s\n", name, m.Node, m.Why)
+			fmt.Fprintf(sc.env.Stderr, "%s: node %s was not reached: %s\n", name, m.Node, m.Why)
 		}
 		for _, line := range r.Left {
-			fmt.Fprintf(t.env.Stderr, "%s: left to do: %s\n", name, line)
+			fmt.Fprintf(sc.env.Stderr, "%s: left to do: %s\n", name, line)
 		}
 		switch {
 		case len(r.Missed) > 0 && !listing:
@@ -99,7 +100,7 @@ func trustText(r trust.Report, listing bool) string {
 			fmt.Fprintf(w, "%s %s %q is trusted until %s\n", x.Kind, trust.Short(x.ID), x.Who(), x.Term())
 		}
 	}
-	w.Flush()
+	_ = w.Flush()
 	for _, line := range r.Done {
 		b.WriteString(line + "\n")
 	}
@@ -118,24 +119,24 @@ func commas(list []string) string {
 }
 
 // clusterTrust returns the trust of this node's cluster.
-func (t tool) clusterTrust() clustertrust.Cluster {
-	return clustertrust.Cluster{Env: t.env, Rollout: assemble.Rollout(t.env)}
+func clusterTrust(env platform.Env) clustertrust.Cluster {
+	return clustertrust.Cluster{Env: env, Rollout: assemble.Rollout(env)}
 }
 
-func (t tool) listTrust(c *cli.Context) (trust.Report, error) {
-	return t.clusterTrust().List(c.Context)
+func (sc securityCommands) listTrust(c *cli.Context) (trust.Report, error) {
+	return clusterTrust(sc.env).List(c.Context)
 }
 
-func (t tool) syncTrust(c *cli.Context) (trust.Report, error) {
-	return t.clusterTrust().Sync(c.Context)
+func (sc securityCommands) syncTrust(c *cli.Context) (trust.Report, error) {
+	return clusterTrust(sc.env).Sync(c.Context)
 }
 
-func (t tool) wipeHere(c *cli.Context) (trust.Report, error) {
-	return t.clusterTrust().WipeThisMachine(c.Context, c.Args().First())
+func (sc securityCommands) wipeHere(c *cli.Context) (trust.Report, error) {
+	return clusterTrust(sc.env).WipeThisMachine(c.Context, c.Args().First())
 }
 
-func (t tool) revokeTrust(c *cli.Context) (trust.Report, error) {
-	return t.clusterTrust().Revoke(c.Context, trust.RevocationRequest{
+func (sc securityCommands) revokeTrust(c *cli.Context) (trust.Report, error) {
+	return clusterTrust(sc.env).Revoke(c.Context, trust.RevocationRequest{
 		IDs: c.Args().Slice(), Nodes: c.StringSlice("node"), After: c.Duration("after"),
 		Keep: c.String("keep"), Wipe: !c.Bool("no-wipe"),
 	})

@@ -11,8 +11,11 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
+// quorumCommands are "haobox vote" and "haobox qdisk".
+type quorumCommands struct{ terminal }
+
 // vote is "haobox vote": it passes on what a hypervisor or a monitor knows about nodes.
-func (t tool) vote() *cli.Command {
+func (qc quorumCommands) vote() *cli.Command {
 	return &cli.Command{
 		Name:      "vote",
 		Usage:     "tell fenced that a node is down before corosync notices",
@@ -25,19 +28,19 @@ func (t tool) vote() *cli.Command {
 		Flags: []cli.Flag{&cli.BoolFlag{
 			Name: "virsh", Usage: "read the output of \"virsh event\" from standard input",
 		}},
-		Action: t.castVote,
+		Action: qc.castVote,
 	}
 }
 
-func (t tool) castVote(c *cli.Context) error {
+func (qc quorumCommands) castVote(c *cli.Context) error {
 	q := api.VoteRequest{Verb: api.VoteVerb(c.Args().Get(0)), Name: c.Args().Get(1), Voter: "haobox vote"}
 	if c.NArg() > 2 || c.Bool("virsh") == c.Args().Present() {
 		return exit.Errorf(cmdline.ExitUsage,
 			"haobox vote: use one of: watch, failed NODE, off NODE, moving NODE, arrived NODE, --virsh")
 	}
 	if c.Bool("virsh") {
-		err := libvirt.Follow(c.Context, t.env, func(err error) {
-			fmt.Fprintf(t.env.Stderr, "haobox vote: tell fenced: %v\n", err)
+		err := libvirt.Follow(c.Context, qc.env, func(err error) {
+			fmt.Fprintf(qc.env.Stderr, "haobox vote: tell fenced: %v\n", err)
 		})
 		if err != nil {
 			return cmdline.Fail("haobox vote: %v", err)
@@ -47,7 +50,7 @@ func (t tool) castVote(c *cli.Context) error {
 	if err := q.Check(); err != nil {
 		return exit.Errorf(cmdline.ExitUsage, "haobox vote: %v", err)
 	}
-	if err := t.daemons().Vote(c.Context, q); err != nil {
+	if err := qc.daemons().Vote(c.Context, q); err != nil {
 		return cmdline.Fail("haobox vote: tell fenced: %v", err)
 	}
 	return nil

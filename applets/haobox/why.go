@@ -10,7 +10,7 @@ import (
 )
 
 // why is "haobox why": the decisions about a service, or the story of a node.
-func (t tool) why() *cli.Command {
+func (sc statusCommands) why() *cli.Command {
 	return &cli.Command{
 		Name:      "why",
 		Usage:     "say why a service is where it is, or what happened to a node",
@@ -26,28 +26,28 @@ func (t tool) why() *cli.Command {
 			if c.NArg() != 1 || strings.TrimPrefix(subject, "node:") == "" {
 				return exit.Errorf(cmdline.ExitUsage, "haobox why: the name of one service or node is needed")
 			}
-			cluster, err := t.cluster(c)
+			cluster, err := sc.cluster(c)
 			if err != nil {
 				return err
 			}
 			explanation, err := cluster.Why(c.Context, subject)
 			if explanation.Hint != "" {
-				t.progress(explanation.Hint)
+				sc.progress(explanation.Hint)
 			}
 			if err != nil {
 				return cmdline.Fail("haobox why: %v", err)
 			}
 			answer := explanation.Answer()
 			if c.Bool("json") {
-				return cmdline.PrintJSON(t.env.Stdout, answer)
+				return cmdline.PrintJSON(sc.env.Stdout, answer)
 			}
-			return cmdline.Print(t.env.Stdout, answer.Text(cmdline.Zone(t.env)))
+			return cmdline.Print(sc.env.Stdout, answer.Text(cmdline.Zone(sc.env)))
 		},
 	}
 }
 
 // plan is "haobox plan EVENT": what would happen, without doing it.
-func (t tool) plan() *cli.Command {
+func (sc statusCommands) plan() *cli.Command {
 	return &cli.Command{
 		Name:      "plan",
 		Usage:     "say what would happen after an event, without doing it",
@@ -62,7 +62,7 @@ func (t tool) plan() *cli.Command {
 			if c.NArg() == 0 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox plan: an event is needed, like 'kill CNODE1'")
 			}
-			cluster, err := t.cluster(c)
+			cluster, err := sc.cluster(c)
 			if err != nil {
 				return err
 			}
@@ -71,9 +71,9 @@ func (t tool) plan() *cli.Command {
 				return callFailed(c, "ask rgmanager", err)
 			}
 			if c.Bool("json") {
-				return cmdline.PrintJSON(t.env.Stdout, out)
+				return cmdline.PrintJSON(sc.env.Stdout, out)
 			}
-			return cmdline.Print(t.env.Stdout, out.Text())
+			return cmdline.Print(sc.env.Stdout, out.Text())
 		},
 	}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // zvmSetup is "haobox zvm-setup": what z/VM needs for the cluster.
-func (t tool) zvmSetup() *cli.Command {
+func (fc fileCommands) zvmSetup() *cli.Command {
 	return &cli.Command{
 		Name:      "zvm-setup",
 		Usage:     "write the files that z/VM needs for a cluster",
@@ -39,26 +39,26 @@ func (t tool) zvmSetup() *cli.Command {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errors.New("zvm-setup takes no arguments; --conf names the file"), true)
 			}
-			files, err := t.setupFiles(c)
+			files, err := fc.setupFiles(c)
 			switch {
 			case errors.Is(err, setup.ErrManager):
 				return exit.Errorf(cmdline.ExitUsage, "haobox zvm-setup: --for %w", err)
 			case err != nil:
 				return err
 			case c.IsSet("o"):
-				return t.writeSetup(c.String("o"), files)
+				return fc.writeSetup(c.String("o"), files)
 			}
 			var b strings.Builder
 			for _, f := range files {
 				fmt.Fprintf(&b, "==> %s <==\n%s\n", f.Name, f.Text)
 			}
-			return cmdline.Print(t.env.Stdout, b.String())
+			return cmdline.Print(fc.env.Stdout, b.String())
 		},
 	}
 }
 
 // setupFiles returns the files for the guests of the command line, or else for a configuration.
-func (t tool) setupFiles(c *cli.Context) ([]setup.File, error) {
+func (fc fileCommands) setupFiles(c *cli.Context) ([]setup.File, error) {
 	switch {
 	case c.IsSet("guests") && c.IsSet("conf"):
 		return nil, cmdline.UsageError(c, errors.New("give --guests or --conf, not both"), true)
@@ -71,13 +71,13 @@ func (t tool) setupFiles(c *cli.Context) ([]setup.File, error) {
 	case c.IsSet("user"):
 		return nil, cmdline.UsageError(c, errors.New("--user needs --guests"), true)
 	}
-	file := cmp.Or(c.String("conf"), config.File(t.env.Getenv))
-	_, err := t.env.FS.Lstat(file)
+	file := cmp.Or(c.String("conf"), config.File(fc.env.Getenv))
+	_, err := fc.env.FS.Lstat(file)
 	if errors.Is(err, fs.ErrNotExist) && !c.IsSet("conf") {
 		return nil, cmdline.Fail("haobox zvm-setup: there is no %s yet; for the AUTHLIST lines and the other files "+
 			"of a new cluster, name its guests: haobox zvm-setup --guests CNODE1,CNODE2", file)
 	}
-	doc, err := t.readConf("haobox zvm-setup", file)
+	doc, err := fc.readConf("haobox zvm-setup", file)
 	if err != nil {
 		return nil, err
 	}
@@ -89,18 +89,18 @@ func (t tool) setupFiles(c *cli.Context) ([]setup.File, error) {
 }
 
 // writeSetup makes a folder for root alone: somebody writes passwords into the files.
-func (t tool) writeSetup(dir string, files []setup.File) error {
+func (fc fileCommands) writeSetup(dir string, files []setup.File) error {
 	if dir == "" {
 		return exit.Errorf(cmdline.ExitUsage, "haobox zvm-setup: -o needs the name of a folder")
 	}
-	if _, err := t.env.FS.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := fc.env.FS.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return cmdline.Fail("haobox zvm-setup: %s already exists: name a new folder", dir)
 	}
-	if err := t.env.FS.MkdirAll(dir, 0o700); err != nil {
+	if err := fc.env.FS.MkdirAll(dir, 0o700); err != nil {
 		return cmdline.Fail("haobox zvm-setup: make the folder: %v", err)
 	}
 	for _, f := range files {
-		if err := t.env.FS.WriteFile(path.Join(dir, f.Name), []byte(f.Text), 0o600); err != nil {
+		if err := fc.env.FS.WriteFile(path.Join(dir, f.Name), []byte(f.Text), 0o600); err != nil {
 			return cmdline.Fail("haobox zvm-setup: write %s: %v", f.Name, err)
 		}
 	}

@@ -1,6 +1,6 @@
-// Package phasim is the command line of the simulated AIX, RSCT and PowerHA
-// environment. By the name of a simulated command it is that command, and
-// only below a simulation, so that it never replaces a real one.
+// Package phasim is the command line of the simulated AIX, RSCT and PowerHA environment. When it is called by the name
+// of a simulated command, it acts as that command. It does so only inside a simulation, so that it never replaces the
+// real command.
 package phasim
 
 import (

@@ -225,11 +225,13 @@ func TestLife(t *testing.T) {
 
 // TestRestart_CannotWork: a restart that could not work is refused, and the service goes on.
 // No check may be due meanwhile, because the script would fail that, too. After the death
-// of a process, as in TestLife, two are.
+// of a process, as in TestLife, two are. Without control groups, rgmanager finds processes by
+// the name of their resource, so this one has a name that no other test uses.
 func TestRestart_CannotWork(t *testing.T) {
 	t.Parallel()
 	real(t)
-	l := newLab(t, 1, "", unpolledWeb, "web").local()
+	conf := strings.Replace(unpolledWeb, `<script name="web"`, fmt.Sprintf(`<script name="web%d"`, os.Getpid()), 1)
+	l := newLab(t, 1, "", conf, "web").local()
 	m := l.nodes[0]
 	m.run()
 	m.in("web", api.ServiceStarted, 1)

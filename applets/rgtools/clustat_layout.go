@@ -175,7 +175,7 @@ func writeServiceDetails(s *api.Status, b *strings.Builder, v clustatView) {
 				fmt.Fprintf(b, "  Role            : %s\n", strings.TrimSuffix(c.Word()+", "+c.Lag(), ", "))
 			}
 		}
-		if f := health.FailoverOf(&g); f != nil {
+		if f := health.FailoverOf(s, &g); f != nil {
 			fmt.Fprintf(b, "  Failover        : %s\n", f.Text)
 		}
 		if g.Reason != "" {

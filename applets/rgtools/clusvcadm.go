@@ -220,6 +220,9 @@ func (t *clusvcadmCmd) warnOfOthers(in api.Request, node string) {
 func (t *clusvcadmCmd) report(st *api.Status, in api.Request, a api.Answer) error {
 	fmt.Fprintln(t.out, a.Code)
 	reason := operate.Reason(a, st)
+	if operate.RefusedByLock(a, st) {
+		reason = "clusvcadm: " + reason
+	}
 	if reason != "" {
 		fmt.Fprintln(t.env.Stderr, reason) // scripts read the other lines
 	}

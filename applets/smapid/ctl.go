@@ -149,16 +149,15 @@ func (t *control) dial(ctx context.Context) (net.Conn, error) {
 		return nil, exit.Errorf(exitUsage,
 			"smapid ctl: no control socket; give --control PATH as to the simulator, or set %s", controlVariable)
 	}
-	for end := t.env.Clock.Now().Add(t.patience); ; {
-		conn, err := new(net.Dialer).DialContext(ctx, "unix", t.env.FS.Path(path))
+	var err error
+	for range platform.Poll(ctx, t.env.Clock, retryPause, t.patience) {
+		var conn net.Conn
+		conn, err = new(net.Dialer).DialContext(ctx, "unix", t.env.FS.Path(path))
 		if err == nil {
 			return conn, nil
 		}
-		if !t.env.Clock.Now().Before(end) || ctx.Err() != nil {
-			return nil, fmt.Errorf("%w: is the simulator running with --control %s?", err, path)
-		}
-		_ = t.env.Clock.Sleep(ctx, retryPause) // the next attempt notices the end of ctx
 	}
+	return nil, fmt.Errorf("%w: is the simulator running with --control %s?", err, path)
 }
 
 // show prints the answer of a call, as JSON or with text. It returns err if the call has failed.

@@ -35,7 +35,7 @@ type ApplyOptions struct {
 type Change struct {
 	// Changed is false if the file says the same as the one in force.
 	Changed bool `json:"changed"`
-	// Version is the config_version that is in force afterwards, or would be.
+	// Version is the config_version that is active afterwards, or would be.
 	Version     int                     `json:"version"`
 	Differences []confchange.Difference `json:"differences,omitempty"`
 	// Interruptions say which services stop or restart.

@@ -92,6 +92,11 @@ func (c Client) Dump(ctx context.Context, d Daemon) ([]byte, error) {
 	return get[[]byte](ctx, c, d, "/v1/dump")
 }
 
+// Goroutines returns how many goroutines a daemon has. Release 0.1.0 does not have this route.
+func (c Client) Goroutines(ctx context.Context, d Daemon) (int, error) {
+	return get[int](ctx, c, d, "/v1/goroutines")
+}
+
 // Metrics returns a daemon's metrics in the text format of Prometheus. Those of rgmanager include
 // those of the other daemons.
 func (c Client) Metrics(ctx context.Context, d Daemon) ([]byte, error) {

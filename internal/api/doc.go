@@ -1,5 +1,5 @@
-// Package api says what can be asked of a node: the JSON types of the control sockets of rgmanager,
-// fenced, qdiskd and "haobox agents", and [Client], which has one typed method for each route.
+// Package api defines the local API of a node: the JSON types of the control sockets of rgmanager, fenced, qdiskd and
+// "haobox agents", and [Client], which has one typed method for each route.
 //
 //	status, err := api.NewClient(env.FS).Status(ctx)
 //

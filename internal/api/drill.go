@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// DrillStep is one trial of a drill.
+// DrillStep is one test of a drill.
 type DrillStep string
 
 // The steps of a drill.
@@ -100,16 +100,16 @@ type DrillRecord struct {
 	Forget string `json:"forget,omitempty"`
 }
 
-// Strike is the body of POST /v1/strike on the control socket of the rgmanager that runs a service.
-type Strike struct {
+// KillRequest is the body of POST /v1/strike on the control socket of the rgmanager that runs a service.
+type KillRequest struct {
 	// Service is the full name.
 	Service string `json:"service"`
 	// Kill ends the Targets. Without it, the request only asks for them.
 	Kill bool `json:"kill"`
 }
 
-// Targets is the answer to a Strike: what a node has of a service.
-type Targets struct {
+// KillTargets is the answer to a KillRequest: what a node has of a service.
+type KillTargets struct {
 	// Processes has those of each resource that has any, by its name: "systemd:nginx".
 	Processes map[string][]int `json:"processes,omitempty"`
 	// Addresses are those of the service that the node has. They are taken away only if there are no Processes.
@@ -133,7 +133,8 @@ func (c Client) ForgetDrills(ctx context.Context, service string) error {
 	return send(ctx, c, Fenced, "/v1/drills", DrillRecord{Forget: service})
 }
 
-// Strike finds what this node has of a service that it runs, and may kill that. rgmanager has to notice by itself.
-func (c Client) Strike(ctx context.Context, s Strike) (Targets, error) {
-	return post[Targets](ctx, c, RGManager, "/v1/strike", s)
+// KillService finds what this node has of a service that it runs, and may kill that. rgmanager has to notice by
+// itself.
+func (c Client) KillService(ctx context.Context, s KillRequest) (KillTargets, error) {
+	return post[KillTargets](ctx, c, RGManager, "/v1/strike", s)
 }

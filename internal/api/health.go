@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // Level says how urgently something needs attention.
@@ -109,22 +110,18 @@ type DeadLink struct {
 	Age
 }
 
-// Severity says how bad a Finding is, in the words of "haobox doctor".
-type Severity string
-
-// The severities.
-const (
-	SeverityProblem Severity = "problem"
-	SeverityWarning Severity = "warning"
-	SeverityUnknown Severity = "unknown"
-)
-
 // Finding is something that a node has found on its machine. Both texts name the node.
 type Finding struct {
-	Verdict Severity `json:"verdict"`
-	Text    string   `json:"text"`
+	Verdict severity.Level `json:"verdict"`
+	Text    string         `json:"text"`
 	// Fix says what to do, or is "".
 	Fix string `json:"fix,omitempty"`
 	// Node is the name of the node that has found it. The node that has asked fills it in.
 	Node string `json:"node,omitempty"`
+	// UUID is set only if Verdict is VerdictFileSystem. It never leaves rgmanager, so it is not in the JSON.
+	UUID string `json:"-"`
 }
+
+// VerdictFileSystem marks a Finding that reports a fact and no fault: the device in its Text holds the file system
+// with its UUID. The node that runs a preflight compares these facts of all nodes.
+const VerdictFileSystem severity.Level = "identity"

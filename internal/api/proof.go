@@ -35,6 +35,9 @@ func (a DeviceAnswer) Failed() bool {
 	return a.Outcome != OutcomeUnknown && a.Outcome != OutcomeWorks
 }
 
+// SaidOff reports whether the device has worked, and called the node off. Its Detail then is the name of that code.
+func (a DeviceAnswer) SaidOff() bool { return a.Detail == CodeStatusOff.String() }
+
 // Proof is what the devices of a node have said last.
 type Proof struct {
 	// Node is the node that the devices were asked about.

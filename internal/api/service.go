@@ -192,9 +192,9 @@ const (
 	WaitForCapacity Obstacle = "capacity"
 	// WaitForCopy has in On a node whose copy is not started.
 	WaitForCopy Obstacle = "copy"
-	// WaitForEligible says that no started copy is known to have all data. On is the node that has it or knows who
+	// WaitForPromotable says that no started copy is known to have all data. On is the node that has it or knows who
 	// does. It is empty before the first promotion, and if an OCF agent has given no score. "haobox promote" ends it.
-	WaitForEligible Obstacle = "eligible"
+	WaitForPromotable Obstacle = "eligible"
 	// WaitForDecision says that the data of the copies and the record of their last primary disagree. On is that
 	// node. Replication.Data says what each copy holds. A repair of the data ends it, and so does "haobox promote".
 	WaitForDecision Obstacle = "decision"

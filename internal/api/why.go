@@ -40,6 +40,13 @@ type Decision struct {
 	Candidates []Candidate `json:"candidates,omitempty"`
 }
 
+// RequestCause begins the Cause of a decision that an administrator has asked for. It is protocol: the Cause is
+// replicated and kept in the history, also by release 0.1.0.
+const RequestCause = "request "
+
+// Requested reports whether an administrator has asked for the decision.
+func (d Decision) Requested() bool { return strings.HasPrefix(d.Cause, RequestCause) }
+
 // Candidate is a node that was considered for a service.
 type Candidate struct {
 	Node string `json:"node"`

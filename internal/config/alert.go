@@ -94,7 +94,7 @@ func (a Alert) Webhook() *url.URL {
 func (v *validator) alerts(c *Config) {
 	all := c.Alerts()
 	forDuplicates(all, func(a Alert) string { return a.Name }, func(a, first Alert) {
-		v.err(a.Elem, "name", "there is already an alert %s, in line %d", a.Name, first.Elem.Pos().Line)
+		v.err(a.Elem, "name", "there is already an alert %s, in line %d", a.Name, lineOf(first.Elem))
 	})
 	for _, a := range all {
 		switch {

@@ -79,7 +79,7 @@ func TestCorpus(t *testing.T) {
 		}
 		got := "ok"
 		switch {
-		case slices.ContainsFunc(r.Issues, func(i Issue) bool { return i.Class == Schema }):
+		case slices.ContainsFunc(r.Issues, func(i Issue) bool { return i.Schema }):
 			got = "bad"
 		case !r.Valid():
 			got = "err"

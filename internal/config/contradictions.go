@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -60,10 +61,10 @@ func (v *validator) controlCharacters(e *xmldoc.Element) {
 		}
 		switch e.Name {
 		case "clusternode", "fencedevice", "device":
-			v.add(Contradiction, e, a.Name, "a line break or another control character: "+
+			v.add(severity.Problem, e, a.Name, "a line break or another control character: "+
 				"a fence agent would read what follows as a further argument", "text in one line", a.Value)
 		default:
-			v.add(Warning, e, a.Name, "a line break or another control character", "", a.Value)
+			v.add(severity.Warning, e, a.Name, "a line break or another control character", "", a.Value)
 		}
 	}
 }
@@ -86,7 +87,7 @@ func forDuplicates[T any](list []T, key func(T) string, dup func(again, first T)
 
 func (v *validator) nodes(c *Config) {
 	forDuplicates(c.Nodes, func(n Node) string { return n.Name }, func(n, first Node) {
-		v.err(n.Elem, "name", "node %s is already defined in line %d", n.Name, first.Elem.Pos().Line)
+		v.err(n.Elem, "name", "node %s is already defined in line %d", n.Name, lineOf(first.Elem))
 	})
 	forDuplicates(c.Nodes, func(n Node) string {
 		if n.ID <= 0 {
@@ -94,7 +95,7 @@ func (v *validator) nodes(c *Config) {
 		}
 		return fmt.Sprint(n.ID)
 	}, func(n, first Node) {
-		v.err(n.Elem, "nodeid", "nodeid %d is that of node %s in line %d", n.ID, first.Name, first.Elem.Pos().Line)
+		v.err(n.Elem, "nodeid", "nodeid %d is that of node %s in line %d", n.ID, first.Name, lineOf(first.Elem))
 	})
 	if nodes := c.Doc.Root.Child("clusternodes"); nodes != nil && len(c.Nodes) == 0 {
 		v.warn(nodes, "", "no node: nothing can join this cluster")
@@ -278,9 +279,9 @@ func (v *validator) network(c *Config) {
 		a, err := netip.ParseAddr(e.Get("addr"))
 		switch {
 		case err != nil:
-			v.add(Contradiction, e, "addr", "not an IP address", "a multicast address", e.Get("addr"))
+			v.add(severity.Problem, e, "addr", "not an IP address", "a multicast address", e.Get("addr"))
 		case !a.IsMulticast() && a != netip.AddrFrom4([4]byte{255, 255, 255, 255}):
-			v.add(Contradiction, e, "addr", "not a multicast address", "224.0.0.0 to 239.255.255.255, or ff00::/8",
+			v.add(severity.Problem, e, "addr", "not a multicast address", "224.0.0.0 to 239.255.255.255, or ff00::/8",
 				e.Get("addr"))
 		default:
 			addr[name] = a
@@ -337,7 +338,7 @@ func (v *validator) nodeFencing(c *Config, n Node, used map[string]bool) {
 	}
 	forDuplicates(n.Methods, func(m Method) string { return m.Name }, func(m, first Method) {
 		v.err(m.Elem, "name", "method %s of node %s is already defined in line %d: "+
-			"the first is used twice and this one never", m.Name, n.Name, first.Elem.Pos().Line)
+			"the first is used twice and this one never", m.Name, n.Name, lineOf(first.Elem))
 	})
 	for _, m := range n.Methods {
 		if len(m.Devices) == 0 {
@@ -385,14 +386,13 @@ func (v *validator) treeFaults(set *resource.Set) {
 				v.secondPromote(f.Elem, FullName(f.Value, isNone), f.Other.Elem)
 				continue
 			}
-			v.add(Contradiction, f.Elem, f.Attr,
-				fmt.Sprintf("%s %q is used in line %d already: this %s is left out",
-					f.Attr, clip(f.Value), f.Other.Elem.Pos().Line, typ), "")
+			v.err(f.Elem, f.Attr, "%s %q is already used in line %d, so this %s resource is ignored",
+				f.Attr, clip(f.Value), lineOf(f.Other.Elem), typ)
 		case resource.FaultDangling:
 			v.err(f.Elem, f.Attr, "reference to %s %q, which is not among the resources", typ, clip(f.Value))
 		case resource.FaultInlineRef:
 			v.err(f.Elem, f.Attr, "reference to %s %q, which is defined inside a service (line %d); "+
-				"only those in resources can be shared", typ, clip(f.Value), f.Other.Elem.Pos().Line)
+				"only those in resources can be shared", typ, clip(f.Value), lineOf(f.Other.Elem))
 		case resource.FaultMaxRefs:
 			v.err(f.Elem, f.Attr, "%s %q is used more than %s: this use is left out",
 				typ, clip(f.Value), times(f.Rule.MaxInstances))
@@ -427,14 +427,14 @@ func (v *validator) domains(c *Config) {
 		func(e, first *xmldoc.Element) {
 			v.err(e, "name",
 				"failover domain %s is already defined in line %d: this one and all that follow are not read",
-				clip(e.Get("name")), first.Pos().Line)
+				clip(e.Get("name")), lineOf(first))
 		})
 	for _, e := range list {
 		members := e.ChildrenNamed("failoverdomainnode")
 		forDuplicates(members, func(m *xmldoc.Element) string { return strings.ToLower(m.Get("name")) },
 			func(m, first *xmldoc.Element) {
 				v.err(m, "name", "node %s is in this domain already, in line %d: "+
-					"this one and all that follow are not read", clip(m.Get("name")), first.Pos().Line)
+					"this one and all that follow are not read", clip(m.Get("name")), lineOf(first))
 			})
 		for _, m := range members {
 			if name := m.Get("name"); name != "" && c.Node(name) == nil {
@@ -462,7 +462,7 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 		v.choice(n.Elem, resource.AttrDependMode, "mode of a dependency", n.Get(resource.AttrDependMode))
 		n.All(func(x *resource.Node) { v.choice(x.Elem, "__recovery", "recovery policy", x.Elem.Get("__recovery")) })
 		if word := n.Get(resource.AttrExclusive); s.Exclusive == 0 && resource.IsYes(word) {
-			v.add(Warning, n.Elem, resource.AttrExclusive, "the service is not exclusive with this value",
+			v.add(severity.Warning, n.Elem, resource.AttrExclusive, "the service is not exclusive with this value",
 				"yes, or a number from 1", word)
 		}
 		if s.HardRecovery &&
@@ -514,13 +514,15 @@ func (v *validator) addresses(set *resource.Set) {
 		_, bits, hasBits := strings.Cut(text, "/")
 		switch _, err := netip.ParsePrefix(text); {
 		case !ok:
-			v.add(Contradiction, r.Elem, "address", "not an IP address", "an IPv4 or IPv6 address, with /length", text)
+			v.add(severity.Problem, r.Elem, "address", "not an IP address", "an IPv4 or IPv6 address, with /length",
+				text)
 		case hasBits && err != nil:
-			v.add(Contradiction, r.Elem, "address", "the prefix length is wrong", fmt.Sprintf("0 to %d", a.BitLen()),
+			v.add(severity.Problem, r.Elem, "address", "the prefix length is wrong",
+				fmt.Sprintf("0 to %d", a.BitLen()),
 				bits)
 		case seen[a] != nil:
 			v.warn(r.Elem, "address", "address %v is that of line %d too: two services would fight for it",
-				a, seen[a].Elem.Pos().Line)
+				a, lineOf(seen[a].Elem))
 		default:
 			seen[a] = r
 		}
@@ -531,7 +533,8 @@ func (v *validator) addresses(set *resource.Set) {
 func (v *validator) choice(e *xmldoc.Element, attr, what, value string) {
 	kind := strings.TrimPrefix(attr, "__")
 	if counts, legal := resource.Choose(kind, value); !legal {
-		v.add(Warning, e, attr, "unknown "+what+": it counts as "+counts, strings.Join(resource.Choices(kind), ", "),
+		v.add(severity.Warning, e, attr, "unknown "+what+": it counts as "+counts,
+			strings.Join(resource.Choices(kind), ", "),
 			value)
 	}
 }
@@ -540,7 +543,7 @@ func (v *validator) choice(e *xmldoc.Element, attr, what, value string) {
 func (v *validator) timeExpressions(set *resource.Set) {
 	check := func(e *xmldoc.Element, attr string) {
 		if text := e.Get(attr); strings.Trim(text, "0123456789smhdwySMHDWY ") != "" {
-			v.add(Warning, e, attr, "not a time: what is not understood counts as 0",
+			v.add(severity.Warning, e, attr, "not a time: what is not understood counts as 0",
 				"numbers with the units s, m, h, d, w, y", text)
 		}
 	}

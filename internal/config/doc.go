@@ -1,6 +1,5 @@
-// Package config knows cluster.conf(5): its grammar, the defaults of what
-// it leaves out, what is wrong with a file, and how to change one without
-// losing comments or order.
+// Package config parses, validates and edits cluster.conf(5). It has the grammar and the default values, and its edits
+// keep the comments and the order of a file.
 //
 //	doc, err := config.Parse("/etc/cluster/cluster.conf", text)
 //	report := config.Validate(doc, config.Options{})

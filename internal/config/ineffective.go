@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -47,4 +48,29 @@ func (v *validator) ineffective(e *xmldoc.Element) {
 			}
 		}
 	}
+}
+
+// GrammarAttr is an attribute that cluster.conf may have.
+type GrammarAttr struct {
+	Element, Name string
+	// Values are those that it may have, or nil if they are not a list.
+	Values []string
+	// Rule is nil unless the element is a resource.
+	Rule *resource.Rule
+}
+
+// GrammarAttrs returns all attributes, so that a test can check that each has an effect or is in ineffectiveAttrs.
+// Those of resource-defaults are among those of the resources.
+func GrammarAttrs(rules resource.Rules) (all []GrammarAttr) {
+	g := newGrammar(rules)
+	for _, key := range g.order {
+		d := g.defs[key]
+		if key != d.name && !d.use {
+			continue
+		}
+		for _, a := range d.attrs {
+			all = append(all, GrammarAttr{d.name, a.name, a.values, d.rule})
+		}
+	}
+	return all
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // ocfGeneral are the parameters that the shell library of OCF agents reads for all of them.
@@ -19,7 +20,7 @@ func (v *validator) ocfParameters(set *resource.Set) {
 	for _, r := range resourcesOf(set, "ocf") {
 		a, ok := resource.ParseOCFAgent(r.Value("agent"))
 		if !ok {
-			v.add(Contradiction, r.Elem, "agent", "not the name of an OCF agent", "PROVIDER:TYPE", r.Value("agent"))
+			v.add(severity.Problem, r.Elem, "agent", "not the name of an OCF agent", "PROVIDER:TYPE", r.Value("agent"))
 			continue
 		}
 		if agent := v.ocfAgent(a); agent != nil {
@@ -59,11 +60,11 @@ func (v *validator) ocfResource(r *resource.Resource, agent *resource.Rule) {
 		if general || r.Rule.Param(a.Name) != nil || agent.Param(name) != nil {
 			continue
 		}
-		class := Contradiction
+		level := severity.Problem
 		if forced {
-			class = Warning // some agents read more than they declare
+			level = severity.Warning // some agents read more than they declare
 		}
-		v.add(class, r.Elem, a.Name, fmt.Sprintf("%s has no parameter %s", r.Value("agent"), name),
+		v.add(level, r.Elem, a.Name, fmt.Sprintf("%s has no parameter %s", r.Value("agent"), name),
 			strings.Join(allowed, ", "))
 	}
 }

@@ -134,7 +134,7 @@ func (v *validator) pitfalls(c *Config, set *resource.Set) {
 			if e == nil {
 				e = c.Doc.Root
 			}
-			v.warn(e, attr, "%s [%s: %s]", fmt.Sprintf(format, args...), x.name, x.source)
+			v.warn(e, attr, format+strings.ReplaceAll(" ["+x.name+": "+x.source+"]", "%", "%%"), args...)
 			v.issues[len(v.issues)-1].Rule = x.name
 		})
 	}
@@ -250,7 +250,7 @@ func (p *pitfallFinder) fabricWithQdisk(warn warnFunc) {
 }
 
 func (p *pitfallFinder) sharedPower(warn warnFunc) {
-	p.onlyAgents(warn, "the only fence device has its power from the node itself: "+
+	p.onlyAgents(warn, "the only fence device shares the power supply of the node: "+
 		"without power the node cannot be fenced, and its services stay down; add a second method",
 		func(a FenceAgent) bool { return a.SharesPower })
 }
@@ -481,7 +481,7 @@ func (p *pitfallFinder) volumeUnmanaged(warn warnFunc) {
 	for _, r := range resourcesOf(p.set, "fs") {
 		if vg, ok := volumeGroup(r.Value("device")); ok && !groups[vg] {
 			warn(r.Elem, "device",
-				"no lvm resource looks after the volume group %s: two nodes can use it at the same time", clip(vg))
+				"no lvm resource manages the volume group %s: two nodes can use it at the same time", clip(vg))
 		}
 	}
 }
@@ -503,7 +503,7 @@ func (p *pitfallFinder) mountpointTwice(warn warnFunc) {
 	at := func(r *resource.Resource) string { return strings.TrimSuffix(r.Value("mountpoint"), "/") }
 	forDuplicates(resourcesOf(p.set, "fs"), at, func(r, first *resource.Resource) {
 		warn(r.Elem, "mountpoint", "%s is the mount point of line %d, too: one hides the files of the other",
-			clip(at(r)), first.Elem.Pos().Line)
+			clip(at(r)), lineOf(first.Elem))
 	})
 }
 
@@ -551,7 +551,7 @@ func (p *pitfallFinder) nfsserverTwice(warn warnFunc) {
 	forDuplicates(resourcesOf(p.set, "nfsserver"), func(r *resource.Resource) string { return r.Rule.Type },
 		func(r, first *resource.Resource) {
 			warn(r.Elem, "", "a second nfsserver beside that of line %d: "+
-				"a machine has one NFS server, so the stop of one service ends the other's", first.Elem.Pos().Line)
+				"a machine has one NFS server, so the stop of one service ends the other's", lineOf(first.Elem))
 		})
 }
 
@@ -583,7 +583,7 @@ func (p *pitfallFinder) addressBeforeExport(warn warnFunc) {
 			} else if t == "nfsclient" && address != nil {
 				warn(address.Elem, "",
 					"this address starts before the NFS export of line %d: in a move, clients get errors and lose "+
-						"their locks; put it after the exports", n.Elem.Pos().Line)
+						"their locks; put it after the exports", lineOf(n.Elem))
 				break
 			}
 		}

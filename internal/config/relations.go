@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -81,7 +82,7 @@ func (v *validator) nodeAttributes(c *Config) {
 		}
 		forDuplicates(list, func(e *xmldoc.Element) string { return e.Get("name") }, func(e, first *xmldoc.Element) {
 			v.err(e, "name", "attribute %s of node %s is already defined in line %d",
-				clip(e.Get("name")), n.Name, first.Pos().Line)
+				clip(e.Get("name")), n.Name, lineOf(first))
 		})
 	}
 }
@@ -138,17 +139,17 @@ func (k *relationChecker) syntax(n *resource.Node) {
 	copies := n.Get("copies")
 	if number, err := strconv.ParseUint(copies, 10, 15); copies != "" && copies != "all" &&
 		(err != nil || number == 0) {
-		k.add(Contradiction, n.Elem, "copies", "not a number of copies", "all, or a number from 1", copies)
+		k.add(severity.Problem, n.Elem, "copies", "not a number of copies", "all, or a number from 1", copies)
 	}
 	if word, legal := n.Get(resource.AttrOnStandby), resource.Choices(resource.AttrOnStandby); word != "" &&
 		!slices.Contains(legal, word) {
-		k.add(Contradiction, n.Elem, resource.AttrOnStandby, "not what a service can do on standby",
+		k.add(severity.Problem, n.Elem, resource.AttrOnStandby, "not what a service can do on standby",
 			strings.Join(legal, ", "), word)
 	}
 	for _, attr := range []string{"require", "prefer", "prefer_at_start"} {
 		_, err := resource.ParseConditions(n.Get(attr))
 		if err != nil {
-			k.add(Contradiction, n.Elem, attr, clip(err.Error()),
+			k.add(severity.Problem, n.Elem, attr, clip(err.Error()),
 				"service:NAME, vm:NAME, ATTRIBUTE, ATTRIBUTE=VALUE, or any(A,B) or all(A,B) of attributes, "+
 					"each with or without ! in front")
 		}
@@ -328,7 +329,7 @@ func (k *relationChecker) promote(role, p *resource.Node, count int) {
 }
 
 func (v *validator) secondPromote(e *xmldoc.Element, service string, first *xmldoc.Element) {
-	v.err(e, "", "line %d promotes %s already: only one promote may name a service", first.Pos().Line, clip(service))
+	v.err(e, "", "line %d promotes %s already: only one promote may name a service", lineOf(first), clip(service))
 }
 
 // synchronous checks the resources of a service whose standby rgmanager chooses.

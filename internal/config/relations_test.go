@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -72,7 +73,7 @@ func TestRelations(t *testing.T) {
 			s("a", `prefer="!service:b"`) + s("b", `prefer_at_start="service:a"`), "", "a b"},
 		{"opposites", ">", s("a", `require="x !x"`), "error: no node can meet both x and !x", ""},
 		{"two values", ">", s("a", `require="x=1 x=2"`), "error: no node can meet both x=1 and x=2", ""},
-		{"opposite wish", ">", s("a", `require="x" prefer="!x"`), "warning: !x has no effect after x", "a"},
+		{"opposite preference", ">", s("a", `require="x" prefer="!x"`), "warning: !x has no effect after x", "a"},
 		{"too large", ` capacity="memory=8">`, s("a", `uses="memory=9"`), "error: service:a never starts", ""},
 		{"unknown amount", ` capacity="memory=8">`, s("a", `uses="cpu=1"`), "error: service:a never starts", ""},
 		{"exclusive", ">", s("a", `copies="all" exclusive="1"`), "error: a service with copies cannot be", ""},
@@ -119,7 +120,7 @@ func TestRelations(t *testing.T) {
 			var got, runs []string
 			for _, i := range report.Issues {
 				if !strings.Contains(i.Text, "fence method") && !strings.Contains(i.Text, "two_node") && i.Rule == "" {
-					got = append(got, i.Class.String()+": "+i.Text)
+					got = append(got, issueLabel(i)+": "+i.Text)
 				}
 			}
 			if len(got) != min(len(tc.want), 1) || !strings.HasPrefix(strings.Join(got, ""), tc.want) {
@@ -160,4 +161,15 @@ func TestNewWord(t *testing.T) {
 			t.Errorf("the cluster %s: got %q", name, got)
 		}
 	}
+}
+
+// issueLabel returns "schema", "error" or "warning".
+func issueLabel(i Issue) string {
+	switch {
+	case i.Schema:
+		return "schema"
+	case i.Severity == severity.Problem:
+		return "error"
+	}
+	return "warning"
 }

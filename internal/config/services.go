@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -21,7 +22,7 @@ func (r *Report) FirstFatal() *Issue { return r.firstFatal }
 func (v *validator) firstFatal() *Issue {
 	for _, i := range v.issues {
 		placement := i.elem.Name == "attribute" || i.elem.Name == "clusternode" && i.attr == "capacity"
-		if i.Class != Warning && !placement && !slices.Contains(nonFatalSections, i.Section()) {
+		if i.Severity == severity.Problem && !placement && !slices.Contains(nonFatalSections, i.Section()) {
 			i.place(xmldoc.Paths{})
 			return &i
 		}
@@ -88,7 +89,7 @@ type fault struct {
 // Unknown attributes are ignored, as the original does.
 func (v *validator) faulty() (out []fault) {
 	for _, i := range v.issues {
-		if i.Class == Warning || i.ignored {
+		if i.Severity == severity.Warning || i.ignored {
 			continue
 		}
 		e := i.elem

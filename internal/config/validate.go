@@ -10,30 +10,19 @@ import (
 	"unicode"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Class is the severity of a finding.
-type Class uint8
-
-const (
-	// Schema is a breach of the grammar: what "xmllint --relaxng" finds too.
-	// The daemons ignore what they do not know.
-	Schema Class = iota
-	// Contradiction is allowed by the grammar, but cannot be what anybody
-	// wants: a daemon would refuse the file or leave a part of it out.
-	Contradiction
-	// Warning is legal but dangerous.
-	Warning
-)
-
-// String returns "schema", "error" or "warning".
-func (c Class) String() string { return [...]string{"schema", "error", "warning"}[c%3] }
-
 // Issue is one finding.
 type Issue struct {
-	Class Class
-	Pos   xmldoc.Pos
+	// Severity is Problem if a daemon would refuse the file or leave a part of it out, or if the grammar is broken.
+	// It is Warning for what is legal but dangerous.
+	Severity severity.Level
+	// Schema is true for a breach of the grammar, which "xmllint --relaxng" finds too. The daemons ignore what they do
+	// not know.
+	Schema bool
+	Pos    xmldoc.Pos
 	// Path is the XPath of the element, with "/@name" for an attribute.
 	Path string
 	// Text says what is wrong. For Schema it begins as libxml2 words it.
@@ -47,12 +36,18 @@ type Issue struct {
 
 	elem *xmldoc.Element
 	attr string
+	// gist is Text without its line number, or "" if it has none.
+	gist string
 	// ignored is true if the service runs anyway, without the part that the finding is about.
 	ignored bool
 }
 
 // Element returns the element that has the issue.
 func (i Issue) Element() *xmldoc.Element { return i.elem }
+
+// Gist returns what the issue says, without its position and line numbers. It stays the same when an edit elsewhere
+// moves the issue.
+func (i Issue) Gist() string { return cmp.Or(i.gist, i.Text) + "\x00" + i.Found }
 
 // place fills in Path and Pos. That costs time, so it is done only for the issues that are shown.
 func (i *Issue) place(paths xmldoc.Paths) {
@@ -65,11 +60,14 @@ func (i *Issue) place(paths xmldoc.Paths) {
 
 // String returns the issue as one line: "file:line:column: path: text".
 func (i Issue) String() string {
-	class := i.Class.String()
-	if i.Class == Schema {
-		class = "Relax-NG validity error "
+	label := "warning"
+	switch {
+	case i.Schema:
+		label = "Relax-NG validity error "
+	case i.Severity == severity.Problem:
+		label = "error"
 	}
-	return fmt.Sprintf("%v: %s: %s: %s", i.Pos, i.Path, class, i.Message())
+	return fmt.Sprintf("%v: %s: %s: %s", i.Pos, i.Path, label, i.Message())
 }
 
 // Message describes the problem without its position.
@@ -95,7 +93,7 @@ type Report struct {
 // Valid reports whether there are no breaches of the grammar and no
 // contradictions.
 func (r *Report) Valid() bool {
-	return !slices.ContainsFunc(r.Issues, func(i Issue) bool { return i.Class != Warning })
+	return !slices.ContainsFunc(r.Issues, func(i Issue) bool { return i.Severity == severity.Problem })
 }
 
 // Options give Validate information from outside the file. The zero value is fine.
@@ -153,7 +151,7 @@ func check(doc *xmldoc.Document, opt Options) *validator {
 	}
 	v := &validator{g: newGrammar(opt.Rules), opt: opt, doc: doc, asked: map[resource.OCFAgent]*resource.Rule{}}
 	if doc.Root.Name != "cluster" {
-		v.add(Schema, doc.Root, "", "Expecting element cluster, got "+doc.Root.Name, "cluster", doc.Root.Name)
+		v.addSchema(doc.Root, "", "Expecting element cluster, got "+doc.Root.Name, "cluster", doc.Root.Name)
 	} else {
 		v.element(doc.Root, v.g.defs["cluster"])
 		v.references()
@@ -168,12 +166,14 @@ func (v *validator) shownIssues() []Issue {
 	list := v.issues
 	left := len(list) - MaxIssues
 	if left > 0 {
-		class := Warning
+		rest := Issue{Severity: severity.Warning, elem: v.doc.Root}
+		rest.Text = fmt.Sprintf("%d more faults are not shown", left)
 		for _, i := range list[MaxIssues:] {
-			class = min(class, i.Class)
+			if i.Severity == severity.Problem {
+				rest.Severity, rest.Schema = i.Severity, rest.Schema || i.Schema
+			}
 		}
-		list = append(list[:MaxIssues:MaxIssues],
-			Issue{Class: class, elem: v.doc.Root, Text: fmt.Sprintf("%d more faults are not shown", left)})
+		list = append(list[:MaxIssues:MaxIssues], rest)
 	}
 	return placed(list)
 }
@@ -196,12 +196,18 @@ type validator struct {
 
 // add records a finding about e, or about its attribute attr. found is a value
 // that is in question, if any.
-func (v *validator) add(class Class, e *xmldoc.Element, attr, text, allowed string, found ...string) {
-	i := Issue{Class: class, Text: oneLine(text), Allowed: allowed, elem: e, attr: attr}
+func (v *validator) add(level severity.Level, e *xmldoc.Element, attr, text, allowed string, found ...string) {
+	i := Issue{Severity: level, Text: oneLine(text), Allowed: allowed, elem: e, attr: attr}
 	if len(found) > 0 {
 		i.Found, i.HasFound = clip(RedactValue(e.Name, attr, found[0])), true
 	}
 	v.issues = append(v.issues, i)
+}
+
+// addSchema is add for a breach of the grammar.
+func (v *validator) addSchema(e *xmldoc.Element, attr, text, allowed string, found ...string) {
+	v.add(severity.Problem, e, attr, text, allowed, found...)
+	v.issues[len(v.issues)-1].Schema = true
 }
 
 // oneLine makes a text fit for printing after "file:line:column: ". Names from the file may be of any length, and
@@ -235,11 +241,26 @@ func shorten(s string, longest int) string {
 func (v *validator) markIgnored() { v.issues[len(v.issues)-1].ignored = true }
 
 func (v *validator) err(e *xmldoc.Element, attr, format string, args ...any) {
-	v.add(Contradiction, e, attr, fmt.Sprintf(format, args...), "")
+	v.addf(severity.Problem, e, attr, format, args...)
 }
 
 func (v *validator) warn(e *xmldoc.Element, attr, format string, args ...any) {
-	v.add(Warning, e, attr, fmt.Sprintf(format, args...), "")
+	v.addf(severity.Warning, e, attr, format, args...)
+}
+
+// lineNumber is the line of another element in the text of an issue. It has a type of its own so that Issue.Gist can
+// leave it out.
+type lineNumber int
+
+func lineOf(e *xmldoc.Element) lineNumber { return lineNumber(e.Pos().Line) }
+
+// addf is add for a text with a format.
+func (v *validator) addf(level severity.Level, e *xmldoc.Element, attr, format string, args ...any) {
+	v.add(level, e, attr, fmt.Sprintf(format, args...), "")
+	at := slices.IndexFunc(args, func(arg any) bool { _, is := arg.(lineNumber); return is })
+	if at >= 0 {
+		v.issues[len(v.issues)-1].gist = fmt.Sprintf(format, slices.Replace(slices.Clone(args), at, at+1, 0)...)
+	}
 }
 
 // element checks one element against its definition, and what is below it.
@@ -250,11 +271,11 @@ func (v *validator) element(e *xmldoc.Element, d *elemDef) {
 		switch {
 		case def != nil:
 			if !def.accepts(a.Value) {
-				v.add(Schema, e, a.Name, fmt.Sprintf("Element %s failed to validate attribute %s", e.Name, a.Name),
+				v.addSchema(e, a.Name, fmt.Sprintf("Element %s failed to validate attribute %s", e.Name, a.Name),
 					def.allowed(), a.Value)
 			}
 		case !d.open && !(isRef && a.Name == "ref"):
-			v.add(Schema, e, a.Name,
+			v.addSchema(e, a.Name,
 				fmt.Sprintf("Invalid attribute %s for element %s%s", a.Name, e.Name, remark(e.Name, a.Name)),
 				attrNames(d), a.Value)
 			v.markIgnored()
@@ -266,7 +287,7 @@ func (v *validator) element(e *xmldoc.Element, d *elemDef) {
 			if d.use {
 				allowed += ", or a ref to a shared resource"
 			}
-			v.add(Schema, e, "", fmt.Sprintf("Element %s needs the attribute %s", e.Name, a.name), allowed)
+			v.addSchema(e, "", fmt.Sprintf("Element %s needs the attribute %s", e.Name, a.name), allowed)
 		}
 	}
 	v.children(e, d)
@@ -296,7 +317,7 @@ func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 	var seen []string
 	for _, n := range e.Nodes {
 		if n.Kind == xmldoc.KindText && !d.text && strings.TrimSpace(n.Text) != "" {
-			v.add(Schema, e, "", fmt.Sprintf("Did not expect text in element %s content", e.Name), "elements only",
+			v.addSchema(e, "", fmt.Sprintf("Did not expect text in element %s content", e.Name), "elements only",
 				strings.Join(strings.Fields(n.Text), " "))
 		}
 		c := n.Element
@@ -306,10 +327,10 @@ func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 		def, many := v.child(d, c.Name)
 		switch {
 		case def == nil:
-			v.add(Schema, c, "", fmt.Sprintf("Did not expect element %s there", c.Name), v.childNames(d))
+			v.addSchema(c, "", fmt.Sprintf("Did not expect element %s there", c.Name), v.childNames(d))
 			continue
 		case !many && slices.Contains(seen, c.Name):
-			v.add(Schema, c, "", fmt.Sprintf("Extra element %s in interleave", c.Name), "one "+c.Name)
+			v.addSchema(c, "", fmt.Sprintf("Extra element %s in interleave", c.Name), "one "+c.Name)
 		}
 		if !many {
 			seen = append(seen, c.Name)
@@ -318,7 +339,7 @@ func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 	}
 	for _, c := range d.children {
 		if name := v.g.defs[c.def].name; c.required && !slices.Contains(seen, name) {
-			v.add(Schema, e, "", fmt.Sprintf("Element %s needs an element %s", e.Name, name), "one "+name)
+			v.addSchema(e, "", fmt.Sprintf("Element %s needs an element %s", e.Name, name), "one "+name)
 		}
 	}
 }
@@ -349,7 +370,7 @@ func (v *validator) references() {
 			continue
 		}
 		if first := ids[name]; first != nil {
-			v.add(Schema, e, "name", "ID "+clip(name)+" already defined",
+			v.addSchema(e, "name", "ID "+clip(name)+" already defined",
 				fmt.Sprintf("a name other than that of line %d", first.Pos().Line), name)
 			continue
 		}
@@ -358,7 +379,7 @@ func (v *validator) references() {
 	for _, n := range descend(v.doc.Root, "clusternodes", "clusternode") {
 		for _, d := range append(descend(n, "fence", "method", "device"), descend(n, "unfence", "device")...) {
 			if name, ok := d.Attr("name"); ok && ids[name] == nil {
-				v.add(Schema, d, "name", fmt.Sprintf("IDREF attribute name references an unknown ID %q", clip(name)),
+				v.addSchema(d, "name", fmt.Sprintf("IDREF attribute name references an unknown ID %q", clip(name)),
 					"the name of a fencedevice", name)
 			}
 		}

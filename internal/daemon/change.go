@@ -53,11 +53,14 @@ func (c RolloutClient) Lead(
 				progress(rollout.NoticeKind(news.Kind), news.Text)
 			}
 		})
+		// A daemon that lacks the route, or is still starting, has not begun the change.
 		refusal, refused := errors.AsType[*unixhttp.Error](err)
+		declined := refused &&
+			(refusal.Status == http.StatusNotFound || refusal.Status == http.StatusServiceUnavailable)
 		switch {
 		case ended:
 			return outcome, nil
-		case !api.IsNotRunning(err) && (!refused || refusal.Status != http.StatusNotFound):
+		case !api.IsNotRunning(err) && !declined:
 			return outcome, fmt.Errorf("wait for the result from %s: %w", d, cmp.Or(err, io.ErrUnexpectedEOF))
 		}
 	}

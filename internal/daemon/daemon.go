@@ -1,7 +1,8 @@
 //go:build linux
 
-// Package daemon is the shell that our daemons share: fenced, qdiskd and
-// rgmanager are a core each, and this around it.
+// Package daemon is the runtime that fenced, qdiskd and rgmanager share. Each of them has a core that makes the
+// decisions and does no I/O. This package provides what surrounds a core: the event loop, the timers, the log, the
+// control socket and the connection to the cluster engine.
 //
 //	func run(ctx context.Context, env platform.Env, args []string) error {
 //		return daemon.Run(ctx, env, daemon.Config{Name: "fenced", Args: args, Foreground: debug}, start)
@@ -108,6 +109,7 @@ type Daemon struct {
 
 	cfg            Config
 	mux            *http.ServeMux
+	routesDue      atomic.Int32 // calls of DeferRoutes that are not done
 	releaseStarter func()
 	announcedReady atomic.Bool // Ready was called
 	systemdQueue   syslog.Queue[string]
@@ -209,14 +211,23 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Write(d.Log.Dump())
 	})
+	d.HandleFunc("GET /v1/goroutines", serveGoroutines)
 	d.HandleFunc("POST /v1/log", unixhttp.Take(d.Log.serve))
 	d.HandleFunc("POST /v1/reload", unixhttp.Answer(func(*http.Request) (any, error) {
 		return nil, unixhttp.Refuse(http.StatusConflict, d.Reload())
 	}))
 	d.HandleFunc("POST /v1/refresh", unixhttp.Answer(d.serveRefresh))
+	started := d.DeferRoutes()
+	d.Loop.Post(func() {
+		if err := start(ctx, d); err != nil {
+			d.Stop(err)
+			return
+		}
+		started()
+	})
 	serve, endServe := context.WithCancel(context.WithoutCancel(ctx))
 	served := make(chan error, 1)
-	go func() { served <- unixhttp.Serve(serve, transport.OwnerOnly(l), d.mux) }()
+	go func() { served <- unixhttp.Serve(serve, transport.OwnerOnly(l), http.HandlerFunc(d.route)) }()
 	defer func() {
 		endServe()
 		<-served
@@ -224,12 +235,12 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 
 	go d.signals(ctx, signals)
 	go d.superviseChanges(ctx)
-	d.Loop.Post(func() {
-		if err := start(ctx, d); err != nil {
-			d.Stop(err)
-		}
-	})
 	return d.runUntilStopped(ctx)
+}
+
+// serveGoroutines answers with the number of goroutines, because /proc does not show a leak of them.
+func serveGoroutines(w http.ResponseWriter, _ *http.Request) {
+	unixhttp.Reply(w, runtime.NumGoroutine())
 }
 
 // EndLimit limits how long a daemon may take to exit after Stop, and how long its
@@ -390,11 +401,4 @@ func (d *Daemon) OnStop(f func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.onStop = append(d.onStop, f)
-}
-
-// HandleFunc answers requests on the control socket, by a pattern of
-// http.ServeMux ("GET /v1/nodes"). Handlers run in goroutines of their own:
-// use Loop.Do in them.
-func (d *Daemon) HandleFunc(pattern string, f func(http.ResponseWriter, *http.Request)) {
-	d.mux.HandleFunc(pattern, f)
 }

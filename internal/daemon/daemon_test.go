@@ -145,6 +145,9 @@ func TestRun_LifeOfADaemon(t *testing.T) {
 	if info, err := env.FS.Stat(api.Fenced.Socket()); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("control socket: %v, %v", info, err)
 	}
+	if goroutines, err := api.NewClient(env.FS).Goroutines(t.Context(), api.Fenced); err != nil || goroutines < 2 {
+		t.Errorf("the daemon counts %d goroutines: %v", goroutines, err)
+	}
 	// A bad file changes nothing, a good one is taken and kept for others.
 	for _, bad := range []struct {
 		version int

@@ -38,14 +38,14 @@ type drillEntry struct {
 	Forgotten bool `json:"forgotten,omitempty"`
 }
 
-// drillBook is the content of DrillFile, and of a message. It counts in its own cluster only.
-type drillBook struct {
+// drillResults is the content of DrillFile, and of a message. It counts in its own cluster only.
+type drillResults struct {
 	Cluster string       `json:"cluster"`
 	Entries []drillEntry `json:"entries"`
 }
 
 // find returns where the entry for a result is, or belongs.
-func (b *drillBook) find(r api.DrillResult) (int, bool) {
+func (b *drillResults) find(r api.DrillResult) (int, bool) {
 	steps := api.DrillSteps()
 	return slices.BinarySearchFunc(b.Entries, r, func(e drillEntry, r api.DrillResult) int {
 		return cmp.Or(cmp.Compare(e.Service, r.Service),
@@ -54,7 +54,7 @@ func (b *drillBook) find(r api.DrillResult) (int, bool) {
 }
 
 // merge takes the entries that are newer, and reports whether there were any.
-func (b *drillBook) merge(entries []drillEntry) (changed bool) {
+func (b *drillResults) merge(entries []drillEntry) (changed bool) {
 	for _, e := range entries {
 		i, found := b.find(e.DrillResult)
 		if !found {
@@ -67,7 +67,7 @@ func (b *drillBook) merge(entries []drillEntry) (changed bool) {
 }
 
 // put replaces the entry of a result's service and step.
-func (b *drillBook) put(r api.DrillResult) {
+func (b *drillResults) put(r api.DrillResult) {
 	e := drillEntry{DrillResult: r, Serial: 1}
 	if i, found := b.find(r); found {
 		e.Serial += b.Entries[i].Serial
@@ -76,7 +76,7 @@ func (b *drillBook) put(r api.DrillResult) {
 }
 
 // forget drops the results of some services, and reports whether there were any.
-func (b *drillBook) forget(drop func(service string) bool) (changed bool) {
+func (b *drillResults) forget(drop func(service string) bool) (changed bool) {
 	for i := range b.Entries {
 		if e := &b.Entries[i]; !e.Forgotten && drop(e.Service) {
 			e.Forgotten, e.Serial, changed = true, e.Serial+1, true
@@ -85,20 +85,20 @@ func (b *drillBook) forget(drop func(service string) bool) (changed bool) {
 	return changed
 }
 
-// drillKeeper holds the book of this node. Any goroutine may use it.
+// drillKeeper holds the results of this node. Any goroutine may use it.
 type drillKeeper struct {
 	d *Daemon
 	// saving orders the writes of DrillFile.
 	saving sync.Mutex
 
-	mu    sync.Mutex
-	book  drillBook
-	group cluster.Group
+	mu     sync.Mutex
+	latest drillResults
+	group  cluster.Group
 }
 
 // KeepDrills serves the results of drills, and exchanges them with each node that joins.
 func (d *Daemon) KeepDrills(e cluster.Engine) {
-	k := &drillKeeper{d: d, book: drillBook{Cluster: d.Conf().Name}}
+	k := &drillKeeper{d: d, latest: drillResults{Cluster: d.Conf().Name}}
 	text, err := d.Env.FS.ReadFile(DrillFile)
 	if err == nil {
 		_, err = k.take(text)
@@ -119,15 +119,15 @@ func (d *Daemon) KeepDrills(e cluster.Engine) {
 	d.HandleFunc("POST /v1/drills", unixhttp.Take(k.record))
 }
 
-// take merges a book in its JSON form.
+// take merges results in their JSON form.
 func (k *drillKeeper) take(text []byte) (changed bool, err error) {
-	var theirs drillBook
+	var theirs drillResults
 	if err := json.Unmarshal(text, &theirs); err != nil {
 		return false, err
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return theirs.Cluster == k.book.Cluster && k.book.merge(theirs.Entries), nil
+	return theirs.Cluster == k.latest.Cluster && k.latest.merge(theirs.Entries), nil
 }
 
 func (k *drillKeeper) step(ev cluster.Event) {
@@ -137,20 +137,20 @@ func (k *drillKeeper) step(ev cluster.Event) {
 			_ = k.send() // It fails only with the engine.
 		}
 	case cluster.Message:
-		if changed, _ := k.take(ev.Payload); changed { // A book that cannot be read changes nothing.
+		if changed, _ := k.take(ev.Payload); changed { // Results that cannot be read change nothing.
 			go k.saveOrWarn()
 		}
 	}
 }
 
-// send gives the members this node's book.
+// send gives the members this node's results.
 func (k *drillKeeper) send() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.group == nil || len(k.book.Entries) == 0 {
+	if k.group == nil || len(k.latest.Entries) == 0 {
 		return nil
 	}
-	text, err := json.Marshal(k.book)
+	text, err := json.Marshal(k.latest)
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (k *drillKeeper) save() error {
 	k.saving.Lock()
 	defer k.saving.Unlock()
 	k.mu.Lock()
-	text, err := json.Marshal(k.book)
+	text, err := json.Marshal(k.latest)
 	k.mu.Unlock()
 	if err != nil {
 		return err
@@ -180,14 +180,14 @@ func (k *drillKeeper) saveOrWarn() {
 func (k *drillKeeper) dropRemoved(conf *config.Config) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if len(k.book.Entries) == 0 {
+	if len(k.latest.Entries) == 0 {
 		return
 	}
 	present := map[string]bool{}
 	for _, n := range conf.Outline().Tree {
 		present[strings.TrimPrefix(n.ID(), "service:")] = true
 	}
-	if k.book.forget(func(service string) bool { return !present[service] }) {
+	if k.latest.forget(func(service string) bool { return !present[service] }) {
 		go k.saveOrWarn()
 	}
 }
@@ -196,7 +196,7 @@ func (k *drillKeeper) results(*http.Request) (any, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	all := []api.DrillResult{}
-	for _, e := range k.book.Entries {
+	for _, e := range k.latest.Entries {
 		if !e.Forgotten {
 			all = append(all, e.DrillResult)
 		}
@@ -207,9 +207,9 @@ func (k *drillKeeper) results(*http.Request) (any, error) {
 func (k *drillKeeper) record(_ context.Context, in *api.DrillRecord) (any, error) {
 	name := strings.TrimPrefix(in.Forget, "service:")
 	k.mu.Lock()
-	changed := k.book.forget(func(service string) bool { return service == name })
+	changed := k.latest.forget(func(service string) bool { return service == name })
 	if in.Result != nil {
-		k.book.put(*in.Result)
+		k.latest.put(*in.Result)
 	}
 	k.mu.Unlock()
 	if !changed && in.Result == nil {

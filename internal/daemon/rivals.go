@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -19,7 +20,7 @@ const rivalsFile = RunDir + "/rgmanager.rivals"
 // NoteRivals puts the result of a look into the node's report. What could not be found out is left out.
 func NoteRivals(files platform.FS, found []api.Finding) error {
 	found = slices.DeleteFunc(slices.Clone(found), func(x api.Finding) bool {
-		return x.Verdict == api.SeverityUnknown
+		return x.Verdict == severity.Unknown
 	})
 	switch {
 	case slices.Equal(found, notedRivals(files)):
@@ -50,7 +51,7 @@ func AskRivals(ctx context.Context, env platform.Env, local bool) (out []api.Fin
 	}
 	if err != nil {
 		text := "cannot ask the nodes what starts resources outside the cluster: " + err.Error()
-		return []api.Finding{{Verdict: api.SeverityUnknown, Text: text}}
+		return []api.Finding{{Verdict: severity.Unknown, Text: text}}
 	}
 	for _, node := range all {
 		if local || !node.Local {

@@ -29,7 +29,9 @@ func UsedSecrets(env platform.Env) (names []string) {
 
 // ChangeSecret has fenced make a change on all members; the zero change only asks. Without
 // fenced it acts on this node, and alone is true.
-func ChangeSecret(ctx context.Context, env platform.Env, c secrets.Change) (s secrets.Survey, alone bool, err error) {
+func ChangeSecret(
+	ctx context.Context, env platform.Env, c secrets.Change,
+) (s secrets.Inventory, alone bool, err error) {
 	s, err = api.NewClient(env.FS).WithLimit(secretLimit).ChangeSecret(ctx, c)
 	if !api.IsNotRunning(err) {
 		return s, false, err

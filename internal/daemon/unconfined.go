@@ -71,6 +71,7 @@ func ServeUnconfined(ctx context.Context, env platform.Env, newNode func(platfor
 		}
 		unixhttp.Reply(w, runUnconfined(r.Context(), env.Runner, q))
 	})
+	mux.HandleFunc("GET /v1/goroutines", serveGoroutines)
 	handleRollout(mux, env, newNode)
 	// A change that this process led before it was restarted may be pending on no other node.
 	if _, pending := rollout.ReadPending(env); pending {

@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// Action is what the daemon does.
+// Action is something that the core wants the daemon to do.
 type Action interface{ action() }
 
 type (
@@ -69,8 +69,8 @@ func (StopCheck) action() {}
 func (Log) action()       {}
 func (Exit) action()      {}
 
-// Entry is one device of an attempt.
-type Entry struct {
+// DeviceResult is what one fence device has done in an attempt.
+type DeviceResult struct {
 	// Method and Device count from 0, as in log lines "dev M.D".
 	Method, Device int
 	// Agent is "" where no agent was found.
@@ -83,7 +83,7 @@ type Entry struct {
 
 // Line is the log line of a device: "CNODE1 dev 0.0 agent fence_zvmip result:
 // success".
-func (e Entry) Line(name string) string {
+func (e DeviceResult) Line(name string) string {
 	agent := e.Agent
 	if agent == "" {
 		agent = "none"
@@ -96,7 +96,7 @@ func (e Entry) Line(name string) string {
 // known to be off.
 type Result struct {
 	OK      bool
-	Entries []Entry
+	Entries []DeviceResult
 	// Linked says, after a status check, that the network reaches corosync on the node, and yet
 	// it does not become a member.
 	Linked bool

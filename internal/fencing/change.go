@@ -9,8 +9,16 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// changeProgress is this node's progress through the newest change of the domain.
+// changeProgress takes this node through the newest change of the domain: it waits for quorum, then until all members
+// have quorum, and then the master fences.
+//
+// All members choose the master from the same state, so they choose the same one. A newer change begins the phases
+// again, and a node that is not the master then drops its jobs.
 type changeProgress struct {
+	*link
+	fencer *fencer
+	logged *domainLog
+
 	// seq is the state.changeSeq that the other fields are about. It is 0 while this node is not a member.
 	seq   uint64
 	phase api.DomainPhase
@@ -18,107 +26,132 @@ type changeProgress struct {
 	master cluster.NodeID
 	// blocked says that this node is the master, and waits for quorum before it fences.
 	blocked bool
+	// notQuorate says that the log has mentioned the lack of quorum in this change.
+	notQuorate bool
+	// counts is the end of the log lines send_start and send_complete of this change.
+	counts string
 }
 
-// advanceChange takes this node through the states of the newest change.
-func (c *Core) advanceChange() {
-	if c.ringsAgree() {
-		c.engine.processedRing = max(c.engine.processedRing, c.engine.members.Ring.Seq)
-		if c.engine.quorate() && len(c.state.victims) == 0 {
-			c.engine.justGainedQuorum = false // A node that fails from now on gets post_fail_delay.
+// advance takes this node through the states of the newest change.
+func (ch *changeProgress) advance() {
+	if ch.ringsAgree() {
+		ch.engine.processedRing = max(ch.engine.processedRing, ch.engine.members.Ring.Seq)
+		if ch.engine.quorate() && len(ch.state.victims) == 0 {
+			ch.engine.justGainedQuorum = false // A node that fails from now on gets post_fail_delay.
 		}
 	}
-	mine := c.localMember()
+	mine := ch.localMember()
 	if mine == nil {
-		c.change.phase, c.change.seq, c.change.blocked = api.PhaseIdle, 0, false
-		c.dropJobs()
+		ch.phase, ch.seq, ch.blocked = api.PhaseIdle, 0, false
+		ch.fencer.dropJobs()
 		return
 	}
-	if c.change.seq != c.state.changeSeq {
-		c.change.seq = c.state.changeSeq
-		c.change.phase = api.PhaseQuorum
-		c.logged.notQuorate = false
-		c.change.blocked = false
+	if ch.seq != ch.state.changeSeq {
+		ch.seq = ch.state.changeSeq
+		ch.phase = api.PhaseQuorum
+		ch.notQuorate = false
+		ch.blocked = false
 	}
-	if c.change.phase == api.PhaseMessages && c.sent.start != c.change.seq {
-		c.change.phase = api.PhaseQuorum // The kindStart was dropped.
+	if ch.phase == api.PhaseMessages && ch.sent.start != ch.seq {
+		ch.phase = api.PhaseQuorum // The kindStart was dropped.
 	}
-	if c.change.phase == api.PhaseQuorum {
-		c.awaitQuorum(mine)
+	if ch.phase == api.PhaseQuorum {
+		ch.awaitQuorum(mine)
 	}
-	if c.change.phase == api.PhaseMessages {
-		c.awaitMessages()
+	if ch.phase == api.PhaseMessages {
+		ch.awaitMessages()
 	}
-	if c.change.phase == api.PhaseQuorum || c.change.phase == api.PhaseMessages {
+	if ch.phase == api.PhaseQuorum || ch.phase == api.PhaseMessages {
 		return
 	}
-	if c.change.master != c.self.Node {
-		c.dropJobs()
-		if c.change.phase == api.PhaseFencing && len(c.state.victims) > 0 {
-			c.log(slog.LevelInfo, "fencing deferred to %s", c.nodeName(c.change.master))
+	if ch.master != ch.self.Node {
+		ch.fencer.dropJobs()
+		if ch.phase == api.PhaseFencing && len(ch.state.victims) > 0 {
+			ch.log(slog.LevelInfo, "fencing deferred to %s", ch.nodeName(ch.master))
 		}
-		c.change.phase = api.PhaseIdle
+		ch.phase = api.PhaseIdle
 		return
 	}
-	if c.change.phase == api.PhaseFencing {
-		c.fenceVictims()
+	if ch.phase == api.PhaseFencing {
+		ch.fenceAsMaster()
 	}
 }
+
+// fenceAsMaster has the victims fenced while this node has quorum, and completes the change after the last one.
+func (ch *changeProgress) fenceAsMaster() {
+	ch.fencer.updateJobs()
+	if len(ch.state.victims) == 0 {
+		ch.blocked, ch.phase = false, api.PhaseIdle
+		ch.sendComplete()
+		return
+	}
+	ch.blocked = !ch.ringsAgree() || !ch.engine.quorate()
+	if ch.blocked {
+		return
+	}
+	done := ch.fencer.fenceVictims()
+	if done {
+		ch.sendComplete()
+	}
+}
+
+// restart makes this node go through the newest change from its beginning, because the state was replaced.
+func (ch *changeProgress) restart() { ch.seq, ch.phase = 0, api.PhaseIdle }
 
 // awaitQuorum tells the others that this node is ready for the change, once it has quorum. It then goes on to the
 // phase "messages".
-func (c *Core) awaitQuorum(mine *member) {
-	if !c.ringsAgree() {
+func (ch *changeProgress) awaitQuorum(mine *member) {
+	if !ch.ringsAgree() {
 		return
 	}
-	if !c.engine.quorate() {
-		if !c.logged.notQuorate && c.engine.quorum.Ring == c.engine.members.Ring {
-			c.logged.notQuorate = true
-			c.log(slog.LevelDebug, "check_quorum not quorate")
+	if !ch.engine.quorate() {
+		if !ch.notQuorate && ch.engine.quorum.Ring == ch.engine.members.Ring {
+			ch.notQuorate = true
+			ch.log(slog.LevelDebug, "check_quorum not quorate")
 		}
 		return
 	}
-	v := c.replica.View()
-	c.logRing()
-	c.log(slog.LevelDebug, "check_ringid done cluster %d cpg %d:%d",
-		c.engine.members.Ring.Seq, v.Ring.Node, v.Ring.Seq)
-	c.log(slog.LevelDebug, "check_quorum done")
-	if c.sent.start != c.change.seq {
-		c.sent.start = c.change.seq
+	v := ch.replica.View()
+	ch.logged.logRing()
+	ch.log(slog.LevelDebug, "check_ringid done cluster %d cpg %d:%d",
+		ch.engine.members.Ring.Seq, v.Ring.Node, v.Ring.Seq)
+	ch.log(slog.LevelDebug, "check_quorum done")
+	if ch.sent.start != ch.seq {
+		ch.sent.start = ch.seq
 		failed := 0
-		for _, x := range c.state.victims {
-			failed += bit(x.failureID == c.change.seq)
+		for _, x := range ch.state.victims {
+			failed += bit(x.failureID == ch.seq)
 		}
-		c.logged.counts = fmt.Sprintf("started %d m %d j %d r %d f %d",
-			mine.startedSeq, len(c.state.members), bit(c.state.joinPending), failed, failed)
-		c.log(slog.LevelDebug, "send_start %d:%d flags %d %s",
-			c.self.Node, c.change.seq, bit(!mine.established)|bit(mine.established)<<1, c.logged.counts)
-		c.send(command{kind: kindStart, changeSeq: c.change.seq})
+		ch.counts = fmt.Sprintf("started %d m %d j %d r %d f %d",
+			mine.startedSeq, len(ch.state.members), bit(ch.state.joinPending), failed, failed)
+		ch.log(slog.LevelDebug, "send_start %d:%d flags %d %s",
+			ch.self.Node, ch.seq, bit(!mine.established)|bit(mine.established)<<1, ch.counts)
+		ch.send(command{kind: kindStart, changeSeq: ch.seq})
 	}
-	c.change.phase = api.PhaseMessages
+	ch.phase = api.PhaseMessages
 }
 
 // awaitMessages picks the master once all members are ready for the change. It then goes on to the phase "fencing".
-func (c *Core) awaitMessages() {
-	if slices.ContainsFunc(c.state.members, func(m member) bool { return m.startedSeq != c.change.seq }) {
+func (ch *changeProgress) awaitMessages() {
+	if slices.ContainsFunc(ch.state.members, func(m member) bool { return m.startedSeq != ch.seq }) {
 		return
 	}
-	c.log(slog.LevelDebug, "wait_messages cg %d got all %d", c.change.seq, len(c.state.members))
-	master, established := c.state.master()
+	ch.log(slog.LevelDebug, "wait_messages cg %d got all %d", ch.seq, len(ch.state.members))
+	master, established := ch.state.master()
 	word := "low"
 	if established {
 		word = "complete"
 	}
-	c.log(slog.LevelDebug, "set_master from %d to %s node %d", c.change.master, word, master)
-	c.change.master, c.change.phase = master, api.PhaseFencing
+	ch.log(slog.LevelDebug, "set_master from %d to %s node %d", ch.master, word, master)
+	ch.master, ch.phase = master, api.PhaseFencing
 }
 
 // sendComplete ends the change, once. The command arrives right after the kindVictimDone of the last victim, and no
 // new victim comes without a new change.
-func (c *Core) sendComplete() {
-	if c.sent.complete != c.change.seq {
-		c.sent.complete = c.change.seq
-		c.log(slog.LevelDebug, "send_complete %d:%d flags 2 %s", c.self.Node, c.change.seq, c.logged.counts)
-		c.send(command{kind: kindComplete, changeSeq: c.change.seq})
+func (ch *changeProgress) sendComplete() {
+	if ch.sent.complete != ch.seq {
+		ch.sent.complete = ch.seq
+		ch.log(slog.LevelDebug, "send_complete %d:%d flags 2 %s", ch.self.Node, ch.seq, ch.counts)
+		ch.send(command{kind: kindComplete, changeSeq: ch.seq})
 	}
 }

@@ -113,3 +113,22 @@ func TestWords(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// TestConfigOf_Hosts: only a guest has methods that count as a proof when its host has failed.
+func TestConfigOf_Hosts(t *testing.T) {
+	t.Parallel()
+	doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><clusternodes>
+<clusternode name="guest" nodeid="1"><fence><method name="vm"><device name="z"/></method>
+<method name="disk"><device name="d"/></method></fence></clusternode>
+<clusternode name="metal" nodeid="2"><fence><method name="disk"><device name="d"/></method></fence></clusternode>
+</clusternodes><fencedevices><fencedevice name="z" agent="fence_zvmip" ipaddr="vm1"/>
+<fencedevice name="d" agent="fence_scsi"/></fencedevices></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := ConfigOf(config.Decode(doc), 1).Nodes
+	if n[0].Hypervisor != config.ZVM || !cmp.Equal(n[0].HostProofs, []api.HostProof{{Method: "disk"}}) ||
+		n[1].HostProofs != nil {
+		t.Errorf("%+v", n)
+	}
+}

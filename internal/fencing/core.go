@@ -1,11 +1,8 @@
 package fencing
 
 import (
-	"fmt"
-	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -22,10 +19,10 @@ const (
 	// again soon after it is back.
 	defaultRetryMax = 30 * time.Second
 	// processGrace is how long a node whose fence daemon failed may take to come
-	// back with a new one before it is killed. The original waits as long in a
-	// cluster of two. It ends when the node itself leaves the cluster: nothing
-	// will come back then.
-	processGrace = 5 * time.Second
+	// back with a new one before it is killed. It ends when the node itself leaves
+	// the cluster: nothing will come back then. Our choice: a restart took more than
+	// the original's 5 s on a busy machine, and the node's services run meanwhile.
+	processGrace = 15 * time.Second
 	// loggedRetries are the attempts logged in full.
 	loggedRetries = 4
 	// retryLogEvery is how often a victim that cannot be fenced is in the log: 600
@@ -46,41 +43,52 @@ const (
 	defaultCheckDelay = 5 * time.Second
 )
 
-// Core decides for the fence daemon of one node; the daemon acts. It has no clock,
-// starts nothing and waits for nothing. It is not safe for concurrent use. Each
-// part has a file that holds its steps.
+// Core decides for the fence daemon of one node; the daemon acts. It has no clock, starts nothing and waits for
+// nothing. It is not safe for concurrent use.
+//
+// Core itself only hands each event to the part that it concerns, and then lets the parts act in a fixed order. A part
+// has a field for each other part that it uses, and New shows all of these dependencies.
 type Core struct {
-	cfg        Config
-	self       cluster.Member
-	replica    *cluster.Replica
-	state      *state
-	now        time.Time
-	nextTickAt time.Time // See Next.
-	actions    []Action  // They are the result of the present Step.
-	sent       inFlight
-	revision   uint64
-	exited     bool // The daemon has ended.
+	*link
+	*reporter
 
-	engine         engineView      // membership.go
-	sync           replication     // replica.go
-	join           joinState       // join.go
-	race           raceInput       // race.go
-	change         changeProgress  // change.go
-	work           masterWork      // fence.go
-	early          earlyState      // early.go
-	moving         relocations     // relocation.go
-	externalFences []externalFence // manual.go
-	savedDecision  DisarmDecision  // disarm.go: the one on this node's disk
-	logins         loginState      // login.go
-	proving        proofState      // prove.go
-	logged         logState        // log.go
+	disarmer    *disarmer
+	logins      *loginGate
+	prover      *prover
+	relocations *relocationTracker
+	early       *earlyFencer
+	race        *raceInput
+	joiner      *joiner
+	manual      *manualFencing
+	fencer      *fencer
+	logged      *domainLog
+	change      *changeProgress
 }
 
 // New returns the core of the daemon that is the member self of Group.
 func New(cfg Config, self cluster.Member) *Core {
-	c := &Core{cfg: cfg.withDefaults(), self: self, state: &state{}}
-	c.engine.joinedRing = map[cluster.NodeID]uint64{}
-	c.proving.attempts = map[cluster.NodeID]proofAttempt{}
+	lk := &link{outbox: outbox{cfg: cfg.withDefaults(), self: self}, state: &state{}}
+	lk.engine.joinedRing = map[cluster.NodeID]uint64{}
+	c := &Core{link: lk}
+
+	// Each part uses only parts that come before it.
+	c.disarmer = &disarmer{link: lk}
+	c.logins = &loginGate{link: lk}
+	c.prover = &prover{link: lk, attempts: map[cluster.NodeID]proofAttempt{}}
+	c.relocations = &relocationTracker{link: lk, prover: c.prover}
+	c.early = &earlyFencer{link: lk, prover: c.prover, relocations: c.relocations}
+	c.race = &raceInput{link: lk}
+	c.joiner = &joiner{link: lk, race: c.race}
+	c.manual = &manualFencing{link: lk}
+	c.fencer = &fencer{link: lk, relocations: c.relocations, joiner: c.joiner}
+	c.logged = &domainLog{link: lk, fencer: c.fencer}
+	c.change = &changeProgress{link: lk, fencer: c.fencer, logged: c.logged}
+	c.reporter = &reporter{
+		link: lk, prover: c.prover, relocations: c.relocations, early: c.early,
+		joiner: c.joiner, fencer: c.fencer, change: c.change,
+	}
+
+	// The replica is the only one that calls back, with what the group has agreed on.
 	var m cluster.Machine = (*stateMachine)(c)
 	if cfg.NextRelease {
 		m = &nextRelease{stateMachine: (*stateMachine)(c), oldest: oldest}
@@ -92,20 +100,20 @@ func New(cfg Config, self cluster.Member) *Core {
 // Step takes an event at a time and returns what to do. Times must not go
 // backwards.
 func (c *Core) Step(now time.Time, ev Event) []Action {
-	c.detectPause(now)
+	c.fencer.detectPause(now)
 	c.now, c.nextTickAt = now, time.Time{}
 	before := c.visibleStatus()
 	if !c.exited {
 		c.handleEvent(ev)
-		c.expireRelocations()
+		c.relocations.expireRelocations()
 		c.decide()
-		c.advanceEarly()
-		c.advanceLogins()
+		c.early.advance()
+		c.logins.advance()
 	}
 	if c.visibleStatus() != before {
 		c.revision++
 	}
-	if len(c.work.jobs) > 0 {
+	if len(c.fencer.jobs) > 0 {
 		c.wakeAt(c.now.Add(c.cfg.PauseLimit / 4)) // Regular ticks show whether this node was paused.
 	}
 	out := c.actions
@@ -113,76 +121,57 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 	return out
 }
 
-// visibleStatus is what Info and Nodes show beside the state.
-type visibleStatus struct {
-	ready, blocked bool
-	watched, voter bool
-	racing         bool
-	wait           api.DomainPhase
-	master         cluster.NodeID
-	ring           uint64
-	unfencing      string
-}
-
-func (c *Core) visibleStatus() visibleStatus {
-	return visibleStatus{
-		c.ready(), c.change.blocked, c.isWatched(), c.HasVoter(), c.racing(), c.change.phase, c.change.master,
-		c.engine.processedRing, c.Unfencing(),
-	}
-}
-
 // Next returns when Step must be called with a Tick at the latest. It is zero if no Tick is needed.
 func (c *Core) Next() time.Time { return c.nextTickAt }
 
+// handleEvent hands an event to the part that it concerns.
 func (c *Core) handleEvent(ev Event) {
 	switch ev := ev.(type) {
 	case Cluster:
 		c.engineEvent(ev.Event)
 	case Join:
-		c.join.joinWanted, c.join.leaveWanted, c.join.unfenceAt = true, false, time.Time{}
+		c.joiner.wantJoin()
 	case Leave:
-		c.join.joinWanted, c.join.leaveWanted, c.join.busy = false, true, ev.Busy
+		c.joiner.wantLeave(ev.Busy)
 	case PreviousDomain:
-		c.join.previousDomain = ev.Nodes
+		c.joiner.previousDomain = ev.Nodes
 	case FenceEnded:
-		c.attemptEnded(ev)
-		c.earlyRunEnded(ev)
-		c.switchOnEnded(ev)
-		c.rivalProbed(ev)
+		c.fencer.attemptEnded(ev)
+		c.early.earlyRunEnded(ev)
+		c.early.switchOnEnded(ev)
+		c.fencer.victimProbed(ev)
 	case Vote:
-		c.vote(ev)
+		c.early.takeVote(ev)
 	case Heartbeats:
 		c.early.heartbeatsVisible = ev.Visible
 	case Unfenced:
-		c.unfenceEnded(ev.Result)
+		c.joiner.unfenceEnded(ev.Result)
 	case Ack:
-		c.acknowledge(ev.Name)
+		c.manual.acknowledge(ev.Name)
 	case ExternalFence:
-		c.externalFences = append(c.externalFences, externalFence{ev.Node, ev.Ring, c.now.Add(externalLimit)})
+		c.manual.noteExternalFence(ev)
 	case Weight:
 		c.race.weight = ev.Weight
 	case QuorumDisk:
 		c.race.diskMaster = ev.Master
 	case Disarm:
-		if c.CheckDisarm() == nil {
-			c.send(command{kind: kindDisarm, disarmUntil: ev.Until, disarmedBy: ev.By})
-		}
+		c.disarmer.sendDisarm(ev)
 	case DisarmDecision:
-		c.savedDecision = ev
+		c.disarmer.savedDecision = ev
 	case WantLogin:
-		c.logins.waiting = append(c.logins.waiting, ev)
+		c.logins.wantLogin(ev)
 	case LoginEnded:
-		c.loginEnded(ev)
+		c.logins.loginEnded(ev)
 	case ProofStarted:
-		c.beginProof(ev.Node)
+		c.prover.beginProof(ev.Node)
 	case ProveAgain:
-		clear(c.proving.attempts)
+		c.prover.proveAll()
 	case Proved:
-		c.sendProof(ev.Proof)
+		c.prover.sendProof(ev.Proof)
 	case Proofs:
-		c.proving.saved, c.sent.savedProofs = slices.Clone(ev), false
+		c.prover.loadProofs(ev)
 	case CheckRunning:
-		c.work.checkPID = ev.PID
+		c.fencer.checkPID = ev.PID
 	case Reconfigured:
 		c.revision++
 		c.cfg = ev.Config.withDefaults()
@@ -191,63 +180,32 @@ func (c *Core) handleEvent(ev Event) {
 
 // exit cancels all work and ends the daemon.
 func (c *Core) exit(err error) {
-	c.dropJobs()
-	c.setOverride(false)
-	c.exited, c.sync.usable = true, false
+	c.fencer.dropJobs()
+	c.fencer.setOverride(false)
+	c.exited, c.group.usable = true, false
 	c.revision++
-	c.actions = append(c.actions, Exit{err})
+	c.do(Exit{err})
 }
 
 // decide does what is due after an event.
 func (c *Core) decide() {
-	c.logTransitions()
+	c.logged.logTransitions()
 	if !c.ready() {
-		if c.sync.stale {
-			c.dropJobs()
-			c.setOverride(false)
-			if c.sync.usable && !c.exited && !c.sent.stale && c.state.victim(c.self.Node) == nil {
+		if c.group.stale {
+			c.fencer.dropJobs()
+			c.fencer.setOverride(false)
+			if c.group.usable && !c.exited && !c.sent.stale && c.state.victim(c.self.Node) == nil {
 				c.sent.stale = true
 				c.send(command{kind: kindStale})
 			}
 		}
 		return
 	}
-	c.shareDecision()
-	c.advanceJoin()
-	c.sendExternalFences()
-	c.advanceChange()
-	c.shareProofs()
+	c.disarmer.shareDecision()
+	c.joiner.advance()
+	c.manual.sendExternalFences()
+	c.change.advance()
+	c.prover.shareProofs()
 	c.compareStates()
-	awaitsRetry := func(j *job) bool { return j.attempt > 0 && !j.running && j.success == nil }
-	c.setOverride(slices.ContainsFunc(c.work.jobs, awaitsRetry))
-}
-
-// ready reports whether this node knows the state of the domain and may act on it.
-func (c *Core) ready() bool { return c.sync.usable && !c.sync.stale && !c.exited }
-
-// localMember returns this daemon's record in the domain, or nil if it is not a member.
-func (c *Core) localMember() *member {
-	if m := c.state.member(c.self.Node); m != nil && m.instance == c.self.Instance {
-		return m
-	}
-	return nil
-}
-
-// wakeAt asks for a Tick.
-func (c *Core) wakeAt(at time.Time) {
-	if c.nextTickAt.IsZero() || at.Before(c.nextTickAt) {
-		c.nextTickAt = at
-	}
-}
-
-func (c *Core) nodeName(id cluster.NodeID) string {
-	for _, n := range c.cfg.Nodes {
-		if n.ID == id {
-			return n.Name
-		}
-	}
-	if v := c.state.victim(id); v != nil && v.name != "" {
-		return v.name
-	}
-	return fmt.Sprintf("node%d", id)
+	c.fencer.setOverride(c.fencer.awaitsRetry())
 }

@@ -144,7 +144,7 @@ func splitOff() (cluster.Membership, cluster.Quorum, cluster.View) {
 
 func ok(at time.Time) fencing.Result {
 	return fencing.Result{
-		OK: true, Entries: []fencing.Entry{{Agent: "fence_zvmip", Code: api.CodeSuccess, Start: at, End: at}},
+		OK: true, Entries: []fencing.DeviceResult{{Agent: "fence_zvmip", Code: api.CodeSuccess, Start: at, End: at}},
 	}
 }
 
@@ -248,7 +248,7 @@ func (s *solo) fail() {
 	s.feed(fencing.FenceEnded{
 		Run: f[len(f)-1].Run,
 		Result: fencing.Result{
-			Entries: []fencing.Entry{
+			Entries: []fencing.DeviceResult{
 				{Agent: "fence_zvmip", Code: api.CodeAgent, Start: at, End: at, Detail: "Connection timed out"},
 			},
 		},
@@ -312,7 +312,7 @@ func TestCore_Retries(t *testing.T) {
 	// A result that differs is logged in full again.
 	f := s.fences()
 	s.feed(fencing.FenceEnded{
-		Run: f[len(f)-1].Run, Result: fencing.Result{Entries: []fencing.Entry{{Code: api.CodeNoMethod}}},
+		Run: f[len(f)-1].Run, Result: fencing.Result{Entries: []fencing.DeviceResult{{Code: api.CodeNoMethod}}},
 	})
 	if n := count("fence CNODE1 dev 0.0 agent none result: error no method"); n != 1 {
 		t.Errorf("a new result is not in the log:\n%s", strings.Join(s.log, "\n"))
@@ -377,7 +377,7 @@ func TestCore_Paused(t *testing.T) {
 	}
 }
 
-// TestCore_DaemonFailed: a node whose fence daemon ends has 5 s to come back with
+// TestCore_DaemonFailed: a node whose fence daemon ends has 15 s to come back with
 // a new one, and none if it goes itself: it is fenced at once then, as one that
 // went with its daemon is.
 func TestCore_DaemonFailed(t *testing.T) {
@@ -390,11 +390,11 @@ func TestCore_DaemonFailed(t *testing.T) {
 		delay time.Duration // of the node, in its fence element
 		want  time.Duration
 	}{
-		{"the daemon alone", 0, 0, 5 * time.Second},
-		{"the daemon alone, of a node with a delay", 0, 2 * time.Second, 7 * time.Second},
+		{"the daemon alone", 0, 0, 15 * time.Second},
+		{"the daemon alone, of a node with a delay", 0, 2 * time.Second, 17 * time.Second},
 		{"the node a moment later", 300 * time.Millisecond, 0, 300 * time.Millisecond},
 		{"the node a moment later, with a delay", 300 * time.Millisecond, 2 * time.Second, 2 * time.Second},
-		{"the node much later", 4 * time.Second, 0, 4 * time.Second},
+		{"the node much later", 14 * time.Second, 0, 14 * time.Second},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

@@ -6,6 +6,15 @@ import (
 	"time"
 )
 
+// disarmer makes maintenance mode outlive the daemons. It keeps the decision on this node's disk equal to the one in
+// the state: whichever is newer replaces the other.
+type disarmer struct {
+	*link
+
+	// savedDecision is the one on this node's disk.
+	savedDecision DisarmDecision
+}
+
 // DisarmDecision is the last "haobox disarm" or "haobox arm". It outlives the daemons: as an
 // action, the daemon saves it on disk; as an event before Join, it is what was saved.
 // Of those that the nodes bring along, the newest one counts.
@@ -31,30 +40,37 @@ func (DisarmDecision) action() {}
 // shareDecision saves a decision that is newer than this node's, and tells the others of
 // one that is newer than theirs. That goes out before the join, so that this node never
 // acts without it.
-func (c *Core) shareDecision() {
-	switch agreed := c.state.disarm; {
-	case agreed.At.After(c.savedDecision.At):
-		c.savedDecision = agreed
-		c.actions = append(c.actions, agreed)
-	case c.savedDecision.At.After(agreed.At) && !c.sent.savedDisarm:
-		c.sent.savedDisarm = true
-		if c.now.Before(c.savedDecision.Until) {
-			c.log(slog.LevelWarn, "still disarmed until %s: nobody is fenced (%s)",
-				c.savedDecision.Until.Format(time.RFC3339), c.savedDecision.By)
+func (ds *disarmer) shareDecision() {
+	switch agreed := ds.state.disarm; {
+	case agreed.At.After(ds.savedDecision.At):
+		ds.savedDecision = agreed
+		ds.do(agreed)
+	case ds.savedDecision.At.After(agreed.At) && !ds.sent.savedDisarm:
+		ds.sent.savedDisarm = true
+		if ds.now.Before(ds.savedDecision.Until) {
+			ds.log(slog.LevelWarn, "still disarmed until %s: nobody is fenced (%s)",
+				ds.savedDecision.Until.Format(time.RFC3339), ds.savedDecision.By)
 		}
-		c.send(command{
-			kind: kindSavedDisarm, disarmUntil: c.savedDecision.Until, disarmedBy: c.savedDecision.By,
-			decidedAt: c.savedDecision.At,
+		ds.send(command{
+			kind: kindSavedDisarm, disarmUntil: ds.savedDecision.Until, disarmedBy: ds.savedDecision.By,
+			decidedAt: ds.savedDecision.At,
 		})
 	}
 }
 
+// sendDisarm sends an administrator's new decision to the group, unless CheckDisarm refuses it.
+func (ds *disarmer) sendDisarm(ev Disarm) {
+	if ds.CheckDisarm() == nil {
+		ds.send(command{kind: kindDisarm, disarmUntil: ev.Until, disarmedBy: ev.By})
+	}
+}
+
 // disarmed reports whether an administrator has suspended fencing.
-func (c *Core) disarmed() bool { return c.now.Before(c.state.disarm.Until) }
+func (lk *link) disarmed() bool { return lk.now.Before(lk.state.disarm.Until) }
 
 // CheckDisarm returns why the event Disarm would be ignored now, or nil.
-func (c *Core) CheckDisarm() error {
-	if !c.ready() || c.localMember() == nil {
+func (lk *link) CheckDisarm() error {
+	if !lk.ready() || lk.localMember() == nil {
 		return errors.New("this node is not in the fence domain: see fence_tool ls")
 	}
 	return nil

@@ -20,33 +20,36 @@
 // members, victims, history) is replicated by package cluster's Replica, so that
 // a new master goes on where the old one was.
 //
-// # Where things are
+// # The parts
 //
-//	events.go      what the core is told; actions.go has what it asks for
-//	state.go       what all nodes know alike, and how commands change it
-//	replica.go     sends commands and receives the state
-//	membership.go  follows members and quorum; ends when corosync is lost
-//	join.go        unfences this node, joins and leaves the domain
-//	change.go      waits for quorum and for the others, and picks the master
-//	delay.go       what the master waits for before it fences
-//	race.go        which side of a split fences first
-//	fence.go       fences a victim, and retries
-//	startup.go     nodes that were never seen
-//	manual.go      fence_ack_manual and fence_node
-//	prove.go       the proof that fencing would work, before it is needed
-//	disarm.go      no fencing during maintenance, also after a restart
-//	login.go       sends a wrong password to a fence device twice at most
-//	nodeevent.go   what happens to nodes, for "haobox why"
-//	early.go       acts on a hypervisor's report before corosync notices a failure
-//	silence.go     asks the hypervisor about a member that misses heartbeats
-//	relocation.go  waits for a node that its hypervisor is moving
+// events.go has what the core is told, and actions.go what it asks for. state.go is what all nodes know alike, and how
+// commands change it. Each part of the core is a type, whose comment states its invariants. It uses only those above
+// it; see New. The first two are embedded in all others.
+//
+//	outbox             outbox.go      the configuration, the time and the actions of the present step
+//	link               group.go       the replicated state and its commands; membership.go follows the members,
+//	                                  and nodeevent.go reports what happens to nodes, for "haobox why"
+//	disarmer           disarm.go      no fencing in maintenance mode, also after a restart
+//	loginGate          login.go       sends a wrong password to a fence device twice at most
+//	prover             prove.go       the proof that fencing would work, before it is needed
+//	relocationTracker  relocation.go  which nodes their hypervisor is moving
+//	earlyFencer        early.go       acts on a hypervisor's report before corosync sees a failure; silence.go asks
+//	                                  the hypervisor about a member that misses heartbeats
+//	raceInput          race.go        what decides which side of a split fences first
+//	joiner             join.go        unfences this node, joins and leaves the domain
+//	manualFencing      manual.go      fence_ack_manual and fence_node
+//	fencer             fence.go       fences the victims, and retries; also delay.go, race.go and startup.go
+//	domainLog          log.go         the log lines of the original
+//	changeProgress     change.go      waits for quorum and for the others, and picks the master
+//	reporter           status.go      what fence_tool and rgmanager are shown
+//	Core               core.go        takes an event and lets the parts act; dispatch.go passes commands on
 //
 // The folders below hold the rest of fencing:
 //
 //	fenced/          the daemon around the core; fenced/machine runs it on a real machine
 //	method/          which agents run for a node, and what their exit statuses mean
 //	runner/          finds fence agents and runs them as processes
-//	agent/           the Fence Agent API, for our own agents
+//	agentproto/      the Fence Agent API, for our own agents
 //	guestwatch/      how a hypervisor reports a guest's end and tries a password
 //	ondemand/        the work of fence_check, fence_node and fence_ack_manual
 //

@@ -55,8 +55,16 @@ type Vote struct {
 
 func (Vote) event() {}
 
-// earlyState holds the reports about the members of one ring.
-type earlyState struct {
+// earlyFencer acts on the reports about the members of one ring, before corosync has noticed a failure.
+//
+//   - A report is only a hint. It is acted on only if the ring has stalled, and the others would keep quorum.
+//   - Only a status check or a probe of the fence devices proves that a node is off.
+//   - All suspects are dropped when their ring ends. The replicated state is never changed.
+type earlyFencer struct {
+	*link
+	prover      *prover
+	relocations *relocationTracker
+
 	// watchedUntil is how long a voter has promised to report this node's failure. It is zero if none has.
 	watchedUntil time.Time
 	// heartbeatsVisible is the last Heartbeats event.
@@ -124,8 +132,8 @@ type suspect struct {
 	quorumLogged bool
 }
 
-func (e *earlyState) suspect(id cluster.NodeID) *suspect {
-	for _, s := range e.suspects {
+func (ef *earlyFencer) suspect(id cluster.NodeID) *suspect {
+	for _, s := range ef.suspects {
 		if s.node == id {
 			return s
 		}
@@ -134,186 +142,180 @@ func (e *earlyState) suspect(id cluster.NodeID) *suspect {
 }
 
 // mayActEarly reports whether this node may use reports: it is an established member of an armed, quorate domain.
-func (c *Core) mayActEarly() bool {
-	mine := c.localMember()
-	return c.cfg.Events && c.ready() && mine != nil && mine.established && c.ringsAgree() &&
-		c.engine.quorate() && !c.disarmed()
+func (ef *earlyFencer) mayActEarly() bool {
+	mine := ef.localMember()
+	return ef.cfg.Events && ef.ready() && mine != nil && mine.established && ef.ringsAgree() &&
+		ef.engine.quorate() && !ef.disarmed()
 }
 
-// vote takes a report.
-func (c *Core) vote(v Vote) {
-	e := &c.early
+// takeVote takes a report.
+func (ef *earlyFencer) takeVote(v Vote) {
 	switch v.Verb {
 	case api.VoteWatch:
-		if v.Node == c.self.Node {
-			e.watchedUntil = c.now.Add(cmp.Or(v.Lease, WatchLease))
+		if v.Node == ef.self.Node {
+			ef.watchedUntil = ef.now.Add(cmp.Or(v.Lease, WatchLease))
 		}
 	case api.VoteMoving, api.VoteArrived:
-		c.reportRelocation(v)
+		ef.relocations.reportRelocation(v)
 	case VoteSilent:
-		c.suspect(v)
+		ef.addSuspect(v)
 	default:
-		c.reportVote(v)
-		c.suspect(v)
+		ef.reportVote(v)
+		ef.addSuspect(v)
 	}
 }
 
-// suspect takes a report of a failure or of silence.
-func (c *Core) suspect(v Vote) {
-	if v.Node == c.self.Node || c.state.member(v.Node) == nil || !c.mayActEarly() {
+// addSuspect takes a report of a failure or of silence.
+func (ef *earlyFencer) addSuspect(v Vote) {
+	if v.Node == ef.self.Node || ef.state.member(v.Node) == nil || !ef.mayActEarly() {
 		return
 	}
-	e := &c.early
-	s := e.suspect(v.Node)
+	s := ef.suspect(v.Node)
 	if s == nil {
 		s = &suspect{
-			node: v.Node, refutedBy: e.echoesSent + echoesToRefute, stallAt: c.now.Add(stallTime),
-			aliveAt: c.now.Add(-v.SilentFor),
+			node: v.Node, refutedBy: ef.echoesSent + echoesToRefute, stallAt: ef.now.Add(stallTime),
+			aliveAt: ef.now.Add(-v.SilentFor),
 		}
-		e.suspects = append(e.suspects, s)
+		ef.suspects = append(ef.suspects, s)
 	}
-	e.ring, e.spareVotes = c.engine.members.Ring.Seq, v.Spare
+	ef.ring, ef.spareVotes = ef.engine.members.Ring.Seq, v.Spare
 	if v.Verb == VoteSilent {
-		s.silent = c.statusIsProven(v.Node)
+		s.silent = ef.statusIsProven(v.Node)
 		return
 	}
 	if s.voter == "" {
-		c.log(slog.LevelInfo, "%s reports %s as %s", v.Voter, c.nodeName(v.Node), v.Verb)
+		ef.log(slog.LevelInfo, "%s reports %s as %s", v.Voter, ef.nodeName(v.Node), v.Verb)
 		s.voter = v.Voter
 	}
 	switch {
 	case v.Verb == api.VoteFailed:
 		s.failed = true
 	case s.offAt.IsZero():
-		s.offAt = c.now
+		s.offAt = ef.now
 	}
 }
 
-// advanceEarly does what is due about the suspects.
-func (c *Core) advanceEarly() {
-	e := &c.early
-	if c.cfg.Events && c.now.Before(e.watchedUntil) {
-		c.wakeAt(e.watchedUntil)
+// advance does what is due about the suspects.
+func (ef *earlyFencer) advance() {
+	if ef.cfg.Events && ef.now.Before(ef.watchedUntil) {
+		ef.wakeAt(ef.watchedUntil)
 	} else {
-		e.watchedUntil = time.Time{}
+		ef.watchedUntil = time.Time{}
 	}
-	c.dropSuspects()
-	c.switchOnAgain()
-	if len(e.suspects) == 0 {
+	ef.dropSuspects()
+	ef.switchOnAgain()
+	if len(ef.suspects) == 0 {
 		return
 	}
-	if e.echoesReturned == e.echoesSent {
-		c.sendEcho()
+	if ef.echoesReturned == ef.echoesSent {
+		ef.sendEcho()
 	}
-	quorate := c.quorateWithoutSuspects()
-	for _, s := range e.suspects {
-		c.awaitStall(s)
-		if c.moving.has(s.node) && !s.proven {
-			c.forgetAnswers(s)
+	quorate := ef.quorateWithoutSuspects()
+	for _, s := range ef.suspects {
+		ef.awaitStall(s)
+		if ef.relocations.moving.has(s.node) && !s.proven {
+			ef.forgetAnswers(s)
 			continue
 		}
-		c.checkSuspect(s)
+		ef.checkSuspect(s)
 		if s.stalled && quorate {
-			c.actOnReport(s)
-			c.probeSilent(s)
+			ef.actOnReport(s)
+			ef.probeSilent(s)
 		} else if s.stalled && !s.quorumLogged {
 			s.quorumLogged = true
-			c.log(slog.LevelWarn, "the cluster would have no quorum without %s; waiting for the token timeout",
-				c.nodeName(s.node))
+			ef.log(slog.LevelWarn, "the cluster would have no quorum without %s; waiting for the token timeout",
+				ef.nodeName(s.node))
 		}
 	}
 }
 
 // forgetAnswers discards what the devices have said of a suspect, or are about to say.
-func (c *Core) forgetAnswers(s *suspect) {
-	c.cancelEarly(&s.statusRun)
-	c.cancelEarly(&s.probes.run)
+func (ef *earlyFencer) forgetAnswers(s *suspect) {
+	ef.cancelRun(&s.statusRun)
+	ef.cancelRun(&s.probes.run)
 	s.seenOff, s.probes = false, probeSeries{}
 }
 
 // sendEcho sends a message whose return shows that the ring still turns. An echo has no kind of its own on the
 // wire: it is a kindRaceAck of race version 0, which changes nothing in the state.
-func (c *Core) sendEcho() {
-	c.early.echoesSent++
-	c.send(command{kind: kindRaceAck})
+func (ef *earlyFencer) sendEcho() {
+	ef.echoesSent++
+	ef.send(command{kind: kindRaceAck})
 }
 
 // isEcho reports whether sendEcho has made the command.
 func (c command) isEcho() bool { return c.kind == kindRaceAck && c.raceVersion == 0 }
 
 // echoReturned notes that an echo of this node has come back.
-func (e *earlyState) echoReturned() { e.echoesReturned = min(e.echoesReturned+1, e.echoesSent) }
+func (ef *earlyFencer) echoReturned() { ef.echoesReturned = min(ef.echoesReturned+1, ef.echoesSent) }
 
 // dropSuspects forgets the reports that are refuted, and all when their ring has ended.
-func (c *Core) dropSuspects() {
-	e := &c.early
-	over := len(e.suspects) > 0 && (e.ring != c.engine.members.Ring.Seq || !c.mayActEarly())
+func (ef *earlyFencer) dropSuspects() {
+	over := len(ef.suspects) > 0 && (ef.ring != ef.engine.members.Ring.Seq || !ef.mayActEarly())
 	if over {
-		e.echoesReturned = e.echoesSent // The echo may never come.
+		ef.echoesReturned = ef.echoesSent // The echo may never come.
 	}
 	var remaining []*suspect
-	for _, s := range e.suspects {
-		if !over && e.echoesReturned < s.refutedBy {
+	for _, s := range ef.suspects {
+		if !over && ef.echoesReturned < s.refutedBy {
 			remaining = append(remaining, s)
 			continue
 		}
 		if !over {
-			c.refute(s)
+			ef.refute(s)
 		}
-		c.cancelEarly(&s.offRun)
-		c.forgetAnswers(s)
-		c.revision++
+		ef.cancelRun(&s.offRun)
+		ef.forgetAnswers(s)
+		ef.revision++
 	}
-	e.suspects = remaining
+	ef.suspects = remaining
 }
 
 // refute notes that a suspect still answers in the cluster.
-func (c *Core) refute(s *suspect) {
+func (ef *earlyFencer) refute(s *suspect) {
 	if s.voter == "" {
-		c.silenceEnded(s)
+		ef.silenceEnded(s)
 		return
 	}
-	c.log(slog.LevelWarn, "ignoring the report of %s: %s still answers in the cluster", s.voter, c.nodeName(s.node))
-	c.reportEarly(api.EventRefuted, s.node, s.voter, "")
+	ef.log(slog.LevelWarn, "ignoring the report of %s: %s still answers in the cluster", s.voter, ef.nodeName(s.node))
+	ef.reportEarly(api.EventRefuted, s.node, s.voter, "")
 }
 
 // switchOnAgain finishes early attempts if the next ring has no quorum. Nobody fences
 // then, so nobody would switch on the nodes that the cluster needs.
-func (c *Core) switchOnAgain() {
-	e, ring := &c.early, c.engine.members.Ring
-	if e.ring == ring.Seq || c.engine.quorum.Ring != ring || c.exited {
+func (ef *earlyFencer) switchOnAgain() {
+	ring := ef.engine.members.Ring
+	if ef.ring == ring.Seq || ef.engine.quorum.Ring != ring || ef.exited {
 		return
 	}
-	for _, id := range e.leftOff {
-		e.switchOns = append(e.switchOns, &switchOn{node: id})
+	for _, id := range ef.leftOff {
+		ef.switchOns = append(ef.switchOns, &switchOn{node: id})
 	}
-	e.leftOff = nil
-	e.switchOns = slices.DeleteFunc(e.switchOns, func(s *switchOn) bool {
-		return c.engine.quorate() || c.engine.has(s.node)
+	ef.leftOff = nil
+	ef.switchOns = slices.DeleteFunc(ef.switchOns, func(s *switchOn) bool {
+		return ef.engine.quorate() || ef.engine.has(s.node)
 	})
-	for _, s := range e.switchOns {
+	for _, s := range ef.switchOns {
 		if s.run != 0 {
 			continue
 		}
 		switch {
-		case c.now.Before(s.retryAt):
-			c.wakeAt(s.retryAt)
+		case ef.now.Before(s.retryAt):
+			ef.wakeAt(s.retryAt)
 		default:
-			c.log(slog.LevelWarn, "switching %s on again: the cluster has lost quorum", c.nodeName(s.node))
-			c.work.lastRun++
-			s.run, s.tries = c.work.lastRun, s.tries+1
-			c.actions = append(c.actions,
-				Fence{
-					Run: s.run, Node: s.node, Name: c.nodeName(s.node), Attempt: s.tries, Early: true, SwitchOn: true,
-				})
+			ef.log(slog.LevelWarn, "switching %s on again: the cluster has lost quorum", ef.nodeName(s.node))
+			s.run, s.tries = ef.newRun(), s.tries+1
+			ef.do(Fence{
+				Run: s.run, Node: s.node, Name: ef.nodeName(s.node), Attempt: s.tries, Early: true, SwitchOn: true,
+			})
 		}
 	}
 }
 
 // switchOnEnded takes the end of a run of switchOnAgain.
-func (c *Core) switchOnEnded(ev FenceEnded) {
+func (ef *earlyFencer) switchOnEnded(ev FenceEnded) {
 	var remaining []*switchOn
-	for _, s := range c.early.switchOns {
+	for _, s := range ef.switchOns {
 		done := ev.Result.OK || len(ev.Result.Entries) == 0 // Without entries, its methods leave it off.
 		switch {
 		case s.run != ev.Run:
@@ -321,100 +323,92 @@ func (c *Core) switchOnEnded(ev FenceEnded) {
 		case done:
 			continue
 		case s.tries == maxSwitchOns:
-			c.log(slog.LevelError, "cannot switch %s on (%s); switch it on by hand",
-				c.nodeName(s.node), lastFault(ev.Result))
+			ef.log(slog.LevelError, "cannot switch %s on (%s); switch it on by hand",
+				ef.nodeName(s.node), lastFault(ev.Result))
 		default:
-			s.run, s.retryAt = 0, c.now.Add(switchOnPause)
+			s.run, s.retryAt = 0, ef.now.Add(switchOnPause)
 			remaining = append(remaining, s)
 		}
 	}
-	c.early.switchOns = remaining
+	ef.switchOns = remaining
 }
 
-func (c *Core) quorateWithoutSuspects() bool {
-	spare := c.early.spareVotes
-	for _, n := range c.cfg.Nodes {
-		if c.early.suspect(n.ID) != nil {
+// quorateWithoutSuspects reports whether the cluster would keep quorum if all suspects were off.
+func (ef *earlyFencer) quorateWithoutSuspects() bool {
+	spare := ef.spareVotes
+	for _, n := range ef.cfg.Nodes {
+		if ef.suspect(n.ID) != nil {
 			spare -= n.Votes
 		}
 	}
 	return spare >= 0
 }
 
-// awaitStall gives the ring its time to refute a report.
-func (c *Core) awaitStall(s *suspect) {
+// awaitStall waits stallTime for an echo that refutes a report, and then marks the ring as stalled.
+func (ef *earlyFencer) awaitStall(s *suspect) {
 	if s.stalled {
 		return
 	}
-	if c.now.Sub(s.stallAt) > stallTime { // This node was paused: the echo may be waiting.
-		s.stallAt = c.now.Add(stallTime)
+	if ef.now.Sub(s.stallAt) > stallTime { // This node was paused: the echo may be waiting.
+		s.stallAt = ef.now.Add(stallTime)
 	}
-	s.stalled = !c.now.Before(s.stallAt)
+	s.stalled = !ef.now.Before(s.stallAt)
 	if !s.stalled {
-		c.wakeAt(s.stallAt)
+		ef.wakeAt(s.stallAt)
 	}
 }
 
 // checkSuspect asks the fence devices about a node that is said to be off.
-func (c *Core) checkSuspect(s *suspect) {
+func (ef *earlyFencer) checkSuspect(s *suspect) {
 	if s.offAt.IsZero() || s.seenOff || s.statusRun != 0 || s.checks == maxStatusChecks {
 		return
 	}
-	if c.now.Before(s.nextCheckAt) {
-		c.wakeAt(s.nextCheckAt)
+	if ef.now.Before(s.nextCheckAt) {
+		ef.wakeAt(s.nextCheckAt)
 		return
 	}
 	s.checks++
-	s.statusRun = c.startEarlyRun(s, true)
+	s.statusRun = ef.startEarlyRun(s, true)
 }
 
-// actOnReport acts on a report that the stalled ring confirms. post_fail_delay asks that a
-// failed node is left alone for a while, for a dump.
-func (c *Core) actOnReport(s *suspect) {
+// actOnReport acts on a report that the stalled ring confirms: it declares the node proven off, or switches it off. It
+// does not switch a node off if post_fail_delay is set, because that delay is meant to leave time for a dump.
+func (ef *earlyFencer) actOnReport(s *suspect) {
 	switch {
 	case s.seenOff && !s.proven:
 		s.proven = true
-		c.revision++
-		c.cancelEarly(&s.offRun) // Somebody may switch it on from now on.
-		c.log(slog.LevelInfo, "%s is off; its services need not wait for the token timeout", c.nodeName(s.node))
-	case s.failed && s.offAt.IsZero() && !s.offTried && c.cfg.PostFailDelay == 0 && c.isEarlyMaster():
-		c.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", c.nodeName(s.node))
-		c.reportEarly(api.EventSwitchedOff, s.node, c.nodeName(c.self.Node), "")
-		s.offTried, s.offRun = true, c.startEarlyRun(s, false)
-		c.early.leftOff = append(c.early.leftOff, s.node)
+		ef.revision++
+		ef.cancelRun(&s.offRun) // Somebody may switch it on from now on.
+		ef.log(slog.LevelInfo, "%s is off; its services need not wait for the token timeout", ef.nodeName(s.node))
+	case s.failed && s.offAt.IsZero() && !s.offTried && ef.cfg.PostFailDelay == 0 && ef.isEarlyMaster():
+		ef.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", ef.nodeName(s.node))
+		ef.reportEarly(api.EventSwitchedOff, s.node, ef.nodeName(ef.self.Node), "")
+		s.offTried, s.offRun = true, ef.startEarlyRun(s, false)
+		ef.leftOff = append(ef.leftOff, s.node)
 	}
 }
 
 // isEarlyMaster reports whether this node would be the master without the suspects.
-func (c *Core) isEarlyMaster() bool {
-	i := slices.IndexFunc(c.state.members, func(m member) bool {
-		return m.established && c.early.suspect(m.node) == nil
+func (ef *earlyFencer) isEarlyMaster() bool {
+	i := slices.IndexFunc(ef.state.members, func(m member) bool {
+		return m.established && ef.suspect(m.node) == nil
 	})
-	return i >= 0 && c.state.members[i].node == c.self.Node
+	return i >= 0 && ef.state.members[i].node == ef.self.Node
 }
 
-func (c *Core) startEarlyRun(s *suspect, statusOnly bool) (run int) {
-	c.work.lastRun++
-	c.actions = append(c.actions,
-		Fence{
-			Run: c.work.lastRun, Node: s.node, Name: c.nodeName(s.node), Attempt: 1,
-			StatusOnly: statusOnly, Early: true,
-		})
-	return c.work.lastRun
-}
-
-func (c *Core) cancelEarly(run *int) {
-	if *run != 0 {
-		c.actions = append(c.actions, Cancel{*run})
-		*run = 0
-	}
+// startEarlyRun asks the daemon for the status of a suspect, or to switch it off, and returns the Run.
+func (ef *earlyFencer) startEarlyRun(s *suspect, statusOnly bool) (run int) {
+	run = ef.newRun()
+	ef.do(Fence{Run: run, Node: s.node, Name: ef.nodeName(s.node), Attempt: 1, StatusOnly: statusOnly, Early: true})
+	return run
 }
 
 // earlyRunEnded takes the end of a run. Only a status check proves that a node is off.
-func (c *Core) earlyRunEnded(ev FenceEnded) {
-	for _, s := range c.early.suspects {
-		if s.probes.ended(c.now, ev) {
-			c.silenceProbed(s, ev.Result)
+func (ef *earlyFencer) earlyRunEnded(ev FenceEnded) {
+	for _, s := range ef.suspects {
+		answered := s.probes.ended(ef.now, ev)
+		if answered {
+			ef.silenceProbed(s, ev.Result)
 			return
 		}
 		last := false
@@ -422,20 +416,20 @@ func (c *Core) earlyRunEnded(ev FenceEnded) {
 		case s.offRun:
 			s.offRun, last = 0, true
 			if ev.Result.OK && s.offAt.IsZero() {
-				s.offAt = c.now
+				s.offAt = ef.now
 			}
 			if len(ev.Result.Entries) == 0 { // No agent has run.
-				c.early.leftOff = slices.DeleteFunc(c.early.leftOff, func(id cluster.NodeID) bool {
+				ef.leftOff = slices.DeleteFunc(ef.leftOff, func(id cluster.NodeID) bool {
 					return id == s.node
 				})
 			}
 		case s.statusRun:
-			s.statusRun, s.seenOff, s.nextCheckAt = 0, s.seenOff || ev.Result.OK, c.now.Add(statusCheckPause)
+			s.statusRun, s.seenOff, s.nextCheckAt = 0, s.seenOff || ev.Result.OK, ef.now.Add(statusCheckPause)
 			last = s.checks == maxStatusChecks
 		}
 		if last && !ev.Result.OK {
-			c.log(slog.LevelWarn, "cannot prove that %s is off (%s); waiting for the token timeout",
-				c.nodeName(s.node), lastFault(ev.Result))
+			ef.log(slog.LevelWarn, "cannot prove that %s is off (%s); waiting for the token timeout",
+				ef.nodeName(s.node), lastFault(ev.Result))
 		}
 	}
 }
@@ -447,13 +441,4 @@ func lastFault(r Result) string {
 	}
 	e := r.Entries[len(r.Entries)-1]
 	return strings.TrimSuffix(e.Code.String()+": "+e.Detail, ": ")
-}
-
-// addEarlyStatus adds what is known from voters to the view of a node.
-func (c *Core) addEarlyStatus(n *api.FenceNode) {
-	n.Watched = n.ID == c.self.Node && c.isWatched()
-	n.Moving = c.moving.has(n.ID)
-	if s := c.early.suspect(n.ID); s != nil && s.proven && n.Ring == c.early.ring {
-		n.ProvenOffAt = s.offAt.UnixMilli()
-	}
 }

@@ -69,7 +69,7 @@ func TestEarly_IgnoredReports(t *testing.T) {
 		},
 		"without quorum":          func(r *rig) { r.tell(1, Cluster{cluster.Quorum{Ring: r.ring}}) },
 		"while the ring changes":  func(r *rig) { r.tellAll(r.failure(2)[:2]...) },
-		"without a current state": func(r *rig) { r.core(1).sync.stale = true },
+		"without a current state": func(r *rig) { r.core(1).group.stale = true },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

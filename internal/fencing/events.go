@@ -6,7 +6,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// Event is what happens to the core.
+// Event is something that the daemon tells the core.
 type Event interface{ event() }
 
 type (

@@ -1,6 +1,7 @@
 package fencing
 
 import (
+	"cmp"
 	"log/slog"
 	"slices"
 	"strings"
@@ -10,16 +11,24 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// masterWork is the fencing that this node does as the master.
-type masterWork struct {
+// fencer fences the victims while this node is the master. delay.go has what it waits for, race.go how it takes turns
+// with the other side of a split, and startup.go what it does about nodes that were never seen.
+//
+//   - It has jobs only while this node is the master, one for each victim. A job belongs to one failure of its node.
+//   - An attempt begins only with quorum, after the victim's delays, in this side's turn, and not in maintenance mode.
+//   - At most one agent at a time may switch a node off, also counting those of detached jobs.
+//   - It gives a victim up only when the state has ended it. A failed attempt is repeated without a limit.
+type fencer struct {
+	*link
+	relocations *relocationTracker
+	joiner      *joiner
+
 	// jobs has one job for each victim, sorted by node ID.
 	jobs []*job
 	// detached are jobs whose node came back just as the agent began. The agent goes on, because it has to switch
 	// the node on again.
 	detached []*job
-	// lastRun is the Run of the newest Fence action.
-	lastRun int
-	delay   fenceDelay
+	delay    fenceDelay
 	// checkPID is the process of a running fence_check, or 0.
 	checkPID int
 	// killed are the engines that this node has told to end, at most one for a node.
@@ -59,7 +68,7 @@ type job struct {
 	startedAt time.Time
 	// retryAt is the earliest time for the next attempt.
 	retryAt time.Time
-	// mayHitUntil is how long the last attempt may still switch the node off, although it has failed.
+	// mayHitUntil is how long an attempt may still switch the node off, although it has failed. It never falls.
 	mayHitUntil time.Time
 	// success is the operation that ends the victim, or nil.
 	success *api.FenceOp
@@ -88,72 +97,85 @@ type killedEngine struct {
 }
 
 // dropFinishedJobs removes the jobs whose victim has ended, and cancels their agents.
-func (c *Core) dropFinishedJobs() {
+func (fc *fencer) dropFinishedJobs() {
 	var remaining []*job
-	for _, j := range c.work.jobs {
-		v := c.state.victim(j.node)
+	for _, j := range fc.jobs {
+		v := fc.state.victim(j.node)
 		switch {
 		case v != nil && v.failureID == j.failureID:
 			remaining = append(remaining, j)
 		case j.running:
-			c.detachOrCancel(j)
+			fc.detachOrCancel(j)
 		default:
-			c.cancelEarly(&j.probes.run)
+			fc.cancelRun(&j.probes.run)
 		}
 	}
-	c.work.jobs = remaining
+	fc.jobs = remaining
 }
 
-// detachOrCancel deals with the running agent of a victim that has ended: see masterWork.detached.
-func (c *Core) detachOrCancel(j *job) {
-	r := c.findRecord(j.node)
+// detachOrCancel deals with the running agent of a victim that has ended: see fencer.detached.
+func (fc *fencer) detachOrCancel(j *job) {
+	r := fc.findRecord(j.node)
 	if !j.statusOnly && r != nil && r.how == api.HowMember {
-		c.work.detached = append(c.work.detached, j)
+		fc.detached = append(fc.detached, j)
 	} else {
-		c.actions = append(c.actions, Cancel{j.run})
+		fc.do(Cancel{j.run})
 	}
 }
 
-// fenceVictims does the work of the master: it keeps a job for each victim, and completes the change after the last.
-func (c *Core) fenceVictims() {
-	c.dropFinishedJobs()
-	if len(c.state.victims) == 0 {
-		c.change.blocked, c.change.phase = false, api.PhaseIdle
-		c.sendComplete()
-		return
-	}
-	for i := range c.state.victims {
-		v := &c.state.victims[i]
-		if c.job(v.node) == nil {
-			j := &job{failureID: v.failureID, node: v.node, seenAt: c.now, statusOnly: c.neverSeen(v)}
+// updateJobs keeps one job for each victim.
+func (fc *fencer) updateJobs() {
+	fc.dropFinishedJobs()
+	for i := range fc.state.victims {
+		v := &fc.state.victims[i]
+		if fc.job(v.node) == nil {
+			j := &job{failureID: v.failureID, node: v.node, seenAt: fc.now, statusOnly: fc.joiner.neverSeen(v)}
 			if v.fenceIssued { // The previous master has started an agent.
-				j.mayHitUntil = c.now.Add(lateOffLimit)
+				j.mayHitUntil = fc.now.Add(lateOffLimit)
 			}
-			c.work.jobs = append(c.work.jobs, j)
+			fc.jobs = append(fc.jobs, j)
 		}
 	}
-	slices.SortFunc(c.work.jobs, func(a, b *job) int { return int(int64(a.node) - int64(b.node)) })
-	c.change.blocked = !c.ringsAgree() || !c.engine.quorate()
-	if c.change.blocked {
-		return
+	slices.SortFunc(fc.jobs, func(a, b *job) int { return cmp.Compare(a.node, b.node) })
+}
+
+// fenceVictims takes each job a step further, and reports whether the ends of all victims have been sent. It must be
+// called only while this node has quorum.
+func (fc *fencer) fenceVictims() (done bool) {
+	fc.awaitDelay()
+	for _, j := range fc.jobs {
+		fc.advanceJob(j)
 	}
-	c.awaitDelay()
-	for _, j := range c.work.jobs {
-		c.advanceJob(j)
+	return !slices.ContainsFunc(fc.jobs, func(j *job) bool { return !j.sentDone })
+}
+
+// awaitsRetry reports whether an attempt has failed, so that a person may answer with fence_ack_manual.
+func (fc *fencer) awaitsRetry() bool {
+	return slices.ContainsFunc(fc.jobs, func(j *job) bool { return j.attempt > 0 && !j.running && j.success == nil })
+}
+
+// issuedReturned notes that the kindFenceIssued about a node has come back.
+func (fc *fencer) issuedReturned(id cluster.NodeID) {
+	if j := fc.job(id); j != nil {
+		j.sentIssued = false
 	}
-	if !slices.ContainsFunc(c.work.jobs, func(j *job) bool { return !j.sentDone }) {
-		c.sendComplete()
+}
+
+// sendAgain makes the jobs repeat their commands, because those on the way were dropped.
+func (fc *fencer) sendAgain() {
+	for _, j := range fc.jobs {
+		j.sentDone, j.sentIssued = false, false
 	}
 }
 
 // advanceJob begins the next attempt to fence a victim if it is time.
-func (c *Core) advanceJob(j *job) {
-	v := c.state.victim(j.node)
+func (fc *fencer) advanceJob(j *job) {
+	v := fc.state.victim(j.node)
 	if j.success != nil {
 		if !j.sentDone {
 			j.sentDone = true
-			c.log(slog.LevelDebug, "send_victim_done cg %d flags 2 victim nodeid %d", c.change.seq, j.node)
-			c.send(command{
+			fc.log(slog.LevelDebug, "send_victim_done cg %d flags 2 victim nodeid %d", fc.state.changeSeq, j.node)
+			fc.send(command{
 				kind: kindVictimDone, node: j.node, failureID: j.failureID, how: j.success.How, op: *j.success,
 			})
 		}
@@ -163,89 +185,88 @@ func (c *Core) advanceJob(j *job) {
 		return
 	}
 	if j.statusOnly {
-		c.checkUnseen(j)
+		fc.checkUnseen(j)
 		return
 	}
-	if c.awaitsArrival(j) {
-		c.dropProbes(j)
+	if fc.awaitsArrival(j) {
+		fc.dropProbes(j)
 		return
 	}
-	c.probeRival(j, v)
-	base, over := c.awaitRelease(j)
+	fc.probeVictim(j, v)
+	base, over := fc.awaitRelease(j)
 	if !over {
 		return
 	}
-	c.killEngine(v)
+	fc.killEngine(v)
 	if j.running {
 		if !v.fenceIssued {
-			c.sendFenceIssued(j, true)
+			fc.sendFenceIssued(j, true)
 		}
 		return
 	}
-	if v.fenceIssued && c.hasRestarted(v) {
+	if v.fenceIssued && fc.hasRestarted(v) {
 		// The node is back with a new daemon. Either it is switched off in a moment, or the
 		// attempts have failed and it is left alone.
-		if c.now.Before(j.mayHitUntil) {
-			c.wakeAt(j.mayHitUntil)
+		if fc.now.Before(j.mayHitUntil) {
+			fc.wakeAt(j.mayHitUntil)
 		} else {
-			j.retryAt = c.now.Add(c.cfg.OverrideTime) // The node joins meanwhile.
-			c.sendFenceIssued(j, false)
+			j.retryAt = fc.now.Add(fc.cfg.OverrideTime) // The node joins meanwhile.
+			fc.sendFenceIssued(j, false)
 		}
 		return
 	}
-	due, at := c.nextTurn(j, v, base)
+	due, at := fc.nextTurn(j, v, base)
 	if !due {
-		c.logRaceWait(j, v, at)
-		c.wakeAt(at)
+		fc.logRaceWait(j, v, at)
+		fc.wakeAt(at)
 		return
 	}
-	earlierAgentRuns := slices.ContainsFunc(c.work.detached, func(o *job) bool { return o.node == j.node })
+	earlierAgentRuns := slices.ContainsFunc(fc.detached, func(o *job) bool { return o.node == j.node })
 	if !earlierAgentRuns {
-		c.beginAttempt(j, v)
+		fc.beginAttempt(j, v)
 	}
 }
 
 // beginAttempt asks the daemon to fence a victim.
-func (c *Core) beginAttempt(j *job, v *victim) {
-	name := c.nodeName(j.node)
-	c.dropProbes(j)
-	c.work.lastRun++
+func (fc *fencer) beginAttempt(j *job, v *victim) {
+	name := fc.nodeName(j.node)
+	fc.dropProbes(j)
 	j.attempt++
-	j.running, j.run, j.startedAt = true, c.work.lastRun, c.now
-	c.revision++
+	j.running, j.run, j.startedAt = true, fc.newRun(), fc.now
+	fc.revision++
 	switch {
 	case j.attempt <= loggedRetries:
-		c.log(slog.LevelInfo, "fencing node %s", name)
-		j.logAgainAt = c.now.Add(retryLogEvery)
-	case !c.now.Before(j.logAgainAt):
-		c.log(slog.LevelInfo, "fencing node %s still retrying", name)
-		j.logAgainAt = c.now.Add(retryLogEvery)
+		fc.log(slog.LevelInfo, "fencing node %s", name)
+		j.logAgainAt = fc.now.Add(retryLogEvery)
+	case !fc.now.Before(j.logAgainAt):
+		fc.log(slog.LevelInfo, "fencing node %s still retrying", name)
+		j.logAgainAt = fc.now.Add(retryLogEvery)
 	}
-	c.actions = append(c.actions, Fence{Run: j.run, Node: j.node, Name: name, Attempt: j.attempt})
+	fc.do(Fence{Run: j.run, Node: j.node, Name: name, Attempt: j.attempt})
 	if !v.fenceIssued {
-		c.sendFenceIssued(j, true)
+		fc.sendFenceIssued(j, true)
 	}
 }
 
 // attemptEnded takes the result of an attempt.
-func (c *Core) attemptEnded(ev FenceEnded) {
-	c.work.detached = slices.DeleteFunc(c.work.detached, func(j *job) bool { return j.run == ev.Run })
-	i := slices.IndexFunc(c.work.jobs, func(j *job) bool { return j.running && j.run == ev.Run })
+func (fc *fencer) attemptEnded(ev FenceEnded) {
+	fc.detached = slices.DeleteFunc(fc.detached, func(j *job) bool { return j.run == ev.Run })
+	i := slices.IndexFunc(fc.jobs, func(j *job) bool { return j.running && j.run == ev.Run })
 	if i < 0 {
 		return
 	}
-	j := c.work.jobs[i]
+	j := fc.jobs[i]
 	j.running = false
-	c.revision++
+	fc.revision++
 	if j.statusOnly {
-		c.unseenChecked(j, ev.Result)
+		fc.unseenChecked(j, ev.Result)
 		return
 	}
-	name := c.nodeName(j.node)
+	name := fc.nodeName(j.node)
 	op := api.FenceOp{
-		Node: j.node, Name: name, Master: c.self.Node, OK: ev.Result.OK, Start: j.startedAt, End: c.now, Attempts: 1,
+		Node: j.node, Name: name, Master: fc.self.Node, OK: ev.Result.OK, Start: j.startedAt, End: fc.now, Attempts: 1,
 	}
-	if v := c.state.victim(j.node); v != nil {
+	if v := fc.state.victim(j.node); v != nil {
 		op.Reason = v.reason
 	}
 	var lines strings.Builder
@@ -260,13 +281,13 @@ func (c *Core) attemptEnded(ev FenceEnded) {
 			if e.Code != api.CodeSuccess {
 				level = slog.LevelError
 			}
-			c.log(level, "fence %s", e.Line(name))
+			fc.log(level, "fence %s", e.Line(name))
 		}
 		word := "failed"
 		if ev.Result.OK {
 			word = "success"
 		}
-		c.log(slog.LevelError, "fence %s %s", name, word)
+		fc.log(slog.LevelError, "fence %s %s", name, word)
 	}
 	j.lastResult = lines.String()
 	if ev.Result.OK {
@@ -274,74 +295,66 @@ func (c *Core) attemptEnded(ev FenceEnded) {
 		j.success = &op
 		return
 	}
-	j.mayHitUntil = c.now
-	if c.now.Sub(j.startedAt) >= c.cfg.OffTime {
-		j.mayHitUntil = c.now.Add(lateOffLimit) // A refusal would have come at once.
+	if fc.now.Sub(j.startedAt) >= fc.cfg.OffTime {
+		j.mayHitUntil = fc.now.Add(lateOffLimit) // A refusal comes at once, so this request may be pending.
 	}
-	pause := c.retryPause(j.attempt)
-	j.retryAt = c.now.Add(pause)
-	c.log(slog.LevelDebug, "fence %s attempt %d failed, next in %s", name, j.attempt, pause)
-	if c.ready() {
-		c.send(command{kind: kindAttemptFailed, op: op})
+	pause := fc.retryPause(j.attempt)
+	j.retryAt = fc.now.Add(pause)
+	fc.log(slog.LevelDebug, "fence %s attempt %d failed, next in %s", name, j.attempt, pause)
+	if fc.ready() {
+		fc.send(command{kind: kindAttemptFailed, op: op})
 	}
 }
 
 // retryPause returns the time between a failed attempt and the next one.
-func (c *Core) retryPause(attempt int) time.Duration {
-	p := c.cfg.OverrideTime
-	for ; attempt > 1 && p < c.cfg.RetryMax; attempt-- {
+func (fc *fencer) retryPause(attempt int) time.Duration {
+	p := fc.cfg.OverrideTime
+	for ; attempt > 1 && p < fc.cfg.RetryMax; attempt-- {
 		p *= 2
 	}
-	return min(p, c.cfg.RetryMax)
+	return min(p, fc.cfg.RetryMax)
 }
 
 // sendFenceIssued tells the group that an agent may be switching a victim off, or no longer can.
-func (c *Core) sendFenceIssued(j *job, issued bool) {
+func (fc *fencer) sendFenceIssued(j *job, issued bool) {
 	if !j.sentIssued {
 		j.sentIssued = true
-		c.send(command{kind: kindFenceIssued, node: j.node, failureID: j.failureID, issued: issued})
+		fc.send(command{kind: kindFenceIssued, node: j.node, failureID: j.failureID, issued: issued})
 	}
 }
 
-// hasRestarted reports whether the node of a victim is in the group with a new daemon.
-func (c *Core) hasRestarted(v *victim) bool {
-	return slices.ContainsFunc(c.replica.View().Members, func(m cluster.Member) bool {
-		return m.Node == v.node && m.Instance != v.instance
-	})
-}
-
-// killEngine ends the engine of a victim that is there: its fence daemon failed, or it
-// came back without having been restarted. That is not fencing; it makes its
-// daemons stop.
-func (c *Core) killEngine(v *victim) {
-	stale := c.replica.View().Has(cluster.Member{Node: v.node, Instance: v.instance})
-	k := killedEngine{v.node, c.engine.members.Ring.Seq}
+// killEngine ends corosync on a victim that is still a member of the cluster, because only its fence daemon has failed
+// or because it came back without a restart. That makes its other daemons stop. It does not replace fencing.
+func (fc *fencer) killEngine(v *victim) {
+	stale := fc.replica.View().Has(cluster.Member{Node: v.node, Instance: v.instance})
+	k := killedEngine{v.node, fc.engine.members.Ring.Seq}
 	mustEnd := v.reason == api.ReasonProcess || stale
-	alreadyKilled := slices.Contains(c.work.killed, k)
-	if !mustEnd || !c.engine.has(v.node) || alreadyKilled {
+	alreadyKilled := slices.Contains(fc.killed, k)
+	if !mustEnd || !fc.engine.has(v.node) || alreadyKilled {
 		return
 	}
-	c.work.killed = append(slices.DeleteFunc(c.work.killed, func(o killedEngine) bool { return o.node == v.node }), k)
-	c.log(slog.LevelInfo, "telling cman to remove nodeid %d from cluster", v.node)
+	fc.killed = append(slices.DeleteFunc(fc.killed, func(o killedEngine) bool { return o.node == v.node }), k)
+	fc.log(slog.LevelInfo, "telling cman to remove nodeid %d from cluster", v.node)
 	reason := v.reason.String()
 	if stale {
 		reason = "came back without a restart"
 	}
-	c.actions = append(c.actions, Kill{v.node, reason})
+	fc.do(Kill{v.node, reason})
 }
 
-func (c *Core) dropJobs() {
-	for _, j := range c.work.jobs {
+// dropJobs cancels all work of the master, because this node is no longer the master or no longer knows the state.
+func (fc *fencer) dropJobs() {
+	for _, j := range fc.jobs {
 		if j.running {
-			c.actions = append(c.actions, Cancel{j.run})
+			fc.do(Cancel{j.run})
 		}
-		c.dropProbes(j)
+		fc.dropProbes(j)
 	}
-	c.work.jobs, c.work.delay = nil, fenceDelay{}
+	fc.jobs, fc.delay = nil, fenceDelay{}
 }
 
-func (c *Core) job(id cluster.NodeID) *job {
-	for _, j := range c.work.jobs {
+func (fc *fencer) job(id cluster.NodeID) *job {
+	for _, j := range fc.jobs {
 		if j.node == id {
 			return j
 		}
@@ -350,13 +363,21 @@ func (c *Core) job(id cluster.NodeID) *job {
 }
 
 // victimNow returns the victim of a running attempt, or else one that awaits a retry.
-func (w *masterWork) victimNow() cluster.NodeID {
+func (fc *fencer) victimNow() cluster.NodeID {
 	for _, running := range []bool{true, false} {
-		for _, j := range w.jobs {
+		for _, j := range fc.jobs {
 			if j.running == running && j.attempt > 0 && j.success == nil {
 				return j.node
 			}
 		}
 	}
 	return 0
+}
+
+// setOverride has the daemon open or close the FIFO of fence_ack_manual.
+func (fc *fencer) setOverride(open bool) {
+	if fc.overrideOpen != open {
+		fc.overrideOpen = open
+		fc.do(Override{open})
+	}
 }

@@ -109,7 +109,8 @@ func TestChange_WaitsForQuorum(t *testing.T) {
 		t.Errorf("the log says %d times that there is no quorum", n)
 	}
 	r.setRing([]cluster.NodeID{1, 2}) // new quorum is like a join
-	r.after(6*time.Second, "1: fence 2", "1: fence 3")
+	r.after(6*time.Second, "1: fence 3")
+	r.after(processGrace-6*time.Second, "1: fence 2") // It is a member, so its daemon may still come.
 }
 
 // The members of a new ring may be known before the view of the group.
@@ -432,9 +433,24 @@ func TestFence_LateOff(t *testing.T) {
 	r.wantNodes(2, "left left member") // nobody has tried to fence it
 }
 
+// z/VM may refuse the second request just because it is still working on the first.
+func TestFence_LateOffOutlastsARefusal(t *testing.T) {
+	t.Parallel()
+	r := fencing3(t)
+	r.wait(defaultOffTime)
+	r.end("1: fence 3", false)
+	r.after(defaultOverrideTime, "1: fence 3")
+	r.end("1: fence 3", false)
+	r.boot(3)
+	r.wait(lateOffLimit - defaultOverrideTime - 1)
+	r.wantNodes(2, "member member victim")
+	r.wait(1)
+	r.wantNodes(2, "member member member")
+}
+
 func TestFence_VictimNow(t *testing.T) {
 	t.Parallel()
-	w := masterWork{
+	w := fencer{
 		jobs: []*job{{node: 1}, {node: 2, attempt: 1, success: &api.FenceOp{}}, {node: 3, attempt: 1},
 			{node: 4, attempt: 1, running: true}},
 	}
@@ -466,7 +482,7 @@ func TestJoin_Unfence(t *testing.T) {
 	r.want("1: unfence")
 	r.tell(1,
 		Unfenced{Result{
-			Entries: []Entry{{Agent: "good", Code: api.CodeSuccess}, {Agent: "bad", Code: api.CodeAgent}},
+			Entries: []DeviceResult{{Agent: "good", Code: api.CodeSuccess}, {Agent: "bad", Code: api.CodeAgent}},
 		}})
 	r.wantLog(0, "good")
 	r.wantLog(1, "agent bad")
@@ -476,10 +492,10 @@ func TestManual_OnlyInTheDomain(t *testing.T) {
 	t.Parallel()
 	for name, prepare := range map[string]func(r *rig){
 		"it has left": func(r *rig) { r.tell(2, Leave{}) },
-		"it is stale": func(r *rig) { r.core(2).sync.stale, r.core(2).sent.stale = true, true },
+		"it is stale": func(r *rig) { r.core(2).group.stale, r.core(2).sent.stale = true, true },
 		"its last daemon is still in": func(r *rig) {
 			r.core(2).state.member(2).instance++
-			r.core(2).join.joinWanted = false
+			r.core(2).joiner.joinWanted = false
 		},
 	} {
 		r := fencing3(t)
@@ -520,7 +536,7 @@ func TestStartup_Looks(t *testing.T) {
 	}
 	for i, linked := range []bool{true, false, true, true} {
 		r.wantLog(0, "can be reached")
-		r.endWith("1: look 3", Result{Linked: linked, Entries: []Entry{{Code: api.CodeStatusError}}})
+		r.endWith("1: look 3", Result{Linked: linked, Entries: []DeviceResult{{Code: api.CodeStatusError}}})
 		r.after(defaultOverrideTime<<i, "1: look 3")
 	}
 	r.wantLog(1, "it is not known to be off")
@@ -536,7 +552,7 @@ func TestStartup_Candidates(t *testing.T) {
 	for skip, want := range map[bool][]namedNode{false: {{3, "n3"}, {4, "n4"}}, true: {{4, "n4"}}} {
 		c := emptyRig(t, 4, func(c *Config) { c.SkipUndefined, c.Nodes[2].HasMethods = skip, false }).newCore(1)
 		c.membersChanged(cluster.Membership{Members: []cluster.NodeID{1, 2}})
-		if got := c.startupVictims(); !slices.Equal(got, want) {
+		if got := c.joiner.startupVictims(); !slices.Equal(got, want) {
 			t.Errorf("skip_undefined %v: %v", skip, got)
 		}
 	}
@@ -571,7 +587,7 @@ func TestStatus_OffAsOfWhichRing(t *testing.T) {
 		want      uint64
 	}{{4, 12, true, 7}, {4, 12, false, 7}, {4, 4, true, 4}, {8, 12, true, 7}, {8, 12, false, 12}, {12, 12, true, 12}} {
 		c := New(Config{}, cluster.Member{Node: 1})
-		c.sync.usable, c.state.records = true, []nodeRecord{{node: 3, departure: departureOff, offRing: tc.off}}
+		c.group.usable, c.state.records = true, []nodeRecord{{node: 3, departure: departureOff, offRing: tc.off}}
 		c.membersChanged(cluster.Membership{Ring: cluster.RingID{Seq: 8}, Members: []cluster.NodeID{1, 3}})
 		if !tc.here {
 			c.membersChanged(cluster.Membership{Ring: cluster.RingID{Seq: 12}, Members: []cluster.NodeID{1}})
@@ -579,5 +595,83 @@ func TestStatus_OffAsOfWhichRing(t *testing.T) {
 		if got := c.nodeView(3, tc.ring).Ring; got != tc.want {
 			t.Errorf("%+v: it is off as of ring %d", tc, got)
 		}
+	}
+}
+
+// The quorum of a ring may be known before its members, and is like a join all the same.
+func TestDelay_QuorumComesFirst(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, delays(0, 6*time.Second))
+	r.tellAll(Cluster{cluster.Quorum{Ring: r.ring}})
+	events := r.failure(3)
+	r.tellAll(events[1], events[0], events[2])
+	r.after(6*time.Second, "1: fence 3")
+}
+
+// A node that has outlived fence_node for a minute was not hit by it.
+func TestManual_FenceNodeExpires(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3)
+	r.tell(2, ExternalFence{Node: 3, Ring: r.ring.Seq})
+	r.wait(externalLimit)
+	r.fail(3)
+	r.want("1: fence 3")
+}
+
+// The log and the history name the answer that has decided, not that of a later method.
+func TestStartup_DecidingAnswer(t *testing.T) {
+	t.Parallel()
+	r := emptyRig(t, 3)
+	r.boot(1, 2)
+	unclear := DeviceResult{Method: 1, Code: api.CodeStatusError}
+	r.endWith("1: look 3", Result{Entries: []DeviceResult{{Code: api.CodeStatusOn}, unclear}})
+	r.wantLog(1, "it is on: start the cluster there")
+	r.wait(defaultOverrideTime)
+	r.endWith("1: look 3", Result{OK: true, Entries: []DeviceResult{{Code: api.CodeStatusOff}, unclear}})
+	if h := r.core(2).History(); len(h) != 1 || h[0].Code != api.CodeStatusOff {
+		t.Errorf("%+v", h)
+	}
+}
+
+func TestStatus_Unfencing(t *testing.T) {
+	t.Parallel()
+	r := emptyRig(t, 1, func(c *Config) { c.Unfence = true })
+	r.nojoin = true
+	r.boot(1)
+	const fault = "fence_scsi: no disk"
+	failed := Unfenced{Result{Entries: []DeviceResult{{Agent: "fence_scsi", Code: api.CodeAgent, Detail: "no disk"}}}}
+	without := r.cfg
+	without.Unfence = false
+	for i, step := range []struct {
+		ev   Event
+		want string
+	}{
+		{Join{}, "its agent has not ended yet"}, {failed, fault}, {Leave{}, ""}, {Join{}, fault}, {failed, fault},
+		{Reconfigured{without}, ""},
+	} {
+		r.tell(1, step.ev)
+		if got := r.core(1).Unfencing(); got != step.want {
+			t.Errorf("after step %d it waits for %q, want %q", i, got, step.want)
+		}
+	}
+	r.wantLog(1, "agent fence_scsi result")
+
+	c := r.newCore(1)
+	c.Step(r.now, Join{})
+	if got := c.Unfencing(); got != "" {
+		t.Errorf("before the first attempt it waits for %q", got)
+	}
+}
+
+// Nothing is known of a node that is still joining, even if it had left in order.
+func TestStatus_WhileANodeJoins(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	r.tell(2, Leave{})
+	r.still = true
+	r.tell(2, Join{})
+	r.deliver()
+	if n := r.core(1).Nodes()[1]; n.State != api.NodeUnknown || n.Instance != r.core(2).self.Instance {
+		t.Errorf("%+v", n)
 	}
 }

@@ -3,14 +3,21 @@ package fencing
 import (
 	"cmp"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// joinState is this node's way into the fence domain, and out of it.
-type joinState struct {
+// joiner takes this node into the fence domain, and out of it.
+//
+// It does not ask to join before the node is unfenced, nor while an agent may still be switching the node off.
+// Otherwise services could start on a node that has no access to its disks, or is about to lose its power.
+type joiner struct {
+	*link
+	race *raceInput
+
 	// joinWanted says that Join was asked for, and Leave has not taken it back.
 	joinWanted bool
 	// leaveWanted says that Leave was asked for, and this node is still a member.
@@ -39,83 +46,93 @@ const (
 	unfenceDone
 )
 
-// advanceJoin introduces this daemon to the group, and joins or leaves the domain.
-func (c *Core) advanceJoin() {
-	mine := c.localMember()
-	if c.isBeingFenced() {
-		c.sent.newDaemon, c.sent.join = false, false // It introduces itself again later.
+// wantJoin takes the event Join. An unfencing that has failed is tried again at once.
+func (jn *joiner) wantJoin() {
+	jn.joinWanted, jn.leaveWanted, jn.unfenceAt = true, false, time.Time{}
+}
+
+// wantLeave takes the event Leave.
+func (jn *joiner) wantLeave(busy bool) {
+	jn.joinWanted, jn.leaveWanted, jn.busy = false, true, busy
+}
+
+// advance introduces this daemon to the group, and joins or leaves the domain.
+func (jn *joiner) advance() {
+	mine := jn.localMember()
+	if jn.isBeingFenced() {
+		jn.sent.newDaemon, jn.sent.join = false, false // It introduces itself again later.
 		return
 	}
 	if mine == nil {
-		c.sent.leave, c.join.leaveWanted = false, false
-		c.askToJoin()
+		jn.sent.leave, jn.leaveWanted = false, false
+		jn.askToJoin()
 		return
 	}
-	c.sent.join = false
-	if c.join.leaveWanted && !c.sent.leave {
-		c.sent.leave = true
-		if c.join.busy {
-			c.send(command{kind: kindLeaveBusy})
+	jn.sent.join = false
+	if jn.leaveWanted && !jn.sent.leave {
+		jn.sent.leave = true
+		if jn.busy {
+			jn.send(command{kind: kindLeaveBusy})
 		} else {
-			c.send(command{kind: kindLeave})
+			jn.send(command{kind: kindLeave})
 		}
 	}
-	c.sendRaceInput(mine)
+	jn.race.share(mine)
 }
 
 // askToJoin says that this daemon is new. If it is to join, it unfences the node first.
-func (c *Core) askToJoin() {
-	if !c.sent.newDaemon {
-		c.sent.newDaemon = true
-		c.send(command{kind: kindNewDaemon})
+func (jn *joiner) askToJoin() {
+	if !jn.sent.newDaemon {
+		jn.sent.newDaemon = true
+		jn.send(command{kind: kindNewDaemon})
 	}
-	if !c.join.joinWanted || c.sent.join || len(c.engine.members.Members) == 0 {
+	if !jn.joinWanted || jn.sent.join || len(jn.engine.members.Members) == 0 {
 		return
 	}
-	if c.cfg.Unfence && c.join.unfence != unfenceDone {
-		c.beginUnfencing()
+	if jn.cfg.Unfence && jn.unfence != unfenceDone {
+		jn.beginUnfencing()
 		return
 	}
-	c.sent.join = true
-	c.send(command{kind: kindJoin, startupVictims: c.startupVictims()})
+	jn.sent.join = true
+	jn.send(command{kind: kindJoin, startupVictims: jn.startupVictims()})
 }
 
 // beginUnfencing begins an attempt if one is due.
-func (c *Core) beginUnfencing() {
+func (jn *joiner) beginUnfencing() {
 	switch {
-	case c.join.unfence != unfencePending:
+	case jn.unfence != unfencePending:
 		return
-	case c.now.Before(c.join.unfenceAt):
-		c.wakeAt(c.join.unfenceAt)
+	case jn.now.Before(jn.unfenceAt):
+		jn.wakeAt(jn.unfenceAt)
 	default:
-		c.join.unfence = unfenceRunning
-		c.actions = append(c.actions, Unfence{})
+		jn.unfence = unfenceRunning
+		jn.do(Unfence{})
 	}
 }
 
 // unfenceEnded takes the result of an attempt. Only a new fault is worth an error in the log.
-func (c *Core) unfenceEnded(r Result) {
-	if c.join.unfence != unfenceRunning {
+func (jn *joiner) unfenceEnded(r Result) {
+	if jn.unfence != unfenceRunning {
 		return
 	}
-	name, fault := c.nodeName(c.self.Node), unfenceFault(r)
-	news := fault != c.join.unfenceFault
+	name, fault := jn.nodeName(jn.self.Node), unfenceFault(r)
+	news := fault != jn.unfenceFault
 	for _, e := range r.Entries {
 		level := slog.LevelDebug
 		if e.Code != api.CodeSuccess && news {
 			level = slog.LevelError
 		}
-		c.log(level, "unfence %s", e.Line(name))
+		jn.log(level, "unfence %s", e.Line(name))
 	}
-	c.join.unfenceFault = fault
+	jn.unfenceFault = fault
 	if r.OK {
-		c.join.unfence = unfenceDone
-		c.log(slog.LevelInfo, "unfence %s success", name)
+		jn.unfence = unfenceDone
+		jn.log(slog.LevelInfo, "unfence %s success", name)
 		return
 	}
-	c.join.unfence, c.join.unfenceAt = unfencePending, c.now.Add(unfencePause)
+	jn.unfence, jn.unfenceAt = unfencePending, jn.now.Add(unfencePause)
 	if news {
-		c.log(slog.LevelError, "unfence %s failed: %s; trying again every %v before joining the fence domain",
+		jn.log(slog.LevelError, "unfence %s failed: %s; trying again every %v before joining the fence domain",
 			name, fault, unfencePause)
 	}
 }
@@ -133,32 +150,40 @@ func unfenceFault(r Result) string {
 	return "its devices could not be run"
 }
 
-// Unfencing returns what this node waits for before it joins the fence domain, or "" if that is not its unfencing.
-func (c *Core) Unfencing() string {
-	if !c.join.joinWanted || !c.cfg.Unfence || c.join.unfence == unfenceDone {
-		return ""
-	}
-	if c.join.unfence == unfenceRunning {
-		return cmp.Or(c.join.unfenceFault, "its agent has not ended yet")
-	}
-	return c.join.unfenceFault
-}
-
 // isBeingFenced reports whether this node is about to lose its power. If no node is left
 // to fence it, that ends once the last attempt can no longer switch it off.
-func (c *Core) isBeingFenced() bool {
-	x := c.state.victim(c.self.Node)
-	if x == nil || !x.fenceIssued || len(c.state.members) > 0 {
-		c.join.orphanedAt = time.Time{}
+func (jn *joiner) isBeingFenced() bool {
+	x := jn.state.victim(jn.self.Node)
+	if x == nil || !x.fenceIssued || len(jn.state.members) > 0 {
+		jn.orphanedAt = time.Time{}
 		return x != nil && x.fenceIssued
 	}
-	if c.join.orphanedAt.IsZero() {
-		c.join.orphanedAt = c.now
+	if jn.orphanedAt.IsZero() {
+		jn.orphanedAt = jn.now
 	}
-	end := c.join.orphanedAt.Add(lateOffLimit)
-	if !c.now.Before(end) {
+	end := jn.orphanedAt.Add(lateOffLimit)
+	if !jn.now.Before(end) {
 		return false
 	}
-	c.wakeAt(end)
+	jn.wakeAt(end)
 	return true
+}
+
+// startupVictims returns the nodes that become victims if the domain begins with this node.
+func (jn *joiner) startupVictims() (out []namedNode) {
+	if jn.cfg.CleanStart {
+		return nil
+	}
+	for _, n := range jn.cfg.Nodes {
+		if n.ID != jn.self.Node && !jn.engine.has(n.ID) && (n.HasMethods || !jn.cfg.SkipUndefined) {
+			out = append(out, namedNode{n.ID, n.Name})
+		}
+	}
+	return out
+}
+
+// neverSeen reports whether a victim was never seen, neither by this daemon nor by the one
+// before it.
+func (jn *joiner) neverSeen(v *victim) bool {
+	return v.reason == api.ReasonStartup && !slices.Contains(jn.previousDomain, v.node)
 }

@@ -92,8 +92,13 @@ func (all *refusals) applyVerdict(c command) {
 	}
 }
 
-// loginState holds the logins of this node.
-type loginState struct {
+// loginGate lets the logins of this node take turns with those of all other nodes.
+//
+// At most one of its logins is running, and only while this daemon has the turn in the state. It gives no turn while a
+// verdict of its own is on its way, so each login knows of all earlier refusals. A turn ends after turnLimit.
+type loginGate struct {
+	*link
+
 	// waiting are the logins that wait for the turn, oldest first.
 	waiting []WantLogin
 	// running is the ID of the login that has the turn, or 0.
@@ -117,76 +122,78 @@ func (s *state) applyLogin(from cluster.Member, c command) {
 }
 
 // AnyRefused reports whether a password is known to be refused.
-func (c *Core) AnyRefused() bool { return len(c.state.refusals) > 0 }
+func (lk *link) AnyRefused() bool { return len(lk.state.refusals) > 0 }
 
-func (c *Core) loginEnded(ev LoginEnded) {
-	l := &c.logins
-	l.waiting = slices.DeleteFunc(l.waiting, func(w WantLogin) bool { return w.ID == ev.ID })
-	if l.running == ev.ID {
-		l.running = 0
+// wantLogin queues a login for the turn.
+func (lg *loginGate) wantLogin(ev WantLogin) { lg.waiting = append(lg.waiting, ev) }
+
+// loginEnded ends the turn of a login, and queues its verdict if that is news for the group.
+func (lg *loginGate) loginEnded(ev LoginEnded) {
+	lg.waiting = slices.DeleteFunc(lg.waiting, func(w WantLogin) bool { return w.ID == ev.ID })
+	if lg.running == ev.ID {
+		lg.running = 0
 	}
 	if ev.Verdict == api.VerdictRefused ||
-		ev.Verdict == api.VerdictAccepted && c.state.refusals.find(ev.PasswordID).count > 0 {
-		l.ended = append(l.ended, ev)
+		ev.Verdict == api.VerdictAccepted && lg.state.refusals.find(ev.PasswordID).count > 0 {
+		lg.ended = append(lg.ended, ev)
 	}
 }
 
-// advanceLogins passes verdicts on and gives turns. A daemon keeps the turn of the cluster
+// advance passes verdicts on and gives turns. A daemon keeps the turn of the cluster
 // while it has logins, and does nothing while a message about them is on its way.
-func (c *Core) advanceLogins() {
-	l := &c.logins
-	if l.running != 0 && !c.now.Before(l.runningUntil) {
-		l.running = 0
+func (lg *loginGate) advance() {
+	if lg.running != 0 && !lg.now.Before(lg.runningUntil) {
+		lg.running = 0
 	}
-	if c.ready() {
-		c.sendVerdicts()
+	if lg.ready() {
+		lg.sendVerdicts()
 	}
-	if c.sent.logins == 0 {
-		c.denyRefusedLogins()
+	if lg.sent.logins == 0 {
+		lg.denyRefusedLogins()
 	}
-	if c.ready() && l.running == 0 && c.sent.logins == 0 {
-		c.passTurn()
+	if lg.ready() && lg.running == 0 && lg.sent.logins == 0 {
+		lg.passTurn()
 	}
-	if l.running != 0 {
-		c.wakeAt(l.runningUntil)
+	if lg.running != 0 {
+		lg.wakeAt(lg.runningUntil)
 	}
 }
 
 // denyRefusedLogins answers the waiting logins whose password must not be sent again, and removes them.
-func (c *Core) denyRefusedLogins() {
+func (lg *loginGate) denyRefusedLogins() {
 	var remaining []WantLogin
-	for _, w := range c.logins.waiting {
-		if c.state.refusals.allow(w) {
+	for _, w := range lg.waiting {
+		if lg.state.refusals.allow(w) {
 			remaining = append(remaining, w)
 		} else {
-			c.actions = append(c.actions, MayLogin{ID: w.ID, OK: false})
+			lg.do(MayLogin{ID: w.ID, OK: false})
 		}
 	}
-	c.logins.waiting = remaining
+	lg.waiting = remaining
 }
 
 // passTurn gives the turn to the next login of this node, asks the group for it, or gives it back.
-func (c *Core) passTurn() {
-	l := &c.logins
-	wanted, held := len(l.waiting) > 0, c.state.loginTurn == c.self
+func (lg *loginGate) passTurn() {
+	wanted, held := len(lg.waiting) > 0, lg.state.loginTurn == lg.self
 	switch {
 	case wanted && held:
-		l.running, l.runningUntil, l.waiting = l.waiting[0].ID, c.now.Add(turnLimit), l.waiting[1:]
-		c.actions = append(c.actions, MayLogin{l.running, true})
-	case wanted && c.state.loginTurn == cluster.Member{}, held:
-		c.sent.logins++
-		c.send(command{kind: kindLoginTurn, wantsTurn: wanted})
+		lg.running, lg.runningUntil, lg.waiting = lg.waiting[0].ID, lg.now.Add(turnLimit), lg.waiting[1:]
+		lg.do(MayLogin{lg.running, true})
+	case wanted && lg.state.loginTurn == cluster.Member{}, held:
+		lg.sent.logins++
+		lg.send(command{kind: kindLoginTurn, wantsTurn: wanted})
 	}
 }
 
-func (c *Core) sendVerdicts() {
-	for _, ev := range c.logins.ended {
+// sendVerdicts tells the group which passwords were refused or accepted.
+func (lg *loginGate) sendVerdicts() {
+	for _, ev := range lg.ended {
 		cmd := command{
 			kind: kindLoginVerdict, passwordID: ev.PasswordID, configVersion: ev.ConfigVersion,
 			accepted: ev.Verdict == api.VerdictAccepted,
 		}
-		c.sent.logins++
-		c.send(cmd)
+		lg.sent.logins++
+		lg.send(cmd)
 	}
-	c.logins.ended = nil
+	lg.ended = nil
 }

@@ -85,3 +85,25 @@ func TestLogin_Bounded(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
+
+// TestLogin_WaitsForItsVerdict: other messages that come first do not let a refused password out again.
+func TestLogin_WaitsForItsVerdict(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	r.tell(1, WantLogin{Login: typo(1, 1)})
+	r.tell(1, WantLogin{Login: typo(2, 1)})
+	r.still = true
+	r.tell(2, LoginEnded{Login{PasswordID: "other"}, api.VerdictRefused})
+	r.tell(1, Weight{Weight: 1})
+	r.tell(1, LoginEnded{typo(1, 1), api.VerdictRefused})
+	r.resume()
+	r.want("1: login 1", "1: no login 2")
+}
+
+func TestLogin_TurnOutlastsAnotherDaemon(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3)
+	r.tellAll(WantLogin{Login: typo(1, 1)})
+	r.quit(3, cluster.Left)
+	r.want("1: login 1")
+}

@@ -8,6 +8,15 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
+// manualFencing passes on what administrators say about victims, with fence_node and fence_ack_manual. Each of its
+// commands names the incarnation or the failure that it is about, so that it cannot end a later victim of the same
+// node.
+type manualFencing struct {
+	*link
+
+	externalFences []externalFence
+}
+
 // externalFence is the report of a fence_node on this node. It is kept until its node is a victim, or until it
 // expires.
 type externalFence struct {
@@ -16,40 +25,39 @@ type externalFence struct {
 	until time.Time
 }
 
+// noteExternalFence takes the report of a fence_node.
+func (mf *manualFencing) noteExternalFence(ev ExternalFence) {
+	mf.externalFences = append(mf.externalFences, externalFence{ev.Node, ev.Ring, mf.now.Add(externalLimit)})
+}
+
 // sendExternalFences passes the reports of fence_node on, once their nodes are victims. This node sends them before
 // its kindStart, so the master has not begun to fence.
-func (c *Core) sendExternalFences() {
-	member := c.localMember() != nil
+func (mf *manualFencing) sendExternalFences() {
+	member := mf.localMember() != nil
 	var remaining []externalFence
-	for _, x := range c.externalFences {
+	for _, x := range mf.externalFences {
 		switch {
-		case member && c.state.victim(x.node) != nil:
-			c.send(command{kind: kindExternal, node: x.node, externalRing: x.ring})
-		case c.now.Before(x.until):
+		case member && mf.state.victim(x.node) != nil:
+			mf.send(command{kind: kindExternal, node: x.node, externalRing: x.ring})
+		case mf.now.Before(x.until):
 			remaining = append(remaining, x)
 		}
 	}
-	c.externalFences = remaining
+	mf.externalFences = remaining
 }
 
-func (c *Core) acknowledge(name string) {
-	for _, v := range c.state.victims {
-		if !strings.EqualFold(c.nodeName(v.node), name) {
+// acknowledge sends an administrator's confirmation that a victim is off.
+func (mf *manualFencing) acknowledge(name string) {
+	for _, v := range mf.state.victims {
+		if !strings.EqualFold(mf.nodeName(v.node), name) {
 			continue
 		}
-		if !c.ready() || c.localMember() == nil {
-			c.log(slog.LevelWarn, "override of %s ignored: this node is not in the fence domain", name)
+		if !mf.ready() || mf.localMember() == nil {
+			mf.log(slog.LevelWarn, "override of %s ignored: this node is not in the fence domain", name)
 			return
 		}
-		c.send(command{kind: kindOverride, node: v.node, failureID: v.failureID})
+		mf.send(command{kind: kindOverride, node: v.node, failureID: v.failureID})
 		return
 	}
-	c.log(slog.LevelDebug, "override of %q ignored: no such victim", name)
-}
-
-func (c *Core) setOverride(open bool) {
-	if c.work.overrideOpen != open {
-		c.work.overrideOpen = open
-		c.actions = append(c.actions, Override{open})
-	}
+	mf.log(slog.LevelDebug, "override of %q ignored: no such victim", name)
 }

@@ -27,54 +27,54 @@ type NodeEvent struct {
 func (NodeEvent) action() {}
 
 // reportCommand reports the joins and leaves among the transitions of a command that was sent at a time.
-func (c *Core) reportCommand(transitions []transition, at time.Time) {
+func (lk *link) reportCommand(transitions []transition, at time.Time) {
 	for _, n := range transitions {
 		if n.kind == memberJoined || n.kind == memberLeft {
-			c.reportTransition(n, fmt.Sprint(at.UnixNano()))
+			lk.reportTransition(n, fmt.Sprint(at.UnixNano()))
 		}
 	}
 }
 
 // reportView reports the transitions of a view. A node that was paused finds all others gone
 // for a moment; they were not lost.
-func (c *Core) reportView(transitions []transition, v cluster.View) {
-	if c.sync.stale || v.Transitional && len(v.Members) == 1 {
+func (lk *link) reportView(transitions []transition, v cluster.View) {
+	if lk.group.stale || v.Transitional && len(v.Members) == 1 {
 		return
 	}
 	for _, n := range transitions {
-		c.reportTransition(n, fmt.Sprint(v.Ring, "/", c.state.changeSeq))
+		lk.reportTransition(n, fmt.Sprint(v.Ring, "/", lk.state.changeSeq))
 	}
 }
 
-func (c *Core) reportTransition(n transition, id string) {
-	w := NodeEvent{Name: c.nodeName(n.node), By: c.nodeName(c.self.Node), ID: id}
+func (lk *link) reportTransition(n transition, id string) {
+	w := NodeEvent{Name: lk.nodeName(n.node), By: lk.nodeName(lk.self.Node), ID: id}
 	switch n.kind {
 	case memberJoined:
-		w.Kind, w.Instance = api.EventJoined, c.state.member(n.node).instance
+		w.Kind, w.Instance = api.EventJoined, lk.state.member(n.node).instance
 	case nodeFailed:
 		w.Kind = api.EventLost
 	case daemonFailed:
 		w.Kind = api.EventDaemonEnded
 	case memberLeft:
 		w.Kind = api.EventLeft
-		if r := c.findRecord(n.node); r != nil && r.departure != departureLeft {
+		if r := lk.findRecord(n.node); r != nil && r.departure != departureLeft {
 			w.Detail = "services may have been left running there"
 		}
 	default:
 		return
 	}
-	c.actions = append(c.actions, w)
+	lk.do(w)
 }
 
 // reportVote records a voter's report about a member of the domain, even if nothing is done about it.
-func (c *Core) reportVote(v Vote) {
-	if c.state.member(v.Node) != nil {
-		c.reportEarly(api.EventReported, v.Node, v.Voter, cmp.Or(v.Event, string(v.Verb)))
+func (lk *link) reportVote(v Vote) {
+	if lk.state.member(v.Node) != nil {
+		lk.reportEarly(api.EventReported, v.Node, v.Voter, cmp.Or(v.Event, string(v.Verb)))
 	}
 }
 
 // reportEarly reports what happens before the ring ends.
-func (c *Core) reportEarly(what api.EventKind, node cluster.NodeID, by, detail string) {
-	id := fmt.Sprint(c.engine.members.Ring, "/", by, "/", detail)
-	c.actions = append(c.actions, NodeEvent{Kind: what, Name: c.nodeName(node), By: by, ID: id, Detail: detail})
+func (lk *link) reportEarly(what api.EventKind, node cluster.NodeID, by, detail string) {
+	id := fmt.Sprint(lk.engine.members.Ring, "/", by, "/", detail)
+	lk.do(NodeEvent{Kind: what, Name: lk.nodeName(node), By: by, ID: id, Detail: detail})
 }

@@ -21,6 +21,7 @@ func TestWitnessed(t *testing.T) {
 	}{
 		"a node fails":    {func(r *rig) { r.fail(3) }, []string{"lost n3"}},
 		"its daemon ends": {func(r *rig) { r.quit(3, cluster.Died) }, []string{"daemon-ended n3"}},
+		"it stops":        {func(r *rig) { r.quit(3, cluster.Left) }, []string{"left n3"}},
 		"it leaves and joins": {func(r *rig) { r.tell(3, Leave{}); r.wait(time.Second); r.tell(3, Join{}) },
 			[]string{"left n3", "joined n3"}},
 		"a false report": {func(r *rig) { r.report(api.VoteFailed, 3, 1, 2) },
@@ -62,6 +63,16 @@ func TestHistory_NamesANodeThatWasFencedByHand(t *testing.T) {
 	r.fail(3)
 	r.tell(2, Ack{"n3"})
 	if ops := r.core(1).History(); len(ops) != 1 || ops[0].Name != "n3" || ops[0].How != api.HowOverride {
+		t.Errorf("%+v", ops)
+	}
+}
+
+func TestHistory_NamesANodeThatWasRemoved(t *testing.T) {
+	t.Parallel()
+	r := fencing3(t)
+	r.end("1: fence 3", true)
+	r.tell(1, Reconfigured{Config{Nodes: r.cfg.Nodes[:2]}})
+	if ops := r.core(1).History(); len(ops) != 1 || ops[0].Name != "n3" {
 		t.Errorf("%+v", ops)
 	}
 }

@@ -99,7 +99,7 @@ func (s *state) applyProof(cmd command) {
 	case s.victim(p.Node) != nil && !p.Authoritative:
 		return // The node has failed meanwhile, so "off" was not a wrong answer.
 	case old != nil && old.Sum == p.Sum && !p.Works() && p.Failure() == nil:
-		return // The proof says nothing.
+		return // No device has given an answer, so the old proof stays.
 	case old != nil:
 		p.Time = later(p.Time, old.Time.Add(1))
 		if old.Sum == p.Sum {
@@ -126,8 +126,14 @@ func inheritFailures(p *api.Proof, old api.Proof) {
 	}
 }
 
-// proofState is this node's part in proving that fencing works.
-type proofState struct {
+// prover is this node's part in proving that fencing works. It says when a proof is due, sends the result to the
+// group, and keeps the proofs on this node's disk up to date. The daemon asks the devices.
+//
+// A proof never makes a node a victim, and never ends one. It only decides whether a probe may be believed; see
+// statusIsProven.
+type prover struct {
+	*link
+
 	saved    Proofs                          // These are on this node's disk.
 	attempts map[cluster.NodeID]proofAttempt // The key is the node that was asked about.
 }
@@ -147,9 +153,9 @@ type proofInputs struct {
 	refusals int
 }
 
-func (c *Core) proofInputsOf(n Node) proofInputs {
-	x := proofInputs{sum: n.Fingerprint, refusals: len(c.state.refusals)}
-	if m := c.state.member(n.ID); m != nil {
+func (pv *prover) proofInputsOf(n Node) proofInputs {
+	x := proofInputs{sum: n.Fingerprint, refusals: len(pv.state.refusals)}
+	if m := pv.state.member(n.ID); m != nil {
 		x.instance = m.instance
 	}
 	return x
@@ -157,33 +163,26 @@ func (c *Core) proofInputsOf(n Node) proofInputs {
 
 // proverOf returns the node that would be the master if a member failed, or 0. In a cluster of one node, that node
 // proves itself.
-func (c *Core) proverOf(id cluster.NodeID) cluster.NodeID {
-	for _, m := range c.state.members {
-		if m.established && (m.node != id || len(c.cfg.Nodes) == 1) {
+func (pv *prover) proverOf(id cluster.NodeID) cluster.NodeID {
+	for _, m := range pv.state.members {
+		if m.established && (m.node != id || len(pv.cfg.Nodes) == 1) {
 			return m.node
 		}
 	}
 	return 0
 }
 
-// MayProve reports whether this node may ask devices now: nobody is to be fenced, is reported as failed, or is
-// moving.
-func (c *Core) MayProve() bool {
-	return c.cfg.Prove && c.CheckProof() == nil && c.localMember() != nil && len(c.state.victims) == 0 &&
-		!slices.ContainsFunc(c.early.suspects, func(s *suspect) bool { return s.voter != "" || s.stalled }) &&
-		len(c.moving) == 0
-}
-
-// NextProof returns the node that this one is to prove next, and when. The node is 0 if there is none.
-func (c *Core) NextProof() (next cluster.NodeID, due time.Time) {
-	for _, n := range c.cfg.Nodes {
-		if !n.HasMethods || c.state.member(n.ID) == nil || c.proverOf(n.ID) != c.self.Node {
+// nextProof implements NextProof. A proof is due at once when its inputs have changed, soon after a failure, and
+// otherwise every proveEvery.
+func (pv *prover) nextProof() (next cluster.NodeID, due time.Time) {
+	for _, n := range pv.cfg.Nodes {
+		if !n.HasMethods || pv.state.member(n.ID) == nil || pv.proverOf(n.ID) != pv.self.Node {
 			continue
 		}
-		t := c.proving.attempts[n.ID]
+		t := pv.attempts[n.ID]
 		at := t.at.Add(proveEvery)
 		switch {
-		case t.inputs != c.proofInputsOf(n) || t.at.After(c.now):
+		case t.inputs != pv.proofInputsOf(n) || t.at.After(pv.now):
 			return n.ID, time.Time{}
 		case t.failures > 0:
 			at = t.at.Add(min(reproveFirst<<min(t.failures-1, 16), reproveMax))
@@ -205,130 +204,102 @@ type ProveAgain struct{}
 
 func (ProveAgain) event() {}
 
-func (c *Core) beginProof(id cluster.NodeID) {
-	t := proofAttempt{c.proofInputsOf(c.configuredNode(id)), c.now, 1}
-	if old := c.proving.attempts[id]; old.inputs == t.inputs {
-		t.failures += old.failures
-	}
-	c.proving.attempts[id] = t
+// proveAll forgets the past attempts, so that all proofs are due at once.
+func (pv *prover) proveAll() { clear(pv.attempts) }
+
+// proveAgain makes the proof of one node due at once.
+func (pv *prover) proveAgain(id cluster.NodeID) { delete(pv.attempts, id) }
+
+// loadProofs takes the proofs that an earlier daemon has saved. shareProofs offers them to the group.
+func (pv *prover) loadProofs(saved Proofs) {
+	pv.saved, pv.sent.savedProofs = slices.Clone(saved), false
 }
 
-// configuredNode returns a node of the configuration, or the zero Node.
-func (c *Core) configuredNode(id cluster.NodeID) Node {
-	if i := slices.IndexFunc(c.cfg.Nodes, func(n Node) bool { return n.ID == id }); i >= 0 {
-		return c.cfg.Nodes[i]
+// beginProof counts an attempt as failed until its result comes, so that one without a result is repeated too.
+func (pv *prover) beginProof(id cluster.NodeID) {
+	t := proofAttempt{pv.proofInputsOf(pv.configuredNode(id)), pv.now, 1}
+	if old := pv.attempts[id]; old.inputs == t.inputs {
+		t.failures += old.failures
 	}
-	return Node{}
+	pv.attempts[id] = t
 }
 
 // CheckProof returns why the event Proved would be ignored now, or nil.
-func (c *Core) CheckProof() error {
-	if !c.ready() {
+func (lk *link) CheckProof() error {
+	if !lk.ready() {
 		return errors.New("this node does not know the fence domain: see fence_tool ls")
 	}
 	return nil
 }
 
-// ProofInFlight reports whether a Proof of this node is on its way to all nodes.
-func (c *Core) ProofInFlight() bool { return c.sent.proofs > 0 }
-
-func (c *Core) sendProof(p api.Proof) {
-	if c.CheckProof() != nil || len(p.Answers) == 0 {
+func (pv *prover) sendProof(p api.Proof) {
+	if pv.CheckProof() != nil || len(p.Answers) == 0 {
 		return
 	}
-	p.By, p.Time, p.Since, p.Answers = c.self.Node, c.now, c.now, p.Answers[:min(len(p.Answers), maxAnswers)]
-	old := c.state.proofs.find(p.Node)
-	if c.isSelfProof(p) && p.Failure() == nil && old != nil && old.Sum == p.Sum && old.Failure() == nil {
+	p.By, p.Time, p.Since, p.Answers = pv.self.Node, pv.now, pv.now, p.Answers[:min(len(p.Answers), maxAnswers)]
+	old := pv.state.proofs.find(p.Node)
+	if pv.isSelfProof(p) && p.Failure() == nil && old != nil && old.Sum == p.Sum && old.Failure() == nil {
 		return // It must not replace another node's proof.
 	}
-	c.sent.proofs++
-	c.send(command{kind: kindProof, proof: p})
+	pv.sent.proofs++
+	pv.send(command{kind: kindProof, proof: p})
 }
 
 // isSelfProof reports whether a node has asked about itself, although another one would fence it.
-func (c *Core) isSelfProof(p api.Proof) bool { return p.By == p.Node && len(c.cfg.Nodes) > 1 }
+func (pv *prover) isSelfProof(p api.Proof) bool { return p.By == p.Node && len(pv.cfg.Nodes) > 1 }
 
 // proofReceived sees a new proof before the state takes it.
-func (c *Core) proofReceived(from cluster.Member, p api.Proof) {
-	if from == c.self {
-		c.sent.proofs = max(c.sent.proofs-1, 0)
+func (pv *prover) proofReceived(from cluster.Member, p api.Proof) {
+	if from == pv.self {
+		pv.sent.proofs = max(pv.sent.proofs-1, 0)
 	}
-	if from != c.self || p.Authoritative {
-		// The node that would fence has the last word, and fence_node may have hit another machine.
-		delete(c.proving.attempts, p.Node)
+	if from != pv.self || p.Authoritative {
+		// The proof is repeated by the node that would fence. Another node's route to the devices may differ, and
+		// fence_node may have switched off another machine.
+		delete(pv.attempts, p.Node)
 		return
 	}
-	n, failure, t := c.configuredNode(p.Node), p.Failure(), c.proving.attempts[p.Node]
-	t.at, t.failures = c.now, max(t.failures, 1)
-	if p.Sum == n.Fingerprint && c.state.victim(p.Node) == nil {
-		t.inputs = c.proofInputsOf(n)
+	n, failure, t := pv.configuredNode(p.Node), p.Failure(), pv.attempts[p.Node]
+	t.at, t.failures = pv.now, max(t.failures, 1)
+	if p.Sum == n.Fingerprint && pv.state.victim(p.Node) == nil {
+		t.inputs = pv.proofInputsOf(n)
 		if failure == nil {
 			t.failures = 0
 		}
 	}
-	c.proving.attempts[p.Node] = t
-	old := c.state.proofs.find(p.Node)
+	pv.attempts[p.Node] = t
+	old := pv.state.proofs.find(p.Node)
 	if old != nil && old.Sum == p.Sum && (old.Failure() == nil) == (failure == nil) {
 		return // The log says so already.
 	}
 	switch {
 	case failure != nil:
-		c.log(slog.LevelWarn, "fence device %s does not work for %s: %s",
-			failure.Device, c.nodeName(p.Node), failure.Detail)
+		pv.log(slog.LevelWarn, "fence device %s does not work for %s: %s",
+			failure.Device, pv.nodeName(p.Node), failure.Detail)
 	case p.Works():
-		c.log(slog.LevelInfo, "the fence devices answer for %s", c.nodeName(p.Node))
+		pv.log(slog.LevelInfo, "the fence devices answer for %s", pv.nodeName(p.Node))
 	}
 }
 
 // shareProofs saves the proofs that are newer than this node's, and offers those that are newer than the others'.
-func (c *Core) shareProofs() {
+func (pv *prover) shareProofs() {
 	changed := false
-	for _, p := range c.state.proofs {
-		if c.proving.saved.lacks(p) {
-			c.proving.saved.put(p)
+	for _, p := range pv.state.proofs {
+		if pv.saved.lacks(p) {
+			pv.saved.put(p)
 			changed = true
 		}
 	}
 	if changed {
-		c.actions = append(c.actions, slices.Clone(c.proving.saved))
+		pv.do(slices.Clone(pv.saved))
 	}
-	if c.sent.savedProofs {
+	if pv.sent.savedProofs {
 		return
 	}
-	c.sent.savedProofs = true
-	for _, p := range c.proving.saved {
-		if c.state.proofs.lacks(p) && c.configuredNode(p.Node).HasMethods && len(p.Answers) <= maxAnswers {
-			c.send(command{kind: kindProof, fromDisk: true, proof: p})
+	pv.sent.savedProofs = true
+	for _, p := range pv.saved {
+		if pv.state.proofs.lacks(p) && pv.configuredNode(p.Node).HasMethods && len(p.Answers) <= maxAnswers {
+			pv.send(command{kind: kindProof, fromDisk: true, proof: p})
 		}
 	}
-}
-
-// ProofStatuses says for each node of the configuration how far its fencing is proven.
-func (c *Core) ProofStatuses(now time.Time) (all []api.ProofStatus) {
-	for _, n := range c.cfg.Nodes {
-		s := api.ProofStatus{Name: n.Name, HasMethods: n.HasMethods, Member: c.state.member(n.ID) != nil,
-			ZVM: n.ZVM, HostProofs: n.HostProofs, Postponed: n.Postponed, Hypervisor: string(n.Hypervisor),
-			Hosts: n.Hosts}
-		switch err := c.CheckProof(); {
-		case err != nil:
-			s.WaitReason = err.Error()
-		case !c.cfg.Prove:
-			s.WaitReason = `cluster.conf has fence_proof="0"`
-		case len(c.state.victims) > 0:
-			s.WaitReason = "a node is to be fenced first"
-		case len(c.moving) > 0:
-			s.WaitReason = c.nodeName(c.moving[0].node) + " is moving to another host"
-		case c.proverOf(n.ID) == 0:
-			s.WaitReason = "no other node is in the fence domain"
-		}
-		if p := c.state.proofs.find(n.ID); p != nil {
-			s.Proof = new(*p)
-			s.By = c.nodeName(p.By)
-			s.ConfigChanged = p.Sum != n.Fingerprint
-			s.Expired = now.Sub(p.Time) > api.ProofMaxAge
-			s.SelfChecked = c.isSelfProof(*p)
-		}
-		all = append(all, s)
-	}
-	return all
 }

@@ -131,95 +131,100 @@ func (c *Config) mayStart(v *victim, base, now time.Time) (bool, time.Time) {
 	return false, now.Add(round - in)
 }
 
-// raceInput is what this node contributes to deciding a fence race.
+// raceInput is what this node contributes to deciding a fence race. The fields are the newest values that the daemon
+// has reported. A race is decided only by the values in the state, which both sides had before the split.
 type raceInput struct {
+	*link
+
 	weight     uint32         // It is the weight of this node's services.
 	diskMaster cluster.NodeID // It is the master of the quorum disk, or 0.
 }
 
-// sendRaceInput sends this node's input to fence races, and confirms that of the others.
-func (c *Core) sendRaceInput(mine *member) {
-	if mine.weight == c.race.weight && mine.diskMaster == c.race.diskMaster {
-		c.sent.race = false
-	} else if !c.sent.race || c.sent.weight != c.race.weight || c.sent.diskMaster != c.race.diskMaster {
-		c.sent.race, c.sent.weight, c.sent.diskMaster = true, c.race.weight, c.race.diskMaster
-		c.send(command{kind: kindRaceInput, weight: c.race.weight, diskMaster: c.race.diskMaster})
+// share sends this node's input to fence races, and confirms that of the others.
+func (ri *raceInput) share(mine *member) {
+	if mine.weight == ri.weight && mine.diskMaster == ri.diskMaster {
+		ri.sent.race = false
+	} else if !ri.sent.race || ri.sent.weight != ri.weight || ri.sent.diskMaster != ri.diskMaster {
+		ri.sent.race, ri.sent.weight, ri.sent.diskMaster = true, ri.weight, ri.diskMaster
+		ri.send(command{kind: kindRaceInput, weight: ri.weight, diskMaster: ri.diskMaster})
 	}
-	if mine.ackedRaceVersion != c.state.raceVersion && !(c.sent.acked && c.sent.ackedVersion == c.state.raceVersion) {
-		c.sent.acked, c.sent.ackedVersion = true, c.state.raceVersion
-		c.send(command{kind: kindRaceAck, raceVersion: c.state.raceVersion})
+	if mine.ackedRaceVersion != ri.state.raceVersion &&
+		!(ri.sent.acked && ri.sent.ackedVersion == ri.state.raceVersion) {
+		ri.sent.acked, ri.sent.ackedVersion = true, ri.state.raceVersion
+		ri.send(command{kind: kindRaceAck, raceVersion: ri.state.raceVersion})
 	}
 }
 
 // nextTurn reports whether this side has its turn in a fence race, and the pause between attempts is over.
 // If not, at is when to ask again.
-func (c *Core) nextTurn(j *job, v *victim, base time.Time) (due bool, at time.Time) {
-	due, at = c.cfg.mayStart(v, base, c.now)
-	if j.rivalIsOff() {
-		due, at = true, c.now
+func (fc *fencer) nextTurn(j *job, v *victim, base time.Time) (due bool, at time.Time) {
+	due, at = fc.cfg.mayStart(v, base, fc.now)
+	if j.victimIsOff() {
+		due, at = true, fc.now
 	}
 	if j.retryAt.After(at) {
-		return !c.now.Before(j.retryAt), j.retryAt
+		return !fc.now.Before(j.retryAt), j.retryAt
 	}
 	return due, at
 }
 
 // racing reports whether the first attempt at a node that has failed is still to come, in a cluster where that node
 // may have quorum too.
-func (c *Core) racing() bool {
-	return c.cfg.TwoNode && !c.disarmed() && slices.ContainsFunc(c.work.jobs, func(j *job) bool {
-		return !j.statusOnly && j.attempt == 0 && !c.engine.has(j.node)
+func (fc *fencer) racing() bool {
+	return fc.cfg.TwoNode && !fc.disarmed() && slices.ContainsFunc(fc.jobs, func(j *job) bool {
+		return !j.statusOnly && j.attempt == 0 && !fc.engine.has(j.node)
 	})
 }
 
-// probeRival asks whether a victim is off, while only a fence race or the victim's delay holds the next attempt
+// probeVictim asks whether a victim is off, while only a fence race or the victim's delay holds the next attempt
 // back. There is no race with a node that is off.
-func (c *Core) probeRival(j *job, v *victim) {
-	if c.engine.has(j.node) || c.disarmed() {
-		c.dropProbes(j)
+func (fc *fencer) probeVictim(j *job, v *victim) {
+	if fc.engine.has(j.node) || fc.disarmed() {
+		fc.dropProbes(j)
 		return
 	}
-	due, _ := c.cfg.mayStart(v, j.releasedAt, c.now)
+	due, _ := fc.cfg.mayStart(v, j.releasedAt, fc.now)
 	switch {
-	case due || j.running || !c.statusIsProven(j.node) || c.AnyRefused():
+	case due || j.running || !fc.statusIsProven(j.node) || fc.AnyRefused():
 		return
-	case c.now.Before(j.retryAt):
-		c.wakeAt(j.retryAt)
-	case c.probeIsDue(&j.probes):
-		c.beginProbe(&j.probes, j.node, false)
+	case fc.now.Before(j.retryAt):
+		fc.wakeAt(j.retryAt)
+	case fc.probeIsDue(&j.probes):
+		fc.beginProbe(&j.probes, j.node, false)
 	}
 }
 
-// rivalProbed takes the answer to such a probe.
-func (c *Core) rivalProbed(ev FenceEnded) {
-	for _, j := range c.work.jobs {
-		if j.probes.ended(c.now, ev) && j.rivalIsOff() {
-			c.log(slog.LevelInfo, "%s is off, so there is no fence race to wait for", c.nodeName(j.node))
+// victimProbed takes the answer to such a probe.
+func (fc *fencer) victimProbed(ev FenceEnded) {
+	for _, j := range fc.jobs {
+		answered := j.probes.ended(fc.now, ev)
+		if answered && j.victimIsOff() {
+			fc.log(slog.LevelInfo, "%s is off, so there is no fence race to wait for", fc.nodeName(j.node))
 		}
 	}
 }
 
-// rivalIsOff reports whether a probe has found the victim off since the last attempt.
-func (j *job) rivalIsOff() bool { return j.probes.last == api.CodeStatusOff }
+// victimIsOff reports whether a probe has found the victim off since the last attempt.
+func (j *job) victimIsOff() bool { return j.probes.last == api.CodeStatusOff }
 
 // dropProbes ends the probes of a victim, and discards their answers.
-func (c *Core) dropProbes(j *job) {
-	c.cancelEarly(&j.probes.run)
+func (fc *fencer) dropProbes(j *job) {
+	fc.cancelRun(&j.probes.run)
 	j.probes = probeSeries{}
 }
 
 // logRaceWait says once that the first attempt waits for the other side of a fence race.
-func (c *Core) logRaceWait(j *job, v *victim, until time.Time) {
-	if !j.raceLogged && j.attempt == 0 && c.cfg.rank(v) > 0 {
+func (fc *fencer) logRaceWait(j *job, v *victim, until time.Time) {
+	if !j.raceLogged && j.attempt == 0 && fc.cfg.rank(v) > 0 {
 		j.raceLogged = true
-		c.log(slog.LevelInfo, "fence race with %s by %s: the other side goes first, waiting %s",
-			c.nodeName(j.node), c.raceText(v), until.Sub(c.now).Round(time.Millisecond))
+		fc.log(slog.LevelInfo, "fence race with %s by %s: the other side goes first, waiting %s",
+			fc.nodeName(j.node), fc.raceText(v), until.Sub(fc.now).Round(time.Millisecond))
 	}
 }
 
-func (c *Core) raceText(v *victim) string {
+func (fc *fencer) raceText(v *victim) string {
 	if !v.raceSettled {
-		return "node id (" + c.cfg.Race.String() + " was just changing)"
+		return "node id (" + fc.cfg.Race.String() + " was just changing)"
 	}
-	return c.cfg.Race.String()
+	return fc.cfg.Race.String()
 }

@@ -17,6 +17,15 @@ import (
 // guest has stood still for 10 s (MAXQUIESCE of VMRELOCATE), and a site may allow several times that.
 const RelocationLimit = time.Minute
 
+// relocationTracker knows which nodes their hypervisor is moving. That knowledge is not replicated, and each report
+// expires unless it is renewed. When a relocation ends, all proofs become due.
+type relocationTracker struct {
+	*link
+	prover *prover
+
+	moving relocations
+}
+
 // relocation is a node that its hypervisor is moving.
 type relocation struct {
 	node cluster.NodeID
@@ -34,57 +43,42 @@ func (all relocations) index(id cluster.NodeID) int {
 func (all relocations) has(id cluster.NodeID) bool { return all.index(id) >= 0 }
 
 // reportRelocation takes api.VoteMoving and api.VoteArrived.
-func (c *Core) reportRelocation(v Vote) {
-	if c.configuredNode(v.Node).ID == 0 {
+func (rt *relocationTracker) reportRelocation(v Vote) {
+	if rt.configuredNode(v.Node).ID == 0 {
 		return
 	}
-	i, until := c.moving.index(v.Node), c.now.Add(cmp.Or(v.Lease, WatchLease))
+	i, until := rt.moving.index(v.Node), rt.now.Add(cmp.Or(v.Lease, WatchLease))
 	switch {
 	case v.Verb == api.VoteArrived:
-		c.log(slog.LevelInfo, "%s reports that the relocation of %s has ended; proving fencing again",
-			v.Voter, c.nodeName(v.Node))
-		c.reportEarly(api.EventReported, v.Node, v.Voter, "the end of a relocation")
-		c.endRelocation(v.Node)
+		rt.log(slog.LevelInfo, "%s reports that the relocation of %s has ended; proving fencing again",
+			v.Voter, rt.nodeName(v.Node))
+		rt.reportEarly(api.EventReported, v.Node, v.Voter, "the end of a relocation")
+		rt.endRelocation(v.Node)
 	case i >= 0:
-		c.moving[i].until = until
+		rt.moving[i].until = until
 	default:
-		c.log(slog.LevelInfo, "%s reports that %s is moving to another host", v.Voter, c.nodeName(v.Node))
-		c.moving = append(c.moving, relocation{v.Node, until})
-		c.revision++
+		rt.log(slog.LevelInfo, "%s reports that %s is moving to another host", v.Voter, rt.nodeName(v.Node))
+		rt.moving = append(rt.moving, relocation{v.Node, until})
+		rt.revision++
 	}
 }
 
 // endRelocation proves all nodes again, because the one that has moved must also reach the devices of the others.
-func (c *Core) endRelocation(id cluster.NodeID) {
-	c.moving = slices.DeleteFunc(c.moving, func(r relocation) bool { return r.node == id })
-	clear(c.proving.attempts)
-	c.revision++
+func (rt *relocationTracker) endRelocation(id cluster.NodeID) {
+	rt.moving = slices.DeleteFunc(rt.moving, func(r relocation) bool { return r.node == id })
+	rt.prover.proveAll()
+	rt.revision++
 }
 
 // expireRelocations ends the reports that were not renewed.
-func (c *Core) expireRelocations() {
-	for _, r := range slices.Clone(c.moving) {
-		if c.now.Before(r.until) {
-			c.wakeAt(r.until)
+func (rt *relocationTracker) expireRelocations() {
+	for _, r := range slices.Clone(rt.moving) {
+		if rt.now.Before(r.until) {
+			rt.wakeAt(r.until)
 			continue
 		}
-		c.log(slog.LevelWarn, "the end of the relocation of %s was not reported; proving fencing again",
-			c.nodeName(r.node))
-		c.endRelocation(r.node)
+		rt.log(slog.LevelWarn, "the end of the relocation of %s was not reported; proving fencing again",
+			rt.nodeName(r.node))
+		rt.endRelocation(r.node)
 	}
-}
-
-// awaitsArrival reports whether the next attempt at a victim must wait, because the victim is moving.
-func (c *Core) awaitsArrival(j *job) bool {
-	limit := j.seenAt.Add(RelocationLimit)
-	if j.running || !c.moving.has(j.node) || !c.now.Before(limit) {
-		return false
-	}
-	if !j.arrivalLogged {
-		j.arrivalLogged = true
-		c.log(slog.LevelWarn, "%s is moving to another host; fencing waits for its arrival, for at most %s",
-			c.nodeName(j.node), limit.Sub(c.now).Round(time.Second))
-	}
-	c.wakeAt(limit)
-	return true
 }

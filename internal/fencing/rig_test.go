@@ -19,13 +19,13 @@ import (
 // when each agent ends. It fails the test if a core changes what it shows without a new
 // revision.
 type rig struct {
-	t     *testing.T
-	cfg   Config
-	now   time.Time
-	cores []*Core // the group, sorted
-	ring  cluster.RingID
-	in    []cluster.NodeID // the members of the ring
-	lives uint32
+	t            *testing.T
+	cfg          Config
+	now          time.Time
+	cores        []*Core // the group, sorted
+	ring         cluster.RingID
+	in           []cluster.NodeID // the members of the ring
+	incarnations uint32
 	// still says that the ring stands still: messages wait in queue.
 	still bool
 	queue []cluster.Message
@@ -249,7 +249,8 @@ func (r *rig) end(line string, ok bool) {
 	r.t.Helper()
 	r.endWith(line,
 		Result{
-			OK: ok, Entries: []Entry{{Code: map[bool]api.FenceCode{true: api.CodeSuccess, false: api.CodeAgent}[ok]}},
+			OK: ok, Entries: []DeviceResult{{Code: map[bool]api.FenceCode{true: api.CodeSuccess,
+				false: api.CodeAgent}[ok]}},
 		})
 }
 
@@ -358,8 +359,8 @@ func (r *rig) newCore(id cluster.NodeID) *Core {
 			delete(r.runs, line)
 		}
 	}
-	r.lives++
-	return New(r.cfg, cluster.Member{Node: id, Instance: r.lives})
+	r.incarnations++
+	return New(r.cfg, cluster.Member{Node: id, Instance: r.incarnations})
 }
 
 // report is z/VM's word about a node to some others.

@@ -60,7 +60,7 @@ func (p *probeSeries) ended(now time.Time, ev FenceEnded) bool {
 	switch {
 	case ev.Result.OK:
 		p.last = api.CodeStatusOff
-	case slices.ContainsFunc(ev.Result.Entries, func(e Entry) bool { return e.Code == api.CodeStatusOn }):
+	case slices.ContainsFunc(ev.Result.Entries, func(e DeviceResult) bool { return e.Code == api.CodeStatusOn }):
 		p.last = api.CodeStatusOn
 	default:
 		p.last = api.CodeStatusError
@@ -69,24 +69,22 @@ func (p *probeSeries) ended(now time.Time, ev FenceEnded) bool {
 }
 
 // probeIsDue reports whether the next probe of a series may begin now. If it may later, it asks for a Tick.
-func (c *Core) probeIsDue(p *probeSeries) bool {
+func (lk *link) probeIsDue(p *probeSeries) bool {
 	if !p.open() {
 		return false
 	}
-	if c.now.Before(p.nextAt) {
-		c.wakeAt(p.nextAt)
+	if lk.now.Before(p.nextAt) {
+		lk.wakeAt(p.nextAt)
 		return false
 	}
 	return true
 }
 
 // beginProbe asks the devices whether a node has power. early says that corosync still counts it as a member.
-func (c *Core) beginProbe(p *probeSeries, id cluster.NodeID, early bool) {
-	c.work.lastRun++
-	p.run = c.work.lastRun
+func (lk *link) beginProbe(p *probeSeries, id cluster.NodeID, early bool) {
+	p.run = lk.newRun()
 	p.count++
-	c.actions = append(c.actions,
-		Fence{Run: p.run, Node: id, Name: c.nodeName(id), Attempt: 1, StatusOnly: true, Probe: true, Early: early})
+	lk.do(Fence{Run: p.run, Node: id, Name: lk.nodeName(id), Attempt: 1, StatusOnly: true, Probe: true, Early: early})
 }
 
 // probeBudget holds the times of this node's last probes of silent members, oldest first.
@@ -104,71 +102,64 @@ func (b *probeBudget) spend(now time.Time) bool {
 
 // statusIsProven reports whether the devices have lately said "on" of a node while it ran, with the present
 // configuration. Without that, their "off" may be about another machine.
-func (c *Core) statusIsProven(id cluster.NodeID) bool {
-	n, p := c.configuredNode(id), c.state.proofs.find(id)
-	if !n.HasPowerStatus || p == nil || p.Sum != n.Fingerprint || c.now.Sub(p.Time) > api.ProofMaxAge {
+func (lk *link) statusIsProven(id cluster.NodeID) bool {
+	n, p := lk.configuredNode(id), lk.state.proofs.find(id)
+	if !n.HasPowerStatus || p == nil || p.Sum != n.Fingerprint || lk.now.Sub(p.Time) > api.ProofMaxAge {
 		return false
 	}
 	// Of a node that was no member, "off" is an answer that works.
-	saidOff := func(a api.DeviceAnswer) bool { return a.Detail == api.CodeStatusOff.String() }
+	saidOff := api.DeviceAnswer.SaidOff
 	return !p.Authoritative && p.Works() && p.Failure() == nil && !slices.ContainsFunc(p.Answers, saidOff)
 }
 
-// isWatched reports whether the others would learn of this node's failure before the token timeout.
-func (c *Core) isWatched() bool {
-	return c.HasVoter() || c.cfg.Events && c.early.heartbeatsVisible && c.statusIsProven(c.self.Node)
-}
-
-// HasVoter reports whether a voter has promised to report failures.
-func (c *Core) HasVoter() bool { return !c.early.watchedUntil.IsZero() }
-
 // probeSilent asks the devices about a member that is silent while the ring stands still.
-func (c *Core) probeSilent(s *suspect) {
+func (ef *earlyFencer) probeSilent(s *suspect) {
 	// While a report is acted on, its agents tell as much as a probe would.
 	checking := s.statusRun != 0 || s.offRun != 0 || !s.offAt.IsZero() && s.checks < maxStatusChecks
-	if !s.silent || s.seenOff || checking || !c.probeIsDue(&s.probes) {
+	if !s.silent || s.seenOff || checking || !ef.probeIsDue(&s.probes) {
 		return
 	}
-	name := c.nodeName(s.node)
-	if c.AnyRefused() || !c.early.budget.spend(c.now) {
+	name := ef.nodeName(s.node)
+	allowed := !ef.AnyRefused() && ef.budget.spend(ef.now)
+	if !allowed {
 		s.probes.count = maxProbes
-		c.log(slog.LevelInfo, "%s has missed heartbeats, but its fence devices are spared another login; "+
+		ef.log(slog.LevelInfo, "%s has missed heartbeats, but its fence devices are spared another login; "+
 			"waiting for the token timeout", name)
 		return
 	}
 	if s.probes.count == 0 {
-		c.log(slog.LevelInfo, "%s has missed heartbeats; asking its fence devices whether it is off", name)
+		ef.log(slog.LevelInfo, "%s has missed heartbeats; asking its fence devices whether it is off", name)
 	}
-	c.beginProbe(&s.probes, s.node, true)
+	ef.beginProbe(&s.probes, s.node, true)
 }
 
 // silenceProbed takes the answer to a probe of a silent member.
-func (c *Core) silenceProbed(s *suspect, r Result) {
-	switch name := c.nodeName(s.node); {
+func (ef *earlyFencer) silenceProbed(s *suspect, r Result) {
+	switch name := ef.nodeName(s.node); {
 	case s.probes.last == api.CodeStatusOff:
 		s.seenOff = true
 		if s.offAt.IsZero() {
 			s.offAt = s.aliveAt
-			c.reportEarly(api.EventReported, s.node, "its fence device", "off")
+			ef.reportEarly(api.EventReported, s.node, "its fence device", "off")
 		}
 	case s.probes.last == api.CodeStatusError:
-		c.log(slog.LevelWarn, "cannot find out whether %s is off (%s); waiting for the token timeout",
+		ef.log(slog.LevelWarn, "cannot find out whether %s is off (%s); waiting for the token timeout",
 			name, lastFault(r))
 	case s.probes.count == 1:
-		c.log(slog.LevelInfo, "%s has power, so it gets the whole token timeout", name)
+		ef.log(slog.LevelInfo, "%s has power, so it gets the whole token timeout", name)
 	}
 	if s.probes.last == api.CodeStatusOn {
-		s.aliveAt = c.now
+		s.aliveAt = ef.now
 	}
 }
 
 // silenceEnded notes that a member answers again. Unless its devices have said "on" meanwhile, they are proven
 // again: the pause may have been a relocation to a host that they do not know.
-func (c *Core) silenceEnded(s *suspect) {
+func (ef *earlyFencer) silenceEnded(s *suspect) {
 	if s.probes.count > 0 && s.probes.last != api.CodeStatusOn {
-		delete(c.proving.attempts, s.node)
+		ef.prover.proveAgain(s.node)
 	}
 	if s.stalled {
-		c.log(slog.LevelInfo, "%s answers again", c.nodeName(s.node))
+		ef.log(slog.LevelInfo, "%s answers again", ef.nodeName(s.node))
 	}
 }

@@ -52,7 +52,7 @@ func (r *rig) silence(ids ...cluster.NodeID) {
 
 func (r *rig) answer(line string, code api.FenceCode) {
 	r.t.Helper()
-	r.endWith(line, Result{OK: code == api.CodeStatusOff, Entries: []Entry{{Code: code}}})
+	r.endWith(line, Result{OK: code == api.CodeStatusOff, Entries: []DeviceResult{{Code: code}}})
 }
 
 func TestSilence_OffStartsTheTakeover(t *testing.T) {
@@ -202,7 +202,7 @@ func TestSilence_RingTurns(t *testing.T) {
 	r.wait(time.Minute)
 	r.want()
 	r.wantLog(0, "n3 answers again")
-	if _, proven := r.core(1).proving.attempts[3]; !proven {
+	if _, proven := r.core(1).prover.attempts[3]; !proven {
 		t.Error("a late heartbeat makes the devices be proven again")
 	}
 }
@@ -221,7 +221,7 @@ func TestSilence_FailureEndsTheProbes(t *testing.T) {
 		}
 		r.resume()
 		r.want()
-		if _, proven := r.core(1).proving.attempts[3]; proven == again {
+		if _, proven := r.core(1).prover.attempts[3]; proven == again {
 			t.Errorf("after %v, the proof counts as made: %v", code, proven)
 		}
 	}
@@ -323,7 +323,7 @@ func TestRace_IsShown(t *testing.T) {
 		"once it has begun":   {func(r *rig) { r.wait(12 * time.Second) }, false},
 		"if the node is back": {func(r *rig) { r.setRing([]cluster.NodeID{1, 2}) }, false},
 		"if it is disarmed":   {func(r *rig) { r.tell(2, Disarm{Until: r.now.Add(time.Hour)}) }, false},
-		"if it was not seen":  {func(r *rig) { r.core(2).work.jobs[0].statusOnly = true }, false},
+		"if it was not seen":  {func(r *rig) { r.core(2).fencer.jobs[0].statusOnly = true }, false},
 		"if it is no pair":    {func(r *rig) { r.core(2).cfg.TwoNode = false }, false},
 	} {
 		r := newRig(t, 2, byLowest)
@@ -444,5 +444,16 @@ func TestRelocation_ProvesAgain(t *testing.T) {
 	r.report(api.VoteArrived, 2, 1)
 	if !due() {
 		t.Error("no proof is due after the arrival")
+	}
+}
+
+// TestRace_ProbeIsCanceled: no agent goes on asking when its answer no longer counts.
+func TestRace_ProbeIsCanceled(t *testing.T) {
+	t.Parallel()
+	for _, ev := range []Event{Ack{Name: "n1"}, Vote{Verb: api.VoteMoving, Node: 1}, Leave{}} {
+		r := racers(t, byLowest)
+		r.fail(1)
+		r.tell(2, ev)
+		r.want("2: look 1", "2: cancel look 1")
 	}
 }

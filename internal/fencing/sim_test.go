@@ -745,7 +745,7 @@ func TestCore_Override(t *testing.T) {
 	}
 }
 
-// TestCore_External: fence_node elsewhere counts for the life of the node that
+// TestCore_External: fence_node elsewhere counts for the incarnation of the node that
 // was known when it began, and for no later one.
 func TestCore_External(t *testing.T) {
 	t.Parallel()
@@ -777,7 +777,7 @@ func TestCore_External(t *testing.T) {
 		l.want(1, "1:member 2:off 3:member")
 		l.wantFenced()
 	})
-	t.Run("of an earlier life", func(t *testing.T) {
+	t.Run("of an earlier incarnation", func(t *testing.T) {
 		t.Parallel()
 		l := start(t)
 		before := ringOf(l)

@@ -62,7 +62,7 @@ func TestState_LaterLife(t *testing.T) {
 		s.applyView(v)
 		s.apply(one, v, command{kind: k, node: 3, failureID: old.failureID, how: api.HowAgent})
 		if s.victim(3) == nil {
-			t.Errorf("kind %d for the first life ends the second", k)
+			t.Errorf("kind %d for the first incarnation ends the second", k)
 		}
 		s.apply(one, v, command{kind: k, node: 3, failureID: s.victim(3).failureID, how: api.HowAgent})
 		if s.victim(3) != nil || s.record(3).offRing != 16 || s.record(3).departure != departureOff {

@@ -1,39 +1,53 @@
 package fencing
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
+// reporter answers questions between two steps. It changes nothing, and adds no action. Core embeds it, so other
+// packages see its exported methods as those of Core.
+type reporter struct {
+	*link
+	prover      *prover
+	relocations *relocationTracker
+	early       *earlyFencer
+	joiner      *joiner
+	fencer      *fencer
+	change      *changeProgress
+}
+
 // Info returns what fence_tool ls shows.
-func (c *Core) Info() api.FenceDomain {
-	mine := c.localMember()
+func (rr *reporter) Info() api.FenceDomain {
+	mine := rr.localMember()
 	in := api.FenceDomain{
-		Joined: mine != nil, Established: mine != nil && mine.established && c.ready(), Wait: c.change.phase,
-		Current: c.sync.usable && !c.exited, Stale: c.sync.stale,
+		Joined: mine != nil, Established: mine != nil && mine.established && rr.ready(), Wait: rr.change.phase,
+		Current: rr.group.usable && !rr.exited, Stale: rr.group.stale,
 	}
-	in.Master = c.change.master
+	in.Master = rr.change.master
 	if !in.Joined {
 		in.Master = 0
 	}
-	if c.change.blocked && c.change.phase == api.PhaseFencing {
+	if rr.change.blocked && rr.change.phase == api.PhaseFencing {
 		in.Wait = api.PhaseQuorum
 	}
-	if c.disarmed() {
-		in.DisarmedUntil, in.DisarmedBy = c.state.disarm.Until, c.state.disarm.By
+	if rr.disarmed() {
+		in.DisarmedUntil, in.DisarmedBy = rr.state.disarm.Until, rr.state.disarm.By
 	}
-	in.Members = memberIDs(c.state.members)
-	for _, v := range c.state.victims {
+	in.Members = memberIDs(rr.state.members)
+	for _, v := range rr.state.victims {
 		in.Victims = append(in.Victims, v.node)
 	}
-	in.VictimNow, in.Racing = c.work.victimNow(), c.racing()
-	for _, id := range c.knownNodes() {
+	in.VictimNow, in.Racing = rr.fencer.victimNow(), rr.fencer.racing()
+	for _, id := range rr.knownNodes() {
 		n := api.DomainNode{
-			ID: id, Name: c.nodeName(id), Member: c.state.member(id) != nil, Victim: c.state.victim(id) != nil,
+			ID: id, Name: rr.nodeName(id), Member: rr.state.member(id) != nil, Victim: rr.state.victim(id) != nil,
 		}
-		if r := c.findRecord(id); r != nil {
+		if r := rr.findRecord(id); r != nil {
 			n.LastMaster, n.LastHow, n.LastTime = r.fencedBy, r.how, r.endedAt
 		}
 		in.Nodes = append(in.Nodes, n)
@@ -42,30 +56,30 @@ func (c *Core) Info() api.FenceDomain {
 }
 
 // Nodes returns every node as rgmanager sees it, sorted by id.
-func (c *Core) Nodes() []api.FenceNode {
-	out := make([]api.FenceNode, 0, len(c.cfg.Nodes))
-	ring := c.engine.processedRing
-	if !c.ready() {
+func (rr *reporter) Nodes() []api.FenceNode {
+	out := make([]api.FenceNode, 0, len(rr.cfg.Nodes))
+	ring := rr.engine.processedRing
+	if !rr.ready() {
 		ring = 0
 	}
-	for _, id := range c.knownNodes() {
-		out = append(out, c.nodeView(id, ring))
+	for _, id := range rr.knownNodes() {
+		out = append(out, rr.nodeView(id, ring))
 	}
 	return out
 }
 
 // nodeView returns one node as of a ring.
-func (c *Core) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
-	n := api.FenceNode{ID: id, Name: c.nodeName(id), State: api.NodeUnknown, Ring: ring}
-	r := c.findRecord(id)
+func (rr *reporter) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
+	n := api.FenceNode{ID: id, Name: rr.nodeName(id), State: api.NodeUnknown, Ring: ring}
+	r := rr.findRecord(id)
 	if r != nil {
 		n.LastOffRing = r.offRing
 	}
-	if c.ready() {
-		n.State, n.Instance = c.nodeState(id)
+	if rr.ready() {
+		n.State, n.Instance = rr.nodeState(id)
 	}
-	c.addEarlyStatus(&n)
-	since, here := c.engine.joinedRing[id], c.engine.has(id)
+	rr.addEarlyStatus(&n)
+	since, here := rr.engine.joinedRing[id], rr.engine.has(id)
 	if n.State == api.NodeOff && ring >= since && (since > r.offRing || here && since == r.offRing) {
 		// It came back, and its daemon did not: what is known is about its earlier
 		// incarnation, even if it is gone again.
@@ -75,8 +89,8 @@ func (c *Core) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
 }
 
 // nodeState returns the state of a node, and the instance of its daemon if it is a member or a victim.
-func (c *Core) nodeState(id cluster.NodeID) (api.FenceState, uint32) {
-	m, v, r := c.state.member(id), c.state.victim(id), c.findRecord(id)
+func (rr *reporter) nodeState(id cluster.NodeID) (api.FenceState, uint32) {
+	m, v, r := rr.state.member(id), rr.state.victim(id), rr.findRecord(id)
 	switch {
 	case m != nil && m.established:
 		return api.NodeMember, m.instance
@@ -95,22 +109,22 @@ func (c *Core) nodeState(id cluster.NodeID) (api.FenceState, uint32) {
 // Inputs says what the daemon has to poll for the core. The input to the configured race policy must be known before
 // a race. Whether a fence_check runs matters while there are victims; the daemon also sends CheckRunning before each
 // event that may make one.
-func (c *Core) Inputs() Inputs {
+func (rr *reporter) Inputs() Inputs {
 	return Inputs{
-		Weight: c.cfg.Race == RaceServices, QuorumDisk: c.cfg.Race == RaceQdisk, Check: len(c.state.victims) > 0,
+		Weight: rr.cfg.Race == RaceServices, QuorumDisk: rr.cfg.Race == RaceQdisk, Check: len(rr.state.victims) > 0,
 	}
 }
 
 // Domain returns the nodes that are in the domain or failed in it, sorted. The next
 // daemon of this node has to know them, should no other one be left to tell. While
 // this one does not know the domain it returns nil.
-func (c *Core) Domain() []cluster.NodeID {
-	if !c.ready() || c.localMember() == nil {
+func (rr *reporter) Domain() []cluster.NodeID {
+	if !rr.ready() || rr.localMember() == nil {
 		return nil
 	}
-	ids := memberIDs(c.state.members)
-	for i := range c.state.victims {
-		if v := &c.state.victims[i]; !c.neverSeen(v) {
+	ids := memberIDs(rr.state.members)
+	for i := range rr.state.victims {
+		if v := &rr.state.victims[i]; !rr.joiner.neverSeen(v) {
 			ids = append(ids, v.node)
 		}
 	}
@@ -119,54 +133,137 @@ func (c *Core) Domain() []cluster.NodeID {
 }
 
 // Stale reports whether this node was cut off from the domain: see Info.
-func (c *Core) Stale() bool { return c.sync.stale }
+func (rr *reporter) Stale() bool { return rr.group.stale }
 
 // Transfers counts how often the state was taken over from others: what Nodes
 // said before is void then.
-func (c *Core) Transfers() uint64 { return c.sync.transfers }
+func (rr *reporter) Transfers() uint64 { return rr.group.transfers }
 
 // Repairs returns how often the members' states were found to differ, and were made equal.
-func (c *Core) Repairs() int { return c.sync.repairs }
+func (rr *reporter) Repairs() int { return rr.group.repairs }
 
 // Revision grows whenever Nodes, Info or History may say something else.
-func (c *Core) Revision() uint64 { return c.revision }
+func (rr *reporter) Revision() uint64 { return rr.revision }
 
 // History returns the last HistorySize operations of the domain, oldest first.
 // The slice is the caller's.
-func (c *Core) History() []api.FenceOp {
-	ops := slices.Clone(c.state.history)
+func (rr *reporter) History() []api.FenceOp {
+	ops := slices.Clone(rr.state.history)
 	for i := range ops {
 		if ops[i].Name == "" { // The node was fenced by hand, and the state does not have its name.
-			ops[i].Name = c.nodeName(ops[i].Node)
+			ops[i].Name = rr.nodeName(ops[i].Node)
 		}
 	}
 	return ops
 }
 
 // knownNodes returns the IDs of all nodes of the configuration and of the state, sorted.
-func (c *Core) knownNodes() []cluster.NodeID {
-	ids := make([]cluster.NodeID, 0, len(c.cfg.Nodes)+len(c.state.members)+len(c.state.victims)+len(c.state.records))
-	for _, n := range c.cfg.Nodes {
+func (rr *reporter) knownNodes() []cluster.NodeID {
+	ids := make([]cluster.NodeID, 0,
+		len(rr.cfg.Nodes)+len(rr.state.members)+len(rr.state.victims)+len(rr.state.records))
+	for _, n := range rr.cfg.Nodes {
 		ids = append(ids, n.ID)
 	}
-	for _, m := range c.state.members {
+	for _, m := range rr.state.members {
 		ids = append(ids, m.node)
 	}
-	for _, v := range c.state.victims {
+	for _, v := range rr.state.victims {
 		ids = append(ids, v.node)
 	}
-	for _, r := range c.state.records {
+	for _, r := range rr.state.records {
 		ids = append(ids, r.node)
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
 
-func (c *Core) findRecord(id cluster.NodeID) *nodeRecord {
-	for i := range c.state.records {
-		if c.state.records[i].node == id {
-			return &c.state.records[i]
-		}
+func (rr *reporter) visibleStatus() visibleStatus {
+	return visibleStatus{
+		rr.ready(), rr.change.blocked, rr.isWatched(), rr.HasVoter(), rr.fencer.racing(), rr.change.phase,
+		rr.change.master,
+		rr.engine.processedRing, rr.Unfencing(),
 	}
-	return nil
+}
+
+// addEarlyStatus adds what is known from voters to the view of a node.
+func (rr *reporter) addEarlyStatus(n *api.FenceNode) {
+	n.Watched = n.ID == rr.self.Node && rr.isWatched()
+	n.Moving = rr.relocations.moving.has(n.ID)
+	if s := rr.early.suspect(n.ID); s != nil && s.proven && n.Ring == rr.early.ring {
+		n.ProvenOffAt = s.offAt.UnixMilli()
+	}
+}
+
+// Unfencing returns what this node waits for before it joins the fence domain, or "" if that is not its unfencing.
+func (rr *reporter) Unfencing() string {
+	if !rr.joiner.joinWanted || !rr.cfg.Unfence || rr.joiner.unfence == unfenceDone {
+		return ""
+	}
+	if rr.joiner.unfence == unfenceRunning {
+		return cmp.Or(rr.joiner.unfenceFault, "its agent has not ended yet")
+	}
+	return rr.joiner.unfenceFault
+}
+
+// MayProve reports whether this node may ask devices now: nobody is to be fenced, is reported as failed, or is
+// moving.
+func (rr *reporter) MayProve() bool {
+	return rr.cfg.Prove && rr.CheckProof() == nil && rr.localMember() != nil && len(rr.state.victims) == 0 &&
+		!slices.ContainsFunc(rr.early.suspects, func(s *suspect) bool { return s.voter != "" || s.stalled }) &&
+		len(rr.relocations.moving) == 0
+}
+
+// NextProof returns the node that this one is to prove next, and when. The node is 0 if there is none.
+func (rr *reporter) NextProof() (next cluster.NodeID, due time.Time) { return rr.prover.nextProof() }
+
+// ProofInFlight reports whether a Proof of this node is on its way to all nodes.
+func (rr *reporter) ProofInFlight() bool { return rr.sent.proofs > 0 }
+
+// ProofStatuses says for each node of the configuration how far its fencing is proven.
+func (rr *reporter) ProofStatuses(now time.Time) (all []api.ProofStatus) {
+	for _, n := range rr.cfg.Nodes {
+		s := api.ProofStatus{Name: n.Name, HasMethods: n.HasMethods, Member: rr.state.member(n.ID) != nil,
+			ZVM: n.ZVM, HostProofs: n.HostProofs, Postponed: n.Postponed, Hypervisor: string(n.Hypervisor),
+			Hosts: n.Hosts}
+		switch err := rr.CheckProof(); {
+		case err != nil:
+			s.WaitReason = err.Error()
+		case !rr.cfg.Prove:
+			s.WaitReason = `cluster.conf has fence_proof="0"`
+		case len(rr.state.victims) > 0:
+			s.WaitReason = "a node is to be fenced first"
+		case len(rr.relocations.moving) > 0:
+			s.WaitReason = rr.nodeName(rr.relocations.moving[0].node) + " is moving to another host"
+		case rr.prover.proverOf(n.ID) == 0:
+			s.WaitReason = "no other node is in the fence domain"
+		}
+		if p := rr.state.proofs.find(n.ID); p != nil {
+			s.Proof = new(*p)
+			s.By = rr.nodeName(p.By)
+			s.ConfigChanged = p.Sum != n.Fingerprint
+			s.Expired = now.Sub(p.Time) > api.ProofMaxAge
+			s.SelfChecked = rr.prover.isSelfProof(*p)
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// isWatched reports whether the others would learn of this node's failure before the token timeout.
+func (rr *reporter) isWatched() bool {
+	return rr.HasVoter() || rr.cfg.Events && rr.early.heartbeatsVisible && rr.statusIsProven(rr.self.Node)
+}
+
+// HasVoter reports whether a voter has promised to report failures.
+func (rr *reporter) HasVoter() bool { return !rr.early.watchedUntil.IsZero() }
+
+// visibleStatus is what Info and Nodes show beside the state.
+type visibleStatus struct {
+	ready, blocked bool
+	watched, voter bool
+	racing         bool
+	wait           api.DomainPhase
+	master         cluster.NodeID
+	ring           uint64
+	unfencing      string
 }

@@ -74,3 +74,18 @@ func TestVersions_NoneInCommon(t *testing.T) {
 	r.wantLog(1, "2: fenced ends: the others use version 4 of its protocol, this one knows 3 to 3")
 	r.wantNodes(1, "member unknown")
 }
+
+// TestVersions_StepBack: after a change to an older version, a daemon writes that one, and offers again what the state
+// may have lost.
+func TestVersions_StepBack(t *testing.T) {
+	t.Parallel()
+	sent := inFlight{savedDisarm: true, savedProofs: true, logins: 1, proofs: 1}
+	for before, want := range map[uint8]inFlight{version: sent, nextVersion: {}} {
+		m := (*stateMachine)(newRig(t, 1).core(1))
+		m.state.version, m.sent = before, sent
+		m.Agreed(cluster.Agreement{Version: version})
+		if got := m.Snapshot()[0]; got != version || m.sent != want {
+			t.Errorf("after version %d it writes version %d, and has sent %+v", before, got, m.sent)
+		}
+	}
+}

@@ -270,27 +270,41 @@ func (d *decoder) body(c *command) {
 	case kindRaceAck:
 		c.raceVersion = d.U64()
 	case kindVictimDone:
-		c.node, c.failureID, c.how, c.op = d.Node(), d.U64(), api.FenceHow(d.U8()), d.op()
+		c.node = d.Node()
+		c.failureID = d.U64()
+		c.how = api.FenceHow(d.U8())
+		c.op = d.op()
 	case kindAttemptFailed:
 		c.op = d.op()
 	case kindExternal:
-		c.node, c.externalRing = d.Node(), d.U64()
+		c.node = d.Node()
+		c.externalRing = d.U64()
 	case kindOverride:
-		c.node, c.failureID = d.Node(), d.U64()
+		c.node = d.Node()
+		c.failureID = d.U64()
 	case kindFenceIssued:
-		c.node, c.failureID, c.issued = d.Node(), d.U64(), d.Bool()
+		c.node = d.Node()
+		c.failureID = d.U64()
+		c.issued = d.Bool()
 	case kindDisarm:
-		c.disarmUntil, c.disarmedBy = d.time(), d.Text()
+		c.disarmUntil = d.time()
+		c.disarmedBy = d.Text()
 	case kindSavedDisarm:
-		c.disarmUntil, c.disarmedBy, c.decidedAt = d.time(), d.Text(), d.time()
+		c.disarmUntil = d.time()
+		c.disarmedBy = d.Text()
+		c.decidedAt = d.time()
 	case kindLoginTurn:
 		c.wantsTurn = d.Bool()
 	case kindLoginVerdict:
-		c.passwordID, c.configVersion, c.accepted = d.Text(), d.U64(), d.Bool()
+		c.passwordID = d.Text()
+		c.configVersion = d.U64()
+		c.accepted = d.Bool()
 	case kindProof:
-		c.fromDisk, c.proof = d.Bool(), d.proof()
+		c.fromDisk = d.Bool()
+		c.proof = d.proof()
 	case kindRaceInput:
-		c.weight, c.diskMaster = d.U32(), d.Node()
+		c.weight = d.U32()
+		c.diskMaster = d.Node()
 	}
 }
 

@@ -143,7 +143,7 @@ func drawState(t *rapid.T) *state {
 			victim{drawID(t, "id"), drawText(t, "name"), rapid.Uint32().Draw(t, "instance"),
 				rapid.Bool().Draw(t, "complete"),
 				api.ReasonNode, rapid.Uint64().Draw(t, "fate"), rapid.Uint64().Draw(t, "ring"),
-				rapid.Uint64().Draw(t, "life"),
+				rapid.Uint64().Draw(t, "incarnation"),
 				rapid.Bool().Draw(t, "settled"), uint8(rapid.IntRange(0, 15).Draw(t, "wins")),
 				rapid.Bool().Draw(t, "shot")})
 	}
@@ -461,4 +461,13 @@ func wireOf(version uint8) string {
 	}
 	fmt.Fprintf(&out, "snapshot: %x\n", s.encode())
 	return out.String()
+}
+
+func TestWire_UnknownKindOrVersion(t *testing.T) {
+	t.Parallel()
+	for want, cmd := range map[error]command{ErrBadMessage: {}, ErrVersion: {version: nextVersion, kind: kindLeave}} {
+		if _, err := decodeCommand(cmd.encode()); !errors.Is(err, want) {
+			t.Errorf("%v, want %v", err, want)
+		}
+	}
 }

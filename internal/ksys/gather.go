@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// noCluster is the KsysWhy of a machine on which KSYS has no cluster.
+const noCluster = "no cluster"
+
 // Gatherer asks the system's commands for an observation.
 type Gatherer struct {
 	*Script
@@ -80,12 +83,12 @@ func (g *Gatherer) askCluster(ctx context.Context, o *Observation) bool {
 	case err != nil:
 		o.KsysWhy = err.Error()
 	case out.Code == 2: // ksysmgr's "not found"
-		o.KsysWhy = "no cluster"
+		o.KsysWhy = noCluster
 	case out.Code != 0:
 		o.KsysWhy = cmp.Or(FirstLine(out.Text()), "failed")
 	default:
 		if o.Ksys, err = ParseKsysmgr(out.Stdout); err != nil {
-			o.KsysWhy = "no cluster"
+			o.KsysWhy = noCluster
 		}
 	}
 	return installed

@@ -363,7 +363,7 @@ func (j *judge) checkDaemons() Check {
 func (j *judge) checkKsys() Check {
 	hint := ", see " + ConfigXML
 	switch k := j.o.Ksys; {
-	case j.o.KsysWhy == "no cluster":
+	case j.o.KsysWhy == noCluster:
 		return Check{"C6", HealthFail, "ksysmgr knows no cluster" + hint}
 	case j.o.KsysWhy != "":
 		return Check{"C6", HealthUnknown, "ksysmgr: " + j.o.KsysWhy}

@@ -72,7 +72,7 @@ type Core struct {
 
 	// ringAt is when this node learned of its membership.
 	ringAt    time.Duration
-	pledged   pledgeState
+	guarantee guaranteeState
 	fenceDisk fenceDisk
 	// victims holds the other nodes by id, for fence_qdisk.
 	victims [MaxNodes + 1]victim
@@ -131,7 +131,7 @@ func (c *Core) Step(now Time, ev Event) []Action {
 		c.ring, c.members, c.haveRing, c.ringAt = ev.Ring, ev.Nodes, true, now.Mono
 		c.computeHold()
 		c.vote(newRing)
-		c.pledge(SignalAsk)
+		c.announceWatchdog(SignalAsk)
 	case Score:
 		c.score, c.maxScore = ev.Score, ev.Max
 	case Registered:
@@ -171,8 +171,8 @@ func (c *Core) handleFenceEvent(ev Event) {
 		c.handleFenceRead(ev)
 	case FenceWrote:
 		c.handleFenceWrote(ev)
-	case Surveyed:
-		c.handleSurveyed(ev)
+	case QuorumReply:
+		c.handleQuorumReply(ev)
 	}
 }
 

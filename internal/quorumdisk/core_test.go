@@ -38,6 +38,11 @@ type bed struct {
 	report     Report
 	voted      Poll
 	timer      time.Duration
+	// fence has the blocks of fence_qdisk, and fenceErr is the error of reading them.
+	fence    FenceBlocks
+	fenceErr error
+	// replies wait until all actions of a step are done.
+	replies []Event
 }
 
 func testConfig(node int) Config {
@@ -102,9 +107,31 @@ func (b *bed) tell(ev Event) {
 			b.timer = a.At
 		case Register:
 			b.tell(Registered{})
+		default:
+			b.actForFencing(a)
 		}
 	}
+	for len(b.replies) > 0 {
+		next := b.replies[0]
+		b.replies = b.replies[1:]
+		b.tell(next)
+	}
 	b.answer()
+}
+
+// actForFencing is the disk and the quorate ring of fence_qdisk.
+func (b *bed) actForFencing(a Action) {
+	switch a := a.(type) {
+	case ReadFence:
+		b.replies = append(b.replies, FenceRead{new(b.fence), b.fenceErr})
+	case WriteFence:
+		b.fence[b.cfg.Node-1] = a.Block
+		b.replies = append(b.replies, FenceWrote{})
+	case Signal:
+		b.replies = append(b.replies, Heard{b.cfg.Node, a})
+	case QueryQuorum:
+		b.replies = append(b.replies, QuorumReply{a.Sent, b.c.ring, true})
+	}
 }
 
 func (b *bed) answer() {

@@ -259,7 +259,7 @@ func TestReloaded(t *testing.T) {
 			`<quorumd label="q" votes="3"/>` + nodes,
 			[]Log{{Notice, "The quorum disk has 3 votes now, it had 1"}},
 			func(s *Setup) { s.Votes, s.MasterWins, s.RunFlags = 3, false, 0x231 }},
-		{"votes of a disk whose master wins by wish", `<quorumd label="q" votes="1" master_wins="1"/>` + nodes,
+		{"votes of a disk with master_wins set", `<quorumd label="q" votes="1" master_wins="1"/>` + nodes,
 			`<quorumd label="q" votes="2" master_wins="1"/>` + nodes,
 			[]Log{{Notice, "The quorum disk has 2 votes now, it had 1"}}, func(s *Setup) { s.Votes = 2 }},
 		{"votes that cannot be determined", `<quorumd label="q"/>` + nodes,

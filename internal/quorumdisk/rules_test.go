@@ -73,6 +73,12 @@ func TestRules_Vote(t *testing.T) {
 		{"a late cycle", silent(2 * s), "-yy"},
 		{"a later one", silent(2*s + 1), "--n"},
 		{"a silent disk", silent(4 * s), "nnn"},
+		{"with a lease", func(c *Core) { silent(4 * s)(c); c.pause.leaseEnd = 101 * s }, "yyn"},
+		{"a lease that it does not need", func(c *Core) { c.pause.leaseEnd = 101 * s }, "-yy"},
+		{"a lease in another ring", func(c *Core) { c.peers[4].leasedUntil = 101 * s }, "nnn"},
+		{"that has run out", func(c *Core) { c.peers[4].leasedUntil = 100 * s }, "-yy"},
+		{"a lease in this ring", func(c *Core) { c.peers[3].leasedUntil = 101 * s }, "-yy"},
+		{"the master's disk pauses", func(c *Core) { c.peers[1].paused = true }, "--n"},
 		{"the hold is over", heldInNewRing(0), "-yy"},
 		{"the ring can wait for its end", heldInNewRing(5*s - 1), "---"},
 		{"it cannot", heldInNewRing(5 * s), "nnn"},
@@ -396,5 +402,26 @@ func TestRules_AgeOfAVote(t *testing.T) {
 	c.poll(false)
 	if c.ballot.castAt != 100*time.Second {
 		t.Errorf("the last vote was at %v", c.ballot.castAt)
+	}
+}
+
+func TestRules_NextInLine(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		change func(*Core)
+		want   bool
+	}{
+		"a master without the vote": {func(c *Core) { c.own.State = StateMaster }, true},
+		"a master that leaves":      {func(c *Core) { c.own.State = StateExiting }, false},
+		"a daemon that has ended":   {func(c *Core) { c.phase = phaseEnd }, false},
+		"a late cycle":              {func(c *Core) { c.now.Mono += 2 * time.Second }, true},
+		"a later one":               {func(c *Core) { c.now.Mono += 2*time.Second + 1 }, false},
+	} {
+		c := voter()
+		c.cfg.MasterWins, c.ballot.cast = true, false
+		tc.change(c)
+		if c.NextInLine() != tc.want {
+			t.Errorf("%s: next in line: %v", name, !tc.want)
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/sim"
 	"github.com/haobox/haobox/internal/sim/disksim"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
@@ -31,8 +32,8 @@ func TestScenarios(t *testing.T) {
 	goldentest.Scenarios(t, func(t *testing.T, text string) string {
 		p := play{t: t, seen: map[cluster.NodeID]string{}, told: map[cluster.NodeID]string{}}
 		goldentest.Lines(text, &p.out, p.do)
-		if len(p.Broken) > 0 {
-			t.Error(strings.Join(p.Broken, "\n"))
+		if len(p.Result.Violations) > 0 {
+			t.Error(strings.Join(p.Result.Violations, "\n"))
 		}
 		return p.out.String()
 	})
@@ -40,44 +41,63 @@ func TestScenarios(t *testing.T) {
 
 // play is a scenario that is played.
 type play struct {
-	*disksim.World
+	*sim.DiskCluster
 	t    *testing.T
 	out  strings.Builder
 	seen map[cluster.NodeID]string // of each node
 	told map[cluster.NodeID]string
-	mute bool
 }
 
 // lines are what happens to a node.
-var lines = map[string]func(*disksim.Node){
-	"boot":   (*disksim.Node).Boot,
-	"crash":  (*disksim.Node).Crash,
-	"freeze": (*disksim.Node).Freeze,
-	"thaw":   (*disksim.Node).Thaw,
-	"kill":   func(n *disksim.Node) { n.Kill(0) },
-	"stop":   func(n *disksim.Node) { n.Daemon().Deliver(quorumdisk.Stop{}) },
-	"start":  func(n *disksim.Node) { n.Launch(0) },
-	"hangs":  func(n *disksim.Node) { n.Port.SetPath(disksim.PathHangs) },
-	"fails":  func(n *disksim.Node) { n.Port.SetPath(disksim.PathFails) },
-	"works":  func(n *disksim.Node) { n.Port.SetPath(disksim.PathGood) },
-	"deaf":   func(n *disksim.Node) { n.HangEngine(time.Minute) },
-	"unfit":  func(n *disksim.Node) { n.Daemon().Deliver(quorumdisk.Score{Score: 0, Max: 1}) },
-	"fit":    func(n *disksim.Node) { n.Daemon().Deliver(quorumdisk.Score{Score: 1, Max: 1}) },
+var lines = map[string]func(sim.DiskNode){
+	"boot":   sim.DiskNode.Boot,
+	"crash":  sim.DiskNode.Crash,
+	"freeze": sim.DiskNode.Freeze,
+	"thaw":   sim.DiskNode.Thaw,
+	"kill":   func(n sim.DiskNode) { n.Kill(0) },
+	"stop":   func(n sim.DiskNode) { n.Daemon().Deliver(quorumdisk.Stop{}) },
+	"start":  func(n sim.DiskNode) { n.Launch(0) },
+	"hangs":  func(n sim.DiskNode) { n.Port.SetPath(disksim.PathHangs) },
+	"fails":  func(n sim.DiskNode) { n.Port.SetPath(disksim.PathFails) },
+	"works":  func(n sim.DiskNode) { n.Port.SetPath(disksim.PathGood) },
+	"deaf":   func(n sim.DiskNode) { n.HangEngine(time.Minute) },
+	"unfit":  func(n sim.DiskNode) { n.Daemon().Deliver(quorumdisk.Score{Score: 0, Max: 1}) },
+	"fit":    func(n sim.DiskNode) { n.Daemon().Deliver(quorumdisk.Score{Score: 1, Max: 1}) },
+}
+
+// printLines moves the new lines of the timeline to the output. Without logs, it stops at the first line of a daemon.
+func (p *play) printLines(logs bool) {
+	for len(p.Result.Lines) > 0 && (logs || p.Result.Lines[0].Fault) {
+		l := p.Result.Lines[0]
+		p.Result.Lines = p.Result.Lines[1:]
+		name, why, off := strings.Cut(l.Text, " is off: ")
+		reason, reboots := strings.CutPrefix(why, "its qdiskd reboots it: ")
+		switch {
+		case reboots:
+			fmt.Fprintf(&p.out, "%s reboots: %s\n%[1]s is down\n", name, reason)
+		case off:
+			fmt.Fprintln(&p.out, name, "is down")
+		case l.Fault:
+			fmt.Fprintln(&p.out, l.Text)
+		case !strings.Contains(l.Text, "missed an update"):
+			fmt.Fprintln(&p.out, p.Nodes[l.Node-1].Name+strings.TrimPrefix(l.Text, "qdiskd"))
+		}
+	}
 }
 
 func (p *play) do(w []string) {
+	defer p.printLines(w[0] != "thaw") // a thawed daemon runs when time passes
 	switch w[0] {
 	case "nodes":
 		p.start(w[1:])
 		return
 	case "up":
-		p.mute = true
 		p.start(w[1:])
 		for _, n := range p.Nodes {
 			n.Boot()
 		}
 		p.Run(20 * time.Second)
-		p.mute = false
+		p.Result.Lines = nil
 		p.wait(2 * lookEvery)
 		return
 	case "wait":
@@ -130,17 +150,11 @@ func (p *play) start(w []string) {
 	if watchdog {
 		cfg.Watchdog = 10*time.Second + consensus + cfg.SyncTimeout
 	}
-	world := disksim.Config{Nodes: nodes, Quorumdisk: cfg, Consensus: consensus, NoRestart: true,
-		Trace: func(line string) {
-			if _, text, _ := strings.Cut(strings.TrimSpace(line),
-				" "); !p.mute && !strings.Contains(text, "missed an update") {
-				fmt.Fprintln(&p.out, text)
-			}
-		}}
+	world := sim.DiskOnly{Nodes: nodes, Quorumdisk: cfg, Consensus: consensus}
 	if oneVote {
 		world.Votes = 1
 	}
-	p.World = disksim.New(world)
+	p.DiskCluster = world.Build()
 }
 
 const lookEvery = 100 * time.Millisecond
@@ -148,6 +162,7 @@ const lookEvery = 100 * time.Millisecond
 func (p *play) wait(d time.Duration) {
 	for ; d > 0; d -= lookEvery {
 		p.Run(lookEvery)
+		p.printLines(true)
 		for _, n := range p.Nodes {
 			p.look(n)
 		}
@@ -156,9 +171,9 @@ func (p *play) wait(d time.Duration) {
 
 // look says what the engine of a node tells its programs, if that is news and no
 // matter of a moment.
-func (p *play) look(n *disksim.Node) {
+func (p *play) look(n sim.DiskNode) {
 	text := ""
-	if n.Executes() {
+	if n.Host.Executes() {
 		e, err := p.Sim.Engine(n.ID)
 		if err != nil {
 			p.t.Fatal(err)

@@ -161,32 +161,32 @@ type (
 	}
 	// FenceWrote is the answer to WriteFence.
 	FenceWrote struct{ Err error }
-	// Surveyed is the answer to Survey.
-	Surveyed struct {
+	// QuorumReply is the answer to QueryQuorum.
+	QuorumReply struct {
 		Sent    time.Duration
 		Ring    cluster.RingID
 		Quorate bool
 	}
 )
 
-func (Start) qdiskEvent()      {}
-func (Timer) qdiskEvent()      {}
-func (Read) qdiskEvent()       {}
-func (Wrote) qdiskEvent()      {}
-func (Members) qdiskEvent()    {}
-func (Score) qdiskEvent()      {}
-func (Registered) qdiskEvent() {}
-func (Reload) qdiskEvent()     {}
-func (Stop) qdiskEvent()       {}
-func (PeerHung) qdiskEvent()   {}
-func (Echo) qdiskEvent()       {}
-func (Counted) qdiskEvent()    {}
-func (Fence) qdiskEvent()      {}
-func (Heard) qdiskEvent()      {}
-func (Joined) qdiskEvent()     {}
-func (FenceRead) qdiskEvent()  {}
-func (FenceWrote) qdiskEvent() {}
-func (Surveyed) qdiskEvent()   {}
+func (Start) qdiskEvent()       {}
+func (Timer) qdiskEvent()       {}
+func (Read) qdiskEvent()        {}
+func (Wrote) qdiskEvent()       {}
+func (Members) qdiskEvent()     {}
+func (Score) qdiskEvent()       {}
+func (Registered) qdiskEvent()  {}
+func (Reload) qdiskEvent()      {}
+func (Stop) qdiskEvent()        {}
+func (PeerHung) qdiskEvent()    {}
+func (Echo) qdiskEvent()        {}
+func (Counted) qdiskEvent()     {}
+func (Fence) qdiskEvent()       {}
+func (Heard) qdiskEvent()       {}
+func (Joined) qdiskEvent()      {}
+func (FenceRead) qdiskEvent()   {}
+func (FenceWrote) qdiskEvent()  {}
+func (QuorumReply) qdiskEvent() {}
 
 // Action is an output of a Core. Actions are carried out in order, stopping at the
 // first failure.
@@ -239,9 +239,9 @@ type (
 	ReadFence struct{}
 	// WriteFence writes this node's fence block: FenceWrote.
 	WriteFence struct{ Block FenceBlock }
-	// Survey asks the engine for its ring and its quorum: Surveyed, which may never come.
-	Survey struct{ Sent time.Duration }
-	// Fenced is the answer to Fence. Without an error, the node has gone down since it pledged.
+	// QueryQuorum asks the engine for its ring and its quorum: QuorumReply, which may never come.
+	QueryQuorum struct{ Sent time.Duration }
+	// Fenced is the answer to Fence. Without an error, the node has gone down since it gave its guarantee.
 	Fenced struct {
 		Node int
 		Err  error
@@ -276,7 +276,7 @@ func (Exit) qdiskAction()         {}
 func (Signal) qdiskAction()       {}
 func (ReadFence) qdiskAction()    {}
 func (WriteFence) qdiskAction()   {}
-func (Survey) qdiskAction()       {}
+func (QueryQuorum) qdiskAction()  {}
 func (Fenced) qdiskAction()       {}
 
 // The levels of platform, by the names of the original.

@@ -106,6 +106,21 @@ func TestWatchdog_Log(t *testing.T) {
 	}
 }
 
+// The watchdog's time counts from the start of the daemon, and not from the boot of the machine.
+func TestWatchdog_FirstHeartbeatHangs(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig(1)
+	withWatchdog(&cfg)
+	b := newBed(t, cfg)
+	b.now.Mono += time.Hour
+	b.hang = true
+	b.tell(Start{})
+	b.until(func() bool { return strings.Contains(strings.Join(b.log, "\n"), "the watchdog resets it") })
+	if log := strings.Join(b.log, "\n"); !strings.Contains(log, "resets it in 7 seconds") {
+		t.Errorf("the warning does not come when half of the time is over:\n%s", log)
+	}
+}
+
 // The default timeout outlasts a new membership, and diag288 takes it. A change needs a restart.
 func TestWatchdog_Setup(t *testing.T) {
 	t.Parallel()

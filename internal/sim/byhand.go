@@ -30,7 +30,7 @@ func (w *world) switchByHand(s *service, to *host) {
 	w.sim.After(w.between(handLimit/2, handLimit), func() {
 		at := s.node
 		w.sendAll(w.anyHost(), resume)
-		w.sim.After(handLimit, func() { w.checkAccepted(s, at == to.id, to) })
+		w.sim.After(handLimit, func() { w.check.checkAccepted(s, at == to.id, to) })
 	})
 }
 
@@ -41,11 +41,12 @@ func (w *world) mayMoveByHand(s *service, to *host) bool {
 	}
 	st := to.rgmanager.Core().Status()
 	unusual := func(x api.Service) bool { return x.Flags != 0 || x.State != api.ServiceStarted }
-	if st.Locked || st.DisarmedUntil != 0 || slices.ContainsFunc(st.Services, unusual) || !w.eligible(&st, s, to) {
+	if st.Locked || st.DisarmedUntil != 0 || slices.ContainsFunc(st.Services, unusual) ||
+		!w.check.eligible(&st, s, to) {
 		return false
 	}
 	return !slices.ContainsFunc(w.databases, func(d *database) bool {
-		return slices.Contains(s.Promotes, d.family) && (d.score == "" || !d.on(to.name).runs())
+		return slices.Contains(s.Promotes, d.clone) && (d.score == "" || !d.on(to.name).runs())
 	}) && !slices.ContainsFunc(w.services, func(o *service) bool { return o.avoids(s) && o.touches(to) })
 }
 
@@ -62,7 +63,7 @@ func (w *world) handOver(s *service) (leave, resume []state.Request) {
 	}
 	w.count("moves while frozen")
 	for _, o := range w.services {
-		if o == s || slices.Contains(s.Promotes, o.family) {
+		if o == s || slices.Contains(s.Promotes, o.confName) {
 			leave = append(leave, state.Freeze{Service: o.name})
 			resume = append(resume, state.Unfreeze{Service: o.name})
 		}
@@ -81,7 +82,7 @@ func (w *world) sendAll(h *host, requests []state.Request) {
 func (w *world) moveByHand(s *service, from, to *host) {
 	from.note("somebody moves %s from %s to %s by hand", s.name, from.name, to.name)
 	for _, d := range w.databases {
-		if slices.Contains(s.Promotes, d.family) {
+		if slices.Contains(s.Promotes, d.clone) {
 			d.on(from.name).demote()
 			d.on(to.name).promote(nil)
 		}
@@ -90,16 +91,16 @@ func (w *world) moveByHand(s *service, from, to *host) {
 }
 
 // checkAccepted checks that a service is still where a person has put it, unless it prefers another node.
-func (w *world) checkAccepted(s *service, moved bool, to *host) {
-	if !moved || s.domain != nil || len(s.Prefer) > 0 || !w.healthyBut() {
+func (ck *checker) checkAccepted(s *service, moved bool, to *host) {
+	if !moved || s.domain != nil || len(s.Prefer) > 0 || !ck.w.healthyBut() {
 		return
 	}
-	w.count("accepted moves")
+	ck.w.count("accepted moves")
 	st := to.rgmanager.Core().Status()
 	if s.node != to.id || !slices.ContainsFunc(st.Services, func(x api.Service) bool {
 		return x.Name == s.name && x.Owner == to.id && x.State == api.ServiceStarted
 	}) {
-		w.violation("looks first", "%s was moved to %s by hand, and is not started there %v later",
+		ck.w.violation("looks first", "%s was moved to %s by hand, and is not started there %v later",
 			s.name, to.name, handLimit)
 	}
 }

@@ -84,6 +84,6 @@ func playChange(w *world) {
 	}
 	w.repair()
 	w.settle()
-	w.checkRecovered()
+	w.check.checkRecovered()
 	w.finish()
 }

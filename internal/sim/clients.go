@@ -95,27 +95,27 @@ func checkInterval(n *resource.Node) (least time.Duration) {
 func (s *service) steadyAfter() time.Duration { return s.noticeLimit + 2*holdLimit }
 
 // observeClients follows where a service serves.
-func (w *world) observeClients(s *service) {
+func (ck *checker) observeClients(s *service) {
 	var at cluster.NodeID
-	for _, h := range w.hosts {
+	for _, h := range ck.w.hosts {
 		lacks := func(key string) bool { return h.parts[key] != up }
 		if h.running() && s.touches(h) && !slices.ContainsFunc(s.vital, lacks) {
 			at = h.id
 		}
 	}
-	c, now := &s.clients, w.sim.Now()
+	c, now := &s.clients, ck.w.sim.Now()
 	if at == c.servedOn {
 		return
 	}
-	if w.steady(s) {
-		c.troubledSince, c.triedOn = now, []*host{w.host(c.servedOn)}
+	if ck.steady(s) {
+		c.troubledSince, c.triedOn = now, []*host{ck.w.host(c.servedOn)}
 	}
 	c.servedOn, c.since = at, now
 }
 
 // steady reports whether a service serves, and has done so for long.
-func (w *world) steady(s *service) bool {
-	return s.clients.servedOn != 0 && w.sim.Now()-s.clients.since >= s.steadyAfter()
+func (ck *checker) steady(s *service) bool {
+	return s.clients.servedOn != 0 && ck.w.sim.Now()-s.clients.since >= s.steadyAfter()
 }
 
 // noteAction takes the beginning of an action, and checks that it is not part of a loop.
@@ -136,98 +136,98 @@ func (h *host) noteAction(s *service, part, action string) {
 		i, c.repeats = len(c.repeats), append(c.repeats, &repeat{h: h, part: part, action: action})
 	}
 	r := c.repeats[i]
-	r.at = append(w.recent(r.at), now)
+	r.at = append(w.check.recent(r.at), now)
 	if len(r.at) > loopLimit && !s.sensor {
-		w.lastingViolation("backs off", "%s runs the %s of %s %d times in %v", h.name, action, part, len(r.at),
+		w.check.lastingViolation("backs off", "%s runs the %s of %s %d times in %v", h.name, action, part, len(r.at),
 			(now - r.at[0]).Round(time.Second))
 	}
 }
 
 // lastingViolation is violation for a rule that stays broken. The timeline has only its beginning.
-func (w *world) lastingViolation(rule, format string, args ...any) {
-	if !w.seen[rule] {
-		w.violation(rule, format, args...)
+func (ck *checker) lastingViolation(rule, format string, args ...any) {
+	if !ck.w.seen[rule] {
+		ck.w.violation(rule, format, args...)
 	}
 }
 
 // recent returns the times within loopWindow that follow the last fault and the last request.
-func (w *world) recent(times []time.Duration) []time.Duration {
-	from := max(w.sim.Now()-loopWindow, w.disturbedAt)
+func (ck *checker) recent(times []time.Duration) []time.Duration {
+	from := max(ck.w.sim.Now()-loopWindow, ck.w.disturbedAt)
 	return slices.DeleteFunc(times, func(t time.Duration) bool { return t < from })
 }
 
 // watchStatus checks now and then what "haobox status" would say on any node.
-func (w *world) watchStatus(round int) {
-	w.sim.After(statusEvery, func() { w.watchStatus(round + 1) })
-	h := w.hosts[round%len(w.hosts)]
-	if !h.ready() || !slices.ContainsFunc(w.services, func(s *service) bool {
-		return w.overdue(s) || w.repeated(s) != nil
+func (ck *checker) watchStatus(round int) {
+	ck.w.sim.After(statusEvery, func() { ck.watchStatus(round + 1) })
+	h := ck.w.hosts[round%len(ck.w.hosts)]
+	if !h.ready() || !slices.ContainsFunc(ck.w.services, func(s *service) bool {
+		return ck.overdue(s) || ck.repeated(s) != nil
 	}) {
 		return
 	}
 	st := h.rgmanager.Core().Report()
 	page := h.judge(st)
 	for _, x := range st.Services {
-		s := w.service(x.Name)
+		s := ck.w.service(x.Name)
 		if s == nil {
 			continue
 		}
-		if w.overdue(s) && w.wanted(&st, s, x) {
-			w.count("statuses in an outage")
+		if ck.overdue(s) && ck.wanted(&st, s, x) {
+			ck.w.count("statuses in an outage")
 			if page.Level != api.LevelBad {
-				w.lastingViolation("green means served",
+				ck.lastingViolation("green means served",
 					"the status on %s is 0, and calls %s %s, which has not served steadily for %v",
-					h.name, s.name, x.State, (w.sim.Now() - s.clients.troubledSince).Round(time.Second))
+					h.name, s.name, x.State, (ck.w.sim.Now() - s.clients.troubledSince).Round(time.Second))
 			}
 		}
-		if r := w.repeated(s); r != nil && x.State != api.ServiceDisabled {
-			w.count("statuses in a loop")
-			w.checkShown(h, page, s, r)
+		if r := ck.repeated(s); r != nil && x.State != api.ServiceDisabled {
+			ck.w.count("statuses in a loop")
+			ck.checkShown(h, page, s, r)
 		}
 	}
 }
 
 // overdue reports whether a service is down, and the cluster has had the time to find out that this does not pass.
-func (w *world) overdue(s *service) bool {
+func (ck *checker) overdue(s *service) bool {
 	c := &s.clients
-	since := max(c.troubledSince, w.disturbedAt, w.faultEnd)
+	since := max(c.troubledSince, ck.w.disturbedAt, ck.w.faultEnd)
 	limit := s.noticeLimit + statusGrace
-	if !s.autostart || c.servedOn != 0 || w.sim.Now()-since <= limit || w.blind(s) {
+	if !s.autostart || c.servedOn != 0 || ck.w.sim.Now()-since <= limit || ck.blind(s) {
 		return false
 	}
-	return !slices.ContainsFunc(w.services, func(o *service) bool {
-		return w.sim.Now()-o.clients.movedAt <= o.noticeLimit+statusGrace && w.linked(s, o)
+	return !slices.ContainsFunc(ck.w.services, func(o *service) bool {
+		return ck.w.sim.Now()-o.clients.movedAt <= o.noticeLimit+statusGrace && ck.linked(s, o)
 	})
 }
 
 // blind reports whether a check hides that a resource of a service is broken.
-func (w *world) blind(s *service) bool {
-	return slices.ContainsFunc(w.defects, func(d *defect) bool {
-		return d.blinds() && slices.ContainsFunc(w.hosts, func(h *host) bool {
+func (ck *checker) blind(s *service) bool {
+	return slices.ContainsFunc(ck.w.defects, func(d *defect) bool {
+		return d.blinds() && slices.ContainsFunc(ck.w.hosts, func(h *host) bool {
 			return h.parts[s.name+"/"+d.Resource] == broken && (d.Node == "" || d.Node == h.name)
 		})
 	})
 }
 
 // wanted reports whether people and the configuration want a service to run.
-func (w *world) wanted(st *executor.Status, s *service, x api.Service) bool {
+func (ck *checker) wanted(st *executor.Status, s *service, x api.Service) bool {
 	switch {
 	case x.Flags&api.FlagFrozen != 0 || st.Locked:
 		return false
 	case x.State == api.ServiceDisabled: // when all daemons have ended, nobody knows who has disabled it
-		return !s.userDisable && !w.cfg.Conf.RM.CentralProcessing && w.onlyDefects()
+		return !s.userDisable && !ck.w.cfg.Conf.RM.CentralProcessing && ck.onlyDefects()
 	case x.State == api.ServiceStopped:
 		rests := func(n executor.NodeStatus) bool { return n.Standby && n.ID == s.only }
-		return !slices.ContainsFunc(st.Nodes, rests) && w.hasEligibleNode(st, s)
+		return !slices.ContainsFunc(st.Nodes, rests) && ck.hasEligibleNode(st, s)
 	}
 	return true
 }
 
 // repeated returns an action of a service that the cluster goes on repeating, or nil.
-func (w *world) repeated(s *service) *repeat {
+func (ck *checker) repeated(s *service) *repeat {
 	for _, r := range s.clients.repeats {
-		r.at = w.recent(r.at)
-		if n := len(r.at); n > shownRepeats && w.sim.Now()-r.at[n-1] < holdLimit && !s.sensor {
+		r.at = ck.recent(r.at)
+		if n := len(r.at); n > shownRepeats && ck.w.sim.Now()-r.at[n-1] < holdLimit && !s.sensor {
 			return r
 		}
 	}
@@ -236,23 +236,23 @@ func (w *world) repeated(s *service) *repeat {
 
 // checkShown checks that the status has a count of failures for a service whose action is repeated. The count may be
 // that of a service that it goes up and down with.
-func (w *world) checkShown(h *host, page *health.Page, s *service, r *repeat) {
+func (ck *checker) checkShown(h *host, page *health.Page, s *service, r *repeat) {
 	for _, row := range page.Services {
 		counted := func(o *service) bool {
-			return strings.TrimPrefix(o.family, "service:") == row.Name && w.linked(s, o)
+			return strings.TrimPrefix(o.confName, "service:") == row.Name && ck.linked(s, o)
 		}
-		if row.Failures > 0 && slices.ContainsFunc(w.services, counted) {
+		if row.Failures > 0 && slices.ContainsFunc(ck.w.services, counted) {
 			return
 		}
 	}
-	w.lastingViolation("loops are shown", "%s has run the %s of %s %d times, and the status on %s counts no failure",
+	ck.lastingViolation("loops are shown", "%s has run the %s of %s %d times, and the status on %s counts no failure",
 		r.h.name, r.action, r.part, len(r.at), h.name)
 }
 
 // linked reports whether two services are the same, or one depends on the other through at most one more.
-func (w *world) linked(s, o *service) bool {
+func (ck *checker) linked(s, o *service) bool {
 	near := func(a, b *service) bool { return a == b || a.relatesTo(b) || b.relatesTo(a) }
-	return slices.ContainsFunc(w.services, func(x *service) bool { return near(s, x) && near(x, o) })
+	return slices.ContainsFunc(ck.w.services, func(x *service) bool { return near(s, x) && near(x, o) })
 }
 
 // noteReset takes a node's own decision to go down, and checks that it is not part of a loop.
@@ -268,7 +268,7 @@ func (h *host) noteReset() {
 	from := max(w.sim.Now()-resetWindow, w.disturbedAt)
 	h.resets = append(slices.DeleteFunc(h.resets, func(t time.Duration) bool { return t < from }), w.sim.Now())
 	if len(h.resets) > resetLimit {
-		w.lastingViolation("backs off", "%s has itself fenced %d times in %v", h.name, len(h.resets),
+		w.check.lastingViolation("backs off", "%s has itself fenced %d times in %v", h.name, len(h.resets),
 			(w.sim.Now() - h.resets[0]).Round(time.Second))
 	}
 }
@@ -294,8 +294,9 @@ func (h *host) judge(st executor.Status) *health.Page {
 }
 
 // countGreen counts a run that ends with status 0. If none did, the rule about the status would say nothing.
-func (w *world) countGreen() {
-	if h := w.hosts[0]; w.cfg.hasDefects() && h.ready() && h.judge(h.rgmanager.Core().Report()).Level != api.LevelBad {
-		w.count("green ends")
+func (ck *checker) countGreen() {
+	if h := ck.w.hosts[0]; ck.w.cfg.hasDefects() && h.ready() &&
+		h.judge(h.rgmanager.Core().Report()).Level != api.LevelBad {
+		ck.w.count("green ends")
 	}
 }

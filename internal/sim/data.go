@@ -21,6 +21,8 @@ const linkDelay = 3 * time.Millisecond
 type timeline struct {
 	id   uint32
 	fork position // where it began
+	// inSplit says that it began while the network was split, so the other side may never hear of it.
+	inSplit bool
 }
 
 // position is the end of a log. The zero value is the empty log.
@@ -40,8 +42,8 @@ func (p position) has(o position) bool {
 // database is one promotable resource of a service with copies.
 type database struct {
 	w *world
-	// family is the service with copies, and part is the resource.
-	family, part string
+	// clone is the service with copies, and part is the resource.
+	clone, part string
 	// score is the attribute that has the promotion score. It is "" for a synchronous resource; only those have data.
 	score    string
 	replicas []*replica
@@ -87,16 +89,16 @@ type replica struct {
 }
 
 // addDatabase adds a promotable resource, unless it is known.
-func (w *world) addDatabase(family string, n *resource.Node) {
-	if slices.ContainsFunc(w.databases, func(d *database) bool { return d.family == family && d.part == n.ID() }) {
+func (w *world) addDatabase(clone string, n *resource.Node) {
+	if slices.ContainsFunc(w.databases, func(d *database) bool { return d.clone == clone && d.part == n.ID() }) {
 		return
 	}
-	d := &database{w: w, family: family, part: n.ID()}
+	d := &database{w: w, clone: clone, part: n.ID()}
 	if !n.Synchronous() {
 		d.score = n.ScoreAttribute()
 	}
 	for _, h := range w.hosts {
-		r := &replica{db: d, h: h, key: resource.CopyName(family, h.name) + "/" + d.part}
+		r := &replica{db: d, h: h, key: resource.CopyName(clone, h.name) + "/" + d.part}
 		d.replicas, h.replicas = append(d.replicas, r), append(h.replicas, r)
 	}
 	w.databases = append(w.databases, d)
@@ -119,7 +121,7 @@ func (d *database) on(node string) *replica {
 }
 
 // service returns the name of the copy.
-func (r *replica) service() string { return resource.CopyName(r.db.family, r.h.name) }
+func (r *replica) service() string { return resource.CopyName(r.db.clone, r.h.name) }
 
 // runs reports whether the server does anything now.
 func (r *replica) runs() bool {
@@ -192,7 +194,7 @@ func (r *replica) send() {
 func (r *replica) acknowledge() {
 	d := r.db
 	if !r.log.has(d.acked) {
-		d.w.violation("lost commit", "%s acknowledges commits of %s, and lacks earlier ones", r.h.name, d.family)
+		d.w.violation("lost commit", "%s acknowledges commits of %s, and lacks earlier ones", r.h.name, d.clone)
 	}
 	d.acked, d.ackedAt = r.log, d.w.sim.Now()
 }
@@ -204,20 +206,21 @@ func (r *replica) promote(standby *replica) {
 	if r.promoted {
 		return
 	}
-	role := w.roleOn(r.h, d.family)
+	role := w.roleOn(r.h, d.clone)
 	for _, o := range d.replicas {
 		if o.promoted && o.h.wronglyAckedBoot != o.h.bootCount && (role == nil || role.only == 0) {
-			w.violation("two promoted", "%s is promoted on %s and on %s", d.family, o.h.name, r.h.name)
+			w.violation("two promoted", "%s is promoted on %s and on %s", d.clone, o.h.name, r.h.name)
 		}
 	}
 	if !r.log.has(d.acked) || r.foreign {
-		w.violation("lost commit", "%s is promoted on %s, which lacks acknowledged commits", d.family, r.h.name)
+		w.violation("lost commit", "%s is promoted on %s, which lacks acknowledged commits", d.clone, r.h.name)
 	}
 	w.count("promotions")
-	w.line(r.h.id, true, platform.LevelInfo, "%s is promoted on %s", d.family, r.h.name)
+	w.line(r.h.id, true, platform.LevelInfo, "%s is promoted on %s", d.clone, r.h.name)
 	r.promoted, r.source, d.everPromoted = true, nil, true
 	d.timelines++
-	r.log = position{&timeline{d.timelines + 1, r.log}, r.log.commits + 1} // the record that ends the recovery
+	line := &timeline{id: d.timelines + 1, fork: r.log, inSplit: w.partitioned}
+	r.log = position{line, r.log.commits + 1} // the record that ends the recovery
 	r.showRole()
 }
 
@@ -286,13 +289,13 @@ func (r *replica) followers() (all []resource.Follower) {
 // showRole lets the <promote> of a copy run as long as any of its resources is promoted, so that all rules about
 // services hold for it.
 func (r *replica) showRole() {
-	h, family := r.h, r.db.family
-	role := h.w.roleOn(h, family)
+	h, clone := r.h, r.db.clone
+	role := h.w.roleOn(h, clone)
 	if role == nil {
 		return
 	}
-	key := role.name + "/promote:" + strings.TrimPrefix(family, "service:")
-	if slices.ContainsFunc(h.replicas, func(o *replica) bool { return o.db.family == family && o.promoted }) {
+	key := role.name + "/promote:" + strings.TrimPrefix(clone, "service:")
+	if slices.ContainsFunc(h.replicas, func(o *replica) bool { return o.db.clone == clone && o.promoted }) {
 		h.set(key, up)
 		return
 	}
@@ -301,9 +304,9 @@ func (r *replica) showRole() {
 }
 
 // roleOn returns the service that may promote a host's copy of a service, or nil.
-func (w *world) roleOn(h *host, family string) *service {
+func (w *world) roleOn(h *host, clone string) *service {
 	for _, s := range w.services {
-		if slices.Contains(s.Promotes, family) && (s.only == 0 || s.only == h.id) {
+		if slices.Contains(s.Promotes, clone) && (s.only == 0 || s.only == h.id) {
 			return s
 		}
 	}

@@ -44,12 +44,12 @@ func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 			p.After(10*time.Millisecond, end)
 			return kill
 		}
-		if role := w.roleOn(h, r.db.family); action == resource.ActionPromote && role != nil {
-			w.checkStart(p, role)
+		if role := w.roleOn(h, r.db.clone); action == resource.ActionPromote && role != nil {
+			w.check.checkStart(p, role)
 			role.mayRunOn[h.id] = true
 		}
 		d, fails := r.troubles(a.Service, action)
-		flaw := h.strike(a)
+		flaw := h.defectOf(a)
 		acts := (!fails || w.chance(50)) && flaw.Manner.hasEffect()
 		p.After(w.upTo(d), func() {
 			if over {
@@ -87,7 +87,7 @@ var dataActions = []string{
 func (r *replica) troubles(service, action string) (d time.Duration, fails bool) {
 	h, w := r.h, r.h.w
 	during := func(until map[string]time.Duration) bool {
-		role := w.roleOn(h, r.db.family)
+		role := w.roleOn(h, r.db.clone)
 		return w.sim.Now() < until[service] || role != nil && w.sim.Now() < until[role.name]
 	}
 	switch action {
@@ -115,6 +115,9 @@ func (r *replica) act(p *rgmanagerProcess, action string, facts *resource.Copy) 
 	case !r.runs():
 		ok = action == resource.ActionDemote
 	case action == "status":
+		if r.relapsed && r.holdsRole(p) { // The role has come back, and found it promoted.
+			r.promote(nil)
+		}
 		if r.promoted || r.relapsed {
 			end.Exit = resource.ExitPromoted
 		}
@@ -143,7 +146,7 @@ func (r *replica) act(p *rgmanagerProcess, action string, facts *resource.Copy) 
 	case action == resource.ActionFollowers:
 		end.Report.Followers, end.Report.Position = r.followers(), r.safePosition(d.on(facts.SyncStandby))
 	case action == resource.ActionSync:
-		r.h.note("commits of %s on %s wait for %q", d.family, r.h.name, facts.SyncStandby)
+		r.h.note("commits of %s on %s wait for %q", d.clone, r.h.name, facts.SyncStandby)
 		r.waitsFor = d.on(facts.SyncStandby)
 		if w := d.w; d.ambush && r.waitsFor != nil && !w.faultsOver {
 			d.ambush = false
@@ -157,6 +160,17 @@ func (r *replica) act(p *rgmanagerProcess, action string, facts *resource.Copy) 
 		end.Exit = 1
 	}
 	return end
+}
+
+// holdsRole reports whether rgmanager has started the role of an OCF resource on the host of this copy.
+func (r *replica) holdsRole(p *rgmanagerProcess) bool {
+	role := r.h.w.roleOn(r.h, r.db.clone)
+	if role == nil || r.db.score == "" {
+		return false
+	}
+	return slices.ContainsFunc(p.Core().Status().Services, func(x api.Service) bool {
+		return x.Name == role.name && x.State == api.ServiceStarted && x.Owner == r.h.id
+	})
 }
 
 // rate writes the promotion score of an OCF resource. 0 deletes it.

@@ -20,7 +20,7 @@ func (r *replica) mislead(primary *replica, damage func()) {
 		return
 	}
 	d.misled = true
-	strike := func() {
+	inject := func() {
 		if w.faultsOver {
 			return
 		}
@@ -31,11 +31,11 @@ func (r *replica) mislead(primary *replica, damage func()) {
 		}
 	}
 	if r == primary || w.chance(30) {
-		strike()
+		inject()
 		return
 	}
 	primary.h.dies()
-	w.soon(30*time.Second, strike)
+	w.soon(30*time.Second, inject)
 }
 
 func loseRecord(r, primary *replica) {
@@ -46,7 +46,7 @@ func loseRecord(r, primary *replica) {
 // that may be absent could refute it (docs/adr/0106).
 func restoreRecord(r, primary *replica) {
 	old := slices.DeleteFunc(slices.Clone(r.h.savedSettings), func(c state.Setting) bool { return !isOfData(c) })
-	if pair := state.Settings(old).Pair(r.db.family); pair.Primary == r.h.name {
+	if pair := state.Settings(old).Pair(r.db.clone); pair.Primary == r.h.name {
 		return
 	}
 	r.mislead(primary, func() {
@@ -62,7 +62,7 @@ func hideData(r, primary *replica) {
 		r = primary
 	}
 	r.mislead(primary, func() {
-		known := state.Settings(r.h.savedSettings).LastKnown(r.db.family)
+		known := state.Settings(r.h.savedSettings).LastKnown(r.db.clone)
 		if known.End == 0 {
 			return
 		}
@@ -81,7 +81,7 @@ func showForeignData(r, primary *replica) {
 		r = primary
 	}
 	r.mislead(primary, func() {
-		if !state.Settings(r.h.savedSettings).LastKnown(r.db.family).Empty() {
+		if !state.Settings(r.h.savedSettings).LastKnown(r.db.clone).Empty() {
 			r.hidden, r.foreign, r.log, r.source = new(r.log), true, position{commits: r.log.commits + 1000}, nil
 		}
 	})
@@ -133,13 +133,22 @@ func (r *replica) health() *resource.Health {
 	return &h
 }
 
-// attend is the administrator after mislead. They do at once what status calls safe. All else waits until the faults
-// have ended: then they mount the missing disk, or accept a loss on a node that they know to have lost nothing.
+// stranded reports whether a copy is on a timeline that began in a split, and on which no commit is acknowledged. The
+// winner of the fence race cannot abandon a timeline that it has never heard of, so a person must ask for a rebuild
+// (docs/adr/0106).
+func (r *replica) stranded() bool {
+	return r.log.line != nil && r.log.line.inSplit && r.log.line != r.db.acked.line
+}
+
+// attend is the administrator after mislead, or for a stranded copy. They do at once what status calls safe. All
+// else waits until the faults have ended: then they mount the missing disk, accept a loss on a node that they know to
+// have lost nothing, or have a copy rebuilt.
 func (d *database) attend() {
 	w := d.w
 	h := w.hosts[w.rng.IntN(len(w.hosts))]
-	role := w.roleOn(h, d.family)
-	if !d.misled || h.rgmanager == nil || role == nil {
+	role := w.roleOn(h, d.clone)
+	needed := d.misled || slices.ContainsFunc(d.replicas, func(r *replica) bool { return r.refused && r.stranded() })
+	if !needed || h.rgmanager == nil || role == nil {
 		return
 	}
 	all := h.rgmanager.Core().Report().Services
@@ -148,7 +157,7 @@ func (d *database) attend() {
 		return
 	}
 	g := all[i]
-	waits := g.Wait.For == api.WaitForDecision || g.Wait.For == api.WaitForEligible
+	waits := g.Wait.For == api.WaitForDecision || g.Wait.For == api.WaitForPromotable
 	for _, r := range d.replicas {
 		switch {
 		case waits && d.everPromoted && g.Replication.Primary != "" && g.Replication.On(r.h.name).Complete:
@@ -164,7 +173,7 @@ func (d *database) attend() {
 			w.sendRequest(h, state.Promote{Service: role.name, Node: r.h.id, AcceptLoss: true})
 		case r.refused && g.State == api.ServiceStarted:
 			w.sendRequest(h, state.SetAttribute{Attribute: api.Attribute{
-				Node: r.h.name, Name: resource.RebuildAttribute(d.family), Value: "1", Lifetime: api.UntilReboot,
+				Node: r.h.name, Name: resource.RebuildAttribute(d.clone), Value: "1", Lifetime: api.UntilReboot,
 			}})
 		}
 	}

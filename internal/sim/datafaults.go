@@ -66,7 +66,7 @@ func (r *replica) stall() {
 	w := r.h.w
 	w.flow()
 	d := w.upTo([]time.Duration{3 * time.Second, 30 * time.Second}[w.rng.IntN(2)])
-	r.h.note("%s receives no data of %s for %v", r.h.name, r.db.family, d.Round(time.Millisecond))
+	r.h.note("%s receives no data of %s for %v", r.h.name, r.db.clone, d.Round(time.Millisecond))
 	r.stalledUntil, r.noticedAt = w.sim.Now()+w.noteFaultDuration(d), w.sim.Now()+w.upTo(time.Second)
 	if w.chance(30) {
 		w.soon(d+time.Second, r.stall)
@@ -144,7 +144,7 @@ func failDiskAndLosePower(r, primary *replica) {
 // switchOver moves the role, and may disturb that.
 func switchOver(r, primary *replica) {
 	w := r.h.w
-	role := w.roleOn(primary.h, r.db.family)
+	role := w.roleOn(primary.h, r.db.clone)
 	if role == nil {
 		return
 	}
@@ -166,13 +166,14 @@ func newScore(r, _ *replica) {
 func (w *world) nameFirstPrimaries() {
 	again := false
 	for _, d := range w.databases {
-		again = again || d.score == "" && (!d.everPromoted || d.misled || !w.faultsOver)
+		stranded := slices.ContainsFunc(d.replicas, (*replica).stranded)
+		again = again || d.score == "" && (!d.everPromoted || d.misled || stranded || !w.faultsOver)
 		if d.score != "" || d.everPromoted {
 			d.attend()
 			continue
 		}
 		r := d.replicas[w.rng.IntN(len(d.replicas))]
-		if role := w.roleOn(r.h, d.family); role != nil && role.autostart && r.runs() {
+		if role := w.roleOn(r.h, d.clone); role != nil && role.autostart && r.runs() {
 			w.sendRequest(r.h, state.Promote{Service: role.name, Node: r.h.id})
 		}
 	}
@@ -185,13 +186,13 @@ func (w *world) nameFirstPrimaries() {
 // data the simulation does not say which node that is, so every copy must be up to it.
 func (w *world) mayPromote(st *executor.Status, s *service, id cluster.NodeID) bool {
 	for _, d := range w.databases {
-		if !slices.Contains(s.Promotes, d.family) {
+		if !slices.Contains(s.Promotes, d.clone) {
 			continue
 		}
 		for _, r := range d.replicas {
 			of := w.service(r.service())
 			if d.score != "" && r.h.id == id && (r.h.rgmanager == nil || !hasScore(r.h.rgmanager.Core(), r)) ||
-				d.score == "" && of.allows(r.h.id) && (!s.allows(r.h.id) || !w.fits(st, s, r.h)) {
+				d.score == "" && of.allows(r.h.id) && (!s.allows(r.h.id) || !w.check.fits(st, s, r.h)) {
 				return false
 			}
 		}
@@ -200,20 +201,20 @@ func (w *world) mayPromote(st *executor.Status, s *service, id cluster.NodeID) b
 }
 
 // checkData checks that a primary commits again, and has a standby if there is one.
-func (w *world) checkData(st *executor.Status) {
-	w.flow()
-	for _, d := range w.databases {
+func (ck *checker) checkData(st *executor.Status) {
+	ck.w.flow()
+	for _, d := range ck.w.databases {
 		for _, p := range d.replicas {
-			role := w.roleOn(p.h, d.family)
+			role := ck.w.roleOn(p.h, d.clone)
 			if d.score != "" || !p.promoted || role == nil || stateOf(st, role.name) != api.ServiceStarted {
 				continue
 			}
 			if p.waitsFor != nil && !p.waitsFor.streams(p) {
-				w.violation("commits again", "commits of %s wait for %s forever", d.family, p.waitsFor.h.name)
+				ck.w.violation("commits again", "commits of %s wait for %s forever", d.clone, p.waitsFor.h.name)
 			}
 			for _, r := range d.replicas {
 				if r != p && r.runs() && (p.waitsFor == nil || !r.streams(p)) {
-					w.violation("standby again", "%s is no standby of %s", r.h.name, d.family)
+					ck.w.violation("standby again", "%s is no standby of %s", r.h.name, d.clone)
 				}
 			}
 		}

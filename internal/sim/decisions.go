@@ -88,26 +88,28 @@ func (w *world) recordRequest(p *rgmanagerProcess, r state.Request) func(executo
 }
 
 // checkDisabled checks that a start contradicts no confirmed decision.
-func (w *world) checkDisabled(h *host, s *service) {
-	for _, c := range w.decisions {
+func (ck *checker) checkDisabled(h *host, s *service) {
+	for _, c := range ck.w.decisions {
 		if c.confirmedBy == h && c.decisionSubject == (decisionSubject{kind: state.SettingDisabled, service: s.name}) {
-			w.violation("decided", "%s starts %s, which a person has disabled there", h.name, s.name)
+			ck.w.violation("decided", "%s starts %s, which a person has disabled there", h.name, s.name)
 		}
 	}
 }
 
 // checkDecisions checks that a cluster that is complete again knows all confirmed decisions.
-func (w *world) checkDecisions() {
-	if slices.ContainsFunc(w.hosts, func(h *host) bool { return h.rgmanager == nil || !h.rgmanager.Core().Ready() }) {
+func (ck *checker) checkDecisions() {
+	if slices.ContainsFunc(ck.w.hosts, func(h *host) bool {
+		return h.rgmanager == nil || !h.rgmanager.Core().Ready()
+	}) {
 		return
 	}
-	for _, c := range w.decisions {
+	for _, c := range ck.w.decisions {
 		if c.confirmedBy == nil {
 			continue
 		}
-		w.count("decisions")
+		ck.w.count("decisions")
 		if what := c.missingFrom(c.confirmedBy.rgmanager.Core().Status()); what != "" {
-			w.violation("decided", "%s has forgotten that %s", c.confirmedBy.name, what)
+			ck.w.violation("decided", "%s has forgotten that %s", c.confirmedBy.name, what)
 		}
 	}
 }

@@ -113,7 +113,7 @@ func (w *world) addDefect(d Defect) {
 		h.note("%s on %s is no longer promoted", d.Resource, h.name)
 		h.replica(key).demote()
 	case d.Action == actionDemote:
-		w.sendRequest(h, state.Relocate{Service: w.roleOn(h, s.family).name})
+		w.sendRequest(h, state.Relocate{Service: w.roleOn(h, s.confName).name})
 	case d.Action == actionStop && w.chance(50):
 		w.sendRequest(h, state.Relocate{Service: s.name})
 	case h.parts[key] == up:
@@ -122,8 +122,8 @@ func (w *world) addDefect(d Defect) {
 	}
 }
 
-// strike returns how an action that begins now goes wrong.
-func (h *host) strike(a executor.RunAgent) *defect {
+// defectOf returns how an action that begins now goes wrong.
+func (h *host) defectOf(a executor.RunAgent) *defect {
 	w, part := h.w, a.Call.Node.ID()
 	if !w.cfg.hasDefects() {
 		return &defect{}
@@ -200,7 +200,10 @@ func (h *host) started(d *defect, s *service, key string) {
 // stopped ends the stop of a resource. What runs on after a stop that has returned 0 is a leftover: rgmanager must
 // trust its agents in that (safety rule 10), so the rules know nothing of it. Only a check finds it.
 func (h *host) stopped(d *defect, s *service, key string) {
-	s.leftToPeople = s.leftToPeople || d.Manner.reportsFailure()
+	if d.Manner.reportsFailure() {
+		s.leftToPeople = true
+		s.stopFailedInOutage = slices.ContainsFunc(h.w.hosts, func(o *host) bool { return !o.ready() })
+	}
 	if d.Manner == Fails {
 		return
 	}

@@ -82,16 +82,20 @@ func diskAssumptions(c *config.Config) []string {
 func (w *world) addDisk(setups []quorumdisk.Setup) {
 	q := w.cfg.Conf.Quorumd
 	silent := q.Interval * time.Duration(q.TKO)
-	rng := rand.New(rand.NewPCG(w.cfg.Seed, 0x6469736b))
-	w.disk = &disksim.Cluster{Sim: w.sim, Disk: disksim.NewDisk(w.sim, rng), Rand: rng, Span: diskSpan * silent,
-		Slowest:  silent * diskSlow / 2,
-		Trace:    func(format string, args ...any) { w.line(0, true, platform.LevelInfo, format, args...) },
-		Violate:  func(format string, args ...any) { w.violation("quorum disk", format, args...) },
-		Repaired: func() bool { return w.faultsOver }}
+	w.newDisk(rand.New(rand.NewPCG(w.cfg.Seed, 0x6469736b)), diskSpan*silent, silent*diskSlow/2)
 	for i, n := range w.cfg.Conf.Nodes {
 		s := setups[i]
 		w.disk.Add(cluster.NodeID(n.ID), n.Name, cmp.Or(s.Name, s.Device, s.Label), s,
 			diskHost{w.host(cluster.NodeID(n.ID))})
+	}
+}
+
+// newDisk makes a quorum disk without members. span and slowest are those of disksim.Cluster.
+func (w *world) newDisk(rng *rand.Rand, span, slowest time.Duration) {
+	w.disk = &disksim.Cluster{
+		Sim: w.sim, Disk: disksim.NewDisk(w.sim, rng), Rand: rng, Span: span, Slowest: slowest, Trace: w.note,
+		Violate:  func(format string, args ...any) { w.violation("quorum disk", format, args...) },
+		Repaired: func() bool { return w.faultsOver },
 	}
 }
 
@@ -106,6 +110,14 @@ func (h diskHost) Woke() bool {
 	return h.thawedAt != 0 && h.w.elapsed() <= h.thawedAt+disksim.RuleGrace
 }
 
+// Boot identifies the present boot, or is 0 while the host is off.
+func (h diskHost) Boot() uint64 {
+	if !h.poweredOn {
+		return 0
+	}
+	return uint64(h.bootCount)
+}
+
 // Daemon is the qdiskd that runs, or nil.
 func (h diskHost) Daemon() *disksim.Daemon {
 	if h.qdiskd == nil {
@@ -115,13 +127,26 @@ func (h diskHost) Daemon() *disksim.Daemon {
 }
 
 // StartDaemon starts qdiskd after d.
-func (h diskHost) StartDaemon(d time.Duration) { h.After(d, h.startDisk) }
+func (h diskHost) StartDaemon(d time.Duration) {
+	if !h.w.manual {
+		h.After(d, h.startDisk)
+	}
+}
 
-// LoseEngine ends the cluster engine.
-func (h diskHost) LoseEngine() { h.loseEngine() }
+// LoseEngine ends the cluster engine, and with it a machine that runs nothing else.
+func (h diskHost) LoseEngine() {
+	if h.w.diskOnly && h.Executes() {
+		h.off("it has lost its engine")
+		h.bootLater()
+	}
+	h.loseEngine()
+}
 
 // LeaveCluster stops the cluster engine cleanly. A person or systemd starts it again.
 func (h diskHost) LeaveCluster() {
+	if h.w.diskOnly {
+		h.LoseEngine()
+	}
 	if !h.poweredOn || !h.engineUp || h.w.sim.Frozen(h.id) {
 		return
 	}
@@ -140,6 +165,9 @@ func (h diskHost) Reboot(reason string) {
 
 // Publish tells fenced who is master; it asks about once a second.
 func (h diskHost) Publish(r quorumdisk.Report) {
+	if h.w.diskOnly {
+		return
+	}
 	h.After(time.Duration(h.w.disk.Rand.Int64N(int64(time.Second))), func() {
 		if d := h.fenced; d != nil && !d.dead {
 			d.Step(fencing.QuorumDisk{Master: cluster.NodeID(r.Master)})
@@ -192,7 +220,7 @@ func (q *qdiskdProcess) Exit() {
 
 // Log adds a line of qdiskd's log to the timeline.
 func (q *qdiskdProcess) Log(l quorumdisk.Log) {
-	if l.Level < quorumdisk.Info {
+	if l.Level < quorumdisk.Info && !q.h.w.diskOnly {
 		return
 	}
 	q.h.w.line(q.h.id, false, l.Level, "qdiskd: %s", l.Text)

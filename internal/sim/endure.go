@@ -23,56 +23,56 @@ func (w *world) endure() {
 		slowest = max(slowest, s.steadyAfter())
 	}
 	limit := w.cfg.Settle + time.Duration(shownRepeats*len(w.hosts))*slowest
-	for end := w.elapsed() + limit; w.elapsed() < end && !w.res.Stopped && !w.passes(w.checkEndured); {
+	for end := w.elapsed() + limit; w.elapsed() < end && !w.res.Stopped && !w.passes(w.check.checkEndured); {
 		w.run(w.elapsed() + healthCheckInterval)
 	}
-	w.checkEndured()
+	w.check.checkEndured()
 	w.mendDefects(0)
 }
 
 // checkEndured checks that all runs that the defects allow.
-func (w *world) checkEndured() {
-	if i := slices.IndexFunc(w.hosts, func(h *host) bool { return !h.ready() }); i >= 0 {
-		w.violation("back again", "%s is not a working member while defects last", w.hosts[i].name)
+func (ck *checker) checkEndured() {
+	if i := slices.IndexFunc(ck.w.hosts, func(h *host) bool { return !h.ready() }); i >= 0 {
+		ck.w.violation("back again", "%s is not a working member while defects last", ck.w.hosts[i].name)
 		return
 	}
-	st := w.hosts[0].rgmanager.Core().Status()
+	st := ck.w.hosts[0].rgmanager.Core().Status()
 	for _, x := range st.Services {
-		s := w.service(x.Name)
+		s := ck.w.service(x.Name)
 		switch {
-		case s == nil || !s.autostart || w.blind(s):
+		case s == nil || !s.autostart || ck.blind(s):
 			continue
 		case x.State == api.ServiceFailed:
-			w.checkUnfenced(&st, s, w.host(x.LastOwner))
+			ck.checkUnfenced(&st, s, ck.w.host(x.LastOwner))
 		case s.disables && x.Flags&api.FlagPartial != 0:
 			continue // such a policy moves nothing
 		case x.State != api.ServiceDisabled || !s.disables && !s.userDisable:
-			w.checkElsewhere(&st, s, x)
-			w.checkWithoutExtras(&st, s)
+			ck.checkElsewhere(&st, s, x)
+			ck.checkWithoutExtras(&st, s)
 		}
 	}
-	w.checkRelapses(&st)
+	ck.checkRelapses(&st)
 }
 
 // checkElsewhere checks that a service serves if a node without its defects is left.
-func (w *world) checkElsewhere(st *executor.Status, s *service, x api.Service) {
-	if h := w.nodeFor(st, s, s.needed(), nil); h != nil && !w.steady(s) {
-		w.violation("runs elsewhere", "%s is %s and does not serve steadily, although it could on %s",
+func (ck *checker) checkElsewhere(st *executor.Status, s *service, x api.Service) {
+	if h := ck.nodeFor(st, s, s.needed(), nil); h != nil && !ck.steady(s) {
+		ck.w.violation("runs elsewhere", "%s is %s and does not serve steadily, although it could on %s",
 			s.name, x.StateName, h.name)
 	}
 }
 
 // checkWithoutExtras checks that the first server of a service runs undisturbed if only its extras have defects.
-func (w *world) checkWithoutExtras(st *executor.Status, s *service) {
-	if len(s.extras) == 0 || slices.ContainsFunc(w.hosts, func(h *host) bool {
+func (ck *checker) checkWithoutExtras(st *executor.Status, s *service) {
+	if len(s.extras) == 0 || slices.ContainsFunc(ck.w.hosts, func(h *host) bool {
 		key := s.name + "/" + s.server
-		return h.parts[key] == up && w.sim.Now()-h.changedAt[key] > s.steadyAfter()
+		return h.parts[key] == up && ck.w.sim.Now()-h.changedAt[key] > s.steadyAfter()
 	}) {
 		return
 	}
 	rest := slices.DeleteFunc(slices.Clone(s.members), func(id string) bool { return slices.Contains(s.extras, id) })
-	if h := w.nodeFor(st, s, rest, nil); h != nil {
-		w.violation("runs without", "%s of %s does not run steadily, although it could on %s",
+	if h := ck.nodeFor(st, s, rest, nil); h != nil {
+		ck.w.violation("runs without", "%s of %s does not run steadily, although it could on %s",
 			s.server, s.name, h.name)
 	}
 }
@@ -109,41 +109,51 @@ func (s *service) needed() []string {
 }
 
 // checkUnfenced checks that a service with hardrecovery, which could not be stopped on a host, keeps nothing from
-// running. Other faults may have made it unsafe to fence.
-func (w *world) checkUnfenced(st *executor.Status, s *service, h *host) {
-	if !s.hardRecovery || h == nil || !w.canFence(h.id) || !w.onlyDefects() {
+// running. Other faults, or the fencing of another node, may have made it unsafe to fence.
+func (ck *checker) checkUnfenced(st *executor.Status, s *service, h *host) {
+	if !s.hardRecovery || h == nil || !ck.canFence(h.id) || !ck.onlyDefects() || s.stopFailedInOutage {
 		return
 	}
-	if other := w.nodeFor(st, s, s.needed(), h); other != nil && len(s.Require)+len(s.Depend)+len(s.Promotes) == 0 {
-		w.violation("fenced for a stop", "%s is failed on %s, although it could run on %s", s.name, h.name, other.name)
+	if other := ck.nodeFor(st, s, s.needed(), h); other != nil && len(s.Require)+len(s.Depend)+len(s.Promotes) == 0 {
+		ck.w.violation("fenced for a stop", "%s is failed on %s, although it could run on %s", s.name, h.name,
+			other.name)
 	}
-	for _, o := range w.services {
+	for _, o := range ck.w.services {
 		if (s.avoids(o) || o.avoids(s)) && o.allows(h.id) && stateOf(st, o.name) == api.ServiceStopped &&
-			!slices.ContainsFunc(w.defects, func(d *defect) bool { return slices.Contains(o.members, d.Resource) }) {
-			w.violation("fenced for a stop", "%s waits for %s, which is failed on %s", o.name, s.name, h.name)
+			!slices.ContainsFunc(ck.w.defects, func(d *defect) bool {
+				return slices.Contains(o.members, d.Resource)
+			}) {
+			ck.w.violation("fenced for a stop", "%s waits for %s, which is failed on %s", o.name, s.name, h.name)
 		}
 	}
 }
 
 // onlyDefects reports whether the run has no other faults.
-func (w *world) onlyDefects() bool { return w.cfg.RandomDefects == 100 }
+func (ck *checker) onlyDefects() bool { return ck.w.cfg.RandomDefects == 100 }
 
-// checkRelapses checks that no copy stays promoted that has promoted itself.
-func (w *world) checkRelapses(st *executor.Status) {
-	for _, d := range w.databases {
+// checkRelapses checks that no copy stays promoted that has promoted itself. One whose role has failed to stop is left
+// to a person, and no other is promoted meanwhile.
+func (ck *checker) checkRelapses(st *executor.Status) {
+	for _, d := range ck.w.databases {
 		for _, r := range d.replicas {
-			s := w.service(r.service())
-			if r.relapsed && w.sim.Now()-r.relapsedAt > s.steadyAfter() && stateOf(st, s.name) == api.ServiceStarted {
-				w.violation("two promoted", "%s has promoted itself on %s, and stays so", d.part, r.h.name)
+			s, role := ck.w.service(r.service()), ck.w.roleOn(r.h, d.clone)
+			if role != nil && slices.ContainsFunc(st.Services, func(x api.Service) bool {
+				return x.Name == role.name && x.State == api.ServiceFailed && x.LastOwner == r.h.id
+			}) {
+				continue
+			}
+			if r.relapsed && ck.w.sim.Now()-r.relapsedAt > s.steadyAfter() &&
+				stateOf(st, s.name) == api.ServiceStarted {
+				ck.w.violation("two promoted", "%s has promoted itself on %s, and stays so", d.part, r.h.name)
 			}
 		}
 	}
 }
 
 // nodeFor returns a host other than except on which some parts of a service would stay up, or nil.
-func (w *world) nodeFor(st *executor.Status, s *service, parts []string, except *host) *host {
-	for _, h := range w.hosts {
-		if h != except && w.worksOn(st, s, h, parts) {
+func (ck *checker) nodeFor(st *executor.Status, s *service, parts []string, except *host) *host {
+	for _, h := range ck.w.hosts {
+		if h != except && ck.worksOn(st, s, h, parts) {
 			return h
 		}
 	}
@@ -151,8 +161,8 @@ func (w *world) nodeFor(st *executor.Status, s *service, parts []string, except 
 }
 
 // canFence reports whether the other nodes can fence a node, and have quorum without it.
-func (w *world) canFence(id cluster.NodeID) bool {
-	conf := w.conf()
+func (ck *checker) canFence(id cluster.NodeID) bool {
+	conf := ck.w.conf()
 	votes := conf.DeviceVotes()
 	for _, n := range conf.Nodes {
 		if n.ID != int(id) {
@@ -164,9 +174,9 @@ func (w *world) canFence(id cluster.NodeID) bool {
 }
 
 // worksOn reports whether a service may run on a host, and some of its parts would stay up there.
-func (w *world) worksOn(st *executor.Status, s *service, h *host, parts []string) bool {
-	for _, d := range w.databases {
-		if !slices.Contains(s.Promotes, d.family) {
+func (ck *checker) worksOn(st *executor.Status, s *service, h *host, parts []string) bool {
+	for _, d := range ck.w.databases {
+		if !slices.Contains(s.Promotes, d.clone) {
 			continue
 		}
 		if d.score == "" {
@@ -176,6 +186,9 @@ func (w *world) worksOn(st *executor.Status, s *service, h *host, parts []string
 			return false
 		}
 	}
+	if h.mayBeBarredFor(s) || h.wasLeftBy(st, s) {
+		return false
+	}
 	actions := []string{actionStart, actionCheck}
 	if s.touches(h) { // what runs is not stopped on the chance that the rest starts then
 		actions = append(actions, actionRestart)
@@ -183,9 +196,24 @@ func (w *world) worksOn(st *executor.Status, s *service, h *host, parts []string
 	if slices.ContainsFunc(parts, func(part string) bool { return h.hasDefect(part, actions...) }) {
 		return false
 	}
-	return w.eligible(st, s, h) && !slices.ContainsFunc(w.services, func(o *service) bool {
-		restless := w.sim.Now()-o.clients.actedAt < o.steadyAfter() || w.blind(o)
+	return ck.eligible(st, s, h) && !slices.ContainsFunc(ck.w.services, func(o *service) bool {
+		restless := ck.w.sim.Now()-o.clients.actedAt < o.steadyAfter() || ck.blind(o)
 		return o != s && s.relatesTo(o) && (o.only == 0 || o.only == h.id) && restless
+	})
+}
+
+// mayBeBarredFor reports whether failed stops of a service may have had a host fenced twice. The service then stays
+// away from it for an hour (docs/adr/0109).
+func (h *host) mayBeBarredFor(s *service) bool {
+	return s.hardRecovery && h.bootCount > 2 &&
+		slices.ContainsFunc(s.members, func(part string) bool { return h.hasDefect(part, actionStop) })
+}
+
+// wasLeftBy reports whether a service runs without a subtree on another node, after it has failed on this host. It
+// does not come back to see whether the host has been repaired, because each move interrupts the rest (docs/adr/0109).
+func (h *host) wasLeftBy(st *executor.Status, s *service) bool {
+	return slices.Contains(s.clients.triedOn, h) && slices.ContainsFunc(st.Services, func(x api.Service) bool {
+		return x.Name == s.name && x.Flags&api.FlagPartial != 0 && x.Owner != h.id
 	})
 }
 
@@ -198,7 +226,7 @@ func (h *host) hasDefect(part string, actions ...string) bool {
 
 // relatesTo reports whether the place of a service depends on what another one does.
 func (s *service) relatesTo(o *service) bool {
-	return slices.Contains(s.Depend, o.family) || slices.Contains(s.Promotes, o.family) ||
-		slices.ContainsFunc(s.Require, func(c resource.Condition) bool { return c.Service == o.family }) ||
+	return slices.Contains(s.Depend, o.confName) || slices.Contains(s.Promotes, o.confName) ||
+		slices.ContainsFunc(s.Require, func(c resource.Condition) bool { return c.Service == o.confName }) ||
 		s.exclusive+o.exclusive > 0 || len(s.Uses) > 0 && len(o.Uses) > 0
 }

@@ -629,7 +629,7 @@ func (w *world) repair() {
 			clear(h.slowUntil)
 		}
 	}
-	w.sim.After(checkDecisionsAfter, w.checkDecisions)
+	w.sim.After(checkDecisionsAfter, w.check.checkDecisions)
 	// People undo what people did.
 	for i := range 4 {
 		w.sim.After(time.Duration(i)*time.Minute+90*time.Second, func() {

@@ -91,6 +91,9 @@ func (h *host) powerOn() {
 			delete(s.mayRunOn, h.id)
 		}
 	}
+	if h.w.diskOnly {
+		h.w.sim.Thaw(h.id)
+	}
 	if s := h.w.story; s != nil {
 		h.w.sim.Thaw(h.id)
 		h.After(s.bootTime(h), func() { h.startEngine(0, time.Second) })
@@ -107,6 +110,10 @@ func (h *host) startEngine(least, most time.Duration) {
 	}
 	h.w.sim.Start(h.id)
 	h.engineUp, h.engineStartedAt, h.domain = true, h.w.elapsed(), nil
+	if h.w.diskOnly {
+		h.After(0, h.startDisk)
+		return
+	}
 	others := 300 * time.Millisecond
 	if h.w.story != nil {
 		others = time.Second
@@ -153,6 +160,9 @@ func (h *host) off(why string) {
 // bootLater lets a machine come back. In a story it does if z/VM still has it logged
 // on; if not, an operator is needed.
 func (h *host) bootLater() {
+	if h.w.manual {
+		return
+	}
 	life := h.bootCount
 	if h.w.story != nil {
 		h.w.sim.After(h.w.upTo(rebootTime), func() {

@@ -18,7 +18,7 @@ func (s *story) maintenance() {
 		s.await("well again", 5*time.Minute, s.fencingProblem)
 	}
 	settle()
-	for step := 0; step < s.Steps && !s.violated(); step++ {
+	for step := 0; step < s.Steps && !s.w.violated(); step++ {
 		w.faults++
 		switch h := w.anyHost(); w.rng.IntN(4) {
 		case 0:

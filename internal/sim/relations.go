@@ -18,36 +18,36 @@ func (s *service) touches(h *host) bool {
 
 // avoids reports whether a service must not run beside another one.
 func (s *service) avoids(o *service) bool {
-	return slices.Contains(s.Require, resource.Condition{Not: true, Service: o.family})
+	return slices.Contains(s.Require, resource.Condition{Not: true, Service: o.confName})
 }
 
 // checkRelations checks a start against what else runs.
-func (w *world) checkRelations(h *host, s *service) {
+func (ck *checker) checkRelations(h *host, s *service) {
 	if s.touches(h) {
 		return // it has its place already
 	}
 	copies := 1
-	for _, o := range w.services {
+	for _, o := range ck.w.services {
 		if o == s {
 			continue
 		}
 		if (s.avoids(o) || o.avoids(s) && !o.leftToPeople) && o.touches(h) {
-			w.violation("apart", "%s is started on %s beside %s", s.name, h.name, o.name)
+			ck.w.violation("apart", "%s is started on %s beside %s", s.name, h.name, o.name)
 		}
-		if s.Copies > 0 && o.family == s.family && o.touches(w.host(o.only)) {
+		if s.Copies > 0 && o.confName == s.confName && o.touches(ck.w.host(o.only)) {
 			copies++
 		}
 	}
 	if s.Copies > 0 && copies > s.Copies {
-		w.violation("too many copies", "%s is started as copy %d", s.name, copies)
+		ck.w.violation("too many copies", "%s is started as copy %d", s.name, copies)
 	}
-	if !w.hasRoom(h, s, func(o *service) bool { return o.touches(h) }) {
-		w.violation("capacity", "%s is started on %s, where it does not fit", s.name, h.name)
+	if !ck.hasRoom(h, s, func(o *service) bool { return o.touches(h) }) {
+		ck.w.violation("capacity", "%s is started on %s, where it does not fit", s.name, h.name)
 	}
 }
 
 // hasRoom reports whether a service fits on a host beside those that are there.
-func (w *world) hasRoom(h *host, s *service, there func(*service) bool) bool {
+func (ck *checker) hasRoom(h *host, s *service, there func(*service) bool) bool {
 	of := func(all []resource.Amount, name string) int64 {
 		if i := slices.IndexFunc(all, func(a resource.Amount) bool { return a.Name == name }); i >= 0 {
 			return all[i].Count
@@ -55,9 +55,9 @@ func (w *world) hasRoom(h *host, s *service, there func(*service) bool) bool {
 		return 0
 	}
 	for _, use := range s.Uses {
-		capacity, _ := resource.ParseAmounts(w.conf().NodeByID(int(h.id)).Capacity) // the validator reports that
+		capacity, _ := resource.ParseAmounts(ck.w.conf().NodeByID(int(h.id)).Capacity) // the validator reports that
 		left := of(capacity, use.Name)
-		for _, o := range w.services {
+		for _, o := range ck.w.services {
 			if o != s && there(o) {
 				left -= of(o.Uses, use.Name)
 			}
@@ -70,10 +70,10 @@ func (w *world) hasRoom(h *host, s *service, there func(*service) bool) bool {
 }
 
 // holds reports whether a condition is true on a host.
-func (w *world) holds(c resource.Condition, h *host) bool {
+func (ck *checker) holds(c resource.Condition, h *host) bool {
 	if c.Service != "" {
-		return c.Not != slices.ContainsFunc(w.services, func(o *service) bool {
-			return o.family == c.Service && (o.node == h.id || o.clients.servedOn == h.id)
+		return c.Not != slices.ContainsFunc(ck.w.services, func(o *service) bool {
+			return o.confName == c.Service && (o.node == h.id || o.clients.servedOn == h.id)
 		})
 	}
 	return c.Holds(func(name string) (string, bool) {
@@ -92,22 +92,26 @@ func (w *world) holds(c resource.Condition, h *host) bool {
 }
 
 // fits reports whether the relations of a stopped service let it start on a host. A failed service may be anywhere.
-func (w *world) fits(st *executor.Status, s *service, h *host) bool {
+func (ck *checker) fits(st *executor.Status, s *service, h *host) bool {
 	failed := func(o *service) bool { return stateOf(st, o.name) == api.ServiceFailed }
 	copies := 0
-	for _, o := range w.services {
-		needed := slices.Contains(s.Depend, o.family) || slices.Contains(s.Promotes, o.family)
+	for _, o := range ck.w.services {
+		needed := slices.Contains(s.Depend, o.confName) || slices.Contains(s.Promotes, o.confName)
 		if needed && (o.only == 0 || o.only == h.id) && stateOf(st, o.name) != api.ServiceStarted ||
 			s.avoids(o) && failed(o) {
 			return false
 		}
-		if o != s && o.family == s.family && (o.node != 0 || failed(o)) {
+		// What is broken, or could not be stopped, is still in the way.
+		if (s.avoids(o) || o.avoids(s) && failed(o)) && o.touches(h) {
+			return false
+		}
+		if o != s && o.confName == s.confName && (o.node != 0 || failed(o)) {
 			copies++
 		}
 	}
 	return (s.Copies <= 0 || copies < s.Copies) &&
-		!slices.ContainsFunc(s.Require, func(c resource.Condition) bool { return !w.holds(c, h) }) &&
-		w.hasRoom(h, s, func(o *service) bool {
+		!slices.ContainsFunc(s.Require, func(c resource.Condition) bool { return !ck.holds(c, h) }) &&
+		ck.hasRoom(h, s, func(o *service) bool {
 			return o.node == h.id || failed(o) || slices.ContainsFunc(st.Services, func(x api.Service) bool {
 				return x.Name == o.name && x.Heir == h.name
 			})
@@ -115,10 +119,10 @@ func (w *world) fits(st *executor.Status, s *service, h *host) bool {
 }
 
 // checkRequired checks the conditions of a service that runs in a cluster at rest.
-func (w *world) checkRequired(st *executor.Status, s *service) {
+func (ck *checker) checkRequired(st *executor.Status, s *service) {
 	for _, c := range s.Require {
-		if h := w.host(s.node); h != nil && !w.holds(c, h) && stateOf(st, c.Service) != api.ServiceFailed {
-			w.violation("required", "%s runs on %s without %s", s.name, h.name, c)
+		if h := ck.w.host(s.node); h != nil && !ck.holds(c, h) && stateOf(st, c.Service) != api.ServiceFailed {
+			ck.w.violation("required", "%s runs on %s without %s", s.name, h.name, c)
 		}
 	}
 }

@@ -150,7 +150,7 @@ func (p *rgmanagerProcess) Do(a executor.Action) {
 	h, w := p.h, p.h.w
 	switch a := a.(type) {
 	case executor.Log:
-		if c := p.Core(); c != nil && c.Differed() > 0 {
+		if c := p.Core(); c != nil && c.StateRepairs() > 0 {
 			w.violation("one state", "%s: %s", h.name, a.Text)
 		}
 		if strings.HasPrefix(a.Text, "Taking over service") {
@@ -223,16 +223,16 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 	exit := 0
 	if now < max(h.shortageUntil[""], h.shortageUntil[key]) {
 		if a.Call.Action == "start" {
-			w.checkStart(p, s)
+			w.check.checkStart(p, s)
 		}
 		end(10*time.Millisecond, func() int { return 1 }, true)
 		return
 	}
-	flaw := h.strike(a)
+	flaw := h.defectOf(a)
 	starts := a.Call.Action == "start" || a.Call.Action == "recover" // in place, after a check that failed
 	switch a.Call.Action {
 	case "start", "recover":
-		w.checkStart(p, s)
+		w.check.checkStart(p, s)
 		s.mayRunOn[h.id] = true
 		h.set(key, partly)
 		if now < h.startFailsUntil[a.Service] {

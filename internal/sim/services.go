@@ -15,7 +15,7 @@ import (
 type service struct {
 	resource.Relations
 	name      string
-	family    string         // its name in cluster.conf
+	confName  string         // its name in cluster.conf
 	only      cluster.NodeID // the node of a copy, or 0
 	parts     []string       // resources with a start action
 	keys      []string       // theirs in host.parts
@@ -47,6 +47,8 @@ type service struct {
 	userDisable bool
 	// leftToPeople says that it was frozen or disarmed, or that a stop of it has failed. Nobody waits for it then.
 	leftToPeople bool
+	// stopFailedInOutage says that some node was not a working member when a defect last made its stop fail.
+	stopFailedInOutage bool
 }
 
 // condition is the state of one resource on a host.
@@ -89,7 +91,7 @@ func (w *world) loadServices(c *config.Config) {
 func (w *world) loadService(set *resource.Set, n *resource.Node, name string) *service {
 	s := w.service(name)
 	if s == nil {
-		s = &service{name: name, family: n.ID(), mayRunOn: map[cluster.NodeID]bool{}}
+		s = &service{name: name, confName: n.ID(), mayRunOn: map[cluster.NodeID]bool{}}
 		s.stats.Name = name
 		w.services = append(w.services, s)
 	}
@@ -172,41 +174,43 @@ func (s *service) settle(h *host) {
 }
 
 // checkStart checks the rules that must hold whenever a resource of a service starts.
-func (w *world) checkStart(p *rgmanagerProcess, s *service) {
+func (ck *checker) checkStart(p *rgmanagerProcess, s *service) {
 	h := p.h
 	for id := range s.mayRunOn {
 		if id == h.id {
 			continue
 		}
-		o := w.host(id)
+		o := ck.w.host(id)
 		if o.wronglyAckedBoot == o.bootCount {
 			continue // a person was wrong
 		}
 		for _, part := range s.parts {
 			if o.poweredOn && o.parts[s.name+"/"+part] != down {
-				w.violation("two nodes", "%s is started on %s while %s of it runs on %s", s.name, h.name, part, o.name)
+				ck.w.violation("two nodes", "%s is started on %s while %s of it runs on %s", s.name, h.name, part,
+					o.name)
 			}
 		}
-		w.violation("before fencing", "%s is started on %s while it is not known that %s does not run it",
+		ck.w.violation("before fencing", "%s is started on %s while it is not known that %s does not run it",
 			s.name, h.name, o.name)
 	}
-	w.checkDisabled(h, s)
-	w.checkRelations(h, s)
+	ck.checkDisabled(h, s)
+	ck.checkRelations(h, s)
 	if !p.quorate {
-		w.violation("without quorum", "%s is started on %s", s.name, h.name)
+		ck.w.violation("without quorum", "%s is started on %s", s.name, h.name)
 	}
 	if !s.allows(h.id) {
-		w.violation("restricted domain", "%s is started on %s", s.name, h.name)
+		ck.w.violation("restricted domain", "%s is started on %s", s.name, h.name)
 	}
 	// With two_node both sides of a split go on. A pause below the limit cannot
 	// be noticed; the simulated engine leaves a node out at once when another
 	// one boots meanwhile, where corosync waits for its consensus timeout.
-	short := h.thawedAt != 0 && w.elapsed()-h.thawedAt < staleLag && h.thawedAt-h.frozenSince <= w.pause()
-	if mine, ok := w.ringOf(h); ok && !w.cfg.Conf.Cman.TwoNode && !short {
-		for _, o := range w.hosts {
-			if r, ok := w.ringOf(o); ok && o != h && r.quorate && r.seq > mine.seq && w.sim.Now()-r.since > staleLag &&
+	short := h.thawedAt != 0 && ck.w.elapsed()-h.thawedAt < staleLag && h.thawedAt-h.frozenSince <= ck.w.pause()
+	if mine, ok := ck.w.ringOf(h); ok && !ck.w.cfg.Conf.Cman.TwoNode && !short {
+		for _, o := range ck.w.hosts {
+			if r, ok := ck.w.ringOf(o); ok && o != h && r.quorate && r.seq > mine.seq &&
+				ck.w.sim.Now()-r.since > staleLag &&
 				!slices.Contains(r.members, h.id) {
-				w.violation("stale node", "%s starts something of %s after it was cut off from the cluster",
+				ck.w.violation("stale node", "%s starts something of %s after it was cut off from the cluster",
 					h.name, s.name)
 			}
 		}
@@ -214,17 +218,18 @@ func (w *world) checkStart(p *rgmanagerProcess, s *service) {
 }
 
 // checkRecovered checks that the cluster has recovered from all faults.
-func (w *world) checkRecovered() {
-	if w.disk != nil {
-		if why := w.disk.Settled(); why != "" {
-			w.violation("quorum disk", "%v after the faults ended %s", w.cfg.Settle, why)
+func (ck *checker) checkRecovered() {
+	if ck.w.disk != nil {
+		if why := ck.w.disk.Settled(); why != "" {
+			ck.w.violation("quorum disk", "%v after the faults ended %s", ck.w.cfg.Settle, why)
 		}
 	}
 	var st *executor.Status
-	for _, h := range w.hosts {
+	for _, h := range ck.w.hosts {
 		switch {
 		case !h.poweredOn || h.rgmanager == nil || !h.rgmanager.Core().Ready():
-			w.violation("back again", "%s is not a working member %v after the faults ended", h.name, w.cfg.Settle)
+			ck.w.violation("back again", "%s is not a working member %v after the faults ended", h.name,
+				ck.w.cfg.Settle)
 		case st == nil:
 			x := h.rgmanager.Core().Status()
 			st = &x
@@ -233,54 +238,55 @@ func (w *world) checkRecovered() {
 			for i := range x.Services {
 				if i >= len(st.Services) || x.Services[i].State != st.Services[i].State ||
 					x.Services[i].Owner != st.Services[i].Owner {
-					w.violation("one state", "%s and %s differ about %s", h.name, w.hosts[0].name, x.Services[i].Name)
+					ck.w.violation("one state", "%s and %s differ about %s", h.name, ck.w.hosts[0].name,
+						x.Services[i].Name)
 				}
 			}
 		}
 	}
 	if st != nil {
-		w.checkLiveness(st, w.cfg.Settle)
-		w.checkData(st)
+		ck.checkLiveness(st, ck.w.cfg.Settle)
+		ck.checkData(st)
 	}
 }
 
 // checkLiveness checks that every service that can run does so. limit is the time since the last fault.
-func (w *world) checkLiveness(st *executor.Status, limit time.Duration) {
+func (ck *checker) checkLiveness(st *executor.Status, limit time.Duration) {
 	for _, x := range st.Services {
-		s := w.service(x.Name)
+		s := ck.w.service(x.Name)
 		if s == nil || !s.autostart {
 			continue
 		}
 		if x.State == api.ServiceStarted {
 			if s.node != x.Owner {
-				w.violation("runs again", "%s is called started on %s, but does not run there", x.Name, x.OwnerName)
+				ck.w.violation("runs again", "%s is called started on %s, but does not run there", x.Name, x.OwnerName)
 			}
-			w.checkRequired(st, s)
+			ck.checkRequired(st, s)
 			continue
 		}
-		if x.State != api.ServiceFailed && w.hasEligibleNode(st, s) {
-			w.violation("runs again", "%s is %s %v after the faults ended", x.Name, x.StateName, limit)
+		if x.State != api.ServiceFailed && ck.hasEligibleNode(st, s) {
+			ck.w.violation("runs again", "%s is %s %v after the faults ended", x.Name, x.StateName, limit)
 		}
 	}
 }
 
 // hasEligibleNode reports whether some node may run a stopped service.
-func (w *world) hasEligibleNode(st *executor.Status, s *service) bool {
-	return slices.ContainsFunc(w.hosts, func(h *host) bool { return w.eligible(st, s, h) })
+func (ck *checker) hasEligibleNode(st *executor.Status, s *service) bool {
+	return slices.ContainsFunc(ck.w.hosts, func(h *host) bool { return ck.eligible(st, s, h) })
 }
 
 // eligible reports whether a node may run a service. An exclusive service needs a node for itself. With central
 // processing it may take the node of a weaker one, which has a larger number.
-func (w *world) eligible(st *executor.Status, s *service, h *host) bool {
-	if !s.allows(h.id) || !w.fits(st, s, h) || !w.mayPromote(st, s, h.id) {
+func (ck *checker) eligible(st *executor.Status, s *service, h *host) bool {
+	if !s.allows(h.id) || !ck.fits(st, s, h) || !ck.w.mayPromote(st, s, h.id) {
 		return false
 	}
 	return !slices.ContainsFunc(st.Services, func(x api.Service) bool {
-		o := w.service(x.Name)
+		o := ck.w.service(x.Name)
 		if o == nil || o == s || o.only != 0 || s.only != 0 || x.State != api.ServiceStarted || x.Owner != h.id {
 			return false
 		}
-		weaker := w.cfg.Conf.RM.CentralProcessing && o.exclusive > s.exclusive
+		weaker := ck.w.cfg.Conf.RM.CentralProcessing && o.exclusive > s.exclusive
 		return s.exclusive > 0 && !weaker || s.exclusive == 0 && o.exclusive > 0
 	})
 }
@@ -290,7 +296,7 @@ func (w *world) observe() {
 	now := w.elapsed()
 	for _, s := range w.services {
 		if w.cfg.hasDefects() {
-			w.observeClients(s)
+			w.check.observeClients(s)
 		}
 		var at cluster.NodeID
 		for _, h := range w.hosts {

@@ -153,6 +153,7 @@ type world struct {
 	hosts             []*host
 	services          []*service
 	res               *Result
+	check             *checker
 	faultsOver        bool
 	seen              map[string]bool
 	version           int // of Updates
@@ -173,10 +174,16 @@ type world struct {
 	defects           []*defect     // those of Config.Defects come first
 	disturbedAt       time.Duration // of the last fault or request
 	story             *story        // nil when a user's configuration is simulated
+	diskOnly          bool          // see DiskOnly
+	manual            bool          // nothing restarts by itself
 	// skipped is how much of the story's time skipTo has left out. Nothing is skipped before faultEnd, nor until
 	// the cluster has been healthy for failureMemory.
 	skipped, faultEnd, failureMemory time.Duration
 }
+
+// checker checks the safety rules against the simulated machines, whatever the daemons believe, and reports each
+// broken rule with world.violation. It injects no faults.
+type checker struct{ w *world }
 
 // epoch is the time of day at which runs begin.
 func epoch() time.Time { return time.Unix(1_000_000_000, 0).UTC() }
@@ -205,8 +212,10 @@ func Run(cfg Config) (r *Result) {
 }
 
 func newWorld(cfg Config, stream uint64) *world {
-	return &world{cfg: cfg, sim: clustersim.New(clustersim.Config{}), rng: rand.New(rand.NewPCG(cfg.Seed, stream)),
+	w := &world{cfg: cfg, sim: clustersim.New(clustersim.Config{}), rng: rand.New(rand.NewPCG(cfg.Seed, stream)),
 		res: &Result{Seed: cfg.Seed, Counts: map[string]int{}}, seen: map[string]bool{}}
+	w.check = &checker{w}
+	return w
 }
 
 // runProtected calls play, and turns a panic into Result.Failure.
@@ -277,7 +286,7 @@ func (w *world) play() {
 		w.nextFault(end)
 	})
 	if w.cfg.hasDefects() {
-		w.watchStatus(0)
+		w.check.watchStatus(0)
 	}
 	w.run(end)
 	if w.res.Stopped {
@@ -286,8 +295,8 @@ func (w *world) play() {
 	w.repair()
 	w.endure()
 	w.settle()
-	w.checkRecovered()
-	w.countGreen()
+	w.check.checkRecovered()
+	w.check.countGreen()
 	if len(w.res.Violations) > 0 {
 		w.dump()
 	}
@@ -358,6 +367,8 @@ func (w *world) violation(rule, format string, args ...any) {
 		w.res.Violations = append(w.res.Violations, text)
 	}
 }
+
+func (w *world) violated() bool { return len(w.res.Violations) > 0 }
 
 // conf is the newest configuration.
 func (w *world) conf() *config.Config {

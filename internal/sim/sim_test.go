@@ -476,7 +476,7 @@ func TestRunsAgain(t *testing.T) {
 			st.Services = append(st.Services,
 				api.Service{Name: name, State: api.ServiceStarted, Owner: cluster.NodeID(i + 1)})
 		}
-		if got := w.hasEligibleNode(st, w.service(tc.name)); got != tc.want {
+		if got := (&checker{w}).hasEligibleNode(st, w.service(tc.name)); got != tc.want {
 			t.Errorf("room for %s, central %v, beside %q: %v", tc.name, tc.central, tc.runs, got)
 		}
 	}

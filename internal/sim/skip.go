@@ -80,7 +80,7 @@ func (w *world) settle() {
 }
 
 // recovered reports whether the cluster is at rest, and checkRecovered has nothing to say.
-func (w *world) recovered() bool { return w.healthy() && w.passes(w.checkRecovered) }
+func (w *world) recovered() bool { return w.healthy() && w.passes(w.check.checkRecovered) }
 
 // passes reports whether a check finds no violation, and records none.
 func (w *world) passes(check func()) bool {
@@ -117,7 +117,7 @@ func (h *host) healthy() bool {
 	st := h.rgmanager.Core().Status()
 	return !slices.ContainsFunc(st.Services, func(s api.Service) bool {
 		if x := h.w.service(s.Name); x != nil && s.State == api.ServiceStopped && (x.Copies > 0 ||
-			len(x.Require)+len(x.Uses) > 0) && !h.w.hasEligibleNode(&st, x) {
+			len(x.Require)+len(x.Uses) > 0) && !h.w.check.hasEligibleNode(&st, x) {
 			return false // it is spare, or has no place
 		}
 		return s.State != api.ServiceStarted && s.State != api.ServiceFailed && s.State != api.ServiceDisabled

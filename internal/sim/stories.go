@@ -243,15 +243,13 @@ func (s *story) diskConf() string {
 }
 
 // advance runs the story for d, or until a rule is broken.
-func (s *story) advance(d time.Duration) { s.w.until(d, s.violated) }
-
-func (s *story) violated() bool { return len(s.w.res.Violations) > 0 }
+func (s *story) advance(d time.Duration) { s.w.until(d, s.w.violated) }
 
 // await waits up to limit until why returns "". Otherwise it reports why's text as a violation of rule.
 func (s *story) await(rule string, limit time.Duration, why func() string) {
 	text, look := "", time.Duration(0)
 	if !s.w.until(limit, func() bool {
-		if s.violated() {
+		if s.w.violated() {
 			return true
 		}
 		if s.w.sim.Now() < look {
@@ -272,7 +270,7 @@ func (s *story) faults() {
 		s.advance(15 * time.Second)
 	}
 	for range s.Steps {
-		if s.violated() {
+		if s.w.violated() {
 			return
 		}
 		if w.disk != nil && w.chance(50) {
@@ -361,7 +359,7 @@ func (s *story) split() {
 	if w.disk != nil {
 		master = s.beforeSplit()
 	}
-	if s.violated() {
+	if s.w.violated() {
 		return
 	}
 	for range w.rng.IntN(6) {
@@ -383,7 +381,7 @@ func (s *story) split() {
 	w.sim.Partition([]cluster.NodeID{1})
 	s.advance(3 * time.Minute)
 	alive := slices.DeleteFunc(slices.Clone(w.hosts), func(h *host) bool { return !h.poweredOn })
-	if s.violated() || len(alive) == 2 && w.hosts[0].bootCount+w.hosts[1].bootCount != lives {
+	if s.w.violated() || len(alive) == 2 && w.hosts[0].bootCount+w.hosts[1].bootCount != lives {
 		return // one lost the disk as well and rebooted: it waits for the other, or for a person
 	}
 	if len(alive) != 1 {
@@ -634,7 +632,7 @@ func (s *story) fenceNode(h *host) {
 func (s *story) repair() {
 	w, hv := s.w, s.w.fences.hv
 	w.faultsOver = true
-	w.note("all faults are mended")
+	w.note("all faults are repaired")
 	w.sim.Heal()
 	hv.Do(zvmsim.RemoveFault{})
 	if w.rng.IntN(10) == 0 {

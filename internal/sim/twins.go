@@ -73,7 +73,7 @@ func playPlot(cfg Config, acts []act) (w *world, places [][]cluster.NodeID) {
 			w.line(0, true, platform.LevelInfo, "act %d: %s", i, a.text)
 			a.do(w)
 			w.run(w.elapsed() + RecoveryLimit)
-			w.checkAfterAct()
+			w.check.checkAfterAct()
 			var at []cluster.NodeID
 			for _, s := range w.services {
 				at = append(at, s.node)
@@ -86,20 +86,20 @@ func playPlot(cfg Config, acts []act) (w *world, places [][]cluster.NodeID) {
 }
 
 // checkAfterAct expects the services to run if there is quorum, and fencing works.
-func (w *world) checkAfterAct() {
-	if w.res.Counts["resets"] > 0 {
-		w.violation("stays on", "a node has reset itself, although it could stop all its services")
+func (ck *checker) checkAfterAct() {
+	if ck.w.res.Counts["resets"] > 0 {
+		ck.w.violation("stays on", "a node has reset itself, although it could stop all its services")
 	}
-	for _, h := range w.hosts {
-		if quorate, _ := w.sim.Votes(h.id); !quorate || !h.running() || w.sim.Now() < w.fencingFailsUntil {
+	for _, h := range ck.w.hosts {
+		if quorate, _ := ck.w.sim.Votes(h.id); !quorate || !h.running() || ck.w.sim.Now() < ck.w.fencingFailsUntil {
 			continue
 		}
 		if h.rgmanager == nil || !h.rgmanager.Core().Ready() {
-			w.violation("back again", "%s has quorum, but is not a working member after %v", h.name, RecoveryLimit)
+			ck.w.violation("back again", "%s has quorum, but is not a working member after %v", h.name, RecoveryLimit)
 			continue
 		}
 		st := h.rgmanager.Core().Status()
-		w.checkLiveness(&st, RecoveryLimit)
+		ck.checkLiveness(&st, RecoveryLimit)
 	}
 }
 

@@ -188,7 +188,7 @@ func (d *Device) io(n int, offset int64, f func([]byte) error) error {
 
 func (d *Device) free() {
 	if d.buf != nil {
-		unix.Munmap(d.buf)
+		_ = unix.Munmap(d.buf)
 		d.buf = nil
 	}
 }

@@ -673,11 +673,11 @@ func spin(ready func() bool) bool {
 // removeChannel removes the files of one ring, at least one, and their folder.
 func removeChannel(names ...string) {
 	for _, n := range names {
-		os.Remove(n)
+		_ = os.Remove(n)
 	}
 	// Fails while other files are in it, and for libqb 1, which has no
 	// folder for each connection.
 	if dir := filepath.Dir(names[0]); strings.HasPrefix(filepath.Base(dir), "qb-") {
-		os.Remove(dir)
+		_ = os.Remove(dir)
 	}
 }

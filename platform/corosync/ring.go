@@ -118,7 +118,7 @@ func (r *ring) post() {
 // wake wakes n sleepers without giving them a unit.
 func (r *ring) wake(n uintptr) {
 	// The word is shared between processes: not FUTEX_PRIVATE_FLAG.
-	unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(r.futexWord())), 1 /* FUTEX_WAKE */, n, 0, 0, 0)
+	_, _, _ = unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(r.futexWord())), 1 /* FUTEX_WAKE */, n, 0, 0, 0)
 }
 
 // tryWait takes one unit if there is one.
@@ -164,7 +164,7 @@ func (r *ring) wait(limit time.Duration, stop func() bool) bool {
 			return false
 		}
 		ts := unix.NsecToTimespec(int64(min(left, waitSlice)))
-		unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(r.futexWord())), 0, /* FUTEX_WAIT */
+		_, _, _ = unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(r.futexWord())), 0, /* FUTEX_WAIT */
 			0, uintptr(unsafe.Pointer(&ts)), 0, 0)
 	}
 }

@@ -118,7 +118,7 @@ func (s *rings) unmap() {
 	for _, r := range []*ring{&s.req, &s.resp, &s.ev} {
 		for _, b := range [][]byte{r.hdr, r.data} {
 			if b != nil {
-				unix.Munmap(b)
+				_ = unix.Munmap(b)
 			}
 		}
 	}
@@ -224,7 +224,7 @@ func (s *rings) removeFiles() {
 }
 
 func (s *rings) close() {
-	recoverFault(func() error {
+	_ = recoverFault(func() error {
 		for _, r := range []*ring{&s.req, &s.resp, &s.ev} {
 			atomic.StoreUint32(r.word(offRefCount), 0)
 		}

@@ -169,6 +169,6 @@ func (s *sockets) close() {
 		}
 	}
 	if s.ctl != nil {
-		unix.Munmap(s.ctl)
+		_ = unix.Munmap(s.ctl)
 	}
 }

@@ -60,7 +60,7 @@ func OpenWatchdog(path string, timeout time.Duration) (*Watchdog, error) {
 		seconds, err = unix.IoctlGetUint32(fd, unix.WDIOC_GETTIMEOUT)
 	}
 	if err != nil {
-		d.Stop()
+		_ = d.Stop()
 		return nil, fmt.Errorf("read the timeout of the watchdog %s: %w", path, err)
 	}
 	d.timeout = time.Duration(seconds) * time.Second

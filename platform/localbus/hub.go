@@ -195,7 +195,7 @@ func (h *hub) serve(conn net.Conn) {
 	conn.SetReadDeadline(time.Now().Add(writeLimit))
 	hello, _, err := readFrame(r)
 	if err != nil || hello.Kind != kindHello || hello.Version != protocolVersion || hello.Node.ID == 0 {
-		writeFrame(conn,
+		_ = writeFrame(conn,
 			frameHeader{Kind: kindAnswer, Error: fmt.Sprintf("expected a hello of version %d", protocolVersion)},
 			nil)
 		conn.Close()

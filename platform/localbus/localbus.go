@@ -1,10 +1,9 @@
 //go:build linux
 
-// Package localbus carries the embedded cluster engine: several processes on
-// one machine, each with the identity of a node, that see each other and send
-// messages to groups in one order. It is for trials, demonstrations and tests,
-// and for a single node without corosync. It never leaves the machine: the
-// only socket is a unix one, for its owner alone.
+// Package localbus carries the embedded cluster engine: several processes on one machine, each with the identity of a
+// node, that see each other and send messages to groups in one order. It is for experiments, demonstrations and tests,
+// and for a single node without corosync. It never leaves the machine: the only socket is a unix one, for its owner
+// alone.
 //
 // One of the processes is the hub. It holds a lock file and orders everything.
 // When it ends another takes the lock, and the rest connect to that one. For

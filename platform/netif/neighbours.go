@@ -5,7 +5,6 @@ package netif
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -19,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/probe"
 )
 
 // The duplicate address check. RFC 5227 waits for 5 to 7 seconds, for
@@ -244,50 +244,17 @@ func bindTo(vrf string) func(_, _ string, c syscall.RawConn) error {
 // Ping sends echo requests from the address to itself and waits for an answer:
 // the address works on this node. vrf names its routing domain, or is "".
 func (n *Net) Ping(ctx context.Context, a netip.Addr, vrf string, limit time.Duration) error {
-	network, request, reply := "ip4:icmp", byte(8), byte(0) // RFC 792
-	if a.Is6() {
-		network, request, reply = "ip6:ipv6-icmp", 128, 129 // RFC 4443
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	from := net.Dialer{LocalAddr: &net.IPAddr{IP: a.AsSlice(), Zone: a.Zone()}, Control: bindTo(vrf)}
+	err := probe.Pinger{Dialer: from, Resend: pingInterval}.Ping(limited, a)
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		err = ctx.Err()
+	case limited.Err() != nil:
+		err = fmt.Errorf("no answer within %v", limit)
 	}
-	c, err := (&net.ListenConfig{Control: bindTo(vrf)}).ListenPacket(ctx, network, a.String())
-	if err != nil {
-		return fmt.Errorf("ping %v: %w", a, err)
-	}
-	defer c.Close()
-	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Now()) })
-	defer stop()
-	end := time.Now().Add(limit)
-	// Identifier: this process; sequence: of no interest.
-	id := uint16(os.Getpid())
-	msg := make([]byte, 16)
-	msg[0] = request
-	binary.BigEndian.PutUint16(msg[4:], id)
-	binary.BigEndian.PutUint64(msg[8:], uint64(time.Now().UnixNano()))
-	if a.Is4() {
-		binary.BigEndian.PutUint16(msg[2:], platform.Checksum(msg)) // for IPv6 the kernel does it
-	}
-	buf := make([]byte, 1500)
-	for ctx.Err() == nil && time.Now().Before(end) {
-		if _, err := c.WriteTo(msg, &net.IPAddr{IP: a.AsSlice(), Zone: a.Zone()}); err != nil {
-			return fmt.Errorf("ping %v: %w", a, err)
-		}
-		if err := c.SetReadDeadline(time.Now().Add(min(pingInterval, time.Until(end)))); err != nil {
-			return fmt.Errorf("ping %v: %w", a, err)
-		}
-		for {
-			k, _, err := c.ReadFrom(buf)
-			if errors.Is(err, os.ErrDeadlineExceeded) {
-				break
-			}
-			if err != nil {
-				return fmt.Errorf("ping %v: %w", a, err)
-			}
-			if k >= 16 && buf[0] == reply && bytes.Equal(buf[4:16], msg[4:16]) {
-				return nil
-			}
-		}
-	}
-	if err := ctx.Err(); err != nil {
-		return fmt.Errorf("ping %v: %w", a, err)
-	}
-	return fmt.Errorf("ping %v: no answer within %v", a, limit)
+	return fmt.Errorf("ping %v: %w", a, err)
 }

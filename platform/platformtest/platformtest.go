@@ -1,5 +1,5 @@
-// Package platformtest has the fakes of package platform. A fault is data: an
-// error or a result that a fake is told to give at a certain call.
+// Package platformtest has the fakes of package platform. To inject a fault, a test tells a fake which error or result
+// to return from a certain call.
 package platformtest
 
 import (

@@ -1,9 +1,7 @@
-// Package probe asks servers whether they answer. Of a web server it reads the
-// status line of one answer to HTTP/1.0 (RFC 1945): a port that speaks TLS
-// answers that with status 400 (Apache, nginx), so there is no TLS here. It
-// follows nothing and keeps nothing, and it does without net/http, whose start
-// would cost a resource agent more than the request. Of any other server
-// it reads the first bytes.
+// Package probe asks servers whether they answer. Of a web server it reads the status line of one answer to HTTP/1.0
+// (RFC 1945): a port that speaks TLS answers that with status 400 (Apache, nginx), so there is no TLS here. It follows
+// no redirects and keeps no connections open, and it does without net/http, whose start would cost a resource agent
+// more than the request. Of any other server it reads the first bytes.
 package probe
 
 import (

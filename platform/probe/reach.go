@@ -19,12 +19,23 @@ var ErrNoEcho = errors.New("no answer to the ping")
 
 // Ping sends one echo request (RFC 792, RFC 4443) and waits for its answer. It
 // needs root. ctx bounds it and must have a deadline.
-func (Client) Ping(ctx context.Context, at netip.Addr) error {
+func (Client) Ping(ctx context.Context, at netip.Addr) error { return Pinger{}.Ping(ctx, at) }
+
+// Pinger sends ICMP requests. Its zero value sends each request once, from the address that the kernel chooses.
+type Pinger struct {
+	// Dialer opens the socket. It may choose a local address or a routing domain.
+	Dialer net.Dialer
+	// Resend is the time after which a request without an answer is sent again. With 0 it is sent once.
+	Resend time.Duration
+}
+
+// Ping sends an echo request and waits for its answer. If ctx ends first, the error is ErrNoEcho.
+func (p Pinger) Ping(ctx context.Context, at netip.Addr) error {
 	request, answer := byte(8), byte(0)
 	if at.Is6() && !at.Is4In6() {
 		request, answer = 128, 129
 	}
-	_, err := icmp(ctx, at, request, answer, []byte("haobox\x00\x00"))
+	_, err := p.exchange(ctx, at, request, answer, []byte("haobox\x00\x00"))
 	return err
 }
 
@@ -40,8 +51,8 @@ func (Client) Clock(ctx context.Context, at netip.Addr) (time.Duration, error) {
 	}
 	midnight := func(t time.Time) time.Duration { return t.Sub(t.UTC().Truncate(day)) }
 	sent := midnight(time.Now())
-	answer, err := icmp(ctx, at, 13, 14, binary.BigEndian.AppendUint32(nil, uint32(sent.Milliseconds())),
-		make([]byte, 8))
+	answer, err := Pinger{}.exchange(ctx, at, 13, 14,
+		binary.BigEndian.AppendUint32(nil, uint32(sent.Milliseconds())), make([]byte, 8))
 	if err != nil {
 		return 0, err
 	}
@@ -53,18 +64,18 @@ func (Client) Clock(ctx context.Context, at netip.Addr) (time.Duration, error) {
 	return (there-sent-(got-sent)/2+day+day/2)%day - day/2, nil
 }
 
-// icmp sends a request with its data and returns the answer from its header on.
-func icmp(ctx context.Context, at netip.Addr, request, answer byte, data ...[]byte) ([]byte, error) {
+// exchange sends a request with its data and returns the answer from its header on.
+func (p Pinger) exchange(ctx context.Context, at netip.Addr, request, answer byte, data ...[]byte) ([]byte, error) {
 	network := "ip4:icmp"
 	if at.Is6() && !at.Is4In6() {
 		network = "ip6:ipv6-icmp"
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, network, at.Unmap().String())
+	conn, err := p.Dialer.DialContext(ctx, network, at.Unmap().String())
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	// The process and a number that does not come twice soon name the request.
 	id, seq := uint16(os.Getpid()), uint16(time.Now().UnixMicro())
 	b := make([]byte, 8)
@@ -75,23 +86,34 @@ func icmp(ctx context.Context, at netip.Addr, request, answer byte, data ...[]by
 	if network == "ip4:icmp" { // the kernel does it for IPv6
 		binary.BigEndian.PutUint16(b[2:], platform.Checksum(b))
 	}
-	if _, err := conn.Write(b); err != nil {
+	for {
+		if p.Resend > 0 {
+			_ = conn.SetReadDeadline(time.Now().Add(p.Resend)) // It fails on a closed socket, and so does Write.
+		}
+		got, err := ask(conn.(*net.IPConn), b, answer)
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return nil, fmt.Errorf("%s: %w", at, ErrNoEcho)
+		case !errors.Is(err, os.ErrDeadlineExceeded):
+			return got, err
+		}
+	}
+}
+
+// ask sends a request, and reads until a packet of the type answer has the request's identifier and sequence number.
+func ask(conn *net.IPConn, request []byte, answer byte) ([]byte, error) {
+	if _, err := conn.Write(request); err != nil {
 		return nil, err
 	}
 	buf := make([]byte, 1500)
 	for {
 		// ReadFrom gives the packet without the header of IPv4; Read would not.
-		n, _, err := conn.(*net.IPConn).ReadFrom(buf)
+		n, _, err := conn.ReadFrom(buf)
 		if err != nil {
-			if ctx.Err() != nil {
-				return nil, fmt.Errorf("%s: %w", at, ErrNoEcho)
-			}
 			return nil, err
 		}
-		p := buf[:n]
-		if len(p) >= 8 && p[0] == answer && binary.BigEndian.Uint16(p[4:]) == id &&
-			binary.BigEndian.Uint16(p[6:]) == seq {
-			return p, nil
+		if n >= 8 && buf[0] == answer && bytes.Equal(buf[4:8], request[4:8]) {
+			return buf[:n], nil
 		}
 	}
 }

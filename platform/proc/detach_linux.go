@@ -54,7 +54,7 @@ func Detached() (is bool, ready func(copies ...*os.File)) {
 	if os.Getenv(detachedVariable) != "1" {
 		return false, func(...*os.File) {}
 	}
-	os.Unsetenv(detachedVariable) // not for our children
+	_ = os.Unsetenv(detachedVariable) // not for our children
 	syscall.CloseOnExec(detachedFD)
 	return true, func(copies ...*os.File) {
 		pipe := os.NewFile(detachedFD, "ready")

@@ -52,7 +52,7 @@ func MakeFIFO(path string) (*FIFO, error) {
 	// Open for writing as well, so that reading does not end when the last writer closes.
 	f, err := os.OpenFile(path, os.O_RDWR|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0)
 	if err != nil {
-		os.Remove(path)
+		_ = os.Remove(path)
 		return nil, err
 	}
 	if info, err := f.Stat(); err != nil || !isOwnFIFO(info) || info.Mode().Perm() != 0o600 {

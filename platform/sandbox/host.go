@@ -120,7 +120,8 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 	}
 	conn, err := d.DialContext(ctx, network, address)
 	if !left {
-		err = cmp.Or(err, leave())
+		leaveErr := leave()
+		err = cmp.Or(err, leaveErr)
 	}
 	return conn, err
 }

@@ -183,7 +183,7 @@ func (d *Dir) Create(name string, data []byte) error {
 		return err
 	}
 	if err := d.fill(f, data); err != nil {
-		d.Remove(name)
+		_ = d.Remove(name)
 		return err
 	}
 	return nil
@@ -201,17 +201,17 @@ func (d *Dir) Replace(name string, data []byte) error {
 			break
 		}
 		// A file of a process that had our number and was killed.
-		d.Remove(tmp)
+		_ = d.Remove(tmp)
 	}
 	if err != nil {
 		return err
 	}
 	if err := d.fill(f, data); err != nil {
-		d.Remove(tmp)
+		_ = d.Remove(tmp)
 		return err
 	}
 	if err := unix.Renameat(d.fd(), tmp, d.fd(), name); err != nil {
-		d.Remove(tmp)
+		_ = d.Remove(tmp)
 		return &os.LinkError{Op: "rename", Old: d.Path(tmp), New: d.Path(name), Err: err}
 	}
 	return d.f.Sync()

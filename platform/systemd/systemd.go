@@ -1,6 +1,5 @@
 //go:build linux
 
-// Package systemd starts and stops units over D-Bus.
 package systemd
 
 import (

@@ -33,9 +33,10 @@ var (
 	// ErrNoHandshake means that the server ended the connection in the handshake.
 	ErrNoHandshake = errors.New("the server ended the connection in the TLS handshake: " +
 		"perhaps it does not speak TLS on this port (tcp:, disable_ssl=1)")
-	// ErrSilentServer means that the server took the connection, and did not answer the handshake.
-	ErrSilentServer = errors.New("no answer to the TLS handshake: " +
-		"perhaps the server does not speak TLS on this port (tcp:, disable_ssl=1)")
+	// ErrSilentServer means that the server took the connection, and did not finish the handshake in time.
+	// That is no evidence of a server without TLS, so the text must not advise sending a password in clear.
+	ErrSilentServer = errors.New("the TLS handshake did not finish in time: " +
+		"try again, and check the port and the load of both machines")
 	// ErrUntrusted means that no trusted authority signed the server's certificate.
 	ErrUntrusted = errors.New("the server's certificate is signed by an unknown authority: " +
 		"give the authority's certificate (ssl_ca=FILE)")
@@ -166,8 +167,6 @@ func handshake(ctx context.Context, conn net.Conn, config *tls.Config, trust Cli
 	if err := c.HandshakeContext(ctx); err != nil {
 		conn.Close()
 		if ctx.Err() != nil {
-			// The server accepted the connection and then said nothing, as a
-			// plain server does that waits for the rest of a request.
 			return nil, fmt.Errorf("connect to %s: %w: %w", e.address(), ErrSilentServer, ctx.Err())
 		}
 		return nil, fmt.Errorf("connect to %s: %w", e.address(), explainTLS(err))
@@ -333,7 +332,7 @@ func selfSigned(names []string, from, to time.Time) (tls.Certificate, error) {
 func encodeChain(chain [][]byte) []byte {
 	var out bytes.Buffer
 	for _, der := range chain {
-		pem.Encode(&out, &pem.Block{Type: "CERTIFICATE", Bytes: der})
+		_ = pem.Encode(&out, &pem.Block{Type: "CERTIFICATE", Bytes: der})
 	}
 	return out.Bytes()
 }

@@ -278,7 +278,7 @@ func TestTransport_PlainServerOnTLSPort(t *testing.T) {
 				io.Copy(io.Discard, c)
 			}, ErrPlainServer, "disable_ssl=1",
 		},
-		{"says nothing", func(c net.Conn) { io.Copy(io.Discard, c) }, context.DeadlineExceeded, "disable_ssl=1"},
+		{"says nothing", func(c net.Conn) { io.Copy(io.Discard, c) }, context.DeadlineExceeded, "finish in time"},
 	}
 	for _, tc := range tests {
 		t.Run(tc.name, func(t *testing.T) {

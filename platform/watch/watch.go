@@ -1,9 +1,7 @@
-// Package watch tells at once when something may have happened to a resource:
-// an address or a link (rtnetlink(7)), a process (pidfd_open(2)), a mount
-// (proc_pid_mountinfo(5), poll(2)), a unit of systemd (org.freedesktop.systemd1(5),
-// PropertiesChanged). It never says what happened: whoever asked checks the
-// resource then. Without events, or when some were lost, checks by time go on
-// as ever.
+// Package watch tells at once when something may have happened to a resource: an address or a link (rtnetlink(7)), a
+// process (pidfd_open(2)), a mount (proc_pid_mountinfo(5), poll(2)), a unit of systemd (org.freedesktop.systemd1(5),
+// PropertiesChanged). An event is only a hint, so the caller has to check the resource to learn what has happened. The
+// periodic checks continue, so a lost event only delays the detection of a failure.
 //
 //	w, err := watch.Open(watch.Config{})
 //	w.Set("ip:10.0.0.1", []watch.Target{{Kind: watch.Address, Name: "10.0.0.1"}})

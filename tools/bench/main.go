@@ -75,7 +75,7 @@ func measure(args []string) {
 		fmt.Printf(`{"Fault":%q}`, err)
 		return
 	}
-	os.Unsetenv(measureVariable)
+	_ = os.Unsetenv(measureVariable)
 	start := time.Now()
 	pid, err := syscall.ForkExec(args[0], args,
 		&syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, null.Fd(), 2}})
@@ -319,7 +319,7 @@ func startServer(links string, options ...string) (*server, error) {
 	s := &server{dir: dir, cert: filepath.Join(dir, "cert.pem")}
 	config := filepath.Join(dir, "smapid.yaml")
 	if err := os.WriteFile(config, []byte(hmcConfig), 0o600); err != nil {
-		os.RemoveAll(dir)
+		_ = os.RemoveAll(dir)
 		return nil, err
 	}
 	options = append(options, "--config", config, "--tls-write-cert", s.cert)
@@ -328,7 +328,7 @@ func startServer(links string, options ...string) (*server, error) {
 		options...)...)
 	s.cmd.Stderr = &s.stderr
 	if err := s.cmd.Start(); err != nil {
-		os.RemoveAll(dir)
+		_ = os.RemoveAll(dir)
 		return nil, fmt.Errorf("start the simulated z/VM: %w", err)
 	}
 	for deadline := time.Now().Add(serverLimit); ; time.Sleep(5 * time.Millisecond) {
@@ -350,7 +350,7 @@ func startServer(links string, options ...string) (*server, error) {
 func (s *server) stop() {
 	_ = s.cmd.Process.Signal(syscall.SIGTERM)
 	_ = s.cmd.Wait()
-	os.RemoveAll(s.dir)
+	_ = os.RemoveAll(s.dir)
 }
 
 // sizes prints what is in dist.

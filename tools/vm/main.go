@@ -185,9 +185,9 @@ func (o *options) run(ctx context.Context, args []string) (int, error) {
 	cfg.Commands = []wire.Command{{Args: args, Limit: o.limit}}
 	cfg.Output = func(_ int, kind string, data []byte) {
 		if kind == wire.Stdout {
-			os.Stdout.Write(data)
+			_, _ = os.Stdout.Write(data)
 		} else {
-			os.Stderr.Write(data)
+			_, _ = os.Stderr.Write(data)
 		}
 	}
 	report, err := boot.Run(ctx, cfg)
@@ -335,7 +335,8 @@ func (o *options) build(ctx context.Context, dir string, packages []pkg) error {
 		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			cmd := exec.CommandContext(ctx, "go", "test", "-c", "-ldflags=-s -w", "-o", p.binary, p.ImportPath)
+			cmd := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", p.binary,
+				p.ImportPath)
 			cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH="+o.arch, "CGO_ENABLED=0")
 			if text, err := cmd.CombinedOutput(); err != nil {
 				errs[i] = fmt.Errorf("build the tests of %s: %w\n%s", p.ImportPath, err, text)

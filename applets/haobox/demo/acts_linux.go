@@ -16,7 +16,7 @@ import (
 // playActs sets the scene and plays the acts in order.
 func (x *scene) playActs(ctx, lifetime context.Context, all *sync.WaitGroup) error {
 	s := x.story
-	s.heading("haobox demo: a web service that moves (the manual, chapter 6)")
+	s.heading("haobox demo: a web service that moves")
 	err := x.prepare(ctx, lifetime)
 	if err == nil && x.options.luci {
 		err = x.prepareConsole()

@@ -1,7 +1,6 @@
 package demo
 
 import (
-	"cmp"
 	"context"
 	_ "embed"
 	"errors"
@@ -102,7 +101,7 @@ func (p *playground) hints() string {
 	var b strings.Builder
 	row := func(what, text string) { fmt.Fprintf(&b, "  %-16s  %s\n", what, text) }
 	fmt.Fprintf(&b, "luci: %s\nIts certificate is self-signed, so your browser will warn you.\n\n"+
-		"To build the manual's cluster:\n", p.console.login())
+		"To build a cluster with a web service:\n", p.console.login())
 	for _, m := range p.nodes[:3] {
 		row("node "+m.name, "ricci hostname "+p.ricciAddress(m)+", the same password as above")
 	}
@@ -175,14 +174,19 @@ func (p *playground) hostEngine(engine string) error {
 func makeDevices(dir string) error {
 	err := os.MkdirAll(dir+"/dev/shm", 0o755)
 	for _, name := range []string{"/dev/null", "/dev/zero", "/dev/random", "/dev/urandom"} {
-		err = cmp.Or(err, copyDevice(name, dir+name))
+		if err == nil {
+			err = copyDevice(name, dir+name)
+		}
 	}
 	return err
 }
 
 func copyDevice(from, to string) error {
 	var st syscall.Stat_t
-	if err := cmp.Or(syscall.Stat(from, &st), os.MkdirAll(filepath.Dir(to), 0o755)); err != nil {
+	if err := syscall.Stat(from, &st); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 		return err
 	}
 	if err := syscall.Mknod(to, st.Mode, int(st.Rdev)); err != nil {
@@ -213,8 +217,13 @@ func (p *playground) makeDisks(ctx context.Context) error {
 		return err
 	}
 	file := p.dir + "/qdisk"
-	if err := cmp.Or(copyDevice(p.device, p.dir+sharedDisk), writeFile(file, "", 0o600),
-		os.Truncate(file, 16<<20)); err != nil {
+	if err := copyDevice(p.device, p.dir+sharedDisk); err != nil {
+		return err
+	}
+	if err := writeFile(file, "", 0o600); err != nil {
+		return err
+	}
+	if err := os.Truncate(file, 16<<20); err != nil {
 		return err
 	}
 	if _, err := os.Stat(config.Path); err == nil {
@@ -229,7 +238,9 @@ func (p *playground) makeDisks(ctx context.Context) error {
 	_, err = p.run(ctx, "mkqdisk",
 		platform.Cmd{Path: p.self, Args: []string{"mkqdisk", "-c", loop.Name(), "-l", "QDISK"},
 			Stdin: strings.NewReader("y\n"), Stdout: io.Discard, Limit: mkfsLimit})
-	err = cmp.Or(err, copyDevice(loop.Name(), p.dir+"/dev/dasdq"))
+	if err == nil {
+		err = copyDevice(loop.Name(), p.dir+"/dev/dasdq")
+	}
 	p.qdisk = err == nil
 	return err
 }

@@ -1,7 +1,6 @@
 package demo
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -135,7 +134,10 @@ func (x *scene) playDatabase(ctx, lifetime context.Context, all *sync.WaitGroup)
 		{"CNODE1 is logged off", logOff, n2},
 		{"haobox service move db CNODE1", switchOver, n1},
 		{"the replication link stalls, and then CNODE1 is logged off", func() error {
-			return cmp.Or(d.stall(ctx, n1), logOff())
+			if err := d.stall(ctx, n1); err != nil {
+				return err
+			}
+			return logOff()
 		}, n2},
 	} {
 		s.heading(fmt.Sprintf("Act %d: %s", i+2, act.title))
@@ -167,12 +169,15 @@ func (d *database) freeMemory() {
 
 // prepareDatabase makes the files of both nodes, and a database on the first one.
 func (d *database) prepareDatabase(ctx, lifetime context.Context) error {
-	if err := cmp.Or(d.linkApplets(), d.startVM(lifetime)); err != nil {
+	if err := d.linkApplets(); err != nil {
+		return err
+	}
+	if err := d.startVM(lifetime); err != nil {
 		return err
 	}
 	password := rand.Text()
 	for _, m := range d.nodes {
-		if err := cmp.Or(
+		if err := errors.Join(
 			writeFile(m.conf(), fmt.Sprintf(databaseConf, d.zvmAddress, d.simulator.port, d.port), 0o600),
 			writeFile(m.dir+secrets.Dir+"/db", password, 0o600),
 			writeFile(m.dir+"/etc/pg/postgresql.conf",

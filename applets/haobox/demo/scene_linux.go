@@ -223,8 +223,13 @@ func (x *scene) stop() {
 // prepare makes the folders, the file system, the configuration and the
 // simulated z/VM.
 func (x *scene) prepare(ctx, lifetime context.Context) error {
-	if err := cmp.Or(os.MkdirAll(x.dir+"/www", 0o755), os.MkdirAll(x.dir+"/httpd", 0o755),
-		x.linkApplets()); err != nil {
+	if err := os.MkdirAll(x.dir+"/www", 0o755); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(x.dir+"/httpd", 0o755); err != nil {
+		return err
+	}
+	if err := x.linkApplets(); err != nil {
 		return err
 	}
 	if x.inNamespaces {
@@ -281,7 +286,13 @@ func (x *scene) startVM(ctx context.Context, options ...string) (err error) {
 // lifetime ends.
 func (x *scene) makeDisk(ctx, lifetime context.Context) error {
 	page, file := x.dir+"/page", x.dir+"/disk"
-	if err := cmp.Or(writePage(page), writeFile(file, "", 0o600), os.Truncate(file, 16<<20)); err != nil {
+	if err := writePage(page); err != nil {
+		return err
+	}
+	if err := writeFile(file, "", 0o600); err != nil {
+		return err
+	}
+	if err := os.Truncate(file, 16<<20); err != nil {
 		return err
 	}
 	mkfs := platform.Cmd{
@@ -434,7 +445,7 @@ func (x *scene) printSummary(ctx context.Context) error {
 		first       []string
 		last        string
 	}{
-		{"fenced", " (the manual's figure 20)", nodeRemoved, "receive_complete"},
+		{"fenced", "", nodeRemoved, "receive_complete"},
 		{"rgmanager", "", []string{"CNODE1 DOWN"}, "Service " + demoService + " started"},
 	} {
 		log, err := os.ReadFile(filepath.Join(x.nodes[0].dir, "var/log/cluster", f.name+".log"))

@@ -54,7 +54,7 @@ func (t tool) demoService() *cli.Command {
 	return &cli.Command{
 		Name:  "service",
 		Usage: "move a web service between two nodes, through everything that happens to it",
-		Description: "Nodes in namespaces of their own run the web service of the manual's figure 1; " +
+		Description: "Nodes in namespaces of their own run a web service; " +
 			"a client asks it every 10 ms.\n" +
 			"It needs root; otherwise a smaller demo runs on loopback addresses.",
 		Flags: []cli.Flag{

@@ -341,7 +341,10 @@ func dialUnix(socket string) func(context.Context) (net.Conn, error) {
 // boot starts a node and connects it.
 func (x *scene) boot(ctx context.Context, m *member) error {
 	run := m.dir + "/r"
-	if err := cmp.Or(os.RemoveAll(run), os.RemoveAll(m.dir+"/shm")); err != nil {
+	if err := os.RemoveAll(run); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(m.dir + "/shm"); err != nil {
 		return err
 	}
 	for _, d := range []string{run, m.dir + "/var/log/cluster", m.dir + "/var/lib/corosync", m.dir + "/etc/corosync",

@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -93,7 +94,7 @@ func (t tool) examine(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if doctor.Worst(all) == doctor.Problem {
+	if doctor.Worst(all) == severity.Problem {
 		return exit.With(cmdline.ExitFailed)
 	}
 	return nil

@@ -2,8 +2,8 @@
 package simulate
 
 import (
-	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/sim"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -171,7 +172,9 @@ func (t tool) readConfig(c *cli.Context) (sim.Config, error) {
 		return cfg, cmdline.Fail("haobox simulate: %s: %v", file, err)
 	}
 	report := config.Validate(doc, config.Options{Rules: cfg.Rules})
-	if i := slices.IndexFunc(report.Issues, func(i config.Issue) bool { return i.Class != config.Warning }); i >= 0 {
+	if i := slices.IndexFunc(report.Issues, func(i config.Issue) bool {
+		return i.Severity == severity.Problem
+	}); i >= 0 {
 		fmt.Fprintf(t.env.Stderr, "haobox simulate: the daemons would refuse this file: "+
 			"%v (ccs_config_validate prints all faults)\n", report.Issues[i])
 	}
@@ -202,7 +205,7 @@ func draw(file string, conf *config.Config, r *sim.Result) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(r.SVG(f, names), f.Close())
+	return errors.Join(r.SVG(f, names), f.Close())
 }
 
 // progressBar is a progress bar on a terminal; on anything else it is silent.

@@ -203,7 +203,7 @@ func (a *Archive) bytes() ([]byte, error) {
 		_, dataErr := w.Write(f.data)
 		err = cmp.Or(err, headErr, dataErr)
 	}
-	err = cmp.Or(err, w.Close(), zipped.Close())
+	err = errors.Join(err, w.Close(), zipped.Close())
 	return out.Bytes(), err
 }
 

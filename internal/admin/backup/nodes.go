@@ -48,7 +48,7 @@ func keepNodes(saved, present *config.Config) (doc *xmldoc.Document, notes []str
 			strings.Join(added, ", ")))
 	}
 	if gone != nil {
-		notes = append(notes, fmt.Sprintf("%s of the backup is no node now, and does not come back",
+		notes = append(notes, fmt.Sprintf("%s is in the backup but no longer in the cluster, and is not restored",
 			strings.Join(gone, ", ")))
 	}
 	return doc, notes

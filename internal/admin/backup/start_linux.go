@@ -42,12 +42,12 @@ func (r *Restore) prepareStart(ctx context.Context, own *config.Config) error {
 		return fmt.Errorf("%s belongs to another cluster: move it away first", corosyncconf.Path)
 	}
 	present := r.newestOf(own)
-	var ways []rollout.Way
+	var ways []rollout.KnownConfig
 	if present != nil {
-		ways = append(ways, rollout.Way{Conf: present, Key: localnode.SecretKey(env, present)})
+		ways = append(ways, rollout.KnownConfig{Conf: present, Key: localnode.SecretKey(env, present)})
 	}
 	keepsKey := present != nil && ways[0].Key != nil && keyPath(present) == keyPath(a.Conf)
-	ways = append(ways, rollout.Way{Conf: a.Conf, Key: a.files[keyPath(a.Conf)].data})
+	ways = append(ways, rollout.KnownConfig{Conf: a.Conf, Key: a.files[keyPath(a.Conf)].data})
 	r.options.Progress("looking for nodes of cluster " + a.Conf.Name + " that run")
 	found, err := r.local.Search(ctx, ways)
 	if err != nil {

@@ -7,13 +7,14 @@ import (
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // here is the name of this node in the texts of package selfcheck.
 const here = "this node"
 
 // problems adds what the checks of "haobox status" have found.
-func (r *report) problems(v Verdict, all []api.Problem) {
+func (r *report) problems(v severity.Level, all []api.Problem) {
 	for _, x := range all {
 		r.add(v, x.Text, x.Remedy)
 	}
@@ -22,13 +23,13 @@ func (r *report) problems(v Verdict, all []api.Problem) {
 // checkDaemons checks what the nodes report on themselves (docs/adr/0064). It leaves out what other
 // checks find for themselves: those also work before the cluster runs.
 func checkDaemons(f *Facts, r *report) string {
-	r.problems(Warning, selfcheck.Replaced(here, f.Replaced))
+	r.problems(severity.Warning, selfcheck.Replaced(here, f.Replaced))
 	self := ""
 	if i := slices.IndexFunc(f.Reports,
 		func(x api.NodeReport) bool { return f.Status != nil && x.ID == f.Status.Local }); i >= 0 {
 		self = f.Reports[i].Node
 	}
-	r.problems(Warning, slices.DeleteFunc(health.Reported(f.Reports), func(x api.Problem) bool {
+	r.problems(severity.Warning, slices.DeleteFunc(health.Reported(f.Reports), func(x api.Problem) bool {
 		switch x.Kind {
 		case health.KindConfigNotInForce, health.KindAlertMissing, health.KindSecretMissing,
 			health.KindProgramReplaced:
@@ -39,7 +40,7 @@ func checkDaemons(f *Facts, r *report) string {
 			return !f.Options.HaveKey
 		case health.KindSSIMemberAway:
 			return slices.ContainsFunc(f.FromDrivers["ssi"],
-				func(x driver.Finding) bool { return x.Verdict != driver.OK })
+				func(x driver.Finding) bool { return x.Verdict != severity.OK })
 		}
 		return false
 	}))

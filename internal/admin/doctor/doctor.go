@@ -1,5 +1,5 @@
-// Package doctor says what keeps a machine from being a good node of its cluster. Gather collects the facts, Judge
-// decides on them without any I/O, and Fix runs the remedies that are safe:
+// Package doctor finds the problems that would make a machine an unreliable node of its cluster. Gather collects the
+// facts, Judge decides on them without any I/O, and Fix runs the remedies that are safe:
 //
 //	facts, err := doctor.Gather(ctx, env)
 //	findings := doctor.Judge(facts)
@@ -24,27 +24,14 @@ import (
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/services/agents/qeth"
-)
-
-// Verdict is the result of a check. The worst sorts first.
-type Verdict string
-
-// The verdicts.
-const (
-	// Problem keeps the cluster, or a service, from working.
-	Problem Verdict = "problem"
-	// Warning does no harm now, but may during a failure.
-	Warning Verdict = "warning"
-	// Unknown could not be found out.
-	Unknown Verdict = "unknown"
-	OK      Verdict = "ok"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // Finding is one line of the answer.
 type Finding struct {
-	Verdict Verdict `json:"verdict"`
-	Check   string  `json:"check"`
-	Text    string  `json:"text"`
+	Verdict severity.Level `json:"verdict"`
+	Check   string         `json:"check"`
+	Text    string         `json:"text"`
 	// Fix says what to do; "" if there is nothing.
 	Fix string `json:"fix,omitempty"`
 	// Safe says that Fix is a command that disturbs nothing that runs.
@@ -240,12 +227,12 @@ type report struct {
 	all   []Finding
 }
 
-func (r *report) add(v Verdict, text, fix string) {
+func (r *report) add(v severity.Level, text, fix string) {
 	r.all = append(r.all, Finding{Verdict: v, Check: r.check, Text: text, Fix: fix})
 }
 
 // addSafe is add with a command that may be run at any time.
-func (r *report) addSafe(v Verdict, text, command string) {
+func (r *report) addSafe(v severity.Level, text, command string) {
 	r.all = append(r.all, Finding{Verdict: v, Check: r.check, Text: text, Fix: command, Safe: true})
 }
 
@@ -256,17 +243,17 @@ func Judge(f *Facts) []Finding {
 		r := &report{check: row.name}
 		why, unanswered := f.Unanswered[row.name]
 		if unanswered {
-			r.add(Unknown, why, "")
+			r.add(severity.Unknown, why, "")
 		} else {
 			fine := row.look(f, r)
 			if len(r.all) == 0 && fine != "" {
-				r.add(OK, fine, "")
+				r.add(severity.OK, fine, "")
 			}
 		}
 		all = append(all, r.all...)
 	}
 	var out []Finding
-	for _, v := range [...]Verdict{Problem, Warning, Unknown, OK} {
+	for _, v := range [...]severity.Level{severity.Problem, severity.Warning, severity.Unknown, severity.OK} {
 		for _, f := range all {
 			if f.Verdict == v {
 				out = append(out, f)
@@ -277,9 +264,9 @@ func Judge(f *Facts) []Finding {
 }
 
 // Worst is the verdict on all findings of Judge.
-func Worst(all []Finding) Verdict {
+func Worst(all []Finding) severity.Level {
 	if len(all) == 0 {
-		return OK
+		return severity.OK
 	}
 	return all[0].Verdict
 }

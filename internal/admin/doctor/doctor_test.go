@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/services/agents/qeth"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 const conf = `<cluster name="Z" config_version="4">
@@ -53,7 +54,7 @@ func parse(t *testing.T, text string) *config.Config {
 // healthy is a node of a cluster on z/VM with which nothing is wrong.
 func healthy(t *testing.T) *Facts {
 	one, two := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
-	fine := driver.Findings{{Verdict: driver.OK}}
+	fine := driver.Findings{{Verdict: severity.OK}}
 	return &Facts{
 		Unanswered: map[string]string{}, Host: "cnode1", Arch: "s390x", File: config.Path, Mode: 0o600,
 		Conf: parse(t, conf), Running: parse(t, conf),
@@ -89,7 +90,7 @@ func TestJudge_Healthy(t *testing.T) {
 	all := Judge(healthy(t))
 	text := Text(all)
 	// The check qdevice has no row beside a quorum disk.
-	if Worst(all) != OK || len(all) != len(checks)-1 || !strings.HasSuffix(text, "\n\nNothing is wrong.\n") {
+	if Worst(all) != severity.OK || len(all) != len(checks)-1 || !strings.HasSuffix(text, "\n\nNothing is wrong.\n") {
 		t.Errorf("%d checks of a healthy node gave:\n%s", len(checks), text)
 	}
 	if want := "quorum-disk  /dev/dasde1 with the label QDISK\n"; !strings.Contains(text, want) {
@@ -208,7 +209,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"no list of modules", plant(func(f *Facts) { f.Installed = nil }),
 			`^unknown kernel cannot tell whether this kernel has xfs`},
 		{"what a driver has found", plant(func(f *Facts) {
-			f.FromDrivers["libvirt"] = driver.Findings{{Verdict: driver.Warning, Text: "X", Fix: "Y", Safe: true}}
+			f.FromDrivers["libvirt"] = driver.Findings{{Verdict: severity.Warning, Text: "X", Fix: "Y", Safe: true}}
 		}), `^warning libvirt X -> Y safe$`},
 		{"a wrong password", refused("SMAPI returned 120/0 (BAD_USER_PW)"),
 			`^problem fencing cnode1 and cnode2 cannot be fenced by method 1: ` +
@@ -243,7 +244,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			plant(func(f *Facts) { f.Volumes[0].Fault = "HA LVM:  LVM has no system ID; set one" }),
 			`^problem lvm lvm:data: LVM has no system ID -> set one$`},
 		{"a unit that is enabled", plant(func(f *Facts) {
-			f.Rivals = []api.Finding{{Verdict: api.SeverityWarning, Text: "a is enabled", Fix: "disable it"}}
+			f.Rivals = []api.Finding{{Verdict: severity.Warning, Text: "a is enabled", Fix: "disable it"}}
 		}),
 			`^warning resources a is enabled -> disable it$`},
 		{"no quorum disk", plant(func(f *Facts) { f.Disks = nil }),
@@ -294,7 +295,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			all := Judge(f)
 			var bad []string
 			for _, x := range all {
-				if x.Verdict != OK {
+				if x.Verdict != severity.OK {
 					line := string(x.Verdict) + " " + x.Check + " " + x.Text + " -> " + x.Fix
 					if x.Safe {
 						line += " safe"

@@ -19,7 +19,7 @@ func driverRows() (rows []check) {
 		rows = append(rows, check{c.Name, func(f *Facts, r *report) string {
 			for _, x := range f.FromDrivers[c.Name] {
 				r.all = append(r.all,
-					Finding{Verdict: Verdict(x.Verdict), Check: c.Name, Text: x.Text, Fix: x.Fix, Safe: x.Safe})
+					Finding{Verdict: x.Verdict, Check: c.Name, Text: x.Text, Fix: x.Fix, Safe: x.Safe})
 			}
 			return ""
 		}})

@@ -270,7 +270,7 @@ func (e examiner) members(ctx context.Context, f *Facts) (answer, error) {
 	for name, a := range e.others(ctx, f) {
 		nodes[name] = netip.AddrPortFrom(a, uint16(rollout.PeerPort(f.Conf)))
 	}
-	heard := p.Survey(ctx, e.env.Clock, memberLimit, nodes)
+	heard := p.QueryVersions(ctx, e.env.Clock, memberLimit, nodes)
 	sum, running := keys.Sum(f.Conf.Doc.Bytes()), []byte(nil)
 	if f.Running != nil {
 		running = rollout.KeysOf(e.env, f.Running).Sum(f.Running.Doc.Bytes())
@@ -479,7 +479,7 @@ func (e examiner) fencing(ctx context.Context, f *Facts) (answer, error) {
 			errors.New("not asked, because fenced is fencing a node now and would have to wait; " +
 				"haobox status shows how far it is")
 	}
-	checker := ondemand.NewChecker(e.env, f.Conf, ondemand.CheckOptions{Drivers: hypervisor.Drivers(), Trial: true})
+	checker := ondemand.NewChecker(e.env, f.Conf, ondemand.CheckOptions{Drivers: hypervisor.Drivers(), NoRecord: true})
 	results, err := checker.CheckAll(ctx)
 	stopped := ""
 	switch {

@@ -3,9 +3,9 @@ package doctor
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 )
 
@@ -28,7 +28,7 @@ func (l *firstLogin) first(ask asker) asker {
 			var found Facts
 			set(&found)
 			l.refused = slices.ContainsFunc(found.Fencing, func(m ondemand.MethodResult) bool {
-				return strings.Contains(m.Reason(), "BAD_USER_PW") || strings.Contains(m.Reason(), "PW_EXPIRED")
+				return api.PasswordRefused(m.Reason())
 			})
 		}
 		return set, err

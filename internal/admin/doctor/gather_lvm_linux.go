@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/storage"
 	"github.com/haobox/haobox/internal/services/runner"
 	"github.com/haobox/haobox/platform"
 )
@@ -28,7 +29,7 @@ func (e examiner) volumes(ctx context.Context, f *Facts) (answer, error) {
 	for _, res := range resources {
 		params := []agents.Param{{Name: "vg_name", Value: res.Value("vg_name")},
 			{Name: "lv_name", Value: res.Value("lv_name")}}
-		guard, err := agents.ExamineLVM(ctx, e.env, m, params, nodes)
+		guard, err := storage.ExamineLVM(ctx, e.env, m, params, nodes)
 		v := Volume{Resource: "lvm:" + res.Name(), Guard: guard}
 		switch {
 		case ctx.Err() != nil:

@@ -3,7 +3,7 @@ package doctor
 import (
 	"context"
 
-	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/network"
 	"github.com/haobox/haobox/internal/services/agents/qeth"
 	"github.com/haobox/haobox/platform/netif"
 )
@@ -25,7 +25,7 @@ func (e examiner) takeover(_ context.Context, f *Facts) (answer, error) {
 	}
 	var all []qeth.Card
 	for _, r := range addresses {
-		cards, err := agents.Cards(e.env.FS, state, r.Value("address"), r.Value("prefer_interface"))
+		cards, err := network.Cards(e.env.FS, state, r.Value("address"), r.Value("prefer_interface"))
 		if err != nil {
 			return nil, err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/postgres"
 	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform/proc"
 )
 
@@ -42,11 +43,11 @@ func (e examiner) databases(ctx context.Context, f *Facts) (found []api.Finding)
 		}
 		faults, err := postgres.Examine(ctx, e.env, m, res.Name(), params)
 		if err != nil {
-			found = append(found, api.Finding{Verdict: api.SeverityUnknown,
+			found = append(found, api.Finding{Verdict: severity.Unknown,
 				Text: fmt.Sprintf("cannot check postgres:%s: %v", res.Name(), err)})
 		}
 		for _, fault := range faults {
-			found = append(found, api.Finding{Verdict: api.SeverityProblem,
+			found = append(found, api.Finding{Verdict: severity.Problem,
 				Text: "postgres:" + res.Name() + ": " + fault,
 				Fix:  `see postgres.sh(8); "haobox service add" on the primary repairs the role when it is repeated`})
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // otherCluster reports where corosync and cluster.conf disagree. It returns true if corosync's
@@ -11,20 +12,21 @@ import (
 func otherCluster(f *Facts, r *report) bool {
 	switch m := f.Match; {
 	case m.Sample:
-		r.add(Warning, "this node is in no cluster yet: corosync runs the sample cluster of its package",
+		r.add(severity.Warning, "this node is in no cluster yet: corosync runs the sample cluster of its package",
 			corosyncconf.ReplaceSample)
 	case len(m.Differences) == 0:
 		return false
 	case m.Connect() == nil:
-		r.add(Problem, fmt.Sprintf("corosync and cluster.conf differ, which is right only during a change: %v", m),
+		r.add(severity.Problem,
+			fmt.Sprintf("corosync and cluster.conf differ, which is right only during a change: %v", m),
 			"finish the change: correct cluster.conf, raise its config_version, then cman_tool version -r")
 	case f.Status == nil:
-		r.add(Problem,
+		r.add(severity.Problem,
 			fmt.Sprintf("%s does not have the cluster of cluster.conf, so no daemon will start: %v",
 				corosyncconf.Path, m),
 			corosyncconf.ReplaceOther)
 	default:
-		r.add(Problem, fmt.Sprintf("%v, so no daemon starts: %v", corosyncconf.ErrOtherCluster, m),
+		r.add(severity.Problem, fmt.Sprintf("%v, so no daemon starts: %v", corosyncconf.ErrOtherCluster, m),
 			corosyncconf.ReplaceOther)
 	}
 	return f.Match.Connect() != nil

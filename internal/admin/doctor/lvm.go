@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // Volume is what the agent says of an lvm resource on this machine.
@@ -30,7 +31,7 @@ func checkVolumes(f *Facts, r *report) string {
 	for _, v := range f.Volumes {
 		if v.Fault != "" {
 			text, fix, _ := strings.Cut(strings.TrimPrefix(v.Fault, "HA LVM:  "), "; ")
-			r.add(Problem, v.Resource+": "+text, fix)
+			r.add(severity.Problem, v.Resource+": "+text, fix)
 		}
 		fine = append(fine, v.Resource+" is guarded by "+v.Guard)
 	}

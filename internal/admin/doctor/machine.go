@@ -8,10 +8,14 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // resourceSet are the services of cluster.conf, empty without one.
@@ -50,11 +54,11 @@ func checkKernel(f *Facts, r *report) string {
 			return
 		}
 		if f.Installed == nil {
-			r.add(Unknown,
+			r.add(severity.Unknown,
 				fmt.Sprintf("cannot tell whether this kernel has %s, which %s needs: "+
 					"there is no list of its modules in /lib/modules", module, why), "")
 		} else {
-			r.add(Problem, fmt.Sprintf("this kernel has no %s, which %s needs", module, why),
+			r.add(severity.Problem, fmt.Sprintf("this kernel has no %s, which %s needs", module, why),
 				"install the package with the other modules of this kernel (kernel-modules-extra, "+
 					"linux-modules-extra), or boot the kernel that is installed")
 		}
@@ -88,27 +92,46 @@ func checkKernel(f *Facts, r *report) string {
 	return "has " + list(needed) + ", which cluster.conf needs"
 }
 
-// remedies are what to do about answers of fence agents. The first that fits counts.
-var remedies = []struct{ text, fix string }{
-	{"BAD_USER_PW", "correct login and passwd of the fence device in cluster.conf, raise config_version, " +
+// remedies are what to do about the failures of fence agents. The first that fits counts.
+var remedies = []struct {
+	cause api.FenceCause
+	fix   string
+}{
+	{api.CauseBadPassword, "correct login and passwd of the fence device in cluster.conf, raise config_version, " +
 		"then cman_tool version -r"},
-	{"PW_EXPIRED", "give the z/VM user a new password, and enter it in cluster.conf"},
-	{"NOT_AUTH_ESM",
+	{api.CausePasswordExpired, "give the z/VM user a new password, and enter it in cluster.conf"},
+	{api.CauseSecurityManagerDenies,
 		"have the administrator of RACF (or another security manager) permit the user of the fence device to call " +
 			"SMAPI for this guest"},
-	{"ESM_FAIL", "look at the console of RACF (or another security manager) on z/VM"},
-	{"PW_CHECK_FAIL", "look at the console of RACF (or another security manager) on z/VM"},
-	{"NOT_AUTH_SERVER",
+	{api.CauseSecurityManagerFailed, "look at the console of RACF (or another security manager) on z/VM"},
+	{api.CausePasswordCheckFailed, "look at the console of RACF (or another security manager) on z/VM"},
+	{api.CauseNotInAuthList,
 		"add the user of the fence device to VSMWORK1 AUTHLIST on z/VM: fence_zvmip(8), AUTHORISATION"},
-	{"all_systems=1", `give the fence device all_systems="1" if it names every z/VM system that can run the guest`},
-	{"has no guest", "correct port of the device below this node in cluster.conf: it is the name of the guest"},
-	{"but it runs", "correct port of the device below this node in cluster.conf"},
-	{"certificate", "give the fence device ssl_ca=\"FILE\" with the authority's certificate"},
-	{"connection refused",
+	{api.CauseSystemsUndeclared,
+		`give the fence device all_systems="1" if it names every z/VM system that can run the guest`},
+	{api.CauseNoGuest, correctPort + ": it is the name of the guest"},
+	{api.CauseCertificate, "give the fence device ssl_ca=\"FILE\" with the authority's certificate"},
+	{api.CauseConnectionRefused,
 		"start SMAPI on z/VM (XAUTOLOG VSMGUARD), or correct ipaddr and ipport of the fence device"},
-	{"time limit passed",
+	{api.CauseTimeout,
 		"look at the SMAPI servers on z/VM (VSMREQIN, VSMREQIU, VSMWORK1); XAUTOLOG VSMGUARD starts them"},
-	{"does not exist", "install the fence agent"},
+	{api.CauseNoSuchFile, "install the fence agent"},
+}
+
+// correctPort is the remedy for a fence device that controls another machine than its node.
+const correctPort = "correct port of the device below this node in cluster.conf"
+
+// remedyFor returns what to do about a method that has failed, and the cause. The cause is "" if it is not known.
+func remedyFor(m ondemand.MethodResult) (fix, cause string) {
+	for _, known := range remedies {
+		if known.cause.In(m.Reason()) {
+			return known.fix, string(known.cause)
+		}
+	}
+	if m.SaidOff() {
+		return correctPort, api.CodeStatusOff.String()
+	}
+	return "try it by hand: fence_check -f -e shows the agent's arguments", ""
 }
 
 // checkFencing judges the answers of the fence methods.
@@ -139,17 +162,11 @@ func checkFencing(f *Facts, r *report) string {
 		for _, name := range plugs {
 			x.key = strings.ReplaceAll(x.key, name, "*")
 		}
-		x.why = cmp.Or(x.why, "the agent gave no reason")
+		fix, cause := remedyFor(m)
+		x.why, x.fix, x.key = cmp.Or(x.why, "the agent gave no reason"), fix, cmp.Or(cause, x.key)
 		faults = append(faults, x)
 	}
 	for i, x := range faults {
-		x.fix = "try it by hand: fence_check -f -e shows the agent's arguments"
-		for _, known := range remedies {
-			if strings.Contains(x.why, known.text) {
-				x.fix, x.key = known.fix, known.text
-				break
-			}
-		}
 		// The same reason for several nodes is said once.
 		if same := slices.IndexFunc(faults[:i], func(o *fault) bool {
 			return o.nodes != nil && o.method == x.method && o.key == x.key &&
@@ -160,7 +177,8 @@ func checkFencing(f *Facts, r *report) string {
 	}
 	for _, x := range faults {
 		if x.nodes != nil {
-			r.add(Problem, fmt.Sprintf("%s cannot be fenced by method %s: %s", list(x.nodes), x.method, x.why), x.fix)
+			r.add(severity.Problem, fmt.Sprintf("%s cannot be fenced by method %s: %s", list(x.nodes), x.method,
+				x.why), x.fix)
 		}
 	}
 	methods := 0
@@ -168,7 +186,7 @@ func checkFencing(f *Facts, r *report) string {
 		methods += len(n.Methods)
 	}
 	if tested < methods {
-		r.add(Unknown,
+		r.add(severity.Unknown,
 			fmt.Sprintf("%d of %s of fencing could not be tried: %s",
 				methods-tested, count(methods, "method"), refused), "fence_check -f")
 	}
@@ -249,7 +267,7 @@ const dlmControld = "/usr/sbin/dlm_controld"
 // supportFile is a file that alerts or shared storage need, and what to say without it.
 type supportFile struct {
 	file      string
-	verdict   Verdict
+	verdict   severity.Level
 	text, fix string
 }
 
@@ -260,12 +278,12 @@ func (f *Facts) supportFiles() (out []supportFile) {
 	for _, a := range f.Conf.Alerts() {
 		if file := selfcheck.AlertFile(a); file != "" {
 			x := selfcheck.AlertsMissing(here, []config.Alert{a})[0]
-			out = append(out, supportFile{file, Warning, x.Text, x.Remedy})
+			out = append(out, supportFile{file, severity.Warning, x.Text, x.Remedy})
 		}
 	}
 	for _, name := range f.Conf.NamedSecrets() {
 		x := selfcheck.SecretsMissing(here, []string{name})[0]
-		out = append(out, supportFile{secrets.Dir + "/" + name, Problem, x.Text, x.Remedy})
+		out = append(out, supportFile{secrets.Dir + "/" + name, severity.Problem, x.Text, x.Remedy})
 	}
 	gfs2 := slices.ContainsFunc(f.resourceSet().Resources, func(r *resource.Resource) bool {
 		return r.Value("fstype") == "gfs2" && !strings.Contains(r.Value("options"), "lock_nolock")
@@ -273,11 +291,11 @@ func (f *Facts) supportFiles() (out []supportFile) {
 	clvmd := f.Conf.Doc.Root.Child("clvmd") != nil
 	if gfs2 || clvmd {
 		out = append(out,
-			supportFile{dlmControld, Problem, "shared storage needs dlm_controld, which is not installed",
+			supportFile{dlmControld, severity.Problem, "shared storage needs dlm_controld, which is not installed",
 				"install the package dlm (SUSE: libdlm, Debian: dlm-controld)"})
 	}
 	unit := func(name string) supportFile {
-		return supportFile{"/etc/systemd/system/haobox-cluster.target.wants/" + name + ".service", Warning,
+		return supportFile{"/etc/systemd/system/haobox-cluster.target.wants/" + name + ".service", severity.Warning,
 			name + " is not enabled: shared storage does not start and stop with the cluster",
 			"systemctl enable " + name}
 	}
@@ -297,13 +315,14 @@ func checkAgents(f *Facts, r *report) string {
 	}
 	for _, d := range f.Conf.FenceDevices {
 		if why := f.Agents[d.Agent]; why != "" {
-			r.add(Problem, fmt.Sprintf("fence device %s cannot work: there is no agent %s (%s)", d.Name, d.Agent, why),
+			r.add(severity.Problem, fmt.Sprintf("fence device %s cannot work: there is no agent %s (%s)", d.Name,
+				d.Agent, why),
 				"install the package with it (fence-agents)")
 		}
 	}
 	for _, n := range Needs(f.resourceSet()) {
 		if !f.Files[n.File] {
-			r.add(Problem,
+			r.add(severity.Problem,
 				fmt.Sprintf("%s:%s cannot start on this node: there is no %s",
 					n.Resource.Rule.Type, n.Resource.Name(), n.File), n.Fix)
 		}
@@ -332,7 +351,8 @@ func checkQuorumDisk(f *Facts, r *report) string {
 			fix = "link the minidisk to this guest, bring it online (chzdev -e dasd 0.0.0200), " +
 				"then mkqdisk -L lists it"
 		}
-		r.add(Problem, strings.TrimSuffix("there is no quorum disk "+what+" on this machine: "+f.DiskFault, ": "),
+		r.add(severity.Problem, strings.TrimSuffix("there is no quorum disk "+what+" on this machine: "+f.DiskFault,
+			": "),
 			fix+"; only a new disk is labelled, on one node: mkqdisk -c DEVICE -l LABEL")
 		return ""
 	}
@@ -341,12 +361,13 @@ func checkQuorumDisk(f *Facts, r *report) string {
 		for _, d := range f.Disks {
 			all = append(all, d.Path)
 		}
-		r.add(Problem, fmt.Sprintf("%s are all quorum disks %s: nodes may use different ones", list(all), what),
+		r.add(severity.Problem, fmt.Sprintf("%s are all quorum disks %s: nodes may use different ones", list(all),
+			what),
 			"give the wrong one another label with mkqdisk")
 	}
 	for _, d := range f.Disks {
 		if d.Bus != "" && !d.AtBoot {
-			r.addSafe(Warning,
+			r.addSafe(severity.Warning,
 				fmt.Sprintf("the quorum disk %s (%s) is online now, but not after the next boot", d.Path, d.Bus),
 				"chzdev --enable --persistent "+d.Type+" "+d.Bus)
 		}
@@ -360,7 +381,7 @@ func checkDiskLinks(f *Facts, r *report) string {
 	case f.Unlinked == nil:
 		return ""
 	case len(f.Unlinked) > 0:
-		r.add(Problem,
+		r.add(severity.Problem,
 			fmt.Sprintf("the %s %s %s no link to the quorum disk",
 				verb(f.Unlinked, "guest", "guests"), list(f.Unlinked), verb(f.Unlinked, "has", "have")),
 			"add a LINK statement with mode MW to "+verb(f.Unlinked, "its directory entry", "their directory entries"))
@@ -374,9 +395,9 @@ func checkSELinux(f *Facts, r *report) string {
 	if f.SELinux == "" {
 		return ""
 	}
-	v := Warning
+	v := severity.Warning
 	if f.SELinux == "enforcing" {
-		v = Problem
+		v = severity.Problem
 	}
 	if f.ConfinedDLM {
 		r.add(v, "SELinux keeps dlm_controld from asking fenced: GFS2 and lvmlockd stay blocked after a node fails",
@@ -385,7 +406,7 @@ func checkSELinux(f *Facts, r *report) string {
 	parts := strings.Split(f.Label, ":")
 	if len(parts) > 2 && parts[2] != "bin_t" && !strings.HasSuffix(parts[2], "_exec_t") {
 		r.addSafe(v, fmt.Sprintf("SELinux keeps systemd from starting %s: it has the type %s", f.Program, parts[2]),
-			"restorecon -F -v "+quote(f.Program))
+			"restorecon -F -v "+shell.Word(f.Program))
 	}
 	return f.SELinux
 }

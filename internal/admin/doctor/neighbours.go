@@ -5,6 +5,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // SBD is what this node's sbd does, if a fence method of the node relies on it.
@@ -17,19 +18,19 @@ type SBD struct {
 
 // checkSBD checks that a poison pill ends this node, and the others as far as they report it.
 func checkSBD(f *Facts, r *report) string {
-	r.problems(Problem, slices.DeleteFunc(health.Reported(f.Reports), func(x api.Problem) bool {
+	r.problems(severity.Problem, slices.DeleteFunc(health.Reported(f.Reports), func(x api.Problem) bool {
 		return x.Kind != health.KindUnguarded
 	}))
 	switch s := f.SBD; {
 	case s == nil:
 		return ""
 	case !s.Enabled:
-		r.addSafe(Problem, "sbd does not start with corosync, so this node gets no services after a boot",
+		r.addSafe(severity.Problem, "sbd does not start with corosync, so this node gets no services after a boot",
 			"systemctl enable sbd")
 	case s.Fault != "" && f.Status == nil:
-		r.add(Warning, "sbd cannot be checked while corosync is not running", "")
+		r.add(severity.Warning, "sbd cannot be checked while corosync is not running", "")
 	case s.Fault != "":
-		r.problems(Problem, []api.Problem{health.Unguarded(here, s.Fault)})
+		r.problems(severity.Problem, []api.Problem{health.Unguarded(here, s.Fault)})
 	}
 	return "sbd watches the slot of this node, and has a watchdog"
 }
@@ -40,11 +41,11 @@ func checkQdevice(f *Facts, r *report) string {
 		return ""
 	}
 	if f.QnetdFault != "" {
-		r.add(Problem, "this node cannot use the quorum device: "+f.QnetdFault, "")
+		r.add(severity.Problem, "this node cannot use the quorum device: "+f.QnetdFault, "")
 	}
 	if f.Status == nil {
 		return "corosync-qnetd answers on " + f.Conf.Qdevice.Host
 	}
-	r.problems(Problem, health.Qdevice(api.FromCluster(*f.Status, f.Conf)))
+	r.problems(severity.Problem, health.Qdevice(api.FromCluster(*f.Status, f.Conf)))
 	return "all members have the votes of " + f.Conf.Qdevice.Host
 }

@@ -16,17 +16,19 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // checkConfig checks cluster.conf on this node.
 func checkConfig(f *Facts, r *report) string {
 	switch {
 	case f.Conf == nil && f.Fault == "":
-		r.add(Warning, "there is no "+f.File+": only this machine was checked",
+		r.add(severity.Warning, "there is no "+f.File+": only this machine was checked",
 			`make a cluster with "haobox init", or join one with "haobox join"`)
 		return ""
 	case f.Conf == nil:
-		r.add(Problem, f.Fault, "correct the file; ccs_config_validate checks it")
+		r.add(severity.Problem, f.Fault, "correct the file; ccs_config_validate checks it")
 		return ""
 	}
 	ocf := func(a resource.OCFAgent) *resource.Rule { return f.OCF[a] }
@@ -35,21 +37,21 @@ func checkConfig(f *Facts, r *report) string {
 	for _, i := range result.Issues {
 		text := fmt.Sprintf("line %d: %s", i.Pos.Line, i.Message())
 		switch {
-		case i.Class == config.Warning:
-			r.add(Warning, text, "")
+		case i.Severity == severity.Warning:
+			r.add(severity.Warning, text, "")
 		case stops != nil && i.Pos == stops.Pos && i.Text == stops.Text:
-			r.add(Problem, text+": with this no node joins the cluster", "correct "+f.File)
+			r.add(severity.Problem, text+": with this no node joins the cluster", "correct "+f.File)
 		default:
-			r.add(Problem, text, "correct "+f.File)
+			r.add(severity.Problem, text, "correct "+f.File)
 		}
 	}
 	if e, attr := f.Conf.Password(); e != nil && f.Mode.Perm()&0o004 != 0 {
-		r.addSafe(Warning,
+		r.addSafe(severity.Warning,
 			fmt.Sprintf("all users of this machine can read the passwords in %s (line %d)",
-				f.File, e.AttrPos(attr).Line), "chmod o-r "+quote(f.File))
+				f.File, e.AttrPos(attr).Line), "chmod o-r "+shell.Word(f.File))
 	}
 	if f.Running != nil && f.Status != nil {
-		r.problems(Warning, selfcheck.File{Name: f.File, Conf: f.Conf}.Check(here, f.Running))
+		r.problems(severity.Warning, selfcheck.File{Name: f.File, Conf: f.Conf}.Check(here, f.Running))
 	}
 	return fmt.Sprintf("cluster %s, version %d, %s", f.Conf.Name, f.Conf.Version, count(len(f.Conf.Nodes), "node"))
 }
@@ -82,14 +84,14 @@ func checkMembers(f *Facts, r *report) string {
 		}
 	}
 	if len(newer) > 0 {
-		r.add(Problem,
+		r.add(severity.Problem,
 			fmt.Sprintf("the cluster uses a newer cluster.conf than this node, which has version %d: %s",
 				mine.Version, list(newer)),
 			"cman_tool join takes it over; if this node is a member: copy it here, then cman_tool version -r")
 	}
-	r.problems(Problem, health.CompareConfigs(configs))
+	r.problems(severity.Problem, health.CompareConfigs(configs))
 	if len(silent) > 0 {
-		r.add(Unknown,
+		r.add(severity.Unknown,
 			fmt.Sprintf("%s did not say which cluster.conf %s: the cluster does not run there, has another key, "+
 				"or a firewall is in between", list(silent), verb(silent, "it has", "they have")),
 			fmt.Sprintf("if it runs there: open UDP port %d", confPort(f.Conf)))
@@ -107,9 +109,9 @@ func checkCluster(f *Facts, r *report) string {
 		return "corosync is not running on this node"
 	}
 	for _, x := range health.Sketch(api.FromCluster(*s, nil)).Problems {
-		verdict := Warning // the cluster works without that node
+		verdict := severity.Warning // the cluster works without that node
 		if x.Kind == health.KindNoQuorum {
-			verdict = Problem
+			verdict = severity.Problem
 		}
 		r.add(verdict, x.Text, x.Remedy)
 	}
@@ -121,10 +123,10 @@ func checkCorosync(f *Facts, r *report) string {
 	version := strings.TrimSuffix(f.Corosync, ".")
 	switch {
 	case f.Corosync == "":
-		r.add(Problem, "corosync is not installed", "install the package corosync")
+		r.add(severity.Problem, "corosync is not installed", "install the package corosync")
 		return ""
 	case f.CorosyncFault != "":
-		r.add(Problem, f.CorosyncFault, "")
+		r.add(severity.Problem, f.CorosyncFault, "")
 		return ""
 	case f.Conf == nil:
 		return version
@@ -132,12 +134,12 @@ func checkCorosync(f *Facts, r *report) string {
 	_, notes := corosyncconf.Translate(f.Conf, f.Options)
 	for _, n := range notes {
 		if n.Fatal {
-			r.add(Problem, fmt.Sprintf("line %d: %s", n.Pos.Line, n.Text), "correct "+f.File)
+			r.add(severity.Problem, fmt.Sprintf("line %d: %s", n.Pos.Line, n.Text), "correct "+f.File)
 		}
 	}
 	if !f.Options.HaveKey {
 		key, _ := corosyncconf.KeyFile(f.Conf, f.Options)
-		r.problems(Warning, selfcheck.NoKey(f.Conf, key))
+		r.problems(severity.Warning, selfcheck.NoKey(f.Conf, key))
 	}
 	return version + ", and it can use cluster.conf"
 }
@@ -163,7 +165,7 @@ func checkNames(f *Facts, r *report) string {
 	}
 	self, found := f.local()
 	if !found {
-		r.add(Problem,
+		r.add(severity.Problem,
 			fmt.Sprintf("this machine is not a node of the cluster: none of %s matches its host name, %s, "+
 				"or its addresses", list(nodeNames(f.Conf)), f.Host),
 			"correct the host name, /etc/hosts or the names in cluster.conf")
@@ -179,35 +181,35 @@ func checkNames(f *Facts, r *report) string {
 		case len(all) == 0:
 			missing = append(missing, name)
 		case slices.ContainsFunc(all, netip.Addr.IsLoopback) && len(f.Conf.Nodes) > 1:
-			r.add(Problem,
+			r.add(severity.Problem,
 				fmt.Sprintf("%s resolves to a loopback address here, %v: the other nodes cannot be reached over it",
 					name, all[slices.IndexFunc(all, netip.Addr.IsLoopback)]), hosts)
 		case found && name == f.Conf.Node(self).Host() &&
 			!localnode.Resolves(name,
 				localnode.Names{Local: f.Local, Lookup: func(string) []netip.Addr { return all }}):
-			r.add(Problem,
+			r.add(severity.Problem,
 				fmt.Sprintf("%s is this node, but its address, %v, is not one of this machine", name, all[0]), hosts)
 		}
 		for _, a := range all {
 			if other := owner[a]; other != "" && other != name && !a.IsLoopback() {
-				r.add(Problem, fmt.Sprintf("%s and %s have the same address, %v", other, name, a), hosts)
+				r.add(severity.Problem, fmt.Sprintf("%s and %s have the same address, %v", other, name, a), hosts)
 			}
 			owner[a] = name
 			for _, back := range f.Reverse[a] {
 				back = strings.TrimSuffix(back, ".")
 				if n := f.Conf.Node(back); n != nil && n.Host() != name && !a.IsLoopback() {
-					r.add(Warning,
+					r.add(severity.Warning,
 						fmt.Sprintf("%s has the address %v, but that address has the name %s", name, a, back), hosts)
 				}
 			}
 		}
 	}
 	if len(missing) > 0 {
-		r.add(Problem, fmt.Sprintf("there is no address for %s: corosync cannot start", list(missing)),
+		r.add(severity.Problem, fmt.Sprintf("there is no address for %s: corosync cannot start", list(missing)),
 			"add "+verb(missing, "it", "them")+" to /etc/hosts on every node")
 	}
 	if len(f.Unresolved) > 0 {
-		r.add(Unknown, "the name service did not answer for "+list(f.Unresolved),
+		r.add(severity.Unknown, "the name service did not answer for "+list(f.Unresolved),
 			"add "+verb(f.Unresolved, "it", "them")+
 				" to /etc/hosts: a node must be able to boot without a name service")
 	}
@@ -229,10 +231,10 @@ func checkPorts(f *Facts, r *report) string {
 			continue
 		}
 		if program == "" {
-			r.add(Unknown, fmt.Sprintf("UDP port %d is in use; only root can see by which program", p),
+			r.add(severity.Unknown, fmt.Sprintf("UDP port %d is in use; only root can see by which program", p),
 				"run this command as root")
 		} else {
-			r.add(Problem, fmt.Sprintf("the cluster needs UDP port %d, but %s uses it", p, program),
+			r.add(severity.Problem, fmt.Sprintf("the cluster needs UDP port %d, but %s uses it", p, program),
 				"stop "+program+", or set port of cman in cluster.conf")
 		}
 	}
@@ -270,7 +272,7 @@ func checkFirewall(f *Facts, r *report) string {
 		if slices.Contains(z.Ports, modclusterdPort) {
 			command += " --add-service=haobox-modclusterd"
 		}
-		r.all = append(r.all, Finding{Verdict: Problem, Check: r.check, Safe: true, Open: &z,
+		r.all = append(r.all, Finding{Verdict: severity.Problem, Check: r.check, Safe: true, Open: &z,
 			Text: fmt.Sprintf("the firewall keeps other nodes away: zone %s does not let in %s",
 				z.Name, list(z.Ports)),
 			Fix: command + " && " + command + " --permanent"})
@@ -288,17 +290,18 @@ const maxClockOffset = time.Second
 // checkClock checks the time on this node and on the others.
 func checkClock(f *Facts, r *report) string {
 	if !f.Synchronised {
-		r.add(Warning, "the clock of this machine is not synchronised: logs of the nodes do not fit together, "+
-			"and certificates can seem to have expired", "systemctl enable --now chronyd (Debian: chrony)")
+		r.add(severity.Warning,
+			"the clock of this machine is not synchronised: logs of the nodes do not fit together, "+
+				"and certificates can seem to have expired", "systemctl enable --now chronyd (Debian: chrony)")
 	}
 	near := []string{}
 	for _, name := range slices.Sorted(maps.Keys(f.Clocks)) {
 		switch d := f.Clocks[name].Round(time.Millisecond); {
 		case d >= maxClockOffset:
-			r.add(Warning, fmt.Sprintf("the clock of %s is %v ahead of this one", name, d),
+			r.add(severity.Warning, fmt.Sprintf("the clock of %s is %v ahead of this one", name, d),
 				"synchronise both: chronyc tracking")
 		case d <= -maxClockOffset:
-			r.add(Warning, fmt.Sprintf("the clock of %s is %v behind this one", name, -d),
+			r.add(severity.Warning, fmt.Sprintf("the clock of %s is %v behind this one", name, -d),
 				"synchronise both: chronyc tracking")
 		default:
 			near = append(near, name)
@@ -348,12 +351,4 @@ func count(n int, one string) string {
 		return "1 " + one
 	}
 	return fmt.Sprintf("%d %ss", n, one)
-}
-
-// quote is a word for the shell.
-func quote(s string) string {
-	if strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-:") == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

@@ -3,6 +3,8 @@ package doctor
 import (
 	"fmt"
 	"time"
+
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // DiskTimeout is a setting outside of cluster.conf that gives up on a silent disk.
@@ -23,7 +25,7 @@ func checkStoragePause(f *Facts, r *report) string {
 	pause := f.Conf.Storage.MaxPause
 	for _, t := range f.DiskTimeouts {
 		if t.After <= pause {
-			r.add(Warning, fmt.Sprintf("%s after %.0f s, but the storage may pause for %.0f s",
+			r.add(severity.Warning, fmt.Sprintf("%s after %.0f s, but the storage may pause for %.0f s",
 				t.What, t.After.Seconds(), pause.Seconds()), t.Fix)
 		}
 	}

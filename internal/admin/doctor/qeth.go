@@ -1,6 +1,9 @@
 package doctor
 
-import "github.com/haobox/haobox/internal/config/resource"
+import (
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/severity"
+)
 
 // ipResources lists the ip resources of cluster.conf.
 func (f *Facts) ipResources() (out []*resource.Resource) {
@@ -18,7 +21,7 @@ func checkQeth(f *Facts, r *report) string {
 	for _, card := range f.Cards {
 		if why, fix := card.Obstacle(); why != "" && !reported[fix] {
 			reported[fix] = true
-			r.add(Warning, why, fix)
+			r.add(severity.Warning, why, fix)
 		}
 	}
 	if len(f.Cards) == 0 {

@@ -8,7 +8,7 @@ func (f *Facts) claims(node string) []rivals.Claim { return rivals.Claims(f.reso
 // checkResources checks units and lines in fstab that compete with the cluster.
 func checkResources(f *Facts, r *report) string {
 	for _, x := range f.Rivals {
-		r.add(Verdict(x.Verdict), x.Text, x.Fix)
+		r.add(x.Verdict, x.Text, x.Fix)
 	}
 	if len(f.claims("")) == 0 {
 		return ""

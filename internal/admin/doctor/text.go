@@ -3,12 +3,14 @@ package doctor
 import (
 	"fmt"
 	"strings"
+
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // Text is the table for people: the worst first, and what to do below each line.
 func Text(all []Finding) string {
 	var b strings.Builder
-	n, width, safe := map[Verdict]int{}, 0, 0
+	n, width, safe := map[severity.Level]int{}, 0, 0
 	for _, f := range all {
 		n[f.Verdict]++
 		width = max(width, len(f.Check))
@@ -18,7 +20,7 @@ func Text(all []Finding) string {
 	}
 	for _, f := range all {
 		word := strings.ToUpper(string(f.Verdict))
-		if f.Verdict == OK {
+		if f.Verdict == severity.OK {
 			word = "ok"
 		}
 		fmt.Fprintf(&b, "%-7s  %-*s  %s\n", word, width, f.Check, f.Text)
@@ -35,16 +37,16 @@ func Text(all []Finding) string {
 }
 
 // summary is the last line, which stays on the screen.
-func summary(n map[Verdict]int) string {
+func summary(n map[severity.Level]int) string {
 	var parts []string
-	if n[Problem] > 0 {
-		parts = append(parts, count(n[Problem], "problem"))
+	if n[severity.Problem] > 0 {
+		parts = append(parts, count(n[severity.Problem], "problem"))
 	}
-	if n[Warning] > 0 {
-		parts = append(parts, count(n[Warning], "warning"))
+	if n[severity.Warning] > 0 {
+		parts = append(parts, count(n[severity.Warning], "warning"))
 	}
-	if n[Unknown] > 0 {
-		parts = append(parts, fmt.Sprintf("%d unknown", n[Unknown]))
+	if n[severity.Unknown] > 0 {
+		parts = append(parts, fmt.Sprintf("%d unknown", n[severity.Unknown]))
 	}
 	if len(parts) == 0 {
 		return "Nothing is wrong."

@@ -103,6 +103,6 @@ func TimesText(all []Time) string {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\n", value, t.What, t.From)
 	}
-	w.Flush()
+	_ = w.Flush()
 	return b.String()
 }

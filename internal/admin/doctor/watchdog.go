@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // Watchdog is what the kernel says of the device that watchdogPath names. What it does not say is zero.
@@ -41,26 +43,28 @@ func checkWatchdog(f *Facts, r *report) string {
 	const fix = "use a hardware watchdog (diag288_wdt on IBM Z, i6300esb under KVM), and name it in quorumd"
 	switch {
 	case q.Fencing && w == nil && module == "softdog":
-		r.add(Problem, "there is no "+path+", so qdiskd does not start and fence_qdisk cannot fence this node", fix)
+		r.add(severity.Problem, "there is no "+path+
+			", so qdiskd does not start and fence_qdisk cannot fence this node", fix)
 	case q.Fencing && w != nil && w.Software:
-		r.add(Problem, path+" is softdog, which hangs with the kernel, so fence_qdisk cannot fence this node", fix)
+		r.add(severity.Problem, path+" is softdog, which hangs with the kernel, so fence_qdisk cannot fence this node",
+			fix)
 	case w == nil && q.Watchdog == "":
-		r.addSafe(Warning,
+		r.addSafe(severity.Warning,
 			"there is no "+path+": a node that hangs as a whole does not go down by itself when it is evicted", load)
 	case w == nil:
-		r.addSafe(Problem, "there is no "+path+", so qdiskd does not start", load)
+		r.addSafe(severity.Problem, "there is no "+path+", so qdiskd does not start", load)
 	case w.NoWayOut && q.Watchdog != "":
-		r.add(Problem, path+" cannot be disarmed (nowayout), so qdiskd does not start", wayOut)
+		r.add(severity.Problem, path+" cannot be disarmed (nowayout), so qdiskd does not start", wayOut)
 	case w.NoWayOut:
-		r.add(Warning, path+" cannot be disarmed (nowayout), so qdiskd cannot use it", wayOut)
+		r.add(severity.Warning, path+" cannot be disarmed (nowayout), so qdiskd cannot use it", wayOut)
 	case q.Watchdog == "" && w.Idle:
-		r.add(Warning,
+		r.add(severity.Warning,
 			"qdiskd does not use "+path+": a node that hangs as a whole does not go down by itself when it is evicted",
 			fmt.Sprintf("add watchdog=%q to quorumd, and restart qdiskd on one node after the other", path))
 	case q.Watchdog == "":
 		return "there is " + path + "; cluster.conf does not name it"
 	case q.WatchdogTimeout < w.Min || w.Max > 0 && q.WatchdogTimeout > w.Max:
-		r.add(Warning,
+		r.add(severity.Warning,
 			fmt.Sprintf("%s takes timeouts from %.0f to %.0f s, so qdiskd uses the nearest one instead of %.0f s",
 				path, w.Min.Seconds(), w.Max.Seconds(), q.WatchdogTimeout.Seconds()),
 			"set watchdog_timeout of quorumd to one of these")

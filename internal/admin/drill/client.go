@@ -1,5 +1,5 @@
-// Package drill tries a running cluster with real faults: it moves a service, kills it, and has its node fenced. A
-// client asks the service all the while. docs/adr/0090 has the reasons.
+// Package drill tests a running cluster with real faults: it moves a service, kills it, and has its node fenced.
+// Meanwhile a client sends requests to the service, to measure each outage. docs/adr/0090 has the reasons.
 package drill
 
 import (
@@ -56,7 +56,7 @@ func Shown(u *url.URL) string {
 }
 
 // candidates returns where a service may answer. What tells most about it comes first.
-func candidates(t api.Targets) (all []*url.URL) {
+func candidates(t api.KillTargets) (all []*url.URL) {
 	web := map[uint16]string{80: "http", 8000: "http", 8080: "http", 443: "https", 8443: "https"}
 	listeners := slices.SortedStableFunc(slices.Values(t.Listeners), func(a, b netip.AddrPort) int {
 		return cmp.Compare(a.Port(), b.Port())

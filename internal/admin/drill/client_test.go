@@ -50,7 +50,7 @@ func TestTally(t *testing.T) {
 func TestCandidates(t *testing.T) {
 	t.Parallel()
 	a := netip.MustParseAddr("fd00::5")
-	targets := api.Targets{Addresses: []netip.Addr{a}}
+	targets := api.KillTargets{Addresses: []netip.Addr{a}}
 	for _, port := range []uint16{3306, 443, 22} {
 		targets.Listeners = append(targets.Listeners, netip.AddrPortFrom(a, port))
 	}

@@ -15,20 +15,20 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// strikeTopic carries an api.Strike over the members' channel.
-const strikeTopic = "strike"
+// killTopic carries an api.KillRequest over the members' channel. Its value is that of release 0.1.0.
+const killTopic = "strike"
 
 // Member is this node's part in the drills of the cluster. fenced runs it.
 type Member struct{}
 
-// Topics passes the strike of another member on to rgmanager.
+// Topics passes the kill request of another member on to rgmanager.
 func (Member) Topics(d *daemon.Daemon) map[string]channel.Handler {
-	return map[string]channel.Handler{strikeTopic: func(ctx context.Context, _ string, text []byte) ([]byte, error) {
-		var s api.Strike
+	return map[string]channel.Handler{killTopic: func(ctx context.Context, _ string, text []byte) ([]byte, error) {
+		var s api.KillRequest
 		if err := json.Unmarshal(text, &s); err != nil {
 			return nil, err
 		}
-		targets, err := api.NewClient(d.Env.FS).Strike(ctx, s)
+		targets, err := api.NewClient(d.Env.FS).KillService(ctx, s)
 		if err != nil {
 			return nil, err
 		}
@@ -39,18 +39,18 @@ func (Member) Topics(d *daemon.Daemon) map[string]channel.Handler {
 // Serving keeps the results of drills.
 func (Member) Serving(d *daemon.Daemon, e cluster.Engine) { d.KeepDrills(e) }
 
-// strike asks a node what it has of the service, and may have that killed.
-func (d *drill) strike(ctx context.Context, node string, kill bool) (api.Targets, error) {
-	return strike(ctx, d.env, d.conf, node, node == d.local, api.Strike{Service: d.service, Kill: kill})
+// requestKill asks a node what it has of the service, and may have that killed.
+func (d *drill) requestKill(ctx context.Context, node string, kill bool) (api.KillTargets, error) {
+	return sendKillRequest(ctx, d.env, d.conf, node, node == d.local, api.KillRequest{Service: d.service, Kill: kill})
 }
 
-func strike(
-	ctx context.Context, env platform.Env, conf *config.Config, node string, local bool, s api.Strike,
-) (t api.Targets, err error) {
+func sendKillRequest(
+	ctx context.Context, env platform.Env, conf *config.Config, node string, local bool, s api.KillRequest,
+) (t api.KillTargets, err error) {
 	if local {
-		t, err = api.NewClient(env.FS).Strike(ctx, s)
+		t, err = api.NewClient(env.FS).KillService(ctx, s)
 	} else {
-		err = channel.AskMember(ctx, env, conf, node, strikeTopic, s, &t)
+		err = channel.AskMember(ctx, env, conf, node, killTopic, s, &t)
 	}
 	if err != nil {
 		return t, fmt.Errorf("ask %s for the processes of %s: %w", node, status.Short(s.Service), err)
@@ -60,14 +60,14 @@ func strike(
 
 // FindURL returns where a started service answers now, or nil if it does at no address that the cluster knows.
 func FindURL(ctx context.Context, env platform.Env, conf *config.Config, st *api.Status, g *api.Service) *url.URL {
-	targets, err := strike(ctx, env, conf, g.OwnerName, g.Owner == st.Local, api.Strike{Service: g.Name})
+	targets, err := sendKillRequest(ctx, env, conf, g.OwnerName, g.Owner == st.Local, api.KillRequest{Service: g.Name})
 	if err != nil {
 		return nil
 	}
 	return firstToAnswer(ctx, targets)
 }
 
-func firstToAnswer(ctx context.Context, t api.Targets) *url.URL {
+func firstToAnswer(ctx context.Context, t api.KillTargets) *url.URL {
 	for _, u := range candidates(t) {
 		if Ask(ctx, u) == nil {
 			return u

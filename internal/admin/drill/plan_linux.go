@@ -191,7 +191,7 @@ func (d *drill) plan(ctx context.Context) error {
 	if d.away == d.home {
 		d.away = places[slices.IndexFunc(places, func(n string) bool { return n != d.home })]
 	}
-	targets, err := d.strike(ctx, d.home, false)
+	targets, err := d.requestKill(ctx, d.home, false)
 	if err != nil {
 		return err
 	}
@@ -299,7 +299,7 @@ func canLose(page *health.Page, node string) error {
 }
 
 // chooseURL takes the first URL at which the service answers now.
-func (d *drill) chooseURL(ctx context.Context, t api.Targets) error {
+func (d *drill) chooseURL(ctx context.Context, t api.KillTargets) error {
 	if d.request.URL != "" {
 		d.url, _ = ParseURL(d.request.URL) // Check has passed.
 		d.URL = Shown(d.url)
@@ -316,7 +316,7 @@ func (d *drill) chooseURL(ctx context.Context, t api.Targets) error {
 }
 
 // chooseSteps leaves out the kill where it does not fit, unless a person has asked for it by name.
-func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.Targets) error {
+func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.KillTargets) error {
 	take := func(step api.DrillStep, format string, args ...any) {
 		d.steps, d.Plan = append(d.steps, step), append(d.Plan, fmt.Sprintf(format, args...))
 	}
@@ -364,7 +364,7 @@ func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.Targets) 
 }
 
 // victims says what a kill ends.
-func victims(t api.Targets) string {
+func victims(t api.KillTargets) string {
 	if len(t.Processes) > 0 {
 		return "the processes of " + list(slices.Sorted(maps.Keys(t.Processes)))
 	}

@@ -173,10 +173,9 @@ func (d *drill) record(ctx context.Context, r api.DrillResult, outcome error) er
 
 // await calls check until that is done, and returns its last error. An error without done says what is missing.
 func (d *drill) await(ctx context.Context, limit time.Duration, check func() (done bool, err error)) error {
-	began := d.env.Clock.Now()
-	for reminder := remindEvery; ; {
+	reminder := remindEvery
+	for waited := range platform.Poll(ctx, d.env.Clock, lookEvery, platform.NoLimit) {
 		done, err := check()
-		waited := d.env.Clock.Now().Sub(began)
 		switch {
 		case done && err == nil:
 			return nil
@@ -190,8 +189,8 @@ func (d *drill) await(ctx context.Context, limit time.Duration, check func() (do
 			d.say("Still waiting after %v: %v.", reminder, err)
 			reminder += min(reminder, 4*remindEvery)
 		}
-		_ = d.env.Clock.Sleep(ctx, lookEvery) // The next round sees the end of ctx.
 	}
+	return ctx.Err()
 }
 
 // failed returns a failure.
@@ -293,13 +292,13 @@ func (d *drill) kill(ctx context.Context, c *Client) (string, error) {
 		return "", err
 	}
 	d.say("Killing %s on %s.", d.Service, g.OwnerName)
-	killed, err := d.strike(ctx, g.OwnerName, true)
+	killed, err := d.requestKill(ctx, g.OwnerName, true)
 	if err != nil {
 		return "", err
 	}
 	// The status cannot tell whether the repair is over: it does not change if a resource is restarted in place.
 	owner, err := d.awaitWell(ctx, c, func(owner string) error {
-		now, err := d.strike(ctx, owner, false)
+		now, err := d.requestKill(ctx, owner, false)
 		if err != nil {
 			return err
 		}
@@ -313,7 +312,7 @@ func (d *drill) kill(ctx context.Context, c *Client) (string, error) {
 }
 
 // repaired reports whether each resource that was killed has new processes, and all addresses are there.
-func repaired(killed, now api.Targets, sameNode bool) bool {
+func repaired(killed, now api.KillTargets, sameNode bool) bool {
 	for name, old := range killed.Processes {
 		isNew := func(pid int) bool { return !sameNode || !slices.Contains(old, pid) }
 		if !slices.ContainsFunc(now.Processes[name], isNew) {

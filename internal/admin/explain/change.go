@@ -46,6 +46,10 @@ func spareNodes(c *config.Config) (most int) {
 	return most
 }
 
+// IfRunning ends each line of Interrupted that holds only for a service that is running. A caller that knows the state
+// of the service may cut it off.
+const IfRunning = " if it runs"
+
 // Interrupted says which running services are stopped, or parts of them restarted. It
 // leaves its marks on both sets.
 func Interrupted(old, now *resource.Set) (out []string) {
@@ -57,10 +61,13 @@ func Interrupted(old, now *resource.Set) (out []string) {
 		case after == nil && n.KeepOnDelete():
 			out = append(out, fmt.Sprintf("%s keeps running, but is no longer monitored", n.ID()))
 		case after == nil:
-			out = append(out, fmt.Sprintf("this stops %s if it runs", n.ID()))
+			out = append(out, fmt.Sprintf("this stops %s"+IfRunning, n.ID()))
 		case (n.Copies() == 0) != (after.Copies() == 0):
-			out = append(out, fmt.Sprintf("this stops %s if it runs, and starts it again %s copies", n.ID(),
-				map[bool]string{true: "with", false: "without"}[after.Copies() != 0]))
+			with := "with"
+			if after.Copies() == 0 {
+				with = "without"
+			}
+			out = append(out, fmt.Sprintf("this stops %s if it runs, and starts it again %s copies", n.ID(), with))
 		case len(stops) > 0:
 			starts := calls(resource.CondStart, "start", after)
 			again := slices.DeleteFunc(slices.Clone(stops), func(id string) bool {
@@ -68,10 +75,10 @@ func Interrupted(old, now *resource.Set) (out []string) {
 			})
 			gone := slices.DeleteFunc(stops, func(id string) bool { return slices.Contains(starts, id) })
 			if len(gone) > 0 {
-				out = append(out, fmt.Sprintf("this stops %s in %s if it runs", strings.Join(gone, ", "), n.ID()))
+				out = append(out, fmt.Sprintf("this stops %s in %s"+IfRunning, strings.Join(gone, ", "), n.ID()))
 			}
 			if len(again) > 0 {
-				out = append(out, fmt.Sprintf("this restarts %s in %s if it runs", strings.Join(again, ", "), n.ID()))
+				out = append(out, fmt.Sprintf("this restarts %s in %s"+IfRunning, strings.Join(again, ", "), n.ID()))
 			}
 		}
 		if after != nil {

@@ -6,8 +6,8 @@
 //	page := explain.New(doc, resource.Builtin())
 //	page.Text(os.Stdout)
 //
-// It describes; it does not judge. What is wrong with a file is found by
-// package config, and the page repeats it at the end. Secrets are left out.
+// The package does not validate the file. Package config does that, and the page lists its findings at the end.
+// Secrets are left out.
 package explain
 
 import (

@@ -63,7 +63,7 @@ func (p *Page) SVG(w io.Writer) error {
 		legend = "There are no services."
 	}
 	d.text("note", margin, bottom+margin, width-2*margin, legend)
-	d.WriteString("</svg>\n")
+	_, _ = d.WriteString("</svg>\n")
 	return d.Flush()
 }
 

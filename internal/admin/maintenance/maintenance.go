@@ -1,5 +1,6 @@
-// Package maintenance takes single nodes out of service: it puts a node on standby, and passes on a person's word
-// that a node runs no services. Maintenance of the whole cluster is api.Client.Disarm.
+// Package maintenance takes single nodes out of service: it puts a node on standby, and tells the cluster when an
+// administrator has confirmed that a node runs no services. Maintenance mode for the whole cluster is
+// api.Client.Disarm.
 package maintenance
 
 import (
@@ -115,18 +116,17 @@ func awaitMoves(ctx context.Context, env platform.Env, n *api.Node, plan api.Pla
 // waitWhileAny returns the first status in which no service is moving, or the one at the end of limit.
 func waitWhileAny(
 	ctx context.Context, env platform.Env, moving func(api.Service) bool, limit time.Duration,
-) (*api.Status, error) {
-	deadline := env.Clock.Now().Add(limit)
-	for {
-		st, err := askStatus(ctx, env)
-		if err != nil || !slices.ContainsFunc(st.Services, moving) || !env.Clock.Now().Before(deadline) {
+) (st *api.Status, err error) {
+	for range platform.Poll(ctx, env.Clock, movePause, limit) {
+		st, err = askStatus(ctx, env)
+		if err != nil || !slices.ContainsFunc(st.Services, moving) {
 			return st, err
 		}
-		err = env.Clock.Sleep(ctx, movePause)
-		if err != nil {
-			return nil, fmt.Errorf("interrupted while the services move: %w", err)
-		}
 	}
+	if ctx.Err() != nil {
+		return nil, fmt.Errorf("interrupted while the services move: %w", ctx.Err())
+	}
+	return st, nil
 }
 
 // AssumeIdle tells rgmanager that a member without rgmanager runs no services, on the word of the person by. It calls

@@ -38,7 +38,7 @@ func ApplyFile(
 				strings.Contains(o.Reason, ":/")
 			if !sameFile && last.Version != from {
 				return api.Change{Version: o.Base, Diff: Diff(now, file)}, fmt.Errorf(
-					"%w: the file was made from version %d, and version %d%s is in force", ErrOutdated, from, o.Base,
+					"%w: the file was made from version %d, and version %d%s is active", ErrOutdated, from, o.Base,
 					madeBy(last))
 			}
 		}

@@ -57,7 +57,7 @@ func (l Local) Config(context.Context) (*xmldoc.Document, error) {
 			"or reach one with --server", err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the configuration in force: %w", err)
+		return nil, fmt.Errorf("read the active configuration: %w", err)
 	}
 	return conf.Doc, nil
 }
@@ -161,7 +161,7 @@ func (l Local) awaitNew(ctx context.Context, added []string, o api.ApplyOptions,
 			break
 		}
 		if l.Env.Clock.Sleep(ctx, startPause) != nil {
-			return fmt.Errorf(`version %d is in force, but %s; the cluster goes on with it: see "haobox status"`,
+			return fmt.Errorf(`version %d is active, but %s; the cluster goes on with it: see "haobox status"`,
 				change.Version, waits)
 		}
 		if waits != told {

@@ -135,15 +135,13 @@ func (l Local) ConfirmOff(ctx context.Context, node string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, confirmLimit)
 	defer cancel()
-	for {
+	for range platform.Poll(ctx, l.Env.Clock, confirmPause, platform.NoLimit) {
 		domain, err := l.daemons().FenceDomain(ctx)
 		waits := func(n api.DomainNode) bool { return n.Name == node && n.Victim }
 		if err == nil && !slices.ContainsFunc(domain.Nodes, waits) {
 			return nil
 		}
-		if l.Env.Clock.Sleep(ctx, confirmPause) != nil {
-			return fmt.Errorf(`the fence domain has not taken the confirmation within %v, which needs quorum; `+
-				`see "haobox status"`, confirmLimit)
-		}
 	}
+	return fmt.Errorf(`the fence domain has not taken the confirmation within %v, which needs quorum; `+
+		`see "haobox status"`, confirmLimit)
 }

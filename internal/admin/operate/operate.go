@@ -1,5 +1,5 @@
-// Package operate does what an administrator wants done with a running cluster: the work of the everyday commands
-// of haobox, and the requests of clusvcadm and luci.
+// Package operate carries out operations on a running cluster. It implements the everyday commands of haobox, and the
+// requests of clusvcadm and luci.
 package operate
 
 import (
@@ -63,10 +63,15 @@ func (r ServiceRequest) Attempt() string {
 	return fmt.Sprintf("Local machine %s %s...", doing, r.Service)
 }
 
+// RefusedByLock reports whether a request has failed because the services are locked.
+func RefusedByLock(a api.Answer, before *api.Status) bool {
+	return a.Code == api.ResultAgain && before.Locked
+}
+
 // Reason explains an answer beyond its code, or returns "". before is the status from before the request.
 func Reason(a api.Answer, before *api.Status) string {
-	if a.Code == api.ResultAgain && before.Locked {
-		return "clusvcadm: services are locked; clusvcadm -u unlocks them"
+	if RefusedByLock(a, before) {
+		return "services are locked; clusvcadm -u unlocks them"
 	}
 	return a.Reason
 }

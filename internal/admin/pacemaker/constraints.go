@@ -139,9 +139,9 @@ func (t *translation) locateOn(x step, node string, score int) {
 	t.locations = append(t.locations, location{id: id, resource: x.part.id(), node: node, score: score})
 }
 
-// ladder has the scores of a service. We compare nodes by one criterion after the other, and Pacemaker by a sum. So
-// each criterion gets more than all weaker ones together.
-type ladder struct {
+// scoreTiers has the scores of a service. We compare nodes by one criterion after the other, and Pacemaker by a sum.
+// So each criterion gets more than all weaker ones together.
+type scoreTiers struct {
 	// nodes has the scores of the failover domain.
 	nodes map[string]int
 	// prefer and atStart have a score for each condition.
@@ -151,55 +151,55 @@ type ladder struct {
 	total int
 }
 
-// rung returns the next score, which a node can get so many times.
-func (l *ladder) rung(times int) int {
+// tier returns the next score, which a node can get so many times.
+func (l *scoreTiers) tier(times int) int {
 	score := l.total + scoreStep
 	l.total = min(l.total+score*times, infinity)
 	return score
 }
 
-// rungs returns the scores of so many conditions. The first counts most.
-func (l *ladder) rungs(count int) []int {
+// tiers returns the scores of so many conditions. The first counts most.
+func (l *scoreTiers) tiers(count int) []int {
 	all := make([]int, count)
 	for i := range slices.Backward(all) {
-		all[i] = l.rung(1)
+		all[i] = l.tier(1)
 	}
 	return all
 }
 
 // rank gives the nodes of a domain a score for each priority that is worse than theirs.
-func (l *ladder) rank(d *resource.Domain) {
+func (l *scoreTiers) rank(d *resource.Domain) {
 	var priorities []int
 	for _, n := range d.Nodes {
 		priorities = append(priorities, -n.Priority)
 	}
 	slices.Sort(priorities)
 	priorities = slices.Compact(priorities)
-	score := l.rung(max(len(priorities)-1, 0))
+	score := l.tier(max(len(priorities)-1, 0))
 	for _, n := range d.Nodes {
 		l.nodes[n.Name] += score * slices.Index(priorities, -n.Priority)
 	}
 }
 
-// scores returns the ladder of a service. What is above the stickiness moves it, and what is below does not.
-func (t *translation) scores(s *service) ladder {
-	l := ladder{nodes: map[string]int{}}
+// scores returns the tiers of scores of a service. What is above the stickiness moves it, and what is below does not.
+func (t *translation) scores(s *service) scoreTiers {
+	l := scoreTiers{nodes: map[string]int{}}
 	if s.Copies == resource.AllCopies { // it has no choice, and a score would count for the promotion
 		return l
 	}
 	d := cmp.Or(t.set.Domain(s.Domain), &resource.Domain{Restricted: true})
 	members := func() {
 		if !d.Restricted && len(d.Nodes) < len(t.conf.Nodes) {
-			score := l.rung(1)
+			score := l.tier(1)
 			for _, n := range d.Nodes {
 				l.nodes[n.Name] += score
 			}
 		}
 	}
-	stay := func() { l.stay = l.rung(max(len(s.members)-len(s.Promotes), 1)) }
+	stay := func() { l.stay = l.tier(max(len(s.members)-len(s.Promotes), 1)) }
 	rank := func() { l.rank(d) }
-	atStart := func() { l.atStart = l.rungs(len(s.PreferAtStart)) }
-	prefer := func() { l.prefer = l.rungs(len(s.Prefer)) }
+	atStart := func() { l.atStart = l.tiers(len(s.PreferAtStart)) }
+	prefer := func() { l.prefer = l.tiers(len(s.Prefer)) }
 	weakestFirst := []func(){atStart, stay, rank, members, prefer}
 	switch {
 	case s.Copies != 0: // a copy never moves
@@ -217,15 +217,15 @@ func (t *translation) scores(s *service) ladder {
 func (t *translation) place(s *service) {
 	l, anchor := t.scores(s), s.anchor()
 	// What follows a role counts twice for it. That is so for its stickiness, so its preferences go there too.
-	wisher := anchor
+	scored := anchor
 	if len(s.parts) > 0 {
-		wisher = step{part: s.parts[0]}
+		scored = step{part: s.parts[0]}
 	}
 	for _, n := range t.conf.Nodes {
 		if !t.set.Allows(s.Node, n.Name) {
 			t.locateOn(anchor, n.Name, -infinity)
 		} else if score := l.nodes[n.Name]; score > 0 {
-			t.locateOn(wisher, n.Name, score)
+			t.locateOn(scored, n.Name, score)
 			if len(l.atStart) > 0 && score > l.atStart[0] {
 				t.note("%s: its failover domain now counts more than prefer_at_start", s.id())
 			}
@@ -235,7 +235,7 @@ func (t *translation) place(s *service) {
 		t.condition(s, anchor, c, infinity)
 	}
 	for i, score := range l.prefer {
-		t.condition(s, wisher, s.Prefer[i], score)
+		t.condition(s, scored, s.Prefer[i], score)
 	}
 	for i, score := range l.atStart {
 		c := s.PreferAtStart[i]
@@ -245,7 +245,7 @@ func (t *translation) place(s *service) {
 			continue
 		}
 		s.keptAtStart = append(s.keptAtStart, c)
-		t.condition(s, wisher, c, score)
+		t.condition(s, scored, c, score)
 	}
 }
 

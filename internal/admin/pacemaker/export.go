@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -380,13 +381,10 @@ func shellWord(value string) string {
 	if v, is := strings.CutPrefix(value, "\x00"); is {
 		return "\"$" + v + "\""
 	}
-	if value != "" && strings.IndexFunc(value, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||
-			strings.ContainsRune("_-./:,%@+", r))
-	}) < 0 {
-		return value
+	if strings.Contains(value, "=") { // It is easier to read where a name ends and its value begins.
+		return shell.Quote(value)
 	}
-	return "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
+	return shell.Word(value)
 }
 
 // all are the parameters, with those that say which nodes the resource fences,
@@ -608,9 +606,8 @@ func (x *exporter) text() string {
 // dlm writes dlm.conf.
 func (x *exporter) dlm() {
 	d := x.conf.DLM
-	bit := map[bool]int{true: 1}
 	fmt.Fprintf(&x.b, "log_debug=%d\nenable_fencing=%d\nenable_plock=%d\nplock_ownership=%d\n",
-		bit[d.LogDebug], bit[d.EnableFencing], bit[d.EnablePlock], bit[d.PlockOwnership])
+		bit(d.LogDebug), bit(d.EnableFencing), bit(d.EnablePlock), bit(d.PlockOwnership))
 	if d.Protocol == "tcp" || d.Protocol == "sctp" {
 		fmt.Fprintf(&x.b, "protocol=%s\n", d.Protocol)
 	}
@@ -750,4 +747,12 @@ func (x *exporter) dlmWords(args []config.Arg, device string) (string, bool) {
 		out += " " + a.Name + "=" + a.Value
 	}
 	return out, true
+}
+
+// bit returns 1 for true and 0 for false.
+func bit(on bool) int {
+	if on {
+		return 1
+	}
+	return 0
 }

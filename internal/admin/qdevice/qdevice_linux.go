@@ -124,9 +124,9 @@ func newCertificate(
 
 func changeSecret(ctx context.Context, c operate.Local, change secrets.Change, by string) error {
 	change.By = by
-	survey, _, err := daemon.ChangeSecret(ctx, c.Env, change)
-	if err == nil && survey.Faults() != nil {
-		err = errors.New(strings.Join(survey.Faults(), "; "))
+	inventory, _, err := daemon.ChangeSecret(ctx, c.Env, change)
+	if err == nil && inventory.Faults() != nil {
+		err = errors.New(strings.Join(inventory.Faults(), "; "))
 	}
 	if err != nil {
 		return fmt.Errorf("give all nodes the secret %s: %w", change.Name, err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 // Source is something to gather: one of Path, Command and Ask is set.
@@ -74,7 +75,7 @@ func Sources(subjects []string) []Source {
 		program("log/journal.txt", "journalctl", "--no-pager", "-o", "short-precise", "-n", "50000", "-u", "haobox-*",
 			"-u", "corosync", "-u", "pacemaker", "-u", "dlm"),
 		program("log/kernel.txt", "dmesg", "-T"),
-		program("machine/units.txt", "systemctl", "--no-pager", "--full", "status", "haobox-*", "corosync"),
+		program("machine/units.txt", systemd.Program, "--no-pager", "--full", "status", "haobox-*", "corosync"),
 		program("machine/corosync.txt", "corosync", "-v"), program("machine/links.txt", "corosync-cfgtool", "-s"),
 		program("machine/quorum.txt", "corosync-quorumtool", "-s"),
 		program("machine/addresses.txt", "ip", "-s", "address"), program("machine/routes.txt", "ip", "route"),

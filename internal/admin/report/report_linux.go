@@ -338,7 +338,7 @@ func (c collector) gatherSource(ctx context.Context, s Source) (string, error) {
 	case s.Ask != nil:
 		out := platform.Tail{Limit: maxGathered}
 		text, err := s.Ask(ctx, api.NewClient(c.env.FS))
-		out.Write(text)
+		_, _ = out.Write(text)
 		return lastLines(&out), err
 	case s.Path != "":
 		done := make(chan gathered, 1) // a file system that hangs holds up its reader alone

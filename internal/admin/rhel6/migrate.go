@@ -1,6 +1,5 @@
-// Package rhel6 says what a cluster.conf of RHEL 6 means to haobox: what works as
-// before, what changed its meaning, and what this machine has no agent for. What can
-// be corrected without asking is corrected.
+// Package rhel6 says what a cluster.conf of RHEL 6 means to haobox: what works as before, what changed its meaning,
+// and what this machine has no agent for. It also corrects everything that needs no decision from the administrator.
 //
 //	r := rhel6.New(doc, rhel6.Machine{HasAgent: ..., HasFile: ...})
 //	fmt.Print(rhel6.Text(r.Rows))
@@ -19,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -113,7 +113,7 @@ func (g *migration) faults() {
 	c := config.Decode(g.doc)
 	report := config.Validate(g.doc, config.Options{Rules: g.machine.Rules})
 	for _, i := range report.Issues {
-		if i.Class != config.Warning {
+		if i.Severity == severity.Problem {
 			g.rows = append(g.rows,
 				Row{
 					Verdict: Wrong, Line: i.Pos.Line, What: strings.TrimPrefix(i.Path, "/cluster/"), Text: i.Message(),

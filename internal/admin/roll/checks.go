@@ -149,7 +149,10 @@ func (s snapshot) drained(r *api.Roll, node string) error {
 			return errors.New(describe(&g))
 		}
 	}
-	return cmp.Or(s.allRun(r), s.canLose(node))
+	if err := s.allRun(r); err != nil {
+		return err
+	}
+	return s.canLose(node)
 }
 
 // joined checks that a node works in the cluster, and has what the services need.

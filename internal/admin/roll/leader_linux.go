@@ -265,22 +265,20 @@ func look(ctx context.Context, env platform.Env) (snapshot, error) {
 }
 
 // retry calls try until it returns nil or a fatal error, or until limit has passed.
-func retry(ctx context.Context, clock platform.Clock, limit time.Duration, try func() error) error {
-	for began := clock.Now(); ; {
-		err := try()
-		end, isFatal := errors.AsType[fatal](err)
-		switch {
-		case err == nil:
+func retry(ctx context.Context, clock platform.Clock, limit time.Duration, try func() error) (err error) {
+	for range platform.Poll(ctx, clock, lookEvery, limit) {
+		err = try()
+		if err == nil {
 			return nil
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case isFatal:
-			return end.error
-		case clock.Now().Sub(began) > limit:
-			return timeout{fmt.Errorf("after %v, %w", limit, err)}
 		}
-		_ = clock.Sleep(ctx, lookEvery) // The next round sees the end of ctx.
+		if end, isFatal := errors.AsType[fatal](err); isFatal && ctx.Err() == nil {
+			return end.error
+		}
 	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return timeout{fmt.Errorf("after %v, %w", limit, err)}
 }
 
 // await is retry for a check of the cluster. It says what it waits for. Before each check it looks for a reason to

@@ -17,7 +17,9 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 const (
@@ -168,19 +170,13 @@ func (m machine) serve(ctx context.Context, q request) (report, error) {
 // look returns the state of the machine, and its last job. It asks for the unit before it reads the result, because
 // the unit ends after it has written that.
 func (m machine) look(ctx context.Context, id string) (answer report, last job, err error) {
-	system, ok, err := m.run(ctx, "systemctl", "show", "--property=SystemState,UserspaceTimestampMonotonic")
-	for property := range strings.FieldsSeq(system) {
-		name, value, _ := strings.Cut(property, "=")
-		if name == "UserspaceTimestampMonotonic" {
-			answer.BootID = value
-		}
-		answer.ShuttingDown = answer.ShuttingDown || property == "SystemState=stopping"
+	system, err := m.ctl().Show(ctx, "", "SystemState", "UserspaceTimestampMonotonic")
+	answer.BootID, answer.ShuttingDown = system["UserspaceTimestampMonotonic"], system["SystemState"] == "stopping"
+	if answer.BootID == "" {
+		return answer, last, fmt.Errorf("ask systemd: %w", cmp.Or(err, errors.New("it does not say when it started")))
 	}
-	if !ok || answer.BootID == "" {
-		return answer, last, fmt.Errorf("ask systemd: %w", cmp.Or(err, errors.New(system)))
-	}
-	unit, _, err := m.run(ctx, "systemctl", "is-active", commandUnit)
-	if err != nil {
+	unit, err := m.ctl().Output(ctx, "is-active", commandUnit)
+	if err != nil && (unit == "" || !isRefusal(err)) { // Its status is not 0 for a unit that is not active.
 		return answer, last, err
 	}
 	answer.Running = slices.Contains([]string{"active", "activating", "deactivating"}, unit)
@@ -227,6 +223,11 @@ func (m machine) run(ctx context.Context, args ...string) (out string, ok bool, 
 	return strings.Join(strings.Fields(string(text.Bytes())), " "), res.OK(), err
 }
 
+func (m machine) ctl() systemd.Ctl { return systemd.Ctl{Runner: m.env.Runner, Limit: callLimit} }
+
+// isRefusal reports whether systemctl has answered, with a status other than 0.
+func isRefusal(err error) bool { return errors.As(err, new(*systemd.ExitError)) }
+
 // check finds out before the first service moves what would make a later step fail.
 func (m machine) check(ctx context.Context, q request) error {
 	if len(q.Command) > 0 && m.findProgram(q.Command[0]) == "" {
@@ -239,8 +240,8 @@ func (m machine) check(ctx context.Context, q request) error {
 	if !q.Reboot {
 		return nil
 	}
-	_, enabled, err := m.run(ctx, "systemctl", "is-enabled", "haobox-cluster.target", "haobox-rgmanager.service")
-	if err == nil && !enabled { // The status is 0 if any of them is enabled.
+	err := m.ctl().Run(ctx, "is-enabled", "haobox-cluster.target", "haobox-rgmanager.service")
+	if isRefusal(err) { // The status is 0 if any of them is enabled.
 		return errors.New(`would not join the cluster after a reboot: ` +
 			`run "systemctl enable haobox-cluster.target" there`)
 	}
@@ -299,13 +300,13 @@ func (m machine) reboot(ctx context.Context, q request) error {
 	if err != nil {
 		return err
 	}
-	out, ok, err := m.run(ctx, "systemctl", "reboot")
-	if ok || err != nil {
+	refusal, refused := errors.AsType[*systemd.ExitError](m.ctl().Run(ctx, "reboot"))
+	if !refused {
 		return nil
 	}
 	now, _, err := m.look(ctx, q.ID)
 	if err == nil && !now.ShuttingDown {
-		return fmt.Errorf("has refused to reboot: %s", out)
+		return fmt.Errorf("has refused to reboot: %w", refusal)
 	}
 	return nil
 }
@@ -318,7 +319,7 @@ func RunCommand(ctx context.Context, env platform.Env) error {
 	if err != nil || len(j.Command) == 0 || j.Result != nil {
 		return cmp.Or(err, errors.New("no command is waiting to be run"))
 	}
-	fmt.Fprintf(env.Stdout, "Running %s for %s.\n", CommandLine(j.Command), j.By)
+	fmt.Fprintf(env.Stdout, "Running %s for %s.\n", shell.Join(j.Command), j.By)
 	tail := &platform.Tail{Limit: maxOutput}
 	out := io.MultiWriter(tail, env.Stdout)
 	res, err := env.Runner.Run(ctx, platform.Cmd{

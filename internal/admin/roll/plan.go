@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/suggest"
 )
 
@@ -152,17 +153,6 @@ func chooseLeader(r *api.Roll, st *api.Status) string {
 	return ""
 }
 
-// CommandLine returns a command as a person would type it.
-func CommandLine(words []string) string {
-	quoted := slices.Clone(words)
-	for i, word := range words {
-		if word == "" || strings.ContainsAny(word, " \t\n'\"\\$&|;<>()*?[]{}#~`!") {
-			quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-	}
-	return strings.Join(quoted, " ")
-}
-
 // Describe says in sentences what a roll has yet to do, if the services stay where st has them until then.
 func Describe(r *api.Roll, st *api.Status) (lines []string) {
 	for _, n := range r.Nodes {
@@ -175,7 +165,7 @@ func Describe(r *api.Roll, st *api.Status) (lines []string) {
 			steps = append(steps, "move "+names(services)+" away")
 		}
 		if len(r.Command) > 0 && n.Step != api.RollReboot && n.Step != api.RollRejoin {
-			steps = append(steps, "run "+CommandLine(r.Command))
+			steps = append(steps, "run "+shell.Join(r.Command))
 		}
 		if r.Reboot && n.Step != api.RollRejoin {
 			steps = append(steps, "reboot")

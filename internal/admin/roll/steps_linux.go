@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/channel"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -219,7 +220,10 @@ func (l *leader) nextMove(
 // settle waits until a check passes and all clients are served, and until the last move has held.
 func (l *leader) settle(ctx context.Context, check func(snapshot) error) error {
 	well := func(s snapshot) error {
-		return cmp.Or(check(s), l.clients.served(l.get(), s.st, l.env.Clock.Now().Add(-servedFor)))
+		if err := check(s); err != nil {
+			return err
+		}
+		return l.clients.served(l.get(), s.st, l.env.Clock.Now().Add(-servedFor))
 	}
 	defer l.watch(ctx, idlePause)
 	err := l.await(ctx, l.limit, well)
@@ -250,7 +254,7 @@ func (l *leader) runCommand(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	l.say(ctx, "  Running %s.", CommandLine(r.Command))
+	l.say(ctx, "  Running %s.", shell.Join(r.Command))
 	journal := fmt.Sprintf(`"journalctl -u %s" on %s`, commandUnit, node)
 	var now report
 	next := verbRun
@@ -293,7 +297,10 @@ func (l *leader) reboot(ctx context.Context, node string) error {
 	var before report
 	err = l.await(ctx, l.limit, func(s snapshot) (err error) {
 		before, err = l.lookAtMember(ctx, s, node)
-		return cmp.Or(err, s.drained(l.get(), node))
+		if err != nil {
+			return err
+		}
+		return s.drained(l.get(), node)
 	})
 	if err == nil {
 		err = l.commit(ctx, func(n *api.RollNode) { n.BootID = before.BootID })
@@ -335,7 +342,10 @@ func (l *leader) rejoin(ctx context.Context, node string) error {
 	}
 	err = l.await(ctx, l.limit, func(s snapshot) error {
 		_, err := l.lookAtMember(ctx, s, node) // The command itself may have begun a shutdown.
-		return cmp.Or(err, s.joined(node))
+		if err != nil {
+			return err
+		}
+		return s.joined(node)
 	})
 	if err == nil {
 		err = l.proveFencing(ctx, node)
@@ -350,7 +360,15 @@ func (l *leader) rejoin(ctx context.Context, node string) error {
 		return err
 	}
 	l.lastMove = l.env.Clock.Now() // Its copies start, and a service may fail back without notice.
-	return l.settle(ctx, func(s snapshot) error { return cmp.Or(s.allRun(l.get()), s.healthy(), s.canLose(node)) })
+	return l.settle(ctx, func(s snapshot) error {
+		if err := s.allRun(l.get()); err != nil {
+			return err
+		}
+		if err := s.healthy(); err != nil {
+			return err
+		}
+		return s.canLose(node)
+	})
 }
 
 // proveFencing asks the fence devices now, because the last proof may be older than the reboot.
@@ -406,7 +424,10 @@ func (l *leader) windDown(ctx context.Context, fault error) error {
 		back && l.await(ctx, briefLimit, func(s snapshot) error { return s.joined(n.Name) }) == nil
 	err := l.await(ctx, max(briefLimit, min(l.limit, maintenance.DefaultMoveLimit)), func(s snapshot) error {
 		if s.st.Quorate && (release || s.needs(n.Name)) {
-			return cmp.Or(l.endStandby(ctx, n.Name), s.allRun(l.get()))
+			if err := l.endStandby(ctx, n.Name); err != nil {
+				return err
+			}
+			return s.allRun(l.get())
 		}
 		return s.allRun(l.get())
 	})

@@ -1,3 +1,4 @@
-// Package safeguard looks at the services and the fence devices before and after each change of the configuration.
-// Package rollout calls it, whichever command or page the change comes from; see docs/adr/0115.
+// Package safeguard keeps a change of the configuration from breaking a cluster that works. It runs the preflight of
+// the services and fence devices before the change, and verifies the result afterwards. Package rollout calls it,
+// whichever command or page the change comes from; see docs/adr/0115.
 package safeguard

@@ -30,7 +30,7 @@ func tryFenceDevices(ctx context.Context, env platform.Env, c rollout.Candidate)
 	ctx, cancel := context.WithTimeout(ctx, ondemand.CheckLimit)
 	defer cancel()
 	domain, _ := api.NewClient(env.FS).FenceDomain(ctx) // Without fenced, no node is known to be a member.
-	checker := ondemand.NewChecker(env, conf, ondemand.CheckOptions{Trial: true, Drivers: hypervisor.Drivers()})
+	checker := ondemand.NewChecker(env, conf, ondemand.CheckOptions{NoRecord: true, Drivers: hypervisor.Drivers()})
 	for _, member := range []bool{true, false} {
 		for _, node := range nodes {
 			isMember := func(x api.DomainNode) bool { return x.Name == node.Name && x.Member }

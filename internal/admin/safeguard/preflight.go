@@ -57,13 +57,10 @@ const (
 // awaitRace waits while this node of a pair may still be fenced by the other one. A change that it made alone would be
 // lost with it. Once it has tried to fence, changes go on: they may be the repair of a fence device.
 func awaitRace(ctx context.Context, env platform.Env) (problems []string) {
-	for range raceLimit / racePoll {
+	for range platform.Poll(ctx, env.Clock, racePoll, raceLimit) {
 		domain, err := api.NewClient(env.FS).FenceDomain(ctx)
 		if err != nil || !domain.Racing {
 			return nil // Without fenced there is no race.
-		}
-		if env.Clock.Sleep(ctx, racePoll) != nil {
-			break
 		}
 	}
 	return []string{"the other node is lost and not fenced yet, so it may be running the cluster by itself; " +
@@ -100,7 +97,7 @@ func tryResources(ctx context.Context, env platform.Env, c rollout.Candidate) ro
 	case err == nil && (!st.Quorate || st.Error != ""):
 		return unchecked("rgmanager is not a working member on this node")
 	}
-	result, err := daemons.TryServices(ctx, api.Trial{Config: string(c.New.Doc.Bytes()), Force: c.Force})
+	result, err := daemons.Preflight(ctx, api.PreflightRequest{Config: string(c.New.Doc.Bytes()), Force: c.Force})
 	refusal, refused := errors.AsType[*unixhttp.Error](err)
 	switch {
 	case refused && refusal.Status == http.StatusNotFound:
@@ -114,8 +111,8 @@ func tryResources(ctx context.Context, env platform.Env, c rollout.Candidate) ro
 
 // TakeOver implements rollout.Safeguards.
 func (Checks) TakeOver(ctx context.Context, env platform.Env, c rollout.Candidate) ([]string, error) {
-	trial := api.Trial{Config: string(c.New.Doc.Bytes()), TakeOver: true, Force: c.Force}
-	result, err := api.NewClient(env.FS).TryServices(ctx, trial)
+	request := api.PreflightRequest{Config: string(c.New.Doc.Bytes()), TakeOver: true, Force: c.Force}
+	result, err := api.NewClient(env.FS).Preflight(ctx, request)
 	if err != nil {
 		return nil, fmt.Errorf("take the units of the new resources over: %w", err)
 	}
@@ -124,7 +121,7 @@ func (Checks) TakeOver(ctx context.Context, env platform.Env, c rollout.Candidat
 
 // GiveBack implements rollout.Safeguards.
 func (Checks) GiveBack(ctx context.Context, env platform.Env, version int) ([]string, error) {
-	result, err := api.NewClient(env.FS).TryServices(ctx, api.Trial{GiveBack: version})
+	result, err := api.NewClient(env.FS).Preflight(ctx, api.PreflightRequest{GiveBack: version})
 	if err != nil {
 		return nil, fmt.Errorf("give the units of the new resources back: %w; start and enable them by hand", err)
 	}

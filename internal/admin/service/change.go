@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -146,7 +147,7 @@ func (r *revision) interruptions(plan api.Change) (lines []string) {
 		return nil
 	}
 	for _, line := range plan.Interruptions {
-		lines = append(lines, strings.TrimSuffix(line, " if it runs"))
+		lines = append(lines, strings.TrimSuffix(line, explain.IfRunning))
 	}
 	// With each new configuration, rgmanager looks for better nodes.
 	mayMove := r.spec.prefer != nil || r.spec.domainAttrs != nil || !r.after.Stays

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -191,27 +192,34 @@ func notRunning(s *api.Service, why string) error {
 
 // settle waits until a service is at rest, and returns its state.
 func (o Operator) settle(ctx context.Context, id string) (*api.Service, error) {
-	deadline, told := o.Clock.Now().Add(o.Wait), ""
-	for {
+	what := ""
+	for waited := range o.poll(ctx) {
 		_, s, err := o.look(ctx, id)
 		if err != nil {
 			return nil, err
 		}
-		what := s.Busy()
-		if what == "" {
+		if s.Busy() == "" {
 			return s, nil
 		}
-		if !o.Clock.Now().Before(deadline) {
-			return nil, o.timedOut(id, what)
+		if s.Busy() != what && waited < o.Wait {
+			o.Progress(shortName(id) + " " + s.Busy())
 		}
-		if what != told {
-			o.Progress(shortName(id) + " " + what)
-		}
-		told = what
-		if err := o.Clock.Sleep(ctx, lookPause); err != nil {
-			return nil, fmt.Errorf("interrupted while %s %s; %w", shortName(id), what, errStillBusy)
-		}
+		what = s.Busy()
 	}
+	return nil, o.gaveUp(ctx, id, what)
+}
+
+// poll is the loop of each wait for a service.
+func (o Operator) poll(ctx context.Context) iter.Seq[time.Duration] {
+	return platform.Poll(ctx, o.Clock, lookPause, o.Wait)
+}
+
+// gaveUp returns the error of a poll that has ended. what says how the service is.
+func (o Operator) gaveUp(ctx context.Context, id, what string) error {
+	if ctx.Err() != nil {
+		return fmt.Errorf("interrupted while %s %s; %w", shortName(id), what, errStillBusy)
+	}
+	return o.timedOut(id, what)
 }
 
 // proveRunning waits until a service is at rest, and fails unless all of it runs, on node if that is not 0.

@@ -154,7 +154,10 @@ func (o Operator) Promote(ctx context.Context, name, node string, acceptLoss boo
 		request.AcceptLoss = true
 		a, err = o.promote(ctx, request)
 	}
-	if err = cmp.Or(err, PromoteError(a, name, node)); err != nil {
+	if err == nil {
+		err = PromoteError(a, name, node)
+	}
+	if err != nil {
 		return Result{}, err
 	}
 	return o.proveRunning(ctx, s.Name, target, true)

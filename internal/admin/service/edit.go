@@ -179,7 +179,10 @@ func (s *Spec) edit(d definition) error {
 		touched = append(touched, use)
 	}
 	setAttrs(d.elem, s.attrs)
-	return cmp.Or(s.editDependencies(d), s.editPreferences(d))
+	if err := s.editDependencies(d); err != nil {
+		return err
+	}
+	return s.editPreferences(d)
 }
 
 // editDependencies replaces the services that a service depends on. The validator refuses a cycle.

@@ -95,7 +95,7 @@ func (d definition) infoWith(set *resource.Set, st *api.Status) Info {
 	info.Note = cmp.Or(s.Reason, s.Wait.Text)
 	info.Copies = health.CopiesOf(st, d.id())
 	if info.Copies == nil {
-		info.Failover = health.FailoverOf(s)
+		info.Failover = health.FailoverOf(st, s)
 	}
 	return info
 }

@@ -57,19 +57,19 @@ func (a *adoption) secret() string { return "postgres-" + strings.ReplaceAll(a.n
 // the resources of spec. It returns when all standbys stream, and one of them can take over. After a failure, the
 // same call goes on where that one has ended.
 func (o Operator) AddPostgres(ctx context.Context, env platform.Env, name, data string, spec *Spec) (Result, error) {
-	progress := o.Progress
-	o.Progress = func(line string) {
-		if !strings.Contains(line, "keep it from starting postgresql@") { // The agent's first start does that.
-			progress(line)
-		}
-	}
 	a := &adoption{Operator: o, env: env, spec: spec, name: name, data: path.Clean(data)}
 	if !path.IsAbs(data) {
 		return Result{}, fmt.Errorf("'%s' does not begin with /; give the data folder of the server", data)
 	}
 	st, err := o.status(ctx)
 	if err == nil {
-		err = cmp.Or(hindrance(st, nil, true), CheckName(name+copiesSuffix), secrets.CheckName(a.secret()))
+		err = hindrance(st, nil, true)
+		if err == nil {
+			err = CheckName(name + copiesSuffix)
+		}
+		if err == nil {
+			err = secrets.CheckName(a.secret())
+		}
 	}
 	if err == nil {
 		a.node, err = api.NewClient(env.FS).NodeName(ctx)
@@ -187,9 +187,9 @@ func (a *adoption) prepareLogin(ctx context.Context) error {
 	password, err := secrets.Read(a.env.FS, a.secret())
 	if err != nil {
 		password = rand.Text()
-		survey, _, err := daemon.ChangeSecret(ctx, a.env, secrets.Change{Name: a.secret(), Value: password})
-		if err == nil && survey.Faults() != nil {
-			err = errors.New(strings.Join(survey.Faults(), "; "))
+		inventory, _, err := daemon.ChangeSecret(ctx, a.env, secrets.Change{Name: a.secret(), Value: password})
+		if err == nil && inventory.Faults() != nil {
+			err = errors.New(strings.Join(inventory.Faults(), "; "))
 		}
 		if err != nil {
 			return fmt.Errorf("give all nodes the secret %s: %w", a.secret(), err)
@@ -222,7 +222,7 @@ func (a *adoption) promoteFirst(ctx context.Context) error {
 	}
 	a.acted = true
 	a.Progress("promoting the server of " + a.node)
-	for deadline := a.Clock.Now().Add(a.Wait); ; {
+	for waited := range a.poll(ctx) {
 		answer, err := api.NewClient(a.env.FS).WithLimit(a.Wait).Promote(ctx,
 			api.Promote{Service: a.id(), Node: a.node, By: "haobox service add"})
 		switch {
@@ -230,14 +230,12 @@ func (a *adoption) promoteFirst(ctx context.Context) error {
 			return err
 		case answer.Code == api.ResultNo:
 			return a.behind(ctx)
-		case answer.Code != api.ResultAgain || !a.Clock.Now().Before(deadline):
+		case answer.Code != api.ResultAgain || waited >= a.Wait:
 			return fmt.Errorf("promote %s on %s: %s; repair that, and repeat this command", a.name, a.node,
 				cmp.Or(answer.Reason, answer.Text))
 		}
-		if err := a.Clock.Sleep(ctx, lookPause); err != nil {
-			return err
-		}
 	}
+	return ctx.Err()
 }
 
 // behind is the error for a first primary that lacks what another copy holds.
@@ -253,9 +251,10 @@ func (a *adoption) behind(ctx context.Context) error {
 
 // awaitStandbys waits until the copies of all nodes that take services stream, and one of them is synchronous.
 func (a *adoption) awaitStandbys(ctx context.Context) error {
-	began, tried := a.Clock.Now(), map[string]bool{}
-	told, toldAt := "", began
-	for {
+	tried := map[string]bool{}
+	var what, told string
+	var toldAt time.Duration
+	for waited := range a.poll(ctx) {
 		st, s, err := a.look(ctx, a.id())
 		if err != nil {
 			return err
@@ -274,24 +273,22 @@ func (a *adoption) awaitStandbys(ctx context.Context) error {
 			a.Progress("warning: no other node runs a copy now, so " + a.name + " cannot fail over")
 			return nil
 		}
-		what, now := "waits for a synchronous standby", a.Clock.Now()
+		what = "waits for a synchronous standby"
 		if missing != nil {
 			what = "is being copied to " + strings.Join(missing, ", ")
 		}
 		switch {
-		case now.Sub(began) >= a.Wait:
+		case waited >= a.Wait:
 			return a.timedOut(a.id(), what)
 		case what != told:
 			a.Progress(a.name + " " + what)
-			told, toldAt = what, now
-		case now.Sub(toldAt) >= copyReport:
-			a.Progress(fmt.Sprintf("%s %s (%v so far)", a.name, what, now.Sub(began).Round(time.Second)))
-			toldAt = now
-		}
-		if err := a.Clock.Sleep(ctx, lookPause); err != nil {
-			return fmt.Errorf("interrupted while %s %s; %w", a.name, what, errStillBusy)
+			told, toldAt = what, waited
+		case waited-toldAt >= copyReport:
+			a.Progress(fmt.Sprintf("%s %s (%v so far)", a.name, what, waited.Round(time.Second)))
+			toldAt = waited
 		}
 	}
+	return a.gaveUp(ctx, a.id(), what)
 }
 
 // missingStandbys returns the nodes whose copies do not stream yet. A copy that has stopped gets one more start,

@@ -164,7 +164,7 @@ func (r rebuilding) run(ctx context.Context) error {
 		return fmt.Errorf("rebuild %s: %w; the request holds until %s boots: %w",
 			shortName(r.id()), err, r.node, stays)
 	}
-	return fmt.Errorf("rebuild %s: %w; the request is taken back, and no data are deleted", shortName(r.id()), err)
+	return fmt.Errorf("rebuild %s: %w; the request is withdrawn, and no data are deleted", shortName(r.id()), err)
 }
 
 func (r rebuilding) setRequest(ctx context.Context, on bool) error {
@@ -189,8 +189,8 @@ func (r rebuilding) requested(ctx context.Context) (bool, error) {
 func (r rebuilding) awaitData(ctx context.Context) error {
 	// A copy may still fail for its old data, in an action that began before the request.
 	const maxStarts = 2
-	began, starts := r.Clock.Now(), 0
-	for told := time.Duration(0); ; {
+	starts, told := 0, time.Duration(0)
+	for spent := range r.poll(ctx) {
 		open, err := r.requested(ctx)
 		if err != nil {
 			return err
@@ -199,7 +199,7 @@ func (r rebuilding) awaitData(ctx context.Context) error {
 		if err != nil || !open {
 			return err
 		}
-		own, spent := st.Service(r.id()), r.Clock.Now().Sub(began)
+		own := st.Service(r.id())
 		switch down := own.State != api.ServiceStarted && own.Busy() == ""; {
 		case down && starts < maxStarts && (spent < rebuildReport || told == 0):
 			starts++
@@ -215,16 +215,14 @@ func (r rebuilding) awaitData(ctx context.Context) error {
 				spent.Round(time.Second)))
 			told = spent + rebuildReport
 		}
-		if err := r.Clock.Sleep(ctx, lookPause); err != nil {
-			return err
-		}
 	}
+	return cmp.Or(ctx.Err(), r.timedOut(r.id(), "is being rebuilt"))
 }
 
 // awaitStream waits until the copy has caught up, and a failover is possible if this copy can make it so.
 func (r rebuilding) awaitStream(ctx context.Context) error {
 	r.Progress("the data on " + r.node + " are replaced; waiting until it has caught up")
-	for deadline := r.Clock.Now().Add(r.Wait); ; {
+	for range r.poll(ctx) {
 		st, role, err := r.examine(ctx)
 		if err != nil {
 			return err
@@ -234,11 +232,10 @@ func (r rebuilding) awaitStream(ctx context.Context) error {
 			return notRunning(own, own.Reason)
 		case streams(role, r.node) && (data.SyncStandby != "" || data.On(r.node).Remote):
 			return nil
-		case !r.Clock.Now().Before(deadline):
-			return r.timedOut(r.id(), "does not stream yet")
-		}
-		if err := r.Clock.Sleep(ctx, lookPause); err != nil {
-			return fmt.Errorf("interrupted while %s catches up; %w", shortName(r.id()), errStillBusy)
 		}
 	}
+	if ctx.Err() != nil {
+		return r.gaveUp(ctx, r.id(), "catches up")
+	}
+	return r.timedOut(r.id(), "does not stream yet")
 }

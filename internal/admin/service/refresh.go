@@ -18,8 +18,8 @@ func withCopies(st *api.Status, s *api.Service) (all []api.Service) {
 		all = []api.Service{*s}
 	}
 	if x := all[0].Replication; x != nil {
-		for _, family := range x.Copies {
-			all = slices.Concat(st.Copies(family), all)
+		for _, clone := range x.Copies {
+			all = slices.Concat(st.Copies(clone), all)
 		}
 	}
 	return all

@@ -3,7 +3,6 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -188,15 +187,16 @@ func (r *restoration) replace(ctx context.Context) error {
 
 // promoteRestored repeats the request while the cluster waits for the copies to say what they hold.
 func (r *restoration) promoteRestored(ctx context.Context) error {
-	for deadline := r.Clock.Now().Add(r.Wait); ; {
+	for waited := range r.poll(ctx) {
 		a, err := r.promote(ctx, api.Promote{Service: r.role, Node: r.node, AcceptLoss: true, By: r.Options.By})
-		if err != nil || a.Code != api.ResultAgain || !r.Clock.Now().Before(deadline) {
-			return cmp.Or(err, PromoteError(a, shortName(r.role), r.node))
-		}
-		if err := r.Clock.Sleep(ctx, lookPause); err != nil {
+		if err != nil {
 			return err
 		}
+		if a.Code != api.ResultAgain || waited >= r.Wait {
+			return PromoteError(a, shortName(r.role), r.node)
+		}
 	}
+	return ctx.Err()
 }
 
 func (r *restoration) awaitFollowers(ctx context.Context) error {

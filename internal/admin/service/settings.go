@@ -169,7 +169,7 @@ func (o Operator) changeShared(
 		})
 		return err
 	})
-	if hasSecret && err == nil { // a trial gets no secrets
+	if hasSecret && err == nil { // a preflight gets no secrets
 		o.Progress("warning: the resource has a secret, so the nodes try the change only when they take it")
 	}
 	result.Name, result.Copies = shortName(id), []SharedOnCopy{}
@@ -241,15 +241,11 @@ func (o Operator) awaitChecks(
 
 // awaitStatus waits until done accepts the state of the cluster. what says how a service is until then.
 func (o Operator) awaitStatus(ctx context.Context, id, what string, done func(*api.Status) bool) (*api.Status, error) {
-	for deadline := o.Clock.Now().Add(o.Wait); ; {
+	for range o.poll(ctx) {
 		st, err := o.status(ctx)
-		switch {
-		case err != nil || done(st):
+		if err != nil || done(st) {
 			return st, err
-		case !o.Clock.Now().Before(deadline):
-			return nil, o.timedOut(id, what)
-		case o.Clock.Sleep(ctx, lookPause) != nil:
-			return nil, fmt.Errorf("interrupted while %s %s; %w", shortName(id), what, errStillBusy)
 		}
 	}
+	return nil, o.gaveUp(ctx, id, what)
 }

@@ -1,5 +1,6 @@
 // Package service does the work of "haobox service": it adds, changes and removes services, starts, stops and moves
-// them, and waits for the proof of each. It works on any operate.Cluster (docs/adr/0087).
+// them, and waits until the status of the cluster shows that each operation has taken effect. It works on any
+// operate.Cluster (docs/adr/0087).
 package service
 
 import (
@@ -51,7 +52,7 @@ func (s *Spec) HasResources() bool { return len(s.lists)+len(s.resources) > 0 }
 func CheckName(name string) error {
 	const longest = resource.RGNameMax - len("service:")
 	if len(name) > longest || !regexp.MustCompile(`^\w[\w.-]*$`).MatchString(name) {
-		return fmt.Errorf("'%s' is no name for a service; use at most %d letters, digits and _.-", name, longest)
+		return fmt.Errorf("'%s' is not a name for a service; use at most %d letters, digits and _.-", name, longest)
 	}
 	return nil
 }
@@ -74,7 +75,7 @@ func (s *Spec) Address(word string) error {
 		a = p.Addr()
 	}
 	if err != nil || !a.IsGlobalUnicast() && !a.IsLinkLocalUnicast() {
-		return fmt.Errorf("'%s' is no address for a service; write it like 10.0.0.5/24", word)
+		return fmt.Errorf("'%s' is not an address for a service; write it like 10.0.0.5/24", word)
 	}
 	return s.list("ip", "address", word)
 }
@@ -93,7 +94,7 @@ func (s *Spec) FileSystem(word string) error {
 		return s.list("netfs", "host", strings.Trim(host, "[]"), "export", "/"+export, "mountpoint", point)
 	}
 	if !path.IsAbs(device) && !regexp.MustCompile(`^(PART)?(LABEL|UUID)=.`).MatchString(device) {
-		return fmt.Errorf("'%s' is no device; give its path, LABEL=%[1]s or UUID=", device)
+		return fmt.Errorf("'%s' is not a device; give its path, LABEL=%[1]s or UUID=", device)
 	}
 	return s.list("fs", "device", device, "mountpoint", point)
 }
@@ -110,7 +111,7 @@ func (s *Spec) Volume(word string) error {
 // Unit takes the name of a unit of systemd.
 func (s *Spec) Unit(word string) error {
 	if !regexp.MustCompile(`^\w[\w:.@\\-]*$`).MatchString(word) {
-		return fmt.Errorf("'%s' is no name of a unit; write it like nginx or nginx.service", word)
+		return fmt.Errorf("'%s' is not a unit name; write it like nginx or nginx.service", word)
 	}
 	return s.list("systemd", "unit", word)
 }
@@ -211,7 +212,7 @@ func isWord(text string) bool { return regexp.MustCompile(`^[A-Za-z_][\w.-]*$`).
 // checkKey returns an error if a type is known to lack an attribute.
 func checkKey(kind, key string) error {
 	if !isWord(key) {
-		return fmt.Errorf("'%s' is no name of an attribute", key)
+		return fmt.Errorf("'%s' is not an attribute name", key)
 	}
 	rule := ruleOf(kind)
 	if rule == nil || rule.OpenParams || rule.Param(key) != nil || strings.HasPrefix(key, "__") {

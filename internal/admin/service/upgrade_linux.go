@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -48,11 +47,6 @@ func (o Operator) UpgradePostgres(ctx context.Context, env platform.Env, name, v
 	if err == nil {
 		forced := o // What a standby lacks must not keep the primary down. Its rebuild reports that.
 		forced.Options.Force = true
-		forced.Progress = func(line string) {
-			if !strings.Contains(line, "keep it from starting postgresql@") { // The agent's first start does that.
-				o.Progress(line)
-			}
-		}
 		_, err = forced.change(steady, new(Spec), false, u.edit)
 	}
 	if err != nil {

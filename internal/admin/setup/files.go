@@ -37,7 +37,7 @@ func ReadFiles(files platform.FS, conf *config.Config) (f Files, err error) {
 		return f, err
 	}
 	for _, d := range conf.FenceDevices {
-		// If a file is missing, the trial of the device says so.
+		// If a file is missing, the check of the device says so.
 		for _, option := range trustOptions {
 			name := valueOf(d.Args, option)
 			if text, err := files.ReadFile(name); err == nil {

@@ -71,7 +71,7 @@ func (m Machine) Init(ctx context.Context, p Plan) (Result, error) {
 	err = m.Start(ctx)
 	if err != nil {
 		if _, fault := m.Retreat(ctx, f); fault != nil {
-			m.Sayf("could not take it all back: %v", fault)
+			m.Sayf("could not roll everything back: %v", fault)
 		}
 		return Result{}, err
 	}

@@ -209,18 +209,7 @@ func sourceOf(to netip.Addr) netip.Addr {
 }
 
 func (m Machine) systemctl(ctx context.Context, args ...string) error {
-	var out strings.Builder
-	res, err := m.Env.Runner.Run(ctx, platform.Cmd{
-		Path: "systemctl", Args: append([]string{"systemctl", "--quiet"}, args...), Stdout: &out, Stderr: &out,
-		Limit: StopLimit,
-	})
-	if err == nil && !res.OK() {
-		err = errors.New(cmp.Or(strings.Join(strings.Fields(out.String()), " "), "it has not ended in time"))
-	}
-	if err != nil {
-		return fmt.Errorf("systemctl %s: %w", strings.Join(args, " "), err)
-	}
-	return nil
+	return systemd.Ctl{Runner: m.Env.Runner, Limit: StopLimit}.Run(ctx, append([]string{"--quiet"}, args...)...)
 }
 
 // Start starts the cluster on this node, now and at each boot. It waits until the node is a member that fences
@@ -348,7 +337,7 @@ func (m Machine) Retreat(ctx context.Context, f Files) (done bool, err error) {
 		return false, nil
 	}
 	m.Sayf("stopping the cluster here, and removing its files")
-	err = cmp.Or(m.systemctl(ctx, "disable", clusterUnit), m.Stop(ctx))
+	err = errors.Join(m.systemctl(ctx, "disable", clusterUnit), m.Stop(ctx))
 	if err != nil {
 		return false, err
 	}

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
@@ -90,14 +89,16 @@ func (f Files) stage() (conf *config.Config, remove func(), err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	remove = func() { os.RemoveAll(dir) }
+	remove = func() { _ = os.RemoveAll(dir) }
 	conf.Doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
 			if name, named := secrets.Named(a.Value); named && f.Secrets[name].Value != "" {
 				e.SetAttr(a.Name, f.Secrets[name].Value)
 			} else if text := f.namedBy(a); text != nil {
 				file := fmt.Sprintf("%s/%d-%s", dir, e.Offset(), path.Base(a.Value))
-				err = cmp.Or(err, os.WriteFile(file, text, 0o600))
+				if err == nil {
+					err = os.WriteFile(file, text, 0o600)
+				}
 				e.SetAttr(a.Name, file)
 			}
 		}
@@ -129,7 +130,7 @@ func Try(ctx context.Context, env platform.Env, f Files, nodes ...string) error 
 	defer remove()
 	// A node that is cut off from its disks counts as off until its first start has unfenced it.
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return conf.Node(name).Unfence != nil })
-	return check(ctx, env, conf, ondemand.CheckOptions{Trial: true, Running: nodes}, nodes)
+	return check(ctx, env, conf, ondemand.CheckOptions{NoRecord: true, Running: nodes}, nodes)
 }
 
 // Prove asks the fence devices of nodes of the running cluster, and gives fenced the answers as proofs.
@@ -160,9 +161,9 @@ func check(ctx context.Context, env platform.Env, conf *config.Config, o ondeman
 // explain says why a method would not fence its node.
 func explain(conf *config.Config, r ondemand.MethodResult) error {
 	guest := GuestOf(conf, conf.Node(r.Node))
-	off := slices.ContainsFunc(r.Faults, func(d ondemand.DeviceFault) bool { return d.Code == api.CodeStatusOff })
+	off := r.SaidOff()
 	switch {
-	case (off || strings.Contains(r.Reason(), "has no guest")) && guest != "": // The words are those of our agents.
+	case (off || api.CauseNoGuest.In(r.Reason())) && guest != "":
 		return fmt.Errorf("guest %s is off or does not exist, so it is not %s: give the right one with --guest",
 			guest, r.Node)
 	case off:

@@ -73,7 +73,7 @@ func Page(ctx context.Context, env platform.Env, rivals bool) (*health.Page, err
 		return nil, err
 	}
 	if rivals && f.RGManager == nil {
-		f.Rivals, f.Surveyed = daemon.AskRivals(ctx, env, true), true
+		f.Rivals, f.RivalsFresh = daemon.AskRivals(ctx, env, true), true
 	}
 	return health.Judge(f), nil
 }

@@ -22,7 +22,7 @@ const (
 func Shortfalls(ctx context.Context, env platform.Env) (lacks []api.Shortfall, known bool) {
 	ctx, cancel := context.WithTimeout(ctx, readinessLimit)
 	defer cancel()
-	for {
+	for range platform.Poll(ctx, env.Clock, readinessPause, platform.NoLimit) {
 		st, err := api.NewClient(env.FS).WithLimit(pageLimit).Status(ctx)
 		if api.IsNotRunning(err) {
 			return nil, false
@@ -33,8 +33,6 @@ func Shortfalls(ctx context.Context, env platform.Env) (lacks []api.Shortfall, k
 				return st.Nodes[i].Lacks, true
 			}
 		}
-		if env.Clock.Sleep(ctx, readinessPause) != nil {
-			return nil, false
-		}
 	}
+	return nil, false
 }

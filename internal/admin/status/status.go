@@ -1,5 +1,5 @@
-// Package status answers what state a cluster is in, and how it got there. It asks the daemons of this node, picks the
-// best of the statuses of several nodes, and makes the timeline that luci shows.
+// Package status collects the current state of a cluster and its recent history. It asks the daemons of this node,
+// picks the best of the statuses of several nodes, and makes the timeline that luci shows.
 package status
 
 import (

@@ -270,7 +270,7 @@ func decisionMarks(decisions []api.Decision, nodes, observed []Mark) (marks []Ma
 			}
 		}
 		e := serviceMark(d)
-		if e.Kind == Waiting && strings.HasPrefix(d.Cause, "request ") {
+		if e.Kind == Waiting && d.Requested() {
 			e.Kind, e.Text, d.Why = Requested, e.Service+": "+d.Why, d.Cause
 		}
 		if d.Node != "" && cmp.Or(target, d.Node) != d.Node {

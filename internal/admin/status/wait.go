@@ -23,8 +23,7 @@ func WaitFor(
 	ctx context.Context, clock platform.Clock, look func(context.Context) (*health.Page, error), want string,
 	limit time.Duration,
 ) error {
-	deadline := clock.Now().Add(limit)
-	for {
+	for waited := range platform.Poll(ctx, clock, waitPause, limit) {
 		p, err := look(ctx)
 		if err != nil {
 			return err
@@ -35,16 +34,13 @@ func WaitFor(
 			return nil
 		case !known && p.Complete:
 			return fmt.Errorf("'%s' is %w", want, ErrUnknownState)
-		case !clock.Now().Before(deadline):
+		case waited >= limit:
 			why := ""
 			if p.Level != api.LevelGood && len(p.Problems) > 0 { // advice is not the reason
 				why = ": " + p.Problems[0].Text
 			}
 			return fmt.Errorf("the cluster is not %s after %v%s", want, limit, why)
 		}
-		err = clock.Sleep(ctx, waitPause)
-		if err != nil {
-			return fmt.Errorf("interrupted before the cluster was %s", want)
-		}
 	}
+	return fmt.Errorf("interrupted before the cluster was %s", want)
 }

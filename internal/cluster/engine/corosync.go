@@ -312,7 +312,7 @@ func (g *cpgGroup) transmit() {
 			}
 			continue
 		case leave:
-			g.retry(func(ctx context.Context) error { return g.conn.Leave(ctx, g.name, g.self.Instance) })
+			_ = g.retry(func(ctx context.Context) error { return g.conn.Leave(ctx, g.name, g.self.Instance) })
 			return
 		}
 		select {
@@ -436,7 +436,7 @@ func (e *corosyncEngine) Close() error {
 	e.groupMu.Unlock()
 	for _, g := range groups {
 		g.quiet.Store(true)
-		g.Leave()
+		_ = g.Leave()
 	}
 	t := time.NewTimer(leaveLimit) // for all of them
 	defer t.Stop()

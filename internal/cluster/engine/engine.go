@@ -3,9 +3,9 @@
 // Package engine makes a cluster.Engine from the corosync daemon of this node, or from the embedded engine. It also
 // reads and writes the values that haobox keeps in corosync.
 //
-// There is no reconnecting. When corosync goes, all groups and watches get
-// Lost: for a daemon of the cluster that is the loss of membership, and it has
-// to decide what to do before it opens a new engine.
+// An engine never reconnects. When corosync exits, all groups and watches receive Lost. The node has then lost its
+// membership, and the others may be about to fence it, so the daemon has to decide what to do before it opens a new
+// engine.
 package engine
 
 import (

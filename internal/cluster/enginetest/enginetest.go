@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"sync"
 	"testing"
@@ -97,6 +98,8 @@ type recorder struct {
 
 	mu  sync.Mutex
 	log []cluster.Event
+	// received has the messages of log. Waits count them after each step of a simulation.
+	received []cluster.Message
 }
 
 // engine opens the engine of a new process on a node, until the test ends.
@@ -149,29 +152,35 @@ func (r *recorder) deliver(ev cluster.Event) {
 	defer r.mu.Unlock()
 	kept := ev
 	if m, is := ev.(cluster.Message); is && len(m.Payload) > 4096 {
-		sum := sha256.Sum256(m.Payload) // keep what is recorded small
-		m.Payload = sum[:]
+		m.Payload = digest(m.Payload) // keep what is recorded small
 		kept = m
 	}
 	r.log = append(r.log, kept)
+	if m, is := kept.(cluster.Message); is {
+		r.received = append(r.received, m)
+	}
 	if r.hook != nil {
 		r.hook(ev)
 	}
 }
 
+// digest stands for a big payload: its length and its checksum.
+func digest(payload []byte) []byte {
+	return fmt.Appendf(nil, "%d bytes, CRC %x", len(payload), crc32.ChecksumIEEE(payload))
+}
+
+// events returns the events so far. The caller must not change them.
 func (r *recorder) events() []cluster.Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.Clone(r.log)
+	return slices.Clip(r.log)
 }
 
-func (r *recorder) messages() (all []cluster.Message) {
-	for _, ev := range r.events() {
-		if m, is := ev.(cluster.Message); is {
-			all = append(all, m)
-		}
-	}
-	return all
+// messages is like events, but returns only the messages.
+func (r *recorder) messages() []cluster.Message {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clip(r.received)
 }
 
 // view is the last one.
@@ -369,11 +378,10 @@ func bigMessages(t *testing.T, c *Cluster) {
 	var want []string
 	for i, size := range []int{0, 1, 1 << 20, 5_000_000, 1} {
 		msg := bytes.Repeat([]byte{byte(i + 1)}, size)
-		sum := sha256.Sum256(msg)
 		if size <= 4096 {
 			want = append(want, string(msg))
 		} else {
-			want = append(want, string(sum[:]))
+			want = append(want, string(digest(msg)))
 		}
 		a.send(msg)
 	}

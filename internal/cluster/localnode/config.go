@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -51,7 +52,8 @@ func ReadConfig(env platform.Env, file string, tolerance Tolerance) (*config.Con
 	report := config.Validate(doc, config.Options{Rules: Rules(context.Background(), env, doc, nil)})
 	fault := report.FirstFatal()
 	if i := slices.IndexFunc(report.Issues,
-		func(i config.Issue) bool { return i.Class != config.Warning }); fault == nil && tolerance == Valid && i >= 0 {
+		func(i config.Issue) bool { return i.Severity == severity.Problem }); fault == nil && tolerance == Valid &&
+		i >= 0 {
 		fault = &report.Issues[i]
 	}
 	if fault != nil {

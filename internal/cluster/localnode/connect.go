@@ -49,6 +49,9 @@ func (e *ConnectError) Error() string {
 	return fmt.Sprintf("Cannot open connection to cman: %v", e.Err)
 }
 
+// EngineStopped returns Stopped, for callers that also build on systems without corosync.
+func (e *ConnectError) EngineStopped() bool { return e.Stopped }
+
 func (e *ConnectError) Unwrap() error { return e.Err }
 
 func isDenied(err error) bool {

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
@@ -44,11 +45,40 @@ func PasswordKeys(salt [sha256.Size]byte, conf *config.Config) (keys [][sha256.S
 	}
 	collect(conf.Doc.Root)
 	for _, p := range slices.Sorted(maps.Keys(passwords)) {
-		key, err := pbkdf2.Key(sha256.New, p, salt[:], passwordRounds, sha256.Size)
-		if err != nil {
-			panic(err) // It fails only for lengths that are too small.
-		}
-		keys = append(keys, [sha256.Size]byte(key))
+		keys = append(keys, passwordKeys.get(salt, p))
 	}
 	return keys
+}
+
+// passwordKeys is the cache of this process. A daemon needs the keys each time that it reads the configuration,
+// and each of them takes a tenth of a second.
+var passwordKeys keyCache
+
+// maxCachedKeys bounds a keyCache. Our choice: a cluster has a few passwords.
+const maxCachedKeys = 256
+
+// keyCache remembers the keys that were derived from passwords. The zero value is empty.
+type keyCache struct {
+	mu sync.Mutex
+	// keys is indexed by a hash of salt and password, so that it does not keep a password that has been replaced.
+	keys map[[sha256.Size]byte][sha256.Size]byte
+}
+
+// get returns the key of a password, and derives it if that has not been done yet.
+func (c *keyCache) get(salt [sha256.Size]byte, password string) [sha256.Size]byte {
+	index := sha256.Sum256(append(salt[:], password...))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if key, known := c.keys[index]; known {
+		return key
+	}
+	key, err := pbkdf2.Key(sha256.New, password, salt[:], passwordRounds, sha256.Size)
+	if err != nil {
+		panic(err) // It fails only for lengths that are too small.
+	}
+	if c.keys == nil || len(c.keys) >= maxCachedKeys {
+		c.keys = map[[sha256.Size]byte][sha256.Size]byte{}
+	}
+	c.keys[index] = [sha256.Size]byte(key)
+	return c.keys[index]
 }

@@ -58,15 +58,14 @@ func StartCorosync(ctx context.Context, env platform.Env) error {
 	if err != nil {
 		return err
 	}
-	for {
-		c, err := DialCorosync(ctx)
-		if err == nil {
+	for range platform.Poll(ctx, env.Clock, pollEvery, platform.NoLimit) {
+		c, dialErr := DialCorosync(ctx)
+		if dialErr == nil {
 			return c.Close()
 		}
-		if env.Clock.Sleep(ctx, pollEvery) != nil {
-			return fmt.Errorf("corosync daemon didn't start: %w", err)
-		}
+		err = dialErr
 	}
+	return fmt.Errorf("corosync daemon didn't start: %w", err)
 }
 
 // Prepared reports whether StartCorosync is under way. configUnit must then leave corosync.conf alone, or it would
@@ -80,7 +79,7 @@ func startUnit(ctx context.Context, env platform.Env) error {
 	err := env.FS.WriteFile(preparedPath, nil, 0o600)
 	if err == nil {
 		err = systemd.Manager{}.Start(ctx, corosyncUnit)
-		env.FS.Remove(preparedPath)
+		_ = env.FS.Remove(preparedPath)
 	}
 	if err != nil {
 		return fmt.Errorf("corosync died: %w", err)
@@ -142,7 +141,7 @@ func RequestShutdown(ctx context.Context, how corosync.Shutdown) (pid int, err e
 func AwaitExit(ctx context.Context, env platform.Env, pid int) error {
 	ctx, cancel := context.WithTimeout(ctx, exitLimit)
 	defer cancel()
-	for {
+	for range platform.Poll(ctx, env.Clock, pollEvery, platform.NoLimit) {
 		c, err := DialCorosync(ctx)
 		if err == nil {
 			c.Close()
@@ -150,10 +149,8 @@ func AwaitExit(ctx context.Context, env platform.Env, pid int) error {
 		if errors.Is(err, corosync.ErrNotRunning) && hasEnded(env, pid) && !unitIs(ctx, corosyncUnit, "deactivating") {
 			return nil
 		}
-		if env.Clock.Sleep(ctx, pollEvery) != nil {
-			return ErrTimedOut
-		}
 	}
+	return ErrTimedOut
 }
 
 // hasEnded reports whether a process is gone, or only waits for its parent.

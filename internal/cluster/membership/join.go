@@ -61,9 +61,8 @@ func Wait(ctx context.Context, env platform.Env, o WaitOptions) error { return a
 func await(parent context.Context, env platform.Env, o WaitOptions, grace time.Duration) error {
 	ctx, cancel := withTimeout(parent, o.Timeout)
 	defer cancel()
-	hint := hinter{env: env, print: o.Hint}
-	startedAt := env.Clock.Now()
-	for {
+	hint := quorumAdvice{env: env, print: o.Hint}
+	for waited := range platform.Poll(ctx, env.Clock, pollEvery, platform.NoLimit) {
 		e, err := localnode.Connect(ctx, env)
 		if err == nil {
 			status, err := e.Status(ctx)
@@ -71,16 +70,14 @@ func await(parent context.Context, env platform.Env, o WaitOptions, grace time.D
 			if err == nil && (status.Quorate || !o.Quorum) {
 				return nil
 			}
-			if err == nil && env.Clock.Now().Sub(startedAt) >= hintAfter {
+			if err == nil && waited >= hintAfter {
 				hint.explain(ctx, status)
 			}
-		} else if env.Clock.Now().Sub(startedAt) >= grace && ctx.Err() == nil && !localnode.CorosyncStarting(ctx) {
+		} else if waited >= grace && ctx.Err() == nil && !localnode.CorosyncStarting(ctx) {
 			return err
 		}
-		if env.Clock.Sleep(ctx, pollEvery) != nil {
-			return cmp.Or(parent.Err(), localnode.ErrTimedOut)
-		}
 	}
+	return cmp.Or(parent.Err(), localnode.ErrTimedOut)
 }
 
 // withTimeout applies a timeout, unless that is 0.
@@ -91,8 +88,8 @@ func withTimeout(ctx context.Context, timeout time.Duration) (context.Context, c
 	return ctx, func() {}
 }
 
-// hinter says once why there is no quorum yet.
-type hinter struct {
+// quorumAdvice says once why there is no quorum yet.
+type quorumAdvice struct {
 	env platform.Env
 	// print is nil once the hint was given.
 	print func(string)
@@ -101,7 +98,7 @@ type hinter struct {
 }
 
 // explain gives the hint, unless a node may be about to join.
-func (h *hinter) explain(ctx context.Context, s cluster.Status) {
+func (h *quorumAdvice) explain(ctx context.Context, s cluster.Status) {
 	if h.print == nil {
 		return
 	}

@@ -57,7 +57,7 @@ func Leave(ctx context.Context, env platform.Env, o LeaveOptions) error {
 	ctx, cancel := withTimeout(ctx, o.Timeout)
 	defer cancel()
 	pid := 0
-	for {
+	for range platform.Poll(ctx, env.Clock, pollEvery, platform.NoLimit) {
 		asked, err := localnode.RequestShutdown(ctx, how)
 		pid = cmp.Or(asked, pid)
 		if err == nil || errors.Is(err, corosync.ErrLost) || errors.Is(err, corosync.ErrNotRunning) {
@@ -68,11 +68,9 @@ func Leave(ctx context.Context, env platform.Env, o LeaveOptions) error {
 			restoreVotes()
 			return &LeaveError{err}
 		}
-		if env.Clock.Sleep(ctx, pollEvery) != nil {
-			restoreVotes()
-			return localnode.ErrTimedOut
-		}
 	}
+	restoreVotes()
+	return localnode.ErrTimedOut
 }
 
 // giveUpVotes makes the others' quorum what it is without this node. restore undoes that, for a node that stays.

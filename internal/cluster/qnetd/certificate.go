@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -63,9 +64,8 @@ const signScript = `set -e; PATH=$PATH:/usr/sbin:/sbin; db=/etc/corosync/qnetd/n
 // Command returns a line for the shell of root on corosync-qnetd's machine, which prints the argument of Accept. It
 // has no secret. With first, it fails if a cluster of that name is connected already.
 func (r *Request) Command(first bool) string {
-	quote := func(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
 	line := fmt.Sprintf("sh -c %s sh %s %s",
-		quote(signScript), quote(r.cluster), base64.StdEncoding.EncodeToString(r.der))
+		shell.Quote(signScript), shell.Quote(r.cluster), base64.StdEncoding.EncodeToString(r.der))
 	if first {
 		line += " new"
 	}

@@ -3,7 +3,6 @@
 package qnetd
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -77,9 +76,14 @@ func create(ctx context.Context, env platform.Env, dir, name string) error {
 	if err != nil {
 		return err
 	}
-	err = cmp.Or(env.FS.MkdirAll("/etc/corosync/qdevice/net", 0o755), env.FS.MkdirAll(dir, 0o700))
+	err = env.FS.MkdirAll("/etc/corosync/qdevice/net", 0o755)
+	if err == nil {
+		err = env.FS.MkdirAll(dir, 0o700)
+	}
 	for file, text := range map[string][]byte{"/ca": c.ca.Raw, "/p12": p12, "/password": []byte(password)} {
-		err = cmp.Or(err, env.FS.WriteFile(dir+file, text, 0o600))
+		if err == nil {
+			err = env.FS.WriteFile(dir+file, text, 0o600)
+		}
 		defer env.FS.Remove(dir + file)
 	}
 	at := env.FS.Path(dir)
@@ -113,9 +117,12 @@ func removeFolder(files platform.FS, dir string) error {
 	err := ignoreMissing(files.Remove(dir + marker))
 	list, _ := files.ReadDir(dir) // What stays makes the last call fail.
 	for _, entry := range list {
-		err = cmp.Or(err, files.Remove(dir+"/"+entry.Name()))
+		err = errors.Join(err, files.Remove(dir+"/"+entry.Name()))
 	}
-	return cmp.Or(err, ignoreMissing(files.Remove(dir)))
+	if err != nil {
+		return err
+	}
+	return ignoreMissing(files.Remove(dir))
 }
 
 func exists(files platform.FS, name string) bool {

@@ -1,5 +1,5 @@
-// Package revision keeps the last configurations that were in force on this node, and who activated them
-// (docs/adr/0089). They are for people: the cluster decides nothing by them.
+// Package revision keeps the last configurations that were active on this node, and who activated them
+// (docs/adr/0089). Administrators use them to review and undo changes. No decision of the cluster depends on them.
 //
 // A revision is a file that is named after its version. Its first line is JSON, and the rest is the cluster.conf.
 package revision

@@ -266,7 +266,8 @@ func (a *activation) makeReady(ctx context.Context, steps []confchange.Step) (er
 		a.order.Sum, a.order.Origin, a.order.Terms = a.sum(a.conf), a.origin, a.terms
 		a.order.Plan = &confchange.Plan{Steps: a.plan.Steps, Absent: a.plan.Absent}
 		saveErr := a.keepStored(ctx, a.conf, a.plan, a.order)
-		err = cmp.Or(saveErr, a.do(ctx, confchange.Check, a.withoutLocal(a.nodes)...))
+		checkErr := a.do(ctx, confchange.Check, a.withoutLocal(a.nodes)...)
+		err = cmp.Or(saveErr, checkErr)
 	}
 	if err == nil && a.prepare != nil {
 		err = a.prepare()

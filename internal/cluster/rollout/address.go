@@ -40,12 +40,11 @@ func (op *operation) findMoves(
 	}
 	op.resolveEach(ctx, names) // That asks for all at the same time.
 	for _, n := range next.Nodes {
+		// A new node has no rings, and cannot move. It is absent like any other: to a member that has taken the file
+		// already, it is not new, and the two must agree.
 		rings := len(corosyncconf.RingNames(old.NodeByID(n.ID)))
-		if rings == 0 { // The node is new.
-			continue
-		}
 		used, err := c.Addresses(ctx, uint32(n.ID))
-		if err != nil && !errors.Is(err, corosync.ErrNotExist) { // It lacks a node that was left detached.
+		if err != nil && !errors.Is(err, corosync.ErrNotExist) { // It lacks a node that is new or was left detached.
 			return nil, nil, err
 		}
 		used = used[:min(rings, len(used))]
@@ -59,7 +58,7 @@ func (op *operation) findMoves(
 			if ring < len(used) {
 				move.From = used[ring].String()
 			}
-			if len(used) == 0 || ring < len(used) && !r.has(used[ring], ring) {
+			if rings > 0 && len(used) == 0 || ring < len(used) && !r.has(used[ring], ring) {
 				moves = append(moves, move)
 			}
 			wanted = append(wanted, move.To)

@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -90,7 +91,10 @@ func (t *transaction) apply(ctx context.Context) error {
 	}
 	a.conf, a.terms = withVersion(doc, max(old.Version+1, a.from)), t.terms()
 	t.outcome.New = a.conf.Doc.Bytes()
-	err = cmp.Or(a.firstFault(ctx, a.conf.Doc), a.checkJoined(ctx, a.origin.Node))
+	err = a.firstFault(ctx, a.conf.Doc)
+	if err == nil {
+		err = a.checkJoined(ctx, a.origin.Node)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -134,7 +138,7 @@ func (t *transaction) confirm(ctx context.Context, a *activation, running *confi
 	case len(a.plan.Differences) == 0 && (!localnode.OnCorosync(a.Env) || a.behind(ctx, a.before) == nil):
 		return a.settle(ctx, nil) // An earlier activation may have given up waiting.
 	}
-	a.infof("version %d is not in force on all members yet; completing that", running.Version)
+	a.infof("version %d is not active on all members yet; completing that", running.Version)
 	return a.complete(context.WithoutCancel(ctx), running, nil)
 }
 
@@ -218,7 +222,7 @@ func (a *activation) settle(ctx context.Context, earlier error) error {
 func (n *Node) firstFault(ctx context.Context, doc *xmldoc.Document) error {
 	o := config.Options{OCF: localnode.OCF(ctx, n.Env), Rules: localnode.Rules(ctx, n.Env, doc, nil)}
 	faults := slices.DeleteFunc(config.Validate(doc, o).Issues, func(i config.Issue) bool {
-		return i.Class == config.Warning
+		return i.Severity == severity.Warning
 	})
 	if len(faults) == 0 {
 		return nil
@@ -278,7 +282,7 @@ func receiptOf(host string, replies map[string]channel.Reply) (r confchange.Rece
 	switch {
 	case err != nil:
 		return r, fmt.Errorf("read the answer of node %s: %w", host, err)
-	case r.Error == ErrPendingEdit.Error():
+	case errors.Is(codes[r.Code], ErrPendingEdit), r.Error == pendingEditOfRelease010:
 		return r, fmt.Errorf(`node %s %w: there, run "haobox apply %s" to activate it, or "cp %s %[3]s" to drop it`,
 			host, ErrPendingEdit, config.Path, config.RunningPath)
 	case r.Error != "":

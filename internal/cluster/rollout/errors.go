@@ -35,18 +35,23 @@ var (
 	// ErrOutdated means that somebody else has changed the configuration since it was read.
 	ErrOutdated = errors.New("somebody else has changed the configuration meanwhile")
 	// ErrPendingEdit means that Apply would replace an edit of a node's cluster.conf, which would be lost.
-	ErrPendingEdit = errors.New("has an edit of cluster.conf that is not in force")
+	ErrPendingEdit = errors.New(pendingEditOfRelease010)
 	// ErrInterrupted means that the caller has stopped waiting.
 	ErrInterrupted = errors.New("interrupted; " + goesOn)
 )
 
-const goesOn = `the cluster finishes a change that it has begun, and takes it back if a service does not start: ` +
-	`"haobox config history" has the result, and "haobox config undo" takes back one that has worked`
+const goesOn = `the cluster finishes a change that it has begun, and rolls it back if a service does not start: ` +
+	`"haobox config history" has the result, and "haobox config undo" rolls back one that has worked`
 
-// codes are the errors that keep their identity on the way from a daemon, by their confchange.Outcome.Code.
+// codes are the errors that keep their identity on the way from a daemon, by the Code of a confchange.Outcome
+// or Receipt.
 var codes = map[string]error{
 	"outdated": ErrOutdated, "in force": ErrAlreadyInForce, "pending edit": ErrPendingEdit, "invalid": ErrInvalid,
 }
+
+// pendingEditOfRelease010 is how a member with release 0.1.0, which sends no code, reports ErrPendingEdit. As a
+// leader, that release also recognizes the error by these words, so they must not change.
+const pendingEditOfRelease010 = "has an edit of cluster.conf that is not in force"
 
 func codeOf(err error) string {
 	for code, known := range codes {
@@ -98,7 +103,7 @@ type IncompleteError struct {
 }
 
 func (e *IncompleteError) Error() string {
-	return fmt.Sprintf("%v: version %d is not in force everywhere: %v", errLoading, e.Version, e.Reason)
+	return fmt.Sprintf("%v: version %d is not active everywhere: %v", errLoading, e.Version, e.Reason)
 }
 
 func (e *IncompleteError) Unwrap() error { return e.Reason }

@@ -5,7 +5,6 @@
 package rollout
 
 import (
-	"cmp"
 	"fmt"
 	"io/fs"
 	"path"
@@ -44,7 +43,10 @@ func (n *Node) loadRunning() (*config.Config, error) {
 
 // saveNext keeps a file that has passed its check for the later steps: somebody may go on editing cluster.conf.
 func (n *Node) saveNext(conf *config.Config, a revision.Announcement) error {
-	return cmp.Or(n.write(NextPath, conf.Doc.Bytes(), 0o600), revision.Announce(n.Env.FS, a))
+	if err := n.write(NextPath, conf.Doc.Bytes(), 0o600); err != nil {
+		return err
+	}
+	return revision.Announce(n.Env.FS, a)
 }
 
 // dropNext takes back saveNext.

@@ -223,10 +223,10 @@ func (p *Peers) Agree(
 	}
 }
 
-// Survey asks the nodes which configuration they use, until all have answered or
+// QueryVersions asks the nodes which configuration they use, until all have answered or
 // patience has passed. It changes nothing: state must report version 0, which no
 // node adopts.
-func (p *Peers) Survey(
+func (p *Peers) QueryVersions(
 	ctx context.Context, clock platform.Clock, patience time.Duration, nodes map[string]netip.AddrPort,
 ) map[string]Packet {
 	answers := map[string]Packet{}

@@ -29,7 +29,7 @@ func port(t *testing.T) (address string, ask func(), looks *atomic.Int64) {
 	address = fmt.Sprint("127.0.0.1:", p.conn.LocalAddr().(*net.UDPAddr).Port)
 	return address, func() {
 		nodes := map[string]netip.AddrPort{"a": netip.MustParseAddrPort(address)}
-		if other.Survey(t.Context(), platform.SystemClock{}, platformtest.Patience, nodes)["a"].Version != 1 {
+		if other.QueryVersions(t.Context(), platform.SystemClock{}, platformtest.Patience, nodes)["a"].Version != 1 {
 			t.Error("a node gets no answer")
 		}
 	}, looks

@@ -260,7 +260,7 @@ func (op *operation) quoratePeers(ctx context.Context, conf *config.Config, loca
 		return nil // That is as if no node answered.
 	}
 	defer peers.Close()
-	answers := peers.Survey(ctx, op.Env.Clock, joinPatience, op.peerAddresses(ctx, conf, local))
+	answers := peers.QueryVersions(ctx, op.Env.Clock, joinPatience, op.peerAddresses(ctx, conf, local))
 	for _, name := range slices.Sorted(maps.Keys(answers)) {
 		if answers[name].State == Quorate {
 			quorate = append(quorate, answers[name])

@@ -16,7 +16,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -75,9 +74,7 @@ func (n *Node) qdeviceStep(ctx context.Context, step confchange.Step, conf *conf
 
 // systemctl does something to the unit of corosync-qdevice that the unit also works without.
 func (n *Node) systemctl(ctx context.Context, verb string) {
-	_, _ = n.Env.Runner.Run(ctx, platform.Cmd{
-		Path: "systemctl", Args: []string{"systemctl", verb, qnetd.Unit}, Limit: systemctlLimit,
-	})
+	_ = systemd.Ctl{Runner: n.Env.Runner, Limit: systemctlLimit}.Run(ctx, verb, qnetd.Unit)
 }
 
 func (n *Node) startQdevice(ctx context.Context) error {

@@ -5,7 +5,6 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -50,7 +49,12 @@ func (n *Node) NewKey(ctx context.Context, force bool, gone ...string) (KeyChang
 	if match.Sample {
 		return KeyChange{}, n.writeFirstKey(key, force)
 	}
-	err = cmp.Or(err, unreadable, match.Connect())
+	if err == nil {
+		err = unreadable
+	}
+	if err == nil {
+		err = match.Connect()
+	}
 	if err != nil {
 		return KeyChange{}, err
 	}

@@ -33,13 +33,13 @@ import (
 // also one that is down: see knet_ping_interval in corosync.conf(5). Our choice, for timeouts of up to 20 s.
 const listenLimit = 6 * time.Second
 
-// Way is a configuration that a cluster has had, and its key. Key is nil for a cluster without one.
-type Way struct {
+// KnownConfig is a configuration that a cluster has had, and its key. Key is nil for a cluster without one.
+type KnownConfig struct {
 	Conf *config.Config
 	Key  []byte
 }
 
-func (w Way) keys() Keys {
+func (w KnownConfig) keys() Keys {
 	public := []byte(corosyncconf.PublicKey(w.Conf.Name))
 	if w.Key == nil || slices.Equal(w.Key, public) {
 		return NewKeys(public, false, w.Conf)
@@ -49,23 +49,23 @@ func (w Way) keys() Keys {
 
 // Found is the result of Search. It is zero if no node was heard, which does not prove that none runs.
 type Found struct {
-	// Way has the configuration of the nodes that run, and the key to which they answer.
-	Way
+	// KnownConfig has the configuration of the nodes that run, and the key to which they answer.
+	KnownConfig
 	// Nodes have answered.
 	Nodes   []string
 	Quorate bool
 }
 
-// Search looks for running nodes of a cluster, while that is stopped on this node. It asks all nodes that the ways
+// Search looks for running nodes of a cluster, while that is stopped on this node. It asks all nodes that the configs
 // know, and listens on corosync's ports for nodes that they do not know. It fails if it hears a node that does not
 // answer. It changes nothing.
-func (n *Node) Search(ctx context.Context, ways []Way) (Found, error) {
+func (n *Node) Search(ctx context.Context, configs []KnownConfig) (Found, error) {
 	if !localnode.OnCorosync(n.Env) {
-		return Found{}, n.searchEmbedded(ctx, ways[0].Conf)
+		return Found{}, n.searchEmbedded(ctx, configs[0].Conf)
 	}
 	patience, ports := listenLimit, []int{}
-	for _, way := range ways {
-		patience, ports = max(patience, way.Conf.Totem.Token/2), append(ports, corosyncconf.Ports(way.Conf)...)
+	for _, tried := range configs {
+		patience, ports = max(patience, tried.Conf.Totem.Token/2), append(ports, corosyncconf.Ports(tried.Conf)...)
 	}
 	slices.Sort(ports)
 	here := slices.DeleteFunc(host.Local(), func(a netip.Addr) bool { return !a.IsGlobalUnicast() })
@@ -74,7 +74,7 @@ func (n *Node) Search(ctx context.Context, ways []Way) (Found, error) {
 		return Found{}, err
 	}
 	defer callers.close()
-	return n.begin(Options{}).search(ctx, ways, callers, patience)
+	return n.begin(Options{}).search(ctx, configs, callers, patience)
 }
 
 // searchEmbedded fails if the embedded engine has members. They take no questions.
@@ -94,22 +94,24 @@ func (n *Node) searchEmbedded(ctx context.Context, conf *config.Config) error {
 	return err
 }
 
-// sighting is the answer of a node.
-type sighting struct {
+// searchAnswer is the answer of a node.
+type searchAnswer struct {
 	Packet
 	from  netip.AddrPort
-	way   Way
+	tried KnownConfig
 	peers *Peers
 }
 
-func (op *operation) search(ctx context.Context, ways []Way, callers *callers, patience time.Duration) (Found, error) {
-	var answers []sighting
+func (op *operation) search(
+	ctx context.Context, configs []KnownConfig, callers *callers, patience time.Duration,
+) (Found, error) {
+	var answers []searchAnswer
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	waiting, enough := context.WithCancel(ctx)
 	defer enough()
-	for _, way := range ways {
-		state := PeerState{Keys: way.keys()}
+	for _, tried := range configs {
+		state := PeerState{Keys: tried.keys()}
 		peers, err := OpenPeers(0, func() PeerState { return state }, nil)
 		if err != nil {
 			enough()
@@ -117,18 +119,18 @@ func (op *operation) search(ctx context.Context, ways []Way, callers *callers, p
 			return Found{}, err
 		}
 		defer peers.Close()
-		known := op.peerAddresses(ctx, way.Conf, "")
+		known := op.peerAddresses(ctx, tried.Conf, "")
 		asking.Go(func() {
 			op.askAll(waiting, peers, patience, func() []netip.AddrPort {
 				all := slices.Collect(maps.Values(known))
 				for _, a := range callers.all() {
-					all = append(all, netip.AddrPortFrom(a, uint16(PeerPort(way.Conf))))
+					all = append(all, netip.AddrPortFrom(a, uint16(PeerPort(tried.Conf))))
 				}
 				return all
 			}, func(from netip.AddrPort, m Packet) {
 				mu.Lock()
 				defer mu.Unlock()
-				answers = append(answers, sighting{m, from, way, peers})
+				answers = append(answers, searchAnswer{m, from, tried, peers})
 				if m.State == Quorate {
 					enough()
 				}
@@ -166,15 +168,17 @@ func (op *operation) askAll(
 }
 
 // conclude fetches the configuration of the best answer: one with quorum, or else the newest.
-func (op *operation) conclude(ctx context.Context, answers []sighting, callers []netip.Addr) (found Found, err error) {
-	var best sighting
+func (op *operation) conclude(
+	ctx context.Context, answers []searchAnswer, callers []netip.Addr,
+) (found Found, err error) {
+	var best searchAnswer
 	if answers != nil {
-		best = slices.MaxFunc(answers, func(a, b sighting) int {
+		best = slices.MaxFunc(answers, func(a, b searchAnswer) int {
 			return cmp.Or(cmp.Compare(a.State/Quorate, b.State/Quorate), cmp.Compare(a.Version, b.Version))
 		})
 	}
 	for _, caller := range callers {
-		answered := slices.ContainsFunc(answers, func(s sighting) bool { return s.from.Addr() == caller })
+		answered := slices.ContainsFunc(answers, func(s searchAnswer) bool { return s.from.Addr() == caller })
 		if !answered && best.State != Quorate {
 			return found, fmt.Errorf("corosync on %v calls this node, so the cluster runs there, but it does not "+
 				`answer to the key that this node has: bring this node back with "haobox node replace" there, `+
@@ -192,8 +196,8 @@ func (op *operation) conclude(ctx context.Context, answers []sighting, callers [
 	if err != nil {
 		return found, fmt.Errorf("the cluster runs on %s; fetch its cluster.conf: %w", best.Node, err)
 	}
-	found = Found{Way: Way{config.Decode(doc), best.way.Key}, Quorate: best.State == Quorate}
-	if found.Conf.Name != best.way.Conf.Name {
+	found = Found{KnownConfig: KnownConfig{config.Decode(doc), best.tried.Key}, Quorate: best.State == Quorate}
+	if found.Conf.Name != best.tried.Conf.Name {
 		return Found{}, fmt.Errorf("node %s runs the cluster %s with the same key", best.Node, found.Conf.Name)
 	}
 	for _, s := range answers {

@@ -57,7 +57,7 @@ func TestSearch_LaterNode(t *testing.T) {
 			env := platformtest.NewEnv(t).Env
 			env.Clock = platform.SystemClock{}
 			found, err := (&Node{Env: env}).begin(Options{}).search(t.Context(),
-				[]Way{{config.Decode(doc), []byte("saved")}}, heard, tc.patience)
+				[]KnownConfig{{config.Decode(doc), []byte("saved")}}, heard, tc.patience)
 			if tc.fault != "" && !strings.Contains(fmt.Sprint(err), tc.fault) ||
 				tc.fault == "" && (err != nil || !found.Quorate || found.Conf.Version != 7) {
 				t.Errorf("found %+v, %v; want the fault %q", found, err, tc.fault)

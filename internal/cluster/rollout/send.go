@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -65,7 +66,7 @@ func (n *Node) Send(ctx context.Context, o SendOptions) (Sent, error) {
 		return Sent{}, err
 	}
 	for _, issue := range config.Validate(doc, config.Options{}).Issues {
-		if issue.Class != config.Warning || o.Strict {
+		if issue.Severity == severity.Problem || o.Strict {
 			return Sent{}, fmt.Errorf("nothing was sent: %v", issue)
 		}
 	}
@@ -160,7 +161,7 @@ func (n *Node) Receive(ctx context.Context, topic string, file []byte) (r confch
 	defer cancel()
 	plan, err := n.receive(ctx, topic, file)
 	if err != nil {
-		r.Error = err.Error()
+		r.Error, r.Code = err.Error(), codeOf(err)
 	}
 	r.Plan = plan
 	return r

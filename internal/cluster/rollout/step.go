@@ -164,7 +164,8 @@ func (op *operation) undo(ctx context.Context, local string, running, next *conf
 		return stopErr
 	}
 	rewriteErr := op.rewriteCorosync(ctx, running, local)
-	return cmp.Or(rewriteErr, stopErr, op.undoQdevice(ctx, running, next))
+	qdeviceErr := op.undoQdevice(ctx, running, next)
+	return cmp.Or(rewriteErr, stopErr, qdeviceErr)
 }
 
 // handToDaemons makes next the running configuration. old may be nil.
@@ -270,7 +271,7 @@ func (n *Node) unsettled(ctx context.Context, conf *config.Config) string {
 // await waits until missing returns "", or ctx ends.
 func await(ctx context.Context, clock platform.Clock, missing func() string) error {
 	last := "no answer"
-	for {
+	for range platform.Poll(ctx, clock, pollEvery, platform.NoLimit) {
 		what := missing()
 		if what == "" {
 			return nil
@@ -278,8 +279,6 @@ func await(ctx context.Context, clock platform.Clock, missing func() string) err
 		if ctx.Err() == nil {
 			last = what
 		}
-		if clock.Sleep(ctx, pollEvery) != nil {
-			return errors.New("timed out: " + last)
-		}
 	}
+	return errors.New("timed out: " + last)
 }

@@ -196,10 +196,10 @@ func (t *transaction) conclude(ctx context.Context, a *activation, incomplete er
 	switch {
 	case errors.Is(v.Unknown, ErrDaemonNotRunning):
 		t.endPending(t.pending.Version)
-		return fmt.Errorf("version %d is in force, but rgmanager has ended on this node; %s",
+		return fmt.Errorf("version %d is active, but rgmanager has ended on this node; %s",
 			t.pending.Version, goesOn)
 	case v.Unknown != nil:
-		err = fmt.Errorf("version %d is in force, but %w", t.pending.Version, v.Unknown)
+		err = fmt.Errorf("version %d is active, but %w", t.pending.Version, v.Unknown)
 		result = "not verified: " + v.Unknown.Error()
 	case v.Down != "" && t.pending.Origin.Forced:
 		t.note("warning: ", v.Down+" does not run with the change, which stays because it was forced: "+v.Reason)
@@ -215,18 +215,18 @@ func (t *transaction) conclude(ctx context.Context, a *activation, incomplete er
 
 // rollBack brings the old file into force as the next version, and waits until the services run with it.
 func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, err error) {
-	t.infof("%s does not start, so the change is taken back", v.Down)
+	t.infof("%s does not start, so the change is rolled back", v.Down)
 	cause := fmt.Sprintf("%s does not start with the change: %s", v.Down, v.Reason)
 	err = t.activateOld(ctx, v.Down)
 	_, incomplete := errors.AsType[*IncompleteError](err)
 	if err != nil && !incomplete {
-		return "not rolled back: " + cause, fmt.Errorf(`%s; take the change back: %w; then run "haobox config undo"`,
+		return "not rolled back: " + cause, fmt.Errorf(`%s; roll the change back: %w; then run "haobox config undo"`,
 			cause, err)
 	}
 	t.outcome.RolledBack = true
 	back, err := t.verifyRollback(ctx, err)
 	if err != nil {
-		return "rolled back: " + cause, fmt.Errorf("%s; the change is taken back, but %w", cause, err)
+		return "rolled back: " + cause, fmt.Errorf("%s; the change is rolled back, but %w", cause, err)
 	}
 	isNew := func(e Expectation) bool { return e.New && strings.TrimPrefix(e.Service, "service:") == v.Down }
 	if slices.ContainsFunc(t.pending.Services, isNew) {
@@ -247,7 +247,7 @@ func (t *transaction) activateOld(ctx context.Context, down string) error {
 		return err
 	}
 	a.conf, a.rollback = withVersion(doc, t.pending.Version+1), true
-	a.origin.By, a.origin.Command = t.pending.Origin.By, strings.TrimSpace(t.pending.Origin.Command+" (taken back)")
+	a.origin.By, a.origin.Command = t.pending.Origin.By, strings.TrimSpace(t.pending.Origin.Command+" (rolled back)")
 	a.prepare = func() error {
 		for _, e := range t.pending.Services {
 			v := t.verification(true)

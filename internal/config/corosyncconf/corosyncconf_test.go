@@ -220,3 +220,25 @@ func TestPorts(t *testing.T) {
 		}
 	}
 }
+
+// TestAddress: corosync gets the address of a node in place of its name, and the pings of a single ring.
+func TestAddress(t *testing.T) {
+	t.Parallel()
+	doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1">
+<totem token="3000" knet_ping_interval="200"/>
+<clusternodes><clusternode name="a" nodeid="1" address="192.0.2.1"/></clusternodes></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	conf := config.Decode(doc)
+	text, _ := corosyncconf.Translate(conf, corosyncconf.Options{})
+	for _, want := range []string{"ring0_addr: 192.0.2.1", "knet_ping_interval: 200", "knet_ping_timeout: 1500"} {
+		if !strings.Contains(string(text), want+"\n") {
+			t.Errorf("corosync.conf lacks %q:\n%s", want, text)
+		}
+	}
+	// Nothing needs to be resolved.
+	if differences := corosyncconf.Compare(corosyncconf.IdentityOf(text), conf, nil); len(differences) > 0 {
+		t.Errorf("corosync.conf differs from its cluster.conf: %v", differences)
+	}
+}

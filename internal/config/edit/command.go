@@ -1,5 +1,5 @@
-// Package edit knows the options of ccs(8): what each does to a cluster.conf, and
-// how the lists that it prints look. The command is in applets/ccs.
+// Package edit implements the options of ccs(8): the changes that they make to a cluster.conf, and the lists that they
+// print. The command is in applets/ccs.
 //
 // Sources: the manual page, help text and published output of the original, and
 // what pcs 0.9 and others read of its output.

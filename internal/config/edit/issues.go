@@ -2,9 +2,9 @@ package edit
 
 import (
 	"fmt"
-	"regexp"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -27,13 +27,13 @@ func NewIssues(old, changed *xmldoc.Document, opt config.Options) (issues Issues
 	old.Root.Walk(func(e *xmldoc.Element) { unchanged[startTag(e)] = true })
 	// Of several issues with the same words, the old ones are those of the elements that are as they were.
 	had, has := config.AllIssues(old, opt), config.AllIssues(changed, opt)
-	had, has = cancel(had, has, func(i config.Issue) string { return words(i) + startTag(i.Element()) })
-	_, issues.All = cancel(had, has, words)
+	had, has = cancel(had, has, func(i config.Issue) string { return i.Gist() + startTag(i.Element()) })
+	_, issues.All = cancel(had, has, config.Issue.Gist)
 	for _, i := range issues.All {
 		switch {
-		case i.Class == config.Warning:
+		case i.Severity == severity.Warning:
 			issues.Warnings = append(issues.Warnings, i)
-		case i.Class == config.Schema || i.Section() == "rm" && !unchanged[startTag(i.Element())]:
+		case i.Schema || i.Section() == "rm" && !unchanged[startTag(i.Element())]:
 			issues.Fault = first(issues.Fault, i)
 		default:
 			issues.Open = first(issues.Open, i)
@@ -66,12 +66,6 @@ func cancel(a, b []config.Issue, key func(config.Issue) string) (restA, restB []
 	}
 	return without(a, b), without(b, a)
 }
-
-// lineNumber matches what an edit further up changes in the text of an issue.
-var lineNumber = regexp.MustCompile(`\bline \d+`)
-
-// words returns what an issue says, wherever it stands.
-func words(i config.Issue) string { return lineNumber.ReplaceAllString(i.Text, "") + "\x00" + i.Found }
 
 // startTag returns the name of an element with its attributes.
 func startTag(e *xmldoc.Element) string {

@@ -234,7 +234,11 @@ func Options(agents []Agent, words []string) (string, error) {
 		} else if words[0] == a.Name {
 			fmt.Fprintf(&b, "%s - %s\n", a.Name, a.Short)
 			for _, required := range []bool{true, false} {
-				b.WriteString(map[bool]string{true: "  Required Options:\n", false: "  Optional Options:\n"}[required])
+				heading := "  Optional Options:\n"
+				if required {
+					heading = "  Required Options:\n"
+				}
+				b.WriteString(heading)
 				for _, p := range a.Params {
 					if p.Required == required {
 						fmt.Fprintf(&b, "    %s: %s\n", p.Name, p.Short)

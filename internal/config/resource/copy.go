@@ -127,7 +127,11 @@ func (c *Copy) Params(resourceName string) (all []Resolved) {
 	if n == nil {
 		return all
 	}
-	add(map[bool]string{false: "pre", true: "post"}[n.Post], "notify_type")
+	phase := "pre"
+	if n.Post {
+		phase = "post"
+	}
+	add(phase, "notify_type")
 	add(n.Operation, "notify_operation")
 	for _, list := range []struct {
 		name  string

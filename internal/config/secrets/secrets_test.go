@@ -92,10 +92,10 @@ func TestMerge(t *testing.T) {
 	}
 }
 
-func TestSurvey_Table(t *testing.T) {
+func TestInventory_Table(t *testing.T) {
 	t.Parallel()
 	own := All{"a": {"x", 1}, "gone": {"", 1}}
-	text, agreed := Survey{Used: []string{"b"},
+	text, agreed := Inventory{Used: []string{"b"},
 		Holders: []Holder{Compare("n1", own, own), Compare("n2", own, All{"a": {"y", 1}}),
 			{Node: "n3", Down: true}, {Node: "n4", Error: "no answer"}}}.Table()
 	const want = "NAME  IN USE  n1       n2       n3    n4\n" +

@@ -5,12 +5,9 @@
 package clustertrust
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/channel"
@@ -21,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 const (
@@ -103,16 +101,5 @@ func admit(ctx context.Context, env platform.Env, certificate []byte) ([]byte, e
 
 // Systemctl enables or disables a unit of the console.
 func Systemctl(ctx context.Context, env platform.Env, args ...string) error {
-	var out strings.Builder
-	res, err := env.Runner.Run(ctx, platform.Cmd{
-		Path: "systemctl", Args: append([]string{"systemctl", "--quiet"}, args...), Stdout: &out, Stderr: &out,
-		Limit: unitLimit,
-	})
-	if err == nil && !res.OK() {
-		err = errors.New(cmp.Or(strings.Join(strings.Fields(out.String()), " "), "it has not ended in time"))
-	}
-	if err != nil {
-		return fmt.Errorf("systemctl %s: %w", strings.Join(args, " "), err)
-	}
-	return nil
+	return systemd.Ctl{Runner: env.Runner, Limit: unitLimit}.Run(ctx, append([]string{"--quiet"}, args...)...)
 }

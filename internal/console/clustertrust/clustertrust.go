@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package clustertrust lists and ends trust on all nodes of a cluster, and cuts removed nodes off. It is the work
-// of "haobox trust" and of luci's page Trust. Each node's ricci keeps its own records, and running members
+// Package clustertrust lists and revokes trusted clients on all nodes of a cluster, and locks removed nodes out. It
+// implements "haobox trust" and luci's page Trust. Each node's ricci keeps its own records, and running members
 // exchange them through their channel. See docs/adr/0070.
 package clustertrust
 
@@ -33,7 +33,7 @@ func (e UsageError) Error() string { return string(e) }
 
 // List returns what the nodes trust, and which of them did not answer.
 func (c Cluster) List(ctx context.Context) (trust.Report, error) {
-	s, err := c.survey(ctx)
+	s, err := c.inventory(ctx)
 	if err != nil {
 		return trust.Report{}, err
 	}
@@ -58,7 +58,7 @@ func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r tr
 	case len(what.Nodes) > 0:
 		return c.revokeNodes(ctx, what)
 	}
-	s, err := c.survey(ctx)
+	s, err := c.inventory(ctx)
 	if err != nil {
 		return r, err
 	}
@@ -90,7 +90,7 @@ func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r tr
 
 // end carries out ends on this node and on the other members, at once or after a time.
 func (c Cluster) end(
-	ctx context.Context, s *survey, ends []trust.Revocation, after time.Duration,
+	ctx context.Context, s *inventory, ends []trust.Revocation, after time.Duration,
 ) (r trust.Report, err error) {
 	now := c.Env.Clock.Now()
 	for _, e := range ends {
@@ -112,15 +112,15 @@ func (c Cluster) end(
 	if err := s.clients.Revoke(s.conf, now, r.Revocations...); err != nil {
 		return r, err
 	}
-	s, err = c.survey(ctx) // It passes the ends on.
+	s, err = c.inventory(ctx) // It passes the ends on.
 	if err == nil {
 		r.Missed = s.Missed
 	}
 	return r, err
 }
 
-func (c Cluster) survey(ctx context.Context) (*survey, error) {
-	return takeSurvey(ctx, c.Env, c.runningConfig)
+func (c Cluster) inventory(ctx context.Context) (*inventory, error) {
+	return takeInventory(ctx, c.Env, c.runningConfig)
 }
 
 // runningConfig returns the configuration of the cluster that runs on this node.

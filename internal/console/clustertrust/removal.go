@@ -20,13 +20,13 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/ricci/server"
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 // revokeNodes wipes removed nodes, changes the key and revokes them on all members. It goes
 // on after a step that fails, and may be repeated. An error means that the trust has not ended.
 func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) (r trust.Report, err error) {
-	s, err := c.survey(ctx)
+	s, err := c.inventory(ctx)
 	if err != nil {
 		return r, err
 	}
@@ -65,7 +65,7 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 		}
 	}
 	c.changeKey(ctx, &steps, what.Nodes...)
-	if s, err = c.survey(ctx); err != nil { // a cluster that had no secret has a channel now
+	if s, err = c.inventory(ctx); err != nil { // a cluster that had no secret has a channel now
 		return r, err
 	}
 	if r, err = c.end(ctx, s, ends, 0); err != nil {
@@ -202,10 +202,7 @@ func (c Cluster) WipeThisMachine(ctx context.Context, cluster string) (trust.Rep
 	r, err := server.Wipe(c.Env, cluster, "", func() error {
 		done = "removed this machine's copies of the configuration, the key and the secrets, and its clients"
 		// Without cluster.conf nothing starts at boot, so a failure does no harm.
-		_, _ = c.Env.Runner.Run(ctx, platform.Cmd{
-			Path: "systemctl", Args: []string{"systemctl", "disable", "--now", "haobox-cluster.target"},
-			Limit: stopLimit,
-		})
+		_ = systemd.Ctl{Runner: c.Env.Runner, Limit: stopLimit}.Run(ctx, "disable", "--now", "haobox-cluster.target")
 		return nil
 	})
 	r.Trusts, r.Done = nil, []string{done}

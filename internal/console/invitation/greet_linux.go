@@ -3,7 +3,6 @@
 package invitation
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -49,7 +48,10 @@ func (j Joiner) claim() (string, error) {
 	key, err := j.Env.FS.ReadFile(claimFile)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(key) == 0 {
 		key = []byte(rand.Text())
-		err = cmp.Or(j.Env.FS.MkdirAll(path.Dir(claimFile), 0o755), j.Env.FS.WriteFile(claimFile, key, 0o600))
+		err = j.Env.FS.MkdirAll(path.Dir(claimFile), 0o755)
+		if err == nil {
+			err = j.Env.FS.WriteFile(claimFile, key, 0o600)
+		}
 	}
 	if errors.Is(err, fs.ErrPermission) {
 		return "", fmt.Errorf("%w; run this as root", err)

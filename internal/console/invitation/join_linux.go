@@ -109,7 +109,7 @@ func (j Joiner) start(
 			_, fault = j.ask(w, request{GaveUp: true})
 		}
 		if fault != nil {
-			j.Sayf("could not take it all back: %v", fault)
+			j.Sayf("could not roll everything back: %v", fault)
 		}
 		return none, fmt.Errorf("%w; the same command can be run again", err)
 	}

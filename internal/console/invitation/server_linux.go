@@ -342,7 +342,7 @@ func (v *visit) handOver(ctx context.Context, node string, final bool) error {
 	case err != nil:
 		return err
 	case conf.Node(node) == nil:
-		return fmt.Errorf("node %s is not in the configuration that is in force: activate it first", node)
+		return fmt.Errorf("node %s is not in the active configuration: activate it first", node)
 	}
 	err = v.checkAbsent(ctx, node)
 	if err != nil {
@@ -383,12 +383,10 @@ func (v *visit) isMember(ctx context.Context, node string) (bool, error) {
 func (v *visit) awaitMember(ctx context.Context, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, silenceLimit)
 	defer cancel()
-	for {
+	for range platform.Poll(ctx, v.Env.Clock, memberPause, platform.NoLimit) {
 		if member, _ := v.isMember(ctx, node); member { // After an error it asks again.
 			return true
 		}
-		if v.Env.Clock.Sleep(ctx, memberPause) != nil {
-			return false
-		}
 	}
+	return false
 }

@@ -1,7 +1,8 @@
 //go:build linux
 
-// Package lifecycle starts and stops nodes and the whole cluster, for the command line and for ricci. It has the
-// starts. Package retire has the stops and the fencing, which take a node out. See docs/adr/0127.
+// Package lifecycle starts and stops nodes and the whole cluster, for the command line and for ricci. Starting is
+// implemented here. Stopping and fencing take a node out of the cluster, so this package passes them on to package
+// retire. See docs/adr/0127.
 package lifecycle
 
 import (
@@ -15,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/retire"
+	"github.com/haobox/haobox/platform"
 )
 
 // These times are ours.
@@ -90,21 +92,18 @@ var errLate = errors.New("gave up")
 
 // await waits up to limit until look returns "", or fails. The text of look says what is being waited for.
 func (c Cluster) await(ctx context.Context, limit time.Duration, look func() (string, error)) error {
-	begun := c.Env.Clock.Now()
-	for told, toldAt := "", begun; ; {
+	told, toldAt := "", time.Duration(0)
+	for waited := range platform.Poll(ctx, c.Env.Clock, lookPause, limit) {
 		what, err := look()
-		now := c.Env.Clock.Now()
 		switch {
 		case err != nil || what == "":
 			return err
-		case now.Sub(begun) >= limit:
+		case waited >= limit:
 			return fmt.Errorf("%w after %v: %s", errLate, limit, what)
-		case what != told && now.Sub(toldAt) >= tellPause:
-			told, toldAt = what, now
+		case what != told && waited-toldAt >= tellPause:
+			told, toldAt = what, waited
 			c.Progress("Waiting: " + what + ".")
 		}
-		if c.Env.Clock.Sleep(ctx, lookPause) != nil {
-			return errors.New(`interrupted; what has been started goes on: see "haobox status"`)
-		}
 	}
+	return errors.New(`interrupted; what has been started goes on: see "haobox status"`)
 }

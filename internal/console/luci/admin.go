@@ -180,7 +180,9 @@ func (r accountPages) userPage() error {
 					delete(u.Clusters, s.Title)
 				}
 			}
-			return cmp.Or(u.takePassword(account.get("password")), r.record()) // the user is saved after this
+			passwordErr := u.takePassword(account.get("password"))
+			auditErr := r.record() // the user is saved after this
+			return cmp.Or(passwordErr, auditErr)
 		})
 	})
 }

@@ -108,3 +108,60 @@ func TestAdmin_Audit(t *testing.T) {
 	b.open("/admin/audit").sees("Read the audit log").open("/admin/audit.jsonl").sees("cannot write its audit log")
 	b.open("/about").sees("Release", "Apache-2.0", "man luci", "All times are shown")
 }
+
+func TestAdmin_LoginMethods(t *testing.T) {
+	d := newAuditor(t)
+	shows := func(u user, text, note string) {
+		t.Helper()
+		if got := d.loginMethod(&u); got.Text != text || got.Note != note {
+			t.Errorf("%s: got %+v, want %q and %q", u.Name, got, text, note)
+		}
+	}
+	shows(user{Name: root}, bySystem, "")
+	check(t, d.SetPassword("ann", userPassword, true))
+	shows(user{Name: root}, "None", "luci has another administrator.")
+	shows(user{Name: "bob", Member: true}, bySystem, "Came in through a group")
+	shows(user{Name: "oidc:cem", Subject: "issuer 7"}, byOIDC, "issuer 7")
+}
+
+// TestAdmin_Locks: nobody locks root or themselves, and an old page does not undo a lock.
+func TestAdmin_Locks(t *testing.T) {
+	c := newConsole(t)
+	c.as("bob")
+	first, second := c.as("ann"), c.as("ann")
+	c.give("ann", "admin")
+	first.open(userURL(root)).sees("!Locked").open(userURL("ann")).sees("!Locked").open(userURL("bob"))
+	second.open(userURL("bob")).fill("Locked", "on").click("Submit")
+	first.click("Submit")
+	c.refuses("bob")
+	if log := fmt.Sprint(c.audited()); !holds(log, []string{"; locked=true", "!locked=false"}) {
+		t.Errorf("the audit log has %q", log)
+	}
+}
+
+func TestAdmin_GroupsAreNotUsers(t *testing.T) {
+	c := newConsole(t)
+	c.give("group:web", "viewer")
+	c.as(root).open(userURL("group:web")).sees("Members of group:web").click("Delete").sees("Its members lose")
+}
+
+// TestAdmin_NothingUnrecorded: the disk fills up after the arrival of a request was recorded.
+func TestAdmin_NothingUnrecorded(t *testing.T) {
+	d := newAuditor(t)
+	users := func() string { return fmt.Sprint(d.stored("users"), must(d.user("eve"))) }
+	before := users()
+	for action, serve := range map[string]func(accountPages) error{
+		"Add user ann": accountPages.addUserPage, "Change user eve": accountPages.userPage,
+		"Delete user eve": accountPages.deleteUser, "Change own preferences": accountPages.preferencesPage,
+	} {
+		d.disk.full = false
+		d.call(root, route{"POST /act", access.Administer, func(r *request) error {
+			d.disk.full = true
+			r.SetPathValue("name", "eve")
+			return servedBy(serve)(r)
+		}}, "POST", "/act", "name=ann&role=owner&theme=dark&confirmed=1")
+		if users() != before || !strings.Contains(d.env.Log.String(), action) {
+			t.Errorf("%s: the users are %s, and the journal has:\n%s", action, users(), d.env.Log)
+		}
+	}
+}

@@ -16,6 +16,8 @@ import (
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -59,7 +61,7 @@ func (r *clusterScope) propose(draft *xmldoc.Document, submit func(*editor) (tit
 		return err
 	}
 	for _, issue := range edit.NewIssues(draft, doc, config.Options{Rules: r.rules()}).All {
-		if issue.Class == config.Schema {
+		if issue.Schema {
 			return errors.New(issue.Message())
 		}
 	}
@@ -125,7 +127,7 @@ func (r *clusterScope) proposal(base *xmldoc.Document, changes []change) *propos
 	}
 	for _, issue := range edit.NewIssues(base, doc, config.Options{Rules: r.rules()}).All {
 		n := notice{bad, config.WithoutPasswords(issue.Message())}
-		if issue.Class == config.Warning {
+		if issue.Severity == severity.Warning {
 			n.Level = busy
 		}
 		findings = append(findings, n)
@@ -143,7 +145,7 @@ func nodeNames(doc *xmldoc.Document) (names []string) {
 
 // script is the changes as command lines, without secrets.
 func script(host string, changes []change) (lines []string) {
-	ccs := "ccs -h " + shellWord(host) + " "
+	ccs := "ccs -h " + shell.Word(host) + " "
 	for _, c := range changes {
 		if c.Restore != "" {
 			lines = append(lines, ccs+"-f old-cluster.conf --setconf")

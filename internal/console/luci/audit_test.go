@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -280,4 +281,16 @@ func TestAudit_NamesEverything(t *testing.T) {
 	}
 	b.open("/cluster/c/logs?q=stop_node").awaits("stop_node: begins", `user "ann"`, "!set_cluster.conf").
 		click(nodes[0]).sees("The lines of "+nodes[0], "stop_node: begins", "!set_cluster.conf")
+}
+
+// TestAudit_CountsComeByThemselves: a flood is in the file although nobody looks, and luci does not end.
+func TestAudit_CountsComeByThemselves(t *testing.T) {
+	c := newConsole(t)
+	b := c.as("eve")
+	for range refusalBurst + 2 {
+		b.gets("403", "POST", "/admin/add", "")
+	}
+	c.clock.ahead.Add(int64(userInterval))
+	file := func() string { return string(must(c.Env.FS.ReadFile(c.auditFile()))) }
+	nodetest.Eventually(t, file, func() bool { return strings.Contains(file(), `"count":2`) })
 }

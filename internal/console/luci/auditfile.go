@@ -85,7 +85,7 @@ func (s *site) appendAudit(line []byte, sync bool) (n int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	defer func() { err = cmp.Or(err, f.Close()) }()
+	defer func() { err = errors.Join(err, f.Close()) }()
 	info, err := f.Stat()
 	if err != nil {
 		return 0, err
@@ -113,7 +113,7 @@ func (s *site) syncFolder() error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(dir.Sync(), dir.Close())
+	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // rotateAudit gives the file a name of its own, and deletes those that are too old.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -35,19 +36,12 @@ func (c command) String() string {
 	words := []string{"--" + c.Name}
 	for _, w := range c.Args {
 		if name, value, ok := strings.Cut(w, "="); ok && !strings.HasPrefix(w, "/") {
-			words = append(words, name+"="+shellWord(redactedValue(element, name, value)))
+			words = append(words, name+"="+shell.Word(redactedValue(element, name, value)))
 		} else {
-			words = append(words, shellWord(w))
+			words = append(words, shell.Word(w))
 		}
 	}
 	return strings.Join(words, " ")
-}
-
-func shellWord(w string) string {
-	if strings.ContainsAny(w, " \t\n\"'\\$`*?[]{}()<>|&;#~!") {
-		return "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
-	}
-	return w
 }
 
 // run edits the document. The version stays unless the command sets it: many commands

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // doctorLimit bounds the checks on a node. They include the fence devices.
@@ -42,9 +43,9 @@ func (r overviewPages) doctorPage() error {
 			}
 		}
 	}
-	verdicts := map[doctor.Verdict]cell{
-		doctor.Problem: {Level: bad, Text: "Problem"}, doctor.Warning: {Level: busy, Text: "Warning"},
-		doctor.OK: {Level: good, Text: "OK"},
+	verdicts := map[severity.Level]cell{
+		severity.Problem: {Level: bad, Text: "Problem"}, severity.Warning: {Level: busy, Text: "Warning"},
+		severity.OK: {Level: good, Text: "OK"},
 	}
 	for _, f := range distinct {
 		verdict, known := verdicts[f.Verdict]

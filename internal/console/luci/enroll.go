@@ -154,7 +154,13 @@ func (s *fleet) importNodes(ctx context.Context, all []*candidate) (*cluster, *x
 		return nil, nil, fmt.Errorf("node %s belongs to no cluster; create one instead", all[0].Name)
 	}
 	name := config.NameOf(doc)
-	if err := cmp.Or(checkSize(doc), belongTo(name, all), listedIn(doc, all)); err != nil {
+	if err := checkSize(doc); err != nil {
+		return nil, nil, err
+	}
+	if err := belongTo(name, all); err != nil {
+		return nil, nil, err
+	}
+	if err := listedIn(doc, all); err != nil {
 		return nil, nil, err
 	}
 	c, err := s.register(name, all)
@@ -416,7 +422,10 @@ func (r memberPages) connectPage() error {
 		Lead: "luci talks to a node only after you have checked its certificate and given its password.",
 		Form: &form{Sections: []*section{{}}, Button: "Connect", Back: r.url("nodes")}}
 	return r.enroll(p, known[:min(len(known), maxRows)], func(all []*candidate) (string, error) {
-		if err := cmp.Or(belongTo(r.c.name, all), listedIn(r.state.conf.Doc, all)); err != nil {
+		if err := belongTo(r.c.name, all); err != nil {
+			return "", err
+		}
+		if err := listedIn(r.state.conf.Doc, all); err != nil {
 			return "", err
 		}
 		return r.url("nodes"), r.c.store(func(rec *record) { rec.connect(all) })

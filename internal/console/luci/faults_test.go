@@ -4,7 +4,6 @@ package luci
 
 import (
 	"bufio"
-	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -105,10 +104,14 @@ func TestApply_ThroughTheCluster(t *testing.T) {
 func TestApply_OutlivesLuci(t *testing.T) {
 	c := newConsole(t)
 	nodes := run(install(t, sample("c", "n1"), "n1"))
-	var hiding atomic.Bool
+	var hiding, stopping atomic.Bool
+	stopped := make(chan struct{})
 	nodes[0].Tamper(func(request *xmldoc.Element) {
 		if request.Get("function") == string(ricci.BatchReport) && hiding.Load() {
 			request.SetAttr("function", "none")
+			if stopping.Swap(false) {
+				<-stopped
+			}
 		}
 	}, func(*xmldoc.Element) {})
 	c.add(nodes)
@@ -116,7 +119,12 @@ func TestApply_OutlivesLuci(t *testing.T) {
 	b := c.as(root).editWeb(restarts, "3").click("Submit", "Review and Apply")
 	go b.client.PostForm(b.address(b.target("Apply")), nil)
 	c.as(root).open("/cluster/c/review").awaits("still applying your changes")
+	// A node reports the end of a batch only once, so no request of the old luci may arrive later. luci has one
+	// request under way at a time, and is stopped while that one is held back.
+	stopping.Store(true)
+	nodetest.Eventually(t, func() string { return "the next request" }, func() bool { return !stopping.Load() })
 	c.stop()
+	close(stopped)
 	hiding.Store(false)
 	c.start(c.Options)
 	c.finished()
@@ -285,28 +293,6 @@ func TestLoginEndsDuringForm(t *testing.T) {
 	b.click("Submit").sees("nothing you typed is lost").login(root, "wrong").login(root, userPassword).
 		click("Send the Form").force()
 	n.has(t, `login="late" passwd="late-hush"`)
-}
-
-func TestLargeCluster(t *testing.T) {
-	c := newConsole(t)
-	var nodes []string
-	for i := range 32 {
-		nodes = append(nodes, fmt.Sprint("n", i))
-	}
-	var more strings.Builder
-	for i := range 999 {
-		fmt.Fprintf(&more, `<service name="s%d" autostart="0"/>`, i)
-	}
-	conf := strings.NewReplacer("</rm>", more.String()+"</rm>", `nodeid="1"`, `nodeid="1" votes="32"`).
-		Replace(sample("c", nodes...))
-	n := c.manage(conf, "n0")[0]
-	b := c.as(root).click("c").sees("1 of 1000", "1 of 32", "1 to 100 of 1000").click("Next").sees("101 to 200")
-	if cells := len(tags(b.doc, "td")); cells != (1+32)*pageSize {
-		t.Errorf("the page has %d cells", cells)
-	}
-	b.open("?q=s998").sees("s998", "!s997").editWeb(restarts, "3").click("Submit", "Review and Apply").
-		sees("!s500").apply()
-	n.has(t, `max_restarts="3"`)
 }
 
 func TestAddAndDeleteNodes(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 func init() { fipsRounds = 2 }
 
 func TestFIPS_Passwords(t *testing.T) {
-	if !platformtest.InFIPSMode(t, "TestLogin_Answers", "TestSetPassword") {
+	if !platformtest.InFIPSMode(t, "TestLogin_Answers", "TestSetPassword", "TestPassword_Hashes") {
 		return
 	}
 	older, newer := &user{Name: "ann", Salt: rand.Text()}, &user{Name: "bob"}

@@ -103,7 +103,10 @@ func (s *accountStore) Grant(name string, words []string, give bool) error {
 }
 
 func grantAction(name string, words []string, give bool) string {
-	action := map[bool]string{true: "Grant to", false: "Revoke from"}[give]
+	action := "Revoke from"
+	if give {
+		action = "Grant to"
+	}
 	return fmt.Sprintf("%s %s: %s", action, name, strings.Join(words, " "))
 }
 

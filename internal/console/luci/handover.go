@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -77,7 +78,7 @@ func (s *fleet) awaitHandover(ctx context.Context, cluster string, nodes []Node)
 	}
 	ctx, cancel := context.WithTimeout(ctx, handoverLimit)
 	defer cancel()
-	for s.Env.Clock.Sleep(ctx, handoverPoll) == nil {
+	for range platform.Poll(ctx, s.Env.Clock, handoverPoll, platform.NoLimit) {
 		if _, err := s.Env.FS.Stat(s.file(handoverFolder, cluster)); errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}

@@ -4,6 +4,10 @@ package luci
 
 import (
 	"context"
+	"crypto/fips140"
+	"crypto/pbkdf2"
+	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -134,6 +138,7 @@ func TestLogin_SavedForm(t *testing.T) {
 	b.gets("409", "POST", "/preferences", form).sees("cannot read the saved form")
 	b.gets("409", "POST", "/admin/add", "resume=%21")
 	b.gets("303 /admin/users/ann", "POST", "/admin/add", form)
+	b.gets("200", "GET", "/admin/users/ann", "").sees("New Password")
 
 	// Some handlers read the query and the form as one.
 	r := &request{s: c.Server, Request: &http.Request{URL: must(url.Parse("/x")), Form: url.Values{},
@@ -269,6 +274,47 @@ func TestServe_ActionsOutliveTheBrowser(t *testing.T) {
 		if err := r.dispatch(
 			route{"/a", access.LoggedIn, func(r *request) error { return r.Context().Err() }}); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", method, err, want)
+		}
+	}
+}
+
+func TestLogin_OnlyRootHearsOfTheAdministrator(t *testing.T) {
+	c := newConsole(t)
+	check(t, c.SetPassword(root, userPassword, false))
+	b := c.browser().open("/").login(root, "wrong").sees("Wrong user name or password")
+	check(t, c.SetPassword("ann", userPassword, true))
+	b.login("ann", "wrong").sees("Wrong user name or password")
+}
+
+// TestPassword_Hashes: a stored hash counts in both modes, and only FIPS mode does without scrypt.
+func TestPassword_Hashes(t *testing.T) {
+	t.Parallel()
+	salt := "short"
+	if fips140.Enforced() {
+		salt = strings.Repeat("s", minSalt)
+	}
+	if u := (user{Salt: salt, Hash: hashPassword(userPassword, salt)}); !u.hasPassword(userPassword) {
+		t.Errorf("a password with the salt %q is refused", salt)
+	}
+	u := user{Salt: rand.Text(), Rounds: fipsRounds}
+	u.Hash = must(pbkdf2.Key(sha256.New, userPassword, []byte(u.Salt), u.Rounds, sha256.Size))
+	if !u.hasPassword(userPassword) {
+		t.Error("a password from FIPS mode is refused")
+	}
+	if unknown := (user{Salt: u.Salt}); slices.Equal(unknown.hash(userPassword), u.Hash) != fips140.Enabled() {
+		t.Error("an unknown user does not cost the same work as others")
+	}
+}
+
+// TestLogin_LinkToTheProvider: it leads back to a page. A saved form stays in its own tab.
+func TestLogin_LinkToTheProvider(t *testing.T) {
+	d := newAuditor(t)
+	d.OIDC = &OIDC{RedirectURL: "https://luci" + CallbackPath}
+	for form, next := range map[string]string{"": "/about", "saved": ""} {
+		show := func(r *request) error { return r.signIn().showLogin(loginView{Next: "/about", Resume: form}) }
+		page := d.call("", route{"/login", access.Public, show}, "GET", "/login", "").Body.String()
+		if want := `href="` + d.oidcLink(next) + `"`; !strings.Contains(page, want) {
+			t.Errorf("want %s in:\n%s", want, page)
 		}
 	}
 }

@@ -70,8 +70,8 @@ func (r maintenancePages) disarmPage() error {
 	}}
 	p := &page{Title: "Disarm the Cluster", Lead: "This is for work on switches, storage or z/VM.",
 		Form: &form{Sections: []*section{s}, Button: "Disarm", Danger: true, Back: r.url(""),
-			Intro: "Services run on as they are, also without quorum. Nobody checks, starts or stops them, and no " +
-				"node is fenced. A node that is still missing at the end is fenced then."}}
+			Intro: "Services keep running as they are, even without quorum. The cluster does not check, start or " +
+				"stop them, and no node is fenced. A node that is still missing at the end is fenced then."}}
 	return r.serveForm(p, func() (string, error) {
 		minutes, _ := strconv.Atoi(s.get("minutes").Value)
 		if minutes < 1 || minutes > longest { // 0 would arm it

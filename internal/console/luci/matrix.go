@@ -248,7 +248,7 @@ func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[strin
 	if row.Copies != "" {
 		out.Href, out.Note = out.State.Href, "copies: "+row.Copies
 	}
-	word, _, _ := strings.Cut(state.Text, " on ")
+	word := cmp.Or(state.Brief, state.Text)
 	for i, place := range row.Cells {
 		if r.isTooLarge() {
 			break

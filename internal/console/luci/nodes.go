@@ -129,7 +129,7 @@ func (r nodePages) signsOfLife(names []string) (warnings []notice, err error) {
 	err = errors.Join(inParallel(len(names), func(i int) error {
 		name, p := names[i], r.state.peer(names[i])
 		if !r.state.unfenced(name) {
-			return fmt.Errorf("nobody waits for the fencing of %s, so there is nothing to confirm", name)
+			return fmt.Errorf("no fencing of %s is pending, so there is nothing to confirm", name)
 		}
 		if p == nil {
 			return nil

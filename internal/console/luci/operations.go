@@ -124,7 +124,7 @@ func operations() []operation {
 			clusterAnswers.applyConfig, sent+"apply"),
 		action[webapi.Sync]("syncConfig", post+"/config/sync", "Send the newest cluster.conf to all nodes.",
 			sent+"sync"),
-		typed("listRevisions", get+"/revisions", "List the versions that have been in force, as a node keeps them.",
+		typed("listRevisions", get+"/revisions", "List the versions that have been active, as a node keeps them.",
 			clusterAnswers.listRevisions, shown+"versions"),
 		typed("getRevision", get+"/revisions/{name}", "Get one of those versions without its secrets.",
 			clusterAnswers.getRevision, shown+"versions/{name}"),

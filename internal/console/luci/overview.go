@@ -104,8 +104,10 @@ func (s *snapshot) tiles() []tile {
 	}
 	quorum := tile{"Quorum", s.Status, fmt.Sprintf("%s, %d needed", count(s.status.Votes, "vote"), s.status.Quorum),
 		goodIf(s.status.Quorate, bad)}
-	if d := s.status.Disk; d != nil {
-		quorum.Note += map[bool]string{true: ", with the quorum disk", false: ", quorum disk offline"}[d.Online]
+	if d := s.status.Disk; d != nil && d.Online {
+		quorum.Note += ", with the quorum disk"
+	} else if d != nil {
+		quorum.Note += ", quorum disk offline"
 	}
 	nodes := tile{"Nodes joined", fraction(s.Joined, len(s.Nodes)), "", goodIf(s.Joined == len(s.Nodes), bad)}
 	nodes.Note = strings.Join(append(s.status.Losses(), s.status.SystemLosses()...), " ")

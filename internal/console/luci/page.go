@@ -91,6 +91,8 @@ type cell struct {
 	Buttons                []button
 	// Warning is a note that never has the colour of Level: something that runs well may still lose data.
 	Warning string
+	// Brief is Text without the nodes, for a place that shows them otherwise. It is "" if Text names none.
+	Brief string
 	// Primary marks the badge of a promoted copy.
 	Primary bool
 }

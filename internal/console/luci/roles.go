@@ -238,7 +238,10 @@ func (r servicePages) promoteAction() error {
 			Form: &form{Intro: warning, Button: "Promote", Back: r.back("services")}}, word)
 	}
 	a, err := as[clusterAnswers](r.request).promote(api.Promote{Service: name, Node: node, AcceptLoss: !first})
-	if err = cmp.Or(err, service.PromoteError(a, name, node)); err != nil {
+	if err == nil {
+		err = service.PromoteError(a, name, node)
+	}
+	if err != nil {
 		return errors.New(r.redact(err.Error()))
 	}
 	if first {
@@ -264,8 +267,9 @@ func (r servicePages) addDatabaseDialog(_, _ *xmldoc.Element) (*dialog, error) {
 		`the node that has the data. On that node, "haobox service add --postgres" does all of it for you.`
 	d.submit = func(e *editor) string {
 		name, copies := s.get("name").Value, s.get("copies").Value
-		e.fail(cmp.Or(checkName("service group", name), checkName("service group", copies),
-			secrets.CheckName(s.get("login").Value)))
+		e.fail(checkName("service group", name))
+		e.fail(checkName("service group", copies))
+		e.fail(secrets.CheckName(s.get("login").Value))
 		e.ccs("addservice", copies, "copies=all")
 		e.ccs("addsubservice", copies, "postgres", "name="+name, "data="+s.get("data").Value,
 			"password="+secrets.Prefix+s.get("login").Value, "rebuild=1")

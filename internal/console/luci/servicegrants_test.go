@@ -3,6 +3,7 @@
 package luci
 
 import (
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -126,5 +127,22 @@ func TestServiceGrants_End(t *testing.T) {
 		"Take [service_cmd:a] from user ann: the service group was removed",
 		"Take [node_cmd] from user ann: an earlier cluster"}) {
 		t.Errorf("the audit log has %q", c.audited())
+	}
+}
+
+// TestServiceGrants_Copies: a grant covers the copies of its service group, once luci knows the configuration.
+func TestServiceGrants_Copies(t *testing.T) {
+	d := newAuditor(t)
+	conf := strings.Replace(sample("c", "n1"), `domain="dom"`, `copies="all"`, 1)
+	known := &snapshot{conf: config.Decode(must(config.Parse("", []byte(conf))))}
+	r := d.newRequest(nil, httptest.NewRequest("GET", "/", nil))
+	r.SetPathValue("cluster", "c")
+	r.user = &user{Clusters: map[string][]access.Permission{"c": {access.RunService("web")}}}
+	for _, r.scope.state = range []*snapshot{nil, known} {
+		for name, want := range map[string]bool{"web": true, "web@n1": r.scope.state != nil, "db@n1": false} {
+			if got := r.scope.mayRunService(name); got != want {
+				t.Errorf("%s: got %t", name, got)
+			}
+		}
 	}
 }

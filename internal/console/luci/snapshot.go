@@ -291,11 +291,11 @@ func (s *snapshot) serviceState(name string) cell {
 	case !known:
 		return cell{Level: unknown, Text: "Unknown"}
 	case v.Node != "" && !s.member(v.Node):
-		c.Text = "Last seen on " + v.Node
+		c.Brief, c.Text = "Last seen", "Last seen on "+v.Node
 	case v.State == "started" && len(v.Nodes()) > 2:
-		c.Text = "Running on " + count(len(v.Nodes()), "node")
+		c.Brief, c.Text = "Running", "Running on "+count(len(v.Nodes()), "node")
 	case v.State == "started":
-		c.Text = "Running on " + strings.Join(v.Nodes(), ", ")
+		c.Brief, c.Text = "Running", "Running on "+strings.Join(v.Nodes(), ", ")
 	case v.State == "disabled" && c.Level != bad:
 		c.Level = idle
 	}

@@ -403,7 +403,8 @@ func (s *accountStore) AddToken(
 		if err == nil && o.by == bySystem && !o.account.Open {
 			err = fmt.Errorf("the system account %s is missing, or may not log in", name)
 		}
-		if err = cmp.Or(err, s.admit(u, o)); err != nil {
+		refused := s.admit(u, o)
+		if err = cmp.Or(err, refused); err != nil {
 			return err
 		}
 		made, err = s.newToken(u, nil, in, func(action string) error {

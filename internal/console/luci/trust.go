@@ -152,7 +152,8 @@ func (r *clusterScope) wipe(name string) (ids []string) {
 			err = cmp.Or(p.client.Run(r.Context(), client.DeleteNode()), err)
 		}
 		if err == nil || p.reachable() == nil {
-			err = cmp.Or(err, p.client.EndOwnTrust(r.Context(), false))
+			trustErr := p.client.EndOwnTrust(r.Context(), false)
+			err = cmp.Or(err, trustErr)
 		}
 	}
 	if err != nil {

@@ -40,8 +40,6 @@ const (
 	Password = "ricci-hush"
 	// patience bounds a wait on a busy machine. No test asserts it.
 	patience = 2 * time.Minute
-	// lookEvery is the time between two looks at what a test waits for.
-	lookEvery = 20 * time.Millisecond
 
 	workerSocket = "/run/haobox/ricci-worker.sock"
 )
@@ -62,10 +60,8 @@ esac
 // Eventually waits until done returns true. If it never does, the test fails with what.
 func Eventually(t testing.TB, what func() string, done func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !done(); time.Sleep(lookEvery) {
-		if time.Now().After(end) {
-			platformtest.TimedOut(t, "waited in vain for %s", what())
-		}
+	if !platformtest.Within(patience, done) {
+		platformtest.TimedOut(t, "waited in vain for %s", what())
 	}
 }
 

@@ -94,7 +94,9 @@ func (c Cluster) Destroy(ctx context.Context, backup func() error) (Result, erro
 
 // rollCall returns the other nodes that would retire, and why the rest would not. It fails for a member among the
 // rest: that one would go on with the services of the cluster.
-func (w *crew) rollCall(ctx context.Context, local string) (reached []string, missed []channel.Reply, err error) {
+func (w *memberGroup) rollCall(
+	ctx context.Context, local string,
+) (reached []string, missed []channel.Reply, err error) {
 	replies, err := w.send(ctx, order{Check: true}, w.othersThan(local))
 	for _, reply := range replies {
 		switch {

@@ -27,6 +27,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 const (
@@ -212,7 +213,7 @@ func stopAndWipe(ctx context.Context, env platform.Env) (left []string, err erro
 	}
 	if stopErr == nil {
 		atBoot := slices.Concat(daemonUnits, []string{"haobox-cluster.target", "haobox-cman.service"})
-		err = cmp.Or(systemctl(ctx, env, callLimit, "disable", atBoot...),
+		err = errors.Join(systemctl(ctx, env, callLimit, "disable", atBoot...),
 			systemctl(ctx, env, callLimit, "stop", "haobox-agents.service", "haobox-invitations.service",
 				"haobox-invitations-worker.service"))
 		if err != nil {
@@ -261,7 +262,7 @@ func stopAndKeep(ctx context.Context, env platform.Env) (notes []string, err err
 	if localnode.SecretKey(env, conf) == nil {
 		return []string{onlyThere + `the cluster has no key, which "haobox key" would make`}, nil
 	}
-	err = run(ctx, env, callLimit, "systemctl", "enable", "--now", "haobox-ricci.socket")
+	err = systemd.Ctl{Runner: env.Runner, Limit: callLimit}.Run(ctx, "enable", "--now", "haobox-ricci.socket")
 	if err != nil {
 		notes = []string{onlyThere + err.Error()}
 	}
@@ -293,17 +294,13 @@ func systemctl(ctx context.Context, env platform.Env, limit time.Duration, verb 
 		return errNoSystemd
 	}
 	units = slices.DeleteFunc(slices.Clone(units), func(name string) bool {
-		var out strings.Builder
-		_, _ = env.Runner.Run(ctx, platform.Cmd{ // Without an answer, the unit counts as installed.
-			Path: "systemctl", Args: []string{"systemctl", "show", "--property=LoadState", "--", name},
-			Stdout: &out, Limit: callLimit,
-		})
-		return strings.Contains(out.String(), "LoadState=not-found")
+		unit, _ := systemd.Ctl{Runner: env.Runner, Limit: callLimit}.Show(ctx, name, "LoadState")
+		return unit["LoadState"] == "not-found" // Without an answer, the unit counts as installed.
 	})
 	if len(units) == 0 {
 		return nil
 	}
-	return run(ctx, env, limit, append([]string{"systemctl", verb}, units...)...)
+	return systemd.Ctl{Runner: env.Runner, Limit: limit}.Run(ctx, append([]string{verb}, units...)...)
 }
 
 // run runs a program. The error has what it has printed.

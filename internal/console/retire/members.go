@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
@@ -80,23 +81,21 @@ func notFenced(node string) error {
 
 // await waits up to limit until missing returns "".
 func (c Cluster) await(ctx context.Context, limit time.Duration, missing func() string) error {
-	deadline := c.Env.Clock.Now().Add(limit)
-	for {
-		what := missing()
+	what := ""
+	for range platform.Poll(ctx, c.Env.Clock, lookPause, limit) {
+		what = missing()
 		if what == "" {
 			return nil
 		}
-		if c.Env.Clock.Now().After(deadline) {
-			return fmt.Errorf("after %v, %s", limit, what)
-		}
-		if c.Env.Clock.Sleep(ctx, lookPause) != nil {
-			return fmt.Errorf("interrupted while %s", what)
-		}
 	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("interrupted while %s", what)
+	}
+	return fmt.Errorf("after %v, %s", limit, what)
 }
 
-// crew reaches the members that are to retire. They keep corosync running until it is closed.
-type crew struct {
+// memberGroup reaches the members that are to retire. They keep corosync running until it is closed.
+type memberGroup struct {
 	Cluster
 	conf   *config.Config
 	engine cluster.Engine
@@ -106,16 +105,16 @@ type crew struct {
 	reports *channel.Caller
 }
 
-func (c Cluster) call(ctx context.Context, conf *config.Config) (*crew, error) {
+func (c Cluster) call(ctx context.Context, conf *config.Config) (*memberGroup, error) {
 	e, err := localnode.OpenEngine(ctx, c.Env, conf, corosync.Config{})
 	if err != nil {
 		return nil, fmt.Errorf("call the other members: %w", err)
 	}
-	return &crew{Cluster: c, conf: conf, engine: e, topic: topic}, nil
+	return &memberGroup{Cluster: c, conf: conf, engine: e, topic: topic}, nil
 }
 
 // leaveGroup lets the members that have reported stop their corosync.
-func (w *crew) leaveGroup() {
+func (w *memberGroup) leaveGroup() {
 	if w.reports != nil {
 		w.reports.Close()
 	}
@@ -123,7 +122,7 @@ func (w *crew) leaveGroup() {
 }
 
 // close may be called again.
-func (w *crew) close() {
+func (w *memberGroup) close() {
 	w.leaveGroup()
 	if w.engine != nil {
 		w.engine.Close()
@@ -132,7 +131,7 @@ func (w *crew) close() {
 }
 
 // othersThan returns all nodes but one.
-func (w *crew) othersThan(node string) (others []string) {
+func (w *memberGroup) othersThan(node string) (others []string) {
 	for _, n := range w.conf.Nodes {
 		if n.Name != node {
 			others = append(others, n.Name)
@@ -142,7 +141,7 @@ func (w *crew) othersThan(node string) (others []string) {
 }
 
 // send gives an order to nodes, and returns a reply for each.
-func (w *crew) send(ctx context.Context, o order, nodes []string) ([]channel.Reply, error) {
+func (w *memberGroup) send(ctx context.Context, o order, nodes []string) ([]channel.Reply, error) {
 	if len(nodes) == 0 {
 		return nil, nil
 	}
@@ -154,7 +153,7 @@ func (w *crew) send(ctx context.Context, o order, nodes []string) ([]channel.Rep
 
 // retire has nodes stop their daemons and, unless the topic is stopTopic, remove their files. It adds those that did
 // to r, and returns why the others did not.
-func (w *crew) retire(ctx context.Context, nodes []string, r *Result) (failures []channel.Reply, err error) {
+func (w *memberGroup) retire(ctx context.Context, nodes []string, r *Result) (failures []channel.Reply, err error) {
 	w.reports, err = channel.JoinGroup(ctx, w.engine, group)
 	if err != nil {
 		return nil, fmt.Errorf("call the other members: %w", err)

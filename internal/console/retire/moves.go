@@ -77,7 +77,7 @@ func (m moves) pending(ctx context.Context, daemons api.Client) ([]string, error
 }
 
 // askPending is pending for a node whose own rgmanager has ended. It asks the other members.
-func (w *crew) askPending(ctx context.Context, others []string, m moves) (pending []string, err error) {
+func (w *memberGroup) askPending(ctx context.Context, others []string, m moves) (pending []string, err error) {
 	replies, err := w.send(ctx, order{Check: true, Moves: &m}, others)
 	if err != nil {
 		return nil, err

@@ -5,7 +5,6 @@
 package retire
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,7 +134,10 @@ func (c Cluster) takeOut(ctx context.Context, conf *config.Config, node string, 
 	if err != nil {
 		return err
 	}
-	err = cmp.Or(c.Env.FS.MkdirAll("/var/lib/haobox", 0o755), c.Env.FS.WriteFile(markerOf(node), nil, 0o600))
+	err = c.Env.FS.MkdirAll("/var/lib/haobox", 0o755)
+	if err == nil {
+		err = c.Env.FS.WriteFile(markerOf(node), nil, 0o600)
+	}
 	if err != nil {
 		return err
 	}
@@ -484,7 +486,7 @@ func (c Cluster) endTrust(ctx context.Context, what trust.RevocationRequest, r *
 	r.Changed = true
 	report, err := clustertrust.Cluster{Env: c.Env, Rollout: c.Node}.Revoke(ctx, what)
 	if err != nil {
-		return fmt.Errorf("end the trust in %s: %w; then repeat this command", what.Nodes[0], err)
+		return fmt.Errorf("revoke the trust in %s: %w; then repeat this command", what.Nodes[0], err)
 	}
 	r.Done, r.Left, r.Passwords = report.Done, report.Left, report.Change
 	for _, m := range report.Missed {

@@ -122,7 +122,9 @@ func (c Cluster) stopAbsent(
 
 // planStop returns what the stop of a member does to the services, and the sentences for the question. It fails if
 // the node must not stop now.
-func (w *crew) planStop(ctx context.Context, node *config.Node, force bool) (m moves, plan []string, err error) {
+func (w *memberGroup) planStop(
+	ctx context.Context, node *config.Node, force bool,
+) (m moves, plan []string, err error) {
 	d := departure{conf: w.conf, node: api.Node{ID: cluster.NodeID(node.ID), Name: node.Name}}
 	d.engine, err = w.engine.Status(ctx)
 	if err != nil {
@@ -156,7 +158,7 @@ func (w *crew) planStop(ctx context.Context, node *config.Node, force bool) (m m
 }
 
 // mayRunServices reports whether the cluster is past its start, in which it waits for quorum and missing nodes.
-func (w *crew) mayRunServices(ctx context.Context, engine cluster.Status) bool {
+func (w *memberGroup) mayRunServices(ctx context.Context, engine cluster.Status) bool {
 	domain, _ := w.daemons().FenceDomain(ctx) // Without fenced, no victim is known.
 	return engine.Quorate && len(domain.Victims) == 0 && !w.conf.RM.Disabled
 }
@@ -185,7 +187,7 @@ func (d departure) quorumLoss() string {
 }
 
 // stopSelf stops this node. Another member says when the services have arrived.
-func (w *crew) stopSelf(
+func (w *memberGroup) stopSelf(
 	ctx context.Context, engine cluster.Status, m moves, release func(),
 ) (notes []string, err error) {
 	notes, err = stopAndKeep(ctx, w.Env)
@@ -206,7 +208,7 @@ func (w *crew) stopSelf(
 }
 
 // stopOther has another member stop, and waits until it has left and its services have arrived.
-func (w *crew) stopOther(ctx context.Context, node *config.Node, m moves) (notes []string, err error) {
+func (w *memberGroup) stopOther(ctx context.Context, node *config.Node, m moves) (notes []string, err error) {
 	var r Result
 	failures, err := w.retire(ctx, []string{node.Name}, &r)
 	w.close()
@@ -239,8 +241,8 @@ func (c Cluster) awaitGone(ctx context.Context, conf *config.Config, nodes []str
 	})
 }
 
-// callToStop returns a crew whose orders stop nodes, and wipe none.
-func (c Cluster) callToStop(ctx context.Context, conf *config.Config) (*crew, error) {
+// callToStop returns a memberGroup whose orders stop nodes, and wipe none.
+func (c Cluster) callToStop(ctx context.Context, conf *config.Config) (*memberGroup, error) {
 	w, err := c.call(ctx, conf)
 	if err == nil {
 		w.topic = stopTopic
@@ -249,7 +251,7 @@ func (c Cluster) callToStop(ctx context.Context, conf *config.Config) (*crew, er
 }
 
 // rollCallToStop returns those of some other nodes that would stop, and those that are not members.
-func (w *crew) rollCallToStop(ctx context.Context, nodes []string) (reached, absent []string, err error) {
+func (w *memberGroup) rollCallToStop(ctx context.Context, nodes []string) (reached, absent []string, err error) {
 	replies, err := w.send(ctx, order{Check: true}, nodes)
 	if err != nil {
 		return nil, nil, fmt.Errorf(`%w; or run "haobox node stop" on %s`, err, strings.Join(nodes, ", "))
@@ -318,7 +320,7 @@ func (c Cluster) Stop(ctx context.Context) (r operate.LifecycleResult, err error
 // stopFromOutside is Stop on a node that is not a member.
 func (c Cluster) stopFromOutside(ctx context.Context, conf *config.Config) (r operate.LifecycleResult, err error) {
 	c.progressf("The cluster is not running on this node. Looking for nodes on which it is.")
-	found, err := c.Search(ctx, []rollout.Way{{Conf: conf, Key: localnode.SecretKey(c.Env, conf)}})
+	found, err := c.Search(ctx, []rollout.KnownConfig{{Conf: conf, Key: localnode.SecretKey(c.Env, conf)}})
 	if err == nil && found.Nodes != nil {
 		err = errors.New("the cluster is running on " + strings.Join(found.Nodes, ", "))
 	}
@@ -331,7 +333,7 @@ func (c Cluster) stopFromOutside(ctx context.Context, conf *config.Config) (r op
 }
 
 // confirmStop checks that the whole cluster can stop, and asks. It returns the other members, and the other nodes.
-func (w *crew) confirmStop(ctx context.Context, engine cluster.Status) (reached, absent []string, err error) {
+func (w *memberGroup) confirmStop(ctx context.Context, engine cluster.Status) (reached, absent []string, err error) {
 	local := w.engine.Local().Name
 	reached, absent, err = w.rollCallToStop(ctx, w.othersThan(local))
 	if err != nil {
@@ -358,7 +360,7 @@ func (w *crew) confirmStop(ctx context.Context, engine cluster.Status) (reached,
 }
 
 // stopMembers stops the services, and then the daemons of some other members and of this one.
-func (w *crew) stopMembers(ctx context.Context, others []string) (notes []string, err error) {
+func (w *memberGroup) stopMembers(ctx context.Context, others []string) (notes []string, err error) {
 	err = w.lockAndStopServices(ctx)
 	if err != nil {
 		return nil, err

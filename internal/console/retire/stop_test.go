@@ -58,7 +58,8 @@ func TestStartAlone_NeedsEvidence(t *testing.T) {
 	t.Parallel()
 	n1 := start(t, conf(3, "n1"), 1)[0]
 	await(t, n1, "status", `no quorum.*haobox start --alone`)
-	expect(t, n1, "node fence n2 --yes", `^1: .*this node has no quorum`)
+	// Status may say that while the daemons are still starting, before the node is a member.
+	await(t, n1, "node fence n2 --yes", `^1: .*this node has no quorum`)
 	expect(t, n1, "start --alone", `^1: .*goes on without n2, n3.*nothing was done`)
 	expect(t, n1, "start --alone --yes", `^1: .*n2 could not be fenced.*--confirm-off n2$`)
 	expect(t, n1, "start --alone --yes --confirm-off n2", `^1: .*--confirm-off n3$`)

@@ -2,6 +2,7 @@ package ricci
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strconv"
 
@@ -37,6 +38,9 @@ type Batch struct {
 	Modules []Module
 	// Client says who gave it, for the log. The server sets it; only haobox has it.
 	Client string
+	// ClientName is the common name of the client's certificate, and User the person for whom it says it acts. The
+	// server sets them too, for the history of cluster.conf.
+	ClientName, User string
 }
 
 // Module is a step of a batch.
@@ -73,11 +77,26 @@ func Task(module, function string, vars ...Var) Module {
 	return Module{Name: module, Status: Scheduled, Requests: []Call{{Function: function, Vars: vars}}}
 }
 
-// NoConfig is the text of the error of a node without a cluster.conf. With one that
-// cannot be read, it has another.
-const NoConfig = "this node has no cluster.conf"
+// ErrorCode says why a function has failed, for the failures that a client acts on. It travels in the variable
+// ErrorCodeVar, because the numbers in error_code are those of RHEL 6's modules.
+type ErrorCode string
 
-// NoFunction begins the APIError for a function that the node does not have.
+// ErrorCodeVar is the name of the variable with the ErrorCode.
+const ErrorCodeVar = "haobox_error"
+
+// The codes.
+const (
+	// CodeNoConfig means that the node has no cluster.conf. A file that cannot be read is another failure.
+	CodeNoConfig ErrorCode = "no_config"
+	// CodeNotRunning means that the cluster is not running on the node.
+	CodeNotRunning ErrorCode = "not_running"
+)
+
+// ErrNoConfig is the error with CodeNoConfig. Clients of release 0.1.0 compare its text.
+var ErrNoConfig = errors.New("this node has no cluster.conf")
+
+// NoFunction begins the APIError for a function that the node does not have. Such an answer has no variables, and so
+// these words are its code.
 const NoFunction = "there is no function"
 
 // FunctionError is a function of a module that failed.
@@ -85,7 +104,9 @@ type FunctionError struct {
 	Function string
 	// Number is the module's own, -1 for a general failure.
 	Number int
-	Text   string
+	// Code is "" for most failures.
+	Code ErrorCode
+	Text string
 }
 
 func (e *FunctionError) Error() string { return e.Function + ": " + e.Text }
@@ -105,6 +126,7 @@ func (r *Response) Err() error {
 	if n, has := r.Vars.Int("error_code"); has {
 		e.Number = n
 	}
+	e.Code = cmp.Or(ErrorCode(r.Vars.String(ErrorCodeVar)), codeOfRelease010(e.Text))
 	if e.Text == "" {
 		e.Text = fmt.Sprintf("failed with error %d", e.Number)
 	}
@@ -148,6 +170,8 @@ func (b *Batch) Element() *xmldoc.Element {
 	}
 	if b.Client != "" {
 		e.SetAttr("haobox_client", b.Client)
+		e.SetAttr("haobox_client_name", b.ClientName)
+		e.SetAttr("haobox_user", b.User)
 	}
 	for i := range b.Modules {
 		m := &b.Modules[i]
@@ -189,7 +213,7 @@ func (r *Response) element() *xmldoc.Element {
 func ParseBatch(e *xmldoc.Element) *Batch {
 	b := &Batch{
 		ID: number(e.Get("batch_id"), 0), Status: Status(number(e.Get("status"), int(Scheduled))),
-		Client: e.Get("haobox_client"),
+		Client: e.Get("haobox_client"), ClientName: e.Get("haobox_client_name"), User: e.Get("haobox_user"),
 	}
 	for _, me := range e.ChildrenNamed("module") {
 		m := Module{Name: me.Get("name"), Status: Status(number(me.Get("status"), int(Scheduled)))}

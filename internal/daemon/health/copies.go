@@ -158,13 +158,17 @@ func promoter(st *api.Status, name string) *api.Service {
 }
 
 // FailoverOf returns nil unless g has <promote>, has no copies itself, and is known to run.
-func FailoverOf(g *api.Service) *Failover {
+func FailoverOf(st *api.Status, g *api.Service) *Failover {
 	data := g.Replication
 	if data == nil || g.CopyOf != "" || g.State != api.ServiceStarted || g.Wait.For != "" {
 		return nil
 	}
+	standby := st.Node(data.SyncStandby)
+	unready := standby != nil && slices.ContainsFunc(standby.Lacks, func(x api.Shortfall) bool {
+		return x.Service == "" || x.Service == g.Name
+	})
 	switch {
-	case data.Synchronous && data.SyncStandby != "" && unfit(data.On(data.SyncStandby)) != "":
+	case data.Synchronous && data.SyncStandby != "" && (unready || unfit(data.On(data.SyncStandby)) != ""):
 		return &Failover{[]string{}, false, "a failover to " + data.SyncStandby + " would fail now"}
 	case data.Synchronous && data.SyncStandby != "":
 		return &Failover{[]string{data.SyncStandby}, true,
@@ -249,7 +253,7 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 	for _, name := range g.Replication.Copies {
 		row.Promotes = append(row.Promotes, shortName(name))
 	}
-	row.Failover = FailoverOf(&g)
+	row.Failover = FailoverOf(j.f.Status, &g)
 	if row.Failover == nil || !g.Replication.Synchronous || g.Replication.SyncStandby != "" {
 		return // judgeData tells of a standby that is unfit
 	}
@@ -296,7 +300,7 @@ func (j *serviceJudge) ofRelation(g api.Service) api.Problem {
 		}
 	case api.WaitForService:
 		x.Kind, x.Level, x.Remedy = KindWaitDependency, api.LevelBusy, `"haobox why `+shortName(on)+`" tells why`
-	case api.WaitForEligible:
+	case api.WaitForPromotable:
 		x.Kind, x.Remedy = KindWaitEligible, eligibleRemedy(g)
 	case api.WaitForDecision:
 		x.Kind, x.Remedy = KindWaitDecision, decisionRemedy(g)

@@ -53,7 +53,7 @@ func TestCopies(t *testing.T) {
 			stop(p.primary, api.WaitForCondition, "site=east")
 			stop(p.standby, api.WaitForCondition, "site=east")
 		}, "2 wait-place pg@CNODE1, 1 wait-dependency db", "make site=east true"},
-		{"none is eligible", func(p parts) { stop(p.db, api.WaitForEligible, "CNODE1") },
+		{"none is eligible", func(p parts) { stop(p.db, api.WaitForPromotable, "CNODE1") },
 			"2 wait-eligible db", "haobox promote db NODE --accept-loss"},
 		{"data and record disagree", func(p parts) { stop(p.db, api.WaitForDecision, "CNODE1") },
 			"2 wait-decision db", "haobox promote db NODE --accept-loss"},
@@ -63,6 +63,14 @@ func TestCopies(t *testing.T) {
 		}, "2 wait-decision db", `"haobox promote db CNODE2"`},
 		{"the standby is unfit", seen(none, sick(resource.Health{Unfit: "full"})), "2 standby-unfit pg@CNODE2",
 			"a failover to CNODE2 would fail now"},
+		{"its node is ready for nothing", func(p parts) { p.Status.Nodes[1].Lacks = []api.Shortfall{{Text: "full"}} },
+			"2 node-not-ready CNODE2", "a failover to CNODE2 would fail now"},
+		{"its node cannot start the role", func(p parts) {
+			p.Status.Nodes[1].Lacks = []api.Shortfall{{Service: p.db.Name}}
+		}, "2 node-not-ready CNODE2", "a failover to CNODE2 would fail now"},
+		{"its node cannot start another service", func(p parts) {
+			p.Status.Nodes[1].Lacks = []api.Shortfall{{Service: "service:other"}}
+		}, "2 node-not-ready CNODE2", "lose no commit"},
 		{"the standby is stalled", seen(none, sick(resource.Health{Stalled: "frozen"})), "2 disk-stalled pg@CNODE2",
 			"Cannot lose CNODE1: the synchronous standby of db could not be promoted"},
 		{"the standby is stale", seen(none, api.CopyData{Stale: true}), "1 standby-stale pg@CNODE2", "lose no commit"},

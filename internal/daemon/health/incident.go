@@ -330,7 +330,7 @@ func (f Facts) fenceFault(node string) *FenceFault {
 	fault := &FenceFault{Device: a.Device, AskedBy: s.By}
 	if a.Outcome == api.OutcomeDenied {
 		fault.Reason = FaultAuthority
-	} else if refusesPassword(a.Detail) {
+	} else if api.PasswordRefused(a.Detail) {
 		fault.Reason = FaultPassword
 	}
 	return fault

@@ -1,6 +1,6 @@
-// Package health is the one judge of a cluster's health (docs/adr/0063). From the answers
-// of one node's daemons it builds the page that "haobox status", clustat, luci, the metrics
-// and the alerts show. A missing answer is unknown and never counts as healthy.
+// Package health decides whether a cluster is healthy. No other package does, so that all tools agree (docs/adr/0063).
+// From the answers of one node's daemons it builds the page that "haobox status", clustat, luci, the metrics and the
+// alerts show. A missing answer is unknown and never counts as healthy.
 package health
 
 import (
@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // Facts are what the daemons of this node answered.
@@ -48,8 +49,8 @@ type Facts struct {
 	Roll *api.Roll
 	// Rivals is what the nodes found that starts resources outside the cluster.
 	Rivals []api.Finding
-	// Surveyed is true if they were asked for that just now, so that their older reports on it do not count.
-	Surveyed bool
+	// RivalsFresh is true if they were asked for that just now, so that their older reports on it do not count.
+	RivalsFresh bool
 	// Reports is what the nodes say about themselves. It is nil if fenced could not be asked.
 	Reports []api.NodeReport
 }
@@ -317,7 +318,7 @@ func (f Facts) lastAttempt(n api.FenceNode) (last api.FenceOp, tried bool) {
 func (p *Page) judgeRivals(all []api.Finding) {
 	for _, x := range all {
 		level := api.LevelBad
-		if x.Verdict == api.SeverityUnknown {
+		if x.Verdict == severity.Unknown {
 			level = api.LevelBusy // a node that really hangs is soon reported as offline
 		}
 		if !p.namesAlready(x.Text) {

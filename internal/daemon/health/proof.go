@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 )
@@ -55,7 +54,7 @@ func broken(s api.ProofStatus) api.Problem {
 	switch {
 	case a.Outcome == api.OutcomeDenied:
 		remedy = `let the device's user switch the node off, then run "haobox fence check --retry-password"`
-	case refusesPassword(why):
+	case api.PasswordRefused(why):
 		why = "z/VM refuses the password (BAD_USER_PW or PW_EXPIRED), so it is no longer sent"
 		remedy = `correct the password with "haobox fence set"; if it is right by now, ` +
 			`run "haobox fence check --retry-password"`
@@ -63,11 +62,6 @@ func broken(s api.ProofStatus) api.Problem {
 	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: s.Name, Since: s.Proof.Since,
 		Remedy: remedy,
 		Text:   fmt.Sprintf("%s: device %s, asked by %s: %s", what, cmp.Or(a.Device, "none"), s.By, why)}
-}
-
-// refusesPassword reports whether the answer of a device names one of SMAPI's codes for a refused login.
-func refusesPassword(detail string) bool {
-	return strings.Contains(detail, "BAD_USER_PW") || strings.Contains(detail, "PW_EXPIRED")
 }
 
 // unproven is Busy while a proof is under way, or if somebody chose an agent or a setting that gives none.

@@ -16,53 +16,53 @@ func TestProofs(t *testing.T) {
 	}
 	works, fails := answer("1", api.OutcomeWorks, ""), answer("2", api.OutcomeFailed, "no guest")
 	untold := answer("0", api.OutcomeUnknown, "it has no status")
-	type standing = api.ProofStatus
-	with := func(s standing, answers ...api.DeviceAnswer) standing {
+	type status = api.ProofStatus
+	with := func(s status, answers ...api.DeviceAnswer) status {
 		s.HasMethods, s.By = true, "b"
 		if answers != nil {
 			s.Proof = &api.Proof{Node: 1, Time: now, Since: now, Answers: answers}
 		}
 		return s
 	}
-	member := standing{Member: true}
+	member := status{Member: true}
 	for _, tc := range []struct {
 		name          string
-		standing      standing
+		status        status
 		alone, victim bool
 		proven        bool
 		// want is the level, the kind, and then a part of the text and the remedy.
 		want, part string
 	}{
-		{name: "proven", standing: with(member, works), proven: true},
-		{name: "behind fence_kdump", standing: with(member, untold, works), proven: true},
+		{name: "proven", status: with(member, works), proven: true},
+		{name: "behind fence_kdump", status: with(member, untold, works), proven: true},
 		{name: "no method", want: "2 fencing-missing"},
 		{name: "the only node needs none", alone: true},
-		{name: "away", standing: with(standing{})},
-		{name: "first proof", standing: with(member), want: "1 fencing-unproven", part: "under way|."},
-		{name: "switched off", standing: with(standing{Member: true, WaitReason: "why"}), want: "1 fencing-unproven",
+		{name: "away", status: with(status{})},
+		{name: "first proof", status: with(member), want: "1 fencing-unproven", part: "under way|."},
+		{name: "switched off", status: with(status{Member: true, WaitReason: "why"}), want: "1 fencing-unproven",
 			part: `why|run "haobox fence check"`},
-		{name: "by itself", standing: with(standing{Member: true, SelfChecked: true}, works),
+		{name: "by itself", status: with(status{Member: true, SelfChecked: true}, works),
 			want: "1 fencing-unproven"},
-		{name: "cannot tell", standing: with(member, untold), want: "1 fencing-unproven",
+		{name: "cannot tell", status: with(member, untold), want: "1 fencing-unproven",
 			part: "it has no status|use"},
-		{name: "changed", standing: with(standing{Member: true, ConfigChanged: true}, fails),
+		{name: "changed", status: with(status{Member: true, ConfigChanged: true}, fails),
 			want: "1 fencing-changed"},
-		{name: "old", standing: with(standing{Member: true, Expired: true}, works), want: "1 fencing-proof-old"},
-		{name: "failed", standing: with(member, fails), want: "2 fencing-broken",
+		{name: "old", status: with(status{Member: true, Expired: true}, works), want: "1 fencing-proof-old"},
+		{name: "failed", status: with(member, fails), want: "2 fencing-broken",
 			part: "a cannot be fenced: device d, asked by b: no guest"},
-		{name: "a victim", standing: with(standing{}, fails), victim: true},
-		{name: "one method", standing: with(member, works, fails), proven: true, want: "2 fencing-broken",
+		{name: "a victim", status: with(status{}, fails), victim: true},
+		{name: "one method", status: with(member, works, fails), proven: true, want: "2 fencing-broken",
 			part: "by method 2"},
-		{name: "password", standing: with(member, answer("1", api.OutcomeFailed, "BAD_USER_PW")),
+		{name: "password", status: with(member, answer("1", api.OutcomeFailed, "BAD_USER_PW")),
 			want: "2 fencing-broken",
 			part: "|correct the password"},
-		{name: "authority", standing: with(member, answer("1", api.OutcomeDenied, "no")), want: "2 fencing-broken",
+		{name: "authority", status: with(member, answer("1", api.OutcomeDenied, "no")), want: "2 fencing-broken",
 			part: "--retry-password"},
 	} {
-		tc.standing.Name = "a"
-		f, p := Facts{Proofs: []standing{tc.standing}}, &Page{}
+		tc.status.Name = "a"
+		f, p := Facts{Proofs: []status{tc.status}}, &Page{}
 		if !tc.alone {
-			f.Proofs = append(f.Proofs, with(standing{Name: "b"}, works))
+			f.Proofs = append(f.Proofs, with(status{Name: "b"}, works))
 		}
 		if tc.victim {
 			f.Domain.Victims = []cluster.NodeID{1}

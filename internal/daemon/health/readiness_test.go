@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 func TestJudge_NotReady(t *testing.T) {
@@ -14,7 +15,7 @@ func TestJudge_NotReady(t *testing.T) {
 		f := well()
 		n := &f.Status.Nodes[1]
 		n.Standby, n.Lacks = standby, []api.Shortfall{{Service: "service:web", Resource: "systemd:u", Text: missing}}
-		f.Rivals = []api.Finding{{Verdict: api.SeverityProblem, Text: missing, Node: n.Name}}
+		f.Rivals = []api.Finding{{Verdict: severity.Problem, Text: missing, Node: n.Name}}
 		p := Judge(f)
 		x := p.Problems[0]
 		named := strings.HasPrefix(x.Text, "CNODE2 cannot start web: systemd:u: "+missing)

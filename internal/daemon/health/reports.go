@@ -34,7 +34,7 @@ func (p *Page) judgeReports(f Facts) {
 		return
 	}
 	for _, x := range slices.Concat(CompareConfigs(f.Reports), Reported(f.Reports)) {
-		if x.Kind != KindRival || !f.Surveyed && !p.namesAlready(x.Text) {
+		if x.Kind != KindRival || !f.RivalsFresh && !p.namesAlready(x.Text) {
 			p.add(x)
 		}
 	}

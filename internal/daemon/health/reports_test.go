@@ -41,8 +41,8 @@ func TestReports(t *testing.T) {
 		{"a rival", func(_ *Facts, r []api.NodeReport) {
 			r[1].Problems = []api.Problem{{Level: api.LevelBad, Kind: KindRival, Object: "b"}}
 		}, `2 rival b: `},
-		{"a rival that a survey no longer finds", func(f *Facts, r []api.NodeReport) {
-			f.Surveyed, r[1].Problems = true, []api.Problem{{Level: api.LevelBad, Kind: KindRival, Object: "b"}}
+		{"a rival that a fresh search no longer finds", func(f *Facts, r []api.NodeReport) {
+			f.RivalsFresh, r[1].Problems = true, []api.Problem{{Level: api.LevelBad, Kind: KindRival, Object: "b"}}
 		}, ``},
 		{"the link of one node", func(_ *Facts, r []api.NodeReport) {
 			r[0].Links, r[1].Links, r[2].Links = dead(true, "c"), dead(false, "c"), dead(false, "a", "b")

@@ -116,7 +116,8 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 		row.Level = api.LevelBusy
 	}
 	if g.Flags&api.FlagFrozen != 0 {
-		report(api.LevelBusy, KindServiceFrozen, time.Time{}, "is frozen: nobody checks, starts or stops it",
+		report(api.LevelBusy, KindServiceFrozen, time.Time{},
+			"is frozen: the cluster does not check, start or stop it",
 			`"haobox service thaw `+name+`" ends that`)
 	}
 	if g.Flags&api.FlagPartial != 0 {
@@ -222,7 +223,7 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 		return bad(KindServiceDown, `"haobox why `+name+`" tells what failed`)
 	case api.WaitForCheck:
 		return bad(KindUnchecked, "look at the processes, descriptors and memory of "+on)
-	case api.WaitForCondition, api.WaitForCapacity, api.WaitForCopy, api.WaitForService, api.WaitForEligible,
+	case api.WaitForCondition, api.WaitForCapacity, api.WaitForCopy, api.WaitForService, api.WaitForPromotable,
 		api.WaitForDecision, api.WaitForVacancy:
 		return j.ofRelation(g)
 	}

@@ -1,5 +1,6 @@
-// Package history keeps the events of a cluster on the disk of every node, for people. It subscribes to the event
-// stream of a daemon. Nothing is decided by it, and it raises no alert (docs/adr/0066).
+// Package history keeps the events of a cluster on the disk of every node, so that administrators can find out what
+// has happened. It subscribes to the event stream of a daemon. No decision depends on the history, and it raises no
+// alerts (docs/adr/0066).
 //
 //	event.go     which events are kept, and their order
 //	log.go       keeps them within bounds, and says what to write

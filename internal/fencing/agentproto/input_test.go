@@ -258,3 +258,40 @@ func FuzzFromText(f *testing.F) {
 		}
 	})
 }
+
+func TestFromCommandLine(t *testing.T) {
+	t.Parallel()
+	v, err := FromCommandLine(sample, &CommandLine{Settings: []Setting{
+		{Name: "action", Value: "off"}, {Name: "verbose"}, {Name: "verbose"}, {Name: "quiet"},
+		{Name: "ipport", Spelling: "-u", Value: "admin"},
+	}})
+	want := map[string]string{"action": "off", "verbose": "1", "verbose_level": "2", "quiet": "1", "username": "admin"}
+	if err != nil || !cmp.Equal(v.set, want) {
+		t.Errorf("%+v, %v", v, err)
+	}
+}
+
+func TestFromCommandLine_Refuses(t *testing.T) {
+	t.Parallel()
+	for want, line := range map[string]*CommandLine{
+		"no such option":        {Err: errors.New("no such option")},
+		"must be true or false": {Settings: []Setting{{Name: "disable_timeout", Value: "maybe"}}},
+		"options go before it":  {Operands: []string{"--action=status"}},
+	} {
+		if _, err := FromCommandLine(sample, line); !errors.Is(err, ErrUsage) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
+
+// A note names the key of a line that is ignored, unless the line may be the rest of a password.
+func TestFromText_Notes(t *testing.T) {
+	t.Parallel()
+	for line, named := range map[string]bool{"geheim": false, "frob=1": true, "plug": true} {
+		key, _, _ := strings.Cut(line, "=")
+		v, err := FromText(sample, []byte(line))
+		if err != nil || len(v.Notes) != 1 || strings.Contains(v.Notes[0], key) != named {
+			t.Errorf("%s: %+v, %v", line, v, err)
+		}
+	}
+}

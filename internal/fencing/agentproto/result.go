@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/haobox/haobox/internal/api"
 )
 
 // Exit statuses of an agent. Callers know no others.
@@ -53,7 +55,7 @@ func (f Fault) String() string {
 	case StatusUnknown:
 		return "Failed: Unable to obtain correct plug status or plug is not available"
 	case PrivilegesMissing:
-		return "Failed: The user does not have the correct privileges to do the requested action."
+		return "Failed: " + string(api.CausePrivileges)
 	}
 	return "Failed: Generic error"
 }

@@ -189,8 +189,8 @@ func (d *Daemon) voteWithDisk(v fencing.Vote) {
 	})
 }
 
-// Step hands an event to the core and carries out what it wants. An event that
-// comes of that waits until all is carried out.
+// Step hands an event to the core and carries out its actions. An action may cause another event. That is queued until
+// all actions are done, so that the core sees their effects in order.
 func (d *Daemon) Step(ev fencing.Event) {
 	if d.closed {
 		return

@@ -103,6 +103,7 @@ func TestLook(t *testing.T) {
 		{look, "0", answer{n: 1, err: ErrNoAnswer}, "status FAILED, asked"},
 		{look, "2", answer{n: 1}, "status OK"},
 		{fencing.Fence{StatusOnly: true, Early: true}, "0", answer{n: 1}, "status FAILED"},
+		{fencing.Fence{StatusOnly: true, Probe: true}, "0", answer{n: 1}, "status FAILED"},
 		{fencing.Fence{}, "1", answer{n: 1}, "reboot FAILED"},
 	} {
 		n, _ := pair(t, setup{other: oneDevice, exits: exits{"status": tc.exit, "reboot": tc.exit}})
@@ -201,5 +202,66 @@ func TestLogView(t *testing.T) {
 	got := slices.DeleteFunc(n.lines, func(l string) bool { return !strings.Contains(l, "fenced:daemon conf") })
 	if !slices.Equal(got, []string{"DEBUG fenced:daemon conf 1 0 1 memb 1 join left 2"}) {
 		t.Errorf("%q", got)
+	}
+}
+
+// TestVote_Relocation: its beginning and its end count even if the votes cannot be counted.
+func TestVote_Relocation(t *testing.T) {
+	t.Parallel()
+	n, _ := pair(t, setup{})
+	n.answers = map[Question][]answer{SpareVotes{}: {{err: ErrNoAnswer}}}
+	for _, verb := range []api.VoteVerb{api.VoteMoving, api.VoteArrived} {
+		n.Vote(fencing.Vote{Verb: verb, Node: 2})
+		if moving := n.Core().Nodes()[1].Moving; moving != (verb == api.VoteMoving) {
+			t.Errorf("after %s, moving is %v", verb, moving)
+		}
+	}
+}
+
+// TestVote_QuorumDisk: a node without a vote to spare switches the other off only if it would get the disk's votes.
+func TestVote_QuorumDisk(t *testing.T) {
+	t.Parallel()
+	disk := &config.Quorumd{Votes: 1}
+	for name, tc := range map[string]struct {
+		disk        *config.Quorumd
+		about       cluster.NodeID
+		spare, next answer
+		asks, off   bool
+	}{
+		"it is next in line":     {disk, 2, answer{}, answer{n: 1}, true, true},
+		"it is not":              {disk, 2, answer{}, answer{}, true, false},
+		"qdiskd does not answer": {disk, 2, answer{}, answer{n: 1, err: ErrNoAnswer}, true, false},
+		"it has a vote to spare": {disk, 2, answer{n: 1}, answer{}, false, true},
+		"there is no disk":       {nil, 2, answer{}, answer{n: 1}, false, false},
+		"there is no such node":  {disk, 3, answer{}, answer{n: 1}, false, false},
+	} {
+		n, _ := pair(t, setup{other: oneDevice})
+		n.conf.Quorumd, n.answers = tc.disk, map[Question][]answer{SpareVotes{}: {tc.spare}, DiskNext{}: {tc.next}}
+		n.sim.Crash(2)
+		n.Vote(fencing.Vote{Verb: api.VoteFailed, Node: tc.about, Voter: "z/VM"})
+		n.sim.Run(time.Second)
+		if slices.Contains(n.story, "0s DiskNext") != tc.asks || slices.Contains(n.did, "off") != tc.off {
+			t.Errorf("%s: %q; did %q", name, n.story, n.did)
+		}
+	}
+}
+
+// TestSave: the next daemon finds this node in the domain, unless it has left. Leaving does not end the daemon.
+func TestSave(t *testing.T) {
+	t.Parallel()
+	n, _ := pair(t, setup{})
+	for _, step := range []struct {
+		ev   fencing.Event
+		want []cluster.NodeID
+	}{
+		{fencing.Leave{}, []cluster.NodeID{2}},
+		{fencing.Join{}, []cluster.NodeID{1, 2}},
+		{fencing.Cluster{Event: cluster.Lost{}}, []cluster.NodeID{1, 2}},
+	} {
+		n.Step(step.ev)
+		n.sim.Run(time.Second)
+		if !slices.Equal(n.saved, step.want) {
+			t.Errorf("after %T it has saved %v, want %v", step.ev, n.saved, step.want)
+		}
 	}
 }

@@ -101,7 +101,7 @@ func (d *Daemon) stopProof() {
 	}
 }
 
-// proveByFencing lets the result of a real attempt count.
+// proveByFencing records the result of a real attempt as a proof of the node's fence devices.
 func (d *Daemon) proveByFencing(conf *config.Config, a fencing.Fence, r fencing.Result) {
 	_, can := d.world.(Prover)
 	if n := conf.NodeByID(int(a.Node)); can && n != nil && !a.StatusOnly && !a.Early {

@@ -103,7 +103,7 @@ func (p *prover) hasAsked(t *testing.T, want int) {
 
 // check is fence_check on this node.
 func (p *prover) check(id int, code api.FenceCode, insist bool) {
-	proof := method.ProofOfStatus(p.conf, p.conf.NodeByID(id), []fencing.Entry{{Code: code}}, true)
+	proof := method.ProofOfStatus(p.conf, p.conf.NodeByID(id), []fencing.DeviceResult{{Code: code}}, true)
 	proof.Authoritative = insist
 	p.Step(fencing.Proved{Proof: proof})
 }
@@ -231,4 +231,26 @@ func TestProve_SeenGuests(t *testing.T) {
 	seen(method.Guest{Device: "d", Plug: "G"}, method.Guest{Device: "d"})
 	a.conf = configure(t, oneDevice, strings.Replace(oneDevice, `"d"`, `"d" ipaddr="other"`, 1))
 	seen()
+}
+
+// TestProve_Watched: with proven devices that tell the power, missed heartbeats speed up a failover.
+func TestProve_Watched(t *testing.T) {
+	t.Parallel()
+	a, _ := provers(t)
+	a.Step(fencing.Heartbeats{Visible: true})
+	if n := a.Core().Nodes()[0]; !n.Watched {
+		t.Errorf("%+v", n)
+	}
+}
+
+// TestProve_HoldOff: the device may still be switching the node on, and may take only one login.
+func TestProve_HoldOff(t *testing.T) {
+	t.Parallel()
+	a, _ := provers(t)
+	a.carryOut(fencing.Fence{Node: 2, Name: "n2"})
+	a.Step(fencing.ProveAgain{})
+	a.sim.Run(proofHoldOff - time.Second)
+	a.hasAsked(t, 1)
+	a.sim.Run(2 * time.Second)
+	a.hasAsked(t, 2)
 }

@@ -55,11 +55,13 @@ func (d *Daemon) setShutdownStatus(text string) {
 	}
 }
 
-// Terminate handles SIGTERM. A daemon that is only restarted ends without leaving: the
-// others wait some seconds for the next one, and would fence the node if it failed
-// now. Otherwise this node leaves the domain in order, and before that its
-// services go to other nodes: nobody would fence it if it failed with them. That
-// includes a node whose last daemon ended without leaving, although this one has not
+// Terminate handles SIGTERM.
+//
+// A daemon that is only being restarted ends without leaving the domain. The others wait some seconds for the next
+// daemon, and still fence the node if it fails meanwhile.
+//
+// Otherwise the node hands its services over first, and then leaves the domain. The order matters, because nobody
+// fences a node that has left. The same applies if the previous daemon ended without leaving, and this one has not
 // joined yet.
 func (d *Daemon) Terminate() {
 	if d.shutdown.begun || d.closed {

@@ -31,6 +31,8 @@ func TestTerminate(t *testing.T) {
 		state string
 	}{
 		{name: "a member without services leaves", story: inUse + "0s Busy, 0s ends", state: "left"},
+		{name: "also before it has saved the domain", before: func(n *node) { n.saved, n.savedDomain = nil, nil },
+			story: inUse + "0s Busy, 0s ends", state: "left"},
 		{name: "a restart says no good-bye", answers: answers{Restarting{}: {yes}},
 			story: "0s Restarting, 0s ends silently", state: "victim"},
 		{name: "without an answer it is not a restart", answers: answers{Restarting{}: {{n: 1, err: ErrNoAnswer}}},
@@ -103,6 +105,7 @@ func TestTerminate_DuringRestart(t *testing.T) {
 	for _, tc := range []struct {
 		name         string
 		before       func(old *node)
+		then         func(n *node)
 		restart      uint32
 		story, state string
 	}{
@@ -111,6 +114,10 @@ func TestTerminate_DuringRestart(t *testing.T) {
 		{name: "another restart stays silent", restart: 1, story: "0s Restarting, 0s ends silently", state: "victim"},
 		{name: "it does not wait forever", before: func(old *node) { old.sim.Freeze(2) },
 			story: rejoins + "30s ERROR, 30s HandOver, 30s InUse, 30s Busy, 30s ends", state: "member"},
+		{name: "nor after it was closed", before: func(old *node) { old.sim.Freeze(2) }, then: (*node).Close,
+			story: strings.TrimSuffix(rejoins, ", "), state: "member"},
+		{name: "after the join it says that it waits for rgmanager", then: func(n *node) { n.answers = nil },
+			story: rejoins + "0s HandOver, 0s (waiting until rgmanager)", state: "member"},
 		{name: "a node that had left does not join", before: func(old *node) { old.Step(fencing.Leave{}) },
 			story: "0s Busy, 0s ends", state: "left"},
 	} {
@@ -128,10 +135,35 @@ func TestTerminate_DuringRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.Terminate()
+		if tc.then != nil {
+			tc.then(n)
+		}
 		n.sim.Run(40 * time.Second)
 		if got, state := strings.Join(n.story, ", "),
 			string(other.Core().Nodes()[0].State); got != tc.story || state != tc.state {
 			t.Errorf("%s: %s; the other node calls it %s", tc.name, got, state)
 		}
+	}
+}
+
+// TestTerminate_CutOff: a daemon that was cut off has not left, even if it did so earlier. It does not try to join.
+func TestTerminate_CutOff(t *testing.T) {
+	t.Parallel()
+	n, _ := pair(t, setup{})
+	n.Step(fencing.Leave{})
+	n.sim.Run(time.Second)
+	n.Step(fencing.Join{})
+	n.sim.Run(time.Second)
+	n.sim.Freeze(1)
+	n.sim.Run(5 * time.Minute)
+	n.sim.Thaw(1)
+	n.sim.Run(5 * time.Minute)
+	if !n.Core().Stale() || !slices.Contains(n.saved, 1) {
+		t.Fatalf("stale is %v, and it has saved %v", n.Core().Stale(), n.saved)
+	}
+	n.story, n.begun = nil, n.sim.Now()
+	n.Terminate()
+	if got := strings.Join(n.story, ", "); got != "0s Busy, 0s ends" {
+		t.Error(got)
 	}
 }

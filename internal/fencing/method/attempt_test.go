@@ -113,6 +113,7 @@ func TestLook(t *testing.T) {
 		{map[string]int{"a": unknown, "c": off}, true},
 		{map[string]int{"a": off, "b": off, "c": unknown}, true},
 		{map[string]int{"a": off, "b": unknown, "c": unknown}, false},
+		{map[string]int{"a": off, "b": unknown, "c": off}, true},
 		{map[string]int{"a": on, "b": unknown, "c": off}, false},
 		{map[string]int{"a": off, "b": off, "c": on}, false},
 	} {
@@ -171,7 +172,7 @@ func TestRun_Entries(t *testing.T) {
 			t.Fatalf("the end of agent %d counts twice: %v", i+1, again)
 		}
 	}
-	want := []fencing.Entry{
+	want := []fencing.DeviceResult{
 		{Agent: "a", Code: api.CodeStatusError, Start: at(0), End: at(2), Detail: "no answer"},
 		{Agent: "b", Code: api.CodeAgent, Start: at(2), End: at(3), Detail: "no route", Method: 1},
 	}
@@ -210,6 +211,63 @@ func TestRun_Go(t *testing.T) {
 		end(Ended{})
 		if got := strings.Join(story, " "); got != want {
 			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestHasPowerStatus(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]bool{"a": true, "fence_scsi": false, "fence_kdump": false, "undefined": false} {
+		c := methods(t, text)
+		if got := HasPowerStatus(c, &c.Nodes[0]); got != want {
+			t.Errorf("%s: %v", text, got)
+		}
+	}
+}
+
+// TestStatus_Unanswered: the run neither succeeds nor says off, and its last entry says why. Only agent a answers.
+func TestStatus_Unanswered(t *testing.T) {
+	t.Parallel()
+	for texts, want := range map[string]api.FenceCode{"fence_kdump": api.CodeStatusError, "a b": api.CodeNotAsked} {
+		opt := Options{Early: texts == "a b"}
+		_, done, _ := play(t, methods(t, strings.Fields(texts)...), ModeStatus, opt, func(s Start) Ended {
+			if s.Agent == "a" {
+				return Ended{Exit: 2}
+			}
+			return Ended{Failure: NotAsked}
+		})
+		if all := done.Result.Entries; done.Result.OK || done.Off || all[len(all)-1].Code != want {
+			t.Errorf("%s: %+v", texts, done)
+		}
+	}
+}
+
+func TestRun_ArgsOf(t *testing.T) {
+	t.Parallel()
+	_, done, run := play(t, methods(t, "a + b", "c"), ModeStatus, Options{}, func(Start) Ended { return Ended{} })
+	for i, want := range []string{"agent=a", "agent=b", "agent=c"} {
+		if got := run.ArgsOf(done.Result.Entries[i]); len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("%q, want only %s", got, want)
+		}
+	}
+}
+
+// TestLimit: only an agent that waits for a watchdog gets more than the usual time.
+func TestLimit(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		agent string
+		disk  *config.Quorumd
+		want  time.Duration
+	}{
+		{"a", &config.Quorumd{WatchdogTimeout: time.Hour}, time.Minute},
+		{config.AgentQdisk, nil, time.Minute},
+		{config.AgentSBD, nil, config.MaxAgentLimit},
+	} {
+		c := methods(t, tc.agent)
+		c.Quorumd = tc.disk
+		if got := Limit(c, c.Nodes[0].Methods[0].Devices[0], time.Minute); got != tc.want {
+			t.Errorf("%s: %v, want %v", tc.agent, got, tc.want)
 		}
 	}
 }

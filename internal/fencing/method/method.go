@@ -306,7 +306,7 @@ func (r *Run) Mode() Mode { return r.mode }
 
 // ArgsOf returns the arguments of each agent that was started for the device of an entry. They are on one line and
 // have no secrets, as "fence_node -vv" shows them.
-func (r *Run) ArgsOf(e fencing.Entry) (texts []string) {
+func (r *Run) ArgsOf(e fencing.DeviceResult) (texts []string) {
 	for _, a := range r.args {
 		if a.Method == e.Method && a.Device == e.Device {
 			texts = append(texts, a.Text)
@@ -597,7 +597,7 @@ func describe(ev Ended) string {
 
 // recordResult takes the code of a step and goes on.
 func (r *Run) recordResult(now time.Time, o step, code api.FenceCode, detail string) []Action {
-	e := fencing.Entry{
+	e := fencing.DeviceResult{
 		Method: o.method, Device: o.device, Code: code, Start: r.stepStartedAt, End: now, Detail: detail,
 	}
 	if fd := r.conf.FenceDevice(o.dev.Name); fd != nil {
@@ -687,7 +687,7 @@ func (r *Run) proceed(now time.Time) []Action {
 		if config.FenceAgentNamed(fd.Agent).Builtin {
 			s.Stdin = append(r.builtinDefaults(o), s.Stdin...)
 		}
-		s.Stdin = append(s.Stdin, r.knowledge(o.dev)...)
+		s.Stdin = append(s.Stdin, r.knownGuestArg(o.dev)...)
 		s.Hide = secretValues(o.dev.Args, fd.Args)
 		r.args = append(r.args,
 			deviceArgs{Method: o.method, Device: o.device, Text: redactedInput(o.dev, fd, r.victim, o.action)})
@@ -716,7 +716,7 @@ func (r *Run) builtinDefaults(o step) Secret {
 
 // skipUnusable records a step that cannot be run, and fails its method.
 func (r *Run) skipUnusable(now time.Time, o step) []Action {
-	e := fencing.Entry{Method: o.method, Device: o.device, Code: o.code, Start: now, End: now}
+	e := fencing.DeviceResult{Method: o.method, Device: o.device, Code: o.code, Start: now, End: now}
 	if fd := r.conf.FenceDevice(o.dev.Name); fd != nil && o.dev.Name != "" {
 		e.Agent = fd.Agent
 	}
@@ -738,7 +738,7 @@ func Limit(conf *config.Config, d config.Device, usual time.Duration) time.Durat
 }
 
 // addEntry keeps an entry.
-func (r *Run) addEntry(e fencing.Entry) {
+func (r *Run) addEntry(e fencing.DeviceResult) {
 	if len(r.done.Result.Entries) == MaxEntries {
 		r.done.Overflow++
 		return

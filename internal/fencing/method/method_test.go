@@ -432,7 +432,7 @@ func TestRun_LimitsSecretsAndStrays(t *testing.T) {
 		t.Errorf("limits (-want +got):\n%s", diff)
 	}
 	const wantArgs = "snmp_community=*** nodename=CNODE1 agent=one passwd=*** "
-	gotArgs := run.ArgsOf(fencing.Entry{})[0]
+	gotArgs := run.ArgsOf(fencing.DeviceResult{})[0]
 	if gotArgs != wantArgs {
 		t.Errorf("arguments shown as %q, want %q", gotArgs, wantArgs)
 	}

@@ -2,29 +2,29 @@ package method
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
-	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/fencing/agentproto"
 )
 
 // wrongMachine returns the fault of a device that says "off" of a node that runs. z/VM says so of a misspelt name too.
 func wrongMachine(conf *config.Config, d config.Device) string {
 	const off = "the device says that the node is off, but it runs: "
 	if plug := GuestOf(conf, d).Plug; plug != "" && conf.FenceAgent(d).UnknownIsOff {
-		return off + "z/VM has no guest " + plug + " that is logged on; correct the port of the device"
+		return fmt.Sprintf("%sz/VM %s %s that is logged on; correct the port of the device",
+			off, api.CauseNoGuest, plug)
 	}
 	return off + "its port names another machine, or the node is not unfenced"
 }
 
 // ProofOfStatus is what the entries of ModeStatus prove, with one answer for each.
 // runs says that the node is known to run.
-func ProofOfStatus(conf *config.Config, n *config.Node, entries []fencing.Entry, runs bool) api.Proof {
-	return proofOf(conf, n, entries, func(e fencing.Entry, a *api.DeviceAnswer) {
+func ProofOfStatus(conf *config.Config, n *config.Node, entries []fencing.DeviceResult, runs bool) api.Proof {
+	return proofOf(conf, n, entries, func(e fencing.DeviceResult, a *api.DeviceAnswer) {
 		switch {
 		case e.Code == api.CodeStatusOff && runs:
 			a.Detail = wrongMachine(conf, methodNamed(n.Methods, a.Method).Devices[e.Device])
@@ -38,11 +38,11 @@ func ProofOfStatus(conf *config.Config, n *config.Node, entries []fencing.Entry,
 
 // ProofOfFencing is what the result of ModeFence proves.
 func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) api.Proof {
-	p := proofOf(conf, n, r.Entries, func(e fencing.Entry, a *api.DeviceAnswer) {
+	p := proofOf(conf, n, r.Entries, func(e fencing.DeviceResult, a *api.DeviceAnswer) {
 		switch {
 		case e.Code == api.CodeSuccess, r.OK && e.Method == r.Entries[len(r.Entries)-1].Method: // "on" may fail
 			a.Outcome = api.OutcomeWorks
-		case strings.Contains(e.Detail, agentproto.PrivilegesMissing.String()):
+		case api.CausePrivileges.In(e.Detail):
 			a.Outcome = api.OutcomeDenied
 		}
 	})
@@ -51,8 +51,8 @@ func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) api.P
 }
 
 // proofOf makes a failure of each entry, and lets judge change it.
-func proofOf(conf *config.Config, n *config.Node, entries []fencing.Entry,
-	judge func(fencing.Entry, *api.DeviceAnswer)) api.Proof {
+func proofOf(conf *config.Config, n *config.Node, entries []fencing.DeviceResult,
+	judge func(fencing.DeviceResult, *api.DeviceAnswer)) api.Proof {
 	p := api.Proof{Node: cluster.NodeID(n.ID), Sum: fencing.Fingerprint(conf, n)}
 	for _, e := range entries {
 		if e.Method >= len(n.Methods) {

@@ -27,7 +27,7 @@ func SeenBy(conf *config.Config, n *config.Node, p api.Proof) (seen []Guest) {
 	}
 	for _, m := range n.Methods {
 		saidOff := slices.ContainsFunc(p.Answers, func(a api.DeviceAnswer) bool {
-			return a.Method == m.Name && a.Detail == api.CodeStatusOff.String()
+			return a.Method == m.Name && a.SaidOff()
 		})
 		if saidOff || !p.MethodWorks(m.Name) {
 			continue
@@ -39,9 +39,9 @@ func SeenBy(conf *config.Config, n *config.Node, p api.Proof) (seen []Guest) {
 	return seen
 }
 
-// knowledge returns the argument that tells the agent of a device what is known of its guest, or "". It comes last,
-// because it takes the place of the look-up that a configured verify_plug asks for.
-func (r *Run) knowledge(d config.Device) string {
+// knownGuestArg returns the argument that tells the agent of a device what is known of its guest, or "". It comes
+// last, because it takes the place of the look-up that a configured verify_plug asks for.
+func (r *Run) knownGuestArg(d config.Device) string {
 	switch {
 	case !r.conf.FenceAgent(d).UnknownIsOff:
 		return ""

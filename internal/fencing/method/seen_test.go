@@ -16,7 +16,7 @@ func TestSeen(t *testing.T) {
 	c := conf(t, node, `<fencedevice name="d" agent="fence_zvmip" ipaddr="a"/>`)
 	other := conf(t, node, `<fencedevice name="d" agent="fence_zvmip" ipaddr="b"/>`)
 	seen := func(second api.FenceCode, runs bool) []Guest {
-		entries := []fencing.Entry{{Code: api.CodeStatusOn}, {Method: 1, Code: second}}
+		entries := []fencing.DeviceResult{{Code: api.CodeStatusOn}, {Method: 1, Code: second}}
 		proof := ProofOfStatus(c, &c.Nodes[0], entries, runs)
 		if stale := SeenBy(other, &other.Nodes[0], proof); stale != nil {
 			t.Errorf("a proof of another system has seen %v", stale)
@@ -42,5 +42,14 @@ func TestSeen(t *testing.T) {
 				t.Errorf("%+v: verify_plug is %s, want %s", opt, got, want)
 			}
 		}
+	}
+}
+
+// TestSeen_OtherAgents: they do not know the argument, and may refuse it.
+func TestSeen_OtherAgents(t *testing.T) {
+	t.Parallel()
+	asked, _, _ := play(t, methods(t, "a"), ModeStatus, Options{Running: true}, func(Start) Ended { return Ended{} })
+	if strings.Contains(asked[0], "verify_plug") {
+		t.Error(asked[0])
 	}
 }

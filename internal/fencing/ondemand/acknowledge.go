@@ -21,15 +21,13 @@ const ackPause = time.Second
 // Acknowledge tells fenced that a person has switched a node off. It waits until fenced opens its override pipe,
 // which it does after a failed attempt. Only ctx ends that wait, because a person is watching it.
 func Acknowledge(ctx context.Context, env platform.Env, pipe, node string) error {
-	for {
+	for range platform.Poll(ctx, env.Clock, ackPause, platform.NoLimit) {
 		done, err := writeAck(env, pipe, node)
 		if done || err != nil {
 			return err
 		}
-		if env.Clock.Sleep(ctx, ackPause) != nil {
-			return fmt.Errorf("interrupted: fenced did not ask for %s, and was told nothing", node)
-		}
 	}
+	return fmt.Errorf("interrupted: fenced did not ask for %s, and was told nothing", node)
 }
 
 // writeAck writes the node's name to the pipe, if fenced reads from it.

@@ -34,8 +34,8 @@ type CheckOptions struct {
 	Drivers guestwatch.Set
 	// Insist sends a password however often it was refused.
 	Insist bool
-	// Trial keeps the results from fenced. It is for a configuration that may not be the running one.
-	Trial bool
+	// NoRecord keeps the results from fenced. It is for a configuration that may not be the running one.
+	NoRecord bool
 	// Running are nodes that are known to run although they are no members. Their devices must not say "off".
 	Running []string
 }
@@ -134,7 +134,7 @@ func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (
 		if e.Code == api.CodeStatusOff {
 			e.Detail = proof.Answers[i].Detail
 		}
-		result.Faults = append(result.Faults, DeviceFault{Entry: e, Args: run.ArgsOf(e)})
+		result.Faults = append(result.Faults, DeviceFault{DeviceResult: e, Args: run.ArgsOf(e)})
 	}
 	return result, proof.Answers
 }
@@ -151,7 +151,7 @@ func (c *Checker) isMember(ctx context.Context, n *config.Node) bool {
 
 // record gives fenced the proof for a node.
 func (c *Checker) record(ctx context.Context, p api.Proof) {
-	if c.opt.Trial || c.recordErr != nil || len(p.Answers) == 0 {
+	if c.opt.NoRecord || c.recordErr != nil || len(p.Answers) == 0 {
 		return
 	}
 	p.Authoritative = c.opt.Insist

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 )
@@ -41,9 +42,14 @@ func (r MethodResult) Reason() string {
 	return ""
 }
 
+// SaidOff reports whether a device has called the node off, although the node is running.
+func (r MethodResult) SaidOff() bool {
+	return slices.ContainsFunc(r.Faults, func(d DeviceFault) bool { return d.Code == api.CodeStatusOff })
+}
+
 // DeviceFault is a device that did not work in a check. Its Detail says why, or is "".
 type DeviceFault struct {
-	fencing.Entry
+	fencing.DeviceResult
 	// Args are the arguments of the agent's runs, without secrets.
 	Args []string
 }

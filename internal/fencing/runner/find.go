@@ -44,6 +44,10 @@ func search(env platform.Env, agent string, realPath func(string) string) (strin
 	why := fmt.Errorf("%w in PATH and /usr/sbin", os.ErrNotExist)
 	for _, dir := range append(dirs, env.FS.Path("/usr/sbin"), env.FS.Path("/sbin")) {
 		file := filepath.Join(dir, agent)
+		// A folder that we may not search, or that is no folder, says nothing about the agent. Shells skip it too.
+		if _, err := os.Lstat(file); err != nil {
+			continue
+		}
 		err := checkExecutable(file)
 		if err == nil && config.FenceAgentNamed(agent).Builtin && isPython(file) {
 			continue

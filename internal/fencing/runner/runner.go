@@ -147,7 +147,7 @@ type output struct {
 	lines int
 	// dropped counts the bytes that are not shown.
 	dropped int
-	said    statement
+	said    explanation
 }
 
 func (o *output) Write(p []byte) (int, error) {

@@ -3,6 +3,7 @@
 package runner
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -128,9 +129,19 @@ func TestFind(t *testing.T) {
 			t.Errorf("Find(%q) = %q, %v; want %q, %q", tc.agent, got, err, tc.want, tc.err)
 		}
 	}
-	env.Vars["PATH"] = ""
-	if got, err := Find(r.Env, "fence_zvm"); got != "/proc/self/exe" || err != nil {
-		t.Errorf("without a file our own agent is %q, %v", got, err)
+	closed := filepath.Join(t.TempDir(), "closed")
+	if err := os.Mkdir(closed, 0); err != nil {
+		t.Fatal(err)
+	}
+	// Root may search a closed folder, but not a file.
+	for _, path := range []string{"", closed, one + "/fence_a"} {
+		env.Vars["PATH"] = path
+		if got, err := Find(r.Env, "fence_zvm"); got != "/proc/self/exe" || err != nil {
+			t.Errorf("with PATH=%s and without a file, our own agent is %q, %v", path, got, err)
+		}
+		if _, err := Find(r.Env, "fence_none"); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("with PATH=%s, the error for a missing agent is %v", path, err)
+		}
 	}
 	for _, name := range []string{"/usr/sbin/fence_zvmip", "/usr/sbin/fence_apc"} {
 		if err := env.FS.WriteFile(name, []byte("#!/usr/libexec/platform-python -tt\n"), 0o755); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/fencing/guestwatch"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -135,20 +136,9 @@ type Node struct {
 	Name string
 }
 
-// Verdict is the result of a check.
-type Verdict string
-
-// The verdicts, which are those of doctor.
-const (
-	Problem Verdict = "problem"
-	Warning Verdict = "warning"
-	Unknown Verdict = "unknown"
-	OK      Verdict = "ok"
-)
-
 // Finding is one line of doctor's answer.
 type Finding struct {
-	Verdict Verdict
+	Verdict severity.Level
 	// Text says what is the matter, and Fix what to do about it.
 	Text, Fix string
 	// Safe says that Fix is a command that disturbs nothing that runs.
@@ -159,6 +149,6 @@ type Finding struct {
 type Findings []Finding
 
 // Add appends a finding.
-func (f *Findings) Add(v Verdict, text, fix string) {
+func (f *Findings) Add(v severity.Level, text, fix string) {
 	*f = append(*f, Finding{Verdict: v, Text: text, Fix: fix})
 }

@@ -90,7 +90,10 @@ func (r *request) check(ctx context.Context) (err error) {
 	if r.user == "" {
 		return usagef("Failed: You have to set login name")
 	}
-	err = cmp.Or(r.checkAddresses(), r.checkPlugs())
+	err = r.checkAddresses()
+	if err == nil {
+		err = r.checkPlugs()
+	}
 	if err != nil {
 		return err
 	}

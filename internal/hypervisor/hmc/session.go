@@ -138,10 +138,8 @@ func (s *session) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 		return conn, nil
 	}
 	// The texts of these errors advise plain TCP, which an HMC does not speak.
-	for _, noTLS := range []error{transport.ErrPlainServer, transport.ErrNoHandshake, transport.ErrSilentServer} {
-		if errors.Is(err, noTLS) {
-			err = errors.New("the TLS handshake was not answered; check ipport, and that the API is enabled")
-		}
+	if errors.Is(err, transport.ErrPlainServer) || errors.Is(err, transport.ErrNoHandshake) {
+		err = errors.New("the TLS handshake was not answered; check ipport, and that the API is enabled")
 	}
 	return nil, failf(agentproto.LoginDenied, "%w: %w", errNoConnection, err)
 }

@@ -149,7 +149,7 @@ func (r request) list(ctx context.Context, conns []*Conn) (int, error) {
 	for _, id := range slices.Sorted(maps.Keys(names)) {
 		fields := []string{names[id], id}
 		if r.action == agentproto.ListStatus {
-			v, err := r.guest(conns, id).survey(ctx)
+			v, err := r.guest(conns, id).queryHosts(ctx)
 			if err != nil {
 				return 0, err
 			}
@@ -161,7 +161,7 @@ func (r request) list(ctx context.Context, conns []*Conn) (int, error) {
 	return agentproto.Print(r.env, strings.Join(lines, "")), nil
 }
 
-func statusWord(v survey) string {
+func statusWord(v hostReports) string {
 	on, err := v.isOn(false)
 	switch {
 	case err != nil:

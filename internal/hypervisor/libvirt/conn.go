@@ -204,9 +204,9 @@ func Lookup(l *rpc.Libvirt, plug string) (rpc.Domain, error) {
 }
 
 // look implements [hypervisor]. It makes two calls for a guest that runs, and three for one that does not.
-func (c *Conn) look(ctx context.Context, plug string) (sighting, error) {
-	return Ask(ctx, c, func(l *rpc.Libvirt) (sighting, error) {
-		s := sighting{host: c.URI, known: true}
+func (c *Conn) look(ctx context.Context, plug string) (hostReport, error) {
+	return Ask(ctx, c, func(l *rpc.Libvirt) (hostReport, error) {
+		s := hostReport{host: c.URI, known: true}
 		var state, image int32
 		var err error
 		s.domain, err = Lookup(l, plug)
@@ -219,7 +219,7 @@ func (c *Conn) look(ctx context.Context, plug string) (sighting, error) {
 			s.image = image != 0
 		}
 		if rpc.IsNotFound(err) {
-			return sighting{host: c.URI}, nil
+			return hostReport{host: c.URI}, nil
 		}
 		return s, err
 	})

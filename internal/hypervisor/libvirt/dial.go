@@ -79,7 +79,11 @@ func (h Host) overTLS(ctx context.Context, fs platform.FS, tcp net.Conn) (net.Co
 	}
 	// The daemon sends the byte 1 if it accepts the client.
 	var accepted [1]byte
-	if _, err := io.ReadFull(conn, accepted[:]); err != nil || accepted[0] != 1 {
+	_, err = io.ReadFull(conn, accepted[:])
+	if ctx.Err() != nil { // A slow daemon has not refused anything.
+		return nil, fmt.Errorf("wait for libvirt to accept clientcert.pem: %w", ctx.Err())
+	}
+	if err != nil || accepted[0] != 1 {
 		return nil, errors.New("libvirt does not accept clientcert.pem; its log says why")
 	}
 	return conn, nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -51,7 +52,7 @@ func judgeGuest(domains []domain, own marks, plug string, panicDriver bool) (f d
 	const correct = "correct port of the device below this node in cluster.conf"
 	actual := own.find(domains)
 	if actual != nil && !actual.guest().Is(plug) {
-		f.Add(driver.Problem, fmt.Sprintf("this machine is guest %s, but fencing would switch %s off, "+
+		f.Add(severity.Problem, fmt.Sprintf("this machine is guest %s, but fencing would switch %s off, "+
 			"and the cluster would take this node for off", actual.Name, plug), correct)
 		return f
 	}
@@ -61,12 +62,12 @@ func judgeGuest(domains []domain, own marks, plug string, panicDriver bool) (f d
 		return nil // The check "fencing" says that the guest is off or does not exist.
 	}
 	if actual == nil {
-		f.Add(driver.Warning, "guest "+plug+" has neither the UUID nor a MAC address of this machine, so it may be "+
+		f.Add(severity.Warning, "guest "+plug+" has neither the UUID nor a MAC address of this machine, so it may be "+
 			"another one", `prove it with "haobox drill", or `+correct)
 	}
 	f = slices.Concat(f, judgePanic(copies[i], panicDriver), judgeStarts(copies[i], copies))
 	if f == nil {
-		f.Add(driver.OK, "guest "+copies[i].Name+" at "+copies[i].uri+", which reports a kernel panic", "")
+		f.Add(severity.OK, "guest "+copies[i].Name+" at "+copies[i].uri+", which reports a kernel panic", "")
 	}
 	return f
 }
@@ -82,14 +83,14 @@ func judgePanic(d domain, panicDriver bool) (f driver.Findings) {
 	const restart = "; then switch the guest off and on"
 	switch {
 	case len(d.Panic) == 0:
-		f.Add(driver.Warning, "guest "+d.Name+" has no panic device"+slow,
+		f.Add(severity.Warning, "guest "+d.Name+" has no panic device"+slow,
 			d.virsh("edit")+", and add <panic/> to <devices>"+restart)
 	case !panicDriver && slices.Contains([]string{"", "isa", "pvpanic"}, d.Panic[0].Model):
-		f.Add(driver.Warning, "this kernel has not loaded the driver pvpanic"+slow,
+		f.Add(severity.Warning, "this kernel has not loaded the driver pvpanic"+slow,
 			"modprobe -a pvpanic-mmio pvpanic-pci; some distributions have them in a package of extra modules")
 	}
 	if d.OnCrash != "" && d.OnCrash != "destroy" && d.OnCrash != "preserve" {
-		f.Add(driver.Warning, fmt.Sprintf("guest %s has on_crash %s, so after a kernel panic libvirt restarts or "+
+		f.Add(severity.Warning, fmt.Sprintf("guest %s has on_crash %s, so after a kernel panic libvirt restarts or "+
 			"dumps it while the cluster tries to switch it off", d.Name, d.OnCrash),
 			d.virsh("edit")+", and set <on_crash>destroy</on_crash>"+restart)
 	}
@@ -105,19 +106,20 @@ func judgeStarts(d domain, copies []domain) (f driver.Findings) {
 			starters = append(starters, c.uri)
 		}
 		if c.saved {
-			f.Add(driver.Warning, fmt.Sprintf("guest %s has a managed save image at %s: a start there resumes a node "+
-				"that believes it still owns its services", c.Name, c.uri), c.virsh("managedsave-remove"))
+			f.Add(severity.Warning,
+				fmt.Sprintf("guest %s has a managed save image at %s: a start there resumes a node "+
+					"that believes it still owns its services", c.Name, c.uri), c.virsh("managedsave-remove"))
 		}
 	}
 	switch {
 	case !d.persistent:
-		f.Add(driver.Warning, "guest "+d.Name+" is transient: libvirt forgets it when it ends, so nobody can prove "+
+		f.Add(severity.Warning, "guest "+d.Name+" is transient: libvirt forgets it when it ends, so nobody can prove "+
 			"that it is off, or start it again", d.virsh("dumpxml")+" | virsh define /dev/stdin")
 	case len(starters) > 1, len(starters) == 1 && !d.autostart:
-		f.Add(driver.Warning, fmt.Sprintf("guest %s runs at %s and has autostart at %s: the boot of a host may "+
+		f.Add(severity.Warning, fmt.Sprintf("guest %s runs at %s and has autostart at %s: the boot of a host may "+
 			"start it a second time", d.Name, d.uri, strings.Join(starters, " and ")), d.virsh("autostart --disable"))
 	case len(starters) == 0 && len(copies) == 1:
-		f.Add(driver.Warning, "guest "+d.Name+" has no autostart: it stays off after a reboot of its host",
+		f.Add(severity.Warning, "guest "+d.Name+" has no autostart: it stays off after a reboot of its host",
 			d.virsh("autostart"))
 	}
 	return f

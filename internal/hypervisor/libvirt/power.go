@@ -17,14 +17,14 @@ import (
 const (
 	// lookPause is the pause between two looks at a guest whose state is about to change. Ours.
 	lookPause = 50 * time.Millisecond
-	// maxSurveys is how often the hosts are asked until they say the same twice. Ours.
-	maxSurveys = 5
+	// maxQueryRounds is how often the hosts are asked until they say the same twice. Ours.
+	maxQueryRounds = 5
 )
 
 // hypervisor is one host, as far as fencing needs it. [Conn] is the real one.
 type hypervisor interface {
 	// look returns what the host says about a guest.
-	look(ctx context.Context, plug string) (sighting, error)
+	look(ctx context.Context, plug string) (hostReport, error)
 	// isLeaving reports whether the host is sending the guest to another one.
 	isLeaving(ctx context.Context, domain rpc.Domain) (bool, error)
 	// abortJob asks the host to stop that.
@@ -53,16 +53,16 @@ type guest struct {
 	home string
 }
 
-// survey asks all hosts. A guest can migrate from a host that is asked later to one that was asked earlier. So if
+// queryHosts asks all hosts. A guest can migrate from a host that is asked later to one that was asked earlier. So if
 // none of several hosts has it, they are asked until they say the same twice.
-func (g *guest) survey(ctx context.Context) (survey, error) {
-	var before survey
-	for range maxSurveys {
-		seen, err := each(g.hosts, func(h hypervisor) (sighting, error) { return h.look(ctx, g.plug) })
+func (g *guest) queryHosts(ctx context.Context) (hostReports, error) {
+	var before hostReports
+	for range maxQueryRounds {
+		seen, err := each(g.hosts, func(h hypervisor) (hostReport, error) { return h.look(ctx, g.plug) })
 		if err != nil {
 			return nil, err
 		}
-		v := survey(seen)
+		v := hostReports(seen)
 		for _, s := range v {
 			g.log.Debug(fmt.Sprintf("%s: known %t, state %d, reason %d, managed save image %t",
 				s.host, s.known, s.state, s.reason, s.image))
@@ -77,7 +77,7 @@ func (g *guest) survey(ctx context.Context) (survey, error) {
 
 // trace marks the hosts that the guest has left, unless it went to a host that has seen it end. libvirt does not say
 // when a guest has ended, so an old end could hide a migration to a host that is not in uri.
-func (g *guest) trace(ctx context.Context, v survey) error {
+func (g *guest) trace(ctx context.Context, v hostReports) error {
 	left := v.where(migrated)
 	if v.condition() != ended || len(left) == 0 {
 		return nil
@@ -101,17 +101,17 @@ func (g *guest) trace(ctx context.Context, v survey) error {
 
 // isOn is the action status.
 func (g *guest) isOn(ctx context.Context) (bool, error) {
-	v, err := g.survey(ctx)
+	v, err := g.queryHosts(ctx)
 	if err != nil {
 		return false, err
 	}
 	return v.isOn(g.missingAsOff)
 }
 
-// switchOff returns no error only after a survey has shown that the guest is off. changed says that it was on.
+// switchOff returns no error only after the hosts have reported that the guest is off. changed says that it was on.
 func (g *guest) switchOff(ctx context.Context) (changed bool, err error) {
 	for {
-		v, err := g.survey(ctx)
+		v, err := g.queryHosts(ctx)
 		if err != nil {
 			return changed, err
 		}
@@ -121,12 +121,12 @@ func (g *guest) switchOff(ctx context.Context) (changed bool, err error) {
 			g.home = v[v.decisive()].host
 			changed, err = true, g.destroy(ctx, v)
 		case c == saved:
-			changed, err = true, g.probe(ctx, v)
+			changed, err = true, g.startAndDestroy(ctx, v)
 			g.destroyed = g.destroyed || err == nil
 		case g.destroyed:
 			return changed, nil
 		case c == unexplained, c == untraced && g.hasLockedDisk(ctx, v):
-			err = g.probe(ctx, v)
+			err = g.startAndDestroy(ctx, v)
 		default:
 			_, err = v.isOn(g.missingAsOff)
 			return changed, err
@@ -145,15 +145,15 @@ func (g *guest) switchOff(ctx context.Context) (changed bool, err error) {
 var errMigrating = errors.New(
 	"it is migrating or starting, and no other host in uri has it; name all its hosts in uri")
 
-// hasLockedDisk reports whether a probe would fail if the guest ran on another host.
-func (g *guest) hasLockedDisk(ctx context.Context, v survey) bool {
+// hasLockedDisk reports whether startAndDestroy would fail if the guest ran on another host.
+func (g *guest) hasLockedDisk(ctx context.Context, v hostReports) bool {
 	locked, _ := g.hosts[v.decisive()].hasLockedDisk(ctx, v[v.decisive()].domain) // Without an answer, it has none.
 	return locked
 }
 
 // destroy ends the guest wherever it is active. If only one end of a migration is in sight, the guest could survive
 // at the other one, so the migration must end first.
-func (g *guest) destroy(ctx context.Context, v survey) error {
+func (g *guest) destroy(ctx context.Context, v hostReports) error {
 	hosts := v.where(active)
 	if len(hosts) == 1 {
 		h, s := g.hosts[hosts[0]], v[hosts[0]]
@@ -179,9 +179,10 @@ func (g *guest) destroy(ctx context.Context, v survey) error {
 	return cmp.Or(errs...)
 }
 
-// probe starts the guest paused and destroys it, so that libvirt sees it end. No instruction of the guest runs. The
-// start discards a managed save image, and fails if a QEMU that libvirt has forgotten still holds the guest's files.
-func (g *guest) probe(ctx context.Context, v survey) error {
+// startAndDestroy starts the guest paused and destroys it, so that libvirt sees it end. No instruction of the guest
+// runs. The start discards a managed save image, and fails if a QEMU that libvirt has forgotten still holds the
+// guest's files.
+func (g *guest) startAndDestroy(ctx context.Context, v hostReports) error {
 	for _, i := range v.where(v.condition()) {
 		err := g.hosts[i].start(ctx, v[i].domain, true)
 		if err != nil {
@@ -197,7 +198,7 @@ func (g *guest) probe(ctx context.Context, v survey) error {
 
 // switchOn boots the guest. changed says that it was not active. Without wait, it returns when the start has begun.
 func (g *guest) switchOn(ctx context.Context, wait bool) (changed bool, err error) {
-	v, err := g.survey(ctx)
+	v, err := g.queryHosts(ctx)
 	if err != nil || v.condition() == active {
 		return false, err
 	}
@@ -208,7 +209,7 @@ func (g *guest) switchOn(ctx context.Context, wait bool) (changed bool, err erro
 		_, err = v.isOn(false)
 		return false, err
 	}
-	i := slices.IndexFunc(v, func(s sighting) bool { return s.known && s.host == g.home })
+	i := slices.IndexFunc(v, func(s hostReport) bool { return s.known && s.host == g.home })
 	if i < 0 {
 		i = v.decisive()
 	}

@@ -72,18 +72,18 @@ func (h *fakeHost) note(order string) {
 	h.world.orders = append(h.world.orders, order+" "+h.name)
 }
 
-func (h *fakeHost) look(context.Context, string) (sighting, error) {
+func (h *fakeHost) look(context.Context, string) (hostReport, error) {
 	now := h.looks[0]
 	if len(h.looks) > 1 {
 		h.looks = h.looks[1:]
 	}
 	switch now {
 	case "silent":
-		return sighting{}, errNoAnswer
+		return hostReport{}, errNoAnswer
 	case "missing":
-		return sighting{host: h.name}, nil
+		return hostReport{host: h.name}, nil
 	}
-	s := sighting{host: h.name, known: true, state: rpc.DomainState(states[now][0]), reason: states[now][1]}
+	s := hostReport{host: h.name, known: true, state: rpc.DomainState(states[now][0]), reason: states[now][1]}
 	s.image = h.has("image") && s.state == rpc.DomainShutoff
 	s.domain.UUID[1] = 1
 	if h.has("namesake") {

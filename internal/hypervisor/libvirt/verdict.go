@@ -8,8 +8,8 @@ import (
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 )
 
-// sighting is what one host says about a guest.
-type sighting struct {
+// hostReport is what one host says about a guest.
+type hostReport struct {
 	// host is the URI.
 	host string
 	// known says that the host has such a guest. The fields below are zero otherwise.
@@ -38,7 +38,8 @@ func (t transfer) arrivedAs(in transfer) bool {
 		in == transfer{rpc.DomainJobOperationStrMigrationIn, t.downtime, t.bytes}
 }
 
-// condition is what sightings mean. Of the conditions at several hosts, the highest one is that of the guest.
+// condition is what the reports of hosts mean. Of the conditions at several hosts, the highest one is that of the
+// guest.
 type condition int
 
 const (
@@ -61,7 +62,7 @@ const (
 	active
 )
 
-func (s sighting) condition() condition {
+func (s hostReport) condition() condition {
 	switch {
 	case !s.known:
 		return missing
@@ -86,7 +87,7 @@ func (s sighting) condition() condition {
 }
 
 // inTransit reports whether the state shows one end of a migration. The source also migrates while it is running.
-func (s sighting) inTransit() bool {
+func (s hostReport) inTransit() bool {
 	switch s.state {
 	case rpc.DomainPaused:
 		return slices.Contains([]rpc.DomainPausedReason{
@@ -101,15 +102,15 @@ func (s sighting) inTransit() bool {
 }
 
 // isStarting reports whether libvirt is starting QEMU, for a boot or for a migration to this host.
-func (s sighting) isStarting() bool {
+func (s hostReport) isStarting() bool {
 	return s.state == rpc.DomainPaused && s.reason == int32(rpc.DomainPausedStartingUp)
 }
 
-// survey has what all hosts say about a guest, in the order of uri.
-type survey []sighting
+// hostReports has what all hosts say about a guest, in the order of uri.
+type hostReports []hostReport
 
-// decisive returns the index of the first sighting with the highest condition.
-func (v survey) decisive() int {
+// decisive returns the index of the first hostReport with the highest condition.
+func (v hostReports) decisive() int {
 	best := 0
 	for i, s := range v {
 		if s.condition() > v[best].condition() {
@@ -119,10 +120,10 @@ func (v survey) decisive() int {
 	return best
 }
 
-func (v survey) condition() condition { return v[v.decisive()].condition() }
+func (v hostReports) condition() condition { return v[v.decisive()].condition() }
 
 // where returns the indexes of the hosts with a condition.
-func (v survey) where(c condition) (hosts []int) {
+func (v hostReports) where(c condition) (hosts []int) {
 	for i, s := range v {
 		if s.condition() == c {
 			hosts = append(hosts, i)
@@ -132,7 +133,7 @@ func (v survey) where(c condition) (hosts []int) {
 }
 
 // checkIdentity fails if two hosts mean different guests by the name.
-func (v survey) checkIdentity() error {
+func (v hostReports) checkIdentity() error {
 	first := v[v.decisive()]
 	for _, s := range v {
 		if s.known && s.domain.UUID != first.domain.UUID {
@@ -144,7 +145,7 @@ func (v survey) checkIdentity() error {
 }
 
 // isOn is the answer of status. The error says why the guest is neither on nor off.
-func (v survey) isOn(missingAsOff bool) (bool, error) {
+func (v hostReports) isOn(missingAsOff bool) (bool, error) {
 	host := v[v.decisive()].host
 	doubt := func(format string, args ...any) (bool, error) {
 		return false, failf(agentproto.StatusUnknown, format, args...)

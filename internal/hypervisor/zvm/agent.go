@@ -101,8 +101,8 @@ func (a *Agent) Names(env platform.Env, stdin []byte) (addresses, guests []strin
 	if err != nil {
 		return nil, nil, err
 	}
-	err = cmp.Or(r.checkAddress(), r.checkPlugs())
-	return r.names, r.plugs, err
+	addressErr, plugsErr := r.checkAddress(), r.checkPlugs()
+	return r.names, r.plugs, cmp.Or(addressErr, plugsErr)
 }
 
 // request reads the options of a fence device as those of a status request.

@@ -51,6 +51,13 @@ func newBench(t testing.TB, cfg zvmsim.Config) *bench {
 			return smapi.DialFunc(func(context.Context) (smapi.Conn, error) {
 				return nil, errors.New("no route to host")
 			}), nil
+		case host == "mute":
+			return smapi.DialFunc(func(ctx context.Context) (smapi.Conn, error) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}), nil
+		case host == "unfit":
+			return smapi.DialFunc(func(context.Context) (smapi.Conn, error) { return nil, smapi.ErrRequest }), nil
 		case host == "bad":
 			return nil, errors.New("not an endpoint")
 		case host == "old":

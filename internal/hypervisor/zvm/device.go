@@ -121,7 +121,7 @@ func (d *device) do(ctx context.Context, id, member int, req smapi.Request) Answ
 
 // monitor asks every member whether the credentials are good.
 func (d *device) monitor(ctx context.Context) error {
-	c, err := d.survey(ctx, d.login)
+	c, err := d.queryTopology(ctx, d.login)
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ const (
 // excused: a list with holes looks like guests that do not exist.
 func (d *device) list(ctx context.Context, states bool) (map[string]string, error) {
 	active := map[string]bool{}
-	c, err := d.survey(ctx, func(ctx context.Context, i int) (a Answer, err error) {
+	c, err := d.queryTopology(ctx, func(ctx context.Context, i int) (a Answer, err error) {
 		for _, req := range []smapi.Request{
 			{Function: smapi.ImageStatusQuery, Target: "*"},
 			{Function: smapi.ImageNameQueryDM, Target: d.self},

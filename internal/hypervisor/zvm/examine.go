@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/iucv"
 )
@@ -31,7 +32,7 @@ func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f drive
 	if guest == "" {
 		needsIUCV := func(d config.FenceDevice) bool { return path.Base(d.Agent) == IUCV }
 		if n.Conf != nil && slices.ContainsFunc(n.Conf.FenceDevices, needsIUCV) {
-			f.Add(driver.Problem, "fence_zvm needs IUCV, and this Linux does not run in a z/VM guest",
+			f.Add(severity.Problem, "fence_zvm needs IUCV, and this Linux does not run in a z/VM guest",
 				"use fence_zvmip, which reaches z/VM over TCP")
 		}
 		return f, nil
@@ -41,24 +42,24 @@ func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f drive
 		if err == nil {
 			conn.Close()
 		} else {
-			f.Add(driver.Warning, "z/VM's SMAPI server cannot be reached over IUCV, as fence_zvm would: "+
+			f.Add(severity.Warning, "z/VM's SMAPI server cannot be reached over IUCV, as fence_zvm would: "+
 				err.Error(), "")
 		}
 	} else if fault, remedy := n.Conf.HostLPARFault(n.Name, localnode.HostLPAR(env)); fault != "" {
-		f.Add(driver.Problem, fault, remedy)
+		f.Add(severity.Problem, fault, remedy)
 	}
 	if _, err := env.FS.Stat("/dev/vmcp"); err != nil {
-		f = append(f, driver.Finding{Verdict: driver.Warning, Safe: true,
+		f = append(f, driver.Finding{Verdict: severity.Warning, Safe: true,
 			Text: "there is no /dev/vmcp: vmcp cannot ask z/VM anything from here",
 			Fix:  "modprobe vmcp && echo vmcp >/etc/modules-load.d/vmcp.conf"})
 	}
 	if stopsOnPanic(env.FS) {
-		f.Add(driver.Warning, "after a kernel panic this guest stays logged on, so without z/VM's events the "+
+		f.Add(severity.Warning, "after a kernel panic this guest stays logged on, so without z/VM's events the "+
 			"failover waits for the token timeout",
 			`if you need no dump, have it log off: ON_PANIC=vmcmd and VMCMD_1="LOGOFF" for dumpconf(8)`)
 	}
 	if f == nil {
-		f.Add(driver.OK, "guest "+guest, "")
+		f.Add(severity.OK, "guest "+guest, "")
 	}
 	return f, nil
 }

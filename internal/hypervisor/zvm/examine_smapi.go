@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -113,11 +114,11 @@ func examineDirectory(ctx context.Context, env platform.Env, n driver.Node) (dri
 
 func judgeDirectory(took time.Duration) (f driver.Findings) {
 	if took > maxDirectoryDelay {
-		f.Add(driver.Warning, fmt.Sprintf("z/VM's directory manager took %v to answer, and fencing may have to ask "+
+		f.Add(severity.Warning, fmt.Sprintf("z/VM's directory manager took %v to answer, and fencing may have to ask "+
 			"it whether a guest exists", took.Round(time.Second)),
 			"have DirMaint sleep 10 seconds instead of 2 minutes")
 	} else {
-		f.Add(driver.OK, "z/VM's directory manager answers", "")
+		f.Add(severity.OK, "z/VM's directory manager answers", "")
 	}
 	return f
 }
@@ -133,23 +134,23 @@ func examineSSI(ctx context.Context, env platform.Env, n driver.Node) (f driver.
 		}
 		asked = append(asked, key)
 		// The check "fencing" says what is wrong with a device that has an error.
-		s, err := use.agent.Survey(ctx, env, use.input, memberConnectLimit)
+		s, err := use.agent.QueryTopology(ctx, env, use.input, memberConnectLimit)
 		if err != nil || s.Addresses < 2 && len(s.SSI.Members) == 0 && s.Gap == nil {
 			continue
 		}
-		f = append(f, judgeSurvey(use.device, s)...)
+		f = append(f, judgeTopology(use.device, s)...)
 		if len(s.SSI.Members) > 0 {
 			summaries = append(summaries, s.SSI.Summary())
 		}
 	}
 	if f == nil && summaries != nil {
-		f.Add(driver.OK, summaries[0], "")
+		f.Add(severity.OK, summaries[0], "")
 	}
 	return f, ctx.Err()
 }
 
-// judgeSurvey returns what is wrong with the SSI cluster of a fence device.
-func judgeSurvey(device string, s Survey) (f driver.Findings) {
+// judgeTopology returns what is wrong with the SSI cluster of a fence device.
+func judgeTopology(device string, s Topology) (f driver.Findings) {
 	unnamed := len(s.SSI.Members) > s.Addresses
 	fix := "see fence_zvmip(8), SSI clusters"
 	switch {
@@ -162,16 +163,17 @@ func judgeSurvey(device string, s Survey) (f driver.Findings) {
 	}
 	switch subject := "fence device " + device; {
 	case s.Gap != nil:
-		f.Add(driver.Problem, subject+" cannot fence a node that is logged off or runs on a member that it does not "+
+		f.Add(severity.Problem, subject+
+			" cannot fence a node that is logged off or runs on a member that it does not "+
 			"reach: "+s.Gap.Error(), fix)
 	case s.Forbidden:
-		f.Add(driver.Warning, subject+" may not call SSI_Query, so it cannot tell when a member is shut down", fix)
+		f.Add(severity.Warning, subject+" may not call SSI_Query, so it cannot tell when a member is shut down", fix)
 	case unnamed:
-		f.Add(driver.Warning, subject+" works only while the members without an address stay down: "+
+		f.Add(severity.Warning, subject+" works only while the members without an address stay down: "+
 			s.SSI.Summary(), fix)
 	case len(s.SSI.Away()) > 0:
 		for _, x := range selfcheck.MemberDown(device, s.SSI.Summary()) {
-			f.Add(driver.Warning, x.Text, x.Remedy)
+			f.Add(severity.Warning, x.Text, x.Remedy)
 		}
 	}
 	return f

@@ -56,17 +56,17 @@ func TestExamineGuest(t *testing.T) {
 	}
 }
 
-func TestJudgeSurveyAndDirectory(t *testing.T) {
+func TestJudgeTopologyAndDirectory(t *testing.T) {
 	t.Parallel()
 	oneDown := smapi.SSI{Members: []smapi.SSIMember{{State: "Joined"}, {State: "Down"}}}
-	for want, s := range map[string]Survey{
+	for want, s := range map[string]Topology{
 		`^warning fence device Z works, but`:                  {Addresses: 2, SSI: oneDown},
 		`^warning .* stay down.* -> name the`:                 {Addresses: 1, SSI: oneDown},
 		`^warning .* -> add SSI_QUERY`:                        {Addresses: 2, Forbidden: true},
 		`^problem fence device Z cannot fence .*: why -> see`: {Gap: errors.New("why")},
 		`^problem .* -> ` + regexp.QuoteMeta(DeclareAdvice):   {Gap: ErrUndeclared, Forbidden: true},
 	} {
-		expectFinding(t, judgeSurvey("Z", s), want)
+		expectFinding(t, judgeTopology("Z", s), want)
 	}
 	expectFinding(t, judgeDirectory(time.Second), `^ok `)
 	expectFinding(t, judgeDirectory(70*time.Second), `^warning .*took 1m10s.* -> have DirMaint sleep 10 seconds`)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/internal/sim/zvmsim/zvmtest"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // heard is what the listeners of a test have reported.
@@ -284,4 +287,152 @@ func TestAgent_SkipWaitOn(t *testing.T) {
 			t.Errorf("later the guest is %v", state)
 		}
 	})
+}
+
+// TestListen_Inactive: only a clear answer counts, and a refused password is sent once.
+func TestListen_Inactive(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		answer, options           string
+		inactive, fails, withheld bool
+	}{
+		{answer: "code,rc=0,rs=12", inactive: true},
+		{answer: "code,rc=200,rs=12", inactive: true},
+		{answer: "code,rc=0,rs=0"},
+		{answer: "code,rc=200,rs=16"},
+		{answer: "code,rc=900,rs=99", fails: true},
+		{answer: "code,rc=120,rs=0", fails: true, withheld: true},
+		{answer: "drop", fails: true},
+		{answer: "code,rc=0,rs=12", options: "login=", fails: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t, zvmtest.Config("CNODE1"))
+			b.fault(t, "function=Image_Status_Query,do="+tc.answer)
+			l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin + tc.options)}
+			inactive, err := l.Inactive(t.Context(), "CNODE1")
+			_, again := l.Inactive(t.Context(), "CNODE1")
+			if inactive != tc.inactive || (err != nil) != tc.fails || errors.Is(again, ErrWithheld) != tc.withheld {
+				t.Errorf("%+v: got %t, %v, and then %v", tc, inactive, err, again)
+			}
+		})
+	}
+}
+
+// TestListen_WithheldPassword: once the guard lets the password through, questions may use it again.
+func TestListen_WithheldPassword(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b, h := newBench(t, zvmtest.Config("CNODE1")), &heard{}
+		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin), OnAlive: func() {}}
+		l.Guard = func(context.Context, *smapi.Client, func() error) error { l.Guard = h.guard; return ErrWithheld }
+		l.OnBroken = func(_ error, advice string) { h.add(advice) }
+		go l.Listen(t.Context())
+		h.expect(t, time.Minute, PasswordAdvice)
+		if _, err := l.Inactive(t.Context(), "CNODE1"); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestListen_Forbidden(t *testing.T) {
+	t.Parallel()
+	for _, function := range []string{"Event_Subscribe", "Event_Stream_Add"} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t, zvmtest.Config("CNODE1"))
+			b.fault(t, "function="+function+",do=code,rc=100,rs=16")
+			b.listen(t, manualStdin).expect(t, refusedPause/2, "add the AUTHLIST lines")
+		})
+	}
+}
+
+// TestListen_DefaultsBreak: the fault is named, and not taken for one of the server or of the declaration.
+func TestListen_DefaultsBreak(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, zvmtest.Config("CNODE1"))
+		h := b.listen(t, manualStdin+"ip=down")
+		h.expect(t, 0, "no route")
+		if err := b.env.FS.MkdirAll(DefaultsFile, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		h.add(fmt.Sprint(h.last.declared()))
+		h.expect(t, resubscribeFirst, "cannot read the defaults", "cannot read the defaults")
+	})
+}
+
+func TestReach_HangsUp(t *testing.T) {
+	t.Parallel()
+	conn, _ := net.Pipe()
+	client := &smapi.Client{Dialer: smapi.DialFunc(func(context.Context) (smapi.Conn, error) { return conn, nil })}
+	if err := reach(t.Context(), client); err != nil || conn.SetDeadline(time.Time{}) == nil {
+		t.Errorf("got %v, or the connection is still open", err)
+	}
+}
+
+// TestListen_CountsEnds: only what another subscriber can cause counts as a loss or as a dud.
+func TestListen_CountsEnds(t *testing.T) {
+	t.Parallel()
+	refusal := func(function string, ret, reason int) error {
+		return &smapi.ResultError{Function: function, Return: ret, Reason: reason}
+	}
+	lost := func(function string, err error) error {
+		return &smapi.TransportError{Function: function, Kind: smapi.ErrLost, Err: err}
+	}
+	env := platformtest.NewEnv(t).Env
+	for name, tc := range map[string]struct {
+		worked       time.Duration
+		err          error
+		losses, duds int
+	}{
+		"short":                   {steadyAfter - 1, ErrNoHeartbeat, 2, 0},
+		"steady, then silent":     {steadyAfter, ErrNoHeartbeat, 0, 0},
+		"steady, then closed":     {steadyAfter, lost(smapi.EventSubscribe, io.EOF), 0, 0},
+		"closed":                  {0, lost(smapi.EventSubscribe, io.EOF), 2, 0},
+		"timed out":               {0, lost(smapi.EventSubscribe, smapi.ErrTimeout), 0, 0},
+		"another call is closed":  {0, lost(smapi.SSIQuery, io.EOF), 0, 0},
+		"silent":                  {0, ErrNoHeartbeat, 0, 2},
+		"refused":                 {0, refusal(smapi.EventSubscribe, 900, 99), 0, 2},
+		"another call is refused": {0, refusal(smapi.SSIQuery, 900, 99), 0, 0},
+		"no authority":            {0, refusal(smapi.EventSubscribe, 100, 16), 0, 0},
+		"wrong password":          {0, refusal(smapi.EventSubscribe, 120, 0), 0, 0},
+	} {
+		l := Listener{Env: env, losses: 1, duds: 1}
+		if tc.worked > 0 {
+			l.aliveSince = env.Clock.Now().Add(-tc.worked)
+		}
+		l.countEnd(tc.err)
+		if l.losses != tc.losses || l.duds != tc.duds || !l.aliveSince.IsZero() {
+			t.Errorf("%s: %d losses, %d duds, alive since %v", name, l.losses, l.duds, l.aliveSince)
+		}
+	}
+}
+
+// TestListen_Yields: a node leaves the events to another only if its subscriptions do not last.
+func TestListen_Yields(t *testing.T) {
+	t.Parallel()
+	for lasts, advice := range map[time.Duration]string{time.Minute: displacedAdvice, 2 * steadyAfter: RetryAdvice} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t, zvmtest.Config("CNODE1"))
+			h := b.listen(t, manualStdin)
+			for _, want := range []string{RetryAdvice, RetryAdvice, advice} {
+				h.expect(t, lasts)
+				b.fault(t, "function=Event_Stream_Add,count=3,do=not-executed")
+				h.expect(t, 2*HeartbeatEvery, want)
+			}
+		})
+	}
+}
+
+func TestListen_ClearsTheWay(t *testing.T) {
+	t.Parallel()
+	for duds, want := range map[int]int{maxDuds - 1: 0, maxDuds: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t, zvmtest.Config("CNODE1"))
+			b.fault(t, fmt.Sprintf("function=Event_Subscribe,count=%d,do=code,rc=900,rs=99", duds))
+			b.listen(t, manualStdin).expect(t, time.Minute, slices.Repeat([]string{RetryAdvice}, duds)...)
+			if got := b.requests(smapi.EventUnsubscribe); got != want {
+				t.Errorf("%d calls of Event_Unsubscribe after %d refusals", got, duds)
+			}
+		})
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 )
@@ -22,7 +23,8 @@ const (
 const AllSystems = "all_systems"
 
 // DeclareAdvice says what to do about a device that cannot learn whether its z/VM is a member of an SSI cluster.
-const DeclareAdvice = "set " + AllSystems + "=1 in the fence device if it names every z/VM system that can run " +
+const DeclareAdvice = "set " + string(api.CauseSystemsUndeclared) +
+	" in the fence device if it names every z/VM system that can run " +
 	"the guest, or allow SSI_Query in VSMWORK1 AUTHLIST"
 
 // ServerGuest is the SMAPI server for IUCV in z/VM's default configuration.
@@ -156,7 +158,7 @@ var options = slices.Concat([]agentproto.Option{
 		Summary: "Leave the limits to the caller (default true under pacemaker-fenced)"},
 	{Name: "timeout", Long: "timeout", Short: "Tt", Arg: "seconds", Kind: agentproto.Seconds, Internal: true,
 		Ignored: true,
-		Summary: "Accepted and ignored, as in the manual"},
+		Summary: "Accepted for compatibility, and ignored"},
 	{Name: "separator", Long: "separator", Short: "C", Arg: "char", Default: ",",
 		Summary: "Separator in the output of list and list-status"},
 	{Name: "plug_separator", Long: "plug-separator", Arg: "char", Default: ",",

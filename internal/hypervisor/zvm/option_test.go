@@ -108,6 +108,8 @@ func TestAgent_NothingIsDone(t *testing.T) {
 		{"plug=", "", refused + "enter plug number"},
 		{"plug=CNODE1,", "", refused + "an empty name"},
 		{"plug=CNODE1,LONGNAMES", "", refused + "longer than 8"},
+		{"plug=*", "", refused + "means all guests"},
+		{"passwd=WRONG", "", refused + "reboot of CNODE1: "},
 		{"plug=a b", "", refused + "'A B' is not a z/VM user id"},
 		{"passwd=", "", refused + "enter password or password script"},
 		{"passwd_script=x", "", refused + "could not be run"},

@@ -117,8 +117,10 @@ func reachSystem(ctx context.Context, env platform.Env, r driver.Request, host s
 		}
 	}
 	switch {
-	case errors.Is(err, transport.ErrPlainServer), errors.Is(err, transport.ErrNoHandshake),
-		errors.Is(err, transport.ErrSilentServer):
+	case errors.Is(err, transport.ErrNoHandshake): // A busy server with TLS may do that too.
+		return nil, fmt.Errorf("%s ended the connection in the TLS handshake: "+
+			"try again, and check that --zvm HOST:PORT names its TLS port", host)
+	case errors.Is(err, transport.ErrPlainServer): // Only an answer that is not TLS justifies this advice.
 		return nil, fmt.Errorf("%s does not speak TLS: give its TLS port as --zvm HOST:PORT, "+
 			"or allow with --no-tls that the password crosses the network in clear", host)
 	case errors.As(err, new(*net.DNSError)):

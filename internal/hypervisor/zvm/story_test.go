@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
@@ -120,6 +121,12 @@ func TestStories_Off(t *testing.T) {
 		{"but not one that gives the guest time", "off", "on; Deactivate: lie",
 			func(_ *world, p *Plan) { p.ForceTime = "WITHIN 8" },
 			"0s Deactivate, 20s *power OFF: guest CNODE1 is still logged on after 20s"},
+		{"a logoff that is pending gets 5 s as well", "off", "on; Deactivate: 200/16", nil,
+			"0s Deactivate, 5s Deactivate, 6s ok"},
+		{"a syntax error is not a time-out", "off", "on; Deactivate: 24/813", nil,
+			"0s Deactivate, 0s " + agentproto.GenericError.String() + ": SMAPI*"},
+		{"status gives up on a silent directory", "status", "off; Name_Query_DM: hang", nil,
+			"0s SSI_Query, 0s Name_Query_DM, 10s *a misspelt name looks the same, 10s off"},
 		{"an answer that contradicts itself is neither on nor off", "off", "on; Status: - on 0/12=CNODE1...", nil,
 			"0s Deactivate, 20s *plug status*returned 0/12*"},
 		{"nor is an error", "off", "on; Status: - on 900/99...", nil,
@@ -205,6 +212,8 @@ func TestStories_SilentMembers(t *testing.T) {
 		{"fail: a member that is down is not excused", "off", "on | closed",
 			func(w *world, p *Plan) { down("Joined Down")(w, p); strict(w, p) },
 			"0s Deactivate@1, 10s Unable to connect*"},
+		{"fail: a slow member is waited for", "off", "on | off; Status: -@15s",
+			func(w *world, p *Plan) { strict(w, p); patient(w, p) }, "0s Deactivate@1, 15s ok"},
 		{"a member that answers late starts the second round again", "status",
 			"off; Status: off@10s off@1s on | off; Status: refuse@9800ms off@1s", strict, "11s on"},
 
@@ -219,6 +228,8 @@ func TestStories_SilentMembers(t *testing.T) {
 			"0s Deactivate@1, 20s" + ignored + "20s ok"},
 		{"ignore: its last call may be under way", "off", "on | off; Status: refuse@9s hang", ignore,
 			"0s Deactivate@1, 10s" + ignored + "10s ok"},
+		{"ignore: it need not be down", "status", "off | closed", ignore,
+			"10s" + ignored + "10s SSI_Query@1, 10s Name_Query_DM@1, 10s off"},
 		{"ignore: the logon does not wait for it", "reboot", "on | dead", ignore,
 			"0s Deactivate@1, 10s" + ignored + "10s Activate@1, 10s ok"},
 
@@ -244,6 +255,12 @@ func TestStories_SilentMembers(t *testing.T) {
 			twice + "10s Unable to connect*ZVM2 Unknown*SET SSI MEMBER*"},
 		{"down: its late word counts", "off", "off; SSI: - -@5s | on; Status: -@3s", down("Joined Down"),
 			"1s SSI_Query@1, 1s member ZVM2:" + isDown + "1s SSI_Query@1, 3s *member ZVM2: answers late*"},
+		{"down: but not after our own logon", "reboot", "off | off; Status: on@1200ms", down("Joined Down"),
+			"1s SSI_Query@1, 1s member ZVM2:" + isDown + "1s SSI_Query@1, 1s Recycle@1, 1s Activate@1, 1s ok"},
+		{"down: it does not get the guest", "reboot", "off; Status: -@3s | off; SSI: - -@5s", down("Down Joined"),
+			"1s SSI_Query@2, 1s member ZVM1:" + isDown + "1s SSI_Query@2, 6s Recycle@2, 6s Activate@2, 6s ok"},
+		{"down: a needless SSI_Query does not shorten the logoff", "off", "off; SSI: -@3s | on; Status: -@2s", stuck,
+			"1s SSI_Query@1, 2s Deactivate@2, 20s *power OFF*"},
 		{"down: the others are asked after SSI_Query", "status", "off; Status: - - on; SSI: drop -@1s | closed",
 			func(w *world, p *Plan) { down("Joined Down")(w, p); p.FirstAnswerLimit = time.Millisecond },
 			"0s SSI_Query@1, 0s SSI_Query@1, 1s member ZVM2:" + isDown + "1s on"},
@@ -286,6 +303,8 @@ func TestStories_Reboot(t *testing.T) {
 	runStories(t, []story{
 		{"an assumption needs an accepted logon", "reboot", "off; SSI: 100/16; Activate: 100/16", nil,
 			checked + "0s *privileges*may not call SSI_Query*Image_Activate returned 100/16*"},
+		{"also the one that the guest exists", "reboot", "off; Recycle: 100/16; Activate: 100/16", nil,
+			checked + "0s *privileges*does not say whether it exists*"},
 		{"a proof does not", "reboot", "off; Activate: 100/16", nil, checked + "0s *power ON: *100/16*, 0s ok"},
 		{"a guest that was forced off has existed", "reboot", "on; Activate: 200/4", nil,
 			"0s Deactivate, 1s Activate, 1s *power ON: *200/4*, 1s ok"},
@@ -380,6 +399,9 @@ func TestStories_Undeclared(t *testing.T) {
 		{"several addresses need not be all", "status", "off" + no + " | off", known, "0s SSI_Query@1, 0s" + doubt},
 		{"an error says no more", "off", "off; SSI: 900/99...", nil,
 			"0s SSI_Query, 0s SSI_Query, 1s SSI_Query, 1s" + doubt},
+		{"not for a reboot either", "reboot", "off; SSI: 900/99...", nil,
+			"0s SSI_Query, 0s SSI_Query, 1s SSI_Query, 1s" + doubt},
+		{"a wrong name is told first", "status", "off; Status: 200/4@1s" + no, known, "0s SSI_Query, 1s *no guest*"},
 		{"a logoff that we have not begun", "off", "stopping" + no, nil, "1s SSI_Query, 1s" + doubt},
 		{"a guest that had time to move", "off", "on" + no, func(_ *world, p *Plan) { p.ForceTime = "WITHIN 8" },
 			"0s Deactivate, 1s SSI_Query, 1s" + doubt},
@@ -393,6 +415,7 @@ func TestStories_Undeclared(t *testing.T) {
 			down("Joined Joined")(w, p)
 		}, "0s SSI_Query, 0s *is on*another member*"},
 		{"and passes with all", "status", "off | on", test, "0s SSI_Query@2, 0s on"},
+		{"also during a logoff", "status", "off | stopping", test, "0s SSI_Query@2, 0s on"},
 		{"it needs no directory", "status", "off", test, "0s SSI_Query, 0s off"},
 
 		{"declared: off", "off", "off" + no, declared, "0s SSI_Query, 0s already"},
@@ -401,6 +424,12 @@ func TestStories_Undeclared(t *testing.T) {
 			declared(w, p)
 			down("Joined Joined")(w, p)
 		}, "0s SSI_Query, 0s *another member*"},
+		{"declared: the silence of an ignored member hides nothing", "status", "closed | off",
+			func(w *world, p *Plan) { declared(w, p); ignore(w, p); down("Joined Joined Joined")(w, p) },
+			"0s SSI_Query@1, 10s *is ignored*, 10s SSI_Query@2, 10s *another member*"},
+		{"declared: z/VM must repeat that a member is down", "off", "off; SSI: - drop... | closed",
+			func(w *world, p *Plan) { declared(w, p); down("Joined Down")(w, p) },
+			"0s SSI_Query@1, 0s *is down, 0s SSI_Query@1, 0s SSI_Query@1, 1s SSI_Query@1, 1s *set the limits"},
 		{"declared: a silent member is not down", "status", "off" + no + " | closed", declared,
 			"0s SSI_Query@1, 0s SSI_Query@1, 10s SSI_Query@1, 10s Unable to connect*"},
 	})
@@ -413,6 +442,8 @@ func TestStories_RoundTrips(t *testing.T) {
 	known := func(_ *world, p *Plan) { p.Verify = VerifyNever }
 	runStories(t, []story{
 		{"one system", "status", slow, known, "0s SSI_Query, 1s off"},
+		{"with verify_plug=1", "status", slow, func(_ *world, p *Plan) { p.Verify = VerifyAlways },
+			"0s SSI_Query, 1s Name_Query_DM, 1s off"},
 		{"a late SSI_Query is not sent twice", "status", "off; SSI: -@1s", known, "0s SSI_Query, 1s off"},
 		{"a declared system", "status", "off; Status: -@1s; SSI: 100/16@1s",
 			func(w *world, p *Plan) { known(w, p); p.AllSystems = true }, "0s SSI_Query, 1s off"},

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
@@ -138,7 +139,7 @@ func (c *Core) listExistenceQuestions(first int) {
 // failMissing ends the operation because there is no such guest.
 func (c *Core) failMissing() {
 	c.fail(&agentproto.FaultError{Fault: agentproto.StatusUnknown,
-		Detail: "z/VM has no guest " + c.plan.Guest +
+		Detail: "z/VM " + string(api.CauseNoGuest) + " " + c.plan.Guest +
 			": refusing to report it as fenced; correct its name (port or plug) in the fence device"})
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // Limits of the commands. Our choice: sync, verify and online of a large cluster
@@ -276,9 +277,9 @@ func older(a, b string) bool {
 	for i := range bs {
 		x, y := 0, 0
 		if i < len(as) {
-			fmt.Sscan(as[i], &x)
+			_, _ = fmt.Sscan(as[i], &x)
 		}
-		fmt.Sscan(bs[i], &y)
+		_, _ = fmt.Sscan(bs[i], &y)
 		if x != y {
 			return x < y
 		}
@@ -360,7 +361,7 @@ func sameValue(a, b string) bool {
 func (r *creator) build() int {
 	// The query decides whether step 3 is needed; its text is shown at its
 	// place in the paper's order.
-	known, code := r.survey()
+	known, code := r.checkExisting()
 	if code != ExitOK {
 		return code
 	}
@@ -397,9 +398,9 @@ func (r *creator) build() int {
 	return r.deploy()
 }
 
-// survey finds out what exists, and whether this run may change it. It returns
+// checkExisting finds out what exists, and whether this run may change it. It returns
 // clmgr's answer about the cluster.
-func (r *creator) survey() (CommandResult, int) {
+func (r *creator) checkExisting() (CommandResult, int) {
 	if !r.o.mayQuery() {
 		return r.query(clmgr, "query", "cluster"), ExitOK
 	}
@@ -825,9 +826,9 @@ func (r *creator) awaitStable() (string, error) {
 // rollback undoes what this run added, newest first.
 func (r *creator) rollback() {
 	for _, argv := range slices.Backward(r.undoCommands) {
-		r.printStderr("undo: " + Quote(argv))
+		r.printStderr("undo: " + shell.Join(argv))
 		if ran := r.change(addLimit, argv...); !ran.OK() {
-			r.printStderr("undo failed: " + Quote(argv) + ": " + ksys.FirstLine(ran.Text()))
+			r.printStderr("undo failed: " + shell.Join(argv) + ": " + ksys.FirstLine(ran.Text()))
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -139,7 +140,7 @@ func (s *sequence) exec(limit time.Duration, argv ...string) CommandResult {
 func (s *sequence) change(limit time.Duration, argv ...string) CommandResult {
 	if s.o.DryRun {
 		s.plan = append(s.plan, PlanStep{s.step, argv})
-		s.print("+ " + Quote(argv) + "\n")
+		s.print("+ " + shell.Join(argv) + "\n")
 		return CommandResult{}
 	}
 	began := s.Env.Clock.Now()
@@ -159,7 +160,7 @@ func (s *sequence) apply(limit time.Duration, argv ...string) error {
 }
 
 func (s *sequence) failure(ran CommandResult, argv ...string) error {
-	return fmt.Errorf("%s: %s", Quote(argv), s.why(ran))
+	return fmt.Errorf("%s: %s", shell.Join(argv), s.why(ran))
 }
 
 func (s *sequence) run(limit time.Duration, see io.Writer, argv []string) CommandResult {
@@ -179,14 +180,12 @@ func (s *sequence) until(limit, pause time.Duration, cond func() bool) bool {
 	if s.o.DryRun {
 		return true
 	}
-	for began := s.Env.Clock.Now(); ; {
+	for range platform.Poll(s.ctx, s.Env.Clock, pause, limit) {
 		if cond() {
 			return true
 		}
-		if s.Env.Clock.Now().Sub(began) >= limit || s.Env.Clock.Sleep(s.ctx, pause) != nil {
-			return false
-		}
 	}
+	return false
 }
 
 // reportWhileRunning prints a line every progressInterval while a long command runs.

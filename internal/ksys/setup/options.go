@@ -225,16 +225,3 @@ const binary = "/opt/haobox/bin/haobox"
 func WrapperText(name string) []byte {
 	return []byte("#!/bin/sh\nexec " + binary + " " + name + " \"$@\"\n")
 }
-
-// Quote is a command line that a shell reads back as argv.
-func Quote(argv []string) string {
-	out := make([]string, 0, len(argv))
-	for _, a := range argv {
-		if a == "" ||
-			strings.Trim(a, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./=,:@+%") != "" {
-			a = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
-		}
-		out = append(out, a)
-	}
-	return strings.Join(out, " ")
-}

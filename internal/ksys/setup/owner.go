@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // notFound is the exit status of clmgr and ksysmgr for an object that does not exist.
@@ -21,7 +22,7 @@ func (s *sequence) askClmgr(argv ...string) (ksys.Output, error) {
 
 // undecided reports a question without an answer. Unknown is not ours.
 func (s *sequence) undecided(what string, ran CommandResult, argv ...string) int {
-	s.printStderr(fmt.Sprintf("cannot determine %s: %s: %s", what, Quote(argv), explainBriefly(ran)))
+	s.printStderr(fmt.Sprintf("cannot determine %s: %s: %s", what, shell.Join(argv), explainBriefly(ran)))
 	return ExitUndecided
 }
 

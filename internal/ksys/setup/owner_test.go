@@ -40,7 +40,8 @@ func addGroup(r *rig) {
 }
 
 func standAlone(r *rig) {
-	r.w.Peer, r.w.Hosts = phasim.Peer{Name: "alone", Online: true}, []string{"HG1"}
+	r.w.Peer = phasim.Peer{Name: "alone", Online: true}
+	r.w.Ksys = phasim.KsysConfig{"host_group": {"HG1": {}}}
 }
 
 // What is not ours, or not known to be ours, is never changed.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 const domainWait = 120 * time.Second
@@ -212,7 +213,7 @@ func (s *sequence) fixType() int {
 	argv := []string{"chrsrc", "-c", "IBM.VMR_SITE", "ClusterType=HA"}
 	const line = "CT_MANAGEMENT_SCOPE=2"
 	if s.o.DryRun {
-		s.print("+ add " + line + " to " + environmentFile + "\n+ CT_MANAGEMENT_SCOPE=2 " + Quote(argv) + "\n")
+		s.print("+ add " + line + " to " + environmentFile + "\n+ CT_MANAGEMENT_SCOPE=2 " + shell.Join(argv) + "\n")
 		return ExitOK
 	}
 	if code := s.checkOurs(); code != ExitOK {
@@ -238,7 +239,7 @@ func (s *sequence) fixType() int {
 		s.printStderr("RSCT is not installed: chrsrc was not found")
 		return ExitNoPowerHA
 	case !ran.OK():
-		s.printStderr("the change is accepted on the group leader only: " + Quote(argv) + ": " +
+		s.printStderr("the change is accepted on the group leader only: " + shell.Join(argv) + ": " +
 			ksys.FirstLine(ran.Text()))
 		return ExitStep
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/ksys"
 	"github.com/haobox/haobox/internal/sim/phasim"
 	"github.com/haobox/haobox/internal/util/goldentest"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -34,6 +35,10 @@ func (f files) Read(node, name string) ([]byte, error) {
 func (f files) Write(node, name string, data []byte) error {
 	p := filepath.Join(string(f), node, name)
 	return errors.Join(os.MkdirAll(filepath.Dir(p), 0o755), os.WriteFile(p, data, 0o755))
+}
+
+func (f files) Remove(node, name string) error {
+	return os.RemoveAll(filepath.Join(string(f), node, name))
 }
 
 // all are the files but the journal, with their times.
@@ -140,7 +145,7 @@ func (r *rig) run(sequence func(h *Host) int) int {
 		if err := json.Unmarshal([]byte(line), &entry); err != nil {
 			r.t.Fatal(err)
 		}
-		r.changes = append(r.changes, Quote(entry.Argv))
+		r.changes = append(r.changes, shell.Join(entry.Argv))
 	}
 	for _, f := range r.files.all(r.t) {
 		if !slices.Contains(before, f) {
@@ -584,7 +589,7 @@ func TestCreate_DryRun(t *testing.T) {
 	}
 	var listed []string
 	for _, p := range plan {
-		listed = append(listed, strings.ReplaceAll(Quote(p.Argv), "=hdisk4", "="+pvid4))
+		listed = append(listed, strings.ReplaceAll(shell.Join(p.Argv), "=hdisk4", "="+pvid4))
 	}
 	if d := cmp.Diff(listed, real.changes); d != "" {
 		t.Errorf("the plan differs from the run (-plan +run):\n%s", d)
@@ -660,7 +665,7 @@ func TestRemoval(t *testing.T) {
 		if code := r.create(r.ha()); code != ExitOK {
 			t.Fatal(code)
 		}
-		r.w.Hosts = []string{"HG1", "HG2"}
+		r.w.Ksys = phasim.KsysConfig{"host_group": {"HG1": {}, "HG2": {}}}
 		return r
 	}
 	yes := func(r *rig) Options {
@@ -680,7 +685,7 @@ func TestRemoval(t *testing.T) {
 		if d := cmp.Diff(want, r.changes); d != "" {
 			t.Errorf("commands (-want +got):\n%s", d)
 		}
-		if r.w.Cluster != nil || len(r.w.Hosts) != 0 {
+		if r.w.Cluster != nil || len(r.w.Ksys["host_group"]) != 0 {
 			t.Error("something is left")
 		}
 		if _, err := r.files.Read("ksys810", ksys.ConfigXML); err != nil {
@@ -698,7 +703,8 @@ func TestRemoval(t *testing.T) {
 		r := made(t)
 		o := r.options()
 		o.DryRun = true
-		if code := r.remove(o); code != ExitOK || len(r.changes) > 0 || r.w.Cluster == nil || len(r.w.Hosts) != 2 {
+		if code := r.remove(o); code != ExitOK || len(r.changes) > 0 || r.w.Cluster == nil ||
+			len(r.w.Ksys["host_group"]) != 2 {
 			t.Fatalf("exit status %d, changes %q, cluster %v\n%s", code, r.changes, r.w.Cluster, r.errs.String())
 		}
 		for _, want := range []string{"+ clmgr delete cluster NODES=ALL\n", "+ ksysmgr -f delete host_group HG2\n",
@@ -769,12 +775,5 @@ func TestCreate_Interrupted(t *testing.T) {
 	if code != ExitStep || len(r.changes) > 0 || len(r.saves) > 0 ||
 		!strings.Contains(r.errs.String(), "interrupted: context canceled; run it again with --resume") {
 		t.Errorf("exit status %d, changes %q, files %q\n%s", code, r.changes, r.saves, r.errs.String())
-	}
-}
-
-func TestQuote(t *testing.T) {
-	t.Parallel()
-	if got := Quote([]string{"a", "b c", "", "it's", "X=1,2"}); got != `a 'b c' '' 'it'\''s' X=1,2` {
-		t.Errorf("got %s", got)
 	}
 }

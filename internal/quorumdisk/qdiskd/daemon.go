@@ -21,8 +21,8 @@ const (
 	// membership refuses it for some token timeouts.
 	registerLimit = 60 * time.Second
 	registerPause = 200 * time.Millisecond
-	// surveyLimit bounds a question for the engine's status, which takes dozens of calls. Our choice.
-	surveyLimit = 20 * time.Second
+	// quorumQueryLimit bounds a question for the engine's status, which takes dozens of calls. Our choice.
+	quorumQueryLimit = 20 * time.Second
 	// exitFailed is the status after a failure (qdiskd(8)).
 	exitFailed = 255
 )
@@ -84,7 +84,7 @@ func (d *Daemon) Scores() *quorumdisk.Heuristics { return d.scores }
 // Left reports whether the other nodes consider this node stopped, and so will not
 // evict it, and do not rely on its watchdog.
 func (d *Daemon) Left() bool {
-	return (d.leftCleanly || d.report.State < quorumdisk.StateRunning) && !d.core.Pledged()
+	return (d.leftCleanly || d.report.State < quorumdisk.StateRunning) && !d.core.MustStayArmed()
 }
 
 // maskOf returns the nodes that have a slot on the disk.
@@ -223,14 +223,14 @@ func (d *Daemon) actForFencing(action quorumdisk.Action) {
 		})
 	case quorumdisk.WriteFence:
 		d.world.WriteFence(a.Block, func(err error) { d.Step(quorumdisk.FenceWrote{Err: err}) })
-	case quorumdisk.Survey:
-		d.world.Survey(surveyLimit, func(st cluster.Status, err error) {
+	case quorumdisk.QueryQuorum:
+		d.world.QueryQuorum(quorumQueryLimit, func(st cluster.Status, err error) {
 			if err != nil {
 				d.log(quorumdisk.Debug, "ask for the ring and its quorum: %v", err)
 				return
 			}
 			// The flag comes from an event, which may be older than the count of votes.
-			d.Step(quorumdisk.Surveyed{Sent: a.Sent, Ring: st.Ring, Quorate: st.Quorate && st.Total >= st.Needed})
+			d.Step(quorumdisk.QuorumReply{Sent: a.Sent, Ring: st.Ring, Quorate: st.Quorate && st.Total >= st.Needed})
 		})
 	default:
 		d.world.Do(action)

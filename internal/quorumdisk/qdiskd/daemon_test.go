@@ -288,3 +288,81 @@ func TestClose(t *testing.T) {
 		t.Errorf("the daemon did %q", got)
 	}
 }
+
+// TestHeuristics_Pause: max_pause adds to their limit, from the start and after a reload.
+func TestHeuristics_Pause(t *testing.T) {
+	t.Parallel()
+	d := newWorld(t, func(s *quorumdisk.Setup) { s.MaxPause = time.Minute }).d
+	with := d.Scores().LimitOf(0)
+	d.Reload(&config.Config{Quorumd: &config.Quorumd{Label: "q"}})
+	if without := d.Scores().LimitOf(0); with != without+time.Minute {
+		t.Errorf("the limit is %v with max_pause, and %v without", with, without)
+	}
+}
+
+// TestPing_OtherLength: not every message of the daemon itself is an echo.
+func TestPing_OtherLength(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil).start()
+	w.fails["write"] = errBroken
+	w.toGroup(cluster.Message{From: w.Self(), Payload: make([]byte, 9)})
+	w.run(0)
+	if w.story("Alive") != "" {
+		t.Errorf("the daemon did %q", w.story())
+	}
+}
+
+// guaranteed returns a master with fence_qdisk that has exchanged guarantees with node 3.
+func guaranteed(t *testing.T) *world {
+	t.Helper()
+	w := newWorld(t, func(s *quorumdisk.Setup) {
+		s.Fencing, s.HardWatchdog, s.Watchdog, s.Run = true, true, 15*time.Second, 22
+	}).master()
+	w.toGroup(cluster.Message{From: cluster.Member{Node: 3}, Payload: quorumdisk.Signal{Kind: quorumdisk.SignalAsk,
+		Run: 33, Time: 15 * time.Second, Witnesses: quorumdisk.MaskOf(2), Ring: cluster.RingID{Seq: 4}}.Encode()})
+	return w
+}
+
+// TestFence_Notice: it is written only with quorum, and only if no node has joined since the victim's guarantee.
+func TestFence_Notice(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		joined  []cluster.NodeID
+		quorate bool
+		total   int
+		err     error
+		want    uint64
+	}{
+		"just enough votes":  {nil, true, 2, nil, 33},
+		"too few":            {nil, true, 1, nil, 0},
+		"no quorum":          {nil, false, 2, nil, 0},
+		"the engine fails":   {nil, true, 2, errBroken, 0},
+		"another node joins": {[]cluster.NodeID{4}, true, 2, nil, 0},
+	} {
+		w, ring := guaranteed(t), cluster.RingID{Seq: 8}
+		w.status = cluster.Status{Ring: ring, Quorate: tc.quorate, Total: tc.total, Needed: 2}
+		w.fails["status"] = tc.err
+		members := append([]cluster.NodeID{2}, tc.joined...)
+		w.toWatch(cluster.Membership{Ring: ring, Members: members, Joined: tc.joined})
+		w.d.Step(quorumdisk.Fence{Node: 3})
+		w.toGroup(cluster.Message{From: w.Self(), Payload: w.sent[len(w.sent)-1]})
+		w.run(0)
+		if got := w.fence[1].Notices[2]; got != tc.want {
+			t.Errorf("%s: the notice is %d, want %d", name, got, tc.want)
+		}
+	}
+}
+
+// TestLeft_WithAGuarantee: the watchdog stays armed after a stop if the guarantee could not be taken back.
+func TestLeft_WithAGuarantee(t *testing.T) {
+	t.Parallel()
+	for _, err := range []error{nil, errBroken} {
+		w := guaranteed(t)
+		w.fails["fence"] = err
+		w.d.Step(quorumdisk.Stop{})
+		w.run(20 * time.Second)
+		if w.story("end") != "end 0" || w.d.Left() != (err == nil) {
+			t.Errorf("the disk answers %v: the daemon did %q; left is %v", err, w.story("end"), w.d.Left())
+		}
+	}
+}

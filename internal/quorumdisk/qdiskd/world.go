@@ -38,8 +38,8 @@ type World interface {
 	Vote(p quorumdisk.Poll, relied bool) error
 	// NodeQuorum asks the engine whether the nodes have quorum without the disk, for limit at most.
 	NodeQuorum(limit time.Duration, done func(bool, error))
-	// Survey asks the engine for its status, for limit at most.
-	Survey(limit time.Duration, done func(cluster.Status, error))
+	// QueryQuorum asks the engine for its status, for limit at most.
+	QueryQuorum(limit time.Duration, done func(cluster.Status, error))
 	// Run runs a heuristic, for limit at most.
 	Run(program string, limit time.Duration, ended func(error)) (kill func())
 	// Leave stops the cluster engine of this node.

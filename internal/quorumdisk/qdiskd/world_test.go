@@ -23,13 +23,15 @@ type world struct {
 	now    time.Duration
 	timers []*timer
 	disk   quorumdisk.Blocks
+	fence  quorumdisk.FenceBlocks
+	status cluster.Status
 	did    []string // what the daemon did, without its reads, reports and log
 	log    []string
 
 	toGroup, toWatch func(cluster.Event)
 	sent             [][]byte
 	diskHangs        bool
-	// fails has the errors by call: join, watch, register, vote, write, status, leave and heuristic.
+	// fails has the errors by call: join, watch, register, vote, write, fence, status, leave and heuristic.
 	fails map[string]error
 }
 
@@ -193,9 +195,21 @@ func (e engine) Watch(deliver func(cluster.Event)) (func(), error) {
 	return func() {}, e.w.fails["watch"]
 }
 
-// No daemon of these tests uses fence_qdisk: package disksim tests that.
-func (w *world) ReadFence(func(*quorumdisk.FenceBlocks, error)) {
-	w.t.Error("it reads the fence blocks")
+func (w *world) ReadFence(done func(*quorumdisk.FenceBlocks, error)) {
+	if !w.d.Setup().Fencing {
+		w.t.Error("it reads the fence blocks without fence_qdisk")
+	}
+	w.After(0, func() { done(new(w.fence), w.fails["fence"]) })
 }
-func (w *world) WriteFence(quorumdisk.FenceBlock, func(error))     { w.t.Error("it writes a fence block") }
-func (w *world) Survey(time.Duration, func(cluster.Status, error)) { w.t.Error("it asks for the ring") }
+
+func (w *world) WriteFence(b quorumdisk.FenceBlock, done func(error)) {
+	if !w.d.Setup().Fencing {
+		w.t.Error("it writes a fence block without fence_qdisk")
+	}
+	w.fence[1] = b
+	w.After(0, func() { done(w.fails["fence"]) })
+}
+
+func (w *world) QueryQuorum(_ time.Duration, done func(cluster.Status, error)) {
+	w.After(0, func() { done(w.status, w.fails["status"]) })
+}

@@ -26,16 +26,16 @@ const (
 // carries its exit status, any other error is Generic.
 type Action func(ctx context.Context, c *Call) error
 
-// Agent is a resource agent. It holds no state of a resource: what counts is
-// ReadText from the machine each time. Safe for concurrent use.
+// Agent is a resource agent. It keeps no state of a resource: each action reads the state from the machine. It is safe
+// for concurrent use.
 type Agent struct {
 	// Type is the resource type, "ip". The metadata is that of the program
 	// Type.sh in package conf.
 	Type string
-	// Start succeeds if the resource runs already, Stop if it does not run.
+	// Start succeeds if the resource is already running, and Stop succeeds if it is not running.
 	Start, Stop Action
-	// Status looks at Call.Depth. A resource that is cleanly not running is
-	// an *Error with NotRunning.
+	// Status checks the resource as deeply as Call.Depth asks. It returns an *Error with NotRunning if the resource is
+	// cleanly stopped.
 	Status Action
 	// Validate checks the parameters and what must be installed, and changes
 	// nothing. It runs before Start, too. It may be nil.
@@ -43,26 +43,26 @@ type Agent struct {
 	// Recover repairs a resource in place; nil means Stop, then Start. It is
 	// offered only if the metadata has the action.
 	Recover Action
-	// Reload takes changed parameters over without a restart. nil means that
-	// there is nothing to do.
+	// Reload applies changed parameters without a restart. nil means that there is nothing to do.
 	Reload Action
-	// More are further words: "migrate", "verify-all", callbacks.
+	// More has additional actions, such as "migrate", "verify-all" and callbacks.
 	More []NamedAction
 	// StoppedCode is the status of rgmanager's "status" for a resource that is
 	// not running; 0 means NotRunning. rgmanager's agents differ.
 	StoppedCode int
-	// InProcess reports whether an action ends soon whatever the machine
-	// does, so that a daemon may call it instead of running the program. nil
-	// means never.
+	// InProcess reports whether an action ends soon even if a disk or server hangs. A daemon may then call it directly
+	// instead of running the program. nil means never.
 	InProcess func(c *Call) bool
 	// Parallel reports whether the resource may start and stop at the same time as
 	// its siblings; see resource.CheckParallel. nil means never.
 	Parallel func(c *Call) bool
 }
 
-func nothing(context.Context, *Call) error { return nil }
+// DoNothing is an Action that succeeds at once.
+func DoNothing(context.Context, *Call) error { return nil }
 
-func always(*Call) bool { return true }
+// Always is the value of InProcess or Parallel for an agent that has no conditions.
+func Always(*Call) bool { return true }
 
 // NamedAction pairs an action with its name.
 type NamedAction struct {
@@ -120,8 +120,11 @@ func Code(err error) int {
 	return Generic
 }
 
-// action finds the work for a word. Both managers' words are understood
-// whoever calls.
+// Knows reports whether the agent has an action of this name.
+func (a *Agent) Knows(action string) bool { return a.action(action) != nil }
+
+// action returns the function for the name of an action, or nil. The names of rgmanager and of Pacemaker are both
+// accepted, whichever manager calls.
 func (a *Agent) action(word string) Action {
 	switch word {
 	case "start":
@@ -145,7 +148,7 @@ func (a *Agent) action(word string) Action {
 		if a.Reload != nil {
 			return a.Reload
 		}
-		return nothing
+		return DoNothing
 	}
 	for _, n := range a.More {
 		if n.Name == word {
@@ -162,9 +165,8 @@ func (a *Agent) validate(ctx context.Context, c *Call) error {
 	return a.Validate(ctx, c)
 }
 
-// validateAll is validate for a manager that asks before it moves a service here:
-// what lies on a file system of the cluster that is not mounted here is neither
-// right nor wrong.
+// validateAll is validate for a manager that asks before it moves a service here. The service's file systems are not
+// mounted on this node yet, so an error about a file on one of them is reported as unknown and not as a failure.
 func (a *Agent) validateAll(ctx context.Context, c *Call) error {
 	err := a.validate(ctx, c)
 	if err == nil || platform.Unknown(err) {
@@ -183,8 +185,8 @@ func (a *Agent) start(ctx context.Context, c *Call) error {
 	return a.Start(ctx, c)
 }
 
-// restart checks first whether a start can succeed: what runs is better than
-// nothing.
+// restart validates the resource before it stops it. If the start is bound to fail, it is better to leave the resource
+// running.
 func (a *Agent) restart(ctx context.Context, c *Call) error {
 	if err := a.validate(ctx, c); err != nil {
 		return err
@@ -195,8 +197,8 @@ func (a *Agent) restart(ctx context.Context, c *Call) error {
 	return a.start(ctx, c)
 }
 
-// Do runs an action, logs its failure and returns the exit status in the
-// dialect of the call. Words that the agent does not know give Unimplemented.
+// Do runs an action, logs its failure, and returns the exit status in the dialect of the call. An unknown action
+// returns Unimplemented.
 func (a *Agent) Do(ctx context.Context, c *Call) int {
 	do := a.action(c.Action)
 	if do == nil {
@@ -215,8 +217,16 @@ func (a *Agent) Do(ctx context.Context, c *Call) int {
 	if code == Unknown && c.Dialect != InProcess && c.Env.Getenv(LogVariable) != "parent" {
 		return Generic // others than our rgmanager know no third answer
 	}
-	if code == NotRunning && a.StoppedCode != 0 && c.Dialect != OCF && c.isStatusCheck() {
+	if code == NotRunning && a.StoppedCode != 0 && c.Dialect != OCF && c.IsStatusCheck() {
 		return a.StoppedCode
 	}
 	return code
+}
+
+// checkParallel is the action resource.CheckParallel.
+func (a *Agent) checkParallel(_ context.Context, c *Call) error {
+	if a.Parallel == nil || !a.Parallel(c) {
+		return Quiet(Unimplemented)
+	}
+	return nil
 }

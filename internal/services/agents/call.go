@@ -9,9 +9,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -32,16 +30,13 @@ const (
 	InProcess
 )
 
-// code chooses the exit status where the two managers expect different ones.
-func (d Dialect) code(rgmanager, ocf int) int {
+// Choose returns the exit status for this dialect, where rgmanager and Pacemaker expect different ones.
+func (d Dialect) Choose(rgmanager, ocf int) int {
 	if d == OCF {
 		return ocf
 	}
 	return rgmanager
 }
-
-// Param is a parameter of a resource.
-type Param struct{ Name, Value string }
 
 // Call is one action on one resource. It belongs to one goroutine.
 type Call struct {
@@ -68,7 +63,7 @@ type Call struct {
 	Params []Param
 	// Log gets the agent's messages; nil means those of the dialect.
 	Log func(level slog.Level, text string)
-	// Terse says that nobody reads the lines of a check that goes well.
+	// Terse is true if nobody reads the debug lines of a successful check.
 	Terse bool
 	// Scanner is shared by the calls of a daemon. It may be nil.
 	Scanner *ProcessScanner
@@ -83,72 +78,11 @@ type Call struct {
 // Instance is "type:name", the form of rgmanager's logs and file names.
 func (c *Call) Instance() string { return c.Type + ":" + c.Name }
 
-// Param returns a parameter's value or default, "" without either.
-func (c *Call) Param(name string) string {
-	for i := range c.Params {
-		if c.Params[i].Name == name {
-			return c.Params[i].Value
-		}
-	}
-	if c.rule != nil {
-		if p := c.rule.Param(name); p != nil {
-			return p.Default
-		}
-	}
-	return ""
-}
+// SelfProgram is this program, for the parts of an action that run in a process of their own.
+const SelfProgram = "/proc/self/exe"
 
-// Misconfigured returns the error for a parameter that is wrong on every node.
-func (c *Call) Misconfigured(format string, args ...any) error {
-	return Fail(c.Dialect.code(BadArguments, NotConfigured), format, args...)
-}
-
-// alphanumeric reports whether s holds only ASCII letters, digits and characters of extra.
-func alphanumeric(s, extra string) bool {
-	return !strings.ContainsFunc(s, func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune(extra, r)
-	})
-}
-
-// Bool reads a switch, as resource.IsYes does.
-func (c *Call) Bool(name string) bool { return resource.IsYes(c.Param(name)) }
-
-// Seconds reads a number of seconds, or returns def if none is given.
-func (c *Call) Seconds(name string, def time.Duration) (time.Duration, error) {
-	v := strings.TrimSpace(c.Param(name))
-	if v == "" {
-		return def, nil
-	}
-	n, err := strconv.Atoi(strings.TrimSuffix(v, "s"))
-	if err != nil || n < 0 || n > maxSeconds {
-		return 0, Fail(BadArguments, "parameter %s of %s is %q; it must be a number of seconds from 0 to %d",
-			name, c.Instance(), v, maxSeconds)
-	}
-	return time.Duration(n) * time.Second, nil
-}
-
-// maxSeconds is the longest time a parameter may ask for: a day. Our choice.
-const maxSeconds = 86400
-
-// checkRequired returns an error for the first required parameter without a value.
-func (c *Call) checkRequired() error {
-	if c.rule == nil {
-		return nil
-	}
-	for i := range c.rule.Params {
-		p := &c.rule.Params[i]
-		if p.Required && c.Param(p.Name) == "" {
-			return c.Misconfigured("no parameter %q for %s: %s", p.Name, c.Instance(), strings.ToLower(p.Short))
-		}
-	}
-	return nil
-}
-
-// selfProgram is this program, for the parts of an action that run in a process of their own.
-const selfProgram = "/proc/self/exe"
-
-// isStatusCheck reports whether the action is a status check.
-func (c *Call) isStatusCheck() bool { return c.Action == "status" || c.Action == "monitor" }
+// IsStatusCheck reports whether the action is a status check.
+func (c *Call) IsStatusCheck() bool { return c.Action == "status" || c.Action == "monitor" }
 
 // IsProbe reports whether Pacemaker only asks whether the resource runs here
 // (a monitor without an interval), as it does on every node before it starts
@@ -163,20 +97,22 @@ func (c *Call) IsProbe() bool {
 
 // Limits of programs that agents start.
 const (
-	// QueryLimit is for programs that only look: lvs, findfs, exportfs -v. Our choice.
+	// QueryLimit is the time limit for programs that change nothing, such as lvs, findfs and exportfs -v. Our choice.
 	QueryLimit = 30 * time.Second
-	// ActionLimit is for programs that change something, if the manager gives
-	// no time: the start timeout of fs, the longest of the common agents.
+	// ConfigCheckLimit is the time limit for a server's check of its configuration. Our choice: below the 10 s that
+	// rgmanager gives a status.
+	ConfigCheckLimit = 8 * time.Second
+	// ActionLimit is the time limit for programs that change something, if the manager gives no time: the start
+	// timeout of fs, the longest of the common agents.
 	ActionLimit = 900 * time.Second
-	// LongLimit is for programs that somebody else wrote and that say nothing
-	// about their time. Our choice: runner.ActionLimit.
+	// LongLimit is the time limit for programs that somebody else wrote and that say nothing about their time. Our
+	// choice: runner.ActionLimit.
 	LongLimit = 2 * time.Hour
-	// outputSize is how much output of a program is kept, in bytes. Our choice.
-	outputSize = 1 << 20
+	// MaxOutput is how much output of a program is kept, in bytes. Our choice.
+	MaxOutput = 1 << 20
 )
 
-// Path is the environment that programs of an agent get: rgmanager's agents
-// set it themselves, because they get none.
+// Path is the PATH of the programs that an agent runs. rgmanager passes none, so its agents set it themselves.
 const Path = "/bin:/sbin:/usr/bin:/usr/sbin"
 
 // Output holds a program's result and output.
@@ -238,11 +174,11 @@ func (c *Call) Exec(ctx context.Context, limit time.Duration, name string, args 
 	return c.Run(ctx, platform.Cmd{Limit: limit, Path: name, Args: append([]string{name}, args...)})
 }
 
-// environ is the environment of the programs that agents run.
-func environ() []string { return []string{"PATH=" + Path, "LC_ALL=C", "HOME=/"} }
+// BaseEnviron is the environment of the programs that agents run.
+func BaseEnviron() []string { return []string{"PATH=" + Path, "LC_ALL=C", "HOME=/"} }
 
-// Run is Exec for a command with other surroundings: Cmd.Env nil means that of
-// Exec. Cmd.Args must be set; Run sets the output writers.
+// Run is like Exec, but takes a whole command. If Cmd.Env is nil, the program gets the environment of Exec. The caller
+// must set Cmd.Args, and Run sets the output writers.
 func (c *Call) Run(ctx context.Context, cmd platform.Cmd) (Output, error) {
 	path, err := c.Find(cmd.Path)
 	if err != nil {
@@ -250,14 +186,14 @@ func (c *Call) Run(ctx context.Context, cmd platform.Cmd) (Output, error) {
 	}
 	cmd.Path = path
 	if cmd.Env == nil {
-		cmd.Env = environ()
+		cmd.Env = BaseEnviron()
 	}
 	// The instance is how rgmanager finds the processes that are left.
-	if instance := instanceVariable + c.Instance(); !slices.Contains(cmd.Env, instance) {
+	if instance := InstanceVariable + c.Instance(); !slices.Contains(cmd.Env, instance) {
 		cmd.Env = append(slices.Clip(cmd.Env), instance)
 	}
 	cmd.Limit = cmp.Or(cmd.Limit, ActionLimit)
-	both, out := platform.Head{Limit: outputSize}, platform.Head{Limit: outputSize}
+	both, out := platform.Head{Limit: MaxOutput}, platform.Head{Limit: MaxOutput}
 	cmd.Stdout, cmd.Stderr = io.MultiWriter(&out, &both), &both
 	res, err := c.runWithLimit(ctx, cmd)
 	o := Output{Result: res, Text: strings.TrimRight(both.String(), "\n"), Stdout: out.String()}
@@ -306,17 +242,18 @@ func (c *Call) Stream(ctx context.Context, file, word string, env []string, line
 // instruction, so that a stop finds it even after a crash of rgmanager. Its limit is QueryLimit.
 func (c *Call) Command(program string, args ...string) platform.Cmd {
 	cmd := platform.Cmd{Path: program, Args: append([]string{c.Env.FS.Path(program)}, args...), Dir: "/",
-		Env: environ(), StartInGroup: !c.inOwnCgroup() && !c.isStatusCheck(), Limit: QueryLimit}
+		Env: BaseEnviron(), StartInGroup: !c.inOwnCgroup() && !c.IsStatusCheck(), Limit: QueryLimit}
 	if root := c.root(); root != "" {
-		cmd.Env = append(cmd.Env, rootVariable+"="+root)
+		cmd.Env = append(cmd.Env, RootVariable+"="+root)
 	}
 	return cmd
 }
 
 // RunFolder returns a folder below /run that belongs to the resource. It may not exist yet.
-func (c *Call) RunFolder() string { return pidRoot + "/" + c.Type + "/" + c.Instance() }
+func (c *Call) RunFolder() string { return RunRoot + "/" + c.Type + "/" + c.Instance() }
 
-// Shortage returns the lack of memory, processes or descriptors that this action has met so far, or nil.
+// Shortage returns the first error of this action that was caused by a lack of memory, processes or file descriptors,
+// or nil. After such an error, a list of files or processes may be incomplete.
 func (c *Call) Shortage() error {
 	if c.uncertainty == nil {
 		return nil
@@ -338,23 +275,22 @@ func (c *Call) root() string {
 	if c.Env.Getenv == nil {
 		return ""
 	}
-	return c.Env.Getenv(rootVariable)
+	return c.Env.Getenv(RootVariable)
 }
 
-// killWait is how long a killed program gets to disappear; rgmanager 3.2 gives
+// KillWait is how long a killed program gets to disappear; rgmanager 3.2 gives
 // an agent as long.
-const killWait = time.Second
+const KillWait = time.Second
 
-// runWithLimit runs a program and returns when it has ended, or when it was killed at
-// the end of its limit, even if it does not go: in an uninterruptible wait (a
-// device or server that is gone) it cannot.
+// runWithLimit runs a program and kills it at the end of its limit. It returns even if the killed program does not
+// exit, which happens in an uninterruptible wait for a device or server that is gone.
 func (c *Call) runWithLimit(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
 	limit := cmd.Limit
 	cmd.Limit, cmd.LateOutput = 0, LateOutput(c.Env.FS, c.Type, c.Name)
 	began := c.Env.Clock.Now()
 	expired, stop := c.Env.Clock.After(limit)
 	defer stop()
-	if !c.inOwnCgroup() && !c.isStatusCheck() {
+	if !c.inOwnCgroup() && !c.IsStatusCheck() {
 		cmd.Group = c.cgroupName()
 	}
 	p, err := c.Env.Runner.Start(context.WithoutCancel(ctx), cmd)
@@ -378,7 +314,7 @@ func (c *Call) runWithLimit(ctx context.Context, cmd platform.Cmd) (platform.Res
 		limit = c.Env.Clock.Now().Sub(began)
 	}
 	_ = p.Signal(os.Kill) // it may be gone by now
-	gone, stopGone := c.Env.Clock.After(killWait)
+	gone, stopGone := c.Env.Clock.After(KillWait)
 	defer stopGone()
 	res := platform.Result{ExitCode: -1, TimedOut: true, Elapsed: limit}
 	select {
@@ -408,44 +344,6 @@ func (c *Call) Find(name string) (string, error) {
 	return "", Fail(NotInstalled, "no program %s in %s; install the package that has it", name, Path)
 }
 
-// ReadText returns the text of a file, or "" if it cannot be read. If that is because of a
-// shortage, recordingFS has recorded it.
-func (c *Call) ReadText(file string) string {
-	text, err := c.Env.FS.ReadFile(file)
-	if err != nil {
-		return ""
-	}
-	return string(text)
-}
-
-// WriteText replaces a file, and makes its folder if it is missing.
-func (c *Call) WriteText(file, text string, mode fs.FileMode) error {
-	if err := c.Env.FS.MkdirAll(path.Dir(file), 0o755); err != nil {
-		return err
-	}
-	return c.Env.FS.WriteFile(file, []byte(text), mode)
-}
-
-// Exists reports whether a file is known to be there.
-func (c *Call) Exists(file string) bool {
-	_, err := c.Env.FS.Stat(file)
-	return err == nil
-}
-
-// checkFolder returns nil if dir is the absolute path of a folder.
-func checkFolder(c *Call, dir string) error {
-	info, err := c.Env.FS.Stat(dir)
-	switch {
-	case !path.IsAbs(dir):
-		return fmt.Errorf("%q is not an absolute path", dir)
-	case err != nil:
-		return fmt.Errorf("%q is not a folder: %w", dir, err)
-	case !info.IsDir():
-		return fmt.Errorf("%q is not a folder", dir)
-	}
-	return nil
-}
-
 // Query is Exec for a program that must succeed. It returns the standard output. The
 // error names the command and quotes its last line.
 func (c *Call) Query(ctx context.Context, limit time.Duration, name string, args ...string) (string, error) {
@@ -465,27 +363,24 @@ func (c *Call) ExecChecked(ctx context.Context, limit time.Duration, name string
 // Sleep waits; it ends early with the context's error.
 func (c *Call) Sleep(ctx context.Context, d time.Duration) error { return c.Env.Clock.Sleep(ctx, d) }
 
-// pollFirst is the part of an interval after which Poll looks again first; each
-// time it waits twice as long. Our choice: most servers start and end in some
-// milliseconds, which somebody waits for.
+// pollFirst divides the interval of Poll to give its first pause, which then doubles until it reaches the interval.
+// Our choice: most servers start and stop within milliseconds, and a failover waits for them.
 const pollFirst = 20
 
-// Poll calls done until it is true or the limit is over, in the end once in an
-// interval, and reports whether it was true.
+// Poll calls done until it returns true or the limit expires, and returns its last result. The pauses grow up to
+// interval.
 func (c *Call) Poll(ctx context.Context, interval, limit time.Duration, done func() bool) bool {
-	end := c.Env.Clock.Now().Add(limit)
-	for pause := interval / pollFirst; ; pause = min(2*pause, interval) {
+	next := interval / pollFirst
+	doubling := func(time.Duration) (pause time.Duration) {
+		pause, next = next, min(2*next, interval)
+		return pause
+	}
+	for range platform.PollPaced(ctx, c.Env.Clock, doubling, limit) {
 		if done() {
 			return true
 		}
-		left := end.Sub(c.Env.Clock.Now())
-		if left <= 0 {
-			return done()
-		}
-		if c.Sleep(ctx, min(pause, left)) != nil {
-			return done()
-		}
 	}
+	return done() // The context may have ended during a pause.
 }
 
 // Await retries find until it succeeds or the limit expires, and returns its last
@@ -501,7 +396,7 @@ func (c *Call) Await(ctx context.Context, limit time.Duration, find func() error
 	return err
 }
 
-// awaitInterval is between two looks of Await, in the end. Our choice.
+// awaitInterval is the longest pause between two tries of Await. Our choice.
 const awaitInterval = time.Second
 
 // Budget returns the time for the whole action. Pacemaker ends an action at its
@@ -512,4 +407,17 @@ func (c *Call) Budget(def time.Duration) time.Duration {
 		return max(def, c.Timeout)
 	}
 	return c.Timeout - min(c.Timeout/10, 2*time.Second)
+}
+
+// Environ is the environment for programs that are agents themselves: what
+// rgmanager's agents pass on, that is the resource's parameters and a PATH.
+func (c *Call) Environ() []string {
+	env := BaseEnviron()
+	for _, p := range c.Params {
+		env = append(env, "OCF_RESKEY_"+p.Name+"="+p.Value)
+	}
+	if root := c.root(); root != "" {
+		env = append(env, RootVariable+"="+root)
+	}
+	return append(env, "OCF_RESOURCE_INSTANCE="+c.Instance(), "OCF_RESOURCE_TYPE="+c.Type)
 }

@@ -1,6 +1,5 @@
-// Package agents holds haobox's own resource agents: what start, stop and
-// status of an address, a file system or a web server are. An agent is a
-// value of type Agent; the same value serves three dialects:
+// Package agents is the framework of haobox's own resource agents. An agent is a value of type Agent, which says how
+// to start, stop and check one type of resource. The same value serves three dialects:
 //
 //   - rgmanager runs it as /usr/share/cluster/NAME.sh, with the parameters in
 //     OCF_RESKEY_*, the check level in OCF_CHECK_LEVEL and an otherwise empty
@@ -16,6 +15,16 @@
 // D-Bus, reboot) comes with Machine; the applets fill it with the leaves of
 // package platform.
 //
-// To add an agent: its metadata is conf/agents/NAME.sh.xml; write NAME.go here
-// and its row in Kinds, where the command NAME.sh and rgmanager find it.
+// The agents themselves are in the packages below this one, one for each subject:
+//
+//   - network: ip, ping and lvs.
+//   - nfs: nfsserver, nfsexport and nfsclient. It imports network, because NFS locks follow an address.
+//   - storage: fs, clusterfs, netfs and lvm. It imports nfs, because the NFS server can keep a file system busy.
+//   - servers: apache, mysql, named, postgres-8 and samba.
+//   - initsys: script and systemd.
+//   - ocf: the agent that runs OCF agents of other projects.
+//   - vm: virtual machines of libvirt.
+//
+// To add an agent, write its metadata in conf/agents/NAME.sh.xml and its code in the package of its subject. Then add
+// a row to the table in package catalog, where the command NAME.sh and rgmanager find it.
 package agents

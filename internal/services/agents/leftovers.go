@@ -13,48 +13,47 @@ import (
 )
 
 const (
-	// instanceVariable is in the environment of what agents start.
-	instanceVariable = "OCF_RESOURCE_INSTANCE="
-	// rootVariable is there where several nodes share a machine.
-	rootVariable = "HAOBOX_ROOT"
-	// pidFileLimit bounds a look at a pid file: its owner can put a pipe there. Our choice.
+	// InstanceVariable names the resource in the environment of every program that an agent starts.
+	InstanceVariable = "OCF_RESOURCE_INSTANCE="
+	// RootVariable is set if several nodes share one machine, as they do in the demo and in tests.
+	RootVariable = "HAOBOX_ROOT"
+	// pidFileLimit is the time limit for reading a pid file, because its owner could replace it with a pipe. Our
+	// choice.
 	pidFileLimit = time.Second
-	// exitWait is how long processes may outlive a stop that reported success, as
+	// ExitWait is how long processes may outlive a stop that reported success, as
 	// those of an init script that sends a signal and does not wait. Our choice.
-	exitWait = 10 * time.Second
+	ExitWait = 10 * time.Second
 	// maxPIDFile is the longest pid file, in bytes. Our choice.
 	maxPIDFile = 64
 )
 
-// ownsProcess reports whether a process is the resource's, and whether that is sure.
-// It decides for all agents what a stop ends, because numbers in files and names
-// of processes are what any user writes. Sure is the control group, which a
-// process cannot leave (platform.Cmd.Group). Without one (control groups of
-// version 1, servers of an older release) the environment tells, which some
-// servers write over.
-func (c *Call) ownsProcess(pid int) (mine, sure bool) {
+// OwnsProcess reports whether a process belongs to the resource, and whether that is certain. All agents use it to
+// decide what a stop may kill, because any user can forge a pid file or the name of a process. Only the control group
+// is certain, since a process cannot leave it (platform.Cmd.Group). Without one (cgroup v1, or a server started by an
+// older release) the environment decides, although some servers overwrite theirs.
+func (c *Call) OwnsProcess(pid int) (mine, sure bool) {
 	group := c.cgroupOf(ProcFile(pid, ""))
 	if name := cgroupResource(group); name != "" {
 		return name == c.cgroupName(), true
 	}
-	// What this action has started is put there when the action ends.
+	// Processes that this action has started stay in the agent's group until the action ends.
 	if c.inOwnCgroup() && group != "" && group == c.cgroupOf("/proc/self/") {
 		return true, true
 	}
 	root := ""
 	for v := range strings.SplitSeq(c.ReadText(ProcFile(pid, "environ")), "\x00") {
-		if name, ok := strings.CutPrefix(v, instanceVariable); ok {
+		if name, ok := strings.CutPrefix(v, InstanceVariable); ok {
 			mine, sure = name == c.Instance() || c.Type == "ocf" && name == c.Name, true
-		} else if r, ok := strings.CutPrefix(v, rootVariable+"="); ok {
+		} else if r, ok := strings.CutPrefix(v, RootVariable+"="); ok {
 			root = r
 		}
 	}
 	return mine && root == c.root(), sure
 }
 
-// inContainer reports whether a process lives in a container: that is another machine,
+// InContainer reports whether a process lives in a container: that is another machine,
 // which may have resources of the same names (pid_namespaces(7)).
-func (c *Call) inContainer(pid int) bool {
+func (c *Call) InContainer(pid int) bool {
 	theirs, err := c.Env.FS.Readlink(ProcFile(pid, "ns/pid"))
 	if err != nil {
 		return false
@@ -82,32 +81,32 @@ func cgroupResource(group string) string {
 // cgroupOf is the control group of a process (cgroups(7), version 2), or "".
 func (c *Call) cgroupOf(dir string) string { return platform.Cgroup(c.ReadText(dir + "cgroup")) }
 
-// resourceProcesses lists the processes in the control group of the resource.
-func (c *Call) resourceProcesses() []int {
+// ResourceProcesses lists the processes in the control group of the resource.
+func (c *Call) ResourceProcesses() []int {
 	all := c.Scanner.scan(c)
 	mine := slices.Clone(all.byCgroup[c.cgroupName()])
 	for _, pid := range all.ungrouped {
-		// The environment counts only on a machine without such groups: every user
-		// can start processes with any.
-		if is, _ := c.ownsProcess(pid); is {
+		// The environment counts only on a machine without control groups, because any user can start a process with
+		// any environment.
+		if is, _ := c.OwnsProcess(pid); is {
 			mine = append(mine, pid)
 		}
 	}
 	return slices.DeleteFunc(mine, func(pid int) bool {
-		return c.inContainer(pid) || !Alive(c, pid) || c.isVital(pid)
+		return c.InContainer(pid) || !Alive(c, pid) || c.IsVital(pid)
 	})
 }
 
-// stopProgram stops what a script or OCF agent has started. If it cannot run, cannotRun says
+// StopProgram stops what a script or OCF agent has started. If it cannot run, cannotRun says
 // why: it may be gone with its disk. Its processes are then ended instead. They are also
 // ended if it reports success and leaves them, because another node may start the resource at
 // once. For that, only the control group is a proof, not the environment.
-func (c *Call) stopProgram(
+func (c *Call) StopProgram(
 	ctx context.Context, kill Kill, cannotRun error, run func(context.Context, *Call, string) error,
 ) error {
 	defer c.Scanner.announceStop()()
-	wait := exitWait
-	c.resume(kill, c.cgroupMembers()...)
+	wait := ExitWait
+	c.Resume(kill, c.CgroupMembers()...)
 	if cannotRun == nil {
 		err := run(ctx, c, "stop")
 		if err != nil && Code(err) != NotInstalled {
@@ -122,35 +121,35 @@ func (c *Call) stopProgram(
 	case c.cgroupOf("/proc/self/") == "":
 		return nil
 	}
-	if !c.endLeftovers(ctx, kill, wait) {
+	if !c.EndLeftovers(ctx, kill, wait) {
 		return Fail(Generic, "%s: processes that %s has started do not end", c.Instance(), c.Param("name"))
 	}
 	return nil
 }
 
-// endLeftovers waits for the processes of the resource to exit, and then ends those that
+// EndLeftovers waits for the processes of the resource to exit, and then ends those that
 // are left. It reports whether all are gone.
-func (c *Call) endLeftovers(ctx context.Context, kill Kill, wait time.Duration) bool {
-	left := c.resourceProcesses()
+func (c *Call) EndLeftovers(ctx context.Context, kill Kill, wait time.Duration) bool {
+	left := c.ResourceProcesses()
 	if len(left) == 0 {
 		return true
 	}
 	defer c.removeCgroup(c.cgroupOf(ProcFile(left[0], "")))
-	if c.Poll(ctx, pollInterval, wait, func() bool { return len(c.resourceProcesses()) == 0 }) {
+	if c.Poll(ctx, PollInterval, wait, func() bool { return len(c.ResourceProcesses()) == 0 }) {
 		return true
 	}
-	return c.terminate(ctx, kill, c.resourceProcesses)
+	return c.Terminate(ctx, kill, c.ResourceProcesses)
 }
 
-// terminate ends the processes of a list, first with SIGTERM and then with SIGKILL. That
+// Terminate ends the processes of a list, first with SIGTERM and then with SIGKILL. That
 // includes those that start meanwhile. It reports whether the list is empty.
-func (c *Call) terminate(ctx context.Context, kill Kill, list func() []int) bool {
+func (c *Call) Terminate(ctx context.Context, kill Kill, list func() []int) bool {
 	left, lastSignal := list(), map[int]int{}
 	for _, signal := range []int{SIGTERM, SIGKILL} {
 		if len(left) == 0 {
 			return true
 		}
-		gone := c.Poll(ctx, pollInterval, signalWait, func() bool {
+		gone := c.Poll(ctx, PollInterval, SignalWait, func() bool {
 			left = slices.DeleteFunc(left, func(pid int) bool { return lastSignal[pid] == signal })
 			if len(left) > 0 {
 				c.Warnf("Sending signal %d to %d processes that %s left behind: %v",
@@ -187,10 +186,10 @@ func (c *Call) removeCgroup(group string) {
 	}
 }
 
-// readPIDFile returns the process in a file that a server's own user may write, or 0. What it
-// holds proves nothing, and nothing of it gets into a log.
-func (c *Call) readPIDFile(file string) (pid int, written time.Time) {
-	text, written := c.readUntrusted(file, maxPIDFile)
+// ReadPIDFile returns the number in a pid file, or 0. The server's user can write that file, so the caller must check
+// that the process belongs to the resource. The contents are never logged.
+func (c *Call) ReadPIDFile(file string) (pid int, written time.Time) {
+	text, written := c.ReadUntrusted(file, maxPIDFile)
 	first, _, _ := strings.Cut(text, "\n")
 	n, err := strconv.ParseUint(strings.TrimSpace(first), 10, 31)
 	if err != nil || n < 2 {
@@ -199,14 +198,14 @@ func (c *Call) readPIDFile(file string) (pid int, written time.Time) {
 	return int(n), written
 }
 
-// readUntrusted reads a file of at most limit bytes that a server's own user may write. No
+// ReadUntrusted reads a file of at most limit bytes that a server's own user may write. No
 // link is followed out of its folder. written is zero for one that is missing or empty.
-func (c *Call) readUntrusted(file string, limit int64) (text string, written time.Time) {
+func (c *Call) ReadUntrusted(file string, limit int64) (text string, written time.Time) {
 	type answer struct {
 		text string
 		at   time.Time
 	}
-	a, _ := withLimit(c, pidFileLimit, func() (a answer) {
+	a, _ := WithLimit(c, pidFileLimit, func() (a answer) {
 		root, err := c.Env.FS.OpenRoot(path.Dir(file))
 		if err != nil {
 			return
@@ -231,9 +230,9 @@ func (c *Call) readUntrusted(file string, limit int64) (text string, written tim
 	return a.text, a.at
 }
 
-// withLimit returns the result of f. If f takes longer than the limit, ok is false, and f
+// WithLimit returns the result of f. If f takes longer than the limit, ok is false, and f
 // goes on in the background.
-func withLimit[T any](c *Call, limit time.Duration, f func() T) (found T, ok bool) {
+func WithLimit[T any](c *Call, limit time.Duration, f func() T) (found T, ok bool) {
 	done := make(chan T, 1)
 	go func() { done <- f() }()
 	late, stop := c.Env.Clock.After(limit)

@@ -17,30 +17,30 @@ import (
 const LogVariable = "HAOBOX_AGENT_LOG"
 
 // Debugf logs details for troubleshooting.
-func (c *Call) Debugf(format string, args ...any) { c.logf(slog.LevelDebug, format, args...) }
+func (c *Call) Debugf(format string, args ...any) { c.Logf(slog.LevelDebug, format, args...) }
 
-// tracef is Debugf for the steps of a check that goes well. Without a reader it writes nothing: the lines would cost
+// Tracef is Debugf for the steps of a check that goes well. Without a reader it writes nothing: the lines would cost
 // more than the check, and push all others out of the daemon's ring buffer.
-func (c *Call) tracef(format string, args ...any) {
+func (c *Call) Tracef(format string, args ...any) {
 	if !c.Terse {
 		c.Debugf(format, args...)
 	}
 }
 
 // Infof logs a step of an action.
-func (c *Call) Infof(format string, args ...any) { c.logf(slog.LevelInfo, format, args...) }
+func (c *Call) Infof(format string, args ...any) { c.Logf(slog.LevelInfo, format, args...) }
 
 // Noticef logs what rgmanager's agents log at that level.
-func (c *Call) Noticef(format string, args ...any) { c.logf(platform.LevelNotice, format, args...) }
+func (c *Call) Noticef(format string, args ...any) { c.Logf(platform.LevelNotice, format, args...) }
 
-// Warnf logs what is not right but no failure of the action.
-func (c *Call) Warnf(format string, args ...any) { c.logf(slog.LevelWarn, format, args...) }
+// Warnf logs a problem that does not fail the action.
+func (c *Call) Warnf(format string, args ...any) { c.Logf(slog.LevelWarn, format, args...) }
 
-// Errorf logs a failure. Return Quiet after it, or the error instead of it.
-func (c *Call) Errorf(format string, args ...any) { c.logf(slog.LevelError, format, args...) }
+// Errorf logs a failure. To log it only once, return Quiet afterwards, or return the error without calling Errorf.
+func (c *Call) Errorf(format string, args ...any) { c.Logf(slog.LevelError, format, args...) }
 
 // Alertf logs a problem that needs immediate attention.
-func (c *Call) Alertf(format string, args ...any) { c.logf(platform.LevelAlert, format, args...) }
+func (c *Call) Alertf(format string, args ...any) { c.Logf(platform.LevelAlert, format, args...) }
 
 // Warn logs an error that does not fail the action, if there is one.
 func (c *Call) Warn(err error) {
@@ -49,10 +49,10 @@ func (c *Call) Warn(err error) {
 	}
 }
 
-// logNotRunning logs that something is not running. That is an error in a status check, but
+// LogNotRunning logs that something is not running. That is an error in a status check, but
 // not in a start or a probe, which only want to know.
-func (c *Call) logNotRunning(format string, args ...any) {
-	if c.isStatusCheck() && !c.IsProbe() {
+func (c *Call) LogNotRunning(format string, args ...any) {
+	if c.IsStatusCheck() && !c.IsProbe() {
 		c.Errorf(format, args...)
 	} else {
 		c.Debugf(format, args...)
@@ -74,14 +74,15 @@ func (c *Call) logFailure(err error) {
 	}
 }
 
-func (c *Call) logf(level slog.Level, format string, args ...any) {
+// Logf logs one line at a level, in the way that the dialect of the call expects.
+func (c *Call) Logf(level slog.Level, format string, args ...any) {
 	// An error that is logged and not returned may make the result uncertain, too.
 	for _, a := range args {
 		if err, ok := a.(error); ok {
 			_ = c.uncertainty.record(err)
 		}
 	}
-	// One line each, whatever a program printed, and no password of its options.
+	// Each message is one line, whatever a program has printed, and passwords in options are hidden.
 	text := config.WithoutPasswords(strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "))
 	if c.Log != nil {
 		c.Log(level, text)
@@ -89,8 +90,8 @@ func (c *Call) logf(level slog.Level, format string, args ...any) {
 	}
 	switch c.Dialect {
 	case RGManager:
-		// As rgmanager's shell agents: to the log in the daemon's name, and
-		// on standard output with the level in front.
+		// Like rgmanager's shell agents, we log under the daemon's name, and print the line with its level on standard
+		// output.
 		if c.Env.Getenv(LogVariable) != "parent" {
 			c.sendToLog("rgmanager", level, "["+c.Type+"] "+text)
 		}

@@ -22,15 +22,15 @@ type Machine struct {
 	Parent int
 	// IsRoot says that this process runs as root.
 	IsRoot bool
-	// DeviceInUse reports whether the kernel or a program has a block device for itself,
-	// open(2), O_EXCL: it has as long as anybody on this node has it mounted.
+	// DeviceInUse reports whether the kernel or a program has a block device open exclusively (O_EXCL in open(2)).
+	// That is the case as long as it is mounted anywhere on this node.
 	DeviceInUse func(device string) (bool, error)
 	// DeviceOfFile is the device that a file is on, "major:minor". It may hang.
 	DeviceOfFile func(file string) string
 	// TryLock locks a file that exists, against other processes and goroutines. It fails at
 	// once if one of them holds the lock.
 	TryLock func(file string) (release func(), err error)
-	// Net opens the interfaces; an agent that needs none never does.
+	// Net opens the network interfaces. Agents that do not need the network never call it.
 	Net func() (Net, error)
 	// Client talks to the servers that an agent started.
 	Client WebClient
@@ -57,32 +57,4 @@ type Kind struct {
 	// Summary is what it looks after: "a virtual IP address".
 	Summary string
 	New     func(Machine) *Agent
-}
-
-// Kinds are the resource agents of this package; package catalog has all. They are static data: nothing runs at the
-// start of a process.
-var Kinds = []Kind{
-	{"apache", "an Apache HTTP server", func(m Machine) *Agent { return Apache(m.Kill, m.Client) }},
-	{"clusterfs", "a cluster file system", ClusterFS},
-	{"fs", "a file system", FS},
-	{"ip", "a virtual IP address", func(m Machine) *Agent { return nfsd{m}.withNFSLocks(IP(m.Net, m.Kill)) }},
-	{"lvm", "an LVM volume group", LVM},
-	{"lvs", "a load balancer", LVS},
-	{"mysql", "a MySQL or MariaDB server", func(m Machine) *Agent { return MySQL(m.Kill, m.Client) }},
-	{"named", "a BIND name server", func(m Machine) *Agent { return BIND(m.Kill, m.Client) }},
-	{"netfs", "a network file system", NetFS},
-	{"nfsclient", "a path exported to NFS clients", func(m Machine) *Agent { return NFSClient(m.Resolver) }},
-	{"nfsexport", "the place of an exported path", NFSExport},
-	{"nfsserver", "the NFS server of the node", NFSServer},
-	{"ocf", "an OCF agent", func(m Machine) *Agent { return OCFAgent(m.Kill) }},
-	{"ping", "the connection to other hosts", Ping},
-	{"postgres-8", "a PostgreSQL server", func(m Machine) *Agent {
-		return confineTo(m, "postmaster_user", Postgres(m.Kill, m.Client))
-	}},
-	{"promote", "the promoted role of a service with copies", func(Machine) *Agent { return Promote() }},
-	{"samba", "a Samba file server", func(m Machine) *Agent { return Samba(m.Kill, m.Client) }},
-	{"script", "run an init script", func(m Machine) *Agent { return Script(m.Kill) }},
-	{"service", "a group of resources", func(Machine) *Agent { return Service() }},
-	{"systemd", "a unit of systemd", func(m Machine) *Agent { return Systemd(m.Units, m.Kill) }},
-	{"vm", "a virtual machine of libvirt", VM},
 }

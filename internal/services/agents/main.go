@@ -22,7 +22,7 @@ func (a *Agent) Main(ctx context.Context, env platform.Env, args []string) int {
 	}
 	if len(args) == 1 {
 		io.WriteString(env.Stderr, a.Usage(name))
-		return dialect.code(Unimplemented, BadArguments)
+		return dialect.Choose(Unimplemented, BadArguments)
 	}
 	action, words := args[1], args[2:]
 	isMetadata := action == "meta-data" || action == "metadata"
@@ -30,11 +30,11 @@ func (a *Agent) Main(ctx context.Context, env platform.Env, args []string) int {
 	case action == "help", action == "usage":
 		io.WriteString(env.Stdout, a.Usage(name))
 		return OK
-	case !isMetadata && a.action(action) == nil:
+	case !isMetadata && !a.Knows(action):
 		io.WriteString(env.Stderr, a.Usage(name))
 		return Unimplemented
 	case len(words) > a.maxArgs(action):
-		fmt.Fprintf(env.Stderr, "%s: %s\n", name, a.describeSurplus(env, action, words))
+		fmt.Fprintf(env.Stderr, "%s: %s\n", name, a.describeExtraArgs(env, action, words))
 		return BadArguments
 	case isMetadata:
 		return a.printMetadata(env, name, dialect)
@@ -46,15 +46,15 @@ func (a *Agent) Main(ctx context.Context, env platform.Env, args []string) int {
 	}
 	// A stop succeeds whatever its parameters are. Most other actions say themselves which one is missing.
 	if c.isBare() && (action == "stop" || c.checkRequired() == nil && a.validate(ctx, c) == nil) {
-		fmt.Fprintf(env.Stderr, "%s: cannot %s without a resource: %s\n", name, action, notForPeople)
-		return dialect.code(BadArguments, NotConfigured)
+		fmt.Fprintf(env.Stderr, "%s: cannot %s without a resource: %s\n", name, action, notACommand)
+		return dialect.Choose(BadArguments, NotConfigured)
 	}
 	c.Args = words
 	return a.Do(ctx, c)
 }
 
-// notForPeople ends the message for a person who takes an agent for a command.
-const notForPeople = `this is a resource agent, which reads OCF_RESKEY_ variables; ` +
+// notACommand ends the message for a user who runs an agent as if it were a command.
+const notACommand = `this is a resource agent, which reads OCF_RESKEY_ variables; ` +
 	`control services with "haobox service"`
 
 // isBare reports whether the caller has said nothing about a resource, as no manager would.
@@ -73,13 +73,13 @@ func (a *Agent) maxArgs(action string) int {
 	return 0
 }
 
-// describeSurplus says why an action with too many words is refused. A manager always
-// describes the resource; a call that does not is a person's, such as "haobox ip stop web".
-func (a *Agent) describeSurplus(env platform.Env, action string, words []string) string {
+// describeExtraArgs says why an action with too many words is refused. A manager always describes the resource; a call
+// that does not is an administrator's, such as "haobox ip stop web".
+func (a *Agent) describeExtraArgs(env platform.Env, action string, words []string) string {
 	allowed := a.maxArgs(action)
 	c, err := a.NewCall(env, OCF, action)
-	if err == nil && allowed == 0 && c.isBare() && a.action(action) != nil {
-		return fmt.Sprintf("cannot %s %q: %s", action, words[0], notForPeople)
+	if err == nil && allowed == 0 && c.isBare() && a.Knows(action) {
+		return fmt.Sprintf("cannot %s %q: %s", action, words[0], notACommand)
 	}
 	return fmt.Sprintf("surplus argument %q after %s; parameters come in OCF_RESKEY_ variables",
 		words[allowed], action)

@@ -14,7 +14,7 @@ func parseMounts(text []byte) (mounts []Mount, err error) {
 		m := Mount{
 			ID: l.ID, Parent: l.Parent, Device: fmt.Sprintf("%d:%d", l.Major, l.Minor),
 			Point: l.Mountpoint, Source: l.Source, Type: l.FSType, Root: l.Root, Options: l.VFSOptions,
-			ReadOnly: hasOption(l.Options, "ro") || hasOption(l.VFSOptions, "ro"),
+			ReadOnly: HasOption(l.Options, "ro") || HasOption(l.VFSOptions, "ro"),
 		}
 		for field := range strings.FieldsSeq(l.Optional) {
 			if group, ok := strings.CutPrefix(field, "shared:"); ok {

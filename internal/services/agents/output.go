@@ -1,9 +1,11 @@
 package agents
 
 import (
+	"context"
 	"log/slog"
 	"path"
 	"strings"
+	"sync/atomic"
 
 	"github.com/haobox/haobox/platform"
 )
@@ -21,7 +23,7 @@ func openOutput(fs platform.FS, file string) (platform.File, error) {
 	if err := fs.MkdirAll(path.Dir(file), 0o755); err != nil {
 		return nil, err
 	}
-	return fs.OpenFile(file, appendFlags, 0o640)
+	return fs.OpenFile(file, AppendFlags, 0o640)
 }
 
 // LateOutput returns the platform.Cmd.LateOutput for the programs of a resource.
@@ -35,8 +37,8 @@ func LateOutput(fs platform.FS, typ, name string) func() platform.File {
 	}
 }
 
-// parseOCFLogLine splits a line of ocf_log: "ERROR: text", perhaps with a date in front.
-func parseOCFLogLine(line string) (level slog.Level, text string, ok bool) {
+// ParseOCFLogLine splits a line of ocf_log: "ERROR: text", perhaps with a date in front.
+func ParseOCFLogLine(line string) (level slog.Level, text string, ok bool) {
 	head, text, found := strings.Cut(line, ": ")
 	word := head[strings.LastIndexAny(head, " _")+1:]
 	level, known := platform.ParseLevel(word)
@@ -54,7 +56,7 @@ func (w *failureLine) consider(line string) {
 	next := failureLine{line, 0}
 	if text, ok := strings.CutPrefix(line, ExitReason); ok {
 		next = failureLine{strings.TrimSpace(text), 2}
-	} else if level, text, ok := parseOCFLogLine(line); ok && level >= platform.LevelErr {
+	} else if level, text, ok := ParseOCFLogLine(line); ok && level >= platform.LevelErr {
 		next = failureLine{text, 1}
 	}
 	if next.text != "" && next.rank >= w.rank {
@@ -62,10 +64,53 @@ func (w *failureLine) consider(line string) {
 	}
 }
 
-// reasonSuffix is the end of a message about a failure: the text of Stream, if there is one.
-func (o Output) reasonSuffix() string {
+// ReasonSuffix is the end of a message about a failure: the text of Stream, if there is one.
+func (o Output) ReasonSuffix() string {
 	if o.Text == "" {
 		return ""
 	}
 	return ": " + o.Text
+}
+
+// StartInBackground starts a program that stays, in its own process group, with its
+// output appended to a file below /var/log/cluster. gone reports whether it has
+// ended; nothing stops it when the action ends.
+func StartInBackground(
+	ctx context.Context, c *Call, cmd platform.Cmd,
+) (p platform.Process, gone func() bool, log string, err error) {
+	real, err := c.Find(cmd.Path)
+	if err != nil {
+		return nil, nil, "", err
+	}
+	cmd.Path = real
+	log = OutputFile(c.Type, c.Name)
+	// The output goes to a file and not to a pipe, because the program outlives this process.
+	f, err := openOutput(c.Env.FS, log)
+	if err != nil {
+		return nil, nil, "", Fail(Generic, "open the log %s: %w", log, err)
+	}
+	defer f.Close()
+	cmd.Stdout, cmd.Stderr = f, f
+	cmd.Env = append(cmd.Env, InstanceVariable+c.Instance())
+	if !c.inOwnCgroup() {
+		cmd.Group, cmd.StartInGroup = c.cgroupName(), true
+	}
+	p, err = c.Env.Runner.Start(context.WithoutCancel(ctx), cmd)
+	if err != nil {
+		return nil, nil, "", &Error{Code: NotInstalled, Err: err}
+	}
+	var ended atomic.Bool
+	// It ends with the program, or with this process.
+	go func() { _, _ = p.Wait(); ended.Store(true) }()
+	return p, ended.Load, log, nil
+}
+
+// LastLogged is the last line of a file that is not blank, for messages.
+func LastLogged(c *Call, name string) string {
+	text := c.ReadText(name)
+	lines := Output{Text: text[max(0, len(text)-4096):]}.Lines()
+	if len(lines) == 0 {
+		return ""
+	}
+	return lines[len(lines)-1]
 }

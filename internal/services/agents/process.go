@@ -3,8 +3,10 @@ package agents
 import (
 	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/haobox/haobox/platform"
 )
@@ -16,8 +18,8 @@ const (
 	SIGQUIT  = 3
 	SIGKILL  = 9
 	SIGTERM  = 15
-	sigCONT  = 18
-	sigWINCH = 28
+	SIGCONT  = 18
+	SIGWINCH = 28
 )
 
 // Kill sends a signal to a process, or to a group if pid is negative. Signal 0
@@ -34,7 +36,7 @@ type Process struct {
 // Processes lists /proc. Those that end meanwhile are left out.
 func Processes(c *Call) []Process {
 	var out []Process
-	for _, pid := range c.pids(func(int) bool { return true }) {
+	for _, pid := range c.PIDs(func(int) bool { return true }) {
 		if comm, err := c.Env.FS.ReadFile(ProcFile(pid, "comm")); err == nil {
 			out = append(out, Process{PID: pid, Command: strings.TrimRight(string(comm), "\n")})
 		}
@@ -42,8 +44,8 @@ func Processes(c *Call) []Process {
 	return out
 }
 
-// pids lists the processes for which keep is true.
-func (c *Call) pids(keep func(pid int) bool) []int {
+// PIDs lists the processes for which keep is true.
+func (c *Call) PIDs(keep func(pid int) bool) []int {
 	entries, err := c.Env.FS.ReadDir("/proc")
 	if err != nil {
 		return nil
@@ -90,35 +92,26 @@ func hasEnded(c *Call, dir string) bool {
 	return len(f) > 0 && (f[0] == "Z" || f[0] == "X")
 }
 
-// isVital reports whether a process of root is a daemon that this node needs to be a
-// member of the cluster: one of our own, corosync, Pacemaker or systemd, and not that
-// of a container. No stop ends it.
-func (c *Call) isVital(pid int) bool {
+// IsVital reports whether a process is a daemon that this node needs to stay in the cluster: one of our own, corosync,
+// Pacemaker or systemd. It must run as root and outside any container. A stop never kills such a process.
+func (c *Call) IsVital(pid int) bool {
 	exe, err := c.Env.FS.Readlink(ProcFile(pid, "exe"))
 	if err != nil || c.ProcStatus(pid, "Uid") != "0 0 0 0" || strings.Contains(c.ProcStatus(pid, "NSpid"), " ") {
 		return false
 	}
-	own, err := c.Env.FS.Readlink(selfProgram)
+	own, err := c.Env.FS.Readlink(SelfProgram)
 	name := path.Base(strings.TrimSuffix(exe, " (deleted)"))
 	return err == nil && exe == own || name == "corosync" || strings.HasPrefix(name, "pacemaker") ||
 		strings.HasPrefix(name, "systemd") ||
 		name == "udevadm" // systemd-udevd is a link to it (seen in systemd 257)
 }
 
-// isSpared reports whether force_unmount leaves a process alive: a vital one, or another unit of the
-// node that has no more than a copy of the mount. systemd gives one to each unit with a sandbox.
-func (c *Call) isSpared(u User) bool {
-	group := c.ReadText(ProcFile(u.PID, "cgroup"))
-	return c.isVital(u.PID) || u.What == copyOnly && !strings.Contains(c.ProcStatus(u.PID, "NSpid"), " ") &&
-		systemService.MatchString(group) && group != c.ReadText("/proc/self/cgroup")
-}
+// SystemService matches the control group of a unit. What rgmanager starts is in groups below its own.
+var SystemService = regexp.MustCompile(`(?m):/system\.slice/([^/]+\.slice/)*[^/]+\.service$`)
 
-// systemService matches the control group of a unit. What rgmanager starts is in groups below its own.
-var systemService = regexp.MustCompile(`(?m):/system\.slice/([^/]+\.slice/)*[^/]+\.service$`)
-
-// runsAsPerson reports whether a process runs as the user of a person, by the usual
-// numbers (login.defs(5), UID_MIN and UID_MAX).
-func (c *Call) runsAsPerson(pid int) bool {
+// RunsAsRegularUser reports whether a process belongs to a regular user and not to a system account (login.defs(5),
+// UID_MIN and UID_MAX).
+func (c *Call) RunsAsRegularUser(pid int) bool {
 	user, _, _ := strings.Cut(c.ProcStatus(pid, "Uid"), " ")
 	n, err := strconv.Atoi(user)
 	return err == nil && n >= 1000 && n <= 60000
@@ -129,4 +122,30 @@ func (c *Call) ProcStatus(pid int, key string) string {
 	_, rest, _ := strings.Cut(c.ReadText(ProcFile(pid, "status")), "\n"+key+":")
 	line, _, _ := strings.Cut(rest, "\n")
 	return strings.Join(strings.Fields(line), " ")
+}
+
+const (
+	// SignalWait is how long a process gets to exit after each signal of an escalation. Our choice.
+	SignalWait = 5 * time.Second
+	// PollInterval is the time between two checks of a process that starts or ends.
+	PollInterval = 100 * time.Millisecond
+)
+
+// ProcFile returns the path of a file in /proc/PID.
+func ProcFile(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
+
+// SystemDaemons lists the running processes with one of these names that are kernel threads or run a program of the
+// system. The name alone is not enough, because any user can give a process any name.
+func SystemDaemons(c *Call, names ...string) []Process {
+	return slices.DeleteFunc(Processes(c), func(p Process) bool {
+		if !slices.Contains(names, p.Command) || !Alive(c, p.PID) || c.InContainer(p.PID) {
+			return true
+		}
+		exe, err := c.Env.FS.Readlink(ProcFile(p.PID, "exe"))
+		if err != nil {
+			return false // a thread of the kernel has none
+		}
+		dir, file := path.Split(strings.TrimSuffix(exe, " (deleted)"))
+		return file != p.Command || !slices.Contains([]string{"/usr/sbin/", "/usr/bin/", "/sbin/", "/bin/"}, dir)
+	})
 }

@@ -70,7 +70,7 @@ func (s *ProcessScanner) scan(c *Call) *processTable {
 // runRound does the scan of a round.
 func (s *ProcessScanner) runRound(c *Call, r *scanRound) *processTable {
 	defer close(r.done)
-	// A stop that is broken off still serves the others.
+	// A stop that is interrupted still serves the others.
 	_ = c.Sleep(context.Background(), time.Duration(s.stops.Load()-1)*scanWait)
 	s.mu.Lock()
 	s.next = nil
@@ -85,7 +85,7 @@ func (s *ProcessScanner) runRound(c *Call, r *scanRound) *processTable {
 // scanProcesses reads the control group of every process.
 func (c *Call) scanProcesses() *processTable {
 	p := &processTable{byCgroup: map[string][]int{}}
-	p.ungrouped = c.pids(func(pid int) bool {
+	p.ungrouped = c.PIDs(func(pid int) bool {
 		group := c.cgroupOf(ProcFile(pid, ""))
 		if name := cgroupResource(group); name != "" {
 			p.byCgroup[name] = append(p.byCgroup[name], pid)

@@ -22,8 +22,8 @@ const (
 	// OffVariable is set by rgmanager when it starts a service before corosync has noticed
 	// that its last owner failed. It holds the name of that node, which is proven off.
 	OffVariable = "OCF_RESKEY_RGMANAGER_meta_node_off"
-	// onNodeVariable holds the name of this node if Pacemaker's cluster runs the agent.
-	onNodeVariable = "OCF_RESKEY_CRM_meta_on_node"
+	// OnNodeVariable holds the name of this node if Pacemaker's cluster runs the agent.
+	OnNodeVariable = "OCF_RESKEY_CRM_meta_on_node"
 	// proofLimit bounds one question to rgmanager. Our choice: another node may have to run
 	// two LVM programs for the answer.
 	proofLimit = 2*QueryLimit + 10*time.Second
@@ -33,12 +33,12 @@ const (
 )
 
 // underPacemaker reports whether Pacemaker's cluster runs the agent.
-func (c *Call) underPacemaker() bool { return c.Dialect == OCF && c.Env.Getenv(onNodeVariable) != "" }
+func (c *Call) underPacemaker() bool { return c.Dialect == OCF && c.Env.Getenv(OnNodeVariable) != "" }
 
-// localNodeName returns the name of this node in the cluster. That need not be its host name.
-func (m Machine) localNodeName(ctx context.Context, c *Call) (string, error) {
+// LocalNodeName returns the name of this node in the cluster. That need not be its host name.
+func (m Machine) LocalNodeName(ctx context.Context, c *Call) (string, error) {
 	if c.underPacemaker() {
-		return c.Env.Getenv(onNodeVariable), nil
+		return c.Env.Getenv(OnNodeVariable), nil
 	}
 	name, err := m.Manager(c.Env).NodeName(ctx)
 	switch {
@@ -53,7 +53,7 @@ func (m Machine) localNodeName(ctx context.Context, c *Call) (string, error) {
 		}
 	}
 	host, err := c.Env.Hostname()
-	doc, confErr := readCluster(c)
+	doc, confErr := ReadCluster(c)
 	if err != nil || confErr != nil {
 		return host, err
 	}
@@ -69,9 +69,9 @@ func (m Machine) localNodeName(ctx context.Context, c *Call) (string, error) {
 	return host, nil
 }
 
-// proveInactive returns the proof that the resource is not active on another node. Without one, the
-// error says why. A name that no node has is never a proof.
-func (m Machine) proveInactive(ctx context.Context, c *Call, node string) (proof string, err error) {
+// ProveInactive returns the proof that the resource is not active on another node, or an error that says why there is
+// none. A name that is not that of a node never counts as a proof.
+func (m Machine) ProveInactive(ctx context.Context, c *Call, node string) (proof string, err error) {
 	switch {
 	case c.underPacemaker():
 		return proveInactiveByPacemaker(ctx, c, node)
@@ -101,11 +101,12 @@ func (m Machine) proveInactive(ctx context.Context, c *Call, node string) (proof
 	return a.Reason, nil
 }
 
-// errNoNode is why a mark stays that may be anything, such as the host name of a running node.
+// errNoNode is the reason for leaving a mark whose name is not that of a node. It could be anything, even the host
+// name of a running node.
 var errNoNode = errors.New(
 	"no node of the cluster has that name; if no machine uses it, remove that mark as lvm.sh(8) shows")
 
-// proveInactiveByPacemaker is proveInactive for Pacemaker, which starts a resource only when all lost nodes are
+// proveInactiveByPacemaker is ProveInactive for Pacemaker, which starts a resource only when all lost nodes are
 // fenced.
 func proveInactiveByPacemaker(ctx context.Context, c *Call, node string) (proof string, err error) {
 	known, err := c.Query(ctx, QueryLimit, "crm_node", "-l") // lines of "ID NAME STATE"
@@ -135,19 +136,19 @@ func proveInactiveByPacemaker(ctx context.Context, c *Call, node string) (proof 
 	return "it has stopped it, and could not remove its mark", nil
 }
 
-// stoppedAttribute is the node attribute of Pacemaker that setStoppedAttribute sets.
+// stoppedAttribute is the node attribute of Pacemaker that SetStoppedAttribute sets.
 func (c *Call) stoppedAttribute() string { return "haobox-" + c.Type + "-" + c.Name }
 
-// setStoppedAttribute tells the other nodes of Pacemaker that the resource is stopped here, although it
-// may keep this node's mark. rgmanager needs no word, because it can ask.
-func (c *Call) setStoppedAttribute(ctx context.Context) {
+// SetStoppedAttribute tells the other nodes of a Pacemaker cluster that the resource is stopped here, although it may
+// still carry this node's mark. rgmanager does not need this, because it can ask the node.
+func (c *Call) SetStoppedAttribute(ctx context.Context) {
 	if c.underPacemaker() {
 		c.Warn(c.ExecChecked(ctx, QueryLimit, "attrd_updater", "-n", c.stoppedAttribute(), "-p", "-U", "stopped"))
 	}
 }
 
-// clearStoppedAttribute undoes setStoppedAttribute.
-func (c *Call) clearStoppedAttribute(ctx context.Context) {
+// ClearStoppedAttribute undoes SetStoppedAttribute.
+func (c *Call) ClearStoppedAttribute(ctx context.Context) {
 	if c.underPacemaker() {
 		c.Warn(c.ExecChecked(ctx, QueryLimit, "attrd_updater", "-n", c.stoppedAttribute(), "-p", "-D"))
 	}

@@ -24,7 +24,7 @@ func RootsAlone(files platform.FS, name string) bool {
 		return true
 	}
 	done, rest := "/", name
-	for _, own := range []string{pidRoot, confRoot, logRoot} { // Some systems let a group write in /var/log.
+	for _, own := range []string{RunRoot, ConfRoot, logRoot} { // Some systems let a group write in /var/log.
 		if below, found := strings.CutPrefix(name, own+"/"); found {
 			done, rest = own, below
 		}
@@ -61,7 +61,7 @@ func rootsEntry(files platform.FS, dir, name string) bool {
 	const othersWrite = 0o022 // An ACL shows in the bits of the group.
 	folder, err := files.Stat(dir)
 	if err != nil || !isRoots(folder) {
-		return isMissing(err) // The folder above is root's, so only root can make it.
+		return IsMissing(err) // The folder above is root's, so only root can make it.
 	}
 	if folder.Mode()&othersWrite == 0 {
 		return true
@@ -70,7 +70,8 @@ func rootsEntry(files platform.FS, dir, name string) bool {
 	return folder.Mode()&fs.ModeSticky != 0 && err == nil && isRoots(entry)
 }
 
-// isRoots reports whether a file belongs to root. A process of another user has no rights to misuse, and stands in.
+// isRoots reports whether a file belongs to root. If this process is not root, it has no privileges to protect, and
+// its own user counts as root.
 func isRoots(info fs.FileInfo) bool {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	return ok && (st.Uid == 0 || int(st.Uid) == os.Getuid())
@@ -138,16 +139,16 @@ func (c confinedFS) Remove(name string) error {
 	return c.do(func() error { return c.FS.Remove(name) }, name)
 }
 
-// asServerUser calls f with the rights of the user that confineTo has found, if it has.
-func asServerUser(c *Call, f func() error) error {
+// AsServerUser calls f with the rights of the user that ConfineTo has found, if it has.
+func AsServerUser(c *Call, f func() error) error {
 	if files, ok := c.Env.FS.(confinedFS); ok {
 		return files.asUser(f)
 	}
 	return f()
 }
 
-// confineTo makes the actions of an agent use Confine, with the user that a parameter names.
-func confineTo(m Machine, param string, a *Agent) *Agent {
+// ConfineTo makes the actions of an agent use Confine, with the user that a parameter names.
+func ConfineTo(m Machine, param string, a *Agent) *Agent {
 	if !m.IsRoot {
 		return a
 	}

@@ -1,6 +1,7 @@
 package agents
 
-// Service is a resource group itself. It has nothing to do, and never fails.
+// Service returns the agent of the resource group itself. It has nothing to do, and never fails.
 func Service() *Agent {
-	return &Agent{Type: "service", Start: nothing, Stop: nothing, Status: nothing, Recover: nothing, InProcess: always}
+	return &Agent{Type: "service", Start: DoNothing, Stop: DoNothing, Status: DoNothing, Recover: DoNothing,
+		InProcess: Always}
 }

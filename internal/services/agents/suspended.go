@@ -40,8 +40,8 @@ func (c *Call) stoppedBySignal(pid int) bool {
 	return len(f) > 0 && f[0] == "T"
 }
 
-// frozenCgroup returns the folder of the control group of a process if that is frozen, or "".
-func (c *Call) frozenCgroup(pid int) string {
+// FrozenCgroup returns the folder of the control group of a process if that is frozen, or "".
+func (c *Call) FrozenCgroup(pid int) string {
 	file, events := c.readCgroup(c.cgroupOf(ProcFile(pid, "")), "cgroup.events")
 	if !strings.Contains(events, "frozen 1") {
 		return ""
@@ -49,16 +49,17 @@ func (c *Call) frozenCgroup(pid int) string {
 	return path.Dir(file)
 }
 
-// suspension says why the processes of one server cannot run, or returns "". Only those count whose parent is not
-// among them, and all of these must be suspended: a user can stop a job in a login session, or leave one behind.
-func (c *Call) suspension(pids []int) (why string) {
+// SuspensionReason returns why the processes of a server cannot run, or "". It considers only those whose parent is
+// not in the list, and all of them must be suspended. Otherwise a user who stops a job in a login session could fail
+// the service.
+func (c *Call) SuspensionReason(pids []int) (why string) {
 	for _, pid := range pids {
 		switch stat := c.ReadText(ProcFile(pid, "stat")); {
 		case stat == "" || slices.Contains(pids, platform.ParentPID(stat)):
 			continue
 		case c.stoppedBySignal(pid):
 			why = fmt.Sprintf("process %d is stopped by a signal", pid)
-		case c.frozenCgroup(pid) != "":
+		case c.FrozenCgroup(pid) != "":
 			why = fmt.Sprintf("the control group of process %d is frozen", pid)
 		default:
 			return ""
@@ -67,14 +68,14 @@ func (c *Call) suspension(pids []int) (why string) {
 	return why
 }
 
-// checkNotSuspended fails if the processes of one server stay suspended for suspendedLimit.
-func (c *Call) checkNotSuspended(ctx context.Context, pids ...int) error {
+// CheckNotSuspended fails if the processes of one server stay suspended for suspendedLimit.
+func (c *Call) CheckNotSuspended(ctx context.Context, pids ...int) error {
 	var why string
 	awake := func() bool {
-		why = c.suspension(pids)
+		why = c.SuspensionReason(pids)
 		return why == ""
 	}
-	if c.Poll(ctx, pollInterval, suspendedLimit, awake) {
+	if c.Poll(ctx, PollInterval, suspendedLimit, awake) {
 		return nil
 	}
 	if ctx.Err() != nil {
@@ -83,23 +84,23 @@ func (c *Call) checkNotSuspended(ctx context.Context, pids ...int) error {
 	return Fail(Generic, "%s cannot serve: %s; freeze a service before you suspend its processes", c.Instance(), why)
 }
 
-// resume lets suspended processes run again, so that they can obey a stop.
-func (c *Call) resume(kill Kill, pids ...int) {
+// Resume lets suspended processes run again, so that they can obey a stop.
+func (c *Call) Resume(kill Kill, pids ...int) {
 	for _, pid := range pids {
-		if group := c.frozenCgroup(pid); group != "" {
+		if group := c.FrozenCgroup(pid); group != "" {
 			c.Warnf("Thawing the control group of process %d", pid)
-			c.Warn(writeKernelFile(c, group+"/cgroup.freeze", "0"))
+			c.Warn(WriteKernelFile(c, group+"/cgroup.freeze", "0"))
 		}
 		if c.stoppedBySignal(pid) {
 			c.Warnf("Sending SIGCONT to process %d, which is stopped", pid)
-			_ = kill(pid, sigCONT) // it may have ended
+			_ = kill(pid, SIGCONT) // it may have ended
 		}
 	}
 }
 
-// cgroupMembers lists the processes that this manager has started for the resource. Unlike resourceProcesses it
-// needs no scan, so each check can afford it. It is empty without version 2 of control groups.
-func (c *Call) cgroupMembers() (pids []int) {
+// CgroupMembers lists the processes that this manager has started for the resource. Unlike ResourceProcesses it needs
+// no scan, so each check can afford it. It is empty without version 2 of control groups.
+func (c *Call) CgroupMembers() (pids []int) {
 	_, text := c.readCgroup(c.cgroupOf("/proc/self/"),
 		platform.GroupPrefix+url.PathEscape(c.cgroupName())+"/cgroup.procs")
 	for word := range strings.FieldsSeq(text) {

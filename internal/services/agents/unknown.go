@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 // Unknown is the exit status of an action that could not find out, or could not
@@ -25,7 +26,7 @@ import (
 const Unknown = 75
 
 const (
-	// retryPause is between two tries of an action for Pacemaker. Our choice.
+	// retryPause is the time between two tries of an action for Pacemaker. Our choice.
 	retryPause = time.Second
 	// retryLimit is how long the action is tried if the manager gives no timeout. Our choice.
 	retryLimit = 10 * time.Second
@@ -47,8 +48,8 @@ var (
 
 	// noAnswerPatterns has the pattern, by program, for a daemon that does not answer that program.
 	noAnswerPatterns = map[string]*regexp.Regexp{
-		"systemctl": noSystemd,
-		"vgs":       noLock, "lvs": noLock, "vgchange": noLock, "lvchange": noLock,
+		systemd.Program: noSystemd,
+		"vgs":           noLock, "lvs": noLock, "vgchange": noLock, "lvchange": noLock,
 		"rpc.statd": noRPCBind, "rpcinfo": noRPCBind, "rpc.nfsd": noRPCBind, "rpc.mountd": noRPCBind,
 		"exportfs": noRPCBind,
 	}
@@ -92,9 +93,9 @@ func OOMKillOccurred(fs platform.FS) bool {
 	return oomKillsSeen.Swap(n) != n
 }
 
-// uncertainty remembers why an action may have come to a wrong result: many errors on
-// the way, such as a file of /proc that cannot be read, only mean "not there" to
-// the code that meets them. Safe for concurrent use.
+// uncertainty records why the result of an action may be wrong. Much of the code takes an error, such as an unreadable
+// file in /proc, to mean "not there". If the real cause was a lack of resources, a stop could report success while the
+// resource is still running. It is safe for concurrent use.
 type uncertainty struct {
 	mu  sync.Mutex
 	err error
@@ -152,8 +153,8 @@ func (c *Call) runAction(ctx context.Context, do Action) error {
 	return fmt.Errorf("%s: the result of %s is not certain: %w", c.Instance(), c.Action, why)
 }
 
-// runWithRetries is runAction for a manager that knows two answers only: it tries again
-// while there is time.
+// runWithRetries is runAction for Pacemaker, which has no status for "unknown". It repeats an uncertain action as long
+// as there is time.
 func (c *Call) runWithRetries(ctx context.Context, do Action) error {
 	err := c.runAction(ctx, do)
 	if c.Dialect != OCF {
@@ -234,3 +235,7 @@ func (f recordingFS) Readlink(name string) (string, error) {
 	s, err := f.FS.Readlink(name)
 	return s, f.errs.record(err)
 }
+
+// RecordUnknown notes that the action could not find something out, if err is of that kind (platform.Unknown). The
+// action can then no longer prove that the resource is stopped. It returns err.
+func (c *Call) RecordUnknown(err error) error { return c.uncertainty.record(err) }

@@ -6,9 +6,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// BlamesLocalFiles reports whether a complaint is about files, none of which is in one of the
-// folders or leads there. The folders hold what is not mounted at the moment: only what
-// is local is surely wrong.
+// BlamesLocalFiles reports whether an error message names files, and none of them is on one of the absent file systems
+// or links to one. Only then is the error certain, because the other files may appear when those are mounted.
 func BlamesLocalFiles(env platform.Env, complaint string, folders []string) bool {
 	c := &Call{Env: env}
 	absent := make([]Mount, len(folders))

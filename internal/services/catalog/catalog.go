@@ -1,4 +1,5 @@
-// Package catalog lists all resource agents that are built into haobox.
+// Package catalog lists all resource agents that are built into haobox. It also has the two tasks that choose their
+// work by the type of a resource: the preflight check of a new resource, and the targets of a drill.
 package catalog
 
 import (
@@ -6,13 +7,60 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/initsys"
+	"github.com/haobox/haobox/internal/services/agents/network"
+	"github.com/haobox/haobox/internal/services/agents/nfs"
+	"github.com/haobox/haobox/internal/services/agents/ocf"
+	"github.com/haobox/haobox/internal/services/agents/servers"
+	"github.com/haobox/haobox/internal/services/agents/storage"
+	"github.com/haobox/haobox/internal/services/agents/vm"
 	"github.com/haobox/haobox/internal/services/postgres"
 )
 
 // Kinds returns the agents, sorted by the names of their programs.
 func Kinds() []agents.Kind {
-	all := append(slices.Clone(agents.Kinds),
+	all := append(slices.Clone(kinds),
 		agents.Kind{Type: "postgres", Summary: "a replicated PostgreSQL server", New: postgres.Agent})
 	slices.SortFunc(all, func(a, b agents.Kind) int { return strings.Compare(a.Type+".sh", b.Type+".sh") })
 	return all
+}
+
+// kinds are the agents that Examine and MayProvide know, which is all but postgres. They are static data, so nothing
+// runs when a process starts.
+var kinds = []agents.Kind{
+	{Type: "apache", Summary: "an Apache HTTP server",
+		New: func(m agents.Machine) *agents.Agent { return servers.Apache(m.Kill, m.Client) }},
+	{Type: "clusterfs", Summary: "a cluster file system", New: storage.ClusterFS},
+	{Type: "fs", Summary: "a file system", New: storage.FS},
+	{Type: "ip", Summary: "a virtual IP address",
+		New: func(m agents.Machine) *agents.Agent { return nfs.WithLocks(m, network.IP(m.Net, m.Kill)) }},
+	{Type: "lvm", Summary: "an LVM volume group", New: storage.LVM},
+	{Type: "lvs", Summary: "a load balancer", New: network.LVS},
+	{Type: "mysql", Summary: "a MySQL or MariaDB server",
+		New: func(m agents.Machine) *agents.Agent { return servers.MySQL(m.Kill, m.Client) }},
+	{Type: "named", Summary: "a BIND name server",
+		New: func(m agents.Machine) *agents.Agent { return servers.BIND(m.Kill, m.Client) }},
+	{Type: "netfs", Summary: "a network file system", New: storage.NetFS},
+	{Type: "nfsclient", Summary: "a path exported to NFS clients",
+		New: func(m agents.Machine) *agents.Agent { return nfs.Client(m.Resolver) }},
+	{Type: "nfsexport", Summary: "the place of an exported path", New: nfs.Export},
+	{Type: "nfsserver", Summary: "the NFS server of the node", New: nfs.Server},
+	{Type: "ocf", Summary: "an OCF agent",
+		New: func(m agents.Machine) *agents.Agent { return ocf.Agent(m.Kill) }},
+	{Type: "ping", Summary: "the connection to other hosts", New: network.Ping},
+	{Type: "postgres-8", Summary: "a PostgreSQL server",
+		New: func(m agents.Machine) *agents.Agent {
+			return agents.ConfineTo(m, "postmaster_user", servers.Postgres(m.Kill, m.Client))
+		}},
+	{Type: "promote", Summary: "the promoted role of a service with copies",
+		New: func(agents.Machine) *agents.Agent { return agents.Promote() }},
+	{Type: "samba", Summary: "a Samba file server",
+		New: func(m agents.Machine) *agents.Agent { return servers.Samba(m.Kill, m.Client) }},
+	{Type: "script", Summary: "run an init script",
+		New: func(m agents.Machine) *agents.Agent { return initsys.Script(m.Kill) }},
+	{Type: "service", Summary: "a group of resources",
+		New: func(agents.Machine) *agents.Agent { return agents.Service() }},
+	{Type: "systemd", Summary: "a unit of systemd",
+		New: func(m agents.Machine) *agents.Agent { return initsys.Systemd(m.Units, m.Kill) }},
+	{Type: "vm", Summary: "a virtual machine of libvirt", New: vm.Agent},
 }

@@ -19,97 +19,95 @@ import (
 // cleaning up meanwhile, and waits for the result.
 const lookAgainAfter = 5 * time.Second
 
-// adoption is this node's search for what runs.
-type adoption struct {
-	serial  uint32    // the attempt to join that the checks belong to
-	round   int       // counts the rounds of checks
-	pending int       // how many services are still being checked in this round
-	found   findings  // the results of this round; nil between two rounds
-	againAt time.Time // when the next round begins
+// adopter finds the services that another cluster manager has started. It probes all resources in rounds, and lets
+// this node join only after a round in which every service was found completely running or completely stopped. It
+// never starts or stops anything.
+type adopter struct {
+	*node
+	services  *serviceTable
+	sequences *sequencer
+	prober    *prober
+
+	serial  uint32       // It is the attempt to join that the probes belong to.
+	round   int          // It counts the rounds.
+	pending int          // So many services are still being probed in this round.
+	found   probeResults // They are the results of this round, and nil between two rounds.
+	againAt time.Time    // It is when the next round begins.
 	// leftAlone says, by service, what has kept this node from joining after the last round.
 	leftAlone map[string]string
 }
 
-// adopting reports whether an adoption is open, as far as this node knows.
-func (c *Core) adopting() bool {
-	var newest state.Settings
-	newest.Merge(c.settings.Get(state.SettingDisarmed, ""), c.st.Settings.Get(state.SettingDisarmed, ""))
-	return newest.Get(state.SettingDisarmed, "").Until == api.AdoptionEnd
-}
-
 // adoptAll takes the search a step further, and reports whether this node may join with its result.
-func (c *Core) adoptAll() bool {
-	a := &c.adoption
-	if a.serial != c.join.serial || a.found == nil && c.reached(a.againAt) {
-		c.beginSearch()
+func (ad *adopter) adoptAll() bool {
+	if ad.serial != ad.join.serial || ad.found == nil && ad.reached(ad.againAt) {
+		ad.beginRound()
 	}
-	if a.found == nil || a.pending > 0 {
+	if ad.found == nil || ad.pending > 0 {
 		return false
 	}
-	before := a.leftAlone
-	a.leftAlone = map[string]string{}
-	for _, l := range c.sortedLocals() {
-		why := c.adoptService(l)
+	before := ad.leftAlone
+	ad.leftAlone = map[string]string{}
+	for _, l := range ad.services.all() {
+		why := ad.adoptService(l)
 		if why == "" {
 			continue
 		}
-		a.leftAlone[l.name] = why
+		ad.leftAlone[l.name] = why
 		if why != before[l.name] {
-			c.log(platform.LevelErr, l.name, "Service %s %s", l.name, why)
+			ad.log(platform.LevelErr, l.name, "Service %s %s", l.name, why)
 		}
 	}
-	c.save()
-	a.found, a.againAt = nil, c.now.Add(lookAgainAfter)
-	return len(a.leftAlone) == 0 || c.reached(a.againAt)
+	ad.services.save()
+	ad.found, ad.againAt = nil, ad.now.Add(lookAgainAfter)
+	return len(ad.leftAlone) == 0 || ad.reached(ad.againAt)
 }
 
-// beginSearch has every resource checked once.
-func (c *Core) beginSearch() {
-	a := &c.adoption
-	c.offerAttributes()
-	a.serial, a.pending, a.found = c.join.serial, 0, findings{}
-	a.round++
-	round, found := a.round, a.found
-	for _, l := range c.sortedLocals() {
-		a.pending++
-		c.addErrand(&errand{copy: l, may: c.current}, func(e *errand) {
+// beginRound has every resource checked once.
+func (ad *adopter) beginRound() {
+	ad.offerAttributes()
+	ad.serial, ad.pending, ad.found = ad.join.serial, 0, probeResults{}
+	ad.round++
+	round, found := ad.round, ad.found
+	for _, l := range ad.services.all() {
+		ad.pending++
+		ad.sequences.add(&sequence{copy: l, may: ad.current}, func(seq *sequence) {
 			for _, n := range resourcesOf(l) {
 				if n.Promotes() == "" {
-					found[n] = e.probe(n)
+					found[n] = seq.probe(n)
 				}
 			}
-			if round == a.round {
-				a.pending--
+			if round == ad.round {
+				ad.pending--
 			}
 		})
 	}
 }
 
 // offerAttributes sets those of Options.Attributes that the cluster does not have yet.
-func (c *Core) offerAttributes() {
-	have := c.st.Attributes()
-	for _, x := range c.opt.Attributes {
+func (ad *adopter) offerAttributes() {
+	have := ad.st.Attributes.All()
+	for _, x := range ad.opt.Attributes {
 		same := func(y api.Attribute) bool { return x.Node == y.Node && x.Name == y.Name && x.Lifetime == y.Lifetime }
-		if !slices.ContainsFunc(have, same) && c.st.Version >= state.RolesVersion {
-			c.broadcast(state.RequestMsg{Request: state.SetAttribute{Attribute: x}})
+		if !slices.ContainsFunc(have, same) && ad.st.Version >= state.RolesVersion {
+			ad.broadcast(state.RequestMsg{Request: state.SetAttribute{Attribute: x}})
 		}
 	}
 }
 
 // adoptService takes over what the checks have found of a service. It returns why that is left alone, or "".
-func (c *Core) adoptService(l *localService) string {
-	found := c.adoption.found
-	x := c.takeInventory(found, resourcesOf(l))
-	l.promoted = len(c.st.Promoters(l.family)) > 0 &&
-		slices.ContainsFunc(x.running, func(n *resource.Node) bool { return c.foundOf(found, n).Exit != 0 })
+func (ad *adopter) adoptService(l *localService) string {
+	found := ad.found
+	x := ad.prober.takeInventory(found, resourcesOf(l))
+	l.promoted = len(ad.st.Promoters(l.clone)) > 0 &&
+		slices.ContainsFunc(x.running, func(n *resource.Node) bool { return ad.prober.foundOf(found, n).Exit != 0 })
 	l.initDone, l.possiblyRunning, l.started, l.checkNow = true, x.running != nil || x.unclear != nil, false, false
 	if x.running != nil && x.stopped == nil && x.unclear == nil {
-		l.takeOver()
+		l.markAdopted()
 	}
-	here := "is left alone on " + c.st.NodeName(c.self.Node) + ": "
-	switch other := c.st.OtherOwner(l.name, c.me()); {
+	here := "is left alone on " + ad.st.NodeName(ad.self.Node) + ": "
+	switch other := ad.st.OtherOwner(l.name, ad.me()); {
 	case x.unclear != nil:
-		return here + c.describeFailure(found, x.unclear[0])
+		return here + ad.prober.describeFailure(found, x.unclear[0])
 	case x.running != nil && x.stopped != nil:
 		return here + "it is half started, with " + joinIDs(x.running) + " and without " + joinIDs(x.stopped)
 	case x.running != nil && other != "":
@@ -126,3 +124,6 @@ func joinIDs(all []*resource.Node) string {
 	}
 	return strings.Join(ids, ", ")
 }
+
+// forgetLeftAlone clears the reasons that have kept this node from joining.
+func (ad *adopter) forgetLeftAlone() { ad.leftAlone = nil }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -42,14 +43,48 @@ func TestBatch_ReportConcernsOneService(t *testing.T) {
 	t.Parallel()
 	r, ends := wave(t)
 	p := r.proc(1)
-	r.tell(1, ends[0])
+	r.send(1, ends[0])
 	r.still = true
-	r.tell(1, ends[1])
-	web, db := p.local("service:web"), p.local("service:db")
+	r.send(1, ends[1])
+	web, db := p.services.get("service:web"), p.services.get("service:db")
 	web.checkDueAt, db.checkDueAt = time.Time{}, time.Time{} // a look finds it out again
 	r.resume()
 	if !web.checkDueAt.IsZero() || db.checkDueAt.IsZero() || db.report.Kind != state.NoReport {
 		t.Errorf("the next check of web is at %v, that of db at %v; its report is %d",
 			web.checkDueAt, db.checkDueAt, db.report.Kind)
+	}
+}
+
+func TestBatch_EndsWithAReboot(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, web+`<service name="db"/>`)
+	r.slow["1: stop web"], r.slow["1: stop db"] = true, true
+	r.loseQuorum(1)
+	r.send(1, AgentsEnded{{ID: r.running["1: stop web"], Exit: 1}, {ID: r.running["1: stop db"], Exit: 1}})
+	r.want("1: stop db", "1: stop web", "1: reboot")
+}
+
+func TestBatch_WhichReportsConcernAllServices(t *testing.T) {
+	t.Parallel()
+	elsewhere := func(l *localService, r *state.Record) { l.possiblyRunning, r.Owner = false, 2 }
+	for _, tc := range []struct {
+		name      string
+		own, want bool
+		change    func(l *localService, r *state.Record)
+	}{
+		{"it is at rest", true, false, func(*localService, *state.Record) {}},
+		{"it has an heir", true, true, func(_ *localService, r *state.Record) { r.Heir = 2 }},
+		{"it has a task", true, true, func(_ *localService, r *state.Record) { r.Task = state.TaskConvalesce }},
+		{"it is not started", true, true, func(_ *localService, r *state.Record) { r.State = api.ServiceStopping }},
+		{"it has come here", false, true, func(*localService, *state.Record) {}},
+		{"it has left", true, true, elsewhere},
+		{"it was never here", false, false, elsewhere},
+	} {
+		_, p, l, w := owner(t, web)
+		tc.change(l, w)
+		p.services.noteAffected(state.Effects{SoleAffected: w}, tc.own)
+		if p.agenda.all != tc.want {
+			t.Errorf("%s: all services are looked at: %t", tc.name, p.agenda.all)
+		}
 	}
 }

@@ -1,11 +1,14 @@
 package executor
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -16,7 +19,7 @@ const webWithC = `<service name="web" domain="d"><script name="a" file="/a"/><sc
 func (r *rig) configure(version int, services string, ids ...cluster.NodeID) {
 	r.t.Helper()
 	for _, id := range ids {
-		r.tell(id, parse(r.t, r.confText(version, services)))
+		r.send(id, parse(r.t, r.confText(version, services)))
 	}
 }
 
@@ -84,7 +87,7 @@ func TestConfig_Saved(t *testing.T) {
 	r.configure(3, webWithC+`<service name="db"/>`, 1)
 	r.wait(2 * time.Second)
 	r.slow["1: status a"] = true
-	r.tell(1, Check{Service: "service:web"})
+	r.send(1, Check{Service: "service:web"})
 	r.wantKept(1, "service:db", "service:web")
 	r.ask(1, "stop", "db", 0)
 	r.wantKept(1, "service:web")
@@ -114,7 +117,7 @@ func TestConfig_Changeover(t *testing.T) {
 	r := newRig(t, 1, webWithScripts)
 	want := func(version int, services string) {
 		t.Helper()
-		if v, got := r.proc(1).Changeover(); v != version || strings.Join(got, " ") != services {
+		if v, got := r.proc(1).ConfigProgress(); v != version || strings.Join(got, " ") != services {
 			t.Errorf("version %d and %q, want %d and %q", v, got, version, services)
 		}
 	}
@@ -150,7 +153,7 @@ func TestConfig_Frozen(t *testing.T) {
 		r.wait(2 * time.Second)
 		r.say(1, func(s state.Stamp) []byte { // sent just before the freeze
 			return state.ReportMsg{Kind: state.ReportChanged, Service: "service:web",
-				Epoch: r.proc(1).local("service:web").epoch}.Encode(s)
+				Epoch: r.proc(1).services.get("service:web").epoch}.Encode(s)
 		})
 		r.want()
 		r.wantLog(1, "service:web is frozen: it gets the new configuration when it is unfrozen")
@@ -247,7 +250,7 @@ func TestConfig_Guests(t *testing.T) {
 	r.want("1: start guest") // without a stop before it
 
 	// While rgmanager is disarmed, the state does not ask for the stop of a removed guest.
-	r.tell(1, Client{ID: 1, Request: state.Disarm{Until: r.now.Unix() + 60}})
+	r.send(1, Client{ID: 1, Request: state.Disarm{Until: r.now.Unix() + 60}})
 	r.configure(3, "", 1)
 	r.wantKept(1)
 	r.want()
@@ -262,4 +265,257 @@ func words(pairs ...any) string {
 		}
 	}
 	return strings.Join(out, ", ")
+}
+
+func TestConfig_InUse(t *testing.T) {
+	t.Parallel()
+	if New(Options{}).Config() != nil {
+		t.Error("a new process has a configuration")
+	}
+	r := newRig(t, 2, webWithScripts)
+	next := parse(t, r.confText(2, webWithC))
+	r.send(2, next)
+	if p := r.proc(2); p.Config() != next.Config || !has(p.services.get("service:web").tree, "script:c") {
+		t.Error("a node that runs nothing keeps the old configuration")
+	}
+}
+
+func TestConfig_NothingIsSentAfterLeaving(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, web)
+	r.still = true
+	r.configure(2, web, 1)
+	r.send(1, Shutdown{Keep: true})
+	r.deliver()
+	if len(r.queue) > 0 {
+		t.Error("it sends")
+	}
+}
+
+func TestConfig_CopiesOfOtherNodesAreNotTouched(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2, "")
+	r.configure(2, `<service name="far" copies="all" domain="only1"/>`, 1, 2)
+	r.want("1: stop far", "1: start far")
+}
+
+func TestConfig_WhileAnUnknownServiceStops(t *testing.T) {
+	t.Parallel()
+	r, p, l, _ := owner(t, web)
+	r.configure(2, web, 2)
+	delete(p.st.Records, l.name)
+	r.still, r.slow["1: stop web"] = true, true
+	r.configure(2, web, 1)
+	r.want("1: stop web")
+}
+
+func TestConfig_GuestIsRemovedWhileItMigrates(t *testing.T) {
+	t.Parallel()
+	r := withGuest(t)
+	r.slow["1: migrate guest"] = true
+	r.request(1, state.Migrate{Service: "vm:guest", Node: 2})
+	r.configure(2, "", 1, 2, 3)
+	r.wantKept(1, "vm:guest")
+	r.end("1: migrate guest")
+	r.wantKept(1)
+}
+
+func TestConfig_SavedBeforeTheNextCheck(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, webWithScripts)
+	r.slow["1: status a"] = true
+	r.configure(2, webWithC, 1)
+	r.wantKept(1, "service:web")
+}
+
+func TestConfig_StartsWhatWasLeftOut(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, webWithPart(critical))
+	r.failing("1: start a")
+	r.ask(1, "restart", "web", 0)
+	clear(r.fails)
+	r.did = nil
+	r.configure(2, webWithPart(critical), 1)
+	r.want("1: start a")
+}
+
+// A synchronous copy follows its primary again, and a check tells whether its new settings are in force.
+func TestConfig_SynchronousCopy(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, 2, 1)
+	b.l.followedAt, b.l.checkNow = b.now, false
+	b.jobs.begin(b.l, resource.CondStart, forUpdate, state.NoTask, "")
+	if !b.l.followedAt.IsZero() || !b.l.checkNow {
+		t.Errorf("it has followed at %v; it is checked: %t", b.l.followedAt, b.l.checkNow)
+	}
+}
+
+// A service holds its new resources only as long as it may still start them.
+func TestConfig_ChangeIsGivenUp(t *testing.T) {
+	t.Parallel()
+	for name, giveUp := range map[string]func(r *rig){
+		"a failed stop":      func(r *rig) { r.failing("1: stop b"); r.end("1: stop b") },
+		"the loss of quorum": func(r *rig) { r.loseQuorum(1) },
+	} {
+		r, _, l, _ := owner(t, webWithScripts)
+		r.slow["1: stop b"] = true
+		r.configure(2, webWithC, 1)
+		before := l.holds("script:c")
+		giveUp(r)
+		if after := l.holds("script:c"); !before || after {
+			t.Errorf("it holds the resource before %s: %t, and after it: %t", name, before, after)
+		}
+	}
+}
+
+// A resource moves from web to db and on to app, while web is frozen. No two run it at the same time.
+func TestConfig_ResourceMovesTwice(t *testing.T) {
+	t.Parallel()
+	bIn := func(holder string) (services string) {
+		for _, name := range []string{"web", "db", "app"} {
+			services += `<service name="` + name + `" domain="d">`
+			if name == holder {
+				services += `<script name="b" file="/b"/>`
+			}
+			services += `</service>`
+		}
+		return services
+	}
+	r := newRig(t, 1, bIn("web"))
+	r.ask(1, "freeze", "web", 0)
+	r.configure(2, bIn("db"), 1)
+	r.wait(2 * time.Second)
+	r.configure(3, bIn("app"), 1)
+	r.wait(2 * time.Second)
+	r.want()
+	r.ask(1, "unfreeze", "web", 0)
+	r.wait(2 * time.Second)
+	r.want("1: stop b", "1: start b", "1: stop b", "1: start b")
+	if last := r.calls["1: start b"].Service; last != "service:app" {
+		t.Errorf("%s has started it last", last)
+	}
+}
+
+// The services db and web both have the script b in their old trees. Which one must stop it before another starts it?
+func TestConfig_FormerHolder(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name, running, was, want string
+		stays, shared            bool
+	}{
+		{name: "the one that runs", running: "web", want: "web"},
+		{name: "the last holder has stopped", running: "web", was: "db", want: "web"},
+		{name: "db still waits for web", running: "db web", was: "web", want: "web"},
+		{name: "web still waits for db", running: "db web", was: "db", want: "db"},
+		{name: "it has come back", running: "web", was: "web", stays: true},
+		{name: "it is shared", running: "web", shared: true},
+	} {
+		_, p, l, _ := owner(t, webWithScripts)
+		b, all := l.tree.Children[1], map[string]*localService{"web": l, "db": p.services.get("service:db")}
+		for name, x := range all {
+			x.tree, x.possiblyRunning = l.tree, strings.Contains(tc.running, name)
+		}
+		if tc.was != "" {
+			p.services.formerHolders = map[string][]*localService{b.ID(): {all[tc.was]}}
+		}
+		if tc.shared {
+			b.Resource.Refs = 2
+		}
+		if !tc.stays {
+			clear(p.conf.tree)
+		}
+		p.services.noteFormerHolders()
+		if p.services.formerHolder(b) != all[tc.want] {
+			t.Errorf("%s: the holder is not %q", tc.name, tc.want)
+		}
+	}
+}
+
+// A service that has stopped loses its turn. Otherwise it would be first in line when it gets the resource back.
+func TestConfig_FormerHoldersAreForgotten(t *testing.T) {
+	t.Parallel()
+	_, p, l, _ := owner(t, webWithScripts)
+	clear(p.conf.tree)
+	p.services.noteFormerHolders()
+	p.services.noteFormerHolders()
+	if all := p.services.formerHolders[l.tree.Children[1].ID()]; len(all) != 1 {
+		t.Errorf("one service is listed %d times", len(all))
+	}
+	l.possiblyRunning = false
+	p.services.noteFormerHolders()
+	if left := p.services.formerHolders; len(left) > 0 {
+		t.Errorf("a stopped service still holds %v", left)
+	}
+}
+
+func TestConfig_OnlyTheStartOfAnotherServiceWaits(t *testing.T) {
+	t.Parallel()
+	_, p, l, _ := owner(t, webWithScripts)
+	clear(p.conf.tree)
+	p.services.noteFormerHolders()
+	for _, x := range []*localService{l, p.services.get("service:db")} {
+		for _, action := range []string{"start", "stop"} {
+			step := &resource.Step{Call: resource.Call{Node: l.tree.Children[0], Action: action}}
+			waits := p.jobs.awaitsFormerHolder(&run{job: &job{service: x}, step: step})
+			if waits != (x != l && action == "start") {
+				t.Errorf("the %s in %s waits: %t", action, x.name, waits)
+			}
+		}
+	}
+}
+
+// The epochs of a service that is added again begin anew, and its tasks must not inherit limits that have run out.
+func TestConfig_RemovalEndsOldWaits(t *testing.T) {
+	t.Parallel()
+	r, _, l, _ := owner(t, web)
+	l.notified.epoch, l.catchUpEpoch = 1, 1
+	r.configure(2, "", 1, 2, 3)
+	if l.notified.epoch != 0 || l.catchUpEpoch != 0 {
+		t.Errorf("it remembers the waits of the epochs %d and %d", l.notified.epoch, l.catchUpEpoch)
+	}
+}
+
+// The configuration has another file for a script of web, which still has its old tree.
+func TestConfig_Progress(t *testing.T) {
+	t.Parallel()
+	const waits, done, unknown = "1 [service:web]", "1 []", "0 []"
+	for _, tc := range []struct {
+		name, want string
+		change     func(c *Core, l *localService, r *state.Record)
+	}{
+		{"it runs", waits, func(*Core, *localService, *state.Record) {}},
+		{"it is removed", waits, func(c *Core, _ *localService, _ *state.Record) { clear(c.conf.tree) }},
+		{"it had no tree", waits, func(_ *Core, l *localService, _ *state.Record) { l.tree = nil }},
+		{"only a type differs", waits, func(c *Core, l *localService, _ *state.Record) {
+			other := parse(t, emptyRig(t, 1, guest).conf).Set.Tree[0]
+			other.Resource.Attrs, other.Children, c.conf.tree[l.name] = l.tree.Resource.Attrs, l.tree.Children, other
+		}},
+		{"it is being initialized", waits, func(_ *Core, l *localService, _ *state.Record) {
+			l.possiblyRunning, l.job = false, &job{purpose: forInit}
+		}},
+		{"it does not run", done, func(_ *Core, l *localService, _ *state.Record) { l.possiblyRunning = false }},
+		{"it has another owner", done, func(_ *Core, _ *localService, r *state.Record) { r.Owner = 2 }},
+		{"it has failed", done, func(_ *Core, _ *localService, r *state.Record) { r.State = api.ServiceFailed }},
+		{"the node joins", unknown, func(c *Core, _ *localService, _ *state.Record) { c.join.phase = phaseInit }},
+		{"it is not known", unknown, func(c *Core, _ *localService, _ *state.Record) { c.me().Instance++ }},
+	} {
+		r, p, l, w := owner(t, webWithScripts)
+		p.conf.tree[l.name] = parse(t, strings.Replace(r.conf, `"/b"`, `"/c"`, 1)).Set.Tree[0]
+		tc.change(p.Core, l, w)
+		if got := fmt.Sprint(p.ConfigProgress()); got != tc.want {
+			t.Errorf("%s: %s, want %s", tc.name, got, tc.want)
+		}
+	}
+}
+
+func TestConfig_TakenAfterAStop(t *testing.T) {
+	t.Parallel()
+	r, _, l, _ := owner(t, webWithScripts)
+	r.slow["1: stop b"] = true
+	r.ask(1, "disable", "web", 0)
+	r.configure(2, webWithC, 1)
+	r.end("1: stop b")
+	if !has(l.tree, "script:c") {
+		t.Error("it keeps its old tree")
+	}
 }

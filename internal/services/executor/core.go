@@ -2,66 +2,43 @@ package executor
 
 import (
 	"cmp"
-	"fmt"
-	"log/slog"
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/state"
-	"github.com/haobox/haobox/platform"
 )
 
 // Core is one node's resource group manager. The package comment describes it.
-// Each part has a file that holds its steps.
+//
+// Core itself only hands each event to the part that it concerns, and then lets the parts act in a fixed order. A part
+// has a field for each other part that it uses, and addParts shows all of these dependencies.
 type Core struct {
-	opt         Options
-	self        cluster.Member
-	now         time.Time // of this step
-	out         []Action  // of this step
-	exited      bool      // no more steps are taken
-	fenceReason string    // why this node is to be fenced; see hardrecovery.go
+	*node
+	*reporter
 
-	st  *state.State
-	rep *cluster.Replica
-	// inFlight holds the subjects of the messages that have not come back yet.
-	inFlight map[string]bool
-	// waitingClients holds the IDs of the clients that wait for a reply.
-	waitingClients map[uint64]bool
-	// safeNodes holds the last report of fenced for each node that is off.
-	safeNodes map[cluster.NodeID]NodeSafe
-	receipts  receiptTimes
-	// inspections holds the questions of other members, by the ID of the agent run that answers each.
-	inspections map[uint64]inspection
-
-	locals  map[string]*localService
-	sorted  []*localService    // cache of sortedLocals
-	saved   []api.SavedService // as of the last Save
-	unsaved bool               // this step may need a Save
-	saveAt  int                // where in out that belongs
-
-	readiness state.Readiness // what this node lacks; see readiness.go
-
-	settings state.Settings // as of the last SaveSettings
-	onDisk   state.Settings // as of the last SettingsSaved
-	saves    int            // counts those events
-
-	engine      engineView    // membership.go
-	sync        replication   // replica.go
-	join        joining       // join.go
-	adoption    adoption      // adoption.go
-	pause       pauseGuard    // pause.go
-	emergency   emergency     // emergency.go
-	conf        configuration // config.go
-	agenda      agenda        // work.go
-	jobs        jobTable      // jobs.go
-	errands     errands       // errand.go
-	validation  validation    // validate.go
-	heirs       heirs         // takeover.go
-	leases      leases        // lease.go
-	housekeeper housekeeper   // housekeeping.go
-	shutdown    shutdown      // shutdown.go
+	disk        *settingsStore
+	services    *serviceTable
+	reports     *reportQueue
+	health      *healthMonitor
+	sequences   *sequencer
+	roles       *roleManager
+	pairs       *replicator
+	notifier    *notifier
+	jobs        *jobRunner
+	prober      *prober
+	reconfig    *reconfigurer
+	leases      *leases
+	heirs       *heirs
+	worker      *worker
+	adopter     *adopter
+	joiner      *joiner
+	stopper     *emergencyStop
+	leaver      *leaver
+	housekeeper *housekeeper
+	readiness   *readinessTracker
+	inspector   *inspector
+	validator   *validator
 }
 
 // New returns the core of a process that is about to join the group.
@@ -70,22 +47,60 @@ func New(opt Options) *Core {
 		opt.Pause = DefaultPause
 	}
 	opt.Newest = cmp.Or(opt.Newest, state.Version)
-	c := &Core{
-		opt: opt, self: opt.Self, st: state.New(opt.Newest), receipts: receiptTimes{first: 1},
-		saved:    slices.Clone(opt.Saved),
-		inFlight: map[string]bool{}, waitingClients: map[uint64]bool{}, safeNodes: map[cluster.NodeID]NodeSafe{},
-		locals:      map[string]*localService{},
-		inspections: map[uint64]inspection{},
-		engine:      engineView{since: map[cluster.NodeID]time.Time{}},
-		sync:        replication{ignored: map[cluster.Member]bool{}},
-		jobs:        jobTable{running: map[uint64]*run{}},
-		heirs:       heirs{resigning: map[string]bool{}, offProofs: map[cluster.NodeID]MemberProvenOff{}},
-		leases:      newLeases(),
-	}
-	c.settings.Merge(opt.Settings...)
-	c.onDisk.Merge(opt.Settings...)
+	c := &Core{node: &node{link: newLink(opt)}}
+	c.addParts()
+	c.disk.settings.Merge(opt.Settings...)
+	c.disk.onDisk.Merge(opt.Settings...)
+
+	// These are the only calls from a lower part to a higher one.
 	c.rep = cluster.NewReplica(replicaAdapter{c}, opt.Self)
+	c.sequences.onServed = c.jobs.runEnded
+	c.jobs.onResult = c.takeResult
 	return c
+}
+
+// addParts makes the parts. Each one uses only parts that come before it.
+func (c *Core) addParts() {
+	n := c.node
+	c.disk = &settingsStore{node: n}
+	c.services = &serviceTable{node: n, locals: map[string]*localService{}, saved: slices.Clone(c.opt.Saved)}
+	c.reports = &reportQueue{node: n, disk: c.disk}
+	c.health = &healthMonitor{node: n, disk: c.disk}
+	c.sequences = &sequencer{node: n, disk: c.disk, services: c.services, health: c.health}
+	c.roles = &roleManager{node: n, disk: c.disk, services: c.services, reports: c.reports, sequences: c.sequences}
+	c.pairs = &replicator{
+		node: n, disk: c.disk, services: c.services, reports: c.reports, health: c.health, sequences: c.sequences,
+	}
+	c.notifier = &notifier{node: n, services: c.services, sequences: c.sequences}
+	c.jobs = &jobRunner{
+		node: n, disk: c.disk, services: c.services, reports: c.reports, health: c.health, sequences: c.sequences,
+		roles: c.roles, running: map[uint64]*run{},
+	}
+	c.prober = &prober{node: n, services: c.services, reports: c.reports, sequences: c.sequences, jobs: c.jobs}
+	c.reconfig = &reconfigurer{node: n, services: c.services, reports: c.reports, jobs: c.jobs}
+	c.leases = newLeases(n)
+	c.heirs = &heirs{
+		node: n, disk: c.disk, services: c.services, reports: c.reports, jobs: c.jobs, leases: c.leases,
+		resigning: map[string]bool{},
+	}
+	c.worker = &worker{
+		node: n, services: c.services, reports: c.reports, pairs: c.pairs, notifier: c.notifier, jobs: c.jobs,
+		prober: c.prober, reconfig: c.reconfig, heirs: c.heirs,
+	}
+	c.adopter = &adopter{node: n, services: c.services, sequences: c.sequences, prober: c.prober}
+	c.joiner = &joiner{
+		node: n, disk: c.disk, services: c.services, sequences: c.sequences, jobs: c.jobs, heirs: c.heirs,
+		worker: c.worker, adopter: c.adopter,
+	}
+	c.stopper = &emergencyStop{node: n, disk: c.disk, services: c.services, sequences: c.sequences, jobs: c.jobs}
+	c.leaver = &leaver{
+		node: n, disk: c.disk, services: c.services, sequences: c.sequences, jobs: c.jobs, stopper: c.stopper,
+	}
+	c.housekeeper = &housekeeper{node: n}
+	c.readiness = &readinessTracker{node: n, services: c.services}
+	c.inspector = &inspector{node: n, services: c.services, inspections: map[uint64]inspection{}}
+	c.validator = &validator{node: n, services: c.services, readiness: c.readiness, inspector: c.inspector}
+	c.reporter = &reporter{node: n, services: c.services, adopter: c.adopter, leaver: c.leaver, readiness: c.readiness}
 }
 
 // Step takes an event and returns what is to be done.
@@ -94,9 +109,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 		return nil
 	}
 	c.now = now
-	if c.leases.beganAt.IsZero() {
-		c.leases.beganAt = now
-	}
+	c.leases.noteStep()
 	c.detectPause(now)
 	if several, ok := ev.(AgentsEnded); ok {
 		for i := 0; i < len(several) && !c.exited; i++ {
@@ -105,25 +118,20 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 	} else {
 		c.step(ev)
 	}
-	c.insertSave()
+	c.services.insertSave()
 	out := c.out
 	c.out = nil
 	return out
 }
 
+// step takes one event, and does all that follows from it. The end of a sequence may allow more work, and that work
+// may add sequences, so the two alternate until neither has anything left to do.
 func (c *Core) step(ev Event) {
 	c.agenda.note(ev)
-	switch ev := ev.(type) {
-	case Engine, Shutdown:
-		c.shutdown.lastEventAt = c.now
-	case AgentEnded:
-		if e := c.errandOf(ev.ID); e == nil || !e.routine {
-			c.shutdown.lastEventAt = c.now
-		}
-	}
+	c.leaver.noteActivity(ev)
 	c.take(ev)
 	c.react()
-	for c.advanceErrands() && !c.exited {
+	for c.sequences.advance() && !c.exited {
 		c.react()
 	}
 }
@@ -134,38 +142,31 @@ func (c *Core) take(ev Event) {
 	case Engine:
 		c.engineEvent(ev.Event)
 	case Config:
-		c.configure(ev)
+		c.reconfig.configure(ev)
 	case NodeSafe:
-		if !c.obsolete(ev) {
-			c.safeNodes[ev.Node] = ev
-		}
+		c.noteSafe(ev)
 	case MemberProvenOff:
-		c.noteProof(ev)
-		c.heirs.offProofs[ev.Node] = ev
-		if ev.Ring == 0 {
-			delete(c.heirs.offProofs, ev.Node)
-		}
+		c.leases.noteProof(ev)
+		c.noteProvenOff(ev)
 	case HypervisorWatching:
-		c.heirs.hypervisorWatching, c.heirs.needsReview = bool(ev), true
+		c.heirs.setWatching(bool(ev))
 	case AgentEnded:
 		c.agentEnded(ev)
 	case SettingsSaved:
-		c.onDisk, c.saves = ev.Settings, c.saves+1
+		c.disk.noteSaved(ev)
 	case Check:
-		c.check(ev)
+		c.services.check(ev)
 	case Client:
-		c.client(ev)
+		c.validator.takeRequest(ev)
 	case ConfirmInactive:
-		c.confirmInactive(ev)
+		c.inspector.confirmInactive(ev)
 	case ReadinessChecked:
-		c.takeReadiness(ev)
-	case Survey:
-		c.sendSurvey(ev)
+		c.readiness.take(ev)
+		c.validator.conclude()
+	case Query:
+		c.sendQuery(ev)
 	case Shutdown:
-		if !c.shutdown.requested {
-			c.shutdown.requested, c.shutdown.keepServices = true, ev.Keep || c.adopting()
-			c.log(platform.LevelNotice, "", "Shutting down")
-		}
+		c.leaver.request(ev)
 	}
 }
 
@@ -176,29 +177,15 @@ func (c *Core) Wake(checks bool) (time.Time, bool) {
 	if c.emergency.active() {
 		next.add(c.emergency.since.Add(StopLimit + time.Second))
 	}
-	if c.shutdown.requested && !c.shutdown.alone {
-		next.add(c.shutdown.lastEventAt.Add(LeaveLimit))
-	}
 	if c.pause.active && c.pause.until.After(c.now) {
 		next.add(c.pause.until)
 	}
-	if c.heirs.needsReview && c.heirs.reviewAt.After(c.now) {
-		next.add(c.heirs.reviewAt)
-	}
-	if c.heirs.dismissAt.After(c.now) {
-		next.add(c.heirs.dismissAt)
-	}
-	if c.leases.sending && c.leases.nextAt.After(c.now) {
-		next.add(c.leases.nextAt)
-	}
-	c.housekeepingDue(&next)
-	for _, q := range c.validation.held {
-		next.add(q.until)
-	}
-	for _, t := range c.validation.runs {
-		next.add(t.until)
-	}
-	for _, l := range c.locals {
+	c.leaver.nextDue(&next)
+	c.heirs.nextDue(&next)
+	c.leases.nextDue(&next)
+	c.housekeeper.nextDue(&next)
+	c.validator.nextDue(&next)
+	for _, l := range c.services.locals {
 		l.nextDue(&next, c.now, checks)
 	}
 	return next.at, next.found
@@ -208,82 +195,45 @@ func (c *Core) Wake(checks bool) (time.Time, bool) {
 // whose process goes on without it, as in a simulation, needs it.
 func (c *Core) Close() {
 	c.exited = true
-	for _, e := range c.errands.all {
-		e.canceled = true
-		e.stop()
-	}
-	for _, l := range c.locals {
+	c.sequences.close()
+	for _, l := range c.services.locals {
 		if l.job != nil && l.job.operation != nil {
 			l.job.operation.Close()
 		}
 	}
 }
 
-func (c *Core) do(a Action) { c.out = append(c.out, a) }
-
-func (c *Core) log(level slog.Level, service, format string, args ...any) {
-	if level < platform.LevelInfo && !c.opt.Debug {
-		return
-	}
-	c.logNode(0, level, service, fmt.Sprintf(format, args...))
-}
-
-// logNode writes a line that is about a node, 0 for this one.
-func (c *Core) logNode(about cluster.NodeID, level slog.Level, service, text string) {
-	if level < platform.LevelInfo && !c.opt.Debug {
-		return
-	}
-	if about == 0 {
-		about = c.self.Node
-	}
-	c.do(Log{Level: level, Text: text, Service: service, Node: about})
-}
-
-// MayAct reports, after a Step, whether agents may start something now. That needs a current state, quorum, and proof
-// of membership since the last pause. The actions of that Step have killed whatever must no longer run.
-func (c *Core) MayAct() bool {
-	return c.current() && c.quorate() && !c.pause.active && !c.emergency.active()
-}
-
-// me returns this node as the state knows it, or nil if the state does not know this process.
-func (c *Core) me() *state.Node {
-	n := c.st.Node(c.self.Node)
-	if n == nil || n.Instance != c.self.Instance {
-		return nil
-	}
-	return n
-}
-
-// react does everything that follows from what is known now.
+// react lets each part do what follows from what is known now. The order matters: an emergency comes before all other
+// work, the join before the jobs that need it, and the shutdown last, when it is known which jobs are still running.
 func (c *Core) react() {
-	if c.fenceReason != "" {
-		c.fenceSelf()
+	if c.stopper.fenceReason != "" {
+		c.stopper.fenceSelf()
 		return
 	}
 	c.pause.resolve(c.now)
-	c.handleEmergency()
-	if c.sync.refused != nil {
-		c.giveUp()
+	c.stopper.advance()
+	if c.group.refused != nil {
+		c.leaver.leaveRefusedGroup()
 		return
 	}
-	if c.current() && !c.engine.lost && !c.shutdown.left {
+	if c.maySend() {
 		if c.pause.needsPing() {
 			c.broadcast(state.PingMsg{Serial: c.pause.pauses})
 		}
 		c.sendView()
 		c.sendSafeNodes()
-		c.sendConfig()
-		c.sendReadiness()
-		c.advanceJoin()
-		c.housekeeping()
+		c.reconfig.sendConfig()
+		c.readiness.send()
+		c.joiner.advance()
+		c.housekeeper.advance()
 	}
-	if c.sync.agreed.Outside && !c.engine.lost && !c.emergency.active() {
-		c.monitorWithoutCluster()
+	if c.group.agreed.Outside && !c.engine.lost && !c.emergency.active() {
+		c.worker.monitorWithoutCluster()
 	}
 	c.passQuorumToReplica()
-	c.advanceValidations()
-	c.work()
-	c.advanceShutdown()
+	c.validator.advance()
+	c.worker.advance()
+	c.leaver.advance()
 }
 
 // earliest finds the first of several times.

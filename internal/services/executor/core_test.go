@@ -20,6 +20,8 @@ func TestCore_Wake(t *testing.T) {
 		doubt    change = func(c *Core, _ *localService, _ time.Time) { c.pause.active = true }
 		stale    change = func(c *Core, _ *localService, _ time.Time) { c.heirs.needsReview = true }
 		until    change = func(c *Core, _ *localService, at time.Time) { c.pause.until, c.heirs.reviewAt = at, at }
+		sending  change = func(c *Core, _ *localService, _ time.Time) { c.leases.sending = true }
+		beat     change = func(c *Core, _ *localService, at time.Time) { c.leases.nextAt = at }
 		repeat   change = func(_ *Core, l *localService, at time.Time) {
 			l.job = &job{runs: []*run{{}, {retries: retries{retryAt: at}}}}
 		}
@@ -44,24 +46,27 @@ func TestCore_Wake(t *testing.T) {
 				l.job, l.probeStartedAt = &job{purpose: forProbe}, c.now
 			}},
 			ProbeLimit},
-		{"an emergency", false, []change{func(c *Core, _ *localService, _ time.Time) { c.beginEmergency("test") }},
+		{"an emergency", false, []change{func(c *Core, _ *localService, _ time.Time) { c.stopper.begin("test") }},
 			StopLimit + time.Second},
 		{"a shutdown", false, []change{shutdown}, LeaveLimit},
 		{"that no longer waits", false,
-			[]change{shutdown, func(c *Core, _ *localService, _ time.Time) { c.shutdown.alone = true }}, never},
+			[]change{shutdown, func(c *Core, _ *localService, _ time.Time) { c.leaver.alone = true }}, never},
 		{"the votes of the disk after a pause", false, []change{doubt, until}, soon},
 		{"a review of the heirs", false, []change{stale, until}, soon},
+		{"a heartbeat", false, []change{sending, beat}, soon},
+		{"not without an appointment", false, []change{beat}, never},
+		{"not one that is overdue", false, []change{sending}, never},
 		{"both wait for something else", false, []change{doubt, stale}, never},
 		{"the end of disarming", false,
 			[]change{func(c *Core, _ *localService, at time.Time) { c.st.DisarmedUntil = at.Unix() }},
 			soon},
 		{"a held request",
 			false, []change{func(c *Core, _ *localService, at time.Time) {
-				c.validation.held = []*heldRequest{{until: at}}
+				c.validator.held = []*heldRequest{{until: at}}
 			}}, soon},
 		{"a validation run", false,
 			[]change{func(c *Core, _ *localService, at time.Time) {
-				c.validation.runs = []*validationRun{{until: at}}
+				c.validator.runs = []*validationRun{{until: at}}
 			}},
 			soon},
 		{"the first of three",
@@ -132,7 +137,7 @@ func TestCore_SendsNothingWithoutTheEngine(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.slow["1: stop web"], r.still = true, true
-	r.tell(1, Engine{cluster.Lost{}})
+	r.send(1, Engine{cluster.Lost{}})
 	if len(r.queue) > 0 {
 		t.Error("it sends")
 	}

@@ -9,8 +9,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file is what a node does for the data of a synchronous copy that is not promoted: it follows the primary, and
-// without one it tells where its data end. state/data.go compares these answers. All limits are ours.
+// This file is replicator's work for a synchronous copy that is not promoted. The copy follows the primary. While
+// there is none, it reports its position, and state/data.go compares the positions of all copies. All limits are our
+// choice.
 
 const (
 	// followEvery is how often a standby that the primary does not list tries again. Without a primary, it is how
@@ -49,68 +50,71 @@ func (l *localService) notePosition(p *resource.Position) {
 	}
 }
 
-// tellHolding says where the data of a started copy end, while there is no primary.
-func (c *Core) tellHolding(l *localService, r, own *state.Record) {
+// sendPosition sends the position of a started copy while there is no primary, so that the state can find the copy
+// with the newest data. If the position is still unknown after ReadLimit, it sends that it cannot be read.
+func (rp *replicator) sendPosition(l *localService, r, own *state.Record) {
 	awaited := l.position == nil && r.Owner == 0
 	switch {
 	case !awaited:
 		l.readBy = time.Time{}
 	case l.readBy.IsZero():
-		l.readBy = c.now.Add(ReadLimit)
+		l.readBy = rp.now.Add(ReadLimit)
 	}
-	holding := state.Holding{Read: true, Position: l.position}
-	if (l.position != nil && r.State != api.ServiceStarted || awaited && c.reached(l.readBy)) &&
-		!holding.Equal(own.Holding) {
-		c.broadcast(state.HoldingMsg{Service: l.family, Holding: holding})
+	report := state.PositionReport{Read: true, Position: l.position}
+	if (l.position != nil && r.State != api.ServiceStarted || awaited && rp.reached(l.readBy)) &&
+		!report.Equal(own.Data) {
+		rp.broadcast(state.PositionMsg{Service: l.clone, PositionReport: report})
 	}
 }
 
-// rollBack makes the old primary the primary of the pair again, once it is proven to hold all that this copy holds.
-func (c *Core) rollBack(l *localService, r *state.Record) {
-	pair := c.pair(l.family)
-	if pair.Primary != c.st.NodeName(c.self.Node) {
+// rollBack makes the old primary the primary of the pair again after a failed promotion. It does so only when the
+// positions prove that the old primary has all data that this copy has.
+func (rp *replicator) rollBack(l *localService, r *state.Record) {
+	pair := rp.disk.pair(l.clone)
+	if pair.Primary != rp.st.NodeName(rp.self.Node) {
 		l.rollback = nil
 	}
-	if l.rollback == nil || l.rollback.end == nil || !c.pairOnDisk(l.family) {
+	if l.rollback == nil || l.rollback.end == nil || !rp.disk.pairOnDisk(l.clone) {
 		return
 	}
 	old := l.rollback.to
-	if node := c.st.RollbackTo(r, old, *l.rollback.end); node != "" {
-		c.log(platform.LevelWarning, r.Name,
+	if node := rp.st.Pairs.RollbackTo(r, old, *l.rollback.end); node != "" {
+		rp.log(platform.LevelWarning, r.Name,
 			"The promotion of %s has failed, and has changed no data; %s goes back to %s",
 			l.name, r.Name, node)
 		old.Counter, l.rollback = pair.Counter, nil
-		c.savePair(old.Next(c.now.Unix(), node, ""))
+		rp.disk.savePair(old.Next(rp.now.Unix(), node, ""))
 	}
 }
 
 // mayFollow reports whether the cluster looks after the replication to a standby. A switchover that a disarm lets
 // finish includes the first follow of the new primary.
-func (c *Core) mayFollow(l *localService, r, own *state.Record) bool {
-	followed := l.following == c.st.NodeName(r.Owner) && !l.followedAt.IsZero()
+func (rp *replicator) mayFollow(l *localService, r, own *state.Record) bool {
+	followed := l.following == rp.st.NodeName(r.Owner) && !l.followedAt.IsZero()
 	l.owesFollow = l.owesFollow && (r.Finishing || !followed && r.State == api.ServiceStarted)
 	return r.Refresh.Phase == state.NoRefresh &&
-		(!c.st.Unmanaged(own) || l.owesFollow && own.Flags&api.FlagFrozen == 0)
+		(!rp.st.Unmanaged(own) || l.owesFollow && own.Flags&api.FlagFrozen == 0)
 }
 
-// follow takes the next step of a standby.
-func (c *Core) follow(l *localService, r *state.Record) {
-	facts := c.describeCopy(l)
+// driveStandby takes the next step of a copy that is not promoted. It makes the copy follow the present primary. If
+// there is none, the same action of the agent stops the replication and reads the copy's position.
+func (rp *replicator) driveStandby(l *localService, r *state.Record) {
+	facts := rp.services.describeCopy(l)
 	primary := facts.Primary
 	if primary == "" && r.Owner != 0 {
 		return // nobody knows yet who it will be
 	}
-	if c.hasErrand(l) {
+	if rp.sequences.has(l) {
 		// It may be waiting for a node that is gone, or for a rebuild that the person has taken back.
 		if primary != l.following || l.rebuilding && !facts.Rebuild {
-			c.cancelErrands(func(e *errand) bool { return e.copy == l && e.routine && !l.followsNobody })
+			rp.sequences.cancel(func(seq *sequence) bool { return seq.copy == l && seq.routine && !l.followsNobody })
 		}
 		return
 	}
-	pair := c.pair(l.family)
+	pair := rp.disk.pair(l.clone)
 	facts.Abandoned = pair.Abandoned()
-	facts.Rebuild = c.rebuildWanted(l) && primary != "" && pair.SyncStandby != facts.Node
-	if !c.followDue(l, r, facts) {
+	facts.Rebuild = rp.rebuildWanted(l) && primary != "" && pair.SyncStandby != facts.Node
+	if !rp.followDue(l, r, facts) {
 		return
 	}
 	l.following, l.followedAt, l.followsNobody = primary, time.Time{}, primary == ""
@@ -118,51 +122,45 @@ func (c *Core) follow(l *localService, r *state.Record) {
 	if primary != "" {
 		l.position = nil
 	}
-	c.addErrand(c.routine(l), func(e *errand) {
-		end := e.call(l.synchronous(), resource.ActionFollow, func(x *resource.Copy) { *x = *facts })
+	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
+		end := seq.call(l.synchronous(), resource.ActionFollow, func(x *resource.Copy) { *x = *facts })
 		l.followsNobody, l.rebuilding, l.rebuilt = false, false, l.rebuilt || end.Report.Rebuilt
-		if e.canceled {
+		if seq.canceled {
 			return
 		}
-		l.followedAt = c.now
+		l.followedAt = rp.now
 		if primary == "" {
 			l.notePosition(end.Report.Position)
 		}
 		if end.Exit != 0 && !end.Unknown && l.started {
-			c.failCopy(l, end.Reason)
+			rp.reports.failCopy(l, end.Reason)
 			l.report.Code = state.CodeGiveUp
 		}
 	})
 }
 
 // followDue reports whether it is time for a follow with these facts.
-func (c *Core) followDue(l *localService, r *state.Record, facts *resource.Copy) bool {
+func (rp *replicator) followDue(l *localService, r *state.Record, facts *resource.Copy) bool {
 	switch {
 	case facts.Primary != l.following || l.followedAt.IsZero():
 		return true
 	case facts.Primary == "" && l.position == nil:
-		return c.reached(l.followedAt.Add(rereadEvery))
-	case facts.Primary != "" && c.st.Follows(r, c.self.Node) && !facts.Rebuild:
+		return rp.reached(l.followedAt.Add(rereadEvery))
+	case facts.Primary != "" && rp.st.Pairs.Follows(r, rp.self.Node) && !facts.Rebuild:
 		return false
 	}
-	return c.reached(l.followedAt.Add(followEvery))
+	return rp.reached(l.followedAt.Add(followEvery))
 }
 
 // rebuildWanted reports whether a person waits for new data in a copy. It ends a request that has been carried out.
-func (c *Core) rebuildWanted(l *localService) bool {
-	node := c.st.NodeName(c.self.Node)
-	wanted := c.st.RebuildWanted(l.family, node)
+func (rp *replicator) rebuildWanted(l *localService) bool {
+	node := rp.st.NodeName(rp.self.Node)
+	wanted := rp.st.Pairs.RebuildWanted(l.clone, node)
 	l.rebuilt = l.rebuilt && wanted
 	if l.rebuilt {
-		c.broadcast(state.RequestMsg{Request: state.SetAttribute{Delete: true, Attribute: api.Attribute{
-			Node: node, Name: resource.RebuildAttribute(l.family), Lifetime: api.UntilReboot,
+		rp.broadcast(state.RequestMsg{Request: state.SetAttribute{Delete: true, Attribute: api.Attribute{
+			Node: node, Name: resource.RebuildAttribute(l.clone), Lifetime: api.UntilReboot,
 		}}})
 	}
 	return wanted && !l.rebuilt
-}
-
-// failCopy reports a failure of a copy that no check of its own has found.
-func (c *Core) failCopy(l *localService, reason string) {
-	c.reportFailure(l, state.OneLine(reason), "")
-	c.agenda.touched = append(c.agenda.touched, l)
 }

@@ -35,37 +35,37 @@ func (h *receiptTimes) of(d state.Decision) int64 {
 	return ms
 }
 
-// Mark is a place in the history of decisions. The zero value is its beginning.
-type Mark struct {
+// Cursor is a place in the history of decisions. The zero value is its beginning.
+type Cursor struct {
 	st     *state.State
 	serial uint64
 }
 
-// Since returns the decisions after a mark, and the mark behind them. If the state was
-// taken over from others meanwhile, it returns all.
-func (c *Core) Since(m Mark) ([]state.Decision, Mark) {
-	all := c.st.RecentDecisions()
-	if m.st == c.st {
-		all = all[len(all)-int(min(c.st.LastDecision-m.serial, uint64(len(all)))):]
+// Since returns the decisions after a cursor, and the cursor behind them. If the state was replaced by a snapshot
+// meanwhile, it returns all decisions.
+func (rr *reporter) Since(m Cursor) ([]state.Decision, Cursor) {
+	all := rr.st.RecentDecisions()
+	if m.st == rr.st {
+		all = all[len(all)-int(min(rr.st.LastDecision-m.serial, uint64(len(all)))):]
 	}
-	return c.withReceiptTimes(all), Mark{c.st, c.st.LastDecision}
+	return rr.withReceiptTimes(all), Cursor{rr.st, rr.st.LastDecision}
 }
 
 // withReceiptTimes returns a copy of decisions that has their field ReceivedAt.
-func (c *Core) withReceiptTimes(all []state.Decision) []state.Decision {
+func (rr *reporter) withReceiptTimes(all []state.Decision) []state.Decision {
 	out := slices.Clone(all)
 	for i, d := range out {
-		out[i].ReceivedAt = c.receipts.of(d)
+		out[i].ReceivedAt = rr.receipts.of(d)
 	}
 	return out
 }
 
 // Why returns the decisions about a service that are still known, oldest first.
-func (c *Core) Why(service string) []state.Decision {
+func (rr *reporter) Why(service string) []state.Decision {
 	var out []state.Decision
-	for _, d := range c.st.RecentDecisions() {
+	for _, d := range rr.st.RecentDecisions() {
 		if d.Service == service {
-			d.Candidates, d.ReceivedAt = slices.Clone(d.Candidates), c.receipts.of(d)
+			d.Candidates, d.ReceivedAt = slices.Clone(d.Candidates), rr.receipts.of(d)
 			out = append(out, d)
 		}
 	}
@@ -73,4 +73,4 @@ func (c *Core) Why(service string) []state.Decision {
 }
 
 // History returns all decisions that are still known, oldest first.
-func (c *Core) History() []state.Decision { return c.withReceiptTimes(c.st.RecentDecisions()) }
+func (rr *reporter) History() []state.Decision { return rr.withReceiptTimes(rr.st.RecentDecisions()) }

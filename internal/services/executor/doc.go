@@ -15,32 +15,36 @@
 //   - A node that was paused runs no agent before a message of its own has come back to it.
 //   - A node that was cut off stops what the state no longer gives it, before it joins again.
 //
-// # Where things are
+// # The parts
 //
-//	core.go          takes an event, and does all that follows from it
-//	membership.go    follows members and quorum
-//	replica.go       sends messages, and applies those that arrive
-//	join.go          stops or adopts services before the node joins
-//	adoption.go      finds the services that another cluster manager has started
-//	pause.go         proves that the node is still a member after a pause
-//	emergency.go     stops everything when corosync or quorum is lost
-//	validate.go      takes requests, and has the next node validate a service before it is stopped
-//	readiness.go     tells the others what this node lacks for the services that it may have to take
-//	work.go          picks the next job for each service
-//	jobs.go          runs the agents of a job
-//	repair.go        reports failed checks, and repairs subtrees
-//	unknown.go       repeats agents that have found nothing out
-//	probe.go         checks whether a virtual machine runs here
-//	copy.go          this node's copy of a service
-//	errand.go        runs the agents of a copy for others
-//	role.go          promotes and demotes a copy
-//	pair.go          chooses the synchronous standby, and makes standbys follow
-//	notify.go        tells OCF agents of the other copies
-//	takeover.go      appoints heirs, and starts services as an heir
-//	lease.go         renews the right of an heir, and dismisses one that is silent
-//	inspect.go       tells an agent whether another node may still use a resource
-//	config.go        changes to a new cluster.conf
-//	housekeeping.go  what the lowest member does for all
-//	shutdown.go      hands the services over, and leaves
-//	report.go        what people are shown
+// Each part is a type, whose comment states its invariants. It uses only those above it; see Core.addParts. The first
+// three are embedded in all others.
+//
+//	outbox            outbox.go        the time and the actions of the present step
+//	link              group.go         the replicated state and its messages; membership.go follows the members
+//	node              node.go          whether this node may act; pause.go finds out that it was paused
+//	settingsStore     settings.go      the settings and pairs that outlive a reboot
+//	serviceTable      local.go         what may be running here; copy.go has the local copies of clones
+//	reportQueue       reports.go       sends the results of tasks, checks and probes
+//	healthMonitor     health.go        what the checks of a synchronous copy see
+//	sequencer         sequence.go      runs the agent calls of a copy that are not part of a job
+//	roleManager       role.go          promotes and demotes
+//	replicator        pair.go          chooses the synchronous standby; data.go makes standbys follow
+//	notifier          notify.go        tells OCF agents about the other copies
+//	jobRunner         jobs.go          runs the agents of a job; unknown.go repeats those that found nothing out
+//	prober            probe.go         finds out what is running here; refresh.go does so after maintenance
+//	reconfigurer      config.go        changes over to a new cluster.conf
+//	leases            lease.go         renews the right of an heir
+//	heirs             takeover.go      appoints heirs, and starts services as an heir
+//	worker            work.go          picks the next job for each service; repair.go handles failed subtrees
+//	adopter           adoption.go      finds the services that another cluster manager has started
+//	joiner            join.go          stops or adopts services before the node joins
+//	emergencyStop     emergency.go     stops everything when corosync or quorum is lost
+//	leaver            shutdown.go      hands the services over, and leaves
+//	housekeeper       housekeeping.go  what the lowest member does for all
+//	readinessTracker  readiness.go     what this node lacks for the services that it may have to take
+//	inspector         inspect.go       tells an agent whether another node may still use a resource
+//	validator         validate.go      takes requests, and has the next node validate a service before it is stopped
+//	reporter          status.go        status, history and forecast; display.go says what people are shown
+//	Core              core.go          takes an event and lets the parts act; dispatch.go passes messages on
 package executor

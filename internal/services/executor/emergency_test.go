@@ -16,12 +16,12 @@ const guest = `<vm name="guest" domain="d"/>`
 func (r *rig) loseQuorum(id cluster.NodeID) {
 	r.t.Helper()
 	r.still = true
-	r.tell(id, Engine{cluster.Quorum{Ring: r.ring}})
+	r.send(id, Engine{cluster.Quorum{Ring: r.ring}})
 }
 
 func (r *rig) regainQuorum(id cluster.NodeID) {
 	r.t.Helper()
-	r.tell(id, Engine{cluster.Quorum{Ring: r.ring, Quorate: true}})
+	r.send(id, Engine{cluster.Quorum{Ring: r.ring, Quorate: true}})
 }
 
 func TestEmergency_EngineLost(t *testing.T) {
@@ -41,8 +41,8 @@ func TestEmergency_EngineLost(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, 3, web)
-			r.tell(tc.node, tc.before)
-			r.tell(tc.node, Engine{cluster.Lost{}})
+			r.send(tc.node, tc.before)
+			r.send(tc.node, Engine{cluster.Lost{}})
 			r.want(tc.want...)
 		})
 	}
@@ -55,8 +55,8 @@ func TestEmergency_Limit(t *testing.T) {
 	r.slow["1: stop web"] = true
 	r.loseQuorum(1)
 	r.wait(time.Minute)
-	r.tell(1, Engine{cluster.Lost{}})
-	r.tell(1, Engine{cluster.Lost{}})
+	r.send(1, Engine{cluster.Lost{}})
+	r.send(1, Engine{cluster.Lost{}})
 	r.wantLog(1, "Shutting down uncleanly")
 	r.wait(StopLimit - time.Minute)
 	r.want("1: stop web")
@@ -102,7 +102,7 @@ func TestEmergency_WaitsForEveryService(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, `<service name="db" domain="d"/>`+web)
 	r.slow["1: stop db"] = true
-	r.tell(1, Engine{cluster.Lost{}})
+	r.send(1, Engine{cluster.Lost{}})
 	r.want("1: stop db", "1: stop web")
 	r.end("1: stop db")
 	r.want("1: exit 1")
@@ -164,13 +164,13 @@ func TestEmergency_Disarmed(t *testing.T) {
 	}{
 		{"quorum returns", func(r *rig) { r.regainQuorum(1); r.resume(); r.wait(10 * time.Minute) }, nil},
 		{"the time is over", func(r *rig) { r.wait(5*time.Minute - time.Second) }, []string{"1: stop web"}},
-		{"the engine goes", func(r *rig) { r.tell(1, Engine{cluster.Lost{}}) }, []string{"1: stop web"}},
-		{"a shutdown", func(r *rig) { r.tell(1, Shutdown{}) }, []string{"1: stop web"}},
+		{"the engine goes", func(r *rig) { r.send(1, Engine{cluster.Lost{}}) }, []string{"1: stop web"}},
+		{"a shutdown", func(r *rig) { r.send(1, Shutdown{}) }, []string{"1: stop web"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, 3, web)
-			r.tell(1, Client{ID: 1, Request: state.Disarm{Until: r.now.Add(5 * time.Minute).Unix()}})
+			r.send(1, Client{ID: 1, Request: state.Disarm{Until: r.now.Add(5 * time.Minute).Unix()}})
 			r.slow["1: stop web"] = true
 			r.loseQuorum(1)
 			r.wait(time.Second)
@@ -201,12 +201,12 @@ func TestEmergency_GuestThatCame(t *testing.T) {
 		for _, w := range p.st.Records {
 			w.Owner, w.OwnerInstance, w.State = 2, p.self.Instance, api.ServiceStarted
 		}
-		l := p.local("vm:guest")
+		l := p.services.get("vm:guest")
 		change(l, p.st.Records[l.name])
-		p.claimMigrated()
-		if l.started != (name == "") || p.local("service:web").possiblyRunning {
+		p.stopper.claimMigrated()
+		if l.started != (name == "") || p.services.get("service:web").possiblyRunning {
 			t.Errorf("%q: the guest is to be stopped: %v; web: %v",
-				name, l.started, p.local("service:web").possiblyRunning)
+				name, l.started, p.services.get("service:web").possiblyRunning)
 		}
 	}
 }
@@ -217,13 +217,13 @@ func TestPause_Twice(t *testing.T) {
 	r := newRig(t, 3, web)
 	r.still = true
 	r.pause(DefaultPause)
-	r.tell(1, Tick{})
+	r.send(1, Tick{})
 	if !r.proc(1).MayAct() {
 		t.Error("the limit itself is a pause")
 	}
 	for range 2 {
 		r.pause(DefaultPause + 1)
-		r.tell(1, Tick{})
+		r.send(1, Tick{})
 	}
 	if len(r.queue) != 2 {
 		t.Fatalf("%d pings after two pauses", len(r.queue))
@@ -295,4 +295,13 @@ func TestEmergency_StopsAGuestThatCame(t *testing.T) {
 	w.Owner, w.OwnerInstance = 2, r.proc(2).self.Instance
 	r.loseQuorum(2)
 	r.want("2: stop guest")
+}
+
+func TestEmergency_EndsARefresh(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, webWithScripts)
+	r.slow["2: status a"] = true
+	r.request(1, state.Refresh{Service: "service:web"})
+	r.loseQuorum(2)
+	r.want("2: status a", "2: kill status a")
 }

@@ -129,7 +129,7 @@ type ConfirmInactive struct {
 // With Keep it leaves them running for the next process on this node.
 type Shutdown struct{ Keep bool }
 
-// Tick is time that passed.
+// Tick tells a Core that time has passed.
 type Tick struct{}
 
 func (Engine) isEvent()             {}
@@ -168,12 +168,10 @@ type RunAgent struct {
 	ProvenOffOwner string
 }
 
-// KillAgent ends a run that takes too long to wait for: its AgentEnded is still
-// expected.
+// KillAgent ends an agent whose result is no longer needed. The daemon must still deliver its AgentEnded.
 type KillAgent struct{ ID uint64 }
 
-// Log writes a line, in rgmanager's words. Levels are those of slog with
-// Notice and those above Error below.
+// Log writes a line in rgmanager's words. Level is one of the levels of package platform.
 type Log struct {
 	Level   slog.Level
 	Text    string
@@ -191,17 +189,16 @@ type Reply struct {
 	Reason string
 }
 
-// Changed tells that a service changed, on every node. Old is the zero value
-// for a new service, New for a removed one.
+// Changed reports that a service has changed. Every node gets it. Old is the zero value for a new service, and New for
+// a removed one.
 type Changed state.ServiceChange
 
-// Save records the services that may be running here for the next process. It must be
-// done before the actions that follow. A step has at most one. A file that does not survive a boot is
-// the place.
+// Save records which services may be running here, for the next process on this node. It must be complete before the
+// actions that follow it. A step has at most one. The record must not survive a boot, since nothing is running then.
 type Save struct{ Services []api.SavedService }
 
-// HardDown makes the node go down at once without stopping anything: it has
-// to be gone and could not stop its services.
+// HardDown reboots the node at once, without stopping anything. It is used when other nodes may start this node's
+// services, and they cannot be stopped here.
 type HardDown struct {
 	Reason string
 	// Fence says to end the cluster engine first, and to give the others time to fence the node.

@@ -4,25 +4,26 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
 
 // wantsFencing reports whether this node offers to be fenced for a service that it cannot
 // stop.
-func (c *Core) wantsFencing(l *localService) bool {
-	n := c.conf.tree[l.name]
-	return n != nil && n.Service().HardRecovery && c.mayBeFenced()
+func (wk *worker) wantsFencing(l *localService) bool {
+	n := wk.conf.tree[l.name]
+	return n != nil && n.Service().HardRecovery && wk.mayBeFenced()
 }
 
 // mayBeFenced reports whether the others have a fence method for this node, and quorum without it.
-func (c *Core) mayBeFenced() bool {
-	conf := c.conf.current.Config
-	if me := conf.NodeByID(int(c.self.Node)); me == nil || len(me.Methods) == 0 {
+func (nd *node) mayBeFenced() bool {
+	conf := nd.conf.current.Config
+	if me := conf.NodeByID(int(nd.self.Node)); me == nil || len(me.Methods) == 0 {
 		return false
 	}
 	votes := conf.DeviceVotes()
 	for _, x := range conf.Nodes {
-		if id := cluster.NodeID(x.ID); id != c.self.Node && slices.Contains(c.engine.members, id) {
+		if id := cluster.NodeID(x.ID); id != nd.self.Node && slices.Contains(nd.engine.members, id) {
 			votes += x.Votes
 		}
 	}
@@ -30,8 +31,17 @@ func (c *Core) mayBeFenced() bool {
 }
 
 // fenceSelf leaves the cluster as a node that has failed, so that fenced fences it.
-func (c *Core) fenceSelf() {
-	c.log(platform.LevelEmerg, "", "%s; this node goes down", c.fenceReason)
-	c.do(HardDown{Reason: c.fenceReason, Fence: true})
-	c.exited = true
+func (es *emergencyStop) fenceSelf() {
+	es.log(platform.LevelEmerg, "", "%s; this node goes down", es.fenceReason)
+	es.do(HardDown{Reason: es.fenceReason, Fence: true})
+	es.exited = true
+}
+
+// requestFencing records that the state wants this node to be fenced because of a service. fenceSelf does it, once
+// the replica has finished its step.
+func (es *emergencyStop) requestFencing(r *state.Record) {
+	es.fenceReason = "service " + r.Name + " could not be stopped, and has hardrecovery"
+	if r.Task == state.NoTask {
+		es.fenceReason = "service " + r.Name + " has failed, and its recovery policy is fence"
+	}
 }

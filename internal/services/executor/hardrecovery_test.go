@@ -48,7 +48,7 @@ func TestHardRecovery_Not(t *testing.T) {
 		}},
 		{"if the others would lose quorum", hardWeb, func(r *rig) { r.fail(3); r.fence(3) }},
 		{"while disarmed", hardWeb, func(r *rig) {
-			r.tell(3, Client{ID: 99, Request: state.Disarm{Until: 9999}})
+			r.send(3, Client{ID: 99, Request: state.Disarm{Until: 9999}})
 		}},
 		{"while locked", hardWeb, func(r *rig) { r.request(3, state.Lock{}) }},
 		{"without a fence method", hardWeb, func(r *rig) { r.proc(1).conf.current.Config.NodeByID(1).Methods = nil }},
@@ -105,4 +105,25 @@ func TestHardRecovery_NotAgainAndAgain(t *testing.T) {
 	clear(r.fails)
 	r.ask(3, "enable", "web", 1)
 	r.wantState(2, "web started on 1")
+}
+
+func TestHardRecovery_OfferAfterAFailedCheck(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name, recovery string
+		change         func(c *Core)
+	}{
+		{"", "fence", func(*Core) {}},
+		{"with another policy", "relocate", func(*Core) {}},
+		{"without a fence method", "fence", func(c *Core) { c.Config().NodeByID(1).Methods = nil }},
+		{"for a service that is gone", "fence", func(c *Core) { clear(c.st.Records) }},
+	} {
+		p := fenceable(t, web).proc(1)
+		l := p.services.get("service:web")
+		tc.change(p.Core)
+		p.reports.reportFailure(l, "", tc.recovery)
+		if offers := l.report.Code == state.CodeFence; offers != (tc.name == "") {
+			t.Errorf("%q: the node offers to be fenced: %t", tc.name, offers)
+		}
+	}
 }

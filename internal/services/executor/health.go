@@ -11,9 +11,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file tells the others what the checks of a synchronous copy see, and fails a primary over whose disk alone has
-// stalled. All limits are ours.
-
+// These limits are our choice. The first two belong to the failover of a primary whose disk alone has stalled.
 const (
 	// answerEvery is how often a synchronous standby checks its disk while that of the primary is stalled.
 	answerEvery = time.Second
@@ -24,8 +22,17 @@ const (
 	probeEvery = 20 * time.Second
 )
 
-// checkup is what this node has seen of its synchronous copy.
-type checkup struct {
+// healthMonitor keeps what the checks of a synchronous copy have seen, and sends it to the group when it changes.
+//
+// It also tests regularly that the settings can be saved. A node that cannot save them could not record a new pair, so
+// its copy must not become the synchronous standby. Its state is localCopy.health.
+type healthMonitor struct {
+	*node
+	disk *settingsStore
+}
+
+// healthState is what this node has seen of its synchronous copy.
+type healthState struct {
 	// seen is the result of the last check. A stop clears it.
 	seen      resource.Health
 	stalledAt time.Time // when a check has last seen a stall
@@ -35,8 +42,8 @@ type checkup struct {
 	saves     int       // Core.saves at that time
 }
 
-// noteHealth takes the end of any check of a copy.
-func (c *Core) noteHealth(l *localService, end AgentEnded) {
+// note takes the end of any check of a copy.
+func (hm *healthMonitor) note(l *localService, end AgentEnded) {
 	if end.Report.Health == nil {
 		return
 	}
@@ -52,20 +59,20 @@ func (c *Core) noteHealth(l *localService, end AgentEnded) {
 		h.Digests[i].Name = state.OneLine(h.Digests[i].Name)
 	}
 	if h.Stalled != "" {
-		if l.checkup.seen.Stalled == "" {
-			c.log(platform.LevelErr, l.name, "%s is stalled: %s", l.name, h.Stalled)
-			l.checkup.stallFrom = c.now
+		if l.health.seen.Stalled == "" {
+			hm.log(platform.LevelErr, l.name, "%s is stalled: %s", l.name, h.Stalled)
+			l.health.stallFrom = hm.now
 		}
-		l.checkup.stalledAt = c.now
+		l.health.stalledAt = hm.now
 	}
-	l.checkup.seen = h
+	l.health.seen = h
 }
 
-// health returns what the others are told of a copy.
-func (c *Core) health(l *localService) resource.Health {
-	h := l.checkup.seen
+// of returns what the others are told of a copy.
+func (hm *healthMonitor) of(l *localService) resource.Health {
+	h := l.health.seen
 	switch {
-	case c.savesWork(&l.checkup):
+	case hm.savesWork(&l.health):
 		return h
 	case l.promoted:
 		h.Problems = append(slices.Clone(h.Problems), resource.Problem{Kind: "state-unwritable",
@@ -78,56 +85,25 @@ func (c *Core) health(l *localService) resource.Health {
 }
 
 // savesWork reports whether the settings could be saved when that was last tried, and tries again in time.
-func (c *Core) savesWork(u *checkup) bool {
+func (hm *healthMonitor) savesWork(u *healthState) bool {
 	switch {
-	case !u.probedAt.IsZero() && c.saves == u.saves:
-		return !c.reached(u.probedAt.Add(SaveLimit))
-	case c.reached(u.probedAt.Add(probeEvery)):
-		u.probedAt, u.saves = c.now, c.saves
-		c.do(SaveSettings{Settings: c.settings, Background: true})
+	case !u.probedAt.IsZero() && hm.disk.saves == u.saves:
+		return !hm.reached(u.probedAt.Add(SaveLimit))
+	case hm.reached(u.probedAt.Add(probeEvery)):
+		u.probedAt, u.saves = hm.now, hm.disk.saves
+		hm.disk.rewrite(true)
 	}
 	return true
 }
 
-// tellHealth says what the last check of a started copy has seen, if that is news.
-func (c *Core) tellHealth(l *localService, own *state.Record) {
-	if h := c.health(l); !h.Equal(own.Health) {
-		c.broadcast(state.HealthMsg{Service: l.family, Health: h})
+// send says what the last check of a started copy has seen, if that is news.
+func (hm *healthMonitor) send(l *localService, own *state.Record) {
+	if h := hm.of(l); !h.Equal(own.Health) {
+		hm.broadcast(state.HealthMsg{Service: l.clone, Health: h})
 	}
-}
-
-// answerStall has the synchronous standby check its disk after that of the primary has stalled.
-func (c *Core) answerStall(l *localService, r *state.Record) {
-	stall, u := c.st.Stall(r), &l.checkup
-	if stall == 0 || c.st.StandbyWrites(r) || c.pair(l.family).SyncStandby != c.st.NodeName(c.self.Node) ||
-		c.hasErrand(l) || !c.reached(u.answerAt) {
-		return
-	}
-	c.addErrand(c.routine(l), func(e *errand) {
-		end := e.call(l.synchronous(), "status", nil)
-		u.answerAt = c.now.Add(answerEvery)
-		works := end.Report.Health != nil && !c.now.Before(u.stalledAt.Add(resumeGrace))
-		if works && c.MayAct() {
-			c.broadcast(state.HealthMsg{Service: l.family, Health: c.health(l), Stall: stall})
-		}
-	})
 }
 
 // stallOutlastsPause reports whether a stall has lasted for longer than the storage may pause.
-func (c *Core) stallOutlastsPause(l *localService) bool {
-	return c.reached(l.checkup.stallFrom.Add(c.conf.current.Config.Storage.MaxPause))
-}
-
-// confirmStall checks a stalled primary once more after its standby has written, and fails it if nothing has changed.
-func (c *Core) confirmStall(l *localService, r *state.Record) {
-	service, stall := r.Name, c.st.Stall(r)
-	c.addErrand(c.routine(l), func(e *errand) {
-		end := e.call(l.synchronous(), "status", nil)
-		l.checkup.answerAt = c.now.Add(answerEvery)
-		r := c.st.Records[service] // the state may have been replaced
-		stalled := end.Report.Health != nil && end.Report.Health.Stalled != ""
-		if stalled && c.owns(r) && c.st.Stall(r) == stall && c.st.StandbyWrites(r) {
-			c.failCopy(l, end.Report.Health.Stalled+", while the disk of "+c.pair(l.family).SyncStandby+" works")
-		}
-	})
+func (hm *healthMonitor) stallOutlastsPause(l *localService) bool {
+	return hm.reached(l.health.stallFrom.Add(hm.conf.current.Config.Storage.MaxPause))
 }

@@ -4,7 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -69,7 +71,7 @@ func TestHeir_ClaimsItsOwn(t *testing.T) {
 	if len(r.queue) != 1 {
 		t.Errorf("the heir has sent %d messages, want only its claim", len(r.queue))
 	}
-	r.tell(2, HypervisorWatching(false))
+	r.send(2, HypervisorWatching(false))
 	r.fail(1)
 	r.wantState(3, "web started on 2")
 	r.want("1: stop web", "2: start web")
@@ -93,11 +95,11 @@ func TestHeir_Choice(t *testing.T) {
 	// An exclusive service needs its heir for itself. It shares a node only after a new configuration.
 	r = newRig(t, 3, `<service name="a" domain="d"/><service name="b" domain="d"/>`)
 	r.proc(1).st.Policy.Services[0].Exclusive = 1
-	if m := r.proc(1).reviewHeirs(); len(m) > 0 {
+	if m := r.proc(1).heirs.review(); len(m) > 0 {
 		t.Errorf("a node that nobody watches names heirs: %+v", m)
 	}
 	r.proc(1).heirs.hypervisorWatching = true
-	if m := r.proc(1).reviewHeirs(); len(m) != 2 || m[0].Heir != 2 || m[1].Heir != 3 {
+	if m := r.proc(1).heirs.review(); len(m) != 2 || m[0].Heir != 2 || m[1].Heir != 3 {
 		t.Errorf("the heirs are %+v", m)
 	}
 }
@@ -105,7 +107,7 @@ func TestHeir_Choice(t *testing.T) {
 func TestHeir_Reviews(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
-	r.tell(1, HypervisorWatching(false))
+	r.send(1, HypervisorWatching(false))
 	r.wait(appointEvery - 1)
 	r.wantState(1, "web started on 1, heir 2")
 	r.wait(1)
@@ -114,7 +116,7 @@ func TestHeir_Reviews(t *testing.T) {
 	// An appointment that was dropped is made again.
 	r.wait(time.Second)
 	r.still = true
-	r.tell(1, HypervisorWatching(true))
+	r.send(1, HypervisorWatching(true))
 	r.queue, r.still = nil, false
 	replicaAdapter{r.proc(1).Core}.Dropped(aboutWeb(state.OpAppoint, 2)(state.Stamp{Version: state.Version}))
 	r.wait(time.Second)
@@ -124,9 +126,9 @@ func TestHeir_Reviews(t *testing.T) {
 func TestHeir_NotAppointedAfterLeaving(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
-	r.tell(1, Shutdown{Keep: true})
+	r.send(1, Shutdown{Keep: true})
 	r.still = true
-	r.tell(1, HypervisorWatching(true))
+	r.send(1, HypervisorWatching(true))
 	if len(r.queue) > 0 {
 		t.Error("the owner names an heir after it has left")
 	}
@@ -142,7 +144,7 @@ func TestHeir_Resigns(t *testing.T) {
 	owned.Owner, owned.OwnerInstance, failed.StopFailedOn = 2, p.self.Instance, 2
 	// It may run the service, if the state says so in another way.
 	for x, want := range map[*state.Record]bool{&w: false, &owned: true, &failed: true} {
-		if op, due := p.actAsHeir(&localService{possiblyRunning: true},
+		if op, due := p.heirs.actAsHeir(&localService{possiblyRunning: true},
 			x); due != want || due && op != state.OpResign {
 			t.Errorf("%s, failed on %d: operation %d, due %v", x.Summary(), x.StopFailedOn, op, due)
 		}
@@ -162,9 +164,9 @@ func TestHeir_MayInherit(t *testing.T) {
 		"its domain excludes the heir": func(c *Core, _ *localService) { c.st.Policy.Services[0].Domain = "only1" },
 	} {
 		p := withHeir(t, 3).proc(2)
-		l := p.local("service:web")
+		l := p.services.get("service:web")
 		change(p.Core, l)
-		if p.mayInherit(l, p.st.Records[l.name]) != (name == "") {
+		if p.heirs.mayInherit(l, p.st.Records[l.name]) != (name == "") {
 			t.Errorf("%q: the heir may start it: %v", name, name != "")
 		}
 	}
@@ -189,7 +191,7 @@ func TestHeir_Dependency(t *testing.T) {
 	p := r.proc(2)
 	db, w := p.st.Records["service:db"], p.st.Records["service:web"]
 	db.Owner, db.OwnerInstance, db.Task = 2, p.self.Instance, state.TaskStart
-	if p.dependencyStarts(w) {
+	if p.heirs.dependencyStarts(w) {
 		t.Error("it waits")
 	}
 }
@@ -198,7 +200,7 @@ func TestHeir_Dependency(t *testing.T) {
 func TestHeir_StartsAfresh(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
-	l := r.proc(2).local("service:web")
+	l := r.proc(2).services.get("service:web")
 	l.tree, l.stopFailed = nil, true
 	r.logOff(1)
 	r.want("2: start web")
@@ -249,9 +251,9 @@ func TestHeir_ClaimOfAnEarlierLife(t *testing.T) {
 	r := withHeir(t, 3)
 	r.logOff(1)
 	p := r.proc(2)
-	p.beginInit()
+	p.joiner.beginInit()
 	replicaAdapter{p.Core}.Dropped(aboutWeb(state.OpClaim, 0)(state.Stamp{Version: state.Version}))
-	if p.takingOver("service:web") || p.takingOver("service:unknown") {
+	if p.services.takingOver("service:web") || p.services.takingOver("service:unknown") {
 		t.Error("it is still taking over")
 	}
 }
@@ -302,11 +304,102 @@ func TestHeir_OtherPlans(t *testing.T) {
 		r.logOff(1)
 		r.fail(1)
 		p := r.proc(2)
-		l, w := p.local("service:web"), p.st.Records["service:web"]
+		l, w := p.services.get("service:web"), p.st.Records["service:web"]
 		w.Owner, w.Task, l.job.purpose = tc.owner, tc.task, tc.why
-		p.finishTakeover(l, w)
+		p.heirs.finishTakeover(l, w)
 		if l.takeover != nil || l.job.abandoned != (tc.why == forTakeover) {
 			t.Errorf("%+v: the takeover is %v, its job is killed: %v", tc, l.takeover, l.job.abandoned)
+		}
+	}
+}
+
+func TestHeir_IsRevokedOnce(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.fail(2)
+	r.wait(time.Second)
+	if m := r.proc(1).heirs.review(); len(m) > 0 {
+		t.Errorf("the owner still sends %+v", m)
+	}
+}
+
+// Otherwise the state would choose the next primary by the old pair.
+func TestHeir_SendsItsPairBeforeItResigns(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, 2, 1)
+	b.r.Heir, b.r.Revoked = 1, true
+	b.knows("n1", "")
+	if _, resigns := b.heirs.actAsHeir(b.role, b.r); resigns {
+		t.Error("it resigns")
+	}
+}
+
+func TestHeir_HoldsUpNoStopBesideIt(t *testing.T) {
+	t.Parallel()
+	_, p, l, _ := owner(t, web+`<service name="test" require="!service:web"/>`)
+	test := p.st.Records["service:test"]
+	l.takeover = &takeover{}
+	for task, want := range map[state.Task]bool{state.TaskStart: true, state.TaskStop: false} {
+		test.Task = task
+		if p.heirs.awaitsTakeover(test) != want {
+			t.Errorf("task %d waits: %t", task, !want)
+		}
+	}
+}
+
+// May node 2 take web over, given its relation to db?
+func TestHeir_Relations(t *testing.T) {
+	t.Parallel()
+	const depend, apart, after = `depend="service:db"`, `require="!service:db"`, `after="service:db"`
+	removed := func(c *Core, db *localService) { delete(c.st.Records, db.name) }
+	for _, tc := range []struct {
+		relation, name string
+		want           bool
+		change         func(c *Core, db *localService)
+	}{
+		{depend, "is removed", true, removed},
+		{depend, "starts", false, func(c *Core, db *localService) {
+			c.st.Records[db.name].State = api.ServiceStarting
+		}},
+		{apart, "may run here", false, func(_ *Core, db *localService) { db.possiblyRunning = true }},
+		{apart, "is removed", true, removed},
+		{apart, "is unknown here", true, func(c *Core, db *localService) { delete(c.services.locals, db.name) }},
+		{after, "is being taken over", false, func(_ *Core, db *localService) {
+			db.takeover, db.job = &takeover{}, &job{}
+		}},
+		{after, "was taken over", true, func(_ *Core, db *localService) { db.takeover = &takeover{} }},
+		{after, "has another job", true, func(_ *Core, db *localService) { db.job = &job{} }},
+	} {
+		p := newRig(t, 3, `<service name="db" domain="only3"/><service name="web" `+tc.relation+`/>`).proc(2)
+		tc.change(p.Core, p.services.get("service:db"))
+		if got := p.heirs.dependencyRuns(p.st.Records["service:web"]); got != tc.want {
+			t.Errorf("%s, which %s: %t", tc.relation, tc.name, got)
+		}
+	}
+}
+
+func TestHeir_ForgetsTheProofAfterItsClaim(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.logOff(1)
+	r.fail(1)
+	r.boot(1)
+	if r.proc(2).away(1) {
+		t.Error("node 1 is back, and is shown as off")
+	}
+}
+
+// The report of a takeover says what has gone wrong, and is sent in the same step.
+func TestHeir_Report(t *testing.T) {
+	t.Parallel()
+	for _, started := range []bool{true, false} {
+		_, p, l, w := owner(t, webWithPart(critical))
+		l.takeover, w.Task, l.tree.Children[0].State = &takeover{noticedAt: p.now}, state.TaskStart, resource.Disabled
+		l.started, l.stopFailed = started, !started
+		p.agenda.touch(l)
+		p.worker.advance()
+		if !l.reportInFlight || l.report.OK != started || (l.report.Lack.Subtrees == "script:a") != started {
+			t.Errorf("started %t: %+v is on its way: %t", started, l.report, l.reportInFlight)
 		}
 	}
 }

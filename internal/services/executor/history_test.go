@@ -53,3 +53,20 @@ func TestReceiptTimes(t *testing.T) {
 		t.Errorf("one that is long forgotten: %d", got)
 	}
 }
+
+func TestHistory_Since(t *testing.T) {
+	t.Parallel()
+	r, p, l, _ := owner(t, web)
+	first, cursor := p.Since(Cursor{})
+	r.ask(1, "freeze", "web", 0)
+	if news, _ := p.Since(cursor); len(first) == 0 || len(news) != 1 || news[0].Serial != p.st.LastDecision {
+		t.Errorf("after %d decisions, the new ones are %+v", len(first), news)
+	}
+	if why := p.Why(l.name); why[len(why)-1].ReceivedAt != r.now.UnixMilli() {
+		t.Errorf("the last decision lacks its time: %+v", why)
+	}
+	replicaAdapter{p.Core}.Restore(p.st.Snapshot(), true)
+	if all, _ := p.Since(cursor); len(all) != len(first)+1 {
+		t.Errorf("another state has %d new decisions, want all %d", len(all), len(first)+1)
+	}
+}

@@ -13,31 +13,35 @@ import (
 // person can do. Our choice: longer than rgmanager takes to start.
 const hintAfter = 15 * time.Second
 
-// housekeeper is the state of housekeeping.
+// housekeeper does what only one node should do for the whole cluster, and does it on the lowest member. The state has
+// no clock, so it needs a message when a time has come: for a retry, or for the end of maintenance mode. Each such
+// message is harmless if another node has sent it too.
 type housekeeper struct {
-	nextAt   time.Time
-	waitsFor string    // the nodes that services wait for, as last logged
-	hintAt   time.Time // when to log what an administrator can do about them
+	*node
+
+	nextAt   time.Time // It is the earliest time for the next round.
+	waitsFor string    // These are the nodes that services wait for, as last logged.
+	hintAt   time.Time // It is when to log what an administrator can do about them.
 }
 
-// housekeeping does what the lowest member does for all, at most once a second.
-func (c *Core) housekeeping() {
-	if c.join.phase != phaseReady || c.now.Before(c.housekeeper.nextAt) || c.st.LowestMember() != c.self.Node ||
-		!c.MayAct() {
+// advance does what the lowest member does for all, at most once a second.
+func (hk *housekeeper) advance() {
+	if hk.join.phase != phaseReady || hk.now.Before(hk.nextAt) || hk.st.LowestMember() != hk.self.Node ||
+		!hk.MayAct() {
 		return
 	}
-	c.housekeeper.nextAt = c.now.Add(time.Second)
-	c.compare()
-	if t := c.st.DisarmedUntil; t != 0 && t <= c.now.Unix() {
-		c.broadcast(state.RequestMsg{Request: state.Arm{}})
+	hk.nextAt = hk.now.Add(time.Second)
+	hk.compareStates()
+	if t := hk.st.DisarmedUntil; t != 0 && t <= hk.now.Unix() {
+		hk.broadcast(state.RequestMsg{Request: state.Arm{}})
 	}
-	c.awaitUnknownNodes()
-	if at := c.st.AttributesDueAt(); at != 0 && at <= c.now.Unix() {
-		c.broadcast(state.RetryMsg{})
+	hk.awaitUnknownNodes()
+	if at := hk.st.Attributes.DueAt(); at != 0 && at <= hk.now.Unix() {
+		hk.broadcast(state.RetryMsg{})
 	}
-	for _, r := range c.st.OrderedRecords() {
-		if at := r.DueAt(); at != 0 && at <= c.now.Unix() {
-			c.broadcast(state.RetryMsg{})
+	for _, r := range hk.st.OrderedRecords() {
+		if at := r.DueAt(); at != 0 && at <= hk.now.Unix() {
+			hk.broadcast(state.RetryMsg{})
 			break
 		}
 	}
@@ -45,58 +49,58 @@ func (c *Core) housekeeping() {
 
 // awaitUnknownNodes logs which nodes the services wait for, and ends the wait after
 // Options.AssumeIdle.
-func (c *Core) awaitUnknownNodes() {
-	unknown := c.st.UnknownNodes()
-	if names := c.st.NodeNames(unknown); names != c.housekeeper.waitsFor {
-		c.housekeeper.waitsFor = names
+func (hk *housekeeper) awaitUnknownNodes() {
+	unknown := hk.st.UnknownNodes()
+	if names := hk.st.NodeNames(unknown); names != hk.waitsFor {
+		hk.waitsFor = names
 		if names != "" {
-			c.log(platform.LevelNotice, "", "Services wait until rgmanager runs on %s, or it is known to be off",
+			hk.log(platform.LevelNotice, "", "Services wait until rgmanager runs on %s, or it is known to be off",
 				names)
 		}
-		c.housekeeper.hintAt = c.now.Add(hintAfter)
+		hk.hintAt = hk.now.Add(hintAfter)
 	}
-	if idle := c.idleNames(); idle != "" && !c.housekeeper.hintAt.IsZero() && !c.now.Before(c.housekeeper.hintAt) {
-		c.housekeeper.hintAt = time.Time{}
-		c.log(platform.LevelNotice, "", "If you know that none of them runs there, confirm it: haobox idle %s", idle)
+	if idle := hk.idleNames(); idle != "" && !hk.hintAt.IsZero() && !hk.now.Before(hk.hintAt) {
+		hk.hintAt = time.Time{}
+		hk.log(platform.LevelNotice, "", "If you know that none of them runs there, confirm it: haobox idle %s", idle)
 	}
 	for _, id := range unknown {
-		n := c.st.Node(id)
-		since, there := c.engine.since[id]
-		if !n.Member && there && c.opt.AssumeIdle > 0 && c.now.Sub(since) >= c.opt.AssumeIdle &&
-			c.now.Sub(c.join.readyAt) >= c.opt.AssumeIdle {
-			c.broadcast(state.AssumeIdleMsg{Node: id})
+		n := hk.st.Node(id)
+		since, there := hk.engine.since[id]
+		if !n.Member && there && hk.opt.AssumeIdle > 0 && hk.now.Sub(since) >= hk.opt.AssumeIdle &&
+			hk.now.Sub(hk.join.readyAt) >= hk.opt.AssumeIdle {
+			hk.broadcast(state.AssumeIdleMsg{Node: id})
 		}
 	}
 }
 
 // idleNames returns the nodes for which "haobox idle" works: members of the cluster that are not in the group. For
 // others there is fence_ack_manual.
-func (c *Core) idleNames() string {
+func (hk *housekeeper) idleNames() string {
 	var ids []cluster.NodeID
-	for _, id := range c.st.UnknownNodes() {
-		if n := c.st.Node(id); !n.Member && slices.Contains(c.engine.members, id) {
+	for _, id := range hk.st.UnknownNodes() {
+		if n := hk.st.Node(id); !n.Member && slices.Contains(hk.engine.members, id) {
 			ids = append(ids, id)
 		}
 	}
-	return c.st.NodeNames(ids)
+	return hk.st.NodeNames(ids)
 }
 
-// housekeepingDue adds the times at which housekeeping has something to do.
-func (c *Core) housekeepingDue(next *earliest) {
-	if c.join.phase == phaseReady && c.st.LowestMember() == c.self.Node {
-		for _, r := range c.st.OrderedRecords() {
+// nextDue adds the times at which housekeeping has something to do.
+func (hk *housekeeper) nextDue(next *earliest) {
+	if hk.join.phase == phaseReady && hk.st.LowestMember() == hk.self.Node {
+		for _, r := range hk.st.OrderedRecords() {
 			if at := r.DueAt(); at != 0 {
 				next.add(time.Unix(at+1, 0))
 			}
 		}
-		if at := c.st.AttributesDueAt(); at != 0 {
-			next.add(time.Unix(max(at, c.now.Unix()+1), 0))
+		if at := hk.st.Attributes.DueAt(); at != 0 {
+			next.add(time.Unix(max(at, hk.now.Unix()+1), 0))
 		}
-		if c.opt.AssumeIdle > 0 && len(c.st.UnknownNodes()) > 0 {
-			next.add(c.now.Add(time.Second))
+		if hk.opt.AssumeIdle > 0 && len(hk.st.UnknownNodes()) > 0 {
+			next.add(hk.now.Add(time.Second))
 		}
 	}
-	if t := c.st.DisarmedUntil; t != 0 {
-		next.add(time.Unix(max(t, c.now.Unix()+1), 0))
+	if t := hk.st.DisarmedUntil; t != 0 {
+		next.add(time.Unix(max(t, hk.now.Unix()+1), 0))
 	}
 }

@@ -51,10 +51,10 @@ func TestHousekeeping(t *testing.T) {
 		for _, f := range tc.changes {
 			f(p.Core, w)
 		}
-		p.housekeeping()
+		p.housekeeper.advance()
 		assumed := p.inFlight["idle 3"]
 		got := words(p.inFlight["arm"], "arm", p.inFlight["retry"], "retry", assumed, "idle",
-			p.idleNames() != "", "hint")
+			p.housekeeper.idleNames() != "", "hint")
 		if got != tc.want {
 			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
 		}
@@ -90,9 +90,29 @@ func TestHousekeeping_Due(t *testing.T) {
 			f(p.Core, w)
 		}
 		var next earliest
-		p.housekeepingDue(&next)
+		p.housekeeper.nextDue(&next)
 		if next.found != (tc.seconds != 0) || next.found && next.at.Unix() != p.now.Unix()+tc.seconds {
 			t.Errorf("%s: %+v", tc.name, next)
+		}
+	}
+}
+
+func TestHousekeeping_DampenedAttribute(t *testing.T) {
+	t.Parallel()
+	for late, want := range map[int64]struct {
+		asks   bool
+		wakeIn int64
+	}{-3: {false, 3}, 0: {true, 1}, 3: {true, 1}} {
+		r, p, _, _ := owner(t, web)
+		r.request(1, state.Dampen{Name: "x", Seconds: 5})
+		r.request(1, state.SetAttribute{Dampened: true,
+			Attribute: api.Attribute{Node: "n1", Name: "x", Value: "1", Lifetime: api.UntilReboot}})
+		p.now = time.Unix(p.st.Attributes.DueAt()+late, 0)
+		p.housekeeper.advance()
+		var next earliest
+		p.housekeeper.nextDue(&next)
+		if p.inFlight["retry"] != want.asks || next.at.Unix() != p.now.Unix()+want.wakeIn {
+			t.Errorf("%d s after its time: it has sent %v, and wakes in %v", late, p.inFlight, next.at.Sub(p.now))
 		}
 	}
 }

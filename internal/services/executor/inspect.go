@@ -14,6 +14,17 @@ import (
 // The state cannot tell: it knows nothing of what administrators start by hand. So a member
 // is asked, and its own agent answers. docs/adr/0051 has the reasons.
 
+// inspector answers an agent that asks whether a resource is inactive on another node, and answers the same question
+// from other members. It says yes only with a proof: the node is off, it has just stopped the service, or its own
+// agent has found the resource stopped.
+type inspector struct {
+	*node
+	services *serviceTable
+
+	// inspections holds the questions of other members, by the ID of the agent run that answers each.
+	inspections map[uint64]inspection
+}
+
 // handover is a stop on another node that has led straight to a start on this one.
 type handover struct {
 	from  cluster.NodeID
@@ -21,16 +32,16 @@ type handover struct {
 }
 
 // noteHandover remembers who has stopped a service, if the report of that stop has given it to this node.
-func (c *Core) noteHandover(from cluster.Member, m state.Message, changes []state.ServiceChange) {
+func (ip *inspector) noteHandover(from cluster.Member, m state.Message, changes []state.ServiceChange) {
 	report, ok := m.(state.ReportMsg)
 	if !ok || report.Kind != state.ReportDone || !report.OK {
 		return
 	}
 	for _, x := range changes {
 		s := x.New
-		if s.Name == report.Service && s.Owner == c.self.Node && s.State == api.ServiceStarting &&
+		if s.Name == report.Service && s.Owner == ip.self.Node && s.State == api.ServiceStarting &&
 			s.LastOwner == from.Node {
-			c.local(s.Name).handover = handover{from.Node, c.st.Records[s.Name].Epoch}
+			ip.services.get(s.Name).handover = handover{from.Node, ip.st.Records[s.Name].Epoch}
 		}
 	}
 }
@@ -42,19 +53,19 @@ type inspection struct {
 }
 
 // confirmInactive answers a ConfirmInactive, or passes it on to the node that it is about.
-func (c *Core) confirmInactive(ev ConfirmInactive) {
-	say := func(res api.Result, reason string) { c.do(Reply{ID: ev.ID, Result: res, Reason: reason}) }
-	if !c.MayAct() || c.join.phase != phaseReady || c.me() == nil {
+func (ip *inspector) confirmInactive(ev ConfirmInactive) {
+	say := func(res api.Result, reason string) { ip.do(Reply{ID: ev.ID, Result: res, Reason: reason}) }
+	if !ip.MayAct() || ip.join.phase != phaseReady || ip.me() == nil {
 		say(api.ResultAgain, "this node is not a working member of a cluster with quorum")
 		return
 	}
-	n, l := c.st.Node(ev.Node), c.starting(ev.Resource)
-	there := slices.Contains(c.engine.members, ev.Node)
-	canAnswer := n.Alive() && n.ConfigSum == c.me().ConfigSum
+	n, l := ip.st.Node(ev.Node), ip.starting(ev.Resource)
+	there := slices.Contains(ip.engine.members, ev.Node)
+	canAnswer := n.Alive() && n.ConfigSum == ip.me().ConfigSum
 	switch {
 	case n == nil:
 		say(api.ResultNoNode, "no node of the cluster has that name")
-	case !there && !n.Member && c.provenGone(n):
+	case !there && !n.Member && ip.provenGone(n):
 		say(api.ResultOK, "it is not in the cluster")
 	case l != nil && l.handover == (handover{n.ID, l.epoch}) && (!canAnswer || n.Leaving):
 		say(api.ResultOK, "it has just stopped "+l.name)
@@ -68,32 +79,32 @@ func (c *Core) confirmInactive(ev ConfirmInactive) {
 		say(api.ResultAgain,
 			"it is a member of the cluster, and its rgmanager is missing, is older or has another cluster.conf")
 	default:
-		c.waitingClients[ev.ID] = true
+		ip.waitingClients[ev.ID] = true
 		m := state.ConfirmInactiveMsg{
 			ID: ev.ID, To: n.Process(), Service: l.name,
 			Resource: ev.Resource,
 		}
-		c.broadcast(m)
+		ip.broadcast(m)
 	}
 }
 
 // provenGone reports whether a node outside the cluster has stopped using all shared storage.
 // To have left in order is not enough: an administrator may be working there.
-func (c *Core) provenGone(n *state.Node) bool {
-	if s, ok := c.safeNodes[n.ID]; ok && !s.Left && s.Ring >= n.GoneRing || n.Safe && n.GoneReason == cluster.Failed {
+func (ip *inspector) provenGone(n *state.Node) bool {
+	if s, ok := ip.safeNodes[n.ID]; ok && !s.Left && s.Ring >= n.GoneRing || n.Safe && n.GoneReason == cluster.Failed {
 		return true
 	}
 	// Nothing can prove a node off that has no fence method.
-	x := c.conf.current.Config.NodeByID(int(n.ID))
+	x := ip.conf.current.Config.NodeByID(int(n.ID))
 	return x != nil && len(x.Methods) == 0 && n.GoneReason == cluster.Failed &&
-		!slices.ContainsFunc(c.st.OrderedRecords(), func(r *state.Record) bool {
+		!slices.ContainsFunc(ip.st.OrderedRecords(), func(r *state.Record) bool {
 			return r.Owner == n.ID || r.StopFailedOn == n.ID
 		})
 }
 
 // starting returns the service for which this node is starting a resource now, or nil.
-func (c *Core) starting(resource string) *localService {
-	for _, l := range c.sortedLocals() {
+func (ip *inspector) starting(resource string) *localService {
+	for _, l := range ip.services.all() {
 		if l.job != nil && slices.ContainsFunc(l.job.runs, func(r *run) bool {
 			return r.id != 0 && r.step.Action == "start" && r.step.Node.ID() == resource
 		}) {
@@ -104,9 +115,9 @@ func (c *Core) starting(resource string) *localService {
 }
 
 // inspect runs the check of the resource that another member asks about.
-func (c *Core) inspect(m inspection) {
+func (ip *inspector) inspect(m inspection) {
 	var res *resource.Node
-	if n := c.conf.tree[m.Service]; n != nil && !c.local(m.Service).possiblyRunning {
+	if n := ip.conf.tree[m.Service]; n != nil && !ip.services.get(m.Service).possiblyRunning {
 		n.All(func(x *resource.Node) {
 			if x.ID() == m.Resource {
 				res = x
@@ -114,12 +125,13 @@ func (c *Core) inspect(m inspection) {
 		})
 	}
 	if res == nil {
-		c.answerInspection(m, false, "parts of "+m.Service+" may be running there")
+		ip.answerInspection(m, false, "parts of "+m.Service+" may be running there")
 		return
 	}
-	id := c.jobs.newID()
-	c.inspections[id] = m
-	c.do(RunAgent{ID: id, Service: m.Service, Call: resource.Call{Node: res, Action: "status"}, FailureExpected: true})
+	id := ip.newRunID()
+	ip.inspections[id] = m
+	ip.do(RunAgent{ID: id, Service: m.Service, Call: resource.Call{Node: res, Action: "status"},
+		FailureExpected: true})
 }
 
 // notRunning is the status of an agent whose resource is cleanly stopped: OCF resource
@@ -127,36 +139,36 @@ func (c *Core) inspect(m inspection) {
 const notRunning = 7
 
 // inspectionEnded takes the end of an agent, if inspect began it.
-func (c *Core) inspectionEnded(ev AgentEnded) {
-	m, ok := c.inspections[ev.ID]
-	delete(c.inspections, ev.ID)
+func (ip *inspector) inspectionEnded(ev AgentEnded) {
+	m, ok := ip.inspections[ev.ID]
+	delete(ip.inspections, ev.ID)
 	if !ok {
 		return
 	}
 	switch {
 	case ev.Exit == 0:
-		c.answerInspection(m, false, m.Resource+" is active there, though rgmanager did not start it; stop it there")
+		ip.answerInspection(m, false, m.Resource+" is active there, though rgmanager did not start it; stop it there")
 	case ev.Exit == notRunning && !ev.Unknown:
-		c.answerInspection(m, true, "it has checked that "+m.Resource+" is not active there")
+		ip.answerInspection(m, true, "it has checked that "+m.Resource+" is not active there")
 	default:
-		c.answerInspection(m, false, "its check says: "+state.OneLine(ev.Reason))
+		ip.answerInspection(m, false, "its check says: "+state.OneLine(ev.Reason))
 	}
 }
 
 // answerInspection answers an inspection.
-func (c *Core) answerInspection(m inspection, stopped bool, reason string) {
-	c.broadcast(state.ConfirmInactiveReplyMsg{ID: m.ID, To: m.from, Inactive: stopped, Reason: reason})
+func (ip *inspector) answerInspection(m inspection, stopped bool, reason string) {
+	ip.broadcast(state.ConfirmInactiveReplyMsg{ID: m.ID, To: m.from, Inactive: stopped, Reason: reason})
 }
 
 // takeInspected hands a member's answer to the agent that waits for it.
-func (c *Core) takeInspected(m state.ConfirmInactiveReplyMsg) {
-	if !c.waitingClients[m.ID] {
+func (ip *inspector) takeInspected(m state.ConfirmInactiveReplyMsg) {
+	if !ip.waitingClients[m.ID] {
 		return
 	}
-	delete(c.waitingClients, m.ID)
+	delete(ip.waitingClients, m.ID)
 	res := api.ResultFail
 	if m.Inactive {
 		res = api.ResultOK
 	}
-	c.do(Reply{ID: m.ID, Result: res, Reason: state.OneLine(m.Reason)})
+	ip.do(Reply{ID: m.ID, Result: res, Reason: state.OneLine(m.Reason)})
 }

@@ -22,10 +22,10 @@ func TestConfirmInactive(t *testing.T) {
 	}
 	// leave takes node 1 out of the cluster in order.
 	leave := func(r *rig) {
-		r.tell(1, Shutdown{})
+		r.send(1, Shutdown{})
 		r.quit(1, cluster.Left)
-		r.tellAll(NodeSafe{Node: 1, Ring: r.ring.Seq, Left: true})
-		r.tellAll(r.nextRing([]cluster.NodeID{2, 3})...)
+		r.sendAll(NodeSafe{Node: 1, Ring: r.ring.Seq, Left: true})
+		r.sendAll(r.nextRing([]cluster.NodeID{2, 3})...)
 	}
 	for _, tc := range []struct {
 		name string
@@ -98,13 +98,13 @@ func TestConfirmInactive(t *testing.T) {
 			r.wantState(2, "db started on 1")
 			tc.before(r)
 			r.replies, r.slow["1: status vg"] = nil, true
-			r.tell(2, ConfirmInactive{ID: 1000, Resource: "lvm:vg", Node: 1})
+			r.send(2, ConfirmInactive{ID: 1000, Resource: "lvm:vg", Node: 1})
 			id := r.running["1: status vg"]
 			if (id != 0) != (tc.status >= 0) {
 				t.Fatalf("node 1 checks: %v; the replies are %+v", id != 0, r.replies)
 			}
 			if id != 0 {
-				r.tell(1, AgentEnded{ID: id, Exit: tc.status, Unknown: tc.unknown})
+				r.send(1, AgentEnded{ID: id, Exit: tc.status, Unknown: tc.unknown})
 			}
 			if len(r.replies) != 1 || r.replies[0].ID != 1000 || r.replies[0].Result != tc.want ||
 				r.replies[0].Reason == "" {
@@ -117,7 +117,7 @@ func TestConfirmInactive(t *testing.T) {
 func TestConfirmInactive_UnknownNode(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
-	r.tell(2, ConfirmInactive{ID: 1000, Resource: "lvm:vg"})
+	r.send(2, ConfirmInactive{ID: 1000, Resource: "lvm:vg"})
 	if len(r.replies) != 1 || r.replies[0].Result != api.ResultNoNode {
 		t.Errorf("the replies are %+v", r.replies)
 	}

@@ -10,26 +10,26 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// purpose is why a job is done.
+// purpose says why a job is done, and so which part takes its result.
 type purpose uint8
 
 const (
-	forTask     purpose = iota // the state says so
-	forStatus                  // a check
-	forRepair                  // a repair that the state does not know of: only beside release 0.1.0
-	forInit                    // nothing should run here
-	forAdopt                   // check of what a former process left
-	forDisowned                // it is no longer ours to run
-	forUpdate                  // condstop, condstart of a new configuration
-	forProbe                   // does a guest run here, which is another node's or nobody's
-	forWatch                   // a check while this node has no part in decisions
-	forTakeover                // a start as the heir
-	forRetry                   // a stop that has failed before
-	forRelease                 // nothing must run here when this node has left
-	forStray                   // a refresh has found it here, where it should not run
+	forTask     purpose = iota // The state has given this node a task.
+	forStatus                  // It is the regular check of a started service.
+	forRepair                  // It is a repair that the state does not know of, because a node has release 0.1.0.
+	forInit                    // It is the first stop of a service, which somebody may have started by hand.
+	forAdopt                   // It is the check of a service that an earlier process has left running.
+	forDisowned                // It is the stop of a service that this node may no longer run.
+	forUpdate                  // It stops or starts the resources that a new configuration changes.
+	forProbe                   // It finds out whether a virtual machine of another node, or of none, is running here.
+	forWatch                   // It is a check while this process has no protocol version in common with the others.
+	forTakeover                // It is a start as the heir.
+	forRetry                   // It repeats a stop that has failed.
+	forRelease                 // It makes sure that a service is stopped before this process leaves.
+	forStray                   // It stops what a refresh has found here, where it should not be running.
 )
 
-// job is an operation on the tree of a service, on its way.
+// job is an operation on the tree of a service that is in progress.
 type job struct {
 	service   *localService
 	op        resource.Op
@@ -46,7 +46,7 @@ type job struct {
 	culprit   string
 	reason    string
 	abandoned bool   // the job was abandoned, and its agents were told to end
-	held      bool   // it is in jobTable.held
+	held      bool   // it is in jobRunner.held
 	recovered bool   // it is a check, and has had an agent run its action recover
 	demoted   bool   // it is a stop of a copy, and has had it demoted
 	epoch     uint64 // local.epoch when the job began
@@ -80,38 +80,49 @@ type retries struct {
 	alarmed      bool
 }
 
-// jobTable holds the jobs that are in progress.
-type jobTable struct {
-	running map[uint64]*run // by the ID of the agent run
-	held    []*job          // wait for permission to run their next agent
-	lastID  uint64
-}
+// jobRunner runs jobs: it calls the agents of a service in the order that package resource gives. It does not know why
+// a job is needed, or what follows from its result.
+//
+//   - A service has at most one job. An abandoned job ends only when all its agents have ended, so the agents of two
+//     jobs never overlap.
+//   - The permission to run is checked before each agent, not once for the job. A job without it is held, and goes on
+//     when it has the permission again.
+//   - An agent that has found nothing out is repeated within the limits of unknown.go.
+type jobRunner struct {
+	*node
+	disk      *settingsStore
+	services  *serviceTable
+	reports   *reportQueue
+	health    *healthMonitor
+	sequences *sequencer
+	roles     *roleManager
 
-// newID returns the ID for the next agent run.
-func (t *jobTable) newID() uint64 {
-	t.lastID++
-	return t.lastID
+	running map[uint64]*run // The key is the ID of the agent's run.
+	held    []*job          // They wait for the permission to run their next agent.
+	// onResult hands the result of a job to the part that has begun it.
+	onResult func(*job, resource.Result)
 }
 
 // hold makes the next step try to issue a job again.
-func (t *jobTable) hold(j *job) {
+func (jr *jobRunner) hold(j *job) {
 	if !j.held {
-		j.held, t.held = true, append(t.held, j)
+		j.held = true
+		jr.held = append(jr.held, j)
 	}
 }
 
 // begin starts a job on a service that has none.
-func (c *Core) begin(l *localService, op resource.Op, why purpose, t state.Task, target string) {
+func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t state.Task, target string) {
 	j := &job{service: l, op: op, purpose: why, task: t, epoch: l.epoch}
 	l.job = j
 	if l.tree == nil {
-		// Not in this node's configuration: there is nothing to run.
-		c.jobDone(j, 0)
+		// This node's configuration lacks the service, so there is no agent to run.
+		jr.jobDone(j, 0)
 		return
 	}
 	if op == resource.Start || op == resource.Convalesce || op == resource.CondStart || why == forUpdate {
 		l.possiblyRunning, l.leftToAdmin, l.stoppedForShutdown = true, false, false
-		c.save()
+		jr.services.save()
 	}
 	if op == resource.CondStart {
 		l.followedAt = time.Time{}
@@ -122,30 +133,31 @@ func (c *Core) begin(l *localService, op resource.Op, why purpose, t state.Task,
 	if op == resource.Stop {
 		if l.started { // the next process must not adopt what is half stopped
 			l.started = false
-			c.save()
+			jr.services.save()
 		}
-		// All of it: no part is left out of the next start.
+		// A stop forgets which subtrees were left out, so that the next start tries all of them.
 		l.tree.All(func(n *resource.Node) { n.Quiesce, n.NeedStart = false, false })
 	}
-	sh := resource.Shell{Now: func() time.Time { return c.now }, Target: target,
-		LeaveOut: c.countsFailures(), NoRecover: c.st.LastChance(l.name),
+	sh := resource.Shell{Now: func() time.Time { return jr.now }, Target: target,
+		LeaveOut: jr.countsFailures(), NoRecover: jr.st.Failures.LastChance(l.name),
 		Note: func(kind resource.Kind, text string) {
 			if kind == resource.KindWarning {
-				c.log(platform.LevelWarning, l.name, "%s", text)
+				jr.log(platform.LevelWarning, l.name, "%s", text)
 			} else {
-				c.log(platform.LevelDebug, l.name, "%s", text)
+				jr.log(platform.LevelDebug, l.name, "%s", text)
 			}
 		}}
-	if op == resource.Status && c.conf.current.Config.RM.StatusChildMax > 0 {
-		sh.NoStatus = func() bool { return c.statusRunning() >= c.conf.current.Config.RM.StatusChildMax }
+	if op == resource.Status && jr.conf.current.Config.RM.StatusChildMax > 0 {
+		sh.NoStatus = func() bool { return jr.statusRunning() >= jr.conf.current.Config.RM.StatusChildMax }
 	}
 	j.operation = resource.BeginNode(op, l.tree, sh)
-	c.advance(j)
+	jr.advance(j)
 }
 
-func (c *Core) statusRunning() int {
+// statusRunning returns how many agents are running for status checks.
+func (jr *jobRunner) statusRunning() int {
 	n := 0
-	for _, r := range c.jobs.running {
+	for _, r := range jr.running {
 		if r.job.op == resource.Status {
 			n++
 		}
@@ -154,85 +166,81 @@ func (c *Core) statusRunning() int {
 }
 
 // advance takes a job to its next agent or to its end.
-func (c *Core) advance(j *job) {
+func (jr *jobRunner) advance(j *job) {
 	steps, ok := j.operation.Next()
 	if !ok {
-		c.jobDone(j, j.operation.Result())
+		jr.jobDone(j, j.operation.Result())
 		return
 	}
 	for i := range steps {
 		j.runs = append(j.runs, &run{job: j, step: &steps[i], retries: j.spentRetries})
 	}
-	c.issue(j)
+	jr.issue(j)
 }
 
 // issue begins the waiting runs of a job, or holds the job until they may begin.
-func (c *Core) issue(j *job) {
+func (jr *jobRunner) issue(j *job) {
 	for _, r := range j.runs {
 		if r.id != 0 || j.abandoned {
 			continue
 		}
 		switch {
-		case c.now.Before(r.retryAt) || !c.permitted(j):
-			c.jobs.hold(j)
-		case c.awaitsFormerHolder(r) || c.awaitsOthers(j):
-			c.jobs.hold(j)
+		case jr.now.Before(r.retryAt) || !jr.permitted(j):
+			jr.hold(j)
+		case jr.awaitsFormerHolder(r) || jr.awaitsOthers(j):
+			jr.hold(j)
 		default:
-			r.id = c.jobs.newID()
-			c.jobs.running[r.id] = r
+			r.id = jr.newRunID()
+			jr.running[r.id] = r
 			call := r.step.Call
 			if call.Node.Promotes() != "" {
-				c.runPromote(r)
+				jr.runPromote(r)
 				continue
 			}
-			call.Copy = c.describeCopy(j.service)
+			call.Copy = jr.services.describeCopy(j.service)
 			silent := j.purpose == forInit || call.Action == resource.CheckParallel ||
 				call.Action == "status" && call.Node.State != resource.Started
 			a := RunAgent{ID: r.id, Service: j.service.name, Call: call, FailureExpected: silent}
 			if t := j.service.takeover; t != nil {
-				a.ProvenOffOwner = c.st.NodeName(t.owner)
+				a.ProvenOffOwner = jr.st.NodeName(t.owner)
 			}
-			c.do(a)
+			jr.do(a)
 		}
 	}
 }
 
 // permitted reports whether a job may run its next agent. After a pause, without a
 // current state or without quorum, only the stops of an emergency may. During an adoption, none may.
-func (c *Core) permitted(j *job) bool {
-	if c.adopting() {
+func (jr *jobRunner) permitted(j *job) bool {
+	if jr.disk.adopting() {
 		return false
 	}
-	if c.emergency.active() {
+	if jr.emergency.active() {
 		return j.op == resource.Stop
 	}
-	if c.pause.active {
+	if jr.pause.active {
 		return false
 	}
 	switch j.purpose {
 	case forInit, forAdopt, forDisowned, forRetry, forRelease:
-		return c.current()
+		return jr.current()
 	case forWatch:
-		return c.sync.agreed.Outside
+		return jr.group.agreed.Outside
 	}
-	return c.MayAct()
+	return jr.MayAct()
 }
 
-func (c *Core) agentEnded(ev AgentEnded) {
-	r := c.jobs.running[ev.ID]
+// runEnded takes the end of an agent, if it belongs to a job, and takes that job further.
+func (jr *jobRunner) runEnded(ev AgentEnded) {
+	r := jr.running[ev.ID]
 	if r == nil {
-		if e := c.errandOf(ev.ID); e != nil {
-			e.runID, e.ended = 0, ev
-		}
-		c.validationEnded(ev)
-		c.inspectionEnded(ev)
 		return
 	}
-	delete(c.jobs.running, ev.ID)
+	delete(jr.running, ev.ID)
 	j, parallelQuery := r.job, r.step.Action == resource.CheckParallel
-	if j.service.family != "" && r.step.Action == "status" && !ev.Unknown && !j.abandoned {
-		c.noteHealth(j.service, ev)
-		ev.Exit = c.checkedCopy(j, r.step.Node, ev.Exit)
+	if j.service.clone != "" && r.step.Action == "status" && !ev.Unknown && !j.abandoned {
+		jr.health.note(j.service, ev)
+		ev.Exit = jr.roles.checkedCopy(j, r.step.Node, ev.Exit)
 	}
 	r.id, j.exit = 0, ev.Exit
 	j.recovered = j.recovered || r.step.Action == "recover"
@@ -240,16 +248,16 @@ func (c *Core) agentEnded(ev AgentEnded) {
 		j.culprit, j.reason = r.step.Node.ID(), state.OneLine(ev.Reason)
 	}
 	if j.abandoned {
-		c.closeIfIdle(j)
+		jr.closeIfIdle(j)
 		return
 	}
 	r.step.Exit = ev.Exit
 	if !parallelQuery && !ev.Unknown {
 		j.spentRetries = retries{}
-		c.checked(j.service, r.step.Node.ID())
+		jr.checked(j.service, r.step.Node.ID())
 	}
-	if !parallelQuery && ev.Unknown { // for that query, no answer means no
-		repeated := c.repeat(r)
+	if !parallelQuery && ev.Unknown { // An agent that does not answer that query is not run in parallel.
+		repeated := jr.repeat(r)
 		if repeated {
 			return
 		}
@@ -257,146 +265,160 @@ func (c *Core) agentEnded(ev AgentEnded) {
 	}
 	j.runs = remove(j.runs, r)
 	if len(j.runs) == 0 {
-		c.advance(j)
+		jr.advance(j)
 	}
 }
 
 // abandon kills the agents of a job that is no longer useful.
-func (c *Core) abandon(j *job) {
+func (jr *jobRunner) abandon(j *job) {
 	if j.abandoned {
 		return
 	}
 	j.abandoned = true
-	c.cancelErrands(func(e *errand) bool { return e.stopOf == j })
+	jr.sequences.cancel(func(seq *sequence) bool { return seq.stopOf == j })
 	for _, r := range j.runs {
-		if r.id != 0 && !c.cancelErrands(func(e *errand) bool { return e.served == r }) {
-			c.do(KillAgent{ID: r.id})
+		if r.id == 0 {
+			continue
+		}
+		servedBySequence := jr.sequences.cancel(func(seq *sequence) bool { return seq.served == r })
+		if !servedBySequence {
+			jr.do(KillAgent{ID: r.id})
 		}
 	}
-	c.closeIfIdle(j)
+	jr.closeIfIdle(j)
 }
 
 // closeIfIdle ends an abandoned job once all its agents have ended.
-func (c *Core) closeIfIdle(j *job) {
+func (jr *jobRunner) closeIfIdle(j *job) {
 	if !j.running() {
 		j.operation.Close()
-		c.jobDone(j, resource.Failure)
+		jr.jobDone(j, resource.Failure)
 	}
 }
 
-// jobDone takes the end of a job.
-func (c *Core) jobDone(j *job, res resource.Result) {
+// jobDone records what the end of a job means for the local service, and hands the result on. Whatever has changed
+// about what may be running is saved.
+func (jr *jobRunner) jobDone(j *job, res resource.Result) {
 	l := j.service
 	l.job, l.checkDueAt = nil, time.Time{}
 	if j.op == resource.Status && l.tree != nil {
-		c.scheduleCheck(l)
+		jr.services.scheduleCheck(l)
 	}
-	c.agenda.touched = append(c.agenda.touched, l)
+	jr.agenda.touch(l)
 	before := api.SavedService{Started: l.started, Epoch: l.epoch}
 	had := l.possiblyRunning
 	defer func() {
 		if j.purpose == forUpdate || had != l.possiblyRunning ||
 			before != (api.SavedService{Started: l.started, Epoch: l.epoch}) {
-			c.save()
+			jr.services.save()
 		}
 	}()
 	ok := res&resource.Failure == 0
 	if j.purpose == forProbe {
-		c.reportProbe(l, l.probeEpoch, ok && !j.abandoned)
+		jr.reports.reportProbe(l, l.probeEpoch, ok && !j.abandoned)
 		return
 	}
 	if j.op == resource.Stop {
-		l.stoppedForShutdown = c.shutdown.requested
+		l.stoppedForShutdown = jr.shutdown.requested
 		if ok {
 			l.possiblyRunning, l.started, l.stopFailed, l.leftToAdmin = false, false, false, false
-			l.promoted, l.mirror, l.checkup.seen = false, mirror{}, resource.Health{}
+			l.promoted, l.replication, l.health.seen = false, replication{}, resource.Health{}
 		} else {
 			l.stopFailed, l.started = true, false
 		}
 	}
 	if j.abandoned && j.op != resource.Stop {
-		// Something of it may run.
+		// The job was broken off halfway, so parts of the service may be running.
 		l.nextTree = nil
 		l.started = l.started && j.op == resource.Status
 		return
 	}
-	c.takeResult(j, res)
+	jr.onResult(j, res)
 }
 
-// takeResult acts on the result of a job that ran to its end.
-func (c *Core) takeResult(j *job, res resource.Result) {
-	l, ok := j.service, res&resource.Failure == 0
-	if ok && l.tree != nil && j.op != resource.Stop && j.op != resource.Status && l.tree.Lack().Essential {
-		ok = false
-	}
-	if l.tree != nil && l.tree.Lack().Retried && j.reason != "" && j.op != resource.Status {
-		l.leftOutFor = j.reason
-	}
-	switch j.purpose {
-	case forTask:
-		c.taskDone(j, ok)
-	case forTakeover:
-		c.takeoverDone(j, ok)
-	case forStatus:
-		c.statusDone(j, res)
-	case forWatch:
-		if !ok && !l.checkFailed {
-			c.log(platform.LevelErr, l.name, "Service %s failed, and this rgmanager may not restart it: "+
-				"it does not know the version of the others", l.name)
+// issueHeld gives the jobs that wait another try.
+func (jr *jobRunner) issueHeld() {
+	held := jr.held
+	jr.held = nil
+	for _, j := range held {
+		j.held = false
+		if j.service.job == j {
+			jr.issue(j)
 		}
-		l.checkFailed = !ok
-	case forRepair:
-		c.repairAloneDone(j, ok)
-	case forInit:
-		l.initDone = true
-		l.stopFailed = l.stopFailed && l.possiblyRunning // a failure counts only if something may be running
-	case forAdopt:
-		c.adoptDone(l, ok)
-	case forDisowned:
-		c.heirs.stopped = true
-		if !ok && !c.emergency.active() {
-			c.rebootIfUnstoppable(l)
-		}
-	case forRetry:
-		if !ok {
-			c.log(platform.LevelErr, l.name,
-				"Service %s still cannot be stopped here: %s; repair that, or this node reboots if it loses quorum",
-				l.name, j.reason)
-		}
-	case forStray:
-		c.strayStopped(j, ok)
-	case forUpdate:
-		c.updateDone(j, ok)
 	}
 }
 
-// taskDone reports the result of a task to the cluster.
-func (c *Core) taskDone(j *job, ok bool) {
+// runPromote stands in for the agent of a <promote>.
+func (jr *jobRunner) runPromote(r *run) {
+	j, clone := r.job, r.step.Node.Promotes()
+	l := jr.services.copyOf(clone)
+	if l == nil {
+		l = &localService{initDone: true} // nothing of it runs
+	}
+	action := r.step.Action
+	if action != "status" {
+		jr.sequences.cancel(func(seq *sequence) bool { return seq.copy == l && seq.routine && !l.followsNobody })
+		if l.job != nil && l.job.purpose == forStatus {
+			jr.abandon(l.job) // it may hang
+		}
+	}
+	jr.sequences.add(&sequence{copy: l, served: r, may: func() bool { return jr.permitted(j) }}, func(seq *sequence) {
+		seq.ended = jr.roles.perform(seq, action, clone, j.service)
+	})
+}
+
+// awaitsOthers reports whether a job must wait before its next agent.
+//
+// A stop waits until the dependents of its service have stopped. The state orders stops as well, but not those that
+// this node makes on its own, before a join or in an emergency. The job of a copy waits for the sequences of that
+// copy. If the job is about to stop a promoted resource, awaitsOthers first adds a sequence that demotes it.
+func (jr *jobRunner) awaitsOthers(j *job) bool {
 	l := j.service
-	switch j.task {
-	case state.TaskStop:
-		if !ok && c.wantsFencing(l) {
-			j.exit = state.CodeFence
-		}
-	case state.TaskStart:
-		l.started = ok
-		if ok && l.family != "" && len(l.tree.Promotables()) > 0 {
-			c.check(Check{Service: l.name}) // OCF agents rate their copies in a check
-		}
-	case state.TaskMigrate:
-		if ok {
-			l.possiblyRunning, l.started = false, false
-			l.tree.State = resource.Stopped
-		}
-	case state.TaskConvalesce:
-		if c.continueRepair(j, ok) {
-			return
+	if j.op == resource.Stop && slices.ContainsFunc(jr.services.dependents, func(o *localService) bool {
+		return o != l && (slices.Contains(o.needs, l.name) || slices.Contains(o.needs, l.clone)) &&
+			jr.services.aboutToStop(o)
+	}) {
+		return true
+	}
+	if l.clone == "" {
+		return false
+	}
+	if j.op == resource.Stop || j.op == resource.CondStop {
+		jr.sequences.cancel(func(seq *sequence) bool { return seq.copy == l && seq.dispensable() })
+		if l.promoted && !j.demoted && (j.op == resource.Stop || stopsPromotable(l.tree)) {
+			j.demoted = true
+			seq := &sequence{copy: l, stopOf: j, may: func() bool { return jr.permitted(j) }}
+			jr.sequences.add(seq, func(seq *sequence) { jr.roles.demote(seq) })
 		}
 	}
-	c.queueReport(l, state.ReportDone, j.epoch, ok, j.exit)
-	if !ok {
-		l.report.Reason = j.reason
-	} else if j.task == state.TaskStart || j.task == state.TaskConvalesce {
-		l.addLack()
+	return jr.sequences.has(l)
+}
+
+// awaitsFormerHolder reports whether the start of a resource must wait until the service that had it in the old
+// configuration has stopped it. It logs that once. The wait has no limit of its own: the former holder's agents have
+// timeouts, and if it is frozen or failed, an administrator must act.
+func (jr *jobRunner) awaitsFormerHolder(r *run) bool {
+	l, giver := r.job.service, jr.services.formerHolder(r.step.Node)
+	if giver == nil || giver == l || r.step.Action != "start" {
+		return false
 	}
+	if !r.waitLogged {
+		r.waitLogged = true
+		jr.log(platform.LevelNotice, l.name,
+			"Service %s waits until %s has stopped %s; if %[2]s is frozen or failed, unfreeze or disable it",
+			l.name, giver.name, r.step.Node.ID())
+	}
+	return true
+}
+
+// stopsPromotable reports whether a repair or an update of a copy is about to stop a promotable resource.
+func stopsPromotable(tree *resource.Node) bool {
+	return slices.ContainsFunc(tree.Promotables(), func(n *resource.Node) bool {
+		for ; n != nil; n = n.Parent {
+			if n.NeedStop {
+				return true
+			}
+		}
+		return false
+	})
 }

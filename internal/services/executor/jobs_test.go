@@ -2,6 +2,7 @@ package executor
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,7 +40,7 @@ func (r *rig) breaks(names ...string) {
 	for _, name := range names {
 		r.fails["1: status "+name] = true
 	}
-	r.tell(1, Check{Service: "service:web"})
+	r.send(1, Check{Service: "service:web"})
 }
 
 // The list for the next process is written before an agent starts anything (docs/adr/0015).
@@ -51,7 +52,8 @@ func TestJobs_SavedBeforeAStart(t *testing.T) {
 	r.wantKept(1, "service:web?")
 	r.end("1: start web")
 	r.wantKept(1, "service:web")
-	r.proc(1).save()
+	r.proc(1).services.save()
+	r.proc(1).services.insertSave()
 	if len(r.proc(1).out) > 0 {
 		t.Error("the same list is written again")
 	}
@@ -62,9 +64,9 @@ func TestJobs_Migration(t *testing.T) {
 	for _, fails := range []bool{false, true} {
 		r := withGuest(t)
 		r.fails["1: migrate guest"], r.fails["2: status guest"] = fails, false
-		r.tell(1, Client{ID: 1, Request: state.Migrate{Service: "vm:guest", Node: 2}})
+		r.send(1, Client{ID: 1, Request: state.Migrate{Service: "vm:guest", Node: 2}})
 		if p := r.proc(1); (len(p.kept) > 0) != fails ||
-			(p.local("vm:guest").tree.State == resource.Started) != fails {
+			(p.services.get("vm:guest").tree.State == resource.Started) != fails {
 			t.Errorf("it fails: %v; node 1 takes %+v to be running", fails, p.kept)
 		}
 	}
@@ -129,11 +131,11 @@ func TestJobs_StatusChildMax(t *testing.T) {
 		r, p, _, _ := owner(t, webWithScripts+`<service name="db" domain="d"><script name="d" file="/d"/></service>`)
 		p.conf.current.Config.RM.StatusChildMax = 1
 		r.slow[agent], r.slow["1: status a"] = true, true
-		r.tell(1, Check{Service: "service:db"})
+		r.send(1, Check{Service: "service:db"})
 		if len(r.running) == 0 {
 			r.ask(1, "stop", "db", 0)
 		}
-		r.tell(1, Check{Service: "service:web"})
+		r.send(1, Check{Service: "service:web"})
 		r.want(want...)
 	}
 }
@@ -144,7 +146,7 @@ func TestJobs_Silent(t *testing.T) {
 	r := emptyRig(t, 3, webWithDisks+guest)
 	r.fails["1: status guest"], r.fails["2: status guest"], r.fails["3: status guest"] = true, true, true
 	r.boot(1, 2, 3)
-	r.tell(1, Check{Service: "service:web"})
+	r.send(1, Check{Service: "service:web"})
 	for line, want := range map[string]bool{
 		"2: stop x": true, "2: status guest": true, "1: check-parallel x": true, "1: start x": false,
 		"1: status x": false,
@@ -170,7 +172,7 @@ func TestJobs_FirstStopFails(t *testing.T) {
 	r := emptyRig(t, 3, web)
 	r.fails["2: stop web"] = true
 	r.boot(1, 2, 3)
-	if r.proc(2).local("service:web").stopFailed {
+	if r.proc(2).services.get("service:web").stopFailed {
 		t.Error("it is stuck")
 	}
 }
@@ -192,9 +194,9 @@ func TestJobs_Abandoned(t *testing.T) {
 		_, p, l, _ := owner(t, webWithScripts)
 		l.tree.All(func(n *resource.Node) { n.NeedStop = true; n.Recheck() })
 		l.started, p.pause.active = tc.started, true // so its agent waits
-		p.begin(l, tc.op, forRepair, state.NoTask, "")
+		p.jobs.begin(l, tc.op, forRepair, state.NoTask, "")
 		j := l.job
-		p.abandon(j)
+		p.jobs.abandon(j)
 		if _, more := j.operation.Next(); more || l.job != nil || l.started != tc.really || len(p.jobs.running) > 0 {
 			t.Errorf("%+v: it goes on: %v, %v; the service is started: %v", tc, more, l.job != nil, l.started)
 		}
@@ -210,7 +212,7 @@ func TestJobs_AbandonedJobRepeatsNothing(t *testing.T) {
 	r.unknown["1: start x"], r.slow["1: start y"], r.slow["1: kill"] = true, true, true
 	r.ask(1, "restart", "web", 0)
 	r.did = nil
-	p.abandon(l.job)
+	p.jobs.abandon(l.job)
 	r.wait(2 * time.Second)
 	r.want("1: kill start y")
 }
@@ -251,7 +253,7 @@ func TestUnknown_Limits(t *testing.T) {
 		began := p.now
 		for past, want := range []bool{true, true, tc.limit == forever} {
 			p.now = began.Add([]time.Duration{0, tc.limit - 1, tc.limit}[past])
-			if p.repeat(x) != want {
+			if p.jobs.repeat(x) != want {
 				t.Errorf("%+v: it is repeated after %v: %v", tc, p.now.Sub(began), !want)
 			}
 		}
@@ -273,11 +275,11 @@ func TestUnknown_Alarms(t *testing.T) {
 	for i, d := range []time.Duration{0, AlarmAfter - 1, 1} {
 		r.pause(d)
 		p.now = r.now
-		p.repeat(stop)
+		p.jobs.repeat(stop)
 		if i > 0 {
-			p.unchecked(l, &b)
+			p.jobs.unchecked(l, &b)
 		}
-		p.unchecked(l, &a)
+		p.jobs.unchecked(l, &a)
 		r.step(p, Tick{})
 		r.wantLog(i/2, "Still cannot stop script:a")
 		r.wantLog(i/2, "Still cannot check script:a")
@@ -293,6 +295,16 @@ func TestUnknown_NewLimit(t *testing.T) {
 	r.wait(RepeatStop + time.Minute)
 	r.wantState(1, "web stopping on 1")
 	r.wantLog(1, "Cannot stop service:web now")
+}
+
+// An agent that only says whether it may run in parallel does not prove that a shortage is over.
+func TestUnknown_NoNewLimitAfterAQuery(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, strings.Replace(webWithDisks, "</service>", `<script name="a" file="/a"/></service>`, 1))
+	r.unknown["1: stop a"], r.unknown["1: stop x"], r.unknown["1: stop y"] = true, true, true
+	r.ask(1, "stop", "web", 0)
+	r.wait(RepeatStop + time.Minute)
+	r.wantState(1, "web failed")
 }
 
 // Node 1 misses its guest, and node 2 is asked to look for it.
@@ -315,11 +327,11 @@ func TestProbe_Begins(t *testing.T) {
 			"not here"},
 	} {
 		p := withGuest(t).proc(2)
-		l, w := p.local("vm:guest"), p.st.Records["vm:guest"]
+		l, w := p.services.get("vm:guest"), p.st.Records["vm:guest"]
 		w.Task, w.Epoch = state.TaskProbe, w.Epoch+1
 		tc.change(p.Core, l, w)
 		got := ""
-		p.runProbe(l, w)
+		p.prober.runProbe(l, w)
 		if l.job != nil {
 			got = "looks"
 		} else if l.report.Kind == state.ReportProbed && !l.report.OK && slices.Contains(p.agenda.touched, l) {
@@ -336,7 +348,7 @@ func TestProbe_NoLimitWhileNothingIsKnown(t *testing.T) {
 	t.Parallel()
 	r := withGuest(t)
 	r.fails["1: status guest"], r.unknown["2: status guest"] = true, true
-	r.tell(1, Check{Service: "vm:guest"})
+	r.send(1, Check{Service: "vm:guest"})
 	r.wait(2 * ProbeLimit)
 	if slices.Contains(r.did, "1: stop guest") {
 		t.Errorf("the cores did %q", r.did)
@@ -347,10 +359,10 @@ func TestProbe_LimitEndsOnlyTheLook(t *testing.T) {
 	t.Parallel()
 	r := withGuest(t)
 	r.slow["2: start guest"] = true
-	r.tell(1, Client{ID: 1, Request: state.Restart{Service: "vm:guest"}})
-	r.tell(1, Client{ID: 2, Request: state.Disable{Service: "vm:guest"}})
+	r.send(1, Client{ID: 1, Request: state.Restart{Service: "vm:guest"}})
+	r.send(1, Client{ID: 2, Request: state.Disable{Service: "vm:guest"}})
 	r.fails["1: status guest"] = true
-	r.tell(2, Client{ID: 3, Request: state.Enable{Service: "vm:guest"}})
+	r.send(2, Client{ID: 3, Request: state.Enable{Service: "vm:guest"}})
 	r.did = nil
 	r.wait(ProbeLimit)
 	r.want()
@@ -364,8 +376,42 @@ func TestProbe_WaitsForLookers(t *testing.T) {
 		_, p, l, w := owner(t, web)
 		p.st.PolicyOf(w).Migratory, p.st.Node(2).Member, p.st.Node(2).Joined, l.checkFailedAt = tc.guest,
 			tc.member, false, p.now
-		if p.waitsForJoiners(l, w) != tc.waits {
+		if p.reports.waitsForJoiners(l, w) != tc.waits {
 			t.Errorf("%+v: it waits: %v", tc, !tc.waits)
 		}
 	}
+}
+
+func TestProbe_OnlyAFailedCheckWaitsForJoiners(t *testing.T) {
+	t.Parallel()
+	p := withGuest(t).proc(1)
+	l, w := p.services.get("vm:guest"), p.st.Records["vm:guest"]
+	p.st.Node(2).Joined, l.checkFailedAt, w.Task = false, p.now, state.TaskStop
+	p.reports.add(l, state.ReportDone, w.Epoch, true, 0)
+	p.reports.send(l, w)
+	if !l.reportInFlight {
+		t.Error("the end of a stop is held back")
+	}
+}
+
+func TestProbe_EndsWhenTheRefreshNoLongerAsks(t *testing.T) {
+	t.Parallel()
+	r, _, _, w := owner(t, webWithScripts)
+	r.slow["1: status a"] = true
+	r.request(1, state.Refresh{Service: w.Name})
+	w.PendingProbes = nil
+	r.send(1, Tick{})
+	r.want("1: status a", "1: kill status a")
+}
+
+// A probe that hangs holds up no stop, unless the service is a copy.
+func TestJobs_WaitForNoProbe(t *testing.T) {
+	t.Parallel()
+	r, p, l, _ := owner(t, webWithScripts)
+	r.slow["1: status a"] = true
+	r.request(1, state.Refresh{Service: l.name})
+	if p.jobs.awaitsOthers(&job{service: l, op: resource.Stop}) {
+		t.Error("the stop waits")
+	}
+	p.Close()
 }

@@ -8,6 +8,21 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// joiner makes this node a working member, at the start of the process and whenever it was cut off or has lost quorum.
+//
+// The others rely on the JoinMsg to name everything that may be running here. So it is sent only when each service has
+// been stopped, adopted, or found to be unstoppable, and when no job is under way that could change that.
+type joiner struct {
+	*node
+	disk      *settingsStore
+	services  *serviceTable
+	sequences *sequencer
+	jobs      *jobRunner
+	heirs     *heirs
+	worker    *worker
+	adopter   *adopter
+}
+
 // phase is how far this node is on its way to being a working member.
 type phase uint8
 
@@ -27,53 +42,54 @@ type joining struct {
 	earlierMembers []state.Node // the other working members then
 }
 
-// advanceJoin takes this node through the phases of joining as far as it can go now.
-func (c *Core) advanceJoin() {
-	if me := c.me(); me != nil && me.Joined && me.JoinSerial == c.join.serial && c.join.phase == phaseJoining {
-		c.join.phase = phaseReady
-		c.join.readyAt, c.join.earlierMembers = c.now, c.st.OtherMembers(c.self.Node)
-	} else if c.join.phase == phaseReady && (me == nil || !me.Joined) {
-		c.join.phase = phaseWait
+// advance takes this node through the phases of joining as far as it can go now.
+func (jn *joiner) advance() {
+	if me := jn.me(); me != nil && me.Joined && me.JoinSerial == jn.join.serial && jn.join.phase == phaseJoining {
+		jn.join.phase = phaseReady
+		jn.join.readyAt, jn.join.earlierMembers = jn.now, jn.st.OtherMembers(jn.self.Node)
+	} else if jn.join.phase == phaseReady && (me == nil || !me.Joined) {
+		jn.join.phase = phaseWait
 	}
-	if c.join.phase == phaseWait && c.mayJoin() {
-		c.beginInit()
+	if jn.join.phase == phaseWait && jn.mayJoin() {
+		jn.beginInit()
 	}
-	if c.join.phase == phaseInit {
-		c.initAndJoin()
+	if jn.join.phase == phaseInit {
+		jn.initAndJoin()
 	}
 }
 
 // mayJoin reports whether this node has everything that it needs to join.
-func (c *Core) mayJoin() bool {
-	if c.emergency.active() || c.pause.active || c.shutdown.keepServices ||
-		c.shutdown.requested && !c.join.initialized {
+func (jn *joiner) mayJoin() bool {
+	if jn.emergency.active() || jn.pause.active || jn.shutdown.keepServices ||
+		jn.shutdown.requested && !jn.join.initialized {
 		return false
 	}
-	me := c.me()
-	return c.conf.current != nil && len(c.st.Policy.Nodes) > 0 && c.quorate() && me != nil && me.Member && me.Quorate
+	me := jn.me()
+	return jn.conf.current != nil && len(jn.st.Policy.Nodes) > 0 && jn.quorate() && me != nil && me.Member &&
+		me.Quorate
 }
 
 // beginInit begins a new attempt to join.
-func (c *Core) beginInit() {
-	if !c.join.initialized {
-		c.log(platform.LevelInfo, "", "Initializing Services")
-		if c.adopting() {
-			c.log(platform.LevelNotice, "", "Adopting the services that run: nothing is started or stopped")
+func (jn *joiner) beginInit() {
+	if !jn.join.initialized {
+		jn.log(platform.LevelInfo, "", "Initializing Services")
+		if jn.disk.adopting() {
+			jn.log(platform.LevelNotice, "", "Adopting the services that run: nothing is started or stopped")
 		}
-		if c.opt.SkipInit {
-			c.log(platform.LevelInfo, "", "Skipping stop-before-start: overridden by administrator")
+		if jn.opt.SkipInit {
+			jn.log(platform.LevelInfo, "", "Skipping stop-before-start: overridden by administrator")
 		}
 	}
-	for _, l := range c.sortedLocals() {
+	for _, l := range jn.services.all() {
 		if j := l.job; j != nil && j.op != resource.Stop {
-			c.abandon(j) // it belongs to the last join
+			jn.jobs.abandon(j) // it belongs to the last join
 		}
 		l.takeover = nil
 	}
-	c.cancelErrands((*errand).dispensable)
-	clear(c.heirs.resigning) // the join revokes every appointment that names this node
-	c.join.phase = phaseInit
-	c.join.serial++
+	jn.sequences.cancel((*sequence).dispensable)
+	jn.heirs.forgetResignations()
+	jn.join.phase = phaseInit
+	jn.join.serial++
 }
 
 // initWindow is how many agents the first join has under way, so that thousands of
@@ -82,52 +98,55 @@ func (c *Core) beginInit() {
 const initWindow = 256
 
 // initAndJoin stops what this node should not run, then tells the others what it runs.
-func (c *Core) initAndJoin() {
-	adopting := c.adopting()
-	if adopting && (c.me() == nil || !c.adoptAll()) {
-		return
+func (jn *joiner) initAndJoin() {
+	adopting := jn.disk.adopting()
+	if adopting {
+		adopted := jn.me() != nil && jn.adopter.adoptAll()
+		if !adopted {
+			return
+		}
 	}
-	c.adoption.leftAlone = nil
-	if !c.join.initialized && len(c.jobs.running) > initWindow/2 {
+	jn.adopter.forgetLeftAlone()
+	if !jn.join.initialized && len(jn.jobs.running) > initWindow/2 {
 		return // refill the window in one pass, not after each agent
 	}
 	busy := false
 	m := state.JoinMsg{
-		Serial: c.join.serial, Leaving: c.shutdown.requested, ConfigVersion: c.conf.policy.Version,
-		ConfigSum: c.conf.policy.Sum,
-		Settings:  c.settings, Boot: c.opt.Boot,
+		Serial: jn.join.serial, Leaving: jn.shutdown.requested, ConfigVersion: jn.conf.policy.Version,
+		ConfigSum: jn.conf.policy.Sum,
+		Settings:  jn.disk.settings, Boot: jn.opt.Boot,
 	}
-	for _, l := range c.sortedLocals() {
-		if !l.possiblyRunning && len(c.jobs.running) >= initWindow {
+	for _, l := range jn.services.all() {
+		if !l.possiblyRunning && len(jn.jobs.running) >= initWindow {
 			busy = true
 			continue
 		}
-		if l.job == nil && !c.pause.active && !adopting {
-			c.settleBeforeJoin(l)
+		if l.job == nil && !jn.pause.active && !adopting {
+			jn.settleBeforeJoin(l)
 		}
 		if l.job != nil && !adopting {
 			busy = true
 		} else {
-			c.declare(l, &m)
+			jn.declare(l, &m)
 		}
 	}
-	if busy || c.exited {
+	if busy || jn.exited {
 		return
 	}
-	if !c.join.initialized {
-		c.join.initialized = true
-		c.log(platform.LevelInfo, "", "Services Initialized")
+	if !jn.join.initialized {
+		jn.join.initialized = true
+		jn.log(platform.LevelInfo, "", "Services Initialized")
 	}
-	c.join.phase = phaseJoining
-	for _, l := range c.locals {
-		// What the state wants from now on is counted again.
+	jn.join.phase = phaseJoining
+	for _, l := range jn.services.locals {
+		// The join makes the state assign its tasks again, so what was done for earlier epochs no longer counts.
 		l.report.Kind, l.checkFailed, l.epoch, l.probeEpoch, l.stopOnLoss = state.NoReport, false, 0, 0, false
 	}
-	c.broadcast(m)
+	jn.broadcast(m)
 }
 
 // declare adds a service to the join message if it may be running here.
-func (c *Core) declare(l *localService, m *state.JoinMsg) {
+func (jn *joiner) declare(l *localService, m *state.JoinMsg) {
 	switch name := l.name; {
 	case l.started && !l.stopFailed:
 		m.Running = append(m.Running, name)
@@ -140,62 +159,62 @@ func (c *Core) declare(l *localService, m *state.JoinMsg) {
 		}
 	case l.possiblyRunning:
 		m.Failed = append(m.Failed, name)
-		if r := c.st.Records[name]; r != nil && r.LocationKnown {
-			c.rebootIfUnstoppable(l)
+		if r := jn.st.Records[name]; r != nil && r.LocationKnown {
+			jn.rebootIfUnstoppable(l)
 		}
 	}
 }
 
 // settleBeforeJoin stops, adopts or leaves alone a service before this node joins.
-func (c *Core) settleBeforeJoin(l *localService) {
-	r := c.st.Records[l.name]
-	mine := r == nil || r.Owner == c.self.Node || r.Owner == 0 && !r.LocationKnown
+func (jn *joiner) settleBeforeJoin(l *localService) {
+	r := jn.st.Records[l.name]
+	mine := r == nil || r.Owner == jn.self.Node || r.Owner == 0 && !r.LocationKnown
 	switch {
 	case l.stopFailed:
-		c.stopAgain(l, r)
+		jn.worker.stopAgain(l, r)
 	case !l.possiblyRunning:
-		c.initialize(l, r)
-	case !c.join.initialized && l.started && !l.initDone && mine && l.tree != nil:
-		c.begin(l, resource.Status, forAdopt, state.NoTask, "")
+		jn.initialize(l, r)
+	case !jn.join.initialized && l.started && !l.initDone && mine && l.tree != nil:
+		jn.jobs.begin(l, resource.Status, forAdopt, state.NoTask, "")
 	case !l.started || !mine:
 		// It was being started or stopped when this process or its part of the
 		// cluster ended, or others have it.
-		c.begin(l, resource.Stop, forDisowned, state.NoTask, "")
+		jn.jobs.begin(l, resource.Stop, forDisowned, state.NoTask, "")
 	}
 }
 
-// initialize makes sure that a service that is not known to run here is stopped.
-// A healthy guest is adopted instead.
-func (c *Core) initialize(l *localService, r *state.Record) {
+// initialize stops a service once that is not known to be running here, because somebody may have started parts of it
+// by hand. A healthy virtual machine is adopted instead.
+func (jn *joiner) initialize(l *localService, r *state.Record) {
 	guest := l.tree != nil && l.tree.KeepOnAdd()
 	switch {
-	case guest && l.probedAtJoin != c.join.serial:
+	case guest && l.probedAtJoin != jn.join.serial:
 		// A guest that runs is left alone; it may have come by a migration.
-		l.probedAtJoin = c.join.serial
-		if r != nil && r.Owner == c.self.Node {
-			// It came, and nobody here took notice yet. If it is not well it has
-			// to be stopped before anybody hears that it does not run here.
+		l.probedAtJoin = jn.join.serial
+		if r != nil && r.Owner == jn.self.Node {
+			// It has migrated here, and this node has not noticed that yet. If its check fails, it must be stopped
+			// before the join tells the others that it is not running here.
 			l.possiblyRunning, l.started = true, true
-			c.save()
+			jn.services.save()
 		}
-		c.begin(l, resource.Status, forAdopt, state.NoTask, "")
+		jn.jobs.begin(l, resource.Status, forAdopt, state.NoTask, "")
 	case guest && l.probeFailed:
-		// Something of it may run anyway.
+		// The probe has failed, but parts of the virtual machine may still be running.
 		l.probeFailed = false
-		c.begin(l, resource.Stop, forInit, state.NoTask, "")
-	case !c.join.initialized && !l.initDone:
+		jn.jobs.begin(l, resource.Stop, forInit, state.NoTask, "")
+	case !jn.join.initialized && !l.initDone:
 		l.initDone = true
-		if l.tree != nil && !c.opt.SkipInit && !guest {
-			c.begin(l, resource.Stop, forInit, state.NoTask, "")
+		if l.tree != nil && !jn.opt.SkipInit && !guest {
+			jn.jobs.begin(l, resource.Stop, forInit, state.NoTask, "")
 		}
 	}
 }
 
 // adoptDone takes the result of checking a service that was left running.
-func (c *Core) adoptDone(l *localService, ok bool) {
+func (jn *joiner) adoptDone(l *localService, ok bool) {
 	l.initDone = true
-	frozen := c.settings.Get(state.SettingFrozen, l.name).On ||
-		c.settings.Get(state.SettingDisarmed, "").Until > c.now.Unix()
+	frozen := jn.disk.settings.Get(state.SettingFrozen, l.name).On ||
+		jn.disk.settings.Get(state.SettingDisarmed, "").Until > jn.now.Unix()
 	if !ok && l.started && frozen {
 		// A person may be working on it. It is checked again when it is unfrozen.
 		ok = true
@@ -207,6 +226,6 @@ func (c *Core) adoptDone(l *localService, ok bool) {
 		l.tree.Adopt()
 	} else {
 		l.started = false // whatever may be running is stopped next
-		l.probeFailed = !l.possiblyRunning && !c.opt.SkipInit
+		l.probeFailed = !l.possiblyRunning && !jn.opt.SkipInit
 	}
 }

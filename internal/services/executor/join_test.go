@@ -25,7 +25,7 @@ func TestJoin_Phases(t *testing.T) {
 		{"the state says that it must join again", phaseReady, phaseJoining, func(c *Core) { c.me().Joined = false }},
 		{"the state does not know it", phaseReady, phaseWait, func(c *Core) { c.me().Instance++ }},
 		{"it is no member", phaseWait, phaseWait, func(c *Core) { c.me().Member = false }},
-		{"an emergency", phaseWait, phaseWait, func(c *Core) { c.beginEmergency("test") }},
+		{"an emergency", phaseWait, phaseWait, func(c *Core) { c.stopper.begin("test") }},
 		{"a pause", phaseWait, phaseWait, func(c *Core) { c.pause.active = true }},
 		{"it leaves its services running", phaseWait, phaseWait, func(c *Core) { c.shutdown.keepServices = true }},
 		{"it ends before its first join", phaseWait, phaseWait, func(c *Core) {
@@ -37,7 +37,7 @@ func TestJoin_Phases(t *testing.T) {
 		_, p, _, _ := owner(t, web)
 		p.join.phase, p.now = tc.from, p.now.Add(time.Second)
 		tc.change(p.Core)
-		p.advanceJoin()
+		p.joiner.advance()
 		if p.join.phase != tc.to || tc.to == phaseReady && p.join.readyAt != p.now {
 			t.Errorf("%s: %+v", tc.name, p.join)
 		}
@@ -56,7 +56,7 @@ func TestJoin_Again(t *testing.T) {
 		r.ask(1, "restart", "web", 0)
 		p := r.proc(1)
 		r.still, p.join.phase, p.heirs.resigning["service:web"] = true, phaseWait, true
-		r.tell(1, Tick{})
+		r.send(1, Tick{})
 		r.want(want...)
 		if p.join.serial != 2 || len(p.heirs.resigning) > 0 {
 			t.Errorf("%+v, resigning %v", p.join, p.heirs.resigning)
@@ -114,20 +114,20 @@ func TestJoin_Settle(t *testing.T) {
 			r, name = withGuest(t), "vm:guest"
 		}
 		p := r.proc(1)
-		l, w := p.local(name), p.st.Records[name]
+		l, w := p.services.get(name), p.st.Records[name]
 		l.initDone, l.probedAtJoin, l.probeFailed = false, 0, false
 		for _, f := range tc.changes {
 			f(p.Core, l, w)
 		}
-		p.save()
-		p.insertSave()
-		p.settleBeforeJoin(l)
-		p.insertSave()
+		p.services.save()
+		p.services.insertSave()
+		p.joiner.settleBeforeJoin(l)
+		p.services.insertSave()
 		got := ""
 		if l.job != nil {
 			got = map[resource.Op]string{resource.Status: "status", resource.Stop: "stop"}[l.job.op]
 		}
-		if len(p.saved) > 0 {
+		if len(p.services.saved) > 0 {
 			got += ", kept"
 		}
 		if got != tc.want {
@@ -140,7 +140,7 @@ func TestJoin_NothingBeginsAfterAPause(t *testing.T) {
 	t.Parallel()
 	_, p, l, w := owner(t, web)
 	w.Owner, p.pause.active = 2, true
-	p.initAndJoin()
+	p.joiner.initAndJoin()
 	if l.job != nil {
 		t.Error("a stop has begun")
 	}
@@ -151,7 +151,7 @@ func TestJoin_CheckFails(t *testing.T) {
 	for _, tc := range []struct{ mayRun, skip, sick bool }{{false, false, true}, {true, false, false},
 		{false, true, false}} {
 		l := &localService{possiblyRunning: tc.mayRun}
-		New(Options{SkipInit: tc.skip}).adoptDone(l, false)
+		New(Options{SkipInit: tc.skip}).joiner.adoptDone(l, false)
 		if l.probeFailed != tc.sick {
 			t.Errorf("%+v: sick is %v", tc, l.probeFailed)
 		}
@@ -164,10 +164,10 @@ func TestJoin_AdoptsSharedResources(t *testing.T) {
 	r := emptyRig(t, 1, `<resources><script name="s" file="/s"/></resources>
 		<service name="db"><script ref="s"/></service><service name="web"><script ref="s"/></service>`)
 	p := r.newProc(1)
-	l := p.local("service:web")
+	l := p.services.get("service:web")
 	l.tree.Children[0].State = resource.Started
-	p.adoptDone(l, true)
-	if p.local("service:db").tree.Children[0].Others() != 1 {
+	p.joiner.adoptDone(l, true)
+	if p.services.get("service:db").tree.Children[0].Others() != 1 {
 		t.Error("the other service does not know of it")
 	}
 }
@@ -201,7 +201,7 @@ func TestJoin_Declare(t *testing.T) {
 		_, p, l, w := owner(t, webWithScripts)
 		tc.change(p.Core, l, w)
 		var m state.JoinMsg
-		p.declare(l, &m)
+		p.joiner.declare(l, &m)
 		got := fmt.Sprintf("%d running, %d partial, %d failed, reboot %v",
 			len(m.Running), len(m.Partial), len(m.Failed), p.exited)
 		if got != tc.want {
@@ -217,24 +217,24 @@ func TestJoin_Window(t *testing.T) {
 		fmt.Fprintf(&services, `<service name="s%d" autostart="0"/>`, i)
 	}
 	p := newRig(t, 1, services.String()+`<service name="z"/>`).proc(1)
-	p.join.initialized, p.jobs.lastID = false, 0
-	for _, l := range p.locals {
+	p.join.initialized, p.lastRunID = false, 0
+	for _, l := range p.services.locals {
 		l.initDone, l.started = false, false
 	}
 	// The window is full, and what may be running is stopped nevertheless.
-	p.initAndJoin()
+	p.joiner.initAndJoin()
 	if len(p.jobs.running) != initWindow+1 {
 		t.Fatalf("%d agents run", len(p.jobs.running))
 	}
 	for id := uint64(1); len(p.jobs.running) > initWindow/2; id++ {
-		p.initAndJoin()
-		if p.jobs.lastID != initWindow+1 {
+		p.joiner.initAndJoin()
+		if p.lastRunID != initWindow+1 {
 			t.Fatalf("the next agent begins beside %d others", len(p.jobs.running))
 		}
 		delete(p.jobs.running, id)
 	}
-	p.initAndJoin()
-	if p.jobs.lastID != initWindow+2 {
+	p.joiner.initAndJoin()
+	if p.lastRunID != initWindow+2 {
 		t.Error("the last agent does not begin")
 	}
 }
@@ -285,8 +285,8 @@ func TestMembership_SaysNothing(t *testing.T) {
 func TestMembership_WordOutlivesARing(t *testing.T) {
 	t.Parallel()
 	r, p, _, _ := owner(t, web)
-	r.tell(1, NodeSafe{Node: 3, Ring: r.ring.Seq, Left: true})
-	r.tellAll(r.nextRing(r.in)...)
+	r.send(1, NodeSafe{Node: 3, Ring: r.ring.Seq, Left: true})
+	r.sendAll(r.nextRing(r.in)...)
 	if !p.safeNodes[3].Left {
 		t.Error("it is forgotten")
 	}
@@ -296,9 +296,19 @@ func TestMembership_AfterTheEngineIsLost(t *testing.T) {
 	t.Parallel()
 	r, p, _, _ := owner(t, web)
 	r.slow["1: stop web"] = true
-	r.tell(1, Engine{cluster.Lost{}})
+	r.send(1, Engine{cluster.Lost{}})
 	r.quit(3, cluster.Died)
 	if p.quorate() || !slices.Contains(p.engine.view.Members, cluster.Member{Node: 3, Instance: 3}) {
 		t.Errorf("it still believes the engine: %+v", p.engine)
+	}
+}
+
+func TestJoin_StopsWhatAnotherNodeOwns(t *testing.T) {
+	t.Parallel()
+	_, p, l, w := owner(t, web)
+	w.Owner, w.LocationKnown = 2, false
+	p.joiner.settleBeforeJoin(l)
+	if l.job == nil || l.job.op != resource.Stop {
+		t.Error("it is not stopped")
 	}
 }

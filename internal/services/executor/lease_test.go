@@ -21,7 +21,7 @@ func TestLease_IsRenewed(t *testing.T) {
 func TestLease_NoHeartbeatsWithoutHeirs(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
-	r.tell(1, HypervisorWatching(false))
+	r.send(1, HypervisorWatching(false))
 	r.wait(2 * state.HeirLease)
 	for _, p := range r.procs {
 		if p.leases.sending || r.now.Sub(p.leases.received[1].at) < state.HeirLease {
@@ -81,13 +81,13 @@ func TestLease_HeirThatIsNotFenced(t *testing.T) {
 	t.Parallel()
 	for name, move := range map[string]func(r *rig){
 		"a relocation": func(r *rig) { r.ask(3, "relocate", "web", 3) },
-		"a shutdown":   func(r *rig) { r.tell(1, Shutdown{}) },
+		"a shutdown":   func(r *rig) { r.send(1, Shutdown{}) },
 		"a relocation after a restart of rgmanager": func(r *rig) {
 			kept := r.proc(1).kept
 			r.quit(1, cluster.Left)
-			r.tellAll(r.view(r.add(r.newProc(1, kept...), cluster.Joined)))
+			r.sendAll(r.view(r.add(r.newProc(1, kept...), cluster.Joined)))
 			r.step(r.proc(1), Engine{cluster.Membership{Ring: r.ring, Members: r.in}})
-			r.tell(1, Engine{cluster.Quorum{Ring: r.ring, Quorate: true}})
+			r.send(1, Engine{cluster.Quorum{Ring: r.ring, Quorate: true}})
 			r.ask(3, "relocate", "web", 3)
 		},
 	} {
@@ -143,7 +143,7 @@ func TestLease_NewcomerIsAnsweredAtOnce(t *testing.T) {
 		owner, heir := r.proc(1), r.proc(2).self
 		heir.Instance += c.restart
 		owner.now = owner.leases.received[2].at.Add(c.silence)
-		owner.takeHeartbeat(heir, state.HeartbeatMsg{})
+		owner.leases.takeHeartbeat(heir, state.HeartbeatMsg{})
 		if got := owner.leases.nextAt.IsZero(); got != c.want {
 			t.Errorf("%s: an answer is due at once: %t", c.name, got)
 		}
@@ -155,4 +155,27 @@ func TestLease_OnlyTheOwnerIsMissed(t *testing.T) {
 	r := withHeir(t, 3)
 	r.logOff(3)
 	r.wantLog(0, "has not answered this heir")
+}
+
+// Two heirs hold up a service each. Each one is dismissed once, when its own lease has run out.
+func TestLease_TwoDismissals(t *testing.T) {
+	t.Parallel()
+	for _, order := range [][]cluster.NodeID{{2, 3}, {3, 2}} {
+		r, p, _, _ := owner(t, web+`<service name="db" domain="d"/>`)
+		p.leases.nextAt, p.agenda.all = r.now.Add(time.Hour), true
+		for i, w := range p.st.OrderedRecords() {
+			w.Owner, w.AppointedBy, w.Heir = 0, 1, cluster.NodeID(2+i)
+			p.leases.received[order[i]] = receivedHeartbeat{at: r.now.Add(time.Duration(i) * time.Second)}
+		}
+		p.heirs.advance()
+		for i, id := range order {
+			p.now, _ = p.Wake(false)
+			p.heirs.advance()
+			p.heirs.advance()
+			if !p.now.Equal(p.leases.received[id].at.Add(state.HeirLimit)) || len(p.out) != i+1 {
+				t.Errorf("%v: for node %d it wakes after %v, and has sent %d messages",
+					order, id, p.now.Sub(r.now), len(p.out))
+			}
+		}
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
 )
@@ -16,7 +17,7 @@ import (
 func withCopies(t *testing.T, services string) (*rig, *localService) {
 	t.Helper()
 	r := newRig(t, 3, services)
-	return r, r.proc(1).copyOf("service:data")
+	return r, r.proc(1).services.copyOf("service:data")
 }
 
 func TestCopy_WhatAgentsAreTold(t *testing.T) {
@@ -40,7 +41,7 @@ func TestCopy_WhatAgentsAreTold(t *testing.T) {
 	} {
 		r, l := withCopies(t, c.services)
 		l.promoted = c.promoted
-		x, nodes := r.proc(1).describeCopy(l), []string{"n1", "n2", "n3"}
+		x, nodes := r.proc(1).services.describeCopy(l), []string{"n1", "n2", "n3"}
 		if x.Service != "data" || x.Node != "n1" || !slices.Equal(x.Nodes, nodes) || !slices.Equal(x.Hosts, nodes) ||
 			x.Max != c.max || x.PromotedMax != c.promotedMax {
 			t.Errorf("%s: %+v", c.name, x)
@@ -55,7 +56,7 @@ func TestCopy_PrimaryIsAnotherNode(t *testing.T) {
 	db := p.st.Records["service:db"]
 	for _, owner := range r.procs {
 		db.State, db.Owner, db.OwnerInstance = api.ServiceStarted, owner.self.Node, owner.self.Instance
-		if got := p.describeCopy(l).Primary; (got == "") != (owner == p) {
+		if got := p.services.describeCopy(l).Primary; (got == "") != (owner == p) {
 			t.Errorf("node 1 hears of the primary %q, and it is node %d", got, db.Owner)
 		}
 	}
@@ -65,10 +66,12 @@ func TestCopy_IsDemotedBeforeItsStop(t *testing.T) {
 	t.Parallel()
 	r, l := withCopies(t, twoAgents+promoter)
 	l.promoted, r.slow["1: demote b"], r.slow["1: demote a"] = true, true, true
-	routine := &errand{copy: l, may: func() bool { return false }}
-	r.proc(1).addErrand(routine, func(e *errand) { e.call(l.tree.Promotables()[0], resource.ActionPromote, nil) })
+	routine := &sequence{copy: l, may: func() bool { return false }}
+	r.proc(1).sequences.add(routine, func(seq *sequence) {
+		seq.call(l.tree.Promotables()[0], resource.ActionPromote, nil)
+	})
 	r.ask(1, "disable", "data@n1", 0)
-	r.wait(NotifyLimit + TickEvery) // the notification is behind that errand
+	r.wait(NotifyLimit + TickEvery) // the notification is behind that sequence
 	r.want("1: demote b")
 	r.end("1: demote b")
 	r.want("1: demote a")
@@ -76,7 +79,7 @@ func TestCopy_IsDemotedBeforeItsStop(t *testing.T) {
 	r.end("1: demote a")
 	r.want("1: status a", "1: stop b", "1: stop a", "1: stop data")
 	if _, called := r.calls["1: promote a"]; called || !routine.canceled {
-		t.Error("an errand that had no permission has run, or still waits")
+		t.Error("a sequence that had no permission has run, or still waits")
 	}
 }
 
@@ -100,9 +103,9 @@ func TestCopy_Checks(t *testing.T) {
 	} {
 		r, l := withCopies(t, c.services)
 		p := r.proc(1)
-		got := p.checkedCopy(&job{service: l, purpose: c.purpose}, resourcesOf(l)[c.resource], c.exit)
-		if got != c.want || l.promoted != c.promoted || p.hasErrand(l) != c.demoted {
-			t.Errorf("%s: status %d, promoted %t, to be demoted %t", c.name, got, l.promoted, p.hasErrand(l))
+		got := p.roles.checkedCopy(&job{service: l, purpose: c.purpose}, resourcesOf(l)[c.resource], c.exit)
+		if got != c.want || l.promoted != c.promoted || p.sequences.has(l) != c.demoted {
+			t.Errorf("%s: status %d, promoted %t, to be demoted %t", c.name, got, l.promoted, p.sequences.has(l))
 		}
 		p.Close()
 	}
@@ -113,8 +116,8 @@ func TestCopy_FrozenRoleIsNotDemoted(t *testing.T) {
 	r, l := withCopies(t, twoAgents+promoter)
 	r.ask(1, "freeze", "db", 0)
 	p := r.proc(1)
-	p.checkedCopy(&job{service: l, purpose: forStatus}, resourcesOf(l)[0], resource.ExitPromoted)
-	if p.hasErrand(l) {
+	p.roles.checkedCopy(&job{service: l, purpose: forStatus}, resourcesOf(l)[0], resource.ExitPromoted)
+	if p.sequences.has(l) {
 		t.Error("it is demoted")
 	}
 }
@@ -159,9 +162,9 @@ func TestCopy_AboutToStop(t *testing.T) {
 		}, false},
 	} {
 		p := newRig(t, 3, web).proc(1)
-		l := p.local("service:web")
+		l := p.services.get("service:web")
 		c.do(p.Core, l, p.st.Records[l.name])
-		if got := p.aboutToStop(l); got != c.want {
+		if got := p.services.aboutToStop(l); got != c.want {
 			t.Errorf("%s: %t", c.name, got)
 		}
 	}
@@ -180,21 +183,22 @@ func TestCopy_Relations(t *testing.T) {
 		{"nor itself", "[]", func(all []state.ServicePolicy) {
 			for _, p := range all {
 				for i := range p.Require {
-					p.Require[i].Service = p.Family()
+					p.Require[i].Service = p.BaseName()
 				}
 			}
 		}},
 	} {
 		p := newRig(t, 3, twoAgents+more+web).proc(2)
-		plain, role := p.local("service:web"), p.copyOf("service:db")
+		plain, role := p.services.get("service:web"), p.services.copyOf("service:db")
 		plain.needs = []string{"service:data"} // from an older configuration
 		c.change(p.conf.policy.Services)
-		p.indexRelations(&resource.Set{Tree: slices.Collect(maps.Values(p.conf.tree))})
+		p.services.indexRelations(&resource.Set{Tree: slices.Collect(maps.Values(p.conf.tree))})
 		if got := fmt.Sprint(role.needs); got != c.want || plain.needs != nil {
 			t.Errorf("%s: it needs %s, and web needs %v", c.name, got, plain.needs)
 		}
-		if len(p.conf.copies) != 2 || !slices.Equal(p.conf.needy, []*localService{role}) {
-			t.Errorf("%s: %d copies, and %d services that need others", c.name, len(p.conf.copies), len(p.conf.needy))
+		if len(p.services.copies) != 2 || !slices.Equal(p.services.dependents, []*localService{role}) {
+			t.Errorf("%s: %d copies, and %d services that need others", c.name, len(p.services.copies),
+				len(p.services.dependents))
 		}
 	}
 }
@@ -210,23 +214,24 @@ func TestCopy_OutOfTheConfiguration(t *testing.T) {
 	all[slices.IndexFunc(all, func(x state.ServicePolicy) bool { return x.Name == "service:data@n3" })].Name += "x"
 	owner := p.st.Node(3)
 	owner.ID, db.State, db.Owner, db.OwnerInstance = 9, api.ServiceStarted, 9, owner.Instance
-	if x := p.describeCopy(l); !slices.Equal(x.Hosts, []string{"n1", "192.0.2.2", "n3x"}) || x.Primary != "" {
+	if x := p.services.describeCopy(l); !slices.Equal(x.Hosts, []string{"n1", "192.0.2.2", "n3x"}) || x.Primary != "" {
 		t.Errorf("the agents are told %+v", x)
 	}
-	role := p.local("service:db")
+	role := p.services.get("service:db")
 	role.possiblyRunning, role.tree = true, p.conf.tree[role.name]
-	if p.roleOf(l) != role || p.roleOf(&localService{localCopy: localCopy{family: "service:other"}}) != nil {
+	if p.services.roleOf(l) != role ||
+		p.services.roleOf(&localService{localCopy: localCopy{clone: "service:other"}}) != nil {
 		t.Error("the role belongs to the wrong copy")
 	}
 	delete(p.st.Records, role.name)
-	if p.checkedCopy(&job{service: l}, resourcesOf(l)[0], resource.ExitPromoted); !l.promoted {
+	if p.roles.checkedCopy(&job{service: l}, resourcesOf(l)[0], resource.ExitPromoted); !l.promoted {
 		t.Error("the copy below a role that still runs here does not count as promoted")
 	}
 	p.self.Node = 9
-	if got := p.nameHere(l.tree); got != resource.CopyName(l.family, p.opt.Name) {
+	if got := p.nameHere(l.tree); got != resource.CopyName(l.clone, p.opt.Name) {
 		t.Errorf("a node that was removed calls its copy %s", got)
 	}
-	if role.tree, l.tree = nil, nil; p.roleOf(l) != nil || p.copyOf(l.family) != nil {
+	if role.tree, l.tree = nil, nil; p.services.roleOf(l) != nil || p.services.copyOf(l.clone) != nil {
 		t.Error("a service without a tree was found")
 	}
 }
@@ -245,28 +250,28 @@ func TestCopy_AwaitsOthers(t *testing.T) {
 			func(_ *proc, l *localService) { resourcesOf(l)[0].NeedStop = true }, true, true},
 		{"or of its parent", resource.CondStop, func(_ *proc, l *localService) { l.tree.NeedStop = true }, true, true},
 		{"a service that needs this very copy stops first", resource.Stop, func(p *proc, l *localService) {
-			role := p.local("service:db")
+			role := p.services.get("service:db")
 			role.needs, role.job = []string{l.name}, &job{op: resource.Stop}
 		}, false, true},
 		{"it does not wait for itself", resource.Stop, func(p *proc, l *localService) {
-			l.needs, l.job, p.conf.needy = []string{l.name}, &job{op: resource.Stop}, []*localService{l}
+			l.needs, l.job, p.services.dependents = []string{l.name}, &job{op: resource.Stop}, []*localService{l}
 		}, true, true},
 	} {
 		r, l := withCopies(t, twoAgents+promoter)
-		p, j, foreign := r.proc(1), &job{service: l, op: c.op}, &errand{copy: &localService{}}
+		p, j, foreign := r.proc(1), &job{service: l, op: c.op}, &sequence{copy: &localService{}}
 		l.promoted = true
-		p.addErrand(foreign, func(*errand) {})
+		p.sequences.add(foreign, func(*sequence) {})
 		c.change(p, l)
-		if wait := p.awaitsOthers(j); wait != c.wait || j.demoted != c.demoted || foreign.canceled {
-			t.Errorf("%s: waits %t, demotes %t, cancels another copy's errand %t",
+		if wait := p.jobs.awaitsOthers(j); wait != c.wait || j.demoted != c.demoted || foreign.canceled {
+			t.Errorf("%s: waits %t, demotes %t, cancels another copy's sequence %t",
 				c.name, wait, j.demoted, foreign.canceled)
 		}
 		p.Close()
 	}
 }
 
-// TestErrand_Call: what the agent of an errand is told, and what counts of its answer.
-func TestErrand_Call(t *testing.T) {
+// TestSequence_Call: what the agent of a sequence is told, and what counts of its answer.
+func TestSequence_Call(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		action                              string
@@ -282,37 +287,130 @@ func TestErrand_Call(t *testing.T) {
 		n := b.l.tree.Promotables()[0]
 		n.EnforceTimeouts, b.l.possiblyRunning, b.out = c.enforce, !c.probe, nil
 		b.results[c.action] = []AgentEnded{{Report: resource.Report{Health: &resource.Health{Stalled: "it hangs"}}}}
-		b.addErrand(b.routine(b.l), func(e *errand) { e.call(n, c.action, nil) })
-		b.advanceErrands()
+		b.sequences.add(b.sequences.routine(b.l), func(seq *sequence) { seq.call(n, c.action, nil) })
+		b.sequences.advance()
 		var a RunAgent
 		if len(b.out) > 0 {
 			a, _ = b.out[0].(RunAgent)
 		}
 		b.run()
 		if (a.ID != 0) != c.runs || a.Call.Enforced != c.enforced || a.FailureExpected != c.mayFail ||
-			(b.l.checkup.seen.Stalled != "") != c.notesStall {
-			t.Errorf("%+v: the call is %+v, and the health %+v", c, a, b.l.checkup.seen)
+			(b.l.health.seen.Stalled != "") != c.notesStall {
+			t.Errorf("%+v: the call is %+v, and the health %+v", c, a, b.l.health.seen)
 		}
 	}
 }
 
-func TestErrand_Ends(t *testing.T) {
+func TestSequence_Ends(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, 1, 2)
 	b.out = nil
 	var ends []int
 	for range 2 {
-		b.addErrand(b.routine(b.l), func(e *errand) {
-			ends = append(ends, e.call(b.l.tree.Promotables()[0], resource.ActionDemote, nil).Exit)
+		b.sequences.add(b.sequences.routine(b.l), func(seq *sequence) {
+			ends = append(ends, seq.call(b.l.tree.Promotables()[0], resource.ActionDemote, nil).Exit)
 		})
 	}
-	b.advanceErrands()
+	b.sequences.advance()
 	b.cancel()
 	if len(b.out) != 2 {
 		t.Errorf("one agent should be run and killed, and no other: %+v", b.out)
 	}
 	b.Close()
-	if b.advanceErrands() || !slices.Equal(ends, []int{1}) {
-		t.Errorf("after Close, an errand goes on, or its agent counts as done: %v", ends)
+	if b.sequences.advance() || !slices.Equal(ends, []int{1}) {
+		t.Errorf("after Close, a sequence goes on, or its agent counts as done: %v", ends)
+	}
+}
+
+// The status "promoted" counts only from the check of a copy that has run to its end.
+func TestCopy_WhichAgentsTellTheRole(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(x *run, end *AgentEnded){
+		"":                         func(*run, *AgentEnded) {},
+		"a start":                  func(x *run, _ *AgentEnded) { x.step.Action = "start" },
+		"it has found nothing out": func(_ *run, end *AgentEnded) { end.Unknown = true },
+		"it was killed":            func(x *run, _ *AgentEnded) { x.job.abandoned = true },
+		"the service is no copy":   func(x *run, _ *AgentEnded) { x.job.service.clone = "" },
+	} {
+		r, l := withCopies(t, twoAgents+promoter)
+		p, j := r.proc(1), &job{service: l, purpose: forAdopt}
+		x := &run{job: j, step: &resource.Step{Call: resource.Call{Node: resourcesOf(l)[0], Action: "status"}}}
+		end := AgentEnded{ID: p.newRunID(), Exit: resource.ExitPromoted}
+		p.jobs.running[end.ID], j.runs = x, []*run{x, {id: p.newRunID()}} // the second one keeps the job open
+		change(x, &end)
+		p.jobs.runEnded(end)
+		if want := name == ""; l.promoted != want || (j.exit == 0) != want {
+			t.Errorf("%q: promoted %t, status %d", name, l.promoted, j.exit)
+		}
+	}
+}
+
+func TestCopy_AbandonedRepairEndsItsDemotion(t *testing.T) {
+	t.Parallel()
+	r, l := withCopies(t, twoAgents+promoter)
+	l.promoted, l.tree.NeedStop, r.slow["1: demote b"], r.still = true, true, true, true
+	r.proc(1).jobs.begin(l, resource.CondStop, forRepair, state.NoTask, "")
+	r.send(1, Tick{})
+	r.proc(1).jobs.abandon(l.job)
+	r.send(1, Tick{})
+	r.want("1: demote b", "1: kill demote b")
+}
+
+// A copy that may be promoted already is promoted, unless a check confirms that.
+func TestCopy_DoubtfulPromotionIsRepeated(t *testing.T) {
+	t.Parallel()
+	r, l := withCopies(t, twoAgents+promoter)
+	p := r.proc(1)
+	l.promoted, r.slow["1: promote a"] = true, true
+	p.sequences.add(p.sequences.routine(l), func(seq *sequence) { p.roles.promote(seq, p.services.get("service:db")) })
+	r.send(1, Tick{})
+	r.want("1: promote a")
+	p.Close()
+}
+
+func TestCopy_IsNotDemotedJustBeforeItsRoleStarts(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		owner   cluster.NodeID
+		task    state.Task
+		demoted bool
+	}{{1, state.TaskStart, false}, {2, state.TaskStart, true}, {1, state.TaskStop, true}} {
+		r, l := withCopies(t, twoAgents+promoter)
+		p := r.proc(1)
+		db := p.st.Records["service:db"]
+		db.Owner, db.OwnerInstance, db.Task = c.owner, r.proc(c.owner).self.Instance, c.task
+		p.roles.checkedCopy(&job{service: l, purpose: forStatus}, resourcesOf(l)[0], resource.ExitPromoted)
+		if p.sequences.has(l) != c.demoted {
+			t.Errorf("%+v: it is demoted: %t", c, !c.demoted)
+		}
+		p.Close()
+	}
+}
+
+// Only a copy that can be promoted needs a score at once. Other resources get their interval to come up.
+func TestCopy_IsCheckedRightAfterItsStart(t *testing.T) {
+	t.Parallel()
+	for services, want := range map[string]bool{
+		twoAgents: true,
+		`<service name="data" copies="all"><script name="a" file="/a"/></service>`: false,
+		`<service name="data"><ocf name="a" agent="x:y"/></service>`:               false,
+	} {
+		if _, checked := newRig(t, 1, services).calls["1: status a"]; checked != want {
+			t.Errorf("checked %t: %s", checked, services)
+		}
+	}
+}
+
+func TestSequence_CloseEndsAWait(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, 1, 2)
+	goesOn := true
+	b.sequences.add(b.sequences.routine(b.l), func(seq *sequence) {
+		goesOn = seq.await(func() bool { return b.exited })
+	})
+	b.sequences.advance()
+	b.Close()
+	if goesOn {
+		t.Error("the sequence goes on")
 	}
 }

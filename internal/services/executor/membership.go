@@ -7,7 +7,6 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/state"
-	"github.com/haobox/haobox/platform"
 )
 
 // engineView is what the cluster engine has reported to this node.
@@ -40,89 +39,102 @@ func (e *engineView) noteLeft(left []cluster.Change) {
 	e.gone = e.gone[max(0, len(e.gone)-64):]
 }
 
-// engineEvent takes an event of the cluster engine.
-func (c *Core) engineEvent(ev cluster.Event) {
-	switch ev := ev.(type) {
-	case cluster.Membership:
-		c.engine.setMembers(ev, c.now)
-		for _, id := range ev.Members {
-			if c.obsolete(c.safeNodes[id]) {
-				delete(c.safeNodes, id)
-			}
-		}
-		return
-	case cluster.Lost:
-		c.engineLost()
-		return
-	case cluster.Quorum:
-		c.quorumChanged(ev)
-		return // passQuorumToReplica passes it on to the replica
-	case cluster.View:
-		c.engine.noteLeft(ev.Left)
-	}
-	if !c.engine.lost {
-		send, err := c.rep.Step(ev)
-		if err != nil {
-			c.log(platform.LevelErr, "", "%v", err)
-		}
-		for _, b := range send {
-			c.do(Send{Payload: b})
-		}
-	}
-}
-
 // quorate reports whether this node has quorum in the ring of the last view.
-func (c *Core) quorate() bool {
-	return c.engine.quorum.Quorate && c.engine.quorum.Ring.Seq >= c.engine.view.Ring.Seq && !c.engine.lost
+func (lk *link) quorate() bool {
+	return lk.engine.quorum.Quorate && lk.engine.quorum.Ring.Seq >= lk.engine.view.Ring.Seq && !lk.engine.lost
 }
 
-// sendView says what this node sees of the group, unless the state has it.
-func (c *Core) sendView() {
-	if c.engine.quorum.Ring.Seq < c.engine.view.Ring.Seq || !c.engine.view.Has(c.self) {
+// sendView sends this node's view of the group and its quorum, unless the state agrees with them. The state cannot ask
+// corosync, so it learns of every change of the members from such a message.
+func (lk *link) sendView() {
+	if lk.engine.quorum.Ring.Seq < lk.engine.view.Ring.Seq || !lk.engine.view.Has(lk.self) {
 		return
 	}
-	q := c.quorate()
-	same := c.st.Ring == c.engine.view.Ring.Seq
-	if me := c.me(); me == nil || me.Quorate != q {
+	q := lk.quorate()
+	same := lk.st.Ring == lk.engine.view.Ring.Seq
+	if me := lk.me(); me == nil || me.Quorate != q {
 		same = false
 	}
-	for _, n := range c.st.Nodes {
-		same = same && n.Member == c.engine.view.Has(n.Process())
+	for _, n := range lk.st.Nodes {
+		same = same && n.Member == lk.engine.view.Has(n.Process())
 	}
-	for _, m := range c.engine.view.Members {
-		if n := c.st.Node(m.Node); n == nil || n.Instance != m.Instance {
+	for _, m := range lk.engine.view.Members {
+		if n := lk.st.Node(m.Node); n == nil || n.Instance != m.Instance {
 			same = false
 		}
 	}
 	if same {
 		return
 	}
-	m := state.ViewMsg{Ring: c.engine.view.Ring.Seq, Quorate: q, Members: c.engine.view.Members}
-	for _, g := range c.engine.gone {
-		if !c.engine.view.Has(g.Member) {
+	m := state.ViewMsg{Ring: lk.engine.view.Ring.Seq, Quorate: q, Members: lk.engine.view.Members}
+	for _, g := range lk.engine.gone {
+		if !lk.engine.view.Has(g.Member) {
 			m.Gone = append(m.Gone, g)
 		}
 	}
-	c.broadcast(m)
+	lk.broadcast(m)
 }
 
 // obsolete reports whether a node that was off has come back since. A report from a
 // ring that this node has not seen yet is not obsolete.
-func (c *Core) obsolete(s NodeSafe) bool {
-	return !s.Left && s.Ring <= c.engine.ring && slices.Contains(c.engine.members, s.Node)
+func (lk *link) obsolete(s NodeSafe) bool {
+	return !s.Left && s.Ring <= lk.engine.ring && slices.Contains(lk.engine.members, s.Node)
 }
 
-// sendSafeNodes says which nodes are off.
-func (c *Core) sendSafeNodes() {
-	for _, n := range c.st.Nodes {
-		s, ok := c.safeNodes[n.ID]
-		if !ok || c.st.Ring != c.engine.view.Ring.Seq {
+// sendSafeNodes passes fenced's reports of nodes that are off on to the group. It waits until the state has the
+// present ring, and leaves out a node that has come back since.
+func (lk *link) sendSafeNodes() {
+	for _, n := range lk.st.Nodes {
+		s, ok := lk.safeNodes[n.ID]
+		if !ok || lk.st.Ring != lk.engine.view.Ring.Seq {
 			continue
 		}
-		backAgain := !s.Left && slices.Contains(c.engine.members, n.ID)
+		backAgain := !s.Left && slices.Contains(lk.engine.members, n.ID)
 		m := state.SafeMsg{Node: n.ID, Ring: s.Ring, Left: s.Left}
-		if !backAgain && c.st.AcceptsSafe(m) {
-			c.broadcast(m)
+		if !backAgain && lk.st.AcceptsSafe(m) {
+			lk.broadcast(m)
 		}
 	}
+}
+
+// noteSafe records fenced's report that a node is off, unless the node has come back since.
+func (lk *link) noteSafe(ev NodeSafe) {
+	if !lk.obsolete(ev) {
+		lk.safeNodes[ev.Node] = ev
+	}
+}
+
+// noteProvenOff records or withdraws fenced's proof that a member of the ring is off.
+func (lk *link) noteProvenOff(ev MemberProvenOff) {
+	lk.offProofs[ev.Node] = ev
+	if ev.Ring == 0 {
+		delete(lk.offProofs, ev.Node)
+	}
+}
+
+// setMembers records a new membership of the cluster, and forgets that the nodes in it were off.
+func (lk *link) setMembers(ev cluster.Membership) {
+	lk.engine.setMembers(ev, lk.now)
+	for _, id := range ev.Members {
+		if lk.obsolete(lk.safeNodes[id]) {
+			delete(lk.safeNodes, id)
+		}
+	}
+}
+
+// hasQuorum is like quorate, but stays true between two rings, so that a status does not flicker. Nothing is decided
+// by it.
+func (lk *link) hasQuorum() bool { return lk.engine.quorum.Quorate && !lk.engine.lost }
+
+// away reports whether corosync has lost a node, or fenced has proven it off.
+func (lk *link) away(id cluster.NodeID) bool {
+	_, off := lk.offProofs[id]
+	return off || !slices.Contains(lk.engine.members, id)
+}
+
+// provenOff reports whether a node is proven off in the present ring. A node that boots again makes a new ring, so a
+// proof counts in its own ring only.
+func (lk *link) provenOff(id cluster.NodeID) bool {
+	p, ok := lk.offProofs[id]
+	return ok && p.Ring == lk.engine.ring && p.Ring >= lk.engine.view.Ring.Seq
 }

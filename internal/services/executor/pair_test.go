@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-const pgFamily = "service:pg"
+const pgClone = "service:pg"
 
 // bench is node 1 of a cluster with a database, in a condition that a test sets by hand. No other node reacts.
 type bench struct {
@@ -39,14 +39,17 @@ func newBench(t *testing.T, primary, standby cluster.NodeID) *bench {
 	c := newRig(t, 3, `<service name="pg" copies="all"><postgres name="main" data="/srv/pg"/></service>`+
 		`<service name="db"><promote service="pg"/></service>`).proc(1).Core
 	t.Cleanup(c.Close)
-	b := &bench{c, t, c.copyOf(pgFamily), c.local("service:db"), c.st.Records["service:db"], c.st.On(pgFamily, 1),
+	b := &bench{c, t, c.services.copyOf(pgClone), c.services.get("service:db"), c.st.Records["service:db"],
+		c.st.RecordOn(pgClone, 1),
 		map[string][]AgentEnded{}, map[string]func(){}}
 	b.give(primary, api.ServiceStarted)
-	b.hear(primary, state.PairMsg{Op: state.PairSaved, Pair: b.st.PairOf(b.r).Next(1, b.st.NodeName(primary), "")})
-	b.hear(primary, state.PairMsg{Op: state.PairAppoint, Life: b.st.LifeOf(pgFamily, b.st.Node(standby)),
-		Pair: b.st.PairOf(b.r).Next(1, b.st.NodeName(primary), b.st.NodeName(standby))})
-	b.settings, b.onDisk = slices.Clone(b.st.Settings), slices.Clone(b.st.Settings)
-	b.l.mirror, b.l.checkup = mirror{}, checkup{probedAt: b.now, saves: -1}
+	b.hear(primary, state.PairMsg{Op: state.PairSaved,
+		Pair: b.st.Pairs.PairOf(b.r).Next(1, b.st.NodeName(primary), "")})
+	b.hear(primary, state.PairMsg{Op: state.PairAppoint,
+		Incarnation: b.st.Pairs.IncarnationOf(pgClone, b.st.Node(standby)),
+		Pair:        b.st.Pairs.PairOf(b.r).Next(1, b.st.NodeName(primary), b.st.NodeName(standby))})
+	b.disk.settings, b.disk.onDisk = slices.Clone(b.st.Settings), slices.Clone(b.st.Settings)
+	b.l.replication, b.l.health = replication{}, healthState{probedAt: b.now, saves: -1}
 	b.role.tree = b.conf.tree[b.role.name]
 	if name := b.st.NodeName(standby); primary == 1 {
 		b.l.promoted, b.role.started, b.role.possiblyRunning = true, true, true
@@ -72,19 +75,19 @@ func (b *bench) hear(id cluster.NodeID, m state.Message) {
 
 // knows makes a pair that only this node knows of. It is on the disk.
 func (b *bench) knows(primary, standby string) {
-	b.savePair(b.pair(pgFamily).Next(1, primary, standby))
-	b.onDisk, b.out = b.settings, nil
+	b.disk.savePair(b.disk.pair(pgClone).Next(1, primary, standby))
+	b.disk.onDisk, b.out = b.disk.settings, nil
 }
 
-// run lets the errands work. It returns the agents and saves in their order, and then the kinds of the messages.
+// run lets the sequences work. It returns the agents and saves in their order, and then the kinds of the messages.
 func (b *bench) run() string {
 	var did []string
-	for b.advanceErrands(); len(b.out) > 0; b.advanceErrands() {
+	for b.sequences.advance(); len(b.out) > 0; b.sequences.advance() {
 		a := b.out[0]
 		b.out = b.out[1:]
 		switch a := a.(type) {
 		case SaveSettings:
-			did, b.onDisk, b.saves = append(did, "save"), a.Settings, b.saves+1
+			did, b.disk.onDisk, b.disk.saves = append(did, "save"), a.Settings, b.disk.saves+1
 		case RunAgent:
 			x, action := a.Call.Copy, a.Call.Action
 			did = append(did, strings.TrimSpace(action+" "+x.SyncStandby))
@@ -95,32 +98,32 @@ func (b *bench) run() string {
 			if all := b.results[action]; len(all) > 0 {
 				end, b.results[action] = all[0], all[min(1, len(all)-1):]
 			}
-			e := b.errandOf(a.ID)
-			e.runID, e.ended = 0, end
+			seq := b.sequences.byRun(a.ID)
+			seq.runID, seq.ended = 0, end
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(b.inFlight)) {
 		key = strings.NewReplacer("pair 0", "saved", "pair 1", "appoint", "pair 2", "revoke", "pair 3", "resign",
-			"pair 4", "observe", pgFamily, "").Replace(key)
-		did = append(did, "tell "+strings.Fields(key)[0])
+			"pair 4", "observe", pgClone, "").Replace(key)
+		did = append(did, "send "+strings.Fields(key)[0])
 	}
 	return strings.Join(did, ", ")
 }
 
-// keep takes one step of keepPairs.
+// keep takes one step of advance.
 func (b *bench) keep() string {
-	b.keepPairs()
+	b.pairs.advance()
 	return b.run()
 }
 
-// errand runs a function as an errand, and returns what it has done and its exit status.
-func (b *bench) errand(do func(*errand) AgentEnded) string {
+// runSequence runs a function as a sequence, and returns what it has done and its exit status.
+func (b *bench) runSequence(do func(*sequence) AgentEnded) string {
 	end := AgentEnded{Exit: -1}
-	b.addErrand(b.routine(b.l), func(e *errand) { end = do(e) })
+	b.sequences.add(b.sequences.routine(b.l), func(seq *sequence) { end = do(seq) })
 	return strings.TrimSpace(fmt.Sprint(b.run(), " => ", end.Exit, " ", end.Reason))
 }
 
-func (b *bench) cancel() { b.cancelErrands(func(*errand) bool { return true }) }
+func (b *bench) cancel() { b.sequences.cancel(func(*sequence) bool { return true }) }
 
 func (b *bench) fails(action string, exits ...int) {
 	for _, exit := range exits {
@@ -145,7 +148,7 @@ func playBench(t *testing.T, primary, standby cluster.NodeID, all []benchCase) {
 	}
 }
 
-// keeps returns the story in which keepPairs follows a change.
+// keeps returns the story in which advance follows a change.
 func keeps(change func(*bench)) func(*bench) any {
 	return func(b *bench) any { change(b); return b.keep() }
 }
@@ -153,32 +156,32 @@ func keeps(change func(*bench)) func(*bench) any {
 func TestPair_Primary(t *testing.T) {
 	t.Parallel()
 	due := func(then func(*bench)) func(*bench) any {
-		return keeps(func(b *bench) { b.l.observeAt = time.Time{}; b.l.tellAt = b.now.Add(time.Hour); then(b) })
+		return keeps(func(b *bench) { b.l.observeAt = time.Time{}; b.l.sendAt = b.now.Add(time.Hour); then(b) })
 	}
 	lost := func(b *bench) { b.l.followers, b.l.misses = nil, missesToRevoke }
 	alone := func(b *bench) {
 		b.knows("n1", "")
-		b.hear(1, state.PairMsg{Op: state.PairSaved, Pair: b.pair(pgFamily)})
+		b.hear(1, state.PairMsg{Op: state.PairSaved, Pair: b.disk.pair(pgClone)})
 		b.l.waitsFor = ""
 	}
 	// sees lets the primary observe a position, after the state has heard of another one.
 	sees := func(known, seen *resource.Position) func(*bench) any {
 		return due(func(b *bench) {
 			followers := []resource.Follower{{Node: "n2"}}
-			b.hear(1, state.PairMsg{Op: state.PairObserve, Pair: b.pair(pgFamily),
+			b.hear(1, state.PairMsg{Op: state.PairObserve, Pair: b.disk.pair(pgClone),
 				Observation: state.Observation{Followers: followers, Position: *known}})
 			b.results[resource.ActionFollowers] = []AgentEnded{{Report: resource.Report{Followers: followers,
 				Position: seen}}}
 		})
 	}
-	const observes = "followers n2, tell observe"
+	const observes = "followers n2, send observe"
 	playBench(t, 1, 2, []benchCase{
 		{"it observes", "followers n2", due(func(*bench) {})},
 		{"not during a job", "", due(func(b *bench) { b.l.job = &job{purpose: forRepair} })},
 		{"not with a copy that is not started", "", due(func(b *bench) { b.l.started = false })},
 		{"or is another process's", "", due(func(b *bench) { b.own.OwnerInstance++ })},
 		{"or is not promoted", "", due(func(b *bench) { b.l.promoted = false })},
-		{"or without a role", "", due(func(b *bench) { delete(b.locals, b.role.name) })},
+		{"or without a role", "", due(func(b *bench) { delete(b.services.locals, b.role.name) })},
 		{"not while rgmanager ends", "", due(func(b *bench) { b.shutdown.keepServices = true })},
 		{"nothing is told after it has left", "", due(func(b *bench) { b.knows("n1", ""); b.shutdown.left = true })},
 		{"a position that has grown can wait", "followers n2", sees(at(5), at(6))},
@@ -191,43 +194,52 @@ func TestPair_Primary(t *testing.T) {
 			due(func(*bench) {})(b)
 			return b.l.checkNow
 		}},
-		{"a standby that is lost is revoked", "tell revoke", keeps(lost)},
+		{"a standby that is lost is revoked", "send revoke", keeps(lost)},
 		{"not by a node that the state does not know as the owner", "", keeps(func(b *bench) {
 			lost(b)
 			b.r.OwnerInstance++
 		})},
-		{"a primary that the pair does not name makes a new one", "save, tell saved", keeps(func(b *bench) {
-			b.hear(2, state.PairMsg{Op: state.PairSaved, Pair: b.pair(pgFamily).Next(1, "n3", "")})
+		{"a primary that the pair does not name makes a new one", "save, send saved", keeps(func(b *bench) {
+			b.hear(2, state.PairMsg{Op: state.PairSaved, Pair: b.disk.pair(pgClone).Next(1, "n3", "")})
 		})},
 		{"alone, it chooses a standby", "sync n2, save", keeps(alone)},
-		{"not while the others know an older pair", "tell saved",
+		{"not while the others know an older pair", "send saved",
 			keeps(func(b *bench) { alone(b); b.knows("n1", "") })},
 		{"or another owner", "", keeps(func(b *bench) { alone(b); b.r.OwnerInstance++ })},
 		{"not one that is proven off, or unknown", "", keeps(func(b *bench) {
 			alone(b)
 			b.l.followers = append(b.l.followers, resource.Follower{Node: "stranger"})
-			b.heirs.offProofs[2] = MemberProvenOff{Node: 2, Ring: b.engine.ring}
+			b.offProofs[2] = MemberProvenOff{Node: 2, Ring: b.engine.ring}
 		})},
+		{"an appointment is sent only when it is on the disk", "0; send appoint", func(b *bench) any {
+			alone(b)
+			b.l.appointing = &state.PairMsg{Op: state.PairAppoint, Pair: b.disk.savePair(b.disk.nextPair(b.l, "n2"))}
+			b.pairs.sendPair(b.l, b.r)
+			sentEarly := len(b.inFlight)
+			b.run() // The save ends.
+			b.pairs.sendPair(b.l, b.r)
+			return fmt.Sprint(sentEarly, "; ", b.run())
+		}},
 		{"a choice that is broken off appoints nobody", "sync n2", keeps(func(b *bench) {
 			alone(b)
 			b.during[resource.ActionSync] = b.cancel
 		})},
 		{"lag and backlog add up, and count after lagLimit", "[] [n2 n3]", func(b *bench) any {
 			b.l.followers = []resource.Follower{{Node: "n2", Lag: syncLag, Backlog: 1}}
-			first := b.lagging(b.l, b.r)
+			first := b.pairs.lagging(b.l, b.r)
 			b.now = b.now.Add(lagLimit)
-			return fmt.Sprint(first, b.lagging(b.l, b.r))
+			return fmt.Sprint(first, b.pairs.lagging(b.l, b.r))
 		}},
 		{"a switchover waits for its target, and then stays", "true true 1 false", func(b *bench) any {
 			b.r.Task, b.r.State, b.r.AfterStop, b.r.Target = state.TaskStop, api.ServiceStopping,
 				state.AfterStopRelocate, 3
 			b.r.Epoch, b.agenda.dueAt, b.agenda.touched = 9, b.now.Add(time.Hour), nil
-			waits := b.awaitsStandby(b.role, b.r)
+			waits := b.pairs.awaitsSyncStandby(b.role, b.r)
 			due := b.agenda.dueAt.Equal(b.now.Add(CatchUpLimit))
 			b.now = b.now.Add(CatchUpLimit)
-			b.awaitsStandby(b.role, b.r)
+			b.pairs.awaitsSyncStandby(b.role, b.r)
 			b.role.started = false
-			return fmt.Sprint(waits, due, len(b.agenda.touched), b.awaitsStandby(b.role, b.r))
+			return fmt.Sprint(waits, due, len(b.agenda.touched), b.pairs.awaitsSyncStandby(b.role, b.r))
 		}},
 	})
 }
@@ -236,17 +248,20 @@ func TestPair_Stall(t *testing.T) {
 	t.Parallel()
 	stalled := resource.Health{Stalled: "frozen"}
 	stall := func(b *bench) {
-		b.hear(b.r.Owner, state.HealthMsg{Service: pgFamily})
-		b.hear(b.r.Owner, state.HealthMsg{Service: pgFamily, Health: stalled})
+		b.hear(b.r.Owner, state.HealthMsg{Service: pgClone})
+		b.hear(b.r.Owner, state.HealthMsg{Service: pgClone, Health: stalled})
 	}
-	answered := func(b *bench) { stall(b); b.hear(2, state.HealthMsg{Service: pgFamily, Stall: b.st.Stall(b.r)}) }
+	answered := func(b *bench) {
+		stall(b)
+		b.hear(2, state.HealthMsg{Service: pgClone, Stall: b.st.Pairs.Stall(b.r)})
+	}
 	fails := func(meanwhile func(*bench)) func(*bench) any {
 		return func(b *bench) any {
 			answered(b)
 			b.results["status"] = []AgentEnded{{Exit: resource.ExitPromoted,
 				Report: resource.Report{Health: &stalled}}}
 			b.during["status"] = func() { meanwhile(b) }
-			b.confirmStall(b.l, b.r)
+			b.pairs.confirmStall(b.l, b.r)
 			b.run()
 			return b.l.checkFailed
 		}
@@ -259,11 +274,11 @@ func TestPair_Stall(t *testing.T) {
 			answered(b)
 			end := AgentEnded{Exit: resource.ExitPromoted, Report: resource.Report{Health: &stalled}}
 			b.results["status"] = []AgentEnded{end}
-			b.noteHealth(b.l, end)
+			b.health.note(b.l, end)
 			failsAfter := func(d time.Duration) bool {
 				b.now = b.now.Add(d)
-				b.noteHealth(b.l, end)
-				b.lead(b.l, b.r)
+				b.health.note(b.l, end)
+				b.pairs.drivePrimary(b.l, b.r)
 				b.run()
 				return b.l.checkFailed
 			}
@@ -271,7 +286,7 @@ func TestPair_Stall(t *testing.T) {
 		}},
 		{"the answer is to a later stall", "false", fails(answered)},
 		{"the standby has become unfit", "false", fails(func(b *bench) {
-			b.hear(2, state.HealthMsg{Service: pgFamily, Health: resource.Health{Unfit: "full"}})
+			b.hear(2, state.HealthMsg{Service: pgClone, Health: resource.Health{Unfit: "full"}})
 		})},
 		{"the role has gone", "false", fails(func(b *bench) { b.r.OwnerInstance++ })},
 	})
@@ -280,7 +295,7 @@ func TestPair_Stall(t *testing.T) {
 			stall(b)
 			b.results["status"] = []AgentEnded{{Report: resource.Report{Health: &resource.Health{}}}}
 			b.during["status"] = func() { b.pause.active = true }
-			b.answerStall(b.l, b.r)
+			b.pairs.answerStall(b.l, b.r)
 			return b.run()
 		}},
 	})
@@ -288,23 +303,24 @@ func TestPair_Stall(t *testing.T) {
 
 func TestPair_Standby(t *testing.T) {
 	t.Parallel()
-	revoked := func(b *bench) { b.hear(2, state.PairMsg{Op: state.PairRevoke, Pair: b.st.PairOf(b.r)}) }
+	revoked := func(b *bench) { b.hear(2, state.PairMsg{Op: state.PairRevoke, Pair: b.st.Pairs.PairOf(b.r)}) }
 	stopped := func(b *bench) { b.give(0, api.ServiceStopped); b.l.position, b.l.followedAt = at(5), b.now }
 	// failed lets the promotion of this node have failed, beside an old primary that holds as much.
 	failed := func(then func(*bench)) func(*bench) any {
 		return func(b *bench) any {
 			stopped(b)
-			b.hear(2, state.HoldingMsg{Service: pgFamily, Holding: state.Holding{Read: true, Position: at(5)}})
-			b.l.rollback = &rollback{to: b.pair(pgFamily), end: at(5)}
+			b.hear(2, state.PositionMsg{Service: pgClone,
+				PositionReport: state.PositionReport{Read: true, Position: at(5)}})
+			b.l.rollback = &rollback{to: b.disk.pair(pgClone), end: at(5)}
 			b.knows("n1", "")
 			then(b)
-			b.keepPairs()
-			return fmt.Sprint(b.pair(pgFamily).Primary, " ", b.l.rollback != nil)
+			b.pairs.advance()
+			return fmt.Sprint(b.disk.pair(pgClone).Primary, " ", b.l.rollback != nil)
 		}
 	}
 	wantRebuild := func(b *bench) {
 		b.hear(2, state.RequestMsg{Request: state.SetAttribute{Attribute: api.Attribute{
-			Node: "n1", Name: resource.RebuildAttribute(pgFamily), Value: "1", Lifetime: api.UntilReboot}}})
+			Node: "n1", Name: resource.RebuildAttribute(pgClone), Value: "1", Lifetime: api.UntilReboot}}})
 		b.knows("n2", "")
 	}
 	playBench(t, 2, 1, []benchCase{
@@ -312,20 +328,20 @@ func TestPair_Standby(t *testing.T) {
 		{"not while it is promoted", "", keeps(func(b *bench) { b.l.promoted = true })},
 		{"or its role may be running", "", keeps(func(b *bench) { b.role.possiblyRunning = true })},
 		{"the state may know a newer pair than the disk", "n2", func(b *bench) any {
-			b.settings = nil
-			return b.pair(pgFamily).Primary
+			b.disk.settings = nil
+			return b.disk.pair(pgClone).Primary
 		}},
-		{"it resigns", "follow, tell resign", keeps(revoked)},
-		{"not from a pair that it has left", "follow, tell saved",
+		{"it resigns", "follow, send resign", keeps(revoked)},
+		{"not from a pair that it has left", "follow, send saved",
 			keeps(func(b *bench) { revoked(b); b.knows("n1", "") })},
-		{"it says what it holds", "tell holding", keeps(stopped)},
+		{"it says what it holds", "send position", keeps(stopped)},
 		{"not before its start has ended", "", keeps(func(b *bench) { stopped(b); b.l.started = false })},
 		{"or for another process", "", keeps(func(b *bench) { stopped(b); b.own.OwnerInstance++ })},
 		{"it knows that while it looks again, and not while it follows", "true false", func(b *bench) any {
 			b.give(0, api.ServiceStopped)
 			b.l.position = at(5)
 			b.results[resource.ActionFollow] = []AgentEnded{{Report: resource.Report{Position: at(5)}}}
-			b.follow(b.l, b.r)
+			b.pairs.driveStandby(b.l, b.r)
 			looking := b.l.position != nil
 			b.run()
 			b.give(2, api.ServiceStarted)
@@ -333,7 +349,7 @@ func TestPair_Standby(t *testing.T) {
 			return fmt.Sprint(looking, b.l.position != nil)
 		}},
 		{"a new primary ends only the follow of this copy", "[true false false]", func(b *bench) any {
-			return b.canceledBy(func() { b.follow(b.l, b.r) })
+			return b.canceledBy(func() { b.pairs.driveStandby(b.l, b.r) })
 		}},
 		{"a follow that fails during a stop reports nothing", "false", func(b *bench) any {
 			b.fails(resource.ActionFollow, 1)
@@ -344,13 +360,13 @@ func TestPair_Standby(t *testing.T) {
 		{"a rebuild needs a primary", "false", func(b *bench) any {
 			wantRebuild(b)
 			b.give(0, api.ServiceStopped)
-			b.follow(b.l, b.r)
+			b.pairs.driveStandby(b.l, b.r)
 			return b.l.rebuilding
 		}},
 		{"and happens once", "false true", func(b *bench) any {
 			wantRebuild(b)
 			b.l.rebuilt = true
-			b.follow(b.l, b.r)
+			b.pairs.driveStandby(b.l, b.r)
 			again := b.l.rebuilding
 			b.run()
 			return fmt.Sprint(again, b.l.rebuilt)
@@ -358,20 +374,53 @@ func TestPair_Standby(t *testing.T) {
 		{"a rollback", "n2 false", failed(func(*bench) {})},
 		{"none while the copy may be promoted", "n1 true", failed(func(b *bench) { b.l.promoted = true })},
 		{"or is being promoted again", "n1 true",
-			failed(func(b *bench) { b.addErrand(b.routine(b.l), func(*errand) {}) })},
+			failed(func(b *bench) { b.sequences.add(b.sequences.routine(b.l), func(*sequence) {}) })},
 		{"none after another node has got the pair", "n3 false", failed(func(b *bench) { b.knows("n3", "") })},
 	})
 }
 
-// canceledBy says which errands a function cancels: a routine one of the copy, another one, and one of another copy.
+// In a disarmed cluster, a standby follows only to complete a switchover that was under way.
+func TestPair_StandbyWhileDisarmed(t *testing.T) {
+	t.Parallel()
+	follows := func(switchover bool, then func(*bench)) func(*bench) any {
+		return func(b *bench) any {
+			b.st.DisarmedUntil, b.r.Finishing = b.now.Unix()+60, switchover
+			b.give(2, api.ServiceStarting)
+			b.pairs.advance()
+			b.r.Finishing = false
+			b.give(2, api.ServiceStarted)
+			then(b)
+			b.pairs.advance()
+			return b.pairs.mayFollow(b.l, b.r, b.own)
+		}
+	}
+	playBench(t, 2, 1, []benchCase{
+		{"without a switchover", "false", follows(false, func(*bench) {})},
+		{"after one", "true", follows(true, func(*bench) {})},
+		{"it has followed the old primary", "true", follows(true, func(b *bench) {
+			b.l.following, b.l.followedAt = "n3", b.now
+		})},
+		{"it has followed the new one", "false", follows(true, func(b *bench) { b.keep() })},
+		{"the switchover has failed", "false", follows(true, func(b *bench) { b.give(0, api.ServiceStopped) })},
+		{"the copy is frozen", "false", follows(true, func(b *bench) { b.own.Flags = api.FlagFrozen })},
+		{"during a refresh", "false", follows(true, func(b *bench) { b.r.Refresh.Phase = state.RefreshProbing })},
+		{"the copy was promoted meanwhile", "false", follows(true, func(b *bench) {
+			b.l.promoted = true
+			b.pairs.advance()
+			b.l.promoted = false
+		})},
+	})
+}
+
+// canceledBy says which sequences a function cancels: a routine one of the copy, another one, and one of another copy.
 func (b *bench) canceledBy(do func()) (canceled []bool) {
-	all := []*errand{b.routine(b.l), {copy: b.l}, b.routine(&localService{})}
-	for _, e := range all {
-		b.addErrand(e, func(*errand) {})
+	all := []*sequence{b.sequences.routine(b.l), {copy: b.l}, b.sequences.routine(&localService{})}
+	for _, seq := range all {
+		b.sequences.add(seq, func(*sequence) {})
 	}
 	do()
-	for _, e := range all {
-		canceled = append(canceled, e.canceled)
+	for _, seq := range all {
+		canceled = append(canceled, seq.canceled)
 	}
 	return canceled
 }
@@ -382,18 +431,23 @@ func TestRole_Promotion(t *testing.T) {
 		return func(b *bench) any {
 			b.give(1, api.ServiceStarting)
 			b.during[resource.ActionReach] = func() { meanwhile(b) }
-			return b.errand(func(e *errand) AgentEnded { return e.promote(b.role) })
+			return b.runSequence(func(seq *sequence) AgentEnded { return b.roles.promote(seq, b.role) })
 		}
 	}
 	const refused = "=> 1 the copy of service:pg is no longer known..."
 	playBench(t, 2, 1, []benchCase{
 		{"the pair is saved first", "reach, save, promote => 0", promotes(func(*bench) {})},
+		{"what others have beyond its data may be rewound", "true", func(b *bench) any {
+			b.results[resource.ActionReach] = []AgentEnded{{Report: resource.Report{Position: at(5)}}}
+			promotes(func(*bench) {})(b)
+			return slices.Contains(b.disk.pair(pgClone).Abandoned(), at(5).Timeline())
+		}},
 		{"the right has ended meanwhile", "reach " + refused, promotes(func(b *bench) {
-			b.hear(1, state.PairMsg{Op: state.PairRevoke, Pair: b.pair(pgFamily)})
+			b.hear(1, state.PairMsg{Op: state.PairRevoke, Pair: b.disk.pair(pgClone)})
 		})},
 		{"it has given the pair away", "reach " + refused, promotes(func(b *bench) { b.knows("n2", "") })},
 		{"it has made the pair as an heir", "reach, promote => 0", promotes(func(b *bench) {
-			b.hear(1, state.PairMsg{Op: state.PairRevoke, Pair: b.pair(pgFamily)})
+			b.hear(1, state.PairMsg{Op: state.PairRevoke, Pair: b.disk.pair(pgClone)})
 			b.knows("n1", "")
 		})},
 		{"the role has been removed", "reach " + refused, promotes(func(b *bench) { delete(b.st.Records, b.r.Name) })},
@@ -401,10 +455,10 @@ func TestRole_Promotion(t *testing.T) {
 		{"the node is paused, and then it is broken off", "reach => -1 n2", func(b *bench) any {
 			did := promotes(func(b *bench) { b.pause.active = true })(b)
 			b.cancel()
-			return fmt.Sprint(did, " ", b.run(), b.pair(pgFamily).Primary)
+			return fmt.Sprint(did, " ", b.run(), b.disk.pair(pgClone).Primary)
 		}},
 		{"it is broken off at once", "=> 1 the promotion was broken off", func(b *bench) any {
-			return b.errand(func(e *errand) AgentEnded { b.cancel(); return e.promote(b.role) })
+			return b.runSequence(func(seq *sequence) AgentEnded { b.cancel(); return b.roles.promote(seq, b.role) })
 		}},
 		{"the role has left before", "=> 1 service:db has left the configuration", func(b *bench) any {
 			delete(b.st.Records, b.r.Name)
@@ -435,7 +489,7 @@ func TestRole_Demotion(t *testing.T) {
 			b.fails("status", checks...)
 			b.l.checkNow = false
 			change(b)
-			return fmt.Sprint(b.errand((*errand).demote), "; check ", b.l.checkNow)
+			return fmt.Sprint(b.runSequence(b.roles.demote), "; check ", b.l.checkNow)
 		}
 	}
 	same, probe := func(*bench) {}, func(b *bench) { b.l.promoted = false }
@@ -444,7 +498,16 @@ func TestRole_Demotion(t *testing.T) {
 		return func(b *bench) any {
 			b.l.promoted, b.l.checkNow = false, false
 			b.fails("status", exit)
-			return fmt.Sprint(b.errand((*errand).checkPromoted), "; ", b.l.promoted, b.l.checkNow)
+			return fmt.Sprint(b.runSequence(b.roles.checkPromoted), "; ", b.l.promoted, b.l.checkNow)
+		}
+	}
+	stops := func(change func(*bench)) func(*bench) any {
+		return func(b *bench) any {
+			b.fails("status", promoted)
+			b.l.checkNow = false
+			change(b)
+			b.runSequence(b.roles.demoteOrStop)
+			return words(b.l.checkFailed, "failed", b.l.checkNow, "checked")
 		}
 	}
 	const done = "demote, status => 0; check false"
@@ -461,14 +524,17 @@ func TestRole_Demotion(t *testing.T) {
 		{"the agent is missing, and never ran", "status => 0...", demotes(unstarted, 0, resource.ExitNotInstalled)},
 		{"it is missing now", "status, " + done, demotes(probe, 0, resource.ExitNotInstalled, 0)},
 		{"it never ran, but is promoted", "status, " + done, demotes(unstarted, 0, promoted, 0)},
+		{"a copy that is stopped instead has failed", "failed, checked", stops(same)},
+		{"not if it was not started", "", stops(func(b *bench) { b.l.started = false })},
+		{"another report is not replaced", "checked", stops(func(b *bench) { b.l.report.Kind = state.ReportDone })},
 		{"a stop that fails gives its reason", "demote, status, stop, stop => 1 stop1", func(b *bench) any {
 			b.fails("status", promoted)
 			b.fails("stop", 1, 0)
-			return b.errand((*errand).demoteOrStop)
+			return b.runSequence(b.roles.demoteOrStop)
 		}},
 		{"one that is broken off stops nothing", "demote => 1 postgres:main of...", func(b *bench) any {
 			b.during[resource.ActionDemote] = b.cancel
-			return b.errand((*errand).demoteOrStop)
+			return b.runSequence(b.roles.demoteOrStop)
 		}},
 		{"a check finds it promoted", "status => 0; true false", checks(promoted)},
 		{"or failed", "status => 9 status9; false true", checks(resource.ExitFailedPromoted)},
@@ -478,21 +544,21 @@ func TestRole_Demotion(t *testing.T) {
 // TestRole_StandsInForAnAgent: the actions of a <promote> whose copy is stopped or missing, or has other work.
 func TestRole_StandsInForAnAgent(t *testing.T) {
 	t.Parallel()
-	begin := func(b *bench, action string) *errand {
+	begin := func(b *bench, action string) *sequence {
 		step := &resource.Step{Call: resource.Call{Node: b.role.tree.Children[0], Action: action}}
-		b.runPromote(&run{job: &job{service: b.role}, step: step})
-		e := b.errands.all[len(b.errands.all)-1]
-		e.served, e.ended = nil, AgentEnded{Exit: -1}
-		return e
+		b.jobs.runPromote(&run{job: &job{service: b.role}, step: step})
+		seq := b.sequences.all[len(b.sequences.all)-1]
+		seq.served, seq.ended = nil, AgentEnded{Exit: -1}
+		return seq
 	}
 	does := func(action string, change func(*bench)) func(*bench) any {
 		return func(b *bench) any {
 			change(b)
-			e := begin(b, action)
-			return strings.TrimSpace(fmt.Sprint(b.run(), " => ", e.ended.Exit, " ", e.ended.Reason))
+			seq := begin(b, action)
+			return strings.TrimSpace(fmt.Sprint(b.run(), " => ", seq.ended.Exit, " ", seq.ended.Reason))
 		}
 	}
-	missing := func(b *bench) { b.conf.copies = nil }
+	missing := func(b *bench) { b.services.copies = nil }
 	stopped := func(b *bench) { b.l.started, b.l.possiblyRunning = false, false }
 	const notRunning = "=> 1 the copy of service:pg is not running here"
 	playBench(t, 1, 2, []benchCase{

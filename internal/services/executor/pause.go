@@ -60,18 +60,18 @@ func (d *pauseGuard) resolve(now time.Time) {
 }
 
 // detectPause keeps the node from acting if too much time has passed since the last step.
-func (c *Core) detectPause(now time.Time) {
-	awake := c.opt.Awake != nil && c.opt.Awake()
-	if !awake && !c.pause.lastStepAt.IsZero() && now.Sub(c.pause.lastStepAt) > c.opt.Pause {
-		c.pause.active = true
-		c.pause.pauses++
-		delete(c.inFlight, "ping")
-		if c.conf.current != nil && c.conf.current.Config.Quorumd != nil {
+func (nd *node) detectPause(now time.Time) {
+	awake := nd.opt.Awake != nil && nd.opt.Awake()
+	if !awake && !nd.pause.lastStepAt.IsZero() && now.Sub(nd.pause.lastStepAt) > nd.opt.Pause {
+		nd.pause.active = true
+		nd.pause.pauses++
+		delete(nd.inFlight, "ping")
+		if nd.conf.current != nil && nd.conf.current.Config.Quorumd != nil {
 			// The votes of the disk may count for others by now. A node that has
 			// quorum through them alone gets its ping back in any case, so it
 			// also waits for the engine to report that the votes have expired.
-			c.pause.until = now.Add(c.opt.Pause)
+			nd.pause.until = now.Add(nd.opt.Pause)
 		}
 	}
-	c.pause.lastStepAt = now
+	nd.pause.lastStepAt = now
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// Plan is what would happen.
+// Plan is a forecast of what would happen after an event.
 type Plan struct {
 	// Event is the event in other words.
 	Event string
@@ -27,23 +27,22 @@ type Plan struct {
 }
 
 // Plan works out what would happen after an event, without doing it.
-func (c *Core) Plan(event string, now time.Time) (*Plan, error) {
-	f, err := c.st.Forecast(event, c.self.Node, now.Unix())
+func (rr *reporter) Plan(event string, now time.Time) (*Plan, error) {
+	f, err := rr.st.Forecast(event, rr.self.Node, now.Unix())
 	if err != nil {
 		return nil, err
 	}
 	p := &Plan{Event: f.Event, Decisions: f.Decisions, Assumed: f.Assumed, Result: f.Result, Others: f.Others}
-	other := &Core{st: f.After, self: c.self, rep: c.rep}
-	p.compare(c.Status(), other.Status())
+	p.compare(serviceStatuses(rr.st, rr.now), serviceStatuses(f.After, time.Time{}))
 	return p, nil
 }
 
 // compare lists the services whose state or owner differs.
-func (p *Plan) compare(before, after Status) {
-	for _, a := range after.Services {
-		i, found := slices.BinarySearchFunc(before.Services, a, byName)
-		if found && (before.Services[i].State != a.State || before.Services[i].Owner != a.Owner) {
-			p.Before, p.After = append(p.Before, before.Services[i]), append(p.After, a)
+func (p *Plan) compare(before, after []api.Service) {
+	for _, a := range after {
+		i, found := slices.BinarySearchFunc(before, a, byName)
+		if found && (before[i].State != a.State || before[i].Owner != a.Owner) {
+			p.Before, p.After = append(p.Before, before[i]), append(p.After, a)
 		}
 	}
 }

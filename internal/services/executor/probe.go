@@ -14,15 +14,33 @@ import (
 // limit for an answer.
 const ProbeLimit = 10 * time.Second
 
+// prober finds out whether a service is running on this node when the state asks for that. This file probes for a
+// virtual machine before it is started elsewhere. refresh.go probes all resources of a service after maintenance.
+//
+// Each epoch of a record is probed once. A probe starts nothing, and it stops something only when a refresh has
+// decided so.
+type prober struct {
+	*node
+	services  *serviceTable
+	reports   *reportQueue
+	sequences *sequencer
+	jobs      *jobRunner
+
+	// probes are the virtual machines whose probe began less than ProbeLimit ago, or is being repeated.
+	probes []*localService
+	// refreshing are the services that are being probed for a refresh. There are at most refreshWindow.
+	refreshing []*localService
+}
+
 // unprobedNodes returns the members of the cluster that have no working rgmanager, if the service is a virtual
 // machine. It may have been moved there by hand, and nobody can be asked. Those nodes were known to run nothing, so it
 // is started, and the log says so.
-func (c *Core) unprobedNodes(r *state.Record) (out []cluster.NodeID) {
-	if !c.st.PolicyOf(r).Migratory {
+func (pb *prober) unprobedNodes(r *state.Record) (out []cluster.NodeID) {
+	if !pb.st.PolicyOf(r).Migratory {
 		return nil
 	}
-	for _, id := range c.engine.members {
-		if !c.st.Node(id).Alive() {
+	for _, id := range pb.engine.members {
+		if !pb.st.Node(id).Alive() {
 			out = append(out, id)
 		}
 	}
@@ -34,42 +52,31 @@ func (c *Core) unprobedNodes(r *state.Record) (out []cluster.NodeID) {
 // services first may take longer than anybody wants to wait.
 const JoinLimit = 10 * time.Second
 
-// waitsForJoiners reports whether the failed check of a virtual machine is held back. The machine may have been moved
-// to a node that can be probed as soon as it has joined. After a pause of several nodes, each of them joins again.
-func (c *Core) waitsForJoiners(l *localService, r *state.Record) bool {
-	return c.now.Before(l.checkFailedAt.Add(JoinLimit)) && c.st.PolicyOf(r).Migratory &&
-		slices.ContainsFunc(c.st.Nodes, func(n *state.Node) bool { return n.Member && !n.Joined })
-}
-
 // runProbe runs the probe that the cluster has asked this node for.
-func (c *Core) runProbe(l *localService, r *state.Record) {
+func (pb *prober) runProbe(l *localService, r *state.Record) {
 	if r.Refresh.Asking() {
-		c.runRefresh(l, r)
+		pb.runRefresh(l, r)
 		return
 	}
 	if l.probeEpoch == r.Epoch || l.report.Kind != state.NoReport {
 		return
 	}
-	l.probeEpoch, l.probeStartedAt = r.Epoch, c.now
-	c.agenda.probes = append(c.agenda.probes, l)
+	l.probeEpoch, l.probeStartedAt = r.Epoch, pb.now
+	pb.probes = append(pb.probes, l)
 	if l.tree == nil {
-		c.reportProbe(l, r.Epoch, false) // not in this node's configuration
+		pb.reports.reportProbe(l, r.Epoch, false) // not in this node's configuration
 		return
 	}
-	c.begin(l, resource.StatusInquiry, forProbe, state.NoTask, "")
-}
-
-func (c *Core) reportProbe(l *localService, epoch uint64, found bool) {
-	c.queueReport(l, state.ReportProbed, epoch, found, 0)
-	c.agenda.touched = append(c.agenda.touched, l)
+	pb.jobs.begin(l, resource.StatusInquiry, forProbe, state.NoTask, "")
 }
 
 // expireProbes ends the probes that take too long.
-func (c *Core) expireProbes() {
+func (pb *prober) expireProbes() {
 	var late []*localService
-	c.agenda.probes = slices.DeleteFunc(c.agenda.probes, func(l *localService) bool {
-		// "Not known" is not "not here": the others wait until it is known.
-		over := c.now.Sub(l.probeStartedAt) >= ProbeLimit && !l.job.repeating()
+	pb.probes = slices.DeleteFunc(pb.probes, func(l *localService) bool {
+		// A probe that has found nothing out does not expire. That would count as "not here", and the virtual
+		// machine could be started a second time.
+		over := pb.now.Sub(l.probeStartedAt) >= ProbeLimit && !l.job.repeating()
 		if over {
 			late = append(late, l)
 		}
@@ -77,8 +84,8 @@ func (c *Core) expireProbes() {
 	})
 	for _, l := range late {
 		if j := l.job; j != nil && j.purpose == forProbe && !j.abandoned {
-			c.log(platform.LevelWarning, l.name, "Looking for %s took longer than %v", l.name, ProbeLimit)
-			c.abandon(j)
+			pb.log(platform.LevelWarning, l.name, "Looking for %s took longer than %v", l.name, ProbeLimit)
+			pb.jobs.abandon(j)
 		}
 	}
 }

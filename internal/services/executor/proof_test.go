@@ -35,7 +35,7 @@ func TestProof_Revoke(t *testing.T) {
 		do           func(r *rig)
 		asked, after string
 	}{
-		{"by the owner", func(r *rig) { r.tell(1, HypervisorWatching(false)); r.wait(time.Second) },
+		{"by the owner", func(r *rig) { r.send(1, HypervisorWatching(false)); r.wait(time.Second) },
 			"web started on 1, heir 2 revoked", "web started on 1"},
 		{"by a stop", func(r *rig) { r.ask(3, "stop", "web", 0) }, "web stopped, heir 2", "web stopped"},
 		{"by a move", func(r *rig) { r.ask(3, "relocate", "web", 3) }, "web stopping on 1, heir 2",
@@ -46,7 +46,7 @@ func TestProof_Revoke(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			r := withHeir(t, 3)
-			r.tell(3, HypervisorWatching(false))
+			r.send(3, HypervisorWatching(false))
 			r.proc(2).deaf = true
 			tc.do(r)
 			r.wantState(3, tc.asked)
@@ -69,7 +69,7 @@ func TestProof_OnlyTheHeirResignsOrClaims(t *testing.T) {
 func TestProof_ResignationCountsWhenSent(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
-	r.tell(1, HypervisorWatching(false))
+	r.send(1, HypervisorWatching(false))
 	r.proc(2).deaf = true
 	r.ask(3, "restart", "web", 0)
 	r.want("1: stop web", "1: start web")
@@ -128,11 +128,11 @@ func TestProof_NotFromAnotherRing(t *testing.T) {
 			r := withHeir(t, 3)
 			next := r.nextRing(r.in)
 			for _, i := range tc.heard {
-				r.tellAll(next[i])
+				r.sendAll(next[i])
 			}
 			r.logOff(3) // so that the ring stands still
 			r.cutPower(1)
-			r.tell(2, MemberProvenOff{Node: 1, Ring: tc.ring, At: r.now})
+			r.send(2, MemberProvenOff{Node: 1, Ring: tc.ring, At: r.now})
 			r.wait(time.Second)
 			r.want(tc.want...)
 		})
@@ -165,7 +165,7 @@ func TestProof_OwnerThatBootsIsAnotherNode(t *testing.T) {
 func toldToStart(t *testing.T) *rig {
 	t.Helper()
 	r := withHeir(t, 3)
-	r.tellAll(HypervisorWatching(false))
+	r.sendAll(HypervisorWatching(false))
 	r.proc(2).deaf = true
 	r.ask(3, "stop", "web", 0)
 	r.ask(3, "enable", "web", 3)
@@ -224,7 +224,7 @@ func TestProof_HeirIsFenced(t *testing.T) {
 	for name, release := range map[string]func(r *rig){
 		"fenced": func(r *rig) { r.fence(2) },
 		"vouched for": func(r *rig) {
-			r.tellAll(r.nextRing([]cluster.NodeID{1, 2, 3})...)
+			r.sendAll(r.nextRing([]cluster.NodeID{1, 2, 3})...)
 			r.request(3, state.AssumeIdle{Node: 2})
 		},
 	} {
@@ -232,7 +232,7 @@ func TestProof_HeirIsFenced(t *testing.T) {
 			t.Parallel()
 			r := toldToStart(t)
 			r.fail(2)
-			r.tellAll(NodeSafe{Node: 2, Ring: r.ring.Seq, Left: true})
+			r.sendAll(NodeSafe{Node: 2, Ring: r.ring.Seq, Left: true})
 			r.wait(time.Second)
 			r.want()
 			release(r)
@@ -260,7 +260,7 @@ func TestProof_OwnerOutlivesTheHeirsProcess(t *testing.T) {
 	r := withHeir(t, 3)
 	r.proc(1).deaf, r.still = true, true
 	view := r.view(r.remove(cluster.Died, 2)...)
-	r.tell(3, view)
+	r.send(3, view)
 	r.resume()
 	r.wantState(3, "web started on 1, heir 2") // node 3 has spoken, and that proves nothing
 	r.step(r.proc(1), view)

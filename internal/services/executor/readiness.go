@@ -4,108 +4,72 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
 
-// The machine keeps checking whether this node could start the services that it may have to take. This file says which
-// services those are, and tells the others what is missing (docs/adr/0118).
+// readinessTracker keeps what this node lacks for the services that it may have to take, and sends it to the group.
+// The checks themselves run in the daemon (docs/adr/0118). A check of a service proves nothing while agents or a
+// person work on it, so the earlier result stays then.
+type readinessTracker struct {
+	*node
+	services *serviceTable
 
-// ReadinessChecked is the result of such a check. A world that checks first sends one with Checking set.
+	// own is what this node lacks, as of the last check.
+	own state.Readiness
+}
+
+// ReadinessChecked is the result of the daemon's check whether this node could start the services that it may have to
+// take. A daemon that checks at all first sends one with Checking set.
 type ReadinessChecked state.Readiness
 
 func (ReadinessChecked) isEvent() {}
 
-// Config returns the configuration that the services of this node come from, or nil.
-func (c *Core) Config() *config.Config {
-	if c.conf.current == nil {
-		return nil
-	}
-	return c.conf.current.Config
-}
-
-// ServicesToCheck returns the full names of the services whose readiness should be checked now.
-func (c *Core) ServicesToCheck() (names []string) {
-	for _, r := range c.st.OrderedRecords() {
-		if c.mayHaveToTake(r) && !c.busyWith(r) {
-			names = append(names, r.Name)
-		}
-	}
-	return names
-}
-
 // mayHaveToTake reports whether a failure elsewhere can bring a service to this node. A copy never moves.
-func (c *Core) mayHaveToTake(r *state.Record) bool {
-	if r == nil || c.conf.tree[r.Name] == nil || r.State == api.ServiceDisabled {
+func (rt *readinessTracker) mayHaveToTake(r *state.Record) bool {
+	if r == nil || rt.conf.tree[r.Name] == nil || r.State == api.ServiceDisabled {
 		return false
 	}
-	p := c.st.PolicyOf(r)
-	runsHere := r.Owner == c.self.Node && r.State == api.ServiceStarted
-	return !runsHere && p.CopyOf == "" && c.st.Policy.Domain(p.Domain).Allows(c.self.Node)
+	p := rt.st.PolicyOf(r)
+	runsHere := r.Owner == rt.self.Node && r.State == api.ServiceStarted
+	return !runsHere && p.CopyOf == "" && rt.st.Policy.Domain(p.Domain).Allows(rt.self.Node)
 }
 
 // busyWith reports whether agents or a person may be working on a service here. A check would prove nothing then.
-func (c *Core) busyWith(r *state.Record) bool {
-	return r.Owner == c.self.Node || c.locals[r.Name].active() || c.st.LeftAlone(r)
+func (rt *readinessTracker) busyWith(r *state.Record) bool {
+	return r.Owner == rt.self.Node || rt.services.locals[r.Name].active() || rt.st.LeftAlone(r)
 }
 
-// takeReadiness takes the result of a check. For a service that could not be checked, the earlier result stays.
-func (c *Core) takeReadiness(ev ReadinessChecked) {
+// take takes the result of a check. For a service that could not be checked, the earlier result stays.
+func (rt *readinessTracker) take(ev ReadinessChecked) {
 	var all []api.Shortfall
 	for _, x := range ev.Shortfalls {
-		if r := c.st.Records[x.Service]; x.Service == "" || c.mayHaveToTake(r) && !c.busyWith(r) {
+		if r := rt.st.Records[x.Service]; x.Service == "" || rt.mayHaveToTake(r) && !rt.busyWith(r) {
 			all = append(all, x)
 		}
 	}
-	for _, x := range c.readiness.Shortfalls {
-		if r := c.st.Records[x.Service]; c.mayHaveToTake(r) && c.busyWith(r) {
+	for _, x := range rt.own.Shortfalls {
+		if r := rt.st.Records[x.Service]; rt.mayHaveToTake(r) && rt.busyWith(r) {
 			all = append(all, x)
 		}
 	}
 	next := state.NewReadiness(all)
 	next.Checking = ev.Checking
 	for _, x := range next.Shortfalls {
-		if x.Text != "" && !slices.Contains(c.readiness.Of(x.Service), x) {
-			c.log(platform.LevelWarning, x.Service, "%s", x.On(c.opt.Name))
+		if x.Text != "" && !slices.Contains(rt.own.Of(x.Service), x) {
+			rt.log(platform.LevelWarning, x.Service, "%s", x.On(rt.opt.Name))
 		}
 	}
-	if len(next.Shortfalls) == 0 && len(c.readiness.Shortfalls) > 0 {
-		c.log(platform.LevelNotice, "", "%s no longer lacks anything for the services that it may take", c.opt.Name)
+	if len(next.Shortfalls) == 0 && len(rt.own.Shortfalls) > 0 {
+		rt.log(platform.LevelNotice, "", "%s no longer lacks anything for the services that it may take", rt.opt.Name)
 	}
-	c.readiness = next
-	c.concludeValidations()
+	rt.own = next
 }
 
-// concludeValidations answers the validations that wait for a fresh check. validate-all does not see all that a
-// node may lack, and an old result must not refuse a move.
-func (c *Core) concludeValidations() {
-	for _, t := range slices.Clone(c.validation.runs) {
-		switch lacks := c.readiness.Of(t.Service); {
-		case t.rechecks == 0:
-			continue
-		case len(lacks) == 0:
-			c.answerValidation(t, true, "")
-		case t.rechecks == 1:
-			c.answerValidation(t, false, state.OneLine(lacks[0].Cause()))
-		default:
-			t.rechecks--
-		}
+// send tells the others what this node lacks, unless the state has that.
+func (rt *readinessTracker) send() {
+	me := rt.me()
+	if me != nil && me.Member && rt.st.Version >= state.RolesVersion && !me.Readiness.Equal(rt.own) {
+		rt.broadcast(rt.own)
 	}
-}
-
-// sendReadiness tells the others what this node lacks, unless the state has that.
-func (c *Core) sendReadiness() {
-	me := c.me()
-	if me != nil && me.Member && c.st.Version >= state.RolesVersion && !me.Readiness.Equal(c.readiness) {
-		c.broadcast(c.readiness)
-	}
-}
-
-// Unready describes what the nodes lack for a service, one sentence for each shortfall.
-func (c *Core) Unready(service string) []string {
-	if r := c.st.Records[service]; r != nil {
-		return c.st.Unready(r)
-	}
-	return nil
 }

@@ -23,8 +23,8 @@ const (
 	refreshWindow = 32
 )
 
-// findings are the results of probes. A resource without one was not checked.
-type findings map[*resource.Node]AgentEnded
+// probeResults are the results of probes. A resource without one was not checked.
+type probeResults map[*resource.Node]AgentEnded
 
 // inventory sorts the resources of a service by what their probes have found.
 type inventory struct {
@@ -33,13 +33,13 @@ type inventory struct {
 	unclear []*resource.Node
 }
 
-// search is this node's work for one round of a refresh.
-type search struct {
-	epoch   uint64 // of the record
-	found   findings
-	errands []*errand // those that have not ended
-	until   time.Time
-	seen    state.Sighting // the answer, once it has been given
+// probeRound is this node's work for one round of a refresh.
+type probeRound struct {
+	epoch     uint64 // of the record
+	found     probeResults
+	sequences []*sequence // those that have not ended
+	until     time.Time
+	seen      state.ProbeResult // the answer, once it has been given
 }
 
 // resourcesOf returns the resources of a service, without the service itself.
@@ -55,32 +55,32 @@ func resourcesOf(l *localService) (all []*resource.Node) {
 }
 
 // probe checks a resource of which nobody knows whether it runs.
-func (e *errand) probe(n *resource.Node) AgentEnded {
+func (seq *sequence) probe(n *resource.Node) AgentEnded {
 	call, has := n.CallFor("status")
 	if !has {
 		return failure("its agent has no check")
 	}
-	call.Probe, call.Copy = true, e.core.describeCopy(e.copy)
+	call.Probe, call.Copy = true, seq.owner.services.describeCopy(seq.copy)
 	if call.Copy != nil {
 		call.Copy.Probe = true
 	}
-	return e.run(call)
+	return seq.run(call)
 }
 
 // foundOf returns the result of the check of a resource. A <promote> runs if the local copy is promoted.
-func (c *Core) foundOf(found findings, n *resource.Node) AgentEnded {
+func (pb *prober) foundOf(found probeResults, n *resource.Node) AgentEnded {
 	if n.Promotes() == "" {
 		end, checked := found[n]
 		end.Unknown = end.Unknown || !checked
 		return end
 	}
 	var all []*resource.Node
-	if l := c.copyOf(n.Promotes()); l != nil {
+	if l := pb.services.copyOf(n.Promotes()); l != nil {
 		all = l.tree.Promotables()
 	}
 	promoted := 0
 	for _, x := range all {
-		switch end := c.foundOf(found, x); {
+		switch end := pb.foundOf(found, x); {
 		case end.Unknown || end.Exit == resource.ExitFailedPromoted:
 			return end
 		case end.Exit == resource.ExitPromoted:
@@ -97,9 +97,9 @@ func (c *Core) foundOf(found findings, n *resource.Node) AgentEnded {
 }
 
 // takeInventory sorts some resources.
-func (c *Core) takeInventory(found findings, all []*resource.Node) (x inventory) {
+func (pb *prober) takeInventory(found probeResults, all []*resource.Node) (x inventory) {
 	for _, n := range all {
-		switch end := c.foundOf(found, n); {
+		switch end := pb.foundOf(found, n); {
 		case !end.Unknown && (end.Exit == 0 || end.Exit == resource.ExitPromoted):
 			x.running = append(x.running, n)
 		case !end.Unknown && (end.Exit == resource.ExitNotRunning || end.Exit == resource.ExitNotInstalled):
@@ -112,69 +112,70 @@ func (c *Core) takeInventory(found findings, all []*resource.Node) (x inventory)
 }
 
 // describeFailure says how the probe of a resource has failed.
-func (c *Core) describeFailure(found findings, n *resource.Node) string {
-	end := c.foundOf(found, n)
+func (pb *prober) describeFailure(found probeResults, n *resource.Node) string {
+	end := pb.foundOf(found, n)
 	return fmt.Sprintf("the check of %s has failed (%s)", n.ID(),
 		cmp.Or(state.OneLine(end.Reason), fmt.Sprint("status ", end.Exit)))
 }
 
-// takeOver counts a service that somebody else has started as started here.
-func (l *localService) takeOver() {
+// markAdopted counts a service that somebody else has started as started here.
+func (l *localService) markAdopted() {
 	l.possiblyRunning, l.started, l.checkNow = true, true, true
 	l.tree.All(func(n *resource.Node) { n.State = resource.Started; n.Recheck() })
 	l.tree.Adopt()
 }
 
 // runRefresh takes the next step toward the answer that a refresh waits for.
-func (c *Core) runRefresh(l *localService, r *state.Record) {
-	switch s := l.search; {
+func (pb *prober) runRefresh(l *localService, r *state.Record) {
+	switch s := l.probeRound; {
 	case l.report.Kind != state.NoReport:
 		return
 	case r.Refresh.Phase == state.RefreshClearing && l.probeEpoch != r.Epoch:
 		l.probeEpoch = r.Epoch
-		c.log(platform.LevelNotice, l.name, "Stopping what was found of service %s", l.name)
-		c.begin(l, resource.Stop, forStray, state.NoTask, "")
+		pb.log(platform.LevelNotice, l.name, "Stopping what was found of service %s", l.name)
+		pb.jobs.begin(l, resource.Stop, forStray, state.NoTask, "")
 	case l.probeEpoch != r.Epoch:
-		c.beginProbing(l, r)
+		pb.beginProbing(l, r)
 	case s == nil || s.epoch != r.Epoch:
 		return
-	case len(s.errands) == 0 || c.reached(s.until):
-		c.endProbing(l)
-		s.seen = c.sighting(l, s.found)
-		c.reportSighting(l, s.seen)
+	case len(s.sequences) == 0 || pb.reached(s.until):
+		pb.endProbing(l)
+		s.seen = pb.probeResult(l, s.found)
+		pb.reports.reportProbeResult(l, s.seen)
 	default:
-		c.agenda.dueBy(s.until)
+		pb.agenda.dueBy(s.until)
 	}
 }
 
-// beginProbing has all resources of a service checked. Those below a <promote> are checked as errands of their copy.
-func (c *Core) beginProbing(l *localService, r *state.Record) {
-	if len(c.agenda.searching) >= refreshWindow {
+// beginProbing has all resources of a service checked. Those below a <promote> are checked as sequences of their copy.
+func (pb *prober) beginProbing(l *localService, r *state.Record) {
+	if len(pb.refreshing) >= refreshWindow {
 		return
 	}
-	s := &search{epoch: r.Epoch, found: findings{}}
-	l.search, l.probeEpoch, c.agenda.searching = s, r.Epoch, append(c.agenda.searching, l)
+	s := &probeRound{epoch: r.Epoch, found: probeResults{}}
+	l.probeRound, l.probeEpoch, pb.refreshing = s, r.Epoch, append(pb.refreshing, l)
 	var timeouts time.Duration
 	probe := func(holder *localService, all []*resource.Node) {
 		for _, n := range all {
 			call, _ := n.CallFor("status")
 			timeouts += call.Timeout
 		}
-		e := &errand{copy: holder, may: c.MayAct}
-		s.errands = append(s.errands, e)
-		c.addErrand(e, func(e *errand) {
-			e.probeAll(all, s.found)
-			s.errands, c.agenda.touched = remove(s.errands, e), append(c.agenda.touched, l)
+		seq := &sequence{copy: holder, may: pb.MayAct}
+		s.sequences = append(s.sequences, seq)
+		pb.sequences.add(seq, func(seq *sequence) {
+			pb.probeAll(seq, all, s.found)
+			s.sequences = remove(s.sequences, seq)
+			pb.agenda.touch(l)
 		})
 	}
 	for _, n := range checkedResources(l) {
-		if holder := c.copyOf(n.Promotes()); n.Promotes() != "" && holder != nil {
+		if holder := pb.services.copyOf(n.Promotes()); n.Promotes() != "" && holder != nil {
 			probe(holder, holder.tree.Promotables())
 		}
 	}
 	probe(l, slices.DeleteFunc(checkedResources(l), func(n *resource.Node) bool { return n.Promotes() != "" }))
-	s.until = c.now.Add(max(RefreshLimit, timeouts))
-	c.agenda.touched = append(c.agenda.touched, l)
+	s.until = pb.now.Add(max(RefreshLimit, timeouts))
+	pb.agenda.touch(l)
 }
 
 // checkedResources returns the resources whose probes tell whether a service runs. A non-critical one that was left
@@ -186,17 +187,17 @@ func checkedResources(l *localService) []*resource.Node {
 	})
 }
 
-// probeAll checks some resources, each until it has found something out or the errand is canceled.
-func (e *errand) probeAll(all []*resource.Node, found findings) {
-	c, l := e.core, e.copy
+// probeAll checks some resources, each until it has found something out or the sequence is canceled.
+func (pb *prober) probeAll(seq *sequence, all []*resource.Node, found probeResults) {
+	l := seq.copy
 	for _, n := range all {
-		end := e.probe(n)
-		for end.Unknown && !e.canceled {
-			at := c.now.Add(repeatPause)
-			e.await(func() bool { return c.reached(at) })
-			end = e.probe(n)
+		end := seq.probe(n)
+		for end.Unknown && !seq.canceled {
+			at := pb.now.Add(repeatPause)
+			seq.await(func() bool { return pb.reached(at) })
+			end = seq.probe(n)
 		}
-		if e.canceled {
+		if seq.canceled {
 			return
 		}
 		found[n] = end
@@ -204,44 +205,44 @@ func (e *errand) probeAll(all []*resource.Node, found findings) {
 	promotables := slices.DeleteFunc(slices.Clone(all), func(n *resource.Node) bool {
 		return !slices.Contains(l.tree.Promotables(), n)
 	})
-	if len(promotables) == 0 || len(c.st.Promoters(l.family)) == 0 {
+	if len(promotables) == 0 || len(pb.st.Promoters(l.clone)) == 0 {
 		return
 	}
-	x := c.takeInventory(found, promotables)
+	x := pb.takeInventory(found, promotables)
 	promoted := slices.ContainsFunc(promotables, func(n *resource.Node) bool {
 		return found[n].Exit == resource.ExitPromoted || found[n].Exit == resource.ExitFailedPromoted
 	})
 	promoted = promoted || l.promoted && len(x.unclear) > 0
 	if promoted != l.promoted {
-		l.promoted, l.mirror, l.rollback = promoted, mirror{}, nil
+		l.promoted, l.replication, l.rollback = promoted, replication{}, nil
 	}
 }
 
 // endProbing breaks off the probes for a service, and lets those for another one begin.
-func (c *Core) endProbing(l *localService) {
-	if slices.Contains(c.agenda.searching, l) {
-		c.cancelErrands(func(e *errand) bool { return slices.Contains(l.search.errands, e) })
-		c.agenda.all = c.agenda.all || len(c.agenda.searching) >= refreshWindow
-		c.agenda.searching = remove(c.agenda.searching, l)
+func (pb *prober) endProbing(l *localService) {
+	if slices.Contains(pb.refreshing, l) {
+		pb.sequences.cancel(func(seq *sequence) bool { return slices.Contains(l.probeRound.sequences, seq) })
+		pb.agenda.all = pb.agenda.all || len(pb.refreshing) >= refreshWindow
+		pb.refreshing = remove(pb.refreshing, l)
 	}
 }
 
-// dropOldSearches ends the probes that the state no longer waits for.
-func (c *Core) dropOldSearches() {
-	for _, l := range slices.Clone(c.agenda.searching) {
-		r := c.st.Records[l.name]
-		if r == nil || r.Epoch != l.probeEpoch || !slices.Contains(r.PendingProbes, c.self.Node) {
-			c.endProbing(l)
+// dropOldRounds ends the probes that the state no longer waits for.
+func (pb *prober) dropOldRounds() {
+	for _, l := range slices.Clone(pb.refreshing) {
+		r := pb.st.Records[l.name]
+		if r == nil || r.Epoch != l.probeEpoch || !slices.Contains(r.PendingProbes, pb.self.Node) {
+			pb.endProbing(l)
 		}
 	}
 }
 
-// sighting sums up the probes for a service.
-func (c *Core) sighting(l *localService, found findings) state.Sighting {
+// probeResult sums up the probes of a service's resources in one answer.
+func (pb *prober) probeResult(l *localService, found probeResults) state.ProbeResult {
 	all := checkedResources(l)
-	x := c.takeInventory(found, all)
-	if i := slices.IndexFunc(x.unclear, func(n *resource.Node) bool { return c.foundOf(found, n).Unknown }); i >= 0 {
-		c.log(platform.LevelErr, l.name, "Cannot find out whether %s of %s runs here: its check does not answer",
+	x := pb.takeInventory(found, all)
+	if i := slices.IndexFunc(x.unclear, func(n *resource.Node) bool { return pb.foundOf(found, n).Unknown }); i >= 0 {
+		pb.log(platform.LevelErr, l.name, "Cannot find out whether %s of %s runs here: its check does not answer",
 			x.unclear[i].ID(), l.name)
 		return state.SeenUnknown
 	}
@@ -250,7 +251,7 @@ func (c *Core) sighting(l *localService, found findings) state.Sighting {
 		// running": an init script has no status for the difference that all of them keep to.
 		x.running = slices.DeleteFunc(x.running, func(n *resource.Node) bool { return n.Resource.Refs > 1 })
 		x.unclear = slices.DeleteFunc(x.unclear, func(n *resource.Node) bool {
-			lenient := n.Resource.Rule.Type != "ocf" && n.Promotes() == "" && l.family == ""
+			lenient := n.Resource.Rule.Type != "ocf" && n.Promotes() == "" && l.clone == ""
 			if lenient {
 				x.stopped = append(x.stopped, n)
 			}
@@ -272,35 +273,30 @@ func (c *Core) sighting(l *localService, found findings) state.Sighting {
 	return state.SeenNothing
 }
 
-func (c *Core) reportSighting(l *localService, seen state.Sighting) {
-	c.queueReport(l, state.ReportProbed, l.probeEpoch, false, int(seen))
-	c.agenda.touched = append(c.agenda.touched, l)
-}
-
 // strayStopped reports the end of the stop of a service that should not run here. As at the start of rgmanager, a
 // failure counts only if something may be running.
-func (c *Core) strayStopped(j *job, ok bool) {
+func (pb *prober) strayStopped(j *job, ok bool) {
 	l := j.service
 	l.stopFailed = false // the state keeps the service unmanaged instead
-	if ok || !l.possiblyRunning && l.search != nil && l.search.seen == state.SeenFault {
-		c.reportSighting(l, state.SeenStopped)
+	if ok || !l.possiblyRunning && l.probeRound != nil && l.probeRound.seen == state.SeenFault {
+		pb.reports.reportProbeResult(l, state.SeenStopped)
 		return
 	}
-	c.log(platform.LevelErr, l.name, "What was found of service %s could not be stopped: %s", l.name, j.reason)
-	c.reportSighting(l, state.SeenUnstoppable)
+	pb.log(platform.LevelErr, l.name, "What was found of service %s could not be stopped: %s", l.name, j.reason)
+	pb.reports.reportProbeResult(l, state.SeenUnstoppable)
 }
 
 // takeRefreshed brings what this node knows of a service in line with its corrected record.
-func (c *Core) takeRefreshed(r *state.Record) {
-	l := c.locals[r.Name]
-	if l == nil || l.search == nil || l.tree == nil {
+func (pb *prober) takeRefreshed(r *state.Record) {
+	l := pb.services.locals[r.Name]
+	if l == nil || l.probeRound == nil || l.tree == nil {
 		return
 	}
-	c.endProbing(l)
-	switch seen := l.search.seen; {
-	case c.owns(r) && !l.started && seen == state.SeenWhole && r.Task != state.TaskStart:
-		l.takeOver()
-	case c.owns(r):
+	pb.endProbing(l)
+	switch seen := l.probeRound.seen; {
+	case pb.owns(r) && !l.started && seen == state.SeenWhole && r.Task != state.TaskStart:
+		l.markAdopted()
+	case pb.owns(r):
 		l.tree.All(func(n *resource.Node) {
 			if n.State == resource.Failed { // the next check says whether it still needs a repair
 				n.NeedStop, n.NeedStart, n.Quiesce = false, false, false
@@ -312,13 +308,6 @@ func (c *Core) takeRefreshed(r *state.Record) {
 		l.possiblyRunning, l.started = false, false
 		l.tree.Release()
 	}
-	l.search = nil
-	c.save()
-}
-
-// Refreshing reports whether the nodes are asked about a service, or for "" about any.
-func (c *Core) Refreshing(service string) bool {
-	return slices.ContainsFunc(c.st.OrderedRecords(), func(r *state.Record) bool {
-		return r.Refresh.Asking() && !c.st.OwnerLost(r) && (service == "" || r.Name == service)
-	})
+	l.probeRound = nil
+	pb.services.save()
 }

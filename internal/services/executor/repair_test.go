@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -49,7 +50,7 @@ func (r *rig) once(name string) {
 	r.t.Helper()
 	line := "1: status " + name
 	r.slow[line], r.fails[line] = true, true
-	r.tell(1, Check{Service: "service:web", Resource: "script:" + name})
+	r.send(1, Check{Service: "service:web", Resource: "script:" + name})
 	r.end(line)
 	delete(r.fails, line)
 }
@@ -147,7 +148,7 @@ func TestFailures_WhatHasHeldDoesNotCount(t *testing.T) {
 		t.Errorf("it has failed %v, and the cores did %q", f, r.did)
 	}
 	r.pause(api.FailureMemory)
-	r.tellAll(Tick{})
+	r.sendAll(Tick{})
 	if f := r.shownAs("web").Failures; f.Count != 0 {
 		t.Errorf("an hour later it has failed %v", f)
 	}
@@ -249,5 +250,59 @@ func TestTakeover_CancelsAStartBesideIt(t *testing.T) {
 	r.fence(1)
 	if r.count("2: start web") != 1 || r.count("2: start test") != 0 {
 		t.Errorf("the cores did %q", r.did)
+	}
+}
+
+// People see why a subtree did not start, whatever other agents have said since.
+func TestFailures_WhyASubtreeIsLeftOut(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, webWithPart(critical))
+	p, l := r.proc(1), r.proc(1).services.get("service:web")
+	p.takeResult(&job{service: l, purpose: forWatch, op: resource.Start, reason: "another fault"}, 0)
+	if l.leftOutFor != "" {
+		t.Errorf("nothing is left out, for the reason %q", l.leftOutFor)
+	}
+	r.failing("1: start a")
+	r.ask(1, "restart", "web", 0)
+	p.takeResult(&job{service: l, purpose: forWatch, op: resource.Status, reason: "another fault"}, 0)
+	p.takeResult(&job{service: l, purpose: forWatch, op: resource.CondStop}, 0)
+	if got := r.shownAs("web").Reason; got != "n1: it is broken" || l.leftOutFor != "it is broken" {
+		t.Errorf("the reason is %q, and the next report has %q", got, l.leftOutFor)
+	}
+}
+
+func TestFailures_RepairWithoutATree(t *testing.T) {
+	t.Parallel()
+	_, p, l, w := owner(t, web)
+	l.tree, w.Task = nil, state.TaskConvalesce
+	p.worker.beginRepair(l, w)
+	if l.job != nil || l.report.Kind != state.ReportDone {
+		t.Errorf("it does not end: %+v", l.report)
+	}
+}
+
+// After a join, the state knows that a service is partial, but not what it lacks.
+func TestFailures_LackIsReported(t *testing.T) {
+	t.Parallel()
+	for pending, want := range map[state.ReportKind]string{state.NoReport: "script:a", state.ReportHeld: ""} {
+		_, p, l, w := owner(t, webWithPart(nonCritical))
+		l.tree.Children[0].State, w.Flags, l.report.Kind = resource.Disabled, api.FlagPartial, pending
+		p.reports.reportOutcome(l, w)
+		if l.report.Lack.Subtrees != want || l.reportInFlight != (want != "") {
+			t.Errorf("with report %d pending: %+v is on its way: %t", pending, l.report, l.reportInFlight)
+		}
+	}
+}
+
+func TestFailures_ServiceWithRareChecksHoldsInTime(t *testing.T) {
+	t.Parallel()
+	r, _, _, w := owner(t, strings.ReplaceAll(chain("", "", ""), `interval="1"`, `interval="1d"`))
+	r.once("db")
+	r.wait(state.HoldTime - time.Second)
+	r.send(1, Check{Service: "service:web"})
+	early := !w.AwaitsProof()
+	r.wait(2 * time.Second)
+	if early || w.AwaitsProof() {
+		t.Errorf("it has held too early: %t; at all: %t", early, !w.AwaitsProof())
 	}
 }

@@ -14,7 +14,7 @@ func TestRetry_WaitsForACheck(t *testing.T) {
 	r.fails["1: start exporter"] = true
 	r.boot(1)
 	r.did, r.slow["1: status db"] = nil, true
-	r.tell(1, Check{Service: "service:web"})
+	r.send(1, Check{Service: "service:web"})
 	r.wait(15 * time.Second)
 	r.end("1: status db")
 	r.wait(5 * time.Second)

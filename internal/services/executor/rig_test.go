@@ -16,15 +16,15 @@ import (
 // rig is a cluster of cores in which the test decides when each message arrives and when
 // each agent ends. It fails the test if a service runs on two nodes.
 type rig struct {
-	t     *testing.T
-	size  int
-	conf  string
-	opt   Options
-	now   time.Time
-	procs []*proc // the group, sorted
-	ring  cluster.RingID
-	in    []cluster.NodeID // the members of the ring
-	lives uint32
+	t      *testing.T
+	size   int
+	conf   string
+	opt    Options
+	now    time.Time
+	procs  []*proc // the group, sorted
+	ring   cluster.RingID
+	in     []cluster.NodeID // the members of the ring
+	serial uint32
 	// still says that the ring stands still: messages wait in queue.
 	still bool
 	queue []cluster.Message
@@ -49,7 +49,7 @@ type proc struct {
 	inbox   []cluster.Message
 	kept    []api.SavedService
 	changed []Changed
-	surveys []Survey
+	queries []Query
 }
 
 // web is a service that prefers the nodes in the order of their numbers.
@@ -101,7 +101,7 @@ func withHeir(t *testing.T, n int) *rig {
 }
 
 func (r *rig) watch() {
-	r.tellAll(HypervisorWatching(true))
+	r.sendAll(HypervisorWatching(true))
 	r.wait(appointEvery)
 }
 
@@ -135,8 +135,8 @@ func (r *rig) act(p *proc, a Action) []Event {
 		r.choices[p.self.Node] = a.Settings
 	case Changed:
 		p.changed = append(p.changed, a)
-	case Survey:
-		p.surveys = append(p.surveys, a)
+	case Query:
+		p.queries = append(p.queries, a)
 	case Reply:
 		r.replies = append(r.replies, a)
 	case RunAgent:
@@ -206,18 +206,18 @@ func (r *rig) end(line string) {
 	}
 	delete(r.running, line)
 	delete(r.slow, line)
-	r.tell(cluster.NodeID(line[0]-'0'), r.ended(line, id))
+	r.send(cluster.NodeID(line[0]-'0'), r.ended(line, id))
 }
 
-// tell gives one node an event.
-func (r *rig) tell(id cluster.NodeID, ev Event) {
+// send gives one node an event.
+func (r *rig) send(id cluster.NodeID, ev Event) {
 	r.t.Helper()
 	r.step(r.proc(id), ev)
 	r.flow()
 }
 
-// tellAll gives all nodes some events.
-func (r *rig) tellAll(events ...Event) {
+// sendAll gives all nodes some events.
+func (r *rig) sendAll(events ...Event) {
 	r.t.Helper()
 	for _, ev := range events {
 		for _, p := range r.procs {
@@ -270,7 +270,7 @@ func (r *rig) wait(d time.Duration) {
 	r.t.Helper()
 	for ; d > 0; d -= TickEvery {
 		r.now = r.now.Add(min(d, TickEvery))
-		r.tellAll(Tick{})
+		r.sendAll(Tick{})
 	}
 }
 
@@ -286,8 +286,8 @@ func (r *rig) ask(id cluster.NodeID, action, service string, target cluster.Node
 // request makes a request on a node.
 func (r *rig) request(id cluster.NodeID, q state.Request) {
 	r.t.Helper()
-	r.lives++
-	r.tell(id, Client{ID: uint64(r.lives), Request: q})
+	r.serial++
+	r.send(id, Client{ID: uint64(r.serial), Request: q})
 }
 
 // say sends a command in the name of a node, whatever its core thinks.
@@ -341,9 +341,9 @@ func (r *rig) add(p *proc, why cluster.Reason) cluster.Change {
 
 // newProc returns a process that has its configuration.
 func (r *rig) newProc(id cluster.NodeID, kept ...api.SavedService) *proc {
-	r.lives++
+	r.serial++
 	opt := r.opt
-	opt.Self, opt.Saved, opt.Settings = cluster.Member{Node: id, Instance: r.lives}, kept, r.choices[id]
+	opt.Self, opt.Saved, opt.Settings = cluster.Member{Node: id, Instance: r.serial}, kept, r.choices[id]
 	p := &proc{Core: New(opt), kept: kept}
 	r.step(p, parse(r.t, r.conf))
 	return p
@@ -356,19 +356,19 @@ func (r *rig) boot(ids ...cluster.NodeID) {
 	for _, id := range ids {
 		changes = append(changes, r.add(r.newProc(id), cluster.Joined))
 	}
-	r.tellAll(r.nextRing(slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.in, ids)))), changes...)...)
+	r.sendAll(r.nextRing(slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.in, ids)))), changes...)...)
 }
 
 // quit ends the rgmanager of a node.
 func (r *rig) quit(id cluster.NodeID, why cluster.Reason) {
 	r.t.Helper()
-	r.tellAll(r.view(r.remove(why, id)...))
+	r.sendAll(r.view(r.remove(why, id)...))
 }
 
 // fail makes corosync notice that nodes have failed. Their services may run on.
 func (r *rig) fail(ids ...cluster.NodeID) {
 	r.t.Helper()
-	r.tellAll(r.failure(ids...)...)
+	r.sendAll(r.failure(ids...)...)
 }
 
 // failure returns the events of fail.
@@ -392,14 +392,14 @@ func (r *rig) powerOff(id cluster.NodeID) {
 func (r *rig) logOff(id cluster.NodeID) {
 	r.t.Helper()
 	r.powerOff(id)
-	r.tellAll(MemberProvenOff{Node: id, Ring: r.ring.Seq, At: r.now})
+	r.sendAll(MemberProvenOff{Node: id, Ring: r.ring.Seq, At: r.now})
 }
 
 // fence fences a node that has failed.
 func (r *rig) fence(id cluster.NodeID) {
 	r.t.Helper()
 	r.cutPower(id)
-	r.tellAll(NodeSafe{Node: id, Ring: r.ring.Seq})
+	r.sendAll(NodeSafe{Node: id, Ring: r.ring.Seq})
 }
 
 // want checks what the cores have asked for since the last call.

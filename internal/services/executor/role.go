@@ -4,48 +4,42 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
 
-// A <promote> has no agent of its own. Its start, stop and check are errands of the local copy. They keep these rules:
+// roleManager promotes and demotes this node's copies. A <promote> has no agent of its own: its start, stop and check
+// are sequences of calls to the agents of the local copy. They keep these rules:
 //
-//   - Only the start of a <promote> promotes, and only on a node that is eligible at that moment.
+//   - Only the start of a <promote> promotes, and only on a node whose copy is promotable at that moment.
 //   - A promotion that has failed may have worked, so it is followed by a demotion.
 //   - A demotion counts when a check has confirmed it. Otherwise the copy is stopped.
 //   - A check that has found nothing out promotes nothing, and confirms no demotion.
+type roleManager struct {
+	*node
+	disk      *settingsStore
+	services  *serviceTable
+	reports   *reportQueue
+	sequences *sequencer
+}
 
-// runPromote stands in for the agent of a <promote>.
-func (c *Core) runPromote(r *run) {
-	j, family := r.job, r.step.Node.Promotes()
-	l := c.copyOf(family)
-	if l == nil {
-		l = &localService{initDone: true} // nothing of it runs
+// perform carries out an action of the <promote> of a role, on this node's copy of a clone.
+func (rm *roleManager) perform(seq *sequence, action, clone string, role *localService) AgentEnded {
+	switch {
+	case action == "stop" && seq.copy.stoppedForSure():
+		return AgentEnded{}
+	case action == "stop":
+		return rm.demoteOrStop(seq)
+	case !seq.copy.started:
+		return failure("the copy of %s is not running here", clone)
+	case action == "start":
+		return rm.promote(seq, role)
+	case action == "status":
+		return rm.checkPromoted(seq)
 	}
-	action := r.step.Action
-	if action != "status" {
-		c.cancelErrands(func(e *errand) bool { return e.copy == l && e.routine && !l.followsNobody })
-		if l.job != nil && l.job.purpose == forStatus {
-			c.abandon(l.job) // it may hang
-		}
-	}
-	c.addErrand(&errand{copy: l, served: r, may: func() bool { return c.permitted(j) }}, func(e *errand) {
-		switch {
-		case action == "stop" && l.stoppedForSure():
-			e.ended = AgentEnded{}
-		case action == "stop":
-			e.ended = e.demoteOrStop()
-		case !l.started:
-			e.ended = failure("the copy of %s is not running here", family)
-		case action == "start":
-			e.ended = e.promote(j.service)
-		case action == "status":
-			e.ended = e.checkPromoted()
-		default:
-			e.ended = AgentEnded{Exit: unimplemented}
-		}
-	})
+	return AgentEnded{Exit: unimplemented}
 }
 
 func failure(format string, args ...any) AgentEnded {
@@ -56,75 +50,75 @@ func failure(format string, args ...any) AgentEnded {
 func (l *localService) stoppedForSure() bool { return l.initDone && !l.possiblyRunning && l.job == nil }
 
 // promote promotes the copy for a service.
-func (e *errand) promote(role *localService) AgentEnded {
-	c, l := e.core, e.copy
-	if !e.await(e.may) {
+func (rm *roleManager) promote(seq *sequence, role *localService) AgentEnded {
+	l := seq.copy
+	if !seq.await(seq.may) {
 		return failure("the promotion was broken off")
 	}
-	r := c.st.Records[role.name]
+	r := rm.st.Records[role.name]
 	if r == nil {
 		return failure("%s has left the configuration", role.name)
 	}
 	standby := ""
-	if c.st.PolicyOf(r).Synchronous() == l.family {
-		if end := e.becomePrimary(r); end.Exit != 0 {
+	if rm.st.PolicyOf(r).Synchronous() == l.clone {
+		if end := rm.becomePrimary(seq, r); end.Exit != 0 {
 			return end
 		}
-		standby = c.pair(l.family).SyncStandby
+		standby = rm.disk.pair(l.clone).SyncStandby
 	}
 	byHand := l.promoted
-	l.promoted, l.mirror, l.checkup.seen = true, mirror{}, resource.Health{}
+	l.promoted, l.replication, l.health.seen = true, replication{}, resource.Health{}
 	l.notePosition(nil)
 	for _, n := range l.tree.Promotables() {
-		if byHand && !n.Synchronous() && e.call(n, "status", nil).Exit == resource.ExitPromoted {
+		if byHand && !n.Synchronous() && seq.call(n, "status", nil).Exit == resource.ExitPromoted {
 			continue
 		}
-		c.log(platform.LevelNotice, role.name, "Promoting %s of %s", n.ID(), l.name)
-		end := e.call(n, resource.ActionPromote, func(x *resource.Copy) { x.SyncStandby = standby })
+		rm.log(platform.LevelNotice, role.name, "Promoting %s of %s", n.ID(), l.name)
+		end := seq.call(n, resource.ActionPromote, func(x *resource.Copy) { x.SyncStandby = standby })
 		if end.Exit != 0 {
 			return end
 		}
 	}
 	l.primary, l.rollback = primary{waitsFor: standby, waitKnown: true}, nil
-	c.check(Check{Service: l.name}) // OCF agents rate the other copies in a check
+	rm.services.check(Check{Service: l.name}) // OCF agents rate the other copies in a check
 	return AgentEnded{}
 }
 
 // checkPromoted is the check of a <promote>.
-func (e *errand) checkPromoted() AgentEnded {
-	for _, n := range e.copy.tree.Promotables() {
-		switch end := e.call(n, "status", nil); {
+func (rm *roleManager) checkPromoted(seq *sequence) AgentEnded {
+	for _, n := range seq.copy.tree.Promotables() {
+		switch end := seq.call(n, "status", nil); {
 		case end.Unknown:
 			return end
 		case end.Exit == 0:
-			return failure("%s of %s is no longer promoted", n.ID(), e.copy.name)
+			return failure("%s of %s is no longer promoted", n.ID(), seq.copy.name)
 		case end.Exit != resource.ExitPromoted:
-			e.core.check(Check{Service: e.copy.name})
+			rm.services.check(Check{Service: seq.copy.name})
 			return end
 		}
-		e.copy.promoted = true // as after an adoption
+		seq.copy.promoted = true // as after an adoption
 	}
 	return AgentEnded{}
 }
 
 // demote demotes the copy, and has checks confirm that.
-func (e *errand) demote() AgentEnded {
-	c, l := e.core, e.copy
+func (rm *roleManager) demote(seq *sequence) AgentEnded {
+	l := seq.copy
 	demoted := func(end AgentEnded) bool {
 		return !end.Unknown && (end.Exit == 0 || end.Exit == resource.ExitNotRunning ||
 			end.Exit == resource.ExitNotInstalled && !l.possiblyRunning)
 	}
 	for _, n := range slices.Backward(l.tree.Promotables()) {
-		if !l.promoted && demoted(e.call(n, "status", nil)) {
+		if !l.promoted && demoted(seq.call(n, "status", nil)) {
 			continue
 		}
-		c.log(platform.LevelNotice, l.name, "Demoting %s of %s", n.ID(), l.name)
-		l.mirror = mirror{}
-		first := e.call(n, resource.ActionDemote, nil)
-		end := e.call(n, "status", nil)
+		rm.log(platform.LevelNotice, l.name, "Demoting %s of %s", n.ID(), l.name)
+		l.replication = replication{}
+		first := seq.call(n, resource.ActionDemote, nil)
+		end := seq.call(n, "status", nil)
 		switch {
 		case end.Exit == resource.ExitNotRunning:
-			c.check(Check{Service: l.name}) // some agents demote with a stop
+			rm.services.check(Check{Service: l.name}) // some agents demote with a stop
 		case end.Unknown:
 			return end
 		case first.Exit != 0 && !demoted(end):
@@ -139,29 +133,118 @@ func (e *errand) demote() AgentEnded {
 }
 
 // demoteOrStop stops the copy if it cannot be demoted. That counts as a failure of the copy.
-func (e *errand) demoteOrStop() AgentEnded {
-	c, l := e.core, e.copy
-	end := e.demote()
-	if end.Exit == 0 || end.Unknown || e.canceled {
+func (rm *roleManager) demoteOrStop(seq *sequence) AgentEnded {
+	l := seq.copy
+	end := rm.demote(seq)
+	if end.Exit == 0 || end.Unknown || seq.canceled {
 		return end
 	}
-	c.log(platform.LevelErr, l.name, "%s could not be demoted, so it is stopped: %s", l.name, end.Reason)
+	rm.log(platform.LevelErr, l.name, "%s could not be demoted, so it is stopped: %s", l.name, end.Reason)
 	why := "it could not be demoted: " + end.Reason
 	stopped := resource.OperateNode(resource.Stop, l.tree, resource.Shell{Run: func(call resource.Call) int {
-		call.Copy = c.describeCopy(l)
-		x := e.run(call)
+		call.Copy = rm.services.describeCopy(l)
+		x := seq.run(call)
 		if x.Exit != 0 {
 			end = x
 		}
 		return x.Exit
 	}})
-	c.check(Check{Service: l.name})
+	rm.services.check(Check{Service: l.name})
 	if l.started && l.report.Kind == state.NoReport {
-		c.failCopy(l, why)
+		rm.reports.failCopy(l, why)
 	}
 	if stopped&resource.Failure != 0 {
 		return end
 	}
 	l.promoted = false
 	return AgentEnded{}
+}
+
+// becomePrimary is the first half of the promotion of a synchronous copy. It waits until the copy has replayed all
+// that it must have, checks once more that it is promotable, and saves a pair that names this node as the primary. The
+// pair must be on the disk before the copy accepts a commit, because after a crash of all nodes it decides who has the
+// newest data. The copy itself is not changed, so a failure here can be rolled back.
+func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded {
+	l := seq.copy
+	position, switchover := rm.st.PositionToReach(r)
+	saves := rm.disk.saves
+	if switchover { // With a new pair that is not on the disk, it could not go back. So the disk is tried first.
+		rm.disk.rewrite(false)
+	}
+	reached := seq.call(l.synchronous(), resource.ActionReach, func(x *resource.Copy) { x.Position = position })
+	if reached.Exit != 0 {
+		return reached
+	}
+	if end := rm.awaitDisk(seq, func() bool { return !switchover || rm.disk.saves > saves }); end.Exit != 0 {
+		return end
+	}
+	self := rm.st.NodeName(rm.self.Node)
+	if !seq.await(seq.may) {
+		return failure("the promotion was broken off")
+	}
+	r = rm.st.Records[r.Name] // the state may have been replaced
+	pair := rm.disk.pair(l.clone)
+	if r == nil || !rm.mayBePrimary(r) {
+		return failure("the copy of %s is no longer known to have all data", l.clone)
+	}
+	if pair.Primary != self {
+		// Commits waited for this copy, so what others have beyond it on the old primary's timeline is unacknowledged.
+		if reached.Report.Position != nil && !l.promoted { // a copy that was promoted by hand has left that timeline
+			position = *reached.Report.Position
+		}
+		l.rollback = &rollback{to: pair}
+		rm.disk.savePair(rm.disk.nextPair(l, "").Abandon(position))
+	}
+	return rm.awaitDisk(seq, func() bool { return rm.disk.pairOnDisk(l.clone) })
+}
+
+// mayBePrimary reports whether the local copy is promotable according to the newest pair that this node knows. If the
+// others do not know that pair yet, this node has made it: either as an heir whose first promotion has failed, or to
+// give the role back. The pair's primary tells the two cases apart.
+func (rm *roleManager) mayBePrimary(r *state.Record) bool {
+	if rm.disk.pairUnsent(r) {
+		return rm.disk.pair(rm.st.PolicyOf(r).Synchronous()).Primary == rm.st.NodeName(rm.self.Node)
+	}
+	return rm.st.Promotion.Promotable(r, rm.self.Node)
+}
+
+// awaitDisk waits until settings are saved, but at most for SaveLimit.
+func (rm *roleManager) awaitDisk(seq *sequence, saved func() bool) AgentEnded {
+	limit := rm.now.Add(SaveLimit)
+	seq.await(func() bool { return saved() || rm.reached(limit) })
+	if seq.canceled || !saved() {
+		return failure("cannot save in %s within %v that this node is the primary; free or repair that disk",
+			api.SettingsFile, SaveLimit)
+	}
+	return AgentEnded{}
+}
+
+// checkedCopy translates the exit status of a check in a copy into one that its tree understands, which knows nothing
+// of roles. It also compares the role that the check has found with the expected one: it has the <promote> checked if
+// the copy is no longer promoted, and demotes a copy that somebody has promoted outside the cluster.
+func (rm *roleManager) checkedCopy(j *job, n *resource.Node, exit int) int {
+	l := j.service
+	role := rm.services.roleOf(l)
+	switch {
+	case len(rm.st.Promoters(l.clone)) == 0 && role == nil || !slices.Contains(l.tree.Promotables(), n):
+		if exit == resource.ExitPromoted {
+			return 0 // its roles are not the cluster's business
+		}
+		return exit
+	case exit == 0 && role != nil:
+		rm.services.check(Check{Service: role.name, Resource: "promote:" + l.clone[len("service:"):]})
+		return 0
+	case exit != resource.ExitPromoted:
+		l.promoted = l.promoted || exit == resource.ExitFailedPromoted
+		return exit
+	}
+	l.promoted = true
+	tolerated := func(r *state.Record) bool { return rm.st.Unmanaged(r) || rm.owns(r) && r.Task == state.TaskStart }
+	if role == nil && j.purpose == forStatus && !slices.ContainsFunc(rm.st.Promoters(l.clone), tolerated) {
+		rm.log(platform.LevelAlert, l.name, "%s of %s is promoted, and the cluster did not do that; it is demoted",
+			n.ID(), l.name)
+		rm.sequences.add(&sequence{copy: l, may: rm.MayAct}, func(seq *sequence) { rm.demoteOrStop(seq) })
+		j.recovered, j.reason = true, n.ID()+" was promoted, and the cluster did not do that"
+	}
+	return 0
 }

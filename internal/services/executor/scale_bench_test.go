@@ -78,8 +78,8 @@ func (f *fleet) step(c *Core, ev Event) {
 	}
 }
 
-// tell gives events to all cores, and then the messages that follow from them.
-func (f *fleet) tell(events ...Event) {
+// send gives events to all cores, and then the messages that follow from them.
+func (f *fleet) send(events ...Event) {
 	for i := 0; i < len(events); i++ {
 		for _, c := range f.cores {
 			f.step(c, events[i])
@@ -97,7 +97,7 @@ func (f *fleet) newRing(joined, left []cluster.Change) {
 	for _, c := range f.cores {
 		m.Members, v.Members = append(m.Members, c.self.Node), append(v.Members, c.self)
 	}
-	f.tell(Engine{m}, Engine{cluster.Quorum{Ring: f.ring, Quorate: true}}, Engine{v})
+	f.send(Engine{m}, Engine{cluster.Quorum{Ring: f.ring, Quorate: true}}, Engine{v})
 }
 
 // finish lets all agents end, and checks that every service has started.
@@ -108,7 +108,7 @@ func (f *fleet) finish(t testing.TB) {
 		for _, end := range agents {
 			end()
 		}
-		f.tell(Tick{})
+		f.send(Tick{})
 	}
 	if got, want := f.count(api.ServiceStarted), len(f.conf.Set.Tree); got != want {
 		t.Fatalf("%d of %d services have started", got, want)
@@ -145,13 +145,13 @@ func BenchmarkScale(b *testing.B) {
 	note := func(unit string) { times[unit] = append(times[unit], f.slowest()) }
 	for i := 0; b.Loop(); i = (i + 1) % 32 {
 		f.now = f.now.Add(time.Second)
-		f.tell(HypervisorWatching(true)) // every service gets an heir
+		f.send(HypervisorWatching(true)) // every service gets an heir
 		f.finish(b)
 		lost := f.cores[i].self
 		f.cores = slices.Delete(f.cores, i, i+1)
 		clear(f.spent)
 		f.newRing(nil, []cluster.Change{{Member: lost, Reason: cluster.Failed}})
-		f.tell(NodeSafe{Node: lost.Node, Ring: f.ring.Seq})
+		f.send(NodeSafe{Node: lost.Node, Ring: f.ring.Seq})
 		note("ms/decided")
 		if n := f.count(api.ServiceStarting); n < 300 || len(f.agents) != n {
 			b.Fatalf("%d services are starting, with %d agents", n, len(f.agents))

@@ -43,7 +43,7 @@ func TestSettings_Disarmed(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	disarm := func() {
-		r.tell(1, Client{ID: 1, Request: state.Disarm{RequestedBy: "anna", Until: r.now.Unix() + 30}})
+		r.send(1, Client{ID: 1, Request: state.Disarm{RequestedBy: "anna", Until: r.now.Unix() + 30}})
 		r.rebootAll(3, 2, 1)
 		r.wantState(3, "web stopped")
 		if st := r.proc(3).Status(); st.DisarmedUntil != r.now.Unix()+30 || st.Disarmed != "anna" {
@@ -87,10 +87,73 @@ func TestSettings_FrozenIsAdopted(t *testing.T) {
 	r.fails["1: status b"] = true
 	kept := r.proc(1).kept
 	r.remove(cluster.Died, 1)
-	r.tellAll(r.nextRing(r.in, r.add(r.newProc(1, kept...), cluster.Joined))...)
+	r.sendAll(r.nextRing(r.in, r.add(r.newProc(1, kept...), cluster.Joined))...)
 	r.want("1: status b")
 	clear(r.fails)
 	r.ask(1, "unfreeze", "web", 0)
 	r.want()
 	r.wantState(1, "web started on 1")
+}
+
+func TestSettings_RestoredPairIsOnTheDisk(t *testing.T) {
+	t.Parallel()
+	if c := New(Options{Settings: newBench(t, 1, 2).disk.settings}); !c.disk.pairOnDisk(pgClone) {
+		t.Error("the next process waits until its pair is saved")
+	}
+}
+
+func TestSettings_OfASnapshotAreSaved(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.ask(1, "disable", "web", 0)
+	delete(r.choices, 3)
+	p := r.newProc(3)
+	replicaAdapter{p.Core}.Restore(r.proc(1).st.Snapshot(), false)
+	r.step(p, Tick{})
+	if !r.choices[3].Get(state.SettingDisabled, "service:web").On {
+		t.Errorf("it has saved %v", r.choices[3])
+	}
+}
+
+// A service whose check fails in a disarmed cluster is adopted too, and that check does not count later.
+func TestSettings_DisarmedIsAdopted(t *testing.T) {
+	t.Parallel()
+	for seconds, want := range []string{"", "adopted, due for a check"} {
+		_, p, l, _ := owner(t, webWithScripts)
+		until := p.now.Unix() + int64(seconds)
+		p.disk.settings = state.Settings{{What: state.SettingDisarmed, On: true, MadeAt: 1, Until: until}}
+		p.joiner.adoptDone(l, false)
+		due, _ := l.tree.Due(p.now)
+		if got := words(l.started, "adopted", due == 0, "due for a check"); got != want {
+			t.Errorf("disarmed for %d s: it is %q, want %q", seconds, got, want)
+		}
+	}
+}
+
+// A member saves what the state has, but keeps a pair that the others have yet to hear of.
+func TestSettings_WhatAMemberKeeps(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, 1, 2)
+	b.knows("n1", "n3")
+	b.disk.settings.Merge(state.Setting{Name: "service:gone", What: state.SettingFrozen, On: true, MadeAt: 1})
+	b.disk.save()
+	all := b.disk.settings
+	if all.Pair(pgClone).SyncStandby != "n3" || all.Get(state.SettingFrozen, "service:gone").On {
+		t.Errorf("it saves %v", all)
+	}
+}
+
+// Only a position that has moved is saved in the background.
+func TestSettings_WhatNeedNotWaitForTheDisk(t *testing.T) {
+	t.Parallel()
+	position := state.Setting{What: state.SettingPosition, On: true}
+	for other, want := range map[state.Setting]bool{
+		{What: state.SettingPosition, On: true, MadeAt: 1}: true,
+		{What: state.SettingPosition}:                      false,
+		{What: state.SettingFrozen, On: true}:              false,
+	} {
+		if sameButForPosition(position, other) != want || sameButForPosition(other, position) != want {
+			t.Errorf("a change from or to %+v: want %t", other, want)
+		}
+	}
 }

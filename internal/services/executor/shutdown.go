@@ -14,130 +14,160 @@ import (
 // membership takes 22 s with cman's default token.
 const LeaveLimit = 30 * time.Second
 
-// shutdown is the progress of an orderly end of the daemon.
-type shutdown struct {
-	requested    bool
-	keepServices bool      // leave the services running for the next process
-	lastEventAt  time.Time // when the engine or an agent last reported something
-	alone        bool      // this node no longer waits for the cluster
-	announced    bool      // the others were told
-	left         bool      // this process has left the group
+// leaver ends the daemon in order: it hands the services over to other nodes, and then leaves the group.
+//
+// The process leaves only when none of its agents is running. Unless the services are to be kept, it never ends while
+// one of them may be running here unknown to the cluster: if the cluster does not answer for LeaveLimit, it stops them
+// by itself, as in an emergency.
+type leaver struct {
+	*node
+	disk      *settingsStore
+	services  *serviceTable
+	sequences *sequencer
+	jobs      *jobRunner
+	stopper   *emergencyStop
+
+	lastEventAt time.Time // It is when the engine or an agent last reported something.
+	alone       bool      // This node no longer waits for the cluster.
+	announced   bool      // The others were told of the shutdown.
 }
 
-// advanceShutdown takes the next step of a shutdown, if one was asked for.
-func (c *Core) advanceShutdown() {
-	if !c.shutdown.requested || c.exited || c.shutdown.left {
+// shutdown says how far an orderly end of the daemon has come. No field is ever cleared.
+type shutdown struct {
+	requested    bool
+	keepServices bool // The services stay running for the next process.
+	left         bool // This process has left the group.
+}
+
+// advance takes the next step of a shutdown, if one was asked for.
+func (lv *leaver) advance() {
+	if !lv.shutdown.requested || lv.exited || lv.shutdown.left {
 		return
 	}
-	busy := slices.ContainsFunc(c.sortedLocals(), func(l *localService) bool { return l.job.running() })
-	if !busy && !c.shutdown.alone && !c.now.Before(c.shutdown.lastEventAt.Add(LeaveLimit)) {
-		c.shutdown.alone = true
-		c.beginEmergency("the cluster did not answer a shutdown")
-		if c.conf.current != nil {
-			c.stopAll()
+	busy := slices.ContainsFunc(lv.services.all(), func(l *localService) bool { return l.job.running() })
+	if !busy && !lv.alone && !lv.now.Before(lv.lastEventAt.Add(LeaveLimit)) {
+		lv.alone = true
+		lv.stopper.begin("the cluster did not answer a shutdown")
+		if lv.conf.current != nil {
+			lv.stopper.stopAll()
 			return
 		}
 	}
-	released := c.releaseServices()
+	released := lv.releaseServices()
 	if !released || busy {
 		return
 	}
-	sent := c.sendRelease()
+	sent := lv.sendRelease()
 	if !sent {
 		return
 	}
-	c.log(platform.LevelNotice, "", "Disconnecting from CMAN")
-	c.shutdown.left = true
-	c.do(Leave{})
-	if c.engine.lost {
-		c.finish(0)
+	lv.log(platform.LevelNotice, "", "Disconnecting from CMAN")
+	lv.shutdown.left = true
+	lv.do(Leave{})
+	if lv.engine.lost {
+		lv.finish(0)
 	}
 }
 
 // releaseServices gives up this node's services, and reports whether that is done.
-func (c *Core) releaseServices() bool {
-	switch me := c.me(); {
-	case c.shutdown.keepServices:
+func (lv *leaver) releaseServices() bool {
+	switch me := lv.me(); {
+	case lv.shutdown.keepServices:
 		return true
-	case c.shutdown.alone:
-		return !c.emergency.active() || c.conf.current == nil
-	case me != nil && me.Joined && c.current():
-		return c.handOver(me)
-	case c.join.initialized && !c.engine.lost && c.engine.quorum.Quorate:
+	case lv.alone:
+		return !lv.emergency.active() || lv.conf.current == nil
+	case me != nil && me.Joined && lv.current():
+		return lv.handOver(me)
+	case lv.join.initialized && !lv.engine.lost && lv.engine.quorum.Quorate:
 		return false // it joins first, or the state is about to be current
-	case !c.emergency.active() && c.anyPossiblyRunning():
-		c.beginEmergency("shutdown without quorum")
-		c.stopAll()
+	case !lv.emergency.active() && lv.services.anyPossiblyRunning():
+		lv.stopper.begin("shutdown without quorum")
+		lv.stopper.stopAll()
 		return false
 	}
-	return !c.emergency.active() || c.conf.current == nil
+	return !lv.emergency.active() || lv.conf.current == nil
 }
 
 // handOver asks the cluster to move this node's services, and reports whether it has.
-func (c *Core) handOver(me *state.Node) bool {
-	if !c.shutdown.announced || !me.Leaving {
-		c.shutdown.announced = true
-		c.broadcast(state.LeavingMsg{})
+func (lv *leaver) handOver(me *state.Node) bool {
+	if !lv.announced || !me.Leaving {
+		lv.announced = true
+		lv.broadcast(state.LeavingMsg{})
 		return false
 	}
-	for _, r := range c.st.OrderedRecords() {
-		if r.Owner == c.self.Node && !(c.st.Unmanaged(r) && r.Task == state.NoTask) {
+	for _, r := range lv.st.OrderedRecords() {
+		if r.Owner == lv.self.Node && !(lv.st.Unmanaged(r) && r.Task == state.NoTask) {
 			return false
 		}
-		if r.AppointedBy == c.self.Node && r.Owner != c.self.Node {
+		if r.AppointedBy == lv.self.Node && r.Owner != lv.self.Node {
 			return false // only this node can dismiss the heir
 		}
 	}
 	return true
 }
 
-// giveUp leaves a group that this process cannot belong to.
-func (c *Core) giveUp() {
-	if !c.shutdown.left {
-		c.shutdown.left = true
-		c.do(Leave{})
-		c.finish(1)
+// leaveRefusedGroup leaves a group that this process cannot belong to.
+func (lv *leaver) leaveRefusedGroup() {
+	if !lv.shutdown.left {
+		lv.shutdown.left = true
+		lv.do(Leave{})
+		lv.finish(1)
 	}
-}
-
-func (c *Core) finish(code int) {
-	if !c.exited {
-		c.exited = true
-		c.log(platform.LevelNotice, "", "Exiting")
-		c.do(Exit{Code: code})
-	}
-}
-
-// Answerable reports whether other nodes must assume that a service runs on this one.
-func (c *Core) Answerable() bool {
-	return c.current() && c.st.IsOwnerOrHeir(c.self.Node)
 }
 
 // sendRelease sends the last message of this process, a ReleaseMsg, and reports whether the process may leave. It
 // first stops what may have come here unnoticed: a virtual machine, or anything before the first join.
-func (c *Core) sendRelease() bool {
-	if c.shutdown.keepServices || c.engine.lost || c.conf.current == nil || !c.Answerable() {
+func (lv *leaver) sendRelease() bool {
+	if lv.shutdown.keepServices || lv.engine.lost || lv.conf.current == nil || !lv.IsOwnerOrHeir() {
 		return true
 	}
 	var m state.ReleaseMsg
 	busy := false
-	for _, r := range c.st.OrderedRecords() {
-		l := c.locals[r.Name]
-		if r.Owner != c.self.Node && r.Heir != c.self.Node || l == nil || l.tree == nil || l.possiblyRunning {
+	for _, r := range lv.st.OrderedRecords() {
+		l := lv.services.locals[r.Name]
+		if r.Owner != lv.self.Node && r.Heir != lv.self.Node || l == nil || l.tree == nil || l.possiblyRunning {
 			continue
 		}
-		sure := c.join.initialized && !l.tree.KeepOnAdd()
-		if !sure && !l.stoppedForShutdown && l.job == nil && !c.shutdown.alone {
-			c.begin(l, resource.Stop, forRelease, state.NoTask, "")
+		sure := lv.join.initialized && !l.tree.KeepOnAdd()
+		if !sure && !l.stoppedForShutdown && l.job == nil && !lv.alone {
+			lv.jobs.begin(l, resource.Stop, forRelease, state.NoTask, "")
 		}
 		if sure || l.stoppedForShutdown && !l.stopFailed {
 			m = append(m, r.Name)
-		} else if l.job != nil && !c.shutdown.alone {
+		} else if l.job != nil && !lv.alone {
 			busy = true
 		}
 	}
 	if !busy && len(m) > 0 {
-		c.broadcast(m)
+		lv.broadcast(m)
 	}
 	return !busy
+}
+
+// request begins a shutdown. Only the first request counts.
+func (lv *leaver) request(ev Shutdown) {
+	if !lv.shutdown.requested {
+		lv.shutdown.requested, lv.shutdown.keepServices = true, ev.Keep || lv.disk.adopting()
+		lv.log(platform.LevelNotice, "", "Shutting down")
+	}
+}
+
+// noteActivity restarts the wait of LeaveLimit if an event shows that the cluster or an agent makes progress. The
+// agents that only keep a replication going do not count, because they never stop running.
+func (lv *leaver) noteActivity(ev Event) {
+	switch ev := ev.(type) {
+	case Engine, Shutdown:
+		lv.lastEventAt = lv.now
+	case AgentEnded:
+		if seq := lv.sequences.byRun(ev.ID); seq == nil || !seq.routine {
+			lv.lastEventAt = lv.now
+		}
+	}
+}
+
+// nextDue adds the time at which a shutdown stops waiting for the cluster.
+func (lv *leaver) nextDue(next *earliest) {
+	if lv.shutdown.requested && !lv.alone {
+		next.add(lv.lastEventAt.Add(LeaveLimit))
+	}
 }

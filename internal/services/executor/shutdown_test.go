@@ -15,7 +15,7 @@ func TestShutdown_ClusterDoesNotAnswer(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.still, r.slow["1: stop web"] = true, true
-	r.tell(1, Shutdown{})
+	r.send(1, Shutdown{})
 	r.wait(LeaveLimit - TickEvery)
 	r.want()
 	r.wait(TickEvery)
@@ -24,7 +24,7 @@ func TestShutdown_ClusterDoesNotAnswer(t *testing.T) {
 	r.want("1: leave")
 
 	// A node without services waits as long, because the others may be about to give it one.
-	r.tell(2, Shutdown{})
+	r.send(2, Shutdown{})
 	r.wait(LeaveLimit - TickEvery)
 	r.want()
 	r.wait(2 * TickEvery)
@@ -36,7 +36,7 @@ func TestShutdown_SlowStop(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.slow["1: stop web"] = true
-	r.tell(1, Shutdown{})
+	r.send(1, Shutdown{})
 	r.still = true
 	r.wait(LeaveLimit + StopLimit + time.Second)
 	r.resume()
@@ -48,9 +48,9 @@ func TestShutdown_KeepWaitsForAgents(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, webWithScripts)
 	r.slow["1: status b"] = true
-	r.tell(1, Check{Service: "service:web"})
-	r.tell(1, Shutdown{Keep: true})
-	r.tell(1, Shutdown{}) // the first one counts
+	r.send(1, Check{Service: "service:web"})
+	r.send(1, Shutdown{Keep: true})
+	r.send(1, Shutdown{}) // the first one counts
 	r.want("1: status b")
 	r.end("1: status b")
 	r.want("1: leave")
@@ -63,7 +63,8 @@ func TestShutdown_Services(t *testing.T) {
 	var (
 		out     change = func(c *Core, _ *state.Record) { c.me().Joined = false }
 		noVotes change = func(c *Core, _ *state.Record) { c.engine.quorum.Quorate = false }
-		leaving change = func(c *Core, _ *state.Record) { c.shutdown.announced, c.me().Leaving = true, true }
+		leaving change = func(c *Core, _ *state.Record) { c.leaver.announced, c.me().Leaving = true, true }
+		alone   change = func(c *Core, _ *state.Record) { c.leaver.alone = true; c.stopper.begin("test") }
 		frozen  change = func(_ *Core, r *state.Record) { r.Flags = api.FlagFrozen }
 	)
 	for _, tc := range []struct {
@@ -74,6 +75,11 @@ func TestShutdown_Services(t *testing.T) {
 		{"a member", nil, "asks"},
 		{"it has asked", []change{leaving}, "waits"},
 		{"a frozen service stays", []change{leaving, frozen}, "leaves"},
+		{"also one with an heir",
+			[]change{leaving, frozen, func(_ *Core, r *state.Record) { r.Heir, r.AppointedBy = 2, 1 }}, "leaves"},
+		{"alone, it waits for its stops", []change{alone}, "waits"},
+		{"unless it has no configuration",
+			[]change{alone, func(c *Core, _ *state.Record) { c.conf.current = nil }}, "leaves"},
 		{"unless it is busy", []change{leaving, frozen, func(_ *Core, r *state.Record) { r.Task = state.TaskStop }},
 			"waits"},
 		{"between two rings", []change{func(c *Core, _ *state.Record) { c.engine.view.Transitional = true }}, "waits"},
@@ -82,10 +88,10 @@ func TestShutdown_Services(t *testing.T) {
 		{"without the engine", []change{out, func(c *Core, _ *state.Record) { c.engine.lost = true }}, "stops"},
 		{"without quorum", []change{out, noVotes}, "stops"},
 		{"and without services",
-			[]change{out, noVotes, func(c *Core, r *state.Record) { c.local(r.Name).possiblyRunning = false }},
+			[]change{out, noVotes, func(c *Core, r *state.Record) { c.services.get(r.Name).possiblyRunning = false }},
 			"leaves"},
 		{"an emergency stops them",
-			[]change{out, noVotes, func(c *Core, _ *state.Record) { c.beginEmergency("test") }},
+			[]change{out, noVotes, func(c *Core, _ *state.Record) { c.stopper.begin("test") }},
 			"waits"},
 	} {
 		_, p, _, w := owner(t, web)
@@ -94,7 +100,7 @@ func TestShutdown_Services(t *testing.T) {
 		}
 		got := "waits"
 		switch {
-		case p.releaseServices():
+		case p.leaver.releaseServices():
 			got = "leaves"
 		case p.inFlight["leaving"]:
 			got = "asks"
@@ -111,8 +117,8 @@ func TestShutdown_EngineLost(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.slow["1: stop web"] = true
-	r.tell(1, Engine{cluster.Lost{}})
-	r.tell(1, Shutdown{Keep: true})
+	r.send(1, Engine{cluster.Lost{}})
+	r.send(1, Shutdown{Keep: true})
 	r.end("1: stop web")
 	r.want("1: stop web", "1: exit 1")
 
@@ -128,7 +134,7 @@ func TestShutdown_Exit(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	two, three := r.proc(2), r.proc(3)
-	r.tell(2, Shutdown{})
+	r.send(2, Shutdown{})
 	r.still = true
 	r.pause(time.Minute)
 	r.step(two, r.view())
@@ -149,13 +155,28 @@ func TestShutdown_Exit(t *testing.T) {
 func TestShutdown_Refused(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
-	r.tell(2, Shutdown{})
+	r.send(2, Shutdown{})
 	for _, p := range slices.Backward(r.procs[:2]) {
-		p.sync.refused = errors.New("test")
+		p.group.refused = errors.New("test")
 		if p.MayAct() {
 			t.Error("it may act")
 		}
 		r.step(p, Tick{})
 	}
 	r.want("2: leave", "1: leave", "1: exit 1")
+}
+
+// The end of an agent prolongs the wait for the cluster, unless that agent runs all the time.
+func TestShutdown_WhatIsProgress(t *testing.T) {
+	t.Parallel()
+	for _, routine := range []bool{false, true} {
+		b := newBench(t, 1, 2)
+		seq := &sequence{copy: b.l, routine: routine, runID: b.newRunID()}
+		b.sequences.add(seq, func(*sequence) {})
+		b.now = b.now.Add(time.Second)
+		b.leaver.noteActivity(AgentEnded{ID: seq.runID})
+		if b.leaver.lastEventAt.Equal(b.now) == routine {
+			t.Errorf("a routine agent: %t; it counts: %[1]t", routine)
+		}
+	}
 }

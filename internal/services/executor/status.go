@@ -8,14 +8,25 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// Status is the state as of the last step.
-func (c *Core) Status() Status {
-	s := c.st
-	st := Status{Self: c.self.Node, Current: c.current(), Quorate: c.quorate(), Locked: s.Locked,
-		Ring: c.engine.view.Ring.Seq, ConfigVersion: int(s.Policy.Version),
+// reporter answers questions between two steps: the status, the history and the forecast. It changes nothing, and adds
+// no action. Core embeds it, so other packages see its exported methods as those of Core.
+type reporter struct {
+	*node
+	services  *serviceTable
+	adopter   *adopter
+	leaver    *leaver
+	readiness *readinessTracker
+}
+
+// Status returns the state as of the last step.
+func (rr *reporter) Status() Status {
+	s := rr.st
+	st := Status{Self: rr.self.Node, Current: rr.current(), Quorate: rr.quorate(), Locked: s.Locked,
+		Ring: rr.engine.view.Ring.Seq, ConfigVersion: int(s.Policy.Version),
 		DisarmedUntil: s.DisarmedUntil, Disarmed: s.DisarmedBy}
 	for _, n := range s.Nodes {
 		waiting := false
@@ -31,6 +42,12 @@ func (c *Core) Status() Status {
 				ConfigVersion: int(n.ConfigVersion),
 			})
 	}
+	st.Services = serviceStatuses(s, rr.now)
+	return st
+}
+
+// serviceStatuses returns all services of a state, sorted by name.
+func serviceStatuses(s *state.State, now time.Time) (all []api.Service) {
 	name := func(id cluster.NodeID) string {
 		if id == 0 {
 			return ""
@@ -42,8 +59,8 @@ func (c *Core) Status() Status {
 			Name: r.Name, State: r.State, StateName: r.State.String(), Flags: r.Flags,
 			Owner: r.Owner, OwnerName: name(r.Owner), LastOwner: r.LastOwner, LastOwnerName: name(r.LastOwner),
 			Restarts: r.Restarts, Reason: r.FailureReason, Heir: name(r.Heir),
-			CopyOf: s.PolicyOf(r).CopyOf, CopyOn: name(s.PolicyOf(r).CopyOn), Role: s.Role(r),
-			Failures: s.FailuresOf(r, c.now.Unix()), Missing: r.Lack.Subtrees,
+			CopyOf: s.PolicyOf(r).CopyOf, CopyOn: name(s.PolicyOf(r).CopyOn), Role: s.Promotion.Role(r),
+			Failures: s.Failures.FailuresOf(r, now.Unix()), Missing: r.Lack.Subtrees,
 		}
 		if r.RetryAt != 0 && r.RetryAt == r.DueAt() && g.Failures.Count > 0 {
 			g.RetryAt = time.Unix(r.RetryAt, 0).UTC()
@@ -51,22 +68,22 @@ func (c *Core) Status() Status {
 		if r.StateChangedAt != 0 {
 			g.Transition = time.Unix(r.StateChangedAt, 0).UTC()
 		}
-		st.Services = append(st.Services, g)
+		all = append(all, g)
 	}
-	slices.SortFunc(st.Services, byName)
-	return st
+	slices.SortFunc(all, byName)
+	return all
 }
 
 // Weight returns what this node's services count in a fence race. Each running service counts 1. One with a priority
 // attribute (1 is the highest) counts 100 less that number, and at least 1.
-func (c *Core) Weight() int {
+func (rr *reporter) Weight() int {
 	sum := 0
-	for _, r := range c.st.Records {
-		if r.Owner != c.self.Node || !r.State.Running() {
+	for _, r := range rr.st.Records {
+		if r.Owner != rr.self.Node || !r.State.Running() {
 			continue
 		}
 		w := 1
-		if p := c.st.PolicyOf(r).Priority; p > 0 {
+		if p := rr.st.PolicyOf(r).Priority; p > 0 {
 			w = max(100-p, 1)
 		}
 		sum += w
@@ -74,26 +91,24 @@ func (c *Core) Weight() int {
 	return sum
 }
 
-// Ready reports whether this node is a working member of the group.
-func (c *Core) Ready() bool { return c.join.phase == phaseReady && c.current() && c.quorate() }
-
 // Dump writes what the core knows and does, for a dump file or a bug report.
-func (c *Core) Dump() string {
+func (rr *reporter) Dump() string {
 	var b strings.Builder
 	fmt.Fprintf(&b,
-		"self %d.%d phase %d life %d ring %d current %v quorate %v suspect %v emergency %q lost %v leaving %v left "+
+		"self %d.%d phase %d join %d ring %d current %v quorate %v suspect %v emergency %q lost %v leaving %v left "+
 			"%v config %d of %d\n",
-		c.self.Node, c.self.Instance, c.join.phase, c.join.serial, c.engine.view.Ring.Seq, c.current(), c.quorate(),
-		c.pause.active, c.emergency.why, c.engine.lost, c.shutdown.announced, c.shutdown.left,
-		c.polVersion(), c.st.Policy.Version)
-	for _, n := range c.st.Nodes {
+		rr.self.Node, rr.self.Instance, rr.join.phase, rr.join.serial, rr.engine.view.Ring.Seq, rr.current(),
+		rr.quorate(),
+		rr.pause.active, rr.emergency.why, rr.engine.lost, rr.leaver.announced, rr.shutdown.left,
+		rr.policyVersion(), rr.st.Policy.Version)
+	for _, n := range rr.st.Nodes {
 		fmt.Fprintf(&b,
-			"node %d.%d %s life %d member %v joined %v quorate %v leaving %v known %v safe %v gone %d %v config %d\n",
+			"node %d.%d %s join %d member %v joined %v quorate %v leaving %v known %v safe %v gone %d %v config %d\n",
 			n.ID, n.Instance, n.Name, n.JoinSerial, n.Member, n.Joined, n.Quorate, n.Leaving, n.ServicesKnown,
 			n.Safe, n.GoneRing,
 			n.GoneReason, n.ConfigVersion)
 	}
-	for _, r := range c.st.OrderedRecords() {
+	for _, r := range rr.st.OrderedRecords() {
 		fmt.Fprintf(&b,
 			"service %s %v owner %d.%d last %d epoch %d task %d then %d known %v queue %d tried %v failed on "+
 				"%d retry %d\n",
@@ -101,7 +116,7 @@ func (c *Core) Dump() string {
 			len(r.Queue), r.Tried,
 			r.StopFailedOn, r.RetryAt)
 	}
-	for _, l := range c.sortedLocals() {
+	for _, l := range rr.services.all() {
 		fmt.Fprintf(&b, "local %s mayRun %v started %v stuck %v epoch %d report %d failed %v",
 			l.name, l.possiblyRunning, l.started, l.stopFailed, l.epoch, l.report.Kind, l.checkFailed)
 		if j := l.job; j != nil {
@@ -113,11 +128,11 @@ func (c *Core) Dump() string {
 	return b.String()
 }
 
-func (c *Core) polVersion() uint64 {
-	if c.conf.policy == nil {
+func (rr *reporter) policyVersion() uint64 {
+	if rr.conf.policy == nil {
 		return 0
 	}
-	return c.conf.policy.Version
+	return rr.conf.policy.Version
 }
 
 // Status is what clustat and others show, as of the last step. Its JSON form is
@@ -129,8 +144,8 @@ type Status struct {
 	Current bool
 	Quorate bool
 	Locked  bool
-	// Eldest says that this node has been a working member for longer than all others. Only Report sets it.
-	Eldest bool
+	// OldestMember says that this node has been a working member for longer than all others. Only Report sets it.
+	OldestMember bool
 	// DisarmedUntil is in Unix seconds, 0 for armed; Disarmed says who wanted
 	// it, and why.
 	DisarmedUntil int64
@@ -164,18 +179,18 @@ type NodeStatus struct {
 // byName sorts services as clustat does.
 func byName(a, b api.Service) int { return strings.Compare(a.Name, b.Name) }
 
-// Away reports whether a node's rgmanager has gone or is leaving.
-func (c *Core) Away(id cluster.NodeID) bool {
-	n := c.st.Node(id)
+// IsGoneOrLeaving reports whether a node's rgmanager has gone or is leaving.
+func (rr *reporter) IsGoneOrLeaving(id cluster.NodeID) bool {
+	n := rr.st.Node(id)
 	return !n.Alive() || n.Leaving
 }
 
-// FullName is the name of a service or virtual machine with its type.
-func (c *Core) FullName(name string) string { return c.st.FullName(name) }
+// FullName returns the name of a service or virtual machine with its type.
+func (rr *reporter) FullName(name string) string { return rr.st.FullName(name) }
 
 // Copies returns the names of the copies of a service, or nil if it has none.
-func (c *Core) Copies(service string) (names []string) {
-	for _, r := range c.st.Members(service) {
+func (rr *reporter) Copies(service string) (names []string) {
+	for _, r := range rr.st.RecordsOf(service) {
 		if r.Name != service {
 			names = append(names, r.Name)
 		}
@@ -183,14 +198,71 @@ func (c *Core) Copies(service string) (names []string) {
 	return names
 }
 
-// AwaitsHolding reports whether a stopped service may be able to start once a copy has said where its data end.
-func (c *Core) AwaitsHolding(service string) bool {
-	r := c.st.Records[service]
-	return r != nil && r.Owner == 0 && c.st.Unread(r) != "" && !c.st.PrimaryEligible(r)
+// AwaitsPosition reports whether a stopped service may be able to start once a copy has said where its data end.
+func (rr *reporter) AwaitsPosition(service string) bool {
+	r := rr.st.Records[service]
+	return r != nil && r.Owner == 0 && rr.st.Pairs.Unread(r) != "" && !rr.st.Pairs.PrimaryPromotable(r)
 }
 
 // Attributes returns the node attributes.
-func (c *Core) Attributes() []api.Attribute { return c.st.Attributes() }
+func (rr *reporter) Attributes() []api.Attribute { return rr.st.Attributes.All() }
 
 // Dampenings returns the delays of the node attributes.
-func (c *Core) Dampenings() []api.Dampening { return c.st.Dampenings() }
+func (rr *reporter) Dampenings() []api.Dampening { return rr.st.Attributes.Dampenings() }
+
+// ServicesToCheck returns the full names of the services whose readiness should be checked now.
+func (rr *reporter) ServicesToCheck() (names []string) {
+	for _, r := range rr.st.OrderedRecords() {
+		if rr.readiness.mayHaveToTake(r) && !rr.readiness.busyWith(r) {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}
+
+// Unready describes what the nodes lack for a service, one sentence for each shortfall.
+func (rr *reporter) Unready(service string) []string {
+	if r := rr.st.Records[service]; r != nil {
+		return rr.st.Placer.Unready(r)
+	}
+	return nil
+}
+
+// Refreshing reports whether the nodes are asked about a service, or for "" about any.
+func (rr *reporter) Refreshing(service string) bool {
+	return slices.ContainsFunc(rr.st.OrderedRecords(), func(r *state.Record) bool {
+		return r.Refresh.Asking() && !rr.st.OwnerLost(r) && (service == "" || r.Name == service)
+	})
+}
+
+// StateRepairs returns how often the states of the members were found to differ, and were made equal.
+func (rr *reporter) StateRepairs() int { return rr.group.differed }
+
+// ConfigProgress returns the version of the configuration that the cluster knows this node to have, and
+// the services that have yet to change over to it here. A frozen or failed service waits for a person
+// and is left out. The version is 0 unless this node is a working member.
+func (rr *reporter) ConfigProgress() (version int, services []string) {
+	me := rr.me()
+	if me == nil || !rr.Ready() {
+		return 0, nil
+	}
+	for _, l := range rr.services.all() {
+		r := rr.st.Records[l.name]
+		updating := l.job != nil && (l.job.purpose == forUpdate || l.job.purpose == forInit)
+		outdated := l.possiblyRunning && rr.owns(r) && r.State != api.ServiceFailed && !rr.st.Unmanaged(r) &&
+			!sameTree(l.tree, rr.conf.tree[l.name])
+		if updating || outdated {
+			services = append(services, l.name)
+		}
+	}
+	return int(me.ConfigVersion), services
+}
+
+// sameTree reports whether two trees, which may be nil, have the same resources with the same parameters.
+func sameTree(a, b *resource.Node) bool {
+	if a == nil || b == nil || a == b {
+		return a == b
+	}
+	return a.ID() == b.ID() && slices.Equal(a.Resource.Attrs, b.Resource.Attrs) &&
+		slices.EqualFunc(a.Children, b.Children, sameTree)
+}

@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 func TestWeight(t *testing.T) {
@@ -56,12 +58,12 @@ func TestStatus_NodesThatServicesWaitFor(t *testing.T) {
 	r.fence(1)
 	want("after fencing", "n3")
 	r.fence(3)
-	r.tell(4, Shutdown{})
+	r.send(4, Shutdown{})
 	r.quit(4, cluster.Left)
 	want("after an idle node has left")
 	r.boot(1)
 	r.ask(2, "relocate", "web", 1)
-	r.tell(1, Shutdown{Keep: true})
+	r.send(1, Shutdown{Keep: true})
 	r.quit(1, cluster.Left)
 	want("after a node has left its service running", "n1")
 }
@@ -72,12 +74,13 @@ func TestReady(t *testing.T) {
 		happens func(*rig)
 		want    bool
 	}{
-		"as a member":    {func(*rig) {}, true},
-		"without quorum": {func(r *rig) { r.loseQuorum(1) }, false},
+		"as a member":                        {func(*rig) {}, true},
+		"without quorum":                     {func(r *rig) { r.loseQuorum(1) }, false},
+		"with the quorum of an earlier ring": {func(r *rig) { r.proc(1).engine.quorum.Ring.Seq-- }, false},
 		"between two rings": {func(r *rig) {
 			v := r.view().(Engine).Event.(cluster.View)
 			v.Transitional = true
-			r.tell(1, Engine{v})
+			r.send(1, Engine{v})
 		}, false},
 	} {
 		r := emptyRig(t, 3, web)
@@ -103,5 +106,108 @@ func TestDump(t *testing.T) {
 	}
 	if dump := New(Options{}).Dump(); !strings.Contains(dump, "config 0 of 0\n") {
 		t.Errorf("the dump before the first configuration is:\n%s", dump)
+	}
+}
+
+func TestStatus_Times(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name   string
+		failed bool
+		state  api.ServiceState
+		at     int64
+		want   string
+	}{
+		{"it waits after a failure", true, api.ServiceStopped, 2000, "retry, transition"},
+		{"it has not failed", false, api.ServiceStopped, 2000, "transition"},
+		{"it is disabled", true, api.ServiceDisabled, 2000, "transition"},
+		{"it has no times", true, api.ServiceStopped, 0, ""},
+	} {
+		r, _, _, w := owner(t, webWithScripts)
+		if tc.failed {
+			r.once("a")
+		}
+		w.State, w.RetryAt, w.StateChangedAt = tc.state, tc.at, tc.at
+		g := r.shownAs("web")
+		if got := words(!g.RetryAt.IsZero(), "retry", !g.Transition.IsZero(), "transition"); got != tc.want {
+			t.Errorf("%s: it shows %q, want %q", tc.name, got, tc.want)
+		}
+	}
+}
+
+func TestStatus_IsGoneOrLeaving(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.fail(3)
+	r.send(2, Shutdown{})
+	for id, want := range map[cluster.NodeID]bool{1: false, 2: true, 3: true} {
+		if r.proc(1).IsGoneOrLeaving(id) != want {
+			t.Errorf("node %d: want %t", id, want)
+		}
+	}
+}
+
+func TestStatus_Copies(t *testing.T) {
+	t.Parallel()
+	p := newRig(t, 2, twoAgents+web).proc(1)
+	for name, want := range map[string]string{"service:data": "service:data@n1 service:data@n2", "service:web": ""} {
+		if got := strings.Join(p.Copies(name), " "); got != want {
+			t.Errorf("the copies of %s are %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestStatus_AwaitsPosition(t *testing.T) {
+	t.Parallel()
+	// The role is stopped, its old primary is node 2, and the first nodes have said where their data end.
+	awaits := func(owner cluster.NodeID, ends ...uint64) func(*bench) any {
+		return func(b *bench) any {
+			b.give(owner, api.ServiceStopped)
+			for i, x := range b.st.RecordsOf(pgClone) {
+				x.Data = state.PositionReport{}
+				if i < len(ends) {
+					x.Data = state.PositionReport{Read: true, Position: at(ends[i])}
+				}
+			}
+			return b.AwaitsPosition(b.r.Name)
+		}
+	}
+	playBench(t, 2, 1, []benchCase{
+		{"the primary is behind, and an answer is missing", "true", awaits(0, 6, 5)},
+		{"the role has an owner", "false", awaits(3, 6, 5)},
+		{"all have answered", "false", awaits(0, 6, 5, 5)},
+		{"the primary has all data", "false", awaits(0, 5, 5)},
+		{"an unknown service", "false", func(b *bench) any { return b.AwaitsPosition("service:none") }},
+	})
+}
+
+func TestStatus_Readiness(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2, web+`<service name="pinned" domain="only1"/><service name="db" domain="d"/>`)
+	r.ask(1, "freeze", "db", 0)
+	if got := r.proc(2).ServicesToCheck(); !slices.Equal(got, []string{"service:web"}) {
+		t.Errorf("node 2 checks %q", got)
+	}
+	r.send(2, ReadinessChecked{Shortfalls: []api.Shortfall{{Service: "service:web", Text: "it is missing"}}})
+	for name, want := range map[string]int{"service:web": 1, "service:none": 0} {
+		if got := r.proc(1).Unready(name); len(got) != want {
+			t.Errorf("%s lacks %q", name, got)
+		}
+	}
+}
+
+func TestStatus_Refreshing(t *testing.T) {
+	t.Parallel()
+	r, p, _, w := owner(t, webWithScripts+`<service name="db"/>`)
+	r.slow["2: status a"] = true
+	r.request(1, state.Refresh{Service: w.Name})
+	for name, want := range map[string]bool{"": true, "service:web": true, "service:db": false} {
+		if p.Refreshing(name) != want {
+			t.Errorf("%q: want %t", name, want)
+		}
+	}
+	w.OwnerInstance++
+	if p.Refreshing("") {
+		t.Error("a client would wait for a service whose owner is lost")
 	}
 }

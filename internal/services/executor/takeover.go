@@ -20,22 +20,33 @@ const (
 	heirPatience = 2 * time.Second
 )
 
-// heirs is this node's part in the appointments (state.Appointment), as owner and as heir.
+// heirs is this node's part in the appointments (state.Appointment). As an owner it appoints and dismisses heirs. As
+// an heir it starts a service before corosync has noticed that the owner is gone.
+//
+//   - An heir starts a service only if the owner is proven off in the present ring, and the proof arrived during its
+//     lease.
+//   - An heir does not resign while the service may be running here unknown to the state, because the appointment is
+//     all that keeps the others from starting it.
+//   - Once it has sent its resignation, it does not use the appointment.
 type heirs struct {
+	*node
+	disk     *settingsStore
+	services *serviceTable
+	reports  *reportQueue
+	jobs     *jobRunner
+	leases   *leases
+
 	// hypervisorWatching is the last HypervisorWatching event.
 	hypervisorWatching bool
-	// needsReview says that the heirs of this node's services need a review.
+	// needsReview says that the heirs of this node's services need a review, and reviewAt is the earliest time for it.
 	needsReview bool
-	// reviewAt is the earliest time for that.
-	reviewAt time.Time
+	reviewAt    time.Time
 	// resigning are the services whose resignation or dismissal has not come back yet.
 	resigning map[string]bool
 	// stopped says that a service was stopped that may have held up a resignation.
 	stopped bool
 	// dismissAt is when the next lease runs out that holds up a service, or zero.
 	dismissAt time.Time
-	// offProofs are the proofs of fenced.
-	offProofs map[cluster.NodeID]MemberProvenOff
 }
 
 // takeover is a start that this node has made as an heir, until the cluster has its result.
@@ -57,66 +68,65 @@ func (t *takeover) String() string {
 		t.endedAt.Sub(t.offAt).Seconds(), lead.Seconds(), word)
 }
 
-// updateHeirs appoints heirs for this node's services, and claims or resigns those that it is heir to.
-func (c *Core) updateHeirs() {
-	h := &c.heirs
-	if c.shutdown.left {
+// advance appoints heirs for this node's services, and claims or resigns those that it is heir to.
+func (hs *heirs) advance() {
+	if hs.shutdown.left {
 		return
 	}
-	if h.needsReview && !c.now.Before(h.reviewAt) && !c.inFlight["appointments"] {
-		h.needsReview, h.reviewAt = false, c.now.Add(appointEvery)
-		if m := c.reviewHeirs(); len(m) > 0 {
-			c.broadcast(m)
+	if hs.needsReview && !hs.now.Before(hs.reviewAt) && !hs.inFlight["appointments"] {
+		hs.needsReview, hs.reviewAt = false, hs.now.Add(appointEvery)
+		if m := hs.review(); len(m) > 0 {
+			hs.broadcast(m)
 		}
 	}
-	c.sendHeartbeat()
-	mayResign := c.agenda.all || h.stopped
-	mayClaim := len(h.offProofs) > 0
-	mayDismiss := !h.dismissAt.IsZero() && !c.now.Before(h.dismissAt)
+	hs.leases.sendHeartbeat()
+	mayResign := hs.agenda.all || hs.stopped
+	mayClaim := len(hs.offProofs) > 0
+	mayDismiss := !hs.dismissAt.IsZero() && !hs.now.Before(hs.dismissAt)
 	if !mayResign && !mayClaim && !mayDismiss {
 		return
 	}
-	h.stopped = false
-	h.dismissAt = time.Time{} // the loop finds the next one
+	hs.stopped = false
+	hs.dismissAt = time.Time{} // the loop finds the next one
 	var m state.HeirMsg
-	for _, r := range c.st.OrderedRecords() {
-		if h.resigning[r.Name] {
+	for _, r := range hs.st.OrderedRecords() {
+		if hs.resigning[r.Name] {
 			continue
 		}
 		switch {
-		case r.Heir == c.self.Node:
-			op, due := c.actAsHeir(c.local(r.Name), r)
+		case r.Heir == hs.self.Node:
+			op, due := hs.actAsHeir(hs.services.get(r.Name), r)
 			if due {
 				m = append(m, state.HeirItem{Op: op, Service: r.Name})
 			}
-		case c.heldUpByHeir(r):
-			at := c.dismissibleAt(r)
-			if !c.now.Before(at) {
-				h.resigning[r.Name] = true
+		case hs.heldUpByHeir(r):
+			at := hs.leases.dismissibleAt(r)
+			if !hs.now.Before(at) {
+				hs.resigning[r.Name] = true
 				m = append(m, state.HeirItem{Op: state.OpDismiss, Service: r.Name, Heir: r.Heir})
-			} else if h.dismissAt.IsZero() || at.Before(h.dismissAt) {
-				h.dismissAt = at
+			} else if hs.dismissAt.IsZero() || at.Before(hs.dismissAt) {
+				hs.dismissAt = at
 			}
 		}
 	}
 	if len(m) > 0 {
-		c.broadcast(m)
+		hs.broadcast(m)
 	}
 }
 
-// reviewHeirs returns what has to change in the appointments of this node's services.
-func (c *Core) reviewHeirs() (m state.HeirMsg) {
+// review returns what has to change in the appointments of this node's services.
+func (hs *heirs) review() (m state.HeirMsg) {
 	var owned, inheritable []*state.Record
-	for _, r := range c.st.OrderedRecords() {
-		if !c.owns(r) || r.State != api.ServiceStarted {
+	for _, r := range hs.st.OrderedRecords() {
+		if !hs.owns(r) || r.State != api.ServiceStarted {
 			continue
 		}
 		owned = append(owned, r)
-		if c.heirs.hypervisorWatching && c.st.MayHaveHeir(r) {
+		if hs.hypervisorWatching && hs.st.Heirs.MayHaveHeir(r) {
 			inheritable = append(inheritable, r)
 		}
 	}
-	heirs := c.st.PlanHeirs(c.self.Node, inheritable)
+	heirs := hs.st.Heirs.PlanHeirs(hs.self.Node, inheritable)
 	for _, r := range owned {
 		want := heirs[r.Name]
 		if want == r.Heir {
@@ -133,7 +143,7 @@ func (c *Core) reviewHeirs() (m state.HeirMsg) {
 }
 
 // actAsHeir resigns or takes a service over, and returns what to tell the others.
-func (c *Core) actAsHeir(l *localService, r *state.Record) (op state.HeirOp, due bool) {
+func (hs *heirs) actAsHeir(l *localService, r *state.Record) (op state.HeirOp, due bool) {
 	if l.takeover != nil {
 		return 0, false
 	}
@@ -141,187 +151,211 @@ func (c *Core) actAsHeir(l *localService, r *state.Record) (op state.HeirOp, due
 	case !r.HeirMayStart():
 		// The appointment is what tells the others that the service may be running here. It must last until that
 		// is over, or the record says so in another way.
-		failedStopKnown := l.leftToAdmin || r.StopFailedOn == c.self.Node
-		if (!l.possiblyRunning || c.owns(r) || failedStopKnown) && !c.pairUntold(r) {
-			c.heirs.resigning[r.Name] = true
+		failedStopKnown := l.leftToAdmin || r.StopFailedOn == hs.self.Node
+		if (!l.possiblyRunning || hs.owns(r) || failedStopKnown) && !hs.disk.pairUnsent(r) {
+			hs.resigning[r.Name] = true
 			return state.OpResign, true
 		}
-	case c.provenOff(r.Owner) && c.leased(r.Owner) && c.mayInherit(l, r):
-		c.log(platform.LevelNotice, r.Name, "Taking over service %s from down member %s",
-			r.Name, c.st.NodeName(r.Owner))
-		proof := c.heirs.offProofs[r.Owner]
+	case hs.provenOff(r.Owner) && hs.leases.leased(r.Owner) && hs.mayInherit(l, r):
+		hs.log(platform.LevelNotice, r.Name, "Taking over service %s from down member %s",
+			r.Name, hs.st.NodeName(r.Owner))
+		proof := hs.offProofs[r.Owner]
 		l.takeover = &takeover{offAt: proof.At, owner: r.Owner, ring: proof.Ring}
-		l.tree, l.stopFailed = c.conf.tree[r.Name], false
-		c.begin(l, resource.Start, forTakeover, state.NoTask, "")
+		l.tree, l.stopFailed = hs.conf.tree[r.Name], false
+		hs.jobs.begin(l, resource.Start, forTakeover, state.NoTask, "")
 		return state.OpClaim, true
 	}
 	return 0, false
 }
 
-// provenOff reports whether a node is proven off in the present ring. A node that boots again makes a new ring, so a
-// proof counts in its own ring only.
-func (c *Core) provenOff(id cluster.NodeID) bool {
-	p, ok := c.heirs.offProofs[id]
-	return ok && p.Ring == c.engine.ring && p.Ring >= c.engine.view.Ring.Seq
-}
-
 // mayInherit reports whether the rules of placement let this node start a service now.
-func (c *Core) mayInherit(l *localService, r *state.Record) bool {
-	if l.possiblyRunning || l.job != nil || c.shutdown.requested || c.conf.next != nil {
+func (hs *heirs) mayInherit(l *localService, r *state.Record) bool {
+	if l.possiblyRunning || l.job != nil || hs.shutdown.requested || hs.conf.next != nil {
 		return false
 	}
-	return c.st.MayHaveHeir(r) && c.st.MayTakeOver(r, c.me(), c.takingOver) && c.dependencyRuns(r)
-}
-
-func (c *Core) takingOver(service string) bool {
-	l := c.locals[service]
-	return l != nil && l.takeover != nil
+	return hs.st.Heirs.MayHaveHeir(r) && hs.st.Heirs.MayTakeOver(r, hs.me(), hs.services.takingOver) &&
+		hs.dependencyRuns(r)
 }
 
 // awaitsTakeover reports whether a start must wait, because this node has taken over a service that must not run
 // beside it. The state can put the two in order only when it has heard of that.
-func (c *Core) awaitsTakeover(r *state.Record) bool {
-	_, apart := c.st.PolicyOf(r).Required()
-	return r.Task == state.TaskStart && slices.ContainsFunc(slices.Concat(apart, c.st.Excluding(r)), c.takingOver)
+func (hs *heirs) awaitsTakeover(r *state.Record) bool {
+	_, apart := hs.st.PolicyOf(r).Required()
+	return r.Task == state.TaskStart &&
+		slices.ContainsFunc(slices.Concat(apart, hs.st.Constraints.Excluding(r)), hs.services.takingOver)
 }
 
 // dependencyRuns reports whether the services that r needs are known to be running, and those that it excludes are not
 // running here.
-func (c *Core) dependencyRuns(r *state.Record) bool {
-	p := c.st.PolicyOf(r)
+func (hs *heirs) dependencyRuns(r *state.Record) bool {
+	p := hs.st.PolicyOf(r)
 	for _, name := range p.Depend {
-		d := c.st.Records[name]
+		d := hs.st.Records[name]
 		if d == nil {
 			continue
 		}
 		switch {
-		case c.takingOver(name):
-			if !c.locals[name].started {
+		case hs.services.takingOver(name):
+			if !hs.services.locals[name].started {
 				return false
 			}
-		case d.State != api.ServiceStarted || c.st.OwnerLost(d) || c.provenOff(d.Owner):
+		case d.State != api.ServiceStarted || hs.st.OwnerLost(d) || hs.provenOff(d.Owner):
 			return false
 		}
 	}
-	here := func(family string) *localService {
-		if x := c.st.On(family, c.self.Node); x != nil && c.locals[x.Name] != nil {
-			return c.locals[x.Name]
+	here := func(clone string) *localService {
+		if x := hs.st.RecordOn(clone, hs.self.Node); x != nil && hs.services.locals[x.Name] != nil {
+			return hs.services.locals[x.Name]
 		}
 		return &localService{}
 	}
 	together, apart := p.Required()
 	return !slices.ContainsFunc(together, func(name string) bool { return !here(name).started }) &&
-		!slices.ContainsFunc(slices.Concat(apart, c.st.Excluding(r)), func(name string) bool {
+		!slices.ContainsFunc(slices.Concat(apart, hs.st.Constraints.Excluding(r)), func(name string) bool {
 			return here(name).possiblyRunning
 		}) &&
-		!slices.ContainsFunc(p.After, func(name string) bool { return c.takingOver(name) && here(name).job != nil })
+		!slices.ContainsFunc(p.After, func(name string) bool {
+			return hs.services.takingOver(name) && here(name).job != nil
+		})
 }
 
-// heirMsgReturned notes that a HeirMsg of this node has come back, or never will.
-func (c *Core) heirMsgReturned(m state.HeirMsg) {
+// returned notes that a HeirMsg of this node has come back, or never will.
+func (hs *heirs) returned(m state.HeirMsg) {
 	for _, x := range m {
 		switch x.Op {
 		case state.OpAppoint, state.OpRevoke:
-			c.heirs.needsReview = true
+			hs.needsReview = true
 		case state.OpResign, state.OpDismiss:
-			delete(c.heirs.resigning, x.Service)
+			delete(hs.resigning, x.Service)
 		case state.OpClaim:
-			clear(c.heirs.offProofs) // the ring works again
-			if c.takingOver(x.Service) {
-				c.locals[x.Service].takeover.noticedAt = c.now
+			clear(hs.offProofs) // the ring works again
+			if hs.services.takingOver(x.Service) {
+				hs.services.locals[x.Service].takeover.noticedAt = hs.now
 			}
 		}
 	}
 }
 
 // takeoverDone keeps the result of a start until the cluster can hear it.
-func (c *Core) takeoverDone(j *job, ok bool) {
+func (hs *heirs) takeoverDone(j *job, ok bool) {
 	l := j.service
 	l.started = ok
-	l.takeover.endedAt = c.now
+	l.takeover.endedAt = hs.now
 	if ok {
-		c.log(platform.LevelNotice, l.name, "Service %s is running here, %.2f s after its owner went off",
-			l.name, c.now.Sub(l.takeover.offAt).Seconds())
+		hs.log(platform.LevelNotice, l.name, "Service %s is running here, %.2f s after its owner went off",
+			l.name, hs.now.Sub(l.takeover.offAt).Seconds())
 	} else {
-		c.log(platform.LevelWarning, l.name,
+		hs.log(platform.LevelWarning, l.name,
 			"Could not take over service %s early; trying again when the cluster has noticed the failure", l.name)
 	}
 }
 
-// finishTakeover reports a takeover as the start that the state now asks for. A failed
-// one does not count, because an agent may need the new membership: the service is
-// stopped, and then started as usual.
-func (c *Core) finishTakeover(l *localService, r *state.Record) {
+// finishTakeover reports a takeover as the result of the start that the state now asks for. A failed takeover is not
+// reported as a failure, because its agent may only have lacked the new membership. The service is stopped instead,
+// and then started in the usual way.
+func (hs *heirs) finishTakeover(l *localService, r *state.Record) {
 	t := l.takeover
 	if t.noticedAt.IsZero() {
 		return // the claim has not come back yet
 	}
-	claimRefused := !c.owns(r) || r.Task != state.TaskStart
+	claimRefused := !hs.owns(r) || r.Task != state.TaskStart
 	if claimRefused {
 		if l.job != nil && l.job.purpose == forTakeover {
-			c.abandon(l.job)
+			hs.jobs.abandon(l.job)
 		}
-		c.endTakeover(l)
+		hs.endTakeover(l)
 		return
 	}
-	if l.job != nil || c.dependencyStarts(r) {
+	if l.job != nil || hs.dependencyStarts(r) {
 		return
 	}
 	switch {
 	case l.started:
 		l.epoch = r.Epoch
-		c.queueReport(l, state.ReportDone, r.Epoch, true, 0)
+		hs.reports.add(l, state.ReportDone, r.Epoch, true, 0)
 		l.report.Reason = t.String()
 		l.addLack()
-		c.endTakeover(l)
+		hs.endTakeover(l)
 	case l.stopFailed:
 		l.epoch = r.Epoch
-		c.queueReport(l, state.ReportDone, r.Epoch, false, 0)
-		c.endTakeover(l)
+		hs.reports.add(l, state.ReportDone, r.Epoch, false, 0)
+		hs.endTakeover(l)
 	case l.possiblyRunning: // the start has failed
-		c.begin(l, resource.Stop, forDisowned, state.NoTask, "")
-	case c.engine.view.Ring.Seq > t.ring: // it is stopped, and the new membership is there for the usual start
-		c.endTakeover(l)
+		hs.jobs.begin(l, resource.Stop, forDisowned, state.NoTask, "")
+	case hs.engine.view.Ring.Seq > t.ring: // it is stopped, and the new membership is there for the usual start
+		hs.endTakeover(l)
 	}
 }
 
 // endTakeover returns a service to the usual work.
-func (c *Core) endTakeover(l *localService) {
+func (hs *heirs) endTakeover(l *localService) {
 	l.takeover = nil
-	c.agenda.touched = append(c.agenda.touched, l)
+	hs.agenda.touch(l)
 }
 
 // dependencyStarts reports whether the cluster has yet to hear that what r depends on
 // is running here. It would stop r if it heard of r first.
-func (c *Core) dependencyStarts(r *state.Record) bool {
-	together, _ := c.st.PolicyOf(r).Required()
-	return slices.ContainsFunc(slices.Concat(c.st.PolicyOf(r).Depend, together), func(name string) bool {
-		d := c.st.Records[name]
-		return c.owns(d) && d.Task == state.TaskStart && c.local(d.Name).started
+func (hs *heirs) dependencyStarts(r *state.Record) bool {
+	together, _ := hs.st.PolicyOf(r).Required()
+	return slices.ContainsFunc(slices.Concat(hs.st.PolicyOf(r).Depend, together), func(name string) bool {
+		d := hs.st.Records[name]
+		return hs.owns(d) && d.Task == state.TaskStart && hs.services.get(d.Name).started
 	})
 }
 
 // awaitHeir explains a long wait for an heir, once.
-func (c *Core) awaitHeir(l *localService, r *state.Record) {
+func (hs *heirs) awaitHeir(l *localService, r *state.Record) {
 	if l.heirEpoch != r.Epoch {
-		l.heirEpoch, l.heirHintAt = r.Epoch, c.now.Add(heirPatience)
+		l.heirEpoch, l.heirHintAt = r.Epoch, hs.now.Add(heirPatience)
 	}
 	if l.heirHintAt.IsZero() {
 		return
 	}
 	switch {
-	case c.now.Before(l.heirHintAt):
-		c.agenda.dueBy(l.heirHintAt)
+	case hs.now.Before(l.heirHintAt):
+		hs.agenda.dueBy(l.heirHintAt)
 	default:
 		l.heirHintAt = time.Time{}
-		if heir := c.st.NodeName(r.Heir); c.st.Node(r.AppointedBy).Alive() {
-			c.log(platform.LevelWarning, l.name,
+		if heir := hs.st.NodeName(r.Heir); hs.st.Node(r.AppointedBy).Alive() {
+			hs.log(platform.LevelWarning, l.name,
 				"Service %s waits for its heir %s, until that node answers or has been silent for %v",
 				l.name, heir, state.HeirLimit)
 		} else {
-			c.log(platform.LevelWarning, l.name,
+			hs.log(platform.LevelWarning, l.name,
 				"Service %s cannot move until its heir %s answers or is fenced; check rgmanager on that node",
 				l.name, heir)
 		}
 	}
+}
+
+// setWatching records whether a hypervisor would report the failure of this node. Only then do its services get heirs.
+func (hs *heirs) setWatching(watching bool) {
+	hs.hypervisorWatching, hs.needsReview = watching, true
+}
+
+// stateChanged asks for a review of the appointments, because a message may have changed which heir is best.
+func (hs *heirs) stateChanged() {
+	hs.needsReview = hs.needsReview || hs.hypervisorWatching
+}
+
+// noteStop records that a service has stopped, which a resignation may have been waiting for.
+func (hs *heirs) noteStop() { hs.stopped = true }
+
+// forgetResignations is called before a join, which revokes every appointment that names this node.
+func (hs *heirs) forgetResignations() { clear(hs.resigning) }
+
+// nextDue adds the times of the next review and of the next dismissal.
+func (hs *heirs) nextDue(next *earliest) {
+	if hs.needsReview && hs.reviewAt.After(hs.now) {
+		next.add(hs.reviewAt)
+	}
+	if hs.dismissAt.After(hs.now) {
+		next.add(hs.dismissAt)
+	}
+}
+
+// heldUpByHeir reports whether this node is the appointer of a service that its heir holds up. Only such an heir is
+// dismissed. Other appointments stay: they cost nothing.
+func (hs *heirs) heldUpByHeir(r *state.Record) bool {
+	return r.AppointedBy == hs.self.Node && (r.Owner != hs.self.Node || r.WaitsForHeir())
 }

@@ -7,11 +7,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// A run of an agent has three results: good, bad, and nothing found out
-// (AgentEnded.Unknown), when this node was short of something or somebody who
-// knows did not answer. The third one stays on this node: the state of the
-// cluster never hears of it. A check of a started service leaves it as it is and
-// is repeated; anything else is tried again within these limits, which are ours.
+// A run of an agent has three results: success, failure, and unknown (AgentEnded.Unknown). The result is unknown if
+// this node was short of memory or descriptors, or if a program that knows the answer did not respond. That says
+// nothing about the resource, so it is never reported to the group. A started service whose check is unknown stays as
+// it is, and is checked again. Any other action is repeated within these limits, which are our choice.
 const (
 	// RepeatStop is how long a stop that cannot be run is tried again before it
 	// counts as failed. Nobody can start the service elsewhere until it is
@@ -46,70 +45,70 @@ func describeCall(l *localService, call *resource.Call) string {
 
 // repeat decides what follows a run that found or did nothing. It returns false
 // if the job goes on with the exit status of its step.
-func (c *Core) repeat(r *run) bool {
+func (jr *jobRunner) repeat(r *run) bool {
 	j := r.job
 	l, call := j.service, &r.step.Call
 	check := call.Action == "status"
 	if check && j.purpose == forStatus {
-		c.unchecked(l, call)
+		jr.unchecked(l, call)
 		r.step.Exit = resource.ExitUnknown
 		return false
 	}
 	if r.unknownCount == 0 {
-		r.unknownSince, r.alarmed = c.now, false
+		r.unknownSince, r.alarmed = jr.now, false
 	}
 	limit := RepeatStart
 	if call.Action == "stop" || check && !l.possiblyRunning {
 		limit = RepeatStop
 	}
-	past := c.now.Sub(r.unknownSince)
+	past := jr.now.Sub(r.unknownSince)
 	switch {
 	case past >= limit && j.purpose != forProbe:
 		if check && l.possiblyRunning {
-			// It was well when the last process looked. The next checks go on.
-			c.log(platform.LevelAlert, l.name, "Could not %s for %v; it counts as running",
+			// The service was healthy when the last process checked it, so it is adopted. Later checks will tell.
+			jr.log(platform.LevelAlert, l.name, "Could not %s for %v; it counts as running",
 				describeCall(l, call), limit)
 			r.step.Exit = resource.ExitUnknown
 		} else {
-			c.log(platform.LevelAlert, l.name, "Could not %s for %v; this counts as a failure",
+			jr.log(platform.LevelAlert, l.name, "Could not %s for %v; this counts as a failure",
 				describeCall(l, call), limit)
 		}
 		return false
 	case r.unknownCount == 0:
-		c.log(platform.LevelErr, l.name, "Cannot %s now: %s; trying again for up to %v",
+		jr.log(platform.LevelErr, l.name, "Cannot %s now: %s; trying again for up to %v",
 			describeCall(l, call), unknownReason, limit)
 	case past >= AlarmAfter && !r.alarmed:
 		r.alarmed = true
-		c.log(platform.LevelAlert, l.name,
+		jr.log(platform.LevelAlert, l.name,
 			"Still cannot %s after %v; look at the processes, descriptors and memory of this node",
 			describeCall(l, call), past.Round(time.Second))
 	}
-	r.retryAt = c.now.Add(min(repeatPause<<min(r.unknownCount, 4), repeatPauseMax))
+	r.retryAt = jr.now.Add(min(repeatPause<<min(r.unknownCount, 4), repeatPauseMax))
 	r.unknownCount++
-	c.jobs.hold(j)
+	jr.hold(j)
 	return true
 }
 
 // unchecked notes that a check of a started service found nothing out.
-func (c *Core) unchecked(l *localService, call *resource.Call) {
-	past := c.now.Sub(l.uncheckedSince)
+func (jr *jobRunner) unchecked(l *localService, call *resource.Call) {
+	past := jr.now.Sub(l.uncheckedSince)
 	switch {
 	case l.unchecked == "":
-		l.unchecked, l.uncheckedSince, l.alarmed = call.Node.ID(), c.now, false
-		c.log(platform.LevelWarning, l.name, "Cannot %s now: %s; it counts as running",
+		l.unchecked, l.uncheckedSince, l.alarmed = call.Node.ID(), jr.now, false
+		jr.log(platform.LevelWarning, l.name, "Cannot %s now: %s; it counts as running",
 			describeCall(l, call), unknownReason)
 	case l.unchecked == call.Node.ID() && !l.alarmed && past >= AlarmAfter:
 		l.alarmed = true
-		c.log(platform.LevelAlert, l.name,
+		jr.log(platform.LevelAlert, l.name,
 			"Still cannot %s after %v; look at the processes, descriptors and memory of this node",
 			describeCall(l, call), past.Round(time.Second))
 	}
 }
 
 // checked notes that an agent found something out or did something.
-func (c *Core) checked(l *localService, resource string) {
+func (jr *jobRunner) checked(l *localService, resource string) {
 	if l.unchecked == resource {
-		c.log(platform.LevelNotice, l.name, "%s can be checked again", resource)
+		jr.log(platform.LevelNotice, l.name, "%s can be checked again", resource)
 		l.unchecked = ""
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/state"
 )
@@ -14,8 +15,8 @@ func TestUpdate_StatesDiffer(t *testing.T) {
 	r, p, _, _ := owner(t, web)
 	r.proc(3).st.Locked = true
 	r.wait(CompareEvery + time.Second)
-	if p.Differed() != 1 || r.proc(3).st.Locked {
-		t.Errorf("%d differences; node 3 keeps its own state: %v", p.Differed(), r.proc(3).st.Locked)
+	if p.StateRepairs() != 1 || r.proc(3).st.Locked {
+		t.Errorf("%d differences; node 3 keeps its own state: %v", p.StateRepairs(), r.proc(3).st.Locked)
 	}
 	r.wantLog(1, "1: The services as rgmanager of n3 knows them differ")
 }
@@ -32,9 +33,9 @@ func TestUpdate_Watch(t *testing.T) {
 	} {
 		_, p, l, _ := owner(t, webWithScripts)
 		l.tree.Children[0].Recheck()
-		l.checkDueAt, p.sync.agreed.Outside, p.agenda.touched = p.now, true, []*localService{l}
+		l.checkDueAt, p.group.agreed.Outside, p.agenda.touched = p.now, true, []*localService{l}
 		change(p.Core, l)
-		p.monitorWithoutCluster()
+		p.worker.monitorWithoutCluster()
 		if (len(p.jobs.running) > 0) != (name == "") || slices.Contains(p.agenda.touched, l) {
 			t.Errorf("%q: %d checks run; left to do: %v", name, len(p.jobs.running), p.agenda.touched)
 		}
@@ -77,4 +78,57 @@ func TestUpdate_Rolling(t *testing.T) {
 	want("with one node back", state.Version, firstPause)
 	install(3, state.TestVersion)
 	want("after all have forgotten the new field", state.TestVersion, firstPause/2)
+}
+
+// besideAnOldNode returns a cluster of three in which node 3 has release 0.1.0.
+func besideAnOldNode(t *testing.T, services string) *rig {
+	t.Helper()
+	r := emptyRig(t, 3, services)
+	r.opt.Newest = state.RolesVersion - 1
+	r.boot(3)
+	r.opt.Newest = state.Version
+	r.boot(1, 2)
+	r.did, r.log = nil, nil
+	return r
+}
+
+func TestUpdate_CopiesWaitForAllNodes(t *testing.T) {
+	t.Parallel()
+	r := besideAnOldNode(t, web)
+	r.configure(2, webWithScripts, 1)
+	r.configure(3, webWithScripts+twoAgents, 1)
+	r.wait(time.Second)
+	r.wantLog(1, "configuration 3 is not taken yet")
+	if got := r.proc(1).st.Policy.Version; got != 2 {
+		t.Errorf("the cluster has configuration %d", got)
+	}
+}
+
+// An old node would run a service with copies only once.
+func TestUpdate_CopiesKeepOldNodesOut(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, twoAgents)
+	fromFile, fromState := r.newProc(1).Core, New(Options{})
+	fromState.st = r.proc(1).st
+	for name, c := range map[string]*Core{"its cluster.conf": fromFile, "the state": fromState} {
+		if oldest, _ := (replicaAdapter{c}).Versions(); oldest != state.RolesVersion {
+			t.Errorf("with copies in %s it offers version %d", name, oldest)
+		}
+	}
+}
+
+func TestUpdate_RepairBesideAnOldNode(t *testing.T) {
+	t.Parallel()
+	r := besideAnOldNode(t, chain("", "", critical))
+	r.once("exporter")
+	r.want("1: status exporter", "1: stop exporter", "1: start exporter")
+
+	r = besideAnOldNode(t, chain("", "", nonCritical))
+	for _, want := range []string{"", "partial"} {
+		r.wait(2 * time.Second)
+		if got := words(r.shownAs("web").Flags == api.FlagPartial, "partial"); got != want {
+			t.Errorf("it is %q, want %q", got, want)
+		}
+		r.failing("1: status exporter")
+	}
 }

@@ -11,12 +11,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// A restart and a relocation stop a service that works, for a person or because a better
-// node came. Before that, the node that would start the service next runs validate-all of
-// its resources: if one fails, the service goes on, and the person hears why. The node
-// that got the request asks, or the owner, and no state waits for the answer: a failure, a
-// lock or a shutdown goes its way meanwhile. What has to be stopped anyway asks nobody, and
-// neither does a forced request.
+// A restart or a relocation stops a service that is working, either on request or because a better node has joined.
+// Before that, the node that would start the service next runs validate-all for its resources. If one of them fails,
+// the service keeps running, and the administrator is told why.
+//
+// The node that got the request asks for the validation, or else the owner does. The replicated state does not wait
+// for the answer, so a failure, a lock or a shutdown is handled as usual meanwhile. There is no validation for a
+// service that must be stopped anyway, or for a forced request.
 
 // ValidateLimit is how long the asking node waits for the answer. After that a person's
 // request goes on, and an automatic move to a better node is dropped. It is the timeout
@@ -27,8 +28,27 @@ const ValidateLimit = 20 * time.Second
 // agent API 1.0, "Exit status codes".
 const unimplemented = 3
 
-// Objects reports whether the result of a validate-all speaks against a start.
-func Objects(exit int, unknown bool) bool { return exit != 0 && exit != unimplemented && !unknown }
+// validator takes the requests of clients, and sends them to the group. It holds back a request that would stop a
+// working service until the next node has validated that service, and it validates services for other nodes.
+//
+// Nothing in the replicated state waits for a validation, and none takes longer than ValidateLimit.
+type validator struct {
+	*node
+	services  *serviceTable
+	readiness *readinessTracker
+	inspector *inspector
+
+	held  []*heldRequest         // They wait for the answer of another node.
+	runs  []*validationRun       // This node runs them for others.
+	inbox []received             // These messages about validations and inspections have arrived in the present step.
+	moves []state.ServiceRequest // The state wants the owners to request them.
+}
+
+// ValidationFailed reports whether the result of a validate-all says that a start would fail. An agent that lacks the
+// action, or has found nothing out, does not say so.
+func ValidationFailed(exit int, unknown bool) bool {
+	return exit != 0 && exit != unimplemented && !unknown
+}
 
 // heldRequest is a request that waits for the node that would start the service.
 type heldRequest struct {
@@ -73,30 +93,30 @@ type validationRun struct {
 
 // validateAndSend has the node that would start a service validate it, if a request would stop it. Other requests are
 // sent at once.
-func (c *Core) validateAndSend(q *heldRequest) {
-	next, stops := c.st.NextOwner(q.request, q.refused)
-	switch n := c.st.Node(next); {
+func (vd *validator) validateAndSend(q *heldRequest) {
+	next, stops := vd.st.Placer.NextOwner(q.request, q.refused)
+	switch n := vd.st.Node(next); {
 	case stops && next != 0 && q.forced():
-		c.log(platform.LevelNotice, q.service,
+		vd.log(platform.LevelNotice, q.service,
 			"Service %s is stopped without a check of the next node, as was asked for", q.service)
-		c.sendRequest(q)
+		vd.sendRequest(q)
 	case stops && next != 0:
-		q.node, q.until = n.Process(), c.now.Add(ValidateLimit)
-		c.validation.held = append(c.validation.held, q)
-		c.broadcast(state.ValidateMsg{ID: q.id, To: q.node, Service: q.service})
+		q.node, q.until = n.Process(), vd.now.Add(ValidateLimit)
+		vd.held = append(vd.held, q)
+		vd.broadcast(state.ValidateMsg{ID: q.id, To: q.node, Service: q.service})
 	case stops && len(q.refused) > 0:
-		c.refuse(q)
+		vd.refuse(q)
 	default:
-		c.sendRequest(q)
+		vd.sendRequest(q)
 	}
 }
 
 // sendRequest sends a request to all members.
-func (c *Core) sendRequest(q *heldRequest) {
-	if res := c.requestRefusal(); res != api.ResultOK {
-		c.reply(q, Reply{Result: res})
+func (vd *validator) sendRequest(q *heldRequest) {
+	if res := vd.requestRefusal(); res != api.ResultOK {
+		vd.reply(q, Reply{Result: res})
 		if q.id == 0 {
-			c.validation.moves = append(c.validation.moves, q.request) // later
+			vd.moves = append(vd.moves, q.request) // It is tried again when requests are possible.
 		}
 		return
 	}
@@ -104,175 +124,175 @@ func (c *Core) sendRequest(q *heldRequest) {
 		// Only a relocation goes on after a refusal. The state would choose a node that has refused.
 		q.request = state.Relocate{Service: q.service, Node: q.node.Node}
 	}
-	c.broadcast(state.RequestMsg{ID: q.id, Request: q.request})
+	vd.broadcast(state.RequestMsg{ID: q.id, Request: q.request})
 }
 
-func (c *Core) refuse(q *heldRequest) {
-	c.log(platform.LevelWarning, q.service, "Service %s is not stopped: %s", q.service, q.reason)
-	c.reply(q, Reply{Result: api.ResultRestored, Reason: q.reason + "; clusvcadm --force skips this check"})
+func (vd *validator) refuse(q *heldRequest) {
+	vd.log(platform.LevelWarning, q.service, "Service %s is not stopped: %s", q.service, q.reason)
+	vd.reply(q, Reply{Result: api.ResultRestored, Reason: q.reason + "; clusvcadm --force skips this check"})
 }
 
 // reply answers a client whose request comes to nothing.
-func (c *Core) reply(q *heldRequest, a Reply) {
+func (vd *validator) reply(q *heldRequest, a Reply) {
 	if q.id == 0 {
 		return
 	}
-	delete(c.waitingClients, q.id)
-	if r := c.st.Records[q.service]; r != nil {
+	delete(vd.waitingClients, q.id)
+	if r := vd.st.Records[q.service]; r != nil {
 		a.Owner = r.Owner
 	}
 	a.ID = q.id
-	c.do(a)
+	vd.do(a)
 }
 
 // beginValidation begins to validate a service for another node.
-func (c *Core) beginValidation(from cluster.Member, m state.ValidateMsg) {
-	t := &validationRun{ValidateMsg: m, from: from, until: c.now.Add(ValidateLimit)}
-	if n := c.conf.tree[m.Service]; n != nil {
-		l := c.locals[m.Service]
+func (vd *validator) beginValidation(from cluster.Member, m state.ValidateMsg) {
+	t := &validationRun{ValidateMsg: m, from: from, until: vd.now.Add(ValidateLimit)}
+	if n := vd.conf.tree[m.Service]; n != nil {
+		l := vd.services.locals[m.Service]
 		t.calls = Validations(n, l != nil && l.started)
 		for i := range t.calls {
-			t.calls[i].Call.Copy = c.describeCopy(c.local(m.Service))
+			t.calls[i].Call.Copy = vd.services.describeCopy(vd.services.get(m.Service))
 		}
 	}
-	c.validation.runs = append(c.validation.runs, t)
-	c.runNextValidation(t)
+	vd.runs = append(vd.runs, t)
+	vd.runNextValidation(t)
 }
 
 // takeValidated takes the answer to a ValidateMsg of this node.
-func (c *Core) takeValidated(from cluster.Member, m state.ValidatedMsg) {
-	i := slices.IndexFunc(c.validation.held, func(q *heldRequest) bool {
+func (vd *validator) takeValidated(from cluster.Member, m state.ValidatedMsg) {
+	i := slices.IndexFunc(vd.held, func(q *heldRequest) bool {
 		return q.id == m.ID && q.node == from && q.service == m.Service
 	})
 	if i < 0 {
 		return // too late
 	}
-	q := c.validation.held[i]
-	c.validation.held = slices.Delete(c.validation.held, i, i+1)
+	q := vd.held[i]
+	vd.held = slices.Delete(vd.held, i, i+1)
 	if m.OK {
-		c.sendRequest(q)
+		vd.sendRequest(q)
 		return
 	}
 	if q.reason == "" {
-		q.reason = c.st.NodeName(from.Node) + ": " + state.OneLine(m.Reason)
+		q.reason = vd.st.NodeName(from.Node) + ": " + state.OneLine(m.Reason)
 	}
 	q.refused = append(q.refused, from.Node)
 	_, relocation := q.request.(state.Relocate)
 	if !relocation || q.target == from.Node {
-		c.refuse(q)
+		vd.refuse(q)
 		return
 	}
-	c.validateAndSend(q)
+	vd.validateAndSend(q)
 }
 
 // runNextValidation runs the next validate-all, or says that there is no objection.
-func (c *Core) runNextValidation(t *validationRun) {
-	if len(t.calls) == 0 && len(c.readiness.Of(t.Service)) > 0 {
+func (vd *validator) runNextValidation(t *validationRun) {
+	if len(t.calls) == 0 && len(vd.readiness.own.Of(t.Service)) > 0 {
 		t.rechecks = 2 // The first may have begun before a repair.
 		return
 	}
 	if len(t.calls) == 0 {
-		c.answerValidation(t, true, "")
+		vd.answerValidation(t, true, "")
 		return
 	}
-	t.run = c.jobs.newID()
+	t.run = vd.newRunID()
 	run := t.calls[0]
 	run.ID, run.Service, t.calls = t.run, t.Service, t.calls[1:]
-	c.do(run)
+	vd.do(run)
 }
 
-func (c *Core) answerValidation(t *validationRun, ok bool, reason string) {
-	c.validation.runs = remove(c.validation.runs, t)
-	c.broadcast(state.ValidatedMsg{ID: t.ID, To: t.from, Service: t.Service, OK: ok, Reason: reason})
+func (vd *validator) answerValidation(t *validationRun, ok bool, reason string) {
+	vd.runs = remove(vd.runs, t)
+	vd.broadcast(state.ValidatedMsg{ID: t.ID, To: t.from, Service: t.Service, OK: ok, Reason: reason})
 }
 
 // validationEnded takes the end of a validate-all.
-func (c *Core) validationEnded(ev AgentEnded) {
-	i := slices.IndexFunc(c.validation.runs, func(t *validationRun) bool { return t.run == ev.ID })
+func (vd *validator) validationEnded(ev AgentEnded) {
+	i := slices.IndexFunc(vd.runs, func(t *validationRun) bool { return t.run == ev.ID })
 	if i < 0 {
 		return // too late
 	}
-	if t := c.validation.runs[i]; !Objects(ev.Exit, ev.Unknown) {
-		c.runNextValidation(t)
+	if t := vd.runs[i]; !ValidationFailed(ev.Exit, ev.Unknown) {
+		vd.runNextValidation(t)
 	} else {
-		c.answerValidation(t, false, state.OneLine(ev.Reason))
+		vd.answerValidation(t, false, state.OneLine(ev.Reason))
 	}
 }
 
-// advanceValidations takes the inbox of this step, and ends what takes too long.
-func (c *Core) advanceValidations() {
-	inbox := c.validation.inbox
-	c.validation.inbox = nil
+// advance takes the inbox of this step, and ends what takes too long.
+func (vd *validator) advance() {
+	inbox := vd.inbox
+	vd.inbox = nil
 	for _, x := range inbox {
-		c.takeReceived(x.from, x.message)
+		vd.takeReceived(x.from, x.message)
 	}
 	var moves []state.ServiceRequest
-	if len(c.validation.moves) > 0 && c.requestRefusal() == api.ResultOK {
-		moves, c.validation.moves = c.validation.moves, nil
+	if len(vd.moves) > 0 && vd.requestRefusal() == api.ResultOK {
+		moves, vd.moves = vd.moves, nil
 	}
 	for _, m := range moves {
 		q := newHeldRequest(0, m)
-		again := slices.ContainsFunc(c.validation.held, func(o *heldRequest) bool { return o.request == m })
-		if c.owns(c.st.Records[q.service]) && !again {
-			c.validateAndSend(q)
+		again := slices.ContainsFunc(vd.held, func(o *heldRequest) bool { return o.request == m })
+		if vd.owns(vd.st.Records[q.service]) && !again {
+			vd.validateAndSend(q)
 		}
 	}
-	c.expireValidations()
+	vd.expire()
 }
 
 // takeReceived handles a message of the inbox if it is for this process.
-func (c *Core) takeReceived(from cluster.Member, m state.Message) {
+func (vd *validator) takeReceived(from cluster.Member, m state.Message) {
 	switch m := m.(type) {
 	case state.ValidateMsg:
-		if m.To == c.self {
-			c.beginValidation(from, m)
+		if m.To == vd.self {
+			vd.beginValidation(from, m)
 		}
 	case state.ValidatedMsg:
-		if m.To == c.self {
-			c.takeValidated(from, m)
+		if m.To == vd.self {
+			vd.takeValidated(from, m)
 		}
 	case state.ConfirmInactiveMsg:
-		if m.To == c.self {
-			c.inspect(inspection{from, m})
+		if m.To == vd.self {
+			vd.inspector.inspect(inspection{from, m})
 		}
 	case state.ConfirmInactiveReplyMsg:
-		if m.To == c.self {
-			c.takeInspected(m)
+		if m.To == vd.self {
+			vd.inspector.takeInspected(m)
 		}
 	}
 }
 
-// expireValidations ends the held requests and the runs that are late or no longer needed.
-func (c *Core) expireValidations() {
-	for _, q := range slices.Clone(c.validation.held) {
-		over, gone, late := q.id != 0 && !c.waitingClients[q.id], !c.engine.view.Has(q.node), !c.now.Before(q.until)
+// expire ends the held requests and the runs that are late or no longer needed.
+func (vd *validator) expire() {
+	for _, q := range slices.Clone(vd.held) {
+		over, gone, late := q.id != 0 && !vd.waitingClients[q.id], !vd.engine.view.Has(q.node), !vd.now.Before(q.until)
 		if !over && !gone && !late {
 			continue
 		}
-		c.validation.held = remove(c.validation.held, q)
-		name := c.st.NodeName(q.node.Node)
+		vd.held = remove(vd.held, q)
+		name := vd.st.NodeName(q.node.Node)
 		if over {
-			continue // it has its answer
+			continue // The client has had its reply.
 		}
 		switch {
 		case gone && q.target == q.node.Node:
-			c.reply(q, Reply{Result: api.ResultAgain})
+			vd.reply(q, Reply{Result: api.ResultAgain})
 		case gone:
-			c.validateAndSend(q)
+			vd.validateAndSend(q)
 		case q.id == 0:
-			c.log(platform.LevelWarning, q.service,
+			vd.log(platform.LevelWarning, q.service,
 				"Service %s is not stopped: %s did not say within %v whether it can run it",
 				q.service, name, ValidateLimit)
 		default:
-			c.log(platform.LevelWarning, q.service, "%s did not say within %v whether it can run %s; "+
+			vd.log(platform.LevelWarning, q.service, "%s did not say within %v whether it can run %s; "+
 				"continuing without its answer", name, ValidateLimit, q.service)
-			c.sendRequest(q)
+			vd.sendRequest(q)
 		}
 	}
-	for _, t := range slices.Clone(c.validation.runs) {
-		if !c.now.Before(t.until) {
-			c.validation.runs = remove(c.validation.runs, t)
-			c.do(KillAgent{ID: t.run})
+	for _, t := range slices.Clone(vd.runs) {
+		if !vd.now.Before(t.until) {
+			vd.runs = remove(vd.runs, t)
+			vd.do(KillAgent{ID: t.run})
 		}
 	}
 }
@@ -311,58 +331,87 @@ func Validations(n *resource.Node, runs bool) (out []RunAgent) {
 	return out
 }
 
-// validation holds the checks that come before a working service is stopped.
-type validation struct {
-	held  []*heldRequest         // wait for the answer of another node
-	runs  []*validationRun       // run by this node
-	inbox []received             // the messages about validations and inspections of this step
-	moves []state.ServiceRequest // what the state wants the owners to request
-}
-
 // received is a message with its sender.
 type received struct {
 	from    cluster.Member
 	message state.Message
 }
 
-// client takes the request of a client.
-func (c *Core) client(ev Client) {
-	res := c.requestRefusal()
+// takeRequest takes the request of a client.
+func (vd *validator) takeRequest(ev Client) {
+	res := vd.requestRefusal()
 	_, isAttribute := ev.Request.(state.SetAttribute)
 	_, isDampen := ev.Request.(state.Dampen)
 	isAttribute = isAttribute || isDampen
 	_, isPromote := ev.Request.(state.Promote)
-	if isAttribute && c.current() && !c.engine.lost && !c.shutdown.left {
+	if isAttribute && vd.maySend() {
 		res = api.ResultOK // agents write in their stops, also before a join and after the loss of quorum
 	}
 	_, isRefresh := ev.Request.(state.Refresh)
 	isRefresh = isRefresh || ev.Request == state.Preview{}
-	if res == api.ResultOK && (isAttribute || isPromote || isRefresh) && c.st.Version < state.RolesVersion {
+	if res == api.ResultOK && (isAttribute || isPromote || isRefresh) && vd.st.Version < state.RolesVersion {
 		res = api.ResultInvalid
 	}
 	idle, isIdle := ev.Request.(state.AssumeIdle)
-	if res == api.ResultOK && isIdle && !slices.Contains(c.engine.members, idle.Node) {
+	if res == api.ResultOK && isIdle && !slices.Contains(vd.engine.members, idle.Node) {
 		res = api.ResultNoNode // fence_ack_manual is for those
 	}
 	if res != api.ResultOK {
-		c.do(Reply{ID: ev.ID, Result: res, Reason: c.st.AdoptionRefusal(ev.Request)})
+		vd.do(Reply{ID: ev.ID, Result: res, Reason: vd.st.AdoptionRefusal(ev.Request)})
 		return
 	}
-	c.waitingClients[ev.ID] = true
+	vd.waitingClients[ev.ID] = true
 	if request, ok := ev.Request.(state.ServiceRequest); ok {
-		c.validateAndSend(newHeldRequest(ev.ID, request))
+		vd.validateAndSend(newHeldRequest(ev.ID, request))
 	} else {
-		c.broadcast(state.RequestMsg{ID: ev.ID, Request: ev.Request})
+		vd.broadcast(state.RequestMsg{ID: ev.ID, Request: ev.Request})
 	}
 }
 
 // requestRefusal returns api.ResultOK if this node can take a request now, and otherwise why it cannot.
-func (c *Core) requestRefusal() api.Result {
+func (vd *validator) requestRefusal() api.Result {
 	switch {
-	case c.engine.lost || !c.engine.quorum.Quorate:
+	case vd.engine.lost || !vd.engine.quorum.Quorate:
 		return api.ResultNoQuorum
-	case !c.current() || c.join.phase != phaseReady || c.shutdown.requested:
+	case !vd.current() || vd.join.phase != phaseReady || vd.shutdown.requested:
 		return api.ResultAgain
 	}
 	return api.ResultOK
+}
+
+// nextDue adds the times at which validations expire.
+func (vd *validator) nextDue(next *earliest) {
+	for _, q := range vd.held {
+		next.add(q.until)
+	}
+	for _, t := range vd.runs {
+		next.add(t.until)
+	}
+}
+
+// receive queues a message about a validation or an inspection. It is handled when the replica has finished its step.
+func (vd *validator) receive(from cluster.Member, m state.Message) {
+	vd.inbox = append(vd.inbox, received{from, m})
+}
+
+// wantMoves queues the moves that the state wants the owners to request.
+func (vd *validator) wantMoves(moves []state.ServiceRequest) {
+	vd.moves = append(vd.moves, moves...)
+}
+
+// conclude answers the validations that wait for a fresh check. validate-all does not see all that a
+// node may lack, and an old result must not refuse a move.
+func (vd *validator) conclude() {
+	for _, t := range slices.Clone(vd.runs) {
+		switch lacks := vd.readiness.own.Of(t.Service); {
+		case t.rechecks == 0:
+			continue
+		case len(lacks) == 0:
+			vd.answerValidation(t, true, "")
+		case t.rechecks == 1:
+			vd.answerValidation(t, false, state.OneLine(lacks[0].Cause()))
+		default:
+			t.rechecks--
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -19,7 +20,7 @@ func owner(t *testing.T, services string) (*rig, *proc, *localService, *state.Re
 	t.Helper()
 	r := newRig(t, 3, services)
 	p := r.proc(1)
-	return r, p, p.local("service:web"), p.st.Records["service:web"]
+	return r, p, p.services.get("service:web"), p.st.Records["service:web"]
 }
 
 func TestWork_WantedReports(t *testing.T) {
@@ -47,10 +48,10 @@ func TestWork_WantedReports(t *testing.T) {
 		tc.change(&r)
 		for _, cmd := range []state.ReportKind{state.ReportDone, state.ReportCheckFailed, state.ReportPartial,
 			state.ReportChanged, state.ReportProbed} {
-			p.queueReport(l, cmd, started.Epoch, true, 0)
+			p.reports.add(l, cmd, started.Epoch, true, 0)
 			l.report.Lack.Subtrees = "script:a"
-			if p.reportWanted(l, &r) != slices.Contains(tc.want, cmd) || p.reportWanted(l, nil) {
-				t.Errorf("%s: report %d is wanted: %v", tc.name, cmd, p.reportWanted(l, &r))
+			if p.reports.wanted(l, &r) != slices.Contains(tc.want, cmd) || p.reports.wanted(l, nil) {
+				t.Errorf("%s: report %d is wanted: %v", tc.name, cmd, p.reports.wanted(l, &r))
 			}
 		}
 	}
@@ -75,7 +76,7 @@ func TestWork_OutdatedJobs(t *testing.T) {
 		{job{purpose: forTask, op: resource.Stop}, &gone, false},
 		{job{purpose: forProbe, op: resource.StatusInquiry}, &gone, false},
 	} {
-		if p.outdated(&tc.j, tc.r) != tc.want {
+		if p.worker.outdated(&tc.j, tc.r) != tc.want {
 			t.Errorf("case %d: the job is outdated: %v", i, !tc.want)
 		}
 	}
@@ -85,7 +86,7 @@ func TestWork_StopEndsACheck(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, webWithScripts)
 	r.slow["1: status a"] = true
-	r.tell(1, Check{Service: "service:web"})
+	r.send(1, Check{Service: "service:web"})
 	r.ask(3, "stop", "web", 0)
 	r.want("1: status a", "1: kill status a", "1: stop b", "1: stop a", "1: stop web")
 }
@@ -126,7 +127,7 @@ func TestWork_Disowned(t *testing.T) {
 			r, p, l, w := owner(t, web)
 			r.fails[stop], r.still = true, true
 			tc.change(p, l, w)
-			r.tell(1, HypervisorWatching(false))
+			r.send(1, HypervisorWatching(false))
 			r.want(tc.want...)
 			if l.started {
 				t.Error("it still counts as started")
@@ -144,7 +145,7 @@ func TestWork_NoNewJob(t *testing.T) {
 		_, p, l, w := owner(t, web)
 		w.State, w.Task, w.AfterStop, w.Epoch = api.ServiceStopping, state.TaskStop, state.AfterStopStay, w.Epoch+1
 		change(p.Core)
-		p.workOn(l)
+		p.worker.workOn(l)
 		if (l.job != nil) != (name == "") {
 			t.Errorf("%q: a stop begins: %v", name, l.job != nil)
 		}
@@ -156,10 +157,10 @@ func TestWork_Checks(t *testing.T) {
 	r := newRig(t, 3, webWithScripts+`<service name="db" domain="d"><script name="d" file="/d"/></service>`)
 	r.wait(time.Second)
 	r.slow["1: status a"], r.slow["1: status b"], r.slow["2: status b"] = true, true, true
-	r.tell(2, Check{Service: "service:web"})
-	r.tell(1, Check{Service: "service:web", Resource: "script:none"})
+	r.send(2, Check{Service: "service:web"})
+	r.send(1, Check{Service: "service:web", Resource: "script:none"})
 	r.want()
-	r.tell(1, Check{Service: "service:web", Resource: "script:b"})
+	r.send(1, Check{Service: "service:web", Resource: "script:b"})
 	r.want("1: status b")
 	r.fails["1: status b"], r.still = true, true
 	r.end("1: status b")
@@ -190,13 +191,16 @@ func TestWork_Permitted(t *testing.T) {
 		{"with the quorum of an earlier ring", func(c *Core) { c.engine.quorum.Ring.Seq-- }, all[1:4]},
 		{"between two rings", func(c *Core) { c.engine.view.Transitional = true }, nil},
 		{"after a pause", func(c *Core) { c.pause.active = true }, nil},
-		{"in an emergency", func(c *Core) { c.beginEmergency("test") }, nil},
-		{"beside other versions", func(c *Core) { c.sync.agreed.Outside = true }, all},
+		{"in an emergency", func(c *Core) { c.stopper.begin("test") }, nil},
+		{"in an adoption", func(c *Core) {
+			c.disk.settings = inAdoption(t, 1, web).choices[1]
+		}, nil},
+		{"beside other versions", func(c *Core) { c.group.agreed.Outside = true }, all},
 	} {
 		_, p, _, _ := owner(t, web)
 		tc.change(p.Core)
 		for _, why := range all {
-			if got := p.permitted(&job{purpose: why, op: resource.Start}); got != slices.Contains(tc.want, why) {
+			if got := p.jobs.permitted(&job{purpose: why, op: resource.Start}); got != slices.Contains(tc.want, why) {
 				t.Errorf("%s: a job of purpose %d may go on: %v", tc.name, why, got)
 			}
 		}
@@ -221,8 +225,8 @@ func TestWork_Agenda(t *testing.T) {
 	} {
 		p := newRig(t, 3, web).proc(2)
 		r := p.st.Records["service:web"]
-		change(p.local(r.Name), r)
-		if p.involved(r) != (name != "") {
+		change(p.services.get(r.Name), r)
+		if p.services.involved(r) != (name != "") {
 			t.Errorf("%q: node 2 is involved: %v", name, name == "")
 		}
 	}
@@ -243,7 +247,7 @@ func TestWork_LookEnds(t *testing.T) {
 	t.Parallel()
 	r := withGuest(t)
 	r.fails["1: status guest"], r.slow["2: status guest"] = true, true
-	r.tell(1, Check{Service: "vm:guest"})
+	r.send(1, Check{Service: "vm:guest"})
 	r.wait(ProbeLimit)
 	if !slices.Contains(r.did, "2: kill status guest") {
 		t.Errorf("the cores did %q", r.did)
@@ -254,22 +258,22 @@ func TestWork_GuestArrives(t *testing.T) {
 	t.Parallel()
 	for _, configured := range []bool{true, false} {
 		p := withGuest(t).proc(2)
-		l, w := p.local("vm:guest"), p.st.Records["vm:guest"]
+		l, w := p.services.get("vm:guest"), p.st.Records["vm:guest"]
 		w.Flags = api.FlagFrozen
 		if !configured {
 			l.tree, w.Flags = nil, 0
 		}
-		p.monitor(l, w)
-		p.insertSave()
-		if want := (api.SavedService{Name: l.name, Started: true, Epoch: w.Epoch}); !slices.Equal(p.saved,
+		p.worker.monitor(l, w)
+		p.services.insertSave()
+		if want := (api.SavedService{Name: l.name, Started: true, Epoch: w.Epoch}); !slices.Equal(p.services.saved,
 			[]api.SavedService{want}) {
-			t.Errorf("the next process finds %+v", p.saved)
+			t.Errorf("the next process finds %+v", p.services.saved)
 		}
 		if configured && l.tree.State != resource.Started {
 			t.Errorf("its resource is %v", l.tree.State)
 		}
 		l.started = false
-		p.monitor(l, w)
+		p.worker.monitor(l, w)
 		if l.started {
 			t.Error("it has arrived twice")
 		}
@@ -280,7 +284,7 @@ func TestWork_WhichTreeIsUsed(t *testing.T) {
 	t.Parallel()
 	r, p, l, w := owner(t, web)
 	l.tree = nil
-	r.tell(1, Check{Service: l.name})
+	r.send(1, Check{Service: l.name})
 	r.ask(1, "restart", "web", 0)
 	r.want("1: start web")
 	clear(p.conf.tree)
@@ -288,7 +292,7 @@ func TestWork_WhichTreeIsUsed(t *testing.T) {
 	r.want("1: stop web", "1: start web")
 	l.tree = nil
 	w.State, w.Task, w.AfterStop, w.Epoch = api.ServiceStopping, state.TaskStop, state.AfterStopRemove, w.Epoch+1
-	p.beginTask(l, w)
+	p.worker.beginTask(l, w)
 	if l.possiblyRunning {
 		t.Error("a service without a tree is not stopped")
 	}
@@ -298,18 +302,50 @@ func TestWork_NothingToCheck(t *testing.T) {
 	t.Parallel()
 	_, p, l, w := owner(t, web)
 	l.tree.Actions, l.checkDueAt = nil, time.Time{}
-	p.monitor(l, w)
+	p.worker.monitor(l, w)
 	if l.job != nil || l.checkDueAt.Before(p.now.Add(time.Hour)) {
 		t.Errorf("the first check is due at %v", l.checkDueAt)
 	}
-	p.scheduleCheck(l)
+	p.services.scheduleCheck(l)
 	if l.checkDueAt.Before(p.now.Add(time.Hour)) {
 		t.Errorf("the next check is due at %v", l.checkDueAt)
 	}
 	_, p, l, _ = owner(t, webWithScripts)
 	l.started = false
-	p.check(Check{Service: l.name})
+	p.services.check(Check{Service: l.name})
 	if l.checkNow {
 		t.Error("a service that is not started is to be checked")
+	}
+}
+
+func TestWork_StopsWhatTheStateDoesNotList(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, "")
+	l := r.proc(1).services.get("service:web")
+	l.possiblyRunning, l.tree = true, parse(t, r.confText(1, web)).Set.Tree[0]
+	r.proc(1).services.get("service:gone").report.Kind = state.ReportDone // only a report is left of this one
+	r.send(1, HypervisorWatching(false))
+	r.want("1: stop web")
+}
+
+// A start uses the newest tree. That inherits from an older one only what a failed stop may have left running.
+func TestWork_StartTakesTheNewestTree(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(l *localService, newest *resource.Node){
+		"":                  func(*localService, *resource.Node) {},
+		"it is stopped":     func(l *localService, _ *resource.Node) { l.possiblyRunning = false },
+		"it had no tree":    func(l *localService, _ *resource.Node) { l.tree = nil },
+		"it has the newest": func(l *localService, newest *resource.Node) { l.tree = newest },
+	} {
+		r, p, l, w := owner(t, webWithScripts)
+		set := parse(t, r.confText(2, webWithC)).Set
+		resource.Inherit(p.conf.current.Set, set)
+		newest, before := set.Tree[0], *set.Tree[0].Children[0]
+		p.conf.tree[l.name], w.Task = newest, state.TaskStart
+		change(l, newest)
+		p.worker.beginTask(l, w)
+		if inherits := !reflect.DeepEqual(before, *newest.Children[0]); l.tree != newest || inherits != (name == "") {
+			t.Errorf("%q: it has the newest tree: %t; that inherits: %t", name, l.tree == newest, inherits)
+		}
 	}
 }

@@ -5,12 +5,14 @@ package postgres
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"path"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/haobox/haobox/internal/config"
@@ -20,7 +22,7 @@ import (
 	"github.com/haobox/haobox/platform/host"
 )
 
-// admitInterval is between two looks at the names of the nodes and at the administrator's rules. Our choice.
+// admitInterval is the time between two checks of the names of the nodes and of the administrator's rules. Our choice.
 const admitInterval = 10 * time.Second
 
 // sslModes are libpq's values of sslmode that use TLS if the server has it.
@@ -40,29 +42,50 @@ type admission struct {
 	fault error
 }
 
-// keepAdmitting brings pg_hba.conf of a running server up to date. No action waits for the name service or the disk.
-func (p instance) keepAdmitting(ctx context.Context) {
-	if p.admission == nil {
-		p.admission = &admission{}
+// nodeAccess keeps the cluster's lines at the top of pg_hba.conf, which let the other nodes log in as Login. It leaves
+// all other lines as they are.
+type nodeAccess struct {
+	*action
+	*accessState
+	dir   dataDir
+	procs processes
+}
+
+func newNodeAccess(sql session) nodeAccess {
+	a := sql.action
+	return nodeAccess{action: a, accessState: &sql.cache.accessState, dir: dataDir{a}, procs: processes{a}}
+}
+
+// accessState is what nodeAccess remembers between actions.
+type accessState struct {
+	// admission is the last update of pg_hba.conf, or nil.
+	admission *admission
+}
+
+// admitInBackground brings pg_hba.conf of a running server up to date. No action waits for the name service or the
+// disk.
+func (na nodeAccess) admitInBackground(ctx context.Context) {
+	if na.admission == nil {
+		na.admission = &admission{}
 	}
-	a, now := p.admission, p.Env.Clock.Now()
+	a, now := na.admission, na.call.Env.Clock.Now()
 	if a.run != nil {
 		if !a.run.ended() || !a.run.wait(ctx) {
 			return
 		}
 		a.fault = a.run.state
-		if a.hosts == p.meta("hosts") && now.Sub(a.began) < admitInterval {
+		if a.hosts == na.meta("hosts") && now.Sub(a.began) < admitInterval {
 			return
 		}
 	}
-	a.hosts, a.began = p.meta("hosts"), now
-	a.run = a.task.start(func(err *error) { *err = p.admitNodes(context.WithoutCancel(ctx), true) })
+	a.hosts, a.began = na.meta("hosts"), now
+	a.run = a.task.start(func(err *error) { *err = na.admitNodes(context.WithoutCancel(ctx), true) })
 }
 
 // inspectAdmission is the inspection that keeps pg_hba.conf up to date.
-func (p instance) inspectAdmission(ctx context.Context, _ bool, found *resource.Health) {
-	p.keepAdmitting(ctx)
-	if fault := p.admission.fault; fault != nil {
+func (na nodeAccess) inspectAdmission(ctx context.Context, _ bool, found *resource.Health) {
+	na.admitInBackground(ctx)
+	if fault := na.admission.fault; fault != nil {
 		found.Problems = append(found.Problems, resource.Problem{Kind: "nodes-not-admitted", Minor: true,
 			Text: fault.Error(), Remedy: "repair that, or a standby may be refused; see postgres.sh(8)"})
 	}
@@ -70,25 +93,25 @@ func (p instance) inspectAdmission(ctx context.Context, _ bool, found *resource.
 
 // admitNodes puts our lines at the top of pg_hba.conf, and has a running server read them. Without refresh, it asks
 // the name service only about new nodes.
-func (p instance) admitNodes(ctx context.Context, refresh bool) error {
-	hosts := strings.Fields(p.meta("hosts"))
+func (na nodeAccess) admitNodes(ctx context.Context, refresh bool) error {
+	hosts := strings.Fields(na.meta("hosts"))
 	if len(hosts) == 0 {
 		return nil
 	}
-	file := cmp.Or(p.configured("hba_file"), path.Dir(p.config())+"/pg_hba.conf")
+	file := cmp.Or(na.dir.configured("hba_file"), path.Dir(na.dir.config())+"/pg_hba.conf")
 	var text []byte
-	read := func() (err error) { text, err = agents.ReadLimited(p.Call, file, maxConf); return err }
-	if err := p.asOwner(read); err != nil {
+	read := func() (err error) { text, err = agents.ReadLimited(na.call, file, maxConf); return err }
+	if err := na.asOwner(read); err != nil {
 		return fmt.Errorf("cannot admit the nodes: %w", err)
 	}
 	_, known := splitHBA(string(text))
-	sources, unknown := p.findSources(ctx, hosts, known, refresh)
-	tls := slices.Contains([]string{"on", "true", "yes", "1"}, strings.ToLower(p.configured("ssl"))) ||
-		slices.Contains(sslModes[1:], p.Param("sslmode"))
+	sources, unknown := na.findSources(ctx, hosts, known, refresh)
+	tls := isOn(na.dir.configured("ssl")) ||
+		slices.Contains(sslModes[1:], na.call.Param("sslmode"))
 	changed := false
 	hbaLock.Lock()
 	defer hbaLock.Unlock()
-	err := p.asOwner(func() error {
+	err := na.asOwner(func() error {
 		if err := read(); err != nil {
 			return err
 		}
@@ -98,24 +121,26 @@ func (p instance) admitNodes(ctx context.Context, refresh bool) error {
 		if !changed {
 			return nil
 		}
-		return p.Env.FS.WriteFile(file, []byte(wanted), 0o640)
+		return na.call.Env.FS.WriteFile(file, []byte(wanted), 0o640)
 	})
-	if err != nil { // Its text has the name of a temporary file, which is new each time.
-		_, why, _ := strings.Cut(err.Error(), ": ")
-		return fmt.Errorf("cannot write the lines for the nodes into %s: %s", file, why)
+	if err != nil {
+		if errno, ok := errors.AsType[syscall.Errno](err); ok {
+			err = errno // The whole error has the name of a temporary file, which is new each time.
+		}
+		return fmt.Errorf("cannot write the lines for the nodes into %s: %s", file, err.Error())
 	}
 	if changed {
-		p.Noticef("Wrote the lines for the nodes into %s", file)
+		na.call.Noticef("Wrote the lines for the nodes into %s", file)
 	}
-	if main := p.postmaster(); changed && main != 0 {
-		_ = p.m.Kill(main, agents.SIGHUP) // A server that has just ended reads them at its start.
+	if main := na.procs.postmaster(); changed && main != 0 {
+		_ = na.m.Kill(main, agents.SIGHUP) // A server that has just ended reads them at its start.
 	}
 	return unknown
 }
 
 // findSources returns the addresses from which the nodes may connect. A name that does not resolve keeps those that
 // are known. pg_hba.conf gets no names, because the server would then look up the address of every client.
-func (p instance) findSources(ctx context.Context, hosts []string, known []source, refresh bool) ([]source, error) {
+func (na nodeAccess) findSources(ctx context.Context, hosts []string, known []source, refresh bool) ([]source, error) {
 	var all []source
 	var unknown error
 	add := func(a netip.Addr, of string) {
@@ -132,7 +157,7 @@ func (p instance) findSources(ctx context.Context, hosts []string, known []sourc
 			}
 		}
 		if refresh || before == nil {
-			found, _ = host.Addresses(ctx, p.Env.Runner, name) // No answer and no address are the same here.
+			found, _ = host.Addresses(ctx, na.call.Env.Runner, name) // No answer and no address are the same here.
 			slices.SortFunc(found, netip.Addr.Compare)
 		}
 		if len(found) == 0 {
@@ -149,7 +174,7 @@ func (p instance) findSources(ctx context.Context, hosts []string, known []sourc
 	if slices.ContainsFunc(all, func(s source) bool { return s.address.Unmap().Is4() && s.address.IsLoopback() }) {
 		add(netip.AddrFrom4([4]byte{127, 0, 0, 1}), "(loopback)")
 	}
-	for _, a := range p.serviceSources(all) {
+	for _, a := range na.serviceSources(all) {
 		add(a, "(service)")
 	}
 	return all, unknown
@@ -158,8 +183,8 @@ func (p instance) findSources(ctx context.Context, hosts []string, known []sourc
 // serviceSources returns the addresses of services that Linux may choose as the source of a connection to a node. It
 // does so for those in whose network a node is: always with IPv6, and with IPv4 if that network is smaller than that
 // of the node's own address.
-func (p instance) serviceSources(nodes []source) (all []netip.Addr) {
-	text, err := p.Env.FS.ReadFile(config.Path)
+func (na nodeAccess) serviceSources(nodes []source) (all []netip.Addr) {
+	text, err := na.call.Env.FS.ReadFile(config.Path)
 	if err != nil {
 		return nil
 	}
@@ -181,46 +206,4 @@ func (p instance) serviceSources(nodes []source) (all []netip.Addr) {
 		}
 	})
 	return all
-}
-
-// endpoint returns the part of a conninfo that says which server to reach, and how to check it. A certificate is
-// checked against the name of the node, also where cluster.conf has its address.
-func (p instance) endpoint(hostName string) string {
-	quote := strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace
-	text := "host='" + quote(hostName) + "'"
-	i := slices.Index(strings.Fields(p.meta("hosts")), hostName)
-	if nodes := strings.Fields(p.meta("nodes")); p.Param("sslmode") == "verify-full" && i >= 0 && i < len(nodes) {
-		if _, err := netip.ParseAddr(hostName); err == nil {
-			text = "host='" + quote(nodes[i]) + "' hostaddr='" + quote(hostName) + "'"
-		}
-	}
-	if mode := p.Param("sslmode"); slices.Contains(sslModes[1:], mode) {
-		text += " sslmode=" + mode + " gssencmode=disable" // With Kerberos, libpq would not look at sslmode.
-	}
-	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} {
-		if file := p.Param(name); file != "" {
-			text += " " + name + "='" + quote(p.Env.FS.Path(file)) + "'"
-		}
-	}
-	return text
-}
-
-// validateTLS checks the parameters of endpoint.
-func (p instance) validateTLS() error {
-	if mode := p.Param("sslmode"); !slices.Contains(sslModes, mode) {
-		return p.Misconfigured("sslmode of %s is %q; it must be one of %s", p.Instance(), mode,
-			strings.Join(sslModes, ", "))
-	}
-	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} {
-		file := p.Param(name)
-		switch inside := strings.HasPrefix(path.Clean(file), p.data+"/"); {
-		case file != "" && (!path.IsAbs(file) || inside && name != "sslrootcert"):
-			return p.Misconfigured("%s of %s is %q; it must be an absolute path outside the data folder, which a "+
-				"rebuild replaces", name, p.Instance(), file)
-		case file != "" && !p.Exists(file):
-			return agents.Fail(agents.NotInstalled, "%s has no %s; put it there, or correct %s",
-				p.Instance(), file, name)
-		}
-	}
-	return nil
 }

@@ -36,8 +36,8 @@ func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data st
 		return nil, err
 	}
 	c.Log = func(slog.Level, string) {}
-	s := &Server{own: newInstance(m, c)}
-	main := s.own.processes().Main()
+	s := &Server{own: newInstance(newSession(newAction(m, c)))}
+	main := s.own.procs.list().Main()
 	if main == 0 {
 		return nil, fmt.Errorf("no PostgreSQL server runs in %s; start it, or run this on the node that has the "+
 			`database ("SHOW data_directory" names the folder)`, data)
@@ -49,7 +49,7 @@ func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data st
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
-	row, err := s.own.row(ctx, 8, `SELECT pg_is_in_recovery(), EXISTS (SELECT FROM pg_roles WHERE rolname = '`+
+	row, err := s.own.sql.row(ctx, 8, `SELECT pg_is_in_recovery(), EXISTS (SELECT FROM pg_roles WHERE rolname = '`+
 		Login+`'), current_setting('port'), current_setting('config_file'),
 		current_setting('max_wal_senders')::int >= 2 AND current_setting('max_replication_slots') <> '0',
 		current_setting('synchronous_commit') IN ('on', 'remote_apply'),
@@ -80,14 +80,14 @@ func (s *Server) findObstacles(sends, waits, listens bool) {
 		"settings, and restart it")
 	note(!waits, "its commits would not wait for a standby; set synchronous_commit = on")
 	note(!listens, "it would not listen on the service's address; set listen_addresses = '*', and restart it")
-	if m := ownSettings().FindStringSubmatch(s.own.readData("postgresql.auto.conf")); m != nil {
+	if m := ownSettings().FindStringSubmatch(s.own.dir.readData("postgresql.auto.conf")); m != nil {
 		note(true, "the cluster must set "+m[1]+"; run ALTER SYSTEM RESET "+m[1])
 	}
 	// Each unlogged table has such a file (PostgreSQL documentation, "Database File Layout").
 	for _, pattern := range []string{"/base/*/*_init", "/pg_tblspc/*/*/*/*_init"} {
 		var found []string
 		_ = s.own.asOwner(func() (err error) {
-			found, err = filepath.Glob(s.own.Env.FS.Path(s.own.data) + pattern)
+			found, err = filepath.Glob(s.own.call.Env.FS.Path(s.own.data) + pattern)
 			return err
 		})
 		if found != nil {
@@ -108,14 +108,14 @@ func (s *Server) SetLogin(ctx context.Context, password string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
-	if _, err := s.own.query(ctx, sql); err != nil {
+	if _, err := s.own.sql.query(ctx, sql); err != nil {
 		return fmt.Errorf("make the role %s in %s: %w", Login, s.own.data, err)
 	}
 	return nil
 }
 
 // Close ends the session with the server.
-func (s *Server) Close() { s.own.hangUp() }
+func (s *Server) Close() { s.own.sql.close() }
 
 // Examine returns what would keep a standby or an old primary from following the server of a resource. It
 // finds nothing if the cluster runs no server of it on this node.
@@ -127,16 +127,16 @@ func Examine(
 		return nil, err
 	}
 	c.Log = func(slog.Level, string) {}
-	p := newInstance(m, c)
-	defer p.hangUp()
-	if p.postmaster() == 0 {
+	p := newInstance(newSession(newAction(m, c)))
+	defer p.sql.close()
+	if p.procs.postmaster() == 0 {
 		return nil, nil
 	}
 	password, err := secrets.Resolve(env.FS, c.Param("password"))
 	if err != nil {
 		return nil, err
 	}
-	row, err := p.row(ctx, 5, `SELECT 'on' IN (current_setting('wal_log_hints'), current_setting('data_checksums'))
+	row, err := p.sql.row(ctx, 5, `SELECT 'on' IN (current_setting('wal_log_hints'), current_setting('data_checksums'))
 		AND current_setting('full_page_writes') = 'on',
 		current_setting('synchronous_commit') IN ('on', 'remote_apply'),
 		rolcanlogin AND rolreplication AND coalesce(rolvaliduntil > now(), true), rolpassword,

@@ -9,12 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
@@ -25,11 +23,11 @@ import (
 const (
 	// archiveStall is how long the archiver may work on one file before it counts as stuck.
 	archiveStall = 30 * time.Second
-	// archiveWait is how long the check of a primary waits for a new look at its archive.
+	// archiveWait is how long the status check of a primary waits for a new check of its archive.
 	archiveWait = 100 * time.Millisecond
-	// archiveLookLimit is for one such look. The next one goes on where it has ended.
-	archiveLookLimit = 5 * time.Minute
-	// timelineInterval is between two questions of the primary for the timelines in the archive.
+	// archiveCheckLimit is the time limit for one check of the archive. The next one continues where it has stopped.
+	archiveCheckLimit = 5 * time.Minute
+	// timelineInterval is the time between two questions of the primary for the timelines in the archive.
 	timelineInterval = time.Minute
 	// maxGap is how many missing files are listed.
 	maxGap = 10000
@@ -122,16 +120,17 @@ func segmentBegin(name string, size lsn) lsn {
 	return lsn(high<<32) + lsn(low)*size
 }
 
-// archiveWatch is what this process knows about the archive of a resource. A look at it may hang on the archive, the
-// disk or the primary, so it runs beside the actions, one at a time.
+// archiveWatch is what this process knows about the archive of a resource. A check of the archive may hang on the
+// archive, the disk or the primary, so it runs in the background, and only one runs at a time.
 type archiveWatch struct {
-	// looking is held during a look, and guards the fields up to mu.
-	looking sync.Mutex
-	// oldest has been the next file to be archived from since on. The archive has conflict with other bytes.
+	// checking is held during a check, and guards the fields down to mu.
+	checking sync.Mutex
+	// oldest is the next file to be archived, and has been so from the time since. conflict is a file that the archive
+	// already has with different contents.
 	oldest, conflict string
 	since, asked     time.Time
-	// settled is the main process of a primary that has asked the archive about what the old one has left.
-	settled int
+	// reconciled is the postmaster that has already checked which files of the old primary are in the archive.
+	reconciled int
 
 	mu sync.Mutex
 	// problems are those of the server with that main process.
@@ -142,19 +141,38 @@ type archiveWatch struct {
 // archiveWatches has the *archiveWatch of each resource.
 var archiveWatches sync.Map
 
-func (p instance) archiveWatch() *archiveWatch {
-	kept, _ := archiveWatches.LoadOrStore(p.Env.FS.Path(p.run)+"\n"+p.data, &archiveWatch{})
+// archive keeps the WAL archive complete across promotions. Each copy records how far the primary has archived and
+// keeps the WAL from there on, so that a new primary can archive what the old one has left. Its state between actions
+// is in archiveWatch and in the files archivedFile and gapFile.
+type archive struct {
+	*action
+	dir    dataDir
+	wal    walDir
+	procs  processes
+	sql    session
+	remote primaryClient
+}
+
+func newArchive(sql session) archive {
+	a := sql.action
+	return archive{
+		action: a, dir: dataDir{a}, wal: newWALDir(a), procs: processes{a}, sql: sql, remote: newPrimaryClient(a),
+	}
+}
+
+func (ar archive) archiveWatch() *archiveWatch {
+	kept, _ := archiveWatches.LoadOrStore(ar.call.Env.FS.Path(ar.run)+"\n"+ar.data, &archiveWatch{})
 	w, _ := kept.(*archiveWatch)
 	return w
 }
 
-// inspectArchive reports what the last look at a primary's archive has found, and begins another one.
-func (p instance) inspectArchive(ctx context.Context, standby bool, found *resource.Health) {
-	if used, _ := p.is(ctx, "current_setting('archive_mode') <> 'off' OR "+
+// inspectArchive reports what the last check of a primary's archive has found, and starts another one.
+func (ar archive) inspectArchive(ctx context.Context, standby bool, found *resource.Health) {
+	if used, _ := ar.sql.isTrue(ctx, "current_setting('archive_mode') <> 'off' OR "+
 		"EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '"+archiveSlot+"')"); !used {
 		return
 	}
-	ended := p.watchArchive(ctx)
+	ended := ar.startCheck(ctx)
 	if standby {
 		return
 	}
@@ -164,7 +182,7 @@ func (p instance) inspectArchive(ctx context.Context, standby bool, found *resou
 	case <-ended:
 	case <-waiting.Done():
 	}
-	w, server := p.archiveWatch(), p.postmaster()
+	w, server := ar.archiveWatch(), ar.procs.postmaster()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.server == server {
@@ -172,120 +190,121 @@ func (p instance) inspectArchive(ctx context.Context, standby bool, found *resou
 	}
 }
 
-// watchArchive begins a look at the archive, unless one is under way. The channel is closed at its end.
-func (p instance) watchArchive(ctx context.Context) <-chan struct{} {
-	w, ended := p.archiveWatch(), make(chan struct{})
-	if !w.looking.TryLock() {
+// startCheck starts a check of the archive, unless one is running. The channel is closed when it ends.
+func (ar archive) startCheck(ctx context.Context) <-chan struct{} {
+	w, ended := ar.archiveWatch(), make(chan struct{})
+	if !w.checking.TryLock() {
 		close(ended)
 		return ended
 	}
-	call := *p.Call
-	call.Action = "status" // its programs are no part of the resource
-	p.Call, p.memory = &call, &memory{}
+	detached := ar.detached()
+	detached.call.Action = "status" // Its programs are not a part of the resource.
+	ar = newArchive(ar.sql.fork(detached))
 	go func() {
 		defer close(ended)
-		defer w.looking.Unlock()
-		defer p.hangUp()
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), archiveLookLimit)
+		defer w.checking.Unlock()
+		defer ar.sql.close()
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), archiveCheckLimit)
 		defer cancel()
-		if err := p.lookAtArchive(ctx, w); err != nil {
-			p.Debugf("Look at the archive of %s: %v", p.data, err) // the next check repeats it
+		if err := ar.check(ctx, w); err != nil {
+			ar.call.Debugf("Look at the archive of %s: %v", ar.data, err) // the next check repeats it
 		}
 	}()
 	return ended
 }
 
-func (p instance) lookAtArchive(ctx context.Context, w *archiveWatch) error {
-	server := p.postmaster()
-	row, err := p.row(ctx, 2, "SELECT pg_is_in_recovery(), current_setting('archive_mode')")
+func (ar archive) check(ctx context.Context, w *archiveWatch) error {
+	server := ar.procs.postmaster()
+	row, err := ar.sql.row(ctx, 2, "SELECT pg_is_in_recovery(), current_setting('archive_mode')")
 	switch {
 	case err != nil:
 		return err
 	case row[1] == "off":
-		_, err = p.query(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "+
+		_, err = ar.sql.query(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "+
 			"WHERE slot_name = '"+archiveSlot+"'")
-		return cmp.Or(err, p.writeData(archivedFile, ""), p.writeData(gapFile, ""))
+		return cmp.Or(err, ar.dir.writeData(archivedFile, ""), ar.dir.writeData(gapFile, ""))
 	case row[0] == "t":
-		return p.copyArchiveState(ctx)
+		return ar.copyArchiveState(ctx)
 	}
-	s, err := p.recordArchived(ctx)
-	// What is known is told before the archive is asked, which may hang.
-	failed, unknown := p.judgeArchiver(ctx, w, server)
+	s, err := ar.recordArchived(ctx)
+	// Known problems are published before the archive is queried, because that may hang.
+	failed, unknown := ar.evaluateArchiver(ctx, w, server)
 	if err = cmp.Or(err, unknown); err != nil {
 		return err
 	}
 	if failed != "" {
-		err = p.unblockArchiver(ctx, w, failed, s.now.primary)
+		err = ar.unblockArchiver(ctx, w, failed, s.now.primary)
 	}
-	err = cmp.Or(err, p.recheckGap(ctx))
-	w.settled = server
-	_, unknown = p.judgeArchiver(ctx, w, server)
-	if p.Env.Clock.Now().Sub(w.asked) < timelineInterval {
+	err = cmp.Or(err, ar.recheckGap(ctx))
+	w.reconciled = server
+	_, unknown = ar.evaluateArchiver(ctx, w, server)
+	if ar.call.Env.Clock.Now().Sub(w.asked) < timelineInterval {
 		return cmp.Or(err, unknown)
 	}
-	w.asked = p.Env.Clock.Now()
-	s.now.taken, _ = p.lastTaken(ctx, max(s.now.primary, s.now.taken)) // a promotion asks again
-	if p.postmaster() != server {
+	w.asked = ar.call.Env.Clock.Now()
+	s.now.taken, _ = ar.wal.lastTaken(ctx, max(s.now.primary, s.now.taken)) // a promotion asks again
+	if ar.procs.postmaster() != server {
 		return nil
 	}
-	return cmp.Or(err, unknown, p.saveArchived(ctx, s.now))
+	return cmp.Or(err, unknown, ar.saveArchived(ctx, s.now))
 }
 
 // copyArchiveState makes a standby learn how far its primary has archived.
-func (p instance) copyArchiveState(ctx context.Context) error {
-	server, node := p.postmaster(), p.meta("primary")
-	if streams, err := p.is(ctx, "EXISTS (SELECT FROM pg_stat_wal_receiver)"); !streams || node == "" {
-		return cmp.Or(err, p.keepWAL(ctx, 0))
+func (ar archive) copyArchiveState(ctx context.Context) error {
+	server, node := ar.procs.postmaster(), ar.meta("primary")
+	if streams, err := ar.sql.isTrue(ctx, "EXISTS (SELECT FROM pg_stat_wal_receiver)"); !streams || node == "" {
+		return cmp.Or(err, ar.keepWAL(ctx, 0))
 	}
 	asking, cancel := context.WithTimeout(ctx, connectLimit)
 	defer cancel()
-	row, err := p.ask(asking, &upstream{node: node, host: cmp.Or(p.meta("primary_host"), node)}, archiveSQL)
+	row, err := ar.remote.query(asking, &upstream{node: node, host: cmp.Or(ar.meta("primary_host"), node)}, archiveSQL)
 	if err != nil {
-		return cmp.Or(p.keepWAL(ctx, 0), err)
+		return cmp.Or(ar.keepWAL(ctx, 0), err)
 	}
 	s, err := parseArchiveState(row)
-	if err != nil || p.postmaster() != server || p.state() == statePromoted {
+	if err != nil || ar.procs.postmaster() != server || ar.state() == statePromoted {
 		return err
 	}
 	if s.saved.primary != s.now.primary { // it does not archive, or has not taken over yet
 		s.now = s.saved
 	}
-	if s.gap != p.readData(gapFile) {
-		if err := p.writeData(gapFile, s.gap); err != nil {
+	if s.gap != ar.dir.readData(gapFile) {
+		if err := ar.dir.writeData(gapFile, s.gap); err != nil {
 			return err
 		}
 	}
 	if s.now.primary == 0 {
-		return cmp.Or(p.writeData(archivedFile, ""), p.keepWAL(ctx, math.MaxUint64))
+		return cmp.Or(ar.dir.writeData(archivedFile, ""), ar.keepWAL(ctx, math.MaxUint64))
 	}
-	return p.saveArchived(ctx, s.now)
+	return ar.saveArchived(ctx, s.now)
 }
 
 // saveArchived notes how far the archive is complete, and lets go of the WAL in front of that.
-func (p instance) saveArchived(ctx context.Context, a archived) error {
-	if a.String() != p.readData(archivedFile) {
-		if err := p.writeData(archivedFile, a.String()); err != nil {
+func (ar archive) saveArchived(ctx context.Context, a archived) error {
+	if a.String() != ar.dir.readData(archivedFile) {
+		if err := ar.dir.writeData(archivedFile, a.String()); err != nil {
 			return err
 		}
 	}
-	return p.keepWAL(ctx, a.next)
+	return ar.keepWAL(ctx, a.next)
 }
 
 // keepWAL makes archiveSlot keep the WAL from a position on, as far as max_slot_wal_keep_size allows.
-func (p instance) keepWAL(ctx context.Context, from lsn) error {
+func (ar archive) keepWAL(ctx context.Context, from lsn) error {
 	const ours = " FROM pg_replication_slots WHERE slot_name = '" + archiveSlot + "'"
-	_, err := p.query(ctx, fmt.Sprintf(`SELECT pg_drop_replication_slot(slot_name)%[1]s AND restart_lsn IS NULL; %[2]s
+	_, err := ar.sql.query(ctx,
+		fmt.Sprintf(`SELECT pg_drop_replication_slot(slot_name)%[1]s AND restart_lsn IS NULL; %[2]s
 		SELECT pg_replication_slot_advance(slot_name, '%[3]v')%[1]s AND restart_lsn <
 		least('%[3]v', CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END)`,
-		ours, makeSlot(archiveSlot), from))
+			ours, makeSlot(archiveSlot), from))
 	return err
 }
 
 // recordArchived notes how far the archiver of a primary has got. A new primary first gives it what the old one has
 // left.
-func (p instance) recordArchived(ctx context.Context) (archiveState, error) {
+func (ar archive) recordArchived(ctx context.Context) (archiveState, error) {
 	for taken := false; ; taken = true {
-		row, err := p.row(ctx, archiveColumns, archiveSQL)
+		row, err := ar.sql.row(ctx, archiveColumns, archiveSQL)
 		if err != nil {
 			return archiveState{}, err
 		}
@@ -294,26 +313,26 @@ func (p instance) recordArchived(ctx context.Context) (archiveState, error) {
 		case err != nil:
 			return s, err
 		case taken || s.saved.primary == 0 || s.saved.primary == s.now.primary:
-			return s, p.saveArchived(ctx, s.now)
+			return s, ar.saveArchived(ctx, s.now)
 		}
-		if err := p.takeOverArchive(ctx, s); err != nil {
+		if err := ar.takeOverArchive(ctx, s); err != nil {
 			return s, fmt.Errorf("give the archiver the old primary's WAL: %w", err)
 		}
 	}
 }
 
-// takeOverArchive makes the files of earlier timelines ready that are not known to be archived, and all others done.
-// A standby calls each file done that it receives.
-func (p instance) takeOverArchive(ctx context.Context, s archiveState) error {
-	own := parseHistory(s.now.primary, p.readData("pg_wal/"+historyName(s.now.primary)))
+// takeOverArchive marks the files of earlier timelines as ready unless they are known to be archived, and all others
+// as done. That is necessary because a standby marks every file that it receives as done.
+func (ar archive) takeOverArchive(ctx context.Context, s archiveState) error {
+	own := parseHistory(s.now.primary, ar.dir.readData("pg_wal/"+historyName(s.now.primary)))
 	fork := own[len(own)-1].begin
 	from := min(s.saved.next, fork)
 	if i := slices.IndexFunc(own, func(t timeline) bool { return t.id == s.saved.primary }); i >= 0 {
 		from = min(from, own.end(i))
 	}
 	var wanted, missing []string
-	for _, id := range p.historyFiles() {
-		if id > s.saved.history && id < s.now.primary && !p.isPlaceholder(id) {
+	for _, id := range ar.wal.historyFiles() {
+		if id > s.saved.history && id < s.now.primary && !ar.wal.isPlaceholder(id) {
 			wanted = append(wanted, historyName(id))
 		}
 	}
@@ -321,16 +340,16 @@ func (p instance) takeOverArchive(ctx context.Context, s archiveState) error {
 	for at := from - from%s.segment; at+s.segment <= fork; at += s.segment {
 		wanted = append(wanted, own.walFile(at, s.segment))
 	}
-	wanted = slices.Concat(p.withoutArchived(ctx, wanted), strings.Fields(s.gap))
+	wanted = slices.Concat(ar.withoutArchived(ctx, wanted), strings.Fields(s.gap))
 	slices.Sort(wanted)
-	files := p.walFiles()
+	files := ar.wal.walFiles()
 	for _, name := range files {
 		status := archiveDone
 		if _, found := slices.BinarySearch(wanted, name); found {
 			status = archiveReady
 		}
 		if isInherited(name, s.now.primary) && (len(name) == walNameLength || strings.HasSuffix(name, ".history")) {
-			if err := p.setArchiveStatus(name, status); err != nil {
+			if err := ar.wal.setArchiveStatus(name, status); err != nil {
 				return err
 			}
 		}
@@ -341,33 +360,27 @@ func (p instance) takeOverArchive(ctx context.Context, s archiveState) error {
 		}
 	}
 	if len(wanted) > len(missing) {
-		p.Noticef("Archiving the WAL of %s from %v on, which the old primary may not have archived", p.data, from)
+		ar.call.Noticef("Archiving the WAL of %s from %v on, which the old primary may not have archived", ar.data,
+			from)
 	}
-	defer p.wakeArchiver()
-	return cmp.Or(p.saveGap(missing), p.asOwner(func() error { return p.syncFolder(p.data + "/" + statusFolder) }))
+	defer ar.procs.wakeArchiver()
+	return cmp.Or(ar.saveGap(missing), ar.asOwner(func() error {
+		return ar.dir.syncFolder(ar.data + "/" + statusFolder)
+	}))
 }
 
 // withoutArchived drops the first files if the archive has them and archive_command would refuse them. The old
 // primary has gone on since a standby last asked it. This spares each switchover a failure of the archiver.
-func (p instance) withoutArchived(ctx context.Context, names []string) []string {
-	if !strings.Contains(p.adminSetting("archive_command"), " ! -") {
+func (ar archive) withoutArchived(ctx context.Context, names []string) []string {
+	if !strings.Contains(ar.dir.adminSetting("archive_command"), " ! -") {
 		return names
 	}
 	for ; len(names) > 0; names = names[1:] {
-		if _, same, _ := p.compareArchived(ctx, names[0]); !same { // the archiver will tell of a fault
+		if _, same, _ := ar.wal.compareArchived(ctx, names[0]); !same { // the archiver will tell of a fault
 			break
 		}
 	}
 	return names
-}
-
-// compareArchived reports whether the archive has a file of pg_wal, and whether it has the same bytes.
-func (p instance) compareArchived(ctx context.Context, name string) (found, same bool, err error) {
-	found, err = p.fetch(ctx, name, func(file string) error {
-		same = samePrefix(file, p.Env.FS.Path(p.data+"/pg_wal/"+name), -1)
-		return nil
-	})
-	return found, same, err
 }
 
 // isInherited reports whether a file of pg_wal belongs to a timeline in front of the present one.
@@ -376,55 +389,13 @@ func isInherited(name string, present uint64) bool {
 	return err == nil && len(name) > timelineDigits && id < present
 }
 
-// setArchiveStatus makes a file of pg_wal archiveReady or archiveDone.
-func (p instance) setArchiveStatus(name, status string) error {
-	file, other := p.data+"/"+statusFolder+name, archiveReady
-	if status == archiveReady {
-		other = archiveDone
-	}
-	return p.asOwner(func() error {
-		if err := p.Env.FS.Rename(file+other, file+status); !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-		f, err := p.Env.FS.OpenFile(file+status, os.O_WRONLY|os.O_CREATE, 0o600)
-		if err != nil {
-			return err
-		}
-		return f.Close()
-	})
-}
-
-// wakeArchiver ends the archiver's pause of a minute.
-func (p instance) wakeArchiver() {
-	for _, pid := range p.processes().InData() {
-		if strings.Contains(p.ReadText(agents.ProcFile(pid, "cmdline")), ": archiver") {
-			_ = p.m.Kill(pid, int(syscall.SIGUSR1)) // or it wakes by itself
-		}
-	}
-}
-
-// waitingFiles returns the files that are ready, in the order in which the archiver takes them.
-func (p instance) waitingFiles() []string {
-	var histories, others []string
-	entries, _ := p.Env.FS.ReadDir(p.data + "/" + statusFolder) // the server makes it
-	for _, e := range entries {
-		switch name, ready := strings.CutSuffix(e.Name(), archiveReady); {
-		case ready && strings.HasSuffix(name, ".history"):
-			histories = append(histories, name)
-		case ready:
-			others = append(others, name)
-		}
-	}
-	return append(histories, others...)
-}
-
-// judgeArchiver sets the problems of a primary, and returns the file on which its archiver fails, or "".
-func (p instance) judgeArchiver(ctx context.Context, w *archiveWatch, server int) (failed string, err error) {
-	row, err := p.row(ctx, 1, "SELECT last_failed_wal FROM pg_stat_archiver")
+// evaluateArchiver sets the problems of a primary, and returns the file on which its archiver fails, or "".
+func (ar archive) evaluateArchiver(ctx context.Context, w *archiveWatch, server int) (failed string, err error) {
+	row, err := ar.sql.row(ctx, 1, "SELECT last_failed_wal FROM pg_stat_archiver")
 	if err != nil {
 		return "", err
 	}
-	waiting, oldest, now := p.waitingFiles(), "", p.Env.Clock.Now()
+	waiting, oldest, now := ar.wal.waitingFiles(), "", ar.call.Env.Clock.Now()
 	if slices.Contains(waiting, row[0]) {
 		failed = row[0]
 	}
@@ -438,22 +409,22 @@ func (p instance) judgeArchiver(ctx context.Context, w *archiveWatch, server int
 	note := func(kind, text, remedy string) {
 		found = append(found, resource.Problem{Kind: kind, Text: text, Remedy: remedy})
 	}
-	log := agents.OutputFile(p.Type, p.Name)
+	log := agents.OutputFile(ar.call.Type, ar.call.Name)
 	switch {
 	case failed != "" && failed == w.conflict:
 		note("archive-conflict", "cannot archive "+failed+", because the archive has another file of that name",
 			"move that file out of the archive; it is incomplete, or from another server")
-	case failed != "" && w.settled == server:
+	case failed != "" && w.reconciled == server:
 		note("archive-failing", "cannot archive its WAL, so backups grow old and pg_wal fills up",
 			"repair the archive or archive_command; the server's log has the reason, see "+log)
 	case oldest != "" && now.Sub(w.since) >= archiveStall:
 		note("archive-stuck", fmt.Sprintf("has WAL to archive, and has archived none for %v", archiveStall),
 			"see whether archive_command is set, and whether it hangs; see also "+log)
 	}
-	if gap := strings.Fields(p.readData(gapFile)); len(gap) > 0 && w.settled == server {
+	if gap := strings.Fields(ar.dir.readData(gapFile)); len(gap) > 0 && w.reconciled == server {
 		note("archive-gap", fmt.Sprintf("may have a gap in its WAL archive from %.24s to %.24s, which no older "+
 			"backup can be recovered across", gap[0], gap[len(gap)-1]),
-			"take a new backup, then remove "+p.data+"/"+gapFile+" on that node")
+			"take a new backup, then remove "+ar.data+"/"+gapFile+" on that node")
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -464,62 +435,63 @@ func (p instance) judgeArchiver(ctx context.Context, w *archiveWatch, server int
 // unblockArchiver helps an archiver past the files that the old primary has archived after all, from failed on. The
 // command of PostgreSQL's manual refuses those forever. Other files are never skipped: an archive_command may write
 // to more places than restore_command reads.
-func (p instance) unblockArchiver(ctx context.Context, w *archiveWatch, failed string, present uint64) error {
-	defer p.wakeArchiver()
-	waiting := p.waitingFiles()
+func (ar archive) unblockArchiver(ctx context.Context, w *archiveWatch, failed string, present uint64) error {
+	defer ar.procs.wakeArchiver()
+	waiting := ar.wal.waitingFiles()
 	w.conflict = ""
 	for _, name := range waiting[max(0, slices.Index(waiting, failed)):] {
-		found, same, err := p.compareArchived(ctx, name)
+		found, same, err := ar.wal.compareArchived(ctx, name)
 		switch inherited := isInherited(name, present); {
 		case errors.Is(err, errNoArchive) && inherited:
-			return p.skipRefused(name, present)
+			return ar.skipRefused(name, present)
 		case err == nil && found && !same:
 			w.conflict = name
 			return nil
 		case err != nil || !found || !inherited:
 			return err
 		}
-		if err := p.setArchiveStatus(name, archiveDone); err != nil {
+		if err := ar.wal.setArchiveStatus(name, archiveDone); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// skipRefused is for an archive that cannot be read. A file that it refuses, although it has taken the history of the
-// present timeline, is probably there already. It must not hold up all later ones, so it counts as a possible gap.
-func (p instance) skipRefused(name string, present uint64) error {
-	if !p.Exists(p.data + "/" + statusFolder + historyName(present) + archiveDone) {
+// skipRefused handles an archive that we cannot read. If archive_command refuses a file although it has accepted the
+// history of the current timeline, the file is probably archived already. It must not block all later files, so it is
+// skipped and recorded as a possible gap.
+func (ar archive) skipRefused(name string, present uint64) error {
+	if !ar.call.Exists(ar.data + "/" + statusFolder + historyName(present) + archiveDone) {
 		return nil
 	}
-	if err := p.saveGap(append(strings.Fields(p.readData(gapFile)), name)); err != nil {
+	if err := ar.saveGap(append(strings.Fields(ar.dir.readData(gapFile)), name)); err != nil {
 		return err
 	}
-	return p.setArchiveStatus(name, archiveDone)
+	return ar.wal.setArchiveStatus(name, archiveDone)
 }
 
-func (p instance) saveGap(names []string) error {
+func (ar archive) saveGap(names []string) error {
 	slices.Sort(names)
 	if len(names) > maxGap {
 		names = slices.Delete(names, maxGap-1, len(names)-1)
 	}
-	return p.writeData(gapFile, strings.Join(append(names, ""), "\n"))
+	return ar.dir.writeData(gapFile, strings.Join(append(names, ""), "\n"))
 }
 
 // recheckGap takes the files off gapFile that the archive has after all, up to the first that it lacks.
-func (p instance) recheckGap(ctx context.Context) (err error) {
-	text := p.readData(gapFile)
+func (ar archive) recheckGap(ctx context.Context) (err error) {
+	text := ar.dir.readData(gapFile)
 	names, n := strings.Fields(text), 0
 	for ; n < len(names) && isArchiveName(names[n]); n++ {
 		var found bool
-		if found, err = p.fetch(ctx, names[n], nil); !found || err != nil {
+		if found, err = ar.wal.fetch(ctx, names[n], nil); !found || err != nil {
 			break
 		}
 	}
-	if n == 0 || text != p.readData(gapFile) { // a person may have removed it
+	if n == 0 || text != ar.dir.readData(gapFile) { // a person may have removed it
 		return err
 	}
-	return p.saveGap(names[n:])
+	return ar.saveGap(names[n:])
 }
 
 // isArchiveName reports whether a name has only the characters of the files that a server archives.

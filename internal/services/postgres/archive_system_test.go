@@ -49,12 +49,12 @@ func (n *testNode) problems(primary *testNode) (kinds string) {
 	for range 2 {
 		if kept, ok := archiveWatches.Load("/var/run/cluster/postgres/postgres:" + n.name + "\n" + n.data); ok {
 			w := kept.(*archiveWatch)
-			w.looking.Lock()
+			w.checking.Lock()
 			if _, err := os.Stat(n.dir + "/hang"); err == nil {
 				w.since = w.since.Add(-archiveStall)
 			}
-			w.looking.Unlock()
-			defer func() { w.looking.Lock(); defer w.looking.Unlock() }()
+			w.checking.Unlock()
+			defer func() { w.checking.Lock(); defer w.checking.Unlock() }()
 		}
 		n.want(code, "status", info)
 	}

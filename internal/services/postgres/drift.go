@@ -1,4 +1,4 @@
-// This file has the inspections of the settings: what the copies compare, and what is not in force.
+// This file has the inspections of the settings: what the copies compare, and what is not active.
 
 package postgres
 
@@ -35,8 +35,8 @@ const digestsSQL = `WITH f AS MATERIALIZED (SELECT * FROM pg_file_settings)
 		WHERE user_name <> '{` + Login + `}'`
 
 // inspectDigests reports the settings that should be the same on all copies.
-func (p instance) inspectDigests(ctx context.Context, _ bool, found *resource.Health) {
-	rows, err := p.query(ctx, digestsSQL)
+func (cf settings) inspectDigests(ctx context.Context, _ bool, found *resource.Health) {
+	rows, err := cf.sql.query(ctx, digestsSQL)
 	if err != nil {
 		return
 	}
@@ -46,14 +46,14 @@ func (p instance) inspectDigests(ctx context.Context, _ bool, found *resource.He
 			found.Digests = append(found.Digests, resource.Digest{Name: row[0], Sum: sum})
 		}
 	}
-	taken, _, _ := strings.Cut(p.ReadText(p.takenFile()), "\n")
+	taken, _, _ := strings.Cut(cf.call.ReadText(cf.appliedFile()), "\n")
 	if sum, err := strconv.ParseUint(taken, 10, 32); err == nil {
 		found.Digests = append(found.Digests, resource.Digest{Name: SharedDigest, Sum: uint32(sum)})
 	}
 	slices.SortFunc(found.Digests, func(a, b resource.Digest) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// faultsSQL lists what keeps the files from being in force: a kind, a name, and a place. pg_file_settings has the
+// faultsSQL lists what keeps the files from taking effect: a kind, a name, and a place. pg_file_settings has the
 // same error for a wrong value and for one that needs a restart. Reading it sets pending_restart for the second kind,
 // but nothing clears that flag when the line is removed again.
 const faultsSQL = `WITH f AS MATERIALIZED (
@@ -67,16 +67,16 @@ const faultsSQL = `WITH f AS MATERIALIZED (
 	UNION ALL SELECT 'wrong', '', format('%%s, line %%s: %%s', current_setting('hba_file'), line_number, error)
 		FROM pg_hba_file_rules WHERE type IS NULL`
 
-// inspectSettings reports the settings and rules that are not in force.
-func (p instance) inspectSettings(ctx context.Context, _ bool, found *resource.Health) {
+// inspectSettings reports the settings and rules that are not active.
+func (cf settings) inspectSettings(ctx context.Context, _ bool, found *resource.Health) {
 	report := func(text, remedy string) {
 		found.Problems = append(found.Problems, resource.Problem{Kind: SettingsNotInForce, Text: text, Remedy: remedy})
 	}
-	if _, why, _ := strings.Cut(p.ReadText(p.takenFile()), "\n"); why != "" {
+	if _, why, _ := strings.Cut(cf.call.ReadText(cf.appliedFile()), "\n"); why != "" {
 		report("lacks settings of cluster.conf: "+why,
 			`correct them with "haobox postgres", or repair the node and restart its copy`)
 	}
-	rows, _ := p.query(ctx, fmt.Sprintf(faultsSQL, pgsql.Literal(p.Env.FS.Path(p.sharedFile()))))
+	rows, _ := cf.sql.query(ctx, fmt.Sprintf(faultsSQL, pgsql.Literal(cf.call.Env.FS.Path(cf.sharedFile()))))
 	byKind := map[string][]string{}
 	for _, row := range rows {
 		switch {

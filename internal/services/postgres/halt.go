@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -20,127 +19,133 @@ import (
 const (
 	// checkpointLimit is how long a stop waits for the checkpoint that it asks for first.
 	checkpointLimit = 10 * time.Second
-	// shutdownLimit is for a fast shutdown.
+	// shutdownLimit is the time limit for a fast shutdown.
 	shutdownLimit = 60 * time.Second
-	// failedLimit is for that of a server which has failed its check. Its clients are waiting already.
+	// failedLimit is the time limit for the shutdown of a server that has failed its check. Clients are waiting.
 	failedLimit = 2 * time.Second
 	// archiverWait is how long the archiver may go on when all else has ended, and archiverLimit how long it may then
 	// take for the file that it has begun. Half a file in the archive can block all later ones.
 	archiverWait  = 300 * time.Millisecond
 	archiverLimit = time.Second
-	// abortLimit is for an immediate shutdown, and for each step after it. A process that can end takes milliseconds.
+	// abortLimit is the time limit for an immediate shutdown, and for each step after it. A process that can end takes
+	// milliseconds.
 	abortLimit = 500 * time.Millisecond
-	// killLimit is for killed processes to go. Giving back much memory takes time.
+	// killLimit is the time limit for killed processes to go. Giving back much memory takes time.
 	killLimit = 5 * time.Second
 )
 
 // halt ends all processes of the resource, and any other server in its data folder. If killed ones still wait for
 // their disk, the error is platform.Unknown, so that rgmanager tries again.
-func (p instance) halt(ctx context.Context) error {
-	gone, err := p.end(ctx)
+func (sv server) halt(ctx context.Context) error {
+	gone, err := sv.terminate(ctx)
 	if gone || err != nil {
 		return err
 	}
-	if p.stalled() == "" && p.poll(ctx, killLimit, func() bool { return len(p.processes().Members()) == 0 }) {
-		return p.Shortage()
+	if sv.monitor.diskStall() == "" && sv.poll(ctx, killLimit, func() bool {
+		return len(sv.procs.list().Members()) == 0
+	}) {
+		return sv.call.Shortage()
 	}
 	return platform.NoAnswer(fmt.Errorf("killed processes of %s do not end; look at the disk of %s",
-		p.Instance(), p.data))
+		sv.call.Instance(), sv.data))
 }
 
-// silence is halt for a demotion. A killed process may still wait in the kernel. It never runs another instruction of
-// its own, so it cannot acknowledge a commit.
-func (p instance) silence(ctx context.Context) error {
-	_, err := p.end(ctx)
+// stopForDemotion is like halt, but does not wait until killed processes have exited. Such a process may be stuck in
+// the kernel, but it never runs its own code again, so it cannot acknowledge a commit.
+func (sv server) stopForDemotion(ctx context.Context) error {
+	_, err := sv.terminate(ctx)
 	return err
 }
 
-// unsettled reports whether the data cannot be read now, or a killed process may still complete a write to them.
-func (p instance) unsettled() bool {
-	return p.stalled() != "" || p.watch.mark.running() != nil || slices.ContainsFunc(p.processes().InData(), p.dying)
+// dataMayChange reports whether the data cannot be read now, or a killed process may still complete a write to them.
+func (sv server) dataMayChange() bool {
+	return sv.monitor.diskStall() != "" || sv.watch.mark.running() != nil ||
+		slices.ContainsFunc(sv.procs.list().InData(), sv.procs.isDying)
 }
 
-// end leaves all processes of the resource gone or killed, and reports whether they are gone.
-func (p instance) end(ctx context.Context) (gone bool, err error) {
-	main := p.postmaster()
+// terminate shuts the server down and kills what is left of the resource. gone is false if killed processes have not
+// exited yet.
+func (sv server) terminate(ctx context.Context) (gone bool, err error) {
+	main := sv.procs.postmaster()
 	ours := main != 0
 	if !ours {
-		main = p.processes().Main()
+		main = sv.procs.list().Main()
 	}
-	if main != 0 && !p.dying(main) && p.stalled() == "" { // on a frozen disk, a shutdown would only get stuck
-		p.shutDown(ctx, main, ours && p.state() == statePromoted)
+	// On a frozen disk, a shutdown would only get stuck.
+	if main != 0 && !sv.procs.isDying(main) && sv.monitor.diskStall() == "" {
+		sv.shutDown(ctx, main, ours && sv.state() == statePromoted)
 	}
-	p.hangUp()
+	sv.sql.close()
 	if ctx.Err() != nil {
 		return false, ctx.Err()
 	}
-	if gone, err = p.killAll(ctx); err != nil {
+	if gone, err = sv.killAll(ctx); err != nil {
 		return false, err
 	}
-	_ = p.Env.FS.Remove(p.pidFile()) // a server that ends in order removes it
-	p.watch.with(func() { p.watch.serverSigns = serverSigns{halted: true} })
+	_ = sv.call.Env.FS.Remove(sv.pidFile()) // a server that ends in order removes it
+	sv.watch.with(func() { sv.watch.observations = observations{halted: true} })
 	if main != 0 {
-		p.markStandbyInTime(ctx)
+		sv.markStandbyInTime(ctx)
 	}
 	return gone, nil
 }
 
 // shutDown asks a server to end, and waits as long as that makes sense.
-func (p instance) shutDown(ctx context.Context, main int, promoted bool) {
-	alive, stop := p.whileAlive(ctx, main)
+func (sv server) shutDown(ctx context.Context, main int, promoted bool) {
+	alive, stop := sv.monitor.whileAlive(ctx, main)
 	defer stop()
 	limit := shutdownLimit
-	p.watch.with(func() {
-		if p.watch.failed {
+	sv.watch.with(func() {
+		if sv.watch.failed {
 			limit = failedLimit
 		}
 	})
 	if promoted && limit == shutdownLimit {
-		p.windDown(alive)
+		sv.prepareShutdown(alive)
 	}
-	p.hangUp()
-	p.Infof("Stopping the server in %s", p.data)
-	gone := func() bool { return !agents.Alive(p.Call, main) }
-	_ = p.m.Kill(main, agents.SIGINT) // what counts is whether it ends
-	_ = p.m.Kill(main, int(syscall.SIGCONT))
-	if p.awaitShutdown(alive, limit, main, gone) || ctx.Err() != nil || p.stalled() != "" {
+	sv.sql.close()
+	sv.call.Infof("Stopping the server in %s", sv.data)
+	gone := func() bool { return !agents.Alive(sv.call, main) }
+	_ = sv.m.Kill(main, agents.SIGINT) // what counts is whether it ends
+	_ = sv.m.Kill(main, int(syscall.SIGCONT))
+	if sv.awaitShutdown(alive, limit, main, gone) || ctx.Err() != nil || sv.monitor.diskStall() != "" {
 		return
 	}
-	p.Warnf("The server in %s has not finished its shutdown; aborting it", p.data)
-	_ = p.m.Kill(main, agents.SIGQUIT)
-	p.poll(ctx, abortLimit, gone)
+	sv.call.Warnf("The server in %s has not finished its shutdown; aborting it", sv.data)
+	_ = sv.m.Kill(main, agents.SIGQUIT)
+	sv.poll(ctx, abortLimit, gone)
 }
 
 // awaitShutdown reports whether a fast shutdown ends within the limit. It does not wait long for the archiver.
-func (p instance) awaitShutdown(ctx context.Context, limit time.Duration, main int, gone func() bool) bool {
+func (sv server) awaitShutdown(ctx context.Context, limit time.Duration, main int, gone func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for archiver := 0; !p.poll(ctx, archiverWait, gone); archiver = p.lastArchiver(ctx, main) {
+	for archiver := 0; !sv.poll(ctx, archiverWait, gone); archiver = sv.lastArchiver(ctx, main) {
 		if ctx.Err() != nil {
 			return false
 		}
 		if archiver == 0 {
 			continue
 		}
-		_ = p.m.Kill(archiver, agents.SIGTERM) // it begins no further file, and their .ready files stay
-		if !p.poll(ctx, archiverLimit, gone) {
-			p.Warnf("The archive_command of the server in %s does not end; its WAL stays in pg_wal", p.data)
-			_ = p.m.Kill(-archiver, agents.SIGKILL) // it leads a process group, and the postmaster ends with it
+		_ = sv.m.Kill(archiver, agents.SIGTERM) // it begins no further file, and their .ready files stay
+		if !sv.poll(ctx, archiverLimit, gone) {
+			sv.call.Warnf("The archive_command of the server in %s does not end; its WAL stays in pg_wal", sv.data)
+			_ = sv.m.Kill(-archiver, agents.SIGKILL) // it leads a process group, and the postmaster ends with it
 		}
-		return p.poll(ctx, abortLimit, gone)
+		return sv.poll(ctx, abortLimit, gone)
 	}
 	return true
 }
 
 // lastArchiver returns the archiver if a shutdown waits for nothing else, or 0. The senders end when their standbys
 // have the last checkpoint. It also wakes the processes that somebody has stopped.
-func (p instance) lastArchiver(ctx context.Context, main int) (archiver int) {
+func (sv server) lastArchiver(ctx context.Context, main int) (archiver int) {
 	senders := false
-	for _, pid := range p.processes().InData() {
-		if p.activityOf(pid).stopped() {
-			_ = p.m.Kill(pid, int(syscall.SIGCONT))
+	for _, pid := range sv.procs.list().InData() {
+		if sv.procs.activityOf(pid).stopped() {
+			_ = sv.m.Kill(pid, int(syscall.SIGCONT))
 		}
-		words := strings.Fields(strings.ReplaceAll(p.ReadText(agents.ProcFile(pid, "cmdline")), "\x00", " "))
+		words := strings.Fields(strings.ReplaceAll(sv.call.ReadText(agents.ProcFile(pid, "cmdline")), "\x00", " "))
 		senders = senders || slices.Contains(words, "walsender")
 		if slices.Contains(words, "archiver") && pid != main {
 			archiver = pid
@@ -149,8 +154,8 @@ func (p instance) lastArchiver(ctx context.Context, main int) (archiver int) {
 	if archiver == 0 || senders {
 		return 0
 	}
-	a := p.watch.control.start(func(state *string) {
-		control, _ := p.control(ctx)
+	a := sv.watch.control.start(func(state *string) {
+		control, _ := sv.dir.control(ctx)
 		*state = control["Database cluster state"]
 	})
 	if !a.wait(ctx) || !strings.HasPrefix(a.state, "shut down") {
@@ -159,89 +164,78 @@ func (p instance) lastArchiver(ctx context.Context, main int) (archiver int) {
 	return archiver
 }
 
-// windDown makes the shutdown of a primary short. That writes a checkpoint, and waits for every standby that is
-// connected, even if it does not answer.
-func (p instance) windDown(ctx context.Context) {
+// prepareShutdown shortens the shutdown of a primary. A shutdown writes a checkpoint and then waits for every
+// connected standby, even one that does not respond. So we write the checkpoint while clients are still served, and
+// disconnect the standbys that lag behind.
+func (sv server) prepareShutdown(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, checkpointLimit)
 	defer cancel()
-	row, err := p.row(ctx, 1, "CHECKPOINT; SELECT pg_current_wal_flush_lsn()")
+	row, err := sv.sql.row(ctx, 1, "CHECKPOINT; SELECT pg_current_wal_flush_lsn()")
 	if err != nil {
 		return // the shutdown will have to do
 	}
 	late := " FROM pg_stat_replication WHERE coalesce(flush_lsn, '0/0') < '" + parseLSN(row[0]).String() + "'"
-	if ok, _ := p.await(ctx, stallLimit, "count(*) = 0"+late); !ok {
-		_, err = p.query(ctx, "SELECT pg_terminate_backend(pid)"+late)
-		p.Warn(err)
+	if ok, _ := sv.sql.await(ctx, stallLimit, "count(*) = 0"+late); !ok {
+		_, err = sv.sql.query(ctx, "SELECT pg_terminate_backend(pid)"+late)
+		sv.call.Warn(err)
 	}
 }
 
 // killAll kills what is left of the resource, and what that starts meanwhile. It reports whether all are gone.
-func (p instance) killAll(ctx context.Context) (gone bool, err error) {
+func (sv server) killAll(ctx context.Context) (gone bool, err error) {
 	var left []int
-	none := func() bool { left = p.processes().Members(); return len(left) == 0 }
-	if p.poll(ctx, pollInterval, none) { // the logger ends just after the postmaster
-		return true, p.Shortage() // the list may lack a process
+	none := func() bool { left = sv.procs.list().Members(); return len(left) == 0 }
+	if sv.poll(ctx, pollInterval, none) { // the logger ends just after the postmaster
+		return true, sv.call.Shortage() // the list may lack a process
 	}
-	p.Warnf("Killing %d processes of %s", len(left), p.Instance())
-	// A killed process starts no other. So a list is complete if all its members were killed before it was made.
+	sv.call.Warnf("Killing %d processes of %s", len(left), sv.call.Instance())
+	// A killed process cannot fork. So the list is complete once all its members had been killed before it was made.
 	killed := map[int]bool{}
-	complete := p.poll(ctx, killLimit, func() bool {
+	complete := sv.poll(ctx, killLimit, func() bool {
 		known := true
-		for _, pid := range p.processes().Members() {
+		for _, pid := range sv.procs.list().Members() {
 			known = known && killed[pid]
-			_ = p.m.Kill(pid, agents.SIGKILL)
-			killed[pid] = p.dying(pid)
+			_ = sv.m.Kill(pid, agents.SIGKILL)
+			killed[pid] = sv.procs.isDying(pid)
 		}
 		return known
 	})
 	if !complete {
 		return false, fmt.Errorf("processes of %s cannot be killed; look at those that work in %s",
-			p.Instance(), p.data)
+			sv.call.Instance(), sv.data)
 	}
-	return p.poll(ctx, abortLimit, none), p.Shortage()
+	return sv.poll(ctx, abortLimit, none), sv.call.Shortage()
 }
 
-// dying reports whether a process has SIGKILL pending, or has begun to exit (proc_pid_status(5), and PF_EXITING in the
-// flags of proc_pid_stat(5)).
-func (p instance) dying(pid int) bool {
-	const flags, exiting = 6, 0x4
-	if f := platform.StatFields(p.ReadText(agents.ProcFile(pid, "stat"))); len(f) > flags {
-		if bits, _ := strconv.ParseUint(f[flags], 10, 64); bits&exiting != 0 {
-			return true
-		}
-	}
-	pending, _ := strconv.ParseUint(p.ProcStatus(pid, "ShdPnd"), 16, 64)
-	return pending&(1<<(agents.SIGKILL-1)) != 0
-}
-
-// markStandbyInTime is markStandby for a disk that may hang. The mark is then made when the disk is back.
-func (p instance) markStandbyInTime(ctx context.Context) {
-	a := p.watch.mark.start(func(err *error) { *err = p.markStandby() })
-	if p.stalled() != "" {
+// markStandbyInTime is like markStandby, but does not wait for a disk that hangs. The file is then written when the
+// disk comes back.
+func (sv server) markStandbyInTime(ctx context.Context) {
+	a := sv.watch.mark.start(func(err *error) { *err = sv.dir.markStandby() })
+	if sv.monitor.diskStall() != "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, abortLimit)
 	defer cancel()
 	if a.wait(ctx) {
-		p.Warn(a.state)
+		sv.call.Warn(a.state)
 	}
 }
 
-// awaitDisk keeps an action that changes the data away from a disk that is known to hang. It could not be broken off
-// there. It also lets the mark of an earlier halt be made first.
-func (p instance) awaitDisk(ctx context.Context) error {
+// awaitDisk refuses an action that changes the data while the disk is known to hang, because the action could not be
+// interrupted there. It also waits until an earlier stop has written standby.signal.
+func (sv server) awaitDisk(ctx context.Context) error {
 	needDisk := []string{"start", resource.ActionPromote, resource.ActionFollow, resource.ActionReach}
-	if !slices.Contains(needDisk, p.Action) {
+	if !slices.Contains(needDisk, sv.call.Action) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncLimit)
 	defer cancel()
-	why := p.stalled()
-	if mark := p.watch.mark.running(); why == "" && mark != nil && !mark.wait(ctx) {
-		why = "the disk of " + p.data + " has not completed a write yet"
+	why := sv.monitor.diskStall()
+	if mark := sv.watch.mark.running(); why == "" && mark != nil && !mark.wait(ctx) {
+		why = "the disk of " + sv.data + " has not completed a write yet"
 	}
 	if why == "" {
 		return nil
 	}
-	return platform.NoAnswer(fmt.Errorf("%s of %s must wait: %s", p.Action, p.Instance(), why))
+	return platform.NoAnswer(fmt.Errorf("%s of %s must wait: %s", sv.call.Action, sv.call.Instance(), why))
 }

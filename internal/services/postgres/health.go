@@ -6,25 +6,26 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// An inspection adds what it finds out about a server that answers to the result of a check. It must end with ctx,
+// An inspection adds what it finds out about a responsive server to the result of a check. It must end with ctx,
 // and it never fails the check.
-type inspection func(p instance, ctx context.Context, standby bool, found *resource.Health)
+type inspection func(ctx context.Context, standby bool, found *resource.Health)
 
-// inspections run in each check, in this order.
-var inspections = []inspection{
-	// One on each line.
-	instance.inspectArchive,
-	instance.inspectFitness,
-	instance.inspectAdmission,
-	instance.inspectDigests,
-	instance.inspectSettings,
-	instance.inspectSlots,
+// inspections returns those that run in each check, in their order.
+func (ck checker) inspections() []inspection {
+	return []inspection{
+		ck.archive.inspectArchive,
+		ck.inspectPromotable,
+		ck.access.inspectAdmission,
+		ck.conf.inspectDigests,
+		ck.conf.inspectSettings,
+		ck.inspectSlots,
+	}
 }
 
 // inspect sets Report.Health of a server that answers.
-func (p instance) inspect(ctx context.Context, standby bool) {
-	p.Report.Health = &resource.Health{}
-	for _, look := range inspections {
-		look(p, ctx, standby, p.Report.Health)
+func (ck checker) inspect(ctx context.Context, standby bool) {
+	ck.call.Report.Health = &resource.Health{}
+	for _, inspect := range ck.inspections() {
+		inspect(ctx, standby, ck.call.Report.Health)
 	}
 }

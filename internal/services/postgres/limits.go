@@ -23,9 +23,9 @@ var limits = []struct{ name, label, preset string }{
 	{"max_locks_per_transaction", "max_locks_per_xact", "64"},
 }
 
-// lacking returns "NAME=VALUE" for the limits of the control file that are higher than what have returns.
-func (p instance) lacking(ctx context.Context, have func(name string) string) (all []string, err error) {
-	control, err := p.control(ctx)
+// limitsTooLow returns "NAME=VALUE" for the limits of the control file that are higher than what have returns.
+func (cf settings) limitsTooLow(ctx context.Context, have func(name string) string) (all []string, err error) {
+	control, err := cf.dir.control(ctx)
 	for _, limit := range limits {
 		need, _ := strconv.ParseInt(control[limit.label+" setting"], 10, 32)
 		if has, _ := strconv.ParseInt(cmp.Or(have(limit.name), limit.preset), 0, 32); has < need {
@@ -38,80 +38,35 @@ func (p instance) lacking(ctx context.Context, have func(name string) string) (a
 // launchOptions returns the options with which the server can replay its WAL. A standby gets the limits of its control
 // file, where its own are lower. A server that is started to be promoted keeps its own: it takes no connections until
 // then, and so is not checked. They are options because those override ALTER SYSTEM.
-func (p instance) launchOptions(ctx context.Context) string {
-	raised, _ := p.lacking(ctx, p.configured) // the server says what is wrong with the control file
+func (cf settings) launchOptions(ctx context.Context) string {
+	raised, _ := cf.limitsTooLow(ctx, cf.dir.configured) // the server says what is wrong with the control file
 	switch {
 	case raised == nil:
 		return ""
-	case p.Action == resource.ActionPromote:
+	case cf.call.Action == resource.ActionPromote:
 		return " --hot_standby=off"
 	}
 	return " --" + strings.Join(raised, " --")
 }
 
-// launch starts the server as a standby. No process of the resource may be running.
-func (p instance) launch(ctx context.Context, set runSettings) error {
-	p.takeShared(ctx)
-	p.Warn(p.noteLogical())
-	for options := p.launchOptions(ctx); ; {
-		err := p.launchWith(ctx, set, options)
-		if err == nil || ctx.Err() != nil || p.postmaster() != 0 {
-			return err
-		}
-		// It may have replayed a record with higher limits.
-		tried := options
-		options = p.launchOptions(ctx)
-		if options == tried {
-			return err
-		}
-		if err := p.halt(ctx); err != nil {
-			return err
-		}
-	}
-}
-
-// promoteWithLimits is promote for a server whose limits are not those of its WAL.
-func (p instance) promoteWithLimits(ctx context.Context) error {
-	if p.holdsLimits(ctx) {
-		p.Noticef("Restarting the server in %s with its lower limits", p.data)
-		if err := p.rest(ctx); err != nil {
-			return err
-		}
-	}
-	err := p.promote(ctx)
-	if err == nil || ctx.Err() != nil {
-		return err
-	}
-	// The second words are those of version 13.
-	if why := p.lastWords("FATAL:"); !strings.Contains(why, "insufficient parameter") &&
-		!strings.Contains(why, "is a lower setting") {
-		return err
-	}
-	p.Noticef("Restarting the server in %s, because the last primary had higher limits", p.data)
-	if err := p.rest(ctx); err != nil {
-		return err
-	}
-	return p.promote(ctx)
-}
-
-// holdsLimits reports whether a standby runs with higher limits than its own, and has followed nobody since its start.
-// So its promotion is no failover, and there is time for a restart.
-func (p instance) holdsLimits(ctx context.Context) bool {
-	if p.postmaster() == 0 || !strings.Contains(p.readData("postmaster.opts"), `"--max_`) {
+// hasRaisedLimits reports whether a standby runs with higher limits than its own, and has followed nobody since its
+// start. So its promotion is no failover, and there is time for a restart.
+func (cf settings) hasRaisedLimits(ctx context.Context) bool {
+	if cf.procs.postmaster() == 0 || !strings.Contains(cf.dir.readData("postmaster.opts"), `"--max_`) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncLimit)
 	defer cancel()
-	alone, _ := p.is(ctx, "pg_is_in_recovery() AND pg_last_wal_receive_lsn() IS NULL")
+	alone, _ := cf.sql.isTrue(ctx, "pg_is_in_recovery() AND pg_last_wal_receive_lsn() IS NULL")
 	return alone
 }
 
 // checkLimits fails if a standby has paused its replay because one of its limits is lower than the primary's. Its
 // restart cures that.
-func (p instance) checkLimits(ctx context.Context) error {
+func (cf settings) checkLimits(ctx context.Context) error {
 	var unanswered error
-	low, err := p.lacking(ctx, func(name string) string {
-		row, err := p.row(ctx, 1, "SHOW "+name)
+	low, err := cf.limitsTooLow(ctx, func(name string) string {
+		row, err := cf.sql.row(ctx, 1, "SHOW "+name)
 		unanswered = cmp.Or(unanswered, err)
 		return row[0]
 	})
@@ -119,7 +74,7 @@ func (p instance) checkLimits(ctx context.Context) error {
 		return platform.NoAnswer(err)
 	}
 	if low != nil {
-		return fmt.Errorf("the standby in %s cannot replay until it is restarted: the primary has %s", p.data,
+		return fmt.Errorf("the standby in %s cannot replay until it is restarted: the primary has %s", cf.data,
 			strings.Join(low, ", "))
 	}
 	return nil

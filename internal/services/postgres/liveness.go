@@ -1,4 +1,4 @@
-// This file tells a server or a disk that hangs from one that is only slow (docs/adr/0102).
+// This file distinguishes a server or disk that hangs from one that is only slow (docs/adr/0102).
 
 package postgres
 
@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,9 +19,10 @@ import (
 	"github.com/haobox/haobox/platform/volume"
 )
 
-// These limits are our choice. They count whole rounds, so a pause of our own process adds nothing to them.
+// These limits are our choice. They are counted in whole rounds and not by the clock, so a pause of our own process
+// cannot make a healthy server look hung.
 const (
-	// round is between two looks for signs of progress.
+	// round is the time between two checks for progress.
 	round = 500 * time.Millisecond
 	// hangLimit is how long the postmaster may ignore connections, and how long a disk may complete no write.
 	hangLimit = 6 * time.Second
@@ -34,10 +34,11 @@ const (
 	tick = 10 * time.Millisecond
 )
 
-// watch is what a process knows about the liveness of a resource. Unlike memory, it outlasts the sessions.
-type watch struct {
-	probe      task[probe]
-	visit      task[visit]
+// livenessState is what this process knows about the liveness of a resource. Unlike sessionState, it survives the end
+// of a session. Its tasks are the accesses that can hang on a frozen disk.
+type livenessState struct {
+	probe      task[diskProbe]
+	login      task[loginResult]
 	lock       task[lockFile]
 	mark       task[error]
 	control    task[string]
@@ -47,162 +48,128 @@ type watch struct {
 
 	// mu guards the rest, and the counters of a probe.
 	mu sync.Mutex
-	serverSigns
+	observations
 }
 
-// serverSigns is the part of a watch that ends with the server.
-type serverSigns struct {
+// observations is the part of livenessState that is reset when the server is stopped.
+type observations struct {
 	// silent is how long the postmaster has ignored connections, and idle how long a login has waited in a server
 	// that did nothing. waited is how long it has waited in all.
 	silent, idle, waited time.Duration
-	// seen is the last result of a visit, and health that of the inspections.
-	seen   visit
+	// seen is the result of the last login probe, and health that of the last inspections.
+	seen   loginResult
 	health resource.Health
 	// flush and replay say since when the WAL has been waiting at a position.
 	flush, replay progress
 	// failed says that the last check found the server hung, stalled or shutting down.
 	failed bool
-	// halted says that no check has found the copy resting since the last halt.
+	// halted is true from a stop of the server until the first check after it.
 	halted bool
 }
 
-func (w *watch) with(f func()) {
+func (w *livenessState) with(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f()
 }
 
-// lockFile has the lines of postmaster.pid.
-type lockFile struct {
-	lines []string
-	err   error
-}
-
-// readLock returns the lines of postmaster.pid, or none if there is no such file. It ends with ctx.
-func (p instance) readLock(ctx context.Context) ([]string, error) {
-	a := p.watch.lock.start(func(l *lockFile) {
-		l.err = p.asOwner(func() error {
-			text, err := agents.ReadLimited(p.Call, p.data+"/postmaster.pid", maxConf)
-			l.lines = strings.Split(string(text), "\n")
-			return err
-		})
-	})
-	switch {
-	case !a.wait(ctx):
-		return nil, fmt.Errorf("read %s/postmaster.pid: %w", p.data, ctx.Err())
-	case platform.Unknown(a.state.err):
-		return nil, a.state.err
-	}
-	return a.state.lines, nil
-}
-
-// probe is a write to each file system of the server. It needs no transaction, and adds nothing to the WAL. So it
-// waits for no standby, and an idle database stays idle.
-type probe struct {
+// diskProbe is a write to each file system of the server. It uses no transaction and writes no WAL, so it never waits
+// for a standby, and an idle database stays idle.
+type diskProbe struct {
 	// at is where it writes now.
-	at atomic.Pointer[place]
+	at atomic.Pointer[probeTarget]
 	// broken is why a file system refuses all writes, or nil.
 	broken error
 	// quiet is how long it has waited since the last sign of progress, and waited how long in all.
 	quiet, waited time.Duration
 }
 
-// place is a folder and its device.
-type place struct{ dir, device string }
+// probeTarget is a folder and its device.
+type probeTarget struct{ dir, device string }
 
-func (p instance) startProbe() *attempt[probe] {
-	return p.watch.probe.start(func(x *probe) {
-		_ = p.asOwner(func() error {
+// monitor decides whether the server or its disk hangs. It probes both in rounds, and counts in watch how long they
+// have made no progress. The probes run in the background, so a frozen disk never blocks the caller.
+type monitor struct {
+	*action
+	watch *livenessState
+	procs processes
+	sql   session
+}
+
+func newMonitor(sql session) monitor {
+	a := sql.action
+	return monitor{action: a, watch: sql.watch, procs: processes{a}, sql: sql}
+}
+
+func (mo monitor) startDiskProbe() *attempt[diskProbe] {
+	return mo.watch.probe.start(func(x *diskProbe) {
+		_ = mo.asOwner(func() error {
 			done := map[string]bool{}
 			touch := func(dir string) {
-				x.at.Store(&place{dir: dir})
-				device := volume.Device(p.Env.FS.Path(dir))
-				x.at.Store(&place{dir, device})
+				x.at.Store(&probeTarget{dir: dir})
+				device := volume.Device(mo.call.Env.FS.Path(dir))
+				x.at.Store(&probeTarget{dir, device})
 				if done[device] {
 					return
 				}
-				err := volume.Touch(p.Env.FS.Path(dir))
+				err := volume.Touch(mo.call.Env.FS.Path(dir))
 				done[device] = err == nil
 				if volume.Broken(err) && x.broken == nil { // any other error is an answer of the disk
 					x.broken = fmt.Errorf("%s cannot be written: %w", dir, errors.Unwrap(err))
 				}
 			}
-			touch(p.data)
-			touch(p.data + "/pg_wal")
-			tablespaces, _ := p.Env.FS.ReadDir(p.data + "/pg_tblspc")
+			touch(mo.data)
+			touch(mo.data + "/pg_wal")
+			tablespaces, _ := mo.call.Env.FS.ReadDir(mo.data + "/pg_tblspc")
 			for _, e := range tablespaces {
-				touch(p.data + "/pg_tblspc/" + e.Name())
+				touch(mo.data + "/pg_tblspc/" + e.Name())
 			}
 			return nil
 		})
 	})
 }
 
-func (p instance) placeOf(x *probe) place {
+func (mo monitor) targetOf(x *diskProbe) probeTarget {
 	if at := x.at.Load(); at != nil {
 		return *at
 	}
-	return place{dir: p.data}
+	return probeTarget{dir: mo.data}
 }
 
-// stalled returns why a probe that is under way counts as hanging, or "".
-func (p instance) stalled() (why string) {
-	if a := p.watch.probe.running(); a != nil {
-		p.watch.with(func() {
+// diskStall returns why a probe that is under way counts as hanging, or "".
+func (mo monitor) diskStall() (why string) {
+	if a := mo.watch.probe.running(); a != nil {
+		mo.watch.with(func() {
 			if a.state.quiet >= hangLimit || a.state.waited >= writeLimit {
-				why = "the disk of " + p.placeOf(&a.state).dir + " completes no writes"
+				why = "the disk of " + mo.targetOf(&a.state).dir + " completes no writes"
 			}
 		})
 	}
 	return why
 }
 
-// activity is what /proc says about a process.
-type activity struct {
-	// state is a letter of proc_pid_stat(5), or "" if it is not known.
-	state string
-	// used is its processor time.
-	used time.Duration
-	// steps changes when it goes to sleep, or collects a child that has ended. One that hangs does neither.
-	steps string
-}
-
-func (p instance) activityOf(pid int) activity {
-	const cminflt, utime, stime = 8, 11, 12
-	f := platform.StatFields(p.ReadText(agents.ProcFile(pid, "stat")))
-	if len(f) <= stime {
-		return activity{}
-	}
-	user, _ := strconv.ParseInt(f[utime], 10, 64)
-	system, _ := strconv.ParseInt(f[stime], 10, 64)
-	steps := p.ProcStatus(pid, "voluntary_ctxt_switches") + " " + f[cminflt]
-	return activity{f[0], time.Duration(user+system) * tick, steps}
-}
-
-func (a activity) stopped() bool { return a.state == "T" || a.state == "t" }
-
-// signs are what a round compares.
-type signs struct {
+// sample holds the counters at the beginning of a round. Any change by its end is a sign of progress.
+type sample struct {
 	postmaster activity
-	// knocked says that the postmaster has a new connection to answer.
-	knocked   bool
+	// connected is true if we have opened a connection, which the postmaster must wake up to accept.
+	connected bool
 	diskstats string
 	flushed   lsn
 }
 
-// beginRound notes the signs, and gives the postmaster a reason to wake up.
-func (p instance) beginRound(ctx context.Context, main int) signs {
-	s := signs{postmaster: p.activityOf(main), diskstats: p.ReadText("/proc/diskstats")}
-	p.watch.with(func() { s.flushed = p.watch.seen.flushed })
-	if socket := p.watch.socket.Load(); socket != nil && main != 0 {
-		err := p.asOwner(func() error {
+// beginRound takes a sample. It also connects to the postmaster, because an idle one would show no progress either.
+func (mo monitor) beginRound(ctx context.Context, main int) sample {
+	s := sample{postmaster: mo.procs.activityOf(main), diskstats: mo.call.ReadText("/proc/diskstats")}
+	mo.watch.with(func() { s.flushed = mo.watch.seen.flushed })
+	if socket := mo.watch.socket.Load(); socket != nil && main != 0 {
+		err := mo.asOwner(func() error {
 			conn, err := (&net.Dialer{}).DialContext(ctx, "unix", *socket)
 			if err != nil {
 				return err
 			}
 			return conn.Close() // the server does not log a connection that says nothing
 		})
-		s.knocked = err == nil || queueIsFull(err)
+		s.connected = err == nil || queueIsFull(err)
 	}
 	return s
 }
@@ -210,16 +177,16 @@ func (p instance) beginRound(ctx context.Context, main int) signs {
 // queueIsFull reports whether a connection has failed because too many others wait for the postmaster (connect(2)).
 func queueIsFull(err error) bool { return errors.Is(err, syscall.EAGAIN) && !platform.Unknown(err) }
 
-// judgeDisk ends a round for a probe. It reports whether the disk has made progress.
-func (p instance) judgeDisk(a *attempt[probe], before signs) (advances bool) {
+// evaluateDisk ends a round for a probe. It reports whether the disk has made progress.
+func (mo monitor) evaluateDisk(a *attempt[diskProbe], before sample) (advances bool) {
 	if a.ended() {
 		return true
 	}
 	x := &a.state
-	device := p.placeOf(x).device
-	was, is := volume.Writes(before.diskstats, device), volume.Writes(p.ReadText("/proc/diskstats"), device)
-	p.watch.with(func() {
-		advances = was != is || is == "" && p.watch.seen.flushed > before.flushed
+	device := mo.targetOf(x).device
+	was, is := volume.Writes(before.diskstats, device), volume.Writes(mo.call.ReadText("/proc/diskstats"), device)
+	mo.watch.with(func() {
+		advances = was != is || is == "" && mo.watch.seen.flushed > before.flushed
 		x.quiet, x.waited = x.quiet+round, x.waited+round
 		if advances {
 			x.quiet = 0
@@ -228,53 +195,191 @@ func (p instance) judgeDisk(a *attempt[probe], before signs) (advances bool) {
 	return advances
 }
 
-// judgePostmaster ends a round in which the postmaster has not answered. It reports whether that has no good reason,
-// and whether this has gone on for too long.
-func (p instance) judgePostmaster(main int, before signs, diskAnswers bool) (silent, hung bool) {
-	now, lost := p.activityOf(main), time.Duration(0)
+// evaluatePostmaster ends a round in which the postmaster has not answered. silent is true if neither a slow disk nor
+// a lack of processor time explains that, and hung is true if this has lasted for hangLimit.
+func (mo monitor) evaluatePostmaster(main int, before sample, diskAnswers bool) (silent, hung bool) {
+	now, lost := mo.procs.activityOf(main), time.Duration(0)
 	switch {
 	case now.stopped():
 		lost = round
-	case now.state == "" || !before.knocked || !diskAnswers || now.steps != before.postmaster.steps:
+	case now.state == "" || !before.connected || !diskAnswers || now.steps != before.postmaster.steps:
 		return false, false
 	case now.state == "R": // only the time counts in which it had a processor
 		lost = min(round, now.used-before.postmaster.used)
 	default:
 		lost = round
 	}
-	p.watch.with(func() {
-		p.watch.silent += lost
-		hung = p.watch.silent >= hangLimit
+	mo.watch.with(func() {
+		mo.watch.silent += lost
+		hung = mo.watch.silent >= hangLimit
 	})
 	return lost > round/2, hung
 }
 
-// works reports whether any process of the server needs a processor or a disk right now.
-func (p instance) works() bool {
-	for _, pid := range p.processes().InData() {
-		if state := p.activityOf(pid).state; state == "R" || state == "D" {
-			return true
-		}
-	}
-	return false
-}
-
 // whileAlive returns a context that ends when the disk or the postmaster hangs.
-func (p instance) whileAlive(ctx context.Context, main int) (context.Context, func()) {
+func (mo monitor) whileAlive(ctx context.Context, main int) (context.Context, func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		defer cancel()
-		for hung := p.Sleep(ctx, round) != nil; !hung; {
-			before, probe := p.beginRound(ctx, main), p.startProbe()
-			if p.Sleep(ctx, round) != nil {
+		for hung := mo.call.Sleep(ctx, round) != nil; !hung; {
+			before, probe := mo.beginRound(ctx, main), mo.startDiskProbe()
+			if mo.call.Sleep(ctx, round) != nil {
 				return
 			}
-			p.judgeDisk(probe, before)
-			_, hung = p.judgePostmaster(main, before, probe.ended())
-			hung = hung || p.stalled() != ""
+			mo.evaluateDisk(probe, before)
+			_, hung = mo.evaluatePostmaster(main, before, probe.ended())
+			hung = hung || mo.diskStall() != ""
 		}
 	}()
 	return ctx, func() { cancel(); <-ended }
+}
+
+// loginResult is the result of a login probe, which opens a new connection as a client would.
+type loginResult struct {
+	err error
+	// known says that standby is set, although there may be an error.
+	known, standby, paused bool
+	// stopping says that the server is shutting down.
+	stopping bool
+	// flushed is the end of the WAL on its disk, and flushAwaited says that a process waits for a write of WAL.
+	flushed      lsn
+	flushAwaited bool
+}
+
+const loginProbeSQL = `SELECT r, CASE WHEN r THEN pg_is_wal_replay_paused() END,
+	CASE WHEN r THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_flush_lsn() END,
+	EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE wait_event_type IN ('LWLock', 'IO')
+		AND wait_event ~* '^wal(write|sync|insert|buf|init)') FROM pg_is_in_recovery() r`
+
+// liveness is what a check has found out about the liveness of a server.
+type liveness struct {
+	// loginResult is that of the last login probe that has ended. answered is true if it ended during this check.
+	loginResult
+	answered bool
+	// stalled is why commits cannot end, hung why no client can connect, and broken why the disk refuses writes.
+	stalled, hung, broken string
+}
+
+// startLogin starts a login probe. It may outlive the check, because a connection that we abandoned would still use up
+// one of the server's connection slots.
+func (mo monitor) startLogin(ctx context.Context, main int) *attempt[loginResult] {
+	mo.sql = mo.sql.fork(mo.action)
+	return mo.watch.login.start(func(v *loginResult) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), agents.ActionLimit)
+		defer cancel()
+		defer mo.sql.close()
+		row, err := mo.sql.row(ctx, 4, loginProbeSQL)
+		// The first try may have failed only because an administrator was terminating all sessions.
+		for again := err != nil; again && agents.Alive(mo.call, main); {
+			row, err = mo.sql.row(ctx, 4, loginProbeSQL)
+			again = queueIsFull(err) && mo.call.Sleep(ctx, pollInterval) == nil
+		}
+		*v = loginResult{err: err, known: err == nil, standby: row[0] == "t", paused: row[1] == "t",
+			flushed: parseLSN(row[2]), flushAwaited: row[3] == "t"}
+		if errors.Is(err, errNotReady) {
+			lock, _ := mo.sql.readLock(ctx)
+			v.stopping = len(lock) > lockState && strings.TrimSpace(lock[lockState]) == "stopping"
+		} else if err != nil { // a promotion removes this file before the first write
+			_, err := mo.call.Env.FS.Stat(mo.data + "/standby.signal")
+			v.known, v.standby = err == nil || errors.Is(err, syscall.ENOENT), err == nil
+		}
+	})
+}
+
+// examine probes the server and its disk until both have answered, show progress, or count as hung. If main is 0, it
+// probes only the disk.
+func (mo monitor) examine(ctx context.Context, main int) (v liveness) {
+	defer mo.watch.with(func() { v.loginResult = mo.watch.seen })
+	for waited := time.Duration(0); ctx.Err() == nil; waited += round {
+		var before sample
+		if waited > 0 { // the first round is enough for a server that is well
+			before = mo.beginRound(ctx, main)
+		}
+		probe, answered := mo.runRound(ctx, main)
+		v.answered = v.answered || answered
+		if probe.ended() && probe.state.broken != nil {
+			v.broken = probe.state.broken.Error()
+		}
+		if probe.ended() && answered || ctx.Err() != nil {
+			return v
+		}
+		if waited == 0 {
+			continue
+		}
+		progress := mo.evaluateDisk(probe, before)
+		if !answered {
+			var silent bool
+			silent, v.hung = mo.evaluateLogin(main, before, probe.ended())
+			progress = progress && !silent
+		}
+		v.stalled = mo.diskStall()
+		if v.stalled != "" || v.hung != "" || progress && waited+round >= slowLimit {
+			return v
+		}
+	}
+	return v
+}
+
+// runRound waits for a disk probe and a login probe, for one round at most. Both start at the same time, so a disk
+// that has only just stalled is not mistaken for a hung server.
+func (mo monitor) runRound(ctx context.Context, main int) (probe *attempt[diskProbe], answered bool) {
+	ctx, cancel := context.WithTimeout(ctx, round)
+	defer cancel()
+	probe = mo.startDiskProbe()
+	defer probe.wait(ctx)
+	if main == 0 {
+		return probe, true
+	}
+	visit := mo.startLogin(ctx, main)
+	if !visit.wait(ctx) {
+		return probe, false
+	}
+	mo.watch.with(func() { mo.watch.seen, mo.watch.silent, mo.watch.idle, mo.watch.waited = visit.state, 0, 0, 0 })
+	return probe, true
+}
+
+// evaluateLogin ends a round in which a login probe has not ended.
+func (mo monitor) evaluateLogin(main int, before sample, diskAnswers bool) (silent bool, hung string) {
+	silent, tooLong := mo.evaluatePostmaster(main, before, diskAnswers)
+	if tooLong {
+		return true, fmt.Sprintf("its main process %d hangs", main)
+	}
+	idle := diskAnswers && !mo.procs.isBusy()
+	mo.watch.with(func() {
+		mo.watch.waited += round
+		if idle {
+			mo.watch.idle += round
+		}
+		if idle && mo.watch.idle >= loginLimit {
+			hung = "logins do not end, although it is idle"
+		}
+	})
+	return silent, hung
+}
+
+// stuckFlush returns why the commits of a primary do not end although its disk answers, or "".
+func (mo monitor) stuckFlush(v liveness) (why string) {
+	awaited := v.answered && v.flushAwaited && !v.standby && mo.watch.probe.running() == nil
+	if mo.isStuck(&mo.watch.flush, v.flushed, awaited) {
+		return "the server in " + mo.data + " has stopped writing its WAL"
+	}
+	return ""
+}
+
+// isStuck reports whether all checks for stuckLimit have found work waiting at the same position.
+func (mo monitor) isStuck(last *progress, at lsn, waiting bool) (long bool) {
+	now := mo.call.Env.Clock.Now()
+	mo.watch.with(func() {
+		switch {
+		case !waiting:
+			*last = progress{}
+		case last.since.IsZero() || last.flushed != at:
+			*last = progress{at, now}
+		default:
+			long = now.Sub(last.since) >= stuckLimit
+		}
+	})
+	return long
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 )
 
-// newPrimary returns a primary without a standby.
-func newPrimary(t *testing.T, prepare func(*testNode)) *testNode {
+// startPrimary returns a primary without a standby.
+func startPrimary(t *testing.T, prepare func(*testNode)) *testNode {
 	t.Helper()
 	room(t)
 	private(t, "/run/postgresql")
@@ -100,7 +100,7 @@ func TestReal_PostgresIsOnlyBusy(t *testing.T) {
 	if !inside(t) {
 		return
 	}
-	a := newPrimary(t, func(n *testNode) {
+	a := startPrimary(t, func(n *testNode) {
 		appendTo(t, n.dir+"/node.conf", "autovacuum = off\n")
 	})
 	a.health(resource.ExitPromoted)
@@ -196,7 +196,7 @@ func TestReal_PostgresOtherDisksHang(t *testing.T) {
 		return
 	}
 	var freezeWAL, freezeSpace func() func()
-	a := newPrimary(t, func(n *testNode) {
+	a := startPrimary(t, func(n *testNode) {
 		sh(t, "install", "-d", "-o", "postgres", "-m", "700", n.dir+"/space")
 		freezeWAL, freezeSpace = n.moveToDisk(n.data+"/pg_wal"), n.moveToDisk(n.dir+"/space")
 	})
@@ -221,7 +221,7 @@ func TestReal_PostgresCommitsDoNotEnd(t *testing.T) {
 		return
 	}
 	var freeze func() func()
-	a := newPrimary(t, func(n *testNode) { freeze = n.moveToDisk(n.data + "/pg_wal") })
+	a := startPrimary(t, func(n *testNode) { freeze = n.moveToDisk(n.data + "/pg_wal") })
 
 	// A process is stopped while it writes the WAL for all others.
 	a.sql("INSERT INTO t VALUES (0)")

@@ -9,22 +9,22 @@ import (
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
-// withProc returns an instance, and a function that writes a file of its /proc.
-func withProc(t *testing.T) (instance, func(file, format string, args ...any)) {
-	p := newInstance(agents.Machine{}, &agents.Call{Env: platformtest.NewEnv(t).WithStdin("")})
+// withProc returns a monitor, and a function that writes a file of its /proc.
+func withProc(t *testing.T) (monitor, func(file, format string, args ...any)) {
+	p := newMonitor(newSession(newAction(agents.Machine{}, &agents.Call{Env: platformtest.NewEnv(t).WithStdin("")})))
 	return p, func(file, format string, args ...any) {
-		if err := p.WriteText("/proc/"+file, fmt.Sprintf(format, args...), 0o644); err != nil {
+		if err := p.call.WriteText("/proc/"+file, fmt.Sprintf(format, args...), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-func TestJudgePostmaster(t *testing.T) {
+func TestEvaluatePostmaster(t *testing.T) {
 	for _, c := range []struct {
 		name, state string
 		// ticks, sleeps and the page faults of children are added in each round.
-		ticks, sleeps, faults    int
-		diskWaits, noKnock, hung bool
+		ticks, sleeps, faults         int
+		diskWaits, notConnected, hung bool
 	}{
 		{name: "stopped", state: "T", hung: true},
 		{name: "stopped beside a slow disk", state: "T", diskWaits: true, hung: true},
@@ -36,7 +36,7 @@ func TestJudgePostmaster(t *testing.T) {
 		{name: "serving others", state: "S", sleeps: 1},
 		{name: "reading slowly", state: "D", sleeps: 1},
 		{name: "waiting for the data disk", state: "D", diskWaits: true},
-		{name: "out of reach", state: "S", noKnock: true},
+		{name: "out of reach", state: "S", notConnected: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -47,9 +47,9 @@ func TestJudgePostmaster(t *testing.T) {
 			}
 			show(0)
 			for i := 1; i <= int(hangLimit/round); i++ {
-				before := signs{postmaster: p.activityOf(7), knocked: !c.noKnock}
+				before := sample{postmaster: p.procs.activityOf(7), connected: !c.notConnected}
 				show(i)
-				_, hung := p.judgePostmaster(7, before, !c.diskWaits)
+				_, hung := p.evaluatePostmaster(7, before, !c.diskWaits)
 				if hung != (c.hung && i == int(hangLimit/round)) {
 					t.Fatalf("hung is %v in round %d", hung, i)
 				}
@@ -58,7 +58,7 @@ func TestJudgePostmaster(t *testing.T) {
 	}
 }
 
-func TestJudgeDisk(t *testing.T) {
+func TestEvaluateDisk(t *testing.T) {
 	for _, c := range []struct {
 		name, device string
 		// These say in which rounds the device completes a write, and the server a flush.
@@ -75,15 +75,15 @@ func TestJudgeDisk(t *testing.T) {
 			t.Parallel()
 			p, write := withProc(t)
 			const stats = "8 0 sda 1 0 0 0 %d 0\n8 1 sda1 %[1]d 0 0 0 %d 0\n"
-			a := p.watch.probe.start(func(*probe) { <-t.Context().Done() })
-			a.state.at.Store(&place{"/data", c.device})
+			a := p.watch.probe.start(func(*diskProbe) { <-t.Context().Done() })
+			a.state.at.Store(&probeTarget{"/data", c.device})
 			rounds := 0
-			for ; p.stalled() == "" && rounds < 999; rounds++ {
-				before := signs{diskstats: fmt.Sprintf(stats, rounds, rounds/c.writeEvery)}
+			for ; p.diskStall() == "" && rounds < 999; rounds++ {
+				before := sample{diskstats: fmt.Sprintf(stats, rounds, rounds/c.writeEvery)}
 				before.flushed = p.watch.seen.flushed
 				write("diskstats", stats, rounds+1, (rounds+1)/c.writeEvery)
 				p.watch.seen.flushed = lsn((rounds + 1) / c.flushEvery)
-				p.judgeDisk(a, before)
+				p.evaluateDisk(a, before)
 			}
 			if got := time.Duration(rounds) * round; got != c.stalledAfter {
 				t.Errorf("stalled after %d rounds", rounds)

@@ -20,27 +20,24 @@ const slotSyncVersion = 17
 // slotAtRisk is the kind of problem of a logical slot that a failover would lose.
 const slotAtRisk = "logical-slot"
 
-// logicalMark exists if the server was started so that it can have logical slots, and copy them.
-func (p instance) logicalMark() string { return p.run + "/logical" }
-
 // noteLogical sets or removes logicalMark for the next start.
-func (p instance) noteLogical() error {
-	version, _ := strconv.Atoi(p.version())
-	if version >= slotSyncVersion && strings.EqualFold(p.configured("wal_level"), "logical") {
-		return p.WriteText(p.logicalMark(), "", 0o644)
+func (cf settings) noteLogical() error {
+	version, _ := strconv.Atoi(cf.dir.version())
+	if version >= slotSyncVersion && strings.EqualFold(cf.dir.configured("wal_level"), "logical") {
+		return cf.call.WriteText(cf.logicalMark(), "", 0o644)
 	}
-	return os.RemoveAll(p.Env.FS.Path(p.logicalMark()))
+	return os.RemoveAll(cf.call.Env.FS.Path(cf.logicalMark()))
 }
 
 // logicalLines returns the lines for configure. Subscribers wait for the same standby as commits do, so none is ahead
 // of a node that can take over. Without such a node they wait for nobody.
-func (p instance) logicalLines(set runSettings) string {
-	if !p.Exists(p.logicalMark()) {
+func (cf settings) logicalLines(set runSettings) string {
+	if !cf.call.Exists(cf.logicalMark()) {
 		return ""
 	}
 	slot := ""
-	for node := range strings.FieldsSeq(p.meta("nodes")) {
-		if p.waitingFor(node) == set.standbys {
+	for node := range strings.FieldsSeq(cf.meta("nodes")) {
+		if cf.waitingFor(node) == set.standbys {
 			slot = slotName(node)
 		}
 	}
@@ -48,15 +45,14 @@ func (p instance) logicalLines(set runSettings) string {
 		"\nsynchronized_standby_slots = " + confQuote(slot) + "\n"
 }
 
-// failoverSlots returns the names of the primary's slots that standbys should copy.
-func (p instance) failoverSlots(ctx context.Context, to *upstream) ([]string, error) {
-	row, err := p.ask(ctx, to, "SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots "+
-		"WHERE failover AND invalidation_reason IS NULL")
-	return strings.Fields(strings.Join(row, "")), err
+// slotState is what checker remembers between actions.
+type slotState struct {
+	// slots is what a standby knows of the primary's logical slots, or nil.
+	slots *slotQuery
 }
 
-// slotSurvey asks for failoverSlots in the background.
-type slotSurvey struct {
+// slotQuery asks for failoverSlots in the background.
+type slotQuery struct {
 	task task[[]string]
 	// run is the last one that was begun, and names the result of the last one that has ended.
 	run   *attempt[[]string]
@@ -64,41 +60,42 @@ type slotSurvey struct {
 }
 
 // wantedSlots returns failoverSlots as they were at an earlier check. So no check waits for the primary.
-func (p instance) wantedSlots(ctx context.Context) []string {
-	if p.slots == nil {
-		p.slots = &slotSurvey{}
+func (ck checker) wantedSlots(ctx context.Context) []string {
+	if ck.slots == nil {
+		ck.slots = &slotQuery{}
 	}
-	s, call := p.slots, *p.Call
+	s, remote := ck.slots, newPrimaryClient(ck.detached())
 	if s.run != nil && s.run.ended() && s.run.wait(ctx) {
 		s.names = s.run.state
 	}
-	p.Call = &call
 	s.run = s.task.start(func(names *[]string) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), followWait)
 		defer cancel()
-		*names, _ = p.failoverSlots(ctx, &upstream{node: p.meta("primary"), host: p.meta("primary_host")})
+		*names, _ = remote.failoverSlots(ctx,
+			&upstream{node: remote.meta("primary"), host: remote.meta("primary_host")})
 	})
 	return slices.Clone(s.names)
 }
 
 // dropStaleSlots drops the slots that an old primary still has under the names of the new one's. Each of them would
 // keep it from copying any slot, and hold its WAL and the primary's dead rows.
-func (p instance) dropStaleSlots(ctx context.Context, to *upstream) {
-	slots, _ := p.Env.FS.ReadDir(p.data + "/pg_replslot") // a rewind and a rebuild leave none
+func (sb standby) dropStaleSlots(ctx context.Context, to *upstream) {
+	slots, _ := sb.call.Env.FS.ReadDir(sb.data + "/pg_replslot") // a rewind and a rebuild leave none
 	foreign := func(e os.DirEntry) bool { return !strings.HasPrefix(e.Name(), slotPrefix) }
-	if !p.Exists(p.logicalMark()) || !slices.ContainsFunc(slots, foreign) || p.replicate(ctx, "") != nil {
+	if !sb.call.Exists(sb.logicalMark()) || !slices.ContainsFunc(slots, foreign) ||
+		sb.server.replicate(ctx, "") != nil {
 		return
 	}
 	const stale = " FROM pg_replication_slots WHERE failover AND NOT synced AND NOT active"
-	if found, _ := p.is(ctx, "EXISTS (SELECT"+stale+")"); !found {
+	if found, _ := sb.sql.isTrue(ctx, "EXISTS (SELECT"+stale+")"); !found {
 		return
 	}
-	names, err := p.failoverSlots(ctx, to)
+	names, err := sb.remote.failoverSlots(ctx, to)
 	if err == nil {
-		_, err = p.query(ctx, "SELECT pg_drop_replication_slot(slot_name)"+stale+" AND slot_name = ANY ("+
+		_, err = sb.sql.query(ctx, "SELECT pg_drop_replication_slot(slot_name)"+stale+" AND slot_name = ANY ("+
 			pgsql.Literal("{"+strings.Join(names, ",")+"}")+")")
 	}
-	p.Warn(err)
+	sb.call.Warn(err)
 }
 
 // slotsSQL sorts the logical slots into kinds. Versions before 17 lack the columns, and a standby can have slots of
@@ -111,8 +108,8 @@ const slotsSQL = `SELECT slot_name, CASE
 	FROM pg_replication_slots s, to_jsonb(s) j WHERE slot_type = 'logical' AND NOT temporary ORDER BY 1`
 
 // inspectSlots warns of the logical slots that a failover would lose, and of those that an old primary has kept.
-func (p instance) inspectSlots(ctx context.Context, standby bool, found *resource.Health) {
-	rows, err := p.query(ctx, slotsSQL)
+func (ck checker) inspectSlots(ctx context.Context, standby bool, found *resource.Health) {
+	rows, err := ck.sql.query(ctx, slotsSQL)
 	if err != nil {
 		return
 	}
@@ -131,9 +128,9 @@ func (p instance) inspectSlots(ctx context.Context, standby bool, found *resourc
 	warn(byKind["failover false"], lost, "make them with failover = true, or set that with ALTER SUBSCRIPTION")
 	warn(byKind["stale"], "keeps WAL for logical slots from its time as the primary",
 		"drop them there with pg_drop_replication_slot")
-	if standby && p.meta("primary") != "" && p.Exists(p.logicalMark()) {
+	if standby && ck.meta("primary") != "" && ck.call.Exists(ck.logicalMark()) {
 		copied := func(name string) bool { return slices.Contains(byKind["copied"], name) }
-		warn(slices.DeleteFunc(p.wantedSlots(ctx), copied),
+		warn(slices.DeleteFunc(ck.wantedSlots(ctx), copied),
 			"has not copied these logical slots yet, so a failover to it would lose them",
 			"wait until their subscribers have read on; the server's log has the reason")
 	}

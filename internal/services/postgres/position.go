@@ -1,4 +1,5 @@
-// This file says which data a copy holds. It reads the files, so the answer is the same in every state of the server.
+// This file finds out how much WAL a copy has. It reads the files, so the answer does not depend on the state of the
+// server.
 
 package postgres
 
@@ -23,10 +24,10 @@ import (
 
 // These limits are our choice.
 const (
-	// readLimit is for finding the end of the WAL. That reads about one segment.
+	// readLimit is the time limit for finding the end of the WAL. That reads about one segment.
 	readLimit = 5 * time.Second
-	// glanceLimit is for a question or a read that an action can do without.
-	glanceLimit = 400 * time.Millisecond
+	// optionalLimit is the time limit for a query or a read whose result the action does not need.
+	optionalLimit = 400 * time.Millisecond
 	// readTries is how often the files are read. A running server may change them meanwhile.
 	readTries = 3
 )
@@ -51,14 +52,14 @@ func (d dataFolder) Open(name string) (fs.File, error) {
 }
 
 // inData calls read as the server's user. It returns after the limit even if the disk hangs.
-func inData[T any](ctx context.Context, p instance, limit time.Duration, read func(fs.FS) (T, error)) (T, error) {
+func inData[T any](ctx context.Context, a *action, limit time.Duration, read func(fs.FS) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var result, none T
 	done := make(chan error, 1)
 	go func() {
-		done <- p.asOwner(func() (err error) {
-			result, err = read(dataFolder{ctx, p.Env.FS.Path(p.data)})
+		done <- a.asOwner(func() (err error) {
+			result, err = read(dataFolder{ctx, a.call.Env.FS.Path(a.data)})
 			return err
 		})
 	}()
@@ -149,10 +150,11 @@ func readFormat(data fs.FS, files []fs.DirEntry, c checkpoint) (walFormat, error
 	return walFormat{}, missingWAL{c}
 }
 
-// holding is what the WAL of a copy holds.
-type holding struct {
+// walExtent describes the WAL of a copy: its format, its history, and where it ends.
+type walExtent struct {
 	walFormat
-	// history leads to the last complete record. stop is behind its bytes, and end behind the padding that follows.
+	// history leads to the last complete record. stop is the end of that record, and end is the end of the padding
+	// after it.
 	history   history
 	stop, end lsn
 	// received is how far the running standby says that it has flushed, or 0. damaged says that this is beyond
@@ -161,7 +163,7 @@ type holding struct {
 	damaged  bool
 }
 
-func (h holding) position() resource.Position {
+func (h walExtent) position() resource.Position {
 	return h.history.position(strconv.FormatUint(h.system, 10), h.end)
 }
 
@@ -201,53 +203,53 @@ func readHistory(data fs.FS, files []fs.DirEntry, format walFormat, c checkpoint
 	return parseHistory(c.timeline, ""), nil
 }
 
-// readHolding finds the end of the WAL in a data folder. replayed and received are from a running standby, or 0.
-func readHolding(data fs.FS, replayed, received lsn) (holding, error) {
+// readExtent finds the end of the WAL in a data folder. replayed and received are from a running standby, or 0.
+func readExtent(data fs.FS, replayed, received lsn) (walExtent, error) {
 	c, err := readCheckpoint(data)
 	if err != nil {
-		return holding{}, err
+		return walExtent{}, err
 	}
 	files, err := fs.ReadDir(data, "pg_wal")
 	if err != nil {
-		return holding{}, err
+		return walExtent{}, err
 	}
 	r := walReader{data: data}
 	defer r.close()
 	if r.walFormat, err = readFormat(data, files, c); err != nil {
-		return holding{}, err
+		return walExtent{}, err
 	}
 	if r.history, err = readHistory(data, files, r.walFormat, c); err != nil {
-		return holding{}, err
+		return walExtent{}, err
 	}
 	floor := max(c.at, r.history[len(r.history)-1].begin)
 	last, found := r.last(floor, r.lastSegment(max(floor, replayed)), noLimit)
 	if !found {
-		return holding{}, cmp.Or[error](r.err, missingWAL{c})
+		return walExtent{}, cmp.Or[error](r.err, missingWAL{c})
 	}
 	if last.stop > received {
 		r.flush(last)
 	}
-	return holding{r.walFormat, r.history, last.stop, max(last.end, replayed), received,
+	return walExtent{r.walFormat, r.history, last.stop, max(last.end, replayed), received,
 		last.end >= replayed && r.at <= received}, r.err
 }
 
-// holds returns what the data hold now.
-func (p instance) holds(ctx context.Context) (holding, error) {
+// extent returns how much WAL the copy has now.
+func (rp replay) extent(ctx context.Context) (walExtent, error) {
 	var replayed, received lsn
-	if p.postmaster() != 0 {
-		asking, cancel := context.WithTimeout(ctx, glanceLimit)
-		row, _ := p.row(asking, 2,
+	if rp.procs.postmaster() != 0 {
+		asking, cancel := context.WithTimeout(ctx, optionalLimit)
+		row, _ := rp.sql.row(asking, 2,
 			"SELECT pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn() WHERE pg_is_in_recovery()")
 		cancel()
 		replayed, received = parseLSN(row[0]), parseLSN(row[1])
 	}
-	return p.readHolding(ctx, replayed, received)
+	return rp.wal.readExtent(ctx, replayed, received)
 }
 
-func (p instance) readHolding(ctx context.Context, replayed, received lsn) (holding, error) {
-	own, err := inData(ctx, p, readLimit, func(data fs.FS) (own holding, err error) {
+func (wd walDir) readExtent(ctx context.Context, replayed, received lsn) (walExtent, error) {
+	own, err := inData(ctx, wd.action, readLimit, func(data fs.FS) (own walExtent, err error) {
 		for range readTries {
-			own, err = readHolding(data, replayed, received)
+			own, err = readExtent(data, replayed, received)
 			if !errors.Is(err, errControl) && !errors.As(err, &missingWAL{}) {
 				break // a second fsync would hide the failure of the first
 			}
@@ -255,99 +257,73 @@ func (p instance) readHolding(ctx context.Context, replayed, received lsn) (hold
 		return own, err
 	})
 	if err != nil {
-		return own, fmt.Errorf("find the end of the WAL in %s: %w", p.data, err)
+		return own, fmt.Errorf("find the end of the WAL in %s: %w", wd.data, err)
 	}
 	return own, nil
 }
 
 // reportPosition sets Report.Position, if that can be known. It returns an error unless the data are usable.
-func (p instance) reportPosition(ctx context.Context) (holding, error) {
-	if why := p.unusable(); why != nil {
-		if _, err := p.hasData(); err == nil {
-			p.Report.Position = &resource.Position{}
+func (rp replay) reportPosition(ctx context.Context) (walExtent, error) {
+	if why := rp.dir.unusable(); why != nil {
+		if _, err := rp.dir.hasData(); err == nil {
+			rp.call.Report.Position = &resource.Position{}
 		}
-		return holding{}, why
+		return walExtent{}, why
 	}
-	own, err := p.holds(ctx)
+	own, err := rp.extent(ctx)
 	if err == nil {
-		p.Report.Position = new(own.position())
+		rp.call.Report.Position = new(own.position())
 	}
 	return own, err
 }
 
-// tellPosition is reportPosition for an action that succeeds without it.
-func (p instance) tellPosition(ctx context.Context) {
-	if _, err := p.reportPosition(ctx); p.Report.Position == nil {
-		p.Warn(err)
+// tryReportPosition is reportPosition for an action that succeeds without it.
+func (rp replay) tryReportPosition(ctx context.Context) {
+	if _, err := rp.reportPosition(ctx); rp.call.Report.Position == nil {
+		rp.call.Warn(err)
 	}
 }
 
-// intact returns an error if a recovery would end before the end of what the standby has confirmed.
-func (p instance) intact(own holding) error {
+// checkIntact returns an error if a recovery would end before the end of what the standby has confirmed.
+func (wd walDir) checkIntact(own walExtent) error {
 	if !own.damaged {
 		return nil
 	}
 	return fmt.Errorf("the standby in %s has WAL up to %v, but its files are damaged at %v; "+
-		"promote another copy, and look at this disk", p.data, own.received, own.end)
+		"promote another copy, and look at this disk", wd.data, own.received, own.end)
 }
 
-func (p instance) reach(ctx context.Context) (err error) {
-	wanted, ok := resource.ParsePosition(p.meta("position"))
+// reach is the action that succeeds if the copy has all WAL up to the position that rgmanager names.
+func (rp replay) reach(ctx context.Context) (err error) {
+	wanted, ok := resource.ParsePosition(rp.meta("position"))
 	if !ok {
-		return p.Misconfigured("%q is not a position", p.meta("position"))
+		return rp.call.Misconfigured("%q is not a position", rp.meta("position"))
 	}
-	var own holding
-	p.poll(ctx, syncLimit, func() bool { // WAL may be on its way
-		own, err = p.reportPosition(ctx)
+	var own walExtent
+	rp.poll(ctx, syncLimit, func() bool { // WAL may be on its way
+		own, err = rp.reportPosition(ctx)
 		has := own.position()
-		return err != nil || has.Contains(wanted) || has.System != wanted.System || p.postmaster() == 0
+		return err != nil || has.Contains(wanted) || has.System != wanted.System || rp.procs.postmaster() == 0
 	})
 	switch has := own.position(); {
 	case err != nil:
 		return err
 	case has.Contains(wanted):
-		return p.intact(own)
+		return rp.wal.checkIntact(own)
 	case has.System != wanted.System:
 		return fmt.Errorf("%s holds another database (system identifier %s, not %s); mount the right disk, or "+
-			"promote another copy", p.data, has.System, wanted.System)
+			"promote another copy", rp.data, has.System, wanted.System)
 	default:
 		return fmt.Errorf("%s holds WAL up to %v, and lacks commits up to %v; promote a copy that has them",
-			p.data, has, wanted)
+			rp.data, has, wanted)
 	}
-}
-
-// confirmed is what a primary remembers of its last position.
-type confirmed struct {
-	// own is from the first look at the files. The history of a primary does not change.
-	own holding
-	// position is the last end of a record up to flushed, or nil.
-	flushed  lsn
-	position *resource.Position
-}
-
-// reportFlushed reports the last record of a primary that ends at flushed or before. That reads a page or two.
-func (p instance) reportFlushed(ctx context.Context, flushed lsn) {
-	c := &p.confirmed
-	if flushed != c.flushed { // so a disk that hangs is asked only once
-		known := c.own
-		own, err := inData(ctx, p, glanceLimit, func(data fs.FS) (holding, error) {
-			return readFlushed(data, known, flushed)
-		})
-		*c = confirmed{own: own, flushed: flushed}
-		if err == nil && own.end != 0 {
-			c.position = new(own.position())
-		} else if !errors.Is(err, context.DeadlineExceeded) {
-			c.flushed = 0
-		}
-	}
-	p.Report.Position = c.position
 }
 
 // readFlushed returns own with the end of the last record up to flushed, or with 0. own may be the zero value.
-func readFlushed(data fs.FS, own holding, flushed lsn) (_ holding, err error) {
+func readFlushed(data fs.FS, own walExtent, flushed lsn) (_ walExtent, err error) {
 	if own.history == nil {
-		if own, err = readHolding(data, 0, noLimit); err != nil {
-			return holding{}, err
+		if own, err = readExtent(data, 0, noLimit); err != nil {
+			return walExtent{}, err
 		}
 	}
 	r := walReader{walFormat: own.walFormat, history: own.history, data: data}
@@ -357,25 +333,18 @@ func readFlushed(data fs.FS, own holding, flushed lsn) (_ holding, err error) {
 	return own, r.err
 }
 
-// stopReceiving leaves a running standby without a primary, so that its WAL stays as it is.
-func (p instance) stopReceiving(ctx context.Context) error {
-	if p.postmaster() == 0 {
-		return nil
+// readAll returns an error unless all records from the last checkpoint to the end of own are whole.
+func (wd walDir) readAll(ctx context.Context, own walExtent) error {
+	end, err := inData(ctx, wd.action, agents.LongLimit, func(data fs.FS) (lsn, error) {
+		c, err := readCheckpoint(data)
+		r := walReader{walFormat: own.walFormat, history: own.history, data: data, err: err}
+		defer r.close()
+		last, _ := r.scan(c.at, noLimit, anyLink)
+		return max(last.end, c.at), r.err
+	})
+	if err != nil {
+		return fmt.Errorf("read the WAL in %s: %w", wd.data, err)
 	}
-	asking, cancel := context.WithTimeout(ctx, reloadLimit+syncLimit)
-	defer cancel()
-	err := p.replicate(asking, "")
-	if gone, _ := p.await(asking, restWait, "NOT EXISTS (SELECT FROM pg_stat_wal_receiver)"); gone {
-		return err
-	}
-	// A replay that is paused, or waits for a query, does not end the receiver. It starts no new one either.
-	for _, pid := range p.processes().InData() {
-		if strings.Contains(p.ReadText(agents.ProcFile(pid, "cmdline")), ": walreceiver") {
-			_ = p.m.Kill(pid, agents.SIGTERM) // what counts is whether it ends
-			if !p.poll(ctx, syncLimit, func() bool { return !agents.Alive(p.Call, pid) }) {
-				return cmp.Or(err, later("the server in %s does not stop receiving WAL", p.data))
-			}
-		}
-	}
-	return err
+	own.received, own.end, own.damaged = own.end, end, end < own.end
+	return wd.checkIntact(own)
 }

@@ -133,7 +133,7 @@ func TestReal_PositionsAreExact(t *testing.T) {
 	b.signal("walreceiver", syscall.SIGSTOP)
 	a.signal("walwriter", syscall.SIGSTOP)
 	before := a.position("followers")
-	until(t, "the primary reports a position", func() bool { // On a busy machine, the read may exceed glanceLimit.
+	until(t, "the primary reports a position", func() bool { // On a busy machine, the read may exceed optionalLimit.
 		a.sql("SET synchronous_commit = local; INSERT INTO t VALUES (2)")
 		a.sql("SELECT pg_logical_emit_message(false, 'x', repeat('x', 3000000))")
 		a.want(agents.OK, "followers", resource.Copy{})

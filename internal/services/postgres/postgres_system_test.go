@@ -165,7 +165,7 @@ func (n *testNode) follows(primary *testNode) {
 func (n *testNode) connect() (conn *pgsql.Conn) {
 	n.t.Helper()
 	c, _ := n.agent.NewCallFor(host.Env(), "status", 0, n.name, n.params)
-	conn, err := newInstance(agents.Machine{AsUser: proc.As, IsRoot: true}, c).dial(n.t.Context())
+	conn, err := newSession(newAction(agents.Machine{AsUser: proc.As, IsRoot: true}, c)).dial(n.t.Context())
 	if err == nil {
 		_, err = conn.Query(n.t.Context(), "SET search_path = public")
 	}

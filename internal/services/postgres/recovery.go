@@ -15,12 +15,14 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/servers"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 const (
 	// recoveryStall is how long such a server may stay at one segment. Our choice: its start syncs all files.
 	recoveryStall = 10 * time.Minute
-	// recoveryPause is between two looks at it. Our choice.
+	// recoveryPause is the time between two checks of it. Our choice.
 	recoveryPause = 200 * time.Millisecond
 	// restoredSettings is the postgresql.auto.conf of a backup, while the server must not read it.
 	restoredSettings = "haobox_restored.conf"
@@ -30,24 +32,34 @@ const (
 // settingsFiles may be in the data folder. A backup has old ones.
 var settingsFiles = []string{autoConf, "postgresql.conf", "pg_hba.conf", "pg_ident.conf"}
 
-// recovery is a backup beside the data of a copy. Its instance has that folder as its data.
+// recovery replays a backup in a folder beside the data of a copy, with a server that no client can reach. Its action
+// and parts are those of that folder. It only reads the live data.
 type recovery struct {
-	instance
-	live instance
+	*action
+	dir   dataDir
+	wal   walDir
+	procs processes
+	sql   session
+	// live is the data folder of the copy, and remote reaches the primary with the copy's login.
+	live   dataDir
+	remote primaryClient
 	// main is the main process of its server.
 	main int
 }
 
-func (p instance) newRecovery(dir string) *recovery {
-	r := &recovery{instance: p, live: p}
-	r.data, r.run, r.memory = dir, p.run+"/recovery", &memory{}
-	return r
+// newRecovery returns the recovery of the backup in dir. Its server counts as a process of the resource of owner.
+func newRecovery(owner session, dir string, live *action) *recovery {
+	a := &action{call: owner.call, m: owner.m, data: dir, run: owner.run + "/recovery"}
+	return &recovery{
+		action: a, dir: dataDir{a}, wal: newWALDir(a), procs: processes{a}, sql: owner.fork(a),
+		live: dataDir{live}, remote: newPrimaryClient(live),
+	}
 }
 
 // restore runs a command of the backup tool. replace has pairs of a placeholder and its value, besides %p.
 func (r *recovery) restore(ctx context.Context, command string, replace ...string) error {
-	replace = append(replace, "%%", "%", "%p", shellWord(r.Env.FS.Path(r.data)))
-	o, err := r.Run(ctx, r.shell(strings.NewReplacer(replace...).Replace(command), "/", copyLimit))
+	replace = append(replace, "%%", "%", "%p", shell.Quote(r.call.Env.FS.Path(r.data)))
+	o, err := r.call.Run(ctx, r.shell(strings.NewReplacer(replace...).Replace(command), "/", copyLimit))
 	if err == nil && !o.OK() {
 		why := o.Summary()
 		for _, line := range o.Lines() {
@@ -61,23 +73,20 @@ func (r *recovery) restore(ctx context.Context, command string, replace ...strin
 	return cmp.Or(ctx.Err(), err)
 }
 
-// shellWord returns a text as one word of the shell.
-func shellWord(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
-
 // examine returns the control file of the backup, unless its recovery would write to a folder of the present data.
 func (r *recovery) examine(ctx context.Context) (control map[string]string, err error) {
-	if r.version() == "" {
-		return nil, fmt.Errorf("%s has no database that the user %s can read", r.data, r.Param("user"))
+	if r.dir.version() == "" {
+		return nil, fmt.Errorf("%s has no database that the user %s can read", r.data, r.call.Param("user"))
 	}
-	if r.readData("tablespace_map") != "" {
+	if r.dir.readData("tablespace_map") != "" {
 		return nil, fmt.Errorf("%s/tablespace_map leads to the present tablespaces; restore them to other folders, "+
 			"link those in pg_tblspc, and remove that file", r.data)
 	}
 	err = r.asOwner(func() error {
 		// The WAL would make a missing tablespace again, where the present one is.
 		for _, link := range append(r.live.tablespaceLinks(), walFolder) {
-			present, unknown := r.Env.FS.Stat(r.live.data + "/" + link)
-			own, err := r.Env.FS.Stat(r.data + "/" + link)
+			present, unknown := r.call.Env.FS.Stat(r.live.data + "/" + link)
+			own, err := r.call.Env.FS.Stat(r.data + "/" + link)
 			if unknown == nil && (err != nil || os.SameFile(present, own)) {
 				return fmt.Errorf("the backup in %s has no %s of its own, so its recovery would change the present "+
 					"one; restore that to another folder", r.data, link)
@@ -88,26 +97,15 @@ func (r *recovery) examine(ctx context.Context) (control map[string]string, err 
 	if err != nil {
 		return nil, err
 	}
-	return r.control(ctx)
-}
-
-// tablespaceLinks returns the links that lead to tablespaces, relative to the data folder.
-func (p instance) tablespaceLinks() (links []string) {
-	entries, _ := p.Env.FS.ReadDir(p.data + "/pg_tblspc") // without data there are none
-	for _, e := range entries {
-		if !e.IsDir() {
-			links = append(links, "pg_tblspc/"+e.Name())
-		}
-	}
-	return links
+	return r.dir.control(ctx)
 }
 
 // archiveReader returns the restore_command for the recovery. That of the backup tool comes first, because it may
 // name the folder. The settings of the backup are put aside.
 func (r *recovery) archiveReader() (command string, err error) {
 	err = r.asOwner(func() error {
-		err := r.Env.FS.Rename(r.data+"/"+autoConf, r.data+"/"+restoredSettings)
-		command = agents.PostgresSetting(r.Call, r.data+"/"+restoredSettings, "restore_command")
+		err := r.call.Env.FS.Rename(r.data+"/"+autoConf, r.data+"/"+restoredSettings)
+		command = servers.PostgresSetting(r.call, r.data+"/"+restoredSettings, "restore_command")
 		if errors.Is(err, os.ErrNotExist) {
 			return nil
 		}
@@ -127,22 +125,22 @@ func (r *recovery) finish(present func(name string) string) error {
 	for _, name := range settingsFiles {
 		text := present(name)
 		if text == "" && name == autoConf {
-			text = recoverySettings().ReplaceAllString(r.readData(restoredSettings), "")
+			text = recoverySettings().ReplaceAllString(r.dir.readData(restoredSettings), "")
 		}
 		if text != "" {
-			err = cmp.Or(err, r.writeData(name, text))
+			err = cmp.Or(err, r.dir.writeData(name, text))
 		}
 	}
 	for _, name := range []string{restoredSettings, "recovery.signal", "postmaster.opts"} {
-		err = cmp.Or(err, r.writeData(name, ""))
+		err = cmp.Or(err, r.dir.writeData(name, ""))
 	}
-	return cmp.Or(err, r.markStandby())
+	return cmp.Or(err, r.dir.markStandby())
 }
 
 // settings returns those of the server. It loads no libraries and runs no subscription, which could act on the world,
 // and it archives nothing. Without hot_standby, the limits in the WAL do not matter.
 func (r *recovery) settings(control map[string]string) string {
-	private := r.Env.FS.Path(path.Dir(r.pidFile()))
+	private := r.call.Env.FS.Path(path.Dir(r.pidFile()))
 	text := fmt.Sprintf(`data_directory = %s
 external_pid_file = %s
 hba_file = %s
@@ -156,8 +154,8 @@ restart_after_crash = off
 wal_log_hints = on
 wal_keep_size = '512MB'
 wal_retrieve_retry_interval = '1s'
-`, confQuote(r.Env.FS.Path(r.data)), confQuote(r.Env.FS.Path(r.pidFile())), confQuote(private+"/pg_hba.conf"),
-		confQuote(`"`+private+`"`))
+`, confQuote(r.call.Env.FS.Path(r.data)), confQuote(r.call.Env.FS.Path(r.pidFile())),
+		confQuote(private+"/pg_hba.conf"), confQuote(`"`+private+`"`))
 	for _, s := range [][2]string{
 		{"wal_level", "wal_level"}, {"track_commit_timestamp", "track_commit_timestamp"},
 		{"max_prepared_transactions", "max_prepared_xacts"}, {"max_locks_per_transaction", "max_locks_per_xact"},
@@ -173,28 +171,28 @@ wal_retrieve_retry_interval = '1s'
 // start starts the server with a file such as recovery.signal. The caller must call stop, also after an error.
 func (r *recovery) start(ctx context.Context, signal, settings string) error {
 	private := path.Dir(r.pidFile())
-	if err := r.makeFolder(private); err != nil {
+	if err := r.dir.makeFolder(private); err != nil {
 		return err
 	}
 	err := r.asOwner(func() error {
-		return cmp.Or(os.Chmod(r.Env.FS.Path(r.data), 0o700), r.processes().RemoveStaleLocks(),
-			r.Env.FS.WriteFile(private+"/postgresql.conf", []byte(settings), 0o600),
-			r.Env.FS.WriteFile(private+"/pg_hba.conf", []byte("local all all peer\n"), 0o600))
+		return cmp.Or(os.Chmod(r.call.Env.FS.Path(r.data), 0o700), r.procs.list().RemoveStaleLocks(),
+			r.call.Env.FS.WriteFile(private+"/postgresql.conf", []byte(settings), 0o600),
+			r.call.Env.FS.WriteFile(private+"/pg_hba.conf", []byte("local all all peer\n"), 0o600))
 	})
-	if err = cmp.Or(err, r.writeData("standby.signal", ""), r.writeData(signal, "\n")); err != nil {
+	if err = cmp.Or(err, r.dir.writeData("standby.signal", ""), r.dir.writeData(signal, "\n")); err != nil {
 		return fmt.Errorf("prepare the recovery in %s: %w", r.data, err)
 	}
-	cmd, err := r.command(r.version(), "pg_ctl", "start", "-D", r.Env.FS.Path(r.data), "-t", "1",
-		"-o", "-c config_file="+shellWord(r.Env.FS.Path(private+"/postgresql.conf")))
+	cmd, err := r.dir.command(r.dir.version(), "pg_ctl", "start", "-D", r.call.Env.FS.Path(r.data), "-t", "1",
+		"-o", "-c config_file="+shell.Quote(r.call.Env.FS.Path(private+"/postgresql.conf")))
 	if err != nil {
 		return err
 	}
-	_, gone, _, err := agents.StartInBackground(ctx, r.Call, cmd)
+	_, gone, _, err := agents.StartInBackground(ctx, r.call, cmd)
 	if err != nil {
 		return err
 	}
 	r.poll(context.WithoutCancel(ctx), agents.QueryLimit, gone) // so that stop finds the server
-	r.poll(ctx, time.Second, func() bool { r.main = r.postmaster(); return r.main != 0 })
+	r.poll(ctx, time.Second, func() bool { r.main = r.procs.postmaster(); return r.main != 0 })
 	return nil
 }
 
@@ -202,27 +200,27 @@ var segmentInTitle = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCo
 
 // await waits as long as the server replays, until done says so or fails.
 func (r *recovery) await(ctx context.Context, done func() (bool, error)) error {
-	advanced := r.Env.Clock.Now()
+	advanced := r.call.Env.Clock.Now()
 	for at, told := "", advanced; ; {
-		if !agents.Alive(r.Call, r.main) {
-			return fmt.Errorf("the recovery in %s has failed: %s", r.data, r.lastWords("FATAL:"))
+		if !agents.Alive(r.call, r.main) {
+			return fmt.Errorf("the recovery in %s has failed: %s", r.data, r.procs.exitReason("FATAL:"))
 		}
 		if ok, err := done(); ok || err != nil {
 			return err
 		}
-		now := r.Env.Clock.Now()
-		if segment := segmentInTitle().FindString(r.startupTitle()); segment != "" && segment != at {
+		now := r.call.Env.Clock.Now()
+		if segment := segmentInTitle().FindString(r.procs.startupTitle()); segment != "" && segment != at {
 			at, advanced = segment, now
 		}
 		if now.Sub(advanced) > recoveryStall {
 			return fmt.Errorf("the recovery in %s has not advanced for %v; see %s", r.data, recoveryStall,
-				agents.OutputFile(r.Type, r.Name))
+				agents.OutputFile(r.call.Type, r.call.Name))
 		}
 		if now.Sub(told) > reportInterval {
 			told = now
-			r.Noticef("The recovery in %s goes on, at the WAL file %s", r.data, cmp.Or(at, "of the backup"))
+			r.call.Noticef("The recovery in %s goes on, at the WAL file %s", r.data, cmp.Or(at, "of the backup"))
 		}
-		if err := r.Sleep(ctx, recoveryPause); err != nil {
+		if err := r.call.Sleep(ctx, recoveryPause); err != nil {
 			return err
 		}
 	}
@@ -230,17 +228,17 @@ func (r *recovery) await(ctx context.Context, done func() (bool, error)) error {
 
 // stop ends every server in the folder, even after ctx has ended. It fails unless a fast shutdown was enough.
 func (r *recovery) stop(ctx context.Context) error {
-	r.hangUp()
+	r.sql.close()
 	ctx = context.WithoutCancel(ctx)
-	gone := func() bool { return len(r.processes().InData()) == 0 }
-	if main := r.postmaster(); main != 0 && !gone() {
+	gone := func() bool { return len(r.procs.list().InData()) == 0 }
+	if main := r.procs.postmaster(); main != 0 && !gone() {
 		_ = r.m.Kill(main, agents.SIGINT) // what counts is whether it ends
 		r.poll(ctx, shutdownLimit, gone)
 	}
 	if gone() {
 		return nil
 	}
-	for _, pid := range r.processes().InData() {
+	for _, pid := range r.procs.list().InData() {
 		_ = r.m.Kill(pid, agents.SIGKILL)
 	}
 	r.poll(ctx, abortLimit, gone)

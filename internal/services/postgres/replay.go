@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"strings"
 	"time"
 
@@ -17,7 +16,7 @@ import (
 const (
 	// queryGrace is how long queries may hold up a replay that somebody waits for.
 	queryGrace = 50 * time.Millisecond
-	// wakeWait is for the replay to notice that a session has ended.
+	// wakeWait is the time limit for the replay to notice that a session has ended.
 	wakeWait = 30 * time.Millisecond
 	// idleLimit is how long a standby may find no more WAL although its files go on.
 	idleLimit = 2 * time.Second
@@ -37,28 +36,44 @@ const blockersSQL = `SELECT a.pid FROM pg_stat_activity a, (SELECT *` + startupS
 			THEN a.backend_xmin IS NOT NULL OR a.xact_start IS NOT NULL END
 	ORDER BY age(a.backend_xmin) DESC NULLS LAST, a.xact_start`
 
+// replay reports how much WAL a copy has (position.go), and makes a standby replay all of it. It may end sessions and
+// resume a paused replay, but it never stops or promotes the server.
+type replay struct {
+	*action
+	dir   dataDir
+	wal   walDir
+	procs processes
+	sql   session
+}
+
+func newReplay(sql session) replay {
+	a := sql.action
+	return replay{action: a, dir: dataDir{a}, wal: newWALDir(a), procs: processes{a}, sql: sql}
+}
+
 // endBlockers ends sessions until the replay no longer waits for one at its present record. Lowering
 // max_standby_streaming_delay would not do: a replay that waits reads no settings.
-func (p instance) endBlockers(ctx context.Context) {
-	at, err := p.row(ctx, 1, "SELECT pg_last_wal_replay_lsn()")
+func (rp replay) endBlockers(ctx context.Context) {
+	at, err := rp.sql.row(ctx, 1, "SELECT pg_last_wal_replay_lsn()")
 	stuck := "pg_last_wal_replay_lsn() = '" + parseLSN(at[0]).String() + "'"
 	const most = 1 << 18 // MAX_BACKENDS
 	for batch := 1; err == nil && batch <= most; batch *= 2 {
 		var rows [][]string
-		rows, err = p.query(ctx, fmt.Sprintf("SELECT pid, pg_terminate_backend(pid) FROM (%s LIMIT %d) b WHERE %s",
-			blockersSQL, batch, stuck))
+		rows, err = rp.sql.query(ctx,
+			fmt.Sprintf("SELECT pid, pg_terminate_backend(pid) FROM (%s LIMIT %d) b WHERE %s",
+				blockersSQL, batch, stuck))
 		if len(rows) == 0 {
 			return
 		}
-		p.Noticef("Ended %d of the sessions in %s, because they held up the replay", len(rows), p.data)
+		rp.call.Noticef("Ended %d of the sessions in %s, because they held up the replay", len(rows), rp.data)
 		var pids []string
 		for _, row := range rows {
 			pids = append(pids, row[0])
 		}
-		_, _ = p.await(ctx, restWait,
+		_, _ = rp.sql.await(ctx, reactionWait,
 			"NOT EXISTS (SELECT FROM pg_stat_activity WHERE pid IN ("+strings.Join(pids, ",")+"))")
-		_ = p.m.Kill(p.postmaster(), agents.SIGHUP) // it sleeps for up to a second between two looks
-		if moved, _ := p.await(ctx, wakeWait, "NOT "+stuck); moved {
+		_ = rp.m.Kill(rp.procs.postmaster(), agents.SIGHUP) // it sleeps for up to a second between two looks
+		if moved, _ := rp.sql.await(ctx, wakeWait, "NOT "+stuck); moved {
 			return
 		}
 	}
@@ -80,26 +95,28 @@ recovery_target_time = ''
 recovery_target_xid = ''
 `
 
-// urge removes what holds up the replay. It reports whether the standby finds no more WAL.
-func (p instance) urge(ctx context.Context) (idle bool, err error) {
-	row, _ := p.row(ctx, 2, "SELECT pg_is_wal_replay_paused(), (SELECT wait_event"+startupSQL+")")
+// unblock ends whatever holds up the replay: a pause, or conflicting queries. idle is true if the standby finds no
+// more WAL to replay.
+func (rp replay) unblock(ctx context.Context) (idle bool, err error) {
+	row, _ := rp.sql.row(ctx, 2, "SELECT pg_is_wal_replay_paused(), (SELECT wait_event"+startupSQL+")")
 	if row[1] == "RecoveryApplyDelay" {
 		return false, errDelay
 	}
 	if row[0] != "t" {
-		p.endBlockers(ctx)
+		rp.endBlockers(ctx)
 		return row[1] == "RecoveryRetrieveRetryInterval", nil
 	}
 	// At a target, pg_wal_replay_resume would promote the server.
-	free, err := p.is(ctx, "concat(current_setting('recovery_target'), current_setting('recovery_target_lsn'), "+
-		"current_setting('recovery_target_name'), current_setting('recovery_target_time'), "+
-		"current_setting('recovery_target_xid')) = ''")
+	free, err := rp.sql.isTrue(ctx,
+		"concat(current_setting('recovery_target'), current_setting('recovery_target_lsn'), "+
+			"current_setting('recovery_target_name'), current_setting('recovery_target_time'), "+
+			"current_setting('recovery_target_xid')) = ''")
 	if err == nil && !free {
 		return false, errTarget
 	}
 	if free {
-		p.Noticef("Resuming the replay in %s, which was paused", p.data)
-		_, _ = p.query(ctx, "SELECT pg_wal_replay_resume()") // the next look shows the result
+		rp.call.Noticef("Resuming the replay in %s, which was paused", rp.data)
+		_, _ = rp.sql.query(ctx, "SELECT pg_wal_replay_resume()") // the next look shows the result
 	}
 	return false, nil
 }
@@ -111,21 +128,21 @@ type replayWatch struct {
 	end       lsn
 	promoting bool
 	// progress changes when the replay advances.
-	progress                                string
-	began, advanced, busy, reported, nudged time.Time
+	progress                               string
+	began, advanced, busy, reported, woken time.Time
 }
 
 // awaitReplay waits until the standby has replayed up to end, or has ended its promotion, as long as it advances.
-func (p instance) awaitReplay(ctx context.Context, end lsn, promoting bool) (err error) {
-	now := p.Env.Clock.Now()
-	w := replayWatch{p.postmaster(), end, promoting, "", now, now, now, now, now}
+func (rp replay) awaitReplay(ctx context.Context, end lsn, promoting bool) (err error) {
+	now := rp.call.Env.Clock.Now()
+	w := replayWatch{rp.procs.postmaster(), end, promoting, "", now, now, now, now, now}
 	for done := false; !done; {
-		if ctx.Err() != nil || p.Env.Clock.Now().Sub(w.began) > agents.LongLimit {
-			return fmt.Errorf("the server in %s has not ended its recovery in time", p.data)
+		if ctx.Err() != nil || rp.call.Env.Clock.Now().Sub(w.began) > agents.LongLimit {
+			return fmt.Errorf("the server in %s has not ended its recovery in time", rp.data)
 		}
 		// A short poll stays quick, for a replay that meets one query after another.
-		done = p.poll(ctx, 2*nudgeInterval, func() (over bool) {
-			over, err = p.watchReplay(ctx, &w)
+		done = rp.poll(ctx, 2*wakeInterval, func() (over bool) {
+			over, err = rp.watchReplay(ctx, &w)
 			return over || err != nil
 		})
 	}
@@ -133,38 +150,39 @@ func (p instance) awaitReplay(ctx context.Context, end lsn, promoting bool) (err
 }
 
 // watchReplay takes one look for awaitReplay.
-func (p instance) watchReplay(ctx context.Context, w *replayWatch) (done bool, err error) {
+func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, reportInterval)
 	defer cancel()
-	row, _ := p.row(ctx, 3, "SELECT pg_is_in_recovery(), pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn()")
-	replayed, now := parseLSN(row[1]), p.Env.Clock.Now()
-	if row[0] == "" && agents.Alive(p.Call, w.main) {
-		row[1] = p.startupTitle()
+	row, _ := rp.sql.row(ctx, 3, "SELECT pg_is_in_recovery(), pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn()")
+	replayed, now := parseLSN(row[1]), rp.call.Env.Clock.Now()
+	if row[0] == "" && agents.Alive(rp.call, w.main) {
+		row[1] = rp.procs.startupTitle()
 	}
 	switch {
 	case row[0] == "f" || !w.promoting && replayed >= w.end:
 		return true, nil
-	case !agents.Alive(p.Call, w.main):
-		return false, fmt.Errorf("the server in %s has ended in its promotion: %s", p.data, p.lastWords("FATAL:"))
+	case !agents.Alive(rp.call, w.main):
+		return false, fmt.Errorf("the server in %s has ended in its promotion: %s", rp.data,
+			rp.procs.exitReason("FATAL:"))
 	case row[1] != w.progress:
 		w.progress, w.advanced, w.busy = row[1], now, now
 	case now.Sub(w.advanced) > promoteStall:
 		return false, fmt.Errorf("the promotion of the server in %s hangs: it has replayed nothing for %v; "+
-			"look at its disk and at %s", p.data, promoteStall, agents.OutputFile(p.Type, p.Name))
-	case now.Sub(w.advanced) < time.Second && now.Sub(w.nudged) > nudgeInterval:
+			"look at its disk and at %s", rp.data, promoteStall, agents.OutputFile(rp.call.Type, rp.call.Name))
+	case now.Sub(w.advanced) < time.Second && now.Sub(w.woken) > wakeInterval:
 		// It may have gone to sleep for wal_retrieve_retry_interval.
-		w.nudged = now
-		_ = p.m.Kill(w.main, agents.SIGHUP)
+		w.woken = now
+		_ = rp.m.Kill(w.main, agents.SIGHUP)
 	}
 	left := max(w.end, parseLSN(row[2])).since(replayed)
 	if now.Sub(w.reported) > reportInterval {
 		w.reported = now
-		p.Warnf("The promotion of the server in %s goes on; it must still replay %d bytes", p.data, left)
+		rp.call.Warnf("The promotion of the server in %s goes on; it must still replay %d bytes", rp.data, left)
 	}
 	if row[0] == "" || left == 0 || now.Sub(w.began) < queryGrace {
 		return false, nil
 	}
-	idle, err := p.urge(ctx)
+	idle, err := rp.unblock(ctx)
 	if w.promoting {
 		return false, nil
 	}
@@ -173,107 +191,26 @@ func (p instance) watchReplay(ctx context.Context, w *replayWatch) (done bool, e
 	}
 	if now.Sub(w.busy) > idleLimit {
 		return false, fmt.Errorf("the server in %s has WAL up to %v, but cannot replay it beyond %v; promote "+
-			"another copy, and see %s", p.data, w.end, replayed, agents.OutputFile(p.Type, p.Name))
+			"another copy, and see %s", rp.data, w.end, replayed, agents.OutputFile(rp.call.Type, rp.call.Name))
 	}
 	return false, err
 }
 
-// readyForPromotion returns what a standby holds, once its promotion cannot acknowledge a commit without all of that.
-// Usually it has replayed everything by then. If it cannot show that, its WAL is read instead, and held says that
-// commits will wait until the caller applies set.
-func (p instance) readyForPromotion(ctx context.Context, set runSettings) (own holding, held bool, err error) {
-	why := p.awaitStandby(ctx)
-	own, err = p.holds(ctx)
-	if err == nil {
-		err = p.intact(own)
-	}
-	if err != nil {
-		return own, false, err
-	}
-	if why == nil {
-		why = p.awaitReplay(ctx, own.end, false)
-		if !errors.Is(why, errTarget) && !errors.Is(why, errDelay) {
-			if why == nil {
-				why = p.prepareForPromotion(ctx, set)
-			}
-			return own, false, why
-		}
-	}
-	if err := p.readAll(ctx, own); err != nil {
-		return own, false, err
-	}
-	return own, true, p.holdCommits(ctx, set, why)
-}
-
-// holdCommits makes the first commits after a promotion wait. why says why the replay is not known to be complete.
-func (p instance) holdCommits(ctx context.Context, set runSettings, why error) error {
-	hold := runSettings{standbys: `"` + noStandby + `"`}
-	switch {
-	case errors.Is(why, errDelay):
-		return p.prepareForPromotion(ctx, hold)
-	case errors.Is(why, errNotReady) && set.standbys == p.waitingFor(""):
-		// No reload can be proven without a session. That is too little only if commits must go on waiting.
-		if err := p.reconfigure(ctx, hold); !errors.Is(err, errNotReady) {
-			return err
-		}
-		return nil
-	}
-	p.Noticef("Starting the server in %s again for its promotion: %v", p.data, why)
-	if err := p.rest(ctx); err != nil {
-		return err
-	}
-	if err := p.launch(ctx, hold); err != nil {
-		return err
-	}
-	_ = p.awaitStandby(ctx) // the promotion shows whether it is ready
-	return nil
-}
-
 // awaitStandby returns nil if the server answers. It waits for a recovery from a crash as long as that advances,
 // because pg_ctl refuses to promote before that has read all of pg_wal.
-func (p instance) awaitStandby(ctx context.Context) (err error) {
-	title, advanced := "", p.Env.Clock.Now()
-	p.Poll(ctx, pollInterval, agents.LongLimit, func() bool {
-		_, err = p.is(ctx, "true")
-		if !errors.Is(err, errNotReady) || p.postmaster() == 0 {
+func (rp replay) awaitStandby(ctx context.Context) (err error) {
+	title, advanced := "", rp.call.Env.Clock.Now()
+	rp.call.Poll(ctx, pollInterval, agents.LongLimit, func() bool {
+		_, err = rp.sql.isTrue(ctx, "true")
+		if !errors.Is(err, errNotReady) || rp.procs.postmaster() == 0 {
 			return true
 		}
-		if now := p.startupTitle(); now != title {
-			title, advanced = now, p.Env.Clock.Now()
+		if now := rp.procs.startupTitle(); now != title {
+			title, advanced = now, rp.call.Env.Clock.Now()
 		}
-		control, _ := p.control(ctx)
+		control, _ := rp.dir.control(ctx)
 		return control["Database cluster state"] == "in archive recovery" ||
-			p.Env.Clock.Now().Sub(advanced) > promoteStall
+			rp.call.Env.Clock.Now().Sub(advanced) > promoteStall
 	})
-	return err
-}
-
-// readAll returns an error unless all records from the last checkpoint to the end of own are whole.
-func (p instance) readAll(ctx context.Context, own holding) error {
-	end, err := inData(ctx, p, agents.LongLimit, func(data fs.FS) (lsn, error) {
-		c, err := readCheckpoint(data)
-		r := walReader{walFormat: own.walFormat, history: own.history, data: data, err: err}
-		defer r.close()
-		last, _ := r.scan(c.at, noLimit, anyLink)
-		return max(last.end, c.at), r.err
-	})
-	if err != nil {
-		return fmt.Errorf("read the WAL in %s: %w", p.data, err)
-	}
-	own.received, own.end, own.damaged = own.end, end, end < own.end
-	return p.intact(own)
-}
-
-// checkPromotion stops a new primary unless its history contains what it held before.
-func (p instance) checkPromotion(ctx context.Context, before holding) error {
-	after, err := p.readHolding(ctx, 0, noLimit) // a promotion flushes its first record
-	if err == nil && !after.position().Contains(before.position()) {
-		err = fmt.Errorf("the recovery of the server in %s has ended at %v, but it had WAL up to %v; "+
-			"promote another copy, and see %s", p.data, after.history[len(after.history)-1].begin, before.position(),
-			agents.OutputFile(p.Type, p.Name))
-	}
-	if main := p.postmaster(); err != nil && main != 0 {
-		_ = p.m.Kill(main, agents.SIGQUIT) // the demote that follows proves the end
-	}
 	return err
 }

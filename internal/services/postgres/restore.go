@@ -21,6 +21,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -70,7 +71,7 @@ type RestoreRequest struct {
 	Target Target
 	// Timeline is the one that leads to Target, or 0 for that of the present data.
 	Timeline uint64
-	// Folder has a backup that a person has restored. Otherwise Command restores one, or else clone_command.
+	// Folder has a backup that an administrator has restored. Otherwise Command restores one, or else clone_command.
 	Folder, Command string
 }
 
@@ -119,7 +120,7 @@ func NewRestore(
 	env platform.Env, m agents.Machine, name string, params []agents.Param, q RestoreRequest, say func(string),
 ) (*Restore, error) {
 	var both [2]instance
-	// Under a name of its own, the server of the recovery is no process of the resource.
+	// Under a name of its own, the server of the recovery is not a process of the resource.
 	for i, suffix := range []string{"", "-restore"} {
 		c, err := Agent(m).NewCallFor(env, "status", 0, name+suffix, params)
 		if err != nil {
@@ -130,15 +131,14 @@ func NewRestore(
 				say(text)
 			}
 		}
-		both[i] = newInstance(m, c)
+		both[i] = newInstance(newSession(newAction(m, c)))
 	}
 	r := &Restore{live: both[0], request: q}
-	r.backup = both[1].newRecovery(cmp.Or(q.Folder, r.folder()+"/data"))
-	r.backup.live = r.live
+	r.backup = newRecovery(both[1].sql, cmp.Or(q.Folder, r.folder()+"/data"), r.live.action)
 	if q.Folder == "" {
-		r.request.Command = cmp.Or(q.Command, r.live.Param("clone_command"))
+		r.request.Command = cmp.Or(q.Command, r.live.call.Param("clone_command"))
 	}
-	present, restored := r.live.sibling("")+"/", r.live.ResolveMountPoint(r.backup.data, nil)+"/"
+	present, restored := r.live.dir.sibling("")+"/", r.live.call.ResolveMountPoint(r.backup.data, nil)+"/"
 	switch {
 	case q.Folder == "" && r.request.Command == "":
 		return nil, errors.New("there is no backup to restore; give --command or --from, or set clone_command")
@@ -150,7 +150,7 @@ func NewRestore(
 	return r, nil
 }
 
-func (r *Restore) folder() string    { return r.live.sibling(".restore") }
+func (r *Restore) folder() string    { return r.live.dir.sibling(".restore") }
 func (r *Restore) stateFile() string { return r.folder() + "/state" }
 
 // LockFile returns the file, in a folder of root, that a caller should lock while it works.
@@ -162,12 +162,14 @@ func (r *Restore) Folder() string { return r.backup.data }
 func (r *Restore) save(phase string) error {
 	r.state.Phase = phase
 	text, err := json.Marshal(r.state)
-	return cmp.Or(err, r.live.asOwner(func() error { return r.live.Env.FS.WriteFile(r.stateFile(), text, 0o600) }))
+	return cmp.Or(err, r.live.asOwner(func() error {
+		return r.live.call.Env.FS.WriteFile(r.stateFile(), text, 0o600)
+	}))
 }
 
 // presentTimeline returns the last timeline that the data folder knows.
 func (r *Restore) presentTimeline() uint64 {
-	own := r.live.ownHistory()
+	own := r.live.wal.ownHistory()
 	return own[len(own)-1].id
 }
 
@@ -175,16 +177,16 @@ func (r *Restore) presentTimeline() uint64 {
 func (r *Restore) resume(request string) bool {
 	var s restoreState
 	err := r.live.asOwner(func() error {
-		text, err := agents.ReadLimited(r.live.Call, r.stateFile(), maxConf)
+		text, err := agents.ReadLimited(r.live.call, r.stateFile(), maxConf)
 		return cmp.Or(err, json.Unmarshal(text, &s))
 	})
 	if err != nil || s.Request != request {
 		return false
 	}
-	young, own := r.live.Env.Clock.Now().Sub(s.Time) < resumeLimit, r.live.ownHistory()
-	waiting := r.backup.readData("global/pg_control") != ""
+	young, own := r.live.call.Env.Clock.Now().Sub(s.Time) < resumeLimit, r.live.wal.ownHistory()
+	waiting := r.backup.dir.readData("global/pg_control") != ""
 	r.state = s
-	if r.live.readData("global/pg_control") == "" && (s.Phase == phaseAside || s.Phase == phaseRecovered) {
+	if r.live.dir.readData("global/pg_control") == "" && (s.Phase == phaseAside || s.Phase == phaseRecovered) {
 		return waiting
 	}
 	if s.Phase == phaseRecovered { // the end of the WAL may have moved on
@@ -197,34 +199,34 @@ func (r *Restore) resume(request string) bool {
 
 // Recover restores the backup beside the present data, and recovers it to the target. It changes nothing else.
 func (r *Restore) Recover(ctx context.Context) (Restored, error) {
-	defer r.live.hangUp()
+	defer r.live.sql.close()
 	q, b := r.request, r.backup
 	request := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, q.Target.Value, 0, q.Timeline, q.Folder, 0, q.Command)))
 	if r.resume(request) {
 		return r.state.Restored, nil
 	}
 	r.state = restoreState{Request: request, Present: r.presentTimeline()}
-	if b.postmaster() == 0 && len(b.processes().InData()) > 0 {
+	if b.procs.postmaster() == 0 && len(b.procs.list().InData()) > 0 {
 		return Restored{}, fmt.Errorf("a server runs in %s; stop it", b.data)
 	}
-	b.Warn(b.stop(ctx)) // of a command that was killed
-	if err := cmp.Or(r.Finish(), b.makeFolder(r.folder())); err != nil {
+	b.call.Warn(b.stop(ctx)) // of a command that was killed
+	if err := cmp.Or(r.Finish(), b.dir.makeFolder(r.folder())); err != nil {
 		return Restored{}, fmt.Errorf("make %s: %w", r.folder(), err)
 	}
 	var err error
 	if q.Folder == "" {
-		b.Noticef("restoring a backup to %s", b.data)
-		err = cmp.Or(b.asOwner(func() error { return b.Env.FS.MkdirAll(b.data, 0o700) }),
-			b.restore(ctx, q.Command, "%t", shellWord(q.Target.Value)))
+		b.call.Noticef("restoring a backup to %s", b.data)
+		err = cmp.Or(b.asOwner(func() error { return b.call.Env.FS.MkdirAll(b.data, 0o700) }),
+			b.restore(ctx, q.Command, "%t", shell.Quote(q.Target.Value)))
 	}
 	if err == nil {
 		err = r.recover(ctx)
 	}
 	if err != nil {
-		b.Warn(r.Finish()) // it may have filled the disk of the running server
+		b.call.Warn(r.Finish()) // it may have filled the disk of the running server
 		return Restored{}, err
 	}
-	r.state.Time = b.Env.Clock.Now()
+	r.state.Time = b.call.Env.Clock.Now()
 	return r.state.Restored, r.save(phaseRecovered)
 }
 
@@ -237,7 +239,7 @@ func (r *Restore) recover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	present, _ := r.live.control(ctx) // there may be no data
+	present, _ := r.live.dir.control(ctx) // there may be no data
 	related := present["Database system identifier"] == control["Database system identifier"]
 	reader, err := b.archiveReader()
 	if err != nil {
@@ -248,7 +250,7 @@ func (r *Restore) recover(ctx context.Context) error {
 		return err
 	}
 	end := r.presentEnd(ctx)
-	b.Noticef("recovering it to %v", r.request.Target)
+	b.call.Noticef("recovering it to %v", r.request.Target)
 	err = b.start(ctx, "recovery.signal", b.settings(control)+settings)
 	if err == nil {
 		err = r.awaitTarget(ctx)
@@ -270,18 +272,18 @@ func (r *Restore) recover(ctx context.Context) error {
 // backup, and call that the target.
 func (r *Restore) checkAge(ctx context.Context, control map[string]string) error {
 	b, target := r.backup, r.request.Target
-	if b.Exists(b.data+"/standby.signal") && control["Database cluster state"] == "shut down" {
+	if b.call.Exists(b.data+"/standby.signal") && control["Database cluster state"] == "shut down" {
 		return fmt.Errorf("the recovery in %s has ended already; restore the backup again", b.data)
 	}
 	late := target.Kind == "lsn" && parseLSN(target.Value) < parseLSN(control["Latest checkpoint location"])
 	begin := control["Latest checkpoint location"]
 	if target.Kind == "time" {
-		cmd, err := b.command(b.version(), "pg_controldata", b.Env.FS.Path(b.data))
+		cmd, err := b.dir.command(b.dir.version(), "pg_controldata", b.call.Env.FS.Path(b.data))
 		if err != nil {
 			return err
 		}
 		cmd.Env = append(cmd.Env, "TZ=UTC")
-		o, err := b.Run(ctx, cmd)
+		o, err := b.call.Run(ctx, cmd)
 		_, text, _ := strings.Cut(o.Stdout, "Time of latest checkpoint:")
 		text, _, _ = strings.Cut(text, "\n")
 		made, unread := time.Parse(time.ANSIC, strings.TrimSpace(text))
@@ -303,11 +305,11 @@ func (r *Restore) targetSettings(reader string, related bool) (string, error) {
 	id, command := r.request.Timeline, "("+cmp.Or(reader, "false")+"\n)"
 	if related {
 		id = cmp.Or(id, r.state.Present)
-		wal := strings.ReplaceAll(shellWord(r.live.Env.FS.Path(r.live.data+"/pg_wal/")), "%", "%%")
+		wal := strings.ReplaceAll(shell.Quote(r.live.call.Env.FS.Path(r.live.data+"/pg_wal/")), "%", "%%")
 		command += " || { test -f " + wal + "%f && cp " + wal + "%f %p; }"
 		// In case the archive does not answer.
-		taken := parseArchived(r.live.readData(archivedFile)).taken
-		if err := r.backup.addPlaceholders(r.state.Present+1, taken); err != nil {
+		taken := parseArchived(r.live.dir.readData(archivedFile)).taken
+		if err := r.backup.wal.addPlaceholders(r.state.Present+1, taken); err != nil {
 			return "", err
 		}
 	}
@@ -323,7 +325,7 @@ func (r *Restore) targetSettings(reader string, related bool) (string, error) {
 
 // presentEnd returns where the WAL of the running server ends, or 0.
 func (r *Restore) presentEnd(ctx context.Context) lsn {
-	own, _ := r.live.holds(ctx) // a restore is also for data that are damaged
+	own, _ := r.live.replay.extent(ctx) // a restore is also for data that are damaged
 	return own.end
 }
 
@@ -332,7 +334,7 @@ func (r *Restore) awaitTarget(ctx context.Context) error {
 	b := r.backup
 	var row []string
 	err := b.await(ctx, func() (done bool, err error) {
-		row, err = b.row(ctx, 1, "SELECT (extract(epoch FROM pg_last_xact_replay_timestamp()) * 1e6)::bigint")
+		row, err = b.sql.row(ctx, 1, "SELECT (extract(epoch FROM pg_last_xact_replay_timestamp()) * 1e6)::bigint")
 		if platform.Unknown(err) {
 			return false, err
 		}
@@ -341,7 +343,7 @@ func (r *Restore) awaitTarget(ctx context.Context) error {
 	if err != nil && strings.Contains(err.Error(), "before configured recovery target") {
 		return fmt.Errorf(`the WAL ends before %q: there is no such point after the backup, nothing was `+
 			`committed later, or the archive lacks a file; "--to latest" takes all that there is; see %s`,
-			r.request.Target, agents.OutputFile(b.Type, b.Name))
+			r.request.Target, agents.OutputFile(b.call.Type, b.call.Name))
 	}
 	if err != nil {
 		return err
@@ -350,13 +352,13 @@ func (r *Restore) awaitTarget(ctx context.Context) error {
 		r.state.LastCommit = time.UnixMicro(micros)
 	}
 	// The backup may be older than the login, or than its password.
-	password, err := secrets.Resolve(b.Env.FS, b.Param("password"))
+	password, err := secrets.Resolve(b.call.Env.FS, b.call.Param("password"))
 	if err != nil {
 		return err
 	}
 	sql, err := LoginSQL(password)
 	if err == nil {
-		_, err = b.query(ctx, sql)
+		_, err = b.sql.query(ctx, sql)
 	}
 	return err
 }
@@ -365,11 +367,11 @@ func (r *Restore) awaitTarget(ctx context.Context) error {
 // A recovery to the end of the WAL ends at a gap in the archive without an error.
 func (r *Restore) checkEnd(ctx context.Context, reader string, present, segment lsn) error {
 	b := r.backup
-	own := b.ownHistory()
+	own := b.wal.ownHistory()
 	last := own[len(own)-1]
 	r.state.Timeline, r.state.Fork = last.id, last.begin.String()
 	// Its last line says why the timeline before has ended.
-	reason := strings.TrimSpace(b.readData("pg_wal/" + historyName(last.id)))
+	reason := strings.TrimSpace(b.dir.readData("pg_wal/" + historyName(last.id)))
 	if len(own) == 1 || strings.HasSuffix(reason, "no recovery target specified") != (r.request.Target.Kind == "") {
 		return fmt.Errorf("the recovery in %s has not ended at %v; restore the backup again", b.data, r.request.Target)
 	}
@@ -378,7 +380,7 @@ func (r *Restore) checkEnd(ctx context.Context, reader string, present, segment 
 	}
 	more := last.begin < present
 	for i := lsn(1); i <= gapSearch && !more && present == 0; i++ {
-		more, _ = b.fetchWith(ctx, reader, own[:len(own)-1].walFile(last.begin+i*segment, segment), nil)
+		more, _ = b.wal.fetchWith(ctx, reader, own[:len(own)-1].walFile(last.begin+i*segment, segment), nil)
 	}
 	if more {
 		return fmt.Errorf("the recovery has ended at %v, but the WAL goes on: the archive lacks a file; "+
@@ -390,34 +392,35 @@ func (r *Restore) checkEnd(ctx context.Context, reader string, present, segment 
 // finishBackup gives the recovered folder the present settings, and says what its next promotion must archive.
 func (r *Restore) finishBackup(related bool) error {
 	b := r.backup
-	own := b.ownHistory()
+	own := b.wal.ownHistory()
 	last := own[len(own)-1]
 	record := archived{primary: last.id, history: last.id - 1, next: last.begin, taken: last.id}
-	if present := parseArchived(r.live.readData(archivedFile)); related && present.primary != 0 {
+	if present := parseArchived(r.live.dir.readData(archivedFile)); related && present.primary != 0 {
 		record.history, record.next = min(record.history, present.history), min(record.next, present.next)
 	}
 	r.state.Links = map[string]string{}
-	for _, link := range b.tablespaceLinks() {
-		if dir := r.live.linkTarget(link); dir != "" {
+	for _, link := range b.dir.tablespaceLinks() {
+		if dir := r.live.dir.linkTarget(link); dir != "" {
 			r.state.Links[link] = dir
 		}
 	}
-	return cmp.Or(b.addPlaceholders(2, last.id), b.finish(r.live.readData), b.writeData(archivedFile, record.String()),
-		b.writeData(gapFile, ""))
+	return cmp.Or(b.wal.addPlaceholders(2, last.id), b.finish(r.live.dir.readData),
+		b.dir.writeData(archivedFile, record.String()),
+		b.dir.writeData(gapFile, ""))
 }
 
 // Loss says in a sentence what the present data have and the recovered ones lack.
 func (r *Restore) Loss(ctx context.Context) string {
-	defer r.live.hangUp()
-	own, err := r.live.holds(ctx)
+	defer r.live.sql.close()
+	own, err := r.live.replay.extent(ctx)
 	if err != nil {
 		return "What the present data hold is not known: " + err.Error() + "."
 	}
-	control, _ := r.backup.control(ctx) // then it counts as another database
+	control, _ := r.backup.dir.control(ctx) // then it counts as another database
 	if own.position().System != control["Database system identifier"] {
 		return "The present data are those of another database, and all of them are given up."
 	}
-	fork, _ := own.history.fork(r.backup.ownHistory())
+	fork, _ := own.history.fork(r.backup.wal.ownHistory())
 	return fmt.Sprintf("The present data end at %v. They have %d bytes of WAL that the recovered ones lack.",
 		own.position(), own.end.since(fork))
 }
@@ -430,16 +433,16 @@ func (r *Restore) Install(ctx context.Context) error {
 	switch {
 	case r.state.Installed:
 		return nil
-	case len(p.processes().InData()) > 0:
+	case len(p.procs.list().InData()) > 0:
 		return fmt.Errorf("a server still runs in %s; stop it, and repeat this command", p.data)
-	case r.state.Phase == phaseRecovered && p.readData("global/pg_control") != "" &&
+	case r.state.Phase == phaseRecovered && p.dir.readData("global/pg_control") != "" &&
 		r.presentTimeline() >= r.state.Timeline && r.presentTimeline() != r.state.Present:
 		return fmt.Errorf("a promotion has taken timeline %d meanwhile; repeat this command", r.state.Timeline)
 	}
 	var locations []location
-	if dir := p.linkTarget(walFolder); dir != "" {
+	if dir := p.dir.linkTarget(walFolder); dir != "" {
 		locations = append(locations, location{link: walFolder, dir: dir})
-	} else if dir := p.data + "/" + walFolder; p.apart(dir, p.data) {
+	} else if dir := p.data + "/" + walFolder; p.dir.onDifferentMounts(dir, p.data) {
 		locations = append(locations, location{link: walFolder, dir: dir})
 	}
 	for link, dir := range r.state.Links {
@@ -447,18 +450,18 @@ func (r *Restore) Install(ctx context.Context) error {
 			locations = append(locations, location{link: link, dir: dir})
 		}
 	}
-	err := p.claimFolder(p.data)
+	err := p.dir.claimFolder(p.data)
 	if err == nil && r.state.Phase == phaseRecovered {
-		err = p.putAside(ctx, fresh, locations)
+		err = p.swap.moveAside(ctx, fresh, locations)
 		if err == nil {
 			err = r.save(phaseAside)
 		}
 	}
-	if work := path.Dir(p.rewindMark()); err == nil && p.Exists(work) {
-		err = p.move(work, p.keptName("diverged"))
+	if work := path.Dir(p.dir.rewindMark()); err == nil && p.call.Exists(work) {
+		err = p.dir.move(work, p.dir.keptName("diverged"))
 	}
 	if err == nil {
-		err = p.install(ctx, fresh, locations)
+		err = p.swap.install(ctx, fresh, locations)
 	}
 	if err != nil {
 		return fmt.Errorf("put the recovered data into %s: %w; repair that, and repeat this command", p.data, err)
@@ -469,16 +472,16 @@ func (r *Restore) Install(ctx context.Context) error {
 // AwaitArchive returns when the primary on this node has archived all of its WAL, or at once if it archives none.
 func (r *Restore) AwaitArchive(ctx context.Context, limit time.Duration) error {
 	p := r.live
-	defer p.hangUp()
-	if off, err := p.is(ctx, "current_setting('archive_mode') = 'off'"); off || err != nil {
+	defer p.sql.close()
+	if off, err := p.sql.isTrue(ctx, "current_setting('archive_mode') = 'off'"); off || err != nil {
 		return err
 	}
-	row, err := p.row(ctx, 1, "SELECT pg_switch_wal() FROM pg_logical_emit_message(false, 'haobox', ''::text)")
+	row, err := p.sql.row(ctx, 1, "SELECT pg_switch_wal() FROM pg_logical_emit_message(false, 'haobox', ''::text)")
 	if err != nil {
 		return err
 	}
 	if !p.poll(ctx, limit, func() bool {
-		state, _ := p.row(ctx, archiveColumns, archiveSQL) // the next look may succeed
+		state, _ := p.sql.row(ctx, archiveColumns, archiveSQL) // the next look may succeed
 		s, err := parseArchiveState(state)
 		return err == nil && s.saved.primary == s.now.primary && s.now.history == s.now.primary &&
 			s.now.next >= parseLSN(row[0])
@@ -486,7 +489,7 @@ func (r *Restore) AwaitArchive(ctx context.Context, limit time.Duration) error {
 		return cmp.Or(ctx.Err(),
 			fmt.Errorf(`the new primary has not archived its WAL within %v; see "haobox status"`, limit))
 	}
-	p.Noticef("the archive has the WAL of the new timeline")
+	p.call.Noticef("the archive has the WAL of the new timeline")
 	return nil
 }
 
@@ -494,8 +497,9 @@ func (r *Restore) AwaitArchive(ctx context.Context, limit time.Duration) error {
 func (r *Restore) Finish() error {
 	p := r.live
 	err := p.asOwner(func() error {
-		return errors.Join(os.RemoveAll(p.Env.FS.Path(r.stateFile())), os.RemoveAll(p.Env.FS.Path(r.folder()+"/data")))
+		return errors.Join(os.RemoveAll(p.call.Env.FS.Path(r.stateFile())),
+			os.RemoveAll(p.call.Env.FS.Path(r.folder()+"/data")))
 	})
-	_ = p.Env.FS.Remove(r.folder()) // it may not be there
+	_ = p.call.Env.FS.Remove(r.folder()) // it may not be there
 	return err
 }

@@ -1,4 +1,4 @@
-// This file tries the shared settings and rules with a real server, and puts them in force (docs/adr/0108).
+// This file tests the shared settings and rules with a real server, and applies them (docs/adr/0108).
 
 package postgres
 
@@ -19,8 +19,8 @@ import (
 	"github.com/haobox/haobox/platform/pgsql"
 )
 
-// tryLimit is for a server that only tries settings. Our choice: below the timeout of validate-all.
-const tryLimit = 15 * time.Second
+// dryRunLimit is the time limit for a server that only tries settings. Our choice: below the timeout of validate-all.
+const dryRunLimit = 15 * time.Second
 
 // These lines enclose the shared rules in pg_hba.conf.
 const (
@@ -28,14 +28,8 @@ const (
 	rulesEnd   = "# END rules of cluster.conf\n"
 )
 
-// sharedFile has the shared settings that the server has accepted. The file of configure includes it.
-func (p instance) sharedFile() string { return p.run + "/private/shared.conf" }
-
-// takenFile has the sum of the parameters that were taken last, and then why a part of them is not in force.
-func (p instance) takenFile() string { return p.run + "/taken" }
-
-func (p instance) sharedSum() string {
-	return strconv.FormatUint(uint64(SharedSum(p.Param("settings"), p.Param("hba"))), 10)
+func (cf settings) sharedSum() string {
+	return strconv.FormatUint(uint64(SharedSum(cf.call.Param("settings"), cf.call.Param("hba"))), 10)
 }
 
 func settingLines(all []Setting) (text string) {
@@ -45,65 +39,67 @@ func settingLines(all []Setting) (text string) {
 	return text
 }
 
-// validateAll is validate, and for a person's change also refuses wrong settings and rules. A start leaves those out.
-func (p instance) validateAll(ctx context.Context) error {
-	if err := p.validate(ctx); err != nil || p.Action != "validate-all" {
+// validateAll is validate, and for an administrator's change also refuses wrong settings and rules. A start leaves
+// those out.
+func (cf settings) validateAll(ctx context.Context) error {
+	if err := cf.validate(ctx); err != nil || cf.call.Action != "validate-all" {
 		return err
 	}
-	settings, err1 := ParseSettings(p.Param("settings"))
-	rules, err2 := ParseRules(p.Param("hba"))
+	settings, err1 := ParseSettings(cf.call.Param("settings"))
+	rules, err2 := ParseRules(cf.call.Param("hba"))
 	err := cmp.Or(err1, err2)
 	if err == nil && len(settings)+len(rules) > 0 {
-		err = p.try(ctx, settings, rules)
+		err = cf.preflight(ctx, settings, rules)
 	}
 	if err != nil && !platform.Unknown(err) {
-		return p.Misconfigured("%s", err.Error())
+		return cf.call.Misconfigured("%s", err.Error())
 	}
 	return err
 }
 
-// try returns why a server would not work with settings and rules. Without data it can only check the names.
-func (p instance) try(ctx context.Context, settings []Setting, rules []string) error {
+// preflight returns why a server would not work with these settings and rules. Without data it can only check the
+// names.
+func (cf settings) preflight(ctx context.Context, settings []Setting, rules []string) error {
 	var libraries []string
 	for _, s := range settings {
-		if err := cmp.Or(s.Check(), p.checkNeeds(s)); err != nil {
+		if err := cmp.Or(s.Check(), cf.checkPrerequisites(s)); err != nil {
 			return err
 		}
 		if s.Name == "session_preload_libraries" && s.Value != "" { // a wrong one ends every session
 			libraries = []string{"--shared_preload_libraries=" + s.Value}
 		}
 	}
-	if p.readData("global/pg_control") == "" {
+	if cf.dir.readData("global/pg_control") == "" {
 		return nil
 	}
-	err := p.tryServer(ctx, settings, rules)
+	err := cf.dryRun(ctx, settings, rules)
 	if err == nil && libraries != nil {
-		err = p.tryServer(ctx, settings, rules, libraries...)
+		err = cf.dryRun(ctx, settings, rules, libraries...)
 	}
 	return err
 }
 
-// checkNeeds refuses a setting with which a start would fail only later than tryServer gets.
-func (p instance) checkNeeds(s Setting) error {
+// checkPrerequisites refuses a setting with which a start would fail only later than dryRun gets.
+func (cf settings) checkPrerequisites(s Setting) error {
 	count := func(dir string) int {
-		entries, _ := p.Env.FS.ReadDir(p.data + dir) // without data there are none
+		entries, _ := cf.call.Env.FS.ReadDir(cf.data + dir) // without data there are none
 		return len(entries)
 	}
 	number, _ := strconv.Atoi(s.Value)
 	switch {
 	case s.Name == "max_replication_slots" && number < count("/pg_replslot"):
-		return fmt.Errorf("%v is less than the slots in %s; drop some first", s, p.data)
+		return fmt.Errorf("%v is less than the slots in %s; drop some first", s, cf.data)
 	case s.Name == "max_prepared_transactions" && number < count("/pg_twophase"):
-		return fmt.Errorf("%v is less than the prepared transactions in %s; end them first", s, p.data)
+		return fmt.Errorf("%v is less than the prepared transactions in %s; end them first", s, cf.data)
 	case s.Name == "log_directory" && path.IsAbs(s.Value):
-		return p.asOwner(func() error {
-			dir := p.Env.FS.Path(s.Value)
-			if !p.Exists(s.Value) {
+		return cf.asOwner(func() error {
+			dir := cf.call.Env.FS.Path(s.Value)
+			if !cf.call.Exists(s.Value) {
 				dir = path.Dir(dir) // the server makes the last folder
 			}
 			probe, err := os.MkdirTemp(dir, ".haobox")
 			if err != nil {
-				return fmt.Errorf("the user %s cannot write to %v; make that folder", p.Param("user"), s)
+				return fmt.Errorf("the user %s cannot write to %v; make that folder", cf.call.Param("user"), s)
 			}
 			return os.Remove(probe)
 		})
@@ -111,72 +107,72 @@ func (p instance) checkNeeds(s Setting) error {
 	return nil
 }
 
-// tryServer starts a server in a folder that has nothing but a copy of the control file. It reads its settings, loads
+// dryRun starts a server in a folder that has nothing but a copy of the control file. It reads its settings, loads
 // libraries and certificates, gets its memory and reads the rules. Then it ends, because it finds no WAL.
-func (p instance) tryServer(ctx context.Context, settings []Setting, rules []string, options ...string) error {
-	if err := p.makeFolder(path.Dir(p.sharedFile())); err != nil {
+func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []string, options ...string) error {
+	if err := cf.dir.makeFolder(path.Dir(cf.sharedFile())); err != nil {
 		return platform.NoAnswer(err)
 	}
 	var dir string
-	defer func() { _ = p.asOwner(func() error { return os.RemoveAll(dir) }) }() // a boot removes it too
+	defer func() { _ = cf.asOwner(func() error { return os.RemoveAll(dir) }) }() // a boot removes it too
 	files := map[string]string{
-		"PG_VERSION": p.readData("PG_VERSION"), "global/pg_control": p.readData("global/pg_control"),
+		"PG_VERSION": cf.dir.readData("PG_VERSION"), "global/pg_control": cf.dir.readData("global/pg_control"),
 		"pg_hba.conf": strings.Join(rules, "\n") + "\nlocal all all reject\n", "pg_ident.conf": "",
 		"postgresql.auto.conf": "",
 		// Only the last value of a setting is checked, so ours come after those of ALTER SYSTEM.
-		"postgresql.conf": "include " + confQuote(p.Env.FS.Path(p.config())) + "\n" +
-			p.readData("postgresql.auto.conf") + "\n" + settingLines(settings),
+		"postgresql.conf": "include " + confQuote(cf.call.Env.FS.Path(cf.dir.config())) + "\n" +
+			cf.dir.readData("postgresql.auto.conf") + "\n" + settingLines(settings),
 	}
-	err := p.asOwner(func() (err error) {
-		if dir, err = os.MkdirTemp(p.Env.FS.Path(path.Dir(p.sharedFile())), "try"); err != nil {
+	err := cf.asOwner(func() (err error) {
+		if dir, err = os.MkdirTemp(cf.call.Env.FS.Path(path.Dir(cf.sharedFile())), "try"); err != nil {
 			return err
 		}
-		return p.furnish(dir, files)
+		return cf.populate(dir, files)
 	})
 	if err != nil {
-		return platform.NoAnswer(fmt.Errorf("try the settings of %s: %w", p.Instance(), err))
+		return platform.NoAnswer(fmt.Errorf("try the settings of %s: %w", cf.call.Instance(), err))
 	}
-	if p.postmaster() != 0 && p.configured("huge_pages") == "on" {
+	if cf.procs.postmaster() != 0 && cf.dir.configured("huge_pages") == "on" {
 		options = append(options, "--huge_pages=try") // the running server has them
 	}
-	cmd, err := p.command(p.version(), "postgres", append(options, "-D", dir, "--data_directory="+dir,
+	cmd, err := cf.dir.command(cf.dir.version(), "postgres", append(options, "-D", dir, "--data_directory="+dir,
 		"--hba_file="+dir+"/pg_hba.conf", "--ident_file="+dir+"/pg_ident.conf", "--external_pid_file="+dir+"/pid",
 		"--listen_addresses=", "--unix_socket_directories=.", "--logging_collector=off", "--log_destination=stderr",
 		"--log_min_messages=warning", "--log_error_verbosity=default", "--log_line_prefix=", "--lc_messages=C")...)
 	if err != nil {
 		return err
 	}
-	cmd.StartInGroup, cmd.Limit = false, tryLimit // a check must not take it for a rest of the resource
-	o, err := p.Run(ctx, cmd)
+	cmd.StartInGroup, cmd.Limit = false, dryRunLimit // a check must not take it for a rest of the resource
+	o, err := cf.call.Run(ctx, cmd)
 	switch {
 	case err == nil && strings.Contains(o.Text, "required WAL directory"):
 		return nil
 	case err != nil || o.ExitCode <= 0 || ctx.Err() != nil:
-		return platform.NoAnswer(fmt.Errorf("try the settings of %s: %w", p.Instance(),
+		return platform.NoAnswer(fmt.Errorf("try the settings of %s: %w", cf.call.Instance(),
 			cmp.Or(err, errors.New(o.ExitText()))))
 	}
-	return fmt.Errorf("PostgreSQL refuses that: %s", objection(o.Lines(), dir))
+	return fmt.Errorf("PostgreSQL refuses that: %s", refusalReason(o.Lines(), dir))
 }
 
-// furnish fills the folder of tryServer. Certificates may be named relative to the data folder.
-func (p instance) furnish(dir string, files map[string]string) (err error) {
+// populate fills the folder of dryRun. Certificates may be named relative to the data folder.
+func (cf settings) populate(dir string, files map[string]string) (err error) {
 	for _, name := range []string{"base", "global", "pg_notify", "pg_dynshmem", "pg_tblspc", "pg_stat_tmp"} {
 		err = cmp.Or(err, os.Mkdir(dir+"/"+name, 0o700))
 	}
 	for name, text := range files {
 		err = cmp.Or(err, os.WriteFile(dir+"/"+name, []byte(text), 0o600))
 	}
-	entries, unread := p.Env.FS.ReadDir(p.data)
+	entries, unread := cf.call.Env.FS.ReadDir(cf.data)
 	for _, e := range entries {
 		if slices.Contains([]string{".crt", ".key", ".pem", ".crl"}, path.Ext(e.Name())) {
-			err = cmp.Or(err, os.Symlink(p.Env.FS.Path(p.data+"/"+e.Name()), dir+"/"+e.Name()))
+			err = cmp.Or(err, os.Symlink(cf.call.Env.FS.Path(cf.data+"/"+e.Name()), dir+"/"+e.Name()))
 		}
 	}
 	return cmp.Or(err, unread)
 }
 
-// objection picks the reason from the output of a server in dir that has not started.
-func objection(lines []string, dir string) string {
+// refusalReason picks the reason from the output of a server in dir that has not started.
+func refusalReason(lines []string, dir string) string {
 	var why []string
 	for _, line := range lines {
 		for _, level := range []string{"LOG:", "FATAL:", "HINT:", "DETAIL:", "CONTEXT:", "postgres:"} {
@@ -196,81 +192,70 @@ func objection(lines []string, dir string) string {
 	return strings.Join(why, "; ")
 }
 
-// configured returns the value of a setting in the files of the server, or "".
-func (p instance) configured(name string) (value string) {
-	config := p.config()
-	_ = p.asOwner(func() error {
-		value = cmp.Or(agents.PostgresSetting(p.Call, p.data+"/postgresql.auto.conf", name),
-			agents.PostgresSetting(p.Call, p.sharedFile(), name), agents.PostgresSetting(p.Call, config, name))
-		return nil
-	})
-	return value
-}
-
-// reload takes changed settings and rules over. It never fails, because rgmanager would restart the server for that.
-// The next check reports what is wrong.
-func (p instance) reload(ctx context.Context) error {
-	main := p.postmaster()
+// reload applies changed settings and rules. It never fails, because rgmanager would then restart the server. The next
+// check reports any problem.
+func (cf settings) reload(ctx context.Context) error {
+	main := cf.procs.postmaster()
 	if main == 0 {
 		return nil // launch takes them
 	}
-	p.takeShared(ctx)
+	cf.applyShared(ctx)
 	asking, cancel := context.WithTimeout(ctx, reloadLimit)
 	defer cancel()
-	before, err := p.row(asking, 1, "SELECT pg_conf_load_time()")
-	p.Warn(p.m.Kill(main, agents.SIGHUP))
+	before, err := cf.sql.row(asking, 1, "SELECT pg_conf_load_time()")
+	cf.call.Warn(cf.m.Kill(main, agents.SIGHUP))
 	if err == nil {
-		_, _ = p.await(asking, reloadLimit, "pg_conf_load_time() <> "+pgsql.Literal(before[0]))
+		_, _ = cf.sql.await(asking, reloadLimit, "pg_conf_load_time() <> "+pgsql.Literal(before[0]))
 	}
 	return nil
 }
 
-// takeShared writes the shared settings and rules into the files of the server, unless they are there. They may have
-// come past validate-all, so it leaves out what a server refuses.
-func (p instance) takeShared(ctx context.Context) {
-	if p.ReadText(p.takenFile()) == p.sharedSum()+"\n" && p.Action != "start" {
+// applyShared writes the shared settings and rules into the files of the server, unless they are already there. They
+// may not have passed validate-all, so it leaves out those that a server refuses.
+func (cf settings) applyShared(ctx context.Context) {
+	if cf.call.ReadText(cf.appliedFile()) == cf.sharedSum()+"\n" && cf.call.Action != "start" {
 		return
 	}
 	why := ""
-	if err := errors.Join(p.takeSettings(ctx), p.takeRules(ctx)); err != nil {
+	if err := errors.Join(cf.applySettings(ctx), cf.applyRules(ctx)); err != nil {
 		why = strings.ReplaceAll(err.Error(), "\n", "; ")
-		p.Errorf("%s lacks settings of cluster.conf: %s", p.Instance(), why)
+		cf.call.Errorf("%s lacks settings of cluster.conf: %s", cf.call.Instance(), why)
 	}
-	p.Warn(p.WriteText(p.takenFile(), p.sharedSum()+"\n"+why, 0o644))
+	cf.call.Warn(cf.call.WriteText(cf.appliedFile(), cf.sharedSum()+"\n"+why, 0o644))
 }
 
-func (p instance) takeSettings(ctx context.Context) error {
-	settings, unread := ParseSettings(p.Param("settings"))
+func (cf settings) applySettings(ctx context.Context) error {
+	settings, unread := ParseSettings(cf.call.Param("settings"))
 	var refusal error
 	if len(settings) > 0 {
-		refusal = p.try(ctx, settings, nil)
+		refusal = cf.preflight(ctx, settings, nil)
 	}
 	switch {
-	case platform.Unknown(refusal) && p.Exists(p.sharedFile()):
+	case platform.Unknown(refusal) && cf.call.Exists(cf.sharedFile()):
 		return refusal
 	case platform.Unknown(refusal): // after a boot; the server may need them
 		settings = slices.DeleteFunc(settings, func(s Setting) bool { return s.Check() != nil })
 	case refusal != nil:
-		if err := p.tryServer(ctx, nil, nil); err != nil {
+		if err := cf.dryRun(ctx, nil, nil); err != nil {
 			return err // the node's own files are wrong
 		}
-		settings = p.accepted(ctx, settings)
+		settings = cf.accepted(ctx, settings)
 	}
-	err := p.makeFolder(path.Dir(p.sharedFile()))
+	err := cf.dir.makeFolder(path.Dir(cf.sharedFile()))
 	if err == nil {
-		err = p.asOwner(func() error {
-			return p.Env.FS.WriteFile(p.sharedFile(), []byte(settingLines(settings)), 0o600)
+		err = cf.asOwner(func() error {
+			return cf.call.Env.FS.WriteFile(cf.sharedFile(), []byte(settingLines(settings)), 0o600)
 		})
 	}
 	return cmp.Or(err, unread, refusal)
 }
 
 // accepted returns the settings that a server takes together. One may need another that comes later.
-func (p instance) accepted(ctx context.Context, settings []Setting) (good []Setting) {
+func (cf settings) accepted(ctx context.Context, settings []Setting) (good []Setting) {
 	for before := -1; len(good) > before; {
 		before = len(good)
 		for _, s := range settings {
-			if !slices.Contains(good, s) && p.try(ctx, append(good, s), nil) == nil {
+			if !slices.Contains(good, s) && cf.preflight(ctx, append(good, s), nil) == nil {
 				good = append(good, s)
 			}
 		}
@@ -278,19 +263,20 @@ func (p instance) accepted(ctx context.Context, settings []Setting) (good []Sett
 	return good
 }
 
-// takeRules takes all rules or none: without a line that rejects, the next ones would let others in.
-func (p instance) takeRules(ctx context.Context) error {
-	rules, err := ParseRules(p.Param("hba"))
+// applyRules applies all rules or none. If a rule that rejects were left out, the rules after it could let the wrong
+// clients in.
+func (cf settings) applyRules(ctx context.Context) error {
+	rules, err := ParseRules(cf.call.Param("hba"))
 	if err != nil {
 		return err
 	}
-	file := cmp.Or(p.configured("hba_file"), path.Dir(p.config())+"/pg_hba.conf")
+	file := cmp.Or(cf.dir.configured("hba_file"), path.Dir(cf.dir.config())+"/pg_hba.conf")
 	// edit reports whether the file lacks the rules.
 	edit := func(write bool) (differs bool, err error) {
 		hbaLock.Lock()
 		defer hbaLock.Unlock()
-		err = p.asOwner(func() error {
-			old, err := agents.ReadLimited(p.Call, file, maxConf)
+		err = cf.asOwner(func() error {
+			old, err := agents.ReadLimited(cf.call, file, maxConf)
 			if err != nil {
 				return err
 			}
@@ -299,7 +285,7 @@ func (p instance) takeRules(ctx context.Context) error {
 			if err != nil || !differs || !write {
 				return err
 			}
-			return p.Env.FS.WriteFile(file, []byte(text), 0o640)
+			return cf.call.Env.FS.WriteFile(file, []byte(text), 0o640)
 		})
 		if err != nil {
 			err = fmt.Errorf("write the rules to %s: %w", file, err)
@@ -308,12 +294,12 @@ func (p instance) takeRules(ctx context.Context) error {
 	}
 	differs, err := edit(false)
 	if err == nil && differs && len(rules) > 0 {
-		err = p.try(ctx, nil, rules)
+		err = cf.preflight(ctx, nil, rules)
 	}
 	if err != nil || !differs {
 		return err
 	}
-	p.Noticef("Writing the rules of cluster.conf to %s", file)
+	cf.call.Noticef("Writing the rules of cluster.conf to %s", file)
 	_, err = edit(true)
 	return err
 }

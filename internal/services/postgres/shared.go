@@ -17,7 +17,7 @@ import (
 const (
 	// SharedDigest names the digest of the parameters settings and hba that a copy has taken. SharedSum makes its sum.
 	SharedDigest = "the settings in cluster.conf"
-	// PendingRestart is the kind of problem of a server with settings that only a restart puts in force.
+	// PendingRestart is the kind of problem of a server with settings that only a restart puts into effect.
 	PendingRestart = "pending-restart"
 	// SettingsNotInForce is the kind of problem of a server that lacks a setting or a rule, even after a restart.
 	SettingsNotInForce = "settings-not-in-force"
@@ -90,7 +90,7 @@ func belongsToCluster(name string) bool {
 func (s Setting) Check() error {
 	const fewestSenders = 2 // a base backup takes two
 	number, _ := strconv.Atoi(s.Value)
-	on := slices.Contains([]string{"on", "true", "yes", "1"}, strings.ToLower(s.Value))
+	on := isOn(s.Value)
 	switch {
 	case strings.ContainsFunc(s.Value, unicode.IsControl):
 		return fmt.Errorf("the value of %s has a control character; remove it", s.Name)
@@ -109,7 +109,7 @@ func (s Setting) Check() error {
 	return nil
 }
 
-// RuleSeparator is between two lines of pg_hba.conf in the parameter hba.
+// RuleSeparator stands between two lines of pg_hba.conf in the parameter hba.
 const RuleSeparator = "; "
 
 // ParseRules reads the parameter hba, and returns its lines with single blanks between their fields. Only a server
@@ -139,4 +139,9 @@ func ParseRules(text string) (lines []string, err error) {
 		lines = append(lines, line)
 	}
 	return lines, nil
+}
+
+// isOn reports whether the value of a setting of PostgreSQL means "on".
+func isOn(value string) bool {
+	return slices.Contains([]string{"on", "true", "yes", "1"}, strings.ToLower(value))
 }

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// task is work that nobody can break off, such as a write to a frozen disk. It runs in a goroutine that may outlive
-// its action. There is at most one, so they do not pile up. Safe for concurrent use.
+// task is work that cannot be interrupted, such as a write to a frozen disk. It runs in a goroutine that may outlive
+// its action. At most one attempt runs at a time, so they do not pile up. It is safe for concurrent use.
 type task[T any] struct {
 	mu   sync.Mutex
 	last *attempt[T]

@@ -60,9 +60,9 @@ func (h history) end(i int) lsn {
 	return math.MaxUint64
 }
 
-// fork returns up to where two histories are the same. twins says that they have used one number for different
-// timelines, which misleads both pg_rewind and a standby.
-func (h history) fork(other history) (at lsn, twins bool) {
+// fork returns the position up to which two histories are the same. ambiguous is true if they use the same number for
+// different timelines, which misleads both pg_rewind and a standby.
+func (h history) fork(other history) (at lsn, ambiguous bool) {
 	n := 0
 	for n < min(len(h), len(other)) && h[n] == other[n] {
 		n++

@@ -10,9 +10,9 @@ func TestHistory_Fork(t *testing.T) {
 	t.Parallel()
 	const first, second = "1\t0/3000\tno recovery target specified\n", "\n2\t1/10\tno recovery target specified\n"
 	for name, tc := range map[string]struct {
-		a, b  history
-		at    lsn
-		twins bool
+		a, b      history
+		at        lsn
+		ambiguous bool
 	}{
 		"the same":        {parseHistory(2, first), parseHistory(2, first), math.MaxUint64, false},
 		"an ancestor":     {parseHistory(1, ""), parseHistory(3, first+second), 0x3000, false},
@@ -21,8 +21,8 @@ func TestHistory_Fork(t *testing.T) {
 		"the same number": {parseHistory(2, "1 0/4000"), parseHistory(3, first+second), 0x3000, true},
 	} {
 		for _, pair := range [][2]history{{tc.a, tc.b}, {tc.b, tc.a}} {
-			if at, twins := pair[0].fork(pair[1]); at != tc.at || twins != tc.twins {
-				t.Errorf("%s: %v, %v; want %v, %v", name, at, twins, tc.at, tc.twins)
+			if at, ambiguous := pair[0].fork(pair[1]); at != tc.at || ambiguous != tc.ambiguous {
+				t.Errorf("%s: %v, %v; want %v, %v", name, at, ambiguous, tc.at, tc.ambiguous)
 			}
 		}
 	}

@@ -39,19 +39,19 @@ func NewUpgrade(
 			return instance{}, err
 		}
 		c.Log = func(slog.Level, string) {}
-		return newInstance(m, c), nil
+		return newInstance(newSession(newAction(m, c))), nil
 	}
 	p, err := open(params)
 	if err != nil {
 		return nil, err
 	}
-	u := &Upgrade{old: p, from: p.version(), to: version, cluster: path.Base(path.Dir(p.config()))}
+	u := &Upgrade{old: p, from: p.dir.version(), to: version, cluster: path.Base(path.Dir(p.dir.config()))}
 	u.Config = debianConfigs + version + "/" + u.cluster + "/postgresql.conf"
 	u.Data = p.data + "-" + version
 	if at := strings.LastIndex(p.data, "/"+u.from+"/"); at >= 0 {
 		u.Data = p.data[:at] + "/" + version + p.data[at+len("/"+u.from):]
 	}
-	u.next, err = open([]agents.Param{{Name: "data", Value: u.Data}, {Name: "user", Value: p.Param("user")}})
+	u.next, err = open([]agents.Param{{Name: "data", Value: u.Data}, {Name: "user", Value: p.call.Param("user")}})
 	if err != nil {
 		return nil, err
 	}
@@ -62,16 +62,16 @@ func (u *Upgrade) check() error {
 	p := u.old
 	from, _ := strconv.Atoi(u.from) // Data without a version are not Debian's.
 	to, err := strconv.Atoi(u.to)
-	filled, unknown := u.next.hasData()
+	filled, unknown := u.next.dir.hasData()
 	switch {
 	case err != nil || to <= from:
 		return fmt.Errorf("%s is of PostgreSQL %s; name a later major version, not '%s'", p.data, u.from, u.to)
-	case p.config() != debianConfigs+u.from+"/"+u.cluster+"/postgresql.conf":
+	case p.dir.config() != debianConfigs+u.from+"/"+u.cluster+"/postgresql.conf":
 		return fmt.Errorf("the settings of %s are not in %s%s, so pg_upgradecluster cannot upgrade it; "+
 			"postgres.sh(8) has the steps with pg_upgrade", p.data, debianConfigs, u.from)
-	case !p.Exists("/usr/lib/postgresql/" + u.to + "/bin/pg_upgrade"):
+	case !p.call.Exists("/usr/lib/postgresql/" + u.to + "/bin/pg_upgrade"):
 		return fmt.Errorf("PostgreSQL %s is missing; install postgresql-%[1]s on all nodes", u.to)
-	case p.Exists(u.Config):
+	case p.call.Exists(u.Config):
 		return fmt.Errorf(`this node has a cluster %s/%s already; if you do not need it, run `+
 			`"pg_dropcluster --stop %[1]s %s"`, u.to, u.cluster)
 	case filled:
@@ -84,22 +84,22 @@ func (u *Upgrade) check() error {
 // the output.
 func (u *Upgrade) Run(ctx context.Context, say func(line string)) error {
 	p := u.old
-	if err := u.next.makeFolder(u.Data); err != nil {
+	if err := u.next.dir.makeFolder(u.Data); err != nil {
 		return err
 	}
 	// pg_upgrade refuses a standby.
-	if err := p.Env.FS.Remove(p.data + "/standby.signal"); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := p.call.Env.FS.Remove(p.data + "/standby.signal"); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	err := u.debian(ctx, say, "pg_upgradecluster", "--method=upgrade", "-v", u.to, u.from, u.cluster,
-		p.Env.FS.Path(u.Data))
+		p.call.Env.FS.Path(u.Data))
 	if ctx.Err() != nil {
 		err = errors.New("interrupted")
 	}
 	// It starts the new server for its hooks, and the old one after a failure.
 	ctx = context.WithoutCancel(ctx)
-	err = cmp.Or(err, p.halt(ctx), u.next.halt(ctx), p.markStandby())
-	if err != nil && p.Exists(u.Config) { // Nobody must take it for whole.
+	err = cmp.Or(err, p.server.halt(ctx), u.next.server.halt(ctx), p.dir.markStandby())
+	if err != nil && p.call.Exists(u.Config) { // Nobody must take it for whole.
 		if left := u.debian(ctx, say, "pg_dropcluster", u.to, u.cluster); left != nil {
 			say(left.Error())
 		}
@@ -111,9 +111,9 @@ func (u *Upgrade) Run(ctx context.Context, say func(line string)) error {
 func (u *Upgrade) debian(ctx context.Context, say func(string), args ...string) error {
 	p, tool := u.old, args[0]
 	if p.m.IsRoot {
-		args = append([]string{"runuser", "-u", p.Param("user"), "--"}, args...)
+		args = append([]string{"runuser", "-u", p.call.Param("user"), "--"}, args...)
 	}
-	program, err := p.Find(args[0])
+	program, err := p.call.Find(args[0])
 	if err != nil {
 		return err
 	}
@@ -124,9 +124,9 @@ func (u *Upgrade) debian(ctx context.Context, say func(string), args ...string) 
 			why = cmp.Or(why, rest)
 		}
 	}}
-	cmd := p.Command(program)
+	cmd := p.call.Command(program)
 	cmd.Args, cmd.Stdout, cmd.Stderr, cmd.Limit, cmd.StartInGroup = args, output, output, copyLimit, false
-	result, err := p.Env.Runner.Run(ctx, cmd)
+	result, err := p.call.Env.Runner.Run(ctx, cmd)
 	output.Close()
 	if err == nil && !result.OK() {
 		err = fmt.Errorf("%s has failed: %s", tool, cmp.Or(why, "see its output"))

@@ -101,7 +101,7 @@ func TestWAL_Ends(t *testing.T) {
 	for length := recordHeader; length < 2*smallSegment; length += recordAlignment + length/smallPage*16 {
 		w := newTestWAL().add(length, 0).add(50, 0).add(recordHeader, byte(length/recordAlignment%2*walSwitch))
 		for _, replayed := range append(w.ends[1:], 0) {
-			if got, err := readHolding(w.files, replayed, w.end()); err != nil || got.end != w.end() || got.damaged {
+			if got, err := readExtent(w.files, replayed, w.end()); err != nil || got.end != w.end() || got.damaged {
 				t.Fatalf("length %d, from %v: %+v, %v; want %v", length, replayed, got, err, w.end())
 			}
 		}
@@ -111,14 +111,14 @@ func TestWAL_Ends(t *testing.T) {
 		if at < w.ends[i] {
 			i--
 		}
-		if got, err := readFlushed(w.files, holding{}, at); err != nil || got.end != w.ends[i] {
+		if got, err := readFlushed(w.files, walExtent{}, at); err != nil || got.end != w.ends[i] {
 			t.Fatalf("flushed up to %v: %v, %v; want %v", at, got.end, err, w.ends[i])
 		}
 		if at%recordAlignment != 0 {
 			continue
 		}
 		copy(w.from(at), "leftover")
-		if got, err := readHolding(w.files, 0, at); err != nil || got.end != w.ends[i] || got.damaged {
+		if got, err := readExtent(w.files, 0, at); err != nil || got.end != w.ends[i] || got.damaged {
 			t.Fatalf("received up to %v: %+v, %v; want %v", at, got, err, w.ends[i])
 		}
 	}
@@ -185,7 +185,7 @@ func TestWAL_Holding(t *testing.T) {
 	} {
 		w := newTestWAL()
 		end, id := change(w)
-		got, err := readHolding(w.files, 0, 0)
+		got, err := readExtent(w.files, 0, 0)
 		if err != nil || got.end != end || got.position().Timeline().ID != id {
 			t.Errorf("%s: %v, %v; want %v on timeline %d", name, got.position(), err, end, id)
 		}
@@ -210,20 +210,20 @@ func TestWAL_Faults(t *testing.T) {
 	t.Parallel()
 	w := newTestWAL().add(smallSegment, 0).promote().add(40, 0).add(smallSegment, 0).add(50, 0).add(50, 0)
 	for name := range w.files {
-		if got, err := readHolding(failingFS{w.files, name}, 0, 0); err == nil && got.end != w.end() {
+		if got, err := readExtent(failingFS{w.files, name}, 0, 0); err == nil && got.end != w.end() {
 			t.Errorf("without %s, the WAL ends at %v, want %v", name, got.end, w.end())
 		}
 	}
 	w.from(w.end() - 20)[0]++
-	if got, err := readHolding(w.files, 0, w.end()); err != nil || !got.damaged {
+	if got, err := readExtent(w.files, 0, w.end()); err != nil || !got.damaged {
 		t.Errorf("a record that was received is wrong: %+v, %v", got, err)
 	}
 	maps.DeleteFunc(w.files, func(name string, _ *fstest.MapFile) bool { return isWALFile(name[len("pg_wal/"):]) })
-	if _, err := readHolding(w.files, 0, 0); !errors.As(err, &missingWAL{}) {
+	if _, err := readExtent(w.files, 0, 0); !errors.As(err, &missingWAL{}) {
 		t.Errorf("without WAL: %v", err)
 	}
 	w.files["global/pg_control"].Data[controlCheckpoint]++
-	if _, err := readHolding(w.files, 0, 0); !errors.Is(err, errControl) {
+	if _, err := readExtent(w.files, 0, 0); !errors.Is(err, errControl) {
 		t.Errorf("with a damaged control file: %v", err)
 	}
 }
@@ -240,8 +240,8 @@ func FuzzReadHolding(f *testing.F) {
 			"pg_wal/00000002.history": {Data: []byte(history)},
 		}
 		_, _ = parseControl(first)
-		_, _ = readHolding(files, lsn(at), lsn(at))
-		if got, _ := readFlushed(files, holding{}, lsn(at)); got.end > lsn(at) {
+		_, _ = readExtent(files, lsn(at), lsn(at))
+		if got, _ := readFlushed(files, walExtent{}, lsn(at)); got.end > lsn(at) {
 			t.Errorf("%v is beyond %v", got.end, lsn(at))
 		}
 	})

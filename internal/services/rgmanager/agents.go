@@ -51,8 +51,8 @@ func startsNothing(a executor.RunAgent) bool {
 		a.Call.Action == resource.CheckParallel
 }
 
-// add takes an agent, which waits until the end of the step at least: what the
-// step kills must not begin in the middle of it.
+// add queues an agent. It waits at least until the end of the step, because a later action of the same step may kill
+// it, and it must not have started by then.
 func (p *agentQueue) add(a executor.RunAgent, run Agent) {
 	x := &agent{RunAgent: a, run: run}
 	p.all[a.ID] = x
@@ -147,10 +147,9 @@ func (d *Daemon) wasPaused() bool {
 	return d.world.Now().Sub(d.startedAt.Add(time.Duration(d.lastStep.Load()))) > d.opt.Pause
 }
 
-// Requeue puts an agent back that MustDefer has held up. It starts when the core
-// has proved that this node still belongs to the cluster, or is killed. A start
-// that failed instead would leave the service stopped for a while, for nothing but
-// a busy machine.
+// Requeue puts an agent back that MustDefer has held up. The agent starts once the core has proved that this node
+// still belongs to the cluster, and is killed otherwise. Reporting a failure instead would leave the service stopped
+// for a while, only because the machine was busy.
 func (d *Daemon) Requeue(id uint64) {
 	a := d.agents.all[id]
 	n, _ := d.agents.counter(a)

@@ -109,6 +109,37 @@ func TestAgents_Gather(t *testing.T) {
 	want("later")
 }
 
+// An agent ends while another one waits for its place. The result of a check is never held back, and that of a
+// single action not for longer than batchLimit.
+func TestAgents_OneEnds(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		action string
+		closed bool
+		held   int
+		begin  []string
+	}{
+		{"start", false, 1, []string{"start"}}, {"status", false, 0, []string{"status"}}, {"start", true, 0, nil},
+	} {
+		m := working(t)
+		for id := range uint64(maxActions + 1) {
+			m.run(1000+id, tc.action)
+		}
+		m.startAgents()
+		m.did = nil
+		if tc.closed {
+			m.Close()
+		}
+		m.ends[tc.action](executor.AgentEnded{})
+		held := len(m.agents.unreported)
+		m.sim.Run(batchLimit + time.Millisecond)
+		m.want(tc.begin...)
+		if held != tc.held || len(m.agents.unreported) > 0 {
+			t.Errorf("%+v: %d results are held back, and %d after the limit", tc, held, len(m.agents.unreported))
+		}
+	}
+}
+
 func TestAgents_Kill(t *testing.T) {
 	t.Parallel()
 	m := working(t)
@@ -143,7 +174,7 @@ func TestAgents_Paused(t *testing.T) {
 	}
 	m.late++
 	for action, want := range map[string]bool{
-		"start": true, "stop": false, "status": false, resource.CheckParallel: false,
+		"start": true, "stop": false, "status": false, resource.CheckParallel: false, resource.ActionDemote: false,
 	} {
 		if m.MustDefer(executor.RunAgent{Call: resource.Call{Action: action}}) != want {
 			t.Errorf("%s waits: %v", action, !want)

@@ -132,7 +132,7 @@ func (d *Daemon) onEngineEvent(ev cluster.Event) {
 	d.Step(executor.Engine{Event: ev})
 }
 
-// tick keeps the core's time.
+// tick steps the core at regular intervals. The core takes a longer gap between two steps for a pause of this node.
 func (d *Daemon) tick() {
 	if !d.closed {
 		d.Step(executor.Tick{})
@@ -140,8 +140,8 @@ func (d *Daemon) tick() {
 	}
 }
 
-// UpdateFenceNode takes what fenced of this node says of a node. A failed node's services
-// move when it says that the node is off, never after a time.
+// UpdateFenceNode takes what the local fenced reports about a node. The services of a failed node move only when
+// fenced reports that it is off, never because some time has passed.
 func (d *Daemon) UpdateFenceNode(n api.FenceNode) {
 	if d.core == nil || d.KnowsFenceNode(n) {
 		return
@@ -210,18 +210,18 @@ func (d *Daemon) Reload() {
 	d.Step(executor.Config{Config: c, Set: set})
 }
 
-// Shutdown ends the daemon. Its services go to other nodes; with keep they stay,
-// for the next process on this node. What the process before this one may have left
-// running it can stop only when it knows the configuration, which it gets late.
+// Shutdown ends the daemon. Its services move to other nodes, or with keep they stay running for the next process on
+// this node. If the previous process may have left services running, the core is given the configuration first, even
+// outside the fence domain, because it cannot stop them without it.
 func (d *Daemon) Shutdown(keep bool) {
-	if !keep && (d.hasOrphans || d.core != nil && d.core.Answerable()) {
+	if !keep && (d.hasOrphans || d.core != nil && d.core.IsOwnerOrHeir()) {
 		d.startManaging()
 	}
 	d.Step(executor.Shutdown{Keep: keep})
 }
 
-// Step hands an event to the core and carries out what it wants. An event that
-// comes of that waits until all is carried out.
+// Step hands an event to the core and carries out its actions. An action may cause another event. That is queued until
+// all actions are done, so that the core sees their effects in order.
 func (d *Daemon) Step(ev executor.Event) {
 	if d.closed {
 		return

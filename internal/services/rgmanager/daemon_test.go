@@ -387,3 +387,67 @@ func TestDaemon_Weigh(t *testing.T) {
 		t.Errorf("the answers are %q", got)
 	}
 }
+
+func TestDaemon_BeginsWithWhatWasSaved(t *testing.T) {
+	t.Parallel()
+	m := newMachines(t, 1, "", web)[0]
+	attributes := []api.Attribute{{Node: "n1", Name: "x", Value: "1", Lifetime: api.UntilReboot}}
+	m.RestoreSettings([]state.Setting{{What: state.SettingDisarmed, On: true, MadeAt: 1, Until: api.AdoptionEnd}})
+	m.SetAttributes(attributes)
+	m.SetBoot(7)
+	m.start()
+	m.want() // an adoption starts and stops nothing
+	if got := m.Core().Attributes(); !slices.Equal(got, attributes) || m.opt.Boot != 7 {
+		t.Errorf("it has the attributes %v, and the boot %d", got, m.opt.Boot)
+	}
+}
+
+func TestDaemon_ShutdownBeforeTheStart(t *testing.T) {
+	t.Parallel()
+	m := newMachines(t, 1, method, web)[0]
+	m.Shutdown(false)
+	m.start()
+	m.want("exit 0")
+}
+
+// The cluster takes node 3 for the owner of web. Its new process stops that, although it is outside the fence domain.
+func TestDaemon_OwnerShutsDownBeforeItManages(t *testing.T) {
+	t.Parallel()
+	all := newMachines(t, 3, method, web)
+	for _, m := range all {
+		m.start()
+		m.UpdateFenceNode(api.FenceNode{ID: m.Self().Node, State: api.NodeMember})
+	}
+	m := all[2]
+	m.sim.Run(time.Second)
+	m.Shutdown(true)
+	m.sim.Run(time.Second)
+	var err error
+	if m.engine, err = m.sim.Engine(3); err != nil {
+		t.Fatal(err)
+	}
+	m.Daemon, m.did = New(m, executor.Options{}), nil
+	m.start()
+	m.Shutdown(false)
+	m.sim.Run(time.Second)
+	m.want("stop", "exit 0")
+}
+
+func TestDaemon_Timer(t *testing.T) {
+	t.Parallel()
+	m := newMachines(t, 1, method, web)[0]
+	m.perform(executor.Timer{After: time.Second})
+	m.sim.Run(2 * time.Second)
+	if !slices.Equal(m.queue, []executor.Event{executor.Tick{}}) {
+		t.Errorf("the core is told %+v", m.queue)
+	}
+}
+
+func TestDaemon_ConfirmInactive(t *testing.T) {
+	t.Parallel()
+	var got []api.Result
+	working(t).ConfirmInactive("lvm:data", 9, func(a executor.Reply) { got = append(got, a.Result) })
+	if !slices.Equal(got, []api.Result{api.ResultNoNode}) {
+		t.Errorf("the answers are %v", got)
+	}
+}

@@ -36,7 +36,7 @@ type World interface {
 	// Agent prepares the run of a resource agent. It must read the resource tree now, not when
 	// the agent starts.
 	Agent(a executor.RunAgent) Agent
-	// Do carries out what only the world can: Log, Changed, Save, SaveSettings, Survey and HardDown. It steps
+	// Do carries out what only the world can: Log, Changed, Save, SaveSettings, Query and HardDown. It steps
 	// the daemon with SettingsSaved when it has saved settings.
 	Do(a executor.Action)
 	// Stepped says that the daemon's Core may say something new.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -47,7 +47,7 @@ func (s *inspection) checkMounts(claims []Claim) error {
 	for i, line := range strings.Split(string(text), "\n") {
 		if source, point := mountedAtBoot(line); point != "" {
 			if c := find(source, point); c != nil {
-				s.add(api.SeverityWarning, nil, fstabFix,
+				s.add(severity.Warning, nil, fstabFix,
 					"line %d of %s on %s mounts %s outside the cluster, which has it as %s",
 					i+1, fstab, s.Name, point, c.Resource)
 			}
@@ -55,7 +55,7 @@ func (s *inspection) checkMounts(claims []Claim) error {
 	}
 	for _, m := range mounts {
 		if c := find(m.Source, m.Point); c != nil && c.Device != "" && m.Type != "autofs" {
-			s.add(api.SeverityProblem, c.Services, "umount "+m.Point,
+			s.add(severity.Problem, c.Services, "umount "+m.Point,
 				"%s is mounted at %s on %s outside the cluster, which has it as %s",
 				m.Source, m.Point, s.Name, c.Resource)
 		}

@@ -5,46 +5,49 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
-// Cure is a call of systemctl that ends a rival.
-type Cure struct {
+// Remedy is a call of systemctl that ends a rival.
+type Remedy struct {
 	// Verb is "disable" or "stop".
 	Verb, Unit string
 }
 
 // InspectNew examines the node for claims that the cluster is about to take over. current are the claims that it
-// has now: their units are never stopped. The findings are those that the cures do not end.
-func (n Node) InspectNew(ctx context.Context, claims, current []Claim) (cures []Cure, found []api.Finding, err error) {
-	s := &inspection{Node: n}
+// has now: their units are never stopped. The findings are those that the remedies do not end.
+func (n Node) InspectNew(
+	ctx context.Context, claims, current []Claim,
+) (remedies []Remedy, found []api.Finding, err error) {
+	s := &inspection{Node: n, beforeStart: true}
 	err = s.checkUnits(ctx, claims)
 	if err != nil {
 		return nil, nil, err
 	}
 	ours := &inspection{Node: n}
-	if slices.ContainsFunc(s.all, func(x conditionalFinding) bool { return x.cure.Verb == "stop" }) {
+	if slices.ContainsFunc(s.all, func(x conditionalFinding) bool { return x.remedy.Verb == "stop" }) {
 		err = ours.checkUnits(ctx, slices.DeleteFunc(slices.Clone(current), func(c Claim) bool { return !c.Own }))
 		if err != nil {
 			return nil, nil, err
 		}
 	}
 	for _, x := range s.all {
-		runByCluster := x.cure.Verb == "stop" &&
-			slices.ContainsFunc(ours.all, func(o conditionalFinding) bool { return o.cure == x.cure })
-		if x.cure == (Cure{}) {
+		runByCluster := x.remedy.Verb == "stop" &&
+			slices.ContainsFunc(ours.all, func(o conditionalFinding) bool { return o.remedy == x.remedy })
+		if x.remedy == (Remedy{}) {
 			found = append(found, x.Finding)
-		} else if !runByCluster && !slices.Contains(cures, x.cure) {
-			cures = append(cures, x.cure)
+		} else if !runByCluster && !slices.Contains(remedies, x.remedy) {
+			remedies = append(remedies, x.remedy)
 		}
 	}
 	// A boot would mount the disk a second time. What is mounted now is for the agents to judge.
 	s.all = nil
 	err = s.checkMounts(claims)
 	for _, x := range s.all {
-		if x.Verdict == api.SeverityWarning {
-			x.Verdict = api.SeverityProblem
+		if x.Verdict == severity.Warning {
+			x.Verdict = severity.Problem
 			found = append(found, x.Finding)
 		}
 	}
-	return cures, found, err
+	return remedies, found, err
 }

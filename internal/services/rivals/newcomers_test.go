@@ -15,12 +15,12 @@ func TestInspectNew(t *testing.T) {
 	for name, c := range map[string]struct {
 		units    units
 		current  []Claim
-		want     []Cure
+		want     []Remedy
 		findings int
 	}{
 		"as Debian leaves it": {
 			units: units{{Name: "app.service", Active: "active", WantedBy: boot}},
-			want:  []Cure{{"stop", "app.service"}, {"disable", "app.service"}},
+			want:  []Remedy{{"stop", "app.service"}, {"disable", "app.service"}},
 		},
 		"what the cluster runs is never stopped": {
 			units: units{{Name: "app.service", Active: "active"}}, current: app,
@@ -38,10 +38,30 @@ func TestInspectNew(t *testing.T) {
 			if err := env.FS.MkdirAll("/run/systemd/system", 0o755); err != nil {
 				t.Fatal(err)
 			}
-			cures, found, err := Node{Name: "n1", Env: env, Units: c.units}.InspectNew(t.Context(), app, c.current)
-			if diff := cmp.Diff(c.want, cures); diff != "" || len(found) != c.findings || err != nil {
-				t.Errorf("findings %v, error %v, cures:\n%s", found, err, diff)
+			remedies, found, err := Node{Name: "n1", Env: env, Units: c.units}.InspectNew(t.Context(), app, c.current)
+			if diff := cmp.Diff(c.want, remedies); diff != "" || len(found) != c.findings || err != nil {
+				t.Errorf("findings %v, error %v, remedies:\n%s", found, err, diff)
 			}
 		})
+	}
+}
+
+// TestInspectNew_Autostart: the agent postgres turns off Debian's autostart, but not that of any other unit.
+func TestInspectNew_Autostart(t *testing.T) {
+	t.Parallel()
+	const instance = "postgresql@15-main.service"
+	claims := []Claim{{Resource: "postgres:p", Units: []string{instance}, EndsAutostart: true}}
+	for wanter, want := range map[string]int{"postgresql.service": 0, "app.service": 1} {
+		env := platformtest.NewEnv(t).Env
+		if err := env.FS.MkdirAll("/run/systemd/system", 0o755); err != nil {
+			t.Fatal(err)
+		}
+		all := units{
+			{Name: instance, WantedBy: []string{wanter}}, {Name: wanter, WantedBy: []string{"multi-user.target"}},
+		}
+		_, found, err := Node{Name: "n1", Env: env, Units: all}.InspectNew(t.Context(), claims, nil)
+		if len(found) != want || err != nil {
+			t.Errorf("wanted by %s: findings %v, error %v; want %d findings", wanter, found, err, want)
+		}
 	}
 }

@@ -1,7 +1,7 @@
-// Package rivals finds what starts the resources of the cluster on a node behind the
-// cluster's back: enabled units, their sockets and timers, the distribution's units of
-// servers that have an agent, and lines in fstab. It also finds second copies that run,
-// and units that are missing. It changes nothing.
+// Package rivals finds everything on a node that would start a resource of the cluster outside the cluster's control,
+// and so could make it run twice. Such rivals are enabled units, their sockets and timers, the distribution's units of
+// servers that have an agent, and lines in fstab. It also finds second copies that run, and units that are missing. It
+// changes nothing.
 //
 //	claims := rivals.Claims(set, "n1")
 //	findings := rivals.Node{Name: "n1", Env: env, Units: units, Running: running}.Inspect(ctx, claims)
@@ -18,7 +18,8 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/initsys"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -35,6 +36,9 @@ type Claim struct {
 	Own bool
 	// Required says that they must be installed.
 	Required bool
+	// EndsAutostart says that the first start of the agent keeps Debian's postgresql.service from starting these
+	// units at boot.
+	EndsAutostart bool
 
 	// Point is a mount point, or "".
 	Point string
@@ -51,10 +55,13 @@ var serverUnits = map[string][]string{
 	"samba":      {"smbd.service", "nmbd.service", "smb.service", "nmb.service"},
 }
 
+// debianInstance matches the files of a PostgreSQL instance in Debian's layout, and finds its version and name.
+var debianInstance = regexp.MustCompile(`^/etc/postgresql/([\d.]+)/(\w+)/`)
+
 // postgresUnit returns the unit for the files of one PostgreSQL instance, in the layout of
 // Debian or of the project's own RPMs. It returns "" for other places.
 func postgresUnit(config string) string {
-	if m := regexp.MustCompile(`^/etc/postgresql/([\d.]+)/(\w+)/`).FindStringSubmatch(config); m != nil {
+	if m := debianInstance.FindStringSubmatch(config); m != nil {
 		return "postgresql@" + m[1] + "-" + m[2] + ".service"
 	}
 	if m := regexp.MustCompile(`^/var/lib/pgsql/([\d.]+)/data/`).FindStringSubmatch(config); m != nil {
@@ -93,7 +100,7 @@ func claim(n *resource.Node) Claim {
 	c := Claim{Resource: n.ID(), Units: serverUnits[n.Resource.Rule.Type]}
 	switch n.Resource.Rule.Type {
 	case "systemd":
-		c.Units, c.Own, c.Required = []string{agents.UnitName(value("unit"))}, true, true
+		c.Units, c.Own, c.Required = []string{initsys.UnitName(value("unit"))}, true, true
 	case "script":
 		// systemd makes a unit of each init script, and most scripts hand their work to it.
 		dir, name := path.Split(value("file"))
@@ -106,6 +113,7 @@ func claim(n *resource.Node) Claim {
 		}
 	case "postgres":
 		config := cmp.Or(value("config_file"), value("data")+"/postgresql.conf")
+		c.EndsAutostart = debianInstance.MatchString(config) // It writes the start.conf of pg_createcluster(1).
 		if unit := postgresUnit(config); unit != "" {
 			c.Units = []string{unit}
 		} else if strings.HasPrefix(config, "/var/lib/pgsql/data/") {
@@ -140,18 +148,20 @@ type Node struct {
 type conditionalFinding struct {
 	api.Finding
 	unless []string
-	// cure ends it, if systemctl can do that without harm to other units.
-	cure Cure
+	// remedy ends it, if systemctl can do that without harm to other units.
+	remedy Remedy
 }
 
 // inspection is one call of Inspect.
 type inspection struct {
 	Node
-	all []conditionalFinding
+	// beforeStart says that the cluster has not started the resources yet.
+	beforeStart bool
+	all         []conditionalFinding
 }
 
 // add notes a finding, and what to do about it on this node.
-func (s *inspection) add(v api.Severity, unless []string, fix, format string, args ...any) {
+func (s *inspection) add(v severity.Level, unless []string, fix, format string, args ...any) {
 	if fix != "" {
 		fix = "on " + s.Name + ": " + fix
 	}
@@ -159,8 +169,8 @@ func (s *inspection) add(v api.Severity, unless []string, fix, format string, ar
 	s.all = append(s.all, conditionalFinding{Finding: finding, unless: unless})
 }
 
-// cureWith gives the last finding its cure.
-func (s *inspection) cureWith(verb, unit string) { s.all[len(s.all)-1].cure = Cure{verb, unit} }
+// remedyWith gives the last finding its remedy.
+func (s *inspection) remedyWith(verb, unit string) { s.all[len(s.all)-1].remedy = Remedy{verb, unit} }
 
 // Inspect examines the node. What it cannot find out is a finding too.
 func (n Node) Inspect(ctx context.Context, claims []Claim) (out []api.Finding) {
@@ -168,10 +178,10 @@ func (n Node) Inspect(ctx context.Context, claims []Claim) (out []api.Finding) {
 	// A service may start or stop meanwhile, so what the cluster runs is read twice.
 	before, early := n.Running()
 	if err := s.checkUnits(ctx, claims); err != nil {
-		s.add(api.SeverityUnknown, nil, "", "cannot check the units of systemd on %s: %v", n.Name, err)
+		s.add(severity.Unknown, nil, "", "cannot check the units of systemd on %s: %v", n.Name, err)
 	}
 	if err := s.checkMounts(claims); err != nil {
-		s.add(api.SeverityUnknown, nil, "", "cannot check the file systems on %s: %v", n.Name, err)
+		s.add(severity.Unknown, nil, "", "cannot check the file systems on %s: %v", n.Name, err)
 	}
 	after, err := n.Running()
 	if early != nil {
@@ -184,7 +194,7 @@ func (n Node) Inspect(ctx context.Context, claims []Claim) (out []api.Finding) {
 	for _, x := range s.all {
 		if err != nil && x.unless != nil {
 			x.Finding = api.Finding{
-				Verdict: api.SeverityUnknown,
+				Verdict: severity.Unknown,
 				Text:    fmt.Sprintf("cannot tell which services run on %s: %v", n.Name, err),
 			}
 		} else if slices.ContainsFunc(x.unless, func(service string) bool { return here[service] }) {

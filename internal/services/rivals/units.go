@@ -4,10 +4,11 @@ import (
 	"context"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/initsys"
+	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -31,13 +32,13 @@ func (s *inspection) checkUnits(ctx context.Context, claims []Claim) error {
 	describe := cached(s.Units.Describe)
 	type claimed struct {
 		*Claim
-		*agents.Family
+		*initsys.UnitGroup
 	}
 	var all []claimed
 	owners := map[string][]string{} // by unit: the services that start it themselves
 	for i, c := range claims {
 		for _, name := range c.Units {
-			f, err := agents.FamilyOf(ctx, describe, name)
+			f, err := initsys.UnitGroupOf(ctx, describe, name)
 			if err != nil {
 				return err
 			}
@@ -51,8 +52,8 @@ func (s *inspection) checkUnits(ctx context.Context, claims []Claim) error {
 	}
 	for _, x := range all {
 		s.checkInstalled(x.Claim, &x.Unit)
-		s.checkRunning(x.Claim, x.Family, owners)
-		if err := s.checkEnabled(ctx, describe, x.Claim, x.Family); err != nil {
+		s.checkRunning(x.Claim, x.UnitGroup, owners)
+		if err := s.checkEnabled(ctx, describe, x.Claim, x.UnitGroup); err != nil {
 			return err
 		}
 	}
@@ -102,12 +103,12 @@ func (n Node) ownsUnits() bool {
 // reportNoSystemd reports a claim that needs systemd, which is not running.
 func (s *inspection) reportNoSystemd(c *Claim) {
 	if c.Required {
-		s.add(api.SeverityProblem, nil, "", "%s cannot start on %s, which does not run systemd", c.Resource, s.Name)
+		s.add(severity.Problem, nil, "", "%s cannot start on %s, which does not run systemd", c.Resource, s.Name)
 	}
 }
 
 // cached returns a Describe that asks systemd about each unit only once.
-func cached(describe agents.Describe) agents.Describe {
+func cached(describe initsys.Describe) initsys.Describe {
 	known := map[string]platform.Unit{}
 	return func(ctx context.Context, names ...string) (out []platform.Unit, err error) {
 		missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return known[name].Name != "" })
@@ -127,57 +128,51 @@ func cached(describe agents.Describe) agents.Describe {
 	}
 }
 
-// shellWord is a unit's name for the shell.
-func shellWord(unit string) string {
-	if strings.Contains(unit, `\`) {
-		return "'" + unit + "'"
-	}
-	return unit
-}
-
 // checkInstalled reports a unit that the cluster needs and cannot start.
 func (s *inspection) checkInstalled(c *Claim, u *platform.Unit) {
 	if !c.Required || u.Load == "loaded" {
 		return
 	}
-	why, fix := "is "+u.Load, "systemctl status "+shellWord(u.Name)
+	why, fix := "is "+u.Load, "systemctl status "+shell.Word(u.Name)
 	switch u.Load {
 	case "not-found":
 		why, fix = "is missing", "install the unit, then run systemctl daemon-reload"
 	case "masked":
-		fix = "systemctl unmask " + shellWord(u.Name)
+		fix = "systemctl unmask " + shell.Word(u.Name)
 	}
-	s.add(api.SeverityProblem, nil, fix, "%s %s on %s: %s cannot start there", u.Name, why, s.Name, c.Resource)
+	s.add(severity.Problem, nil, fix, "%s %s on %s: %s cannot start there", u.Name, why, s.Name, c.Resource)
 }
 
 // checkRunning reports second copies, and the triggers that wait to start one.
-func (s *inspection) checkRunning(c *Claim, f *agents.Family, owners map[string][]string) {
+func (s *inspection) checkRunning(c *Claim, f *initsys.UnitGroup, owners map[string][]string) {
 	for _, u := range f.Members() {
-		if u.Alive() && !agents.IsUmbrella(u) {
-			fix := "systemctl stop " + shellWord(u.Name)
+		if u.Alive() && !initsys.IsUmbrella(u) {
+			fix := "systemctl stop " + shell.Word(u.Name)
 			if u.Down() {
-				fix = "systemctl kill " + shellWord(u.Name)
+				fix = "systemctl kill " + shell.Word(u.Name)
 			}
-			s.add(api.SeverityProblem, owners[u.Name], fix,
+			s.add(severity.Problem, owners[u.Name], fix,
 				"%s is running on %s outside the cluster: it can be a second copy of %s",
 				u.Name, s.Name, c.Resource)
-			s.cureWith("stop", u.Name)
+			s.remedyWith("stop", u.Name)
 		}
 	}
 	for _, u := range f.Triggers {
 		if !u.Down() {
-			s.add(api.SeverityWarning, owners[u.Name], "systemctl stop "+shellWord(u.Name),
+			s.add(severity.Warning, owners[u.Name], "systemctl stop "+shell.Word(u.Name),
 				"%s is active on %s: it can trigger a second copy of %s",
 				u.Name, s.Name, c.Resource)
-			s.cureWith("stop", u.Name)
+			s.remedyWith("stop", u.Name)
 		}
 	}
 }
 
-// checkEnabled reports the units that make a boot start something of a family.
-func (s *inspection) checkEnabled(ctx context.Context, describe agents.Describe, c *Claim, f *agents.Family) error {
+// checkEnabled reports the units that make a boot start a unit of a group.
+func (s *inspection) checkEnabled(
+	ctx context.Context, describe initsys.Describe, c *Claim, f *initsys.UnitGroup,
+) error {
 	for _, u := range f.All() {
-		if u.Load != "loaded" || !c.Own && agents.IsUmbrella(u) { // without parts, an umbrella starts nothing
+		if u.Load != "loaded" || !c.Own && initsys.IsUmbrella(u) { // without parts, an umbrella starts nothing
 			continue
 		}
 		causes, err := bootCauses(ctx, describe, u)
@@ -185,18 +180,21 @@ func (s *inspection) checkEnabled(ctx context.Context, describe agents.Describe,
 			return err
 		}
 		for _, cause := range causes {
-			fix := "systemctl disable " + shellWord(cause.Name)
+			if s.beforeStart && c.EndsAutostart && cause.Name == "postgresql.service" {
+				continue
+			}
+			fix := "systemctl disable " + shell.Word(cause.Name)
 			if ext := path.Ext(cause.Name); cause.File == "generated" && (ext == ".mount" || ext == ".automount") {
 				fix = fstabFix
 			}
 			if !f.Has(cause.Name) {
 				fix += ", or keep it from starting " + u.Name
 			}
-			s.add(api.SeverityWarning, nil, fix,
+			s.add(severity.Warning, nil, fix,
 				"%s is enabled on %s: after a boot it can start a second copy of %s",
 				cause.Name, s.Name, c.Resource)
 			if f.Has(cause.Name) && fix != fstabFix && cause.File != "static" {
-				s.cureWith("disable", cause.Name)
+				s.remedyWith("disable", cause.Name)
 			}
 		}
 	}
@@ -206,7 +204,7 @@ func (s *inspection) checkEnabled(ctx context.Context, describe agents.Describe,
 // bootCauses returns the enabled units that start u at a boot: u itself, or units that want it.
 // The state of u's own file does not tell: postgresql@15-main.service is "enabled-runtime" even
 // when nothing starts postgresql.service.
-func bootCauses(ctx context.Context, describe agents.Describe, u *platform.Unit) (causes []platform.Unit, err error) {
+func bootCauses(ctx context.Context, describe initsys.Describe, u *platform.Unit) (causes []platform.Unit, err error) {
 	atBoot := func(name string) bool { return slices.Contains(bootTargets, name) }
 	seen := map[string]bool{u.Name: true}
 	for queue := []platform.Unit{*u}; len(queue) > 0; queue = queue[1:] {

@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/initsys"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -151,7 +152,7 @@ func TestRun_ServerWritesLater(t *testing.T) {
 		t.Run(job.Type, func(t *testing.T) {
 			t.Parallel()
 			b := newBench(t, text)
-			b.Native = map[string]*agents.Agent{"script": agents.Script(nil)}
+			b.Native = map[string]*agents.Agent{"script": initsys.Script(nil)}
 			if got := b.Run(t.Context(), job); got.Exit != 0 {
 				t.Fatalf("%+v\n%s", got, b.log)
 			}

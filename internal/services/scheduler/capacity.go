@@ -16,16 +16,16 @@ type share struct {
 
 // refuseFull refuses the nodes where the service does not fit. Nothing is stopped to make room.
 func refuseFull(p *planner, s *Service, out *Placement) {
-	for standing, c := range p.judged(out) {
+	for rating, c := range p.rated(out) {
 		for k, use := range s.Uses {
-			if use.Count > standing.Free[k]-p.taken[share{c.Node, use.Name}] {
+			if use.Count > rating.Free[k]-p.taken[share{c.Node, use.Name}] {
 				c.refuse(NoRoom)
 			}
 		}
 	}
 }
 
-// take counts what a service uses on the node that gets it. Standing.Free has the shares of owners and heirs already.
+// take counts what a service uses on the node that gets it. Rating.Free has the shares of owners and heirs already.
 func (p *planner) take(s *Service, id cluster.NodeID) {
 	if len(s.Uses) == 0 || id == s.Owner || id == s.Heir {
 		return

@@ -2,12 +2,12 @@ package scheduler
 
 // refuseUnmet refuses the nodes where a required condition is false.
 func refuseUnmet(p *planner, _ *Service, out *Placement) {
-	for standing, c := range p.judged(out) {
+	for rating, c := range p.rated(out) {
 		switch {
-		case standing.Unmet != 0:
+		case rating.Unmet != 0:
 			c.refuse(ConditionFalse)
-			c.Condition = standing.Unmet
-		case standing.Crowded:
+			c.Condition = rating.Unmet
+		case rating.Crowded:
 			c.refuse(MustGiveWay)
 		}
 	}
@@ -15,15 +15,15 @@ func refuseUnmet(p *planner, _ *Service, out *Placement) {
 
 // rankByPrefer leaves the nodes where the earliest preferred conditions hold.
 func rankByPrefer(p *planner, _ *Service, out *Placement) {
-	p.keepPreferred(out, LessPreferred, func(s *Standing) uint32 { return s.Prefer })
+	p.keepPreferred(out, LessPreferred, func(s *Rating) uint32 { return s.Prefer })
 }
 
 // rankByPreferAtStart does the same for the conditions that never move a service.
 func rankByPreferAtStart(p *planner, _ *Service, out *Placement) {
-	p.keepPreferred(out, LessPreferredAtStart, func(s *Standing) uint32 { return s.PreferAtStart })
+	p.keepPreferred(out, LessPreferredAtStart, func(s *Rating) uint32 { return s.PreferAtStart })
 }
 
 // rankByDependents leaves the nodes that suit the services whose conditions name this one.
 func rankByDependents(p *planner, _ *Service, out *Placement) {
-	p.keepBest(out, WorseForOthers, func(s *Standing) int64 { return int64(s.Dependents) })
+	p.keepBest(out, WorseForOthers, func(s *Rating) int64 { return int64(s.Dependents) })
 }

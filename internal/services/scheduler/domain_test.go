@@ -28,6 +28,7 @@ func TestDomain_Scores(t *testing.T) {
 			[4]int32{3, 2, 2, 1}},
 		{"no failback, and the owner is away", &Domain{Ordered: true, NoFailback: true}, ids{2}, 2,
 			[4]int32{3, 0, 2, 1}},
+		{"no failback, unordered", &Domain{NoFailback: true}, nil, 2, [4]int32{2, 3, 3, 1}},
 	} {
 		if tc.domain != nil {
 			tc.domain.Nodes = []DomainNode{{1, 1}, {2, 2}, {3, 2}}

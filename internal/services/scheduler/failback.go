@@ -10,9 +10,9 @@ import (
 // prefer rate it higher than the owner. If they rate both alike, the failover domain must prefer it, and its promotion
 // score must not be lower. A service that works does not move to a node that lacks something for it.
 func ShouldFailBack(nodes []Node, service Service, running Running, id cluster.NodeID) bool {
-	var there, here Standing
-	if service.Standing != nil {
-		there, here = service.Standing(id, nil), service.Standing(service.Owner, nil)
+	var there, here Rating
+	if service.Rate != nil {
+		there, here = service.Rate(id, nil), service.Rate(service.Owner, nil)
 	}
 	better := there.Prefer > here.Prefer ||
 		there.Prefer == here.Prefer && there.Score >= here.Score && DomainPrefers(nodes, service, id)

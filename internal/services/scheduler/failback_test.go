@@ -31,3 +31,33 @@ func TestShouldFailBack(t *testing.T) {
 		}
 	}
 }
+
+// The service runs on node 2, whose rating has Prefer and Score 1.
+func TestShouldFailBack_Ratings(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name    string
+		there   Rating
+		service Service
+		want    bool
+	}{
+		{"the conditions beat the domain", Rating{Prefer: 2}, Service{Domain: ordered(2, 1)}, true},
+		{"in both directions", Rating{Score: 1}, Service{Domain: ordered(1, 2)}, false},
+		{"the domain decides a tie", Rating{Prefer: 1, Score: 1}, Service{Domain: ordered(1, 2)}, true},
+		{"but not for a lower score", Rating{Prefer: 1}, Service{Domain: ordered(1, 2)}, false},
+		{"a higher score moves nothing", Rating{Prefer: 1, Score: 2}, Service{}, false},
+		{"the node is not ready", Rating{Prefer: 2}, Service{Unready: ids{1}}, false},
+	} {
+		tc.service.Owner, tc.service.Rate = 2, rates(tc.there, Rating{Prefer: 1, Score: 1})
+		if ShouldFailBack(healthy(2), tc.service, nil, 1) != tc.want {
+			t.Errorf("%s: want %v", tc.name, tc.want)
+		}
+	}
+}
+
+func TestDomainPrefers_UnknownNode(t *testing.T) {
+	t.Parallel()
+	if DomainPrefers(healthy(2), Service{Domain: ordered(9, 1), Owner: 2}, 9) {
+		t.Error("a node that is no member is preferred")
+	}
+}

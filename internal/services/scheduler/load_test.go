@@ -10,6 +10,8 @@ func TestLoad(t *testing.T) {
 		{name: "then the highest number", want: 3, verdicts: []Verdict{BusierNode, BusierNode, Fits}},
 		{name: "the service itself does not count", service: Service{Owner: 3}, running: Running{3: {Services: 1}},
 			want: 3, verdicts: []Verdict{BusierNode, BusierNode, Fits}},
+		{name: "nor does an owner that is unknown", service: Service{Owner: 9},
+			want: 3, verdicts: []Verdict{BusierNode, BusierNode, Fits}},
 	})
 }
 
@@ -18,6 +20,7 @@ func TestRunning_AddAndRemove(t *testing.T) {
 	running := Running{}
 	running.Add(Service{Owner: 1})
 	running.Add(Service{Owner: 1, Exclusive: 7})
+	running.Add(Service{Owner: 1, Copy: true})
 	both := running[1]
 	running.Remove(Service{Owner: 1, Exclusive: 7})
 	if both != (Load{2, 1}) || running[1] != (Load{1, 0}) {

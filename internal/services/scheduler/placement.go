@@ -54,7 +54,7 @@ const (
 	OtherCopy
 	ConditionFalse
 	MustGiveWay
-	NotEligible
+	NotPromotable
 	NoRoom
 	LessPreferred
 	LowerScore
@@ -75,13 +75,13 @@ var verdictTexts = [...]string{
 	NotEmpty:       "runs services, and this one is exclusive",
 	TriedBefore:    "was tried already",
 	LowerPriority:  "is less preferred by the failover domain",
-	BusierNode:     "equally preferred, but runs more or has the lower number",
+	BusierNode:     "same preference, but it already runs more services or has a lower ID",
 	OnStandby:      "is on standby",
 
 	OtherCopy:            "has a copy of its own",
 	ConditionFalse:       "does not meet the condition",
 	MustGiveWay:          "runs a service that would have to give way",
-	NotEligible:          "has a copy that is not eligible for the promotion",
+	NotPromotable:        "has a copy that is not eligible for the promotion",
 	NoRoom:               "has too little capacity left",
 	LessPreferred:        "does not meet the preference",
 	LowerScore:           "has a lower promotion score",

@@ -1,15 +1,15 @@
 package scheduler
 
-// refuseIneligible refuses the nodes whose copy may lack data.
-func refuseIneligible(p *planner, _ *Service, out *Placement) {
-	for standing, c := range p.judged(out) {
-		if standing.Ineligible {
-			c.refuse(NotEligible)
+// refuseNotPromotable refuses the nodes whose copy may lack data.
+func refuseNotPromotable(p *planner, _ *Service, out *Placement) {
+	for rating, c := range p.rated(out) {
+		if rating.NotPromotable {
+			c.refuse(NotPromotable)
 		}
 	}
 }
 
 // rankByPromotionScore leaves the nodes whose copies the agents rate best.
 func rankByPromotionScore(p *planner, _ *Service, out *Placement) {
-	p.keepBest(out, LowerScore, func(s *Standing) int64 { return s.Score })
+	p.keepBest(out, LowerScore, func(s *Rating) int64 { return s.Score })
 }

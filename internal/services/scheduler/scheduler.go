@@ -12,10 +12,11 @@
 //	configuration.go  a node must have the current cluster.conf
 //	tried.go          a node where the service has just failed is left out
 //	copy.go           a copy runs only on its own node
+//	barred.go         a node that was fenced repeatedly because of the service is left out
 //	domain.go         the failover domain refuses nodes, and scores the others
 //	exclusive.go      an exclusive service runs alone
 //	condition.go      the conditions of require must hold
-//	promotion.go      a copy must be eligible to be promoted
+//	promotion.go      a copy must be promotable
 //	capacity.go       the service must fit
 //	readiness.go      a node that lacks nothing for the service wins
 //	condition.go      then the node where the conditions of prefer hold
@@ -27,7 +28,7 @@
 //	heir.go           an heir stays unless another node has a better score
 //	preferred.go      a node that somebody asked for wins if it may run the service
 //
-// To add a rule, write its file and list it in nodeRules or serviceRules (docs/adr/0078).
+// A rule is listed in nodeRules or serviceRules (docs/adr/0078); docs/architecture.md has the steps to add one.
 // All nodes must choose alike, also during an update, so first read "Change a protocol or
 // a decision" in CONTRIBUTING.md.
 package scheduler
@@ -87,9 +88,9 @@ type Service struct {
 	Only cluster.NodeID
 	// Uses is what it takes of a node's capacity.
 	Uses []Use
-	// Standing rates a node, given the placements before this one in the plan. It must depend on nothing but its
+	// Rate rates a node, given the placements before this one in the plan. It must depend on nothing but its
 	// arguments and the replicated state. It is nil for a service without conditions, roles, capacity and dependents.
-	Standing func(id cluster.NodeID, earlier []Placement) Standing
+	Rate func(id cluster.NodeID, earlier []Placement) Rating
 }
 
 // A nodeRule returns Fits, or why a node may run no service at all.
@@ -105,7 +106,7 @@ var (
 	nodeRules    = []nodeRule{checkMembership, checkStandby, checkConfiguration}
 	serviceRules = []serviceRule{
 		refuseTried, tieCopy, refuseBarred, scoreByDomain, keepExclusiveAlone, // which nodes may run it
-		judge, refuseUnmet, refuseIneligible, refuseFull,
+		rateNodes, refuseUnmet, refuseNotPromotable, refuseFull,
 		rankByReadiness, rankByPrefer, rankByPromotionScore, rankByPreferAtStart, // which of them is the best
 		rankByScore, rankByPriority, rankByDependents, rankByLoad,
 		keepHeir, takePreferred, // which one is taken instead of the best
@@ -150,8 +151,8 @@ type planner struct {
 	loads []Load
 	// domainScores remembers the scores of the nodes, since many services share a domain.
 	domainScores map[domainKey][]int32
-	// standings are those of the service that is being placed. They are empty if it has none.
-	standings []Standing
+	// ratings are those of the service that is being placed. They are empty if it has none.
+	ratings []Rating
 	// earlier are the placements so far, and taken is the capacity that they need.
 	earlier []Placement
 	taken   map[share]int64

@@ -52,6 +52,11 @@ func restricted(nodes ...cluster.NodeID) *Domain {
 	return d
 }
 
+// rates returns a Service.Rate with these ratings, from node 1 on.
+func rates(all ...Rating) func(cluster.NodeID, []Placement) Rating {
+	return func(id cluster.NodeID, _ []Placement) Rating { return all[id-1] }
+}
+
 // placeCase is a row in the table of a rule. Without nodes, there are three healthy ones.
 type placeCase struct {
 	name     string
@@ -99,6 +104,36 @@ func TestPlan_EachServiceSeesThoseBeforeIt(t *testing.T) {
 	want := []string{"alone 3", "waits 0", "a 2", "b 2", "c 2", "late 0", "stays 0", "moves 2", "d 1"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestPlan_ServiceWithoutANodeKeepsItsOwn(t *testing.T) {
+	t.Parallel()
+	plan := Plan(healthy(1), []Service{{Owner: 1, Tried: ids{1}}, {Exclusive: 1}}, Running{1: {Services: 1}})
+	if got := plan[1].Refusal(1); got != NotEmpty {
+		t.Errorf("for an exclusive service, its node is %q", got)
+	}
+}
+
+func TestPlan_RatingsSeeThoseBeforeIt(t *testing.T) {
+	t.Parallel()
+	var seen int
+	service := Service{Uses: []Use{{"slots", 1}}, Rate: func(_ cluster.NodeID, earlier []Placement) Rating {
+		seen = len(earlier)
+		return Rating{Free: []int64{1}}
+	}}
+	plan := Plan(healthy(1), []Service{service, service}, nil)
+	if plan[0].Node != 1 || plan[1].Refusal(1) != NoRoom || seen != 1 {
+		t.Errorf("the second has seen %d placements: %+v", seen, plan)
+	}
+}
+
+func TestPlacement_RemainingEndsEarly(t *testing.T) {
+	t.Parallel()
+	p, calls := Placement{Candidates: make([]Candidate, 2)}, 0
+	p.remaining()(func(int, *Candidate) bool { calls++; return false })
+	if calls != 1 {
+		t.Errorf("%d calls", calls)
 	}
 }
 

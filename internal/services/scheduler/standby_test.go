@@ -28,3 +28,24 @@ func TestMayRestartOn(t *testing.T) {
 		}
 	}
 }
+
+func TestMayRestartOn_OnlyStandbyIsExcused(t *testing.T) {
+	t.Parallel()
+	if MayRestartOn(healthy(1), Service{}, Running{1: {1, 1}}, 1) {
+		t.Error("it may restart beside an exclusive service")
+	}
+}
+
+func TestMayRestartOn_ConditionsCountOnStandby(t *testing.T) {
+	t.Parallel()
+	nodes := changed(onStandby, 1, 2, 3)
+	for unmet, want := range map[uint8]bool{0: true, 1: false} {
+		if MayRestartOn(nodes, Service{Rate: rates(Rating{Unmet: unmet})}, nil, 1) != want {
+			t.Errorf("with %d false conditions: want %v", unmet, want)
+		}
+	}
+	// Release 0.1.0 asks no other rule, and both must decide alike.
+	if !MayRestartOn(nodes, Service{Domain: restricted(2)}, nil, 1) {
+		t.Error("a service without conditions is refused")
+	}
+}

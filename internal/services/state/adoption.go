@@ -11,10 +11,10 @@ import (
 // when every node has joined or is off. So no service runs twice from then on.
 
 // Adopting reports whether an adoption is open.
-func (s *State) Adopting() bool { return s.DisarmedUntil == api.AdoptionEnd }
+func (s *Store) Adopting() bool { return s.DisarmedUntil == api.AdoptionEnd }
 
 // OtherOwner returns the name of the node that owns a service, or "" if that is n or nobody.
-func (s *State) OtherOwner(service string, n *Node) string {
+func (s *Store) OtherOwner(service string, n *Node) string {
 	r := s.Records[service]
 	if r == nil || r.Owner == 0 || r.Owner == n.ID {
 		return ""
@@ -23,9 +23,9 @@ func (s *State) OtherOwner(service string, n *Node) string {
 }
 
 // runsTwice reports whether a node wants to join an adoption with a service that another one has brought.
-func (s *State) runsTwice(n *Node, m JoinMsg) bool {
-	taken := func(name string) bool { return s.OtherOwner(name, n) != "" }
-	return s.Adopting() && slices.ContainsFunc(m.Running, taken)
+func (ms *membership) runsTwice(n *Node, m JoinMsg) bool {
+	taken := func(name string) bool { return ms.OtherOwner(name, n) != "" }
+	return ms.Adopting() && slices.ContainsFunc(m.Running, taken)
 }
 
 // AdoptionRefusal returns why a request must wait for the end of an adoption, or "".

@@ -26,7 +26,8 @@ func TestAdoption_RunsTwice(t *testing.T) {
 		w := newWorld(t)
 		w.st.DisarmedUntil = api.AdoptionEnd
 		c.do(w)
-		if got := w.st.runsTwice(w.st.Nodes[c.node-1], JoinMsg{Running: []string{c.service}}); got != c.want {
+		if got := w.st.membership.runsTwice(w.st.Nodes[c.node-1],
+			JoinMsg{Running: []string{c.service}}); got != c.want {
 			t.Errorf("%s: %t", c.name, got)
 		}
 	}

@@ -23,7 +23,7 @@ func (s *State) Apply(from cluster.Member, view cluster.View, b []byte) (Message
 	s.now, s.from, s.agentReason = stamp.At, from, ""
 	s.viewPending = slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Member && !view.Has(n.Process()) })
 	s.dispatch(m, view)
-	s.out.NoneAffected = s.out.NoneAffected && s.settled && len(s.news) == 0
+	s.out.NoneAffected = s.out.NoneAffected && s.settled && len(s.dirty) == 0
 	if !s.out.NoneAffected {
 		s.settle()
 	}
@@ -34,17 +34,17 @@ func (s *State) Apply(from cluster.Member, view cluster.View, b []byte) (Message
 func (s *State) dispatch(m Message, view cluster.View) {
 	switch m := m.(type) {
 	case ViewMsg:
-		s.applyView(m, view)
+		s.membership.applyView(m, view)
 	case JoinMsg:
-		s.applyJoin(m)
+		s.membership.applyJoin(m)
 	case ConfigMsg:
 		s.applyConfig(m.Policy)
 	case ConfigLoadedMsg:
 		s.applyConfigLoaded(m)
 	case SafeMsg:
-		s.applySafe(m)
+		s.membership.applySafe(m)
 	case AssumeIdleMsg:
-		s.applyAssumeIdle(m.Node)
+		s.membership.applyAssumeIdle(m.Node)
 	case ReportMsg:
 		if m.Kind == ReportProbed {
 			s.applyProbed(m)
@@ -58,27 +58,27 @@ func (s *State) dispatch(m Message, view cluster.View) {
 			s.reply(from, Reply{Result: api.ResultAgain, Reason: why})
 			return
 		}
-		s.request(from, m.Request)
+		s.requests.request(from, m.Request)
 	case LeavingMsg:
-		s.applyLeaving()
+		s.membership.applyLeaving()
 	case ReleaseMsg:
-		s.applyRelease(m)
+		s.membership.applyRelease(m)
 	case RetryMsg:
 		s.applyRetry()
 	case PingMsg:
-		s.applyPing(view)
+		s.membership.applyPing(view)
 	case HeirMsg:
-		s.applyHeir(m)
+		s.Heirs.applyHeir(m)
 	case HeartbeatMsg:
 		s.out.NoneAffected = true
 	case ValidatedMsg:
 		s.applyValidated(m)
 	case PairMsg:
-		s.applyPair(m)
-	case HoldingMsg:
-		s.applyHolding(m)
+		s.Pairs.applyPair(m)
+	case PositionMsg:
+		s.Pairs.applyPosition(m)
 	case HealthMsg:
-		s.applyHealth(m)
+		s.Pairs.applyHealth(m)
 	case Readiness:
 		s.applyReadiness(m)
 	}
@@ -92,11 +92,11 @@ func (s *State) applyConfig(p *Policy) {
 	before := s.Policy
 	s.setPolicy(p)
 	s.cause = fmt.Sprintf("configuration %d", p.Version)
-	s.forgetData()
+	s.Pairs.forgetData()
 	for _, x := range p.Nodes {
 		s.ensureNode(x.ID).Name = x.Name
 		if was := before.node(x.ID).Name; was != "" && was != x.Name && s.Version >= RolesVersion {
-			s.renameSettings(was, x.Name)
+			s.overrides.renameSettings(was, x.Name)
 		}
 	}
 	for _, n := range s.Nodes {
@@ -116,7 +116,7 @@ func (s *State) applyConfig(p *Policy) {
 		}
 		r.Removed = false
 		if r.State == api.ServiceStopped {
-			r.forgive() // the change may be the repair
+			r.clearFailures() // the change may be the repair
 		}
 	}
 	for _, r := range s.OrderedRecords() {
@@ -124,20 +124,14 @@ func (s *State) applyConfig(p *Policy) {
 			r.Removed = true
 		}
 	}
-	s.forgetRemoved()
-	s.mergeSettings(nil) // a service that was left out for a fault may be back
+	s.overrides.forgetRemoved()
+	s.overrides.mergeSettings(nil) // a service that was left out for a fault may be back
 	for _, n := range s.Nodes {
 		// Nobody will ever fence a node that was removed, and a removal is refused while it may run something.
 		if !n.ServicesKnown && s.isRemoved(n) {
-			s.markIdle(n.ID, "node "+n.Name+" is removed")
+			s.membership.markIdle(n.ID, "node "+n.Name+" is removed")
 		}
 	}
-}
-
-// isRemoved reports whether a node has left both the group and the configuration, and owns nothing.
-func (s *State) isRemoved(n *Node) bool {
-	configured := slices.ContainsFunc(s.Policy.Nodes, func(x policyNode) bool { return x.ID == n.ID })
-	return !configured && len(s.Policy.Nodes) > 0 && !n.Member && !s.IsOwnerOrHeir(n.ID)
 }
 
 // applyConfigLoaded notes which configuration a member uses now, and gives it services if it is the right one.
@@ -149,7 +143,7 @@ func (s *State) applyConfigLoaded(m ConfigLoadedMsg) {
 	n.ConfigVersion, n.ConfigSum = m.Version, m.Sum
 	if s.usable(n) {
 		s.cause = fmt.Sprintf("configuration %d on %s", m.Version, n.Name)
-		s.placeServices(n.ID, mayTakeServices)
+		s.evaluator.placeServices(n.ID, mayTakeServices)
 	}
 }
 
@@ -165,21 +159,21 @@ func (s *State) applyValidated(m ValidatedMsg) {
 
 // applyRetry considers the services whose RetryAt or MoveAt has come.
 func (s *State) applyRetry() {
-	s.releaseDue()
+	s.Attributes.releaseDue()
 	s.cause = "retry"
-	s.retryRefreshes(false)
+	s.refresher.retryRefreshes(false)
 	for _, r := range s.OrderedRecords() {
 		if r.RetryAt != 0 && r.RetryAt <= s.now && r.State == api.ServiceStopped && r.Task == NoTask {
-			s.startIfPossible(r)
+			s.lifecycle.startIfPossible(r)
 			if r.RetryAt <= s.now {
 				r.RetryAt = 0
 			}
 		}
 		if r.RetryAt != 0 && r.RetryAt <= s.now && r.Lack.Retried && r.Task == NoTask {
-			s.retrySubtrees(r)
+			s.lifecycle.retrySubtrees(r)
 		}
 		if r.MoveAt != 0 && r.MoveAt <= s.now && r.State == api.ServiceStarted && r.Task == NoTask {
-			s.moveIfSteady(r)
+			s.evaluator.moveIfSteady(r)
 		}
 	}
 }
@@ -197,12 +191,12 @@ func (s *State) applyReport(m ReportMsg) {
 		r.FailureReason, s.agentReason = s.NodeName(r.Owner)+": "+text, ": "+text
 	}
 	switch {
-	case m.Code == CodeFence && s.fencingHelps(r, m):
-		s.fenceOwner(r)
+	case m.Code == CodeFence && s.Placer.fencingHelps(r, m):
+		s.lifecycle.fenceOwner(r)
 	case m.Kind == ReportDone && m.Code == CodeStays && r.Task == TaskStop && s.PolicyOf(r).Synchronous() != "":
-		s.stay(r)
+		s.lifecycle.stay(r)
 	case m.Kind == ReportDone:
-		s.taskDone(r, m)
+		s.lifecycle.taskDone(r, m)
 	case r.State == api.ServiceStarted:
 		s.applyObservation(r, m)
 	}
@@ -213,20 +207,104 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 	switch m.Kind {
 	case ReportCheckFailed:
 		if r.Task == NoTask && !s.Unmanaged(r) {
-			s.checkFailed(r, m)
+			s.lifecycle.checkFailed(r, m)
 		}
 	case ReportPartial:
 		if s.Version < RolesVersion {
 			s.update(r, func() { r.Flags |= api.FlagPartial })
 		} else if r.Task == NoTask {
-			s.lackChanged(r, m.Lack)
+			s.lifecycle.lackChanged(r, m.Lack)
 		}
 	case ReportHeld:
-		s.held(r)
+		s.Failures.held(r)
 	case ReportChanged:
 		if r.Task == NoTask && !s.Unmanaged(r) {
 			s.cause = "its configuration changed"
-			s.stop(r, AfterStopEvaluate, api.ServiceStopping)
+			s.lifecycle.stop(r, AfterStopEvaluate, api.ServiceStopping)
 		}
 	}
+}
+
+// isolated reports whether a report about a service cannot affect any other one. Most
+// commands are such reports, and with thousands of services they must not cost a look
+// at each.
+func (s *State) isolated(r *Record) bool {
+	return s.settled && !s.Policy.Central && !s.dependedOn[r.Name] && !r.Removed && len(r.Queue) == 0 &&
+		r.Refresh.Phase == NoRefresh &&
+		!s.PolicyOf(r).related() && len(s.relations.namedBy[r.Name]) == 0
+}
+
+// settle does what follows from the state by itself, until nothing does.
+func (s *State) settle() {
+	defer func() { clear(s.dirty) }()
+	if s.DisarmedUntil != 0 {
+		defer s.overrides.endFinishing()
+	}
+	rounds := len(s.Records) + 2
+	if s.Version >= RolesVersion {
+		rounds += refreshRounds
+	}
+	if s.relations.inUse {
+		rounds *= 4 // news need rounds of their own
+	}
+	for range rounds {
+		again := false
+		var triggered []ServiceChange
+		if s.Policy.Central {
+			triggered, s.changesSeen = s.out.Changes[min(s.changesSeen, len(s.out.Changes)):], len(s.out.Changes)
+		}
+		for _, c := range triggered {
+			if c.Old.State == c.New.State {
+				continue
+			}
+			changed := s.evaluator.serviceEvent(c.New)
+			again = again || changed
+		}
+		affected := s.OrderedRecords()
+		if s.out.SoleAffected != nil {
+			affected = []*Record{s.out.SoleAffected}
+		}
+		for _, r := range affected {
+			changed := s.settleService(r) || s.evaluator.reconsider(r)
+			again = again || changed
+		}
+		s.settled = !again
+		if s.settled {
+			return
+		}
+	}
+}
+
+// settleService does the next thing that follows from the state for one service, and reports whether there was any.
+func (s *State) settleService(r *Record) bool {
+	refreshed := s.refresher.advanceRefresh(r)
+	if refreshed {
+		return true
+	}
+	if r.Task != NoTask || s.OwnerLost(r) {
+		return false
+	}
+	disabled := s.lifecycle.keepDisabled(r)
+	if disabled {
+		return true
+	}
+	stopping := s.evaluator.stopIfUnwanted(r)
+	if stopping {
+		return true
+	}
+	if r.Removed && r.State != api.ServiceStarted && r.State != api.ServiceFailed {
+		s.lifecycle.dropRecord(r)
+		return true
+	}
+	if len(r.Queue) > 0 {
+		q := r.Queue[0]
+		r.Queue = r.Queue[1:]
+		s.cause = q.from.cause(q.request)
+		res, done := s.requests.serve(r, q)
+		if done {
+			s.reply(q.from, r.answer(res))
+		}
+		return true
+	}
+	return false
 }

@@ -16,6 +16,19 @@ import (
 // maxAttributes is how many attributes of each lifetime the cluster has room for. Ours: 128 on each of 32 nodes.
 const maxAttributes = 4096
 
+// Attributes manages the node attributes and their dampening. A transient attribute overrides a permanent one, which
+// overrides that of cluster.conf. Nothing is kept of a transient attribute once its node has booted or is off.
+type Attributes struct {
+	*Journal
+	// transient has the attributes that end with a boot. All of its entries are on.
+	transient Settings
+	// dampenings has the delays of those attributes, each name once, in the order in which they were first set.
+	dampenings []*dampening
+	// observe is called before an attribute changes on some nodes, and its result is called afterwards. The ID 0
+	// stands for the whole cluster.
+	observe func(name string, nodes []cluster.NodeID) (changed func())
+}
+
 // SetAttribute changes a node attribute. The result is api.ResultNoNode for an unknown node, api.ResultInvalid for a
 // bad name or value, and api.ResultFail if there is no room.
 type SetAttribute api.SetAttribute
@@ -28,28 +41,28 @@ func (q SetAttribute) SettingName() string { return attributeKey(q.Node, q.Name)
 // attributeKey returns Setting.Name for an attribute. node is "" for the whole cluster.
 func attributeKey(node, name string) string { return node + "/" + name }
 
-// Attribute returns the value of an attribute that counts for a node.
-func (s *State) Attribute(id cluster.NodeID, name string) (value string, set bool) {
+// Value returns the value of an attribute that counts for a node.
+func (at *Attributes) Value(id cluster.NodeID, name string) (value string, set bool) {
 	if name == resource.NodeNameAttribute {
-		return s.NodeName(id), true
+		return at.NodeName(id), true
 	}
-	key := attributeKey(s.NodeName(id), name)
-	for _, table := range []Settings{s.transient, s.Settings} {
+	key := attributeKey(at.NodeName(id), name)
+	for _, table := range []Settings{at.transient, at.Settings} {
 		if c := table.Get(SettingAttribute, key); c.On {
 			return c.Value, true
 		}
 	}
-	for _, a := range s.Policy.node(id).Attributes {
+	for _, a := range at.Policy.node(id).Attributes {
 		if a.Name == name {
 			return a.Value, true
 		}
 	}
-	c := s.Settings.Get(SettingAttribute, attributeKey("", name))
+	c := at.Settings.Get(SettingAttribute, attributeKey("", name))
 	return c.Value, c.On
 }
 
-// Attributes returns all attributes, in the order of api.Client.Attributes.
-func (s *State) Attributes() []api.Attribute {
+// All returns all attributes, in the order of api.Client.Attributes.
+func (at *Attributes) All() []api.Attribute {
 	all := []api.Attribute{}
 	add := func(table Settings, lifetime api.Lifetime) {
 		for _, c := range table {
@@ -58,9 +71,9 @@ func (s *State) Attributes() []api.Attribute {
 			}
 		}
 	}
-	add(s.transient, api.UntilReboot)
-	add(s.Settings, api.Forever)
-	for _, n := range s.Policy.Nodes {
+	add(at.transient, api.UntilReboot)
+	add(at.Settings, api.Forever)
+	for _, n := range at.Policy.Nodes {
 		for _, a := range n.Attributes {
 			all = append(all, api.Attribute{Node: n.Name, Name: a.Name, Value: a.Value, Lifetime: api.Configured})
 		}
@@ -71,11 +84,11 @@ func (s *State) Attributes() []api.Attribute {
 	return all
 }
 
-// setAttribute serves a SetAttribute.
-func (s *State) setAttribute(q SetAttribute) api.Result {
-	table := &s.Settings
+// set serves a SetAttribute.
+func (at *Attributes) set(q SetAttribute) api.Result {
+	table := &at.Settings
 	if q.Lifetime == api.UntilReboot && q.Node != "" {
-		table = &s.transient
+		table = &at.transient
 	} else if q.Lifetime != api.Forever {
 		return api.ResultInvalid
 	}
@@ -85,14 +98,14 @@ func (s *State) setAttribute(q SetAttribute) api.Result {
 	}
 	isNew := !q.Delete && table.Get(SettingAttribute, q.SettingName()).MadeAt == 0
 	switch {
-	case q.Node != "" && s.NodeNamed(q.Node) == nil:
+	case q.Node != "" && at.NodeNamed(q.Node) == nil:
 		return api.ResultNoNode
 	case !resource.IsAttributeName(q.Name) || len(q.Value) > resource.MaxAttributeValue:
 		return api.ResultInvalid
 	case isNew && table.count(SettingAttribute) >= maxAttributes:
 		return api.ResultFail
-	case !s.hold(q, c) && differs(*table, q.Name, c):
-		s.changeAttribute(table, q.Name, c)
+	case !at.hold(q, c) && differs(*table, q.Name, c):
+		at.change(table, q.Name, c)
 	}
 	return api.ResultOK
 }
@@ -103,49 +116,36 @@ func differs(table Settings, name string, c api.AttributeChange) bool {
 	return old.On == c.Delete || old.Value != c.Value
 }
 
-// changeAttribute changes an attribute on some nodes at once: no service sees only a part of that.
-func (s *State) changeAttribute(table *Settings, name string, changes ...api.AttributeChange) {
+// change changes an attribute on some nodes at once: no service sees only a part of that.
+func (at *Attributes) change(table *Settings, name string, changes ...api.AttributeChange) {
 	var owners []string
 	ids := make([]cluster.NodeID, len(changes))
 	for i, c := range changes {
 		owners = append(owners, cmp.Or(c.Node, "the cluster"))
-		if n := s.NodeNamed(c.Node); n != nil {
+		if n := at.NodeNamed(c.Node); n != nil {
 			ids[i] = n.ID
 		}
 	}
-	s.cause = "attribute " + name + " of " + strings.Join(owners, ", ") + " changed"
-	dependents := s.dependents(attributeSubject + name)
-	before := make([]map[cluster.NodeID]int64, len(dependents))
-	for i, r := range dependents {
-		before[i] = map[cluster.NodeID]int64{r.Owner: s.scoreOf(r, r.Owner)}
-		for _, id := range ids {
-			before[i][id] = s.scoreOf(r, id)
-		}
-	}
+	at.cause = "attribute " + name + " of " + strings.Join(owners, ", ") + " changed"
+	reevaluate := at.observe(name, ids)
 	for _, c := range changes {
 		key := attributeKey(c.Node, name)
 		table.Merge(Setting{
 			Name: key, What: SettingAttribute, On: !c.Delete, Value: c.Value,
-			MadeAt: max(s.now, table.Get(SettingAttribute, key).MadeAt+1),
+			MadeAt: max(at.now, table.Get(SettingAttribute, key).MadeAt+1),
 		})
 	}
-	s.transient = slices.DeleteFunc(s.transient, func(c Setting) bool { return !c.On })
-	s.out.SettingsChanged = s.out.SettingsChanged || table == &s.Settings
-	for i, r := range dependents {
-		for _, id := range ids {
-			s.noteRise(r, id, before[i][id])
-		}
-		s.followScore(r, before[i][r.Owner])
-	}
-	s.tell(changed, dependents...)
+	at.transient = slices.DeleteFunc(at.transient, func(c Setting) bool { return !c.On })
+	at.out.SettingsChanged = at.out.SettingsChanged || table == &at.Settings
+	reevaluate()
 }
 
-// endAttributes removes the attributes of a node that last until a boot.
-func (s *State) endAttributes(n *Node) {
-	s.transient = slices.DeleteFunc(s.transient, func(c Setting) bool {
+// endTransient removes the attributes of a node that last until a boot.
+func (at *Attributes) endTransient(n *Node) {
+	at.transient = slices.DeleteFunc(at.transient, func(c Setting) bool {
 		return strings.HasPrefix(c.Name, attributeKey(n.Name, ""))
 	})
-	for _, d := range s.dampenings {
+	for _, d := range at.dampenings {
 		d.forget(n.Name)
 	}
 }
@@ -157,4 +157,9 @@ func (t Settings) count(what SettingKind) (n int) {
 		}
 	}
 	return n
+}
+
+// isSetUntilReboot reports whether a node has a transient attribute.
+func (at *Attributes) isSetUntilReboot(node, name string) bool {
+	return at.transient.Get(SettingAttribute, attributeKey(node, name)).On
 }

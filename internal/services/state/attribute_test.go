@@ -44,15 +44,16 @@ func TestAttribute_Requests(t *testing.T) {
 		{"an unknown node", setting("lnx9", "y", "2", api.Forever), api.ResultNoNode, both, false},
 		{"a bad name", setting("lnx1", "a b", "2", api.Forever), api.ResultInvalid, both, false},
 		{"a long value", setting("lnx1", "y", longest+"v", api.Forever), api.ResultInvalid, both, false},
+		{"an empty value", setting("", "y", "", api.Forever), api.ResultOK, "/y= forever, " + both, true},
 	} {
 		w := newWorld(t)
 		w.request(Standby{3}) // a setting of another kind
 		w.request(setting("lnx1", "x", "1", api.UntilReboot))
 		w.request(setting("lnx1", "x", "1", api.Forever))
 		w.st.out.SettingsChanged = false
-		result := w.st.setAttribute(c.request)
+		result := w.st.Attributes.set(c.request)
 		var all []string
-		for _, a := range w.st.Attributes() {
+		for _, a := range w.st.Attributes.All() {
 			all = append(all, fmt.Sprintf("%s/%s=%s %s", a.Node, a.Name, a.Value, a.Lifetime))
 		}
 		if got := strings.Join(all, ", "); result != c.result || got != c.all || w.st.out.SettingsChanged != c.saved {
@@ -65,12 +66,12 @@ func TestAttribute_Configured(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.st.Policy.Nodes[0].Attributes = []config.Arg{{Name: "a", Value: "1"}, {Name: "b", Value: "2"}}
-	if value, set := w.st.Attribute(1, "b"); value != "2" || !set || len(w.st.Attributes()) != 2 {
-		t.Errorf("b is %q, of %v", value, w.st.Attributes())
+	if value, set := w.st.Attributes.Value(1, "b"); value != "2" || !set || len(w.st.Attributes.All()) != 2 {
+		t.Errorf("b is %q, of %v", value, w.st.Attributes.All())
 	}
 	w.request(setting("", "c", "3", api.Forever))
 	w.request(deleting(setting("", "c", "3", api.Forever)))
-	if value, set := w.st.Attribute(1, "c"); value != "" || set {
+	if value, set := w.st.Attributes.Value(1, "c"); value != "" || set {
 		t.Errorf("a deleted attribute is %q", value)
 	}
 }
@@ -78,16 +79,21 @@ func TestAttribute_Configured(t *testing.T) {
 func TestAttribute_Room(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.st.transient.Merge(Setting{Name: "lnx3", What: SettingStandby, On: true, MadeAt: 1}) // it does not count
+	// It does not count.
+	w.st.Attributes.transient.Merge(Setting{Name: "lnx3", What: SettingStandby, On: true, MadeAt: 1})
 	for i := range maxAttributes - 1 {
-		w.st.transient.Merge(Setting{Name: fmt.Sprintf("lnx2/a%04d", i), What: SettingAttribute, On: true, MadeAt: 1})
+		w.st.Attributes.transient.Merge(Setting{Name: fmt.Sprintf("lnx2/a%04d", i), What: SettingAttribute, On: true,
+			MadeAt: 1})
 	}
 	x, y := setting("lnx1", "x", "1", api.UntilReboot), setting("lnx1", "y", "1", api.UntilReboot)
 	for i, c := range []struct {
 		request SetAttribute
 		want    api.Result
-	}{{x, api.ResultOK}, {y, api.ResultFail}, {deleting(x), api.ResultOK}, {y, api.ResultOK}} {
-		if got := w.st.setAttribute(c.request); got != c.want {
+	}{
+		{x, api.ResultOK}, {y, api.ResultFail}, {x, api.ResultOK}, {deleting(y), api.ResultOK},
+		{deleting(x), api.ResultOK}, {y, api.ResultOK},
+	} {
+		if got := w.st.Attributes.set(c.request); got != c.want {
 			t.Errorf("request %d: %v, want %v", i, got, c.want)
 		}
 	}
@@ -97,7 +103,7 @@ func TestAttribute_KeepsAnEarlierChangeDue(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.st.out.SettingsChanged = true
-	w.st.setAttribute(setting("lnx1", "x", "1", api.UntilReboot))
+	w.st.Attributes.set(setting("lnx1", "x", "1", api.UntilReboot))
 	if !w.st.out.SettingsChanged {
 		t.Error("the settings would not be saved")
 	}

@@ -8,9 +8,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// A node that is fenced for a service comes back with a clean record, because a boot cures much. If the service has
-// it fenced again before it has held there, the boot was no cure. The node is then barred from that service.
-// Otherwise a copy or a failback would take it down each time that it joins, with all else that runs there.
+// A node that is fenced because of a service comes back with its fail count cleared, since a reboot fixes many faults.
+// If the service gets the node fenced again before it has run stably there, the reboot did not help, and the service
+// is banned from that node. Without the ban, a copy or a failback would get the node fenced each time that it joins,
+// and take down everything else that runs there.
 
 // fencing notes that a node was fenced for a service, which has not held there since.
 type fencing struct {
@@ -24,16 +25,16 @@ type fencing struct {
 func (f fencing) counts(now int64) bool { return now-f.at < int64(api.FailureMemory.Seconds()) }
 
 // noteFencing notes that the owner of a service is fenced for it.
-func (s *State) noteFencing(r *Record) {
-	if s.Version < RolesVersion {
+func (fs *Failures) noteFencing(r *Record) {
+	if fs.Version < RolesVersion {
 		return
 	}
-	again := slices.ContainsFunc(r.fencings, func(f fencing) bool { return f.node == r.Owner && f.counts(s.now) })
+	again := slices.ContainsFunc(r.fencings, func(f fencing) bool { return f.node == r.Owner && f.counts(fs.now) })
 	r.forgetFencing(r.Owner)
-	r.fencings = append(r.fencings, fencing{r.Owner, s.now, again})
+	r.fencings = append(r.fencings, fencing{r.Owner, fs.now, again})
 	if again {
-		s.log(0, platform.LevelErr, r, "Service %s has had %s fenced twice, and is not started there for an hour",
-			r.Name, s.NodeName(r.Owner))
+		fs.log(0, platform.LevelErr, r, "Service %s has had %s fenced twice, and is not started there for an hour",
+			r.Name, fs.NodeName(r.Owner))
 	}
 }
 
@@ -47,9 +48,9 @@ func (r *Record) forgetFencing(id cluster.NodeID) {
 }
 
 // barredNodes returns the nodes that get a service only when a person asks for it.
-func (s *State) barredNodes(r *Record) (all []cluster.NodeID) {
+func (pl *Placer) barredNodes(r *Record) (all []cluster.NodeID) {
 	for _, f := range r.fencings {
-		if f.again && f.counts(s.now) {
+		if f.again && f.counts(pl.now) {
 			all = append(all, f.node)
 		}
 	}

@@ -152,21 +152,30 @@ const (
 	classService = uint8(resource.ServiceEvent)
 )
 
+// eventScripts runs the event scripts of central processing. What a script does triggers no further script.
+type eventScripts struct {
+	*Journal
+	// serve carries out an order of a script like a request of an administrator.
+	serve func(Request)
+	// inTrigger says that the orders of a script are being served.
+	inTrigger bool
+}
+
 // runTriggers serves the orders of the event scripts that match, and reports whether one leaves the default policy
 // out.
-func (s *State) runTriggers(ev trigger) bool {
-	if s.inTrigger {
+func (es *eventScripts) runTriggers(ev trigger) bool {
+	if es.inTrigger {
 		return false // what an order does is not an event for the table
 	}
-	s.inTrigger = true
-	defer func() { s.inTrigger = false }()
-	for _, t := range s.Policy.Triggers {
+	es.inTrigger = true
+	defer func() { es.inTrigger = false }()
+	for _, t := range es.Policy.Triggers {
 		if !t.fits(ev) {
 			continue
 		}
 		for _, o := range t.Orders {
-			s.cause = "event " + t.Name
-			s.request(requester{}, o)
+			es.cause = "event " + t.Name
+			es.serve(o)
 		}
 		if t.Final {
 			return true
@@ -192,64 +201,66 @@ func (t *trigger) fits(ev trigger) bool {
 
 // serviceEvent does what central processing does when a service has changed, and reports whether that changed
 // anything.
-func (s *State) serviceEvent(c Service) bool {
+func (ev *evaluator) serviceEvent(c Service) bool {
 	if c.State == api.ServiceRecovering {
 		return false // its events came when it was stopped
 	}
-	before := len(s.out.Changes)
-	final := s.runTriggers(
+	before := len(ev.out.Changes)
+	final := ev.scripts.runTriggers(
 		trigger{Class: classService, Service: c.Name, ServiceState: int(c.State), ServiceOwner: int(c.Owner)})
 	if final {
-		return len(s.out.Changes) > before
+		return len(ev.out.Changes) > before
 	}
 	// A stop of a service with a number of exclusiveness of 2 or more does not
 	// last: only disabling it does. The stronger come first.
 	var waiting []*Record
-	for _, r := range s.OrderedRecords() {
-		wantsStart := r.displacing || s.PolicyOf(r).Exclusive >= 2 && r.LocationKnown && r.RetryAt == 0
+	for _, r := range ev.OrderedRecords() {
+		wantsStart := r.displacing || ev.PolicyOf(r).Exclusive >= 2 && r.LocationKnown && r.RetryAt == 0
 		if r.State == api.ServiceStopped && r.Task == NoTask && wantsStart {
 			waiting = append(waiting, r)
 		}
 	}
-	slices.SortStableFunc(waiting, func(a, b *Record) int { return s.PolicyOf(a).Exclusive - s.PolicyOf(b).Exclusive })
+	slices.SortStableFunc(waiting, func(a, b *Record) int {
+		return ev.PolicyOf(a).Exclusive - ev.PolicyOf(b).Exclusive
+	})
 	for _, r := range waiting {
 		if !r.displacing {
-			s.log(s.LowestMember(), platform.LevelInfo, r, "Restarting stopped exclusive priority %d service %s",
-				s.PolicyOf(r).Exclusive, r.Name)
-			s.cause = "a stopped exclusive service is started again"
+			ev.log(ev.LowestMember(), platform.LevelInfo, r, "Restarting stopped exclusive priority %d service %s",
+				ev.PolicyOf(r).Exclusive, r.Name)
+			ev.cause = "a stopped exclusive service is started again"
 		}
-		s.startIfPossible(r)
+		ev.lifecycle.startIfPossible(r)
 		switch {
 		case r.State != api.ServiceStopped:
 			r.displacing = false
 		case !r.displacing:
-			r.RetryAt = s.now + int64(RetryAfter.Seconds())
+			r.RetryAt = ev.now + int64(RetryAfter.Seconds())
 		}
 	}
-	return len(s.out.Changes) > before
+	return len(ev.out.Changes) > before
 }
 
 // displace makes room for an exclusive service that has no node, if central processing is on.
 // It stops the first service that the scheduler allows, and reports whether there was one.
 // The service is considered again when that stop is done.
-func (s *State) displace(r *Record) bool {
-	if !s.Policy.Central || s.PolicyOf(r).Exclusive == 0 {
+func (lc *lifecycle) displace(r *Record) bool {
+	if !lc.Policy.Central || lc.PolicyOf(r).Exclusive == 0 {
 		return false
 	}
-	nodes, service := s.schedulerNodes(), s.schedulerService(r)
-	for _, o := range s.OrderedRecords() {
-		if o.State != api.ServiceStarted || o.Task != NoTask || s.Unmanaged(o) ||
-			!scheduler.MayDisplace(nodes, service, s.schedulerService(o)) {
+	nodes, service := lc.placer.schedulerNodes(), lc.placer.schedulerService(r)
+	for _, o := range lc.OrderedRecords() {
+		if o.State != api.ServiceStarted || o.Task != NoTask || lc.Unmanaged(o) ||
+			!scheduler.MayDisplace(nodes, service, lc.placer.schedulerService(o)) {
 			continue
 		}
-		s.log(o.Owner, platform.LevelInfo, o, "STOPPING service %s because %s is a higher priority.", o.Name, r.Name)
-		s.addDecision(Decision{
+		lc.log(o.Owner, platform.LevelInfo, o, "STOPPING service %s because %s is a higher priority.", o.Name, r.Name)
+		lc.addDecision(Decision{
 			Service: o.Name, From: api.ServiceStarted, To: api.ServiceStopping,
 			Why: r.Name + " is exclusive and has a stronger claim",
 		})
 		r.displacing = true
 		o.resetAttempt()
-		s.stop(o, AfterStopStay, api.ServiceStopping)
+		lc.stop(o, AfterStopStay, api.ServiceStopping)
 		return true
 	}
 	return false

@@ -37,36 +37,36 @@ type dampening struct {
 }
 
 // dampeningOf returns the dampening of an attribute, or nil.
-func (s *State) dampeningOf(name string) *dampening {
-	if i := slices.IndexFunc(s.dampenings, func(d *dampening) bool { return d.name == name }); i >= 0 {
-		return s.dampenings[i]
+func (at *Attributes) dampeningOf(name string) *dampening {
+	if i := slices.IndexFunc(at.dampenings, func(d *dampening) bool { return d.name == name }); i >= 0 {
+		return at.dampenings[i]
 	}
 	return nil
 }
 
 // dampen serves a Dampen.
-func (s *State) dampen(q Dampen) api.Result {
-	switch d := s.dampeningOf(q.Name); {
+func (at *Attributes) dampen(q Dampen) api.Result {
+	switch d := at.dampeningOf(q.Name); {
 	case q.Name == "":
-		for _, d := range s.dampenings {
-			s.release(d)
+		for _, d := range at.dampenings {
+			at.release(d)
 		}
 	case !resource.IsAttributeName(q.Name) || q.Seconds < 0 || q.Seconds > api.MaxDampening:
 		return api.ResultInvalid
-	case d == nil && len(s.dampenings) >= maxAttributes:
+	case d == nil && len(at.dampenings) >= maxAttributes:
 		return api.ResultFail
 	case d == nil:
-		s.dampenings = append(s.dampenings, &dampening{name: q.Name, seconds: q.Seconds})
+		at.dampenings = append(at.dampenings, &dampening{name: q.Name, seconds: q.Seconds})
 	case d.seconds != q.Seconds:
 		d.seconds = q.Seconds
-		s.release(d)
+		at.release(d)
 	}
 	return api.ResultOK
 }
 
 // hold lets a change wait if it is meant to, and reports whether it has. Any change replaces the one that waits.
-func (s *State) hold(q SetAttribute, c api.AttributeChange) bool {
-	d := s.dampeningOf(q.Name)
+func (at *Attributes) hold(q SetAttribute, c api.AttributeChange) bool {
+	d := at.dampeningOf(q.Name)
 	if d == nil || q.Lifetime != api.UntilReboot {
 		return false
 	}
@@ -75,11 +75,11 @@ func (s *State) hold(q SetAttribute, c api.AttributeChange) bool {
 		return true // an agent repeats its value in every check
 	}
 	replaced := d.forget(c.Node)
-	if waits && differs(s.transient, q.Name, c) {
+	if waits && differs(at.transient, q.Name, c) {
 		d.waiting, replaced = append(d.waiting, c), true
 	}
 	if waits && replaced {
-		d.dueAt = s.now + d.seconds + 1 // now is cut to a second
+		d.dueAt = at.now + d.seconds + 1 // now is cut to a second
 	}
 	return waits
 }
@@ -92,36 +92,36 @@ func (d *dampening) forget(node string) bool {
 }
 
 // release lets the waiting changes count.
-func (s *State) release(d *dampening) {
+func (at *Attributes) release(d *dampening) {
 	if changes := d.waiting; len(changes) > 0 {
 		d.waiting = nil
-		s.changeAttribute(&s.transient, d.name, changes...)
+		at.change(&at.transient, d.name, changes...)
 	}
 }
 
 // releaseDue lets the changes count whose delay is over.
-func (s *State) releaseDue() {
-	for _, d := range s.dampenings {
-		if d.dueAt <= s.now {
-			s.release(d)
+func (at *Attributes) releaseDue() {
+	for _, d := range at.dampenings {
+		if d.dueAt <= at.now {
+			at.release(d)
 		}
 	}
 }
 
-// AttributesDueAt returns when a RetryMsg is due for changes of attributes, in Unix seconds, or 0.
-func (s *State) AttributesDueAt() (at int64) {
-	for _, d := range s.dampenings {
+// DueAt returns when a RetryMsg is due for changes of attributes, in Unix seconds, or 0.
+func (at *Attributes) DueAt() (due int64) {
+	for _, d := range at.dampenings {
 		if len(d.waiting) > 0 {
-			at = min(cmp.Or(at, d.dueAt), d.dueAt)
+			due = min(cmp.Or(due, d.dueAt), d.dueAt)
 		}
 	}
-	return at
+	return due
 }
 
 // Dampenings returns the answer of api.Client.Dampenings.
-func (s *State) Dampenings() []api.Dampening {
+func (at *Attributes) Dampenings() []api.Dampening {
 	all := []api.Dampening{}
-	for _, d := range s.dampenings {
+	for _, d := range at.dampenings {
 		x := api.Dampening{Dampen: api.Dampen{Name: d.name, Seconds: d.seconds}}
 		if len(d.waiting) > 0 {
 			x.DueAt, x.Waiting = d.dueAt, slices.Clone(d.waiting)

@@ -77,12 +77,12 @@ func TestDampen(t *testing.T) {
 			"121",
 		},
 		"a change does not outlive its node": {
-			func(w *world) { w.pings("lnx2", "2"); w.st.endAttributes(w.st.Node(2)); w.after(60) }, "11",
+			func(w *world) { w.pings("lnx2", "2"); w.st.Attributes.endTransient(w.st.Node(2)); w.after(60) }, "11",
 		},
 	} {
 		w, got := pinged(t), ""
 		c.story(w)
-		for _, a := range w.st.Attributes() {
+		for _, a := range w.st.Attributes.All() {
 			got += a.Value
 		}
 		if moves := w.web.State != api.ServiceStarted; got != c.want || moves != (got[0] == '0') {
@@ -104,7 +104,7 @@ func TestDampen_Together(t *testing.T) {
 		w.pings(node, "5")
 	}
 	w.after(31)
-	if value, _ := w.st.Attribute(1, "pingd"); value != "5" || w.web.State != api.ServiceStarted {
+	if value, _ := w.st.Attributes.Value(1, "pingd"); value != "5" || w.web.State != api.ServiceStarted {
 		t.Errorf("the score is %s: %v", value, w)
 	}
 }
@@ -115,12 +115,12 @@ func TestDampen_Snapshot(t *testing.T) {
 	w.pings("lnx1", "0")
 	w.pings("lnx2", "")
 	s, err := Restore(w.st.Snapshot(), Version)
-	if err != nil || !bytes.Equal(s.Snapshot(), w.st.Snapshot()) || s.AttributesDueAt() != w.now+31 ||
-		fmt.Sprint(s.Dampenings()[0].Waiting) != "[{lnx1 0 false} {lnx2  true}]" {
-		t.Errorf("%v, %v", s.Dampenings(), err)
+	if err != nil || !bytes.Equal(s.Snapshot(), w.st.Snapshot()) || s.Attributes.DueAt() != w.now+31 ||
+		fmt.Sprint(s.Attributes.Dampenings()[0].Waiting) != "[{lnx1 0 false} {lnx2  true}]" {
+		t.Errorf("%v, %v", s.Attributes.Dampenings(), err)
 	}
 	for _, q := range []Dampen{{"a b", 1}, {"a", -1}, {"a", api.MaxDampening + 1}} {
-		if got := s.dampen(q); got != api.ResultInvalid {
+		if got := s.Attributes.dampen(q); got != api.ResultInvalid {
 			t.Errorf("%+v: %v", q, got)
 		}
 	}

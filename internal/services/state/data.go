@@ -11,31 +11,32 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// A promotion needs the record and the data (docs/adr/0106). pair.go has the record. This file has what the copies
-// hold, and compares the two.
+// The saved pair is not enough to allow a promotion, because a node may come back with a restored or empty disk while
+// the pair still names it. So each copy reports where its data end, and this file compares those positions with the
+// pair and with each other (docs/adr/0106).
 
 // maxAbandoned is how many timelines a Pair remembers. Ours: a copy that has missed more failovers needs a rebuild.
 const maxAbandoned = 16
 
-// Holding is what the node of a copy has read from its data while there is no primary.
-type Holding struct {
+// PositionReport is what the node of a copy has read from its data while there is no primary.
+type PositionReport struct {
 	// Read says that the node has answered. Position is nil if it has not, or could not read the data in time.
 	Read     bool
 	Position *resource.Position
 }
 
 // Equal reports whether two answers are the same.
-func (h Holding) Equal(other Holding) bool {
+func (h PositionReport) Equal(other PositionReport) bool {
 	if h.Position == nil || other.Position == nil {
 		return h == other
 	}
 	return h.Position.Equal(*other.Position)
 }
 
-// HoldingMsg sets Record.Holding of the sender's copy of a service.
-type HoldingMsg struct {
+// PositionMsg sets Record.Data of the sender's copy of a service.
+type PositionMsg struct {
 	Service string
-	Holding
+	PositionReport
 }
 
 // LastKnown returns a position that the primary of a service with copies has reached, together with its synchronous
@@ -46,12 +47,12 @@ func (t Settings) LastKnown(service string) resource.Position {
 }
 
 // setLastKnown records a position, or with the zero value that none is known.
-func (s *State) setLastKnown(service string, p resource.Position) {
-	old := s.Settings.Get(SettingPosition, service)
+func (ps *Pairs) setLastKnown(service string, p resource.Position) {
+	old := ps.Settings.Get(SettingPosition, service)
 	if text := p.Tip().Text(); text != old.Value || p.Empty() {
-		s.Settings.Merge(Setting{Name: service, What: SettingPosition, On: !p.Empty(), Value: text,
-			MadeAt: max(s.now, old.MadeAt+1)})
-		s.out.SettingsChanged = true
+		ps.Settings.Merge(Setting{Name: service, What: SettingPosition, On: !p.Empty(), Value: text,
+			MadeAt: max(ps.now, old.MadeAt+1)})
+		ps.out.SettingsChanged = true
 	}
 }
 
@@ -74,41 +75,41 @@ func (p Pair) Abandon(ends ...resource.Position) Pair {
 }
 
 // copiesOf returns the copies whose synchronous resource a service promotes.
-func (s *State) copiesOf(r *Record) []*Record { return s.Members(s.PolicyOf(r).Synchronous()) }
+func (ps *Pairs) copiesOf(r *Record) []*Record { return ps.RecordsOf(ps.PolicyOf(r).Synchronous()) }
 
 // reachable reports whether a copy can be asked for its data, now or in a moment.
-func (s *State) reachable(x *Record) bool {
-	return (x.State == api.ServiceStarted || x.State == api.ServiceStarting) && !s.OwnerLost(x)
+func (ps *Pairs) reachable(x *Record) bool {
+	return (x.State == api.ServiceStarted || x.State == api.ServiceStarting) && !ps.OwnerLost(x)
 }
 
 // positionOn returns where the data of a node end, or nil if that is not known.
-func (s *State) positionOn(r *Record, node string) *resource.Position {
-	x := s.Records[resource.CopyName(s.PolicyOf(r).Synchronous(), node)]
-	if x == nil || !s.reachable(x) {
+func (ps *Pairs) positionOn(r *Record, node string) *resource.Position {
+	x := ps.Records[resource.CopyName(ps.PolicyOf(r).Synchronous(), node)]
+	if x == nil || !ps.reachable(x) {
 		return nil
 	}
-	return x.Holding.Position
+	return x.Data.Position
 }
 
 // agrees reports whether a copy is known to have data, and these contain the last known position. p may be nil.
-func (s *State) agrees(r *Record, p *resource.Position) bool {
-	return p != nil && !p.Empty() && p.Contains(s.Settings.LastKnown(s.PairOf(r).Service))
+func (ps *Pairs) agrees(r *Record, p *resource.Position) bool {
+	return p != nil && !p.Empty() && p.Contains(ps.Settings.LastKnown(ps.PairOf(r).Service))
 }
 
 // Unread returns a node whose reachable copy has not said yet what it holds, or "".
-func (s *State) Unread(r *Record) string {
-	for _, x := range s.copiesOf(r) {
-		if s.reachable(x) && !x.Holding.Read {
-			return s.NodeName(x.Owner)
+func (ps *Pairs) Unread(r *Record) string {
+	for _, x := range ps.copiesOf(r) {
+		if ps.reachable(x) && !x.Data.Read {
+			return ps.NodeName(x.Owner)
 		}
 	}
 	return ""
 }
 
 // unseen returns a node that could have been promoted, and whose data are not known, or "".
-func (s *State) unseen(r *Record) string {
-	for _, x := range s.copiesOf(r) {
-		if node := s.NodeName(s.PolicyOf(x).CopyOn); !s.isRemote(r, node) && s.positionOn(r, node) == nil {
+func (ps *Pairs) unseen(r *Record) string {
+	for _, x := range ps.copiesOf(r) {
+		if node := ps.NodeName(ps.PolicyOf(x).CopyOn); !ps.isRemote(r, node) && ps.positionOn(r, node) == nil {
 			return node
 		}
 	}
@@ -117,10 +118,10 @@ func (s *State) unseen(r *Record) string {
 
 // ahead returns the positions of the copies that may have acknowledged commits which a copy at own lacks. A copy of
 // another database has none, and nothing ever overwrites it.
-func (s *State) ahead(r *Record, own resource.Position) (all []resource.Position) {
-	abandoned := s.PairOf(r).Abandoned()
-	for _, x := range s.copiesOf(r) {
-		p := s.positionOn(r, s.NodeName(x.Owner))
+func (ps *Pairs) ahead(r *Record, own resource.Position) (all []resource.Position) {
+	abandoned := ps.PairOf(r).Abandoned()
+	for _, x := range ps.copiesOf(r) {
+		p := ps.positionOn(r, ps.NodeName(x.Owner))
 		if p != nil && (own.Empty() || p.System == own.System) && !own.Contains(*p) &&
 			!slices.Contains(abandoned, p.Timeline()) {
 			all = append(all, *p)
@@ -129,17 +130,17 @@ func (s *State) ahead(r *Record, own resource.Position) (all []resource.Position
 	return all
 }
 
-// doubtPrimary returns why the primary of the pair must not be promoted again now, or the zero value.
-func (s *State) doubtPrimary(r *Record, id cluster.NodeID) api.Wait {
-	pair := s.PairOf(r)
-	own := s.positionOn(r, pair.Primary)
+// checkPrimary returns why the primary of the pair must not be promoted again now, or the zero value.
+func (ps *Pairs) checkPrimary(r *Record, id cluster.NodeID) api.Wait {
+	pair := ps.PairOf(r)
+	own := ps.positionOn(r, pair.Primary)
 	confirmed := r.confirmed == id && r.lentTo == 0
 	unchanged := confirmed && r.continuous == id
-	switch unread := s.Unread(r); {
+	switch unread := ps.Unread(r); {
 	case r.forced == id:
 		return api.Wait{}
-	case own != nil && (!s.agrees(r, own) || s.ahead(r, *own) != nil):
-		return s.disagreement(r)
+	case own != nil && (!ps.agrees(r, own) || ps.ahead(r, *own) != nil):
+		return ps.disagreement(r)
 	case unchanged:
 		return api.Wait{}
 	case unread != "":
@@ -150,41 +151,42 @@ func (s *State) doubtPrimary(r *Record, id cluster.NodeID) api.Wait {
 	case confirmed:
 		return api.Wait{}
 	}
-	return s.doubtRecord(r, *own)
+	return ps.checkSavedPair(r, *own)
 }
 
-// doubtRecord returns why a pair that comes from a disk may not be the newest, or the zero value (rule 4). That a node
-// knows of no newer one proves nothing, because its record may be lost or old. Its data show whether it was promoted.
-func (s *State) doubtRecord(r *Record, own resource.Position) api.Wait {
-	pair := s.PairOf(r)
-	standby, last := s.positionOn(r, pair.SyncStandby), s.Settings.LastKnown(pair.Service)
+// checkSavedPair returns why a pair that comes from a disk may not be the newest, or the zero value (rule 4). That a
+// node knows of no newer one proves nothing, because its record may be lost or old. Its data show whether it was
+// promoted.
+func (ps *Pairs) checkSavedPair(r *Record, own resource.Position) api.Wait {
+	pair := ps.PairOf(r)
+	standby, last := ps.positionOn(r, pair.SyncStandby), ps.Settings.LastKnown(pair.Service)
 	switch {
 	case pair.SyncStandby != "" && standby == nil:
 		return waitForCopy(pair.SyncStandby, "which was the synchronous standby and may have been promoted since")
-	case pair.SyncStandby != "" && !s.agrees(r, standby):
-		return s.disagreement(r)
-	case own.Timeline() != last.Timeline() && s.unseen(r) != "":
-		return waitForCopy(s.unseen(r),
+	case pair.SyncStandby != "" && !ps.agrees(r, standby):
+		return ps.disagreement(r)
+	case own.Timeline() != last.Timeline() && ps.unseen(r) != "":
+		return waitForCopy(ps.unseen(r),
 			"which may have been promoted: the record is older than the data on "+pair.Primary)
 	}
 	return api.Wait{}
 }
 
 func waitForCopy(node, why string) api.Wait {
-	return api.Wait{For: api.WaitForEligible, On: node, Text: "waits for the copy on " + node + ", " + why}
+	return api.Wait{For: api.WaitForPromotable, On: node, Text: "waits for the copy on " + node + ", " + why}
 }
 
 // disagreement says what the record knows, and what each copy holds.
-func (s *State) disagreement(r *Record) api.Wait {
-	pair := s.PairOf(r)
+func (ps *Pairs) disagreement(r *Record) api.Wait {
+	pair := ps.PairOf(r)
 	record := "the record has " + pair.Primary + " as the last primary"
-	if last := s.Settings.LastKnown(pair.Service); !last.Empty() {
+	if last := ps.Settings.LastKnown(pair.Service); !last.Empty() {
 		record += ", at " + last.String()
 	}
 	facts := []string{record}
-	for _, x := range s.copiesOf(r) {
-		if node := s.NodeName(s.PolicyOf(x).CopyOn); s.positionOn(r, node) != nil {
-			facts = append(facts, node+" holds "+s.describe(r, *s.positionOn(r, node)))
+	for _, x := range ps.copiesOf(r) {
+		if node := ps.NodeName(ps.PolicyOf(x).CopyOn); ps.positionOn(r, node) != nil {
+			facts = append(facts, node+" holds "+ps.describe(r, *ps.positionOn(r, node)))
 		}
 	}
 	return api.Wait{For: api.WaitForDecision, On: pair.Primary,
@@ -192,8 +194,8 @@ func (s *State) disagreement(r *Record) api.Wait {
 }
 
 // describe returns a position in words that follow "holds".
-func (s *State) describe(r *Record, p resource.Position) string {
-	last := s.Settings.LastKnown(s.PairOf(r).Service)
+func (ps *Pairs) describe(r *Record, p resource.Position) string {
+	last := ps.Settings.LastKnown(ps.PairOf(r).Service)
 	switch {
 	case p.Empty():
 		return p.String()
@@ -204,34 +206,34 @@ func (s *State) describe(r *Record, p resource.Position) string {
 }
 
 // complete reports whether a person may have a node promoted without accepting a loss.
-func (s *State) complete(r *Record, node string) bool {
-	pair, own := s.PairOf(r), s.positionOn(r, node)
+func (ps *Pairs) complete(r *Record, node string) bool {
+	pair, own := ps.PairOf(r), ps.positionOn(r, node)
 	switch {
-	case own == nil || s.Unread(r) != "" || s.ahead(r, *own) != nil:
+	case own == nil || ps.Unread(r) != "" || ps.ahead(r, *own) != nil:
 		return false
 	case pair.Primary == "":
 		return true
 	}
 	// The real data of the pair may be on a disk that is not mounted, with commits that no other copy has.
-	return s.agrees(r, own) && s.unseen(r) == "" &&
-		s.agrees(r, s.positionOn(r, cmp.Or(pair.SyncStandby, pair.Primary)))
+	return ps.agrees(r, own) && ps.unseen(r) == "" &&
+		ps.agrees(r, ps.positionOn(r, cmp.Or(pair.SyncStandby, pair.Primary)))
 }
 
 // acceptLoss returns the pair with all timelines abandoned that may have commits which a node lacks.
-func (s *State) acceptLoss(r *Record, node string) Pair {
-	pair := s.PairOf(r)
-	own := *cmp.Or(s.positionOn(r, node), &resource.Position{})
-	return pair.Abandon(append(s.ahead(r, own), own, s.Settings.LastKnown(pair.Service))...)
+func (ps *Pairs) acceptLoss(r *Record, node string) Pair {
+	pair := ps.PairOf(r)
+	own := *cmp.Or(ps.positionOn(r, node), &resource.Position{})
+	return pair.Abandon(append(ps.ahead(r, own), own, ps.Settings.LastKnown(pair.Service))...)
 }
 
 // PositionToReach returns what the data of the owner must contain before it is promoted. switchover says that this is
 // the end of the old primary's data, and that the service can still go back there.
 func (s *State) PositionToReach(r *Record) (p resource.Position, switchover bool) {
-	last := s.Settings.LastKnown(s.PairOf(r).Service)
+	last := s.Settings.LastKnown(s.Pairs.PairOf(r).Service)
 	if r.origin == r.Owner || !s.usable(s.Node(r.origin)) {
 		return last, false
 	}
-	if end := s.positionOn(r, s.NodeName(r.origin)); s.agrees(r, end) {
+	if end := s.Pairs.positionOn(r, s.NodeName(r.origin)); s.Pairs.agrees(r, end) {
 		return end.Tip(), true
 	}
 	return last, false
@@ -240,72 +242,74 @@ func (s *State) PositionToReach(r *Record) (p resource.Position, switchover bool
 // RollbackTo returns the node that may take the pair back from one whose promotion has failed, and whose data end at
 // own, or "". That is the old primary, if it holds all of these data. A copy that has left recovery is on a timeline
 // that no other copy has.
-func (s *State) RollbackTo(r *Record, old Pair, own resource.Position) string {
-	p := s.positionOn(r, old.Primary)
-	if p == nil || !s.agrees(r, &own) || !p.Contains(own) {
+func (ps *Pairs) RollbackTo(r *Record, old Pair, own resource.Position) string {
+	p := ps.positionOn(r, old.Primary)
+	if p == nil || !ps.agrees(r, &own) || !p.Contains(own) {
 		return ""
 	}
 	return old.Primary
 }
 
-// applyHolding takes a HoldingMsg. The data of a copy that may be following a primary have no end to tell.
-func (s *State) applyHolding(m HoldingMsg) {
-	x, r := s.sendersCopy(m.Service)
+// applyPosition takes a PositionMsg. The data of a copy that may be following a primary have no end to tell.
+func (ps *Pairs) applyPosition(m PositionMsg) {
+	x, r := ps.sendersCopy(m.Service)
 	if x == nil || r.State == api.ServiceStarted {
 		return
 	}
-	s.cause = s.NodeName(x.Owner) + " has read where its data end"
-	was := s.PrimaryEligible(r)
-	x.Holding = m.Holding
-	if !was && s.PrimaryEligible(r) { // any other answer is no reason to repeat a promotion that has just failed
-		s.tell(changed, r)
+	ps.cause = ps.NodeName(x.Owner) + " has read where its data end"
+	was := ps.PrimaryPromotable(r)
+	x.Data = m.PositionReport
+	if !was && ps.PrimaryPromotable(r) { // any other answer is no reason to repeat a promotion that has just failed
+		ps.markDirty(changed, r)
 	}
 }
 
-// PrimaryEligible reports whether the primary of the pair may be promoted again.
-func (s *State) PrimaryEligible(r *Record) bool {
-	n := s.NodeNamed(s.PairOf(r).Primary)
-	return n != nil && s.hasAllData(r, n.ID)
+// PrimaryPromotable reports whether the primary of the pair may be promoted again.
+func (ps *Pairs) PrimaryPromotable(r *Record) bool {
+	n := ps.NodeNamed(ps.PairOf(r).Primary)
+	return n != nil && ps.hasAllData(r, n.ID)
 }
 
 // sendersCopy returns the started copy of a service that the sender of the message runs, and the service that promotes
 // it. Both are nil if there is no such copy.
-func (s *State) sendersCopy(service string) (x, role *Record) {
-	x = s.On(service, s.from.Node)
-	if x == nil || x.State != api.ServiceStarted || x.OwnerInstance != s.from.Instance || s.Promoters(service) == nil {
+func (ps *Pairs) sendersCopy(service string) (x, role *Record) {
+	x = ps.RecordOn(service, ps.from.Node)
+	if x == nil || x.State != api.ServiceStarted || x.OwnerInstance != ps.from.Instance ||
+		ps.Promoters(service) == nil {
 		return nil, nil
 	}
-	return x, s.Promoters(service)[0]
+	return x, ps.Promoters(service)[0]
 }
 
 // forgetData forgets the pairs of the services with copies that a new policy adds, before these get their records.
 // Such a pair is that of an earlier service with the same name, and anything may have happened to the data since. When
 // the cluster starts, the policy comes before the settings of the nodes.
-func (s *State) forgetData() {
-	for i := range s.Policy.Services {
-		if old := s.Settings.Pair(s.Policy.Services[i].CopyOf); old.Primary != "" && s.Members(old.Service) == nil {
-			s.mergePair(Pair{Service: old.Service, Counter: old.Counter}.Next(s.now, "", ""))
-			s.setLastKnown(old.Service, resource.Position{})
+func (ps *Pairs) forgetData() {
+	for i := range ps.Policy.Services {
+		if old := ps.Settings.Pair(ps.Policy.Services[i].CopyOf); old.Primary != "" &&
+			ps.RecordsOf(old.Service) == nil {
+			ps.mergePair(Pair{Service: old.Service, Counter: old.Counter}.Next(ps.now, "", ""))
+			ps.setLastKnown(old.Service, resource.Position{})
 		}
 	}
 }
 
 // Encode implements Message.
-func (m HoldingMsg) Encode(s Stamp) []byte {
-	w := newWriter(cmdHolding, s)
+func (m PositionMsg) Encode(s Stamp) []byte {
+	w := newWriter(cmdPosition, s)
 	w.Text(m.Service)
-	w.holding(m.Holding)
+	w.positionReport(m.PositionReport)
 	return w.Bytes()
 }
 
-func (w *writer) holding(h Holding) {
+func (w *writer) positionReport(h PositionReport) {
 	w.bits(h.Read, h.Position != nil)
 	if h.Position != nil {
 		w.Text(h.Position.Text())
 	}
 }
 
-func (r *reader) holding() (h Holding) {
+func (r *reader) positionReport() (h PositionReport) {
 	var known bool
 	r.bits(&h.Read, &known)
 	if known {

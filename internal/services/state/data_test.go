@@ -12,9 +12,9 @@ import (
 func TestData_AfterABoot(t *testing.T) {
 	t.Parallel()
 	alone := func(d database) { d.alone() }
-	noPosition := func(d database) { d.st.setLastKnown(pg, resource.Position{}) }
-	abandoned := func(d database) { d.st.mergePair(d.pair().Abandon(positionOf(atNew)).Next(d.now, "a", "")) }
-	noRecord := func(d database) { noPosition(d); d.st.mergePair(d.pair().Next(d.now, "", "")) }
+	noPosition := func(d database) { d.st.Pairs.setLastKnown(pg, resource.Position{}) }
+	abandoned := func(d database) { d.st.Pairs.mergePair(d.pair().Abandon(positionOf(atNew)).Next(d.now, "a", "")) }
+	noRecord := func(d database) { noPosition(d); d.st.Pairs.mergePair(d.pair().Next(d.now, "", "")) }
 	remote := func(d database) { d.alone(); d.role().Remote = []string{"c"} }
 	for _, tc := range []struct {
 		name            string
@@ -26,8 +26,8 @@ func TestData_AfterABoot(t *testing.T) {
 		{"all agree", nil, atRecord, atRecord, atOld, "", "", "ab"},
 		{"one has not answered", nil, atRecord, atRecord, "-", api.WaitForAgent, "c", ""},
 		{"a third copy is unreadable", nil, atRecord, atRecord, "?", "", "", ""},
-		{"the primary is unreadable", nil, "?", atRecord, atRecord, api.WaitForEligible, "a", ""},
-		{"the standby is unreadable", nil, atRecord, "?", atRecord, api.WaitForEligible, "b", ""},
+		{"the primary is unreadable", nil, "?", atRecord, atRecord, api.WaitForPromotable, "a", ""},
+		{"the standby is unreadable", nil, atRecord, "?", atRecord, api.WaitForPromotable, "b", ""},
 		{"the primary has old data", nil, atOld, atRecord, atOld, api.WaitForDecision, "a", "b"},
 		{"all have old data", alone, atOld, atOld, atOld, api.WaitForDecision, "a", ""},
 		{"a primary that was alone has old data", alone, atOld, atRecord, atOld, api.WaitForDecision, "a", ""},
@@ -38,14 +38,14 @@ func TestData_AfterABoot(t *testing.T) {
 		{"a third copy is ahead", nil, atRecord, atRecord, atNew, api.WaitForDecision, "a", "c"},
 		{"a third copy has another database", nil, atRecord, atRecord, atForeign, "", "", "ab"},
 		{"a copy is ahead on an abandoned timeline", abandoned, atRecord, atNew, atOld, "", "", "ab"},
-		{"the data are newer than the record", alone, atChild, atNew, "?", api.WaitForEligible, "c", ""},
+		{"the data are newer than the record", alone, atChild, atNew, "?", api.WaitForPromotable, "c", ""},
 		{"a remote copy need not be seen", remote, atChild, atNew, "?", "", "", "a"},
 		{"no position and no data", func(d database) { alone(d); noPosition(d) }, atNothing, atNothing, atNothing,
 			api.WaitForDecision, "a", ""},
 		{"no position and an empty standby", noPosition, atNew, atNothing, atNew, api.WaitForDecision, "a", ""},
-		{"no record", noRecord, atNothing, atNew, atForeign, api.WaitForEligible, "", "bc"},
-		{"no record, and one has not answered", noRecord, atNew, atNew, "-", api.WaitForEligible, "", ""},
-		{"no record, and one is unreadable", noRecord, atNew, atOld, "?", api.WaitForEligible, "", "a"},
+		{"no record", noRecord, atNothing, atNew, atForeign, api.WaitForPromotable, "", "bc"},
+		{"no record, and one has not answered", noRecord, atNew, atNew, "-", api.WaitForPromotable, "", ""},
+		{"no record, and one is unreadable", noRecord, atNew, atOld, "?", api.WaitForPromotable, "", "a"},
 	} {
 		d := newDatabase(t)
 		if tc.record != nil {
@@ -57,9 +57,9 @@ func TestData_AfterABoot(t *testing.T) {
 		d.hold(tc.a, tc.b, tc.c)
 		var w api.Wait
 		if d.eligible() != "a" {
-			w = d.st.waitForEligible(d.r)
+			w = d.st.Promotion.waitForPromotable(d.r)
 		}
-		allowed := d.where(func(n *Node) bool { return d.st.complete(d.r, n.Name) })
+		allowed := d.where(func(n *Node) bool { return d.st.Pairs.complete(d.r, n.Name) })
 		if w.For != tc.wait || w.On != tc.waitOn || allowed != tc.allowed || w.For != "" && d.eligible() != "" {
 			t.Errorf("%s: %q are eligible, %q complete, and it waits for %+v", tc.name, d.eligible(), allowed, w)
 		}
@@ -103,12 +103,12 @@ func TestData_Primary(t *testing.T) {
 			d.stop().ask("disable", d.copy(nodeC))
 			d.hold(atRecord, atRecord)
 			d.from(nodeC, RequestMsg{1, Enable{Service: d.copy(nodeC).Name}})
-			return d.st.Unread(d.r)
+			return d.st.Pairs.Unread(d.r)
 		}},
 		{"what a lost node has said does not count", "<nil>", func(d database) any {
 			d.stop().hold("-", "-", atNew)
 			d.st.Node(nodeC).Member = false
-			return d.st.positionOn(d.r, "c")
+			return d.st.Pairs.positionOn(d.r, "c")
 		}},
 		{"a primary that joins with the service stays confirmed", "ab", func(d database) any {
 			d.rejoin(nodeA)
@@ -157,8 +157,8 @@ func TestData_Primary(t *testing.T) {
 		{"nor does one that leaves the primary in doubt", "0", func(d database) any {
 			d.stop().restartCopy(nodeA)
 			d.st.from = d.st.Node(nodeA).Process()
-			d.st.applyHolding(HoldingMsg{pg, Holding{Read: true}})
-			return len(d.st.news)
+			d.st.Pairs.applyPosition(PositionMsg{pg, PositionReport{Read: true}})
+			return len(d.st.dirty)
 		}},
 		{"unless it was missing", "db starting on 1 after c has read where its data end", func(d database) any {
 			retry(d)
@@ -181,23 +181,23 @@ func TestData_Primary(t *testing.T) {
 				d.stop().hold(atRecord, atRecord, atRecord)
 				d.from(nodeC, RequestMsg{1, Enable{Service: d.r.Name}})
 				d.done(d.r, false)
-				own, other := d.st.positionOn(d.r, "a"), d.st.positionOn(d.r, "b") != nil
+				own, other := d.st.Pairs.positionOn(d.r, "a"), d.st.Pairs.positionOn(d.r, "b") != nil
 				d.done(d.r, true)
 				d.ask("enable", d.r)
-				return fmt.Sprint(own, " ", other, " ", d.st.positionOn(d.r, "b"))
+				return fmt.Sprint(own, " ", other, " ", d.st.Pairs.positionOn(d.r, "b"))
 			}},
 		{"a text without a position", "disagree: the record has a as the last primary; a holds no data",
 			func(d database) any {
-				d.st.setLastKnown(pg, resource.Position{})
+				d.st.Pairs.setLastKnown(pg, resource.Position{})
 				d.stop().hold(atNothing)
-				return d.st.disagreement(d.r).Text
+				return d.st.Pairs.disagreement(d.r).Text
 			}},
 	})
 }
 
 func TestData_Holding(t *testing.T) {
 	t.Parallel()
-	read := func(d database) any { return d.copy(nodeB).Holding.Read }
+	read := func(d database) any { return d.copy(nodeB).Data.Read }
 	playCases(t, []databaseCase{
 		{"not beside a primary", "false", func(d database) any { d.hold("-", atNew); return read(d) }},
 		{"not from a copy that is stopping", "false", func(d database) any {
@@ -211,17 +211,17 @@ func TestData_Holding(t *testing.T) {
 			return read(d)
 		}},
 		{"not for a service that nothing promotes", "false", func(d database) any {
-			d.from(nodeA, HoldingMsg{"service:none", Holding{Read: true}})
+			d.from(nodeA, PositionMsg{"service:none", PositionReport{Read: true}})
 			d.from(nodeA, HealthMsg{Service: "service:none"})
-			d.from(nodeA, HoldingMsg{d.r.Name, Holding{Read: true}})
-			return d.r.Holding.Read
+			d.from(nodeA, PositionMsg{d.r.Name, PositionReport{Read: true}})
+			return d.r.Data.Read
 		}},
 		{"an answer differs from none", "false false true", func(d database) any {
-			some, none := Holding{true, new(positionOf(atNew))}, Holding{Read: true}
+			some, none := PositionReport{true, new(positionOf(atNew))}, PositionReport{Read: true}
 			return fmt.Sprint(none.Equal(some), some.Equal(none), none.Equal(none))
 		}},
 		{"a position has one form", `position "7 01 1:0"`, func(d database) any {
-			w := newWriter(cmdHolding, d.stamp())
+			w := newWriter(cmdPosition, d.stamp())
 			w.Text(pg)
 			w.bits(true, true)
 			w.Text("7 01 1:0")
@@ -246,7 +246,7 @@ func TestData_Record(t *testing.T) {
 	rollback := func(old, own string) func(database) any {
 		return func(d database) any {
 			d.stop().hold(old)
-			return d.st.RollbackTo(d.r, d.pair(), positionOf(own))
+			return d.st.Pairs.RollbackTo(d.r, d.pair(), positionOf(own))
 		}
 	}
 	const last = "0/C8 on timeline 2 false"
@@ -255,8 +255,8 @@ func TestData_Record(t *testing.T) {
 			before := stamp(d)
 			d.observe(nil, "b", "c")
 			same := stamp(d) - before
-			d.st.setLastKnown(pg, resource.Position{})
-			d.st.setLastKnown(pg, resource.Position{})
+			d.st.Pairs.setLastKnown(pg, resource.Position{})
+			d.st.Pairs.setLastKnown(pg, resource.Position{})
 			return fmt.Sprint(same, stamp(d)-before)
 		}},
 		{"an observation without one changes nothing", "0/C8 on timeline 2", func(d database) any {
@@ -316,7 +316,7 @@ func TestData_Record(t *testing.T) {
 			d.st = New(Version)
 			d.st.Settings = old
 			d.st.setPolicy(databasePolicy(ServicePolicy{Name: "service:web"}))
-			d.st.forgetData()
+			d.st.Pairs.forgetData()
 			c := d.st.Settings.Get(SettingPair, pg)
 			return fmt.Sprint(c.Value, " ", c.On, " ", d.st.Settings.LastKnown(pg), " ",
 				d.st.Settings.Pair("").Counter)

@@ -55,7 +55,7 @@ func databasePolicy(more ...ServicePolicy) *Policy {
 
 func newDatabase(t *testing.T, more ...ServicePolicy) database {
 	t.Helper()
-	st, err := Imagine(databasePolicy(more...), Scene{}, 1000)
+	st, err := Simulate(databasePolicy(more...), Scenario{}, 1000)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,8 +68,8 @@ func newDatabase(t *testing.T, more ...ServicePolicy) database {
 	d.done(d.r, true)
 	d.observe(nil, "b", "c")
 	d.from(nodeA, d.appointment(nodeB))
-	if d.r.State != api.ServiceStarted || st.SyncState(d.r) != Synced {
-		t.Fatalf("%s, and the standby is %v", d.r.Summary(), st.SyncState(d.r))
+	if d.r.State != api.ServiceStarted || st.Pairs.SyncState(d.r) != Synced {
+		t.Fatalf("%s, and the standby is %v", d.r.Summary(), st.Pairs.SyncState(d.r))
 	}
 	return d
 }
@@ -86,13 +86,13 @@ func (d database) done(r *Record, ok bool) {
 	d.from(r.Owner, ReportMsg{Kind: ReportDone, Service: r.Name, Epoch: r.Epoch, OK: ok})
 }
 
-func (d database) pair() Pair                     { return d.st.PairOf(d.r) }
-func (d database) copy(id cluster.NodeID) *Record { return d.st.On(pg, id) }
+func (d database) pair() Pair                     { return d.st.Pairs.PairOf(d.r) }
+func (d database) copy(id cluster.NodeID) *Record { return d.st.RecordOn(pg, id) }
 func (d database) role() *Role                    { return &d.st.PolicyOf(d.r).Roles[0] }
 
 func (d database) appointment(id cluster.NodeID) PairMsg {
 	return PairMsg{Op: PairAppoint, Pair: d.pair().Next(d.now, "a", d.st.NodeName(id)),
-		Life: d.st.LifeOf(pg, d.st.Node(id))}
+		Incarnation: d.st.Pairs.IncarnationOf(pg, d.st.Node(id))}
 }
 
 func (d database) observe(lagging []string, followers ...string) {
@@ -139,12 +139,12 @@ func (d database) rejoin(id cluster.NodeID) {
 // hold lets the copies say what they hold, from a on. "-" is no answer, and "?" data that cannot be read.
 func (d database) hold(positions ...string) {
 	for i, text := range positions {
-		h := Holding{true, new(positionOf(text))}
+		h := PositionReport{true, new(positionOf(text))}
 		if text == "?" {
 			h.Position = nil
 		}
 		if text != "-" {
-			d.from(cluster.NodeID(i+1), HoldingMsg{pg, h})
+			d.from(cluster.NodeID(i+1), PositionMsg{pg, h})
 		}
 	}
 }
@@ -160,7 +160,7 @@ func (d database) where(is func(*Node) bool) (names string) {
 }
 
 func (d database) eligible() string {
-	return d.where(func(n *Node) bool { return d.st.Eligible(d.r, n.ID) })
+	return d.where(func(n *Node) bool { return d.st.Promotion.Promotable(d.r, n.ID) })
 }
 
 // databaseCase is a story that begins with newDatabase. want is what its result prints as.

@@ -10,7 +10,7 @@ import (
 // stay down for the whole maintenance.
 
 // LeftAlone reports whether a person wants a service left as it is: it is frozen, or the cluster is disarmed.
-func (s *State) LeftAlone(r *Record) bool {
+func (s *Store) LeftAlone(r *Record) bool {
 	return r.frozen() || s.DisarmedUntil != 0 && (!r.Finishing || r.State == api.ServiceStarted) ||
 		s.relations.inUse && slices.ContainsFunc(s.PolicyOf(r).Roles, s.copiesFrozen)
 }
@@ -19,7 +19,7 @@ func (r *Record) frozen() bool { return r.Flags&api.FlagFrozen != 0 }
 
 // copiesFrozen reports whether all copies below a role are frozen. A promotion would then act on what a person is
 // working on, so the role counts as frozen too.
-func (s *State) copiesFrozen(role Role) bool {
+func (s *Store) copiesFrozen(role Role) bool {
 	names := s.relations.copies[role.Of]
 	return names != nil && !slices.ContainsFunc(names, func(name string) bool {
 		return s.Records[name] == nil || !s.Records[name].frozen()
@@ -27,19 +27,19 @@ func (s *State) copiesFrozen(role Role) bool {
 }
 
 // letMovesFinish marks the services that are being stopped or started, and the stopped ones that wait for those.
-func (s *State) letMovesFinish() {
-	if s.Version < RolesVersion {
+func (ov *overrides) letMovesFinish() {
+	if ov.Version < RolesVersion {
 		return
 	}
 	var moving []*Record
-	for _, r := range s.OrderedRecords() {
-		if r.State != api.ServiceStarted && s.atWork(r) {
+	for _, r := range ov.OrderedRecords() {
+		if r.State != api.ServiceStarted && ov.atWork(r) {
 			r.Finishing, moving = true, append(moving, r)
 		}
 	}
 	for ; len(moving) > 0; moving = moving[1:] {
-		for _, f := range s.namers(moving[0]) {
-			if f.State == api.ServiceStopped && !f.resting && !f.Finishing {
+		for _, f := range ov.dependentsOf(moving[0]) {
+			if f.State == api.ServiceStopped && !f.stoppedByHand && !f.Finishing {
 				f.Finishing, moving = true, append(moving, f)
 			}
 		}
@@ -47,14 +47,14 @@ func (s *State) letMovesFinish() {
 }
 
 // atWork reports whether a service has a task that will end without fencing.
-func (s *State) atWork(r *Record) bool {
-	return r.Task != NoTask && !r.Refresh.Asking() && !s.OwnerLost(r)
+func (ov *overrides) atWork(r *Record) bool {
+	return r.Task != NoTask && !r.Refresh.Asking() && !ov.OwnerLost(r)
 }
 
 // endFinishing takes the marks of letMovesFinish away when the last move has ended.
-func (s *State) endFinishing() {
-	all := s.OrderedRecords()
-	if s.DisarmedUntil != 0 && slices.ContainsFunc(all, func(r *Record) bool { return r.Finishing && s.atWork(r) }) {
+func (ov *overrides) endFinishing() {
+	all := ov.OrderedRecords()
+	if ov.DisarmedUntil != 0 && slices.ContainsFunc(all, func(r *Record) bool { return r.Finishing && ov.atWork(r) }) {
 		return
 	}
 	for _, r := range all {

@@ -16,42 +16,35 @@
 //
 //   - The messages (message.go) and the requests among them (request.go). They are the only input.
 //   - Apply and TakeEffects, and Snapshot, Restore, Checksum and WithVersion for the replication.
-//   - The exported fields of State, Record (record.go), Node (node.go) and Policy, and the methods that read them.
-//     Only Apply changes those fields.
+//   - The fields of Store, Record (record.go), Node (node.go) and Policy, and the exported parts of State, which
+//     answer questions about them. Only Apply changes those fields.
 //   - Forecast, which plays an event on a copy for "haobox plan".
 //
 // A service has one owner. It gets another one only when the owner has reported the stop, has joined again without
 // the service, or is known to be off. A stop that has failed leaves the service failed, until a person or the fencing
 // of that node resolves it.
 //
-// # Where the decisions are
+// # The parts
 //
-//	apply.go         passes each message on
-//	membership.go    a node joins, fails, leaves or is off
-//	serve.go         a person or an event script asks for something
-//	evaluate.go      when a service starts or moves
-//	place.go         asks the scheduler where
-//	transition.go    what follows a start, a stop or a migration
-//	recovery.go      what follows a failure
-//	failure.go       how often a service has failed, and how long it pauses
-//	subtree.go       a failure of a part of a service
-//	hardrecovery.go  a node that cannot stop a service is fenced
-//	bar.go           and is not fenced for it again and again
-//	probe.go         a virtual machine may have been moved by hand
-//	refresh.go       after a freeze or a disarm, all nodes are asked what runs
-//	verdict.go       what follows from their answers
-//	disarm.go        a disarm lets moves finish
-//	heir.go          who may take a service over before corosync notices a failure
-//	relations.go     which services name each other, and their order
-//	condition.go     conditions, capacity, and who waits for whom
-//	attribute.go     node attributes
-//	copy.go          a service on several nodes
-//	role.go          which copy may be promoted
-//	pair.go          the synchronous standby
-//	notice.go        what OCF agents hear of other copies
-//	central.go       the event scripts of central processing
-//	settings.go      what people have decided outlives the daemons
-//	imagine.go       the state of a cluster that does not run haobox yet
-//	adoption.go      services that another cluster manager has started
-//	version.go       the versions of the protocol
+// Each part is a type, whose comment states its invariants. It uses only those above it; see New.
+//
+//	Store         store.go       the tables of nodes, records and settings
+//	Journal       journal.go     log lines, replies, changes and decisions
+//	Attributes    attribute.go   node attributes; dampen.go delays their changes
+//	Pairs         pair.go        the synchronous standby; data.go compares positions, health.go takes checks
+//	Promotion     promotion.go   which copy is promotable
+//	Clones        clone.go       how many copies run
+//	Constraints   constraint.go  location, colocation and ordering; relations.go reads them from cluster.conf
+//	Placer        place.go       where a service runs; obstacle.go says why it does not start
+//	Failures      failure.go     fail counts and back-off; bar.go bans a service from a node
+//	notifier      notice.go      what OCF agents hear of other copies
+//	eventScripts  central.go     the event scripts of central processing
+//	lifecycle     lifecycle.go   the tasks of one service; start.go, recovery.go, subtree.go and probe.go
+//	Heirs         heir.go        who may take a service over before corosync notices a failure
+//	refresher     refresh.go     probes on all nodes after maintenance; verdict.go decides on the answers
+//	evaluator     evaluate.go    starts, moves and stops services when their surroundings change
+//	overrides     override.go    standby, freeze and maintenance mode; settings.go makes them last
+//	membership    membership.go  a node joins, fails, leaves or is off
+//	requests      serve.go       an administrator or an event script asks for something
+//	State         apply.go       passes each message on, and settles the consequences
 package state

@@ -1,15 +1,12 @@
 package state
 
 import (
-	"fmt"
 	"log/slog"
 	"strings"
 	"unicode"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/platform"
 )
 
 // Effects are what the applied messages leave for the nodes to do. Each node picks what concerns it.
@@ -63,70 +60,6 @@ type Reply struct {
 
 // ServiceChange is a change of a service. Old is the zero value for a new service, and New for a removed one.
 type ServiceChange struct{ Old, New Service }
-
-// TakeEffects returns what has been collected since the last call.
-func (s *State) TakeEffects() Effects {
-	out := s.out
-	s.out, s.changesSeen = Effects{}, 0
-	return out
-}
-
-// reply answers a request.
-func (s *State) reply(to requester, a Reply) {
-	a.To, a.ID = to.Member, to.id
-	s.out.Replies = append(s.out.Replies, a)
-}
-
-// replyToRequester answers the request that a service is serving, if there is one.
-func (s *State) replyToRequester(r *Record, res api.Result) {
-	if r.serving.from.Node != 0 {
-		a := Reply{Result: res, Owner: r.Owner}
-		if res != api.ResultOK {
-			a.Reason = r.FailureReason
-		}
-		s.reply(r.serving.from, a)
-	}
-	r.serving = pendingRequest{}
-}
-
-// log adds a line for the log of the node at, or of all nodes for 0. r may be nil.
-func (s *State) log(at cluster.NodeID, level slog.Level, r *Record, format string, args ...any) {
-	n := LogLine{Node: at, Level: level, Text: fmt.Sprintf(format, args...)}
-	if r != nil {
-		n.Service = r.Name
-		if s.PolicyOf(r).Sensor && r.FailureReason != "" && r.State != api.ServiceStarted &&
-			level < platform.LevelErr {
-			n.Level = platform.LevelDebug // it fails every few seconds
-		}
-	}
-	s.out.Logs = append(s.out.Logs, n)
-}
-
-// logNode is log about another node.
-func (s *State) logNode(at, about cluster.NodeID, level slog.Level, format string, args ...any) {
-	s.log(at, level, nil, format, args...)
-	s.out.Logs[len(s.out.Logs)-1].About = about
-}
-
-// update changes the public part of a record.
-func (s *State) update(r *Record, change func()) {
-	old := r.Service
-	change()
-	if r.Flags&api.FlagPartial == 0 {
-		r.Lack = resource.Lack{}
-	}
-	s.moveLoad(r, old.Owner)
-	if old != r.Service {
-		if old.State != r.State {
-			r.StateChangedAt = s.now
-		}
-		s.out.Changes = append(s.out.Changes, ServiceChange{Old: old, New: r.Service})
-		if s.relations.inUse {
-			s.followOwner(r, old)
-			s.tellDependents(r, old)
-		}
-	}
-}
 
 // maxReason bounds the reason of a failure in bytes, ours: a few lines of a terminal.
 const maxReason = 300

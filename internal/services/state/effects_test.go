@@ -15,3 +15,13 @@ func TestOneLine_KeepsTheAdvice(t *testing.T) {
 		t.Errorf("%d bytes: %q", len(got), got)
 	}
 }
+
+func TestOneLine_Cleans(t *testing.T) {
+	t.Parallel()
+	longest := strings.Repeat("a", maxReason)
+	for text, want := range map[string]string{" no  \x1b[2J\ndisk\xff ": "no [2J disk?", longest: longest} {
+		if got := OneLine(text); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -9,13 +9,13 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/platform"
 )
 
-// An action counts by its result. Whatever fails or does not hold is counted here, for the service and its node:
-// a check, a start, a stop, and so a repair, a promotion and a demotion. The counts choose the next step of the
-// recovery policy, and the pause before the next attempt. Release 0.1.0 has none. docs/adr/0109 has the reasons.
+// Every failed check, start and stop is counted for its service and its node. That includes repairs, promotions and
+// demotions. A start that succeeds does not reset the count until the checks have passed for HoldTime, because a
+// service that dies right after each start would otherwise be restarted forever. The counts choose the next step of
+// the recovery policy, and the pause before the next attempt. Release 0.1.0 has none. docs/adr/0109 has the reasons.
 
 // HoldTime is how long after a start or a repair the checks must still pass for it to have held. Ours: twice the
 // time after which Nomad takes a task to be healthy.
@@ -29,16 +29,20 @@ const (
 	// firstPause is how many seconds a service waits after the first round in which it failed on all nodes. Each
 	// round doubles it, up to RetryAfter. Ours.
 	firstPause = 10
-	// impatientRounds is the round from which on news of other services no longer end a pause. Ours.
-	impatientRounds = 3
-	// maxCulprits bounds nodeFailures.culprits. Ours: enough for some resources that fail in turn.
-	maxCulprits = 8 * longestStreak
+	// backoffRounds is the round from which on news of other services no longer end a pause. Ours.
+	backoffRounds = 3
+	// maxFailedResources bounds nodeFailures.resources. Ours: enough for some resources that fail in turn.
+	maxFailedResources = 8 * longestStreak
 	// wholeService is nodeFailures.size for a failure that is not confined to subtrees.
 	wholeService = math.MaxUint16
 )
 
-// Series describes the failures of a service that belong together. It is zero before the first one.
-type Series struct {
+// Failures keeps the fail counts of the services, per node and per resource, and derives the back-off from them. It
+// also notes which nodes were fenced for a service. It starts and stops nothing.
+type Failures struct{ *Journal }
+
+// FailureHistory describes the failures of a service that belong together. It is zero before the first one.
+type FailureHistory struct {
 	// FailingSince is the time of the first failure that Service.Failures counts, and FailedAt that of the last, in
 	// Unix seconds. The count begins again after api.FailureMemory without a failure.
 	FailingSince, FailedAt int64
@@ -53,8 +57,8 @@ type Series struct {
 // nodeFailures describes the failures of a service on one node.
 type nodeFailures struct {
 	node cluster.NodeID
-	// culprits has the resource of each check that has failed since the service last held, oldest first.
-	culprits []string
+	// resources has the resource of each check that has failed since the service last held, oldest first.
+	resources []string
 	// streak says how often the last of them is in that list.
 	streak uint8
 	// size is how many critical resources the failures concern, or wholeService.
@@ -66,7 +70,7 @@ type nodeFailures struct {
 }
 
 // on returns the failures on a node, or nil.
-func (f *Series) on(id cluster.NodeID) *nodeFailures {
+func (f *FailureHistory) on(id cluster.NodeID) *nodeFailures {
 	if i := slices.IndexFunc(f.failedOn, func(x nodeFailures) bool { return x.node == id }); i >= 0 {
 		return &f.failedOn[i]
 	}
@@ -74,7 +78,7 @@ func (f *Series) on(id cluster.NodeID) *nodeFailures {
 }
 
 // streakOn returns nodeFailures.streak of a node.
-func (f *Series) streakOn(id cluster.NodeID) int {
+func (f *FailureHistory) streakOn(id cluster.NodeID) int {
 	if x := f.on(id); x != nil {
 		return int(x.streak)
 	}
@@ -82,7 +86,7 @@ func (f *Series) streakOn(id cluster.NodeID) int {
 }
 
 // brokenNodes returns the nodes that are not tried again in this round.
-func (f *Series) brokenNodes() (all []cluster.NodeID) {
+func (f *FailureHistory) brokenNodes() (all []cluster.NodeID) {
 	for _, x := range f.failedOn {
 		if x.broken {
 			all = append(all, x.node)
@@ -92,21 +96,21 @@ func (f *Series) brokenNodes() (all []cluster.NodeID) {
 }
 
 // endRound notes that no node is left. After the pause, each gets one more chance.
-func (f *Series) endRound() {
+func (f *FailureHistory) endRound() {
 	for i := range f.failedOn {
 		f.failedOn[i].broken = false
 	}
 	f.lengthenPause()
 }
 
-func (f *Series) lengthenPause() {
+func (f *FailureHistory) lengthenPause() {
 	if len(f.failedOn) > 0 && f.rounds < math.MaxUint8 {
 		f.rounds++
 	}
 }
 
 // pause returns how many seconds a service waits before its next attempt.
-func (f *Series) pause() int64 {
+func (f *FailureHistory) pause() int64 {
 	longest := int64(RetryAfter.Seconds())
 	if f.rounds == 0 {
 		return longest
@@ -114,27 +118,27 @@ func (f *Series) pause() int64 {
 	return min(int64(firstPause)<<min(f.rounds-1, 8), longest)
 }
 
-// forgive gives all nodes a new chance. The count that people see stays.
-func (f *Series) forgive() { f.rounds, f.failedOn = 0, nil }
+// clearFailures gives all nodes a new chance. The count that people see stays.
+func (f *FailureHistory) clearFailures() { f.rounds, f.failedOn = 0, nil }
 
-// forgiveNode gives a node that has booted a new chance for all services.
-func (s *State) forgiveNode(id cluster.NodeID) {
-	for _, r := range s.Records {
+// clearFailuresOn gives a node that has booted a new chance for all services.
+func (fs *Failures) clearFailuresOn(id cluster.NodeID) {
+	for _, r := range fs.Records {
 		r.failedOn = slices.DeleteFunc(r.failedOn, func(x nodeFailures) bool { return x.node == id })
 	}
 }
 
 // countFailure counts a failure on the owner, and returns the entry of that node.
-func (s *State) countFailure(r *Record) *nodeFailures {
-	if s.Version < RolesVersion {
+func (fs *Failures) countFailure(r *Record) *nodeFailures {
+	if fs.Version < RolesVersion {
 		return &nodeFailures{}
 	}
 	count := r.Failures
-	if count == 0 || s.now-r.FailedAt >= int64(api.FailureMemory.Seconds()) {
-		count, r.FailingSince = 0, s.now
+	if count == 0 || fs.now-r.FailedAt >= int64(api.FailureMemory.Seconds()) {
+		count, r.FailingSince = 0, fs.now
 	}
-	r.FailedAt = s.now
-	s.update(r, func() { r.Failures = count + 1 })
+	r.FailedAt = fs.now
+	fs.update(r, func() { r.Failures = count + 1 })
 	if r.on(r.Owner) == nil {
 		r.failedOn = append(r.failedOn, nodeFailures{node: r.Owner})
 	}
@@ -142,21 +146,21 @@ func (s *State) countFailure(r *Record) *nodeFailures {
 }
 
 // countFailedStart counts a start or a repair that has left so many critical resources stopped.
-func (s *State) countFailedStart(r *Record, size uint16) {
-	x := s.countFailure(r)
+func (fs *Failures) countFailedStart(r *Record, size uint16) {
+	x := fs.countFailure(r)
 	x.size, x.broken = size, size > 0
 }
 
 // countFailedCheck counts a failed check of the resource culprit, which concerns so many critical resources. Each
 // resource has its own streak: three servers that die once each are no reason to leave a node.
-func (s *State) countFailedCheck(r *Record, culprit string, size uint16) {
-	x := s.countFailure(r)
+func (fs *Failures) countFailedCheck(r *Record, culprit string, size uint16) {
+	x := fs.countFailure(r)
 	if size == 0 {
 		return // it never moves the service
 	}
-	x.culprits = append(x.culprits[max(0, len(x.culprits)+1-maxCulprits):], culprit)
+	x.resources = append(x.resources[max(0, len(x.resources)+1-maxFailedResources):], culprit)
 	x.size, x.streak = size, 0
-	for _, other := range x.culprits {
+	for _, other := range x.resources {
 		if other == culprit {
 			x.streak++
 		}
@@ -165,39 +169,38 @@ func (s *State) countFailedCheck(r *Record, culprit string, size uint16) {
 }
 
 // streakLimit returns the failure in a row at which a service leaves its node.
-func (s *State) streakLimit(r *Record) int {
-	p := s.PolicyOf(r)
+func (fs *Failures) streakLimit(r *Record) int {
+	p := fs.PolicyOf(r)
 	return min(max(usualStreak, p.MaxRestarts+1, p.OwnRestarts+1), longestStreak)
 }
 
 // exhausted reports whether a service has failed so often in a row on a node that it is not restarted there.
-func (s *State) exhausted(r *Record, id cluster.NodeID) bool {
-	return r.streakOn(id) >= s.streakLimit(r)
+func (fs *Failures) exhausted(r *Record, id cluster.NodeID) bool {
+	return r.streakOn(id) >= fs.streakLimit(r)
+}
+
+// worseNodes returns the nodes on which more than so many critical resources have not held, in any round. Going
+// back there for a subtree would take the rest of the service down again in each round.
+func (fs *Failures) worseNodes(r *Record, size uint16) (all []cluster.NodeID) {
+	for _, x := range r.failedOn {
+		if x.size > size && fs.exhausted(r, x.node) {
+			all = append(all, x.node)
+		}
+	}
+	return all
 }
 
 // LastChance reports whether the next failure of a service on its owner is no longer put right in place.
-func (s *State) LastChance(service string) bool {
-	r := s.Records[service]
-	return r != nil && r.streakOn(r.Owner)+1 >= s.streakLimit(r)
+func (fs *Failures) LastChance(service string) bool {
+	r := fs.Records[service]
+	return r != nil && r.streakOn(r.Owner)+1 >= fs.streakLimit(r)
 }
 
 // giveUpOn leaves a node out of this round, because the service does not hold there.
-func (s *State) giveUpOn(r *Record, id cluster.NodeID) {
+func (fs *Failures) giveUpOn(r *Record, id cluster.NodeID) {
 	r.on(id).broken = true
-	s.cause = fmt.Sprintf("%s has failed %d times in a row on %s", r.Name, r.streakOn(id), s.NodeName(id))
-	s.log(id, platform.LevelWarning, r, "Service %s", s.cause)
-}
-
-// backsOff reports whether a stopped service must sit out its pause, whatever other services do.
-func (s *State) backsOff(r *Record) bool {
-	if r.rounds < impatientRounds || r.RetryAt <= s.now || s.PolicyOf(r).Sensor {
-		return false
-	}
-	service := s.schedulerService(r)
-	for _, x := range r.failedOn {
-		service.Tried = append(slices.Clip(service.Tried), x.node)
-	}
-	return scheduler.Place(s.schedulerNodes(), service, s.running()).Node == 0
+	fs.cause = fmt.Sprintf("%s has failed %d times in a row on %s", r.Name, r.streakOn(id), fs.NodeName(id))
+	fs.log(id, platform.LevelWarning, r, "Service %s", fs.cause)
 }
 
 // AwaitsProof reports whether the owner has to say when the service has held.
@@ -209,12 +212,12 @@ func (r *Record) AwaitsProof() bool {
 }
 
 // held takes the owner's word that what runs of a service has held.
-func (s *State) held(r *Record) {
+func (fs *Failures) held(r *Record) {
 	if !r.Lack.Retried {
-		r.forgive()
+		r.clearFailures()
 		r.forgetFencing(r.Owner)
 	} else if x := r.on(r.Owner); x != nil {
-		x.culprits, x.streak = nil, 0
+		x.resources, x.streak = nil, 0
 	}
 }
 
@@ -226,12 +229,20 @@ func (r *Record) ordinal() string {
 	return fmt.Sprintf(" (failure %d)", r.Failures)
 }
 
+// unlikelyToHold reports whether a recovery on a node has not held, or whether the service is back on a node where a
+// check has failed, after a recovery elsewhere has not held.
+func (f *FailureHistory) unlikelyToHold(id cluster.NodeID) bool {
+	return slices.ContainsFunc(f.failedOn, func(x nodeFailures) bool {
+		return x.lapsed && (x.node == id || f.streakOn(id) > 0)
+	})
+}
+
 // repeats returns api.Failures.Repeating. The first pause is none: the wait of the service tells of that.
 func (r *Record) repeats() bool {
 	switch {
 	case r.Owner == 0 && r.Task == NoTask:
 		return r.rounds > 1 && r.State == api.ServiceStopped && r.RetryAt != 0
-	case r.on(r.Owner) != nil && r.on(r.Owner).lapsed:
+	case r.unlikelyToHold(r.Owner):
 		return true
 	case r.State == api.ServiceStarted:
 		return r.rounds > 1 && r.Lack.Retried
@@ -240,8 +251,8 @@ func (r *Record) repeats() bool {
 }
 
 // FailuresOf returns what people are shown of the failures of a service. now is in Unix seconds.
-func (s *State) FailuresOf(r *Record, now int64) api.Failures {
-	repeats := r.repeats() && !s.PolicyOf(r).Sensor
+func (fs *Failures) FailuresOf(r *Record, now int64) api.Failures {
+	repeats := r.repeats() && !fs.PolicyOf(r).Sensor
 	disabled := r.State == api.ServiceDisabled && len(r.failedOn) > 0
 	if r.Failures == 0 || !repeats && !disabled && now-r.FailedAt >= int64(api.FailureMemory.Seconds()) {
 		return api.Failures{}
@@ -272,7 +283,7 @@ func (w *writer) failures(r *Record) {
 	w.Count(len(r.failedOn))
 	for _, x := range r.failedOn {
 		w.Node(x.node)
-		w.texts(x.culprits)
+		w.texts(x.resources)
 		w.U8(x.streak)
 		w.U16(x.size)
 		w.bits(x.broken, x.lapsed)
@@ -286,7 +297,7 @@ func (w *writer) failures(r *Record) {
 func (r *reader) failures(x *Record) {
 	x.Failures, x.FailingSince, x.FailedAt, x.rounds = r.U32(), r.I64(), r.I64(), r.U8()
 	for range r.Count(maxNodes, 8) {
-		f := nodeFailures{node: r.Node(), culprits: r.texts(), streak: r.U8(), size: r.U16()}
+		f := nodeFailures{node: r.Node(), resources: r.texts(), streak: r.U8(), size: r.U16()}
 		r.bits(&f.broken, &f.lapsed)
 		x.failedOn = append(x.failedOn, f)
 	}

@@ -11,8 +11,8 @@ import (
 // This file has what the checks of a synchronous resource have seen, and the two decisions that follow from it: a
 // failover from a stalled disk, and which standbys may serve readers.
 
-// Checkup is the result of the last check of a started copy.
-type Checkup struct {
+// LastCheck is the result of the last check of a started copy.
+type LastCheck struct {
 	Health resource.Health
 	// writtenIn is the stall of the primary in which this copy's disk was seen to work, or 0.
 	writtenIn uint64
@@ -28,53 +28,53 @@ type HealthMsg struct {
 
 // Stall returns a number for the present stall of a primary's disk, or 0 if there is none. It changes when the disk of
 // another copy stalls too.
-func (s *State) Stall(r *Record) uint64 {
-	x := s.On(s.PolicyOf(r).Synchronous(), r.Owner)
+func (ps *Pairs) Stall(r *Record) uint64 {
+	x := ps.RecordOn(ps.PolicyOf(r).Synchronous(), r.Owner)
 	if r.State != api.ServiceStarted || x == nil || x.Health.Stalled == "" {
 		return 0
 	}
 	return r.stalls
 }
 
-// StandbyWrites reports whether the synchronous standby could take over, and has written to its disk since that of
+// SyncStandbyWrites reports whether the synchronous standby could take over, and has written to its disk since that of
 // the primary has stalled.
-func (s *State) StandbyWrites(r *Record) bool {
-	pair := s.PairOf(r)
-	x := s.Records[resource.CopyName(pair.Service, pair.SyncStandby)]
-	return s.Stall(r) != 0 && s.SyncState(r) == Synced && x != nil && s.reachable(x) &&
-		x.writtenIn == s.Stall(r) && !s.unfit(r, x.Owner)
+func (ps *Pairs) SyncStandbyWrites(r *Record) bool {
+	pair := ps.PairOf(r)
+	x := ps.Records[resource.CopyName(pair.Service, pair.SyncStandby)]
+	return ps.Stall(r) != 0 && ps.SyncState(r) == Synced && x != nil && ps.reachable(x) &&
+		x.writtenIn == ps.Stall(r) && !ps.unfit(r, x.Owner)
 }
 
 // unfit reports whether the last check of a node's copy says that its promotion would fail.
-func (s *State) unfit(r *Record, id cluster.NodeID) bool {
-	x := s.On(s.PolicyOf(r).Synchronous(), id)
+func (ps *Pairs) unfit(r *Record, id cluster.NodeID) bool {
+	x := ps.RecordOn(ps.PolicyOf(r).Synchronous(), id)
 	return x != nil && (x.Health.Unfit != "" || x.Health.Stalled != "")
 }
 
 // stale reports whether the copy of a service on a node is a standby whose answers are old.
-func (s *State) stale(service string, id cluster.NodeID) bool {
-	return slices.ContainsFunc(s.Promoters(service), func(r *Record) bool {
-		x := s.On(service, id)
-		return r.Owner != id && x != nil && (x.Health.NotReplaying || slices.Contains(r.Lagging, s.NodeName(id)))
+func (ps *Pairs) stale(service string, id cluster.NodeID) bool {
+	return slices.ContainsFunc(ps.Promoters(service), func(r *Record) bool {
+		x := ps.RecordOn(service, id)
+		return r.Owner != id && x != nil && (x.Health.NotReplaying || slices.Contains(r.Lagging, ps.NodeName(id)))
 	})
 }
 
 // readsStale reports whether a required condition makes a service a reader of a stale standby on a node. A service
 // with copies has no other node to go to, and a promotion brings a standby up to date.
-func (s *State) readsStale(r *Record, c condition, id cluster.NodeID) bool {
-	p := s.PolicyOf(r)
-	return !c.Not && p.CopyOf == "" && p.Synchronous() != c.Service && s.stale(c.Service, id)
+func (ps *Pairs) readsStale(r *Record, c condition, id cluster.NodeID) bool {
+	p := ps.PolicyOf(r)
+	return !c.Not && p.CopyOf == "" && p.Synchronous() != c.Service && ps.stale(c.Service, id)
 }
 
 // applyHealth takes a HealthMsg.
-func (s *State) applyHealth(m HealthMsg) {
-	x, r := s.sendersCopy(m.Service)
+func (ps *Pairs) applyHealth(m HealthMsg) {
+	x, r := ps.sendersCopy(m.Service)
 	if x == nil {
 		return
 	}
-	s.cause = "the health of " + x.Name + " changed"
+	ps.cause = "the health of " + x.Name + " changed"
 	if x.Health.NotReplaying != m.Health.NotReplaying {
-		s.tell(changed, s.dependents(m.Service)...)
+		ps.markDirty(changed, ps.dependents(m.Service)...)
 	}
 	if x.Health.Stalled == "" && m.Health.Stalled != "" {
 		r.stalls++

@@ -16,13 +16,15 @@ func TestHealth_Stall(t *testing.T) {
 	after := func(then func(database)) func(database) any {
 		return func(d database) any {
 			d.check(nodeA, stalled)
-			d.from(nodeB, HealthMsg{Service: pg, Stall: d.st.Stall(d.r)})
+			d.from(nodeB, HealthMsg{Service: pg, Stall: d.st.Pairs.Stall(d.r)})
 			then(d)
-			return fmt.Sprint(d.st.Stall(d.r), d.st.StandbyWrites(d.r))
+			return fmt.Sprint(d.st.Pairs.Stall(d.r), d.st.Pairs.SyncStandbyWrites(d.r))
 		}
 	}
 	playCases(t, []databaseCase{
-		{"none", "0 false", func(d database) any { return fmt.Sprint(d.st.Stall(d.r), d.st.StandbyWrites(d.r)) }},
+		{"none", "0 false", func(d database) any {
+			return fmt.Sprint(d.st.Pairs.Stall(d.r), d.st.Pairs.SyncStandbyWrites(d.r))
+		}},
 		{"the standby has answered", "1 true", after(func(database) {})},
 		{"other news keep the answer", "1 true", after(func(d database) {
 			d.check(nodeA, resource.Health{Stalled: "still"})
@@ -55,7 +57,7 @@ func TestHealth_Stall(t *testing.T) {
 		})},
 		{"a stalled standby is unfit, and one without a copy is not", "true false", func(d database) any {
 			d.check(nodeB, stalled)
-			return fmt.Sprint(d.st.unfit(d.r, nodeB), d.st.unfit(d.r, nodeC+1))
+			return fmt.Sprint(d.st.Pairs.unfit(d.r, nodeB), d.st.Pairs.unfit(d.r, nodeC+1))
 		}},
 	})
 }
@@ -88,15 +90,15 @@ func TestHealth_Readers(t *testing.T) {
 			func(d database) { d.check(nodeC, resource.Health{}) })},
 		{"other news of a copy are none for its readers", "0", func(d database) any {
 			d.st.from = d.st.Node(nodeB).Process()
-			d.st.applyHealth(HealthMsg{pg, resource.Health{Unfit: "full"}, 0})
-			return len(d.st.news)
+			d.st.Pairs.applyHealth(HealthMsg{pg, resource.Health{Unfit: "full"}, 0})
+			return len(d.st.dirty)
 		}},
 		{"who is a reader", "true false false false false", func(d database) any {
 			d.observe([]string{"b", "node 4"})
 			read, not := d.st.Records[reader.Name], condition{Condition: resource.Condition{Service: pg, Not: true}}
-			return fmt.Sprint(d.st.readsStale(read, needs, nodeB), d.st.readsStale(read, not, nodeB),
-				d.st.readsStale(d.copy(nodeB), needs, nodeB), d.st.readsStale(d.r, needs, nodeB),
-				d.st.readsStale(read, needs, nodeC+1))
+			return fmt.Sprint(d.st.Pairs.readsStale(read, needs, nodeB), d.st.Pairs.readsStale(read, not, nodeB),
+				d.st.Pairs.readsStale(d.copy(nodeB), needs, nodeB), d.st.Pairs.readsStale(d.r, needs, nodeB),
+				d.st.Pairs.readsStale(read, needs, nodeC+1))
 		}},
 	}, reader)
 }

@@ -15,6 +15,15 @@ import (
 // replicated part, package executor has what nodes do (executor/takeover.go), and
 // docs/adr/0045 says why it is safe.
 
+// Heirs keeps the appointments of heirs. A service has at most one heir. An appointment ends only when the heir can
+// no longer use it: the heir has resigned, claimed the service, left, is off, or its lease has run out. Until then,
+// only the heir and the node that appointed it may start the service.
+type Heirs struct {
+	*Journal
+	placer    *Placer
+	lifecycle *lifecycle
+}
+
 // Appointment says who may start a service without asking when its owner is proven off. It is zero if nobody may.
 type Appointment struct {
 	// Heir is that node. Only the owner sets it, and only while it is 0. Until it is 0 again, the service may be
@@ -45,43 +54,43 @@ func (r *Record) WaitsForHeir() bool {
 }
 
 // applyHeir takes changes of appointments.
-func (s *State) applyHeir(m HeirMsg) {
+func (hs *Heirs) applyHeir(m HeirMsg) {
 	// After a failover every heir resigns. None of those messages may cost a look at all services.
-	s.out.NoneAffected = !slices.ContainsFunc(m, func(x HeirItem) bool { return x.Op != OpResign })
+	hs.out.NoneAffected = !slices.ContainsFunc(m, func(x HeirItem) bool { return x.Op != OpResign })
 	if slices.ContainsFunc(m, func(x HeirItem) bool { return x.Op == OpResign || x.Op == OpDismiss }) {
-		s.tell(freed, s.dependents(capacitySubject)...) // an heir reserves its share
+		hs.markDirty(freed, hs.dependents(capacitySubject)...) // an heir reserves its share
 	}
 	for _, x := range m {
-		switch r := s.Records[x.Service]; {
+		switch r := hs.Records[x.Service]; {
 		case r == nil:
 			continue
 		case x.Op == OpAppoint || x.Op == OpRevoke:
-			s.changeAppointment(r, x)
+			hs.changeAppointment(r, x)
 		case x.Op == OpDismiss:
-			s.applyDismissal(r, x.Heir)
-		case r.Heir != s.from.Node:
+			hs.applyDismissal(r, x.Heir)
+		case r.Heir != hs.from.Node:
 			continue // only the heir resigns or claims
 		case x.Op == OpResign:
 			r.Appointment = Appointment{}
-			s.out.Resigned = append(s.out.Resigned, r)
+			hs.out.Resigned = append(hs.out.Resigned, r)
 		default:
-			s.applyClaim(r)
+			hs.applyClaim(r)
 		}
 	}
-	s.releaseGoneHeirs()
+	hs.releaseGoneHeirs()
 }
 
 // changeAppointment takes an owner's word. An appointment holds even if the heir has gone,
 // because a node that was just cut off may have received it. Only one that is off cannot use it.
-func (s *State) changeAppointment(r *Record, x HeirItem) {
-	if r.Owner != s.from.Node || r.OwnerInstance != s.from.Instance {
+func (hs *Heirs) changeAppointment(r *Record, x HeirItem) {
+	if r.Owner != hs.from.Node || r.OwnerInstance != hs.from.Instance {
 		return
 	}
 	if x.Op == OpRevoke {
 		r.Revoked = r.Heir != 0
 		return
 	}
-	heir := s.Node(x.Heir)
+	heir := hs.Node(x.Heir)
 	if r.Heir == 0 && heir != nil && (heir.Member || !heir.Safe) {
 		r.Appointment = Appointment{Heir: x.Heir, AppointedBy: r.Owner}
 	}
@@ -90,18 +99,18 @@ func (s *State) changeAppointment(r *Record, x HeirItem) {
 // applyClaim makes the heir the owner. Whoever was told to start the service
 // meanwhile has not begun, because of WaitsForHeir. If the service is no longer
 // wanted, the heir stops it and resigns.
-func (s *State) applyClaim(r *Record) {
-	n := s.sender()
+func (hs *Heirs) applyClaim(r *Record) {
+	n := hs.sender()
 	unwanted := r.State == api.ServiceDisabled || r.State == api.ServiceFailed || r.stopsForGood()
-	if unwanted || !n.Alive() || !scheduler.HasRoom(s.schedulerService(r), s.running(), n.ID) {
+	if unwanted || !n.Alive() || !scheduler.HasRoom(hs.placer.schedulerService(r), hs.running(), n.ID) {
 		r.Revoked = true
 		return
 	}
-	s.cause = "its owner was proven off before the token timeout"
-	s.addDecision(
+	hs.cause = "its owner was proven off before the token timeout"
+	hs.addDecision(
 		Decision{Service: r.Name, From: r.State, To: api.ServiceStarting, Node: n.ID, Why: n.Name + " was its heir"})
-	s.endTask(r)
-	s.update(r, func() {
+	hs.lifecycle.endTask(r)
+	hs.update(r, func() {
 		if r.AppointedBy != 0 {
 			r.LastOwner = r.AppointedBy
 		}
@@ -109,32 +118,32 @@ func (s *State) applyClaim(r *Record) {
 		r.Flags &^= api.FlagPartial
 	})
 	r.Appointment, r.OwnerInstance, r.LocationKnown, r.RetryAt = Appointment{}, n.Instance, true, 0
-	s.assignTask(r, TaskStart)
-	s.cancelStartsBeside(r, n.ID)
+	hs.lifecycle.assignTask(r, TaskStart)
+	hs.lifecycle.cancelStartsBeside(r, n.ID)
 }
 
 // releaseGoneHeirs ends the sender's appointments of heirs whose rgmanager has ended. Such an heir
 // cannot resign, and does not run the service. applySafe ends those of a node that is off.
-func (s *State) releaseGoneHeirs() {
-	witness := s.sender()
+func (hs *Heirs) releaseGoneHeirs() {
+	witness := hs.sender()
 	if !witness.Alive() {
 		return
 	}
-	for _, n := range s.Nodes {
+	for _, n := range hs.Nodes {
 		if n.Member || n.Safe || n.GoneReason == cluster.Failed {
 			continue
 		}
-		for _, r := range s.OrderedRecords() {
+		for _, r := range hs.OrderedRecords() {
 			if r.Heir == n.ID && r.AppointedBy == witness.ID {
-				r.Appointment, s.out.NoneAffected = Appointment{}, false
+				r.Appointment, hs.out.NoneAffected = Appointment{}, false
 			}
 		}
 	}
 }
 
 // endAppointmentsOf ends all appointments that name a node.
-func (s *State) endAppointmentsOf(id cluster.NodeID) {
-	for _, r := range s.OrderedRecords() {
+func (hs *Heirs) endAppointmentsOf(id cluster.NodeID) {
+	for _, r := range hs.OrderedRecords() {
 		if r.Heir == id {
 			r.Appointment = Appointment{}
 		}
@@ -143,8 +152,8 @@ func (s *State) endAppointmentsOf(id cluster.NodeID) {
 
 // heirLeft ends the appointments of an heir that left the group in order. Its claim would have
 // come before; one that was refused has revoked the appointment, and the service may still run.
-func (s *State) heirLeft(id cluster.NodeID) {
-	for _, r := range s.OrderedRecords() {
+func (hs *Heirs) heirLeft(id cluster.NodeID) {
+	for _, r := range hs.OrderedRecords() {
 		if r.Heir == id && !r.Revoked {
 			r.Appointment = Appointment{}
 		}
@@ -152,8 +161,8 @@ func (s *State) heirLeft(id cluster.NodeID) {
 }
 
 // isHeir reports whether any appointment names a node.
-func (s *State) isHeir(id cluster.NodeID) bool {
-	return slices.ContainsFunc(s.OrderedRecords(), func(r *Record) bool { return r.Heir == id })
+func (hs *Heirs) isHeir(id cluster.NodeID) bool {
+	return slices.ContainsFunc(hs.OrderedRecords(), func(r *Record) bool { return r.Heir == id })
 }
 
 // rejoined revokes an appointment that was made by or for a node that joins again. The node stays
@@ -168,11 +177,11 @@ func (w *Appointment) rejoined(id cluster.NodeID, stayedOn bool) {
 // MayHaveHeir reports whether the next node of a service can be chosen in advance. A
 // guest must be probed for on all nodes first, and event scripts may choose otherwise. A copy never
 // moves. OCF agents need attributes and notices for a promotion, and there are none while the ring stands still.
-func (s *State) MayHaveHeir(r *Record) bool {
-	p := s.PolicyOf(r)
-	return !r.Removed && !s.Unmanaged(r) && !s.Locked && !p.Migratory && p.CopyOf == "" &&
+func (hs *Heirs) MayHaveHeir(r *Record) bool {
+	p := hs.PolicyOf(r)
+	return !r.Removed && !hs.Unmanaged(r) && !hs.Locked && !p.Migratory && p.CopyOf == "" &&
 		!slices.ContainsFunc(p.Roles, func(x Role) bool { return !x.Synchronous }) &&
-		!(s.Policy.Central && len(s.Policy.Triggers) > 0)
+		!(hs.Policy.Central && len(hs.Policy.Triggers) > 0)
 }
 
 const (
@@ -185,16 +194,59 @@ const (
 )
 
 // applyDismissal ends an appointment on the word of its appointer.
-func (s *State) applyDismissal(r *Record, heir cluster.NodeID) {
-	if n := s.sender(); !n.Alive() || r.AppointedBy != n.ID || r.Heir != heir {
+func (hs *Heirs) applyDismissal(r *Record, heir cluster.NodeID) {
+	if n := hs.sender(); !n.Alive() || r.AppointedBy != n.ID || r.Heir != heir {
 		return
 	}
-	name := s.NodeName(heir)
-	s.cause = "its heir does not answer"
-	s.log(r.AppointedBy, platform.LevelNotice, r, "%s is no longer the heir of service %s: it has not answered for %v",
+	name := hs.NodeName(heir)
+	hs.cause = "its heir does not answer"
+	hs.log(r.AppointedBy, platform.LevelNotice, r,
+		"%s is no longer the heir of service %s: it has not answered for %v",
 		name, r.Name, HeirLimit)
-	s.addDecision(Decision{
+	hs.addDecision(Decision{
 		Service: r.Name, From: r.State, To: r.State, Why: "no longer waits for " + name + ", whose lease has run out",
 	})
 	r.Appointment = Appointment{}
+}
+
+// PlanHeirs returns, by name, the node that would get each of the services if their owner
+// failed. It is 0 for a service that no other node may run.
+func (hs *Heirs) PlanHeirs(owner cluster.NodeID, records []*Record) map[string]cluster.NodeID {
+	services := make([]scheduler.Service, len(records))
+	for i, r := range records {
+		services[i] = hs.placer.configured(r, assumptions{lost: owner, asHeir: true})
+		services[i].Heir = r.Heir
+	}
+	heirs := make(map[string]cluster.NodeID, len(records))
+	for _, placement := range scheduler.Plan(hs.placer.schedulerNodesWithout(owner), services, hs.running()) {
+		heirs[placement.Service] = placement.Node
+	}
+	return heirs
+}
+
+// MayTakeOver reports whether an heir may start a service now. takingOver tells which other
+// services it has begun to take over: the state does not know of those yet. heir may be nil.
+func (hs *Heirs) MayTakeOver(r *Record, heir *Node, takingOver func(service string) bool) bool {
+	if heir == nil {
+		return false
+	}
+	running := scheduler.Running{heir.ID: hs.running()[heir.ID]}
+	if hs.Policy.anyExclusive() { // otherwise the load refuses nobody, and this look at all services is saved
+		for _, o := range hs.OrderedRecords() {
+			if takingOver(o.Name) {
+				running.Add(scheduler.Service{Owner: heir.ID, Exclusive: hs.PolicyOf(o).Exclusive})
+			}
+		}
+	}
+	service := hs.placer.configured(r, assumptions{lost: r.Owner, asHeir: true})
+	return scheduler.Place([]scheduler.Node{hs.schedulerNode(heir)}, service, running).Node != 0
+}
+
+func (p *Policy) anyExclusive() bool {
+	for i := range p.Services {
+		if p.Services[i].Exclusive > 0 {
+			return true
+		}
+	}
+	return false
 }

@@ -32,16 +32,19 @@ func TestAppointment_Rights(t *testing.T) {
 			false, false},
 		{"stopping for a move", 1, api.ServiceStopping, TaskStop, AfterStopRelocate,
 			Appointment{2, 1, false}, false, true},
-		{"stopping for good", 1, api.ServiceStopping, TaskStop, AfterStopStay, Appointment{2, 1, false}, false, false},
+		{"stopping for good", 1, api.ServiceStopping, TaskStop, AfterStopStay, Appointment{2, 1, false}, false,
+			false},
 		{"stopping after a failure", 1, api.ServiceRecoverable, TaskStop, AfterStopRelocate, Appointment{2, 1, false},
 			false, false},
+		{"starting without an heir", 1, api.ServiceStarting, TaskStart, AfterStopStay, Appointment{}, false, false},
 	} {
 		r := &Record{
 			Service: Service{Owner: tc.owner, State: tc.state}, Appointment: tc.will, Task: tc.task,
 			AfterStop: tc.then,
 		}
 		if r.HeirMayStart() != tc.right || r.WaitsForHeir() != tc.waits {
-			t.Errorf("%s: the heir may start it: %v; the owner waits: %v", tc.name, r.HeirMayStart(), r.WaitsForHeir())
+			t.Errorf("%s: the heir may start it: %v; the owner waits: %v", tc.name, r.HeirMayStart(),
+				r.WaitsForHeir())
 		}
 	}
 }
@@ -170,12 +173,13 @@ func TestHeir_WhichServicesHaveOne(t *testing.T) {
 		{"central processing", func(s *State, _ *Record) { s.Policy.Central = true }, true},
 		{"event scripts that are not in use", func(s *State, _ *Record) { s.Policy.Triggers = make([]trigger, 1) },
 			true},
-		{"event scripts", func(s *State, _ *Record) { s.Policy.Central, s.Policy.Triggers = true, make([]trigger, 1) },
+		{"event scripts",
+			func(s *State, _ *Record) { s.Policy.Central, s.Policy.Triggers = true, make([]trigger, 1) },
 			false},
 	} {
 		run, r := trio(t)
 		tc.change(run.st, r)
-		if run.st.MayHaveHeir(r) != tc.may {
+		if run.st.Heirs.MayHaveHeir(r) != tc.may {
 			t.Errorf("%s: it may have an heir: %v", tc.name, !tc.may)
 		}
 	}
@@ -197,3 +201,89 @@ func TestProof_OnlyTheOwnerAppoints(t *testing.T) {
 }
 
 func heirMsgFor(op HeirOp, heir cluster.NodeID) HeirMsg { return HeirMsg{{op, "service:web", heir}} }
+
+func TestHeir_Changes(t *testing.T) {
+	op := func(from cluster.NodeID, op HeirOp, heir cluster.NodeID) step {
+		return sends(from, heirMsgFor(op, heir))
+	}
+	died := func(w *world) { w.goes(2, cluster.Died) }
+	view := func(w *world) { sends(1, ViewMsg{Ring: w.view.Ring.Seq, Quorate: true, Members: w.view.Members})(w) }
+	takesSlot := relates(Relations{Uses: slot()})
+	rival := story(withRelations, takesSlot, another("db", 0, takesSlot, onlyOn(2)))
+	heir := func(steps ...step) step { return story(op(1, OpAppoint, 2), story(steps...)) }
+	const stays = webRuns + ", heir 2"
+	checkRules(t, []rule{
+		{"there is only one", heir(op(1, OpAppoint, 3)), stays},
+		{"a node that was just cut off may have heard it", story(nodeFails(2), heir()), stays},
+		{"it is revoked", heir(op(1, OpRevoke, 0)), stays + " revoked"},
+		{"there is none to revoke", op(1, OpRevoke, 0), webRuns},
+		{"it resigns, and frees its share", heir(rival, op(2, OpResign, 0)), webRuns + "; db starting on 2"},
+		{"another node cannot", heir(op(3, OpResign, 0), op(3, OpClaim, 0)), stays},
+		{"it is dismissed", heir(rival, op(1, OpDismiss, 2)),
+			webRuns + "; db starting on 2 | its heir does not answer: no longer waits for lnx2"},
+		{"only by name, and by its appointer", heir(op(1, OpDismiss, 3), op(3, OpDismiss, 2)), stays},
+		{"which must be working", heir(notJoined(1), op(1, OpDismiss, 2)), stays},
+		{"it leaves", heir(nodeLeft(2)), webRuns},
+		{"after it was refused", heir(op(1, OpRevoke, 0), nodeLeft(2)), stays + " revoked"},
+		{"it says that it does not run the service", heir(sends(2, ReleaseMsg{"service:web"})), webRuns},
+		{"another node says so", heir(sends(3, ReleaseMsg{"service:web", "service:none"})), stays},
+		{"the appointer sees its rgmanager end", heir(died, view), webRuns},
+		{"or names it after that", story(died, heir()), webRuns},
+		{"that of another node", story(op(1, OpAppoint, 3), died, view), webRuns + ", heir 3"},
+		{"it is off", heir(nodeFails(2), sends(3, SafeMsg{Node: 2, Ring: 8})), webRuns},
+		{"another node is", story(op(1, OpAppoint, 3), nodeFails(2), sends(3, SafeMsg{Node: 2, Ring: 8})),
+			webRuns + ", heir 3"},
+		{"a person vouches for it", heir(died, orders(AssumeIdle{Node: 2})), webRuns + "; = Success"},
+		{"its claim is followed by its report", heir(op(2, OpClaim, 0), ends(true)),
+			"web started on 2 | before the token timeout: lnx2 was its heir"},
+		{"a disabled service cannot be claimed", heir(isDisabled, op(2, OpClaim, 0)), "web disabled, heir 2 revoked"},
+		{"nor one without room", heir(another("db", 2, isExclusive), op(2, OpClaim, 0)),
+			stays + " revoked; db started on 2"},
+		{"a claim cancels a start that must not be beside it",
+			heir(another("db", 0, relates(Relations{Require: apartFrom("web")}), asks("enable", 2)),
+				op(2, OpClaim, 0)),
+			"web starting on 2; db recoverable on 2, tried [2]"},
+		{"its new process has yet to say what it runs", heir(func(w *world) {
+			see(w.planner, 8, cluster.Failed, members(1)[0], cluster.Member{Node: 2, Instance: 9}, members(3)[0])
+		}, view), stays},
+		{"a revocation frees no capacity", heir(withRelations, another("db", 0, takesSlot), op(1, OpRevoke, 0)),
+			stays + " revoked; db stopped"},
+	})
+}
+
+func TestHeir_KindsOfServices(t *testing.T) {
+	checkAnswers(t, func(w *world) any { return w.st.Heirs.MayHaveHeir(w.web) }, []rule{
+		{"a frozen one", isFrozen, "false"},
+		{"a guest", isGuest, "false"},
+		{"a copy", isCopy, "false"},
+		{"the role of an OCF agent", relates(Relations{Roles: []Role{{Of: pg}}}), "false"},
+		{"a synchronous role", relates(Relations{Roles: []Role{{Of: pg, Synchronous: true}}}), "true"},
+	})
+}
+
+func TestHeir_Plan(t *testing.T) {
+	checkAnswers(t, func(w *world) any { return w.st.Heirs.PlanHeirs(1, []*Record{w.web})[w.web.Name] }, []rule{
+		{"the best other node", inDomain(1, 3), "3"},
+		{"the present heir stays", heirIs(2), "2"},
+	})
+}
+
+// Node 2 has begun to take db over, if there is such a service.
+func TestHeir_MayTakeOver(t *testing.T) {
+	checkAnswers(t, func(w *world) any {
+		return w.st.Heirs.MayTakeOver(w.web, w.st.Node(2), func(name string) bool { return name == "service:db" })
+	}, []rule{
+		{"two services share a node", another("db", 1), "true"},
+		{"not with an exclusive one", another("db", 1, isExclusive), "false"},
+		{"that stays where it is", another("other", 3, isExclusive), "true"},
+		{"the node is on standby", onStandby(2), "false"},
+		{"it is unknown", func(w *world) { w.st.Nodes = w.st.Nodes[:1] }, "false"},
+		{"all are exclusive", story(isExclusive, another("db", 1, isExclusive)), "false"},
+	})
+}
+
+func TestHeir_ClaimKeepsTheLastOwner(t *testing.T) {
+	checkAnswers(t, func(w *world) any { return w.web.LastOwner }, []rule{{"the appointer has booted",
+		story(heirIs(2), func(w *world) { w.st.Node(1).JoinSerial = 0 }, joins(1, JoinMsg{}),
+			sends(2, heirMsgFor(OpClaim, 0))), "1"}})
+}

@@ -56,10 +56,10 @@ func (d *Decision) Verdict(c scheduler.Candidate) string {
 }
 
 // addDecision adds a decision to the history. One that only repeats why nothing can be done is left out.
-func (s *State) addDecision(d Decision) {
+func (j *Journal) addDecision(d Decision) {
 	if d.From == d.To && d.Node == 0 {
-		for i := len(s.history) - 1; i >= 0 && i >= len(s.history)-64; i-- {
-			if h := &s.history[i]; h.Service == d.Service {
+		for i := len(j.history) - 1; i >= 0 && i >= len(j.history)-64; i-- {
+			if h := &j.history[i]; h.Service == d.Service {
 				if h.From == d.From && h.To == d.To && h.Why == d.Why {
 					return
 				}
@@ -67,22 +67,22 @@ func (s *State) addDecision(d Decision) {
 			}
 		}
 	}
-	if s.relations.inUse {
-		if r := s.Records[d.Service]; r != nil && s.PolicyOf(r).Sensor && r.Owner == 0 && r.RetryAt != 0 {
+	if j.relations.inUse {
+		if r := j.Records[d.Service]; r != nil && j.PolicyOf(r).Sensor && r.Owner == 0 && r.RetryAt != 0 {
 			return // it fails every few seconds, and would push all else out of the history
 		}
-		s.nameConditions(&d)
+		j.nameConditions(&d)
 	}
-	s.LastDecision++
-	d.Serial, d.At, d.Cause = s.LastDecision, s.now, s.cause
-	s.history = append(s.history, d)
-	if len(s.history) >= 2*MaxHistory { // seldom, it moves all of them
-		s.history = append(s.history[:0], s.RecentDecisions()...)
+	j.LastDecision++
+	d.Serial, d.At, d.Cause = j.LastDecision, j.now, j.cause
+	j.history = append(j.history, d)
+	if len(j.history) >= 2*MaxHistory { // seldom, it moves all of them
+		j.history = append(j.history[:0], j.RecentDecisions()...)
 	}
 }
 
 // nameConditions sets Decision.Conditions, and leaves out the nodes that a copy does not belong to.
-func (s *State) nameConditions(d *Decision) {
+func (j *Journal) nameConditions(d *Decision) {
 	d.Candidates = slices.DeleteFunc(slices.Clone(d.Candidates), func(c scheduler.Candidate) bool {
 		return c.Verdict == scheduler.OtherCopy
 	})
@@ -90,19 +90,19 @@ func (s *State) nameConditions(d *Decision) {
 		return
 	}
 	for i, c := range d.Candidates {
-		d.Conditions = append(d.Conditions, s.conditionOf(d.Service, c))
+		d.Conditions = append(d.Conditions, j.conditionOf(d.Service, c))
 		d.Candidates[i].Condition = 0 // a snapshot has only the words
 	}
 }
 
 // amendDecision adds to the reason of a decision of this moment.
-func (s *State) amendDecision(serial uint64, text string) {
-	for i := len(s.history) - 1; i >= 0 && s.history[i].Serial >= serial; i-- {
-		if s.history[i].Serial == serial {
-			s.history[i].Why += text
+func (j *Journal) amendDecision(serial uint64, text string) {
+	for i := len(j.history) - 1; i >= 0 && j.history[i].Serial >= serial; i-- {
+		if j.history[i].Serial == serial {
+			j.history[i].Why += text
 		}
 	}
 }
 
 // RecentDecisions returns the last MaxHistory decisions, oldest first. The caller must not change them.
-func (s *State) RecentDecisions() []Decision { return s.history[max(0, len(s.history)-MaxHistory):] }
+func (j *Journal) RecentDecisions() []Decision { return j.history[max(0, len(j.history)-MaxHistory):] }

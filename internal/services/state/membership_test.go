@@ -109,8 +109,8 @@ func TestNodes_Changes(t *testing.T) {
 func TestNodes_DoubtAboutStoppedServices(t *testing.T) {
 	t.Parallel()
 	for name, doubt := range map[string]func(s *State){
-		"a node fails":   func(s *State) { s.markServicesUnknown(s.Node(2)) },
-		"quorum is lost": func(s *State) { s.distrustAbsentNodes(8) },
+		"a node fails":   func(s *State) { s.membership.markServicesUnknown(s.Node(2)) },
+		"quorum is lost": func(s *State) { s.membership.distrustAbsentNodes(8) },
 	} {
 		for _, tc := range []struct {
 			owner       cluster.NodeID
@@ -238,7 +238,7 @@ func TestNodes_KnownViews(t *testing.T) {
 		m := ViewMsg{Ring: 4, Quorate: true, Members: members(1, 2, 3)}
 		run.st.from = m.Members[0]
 		change(run.st, &m)
-		if run.st.knowsView(m) != (name == "") {
+		if run.st.membership.knowsView(m) != (name == "") {
 			t.Errorf("%q: the view is known: %v", name, name != "")
 		}
 	}
@@ -248,8 +248,8 @@ func TestNodes_Began(t *testing.T) {
 	t.Parallel()
 	run, _ := trio(t)
 	see(run, 8, cluster.Failed, members(2, 3)...)
-	if run.st.beganAt != 1000 {
-		t.Errorf("the state began at %d", run.st.beganAt)
+	if run.st.membership.beganAt != 1000 {
+		t.Errorf("the state began at %d", run.st.membership.beganAt)
 	}
 }
 
@@ -276,7 +276,7 @@ func TestNodes_NotJoined(t *testing.T) {
 	run, r := trio(t)
 	r.Appointment, run.st.Node(2).Joined, run.st.Node(1).Joined = Appointment{Heir: 2, AppointedBy: 1}, false, false
 	run.st.from = members(3)[0]
-	if run.st.hasWitness(run.view) {
+	if run.st.membership.hasWitness(run.view) {
 		t.Error("there is a witness")
 	}
 	see(run, 4, cluster.Left, members(1, 3)...)
@@ -310,4 +310,68 @@ func TestNodes_OffButNoStart(t *testing.T) {
 	if r.Summary() != "web started on 2" || !r.LocationKnown {
 		t.Errorf("%+v", r)
 	}
+}
+
+func TestNodes_Services(t *testing.T) {
+	web := []string{"service:web"}
+	checkRules(t, []rule{
+		{"a node that leaves releases its service", story(inDomain(1, 2), sends(1, ReleaseMsg(web))),
+			"web starting on 2 | no longer runs on lnx1"},
+		{"not after it has gone", story(nodeFails(1), sends(1, ReleaseMsg(web))), webRuns},
+		{"an adoption takes what was known to be stopped",
+			story(isStopped, isAdopting, joins(2, JoinMsg{Running: web})),
+			"web started on 2 | node lnx2 joined: was left running and is adopted"},
+		{"but nothing of a node that runs a service twice", story(another("db", 0), isAdopting,
+			joins(2, JoinMsg{Running: []string{"service:web", "service:db"}})), webRuns + "; db stopped"},
+		{"a node that is taken to be idle is not waited for",
+			story(isStopped, nodeFails(2), sends(3, AssumeIdleMsg{2})),
+			"web starting on 3, not known | rgmanager is not running on lnx2"},
+		{"a new configuration does not do that",
+			story(isStopped, nodeFails(2), reconfigured, func(w *world) { w.has(3) }),
+			"web stopped, not known"},
+		{"a request outlasts another node", story(asks("stop", 0), nodeFails(2), ends(true)),
+			"web stopped; = Success"},
+		{"a service waits for its owner", nodeFails(1), webRuns + " | node lnx1 failed: waits until lnx1 is known"},
+		{"probes end when the last node is off",
+			story(isGuest, checkFails, func(w *world) { w.notOn(3) }, nodeFails(2),
+				sends(3, SafeMsg{Node: 2, Ring: 8})), "web recoverable on 1, is nowhere else"},
+		{"a node that leaves ends a stop", story(isStopped, nodeLeft(2)), "web starting on 3"},
+		{"fencing ends a failed stop", story(isFailed, nodeFails(1), sends(3, SafeMsg{Node: 1, Ring: 8})),
+			"web starting on 3, not known | node lnx1 is off: node lnx1 is off"},
+	})
+}
+
+func TestNodes_TransientAttributes(t *testing.T) {
+	set := story(joins(2, JoinMsg{Boot: 7}), orders(setting("lnx2", "a", "1", api.UntilReboot)))
+	checkAnswers(t, func(w *world) any { return len(w.st.Attributes.All()) }, []rule{
+		{"they outlast a join", story(set, joins(2, JoinMsg{Boot: 7})), "1"},
+		{"but not a boot", story(set, joins(2, JoinMsg{Boot: 8})), "0"},
+		{"or fencing", story(set, nodeFails(2), sends(3, SafeMsg{Node: 2, Ring: 8})), "0"},
+	})
+}
+
+// An appointer that may have booted must wait for its heir like any other node.
+func TestNodes_AppointerJoins(t *testing.T) {
+	newProcess := func(w *world) { w.st.Node(1).JoinSerial = 0 }
+	checkAnswers(t, func(w *world) any { return w.web.Appointment }, []rule{
+		{"with the same process", story(heirIs(2), joins(1, JoinMsg{})), "{2 1 true}"},
+		{"with a new one", story(heirIs(2), newProcess, joins(1, JoinMsg{})), "{2 0 true}"},
+		{"that still runs the service",
+			story(heirIs(2), newProcess, joins(1, JoinMsg{Running: []string{"service:web"}})),
+			"{2 1 true}"},
+	})
+}
+
+func TestNodes_Log(t *testing.T) {
+	checkAnswers(t, func(w *world) any {
+		var all []string
+		for _, line := range w.st.out.Logs {
+			all = append(all, fmt.Sprint(line.Node, strings.TrimPrefix(line.Text, "State change")))
+		}
+		return strings.Join(all, ", ")
+	}, []rule{
+		{"a node joins", joins(2, JoinMsg{}), "1: lnx2 UP, 2: Local UP, 3: lnx2 UP"},
+		{"the owner fails", story(func(w *world) { w.view.Members = members(2, 3) },
+			sends(3, ViewMsg{Ring: 4, Quorate: true, Members: members(2, 3)})), "0: lnx1 DOWN"},
+	})
 }

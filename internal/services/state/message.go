@@ -126,7 +126,7 @@ type LeavingMsg struct{}
 // quorum cannot hand its services over, and one that leaves in order is not fenced, so nothing else would free them.
 type ReleaseMsg []string
 
-// RetryMsg says that Record.RetryAt of some service has come, or State.AttributesDueAt.
+// RetryMsg says that Record.RetryAt of some service has come, or State.DueAt.
 type RetryMsg struct{}
 
 // PingMsg proves to a node that was paused that it is still a member, by coming back.
@@ -211,14 +211,15 @@ type ConfirmInactiveReplyMsg struct {
 	Reason string
 }
 
-// SurveyMsg asks all members what they find on their machines, or is the answer of one. It changes no state.
-type SurveyMsg struct {
+// QueryMsg asks all members what they find on their machines, or is the answer of one. It changes no state.
+type QueryMsg struct {
 	// Asker and ID identify the question.
 	Asker cluster.Member
 	ID    uint64
 	// From is the node that answers. It is 0 in a question.
 	From     cluster.NodeID
 	Findings []api.Finding
-	// Trial is a question of package trial, of at most MaxTrial bytes. Without it, the question is for rivals.
-	Trial string
+	// Preflight is a question of package preflight, of at most MaxPreflight bytes. Without it, the question is for
+	// rivals.
+	Preflight string
 }

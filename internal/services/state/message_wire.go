@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // Encode implements Message.
@@ -227,41 +228,61 @@ func (m ConfirmInactiveReplyMsg) Encode(s Stamp) []byte {
 const maxFindings = 100
 
 const (
-	// MaxTrial is the longest SurveyMsg.Trial, in bytes. Our choice: a quarter of a message of corosync.
-	MaxTrial = 256 << 10
-	// trialPiece is how much of it goes into one text.
-	trialPiece = 256
+	// MaxPreflight is the longest QueryMsg.Preflight, in bytes. Our choice: a quarter of a message of corosync.
+	MaxPreflight = 256 << 10
+	// preflightPiece is how much of it goes into one text.
+	preflightPiece = 256
 )
 
 // Encode implements Message.
-func (m SurveyMsg) Encode(s Stamp) []byte {
-	w := newWriter(cmdSurvey, s)
+func (m QueryMsg) Encode(s Stamp) []byte {
+	w := newWriter(cmdQuery, s)
 	w.member(m.Asker)
 	w.U64(m.ID)
 	w.Node(m.From)
 	findings := m.Findings[:min(len(m.Findings), maxFindings)]
 	w.Count(len(findings))
 	for _, f := range findings {
-		w.Text(string(f.Verdict))
-		w.Text(f.Text)
-		w.Text(f.Fix)
+		w.finding(f)
 	}
-	w.Count((len(m.Trial) + trialPiece - 1) / trialPiece)
-	for at := 0; at < len(m.Trial); at += trialPiece {
-		w.Text(m.Trial[at:min(at+trialPiece, len(m.Trial))])
+	w.Count((len(m.Preflight) + preflightPiece - 1) / preflightPiece)
+	for at := 0; at < len(m.Preflight); at += preflightPiece {
+		w.Text(m.Preflight[at:min(at+preflightPiece, len(m.Preflight))])
 	}
 	return w.Bytes()
 }
 
-func (r *reader) surveyMsg() SurveyMsg {
-	m := SurveyMsg{Asker: r.member(), ID: r.U64(), From: r.Node()}
+func (r *reader) queryMsg() QueryMsg {
+	m := QueryMsg{Asker: r.member(), ID: r.U64(), From: r.Node()}
 	for range r.Count(maxFindings, 6) {
-		m.Findings = append(m.Findings, api.Finding{Verdict: api.Severity(r.Text()), Text: r.Text(), Fix: r.Text()})
+		m.Findings = append(m.Findings, r.finding())
 	}
-	var trial []byte
-	for range r.Count(MaxTrial/trialPiece, 2) {
-		trial = append(trial, r.Text()...)
+	var question []byte
+	for range r.Count(MaxPreflight/preflightPiece, 2) {
+		question = append(question, r.Text()...)
 	}
-	m.Trial = string(trial)
+	m.Preflight = string(question)
 	return m
+}
+
+// finding writes three texts. The verdict says what the last one is.
+func (w *writer) finding(f api.Finding) {
+	w.Text(string(f.Verdict))
+	w.Text(f.Text)
+	if f.Verdict == api.VerdictFileSystem {
+		w.Text(f.UUID)
+	} else {
+		w.Text(f.Fix)
+	}
+}
+
+func (r *reader) finding() (f api.Finding) {
+	f.Verdict = severity.Level(r.Text())
+	f.Text = r.Text()
+	if f.Verdict == api.VerdictFileSystem {
+		f.UUID = r.Text()
+	} else {
+		f.Fix = r.Text()
+	}
+	return f
 }

@@ -14,8 +14,8 @@ import (
 // Notice asks the running copies of a service to call their agents' action notify.
 type Notice struct {
 	resource.Notice
-	// Family is the service with copies.
-	Family string
+	// Clone is the service with copies.
+	Clone string
 	// To are the nodes that are asked. Each answers a notice that is not Post with a NotifiedMsg.
 	To []cluster.NodeID
 	// Service and Epoch name the task that waits for those answers, and Owner is the node that does it.
@@ -26,14 +26,14 @@ type Notice struct {
 
 // NotifiedMsg says that its sender has passed a Notice on to its agents. It changes no state.
 type NotifiedMsg struct {
-	Family, Service string
-	Epoch           uint64
+	Clone, Service string
+	Epoch          uint64
 }
 
 // Encode implements Message.
 func (m NotifiedMsg) Encode(s Stamp) []byte {
 	w := newWriter(cmdNotified, s)
-	w.Text(m.Family)
+	w.Text(m.Clone)
 	w.Text(m.Service)
 	w.U64(m.Epoch)
 	return w.Bytes()
@@ -47,46 +47,56 @@ const (
 	after  moment = true
 )
 
+// notifier derives the notices from the starts and stops of copies and roles. It adds them to the effects, and
+// changes no record.
+type notifier struct {
+	*Journal
+	constraints *Constraints
+	placer      *Placer
+}
+
 // notify adds the notices about the start or stop of a service on a node, whose record has the new state already.
-func (s *State) notify(r *Record, when moment, task Task, on cluster.NodeID) {
-	if !s.relations.inUse {
+func (nt *notifier) notify(r *Record, when moment, task Task, on cluster.NodeID) {
+	if !nt.relations.inUse {
 		return
 	}
-	p, node := s.PolicyOf(r), []string{s.NodeName(on)}
+	p, node := nt.PolicyOf(r), []string{nt.NodeName(on)}
 	if p.Notifies {
-		n := s.newNotice(r, p.CopyOf, when)
+		n := nt.newNotice(r, p.CopyOf, when)
 		if task == TaskStart {
 			n.Operation, n.Start = "start", node
 			n.Active = slices.DeleteFunc(n.Active, func(name string) bool { return name == node[0] })
 		} else {
 			n.Operation, n.Stop, n.Active = "stop", node, with(n.Active, node[0])
 		}
-		s.addNotice(n)
+		nt.addNotice(n)
 	}
 	for _, role := range p.Roles {
-		if x := s.On(role.Of, on); x == nil || !s.PolicyOf(x).Notifies {
+		if x := nt.RecordOn(role.Of, on); x == nil || !nt.PolicyOf(x).Notifies {
 			continue
 		}
-		n := s.newNotice(r, role.Of, when)
-		n.Operation, n.Demote, n.Promote = s.changeOfRole(r, task, on)
+		n := nt.newNotice(r, role.Of, when)
+		n.Operation, n.Demote, n.Promote = nt.changeOfRole(r, task, on)
 		for _, name := range n.Demote {
 			n.Active, n.Promoted = with(n.Active, name), with(n.Promoted, name)
-			if x := s.On(role.Of, s.NodeNamed(name).ID); x == nil || !isUp(x.State) || s.OwnerLost(x) {
+			if x := nt.RecordOn(role.Of, nt.NodeNamed(name).ID); x == nil || !isUp(x.State) || nt.OwnerLost(x) {
 				n.Stop = append(n.Stop, name)
 			}
 		}
-		s.addNotice(n)
+		nt.addNotice(n)
 	}
 }
 
 // changeOfRole describes the whole change that a task of a role belongs to. Agents recognize a switchover because
 // both lists are filled.
-func (s *State) changeOfRole(r *Record, task Task, on cluster.NodeID) (operation string, demote, promote []string) {
+func (nt *notifier) changeOfRole(
+	r *Record, task Task, on cluster.NodeID,
+) (operation string, demote, promote []string) {
 	name := func(id cluster.NodeID) []string {
 		if id == 0 {
 			return nil
 		}
-		return []string{s.NodeName(id)}
+		return []string{nt.NodeName(id)}
 	}
 	if task == TaskStart {
 		if r.origin != r.LastOwner {
@@ -95,37 +105,39 @@ func (s *State) changeOfRole(r *Record, task Task, on cluster.NodeID) (operation
 		return "promote", name(r.origin), name(on)
 	}
 	switch {
-	// pgsqlms 2.3.0 can stop a crashed primary only if it hears that this node will be promoted again.
-	case r.AfterStop == AfterStopRestart, s.restartingBelow(r) != nil:
+	// pgsqlms 2.3.0 can stop a crashed primary only if it hears that this node will be promoted again. Either
+	// the check of the copy or that of the role may be the first to find the crash.
+	case r.AfterStop == AfterStopRestart, nt.constraints.restartingBelow(r) != nil,
+		r.AfterStop == AfterStopRecover && nt.PolicyOf(r).Ordered:
 		promote = name(on)
 	case r.AfterStop == AfterStopRelocate:
-		promote = name(s.placeAfterStop(r, append(slices.Clone(r.Tried), on), r.Target, outlook{}))
+		promote = name(nt.placer.placeAfterStop(r, append(slices.Clone(r.Tried), on), r.Target, assumptions{}))
 	}
 	return "demote", name(on), promote
 }
 
 // newNotice returns a notice with the copies that run, and those of them that others than r have promoted.
-func (s *State) newNotice(r *Record, family string, when moment) Notice {
-	n := Notice{Family: family, Service: r.Name, Epoch: r.Epoch, Owner: r.Owner}
+func (nt *notifier) newNotice(r *Record, clone string, when moment) Notice {
+	n := Notice{Clone: clone, Service: r.Name, Epoch: r.Epoch, Owner: r.Owner}
 	n.Post = when == after
-	for _, x := range s.Members(family) {
-		if x.Owner != 0 && !s.OwnerLost(x) && x.State != api.ServiceStarting {
-			n.To, n.Active = append(n.To, x.Owner), append(n.Active, s.NodeName(x.Owner))
+	for _, x := range nt.RecordsOf(clone) {
+		if x.Owner != 0 && !nt.OwnerLost(x) && x.State != api.ServiceStarting {
+			n.To, n.Active = append(n.To, x.Owner), append(n.Active, nt.NodeName(x.Owner))
 		}
 	}
-	for _, x := range s.Promoters(family) {
-		if x != r && isUp(x.State) && !s.OwnerLost(x) {
-			n.Promoted = append(n.Promoted, s.NodeName(x.Owner))
+	for _, x := range nt.Promoters(clone) {
+		if x != r && isUp(x.State) && !nt.OwnerLost(x) {
+			n.Promoted = append(n.Promoted, nt.NodeName(x.Owner))
 		}
 	}
 	return n
 }
 
-func (s *State) addNotice(n Notice) {
+func (nt *notifier) addNotice(n Notice) {
 	promoted := func(name string) bool { return slices.Contains(n.Promoted, name) }
 	n.Unpromoted = slices.DeleteFunc(slices.Clone(n.Active), promoted)
 	if len(n.To) > 0 {
-		s.out.Notices = append(s.out.Notices, n)
+		nt.out.Notices = append(nt.out.Notices, n)
 	}
 }
 

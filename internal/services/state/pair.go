@@ -7,7 +7,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
 // No acknowledged commit of a synchronous resource is lost, because of four rules. This file is their replicated part,
@@ -18,6 +17,15 @@ import (
 //  3. The right ends with the life of the copy. A node that joins has none, and neither has a copy that starts.
 //  4. Both must answer. A pair is on the primary's disk before it acts on it. A primary that has lost its state is
 //     promoted again only when the data of its standby show that there is no newer pair; see data.go.
+
+// Pairs tracks the primary and the synchronous standby of each replicated database, and knows which copies have every
+// acknowledged commit. It alone writes the settings of the kinds SettingPair and SettingPosition, and the
+// ReplicationState, Data and LastCheck of a record. It starts and stops nothing: it marks the services whose
+// placement may have changed.
+type Pairs struct {
+	*Journal
+	attributes *Attributes
+}
 
 // Pair names the last primary of a service with copies, and the standby that its commits wait for. It is a Setting,
 // so every node saves it, and the highest counter wins.
@@ -66,8 +74,8 @@ const (
 	syncStateCount
 )
 
-// Mirroring is what the record of a service that promotes a synchronous resource knows besides the Pair.
-type Mirroring struct {
+// ReplicationState is what the record of a service that promotes a synchronous resource knows besides the Pair.
+type ReplicationState struct {
 	// sync is the state of the standby in the pair whose counter is syncCounter. That of any other pair is Unsynced.
 	sync        SyncState
 	syncCounter int64
@@ -102,13 +110,13 @@ const (
 type PairMsg struct {
 	Op   PairOp
 	Pair Pair
-	// Life says, for PairAppoint, which life of the standby has caught up.
-	Life Life
+	// Incarnation says, for PairAppoint, which life of the standby has caught up.
+	Incarnation Incarnation
 	Observation
 }
 
-// Life identifies one run of a copy, under one membership of its node. Epoch is that of the copy's record.
-type Life struct {
+// Incarnation identifies one run of a copy, under one membership of its node. Epoch is that of the copy's record.
+type Incarnation struct {
 	JoinSerial, Instance uint32
 	Epoch                uint64
 }
@@ -121,179 +129,149 @@ type Observation struct {
 	Position resource.Position
 }
 
-// LifeOf returns the present life of a node's copy of a service. It is zero if that copy is not started.
-func (s *State) LifeOf(service string, n *Node) Life {
+// IncarnationOf returns the present life of a node's copy of a service. It is zero if that copy is not started.
+func (ps *Pairs) IncarnationOf(service string, n *Node) Incarnation {
 	if !n.Alive() {
-		return Life{}
+		return Incarnation{}
 	}
-	x := s.On(service, n.ID)
+	x := ps.RecordOn(service, n.ID)
 	if x == nil || x.State != api.ServiceStarted {
-		return Life{}
+		return Incarnation{}
 	}
-	return Life{n.JoinSerial, n.Instance, x.Epoch}
+	return Incarnation{n.JoinSerial, n.Instance, x.Epoch}
 }
 
 // PairOf returns the pair below a service that promotes a synchronous resource.
-func (s *State) PairOf(r *Record) Pair { return s.Settings.Pair(s.PolicyOf(r).Synchronous()) }
+func (ps *Pairs) PairOf(r *Record) Pair { return ps.Settings.Pair(ps.PolicyOf(r).Synchronous()) }
 
 // SyncState returns the state of the standby in PairOf.
-func (s *State) SyncState(r *Record) SyncState {
-	if r.syncCounter != s.PairOf(r).Counter {
+func (ps *Pairs) SyncState(r *Record) SyncState {
+	if r.syncCounter != ps.PairOf(r).Counter {
 		return Unsynced
 	}
 	return r.sync
 }
 
-// NodeNamed returns a node by its name, or nil.
-func (s *State) NodeNamed(name string) *Node {
-	if i := slices.IndexFunc(s.Nodes, func(n *Node) bool { return n.Name == name }); i >= 0 {
-		return s.Nodes[i]
-	}
-	return nil
-}
-
 // hasAllData reports whether a node is known to have every acknowledged commit.
-func (s *State) hasAllData(r *Record, id cluster.NodeID) bool {
-	switch pair := s.PairOf(r); s.NodeName(id) {
+func (ps *Pairs) hasAllData(r *Record, id cluster.NodeID) bool {
+	switch pair := ps.PairOf(r); ps.NodeName(id) {
 	case pair.SyncStandby:
-		return s.SyncState(r) == Synced && !s.isRemote(r, pair.SyncStandby)
+		return ps.SyncState(r) == Synced && !ps.isRemote(r, pair.SyncStandby)
 	case pair.Primary:
-		return s.doubtPrimary(r, id).For == ""
+		return ps.checkPrimary(r, id).For == ""
 	}
 	return false
 }
 
 // isRemote reports whether the copy on a node is never synchronous, and is promoted only by a person.
-func (s *State) isRemote(r *Record, node string) bool {
-	return slices.ContainsFunc(s.PolicyOf(r).Roles, func(role Role) bool { return slices.Contains(role.Remote, node) })
+func (ps *Pairs) isRemote(r *Record, node string) bool {
+	return slices.ContainsFunc(ps.PolicyOf(r).Roles, func(role Role) bool {
+		return slices.Contains(role.Remote, node)
+	})
 }
 
 // RebuildWanted reports whether a person has asked to replace the data of a node's copy of a service.
-func (s *State) RebuildWanted(service, node string) bool {
-	return s.transient.Get(SettingAttribute, attributeKey(node, resource.RebuildAttribute(service))).On
+func (ps *Pairs) RebuildWanted(service, node string) bool {
+	return ps.attributes.isSetUntilReboot(node, resource.RebuildAttribute(service))
 }
 
 // Follows reports whether the owner of a service has reported a node as its follower.
-func (s *State) Follows(r *Record, id cluster.NodeID) bool {
-	name := s.NodeName(id)
+func (ps *Pairs) Follows(r *Record, id cluster.NodeID) bool {
+	name := ps.NodeName(id)
 	return slices.ContainsFunc(r.Followers, func(f resource.Follower) bool { return f.Node == name })
 }
 
-// StandbyReleased reports whether commits may stop waiting for the standby of the pair (rule 2). It has resigned, or
-// its rgmanager has ended, and a new one has no right (rule 3).
-func (s *State) StandbyReleased(r *Record) bool {
-	n := s.NodeNamed(s.PairOf(r).SyncStandby)
-	return s.SyncState(r) == Resigned || n == nil || s.isRemoved(n) ||
+// SyncStandbyReleased reports whether commits may stop waiting for the standby of the pair (rule 2). It has resigned,
+// or its rgmanager has ended, and a new one has no right (rule 3).
+func (ps *Pairs) SyncStandbyReleased(r *Record) bool {
+	n := ps.NodeNamed(ps.PairOf(r).SyncStandby)
+	return ps.SyncState(r) == Resigned || n == nil || ps.isRemoved(n) ||
 		!n.Member && (n.Safe || n.GoneReason != cluster.Failed)
-}
-
-// PlanStandby returns the one of some followers that commits should wait for, or 0: the target of a switchover, or
-// else the node that would get the service. It keeps the present standby unless another node is better.
-func (s *State) PlanStandby(r *Record, followers []resource.Follower) cluster.NodeID {
-	candidates := s.syncCandidates(r, followers)
-	service := s.configured(r, outlook{lost: r.Owner})
-	service.Standing = ignoringData(service.Standing)
-	if n := s.NodeNamed(s.PairOf(r).SyncStandby); n != nil {
-		service.Heir = n.ID
-	}
-	service.Preferred = r.Target
-	nodes := slices.DeleteFunc(s.schedulerNodes(), func(n scheduler.Node) bool {
-		return !slices.Contains(candidates, n.ID)
-	})
-	for i := range nodes {
-		nodes[i].UpToDate = true // a new configuration is no reason to be without a standby
-	}
-	switch best := scheduler.Place(nodes, service, s.running()).Node; {
-	case best != 0 || len(candidates) == 0:
-		return best
-	case slices.Contains(candidates, service.Heir): // it cannot run the service now, but it keeps the data safe
-		return service.Heir
-	}
-	return candidates[0]
 }
 
 // syncCandidates returns those of some followers that commits may wait for. One that could not be promoted still keeps
 // the data safe, so it is left out only if there is a better one.
-func (s *State) syncCandidates(r *Record, followers []resource.Follower) (all []cluster.NodeID) {
-	family := s.PolicyOf(r).Synchronous()
+func (ps *Pairs) syncCandidates(r *Record, followers []resource.Follower) (all []cluster.NodeID) {
+	clone := ps.PolicyOf(r).Synchronous()
 	for _, f := range followers {
-		n := s.NodeNamed(f.Node)
-		if s.LifeOf(family, n) != (Life{}) && n.ID != r.Owner && !n.Leaving && !s.isRemote(r, n.Name) &&
-			!s.RebuildWanted(family, n.Name) {
+		n := ps.NodeNamed(f.Node)
+		if ps.IncarnationOf(clone, n) != (Incarnation{}) && n.ID != r.Owner && !n.Leaving && !ps.isRemote(r, n.Name) &&
+			!ps.RebuildWanted(clone, n.Name) {
 			all = append(all, n.ID)
 		}
 	}
 	// A stall is no reason: it may be that of all storage, and otherwise that standby soon stops following.
-	unfit := func(id cluster.NodeID) bool { return s.On(family, id).Health.Unfit != "" }
+	unfit := func(id cluster.NodeID) bool { return ps.RecordOn(clone, id).Health.Unfit != "" }
 	if fit := slices.DeleteFunc(slices.Clone(all), unfit); len(fit) > 0 {
 		return fit
 	}
 	return all
 }
 
-// AwaitsStandby reports whether the owner must put off the stop of a relocation, because the next node has not caught
-// up yet.
-func (s *State) AwaitsStandby(r *Record) bool {
+// AwaitsSyncStandby reports whether the owner must put off the stop of a relocation, because the next node has not
+// caught up yet.
+func (ps *Pairs) AwaitsSyncStandby(r *Record) bool {
 	if r.Task != TaskStop || r.State != api.ServiceStopping || r.AfterStop != AfterStopRelocate ||
-		s.PolicyOf(r).Synchronous() == "" {
+		ps.PolicyOf(r).Synchronous() == "" {
 		return false
 	}
-	return s.SyncState(r) != Synced || r.Target != 0 && s.PairOf(r).SyncStandby != s.NodeName(r.Target)
+	return ps.SyncState(r) != Synced || r.Target != 0 && ps.PairOf(r).SyncStandby != ps.NodeName(r.Target)
 }
 
 // mergePair takes a pair if it is newer, and reports whether it was.
-func (s *State) mergePair(p Pair) bool {
-	old := s.Settings.Pair(p.Service)
-	s.Settings.Merge(p.Setting())
-	if s.Settings.Pair(p.Service) == old {
+func (ps *Pairs) mergePair(p Pair) bool {
+	old := ps.Settings.Pair(p.Service)
+	ps.Settings.Merge(p.Setting())
+	if ps.Settings.Pair(p.Service) == old {
 		return false
 	}
-	s.out.SettingsChanged = true
-	s.tell(changed, s.Promoters(p.Service)...)
+	ps.out.SettingsChanged = true
+	ps.markDirty(changed, ps.Promoters(p.Service)...)
 	return true
 }
 
 // applyPair takes a PairMsg.
-func (s *State) applyPair(m PairMsg) {
-	s.cause = "the standbys of " + m.Pair.Service + " changed"
-	newer := m.Op <= PairAppoint && s.mergePair(m.Pair)
-	for _, r := range s.Promoters(m.Pair.Service) {
-		current := s.PairOf(r) == m.Pair
-		fromOwner := r.Owner == s.from.Node && r.OwnerInstance == s.from.Instance
-		standby := s.NodeNamed(m.Pair.SyncStandby)
+func (ps *Pairs) applyPair(m PairMsg) {
+	ps.cause = "the standbys of " + m.Pair.Service + " changed"
+	newer := m.Op <= PairAppoint && ps.mergePair(m.Pair)
+	for _, r := range ps.Promoters(m.Pair.Service) {
+		current := ps.PairOf(r) == m.Pair
+		fromOwner := r.Owner == ps.from.Node && r.OwnerInstance == ps.from.Instance
+		standby := ps.NodeNamed(m.Pair.SyncStandby)
 		set := func(to SyncState) {
 			r.sync, r.syncCounter = to, m.Pair.Counter
-			s.tell(changed, r)
+			ps.markDirty(changed, r)
 		}
 		switch {
-		case m.Op == PairResign && current && standby != nil && standby == s.sender():
+		case m.Op == PairResign && current && standby != nil && standby == ps.sender():
 			set(Resigned)
 		case !fromOwner:
 			continue
-		case m.Op == PairSaved && current && m.Pair.Primary == s.NodeName(r.Owner):
+		case m.Op == PairSaved && current && m.Pair.Primary == ps.NodeName(r.Owner):
 			r.confirm()
-		case m.Op == PairAppoint && newer && m.Life != (Life{}) && m.Life == s.LifeOf(m.Pair.Service, standby):
+		case m.Op == PairAppoint && newer && m.Incarnation != (Incarnation{}) &&
+			m.Incarnation == ps.IncarnationOf(m.Pair.Service, standby):
 			set(Synced)
-		case m.Op == PairRevoke && current && s.SyncState(r) == Synced:
+		case m.Op == PairRevoke && current && ps.SyncState(r) == Synced:
 			set(Unsynced)
 		case m.Op == PairObserve:
-			s.takeObservation(r, m.Observation)
+			ps.takeObservation(r, m.Observation)
 		}
 	}
 }
 
 // takeObservation takes what the owner of a service has seen.
-func (s *State) takeObservation(r *Record, seen Observation) {
-	family := s.PolicyOf(r).Synchronous()
+func (ps *Pairs) takeObservation(r *Record, seen Observation) {
+	clone := ps.PolicyOf(r).Synchronous()
 	if !SameNodes(r.Followers, seen.Followers) {
-		s.tell(changed, r)
+		ps.markDirty(changed, r)
 	}
 	if !slices.Equal(r.Lagging, seen.Lagging) {
-		s.tell(changed, s.dependents(family)...)
+		ps.markDirty(changed, ps.dependents(clone)...)
 	}
 	r.Followers, r.Lagging = seen.Followers, seen.Lagging
 	if !seen.Position.Empty() {
-		s.setLastKnown(family, seen.Position)
+		ps.setLastKnown(clone, seen.Position)
 	}
 }
 
@@ -305,10 +283,10 @@ func SameNodes(a, b []resource.Follower) bool {
 // confirm notes that the owner is the primary of the newest pair.
 func (r *Record) confirm() { r.confirmed, r.continuous, r.lentTo = r.Owner, r.Owner, 0 }
 
-// forgetLife takes back what was granted to an earlier life of a node that joins (rule 3).
-func (s *State) forgetLife(r *Record, n *Node) {
-	if s.PolicyOf(r).CopyOn == n.ID {
-		s.forgetCopy(r)
+// forgetIncarnation takes back what was granted to an earlier life of a node that joins (rule 3).
+func (ps *Pairs) forgetIncarnation(r *Record, n *Node) {
+	if ps.PolicyOf(r).CopyOn == n.ID {
+		ps.forgetCopy(r)
 	}
 	if r.confirmed == n.ID || r.lentTo == n.ID {
 		r.confirmed = 0
@@ -317,11 +295,11 @@ func (s *State) forgetLife(r *Record, n *Node) {
 
 // forgetCopy forgets what was known of a copy, because it may have other data from now on (rule 3). Of any other
 // service, nothing is known.
-func (s *State) forgetCopy(x *Record) {
-	p := s.PolicyOf(x)
-	x.Holding, x.Checkup = Holding{}, Checkup{}
-	for _, r := range s.Promoters(p.CopyOf) {
-		if s.PairOf(r).SyncStandby == s.NodeName(p.CopyOn) && r.sync == Synced {
+func (ps *Pairs) forgetCopy(x *Record) {
+	p := ps.PolicyOf(x)
+	x.Data, x.LastCheck = PositionReport{}, LastCheck{}
+	for _, r := range ps.Promoters(p.CopyOf) {
+		if ps.PairOf(r).SyncStandby == ps.NodeName(p.CopyOn) && r.sync == Synced {
 			r.sync = Unsynced
 		}
 		if r.continuous == p.CopyOn {
@@ -331,28 +309,28 @@ func (s *State) forgetCopy(x *Record) {
 }
 
 // followOwner keeps Mirroring, Holding and Checkup in step with a change of a service.
-func (s *State) followOwner(r *Record, old Service) {
+func (ps *Pairs) followOwner(r *Record, old Service) {
 	if old.State == r.State && old.Owner == r.Owner {
 		return
 	}
-	s.forgetCopy(r)
-	for _, x := range s.copiesOf(r) {
+	ps.forgetCopy(r)
+	for _, x := range ps.copiesOf(r) {
 		if r.State == api.ServiceStarted || old.State == api.ServiceStarting && x.Owner == old.Owner {
-			x.Holding = Holding{}
+			x.Data = PositionReport{}
 		}
 	}
 	if r.State == api.ServiceStarting {
 		r.Followers = nil
 	}
-	s.noteOwner(r)
+	ps.noteOwner(r)
 }
 
 // noteOwner notes who has got a service that promotes a synchronous resource, or was found to run it.
-func (s *State) noteOwner(r *Record) {
+func (ps *Pairs) noteOwner(r *Record) {
 	switch {
-	case r.State != api.ServiceStarting && r.State != api.ServiceStarted, s.PolicyOf(r).Synchronous() == "":
+	case r.State != api.ServiceStarting && r.State != api.ServiceStarted, ps.PolicyOf(r).Synchronous() == "":
 		return
-	case s.NodeName(r.Owner) == s.PairOf(r).Primary:
+	case ps.NodeName(r.Owner) == ps.PairOf(r).Primary:
 		r.confirm()
 	case r.lentTo != 0:
 		r.confirmed = 0
@@ -370,9 +348,9 @@ func (m PairMsg) Encode(s Stamp) []byte {
 	w.Text(m.Pair.Primary)
 	w.Text(m.Pair.SyncStandby)
 	w.Text(m.Pair.abandoned)
-	w.U32(m.Life.JoinSerial)
-	w.U32(m.Life.Instance)
-	w.U64(m.Life.Epoch)
+	w.U32(m.Incarnation.JoinSerial)
+	w.U32(m.Incarnation.Instance)
+	w.U64(m.Incarnation.Epoch)
 	w.followers(m.Followers)
 	w.texts(m.Lagging)
 	w.Text(m.Position.Text())
@@ -381,7 +359,7 @@ func (m PairMsg) Encode(s Stamp) []byte {
 
 func (r *reader) pairMsg() PairMsg {
 	m := PairMsg{PairOp(r.U8()), Pair{r.Text(), r.I64(), r.Text(), r.Text(), r.Text()},
-		Life{r.U32(), r.U32(), r.U64()},
+		Incarnation{r.U32(), r.U32(), r.U64()},
 		Observation{r.followers(), r.texts(), r.position()}}
 	if m.Op >= pairOpCount || len(m.Pair.Primary)+len(m.Pair.SyncStandby) >= maxName {
 		r.Fail("operation %d of a pair", m.Op)
@@ -403,4 +381,15 @@ func (r *reader) followers() (all []resource.Follower) {
 		all = append(all, resource.Follower{Node: r.Text(), Lag: r.U64(), Backlog: r.U64()})
 	}
 	return all
+}
+
+// renameInPair gives a node of a pair its new name, so that nobody waits for the old one. The owner of a role makes
+// its own next pair.
+func (ps *Pairs) renameInPair(p Pair, was, now string) {
+	names := []string{p.Primary, p.SyncStandby}
+	i := slices.Index(names, was)
+	if i >= 0 && !slices.ContainsFunc(ps.Promoters(p.Service), func(r *Record) bool { return r.Owner != 0 }) {
+		names[i] = now
+		ps.Settings.Merge(p.Next(ps.now, names[0], names[1]).Setting())
+	}
 }

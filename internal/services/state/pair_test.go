@@ -16,11 +16,11 @@ func TestPair_Right(t *testing.T) {
 	t.Parallel()
 	const unsynced, synced, resigned = "0", "1", "2"
 	after := func(do func(database)) func(database) any {
-		return func(d database) any { do(d); return d.st.SyncState(d.r) }
+		return func(d database) any { do(d); return d.st.Pairs.SyncState(d.r) }
 	}
 	says := func(id cluster.NodeID, op PairOp, age int64) func(database) {
 		return func(d database) {
-			m := PairMsg{Op: op, Pair: d.pair(), Life: d.st.LifeOf(pg, d.st.Node(nodeB))}
+			m := PairMsg{Op: op, Pair: d.pair(), Incarnation: d.st.Pairs.IncarnationOf(pg, d.st.Node(nodeB))}
 			m.Pair.Counter -= age
 			d.from(id, m)
 		}
@@ -77,7 +77,7 @@ func TestPair_Right(t *testing.T) {
 			return d.eligible()
 		}},
 		{"a node without a copy has no life", "{0 0 0}", func(d database) any {
-			return d.st.LifeOf("service:none", d.st.Node(nodeB))
+			return d.st.Pairs.IncarnationOf("service:none", d.st.Node(nodeB))
 		}},
 		{"a saved pair appoints nobody", unsynced, after(func(d database) {
 			m := d.appointment(nodeC)
@@ -99,7 +99,7 @@ func TestPair_Right(t *testing.T) {
 func TestPair_Released(t *testing.T) {
 	t.Parallel()
 	with := func(change func(d database, b *Node)) func(database) any {
-		return func(d database) any { change(d, d.st.Node(nodeB)); return d.st.StandbyReleased(d.r) }
+		return func(d database) any { change(d, d.st.Node(nodeB)); return d.st.Pairs.SyncStandbyReleased(d.r) }
 	}
 	gone := func(why cluster.Reason, safe bool) func(database) any {
 		return with(func(_ database, b *Node) { b.Member, b.GoneReason, b.Safe = false, why, safe })
@@ -133,7 +133,7 @@ func TestPair_PlanStandby(t *testing.T) {
 			for node := range strings.FieldsSeq(followers) {
 				all = append(all, resource.Follower{Node: node})
 			}
-			return d.st.PlanStandby(d.r, all)
+			return d.st.Placer.PlanSyncStandby(d.r, all)
 		}
 	}
 	same, unfit := func(database) {}, resource.Health{Unfit: "full"}
@@ -164,12 +164,12 @@ func TestPair_Switchover(t *testing.T) {
 		return func(d database) any {
 			d.from(nodeC, RequestMsg{1, Relocate{Service: d.r.Name, Node: target}})
 			change(d)
-			return d.st.AwaitsStandby(d.r)
+			return d.st.Pairs.AwaitsSyncStandby(d.r)
 		}
 	}
 	same := func(database) {}
 	refusal := func(target cluster.NodeID, change func(database)) func(database) any {
-		return func(d database) any { change(d); return d.st.refusal(d.r, target) == scheduler.NotEligible }
+		return func(d database) any { change(d); return d.st.Placer.refusal(d.r, target) == scheduler.NotPromotable }
 	}
 	playCases(t, []databaseCase{
 		{"to the synchronous standby", "false", awaits(nodeB, same)},
@@ -186,9 +186,9 @@ func TestPair_Switchover(t *testing.T) {
 		{"a new follower or standby is news, and new numbers are none", "true false true", func(d database) any {
 			news := func(m PairMsg) bool {
 				d.st.from = d.st.Node(nodeA).Process()
-				d.st.news = nil
-				d.st.applyPair(m)
-				return len(d.st.news) > 0
+				d.st.dirty = nil
+				d.st.Pairs.applyPair(m)
+				return len(d.st.dirty) > 0
 			}
 			seen := PairMsg{Op: PairObserve, Observation: Observation{Followers: []resource.Follower{{Node: "b"}}}}
 			seen.Pair = d.pair()
@@ -214,7 +214,7 @@ func TestPair_Wire(t *testing.T) {
 	})
 }
 
-// TestRole_Promote: a person's word overrides eligibility, and nothing else.
+// TestRole_Promote: a person's word makes a node promotable, and nothing else.
 func TestRole_Promote(t *testing.T) {
 	t.Parallel()
 	promote := func(id cluster.NodeID, change func(database)) func(database) any {
@@ -223,7 +223,7 @@ func TestRole_Promote(t *testing.T) {
 			d.replies = nil
 			d.from(nodeA, RequestMsg{1, Promote{Service: d.r.Name, Node: id, AcceptLoss: true}})
 			if len(d.replies) == 0 {
-				return fmt.Sprint(d.r.Summary(), ", disabled ", d.st.disabled(d.r), ", tried ", d.r.Tried)
+				return fmt.Sprint(d.r.Summary(), ", disabled ", d.st.lifecycle.disabled(d.r), ", tried ", d.r.Tried)
 			}
 			return int(d.replies[0].Result)
 		}
@@ -263,5 +263,31 @@ func TestRole_Promote(t *testing.T) {
 			promote(nodeA, stopped(same))(d)
 			return d.pair().Setting().Value
 		}},
+		{"another one does", is(api.ResultNo), func(d database) any {
+			d.stop().from(nodeA, RequestMsg{1, Promote{Service: d.r.Name, Node: nodeC}})
+			return int(d.replies[len(d.replies)-1].Result)
+		}},
+		{"the answer follows the start", "1", func(d database) any {
+			promote(nodeA, stopped(same))(d)
+			d.done(d.r, true)
+			return len(d.replies)
+		}},
+		{"a person accepts what was promoted by hand", is(api.ResultOK), promote(nodeC, func(d database) {
+			seen := []nodeResult{{nodeA, SeenNothing}, {nodeB, SeenNothing}, {nodeC, SeenWhole}}
+			d.r.Refresh = RefreshState{Phase: RefreshUndecided, seen: seen}
+		})},
+	})
+}
+
+func TestPair_NodeIsRenamed(t *testing.T) {
+	t.Parallel()
+	rename := func(d database, was string) string {
+		d.st.overrides.renameSettings(was, "new")
+		return d.pair().Setting().Value
+	}
+	playCases(t, []databaseCase{
+		{"the standby", "a new", func(d database) any { return rename(d.stop(), "b") }},
+		{"another node", "a b", func(d database) any { return rename(d.stop(), "c") }},
+		{"a running primary makes its own pair", "a b", func(d database) any { return rename(d, "b") }},
 	})
 }

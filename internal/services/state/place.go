@@ -6,216 +6,124 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
-// This file puts the state's questions to package scheduler, which has all the rules.
-
-// schedulerNode describes a node to the scheduler.
-func (s *State) schedulerNode(n *Node) scheduler.Node {
-	return scheduler.Node{
-		ID: n.ID, Member: n.Member, Joined: n.Joined, Quorate: n.Quorate, Leaving: n.Leaving, Standby: n.Standby,
-		UpToDate: !s.viewPending && n.ConfigVersion == s.Policy.Version && n.ConfigSum == s.Policy.Sum,
-	}
+// Placer answers where a service would run, and what keeps it from starting. It describes the nodes and the services
+// to package scheduler, which has the placement rules. Placer changes nothing, so its answers also serve forecasts.
+type Placer struct {
+	*Store
+	pairs       *Pairs
+	promotion   *Promotion
+	clones      *Clones
+	constraints *Constraints
 }
 
 // schedulerNodes describes all nodes to the scheduler.
-func (s *State) schedulerNodes() []scheduler.Node {
-	nodes := make([]scheduler.Node, len(s.Nodes))
-	for i, n := range s.Nodes {
-		nodes[i] = s.schedulerNode(n)
+func (pl *Placer) schedulerNodes() []scheduler.Node {
+	nodes := make([]scheduler.Node, len(pl.Nodes))
+	for i, n := range pl.Nodes {
+		nodes[i] = pl.schedulerNode(n)
 	}
 	return nodes
 }
 
 // schedulerNodesWithout describes the nodes as they would be after the loss of one.
-func (s *State) schedulerNodesWithout(lost cluster.NodeID) []scheduler.Node {
-	return slices.DeleteFunc(s.schedulerNodes(), func(n scheduler.Node) bool { return n.ID == lost })
+func (pl *Placer) schedulerNodesWithout(lost cluster.NodeID) []scheduler.Node {
+	return slices.DeleteFunc(pl.schedulerNodes(), func(n scheduler.Node) bool { return n.ID == lost })
 }
 
 // configured describes a service by its configuration and its barred and unready nodes, as one that runs nowhere.
 // It leaves the dependency out: that says when a service may start, not where.
-func (s *State) configured(r *Record, o outlook) scheduler.Service {
-	p := s.PolicyOf(r)
-	service := scheduler.Service{Name: r.Name, Exclusive: p.Exclusive, Barred: s.barredNodes(r)}
-	service.ByPriority, service.Unready = s.Version >= RolesVersion, s.unreadyNodes(r)
-	if s.relations.inUse {
-		service.Copy, service.Only, service.Uses, service.Standing = p.CopyOf != "", p.CopyOn, p.Uses, s.standing(r, o)
+func (pl *Placer) configured(r *Record, o assumptions) scheduler.Service {
+	p := pl.PolicyOf(r)
+	service := scheduler.Service{Name: r.Name, Exclusive: p.Exclusive, Barred: pl.barredNodes(r)}
+	service.ByPriority, service.Unready = pl.Version >= RolesVersion, pl.unreadyNodes(r)
+	if pl.relations.inUse {
+		service.Copy, service.Only, service.Uses, service.Rate = p.CopyOf != "", p.CopyOn, p.Uses,
+			pl.constraints.rater(r, o)
 	}
 	if p.Domain != "" {
-		service.Domain = s.Policy.Domain(p.Domain)
+		service.Domain = pl.Policy.Domain(p.Domain)
 	}
 	return service
 }
 
 // schedulerService describes a service as it is now.
-func (s *State) schedulerService(r *Record) scheduler.Service {
-	service := s.configured(r, outlook{switchover: true})
+func (pl *Placer) schedulerService(r *Record) scheduler.Service {
+	service := pl.configured(r, assumptions{switchover: true})
 	service.Owner, service.Tried = r.Owner, r.Tried
 	return service
 }
 
-// running returns the load of each node. The caller must not change it. The services are
-// counted once, and update keeps the numbers current, so no question looks at all services.
-func (s *State) running() scheduler.Running {
-	if s.loads == nil {
-		s.loads = scheduler.Running{}
-		for _, r := range s.OrderedRecords() {
-			s.moveLoad(r, 0)
-		}
-	}
-	return s.loads
-}
-
-// moveLoad counts a service on its owner instead of on the former one. Either may be 0.
-func (s *State) moveLoad(r *Record, former cluster.NodeID) {
-	if s.loads == nil || r.Owner == former || s.PolicyOf(r).CopyOf != "" {
-		return
-	}
-	exclusive := s.PolicyOf(r).Exclusive
-	if former != 0 {
-		s.loads.Remove(scheduler.Service{Owner: former, Exclusive: exclusive})
-	}
-	if r.Owner != 0 {
-		s.loads.Add(scheduler.Service{Owner: r.Owner, Exclusive: exclusive})
-	}
-}
-
-// usable reports whether a node may be given something to start. n may be nil.
-func (s *State) usable(n *Node) bool {
-	return n != nil && s.schedulerNode(n).Verdict() == scheduler.Fits
-}
-
 // Place returns where a service would start now. preferred is the node that a request names, or 0.
-func (s *State) Place(r *Record, preferred cluster.NodeID) scheduler.Placement {
-	service := s.schedulerService(r)
+func (pl *Placer) Place(r *Record, preferred cluster.NodeID) scheduler.Placement {
+	service := pl.schedulerService(r)
 	service.Preferred = preferred
-	return scheduler.Place(s.schedulerNodes(), service, s.running())
+	return scheduler.Place(pl.schedulerNodes(), service, pl.running())
 }
 
 // placeAfterStop returns the node that would start a service after its owner has stopped
 // it, or 0. That is neither the owner nor one of tried.
-func (s *State) placeAfterStop(r *Record, tried []cluster.NodeID, preferred cluster.NodeID, o outlook) cluster.NodeID {
-	service := s.configured(r, o)
+func (pl *Placer) placeAfterStop(
+	r *Record, tried []cluster.NodeID, preferred cluster.NodeID, o assumptions,
+) cluster.NodeID {
+	service := pl.configured(r, o)
 	service.Tried, service.Preferred = append(slices.Clone(tried), r.Owner), preferred
-	return scheduler.Place(s.schedulerNodes(), service, s.running()).Node
+	return scheduler.Place(pl.schedulerNodes(), service, pl.running()).Node
 }
 
 // planStarts places those of the services that are ready to start, in their order.
-func (s *State) planStarts(records []*Record) map[*Record]scheduler.Placement {
+func (pl *Placer) planStarts(records []*Record) map[*Record]scheduler.Placement {
 	var ready []*Record
 	var services []scheduler.Service
 	for _, r := range records {
-		if s.startObstacle(r) == noObstacle {
-			ready, services = append(ready, r), append(services, s.schedulerService(r))
+		if pl.startObstacle(r) == noObstacle {
+			ready, services = append(ready, r), append(services, pl.schedulerService(r))
 		}
 	}
 	plan := make(map[*Record]scheduler.Placement, len(ready))
-	for i, placement := range scheduler.Plan(s.schedulerNodes(), services, s.running()) {
+	for i, placement := range scheduler.Plan(pl.schedulerNodes(), services, pl.running()) {
 		plan[ready[i]] = placement
 	}
 	return plan
 }
 
-// PlanHeirs returns, by name, the node that would get each of the services if their owner
-// failed. It is 0 for a service that no other node may run.
-func (s *State) PlanHeirs(owner cluster.NodeID, records []*Record) map[string]cluster.NodeID {
-	services := make([]scheduler.Service, len(records))
-	for i, r := range records {
-		services[i] = s.configured(r, outlook{lost: owner, asHeir: true})
-		services[i].Heir = r.Heir
-	}
-	heirs := make(map[string]cluster.NodeID, len(records))
-	for _, placement := range scheduler.Plan(s.schedulerNodesWithout(owner), services, s.running()) {
-		heirs[placement.Service] = placement.Node
-	}
-	return heirs
-}
-
 // refusal returns why a node must not be given a service, or scheduler.Fits.
-func (s *State) refusal(r *Record, id cluster.NodeID) scheduler.Verdict {
-	placement := s.Place(r, 0)
+func (pl *Placer) refusal(r *Record, id cluster.NodeID) scheduler.Verdict {
+	placement := pl.Place(r, 0)
 	return placement.Refusal(id)
 }
 
 // mayRestartOn reports whether a service may start again on the node where it ran last.
-func (s *State) mayRestartOn(r *Record, id cluster.NodeID) bool {
-	return scheduler.MayRestartOn(s.schedulerNodes(), s.schedulerService(r), s.running(), id)
+func (pl *Placer) mayRestartOn(r *Record, id cluster.NodeID) bool {
+	return scheduler.MayRestartOn(pl.schedulerNodes(), pl.schedulerService(r), pl.running(), id)
 }
 
 // shouldFailBack reports whether a service that works should move to a node that its
 // failover domain prefers.
-func (s *State) shouldFailBack(r *Record, id cluster.NodeID) bool {
-	return r.State == api.ServiceStarted && !s.OwnerLost(r) && s.usable(s.Node(id)) &&
-		scheduler.ShouldFailBack(s.schedulerNodes(), s.schedulerService(r), s.running(), id)
+func (pl *Placer) shouldFailBack(r *Record, id cluster.NodeID) bool {
+	return r.State == api.ServiceStarted && !pl.OwnerLost(r) && pl.usable(pl.Node(id)) &&
+		scheduler.ShouldFailBack(pl.schedulerNodes(), pl.schedulerService(r), pl.running(), id)
 }
-
-// MayTakeOver reports whether an heir may start a service now. takingOver tells which other
-// services it has begun to take over: the state does not know of those yet. heir may be nil.
-func (s *State) MayTakeOver(r *Record, heir *Node, takingOver func(service string) bool) bool {
-	if heir == nil {
-		return false
-	}
-	running := scheduler.Running{heir.ID: s.running()[heir.ID]}
-	if s.Policy.anyExclusive() { // otherwise the load refuses nobody, and this look at all services is saved
-		for _, o := range s.OrderedRecords() {
-			if takingOver(o.Name) {
-				running.Add(scheduler.Service{Owner: heir.ID, Exclusive: s.PolicyOf(o).Exclusive})
-			}
-		}
-	}
-	service := s.configured(r, outlook{lost: r.Owner, asHeir: true})
-	return scheduler.Place([]scheduler.Node{s.schedulerNode(heir)}, service, running).Node != 0
-}
-
-func (p *Policy) anyExclusive() bool {
-	for i := range p.Services {
-		if p.Services[i].Exclusive > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// Dependency returns the worst state of the services that r depends on, and the first that has it.
-func (s *State) Dependency(r *Record) (worst scheduler.Dependency, name string) {
-	for _, x := range s.PolicyOf(r).Depend {
-		switch d := s.Records[x]; {
-		case d == nil:
-			continue
-		case d.State != api.ServiceStarted:
-			return scheduler.DependencyDown, x
-		case s.OwnerLost(d) && name == "":
-			worst, name = scheduler.DependencyUnknown, x
-		}
-	}
-	return worst, name
-}
-
-func (s *State) dependency(r *Record) scheduler.Dependency {
-	worst, _ := s.Dependency(r)
-	return worst
-}
-
-// DependencyMet reports whether the dependency of a service lets it start.
-func (s *State) DependencyMet(r *Record) bool { return s.dependency(r).AllowsStart() }
 
 // WaitForPlace says why no node may run a service. Of the nodes that the failover domain
 // allows, it names the one that is the easiest to make fit.
-func (s *State) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
+func (pl *Placer) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 	w, verdicts := api.Wait{For: api.WaitForDomain}, []string{}
-	domain, p := s.configured(r, outlook{}).Domain, s.PolicyOf(r)
+	domain, p := pl.configured(r, assumptions{}).Domain, pl.PolicyOf(r)
 	if p.CopyOn != 0 {
 		all = slices.DeleteFunc(slices.Clone(all), func(c scheduler.Candidate) bool { return c.Node != p.CopyOn })
 	}
-	if s.lacksEligible(r, all) {
-		return s.waitForEligible(r)
+	if pl.promotion.lacksPromotable(r, all) {
+		return pl.promotion.waitForPromotable(r)
 	}
 	for _, c := range all {
 		if !domain.Allows(c.Node) {
 			continue
 		}
-		name, condition := s.NodeName(c.Node), s.conditionOf(r.Name, c)
+		name, condition := pl.NodeName(c.Node), pl.conditionOf(r.Name, c)
 		verdicts = append(verdicts, strings.TrimSpace(name+": "+c.Verdict.String()+" "+condition))
 		if w.For == api.WaitForStandby {
 			continue // nothing is easier to end
@@ -229,7 +137,7 @@ func (s *State) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 			w.For, w.On = api.WaitForRetry, ""
 		case c.Occupied():
 			w.For, w.On = api.WaitForExclusive, name
-		case s.relations.copies[condition] != nil:
+		case pl.relations.copies[condition] != nil:
 			w.For, w.On = api.WaitForCopy, name
 		case condition != "":
 			w.For, w.On = api.WaitForCondition, condition
@@ -247,33 +155,33 @@ func (s *State) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 }
 
 // StrandedByLossOf says which service would stay down if a node failed now and was fenced, or returns "".
-func (s *State) StrandedByLossOf(lost *Node) string {
-	for _, n := range s.Nodes {
+func (pl *Placer) StrandedByLossOf(lost *Node) string {
+	for _, n := range pl.Nodes {
 		if n != lost && n.Alive() && n.Leaving {
 			return n.Name + " is shutting down" // and its votes may go with it
 		}
 	}
-	if s.running()[lost.ID].Services == 0 {
+	if pl.running()[lost.ID].Services == 0 {
 		return ""
 	}
-	unknown := s.UnknownNodes()
+	unknown := pl.UnknownNodes()
 	if len(unknown) > 0 {
-		return "its services would wait for " + s.NodeNames(unknown)
+		return "its services would wait for " + pl.NodeNames(unknown)
 	}
-	records, placements := s.planLoss(lost.ID)
+	records, placements := pl.planLoss(lost.ID)
 	for i, r := range records {
 		if r.Owner != lost.ID {
 			continue
 		}
 		switch {
-		case s.Unmanaged(r):
+		case pl.Unmanaged(r):
 			return r.Name + " is frozen"
 		case placements[i].DependencyMissing:
-			return r.Name + " " + s.MissingDependency(r)
+			return r.Name + " " + pl.constraints.MissingDependency(r)
 		case placements[i].Node == 0:
 			return "no other node may run " + r.Name
 		}
-		if doubt := s.Node(placements[i].Node).doubtAbout(r); doubt != "" {
+		if doubt := pl.Node(placements[i].Node).doubtAbout(r); doubt != "" {
 			return doubt
 		}
 	}
@@ -282,23 +190,108 @@ func (s *State) StrandedByLossOf(lost *Node) string {
 
 // planLoss places the services of a node as if it were lost. The stopped services are among
 // them: they would start too, and may take the place of an exclusive one.
-func (s *State) planLoss(lost cluster.NodeID) (records []*Record, placements []scheduler.Placement) {
+func (pl *Placer) planLoss(lost cluster.NodeID) (records []*Record, placements []scheduler.Placement) {
 	var services []scheduler.Service
-	for _, r := range s.OrderedRecords() {
-		if s.PolicyOf(r).CopyOf != "" {
+	for _, r := range pl.OrderedRecords() {
+		if pl.PolicyOf(r).CopyOf != "" {
 			continue
 		}
 		owned := r.Owner == lost && !r.Removed
-		stopped := r.Owner == 0 && r.State == api.ServiceStopped && !s.Unmanaged(r)
+		stopped := r.Owner == 0 && r.State == api.ServiceStopped && !pl.Unmanaged(r)
 		if !owned && !stopped {
 			continue
 		}
-		service := s.configured(r, outlook{lost: lost})
+		service := pl.configured(r, assumptions{lost: lost})
 		service.Heir = r.Heir
 		if owned {
-			service.Dependency = s.dependency(r)
+			service.Dependency = pl.constraints.dependency(r)
 		}
 		records, services = append(records, r), append(services, service)
 	}
-	return records, scheduler.Plan(s.schedulerNodesWithout(lost), services, s.running())
+	return records, scheduler.Plan(pl.schedulerNodesWithout(lost), services, pl.running())
+}
+
+// placeAgain places a stopped service. An ordered one goes back to its last node, unless its conditions or the
+// promotion scores speak for another.
+func (pl *Placer) placeAgain(r *Record) scheduler.Placement {
+	placement := pl.Place(r, 0)
+	last := slices.IndexFunc(placement.Candidates, func(c scheduler.Candidate) bool { return c.Node == r.LastOwner })
+	if !pl.PolicyOf(r).Ordered || last < 0 {
+		return placement
+	}
+	switch placement.Candidates[last].Verdict {
+	case scheduler.LowerPriority, scheduler.WorseForOthers, scheduler.BusierNode, scheduler.Fits:
+		return pl.Place(r, r.LastOwner)
+	}
+	return placement
+}
+
+// betterNode returns the node that a running service should move to, or 0. That is one that its conditions prefer, or
+// one that its failover domain prefers and that was not fit when it came.
+func (pl *Placer) betterNode(r *Record) cluster.NodeID {
+	p := pl.PolicyOf(r)
+	for _, c := range p.Prefer {
+		if x := pl.Records[c.Service]; x != nil && (x.Task != NoTask || pl.OwnerLost(x)) {
+			return 0 // nobody knows where it will be
+		}
+	}
+	if len(p.Prefer) > 0 {
+		service := pl.schedulerService(r)
+		best := scheduler.Place(pl.schedulerNodes(), service, pl.running()).Node
+		if best != 0 && !slices.Contains(r.brokenNodes(), best) &&
+			service.Rate(best, nil).Prefer > service.Rate(r.Owner, nil).Prefer {
+			return best
+		}
+	}
+	if r.pendingFailback != 0 && pl.shouldFailBack(r, r.pendingFailback) {
+		return r.pendingFailback
+	}
+	return 0
+}
+
+// runsElsewhere reports whether a service would go on without its owner: on another node, or as another copy.
+func (pl *Placer) runsElsewhere(r *Record) bool {
+	clone := pl.PolicyOf(r).CopyOf
+	if clone == "" {
+		return pl.placeAfterStop(r, r.Tried, 0, assumptions{}) != 0
+	}
+	return slices.ContainsFunc(pl.RecordsOf(clone), func(x *Record) bool {
+		return x != r && isUp(x.State) && !pl.OwnerLost(x)
+	})
+}
+
+// PlanSyncStandby returns the one of some followers that commits should wait for, or 0: the target of a switchover, or
+// else the node that would get the service. It keeps the present standby unless another node is better.
+func (pl *Placer) PlanSyncStandby(r *Record, followers []resource.Follower) cluster.NodeID {
+	candidates := pl.pairs.syncCandidates(r, followers)
+	service := pl.configured(r, assumptions{lost: r.Owner})
+	service.Rate = ignoringData(service.Rate)
+	if n := pl.NodeNamed(pl.pairs.PairOf(r).SyncStandby); n != nil {
+		service.Heir = n.ID
+	}
+	service.Preferred = r.Target
+	nodes := slices.DeleteFunc(pl.schedulerNodes(), func(n scheduler.Node) bool {
+		return !slices.Contains(candidates, n.ID)
+	})
+	for i := range nodes {
+		nodes[i].UpToDate = true // a new configuration is no reason to be without a standby
+	}
+	switch best := scheduler.Place(nodes, service, pl.running()).Node; {
+	case best != 0 || len(candidates) == 0:
+		return best
+	case slices.Contains(candidates, service.Heir): // it cannot run the service now, but it keeps the data safe
+		return service.Heir
+	}
+	return candidates[0]
+}
+
+// ignoringData returns a scheduler.Service.Rate that refuses no node for its data or its promotion score.
+func ignoringData(
+	rate func(cluster.NodeID, []scheduler.Placement) scheduler.Rating,
+) func(cluster.NodeID, []scheduler.Placement) scheduler.Rating {
+	return func(id cluster.NodeID, earlier []scheduler.Placement) scheduler.Rating {
+		x := rate(id, earlier)
+		x.NotPromotable = false
+		return x
+	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config"
 )
 
 // ErrPlan means that an event cannot be planned.
@@ -86,7 +85,7 @@ func (p *planner) request(plan *Forecast, asker *Node, word, what string) error 
 		q = NewServiceRequest(word, service, Options{Node: n.ID})
 	}
 	plan.Event = "somebody asks to " + word + " " + service + st.destination(q)
-	p.subjects = st.Members(service)
+	p.subjects = st.RecordsOf(service)
 	if word == "restart" { // Whoever restarts all copies means the promoted one too.
 		p.subjects = append(p.subjects, st.Promoters(service)...)
 	}
@@ -97,21 +96,6 @@ func (p *planner) request(plan *Forecast, asker *Node, word, what string) error 
 		return nil
 	}
 	p.send(asker, RequestMsg{1, q}.Encode(p.stamp()))
-	return nil
-}
-
-// FullName returns the name of a service or virtual machine with its type.
-func (s *State) FullName(name string) string {
-	return config.FullName(name, func(n string) bool { return s.Records[n] != nil || s.relations.copies[n] != nil })
-}
-
-// nodeByName finds a node by its name or number.
-func (s *State) nodeByName(name string) *Node {
-	for _, n := range s.Nodes {
-		if n.Name == name || fmt.Sprint(n.ID) == name {
-			return n
-		}
-	}
 	return nil
 }
 
@@ -218,7 +202,7 @@ func (p *planner) finish() {
 			continue
 		}
 		next, looker := p.nextTask()
-		if next == nil && p.err == nil && (p.playHolding() || p.awaitMoves()) {
+		if next == nil && p.err == nil && (p.playPosition() || p.awaitMoves()) {
 			continue
 		}
 		if next == nil || p.err != nil {
@@ -230,7 +214,7 @@ func (p *planner) finish() {
 		}
 		if next.Task == TaskProbe {
 			p.send(looker, ReportMsg{
-				Kind: ReportProbed, Service: next.Name, Epoch: next.Epoch, Code: int32(p.sighting(next, looker.ID)),
+				Kind: ReportProbed, Service: next.Name, Epoch: next.Epoch, Code: int32(p.probeResult(next, looker.ID)),
 			}.Encode(p.stamp()))
 			continue
 		}
@@ -251,8 +235,9 @@ func (p *planner) outcome(r *Record) ReportMsg {
 	return report
 }
 
-// sighting returns what a node would answer to a refresh: what it has said in a preview, or else what the record says.
-func (p *planner) sighting(r *Record, id cluster.NodeID) Sighting {
+// probeResult returns what a node would answer to a refresh: what it has said in a preview, or else what the record
+// says.
+func (p *planner) probeResult(r *Record, id cluster.NodeID) ProbeResult {
 	switch before := p.before[r.Name]; {
 	case !r.Refresh.Asking():
 		return SeenUnknown // the probe for a guest has no sighting
@@ -286,22 +271,22 @@ func (p *planner) playPair(r *Record) {
 	if st.PolicyOf(r).Synchronous() == "" {
 		return
 	}
-	switch pair, next := st.PairOf(r), st.Node(st.PlanStandby(r, r.Followers)); {
+	switch pair, next := st.Pairs.PairOf(r), st.Node(st.Placer.PlanSyncStandby(r, r.Followers)); {
 	case r.Task == TaskStart && pair.Primary != owner.Name:
 		p.send(owner, PairMsg{Op: PairSaved, Pair: pair.Next(p.now, owner.Name, "")}.Encode(p.stamp()))
-	case st.AwaitsStandby(r) && next != nil:
+	case st.Pairs.AwaitsSyncStandby(r) && next != nil:
 		p.send(owner, PairMsg{Op: PairAppoint, Pair: pair.Next(p.now, owner.Name, next.Name),
-			Life: st.LifeOf(pair.Service, next)}.Encode(p.stamp()))
+			Incarnation: st.Pairs.IncarnationOf(pair.Service, next)}.Encode(p.stamp()))
 	}
 }
 
-// playHolding lets a copy for which a stopped service waits say that it holds what the record knows, and reports
+// playPosition lets a copy for which a stopped service waits say that it holds what the record knows, and reports
 // whether there was one.
-func (p *planner) playHolding() bool {
+func (p *planner) playPosition() bool {
 	for _, r := range p.st.OrderedRecords() {
-		family := p.st.PolicyOf(r).Synchronous()
-		if n := p.st.NodeNamed(p.st.Unread(r)); r.Owner == 0 && n != nil {
-			p.send(n, HoldingMsg{family, Holding{true, new(p.st.Settings.LastKnown(family))}}.Encode(p.stamp()))
+		clone := p.st.PolicyOf(r).Synchronous()
+		if n := p.st.NodeNamed(p.st.Pairs.Unread(r)); r.Owner == 0 && n != nil {
+			p.send(n, PositionMsg{clone, PositionReport{true, new(p.st.Settings.LastKnown(clone))}}.Encode(p.stamp()))
 			return true
 		}
 	}
@@ -311,7 +296,7 @@ func (p *planner) playHolding() bool {
 // nextTask returns a service whose task can be done, and for TaskProbe a node that looks.
 func (p *planner) nextTask() (next *Record, looker *Node) {
 	for _, r := range p.st.OrderedRecords() {
-		if r.Task == NoTask || p.st.OwnerLost(r) || p.st.Blocker(r) != nil {
+		if r.Task == NoTask || p.st.OwnerLost(r) || p.st.Constraints.Blocker(r) != nil {
 			continue
 		}
 		if r.Task == TaskProbe {
@@ -370,7 +355,7 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 		err = run.nodeEvent(p, asker, word, what)
 	case "arm":
 		p.Event, run.before = "somebody arms the cluster", s.Records
-		if slices.ContainsFunc(s.OrderedRecords(), s.lacksPreview) {
+		if slices.ContainsFunc(s.OrderedRecords(), s.refresher.lacksPreview) {
 			p.Assumed += ", and where a node has not answered, nothing was changed by hand"
 		}
 		run.send(asker, RequestMsg{1, Arm{}}.Encode(run.stamp()))

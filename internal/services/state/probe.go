@@ -16,11 +16,11 @@ import (
 // is TaskProbe.
 
 // nodesToProbe returns the working members but one if the service is a virtual machine, and otherwise nil.
-func (s *State) nodesToProbe(r *Record, but cluster.NodeID) (out []cluster.NodeID) {
-	if !s.PolicyOf(r).Migratory {
+func (lc *lifecycle) nodesToProbe(r *Record, but cluster.NodeID) (out []cluster.NodeID) {
+	if !lc.PolicyOf(r).Migratory {
 		return nil
 	}
-	for _, n := range s.Nodes {
+	for _, n := range lc.Nodes {
 		if n.Alive() && n.Quorate && n.ID != but {
 			out = append(out, n.ID)
 		}
@@ -30,33 +30,33 @@ func (s *State) nodesToProbe(r *Record, but cluster.NodeID) (out []cluster.NodeI
 
 // beginProbes asks the members whether they run a virtual machine, and reports whether there is anybody to wait for.
 // target is the node that starts it if none does, or 0 if it has failed on its owner.
-func (s *State) beginProbes(r *Record, target cluster.NodeID) bool {
+func (lc *lifecycle) beginProbes(r *Record, target cluster.NodeID) bool {
 	but := target
 	if but == 0 {
 		but = r.Owner
 	}
-	who := s.nodesToProbe(r, but)
+	who := lc.nodesToProbe(r, but)
 	var unfenced []cluster.NodeID
-	if target == 0 && s.PolicyOf(r).Migratory {
+	if target == 0 && lc.PolicyOf(r).Migratory {
 		// What is missed here may be where nobody can look now: dropLostProbes waits
 		// for these.
-		unfenced = s.unfencedNodes()
+		unfenced = lc.unfencedNodes()
 	}
 	if r.probed || len(who)+len(unfenced) == 0 {
 		r.probed = false
 		return false
 	}
 	if len(unfenced) > 0 {
-		s.log(r.Owner, platform.LevelNotice, r, "Service %s waits until %s is known to be off, where it may run",
-			r.Name, s.NodeNames(unfenced))
-		s.addDecision(Decision{
+		lc.log(r.Owner, platform.LevelNotice, r, "Service %s waits until %s is known to be off, where it may run",
+			r.Name, lc.NodeNames(unfenced))
+		lc.addDecision(Decision{
 			Service: r.Name, From: r.State, To: r.State,
-			Why: "it may run on " + s.NodeNames(unfenced) + ", and waits until that is known to be off",
+			Why: "it may run on " + lc.NodeNames(unfenced) + ", and waits until that is known to be off",
 		})
 	}
 	r.PendingProbes, r.startAfterProbes = append(who, unfenced...), target
 	slices.Sort(r.PendingProbes)
-	s.assignTask(r, TaskProbe)
+	lc.assignTask(r, TaskProbe)
 	return true
 }
 
@@ -71,69 +71,70 @@ func (s *State) applyProbed(m ReportMsg) {
 	r.PendingProbes = slices.DeleteFunc(r.PendingProbes, func(id cluster.NodeID) bool { return id == n.ID })
 	switch {
 	case r.Refresh.Asking():
-		s.takeSighting(r, n.ID, m.Code)
+		s.refresher.takeProbeResult(r, n.ID, m.Code)
 	case m.OK:
 		s.cause = r.Name + " was looked for"
-		s.endProbes(r)
-		s.adopt(r, n)
-		s.startDependents(r)
+		s.lifecycle.endProbes(r)
+		s.lifecycle.adopt(r, n)
+		s.lifecycle.startDependents(r)
 	default:
-		s.continueAfterProbes(r)
+		s.lifecycle.continueAfterProbes(r)
 	}
 }
 
 // adopt makes the node on which a probe has found a service its owner.
-func (s *State) adopt(r *Record, n *Node) {
+func (lc *lifecycle) adopt(r *Record, n *Node) {
 	was := r.State
-	s.log(n.ID, platform.LevelNotice, r, "Service %s is found running on member %d", r.Name, n.ID)
-	s.update(r, func() { r.setOwner(n.ID, api.ServiceStarted) })
-	s.startCount++
-	r.OwnerInstance, r.LocationKnown, r.RetryAt, r.StopFailedOn, r.startSerial = n.Instance, true, 0, 0, s.startCount
-	s.addDecision(Decision{
+	lc.log(n.ID, platform.LevelNotice, r, "Service %s is found running on member %d", r.Name, n.ID)
+	lc.update(r, func() { r.setOwner(n.ID, api.ServiceStarted) })
+	lc.startCount++
+	r.OwnerInstance, r.LocationKnown, r.RetryAt, r.StopFailedOn, r.startSerial = n.Instance, true, 0, 0, lc.startCount
+	lc.addDecision(Decision{
 		Service: r.Name, From: was, To: api.ServiceStarted, Node: n.ID,
 		Why: "it runs there already, though rgmanager did not start it",
 	})
-	s.replyToRequester(r, api.ResultOK)
+	lc.replyToRequester(r, api.ResultOK)
 	r.resetAttempt()
 }
 
 // continueAfterProbes starts or recovers a virtual machine once all probes have failed to find it.
-func (s *State) continueAfterProbes(r *Record) {
+func (lc *lifecycle) continueAfterProbes(r *Record) {
 	if len(r.PendingProbes) > 0 {
 		return
 	}
 	target := r.startAfterProbes
-	s.cause = r.taskCause
-	s.endProbes(r)
+	lc.cause = r.taskCause
+	lc.endProbes(r)
 	r.probed = true
 	defer func() { r.probed = r.probed && r.State == api.ServiceRecoverable }()
-	if target == 0 && s.OwnerLost(r) {
+	if target == 0 && lc.OwnerLost(r) {
 		return
 	}
 	switch {
 	case target == 0:
 		// What follows its stop need not look again.
-		s.countFailedCheck(r, r.Name, wholeService)
-		s.stop(r, AfterStopRecover, api.ServiceRecoverable)
+		lc.failures.countFailedCheck(r, r.Name, wholeService)
+		lc.stop(r, AfterStopRecover, api.ServiceRecoverable)
 	case r.Removed:
-		s.dropRecord(r)
-	case s.Locked, s.Unmanaged(r):
-		s.giveUpStart(r, api.ResultAgain, "services are locked", nil)
-	case !r.LocationKnown && len(s.UnknownNodes()) > 0:
-		s.giveUpStart(r, api.ResultFencePending, "it is not known whether it runs on "+s.NodeNames(s.UnknownNodes()),
+		lc.dropRecord(r)
+	case lc.Locked, lc.Unmanaged(r):
+		lc.giveUpStart(r, api.ResultAgain, "services are locked", nil)
+	case !r.LocationKnown && len(lc.UnknownNodes()) > 0:
+		lc.giveUpStart(r, api.ResultFencePending,
+			"it is not known whether it runs on "+lc.NodeNames(lc.UnknownNodes()),
 			nil)
-	case !s.DependencyMet(r):
-		s.giveUpStart(r, api.ResultDepend, s.MissingDependency(r), nil)
-	case s.refusal(r, target) == scheduler.Fits:
-		s.startOn(r, target, "no other member runs it")
+	case !lc.constraints.DependencyMet(r):
+		lc.giveUpStart(r, api.ResultDepend, lc.constraints.MissingDependency(r), nil)
+	case lc.placer.refusal(r, target) == scheduler.Fits:
+		lc.startOn(r, target, "no other member runs it")
 	default:
 		r.probed = false // the target was not asked, and the guest may have migrated there
-		s.startOnNextNode(r)
+		lc.startOnNextNode(r)
 	}
 }
 
 // endProbes ends a TaskProbe. A refresh that is broken off begins again.
-func (s *State) endProbes(r *Record) {
+func (lc *lifecycle) endProbes(r *Record) {
 	r.Task, r.PendingProbes, r.startAfterProbes = NoTask, nil, 0
 	if r.Refresh.Asking() {
 		r.Refresh.Phase = RefreshDue
@@ -143,28 +144,18 @@ func (s *State) endProbes(r *Record) {
 // dropLostProbes stops waiting for the probes of nodes that have gone. One that has failed may run the virtual machine
 // until it is known to be off or joins again. For one that has left in order, or whose rgmanager has ended, the answer
 // is no.
-func (s *State) dropLostProbes() {
-	for _, r := range s.OrderedRecords() {
+func (lc *lifecycle) dropLostProbes() {
+	for _, r := range lc.OrderedRecords() {
 		if r.Task != TaskProbe || r.Refresh.Asking() {
 			continue
 		}
 		before := len(r.PendingProbes)
 		r.PendingProbes = slices.DeleteFunc(r.PendingProbes, func(id cluster.NodeID) bool {
-			n := s.Node(id)
+			n := lc.Node(id)
 			return n == nil || !n.Member && (n.Safe || n.GoneReason != cluster.Failed)
 		})
-		if len(r.PendingProbes) < before && !s.OwnerLost(r) {
-			s.continueAfterProbes(r)
+		if len(r.PendingProbes) < before && !lc.OwnerLost(r) {
+			lc.continueAfterProbes(r)
 		}
 	}
-}
-
-// unfencedNodes returns the nodes that have failed and are not known to be off.
-func (s *State) unfencedNodes() (out []cluster.NodeID) {
-	for _, n := range s.Nodes {
-		if !n.Member && !n.Safe && n.GoneReason == cluster.Failed {
-			out = append(out, n.ID)
-		}
-	}
-	return out
 }

@@ -64,29 +64,29 @@ func (x Readiness) affecting(r *Record) []api.Shortfall {
 }
 
 // unready reports whether a node lacks something for a service. id may be 0.
-func (s *State) unready(r *Record, id cluster.NodeID) bool {
-	n := s.Node(id)
+func (pl *Placer) unready(r *Record, id cluster.NodeID) bool {
+	n := pl.Node(id)
 	return n != nil && len(n.Readiness.affecting(r)) > 0
 }
 
 // unreadyNodes returns the nodes that are the last choice for a service. Where agents choose the copy to promote,
 // there are none: the copy on a ready node may have less data.
-func (s *State) unreadyNodes(r *Record) (ids []cluster.NodeID) {
-	for _, n := range s.Nodes {
+func (pl *Placer) unreadyNodes(r *Record) (ids []cluster.NodeID) {
+	for _, n := range pl.Nodes {
 		if len(n.Readiness.affecting(r)) > 0 {
 			ids = append(ids, n.ID)
 		}
 	}
-	if slices.ContainsFunc(s.PolicyOf(r).Roles, func(x Role) bool { return !x.Synchronous }) {
+	if slices.ContainsFunc(pl.PolicyOf(r).Roles, func(x Role) bool { return !x.Synchronous }) {
 		return nil
 	}
 	return ids
 }
 
 // Unready describes what the working members lack for a service, one sentence for each shortfall.
-func (s *State) Unready(r *Record) (lines []string) {
-	for _, n := range s.Nodes {
-		if !n.Alive() || !s.Policy.Domain(s.PolicyOf(r).Domain).Allows(n.ID) {
+func (pl *Placer) Unready(r *Record) (lines []string) {
+	for _, n := range pl.Nodes {
+		if !n.Alive() || !pl.Policy.Domain(pl.PolicyOf(r).Domain).Allows(n.ID) {
 			continue
 		}
 		for _, x := range n.Readiness.affecting(r) {
@@ -125,12 +125,12 @@ func (s *State) applyReadiness(m Readiness) {
 		case !repaired || r.Task != NoTask || s.Unmanaged(r):
 			continue
 		case r.State == api.ServiceStopped && r.RetryAt != 0:
-			r.forgive()
-			s.startIfPossible(r)
-		case s.onStandby(r):
-			s.moveAway(r)
-		case r.awaited == n.ID:
-			s.failBack(r, n.ID, false)
+			r.clearFailures()
+			s.lifecycle.startIfPossible(r)
+		case s.onStandbyNode(r):
+			s.lifecycle.moveAway(r)
+		case r.pendingFailback == n.ID:
+			s.lifecycle.failBack(r, n.ID, false)
 		}
 	}
 }

@@ -89,11 +89,11 @@ const (
 type Record struct {
 	Service
 	Appointment
-	Mirroring
-	// Holding and Checkup are those of a started copy with a synchronous resource.
-	Holding Holding
-	Checkup
-	Series
+	ReplicationState
+	// Data and Checkup are those of a started copy with a synchronous resource.
+	Data PositionReport
+	LastCheck
+	FailureHistory
 	// Lack is what the owner runs the service without. It is zero without api.FlagPartial.
 	Lack resource.Lack
 	// Repair says what TaskConvalesce is for.
@@ -147,15 +147,16 @@ type Record struct {
 	RetryAt int64
 	// MoveAt is when a started service moves to a better node if nothing changes until then, in Unix seconds, or 0.
 	MoveAt int64
-	// awaited is a node that the failover domain prefers, and whose conditions or data were not ready when it came. A
-	// start clears it.
-	awaited cluster.NodeID
-	// forced is the node that a person has made eligible for this attempt, or 0.
+	// pendingFailback is a node that the failover domain prefers, and whose conditions or data were not ready when it
+	// came. A start clears it.
+	pendingFailback cluster.NodeID
+	// forced is the node that a person has made promotable for this attempt, or 0.
 	forced cluster.NodeID
 	// rescored says that the promotion score of a node has risen since this attempt tried it; see noteRise.
 	rescored bool
-	// resting says that a person has stopped the service. News of other services do not start it; see reconsider.
-	resting bool
+	// stoppedByHand says that a person has stopped the service. News of other services do not start it; see
+	// reconsider.
+	stoppedByHand bool
 	// displacing says that a weaker exclusive service was told to stop for this one, which has not started since.
 	// Only central processing sets it.
 	displacing bool

@@ -14,6 +14,16 @@ import (
 // refreshRounds is how many more rounds settle may need for a refresh: it begins, ends, and has consequences.
 const refreshRounds = 4
 
+// refresher probes for services on all nodes, and corrects their records. It alone changes the phase of a
+// RefreshState, except that the end of a probe makes an unfinished refresh due again. While a record is being
+// refreshed, Store.Unmanaged is true for it, so no other part starts or stops the service.
+type refresher struct {
+	*Journal
+	promotion *Promotion
+	clones    *Clones
+	lifecycle *lifecycle
+}
+
 // Refresh has a service probed for on all nodes, and its record corrected. The reply does not wait for that.
 type Refresh struct{ Service string }
 
@@ -26,20 +36,20 @@ func (Preview) String() string { return "preview" }
 // Subject implements ServiceRequest.
 func (q Refresh) Subject() (string, cluster.NodeID) { return q.Service, 0 }
 
-// Sighting is what a node has found of a service. It is ReportMsg.Code of the answer to a refresh.
-type Sighting uint8
+// ProbeResult is what a node has found of a service. It is ReportMsg.Code of the answer to a refresh.
+type ProbeResult uint8
 
 // The sightings. Those from SeenFault to SeenWhole say that something may be running, each more than the one before.
 const (
-	SeenUnknown     Sighting = iota // a check has found nothing out in time, or the node was not asked
-	SeenNothing                     // no resource runs
-	SeenFault                       // no resource is known to run, but a check has failed
-	SeenPart                        // some resources run
-	SeenPromoted                    // the same, and each <promote> is among them
-	SeenWhole                       // all resources run
-	SeenStopped                     // the node was told to stop what it had found, and has done so
-	SeenUnstoppable                 // that stop has failed
-	sightingCount
+	SeenUnknown     ProbeResult = iota // a check has found nothing out in time, or the node was not asked
+	SeenNothing                        // no resource runs
+	SeenFault                          // no resource is known to run, but a check has failed
+	SeenPart                           // some resources run
+	SeenPromoted                       // the same, and each <promote> is among them
+	SeenWhole                          // all resources run
+	SeenStopped                        // the node was told to stop what it had found, and has done so
+	SeenUnstoppable                    // that stop has failed
+	probeResultCount
 )
 
 // RefreshPhase says how far the refresh of a record has come.
@@ -65,125 +75,122 @@ type RefreshState struct {
 	// retryAt is when RefreshUndecided ends, in Unix seconds.
 	retryAt int64
 	// seen has the answers, in the order of their arrival. After a preview they stay.
-	seen []nodeSighting
+	seen []nodeResult
 }
 
-type nodeSighting struct {
+type nodeResult struct {
 	node cluster.NodeID
-	what Sighting
+	what ProbeResult
 }
 
 // Asking reports whether the task of the record is the TaskProbe of a refresh.
 func (x *RefreshState) Asking() bool { return x.Phase == RefreshProbing || x.Phase == RefreshClearing }
 
 // on returns what a node has found.
-func (x *RefreshState) on(id cluster.NodeID) Sighting {
-	if i := slices.IndexFunc(x.seen, func(y nodeSighting) bool { return y.node == id }); i >= 0 {
+func (x *RefreshState) on(id cluster.NodeID) ProbeResult {
+	if i := slices.IndexFunc(x.seen, func(y nodeResult) bool { return y.node == id }); i >= 0 {
 		return x.seen[i].what
 	}
 	return SeenUnknown
 }
 
 // refresh makes the refresh of a service due, together with that of its copies and roles.
-func (s *State) refresh(r *Record) {
-	families := []string{s.PolicyOf(r).Family()}
-	for i := 0; i < len(families); i++ {
+func (rf *refresher) refresh(r *Record) {
+	bases := []string{rf.PolicyOf(r).BaseName()}
+	for i := 0; i < len(bases); i++ {
 		var linked []string
-		for _, x := range s.Members(families[i]) {
-			s.makeDue(x, false)
+		for _, x := range rf.RecordsOf(bases[i]) {
+			rf.makeDue(x, false)
 			x.Refresh.Doubt = "" // who has asked waits for new answers
-			if s.refreshable(x) {
-				x.forgive() // a person may have repaired it
+			if rf.refreshable(x) {
+				x.clearFailures() // a person may have repaired it
 			}
-			for _, role := range s.PolicyOf(x).Roles {
+			for _, role := range rf.PolicyOf(x).Roles {
 				linked = append(linked, role.Of)
 			}
 		}
-		for _, x := range s.Promoters(families[i]) {
-			linked = append(linked, s.PolicyOf(x).Family())
+		for _, x := range rf.Promoters(bases[i]) {
+			linked = append(linked, rf.PolicyOf(x).BaseName())
 		}
 		for _, name := range linked {
-			if !slices.Contains(families, name) {
-				families = append(families, name)
+			if !slices.Contains(bases, name) {
+				bases = append(bases, name)
 			}
 		}
 	}
 }
 
 // refreshAll follows the end of a disarm. A frozen service has its turn when it is thawed.
-func (s *State) refreshAll() {
-	for _, r := range s.OrderedRecords() {
+func (rf *refresher) refreshAll() {
+	for _, r := range rf.OrderedRecords() {
 		if !r.frozen() {
-			s.refresh(r)
+			rf.refresh(r)
 		}
 	}
 }
 
 // preview serves a Preview.
-func (s *State) preview() {
-	for _, r := range s.OrderedRecords() {
-		if s.DisarmedUntil != 0 && r.Task == NoTask && r.Refresh.Phase == NoRefresh {
-			s.makeDue(r, true)
+func (rf *refresher) preview() {
+	for _, r := range rf.OrderedRecords() {
+		if rf.DisarmedUntil != 0 && r.Task == NoTask && r.Refresh.Phase == NoRefresh {
+			rf.makeDue(r, true)
 		}
 	}
 }
 
 // lacksPreview reports whether the end of a disarm would refresh a record that no preview has all answers for.
-func (s *State) lacksPreview(r *Record) bool {
-	return s.DisarmedUntil != 0 && s.refreshable(r) && (!r.Refresh.preview || r.Refresh.Phase != NoRefresh)
+func (rf *refresher) lacksPreview(r *Record) bool {
+	return rf.DisarmedUntil != 0 && rf.refreshable(r) && (!r.Refresh.preview || r.Refresh.Phase != NoRefresh)
 }
 
 // makeDue has one record refreshed. Answers that were given before do not count.
-func (s *State) makeDue(r *Record, preview bool) {
-	if s.Version < RolesVersion || !s.refreshable(r) {
+func (rf *refresher) makeDue(r *Record, preview bool) {
+	if rf.Version < RolesVersion || !rf.refreshable(r) {
 		return
 	}
 	if r.Refresh.Asking() {
-		s.endProbes(r)
+		rf.lifecycle.endProbes(r)
 	}
 	r.Refresh = RefreshState{Phase: RefreshDue, Doubt: r.Refresh.Doubt, preview: preview}
 }
 
 // refreshable reports whether the cluster looks after a service. A disabled or failed one belongs to a person, and a
 // sensor has nothing that could be left running.
-func (s *State) refreshable(r *Record) bool {
-	return r.State != api.ServiceDisabled && r.State != api.ServiceFailed && !r.Removed && !s.PolicyOf(r).Sensor
+func (rf *refresher) refreshable(r *Record) bool {
+	return r.State != api.ServiceDisabled && r.State != api.ServiceFailed && !r.Removed && !rf.PolicyOf(r).Sensor
 }
 
 // advanceRefresh takes the next step of a refresh that needs no answer, and reports whether there was one.
-func (s *State) advanceRefresh(r *Record) bool {
+func (rf *refresher) advanceRefresh(r *Record) bool {
 	switch x := &r.Refresh; {
-	case x.Phase == NoRefresh || s.OwnerLost(r) || s.viewPending:
+	case x.Phase == NoRefresh || rf.OwnerLost(r) || rf.viewPending:
 		return false
 	case x.Asking():
-		r.PendingProbes = slices.DeleteFunc(r.PendingProbes, s.gone)
-		return len(r.PendingProbes) == 0 && s.concludeRefresh(r)
+		r.PendingProbes = slices.DeleteFunc(r.PendingProbes, rf.gone)
+		return len(r.PendingProbes) == 0 && rf.concludeRefresh(r)
 	case r.Task != NoTask:
 		return false
-	case !s.refreshable(r):
+	case !rf.refreshable(r):
 		r.Refresh = RefreshState{}
 		return true
 	case x.Phase == RefreshUndecided:
 		return false
 	}
 	r.Refresh.seen = nil
-	s.askNodes(r, RefreshProbing, s.workingHosts(r))
+	rf.askNodes(r, RefreshProbing, rf.workingHosts(r))
 	return true
 }
 
-// gone reports whether a node is no working member.
-func (s *State) gone(id cluster.NodeID) bool { return !s.Node(id).Alive() }
-
 // mayHost reports whether a service could have been started on a node by hand.
-func (s *State) mayHost(r *Record, id cluster.NodeID) bool {
-	only := s.PolicyOf(r).CopyOn
+func (rf *refresher) mayHost(r *Record, id cluster.NodeID) bool {
+	only := rf.PolicyOf(r).CopyOn
 	return only == 0 || only == id
 }
 
 // workingHosts returns the working members that a refresh asks.
-func (s *State) workingHosts(r *Record) (ids []cluster.NodeID) {
-	for _, n := range s.Nodes {
-		if n.Alive() && s.mayHost(r, n.ID) {
+func (rf *refresher) workingHosts(r *Record) (ids []cluster.NodeID) {
+	for _, n := range rf.Nodes {
+		if n.Alive() && rf.mayHost(r, n.ID) {
 			ids = append(ids, n.ID)
 		}
 	}
@@ -191,61 +198,48 @@ func (s *State) workingHosts(r *Record) (ids []cluster.NodeID) {
 }
 
 // askNodes begins a phase in which some nodes have to answer.
-func (s *State) askNodes(r *Record, phase RefreshPhase, ids []cluster.NodeID) {
+func (rf *refresher) askNodes(r *Record, phase RefreshPhase, ids []cluster.NodeID) {
 	r.Refresh.Phase, r.PendingProbes = phase, ids
-	s.assignTask(r, TaskProbe)
+	rf.lifecycle.assignTask(r, TaskProbe)
 }
 
-// takeSighting takes the answer of a node. advanceRefresh goes on when all have answered.
-func (s *State) takeSighting(r *Record, id cluster.NodeID, code int32) {
+// takeProbeResult takes the answer of a node. advanceRefresh goes on when all have answered.
+func (rf *refresher) takeProbeResult(r *Record, id cluster.NodeID, code int32) {
 	what := SeenUnknown
-	if code > 0 && code < int32(sightingCount) {
-		what = Sighting(code)
+	if code > 0 && code < int32(probeResultCount) {
+		what = ProbeResult(code)
 	}
 	x := &r.Refresh
-	x.seen = slices.DeleteFunc(x.seen, func(y nodeSighting) bool { return y.node == id })
-	x.seen = append(x.seen, nodeSighting{id, what})
-	s.out.NoneAffected = len(r.PendingProbes) > 0
+	x.seen = slices.DeleteFunc(x.seen, func(y nodeResult) bool { return y.node == id })
+	x.seen = append(x.seen, nodeResult{id, what})
+	rf.out.NoneAffected = len(r.PendingProbes) > 0
 }
 
 // retryRefreshes asks again where a refresh is undecided: for all services, or for those whose time has come.
-func (s *State) retryRefreshes(all bool) {
-	for _, r := range s.OrderedRecords() {
-		if r.Refresh.Phase == RefreshUndecided && (all || r.Refresh.retryAt <= s.now) {
-			s.makeDue(r, false)
+func (rf *refresher) retryRefreshes(all bool) {
+	for _, r := range rf.OrderedRecords() {
+		if r.Refresh.Phase == RefreshUndecided && (all || r.Refresh.retryAt <= rf.now) {
+			rf.makeDue(r, false)
 		}
 	}
 }
 
 // neighbours returns the services that r names, and those that name it, and its other copies.
-func (s *State) neighbours(r *Record) []*Record {
-	p := s.PolicyOf(r)
-	all := slices.Concat(s.Members(p.Family()), s.namers(r))
-	for _, name := range p.leaders() {
-		all = append(all, s.Members(name)...)
-	}
-	return all
-}
-
-// namers returns the services that name r.
-func (s *State) namers(r *Record) (all []*Record) {
-	if s.relations.inUse || !s.dependedOn[r.Name] {
-		return s.dependents(s.PolicyOf(r).Family())
-	}
-	for _, o := range s.OrderedRecords() {
-		if slices.Contains(s.PolicyOf(o).Depend, r.Name) {
-			all = append(all, o)
-		}
+func (rf *refresher) neighbours(r *Record) []*Record {
+	p := rf.PolicyOf(r)
+	all := slices.Concat(rf.RecordsOf(p.BaseName()), rf.dependentsOf(r))
+	for _, name := range p.prerequisites() {
+		all = append(all, rf.RecordsOf(name)...)
 	}
 	return all
 }
 
 // refreshGroup returns the related services whose refreshes end together with that of r, in their order. It returns
 // nil while one of them waits for an answer.
-func (s *State) refreshGroup(r *Record) (group []*Record) {
+func (rf *refresher) refreshGroup(r *Record) (group []*Record) {
 	visited := map[*Record]bool{r: true}
 	for queue := []*Record{r}; len(queue) > 0; queue = queue[1:] {
-		if x := queue[0]; !s.OwnerLost(x) { // otherwise it is refreshed later, and nothing starts it until then
+		if x := queue[0]; !rf.OwnerLost(x) { // otherwise it is refreshed later, and nothing starts it until then
 			if x.Refresh.Phase == RefreshDue && x.Task == NoTask || x.Refresh.Asking() && len(x.PendingProbes) > 0 {
 				return nil
 			}
@@ -253,13 +247,13 @@ func (s *State) refreshGroup(r *Record) (group []*Record) {
 				group = append(group, x)
 			}
 		}
-		for _, o := range s.neighbours(queue[0]) {
+		for _, o := range rf.neighbours(queue[0]) {
 			if !visited[o] {
 				visited[o], queue = true, append(queue, o)
 			}
 		}
 	}
-	slices.SortFunc(group, func(a, b *Record) int { return s.index[a.Name] - s.index[b.Name] })
+	slices.SortFunc(group, func(a, b *Record) int { return rf.index[a.Name] - rf.index[b.Name] })
 	return group
 }
 
@@ -287,7 +281,7 @@ func (w *writer) refreshState(x *RefreshState, withTexts bool) {
 func (r *reader) refreshState() RefreshState {
 	x := RefreshState{Phase: RefreshPhase(r.U8()), preview: r.Bool(), retryAt: r.I64()}
 	for range r.Count(maxNodes, 5) {
-		x.seen = append(x.seen, nodeSighting{r.Node(), Sighting(r.U8())})
+		x.seen = append(x.seen, nodeResult{r.Node(), ProbeResult(r.U8())})
 	}
 	x.Doubt = r.Text()
 	if x.Phase >= refreshPhaseCount {

@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -52,7 +51,7 @@ type condition struct {
 type Role struct {
 	// Of is the service with copies.
 	Of string
-	// Synchronous says that a Pair decides who is eligible. Otherwise the attributes in Scores do.
+	// Synchronous says that a Pair decides who is promotable. Otherwise the attributes in Scores do.
 	Synchronous bool
 	Scores      []string
 	// Remote are the nodes whose copies are never synchronous.
@@ -65,8 +64,8 @@ func (p *Relations) related() bool {
 		len(p.Require)+len(p.Prefer)+len(p.PreferAtStart)+len(p.After)+len(p.Uses)+len(p.Roles) > 0
 }
 
-// Family returns the name of the service in cluster.conf.
-func (p *ServicePolicy) Family() string {
+// BaseName returns the name of the service in cluster.conf.
+func (p *ServicePolicy) BaseName() string {
 	if p.CopyOf != "" {
 		return p.CopyOf
 	}
@@ -98,8 +97,8 @@ func (p *Relations) Required() (together, apart []string) {
 	return together, apart
 }
 
-// leaders returns the services that choose their nodes before this one.
-func (p *ServicePolicy) leaders() []string {
+// prerequisites returns the services that choose their nodes before this one.
+func (p *ServicePolicy) prerequisites() []string {
 	names := slices.Concat(p.Depend, p.After)
 	for _, c := range slices.Concat(p.Require, p.Prefer) {
 		if c.Service != "" {
@@ -191,25 +190,25 @@ func (p *Policy) sortServices() {
 			return cmp.Compare(last(a.Priority), last(b.Priority))
 		})
 	}
-	families := map[string][]ServicePolicy{}
+	bases := map[string][]ServicePolicy{}
 	for i := range all {
-		families[all[i].Family()] = append(families[all[i].Family()], all[i])
+		bases[all[i].BaseName()] = append(bases[all[i].BaseName()], all[i])
 	}
 	p.Services = make([]ServicePolicy, 0, len(all))
 	var add func(name string)
 	add = func(name string) {
-		members := families[name]
+		members := bases[name]
 		if len(members) == 0 {
 			return
 		}
-		delete(families, name)
-		for _, leader := range members[0].leaders() {
+		delete(bases, name)
+		for _, leader := range members[0].prerequisites() {
 			add(leader)
 		}
 		p.Services = append(p.Services, members...)
 	}
 	for i := range all {
-		add(all[i].Family())
+		add(all[i].BaseName())
 	}
 }
 
@@ -240,7 +239,7 @@ func newRelationIndex(p *Policy) relationIndex {
 		if s.CopyOf != "" {
 			x.copies[s.CopyOf] = append(x.copies[s.CopyOf], s.Name)
 		}
-		subjects := s.leaders()
+		subjects := s.prerequisites()
 		for _, c := range slices.Concat(s.Require, s.Prefer) {
 			for _, name := range c.Attributes() {
 				subjects = append(subjects, attributeSubject+name)
@@ -261,48 +260,6 @@ func newRelationIndex(p *Policy) relationIndex {
 		}
 	}
 	return x
-}
-
-// Members returns the copies of a service of cluster.conf, or its one record, or nothing.
-func (s *State) Members(family string) []*Record {
-	if names := s.relations.copies[family]; names != nil {
-		return s.records(names)
-	}
-	if r := s.Records[family]; r != nil && !r.Removed {
-		return []*Record{r}
-	}
-	return nil
-}
-
-// Promoters returns the service that promotes the copies of a service, or its copies.
-func (s *State) Promoters(family string) []*Record { return s.records(s.relations.promotedBy[family]) }
-
-// dependents returns the services that name a subject.
-func (s *State) dependents(subject string) []*Record { return s.records(s.relations.namedBy[subject]) }
-
-func (s *State) records(names []string) (all []*Record) {
-	for _, name := range names {
-		if r := s.Records[name]; r != nil {
-			all = append(all, r)
-		}
-	}
-	return all
-}
-
-// On returns the record of a service as a node sees it: that node's copy, or else its one record, or nil.
-func (s *State) On(family string, id cluster.NodeID) *Record {
-	if s.relations.copies[family] != nil {
-		return s.Records[resource.CopyName(family, s.NodeName(id))]
-	}
-	return s.Records[family]
-}
-
-// familyByName is ServicePolicy.Family for a record that may have lost its policy.
-func (s *State) familyByName(name string) string {
-	if at := strings.LastIndexByte(name, '@'); at >= 0 && s.NodeNamed(name[at+1:]) != nil {
-		return name[:at]
-	}
-	return name
 }
 
 func (w *writer) relations(p *ServicePolicy) {

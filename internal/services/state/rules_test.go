@@ -32,13 +32,16 @@ func newWorld(t *testing.T) *world {
 	return &world{run, t, r}
 }
 
-func checkRules(t *testing.T, rules []rule) {
+func checkRules(t *testing.T, rules []rule) { checkAnswers(t, func(w *world) any { return w }, rules) }
+
+// checkAnswers is checkRules where want is the answer to a question about the world.
+func checkAnswers(t *testing.T, question func(w *world) any, rules []rule) {
 	t.Parallel()
 	for _, tc := range rules {
 		w := newWorld(t)
 		tc.do(w)
 		want, text, _ := strings.Cut(tc.want, " | ")
-		if got := w.String(); got != want {
+		if got := fmt.Sprint(question(w)); got != want {
 			t.Errorf("%s:\n got %s\nwant %s", tc.name, got, want)
 		}
 		if !strings.Contains(w.said(), text) {
@@ -71,6 +74,9 @@ func (w *world) String() string {
 		note(r.StopFailedOn != 0, "may run on ", r.StopFailedOn)
 		note(!r.LocationKnown, "not known")
 		note(r.RetryAt != 0, "again in ", r.RetryAt-w.now)
+		note(r.MoveAt != 0, "moves in ", r.MoveAt-w.now)
+		note(r.pendingFailback != 0, "awaits ", r.pendingFailback)
+		note(r.stoppedByHand, "by hand")
 		note(len(r.restartTimes) > 0, len(r.restartTimes), " restarts")
 		note(r.FailureReason != "", r.FailureReason)
 		all = append(all, text)
@@ -334,7 +340,8 @@ func TestRules_Removed(t *testing.T) {
 		{"it is stopped, also if it is frozen", func(w *world) { w.web.Flags = api.FlagFrozen; w.removed() },
 			"web stopping on 1"},
 		{"not while rgmanager is disarmed", func(w *world) { w.disarm(); w.removed() }, "web started on 1"},
-		{"not before its owner is off", func(w *world) { w.goes(1, cluster.Failed); w.removed() }, "web started on 1"},
+		{"not before its owner is off", func(w *world) { w.goes(1, cluster.Failed); w.removed() },
+			"web started on 1"},
 		{"it stays known if its stop fails", func(w *world) { w.removed(); w.done(false) },
 			"web failed, may run on 1 | removed from the configuration"},
 		{"a stopped one is forgotten", func(w *world) { w.stopped(); w.removed() }, ""},
@@ -482,7 +489,7 @@ func TestRules_Look(t *testing.T) {
 	checkRules(t, []rule{
 		{"a lock", enable(func(w *world) { w.st.Locked = true }), again},
 		{"rgmanager is disarmed", enable((*world).disarm), again},
-		{"a node is in doubt", enable(func(w *world) { w.st.markServicesUnknown(w.st.ensureNode(4)) }),
+		{"a node is in doubt", enable(func(w *world) { w.st.membership.markServicesUnknown(w.st.ensureNode(4)) }),
 			"web stopped, not known, again in 60; = Fencing operation pending; try again later"},
 		{"the dependency stops", enable((*world).needsDisabled),
 			"web stopped, again in 60; db disabled; = Operation violates dependency rule"},
@@ -512,7 +519,8 @@ func TestRules_Look(t *testing.T) {
 		{"by a node that was not asked", found(members(1)[0], "service:web", 0), waits},
 		{"by another process", found(cluster.Member{Node: 2, Instance: 9}, "service:web", 0), waits},
 		{"by one that has failed",
-			missed(func(w *world) { w.goes(2, cluster.Failed); w.says(2, ReportProbed, ReportMsg{OK: true}) }), waits},
+			missed(func(w *world) { w.goes(2, cluster.Failed); w.says(2, ReportProbed, ReportMsg{OK: true}) }),
+			waits},
 		{"another guest is found", found(two, "vm:other", 0), waits},
 		{"it is found during a relocation, and what needs it starts", func(w *world) {
 			w.guest()
@@ -576,7 +584,7 @@ func TestRules_Moves(t *testing.T) {
 
 func TestRules_StoppedServices(t *testing.T) {
 	consider := func(change func(w *world)) func(*world) {
-		return func(w *world) { w.stopped(); change(w); w.st.startIfPossible(w.web) }
+		return func(w *world) { w.stopped(); change(w); w.st.lifecycle.startIfPossible(w.web) }
 	}
 	// Node 2 is preferred for a new service, but does not have the configuration yet.
 	fresh := func(change func(w *world)) func(*world) {
@@ -631,7 +639,8 @@ func TestRules_StoppedServices(t *testing.T) {
 		{"not after a person has stopped it", retry(0, func(w *world) { w.web.RetryAt = 0 }), "web stopped"},
 		{"not if it is disabled by then", retry(0, func(w *world) { w.web.State = api.ServiceDisabled }),
 			"web disabled, again in 0"},
-		{"not during a look", retry(0, func(w *world) { w.web.Task = TaskProbe }), "web stopped, asks [], again in 0"},
+		{"not during a look", retry(0, func(w *world) { w.web.Task = TaskProbe }),
+			"web stopped, asks [], again in 0"},
 		{"once, if no node is there", retry(0, func(w *world) { w.standby(1, 2, 3) }), "web stopped"},
 		{"and again, if there is no room",
 			retry(0, func(w *world) { w.standby(1, 3); w.add("db", 2, ServicePolicy{Exclusive: 1}) }), noRoom},
@@ -678,8 +687,8 @@ func TestRules_WhyANodeIsNotTaken(t *testing.T) {
 	} {
 		w := newWorld(t)
 		change(w.st.Node(2))
-		if w.st.refusal(w.web, 2) != want {
-			t.Errorf("%q, want %q", w.st.refusal(w.web, 2), want)
+		if w.st.Placer.refusal(w.web, 2) != want {
+			t.Errorf("%q, want %q", w.st.Placer.refusal(w.web, 2), want)
 		}
 	}
 }
@@ -774,7 +783,7 @@ func TestRules_IgnoredCommands(t *testing.T) {
 			n.ConfigVersion = 0
 			w.has(2)
 			n.Joined, n.Instance, w.st.viewPending = true, 2, false
-			w.st.startIfPossible(w.web)
+			w.st.lifecycle.startIfPossible(w.web)
 		}
 	}
 	checkRules(t, []rule{

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
@@ -44,7 +45,8 @@ func TestRequests(t *testing.T) {
 	)
 	checkRules(t, []rule{
 		{"it is removed", ask("disable", 0, (*world).removed), "web stopping on 1; = Service does not exist"},
-		{"a member has just gone", ask("disable", 0, func(w *world) { w.view.Members = members(1, 3) }), runs + again},
+		{"a member has just gone", ask("disable", 0, func(w *world) { w.view.Members = members(1, 3) }),
+			runs + again},
 
 		{"a better node can run it", send(Failback{"service:web", 2}, better),
 			"web stopping on 1, from 1, to 2 | node lnx2 can run it"},
@@ -71,7 +73,8 @@ func TestRequests(t *testing.T) {
 		{"that node only got the request", ask("enable", 0, stopped, leaving3), "web starting on 2"},
 		{"no node may run it", ask("enable", 0, stopped, func(w *world) { w.standby(1, 2, 3) }),
 			"web stopped; = Service not runnable"},
-		{"an exclusive one has room", ask("enable", 0, stopped, db(true, 1, 2)), "web starting on 3; db started on 2"},
+		{"an exclusive one has room", ask("enable", 0, stopped, db(true, 1, 2)),
+			"web starting on 3; db started on 2"},
 		{"it is weaker", ask("enable", 0, stopped, only2, db(true, 2, 1)), noRoom},
 		{"there is no central processing", ask("enable", 0, stopped, only2, db(false, 1, 2)), noRoom},
 		{"it is not exclusive", ask("enable", 0, stopped, only2, db(true, 0, 2)), noRoom},
@@ -142,5 +145,108 @@ func TestRequests_Idle(t *testing.T) {
 		{"it is known", idle(2, func(w *world) { w.goes(2, cluster.Left) }), refused},
 		{"it is a member", idle(2, func(w *world) { w.st.Node(2).ServicesKnown = false }), refused},
 		{"it does not exist", idle(7, func(*world) {}), refused},
+	})
+}
+
+// crowdedOut makes web a disabled exclusive service, whose only node runs a weaker one.
+func crowdedOut(w *world) {
+	story(isCentral, isDisabled, isExclusive, onStandby(1, 3))(w)
+	w.add("db", 2, ServicePolicy{Exclusive: 2})
+}
+
+func TestRequests_Answers(t *testing.T) {
+	t.Parallel()
+	enable, depend := asks("enable", 0), api.ResultDepend
+	for _, tc := range []struct {
+		name string
+		do   step
+		want api.Result
+	}{
+		{"there is a lock", story(underLock, orders(QueryLock{})), api.ResultYes},
+		{"there is none", orders(QueryLock{}), api.ResultNo},
+		{"the owner is lost", story(isLost, asks("stop", 0)), api.ResultFencePending},
+		{"it is frozen", story(isFrozen, asks("disable", 0)), api.ResultFrozen},
+		{"it may only finish a move", story(isStopped, isDisarmed, func(w *world) { w.web.Finishing = true }, enable),
+			api.ResultFrozen},
+		{"start a disabled one", story(isDisabled, asks("start", 0)), api.ResultFail},
+		{"freeze it", story(isDisabled, asks("freeze", 0)), api.ResultOK},
+		{"freeze a failed one", story(isFailed, asks("freeze", 0)), api.ResultAgain},
+		{"enable it", story(isFailed, enable), api.ResultFail},
+		{"enable during a lock", story(isStopped, underLock, enable), api.ResultAgain},
+		{"while a node is in doubt", story(isStopped, nodeFails(2), enable), api.ResultFencePending},
+		{"without the dependency", story(isStopped, needsDisabled, enable), depend},
+		{"outside the domain", story(isStopped, onlyOn(1), enable), api.ResultFail},
+		{"a copy on another node", story(isStopped, isCopy, asks("enable", 2)), api.ResultInvalid},
+		{"restart during a lock", story(underLock, asks("restart", 0)), api.ResultAgain},
+		{"convalesce a whole one", asks("convalesce", 0), api.ResultAlreadyRunning},
+		{"a stopped one", story(isStopped, asks("convalesce", 0)), api.ResultInvalid},
+		{"enable repairs a subtree", story(lacksSubtree, enable, ends(true)), api.ResultOK},
+		{"disable a disabled one", story(isDisabled, asks("disable", 0)), api.ResultOK},
+		{"relocate it", story(isDisabled, asks("relocate", 0)), api.ResultInvalid},
+		{"relocate a copy", story(isCopy, asks("relocate", 0)), api.ResultInvalid},
+		{"to the owner", asks("relocate", 1), api.ResultOK},
+		{"to an occupied node", story(another("db", 2, isExclusive), asks("relocate", 2)), depend},
+		{"from the only node", story(onlyOn(1), asks("relocate", 0)), api.ResultRestored},
+		{"migrate a service", asks("migrate", 2), api.ResultInvalid},
+		{"a guest to its owner", story(isGuest, asks("migrate", 1)), api.ResultOK},
+		{"out of its domain", story(isGuest, onlyOn(1), asks("migrate", 2)), depend},
+		{"a relocation waits for a stop", story(asks("stop", 0), asks("relocate", 0), ends(true)), api.ResultOK},
+	} {
+		w := newWorld(t)
+		tc.do(w)
+		if got := w.st.out.Replies; len(got) != 1 || got[0].Result != tc.want {
+			t.Errorf("%s: %s, want %v", tc.name, w, tc.want)
+		}
+	}
+}
+
+func TestRequests_Effects(t *testing.T) {
+	enable, disable, refresh := asks("enable", 0), asks("disable", 0), asks("refresh", 0)
+	const ok, probes = "; = Success", ", asks [1 2 3]; = Success"
+	checkRules(t, []rule{
+		{"a preview", story(isDisarmed, orders(Preview{})), webRuns + probes},
+		{"a freeze does not wait for a refresh", story(refresh, asks("freeze", 0)),
+			webRuns + ", frozen" + probes + ok},
+		{"unless another request does", story(refresh, asks("stop", 0), asks("freeze", 0)), webRuns + probes},
+		{"it waits for other tasks", story(isBusy, asks("freeze", 0)), webRuns + ", busy"},
+		{"and is answered then", story(isBusy, asks("freeze", 0), ends(true)), webRuns + ", frozen" + ok},
+		{"it keeps a stop by hand", story(isStopped, byHand, asks("freeze", 0)), "web stopped, frozen, by hand" + ok},
+		{"a thaw ends that", story(isStopped, byHand, isFrozen, asks("unfreeze", 0)), "web stopped" + probes},
+		{"in release 0.1.0 it starts at once", story(oldRelease, isStopped, isFrozen, asks("unfreeze", 0)),
+			"web starting on 3" + ok},
+		{"an undecided service can be disabled", story(isUndecided, disable), "web stopping on 1"},
+		{"a disable ends the retries", story(isStopped, retryIn(1), disable), "web disabled" + ok},
+		{"it repeats a failed stop", story(isFailed, isDisabled, disable, ends(true)), "web disabled" + ok},
+		{"if that node works", story(isFailed, notJoined(1), disable),
+			"web disabled, may run on 1; = Warning; see system logs"},
+		{"enable prefers the node that is asked", story(isStopped, inDomain(2), enable), "web starting on 3"},
+		{"unless the service has preferences", story(isStopped, prefersNode2, enable), "web starting on 2"},
+		{"of both kinds", story(isStopped, relates(Relations{Prefer: onNode("lnx2"), PreferAtStart: onNode("lnx2")}),
+			enable), "web starting on 2"},
+		{"or that node is not ready", story(isStopped, unreadyOn(3), enable), "web starting on 2"},
+		{"a person may name it anyway", story(isStopped, unreadyOn(3), asks("enable", 3)), "web starting on 3"},
+		{"it makes room", story(crowdedOut, enable), "web stopped, again in 60; db stopping on 2"},
+		{"and is answered after the start", story(crowdedOut, enable, about("db", ends(true)), ends(true)),
+			"web started on 2; db stopped, again in 60" + ok},
+		{"a copy is enabled although it cannot start", story(isCopy, isDisabled, onStandby(1), enable),
+			"web stopped; = Target node dead / nonexistent"},
+		{"or is answered after its start", story(isCopy, isDisabled, enable, ends(true)), webRuns + ok},
+	})
+}
+
+func TestRequests_EnableARole(t *testing.T) {
+	t.Parallel()
+	playCases(t, []databaseCase{
+		{"it waits for a node", "stopped false", func(d database) any {
+			d.stop().r.stoppedByHand = true
+			d.st.Node(nodeA).ConfigVersion, d.st.Node(nodeB).ConfigVersion = 0, 0
+			d.ask("enable", d.r)
+			return fmt.Sprint(d.r.State, " ", d.r.stoppedByHand)
+		}},
+		{"the scores choose, not the node that is asked", "2", func(d database) any {
+			d.scored("1", "9", "1").stop().st.PolicyOf(d.r).Prefer = beside("none")
+			d.ask("enable", d.r)
+			return d.r.Owner
+		}},
 	})
 }

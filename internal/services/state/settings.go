@@ -3,15 +3,10 @@ package state
 import (
 	"cmp"
 	"slices"
-	"strings"
-
-	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/platform"
 )
 
-// What a person decided outlives the daemons. The state has a table of settings, each node
-// saves that table, and a node that joins brings its own along. For each subject the later
+// The decisions of administrators must survive a restart of the whole cluster. So the state has a table of settings,
+// each node saves that table, and a node that joins brings its own along. For each subject the later
 // choice wins, so nodes may come back in any order. docs/adr/0058 has the reasons.
 
 const (
@@ -145,133 +140,4 @@ func (r *reader) settings() (t Settings) {
 		t.Merge(c)
 	}
 	return t
-}
-
-// recordSetting records a decision that a person makes now.
-func (s *State) recordSetting(what SettingKind, name string, on bool) {
-	s.out.SettingsChanged = true
-	c := Setting{Name: name, What: what, On: on, MadeAt: max(s.now, s.Settings.Get(what, name).MadeAt+1)}
-	if what == SettingDisarmed {
-		c.Until, c.By = s.DisarmedUntil, s.DisarmedBy
-	}
-	s.Settings.Merge(c)
-}
-
-// mergeSettings merges what a node has saved, and brings nodes and services in line with the
-// result. The caller evaluates the services afterwards.
-func (s *State) mergeSettings(saved Settings) {
-	before := slices.Clone(s.Settings)
-	s.Settings.Merge(saved...)
-	s.out.SettingsChanged = true
-	if len(s.Settings) == 0 {
-		return
-	}
-	// If its time is over, housekeeping arms the cluster.
-	if c := s.Settings.Get(SettingDisarmed, ""); c.MadeAt != 0 && c.Until != s.DisarmedUntil {
-		s.markDisarmed(c.Until, c.By)
-	}
-	for _, n := range s.Nodes {
-		if c := s.Settings.Get(SettingStandby, n.Name); c.MadeAt != 0 {
-			s.markStandby(n, c.On)
-		}
-	}
-	for _, r := range s.OrderedRecords() {
-		if c := s.Settings.Get(SettingFrozen, r.Name); c.MadeAt != 0 && c.On != (r.Flags&api.FlagFrozen != 0) {
-			s.setFrozen(r, c.On)
-			s.addDecision(Decision{Service: r.Name, From: r.State, Why: "a saved decision freezes or unfreezes it"})
-		}
-		if before.Get(SettingDisabled, r.Name).On && !s.disabled(r) && s.PolicyOf(r).Autostart {
-			s.undoDisable(r)
-		}
-		s.keepDisabled(r)
-	}
-}
-
-func (s *State) disabled(r *Record) bool { return s.Settings.Get(SettingDisabled, r.Name).On }
-
-// undoDisable releases a service that an outdated setting has disabled.
-func (s *State) undoDisable(r *Record) {
-	if r.StopFailedOn != 0 {
-		return // it may still be running there
-	}
-	switch {
-	case r.State == api.ServiceDisabled:
-		s.update(r, func() { r.State = api.ServiceStopped })
-		s.addDecision(
-			Decision{Service: r.Name, From: api.ServiceDisabled, To: api.ServiceStopped, Why: "it was enabled later"})
-	case r.Task == TaskStop && r.AfterStop == AfterStopDisable:
-		r.AfterStop = AfterStopEvaluate
-	}
-}
-
-// keepDisabled disables a service that is meant to be, but is not. It reports whether it did.
-func (s *State) keepDisabled(r *Record) bool {
-	const why = "it was disabled, and has not been enabled since"
-	switch {
-	case r.Task != NoTask || !s.disabled(r):
-		return false
-	case r.State == api.ServiceStopped || r.State == api.ServiceRecovering:
-		s.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceDisabled, Why: why})
-		s.log(s.LowestMember(), platform.LevelNotice, r, "Service %s is disabled", r.Name)
-		s.update(r, func() { r.State = api.ServiceDisabled })
-		s.replyToRequester(r, api.ResultFail)
-		r.resetAttempt()
-	case r.State == api.ServiceStarted && !s.Unmanaged(r) && !s.OwnerLost(r):
-		s.addDecision(Decision{Service: r.Name, From: api.ServiceStarted, To: api.ServiceStopping, Why: why})
-		s.stop(r, AfterStopDisable, api.ServiceStopping)
-	default:
-		return false
-	}
-	return true
-}
-
-// renameSettings moves what is recorded under the name of a node to its new name. The node is not a member.
-func (s *State) renameSettings(was, now string) {
-	for _, c := range slices.Clone(s.Settings) {
-		moved := c
-		attribute, ofNode := strings.CutPrefix(c.Name, attributeKey(was, ""))
-		family, ofCopy := strings.CutSuffix(c.Name, resource.CopyName("", was))
-		switch {
-		case !c.On:
-			continue
-		case c.What == SettingPair:
-			s.renameInPair(s.Settings.Pair(c.Name), was, now)
-			continue
-		case c.What == SettingStandby && c.Name == was:
-			moved.Name = now
-		case c.What == SettingAttribute && ofNode:
-			moved.Name = attributeKey(now, attribute)
-		case (c.What == SettingDisabled || c.What == SettingFrozen) && ofCopy:
-			moved.Name = resource.CopyName(family, now)
-		default:
-			continue
-		}
-		moved.MadeAt = max(s.now, s.Settings.Get(c.What, moved.Name).MadeAt+1)
-		s.Settings.Merge(moved)
-		s.recordSetting(c.What, c.Name, false)
-	}
-}
-
-// renameInPair gives a node of a pair its new name, so that nobody waits for the old one. The owner of a role makes
-// its own next pair.
-func (s *State) renameInPair(p Pair, was, now string) {
-	names := []string{p.Primary, p.SyncStandby}
-	i := slices.Index(names, was)
-	if i >= 0 && !slices.ContainsFunc(s.Promoters(p.Service), func(r *Record) bool { return r.Owner != 0 }) {
-		names[i] = now
-		s.Settings.Merge(p.Next(s.now, names[0], names[1]).Setting())
-	}
-}
-
-// forgetRemoved takes back the settings about services that have left the configuration.
-func (s *State) forgetRemoved() {
-	for _, c := range slices.Clone(s.Settings) {
-		ofData := (c.What == SettingPair || c.What == SettingPosition) && s.Version >= RolesVersion // see forgetData
-		if r := s.Records[c.Name]; c.On && r != nil && r.Removed && !ofData {
-			s.recordSetting(c.What, c.Name, false)
-		}
-	}
-	s.Settings = slices.DeleteFunc(s.Settings, func(c Setting) bool {
-		return !c.On && c.What != SettingStandby && s.Records[c.Name] == nil && c.MadeAt < s.now-forgetAfter
-	})
 }

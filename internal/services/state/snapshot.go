@@ -21,8 +21,8 @@ func (s *State) write(withTexts bool) []byte {
 	w.policy(s.Policy)
 	w.Bool(s.Locked)
 	w.U64(s.Ring)
-	w.U64(s.startCount)
-	w.I64(s.beganAt)
+	w.U64(s.lifecycle.startCount)
+	w.I64(s.membership.beganAt)
 	if withTexts {
 		w.U64(s.LastDecision)
 	}
@@ -49,8 +49,8 @@ func (s *State) write(withTexts bool) []byte {
 	w.I64(s.DisarmedUntil)
 	w.settings(s.Settings)
 	if w.Version >= RolesVersion {
-		w.settings(s.transient)
-		w.dampenings(s.dampenings)
+		w.settings(s.Attributes.transient)
+		w.dampenings(s.Attributes.dampenings)
 	}
 	if !withTexts {
 		return w.Bytes()
@@ -107,9 +107,9 @@ func (w *writer) record(r *Record, withTexts bool) {
 	w.Bool(r.Revoked)
 	if w.Version >= RolesVersion {
 		w.I64(r.MoveAt)
-		w.Node(r.awaited)
+		w.Node(r.pendingFailback)
 		w.Node(r.forced)
-		w.bits(r.resting, r.rescored)
+		w.bits(r.stoppedByHand, r.rescored)
 		w.U8(uint8(r.sync))
 		w.I64(r.syncCounter)
 		w.followers(r.Followers)
@@ -117,7 +117,7 @@ func (w *writer) record(r *Record, withTexts bool) {
 		w.Node(r.confirmed)
 		w.Node(r.continuous)
 		w.Node(r.lentTo)
-		w.holding(r.Holding)
+		w.positionReport(r.Data)
 		w.health(r.Health)
 		w.U64(r.stalls)
 		w.U64(r.writtenIn)
@@ -158,11 +158,11 @@ func (r *reader) record() *Record {
 	x.FailureReason = r.Text()
 	x.Appointment = Appointment{r.Node(), r.Node(), r.Bool()}
 	if r.Version >= RolesVersion {
-		x.MoveAt, x.awaited, x.forced = r.I64(), r.Node(), r.Node()
-		r.bits(&x.resting, &x.rescored)
+		x.MoveAt, x.pendingFailback, x.forced = r.I64(), r.Node(), r.Node()
+		r.bits(&x.stoppedByHand, &x.rescored)
 		x.sync, x.syncCounter, x.Followers, x.Lagging = SyncState(r.U8()), r.I64(), r.followers(), r.texts()
 		x.confirmed, x.continuous, x.lentTo = r.Node(), r.Node(), r.Node()
-		x.Holding, x.Health, x.stalls, x.writtenIn = r.holding(), r.health(), r.U64(), r.U64()
+		x.Data, x.Health, x.stalls, x.writtenIn = r.positionReport(), r.health(), r.U64(), r.U64()
 		r.failures(x)
 		x.Refresh, x.Finishing = r.refreshState(), r.Bool()
 	}
@@ -224,7 +224,8 @@ func Restore(b []byte, newest uint8) (*State, error) {
 	s := New(newest)
 	s.Version = r.Version
 	s.setPolicy(r.policy())
-	s.Locked, s.Ring, s.startCount, s.beganAt, s.LastDecision = r.Bool(), r.U64(), r.U64(), r.I64(), r.U64()
+	s.Locked, s.Ring, s.lifecycle.startCount, s.membership.beganAt, s.LastDecision = r.Bool(), r.U64(), r.U64(),
+		r.I64(), r.U64()
 	for range r.Count(maxNodes, 39) {
 		n := &Node{ID: r.Node(), Name: r.Text(), Instance: r.U32(), JoinSerial: r.U32()}
 		r.bits(&n.Member, &n.Joined, &n.Quorate, &n.Leaving, &n.ServicesKnown, &n.Safe, &n.Standby)
@@ -249,7 +250,7 @@ func Restore(b []byte, newest uint8) (*State, error) {
 	s.DisarmedUntil = r.I64()
 	s.Settings = r.settings()
 	if r.Version >= RolesVersion {
-		s.transient, s.dampenings = r.settings(), r.dampenings()
+		s.Attributes.transient, s.Attributes.dampenings = r.settings(), r.dampenings()
 	}
 	s.DisarmedBy = r.Text()
 	for range r.Count(MaxHistory, 36) {

@@ -85,6 +85,7 @@ func TestSnapshot_Invalid(t *testing.T) {
 		"a state is too high":  func(_ *State, r *Record) { r.State = api.ServiceMigrating + 1 },
 		"an unknown task":      func(_ *State, r *Record) { r.Task = taskCount },
 		"an unknown next step": func(_ *State, r *Record) { r.AfterStop = afterStopCount },
+		"an unknown sync":      func(_ *State, r *Record) { r.sync = syncStateCount },
 		"a service twice":      func(s *State, r *Record) { s.order, s.Records["x"] = []*Record{r, r}, r },
 		"node 0":               func(s *State, _ *Record) { s.Nodes[0].ID = 0 },
 		"a node twice":         func(s *State, _ *Record) { s.Nodes[0].ID = 2 },
@@ -125,7 +126,7 @@ func TestState_RemovedNode(t *testing.T) {
 	if w.web.Owner == 0 {
 		t.Errorf("web waits for the removed node: %s", w)
 	}
-	w.st.distrustAbsentNodes(w.st.Ring)
+	w.st.membership.distrustAbsentNodes(w.st.Ring)
 	if unknown := w.st.UnknownNodes(); unknown != nil {
 		t.Errorf("after a loss of quorum, services would wait for %v", unknown)
 	}

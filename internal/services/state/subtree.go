@@ -23,84 +23,85 @@ const (
 )
 
 // repair gives the owner that task.
-func (s *State) repair(r *Record, what Repair) {
+func (lc *lifecycle) repair(r *Record, what Repair) {
 	r.Repair, r.RetryAt = what, 0
-	s.assignTask(r, TaskConvalesce)
+	lc.assignTask(r, TaskConvalesce)
 }
 
 // subtreesFailed takes the next step after a failed check that is confined to subtrees.
-func (s *State) subtreesFailed(r *Record, culprit string, damage resource.Lack) {
+func (lc *lifecycle) subtreesFailed(r *Record, culprit string, damage resource.Lack) {
 	size := damage.Critical
 	if size == r.Lack.Critical { // those were left out before
 		size = 0
 	}
-	s.countFailedCheck(r, culprit, size)
+	lc.failures.countFailedCheck(r, culprit, size)
 	what, why := RepairFailed, "restarts only "+damage.Subtrees
 	if !damage.Retried {
 		why = "stops only " + damage.Subtrees
 	}
-	if size > 0 && s.exhausted(r, r.Owner) {
-		s.giveUpOn(r, r.Owner)
+	if size > 0 && lc.failures.exhausted(r, r.Owner) {
+		lc.failures.giveUpOn(r, r.Owner)
 		if damage.Essential {
-			s.stop(r, AfterStopRecover, api.ServiceRecoverable)
+			lc.stop(r, AfterStopRecover, api.ServiceRecoverable)
 			return
 		}
-		if s.moveForSubtrees(r, damage) {
+		if lc.moveForSubtrees(r, damage) {
 			return
 		}
 		what, why = RepairLeaveOut, "stops only "+damage.Subtrees
 	}
-	s.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Node: r.Owner, Why: why + r.ordinal()})
-	s.repair(r, what)
+	lc.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Node: r.Owner, Why: why + r.ordinal()})
+	lc.repair(r, what)
 }
 
 // repairDone takes the end of TaskConvalesce.
-func (s *State) repairDone(r *Record, m ReportMsg) {
+func (lc *lifecycle) repairDone(r *Record, m ReportMsg) {
 	asked := r.Repair == RepairAll
 	res := api.ResultOK
 	if !m.OK || m.Lack.Subtrees != "" {
 		res = api.ResultFail
 	}
-	s.replyToRequester(r, res)
-	if !m.OK && s.Version < RolesVersion {
+	lc.replyToRequester(r, res)
+	if !m.OK && lc.Version < RolesVersion {
 		return
 	}
 	if !m.OK || m.Lack.Retried && r.Repair != RepairLeaveOut {
-		s.cause = "repair of " + r.Name + " on " + s.NodeName(r.Owner) + " failed" + s.agentReason
+		lc.cause = "repair of " + r.Name + " on " + lc.NodeName(r.Owner) + " failed" + lc.agentReason
 	}
 	switch {
-	case !m.OK && !s.Unmanaged(r):
-		s.countFailedStart(r, wholeService)
-		s.leaveOwner(r)
+	case !m.OK && !lc.Unmanaged(r):
+		lc.failures.countFailedStart(r, wholeService)
+		lc.leaveOwner(r)
 		return
 	case !m.OK:
 		return // the next check finds it
 	case m.Lack.Retried && r.Repair != RepairLeaveOut:
-		s.countFailedStart(r, m.Lack.Critical)
-		if !asked && s.moveForSubtrees(r, m.Lack) {
+		lc.failures.countFailedStart(r, m.Lack.Critical)
+		if !asked && lc.moveForSubtrees(r, m.Lack) {
 			return
 		}
 	}
-	s.noteLack(r, m.Lack)
+	lc.noteLack(r, m.Lack)
 }
 
 // moveForSubtrees stops a service that lacks critical subtrees if another node may run more of it, and reports
 // whether it did. Those nodes come first where it has not failed yet, and then those where less has failed.
-func (s *State) moveForSubtrees(r *Record, lack resource.Lack) bool {
-	if lack.Critical == 0 || s.Locked || s.Unmanaged(r) || s.disablesAfterStart(r) || !s.DependencyMet(r) {
+func (lc *lifecycle) moveForSubtrees(r *Record, lack resource.Lack) bool {
+	if lack.Critical == 0 || lc.Locked || lc.Unmanaged(r) || lc.disablesAfterStart(r) ||
+		!lc.constraints.DependencyMet(r) {
 		return false
 	}
-	tried := append(r.brokenNodes(), r.Tried...)
-	if s.placeAfterStop(r, tried, 0, outlook{}) == 0 {
+	tried := slices.Concat(r.brokenNodes(), lc.failures.worseNodes(r, lack.Critical), r.Tried)
+	if lc.placer.placeAfterStop(r, tried, 0, assumptions{}) == 0 {
 		tried = slices.DeleteFunc(tried, func(id cluster.NodeID) bool {
 			x := r.on(id)
 			return x != nil && x.size < lack.Critical || x == nil && id == r.origin
 		})
 	}
-	if s.placeAfterStop(r, tried, 0, outlook{}) == 0 {
+	if lc.placer.placeAfterStop(r, tried, 0, assumptions{}) == 0 {
 		return false
 	}
-	s.addDecision(Decision{
+	lc.addDecision(Decision{
 		Service: r.Name, From: r.State, To: api.ServiceRecoverable, Why: "another node may run " + lack.Subtrees,
 	})
 	// If no node can start more, it comes back.
@@ -110,22 +111,22 @@ func (s *State) moveForSubtrees(r *Record, lack resource.Lack) bool {
 		r.origin, r.backAtOrigin = r.Owner, false
 	}
 	r.Tried = tried
-	s.leaveOwner(r)
+	lc.leaveOwner(r)
 	return true
 }
 
 // lackChanged takes the news that a change of the configuration has started subtrees, or has failed to.
-func (s *State) lackChanged(r *Record, lack resource.Lack) {
+func (lc *lifecycle) lackChanged(r *Record, lack resource.Lack) {
 	if lack.Retried {
-		s.cause = "start of " + lack.Subtrees + " on " + s.NodeName(r.Owner) + " failed" + s.agentReason
-		s.countFailedStart(r, lack.Critical)
+		lc.cause = "start of " + lack.Subtrees + " on " + lc.NodeName(r.Owner) + " failed" + lc.agentReason
+		lc.failures.countFailedStart(r, lack.Critical)
 	}
-	s.noteLack(r, lack)
+	lc.noteLack(r, lack)
 }
 
 // noteLack records what a started service runs without, and when that is tried again.
-func (s *State) noteLack(r *Record, lack resource.Lack) {
-	s.update(r, func() { r.Flags, r.Lack = withFlag(r.Flags, api.FlagPartial, lack.Subtrees != ""), lack })
+func (lc *lifecycle) noteLack(r *Record, lack resource.Lack) {
+	lc.update(r, func() { r.Flags, r.Lack = withFlag(r.Flags, api.FlagPartial, lack.Subtrees != ""), lack })
 	r.RetryAt = 0
 	if !lack.Retried {
 		r.FailureReason = ""
@@ -135,20 +136,20 @@ func (s *State) noteLack(r *Record, lack resource.Lack) {
 		return
 	}
 	r.lengthenPause()
-	r.RetryAt = s.now + r.pause()
-	s.log(r.Owner, platform.LevelWarning, r, "Service %s runs without %s, which is tried again in %d s",
+	r.RetryAt = lc.now + r.pause()
+	lc.log(r.Owner, platform.LevelWarning, r, "Service %s runs without %s, which is tried again in %d s",
 		r.Name, lack.Subtrees, r.pause())
-	s.addDecision(Decision{
+	lc.addDecision(Decision{
 		Service: r.Name, From: api.ServiceStarted, To: api.ServiceStarted, Node: r.Owner,
 		Why: "runs without " + lack.Subtrees + r.ordinal(),
 	})
 }
 
 // retrySubtrees tries the subtrees again that were left out, when their pause is over.
-func (s *State) retrySubtrees(r *Record) {
-	if s.Unmanaged(r) || s.Locked || s.OwnerLost(r) {
-		r.RetryAt = s.now + r.pause()
+func (lc *lifecycle) retrySubtrees(r *Record) {
+	if lc.Unmanaged(r) || lc.Locked || lc.OwnerLost(r) {
+		r.RetryAt = lc.now + r.pause()
 		return
 	}
-	s.repair(r, RepairFailed)
+	lc.repair(r, RepairFailed)
 }

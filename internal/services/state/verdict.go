@@ -27,31 +27,31 @@ type verdict struct {
 }
 
 // concludeRefresh acts on the answers about a service and those related to it. It reports false if some are missing.
-func (s *State) concludeRefresh(r *Record) bool {
+func (rf *refresher) concludeRefresh(r *Record) bool {
 	if r.Refresh.preview {
-		s.endProbes(r)
+		rf.lifecycle.endProbes(r)
 		r.Refresh.Phase = NoRefresh
 		return true
 	}
-	group := slices.DeleteFunc(s.refreshGroup(r), func(x *Record) bool { return x.Refresh.preview })
+	group := slices.DeleteFunc(rf.refreshGroup(r), func(x *Record) bool { return x.Refresh.preview })
 	verdicts := make([]verdict, len(group))
 	for i, x := range slices.Backward(group) { // the order of stops
-		s.cause = x.taskCause
-		if slices.ContainsFunc(s.workingHosts(x), x.Refresh.unasked) { // it has joined since
-			s.makeDue(x, false)
+		rf.cause = x.taskCause
+		if slices.ContainsFunc(rf.workingHosts(x), x.Refresh.unasked) { // it has joined since
+			rf.makeDue(x, false)
 			return true
 		}
-		verdicts[i] = s.judge(x)
+		verdicts[i] = rf.decide(x)
 		if verdicts[i].doubt == "" && len(verdicts[i].strays) > 0 {
-			s.clearStrays(x, verdicts[i])
+			rf.clearStrays(x, verdicts[i])
 			return true
 		}
 	}
 	// All records are corrected before anything is started by them.
 	next := make([]func(), len(group))
 	for i, x := range group {
-		s.cause = x.taskCause
-		next[i] = s.correct(x, verdicts[i])
+		rf.cause = x.taskCause
+		next[i] = rf.correct(x, verdicts[i])
 	}
 	for _, do := range next {
 		do()
@@ -61,11 +61,11 @@ func (s *State) concludeRefresh(r *Record) bool {
 
 // unasked reports whether a node has given no answer.
 func (x *RefreshState) unasked(id cluster.NodeID) bool {
-	return !slices.ContainsFunc(x.seen, func(y nodeSighting) bool { return y.node == id })
+	return !slices.ContainsFunc(x.seen, func(y nodeResult) bool { return y.node == id })
 }
 
 // where returns the nodes whose answers are between two sightings, sorted.
-func (x *RefreshState) where(least, most Sighting) (ids []cluster.NodeID) {
+func (x *RefreshState) where(least, most ProbeResult) (ids []cluster.NodeID) {
 	for _, y := range x.seen {
 		if least <= y.what && y.what <= most {
 			ids = append(ids, y.node)
@@ -77,45 +77,45 @@ func (x *RefreshState) where(least, most Sighting) (ids []cluster.NodeID) {
 
 // foundOn returns the nodes on which a service could stay: those that run all of it, or have promoted it. If there is
 // none, it is the one node that runs a part of it, unless that is the owner or the part lacks its promotion.
-func (s *State) foundOn(r *Record) []cluster.NodeID {
-	p := s.PolicyOf(r)
+func (rf *refresher) foundOn(r *Record) []cluster.NodeID {
+	p := rf.PolicyOf(r)
 	found := r.Refresh.where(SeenPromoted, SeenWhole)
 	parts := r.Refresh.where(SeenPart, SeenWhole)
 	if len(parts) == 1 && parts[0] != r.Owner && len(p.Roles) == 0 {
 		found = parts
 	}
 	return slices.DeleteFunc(found, func(id cluster.NodeID) bool {
-		return id != r.Owner && (s.gone(id) || !s.Policy.Domain(p.Domain).Allows(id))
+		return id != r.Owner && (rf.gone(id) || !rf.Policy.Domain(p.Domain).Allows(id))
 	})
 }
 
-// judge returns the verdict about a service. It changes nothing.
-func (s *State) judge(r *Record) (v verdict) {
-	x, found := &r.Refresh, s.foundOn(r)
+// decide returns the verdict about a service. It changes nothing.
+func (rf *refresher) decide(r *Record) (v verdict) {
+	x, found := &r.Refresh, rf.foundOn(r)
 	switch {
 	case slices.Contains(found, r.Owner):
 		v.keeper = r.Owner
 	case len(found) == 1:
 		v.keeper = found[0]
 	case len(found) > 1:
-		return verdict{doubt: "runs on " + s.NodeNames(found) + "; stop it by hand on all of them but one"}
+		return verdict{doubt: "runs on " + rf.NodeNames(found) + "; stop it by hand on all of them but one"}
 	}
 	v.strays = slices.DeleteFunc(x.where(SeenFault, SeenWhole), func(id cluster.NodeID) bool {
 		return id == v.keeper || id == r.Owner && v.keeper == 0
 	})
-	if v.keeper != 0 && x.on(r.Owner) == SeenNothing && !s.LeftAlone(r) {
+	if v.keeper != 0 && x.on(r.Owner) == SeenNothing && !rf.LeftAlone(r) {
 		v.strays = append(v.strays, r.Owner) // only a stop removes all that a start has left
 		slices.Sort(v.strays)
 	}
-	v.doubt = s.doubtOf(r, v)
+	v.doubt = rf.doubtOf(r, v)
 	return v
 }
 
 // doubtOf returns why a verdict must not be carried out now, or "".
-func (s *State) doubtOf(r *Record, v verdict) string {
-	x, keeper := &r.Refresh, s.NodeName(v.keeper)
+func (rf *refresher) doubtOf(r *Record, v verdict) string {
+	x, keeper := &r.Refresh, rf.NodeName(v.keeper)
 	whole, moves := x.on(v.keeper) == SeenWhole, v.keeper != 0 && v.keeper != r.Owner
-	silent := slices.DeleteFunc(s.silentHosts(r), func(id cluster.NodeID) bool {
+	silent := slices.DeleteFunc(rf.silentHosts(r), func(id cluster.NodeID) bool {
 		if id == r.Owner {
 			return !moves // its checks go on
 		}
@@ -123,41 +123,42 @@ func (s *State) doubtOf(r *Record, v verdict) string {
 	})
 	switch stuck := x.where(SeenUnstoppable, SeenUnstoppable); {
 	case len(stuck) > 0:
-		return "cannot be stopped on " + s.NodeNames(stuck) + ", where it should not run; stop it there by hand"
+		return "cannot be stopped on " + rf.NodeNames(stuck) + ", where it should not run; stop it there by hand"
 	case len(silent) > 0:
-		return "may run on " + s.NodeNames(silent) + ", where it could not be checked; repair or fence that node"
-	case slices.ContainsFunc(v.strays, s.gone):
-		return "was found on " + s.NodeNames(v.strays) + ", where rgmanager has ended since"
-	case moves && s.PolicyOf(r).Synchronous() != "" && !s.Eligible(r, v.keeper):
+		return "may run on " + rf.NodeNames(silent) + ", where it could not be checked; repair or fence that node"
+	case slices.ContainsFunc(v.strays, rf.gone):
+		return "was found on " + rf.NodeNames(v.strays) + ", where rgmanager has ended since"
+	case moves && rf.PolicyOf(r).Synchronous() != "" && !rf.promotion.Promotable(r, v.keeper):
 		return fmt.Sprintf(`is promoted on %s, which may lack acknowledged commits; stop that server, `+
 			`or keep it with "haobox promote %s %[1]s --accept-loss"`, keeper, strings.TrimPrefix(r.Name, "service:"))
-	case !s.LeftAlone(r):
+	case !rf.LeftAlone(r):
 		return ""
-	case moves && (len(v.strays) > 0 || s.needsStart(r, v.keeper)):
-		return "was found on " + keeper + ", and moves there when the cluster looks after it again"
+	case moves && (len(v.strays) > 0 || rf.needsStart(r, v.keeper)):
+		return "was found on " + keeper + ", and moves there when the cluster manages it again"
 	case len(v.strays) > 0:
-		return "was found on " + s.NodeNames(v.strays) + ", and is stopped there when the cluster looks after it again"
+		return "was found on " + rf.NodeNames(v.strays) +
+			", and is stopped there when the cluster manages it again"
 	case r.Owner != 0 && !whole && x.on(r.Owner) != SeenUnknown:
-		return "does not run properly on " + s.NodeName(r.Owner) +
-			", and is recovered when the cluster looks after it again"
+		return "does not run properly on " + rf.NodeName(r.Owner) +
+			", and is recovered when the cluster manages it again"
 	}
 	return ""
 }
 
 // silentHosts returns the nodes that may run a service, and have not said whether they do. Where the number of copies
 // is limited, the nodes of the other copies count too.
-func (s *State) silentHosts(r *Record) (ids []cluster.NodeID) {
-	p := s.PolicyOf(r)
-	for _, n := range s.Nodes {
+func (rf *refresher) silentHosts(r *Record) (ids []cluster.NodeID) {
+	p := rf.PolicyOf(r)
+	for _, n := range rf.Nodes {
 		x := r
 		if p.Copies > 0 {
-			x = s.On(p.CopyOf, n.ID)
+			x = rf.RecordOn(p.CopyOf, n.ID)
 		}
 		switch {
-		case x == nil || !s.mayHost(x, n.ID):
+		case x == nil || !rf.mayHost(x, n.ID):
 			continue
 		case n.Alive() && x.Refresh.Phase != NoRefresh && x.Refresh.on(n.ID) == SeenUnknown,
-			!n.Alive() && (n.Member || !n.ServicesKnown || s.IsOwnerOrHeir(n.ID)):
+			!n.Alive() && (n.Member || !n.ServicesKnown || rf.IsOwnerOrHeir(n.ID)):
 			ids = append(ids, n.ID)
 		}
 	}
@@ -166,57 +167,58 @@ func (s *State) silentHosts(r *Record) (ids []cluster.NodeID) {
 
 // needsStart reports whether a node where a service was found has to start it too. That start adds the resources that
 // are missing, and makes the node the primary of the pair.
-func (s *State) needsStart(r *Record, id cluster.NodeID) bool {
-	return r.Refresh.on(id) != SeenWhole || s.PolicyOf(r).Synchronous() != ""
+func (rf *refresher) needsStart(r *Record, id cluster.NodeID) bool {
+	return r.Refresh.on(id) != SeenWhole || rf.PolicyOf(r).Synchronous() != ""
 }
 
 // clearStrays has a service stopped where it should not run.
-func (s *State) clearStrays(r *Record, v verdict) {
-	why := "it was found on " + s.NodeNames(v.strays) + ", and is stopped there first"
+func (rf *refresher) clearStrays(r *Record, v verdict) {
+	why := "it was found on " + rf.NodeNames(v.strays) + ", and is stopped there first"
 	level := platform.LevelWarning
 	switch twice := r.Refresh.where(SeenPromoted, SeenWhole); {
 	case len(twice) > 1:
-		why, level = "it runs on "+s.NodeNames(twice)+", and is stopped on "+s.NodeNames(v.strays), platform.LevelAlert
+		why, level = "it runs on "+rf.NodeNames(twice)+", and is stopped on "+rf.NodeNames(v.strays),
+			platform.LevelAlert
 	case v.keeper != 0:
 		why = fmt.Sprintf("it was found on %s, so what is left on %s is stopped",
-			s.NodeName(v.keeper), s.NodeNames(v.strays))
+			rf.NodeName(v.keeper), rf.NodeNames(v.strays))
 	}
-	s.log(s.LowestMember(), level, r, "Service %s: %s", r.Name, why)
-	s.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Why: why})
-	s.askNodes(r, RefreshClearing, v.strays)
+	rf.log(rf.LowestMember(), level, r, "Service %s: %s", r.Name, why)
+	rf.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Why: why})
+	rf.askNodes(r, RefreshClearing, v.strays)
 }
 
 // correct ends a refresh, and gives the record the owner of the verdict. It returns what is to be done next.
-func (s *State) correct(r *Record, v verdict) (next func()) {
-	s.endProbes(r)
-	s.tell(freed, s.namers(r)...)
+func (rf *refresher) correct(r *Record, v verdict) (next func()) {
+	rf.lifecycle.endProbes(r)
+	rf.markDirty(freed, rf.dependentsOf(r)...)
 	if v.doubt != "" {
-		s.leaveUndecided(r, v.doubt)
+		rf.leaveUndecided(r, v.doubt)
 		return func() {}
 	}
-	atOwner, start, cause := r.Refresh.on(r.Owner), s.needsStart(r, v.keeper), s.cause
+	atOwner, start, cause := r.Refresh.on(r.Owner), rf.needsStart(r, v.keeper), rf.cause
 	r.Refresh = RefreshState{}
-	s.out.Refreshed = append(s.out.Refreshed, r)
+	rf.out.Refreshed = append(rf.out.Refreshed, r)
 	moves := v.keeper != 0 && v.keeper != r.Owner
 	switch {
 	case moves && start:
-		s.update(r, func() { r.setOwner(0, api.ServiceStopped) })
+		rf.update(r, func() { r.setOwner(0, api.ServiceStopped) })
 	case moves:
-		s.adopt(r, s.Node(v.keeper))
+		rf.lifecycle.adopt(r, rf.Node(v.keeper))
 	}
 	return func() {
-		s.cause = cause
+		rf.cause = cause
 		switch {
 		case moves && start:
 			r.AfterStop, r.Target = AfterStopRelocate, 0
-			s.startOn(r, v.keeper, "it was found there, though rgmanager did not start it")
+			rf.lifecycle.startOn(r, v.keeper, "it was found there, though rgmanager did not start it")
 		case moves:
-			s.startDependents(r)
-			s.resume(r)
+			rf.lifecycle.startDependents(r)
+			rf.resume(r)
 		case r.Owner != 0 && v.keeper == 0 && atOwner != SeenUnknown:
-			s.recoverMissing(r, atOwner)
+			rf.recoverMissing(r, atOwner)
 		default:
-			s.resume(r)
+			rf.resume(r)
 		}
 	}
 }
@@ -231,61 +233,61 @@ func (r *Record) setOwner(id cluster.NodeID, state api.ServiceState) {
 }
 
 // leaveUndecided keeps a service unmanaged, and says why.
-func (s *State) leaveUndecided(r *Record, doubt string) {
+func (rf *refresher) leaveUndecided(r *Record, doubt string) {
 	x := &r.Refresh
 	doubt = OneLine(doubt)
 	if doubt != x.Doubt {
-		s.log(s.LowestMember(), platform.LevelWarning, r, "Service %s %s", r.Name, doubt)
-		s.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Why: "it " + doubt})
+		rf.log(rf.LowestMember(), platform.LevelWarning, r, "Service %s %s", r.Name, doubt)
+		rf.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Why: "it " + doubt})
 	}
-	x.Phase, x.Doubt, x.retryAt = RefreshUndecided, doubt, s.now+int64(RetryAfter.Seconds())
-	if s.LeftAlone(r) {
+	x.Phase, x.Doubt, x.retryAt = RefreshUndecided, doubt, rf.now+int64(RetryAfter.Seconds())
+	if rf.LeftAlone(r) {
 		x.Phase, x.retryAt = NoRefresh, 0 // the next one follows the thaw
 	}
 }
 
 // recoverMissing deals with a started service that runs properly nowhere.
-func (s *State) recoverMissing(r *Record, atOwner Sighting) {
-	p, decision := s.PolicyOf(r), Decision{Service: r.Name, From: r.State, To: api.ServiceRecoverable}
-	switch owner := s.NodeName(r.Owner); {
-	case s.Spare(r):
+func (rf *refresher) recoverMissing(r *Record, atOwner ProbeResult) {
+	p, decision := rf.PolicyOf(r), Decision{Service: r.Name, From: r.State, To: api.ServiceRecoverable}
+	switch owner := rf.NodeName(r.Owner); {
+	case rf.clones.Surplus(r):
 		decision.To, decision.Why = api.ServiceStopping, "another copy runs in its place"
-		s.addDecision(decision)
-		s.stop(r, AfterStopEvaluate, api.ServiceStopping)
+		rf.addDecision(decision)
+		rf.lifecycle.stop(r, AfterStopEvaluate, api.ServiceStopping)
 	case atOwner == SeenPart && len(p.Roles) == 0: // the check knows which parts are repaired in place
 		decision.To, decision.Why = r.State, "a part of it does not run on "+owner+"; it is checked at once"
-		s.addDecision(decision)
+		rf.addDecision(decision)
 	default:
 		decision.Why = "it no longer runs on " + owner + ", and was not found on another node"
-		s.addDecision(decision)
+		rf.addDecision(decision)
 		r.probed = p.Migratory
-		s.stop(r, AfterStopRecover, api.ServiceRecoverable)
+		rf.lifecycle.stop(r, AfterStopRecover, api.ServiceRecoverable)
 	}
 }
 
 // resume does what was put off while a service was unmanaged.
-func (s *State) resume(r *Record) {
+func (rf *refresher) resume(r *Record) {
 	switch {
-	case r.Task != NoTask || s.Unmanaged(r) || s.Locked || r.resting:
+	case r.Task != NoTask || rf.Unmanaged(r) || rf.Locked || r.stoppedByHand:
 		return
 	case r.State == api.ServiceStopped:
-		s.startIfPossible(r)
-	case s.relations.inUse:
-		s.tell(changed, r)
-	case s.onStandby(r):
-		s.moveAway(r)
+		rf.lifecycle.startIfPossible(r)
+	case rf.relations.inUse:
+		rf.markDirty(changed, r)
+	case rf.onStandbyNode(r):
+		rf.lifecycle.moveAway(r)
 	}
 }
 
 // acceptPromoted serves a Promote for a service whose refresh is undecided. A person may accept a synchronous copy
 // that was promoted by hand.
-func (s *State) acceptPromoted(r *Record, q Promote) api.Result {
+func (rf *refresher) acceptPromoted(r *Record, q Promote) api.Result {
 	switch {
-	case s.PolicyOf(r).Synchronous() == "" || q.Node == r.Owner || s.judge(r).keeper != q.Node || q.Node == 0:
+	case rf.PolicyOf(r).Synchronous() == "" || q.Node == r.Owner || rf.decide(r).keeper != q.Node || q.Node == 0:
 		return api.ResultFrozen
-	case !s.Eligible(r, q.Node) && !s.force(r, q):
+	case !rf.promotion.Promotable(r, q.Node) && !rf.promotion.force(r, q):
 		return api.ResultNo
 	}
-	s.refresh(r)
+	rf.refresh(r)
 	return api.ResultOK
 }

@@ -36,22 +36,22 @@ func (s *State) WithVersion(version uint8) *State {
 }
 
 // countFailedAttempt notes an attempt in which no node could start a service.
-func (s *State) countFailedAttempt(r *Record) {
-	if s.Version >= TestVersion {
+func (fs *Failures) countFailedAttempt(r *Record) {
+	if fs.Version >= TestVersion {
 		r.failedAttempts++
 	}
 }
 
 // retryDelay returns how many seconds a service waits after an attempt in which no node could start it.
-func (s *State) retryDelay(r *Record) int64 {
+func (fs *Failures) retryDelay(r *Record) int64 {
 	delay := r.pause()
-	if r.rescored && r.rounds < impatientRounds {
+	if r.rescored && r.rounds < backoffRounds {
 		return rescoredRetry
 	}
-	if s.PolicyOf(r).Sensor {
+	if fs.PolicyOf(r).Sensor {
 		return sensorRetry
 	}
-	if s.Version < TestVersion {
+	if fs.Version < TestVersion {
 		return delay
 	}
 	if r.failedAttempts == 1 {

@@ -42,10 +42,10 @@ const (
 	cmdValidated
 	cmdInspect
 	cmdInspected
-	cmdSurvey
+	cmdQuery
 	cmdPair
 	cmdNotified
-	cmdHolding
+	cmdPosition
 	cmdHealth
 	cmdReadiness
 )
@@ -148,16 +148,16 @@ func (r *reader) message(cmd command) Message {
 		return ConfirmInactiveMsg{r.U64(), r.member(), r.Text(), r.Text()}
 	case cmdInspected:
 		return ConfirmInactiveReplyMsg{r.U64(), r.member(), r.Bool(), r.Text()}
-	case cmdSurvey:
-		return r.surveyMsg()
+	case cmdQuery:
+		return r.queryMsg()
 	}
 	switch {
 	case cmd == cmdPair && r.Version >= RolesVersion:
 		return r.pairMsg()
 	case cmd == cmdNotified && r.Version >= RolesVersion:
 		return NotifiedMsg{r.Text(), r.Text(), r.U64()}
-	case cmd == cmdHolding && r.Version >= RolesVersion:
-		return HoldingMsg{r.Text(), r.holding()}
+	case cmd == cmdPosition && r.Version >= RolesVersion:
+		return PositionMsg{r.Text(), r.positionReport()}
 	case cmd == cmdHealth && r.Version >= RolesVersion:
 		return HealthMsg{r.Text(), r.health(), r.U64()}
 	case cmd == cmdReadiness && r.Version >= RolesVersion:

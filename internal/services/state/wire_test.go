@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/internal/util/goldentest"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // messages are one of each kind.
@@ -44,7 +45,7 @@ func messages(t testing.TB) [][]byte {
 		RequestMsg{5, Relocate{Service: "service:web", Node: 2}}.Encode(at(1007)),
 		LeavingMsg{}.Encode(at(1008)), RetryMsg{}.Encode(at(1009)), PingMsg{Serial: 3}.Encode(at(1010)),
 		HeirMsg{{OpAppoint, "service:web", 2}, {OpClaim, "service:web", 0}}.Encode(at(1011)),
-		SurveyMsg{m, 6, 2, []api.Finding{{Verdict: api.SeverityWarning, Text: "a", Fix: "b"}}, "c"}.Encode(at(1012)),
+		QueryMsg{m, 6, 2, []api.Finding{{Verdict: severity.Warning, Text: "a", Fix: "b"}}, "c"}.Encode(at(1012)),
 		HeartbeatMsg{5, []Echo{{2, 6}}}.Encode(at(1013)), ReleaseMsg{"service:gone"}.Encode(at(1014)),
 		ValidateMsg{1, m, "a"}.Encode(at(1015)), ValidatedMsg{2, m, "a", true, "b"}.Encode(at(1016)),
 		ConfirmInactiveMsg{3, m, "a", "b"}.Encode(at(1017)), ConfirmInactiveReplyMsg{4, m, true, "b"}.Encode(at(1018)),
@@ -65,9 +66,9 @@ func rolesMessages(at Stamp) [][]byte {
 	pair := Pair{"service:pg", 2, "a", "b", "1:0"}
 	return [][]byte{
 		ConfigMsg{p}.Encode(at), JoinMsg{Settings: Settings{pair.Setting()}, Boot: 3}.Encode(at),
-		PairMsg{PairAppoint, pair.Abandon(end), Life{4, 5, 6},
+		PairMsg{PairAppoint, pair.Abandon(end), Incarnation{4, 5, 6},
 			Observation{[]resource.Follower{{Node: "b", Lag: 6, Backlog: 7}}, []string{"c"}, end}}.Encode(at),
-		HoldingMsg{"service:pg", Holding{true, &end}}.Encode(at),
+		PositionMsg{"service:pg", PositionReport{true, &end}}.Encode(at),
 		HealthMsg{"service:pg", resource.Health{Stalled: "s", Unfit: "u", NotReplaying: true,
 			Problems: []resource.Problem{{Kind: "k", Text: "t", Remedy: "r", Minor: true}},
 			Digests:  []resource.Digest{{Name: "n", Sum: 9}}}, 3}.Encode(at),
@@ -391,9 +392,9 @@ func wireOf(version uint8) string {
 	fmt.Fprintf(&out, "message %d: %x\n", cmdHeir, HeirMsg{{OpAppoint, "a", 84}, {OpClaim, "b", 0}}.Encode(at(85)))
 	fmt.Fprintf(&out, "message %d: %x\n", cmdHeartbeat, HeartbeatMsg{91, []Echo{{92, 93}, {}}}.Encode(at(94)))
 	fmt.Fprintf(&out, "message %d: %x\n", cmdRelease, ReleaseMsg{"a", "b"}.Encode(at(95)))
-	found := []api.Finding{{Verdict: api.SeverityProblem, Text: "t", Fix: "f"}, {}}
-	fmt.Fprintf(&out, "message %d: %x\n", cmdSurvey, SurveyMsg{one, 88, 89, found, "q"}.Encode(at(90)))
-	for _, q := range requests() {
+	found := []api.Finding{{Verdict: severity.Problem, Text: "t", Fix: "f"}, {}}
+	fmt.Fprintf(&out, "message %d: %x\n", cmdQuery, QueryMsg{one, 88, 89, found, "q"}.Encode(at(90)))
+	for _, q := range allRequests() {
 		fmt.Fprintf(&out, "request %s: %x\n", q, RequestMsg{104, q}.Encode(at(105)))
 	}
 	if version >= RolesVersion {
@@ -405,7 +406,7 @@ func wireOf(version uint8) string {
 	s.Version = version
 	s.setPolicy(p)
 	s.Settings = Settings{chosen("e", SettingStandby, false, 92)}
-	s.Locked, s.Ring, s.startCount, s.beganAt, s.LastDecision = true, 48, 49, 50, 51
+	s.Locked, s.Ring, s.lifecycle.startCount, s.membership.beganAt, s.LastDecision = true, 48, 49, 50, 51
 	s.Nodes = []*Node{{ID: 52, Name: "a", Instance: 53, JoinSerial: 54, Member: true, Quorate: true,
 		ServicesKnown: true,
 		GoneRing:      55, GoneReason: cluster.Died, ConfigVersion: 56, ConfigSum: 57},
@@ -431,8 +432,8 @@ func wireOf(version uint8) string {
 	return out.String()
 }
 
-// requests returns a request of each type.
-func requests() []Request {
+// allRequests returns a request of each type.
+func allRequests() []Request {
 	return []Request{
 		Enable{"a", 1, true}, Start{"b", 2, true}, Disable{"c"}, Stop{"d"}, Restart{"e", 3, true, false},
 		Relocate{"f", 4, false}, Migrate{"g", 5}, Failback{"h", 6}, Freeze{"i"}, Unfreeze{"j"}, Convalesce{"k"},
@@ -442,7 +443,7 @@ func requests() []Request {
 
 func TestRequests_RoundTrip(t *testing.T) {
 	t.Parallel()
-	for _, q := range requests() {
+	for _, q := range allRequests() {
 		want := RequestMsg{1, q}
 		got, _, err := New(Version).Decode(want.Encode(at(1000)))
 		if err != nil || got != want {

@@ -392,13 +392,18 @@ func (s *Sim) NodeQuorum(id cluster.NodeID) bool {
 func (s *Sim) Frozen(id cluster.NodeID) bool { return s.nodes[id].frozen }
 
 // Partition splits the network so that only nodes in the same list see each other.
-// Unlisted nodes form one more partition.
+// Unlisted nodes form one more partition. It replaces an earlier split, so a ring that was broken may work again.
 func (s *Sim) Partition(parts ...[]cluster.NodeID) {
+	works := func(id cluster.NodeID) bool { return s.nodes[id].up && !s.broken(s.nodes[id].ring) }
+	stalled := slices.DeleteFunc(slices.Clone(s.ids), works)
 	clear(s.partitionOf)
 	for i, p := range parts {
 		for _, id := range p {
 			s.partitionOf[id] = i + 1
 		}
+	}
+	if slices.ContainsFunc(stalled, works) {
+		s.resume()
 	}
 	s.detect()
 }
@@ -941,7 +946,7 @@ func (e *engine) Close() error {
 	}
 	for _, g := range e.groups {
 		if !g.leaving && !g.gone {
-			g.Leave()
+			_ = g.Leave()
 		}
 		g.gone = true
 	}

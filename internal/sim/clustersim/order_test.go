@@ -443,3 +443,23 @@ func TestReplica_BadSnapshots(t *testing.T) {
 		t.Errorf("of another member: taken %v, %v", taken, err)
 	}
 }
+
+// committer is a list whose commands cannot be taken back.
+type committer struct{ list }
+
+func (c *committer) Committed(cluster.View) bool { return len(c.all) > 0 }
+
+// A part that has acted counts before one that was quorate later.
+func TestReplica_Committed(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, []machine{&committer{}, &committer{}}, 1, 2)
+	g.newRing(2)
+	g.settle()
+	g.say(2, "a")
+	g.settle()
+	g.newRing(1)
+	g.step(1, cluster.Quorum{Ring: g.ring, Quorate: true})
+	g.settle()
+	g.newRing(1, 2)
+	g.want("2:a", 1, 2)
+}

@@ -324,3 +324,25 @@ func TestReplica_CompareTwo(t *testing.T) {
 	g.ask(1)
 	g.want("", 1, 2)
 }
+
+// A machine without versions has version 1.
+func TestReplica_BesideOneWithoutVersions(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, append(speakers(1, 2), lists(1)...), 1, 2)
+	g.say(1, "a")
+	g.want("1:a", 1, 2)
+}
+
+// A question that arrives after an outsider has joined gets no answer.
+func TestReplica_QuestionBesideAnOutsider(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, speakers(2, 2, 2, 2, 1, 1), 1, 2)
+	question := cluster.Message{From: g.all[2].self, Payload: g.all[2].r.Compare()}
+	g.view(1, 2, 3)
+	g.settle()
+	for id := 1; id <= 3; id++ {
+		if send, err := g.all[id].r.Step(question); len(send) > 0 || err != nil {
+			t.Errorf("node %d: %v, answer %x", id, err, send)
+		}
+	}
+}

@@ -17,6 +17,8 @@ type Host interface {
 	// the last RuleGrace.
 	Executes() bool
 	Woke() bool
+	// Boot identifies the present boot of the machine. It is 0 while the machine is off.
+	Boot() uint64
 	// After calls do after d, unless the machine reboots first. While it is frozen, the call waits.
 	After(d time.Duration, do func())
 	// Daemon is the one that runs, or nil; StartDaemon has it started in d.
@@ -39,6 +41,8 @@ type Member struct {
 	Setup quorumdisk.Setup
 	Port  *Port
 	Clock *Clock
+	// Softdog is true if the node's watchdog is not a proof.
+	Softdog bool
 
 	c *Cluster
 	// quorateAt is when the node was last seen with quorum.
@@ -48,12 +52,10 @@ type Member struct {
 	// engineHangsUntil is when the node's engine answers again. watchdogExpiresAt is when a watchdog that has lost
 	// its daemon expires.
 	engineHangsUntil, watchdogExpiresAt time.Duration
-	// boot counts the machine's boots, and quorateBoot is the last one that had quorum. Only a World sets them.
-	boot, quorateBoot uint64
-	// watchdogs are those that daemons have armed in this boot.
+	// quorateBoot is the last boot of the machine that had quorum.
+	quorateBoot uint64
+	// watchdogs are those that daemons have armed.
 	watchdogs []*watchdog
-	// softdog is true if the node's watchdog is no proof.
-	softdog bool
 }
 
 // Cluster is a quorum disk with a qdiskd on every node, for simulations of whole
@@ -73,13 +75,13 @@ type Cluster struct {
 	Repaired func() bool
 	Members  []*Member
 	Stats    Stats
+	// Fenced are the results of Member.Fence.
+	Fenced []quorumdisk.Fenced
 
 	name   string // of the device
 	voters []voter
 	// runs counts the daemons that were started.
 	runs uint64
-	// fenced gets the results of fence_qdisk, with the boot that had to end. It may be nil.
-	fenced func(by *Member, result quorumdisk.Fenced, boot uint64)
 }
 
 // Stats counts what happened.
@@ -129,7 +131,7 @@ func (c *Cluster) Check() {
 	for _, m := range c.Members {
 		if quorate, votes := m.votes(); quorate || votes {
 			if quorate {
-				m.quorateAt, m.quorateBoot = c.Sim.Now(), m.boot
+				m.quorateAt, m.quorateBoot = c.Sim.Now(), m.Host.Boot()
 			}
 			id, ring := c.Sim.Ring(m.ID)
 			c.voters = append(c.voters, voter{m, quorate, votes, id, ring})
@@ -215,8 +217,8 @@ func (c *Cluster) Fault(m *Member) {
 	case k == 4:
 		path := PathFails + Path(r.IntN(2))
 		c.Trace("all lose their way to the disk: %s", path)
-		c.setAllPaths(path)
-		later(func() { c.setAllPaths(PathGood) })
+		c.SetAllPaths(path)
+		later(func() { c.SetAllPaths(PathGood) })
 	case k == 5:
 		c.Disk.Slow = 1 + time.Duration(r.Int64N(int64(c.Slowest)))
 		c.Trace("the disk is slow: %v", c.Disk.Slow)
@@ -280,8 +282,8 @@ func (m *Member) Kill(later time.Duration) {
 	m.Host.StartDaemon(later)
 }
 
-// setAllPaths sets the state of every machine's path to the disk.
-func (c *Cluster) setAllPaths(path Path) {
+// SetAllPaths sets the state of every machine's path to the disk.
+func (c *Cluster) SetAllPaths(path Path) {
 	for _, m := range c.Members {
 		m.Port.SetPath(path)
 	}
@@ -290,7 +292,7 @@ func (c *Cluster) setAllPaths(path Path) {
 // Repair ends all faults of the disk, paths, clocks and heuristics, and starts missing daemons.
 func (c *Cluster) Repair() {
 	c.Disk.Slow, c.Disk.Torn = HealthyLatency, 0
-	c.setAllPaths(PathGood)
+	c.SetAllPaths(PathGood)
 	for _, m := range c.Members {
 		m.Clock.Stuck = false
 		clear(m.fails)

@@ -40,17 +40,17 @@ type Daemon struct {
 
 // Start starts the daemon, which opens the disk and joins the group. It fails if
 // the engine is unusable.
-func (m *Member) Start(life Process, engine cluster.Engine) (*Daemon, error) {
-	d := &Daemon{m: m, process: life, engine: engine, fencing: map[int]uint64{}}
+func (m *Member) Start(process Process, engine cluster.Engine) (*Daemon, error) {
+	d := &Daemon{m: m, process: process, engine: engine, fencing: map[int]uint64{}}
 	s := m.Setup
 	s.Incarnation = quorumdisk.Incarnation(m.Clock.Wall()) // a stuck clock gives the same one again
 	m.c.runs++
-	s.Run, s.Boot, s.HardWatchdog = m.c.runs, m.boot, s.Watchdog > 0 && !m.softdog
-	m.Port.Open(life)
+	s.Run, s.Boot, s.HardWatchdog = m.c.runs, m.Host.Boot(), s.Watchdog > 0 && !m.Softdog
+	m.Port.Open(process)
 	d.Daemon = qdiskd.New(d, s)
 	d.arm()
 	if len(s.Heuristics) > 0 {
-		life.After(time.Second, d.tick)
+		process.After(time.Second, d.tick)
 	}
 	err := d.Daemon.Start()
 	d.watchdog.armed = d.watchdog.armed && err == nil

@@ -41,6 +41,9 @@ func NewDisk(sim *clustersim.Sim, rng *rand.Rand) *Disk {
 	return d
 }
 
+// EraseFenceBlock overwrites the fence block of a node with zeros.
+func (d *Disk) EraseFenceBlock(node int) { d.fence[node-1] = quorumdisk.FenceBlock{} }
+
 func (d *Disk) latency() time.Duration { return time.Duration(1 + d.rng.Int64N(int64(d.Slow))) }
 
 // Path is the state of a machine's path to the disk.
@@ -67,21 +70,22 @@ func (p Path) String() string {
 // Port is a machine's path to the disk, across reboots. Calls run one after the other. A call that was under way
 // when the machine or its daemon ended may still reach the disk. A hung call resumes when the path works again.
 type Port struct {
+	// FenceFails makes all calls for the fence blocks fail, as bad sectors do.
+	FenceFails bool
+
 	disk    *Disk
 	path    Path
 	stuck   []func() // calls that wait for the path
 	queue   []func(done func(tell func()))
 	busy    bool
 	process Process
-	// fenceFails makes all calls for the fence blocks fail, as bad sectors do.
-	fenceFails bool
 }
 
 // Port returns a new, working path to the disk.
 func (d *Disk) Port() *Port { return &Port{disk: d} }
 
 // Open opens the disk for a new run of the daemon.
-func (p *Port) Open(life Process) { p.queue, p.busy, p.process = nil, false, life }
+func (p *Port) Open(process Process) { p.queue, p.busy, p.process = nil, false, process }
 
 // SetPath changes the state of the path to the disk. Hung calls resume unless the
 // new path hangs too.
@@ -116,14 +120,14 @@ func (p *Port) next() {
 	if p.busy || len(p.queue) == 0 {
 		return
 	}
-	do, life := p.queue[0], p.process
+	do, process := p.queue[0], p.process
 	p.queue, p.busy = p.queue[1:], true
 	do(func(tell func()) {
 		// A frozen node begins no call, but goes on with those that wait.
 		p.reach(func() {
-			life.After(0, func() {
+			process.After(0, func() {
 				tell()
-				if life.Alive() {
+				if process.Alive() {
 					p.busy = false
 					p.next()
 				}
@@ -149,7 +153,7 @@ func (p *Port) Read(tell func(*quorumdisk.Blocks)) {
 func (p *Port) ReadFence(tell func(*quorumdisk.FenceBlocks, error)) {
 	p.read(func(err error) func() {
 		got := p.disk.fence
-		if p.fenceFails {
+		if p.FenceFails {
 			err = errIO
 		}
 		return func() { tell(&got, err) }
@@ -183,7 +187,7 @@ func (p *Port) Write(a quorumdisk.WriteBlock, tell func(error)) {
 // WriteFence writes the fence block of a node.
 func (p *Port) WriteFence(node int, f quorumdisk.FenceBlock, tell func(error)) {
 	b := &p.disk.fence[node-1]
-	if p.fenceFails {
+	if p.FenceFails {
 		p.read(func(error) func() { return func() { tell(errIO) } })
 		return
 	}
@@ -192,7 +196,7 @@ func (p *Port) WriteFence(node int, f quorumdisk.FenceBlock, tell func(error)) {
 
 // write calls land when the block is on the disk, and tear when a part of it is.
 func (p *Port) write(land, tear func(), tell func(error)) {
-	d, life := p.disk, p.process
+	d, process := p.disk, p.process
 	p.call(func(done func(func())) {
 		p.reach(func() {
 			before, after := d.latency()/2, d.latency()/2
@@ -205,7 +209,7 @@ func (p *Port) write(land, tear func(), tell func(error)) {
 				if err == nil || d.rng.IntN(2) == 0 {
 					if d.rng.Float64() < d.Torn {
 						tear()
-						if err == nil && life.Alive() || d.rng.IntN(2) == 0 {
+						if err == nil && process.Alive() || d.rng.IntN(2) == 0 {
 							d.sim.After(after, land) // the rest comes, or never
 						}
 					} else {

@@ -19,8 +19,8 @@ func (d *Daemon) WriteFence(b quorumdisk.FenceBlock, done func(error)) {
 	d.m.Port.WriteFence(int(d.m.ID), b, func(err error) { d.run(func() { done(err) }) })
 }
 
-// Survey asks the engine. The answer is old if it is delayed.
-func (d *Daemon) Survey(_ time.Duration, done func(cluster.Status, error)) {
+// QueryQuorum asks the engine. The answer is old if it is delayed.
+func (d *Daemon) QueryQuorum(_ time.Duration, done func(cluster.Status, error)) {
 	st, err := d.engine.Status(context.Background())
 	d.process.After(time.Millisecond, func() { d.whenEngineAnswers(func() { done(st, err) }) })
 }
@@ -38,14 +38,14 @@ func (d *Daemon) closeWatchdog() {
 	}
 }
 
-// Fence asks the node's daemon to fence another node, as fence_qdisk does. The result goes to World.Fenced.
-func (n *Node) Fence(victim *Node) {
-	d := n.daemon
-	if d == nil || !n.Executes() {
+// Fence asks the node's daemon to fence another node, as fence_qdisk does. The result goes to Cluster.Fenced.
+func (m *Member) Fence(victim *Member) {
+	d := m.Host.Daemon()
+	if d == nil || !m.Host.Executes() {
 		return
 	}
 	d.run(func() {
-		n.w.Trace("%s is to fence %s", n.Name, victim.Name)
+		m.c.Trace("%s is to fence %s", m.Name, victim.Name)
 		if _, asked := d.fencing[int(victim.ID)]; !asked {
 			d.fencing[int(victim.ID)] = victim.quorateBoot
 		}
@@ -53,20 +53,17 @@ func (n *Node) Fence(victim *Node) {
 	})
 }
 
-func (d *Daemon) fenced(result quorumdisk.Fenced) {
-	boot := d.fencing[result.Node]
-	delete(d.fencing, result.Node)
-	d.m.c.fenced(d.m, result, boot)
-}
-
-// checkFenced checks the rule of fence_qdisk against the machines, whatever the daemons believe (docs/adr/0094).
+// fenced checks the rule of fence_qdisk against the machines, whatever the daemons believe (docs/adr/0094).
 // Services run only with quorum. So after a success, the victim's last boot that had quorum at the time of the request
 // must have ended.
-func (w *World) checkFenced(by *Member, result quorumdisk.Fenced, boot uint64) {
-	w.Fenced = append(w.Fenced, result)
-	v := w.Nodes[result.Node-1]
-	w.Trace("%s has tried to fence %s: %v", by.Name, v.Name, result.Err)
-	if result.Err == nil && v.up && v.boot == boot && !slices.ContainsFunc(v.watchdogs, v.expired) {
-		w.Violate("safety rule: %s says that %s is fenced, but it runs", by.Name, v.Name)
+func (d *Daemon) fenced(result quorumdisk.Fenced) {
+	c, boot := d.m.c, d.fencing[result.Node]
+	delete(d.fencing, result.Node)
+	c.Fenced = append(c.Fenced, result)
+	v := c.Member(cluster.NodeID(result.Node))
+	c.Trace("%s has tried to fence %s: %v", d.m.Name, v.Name, result.Err)
+	reset := slices.ContainsFunc(v.watchdogs, func(w *watchdog) bool { return w.boot == boot && v.expired(w) })
+	if result.Err == nil && boot != 0 && v.Host.Boot() == boot && !reset {
+		c.Violate("safety rule: %s says that %s is fenced, but it runs", d.m.Name, v.Name)
 	}
 }

@@ -19,6 +19,7 @@ const watchdogCheckInterval = 250 * time.Millisecond
 //   - A node is not reset if, within the timeout, its daemon had time to see such a quorum.
 type watchdog struct {
 	armed bool
+	boot  uint64
 	fedAt time.Duration
 	// wroteAt is when a heartbeat last reached the disk. quorateAt is when the nodes last had quorum.
 	wroteAt, quorateAt time.Duration
@@ -30,7 +31,7 @@ type watchdog struct {
 // arm starts the watchdog, if there is one.
 func (d *Daemon) arm() {
 	if now := d.m.c.Sim.Now(); d.m.Setup.Watchdog > 0 {
-		d.watchdog = watchdog{armed: true, fedAt: now, wroteAt: now, quorumHiddenAt: now}
+		d.watchdog = watchdog{armed: true, boot: d.m.Host.Boot(), fedAt: now, wroteAt: now, quorumHiddenAt: now}
 		d.m.watchdogs = append(d.m.watchdogs, &d.watchdog)
 		d.resetIfExpired()
 	}
@@ -122,8 +123,8 @@ func (c *Cluster) cutDiskForAll(m *Member) {
 	upTo := func(d time.Duration) time.Duration { return time.Duration(c.Rand.Int64N(int64(d))) }
 	path, timeout := PathFails+Path(c.Rand.IntN(2)), m.Setup.Watchdog
 	c.Trace("all lose their way to the disk for long: %s", path)
-	c.setAllPaths(path)
-	c.Sim.After(timeout+upTo(2*timeout), func() { c.setAllPaths(PathGood) })
+	c.SetAllPaths(path)
+	c.Sim.After(timeout+upTo(2*timeout), func() { c.SetAllPaths(PathGood) })
 	if c.Rand.IntN(3) == 0 {
 		c.Sim.After(upTo(timeout), func() {
 			if !c.Repaired() {

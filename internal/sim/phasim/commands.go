@@ -22,6 +22,8 @@ func Names() []string {
 type Files interface {
 	Read(node, name string) ([]byte, error)
 	Write(node, name string, data []byte) error
+	// Remove succeeds if there is no such file.
+	Remove(node, name string) error
 }
 
 // Answer is what a command printed, and how it ended.
@@ -338,67 +340,6 @@ func (w *World) rpdomain(n *Node, verb string, args []string) Answer {
 		w.Peer.Online = false
 	}
 	return Answer{Took: 2 * time.Second}
-}
-
-// ksysmgrRow prints a value at column 22.
-func ksysmgrRow(key, value string) string { return fmt.Sprintf("%-20s %s\n", key+":", value) }
-
-func (w *World) ksysmgr(c Call, n *Node, args []string) Answer {
-	words := slices.DeleteFunc(slices.Clone(args), func(a string) bool { return strings.HasPrefix(a, "-") })
-	if len(words) < 2 {
-		return Answer{Stderr: "ERROR: Missing input\n", Code: 3}
-	}
-	verb, class := words[0], words[1]
-	query := verb == "q" || verb == "query"
-	hosts := class == "hg" || class == "host_group"
-	switch {
-	case query && slices.Contains([]string{"cl", "cluster", "ksyscluster"}, class):
-		return w.queryKsysCluster(c, n)
-	case query && hosts:
-		if len(w.Hosts) == 0 {
-			return Answer{Stderr: "ERROR: No host group found\n", Code: 2}
-		}
-		out := ""
-		for _, h := range w.Hosts {
-			out += ksysmgrRow("Name", h) + "\n"
-		}
-		return Answer{Stdout: out}
-	case verb == "delete" && hosts && len(words) > 2:
-		return w.deleteHostGroup(n, words[2])
-	}
-	return Answer{Stderr: "ERROR: Bad input\n", Code: 4}
-}
-
-func (w *World) queryKsysCluster(c Call, n *Node) Answer {
-	data, err := c.Files.Read(n.Name, ksys.ConfigXML)
-	x, perr := ksys.ParseConfigXML(data)
-	if err != nil || perr != nil {
-		return Answer{Stderr: "ERROR: No ksyscluster found\n", Code: 2}
-	}
-	out := ksysmgrRow("Name", x.Name) + ksysmgrRow("State", x.State) + ksysmgrRow("Type", x.Type)
-	for i, m := range w.Nodes {
-		state := "Offline"
-		if m.Up {
-			state = "Online"
-		}
-		key := "Ksysnodes:"
-		if i > 0 {
-			key = ""
-		}
-		out += fmt.Sprintf("%-20s %s:%d:%s\n", key, m.Name, m.Number, state)
-	}
-	return Answer{Stdout: out + ksysmgrRow("KsysState", w.FQDN(n)+":Online")}
-}
-
-func (w *World) deleteHostGroup(n *Node, name string) Answer {
-	if _, ok := w.faultOf(n, "clmgr fail", "delete host_group"); ok {
-		return Answer{Stderr: "ERROR: the host group is in use\n", Code: 1}
-	}
-	if !slices.Contains(w.Hosts, name) {
-		return Answer{Stderr: "ERROR: No host group " + name + "\n", Code: 2}
-	}
-	w.Hosts = slices.DeleteFunc(w.Hosts, func(h string) bool { return h == name })
-	return Answer{Stdout: "Host group " + name + " was removed\n", Took: 10 * time.Second}
 }
 
 func (w *World) chrsrc(c Call, n *Node, args []string) Answer {

@@ -150,6 +150,15 @@ func (d *Dir) Write(node, name string, data []byte) error {
 	return d.FS.WriteFile(p, data, 0o644)
 }
 
+// Remove implements Files.
+func (d *Dir) Remove(node, name string) error {
+	err := d.FS.Remove(path.Join(d.Root(node), path.Clean("/"+name)))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
 // Init makes a new simulation: the World, the nodes' roots, and links by the
 // commands' names to the program haobox.
 func Init(env platform.Env, open Opener, dir, haobox string, o Options) error {

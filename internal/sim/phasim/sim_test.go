@@ -251,7 +251,7 @@ func (h *history) check() {
 			h.fail("strict policy: online on %s, but the start succeeded on %q", node, h.success[s.PowerHA.Epoch])
 		}
 	}
-	h.strike()
+	h.disturbStart()
 	// Invariant 2: with a healthy leader the group is online there within a
 	// bound.
 	leader := h.healthyLeader()
@@ -279,10 +279,10 @@ func (h *history) check() {
 	}
 }
 
-// strike hits a start script that has just begun: its daemon is slow to
+// disturbStart hits a start script that has just begun: its daemon is slow to
 // stop, and while it waits the operator moves the group, or the node is cut
 // off and the others take over before it is halted.
-func (h *history) strike() {
+func (h *history) disturbStart() {
 	s, w := h.sim, h.sim.World
 	if !h.ambush {
 		return

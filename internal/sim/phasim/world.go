@@ -61,7 +61,7 @@ type World struct {
 	Objects []Object    `json:"objects"`
 	Groups  []RG        `json:"groups"`
 	Peer    Peer        `json:"peer"`
-	Hosts   []string    `json:"host_groups"`
+	Ksys    KsysConfig  `json:"ksys"`
 	KsysHA  bool        `json:"ksys_ha"`
 	Due     []Injection `json:"due"`
 	Faults  []Fault     `json:"faults"`

@@ -257,7 +257,7 @@ func (e *endpoint) serve(ctx context.Context) {
 			var err error
 			if l, fault, err = e.listen(ctx); err != nil {
 				e.d.warn("listen at %s again: %v", e.text(), err)
-				e.d.cfg.Clock.Sleep(ctx, reopenPause)
+				_ = e.d.cfg.Clock.Sleep(ctx, reopenPause)
 				continue
 			}
 			if err := e.d.writeCA(); err != nil {
@@ -296,7 +296,7 @@ func (e *endpoint) accept(ctx context.Context, l net.Listener, opened TLSFault, 
 			if !closing.Load() {
 				// As with too many open files: it may pass.
 				e.d.warn("accept at %s: %v", e.text(), err)
-				e.d.cfg.Clock.Sleep(ctx, reopenPause)
+				_ = e.d.cfg.Clock.Sleep(ctx, reopenPause)
 			}
 			return
 		}

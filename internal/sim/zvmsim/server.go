@@ -242,7 +242,7 @@ func (x *Session) Serve(ctx context.Context, conn smapi.Conn) error {
 		defer close(input)
 		// Nothing is to come; what does is read up to a limit, so that a
 		// client that goes on and on does not keep us busy.
-		io.CopyN(io.Discard, conn, smapi.MaxRequest)
+		_, _ = io.CopyN(io.Discard, conn, smapi.MaxRequest)
 	}()
 	err = s.reply(ctx, conn, id, box, input)
 	conn.Close()
@@ -350,9 +350,9 @@ func end(conn smapi.Conn, how End) {
 	if how == EndReset {
 		switch c := conn.(type) {
 		case interface{ Reset() error }:
-			c.Reset()
+			_ = c.Reset()
 		case interface{ SetLinger(seconds int) error }:
-			c.SetLinger(0)
+			_ = c.SetLinger(0)
 		}
 	}
 	conn.Close()

@@ -16,8 +16,8 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// Build returns the path of the test's own copy of haobox, built as it ships. It
-// needs make and the go command.
+// Build returns the path of the test's own copy of haobox, built as it ships, but with the
+// GOFLAGS of the test run (docs/adr/0135). It needs make and the go command.
 func Build(t testing.TB) string {
 	t.Helper()
 	return BuildFor(t, runtime.GOARCH)
@@ -51,9 +51,6 @@ func build(arch string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := dependOnSources(top); err != nil {
-		return "", err
-	}
 	out := filepath.Join(top, "bin/built", arch)
 	if err := os.MkdirAll(filepath.Dir(out), 0o755); err != nil {
 		return "", err
@@ -63,27 +60,52 @@ func build(arch string) (string, error) {
 		return "", err
 	}
 	defer unlock()
-	_, err = output(top, "make", "-s", "binary", "CGO_ENABLED=0", "GOARCH="+arch, "OUT="+out)
-	return out, err
+	sources, err := buildOncePerRun(top, arch, out)
+	if err != nil {
+		return "", err
+	}
+	// The go command notes which files a test looks at. It would otherwise report a cached pass after the binary
+	// has changed.
+	for _, name := range append(sources, filepath.Join(top, "go.mod"), filepath.Join(top, "Makefile")) {
+		if _, err := os.Stat(name); err != nil {
+			return "", err
+		}
+	}
+	return out, nil
 }
 
-// dependOnSources looks at each source of the binary. The go command notes which files
-// a test looks at, and would otherwise report a cached pass after the binary has changed.
-func dependOnSources(top string) error {
+// buildOncePerRun brings the binary up to date, and returns its source files. That takes a second even if nothing
+// has changed, so the first package of a run of "go test" leaves the list in the run's folder, for the others.
+func buildOncePerRun(top, arch, out string) (sources []string, err error) {
+	list := ""
+	if dir := runFolder(os.Args[0]); dir != "" {
+		list = filepath.Join(dir, "haobox-sources-"+arch)
+	}
+	if text, err := os.ReadFile(list); err == nil {
+		return strings.Split(string(text), "\n"), nil
+	}
 	const format = `{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}
 {{end}}{{range .EmbedFiles}}{{$.Dir}}/{{.}}
 {{end}}{{end}}`
 	files, err := output(top, "go", "list", "-deps", "-f", format, ".")
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for _, name := range append(strings.Split(files, "\n"), filepath.Join(top, "go.mod"),
-		filepath.Join(top, "Makefile")) {
-		if _, err := os.Stat(name); err != nil {
-			return err
-		}
+	_, err = output(top, "make", "-s", "binary", "CGO_ENABLED=0", "GOARCH="+arch, "OUT="+out)
+	if err == nil && list != "" {
+		err = os.WriteFile(list, []byte(files), 0o644)
 	}
-	return nil
+	return strings.Split(files, "\n"), err
+}
+
+// runFolder returns the folder that "go test" has made for this run and removes at its end, such as /tmp/go-build12
+// for the program /tmp/go-build12/b34/luci.test. It returns "" for a program that was started in another way.
+func runFolder(program string) string {
+	dir := filepath.Dir(filepath.Dir(program))
+	if matches, _ := filepath.Match("go-build[0-9]*", filepath.Base(dir)); !matches { // The pattern is valid.
+		return ""
+	}
+	return dir
 }
 
 // output runs a program in dir, and returns its standard output without the last newline.

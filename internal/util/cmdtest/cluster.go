@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -128,7 +129,7 @@ type Daemon struct {
 	process *os.Process
 }
 
-// Start starts a daemon, and waits until its control socket is open and the engine has a hub. args
+// Start starts a daemon, and waits until it has all its routes and the engine has a hub. args
 // must keep it in the foreground. It is killed at the end of the test, and a test that failed shows its log.
 func (n *Node) Start(args ...string) *Daemon {
 	n.t.Helper()
@@ -156,16 +157,27 @@ func (n *Node) Start(args ...string) *Daemon {
 			n.t.Logf("%s on %s:\n%s%s", args[0], n.Name, n.Log(args[0]), &said)
 		}
 	})
-	for _, socket := range []string{n.Socket(args[0]), filepath.Join(n.Root, "../bus/hub.sock")} {
-		Eventually(n.t, func() error {
-			conn, err := net.Dial("unix", socket)
-			if err != nil {
-				return err
-			}
-			return conn.Close()
-		})
-	}
+	Eventually(n.t, func() error { return checkStarted(n.Socket(args[0])) })
+	Eventually(n.t, func() error {
+		conn, err := net.Dial("unix", filepath.Join(n.Root, "../bus/hub.sock"))
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
 	return &Daemon{n.t, cmd.Process}
+}
+
+// checkStarted returns nil if a daemon has started. Only then does it say that a route does not exist.
+func checkStarted(socket string) error {
+	client := unixhttp.Client{Dial: func(ctx context.Context) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", socket)
+	}}
+	err := client.Do(context.Background(), "GET", "/", nil, nil)
+	if refusal, refused := errors.AsType[*unixhttp.Error](err); refused && refusal.Status == http.StatusNotFound {
+		return nil
+	}
+	return fmt.Errorf("ask %s: %w", socket, err)
 }
 
 // Signal sends a signal. After SIGSTOP it waits until the daemon has stopped.

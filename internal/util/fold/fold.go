@@ -1,5 +1,5 @@
-// Package fold bounds what a log takes from somebody who can cause any number of
-// entries. The first ones pass. The others are counted, and one entry stands for them.
+// Package fold limits the rate of log entries, so that a client who can cause any number of them cannot fill the disk.
+// The first entries are written. Later ones are only counted, and one summary is written in their place.
 //
 //	if f.Pass(address, line, now) { write(line) }
 //	for _, h := range f.Due(now) { write(h.N, h.Last) } // now and then

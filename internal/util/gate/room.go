@@ -1,6 +1,6 @@
-// Package gate keeps strangers from taking a server away from its users. A Room limits
-// connections, Guesses limits passwords, and Proxies finds the client behind a reverse
-// proxy. Nothing here reads a clock. The design is in docs/adr/0073.
+// Package gate protects a server against clients that have not logged in: it keeps them from using up its connections,
+// and from guessing passwords. A Room limits connections, Guesses limits failed logins, and Proxies finds the client
+// behind a reverse proxy. Nothing here reads a clock. The design is in docs/adr/0073.
 package gate
 
 import (

@@ -201,7 +201,7 @@ func run(ctx context.Context, cfg Config) (*Report, error) {
 	s.report.Total = time.Since(start)
 	if runErr != nil {
 		text, _ := os.ReadFile(filepath.Join(dir, "console"))
-		console.Write(text)
+		_, _ = console.Write(text)
 		return s.report, fmt.Errorf("%s guest: %w; the end of its console:\n%s", cfg.Arch.Name, runErr, console)
 	}
 	return s.report, nil

@@ -3,7 +3,6 @@
 package adopt
 
 import (
-	"cmp"
 	"fmt"
 	"path"
 	"regexp"
@@ -11,13 +10,16 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/admin/storage"
-	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/ocf"
 	"github.com/haobox/haobox/platform"
 )
 
 // checkHandlers returns why DLM or DRBD would wait forever for Pacemaker after the failure of a node, or nil.
 func checkHandlers(files platform.FS) error {
-	return cmp.Or(checkDRBD(files), checkDLM(files, storage.DLMProcess(files)))
+	if err := checkDRBD(files); err != nil {
+		return err
+	}
+	return checkDLM(files, storage.DLMProcess(files))
 }
 
 // hasSetting reports whether a file has a text outside its comments.
@@ -48,9 +50,9 @@ func checkDRBD(files platform.FS) error {
 // runs. The daemon looks for its fence agent each time it needs it.
 func checkDLM(files platform.FS, pid int) error {
 	const steps = `; then restart DLM node by node, with "crm_standby -v on" and "crm_standby -D"`
-	if hasSetting(files, storage.DLMConf, "/"+agents.DLMFenceCommand) {
+	if hasSetting(files, storage.DLMConf, "/"+ocf.DLMFenceCommand) {
 		return fmt.Errorf("%s names Pacemaker's %s by its path: remove that line on all nodes%s",
-			storage.DLMConf, agents.DLMFenceCommand, steps)
+			storage.DLMConf, ocf.DLMFenceCommand, steps)
 	}
 	if pid == 0 {
 		return nil
@@ -66,7 +68,7 @@ func checkDLM(files platform.FS, pid int) error {
 	search, _, _ = strings.Cut(search, "\x00")
 	folders, ours := strings.Split(search, ":"), path.Dir(storage.DLMRelay)
 	first := slices.IndexFunc(folders, func(folder string) bool {
-		_, err := files.Stat(path.Join(folder, agents.DLMFenceCommand))
+		_, err := files.Stat(path.Join(folder, ocf.DLMFenceCommand))
 		return folder == ours || err == nil
 	})
 	if first < 0 || folders[first] != ours {

@@ -78,7 +78,10 @@ func begin(ctx context.Context, m setup.Machine) (r *run, end func(), err error)
 		return nil, nil, errors.New("systemd does not run here: run this on a node of the cluster")
 	}
 	r = &run{Machine: m}
-	err = cmp.Or(m.CanStart(ctx), m.Env.FS.MkdirAll(path.Dir(lockFile), 0o755))
+	err = m.CanStart(ctx)
+	if err == nil {
+		err = m.Env.FS.MkdirAll(path.Dir(lockFile), 0o755)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -118,7 +121,10 @@ func (r *run) save(name string, value any, mode fs.FileMode) error {
 }
 
 func (r *run) write(name string, text []byte, mode fs.FileMode) error {
-	return cmp.Or(r.Env.FS.MkdirAll(path.Dir(name), 0o755), r.Env.FS.WriteFile(name, text, mode))
+	if err := r.Env.FS.MkdirAll(path.Dir(name), 0o755); err != nil {
+		return err
+	}
+	return r.Env.FS.WriteFile(name, text, mode)
 }
 
 func (r *run) remove(names ...string) error {
@@ -177,6 +183,22 @@ func (r *run) commands(ctx context.Context, lines ...string) error {
 	return nil
 }
 
+func (r *run) ctl() systemd.Ctl { return systemd.Ctl{Runner: r.Env.Runner, Limit: commandLimit} }
+
+// systemctl is like commands for the verbs of systemctl.
+func (r *run) systemctl(ctx context.Context, lines ...string) error {
+	for _, line := range lines {
+		err := r.ctl().Run(ctx, strings.Fields(line)...)
+		if ctx.Err() != nil {
+			return fmt.Errorf("systemctl %s: interrupted", line)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // awaitIdle is the command that returns when Pacemaker has nothing left to do.
 const awaitIdle = "crm_resource --wait"
 
@@ -210,22 +232,24 @@ func (r *run) dropMark(ctx context.Context) error {
 
 // await calls look until that fails, or names nothing that is missing.
 func (r *run) await(ctx context.Context, look func() (missing string, err error)) error {
-	end, told := r.Env.Clock.Now().Add(waitLimit), ""
-	for {
+	told := ""
+	for range platform.Poll(ctx, r.Env.Clock, lookPause, waitLimit) {
 		missing, err := look()
-		switch {
-		case ctx.Err() != nil:
-			return fmt.Errorf("interrupted while waiting for %s", cmp.Or(told, "the cluster"))
-		case err != nil || missing == "":
+		if ctx.Err() != nil {
+			break
+		}
+		if err != nil || missing == "" {
 			return err
-		case r.Env.Clock.Now().After(end):
-			return fmt.Errorf("gave up after %v of waiting for %s", waitLimit, missing)
-		case missing != told:
+		}
+		if missing != told {
 			told = missing
 			r.Sayf("waiting for %s", missing)
 		}
-		_ = r.Env.Clock.Sleep(ctx, lookPause) // The next round sees an interruption.
 	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("interrupted while waiting for %s", cmp.Or(told, "the cluster"))
+	}
+	return fmt.Errorf("gave up after %v of waiting for %s", waitLimit, told)
 }
 
 // commandOn describes the wait for a person to run the command on other nodes. It returns "" if there are none.

@@ -61,5 +61,5 @@ func (r *run) restoreQdevice(ctx context.Context) error {
 	if err != nil || conf.Qdevice == nil {
 		return err
 	}
-	return r.commands(ctx, "systemctl start "+qdeviceUnit)
+	return r.systemctl(ctx, "start "+qdeviceUnit)
 }

@@ -3,12 +3,10 @@
 package adopt
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
@@ -107,7 +105,16 @@ func (r *run) agree(ctx context.Context, importer Importer) error {
 
 // getReady checks all that can be checked beforehand. Then it saves the plan, and tells the other nodes.
 func (r *run) getReady(ctx context.Context, c *cib.CIB, importer Importer) error {
-	err := cmp.Or(refusal(c), r.checkMachine(ctx, c), r.checkKillMode(ctx), checkHandlers(r.Env.FS))
+	err := refusal(c)
+	if err == nil {
+		err = r.checkMachine(ctx, c)
+	}
+	if err == nil {
+		err = r.checkKillMode(ctx)
+	}
+	if err == nil {
+		err = checkHandlers(r.Env.FS)
+	}
 	if err != nil {
 		return err
 	}
@@ -120,7 +127,10 @@ func (r *run) getReady(ctx context.Context, c *cib.CIB, importer Importer) error
 		return fmt.Errorf("ask systemd for %s: %w", pacemakerUnit, err)
 	}
 	r.progress = progress{Plan: plan, AtBoot: units[0].File == "enabled", ReadyAt: r.Env.Clock.Now()}
-	err = cmp.Or(r.askName(ctx), r.checkPlan(ctx))
+	err = r.askName(ctx)
+	if err == nil {
+		err = r.checkPlan(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -174,10 +184,9 @@ func (r *run) checkMachine(ctx context.Context, c *cib.CIB) error {
 
 // checkKillMode returns an error if a stop of Pacemaker's unit would end the servers in its control group.
 func (r *run) checkKillMode(ctx context.Context) error {
-	out, err := r.output(ctx, "systemctl", "show", pacemakerUnit, "--property=KillMode,ActiveState")
-	harmless := []string{"KillMode=process", "KillMode=none", "ActiveState=inactive", "ActiveState=failed"}
-	has := func(line string) bool { return slices.Contains(harmless, line) }
-	if err != nil || slices.ContainsFunc(strings.Fields(string(out)), has) {
+	unit, err := r.ctl().Show(ctx, pacemakerUnit, "KillMode", "ActiveState")
+	if err != nil || slices.Contains([]string{"process", "none"}, unit["KillMode"]) ||
+		slices.Contains([]string{"inactive", "failed"}, unit["ActiveState"]) {
 		return err
 	}
 	return fmt.Errorf("a stop of %s would end the servers that its agents have started: "+
@@ -201,8 +210,13 @@ func (r *run) checkPlan(ctx context.Context) error {
 	if conf.Node(r.progress.Node) == nil {
 		return fmt.Errorf("corosync.conf has no node %s: give each node the name that Pacemaker uses", r.progress.Node)
 	}
-	return cmp.Or(localnode.CheckIdentity(ctx, r.Env, conf, corosync.Config{Limit: localnode.CallLimit}),
-		r.checkSBD(ctx, conf), r.checkSBDDisks(ctx))
+	if err := localnode.CheckIdentity(ctx, r.Env, conf, corosync.Config{Limit: localnode.CallLimit}); err != nil {
+		return err
+	}
+	if err := r.checkSBD(ctx, conf); err != nil {
+		return err
+	}
+	return r.checkSBDDisks(ctx)
 }
 
 // commit opens the adoption for all nodes, unless the cluster has changed during the wait.
@@ -240,9 +254,13 @@ func (r *run) beginMaintenance(ctx context.Context) error {
 	if !c.Properties.Bool(maintenance, false) || own == nil {
 		return errors.New("the CIB does not show this node in maintenance, so Pacemaker must not stop")
 	}
-	err = cmp.Or(r.write(CIBFile, c.Doc.Bytes(), 0o600),
-		r.save(api.AdoptedAttributesFile, lastingAttributes(c, conf), 0o600),
-		r.save(api.AdoptedTransientFile, attributes(r.progress.Node, own.Transient, api.UntilReboot), 0o600))
+	err = r.write(CIBFile, c.Doc.Bytes(), 0o600)
+	if err == nil {
+		err = r.save(api.AdoptedAttributesFile, lastingAttributes(c, conf), 0o600)
+	}
+	if err == nil {
+		err = r.save(api.AdoptedTransientFile, attributes(r.progress.Node, own.Transient, api.UntilReboot), 0o600)
+	}
 	if err != nil {
 		return err
 	}
@@ -264,21 +282,28 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = cmp.Or(r.checkKillMode(ctx), r.relayDLM())
+	err = r.checkKillMode(ctx)
+	if err == nil {
+		err = r.relayDLM()
+	}
 	if err != nil {
 		return err
 	}
 	// In the other order, systemd would forget KillMode, and end the servers that agents have started.
-	err = r.commands(ctx, "systemctl stop "+pacemakerUnit, "systemctl mask "+pacemakerUnit)
+	err = r.systemctl(ctx, "stop "+pacemakerUnit, "mask "+pacemakerUnit)
 	if err != nil {
 		return err
 	}
 	at := r.progress.ReadyAt
 	disarmed := fencing.DisarmDecision{Until: time.Unix(api.AdoptionEnd, 0), By: disarmedBy, At: at}
 	const keep = "While this file exists, haobox leaves " + corosyncconf.Path + " alone.\n"
-	err = cmp.Or(r.save(api.SettingsFile, r.progress.Plan.settings(conf, at), 0o644),
-		r.save(api.DisarmFile, fencing.SavedDecision{Cluster: conf.Name, DisarmDecision: disarmed}, 0o644),
-		r.write(corosyncconf.KeepPath, []byte(keep), 0o644))
+	err = r.save(api.SettingsFile, r.progress.Plan.settings(conf, at), 0o644)
+	if err == nil {
+		err = r.save(api.DisarmFile, fencing.SavedDecision{Cluster: conf.Name, DisarmDecision: disarmed}, 0o644)
+	}
+	if err == nil {
+		err = r.write(corosyncconf.KeepPath, []byte(keep), 0o644)
+	}
 	if err != nil {
 		return err
 	}
@@ -294,17 +319,17 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 // startDisarmed starts the daemons, and waits until all nodes have found their services.
 func (r *run) startDisarmed(ctx context.Context) (api.Plan, error) {
 	r.Sayf("starting haobox, disarmed")
-	atBoot := "systemctl enable " + clusterUnit
+	atBoot := "enable " + clusterUnit
 	if !r.progress.AtBoot {
-		r.Sayf(`like Pacemaker, it will not start at a boot; "%s" changes that`, atBoot)
-		atBoot = "systemctl disable " + clusterUnit
+		r.Sayf(`like Pacemaker, it will not start at a boot; "systemctl %s" changes that`, atBoot)
+		atBoot = "disable " + clusterUnit
 	}
 	// A stop of the target takes corosync along. So it is left out, unless a boot has ended corosync.
 	start := fencedUnit + " " + rgmanagerUnit
 	if _, err := localnode.Status(ctx, r.Env); err != nil {
 		start = clusterUnit
 	}
-	err := r.commands(ctx, atBoot, "systemctl start --no-block "+start)
+	err := r.systemctl(ctx, atBoot, "start --no-block "+start)
 	if err != nil {
 		return api.Plan{}, err
 	}

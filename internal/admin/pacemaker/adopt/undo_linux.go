@@ -49,7 +49,9 @@ func (r *run) undo(ctx context.Context) (err error) {
 		err = r.restorePacemaker(ctx)
 	} else {
 		_, err = r.readCIB(ctx) // Its error says best that Pacemaker does not run.
-		err = cmp.Or(err, r.askName(ctx))
+		if err == nil {
+			err = r.askName(ctx)
+		}
 	}
 	if err != nil {
 		return err
@@ -75,21 +77,21 @@ func (r *run) stopDaemons(ctx context.Context) error {
 	}
 	r.Sayf("stopping haobox on this node; the resources keep running")
 	// Without this rgmanager, nobody can arm the cluster.
-	err = r.commands(ctx, "systemctl stop "+rgmanagerUnit)
+	err = r.systemctl(ctx, "stop "+rgmanagerUnit)
 	if err != nil {
 		return err
 	}
 	err = r.refuseIfArmed()
 	if err != nil {
-		return errors.Join(err, r.commands(ctx, "systemctl start --no-block "+rgmanagerUnit))
+		return errors.Join(err, r.systemctl(ctx, "start --no-block "+rgmanagerUnit))
 	}
-	err = r.commands(ctx, "systemctl disable "+clusterUnit, "systemctl stop "+fencedUnit+" haobox-agents.service")
+	err = r.systemctl(ctx, "disable "+clusterUnit, "stop "+fencedUnit+" haobox-agents.service")
 	if err != nil {
 		return err
 	}
 	units, err := systemd.Manager{}.Describe(ctx, clusterUnit)
 	if err == nil && units[0].Up() { // The node has booted. corosync stops too, and Pacemaker starts it again.
-		err = r.commands(ctx, "systemctl stop "+clusterUnit+" corosync.service")
+		err = r.systemctl(ctx, "stop "+clusterUnit+" corosync.service")
 	}
 	if err != nil {
 		return err
@@ -118,12 +120,12 @@ func (r *run) restorePacemaker(ctx context.Context) error {
 	for _, f := range revisions {
 		files = append(files, path.Join(revision.Dir, f.Name()))
 	}
-	err = cmp.Or(r.remove(files...), r.endRelay())
+	err = errors.Join(r.remove(files...), r.endRelay())
 	if err != nil {
 		return err
 	}
 	r.Sayf("starting Pacemaker, in maintenance")
-	err = r.commands(ctx, "systemctl unmask "+pacemakerUnit, "systemctl start "+pacemakerUnit)
+	err = r.systemctl(ctx, "unmask "+pacemakerUnit, "start "+pacemakerUnit)
 	if err != nil {
 		return err
 	}

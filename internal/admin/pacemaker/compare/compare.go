@@ -9,7 +9,7 @@
 //	pacemaker.go   crm_simulate, and the CIB that it gets
 //	controller.go  carries out what crm_simulate has scheduled
 //	haobox.go      our answers
-//	rehearsal.go   the cores of rgmanager in virtual time
+//	simulation.go  the cores of rgmanager in virtual time
 package compare
 
 import (
@@ -210,12 +210,12 @@ func ask(c *cib.CIB, imported *convert.Result, start cib.Placement) []question {
 			continue
 		}
 		at := places[max(slices.IndexFunc(places, func(p cib.Place) bool { return p.Promoted }), 0)]
-		here := spot{r.ID, at.Node}
+		here := instance{r.ID, at.Node}
 		add := func(text string, faults ...fault) { all = append(all, question{text, event{faults: faults}}) }
 		text, fails := r.ID+" fails on "+at.Node, fault{convert.FailedCheck, here}
 		add(text, fails)
 		add(text+" and cannot start there", fails, fault{convert.FailedStart, here})
-		add(text+" and starts nowhere", fails, fault{convert.StartsNowhere, spot{resource: r.ID}})
+		add(text+" and starts nowhere", fails, fault{convert.StartsNowhere, instance{resource: r.ID}})
 		add(text+" and cannot stop", fails, fault{convert.FailedStop, here})
 		if at.Promoted {
 			add("the promotion of "+r.ID+" does not hold on "+at.Node, fault{convert.LostRole, here})
@@ -270,7 +270,7 @@ func (x *examiner) play(ctx context.Context, c *controller, e event) (answer, er
 	a, err := c.play(ctx, e)
 	leftOut := func(id string) bool { return x.ours.members[id].Service == "" }
 	maps.DeleteFunc(a.runs, func(id string, _ []cib.Place) bool { return leftOut(id) })
-	maps.DeleteFunc(a.restarted, func(s spot, _ bool) bool { return x.rest.restarted[s] || len(e.faults) == 0 })
+	maps.DeleteFunc(a.restarted, func(s instance, _ bool) bool { return x.rest.restarted[s] || len(e.faults) == 0 })
 	return a, err
 }
 
@@ -310,7 +310,10 @@ func sameRoles(a, b []cib.Place) bool {
 func differences(c *cib.CIB, theirs, ours answer) (all []Difference) {
 	for _, n := range c.Nodes {
 		fate := func(a answer) string {
-			return map[bool]string{false: "stays up", true: "fenced"}[slices.Contains(a.fenced, n.Name)]
+			if slices.Contains(a.fenced, n.Name) {
+				return "fenced"
+			}
+			return "stays up"
 		}
 		if fate(theirs) != fate(ours) {
 			all = append(all, Difference{"node " + n.Name, fate(theirs), fate(ours), "", convert.Fences})
@@ -337,7 +340,8 @@ func effectOn(id string, theirs, ours answer) (effect convert.Effect) {
 		}
 	}
 	for _, at := range theirs.runs[id] {
-		if s := (spot{id, at.Node}); slices.Contains(ours.runs[id], at) && theirs.restarted[s] != ours.restarted[s] {
+		if s := (instance{id, at.Node}); slices.Contains(ours.runs[id], at) &&
+			theirs.restarted[s] != ours.restarted[s] {
 			effect |= convert.Restarts
 		}
 	}
@@ -359,7 +363,7 @@ func (a answer) words(id string) string {
 	var names []string
 	for _, at := range a.runs[id] {
 		name := at.Node
-		switch restarted := a.restarted[spot{id, at.Node}]; {
+		switch restarted := a.restarted[instance{id, at.Node}]; {
 		case at.Promoted && restarted:
 			name += " (promoted again)"
 		case at.Promoted:

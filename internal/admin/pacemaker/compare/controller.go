@@ -19,7 +19,7 @@ const maxTransitions = 5 + 2*maxLostRoles
 type controller struct {
 	*pacemaker
 	world     *world
-	histories map[spot]*history
+	histories map[instance]*history
 	calls     int
 	// off and standby have names of nodes.
 	off, standby map[string]bool
@@ -46,7 +46,7 @@ type operation struct {
 // control returns a controller of a cluster without failures.
 func (p *pacemaker) control(runs, favoured cib.Placement) *controller {
 	c := &controller{
-		pacemaker: p, world: newWorld(runs), histories: map[spot]*history{}, calls: 1, favoured: favoured,
+		pacemaker: p, world: newWorld(runs), histories: map[instance]*history{}, calls: 1, favoured: favoured,
 		off: map[string]bool{}, standby: map[string]bool{},
 	}
 	for s, role := range c.world.roles {
@@ -58,7 +58,7 @@ func (p *pacemaker) control(runs, favoured cib.Placement) *controller {
 	return c
 }
 
-func (c *controller) history(s spot) *history {
+func (c *controller) history(s instance) *history {
 	if c.histories[s] == nil {
 		c.histories[s] = &history{last: operation{action: "stop", call: 1}, counts: map[string]int{}}
 	}
@@ -131,8 +131,8 @@ func (c *controller) act(a action) bool {
 		c.off[a.node] = true
 		c.world.fence(a.node)
 	case "start", "stop", "promote", "demote":
-		exit := c.world.do(a.verb, a.spot)
-		c.record(a.spot, operation{action: a.verb, got: exit})
+		exit := c.world.do(a.verb, a.instance)
+		c.record(a.instance, operation{action: a.verb, got: exit})
 		return exit == 0
 	}
 	return true
@@ -160,7 +160,7 @@ func (c *controller) monitor() (failed bool) {
 }
 
 // record adds an operation to the history (Pacemaker Explained, "Failure Counts").
-func (c *controller) record(s spot, op operation) {
+func (c *controller) record(s instance, op operation) {
 	c.calls++
 	op.call = c.calls
 	h := c.history(s)

@@ -19,7 +19,7 @@ type haobox struct {
 	primitives map[string][]string
 	ids        map[string]string
 	conf       *config.Config
-	scene      state.Scene
+	scene      state.Scenario
 	// rest is the state after haobox has taken over.
 	rest *state.State
 	now  int64
@@ -40,7 +40,7 @@ func newHaobox(nodes []*cib.Node, imported *convert.Result, running cib.Placemen
 		h.primitives[m.Service], h.ids[m.Resource] = append(h.primitives[m.Service], id), id
 	}
 	policy := state.NewPolicy(conf, set)
-	scene := state.Scene{Running: map[string][]string{}, Standby: imported.Standby, Frozen: imported.Frozen}
+	scene := state.Scenario{Running: map[string][]string{}, Standby: imported.Standby, Frozen: imported.Frozen}
 	for _, n := range nodes {
 		for _, name := range slices.Sorted(maps.Keys(n.Transient)) {
 			scene.Attributes = append(scene.Attributes,
@@ -54,20 +54,20 @@ func newHaobox(nodes []*cib.Node, imported *convert.Result, running cib.Placemen
 		}
 	}
 	h.scene = scene
-	h.rest, err = state.Imagine(policy, scene, now)
+	h.rest, err = state.Simulate(policy, scene, now)
 	return h, err
 }
 
 // runs reports whether all of a service is on a node.
 func (h *haobox) runs(s *state.ServicePolicy, node string, running cib.Placement) bool {
-	missing := func(family string, promoted bool) bool {
-		return slices.ContainsFunc(h.primitives[family], func(id string) bool {
+	missing := func(clone string, promoted bool) bool {
+		return slices.ContainsFunc(h.primitives[clone], func(id string) bool {
 			return !slices.ContainsFunc(running[id], func(p cib.Place) bool {
 				return p.Node == node && (p.Promoted || !promoted)
 			})
 		})
 	}
-	return !missing(s.Family(), false) &&
+	return !missing(s.BaseName(), false) &&
 		!slices.ContainsFunc(s.Roles, func(role state.Role) bool { return missing(role.Of, true) })
 }
 
@@ -77,7 +77,7 @@ func (h *haobox) answer(e event) (answer, error) {
 	var words string
 	switch {
 	case len(e.faults) > 0:
-		r, err := h.rehearse()
+		r, err := h.newSimulation()
 		defer r.close()
 		if err != nil {
 			return answer{}, err
@@ -103,8 +103,8 @@ func (h *haobox) placement(s *state.State) cib.Placement {
 		if r.State != api.ServiceStarted {
 			continue
 		}
-		at := cib.Place{Node: s.NodeName(r.Owner), Promoted: s.Role(r) == api.RolePromoted}
-		for _, id := range h.primitives[s.PolicyOf(r).Family()] {
+		at := cib.Place{Node: s.NodeName(r.Owner), Promoted: s.Promotion.Role(r) == api.RolePromoted}
+		for _, id := range h.primitives[s.PolicyOf(r).BaseName()] {
 			all.Add(id, at)
 		}
 	}

@@ -249,7 +249,7 @@ func follow(w *world, trace string) {
 		case 2:
 			w.fence(f[0])
 		case 3:
-			w.do(f[2], spot{f[0], f[1]})
+			w.do(f[2], instance{f[0], f[1]})
 		}
 	}
 }

@@ -51,7 +51,7 @@ type pacemaker struct {
 // action is a step of a transition. It has a verb if it does something to a primitive, or is "stonith" for a node.
 type action struct {
 	id, verb string
-	spot
+	instance
 	// after has the IDs of the actions that it waits for.
 	after []string
 }
@@ -171,7 +171,8 @@ func (p *pacemaker) readGraph(graph *xmldoc.Element) (all []action) {
 			}
 		}
 		for _, e := range synapse.Child("action_set").Elements() {
-			a := action{e.Get("id"), e.Get("operation"), spot{e.Child("primitive").Get("id"), e.Get("on_node")}, after}
+			a := action{e.Get("id"), e.Get("operation"), instance{e.Child("primitive").Get("id"), e.Get("on_node")},
+				after}
 			if p.Resource(a.resource) == nil {
 				a.resource, _, _ = strings.Cut(a.resource, ":") // the number of a clone's instance
 			}
@@ -272,7 +273,7 @@ func (c *controller) nodeState(status *xmldoc.Element, n *cib.Node) {
 	}
 	histories := state.Append(xmldoc.NewElement("lrm", "id", n.ID)).Append(xmldoc.NewElement("lrm_resources"))
 	for _, r := range c.Primitives() {
-		h := c.histories[spot{r.ID, n.Name}]
+		h := c.histories[instance{r.ID, n.Name}]
 		if h == nil {
 			continue
 		}

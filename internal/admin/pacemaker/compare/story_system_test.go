@@ -21,7 +21,7 @@ func TestStories(t *testing.T) {
 		c := theirs.control(nil, nil)
 		scenes := b.record(func(e event) answer { return must(c.play(t.Context(), e))(t) })
 		ours := must(newHaobox(theirs.nodes, b.imported, scenes[0].end.runs, 1_800_000_000))(t)
-		r := must(ours.rehearse())(t)
+		r := must(ours.newSimulation())(t)
 		t.Cleanup(r.close)
 		if *seeds == 1 {
 			t.Logf("%s", b.imported.Conf)

@@ -224,7 +224,7 @@ func (s *story) faults(act int, runs cib.Placement, earlier []fault) []fault {
 	if i := slices.IndexFunc(runs[id], func(p cib.Place) bool { return p.Promoted }); i >= 0 && r.IntN(4) > 0 {
 		at = runs[id][i]
 	}
-	here, anywhere, somewhere := spot{id, at.Node}, spot{resource: id}, spot{id, pick(r, storyNodes...)}
+	here, anywhere, somewhere := instance{id, at.Node}, instance{resource: id}, instance{id, pick(r, storyNodes...)}
 	dies := fault{convert.FailedCheck, here}
 	switch {
 	case s.fencer != "":
@@ -243,7 +243,7 @@ func (s *story) faults(act int, runs cib.Placement, earlier []fault) []fault {
 func (s *story) own(all answer) answer {
 	a := answer{runs: maps.Clone(all.runs), restarted: maps.Clone(all.restarted), fenced: all.fenced}
 	maps.DeleteFunc(a.runs, func(id string, _ []cib.Place) bool { return !slices.Contains(s.parts, id) })
-	maps.DeleteFunc(a.restarted, func(x spot, _ bool) bool { return !slices.Contains(s.parts, x.resource) })
+	maps.DeleteFunc(a.restarted, func(x instance, _ bool) bool { return !slices.Contains(s.parts, x.resource) })
 	return a
 }
 
@@ -380,7 +380,7 @@ func (s *story) troubles(scenes []scene, ours answer) []fault {
 	all, earlier := s.faultsIn(scenes), scenes[:len(scenes)-1]
 	for _, f := range s.faultsIn(earlier) {
 		for _, node := range storyNodes {
-			at := spot{f.resource, node}
+			at := instance{f.resource, node}
 			// Pacemaker has given up on the node, where the primitive has died or was tried.
 			banned := slices.ContainsFunc(earlier, func(x scene) bool {
 				failed := x.end.tried[at] || slices.Contains(x.event.faults, fault{convert.FailedCheck, at})

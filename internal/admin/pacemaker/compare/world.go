@@ -13,14 +13,14 @@ import (
 // vendors have thresholds of up to 10, or of thousands.
 const maxLostRoles = 10
 
-// spot is a primitive on a node.
-type spot struct{ resource, node string }
+// instance is a primitive on one node.
+type instance struct{ resource, node string }
 
 // fault is a trouble of a primitive. A failed check happens once, and the others last. convert.StartsNowhere has no
 // node.
 type fault struct {
 	convert.Trouble
-	spot
+	instance
 }
 
 // event is what happens to a cluster at one time. The strings are names of nodes, or "".
@@ -33,9 +33,9 @@ type event struct {
 type answer struct {
 	runs cib.Placement
 	// restarted has what runs in its old place, but was stopped or demoted in between.
-	restarted map[spot]bool
+	restarted map[instance]bool
 	// tried has what was started or promoted, with success or without.
-	tried map[spot]bool
+	tried map[instance]bool
 	// fenced has the names of the nodes that were fenced.
 	fenced []string
 }
@@ -43,23 +43,27 @@ type answer struct {
 // world plays the agents of all primitives, for Pacemaker and for haobox alike. It knows what really runs.
 type world struct {
 	// roles has no entry for what is stopped.
-	roles   map[spot]cib.Role
+	roles   map[instance]cib.Role
 	lasting []fault
 	// The rest is about the last event. before has the roles at its beginning.
-	before      map[spot]cib.Role
-	interrupted map[spot]bool
-	tried       map[spot]bool
+	before      map[instance]cib.Role
+	interrupted map[instance]bool
+	tried       map[instance]bool
 	fenced      []string
 	// lostRoles counts the promotions without effect.
-	lostRoles map[spot]int
+	lostRoles map[instance]int
 }
 
 func newWorld(runs cib.Placement) *world {
-	w := &world{roles: map[spot]cib.Role{}}
+	w := &world{roles: map[instance]cib.Role{}}
 	w.begin(event{})
 	for id, places := range runs {
 		for _, at := range places {
-			w.roles[spot{id, at.Node}] = map[bool]cib.Role{false: cib.Started, true: cib.Promoted}[at.Promoted]
+			role := cib.Started
+			if at.Promoted {
+				role = cib.Promoted
+			}
+			w.roles[instance{id, at.Node}] = role
 		}
 	}
 	return w
@@ -68,17 +72,17 @@ func newWorld(runs cib.Placement) *world {
 // begin lets the faults of an event happen.
 func (w *world) begin(e event) {
 	w.before, w.fenced = maps.Clone(w.roles), nil
-	w.interrupted, w.tried, w.lostRoles = map[spot]bool{}, map[spot]bool{}, map[spot]int{}
+	w.interrupted, w.tried, w.lostRoles = map[instance]bool{}, map[instance]bool{}, map[instance]int{}
 	for _, f := range e.faults {
 		if f.Trouble == convert.FailedCheck {
-			delete(w.roles, f.spot)
-			delete(w.before, f.spot) // that it restarts is no news
+			delete(w.roles, f.instance)
+			delete(w.before, f.instance) // that it restarts is no news
 			continue
 		}
 		w.lasting = append(w.lasting, f)
-		if f.Trouble == convert.LostRole && w.roles[f.spot] == cib.Promoted {
-			w.roles[f.spot] = cib.Started
-			delete(w.before, f.spot)
+		if f.Trouble == convert.LostRole && w.roles[f.instance] == cib.Promoted {
+			w.roles[f.instance] = cib.Started
+			delete(w.before, f.instance)
 		}
 	}
 	w.lose(e.down)
@@ -86,7 +90,7 @@ func (w *world) begin(e event) {
 
 // lose takes the power from a node.
 func (w *world) lose(node string) {
-	maps.DeleteFunc(w.roles, func(s spot, _ cib.Role) bool { return s.node == node })
+	maps.DeleteFunc(w.roles, func(s instance, _ cib.Role) bool { return s.node == node })
 }
 
 func (w *world) fence(node string) {
@@ -104,13 +108,13 @@ func (w *world) endless() bool {
 	return false
 }
 
-func (w *world) has(t convert.Trouble, s spot) bool {
+func (w *world) has(t convert.Trouble, s instance) bool {
 	return slices.Contains(w.lasting, fault{t, s}) || t == convert.FailedStart &&
-		slices.Contains(w.lasting, fault{convert.StartsNowhere, spot{resource: s.resource}})
+		slices.Contains(w.lasting, fault{convert.StartsNowhere, instance{resource: s.resource}})
 }
 
 // do runs an action of an agent, and returns its exit status.
-func (w *world) do(action string, s spot) int {
+func (w *world) do(action string, s instance) int {
 	role, runs := w.roles[s]
 	if action == "start" || action == "promote" {
 		w.tried[s] = true
@@ -149,7 +153,7 @@ func checkResult(role cib.Role, runs bool) int {
 
 // answer returns what has become of the last event.
 func (w *world) answer() answer {
-	a := answer{runs: cib.Placement{}, restarted: map[spot]bool{}, tried: maps.Clone(w.tried)}
+	a := answer{runs: cib.Placement{}, restarted: map[instance]bool{}, tried: maps.Clone(w.tried)}
 	a.fenced = slices.Sorted(slices.Values(w.fenced))
 	for s, role := range w.roles {
 		a.runs.Add(s.resource, cib.Place{Node: s.node, Promoted: role == cib.Promoted})

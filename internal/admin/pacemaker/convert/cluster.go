@@ -15,31 +15,29 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// habit is a setting for which cluster.conf has no word.
-type habit struct {
+// fixedOption is an option of Pacemaker that cluster.conf lacks, because haobox always behaves in the same way.
+type fixedOption struct {
 	// same are the values that ask for what haobox does, separated by blanks. "*" stands for all.
 	same string
 	// differs says what happens with any other value.
 	differs string
 }
 
-// account judges a value by a table. It reports false if the table lacks the name.
-func (m *importer) account(table map[string]habit, v cib.Value) bool {
-	h, known := table[v.Name]
+// reportFixed notes in the result whether a value asks for what haobox does anyway.
+func (m *importer) reportFixed(option fixedOption, v cib.Value) {
 	value := strings.ToLower(v.Value)
 	if cib.Bool(value, true) == cib.Bool(value, false) {
 		value = strconv.FormatBool(cib.IsTrue(value))
 	}
-	if h.same == "*" || slices.Contains(strings.Fields(h.same), value) {
+	if option.same == "*" || slices.Contains(strings.Fields(option.same), value) {
 		m.kept(v.Elem)
-	} else if known {
-		m.differs(v.Elem, "%s", h.differs)
+	} else {
+		m.differs(v.Elem, "%s", option.differs)
 	}
-	return known
 }
 
-var properties = func() map[string]habit {
-	all := map[string]habit{
+var properties = func() map[string]fixedOption {
+	all := map[string]fixedOption{
 		"no-quorum-policy":       {"stop", "a node without quorum stops its services; one of two nodes keeps quorum"},
 		"maintenance-mode":       {"false", `cluster.conf cannot say it: use "haobox disarm"`},
 		"stop-all-resources":     {"false", `cluster.conf cannot say it: use "haobox service stop"`},
@@ -59,14 +57,14 @@ var properties = func() map[string]habit {
 	for _, name := range strings.Fields(`dc-version cluster-infrastructure last-lrm-refresh expected-quorum-votes
 		cluster-name symmetric-cluster stonith-enabled fencing-enabled stonith-action fencing-action stonith-timeout
 		fencing-timeout`) {
-		all[name] = habit{same: "*"}
+		all[name] = fixedOption{same: "*"}
 	}
 	for _, name := range strings.Fields(`batch-limit migration-limit node-action-limit load-threshold cluster-delay
 		dc-deadtime election-timeout shutdown-escalation shutdown-lock-limit cluster-recheck-interval transition-delay
 		crmd-transition-delay crmd-integration-timeout crmd-finalization-timeout join-integration-timeout
 		join-finalization-timeout pe-input-series-max pe-warn-series-max pe-error-series-max cluster-ipc-limit
 		concurrent-fencing stonith-max-attempts fencing-max-attempts node-pending-timeout`) {
-		all[name] = habit{differs: "left out: it tunes Pacemaker's own daemons"}
+		all[name] = fixedOption{differs: "left out: it tunes Pacemaker's own daemons"}
 	}
 	return all
 }()
@@ -90,10 +88,18 @@ func (m *importer) cluster() *xmldoc.Element {
 	}
 	m.corosync(root)
 	for _, v := range m.effective(m.Properties) {
-		if v.Name == "priority-fencing-delay" && cib.Score(v.Value) > 0 {
+		option, fixed := properties[v.Name]
+		switch {
+		case v.Name == "priority-fencing-delay" && cib.Score(v.Value) > 0:
 			root.Add("fence_daemon", "fence_race", "services", "fence_race_delay", seconds(v.Value))
 			m.differs(v.Elem, "the side with more services fences first, whatever their priority")
-		} else if !m.sbdProperty(v) && !m.account(properties, v) && !slices.Contains(m.ResourceDefaults, v) {
+		case v.Name == "have-watchdog":
+			m.reportHaveWatchdog(v)
+		case v.Name == "stonith-watchdog-timeout" || v.Name == "fencing-watchdog-timeout":
+			m.reportWatchdogTimeout(v)
+		case fixed:
+			m.reportFixed(option, v)
+		case !slices.Contains(m.ResourceDefaults, v):
 			m.differs(v.Elem, `left out: if an agent reads it, set it with "haobox attribute set"`)
 		}
 	}
@@ -163,9 +169,10 @@ func (m *importer) nodeValues(t *xmldoc.Element, n *cib.Node) {
 		// An agent could not delete an attribute that is in the file.
 		ofAgent := strings.HasPrefix(v.Name, "master-") ||
 			slices.ContainsFunc(primitives, func(r *cib.Resource) bool { return strings.HasPrefix(v.Name, r.ID+"-") })
+		option, fixed := nodeStates[v.Name]
 		switch {
-		case m.account(nodeStates, v):
-			continue
+		case fixed:
+			m.reportFixed(option, v)
 		case ofAgent:
 			m.differs(v.Elem, `an agent keeps it, so it is not in the file: --adopt or "haobox attribute set" sets it`)
 		case !resource.IsAttributeName(v.Name) || strings.Contains(v.Name, ":") || v.Value == "":
@@ -178,7 +185,7 @@ func (m *importer) nodeValues(t *xmldoc.Element, n *cib.Node) {
 	t.Set("capacity", formatAmounts(m.amounts(n.Utilization)))
 }
 
-var nodeStates = map[string]habit{
+var nodeStates = map[string]fixedOption{
 	"standby":     {"false", `cluster.conf cannot say it: --adopt or "haobox standby" sets it`},
 	"maintenance": {"false", `a node has no maintenance mode: use "haobox service freeze" or "haobox disarm"`},
 }

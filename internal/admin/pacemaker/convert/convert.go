@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -122,7 +123,7 @@ func (m *importer) validate(text []byte) {
 		return
 	}
 	for _, issue := range config.Validate(doc, config.Options{OCF: m.agent}).Issues {
-		if issue.Class != config.Warning {
+		if issue.Severity == severity.Problem {
 			m.addRow(Row{Verdict: Refused, What: "cluster.conf " + issue.Path, Text: issue.Message()})
 		}
 	}

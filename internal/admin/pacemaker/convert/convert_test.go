@@ -114,11 +114,11 @@ func TestImport(t *testing.T) {
 		cluster
 		want string
 	}{
-		"a tie without an order makes siblings": {
+		"a colocation without an order makes siblings": {
 			cluster{resources: ab, constraints: bWithA},
 			`<service name="b" hardrecovery="1"> <ocf name="a" [^>]*__independent_subtree="1">.*?</ocf> <ocf name="b"`,
 		},
-		"a tie without influence makes two services": {
+		"a colocation without influence makes two services": {
 			cluster{resources: ab, constraints: colocation(`rsc="b" with-rsc="a" score="INFINITY" influence="false"`)},
 			`<service name="b" require="service:a"`,
 		},
@@ -401,7 +401,7 @@ func TestImport(t *testing.T) {
 				`</group></clone>`},
 			`name="g-1" require="!service:g-0"[^>]*> <ocf name="a:1"[^>]*> (<action[^>]*> )*<ocf name="b:1"`,
 		},
-		"a tie to any numbered instance": {
+		"a colocation to any numbered instance": {
 			cluster{resources: `<clone id="c">{globally-unique=true}<dummy a/></clone><dummy b/>`,
 				constraints: bWithA},
 			`Refused \(1\) rsc_colocation with.*any one instance`,

@@ -14,8 +14,8 @@ import (
 )
 
 // fenceOptions are the parameters of a fence device that Pacemaker reads itself.
-var fenceOptions = func() map[string]habit {
-	all := map[string]habit{
+var fenceOptions = func() map[string]fixedOption {
+	all := map[string]fixedOption{
 		"pcmk_delay_max":  {"false", "no delay is random: fence_race of fenced(8) says which side fences first"},
 		"pcmk_host_check": {"static-list none", "the device is not asked for its nodes: check the <fence> of each"},
 		// To account, "off" is a word for false.
@@ -24,7 +24,7 @@ var fenceOptions = func() map[string]habit {
 	}
 	all["action"] = all["pcmk_reboot_action"]
 	for _, name := range strings.Fields(`host_list host_map host_argument delay_base reboot_timeout off_timeout`) {
-		all["pcmk_"+name] = habit{same: "*"}
+		all["pcmk_"+name] = fixedOption{same: "*"}
 	}
 	return all
 }()
@@ -48,7 +48,7 @@ func (m *importer) fencing(root *xmldoc.Element) {
 	}
 	for _, level := range m.Configuration.Child("fencing-topology").ChildrenNamed("fencing-level") {
 		if len(m.notes[level]) == 0 {
-			m.differs(level, "left out: its target is no node of the cluster")
+			m.differs(level, "left out: its target is not a node of the cluster")
 		}
 	}
 	if len(devices) > 0 {
@@ -105,7 +105,11 @@ func (m *importer) fenceDevice(list *xmldoc.Element, r *cib.Resource) bool {
 
 // pacemakersOption accounts for a parameter that Pacemaker reads itself. It reports false for one of the agent.
 func (m *importer) pacemakersOption(v cib.Value) bool {
-	if m.account(fenceOptions, v) || v.Name == "provides" { // see methods
+	if option, fixed := fenceOptions[v.Name]; fixed {
+		m.reportFixed(option, v)
+		return true
+	}
+	if v.Name == "provides" { // see methods
 		return true
 	}
 	own := strings.HasPrefix(v.Name, "pcmk_") || v.Name == "priority" || v.Name == "stonith-timeout"

@@ -38,7 +38,7 @@ func (m *importer) spread() {
 		}
 		for i, x := range all {
 			for _, earlier := range all[:i] {
-				m.lean(link{x, earlier, clone.Elem}, score)
+				m.convertScoredColocation(link{x, earlier, clone.Elem}, score)
 			}
 		}
 		if v, _ := clone.Meta.Find("clone-node-max"); limit > 1 && limit < len(all) {

@@ -19,8 +19,8 @@ type item struct {
 	copies string
 	// scores has the sum of the fixed location scores of each node. A node with a negative one is banned.
 	scores []int
-	// wishes are its rules on node attributes.
-	wishes []wish
+	// rules are its rules on node attributes.
+	rules []locationRule
 	// stopped says that it is not meant to run, and frozen that Pacemaker leaves it alone.
 	stopped, frozen bool
 	// follows says that it must run with another item of its service, and bound that it needs something outside.
@@ -35,9 +35,9 @@ type item struct {
 	children []*item
 }
 
-// metaHabits are the meta attributes of resources.
-var metaHabits = func() map[string]habit {
-	all := map[string]habit{
+// metaAttributes are the meta attributes of resources.
+var metaAttributes = func() map[string]fixedOption {
+	all := map[string]fixedOption{
 		"allow-migrate":   {"false", "it is stopped and started; only a <vm> migrates"},
 		"requires":        {"fencing unfencing", "every start waits for quorum and fencing"},
 		"multiple-active": {"stop_start", "a node stops what it finds running before it joins"},
@@ -47,11 +47,11 @@ var metaHabits = func() map[string]habit {
 		"is-managed":      {"true", `cluster.conf cannot say it: --adopt or "haobox service freeze" sets it`},
 		"record-pending":  {same: "*"},
 	}
-	all["maintenance"] = habit{"false", all["is-managed"].differs}
+	all["maintenance"] = fixedOption{"false", all["is-managed"].differs}
 	for _, name := range strings.Fields(`target-role resource-stickiness migration-threshold failure-timeout promotable
 		clone-max clone-node-max promoted-max master-max promoted-node-max master-node-max globally-unique collocated
 		ordered clone-min critical allow-unhealthy-nodes description`) {
-		all[name] = habit{same: "*"}
+		all[name] = fixedOption{same: "*"}
 	}
 	return all
 }()
@@ -98,7 +98,9 @@ func (m *importer) readItem(r *cib.Resource) {
 		return
 	}
 	for _, v := range m.effective(r.Meta) {
-		if !m.account(metaHabits, v) {
+		if option, fixed := metaAttributes[v.Name]; fixed {
+			m.reportFixed(option, v)
+		} else {
 			m.differs(v.Elem, "left out: it is no option that haobox has")
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// wish gives a score to the nodes on which a condition holds.
-type wish struct {
+// locationRule gives a score to the nodes on which a condition holds.
+type locationRule struct {
 	condition resource.Condition
 	score     int
 	// elem is the constraint.
@@ -39,7 +39,7 @@ func (m *importer) leftOut(e *xmldoc.Element, resources ...*cib.Resource) bool {
 	return false
 }
 
-// locations gives the items their scores and wishes.
+// locations gives the items their scores and location rules.
 func (m *importer) locations() {
 	for _, e := range m.Configuration.Child("constraints").Elements() {
 		if slices.Contains([]string{"rsc_location", "rsc_colocation", "rsc_order"}, e.Name) {
@@ -113,8 +113,8 @@ func (m *importer) health() {
 				continue
 			}
 			for _, colour := range colours {
-				x.wishes = append(x.wishes,
-					wish{resource.Condition{Attribute: name, Value: colour}, -cib.Infinity, strategy.Elem})
+				x.rules = append(x.rules,
+					locationRule{resource.Condition{Attribute: name, Value: colour}, -cib.Infinity, strategy.Elem})
 			}
 		}
 	}
@@ -150,12 +150,12 @@ func (m *importer) locate(x *item, l cib.Location, rule cib.Rule) {
 	if l.ScoreAttribute != "" && !slices.Contains(names, l.ScoreAttribute) {
 		names = append(names, l.ScoreAttribute)
 	}
-	if len(names) == 1 && m.wishFor(x, l, rule, names[0]) {
+	if len(names) == 1 && m.convertSimpleRule(x, l, rule, names[0]) {
 		return
 	}
 	// A preference by attributes that only people set is written out, because its score adds up with the others.
 	fixed := l.Score > -cib.Infinity && !slices.ContainsFunc(names, func(n string) bool { return !m.isPermanent(n) })
-	if len(names) > 0 && !fixed && m.combinedWish(x, l, rule) {
+	if len(names) > 0 && !fixed && m.convertCombinedRule(x, l, rule) {
 		return
 	}
 	for _, name := range names {
@@ -209,8 +209,8 @@ func isTestable(name string) bool {
 	return !own && resource.IsAttributeName(name) && !strings.Contains(name, ":")
 }
 
-// wishFor gives an item the condition that means what a rule on one attribute means. There may be none.
-func (m *importer) wishFor(x *item, l cib.Location, rule cib.Rule, name string) bool {
+// convertSimpleRule gives an item the condition that means what a rule on one attribute means. There may be none.
+func (m *importer) convertSimpleRule(x *item, l cib.Location, rule cib.Rule, name string) bool {
 	if !isTestable(name) || slices.ContainsFunc(rule.Attributes(), func(other string) bool { return other != name }) {
 		return false
 	}
@@ -222,13 +222,14 @@ func (m *importer) wishFor(x *item, l cib.Location, rule cib.Rule, name string) 
 		for _, n := range m.nodes {
 			score = max(score, l.ScoreOn(n))
 		}
-		x.wishes = append(x.wishes, wish{resource.Condition{Attribute: name}, cmp.Or(score, cib.Infinity), l.Elem})
+		x.rules = append(x.rules, locationRule{resource.Condition{Attribute: name}, cmp.Or(score, cib.Infinity),
+			l.Elem})
 		m.differs(l.Elem, "all values of %s but 0 are equally good", name)
 		return true
 	}
 	condition, except, found := m.conditionFor(rule, name)
 	if found {
-		x.wishes = append(x.wishes, wish{condition, l.Score, l.Elem})
+		x.rules = append(x.rules, locationRule{condition, l.Score, l.Elem})
 	}
 	if found && except != "" {
 		m.differs(l.Elem, "it gives the opposite answer where %s is %s", name, except)
@@ -292,7 +293,7 @@ func (m *importer) optIn() {
 				x.scores[i] = -cib.Infinity
 			}
 		}
-		for _, w := range x.wishes {
+		for _, w := range x.rules {
 			m.differs(w.elem, "in an opt-in cluster, the nodes that may run a service are fixed as they are now")
 		}
 	}

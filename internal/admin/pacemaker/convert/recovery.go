@@ -230,7 +230,7 @@ func (m *importer) independent(t *xmldoc.Element, x *item, ignored bool) {
 // neededOutside reports whether an item, or one inside it, is needed by one that is not inside it.
 func (m *importer) neededOutside(x *item) bool {
 	return slices.ContainsFunc(x.service.items, func(y *item) bool { return y.awaited && y.isIn(x) }) ||
-		slices.ContainsFunc(m.ties(), func(t link) bool { return t.to.isIn(x) && !t.from.isIn(x) })
+		slices.ContainsFunc(m.mandatoryColocations(), func(t link) bool { return t.to.isIn(x) && !t.from.isIn(x) })
 }
 
 // otherAnswers says what haobox does instead of the values of on-fail that it lacks.

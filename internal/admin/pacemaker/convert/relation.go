@@ -16,13 +16,13 @@ func (m *importer) relate() {
 		if x.role {
 			m.promotion(x)
 		}
-		for _, w := range x.wishes {
-			m.addWish(x, w)
+		for _, w := range x.rules {
+			m.addLocationRule(x, w)
 		}
 	}
 	all := m.orders()
-	for _, t := range m.ties() {
-		m.tie(t)
+	for _, t := range m.mandatoryColocations() {
+		m.convertMandatoryColocation(t)
 		from, to := t.from.service, t.to.service
 		orders := func(o sequence) bool { return o.mandatory && o.from.service == from && o.to.service == to }
 		if from != to && !from.promotes(t.to) && !slices.ContainsFunc(all, orders) {
@@ -95,8 +95,8 @@ func (m *importer) require(x *item, c resource.Condition, e *xmldoc.Element) {
 	m.same(e, "require=%q of service %s", c, s.name)
 }
 
-// addWish converts the score of a condition. What the stickiness outweighs counts only for a start.
-func (m *importer) addWish(x *item, w wish) {
+// addLocationRule converts the score of a condition. What the stickiness outweighs counts only for a start.
+func (m *importer) addLocationRule(x *item, w locationRule) {
 	s := x.service
 	if w.score < 0 {
 		w.condition.Not, w.score = !w.condition.Not, -w.score
@@ -126,8 +126,8 @@ func (m *importer) addWish(x *item, w wish) {
 	}
 }
 
-// tie converts a mandatory colocation.
-func (m *importer) tie(t link) {
+// convertMandatoryColocation converts a mandatory colocation.
+func (m *importer) convertMandatoryColocation(t link) {
 	from, to := t.from.service, t.to.service
 	switch {
 	case from == to:
@@ -139,7 +139,7 @@ func (m *importer) tie(t link) {
 	case from.follow(to):
 		m.require(t.from, resource.Condition{Service: to.id()}, t.elem)
 		m.leavesInPlace(t, cib.Infinity)
-		if pulls(t) {
+		if influencesPrimary(t) {
 			m.announce(t.elem, gap{anyFailure, to.reliesOn, Moves | RunsLess},
 				"the bans and preferences of %s do not move %s", from.name, to.name)
 		}
@@ -148,9 +148,9 @@ func (m *importer) tie(t link) {
 	}
 }
 
-// pulls reports whether Pacemaker lets the scores of the dependent item of a tie choose among the nodes of the other.
-// It does so even if the dependent one is disabled.
-func pulls(t link) bool {
+// influencesPrimary reports whether Pacemaker lets the scores of the dependent item of a colocation choose among the
+// nodes of the other. It does so even if the dependent one is disabled.
+func influencesPrimary(t link) bool {
 	own, seen := t.from.service.scores(), map[int]bool{}
 	for i, score := range t.to.service.scores() {
 		if score >= 0 {
@@ -174,7 +174,7 @@ func (s *service) needs(other *service) bool {
 	return slices.Contains(s.require, resource.Condition{Service: other.id()}) || s.promotes(other.items[0])
 }
 
-// colocation converts a colocation that is not a tie.
+// colocation converts a colocation that mandatoryColocations does not return.
 func (m *importer) colocation(c cib.Colocation) {
 	if m.leftOut(c.Elem, c.Dependent, c.Primary) {
 		return
@@ -197,18 +197,18 @@ func (m *importer) colocation(c cib.Colocation) {
 	}
 	for _, l := range m.colocated(c) {
 		if c.Score == cib.Infinity {
-			m.tie(l)
+			m.convertMandatoryColocation(l)
 		} else {
-			m.lean(l, c.Score)
+			m.convertScoredColocation(l, c.Score)
 		}
 		if unpromoted {
-			m.lean(link{l.from, role, l.elem}, -c.Score)
+			m.convertScoredColocation(link{l.from, role, l.elem}, -c.Score)
 		}
 	}
 }
 
-// lean makes an item want to be with another one, or with a negative score apart from it.
-func (m *importer) lean(l link, score int) {
+// convertScoredColocation makes an item want to be with another one, or with a negative score apart from it.
+func (m *importer) convertScoredColocation(l link, score int) {
 	from, to := l.from.service, l.to.service
 	there, apart := resource.Condition{Service: to.id()}, resource.Condition{Not: true, Service: from.id()}
 	switch {
@@ -217,7 +217,7 @@ func (m *importer) lean(l link, score int) {
 	case from == to || score == 0:
 		m.same(l.elem, "no effect on %s", from.name)
 	case from.follow(to):
-		m.addWish(l.from, wish{there, score, l.elem})
+		m.addLocationRule(l.from, locationRule{there, score, l.elem})
 		m.leavesInPlace(l, score)
 		if score == -cib.Infinity && len(m.nodes) > 2 {
 			either := func(x *item) bool { return from.has(x) || to.has(x) }
@@ -232,7 +232,7 @@ func (m *importer) lean(l link, score int) {
 		m.require(l.to, apart, l.elem)
 	default:
 		there.Not = score < 0
-		from.preferAtStart = append(from.preferAtStart, wish{there, max(score, -score), l.elem})
+		from.preferAtStart = append(from.preferAtStart, locationRule{there, max(score, -score), l.elem})
 		m.differs(l.elem, "it counts only when %s starts, because %s follows that service", from.name, to.name)
 	}
 }
@@ -424,7 +424,7 @@ func (m *importer) handOver(o cib.Order) {
 }
 
 func (m *importer) startThenStop(first, then *service, o cib.Order) {
-	if !slices.ContainsFunc(then.prefer, func(w wish) bool { return w.condition == first.absence() }) {
+	if !slices.ContainsFunc(then.prefer, func(w locationRule) bool { return w.condition == first.absence() }) {
 		m.noHandOver(o)
 		return
 	}
@@ -475,7 +475,7 @@ func (s *service) excludes(other *service) bool { return slices.Contains(s.requi
 func (s *service) goesWith(other *service) bool {
 	there := resource.Condition{Service: other.id()}
 	return s.needs(other) && other.copies() == "" ||
-		slices.ContainsFunc(s.prefer, func(w wish) bool { return w.condition == there })
+		slices.ContainsFunc(s.prefer, func(w locationRule) bool { return w.condition == there })
 }
 
 // writeRelations writes what a service says about nodes and other services.
@@ -489,9 +489,9 @@ func (m *importer) writeRelations(t *xmldoc.Element, s *service) {
 	}
 	// Each condition is named once, where it is the strongest.
 	seen := map[resource.Condition]bool{}
-	conditions := func(all []wish) string {
+	conditions := func(all []locationRule) string {
 		var words []string
-		slices.SortStableFunc(all, func(a, b wish) int { return b.score - a.score })
+		slices.SortStableFunc(all, func(a, b locationRule) int { return b.score - a.score })
 		for _, w := range all {
 			if !seen[w.condition] {
 				seen[w.condition], words = true, append(words, w.condition.String())
@@ -499,9 +499,9 @@ func (m *importer) writeRelations(t *xmldoc.Element, s *service) {
 		}
 		return strings.Join(words, " ")
 	}
-	var required []wish
+	var required []locationRule
 	for _, c := range s.require {
-		required = append(required, wish{condition: c})
+		required = append(required, locationRule{condition: c})
 	}
 	t.Set("require", conditions(required), "prefer", conditions(s.prefer),
 		"prefer_at_start", conditions(s.preferAtStart), "depend", names(s.depend), "after", names(s.after))
@@ -515,11 +515,11 @@ func (m *importer) writeRelations(t *xmldoc.Element, s *service) {
 	if len(s.hard) > 0 && len(s.hard) < len(s.depend) {
 		m.differs(s.items[0].res.Elem, "it stops with all that it depends on, also where the order is not symmetrical")
 	}
-	m.widened(s)
+	m.reportSharedConditions(s)
 }
 
-// widened accounts for conditions of one item that now hold for others, which ran without it.
-func (m *importer) widened(s *service) {
+// reportSharedConditions accounts for conditions of one item that now hold for others, which ran without it.
+func (m *importer) reportSharedConditions(s *service) {
 	if own := slices.DeleteFunc(slices.Clone(s.items), func(x *item) bool { return x.follows }); len(own) > 1 {
 		m.announce(own[0].res.Elem, gap{anyFailure, s.reliesOn, anyPlace},
 			"%s and %s do not need each other, but now restart and move together, in service %s",

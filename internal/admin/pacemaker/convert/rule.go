@@ -16,8 +16,9 @@ type combination struct {
 	exceptions []string
 }
 
-// combinedWish gives an item the condition that means what a rule on several attributes means. There may be none.
-func (m *importer) combinedWish(x *item, l cib.Location, rule cib.Rule) bool {
+// convertCombinedRule gives an item the condition that means what a rule on several attributes means. There may be
+// none.
+func (m *importer) convertCombinedRule(x *item, l cib.Location, rule cib.Rule) bool {
 	c, found := m.combine(rule)
 	if c.constant && !c.holds && found {
 		m.same(l.Elem, "no effect, because its rule holds on no node")
@@ -27,7 +28,7 @@ func (m *importer) combinedWish(x *item, l cib.Location, rule cib.Rule) bool {
 	if !found || c.constant || err != nil || l.ScoreAttribute != "" {
 		return false
 	}
-	x.wishes = append(x.wishes, wish{c.condition, l.Score, l.Elem})
+	x.rules = append(x.rules, locationRule{c.condition, l.Score, l.Elem})
 	for _, text := range c.exceptions {
 		m.differs(l.Elem, "it may give the opposite answer where %s", text)
 	}
@@ -82,15 +83,20 @@ func byAttribute(rule cib.Rule) (all []cib.Rule) {
 
 // ofNodes converts a rule that only selects nodes. It names those that are selected, or the others if they are fewer.
 func (m *importer) ofNodes(rule cib.Rule) combination {
-	named := map[bool][]resource.Condition{}
+	var selected, others []resource.Condition
 	for _, n := range m.nodes {
-		holds := rule.Holds(n)
-		named[holds] = append(named[holds],
-			resource.Condition{Not: !holds, Attribute: resource.NodeNameAttribute, Value: n.Name})
+		c := resource.Condition{Not: !rule.Holds(n), Attribute: resource.NodeNameAttribute, Value: n.Name}
+		if c.Not {
+			others = append(others, c)
+		} else {
+			selected = append(selected, c)
+		}
 	}
-	if len(named) < 2 {
-		return combination{constant: true, holds: named[true] != nil}
+	switch {
+	case selected == nil || others == nil:
+		return combination{constant: true, holds: selected != nil}
+	case len(selected) <= len(others):
+		return combination{condition: resource.Combine(false, selected)}
 	}
-	selected := len(named[true]) <= len(named[false])
-	return combination{condition: resource.Combine(!selected, named[selected])}
+	return combination{condition: resource.Combine(true, others)}
 }

@@ -10,14 +10,14 @@ import (
 )
 
 // sbdOptions are the parameters of fence_sbd and external/sbd that our agent does not have.
-var sbdOptions = func() map[string]habit {
+var sbdOptions = func() map[string]fixedOption {
 	const waits = "left out: the agent waits as long as the header of the disk says"
-	all := map[string]habit{
+	all := map[string]fixedOption{
 		"crashdump": {"false", "the node is reset without a crash dump"},
 		"method":    {"cycle", "the node is reset; for a power-off, give the device action=\"off\""},
 	}
 	for _, name := range strings.Fields(`timeout_bypass power_timeout pcmk_reboot_timeout pcmk_off_timeout`) {
-		all[name] = habit{differs: waits}
+		all[name] = fixedOption{differs: waits}
 	}
 	return all
 }()
@@ -28,11 +28,12 @@ func (m *importer) sbdDevice(t *xmldoc.Element, r *cib.Resource) {
 	m.differs(r.Elem, "sbd keeps running, but without Pacemaker it resets a node that loses most of its sbd disks, "+
 		"even one with quorum; see docs/sbd.md")
 	for _, v := range r.Params.Effective() {
+		option, fixed := sbdOptions[v.Name]
 		switch {
 		case v.Name == "devices" || v.Name == "sbd_device":
 			t.Set("devices", strings.Join(config.SBDDevices(v.Value), ","))
-		case m.account(sbdOptions, v):
-			continue
+		case fixed:
+			m.reportFixed(option, v)
 		case slices.Contains([]string{"delay", "port", "plug", "sbd_path"}, v.Name):
 			t.Set(v.Name, v.Value)
 		case !m.pacemakersOption(v):
@@ -41,23 +42,20 @@ func (m *importer) sbdDevice(t *xmldoc.Element, r *cib.Resource) {
 	}
 }
 
-// sbdProperty accounts for a property about sbd. It reports false for all others.
-func (m *importer) sbdProperty(v cib.Value) bool {
-	switch v.Name {
-	case "have-watchdog":
-		if m.WatchdogOnly() {
-			m.differs(v.Elem, "sbd without a disk needs Pacemaker, and must be switched off: see docs/sbd.md")
-		} else {
-			m.kept(v.Elem)
-		}
-	case "stonith-watchdog-timeout", "fencing-watchdog-timeout":
-		if cib.Score(v.Value) == 0 {
-			m.kept(v.Elem)
-		} else {
-			m.differs(v.Elem, "left out: a node is never taken to be off just because its watchdog has had time")
-		}
-	default:
-		return false
+// reportHaveWatchdog notes what becomes of the property that says that sbd is in use.
+func (m *importer) reportHaveWatchdog(v cib.Value) {
+	if m.WatchdogOnly() {
+		m.differs(v.Elem, "sbd without a disk needs Pacemaker, and must be switched off: see docs/sbd.md")
+	} else {
+		m.kept(v.Elem)
 	}
-	return true
+}
+
+// reportWatchdogTimeout notes what becomes of the time after which Pacemaker takes a lost node to be off.
+func (m *importer) reportWatchdogTimeout(v cib.Value) {
+	if cib.Score(v.Value) == 0 {
+		m.kept(v.Elem)
+	} else {
+		m.differs(v.Elem, "left out: a node is never taken to be off just because its watchdog has had time")
+	}
 }

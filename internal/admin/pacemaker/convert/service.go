@@ -23,7 +23,7 @@ type service struct {
 	depend, hard, after []*service
 	require             []resource.Condition
 	// prefer has the conditions of prefer and prefer_at_start, with positive scores.
-	prefer, preferAtStart []wish
+	prefer, preferAtStart []locationRule
 	// markers are the services without resources that show that copies of this one run.
 	markers []*service
 	// sources are the IDs of the constraints that it comes from.
@@ -60,7 +60,7 @@ func (s *service) comesFrom(e *xmldoc.Element) {
 	}
 }
 
-// link relates two items. For a tie, from must run with to. For an order, from starts after to.
+// link relates two items. For a colocation, from must run with to. For an order, from starts after to.
 type link struct {
 	from, to *item
 	// elem is the constraint, or the group.
@@ -81,8 +81,8 @@ func (m *importer) groupLinks(option string) (all []link) {
 	return all
 }
 
-// ties returns the mandatory colocations.
-func (m *importer) ties() []link {
+// mandatoryColocations returns the mandatory colocations.
+func (m *importer) mandatoryColocations() []link {
 	all := m.groupLinks("collocated")
 	for _, c := range m.Colocations {
 		if c.Score == cib.Infinity && c.DependentRole != cib.Unpromoted && c.PrimaryRole != cib.Unpromoted &&
@@ -106,7 +106,7 @@ func (m *importer) colocated(c cib.Colocation) (all []link) {
 // formServices puts the items into services. The primitives of a clone share one. So do items that must run together,
 // unless one of them would often run without the other.
 func (m *importer) formServices() {
-	ties := m.ties()
+	colocations := m.mandatoryColocations()
 	for _, x := range m.items {
 		x.service = &service{items: []*item{x}}
 		if len(x.scores) > 0 && slices.Max(x.scores) < 0 && !x.stopped {
@@ -116,13 +116,13 @@ func (m *importer) formServices() {
 	}
 	for again := true; again; {
 		again = false
-		for _, t := range ties {
+		for _, t := range colocations {
 			if t.to.stopped && !t.from.stopped && (t.from.copies+t.to.copies == "" || t.elem.Name == "group") {
 				t.from.stopped, again = true, true
 			}
 		}
 	}
-	for _, t := range ties {
+	for _, t := range colocations {
 		if a, b := t.from.service, t.to.service; a != b && belongTogether(t) {
 			for _, x := range a.items {
 				x.service = b

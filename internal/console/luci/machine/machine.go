@@ -24,6 +24,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// URLPrefix begins the line in which luci prints its address. The demo reads the address from that line.
+const URLPrefix = "luci is at https://"
+
 // Open returns the console whose state is in o.Dir, and keeps a restore out of that folder until release is called.
 // It fills in the options that come from this machine: Certificate, Dial, SystemPassword and SystemAccount.
 // Root becomes the owner of the folder.
@@ -77,7 +80,7 @@ func Serve(ctx context.Context, server *luci.Server, address, names string) erro
 	if host == "" {
 		host, _ = env.Hostname()
 	}
-	fmt.Fprintf(env.Stdout, "luci is at https://%s/\nIts certificate has the SHA-256 fingerprint %x\n",
+	fmt.Fprintf(env.Stdout, URLPrefix+"%s/\nIts certificate has the SHA-256 fingerprint %x\n",
 		net.JoinHostPort(host, port), sha256.Sum256(pair.Leaf.Raw))
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
 	return server.Serve(ctx, l, &tls.Config{GetCertificate: cert.Get, MinVersion: tls.VersionTLS12})

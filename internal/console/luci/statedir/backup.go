@@ -131,9 +131,11 @@ func (all files) pack(now time.Time) ([]byte, error) {
 	}
 	err := add(formatFile, []byte(formatText))
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		err = cmp.Or(err, add(name, all[name]))
+		if err == nil {
+			err = add(name, all[name])
+		}
 	}
-	err = cmp.Or(err, w.Close(), z.Close())
+	err = errors.Join(err, w.Close(), z.Close())
 	return out.Bytes(), err
 }
 
@@ -212,14 +214,21 @@ func writeSecret(file string, text []byte) error {
 	if _, err := f.Write(text); err != nil {
 		return err
 	}
-	return cmp.Or(f.CloseAtomicallyReplace(), syncFolders(path.Dir(file)))
+	if err := f.CloseAtomicallyReplace(); err != nil {
+		return err
+	}
+	return syncFolders(path.Dir(file))
 }
 
 // Backup writes the state in dir to file, or to standard output for "-". Root writes the file with its own rights.
 // It reads the folder with those of its owner, who can put links there.
 func Backup(env platform.Env, dir, file string) error {
 	var owner syscall.Stat_t
-	if err := cmp.Or(syscall.Stat(env.FS.Path(dir), &owner), syscall.Access(env.FS.Path(dir), unix.W_OK)); err != nil {
+	err := syscall.Stat(env.FS.Path(dir), &owner)
+	if err == nil {
+		err = syscall.Access(env.FS.Path(dir), unix.W_OK)
+	}
+	if err != nil {
 		return fmt.Errorf("%w; run as root, and name the folder that luci uses with --state", err)
 	}
 	if !exists(env.FS.Path(dir + "/" + keyFile)) {

@@ -59,7 +59,8 @@ func lockState(env platform.Env, dir string, how int) (release func(), err error
 		if err == nil {
 			env.Log.Warn("finishing a restore that was interrupted")
 			_, err = finishRestore(env, dir)
-			err = cmp.Or(err, take(how))
+			lockErr := take(how)
+			err = cmp.Or(err, lockErr)
 		}
 	}
 	if err != nil {
@@ -124,14 +125,23 @@ func prepareRestore(env platform.Env, folder string, all files) error {
 			return fmt.Errorf("cannot move %s away; give it to the owner of the state folder", name)
 		}
 	}
-	if err := cmp.Or(err, os.RemoveAll(dir+workDir), os.MkdirAll(dir+displaced, 0o700)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.RemoveAll(dir + workDir); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir+displaced, 0o700); err != nil {
 		return err
 	}
 	all.mergeLogs(logs)
 	for name, text := range all {
 		name = folder + unpacked + "/" + name
 		if err == nil {
-			err = cmp.Or(env.FS.MkdirAll(path.Dir(name), 0o700), env.FS.WriteFile(name, text, 0o600))
+			err = env.FS.MkdirAll(path.Dir(name), 0o700)
+			if err == nil {
+				err = env.FS.WriteFile(name, text, 0o600)
+			}
 		}
 	}
 	if err == nil {
@@ -173,14 +183,17 @@ func advance(dir, from, to string) error {
 	if err := syncFolders(dir, dir+displaced, dir+from); err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(dir+from, dir+to), syncFolders(dir+workDir, dir))
+	if err := os.Rename(dir+from, dir+to); err != nil {
+		return err
+	}
+	return syncFolders(dir+workDir, dir)
 }
 
 func syncFolders(names ...string) error {
 	for _, name := range names {
 		f, err := os.Open(name)
 		if err == nil {
-			err = cmp.Or(f.Sync(), f.Close())
+			err = errors.Join(f.Sync(), f.Close())
 		}
 		if err != nil {
 			return err
@@ -206,7 +219,7 @@ func finishRestore(env platform.Env, dir string) (kept string, err error) {
 		err = advance(dir, displaced, kept)
 	}
 	if err != nil {
-		return "", fmt.Errorf("%w; when that is mended, the next run of luci finishes the restore", err)
+		return "", fmt.Errorf("%w; when that is fixed, the next run of luci finishes the restore", err)
 	}
 	return dir + kept, os.RemoveAll(dir + workDir)
 }

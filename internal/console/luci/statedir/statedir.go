@@ -6,6 +6,7 @@ package statedir
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"os/user"
@@ -85,12 +86,13 @@ func asUser(uid, gid int, f func() error) error {
 		return f()
 	}
 	take := func(uid, gid int) error {
-		return cmp.Or(syscall.Seteuid(0), syscall.Setgroups(nil), syscall.Setegid(gid), syscall.Seteuid(uid))
+		return errors.Join(syscall.Seteuid(0), syscall.Setgroups(nil), syscall.Setegid(gid), syscall.Seteuid(uid))
 	}
 	oldUser, oldGroup := os.Geteuid(), os.Getegid()
 	err := take(uid, gid)
 	if err == nil {
 		err = f()
 	}
-	return cmp.Or(err, take(oldUser, oldGroup))
+	restoreErr := take(oldUser, oldGroup)
+	return cmp.Or(err, restoreErr)
 }

@@ -43,6 +43,8 @@ func TestPassword(t *testing.T) {
 	t.Parallel()
 	env := withPAM(t)
 	env.Env.FS = host.NewFS(platformtest.ShortDir(t))
+	env.Runner.Programs["getent"] = platformtest.Program{Stdout: "expired:x:1:\n"}
+	env.Runner.Programs["id"] = platformtest.Program{Stdout: "web\x00"}
 	s := System{env.Env}
 	a, err := s.ask(question{aboutPassword, "ann", "right"})
 	if a.Open || !strings.Contains(fmt.Sprint(err), "start haobox-luci-password.socket") {
@@ -95,8 +97,78 @@ func TestPassword(t *testing.T) {
 			}
 		}
 	}
+	for _, rules := range []bool{false, true} {
+		if a, err := s.Account(t.Context(), "expired", rules); a.Open == rules || err != nil {
+			t.Errorf("an expired account with rules=%t: %v, %v", rules, a, err)
+		}
+	}
 	err = AnswerQuestion(t.Context(), env.WithStdin(`{"User":`))
 	if err == nil || env.Stdout.String() != "" {
 		t.Errorf("half a question: %v, and the answer %q", err, env.Stdout)
+	}
+}
+
+// saslauthd gives each service of PAM its answer. Without one, it hangs up.
+func saslauthd(answers map[string]string) platformtest.Program {
+	return platformtest.Program{Do: func(ctx context.Context, cmd platform.Cmd) (res platform.Result, err error) {
+		l, err := net.Listen("unix", cmd.Args[4]+"/mux")
+		if err != nil {
+			return res, err
+		}
+		defer l.Close()
+		conn, err := l.Accept()
+		if err != nil {
+			return res, err
+		}
+		request := make([]byte, maxQuestion)
+		n, err := conn.Read(request)
+		for service, answer := range answers {
+			if strings.HasSuffix(string(request[:n]), service+"\x00\x00") {
+				_, err = io.WriteString(conn, "\x00\x02"+answer)
+			}
+		}
+		conn.Close()
+		<-ctx.Done()
+		return res, err
+	}}
+}
+
+// TestPassword_ByPAM: both services must agree, and /etc/shadow, where the account has expired, has no say.
+func TestPassword_ByPAM(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		answers map[string]string
+		want    string
+	}{
+		{map[string]string{pamService: "OK"}, "true <nil>"},
+		{map[string]string{pamService: "OK", pamAccountService: "OK"}, "true <nil>"},
+		{map[string]string{pamService: "NO", pamAccountService: "OK"}, "false <nil>"},
+		{map[string]string{pamService: "OK", pamAccountService: "NO"}, "false PAM lets expired use"},
+		{map[string]string{pamService: "OK", pamAccountService: ""}, "false saslauthd has ended"},
+	} {
+		env := withPAM(t)
+		env.Runner.Programs["saslauthd"] = saslauthd(tc.answers)
+		for service := range tc.answers {
+			if err := env.FS.MkdirAll(pamDir+service, 0o755); err != nil {
+				t.Fatal(err)
+			}
+		}
+		got := fmt.Sprint(System{env.Env}.checkPassword(t.Context(), "expired", "right"))
+		if !strings.HasPrefix(got, tc.want) {
+			t.Errorf("%v: got %s, want %s", tc.answers, got, tc.want)
+		}
+	}
+}
+
+// TestQuestion_Valid: only a question about a password has one, and PAM could not take a text with a null byte.
+func TestQuestion_Valid(t *testing.T) {
+	t.Parallel()
+	for _, q := range []question{
+		{User: "ann", About: aboutPassword},
+		{User: "ann", About: aboutPassword, Password: "\x00"},
+	} {
+		if q.valid() {
+			t.Errorf("%#v is valid", q)
+		}
 	}
 }

@@ -23,9 +23,9 @@ import (
 
 // These limits are ours.
 const (
-	// briefingLimit bounds a question to ricci's worker, and sendLimit a message to another
+	// nodeInfoLimit bounds a question to ricci's worker, and sendLimit a message to another
 	// node. Both are below the 8 s after which a node counts as silent.
-	briefingLimit = 7 * time.Second
+	nodeInfoLimit = 7 * time.Second
 	sendLimit     = 4 * time.Second
 	// clientLimit ends the connection of a client on this node that says nothing.
 	clientLimit = time.Minute
@@ -75,7 +75,7 @@ func (m *monitor) run(ctx context.Context, local net.Listener) {
 	all.Go(func() { m.accept(ctx, local, m.client) })
 	var c *peerGroup
 	for ctx.Err() == nil {
-		b, err := m.briefing(ctx)
+		b, err := m.fetchNodeInfo(ctx)
 		if err != nil {
 			c.close()
 			c = nil
@@ -109,16 +109,16 @@ func (m *monitor) accept(ctx context.Context, l net.Listener, serve func(context
 	}
 }
 
-// briefing asks ricci's worker what this node sees.
-func (m *monitor) briefing(ctx context.Context) (b *modclusterd.Briefing, err error) {
-	at := transport.Endpoint{Scheme: transport.Unix, Host: m.env.FS.Path(modclusterd.BriefingSocket)}
+// fetchNodeInfo asks ricci's worker what this node sees.
+func (m *monitor) fetchNodeInfo(ctx context.Context) (b *modclusterd.NodeInfo, err error) {
+	at := transport.Endpoint{Scheme: transport.Unix, Host: m.env.FS.Path(modclusterd.NodeInfoSocket)}
 	conn, err := (&transport.Dialer{Endpoint: at, Clock: m.env.Clock}).Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(m.env.Clock.Now().Add(briefingLimit))
-	b = new(modclusterd.Briefing)
+	_ = conn.SetDeadline(m.env.Clock.Now().Add(nodeInfoLimit))
+	b = new(modclusterd.NodeInfo)
 	return b, json.NewDecoder(conn).Decode(b)
 }
 
@@ -149,7 +149,7 @@ func (m *monitor) client(ctx context.Context, conn net.Conn) {
 		if _, err := io.ReadFull(conn, word[1:]); err != nil || string(word[:]) != "GET" {
 			return
 		}
-		b, err := m.briefing(ctx)
+		b, err := m.fetchNodeInfo(ctx)
 		if err != nil {
 			return
 		}

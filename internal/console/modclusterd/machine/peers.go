@@ -38,7 +38,7 @@ type peerGroup struct {
 }
 
 // broadcast tells the other nodes what this one sees. It returns the group for the next time, which may be nil.
-func (m *monitor) broadcast(ctx context.Context, c *peerGroup, b *modclusterd.Briefing) *peerGroup {
+func (m *monitor) broadcast(ctx context.Context, c *peerGroup, b *modclusterd.NodeInfo) *peerGroup {
 	var others []string
 	for _, n := range b.View.Nodes[:min(len(b.View.Nodes), modclusterd.MaxNodes)] {
 		if n.Name != b.Local {
@@ -65,7 +65,7 @@ func (m *monitor) broadcast(ctx context.Context, c *peerGroup, b *modclusterd.Br
 }
 
 // open listens at the addresses of this node's name, and nowhere else.
-func (c *peerGroup) open(ctx context.Context, b *modclusterd.Briefing, others []string) (err error) {
+func (c *peerGroup) open(ctx context.Context, b *modclusterd.NodeInfo, others []string) (err error) {
 	switch {
 	case b.Local == "" || len(others) == 0:
 		return errors.New("this machine is not one of several nodes in cluster.conf")

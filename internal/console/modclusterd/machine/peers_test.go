@@ -61,7 +61,7 @@ var ticks atomic.Int64
 
 // tick is what the daemon does every five seconds.
 func (n *node) tick(seed []byte) {
-	b := &modclusterd.Briefing{View: view, Local: n.name, Seed: seed}
+	b := &modclusterd.NodeInfo{View: view, Local: n.name, Seed: seed}
 	b.View.Version = int(ticks.Add(1))
 	n.circle = n.broadcast(n.t.Context(), n.circle, b)
 }

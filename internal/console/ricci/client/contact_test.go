@@ -80,6 +80,7 @@ func TestFirstContact_Stranger(t *testing.T) {
 		for _, claim := range []bool{false, true} {
 			var heard platformtest.Buffer
 			c := &Dialer{Env: desk(t, tc.files...).WithStdin(tc.typed), Password: "hush", Fingerprints: tc.given}
+			c.Cluster = "c"
 			c.dial = func(context.Context, string, string) (net.Conn, error) {
 				near, far := net.Pipe()
 				go func() { // ends with the connection
@@ -91,7 +92,7 @@ func TestFirstContact_Stranger(t *testing.T) {
 							return
 						}
 						a.Proof = e.Get("haobox_proof")
-						if e.Get("function") != ricci.Prove {
+						if r, _ := ricci.ParseRequest(e); r.Function != ricci.Prove || r.Cluster != "" {
 							_, _ = io.WriteString(&heard, e.Get("function"))
 						}
 					}

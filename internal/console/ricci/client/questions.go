@@ -51,9 +51,12 @@ func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
 }
 
 // hasNoConfig reports whether err is the answer of a node without a cluster.conf.
-func hasNoConfig(err error) bool {
-	var failed *ricci.FunctionError
-	return errors.As(err, &failed) && failed.Text == ricci.NoConfig
+func hasNoConfig(err error) bool { return hasCode(err, ricci.CodeNoConfig) }
+
+// hasCode reports whether err is the failure of a function with that code.
+func hasCode(err error, code ricci.ErrorCode) bool {
+	failed, ok := errors.AsType[*ricci.FunctionError](err)
+	return ok && failed.Code == code
 }
 
 // parseConfig reads the cluster.conf of an answer as a file with this name, so that its elements have line numbers.

@@ -9,13 +9,18 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/console/nodetest"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/identity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -144,5 +149,168 @@ func TestSession(t *testing.T) {
 	errs := c.Each(ctx, []string{node.Host}, func(own *Session) error { s = own; return os.ErrInvalid })
 	if _, err := s.Config(); errs[0] != os.ErrInvalid || !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Each returns %v, and then: %v", errs, err)
+	}
+}
+
+// switchboard connects a Dialer to nodes, and counts the connections that it has not closed.
+type switchboard struct{ open atomic.Int32 }
+
+func (b *switchboard) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	b.open.Add(1)
+	return countedConn{conn, sync.OnceFunc(func() { b.open.Add(-1) })}, nil
+}
+
+type countedConn struct {
+	net.Conn
+	closed func()
+}
+
+func (c countedConn) Close() error { c.closed(); return c.Conn.Close() }
+
+// TestDialer_OpenNode: only the cluster's key counts, at any address of the node, and no home folder is needed.
+func TestDialer_OpenNode(t *testing.T) {
+	t.Parallel()
+	name, dead := nodetest.Address(), nodetest.Address()
+	nodetest.New(t).Add(name, confOf("c", "1", name)).Write(corosyncconf.KeyPath, testKey)
+	for _, tc := range []struct{ key, name, other, want string }{
+		{testKey, name, dead, ""},
+		{testKey, dead, name, "another key or another name"},
+		{testKey, dead, dead, "does not answer"},
+		{strings.Repeat("x", 256), name, dead, "another key or another name"},
+		{"", name, dead, "has no key"},
+	} {
+		var board switchboard
+		env := desk(t, corosyncconf.KeyPath, tc.key)
+		env.Vars["HOME"] = ""
+		d := &Dialer{Env: env.Env, dial: board.dial}
+		s, err := d.OpenNode(t.Context(), &config.Node{Name: tc.name, AltNames: []string{tc.other}})
+		if tc.want == "" {
+			check(t, err)
+			s.Close()
+		} else {
+			wantError(t, err, tc.want)
+		}
+		if board.open.Load() != 0 {
+			t.Errorf("%q: a connection stays open", tc.want)
+		}
+	}
+}
+
+// onOutput is a terminal that calls a function for all that is printed.
+type onOutput func()
+
+func (f onOutput) Write(p []byte) (int, error) { f(); return len(p), nil }
+
+// TestDialer_OneNodeAsksAtATime: answers from a pipe go to the right node.
+func TestDialer_OneNodeAsksAtATime(t *testing.T) {
+	t.Parallel()
+	node := nodetest.New(t).Add("n1", "")
+	var board switchboard
+	env := desk(t).WithStdin("yes\n" + nodetest.Password + "\n")
+	d := &Dialer{Env: env, Password: nodetest.Password, dial: board.dial}
+	var connections int32
+	d.Env.Stderr = onOutput(func() {
+		if d.prompting.TryLock() || board.open.Load() != connections {
+			t.Fatalf("others may ask as well, or %d connections wait for the answer", board.open.Load())
+		}
+	})
+	leave := func(s *Session) error { _, err := s.CallLast("cluster", "APIs"); return err }
+	check(t, d.With(t.Context(), node.Host, leave))
+	d.Password, connections = "", 1
+	check(t, d.With(t.Context(), node.Host, leave))
+}
+
+// TestDialer_NoQuestionNoWait: a node about which nobody is asked does not wait for the questions about others.
+func TestDialer_NoQuestionNoWait(t *testing.T) {
+	t.Parallel()
+	node, env := nodetest.New(t).Add("n1", confOf("c", "1", "n1")), desk(t)
+	print, err := identity.NodeFingerprint(host.NewFS(node.Root))
+	check(t, err)
+	for _, step := range []struct{ print, password, want string }{
+		{"other", "", "does not give"},
+		{print, nodetest.Password, "is left alone"},
+		{print, "", "is left alone"},
+	} {
+		d := &Dialer{Env: env.Env, Password: step.password, Cluster: "d"}
+		d.Fingerprints = Fingerprints{node.Host: {step.print}}
+		d.dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := new(net.Dialer).DialContext(ctx, network, address)
+			return countedConn{conn, sync.OnceFunc(func() {
+				if !d.prompting.TryLock() {
+					t.Errorf("%+v: it has taken a turn to ask", step)
+				}
+			})}, err
+		}
+		_, err := d.Open(t.Context(), node.Host)
+		wantError(t, err, step.want)
+	}
+}
+
+func TestDialer_NodeChangesDuringTheQuestion(t *testing.T) {
+	t.Parallel()
+	network := nodetest.New(t)
+	node, impostor := network.Add("n1", ""), network.Add("n2", "")
+	for next, want := range map[string]string{impostor.Host: "has changed", nodetest.Address(): "Unable to connect"} {
+		d, host := &Dialer{Env: desk(t).WithStdin("yes\n"), Password: nodetest.Password}, node.Host
+		d.Env.Stderr = onOutput(func() { host = next })
+		d.dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, strings.Replace(address, "n1", host, 1))
+		}
+		_, err := d.Open(t.Context(), "n1")
+		wantError(t, err, want)
+	}
+}
+
+// TestSession_StaysWithItsCluster: each request names the cluster, and the node whose file it follows.
+func TestSession_StaysWithItsCluster(t *testing.T) {
+	t.Parallel()
+	network := nodetest.New(t)
+	node, blank := network.Add("n1", confOf("c", "1", "n1")), network.Add("n2", "")
+	var board switchboard
+	d := &Dialer{Env: desk(t).WithStdin("yes\nyes\n"), Password: nodetest.Password, dial: board.dial, Cluster: "d"}
+	_, err := d.Open(t.Context(), node.Host)
+	wantError(t, err, "is left alone")
+	if board.open.Load() != 0 {
+		t.Error("the connection stays open")
+	}
+	other, err := d.Open(t.Context(), blank.Host)
+	check(t, err)
+	defer other.Close()
+	d.Cluster = ""
+	s, err := d.Open(t.Context(), node.Host)
+	check(t, err)
+	defer s.Close()
+	for source, want := range map[*Session]error{s: nil, other: ricci.OtherOrigin} {
+		d.Follow(t.Context(), source, nil)
+		if _, err := s.Config(); !errors.Is(err, want) {
+			t.Errorf("with the file of %s: got %v, want %v", source.Host, err, want)
+		}
+	}
+	node.Write(config.Path, confOf("d", "1", "n1"))
+	if _, err := s.Config(); !errors.Is(err, ricci.OtherCluster) {
+		t.Errorf("after the node has moved to another cluster: %v", err)
+	}
+}
+
+func TestSession_CallLast(t *testing.T) {
+	t.Parallel()
+	node, env := nodetest.New(t).Add("n1", confOf("c", "1", "n1")), desk(t)
+	env.Vars["SUDO_USER"] = "ann"
+	s, err := (&Dialer{Env: env.WithStdin("yes\n"), Password: nodetest.Password}).Open(t.Context(), node.Host)
+	check(t, err)
+	defer s.Close()
+	_, err = s.CallLast("cluster", "nothing")
+	wantError(t, err, "ricci on")
+	_, err = s.CallLast("cluster", "get_cluster.conf")
+	check(t, err)
+	if _, err := s.Config(); !errors.Is(err, ricci.AuthenticationRequired) {
+		t.Errorf("after the last call: %v", err)
+	}
+	if log := node.Asked(); !strings.Contains(log, "ann as ") {
+		t.Errorf("the node's log does not name the user: %s", log)
 	}
 }

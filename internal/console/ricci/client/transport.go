@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"strings"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -74,8 +73,7 @@ func (d *Dialer) Activate(ctx context.Context, host string, version int) (everyw
 		everywhere, _ = vars.Bool(Everywhere)
 		return err
 	})
-	// The protocol of ricci has no code for this error.
-	if err != nil && strings.Contains(err.Error(), "is not running on this node") {
+	if hasCode(err, ricci.CodeNotRunning) {
 		err = stoppedError{err}
 	}
 	return everywhere, err

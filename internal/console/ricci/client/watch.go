@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"reflect"
@@ -114,8 +113,10 @@ func (w *watcher) poll(ctx context.Context) (*status.Status, error) {
 	}
 	b := w.client.budget("status")
 	b.perNode /= 2 // the document is kept beside the status
-	if err := cmp.Or(b.fit(append(e.Elements(), e)),
-		w.client.checkCluster("", len(e.ChildrenNamed("node")))); err != nil {
+	if err := b.fit(append(e.Elements(), e)); err != nil {
+		return nil, err
+	}
+	if err := w.client.checkCluster("", len(e.ChildrenNamed("node"))); err != nil {
 		return nil, err
 	}
 	c := modclusterd.Parse(e)

@@ -1,5 +1,5 @@
-// Package identity keeps the certificates by which ricci and its clients know each other. Each has made its own,
-// so only a fingerprint says whose it is.
+// Package identity keeps the certificates by which ricci and its clients authenticate each other. All of them are
+// self-signed, so a peer is identified by the fingerprint of its certificate and not by the name in it.
 package identity
 
 import (
@@ -22,8 +22,11 @@ import (
 )
 
 // Account returns the name of the user who runs this program.
-func Account() string {
-	id := strconv.Itoa(os.Geteuid())
+func Account() string { return accountOf(os.Geteuid()) }
+
+// accountOf returns the name of a user, or the number if /etc/passwd has no such user.
+func accountOf(uid int) string {
+	id := strconv.Itoa(uid)
 	if u, err := user.LookupId(id); err == nil {
 		return u.Username
 	}

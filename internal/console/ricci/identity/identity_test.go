@@ -1,12 +1,18 @@
 package identity
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"os/user"
+	"path"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -40,5 +46,52 @@ func TestCertificate(t *testing.T) {
 		if _, err := Load(env.FS, "/d", "ccs"); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("without its key: %v", err)
 		}
+	}
+}
+
+// TestCertificate_NamesItsOwner: that is how an administrator tells the clients of a node apart.
+func TestCertificate_NamesItsOwner(t *testing.T) {
+	t.Parallel()
+	pair, err := Temporary("ccs")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cert, err := x509.ParseCertificate(pair.Certificate[0])
+	host, err2 := os.Hostname()
+	if err := errors.Join(err, err2); err != nil {
+		t.Fatal(err)
+	}
+	name := strconv.Itoa(os.Geteuid())
+	if u, err := user.LookupId(name); err == nil {
+		name = u.Username
+	}
+	if got := trust.Of(cert); got.Name != trust.Clean(name+"@"+host) || got.Program != "ccs" {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestNodeFingerprint(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ file, text, want string }{
+		{CertFile, "-----BEGIN CERTIFICATE-----\nYWJj\n-----END CERTIFICATE-----\n", trust.ID([]byte("abc"))},
+		{CertFile, "junk", "is not a certificate"},
+		{CertFile + "/file", "", "read the certificate of this node"},
+		{keyFile, "", "makes its certificate at the first start"},
+	} {
+		files, name := platformtest.NewEnv(t).FS, path.Join(NodeDir, tc.file)
+		err := errors.Join(files.MkdirAll(path.Dir(name), 0o700), files.WriteFile(name, []byte(tc.text), 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(NodeFingerprint(files)); !strings.Contains(got, tc.want) {
+			t.Errorf("got %s, want %q", got, tc.want)
+		}
+	}
+}
+
+func TestAccount_WithoutAnEntry(t *testing.T) {
+	t.Parallel()
+	if got := accountOf(1987654321); got != "1987654321" {
+		t.Errorf("a user who is not in /etc/passwd is called %q", got)
 	}
 }

@@ -88,20 +88,20 @@ var (
 	ourCA      = issue("CA", nil, authority)
 )
 
-// standing is what a certificate alone is worth.
-type standing int
+// trustLevel is what a certificate alone is worth.
+type trustLevel int
 
 const (
-	sentAway standing = iota // The client gets no greeting.
-	unknown                  // The client has to give the password.
-	pinned                   // The client is trusted until it is revoked.
-	signed                   // The client is trusted because of its authority.
+	sentAway trustLevel = iota // The client gets no greeting.
+	unknown                    // The client has to give the password.
+	pinned                     // The client is trusted until it is revoked.
+	signed                     // The client is trusted because of its authority.
 )
 
 var certificates = []struct {
 	name string
 	cert tls.Certificate
-	is   standing
+	is   trustLevel
 }{
 	{"none", tls.Certificate{}, sentAway},
 	{"trusted, without its key", tls.Certificate{Certificate: luci.Certificate, PrivateKey: stranger.PrivateKey},
@@ -322,7 +322,7 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-func (d *door) visit(cert tls.Certificate, is standing, password secret) {
+func (d *door) visit(cert tls.Certificate, is trustLevel, password secret) {
 	t := d.t
 	trusted := is == pinned || is == signed
 	c, hello := d.greet(cert)

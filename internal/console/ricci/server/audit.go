@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -37,19 +38,22 @@ func (s *session) names(r *ricci.Request) string {
 	return "name " + quote(s.certs[0].Subject.CommonName) + ", user " + quote(r.User)
 }
 
-// clientKey is the key of Batch.Client in the context of a function.
-type clientKey struct{}
+// originKey is the key of the confchange.Origin in the context of a function.
+type originKey struct{}
 
 // originOf returns who has asked for the function that runs with ctx, by the client's own word.
 func originOf(ctx context.Context) confchange.Origin {
-	client, _ := ctx.Value(clientKey{}).(string)
-	_, names, _ := strings.Cut(client, ", name ")
-	var name, user string
-	_, err := fmt.Sscanf(names, "%q, user %q", &name, &user)
-	if err != nil {
-		return confchange.Origin{Command: "ricci"}
+	origin, _ := ctx.Value(originKey{}).(confchange.Origin)
+	origin.Command = cmp.Or(origin.Command, "ricci")
+	return origin
+}
+
+// originOfBatch returns who has given a batch. One that release 0.1.0 has queued does not say.
+func originOfBatch(b *ricci.Batch) confchange.Origin {
+	if b.ClientName == "" {
+		return confchange.Origin{By: b.User}
 	}
-	return confchange.Origin{By: fold.Short(user, maxName), Command: "ricci for " + fold.Short(name, maxName)}
+	return confchange.Origin{By: b.User, Command: "ricci for " + b.ClientName}
 }
 
 // record logs who wants what, before it is done: all that changes something, and all that
@@ -63,6 +67,8 @@ func (s *session) record(r *ricci.Request) {
 		return
 	}
 	r.Batch.Client = fmt.Sprintf("from %v, %s", s.from, who)
+	r.Batch.ClientName = fold.Short(s.certs[0].Subject.CommonName, maxName)
+	r.Batch.User = fold.Short(r.User, maxName)
 	for _, m := range r.Batch.Modules {
 		for _, c := range m.Requests {
 			if f := find(m.Name, c.Function); f != nil && (f.kind != readOnly || strings.HasPrefix(f.name, "get_")) {

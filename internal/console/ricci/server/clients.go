@@ -277,7 +277,7 @@ func (c *Clients) Start(now time.Time) error {
 	all, err := c.files()
 	for _, f := range all {
 		if id := trust.ID(f.der); c.note(id).Used.IsZero() {
-			err = cmp.Or(err, save(c.FS, notePrefix+id, note{Since: f.written, Used: now}, 0o600))
+			err = errors.Join(err, save(c.FS, notePrefix+id, note{Since: f.written, Used: now}, 0o600))
 		}
 	}
 	return err
@@ -290,7 +290,10 @@ func (c *Clients) Add(der []byte, from netip.Addr, now time.Time) error {
 	var e trust.Revocation
 	id := trust.ID(der)
 	all, err := c.files()
-	if err = cmp.Or(err, load(c.FS, revocationPrefix+id, &e)); err != nil {
+	if err == nil {
+		err = load(c.FS, revocationPrefix+id, &e)
+	}
+	if err != nil {
 		return fmt.Errorf("read the trusted certificates: %w", err)
 	}
 	all = slices.DeleteFunc(all, func(f clientFile) bool { // Those that have ended make room.

@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 // kind says what a restart of ricci means for a function that is running.
@@ -156,8 +157,7 @@ func lastLine(text string) string {
 }
 
 func (w *Worker) systemctl(ctx context.Context, args ...string) error {
-	_, err := w.command(ctx, "", append([]string{"systemctl", "--no-ask-password"}, args...)...)
-	return err
+	return systemd.Ctl{Runner: w.Env.Runner}.Run(ctx, append([]string{"--no-ask-password"}, args...)...)
 }
 
 // The units behind the names of the cluster suite. target starts and stops all of
@@ -182,11 +182,11 @@ func isName(s string) bool {
 	return s != "" && len(s) <= maxName && s[0] != '-' && !strings.ContainsFunc(s, forbidden)
 }
 
-// conf reads this node's cluster.conf. Without one, the error has the text ricci.NoConfig.
+// conf reads this node's cluster.conf. Without one, the error is ricci.ErrNoConfig.
 func (w *Worker) conf() (*config.Config, error) {
 	conf, err := config.Load(w.Env.FS, config.Path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New(ricci.NoConfig)
+		return nil, ricci.ErrNoConfig
 	}
 	return conf, err
 }

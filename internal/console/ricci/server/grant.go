@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -31,5 +30,8 @@ func (c *Clients) Grant(der []byte, now time.Time) error {
 	}
 	// The listener must read both files, and their folder keeps others out.
 	n := note{Since: trust.After(now, nil, []trust.Revocation{e}), Used: now}
-	return cmp.Or(save(c.FS, notePrefix+id, n, 0o644), c.FS.WriteFile(grantPrefix+id, text, 0o644))
+	if err := save(c.FS, notePrefix+id, n, 0o644); err != nil {
+		return err
+	}
+	return c.FS.WriteFile(grantPrefix+id, text, 0o644)
 }

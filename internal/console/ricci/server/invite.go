@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -136,7 +135,10 @@ func FollowInvitations(files platform.FS, conf *config.Config, before time.Time)
 
 // InviterCertificate returns the certificate that the tokens of this node name. The first call makes it.
 func InviterCertificate(files platform.FS) (tls.Certificate, error) {
-	err := cmp.Or(files.MkdirAll(path.Dir(QueueDir), 0o755), files.MkdirAll(inviteDir, 0o700))
+	err := files.MkdirAll(path.Dir(QueueDir), 0o755)
+	if err == nil {
+		err = files.MkdirAll(inviteDir, 0o700)
+	}
 	if err != nil {
 		return tls.Certificate{}, err
 	}

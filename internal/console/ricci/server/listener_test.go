@@ -20,6 +20,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/shadow"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -37,8 +38,8 @@ func login(password string) *xmldoc.Element {
 	return (&ricci.Request{Function: ricci.Authenticate, Password: password}).Element()
 }
 
-// lastWords returns the names of the documents that ricci sends until it ends the connection.
-func lastWords(c *ricci.Conn) (names string) {
+// remainingDocuments returns the names of the documents that ricci sends until it ends the connection.
+func remainingDocuments(c *ricci.Conn) (names string) {
 	for e, err := c.Receive(ricci.MaxFirst); err == nil; e, err = c.Receive(ricci.MaxFirst) {
 		names += e.Name
 	}
@@ -63,6 +64,13 @@ func (f faulty) ReadFile(name string) ([]byte, error) {
 		return nil, err
 	}
 	return f.FS.ReadFile(name)
+}
+
+func (f faulty) WriteFile(name string, data []byte, perm fs.FileMode) error {
+	if err := f.fails("write", name); err != nil {
+		return err
+	}
+	return f.FS.WriteFile(name, data, perm)
 }
 
 func (f faulty) ReadDir(name string) ([]fs.DirEntry, error) {
@@ -113,7 +121,7 @@ func TestGuesses_EndTheConnection(t *testing.T) {
 		if log := d.log.String(); log != strings.Repeat("192.0.2.1: wrong password\n", 4) {
 			t.Errorf("the log has %q", log)
 		}
-		if got := lastWords(c); got != "bye" {
+		if got := remainingDocuments(c); got != "bye" {
 			t.Errorf("after the fourth guess: %q", got)
 		}
 
@@ -123,9 +131,13 @@ func TestGuesses_EndTheConnection(t *testing.T) {
 		c, _ = d.greet(stranger)
 		before := d.state()
 		for range 4 {
+			began := time.Now()
 			d.ask(c, "too soon", login(rightPassword), ricci.TooManyGuesses, false)
+			if !time.Now().After(began) {
+				t.Error("a guess that came too soon is answered without a pause")
+			}
 		}
-		if got := lastWords(c); got != "bye" || !cmp.Equal(before, d.state()) {
+		if got := remainingDocuments(c); got != "bye" || !cmp.Equal(before, d.state()) {
 			t.Errorf("guesses that came too soon were checked, or ended with %q", got)
 		}
 		c, _ = d.greetFrom("192.0.2.2", stranger)
@@ -185,7 +197,7 @@ func TestListener_SendsAway(t *testing.T) {
 			if tc.sends != "" {
 				go io.WriteString(conn, tc.sends)
 			}
-			if got := lastWords(ricci.NewConn(conn)); got != tc.hears || time.Since(began) != tc.after {
+			if got := remainingDocuments(ricci.NewConn(conn)); got != tc.hears || time.Since(began) != tc.after {
 				t.Errorf("%s: heard %q after %v, want %q after %v",
 					tc.name, got, time.Since(began), tc.hears, tc.after)
 			}
@@ -340,4 +352,46 @@ func TestClients_Files(t *testing.T) {
 	if err := c.Remove(luci.Leaf.Raw); err != nil || trusts(luci) || !trusts(formerLuci) {
 		t.Errorf("removed with %v; trusted are %+v", err, must(c.files()))
 	}
+}
+
+// TestListener_Unauthenticate: the log has it, and the client keeps its connection as a stranger.
+func TestListener_Unauthenticate(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		c, _ := d.greet(luci)
+		d.ask(c, "unauthenticate", (&ricci.Request{Function: ricci.Unauthenticate}).Element(), ricci.OK, false)
+		if d.log.String() == "" {
+			t.Error("the log is empty")
+		}
+		time.Sleep(2 * revokeLimit)
+		d.ask(c, "the password", login(rightPassword), ricci.OK, true)
+	})
+}
+
+func TestListener_TrustsTheKeyUntilItChanges(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		key := []byte(clusterKey)
+		d.worker.Key = func(*config.Config) []byte { return key }
+		conn := tls.Client(d.dial(desk.String()), as(stranger))
+		c := ricci.NewConn(conn)
+		must(c.Hello())
+		proof := ricci.ClientProof(key, must(ricci.Binding(conn.ConnectionState())))
+		d.ask(c, "the proof", (&ricci.Request{Function: ricci.Prove, Proof: proof}).Element(), ricci.OK, true)
+		d.ask(c, "a change", changeTo("2").Element(), ricci.OK, true)
+		key = []byte("another key")
+		d.ask(c, "with the old key", changeTo("3").Element(), ricci.AuthenticationRequired, false)
+	})
+}
+
+func TestListener_HangsUpAtItsEnd(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		ctx, end := context.WithCancel(t.Context())
+		ours, theirs := platformtest.Pipe()
+		d.served.Go(func() { d.Serve(ctx, peer{theirs, desk.String()}) })
+		c := ricci.NewConn(tls.Client(ours, as(luci)))
+		must(c.Hello())
+		end()
+		if got := remainingDocuments(c); got != "" {
+			t.Errorf("the connection lasted until %q", got)
+		}
+	})
 }

@@ -88,7 +88,7 @@ func relay[T any](answer T, err error) (ricci.Vars, error) {
 func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
 	s := w.monitor.current()
 	if s.conf == nil {
-		return nil, errors.New(ricci.NoConfig)
+		return nil, ricci.ErrNoConfig
 	}
 	// In this order: no start is shown without the fencing before it.
 	decisions, silent := w.daemons(QuestionLimit).Decisions(ctx)

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -180,7 +181,7 @@ func (w *Worker) readStatus(ctx context.Context) (*status.Status, *config.Config
 		conf, s.RunningVersion = m.running.conf, m.running.conf.Version
 	}
 	if conf == nil {
-		s.Page = *health.Judge(health.Facts{Engine: errors.New(ricci.NoConfig + " that can be read")})
+		s.Page = *health.Judge(health.Facts{Engine: fmt.Errorf("%w that can be read", ricci.ErrNoConfig)})
 		return s, nil
 	}
 	view := modclusterd.View(modclusterd.Facts{Conf: conf, Status: facts.Status})

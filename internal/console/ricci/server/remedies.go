@@ -72,7 +72,7 @@ func (w *Worker) confirmOff(ctx context.Context, in ricci.Vars) (ricci.Vars, err
 	}
 	err = w.daemons(rgmanagerLimit).AckFenced(ctx, node)
 	if e, is := errors.AsType[*unixhttp.Error](err); is && e.Status == http.StatusNotFound {
-		return nil, fmt.Errorf("nobody waits for the fencing of %s, so nothing was confirmed", node)
+		return nil, fmt.Errorf("no fencing of %s is pending, so nothing was confirmed", node)
 	}
 	return nil, err
 }
@@ -121,7 +121,7 @@ func (w *Worker) restoreConf(ctx context.Context, _ ricci.Vars) (ricci.Vars, err
 	defer release()
 	running, err := config.Load(w.Env.FS, config.RunningPath)
 	if err != nil {
-		return nil, fmt.Errorf("read the configuration in force: %w", err)
+		return nil, fmt.Errorf("read the active configuration: %w", err)
 	}
 	return nil, w.Rollout.Store(ctx, running.Doc, rollout.StoreOptions{})
 }

@@ -33,8 +33,7 @@ func (w *Worker) request(ctx context.Context, r operate.ServiceRequest) (err err
 	case a.Code == api.ResultOK, a.Code == api.ResultAlreadyRunning:
 		return nil
 	}
-	reason := strings.TrimPrefix(operate.Reason(a, before), "clusvcadm: ")
-	return errors.New(cmp.Or(reason, r.Attempt()+a.Code.String()))
+	return errors.New(cmp.Or(operate.Reason(a, before), r.Attempt()+a.Code.String()))
 }
 
 // serviceAction returns the function for an action that needs nothing but the name of a service.

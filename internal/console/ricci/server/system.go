@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/shadow"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 // User is whose password clients give.
@@ -66,21 +67,12 @@ func (w *Worker) unitState(ctx context.Context, u string) (s unitState, err erro
 	if u == "" {
 		return unitState{installed: true, enabled: true, running: true}, nil
 	}
-	out, err := w.command(ctx, "", "systemctl", "show", "-p", "LoadState,UnitFileState,ActiveState", u)
-	if err != nil {
-		return s, err
-	}
-	for line := range strings.Lines(out) {
-		switch strings.TrimSpace(line) {
-		case "LoadState=loaded", "LoadState=masked":
-			s.installed = true
-		case "UnitFileState=enabled":
-			s.enabled = true
-		case "ActiveState=active", "ActiveState=activating", "ActiveState=reloading":
-			s.running = true
-		}
-	}
-	return s, nil
+	unit, err := systemd.Ctl{Runner: w.Env.Runner}.Show(ctx, u, "LoadState", "UnitFileState", "ActiveState")
+	return unitState{
+		installed: slices.Contains([]string{"loaded", "masked"}, unit["LoadState"]),
+		enabled:   unit["UnitFileState"] == "enabled",
+		running:   slices.Contains([]string{"active", "activating", "reloading"}, unit["ActiveState"]),
+	}, err
 }
 
 // units does something to services and sets of them. Of a set, what is not

@@ -150,13 +150,20 @@ func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation)
 		}
 	}
 	for _, id := range follow {
-		err = cmp.Or(err, c.revoke(conf, now, trust.Revocation{ID: id, Cluster: e.Cluster, At: e.At, Until: e.Until}))
+		err = errors.Join(err, c.revoke(conf, now,
+			trust.Revocation{ID: id, Cluster: e.Cluster, At: e.At, Until: e.Until}))
 	}
 	if e.Until.IsZero() { // the original and earlier releases know no ends
-		err = cmp.Or(err,
+		err = errors.Join(err,
 			c.removeIf(func(f clientFile) bool { t, _ := c.client(f, now); return t.ID == e.ID && e.Concerns(t) }))
 	}
-	if err = cmp.Or(err, c.FS.MkdirAll(StateDir, 0o755), c.FS.MkdirAll(CertDir, 0o700)); err != nil {
+	if err == nil {
+		err = c.FS.MkdirAll(StateDir, 0o755)
+	}
+	if err == nil {
+		err = c.FS.MkdirAll(CertDir, 0o700)
+	}
+	if err != nil {
 		return err // it is not kept, so the next attempt does it all again
 	}
 	return save(c.FS, revocationPrefix+e.ID, e, 0o644) // root writes it, and the listener reads it

@@ -129,7 +129,7 @@ func TestRevoke_EndsOpenConnections(t *testing.T) {
 			late == nil || errors.As(late, new(ricci.Code)) {
 			t.Errorf("requests under way got %v and %v, want a refusal and the end of the connection", soon, late)
 		}
-		if got := lastWords(idle); got != "" {
+		if got := remainingDocuments(idle); got != "" {
 			t.Errorf("the idle connection lasted until %q", got)
 		}
 		time.Sleep(10 * revokeLimit)

@@ -24,6 +24,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/modclusterd"
@@ -335,7 +337,7 @@ func (w *Worker) change(j *job, at int, f func(m *ricci.Module)) error {
 func (w *Worker) run(ctx context.Context, j *job) {
 	w.mu.Lock()
 	j.batch.Status = ricci.Running
-	ctx = context.WithValue(ctx, clientKey{}, j.batch.Client)
+	ctx = context.WithValue(ctx, originKey{}, originOfBatch(&j.batch))
 	w.mu.Unlock()
 	failed := false
 	for i, m := range w.snapshot(j).Modules {
@@ -470,10 +472,27 @@ func (w *Worker) runHandler(ctx context.Context, f *function, in ricci.Vars) (ou
 }
 
 func failure(c ricci.Call, err error) ricci.Response {
-	return ricci.Response{Sequence: c.Sequence, Function: c.Function, Vars: ricci.Vars{
+	vars := ricci.Vars{
 		ricci.Bool("success", false), ricci.Int("error_code", -1),
 		ricci.String("error_description", strings.Join(strings.Fields(err.Error()), " ")),
-	}}
+	}
+	if code := codeOf(err); code != "" {
+		vars = append(vars, ricci.String(ricci.ErrorCodeVar, string(code)))
+	}
+	return ricci.Response{Sequence: c.Sequence, Function: c.Function, Vars: vars}
+}
+
+// codeOf returns the code of an error that clients act on, or "".
+func codeOf(err error) ricci.ErrorCode {
+	var engine interface{ EngineStopped() bool } // a *localnode.ConnectError
+	switch {
+	case errors.Is(err, ricci.ErrNoConfig):
+		return ricci.CodeNoConfig
+	case errors.Is(err, cluster.ErrNotRunning), api.IsNotRunning(err), errors.As(err, &engine) &&
+		engine.EngineStopped():
+		return ricci.CodeNotRunning
+	}
+	return ""
 }
 
 // missingError is an argument that a function needs.

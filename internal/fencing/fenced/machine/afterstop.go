@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-// jobLimit bounds the question to systemd. Our choice: in a restart, it takes from the 5 s
+// jobLimit bounds the question to systemd. Our choice: in a restart, it takes from the time
 // that the other nodes wait for the next daemon.
 const jobLimit = time.Second
 

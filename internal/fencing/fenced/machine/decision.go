@@ -16,7 +16,7 @@ import (
 const (
 	decisionFile = api.DisarmFile
 	// saveLimit is how long the end of the daemon waits for that file.
-	// Our choice: a disk that hangs must not use up the 5 s that a restart may take.
+	// Our choice: a disk that hangs must not use up the time that a restart may take.
 	saveLimit = 2 * time.Second
 )
 

@@ -137,7 +137,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	m.startEvents(slices.Contains(before, m.engine.Local().ID))
 	m.refresh()
 	history.Share(m.engine)
-	m.hearMembers()
+	m.serveMembers()
 	m.Daemon = fenced.New(m, o.apply)
 	if err := m.Start(before); err != nil {
 		return err

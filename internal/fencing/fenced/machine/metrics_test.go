@@ -17,7 +17,7 @@ import (
 func TestMetrics(t *testing.T) {
 	t.Parallel()
 	at := time.Unix(1270000000, 0)
-	ran := []fencing.Entry{{Start: at, End: at.Add(1500 * time.Millisecond)}}
+	ran := []fencing.DeviceResult{{Start: at, End: at.Add(1500 * time.Millisecond)}}
 	tried := attempts{}
 	finder := eventFinder{now: time.Now, publish: func(events ...api.Event) { tried.count(events) }}
 	for _, a := range []fenced.Attempted{

@@ -139,7 +139,7 @@ func (m *machine) answerOld(conn io.ReadWriter, queries bool) {
 	}
 	var out []byte
 	if m.d.Loop.Do(m.ctx, func() { out = m.oldQuery(r) }) == nil {
-		conn.Write(out)
+		_, _ = conn.Write(out)
 	}
 }
 

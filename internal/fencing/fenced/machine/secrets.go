@@ -141,7 +141,7 @@ func (m *machine) shareOnce() error {
 }
 
 // exchangeSecrets gives the members what this node has, and takes what they have.
-func (m *machine) exchangeSecrets(ctx context.Context) (s secrets.Survey, err error) {
+func (m *machine) exchangeSecrets(ctx context.Context) (s secrets.Inventory, err error) {
 	m.secrets.exchanging.Lock()
 	defer m.secrets.exchanging.Unlock()
 	conf := m.Conf()
@@ -169,7 +169,7 @@ func (m *machine) exchangeSecrets(ctx context.Context) (s secrets.Survey, err er
 				return s, err
 			}
 		}
-		s = secrets.Survey{
+		s = secrets.Inventory{
 			Used: conf.NamedSecrets(), Holders: []secrets.Holder{secrets.Compare(e.Local().Name, own, own)},
 		}
 		for i, r := range replies {
@@ -249,7 +249,7 @@ func (m *machine) changeSecret(r *http.Request) (any, error) {
 }
 
 // commitSecret makes a change on this node, and gives it to the members.
-func (m *machine) commitSecret(ctx context.Context, c secrets.Change) (s secrets.Survey, err error) {
+func (m *machine) commitSecret(ctx context.Context, c secrets.Change) (s secrets.Inventory, err error) {
 	m.secrets.files.Lock()
 	err = secrets.Apply(m.d.Env.FS, m.Now(), c, daemon.UsedSecrets(m.d.Env))
 	m.secrets.files.Unlock()

@@ -22,8 +22,8 @@ type ChannelUser interface {
 	Serving(d *daemon.Daemon, e cluster.Engine)
 }
 
-// hearMembers serves the members' channel until the daemon ends.
-func (m *machine) hearMembers() {
+// serveMembers serves the members' channel until the daemon ends.
+func (m *machine) serveMembers() {
 	m.d.ServeChanges()
 	topics := map[string]channel.Handler{
 		rollout.CheckTopic:   m.d.FileHandler(rollout.CheckTopic),

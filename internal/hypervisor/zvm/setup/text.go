@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // profile runs when a guest logs on, also after fencing. Who sits at its console has
@@ -203,7 +204,7 @@ func (s *setup) readme() string {
 				if label == "" {
 					label = "QDISK"
 				}
-				say("     mkqdisk -c /dev/disk/by-path/ccw-0.0.%s-part1 -l %s", d.address, quote(label))
+				say("     mkqdisk -c /dev/disk/by-path/ccw-0.0.%s-part1 -l %s", d.address, shell.Quote(label))
 			}
 		}
 		say("\n   After that run linux.sh on the other nodes.")
@@ -229,6 +230,3 @@ func (s *setup) readme() string {
 	}
 	return b.String()
 }
-
-// quote is a word for the shell.
-func quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

@@ -45,8 +45,8 @@ func (s *shell) WriteFence(b quorumdisk.FenceBlock, done func(error)) {
 	})
 }
 
-// Survey asks the engine, which may hang.
-func (s *shell) Survey(limit time.Duration, done func(cluster.Status, error)) {
+// QueryQuorum asks the engine, which may hang.
+func (s *shell) QueryQuorum(limit time.Duration, done func(cluster.Status, error)) {
 	go func() {
 		ctx, cancel := context.WithTimeout(s.ctx, limit)
 		defer cancel()

@@ -267,12 +267,32 @@ func TestEverySecond(t *testing.T) {
 		run:    func(context.Context, string) error { runs.Add(1); return nil },
 		harden: func(string, int) error { hardened.Add(1); return nil }})
 	n.until("the heuristic runs again", func() bool { return runs.Load() > 3 && hardened.Load() > 3 })
+	n.activateConf()
+	n.until("the status file is written", func() bool { _, err := n.env.Env.FS.Stat("/status"); return err == nil })
+}
+
+// activateConf activates a configuration with the nodes a and b and a status file, as another program would.
+func (n *node) activateConf() {
+	n.t.Helper()
 	conf := `<cluster name="c" config_version="2"><quorumd label="q" status_file="/status"/>
 		<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes></cluster>`
 	files := n.env.Env.FS
 	err := files.MkdirAll(path.Dir(config.RunningPath), 0o755)
 	if err = errors.Join(err, files.WriteFile(config.RunningPath, []byte(conf), 0o600)); err != nil {
-		t.Fatal(err)
+		n.t.Fatal(err)
 	}
-	n.until("the status file is written", func() bool { _, err := files.Stat("/status"); return err == nil })
+}
+
+// TestControlSocket_Fence: fence_qdisk hears why the daemon cannot fence a node.
+func TestControlSocket_Fence(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, &engineStub{}, oneNode(), hardware{}).master()
+	n.activateConf()
+	n.until("it has the configuration", func() bool { return n.d.Conf() != nil })
+	c := api.NewClient(n.env.FS).WithLimit(platformtest.Patience)
+	for _, err := range []error{c.CheckFenceByDisk(t.Context(), "b"), c.FenceByDisk(t.Context(), "b")} {
+		if err == nil || !strings.Contains(err.Error(), "started without fence_qdisk") {
+			t.Errorf("the answer is %v", err)
+		}
+	}
 }

@@ -176,7 +176,7 @@ func (s *shell) Vote(p quorumdisk.Poll, relied bool) error {
 		s.Close() // nothing that relies on it is done
 		return nil
 	}
-	return fmt.Errorf("take back the vote of the quorum device: %w", cluster.ErrSilent)
+	return fmt.Errorf("withdraw the vote of the quorum device: %w", cluster.ErrSilent)
 }
 
 // Register has corosync count the device.

@@ -238,3 +238,44 @@ func TestEverySecond_HungFiles(t *testing.T) {
 		}
 	})
 }
+
+// silentEngine has no status.
+type silentEngine struct{ cluster.Engine }
+
+func (silentEngine) Status(context.Context) (cluster.Status, error) {
+	return cluster.Status{}, cluster.ErrSilent
+}
+
+// countingEngine can say all the same that the nodes have quorum.
+type countingEngine struct{ silentEngine }
+
+func (countingEngine) NodeQuorum(context.Context) (bool, error) { return true, nil }
+
+// TestNodeQuorum: an engine is asked for its whole status only if it has no quicker way.
+func TestNodeQuorum(t *testing.T) {
+	t.Parallel()
+	for engine, want := range map[cluster.Engine]error{silentEngine{}: cluster.ErrSilent, countingEngine{}: nil} {
+		inBubble(t, func(t *testing.T, s *shell) {
+			s.engine = engine
+			right := make(chan bool)
+			s.NodeQuorum(time.Second, func(quorate bool, err error) {
+				right <- quorate == (want == nil) && errors.Is(err, want)
+			})
+			if !<-right {
+				t.Errorf("the answer of %T is not passed on", engine)
+			}
+		})
+	}
+}
+
+// TestFenced: whoever waits for the fencing of a node gets one result.
+func TestFenced(t *testing.T) {
+	t.Parallel()
+	result := make(chan error, 2)
+	s := &shell{fencers: map[int][]chan<- error{2: {result}}}
+	s.Do(quorumdisk.Fenced{Node: 2, Err: errBroken})
+	s.Do(quorumdisk.Fenced{Node: 2})
+	if n := len(result); n != 1 || !errors.Is(<-result, errBroken) {
+		t.Errorf("%d results, want only the failure", n)
+	}
+}

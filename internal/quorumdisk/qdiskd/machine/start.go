@@ -73,7 +73,7 @@ func Serve(ctx context.Context, env platform.Env, args []string, o Options) erro
 			return exit.Errorf(ExitFailed, "%s: there is no quorumd in cluster.conf", name)
 		}
 		d.Started()
-		b := &boot{d: d, Options: o, toggle: toggle}
+		b := &boot{d: d, Options: o, toggle: toggle, routesAdded: d.DeferRoutes()}
 		go b.run(ctx)
 		return nil
 	})
@@ -90,6 +90,8 @@ type boot struct {
 	Options
 	d      *daemon.Daemon
 	toggle <-chan os.Signal
+	// routesAdded is called when the shell answers requests.
+	routesAdded func()
 	// corosyncPID is the process id of corosync, or 0 if that is not known.
 	corosyncPID int
 }
@@ -155,6 +157,7 @@ func (b *boot) begin(ctx context.Context) error {
 			b.d.Stop(exit.Errorf(ExitFailed, "%s: %w", name, err))
 			return
 		}
+		b.routesAdded()
 		s.debug = b.Debug
 		if now := b.d.Conf(); now != conf {
 			s.Reload(now)

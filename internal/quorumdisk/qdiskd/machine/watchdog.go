@@ -37,8 +37,8 @@ func openWatchdog(path string, timeout time.Duration) (watchdog, error) {
 	return host.OpenWatchdog(path, timeout)
 }
 
-// watchdogPath returns the device to use, or "". A trial with the cluster.conf of a real cluster must not reset the
-// machine.
+// watchdogPath returns the device to use, or "". An experiment with the cluster.conf of a real cluster must not reset
+// the machine.
 func (b *boot) watchdogPath(setup *quorumdisk.Setup, local bool) string {
 	if b.Watchdog == "" && setup.WatchdogPath != "" && (local || b.NoReboot) {
 		b.d.Warnf("Ignoring the watchdog of cluster.conf: this qdiskd must not reboot the machine")

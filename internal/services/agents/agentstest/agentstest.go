@@ -1,7 +1,8 @@
 //go:build linux
 
-// Package agentstest has what the system tests of resource agents share. Each such test has network, mount and
-// process namespaces of its own, in which the test binary starts itself again.
+// Package agentstest has what the tests of resource agents share: a fake machine, network and systemd for the plain
+// tests, and namespaces for the system tests. A system test has network, mount and process namespaces of its own, in
+// which the test binary starts itself again.
 package agentstest
 
 import (
@@ -66,7 +67,6 @@ func Enter(t *testing.T, bin bool) {
 	}
 }
 
-// Run runs a program of the test's set-up.
 // Run runs a program that must succeed, and returns its output.
 func Run(t *testing.T, name string, args ...string) string {
 	t.Helper()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/network"
 )
 
 // lvsBackupEvery is the pause until the connection sync is looked at again. Our choice: an interface may come late,
@@ -18,7 +19,7 @@ const lvsBackupEvery = 10 * time.Second
 // lvsBackup keeps this node ready for the load balancers of the cluster, wherever they run. It belongs to the loop.
 type lvsBackup struct {
 	// keeper belongs to the goroutine of a round while busy is set.
-	keeper agents.LVSBackup
+	keeper network.LVSBackup
 	// resources are the services as they were last loaded.
 	resources *resource.Set
 	// busy says that a round is under way, and again that the configuration has changed since it began.
@@ -51,7 +52,7 @@ func (m *machine) balancers() (calls []*agents.Call) {
 	return calls
 }
 
-// keepLVSBackup runs a round of agents.LVSBackup, and plans the next one if there is anything to keep.
+// keepLVSBackup runs a round of network.LVSBackup, and plans the next one if there is anything to keep.
 func (m *machine) keepLVSBackup() {
 	s := &m.lvs
 	s.again = s.busy

@@ -54,7 +54,7 @@ type machine struct {
 	runs     agentRuns
 	change   unverifiedChange
 	watch    *resourceWatch
-	surveys  surveys
+	queries  queries
 	lvs      lvsBackup
 	settings settingsWriter
 	eventLog *daemon.History
@@ -73,7 +73,7 @@ type machine struct {
 	// refreshedAt is when refresh was last asked for.
 	refreshedAt time.Time
 	// published marks the last decision that was published.
-	published executor.Mark
+	published executor.Cursor
 	// nextChange is closed when the status may have changed. It is nil while nobody waits for that.
 	nextChange chan struct{}
 }
@@ -81,7 +81,7 @@ type machine struct {
 func newMachine(d *daemon.Daemon, o Options) *machine {
 	m := &machine{
 		d: d, o: o, metrics: newMetrics(), health: newHealthWatch(),
-		surveys: surveys{asked: map[uint64]chan executor.Survey{}}, readiness: readinessWatch{stopTimer: func() {}},
+		queries: queries{asked: map[uint64]chan executor.Query{}}, readiness: readinessWatch{stopTimer: func() {}},
 	}
 	m.Daemon = rgmanager.New(m, executor.Options{SkipInit: o.SkipInit, Debug: true})
 	return m
@@ -237,14 +237,14 @@ func (m *machine) Do(a executor.Action) {
 	case executor.Changed:
 		m.health.invalidate()
 		m.watch.onServiceChange(a)
-		m.moves.step(a, m.Core().Away)
+		m.moves.step(a, m.Core().IsGoneOrLeaving)
 		m.publishTransition(a)
 	case executor.Save:
 		m.saveServices(a.Services)
 	case executor.SaveSettings:
 		m.saveSettings(a)
-	case executor.Survey:
-		m.onSurvey(a)
+	case executor.Query:
+		m.onQuery(a)
 	case executor.HardDown:
 		if a.Fence {
 			m.evict(a.Reason)

@@ -305,7 +305,10 @@ func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
 
 func (m *machine) metricsPage(ctx context.Context) (*unixhttp.Metrics, error) {
 	var page *unixhttp.Metrics
-	err := m.inLoop(ctx, func() error { page = m.metrics.page(m.Core().Report(), m.Core().Differed()); return nil })
+	err := m.inLoop(ctx, func() error {
+		page = m.metrics.page(m.Core().Report(), m.Core().StateRepairs())
+		return nil
+	})
 	if err != nil {
 		return nil, err
 	}

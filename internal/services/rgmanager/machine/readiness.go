@@ -9,8 +9,8 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/preflight"
 	"github.com/haobox/haobox/internal/services/runner"
-	"github.com/haobox/haobox/internal/services/trial"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 type readinessWatch struct {
 	// conf is the configuration of the last check, and watch was made for it. Both are nil before the first one.
 	conf  *config.Config
-	watch *trial.Watch
+	watch *preflight.Watch
 	// checking says that a check is under way. Only one is at a time.
 	checking bool
 	// stopTimer cancels the next periodic check.
@@ -54,7 +54,7 @@ func (m *machine) checkReadiness() {
 	r.conf, r.checking = conf, true
 	go func() {
 		if watch == nil {
-			watch = trial.NewWatch(m.trialNode(conf, name, m.quietRunner()))
+			watch = preflight.NewWatch(m.preflightNode(conf, name, m.quietRunner()))
 		}
 		var nodes []string
 		for _, n := range conf.Nodes {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -22,10 +23,10 @@ const (
 // awaitRefresh waits until no node is asked about a service, or for "" about any, but at most for limit.
 func (m *machine) awaitRefresh(ctx context.Context, service string, limit time.Duration) {
 	const pollInterval = 20 * time.Millisecond // our choice
-	for end := m.d.Env.Clock.Now().Add(limit); m.d.Env.Clock.Now().Before(end); {
+	for range platform.Poll(ctx, m.d.Env.Clock, pollInterval, limit) {
 		asking := make(chan bool, 1)
 		ask := func() error { asking <- m.Core().Refreshing(service); return nil }
-		if m.whenManaging(ctx, ask) != nil || !<-asking || m.d.Env.Clock.Sleep(ctx, pollInterval) != nil {
+		if m.whenManaging(ctx, ask) != nil || !<-asking {
 			return
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/initsys"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/systemd"
@@ -209,7 +209,7 @@ func targetOf(n *resource.Node) (watch.Target, bool) {
 			return watch.Target{Kind: watch.Mount, Name: p}, true
 		}
 	case "systemd":
-		return watch.Target{Kind: watch.Unit, Name: agents.UnitName(value("unit"))}, true
+		return watch.Target{Kind: watch.Unit, Name: initsys.UnitName(value("unit"))}, true
 	}
 	return watch.Target{}, false
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/util/severity"
 )
 
 const (
@@ -28,12 +29,12 @@ const (
 	inspectAfterFinding = 10 * time.Second
 )
 
-// surveys are the questions for rivals (package rivals) that are under way. They belong to the loop.
-type surveys struct {
-	lastID uint64                          // the ID of this node's last question
-	asked  map[uint64]chan executor.Survey // this node's questions
+// queries are the questions for rivals (package rivals) that are under way. They belong to the loop.
+type queries struct {
+	lastID uint64                         // the ID of this node's last question
+	asked  map[uint64]chan executor.Query // this node's questions
 	// waiting are the questions that the next inspection answers.
-	waiting []executor.Survey
+	waiting []executor.Query
 	// due asks for an inspection although no question waits.
 	due bool
 	// inspecting says that an inspection is under way. Only one is at a time.
@@ -54,13 +55,13 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 	if err != nil || !claimed {
 		return out, err
 	}
-	nodes, answers, err := m.survey(r.Context(), "", answersLimit)
+	nodes, answers, err := m.queryMembers(r.Context(), "", answersLimit)
 	for _, n := range nodes {
 		found, answered := answers[n]
 		if !answered {
 			text := fmt.Sprintf("%s did not say within %v whether anything starts resources outside the cluster",
 				m.nodeName(n), answersLimit)
-			found = []api.Finding{{Verdict: api.SeverityUnknown, Text: text}}
+			found = []api.Finding{{Verdict: severity.Unknown, Text: text}}
 		}
 		for i := range found {
 			found[i].Node = m.nodeName(n)
@@ -70,26 +71,26 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 	return out, err
 }
 
-// survey asks all members for their rivals, or the question of a trial. It returns the nodes that were asked, and
-// the answers that have come within limit.
-func (m *machine) survey(
+// queryMembers asks all members for their rivals, or the question of a preflight. It returns the nodes that were
+// asked, and the answers that have come within limit.
+func (m *machine) queryMembers(
 	ctx context.Context, question string, limit time.Duration,
 ) (nodes []cluster.NodeID, found map[cluster.NodeID][]api.Finding, err error) {
 	var asked []cluster.NodeID
-	var answers chan executor.Survey
+	var answers chan executor.Query
 	var id uint64
 	err = m.whenManaging(ctx, func() error {
-		asked = m.Core().Surveyed()
-		m.surveys.lastID++
-		id, answers = m.surveys.lastID, make(chan executor.Survey, len(m.d.Conf().Nodes)+len(asked))
-		m.surveys.asked[id] = answers
-		m.Step(executor.Survey{Asker: m.Self(), ID: id, Trial: question})
+		asked = m.Core().QueryTargets()
+		m.queries.lastID++
+		id, answers = m.queries.lastID, make(chan executor.Query, len(m.d.Conf().Nodes)+len(asked))
+		m.queries.asked[id] = answers
+		m.Step(executor.Query{Asker: m.Self(), ID: id, Preflight: question})
 		return nil
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	defer m.d.Loop.Post(func() { delete(m.surveys.asked, id) })
+	defer m.d.Loop.Post(func() { delete(m.queries.asked, id) })
 	timeout, stop := m.d.Env.Clock.After(limit)
 	defer stop()
 	found = map[cluster.NodeID][]api.Finding{}
@@ -108,19 +109,19 @@ func (m *machine) survey(
 	return asked, found, nil
 }
 
-// onSurvey takes a question to this node, or an answer to one of its own.
-func (m *machine) onSurvey(s executor.Survey) {
-	if s.From == 0 && s.Trial != "" {
-		m.answerTrial(s)
+// onQuery takes a question to this node, or an answer to one of its own.
+func (m *machine) onQuery(s executor.Query) {
+	if s.From == 0 && s.Preflight != "" {
+		m.answerPreflight(s)
 		return
 	}
 	if s.From == 0 {
-		m.surveys.waiting = append(m.surveys.waiting, s)
+		m.queries.waiting = append(m.queries.waiting, s)
 		m.inspect()
 		return
 	}
 	select {
-	case m.surveys.asked[s.ID] <- s:
+	case m.queries.asked[s.ID] <- s:
 	default: // it comes too late
 	}
 }
@@ -128,19 +129,19 @@ func (m *machine) onSurvey(s executor.Survey) {
 // scheduleInspection examines this machine without a question, so that luci, the metrics and the alerts know of
 // rivals.
 func (m *machine) scheduleInspection() {
-	m.surveys.due = true
+	m.queries.due = true
 	m.inspect()
 }
 
 // inspect examines this machine for the questions that wait, and for the node's report.
 func (m *machine) inspect() {
-	if m.surveys.inspecting || len(m.surveys.waiting) == 0 && !m.surveys.due {
+	if m.queries.inspecting || len(m.queries.waiting) == 0 && !m.queries.due {
 		return
 	}
-	questions := m.surveys.waiting
-	m.surveys.waiting, m.surveys.due, m.surveys.inspecting = nil, false, true
-	if m.surveys.stopTimer != nil {
-		m.surveys.stopTimer()
+	questions := m.queries.waiting
+	m.queries.waiting, m.queries.due, m.queries.inspecting = nil, false, true
+	if m.queries.stopTimer != nil {
+		m.queries.stopTimer()
 	}
 	var claims []rivals.Claim
 	if m.Resources() != nil {
@@ -166,7 +167,7 @@ func (m *machine) inspect() {
 			if len(found) > 0 {
 				pause = inspectAfterFinding
 			}
-			m.surveys.inspecting, m.surveys.stopTimer = false, m.d.Loop.After(pause, m.scheduleInspection)
+			m.queries.inspecting, m.queries.stopTimer = false, m.d.Loop.After(pause, m.scheduleInspection)
 			m.inspect()
 		})
 	}()

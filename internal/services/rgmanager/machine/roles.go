@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
 )
 
 // bootFile has a random number that rgmanager makes once after each boot. The kernel's own is the same for all
@@ -94,7 +95,7 @@ func (m *machine) promote(ctx context.Context, in *api.Promote) (any, error) {
 	if n == nil {
 		return api.Answer{Code: api.ResultNoNode, Text: api.ResultNoNode.String()}, nil
 	}
-	m.awaitHoldings(ctx, in.Service)
+	m.awaitPositions(ctx, in.Service)
 	var name string
 	a, err := m.await(ctx, func(answer func(executor.Reply)) func() {
 		name = m.Core().FullName(in.Service)
@@ -119,14 +120,14 @@ func (m *machine) promote(ctx context.Context, in *api.Promote) (any, error) {
 	return out, err
 }
 
-// awaitHoldings waits until the copies below a service have said where their data end. Each does so within
+// awaitPositions waits until the copies below a service have said where their data end. Each does so within
 // executor.ReadLimit of its start, and the decision about a promotion needs these answers.
-func (m *machine) awaitHoldings(ctx context.Context, service string) {
+func (m *machine) awaitPositions(ctx context.Context, service string) {
 	const pollInterval = 50 * time.Millisecond // our choice
-	for waited := time.Duration(0); waited <= executor.ReadLimit; waited += pollInterval {
+	for range platform.Poll(ctx, m.d.Env.Clock, pollInterval, executor.ReadLimit) {
 		unread := make(chan bool, 1)
-		ask := func() error { unread <- m.Core().AwaitsHolding(m.Core().FullName(service)); return nil }
-		if m.whenManaging(ctx, ask) != nil || !<-unread || m.d.Env.Clock.Sleep(ctx, pollInterval) != nil {
+		ask := func() error { unread <- m.Core().AwaitsPosition(m.Core().FullName(service)); return nil }
+		if m.whenManaging(ctx, ask) != nil || !<-unread {
 			return
 		}
 	}

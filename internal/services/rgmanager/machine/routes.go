@@ -42,12 +42,12 @@ func (m *machine) registerRoutes() {
 	m.d.HandleFunc("POST /v1/standby", unixhttp.Take(m.standby))
 	m.d.HandleFunc("POST /v1/disarm", unixhttp.Take(m.disarm))
 	m.d.HandleFunc("POST /v1/plan", unixhttp.Take(m.plan))
-	m.d.HandleFunc("POST /v1/strike", unixhttp.Take(m.strike))
+	m.d.HandleFunc("POST /v1/strike", unixhttp.Take(m.serveKill))
 	m.d.HandleFunc("POST /v1/shutdown", unixhttp.Take(m.shutdown))
 	m.d.HandleFunc("GET /v1/why", unixhttp.Answer(m.why))
 	m.d.HandleFunc("GET /v1/history", unixhttp.Answer(m.history))
 	m.d.HandleFunc("GET /v1/rivals", unixhttp.Answer(m.rivals))
-	m.d.HandleFunc("POST /v1/trial", unixhttp.Take(m.trial))
+	m.d.HandleFunc("POST /v1/trial", unixhttp.Take(m.servePreflight))
 	m.d.HandleFunc("GET /v1/weight", m.weight)
 	m.d.HandleFunc("GET /v1/changes", m.changes)
 	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)
@@ -105,7 +105,7 @@ func (m *machine) changeover(r *http.Request) (any, error) {
 	var c api.Changeover
 	err := m.d.Loop.Do(r.Context(), func() {
 		if m.Core() != nil {
-			c.Version, c.Services = m.Core().Changeover()
+			c.Version, c.Services = m.Core().ConfigProgress()
 		}
 	})
 	if err != nil {
@@ -136,7 +136,8 @@ func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
 	}
 	conf := m.d.Conf()
 	out := api.FromCluster(es, conf)
-	out.GroupMember, out.Locked, out.ConfigVersion, out.SendsAlerts = true, st.Locked, st.ConfigVersion, st.Eldest
+	out.GroupMember, out.Locked, out.ConfigVersion, out.SendsAlerts = true, st.Locked, st.ConfigVersion,
+		st.OldestMember
 	if st.DisarmedUntil != 0 {
 		out.DisarmedUntil, out.DisarmedBy = time.Unix(st.DisarmedUntil, 0).UTC(), st.Disarmed
 	}
@@ -193,7 +194,7 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 func (m *machine) requestOne(ctx context.Context, in *api.Request, name string) (api.Answer, error) {
 	o := state.Options{Node: in.Target, ByDomain: in.ByDomain, Force: in.Force}
 	if in.Action == "enable" {
-		m.awaitHoldings(ctx, name)
+		m.awaitPositions(ctx, name)
 	}
 	a, err := m.submit(ctx, state.NewServiceRequest(in.Action, name, o))
 	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: a.Owner, Reason: a.Reason}

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
 )
 
 // settingsWriteLimit is how long the daemon waits for the disk; then the write goes on by
@@ -147,7 +148,7 @@ func (x *settingsWriter) isUnsaved(name string) bool {
 func (m *machine) awaitSaved(ctx context.Context, name string) string {
 	const pollInterval = 100 * time.Millisecond // our choice
 	x := &m.settings
-	for waited := time.Duration(0); waited < api.SaveLimit; waited += pollInterval {
+	for waited := range platform.Poll(ctx, m.d.Env.Clock, pollInterval, api.SaveLimit) {
 		var unsaved, failed bool
 		err := m.inLoop(ctx, func() error {
 			m.collectWrite()
@@ -165,7 +166,9 @@ func (m *machine) awaitSaved(ctx context.Context, name string) string {
 		case failed:
 			return api.Unsaved(api.SettingsFile, err)
 		}
-		_ = m.d.Env.Clock.Sleep(ctx, pollInterval) // the next turn sees the end of ctx
+	}
+	if ctx.Err() != nil {
+		return api.Unsaved(api.SettingsFile, rgmanager.ErrEnded)
 	}
 	return api.Unsaved(api.SettingsFile, api.ErrSlowDisk)
 }

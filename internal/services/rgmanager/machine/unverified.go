@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/services/runner"
+	"github.com/haobox/haobox/platform"
 )
 
 // These times are our choice.
@@ -81,11 +82,11 @@ func (m *machine) awaitRollback(ctx context.Context, service string, version int
 		service, version, rollbackLimit)
 	ctx, cancel := context.WithTimeout(ctx, rollbackLimit)
 	defer cancel()
-	for {
+	for range platform.Poll(ctx, m.d.Env.Clock, verifyPause, platform.NoLimit) {
 		var inUse int
-		err := m.d.Loop.Do(ctx, func() { inUse, _ = m.Core().Changeover() })
+		err := m.d.Loop.Do(ctx, func() { inUse, _ = m.Core().ConfigProgress() })
 		_, pending := rollout.ReadPending(m.d.Env)
-		if err != nil || inUse != version || !pending || m.d.Env.Clock.Sleep(ctx, verifyPause) != nil {
+		if err != nil || inUse != version || !pending {
 			return
 		}
 	}

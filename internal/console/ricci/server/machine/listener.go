@@ -3,7 +3,6 @@
 package machine
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -104,7 +103,10 @@ func open(ctx context.Context, env platform.Env, o Options) (*transport.Listener
 	if err != nil {
 		return nil, nil, err
 	}
-	err = cmp.Or(env.FS.MkdirAll(server.StateDir, 0o755), env.FS.MkdirAll(server.CertDir, 0o700))
+	err = env.FS.MkdirAll(server.StateDir, 0o755)
+	if err == nil {
+		err = env.FS.MkdirAll(server.CertDir, 0o700)
+	}
 	if err == nil && os.Geteuid() == 0 && uid != 0 {
 		err = leaveRoot(env, uid, gid)
 	}

@@ -28,13 +28,13 @@ import (
 const loneConf = `<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/>` +
 	`</clusternodes></cluster>`
 
-// TestWorker_Briefing: modclusterd gets a secret that follows the key, and never the key.
-func TestWorker_Briefing(t *testing.T) {
+// TestWorker_NodeInfo: modclusterd gets a secret that follows the key, and never the key.
+func TestWorker_NodeInfo(t *testing.T) {
 	t.Parallel()
 	n := nodetest.New(t).Add("n1", loneConf)
-	ask := func() (b modclusterd.Briefing) {
-		platformtest.Eventually(t, "a briefing", func() error {
-			conn, err := net.Dial("unix", n.Root+modclusterd.BriefingSocket)
+	ask := func() (b modclusterd.NodeInfo) {
+		platformtest.Eventually(t, "a NodeInfo", func() error {
+			conn, err := net.Dial("unix", n.Root+modclusterd.NodeInfoSocket)
 			if err != nil {
 				return err
 			}
@@ -46,7 +46,7 @@ func TestWorker_Briefing(t *testing.T) {
 	if b := ask(); b.Seed != nil || b.Local != "n1" || b.View.Name != "c" {
 		t.Errorf("without a key: %+v", b)
 	}
-	platformtest.Private(t, n.Root+modclusterd.BriefingSocket)
+	platformtest.Private(t, n.Root+modclusterd.NodeInfoSocket)
 	platformtest.Private(t, n.Root+workerSocket)
 	n.Write(corosyncconf.KeyPath, corosyncconf.PublicKey("c"))
 	if ask().Seed != nil {
@@ -81,9 +81,10 @@ func FuzzWorkerSockets(f *testing.F) {
 			t.Fatal(err)
 		}
 		defer l.Close()
-		for _, serve := range []func(context.Context, net.Conn){m.brief, func(ctx context.Context, c net.Conn) {
-			_ = w.Serve(ctx, c)
-		}} {
+		for _, serve := range []func(context.Context, net.Conn){m.writeNodeInfo,
+			func(ctx context.Context, c net.Conn) {
+				_ = w.Serve(ctx, c)
+			}} {
 			go func() {
 				if conn, err := l.Accept(); err == nil {
 					serve(ctx, conn)

@@ -1,0 +1,240 @@
+package compare
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+const (
+	// horizon is how much virtual time haobox gets after an event. It never gives up, so there is no other end. Ours:
+	// long enough for maxLostRoles checks a minute apart, and the pauses between them.
+	horizon = 30 * time.Minute
+	// maxSteps bounds what the cores do at one instant, for each resource and node. Ours: a hundred times the usual.
+	maxSteps = 2000
+)
+
+// errLoop means that haobox has repeated an action without a pause.
+var errLoop = errors.New("haobox repeats its actions without end; please report this, with the CIB")
+
+// simulation runs the cores of rgmanager on all nodes in virtual time. A message arrives at once, and an agent of the
+// world takes no time.
+type simulation struct {
+	*haobox
+	world *world
+	now   time.Time
+	ring  cluster.RingID
+	cores []*core
+	// todo has the events that the cores have yet to get, the oldest first.
+	todo []delivery
+	// unseen has the copies that were promoted in vain, until haobox acts on that. Only then do checks need time.
+	unseen   map[instance]bool
+	requests uint64
+	// log gets the lines of all nodes. It may be nil.
+	log func(...any)
+}
+
+// core is the rgmanager of a node.
+type core struct {
+	*executor.Core
+	self cluster.Member
+	name string
+}
+
+type delivery struct {
+	to    *core
+	event executor.Event
+}
+
+// newSimulation returns a cluster that has adopted what runs at rest, and is armed. The caller closes it.
+func (h *haobox) newSimulation() (*simulation, error) {
+	r := &simulation{haobox: h, world: newWorld(h.placement(h.rest)), now: time.Unix(h.now, 0),
+		unseen: map[instance]bool{}}
+	adoption := state.Setting{What: state.SettingDisarmed, On: true, MadeAt: 1, Until: api.AdoptionEnd}
+	var joined []cluster.Change
+	for _, n := range h.rest.Nodes {
+		c := &core{self: cluster.Member{Node: n.ID, Instance: 1}, name: n.Name}
+		c.Core = executor.New(executor.Options{
+			Self: c.self, Name: n.Name, Settings: []state.Setting{adoption}, Awake: func() bool { return true },
+		})
+		r.cores = append(r.cores, c)
+		set, _ := h.conf.Services(resource.Builtin())
+		r.tell(c, executor.Config{Config: h.conf, Set: set})
+		joined = append(joined, cluster.Change{Member: c.self, Reason: cluster.Joined})
+	}
+	r.newRing(cluster.View{Joined: joined})
+	err := r.flow()
+	for _, a := range h.scene.Attributes {
+		r.request(state.SetAttribute{Attribute: a})
+	}
+	for _, name := range h.scene.Standby {
+		r.setStandby(name, true)
+	}
+	for _, clone := range h.scene.Frozen {
+		for _, record := range h.rest.RecordsOf(clone) {
+			r.request(state.Freeze{Service: record.Name})
+		}
+	}
+	r.request(state.Arm{})
+	return r, errors.Join(err, r.wait())
+}
+
+func (r *simulation) close() {
+	for _, c := range r.cores {
+		c.Close()
+	}
+}
+
+// play lets an event happen, and returns where it ends.
+func (r *simulation) play(e event) (answer, error) {
+	r.world.begin(e)
+	for _, c := range slices.Clone(r.cores) {
+		for _, f := range e.faults {
+			if m := r.members[f.resource]; f.node == c.name {
+				r.tell(c, executor.Check{Service: m.Service, Resource: m.Resource})
+				r.tell(c, executor.Check{Service: resource.CopyName(m.Service, c.name), Resource: m.Resource})
+			}
+		}
+		if c.name == e.down {
+			r.remove(c)
+		}
+	}
+	r.setStandby(e.standby, true)
+	r.setStandby(e.resumes, false)
+	err := r.wait()
+	return r.world.answer(), err
+}
+
+// wait lets the time pass until nothing more is due.
+func (r *simulation) wait() error {
+	for end := r.now.Add(horizon); ; {
+		err := r.flow()
+		if err != nil || r.world.endless() {
+			return err
+		}
+		next := end
+		for _, c := range r.cores {
+			if at, due := c.Wake(len(r.unseen) > 0); due && at.Before(next) {
+				next = at
+			}
+		}
+		if !next.Before(end) {
+			return nil
+		}
+		r.now = r.now.Add(max(next.Sub(r.now), time.Second))
+		r.tellAll(executor.Tick{})
+	}
+}
+
+// flow delivers events until none is left.
+func (r *simulation) flow() error {
+	for steps := maxSteps * (len(r.members) + 1) * len(r.rest.Nodes); len(r.todo) > 0; steps-- {
+		if r.world.endless() {
+			return nil
+		}
+		if steps == 0 {
+			return errLoop
+		}
+		d := r.todo[0]
+		r.todo = r.todo[1:]
+		for _, a := range d.to.Step(r.now, d.event) {
+			r.carryOut(d.to, a)
+		}
+	}
+	return nil
+}
+
+func (r *simulation) carryOut(c *core, action executor.Action) {
+	switch a := action.(type) {
+	case executor.Send:
+		r.tellAll(executor.Engine{Event: cluster.Message{Group: executor.Group, From: c.self, Payload: a.Payload}})
+	case executor.SaveSettings:
+		r.tell(c, executor.SettingsSaved{Settings: a.Settings})
+	case executor.RunAgent:
+		r.tell(c, executor.AgentEnded{ID: a.ID, Exit: r.agent(a.Call, c.name)})
+	case executor.Log:
+		if r.log != nil {
+			r.log(r.now.UTC().Format(time.TimeOnly), c.name, a.Text)
+		}
+	case executor.HardDown:
+		r.world.fence(c.name)
+		r.remove(c)
+	}
+}
+
+// agent passes a call on to the world.
+func (r *simulation) agent(call resource.Call, node string) int {
+	s, action := instance{r.ids[call.Node.ID()], node}, call.Action
+	switch action {
+	case resource.CheckParallel:
+		return 1
+	case "status":
+		action = "monitor"
+	case "recover":
+		action = "start"
+	case "migrate":
+		return max(r.world.do("start", instance{s.resource, call.Target}), r.world.do("stop", s))
+	}
+	if s.resource == "" { // the service itself
+		return 0
+	}
+	lost := r.world.lostRoles[s]
+	exit := r.world.do(action, s)
+	if r.world.lostRoles[s] > lost {
+		r.unseen[s] = true
+	} else if action == "demote" || action == "stop" {
+		delete(r.unseen, s)
+	}
+	return exit
+}
+
+// remove makes the others see that a node has failed, and is off.
+func (r *simulation) remove(c *core) {
+	c.Close()
+	r.cores = slices.DeleteFunc(r.cores, func(x *core) bool { return x == c })
+	r.newRing(cluster.View{Left: []cluster.Change{{Member: c.self, Reason: cluster.Failed}}})
+	r.tellAll(executor.NodeSafe{Node: c.self.Node, Ring: r.ring.Seq})
+}
+
+// newRing announces the present members, with quorum. view has the changes.
+func (r *simulation) newRing(view cluster.View) {
+	r.ring = cluster.RingID{Node: 1, Seq: r.ring.Seq + 4}
+	view.Group, view.Ring = executor.Group, r.ring
+	members := cluster.Membership{Ring: r.ring}
+	for _, c := range r.cores {
+		view.Members, members.Members = append(view.Members, c.self), append(members.Members, c.self.Node)
+	}
+	for _, e := range []cluster.Event{members, cluster.Quorum{Ring: r.ring, Quorate: true}, view} {
+		r.tellAll(executor.Engine{Event: e})
+	}
+}
+
+// setStandby does nothing for a name that no node has.
+func (r *simulation) setStandby(name string, on bool) {
+	if n := r.rest.NodeNamed(name); n != nil && on {
+		r.request(state.Standby{Node: n.ID})
+	} else if n != nil {
+		r.request(state.EndStandby{Node: n.ID})
+	}
+}
+
+func (r *simulation) request(q state.Request) {
+	if len(r.cores) > 0 {
+		r.requests++
+		r.tell(r.cores[0], executor.Client{ID: r.requests, Request: q})
+	}
+}
+
+func (r *simulation) tell(c *core, e executor.Event) { r.todo = append(r.todo, delivery{c, e}) }
+
+func (r *simulation) tellAll(e executor.Event) {
+	for _, c := range r.cores {
+		r.tell(c, e)
+	}
+}

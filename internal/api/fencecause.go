@@ -1,0 +1,46 @@
+package api
+
+import "strings"
+
+// FenceCause is a code for why a fence agent has failed.
+//
+// The Fence Agent API gives an agent only an exit status and its output, and the nodes replicate that output as a
+// text. So a cause travels as a fixed token inside that text. The tokens are protocol: release 0.1.0 writes and reads
+// them too. An agent builds its message from the constant, and may change all the words around it (docs/adr/0136).
+type FenceCause string
+
+// The causes that are SMAPI's names for its return codes.
+const (
+	CauseBadPassword           FenceCause = "BAD_USER_PW"
+	CausePasswordExpired       FenceCause = "PW_EXPIRED"
+	CausePasswordCheckFailed   FenceCause = "PW_CHECK_FAIL"
+	CauseSecurityManagerDenies FenceCause = "NOT_AUTH_ESM"
+	CauseSecurityManagerFailed FenceCause = "ESM_FAIL"
+	CauseNotInAuthList         FenceCause = "NOT_AUTH_SERVER"
+)
+
+// The causes that our own agents report.
+const (
+	// CauseNoGuest means that the hypervisor does not know the guest.
+	CauseNoGuest FenceCause = "has no guest"
+	// CauseSystemsUndeclared means that the device does not say that it names all systems which can run the guest.
+	CauseSystemsUndeclared FenceCause = "all_systems=1"
+	// CauseTimeout means that SMAPI has not answered in time.
+	CauseTimeout FenceCause = "time limit passed"
+)
+
+// The causes that are worded by others: by the library of fence-agents, by the kernel, and by Go's library.
+const (
+	CausePrivileges        FenceCause = "The user does not have the correct privileges to do the requested action."
+	CauseConnectionRefused FenceCause = "connection refused"
+	CauseCertificate       FenceCause = "certificate"
+	CauseNoSuchFile        FenceCause = "does not exist"
+)
+
+// In reports whether the message of an agent has this cause. A message can have several.
+func (c FenceCause) In(message string) bool { return strings.Contains(message, string(c)) }
+
+// PasswordRefused reports whether the message of an agent says that z/VM has refused its login.
+func PasswordRefused(message string) bool {
+	return CauseBadPassword.In(message) || CausePasswordExpired.In(message)
+}

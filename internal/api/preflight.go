@@ -1,0 +1,48 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// PreflightRequest is the body of POST /v1/trial. It has all members check the resources that a cluster.conf adds or
+// changes.
+type PreflightRequest struct {
+	// Config is the text of a cluster.conf that is not in force yet.
+	Config string `json:"config"`
+	// TakeOver stops the units of those resources and disables them at boot, if no node has found a problem.
+	TakeOver bool `json:"take_over,omitempty"`
+	// GiveBack is 0, or a config_version that is not active. It asks for nothing but to start and enable again
+	// the units that TakeOver has stopped and disabled for that version.
+	GiveBack int `json:"give_back,omitempty"`
+	// Force makes a warning of each problem.
+	Force bool `json:"force,omitempty"`
+}
+
+// PreflightResult is the answer to POST /v1/trial. Each text is one line, and names the nodes.
+type PreflightResult struct {
+	// Problems say why a resource cannot run or is not safe, and what to do.
+	Problems []string `json:"problems,omitempty"`
+	// Warnings are no reason to refuse the file.
+	Warnings []string `json:"warnings,omitempty"`
+	// Steps say what TakeOver has done, or would do, or what GiveBack has done.
+	Steps []string `json:"steps,omitempty"`
+}
+
+// Err returns the problems, or nil if there are none.
+func (r PreflightResult) Err() error {
+	var all []error
+	for _, text := range r.Problems {
+		all = append(all, errors.New(text))
+	}
+	return errors.Join(all...)
+}
+
+// preflightLimit bounds Preflight. Our choice: rgmanager has shorter limits for each of its questions to the nodes.
+const preflightLimit = 15 * time.Minute
+
+// Preflight has all members check the resources that a cluster.conf adds or changes.
+func (c Client) Preflight(ctx context.Context, t PreflightRequest) (PreflightResult, error) {
+	return post[PreflightResult](ctx, c.WithLimit(preflightLimit), RGManager, "/v1/trial", t)
+}

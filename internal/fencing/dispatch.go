@@ -1,0 +1,192 @@
+package fencing
+
+import (
+	"errors"
+	"hash/fnv"
+	"log/slog"
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// This file hands the commands and views of the group, and the events of the engine, to the parts that they concern.
+
+// stateMachine lets cluster.Replica drive a Core, without adding the methods for that to those of Core.
+type stateMachine Core
+
+// Apply changes the state by a command of a member.
+func (m *stateMachine) Apply(from cluster.Member, b []byte) {
+	c := (*Core)(m)
+	cmd, err := decodeCommand(b)
+	switch {
+	case errors.Is(err, ErrVersion):
+		if !slices.Contains(c.group.otherVersion, from) { // The log says it once.
+			sameNode := func(m cluster.Member) bool { return m.Node == from.Node }
+			c.group.otherVersion = append(slices.DeleteFunc(c.group.otherVersion, sameNode), from)
+			c.log(slog.LevelError, "ignoring fenced on node %d: %v; install the same haobox version everywhere",
+				from.Node, err)
+		}
+		return
+	case err != nil:
+		c.log(slog.LevelError, "message of node %d ignored: %v", from.Node, err)
+		return
+	}
+	if from == c.self && cmd.isEcho() {
+		c.early.echoReturned()
+	}
+	if from == c.self && (cmd.kind == kindLoginTurn || cmd.kind == kindLoginVerdict) {
+		c.sent.logins = max(c.sent.logins-1, 0)
+	}
+	if cmd.kind == kindProof && !cmd.fromDisk {
+		c.prover.proofReceived(from, cmd.proof)
+	}
+	c.revision++
+	wasVictim := c.state.victim(cmd.node) != nil
+	c.logged.logReceived(from, cmd, len(b))
+	noted := len(c.state.transitions)
+	c.state.apply(from, c.replica.View(), cmd)
+	c.reportCommand(c.state.transitions[noted:], cmd.sentAt)
+	if cmd.kind == kindFenceIssued {
+		c.fencer.issuedReturned(cmd.node)
+	}
+	c.logged.logApplied(from, cmd, wasVictim && c.state.victim(cmd.node) == nil)
+	if mine := c.localMember(); mine != nil && mine.established {
+		c.group.reliedOn = true
+	}
+}
+
+func (m *stateMachine) Snapshot() []byte { return (*Core)(m).state.encode() }
+
+// Restore replaces the state with another member's. A daemon that others have relied on becomes stale by that.
+func (m *stateMachine) Restore(b []byte, replaced bool) {
+	c := (*Core)(m)
+	st, err := decodeState(b)
+	if err != nil {
+		if errors.Is(err, ErrVersion) {
+			c.log(slog.LevelError, "fenced ends: %v: install the others' haobox", err)
+		} else {
+			c.log(slog.LevelError, "state of the fence domain not understood: %v", err)
+		}
+		c.exit(err)
+		return
+	}
+	c.state, c.sent = st, inFlight{}
+	c.change.restart()
+	c.revision++
+	c.group.transfers++
+	c.prover.proveAll()
+	c.fencer.dropJobs()
+	if x := st.victim(c.self.Node); replaced && c.group.reliedOn && x != nil && st.mayRejoin(x, c.now) {
+		c.group.reliedOn = false
+		c.log(slog.LevelWarn,
+			"this node was cut off from the cluster while it was disarmed: it joins the fence domain again")
+	} else if replaced && c.group.reliedOn {
+		c.group.stale = true
+		c.log(slog.LevelError, "this node was cut off from the cluster: it does nothing until it is restarted")
+	}
+}
+
+// Versions implements cluster.Versioned, as the next methods do.
+func (m *stateMachine) Versions() (uint8, uint8) { return oldest, version }
+
+// Agreed changes over to the version that all members know, or ends the daemon if this release does not know it.
+func (m *stateMachine) Agreed(a cluster.Agreement) {
+	c := (*Core)(m)
+	if a.Outside {
+		c.log(slog.LevelError, "fenced ends: the others use version %d of its protocol, this one knows %d to %d: "+
+			"install the same haobox", a.Version, oldest, version)
+		c.exit(ErrVersion)
+		return
+	}
+	older := a.Version < c.state.version
+	c.state.version = a.Version
+	if !older {
+		return
+	}
+	// All members forget what the older version cannot encode.
+	c.sent.savedDisarm, c.sent.logins = false, 0
+	c.sent.savedProofs, c.sent.proofs = false, 0
+	st, err := decodeState(c.state.encode())
+	if err == nil {
+		st.transitions, c.state = c.state.transitions, st
+	}
+}
+
+func (m *stateMachine) Sum() uint64 {
+	h := fnv.New64a()
+	h.Write((*Core)(m).state.encode())
+	return h.Sum64()
+}
+
+func (m *stateMachine) Differed(members []cluster.Member) {
+	m.group.repairs++
+	for _, x := range members {
+		(*Core)(m).log(slog.LevelError, "the fence domain as node %d knows it differs from that of the others: "+
+			"it takes theirs over; please report this", x.Node)
+	}
+}
+
+// Changed applies a view of the group.
+func (m *stateMachine) Changed(v cluster.View, current bool) {
+	c := (*Core)(m)
+	c.group.usable = current
+	c.revision++
+	noted := len(c.state.transitions)
+	c.state.applyView(v)
+	c.reportView(c.state.transitions[noted:], v)
+}
+
+// Dropped makes this daemon send again what nobody has applied.
+func (m *stateMachine) Dropped(b []byte) {
+	c := (*Core)(m)
+	c.sent = inFlight{}
+	c.fencer.sendAgain()
+	if cmd, err := decodeCommand(b); err == nil && (cmd.kind == kindOverride || cmd.kind == kindExternal) {
+		c.log(slog.LevelWarn, "the report about %s was lost during a membership change: repeat the command",
+			c.nodeName(cmd.node))
+	}
+}
+
+// Fresh reports whether nothing would be lost if this state were replaced: see cluster.Replica.
+func (m *stateMachine) Fresh() bool { return !m.group.reliedOn }
+
+// Committed reports whether this side of a two-node cluster has begun to fence a node of the view. That node may lose
+// its power at any moment. If its state won the merge, this node would become stale, and the cluster would be left
+// without a working node.
+func (m *stateMachine) Committed(against cluster.View) bool {
+	return m.cfg.TwoNode && slices.ContainsFunc(against.Members, func(x cluster.Member) bool {
+		v := m.state.victim(x.Node)
+		return v != nil && v.fenceIssued && x.Node != m.self.Node
+	})
+}
+
+// engineEvent takes an event of the cluster engine. If corosync has ended or stays
+// silent, the daemon ends, and the other nodes fence this one.
+func (c *Core) engineEvent(ev cluster.Event) {
+	switch ev := ev.(type) {
+	case cluster.Lost:
+		c.log(slog.LevelError, "cluster is down, exiting")
+		if c.localMember() != nil {
+			c.log(slog.LevelError, "domain abandoned")
+		}
+		c.exit(ev.Err)
+		return
+	case cluster.Membership:
+		c.membersChanged(ev)
+		return
+	case cluster.Quorum:
+		c.engine.justGainedQuorum = ev.Quorate && !c.engine.quorum.Quorate
+		c.engine.quorum = ev
+	}
+	send, err := c.replica.Step(ev)
+	if err != nil {
+		c.log(slog.LevelError, "message ignored: %v", err)
+	}
+	if v, is := ev.(cluster.View); is && !v.Has(c.self) {
+		c.exit(nil) // The daemon has left the group.
+		return
+	}
+	for _, b := range send {
+		c.do(Send{b})
+	}
+}

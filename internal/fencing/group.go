@@ -1,0 +1,130 @@
+package fencing
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// link is this daemon's connection to the group of all fence daemons. It holds the local copy of the replicated state,
+// and what the engine has reported. Every other part embeds it.
+//
+//   - state changes only by a command or a view in the agreed order, or is replaced as a whole by a snapshot. No part
+//     changes it directly: it sends a command, and acts when that has come back.
+//   - No part acts on the state unless ready is true. A daemon that has become stale is never ready again.
+//   - sent is cleared whenever commands may have been lost, so that each part sends again what is still needed.
+type link struct {
+	outbox
+	replica *cluster.Replica
+	state   *state
+	engine  engineView
+	group   groupState
+	sent    inFlight
+}
+
+// groupState tracks how this node's copy of the state relates to the others.
+type groupState struct {
+	// usable says that this node's state is that of the domain.
+	usable bool
+	// reliedOn says that this daemon has been an established member, so that services may rely on what it did.
+	reliedOn bool
+	// stale says that such a daemon was cut off from the domain. It is never cleared: the daemon must be restarted.
+	stale bool
+	// transfers counts how often this node has received the state.
+	transfers uint64
+	// repairs counts how often the members' states have differed.
+	repairs int
+	// compareAt is when this node next has the members compare their states.
+	compareAt time.Time
+	// otherVersion are the daemons whose protocol version the log has complained of, at most one for a node.
+	otherVersion []cluster.Member
+}
+
+// inFlight records what this daemon has sent to the group, so that it sends nothing twice. It is reset when
+// commands were dropped or the state was replaced.
+type inFlight struct {
+	newDaemon   bool // kindNewDaemon was sent.
+	join        bool // kindJoin was sent.
+	leave       bool // kindLeave or kindLeaveBusy was sent.
+	stale       bool // kindStale was sent.
+	savedDisarm bool // kindSavedDisarm was sent.
+	savedProofs bool // The proofs on this node's disk were offered.
+
+	start    uint64 // kindStart was last sent for this change.
+	complete uint64 // kindComplete was last sent for this change.
+
+	race       bool // kindRaceInput was sent, with the next two values.
+	weight     uint32
+	diskMaster cluster.NodeID
+
+	acked        bool // kindRaceAck was sent, for ackedVersion.
+	ackedVersion uint64
+
+	logins int // So many kindLoginTurn and kindLoginVerdict have not come back yet.
+	proofs int // So many new proofs have not come back yet.
+}
+
+// send sends a command to the group, with the time and the agreed version.
+func (lk *link) send(cmd command) {
+	cmd.sentAt, cmd.version = lk.now, lk.state.version
+	lk.do(Send{lk.replica.Command(cmd.encode())})
+}
+
+// compareStates makes the members compare their states now and then. The lowest one asks.
+func (lk *link) compareStates() {
+	v := lk.replica.View()
+	if len(v.Members) < 2 || v.Members[0] != lk.self {
+		return
+	}
+	if !lk.now.Before(lk.group.compareAt) {
+		lk.group.compareAt = lk.now.Add(compareEvery)
+		if b := lk.replica.Compare(); b != nil {
+			lk.do(Send{b})
+		}
+	}
+	lk.wakeAt(lk.group.compareAt)
+}
+
+// ready reports whether this node knows the state of the domain and may act on it.
+func (lk *link) ready() bool { return lk.group.usable && !lk.group.stale && !lk.exited }
+
+// localMember returns this daemon's record in the domain, or nil if it is not a member.
+func (lk *link) localMember() *member {
+	if m := lk.state.member(lk.self.Node); m != nil && m.instance == lk.self.Instance {
+		return m
+	}
+	return nil
+}
+
+// nodeName returns the name of a node, also if this node's configuration lacks it.
+func (lk *link) nodeName(id cluster.NodeID) string {
+	for _, n := range lk.cfg.Nodes {
+		if n.ID == id {
+			return n.Name
+		}
+	}
+	if v := lk.state.victim(id); v != nil && v.name != "" {
+		return v.name
+	}
+	return fmt.Sprintf("node%d", id)
+}
+
+// findRecord returns the record of a node, or nil. Unlike state.record, it does not create one, which would make this
+// node's state differ from the others.
+func (lk *link) findRecord(id cluster.NodeID) *nodeRecord {
+	for i := range lk.state.records {
+		if lk.state.records[i].node == id {
+			return &lk.state.records[i]
+		}
+	}
+	return nil
+}
+
+// hasRestarted reports whether the node of a victim is in the group with a new daemon.
+func (lk *link) hasRestarted(v *victim) bool {
+	return slices.ContainsFunc(lk.replica.View().Members, func(m cluster.Member) bool {
+		return m.Node == v.node && m.Instance != v.instance
+	})
+}

@@ -1,0 +1,147 @@
+package fencing
+
+import (
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+func TestReplica_UnreadableMessages(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3)
+	for _, from := range []cluster.NodeID{2, 3, 2, 3} {
+		(*stateMachine)(r.core(1)).
+			Apply(r.core(from).self, append([]byte{version + 1}, command{kind: kindLeave}.encode()[1:]...))
+	}
+	(*stateMachine)(r.core(1)).Apply(r.core(2).self, append(command{kind: kindLeave}.encode(), 0))
+	r.tell(1, Tick{})
+	r.wantLog(2, "install the same haobox version everywhere")
+	r.wantLog(1, "message of node 2 ignored")
+	r.wantNodes(1, "member member member")
+}
+
+func TestReplica_UnreadableState(t *testing.T) {
+	t.Parallel()
+	for text, first := range map[string]byte{"install the others' haobox": version + 1, "not understood": version} {
+		for _, stale := range []bool{false, true} {
+			r := newRig(t, 3)
+			c := r.core(1)
+			c.group.stale, r.still = stale, true
+			(*stateMachine)(c).Restore([]byte{first, 0}, false)
+			(*stateMachine)(c).Changed(c.replica.View(), true)
+			c.decide()
+			r.tell(1, Tick{})
+			r.want("1: exit")
+			r.wantLog(1, text)
+			r.wantQueue(0)
+			if c.ready() || c.Info().Current {
+				t.Errorf("it goes on: %+v", c.Info())
+			}
+		}
+	}
+}
+
+// Node 1 is fencing, and gets a state in which it is a victim.
+func TestReplica_Restore(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		replaced, stateful, disarmed bool
+		stale                        bool
+		forgiven                     int
+	}{{true, true, false, true, 0}, {false, true, false, false, 0}, {true, false, false, false, 0},
+		{true, true, true, false, 1}, {false, true, true, false, 0}, {true, false, true, false, 0}} {
+		r := fencing3(t)
+		c, other := r.core(1), &state{victims: []victim{{node: 1, reason: api.ReasonNode}}}
+		if tc.disarmed {
+			other.disarm.Until = r.now.Add(time.Hour)
+		}
+		revision, transfers := c.Revision(), c.Transfers()
+		c.group.reliedOn, r.still = tc.stateful, true
+		(*stateMachine)(c).Restore(other.encode(), tc.replaced)
+		if c.Stale() != tc.stale || c.Revision() <= revision || c.Transfers() != transfers+1 ||
+			len(c.fencer.jobs) > 0 ||
+			(*stateMachine)(c).Fresh() != (!tc.stateful || tc.forgiven > 0) {
+			t.Errorf("%+v: %+v", tc, c.group)
+		}
+		r.tell(1, Tick{})
+		r.wantLog(tc.forgiven, "it joins the fence domain again")
+		if tc.stale {
+			r.wantQueue(0) // the others know that it is a victim
+		}
+	}
+}
+
+// A stale daemon that the domain has never heard of asks to be fenced, once it is heard.
+func TestReplica_StaleStranger(t *testing.T) {
+	t.Parallel()
+	r := fencing3(t)
+	r.end("1: fence 3", false)
+	c := r.core(1)
+	r.still = true
+	(*stateMachine)(c).Restore((&state{}).encode(), true)
+	(*stateMachine)(c).Changed(c.replica.View(), false)
+	r.tell(1, Tick{})
+	r.wantQueue(0)
+	if r.open[c] || c.Info().Current {
+		t.Errorf("the FIFO is open: %v; %+v", r.open[c], c.Info())
+	}
+	(*stateMachine)(c).Changed(c.replica.View(), true)
+	r.tell(1, Tick{})
+	r.tell(1, Tick{})
+	r.wantQueue(1)
+}
+
+func TestReplica_DifferenceIsRepaired(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3)
+	r.core(3).state.record(2).departure = departureOff
+	r.wait(compareEvery)
+	if c := r.core(3); c.Repairs() != 1 || c.findRecord(2).departure != departureUnknown {
+		t.Errorf("%d differences; %+v", c.Repairs(), c.findRecord(2))
+	}
+}
+
+// Only the node's own echoes show that the token goes round.
+func TestReplica_WhatIsAnEcho(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3)
+	r.still = true
+	r.tell(1, Weight{Weight: 1})
+	r.report(api.VoteOff, 3, 1, 2)
+	r.end("1: look 3", true)
+	for range 6 { // the weight, an echo of each, and three confirmations of the weight
+		r.deliver()
+	}
+	r.wait(stallTime)
+	r.wantNodes(1, "member member proven")
+}
+
+// The master had taken the change for complete. The state that it gets has the same change, with a victim.
+func TestReplica_RepairBringsAVictim(t *testing.T) {
+	t.Parallel()
+	r := fencing3(t)
+	r.core(1).state.victims = nil
+	r.tell(1, Tick{})
+	r.want("1: cancel fence 3")
+	(*stateMachine)(r.core(1)).Restore(r.core(2).state.encode(), false)
+	r.tell(1, Tick{})
+	r.want("1: fence 3")
+}
+
+// Only in a pair does a state win a merge because it is fencing, and only against the other node.
+func TestReplica_Committed(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		nodes  int
+		victim cluster.NodeID
+		want   bool
+	}{{2, 2, true}, {2, 1, false}, {3, 2, false}} {
+		c := newRig(t, tc.nodes).core(1)
+		c.state.victims = []victim{{node: tc.victim, fenceIssued: true}}
+		if got := (*stateMachine)(c).Committed(c.replica.View()); got != tc.want {
+			t.Errorf("%+v: committed is %v", tc, got)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package fencing
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// outbox is the context of the present step: the configuration, the time, and the actions that the step has produced
+// so far. It is the lowest part, and every other part embeds it through link.
+//
+// nextTickAt is worked out again in each step. So a part that waits for a time must call wakeAt in every step until
+// then. Whatever changes the result of Info, Nodes or History must raise revision.
+type outbox struct {
+	cfg        Config
+	self       cluster.Member
+	now        time.Time
+	nextTickAt time.Time // See Core.Next.
+	actions    []Action  // They are the result of the present step.
+	revision   uint64    // See Core.Revision.
+	exited     bool      // The daemon has ended.
+	// lastRun is the Run of the newest Fence action. All parts share the series, so a Run names one action.
+	lastRun int
+}
+
+// wakeAt asks for a Tick.
+func (ob *outbox) wakeAt(at time.Time) {
+	if ob.nextTickAt.IsZero() || at.Before(ob.nextTickAt) {
+		ob.nextTickAt = at
+	}
+}
+
+// newRun returns the Run of the next Fence action.
+func (ob *outbox) newRun() int {
+	ob.lastRun++
+	return ob.lastRun
+}
+
+// do adds an action to the result of the present step.
+func (ob *outbox) do(a Action) { ob.actions = append(ob.actions, a) }
+
+// cancelRun cancels the Fence action that a field holds, if any, and clears the field.
+func (ob *outbox) cancelRun(run *int) {
+	if *run != 0 {
+		ob.do(Cancel{*run})
+		*run = 0
+	}
+}
+
+// log adds a line for the log file.
+func (ob *outbox) log(level slog.Level, format string, args ...any) {
+	ob.do(Log{level, fmt.Sprintf(format, args...)})
+}
+
+// configuredNode returns a node of the configuration, or the zero Node.
+func (ob *outbox) configuredNode(id cluster.NodeID) Node {
+	if i := slices.IndexFunc(ob.cfg.Nodes, func(n Node) bool { return n.ID == id }); i >= 0 {
+		return ob.cfg.Nodes[i]
+	}
+	return Node{}
+}

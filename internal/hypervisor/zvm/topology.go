@@ -1,0 +1,177 @@
+package zvm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/platform"
+)
+
+// Unreachable selects how to treat an SSI member that does not answer.
+type Unreachable int
+
+const (
+	// UnreachableDown lets the members that answer decide if z/VM says that the others are
+	// down, or if the guest was forced off on one of them (docs/adr/0060).
+	UnreachableDown Unreachable = iota
+	// UnreachableFails needs an answer from every member.
+	UnreachableFails
+	// UnreachableIgnored lets the members that answer decide. A guest that runs on a silent
+	// member is then reported as off.
+	UnreachableIgnored
+)
+
+// UnreachableOf returns the meaning of a value of the option ssi_unreachable.
+func UnreachableOf(value string) Unreachable {
+	return map[string]Unreachable{"fail": UnreachableFails, "ignore": UnreachableIgnored}[value]
+}
+
+// hosts returns the members that need an address.
+func (u Unreachable) hosts(ssi smapi.SSI) []smapi.SSIMember {
+	if u == UnreachableDown {
+		return ssi.Hosts()
+	}
+	return ssi.Members
+}
+
+// restIsDown reports whether the addresses that answer are all members that can run a guest,
+// and the silent ones can be members that are down. It counts, because SSI_Query has no addresses.
+func restIsDown(ssi smapi.SSI, answering, silent int) bool {
+	return len(ssi.Hosts()) == answering && answering+silent <= len(ssi.Members)
+}
+
+// notDown ends the message about a silent member that SSI_Query has not excused.
+func notDown(ssi smapi.SSI) string {
+	switch {
+	case len(ssi.Members) == 0:
+		return ""
+	case len(ssi.Hosts()) == len(ssi.Members) && len(ssi.Away()) > 0:
+		return "; " + ssi.Summary() +
+			": if a member has failed, reset its LPAR and then enter SET SSI MEMBER name DOWN on z/VM"
+	}
+	return "; " + ssi.Summary() + ", so a guest can be running on a member that does not answer"
+}
+
+// Topology is what the addresses of a fence device say about the z/VM systems behind them.
+type Topology struct {
+	// SSI has no members if the system stands alone, or if SSI_Query has failed.
+	SSI smapi.SSI
+	// Forbidden says that the SMAPI user may not call SSI_Query.
+	Forbidden bool
+	// Declared says that the device has the option all_systems.
+	Declared bool
+	// Addresses is the number of addresses.
+	Addresses int
+	// Gap says why the device cannot prove now that a guest is off; it is nil if it can.
+	Gap error
+
+	silent []*agentproto.FaultError
+}
+
+// QueryTopology asks each address of a device, with a limit for each connection to be made. stdin is
+// as for Clients. An error means that the options are bad, or that a server has refused.
+func (a *Agent) QueryTopology(
+	ctx context.Context, env platform.Env, stdin []byte, connect time.Duration,
+) (Topology, error) {
+	r, err := a.request(env, stdin)
+	if err == nil {
+		err = r.check(ctx, env)
+	}
+	if err != nil {
+		return Topology{}, err
+	}
+	d := r.device(env, &agentproto.Log{}) // It stays silent at level 0.
+	d.limitConnect(connect)
+	return d.queryTopology(ctx, d.login)
+}
+
+// limitConnect keeps a member that is down, and so never refuses a connection, from using up the caller's time.
+func (d *device) limitConnect(limit time.Duration) {
+	for _, c := range d.clients {
+		if len(d.clients) > 1 && limit > 0 {
+			c.ConnectLimit = min(c.ConnectLimit, limit)
+		}
+	}
+}
+
+// queryTopology has ask talk to one address after the other, and ends at the first refusal.
+func (d *device) queryTopology(
+	ctx context.Context, ask func(ctx context.Context, member int) (Answer, error),
+) (Topology, error) {
+	c := Topology{Addresses: len(d.clients), Declared: d.allSystems}
+	first := -1
+	for i := range d.clients {
+		a, err := ask(ctx, i)
+		switch {
+		case err == nil:
+			if first < 0 {
+				first = i
+			}
+		case a.Err == nil, permanent(a.Err), len(d.clients) == 1,
+			d.unreachable == UnreachableIgnored && !errors.Is(a.Err, smapi.ErrConnect):
+			return c, err
+		default:
+			c.silent = append(c.silent, transportFault(d.names[i], a.Err))
+		}
+	}
+	if first < 0 {
+		return c, &agentproto.FaultError{
+			Fault: c.silent[0].Fault, Detail: "no member of the SSI cluster answers: " + c.silent[0].Detail,
+		}
+	}
+	a := d.do(ctx, 0, first, smapi.Request{Function: smapi.SSIQuery, Target: "ALL"})
+	c.SSI, c.Forbidden = a.SSI, smapi.Classify(smapi.SSIQuery, a.Return, a.Reason) == smapi.Privilege
+	excused := d.unreachable == UnreachableIgnored ||
+		d.unreachable == UnreachableDown && restIsDown(c.SSI, c.Addresses-len(c.silent), len(c.silent))
+	switch {
+	case len(c.silent) > 0 && !excused:
+		c.Gap = &agentproto.FaultError{Fault: c.silent[0].Fault, Detail: c.silent[0].Detail + notDown(c.SSI)}
+	case len(d.unreachable.hosts(c.SSI)) > c.Addresses:
+		c.Gap = fmt.Errorf("%w (%s)", ErrMembers, smapi.SystemNames(c.SSI.Members))
+	case !c.Declared && len(c.SSI.Members) == 0 && !(result{smapi.SSIQuery, a.Return, a.Reason}).standalone():
+		c.Gap = ErrUndeclared
+	}
+	return c, nil
+}
+
+// report returns the fault of a silent member that is not excused, and warns of the others.
+// With unnamed, it also warns of members that have no address, or may have none. That is no failure: Pacemaker would
+// give up a device that can still fence a guest that hangs.
+func (d *device) report(c Topology, unnamed bool) error {
+	undeclared := errors.Is(c.Gap, ErrUndeclared)
+	if c.Gap != nil && !errors.Is(c.Gap, ErrMembers) && !undeclared {
+		return c.Gap
+	}
+	if unnamed && undeclared {
+		d.log.Warn(ErrUndeclared.Error() + `, so "not active" does not prove that a guest is off: ` + DeclareAdvice)
+	}
+	for _, f := range c.silent {
+		d.log.Warn(f.Detail)
+	}
+	if unnamed && len(c.SSI.Members) > c.Addresses {
+		d.log.Warn("this z/VM system belongs to an SSI cluster (" + smapi.SystemNames(c.SSI.Members) +
+			"): name the addresses of all members in ip, separated by commas; " +
+			"without them a guest that is off cannot be fenced")
+	}
+	return nil
+}
+
+// Provable returns why the listener's device could not prove now that a guest is off, or nil.
+// Ask it before a guest is switched off for an event: the fencing that follows needs that proof.
+func (l *Listener) Provable(ctx context.Context) error {
+	if l.standalone.Load() {
+		return nil
+	}
+	if l.passwordRefused.Load() { // Guard cannot be asked: it needs the ring, which stands still now
+		return ErrWithheld
+	}
+	c, err := l.Agent.QueryTopology(ctx, l.Env, l.Options, silentAfter)
+	if err != nil {
+		return err
+	}
+	return c.Gap
+}

@@ -1,0 +1,243 @@
+package quorumdisk
+
+import (
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// This file is the victim's side of fence_qdisk, and fence.go is the fencer's (docs/adr/0094).
+//
+// A node gives a guarantee through the ring: "my watchdog is armed, with this timeout". From then on it keeps three
+// rules:
+//
+//   - A heartbeat feeds the watchdog only if a recent read of the fence blocks found no notice for this node.
+//   - It reboots when it reads such a notice.
+//   - It disarms the watchdog only when nobody can rely on the guarantee any longer.
+
+// SignalKind says what a Signal means.
+type SignalKind uint8
+
+// These are the kinds of signals.
+const (
+	// SignalGuarantee says how the sender's watchdog is armed.
+	SignalGuarantee SignalKind = iota + 1
+	// SignalAsk is a guarantee that asks the others for theirs.
+	SignalAsk
+	// SignalRelease takes the guarantee back. The sender also fences nobody from now on.
+	SignalRelease
+	// SignalReleased confirms the release of Run.
+	SignalReleased
+	// SignalProbe shows its sender that the ring works. Time is when it was sent.
+	SignalProbe
+)
+
+// Signal is a message of fence_qdisk between the daemons. As an action it is sent to all, this node included.
+type Signal struct {
+	Kind SignalKind
+	// Run and Boot are those of the sender's Config.
+	Run, Boot uint64
+	// Time is, in a guarantee, the timeout of the watchdog. It is 0 if the sender guarantees nothing.
+	Time time.Duration
+	// Witnesses are the nodes that may rely on the guarantee.
+	Witnesses Mask
+	// Ring is the sender's membership. A guarantee counts only if it is heard there.
+	Ring cluster.RingID
+}
+
+// signalSize is the length of an encoded Signal. It must never change: the messages of qdiskd have no version, a
+// receiver tells them apart by their lengths, and it ignores a length that it does not know. To lose a signal is safe,
+// because a node whose guarantee was not heard is not fenced through the disk. New data therefore needs a message of
+// its own, with another length, that is sent beside the signal.
+const signalSize = 45
+
+// Encode returns the bytes of the signal.
+func (s Signal) Encode() []byte {
+	b := []byte{byte(s.Kind)}
+	for _, n := range []uint64{s.Run, s.Boot, uint64(s.Time), uint64(s.Witnesses), s.Ring.Seq} {
+		b = binary.BigEndian.AppendUint64(b, n)
+	}
+	return binary.BigEndian.AppendUint32(b, uint32(s.Ring.Node))
+}
+
+// DecodeSignal reads a signal, and reports whether b is one.
+func DecodeSignal(b []byte) (Signal, bool) {
+	if len(b) != signalSize {
+		return Signal{}, false
+	}
+	word := func(i int) uint64 { return binary.BigEndian.Uint64(b[1+8*i:]) }
+	return Signal{Kind: SignalKind(b[0]), Run: word(0), Boot: word(1), Time: time.Duration(word(2)),
+		Witnesses: Mask(word(3)),
+		Ring:      cluster.RingID{Seq: word(4), Node: cluster.NodeID(binary.BigEndian.Uint32(b[41:]))}}, true
+}
+
+// guaranteeState is what this node has promised.
+type guaranteeState struct {
+	// given is true once the node has given its guarantee.
+	given bool
+	// witnesses are the nodes that may rely on that.
+	witnesses Mask
+	// releasing is true from the request to stop. The node neither gives a guarantee nor fences from then on.
+	releasing bool
+	// releaseBy is when the daemon stops, released or not. It is 0 unless the daemon waits for its release.
+	releaseBy time.Duration
+}
+
+// fenceDisk is this node's use of the fence blocks. One call is under way at most.
+type fenceDisk struct {
+	// want is this node's block, as it is to be on the disk. writing is that of the last write.
+	want, writing FenceBlock
+	// busy is true while a call is under way, which began at calledAt.
+	busy     bool
+	calledAt time.Duration
+	// written is true if want has been on the disk since writtenAt, as far as reads have shown.
+	written   bool
+	writtenAt time.Duration
+	// verified is true if a read has shown that too.
+	verified bool
+	// due is true if a write is to begin as soon as possible. A failed one waits for the next cycle.
+	due bool
+	// blocks is the result of the last good read, which began at readAt. It is nil before the first one.
+	blocks *FenceBlocks
+	readAt time.Duration
+}
+
+// changed has want written.
+func (d *fenceDisk) changed() { d.written, d.verified, d.due = false, false, true }
+
+// readFenceBlocks begins a read, unless the disk has not answered the last call.
+func (c *Core) readFenceBlocks() {
+	if d := &c.fenceDisk; c.cfg.Fencing && !d.busy {
+		d.busy, d.calledAt = true, c.now.Mono
+		c.emit(ReadFence{})
+	}
+}
+
+// writeFenceBlock begins a write if one is due.
+func (c *Core) writeFenceBlock() {
+	if d := &c.fenceDisk; d.due && !d.busy {
+		d.want.Run = c.cfg.Run
+		d.want.Sequence++
+		d.busy, d.due, d.writing = true, false, d.want
+		c.emit(WriteFence{d.want})
+	}
+}
+
+func (c *Core) handleFenceWrote(ev FenceWrote) {
+	d := &c.fenceDisk
+	d.busy = false
+	if ev.Err != nil {
+		c.fault(faultOfFence, "Error writing the fence block: %v", ev.Err)
+		return
+	}
+	d.written, d.writtenAt = d.writing == d.want, c.now.Mono
+}
+
+func (c *Core) handleFenceRead(ev FenceRead) {
+	d := &c.fenceDisk
+	d.busy = false
+	if ev.Err != nil {
+		c.fault(faultOfFence, "Error reading the fence blocks: %v", ev.Err)
+		return
+	}
+	for i, b := range ev.Blocks {
+		if b.Notices[c.cfg.Node-1] == c.cfg.Run {
+			c.logf(Emergency, "Fenced by node %d - REBOOTING", i+1)
+			c.reboot(fmt.Sprintf("fenced by node %d", i+1))
+			return
+		}
+	}
+	d.blocks, d.readAt = ev.Blocks, d.calledAt
+	d.verified = d.written && ev.Blocks[c.cfg.Node-1] == d.want
+	if !d.verified {
+		d.changed()
+	}
+}
+
+// heartbeatFeeds reports whether a heartbeat that has reached the disk may feed the watchdog.
+func (c *Core) heartbeatFeeds() bool {
+	return !c.cfg.Fencing || c.fenceDisk.blocks != nil && c.proofIsTimely(c.fenceDisk.readAt)
+}
+
+// announceWatchdog tells the others how this node's watchdog is armed.
+func (c *Core) announceWatchdog(kind SignalKind) {
+	p := &c.guarantee
+	s := Signal{Kind: kind, Run: c.cfg.Run, Boot: c.cfg.Boot, Witnesses: p.witnesses, Ring: c.ring}
+	switch {
+	case !c.cfg.Fencing || !c.haveRing:
+		return
+	case p.releasing:
+		s.Kind = SignalRelease
+	case p.given:
+		s.Time = c.cfg.Watchdog
+	}
+	c.emit(s)
+}
+
+// advanceGuarantee gives the guarantee when the node takes part, and ends the wait for its release.
+func (c *Core) advanceGuarantee() {
+	p, d := &c.guarantee, &c.fenceDisk
+	// Not before the node takes part: a daemon that cannot start must not reset its node again and again.
+	if !p.given && !p.releasing && c.cfg.HardWatchdog && c.phase == phaseRun && d.verified {
+		p.given = true
+		c.announceWatchdog(SignalGuarantee)
+	}
+	if p.releasing && d.verified {
+		// There was no notice after the release was on the disk. So whoever writes one will read the release.
+		p.witnesses = 0
+	}
+	if p.releaseBy != 0 && (!c.MustStayArmed() || c.now.Mono >= p.releaseBy) {
+		if c.MustStayArmed() {
+			c.logf(Critical, "Nodes %v rely on the watchdog, and neither they nor the quorum disk answer: "+
+				"it stays armed", p.witnesses.IDs())
+		}
+		p.releaseBy = 0
+		c.stop()
+	}
+}
+
+// release takes the guarantee back, through the ring and on the disk. Either way is enough. The daemon then stops.
+func (c *Core) release() {
+	p := &c.guarantee
+	if p.releasing {
+		return
+	}
+	p.releasing, p.releaseBy = true, c.now.Mono+c.cfg.Watchdog+1
+	c.fenceDisk.want.Released = true
+	c.fenceDisk.changed()
+	c.announceWatchdog(SignalRelease)
+	for id := range c.victims {
+		c.endFencing(id, errStopping)
+	}
+}
+
+// MustStayArmed reports whether another node may rely on this node's watchdog, which must then stay armed.
+func (c *Core) MustStayArmed() bool { return c.guarantee.given && c.guarantee.witnesses != 0 }
+
+// handleSignal takes a signal of any node.
+func (c *Core) handleSignal(ev Heard) {
+	p := &c.guarantee
+	switch {
+	case !c.cfg.Fencing || ev.From < 1 || ev.From > MaxNodes:
+		return
+	case ev.From == c.cfg.Node:
+		if ev.Kind == SignalProbe && ev.Run == c.cfg.Run {
+			c.emit(QueryQuorum{ev.Time})
+		}
+	case ev.Kind == SignalGuarantee || ev.Kind == SignalAsk:
+		c.handleGuarantee(ev.From, ev.Signal)
+		if !p.releasing && (ev.Kind == SignalAsk || !p.witnesses.Has(ev.From)) {
+			p.witnesses = p.witnesses.With(ev.From)
+			c.announceWatchdog(SignalGuarantee)
+		}
+	case ev.Kind == SignalRelease:
+		p.witnesses = p.witnesses.Without(ev.From)
+		c.victims[ev.From].guarantee = Signal{}
+		c.endFencing(ev.From, errReleased)
+		c.emit(Signal{Kind: SignalReleased, Run: ev.Run})
+	case ev.Kind == SignalReleased && ev.Run == c.cfg.Run:
+		p.witnesses = p.witnesses.Without(ev.From)
+	}
+}

@@ -1,0 +1,160 @@
+package network
+
+import (
+	"context"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/agentstest"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+// TestIP_RestartInPlace: the neighbours are not asked for an address that this
+// process removed from the same interface a moment ago.
+func TestIP_RestartInPlace(t *testing.T) {
+	t.Parallel()
+	const vip = "192.0.2.50/24"
+	env := platformtest.NewEnv(t)
+	w := &agentstest.Network{Current: platform.Network{
+		Links: []platform.Link{{Index: 2, Name: "eth0", Up: true, Carrier: true},
+			{Index: 3, Name: "eth1", Up: true, Carrier: true}},
+		Addrs: []platform.LinkAddr{{Link: 2, Prefix: netip.MustParsePrefix("192.0.2.1/24")}},
+	}}
+	ip := IP(func() (agents.Net, error) { return w, nil }, nil)
+	call := &agents.Call{
+		Env: env.Env, Dialect: agents.InProcess, Type: "ip", Name: vip,
+		Params: []agents.Param{{Name: "address", Value: vip}},
+	}
+	run := func(action func(context.Context, *agents.Call) error) {
+		t.Helper()
+		if err := action(t.Context(), call); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, tc := range []struct {
+		name  string
+		asked int
+		do    func()
+	}{
+		{"the first start", 1, func() { run(ip.Start) }},
+		{"a restart", 0, func() { run(ip.Stop); run(ip.Start) }},
+		{"as late as is allowed", 0, func() { run(ip.Stop); env.Clock.Advance(recentRemovalLimit); run(ip.Start) }},
+		{"later", 1, func() { run(ip.Stop); env.Clock.Advance(recentRemovalLimit + 1); run(ip.Start) }},
+		{"somebody else removed it", 1, func() { w.Current.Addrs = w.Current.Addrs[:1]; run(ip.Stop); run(ip.Start) }},
+		{"to another interface", 1, func() {
+			run(ip.Stop)
+			w.Current.Addrs[0].Link = 3
+			run(ip.Start)
+		}},
+		{"a word is good once", 1, func() {
+			run(ip.Stop)
+			run(ip.Start)
+			w.Current.Addrs = w.Current.Addrs[:1]
+			run(ip.Start)
+		}},
+		{"duplicate address detection had failed", 1, func() {
+			w.Current.Addrs[1].Failed = true
+			run(ip.Stop)
+			run(ip.Start)
+		}},
+		{"it could not be removed", 1, func() {
+			w.DeadNet = true
+			if ip.Stop(t.Context(), call) == nil {
+				t.Error("stopped")
+			}
+			w.Current.Addrs = w.Current.Addrs[:1]
+			run(ip.Start)
+		}},
+	} {
+		w.Asked = 0
+		tc.do()
+		if w.Asked != tc.asked || len(w.Current.Addrs) != 2 {
+			t.Errorf("%s: asked %d times, want %d; %v", tc.name, w.Asked, tc.asked, w.Current.Addrs)
+		}
+	}
+}
+
+// announcer counts announcements. After some of them the address is gone.
+type announcer struct {
+	agentstest.Network
+	said, last int
+}
+
+func (s *announcer) Announce(*platform.Link, netip.Addr) error {
+	s.said++
+	if s.said == s.last {
+		s.Current.Addrs = nil
+	}
+	return nil
+}
+
+// TestIP_SilentWhenGone: an address that was removed, or moved to another interface,
+// is no longer announced: another node may have it by now.
+func TestIP_SilentWhenGone(t *testing.T) {
+	t.Parallel()
+	p := netip.MustParsePrefix("192.0.2.50/24")
+	link := &platform.Link{Index: 2, HW: []byte{2, 0, 0, 0, 0, 1}}
+	for _, tc := range []struct {
+		name       string
+		on         int // the interface that has it
+		last, want int
+	}{
+		{"it stays", 2, 0, announceCount - 1},
+		{"it is gone before the first repetition", 0, 0, 0},
+		{"it is gone after two", 2, 2, 2},
+		{"another interface has it", 3, 0, 0},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			s := &announcer{last: tc.last}
+			if tc.on != 0 {
+				s.Current.Addrs = []platform.LinkAddr{{Link: tc.on, Prefix: p}}
+			}
+			env := platformtest.NewEnv(t)
+			if err := repeatAnnouncements(t.Context(), &agents.Call{Env: env.Env}, s, link, p); err != nil {
+				t.Fatal(err)
+			}
+			if s.said != tc.want {
+				t.Errorf("%d announcements, want %d", s.said, tc.want)
+			}
+		})
+	}
+}
+
+// pausedWire is a wire on a machine that is paused during the late check, whose answer is
+// that somebody else has the address.
+type pausedWire struct{ agentstest.Network }
+
+func (*pausedWire) Claimed(ctx context.Context, _ *platform.Link, _ netip.Addr, _ time.Duration) (string, error) {
+	time.Sleep(5 * time.Second)
+	return "02:00:00:00:00:09", ctx.Err()
+}
+
+// TestIP_LateCheckOutlastsAPause: a duplicate address is given up, also if z/VM pauses the guest
+// right after the start.
+func TestIP_LateCheckOutlastsAPause(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const vip = "192.0.2.50/24"
+		w := &pausedWire{agentstest.Network{Current: platform.Network{
+			Links: []platform.Link{{Index: 2, Name: "eth0", Up: true, Carrier: true, HW: []byte{2, 0, 0, 0, 0, 1}}},
+			Addrs: []platform.LinkAddr{{Link: 2, Prefix: netip.MustParsePrefix("192.0.2.1/24")}},
+		}}}
+		call := &agents.Call{
+			Env: platformtest.NewEnv(t).Env, Dialect: agents.InProcess, Type: "ip", Name: vip,
+			Params: []agents.Param{{Name: "address", Value: vip}},
+		}
+		if err := IP(func() (agents.Net, error) { return w, nil }, nil).Start(t.Context(), call); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Hour) // of virtual time
+		synctest.Wait()
+		if len(w.Current.Addrs) != 1 {
+			t.Errorf("the duplicate address is still here: %v", w.Current.Addrs)
+		}
+	})
+}

@@ -1,0 +1,95 @@
+package network
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// examineProbes is how often the network is asked for an address, and examineWait how long each answer may
+	// take. Our choice: a start asks again.
+	examineProbes = 2
+	examineWait   = 100 * time.Millisecond
+)
+
+// ExamineAddress is the preflight check of an ip resource. It returns why the address does not fit this node's
+// networks, or is already in use.
+func ExamineAddress(ctx context.Context, n agents.PreflightResource, c *agents.Call, m agents.Machine) error {
+	a, err := parseAddress(c)
+	if err != nil {
+		return err
+	}
+	net, err := m.Net()
+	if err != nil {
+		return err
+	}
+	state, err := net.State()
+	if err != nil {
+		return err
+	}
+	if n.Active {
+		if a.find(c, state) == nil {
+			_, _, err = chooseLink(state, a, monitorLink(c))
+		}
+		return err
+	}
+	// The cluster's own address answers, of course.
+	mustBeFree := checkDuplicate(c) && !slices.Contains(n.Held, a.Addr.String())
+	if have := a.find(c, state); have != nil && mustBeFree {
+		return fmt.Errorf("%s has the address %v already; choose a free one", state.Link(have.Link).Name, a.Addr)
+	}
+	l, p, err := chooseLink(state, a, false)
+	if err != nil {
+		return fmt.Errorf("%w; choose an address in %s", err, networksOf(state, a))
+	}
+	if isReserved(p) {
+		return fmt.Errorf("%v is the first or last address of its network, which no host can have; choose another", p)
+	}
+	if !mustBeFree {
+		return nil
+	}
+	for range examineProbes {
+		// Probe cannot be used here, because it would mistake the same check by another node for a conflict.
+		owner, err := net.Claimed(ctx, l, a.Addr, examineWait)
+		if err != nil {
+			return fmt.Errorf("look for %v on other machines: %w", a.Addr, err)
+		}
+		if owner != "" {
+			return fmt.Errorf("the machine %s answers on %v; choose a free address", owner, a.Addr)
+		}
+	}
+	return nil
+}
+
+// networksOf names the networks in which this node could have an address of the same family.
+func networksOf(state *platform.Network, a address) string {
+	var all []string
+	for _, have := range state.Addrs {
+		ip, text := have.Prefix.Addr(), have.Prefix.Masked().String()
+		if ip.Is4() == a.Is4() && ip.IsGlobalUnicast() && !slices.Contains(all, text) {
+			all = append(all, text)
+		}
+	}
+	if all == nil {
+		return "a network of the nodes"
+	}
+	return strings.Join(all, " or ")
+}
+
+// isReserved reports whether an IPv4 address stands for its network or for the broadcast.
+func isReserved(p netip.Prefix) bool {
+	if !p.Addr().Is4() || p.Bits() > 30 {
+		return false
+	}
+	hosts := ^uint32(0) >> p.Bits()
+	host := binary.BigEndian.Uint32(p.Addr().AsSlice()) & hosts
+	return host == 0 || host == hosts
+}

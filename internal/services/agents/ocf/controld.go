@@ -1,0 +1,46 @@
+package ocf
+
+import (
+	"context"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+// The OCF agent controld runs dlm_controld, and relies on Pacemaker for two things. It is started only when all absent
+// nodes are fenced, and the daemon asks Pacemaker's program dlm_stonith about a failed node (docs/adr/0114).
+
+const (
+	// DLMAgent is the type of that agent.
+	DLMAgent = "controld"
+	// DLMFenceCommand is what dlm_controld looks for in its PATH. In CommandFolder it is fence_domain.
+	DLMFenceCommand = "dlm_stonith"
+
+	// domainLimit is how long a start of that agent waits for fencing, and domainEvery how often it asks. Ours: a
+	// start that has failed is tried again.
+	domainLimit = time.Minute
+	domainEvery = 500 * time.Millisecond
+)
+
+// awaitFencing waits, before a start of DLMAgent, until nobody is left to fence. A new dlm_controld knows nothing of a
+// node that failed before, and that node may still be writing.
+func awaitFencing(ctx context.Context, c *agents.Call) error {
+	if a, _ := resource.ParseOCFAgent(c.Param("agent")); a.Type != DLMAgent || c.Dialect == agents.OCF {
+		return nil
+	}
+	for range platform.Poll(ctx, c.Env.Clock, domainEvery, domainLimit) {
+		domain, err := api.NewClient(c.Env.FS).FenceDomain(ctx)
+		switch {
+		case err != nil:
+			return agents.Fail(agents.Generic, "%s: DLM is not started, because fenced does not answer: %w",
+				c.Instance(), err)
+		case domain.Established && len(domain.Victims) == 0:
+			return nil
+		}
+	}
+	return agents.Fail(agents.Generic, "%s: DLM is not started before all absent nodes are fenced; "+
+		"'fence_tool ls' shows the state", c.Instance())
+}

@@ -1,0 +1,148 @@
+package servers
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/services/agents"
+)
+
+// awaitListening waits until the server listens at all addresses; port 0 is any.
+func (s *server) awaitListening(ctx context.Context, c *agents.Call, want []netip.AddrPort) error {
+	if len(want) == 0 {
+		return nil
+	}
+	pid, _ := s.readPID(c)
+	var missing []netip.AddrPort
+	if c.Poll(ctx, agents.PollInterval, agents.SignalWait, func() bool {
+		missing = nil
+		for _, at := range want {
+			if !hasListener(c, pid, at) {
+				missing = append(missing, at)
+			}
+		}
+		return len(missing) == 0
+	}) {
+		return nil
+	}
+	return fmt.Errorf("%s (process %d) does not listen at %v: is the address on this node, and the port free?",
+		s.programs[0], pid, missing)
+}
+
+// hasListener reports whether a process listens for TCP connections at an
+// address; port 0 is any.
+func hasListener(c *agents.Call, pid int, at netip.AddrPort) bool {
+	table := "net/tcp"
+	if at.Addr().Is6() {
+		table = "net/tcp6"
+	}
+	for _, f := range listeners(c, pid, table) {
+		a, ok := procAddress(f[1])
+		if ok && (a.Addr() == at.Addr().WithZone("") || a.Addr().IsUnspecified()) &&
+			(at.Port() == 0 || at.Port() == a.Port()) {
+			return true
+		}
+	}
+	return false
+}
+
+// endpoint is where a process listens. network is "unix" or "tcp".
+type endpoint struct{ network, address string }
+
+// endpoints lists where a process listens: its unix sockets if local is set, then those of
+// TCP with the lowest port first. An unspecified address is that of the loopback.
+func endpoints(c *agents.Call, pid int, local bool) (out []endpoint) {
+	if local {
+		for _, f := range listeners(c, pid, "net/unix") {
+			if len(f) == 8 && strings.HasPrefix(f[7], "/") {
+				out = append(out, endpoint{"unix", f[7]})
+			}
+		}
+	}
+	var tcp []netip.AddrPort
+	for _, f := range append(listeners(c, pid, "net/tcp"), listeners(c, pid, "net/tcp6")...) {
+		if a, ok := procAddress(f[1]); ok && !slices.Contains(tcp, dialable(a)) {
+			tcp = append(tcp, dialable(a))
+		}
+	}
+	slices.SortStableFunc(tcp, func(a, b netip.AddrPort) int { return int(a.Port()) - int(b.Port()) })
+	for _, a := range tcp {
+		out = append(out, endpoint{"tcp", a.String()})
+	}
+	return out
+}
+
+// dialable replaces an unspecified address with the loopback address.
+func dialable(at netip.AddrPort) netip.AddrPort {
+	switch at.Addr() {
+	case netip.IPv4Unspecified():
+		return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), at.Port())
+	case netip.IPv6Unspecified():
+		return netip.AddrPortFrom(netip.IPv6Loopback(), at.Port())
+	}
+	return at
+}
+
+// listeners are the lines, in fields, of a table of sockets that are listening
+// sockets of a process (proc(5), /proc/net/tcp and /proc/net/unix).
+func listeners(c *agents.Call, pid int, table string) [][]string {
+	entries, err := c.Env.FS.ReadDir(agents.ProcFile(pid, "fd"))
+	if err != nil {
+		return nil
+	}
+	own := map[string]bool{}
+	for _, e := range entries {
+		if to, err := c.Env.FS.Readlink(agents.ProcFile(pid, "fd/"+e.Name())); err == nil {
+			if inode, ok := strings.CutPrefix(to, "socket:["); ok {
+				own[strings.TrimSuffix(inode, "]")] = true
+			}
+		}
+	}
+	// TCP: the state 0A is TCP_LISTEN. Unix: the flag is __SO_ACCEPTCON.
+	state, value, inode := 3, "0A", 9
+	if table == "net/unix" {
+		state, value, inode = 3, "00010000", 6
+	}
+	var out [][]string
+	for line := range strings.Lines(c.ReadText(agents.ProcFile(pid, table))) {
+		if f := strings.Fields(line); len(f) > inode && f[state] == value && own[f[inode]] {
+			out = append(out, f)
+		}
+	}
+	return out
+}
+
+// procAddress reads "0100007F:0035": words of 32 bits as the machine holds
+// them, and the port as a number.
+func procAddress(s string) (netip.AddrPort, bool) {
+	addr, port, ok := strings.Cut(s, ":")
+	n, err := strconv.ParseUint(port, 16, 16)
+	if !ok || err != nil || len(addr) != 8 && len(addr) != 32 {
+		return netip.AddrPort{}, false
+	}
+	raw := make([]byte, 0, 16)
+	for i := 0; i < len(addr); i += 8 {
+		word, err := strconv.ParseUint(addr[i:i+8], 16, 32)
+		if err != nil {
+			return netip.AddrPort{}, false
+		}
+		raw = binary.NativeEndian.AppendUint32(raw, uint32(word))
+	}
+	a, _ := netip.AddrFromSlice(raw)
+	return netip.AddrPortFrom(a, uint16(n)), true
+}
+
+// ListeningAt returns the TCP addresses at which a process listens.
+func ListeningAt(c *agents.Call, pid int) (sockets []netip.AddrPort) {
+	for _, f := range append(listeners(c, pid, "net/tcp"), listeners(c, pid, "net/tcp6")...) {
+		if at, ok := procAddress(f[1]); ok {
+			sockets = append(sockets, at)
+		}
+	}
+	return sockets
+}

@@ -1,0 +1,238 @@
+package servers
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+// MySQL runs a MySQL or MariaDB server on listen_address, or on the addresses
+// of its service, below mysqld_safe, which starts it again when it crashes.
+// Where a package has no mysqld_safe, the server is started itself.
+func MySQL(kill agents.Kill, asker agents.Asker) *agents.Agent {
+	m := mysql{kill, asker}
+	return serverAgent("mysql", m.verify, m.start, m.stop, m.status)
+}
+
+type mysql struct {
+	kill  agents.Kill
+	asker agents.Asker
+}
+
+// config is the server's own configuration file.
+func (mysql) config(c *agents.Call) string { return pathParam(c, "config_file", "/etc/mysql/my.cnf") }
+
+func (m mysql) server(c *agents.Call) *server {
+	s := &server{kill: m.kill, pidFile: pidFile(c), programs: []string{"mysqld", "mariadbd"}}
+	s.readiness = readinessCheck{Asker: m.asker, preferUnix: true} // it speaks first
+	// A server that mysqld_safe was just starting has no pid file yet.
+	s.extraProcesses = func(c *agents.Call) []int { return s.processGroup(c, m.safePID(c, s)) }
+	return s
+}
+
+// safePIDFile is the file with the process of mysqld_safe.
+func (s *server) safePIDFile() string { return strings.TrimSuffix(s.pidFile, ".pid") + ".safe" }
+
+func (m mysql) verify(_ context.Context, c *agents.Call) error {
+	if a := c.Param("listen_address"); a != "" {
+		if _, err := netip.ParseAddr(a); err != nil {
+			return agents.Fail(agents.BadArguments, "parameter listen_address of %s is %q; it must be an IP address",
+				c.Instance(), a)
+		}
+	}
+	if _, err := m.settings(c); err != nil {
+		return err
+	}
+	return requireServerConf(c, m.config(c))
+}
+
+// settings checks the parameters and finds the program.
+func (m mysql) settings(c *agents.Call) (set settings, err error) {
+	if set.startup, err = startupWait(c); err != nil {
+		return set, err
+	}
+	if _, err := shutdownWaitOf(c, shutdownWait); err != nil {
+		return set, err
+	}
+	if set.options, err = agents.OptionWords(c, "mysqld_options"); err != nil {
+		return set, err
+	}
+	set.program = firstFile(c,
+		[]string{"/usr/bin/mysqld_safe", "/usr/bin/mariadbd-safe", "/usr/sbin/mysqld", "/usr/libexec/mysqld",
+			"/usr/sbin/mariadbd"})
+	if set.program == "" {
+		return set, agents.Fail(agents.NotInstalled,
+			"no /usr/bin/mysqld_safe and no server of its own for %s; install MySQL or MariaDB", c.Instance())
+	}
+	return set, nil
+}
+
+func (m mysql) start(ctx context.Context, c *agents.Call) error {
+	set, err := m.settings(c)
+	if err != nil {
+		return err
+	}
+	s := m.server(c)
+	if _, state := s.readPID(c); state != pidAlive {
+		m.stopSafe(ctx, c, s, 0) // it would start the server as well
+	}
+	if done, err := s.beginStart(ctx, c, set.startup); done {
+		return err
+	}
+	ips, err := findAddresses(c)
+	if err != nil {
+		return err
+	}
+	args := []string{set.program, "--defaults-file=" + m.config(c), "--pid-file=" + c.Env.FS.Path(s.pidFile)}
+	// A list needs MySQL 8.0.13 or MariaDB 10.11. MariaDB does not start with an empty one.
+	if address := cmp.Or(c.Param("listen_address"), joinAddresses(ips, ",")); address != "" {
+		args = append(args, "--bind-address="+address)
+	}
+	safe := strings.HasSuffix(set.program, "safe")
+	if !safe {
+		args = append(args, "--user=mysql")
+	}
+	if err := m.chownPIDFolder(ctx, c, set.options); err != nil {
+		return err
+	}
+	p, gone, log, err := agents.StartInBackground(ctx, c, platform.Cmd{
+		Path: set.program, Args: append(args, set.options...), Dir: c.Env.FS.Path("/"),
+		Env: agents.BaseEnviron(),
+	})
+	if err == nil && safe {
+		err = c.Env.FS.WriteFile(s.safePIDFile(), fmt.Appendf(nil, "%d\n", p.PID()), 0o644)
+	}
+	if err == nil {
+		err = s.awaitReady(ctx, c, set.startup, gone)
+		if err != nil && !gone() {
+			c.Warn(p.Signal(os.Kill)) // MariaDB hangs when it is told to end while it starts, so the stop would fail
+		}
+	}
+	if err != nil {
+		err = fmt.Errorf("%w; last line of %s: %s; the server's own messages are in its error log or the system log",
+			err, log, agents.LastLogged(c, log))
+	}
+	return finishStart(c, err)
+}
+
+// chownPIDFolder lets the server write its pid file: it does so as its own user.
+func (m mysql) chownPIDFolder(ctx context.Context, c *agents.Call, words []string) error {
+	user := "mysql"
+	for i, w := range words {
+		if u, ok := strings.CutPrefix(w, "--user="); ok {
+			user = u
+		} else if (w == "--user" || w == "-u") && i+1 < len(words) {
+			user = words[i+1]
+		}
+	}
+	return chownFolder(ctx, c, agents.RunRoot+"/mysql", user)
+}
+
+// chownFolder gives a folder to a user, if there is such a user.
+func chownFolder(ctx context.Context, c *agents.Call, dir, user string) error {
+	if !isUser(c, user) {
+		return nil
+	}
+	if !agents.RootsAlone(c.Env.FS, dir) {
+		return agents.Fail(agents.Generic, "give %s to user %s: others than root can write in a folder above it", dir,
+			user)
+	}
+	o, err := c.Exec(ctx, agents.QueryLimit, "chown", "--", user, c.Env.FS.Path(dir))
+	if err != nil {
+		return err
+	}
+	if !o.OK() {
+		return agents.Fail(agents.Generic, "give %s to user %s: %s", dir, user, o.LastLine())
+	}
+	return nil
+}
+
+// isUser reports whether /etc/passwd has the user.
+func isUser(c *agents.Call, user string) bool {
+	text, err := agents.ReadLimited(c, "/etc/passwd", agents.MaxConfigSize)
+	return err == nil && user != "" && strings.Contains("\n"+string(text), "\n"+user+":")
+}
+
+// safePID is the process of mysqld_safe in its file, alive or not, or 0.
+func (m mysql) safePID(c *agents.Call, s *server) int {
+	pid, _ := c.ReadPIDFile(s.safePIDFile())
+	return pid
+}
+
+// runningSafePID is the process of mysqld_safe if it runs, or 0.
+func (m mysql) runningSafePID(c *agents.Call, s *server) int {
+	pid := m.safePID(c, s)
+	if !agents.Alive(c, pid) {
+		return 0
+	}
+	if mine, sure := c.OwnsProcess(pid); sure && !mine {
+		return 0
+	}
+	// Its number may be another program's by now.
+	line := c.ReadText(agents.ProcFile(pid, "cmdline"))
+	if !strings.Contains(line, "safe\x00") || !strings.Contains(line, path.Base(s.pidFile)) {
+		return 0
+	}
+	return pid
+}
+
+// stop ends the server; mysqld_safe ends when the server has ended in order. If
+// the server had crashed, mysqld_safe may be about to start it again: then it
+// is ended first (it takes no signal but SIGKILL).
+func (m mysql) stop(ctx context.Context, c *agents.Call) error {
+	s := m.server(c)
+	wait := stopWait(c, shutdownWait)
+	if _, state := s.readPID(c); state != pidAlive && s.findMain(c) == 0 {
+		m.stopSafe(ctx, c, s, 0)
+	} else {
+		// mysqld_safe may have started it a moment ago; MariaDB hangs when it is
+		// told to end while it starts.
+		soon, cancel := context.WithTimeout(ctx, agents.SignalWait)
+		defer cancel()
+		c.Poll(soon, agents.PollInterval, agents.SignalWait, func() bool {
+			_, err := s.runningPID(c)
+			return err != nil || s.checkAnswers(soon, c) == nil
+		})
+	}
+	if err := s.stop(ctx, c, stopStep{agents.SIGTERM, wait}); err != nil {
+		return err
+	}
+	m.stopSafe(ctx, c, s, agents.SignalWait)
+	if pid := m.runningSafePID(c, s); pid != 0 {
+		return agents.Fail(agents.Generic, "Stopping Service %s > Failed: mysqld_safe (process %d) does not end",
+			c.Instance(), pid)
+	}
+	if err := c.Env.FS.Remove(s.safePIDFile()); err != nil && !agents.IsMissing(err) {
+		c.Warnf("Remove %s: %v", s.safePIDFile(), err)
+	}
+	return nil
+}
+
+// stopSafe waits for the end of mysqld_safe, and then ends it with all that it
+// has started: a server on its way may not even have the server's name yet.
+func (m mysql) stopSafe(ctx context.Context, c *agents.Call, s *server, wait time.Duration) {
+	if c.Poll(ctx, agents.PollInterval, wait, func() bool { return m.runningSafePID(c, s) == 0 }) {
+		return
+	}
+	pid := m.runningSafePID(c, s)
+	if pid == 0 {
+		return
+	}
+	// StartInBackground has made it the leader of a process group.
+	if err := m.kill(-pid, agents.SIGKILL); err != nil && agents.Alive(c, pid) {
+		c.Warnf("Send SIGKILL to mysqld_safe (process group %d): %v", pid, err)
+	}
+	c.Poll(ctx, agents.PollInterval, agents.SignalWait, func() bool { return len(processGroupMembers(c, pid)) == 0 })
+}
+
+func (m mysql) status(ctx context.Context, c *agents.Call) error {
+	return m.server(c).monitor(ctx, c)
+}

@@ -1,0 +1,167 @@
+package servers
+
+import (
+	"context"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+// namedWait is shutdown_wait of named when it is not given: the default of
+// rgmanager's agent.
+const namedWait = 5 * time.Second
+
+// BIND runs a BIND name server on the addresses of its service, with a
+// configuration made from the given one: listen-on, listen-on-v6 and pid-file
+// of its options are the resource's. It runs as the user named or bind, if
+// there is one and named_options does not say another.
+func BIND(kill agents.Kill, asker agents.Asker) *agents.Agent {
+	n := named{kill, asker}
+	return serverAgent("named", n.verify, n.start, n.stop, n.status)
+}
+
+type named struct {
+	kill  agents.Kill
+	asker agents.Asker
+}
+
+// namedSource is the server's own configuration file, and namedDir its working folder.
+func namedSource(c *agents.Call) string { return pathParam(c, "config_file", "/etc/bind/named.conf") }
+func namedDir(c *agents.Call) string    { return pathParam(c, "named_working_dir", "/var/cache/bind") }
+
+// server has its pid file in a folder of its own: named writes it as its own
+// user, and makes a lock file beside it.
+func (n named) server(c *agents.Call) *server {
+	return &server{kill: n.kill, pidFile: pidFile(c), programs: []string{"named", "named-sdb", "named_sdb"},
+		readiness: readinessCheck{Asker: n.asker, request: dnsRequest}}
+}
+
+// settings checks the parameters and finds the program.
+func (n named) settings(c *agents.Call) (set settings, err error) {
+	if set.options, err = agents.OptionWords(c, "named_options"); err != nil {
+		return set, err
+	}
+	if _, err := shutdownWaitOf(c, namedWait); err != nil {
+		return set, err
+	}
+	names := []string{"/usr/sbin/named"}
+	if c.Bool("named_sdb") {
+		names = []string{"/usr/sbin/named-sdb", "/usr/sbin/named_sdb"}
+	}
+	set.program = firstFile(c, names)
+	if set.program == "" {
+		return set, agents.Fail(agents.NotInstalled, "no %s; install BIND", strings.Join(names, " and no "))
+	}
+	return set, nil
+}
+
+func (n named) verify(ctx context.Context, c *agents.Call) error {
+	if _, err := n.settings(c); err != nil {
+		return err
+	}
+	dir := namedDir(c)
+	if err := agents.CheckFolder(c, dir); err != nil {
+		return verifyError(c, "named_working_dir %w", err)
+	}
+	file := namedSource(c)
+	if err := requireServerConf(c, file); err != nil {
+		return err
+	}
+	if _, err := c.Find("named-checkconf"); err != nil {
+		return nil // it is optional
+	}
+	c.Debugf("Checking Syntax Of The File %s", file)
+	cmd := platform.Cmd{
+		Path: "named-checkconf", Args: []string{"named-checkconf", c.Env.FS.Path(file)}, Dir: c.Env.FS.Path(dir),
+	}
+	return checkSyntax(ctx, c, file, cmd, agents.Output.OneLine)
+}
+
+func (n named) start(ctx context.Context, c *agents.Call) error {
+	s := n.server(c)
+	if done, err := s.beginStart(ctx, c, startLimit); done {
+		return err
+	}
+	ips, err := requireAddresses(c)
+	if err != nil {
+		return err
+	}
+	set, err := n.settings(c)
+	if err != nil {
+		return err
+	}
+	words, user := n.user(c, set.options)
+	to := generatedFile(c, "named.conf")
+	if err := n.generate(ctx, c, to, ips, user); err != nil {
+		return err
+	}
+	if err := chownFolder(ctx, c, agents.RunRoot+"/named", user); err != nil {
+		return err
+	}
+	cmd := platform.Cmd{
+		Path: set.program, Args: append([]string{set.program, "-c", c.Env.FS.Path(to)}, words...),
+		Dir: c.Env.FS.Path(namedDir(c)),
+	}
+	err = s.launch(ctx, c, cmd, func(o agents.Output) string {
+		return "named: " + o.Summary() + "; its own messages are in the system log"
+	})
+	if err == nil {
+		want := make([]netip.AddrPort, len(ips))
+		for i, a := range ips {
+			want[i] = netip.AddrPortFrom(a, 0)
+		}
+		err = s.awaitListening(ctx, c, want)
+		if err == nil {
+			err = s.awaitReady(ctx, c, startLimit, nil)
+		}
+		if err != nil {
+			// A server that is not listening is useless, but its pid file would make it look healthy.
+			if e := s.stop(ctx, c, stopStep{agents.SIGTERM, namedWait}); e != nil {
+				c.Warnf("Stop named again: %v", e)
+			}
+		}
+	}
+	return finishStart(c, err)
+}
+
+// generate writes the configuration for root and the group of named's user alone: named
+// reads it as that user, and it may have keys from an included file.
+func (named) generate(ctx context.Context, c *agents.Call, to string, ips []netip.Addr, user string) error {
+	from := namedSource(c)
+	text, err := namedConf(c, from, ips, c.Env.FS.Path(pidFile(c)))
+	if err != nil {
+		return err
+	}
+	group, err := c.Query(ctx, agents.QueryLimit, "id", "-g", "--", user)
+	if err != nil {
+		return err
+	}
+	if err := generate(c, to, from, text, 0o640); err != nil {
+		return err
+	}
+	return c.ExecChecked(ctx, agents.QueryLimit, "chgrp", "--", strings.TrimSpace(group), c.Env.FS.Path(to))
+}
+
+// user is the user that named runs as; the options get one if they have none.
+func (n named) user(c *agents.Call, words []string) ([]string, string) {
+	if u, ok := optionValue(words, "-u"); ok {
+		return words, u
+	}
+	for _, u := range []string{"named", "bind"} {
+		if isUser(c, u) {
+			return append([]string{"-u", u}, words...), u
+		}
+	}
+	return words, "root"
+}
+
+func (n named) stop(ctx context.Context, c *agents.Call) error {
+	return n.server(c).stop(ctx, c, stopStep{agents.SIGTERM, stopWait(c, namedWait)})
+}
+
+func (n named) status(ctx context.Context, c *agents.Call) error {
+	return n.server(c).monitor(ctx, c)
+}

@@ -1,0 +1,132 @@
+package servers
+
+import (
+	"cmp"
+	"path"
+	"regexp"
+	"strings"
+	"sync"
+
+	"github.com/haobox/haobox/internal/services/agents"
+)
+
+const (
+	// debianClusters has Debian's configurations, as VERSION/NAME/postgresql.conf (pg_createcluster(1)).
+	debianClusters = "/etc/postgresql"
+	// postgresNesting is how deep PostgreSQL follows includes.
+	postgresNesting = 10
+	// postgresFiles is how many files of one configuration are read. Our choice.
+	postgresFiles = 200
+)
+
+// postgresLayout says where the files of a server are.
+type postgresLayout struct {
+	config, data string
+	// options are postmaster_options, with a -D.
+	options []string
+}
+
+// findPostgres finds the files as the server does (PostgreSQL documentation, "File
+// Locations"). A parameter whose default does not fit this machine follows the other one.
+func findPostgres(c *agents.Call) (at postgresLayout) {
+	at.options, _ = agents.OptionWords(c, "postmaster_options") // a start checks them, and a stop goes on
+	dir, _ := optionValue(at.options, "-D")
+	if c.IsDefault("postmaster_options") && !c.MayExist(dir) {
+		at.options, dir = nil, ""
+	}
+	if dir != "" {
+		at.config = pathParam(c, "config_file", configOf(c, dir))
+	} else {
+		at.config = pathParam(c, "config_file", onlyCluster(c)...)
+		dir = path.Dir(at.config)
+		at.options = append([]string{"-D", c.Env.FS.Path(dir)}, at.options...)
+	}
+	files := postgresFiles
+	at.data = cmp.Or(dataDirectory(c, at.config, postgresNesting, &files), dir)
+	for _, word := range at.options {
+		// "-c data_directory=DIR" has several spellings (postgres(1)).
+		name, value, _ := strings.Cut(word, "=")
+		if strings.HasSuffix(strings.ReplaceAll(name, "-", "_"), "data_directory") {
+			at.data = value
+		}
+	}
+	return at
+}
+
+// configOf is the configuration in a folder, or else that of Debian's cluster with its data there.
+func configOf(c *agents.Call, dir string) string {
+	own := path.Join(dir, "postgresql.conf")
+	if c.Exists(own) {
+		return own
+	}
+	for _, file := range clusterConfigs(c) {
+		if files := postgresFiles; path.Clean(dataDirectory(c, file, postgresNesting, &files)) == path.Clean(dir) {
+			return file
+		}
+	}
+	return own
+}
+
+// onlyCluster lists the configuration of Debian's cluster, if there is exactly one. With
+// Red Hat's folder on the machine, the database may be on a disk that is not mounted.
+func onlyCluster(c *agents.Call) []string {
+	if found := clusterConfigs(c); len(found) == 1 && !c.Exists("/var/lib/pgsql") {
+		return found
+	}
+	return nil
+}
+
+// clusterConfigs lists the configurations of Debian's clusters.
+func clusterConfigs(c *agents.Call) (found []string) {
+	versions, _ := c.Env.FS.ReadDir(debianClusters) // none on other systems
+	for _, v := range versions {
+		names, _ := c.Env.FS.ReadDir(path.Join(debianClusters, v.Name()))
+		for _, n := range names {
+			found = append(found, path.Join(debianClusters, v.Name(), n.Name(), "postgresql.conf"))
+		}
+	}
+	return found
+}
+
+// postgresSetting matches a line "name = 'value'". The sign is optional, and so are the quotes for one word.
+var postgresSetting = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^\s*(\w+)\s*=?\s*(?:'((?:[^'\\]|''|\\.)*)'|([^\s#']+))`)
+})
+
+func dataDirectory(c *agents.Call, file string, nesting int, files *int) string {
+	return postgresValue(c, "data_directory", file, nesting, files)
+}
+
+// postgresValue is the last value of a setting in a configuration file and those that it includes, or "".
+func postgresValue(c *agents.Call, setting, file string, nesting int, files *int) (last string) {
+	*files--
+	if nesting < 0 || *files < 0 {
+		return ""
+	}
+	text, _ := agents.ReadLimited(c, file, agents.MaxConfigSize) // the server says what is wrong with it
+	for line := range strings.Lines(string(text)) {
+		m := postgresSetting().FindStringSubmatch(line)
+		if m == nil {
+			continue
+		}
+		value := strings.NewReplacer("''", "'", `\'`, "'", `\\`, `\`).Replace(m[2]) + m[3]
+		name := value
+		if !path.IsAbs(name) {
+			name = path.Join(path.Dir(file), name)
+		}
+		switch strings.ToLower(m[1]) {
+		case setting:
+			last = value
+		case "include", "include_if_exists":
+			last = cmp.Or(postgresValue(c, setting, name, nesting-1, files), last)
+		case "include_dir":
+			entries, _ := c.Env.FS.ReadDir(name)
+			for _, e := range entries {
+				if strings.HasSuffix(e.Name(), ".conf") && e.Name()[0] != '.' {
+					last = cmp.Or(postgresValue(c, setting, path.Join(name, e.Name()), nesting-1, files), last)
+				}
+			}
+		}
+	}
+	return last
+}

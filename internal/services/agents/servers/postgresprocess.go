@@ -1,0 +1,56 @@
+package servers
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/services/agents"
+)
+
+// PostgresProcesses finds the processes of one PostgreSQL server, for the agent in package postgres. Those that work
+// in the data folder count, whoever has started them.
+type PostgresProcesses struct {
+	c    *agents.Call
+	s    *server
+	data string
+}
+
+// NewPostgresProcesses returns the finder for a server with this external_pid_file and data folder.
+func NewPostgresProcesses(c *agents.Call, kill agents.Kill, pidFile, data string) PostgresProcesses {
+	s := &server{kill: kill, pidFile: pidFile, programs: []string{"postgres", "postmaster"}}
+	s.extraProcesses = func(c *agents.Call) []int { return postgres{}.processesInData(c, s, data) }
+	return PostgresProcesses{c, s, data}
+}
+
+// Postmaster returns the process that the pid file names, or 0 if that is not a running server of the resource.
+func (p PostgresProcesses) Postmaster() int {
+	if pid, state := p.s.readPID(p.c); state == pidAlive {
+		return pid
+	}
+	return 0
+}
+
+// Main returns the process from which the others of All descend, or 0.
+func (p PostgresProcesses) Main() int { return p.s.findMain(p.c) }
+
+// InData returns the processes of PostgreSQL that work in the data folder.
+func (p PostgresProcesses) InData() []int { return p.s.extraProcesses(p.c) }
+
+// All returns InData, and the processes of PostgreSQL in the control group of the resource, sorted.
+func (p PostgresProcesses) All() []int { return p.s.leftovers(p.c, 0) }
+
+// Members returns All, and everything else that the resource has started, sorted.
+func (p PostgresProcesses) Members() []int {
+	return slices.Compact(slices.Sorted(slices.Values(append(p.InData(), p.c.ResourceProcesses()...))))
+}
+
+// RemoveStaleLocks removes the lock files of a server that has died. None may be working in the data folder.
+func (p PostgresProcesses) RemoveStaleLocks() error { return postgres{}.removeStaleLocks(p.c, p.data) }
+
+// PostgresConfig returns the postgresql.conf in a data folder, or else that of Debian's cluster with its data there.
+func PostgresConfig(c *agents.Call, data string) string { return configOf(c, data) }
+
+// PostgresSetting returns the last value of a setting in a configuration file and those that it includes, or "".
+func PostgresSetting(c *agents.Call, file, name string) string {
+	files := postgresFiles
+	return postgresValue(c, name, file, postgresNesting, &files)
+}

@@ -1,0 +1,170 @@
+package servers
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// databaseStartup is startup_wait when it is not given: the default of the metadata. Our choice.
+	databaseStartup = 5 * time.Minute
+	// recoveryLimit is the time limit for the start of a server that stays busy. Our choice: half of LongLimit.
+	recoveryLimit = time.Hour
+	// answerLimit is the time limit for one answer. Our choice.
+	answerLimit = 10 * time.Second
+	// workBytes of input and output count as much as a tick of processor time, 10 ms. Our choice.
+	workBytes = 64 << 10
+)
+
+// The requests that test a server. None needs an account or reaches an application. A refusal is an answer, too.
+const (
+	// httpRequest has no Host, so it is refused (RFC 9112, 3.2). A port that speaks TLS refuses
+	// it, too, but only for GET, HEAD, POST and PUT: with other methods, OpenSSL just hangs up.
+	httpRequest = "HEAD / HTTP/1.1\r\n\r\n"
+	// proxiedRequest is for a port behind a load balancer (HAProxy's "The PROXY protocol", 2.1).
+	proxiedRequest = "PROXY TCP4 127.0.0.1 127.0.0.1 1 1\r\n" + httpRequest
+	// dnsRequest asks for the SOA of the root, without recursion (RFC 1035, 4.1 and 4.2.2).
+	dnsRequest = "\x00\x11" + "hb\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00" + "\x00\x00\x06\x00\x01"
+	// smbRequest offers all versions of the protocol (MS-SMB2, 3.2.4.2.2.1): length, header, dialects.
+	smbRequest = "\x00\x00\x00\x45" + "\xffSMB\x72\x00\x00\x00\x00\x18\x01\xc8" +
+		"\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00" +
+		"\x00\x22\x00" + "\x02NT LM 0.12\x00\x02SMB 2.002\x00\x02SMB 2.???\x00"
+	// postgresRequest is the StartupMessage of protocol 3.0, as pg_isready(1) sends it.
+	postgresRequest = "\x00\x00\x00\x15" + "\x00\x03\x00\x00" + "user\x00haobox\x00\x00"
+)
+
+// readinessCheck says how a server is asked whether it answers.
+type readinessCheck struct {
+	agents.Asker
+	// request is sent to the server.
+	request string
+	// fallback is sent if that gets no answer. It may be "".
+	fallback string
+	// preferUnix prefers the server's unix sockets, which no firewall closes.
+	preferUnix bool
+	// checkProcess returns an error while it is too early to ask a process. It may be nil.
+	checkProcess func(c *agents.Call, pid int) error
+	// checkReply returns an error for an answer that means "not yet". It may be nil.
+	checkReply func(answer string) error
+}
+
+// startupWait is startup_wait. 0 stands for the default: a start that does not wait
+// could not know its result.
+func startupWait(c *agents.Call) (time.Duration, error) {
+	d, err := c.Seconds("startup_wait", databaseStartup)
+	return cmp.Or(d, databaseStartup), err
+}
+
+// runningPID returns the server's main process, or an error if there is none.
+func (s *server) runningPID(c *agents.Call) (int, error) {
+	pid, state := s.readPID(c)
+	if state != pidAlive {
+		return 0, fmt.Errorf("no running process in %s", s.pidFile)
+	}
+	return pid, nil
+}
+
+// checkAnswers returns nil if the server answers at one of the places where it listens.
+func (s *server) checkAnswers(ctx context.Context, c *agents.Call) error {
+	pid, err := s.runningPID(c)
+	if err == nil && s.readiness.checkProcess != nil {
+		err = s.readiness.checkProcess(c, pid)
+	}
+	if err != nil {
+		return err
+	}
+	for _, at := range endpoints(c, pid, s.readiness.preferUnix) {
+		one, cancel := context.WithTimeout(ctx, answerLimit)
+		answer, failure := s.readiness.Ask(one, at.network, at.address, s.readiness.request)
+		if failure != nil && s.readiness.fallback != "" {
+			answer, failure = s.readiness.Ask(one, at.network, at.address, s.readiness.fallback)
+		}
+		cancel()
+		switch {
+		case failure != nil:
+			err = errors.Join(err, failure)
+		case s.readiness.checkReply != nil:
+			return s.readiness.checkReply(string(answer))
+		default:
+			return nil
+		}
+	}
+	if err == nil {
+		return fmt.Errorf("process %d is not listening", pid)
+	}
+	return fmt.Errorf("no answer: %w", err)
+}
+
+// awaitReady waits until the server answers. gone reports that it never will; nil means
+// that its process is known already, and that its end tells.
+func (s *server) awaitReady(ctx context.Context, c *agents.Call, limit time.Duration, gone func() bool) error {
+	if gone == nil {
+		gone = func() bool { _, err := s.runningPID(c); return err != nil }
+	}
+	began, logged := c.Env.Clock.Now(), false
+	waited := func() time.Duration { return c.Env.Clock.Now().Sub(began).Round(time.Second) }
+	var err error
+	over := func() bool {
+		err = s.checkAnswers(ctx, c)
+		if err != nil && gone() {
+			err = errEnded
+		}
+		if err != nil && !logged && waited() >= agents.SignalWait {
+			c.Noticef("Waiting for %s to answer, for %v or as long as it is busy: %v", c.Instance(), limit, err)
+			logged = true
+		}
+		return err == nil || errors.Is(err, errEnded)
+	}
+	// If we interrupted a crash recovery, it would start again on the next node and be interrupted there too. So the
+	// limit applies only to a server that was idle during the second half of it.
+	most, half := max(limit, recoveryLimit), max(limit/2, time.Second)
+	if c.Dialect == agents.OCF { // rgmanager's timeout is only a hint
+		most = c.Budget(most)
+	}
+	round := func() bool { return c.Poll(ctx, agents.PollInterval, min(half, most-waited()), over) }
+	if round() {
+		return err
+	}
+	for before := s.workDone(c); !round(); {
+		now := s.workDone(c)
+		if now-before <= int64(half/time.Second) || waited() >= most || ctx.Err() != nil { // 1% of a processor
+			return fmt.Errorf("the server does not answer after %v: %w", waited(), err)
+		}
+		before = now
+	}
+	return err
+}
+
+var errEnded = errors.New("the server ended before it answered")
+
+// workDone is the processor time that the server has used, in ticks, plus its input and
+// output in workBytes (proc_pid_stat(5), proc_pid_io(5)).
+func (s *server) workDone(c *agents.Call) (sum int64) {
+	main, _ := s.runningPID(c)
+	left := s.leftovers(c, main)
+	number := func(s string) int64 { n, _ := strconv.ParseInt(strings.TrimSpace(s), 10, 64); return n }
+	for _, pid := range c.PIDs(func(pid int) bool {
+		mine, _ := c.OwnsProcess(pid)
+		return pid == main || slices.Contains(left, pid) || mine && s.runsProgram(c, pid)
+	}) {
+		// utime, stime, and those of the children that have ended.
+		if f := platform.StatFields(c.ReadText(agents.ProcFile(pid, "stat"))); len(f) > 14 {
+			sum += number(f[11]) + number(f[12]) + number(f[13]) + number(f[14])
+		}
+		for line := range strings.Lines(c.ReadText(agents.ProcFile(pid, "io"))) {
+			if key, value, _ := strings.Cut(line, ":"); key == "read_bytes" || key == "write_bytes" {
+				sum += number(value) / workBytes
+			}
+		}
+	}
+	return sum
+}

@@ -1,0 +1,448 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	iofs "io/fs"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+// This file finds the device of a file system. A start goes by the name in the
+// configuration. Checks and stops go by what the start has mounted, because a name can
+// lead to another disk later (docs/adr/0054).
+
+const (
+	// scanLimit bounds a scan of all disks for a label. Our choice: one disk that has lost its paths holds the look
+	// forever, and a starved guest has needed more than 10 seconds.
+	scanLimit = 30 * time.Second
+	// sysBlock has a folder for each disk and partition, sysfs(5).
+	sysBlock = "/sys/class/block/"
+	// mountRecordFolder has a file for each device that an agent has mounted.
+	mountRecordFolder = agents.RunRoot + "/mounted/"
+)
+
+// tagKeys are the names that are written on a disk, and so are copied with it.
+var tagKeys = []string{"LABEL", "UUID", "PARTLABEL", "PARTUUID"}
+
+// disk is something that can be mounted.
+type disk struct {
+	name    string // for people, such as /dev/mapper/vg-lv
+	path    string // for programs, such as /dev/dm-3
+	uuid    string // of the file system
+	subUUID string // tells the disks of one btrfs apart
+}
+
+// source is what the configuration says to mount.
+func (m mounter) source(c *agents.Call) string {
+	h := c.Param("host")
+	switch {
+	case m.kind != "netfs":
+		return c.Param("device")
+	case c.Param("fstype") == "cifs":
+		return "//" + h + "/" + strings.TrimPrefix(c.Param("export"), "/")
+	case strings.Contains(h, ":") && !strings.HasPrefix(h, "["):
+		h = "[" + h + "]"
+	}
+	return h + ":" + c.Param("export")
+}
+
+// onDisk reports whether the file system is on a block device.
+func (m mounter) onDisk(c *agents.Call) bool {
+	return m.kind != "netfs" && c.Param("fstype") != "tmpfs"
+}
+
+// splitTag takes LABEL=data apart, or udev's link for it, /dev/disk/by-label/data. link is ""
+// for other names.
+func splitTag(name string) (key, value, link string) {
+	for _, key := range tagKeys {
+		folder := "/dev/disk/by-" + strings.ToLower(key) + "/"
+		if value, ok := strings.CutPrefix(name, key+"="); ok {
+			return key, value, folder + strings.NewReplacer("/", `\x2f`, " ", `\x20`, `\`, `\x5c`).Replace(value)
+		}
+		if value, ok := strings.CutPrefix(name, folder); ok {
+			if plain, err := url.PathUnescape(strings.NewReplacer("%", "%25", `\x`, "%").Replace(value)); err == nil {
+				value = plain
+			}
+			return key, value, name
+		}
+	}
+	return "", "", ""
+}
+
+// findDisks lists all that has the configured name. missing is the status if nothing has it.
+func (m mounter) findDisks(ctx context.Context, c *agents.Call, missing int) ([]disk, error) {
+	name := m.source(c)
+	if !m.onDisk(c) {
+		return []disk{{name: name, path: name}}, nil
+	}
+	key, value, link := splitTag(name)
+	if link == "" {
+		real := c.RealPath(name)
+		return []disk{{name: name, path: real}}, checkBlockDevice(c, real, missing)
+	}
+	found, err := scanDisks(ctx, c, key+"="+value)
+	if platform.Unknown(err) {
+		return nil, err
+	}
+	if err != nil {
+		c.Warnf("%v; going by what udev knows of %s", err, name)
+	}
+	// blkid does not know the names of all partitions of multipath disks.
+	byUdev := err != nil || strings.HasPrefix(key, "PART")
+	for _, d := range udevDevices(c, link) {
+		if slices.ContainsFunc(found, func(o disk) bool { return o.path == d }) {
+			continue
+		}
+		if byUdev {
+			found = append(found, disk{name: d, path: d})
+			continue
+		}
+		if len(found) == 0 {
+			continue
+		}
+		// blkid skips a disk that has lost its paths. Then the one that it has found may be the copy.
+		err := c.ExecChecked(ctx, agents.QueryLimit, "dd", "if="+d, "of=/dev/null", "bs=4096", "count=1",
+			"iflag=direct")
+		if err != nil {
+			found = append(found, disk{name: d + " (unreadable)", path: d})
+		}
+	}
+	if len(found) == 0 {
+		return nil, agents.Fail(missing, "%s: no device with %s=%s", c.Instance(), key, value)
+	}
+	return found, nil
+}
+
+// checkBlockDevice fails with the status missing unless the file is a block device.
+func checkBlockDevice(c *agents.Call, file string, missing int) error {
+	info, err := c.Env.FS.Stat(file)
+	switch {
+	case err != nil:
+		return agents.Fail(missing, "%s: device %s: %w", c.Instance(), file, err)
+	case info.Mode()&iofs.ModeDevice == 0 || info.Mode()&iofs.ModeCharDevice != 0:
+		return agents.Fail(missing, "%s: %s is not a block device", c.Instance(), file)
+	}
+	return nil
+}
+
+// scanDisks reads all disks, and lists those with a tag. udev's link names only one of them,
+// and the cache of libblkid believes for two seconds that a device is what it was.
+func scanDisks(ctx context.Context, c *agents.Call, tag string) ([]disk, error) {
+	const noMatch = 2 // blkid(8), "Exit status"
+	o, err := c.Exec(ctx, scanLimit, "blkid", "-c", "/dev/null", "-o", "export", "-t", tag)
+	if err != nil {
+		return nil, err
+	}
+	if !o.OK() && o.ExitCode != noMatch {
+		return nil, fmt.Errorf("look at all disks with blkid: %s", o.Summary())
+	}
+	var found []disk
+	for line := range strings.Lines(o.Stdout) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		switch {
+		case key == "DEVNAME":
+			found = append(found, disk{name: value, path: c.RealPath(value)})
+		case key == "UUID" && len(found) > 0:
+			found[len(found)-1].uuid = value
+		case key == "UUID_SUB" && len(found) > 0:
+			found[len(found)-1].subUUID = value
+		}
+	}
+	return found, nil
+}
+
+// udevDevices lists the device that a link of udev leads to, and the others for which udev
+// would make the same link.
+func udevDevices(c *agents.Call, link string) (found []string) {
+	if real := c.RealPath(link); real != link {
+		found = append(found, real)
+	}
+	for _, name := range c.ListFolder(sysBlock) {
+		record := "\n" + c.ReadText("/run/udev/data/b"+deviceNumber(c, name))
+		if strings.Contains(record, "\nS:"+strings.TrimPrefix(link, "/dev/")+"\n") {
+			found = append(found, "/dev/"+name)
+		}
+	}
+	return found
+}
+
+// chooseDisk returns the one file system that the disks show, and refuses a choice between two.
+func (m mounter) chooseDisk(c *agents.Call, found []disk) (string, error) {
+	// The paths of a multipath disk show its names, too. So does what is below DRBD.
+	top := slices.DeleteFunc(slices.Clone(found), func(d disk) bool {
+		above := devicesAbove(c, kernelName(c, d.path))
+		return slices.ContainsFunc(found, func(o disk) bool { return slices.Contains(above, kernelName(c, o.path)) })
+	})
+	var distinct []disk
+	for _, d := range top {
+		wwid := worldWideName(c, d.path)
+		again := slices.ContainsFunc(distinct, func(o disk) bool {
+			return wwid != "" && wwid == worldWideName(c, o.path)
+		})
+		if !again {
+			distinct = append(distinct, d)
+		}
+	}
+	var names []string
+	for i, d := range distinct {
+		// A further disk of a btrfs has its UUID, and a part that no other disk has.
+		further := i > 0 && d.uuid == distinct[0].uuid && d.subUUID != "" &&
+			!slices.ContainsFunc(distinct[:i], func(o disk) bool { return o.subUUID == d.subUUID })
+		if !further {
+			names = append(names, d.name)
+		}
+	}
+	if len(names) > 1 {
+		return "", agents.Fail(agents.BadArguments,
+			"%s: %s is ambiguous: %s have that name, and one may be an old copy; "+
+				"give the copy another name, or set device to the path of the right disk",
+			c.Instance(), m.source(c), strings.Join(names, " and "))
+	}
+	return distinct[0].path, nil
+}
+
+// kernelName is the name of a device in sysfs. Without udev, the files in /dev/mapper are
+// not links to it.
+func kernelName(c *agents.Call, device string) string {
+	if mapped, ok := strings.CutPrefix(device, "/dev/mapper/"); ok {
+		for _, name := range c.ListFolder(sysBlock) {
+			if c.ReadText(sysBlock+name+"/dm/name") == mapped+"\n" {
+				return name
+			}
+		}
+	}
+	return path.Base(device)
+}
+
+// wholeDisk is the kernel's name of the disk that has a partition, or else name.
+func wholeDisk(c *agents.Call, name string) string {
+	if !c.Exists(sysBlock + name + "/partition") {
+		return name
+	}
+	return path.Base(path.Dir(c.RealPath(sysBlock + name)))
+}
+
+// devicesAbove lists the kernel's names of the devices that are built on a device, or on the
+// disk that it is a partition of, at any height.
+func devicesAbove(c *agents.Call, name string) (above []string) {
+	for _, lower := range slices.Compact([]string{name, wholeDisk(c, name)}) {
+		for _, holder := range c.ListFolder(sysBlock + lower + "/holders") {
+			above = append(append(above, holder), devicesAbove(c, holder)...)
+		}
+	}
+	return above
+}
+
+// worldWideName is the same on all paths to a SCSI disk or its partition, and differs on
+// a copy. It is "" for other devices: names that vendors make up need not be unique.
+func worldWideName(c *agents.Call, device string) string {
+	name := path.Base(device)
+	wwid := c.ReadText(sysBlock + wholeDisk(c, name) + "/device/wwid")
+	if !strings.HasPrefix(wwid, "naa.") && !strings.HasPrefix(wwid, "eui.") {
+		return ""
+	}
+	return wwid + c.ReadText(sysBlock+name+"/partition")
+}
+
+// checkUnambiguous is for the checks before a service that works is stopped: it fails if a
+// start would refuse the name. The device may be missing, as in a volume group that is
+// active on another node.
+func (m mounter) checkUnambiguous(ctx context.Context, c *agents.Call) error {
+	found, err := m.findDisks(ctx, c, agents.NotInstalled)
+	if err != nil {
+		return nil
+	}
+	_, err = m.chooseDisk(c, found)
+	return err
+}
+
+// mountRecord records that an agent has mounted a device on this node, and has not yet seen the kernel release it. It
+// lasts until the next boot. A device without a record does not belong to the cluster, so a stop ignores its users.
+type mountRecord struct {
+	device string // the path of what was mounted
+	point  string // where it was mounted
+	source string // its name in the configuration
+}
+
+func mountRecordFile(device string) string { return mountRecordFolder + url.PathEscape(device) }
+
+// recordMount writes the record for a device.
+func (m mounter) recordMount(c *agents.Call, device, point string) mountRecord {
+	n := mountRecord{device, point, m.source(c)}
+	text := strings.Join([]string{c.Instance(), n.point, n.source, diskIdentity(c, device), ""}, "\n")
+	if err := c.WriteText(mountRecordFile(device), text, 0o644); err != nil {
+		c.Warnf("note that %s is mounted: %v", device, err)
+	}
+	return n
+}
+
+// diskIdentity changes when the kernel gives the name of a device to another disk. It is ""
+// while there is no such device.
+func diskIdentity(c *agents.Call, device string) string {
+	dir := sysBlock + wholeDisk(c, kernelName(c, device))
+	// diskseq exists since Linux 5.15.
+	return strings.TrimSpace(cmp.Or(c.ReadText(dir+"/diskseq"), c.ReadText(dir+"/dm/uuid"),
+		c.ReadText(dir+"/device/wwid")))
+}
+
+// mountRecords lists what the resource has mounted. Its device or its mount point may have
+// changed in the configuration since.
+func (m mounter) mountRecords(c *agents.Call, mounts []agents.Mount) (out []mountRecord) {
+	point := m.mountPoint(c, mounts)
+	for _, file := range c.ListFolder(mountRecordFolder) {
+		device, err := url.PathUnescape(file)
+		lines := strings.Split(c.ReadText(mountRecordFolder+file), "\n")
+		if err != nil || len(lines) < 4 || lines[0] != c.Instance() {
+			continue
+		}
+		n := mountRecord{device, lines[1], lines[2]}
+		if n.point != point && n.source != m.source(c) {
+			continue
+		}
+		if now := diskIdentity(c, device); now == lines[3] || now == "" || m.mountedOn(c, mounts, device, n.point) {
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
+// mountedOn reports whether a device is mounted on a place, perhaps under something else.
+func (m mounter) mountedOn(c *agents.Call, mounts []agents.Mount, device, point string) bool {
+	return slices.ContainsFunc(mounts, func(x agents.Mount) bool {
+		return x.Point == point && m.isOurMount(c, &x, device, point)
+	})
+}
+
+// recordedDevice returns the device of a mount if a start with this configuration has made it, or "".
+func (m mounter) recordedDevice(c *agents.Call, mounts []agents.Mount, x *agents.Mount) string {
+	for _, n := range m.mountRecords(c, mounts) {
+		if n.source == m.source(c) && m.isOurMount(c, x, n.device, x.Point) {
+			return n.device
+		}
+	}
+	return ""
+}
+
+// identifyDevice returns the device with the configured name that a person, or an older
+// release, has mounted on a place, or "".
+func (m mounter) identifyDevice(
+	ctx context.Context, c *agents.Call, mounts []agents.Mount, point string, missing int,
+) (string, error) {
+	// udev's link spares each check a scan of all disks.
+	if _, _, link := splitTag(m.source(c)); link != "" && m.mountedOn(c, mounts, c.RealPath(link), point) {
+		return c.RealPath(link), nil
+	}
+	found, err := m.findDisks(ctx, c, missing)
+	if err != nil {
+		return "", err
+	}
+	for _, d := range found {
+		if m.mountedOn(c, mounts, d.path, point) {
+			return d.path, nil
+		}
+	}
+	return "", nil
+}
+
+// currentMount returns the mount that is seen at the mount point, if it is the resource's.
+func (m mounter) currentMount(ctx context.Context, c *agents.Call) (here *agents.Mount, device string, err error) {
+	mounts, err := agents.Mounts(c)
+	if err != nil {
+		return nil, "", err
+	}
+	here = agents.MountAt(mounts, m.mountPoint(c, mounts))
+	if here == nil {
+		return nil, "", agents.Fail(agents.NotRunning, "%s: %s is not mounted on %s",
+			c.Instance(), m.source(c), c.Param("mountpoint"))
+	}
+	device = m.recordedDevice(c, mounts, here)
+	if device == "" {
+		if device, err = m.identifyDevice(ctx, c, []agents.Mount{*here}, here.Point, agents.NotRunning); err != nil {
+			return nil, "", err
+		}
+	}
+	switch {
+	case device == "":
+		err = agents.Fail(agents.NotRunning, "%s: %s is not mounted on %s; %s is",
+			c.Instance(), m.source(c), c.Param("mountpoint"), here.Source)
+	case m.onDisk(c):
+		err = checkBlockDevice(c, device, agents.NotRunning)
+	}
+	return here, device, err
+}
+
+// mountsToStop lists what a stop has to take off.
+func (m mounter) mountsToStop(ctx context.Context, c *agents.Call) ([]mountRecord, error) {
+	mounts, err := agents.Mounts(c)
+	if err != nil {
+		return nil, err
+	}
+	point, records := m.mountPoint(c, mounts), m.mountRecords(c, mounts)
+	x := agents.MountAt(mounts, point)
+	if x == nil ||
+		slices.ContainsFunc(records, func(n mountRecord) bool { return m.mountedOn(c, mounts, n.device, point) }) {
+		return records, nil
+	}
+	device, err := m.identifyDevice(ctx, c, mounts, point, agents.NotInstalled)
+	if platform.Unknown(err) {
+		return nil, err
+	}
+	// The name may be gone with its disk. Records of older releases have only the resource.
+	source := c.RealPath(x.Source)
+	if device == "" && m.onDisk(c) && path.IsAbs(source) {
+		diskGone := err != nil && checkBlockDevice(c, source, agents.NotInstalled) != nil
+		if diskGone || c.ReadText(mountRecordFile(source)) == c.Instance()+"\n" {
+			device = source
+		} else if err != nil && len(records) == 0 {
+			device, err = m.confirmByTag(ctx, c, source)
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	if device == "" {
+		c.Warnf("%s is mounted on %s, but not by %s; leaving it there", x.Source, point, c.Instance())
+		return records, nil
+	}
+	return append(records, m.recordMount(c, device, point)), nil
+}
+
+// confirmByTag returns the mounted device if it has the configured label or UUID, and "" if it has another. A search
+// for that name which finds nothing is not a proof: blkid also skips a disk that it cannot read.
+func (m mounter) confirmByTag(ctx context.Context, c *agents.Call, mounted string) (string, error) {
+	key, value, link := splitTag(m.source(c))
+	if link == "" {
+		return "", nil
+	}
+	out, err := c.Query(ctx, agents.QueryLimit, "blkid", "-p", "-o", "value", "-s", key, mounted)
+	if err != nil {
+		return "", agents.Fail(agents.Generic, "%s: cannot tell whether %s on %s is its file system: %w; unmount it",
+			c.Instance(), mounted, c.Param("mountpoint"), err)
+	}
+	if strings.TrimSuffix(out, "\n") != value {
+		return "", nil
+	}
+	return mounted, nil
+}
+
+// correctRecord corrects the record after a mount for which the kernel has another name: another
+// disk of a btrfs, or the path that an NFS server has led to.
+func (m mounter) correctRecord(c *agents.Call, device string) {
+	mounts, _ := agents.Mounts(c) // if this fails, the configured name still counts
+	if x := agents.MountAt(mounts, m.mountPoint(c, mounts)); x != nil && !m.isOurMount(c, x, device, x.Point) {
+		c.Warn(c.Env.FS.Remove(mountRecordFile(device)))
+		device = x.Source
+		if m.onDisk(c) {
+			device = c.RealPath(device)
+		}
+		m.recordMount(c, device, x.Point)
+	}
+}

@@ -1,0 +1,113 @@
+package storage
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/services/agents"
+)
+
+// ExamineMount is the preflight check of a file system. It returns why the resource could not be mounted on this node,
+// and the UUID of the file system.
+func ExamineMount(
+	ctx context.Context, n agents.PreflightResource, c *agents.Call, machine agents.Machine,
+) (uuid string, err error) {
+	m := mounter{Machine: machine, kind: n.Type}
+	mounts, err := agents.Mounts(c)
+	if err != nil && !agents.IsMissing(err) {
+		return "", err
+	}
+	held := func(point string) bool {
+		return slices.ContainsFunc(n.Held, func(h string) bool {
+			return path.IsAbs(h) && c.ResolveMountPoint(h, mounts) == point
+		})
+	}
+	point := m.mountPoint(c, mounts)
+	if x := agents.MountAt(mounts, point); x != nil && m.kind == "fs" && !held(point) && !n.Active {
+		return "", fmt.Errorf("%s is mounted at %s; run umount %[2]s, or choose another mount point", x.Source, point)
+	}
+	if !m.onDisk(c) {
+		return "", nil
+	}
+	if _, _, link := splitTag(m.source(c)); n.Active && link != "" && c.RealPath(link) != link {
+		return examineContent(ctx, c, m.kind, c.RealPath(link)) // udev's link spares the look at all disks.
+	}
+	found, err := m.findDisks(ctx, c, agents.NotInstalled)
+	switch {
+	case agents.Code(err) == agents.NotInstalled && n.OnVolume:
+		return "", examineVolume(ctx, c)
+	case agents.Code(err) == agents.NotInstalled:
+		return "", fmt.Errorf(`%w; all nodes must see the disk, and "lsblk -f" shows what they see`, err)
+	case err != nil:
+		return "", err
+	}
+	device, err := m.chooseDisk(c, found)
+	if err != nil {
+		return "", err
+	}
+	uuid, err = examineContent(ctx, c, m.kind, device)
+	if err != nil || m.kind != "fs" || n.Active {
+		return uuid, err
+	}
+	if i := slices.IndexFunc(mounts, func(x agents.Mount) bool { return sameDevice(c, &x, device) }); i >= 0 {
+		if held(mounts[i].Point) {
+			return uuid, nil
+		}
+		return "", fmt.Errorf("%s is mounted at %s; choose another disk, or unmount it", device, mounts[i].Point)
+	}
+	if slices.Contains(n.Held, c.Param("device")) {
+		return uuid, nil
+	}
+	busy, err := checkInUse(m.Machine, c, device)
+	if busy {
+		err = fmt.Errorf(`%s is in use; "lsblk %[1]s" may show by what`, device)
+	}
+	return uuid, err
+}
+
+// examineVolume checks that a device such as /dev/vg/lv is a logical volume, which need not be active.
+func examineVolume(ctx context.Context, c *agents.Call) error {
+	parts := strings.Split(c.Param("device"), "/")
+	if len(parts) != 4 || parts[1] != "dev" || parts[2] == "mapper" {
+		return nil
+	}
+	o, err := c.Exec(ctx, agents.QueryLimit, "lvs", "--foreign", "--", parts[2]+"/"+parts[3])
+	if err == nil && !o.OK() {
+		err = fmt.Errorf(`%s is no logical volume; "lvs --foreign" lists them`, c.Param("device"))
+	}
+	return err
+}
+
+// examineContent checks that a device has a file system of the right type, and returns its UUID.
+func examineContent(ctx context.Context, c *agents.Call, kind, device string) (uuid string, err error) {
+	const nothingFound = 2 // blkid(8), "Exit status"
+	o, err := c.Exec(ctx, scanLimit, "blkid", "-p", "-o", "export", device)
+	if err != nil {
+		return "", err
+	}
+	if !o.OK() && (o.ExitCode != nothingFound || len(o.Lines()) > 0) {
+		return "", fmt.Errorf("read %s with blkid: %s", device, o.Summary())
+	}
+	tags := map[string]string{}
+	for line := range strings.Lines(o.Stdout) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		tags[key] = value
+	}
+	have, want := tags["TYPE"], c.Param("fstype")
+	switch {
+	case tags["PTTYPE"] != "" && have == "":
+		return "", fmt.Errorf("%s has partitions; name one of them", device)
+	case have == "":
+		return "", fmt.Errorf("%s has no file system; if it is the right disk, make one with mkfs", device)
+	case tags["USAGE"] != "filesystem":
+		return "", fmt.Errorf("%s holds %s, which is no file system; name another device", device, have)
+	case kind == "clusterfs" && !strings.HasPrefix(have, "gfs"):
+		return "", fmt.Errorf("%s holds %s, which only one node may mount; use the resource type fs", device, have)
+	case want != "" && want != have && (want != "ext4" || !strings.HasPrefix(have, "ext")):
+		return "", fmt.Errorf("%s holds %s, not %s; correct fstype", device, have, want)
+	}
+	return tags["UUID"], nil
+}

@@ -1,0 +1,221 @@
+package storage
+
+import (
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+)
+
+// User is a process that keeps a file system busy.
+type User struct {
+	agents.Process
+	// What is how the process uses the file system: "cwd", "root", "exe", "fd 3", "mapped", "socket", or copyOnly.
+	What string
+	// Path is the file or folder that it uses.
+	Path string
+}
+
+// copyOnly is User.What of a process that does no more than have a copy of the mount.
+const copyOnly = "a mount namespace of its own with"
+
+// userFinder finds who keeps a file system on this node, in whatever mount
+// namespace: a program that was started while it was mounted may have a copy of
+// the mount of its own (unshare(1), containers).
+type userFinder struct {
+	agents.Machine
+	// matches reports whether a mount is of the file system. foreign says that it is
+	// one of another namespace.
+	matches func(x *agents.Mount, foreign bool) bool
+	// includeCopies also counts the processes that only have such a mount in their namespace.
+	includeCopies bool
+	// deviceNumber is "major:minor", or "". It finds the users of a file system that is no
+	// longer mounted (umount -l).
+	deviceNumber string
+	// deviceFile is the file in /dev, or "". It finds those who have that file open.
+	deviceFile string
+	// stacked find the users of what is built on files of the file system.
+	stacked []userFinder
+}
+
+// users lists the processes that keep the file system busy, as fuser -m does: by
+// their folders, program, sockets, open and mapped files. This process and process 1 are
+// left out: neither is to be killed.
+func (v userFinder) users(c *agents.Call) []User {
+	return slices.DeleteFunc(v.allUsers(c), func(u User) bool { return u.PID == 1 })
+}
+
+// allUsers is users with process 1, which has the sockets of systemd's units.
+func (v userFinder) allUsers(c *agents.Call) []User {
+	sockets := boundSockets(c)
+	here, _ := c.Env.FS.Readlink("/proc/self/ns/mnt")
+	tables := map[string][]agents.Mount{}
+	var out []User
+	for _, p := range agents.Processes(c) {
+		if p.PID == v.PID {
+			continue
+		}
+		space, err := c.Env.FS.Readlink(agents.ProcFile(p.PID, "ns/mnt"))
+		if err != nil {
+			space = here
+		}
+		mounts, known := tables[space]
+		if !known {
+			file := agents.MountTable
+			if space != here {
+				file = agents.ProcFile(p.PID, "mountinfo")
+			}
+			all, _ := agents.ReadMounts(c, file) // of one that has ended there is none
+			for i := range all {
+				if v.matches(&all[i], space != here) {
+					mounts = append(mounts, all[i])
+				}
+			}
+			tables[space] = mounts
+		}
+		if what, where, ok := findUse(c, p.PID, mounts, sockets); ok {
+			out = append(out, User{p, what, where})
+		} else if v.includeCopies && space != here && len(mounts) > 0 {
+			out = append(out, User{p, copyOnly, mounts[0].Point})
+		} else if what, where, ok := v.findDetachedUse(c, p.PID); ok {
+			out = append(out, User{p, what, where})
+		}
+	}
+	for _, other := range v.stacked {
+		out = append(out, other.allUsers(c)...)
+	}
+	slices.SortStableFunc(out, func(a, b User) int { return a.PID - b.PID })
+	return slices.CompactFunc(out, func(a, b User) bool { return a.PID == b.PID })
+}
+
+// logUsers logs who is in the way, and reports whether anybody is.
+func (v userFinder) logUsers(c *agents.Call, what string) bool {
+	users := v.allUsers(c)
+	for _, u := range users {
+		c.Errorf("process %d (%s) still uses %s: %s %s", u.PID, u.Command, what, u.What, u.Path)
+	}
+	return len(users) > 0
+}
+
+// findDetachedUse is findUse for the device itself, and for what was unmounted although it was
+// busy.
+func (v userFinder) findDetachedUse(c *agents.Call, pid int) (what, where string, ok bool) {
+	if v.deviceNumber == "" && v.deviceFile == "" {
+		return "", "", false
+	}
+	names := []string{"cwd", "root", "exe"}
+	fds, _ := c.Env.FS.ReadDir(agents.ProcFile(pid, "fd"))
+	for _, fd := range fds {
+		names = append(names, "fd/"+fd.Name())
+	}
+	for _, name := range names {
+		file := agents.ProcFile(pid, name)
+		p, err := c.Env.FS.Readlink(file)
+		switch {
+		case err != nil || !strings.HasPrefix(p, "/"):
+			continue
+		case v.deviceFile != "" && strings.HasPrefix(p, "/dev/") && c.RealPath(p) == v.deviceFile:
+			return strings.Replace(name, "/", " ", 1), p, true
+		case v.deviceNumber == "" || v.DeviceOfFile == nil:
+			continue
+		}
+		device, ok := agents.WithLimit(c, statLimit, func() string { return v.DeviceOfFile(c.Env.FS.Path(file)) })
+		if ok && device == v.deviceNumber {
+			return strings.Replace(name, "/", " ", 1), p, true
+		}
+	}
+	return "", "", false
+}
+
+// boundSockets maps what /proc/PID/fd shows of a UNIX socket to its file, proc_net(5).
+func boundSockets(c *agents.Call) map[string]string {
+	out := map[string]string{}
+	for line := range strings.Lines(c.ReadText("/proc/net/unix")) {
+		// Num RefCount Protocol Flags Type St Inode Path
+		if f := strings.Fields(line); len(f) > 7 && path.IsAbs(f[7]) {
+			out["socket:["+f[6]+"]"] = strings.Join(f[7:], " ")
+		}
+	}
+	return out
+}
+
+// findUse returns how one process uses the mounts. It reads names and tables only: a look at the
+// files themselves could hang.
+func findUse(c *agents.Call, pid int, mounts []agents.Mount, sockets map[string]string) (what, where string, ok bool) {
+	if len(mounts) == 0 {
+		return "", "", false
+	}
+	dir := agents.ProcFile(pid, "")
+	inside := func(p string) bool {
+		return slices.ContainsFunc(mounts, func(m agents.Mount) bool { return isUnder(m.Point, p) })
+	}
+	for _, what := range [...]string{"cwd", "root", "exe"} {
+		if p, err := c.Env.FS.Readlink(dir + what); err == nil && inside(p) {
+			return what, p, true
+		}
+	}
+	if fds, err := c.Env.FS.ReadDir(dir + "fd"); err == nil {
+		for _, fd := range fds {
+			p, err := c.Env.FS.Readlink(dir + "fd/" + fd.Name())
+			if file, bound := sockets[p]; bound && inside(file) {
+				return "socket", file, true
+			}
+			if err != nil || !strings.HasPrefix(p, "/") {
+				continue
+			}
+			id := mountID(c, dir+"fdinfo/"+fd.Name())
+			if inside(p) || slices.ContainsFunc(mounts, func(m agents.Mount) bool { return m.ID == id }) {
+				return "fd " + fd.Name(), p, true
+			}
+		}
+	}
+	// address perms offset dev inode path
+	for line := range strings.Lines(c.ReadText(dir + "maps")) {
+		f := strings.Fields(line)
+		if len(f) >= 6 && strings.HasPrefix(f[5], "/") && inside(strings.Join(f[5:], " ")) {
+			return "mapped", f[5], true
+		}
+	}
+	return "", "", false
+}
+
+// statLimit bounds a look at a file that a process has open: it may be on the
+// file system of a server that is gone. Our choice.
+const statLimit = 200 * time.Millisecond
+
+// mountID reads "mnt_id:" of a file in /proc/PID/fdinfo, or -1.
+func mountID(c *agents.Call, file string) int {
+	for line := range strings.Lines(c.ReadText(file)) {
+		if v, ok := strings.CutPrefix(line, "mnt_id:"); ok {
+			if n, err := strconv.Atoi(strings.TrimSpace(v)); err == nil {
+				return n
+			}
+		}
+	}
+	return -1
+}
+
+// sameDevice reports whether a mount's source is the device: by name, or by
+// the number that the kernel has for it.
+func sameDevice(c *agents.Call, m *agents.Mount, device string) bool {
+	if !strings.HasPrefix(m.Source, "/") {
+		return false
+	}
+	return m.Source == device || c.RealPath(m.Source) == device || deviceNumber(c, device) == m.Device
+}
+
+// deviceNumber is "major:minor" of a block device, or "".
+func deviceNumber(c *agents.Call, device string) string {
+	return strings.TrimSpace(c.ReadText(sysBlock + path.Base(device) + "/dev"))
+}
+
+// isSpared reports whether force_unmount leaves a process alive: a vital one, or another unit of the
+// node that has no more than a copy of the mount. systemd gives one to each unit with a sandbox.
+func isSpared(c *agents.Call, u User) bool {
+	group := c.ReadText(agents.ProcFile(u.PID, "cgroup"))
+	return c.IsVital(u.PID) || u.What == copyOnly && !strings.Contains(c.ProcStatus(u.PID, "NSpid"), " ") &&
+		agents.SystemService.MatchString(group) && group != c.ReadText("/proc/self/cgroup")
+}

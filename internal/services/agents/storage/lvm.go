@@ -1,0 +1,594 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+)
+
+// LVM activates a volume group, or one logical volume of it, on one node at a time.
+// lvmlockd or clvmd guards a shared group. Any other group bears the mark of the node
+// that uses it: LVM's system ID, or a tag (lvmowner.go).
+//
+// Each LVM program scans all disks while the service is down. So a start and a stop ask
+// the kernel wherever it knows the answer.
+func LVM(m agents.Machine) *agents.Agent {
+	a := lvmAgent{m}
+	return &agents.Agent{Type: "lvm", Start: a.start, Stop: a.stop, Status: a.status, Validate: a.validate}
+}
+
+type lvmAgent struct{ agents.Machine }
+
+const (
+	// lvmRetries and lvmPause are how often and with what pause stop deactivates:
+	// udev may have a volume open for a moment after it was unmounted. Our choice.
+	lvmRetries = 10
+	lvmPause   = 500 * time.Millisecond
+	// volumeSuspendedLimit is how long a volume may be suspended. Our choice: taking a snapshot suspends it until
+	// its file system has written its cache.
+	volumeSuspendedLimit = 30 * time.Second
+	// claimedDir has a file for each resource with lv_name that has a group for itself. Its stop
+	// must also deactivate the volume's pool and snapshots, even if LVM no longer finds them.
+	claimedDir = "/run/cluster/lvm/"
+)
+
+// volumeGroup is what vgs, and perhaps lvs, say of a resource.
+type volumeGroup struct {
+	// clustered says that clvmd guards the group.
+	clustered bool
+	// shared says that lvmlockd guards it.
+	shared bool
+	// partial says that this node does not see all its disks.
+	partial  bool
+	systemID string
+	// tags are those of the group, or of the logical volume if one is given.
+	tags []string
+	// pairs are the tags of the group that begin with pairPrefix.
+	pairs []string
+	// volumes are those of the resource.
+	volumes []volume
+	// others are the rest of the group.
+	others []volume
+	// listed says that volumes and others are known.
+	listed bool
+}
+
+// volume is a logical volume. lvs(8), "Notes", explains attr.
+type volume struct {
+	name, attr, layout string
+	// snapshot says that its origin is a volume of the service. attr does not tell that of a thin one.
+	snapshot bool
+}
+
+// active also holds for a volume that is suspended, as it is while a snapshot is taken.
+func (v volume) active() bool { return v.attr[4] != '-' }
+
+// needed reports whether the volume must be active for a service. Pools and snapshots
+// follow the volumes that use them, and LVM itself skips some volumes.
+func (v volume) needed() bool {
+	return !v.snapshot && !strings.Contains("tdsS", v.attr[:1]) && !slices.Contains(splitList(v.layout), "pool") &&
+		v.attr[9] != 'k'
+}
+
+// hasOnlyResource reports whether the group has nothing but the resource, with its pools and snapshots.
+func (g *volumeGroup) hasOnlyResource() bool {
+	return !g.shared && !g.clustered && !slices.ContainsFunc(g.others, volume.needed)
+}
+
+// volumeNames returns the names of the volumes that fit.
+func volumeNames(all []volume, fits func(volume) bool) (names []string) {
+	for _, v := range all {
+		if fits(v) {
+			names = append(names, v.name)
+		}
+	}
+	return names
+}
+
+func (l lvmAgent) validate(_ context.Context, c *agents.Call) error {
+	for _, p := range [...]string{"vg_name", "lv_name"} {
+		v := c.Param(p)
+		// lvm(8), "Valid names".
+		if !agents.Alphanumeric(v, "+_.-") || strings.HasPrefix(v, "-") || v == "." || v == ".." {
+			return agents.Fail(agents.BadArguments,
+				"parameter %s of %s is %q; it must be letters, digits and +_.- and not begin with a hyphen",
+				p, c.Instance(), v)
+		}
+	}
+	return nil
+}
+
+// name is "vg" or "vg/lv", as the commands take it.
+func (l lvmAgent) name(c *agents.Call) string {
+	if lv := c.Param("lv_name"); lv != "" {
+		return c.Param("vg_name") + "/" + lv
+	}
+	return c.Param("vg_name")
+}
+
+// changeProgram is the program that changes the resource.
+func (l lvmAgent) changeProgram(c *agents.Call) string {
+	if c.Param("lv_name") != "" {
+		return "lvchange"
+	}
+	return "vgchange"
+}
+
+// report runs vgs or lvs, and returns the fields of each line. Fields that a line lacks are empty.
+func (l lvmAgent) report(
+	ctx context.Context, c *agents.Call, program string, fields []string, options ...string,
+) ([][]string, error) {
+	vg := c.Param("vg_name")
+	args := append(options, "--foreign", "--noheadings", "--separator", "|", "-o", strings.Join(fields, ","), vg)
+	o, err := c.Exec(ctx, agents.QueryLimit, program, args...)
+	if err != nil {
+		return nil, err
+	}
+	if !o.OK() {
+		return nil, agents.Fail(agents.NotInstalled, "HA LVM:  Unable to find volume group %q: %s", vg, o.LastLine())
+	}
+	var rows [][]string
+	for line := range strings.Lines(o.Stdout) {
+		if strings.Contains(line, "|") {
+			rows = append(rows, append(strings.Split(strings.TrimSpace(line), "|"), make([]string, len(fields))...))
+		}
+	}
+	return rows, nil
+}
+
+// readGroup asks LVM about the group. A group or volume that is not there is NotInstalled.
+func (l lvmAgent) readGroup(ctx context.Context, c *agents.Call) (*volumeGroup, error) {
+	rows, err := l.report(ctx, c, "vgs", []string{"vg_attr", "vg_tags", "lock_type", "systemid"})
+	if err != nil {
+		return nil, err
+	}
+	if len(rows) != 1 || len(rows[0][0]) < 6 {
+		return nil, agents.Fail(agents.NotInstalled, "HA LVM:  Unable to find volume group %q: vgs lists %d groups",
+			c.Param("vg_name"), len(rows))
+	}
+	attr, tags, lock := rows[0][0], rows[0][1], rows[0][2]
+	g := &volumeGroup{
+		clustered: attr[5] == 'c', shared: attr[5] == 's' || lock == "dlm" || lock == "sanlock",
+		partial:  attr[3] == 'p',
+		systemID: rows[0][3],
+	}
+	for _, t := range splitList(tags) {
+		if strings.HasPrefix(t, pairPrefix) {
+			g.pairs = append(g.pairs, t)
+		} else {
+			g.tags = append(g.tags, t)
+		}
+	}
+	if c.Param("lv_name") != "" {
+		err = l.readVolumes(ctx, c, g)
+	}
+	return g, err
+}
+
+// readVolumes adds the logical volumes to g, unless it has them.
+func (l lvmAgent) readVolumes(ctx context.Context, c *agents.Call, g *volumeGroup) error {
+	if g.listed {
+		return nil
+	}
+	rows, err := l.report(ctx, c, "lvs", []string{"lv_name", "lv_attr", "lv_tags", "lv_layout", "origin"})
+	if err != nil {
+		return err
+	}
+	lv := c.Param("lv_name")
+	parse := func(f []string) volume { return volume{name: f[0], attr: f[1] + "----------", layout: f[3]} }
+	for _, f := range rows {
+		v := parse(f)
+		v.snapshot = slices.ContainsFunc(rows, func(o []string) bool {
+			return o[0] == f[4] && (o[0] == lv || lv == "" && parse(o).needed())
+		})
+		switch {
+		case lv == "":
+			g.volumes = append(g.volumes, v)
+		case lv == v.name:
+			g.volumes, g.tags = append(g.volumes, v), splitList(f[2])
+		default:
+			g.others = append(g.others, v)
+		}
+	}
+	g.listed = true
+	if lv != "" && len(g.volumes) == 0 {
+		return agents.Fail(agents.NotInstalled, "HA LVM:  Unable to find logical volume %q in volume group %q",
+			lv, c.Param("vg_name"))
+	}
+	return nil
+}
+
+func lastLine(s string) string {
+	s = strings.TrimRight(s, "\n")
+	return s[strings.LastIndexByte(s, '\n')+1:]
+}
+
+func splitList(s string) []string {
+	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' })
+}
+
+// neededVolumes returns the names of the volumes that the service needs.
+func (l lvmAgent) neededVolumes(c *agents.Call, g *volumeGroup) []string {
+	return volumeNames(g.volumes, func(v volume) bool { return v.needed() || c.Param("lv_name") != "" })
+}
+
+func (l lvmAgent) checkAllActive(c *agents.Call, g *volumeGroup) error {
+	active := volumeNames(g.volumes, volume.active)
+	for _, name := range l.neededVolumes(c, g) {
+		if !slices.Contains(active, name) {
+			return agents.Fail(agents.Generic, "HA LVM:  Logical volume %s/%s is not active", c.Param("vg_name"), name)
+		}
+	}
+	return nil
+}
+
+// checkServes fails for a needed volume that is active, but takes no reads and writes.
+func (l lvmAgent) checkServes(ctx context.Context, c *agents.Call, g *volumeGroup) error {
+	needed := l.neededVolumes(c, g)
+	for _, v := range g.volumes {
+		if !slices.Contains(needed, v.name) {
+			continue
+		}
+		name := c.Param("vg_name") + "/" + v.name
+		if v.attr[4] == 'd' || v.attr[4] == 'i' || v.attr[8] == 'F' { // it has no live table, or its pool has failed
+			return agents.Fail(agents.Generic,
+				"HA LVM:  %s is broken (attributes %.10s); see lvs(8) and the kernel's log",
+				name, v.attr)
+		}
+		suspended := sysBlock + kernelName(c, c.RealPath("/dev/"+name)) + "/dm/suspended"
+		limit := min(volumeSuspendedLimit, c.Budget(volumeSuspendedLimit))
+		if !c.Poll(ctx, lvmPause, limit, func() bool { return c.ReadText(suspended) != "1\n" }) {
+			return agents.Fail(agents.Generic, `HA LVM:  %s has been suspended for %v; "dmsetup resume" continues it`,
+				name, limit)
+		}
+	}
+	return nil
+}
+
+// Names of hidden volumes: lvm(8), "Valid names".
+var (
+	// redundantName matches those that a group can do without, if enough others are left.
+	redundantName = regexp.MustCompile(`_(rimage|rmeta|mimage|mlog|pmspare)`)
+	// legName has the name of a mirror or RAID volume, and the number of one of its legs.
+	legName = regexp.MustCompile(`^\[(.+)_(?:rimage|rmeta|mimage)_(\d+)\]$`)
+)
+
+// keepsData reports whether a volume with a missing disk still has all its data, lvmraid(7).
+// missing says for each of its legs whether that lacks a disk.
+func keepsData(segtype string, missing map[int]bool) bool {
+	lost, pair := 0, false
+	for leg := range missing {
+		if missing[leg] {
+			lost++
+			pair = pair || missing[leg^1] // raid10 mirrors leg 0 on leg 1, leg 2 on leg 3, and so on
+		}
+	}
+	switch kind, _, _ := strings.Cut(segtype, "_"); kind {
+	case "linear", "striped", "raid0":
+		return false
+	case "mirror", "raid1":
+		return lost < len(missing)
+	case "raid4", "raid5":
+		return lost <= 1
+	case "raid6":
+		return lost <= 2
+	case "raid10":
+		return !pair
+	}
+	return true // pools and caches: their hidden volumes tell
+}
+
+// checkDisks fails if this node lacks a disk with data of which there is no other copy.
+func (l lvmAgent) checkDisks(ctx context.Context, c *agents.Call, g *volumeGroup) error {
+	if !g.partial {
+		return nil
+	}
+	rows, err := l.report(ctx, c, "lvs", []string{"lv_name", "segtype", "lv_health_status"}, "-a")
+	for _, f := range rows {
+		if f[2] != "partial" || redundantName.MatchString(f[0]) {
+			continue
+		}
+		name, missing := strings.Trim(f[0], "[]"), map[int]bool{}
+		for _, hidden := range rows {
+			if m := legName.FindStringSubmatch(hidden[0]); m != nil && m[1] == name {
+				leg, _ := strconv.Atoi(m[2]) // digits
+				missing[leg] = missing[leg] || hidden[2] == "partial"
+			}
+		}
+		if !keepsData(f[1], missing) {
+			return agents.Fail(agents.Generic, "HA LVM:  A disk of %s/%s is missing on this node", c.Param("vg_name"),
+				name)
+		}
+	}
+	return err
+}
+
+func (l lvmAgent) start(ctx context.Context, c *agents.Call) error {
+	var g *volumeGroup
+	err := c.Await(ctx, deviceWait, func() (err error) {
+		// LVM records missing disks in the metadata. If this node claimed the group, other nodes would treat those
+		// disks as missing too.
+		g, err = l.readGroup(ctx, c)
+		if err == nil && !g.shared && !g.clustered {
+			err = l.checkDisks(ctx, c, g)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	what, vg := l.name(c), c.Param("vg_name")
+	c.Infof("Starting volume group, %s", what)
+	switch {
+	case g.shared:
+		// lvmlockd(8): start the lock space, then activate exclusively.
+		if err := c.ExecChecked(ctx, agents.ActionLimit, "vgchange", "--lockstart", vg); err != nil {
+			return err
+		}
+		return c.ExecChecked(ctx, agents.ActionLimit, l.changeProgram(c), "-aey", what)
+	case g.clustered:
+		if o, err := c.Exec(ctx, agents.QueryLimit, "clvmd", "-V"); err != nil || !o.OK() {
+			return agents.Fail(agents.Generic,
+				"HA LVM:  Improper setup detected: %s is clustered and clvmd is not here; convert it: "+
+					"vgchange --lock-type dlm %s",
+				vg, vg)
+		}
+		return c.ExecChecked(ctx, agents.ActionLimit, l.changeProgram(c), "-aey", what)
+	}
+	if err := l.claim(ctx, c, g); err != nil {
+		return err
+	}
+	if err := l.recordClaim(c, g); err != nil {
+		return err
+	}
+	if err := l.runOrRepair(ctx, c, g, nil, l.changeProgram(c), "-ay", what); err != nil {
+		return agents.Fail(agents.Generic, "HA LVM:  Failed to activate %s: %w", what, err)
+	}
+	if len(l.mappedVolumes(c)) > 0 {
+		return nil
+	}
+	// LVM reports success if lvm.conf lets it activate nothing.
+	g, err = l.readGroup(ctx, c)
+	if err == nil {
+		err = l.readVolumes(ctx, c, g)
+	}
+	if err != nil {
+		return err
+	}
+	return l.checkAllActive(c, g)
+}
+
+// runOrRepair runs a program that may refuse a group with a missing disk. If it does, the mirrors
+// give up their legs on that disk, and it runs again. checkDisks has made sure that no data is lost.
+func (l lvmAgent) runOrRepair(
+	ctx context.Context, c *agents.Call, g *volumeGroup, options []string, program string, args ...string,
+) error {
+	args = slices.Concat(options, args)
+	err := c.ExecChecked(ctx, agents.ActionLimit, program, args...)
+	if err == nil || !g.partial {
+		return err
+	}
+	c.Warnf("%v; removing the missing disks from the mirrors of %s", err, c.Param("vg_name"))
+	reduce := slices.Concat(options, []string{"--removemissing", "--mirrorsonly", "--force", c.Param("vg_name")})
+	c.Warn(c.ExecChecked(ctx, agents.ActionLimit, "vgreduce", reduce...))
+	return c.ExecChecked(ctx, agents.ActionLimit, program, args...)
+}
+
+func claimedFile(c *agents.Call) string {
+	return claimedDir + c.Param("vg_name") + ":" + c.Param("lv_name")
+}
+
+// recordClaim writes the resource's file in claimedDir, if it is to have one.
+func (l lvmAgent) recordClaim(c *agents.Call, g *volumeGroup) error {
+	if c.Param("lv_name") == "" || !g.hasOnlyResource() {
+		return nil
+	}
+	return c.WriteText(claimedFile(c), "", 0o644)
+}
+
+// stopTarget is what a stop deactivates, and the program that does it.
+func (l lvmAgent) stopTarget(c *agents.Call) (program, what string) {
+	if c.Exists(claimedFile(c)) {
+		return "vgchange", c.Param("vg_name")
+	}
+	return l.changeProgram(c), l.name(c)
+}
+
+// mappedVolumes lists the active volumes of the resource by the kernel's own names. In
+// those a hyphen of a group or volume is doubled.
+func (l lvmAgent) mappedVolumes(c *agents.Call) []string {
+	entries, err := c.Env.FS.ReadDir("/sys/class/block")
+	if err != nil {
+		return nil
+	}
+	_, what := l.stopTarget(c)
+	group, volume, _ := strings.Cut(strings.ReplaceAll(what, "-", "--"), "/")
+	var out []string
+	for _, e := range entries {
+		dir := "/sys/class/block/" + e.Name() + "/dm/"
+		if !strings.HasPrefix(c.ReadText(dir+"uuid"), "LVM-") {
+			continue
+		}
+		n := strings.TrimSpace(c.ReadText(dir + "name"))
+		rest, ok := strings.CutPrefix(n, group+"-")
+		if ok && !strings.HasPrefix(rest, "-") && (volume == "" || rest == volume) {
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
+// unmap removes the volumes that the kernel still has. LVM does not see them if their disks
+// are gone or its configuration is broken. why is the reason for the log if some stay.
+func (l lvmAgent) unmap(ctx context.Context, c *agents.Call, why string) error {
+	gone := c.Poll(ctx, lvmPause, lvmRetries*lvmPause, func() bool {
+		for _, name := range l.mappedVolumes(c) { // those that others use go in the next round
+			if o, err := c.Exec(ctx, agents.ActionLimit, "dmsetup", "remove", name); err != nil || !o.OK() {
+				c.Debugf("dmsetup remove %s: %s (%v)", name, o.LastLine(), err)
+			}
+		}
+		return len(l.mappedVolumes(c)) == 0
+	})
+	if gone {
+		return nil
+	}
+	left := l.mappedVolumes(c)
+	for _, name := range left {
+		l.logUsers(c, "/dev/mapper/"+name)
+	}
+	return l.failStop(ctx, c, left, why)
+}
+
+// logUsers logs who uses a volume.
+func (l lvmAgent) logUsers(c *agents.Call, volume string) {
+	device := c.RealPath(volume)
+	v := userFinder{Machine: l.Machine, includeCopies: true, deviceNumber: deviceNumber(c, device), deviceFile: device,
+		matches: func(x *agents.Mount, _ bool) bool { return sameDevice(c, x, device) }}
+	if mounts, err := agents.Mounts(c); err == nil {
+		for i := range mounts {
+			if v.matches(&mounts[i], false) {
+				c.Errorf("%s is mounted on %s", volume, mounts[i].Point)
+			}
+		}
+	}
+	v.logUsers(c, volume)
+}
+
+// failStop returns the error of a stop that did not work. With self_fence it reboots the node first.
+func (l lvmAgent) failStop(ctx context.Context, c *agents.Call, active []string, why string) error {
+	c.Errorf("HA LVM:  Unable to deactivate %s: %s are active: %s", l.name(c), strings.Join(active, ", "), why)
+	if c.Bool("self_fence") {
+		selfFence(ctx, l.Machine, c, "Unable to deactivate "+l.name(c)+" - REBOOTING")
+	}
+	return agents.Quiet(agents.Generic)
+}
+
+// deactivate lets LVM deactivate the resource, if anything of it is active.
+func (l lvmAgent) deactivate(ctx context.Context, c *agents.Call, g *volumeGroup) (err error) {
+	seen := len(l.mappedVolumes(c)) > 0 // if so, the kernel will also tell when they are gone
+	if !seen {
+		err := l.readVolumes(ctx, c, g)
+		if err != nil || !slices.ContainsFunc(g.volumes, volume.active) {
+			return err
+		}
+	}
+	program, what := l.stopTarget(c)
+	off := "-an"
+	if g.clustered {
+		off = "-aln"
+	}
+	c.Noticef("Deactivating %s", what)
+	var last agents.Output
+	c.Poll(ctx, lvmPause, lvmRetries*lvmPause, func() bool {
+		last, err = c.Exec(ctx, agents.ActionLimit, program, off, what)
+		return err != nil || last.OK()
+	})
+	if err != nil || seen && last.OK() {
+		return err
+	}
+	g, err = l.readGroup(ctx, c)
+	if err == nil {
+		err = l.readVolumes(ctx, c, g)
+	}
+	if err != nil {
+		return err
+	}
+	active := volumeNames(g.volumes, volume.active)
+	if len(active) == 0 {
+		return nil
+	}
+	for _, name := range active {
+		l.logUsers(c, "/dev/"+c.Param("vg_name")+"/"+name)
+	}
+	return l.failStop(ctx, c, active, last.LastLine())
+}
+
+func (l lvmAgent) stop(ctx context.Context, c *agents.Call) error {
+	err := l.validate(ctx, c)
+	if err == nil && c.Param("vg_name") == "" {
+		err = agents.Fail(agents.BadArguments, "%s names no volume group", c.Instance())
+	}
+	if err != nil {
+		return agents.NeverStarted(c, err)
+	}
+	g, err := l.readGroup(ctx, c)
+	if err == nil {
+		c.Warn(l.recordClaim(c, g)) // a person or the boot may have activated it
+		err = l.deactivate(ctx, c, g)
+	}
+	why := "LVM has left them"
+	if agents.Code(err) == agents.NotInstalled {
+		why = err.Error()
+	} else if err != nil {
+		return err
+	}
+	if err := l.unmap(ctx, c, why); err != nil {
+		return err
+	}
+	if err := c.Env.FS.Remove(claimedFile(c)); !errors.Is(err, fs.ErrNotExist) {
+		c.Warn(err)
+	}
+	if err != nil {
+		c.Infof("%v; no volume of it is active", err)
+		c.SetStoppedAttribute(ctx)
+	} else if err := l.release(ctx, c, g); err != nil {
+		c.Warnf("%v; %s keeps the mark of this node", err, l.name(c))
+		c.SetStoppedAttribute(ctx)
+	}
+	return nil
+}
+
+// status returns NotRunning only if no volume is active here. Other nodes rely on that.
+func (l lvmAgent) status(ctx context.Context, c *agents.Call) error {
+	if err := l.validate(ctx, c); err != nil {
+		return err
+	}
+	c.Noticef("Getting status")
+	g, err := l.readGroup(ctx, c)
+	if err == nil {
+		err = l.readVolumes(ctx, c, g)
+	}
+	active := len(l.mappedVolumes(c)) > 0
+	switch {
+	case agents.Code(err) == agents.NotInstalled && active:
+		return agents.Fail(agents.Generic, "%w; the kernel still has its volumes", errors.Unwrap(err))
+	case agents.Code(err) == agents.NotInstalled:
+		return agents.Fail(agents.NotRunning, "%w", errors.Unwrap(err))
+	case err != nil:
+		return err
+	case g.clustered && !g.shared:
+		return nil
+	}
+	active = active || slices.ContainsFunc(g.volumes, volume.active) ||
+		g.hasOnlyResource() && slices.ContainsFunc(g.others, volume.active)
+	if !active && len(l.neededVolumes(c, g)) > 0 {
+		return agents.Fail(agents.NotRunning, "HA LVM:  %s is not active", l.name(c))
+	}
+	if !g.shared {
+		if err := l.checkOwnership(ctx, c, g, active); err != nil {
+			return err
+		}
+		if err := l.checkDisks(ctx, c, g); err != nil {
+			return agents.Fail(agents.Generic, "%w", err)
+		}
+	}
+	if err := l.checkAllActive(c, g); err != nil {
+		return err
+	}
+	if err := l.checkServes(ctx, c, g); err != nil {
+		return err
+	}
+	for _, name := range l.neededVolumes(c, g) {
+		if _, err := c.Env.FS.Stat("/dev/" + c.Param("vg_name") + "/" + name); err != nil {
+			return agents.Fail(agents.Generic, "HA LVM:  %s is active, but %w", name, err)
+		}
+	}
+	return nil
+}

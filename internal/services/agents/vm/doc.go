@@ -1,0 +1,2 @@
+// Package vm has the resource agent for virtual machines of libvirt, with live migration and snapshots.
+package vm

@@ -1,0 +1,517 @@
+package vm
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+// These are the time limits and intervals of the agent.
+const (
+	// vmWait is the time limit for a guest to shut down, and again to be destroyed, if the manager gives no time: that
+	// of rgmanager's agent. A status program after a start has as long.
+	vmWait = 60 * time.Second
+	// vmPoll is the time between two checks of a guest. rgmanager's agent looks each 5 s; ours more often, because a
+	// look costs little.
+	vmPoll = time.Second
+	// statusProgramPoll is the time between two calls of the status program on start, as in rgmanager's agent.
+	statusProgramPoll = 5 * time.Second
+)
+
+// migrateUncertain is the status of a migration that failed while the guest
+// goes on where it was; rgmanager then leaves it there.
+const migrateUncertain = 150
+
+// Agent runs a guest of libvirt, through virsh.
+func Agent(m agents.Machine) *agents.Agent {
+	v := vm{m.IsRoot, m.Kill}
+	return &agents.Agent{
+		Type: "vm", Validate: v.validate, Start: v.start, Stop: v.stop, Status: v.status,
+		Recover: agents.DoNothing,
+		More: []agents.NamedAction{
+			{Name: "migrate", Do: v.migrate, MaxArgs: 1},
+			{Name: "migrate_to", Do: v.migrate, MaxArgs: 1},
+			{Name: "migrate_from", Do: v.status},
+		},
+	}
+}
+
+type vm struct {
+	root bool
+	kill agents.Kill
+}
+
+// guest is a validated guest.
+type guest struct {
+	c *agents.Call
+	// kind is the hypervisor: "qemu", "xen", "lxc", "test".
+	kind string
+	// uri is where virsh connects to.
+	uri string
+	// xml is the file that describes it, or "" if libvirt knows it.
+	xml string
+}
+
+// virsh runs one command of virsh.
+func (g *guest) virsh(ctx context.Context, limit time.Duration, args ...string) (agents.Output, error) {
+	return g.c.Exec(ctx, limit, "virsh", g.args(args...)...)
+}
+
+// args returns the arguments of virsh for one command.
+func (g *guest) args(command ...string) []string {
+	return append([]string{"-q", "-c", g.uri, "--"}, command...)
+}
+
+func (v vm) validate(ctx context.Context, c *agents.Call) error {
+	_, err := v.findGuest(ctx, c)
+	return err
+}
+
+// findGuest checks what every action needs. The statuses are those of validate-all;
+// see guestForAction.
+func (v vm) findGuest(ctx context.Context, c *agents.Call) (*guest, error) {
+	if err := v.checkParameters(c); err != nil {
+		return nil, err
+	}
+	g, err := v.connect(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	return g, g.findXML()
+}
+
+// checkParameters checks those that a stop does not need.
+func (v vm) checkParameters(c *agents.Call) error {
+	if u := c.Param("use_virsh"); u != "" && !resource.IsYes(u) {
+		return agents.Fail(agents.BadArguments,
+			"%s: use_virsh is %q, but the xm command of Xen is gone and only virsh is supported",
+			c.Instance(), u)
+	}
+	m := c.Param("migrate")
+	if m != "live" && m != "pause" && m != "" {
+		return agents.Fail(agents.BadArguments, "%s: parameter migrate is %q; it must be live or pause", c.Instance(),
+			m)
+	}
+	for _, p := range []string{"snapshot", "xmlfile"} {
+		if f := c.Param(p); f != "" && !path.IsAbs(f) {
+			return agents.Fail(agents.BadArguments, "%s: parameter %s is %q; it must be an absolute path",
+				c.Instance(), p, f)
+		}
+	}
+	_, err := agents.OptionWords(c, "migrate_options")
+	return err
+}
+
+// connect finds virsh and the hypervisor.
+func (v vm) connect(ctx context.Context, c *agents.Call) (*guest, error) {
+	if !v.root {
+		return nil, agents.Fail(c.Dialect.Choose(agents.Generic, agents.Permission),
+			"Cannot control %s as non-root user", c.Instance())
+	}
+	name := c.Param("name")
+	if name == "" || strings.HasPrefix(name, "-") ||
+		strings.ContainsFunc(name, func(r rune) bool { return r < ' ' || r == '/' || r == 0x7f }) {
+		return nil, agents.Fail(agents.BadArguments,
+			"name of the guest is %q; it must not start with - and must have no slash or control character", name)
+	}
+	if _, err := c.Find("virsh"); err != nil {
+		return nil, err
+	}
+	g := &guest{c: c, kind: c.Param("hypervisor"), uri: c.Param("hypervisor_uri"), xml: c.Param("xmlfile")}
+	if g.kind == "auto" || g.kind == "" {
+		if err := g.detectHypervisor(ctx); err != nil {
+			return nil, err
+		}
+	} else if !slices.Contains([]string{"qemu", "xen", "test", "lxc"}, g.kind) {
+		return nil, agents.Fail(agents.BadArguments, "%s: hypervisor is %q; it must be auto, qemu or xen",
+			c.Instance(), g.kind)
+	}
+	if g.uri == "auto" || g.uri == "" {
+		g.uri = g.kind + ":///system"
+		if g.kind == "xen" {
+			g.uri = "xen:///"
+		}
+	}
+	return g, nil
+}
+
+// detectHypervisor asks virsh which hypervisor there is. If libvirt does not answer, it
+// is taken for KVM: status then looks for the guest's process.
+func (g *guest) detectHypervisor(ctx context.Context) error {
+	args := []string{"-q"}
+	if g.uri != "auto" && g.uri != "" {
+		args = append(args, "-c", g.uri)
+		if kind, _, ok := strings.Cut(g.uri, ":"); ok {
+			// "qemu+ssh://..."
+			g.kind, _, _ = strings.Cut(kind, "+")
+			return nil
+		}
+	}
+	o, err := g.c.Exec(ctx, agents.ConfigCheckLimit, "virsh", append(args, "version")...)
+	if err != nil {
+		return err
+	}
+	g.kind = "qemu"
+	for _, l := range o.Lines() {
+		if h, ok := strings.CutPrefix(strings.ToLower(l), "running hypervisor: "); ok {
+			h, _, _ = strings.Cut(h, " ")
+			if h == "xen" || h == "lxc" || h == "test" {
+				g.kind = h
+			}
+		}
+	}
+	return nil
+}
+
+// findXML looks for the guest's description in the folders of the parameter path:
+// NAME or NAME.xml.
+func (g *guest) findXML() error {
+	list := g.c.Param("path")
+	if g.xml != "" || list == "" {
+		return nil
+	}
+	for _, dir := range strings.Split(list, ":") {
+		if !path.IsAbs(dir) {
+			continue
+		}
+		for _, f := range []string{path.Join(dir, g.c.Param("name")), path.Join(dir, g.c.Param("name")+".xml")} {
+			text, err := agents.ReadLimited(g.c, f, agents.MaxConfigSize)
+			if err != nil {
+				continue
+			}
+			if !strings.HasPrefix(strings.TrimSpace(string(text)), "<") {
+				return agents.Fail(agents.BadArguments,
+					"%s: %s is not XML; the configuration files of xm are not supported",
+					g.c.Instance(), f)
+			}
+			g.xml = f
+			return nil
+		}
+	}
+	return nil
+}
+
+// guestForAction is findGuest for the other actions, which report every error to rgmanager as status 2.
+func (v vm) guestForAction(ctx context.Context, c *agents.Call) (*guest, error) {
+	g, err := v.findGuest(ctx, c)
+	if err != nil && c.Dialect != agents.OCF {
+		return nil, &agents.Error{Code: agents.BadArguments, Err: err}
+	}
+	return g, err
+}
+
+// noLibvirt reports whether virsh failed because libvirt did not answer: it is
+// being restarted, or it is too busy.
+func noLibvirt(o agents.Output) bool {
+	text := strings.ToLower(o.Text)
+	for _, s := range [...]string{"failed to connect", "cannot recv data", "end of file while reading",
+		"socket is closed", "connection refused", "connection reset", "disconnected"} {
+		if strings.Contains(text, s) {
+			return true
+		}
+	}
+	return o.TimedOut
+}
+
+// unknownIfNoLibvirt marks the failure of a command as no answer if there was none.
+func unknownIfNoLibvirt(o agents.Output, err error) error {
+	if noLibvirt(o) {
+		return platform.NoAnswer(err)
+	}
+	return err
+}
+
+func (v vm) status(ctx context.Context, c *agents.Call) error {
+	g, err := v.guestForAction(ctx, c)
+	if err != nil {
+		return err
+	}
+	s, text := g.state(ctx)
+	c.Debugf("Virtual machine %s is %s", c.Name, text)
+	switch s {
+	case vmOff:
+		return agents.Quiet(agents.NotRunning)
+	case vmGone:
+		return agents.Fail(agents.Generic, "Virtual machine %s is %s", c.Name, text)
+	case vmPaused:
+		c.Warnf("Virtual machine %s is %s, and serves nobody until it is resumed", c.Name, text)
+	}
+	if err := g.checkServes(ctx, s, text); err != nil {
+		return err
+	}
+	if c.Depth >= 10 {
+		return g.runStatusProgram(ctx)
+	}
+	return nil
+}
+
+// runStatusProgram runs the status program, if there is one.
+func (g *guest) runStatusProgram(ctx context.Context) error {
+	words, err := agents.OptionWords(g.c, "status_program")
+	if err != nil || len(words) == 0 || len(words) == 1 && words[0] == "0" {
+		return err
+	}
+	o, err := g.c.Run(ctx, platform.Cmd{Path: words[0], Args: words, Limit: agents.QueryLimit, Env: g.c.Environ()})
+	if err != nil {
+		return err
+	}
+	if o.OK() {
+		return nil
+	}
+	return agents.Fail(max(o.ExitCode, agents.Generic), "status program of %s: %s", g.c.Instance(), o.Summary())
+}
+
+func (v vm) start(ctx context.Context, c *agents.Call) error {
+	g, err := v.guestForAction(ctx, c)
+	if err != nil {
+		return err
+	}
+	switch s, text := g.state(ctx); s {
+	case vmRunning, vmPaused, vmFaulty:
+		c.Infof("Virtual machine %s is already %s", c.Name, text)
+		return g.checkServes(ctx, s, text)
+	case vmUnknown, vmGone, vmLost:
+		// A second instance of the guest would corrupt its disk.
+		return platform.NoAnswer(agents.Fail(agents.Generic,
+			"Virtual machine %s is not started, because it is not known whether it runs: %s", c.Name, text))
+	}
+	if err := g.boot(ctx); err != nil {
+		return err
+	}
+	if words, err := agents.OptionWords(c, "status_program"); err != nil || len(words) == 0 || words[0] == "0" {
+		return nil
+	}
+	var last error
+	c.Poll(ctx, statusProgramPoll, c.Budget(vmWait), func() bool {
+		last = g.runStatusProgram(ctx)
+		return last == nil
+	})
+	if last != nil {
+		return agents.Fail(agents.Generic,
+			"Virtual machine %s was started, but its status program does not succeed: %w",
+			c.Name, last)
+	}
+	return nil
+}
+
+// boot restores the guest from its snapshot, or starts it.
+func (g *guest) boot(ctx context.Context) error {
+	c := g.c
+	g.discardManagedSave(ctx)
+	if restored, err := g.restore(ctx); restored || err != nil {
+		return err
+	}
+	args := []string{"start", "--domain", c.Param("name"), "--force-boot"} // even if the managed save has stayed
+	if g.xml != "" {
+		args = []string{"create", "--file", c.Env.FS.Path(g.xml)}
+	}
+	c.Infof("Starting virtual machine %s", c.Name)
+	o, err := g.virsh(ctx, c.Budget(agents.ActionLimit), args...)
+	if err != nil {
+		return err
+	}
+	if !o.OK() {
+		return unknownIfNoLibvirt(o, agents.Fail(agents.Generic, "start virtual machine %s: %s", c.Name, o.Summary()))
+	}
+	return nil
+}
+
+func (v vm) stop(ctx context.Context, c *agents.Call) error {
+	g, err := v.connect(ctx, c)
+	switch code := agents.Code(err); {
+	case (code == agents.BadArguments || code == agents.NotInstalled) && (&guest{c: c}).qemuPID() == 0:
+		c.Warnf("%v; virtual machine %s has no process here", err, c.Name)
+		return nil
+	case err != nil:
+		return err
+	}
+	s, text := g.state(ctx)
+	switch s {
+	case vmOff:
+		g.discardManagedSave(ctx)
+		return nil
+	case vmGone:
+		return nil
+	case vmUnknown:
+		return platform.NoAnswer(
+			agents.Fail(agents.Generic, "Virtual machine %s: it is not known whether it runs: %s", c.Name, text))
+	}
+	if g.isLocalQEMU() {
+		c.Resume(v.kill, g.qemuProcesses()...)
+	}
+	if snap := g.snapshot(); snap != "" && (s == vmRunning || s == vmPaused) {
+		err := g.save(ctx, snap)
+		if err == nil {
+			return nil
+		}
+		c.Warnf("Save virtual machine %s: %v; it is shut down instead", c.Name, err)
+	}
+	wait := g.shutdownWait()
+	if s == vmRunning { // no other guest can be asked
+		if g.shutDown(ctx, wait) {
+			return nil
+		}
+		text = "still running after " + wait.String()
+	}
+	if c.Bool("no_kill") {
+		return agents.Fail(agents.Generic,
+			"Virtual machine %s did not shut down (%s), and no_kill forbids to destroy it",
+			c.Name, text)
+	}
+	return g.destroy(ctx, v.kill, min(wait, vmWait))
+}
+
+// shutdownWait is how long the guest may take to shut down.
+func (g *guest) shutdownWait() time.Duration {
+	switch {
+	case g.c.Timeout <= 0:
+		return vmWait
+	case g.c.Dialect == agents.OCF:
+		return g.c.Timeout / 2 // Pacemaker insists: half is for destroy
+	}
+	return g.c.Timeout
+}
+
+// isOff reports whether the guest is proven to be off.
+func (g *guest) isOff(ctx context.Context) bool {
+	s, _ := g.state(ctx)
+	return s == vmOff || s == vmGone
+}
+
+// shutDown asks the guest to shut down, and reports whether it has. It repeats the request until libvirt takes it:
+// libvirtd may be restarting.
+func (g *guest) shutDown(ctx context.Context, wait time.Duration) bool {
+	c := g.c
+	c.Infof("Shutting down virtual machine %s", c.Name)
+	asked, warned := false, false
+	return c.Poll(ctx, vmPoll, wait, func() bool {
+		if !asked {
+			err := c.ExecChecked(ctx, agents.QueryLimit, "virsh", g.args("shutdown", "--domain", c.Param("name"))...)
+			if !warned {
+				c.Warn(err)
+			}
+			asked, warned = err == nil, true
+		}
+		return g.isOff(ctx)
+	})
+}
+
+// destroy ends the guest at once. If libvirt cannot do that, the agent sends the same signals to QEMU itself.
+func (g *guest) destroy(ctx context.Context, kill agents.Kill, wait time.Duration) error {
+	c := g.c
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	c.Warnf("Destroying virtual machine %s", c.Name)
+	o, err := g.virsh(ctx, agents.QueryLimit, "destroy", "--domain", c.Param("name"))
+	if err != nil {
+		return err
+	}
+	if !o.OK() && g.isLocalQEMU() && ctx.Err() == nil {
+		c.Warnf("libvirt cannot destroy %s: %s", c.Name, o.LastLine())
+		c.Terminate(ctx, kill, g.qemuProcesses)
+	}
+	if c.Poll(ctx, vmPoll, wait, func() bool { return g.isOff(ctx) }) {
+		return nil
+	}
+	return unknownIfNoLibvirt(o,
+		agents.Fail(agents.Generic, "Virtual machine %s could not be destroyed: %s", c.Name, o.LastLine()))
+}
+
+// migrate moves the guest to another node: the word after the action, or what
+// Pacemaker says.
+func (v vm) migrate(ctx context.Context, c *agents.Call) error {
+	g, err := v.guestForAction(ctx, c)
+	if err != nil {
+		return err
+	}
+	target := c.Env.Getenv("OCF_RESKEY_CRM_meta_migrate_target")
+	if len(c.Args) > 0 {
+		target = c.Args[0]
+	}
+	bad := func(r rune) bool { return r <= ' ' || strings.ContainsRune("/\\?#%@\"'", r) }
+	if target == "" || target[0] == '-' || strings.ContainsFunc(target, bad) {
+		return agents.Fail(agents.BadArguments, "%s: migrate needs the name of a node, not %q", c.Instance(), target)
+	}
+	args, err := g.migrateArgs(target)
+	if err != nil {
+		return err
+	}
+	c.Infof("Migrating virtual machine %s to %s", c.Name, target)
+	o, err := g.virsh(ctx, c.Budget(agents.ActionLimit), args...)
+	if err != nil {
+		return err
+	}
+	if o.OK() {
+		return nil
+	}
+	return g.migrateError(ctx, target, o)
+}
+
+// migrateArgs returns the arguments of virsh for a migration to a node.
+func (g *guest) migrateArgs(target string) ([]string, error) {
+	c := g.c
+	host, err := g.migrationHost(target)
+	if err != nil {
+		return nil, err
+	}
+	uri := c.Param("migration_uri")
+	if uri == "" || uri == "auto" {
+		uri = g.kind + "+ssh://%s/system"
+		if g.kind == "xen" {
+			uri = "xenmigr://%s/"
+		}
+	}
+	uri = strings.ReplaceAll(uri, "%s", host)
+	args := []string{"migrate"}
+	if c.Param("migrate") != "pause" {
+		args = append(args, "--live")
+	}
+	more, err := agents.OptionWords(c, "migrate_options")
+	if err != nil {
+		return nil, err
+	}
+	tunnelled := g.kind == "qemu" && c.Bool("tunnelled")
+	if tunnelled {
+		args = append(args, "--tunnelled", "--p2p")
+	}
+	args = append(append(args, more...), c.Param("name"), uri)
+	if g.kind == "qemu" && !tunnelled {
+		args = append(args, "tcp:"+host)
+	}
+	return args, nil
+}
+
+// migrateError turns a failed migration into a status that says where the guest is.
+func (g *guest) migrateError(ctx context.Context, target string, o agents.Output) error {
+	c := g.c
+	code := agents.Generic
+	switch s, text := g.state(ctx); {
+	case s == vmOff && text == unknownToLibvirt:
+		code = agents.NotConfigured
+	case c.Dialect != agents.OCF && (s == vmRunning || s == vmPaused):
+		code = migrateUncertain
+	}
+	return agents.Fail(code, "migrate virtual machine %s to %s: %s", c.Name, target, o.Summary())
+}
+
+// migrationHost is the host to migrate to for a node: "node:host,node:host".
+func (g *guest) migrationHost(node string) (string, error) {
+	host := node
+	for _, pair := range strings.Split(g.c.Param("migration_mapping"), ",") {
+		if n, h, ok := strings.Cut(strings.TrimSpace(pair), ":"); ok && n == node && h != "" {
+			host = h
+		}
+	}
+	if host[0] == '-' || strings.ContainsAny(host, " /\\?#@") {
+		return "", agents.Fail(agents.BadArguments, "%s: migration_mapping gives %q for %s; it must be a host",
+			g.c.Instance(), host, node)
+	}
+	return host, nil
+}

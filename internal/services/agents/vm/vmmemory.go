@@ -1,0 +1,184 @@
+// This file handles the saved memory of a guest. That memory contains the caches of its file systems, so resuming it
+// after the disk has changed corrupts the disk. Booting the guest instead does no more harm than a power cut.
+
+package vm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// stampSuffix, after the name of a snapshot, names the file with the stamps of the snapshot and of the guest's disks.
+const stampSuffix = ".disks"
+
+// snapshot is the file that a stop saves the guest to: the parameter, or a file
+// of the guest's name in the folder that the parameter names.
+func (g *guest) snapshot() string {
+	snap := g.c.Param("snapshot")
+	if !path.IsAbs(snap) {
+		return ""
+	}
+	if info, err := g.c.Env.FS.Stat(snap); err == nil && info.IsDir() {
+		return path.Join(snap, g.c.Param("name"))
+	}
+	return snap
+}
+
+// stamp returns a line with the size of a file and the time of its last write. Only a regular file keeps track of
+// writes from other nodes. It is opened, so that NFS asks its server (nfs(5), "Close-to-open cache consistency").
+func (g *guest) stamp(file string) (string, error) {
+	info, err := g.c.Env.FS.Stat(file)
+	if err != nil {
+		return "", err
+	}
+	if !info.Mode().IsRegular() {
+		return "", fmt.Errorf("%s is not a regular file, so nothing would show a write from another node", file)
+	}
+	f, err := g.c.Env.FS.Open(file)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	info, err = f.Stat()
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%d:%d %s\n", info.Size(), info.ModTime().UnixNano(), file), nil
+}
+
+// diskFiles lists the images that the running guest can write to. It fails if a disk has no stamp.
+func (g *guest) diskFiles(ctx context.Context) (files []string, err error) {
+	o, err := g.virsh(ctx, agents.QueryLimit, "dumpxml", "--domain", g.c.Param("name"))
+	if err == nil && !o.OK() {
+		err = errors.New(o.LastLine())
+	}
+	if err != nil {
+		return nil, err
+	}
+	doc, err := xmldoc.Parse("the output of virsh dumpxml", []byte(o.Stdout))
+	if err != nil {
+		return nil, err
+	}
+	for _, devices := range doc.Root.ChildrenNamed("devices") {
+		for _, d := range devices.ChildrenNamed("disk") {
+			source := d.Child("source")
+			if source == nil || d.Child("readonly") != nil {
+				continue
+			}
+			if !source.Has("file") {
+				return nil, fmt.Errorf("on a disk of type %s, nothing would show a write from another node",
+					d.Get("type"))
+			}
+			if _, err := g.stamp(source.Get("file")); err != nil {
+				return nil, err
+			}
+			files = append(files, source.Get("file"))
+		}
+	}
+	return files, nil
+}
+
+// save saves the guest to a snapshot, and succeeds if it is off afterwards.
+func (g *guest) save(ctx context.Context, snap string) error {
+	c := g.c
+	files, err := g.diskFiles(ctx)
+	if err != nil {
+		return err
+	}
+	c.Infof("Saving virtual machine %s to %s", c.Name, snap)
+	o, err := g.virsh(ctx, c.Budget(agents.ActionLimit), "save", "--domain", c.Param("name"), "--file",
+		c.Env.FS.Path(snap))
+	if err != nil {
+		return err
+	}
+	if s, _ := g.state(ctx); !o.OK() || s != vmOff {
+		return errors.New(o.Summary())
+	}
+	if err := g.writeStamps(snap, files); err != nil {
+		c.Warnf("Virtual machine %s will boot at its next start: %v", c.Name, err)
+	}
+	return nil
+}
+
+func (g *guest) writeStamps(snap string, disks []string) error {
+	var all strings.Builder
+	for _, file := range append([]string{snap}, disks...) {
+		line, err := g.stamp(file)
+		if err != nil {
+			return err
+		}
+		all.WriteString(line)
+	}
+	return g.c.Env.FS.WriteFile(snap+stampSuffix, []byte(all.String()), 0o600)
+}
+
+// staleness says why a snapshot must not be restored, or returns "". After an error, the next node may know more.
+func (g *guest) staleness(snap string) (why string, err error) {
+	stamps, err := agents.ReadLimited(g.c, snap+stampSuffix, agents.MaxConfigSize)
+	if err != nil && !agents.IsMissing(err) {
+		return "", err
+	}
+	if len(stamps) == 0 {
+		return "no stop has recorded the state of its disks", nil
+	}
+	for line := range strings.Lines(string(stamps)) {
+		_, file, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
+		now, err := g.stamp(file)
+		if err != nil && !agents.IsMissing(err) {
+			return "", err
+		}
+		if now != line {
+			return file + " has changed since it was saved", nil
+		}
+	}
+	return "", nil
+}
+
+// restore resumes the guest from its snapshot, if it has one that fits its disks.
+func (g *guest) restore(ctx context.Context) (restored bool, err error) {
+	c, snap := g.c, g.snapshot()
+	if snap == "" || !c.Exists(snap) {
+		return false, nil
+	}
+	why, err := g.staleness(snap)
+	if err != nil {
+		return false, fmt.Errorf("compare the disks of %s with its snapshot: %w", c.Name, err)
+	}
+	if why != "" {
+		c.Warnf("Discarding the snapshot %s: %s", snap, why)
+	} else {
+		c.Infof("Restoring virtual machine %s from %s", c.Name, snap)
+		o, err := g.virsh(ctx, c.Budget(agents.ActionLimit), "restore", "--file", c.Env.FS.Path(snap))
+		if err != nil {
+			return false, err
+		}
+		if !o.OK() {
+			return false, unknownIfNoLibvirt(o,
+				agents.Fail(agents.Generic, "restore virtual machine %s from %s: %s", c.Name, snap, o.LastLine()))
+		}
+	}
+	for _, file := range []string{snap + stampSuffix, snap} {
+		if err := c.Env.FS.Remove(file); !agents.IsMissing(err) {
+			c.Warn(err) // the stamps keep what stays from being restored over a later write
+		}
+	}
+	return why == "", nil
+}
+
+// discardManagedSave removes the memory that "virsh managedsave" or libvirt-guests.service has saved. "virsh start"
+// would resume it, however long the guest has run on other nodes since.
+func (g *guest) discardManagedSave(ctx context.Context) {
+	name := g.c.Param("name")
+	o, err := g.virsh(ctx, agents.QueryLimit, "dominfo", "--domain", name)
+	if err != nil || !strings.Contains(strings.Join(strings.Fields(o.Stdout), " "), "Managed save: yes") {
+		return
+	}
+	g.c.Warnf("Discarding the memory of %s that libvirt has saved: another node may change its disks", g.c.Name)
+	g.c.Warn(g.c.ExecChecked(ctx, agents.QueryLimit, "virsh", g.args("managedsave-remove", "--domain", name)...))
+}

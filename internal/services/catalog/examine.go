@@ -1,0 +1,54 @@
+// This file looks at a node before the cluster takes charge of a resource (docs/adr/0087), and from then on while the
+// resource runs elsewhere (docs/adr/0118). It changes nothing.
+
+package catalog
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/initsys"
+	"github.com/haobox/haobox/internal/services/agents/network"
+	"github.com/haobox/haobox/internal/services/agents/ocf"
+	"github.com/haobox/haobox/internal/services/agents/storage"
+	"github.com/haobox/haobox/platform"
+)
+
+// MayProvide reports whether starting a resource of this type may make disks or interfaces appear that the
+// configuration does not name.
+func MayProvide(kind string) bool {
+	known := slices.ContainsFunc(kinds, func(k agents.Kind) bool { return k.Type == kind })
+	return !known || slices.Contains([]string{"script", "ocf", "systemd", "promote"}, kind)
+}
+
+// Examine returns why the resource could not start on this node, or would take an address or disk that is in use. For
+// a file system it also returns the UUID, which must be the same on all nodes.
+func Examine(
+	ctx context.Context, n agents.PreflightResource, env platform.Env, m agents.Machine,
+) (uuid string, err error) {
+	i := slices.IndexFunc(kinds, func(k agents.Kind) bool { return k.Type == n.Type })
+	hasDisk := slices.Contains([]string{"lvm", "fs", "clusterfs"}, n.Type)
+	if i < 0 || n.Type == "service" || n.LateDisks && hasDisk || n.LateNetworks && n.Type == "ip" {
+		return "", nil
+	}
+	c, err := kinds[i].New(m).NewCallFor(env, "validate-all", 0, n.Name, n.Params)
+	if err != nil {
+		return "", err
+	}
+	c.Log = func(slog.Level, string) {}
+	switch n.Type {
+	case "ip":
+		err = network.ExamineAddress(ctx, n, c, m)
+	case "script":
+		err = initsys.ExamineScript(c)
+	case "ocf":
+		err = ocf.CheckInstalled(c)
+	case "lvm":
+		_, err = storage.ExamineLVM(ctx, env, m, n.Params, n.Nodes)
+	case "fs", "clusterfs", "netfs":
+		return storage.ExamineMount(ctx, n, c, m)
+	}
+	return "", err
+}

@@ -1,0 +1,122 @@
+package catalog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/initsys"
+	"github.com/haobox/haobox/internal/services/agents/servers"
+	"github.com/haobox/haobox/platform"
+)
+
+// FindTargets returns the processes, addresses and listening sockets that some resources have on this machine, for a
+// drill. Each Call needs only Env, Type, Name and Params.
+func FindTargets(ctx context.Context, m agents.Machine, resources []*agents.Call) (api.KillTargets, error) {
+	t := api.KillTargets{Processes: map[string][]int{}}
+	var sockets []netip.AddrPort
+	for _, c := range resources {
+		if c.Type == "ip" {
+			text, _, _ := strings.Cut(c.Param("address"), "/")
+			a, _ := netip.ParseAddr(text) // No interface has an address that is invalid.
+			_, found, err := findAddress(m, a)
+			if err != nil {
+				return t, err
+			}
+			if len(found) > 0 {
+				t.Addresses = append(t.Addresses, a)
+			}
+			continue
+		}
+		pids, err := runningProcesses(ctx, m, c)
+		if err != nil {
+			return t, fmt.Errorf("find the processes of %s: %w", c.Instance(), err)
+		}
+		if len(pids) > 0 {
+			t.Processes[c.Instance()] = pids
+		}
+		for _, pid := range pids[:min(len(pids), maxListening)] {
+			sockets = append(sockets, servers.ListeningAt(c, pid)...)
+		}
+	}
+	for _, a := range t.Addresses {
+		for _, s := range sockets {
+			at := netip.AddrPortFrom(a, s.Port())
+			if (s.Addr().Unmap() == a || s.Addr().IsUnspecified()) && !slices.Contains(t.Listeners, at) {
+				t.Listeners = append(t.Listeners, at)
+			}
+		}
+	}
+	return t, nil
+}
+
+// maxListening is how many processes of a resource are asked for their ports. Our choice: a database has hundreds,
+// and each answer is a table of all connections of the machine.
+const maxListening = 8
+
+// runningProcesses lists the processes of a resource in ascending order. A unit has none until it has started.
+func runningProcesses(ctx context.Context, m agents.Machine, c *agents.Call) (pids []int, err error) {
+	if c.Type == "systemd" {
+		if pids, err = initsys.UnitProcesses(ctx, c, m.Units); err != nil {
+			return nil, err
+		}
+	} else {
+		pids = c.PIDs(func(pid int) bool {
+			mine, _ := c.OwnsProcess(pid)
+			return mine && !c.InContainer(pid)
+		})
+	}
+	slices.Sort(pids)
+	return slices.DeleteFunc(pids, func(pid int) bool {
+		return pid < 2 || !agents.Alive(c, pid) || c.IsVital(pid)
+	}), nil
+}
+
+func findAddress(m agents.Machine, a netip.Addr) (agents.Net, []platform.LinkAddr, error) {
+	n, err := m.Net()
+	if err != nil {
+		return nil, nil, err
+	}
+	state, err := n.State()
+	if err != nil {
+		return nil, nil, err
+	}
+	other := func(x platform.LinkAddr) bool { return x.Prefix.Addr() != a }
+	return n, slices.DeleteFunc(slices.Clone(state.Addrs), other), nil
+}
+
+// KillTargets kills the processes. If there are none, it takes the addresses away.
+func KillTargets(m agents.Machine, t api.KillTargets) error {
+	var failures []error
+	killed := false
+	for _, pids := range t.Processes {
+		for _, pid := range pids {
+			err := m.Kill(pid, agents.SIGKILL) // It may have ended with its parent.
+			killed, failures = killed || err == nil, append(failures, err)
+		}
+	}
+	if killed {
+		return nil
+	}
+	if len(failures) > 0 {
+		return failures[0]
+	}
+	if len(t.Addresses) == 0 {
+		return errors.New("the service has neither processes nor addresses here")
+	}
+	for _, a := range t.Addresses {
+		n, found, err := findAddress(m, a)
+		for _, x := range found {
+			err = errors.Join(err, n.Remove(x.Link, x.Prefix))
+		}
+		if err != nil {
+			return fmt.Errorf("remove %v: %w", a, err)
+		}
+	}
+	return nil
+}

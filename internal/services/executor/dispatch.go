@@ -1,0 +1,296 @@
+package executor
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
+)
+
+// This file hands messages, events of the engine and the results of jobs to the parts that they concern.
+
+// replicaAdapter lets cluster.Replica drive a Core, without adding the methods for that to those of Core.
+type replicaAdapter struct{ c *Core }
+
+func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
+	c := m.c
+	msg, err := c.st.Apply(from, c.engine.view, b)
+	if err != nil {
+		c.logBadMessage(from, err)
+		return
+	}
+	effects := c.st.TakeEffects()
+	if beat, ok := msg.(state.HeartbeatMsg); ok {
+		c.leases.takeHeartbeat(from, beat)
+		if effects.NoneAffected {
+			return // a cluster at rest must not look at every service
+		}
+	}
+	c.inspector.noteHandover(from, msg, effects.Changes)
+	c.takeEffects(effects)
+	switch msg := msg.(type) {
+	case state.QueryMsg:
+		c.takeQuery(Query(msg))
+	case state.NotifiedMsg:
+		c.notifier.takeNotified(from, msg)
+	case state.ValidateMsg, state.ValidatedMsg, state.ConfirmInactiveMsg, state.ConfirmInactiveReplyMsg:
+		c.validator.receive(from, msg)
+	}
+	c.heirs.stateChanged()
+	c.services.noteAffected(effects, from == c.self)
+	if from == c.self {
+		c.returned(msg)
+	}
+}
+
+func (m replicaAdapter) Snapshot() []byte { return m.c.st.Snapshot() }
+
+func (m replicaAdapter) Restore(b []byte, replaced bool) {
+	c := m.c
+	c.agenda.all = true
+	st, err := state.Restore(b, c.opt.Newest)
+	if err != nil {
+		c.group.refused = fmt.Errorf("the state of the group: %w", err)
+		what := ""
+		if errors.Is(err, state.ErrVersion) {
+			what = ": install the haobox that the other nodes have, or stop their rgmanagers first"
+		}
+		c.log(platform.LevelErr, "", "%v; rgmanager ends%s", c.group.refused, what)
+		return
+	}
+	c.group.knowsServices = false
+	old := c.st
+	c.st, c.receipts = st, receiptTimes{first: st.LastDecision + 1}
+	c.st = c.st.WithVersion(c.group.agreed.Version)
+	for _, r := range st.OrderedRecords() {
+		was := state.Service{}
+		if o := old.Records[r.Name]; o != nil {
+			was = o.Service
+		}
+		if was != r.Service {
+			c.do(Changed{Old: was, New: r.Service})
+		}
+	}
+	if replaced || c.join.phase == phaseReady {
+		// This node was cut off from the cluster: what it runs is its own only
+		// if the state says so.
+		if c.join.initialized && replaced {
+			c.log(platform.LevelWarning, "",
+				"This node was cut off from the cluster; checking which services it may keep")
+		}
+		c.join.phase = phaseWait
+		for _, id := range slices.Sorted(maps.Keys(c.waitingClients)) {
+			c.do(Reply{ID: id, Result: api.ResultAgain})
+		}
+		clear(c.waitingClients)
+	}
+	clear(c.inFlight)
+	c.disk.save()
+}
+
+func (m replicaAdapter) Changed(v cluster.View, current bool) {
+	m.c.engine.view, m.c.agenda.all = v, true
+	delete(m.c.inFlight, "view")
+	if !v.Has(m.c.self) && m.c.shutdown.left {
+		m.c.finish(0)
+	}
+}
+
+func (m replicaAdapter) Dropped(b []byte) {
+	c := m.c
+	c.agenda.all = true
+	msg, _, err := c.st.Decode(b)
+	if err != nil {
+		return
+	}
+	if q, ok := msg.(state.RequestMsg); ok && c.waitingClients[q.ID] {
+		delete(c.waitingClients, q.ID)
+		c.do(Reply{ID: q.ID, Result: api.ResultAgain})
+	}
+	c.returned(msg)
+}
+
+// Versions implements cluster.Versioned, as the next methods do.
+func (m replicaAdapter) Versions() (oldest, newest uint8) {
+	c := m.c
+	if c.st.Policy.NeedsRoles() || c.conf.policy != nil && c.conf.policy.NeedsRoles() {
+		return state.RolesVersion, c.opt.Newest // an older member would run a service with copies once
+	}
+	return state.Oldest, c.opt.Newest
+}
+
+func (m replicaAdapter) Agreed(a cluster.Agreement) {
+	c := m.c
+	was := c.group.agreed
+	c.group.agreed, c.agenda.all = a, true
+	if a.Outside {
+		if oldest, newest := m.Versions(); !was.Outside {
+			c.log(platform.LevelErr, "",
+				"The other rgmanagers use version %d of their protocol, and this one knows %d to %d: "+
+					"it starts and stops nothing; update the nodes that are behind",
+				a.Version, oldest, newest)
+		}
+		return
+	}
+	if was.Outside {
+		c.log(platform.LevelNotice, "",
+			"The other rgmanagers and this one have version %d of their protocol in common again",
+			a.Version)
+	}
+	c.st = c.st.WithVersion(c.group.agreed.Version)
+}
+
+func (m replicaAdapter) Sum() uint64 { return m.c.st.Checksum() }
+
+func (m replicaAdapter) Differed(members []cluster.Member) {
+	c := m.c
+	c.group.differed++
+	var ids []cluster.NodeID
+	for _, x := range members {
+		ids = append(ids, x.Node)
+	}
+	c.log(platform.LevelAlert, "", "The services as rgmanager of %s knows them differ from those of the others: "+
+		"it takes theirs over. Please report this", c.st.NodeNames(ids))
+}
+
+// returned notes that a message of this node has come back, or never will.
+func (c *Core) returned(m state.Message) {
+	delete(c.inFlight, subject(m))
+	switch m := m.(type) {
+	case state.JoinMsg:
+		if me := c.me(); c.join.phase == phaseJoining && (me == nil || !me.Joined) {
+			// A report that quorum was lost for a moment came first. Join again.
+			c.join.phase = phaseWait
+		}
+	case state.HeirMsg:
+		c.heirs.returned(m)
+	case state.PingMsg:
+		c.pause.lastAnswered = max(c.pause.lastAnswered, m.Serial)
+	case state.ReportMsg:
+		if l := c.services.locals[m.Service]; l != nil {
+			l.reported(m.Kind, m.Epoch)
+		}
+	}
+}
+
+// takeEffects turns what a message has left to do into actions.
+func (c *Core) takeEffects(e state.Effects) {
+	if c.owns(e.ToFence) {
+		c.stopper.requestFencing(e.ToFence)
+	}
+	if e.SettingsChanged {
+		c.disk.save() // before any reply
+	}
+	for _, n := range e.Logs {
+		if n.Node == 0 || n.Node == c.self.Node {
+			c.logNode(n.About, n.Level, n.Service, n.Text)
+		}
+	}
+	for _, r := range e.Replies {
+		if r.To == c.self && c.waitingClients[r.ID] {
+			delete(c.waitingClients, r.ID)
+			c.do(Reply{ID: r.ID, Result: r.Result, Owner: r.Owner, Reason: r.Reason})
+		}
+	}
+	for _, x := range e.Changes {
+		if l := c.services.locals[x.Old.Name]; l != nil && x.New.Name == "" {
+			l.forgetTasks() // if the service is added again, its epochs begin at 0
+		}
+		c.do(Changed(x))
+	}
+	for _, r := range e.Refreshed {
+		c.prober.takeRefreshed(r)
+	}
+	for _, n := range e.Notices {
+		c.notifier.takeNotice(n)
+	}
+	c.receipts.upTo(c.st.LastDecision, c.now)
+	c.validator.wantMoves(e.Moves)
+}
+
+// engineEvent takes an event of the cluster engine.
+func (c *Core) engineEvent(ev cluster.Event) {
+	switch ev := ev.(type) {
+	case cluster.Membership:
+		c.setMembers(ev)
+		return
+	case cluster.Lost:
+		c.stopper.engineLost()
+		return
+	case cluster.Quorum:
+		c.stopper.quorumChanged(ev)
+		return // passQuorumToReplica passes it on to the replica
+	case cluster.View:
+		c.engine.noteLeft(ev.Left)
+	}
+	if !c.engine.lost {
+		send, err := c.rep.Step(ev)
+		if err != nil {
+			c.log(platform.LevelErr, "", "%v", err)
+		}
+		for _, b := range send {
+			c.do(Send{Payload: b})
+		}
+	}
+}
+
+// takeResult acts on the result of a job that ran to its end.
+func (c *Core) takeResult(j *job, res resource.Result) {
+	l, ok := j.service, res&resource.Failure == 0
+	if ok && l.tree != nil && j.op != resource.Stop && j.op != resource.Status && l.tree.Lack().Essential {
+		ok = false
+	}
+	if l.tree != nil && l.tree.Lack().Retried && j.reason != "" && j.op != resource.Status {
+		l.leftOutFor = j.reason
+	}
+	switch j.purpose {
+	case forTask:
+		c.worker.taskDone(j, ok)
+	case forTakeover:
+		c.heirs.takeoverDone(j, ok)
+	case forStatus:
+		c.worker.statusDone(j, res)
+	case forWatch:
+		if !ok && !l.checkFailed {
+			c.log(platform.LevelErr, l.name, "Service %s failed, and this rgmanager may not restart it: "+
+				"it does not know the version of the others", l.name)
+		}
+		l.checkFailed = !ok
+	case forRepair:
+		c.worker.localRepairDone(j, ok)
+	case forInit:
+		l.initDone = true
+		l.stopFailed = l.stopFailed && l.possiblyRunning // a failure counts only if something may be running
+	case forAdopt:
+		c.joiner.adoptDone(l, ok)
+	case forDisowned:
+		c.heirs.noteStop()
+		if !ok && !c.emergency.active() {
+			c.rebootIfUnstoppable(l)
+		}
+	case forRetry:
+		if !ok {
+			c.log(platform.LevelErr, l.name,
+				"Service %s still cannot be stopped here: %s; repair that, or this node reboots if it loses quorum",
+				l.name, j.reason)
+		}
+	case forStray:
+		c.prober.strayStopped(j, ok)
+	case forUpdate:
+		c.reconfig.updateDone(j, ok)
+	}
+}
+
+// agentEnded offers the end of an agent to each part that runs agents. Run IDs are unique, so at most one takes it.
+func (c *Core) agentEnded(ev AgentEnded) {
+	c.jobs.runEnded(ev)
+	c.sequences.callEnded(ev)
+	c.validator.validationEnded(ev)
+	c.inspector.inspectionEnded(ev)
+}

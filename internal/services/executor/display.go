@@ -1,0 +1,209 @@
+package executor
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+// The replicated state says who is responsible for a service, which is not always what
+// the service does. This file says what people are shown (docs/adr/0063). It decides nothing.
+
+// Report returns Status as it is shown to people and their programs. A service is started only if it is thought to be
+// running, and one whose node is out of reach is "recovering". Each service says what it waits for, and each node says
+// which service would stay down if it were lost.
+func (rr *reporter) Report() Status {
+	s, st := rr.st, rr.Status()
+	st.OldestMember = rr.isOldestMember()
+	for i := range st.Services {
+		g := &st.Services[i]
+		r := s.Records[g.Name]
+		g.Wait, g.State = rr.wait(r), rr.shownState(r)
+		g.StateName, g.Replication = g.State.String(), s.Replication(r)
+		if g.State != api.ServiceStarted {
+			g.Role = ""
+		}
+		if g.State == api.ServiceStopped && g.Owner != 0 {
+			g.LastOwner, g.LastOwnerName, g.Owner, g.OwnerName = g.Owner, g.OwnerName, 0, ""
+		}
+	}
+	for i, n := range s.Nodes {
+		st.Nodes[i].Joining, st.Nodes[i].StrandedOnLoss = n.Member && !n.Joined, s.Placer.StrandedByLossOf(n)
+		if n.Alive() {
+			st.Nodes[i].Readiness = n.Readiness
+		}
+	}
+	return st
+}
+
+// shownState returns the state that is true of a service, as far as this node can tell.
+func (rr *reporter) shownState(r *state.Record) api.ServiceState {
+	n, l := rr.st.Node(r.Owner), rr.services.locals[r.Name]
+	switch {
+	case n == nil || rr.hasQuorum() && !rr.away(n.ID) && !rr.st.OwnerLost(r):
+		return r.State
+	case n.ID == rr.self.Node && (l == nil || !l.possiblyRunning):
+		return api.ServiceStopped
+	case n.ID == rr.self.Node && !l.started:
+		return api.ServiceStopping
+	case n.ID == rr.self.Node:
+		return r.State
+	case rr.hasQuorum() && !rr.away(n.ID) && n.ServicesKnown && !(n.Member && n.Instance == r.OwnerInstance):
+		return r.State // only its rgmanager has ended, and services outlive that
+	}
+	return api.ServiceRecovering
+}
+
+// wait returns what a service waits for.
+func (rr *reporter) wait(r *state.Record) api.Wait {
+	s := rr.st
+	switch {
+	case rr.adopter.leftAlone[r.Name] != "":
+		return api.Wait{For: api.WaitForCleanup, On: s.NodeName(rr.self.Node), Text: rr.adopter.leftAlone[r.Name]}
+	case r.Owner == 0 && (r.State == api.ServiceDisabled || r.State == api.ServiceFailed):
+		return api.Wait{}
+	case !rr.hasQuorum():
+		return api.Wait{For: api.WaitForQuorum, On: "", Text: "waits for quorum"}
+	case r.Owner != 0 && (rr.away(r.Owner) || s.OwnerLost(r)):
+		return rr.waitForOwner(r)
+	case r.Refresh.Doubt != "" && (r.Task == state.NoTask || r.Refresh.Asking()):
+		return api.Wait{For: api.WaitForRefresh, Text: r.Refresh.Doubt}
+	case r.WaitsForHeir():
+		return rr.waitForHeir(r)
+	case r.Task == state.NoTask && r.Owner == 0:
+		return rr.waitToStart(r)
+	case s.Constraints.Blocker(r) != nil:
+		on := s.Constraints.Blocker(r).Name
+		return api.Wait{For: api.WaitForService, On: on, Text: "waits until " + on + " has stopped"}
+	case s.Pairs.AwaitsSyncStandby(r):
+		return api.Wait{For: api.WaitForAgent, On: s.NodeName(r.Owner),
+			Text: "waits until the next node is the synchronous standby"}
+	}
+	for _, id := range r.PendingProbes {
+		if !s.Node(id).Alive() {
+			return rr.waitForNode(api.WaitForOwner, id)
+		}
+	}
+	return rr.waitForAgent(r)
+}
+
+// waitForOwner also names the heir. Only that node knows of its takeover until the cluster has noticed.
+func (rr *reporter) waitForOwner(r *state.Record) api.Wait {
+	w := rr.waitForNode(api.WaitForOwner, r.Owner)
+	switch _, off := rr.offProofs[r.Owner]; {
+	case rr.services.takingOver(r.Name) && rr.services.locals[r.Name].started:
+		w.Text += "; its heir " + rr.st.NodeName(rr.self.Node) + " runs it already"
+	case off && r.Heir != 0 && r.Heir != rr.self.Node:
+		w.Text += "; its heir " + rr.st.NodeName(r.Heir) + " may run it already"
+	}
+	return w
+}
+
+func (rr *reporter) waitForNode(why api.Obstacle, id cluster.NodeID) api.Wait {
+	name := rr.st.NodeName(id)
+	switch {
+	case !slices.Contains(rr.engine.members, id):
+		return api.Wait{For: why, On: name, Text: state.WhyOwnerGone(name)}
+	case rr.away(id):
+		return api.Wait{For: why, On: name, Text: "waits until the cluster has noticed that " + name + " is off"}
+	}
+	return api.Wait{For: why, On: name, Text: "waits until rgmanager on " + name + " has joined"}
+}
+
+func (rr *reporter) waitForHeir(r *state.Record) api.Wait {
+	s := rr.st
+	heir := s.NodeName(r.Heir)
+	if s.Node(r.Heir).Alive() || s.Node(r.AppointedBy).Alive() {
+		return api.Wait{For: api.WaitForLease, On: heir,
+			Text: "waits until its heir " + heir + " has answered, or its lease has run out"}
+	}
+	w := rr.waitForNode(api.WaitForNode, r.Heir)
+	w.Text += ", because that node is its heir"
+	return w
+}
+
+// waitToStart asks what State.startObstacle asks, in the same order.
+func (rr *reporter) waitToStart(r *state.Record) api.Wait {
+	s := rr.st
+	switch unknown := s.UnknownNodes(); {
+	case s.DisarmedUntil != 0:
+		return api.Wait{For: api.WaitForArming, On: "", Text: "waits until the cluster is armed"}
+	case s.Unmanaged(r):
+		return api.Wait{For: api.WaitForThaw, On: "", Text: "waits until it is unfrozen"}
+	case s.Locked:
+		return api.Wait{For: api.WaitForUnlock, On: "", Text: "waits until services are unlocked"}
+	case s.Clones.MayRunUnseen(r):
+		return rr.waitForNode(api.WaitForNode, unknown[0])
+	case !s.Constraints.DependencyMet(r):
+		_, on := s.Constraints.Dependency(r)
+		return api.Wait{For: api.WaitForDependency, On: on, Text: s.Constraints.MissingDependency(r)}
+	case s.Constraints.Predecessor(r) != nil:
+		return api.Wait{For: api.WaitForService, On: s.Constraints.Predecessor(r).Name,
+			Text: "waits for " + s.Constraints.Predecessor(r).Name}
+	case s.Clones.Surplus(r):
+		return api.Wait{For: api.WaitForVacancy, On: "", Text: "is spare: enough copies run"}
+	}
+	placement := s.Placer.Place(r, 0)
+	switch {
+	case placement.Node == 0:
+		return s.Placer.WaitForPlace(r, placement.Candidates)
+	case r.RetryAt == 0: // a person has stopped it
+		return api.Wait{}
+	case r.StateChangedAt == 0:
+		return api.Wait{
+			For: api.WaitForConfig, On: "", Text: "waits until its failover domain has the new configuration",
+		}
+	}
+	if s.PolicyOf(r).Sensor {
+		return api.Wait{For: api.WaitForRetry, Text: "no host answers, and it is tried again every few seconds"}
+	}
+	return api.Wait{For: api.WaitForRetry, Text: "no node could start it, and it is tried again within a minute"}
+}
+
+// waitForAgent names the agent if it runs on this node.
+func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
+	l, self := rr.services.locals[r.Name], rr.st.NodeName(rr.self.Node)
+	if l != nil && l.job != nil && len(l.job.runs) > 0 && r.Task != state.TaskConvalesce &&
+		(l.job.purpose == forTask || l.job.purpose == forUpdate) {
+		step := l.job.runs[0].step
+		if giver := rr.services.formerHolder(step.Node); giver != nil && l.job.runs[0].waitLogged {
+			return api.Wait{For: api.WaitForResource, On: giver.name,
+				Text: "waits until " + giver.name + " has stopped " + step.Node.ID()}
+		}
+		if l.job.purpose == forUpdate {
+			return api.Wait{For: api.WaitForAgent, On: self,
+				Text: "changes over to the new configuration, and waits for the " + step.Action + " of " +
+					step.Node.ID()}
+		}
+		return api.Wait{For: api.WaitForAgent, On: self,
+			Text: "waits for the " + step.Action + " of " + step.Node.ID() + " on " + self}
+	}
+	switch {
+	case len(r.PendingProbes) > 0:
+		return api.Wait{For: api.WaitForAgent, On: rr.st.NodeName(r.PendingProbes[0]),
+			Text: "is being looked for on " + rr.st.NodeNames(r.PendingProbes)}
+	case r.Task == state.TaskConvalesce:
+		return api.Wait{For: api.WaitForRepair, On: rr.st.NodeName(r.Owner), Text: "a part of it is being repaired"}
+	case r.Refresh.Asking():
+		return api.Wait{For: api.WaitForAgent, On: self, Text: "waits until related services have been looked for"}
+	case r.Task != state.NoTask:
+		return api.Wait{
+			For: api.WaitForAgent, On: rr.st.NodeName(r.Owner),
+			Text: "waits for its agents on " + rr.st.NodeName(r.Owner),
+		}
+	case l != nil && l.started && l.unchecked != "":
+		return api.Wait{For: api.WaitForCheck, On: self, Text: "cannot check " + l.unchecked + ": " + unknownReason}
+	}
+	return api.Wait{}
+}
+
+// isOldestMember reports whether this node has been a working member for longer than all others.
+// Joins have an agreed order, so one node of the quorate part is.
+func (rr *reporter) isOldestMember() bool {
+	return rr.join.phase == phaseReady && !slices.ContainsFunc(rr.join.earlierMembers, func(e state.Node) bool {
+		n := rr.st.Node(e.ID)
+		return n.Alive() && n.Instance == e.Instance && n.JoinSerial == e.JoinSerial
+	})
+}

@@ -1,0 +1,48 @@
+package executor
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+// A query asks all members what they see on their machines, for "haobox status" and
+// "haobox doctor". The core only carries the question and the answers: they are no part of
+// the state, and nothing is decided on them.
+
+// Query is a question to all members, or an answer. As an Event it is sent. It then
+// arrives as an Action: a question on all nodes of QueryTargets, an answer on the node that asked.
+type Query state.QueryMsg
+
+func (Query) isEvent()  {}
+func (Query) isAction() {}
+
+// QueryTargets returns the nodes that a question would reach now. This one is always among them.
+func (nd *node) QueryTargets() []cluster.NodeID {
+	nodes := []cluster.NodeID{nd.self.Node}
+	for _, n := range nd.st.Nodes {
+		if nd.maySend() && n.Alive() && n.ID != nd.self.Node {
+			nodes = append(nodes, n.ID)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}
+
+// sendQuery sends a question or an answer. What is for this node needs no message.
+func (nd *node) sendQuery(m Query) {
+	if m.Asker == nd.self {
+		nd.do(m)
+	}
+	if nd.maySend() && (m.From == 0 || m.Asker != nd.self) {
+		nd.broadcast(state.QueryMsg(m))
+	}
+}
+
+// takeQuery hands on what has arrived for this node.
+func (nd *node) takeQuery(m Query) {
+	if question, own := m.From == 0, m.Asker == nd.self; question != own {
+		nd.do(m)
+	}
+}

@@ -1,0 +1,183 @@
+package executor
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// sequence is a series of agent calls on the resources of a copy that is not an operation on its tree: a promotion, a
+// demotion, a notification, a probe, or a step of the replication.
+//
+// Each call may depend on the result of the one before, so a sequence is written as straight code and runs as a
+// coroutine. It yields while it waits for an agent. The state may be replaced meanwhile.
+type sequence struct {
+	// owner is set when the sequence is added.
+	owner *sequencer
+	// copy is the service whose agents run. Only the sequences of probes also run for services that are no copies.
+	copy *localService
+	// may reports whether the next agent may run now.
+	may func() bool
+	// routine says that the sequence only keeps the replication going. It gives way to a promotion and to a stop.
+	routine bool
+	// stopOf is the job that begins with this sequence, a demotion, or nil.
+	stopOf *job
+	// served is the run of a <promote> that this sequence stands for, or nil.
+	served *run
+
+	resume   func() (struct{}, bool)
+	stop     func()
+	yield    func(struct{}) bool
+	runID    uint64 // of the agent that is running, or 0
+	ended    AgentEnded
+	canceled bool
+}
+
+// sequencer runs the sequences of this node.
+//
+//   - Only the oldest sequence of a service runs, and it starts no agent while one of the service's job is running.
+//     The job in turn waits for the sequences of a copy. So no two agent calls of a copy overlap.
+//   - The function of a sequence always runs to its end, even if the sequence was canceled before it began. Its calls
+//     then fail at once. So it can rely on its own clean-up.
+//   - Sequences go on only within advance, so they never run at the same time as the rest of the core.
+type sequencer struct {
+	*node
+	disk     *settingsStore
+	services *serviceTable
+	health   *healthMonitor
+
+	// all are in the order in which they were added.
+	all []*sequence
+	// onServed gives the job runner the result of a sequence that has stood in for one of its agents.
+	onServed func(AgentEnded)
+}
+
+// add queues a sequence. do runs in its turn, also if the sequence was canceled before.
+func (sq *sequencer) add(seq *sequence, do func(*sequence)) {
+	seq.owner = sq
+	seq.resume, seq.stop = iter.Pull(func(yield func(struct{}) bool) {
+		seq.yield = yield
+		do(seq)
+	})
+	sq.all = append(sq.all, seq)
+}
+
+// has reports whether a sequence of a copy is running or waiting.
+func (sq *sequencer) has(l *localService) bool {
+	return slices.ContainsFunc(sq.all, func(seq *sequence) bool { return seq.copy == l })
+}
+
+// advance lets the first sequence of each copy go on, and reports whether any has ended.
+func (sq *sequencer) advance() (ended bool) {
+	var busy []*localService
+	for _, seq := range slices.Clone(sq.all) {
+		if slices.Contains(busy, seq.copy) || sq.exited {
+			continue
+		}
+		_, waits := seq.resume()
+		if waits {
+			busy = append(busy, seq.copy)
+			continue
+		}
+		sq.all, ended = remove(sq.all, seq), true
+		if seq.served != nil {
+			seq.ended.ID = seq.served.id
+			sq.onServed(seq.ended)
+		}
+	}
+	return ended
+}
+
+// byRun returns the sequence whose agent has a run ID, or nil.
+func (sq *sequencer) byRun(id uint64) *sequence {
+	if i := slices.IndexFunc(sq.all, func(seq *sequence) bool { return seq.runID == id }); i >= 0 {
+		return sq.all[i]
+	}
+	return nil
+}
+
+// cancel kills the agents of the sequences that match, makes their next calls fail, and reports whether there were
+// any.
+func (sq *sequencer) cancel(match func(*sequence) bool) (any bool) {
+	for _, seq := range sq.all {
+		if !match(seq) {
+			continue
+		}
+		if !seq.canceled && seq.runID != 0 {
+			sq.do(KillAgent{ID: seq.runID})
+		}
+		seq.canceled, any = true, true
+	}
+	return any
+}
+
+// dispensable reports whether no job waits for the sequence.
+func (seq *sequence) dispensable() bool { return seq.served == nil && seq.stopOf == nil }
+
+// await waits until something is true. It reports false if the sequence is canceled first.
+func (seq *sequence) await(done func() bool) bool {
+	for !seq.canceled && !done() {
+		seq.yield(struct{}{}) // Close cancels a sequence before it stops it
+	}
+	return !seq.canceled
+}
+
+// run runs an agent of the copy, and waits for its end.
+func (seq *sequence) run(call resource.Call) AgentEnded {
+	sq := seq.owner
+	mayRun := func() bool { return !seq.copy.job.running() && seq.may() && (call.Probe || !sq.disk.adopting()) }
+	permitted := seq.await(mayRun)
+	if !permitted {
+		return AgentEnded{Exit: 1, Reason: call.Action + " of " + call.Node.ID() + " was broken off"}
+	}
+	seq.runID = sq.newRunID()
+	sq.do(RunAgent{ID: seq.runID, Service: seq.copy.name, Call: call, FailureExpected: call.Probe || call.Copy.Probe})
+	for seq.runID != 0 {
+		if !seq.yield(struct{}{}) {
+			return AgentEnded{Exit: 1}
+		}
+	}
+	return seq.ended
+}
+
+// call runs an action of a resource, with what change adds to the facts about the copies. change may be nil. An action
+// that the agent lacks succeeds.
+func (seq *sequence) call(n *resource.Node, action string, change func(*resource.Copy)) AgentEnded {
+	call, has := n.CallFor(action)
+	if !has {
+		return AgentEnded{}
+	}
+	call.Copy = seq.owner.services.describeCopy(seq.copy)
+	if action == "status" {
+		call.Enforced = n.EnforceTimeouts
+	}
+	if change != nil {
+		change(call.Copy)
+	}
+	end := seq.run(call)
+	if action == "status" {
+		seq.owner.health.note(seq.copy, end)
+	}
+	return end
+}
+
+// callEnded takes the end of an agent, if it belongs to a sequence. That goes on with the next call of advance.
+func (sq *sequencer) callEnded(ev AgentEnded) {
+	if seq := sq.byRun(ev.ID); seq != nil {
+		seq.runID, seq.ended = 0, ev
+	}
+}
+
+// close ends the coroutines of all sequences.
+func (sq *sequencer) close() {
+	for _, seq := range sq.all {
+		seq.canceled = true
+		seq.stop()
+	}
+}
+
+// routine returns a sequence that keeps the replication going.
+func (sq *sequencer) routine(l *localService) *sequence {
+	return &sequence{copy: l, routine: true, may: sq.MayAct}
+}

@@ -1,0 +1,97 @@
+package executor
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+// settingsStore holds the settings that outlive a reboot: what administrators have decided, and the pairs.
+//
+// A save takes time and may fail, so the store tells what it has asked to be saved from what is known to be on the
+// disk. A decision that must survive a crash waits for onDisk. A pair that this node has made is in settings before
+// the others hear of it, and a state that does not have it yet never removes it from there.
+type settingsStore struct {
+	*node
+
+	// settings are those of the last SaveSettings. The daemon may still be reading them, so they are replaced and
+	// never changed in place.
+	settings state.Settings
+	// onDisk are those of the last SettingsSaved, and saves counts these events.
+	onDisk state.Settings
+	saves  int
+}
+
+// adopting reports whether an adoption is open, as far as this node knows.
+func (ss *settingsStore) adopting() bool {
+	var newest state.Settings
+	newest.Merge(ss.settings.Get(state.SettingDisarmed, ""), ss.st.Settings.Get(state.SettingDisarmed, ""))
+	return newest.Get(state.SettingDisarmed, "").Until == api.AdoptionEnd
+}
+
+// save saves the settings of the state if they have changed. Until this node has joined, the state may lack some that
+// were saved here, so these are kept. Afterwards the state has all of them, and one that it lacks was removed on
+// purpose.
+func (ss *settingsStore) save() {
+	all := slices.Clone(ss.st.Settings)
+	if ss.join.phase != phaseReady {
+		all.Merge(ss.settings...)
+	}
+	for _, x := range ss.settings {
+		if x.What == state.SettingPair { // it is saved before the others hear of it
+			all.Merge(x)
+		}
+	}
+	if !slices.Equal(all, ss.settings) {
+		ss.do(SaveSettings{Settings: all, Background: slices.EqualFunc(all, ss.settings, sameButForPosition)})
+		ss.settings = all
+	}
+}
+
+// noteSaved records which settings have reached the disk.
+func (ss *settingsStore) noteSaved(ev SettingsSaved) {
+	ss.onDisk = ev.Settings
+	ss.saves++
+}
+
+// rewrite saves the settings although they have not changed, to find out whether the disk can be written.
+func (ss *settingsStore) rewrite(background bool) {
+	ss.do(SaveSettings{Settings: ss.settings, Background: background})
+}
+
+// pair returns the newest pair that this node knows of.
+func (ss *settingsStore) pair(clone string) state.Pair {
+	own, agreed := ss.settings.Pair(clone), ss.st.Settings.Pair(clone)
+	all := state.Settings{own.Setting()}
+	all.Merge(agreed.Setting())
+	return all.Pair(clone)
+}
+
+// nextPair returns the next pair, with this node as its primary.
+func (ss *settingsStore) nextPair(l *localService, syncStandby string) state.Pair {
+	return ss.pair(l.clone).Next(ss.now.Unix(), ss.st.NodeName(ss.self.Node), syncStandby)
+}
+
+// savePair asks for a new pair to be saved, and returns it. pairOnDisk tells when that is done.
+func (ss *settingsStore) savePair(next state.Pair) state.Pair {
+	ss.settings = slices.Clone(ss.settings)
+	ss.settings.Merge(next.Setting())
+	ss.do(SaveSettings{Settings: ss.settings})
+	return next
+}
+
+// pairOnDisk reports whether this node would know the newest pair after a boot.
+func (ss *settingsStore) pairOnDisk(clone string) bool {
+	return ss.onDisk.Pair(clone) == ss.pair(clone)
+}
+
+// pairUnsent reports whether this node knows a newer pair below a service than the others do.
+func (ss *settingsStore) pairUnsent(r *state.Record) bool {
+	clone := ss.st.PolicyOf(r).Synchronous()
+	return clone != "" && ss.pair(clone) != ss.st.Pairs.PairOf(r)
+}
+
+func sameButForPosition(a, b state.Setting) bool {
+	return a == b || a.What == state.SettingPosition && b.What == state.SettingPosition && a.On && b.On
+}

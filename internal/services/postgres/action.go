@@ -1,0 +1,147 @@
+// This file has what all parts of the agent share: the call, the folders of the copy, and the user of its server.
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	accounts "os/user"
+	"path"
+	"strconv"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+// action is one action of the agent on one copy of the database. Every part embeds it. It does not change after
+// newAction, so work that goes on in the background can share it, or takes one of its own with detached.
+type action struct {
+	call *agents.Call
+	m    agents.Machine
+	// data is the data folder, and run is the run-time folder of the resource.
+	data, run string
+}
+
+// newAction also confines the file system of the call: root then acts only where the server's user cannot plant links.
+func newAction(m agents.Machine, c *agents.Call) *action {
+	a := &action{call: c, m: m, run: c.RunFolder()}
+	if path.IsAbs(c.Param("data")) {
+		a.data = path.Clean(c.Param("data"))
+	}
+	if m.IsRoot {
+		c.Env.FS = agents.Confine(c.Env.FS, a.asOwner)
+	}
+	return a
+}
+
+// detached returns the action with a copy of its call. A goroutine that may outlive the action needs that, because a
+// call belongs to one goroutine.
+func (a *action) detached() *action {
+	own, call := *a, *a.call
+	own.call = &call
+	return &own
+}
+
+// meta returns a field of resource.Copy.
+func (a *action) meta(name string) string {
+	if a.call.Dialect == agents.InProcess {
+		return a.call.Param(resource.MetaPrefix + name)
+	}
+	return a.call.Env.Getenv("OCF_RESKEY_" + resource.MetaPrefix + name)
+}
+
+func (a *action) confFile() string { return a.run + "/postgresql.conf" }
+
+func (a *action) passFile() string { return a.run + "/private/pgpass" }
+
+func (a *action) pidFile() string { return a.run + "/private/pid" }
+
+// state returns stateTemporarilyStopped, statePromoted, or "".
+func (a *action) state() string { return a.call.ReadText(a.run + "/state") }
+
+func (a *action) setState(state string) error { return a.call.WriteText(a.run+"/state", state, 0o644) }
+
+// owner returns the ids of the server's user. A process that is not root runs the server itself.
+func (a *action) owner() (uid, gid int, err error) {
+	if !a.m.IsRoot {
+		return os.Getuid(), os.Getgid(), nil
+	}
+	u, err := accounts.Lookup(a.call.Param("user"))
+	if platform.Unknown(err) {
+		return 0, 0, err
+	}
+	if err != nil || u.Uid == "0" {
+		return 0, 0, agents.Fail(agents.NotInstalled,
+			"/etc/passwd has no user %q for %s; install PostgreSQL, or correct user",
+			a.call.Param("user"), a.call.Instance())
+	}
+	uid, _ = strconv.Atoi(u.Uid) // they are numbers on Linux
+	gid, _ = strconv.Atoi(u.Gid)
+	return uid, gid, nil
+}
+
+// asOwner calls f with the rights of the server's user, who can put any link into its folders.
+func (a *action) asOwner(f func() error) error {
+	uid, gid, err := a.owner()
+	if err != nil {
+		return err
+	}
+	return a.m.AsUser(uid, gid, f)
+}
+
+// poll is like Call.Poll, for a step that clients are waiting for. Its pauses are a tenth of the time that has passed,
+// between pollPause and pollInterval, so it adds little to an outage.
+func (a *action) poll(ctx context.Context, limit time.Duration, done func() bool) bool {
+	pause := func(waited time.Duration) time.Duration { return min(max(pollPause, waited/10), pollInterval) }
+	for range platform.PollPaced(ctx, a.call.Env.Clock, pause, limit) {
+		if done() {
+			return true
+		}
+	}
+	return false
+}
+
+// waitingFor returns the synchronous_standby_names for a node, or for none.
+func (a *action) waitingFor(node string) string {
+	switch {
+	case node != "":
+		return `"` + standbyName(node) + `"`
+	case a.call.Param("min_copies") == "2":
+		return `"` + noStandby + `"`
+	}
+	return ""
+}
+
+// rebuildAsked reports whether an administrator has asked to replace the data, whatever they are.
+func (a *action) rebuildAsked() bool { return a.meta("rebuild") == "true" }
+
+// refuse returns the error for data that only an administrator may discard.
+func (a *action) refuse(format string, args ...any) error {
+	return fmt.Errorf(`%w; to put these data aside and copy the primary's, run "haobox postgres rebuild %s %s"`,
+		fmt.Errorf(format, args...), cmp.Or(a.meta("service"), "SERVICE"), a.meta("on_node"))
+}
+
+// sharedFile has the shared settings that the server has accepted. The file of configure includes it.
+func (a *action) sharedFile() string { return a.run + "/private/shared.conf" }
+
+// appliedFile has the sum of the parameters that were taken last, and then why a part of them is not active.
+func (a *action) appliedFile() string { return a.run + "/taken" }
+
+// logicalMark exists if the server was started so that it can have logical slots, and copy them.
+func (a *action) logicalMark() string { return a.run + "/logical" }
+
+// shell returns the command for a line of the administrator, as the server's user. The line may have a password, so it
+// is not among the arguments.
+func (a *action) shell(line, dir string, limit time.Duration) platform.Cmd {
+	cmd := a.call.Command("/bin/sh")
+	cmd.Args = []string{"sh", "-c", `cd "$1" && eval "$HAOBOX_COMMAND"`, "sh", a.call.Env.FS.Path(dir)}
+	cmd.Env, cmd.Limit = append(cmd.Env, "HAOBOX_COMMAND="+line), limit
+	if a.m.IsRoot {
+		cmd.Path, cmd.Args = "runuser", append([]string{"runuser", "-u", a.call.Param("user"), "--"}, cmd.Args...)
+	}
+	return cmd
+}

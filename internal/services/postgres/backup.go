@@ -1,0 +1,152 @@
+// This file makes a standby from a backup, and lets one catch up from the archive (docs/adr/0107).
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+)
+
+// catchUpBatch is how much WAL one follow takes from the archive, in bytes: PostgreSQL's default of max_wal_size.
+const catchUpBatch = 1 << 30
+
+// clone fills the empty folder dir with clone_command. If it reports false, the folder is empty again.
+func (sb standby) clone(ctx context.Context, to *upstream, dir string, locations []location) bool {
+	if sb.call.Param("clone_command") == "" {
+		return false
+	}
+	r := newRecovery(sb.sql, dir, sb.action)
+	err := errors.New("the database has tablespaces") // the command would write to the folders of the old ones
+	if !slices.ContainsFunc(locations, func(at location) bool { return at.link != walFolder }) {
+		err = r.becomeStandby(ctx, to)
+	}
+	if err == nil {
+		sb.call.Noticef("Restored a backup for %s, and recovered it up to the WAL of %s", sb.call.Instance(), to.node)
+		return true
+	}
+	sb.call.Warnf("clone_command has made no standby, so the data come from %s: %v", to.node, err)
+	sb.call.Warn(sb.swap.clearStages(dir, locations))
+	return false
+}
+
+// becomeStandby restores a backup, and proves that it can follow the primary by letting it do so.
+func (r *recovery) becomeStandby(ctx context.Context, to *upstream) error {
+	if err := r.restore(ctx, r.call.Param("clone_command")); err != nil {
+		return err
+	}
+	control, err := r.examine(ctx)
+	if err != nil {
+		return err
+	}
+	if system := control["Database system identifier"]; system != to.system {
+		return fmt.Errorf("the backup is of another database (system identifier %s, not %s)", system, to.system)
+	}
+	reader, err := r.archiveReader()
+	if err = cmp.Or(err, r.remote.copyHistories(ctx, to, r.wal)); err != nil {
+		return err
+	}
+	// With the number of the timeline, the server refuses a backup that is not on the way to it.
+	err = r.start(ctx, "standby.signal", r.settings(control)+fmt.Sprintf(
+		"restore_command = %s\nrecovery_target_timeline = '%d'\nprimary_conninfo = %s\n", confQuote(reader),
+		to.history[len(to.history)-1].id, confQuote(r.remote.conninfo(to.host)+" application_name='haobox clone'")))
+	if err == nil {
+		// An idle primary sends nothing.
+		_, err = r.remote.query(ctx, to, "SET synchronous_commit = local;\n"+emptyCommit)
+	}
+	if err == nil {
+		err = r.await(ctx, func() (bool, error) { return r.hasJoined(to) })
+	}
+	if err = cmp.Or(err, r.stop(ctx)); err != nil {
+		return err
+	}
+	if !slices.Equal(r.wal.ownHistory(), to.history) {
+		return fmt.Errorf("the archive has another history than %s", to.node)
+	}
+	present, err := r.remote.readFiles(ctx, to, slices.Concat(settingsFiles, []string{archivedFile, gapFile})...)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(r.finish(func(name string) string { return present[name] }),
+		r.dir.writeData(archivedFile, present[archivedFile]), r.dir.writeData(gapFile, present[gapFile]))
+}
+
+// hasJoined reports whether the server has come to the end of the archive, and gets WAL from the primary.
+func (r *recovery) hasJoined(to *upstream) (bool, error) {
+	if why := r.procs.exitReason("FATAL:"); strings.Contains(why, "already been removed") ||
+		strings.Contains(why, "could not start WAL streaming") {
+		return false, fmt.Errorf("the backup and the archive do not lead up to the WAL of %s: %s", to.node, why)
+	}
+	return r.procs.isReceiving(), nil
+}
+
+// catchUp puts WAL from the archive into pg_wal, for data that lead to the primary's and end at a position from which
+// it has none. It takes only the segments of the primary's history. It never succeeds: a later follow goes on.
+func (sb standby) catchUp(ctx context.Context, to *upstream, from lsn) (err error) {
+	lacking := needsRebuild("it needs WAL from %v on, which %s no longer has", from, to.node)
+	if sb.dir.restoreCommand() == "" {
+		return lacking
+	}
+	if sb.call.Exists(sb.data + "/backup_label") {
+		err = sb.server.stopTemporarily(ctx) // it waits for its first WAL, and has not seen the history files
+	} else {
+		err = sb.replayOwn(ctx, from) // the last batch first, or pg_wal would fill up
+	}
+	if err == nil {
+		err = sb.remote.copyHistories(ctx, to, sb.wal)
+	}
+	if err != nil {
+		return err
+	}
+	first, added := from-from%to.segment, 0
+	for at := first; at+to.segment <= to.end && at < first+max(catchUpBatch, 2*to.segment); at += to.segment {
+		name := to.history.walFile(at, to.segment)
+		own := sb.call.Env.FS.Path(sb.data + "/pg_wal/" + name)
+		found, err := sb.wal.fetch(ctx, name, func(file string) error {
+			if err := checkSegment(file, name, to); err != nil || samePrefix(file, own, -1) {
+				return err
+			}
+			_, missing := os.Stat(own)
+			if at == first && missing == nil && !samePrefix(file, own, int64(from-first)) {
+				return fmt.Errorf("%s of the archive does not go on from the WAL in %s", name, sb.data)
+			}
+			added++
+			return os.Rename(file, own)
+		})
+		if err != nil {
+			sb.call.Warnf("Catch up from the archive: %v", err)
+		}
+		if !found || err != nil {
+			break
+		}
+	}
+	if ctx.Err() != nil || added == 0 {
+		return cmp.Or(ctx.Err(), lacking)
+	}
+	if err := sb.server.replicate(ctx, ""); err != nil {
+		return err
+	}
+	return retryLater("it catches up from the archive, from %v on", from)
+}
+
+// checkSegment returns nil if a file is the whole segment of that name of the primary's database, and on the disk.
+func checkSegment(file, name string, to *upstream) error {
+	f, err := os.OpenFile(file, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	var header [longPageHeader]byte
+	_, unread := f.ReadAt(header[:], 0)
+	format, ok := parseFormat(header)
+	info, err := f.Stat()
+	if cmp.Or(unread, err) != nil || !ok || fmt.Sprint(format.system) != to.system ||
+		info.Size() != int64(to.segment) || isSpareSegment(f, name, info.Size()) {
+		return fmt.Errorf("%s of the archive is incomplete, or of another database", name)
+	}
+	return f.Sync()
+}

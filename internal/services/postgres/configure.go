@@ -1,0 +1,204 @@
+// This file writes the settings that belong to the cluster, and checks the parameters of the resource.
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform/pgsql"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+// settings writes the configuration of the server and makes a running server read it. There are two kinds: what the
+// cluster sets for the role of the copy (this file), and what the administrator shares through cluster.conf
+// (settings.go). It never starts or stops the server of the copy.
+type settings struct {
+	*action
+	dir   dataDir
+	procs processes
+	sql   session
+}
+
+func newSettings(sql session) settings {
+	a := sql.action
+	return settings{action: a, dir: dataDir{a}, procs: processes{a}, sql: sql}
+}
+
+// validate checks the parameters, the data folder and the installation.
+func (cf settings) validate(context.Context) error {
+	for _, name := range []string{"data", "config_file", "bindir"} {
+		if v := cf.call.Param(name); v != "" && (!path.IsAbs(v) || path.Clean(v) == "/") {
+			return cf.call.Misconfigured("%s of %s is %q; it must be an absolute path", name, cf.call.Instance(), v)
+		}
+	}
+	if n, err := strconv.ParseUint(cf.call.Param("port"), 10, 16); err != nil || n == 0 {
+		return cf.call.Misconfigured("port of %s is %q; it must be a number from 1 to 65535", cf.call.Instance(),
+			cf.call.Param("port"))
+	}
+	if v := cf.call.Param("min_copies"); v != "1" && v != "2" {
+		return cf.call.Misconfigured("min_copies of %s is %q; it must be 1 or 2", cf.call.Instance(), v)
+	}
+	if _, _, err := cf.owner(); err != nil {
+		return err
+	}
+	if err := cf.validateTLS(); err != nil {
+		return err
+	}
+	if cf.rebuildAsked() && !cf.call.Report.Rebuilt {
+		return cf.dir.needConfig(false)
+	}
+	filled, err := cf.dir.hasData()
+	if err != nil {
+		return err
+	}
+	version := cf.dir.version()
+	number, _ := strconv.Atoi(version)
+	switch {
+	case !filled && !cf.call.Bool("rebuild") && !cf.rebuildAsked():
+		return agents.Fail(agents.NotInstalled,
+			`%s is missing or empty; mount its disk, or set rebuild="1" to copy the primary's data`, cf.data)
+	case filled && version == "":
+		return agents.Fail(agents.NotInstalled,
+			"%s is not a data folder that the user %s can read; correct data or user",
+			cf.data, cf.call.Param("user"))
+	case filled && number < oldestVersion:
+		return agents.Fail(agents.NotInstalled, "%s is of PostgreSQL %s; replication needs %d or later", cf.data,
+			version, oldestVersion)
+	}
+	if _, err := cf.dir.binFolder(version); err != nil {
+		return err
+	}
+	return cf.dir.needConfig(filled)
+}
+
+// validateTLS checks the parameters of endpoint.
+func (cf settings) validateTLS() error {
+	if mode := cf.call.Param("sslmode"); !slices.Contains(sslModes, mode) {
+		return cf.call.Misconfigured("sslmode of %s is %q; it must be one of %s", cf.call.Instance(), mode,
+			strings.Join(sslModes, ", "))
+	}
+	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} {
+		file := cf.call.Param(name)
+		switch inside := strings.HasPrefix(path.Clean(file), cf.data+"/"); {
+		case file != "" && (!path.IsAbs(file) || inside && name != "sslrootcert"):
+			return cf.call.Misconfigured("%s of %s is %q; it must be an absolute path outside the data folder, "+
+				"which a rebuild replaces", name, cf.call.Instance(), file)
+		case file != "" && !cf.call.Exists(file):
+			return agents.Fail(agents.NotInstalled, "%s has no %s; put it there, or correct %s",
+				cf.call.Instance(), file, name)
+		}
+	}
+	return nil
+}
+
+// endAutostart keeps Debian's postgresql.service from starting this server, and leaves it the others
+// (pg_createcluster(1), "start.conf").
+func (cf settings) endAutostart(ctx context.Context) error {
+	file, changed := path.Dir(cf.dir.config())+"/start.conf", false
+	err := cf.asOwner(func() error {
+		text, _ := agents.ReadLimited(cf.call, file, maxConf) // other systems have none
+		manual := regexp.MustCompile(`(?m)^[ \t]*auto\b`).ReplaceAll(text, []byte("manual"))
+		changed = len(manual) != len(text)
+		if !changed {
+			return nil
+		}
+		return cf.call.Env.FS.WriteFile(file, manual, 0o644)
+	})
+	if err != nil || !changed {
+		return err
+	}
+	cf.call.Noticef("Wrote manual into %s, because the cluster starts this server", file)
+	if !cf.call.Exists("/run/systemd/system") {
+		return nil
+	}
+	return cf.call.ExecChecked(ctx, agents.QueryLimit, systemd.Program, "daemon-reload")
+}
+
+// runSettings are the settings that change while a server runs.
+type runSettings struct{ conninfo, standbys string }
+
+func standbysLine(standbys string) string {
+	return "synchronous_standby_names = " + confQuote(standbys) + "\n"
+}
+
+// confQuote returns a text as a value of postgresql.conf.
+func confQuote(text string) string {
+	return "'" + strings.NewReplacer(`\`, `\\`, "'", "''", "\n", `\n`).Replace(text) + "'"
+}
+
+// reloadLimit is the time limit for the server to read its settings again. Our choice: it takes milliseconds.
+const reloadLimit = 2 * time.Second
+
+// configure writes the file that the server starts with. It is in the run-time folder, so it needs no room on a disk,
+// and a boot leaves nothing of an old role.
+func (cf settings) configure(set runSettings) error {
+	slot := ""
+	if set.conninfo != "" {
+		slot = slotName(cf.meta("on_node"))
+	}
+	return cf.call.WriteText(cf.confFile(), fmt.Sprintf(`# Written by haobox for %s; see postgres.sh(8).
+# The included file may change these:
+listen_addresses = '*'
+max_slot_wal_keep_size = '10GB'
+wal_keep_size = '512MB'
+wal_sender_timeout = '10s'
+wal_receiver_timeout = '10s'
+wal_retrieve_retry_interval = '1s'
+include %s
+include_if_exists 'private/shared.conf'
+# It cannot change these:
+data_directory = %s
+external_pid_file = %s
+port = %s
+hot_standby = on
+wal_log_hints = on
+restart_after_crash = off
+recovery_min_apply_delay = 0
+`+targetsOff+`recovery_target_timeline = 'latest'
+primary_conninfo = %s
+primary_slot_name = '%s'
+%s`, cf.call.Instance(), confQuote(cf.call.Env.FS.Path(cf.dir.config())), confQuote(cf.call.Env.FS.Path(cf.data)),
+		confQuote(cf.call.Env.FS.Path(cf.pidFile())), confQuote(cf.call.Param("port")), confQuote(set.conninfo), slot,
+		cf.logicalLines(set)+standbysLine(set.standbys)), 0o644)
+}
+
+// reconfigure is configure for a running server. It returns when our own session has the settings.
+func (cf settings) reconfigure(ctx context.Context, set runSettings) error {
+	inForce := "current_setting('primary_conninfo') = " + pgsql.Literal(set.conninfo) +
+		" AND current_setting('synchronous_standby_names') = " + pgsql.Literal(set.standbys)
+	before := cf.call.ReadText(cf.confFile())
+	if err := cf.configure(set); err != nil {
+		return err
+	}
+	if ok, _ := cf.sql.isTrue(ctx, inForce); ok && before == cf.call.ReadText(cf.confFile()) {
+		return nil
+	}
+	if err := cf.m.Kill(cf.procs.postmaster(), agents.SIGHUP); err != nil {
+		return fmt.Errorf("reload the server in %s: %w", cf.data, err)
+	}
+	if ok, err := cf.sql.await(ctx, reloadLimit, inForce); ok || err != nil {
+		return err
+	}
+	rows, _ := cf.sql.query(ctx, `SELECT format('%s, line %s: %s', sourcefile, sourceline,
+		coalesce(error, name || ' belongs to the cluster; end it with ALTER SYSTEM RESET')) FROM pg_file_settings
+		WHERE error IS NOT NULL OR sourcefile LIKE '%.auto.conf'
+		AND name IN ('primary_conninfo', 'synchronous_standby_names')`)
+	return fmt.Errorf("the server in %s does not take new settings: %s", cf.data,
+		cmp.Or(strings.Join(slices.Concat(rows...), "; "), "see its log"))
+}
+
+// ownSettings finds those of our settings in postgresql.auto.conf that would break the replication.
+var ownSettings = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?im)^\s*(primary_conninfo|primary_slot_name|synchronous_standby_names|port|` +
+		`recovery_target\w*|recovery_min_apply_delay|external_pid_file)\b`)
+})

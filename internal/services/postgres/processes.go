@@ -1,0 +1,136 @@
+// This file finds the processes of a server, and reads what /proc and the server's log say about them.
+
+package postgres
+
+import (
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/servers"
+	"github.com/haobox/haobox/platform"
+)
+
+// processes observes the processes of the server. It keeps no state and needs no session, so it also works when the
+// server hangs.
+type processes struct{ *action }
+
+// list returns the finder for the processes of the server.
+func (ps processes) list() servers.PostgresProcesses {
+	return servers.NewPostgresProcesses(ps.call, ps.m.Kill, ps.pidFile(), ps.data)
+}
+
+// postmaster returns the main process of the server that we have started, or 0.
+func (ps processes) postmaster() int { return ps.list().Postmaster() }
+
+// exitReason returns why the server has exited, according to its log. more lists additional strings that mark the line
+// with the reason.
+func (ps processes) exitReason(more ...string) string {
+	file := agents.OutputFile(ps.call.Type, ps.call.Name)
+	tail := make([]byte, logTail)
+	n := 0
+	if f, err := ps.call.Env.FS.Open(file); err == nil {
+		defer f.Close()
+		info, err := f.Stat()
+		if r, ok := f.(io.ReaderAt); ok && err == nil {
+			n, _ = r.ReadAt(tail, max(0, info.Size()-logTail))
+		}
+	}
+	text := string(tail[:n])
+	// pg_ctl begins each start with these words.
+	text = text[max(0, strings.LastIndex(text, "waiting for server to start")):]
+	lines := strings.Split(text, "\n")
+	for _, mark := range slices.Concat([]string{"PANIC:", "unrecognized configuration"}, more,
+		[]string{"terminated by signal"}) {
+		for i, line := range slices.Backward(lines) {
+			at := strings.Index(line, mark)
+			if at < 0 || strings.Contains(line, "the database system") || strings.Contains(line, "terminating") {
+				continue // the last two only follow from the reason
+			}
+			why := line[at:]
+			if _, detail, ok := strings.Cut(lines[min(i+1, len(lines)-1)], "DETAIL:"); ok && mark == "FATAL:" {
+				why += ";" + detail
+			}
+			return strings.Join(strings.Fields(why), " ") + "; see " + file
+		}
+	}
+	return "see " + file + " and its own log"
+}
+
+// activity is what /proc says about a process.
+type activity struct {
+	// state is a letter of proc_pid_stat(5), or "" if it is not known.
+	state string
+	// used is its processor time.
+	used time.Duration
+	// steps changes whenever the process goes to sleep or reaps a child. A hung process does neither.
+	steps string
+}
+
+func (a activity) stopped() bool { return a.state == "T" || a.state == "t" }
+
+// wakeArchiver ends the archiver's pause of a minute.
+func (ps processes) wakeArchiver() {
+	for _, pid := range ps.list().InData() {
+		if strings.Contains(ps.call.ReadText(agents.ProcFile(pid, "cmdline")), ": archiver") {
+			_ = ps.m.Kill(pid, int(syscall.SIGUSR1)) // or it wakes by itself
+		}
+	}
+}
+
+// isReceiving reports whether the server is streaming WAL. It reads the process titles, so it also works for a server
+// that does not accept connections yet.
+func (ps processes) isReceiving() bool {
+	return slices.ContainsFunc(ps.list().InData(), func(pid int) bool {
+		return strings.Contains(ps.call.ReadText(agents.ProcFile(pid, "cmdline")), " streaming ")
+	})
+}
+
+// isDying reports whether a process has SIGKILL pending, or has begun to exit (proc_pid_status(5), and PF_EXITING in
+// the flags of proc_pid_stat(5)).
+func (ps processes) isDying(pid int) bool {
+	const flags, exiting = 6, 0x4
+	if f := platform.StatFields(ps.call.ReadText(agents.ProcFile(pid, "stat"))); len(f) > flags {
+		if bits, _ := strconv.ParseUint(f[flags], 10, 64); bits&exiting != 0 {
+			return true
+		}
+	}
+	pending, _ := strconv.ParseUint(ps.call.ProcStatus(pid, "ShdPnd"), 16, 64)
+	return pending&(1<<(agents.SIGKILL-1)) != 0
+}
+
+func (ps processes) activityOf(pid int) activity {
+	const cminflt, utime, stime = 8, 11, 12
+	f := platform.StatFields(ps.call.ReadText(agents.ProcFile(pid, "stat")))
+	if len(f) <= stime {
+		return activity{}
+	}
+	user, _ := strconv.ParseInt(f[utime], 10, 64)
+	system, _ := strconv.ParseInt(f[stime], 10, 64)
+	steps := ps.call.ProcStatus(pid, "voluntary_ctxt_switches") + " " + f[cminflt]
+	return activity{f[0], time.Duration(user+system) * tick, steps}
+}
+
+// isBusy reports whether any process of the server needs a processor or a disk right now.
+func (ps processes) isBusy() bool {
+	for _, pid := range ps.list().InData() {
+		if state := ps.activityOf(pid).state; state == "R" || state == "D" {
+			return true
+		}
+	}
+	return false
+}
+
+// startupTitle returns what ps shows for the process that replays. It names the file that is being replayed.
+func (ps processes) startupTitle() string {
+	for _, pid := range ps.list().InData() {
+		if title := ps.call.ReadText(agents.ProcFile(pid, "cmdline")); strings.Contains(title, " startup ") {
+			return title
+		}
+	}
+	return ""
+}

@@ -1,0 +1,64 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/platform"
+)
+
+// promotionSegments is how many files of WAL must fit on the disk of a standby. A promotion copies the last one. The
+// others are our choice, for the history file and the first commits.
+const promotionSegments = 3
+
+const replaySQL = `SELECT pg_is_wal_replay_paused(), pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(),
+	pid, wait_event_type, wait_event, pg_size_bytes(current_setting('wal_segment_size'))
+	FROM pg_stat_get_activity(NULL) WHERE backend_type = 'startup'`
+
+// inspectPromotable finds out why the promotion of a standby would fail or be held up.
+func (ck checker) inspectPromotable(ctx context.Context, standby bool, found *resource.Health) {
+	if !standby {
+		return
+	}
+	row, err := ck.sql.row(ctx, 7, replaySQL)
+	if err != nil {
+		return
+	}
+	pid, _ := strconv.Atoi(row[3])
+	segment, _ := strconv.ParseUint(row[6], 10, 32)
+	kind, event, replayed := row[4], row[5], parseLSN(row[2])
+	// The last record may have arrived only in part. A process that is stopped goes on showing its last event.
+	stopped := ck.procs.activityOf(pid).stopped()
+	lacksWAL := strings.EqualFold(event, "RecoveryWalStream") || event == "RecoveryRetrieveRetryInterval"
+	still := ck.monitor.isStuck(&ck.watch.replay, replayed, stopped || parseLSN(row[1]) > replayed && !lacksWAL)
+	// A promotion ends the queries that hold the replay up.
+	forQuery := kind == "Lock" || strings.HasPrefix(kind, "Buffer") || strings.HasPrefix(event, "RecoveryConflict")
+	why := ""
+	switch {
+	case row[0] == "t":
+		why = "its replay is paused"
+	case still && (stopped || !forQuery):
+		why = "its replay is stuck"
+	}
+	found.NotReplaying = found.NotReplaying || still || why != ""
+	found.Unfit = cmp.Or(found.Unfit, why, ck.wal.lacksRoom(promotionSegments*segment), ck.runFolderFault())
+}
+
+// runFolderFault returns why a promotion could not write its settings and its state, or "".
+func (ck checker) runFolderFault() string {
+	file := ck.run + "/probe"
+	err := ck.call.WriteText(file, ck.call.ReadText(ck.confFile()), 0o600)
+	if err == nil || platform.Unknown(err) {
+		_ = ck.call.Env.FS.Remove(file)
+		return ""
+	}
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err) // the rest names a temporary file, which changes
+	}
+	return fmt.Sprintf("%s cannot be written: %v", ck.run, err)
+}

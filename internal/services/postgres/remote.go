@@ -1,0 +1,298 @@
+// This file is how a standby talks to the primary on another node.
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/platform/pgsql"
+)
+
+// upstream is the primary as a standby sees it.
+type upstream struct {
+	node, host string
+	// system is the system identifier, and version the major version.
+	system, version string
+	history         history
+	// end is how far its WAL is flushed, and segment the size of a file of it.
+	end, segment lsn
+}
+
+// primaryClient runs queries and base backups on the primary of another node, as the role Login. It keeps no
+// connection: each query runs psql, which does TLS and the login exactly as the standby's own WAL receiver will.
+type primaryClient struct {
+	*action
+	dir dataDir
+}
+
+func newPrimaryClient(a *action) primaryClient {
+	return primaryClient{action: a, dir: dataDir{a}}
+}
+
+// conninfo returns how this node logs in to the primary.
+func (pc primaryClient) conninfo(host string) string {
+	quote := strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace
+	return fmt.Sprintf("%s port=%s user=%s passfile='%s' connect_timeout=%d", pc.endpoint(host), pc.call.Param("port"),
+		Login, quote(pc.call.Env.FS.Path(pc.passFile())), int(connectLimit.Seconds()))
+}
+
+// query runs SQL on the primary, and returns the fields of the last row. It uses one of the connections for
+// replication, because clients may hold all others.
+func (pc primaryClient) query(ctx context.Context, to *upstream, sql string) ([]string, error) {
+	return pc.queryWith(ctx, to, "replication=database", sql)
+}
+
+// queryWith is like query, for any kind of connection.
+func (pc primaryClient) queryWith(ctx context.Context, to *upstream, kind, sql string) ([]string, error) {
+	cmd, err := pc.dir.command(pc.dir.version(), "psql", "-XAtqw", "-v", "ON_ERROR_STOP=1", "-d",
+		pc.conninfo(to.host)+" dbname=postgres options='-c search_path=pg_catalog' "+kind)
+	if err != nil {
+		return nil, err
+	}
+	cmd.Stdin = strings.NewReader(sql)
+	o, err := pc.call.Run(ctx, cmd)
+	if err != nil {
+		return nil, err
+	}
+	if o.OK() {
+		out := strings.TrimSuffix(o.Stdout, "\n")
+		return strings.Split(out[strings.LastIndex(out, "\n")+1:], "|"), nil
+	}
+	for _, refusal := range []string{"authentication failed", "pg_hba.conf", "permission denied", "no password",
+		"must be superuser", "certificate", "does not support SSL"} {
+		if strings.Contains(o.Text, refusal) {
+			return nil, fmt.Errorf("%s refuses the login %s: %s; postgres.sh(8) shows what it needs", to.node,
+				Login, o.Lines()[0])
+		}
+	}
+	return nil, retryLater("ask %s: %s", to.node, cmp.Or(o.OneLine(), o.ExitText()))
+}
+
+// identify asks the primary for its system identifier, version, timeline history and WAL position, and stores them in
+// to.
+func (pc primaryClient) identify(ctx context.Context, to *upstream) error {
+	// The control file names the old timeline for a while. pg_walfile_name fails on a server that is not promoted.
+	const fields = 6
+	row, err := pc.query(ctx, to, `SELECT (pg_control_system()).system_identifier,
+		current_setting('server_version_num')::int / 10000, pg_current_wal_flush_lsn(),
+		(pg_control_init()).bytes_per_wal_segment, t,
+		encode(pg_read_binary_file('pg_wal/' || t || '.history', 0, 1000000, true), 'hex')
+		FROM left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) t`)
+	if err != nil {
+		return err
+	}
+	row = append(row, make([]string, fields)...)
+	segment, err1 := strconv.ParseUint(row[3], 10, 31)
+	id, err2 := strconv.ParseUint(row[4], 16, 32)
+	file, err3 := hex.DecodeString(row[5])
+	_, err4 := strconv.Atoi(row[1])
+	if errors.Join(err1, err2, err3, err4) != nil || segment == 0 {
+		return fmt.Errorf("%s has given an answer that is not PostgreSQL's", to.node)
+	}
+	to.system, to.version, to.end, to.segment = row[0], row[1], parseLSN(row[2]), lsn(segment)
+	to.history = parseHistory(id, string(file))
+	return nil
+}
+
+// ensureSlot makes sure that this node has a usable replication slot on the primary. The WAL sender of an earlier
+// connection may still hold the slot, and a slot that has exceeded max_slot_wal_keep_size must be created again.
+func (pc primaryClient) ensureSlot(ctx context.Context, to *upstream) error {
+	slot := slotName(pc.meta("on_node"))
+	ours := " FROM pg_replication_slots WHERE slot_name = '" + slot + "'"
+	_, err := pc.query(ctx, to, "SELECT pg_terminate_backend(active_pid)"+ours+" AND active;\n"+
+		"SELECT pg_drop_replication_slot(slot_name)"+ours+" AND NOT active "+
+		"AND coalesce(wal_status, 'lost') = 'lost';\n"+makeSlot(slot))
+	return err
+}
+
+// compareWAL reports whether the primary has the same bytes in front of a position, as far as both still have them,
+// and whether it still has its WAL from there on. Two servers that were promoted at one position have the same history
+// file, so only the bytes tell them apart.
+func (pc primaryClient) compareWAL(
+	ctx context.Context, to *upstream, own walExtent, from lsn,
+) (same, whole bool, err error) {
+	at := min(from, own.stop) // the padding of a segment tells nothing, and a standby may lack it
+	if at == 0 {
+		return false, false, nil // the histories have nothing in common
+	}
+	offset := at % to.segment
+	if offset == 0 {
+		offset = to.segment
+	}
+	size := min(offset, walSample)
+	read := func(at, offset, size lsn) string {
+		return fmt.Sprintf("encode(pg_read_binary_file(%s, %d, %d, true), 'hex')",
+			pgsql.Literal("pg_wal/"+to.history.walFile(at, to.segment)), uint64(offset), uint64(size))
+	}
+	row, err := pc.query(ctx, to, fmt.Sprintf("SELECT %s, %s IS NOT NULL OR pg_current_wal_flush_lsn() = '%v'",
+		read(at-1, offset-size, size), read(from, 0, 1), from))
+	if err != nil {
+		return false, false, err
+	}
+	if len(row) != 2 {
+		return false, false, fmt.Errorf("%s has given an answer that is not PostgreSQL's", to.node)
+	}
+	local := make([]byte, size)
+	err = pc.asOwner(func() error {
+		f, err := os.Open(pc.call.Env.FS.Path(pc.data + "/pg_wal/" + own.history.until(at).walFile(at-1, to.segment)))
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		_, err = f.ReadAt(local, int64(offset-size))
+		return err
+	})
+	return err != nil || row[0] == "" || row[0] == hex.EncodeToString(local), row[1] == "t", nil
+}
+
+// endpoint returns the part of a conninfo that says which server to reach, and how to check it. A certificate is
+// checked against the name of the node, also where cluster.conf has its address.
+func (pc primaryClient) endpoint(hostName string) string {
+	quote := strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace
+	text := "host='" + quote(hostName) + "'"
+	i := slices.Index(strings.Fields(pc.meta("hosts")), hostName)
+	if nodes := strings.Fields(pc.meta("nodes")); pc.call.Param("sslmode") == "verify-full" && i >= 0 &&
+		i < len(nodes) {
+		if _, err := netip.ParseAddr(hostName); err == nil {
+			text = "host='" + quote(nodes[i]) + "' hostaddr='" + quote(hostName) + "'"
+		}
+	}
+	if mode := pc.call.Param("sslmode"); slices.Contains(sslModes[1:], mode) {
+		text += " sslmode=" + mode + " gssencmode=disable" // With Kerberos, libpq would not look at sslmode.
+	}
+	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} {
+		if file := pc.call.Param(name); file != "" {
+			text += " " + name + "='" + quote(pc.call.Env.FS.Path(file)) + "'"
+		}
+	}
+	return text
+}
+
+// writePassword gives the password of our login to PostgreSQL's programs.
+func (pc primaryClient) writePassword() error {
+	password, err := secrets.Resolve(pc.call.Env.FS, pc.call.Param("password"))
+	if err != nil {
+		return err
+	}
+	if err := pc.dir.makeFolder(path.Dir(pc.passFile())); err != nil {
+		return err
+	}
+	line := "*:*:*:" + Login + ":" + strings.NewReplacer(`\`, `\\`, ":", `\:`).Replace(password) + "\n"
+	return pc.asOwner(func() error { return pc.call.Env.FS.WriteFile(pc.passFile(), []byte(line), 0o600) })
+}
+
+// awaitSource returns when pg_rewind can use the primary.
+func (pc primaryClient) awaitSource(ctx context.Context, to *upstream) (err error) {
+	// pg_rewind before version 16 takes the primary's timeline from its last checkpoint.
+	const sql = "SELECT (pg_control_checkpoint()).timeline_id"
+	done := false
+	pc.call.Poll(ctx, time.Second, followWait, func() bool {
+		var row []string
+		row, err = pc.query(ctx, to, sql)
+		done = err == nil && row[0] == strconv.FormatUint(to.history[len(to.history)-1].id, 10)
+		return done || err != nil
+	})
+	if !done {
+		return cmp.Or(err, retryLater("%s has not finished its first checkpoint", to.node))
+	}
+	// It cannot work on a connection for replication, but a base backup can.
+	pc.call.Poll(ctx, time.Second, sessionWait, func() bool {
+		_, err = pc.queryWith(ctx, to, "", sql)
+		return !errors.As(err, &retryError{})
+	})
+	if !errors.As(err, &retryError{}) || !pc.call.Bool("rebuild") {
+		return err
+	}
+	if _, gone := pc.query(ctx, to, sql); gone != nil {
+		return gone
+	}
+	return needsRebuild("%s has had no connection free for pg_rewind for %v", to.node, sessionWait)
+}
+
+// readFiles returns small files of the primary's data folder, or "" for those that it lacks.
+func (pc primaryClient) readFiles(ctx context.Context, to *upstream, names ...string) (map[string]string, error) {
+	files := map[string]string{}
+	for _, name := range names {
+		row, err := pc.query(ctx, to, fmt.Sprintf("SELECT encode(pg_read_binary_file(%s, 0, %d, true), 'hex'), 'end'",
+			pgsql.Literal(name), maxConf))
+		if err != nil {
+			return nil, err
+		}
+		text, err := hex.DecodeString(row[0])
+		if err != nil || len(row) != 2 {
+			return nil, fmt.Errorf("%s has not sent all of its %s", to.node, name)
+		}
+		files[name] = string(text)
+	}
+	return files, nil
+}
+
+// copyHistories gives a data folder the history files of the primary that it lacks. A server looks for the next
+// number, so it sees none of them before the last is written.
+func (pc primaryClient) copyHistories(ctx context.Context, to *upstream, folder walDir) error {
+	last, have := to.history[len(to.history)-1].id, folder.historyFiles()
+	for id := last; id > 1; id-- {
+		if slices.Contains(have, id) {
+			continue
+		}
+		name := "pg_wal/" + historyName(id)
+		files, err := pc.readFiles(ctx, to, name)
+		if err != nil {
+			return err
+		}
+		if err := folder.dir.writeData(name, cmp.Or(files[name], placeholder)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// failoverSlots returns the names of the primary's slots that standbys should copy.
+func (pc primaryClient) failoverSlots(ctx context.Context, to *upstream) ([]string, error) {
+	row, err := pc.query(ctx, to, "SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots "+
+		"WHERE failover AND invalidation_reason IS NULL")
+	return strings.Fields(strings.Join(row, "")), err
+}
+
+// baseBackup fills an empty folder from the primary. Its links lead to the stages of the locations.
+func (pc primaryClient) baseBackup(ctx context.Context, to *upstream, dir string, locations ...location) error {
+	args := []string{"--no-password", "--checkpoint=fast", "--wal-method=stream", "--no-manifest", "--no-clean",
+		"--slot", slotName(pc.meta("on_node")), "--pgdata", pc.call.Env.FS.Path(dir), "--dbname", pc.conninfo(to.host)}
+	escape := strings.NewReplacer("=", `\=`).Replace
+	for _, at := range locations {
+		if stage := pc.call.Env.FS.Path(at.stage()); at.link == walFolder {
+			args = append(args, "--waldir", stage)
+		} else {
+			args = append(args, "--tablespace-mapping", escape(at.source)+"="+escape(stage))
+		}
+	}
+	cmd, err := pc.dir.command(to.version, "pg_basebackup", args...)
+	if err != nil {
+		return err
+	}
+	cmd.Limit = copyLimit
+	o, err := pc.call.Run(ctx, cmd)
+	if err != nil || o.OK() || ctx.Err() != nil {
+		return cmp.Or(err, ctx.Err())
+	}
+	why := o.ExitText()
+	if i := slices.IndexFunc(o.Lines(), func(l string) bool { return strings.Contains(l, "error:") }); i >= 0 {
+		why = o.Lines()[i]
+	}
+	if pc.call.Shortage() != nil || strings.Contains(why, "connection to server") {
+		return retryLater("copy the data of %s: %s", to.node, why)
+	}
+	return fmt.Errorf("copy the data of %s to %s: %s; it is tried again when the copy starts", to.node, dir, why)
+}

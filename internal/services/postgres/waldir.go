@@ -1,0 +1,179 @@
+// This file reads and changes the files in pg_wal.
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/platform/volume"
+)
+
+// walDir is the folder pg_wal: the segments, the history files and their archive status. It also fetches files from
+// the archive (fetch.go) and finds the end of the WAL (position.go). It reads only files, so its answers are the same
+// whether the server is running or not.
+type walDir struct {
+	*action
+	dir dataDir
+}
+
+func newWALDir(a *action) walDir {
+	return walDir{action: a, dir: dataDir{a}}
+}
+
+// walFiles lists the local WAL, sorted.
+func (wd walDir) walFiles() (names []string) {
+	entries, _ := wd.call.Env.FS.ReadDir(wd.data + "/pg_wal") // the server cannot start without it
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	return names
+}
+
+// ownHistory returns the history of the newest timeline that the data know. A standby heads for that one.
+func (wd walDir) ownHistory() history {
+	for _, name := range slices.Backward(wd.walFiles()) {
+		digits, found := strings.CutSuffix(name, ".history")
+		if id, err := strconv.ParseUint(digits, 16, 32); found && err == nil && !wd.isPlaceholder(id) {
+			return parseHistory(id, wd.dir.readData("pg_wal/"+name))
+		}
+	}
+	return parseHistory(1, "")
+}
+
+// saveWAL copies the history files, and the segments from the position of first on.
+func (wd walDir) saveWAL(ctx context.Context, dir, first string) error {
+	if err := wd.dir.makeFolder(dir); err != nil {
+		return err
+	}
+	for _, name := range wd.walFiles() {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if !strings.HasSuffix(name, ".history") &&
+			(!isWALFile(name) || name[timelineDigits:walNameLength] < first[timelineDigits:]) {
+			continue
+		}
+		if err := wd.asOwner(func() error { return wd.saveFile(name, dir) }); err != nil {
+			return err
+		}
+	}
+	return wd.dir.syncFolder(path.Dir(dir))
+}
+
+// saveFile copies a file of pg_wal, unless it is a segment that only waits to be used.
+func (wd walDir) saveFile(name, dir string) error {
+	from, err := os.Open(wd.call.Env.FS.Path(wd.data + "/pg_wal/" + name))
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	if info, err := from.Stat(); err == nil && isWALFile(name) && isSpareSegment(from, name, info.Size()) {
+		return nil
+	}
+	to, err := os.OpenFile(wd.call.Env.FS.Path(dir+"/"+name), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(to, from)
+	return errors.Join(err, to.Sync(), to.Close())
+}
+
+func historyName(id uint64) string { return fmt.Sprintf("%08X.history", id) }
+
+// historyFiles returns the timelines that have a file in pg_wal, sorted.
+func (wd walDir) historyFiles() (ids []uint64) {
+	for _, name := range wd.walFiles() {
+		digits, found := strings.CutSuffix(name, ".history")
+		if id, err := strconv.ParseUint(digits, 16, 32); found && err == nil {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+func (wd walDir) isPlaceholder(id uint64) bool {
+	return wd.dir.readData("pg_wal/"+historyName(id)) == placeholder
+}
+
+// addPlaceholders gives each timeline from first to last a history file, unless it has one.
+func (wd walDir) addPlaceholders(first, last uint64) error {
+	have := wd.historyFiles()
+	for id := first; id <= last; id++ {
+		if slices.Contains(have, id) {
+			continue
+		}
+		name := historyName(id)
+		if err := cmp.Or(wd.setArchiveStatus(name, archiveDone),
+			wd.dir.writeData("pg_wal/"+name, placeholder)); err != nil {
+			return fmt.Errorf("reserve timeline %d in %s: %w", id, wd.data, err)
+		}
+	}
+	return nil
+}
+
+// dropPlaceholders removes those of a promotion that has not happened. A server that starts would head for the last.
+func (wd walDir) dropPlaceholders() error {
+	for _, id := range slices.Backward(wd.historyFiles()) {
+		if !wd.isPlaceholder(id) {
+			break
+		}
+		if err := wd.dir.writeData("pg_wal/"+historyName(id), ""); err != nil {
+			return err
+		}
+		if err := wd.dir.writeData(statusFolder+historyName(id)+archiveDone, ""); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// setArchiveStatus makes a file of pg_wal archiveReady or archiveDone.
+func (wd walDir) setArchiveStatus(name, status string) error {
+	file, other := wd.data+"/"+statusFolder+name, archiveReady
+	if status == archiveReady {
+		other = archiveDone
+	}
+	return wd.asOwner(func() error {
+		if err := wd.call.Env.FS.Rename(file+other, file+status); !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+		f, err := wd.call.Env.FS.OpenFile(file+status, os.O_WRONLY|os.O_CREATE, 0o600)
+		if err != nil {
+			return err
+		}
+		return f.Close()
+	})
+}
+
+// waitingFiles returns the files that are ready, in the order in which the archiver takes them.
+func (wd walDir) waitingFiles() []string {
+	var histories, others []string
+	entries, _ := wd.call.Env.FS.ReadDir(wd.data + "/" + statusFolder) // the server makes it
+	for _, e := range entries {
+		switch name, ready := strings.CutSuffix(e.Name(), archiveReady); {
+		case ready && strings.HasSuffix(name, ".history"):
+			histories = append(histories, name)
+		case ready:
+			others = append(others, name)
+		}
+	}
+	return append(histories, others...)
+}
+
+// lacksRoom returns why so many bytes do not fit into pg_wal, or "".
+func (wd walDir) lacksRoom(need uint64) string {
+	dir := wd.data + "/pg_wal"
+	if room, err := volume.Room(wd.call.Env.FS.Path(dir)); err != nil || room >= need {
+		return ""
+	}
+	return fmt.Sprintf("the disk of %s has less than %d MB free", dir, need>>20)
+}

@@ -1,0 +1,152 @@
+// This file undoes a takeover whose configuration has not stayed in force (docs/adr/0128).
+
+package preflight
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/util/severity"
+)
+
+// takeoverPath holds the last takeover of this node. It is in /run, like the record of the change itself.
+const takeoverPath = "/run/haobox/takeover.json"
+
+// takeover is what a node has done to its units for one version of the configuration.
+type takeover struct {
+	Version   int             `json:"version"`
+	Resources []takenResource `json:"resources"`
+}
+
+// takenResource is what a takeover has done for one resource.
+type takenResource struct {
+	// Resource, Units and Own are those of its rivals.Claim.
+	Resource string   `json:"resource"`
+	Units    []string `json:"units"`
+	Own      bool     `json:"own,omitempty"`
+	// Stopped were running before, and Disabled were enabled.
+	Stopped  []string `json:"stopped,omitempty"`
+	Disabled []string `json:"disabled,omitempty"`
+}
+
+// GiveBack has all members start and enable the units that they have stopped and disabled for a version.
+func GiveBack(ctx context.Context, version int, ask Ask) (api.PreflightResult, error) {
+	q := Question{GiveBack: true, Version: version}
+	answers, err := ask(ctx, q)
+	var r report
+	r.add(q, answers)
+	return r.result(false), err
+}
+
+// readTakeover returns the record for a version. It is empty if this node has taken nothing over for it.
+func (n Node) readTakeover(version int) (t takeover, err error) {
+	text, err := n.Env.FS.ReadFile(takeoverPath)
+	if err == nil {
+		err = json.Unmarshal(text, &t)
+	}
+	if errors.Is(err, fs.ErrNotExist) || err == nil && t.Version != version {
+		return takeover{Version: version}, nil
+	}
+	return t, err
+}
+
+// recordTakeover notes how the units of the claims are, before anything is done to them.
+func (n Node) recordTakeover(ctx context.Context, version int, claims, current []rivals.Claim) error {
+	t, err := n.readTakeover(version)
+	if err != nil {
+		return err
+	}
+	for _, c := range claims {
+		r := takenResource{Resource: c.Resource, Units: c.Units, Own: c.Own}
+		r.Stopped, r.Disabled, err = n.unitsInUse(ctx, r, current)
+		if err != nil {
+			return err
+		}
+		if r.Stopped != nil || r.Disabled != nil {
+			t.Resources = append(t.Resources, r)
+		}
+	}
+	text, _ := json.Marshal(t) // It has only texts and numbers.
+	return n.Env.FS.WriteFile(takeoverPath, text, 0o600)
+}
+
+// unitsInUse returns the units of a resource that are running outside the cluster, and those that start at boot.
+func (n Node) unitsInUse(
+	ctx context.Context, r takenResource, current []rivals.Claim,
+) (running, enabled []string, err error) {
+	claim := rivals.Claim{Resource: r.Resource, Units: r.Units, Own: r.Own}
+	cures, _, err := n.InspectNew(ctx, []rivals.Claim{claim}, current)
+	for _, cure := range cures {
+		if cure.Verb == "stop" {
+			running = append(running, cure.Unit)
+		} else {
+			enabled = append(enabled, cure.Unit)
+		}
+	}
+	return running, enabled, err
+}
+
+// giveBack undoes this node's takeover for a version. It leaves out the units that the configuration in force has.
+func (n Node) giveBack(ctx context.Context, version int) (found []api.Finding) {
+	t, err := n.readTakeover(version)
+	if err != nil {
+		return []api.Finding{{
+			Verdict: severity.Unknown, Fix: "start and enable them by hand",
+			Text: fmt.Sprintf("cannot tell which units were taken over on %s: %v", n.Name, err),
+		}}
+	}
+	current := rivals.Claims(n.Current, n.Name)
+	for _, r := range t.Resources {
+		shares := func(c rivals.Claim) bool { return len(without(c.Units, r.Units)) < len(c.Units) }
+		if !slices.ContainsFunc(current, shares) {
+			found = append(found, n.restoreUnits(ctx, r, current)...)
+		}
+	}
+	if t.Resources != nil {
+		_ = n.Env.FS.Remove(takeoverPath) // What stays is true all the same, until the next takeover replaces it.
+	}
+	return found
+}
+
+// restoreUnits enables and starts the units of a resource, and then looks whether they are as they were.
+func (n Node) restoreUnits(ctx context.Context, r takenResource, current []rivals.Claim) (found []api.Finding) {
+	running, enabled, err := n.unitsInUse(ctx, r, current)
+	toStart, toEnable := without(r.Stopped, running), without(r.Disabled, enabled)
+	var failure error
+	if err == nil {
+		failure = errors.Join(n.systemctl(ctx, "enable", toEnable), n.systemctl(ctx, "start", toStart))
+		running, enabled, err = n.unitsInUse(ctx, r, current)
+	}
+	why := "systemctl has had no effect"
+	failure = errors.Join(err, failure)
+	if failure != nil {
+		why = strings.ReplaceAll(failure.Error(), "\n", "; ")
+	}
+	judge := func(verb string, units, done []string) {
+		for _, unit := range units {
+			f := api.Finding{Verdict: step, Text: fmt.Sprintf("%s %s on %s again", verb, unit, n.Name)}
+			if !slices.Contains(done, unit) {
+				f = api.Finding{
+					Verdict: severity.Problem, Text: fmt.Sprintf("cannot %s: %s", f.Text, why),
+					Fix: fmt.Sprintf(`run "systemctl %s %s" there`, verb, unit),
+				}
+			}
+			found = append(found, f)
+		}
+	}
+	judge("enable", toEnable, enabled)
+	judge("start", toStart, running)
+	return found
+}
+
+// without returns the units of a list that another one lacks.
+func without(units, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(units), func(unit string) bool { return slices.Contains(others, unit) })
+}

@@ -1,0 +1,328 @@
+package preflight
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/catalog"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+const (
+	// checkLimit bounds the check on a node. Our choice: a look at all disks may take 30 s.
+	checkLimit = time.Minute
+	// takeOverLimit bounds a takeover on a node. Our choice: systemd gives a unit 90 s to stop, and then kills it.
+	takeOverLimit = 4 * time.Minute
+)
+
+// Limit is how long a node may take for its answer.
+func (q Question) Limit() time.Duration {
+	if q.TakeOver || q.GiveBack {
+		return takeOverLimit
+	}
+	return checkLimit
+}
+
+// vitalUnits are patterns for the units that a node needs to work, or to be reached.
+var vitalUnits = []string{
+	"haobox-*", "corosync.service", "dbus*", "ssh.s*", "sshd.s*", "networking.service", "NetworkManager.service",
+	"systemd-networkd*", "systemd-journald*", "systemd-udevd*", "systemd-logind*", "multipathd.s*", "iscsid.s*",
+	"multi-user.target", "basic.target", "sysinit.target",
+	"cman.service", "rgmanager.service", "ricci.service", "luci.service", "modclusterd.service",
+}
+
+// Node is a member that answers a question.
+type Node struct {
+	rivals.Node
+	Machine agents.Machine
+	// Current are the resources in force. Nobody else may use this set meanwhile.
+	Current *resource.Set
+	Rules   resource.Rules
+	// Validate runs validate-all of a resource. It returns why the agent objects, or "".
+	Validate func(ctx context.Context, call executor.RunAgent) string
+	// Room returns how many bytes can still be written into a folder.
+	Room func(folder string) (uint64, error)
+}
+
+// candidate is a service that this node may have to run.
+type candidate struct {
+	Service
+	top *resource.Node
+	// fresh has the IDs of the resources that are new to this node.
+	fresh map[string]bool
+	// active says that the service is part of the running configuration. All its resources are checked then.
+	active bool
+	// validations and examined are its checks, in the order of a start.
+	validations []executor.RunAgent
+	examined    []examinedResource
+}
+
+// examinedResource is a resource with what its agent needs to examine it.
+type examinedResource struct {
+	agents.PreflightResource
+	node *resource.Node
+}
+
+// Answer checks the services of a question on this node, takes their units over, or gives them back.
+func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
+	ctx, cancel := context.WithTimeout(ctx, q.Limit())
+	defer cancel()
+	if q.GiveBack {
+		return n.giveBack(ctx, q.Version)
+	}
+	var candidates []candidate
+	var claims []rivals.Claim
+	for _, s := range q.Services {
+		if !slices.Contains(s.Nodes, n.Name) {
+			continue
+		}
+		doc, err := xmldoc.Parse("the question", []byte(s.XML))
+		if err != nil {
+			return n.unknown(err)
+		}
+		set := resource.Load(n.Rules.Clone(), doc.Root)
+		if len(set.Tree) == 0 {
+			return n.unknown(errors.New("rgmanager lacks a resource agent"))
+		}
+		c := candidate{Service: s, top: set.Tree[0], fresh: n.freshResources(set.Tree[0])}
+		candidates = append(candidates, c)
+		claims = append(claims, slices.DeleteFunc(rivals.Claims(set, ""), func(x rivals.Claim) bool {
+			return !c.fresh[x.Resource]
+		})...)
+	}
+	found := n.answerForUnits(ctx, claims, q)
+	if q.TakeOver {
+		return found
+	}
+	held := n.held(q.Replaced)
+	results := make([][]api.Finding, len(candidates))
+	var all sync.WaitGroup
+	for i, c := range candidates {
+		c.prepare(held, nil)
+		all.Go(func() { results[i] = n.try(ctx, c) })
+	}
+	all.Wait()
+	if ctx.Err() != nil {
+		return n.unknown(fmt.Errorf("it takes more than %v", q.Limit()))
+	}
+	// An answer has room for only so many findings, and must lose no problem.
+	found = append(found, slices.Concat(results...)...)
+	isProblem := func(f api.Finding) bool { return f.Verdict == severity.Problem }
+	problems := slices.DeleteFunc(slices.Clone(found), func(f api.Finding) bool { return !isProblem(f) })
+	return append(problems, slices.DeleteFunc(found, isProblem)...)
+}
+
+func (n Node) unknown(err error) []api.Finding {
+	return []api.Finding{{Verdict: severity.Unknown, Text: fmt.Sprintf("cannot check on %s: %v", n.Name, err)}}
+}
+
+// freshResources returns the IDs of the resources of a service that this node does not have in that form now.
+func (n Node) freshResources(top *resource.Node) map[string]bool {
+	known := map[string][]resource.Attr{}
+	old := n.Current.TopLevel(top.Resource.Rule.Type, top.Resource.Name())
+	if old != nil && n.Current.Allows(old, n.Name) {
+		old.All(func(x *resource.Node) { known[x.ID()] = x.Resource.Attrs })
+	}
+	fresh := map[string]bool{}
+	top.All(func(x *resource.Node) { fresh[x.ID()] = !slices.Equal(known[x.ID()], x.Resource.Attrs) })
+	return fresh
+}
+
+// held returns the addresses, mount points and devices of some services in force.
+func (n Node) held(services []string) (held []string) {
+	for _, id := range services {
+		kind, name, _ := strings.Cut(id, ":")
+		if top := n.Current.TopLevel(kind, name); top != nil {
+			top.All(func(x *resource.Node) { held = append(held, possession(x), x.Resource.Value("device")) })
+		}
+	}
+	return held
+}
+
+// try checks the new resources of a service.
+func (n Node) try(ctx context.Context, c candidate) (found []api.Finding) {
+	for _, x := range n.examine(ctx, c, func(_ check, run func() string) string { return run() }) {
+		f := api.Finding{Verdict: api.VerdictFileSystem, Text: x.resource.Resource.Value("device"), UUID: x.uuid}
+		if x.why != "" {
+			text := fmt.Sprintf("%s cannot start on %s: %s", x.resource.ID(), n.Name, x.why)
+			f = api.Finding{Verdict: severity.Problem, Text: text}
+		}
+		found = append(found, f)
+	}
+	return found
+}
+
+// check is one of the two checks of a resource: its agent's validate-all, or catalog.Examine.
+type check struct {
+	resource   *resource.Node
+	validation bool
+}
+
+// outcome says why a resource could not start, or else has the UUID of its file system.
+type outcome struct {
+	resource  *resource.Node
+	why, uuid string
+}
+
+// examine checks the resources of a service with their agents. Each check goes through recall, which may know its
+// result: why the resource could not start, or "".
+func (n Node) examine(ctx context.Context, c candidate, recall func(check, func() string) string) (found []outcome) {
+	wanted := func(x *resource.Node) bool {
+		refused := slices.ContainsFunc(found, func(o outcome) bool { return o.resource.ID() == x.ID() && o.why != "" })
+		return (c.active || c.fresh[x.ID()]) && !refused && !slices.Contains(c.Masked, x.ID())
+	}
+	refuse := func(x *resource.Node, why string) {
+		why = strings.ReplaceAll(strings.TrimPrefix(why, "["+x.Resource.Rule.Type+"] "), x.ID()+": ", "")
+		found = append(found, outcome{resource: x, why: why})
+	}
+	for _, call := range c.validations {
+		x := call.Call.Node
+		if !wanted(x) {
+			continue
+		}
+		if why := recall(check{x, true}, func() string { return n.Validate(ctx, call) }); why != "" {
+			refuse(x, why)
+		}
+	}
+	for _, x := range c.examined {
+		if !wanted(x.node) {
+			continue
+		}
+		var uuid string
+		why := recall(check{x.node, false}, func() string {
+			var err error
+			uuid, err = catalog.Examine(ctx, x.PreflightResource, n.Env, n.Machine)
+			if err == nil || c.active && (platform.Unknown(err) || ctx.Err() != nil) {
+				return ""
+			}
+			return err.Error()
+		})
+		if why != "" {
+			refuse(x.node, why)
+		} else if uuid != "" {
+			found = append(found, outcome{resource: x.node, uuid: uuid})
+		}
+	}
+	return found
+}
+
+// prepare lists the checks of a service. held is as in agents.PreflightResource. borrowed are the folders in which
+// other services may provide what this one needs.
+func (c *candidate) prepare(held, borrowed []string) {
+	c.validations = executor.Validations(c.top, false)
+	for i := range c.validations {
+		c.validations[i].UnmountedDirs = append(c.validations[i].UnmountedDirs, borrowed...)
+	}
+	next := agents.PreflightResource{Held: held, Nodes: c.Nodes, Active: c.active, LateDisks: c.active &&
+		borrowed != nil}
+	c.top.All(func(x *resource.Node) { next.OnVolume = next.OnVolume || x.Resource.Rule.Type == "lvm" })
+	resource.OperateNode(resource.Validate, c.top, resource.Shell{Run: func(call resource.Call) int {
+		x := call.Node
+		next.Type, next.Name, next.Params = x.Resource.Rule.Type, x.Resource.Name(), nil
+		for _, v := range x.Values() {
+			if !v.Null {
+				next.Params = append(next.Params, agents.Param{Name: v.Name, Value: v.Value})
+			}
+		}
+		c.examined = append(c.examined, examinedResource{next, x})
+		if c.active && catalog.MayProvide(next.Type) {
+			next.LateDisks, next.LateNetworks = true, true
+		}
+		return 0
+	}})
+}
+
+// answerForUnits returns the rivals of the claims, and the steps that end them. A takeover does those steps.
+func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Question) []api.Finding {
+	if len(claims) == 0 {
+		return nil
+	}
+	current := rivals.Claims(n.Current, "")
+	remedies, found, err := n.InspectNew(ctx, claims, current)
+	if err != nil {
+		return n.unknown(err)
+	}
+	if q.TakeOver {
+		found = nil // The check has reported them.
+	}
+	for _, remedy := range remedies {
+		vital := slices.ContainsFunc(vitalUnits, func(pattern string) bool {
+			matches, _ := path.Match(pattern, remedy.Unit) // The patterns are valid.
+			return matches
+		})
+		if vital {
+			return []api.Finding{{
+				Verdict: severity.Problem, Fix: "choose another unit",
+				Text: fmt.Sprintf("%s is needed on %s at all times, so no service can have it", remedy.Unit, n.Name),
+			}}
+		}
+	}
+	if q.TakeOver && len(remedies) > 0 {
+		err = n.recordTakeover(ctx, q.Version, claims, current)
+		if err == nil {
+			err = n.applyRemedies(ctx, remedies)
+		}
+		if err == nil {
+			err = n.proveCured(ctx, claims, current)
+		}
+		if err != nil {
+			return []api.Finding{{
+				Verdict: severity.Problem, Text: fmt.Sprintf("take the units over on %s: %v", n.Name, err),
+				Fix: "stop and disable them by hand, and repeat the command",
+			}}
+		}
+	}
+	for _, remedy := range remedies {
+		what := map[string]string{"stop": "stop %s on %s", "disable": "disable %s at boot on %s"}[remedy.Verb]
+		found = append(found, api.Finding{Verdict: step, Text: fmt.Sprintf(what, remedy.Unit, n.Name)})
+	}
+	return found
+}
+
+// applyRemedies calls systemctl, because only that also disables init scripts. An update of a Debian package goes by
+// those.
+func (n Node) applyRemedies(ctx context.Context, remedies []rivals.Remedy) error {
+	for _, verb := range []string{"disable", "stop"} {
+		var units []string
+		for _, remedy := range remedies {
+			if remedy.Verb == verb {
+				units = append(units, remedy.Unit)
+			}
+		}
+		if err := n.systemctl(ctx, verb, units); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// systemctl does nothing without units.
+func (n Node) systemctl(ctx context.Context, verb string, units []string) error {
+	if len(units) == 0 {
+		return nil
+	}
+	return systemd.Ctl{Runner: n.Env.Runner, Limit: takeOverLimit}.Run(ctx, append([]string{verb, "--"}, units...)...)
+}
+
+// proveCured fails if a unit of the claims still runs, or would start at boot.
+func (n Node) proveCured(ctx context.Context, claims, current []rivals.Claim) error {
+	left, _, err := n.InspectNew(ctx, claims, current)
+	if err == nil && len(left) > 0 {
+		err = fmt.Errorf("systemctl %s %s has had no effect", left[0].Verb, left[0].Unit)
+	}
+	return err
+}

@@ -1,0 +1,85 @@
+package state
+
+import (
+	"slices"
+)
+
+// Clones keeps the number of running copies within its limit. A clone is a service of cluster.conf with the attribute
+// copies. Each of its copies is an ordinary service that is tied to one node, so most of this package does not
+// distinguish them. A copy whose stop has failed counts as running. Clones changes nothing.
+type Clones struct{ *Store }
+
+// sensorRetry is how many seconds a copy with only ping resources waits after a failed start. Ours: when a router
+// comes back, all nodes must notice it within steadyFor.
+const sensorRetry = 2
+
+// Surplus reports whether a copy must stay stopped because enough others may be running.
+func (cl *Clones) Surplus(r *Record) bool {
+	p := cl.PolicyOf(r)
+	if p.Copies <= 0 {
+		return false
+	}
+	others := 0
+	for _, x := range cl.RecordsOf(p.CopyOf) {
+		if x != r && (x.Owner != 0 || x.StopFailedOn != 0) {
+			others++
+		}
+	}
+	return others >= p.Copies
+}
+
+// lastOfMany reports whether r is the one to stop of too many copies: no other is stopping, and it is the last that
+// no service needs, or else the last of all.
+func (cl *Clones) lastOfMany(r *Record) bool {
+	var last *Record
+	for _, x := range cl.RecordsOf(cl.PolicyOf(r).CopyOf) {
+		if x.Task != NoTask || cl.OwnerLost(x) {
+			return false
+		}
+		if x.Owner != 0 && (last == nil || !cl.needed(x) || cl.needed(last)) {
+			last = x
+		}
+	}
+	return last == r
+}
+
+// needed reports whether a service on the same node requires a copy.
+func (cl *Clones) needed(r *Record) bool {
+	clone := cl.PolicyOf(r).CopyOf
+	return slices.ContainsFunc(cl.dependents(clone), func(f *Record) bool {
+		together, _ := cl.PolicyOf(f).Required()
+		return f.Owner == r.Owner && slices.Contains(together, clone)
+	})
+}
+
+// needsLocation reports whether a service must wait for nodes that may be running it. The copy of a service that runs
+// everywhere need not, unless it is promoted everywhere.
+func (cl *Clones) needsLocation(r *Record) bool {
+	p := cl.PolicyOf(r)
+	return !r.LocationKnown && (p.Copies >= 0 || len(p.Roles) > 0)
+}
+
+// MayRunUnseen reports whether a service waits for one of UnknownNodes.
+func (cl *Clones) MayRunUnseen(r *Record) bool {
+	return cl.needsLocation(r) && slices.ContainsFunc(cl.Nodes, func(n *Node) bool { return !n.ServicesKnown })
+}
+
+// idlesOnStandbyNode reports whether a copy runs on a node that is on standby, and no service there needs it.
+func (cl *Clones) idlesOnStandbyNode(r *Record) bool {
+	return cl.PolicyOf(r).CopyOf != "" && cl.onStandbyNode(r) && !cl.needed(r)
+}
+
+// formerSelf returns the old form of a service that has got or lost its copies, while that may be running, or nil.
+func (cl *Clones) formerSelf(r *Record) *Record {
+	if cl.Version < RolesVersion {
+		return nil
+	}
+	all := cl.OrderedRecords()
+	for _, old := range all[min(len(all), len(cl.Policy.Services)):] { // the removed ones
+		same := old.Name == cl.PolicyOf(r).CopyOf || old != r && cl.baseNameOf(old.Name) == r.Name
+		if same && (old.Owner != 0 || old.StopFailedOn != 0) {
+			return old
+		}
+	}
+	return nil
+}

@@ -1,0 +1,310 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/scheduler"
+)
+
+// Constraints evaluates the location, colocation and ordering constraints between services: depend, require, prefer,
+// after and uses. If two services conflict, the one that names the other gives way. A service waits only for one that
+// is on one side of it in the order of the policy, so no two services wait for each other. Constraints changes
+// nothing. docs/adr/0101 has the reasons.
+type Constraints struct {
+	*Store
+	attributes *Attributes
+	pairs      *Pairs
+	promotion  *Promotion
+	clones     *Clones
+}
+
+// assumptions describe the situation for which the scheduler is asked. The zero value is the present one.
+type assumptions struct {
+	// lost is a node that is taken to be off, or 0.
+	lost cluster.NodeID
+	// asHeir says that the service would start without the agreed order, so that no other can give way.
+	asHeir bool
+	// switchover asks where a running primary could move to: it waits until that standby has caught up.
+	switchover bool
+}
+
+// rater returns the function that rates nodes for a service, or nil if it needs none.
+func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []scheduler.Placement) scheduler.Rating {
+	p := cs.PolicyOf(r)
+	if !p.related() && len(cs.relations.namedBy[p.BaseName()]) == 0 {
+		return nil
+	}
+	return func(id cluster.NodeID, earlier []scheduler.Placement) (x scheduler.Rating) {
+		ranks := func(list []condition) (bits uint32) {
+			for i, c := range list[:min(len(list), resource.MaxConditions)] {
+				if cs.holds(c, id, true, o, earlier) {
+					bits |= 1 << (resource.MaxConditions - 1 - i)
+				}
+			}
+			return bits
+		}
+		unmet := slices.IndexFunc(p.Require, func(c condition) bool {
+			return !cs.holds(c, id, c.Not, o, earlier) || cs.pairs.readsStale(r, c, id)
+		})
+		x.Unmet = uint8(min(unmet+1, 255))
+		x.Prefer, x.PreferAtStart = ranks(p.Prefer), ranks(p.PreferAtStart)
+		x.Score, x.NotPromotable = cs.promotion.promotionScore(r, id, o.switchover)
+		x.Free = cs.free(r, id)
+		joining, leaving := cs.countDependents(r, id)
+		x.Dependents, x.Crowded = joining-leaving, o.asHeir && leaving > 0 || cs.stuckBeside(r, id)
+		return x
+	}
+}
+
+// holds reports whether a condition is true on a node. With early, a service counts from the beginning of its start.
+// A negated one counts until the end of its stop.
+func (cs *Constraints) holds(
+	c condition, id cluster.NodeID, early bool, o assumptions, earlier []scheduler.Placement,
+) bool {
+	if c.Service == "" {
+		return c.Holds(func(name string) (string, bool) { return cs.attributes.Value(id, name) })
+	}
+	x := cs.RecordOn(c.Service, id)
+	if x == nil {
+		return c.Not
+	}
+	isCopy := cs.PolicyOf(x).CopyOf != ""
+	if o.lost != 0 && x.Owner == o.lost && !isCopy {
+		next := x.Heir
+		if i := slices.IndexFunc(earlier, func(p scheduler.Placement) bool { return p.Service == x.Name }); i >= 0 {
+			next = earlier[i].Node
+		}
+		return c.Not != (next == id)
+	}
+	if c.Not {
+		return x.Owner != id && x.StopFailedOn != id
+	}
+	// The start of a copy proves nothing: a ping is started again and again while its hosts are silent.
+	return x.Owner == id && (isUp(x.State) || early && !isCopy && x.State == api.ServiceStarting)
+}
+
+// isUp reports whether a service in this state does its work.
+func isUp(state api.ServiceState) bool {
+	return state == api.ServiceStarted || state == api.ServiceMigrating
+}
+
+// free returns how much the other services and heirs leave on a node, for each kind that a service uses.
+func (cs *Constraints) free(r *Record, id cluster.NodeID) []int64 {
+	wanted := cs.PolicyOf(r).Uses
+	if len(wanted) == 0 {
+		return nil
+	}
+	left := make([]int64, len(wanted))
+	add := func(all []scheduler.Use, sign int64) {
+		for _, u := range all {
+			if k := slices.IndexFunc(wanted, func(w scheduler.Use) bool { return w.Name == u.Name }); k >= 0 {
+				left[k] += sign * u.Count
+			}
+		}
+	}
+	add(cs.Policy.node(id).Capacity, 1)
+	for _, name := range cs.relations.namedBy[capacitySubject] {
+		if o := cs.Records[name]; o != nil && o != r && (o.Owner == id || o.Heir == id || o.StopFailedOn == id) {
+			add(cs.PolicyOf(o).Uses, -1)
+		}
+	}
+	return left
+}
+
+// countDependents counts the services that require r and could run on a node, and those that would have to leave it.
+func (cs *Constraints) countDependents(r *Record, id cluster.NodeID) (joining, leaving int) {
+	base := cs.PolicyOf(r).BaseName()
+	for _, f := range cs.dependents(base) {
+		p := cs.PolicyOf(f)
+		together, apart := p.Required()
+		barred := func(c condition) bool { return c.Service != base && !cs.holds(c, id, true, assumptions{}, nil) }
+		switch {
+		case slices.Contains(apart, base) && f.Owner == id:
+			leaving++
+		case slices.Contains(together, base) && f.State != api.ServiceDisabled &&
+			(p.CopyOn == 0 || p.CopyOn == id) && cs.Policy.Domain(p.Domain).Allows(id) &&
+			!slices.ContainsFunc(p.Require, barred):
+			joining++
+		}
+	}
+	return joining, leaving
+}
+
+// Excluding returns the services of cluster.conf that must not run beside r.
+func (cs *Constraints) Excluding(r *Record) (all []string) {
+	base := cs.PolicyOf(r).BaseName()
+	for _, f := range cs.dependents(base) {
+		if _, apart := cs.PolicyOf(f).Required(); slices.Contains(apart, base) {
+			all = append(all, cs.PolicyOf(f).BaseName())
+		}
+	}
+	return all
+}
+
+// unmet says which required condition no longer holds where a service runs, or returns "".
+func (cs *Constraints) unmet(r *Record) string {
+	for _, c := range cs.PolicyOf(r).Require {
+		switch {
+		case c.soft:
+			continue
+		case !cs.holds(c, r.Owner, false, assumptions{}, nil):
+			return "the condition " + c.String() + " no longer holds on " + cs.NodeName(r.Owner)
+		case cs.pairs.readsStale(r, c, r.Owner):
+			return "the standby of " + c.Service + " on " + cs.NodeName(r.Owner) + " is cut off or lags"
+		}
+	}
+	return ""
+}
+
+// Blocker returns a service that must stop before the owner begins the task of r, or nil. It is always one that comes
+// later in the order of the services, so no two wait for each other. Nobody waits for one that is left to a person;
+// see stuckBeside.
+func (cs *Constraints) Blocker(r *Record) *Record {
+	if !cs.relations.inUse || r.Task != TaskStart && r.Task != TaskStop {
+		return nil
+	}
+	base := cs.PolicyOf(r).BaseName()
+	for _, f := range cs.dependents(base) {
+		if f.Owner == 0 || cs.OwnerLost(f) || cs.Unmanaged(f) && f.Task == NoTask ||
+			cs.index[f.Name] <= cs.index[r.Name] {
+			continue
+		}
+		p := cs.PolicyOf(f)
+		together, apart := p.Required()
+		inTheWay := f.Owner == r.Owner && slices.Contains(apart, base)
+		if r.Task == TaskStop {
+			inTheWay = f.Owner == r.Owner && slices.Contains(together, base) ||
+				p.StopsFirst && !p.DependSoft && slices.Contains(p.Depend, base)
+		}
+		if inTheWay {
+			return f
+		}
+	}
+	return nil
+}
+
+// Predecessor returns a service that a stopped one must wait for, although it does not need it, or nil.
+func (cs *Constraints) Predecessor(r *Record) *Record {
+	p := cs.PolicyOf(r)
+	if old := cs.clones.formerSelf(r); old != nil || !p.related() {
+		return old
+	}
+	if x := cs.restartingBelow(r); x != nil {
+		return x
+	}
+	earlier := func(base string, busy func(*Record) bool) *Record {
+		for _, x := range cs.RecordsOf(base) {
+			if cs.index[x.Name] < cs.index[r.Name] && !cs.OwnerLost(x) && busy(x) {
+				return x
+			}
+		}
+		return nil
+	}
+	starts := func(x *Record) bool {
+		return x.Task == TaskStart && !(cs.PolicyOf(x).Sensor && x.LastOwner != 0) ||
+			x.Task == TaskProbe && x.Owner == 0 ||
+			x.Task == TaskStop && !x.stopsForGood() && cs.PolicyOf(x).CopyOf == ""
+	}
+	awaited := slices.Clone(p.After)
+	for _, role := range p.Roles {
+		if !role.Synchronous { // a copy that starts may get the best score
+			awaited = append(awaited, role.Of)
+		}
+	}
+	for _, base := range awaited {
+		if x := earlier(base, starts); x != nil {
+			return x
+		}
+	}
+	// Without this wait, a service would take any node when the cluster starts, and move a moment later.
+	firstStart := func(x *Record) bool {
+		return x.Task == TaskStart && x.LastOwner == 0 && cs.PolicyOf(x).CopyOf != ""
+	}
+	conditions := slices.Concat(p.Prefer, p.PreferAtStart)
+	if d := cs.Policy.Domain(p.Domain); r.LastOwner == 0 && d != nil && d.Ordered && p.CopyOf == "" && p.Roles == nil {
+		conditions = append(conditions, p.Require...)
+	}
+	for _, c := range conditions {
+		if x := earlier(c.Service, firstStart); x != nil {
+			return x
+		}
+	}
+	return nil
+}
+
+// restartingBelow returns a copy that is being restarted on the last node of an ordered service, and that the service
+// needs there, directly or through other ordered ones. It returns nil if there is none.
+func (cs *Constraints) restartingBelow(r *Record) *Record {
+	p, id := cs.PolicyOf(r), cmp.Or(r.Owner, r.LastOwner)
+	if !p.Ordered || !cs.usable(cs.Node(id)) {
+		return nil
+	}
+	together, _ := p.Required()
+	for _, base := range together {
+		x := cs.RecordOn(base, id)
+		if x == nil || cs.PolicyOf(x).CopyOf == "" || cs.index[x.Name] >= cs.index[r.Name] || cs.OwnerLost(x) {
+			continue
+		}
+		if x.Task == TaskStart && !cs.PolicyOf(x).Sensor || x.Task == TaskStop && x.AfterStop == AfterStopRecover {
+			return x
+		}
+		if below := cs.restartingBelow(x); below != nil {
+			return below
+		}
+	}
+	return nil
+}
+
+// Dependency returns the worst state of the services that r depends on, and the first that has it.
+func (cs *Constraints) Dependency(r *Record) (worst scheduler.Dependency, name string) {
+	for _, x := range cs.PolicyOf(r).Depend {
+		switch d := cs.Records[x]; {
+		case d == nil:
+			continue
+		case d.State != api.ServiceStarted:
+			return scheduler.DependencyDown, x
+		case cs.OwnerLost(d) && name == "":
+			worst, name = scheduler.DependencyUnknown, x
+		}
+	}
+	return worst, name
+}
+
+func (cs *Constraints) dependency(r *Record) scheduler.Dependency {
+	worst, _ := cs.Dependency(r)
+	return worst
+}
+
+// DependencyMet reports whether the dependency of a service lets it start.
+func (cs *Constraints) DependencyMet(r *Record) bool { return cs.dependency(r).AllowsStart() }
+
+// MissingDependency returns the text for a service whose dependency is not started.
+func (cs *Constraints) MissingDependency(r *Record) string {
+	_, name := cs.Dependency(r)
+	return "needs " + name + ", which is not started"
+}
+
+// stopIsAwaited reports whether another service waits for the stop of r, or could not use its node without that stop.
+func (cs *Constraints) stopIsAwaited(r *Record) bool {
+	return slices.ContainsFunc(cs.OrderedRecords(), func(o *Record) bool {
+		wanted := o != r && o.State != api.ServiceDisabled && !o.Removed
+		return wanted && (cs.Blocker(o) == r || cs.excludes(r, o) || cs.excludes(o, r))
+	})
+}
+
+// excludes reports whether r requires that other does not run on its node.
+func (cs *Constraints) excludes(r, other *Record) bool {
+	_, apart := cs.PolicyOf(r).Required()
+	return slices.Contains(apart, cs.PolicyOf(other).BaseName())
+}
+
+// stuckBeside reports whether a service that must give way to r could not be stopped on a node.
+func (cs *Constraints) stuckBeside(r *Record, id cluster.NodeID) bool {
+	return slices.ContainsFunc(cs.dependents(cs.PolicyOf(r).BaseName()), func(o *Record) bool {
+		return o.StopFailedOn == id && cs.excludes(o, r)
+	})
+}

@@ -1,0 +1,52 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// failedBefore adds the failures of web on a node in an earlier round.
+func failedBefore(x nodeFailures) step {
+	return func(w *world) { w.web.failedOn, w.web.Failures = append(w.web.failedOn, x), w.web.Failures+1 }
+}
+
+func TestFailures_Shown(t *testing.T) {
+	disabled := story(recovers(recoverDisable), checkFails, ends(true))
+	checkFailedHere := failedBefore(nodeFailures{node: 1, streak: 1})
+	lapsedOn := func(id cluster.NodeID) step { return failedBefore(nodeFailures{node: id, lapsed: true}) }
+	checkAnswers(t, func(w *world) any {
+		f := w.st.Failures.FailuresOf(w.web, w.now)
+		return fmt.Sprintf("repeating %v, disabled %v", f.Repeating, f.Disabled)
+	}, []rule{
+		{"its policy has disabled it", disabled, "repeating false, disabled true"},
+		{"a start is refused", story(disabled, underLock, asks("enable", 0)), "repeating false, disabled true"},
+		{"a person leaves it so", story(disabled, asks("disable", 0)), "repeating false, disabled false"},
+		{"one check has failed", checkFailedHere, "repeating false, disabled false"},
+		{"a recovery here has not held", lapsedOn(1), "repeating true, disabled false"},
+		{"nothing speaks against a new node", lapsedOn(2), "repeating false, disabled false"},
+		{"but against one where it has failed", story(lapsedOn(2), checkFailedHere), "repeating true, disabled false"},
+	})
+}
+
+func TestFailures_RefusedRequest(t *testing.T) {
+	checkAnswers(t, func(w *world) any { return w.web.brokenNodes() }, []rule{
+		{"a disabled service keeps its failures", story(brokenOn(2), isDisabled, underLock, asks("enable", 0)), "[2]"},
+		{"a stopped one gets its new chance later", story(brokenOn(2), isStopped, underLock, asks("enable", 0)), "[]"},
+	})
+}
+
+// A subtree of web has failed for the third time on node 1. In an earlier round, web has failed on node 2.
+func TestFailures_SubtreeAfterARound(t *testing.T) {
+	fails := reports(ReportCheckFailed, ReportMsg{Lack: subtree(1)})
+	after := func(size uint16, streak uint8) step {
+		return story(onlyOn(1, 2), failedBefore(nodeFailures{node: 2, size: size, streak: streak}),
+			fails, ends(true), fails, ends(true), fails)
+	}
+	checkAnswers(t, func(w *world) any { return w.web.Summary() }, []rule{
+		{"more has not held there", after(wholeService, usualStreak), "web started on 1 | stops only script:extra"},
+		{"more has failed there, but not often", after(wholeService, usualStreak-1), "web recoverable on 1"},
+		{"as much has not held there", after(1, usualStreak), "web recoverable on 1"},
+	})
+}

@@ -1,0 +1,165 @@
+package state
+
+import (
+	"fmt"
+	"log/slog"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/platform"
+)
+
+// Journal records what follows from the message that is being applied: changed records, log lines, replies and the
+// history of decisions. The parts of the state machine that change anything embed it. Those that embed only a Store
+// have no way to log, to reply or to publish a change.
+type Journal struct {
+	*Store
+	// LastDecision is the serial number of the last decision. It is 0 before the first one, and never falls.
+	LastDecision uint64
+	// history holds the last decisions, oldest first, without gaps. Only RecentDecisions are replicated.
+	history []Decision
+
+	// The fields below are not replicated.
+
+	// from is the sender of the message.
+	from cluster.Member
+	// cause is what the next decisions name as their cause.
+	cause string
+	// agentReason is ": " and the error line of an agent, if the message has one.
+	agentReason string
+	// out collects the effects until TakeEffects.
+	out Effects
+	// changesSeen is how many of out.Changes central processing has looked at.
+	changesSeen int
+	// dirty has the services that settle has yet to reconsider. It is empty between two messages.
+	dirty map[*Record]staleness
+	// onUpdate is called after each change of a service, if any services name each other.
+	onUpdate func(r *Record, old Service)
+}
+
+// sender returns the member that sent the present command, or nil if it has gone.
+func (j *Journal) sender() *Node {
+	if n := j.Node(j.from.Node); n != nil && n.Member && n.Instance == j.from.Instance {
+		return n
+	}
+	return nil
+}
+
+// TakeEffects returns what has been collected since the last call.
+func (j *Journal) TakeEffects() Effects {
+	out := j.out
+	j.out, j.changesSeen = Effects{}, 0
+	return out
+}
+
+// reply answers a request.
+func (j *Journal) reply(to requester, a Reply) {
+	a.To, a.ID = to.Member, to.id
+	j.out.Replies = append(j.out.Replies, a)
+}
+
+// replyToRequester answers the request that a service is serving, if there is one.
+func (j *Journal) replyToRequester(r *Record, res api.Result) {
+	if r.serving.from.Node != 0 {
+		a := Reply{Result: res, Owner: r.Owner}
+		if res != api.ResultOK {
+			a.Reason = r.FailureReason
+		}
+		j.reply(r.serving.from, a)
+	}
+	r.serving = pendingRequest{}
+}
+
+// log adds a line for the log of the node at, or of all nodes for 0. r may be nil.
+func (j *Journal) log(at cluster.NodeID, level slog.Level, r *Record, format string, args ...any) {
+	n := LogLine{Node: at, Level: level, Text: fmt.Sprintf(format, args...)}
+	if r != nil {
+		n.Service = r.Name
+		if j.PolicyOf(r).Sensor && r.FailureReason != "" && r.State != api.ServiceStarted &&
+			level < platform.LevelErr {
+			n.Level = platform.LevelDebug // it fails every few seconds
+		}
+	}
+	j.out.Logs = append(j.out.Logs, n)
+}
+
+// logNode is log about another node.
+func (j *Journal) logNode(at, about cluster.NodeID, level slog.Level, format string, args ...any) {
+	j.log(at, level, nil, format, args...)
+	j.out.Logs[len(j.out.Logs)-1].About = about
+}
+
+// update changes the public part of a record, and publishes the change. Record.Service changes in no other way.
+func (j *Journal) update(r *Record, change func()) {
+	old := r.Service
+	change()
+	if r.Flags&api.FlagPartial == 0 {
+		r.Lack = resource.Lack{}
+	}
+	j.moveLoad(r, old.Owner)
+	if old != r.Service {
+		if old.State != r.State {
+			r.StateChangedAt = j.now
+		}
+		j.out.Changes = append(j.out.Changes, ServiceChange{Old: old, New: r.Service})
+		if j.relations.inUse {
+			j.onUpdate(r, old)
+			j.markDependents(r, old)
+		}
+	}
+}
+
+// recordSetting records a decision that a person makes now.
+func (j *Journal) recordSetting(what SettingKind, name string, on bool) {
+	j.out.SettingsChanged = true
+	c := Setting{Name: name, What: what, On: on, MadeAt: max(j.now, j.Settings.Get(what, name).MadeAt+1)}
+	if what == SettingDisarmed {
+		c.Until, c.By = j.DisarmedUntil, j.DisarmedBy
+	}
+	j.Settings.Merge(c)
+}
+
+// staleness says why settle has to reconsider a service.
+type staleness uint8
+
+const (
+	// freed means that something has made room. That is no reason to repeat a start that has just failed.
+	freed staleness = iota + 1
+	// changed means that a condition or the promotion score of a node has changed.
+	changed
+)
+
+// markDirty makes settle reconsider some services.
+func (j *Journal) markDirty(what staleness, records ...*Record) {
+	for _, r := range records {
+		if j.dirty == nil {
+			j.dirty = map[*Record]staleness{}
+		}
+		j.dirty[r] = max(j.dirty[r], what)
+	}
+}
+
+// markDependents passes a change of a service on to those that it concerns.
+func (j *Journal) markDependents(r *Record, old Service) {
+	if !j.relations.inUse || old.State == r.State && old.Owner == r.Owner {
+		return
+	}
+	p := j.PolicyOf(r)
+	what := freed
+	if isUp(old.State) != isUp(r.State) || isUp(r.State) && old.Owner != r.Owner {
+		what = changed
+	}
+	j.markDirty(what, j.dependents(p.BaseName())...)
+	if r.Owner != 0 || old.Owner == 0 {
+		return
+	}
+	for _, o := range j.dependents(capacitySubject) {
+		if len(p.Uses) > 0 && o != r {
+			j.markDirty(freed, o)
+		}
+	}
+	if p.Copies > 0 {
+		j.markDirty(freed, j.RecordsOf(p.CopyOf)...)
+	}
+}

@@ -1,0 +1,330 @@
+package state
+
+import (
+	"fmt"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/platform"
+)
+
+// lifecycle is the state machine of a single service. It assigns tasks to the owner, takes their results, and applies
+// the recovery policy. Between two messages, it leaves each record in one of the combinations that Record lists. A
+// service has at most one task, and each task has a new epoch, so that a late report cannot be mistaken for its
+// result.
+type lifecycle struct {
+	*Journal
+	constraints *Constraints
+	placer      *Placer
+	failures    *Failures
+	notifier    *notifier
+	scripts     *eventScripts
+	// startCount counts the starts that have succeeded. It never falls, and only gives Record.startSerial its value.
+	startCount uint64
+}
+
+// start gives a service to a node, unless it must stay disabled or has to be probed for first.
+func (lc *lifecycle) start(r *Record, id cluster.NodeID, why string, all []scheduler.Candidate) {
+	disabled := lc.keepDisabled(r)
+	if disabled {
+		return
+	}
+	probing := lc.beginProbes(r, id)
+	if probing {
+		return
+	}
+	was := r.State
+	lc.addDecision(Decision{Service: r.Name, From: was, To: api.ServiceStarting, Node: id, Why: why, Candidates: all})
+	text := "Starting stopped service %s"
+	switch was {
+	case api.ServiceRecovering:
+		text = "Recovering failed service %s"
+	case api.ServiceDisabled, api.ServiceUninitialized:
+		text = "Starting disabled service %s"
+	}
+	lc.log(id, platform.LevelNotice, r, text, r.Name)
+	restarts := uint32(0)
+	if was == api.ServiceRecovering {
+		restarts = r.Restarts + 1
+	}
+	lc.update(r, func() { r.State, r.Owner, r.Restarts = api.ServiceStarting, id, restarts })
+	r.OwnerInstance, r.RetryAt, r.StopFailedOn = lc.Node(id).Instance, 0, 0
+	r.MoveAt, r.pendingFailback, r.stoppedByHand = 0, 0, false
+	lc.assignTask(r, TaskStart)
+}
+
+// startOn is start for a node that the scheduler has not chosen.
+func (lc *lifecycle) startOn(r *Record, id cluster.NodeID, why string) {
+	lc.start(r, id, why, lc.placer.Place(r, 0).Candidates)
+}
+
+// stop tells the owner to stop a service. Until it has, the service is shown as stopping, or as recoverable during a
+// recovery.
+func (lc *lifecycle) stop(r *Record, next AfterStop, state api.ServiceState) {
+	lc.log(r.Owner, platform.LevelNotice, r, "Stopping service %s", r.Name)
+	lc.update(r, func() { r.State = state })
+	r.AfterStop = next
+	lc.assignTask(r, TaskStop)
+}
+
+// migrate tells the owner to migrate a virtual machine to a node.
+func (lc *lifecycle) migrate(r *Record, id cluster.NodeID) {
+	r.resetAttempt()
+	r.Target = id
+	lc.log(r.Owner, platform.LevelNotice, r, "Migrating %s to %s", r.Name, lc.NodeName(id))
+	lc.update(r, func() { r.State = api.ServiceMigrating })
+	lc.assignTask(r, TaskMigrate)
+}
+
+// taskDone takes the result of the owner's task.
+func (lc *lifecycle) taskDone(r *Record, m ReportMsg) {
+	t := r.Task
+	lc.cause, r.Task, r.taskCause = r.taskCause, NoTask, ""
+	switch t {
+	case TaskStart:
+		if m.OK && m.Reason != "" && !m.Lack.Retried { // an heir says how long it took
+			lc.addDecision(
+				Decision{
+					Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner, Why: OneLine(m.Reason),
+				})
+		}
+		lc.startDone(r, m.OK, m.Lack)
+	case TaskStop:
+		lc.stopDone(r, m.OK)
+	case TaskMigrate:
+		lc.migrateDone(r, m.OK, int(m.Code))
+	case TaskConvalesce:
+		lc.repairDone(r, m)
+	}
+}
+
+// startDone takes the end of a start. After a failure the service is stopped, and the next node is tried.
+func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
+	r.LocationKnown = true
+	switch {
+	case !ok:
+		lc.log(r.Owner, platform.LevelWarning, r, "#68: Failed to start %s; return value: 1", r.Name)
+		lc.cause = "start of " + r.Name + " on " + lc.NodeName(r.Owner) + " failed" + lc.agentReason
+		lc.failures.countFailedStart(r, wholeService)
+		lc.leaveOwner(r)
+		return
+	case lack.Retried:
+		lc.cause = "start of " + lack.Subtrees + " on " + lc.NodeName(r.Owner) + " failed" + lc.agentReason
+		lc.failures.countFailedStart(r, lack.Critical)
+		if lc.moveForSubtrees(r, lack) {
+			return
+		}
+	}
+	home := r.backAtOrigin
+	lc.startCount++
+	r.startSerial = lc.startCount
+	lc.update(r, func() { r.State = api.ServiceStarted })
+	lc.log(r.Owner, platform.LevelNotice, r, "Service %s started", r.Name)
+	if r.origin != 0 && r.origin != r.Owner {
+		lc.log(r.origin, platform.LevelNotice, r, "Service %s is now running on member %d", r.Name, r.Owner)
+	}
+	lc.notifier.notify(r, after, TaskStart, r.Owner)
+	if len(lc.PolicyOf(r).Prefer) > 0 && r.serving.request == nil && !home {
+		lc.markDirty(changed, r) // its conditions may have changed during the start
+	}
+	res := api.ResultOK
+	switch {
+	case lack.Critical > 0:
+		res = api.ResultFail
+	case home && r.serving.request != nil:
+		res = api.ResultRestored
+	}
+	lc.replyToRequester(r, res)
+	lc.noteLack(r, lack)
+	r.resetAttempt()
+	lc.startDependents(r)
+	if !home && lc.onStandbyNode(r) && !lc.Unmanaged(r) { // since it began to start
+		lc.moveAway(r)
+	}
+}
+
+// leaveOwner stops a service that does not start on its owner, so that the next node is tried.
+func (lc *lifecycle) leaveOwner(r *Record) {
+	r.Tried = append(r.Tried, r.Owner)
+	lc.stop(r, AfterStopRelocate, api.ServiceRecoverable)
+}
+
+// stopDone takes the end of a stop, and does what Record.AfterStop says.
+func (lc *lifecycle) stopDone(r *Record, ok bool) {
+	defer func() { r.probed = false }()
+	owner, recovering := r.Owner, r.State == api.ServiceRecoverable
+	if !ok {
+		lc.failures.countFailure(r)
+		lc.stopFailed(r)
+		return
+	}
+	end := api.ServiceStopped
+	switch {
+	case r.AfterStop == AfterStopDisable:
+		end = api.ServiceDisabled
+	case recovering:
+		end = api.ServiceRecovering
+	}
+	r.LocationKnown, r.OwnerInstance = true, 0
+	if r.lentTo == owner { // it tells its pair before its report
+		r.lentTo = 0
+	}
+	if r.retriesFailedStop {
+		r.StopFailedOn = 0
+		_, apart := lc.PolicyOf(r).Required()
+		for _, base := range apart { // they may have waited for this node
+			lc.markDirty(freed, lc.RecordsOf(base)...)
+		}
+	}
+	lc.update(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, end; r.Flags &^= api.FlagPartial })
+	lc.log(owner, platform.LevelNotice, r, "Service %s is %s", r.Name, end)
+	lc.notifier.notify(r, after, TaskStop, owner)
+	r.stoppedByHand = r.AfterStop == AfterStopStay && lc.relations.inUse
+	if r.AfterStop == AfterStopRemove && !r.Removed { // it is back in the configuration
+		r.AfterStop = AfterStopEvaluate
+	}
+	switch r.AfterStop {
+	case AfterStopStay, AfterStopDisable:
+		if r.AfterStop == AfterStopDisable {
+			r.restartTimes = nil
+		}
+		lc.addDecision(
+			Decision{Service: r.Name, From: api.ServiceStopping, To: end, Why: "stopped on " + lc.NodeName(owner)})
+		lc.replyToRequester(r, api.ResultOK)
+		r.FailureReason = ""
+		r.clearFailures()
+		r.resetAttempt()
+	case AfterStopEvaluate:
+		r.resetAttempt()
+		lc.startIfPossible(r)
+	case AfterStopRemove:
+		lc.dropRecord(r)
+	case AfterStopRestart:
+		r.AfterStop = AfterStopRelocate
+		if lc.placer.mayRestartOn(r, owner) && lc.constraints.DependencyMet(r) {
+			lc.startOn(r, owner, "restart was asked for")
+		} else {
+			r.Tried = append(r.Tried, owner)
+			lc.startOnNextNode(r)
+		}
+	case AfterStopRelocate:
+		lc.relocateStopped(r, owner, recovering)
+	case AfterStopRecover:
+		lc.recoverStopped(r, owner)
+	}
+}
+
+// stay ends a relocation whose stop has not begun.
+func (lc *lifecycle) stay(r *Record) {
+	lc.cause, r.Task, r.taskCause = r.taskCause, NoTask, ""
+	lc.addDecision(Decision{
+		Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner, Why: "the next node did not catch up",
+	})
+	lc.update(r, func() { r.State = api.ServiceStarted })
+	lc.replyToRequester(r, api.ResultRestored)
+	r.FailureReason = ""
+	r.resetAttempt()
+}
+
+// These are the exit statuses with which rgmanager's vm agent says that a migration has failed without harm.
+const (
+	migrationNotConfigured = 6   // the agent does not know how to migrate
+	migrationRefused       = 7   // it has not migrated for another reason
+	migrationStillHere     = 150 // the virtual machine still runs on its owner
+)
+
+// migrateDone takes the end of a migration. code is the agent's exit status.
+func (lc *lifecycle) migrateDone(r *Record, ok bool, code int) {
+	owner, target := r.Owner, r.Target
+	if !ok {
+		lc.log(owner, platform.LevelErr, r, "Migration of %s to %s failed; return code %d",
+			r.Name, lc.NodeName(target), code)
+		var res api.Result
+		switch code {
+		case migrationRefused:
+			res = api.ResultFail
+		case migrationNotConfigured:
+			res = api.ResultInvalid
+		case migrationStillHere:
+			res = api.ResultRestored
+		default:
+			lc.markFailed(r, api.ResultFail)
+			return
+		}
+		lc.update(r, func() { r.State = api.ServiceStarted })
+		lc.addDecision(Decision{
+			Service: r.Name, From: api.ServiceMigrating, To: api.ServiceStarted, Node: owner,
+			Why: fmt.Sprintf("the migration failed with %d and it still runs", code),
+		})
+		lc.replyToRequester(r, res)
+		r.resetAttempt()
+		return
+	}
+	lc.log(owner, platform.LevelNotice, r, "Migration of %s to %s completed", r.Name, lc.NodeName(target))
+	n := lc.Node(target)
+	lc.update(r, func() { r.LastOwner, r.Owner, r.State = owner, target, api.ServiceStarted })
+	r.OwnerInstance = n.Instance
+	r.Epoch++
+	lc.addDecision(Decision{
+		Service: r.Name, From: api.ServiceMigrating, To: api.ServiceStarted, Node: target,
+		Why: "migrated from " + lc.NodeName(owner),
+	})
+	lc.replyToRequester(r, api.ResultOK)
+	r.resetAttempt()
+}
+
+// endTask forgets what the owner had to do, and what should have followed.
+func (lc *lifecycle) endTask(r *Record) {
+	lc.endProbes(r)
+	lc.replyToRequester(r, api.ResultAgain)
+	r.resetAttempt()
+}
+
+// dropRecord forgets a service that is no longer in any configuration.
+func (lc *lifecycle) dropRecord(r *Record) {
+	lc.replyToRequester(r, api.ResultNoService)
+	for _, q := range r.Queue {
+		lc.reply(q.from, Reply{Result: api.ResultNoService})
+	}
+	delete(lc.Records, r.Name)
+	lc.order, lc.loads = nil, nil
+	lc.out.Changes = append(lc.out.Changes, ServiceChange{Old: r.Service})
+	delete(lc.dirty, r)
+	if base := lc.baseNameOf(r.Name); lc.Version >= RolesVersion { // its successors have waited for this
+		lc.markDirty(changed, lc.RecordsOf(base)...)
+	}
+}
+
+// assignTask tells an owner what to do.
+func (lc *lifecycle) assignTask(r *Record, t Task) {
+	r.Task, r.taskCause = t, lc.cause
+	r.Epoch++
+	if t == TaskStart || t == TaskStop {
+		lc.notifier.notify(r, before, t, r.Owner)
+	}
+}
+
+func (lc *lifecycle) disabled(r *Record) bool { return lc.Settings.Get(SettingDisabled, r.Name).On }
+
+// keepDisabled disables a service that is meant to be, but is not. It reports whether it did.
+func (lc *lifecycle) keepDisabled(r *Record) bool {
+	const why = "it was disabled, and has not been enabled since"
+	switch {
+	case r.Task != NoTask || !lc.disabled(r):
+		return false
+	case r.State == api.ServiceStopped || r.State == api.ServiceRecovering:
+		lc.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceDisabled, Why: why})
+		lc.log(lc.LowestMember(), platform.LevelNotice, r, "Service %s is disabled", r.Name)
+		lc.update(r, func() { r.State = api.ServiceDisabled })
+		lc.replyToRequester(r, api.ResultFail)
+		r.resetAttempt()
+	case r.State == api.ServiceStarted && !lc.Unmanaged(r) && !lc.OwnerLost(r):
+		lc.addDecision(Decision{Service: r.Name, From: api.ServiceStarted, To: api.ServiceStopping, Why: why})
+		lc.stop(r, AfterStopDisable, api.ServiceStopping)
+	default:
+		return false
+	}
+	return true
+}

@@ -1,0 +1,127 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/scheduler"
+)
+
+// startObstacle is what keeps a service from starting, whichever node would run it.
+type startObstacle uint8
+
+const (
+	noObstacle        startObstacle = iota
+	notStartable                    // it is not stopped, or is busy, frozen, removed or locked
+	autostartOff                    // it is new, and waits to be enabled
+	locationUnknown                 // it may be running on a node that is missing
+	dependencyMissing               // the service that it needs is not started
+	configPending                   // it is new, and its failover domain lacks the configuration
+	predecessorBusy                 // another service must start or stop first
+	enoughCopies                    // it is a copy, and enough others run
+	backingOff                      // it has failed again and again on all nodes that may run it
+)
+
+// startObstacle returns the first obstacle of a service. It changes nothing.
+func (pl *Placer) startObstacle(r *Record) startObstacle {
+	switch {
+	case r.State != api.ServiceStopped || r.Task != NoTask || pl.Unmanaged(r) || r.Removed || pl.Locked:
+		return notStartable
+	case r.isNew() && !pl.PolicyOf(r).Autostart && !r.LocationKnown:
+		return autostartOff
+	case pl.clones.MayRunUnseen(r):
+		return locationUnknown
+	case !pl.constraints.DependencyMet(r):
+		return dependencyMissing
+	case pl.awaitsConfig(r):
+		return configPending
+	case pl.constraints.Predecessor(r) != nil:
+		return predecessorBusy
+	case pl.clones.Surplus(r):
+		return enoughCopies
+	case pl.backsOff(r):
+		return backingOff
+	}
+	return noObstacle
+}
+
+// configWait is how long a new service waits for the nodes of its failover domain to load
+// the configuration, in seconds. Ours: they do within one.
+const configWait = 5
+
+// awaitsConfig reports whether a new service waits for that. Otherwise it would start on
+// the first node that has the configuration, and with nofailback stay there.
+func (pl *Placer) awaitsConfig(r *Record) bool {
+	if !r.isNew() || r.RetryAt != 0 && r.RetryAt <= pl.now {
+		return false
+	}
+	behind := func(n *Node) bool { return n.Alive() && n.ConfigVersion < pl.Policy.Version }
+	p := pl.PolicyOf(r)
+	if p.related() && p.Copies >= 0 { // any node may be the best one
+		return slices.ContainsFunc(pl.Nodes, behind)
+	}
+	d := pl.Policy.Domain(p.Domain)
+	return d != nil && p.CopyOf == "" &&
+		slices.ContainsFunc(d.Nodes, func(x scheduler.DomainNode) bool { return behind(pl.Node(x.ID)) })
+}
+
+// backsOff reports whether a stopped service must sit out its pause, whatever other services do.
+func (pl *Placer) backsOff(r *Record) bool {
+	if r.rounds < backoffRounds || r.RetryAt <= pl.now || pl.PolicyOf(r).Sensor {
+		return false
+	}
+	service := pl.schedulerService(r)
+	for _, x := range r.failedOn {
+		service.Tried = append(slices.Clip(service.Tried), x.node)
+	}
+	return scheduler.Place(pl.schedulerNodes(), service, pl.running()).Node == 0
+}
+
+// restartable returns api.ResultOK if a node could start a service again after a request has stopped it, and otherwise
+// why none could.
+func (pl *Placer) restartable(r *Record, q ServiceRequest) api.Result {
+	if !pl.constraints.DependencyMet(r) {
+		return api.ResultDepend
+	}
+	if next, _ := pl.NextOwner(q, nil); next == 0 {
+		return api.ResultRestored
+	}
+	return api.ResultOK
+}
+
+// NextOwner returns the node that would start a service after a request has stopped it, or 0. The nodes in not are
+// left out. stops is false for a request that would stop nothing now.
+func (pl *Placer) NextOwner(q ServiceRequest, not []cluster.NodeID) (next cluster.NodeID, stops bool) {
+	name, target := q.Subject()
+	r := pl.Records[name]
+	if r == nil || !pl.movable(r) {
+		return 0, false
+	}
+	switch q.(type) {
+	case Failback:
+		if !pl.shouldFailBack(r, target) {
+			return 0, false
+		}
+		return target, true
+	case Restart:
+		if pl.mayRestartOn(r, r.Owner) {
+			return r.Owner, true
+		}
+		target = 0
+	case Relocate:
+		if target == r.Owner {
+			return 0, false
+		}
+	default:
+		return 0, false
+	}
+	return pl.placeAfterStop(r, not, target, assumptions{switchover: true}), true
+}
+
+// movable reports whether a service is running and a request may stop it now.
+func (pl *Placer) movable(r *Record) bool {
+	return r.State == api.ServiceStarted && r.Task == NoTask && !r.Removed && !pl.Unmanaged(r) &&
+		!pl.viewPending && !pl.Locked &&
+		!pl.OwnerLost(r)
+}

@@ -1,0 +1,188 @@
+package state
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/platform"
+)
+
+// overrides carries out what administrators decide against the policy: lock, standby, freeze, disable and maintenance
+// mode. Except for the lock, each decision is also a Setting. After every message, the nodes and the records agree
+// with the newest setting that any member has brought along.
+type overrides struct {
+	*Journal
+	pairs     *Pairs
+	lifecycle *lifecycle
+	refresher *refresher
+	evaluator *evaluator
+}
+
+// setLocked forbids or allows the start of services.
+func (ov *overrides) setLocked(on bool) {
+	if ov.Locked == on {
+		return
+	}
+	ov.Locked = on
+	if on {
+		ov.log(0, platform.LevelNotice, nil, "Resource Groups Locked")
+		return
+	}
+	ov.log(0, platform.LevelNotice, nil, "Resource Groups Unlocked")
+	ov.evaluator.placeServices(0, mayTakeServices)
+}
+
+// setStandby takes a node out of service, or back.
+func (ov *overrides) setStandby(id cluster.NodeID, on bool) api.Result {
+	n := ov.Node(id)
+	if n == nil {
+		return api.ResultNoNode
+	}
+	ov.recordSetting(SettingStandby, n.Name, on)
+	if ov.markStandby(n, on) {
+		ov.evaluator.placeServices(id, mayTakeServices)
+	}
+	return api.ResultOK
+}
+
+// markStandby reports whether it has changed anything.
+func (ov *overrides) markStandby(n *Node, on bool) bool {
+	if n.Standby == on {
+		return false
+	}
+	n.Standby = on
+	if on {
+		ov.logNode(0, n.ID, platform.LevelNotice, "Node %s is on standby: its services move away", n.Name)
+		ov.cause = "node " + n.Name + " is on standby"
+	} else {
+		ov.logNode(0, n.ID, platform.LevelNotice, "Node %s is no longer on standby", n.Name)
+		ov.cause = "node " + n.Name + " is no longer on standby"
+	}
+	return true
+}
+
+// setDisarmed begins or ends the time in which nothing is done about failures.
+func (ov *overrides) setDisarmed(until int64, by string) {
+	armed := ov.markDisarmed(until, by)
+	ov.recordSetting(SettingDisarmed, "", until != 0)
+	if armed {
+		ov.evaluator.placeServices(0, mayTakeServices)
+	}
+}
+
+// markDisarmed reports whether it has ended that time.
+func (ov *overrides) markDisarmed(until int64, by string) (armed bool) {
+	was := ov.DisarmedUntil
+	ov.DisarmedUntil, ov.DisarmedBy = until, by
+	switch {
+	case until != 0:
+		if was == 0 {
+			ov.letMovesFinish()
+		}
+		ov.log(0, platform.LevelWarning, nil, "Disarmed until %s: rgmanager does nothing about failures (%s)",
+			time.Unix(until, 0).UTC().Format(time.RFC3339), by)
+	case was != 0:
+		ov.log(0, platform.LevelNotice, nil, "Armed: rgmanager manages the services again")
+		ov.cause, armed = "rgmanager is armed again", true
+		ov.endFinishing()
+		ov.refresher.refreshAll()
+	}
+	return armed
+}
+
+// setFrozen sets or clears api.FlagFrozen. A thaw is followed by a refresh.
+func (ov *overrides) setFrozen(r *Record, freeze bool) {
+	if !freeze && r.frozen() {
+		ov.refresher.refresh(r)
+	}
+	ov.update(r, func() { r.Flags = withFlag(r.Flags, api.FlagFrozen, freeze) })
+}
+
+// mergeSettings merges what a node has saved, and brings nodes and services in line with the
+// result. The caller evaluates the services afterwards.
+func (ov *overrides) mergeSettings(saved Settings) {
+	before := slices.Clone(ov.Settings)
+	ov.Settings.Merge(saved...)
+	ov.out.SettingsChanged = true
+	if len(ov.Settings) == 0 {
+		return
+	}
+	// If its time is over, housekeeping arms the cluster.
+	if c := ov.Settings.Get(SettingDisarmed, ""); c.MadeAt != 0 && c.Until != ov.DisarmedUntil {
+		ov.markDisarmed(c.Until, c.By)
+	}
+	for _, n := range ov.Nodes {
+		if c := ov.Settings.Get(SettingStandby, n.Name); c.MadeAt != 0 {
+			ov.markStandby(n, c.On)
+		}
+	}
+	for _, r := range ov.OrderedRecords() {
+		if c := ov.Settings.Get(SettingFrozen, r.Name); c.MadeAt != 0 && c.On != (r.Flags&api.FlagFrozen != 0) {
+			ov.setFrozen(r, c.On)
+			ov.addDecision(Decision{Service: r.Name, From: r.State, Why: "a saved decision freezes or unfreezes it"})
+		}
+		if before.Get(SettingDisabled, r.Name).On && !ov.lifecycle.disabled(r) && ov.PolicyOf(r).Autostart {
+			ov.undoDisable(r)
+		}
+		ov.lifecycle.keepDisabled(r)
+	}
+}
+
+// undoDisable releases a service that an outdated setting has disabled.
+func (ov *overrides) undoDisable(r *Record) {
+	if r.StopFailedOn != 0 {
+		return // it may still be running there
+	}
+	switch {
+	case r.State == api.ServiceDisabled:
+		ov.update(r, func() { r.State = api.ServiceStopped })
+		ov.addDecision(
+			Decision{Service: r.Name, From: api.ServiceDisabled, To: api.ServiceStopped, Why: "it was enabled later"})
+	case r.Task == TaskStop && r.AfterStop == AfterStopDisable:
+		r.AfterStop = AfterStopEvaluate
+	}
+}
+
+// renameSettings moves what is recorded under the name of a node to its new name. The node is not a member.
+func (ov *overrides) renameSettings(was, now string) {
+	for _, c := range slices.Clone(ov.Settings) {
+		moved := c
+		attribute, ofNode := strings.CutPrefix(c.Name, attributeKey(was, ""))
+		clone, ofCopy := strings.CutSuffix(c.Name, resource.CopyName("", was))
+		switch {
+		case !c.On:
+			continue
+		case c.What == SettingPair:
+			ov.pairs.renameInPair(ov.Settings.Pair(c.Name), was, now)
+			continue
+		case c.What == SettingStandby && c.Name == was:
+			moved.Name = now
+		case c.What == SettingAttribute && ofNode:
+			moved.Name = attributeKey(now, attribute)
+		case (c.What == SettingDisabled || c.What == SettingFrozen) && ofCopy:
+			moved.Name = resource.CopyName(clone, now)
+		default:
+			continue
+		}
+		moved.MadeAt = max(ov.now, ov.Settings.Get(c.What, moved.Name).MadeAt+1)
+		ov.Settings.Merge(moved)
+		ov.recordSetting(c.What, c.Name, false)
+	}
+}
+
+// forgetRemoved takes back the settings about services that have left the configuration.
+func (ov *overrides) forgetRemoved() {
+	for _, c := range slices.Clone(ov.Settings) {
+		ofData := (c.What == SettingPair || c.What == SettingPosition) && ov.Version >= RolesVersion // see forgetData
+		if r := ov.Records[c.Name]; c.On && r != nil && r.Removed && !ofData {
+			ov.recordSetting(c.What, c.Name, false)
+		}
+	}
+	ov.Settings = slices.DeleteFunc(ov.Settings, func(c Setting) bool {
+		return !c.On && c.What != SettingStandby && ov.Records[c.Name] == nil && c.MadeAt < ov.now-forgetAfter
+	})
+}

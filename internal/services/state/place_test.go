@@ -1,0 +1,112 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+func TestPlace_Wait(t *testing.T) {
+	checkAnswers(t, func(w *world) any {
+		x := w.st.Placer.WaitForPlace(w.web, w.st.Placer.Place(w.web, 0).Candidates)
+		return fmt.Sprint(x.For, "/", x.On)
+	}, []rule{
+		{"the first node of its domain", story(onlyOn(2, 3), notJoined(2), notJoined(3)), "domain/lnx2"},
+		{"standby is the easiest to end", story(outdated(1), onStandby(2), outdated(3)), "standby/lnx2"},
+		{"a configuration", story(notJoined(1), outdated(2), notJoined(3)), "configuration/lnx2"},
+		{"the end of a ban", story(notJoined(1), barredFrom(2), notJoined(3)), "retry/"},
+		{"an exclusive service", story(onlyOn(2), another("db", 2, isExclusive)), "exclusive/lnx2"},
+		{"a copy", story(onlyOn(2), hasCopies(1, 0), relates(Relations{Require: beside("dns")})), "copy/lnx2"},
+		{"a condition", relates(Relations{Require: beside("db")}), "condition/service:db"},
+		{"capacity", relates(Relations{Uses: slot()}), "capacity/"},
+		{"a copy waits only for its own node", story(isCopy, outdated(1), onStandby(2)), "configuration/lnx1"},
+	})
+}
+
+func TestPlace_WaitNamesEachNode(t *testing.T) {
+	checkAnswers(t, func(w *world) any {
+		w.standby(1, 2, 3)
+		return w.st.Placer.WaitForPlace(w.web, w.st.Placer.Place(w.web, 0).Candidates).Text
+	}, []rule{
+		{"of a copy", isCopy, "no node may run it (lnx1: is on standby)"},
+		{"of a domain", onlyOn(2),
+			"no node may run it (lnx2: is on standby; the others: not in the restricted failover domain)"},
+	})
+}
+
+// Node 1 is about to be lost.
+func TestPlace_Stranded(t *testing.T) {
+	leaves := func(id cluster.NodeID) step { return func(w *world) { w.st.Node(id).Leaving = true } }
+	// In these stories web comes first, and may take the last node from db.
+	last := story(onStandby(2), another("db", 1, isExclusive))
+	checking := sends(2, Readiness{Checking: true})
+	const noNode = "no other node may run service:db"
+	checkAnswers(t, func(w *world) any { return w.st.Placer.StrandedByLossOf(w.st.Node(1)) }, []rule{
+		{"all is well", story(), ""},
+		{"another node leaves", leaves(2), "lnx2 is shutting down"},
+		{"one that does not work", story(leaves(2), notJoined(2)), ""},
+		{"that node leaves", leaves(1), ""},
+		{"a node is in doubt", nodeFails(2), "its services would wait for lnx2"},
+		{"but nothing runs", story(nodeFails(2), isStopped), ""},
+		{"it is frozen", isFrozen, "service:web is frozen"},
+		{"and removed", story(isFrozen, isRemoved), ""},
+		{"its dependency is missing", needsDisabled, "service:web needs service:db, which is not started"},
+		{"copies end with their node", hasCopies(resource.AllCopies, 3), ""},
+		{"what is down already does not count", another("db", 0, onlyOn(1)), ""},
+		{"a stopped service takes the last node", story(isStopped, last), noNode},
+		{"even one that waits for it", story(isStopped, last, func(w *world) {
+			w.pol().Depend = []string{"service:off"}
+		}, another("off", 0, isDisabled)), noNode},
+		{"a disabled one does not", story(isDisabled, last), ""},
+		{"nor a frozen one", story(isStopped, isFrozen, last), ""},
+		{"nor one of another node", story(func(w *world) { w.web.Owner = 2 }, last), ""},
+		{"its heir is not ready", story(checking, heirIs(2)),
+			"lnx2 is still checking whether it could start the services"},
+		{"another node is not", checking, ""},
+		{"the second service is frozen", another("db", 1, isFrozen), "service:db is frozen"},
+	})
+}
+
+func TestPlace_Again(t *testing.T) {
+	ranOn := func(id cluster.NodeID) step { return func(w *world) { w.stopped(); w.web.LastOwner = id } }
+	ordered := relates(Relations{Ordered: true, StopsFirst: true})
+	second := story(isStopped, inDomain(1, 2, 3), barredFrom(1))
+	checkAnswers(t, func(w *world) any { return w.st.Placer.placeAgain(w.web).Node }, []rule{
+		{"on the best node", ranOn(1), "3"},
+		{"an ordered service on its last one", story(ordered, ranOn(1)), "1"},
+		{"if it has had one", story(ordered, ranOn(0)), "3"},
+		{"unless it prefers another", story(relates(Relations{Ordered: true, Prefer: onNode("lnx2")}), ranOn(1)),
+			"2"},
+		{"not on one that lacks something", story(isStopped, unreadyOn(3)), "2"},
+		{"the second of its domain follows the first", second, "2"},
+		{"but not in release 0.1.0", story(second, oldRelease), "3"},
+		{"a copy beside an exclusive service", story(isStopped, isCopy, another("db", 1, isExclusive)), "1"},
+		{"a domain without a name binds nobody", story(isStopped, onlyOn(1), func(w *world) {
+			w.pol().Domain, w.st.Policy.Domains[0].Name = "", ""
+		}), "3"},
+	})
+}
+
+func TestPlace_BetterNode(t *testing.T) {
+	nearDB := relates(Relations{Prefer: beside("db")})
+	checkAnswers(t, func(w *world) any { return w.st.Placer.betterNode(w.web) }, []rule{
+		{"there is none", story(), "0"},
+		{"a preferred one", story(nearDB, another("db", 2)), "2"},
+		{"the service there is busy", story(nearDB, another("db", 2, isBusy)), "0"},
+		{"or lost", story(nearDB, another("db", 2, isLost)), "0"},
+		{"it has failed there", story(prefersNode2, brokenOn(2)), "0"},
+		{"all are alike", nearDB, "0"},
+		{"a failback is pending", story(inDomain(2, 1), awaits(2)), "2"},
+		{"and not ready yet", story(inDomain(2, 1), awaits(2), unreadyOn(2)), "0"},
+		{"or the service has stopped", story(inDomain(2, 1), awaits(2), isStopped), "0"},
+	})
+}
+
+func TestPlace_RunsElsewhere(t *testing.T) {
+	checkAnswers(t, func(w *world) any { return w.st.Placer.runsElsewhere(w.web) }, []rule{
+		{"another node may run it", story(), "true"},
+		{"none may", onlyOn(1), "false"},
+	})
+}

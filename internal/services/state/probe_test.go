@@ -1,0 +1,40 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+func TestProbe_Rules(t *testing.T) {
+	notOn := func(ids ...cluster.NodeID) step { return func(w *world) { w.notOn(ids...) } }
+	missed := story(isGuest, checkFails)
+	checkRules(t, []rule{
+		{"a node that has not joined is not asked", story(notJoined(2), missed), webRuns + ", asks [3]"},
+		{"one that has failed is waited for", story(nodeFails(2), missed),
+			webRuns + ", asks [2 3] | it may run on lnx2"},
+		{"a guest is found", story(missed, func(w *world) { w.says(2, ReportProbed, ReportMsg{OK: true}) }),
+			"web started on 2 | service:web was looked for: it runs there already"},
+		{"a new one is nowhere", story(isGuest, isStopped, func(w *world) { w.web.LocationKnown = false },
+			asks("enable", 1), timerFires, notOn(2, 3)),
+			"web starting on 1, not known | enable from node 3: no other member runs it"},
+		{"a refresh that is broken off begins again",
+			story(asks("refresh", 0), notOn(2), joins(1, JoinMsg{Running: []string{"service:web"}})),
+			webRuns + ", asks [1 2 3]; = Success"},
+		{"it is no failure if the last node leaves without an answer", story(asks("refresh", 0), func(w *world) {
+			w.says(1, ReportProbed, ReportMsg{Code: int32(SeenWhole)})
+			w.says(3, ReportProbed, ReportMsg{Code: int32(SeenNothing)})
+		}, nodeLeft(2)), webRuns},
+	})
+}
+
+// Otherwise it would be decided on the answers of some nodes only.
+func TestProbe_UnfinishedRefreshIsDueAgain(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.ask("refresh", 0)
+	w.st.lifecycle.endTask(w.web)
+	if w.web.Refresh.Phase != RefreshDue {
+		t.Errorf("its phase is %d", w.web.Refresh.Phase)
+	}
+}

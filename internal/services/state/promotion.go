@@ -1,0 +1,224 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/platform"
+)
+
+// The promoted role of a clone is an ordinary service. Like any service it has at most one owner, which is why there
+// are never two primaries.
+
+// infinity is the score that OCF agents write as INFINITY (Pacemaker Explained, "Scores").
+const infinity = 1000000
+
+// rescoredRetry is how many seconds a role waits after a failed attempt during which a score has risen. Ours: the
+// shortest pause there is, so that agents which pass the role back and forth do not spin.
+const rescoredRetry = 1
+
+// Promotion decides which copies are promotable. For a synchronous resource, that is a copy which has every
+// acknowledged commit. For an OCF agent, it is a copy with a promotion score that is not negative. Only an
+// administrator's Promote overrides this.
+type Promotion struct {
+	*Journal
+	attributes *Attributes
+	pairs      *Pairs
+}
+
+// Promote makes a node promotable on a person's word, and starts the service there. The result is api.ResultNo if that
+// needs AcceptLoss.
+type Promote struct {
+	Service string
+	Node    cluster.NodeID
+	// AcceptLoss allows it for a node that may lack acknowledged data.
+	AcceptLoss bool
+	// RequestedBy is the name of that person, or "".
+	RequestedBy string
+}
+
+func (Promote) String() string { return "promote" }
+
+// Subject implements ServiceRequest.
+func (q Promote) Subject() (string, cluster.NodeID) { return q.Service, q.Node }
+
+// promotionScore returns the promotion score of a node, and whether the node must not be promoted. switchover is as
+// in assumptions. A service without <promote> has the score 0 everywhere.
+func (pr *Promotion) promotionScore(r *Record, id cluster.NodeID, switchover bool) (score int64, notPromotable bool) {
+	for _, role := range pr.PolicyOf(r).Roles {
+		switch {
+		case role.Synchronous && switchover && r.State == api.ServiceStarted && id != r.Owner:
+			notPromotable = notPromotable || !pr.mayBecomePrimary(r, id)
+		case role.Synchronous:
+			notPromotable = notPromotable || !pr.pairs.hasAllData(r, id)
+		}
+		for _, name := range role.Scores {
+			text, _ := pr.attributes.Value(id, name)
+			n, err := strconv.ParseInt(text, 10, 32)
+			if strings.TrimPrefix(text, "+") == "INFINITY" {
+				n, err = infinity, nil
+			}
+			score += n
+			notPromotable = notPromotable || (err != nil || n < 0) && r.forced != id
+		}
+	}
+	return score, notPromotable
+}
+
+// mayBecomePrimary reports whether a running primary may begin a switchover to a node. In a failover the synchronous
+// standby is tried whatever its checks say, because there is nothing to lose.
+func (pr *Promotion) mayBecomePrimary(r *Record, id cluster.NodeID) bool {
+	return !pr.pairs.unfit(r, id) &&
+		(pr.pairs.hasAllData(r, id) || slices.Contains(pr.pairs.syncCandidates(r, r.Followers), id))
+}
+
+// Promotable reports whether the copies on a node may be promoted for a service now.
+func (pr *Promotion) Promotable(r *Record, id cluster.NodeID) bool {
+	_, notPromotable := pr.promotionScore(r, id, false)
+	return !notPromotable
+}
+
+// scoreOf returns the promotion score of a node, or -1 if it is not promotable.
+func (pr *Promotion) scoreOf(r *Record, id cluster.NodeID) int64 {
+	score, notPromotable := pr.promotionScore(r, id, false)
+	if notPromotable {
+		return -1
+	}
+	return score
+}
+
+// noteRise remembers that a node which the attempt has left behind has got a higher score: pgsqlms fails a promotion
+// on purpose, and raises the score of the copy that should have it. The owner's score is no news, because its own
+// promotion and demotion change it.
+func (pr *Promotion) noteRise(r *Record, id cluster.NodeID, before int64) {
+	if id != r.Owner && slices.Contains(r.Tried, id) && pr.scoreOf(r, id) > before {
+		r.rescored = true
+	}
+}
+
+// force makes a node promotable if the request is enough for that, and reports whether it was.
+func (pr *Promotion) force(r *Record, q Promote) bool {
+	clone, name := pr.PolicyOf(r).Synchronous(), pr.NodeName(q.Node)
+	pair, who := pr.Settings.Pair(clone), cmp.Or(q.RequestedBy, "somebody")
+	switch complete := pr.pairs.complete(r, name); {
+	case complete && pair.Primary == "":
+		pr.log(0, platform.LevelNotice, r, "%s names %s as the first primary of %s", who, name, r.Name)
+	case complete:
+		pr.log(0, platform.LevelNotice, r, "%s promotes %s on %s, which holds all that the other copies hold",
+			who, r.Name, name)
+	case !q.AcceptLoss:
+		return false
+	default:
+		pr.log(0, platform.LevelAlert, r, "%s promotes %s on %s, and accepts that acknowledged data may be lost",
+			who, r.Name, name)
+		if clone != "" {
+			pair = pr.pairs.acceptLoss(r, name)
+			pr.pairs.setLastKnown(clone, resource.Position{})
+		}
+	}
+	r.forced = q.Node
+	if clone != "" {
+		pr.pairs.mergePair(pair.Next(pr.now, name, ""))
+	}
+	return true
+}
+
+// lacksPromotable reports whether a service would have a node if its copy there were promotable, and no promotable
+// node is kept from it by something else.
+func (pr *Promotion) lacksPromotable(r *Record, all []scheduler.Candidate) bool {
+	return slices.ContainsFunc(all, func(c scheduler.Candidate) bool {
+		return c.Verdict == scheduler.NotPromotable
+	}) &&
+		!slices.ContainsFunc(all, func(c scheduler.Candidate) bool {
+			return pr.Node(c.Node).Alive() && pr.Promotable(r, c.Node) && !slices.ContainsFunc(pr.PolicyOf(r).Roles,
+				func(x Role) bool { return pr.conditionOf(r.Name, c) == x.Of })
+		})
+}
+
+// waitForPromotable says which node a service waits for, because no started copy is promotable.
+func (pr *Promotion) waitForPromotable(r *Record) api.Wait {
+	w := api.Wait{For: api.WaitForPromotable}
+	clone := pr.PolicyOf(r).Synchronous()
+	pair := pr.Settings.Pair(clone)
+	switch primary := pr.NodeNamed(pair.Primary); {
+	case clone == "":
+		w.Text = "waits until the agent gives a started copy a promotion score"
+	case pair.Primary == "":
+		w.Text = "waits until a person names the first primary"
+	case primary.Alive() && !pr.pairs.hasAllData(r, primary.ID):
+		return pr.pairs.checkPrimary(r, primary.ID)
+	default:
+		return waitForCopy(pair.Primary, "which was promoted last and may alone have the newest data")
+	}
+	return w
+}
+
+// Replication returns what people are shown of the data below a service, or nil if it has no <promote>.
+func (s *State) Replication(r *Record) *api.Replication {
+	p := s.PolicyOf(r)
+	if len(p.Roles) == 0 {
+		return nil
+	}
+	x := &api.Replication{Eligible: []string{}, Synchronous: p.Synchronous() != ""}
+	for _, role := range p.Roles {
+		x.Copies = append(x.Copies, role.Of)
+	}
+	for _, n := range s.Nodes {
+		down := func(clone string) bool {
+			return !s.Constraints.holds(condition{Condition: resource.Condition{Service: clone}}, n.ID, false,
+				assumptions{}, nil)
+		}
+		if n.Alive() && n.ID != r.Owner && s.Promotion.Promotable(r, n.ID) && !slices.ContainsFunc(x.Copies, down) {
+			x.Eligible = append(x.Eligible, n.Name)
+		}
+	}
+	if x.Synchronous {
+		pair := s.Settings.Pair(p.Synchronous())
+		x.Primary = pair.Primary
+		if slices.Contains(x.Eligible, pair.SyncStandby) {
+			x.SyncStandby = pair.SyncStandby
+		}
+		if r.State == api.ServiceStarted {
+			x.Followers = slices.Clone(r.Followers)
+		}
+		x.Data = s.Promotion.copyData(r)
+		if last := s.Settings.LastKnown(pair.Service); !last.Empty() {
+			x.LastKnown = last.String()
+		}
+	}
+	return x
+}
+
+// copyData returns api.Replication.Data.
+func (pr *Promotion) copyData(r *Record) (all []api.CopyData) {
+	for _, x := range pr.pairs.copiesOf(r) {
+		node := pr.NodeName(pr.PolicyOf(x).CopyOn)
+		d := api.CopyData{Node: node, Remote: pr.pairs.isRemote(r, node)}
+		if pr.pairs.reachable(x) {
+			d.Health, d.Stale = x.Health, pr.pairs.stale(pr.PolicyOf(x).CopyOf, x.Owner)
+		}
+		if p := pr.pairs.positionOn(r, node); p != nil {
+			d.Holds, d.Complete = pr.pairs.describe(r, *p), !p.Empty() && pr.pairs.complete(r, node)
+		}
+		all = append(all, d)
+	}
+	return all
+}
+
+// Role returns api.Service.Role of a service.
+func (pr *Promotion) Role(r *Record) string {
+	promoters := pr.Promoters(pr.PolicyOf(r).CopyOf)
+	switch {
+	case len(promoters) == 0 || r.State != api.ServiceStarted:
+		return ""
+	case slices.ContainsFunc(promoters, func(x *Record) bool { return x.Owner == r.Owner && isUp(x.State) }):
+		return api.RolePromoted
+	}
+	return api.RoleUnpromoted
+}

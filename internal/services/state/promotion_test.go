@@ -1,0 +1,155 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/scheduler"
+)
+
+// scored makes the role one of an OCF agent, with these scores from a on. It runs on a.
+func (d database) scored(scores ...string) database {
+	*d.role() = Role{Of: pg, Scores: []string{"s"}}
+	d.st.relations = newRelationIndex(d.st.Policy)
+	d.st.Settings = nil
+	for i, score := range scores {
+		d.score(cluster.NodeID(i+1), score)
+	}
+	return d
+}
+
+// score sets a promotion score, or deletes it with "".
+func (d database) score(id cluster.NodeID, value string) {
+	d.from(id, RequestMsg{1, SetAttribute{Delete: value == "", Attribute: api.Attribute{
+		Node: d.st.NodeName(id), Name: "s", Value: value, Lifetime: api.UntilReboot,
+	}}})
+}
+
+func TestRole_Scores(t *testing.T) {
+	t.Parallel()
+	falls := func(to string, scores ...string) func(database) any {
+		return func(d database) any {
+			d.scored(scores...).r.Tried = []cluster.NodeID{nodeC}
+			d.score(nodeA, to)
+			all := d.st.RecentDecisions()
+			return fmt.Sprint(d.r.State, " to ", d.r.Target, " ", d.r.Tried, ": ", all[len(all)-1].Why)
+		}
+	}
+	rises := func(id cluster.NodeID, before int64) func(database) any {
+		return func(d database) any {
+			d.scored("5", "5", "5").r.Tried = []cluster.NodeID{nodeA, nodeB}
+			d.st.Promotion.noteRise(d.r, id, before)
+			return d.r.rescored
+		}
+	}
+	// second adds a role in front of the synchronous one, whose score no node has.
+	second := func(d database) {
+		p := d.st.PolicyOf(d.r)
+		p.Roles = []Role{{Of: pg, Scores: []string{"none"}}, p.Roles[0]}
+	}
+	playCases(t, []databaseCase{
+		{"what counts as a score", "1000000 0 -1", func(d database) any {
+			d.scored("+INFINITY", "0", "-5")
+			return fmt.Sprint(d.st.Promotion.scoreOf(d.r, nodeA), d.st.Promotion.scoreOf(d.r, nodeB),
+				d.st.Promotion.scoreOf(d.r, nodeC))
+		}},
+		{"each role must agree", " true", func(d database) any {
+			second(d)
+			return fmt.Sprint(d.eligible(), " ", d.st.Placer.refusal(d.r, nodeB) == scheduler.NotPromotable)
+		}},
+		{"and each score", "", func(d database) any {
+			d.scored("1").role().Scores = []string{"none", "s"}
+			return d.eligible()
+		}},
+		{"a person's word is for one node, and makes no record", "c 0 0", func(d database) any {
+			d.scored().stop().from(nodeC, RequestMsg{1, Promote{Service: d.r.Name, Node: nodeC, AcceptLoss: true}})
+			return fmt.Sprint(d.eligible(), " ", d.st.Settings.count(SettingPair),
+				d.st.Settings.count(SettingPosition))
+		}},
+		{"without a score, a person must accept the loss", "false", func(d database) any {
+			return d.st.Promotion.force(d.scored().stop().r, Promote{Service: d.r.Name, Node: nodeC})
+		}},
+		{"it falls below another", "stopping to 2 []: the promotion score of a has fallen below that of b",
+			falls("0", "5", "1")},
+		{"it falls to another", "started to 0 [3]", falls("1", "5", "1")},
+		{"it falls to 0, alone", "started to 0 [3]", falls("0", "5")},
+		{"it is deleted", "stopping to 0 []: its agent has withdrawn the promotion score of a", falls("", "5")},
+		{"while the role is frozen", "started", func(d database) any {
+			d.scored("5", "1").ask("freeze", d.r)
+			d.score(nodeA, "")
+			return d.r.State
+		}},
+		{"the score of a node that was tried rises", "true", rises(nodeB, 4)},
+		{"it stays", "false", rises(nodeB, 5)},
+		{"that of the owner", "false", rises(nodeA, 4)},
+		{"that of a node that was not tried", "false", rises(nodeC, 4)},
+	})
+}
+
+// TestRole_Shown: what people are told of a role and its copies.
+func TestRole_Shown(t *testing.T) {
+	t.Parallel()
+	shown := func(change func(database)) func(database) any {
+		return func(d database) any {
+			change(d)
+			x := d.st.Replication(d.r)
+			return fmt.Sprint(x.Copies, x.Eligible, " ", x.Primary, "/", x.SyncStandby, " ", len(x.Data), ".")
+		}
+	}
+	wait := func(change func(database)) func(database) any {
+		return func(d database) any {
+			change(d)
+			w := d.st.Placer.WaitForPlace(d.r, d.st.Placer.Place(d.r, 0).Candidates)
+			return fmt.Sprint(w.For, " ", w.On)
+		}
+	}
+	lose := func(d database, id cluster.NodeID) { d.st.Node(id).Member, d.st.Node(id).Joined = false, false }
+	playCases(t, []databaseCase{
+		{"all is well", "[service:pg] [b] a/b 3.", shown(func(database) {})},
+		{"the standby is lost", "[service:pg] [] a/ 3.", shown(func(d database) { lose(d, nodeB) })},
+		{"an OCF role", "[service:pg] [b] / 0.", shown(func(d database) {
+			d.scored("1", "1", "1").ask("disable", d.copy(nodeC))
+		})},
+		{"what a lost copy has said is not shown, and one without data is not complete", "true false",
+			func(d database) any {
+				d.check(nodeC, healthOf("full"))
+				d.st.Pairs.mergePair(d.pair().Next(d.now, "", ""))
+				lose(d, nodeC)
+				d.stop().hold(atNothing, atNothing)
+				x := d.st.Replication(d.r)
+				return fmt.Sprint(x.On("c").Health.Unfit == "", x.On("a").Complete)
+			}},
+		{"the roles of copies", "promoted/unpromoted//.", func(d database) any {
+			d.ask("disable", d.copy(nodeC))
+			return d.st.Promotion.Role(d.copy(nodeA)) + "/" + d.st.Promotion.Role(d.copy(nodeB)) + "/" +
+				d.st.Promotion.Role(d.copy(nodeC)) + "/" +
+				d.st.Promotion.Role(d.r) + "."
+		}},
+		{"a copy whose role is stopping", "unpromoted", func(d database) any {
+			d.from(nodeC, RequestMsg{1, Disable{d.r.Name}})
+			return d.st.Promotion.Role(d.copy(nodeA))
+		}},
+		{"the owner needs no switchover", "false", func(d database) any {
+			d.check(nodeA, healthOf("full"))
+			_, notPromotable := d.st.Promotion.promotionScore(d.r, nodeA, true)
+			return notPromotable
+		}},
+		{"an eligible node is on standby", "standby a", wait(func(d database) {
+			d.alone()
+			d.stop().st.Node(nodeA).Standby = true
+		})},
+		{"an eligible node is lost", "eligible a", wait(func(d database) { d.alone(); lose(d.stop(), nodeA) })},
+		{"the primary has all data, but another role has no score", "eligible a", wait(func(d database) {
+			d.alone()
+			p := d.stop().st.PolicyOf(d.r)
+			p.Roles = append(p.Roles, Role{Of: pg, Scores: []string{"none"}})
+		})},
+		{"the primary is no node", "eligible x",
+			wait(func(d database) { d.stop().st.Pairs.mergePair(d.pair().Next(d.now, "x", "")) })},
+		{"the copy with a score is stopped", "eligible ", wait(func(d database) {
+			d.scored("1").stop().ask("disable", d.copy(nodeA))
+		})},
+	})
+}

@@ -1,0 +1,91 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestRecovery_FailedCheck(t *testing.T) {
+	check := func(m ReportMsg) step { return reports(ReportCheckFailed, m) }
+	repaired, hopeless := check(ReportMsg{Code: CodeRecovered, Reason: "down"}), check(ReportMsg{Code: CodeGiveUp})
+	restart := story(checkFails, ends(true, true))
+	third := story(restart, restart, checkFails, ends(true))
+	checkAnswers(t, func(w *world) any { return fmt.Sprint(w.web.Failures, ": ", w) }, []rule{
+		{"it is repaired in place", repaired,
+			"1: " + webRuns + " | service:web failed: down: it was repaired in place"},
+		{"that report counts once", func(w *world) {
+			m := sends(1,
+				ReportMsg{Kind: ReportCheckFailed, Service: w.web.Name, Epoch: w.web.Epoch, Code: CodeRecovered})
+			story(m, m)(w)
+		}, "1: " + webRuns},
+		{"too often", story(repaired, repaired, repaired), "3: web recoverable on 1, lnx1: down"},
+		{"only a subtree has failed", check(ReportMsg{Lack: subtree(1)}), "1: " + webRuns + ", busy"},
+		{"it is repaired", story(check(ReportMsg{Lack: subtree(1), Reason: "down"}), ends(true)), "1: " + webRuns},
+		{"a copy is restarted", story(isCopy, checkFails), "1: web recoverable on 1"},
+		{"unless that is hopeless", story(isCopy, hopeless),
+			"1: web recoverable on 1, tried [1] | it is tried again later"},
+		{"or it is a sensor", story(isCopy, isSensor, checkFails), "1: web recoverable on 1, tried [1]"},
+		{"another service is anyway", hopeless, "1: web recoverable on 1"},
+		{"a guest is missed", story(isGuest, checkFails, func(w *world) { w.notOn(2, 3) }),
+			"1: web recoverable on 1, is nowhere else"},
+		{"the stop fails too", story(checkFails, ends(false)), "2: web failed, may run on 1 | #12"},
+		{"that after a start", story(checkFails, ends(true, false, false)), "3: web failed, may run on 1 | #13"},
+		{"the resource has its own policy", story(check(ReportMsg{Recovery: "disable"}), ends(true)),
+			"1: web disabled"},
+		{"the third failure moves it", story(brokenOn(3), third), "3: web starting on 2, tried [3 1]"},
+		{"also if fencing would not help", story(recovers(recoverFence), third), "3: web starting on 3, tried [1]"},
+		{"or disables it", story(recovers(recoverRestartDisable), third), "3: web disabled | (failure 3)\n"},
+		{"relocate", story(recovers(recoverRelocate), checkFails, ends(true)), "1: web starting on 3, tried [1]"},
+		{"with central processing it may come back",
+			story(isCentral, recovers(recoverRelocate), checkFails, ends(true)),
+			"1: web starting on 3, from 1, tried [1]"},
+		{"without a time, restarts never expire",
+			story(func(w *world) { w.pol().MaxRestarts = 1 }, restart, checkFails, ends(true)),
+			"2: web starting on 3, tried [1]"},
+	})
+}
+
+func TestRecovery_NoNodeStartsIt(t *testing.T) {
+	fails := story(checkFails, ends(true, false, true))
+	back := story(onlyOn(1, 2), asks("relocate", 2), ends(true, false, true))
+	blocked := story(asks("relocate", 3), brokenOn(2), underLock, ends(true))
+	checkRules(t, []rule{
+		{"the first pause is short", story(onlyOn(1), fails), "web stopped, again in 10 | no node could start it"},
+		{"a service says that it moves", fails, "web starting on 3, tried [1] | #71"},
+		{"a copy stays", story(isCopy, fails), "web stopped, again in 10 | a copy does not move"},
+		{"a lock is no round", blocked, "web stopped, again in 60; = Temporary failure; try again"},
+		{"a relocation goes back", story(back, ends(true)),
+			webRuns + "; = Failed; service running on original owner"},
+		{"only once", story(back, ends(false, true)), "web stopped, again in 10; = Failure"},
+		{"also with the policy disable", story(recovers(recoverDisable), back),
+			"web starting on 1, from 1, to 2, tried [2]"},
+		{"which then applies", story(recovers(recoverDisable), back, ends(false, true)), "web disabled; = Failure"},
+		{"like restart-disable", story(recovers(recoverRestartDisable), back, ends(false, true)),
+			"web disabled; = Failure"},
+		{"a move outlasts a disarm", story(asks("relocate", 2), orders(Disarm{Until: 2000}), ends(true)),
+			"web starting on 2, from 1, to 2, tried [1]; = Success"},
+	})
+}
+
+// Web has failed on node 2, and has had node 3 fenced.
+func TestRecovery_NewChance(t *testing.T) {
+	past := func(steps ...step) step { return story(brokenOn(2), barredFrom(3), story(steps...)) }
+	boot := func(n uint64) step { return joins(2, JoinMsg{Boot: n}) }
+	checkAnswers(t, func(w *world) any {
+		return fmt.Sprint(w.web.brokenNodes(), w.st.Placer.barredNodes(w.web))
+	}, []rule{
+		{"it has held", past(reports(ReportHeld, ReportMsg{})), "[] [3]"},
+		{"a person stops it", past(asks("stop", 0), ends(true)), "[] [3]"},
+		{"moves it", past(asks("relocate", 0)), "[] []"},
+		{"or enables it", past(isStopped, asks("enable", 0)), "[] []"},
+		{"a restart is none", past(asks("restart", 0)), "[2] [3]"},
+		{"nor is an event script", past(func(w *world) {
+			w.st.requests.request(requester{}, Relocate{Service: w.web.Name})
+		}), "[2] [3]"},
+		{"a new configuration", past(isStopped, reconfigured), "[] [3]"},
+		{"not while it runs", past(reconfigured), "[2] [3]"},
+		{"the node boots", past(boot(7), boot(8)), "[] [3]"},
+		{"it only joins again", past(boot(7), boot(7)), "[2] [3]"},
+		{"what is stopping has not held", past(asks("restart", 0), reports(ReportHeld, ReportMsg{})), "[2] [3]"},
+	})
+}

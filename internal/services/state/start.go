@@ -1,0 +1,189 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/platform"
+)
+
+// startIfPossible starts a stopped service if it may and can.
+func (lc *lifecycle) startIfPossible(r *Record) {
+	obstacle := lc.placer.startObstacle(r)
+	switch {
+	case obstacle != noObstacle:
+		lc.deferStart(r, obstacle)
+	case lc.PolicyOf(r).Copies > 0:
+		lc.startBestCopies(r)
+	default:
+		lc.startAsPlaced(r, lc.placer.placeAgain(r))
+	}
+}
+
+// deferStart records why a service does not start now.
+func (lc *lifecycle) deferStart(r *Record, obstacle startObstacle) {
+	decide := func(to api.ServiceState, why string) {
+		lc.addDecision(Decision{Service: r.Name, From: api.ServiceStopped, To: to, Why: why})
+	}
+	switch obstacle {
+	case autostartOff:
+		lc.update(r, func() { r.State = api.ServiceDisabled })
+		decide(api.ServiceDisabled, "autostart is off")
+	case locationUnknown:
+		decide(api.ServiceStopped, "it is not known whether it runs on "+lc.NodeNames(lc.UnknownNodes())+
+			", which is not there and not known to be off")
+	case dependencyMissing:
+		lc.log(lc.LowestMember(), platform.LevelDebug, r, "Skipping RG %s: Dependency missing", r.Name)
+		decide(api.ServiceStopped, lc.constraints.MissingDependency(r))
+	case predecessorBusy:
+		decide(api.ServiceStopped, "waits for "+lc.constraints.Predecessor(r).Name)
+	case configPending:
+		if r.RetryAt == 0 {
+			r.RetryAt = lc.now + configWait
+		}
+	}
+}
+
+// startAsPlaced starts a stopped service on the node that the scheduler chose, or records
+// that there is none.
+func (lc *lifecycle) startAsPlaced(r *Record, placement scheduler.Placement) {
+	if placement.Node != 0 {
+		why := "best node of its failover domain"
+		if lc.PolicyOf(r).Domain == "" {
+			why = "best node, it has no failover domain"
+		}
+		if p := lc.PolicyOf(r); p.CopyOf != "" {
+			why = "the node of this copy"
+		} else if p.related() {
+			why = "best node"
+		}
+		lc.start(r, placement.Node, why, placement.Candidates)
+		return
+	}
+	makingRoom := lc.displace(r)
+	if makingRoom {
+		return
+	}
+	if slices.ContainsFunc(placement.Candidates, scheduler.Candidate.Occupied) {
+		r.RetryAt = lc.now + int64(RetryAfter.Seconds())
+	}
+	lc.addDecision(Decision{
+		Service: r.Name, From: api.ServiceStopped, To: api.ServiceStopped, Why: "no node may run it",
+		Candidates: placement.Candidates,
+	})
+	if !r.displacing {
+		lc.replyToRequester(r, api.ResultNotExclusive)
+	}
+}
+
+// moveAway moves a service off a node on standby if another node can run it. A service that has to be stopped for that
+// moves only after that node has validated it; see Effects.Moves.
+func (lc *lifecycle) moveAway(r *Record) {
+	if lc.PolicyOf(r).CopyOf != "" {
+		return // stopIfUnwanted stops it
+	}
+	best := lc.placer.Place(r, 0).Node
+	switch {
+	case best == 0 && lc.PolicyOf(r).StopsOnStandby:
+		return // likewise
+	case best == 0:
+		lc.addDecision(Decision{
+			Service: r.Name, From: r.State, To: r.State,
+			Why: "no other node may run it: it stays on " + lc.NodeName(r.Owner) + ", which is on standby",
+		})
+	case len(lc.Node(best).Readiness.Of(r.Name)) > 0 && !lc.PolicyOf(r).StopsOnStandby:
+		lc.addDecision(Decision{
+			Service: r.Name, From: r.State, To: r.State,
+			Why: "it stays on " + lc.NodeName(r.Owner) + ", which is on standby: " + lc.Node(best).doubtAbout(r),
+		})
+	case lc.PolicyOf(r).Migratory:
+		lc.addDecision(Decision{
+			Service: r.Name, From: r.State, To: api.ServiceMigrating, Node: best,
+			Why: lc.NodeName(r.Owner) + " is on standby",
+		})
+		lc.migrate(r, best)
+	default:
+		lc.out.Moves = append(lc.out.Moves, Relocate{Service: r.Name})
+	}
+}
+
+// failBack moves a service to a node that has come and that its failover domain prefers. A service that has to
+// be stopped for that moves only once the node has validated it.
+func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
+	if !lc.placer.shouldFailBack(r, id) {
+		mayBecomeFit := lc.PolicyOf(r).related() || lc.placer.unready(r, id)
+		if mayBecomeFit && scheduler.DomainPrefers(lc.placer.schedulerNodes(), lc.placer.schedulerService(r), id) {
+			r.pendingFailback = id
+		}
+		return
+	}
+	word := "Relocating"
+	migrate := lc.PolicyOf(r).Migratory
+	if !migrate && !validated {
+		lc.out.Moves = append(lc.out.Moves, Failback{Service: r.Name, Node: id})
+		return
+	}
+	if migrate {
+		word = "Migrating"
+	}
+	lc.log(r.Owner, platform.LevelNotice, r, "%s %s to better node %s", word, r.Name, lc.NodeName(id))
+	why := "its failover domain likes " + lc.NodeName(id) + " better"
+	if service := lc.placer.schedulerService(r); len(lc.PolicyOf(r).Prefer) > 0 &&
+		service.Rate(id, nil).Prefer != service.Rate(r.Owner, nil).Prefer {
+		why = "its conditions prefer " + lc.NodeName(id)
+	}
+	r.MoveAt, r.pendingFailback = 0, 0
+	lc.addDecision(Decision{
+		Service: r.Name, From: r.State, To: api.ServiceStopping, Node: id, Why: why,
+		Candidates: lc.placer.Place(r, 0).Candidates,
+	})
+	if migrate {
+		lc.migrate(r, id)
+		return
+	}
+	r.resetAttempt()
+	r.Target, r.origin = id, r.Owner
+	lc.stop(r, AfterStopRelocate, api.ServiceStopping)
+}
+
+// startDependents considers what depends on a service that came up.
+func (lc *lifecycle) startDependents(r *Record) {
+	lc.cause = r.Name + " started"
+	if !lc.dependedOn[r.Name] {
+		return
+	}
+	for _, o := range lc.OrderedRecords() {
+		if slices.Contains(lc.PolicyOf(o).Depend, r.Name) && o.State == api.ServiceStopped {
+			lc.startIfPossible(o)
+		}
+	}
+}
+
+// startBestCopies starts copies of a service that has a number of them, on the best nodes, until there are enough.
+// r is the copy that could start. Others that have just failed, or that a person has stopped, are left out.
+func (lc *lifecycle) startBestCopies(r *Record) {
+	all := lc.RecordsOf(lc.PolicyOf(r).CopyOf)
+	for range all {
+		service := lc.placer.configured(r, assumptions{})
+		service.Only = 0
+		for _, x := range all {
+			waits := x != r && (x.stoppedByHand || x.RetryAt > lc.now)
+			if waits || lc.placer.startObstacle(x) != noObstacle {
+				service.Tried = append(service.Tried, lc.PolicyOf(x).CopyOn)
+			}
+		}
+		placement := scheduler.Place(lc.placer.schedulerNodes(), service, lc.running())
+		best := lc.RecordOn(lc.PolicyOf(r).CopyOf, placement.Node)
+		if best == nil {
+			return
+		}
+		lc.start(best, placement.Node, "best node without a copy", placement.Candidates)
+	}
+}
+
+// RetryAfter is the longest that a service waits which no node could start, before it is tried again without any
+// other reason. Ours; rgmanager waits for the next change of members.
+const RetryAfter = 60 * time.Second

@@ -1,0 +1,167 @@
+package state
+
+import (
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/scheduler"
+)
+
+// step is a part of a rule. It is about web unless it names something else.
+type step = func(w *world)
+
+// webRuns is a world in which nothing has happened.
+const webRuns = "web started on 1"
+
+func story(steps ...step) step {
+	return func(w *world) {
+		for _, do := range steps {
+			do(w)
+			w.recount()
+		}
+	}
+}
+
+// These steps send messages.
+
+func asks(action string, id cluster.NodeID) step { return func(w *world) { w.ask(action, id) } }
+func sends(id cluster.NodeID, m Message) step    { return func(w *world) { w.from(id, m.Encode) } }
+func orders(q Request) step                      { return func(w *world) { w.request(q) } }
+func ends(results ...bool) step                  { return func(w *world) { w.done(results...) } }
+func nodeFails(id cluster.NodeID) step           { return func(w *world) { w.goes(id, cluster.Failed) } }
+func nodeLeft(id cluster.NodeID) step            { return func(w *world) { w.goes(id, cluster.Left) } }
+func node2Comes(w *world)                        { w.has(2) }
+func checkFails(w *world)                        { w.checkFails() }
+func timerFires(w *world)                        { w.from(3, RetryMsg{}.Encode) }
+func reconfigured(w *world)                      { w.configure(2, w.st.Policy.Services...) }
+
+func reports(kind ReportKind, m ReportMsg) step {
+	return func(w *world) { w.says(w.web.Owner, kind, m) }
+}
+
+func joins(id cluster.NodeID, m JoinMsg) step {
+	return func(w *world) {
+		m.Serial, m.ConfigVersion = w.st.Node(id).JoinSerial+1, w.st.Policy.Version
+		w.from(id, m.Encode)
+	}
+}
+
+// These steps change the state by hand, so nothing follows from them yet.
+
+func isStopped(w *world)  { w.stopped() }
+func isDisabled(w *world) { w.web.State, w.web.Owner = api.ServiceDisabled, 0 }
+func isFailed(w *world)   { w.web.State, w.web.Owner, w.web.StopFailedOn = api.ServiceFailed, 0, 1 }
+func isFrozen(w *world)   { w.web.Flags |= api.FlagFrozen }
+func isBusy(w *world)     { w.web.Task = TaskConvalesce }
+func isLost(w *world)     { w.web.OwnerInstance++ }
+func isRemoved(w *world)  { w.web.Removed = true }
+func isNew(w *world)      { w.stopped(); w.web.StateChangedAt = 0 }
+func isUndecided(w *world) {
+	w.web.Refresh = RefreshState{Phase: RefreshUndecided, Doubt: "is in doubt", retryAt: 1009}
+}
+func byHand(w *world)        { w.web.stoppedByHand = true }
+func isGuest(w *world)       { w.guest() }
+func isSensor(w *world)      { w.pol().Sensor = true }
+func isExclusive(w *world)   { w.pol().Exclusive = 1 }
+func isCopy(w *world)        { relates(Relations{CopyOf: dns, CopyOn: 1, Copies: resource.AllCopies})(w) }
+func needsDisabled(w *world) { w.needsDisabled() }
+func underLock(w *world)     { w.st.Locked = true }
+func isDisarmed(w *world)    { w.disarm() }
+func isAdopting(w *world)    { w.st.DisarmedUntil = api.AdoptionEnd }
+func isCentral(w *world)     { w.st.Policy.Central = true }
+func oldRelease(w *world)    { w.st.Version = Oldest }
+func hasNews(w *world)       { w.st.markDirty(changed, w.web) }
+
+func onStandby(ids ...cluster.NodeID) step { return func(w *world) { w.standby(ids...) } }
+func inDomain(ids ...cluster.NodeID) step  { return func(w *world) { w.prefers(ids...) } }
+func retryIn(seconds int64) step           { return func(w *world) { w.web.RetryAt = w.now + seconds } }
+func moveIn(seconds int64) step            { return func(w *world) { w.web.MoveAt = w.now + seconds } }
+func awaits(id cluster.NodeID) step        { return func(w *world) { w.web.pendingFailback = id } }
+func heirIs(id cluster.NodeID) step        { return func(w *world) { w.web.Heir, w.web.AppointedBy = id, 1 } }
+func outdated(id cluster.NodeID) step      { return func(w *world) { w.st.Node(id).ConfigVersion = 0 } }
+func notJoined(id cluster.NodeID) step     { return func(w *world) { w.st.Node(id).Joined = false } }
+func recovers(policy recovery) step        { return func(w *world) { w.pol().Recovery = policy } }
+func hasSettings(all ...Setting) step      { return func(w *world) { w.st.Settings.Merge(all...) } }
+
+func onlyOn(ids ...cluster.NodeID) step {
+	return func(w *world) { w.prefers(ids...); w.st.Policy.Domains[0].Restricted = true }
+}
+
+func unreadyOn(id cluster.NodeID) step {
+	return func(w *world) {
+		w.st.Node(id).Readiness.Shortfalls = []api.Shortfall{{Service: w.web.Name, Text: "no disk"}}
+	}
+}
+
+func brokenOn(ids ...cluster.NodeID) step {
+	return func(w *world) {
+		for _, id := range ids {
+			w.web.failedOn = append(w.web.failedOn, nodeFailures{node: id, size: wholeService, broken: true})
+		}
+	}
+}
+
+func barredFrom(id cluster.NodeID) step {
+	return func(w *world) { w.web.fencings = []fencing{{id, w.now, true}} }
+}
+
+// subtree is a lack that is tried again.
+func subtree(critical uint16) resource.Lack {
+	return resource.Lack{Subtrees: "script:extra", Retried: true, Critical: critical}
+}
+
+func lacksSubtree(w *world) { w.web.Flags, w.web.Lack = api.FlagPartial, subtree(0) }
+
+func relates(r Relations) step {
+	return func(w *world) { w.pol().Relations = r; w.st.setPolicy(w.st.Policy) }
+}
+
+// slot is all the capacity that a node has after withRelations.
+func slot() []scheduler.Use { return []scheduler.Use{{Name: "slots", Count: 1}} }
+
+// withRelations makes the policy one with relations, without giving any to a service.
+func withRelations(w *world) {
+	for i := range w.st.Policy.Nodes {
+		w.st.Policy.Nodes[i].Capacity = slot()
+	}
+	w.st.setPolicy(w.st.Policy)
+}
+
+func onNode(name string) []condition {
+	return []condition{{Condition: resource.Condition{Attribute: resource.NodeNameAttribute, Value: name}}}
+}
+
+func beside(name string) []condition {
+	return []condition{{Condition: resource.Condition{Service: "service:" + name}}}
+}
+
+func apartFrom(name string) []condition {
+	return []condition{{Condition: resource.Condition{Service: "service:" + name, Not: true}}}
+}
+
+func prefersNode2(w *world) { relates(Relations{Prefer: onNode("lnx2")})(w) }
+
+// another adds a service as world.add does. The steps are about that service.
+func another(name string, owner cluster.NodeID, steps ...step) step {
+	return func(w *world) { story(steps...)(&world{w.planner, w.t, w.add(name, owner, ServicePolicy{})}) }
+}
+
+func needsWeb(w *world) { w.pol().Depend = []string{"service:web"}; w.st.setPolicy(w.st.Policy) }
+
+// hasCopies is world.copies.
+func hasCopies(number int, started cluster.NodeID) step {
+	return func(w *world) { w.copies(number, started) }
+}
+
+// about makes some steps about another service.
+func about(name string, steps ...step) step {
+	return func(w *world) { story(steps...)(&world{w.planner, w.t, w.st.Records["service:"+name]}) }
+}
+
+// lastDecision is the question for the last line of "haobox why".
+func lastDecision(w *world) any {
+	if len(w.st.history) == 0 {
+		return ""
+	}
+	return w.st.history[len(w.st.history)-1].Why
+}

@@ -1,0 +1,396 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/scheduler"
+)
+
+// Store holds the replicated tables: the policy, the nodes, the records of the services and the settings. Its methods
+// answer questions about them, and decide nothing. Every part of the state machine reads it, and only State.Apply
+// changes its exported fields.
+type Store struct {
+	// Policy is that of the newest ConfigMsg. It is never nil, and has no nodes before the first one.
+	Policy *Policy
+	// Nodes has every node that a policy or a view has named, sorted by ID.
+	Nodes []*Node
+	// Records has a record for each service of Policy, and for removed ones that may still be running. Whatever
+	// depends on their order uses OrderedRecords.
+	Records map[string]*Record
+	// Locked says that an administrator has forbidden all starts. It is not saved, so it ends with the last member.
+	Locked bool
+	// DisarmedUntil is when maintenance mode ends, in Unix seconds. It is 0 while the cluster is armed. Time alone
+	// does not clear it: the lowest member sends Arm.
+	DisarmedUntil int64
+	// DisarmedBy says who has disarmed the cluster, and why. It is "" while the cluster is armed.
+	DisarmedBy string
+	// Settings are the decisions that outlive the daemons.
+	Settings Settings
+	// Ring is the sequence number of the ring of the last ViewMsg. It is 0 before the first one.
+	Ring uint64
+	// Version is the version of the protocol that the members have agreed on. It is between Oldest and State.newest.
+	Version uint8
+
+	// The fields below are not replicated.
+
+	// index maps the name of a service to its place in Policy.Services.
+	index map[string]int
+	// dependedOn holds the names of the services that others depend on.
+	dependedOn map[string]bool
+	// relations says which services name each other.
+	relations relationIndex
+	// order caches OrderedRecords. It is nil after a record or the policy has come or gone.
+	order []*Record
+	// loads caches running. It is dropped whenever order is.
+	loads scheduler.Running
+	// now is the time of the last message, in Unix seconds, by the clock of its sender. It is the only clock.
+	now int64
+	// viewPending says that a member has gone, and no ViewMsg has said so yet. Nothing is started until then.
+	viewPending bool
+}
+
+// Node returns a node by its ID, or nil.
+func (s *Store) Node(id cluster.NodeID) *Node {
+	if i := int(id) - 1; i >= 0 && i < len(s.Nodes) && s.Nodes[i].ID == id {
+		return s.Nodes[i] // most clusters number their nodes from 1
+	}
+	for _, n := range s.Nodes {
+		if n.ID == id {
+			return n
+		}
+	}
+	return nil
+}
+
+// ensureNode returns a node, and adds it if it is new.
+func (s *Store) ensureNode(id cluster.NodeID) *Node {
+	if n := s.Node(id); n != nil {
+		return n
+	}
+	n := &Node{ID: id, Name: fmt.Sprintf("node%d", id)}
+	for _, x := range s.Policy.Nodes {
+		if x.ID == id {
+			n.Name = x.Name
+		}
+	}
+	s.Nodes = append(s.Nodes, n)
+	slices.SortFunc(s.Nodes, func(a, b *Node) int { return int(a.ID) - int(b.ID) })
+	return n
+}
+
+// NodeName returns the name of a node: "none" for 0, and "node7" or the like for one that is unknown.
+func (s *Store) NodeName(id cluster.NodeID) string {
+	if n := s.Node(id); n != nil {
+		return n.Name
+	}
+	if id == 0 {
+		return "none"
+	}
+	return fmt.Sprintf("node%d", id)
+}
+
+// Unmanaged reports whether rgmanager leaves a service alone, because a person wants that, or until its refresh ends.
+func (s *Store) Unmanaged(r *Record) bool { return s.LeftAlone(r) || r.Refresh.Phase != NoRefresh }
+
+// OwnerLost reports whether the owner has gone or has to join again. The service may
+// still be running there.
+func (s *Store) OwnerLost(r *Record) bool {
+	if r.Owner == 0 {
+		return false
+	}
+	n := s.Node(r.Owner)
+	return !n.Alive() || n.Instance != r.OwnerInstance
+}
+
+// UnknownNodes returns the nodes that may run services which the records do not show.
+func (s *Store) UnknownNodes() (out []cluster.NodeID) {
+	for _, n := range s.Nodes {
+		if !n.ServicesKnown {
+			out = append(out, n.ID)
+		}
+	}
+	return out
+}
+
+// LowestMember returns the working member with the lowest ID, or 0. It logs and does the housekeeping for all.
+func (s *Store) LowestMember() cluster.NodeID {
+	for _, n := range s.Nodes {
+		if n.Alive() {
+			return n.ID
+		}
+	}
+	return 0
+}
+
+// OrderedRecords returns the records in an order that is the same on all members: that of cluster.conf, or with
+// central processing that of the priorities. Removed services come last, by name. The caller must not change the
+// slice.
+func (s *Store) OrderedRecords() []*Record {
+	if s.order != nil {
+		return s.order
+	}
+	out := make([]*Record, 0, len(s.Records))
+	for i := range s.Policy.Services {
+		if r := s.Records[s.Policy.Services[i].Name]; r != nil {
+			out = append(out, r)
+		}
+	}
+	if s.Policy.Central {
+		slices.SortStableFunc(out, func(a, b *Record) int { return s.PolicyOf(a).Priority - s.PolicyOf(b).Priority })
+	}
+	if len(out) < len(s.Records) {
+		n := len(out)
+		for _, r := range s.Records {
+			if _, listed := s.index[r.Name]; !listed {
+				out = append(out, r)
+			}
+		}
+		slices.SortFunc(out[n:], func(a, b *Record) int { return strings.Compare(a.Name, b.Name) })
+	}
+	s.order = out
+	return out
+}
+
+// PolicyOf returns the policy of a service. For one that was removed, that is an empty one.
+func (s *Store) PolicyOf(r *Record) *ServicePolicy {
+	if all := s.Policy.Services; r.policyIndex < len(all) && all[r.policyIndex].Name == r.Name {
+		return &all[r.policyIndex]
+	}
+	if i, ok := s.index[r.Name]; ok {
+		r.policyIndex = i
+		return &s.Policy.Services[i]
+	}
+	return &ServicePolicy{Name: r.Name}
+}
+
+// setPolicy replaces the policy, and rebuilds what is derived from it.
+func (s *Store) setPolicy(p *Policy) {
+	s.Policy, s.order, s.loads = p, nil, nil
+	s.dependedOn = map[string]bool{}
+	s.index = make(map[string]int, len(p.Services))
+	for i := range p.Services {
+		s.index[p.Services[i].Name] = i
+		for _, name := range p.Services[i].Depend {
+			s.dependedOn[name] = true
+		}
+	}
+	s.relations = newRelationIndex(p)
+}
+
+// NodeNames returns the names of some nodes, separated by commas.
+func (s *Store) NodeNames(ids []cluster.NodeID) string {
+	names := make([]string, len(ids))
+	for i, id := range ids {
+		names[i] = s.NodeName(id)
+	}
+	return strings.Join(names, ", ")
+}
+
+// NodeNamed returns a node by its name, or nil.
+func (s *Store) NodeNamed(name string) *Node {
+	if i := slices.IndexFunc(s.Nodes, func(n *Node) bool { return n.Name == name }); i >= 0 {
+		return s.Nodes[i]
+	}
+	return nil
+}
+
+// RecordsOf returns the copies of a service of cluster.conf, or its one record, or nothing.
+func (s *Store) RecordsOf(base string) []*Record {
+	if names := s.relations.copies[base]; names != nil {
+		return s.records(names)
+	}
+	if r := s.Records[base]; r != nil && !r.Removed {
+		return []*Record{r}
+	}
+	return nil
+}
+
+// Promoters returns the service that promotes the copies of a service, or its copies.
+func (s *Store) Promoters(base string) []*Record { return s.records(s.relations.promotedBy[base]) }
+
+// dependents returns the services that name a subject.
+func (s *Store) dependents(subject string) []*Record { return s.records(s.relations.namedBy[subject]) }
+
+func (s *Store) records(names []string) (all []*Record) {
+	for _, name := range names {
+		if r := s.Records[name]; r != nil {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// RecordOn returns the record of a service as a node sees it: that node's copy, or else its one record, or nil.
+func (s *Store) RecordOn(base string, id cluster.NodeID) *Record {
+	if s.relations.copies[base] != nil {
+		return s.Records[resource.CopyName(base, s.NodeName(id))]
+	}
+	return s.Records[base]
+}
+
+// baseNameOf is ServicePolicy.BaseName for a record that may have lost its policy.
+func (s *Store) baseNameOf(name string) string {
+	if at := strings.LastIndexByte(name, '@'); at >= 0 && s.NodeNamed(name[at+1:]) != nil {
+		return name[:at]
+	}
+	return name
+}
+
+// FullName returns the name of a service or virtual machine with its type.
+func (s *Store) FullName(name string) string {
+	return config.FullName(name, func(n string) bool { return s.Records[n] != nil || s.relations.copies[n] != nil })
+}
+
+// nodeByName finds a node by its name or number.
+func (s *Store) nodeByName(name string) *Node {
+	for _, n := range s.Nodes {
+		if n.Name == name || fmt.Sprint(n.ID) == name {
+			return n
+		}
+	}
+	return nil
+}
+
+// isRemoved reports whether a node has left both the group and the configuration, and owns nothing.
+func (s *Store) isRemoved(n *Node) bool {
+	configured := slices.ContainsFunc(s.Policy.Nodes, func(x policyNode) bool { return x.ID == n.ID })
+	return !configured && len(s.Policy.Nodes) > 0 && !n.Member && !s.IsOwnerOrHeir(n.ID)
+}
+
+// AcceptsSafe reports whether a SafeMsg would be news, and is proof enough that its node runs nothing.
+func (s *Store) AcceptsSafe(m SafeMsg) bool {
+	n := s.Node(m.Node)
+	if n == nil || n.Member || n.Safe {
+		return false
+	}
+	outdated := m.Ring < n.GoneRing
+	// A node may leave the fence domain in order after its rgmanager has ended without stopping the services.
+	mayHaveLeftServices := m.Left && (s.IsOwnerOrHeir(n.ID) || s.Adopting())
+	return !outdated && !mayHaveLeftServices
+}
+
+// IsOwnerOrHeir reports whether the records say that some service may be running on a node.
+func (s *Store) IsOwnerOrHeir(id cluster.NodeID) bool {
+	for _, r := range s.Records {
+		if r.Owner == id || r.Heir == id {
+			return true
+		}
+	}
+	return false
+}
+
+// OtherMembers returns the working members but one.
+func (s *Store) OtherMembers(but cluster.NodeID) (out []Node) {
+	for _, n := range s.Nodes {
+		if n.Alive() && n.ID != but {
+			out = append(out, *n)
+		}
+	}
+	return out
+}
+
+// unfencedNodes returns the nodes that have failed and are not known to be off.
+func (s *Store) unfencedNodes() (out []cluster.NodeID) {
+	for _, n := range s.Nodes {
+		if !n.Member && !n.Safe && n.GoneReason == cluster.Failed {
+			out = append(out, n.ID)
+		}
+	}
+	return out
+}
+
+// gone reports whether a node is no working member.
+func (s *Store) gone(id cluster.NodeID) bool { return !s.Node(id).Alive() }
+
+// dependentsOf returns the services that name r.
+func (s *Store) dependentsOf(r *Record) (all []*Record) {
+	if s.relations.inUse || !s.dependedOn[r.Name] {
+		return s.dependents(s.PolicyOf(r).BaseName())
+	}
+	for _, o := range s.OrderedRecords() {
+		if slices.Contains(s.PolicyOf(o).Depend, r.Name) {
+			all = append(all, o)
+		}
+	}
+	return all
+}
+
+// onStandbyNode reports whether a service is running on a node that is on standby.
+func (s *Store) onStandbyNode(r *Record) bool {
+	return r.State == api.ServiceStarted && !s.OwnerLost(r) && s.Node(r.Owner).Standby
+}
+
+// schedulerNode describes a node to the scheduler.
+func (s *Store) schedulerNode(n *Node) scheduler.Node {
+	return scheduler.Node{
+		ID: n.ID, Member: n.Member, Joined: n.Joined, Quorate: n.Quorate, Leaving: n.Leaving, Standby: n.Standby,
+		UpToDate: !s.viewPending && n.ConfigVersion == s.Policy.Version && n.ConfigSum == s.Policy.Sum,
+	}
+}
+
+// running returns the load of each node. The caller must not change it. The services are
+// counted once, and update keeps the numbers current, so no question looks at all services.
+func (s *Store) running() scheduler.Running {
+	if s.loads == nil {
+		s.loads = scheduler.Running{}
+		for _, r := range s.OrderedRecords() {
+			s.moveLoad(r, 0)
+		}
+	}
+	return s.loads
+}
+
+// moveLoad counts a service on its owner instead of on the former one. Either may be 0.
+func (s *Store) moveLoad(r *Record, former cluster.NodeID) {
+	if s.loads == nil || r.Owner == former || s.PolicyOf(r).CopyOf != "" {
+		return
+	}
+	exclusive := s.PolicyOf(r).Exclusive
+	if former != 0 {
+		s.loads.Remove(scheduler.Service{Owner: former, Exclusive: exclusive})
+	}
+	if r.Owner != 0 {
+		s.loads.Add(scheduler.Service{Owner: r.Owner, Exclusive: exclusive})
+	}
+}
+
+// usable reports whether a node may be given something to start. n may be nil.
+func (s *Store) usable(n *Node) bool {
+	return n != nil && s.schedulerNode(n).Verdict() == scheduler.Fits
+}
+
+// conditionOf returns the condition that a verdict is about, in the words of cluster.conf, or "".
+func (s *Store) conditionOf(service string, c scheduler.Candidate) string {
+	i, known := s.index[service]
+	if !known || c.Condition == 0 {
+		return ""
+	}
+	p := &s.Policy.Services[i]
+	list := map[scheduler.Verdict][]condition{
+		scheduler.ConditionFalse: p.Require, scheduler.LessPreferred: p.Prefer,
+		scheduler.LessPreferredAtStart: p.PreferAtStart,
+	}[c.Verdict]
+	if int(c.Condition) > len(list) {
+		return ""
+	}
+	return list[c.Condition-1].String()
+}
+
+// destination returns " to NODE" or " on NODE" if a request names a node, and otherwise "".
+func (s *Store) destination(q ServiceRequest) string {
+	_, node := q.Subject()
+	if node == 0 {
+		return ""
+	}
+	switch q.(type) {
+	case Relocate, Migrate:
+		return " to " + s.NodeName(node)
+	}
+	return " on " + s.NodeName(node)
+}

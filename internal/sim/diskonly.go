@@ -1,0 +1,208 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/sim/clustersim"
+	"github.com/haobox/haobox/internal/sim/disksim"
+)
+
+// DiskOnly describes a cluster whose machines run nothing but qdiskd. Without fenced, the quorum disk alone has to
+// keep two partitions from having quorum. A machine that loses its cluster engine goes down.
+type DiskOnly struct {
+	Seed uint64
+	// Nodes is the number of machines, from 1 to 16.
+	Nodes int
+	// Quorumdisk is the configuration of all nodes. Node and Incarnation are filled in.
+	Quorumdisk quorumdisk.Config
+	// Votes are those of the disk. 0 means one less than there are nodes.
+	Votes int
+	// Consensus is that of clustersim.Config.
+	Consensus time.Duration
+}
+
+// DiskCluster is a DiskOnly cluster that a test controls step by step.
+type DiskCluster struct {
+	*disksim.Cluster
+	// Nodes has the node with the ID 1 first.
+	Nodes []DiskNode
+	// Result has the timeline and the violations so far.
+	Result *Result
+	w      *world
+}
+
+// DiskNode is a machine of a DiskCluster.
+type DiskNode struct {
+	*disksim.Member
+	h *host
+}
+
+// Build returns the cluster with all machines off. Machines and daemons that end stay down until the caller starts
+// them.
+func (x DiskOnly) Build() *DiskCluster {
+	c := x.build(true)
+	c.w.manual = true
+	return c
+}
+
+func (x DiskOnly) build(trace bool) *DiskCluster {
+	w := newWorld(Config{Conf: &config.Config{}, Seed: x.Seed, Trace: trace}, 2)
+	votes := cmp.Or(x.Votes, max(x.Nodes-1, 1))
+	engine := clustersim.Config{
+		Seed: x.Seed, DeviceVotes: votes, DeviceTimeout: x.Quorumdisk.VoteTimeout, Consensus: x.Consensus,
+	}
+	setup := quorumdisk.Setup{Config: x.Quorumdisk}
+	setup.Quorum = (x.Nodes+votes)/2 + 1
+	for id := 1; id <= x.Nodes; id++ {
+		h := &host{w: w, id: cluster.NodeID(id), name: fmt.Sprint("n", id)}
+		w.hosts = append(w.hosts, h)
+		engine.Nodes = append(engine.Nodes, clustersim.NodeConfig{ID: h.id, Name: h.name})
+		setup.NodeVotes[id] = 1
+	}
+	w.sim, w.diskOnly = clustersim.New(engine), true
+	// Faults last about as long as the limits of the daemons.
+	w.newDisk(rand.New(rand.NewPCG(x.Seed, 0x7164697364)), 25*time.Second, 8*time.Second)
+	c := &DiskCluster{Cluster: w.disk, Result: w.res, w: w}
+	for _, h := range w.hosts {
+		setup.Node = int(h.id)
+		c.Nodes = append(c.Nodes, DiskNode{w.disk.Add(h.id, h.name, "disk", setup, diskHost{h}), h})
+	}
+	return c
+}
+
+// Run lets d pass, or stops at the first violation.
+func (c *DiskCluster) Run(d time.Duration) { c.w.until(d, c.w.violated) }
+
+// Boot starts a machine that is off, with its engine and its qdiskd.
+func (n DiskNode) Boot() { n.h.boot() }
+
+// Crash switches the machine off.
+func (n DiskNode) Crash() { n.h.off("it crashes") }
+
+// Freeze pauses the machine until Thaw.
+func (n DiskNode) Freeze() {
+	if n.Host.Executes() {
+		n.h.w.note("%s is frozen", n.Name)
+		n.h.freeze()
+	}
+}
+
+// Thaw resumes a frozen machine.
+func (n DiskNode) Thaw() { n.h.thaw() }
+
+// Launch starts qdiskd after d.
+func (n DiskNode) Launch(d time.Duration) { n.h.After(d, n.h.startDisk) }
+
+// Daemon returns the qdiskd that is running, or nil.
+func (n DiskNode) Daemon() *disksim.Daemon { return n.Host.Daemon() }
+
+// Run plays a random story of the cluster: faults for a while, and then repairs until all nodes know one master.
+// If fence_qdisk is configured, the nodes also fence each other. It does not panic: see Result.Failure.
+func (x DiskOnly) Run(trace bool) *Result {
+	c := x.build(trace)
+	return c.w.runProtected(func(w *world) {
+		length := 90 * time.Second
+		for _, h := range w.hosts {
+			w.sim.After(w.upTo(3*time.Second), h.boot)
+		}
+		if x.Quorumdisk.Fencing {
+			length = 4 * time.Minute
+			c.Run(25 * time.Second)
+			c.atRandom(length, c.fence)
+		}
+		c.atRandom(length, c.fault)
+		c.Run(length)
+		c.recover()
+		for _, f := range c.Fenced {
+			if f.Err == nil {
+				w.count("fenced")
+			}
+		}
+		w.finish()
+	})
+}
+
+// atRandom calls do about every 10 s for a time.
+func (c *DiskCluster) atRandom(length time.Duration, do func()) {
+	for at := time.Duration(0); at < length; at += c.w.upTo(20 * time.Second) {
+		c.Sim.After(at, do)
+	}
+}
+
+func (c *DiskCluster) anyNode() DiskNode { return c.Nodes[c.w.rng.IntN(len(c.Nodes))] }
+
+// fault disturbs a machine, the network or the disk.
+func (c *DiskCluster) fault() {
+	w, n, span := c.w, c.anyNode(), c.w.upTo(c.Span)
+	w.faults++
+	switch w.rng.IntN(12) {
+	case 0:
+		n.Crash()
+		n.h.bootLater()
+	case 1:
+		n.Freeze()
+		n.h.thawIn(span)
+	case 2, 3:
+		var part []cluster.NodeID
+		for _, h := range w.hosts {
+			if w.chance(50) {
+				part = append(part, h.id)
+			}
+		}
+		w.note("%v lose the others", part)
+		w.sim.Partition(part)
+		w.sim.After(2*span, w.sim.Heal)
+	default:
+		c.Fault(n.Member)
+	}
+}
+
+// fence lets a node fence one that has left its ring, as fenced does, or sometimes any node, as a person does.
+func (c *DiskCluster) fence() {
+	by, victim := c.anyNode(), c.anyNode()
+	if _, ring := c.Sim.Ring(by.ID); !slices.Contains(ring, victim.ID) || c.w.chance(25) {
+		by.Fence(victim.Member)
+	}
+	if c.w.chance(8) {
+		victim.Port.FenceFails = !victim.Port.FenceFails
+	}
+}
+
+// recover ends all faults, and checks that the nodes form one ring with one master. A node that is evicted or waits
+// for its boot takes up to a minute, and the next one may have waited for it.
+func (c *DiskCluster) recover() {
+	const rounds, round = 8, 25 * time.Second
+	w := c.w
+	w.faultsOver = true
+	for range rounds {
+		w.sim.Heal()
+		for _, n := range c.Nodes {
+			n.Port.FenceFails = false
+			n.Thaw()
+			n.Boot()
+		}
+		c.Repair()
+		c.Run(round)
+		if w.violated() || c.problem() == "" {
+			return
+		}
+	}
+	w.violation("quorum disk", "%v after the faults: %s", rounds*round, c.problem())
+}
+
+// problem says why the nodes are not in one ring with one master, or returns "".
+func (c *DiskCluster) problem() string {
+	for _, n := range c.Nodes {
+		if _, ring := c.Sim.Ring(n.ID); len(ring) != len(c.Nodes) {
+			return fmt.Sprintf("%s is in the ring %v", n.Name, ring)
+		}
+	}
+	return c.Settled()
+}
