@@ -4,9 +4,6 @@
 export LAB_DISK=400 LAB_PACKAGES=mariadb-server,postgresql,bind9,bind9-utils,bind9-dnsutils,samba,smbclient,nginx,resource-agents
 LAB_PACKAGES+=,libvirt-daemon-system,libvirt-clients,qemu-system-x86
 
-# must NODE TEXT: shell commands without which the case cannot go on.
-must() { T=120 on "$1" bash -ec "$2" >"$TMP/out.$1" 2>&1 </dev/null || wrong "on $1, \"$2\" failed: $(tail -n 3 "$TMP/out.$1")"; }
-
 # two_nodes: the administrator stops the servers that the cluster is to run, and keeps them from starting at boot.
 two_nodes() {
 	local n

@@ -6,10 +6,6 @@ export LAB_PACKAGES=resource-agents,pacemaker-resource-agents,resource-agents-pa
 VIP=$NET.120
 records=0
 
-# must NODE TEXT: shell commands without which the case cannot go on.
-must() { T=120 on "$1" bash -ec "$2" >"$TMP/out.$1" 2>&1 </dev/null || fails "on $1, \"$2\" failed: $(tail -n 3 "$TMP/out.$1")"; }
-everywhere() { for n in $NODES; do must "$n" "$1"; done; }
-
 fails() {
 	on "${ASK:-n2}" sh -c 'clustat; haobox attribute list; haobox why db'
 	wrong "$@"

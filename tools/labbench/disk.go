@@ -23,7 +23,7 @@ var diskMaster = regexp.MustCompile(`(?m)^ *(\d) Master `)
 // diskLoss measures a logoff in the manual's cluster. The service runs on the master of
 // the quorum disk for "disk-master", and on the other node otherwise.
 func (l *lab) diskLoss(ctx context.Context, name string) error {
-	file := filepath.Join(stageDir, fmt.Sprint(name, l.round))
+	file := filepath.Join(stageDir, name)
 	if err := os.WriteFile(file, make([]byte, diskSize), 0o600); err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"encoding/xml"
 	"fmt"
-	"math"
 	"strings"
 	"testing"
 	"time"
@@ -85,53 +84,6 @@ func TestOver_EndsAtTheFirstThatIsNot(t *testing.T) {
 	}
 }
 
-func TestValues_MedianAndTable(t *testing.T) {
-	t.Parallel()
-	var samples []sample
-	add := func(peer, name string, v ...float64) {
-		for i, x := range v {
-			samples = append(samples, sample{Peer: peer, Name: name, Round: i + 1, Value: x})
-		}
-	}
-	add(haobox, "kill", 0.1, 0.3, 0.2)
-	add(pacemaker, "kill", 8, 9)
-	add(haobox, "crash", 3, 3.5, 9)
-	add(haobox, "crash-ring", 2, 2)
-	add(haobox, "crash-agent", 0.5, 0.5)
-	rest := figure{plus: []string{"crash"}, minus: []string{"crash-ring", "crash-agent"}}
-	// The third round lacks two of its parts.
-	if got := values(samples, haobox, rest); len(got) != 2 || math.Abs(got[0]-0.5) > 1e-9 ||
-		math.Abs(got[1]-1) > 1e-9 {
-		t.Errorf("values are %v, want 0.5 and 1", got)
-	}
-	if _, ok := median(nil); ok {
-		t.Error("there is a median of nothing")
-	}
-	v := []float64{4, 1, 3, 2}
-	if m, ok := median(v); !ok || m != 2.5 || v[0] != 4 {
-		t.Errorf("median is %v, %v of %v; want 2.5 and the values as they were", m, ok, v)
-	}
-	var out strings.Builder
-	if err := table(&out, samples); err != nil {
-		t.Fatal(err)
-	}
-	got := map[string]bool{}
-	for line := range strings.Lines(out.String()) {
-		got[strings.Join(strings.Fields(line), " ")] = true
-	}
-	for _, want := range []string{
-		"web server killed, 10 s monitor 0.200 s 0.100 to 0.300 pacemaker 8.500 s 42.5 ratio 40",
-		"of it everything else 0.750 s 0.500 to 1.000 - - - 0.15 s",
-	} {
-		if !got[want] {
-			t.Errorf("the table lacks %q:\n%s", want, out.String())
-		}
-	}
-	if strings.Contains(out.String(), "memory") {
-		t.Errorf("the table has a row without figures:\n%s", out.String())
-	}
-}
-
 func TestProcText(t *testing.T) {
 	t.Parallel()
 	if got, want := childTime("42 (a ) b) S 1 42 42 0 -1 4194560 1 2 3 4 100 200 7 8 20 0 1"),
@@ -161,11 +113,10 @@ func TestProcText(t *testing.T) {
 
 func TestWords(t *testing.T) {
 	t.Parallel()
-	if got, err := words("only", "", peerNames); err != nil || len(got) != len(peerNames) {
+	if got, err := words("cases", "", caseNames); err != nil || len(got) != len(caseNames) {
 		t.Errorf("nothing means %v, %v; want all", got, err)
 	}
-	if got, err := words("only", "keepalived,haobox",
-		peerNames); err != nil || fmt.Sprint(got) != "[keepalived haobox]" {
+	if got, err := words("cases", "move,kill", caseNames); err != nil || fmt.Sprint(got) != "[move kill]" {
 		t.Errorf("words are %v, %v", got, err)
 	}
 	if _, err := words("cases", "kill,mvoe", caseNames); err == nil || !strings.Contains(err.Error(), `"mvoe"`) {

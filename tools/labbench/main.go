@@ -1,13 +1,11 @@
 //go:build linux
 
-// Labbench measures clusters of two nodes that serve a web page: haobox's
-// rgmanager, Pacemaker and keepalived, in turn, in the same network namespaces,
-// with the same corosync, the same token, the same fence agent and the same
-// nginx. It prints medians and ratios, and beside them what is demanded of
-// haobox. It passes no judgement: its exit status says only whether everything
-// could be measured.
+// Labbench measures a cluster of two nodes that serve a web page, under one peer: haobox's rgmanager, Pacemaker or
+// keepalived. All get the same network namespaces, corosync, token, fence agent and nginx. It prints a line
+// "NAME VALUE" for each figure, in seconds, percent of a core, MiB or times. The bench "namespaces" of tools/lab/bench
+// runs it for each peer and round, and makes the table.
 //
-//	labbench [-rounds N] [-only PEERS] [-cases CASES] [-pauses N] [-json FILE] [-keep DIR]
+//	labbench [-cases CASES] [-pauses N] [-keep DIR] PEER
 //
 // The cases:
 //
@@ -19,7 +17,7 @@
 //	logoff   z/VM logs that node off; with a token of 1 s, and again with 10 s
 //	zvm      the logoff with a token of 10 s on three kinds of z/VM: with events,
 //	         with only five functions, and with a directory manager that sleeps
-//	pause    a node stands still for 8 s, again and again; only in the first round
+//	pause    a node stands still for 8 s, again and again
 //	disk     that logoff in the manual's cluster, which has a quorum disk; of the
 //	         disk's master, and of the other node
 //	panic    as crash, but z/VM reports a failure condition; with both tokens
@@ -35,13 +33,11 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -79,7 +75,7 @@ func main() {
 	case len(args) == 3 && args[0] == partWeb:
 		err = webMain(args[1], args[2])
 	default:
-		err = run(ctx, os.Stdout, args)
+		err = run(ctx, args)
 	}
 	if err != nil && !errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(os.Stderr, "labbench:", err)
@@ -89,9 +85,8 @@ func main() {
 
 // options are the command line's, and what the stage needs to know.
 type options struct {
-	Rounds int
+	Peer   string
 	Pauses int
-	Only   []string
 	Cases  []string
 	// Haobox is our binary, Self this program.
 	Haobox, Self string
@@ -99,8 +94,7 @@ type options struct {
 	Keep string
 }
 
-func (o options) peer(name string) bool { return slices.Contains(o.Only, name) }
-func (o options) has(name string) bool  { return slices.Contains(o.Cases, name) }
+func (o options) has(name string) bool { return slices.Contains(o.Cases, name) }
 
 // words are the words of a list with commas, each of which must be known.
 func words(option, list string, known []string) ([]string, error) {
@@ -116,36 +110,21 @@ func words(option, list string, known []string) ([]string, error) {
 	return out, nil
 }
 
-// file is what -json writes.
-type file struct {
-	// Load is /proc/loadavg before and after.
-	Load    [2]string
-	Rounds  int
-	Samples []sample
-}
-
 // run is the program.
-func run(ctx context.Context, w io.Writer, args []string) error {
+func run(ctx context.Context, args []string) error {
 	fs := flag.NewFlagSet("labbench", flag.ContinueOnError)
-	rounds := fs.Int("rounds", 5, "`rounds`; each measures every case of every peer once")
 	pauses := fs.Int("pauses", 10, "so many `pauses` in the case pause")
-	only := fs.String("only", "", "`peers` to measure, with commas: "+strings.Join(peerNames, ","))
 	cases := fs.String("cases", "", "`cases` to measure, with commas: "+strings.Join(caseNames, ","))
-	out := fs.String("json", "", "write every value to this `file`")
 	keep := fs.String("keep", "", "copy the logs of the nodes to this `folder`")
 	haobox := fs.String("haobox", "bin/haobox", "our `binary`")
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
-	o := options{Rounds: *rounds, Pauses: *pauses}
+	o := options{Peer: fs.Arg(0), Pauses: *pauses}
+	if o.Pauses < 1 || fs.NArg() != 1 || peers[o.Peer] == nil {
+		return errors.New("usage: labbench [-cases CASES] [-pauses N] [-keep DIR] haobox|pacemaker|keepalived")
+	}
 	var err error
-	if o.Rounds < 1 || o.Pauses < 1 || fs.NArg() > 0 {
-		return errors.New(
-			"usage: labbench [-rounds N] [-only PEERS] [-cases CASES] [-pauses N] [-json FILE] [-keep DIR]")
-	}
-	if o.Only, err = words("only", *only, peerNames); err != nil {
-		return err
-	}
 	if o.Cases, err = words("cases", *cases, caseNames); err != nil {
 		return err
 	}
@@ -165,89 +144,44 @@ func run(ctx context.Context, w io.Writer, args []string) error {
 	}
 	for _, p := range o.programs() {
 		if _, err := exec.LookPath(p); err != nil {
-			return fmt.Errorf("%w: make lab-bench installs what is needed", err)
+			return fmt.Errorf("%w: tools/lab/bench installs what is needed", err)
 		}
 	}
-	f := file{Rounds: o.Rounds, Load: [2]string{load(), ""}}
-	stageErr := o.measure(ctx, func(s sample) { f.Samples = append(f.Samples, s) })
-	f.Load[1] = load()
-	if *out != "" {
-		text, err := json.MarshalIndent(f, "", "  ")
-		if err == nil {
-			err = os.WriteFile(*out, append(text, '\n'), 0o644)
-		}
-		if err != nil {
-			return errors.Join(stageErr, err)
-		}
-	}
-	fmt.Fprintf(w, "\nmedians of %d rounds; load average before: %s, after: %s\n\n", f.Rounds, f.Load[0], f.Load[1])
-	if err := table(w, f.Samples); err != nil {
-		return err
-	}
-	if ctx.Err() != nil {
-		return errors.New("interrupted; the table has what was measured until then")
-	}
-	return stageErr
+	return o.measure(ctx)
 }
 
 // programs are those that must be there.
 func (o options) programs() []string {
 	out := []string{o.Haobox, "corosync", "nginx", "ip", "nsenter"}
-	if o.peer(pacemaker) {
+	if o.Peer == pacemaker {
 		out = append(out, "pacemakerd", "cibadmin", "crm_resource", "/usr/lib/ocf/resource.d/heartbeat/nginx",
 			"/usr/sbin/fence_zvmip")
 	}
-	if o.peer(keepalived) {
+	if o.Peer == keepalived {
 		out = append(out, "keepalived")
 	}
 	return out
 }
 
-// load is the machine's load average.
-func load() string {
-	text, _ := os.ReadFile("/proc/loadavg")
-	f := strings.Fields(string(text))
-	return strings.Join(f[:min(3, len(f))], " ")
-}
-
-// measure starts the stage and collects what it measures.
-func (o options) measure(ctx context.Context, add func(sample)) error {
+// measure starts the stage and waits for its end.
+func (o options) measure(ctx context.Context) error {
 	text, err := json.Marshal(o)
 	if err != nil {
 		return err
 	}
-	r, w, err := os.Pipe()
-	if err != nil {
-		return err
-	}
-	defer r.Close()
 	p, err := proc.Runner{}.Start(context.WithoutCancel(ctx), platform.Cmd{
-		Path: o.Self, Args: []string{"labbench", partStage, string(text)}, Stdout: w, Stderr: os.Stderr, Private: true,
+		Path: o.Self, Args: []string{"labbench", partStage, string(text)},
+		Stdout: os.Stdout, Stderr: os.Stderr, Private: true,
 	})
 	if err != nil {
-		w.Close()
 		return err
 	}
 	// It is process 1 of all that runs.
 	stop := context.AfterFunc(ctx, func() { _ = p.Signal(syscall.SIGKILL) })
 	defer stop()
-	ended := make(chan error, 1)
-	go func() {
-		res, err := p.Wait()
-		w.Close()
-		if err == nil && !res.OK() {
-			err = errors.New("not everything could be measured")
-		}
-		ended <- err
-	}()
-	lines := bufio.NewScanner(r)
-	for lines.Scan() {
-		var s sample
-		if err := json.Unmarshal(lines.Bytes(), &s); err != nil {
-			fmt.Fprintln(os.Stderr, lines.Text())
-			continue
-		}
-		add(s)
+	res, err := p.Wait()
+	if err == nil && !res.OK() {
+		return errors.New("not everything could be measured")
 	}
-	return <-ended
+	return err
 }

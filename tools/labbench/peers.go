@@ -25,25 +25,15 @@ const (
 	keepalived = "keepalived"
 )
 
-var (
-	peerNames = []string{haobox, pacemaker, keepalived}
-	caseNames = []string{
-		"kill", "move", "address", "crash", "logoff", "zvm", "pause", "disk", "panic", "cpu", "memory",
-	}
-)
-
-// peer is one of those that are compared.
-type peer struct {
-	name string
-	run  func(*lab, context.Context) error
+var caseNames = []string{
+	"kill", "move", "address", "crash", "logoff", "zvm", "pause", "disk", "panic", "cpu", "memory",
 }
 
-func peers() []peer {
-	return []peer{
-		{haobox, (*lab).haobox},
-		{pacemaker, (*lab).pacemaker},
-		{keepalived, (*lab).keepalived},
-	}
+// peers are those that are compared, each with the method that measures it.
+var peers = map[string]func(*lab, context.Context) error{
+	haobox:     (*lab).haobox,
+	pacemaker:  (*lab).pacemaker,
+	keepalived: (*lab).keepalived,
 }
 
 // story runs the cases that need a service; each peer gives its ways.
@@ -192,7 +182,7 @@ func (l *lab) haobox(ctx context.Context) error {
 		}
 		return l.gather(ctx, l.nodes[0], "web", "vip") // The survivor is the side that would wait in a fence race.
 	})
-	if err == nil && l.has("pause") && l.round == 1 {
+	if err == nil && l.has("pause") {
 		err = l.pauses(ctx)
 	}
 	if err != nil {
@@ -271,7 +261,7 @@ func (l *lab) losses(ctx context.Context, start func(race string) error) error {
 		{"panic-10s", "", longToken, generous},
 		{"crash-cman", "none", cmanConsensus, generous},
 	} {
-		if !l.has(caseOf(c.name)) || c.name == "disk" && l.peer == haobox {
+		if !l.has(caseOf(c.name)) || c.name == "disk" && l.Peer == haobox {
 			continue
 		}
 		l.totem, l.site = c.totem, c.site
@@ -286,9 +276,9 @@ func (l *lab) losses(ctx context.Context, start func(race string) error) error {
 	return nil
 }
 
-// caseOf is the case that a sample belongs to: "panic" for "panic-10s".
-func caseOf(sample string) string {
-	name, _, _ := strings.Cut(sample, "-")
+// caseOf is the case that a figure belongs to: "panic" for "panic-10s".
+func caseOf(figure string) string {
+	name, _, _ := strings.Cut(figure, "-")
 	return name
 }
 

@@ -95,11 +95,9 @@ var (
 // nodes of one peer at a time.
 type lab struct {
 	options
-	round int
 	boots int // It counts the clusters, so that each keeps its logs.
 	totem totem
 	site  site
-	peer  string
 	nodes [2]*node
 	vm    *exec.Cmd
 }
@@ -119,7 +117,7 @@ type node struct {
 	ended chan struct{}
 }
 
-// stage measures everything and writes samples to standard output.
+// stage measures everything and writes the figures to standard output.
 func stage(ctx context.Context, text string) error {
 	l := &lab{totem: shortToken}
 	if err := json.Unmarshal([]byte(text), &l.options); err != nil {
@@ -128,31 +126,16 @@ func stage(ctx context.Context, text string) error {
 	if err := sandbox.Stage(stageDir, netip.MustParsePrefix(stageAddress+bits)); err != nil {
 		return err
 	}
-	var errs []error
-	for l.round = 1; l.round <= l.Rounds; l.round++ {
-		for _, p := range peers() {
-			if !l.options.peer(p.name) {
-				continue
-			}
-			l.peer = p.name
-			if err := p.run(l, ctx); err != nil {
-				errs = append(errs, fmt.Errorf("round %d: %s: %w", l.round, p.name, err))
-				fmt.Fprintln(os.Stderr, "labbench:", errs[len(errs)-1])
-				l.tail()
-			}
-			l.end()
-		}
+	defer l.end()
+	err := peers[l.Peer](l, ctx)
+	if err != nil {
+		l.tail()
 	}
-	return errors.Join(errs...)
+	return err
 }
 
-// add hands a value to the process outside.
-func (l *lab) add(name string, value float64) {
-	s := sample{Peer: l.peer, Name: name, Round: l.round, Value: value}
-	text, _ := json.Marshal(s)
-	fmt.Println(string(text))
-	fmt.Fprintf(os.Stderr, "round %d: %-10s %-14s %.3f\n", l.round, l.peer, name, value)
-}
+// add prints a figure.
+func (*lab) add(name string, value float64) { fmt.Printf("%s %.3f\n", name, value) }
 
 // newNode makes the folders of a node.
 func (l *lab) newNode(id int) (*node, error) {
@@ -347,7 +330,7 @@ func (l *lab) end() {
 		}
 		n.off()
 		if l.Keep != "" {
-			to := filepath.Join(l.Keep, fmt.Sprintf("%d-%s-%d-%s", l.round, l.peer, l.boots, n.Name))
+			to := filepath.Join(l.Keep, fmt.Sprintf("%d-%s", l.boots, n.Name))
 			if os.MkdirAll(to, 0o755) == nil {
 				_ = exec.Command("cp", "-r", filepath.Join(n.Dir, "log"), filepath.Join(n.Dir, "ring"), zvmAudit,
 					to).Run()

@@ -1,13 +1,17 @@
 #!/usr/bin/env bash
-# The steps source this file. A step prints its part of docs/mainframe.md on
-# standard output and its progress on standard error. The first failed check ends it.
+# The steps source this file, which adds to the case library of tools/lab what it takes to write a page. A step prints its
+# part of docs/mainframe.md on standard output and its progress on standard error. The first failed check ends it.
+guests=tools/mainframe/guests
+# The guests outlive a step, and step 0 installs haobox.
+case_lab=$guests LAB_KEEP=1 LAB_BUILD=none
+. tools/lab/case.sh
 set -eEuo pipefail
 shopt -s inherit_errexit
 export LC_ALL=C
-guests=tools/mainframe/guests
-dir=$($guests dir)
+dir=$LAB_DIR POWER=0
 # Seconds that one command or one wait may take. A boot on a busy computer takes 100.
 limit=${MAINFRAME_WAIT:-300}
+case_limit=$limit case_pause=2
 # The token timeout in seconds: twice the default, because three guests share two cores.
 export token=20
 trap 'echo "${BASH_SOURCE[0]}:$LINENO: failed: $BASH_COMMAND" >&2' ERR
@@ -17,12 +21,11 @@ fail() {
 	exit 1
 }
 
-# say TEXT...: a paragraph of the page.
-say() { printf '\n%s\n\n' "$*" | fold -s -w 130 | sed 's/ $//'; }
+# paragraph TEXT...: a paragraph of the page.
+paragraph() { printf '\n%s\n\n' "$*" | fold -s -w 130 | sed 's/ $//'; }
 indent() { expand | sed 's/^/    /; s/ *$//'; }
 
-# on GUEST TEXT runs shell commands there. Step 7 replaces these four for x86.
-on() { timeout --foreground "$limit" $guests exec "$@"; }
+# Step 7 replaces these three and "on", for containers.
 client() { $guests client "$@"; }
 freeze() { $guests freeze "$1"; }
 logoff() { $guests zvm logoff "$1" >/dev/null; }
@@ -31,14 +34,14 @@ logoff() { $guests zvm logoff "$1" >/dev/null; }
 # into $output. It must end with STATUS (0).
 show() {
 	local status=0
-	echo "$(date +%T) $1# $2" >&2
+	say "$1# $2" >&2
 	output=$(on "$1" "$2") || status=$?
 	printf '%s\n' "$1# $2" ${output:+"$output"} | indent
 	[ "$status" = "${3:-0}" ] || fail "exit status $status, expected ${3:-0}: $output"
 }
 
-# both TEXT: runs a command on both nodes at once.
-both() {
+# show_both TEXT: runs a command on both nodes at once.
+show_both() {
 	local first
 	show CNODE1 "$1" >"$dir/first" &
 	first=$!
@@ -58,13 +61,10 @@ expect() {
 
 # await COMMAND...: repeats a command until it succeeds.
 await() {
-	local end=$((SECONDS + limit)) text
-	echo "$(date +%T) waiting: $*" >&2
-	until text=$("$@" 2>&1); do
-		[ "$SECONDS" -lt "$end" ] || fail "gave up after $limit s: $*: $text"
-		sleep 2
-	done
+	say "waiting: $*" >&2
+	within "$limit" "$@" || fail "gave up after $limit s: $*: $(cat "$TMP/attempt")"
 }
+within_once() { ("$@") >"$TMP/attempt" 2>&1; }
 
 # whole waits until both nodes can run services. It polls a file, because each
 # systemctl takes half a second from a guest that boots.
@@ -78,7 +78,6 @@ whole() {
 }
 
 boot_id() { on "$1" 'cat /proc/sys/kernel/random/boot_id'; }
-logoffs() { grep -c logoff "$dir/power.log" || true; }
 logoffs_are() { [ "$(logoffs)" = "$1" ]; }
 last_logoff() { awk '$3 == "logoff" {t = $1} END {print t}' "$dir/power.log"; }
 
@@ -92,9 +91,9 @@ journal() {
 		awk -v d="$offset" -v since="$2" '$1 + d >= since {$1 = sprintf("%.3f", $1 + d); sub(/\[[0-9]+\]/, "", $2); print}'
 }
 
-# story GUEST SINCE PATTERN ["TIME TEXT"]: like show, for the matching lines of the journal,
+# excerpt GUEST SINCE PATTERN ["TIME TEXT"]: like show, for the matching lines of the journal,
 # merged with what z/VM did. Times are seconds after SINCE.
-story() {
+excerpt() {
 	output=$({
 		journal "$1" "$2" | grep -E -- "$3"
 		if [ $# = 4 ]; then echo "$4"; fi
@@ -124,10 +123,10 @@ sign_pages() {
 
 served_by() { client curl --noproxy '*' -fsSi -m 5 $page | tr -d '\r\n' | grep "X-Node: $1.*Cluster Test Page"; }
 
-# outage NAME NODE COMMAND...: the command makes the service move to NODE. A client asks
+# failover NAME NODE COMMAND...: the command makes the service move to NODE. A client asks
 # twice a second; the time from the old owner's last answer to NODE's first one
 # goes into the file NAME.outage. $began is when the command was given.
-outage() {
+failover() {
 	local asker
 	: >"$dir/answers"
 	client timeout --foreground "$limit" bin/tools/labtool pages $page X-Node "$2" >"$dir/answers" &

@@ -31,5 +31,5 @@ both_reset() {
 		within 30 gone $n || wrong "expected the watchdog to reset $n after $1, seen: $(journal $n qdiskd 5)"
 	done
 	say "both nodes were reset within $((SECONDS - began)) s after $1"
-	if grep logoff "${VMLAB_DIR:-/var/tmp/vmlab}/power.log"; then wrong "expected the watchdogs to reset the nodes, but a node was fenced"; fi
+	if grep logoff "$LAB_DIR/power.log"; then wrong "expected the watchdogs to reset the nodes, but a node was fenced"; fi
 }

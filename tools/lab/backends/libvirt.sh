@@ -1,15 +1,16 @@
-# shellcheck shell=bash disable=SC2154 # vmlab has the variables
-# What vmlab does differently with VMLAB_HYPERVISOR=libvirt: the guests belong to a real libvirtd.
+# shellcheck shell=bash
+# What the back end x86 does differently with VMLAB_HYPERVISOR=libvirt: the guests belong to a real libvirtd.
 #
 # There are two hosts, kvm1 and kvm2, each with a network, a name, /etc and /run of its own. Both see the guests' disks.
 # The guests begin on kvm1. A host runs sshd, and libvirtd also listens on TCP, without a login.
 #
-#   vmlab exec kvm1 TEXT            run shell commands on a host, such as virsh
-#   vmlab libvirtd HOST start|kill  the guests go on meanwhile
-#   vmlab host_of GUEST             print the host that runs it, or else the one that knows it
+#   lab shell kvm1 TEXT            run shell commands on a host, such as virsh
+#   lab libvirtd HOST start|kill  the guests go on meanwhile
+#   lab host_of GUEST             print the host that runs it, or else the one that knows it
+own_commands+=' libvirtd host_of kvm_host'
 host_number=([kvm1]=2 [kvm2]=3)
 images=/var/lib/libvirt/images # the lab's folder as the hosts see it, so that a saved guest fits every lab
-case ${1:-} in up | prepare) "$(dirname "$self")/../setup" openssh-server >&2 ;; esac
+case ${1:-} in up | prepare) "$top/tools/setup" openssh-server >&2 ;; esac
 
 saved() {
 	echo "$base/saved-libvirt-$(accelerator)-$({ qemu-system-x86_64 --version && virsh --version; } | cksum | cut -d ' ' -f 1)"
@@ -64,8 +65,8 @@ kvm_host() {
 	ip link add virbr0 address "02:00:00:00:00:0${host_number[$1]}" up type bridge
 	ip link add uplink master virbr0 up type veth peer name "$1" netns 1
 	nsenter -t 1 -n ip link set "$1" master vswitch up
-	ip address add "$net.${host_number[$1]}/24" dev virbr0
-	for name in "${!host_number[@]}"; do echo "$net.${host_number[$name]} $name"; done >>/etc/hosts
+	ip address add "$LAB_NET.${host_number[$1]}/24" dev virbr0
+	for name in "${!host_number[@]}"; do echo "$LAB_NET.${host_number[$name]} $name"; done >>/etc/hosts
 
 	configure_libvirt "$1"
 	/usr/sbin/sshd -E "$dir/$1-sshd.log" -o UsePAM=no -o PrintMotd=no
@@ -90,12 +91,12 @@ configure_libvirt() {
 	# A namespace cannot give a guest control groups or devices of its own.
 	printf '%s\n' user=\"root\" group=\"root\" security_driver=\"none\" stdio_handler=\"file\" \
 		'cgroup_controllers=[]' 'namespaces=[]' remember_owner=0 >/etc/libvirt/qemu.conf
-	# The hook keeps the log of the power, and gives QEMU the priority that "emulator" does.
+	# The hook keeps the log of the power, and gives QEMU the priority that "emulate" does.
 	install -D /dev/stdin /etc/libvirt/hooks/qemu <<-END
 		#!/bin/sh
 		PATH=/usr/bin:/bin
 		case \$2 in started | stopped) echo "\$(date +%s.%N) \$1 \$2 $1" >>$images/power.log ;; esac
-		[ \$2 != started ] || echo ${VMLAB_NICE:--8} 2>/dev/null >"/proc/\$(cat /run/libvirt/qemu/\$1.pid)/autogroup" || true
+		[ \$2 != started ] || echo $priority 2>/dev/null >"/proc/\$(cat /run/libvirt/qemu/\$1.pid)/autogroup" || true
 	END
 }
 
@@ -108,15 +109,14 @@ hold() {
 
 # on_host HOST TEXT works both outside of the lab's namespace and, at a guest's first boot, inside.
 on_host() {
-	if [ $$ = 1 ]; then "$self" shell "$@"; else client "$self" shell "$@"; fi
+	if [ $$ = 1 ]; then "$self" remote "$@"; else shell "$@"; fi
 }
 
 # libvirtd HOST start|kill
-# shellcheck disable=SC2016 # for the host
 libvirtd() {
 	local end=$((SECONDS + 60 * slack))
 	until on_host "$1" true 2>/dev/null; do
-		[ $SECONDS -lt $end ] || die "the host $1 did not start; see $dir/libvirt.log"
+		[ $SECONDS -lt $end ] || die "the host $1 did not start; see $dir/zvm.log"
 		sleep 0.5
 	done
 	case $2 in
@@ -159,6 +159,7 @@ boot() {
 	fi
 }
 crash() { tell destroy "$1"; }
-freeze() { tell suspend "$1"; }
-thaw() { tell resume "$1"; }
+logon() { boot "$1"; }
+logoff() { crash "$1"; }
+set_frozen() { if [ "$2" = 1 ]; then tell suspend "$1"; else tell resume "$1"; fi; }
 is_on() { [ "$(tell domstate "$1")" != 'shut off' ]; }
