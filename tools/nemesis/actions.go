@@ -39,7 +39,7 @@ type action struct {
 	// weight says how often it is drawn, compared with the others.
 	weight int
 	traits trait
-	strike func(r *round, s step)
+	inject func(r *round, s step)
 }
 
 func (a *action) is(t trait) bool { return a.traits&t != 0 }
@@ -62,7 +62,7 @@ func (a *action) suits(cluster shape) bool {
 	if !cluster.database {
 		return !a.is(needsDatabase)
 	}
-	return a.strike != nil && !slices.Contains(serviceActions, a) && !slices.Contains(configActions, a)
+	return a.inject != nil && !slices.Contains(serviceActions, a) && !slices.Contains(configActions, a)
 }
 
 var machineActions = []*action{

@@ -145,9 +145,9 @@ func (r *round) playDatabase() error {
 	defer func() { r.steps = drawn }()
 	r.lab.remove("n?/expendable")
 	watch, power := len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
-	err := r.strike()
+	err := r.injectFaults()
 	r.repair()
-	err = cmp.Or(err, r.recover())
+	err = errors.Join(err, r.recover())
 	out, wrong := r.lab.run(r.lab.ctx, commandLimit, nil, r.lab.script, "client", r.lab.dir+"/shared/labtool", "rows",
 		r.lab.dir+"/rows", r.lab.network+databaseHost+":5432", fmt.Sprint(began.Unix()))
 	r.rows = fmt.Sprintf("primary %s, standby %s, %s", r.primary, r.standby, strings.Join(strings.Fields(out), " "))
@@ -173,7 +173,10 @@ func (r *round) replicates() error {
 	for _, n := range r.shape.nodes() {
 		s, err := r.lab.status(n)
 		if err == nil {
-			err = cmp.Or(s.settled(r.conf, false), s.replicates(holder, n == holder, r.shape.count))
+			err = s.settled(r.conf, false)
+			if err == nil {
+				err = s.replicates(holder, n == holder, r.shape.count)
+			}
 		}
 		if err != nil {
 			return fmt.Errorf("on %s: %w", n, err)

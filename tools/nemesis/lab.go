@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -195,7 +196,10 @@ func (l *lab) up(cluster shape) (conf, error) {
 		asked = append(asked, "LAB_OWN_DISKS="+dataDisk+" "+recordDisk)
 		for _, n := range cluster.nodes() { // Debian's own server would take the port
 			units := filepath.Join(l.dir, n, "upper/etc/systemd/system")
-			err := cmp.Or(os.MkdirAll(units, 0o755), os.Symlink(os.DevNull, units+"/postgresql.service"))
+			err := os.MkdirAll(units, 0o755)
+			if err == nil {
+				err = os.Symlink(os.DevNull, units+"/postgresql.service")
+			}
 			if err != nil {
 				return "", err
 			}
@@ -210,7 +214,10 @@ func (l *lab) up(cluster shape) (conf, error) {
 	rand.Read(key)
 	for _, n := range cluster.nodes() {
 		etc := filepath.Join(l.dir, n, "upper/etc/corosync")
-		if err := cmp.Or(os.MkdirAll(etc, 0o755), os.WriteFile(etc+"/authkey", key, 0o400)); err != nil {
+		if err := os.MkdirAll(etc, 0o755); err != nil {
+			return "", err
+		}
+		if err := os.WriteFile(etc+"/authkey", key, 0o400); err != nil {
 			return "", err
 		}
 	}
@@ -246,7 +253,7 @@ func (l *lab) save(folder string, nodes []string, since time.Time) {
 				"tail -n 200 /var/log/cluster/postgres/*")
 	}
 	for name, text := range files {
-		if err := cmp.Or(os.MkdirAll(folder, 0o755),
+		if err := errors.Join(os.MkdirAll(folder, 0o755),
 			os.WriteFile(filepath.Join(folder, name), []byte(text), 0o644)); err != nil {
 			l.log("save "+name, "", err)
 		}

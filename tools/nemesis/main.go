@@ -51,7 +51,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.IntVar(&o.rounds, "r", 100000, "end after so many `rounds` of all labs together")
 	f.Float64Var(&o.minutes, "m", 30, "begin no round after so many `minutes`")
 	f.StringVar(&o.keep, "k", "",
-		"leave this `node` alone, so that its daemons grow old, and note their size after each round")
+		"leave this `node` alone, and check that the memory, descriptors and goroutines of its daemons stay flat")
 	f.StringVar(&o.out, "o", "bin/nemesis", "the `folder` for logs and journals; a file \"end\" there ends the run")
 	f.Func("only", "draw only these `actions`", list(&o.only))
 	f.Func("with", "also draw these optional `actions`", list(&o.with))
@@ -242,11 +242,13 @@ func (c *campaign) work(l *lab, seed int, kind shape) error {
 		if !c.play(last, fmt.Sprint(seed, ".", number)) {
 			up = nil
 		} else if c.keep != "" {
-			last.measure(prefix+".resources", fmt.Sprint("round ", number), sizes)
+			if err := last.measure(prefix+".resources", number); err != nil {
+				return fmt.Errorf("cannot measure the daemons of %s: %w", c.keep, err)
+			}
 		}
 	}
 	if up != nil && c.keep != "" {
-		last.measure(prefix+".resources", "end", goroutines)
+		c.reportUsage(seed, up.usage)
 	}
 	return l.ctx.Err()
 }
@@ -257,7 +259,7 @@ func (c *campaign) boot(l *lab, kind shape, folder string) (*cluster, error) {
 	l.down()
 	began := time.Now()
 	first, err := l.up(kind)
-	up := &cluster{options: c.options, lab: l, first: first, conf: first, version: 1}
+	up := &cluster{options: c.options, lab: l, first: first, conf: first, version: 1, usage: usage{}}
 	up.activated.Store(1, true)
 	if err == nil && kind.database {
 		err = up.addDatabase(kind.count)
@@ -265,7 +267,10 @@ func (c *campaign) boot(l *lab, kind shape, folder string) (*cluster, error) {
 	if r := up.newRound(plan{shape: kind}); err == nil {
 		err = r.until(c.limit, r.well)
 	}
-	if err = cmp.Or(err, blameless(l.read("watch.log"), "", nil, nil)); err != nil {
+	if err == nil {
+		err = blameless(l.read("watch.log"), "", nil, nil)
+	}
+	if err != nil {
 		l.save(folder, kind.nodes(), began)
 		return nil, fmt.Errorf("before the first fault in the cluster %s: %w", kind, err)
 	}
@@ -303,29 +308,34 @@ func (c *campaign) play(r *round, name string) bool {
 	return err == nil
 }
 
-// What measure runs on the node that is kept. A Go program that gets SIGQUIT lists its goroutines.
-const (
-	sizes = `for u in corosync haobox-fenced haobox-rgmanager haobox-qdiskd haobox-agents; do
-		p=$(systemctl show -P MainPID $u); [ $p = 0 ] ||
-		echo $u age $(ps -o etimes= -p $p) fds $(ls /proc/$p/fd | wc -l) \
-			$(grep -E '^(VmRSS|RssAnon|Threads)' /proc/$p/status)
-	done`
-	goroutines = `for u in haobox-agents haobox-fenced haobox-rgmanager; do
-		systemctl kill --kill-whom=main -s QUIT $u; sleep 2
-		echo $u goroutines $(journalctl -u $u --since '-10 s' | grep -c ': goroutine [0-9]')
-	done`
-)
-
-func (r *round) measure(file, when, script string) {
-	text, _ := r.lab.ask(r.keep, toolLimit, script)
+// measure takes a sample of the node that is kept, and appends it to a file too.
+func (r *round) measure(file string, number int) error {
+	text, err := r.lab.ask(r.keep, toolLimit, usageScript)
+	if err != nil {
+		return err
+	}
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
-		r.lab.log("measure", "", err)
-		return
+		return err
 	}
 	defer f.Close()
 	for line := range strings.Lines(text) {
-		fmt.Fprint(f, when, " ", line)
+		fmt.Fprint(f, "round ", number, " ", line)
+	}
+	return r.usage.add(text)
+}
+
+// reportUsage says whether the daemons of the node that is kept have grown, which counts as a stop.
+func (c *campaign) reportUsage(seed int, u usage) {
+	lines, flat := u.judge()
+	for _, line := range lines {
+		c.say("seed %d on %s: %s", seed, c.keep, line)
+	}
+	if !flat {
+		c.say("seed %d: STOP: the daemons of %s were not shown to stay flat", seed, c.keep)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.tally.stops++
 	}
 }
 

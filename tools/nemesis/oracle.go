@@ -19,8 +19,8 @@ const (
 )
 
 type oracleState struct {
-	// struck is the time of the last fault.
-	struck time.Time
+	// injectedAt is the time of the last fault.
+	injectedAt time.Time
 	// unseen: the command that was to show a fault to the cluster has not got that far.
 	unseen atomic.Bool
 	// lost is the node that was crashed on the judge's word.
@@ -90,7 +90,7 @@ func (r *round) knowable(node string, missed map[string]bool) error {
 	s, _ := r.lab.status(node)
 	for _, x := range r.steps {
 		missed[x.node()] = missed[x.node()] || s.misses(x.node())
-		if x.is(stalls|late) && !missed[x.node()] && time.Since(r.struck) < r.noticeLimit() {
+		if x.is(stalls|late) && !missed[x.node()] && time.Since(r.injectedAt) < r.noticeLimit() {
 			return fmt.Errorf("%s is not yet missed", x.node())
 		}
 	}

@@ -39,6 +39,8 @@ type cluster struct {
 	activated sync.Map
 	// played counts the rounds with a database.
 	played int
+	// usage is that of the node that is kept, since the lab was booted.
+	usage usage
 }
 
 // jobs counts what runs in the background.
@@ -151,7 +153,7 @@ func (r *round) play() error {
 	}
 	r.lab.remove("n?/expendable")
 	watch, power := len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
-	err := r.strike()
+	err := r.injectFaults()
 	if err == nil {
 		r.repair()
 		err = r.recover()
@@ -195,16 +197,16 @@ func (r *round) arrange() error {
 	return r.until(r.limit, r.well)
 }
 
-func (r *round) strike() error {
+func (r *round) injectFaults() error {
 	for _, s := range r.steps {
-		if s.strike == nil {
+		if s.inject == nil {
 			if err := r.lose(s); err != nil {
 				return err
 			}
 			continue
 		}
-		s.strike(r, s)
-		r.struck = time.Now()
+		s.inject(r, s)
+		r.injectedAt = time.Now()
 		r.sleep(s.pause)
 	}
 	return nil
@@ -288,7 +290,8 @@ func (r *round) well() error {
 
 func (r *round) toolsWell(node string) error {
 	p, err := r.page(node)
-	if err = cmp.Or(err, p.good()); err != nil || r.shape.database {
+	verdict := p.good()
+	if err = cmp.Or(err, verdict); err != nil || r.shape.database {
 		return err
 	}
 	text, err := r.lab.ask(node, toolLimit,

@@ -115,8 +115,7 @@ func (r *round) whileDown(s step, change func()) {
 	case "reset":
 		r.doom(s.node())
 		r.lab.do("crash", s.node())
-		defer r.doom(s.node()) // a boot makes the watcher forget
-		defer r.lab.do("boot", s.node())
+		defer r.bootIfLoggedOn(s.node())
 	case "cascade": // the first primary does not know that another node has taken commits since
 		r.zvm("fault", "function=Image_Activate,target="+guest(r.primary)+",do=not-executed")
 		r.doom(r.primary)
@@ -129,6 +128,16 @@ func (r *round) whileDown(s step, change func()) {
 		r.cutPower(r.shape.nodes()...)
 	}
 	change()
+}
+
+// bootIfLoggedOn ends the reset of a node. A guest that z/VM has logged off cannot run, so it is left to the operator.
+func (r *round) bootIfLoggedOn(node string) {
+	if r.zvm("wait", "--limit", "1s", guest(node), "ON") != nil {
+		r.away = append(r.away, node)
+		return
+	}
+	r.lab.do("boot", node)
+	r.doom(node) // a boot makes the watcher forget
 }
 
 // acknowledgedSince wants the writer's history to have a write that began after a time, and was acknowledged.
