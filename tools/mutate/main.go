@@ -1,5 +1,5 @@
 // Mutate breaks the code that decides safety and access, in one place at a time, and
-// fails if no test notices. Run it at the root of the module. See docs/mutation.md.
+// fails if no test notices. Run it at the root of the module. See docs/dev/mutation.md.
 //
 //	mutate [-j N] [FILE | PACKAGE-FOLDER]...
 package main

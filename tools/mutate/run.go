@@ -54,8 +54,8 @@ type test struct {
 	reaches     map[int]bool
 }
 
-// trial tries the mutants of one package.
-type trial struct {
+// campaign tries the mutants of one package.
+type campaign struct {
 	tmp   string
 	tests []*test // the cheapest first
 	// killers has the test that killed a mutant in an earlier run, by file and key. It
@@ -89,7 +89,7 @@ func tryPackage(
 		testedBy = append(testedBy, listed[f.name].testedBy...)
 	}
 	slices.Sort(testedBy)
-	t := &trial{tmp: tmp, killers: map[string]string{}}
+	t := &campaign{tmp: tmp, killers: map[string]string{}}
 	for _, d := range slices.Compact(testedBy) {
 		if err := t.addTests(ctx, overlay, d); err != nil {
 			return err
@@ -118,7 +118,7 @@ func tryPackage(
 
 // recall reads the killers of earlier runs, and returns the function that saves them.
 // Errors do not matter: without the killers a run only takes longer.
-func (t *trial) recall(name string) (save func()) {
+func (t *campaign) recall(name string) (save func()) {
 	text, _ := os.ReadFile(name)
 	_ = json.Unmarshal(text, &t.killers)
 	return func() {
@@ -158,7 +158,7 @@ func goCommand(ctx context.Context, dir string, args ...string) error {
 }
 
 // addTests builds the tests of a folder, and finds out which mutants each one reaches.
-func (t *trial) addTests(ctx context.Context, overlay, dir string) error {
+func (t *campaign) addTests(ctx context.Context, overlay, dir string) error {
 	binary := filepath.Join(t.tmp, strings.ReplaceAll(dir, "/", "_")+".test")
 	if err := goCommand(ctx, ".", "test", "-c", "-vet=off", "-overlay", overlay, "-o", binary, "./"+dir); err != nil {
 		return err
@@ -199,7 +199,7 @@ func (t *trial) addTests(ctx context.Context, overlay, dir string) error {
 }
 
 // measure runs a test without a mutant.
-func (t *trial) measure(ctx context.Context, x test) (*test, string, error) {
+func (t *campaign) measure(ctx context.Context, x test) (*test, string, error) {
 	log := filepath.Join(t.tmp, "reached")
 	if err := os.WriteFile(log, nil, 0o600); err != nil {
 		return nil, "", err
@@ -222,7 +222,7 @@ func (t *trial) measure(ctx context.Context, x test) (*test, string, error) {
 }
 
 // command runs some tests of one binary.
-func (t *trial) command(ctx context.Context, tests []*test, env ...string) *exec.Cmd {
+func (t *campaign) command(ctx context.Context, tests []*test, env ...string) *exec.Cmd {
 	var patterns []string
 	for _, x := range tests {
 		patterns = append(patterns, "^"+strings.ReplaceAll(regexp.QuoteMeta(x.name), "/", "$/^")+"$")
@@ -241,7 +241,7 @@ func (t *trial) command(ctx context.Context, tests []*test, env ...string) *exec
 }
 
 // try runs the tests of dirs that reach a mutant, in batches that grow, until one fails.
-func (t *trial) try(ctx context.Context, file string, m *mutant, dirs []string) error {
+func (t *campaign) try(ctx context.Context, file string, m *mutant, dirs []string) error {
 	t.mu.Lock()
 	killer := t.killers[file+" "+m.key]
 	t.mu.Unlock()
@@ -279,7 +279,7 @@ func (t *trial) try(ctx context.Context, file string, m *mutant, dirs []string) 
 var failed = regexp.MustCompile(`--- FAIL: ([^/ ]+/[^/ ]+|[^/ ]+)`)
 
 // run runs one batch of tests with a mutant, and returns a test that failed.
-func (t *trial) run(ctx context.Context, m *mutant, tests []*test) (fate, string, error) {
+func (t *campaign) run(ctx context.Context, m *mutant, tests []*test) (fate, string, error) {
 	cpu, wall := spinLimit, waitLimit
 	for _, x := range tests {
 		cpu, wall = cpu+patience*x.cpu, wall+patience*x.wall
