@@ -9,15 +9,23 @@ DESTDIR ?=
 # Targets other than this machine's: make dist builds them all.
 DIST := linux/amd64 linux/s390x linux/ppc64le aix/ppc64
 
-# Tests, benchmarks and the binary that ships are compiled alike, and share Go's cache.
+# System tests, benchmarks and the binary that ships are compiled alike, and share Go's cache.
 export GOFLAGS := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
 export CGO_ENABLED ?= 0
 
-BUILD = go build -buildvcs=false -ldflags "-s -w -X $(MODULE)/internal/util/version.version=$(VERSION)"
+# A newcomer waits for these two targets, and mostly for the compiler. They leave out debug information and, but for the
+# standard library, inlining. They share Go's cache with each other (docs/adr/0135).
+demo test: GOFLAGS += '-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false
+
+# The compiler needs a tenth less time if it collects its garbage less often. Its output is the same.
+FAST_GC := GOGC=400
+
+BUILD = $(FAST_GC) go build -buildvcs=false -ldflags "-s -w -X $(MODULE)/internal/util/version.version=$(VERSION)"
 GATE := bin/tools/testgate
-# Packages that are tested at a time. Tests with real daemons wait most of their time.
+# Packages that are tested at a time, with the race detector and without. Tests with real daemons wait most of their time.
 AT_A_TIME             ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
-# Time limit of one package's system tests, for a machine that is four times slower.
+AT_A_TIME_PLAIN       ?= $(shell echo $$((6 + $$(getconf _NPROCESSORS_ONLN))))
+# Time limit of one package's tests, for a machine that is four times slower.
 TEST_TIMEOUT          ?= 30m
 TEST_TIMEOUT_EMULATED ?= 40m
 FUZZTIME              ?= 10s
@@ -26,18 +34,18 @@ SEEDS                 ?= 1000000
 FIRST                 ?= 1
 # What is tested: make test PACKAGES=./platform/...
 PACKAGES              ?= ./...
-# Options of tools/bench: -n ROUNDS, and names of benches.
-BENCHFLAGS            ?=
+# Arguments of tools/lab/bench: make bench BENCH='-n 1 -w haobox,patroni postgres'.
+BENCH                 ?= commands
 # make lab: the cases that CI runs; tools/lab/cases has them all.
 LAB                   ?= update-by-node boot-after-new-configuration tutorial first-start-2s \
 	relocate-during-failover event-panic orderly-shutdown restart-fenced change-a-running-cluster fencing-is-proven \
-	change-loses-its-leader
+	change-loses-its-leader restart-during-change
 # Options of tools/nemesis: make nemesis NEMESIS='-n 2q,5 -m 60'.
 NEMESIS               ?= -n 2,2q,3,4,5 -r 100
+# make endurance: how long it runs.
+MINUTES               ?= 120
 # make vmlab: cases of tools/vmlab/cases; all of them without a name.
 VMLAB                 ?=
-# Options of tools/labbench: make lab-bench LABFLAGS='-rounds 1 -only haobox,pacemaker -cases kill,move'.
-LABFLAGS              ?=
 
 .NOTPARALLEL:
 .PHONY: help build binary dist packages source release repo aix install uninstall demo setup tools test mutate fuzz soak soak-roles clean
@@ -127,8 +135,9 @@ uninstall: build ## remove what install put there, but for configuration
 demo: build ## move a web service between two nodes, through everything that happens to it
 	@bin/haobox demo service --luci $$([ -t 0 ] && echo --keep)
 
-test: ## all tests that need only Go: no root, no packages, no network
-	go test -p $(AT_A_TIME) -parallel 8 $(PACKAGES)
+# "make check" runs go vet, so the tests do not.
+test: ## the plain tests, which need only Go: no root, no packages, no network
+	$(FAST_GC) go test -vet=off -p $(AT_A_TIME_PLAIN) -parallel 8 -timeout $(TEST_TIMEOUT) $(PACKAGES)
 
 setup: ## install the Debian packages of the system tests on this machine; no other target needs it
 	tools/setup --host $(DEBS)
@@ -151,7 +160,7 @@ soak-roles: ## SEEDS random stories with copies, roles and replicated data; docs
 soak: ## SEEDS random stories of whole clusters in virtual time, on all processors
 	go test -count=1 -timeout 0 -run 'TestStories$$' -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
 	go test -count=1 -timeout 0 -run TestStories_Disk -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
-	go test -count=1 -timeout 0 -run TestSeeds -v ./internal/sim/disksim -seeds $(SEEDS)
+	go test -count=1 -timeout 0 -run TestDiskOnly -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
 	go test -count=1 -timeout 0 -run 'TestEvents|TestHandOvers|TestReleases|TestTwins' -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
 	go test -count=1 -timeout 0 -run 'TestSeeds$$' -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
 
@@ -160,7 +169,7 @@ clean: ## remove bin and dist
 
 # The targets below need root and Debian packages. They run in tools/cleanroom, which has them.
 IN_CLEANROOM := test-system test-long test-tools test-race test-kernel test-guest test-browser test-gfs2 test-ocf \
-	check lab lab-all nemesis oracle vmlab mainframe mainframe-packages bench lab-bench
+	check lab lab-cases lab-all nemesis endurance oracle vmlab mainframe mainframe-packages bench
 .PHONY: $(IN_CLEANROOM)
 
 ifndef HAOBOX_CLEANROOM
@@ -180,12 +189,9 @@ test-long: tools ## as root: what takes too long for CI; run it before you finis
 	RAPID_SEED=0 go test -count=1 -timeout 0 \
 		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/platform\/rapidtest/ {print $$1}')
 	go test -count=1 -timeout 0 ./internal/sim -long
-	go test -count=1 -timeout 0 ./internal/sim/disksim -seeds 20000
 	go test -count=1 -timeout 0 ./internal/sim/clustersim ./internal/sim/phasim -seeds 400
 	go test -count=1 -timeout 0 -tags system -run TestVendors ./internal/admin/pacemaker/adopt -all
-	bash -c '. tools/lab/agents.sh && tools/lab/lab base' # beforehand: it would use up the time limit of a case
-	bash -c '. tools/lab/adopt.sh && tools/lab/lab base'
-	tools/lab/run -2 -j 2 -o bin/lab $(notdir $(wildcard tools/lab/cases/*))
+	$(MAKE) lab-cases
 	$(MAKE) nemesis
 	$(MAKE) oracle
 	tools/vmlab/run
@@ -202,13 +208,14 @@ test-tools: tools ## a stage of test-system: the tests of the programs in tools
 RACE_SKIP := ^TestHostileNode_Memory$$
 # A simulation is one goroutine, so the detector only makes it slow. "make test" runs these,
 # and the scripts of "haobox simulate" cover the code that runs several at once.
-SIMULATIONS := ./internal/sim $(addprefix ./internal/sim/,clustersim disksim phasim)
+SIMULATIONS := ./internal/sim $(addprefix ./internal/sim/,clustersim phasim)
 RACE_PACKAGES = $(filter-out $(SIMULATIONS),$(patsubst $(MODULE)/%,./%,$(patsubst $(MODULE),./,$(shell go list -tags system $(PACKAGES)))))
 test-race: tools ## a stage of test-system: plain and system tests with the race detector
 	@mkdir -p bin/test && rm -f bin/test/race-report.*
 	@CGO_ENABLED=1 GORACE='atexit_sleep_ms=10 log_path=$(CURDIR)/bin/test/race-report' \
 		$(GATE) run -stage race -out bin/test/race.json -- \
-		go test -json -count=1 -race -tags system -p $(AT_A_TIME) -timeout $(TEST_TIMEOUT) -skip '$(RACE_SKIP)' $(RACE_PACKAGES); \
+		go test -json -count=1 -race -tags system -vet=off -gcflags=all=-dwarf=false \
+		-p $(AT_A_TIME) -timeout $(TEST_TIMEOUT) -skip '$(RACE_SKIP)' $(RACE_PACKAGES); \
 		status=$$?; if cat bin/test/race-report.* 2>/dev/null; then exit 1; fi; exit $$status
 
 # A real s390x kernel below the same tests, as root. -short, because its
@@ -219,7 +226,7 @@ KERNEL_PACKAGES := busybox-static,lvm2,nfs-kernel-server,mount,iproute2,util-lin
 # The packages that need the guest's kernel, or whose formats depend on the byte order.
 # With all tests the guest needs 20 minutes, so test-long runs those.
 KERNEL_TESTS ?= ./ ./platform/... ./applets/mkqdisk ./internal/quorumdisk/qdiskd/machine \
-	$(addprefix ./internal/,services/agents services/executor quorumdisk hypervisor/zvm/smapi cluster/wire)
+	$(addprefix ./internal/,services/agents/... services/catalog services/executor quorumdisk hypervisor/zvm/smapi cluster/wire)
 KERNEL_SKIP  ?= ^TestScripts$$|^TestFS_
 test-kernel: tools ## a stage of test-system: tests as s390x on Debian's s390x kernel, under emulation
 	GOFLAGS='$(GOFLAGS) -tags=system' $(GATE) run -stage kernel -out bin/test/kernel.json -- \
@@ -248,11 +255,21 @@ check: ## as root: golangci-lint, other lints, the builds for all targets, packa
 lab: tools ## as root: boot clusters of real machines and let some things happen to them
 	SMAPID_INSTANT=1 tools/lab/run -2 -j 2 $(LAB)
 
+lab-cases: tools ## as root: all cases of docs/faults.md once; takes hours
+	bash -c '. tools/lab/agents.sh && tools/lab/lab base' # beforehand: it would use up the time limit of a case
+	bash -c '. tools/lab/adopt.sh && tools/lab/lab base'
+	tools/lab/run -2 -j 2 -o bin/lab $(notdir $(wildcard tools/lab/cases/*))
+
 lab-all: tools ## as root: all cases of docs/faults.md three times, and all pairs of faults; takes hours
 	tools/lab/run -j 2 -n 3 -o bin/lab
 
 nemesis: tools ## as root: random faults on booted clusters, round after round; NEMESIS has its options
 	bin/tools/nemesis $(NEMESIS)
+
+# Nothing here restarts a daemon of n1, or can cost it its power.
+ENDURANCE_ACTIONS := logoff,panic,crash,move,disable,rerun,freeze,standby,restart,configure,add-service,remove-service,change-service,fence-values
+endurance: tools ## as root: two hours of failovers and changes, in which memory, descriptors and goroutines must stay flat
+	bin/tools/nemesis -n 3q -k n1 -oracle=false -only $(ENDURANCE_ACTIONS) -m $(MINUTES) -o bin/endurance
 
 oracle: tools ## as root: 200 random stories on booted nodes, under Pacemaker 3 and under haobox; ORACLE has its options
 	tools/lab/oracle $(ORACLE)
@@ -264,21 +281,10 @@ mainframe: mainframe-packages ## as root: the manual's cluster on three emulated
 	go -C tools test -c -tags browser,mainframe -o $(CURDIR)/bin/tools/ ./browser
 	tools/mainframe/run
 
-# Hardly compressed: emulated guests unpack them.
-mainframe-packages: build tools
-	$(MAKE) dist DIST=linux/s390x
-	rm -rf bin/mainframe-packages
-	HAOBOX_PACK_LEVEL=0 tools/pack '$(VERSION)' bin/mainframe-packages s390x=dist/haobox-linux-s390x
+mainframe-packages: tools
+	tools/mainframe/guests build .
 
-bench: build dist tools ## as root: ours and the commands it replaces, in turn: medians and ratios, no judgement
-	tools/setup libcfg-dev libcmap-dev libcpg-dev libquorum-dev libvotequorum-dev
-	bin/tools/bench $(BENCHFLAGS)
-	go test -run '^$$' -bench 'NodeLoss|Snapshot|Check' ./internal/services/executor
-	go test -tags system -run '^$$' -bench 'IP_1000Checks|ThousandServices' -benchtime 20x ./internal/services/agents ./internal/config | grep '^Benchmark'
-	go test -tags system -run '^$$' -bench Cycle ./internal/quorumdisk/qdiskd/machine # a cycle of 16 nodes on a loop device, and the memory of the daemon
-
-lab-bench: build tools ## as root: ours, Pacemaker and keepalived on the same nodes, in turn: outages, processor time, memory
-	tools/setup keepalived
-	bin/tools/labbench $(LABFLAGS)
+bench: ## as root: haobox and its peers in turn: medians and ratios, no judgement; BENCH names one, BENCH= lists them
+	tools/lab/bench $(BENCH)
 
 endif

@@ -1,0 +1,79 @@
+# What takes too long for a push: the system tests, the labs, the soak tests, fuzzing and mutation testing.
+name: nightly
+
+on:
+  schedule:
+    - cron: "17 1 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  # These need only Go.
+  plain:
+    name: ${{ matrix.command }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 350
+    strategy:
+      fail-fast: false
+      matrix:
+        command:
+          - make soak SEEDS=20000 FIRST="$FIRST"
+          - make soak-roles SEEDS=20000 FIRST="$FIRST"
+          - make fuzz FUZZTIME=1m
+          - make mutate
+          - tools/check vulnerabilities
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+      # Each night has new seeds. A failure names its seed, and the command that replays it.
+      - run: echo "FIRST=$((GITHUB_RUN_NUMBER * 20000))" >>"$GITHUB_ENV"
+      - run: ${{ matrix.command }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: fuzz-inputs-${{ strategy.job-index }}
+          path: "**/testdata/fuzz"
+
+  # These run in tools/cleanroom, which needs root on a Debian.
+  labs:
+    name: ${{ matrix.command }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 350
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --cgroupns=host --volume /dev:/dev
+    strategy:
+      fail-fast: false
+      matrix:
+        command:
+          - make test-system
+          - make check
+          - make lab-cases
+          - make vmlab
+          - make nemesis
+          - make endurance
+    env:
+      LAB_SLACK: 4 # the runner is shared
+      HAOBOX_CACHE: /__w/_temp/haobox # a real file system, which can carry the clean room's overlay
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: ${{ matrix.command }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ strategy.job-index }}
+          path: |
+            bin/lab
+            bin/test
+            bin/screenshots
