@@ -8,7 +8,7 @@
 #   key /etc/csync2/key_hagroup;
 #   Config error: Can't read keyfile /etc/csync2/key_hagroup.
 #
-# So tools/lab/bench-setup repairs both before it starts its clock.
+# So tools/lab/benches/setup repairs both before it starts its clock.
 # Run it as root on Debian 12. It needs util-linux. The packages go to an overlay in memory.
 set -euo pipefail
 

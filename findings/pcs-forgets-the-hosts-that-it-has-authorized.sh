@@ -8,7 +8,7 @@
 #   n1: Authorized
 #   without it: status 0, known-hosts is there
 #
-# So tools/lab/bench-setup removes that file before it starts its clock.
+# So tools/lab/benches/setup removes that file before it starts its clock.
 # Run it as root on Debian 12. It needs util-linux. The packages go to an overlay in memory.
 set -euo pipefail
 

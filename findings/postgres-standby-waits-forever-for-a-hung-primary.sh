@@ -7,7 +7,7 @@
 #   after 10 s the same receiver still waits, with limits of 1 s and 2 s
 #
 # If that primary is then fenced, no packet ends the connection, and the standby never tries the address again.
-# So tools/lab/bench-postgres gives the standbys of PAF TCP keepalives.
+# So tools/lab/benches/postgres gives the standbys of PAF TCP keepalives.
 # Run it as an ordinary user. It needs micromamba and procps.
 set -euo pipefail
 
