@@ -14,12 +14,12 @@ import (
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
-// TestCCS runs the commands of docs/ccs.md: each prints what the page shows, and
+// TestCCS runs the commands of docs/rhel6/ccs.md: each prints what the page shows, and
 // together they make the cluster of the tutorial. go test ./docs -run TestCCS
 // -update writes their output into the page.
 func TestCCS(t *testing.T) {
 	atTop(t)
-	const page = "docs/ccs.md"
+	const page = "docs/rhel6/ccs.md"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

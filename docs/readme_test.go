@@ -2,6 +2,7 @@ package docs_test
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -115,34 +116,40 @@ func TestDemo(t *testing.T) {
 	}
 }
 
-// TestReadme: the README fits on two screens, its links and those of the index
-// lead to files, and the index lists every page.
+// TestReadme: the README fits on two screens. The root package's TestReadme_FenceAgent runs its example.
 func TestReadme(t *testing.T) {
 	atTop(t)
-	const maxLines = 60 // two screens
-	link := regexp.MustCompile(`\]\(([^):#]+)[)#]`)
-	const index = "docs/README.md"
-	listed := map[string]bool{index: true}
-	for _, page := range []string{"README.md", index} {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if n := strings.Count(string(text), "\n"); page != index && n > maxLines {
-			t.Errorf("%s has %d lines, want at most %d: move something to docs", page, n, maxLines)
-		}
-		for _, m := range link.FindAllStringSubmatch(string(text), -1) {
-			target := filepath.Join(filepath.Dir(page), m[1])
-			if _, err := os.Stat(target); err != nil {
-				t.Errorf("%s: broken link: %v", page, err)
-			}
-			listed[target] = listed[target] || page == index
-		}
+	const maxLines = 60
+	text, err := os.ReadFile("README.md")
+	if err != nil {
+		t.Fatal(err)
 	}
-	pages, _ := filepath.Glob("docs/*.md") // the pattern is valid
-	for _, page := range pages {
-		if !listed[page] {
-			t.Errorf("%s does not list %s", index, page)
+	if n := strings.Count(string(text), "\n"); n > maxLines {
+		t.Errorf("README.md has %d lines, want at most %d: move something to docs", n, maxLines)
+	}
+}
+
+// TestIndex: the index lists each page exactly once, including those in folders. The decisions have their own index.
+func TestIndex(t *testing.T) {
+	atTop(t)
+	const index = "docs/README.md"
+	text, err := os.ReadFile(index)
+	if err != nil {
+		t.Fatal(err)
+	}
+	listed := map[string]int{}
+	for _, link := range regexp.MustCompile(`\]\(([^):#]+)[)#]`).FindAllStringSubmatch(string(text), -1) {
+		listed[filepath.Join("docs", link[1])]++
+	}
+	err = filepath.WalkDir("docs", func(page string, _ fs.DirEntry, err error) error {
+		isDecision := filepath.Dir(page) == "docs/adr" && filepath.Base(page) != "README.md"
+		isPage := filepath.Ext(page) == ".md" && page != index && !isDecision
+		if isPage && listed[page] != 1 {
+			t.Errorf("%s lists %s %d times, want once", index, page, listed[page])
 		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }

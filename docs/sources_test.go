@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// TestSources: each row of docs/sources.md names tests that exist, or says why it has none.
+// TestSources: each row of docs/rhel6/sources.md names tests that exist, or says why it has none.
 func TestSources(t *testing.T) {
 	atTop(t)
 	testskip.IfForeign(t, "reads all sources, and says the same of them on any machine")
@@ -27,13 +27,13 @@ func TestSources(t *testing.T) {
 			known[filepath.Base(file)] = true
 		}
 	}
-	page, err := os.ReadFile("docs/sources.md")
+	page, err := os.ReadFile("docs/rhel6/sources.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	rows := regexp.MustCompile(`(?m)^\| ((?:manual|paper)[^|]*) \|.*\| ([^|]*) \|$`).FindAllSubmatch(page, -1)
 	if len(rows) == 0 {
-		t.Fatal("docs/sources.md has no rows")
+		t.Fatal("docs/rhel6/sources.md has no rows")
 	}
 	quoted := regexp.MustCompile("`([^`]+)`")
 	for _, row := range rows {

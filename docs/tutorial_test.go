@@ -19,10 +19,10 @@ import (
 // that for all: the go command would not see it, and report a cached pass after a page has changed.
 func atTop(t *testing.T) { t.Chdir("..") }
 
-// tutorial is docs/tutorial.md: its examples, without their indentation.
+// tutorial is docs/rhel6/tutorial.md: its examples, without their indentation.
 func tutorial(t *testing.T) []string {
 	t.Helper()
-	text, err := os.ReadFile("docs/tutorial.md")
+	text, err := os.ReadFile("docs/rhel6/tutorial.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,11 +40,11 @@ func between(t *testing.T, lines []string, first, last string) []string {
 	t.Helper()
 	from := slices.Index(lines, first)
 	if from < 0 {
-		t.Fatalf("docs/tutorial.md has no example %q", first)
+		t.Fatalf("docs/rhel6/tutorial.md has no example %q", first)
 	}
 	to := slices.Index(lines[from:], last)
 	if to < 0 {
-		t.Fatalf("docs/tutorial.md has no %q after %q", last, first)
+		t.Fatalf("docs/rhel6/tutorial.md has no %q after %q", last, first)
 	}
 	return lines[from : from+to+1]
 }
