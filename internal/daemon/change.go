@@ -55,8 +55,7 @@ func (c RolloutClient) Lead(
 		})
 		// A daemon that lacks the route, or is still starting, has not begun the change.
 		refusal, refused := errors.AsType[*unixhttp.Error](err)
-		declined := refused &&
-			(refusal.Status == http.StatusNotFound || refusal.Status == http.StatusServiceUnavailable)
+		declined := refused && refusal.Status == http.StatusNotFound || unixhttp.IsStarting(err)
 		switch {
 		case ended:
 			return outcome, nil

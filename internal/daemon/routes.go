@@ -43,8 +43,8 @@ func (d *Daemon) route(w http.ResponseWriter, r *http.Request) {
 		cancel()
 	}
 	if isEarly() {
-		unixhttp.Fail(w, http.StatusServiceUnavailable,
-			fmt.Errorf(`%s is still starting on this node; "haobox logs" shows what it is waiting for`, d.cfg.Name))
+		unixhttp.Fail(w, http.StatusServiceUnavailable, unixhttp.Starting(
+			fmt.Errorf(`%s is still starting on this node; "haobox logs" shows what it is waiting for`, d.cfg.Name)))
 		return
 	}
 	d.mux.ServeHTTP(w, r)

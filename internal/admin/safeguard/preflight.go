@@ -89,15 +89,18 @@ func tryResources(ctx context.Context, env platform.Env, c rollout.Candidate) ro
 	if len(c.New.Doc.Root.Child("rm").Elements()) == 0 {
 		return rollout.Findings{}
 	}
-	daemons := api.NewClient(env.FS)
-	st, err := daemons.Status(ctx)
+	st, err := statusOnceStarted(ctx, env)
 	switch {
 	case api.IsNotRunning(err):
 		return unchecked("rgmanager does not run on this node")
+	case unixhttp.IsStarting(err):
+		problem := fmt.Sprintf("check the new resources: after %v, %v", startLimit, err)
+		return rollout.Findings{Problems: []string{problem}}
 	case err == nil && (!st.Quorate || st.Error != ""):
 		return unchecked("rgmanager is not a working member on this node")
 	}
-	result, err := daemons.Preflight(ctx, api.PreflightRequest{Config: string(c.New.Doc.Bytes()), Force: c.Force})
+	request := api.PreflightRequest{Config: string(c.New.Doc.Bytes()), Force: c.Force}
+	result, err := api.NewClient(env.FS).Preflight(ctx, request)
 	refusal, refused := errors.AsType[*unixhttp.Error](err)
 	switch {
 	case refused && refusal.Status == http.StatusNotFound:
@@ -107,6 +110,26 @@ func tryResources(ctx context.Context, env platform.Env, c rollout.Candidate) ro
 	}
 	problems := append(result.Problems, unmetDependencies(st, c.Old, c.New)...)
 	return rollout.Findings{Problems: problems, Warnings: result.Warnings, Steps: result.Steps}
+}
+
+const (
+	// startLimit is how long a preflight waits for an rgmanager that is starting. Our choice: it normally needs less
+	// than a second, but it waits forever on a node that cannot join the fence domain.
+	startLimit = 15 * time.Second
+	// startPoll is how often rgmanager is asked meanwhile.
+	startPoll = 100 * time.Millisecond
+)
+
+// statusOnceStarted returns rgmanager's status, and waits for up to startLimit if rgmanager is starting. Commands such
+// as "ccs --startall" return before the daemons have joined, and a script may change the configuration right away.
+func statusOnceStarted(ctx context.Context, env platform.Env) (st *api.Status, err error) {
+	for range platform.Poll(ctx, env.Clock, startPoll, startLimit) {
+		st, err = api.NewClient(env.FS).Status(ctx)
+		if !unixhttp.IsStarting(err) {
+			break
+		}
+	}
+	return st, err
 }
 
 // TakeOver implements rollout.Safeguards.

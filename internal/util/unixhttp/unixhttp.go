@@ -3,7 +3,7 @@
 // "curl --unix-socket" works as well. The routes and their types are in package api.
 //
 // A handler is made by Answer or Take, or calls Reply and Fail. An error is the object
-// {"error": "text"} with a status of 400 or above. Client reads both. The
+// {"error": "text"} with a status of 400 or above; see also Starting. Client reads both. The
 // socket itself, with its access rights, is the business of the caller of Serve.
 package unixhttp
 
@@ -50,6 +50,8 @@ type Error struct {
 	Status int
 	// Text is the error in the words of the daemon.
 	Text string
+	// starting is true for an error that Starting has made.
+	starting bool
 }
 
 func (e *Error) Error() string { return e.Text }
@@ -70,12 +72,13 @@ func Reply(w http.ResponseWriter, v any) {
 
 // errorBody is the JSON of an Error.
 type errorBody struct {
-	Error string `json:"error"`
+	Error    string `json:"error"`
+	Starting bool   `json:"starting,omitempty"`
 }
 
 // Fail answers with an error.
 func Fail(w http.ResponseWriter, status int, err error) {
-	body, _ := json.Marshal(errorBody{err.Error()}) // a string always marshals
+	body, _ := json.Marshal(errorBody{err.Error(), IsStarting(err)}) // These types always marshal.
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	w.Write(append(body, '\n'))
@@ -101,6 +104,22 @@ func Refuse(status int, err error) error {
 		return nil
 	}
 	return &Error{Status: status, Text: err.Error()}
+}
+
+// Starting marks err as the answer of a daemon that has not finished starting. The daemon has done nothing, so the
+// client may repeat its request. The answer has the status 503 and the field "starting": true. nil stays nil.
+func Starting(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &Error{Status: http.StatusServiceUnavailable, Text: err.Error(), starting: true}
+}
+
+// IsStarting reports whether err comes from Starting, in this process or in the daemon that has answered.
+// Release 0.1.0 marks no answer in this way.
+func IsStarting(err error) bool {
+	e, is := errors.AsType[*Error](err)
+	return is && e.starting
 }
 
 // Answer returns a handler that replies with what f returns. An error has the status
@@ -214,7 +233,7 @@ func refusal(method, path string, status int, text []byte) *Error {
 	if json.Unmarshal(text, &e) != nil || e.Error == "" {
 		e.Error = fmt.Sprintf("%s %s: %s", method, path, strings.TrimSpace(string(text)))
 	}
-	return &Error{Status: status, Text: e.Error}
+	return &Error{Status: status, Text: e.Error, starting: e.Starting}
 }
 
 // newRequest returns a request whose body is in as JSON, or empty if in is nil.

@@ -78,7 +78,7 @@ func (m *machine) inLoop(ctx context.Context, f func() error) error {
 	var err error
 	loopErr := m.d.Loop.Do(ctx, func() {
 		if m.Core() == nil {
-			err = rgmanager.ErrStarting
+			err = unixhttp.Starting(rgmanager.ErrStarting)
 			return
 		}
 		err = f()
@@ -94,7 +94,7 @@ func (m *machine) inLoop(ctx context.Context, f func() error) error {
 func (m *machine) whenManaging(ctx context.Context, f func() error) error {
 	return m.inLoop(ctx, func() error {
 		if err := m.CheckManaging(); err != nil {
-			return err
+			return unixhttp.Starting(err)
 		}
 		return f()
 	})

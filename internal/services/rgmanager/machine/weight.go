@@ -3,7 +3,6 @@
 package machine
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -39,7 +37,7 @@ func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
 		cancel = m.AwaitWeight(not, func(n int, err error) { c <- answer{n, err} })
 		return nil
 	})
-	if errors.Is(err, rgmanager.ErrStarting) {
+	if unixhttp.IsStarting(err) {
 		unixhttp.Reply(w, api.Weight{})
 		return
 	}
