@@ -391,7 +391,26 @@ func (s *story) troubles(scenes []scene, ours answer) []fault {
 			}
 		}
 	}
+	last := scenes[len(earlier):]
+	for _, f := range s.faultsIn(last) {
+		if f.Trouble == convert.FailedCheck && cameBack(f.instance, last[0].end, ours) {
+			all = append(all, fault{convert.Banned, f.instance})
+		}
+	}
 	return all
+}
+
+// cameBack reports whether haobox has returned to the node where a primitive died, in the same act. Both cluster
+// managers must have tried the same other nodes, and Pacemaker must have given up. A restart in place does not count,
+// because it would hide a threshold that haobox ignores.
+func cameBack(died instance, theirs, ours answer) bool {
+	elsewhere := func(a answer) []string {
+		return slices.DeleteFunc(slices.Clone(storyNodes), func(node string) bool {
+			return node == died.node || !a.tried[instance{died.resource, node}]
+		})
+	}
+	return len(theirs.runs[died.resource]) == 0 && ours.tried[died] &&
+		len(elsewhere(ours)) > 0 && slices.Equal(elsewhere(ours), elsewhere(theirs))
 }
 
 // tell returns a story up to a difference.
