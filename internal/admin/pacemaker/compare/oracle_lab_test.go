@@ -124,7 +124,9 @@ func (b *batch) underHaobox(t *testing.T, x *tally, scenes []scene, files string
 	m.idle = func(string) bool { return true }
 	m.await("haobox to start something", func() bool { return len(m.files("up")) > 0 })
 	m.arrange(b, scenes[0].end)
-	m.standby, m.resume = "haobox standby %s || true", "haobox standby --off %s"
+	// The command fails if a story keeps its service from moving, but the node must be on standby even then.
+	m.standby = `haobox standby --yes --wait 20s %s || haobox node list --json | grep -q '"standby": true'`
+	m.resume = "haobox standby --off %s"
 	b.replay(t, x, scenes, func(s scene, left []*story) answer { return m.play(s.event, left, &s.end) })
 	writeFile(t, files+"/acts", []byte(m.acts))
 }
