@@ -99,6 +99,11 @@ func (b *batch) underPacemaker(t *testing.T, files string) []scene {
 	m := bootMachines(t, files)
 	m.everywhere(cibOf(nil), "install -o hacluster -g haclient -m 600 /dev/stdin /var/lib/pacemaker/cib/cib.xml")
 	m.everywhere([]byte(labCorosync), "cat >/etc/corosync/corosync.conf")
+	// Pacemaker fences a node that has not joined corosync when the first election ends.
+	m.everywhere(nil, "systemctl start --no-block corosync")
+	m.await("all nodes to join corosync", func() bool {
+		return m.succeeds("n1", "corosync-quorumtool -s | grep -q '^Nodes: *3$'")
+	})
 	m.everywhere(nil, "systemctl start --no-block pacemaker")
 	m.idle = func(node string) bool {
 		return m.succeeds(node, `crmadmin -q -S "$(crmadmin -q -D 2>&1)" 2>&1 | grep -q S_IDLE`)
