@@ -530,3 +530,16 @@ func FuzzImport(f *testing.F) {
 		}
 	})
 }
+
+// TestAnnouncement_FailedPromotion checks that the import lists the restart that haobox leaves out, and nothing worse.
+func TestAnnouncement_FailedPromotion(t *testing.T) {
+	t.Parallel()
+	c := cluster{resources: `<clone id="all">{promotable=true}<dummy db/></clone>`}
+	r := Import(parse(t, c.xml()), Options{})
+	if line := r.Announcement("db", FailedPromotion, Restarts); !strings.Contains(line, "promotion fails") {
+		t.Errorf("the restart is listed as %q", line)
+	}
+	if line := r.Announcement("db", FailedPromotion, RunsLess|Fences); line != "" {
+		t.Errorf("an outage or a fencing is listed as %q", line)
+	}
+}

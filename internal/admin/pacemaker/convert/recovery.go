@@ -105,6 +105,11 @@ func (m *importer) bans() {
 	m.announce(e, gap{LostRole, func(x *item) bool { return x.threshold() > longestStreak }, anyPlace},
 		"a resource that fails 3 times in a row, each soon after its start, leaves its node or pauses; "+
 			"a higher migration-threshold raises that to at most %d", longestStreak)
+	// Seen with Pacemaker 3.0.0 on booted nodes, in story 158 of the oracle.
+	if promotable := func(x *item) bool { return x.res.Top().Promotable }; slices.ContainsFunc(m.items, promotable) {
+		m.announce(e, gap{FailedPromotion, promotable, Restarts},
+			"a copy whose promotion fails is demoted and keeps running; Pacemaker restarts it, and may try again")
+	}
 	const retried = "a resource that starts on no node is tried again after pauses, which can restart what is tied " +
 		"to it, and displace what must be apart from it; the rest of its service may end on another node"
 	m.announce(e, gap{StartsNowhere, anyItem, Restarts | Moves}, retried)
