@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // maxTransitions is how often Pacemaker is asked for one event, besides twice for each node. Ours: it seldom needs a
@@ -35,6 +36,9 @@ type history struct {
 	last, failure operation
 	// counts are the fail counts, by "ACTION_INTERVAL".
 	counts map[string]int
+	// dead says that a check has found the primitive not running, and it has not been started since. Another failure
+	// can abort its recovery after the demotion, and its death must not count again then.
+	dead bool
 }
 
 type operation struct {
@@ -143,7 +147,7 @@ func (c *controller) act(a action) bool {
 func (c *controller) monitor() (failed bool) {
 	for s, h := range c.histories {
 		r := c.Resource(s.resource)
-		if r == nil || c.off[s.node] || h.last.action == "stop" || h.failure.call > h.last.call {
+		if r == nil || c.off[s.node] || h.dead || h.last.action == "stop" || h.failure.call > h.last.call {
 			continue
 		}
 		promoted := h.last.action == "promote"
@@ -153,7 +157,7 @@ func (c *controller) monitor() (failed bool) {
 		}
 		if op.got != op.expected {
 			c.record(s, op)
-			failed = true
+			h.dead, failed = op.got == resource.ExitNotRunning, true
 		}
 	}
 	return failed
@@ -165,7 +169,7 @@ func (c *controller) record(s instance, op operation) {
 	op.call = c.calls
 	h := c.history(s)
 	if op.got == op.expected {
-		h.last = op
+		h.last, h.dead = op, h.dead && op.action != "start"
 		return
 	}
 	h.failure = op
