@@ -625,6 +625,12 @@ func TestConn_UnknownEventsAreIgnored(t *testing.T) {
 	}
 }
 
+// shortCall is a context that gives each call 10 ms, counted from the start of that call. A context with a fixed
+// deadline could end before the call begins, on a busy machine. The call would then not reach the daemon at all.
+type shortCall struct{ context.Context }
+
+func (shortCall) Deadline() (time.Time, bool) { return time.Now().Add(10 * time.Millisecond), true }
+
 // TestConn_FlowControl: what the daemon does not want now waits, the rest goes.
 func TestConn_FlowControl(t *testing.T) {
 	t.Parallel()
@@ -640,20 +646,16 @@ func TestConn_FlowControl(t *testing.T) {
 	}
 	defer c.Close()
 	flow := func(v uint32) { atomic.StoreUint32(f.conn().req.word(offFlow), v) }
-	soon := func() context.Context {
-		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
-		t.Cleanup(cancel)
-		return ctx
-	}
+	soon := shortCall{context.Background()}
 	flow(flowNoMulticast)
-	if err := c.Multicast(soon(), []byte("x")); !errors.Is(err, ErrTryAgain) {
+	if err := c.Multicast(soon, []byte("x")); !errors.Is(err, ErrTryAgain) {
 		t.Errorf("multicast while the membership changes: %v", err)
 	}
-	if err := c.Join(soon(), "g", 0); !errors.Is(err, ErrTimeout) {
+	if err := c.Join(soon, "g", 0); !errors.Is(err, ErrTimeout) {
 		t.Errorf("question while the membership changes: %v", err)
 	}
 	flow(1)
-	if err := c.Join(soon(), "g", 0); !errors.Is(err, ErrTryAgain) {
+	if err := c.Join(soon, "g", 0); !errors.Is(err, ErrTryAgain) {
 		t.Errorf("closed: %v", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -720,11 +722,15 @@ func TestConn_GivingUp(t *testing.T) {
 	}
 	defer c.Close()
 	for range 3 {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
-		if _, err := c.LocalNode(ctx); !errors.Is(err, ErrTimeout) {
+		if _, err := c.LocalNode(shortCall{context.Background()}); !errors.Is(err, ErrTimeout) {
 			t.Errorf("a silent daemon: %v, want ErrTimeout", err)
 		}
-		cancel()
+	}
+	// ErrTimeout would blame the daemon, which this caller has not asked.
+	expired, release := context.WithDeadline(context.Background(), time.Unix(0, 0))
+	defer release()
+	if _, err := c.LocalNode(expired); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("a caller whose time was over before the call: %v", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	time.AfterFunc(10*time.Millisecond, cancel)
