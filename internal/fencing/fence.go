@@ -16,6 +16,7 @@ import (
 //
 //   - It has jobs only while this node is the master, one for each victim. A job belongs to one failure of its node.
 //   - An attempt begins only with quorum, after the victim's delays, in this side's turn, and not in maintenance mode.
+//   - None begins once this node has announced its leave, which would cancel the agent half way.
 //   - At most one agent at a time may switch a node off, also counting those of detached jobs.
 //   - It gives a victim up only when the state has ended it. A failed attempt is repeated without a limit.
 type fencer struct {
@@ -181,7 +182,7 @@ func (fc *fencer) advanceJob(j *job) {
 		}
 		return
 	}
-	if !j.released {
+	if !j.released || fc.sent.leave {
 		return
 	}
 	if j.statusOnly {

@@ -14,6 +14,9 @@ import (
 //
 // It does not ask to join before the node is unfenced, nor while an agent may still be switching the node off.
 // Otherwise services could start on a node that has no access to its disks, or is about to lose its power.
+//
+// It does not leave while the fence daemon of another node is restarting, for up to processGrace. That daemon would not
+// learn of the leave if no other member remained to tell it, and would fence this node.
 type joiner struct {
 	*link
 	race *raceInput
@@ -32,6 +35,10 @@ type joiner struct {
 	previousDomain []cluster.NodeID
 	// orphanedAt is when the domain that was fencing this node lost its last member. It is zero otherwise.
 	orphanedAt time.Time
+	// restartSeenAt is since when the fence daemon of some other node has been restarting. It is zero if none is.
+	restartSeenAt time.Time
+	// leaveAwaits is the node whose fence daemon holds up the leave, or 0.
+	leaveAwaits cluster.NodeID
 }
 
 // unfencePause is between two attempts to unfence this node. Our choice: at a boot, a disk may come seconds or minutes
@@ -58,6 +65,7 @@ func (jn *joiner) wantLeave(busy bool) {
 
 // advance introduces this daemon to the group, and joins or leaves the domain.
 func (jn *joiner) advance() {
+	jn.awaitRestart()
 	mine := jn.localMember()
 	if jn.isBeingFenced() {
 		jn.sent.newDaemon, jn.sent.join = false, false // It introduces itself again later.
@@ -69,7 +77,7 @@ func (jn *joiner) advance() {
 		return
 	}
 	jn.sent.join = false
-	if jn.leaveWanted && !jn.sent.leave {
+	if jn.leaveWanted && !jn.sent.leave && jn.leaveAwaits == 0 {
 		jn.sent.leave = true
 		if jn.busy {
 			jn.send(command{kind: kindLeaveBusy})
@@ -78,6 +86,31 @@ func (jn *joiner) advance() {
 		}
 	}
 	jn.race.share(mine)
+}
+
+// awaitRestart sets leaveAwaits.
+func (jn *joiner) awaitRestart() {
+	i := slices.IndexFunc(jn.state.victims, func(v victim) bool {
+		return v.reason == api.ReasonProcess && !v.fenceIssued && jn.engine.has(v.node)
+	})
+	if i < 0 {
+		jn.restartSeenAt, jn.leaveAwaits = time.Time{}, 0
+		return
+	}
+	if jn.restartSeenAt.IsZero() {
+		jn.restartSeenAt = jn.now
+	}
+	node, end := jn.state.victims[i].node, jn.restartSeenAt.Add(processGrace)
+	if !jn.leaveWanted || jn.sent.leave || !jn.now.Before(end) {
+		jn.leaveAwaits = 0
+		return
+	}
+	if jn.leaveAwaits != node {
+		jn.log(slog.LevelInfo, "waiting up to %s for fenced on %s to restart before leaving the fence domain",
+			end.Sub(jn.now).Round(time.Second), jn.nodeName(node))
+	}
+	jn.leaveAwaits = node
+	jn.wakeAt(end)
 }
 
 // askToJoin says that this daemon is new. If it is to join, it unfences the node first.
