@@ -11,11 +11,14 @@ import (
 )
 
 // testScript notes each start. Its name says what goes wrong: "late" fails once the file /go exists.
+// Each call waits while the file /hold exists.
 const testScript = `#!/bin/sh
 on=$HAOBOX_ROOT/${0##*/}.on
+while [ -e $HAOBOX_ROOT/hold ]; do : >$HAOBOX_ROOT/held; sleep 0.05; done
 case ${0##*/}.$1 in
 late.start) echo >>$HAOBOX_ROOT/tried; until [ -e $HAOBOX_ROOT/go ]; do sleep 0.05; done; echo out of order; exit 1 ;;
 dies.start) ;;
+fails.start) exit 1 ;;
 slow.start) sleep 3; : >$on ;;
 *.start) : >$on ;;
 *.stop) rm -f $on ;;
@@ -44,8 +47,8 @@ grep -qx 'passw[or]*d=right' || { echo wrong password; exit 1; }
 type threeNodes struct {
 	conf       string
 	n1, n2, n3 changeable
-	// first are the daemons of n1.
-	first []*cmdtest.Daemon
+	// fenced and rgmanager have the daemons by the name of their node.
+	fenced, rgmanager map[string]*cmdtest.Daemon
 }
 
 // startThree starts the cluster. edits are pairs of a text in its file and what replaces that.
@@ -58,19 +61,20 @@ func startThree(t *testing.T, edits ...string) (c threeNodes) {
 	}
 	c.conf = strings.NewReplacer(edits...).Replace(fmt.Sprintf(threeToChange, entries))
 	nodes := cmdtest.Nodes(t, c.conf, "n3", "n2", "n1")
+	c.fenced, c.rgmanager = map[string]*cmdtest.Daemon{}, map[string]*cmdtest.Daemon{}
 	for _, n := range nodes {
 		giveKey(t, n)
 		n.Write("/etc/cluster/secrets/fence", "right")
 		n.Write("/usr/sbin/fence_test", fenceAgent)
-		for _, name := range []string{"/good", "/late", "/dies", "/slow"} {
+		for _, name := range []string{"/good", "/late", "/dies", "/fails", "/slow"} {
 			n.Write(name, strings.ReplaceAll(testScript, "$HAOBOX_ROOT", n.Root))
 		}
-		c.first = []*cmdtest.Daemon{n.Start("fenced", "-D", "--join")}
+		c.fenced[n.Name] = n.Start("fenced", "-D", "--join")
 	}
 	nodes[0].Await("wait state none members 1 2 3", "fence_tool", "ls")
-	nodes[1].Start("rgmanager", "-f")
-	nodes[0].Start("rgmanager", "-f")
-	c.first = append(c.first, nodes[2].Start("rgmanager", "-f"))
+	for _, n := range []*cmdtest.Node{nodes[1], nodes[0], nodes[2]} {
+		c.rgmanager[n.Name] = n.Start("rgmanager", "-f")
+	}
 	c.n3, c.n2, c.n1 = changeable{nodes[0], t}, changeable{nodes[1], t}, changeable{nodes[2], t}
 	c.n1.Await("service:web n2 started", "clustat", "-s", "web")
 	c.n3.Await("service:web n2 started", "clustat", "-s", "web")
@@ -80,15 +84,27 @@ func startThree(t *testing.T, edits ...string) (c threeNodes) {
 // applyLate begins to give the service a script that fails, and returns when that has been called.
 func (c threeNodes) applyLate(t *testing.T) (signal func(syscall.Signal), wait func() string) {
 	t.Helper()
+	signal, wait = c.beginApply(t, "/late")
+	awaitFile(t, c.n2, "/tried")
+	return signal, wait
+}
+
+func awaitFile(t *testing.T, n changeable, name string) {
+	t.Helper()
+	cmdtest.Eventually(t, func() error { _, err := os.Stat(n.Root + name); return err })
+}
+
+// beginApply begins to give the service another script. wait returns the output of the command, which must fail.
+func (c threeNodes) beginApply(t *testing.T, script string) (signal func(syscall.Signal), wait func() string) {
+	t.Helper()
 	var out strings.Builder
 	cmd := c.n1.Command("haobox", "apply", "-")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(strings.Replace(c.conf, "/good", "/late", 1)), &out, &out
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(strings.Replace(c.conf, "/good", script, 1)), &out, &out
 	err := cmd.Start()
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Process.Kill() }) // It has mostly ended.
-	cmdtest.Eventually(t, func() error { _, err := os.Stat(c.n2.Root + "/tried"); return err })
 	return func(s syscall.Signal) { _ = cmd.Process.Signal(s) }, func() string {
 		if cmd.Wait() == nil {
 			t.Errorf("apply has the status 0:\n%s", &out)
@@ -160,9 +176,41 @@ func TestTransaction_RestoresWhatWas(t *testing.T) {
 	c.n1.run(1, broken, "apply - --overwrite", "runs on n2 again")
 	c.n1.Await("disabled", "clustat", "-s", "x")
 	// A node that cannot see the services does not lead their change.
-	c.first[1].Signal(syscall.SIGTERM)
+	c.rgmanager["n1"].Signal(syscall.SIGTERM)
 	c.n1.Await("is not running", "haobox", "service", "list")
 	c.n1.run(1, broken, "apply - --overwrite", "rgmanager does not run on n1")
+}
+
+// No rgmanager can say which services are running when the members agree to this change. It is verified all the same.
+func TestTransaction_WhileRGManagersStart(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	for _, d := range c.rgmanager {
+		d.Signal(syscall.SIGKILL)
+	}
+	// The leader waits for the fence domain, and the owner for the check of what it has left running.
+	c.n1.Must("fence_tool", "leave", "-w", "60")
+	c.n2.Write("/hold", "")
+	all := []changeable{c.n1, c.n2, c.n3}
+	for _, n := range all {
+		n.Start("rgmanager", "-f")
+	}
+	awaitFile(t, c.n2, "/held")
+
+	_, wait := c.beginApply(t, "/dies")
+	for _, n := range all {
+		awaitFile(t, n, "/run/haobox/change.json")
+	}
+	c.n1.Must("fence_tool", "join", "-w", "60")
+	c.n1.Await("n1 1 Online, Local, rgmanager", "clustat")
+	err := os.Remove(c.n2.Root + "/hold")
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Only an owner that has been told of the service notices at once that this start does not last.
+	if out := wait(); !strings.Contains(out, "its status check fails") || !strings.Contains(out, "runs on n2 again") {
+		t.Errorf("apply says:\n%s", out)
+	}
 }
 
 func TestTransaction_OutlivesItsClient(t *testing.T) {
@@ -187,9 +235,8 @@ func TestTransaction_OutlivesItsLeader(t *testing.T) {
 	t.Parallel()
 	c := startThree(t)
 	_, wait := c.applyLate(t)
-	for _, d := range c.first {
-		d.Signal(syscall.SIGKILL)
-	}
+	c.fenced["n1"].Signal(syscall.SIGKILL)
+	c.rgmanager["n1"].Signal(syscall.SIGKILL)
 	if out := wait(); !strings.Contains(out, "haobox config history") {
 		t.Errorf("apply says:\n%s", out)
 	}

@@ -4,6 +4,7 @@ package safeguard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -76,15 +77,20 @@ func Interruptions(old, next *config.Config) []string {
 func short(id string) string { return strings.TrimPrefix(id, "service:") }
 
 // Expect implements rollout.Safeguards.
-func (Checks) Expect(ctx context.Context, env platform.Env, old, next *config.Config) (all []rollout.Expectation) {
+func (Checks) Expect(
+	ctx context.Context, env platform.Env, old, next *config.Config,
+) (all []rollout.Expectation, err error) {
 	if !touchesServices(old, next) {
-		return nil
-	}
-	st, err := api.NewClient(env.FS).WithLimit(rollout.AskLimit).Status(ctx)
-	if err != nil || !st.Quorate || st.Error != "" || !st.DisarmedUntil.IsZero() {
-		return nil
+		return nil, nil
 	}
 	byService := effects(old, next)
+	st, err := api.NewClient(env.FS).WithLimit(rollout.AskLimit).Status(ctx)
+	switch {
+	case err != nil && !api.IsNotRunning(err) && len(byService) > 0:
+		return nil, fmt.Errorf("ask rgmanager which services are running: %w", err)
+	case err != nil || !st.Quorate || st.Error != "" || !st.DisarmedUntil.IsZero():
+		return nil, nil
+	}
 	for _, s := range st.Services {
 		e, stays := byService[s.ConfiguredName()]
 		if s.State == api.ServiceDisabled && !stays { // rgmanager forgets that with the service.
@@ -98,5 +104,9 @@ func (Checks) Expect(ctx context.Context, env platform.Env, old, next *config.Co
 			Changed: e.changed, NeedsStop: e.needsStop,
 		})
 	}
-	return all
+	unsure := slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.Local && isJoining(n) })
+	if unsure && all == nil && len(byService) > 0 {
+		return nil, errors.New("ask rgmanager which services are running: it is still starting on this node")
+	}
+	return all, nil
 }

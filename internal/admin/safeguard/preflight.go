@@ -89,7 +89,7 @@ func tryResources(ctx context.Context, env platform.Env, c rollout.Candidate) ro
 	if len(c.New.Doc.Root.Child("rm").Elements()) == 0 {
 		return rollout.Findings{}
 	}
-	st, err := statusOnceStarted(ctx, env)
+	st, err := statusOnceStarted(ctx, env, c.Progress)
 	switch {
 	case api.IsNotRunning(err):
 		return unchecked("rgmanager does not run on this node")
@@ -120,17 +120,27 @@ const (
 	startPoll = 100 * time.Millisecond
 )
 
-// statusOnceStarted returns rgmanager's status, and waits for up to startLimit if rgmanager is starting. Commands such
-// as "ccs --startall" return before the daemons have joined, and a script may change the configuration right away.
-func statusOnceStarted(ctx context.Context, env platform.Env) (st *api.Status, err error) {
+// statusOnceStarted returns rgmanager's status, and waits for up to startLimit while rgmanager is starting on some
+// node. Commands such as "ccs --startall" return before the daemons have joined, and a script may change the
+// configuration right away. progress may be nil.
+func statusOnceStarted(ctx context.Context, env platform.Env, progress func(string)) (st *api.Status, err error) {
 	for range platform.Poll(ctx, env.Clock, startPoll, startLimit) {
 		st, err = api.NewClient(env.FS).Status(ctx)
-		if !unixhttp.IsStarting(err) {
+		starting := unixhttp.IsStarting(err) || err == nil && st.Quorate && slices.ContainsFunc(st.Nodes, isJoining)
+		if !starting {
 			break
+		}
+		if progress != nil {
+			progress(fmt.Sprintf("waiting up to %v for rgmanager to finish starting", startLimit))
+			progress = nil
 		}
 	}
 	return st, err
 }
+
+// isJoining reports whether a node's rgmanager is running, but has yet to tell the others which services it has. The
+// local one answers before it is in the group at all.
+func isJoining(n api.Node) bool { return n.Joining || n.Local && !n.RGManager }
 
 // TakeOver implements rollout.Safeguards.
 func (Checks) TakeOver(ctx context.Context, env platform.Env, c rollout.Candidate) ([]string, error) {

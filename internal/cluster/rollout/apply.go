@@ -44,6 +44,8 @@ const (
 	actEnd action = "end"
 	// actTakeOver announces that units are about to be taken over.
 	actTakeOver action = "take-over"
+	// actExpect names the services that have to run after the change, for members that could not ask their rgmanager.
+	actExpect action = "expect"
 	// actSecret adds the change of a secret to the history.
 	actSecret action = "secret"
 )
@@ -56,6 +58,8 @@ type proposal struct {
 	Rollback bool `json:"rollback,omitempty"`
 	// Added is Findings.Added, for actTakeOver.
 	Added []Expectation `json:"added,omitempty"`
+	// Services is Pending.Services, for actExpect.
+	Services []Expectation `json:"services,omitempty"`
 }
 
 // Apply gives doc the next version, and has the cluster change to it. No cluster.conf is written before all members
@@ -313,7 +317,9 @@ func (n *Node) receiveProposal(ctx context.Context, request []byte) (plan confch
 		n.record(p.Revision)
 		return plan, nil
 	case actTakeOver:
-		return plan, n.noteTakeover(p.Version, p.Added)
+		return plan, n.amendPending(p.Version, func(own *Pending) { own.addTakeover(p.Added) })
+	case actExpect:
+		return plan, n.amendPending(p.Version, func(own *Pending) { own.expect(p.Services) })
 	case actSecret:
 		return plan, revision.Amend(n.Env.FS, p.Version, func(r *confchange.Revision) {
 			r.Secrets = append(r.Secrets[max(0, len(r.Secrets)+1-revision.Most):], p.Origin)

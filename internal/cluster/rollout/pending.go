@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/revision"
@@ -68,9 +69,29 @@ func (n *Node) agree(
 	}
 	p := Pending{Version: next.Version, Origin: by, Terms: *terms, Old: old.Doc.Bytes(), Steps: steps}
 	if n.Safeguards != nil {
-		p.Services = n.Safeguards.Expect(ctx, n.Env, old, next)
+		p.Services, _ = n.Safeguards.Expect(ctx, n.Env, old, next) // If they are unknown, the leader names them.
 	}
 	return n.savePending(p)
+}
+
+// amendPending changes the record of the change that leads to a version, if this node has one.
+func (n *Node) amendPending(version int, amend func(*Pending)) error {
+	p, found := ReadPending(n.Env)
+	if !found || p.Version != version {
+		return nil
+	}
+	amend(&p)
+	return n.savePending(p)
+}
+
+// expect adds the services that the record lacks, and reports whether there were any.
+func (p *Pending) expect(services []Expectation) (added bool) {
+	for _, e := range services {
+		if !slices.ContainsFunc(p.Services, func(known Expectation) bool { return known.Service == e.Service }) {
+			p.Services, added = append(p.Services, e), true
+		}
+	}
+	return added
 }
 
 func (n *Node) savePending(p Pending) error {

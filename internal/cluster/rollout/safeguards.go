@@ -17,8 +17,9 @@ type Safeguards interface {
 	TakeOver(ctx context.Context, env platform.Env, c Candidate) ([]string, error)
 	// GiveBack undoes on all members what TakeOver has done for a version, and returns the steps that are done.
 	GiveBack(ctx context.Context, env platform.Env, version int) ([]string, error)
-	// Expect returns the services that run now, and that a change could take down.
-	Expect(ctx context.Context, env platform.Env, old, next *config.Config) []Expectation
+	// Expect returns the services that run now, and that a change could take down. It fails if that is unknown, because
+	// the rgmanager of this node is starting or does not answer.
+	Expect(ctx context.Context, env platform.Env, old, next *config.Config) ([]Expectation, error)
 	// Stop stops those services that cannot change while they run. Verify starts them again.
 	Stop(ctx context.Context, env platform.Env, v Verification) error
 	// Verify waits until the services run, or one of them has failed.
@@ -33,6 +34,8 @@ type Candidate struct {
 	Secret secrets.Change
 	// Force makes a warning of each problem.
 	Force bool
+	// Progress, unless it is nil, gets a line for each thing that the preflight waits for.
+	Progress func(line string)
 }
 
 // Findings are the result of a preflight. Each text is one line without secrets, and names the nodes.

@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/haobox/haobox/internal/config"
 )
@@ -31,21 +30,9 @@ func (t *transaction) takeOver(ctx context.Context, a *activation, old *config.C
 // addTakeover notes that units are taken over, so that the new services that replace them have to run.
 func (p *Pending) addTakeover(added []Expectation) {
 	p.TakesOver = true
-	for _, e := range added {
-		if p.Old != nil && !slices.Contains(p.Services, e) { // Without the old file there is no rollback.
-			p.Services = append(p.Services, e)
-		}
+	if p.Old != nil { // Without the old file there is no rollback.
+		p.expect(added)
 	}
-}
-
-// noteTakeover is a member's part in takeOver.
-func (n *Node) noteTakeover(version int, added []Expectation) error {
-	p, found := ReadPending(n.Env)
-	if !found || p.Version != version {
-		return nil
-	}
-	p.addTakeover(added)
-	return n.savePending(p)
 }
 
 // giveBack undoes takeOver, once the old configuration is in force on all members.

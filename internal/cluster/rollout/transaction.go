@@ -99,7 +99,9 @@ func (t *transaction) preflight(ctx context.Context, old, next *config.Config) e
 	if t.Safeguards == nil || old == nil {
 		return nil
 	}
-	f := t.Safeguards.Preflight(ctx, t.Env, Candidate{Old: old, New: next, Force: t.request.Origin.Forced})
+	f := t.Safeguards.Preflight(ctx, t.Env, Candidate{
+		Old: old, New: next, Force: t.request.Origin.Forced, Progress: func(line string) { t.notify(Stage, line) },
+	})
 	t.outcome.Problems, t.steps, t.added = f.Problems, f.Steps, f.Added
 	t.note("warning: ", f.Warnings...)
 	if t.request.Check {
@@ -139,6 +141,10 @@ func (t *transaction) prepare(ctx context.Context, a *activation, old *config.Co
 	p, found := ReadPending(t.Env)
 	if found && p.Version == a.conf.Version {
 		t.pending = p
+		err := t.expectServices(ctx, a, old)
+		if err != nil {
+			return err
+		}
 	}
 	if t.steps != nil {
 		err := t.takeOver(ctx, a, old)
@@ -150,6 +156,27 @@ func (t *transaction) prepare(ctx context.Context, a *activation, old *config.Co
 		return nil
 	}
 	return t.Safeguards.Stop(ctx, t.Env, t.verification(false))
+}
+
+// expectServices asks once more which services are running, and tells the members if there are more. rgmanager may have
+// been starting when they agreed to the change, and the preflight has waited for it since. Without an answer, the
+// change could not be verified, so only a forced one goes on.
+func (t *transaction) expectServices(ctx context.Context, a *activation, old *config.Config) error {
+	if t.Safeguards == nil || old == nil {
+		return nil
+	}
+	services, err := t.Safeguards.Expect(ctx, t.Env, old, a.conf)
+	switch {
+	case err != nil && t.request.Origin.Forced:
+		t.note("warning: ", "the services are not verified: "+err.Error())
+	case err != nil:
+		return fmt.Errorf("%w; try again, or make the change on another node", err)
+	case t.pending.expect(services):
+		p := a.proposal(actExpect)
+		p.Services = services
+		_, _ = a.propose(ctx, p) // A member that misses this only cannot verify the change in place of this node.
+	}
+	return nil
 }
 
 func (t *transaction) verification(restore bool) Verification {
