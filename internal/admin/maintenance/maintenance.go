@@ -44,8 +44,8 @@ func askStatus(ctx context.Context, env platform.Env) (*api.Status, error) {
 }
 
 // BeginStandby puts a node on standby, and waits up to limit until its services run elsewhere. It fails if a service
-// is left on the node, which is then on standby all the same. If rgmanager could not save the decision, unsaved says
-// so, with or without an error.
+// is left on the node or fails on its way; the node is then on standby all the same. It does not wait for services that
+// were already down. If rgmanager could not save the decision, unsaved says so, with or without an error.
 func BeginStandby(
 	ctx context.Context, env platform.Env, n *api.Node, limit time.Duration,
 ) (unsaved string, err error) {
@@ -60,7 +60,8 @@ func BeginStandby(
 	if err != nil {
 		return "", err
 	}
-	return unsaved, awaitMoves(ctx, env, n, plan, limit)
+	e := evacuation{node: n, before: api.Status{Services: plan.Before}, after: api.Status{Services: plan.After}}
+	return unsaved, e.await(ctx, env, limit)
 }
 
 // EndStandby lets a node run services again. unsaved is as for BeginStandby.
@@ -79,36 +80,70 @@ func setStandby(ctx context.Context, env platform.Env, n *api.Node, on bool) (un
 	return a.Unsaved, nil
 }
 
-// awaitMoves waits for the moves of a plan, and names the services that remain on n. It does not wait for those that
-// the plan leaves there.
-func awaitMoves(ctx context.Context, env platform.Env, n *api.Node, plan api.Plan, limit time.Duration) error {
-	moving := func(s api.Service) bool {
-		i := slices.IndexFunc(plan.After, func(p api.Service) bool { return p.Name == s.Name })
-		stops := s.CopyOn == n.Name || i >= 0 && plan.After[i].State == api.ServiceStopped
-		arrived := s.State == api.ServiceStarted && s.Owner != n.ID && !stops || stops && s.Owner == 0
-		return i >= 0 && !arrived && s.State != api.ServiceFailed && s.State != api.ServiceDisabled
+// evacuation judges the services of a node that is put on standby, by the plan that was made just before.
+type evacuation struct {
+	node *api.Node
+	// before and after have the services that the plan changes.
+	before, after api.Status
+}
+
+// affects reports whether the plan changes a service that was in order.
+func (e evacuation) affects(s api.Service) bool {
+	was := e.before.Service(s.Name)
+	return was != nil && !was.DownAfterFailure()
+}
+
+// moving reports whether a service has yet to do what the plan says. One that was already down only has to leave the
+// node, and one that the plan leaves there is not waited for.
+func (e evacuation) moving(s api.Service) bool {
+	planned := e.after.Service(s.Name)
+	switch {
+	case planned == nil, s.State == api.ServiceFailed, s.State == api.ServiceDisabled:
+		return false
+	case !e.affects(s):
+		return s.Owner == e.node.ID
+	case s.CopyOn == e.node.Name, planned.State == api.ServiceStopped:
+		return s.Owner != 0
 	}
-	st, err := waitWhileAny(ctx, env, moving, limit)
+	return s.State != api.ServiceStarted || s.Owner == e.node.ID
+}
+
+// broke reports whether a service has failed on its way, and now waits for a person.
+func (e evacuation) broke(s api.Service) bool {
+	return e.affects(s) && (s.State == api.ServiceFailed || s.Failures.Disabled)
+}
+
+// await waits up to limit for the moves. It fails if a service has not arrived, or remains on the node.
+func (e evacuation) await(ctx context.Context, env platform.Env, limit time.Duration) error {
+	st, err := waitWhileAny(ctx, env, e.moving, limit)
 	if err != nil {
 		return err
 	}
-	var staying, late []string
+	var broken, late, staying []string
 	for _, s := range st.Services {
 		name := strings.TrimPrefix(s.Name, "service:")
 		switch {
-		case moving(s):
+		case s.State == api.ServiceFailed && s.LastOwner == e.node.ID:
+			return fmt.Errorf(`%s is on standby, but %s has failed there, and part of it may still be running: `+
+				`clean up, then run "haobox service stop %[2]s"`, e.node.Name, name)
+		case e.broke(s):
+			broken = append(broken, name)
+		case e.moving(s):
 			late = append(late, name)
-		case s.Owner == n.ID:
+		case s.Owner == e.node.ID:
 			staying = append(staying, name)
 		}
 	}
 	switch {
+	case len(broken) > 0:
+		return fmt.Errorf(`%s is on standby, but %s failed during the move; "haobox why %s" tells more`,
+			e.node.Name, strings.Join(broken, ", "), broken[0])
 	case len(late) > 0:
 		return fmt.Errorf(`%s is on standby, but %s did not move in %v; "haobox why %s" tells more`,
-			n.Name, strings.Join(late, ", "), limit, late[0])
+			e.node.Name, strings.Join(late, ", "), limit, late[0])
 	case len(staying) > 0:
 		return fmt.Errorf("%s is on standby, but no other node can run %s: it stays there until one can; "+
-			`"haobox why %s" tells more`, n.Name, strings.Join(staying, ", "), staying[0])
+			`"haobox why %s" tells more`, e.node.Name, strings.Join(staying, ", "), staying[0])
 	}
 	return nil
 }

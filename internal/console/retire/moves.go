@@ -35,11 +35,18 @@ func (c Cluster) predict(ctx context.Context, st *api.Status, event, node string
 	if err != nil {
 		return m, fmt.Errorf("ask rgmanager what would move: %w", err)
 	}
+	return movesOf(st, plan, node), nil
+}
+
+// movesOf returns the moves of a plan for the loss of a node. A service that is down after a failure is not among those
+// that must run, although the plan may start it.
+func movesOf(st *api.Status, plan api.Plan, node string) moves {
+	m := moves{From: node}
 	var moving, stranded []string
 	for _, after := range plan.After {
 		before, name := st.Service(after.Name), status.Short(after.Name)
 		runs := after.State == api.ServiceStarted && after.Owner != st.Node(node).ID
-		if runs {
+		if runs && (before == nil || !before.DownAfterFailure()) {
 			m.Services = append(m.Services, after.Name)
 		}
 		switch {
@@ -61,7 +68,7 @@ func (c Cluster) predict(ctx context.Context, st *api.Status, event, node string
 	if warning := api.WarningOf(plan, nil); warning != "" {
 		m.lines = append(m.lines, "Warning: "+warning+".")
 	}
-	return m, nil
+	return m
 }
 
 // pending returns those of the services that are not running on another node yet.

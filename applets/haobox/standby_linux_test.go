@@ -1,0 +1,35 @@
+package haobox
+
+import (
+	"strings"
+	"testing"
+)
+
+// A plan assumes that every start succeeds. That is no reason to wait for a service that was already down.
+func TestStandby_BesideAServiceThatIsDown(t *testing.T) {
+	t.Parallel()
+	c := startThree(t, `<service name="off" autostart="0"/>`,
+		`<service name="broken"><script name="broken" file="/fails"/></service>`)
+	c.n1.Await("fail", "haobox", "why", "broken")
+	c.n1.Await("stopped", "clustat", "-s", "broken")
+	c.n1.run(0, "", "node standby n2 --wait 1m", "n2 is on standby and runs no services")
+	if !strings.Contains(c.n1.Must("clustat", "-s", "web"), "started") {
+		t.Error("web is not running")
+	}
+}
+
+func TestStandby_ServiceDoesNotStop(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	c.n2.Write("/good", "#!/bin/sh\n[ $1 != stop ]\n")
+	for range 2 { // The second time, the plan has nothing to move.
+		c.n1.run(1, "", "node standby n2", "n2 is on standby, but web has failed there", "haobox service stop web")
+	}
+}
+
+func TestStandby_ServiceFailsOnArrival(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	c.n3.Write("/good", "#!/bin/sh\nexit 1\n")
+	c.n1.run(1, "", "node standby n2", "n2 is on standby, but web failed during the move", "haobox why web")
+}

@@ -1,0 +1,32 @@
+//go:build linux
+
+package retire
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// The loss of a node makes rgmanager try a failed service again, and the plan assumes that this start succeeds.
+func TestMovesOf_LeavesOutWhatIsDown(t *testing.T) {
+	t.Parallel()
+	st := &api.Status{
+		Nodes: []api.Node{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
+		Services: []api.Service{
+			{Name: "service:broken", State: api.ServiceStopped, Reason: "n1: the start has failed"},
+			{Name: "service:spare@n1", State: api.ServiceStopped, CopyOf: "service:spare", CopyOn: "n1"},
+			{Name: "service:web", State: api.ServiceStarted, Owner: 2, OwnerName: "n2"},
+		},
+	}
+	var plan api.Plan
+	for _, s := range st.Services {
+		plan.After = append(plan.After, api.Service{Name: s.Name, State: api.ServiceStarted, Owner: 1})
+	}
+	want := []string{"service:spare@n1", "service:web"}
+	if diff := cmp.Diff(want, movesOf(st, plan, "n2").Services); diff != "" {
+		t.Errorf("the services to wait for (-want +got):\n%s", diff)
+	}
+}
