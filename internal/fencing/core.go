@@ -132,7 +132,7 @@ func (c *Core) handleEvent(ev Event) {
 	case Join:
 		c.joiner.wantJoin()
 	case Leave:
-		c.joiner.wantLeave(ev.Busy)
+		c.joiner.wantLeave(ev)
 	case PreviousDomain:
 		c.joiner.previousDomain = ev.Nodes
 	case FenceEnded:

@@ -15,8 +15,8 @@ import (
 // It does not ask to join before the node is unfenced, nor while an agent may still be switching the node off.
 // Otherwise services could start on a node that has no access to its disks, or is about to lose its power.
 //
-// It does not leave while the fence daemon of another node is restarting, for up to processGrace. That daemon would not
-// learn of the leave if no other member remained to tell it, and would fence this node.
+// A daemon that stops does not leave while the daemon of another node is restarting, for up to LeaveDelayLimit. That
+// daemon would not learn of the leave if no other member remained to tell it, and would fence this node.
 type joiner struct {
 	*link
 	race *raceInput
@@ -25,8 +25,8 @@ type joiner struct {
 	joinWanted bool
 	// leaveWanted says that Leave was asked for, and this node is still a member.
 	leaveWanted bool
-	// busy is Leave.Busy.
-	busy    bool
+	// leave is the last such request.
+	leave   Leave
 	unfence unfenceState
 	// unfenceFault says why the last unfencing has failed, and unfenceAt when the next one is due.
 	unfenceFault string
@@ -40,6 +40,10 @@ type joiner struct {
 	// leaveAwaits is the node whose fence daemon holds up the leave, or 0.
 	leaveAwaits cluster.NodeID
 }
+
+// LeaveDelayLimit is the longest time for which a daemon that stops delays its leave. It is as long as the others wait
+// for a restart.
+const LeaveDelayLimit = processGrace
 
 // unfencePause is between two attempts to unfence this node. Our choice: at a boot, a disk may come seconds or minutes
 // after fenced.
@@ -59,8 +63,8 @@ func (jn *joiner) wantJoin() {
 }
 
 // wantLeave takes the event Leave.
-func (jn *joiner) wantLeave(busy bool) {
-	jn.joinWanted, jn.leaveWanted, jn.busy = false, true, busy
+func (jn *joiner) wantLeave(ev Leave) {
+	jn.joinWanted, jn.leaveWanted, jn.leave = false, true, ev
 }
 
 // advance introduces this daemon to the group, and joins or leaves the domain.
@@ -79,7 +83,7 @@ func (jn *joiner) advance() {
 	jn.sent.join = false
 	if jn.leaveWanted && !jn.sent.leave && jn.leaveAwaits == 0 {
 		jn.sent.leave = true
-		if jn.busy {
+		if jn.leave.Busy {
 			jn.send(command{kind: kindLeaveBusy})
 		} else {
 			jn.send(command{kind: kindLeave})
@@ -100,8 +104,8 @@ func (jn *joiner) awaitRestart() {
 	if jn.restartSeenAt.IsZero() {
 		jn.restartSeenAt = jn.now
 	}
-	node, end := jn.state.victims[i].node, jn.restartSeenAt.Add(processGrace)
-	if !jn.leaveWanted || jn.sent.leave || !jn.now.Before(end) {
+	node, end := jn.state.victims[i].node, jn.restartSeenAt.Add(LeaveDelayLimit)
+	if !jn.leaveWanted || !jn.leave.Stopping || jn.sent.leave || !jn.now.Before(end) {
 		jn.leaveAwaits = 0
 		return
 	}

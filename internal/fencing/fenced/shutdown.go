@@ -190,14 +190,15 @@ func (d *Daemon) leave() {
 		d.log(slog.LevelWarn, "services may still be running here, so other nodes will not start them: "+
 			"start rgmanager here again, or fence this node")
 	}
-	d.world.After(leaveLimit, func() {
+	const limit = fencing.LeaveDelayLimit + leaveLimit
+	d.world.After(limit, func() {
 		if !d.closed {
 			d.log(slog.LevelError,
-				"the fence domain did not hear in %v that this node leaves: the others may fence it", leaveLimit)
+				"the fence domain did not hear in %v that this node leaves: the others may fence it", limit)
 			d.end(false)
 		}
 	})
-	d.Step(fencing.Leave{Busy: d.shutdown.busy})
+	d.Step(fencing.Leave{Busy: d.shutdown.busy, Stopping: true})
 }
 
 // noticeLeft notices that this node has left the domain, and ends a daemon that waits for that.

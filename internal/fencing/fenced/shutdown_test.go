@@ -54,7 +54,7 @@ func TestTerminate(t *testing.T) {
 		{name: "if that stays, the node is to be fenced", answers: answers{InUse{}: {{err: mounted}}},
 			story: inUse + "0s (cannot leave the), 5m0s ERROR, 5m0s ends silently", state: "victim"},
 		{name: "it ends even if the others do not hear it", before: func(n *node) { n.sim.Freeze(2) },
-			story: inUse + "0s Busy, 30s ERROR, 30s ends", state: "member"},
+			story: inUse + "0s Busy, 45s ERROR, 45s ends", state: "member"},
 		{name: "a second signal does not make it a restart",
 			answers: answers{Restarting{}: {{until: time.Second}, yes}, HandOver{}: {{until: time.Minute}, gone}},
 			story:   handsOver + "1m0s InUse, 1m0s Busy, 1m0s ends", state: "left"},
