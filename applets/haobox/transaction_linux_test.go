@@ -185,13 +185,11 @@ func TestTransaction_RestoresWhatWas(t *testing.T) {
 func TestTransaction_WhileRGManagersStart(t *testing.T) {
 	t.Parallel()
 	c := startThree(t)
-	for _, d := range c.rgmanager {
-		d.Signal(syscall.SIGKILL)
-	}
+	all := []changeable{c.n1, c.n2, c.n3}
+	c.killManagers(all...)
 	// The leader waits for the fence domain, and the owner for the check of what it has left running.
 	c.n1.Must("fence_tool", "leave", "-w", "60")
 	c.n2.Write("/hold", "")
-	all := []changeable{c.n1, c.n2, c.n3}
 	for _, n := range all {
 		n.Start("rgmanager", "-f")
 	}
@@ -203,13 +201,65 @@ func TestTransaction_WhileRGManagersStart(t *testing.T) {
 	}
 	c.n1.Must("fence_tool", "join", "-w", "60")
 	c.n1.Await("n1 1 Online, Local, rgmanager", "clustat")
-	err := os.Remove(c.n2.Root + "/hold")
-	if err != nil {
-		t.Fatal(err)
-	}
+	c.n2.release()
 	// Only an owner that has been told of the service notices at once that this start does not last.
 	if out := wait(); !strings.Contains(out, "its status check fails") || !strings.Contains(out, "runs on n2 again") {
 		t.Errorf("apply says:\n%s", out)
+	}
+}
+
+// The leader knows of the service all along, but its owner learns only from the leader that the change is about it.
+func TestTransaction_WhileTheOwnerStarts(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	c.killManagers(c.n2)
+	c.n2.Write("/hold", "")
+	c.n2.Start("rgmanager", "-f")
+	awaitFile(t, c.n2, "/held")
+
+	_, wait := c.beginApply(t, "/dies")
+	awaitFile(t, c.n2, "/run/haobox/change.json")
+	c.n2.release()
+	if out := wait(); !strings.Contains(out, "its status check fails") {
+		t.Errorf("apply says:\n%s", out)
+	}
+}
+
+// A change that could not be verified is refused. Here no rgmanager knows what the owner has left running.
+func TestTransaction_WhileServicesAreUnknown(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	all := []changeable{c.n1, c.n2, c.n3}
+	c.killManagers(all...)
+	c.n2.Write("/hold", "")
+	for _, n := range all {
+		n.Start("rgmanager", "-f")
+	}
+	awaitFile(t, c.n2, "/held")
+	c.n1.Await("n1 1 Online, Local, rgmanager n2 2 Online n3 3 Online, rgmanager", "clustat")
+	c.n1.run(1, strings.Replace(c.conf, "/good", "/dies", 1), "apply -", "rgmanager is still starting on n2")
+	c.n2.release()
+	if got := inForce(all...); !strings.Contains(got, "/good") {
+		t.Errorf("after the refusal:\n%s", got)
+	}
+}
+
+// killManagers kills rgmanager on some nodes, and waits until it is gone. The service keeps running.
+func (c threeNodes) killManagers(nodes ...changeable) {
+	for _, n := range nodes {
+		c.rgmanager[n.Name].Signal(syscall.SIGKILL)
+	}
+	for _, n := range nodes {
+		n.Await("is not running", "haobox", "service", "list")
+	}
+}
+
+// release lets the scripts of a node go on.
+func (n changeable) release() {
+	n.t.Helper()
+	err := os.Remove(n.Root + "/hold")
+	if err != nil {
+		n.t.Fatal(err)
 	}
 }
 

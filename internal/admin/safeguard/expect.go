@@ -4,7 +4,6 @@ package safeguard
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -87,7 +86,7 @@ func (Checks) Expect(
 	st, err := api.NewClient(env.FS).WithLimit(rollout.AskLimit).Status(ctx)
 	switch {
 	case err != nil && !api.IsNotRunning(err) && len(byService) > 0:
-		return nil, fmt.Errorf("ask rgmanager which services are running: %w", err)
+		return nil, fmt.Errorf("find out which services are running: %w", err)
 	case err != nil || !st.Quorate || st.Error != "" || !st.DisarmedUntil.IsZero():
 		return nil, nil
 	}
@@ -104,9 +103,22 @@ func (Checks) Expect(
 			Changed: e.changed, NeedsStop: e.needsStop,
 		})
 	}
-	unsure := slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.Local && isJoining(n) })
-	if unsure && all == nil && len(byService) > 0 {
-		return nil, errors.New("ask rgmanager which services are running: it is still starting on this node")
+	if len(byService) == 0 {
+		return all, nil
 	}
-	return all, nil
+	return all, checkKnown(st)
+}
+
+// checkKnown fails if a service may be running that a status does not show as started, because an rgmanager has yet to
+// report it.
+func checkKnown(st *api.Status) error {
+	unreported := slices.ContainsFunc(st.Services, func(s api.Service) bool {
+		return s.State != api.ServiceStarted && (s.Wait.For == api.WaitForNode || s.Wait.For == api.WaitForOwner)
+	})
+	for _, n := range st.Nodes {
+		if isJoining(n) && (n.Local || unreported) {
+			return fmt.Errorf("find out which services are running: rgmanager is still starting on %s", n.Name)
+		}
+	}
+	return nil
 }

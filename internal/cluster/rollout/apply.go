@@ -378,7 +378,7 @@ func (n *Node) checkProposal(ctx context.Context, p proposal, file []byte) (plan
 	}
 	err = n.agree(ctx, next, plan.Steps, p.Origin, p.Terms)
 	own, _ := ReadPending(n.Env)
-	plan.Verifies = own.Version == next.Version && own.Services != nil
+	plan.Verifies = own.Version == next.Version && (own.Services != nil || own.Incomplete)
 	return plan, err
 }
 

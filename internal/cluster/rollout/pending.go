@@ -38,6 +38,8 @@ type Pending struct {
 	// Steps are those of the activation. They are nil once this node has done them all.
 	Steps    []confchange.Step `json:"steps,omitempty"`
 	Services []Expectation     `json:"services,omitempty"`
+	// Incomplete says that this node could not find out all the services that were running.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// TakesOver says that units are stopped or disabled for it.
 	TakesOver bool `json:"takes_over,omitempty"`
 }
@@ -69,7 +71,8 @@ func (n *Node) agree(
 	}
 	p := Pending{Version: next.Version, Origin: by, Terms: *terms, Old: old.Doc.Bytes(), Steps: steps}
 	if n.Safeguards != nil {
-		p.Services, _ = n.Safeguards.Expect(ctx, n.Env, old, next) // If they are unknown, the leader names them.
+		services, err := n.Safeguards.Expect(ctx, n.Env, old, next)
+		p.Services, p.Incomplete = services, err != nil // The leader names the others: see expectServices.
 	}
 	return n.savePending(p)
 }
@@ -84,14 +87,13 @@ func (n *Node) amendPending(version int, amend func(*Pending)) error {
 	return n.savePending(p)
 }
 
-// expect adds the services that the record lacks, and reports whether there were any.
-func (p *Pending) expect(services []Expectation) (added bool) {
+// expect adds the services that the record lacks.
+func (p *Pending) expect(services []Expectation) {
 	for _, e := range services {
 		if !slices.ContainsFunc(p.Services, func(known Expectation) bool { return known.Service == e.Service }) {
-			p.Services, added = append(p.Services, e), true
+			p.Services = append(p.Services, e)
 		}
 	}
-	return added
 }
 
 func (n *Node) savePending(p Pending) error {

@@ -17,8 +17,8 @@ type Safeguards interface {
 	TakeOver(ctx context.Context, env platform.Env, c Candidate) ([]string, error)
 	// GiveBack undoes on all members what TakeOver has done for a version, and returns the steps that are done.
 	GiveBack(ctx context.Context, env platform.Env, version int) ([]string, error)
-	// Expect returns the services that run now, and that a change could take down. It fails if that is unknown, because
-	// the rgmanager of this node is starting or does not answer.
+	// Expect returns the services that run now, and that a change could take down. An error means that there may be
+	// more, because an rgmanager is starting or does not answer.
 	Expect(ctx context.Context, env platform.Env, old, next *config.Config) ([]Expectation, error)
 	// Stop stops those services that cannot change while they run. Verify starts them again.
 	Stop(ctx context.Context, env platform.Env, v Verification) error

@@ -158,23 +158,24 @@ func (t *transaction) prepare(ctx context.Context, a *activation, old *config.Co
 	return t.Safeguards.Stop(ctx, t.Env, t.verification(false))
 }
 
-// expectServices asks once more which services are running, and tells the members if there are more. rgmanager may have
-// been starting when they agreed to the change, and the preflight has waited for it since. Without an answer, the
-// change could not be verified, so only a forced one goes on.
+// expectServices completes the records of the services that have to run after the change. The members agree to a
+// proposed file before the preflight has waited for the rgmanagers that are starting, so any record may be incomplete.
+// If this node still cannot find out, the change could not be verified, and only a forced one goes on.
 func (t *transaction) expectServices(ctx context.Context, a *activation, old *config.Config) error {
-	if t.Safeguards == nil || old == nil {
-		return nil
+	if t.pending.Incomplete && old != nil {
+		services, err := t.Safeguards.Expect(ctx, t.Env, old, a.conf)
+		if err != nil && !t.request.Origin.Forced {
+			return fmt.Errorf("%w; try again later, or force the change", err)
+		}
+		if err != nil {
+			t.note("warning: ", err.Error())
+		}
+		t.pending.expect(services)
 	}
-	services, err := t.Safeguards.Expect(ctx, t.Env, old, a.conf)
-	switch {
-	case err != nil && t.request.Origin.Forced:
-		t.note("warning: ", "the services are not verified: "+err.Error())
-	case err != nil:
-		return fmt.Errorf("%w; try again, or make the change on another node", err)
-	case t.pending.expect(services):
+	if t.pending.Services != nil && (a.proposed || t.pending.Incomplete) {
 		p := a.proposal(actExpect)
-		p.Services = services
-		_, _ = a.propose(ctx, p) // A member that misses this only cannot verify the change in place of this node.
+		p.Services = t.pending.Services
+		_, _ = a.propose(ctx, p) // A member that misses this has only what it knew itself.
 	}
 	return nil
 }

@@ -89,7 +89,7 @@ type Plan struct {
 	Steps []Step `json:"steps,omitempty"`
 	// Problems are those of the preflight. They are filled in only for a client of ricci that asks for them.
 	Problems []string `json:"problems,omitempty"`
-	// Verifies says that the member has agreed to the file, and has services that must run with it.
+	// Verifies says that the member has agreed to the file, and has services that must run with it, or may have.
 	Verifies bool `json:"verifies,omitempty"`
 	// KnowsNewWords is set if the file has a config.Config.NewWord. So it is missing in the plan of release 0.1.0.
 	KnowsNewWords bool `json:"knows_new_words,omitempty"`
