@@ -3,8 +3,6 @@ package fencing
 import (
 	"log/slog"
 	"time"
-
-	"github.com/haobox/haobox/internal/cluster"
 )
 
 // fenceDelay is the post_fail_delay or post_join_delay before the victims of a change are fenced.
@@ -124,10 +122,7 @@ func (fc *fencer) awaitRelease(j *job) (base time.Time, over bool) {
 	if j.victimIsOff() {
 		base = fc.now
 	}
-	// A node that rebooted within the token timeout leaves and joins in one membership.
-	v := fc.state.victim(j.node)
-	if fc.engine.has(j.node) && !v.fenceIssued &&
-		!fc.replica.View().Has(cluster.Member{Node: j.node, Instance: v.instance}) {
+	if fc.mayBeRestarting(fc.state.victim(j.node)) {
 		base = j.graceUntil
 	}
 	if first := later(base, fc.pausedUntil); fc.now.Before(first) {

@@ -122,6 +122,14 @@ func (lk *link) findRecord(id cluster.NodeID) *nodeRecord {
 	return nil
 }
 
+// mayBeRestarting reports whether a new daemon may still end a victim: its node is in the cluster without the old one,
+// and no agent has begun. That includes a node that rebooted within the token timeout, which leaves and joins in one
+// membership.
+func (lk *link) mayBeRestarting(v *victim) bool {
+	return lk.engine.has(v.node) && !v.fenceIssued &&
+		!lk.replica.View().Has(cluster.Member{Node: v.node, Instance: v.instance})
+}
+
 // hasRestarted reports whether the node of a victim is in the group with a new daemon.
 func (lk *link) hasRestarted(v *victim) bool {
 	return slices.ContainsFunc(lk.replica.View().Members, func(m cluster.Member) bool {

@@ -94,9 +94,7 @@ func (jn *joiner) advance() {
 
 // awaitRestart sets leaveAwaits.
 func (jn *joiner) awaitRestart() {
-	i := slices.IndexFunc(jn.state.victims, func(v victim) bool {
-		return v.reason == api.ReasonProcess && !v.fenceIssued && jn.engine.has(v.node)
-	})
+	i := slices.IndexFunc(jn.state.victims, func(v victim) bool { return jn.mayBeRestarting(&v) })
 	if i < 0 {
 		jn.restartSeenAt, jn.leaveAwaits = time.Time{}, 0
 		return
@@ -105,7 +103,7 @@ func (jn *joiner) awaitRestart() {
 		jn.restartSeenAt = jn.now
 	}
 	node, end := jn.state.victims[i].node, jn.restartSeenAt.Add(LeaveDelayLimit)
-	if !jn.leaveWanted || !jn.leave.Stopping || jn.sent.leave || !jn.now.Before(end) {
+	if !jn.leave.Stopping || !jn.now.Before(end) {
 		jn.leaveAwaits = 0
 		return
 	}
