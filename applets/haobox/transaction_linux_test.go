@@ -212,14 +212,16 @@ func TestTransaction_WhileRGManagersStart(t *testing.T) {
 func TestTransaction_WhileTheOwnerStarts(t *testing.T) {
 	t.Parallel()
 	c := startThree(t)
-	c.killManagers(c.n2)
-	c.n2.Write("/hold", "")
-	c.n2.Start("rgmanager", "-f")
-	awaitFile(t, c.n2, "/held")
+	c.killManagers(c.n2, c.n3)
+	c.n3.Write("/hold", "") // This makes the preflight wait.
+	c.n3.Start("rgmanager", "-f")
+	awaitFile(t, c.n3, "/held")
 
 	_, wait := c.beginApply(t, "/dies")
 	awaitFile(t, c.n2, "/run/haobox/change.json")
-	c.n2.release()
+	c.n2.Start("rgmanager", "-f")
+	c.n1.Await("n2 2 Online, rgmanager", "clustat")
+	c.n3.release()
 	if out := wait(); !strings.Contains(out, "its status check fails") {
 		t.Errorf("apply says:\n%s", out)
 	}
