@@ -54,7 +54,7 @@ type Service struct {
 
 // DownAfterFailure reports whether the service has failed and has not been started successfully since. A Plan assumes
 // that every start succeeds, so it says nothing reliable about such a service.
-func (s *Service) DownAfterFailure() bool { return s.State != ServiceStarted && s.Reason != "" }
+func (g *Service) DownAfterFailure() bool { return g.State != ServiceStarted && g.Reason != "" }
 
 // FailureMemory is how long a service must be without a failure for its count to begin again. Ours.
 const FailureMemory = time.Hour

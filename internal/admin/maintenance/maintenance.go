@@ -44,8 +44,8 @@ func askStatus(ctx context.Context, env platform.Env) (*api.Status, error) {
 }
 
 // BeginStandby puts a node on standby, and waits up to limit until its services run elsewhere. It fails if a service
-// is left on the node or fails on its way; the node is then on standby all the same. It does not wait for services that
-// were already down. If rgmanager could not save the decision, unsaved says so, with or without an error.
+// is left on the node or fails on its way; the node is then on standby all the same. It does not wait for services
+// that were already down. If rgmanager could not save the decision, unsaved says so, with or without an error.
 func BeginStandby(
 	ctx context.Context, env platform.Env, n *api.Node, limit time.Duration,
 ) (unsaved string, err error) {

@@ -44,7 +44,8 @@ func decode(t *testing.T, text string) *config.Config {
 func TestPreflight_WhileRGManagerStarts(t *testing.T) {
 	t.Parallel()
 	const services = `<rm><service name="web"><script name="s" file="/missing"/></service></rm>`
-	change := rollout.Candidate{Old: decode(t, oneNode), New: decode(t, strings.Replace(oneNode, "<rm/>", services, 1))}
+	next := strings.Replace(oneNode, "<rm/>", services, 1)
+	change := rollout.Candidate{Old: decode(t, oneNode), New: decode(t, next)}
 	n1 := cmdtest.Nodes(t, oneNode, "n1")[0]
 	env := platformtest.NewEnv(t).Env
 	env.FS = host.NewFS(n1.Root)
@@ -70,7 +71,8 @@ func TestPreflight_WhileRGManagerStarts(t *testing.T) {
 // Until rgmanager has checked its own node, it does not know which services are running. That does not mean "none".
 func TestExpect_WhileRGManagerStarts(t *testing.T) {
 	t.Parallel()
-	old := strings.Replace(oneNode, "<rm/>", `<rm><service name="web"><script name="s" file="/slow"/></service></rm>`, 1)
+	const services = `<rm><service name="web"><script name="s" file="/slow"/></service></rm>`
+	old := strings.Replace(oneNode, "<rm/>", services, 1)
 	n1 := cmdtest.Nodes(t, old, "n1")[0]
 	n1.Write("/slow", "#!/bin/sh\nwhile [ -e "+n1.Root+"/hold ]; do sleep 0.05; done\n")
 	n1.Write("/hold", "")

@@ -38,8 +38,8 @@ func (c Cluster) predict(ctx context.Context, st *api.Status, event, node string
 	return movesOf(st, plan, node), nil
 }
 
-// movesOf returns the moves of a plan for the loss of a node. A service that is down after a failure is not among those
-// that must run, although the plan may start it.
+// movesOf returns the moves of a plan for the loss of a node. A service that is down after a failure is not among
+// those that must run, although the plan may start it.
 func movesOf(st *api.Status, plan api.Plan, node string) moves {
 	m := moves{From: node}
 	var moving, stranded []string
