@@ -227,23 +227,45 @@ func TestTransaction_WhileTheOwnerStarts(t *testing.T) {
 	}
 }
 
-// A change that could not be verified is refused. Here no rgmanager knows what the owner has left running.
+// A change that could not be verified is refused.
 func TestTransaction_WhileServicesAreUnknown(t *testing.T) {
 	t.Parallel()
+	c := startWithUnknownService(t)
+	broken := strings.Replace(c.conf, "/good", "/dies", 1)
+	c.n1.run(1, broken, "apply -", "rgmanager is still starting on n2")
+	// The members cannot name a service either, but a node without rgmanager must not conclude that none is running.
+	c.killManagers(c.n1, c.n3)
+	c.n1.run(1, broken, "apply -", "rgmanager does not run on n1")
+	c.n2.release()
+	if got := inForce(c.n1, c.n2, c.n3); !strings.Contains(got, "/good") {
+		t.Errorf("after the refusals:\n%s", got)
+	}
+}
+
+func TestTransaction_ForcedWhileServicesAreUnknown(t *testing.T) {
+	t.Parallel()
+	c := startWithUnknownService(t)
+	c.n1.run(0, strings.Replace(c.conf, "/good", "/slow", 1), "apply - --force",
+		"warning: find out which services are running: rgmanager is still starting on n2")
+	c.n2.release()
+	if got := inForce(c.n1, c.n2, c.n3); !strings.Contains(got, "/slow") {
+		t.Errorf("after the forced change:\n%s", got)
+	}
+}
+
+// startWithUnknownService starts a cluster in which no rgmanager knows what n2 has left running, until n2 is released.
+func startWithUnknownService(t *testing.T) threeNodes {
+	t.Helper()
 	c := startThree(t)
 	all := []changeable{c.n1, c.n2, c.n3}
 	c.killManagers(all...)
 	c.n2.Write("/hold", "")
 	for _, n := range all {
-		n.Start("rgmanager", "-f")
+		c.rgmanager[n.Name] = n.Start("rgmanager", "-f")
 	}
 	awaitFile(t, c.n2, "/held")
 	c.n1.Await("n1 1 Online, Local, rgmanager n2 2 Online n3 3 Online, rgmanager", "clustat")
-	c.n1.run(1, strings.Replace(c.conf, "/good", "/dies", 1), "apply -", "rgmanager is still starting on n2")
-	c.n2.release()
-	if got := inForce(all...); !strings.Contains(got, "/good") {
-		t.Errorf("after the refusal:\n%s", got)
-	}
+	return c
 }
 
 // killManagers kills rgmanager on some nodes, and waits until it is gone. The service keeps running.
