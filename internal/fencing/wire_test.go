@@ -403,6 +403,7 @@ func TestTurn(t *testing.T) {
 			12 * time.Second},
 		{"and the higher three", victim{reason: api.ReasonNode}, 0, false, 18 * time.Second},
 		{"there is no race with a dead daemon", victim{reason: api.ReasonProcess}, 0, true, 0},
+		{"so its retries wait for no turn", victim{reason: api.ReasonProcess}, 7 * time.Second, true, 0},
 	} {
 		ok, next := cfg.mayStart(&tc.v, base, base.Add(tc.at))
 		if ok != tc.want || next.Sub(base) != tc.next {
