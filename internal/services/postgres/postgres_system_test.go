@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -88,8 +89,11 @@ func newNode(t *testing.T, id int) *testNode {
 	return n
 }
 
-// restartManager forgets what the agent remembers.
+// restartManager forgets what the agent remembers. The old agent's session stays open until the test ends. Otherwise
+// the garbage collector would close it at a random moment, and free a connection slot that the test counts as taken.
 func (n *testNode) restartManager() {
+	old := n.agent
+	n.t.Cleanup(func() { runtime.KeepAlive(old) })
 	n.agent = Agent(agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: true})
 }
 
