@@ -47,8 +47,9 @@ const (
 	// first word. It takes about 3 s on an idle machine; the rest is for a
 	// busy one and a large initial file system.
 	bootLimit = 120 * time.Second
-	// offLimit bounds the time from the last command's end to power off.
-	offLimit = 30 * time.Second
+	// endLimit bounds the waits at the end of a run: for the guest's last
+	// frame, and for the output of the emulator.
+	endLimit = 30 * time.Second
 	// slackLimit is added to a command's own limit, which the guest enforces.
 	slackLimit = 30 * time.Second
 	// memoryBase is the guest's memory in MiB for kernel and programs;
@@ -122,6 +123,10 @@ type Report struct {
 // command was run, however it ended; otherwise it has the end of the guest's
 // console. A guest that dies before its first command is booted again, at most
 // bootTries times in all; Config.Again hears of it.
+//
+// The emulator is killed after the last command, because an emulated guest may
+// hang while it powers off. A command that writes to a disk must therefore sync
+// or unmount it.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
 	return retry(ctx, bootTries, cfg.Again, func() (*Report, error) { return run(ctx, cfg) })
 }
@@ -176,7 +181,7 @@ func run(ctx context.Context, cfg Config) (*Report, error) {
 	args = append(args, cfg.Emulator...)
 	cmd := exec.CommandContext(ctx, cfg.Arch.qemu, args...)
 	cmd.Stdout, cmd.Stderr = console, console
-	cmd.WaitDelay = offLimit
+	cmd.WaitDelay = endLimit
 	start := time.Now()
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start the emulator: %w", err)
@@ -186,18 +191,8 @@ func run(ctx context.Context, cfg Config) (*Report, error) {
 
 	s := &session{cfg: cfg, report: &Report{Results: make([]Result, len(cfg.Commands))}, start: start}
 	runErr := s.follow(listener)
-	if runErr != nil {
-		cancel()
-	}
-	select {
-	case <-exited:
-	case <-time.After(offLimit):
-		cancel()
-		<-exited
-		if runErr == nil {
-			runErr = fmt.Errorf("the guest did not power off within %v", offLimit)
-		}
-	}
+	cancel()
+	<-exited
 	s.report.Total = time.Since(start)
 	if runErr != nil {
 		text, _ := os.ReadFile(filepath.Join(dir, "console"))
@@ -272,7 +267,7 @@ func (s *session) follow(l net.Listener) error {
 		default:
 			return fmt.Errorf("frame of unknown kind %q", f.Kind)
 		}
-		limit = offLimit
+		limit = endLimit
 		if next < len(s.cfg.Commands) {
 			limit = s.cfg.Commands[next].Limit + slackLimit
 		}

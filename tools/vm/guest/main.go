@@ -51,7 +51,6 @@ func first() {
 	if err := second(); err != nil {
 		fmt.Fprintln(os.Stderr, "guest:", err)
 	}
-	unix.Sync()
 	err := unix.Reboot(unix.LINUX_REBOOT_CMD_POWER_OFF)
 	fmt.Fprintln(os.Stderr, "guest: power off:", err)
 	select {}

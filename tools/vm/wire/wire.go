@@ -61,6 +61,6 @@ const (
 	Exit = "exit"
 	// Fault: the guest cannot go on, Text says why.
 	Fault = "fault"
-	// Done: the guest powers off.
+	// Done: all commands have ended, so the host may kill the emulator.
 	Done = "done"
 )
