@@ -206,7 +206,7 @@ func (o *options) run(ctx context.Context, args []string) (int, error) {
 }
 
 func times(r *boot.Report) string {
-	return fmt.Sprintf("kernel %s: ready after %.1f s, off after %.1f s",
+	return fmt.Sprintf("kernel %s: ready after %.1f s, done after %.1f s",
 		r.Release, r.Boot.Seconds(), r.Total.Seconds())
 }
 

@@ -115,7 +115,7 @@ type Report struct {
 	Results []Result
 	// Release is the guest's kernel.
 	Release string
-	// Boot is the time to the first command, Total that to power off.
+	// Boot is the time to the first command, Total that to the end of the emulator.
 	Boot, Total time.Duration
 }
 
