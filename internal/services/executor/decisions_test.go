@@ -18,7 +18,7 @@ import (
 
 // released is the newest version that a release has: what is decided by it must
 // not change any more. Raise it with each release; 0 means that there has been none.
-const released = 5
+const released = 6
 
 // recorded are the scenarios that are recorded: together they have every kind of
 // message and most decisions.
