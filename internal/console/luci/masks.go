@@ -27,6 +27,11 @@ func (r *clusterScope) maskOf(place, secret string) string {
 	return masked + "#" + r.s.sign("", fmt.Sprintf("mask %q %q %q", r.c.name, place, secret))[:length]
 }
 
+// maskOfComment returns the comment that stands for another. XML allows no two hyphens in a row there.
+func (r *clusterScope) maskOfComment(text string) string {
+	return "<!-- " + strings.ReplaceAll(r.maskOf("comment", text), "--", "-_") + " -->"
+}
+
 // maskValues masks the attributes of doc that have a secret, and returns their values by their masks.
 func (r *clusterScope) maskValues(doc *xmldoc.Document, tagged bool) map[string]string {
 	hide, values := config.RedactorOf(doc, r.state.conf.Doc), map[string]string{}
@@ -55,7 +60,7 @@ func (r *clusterScope) maskedText(doc *xmldoc.Document) string {
 		if !tagged {
 			return "<!-- " + masked + " -->"
 		}
-		return "<!-- " + r.maskOf("comment", text) + " -->"
+		return r.maskOfComment(text)
 	})
 }
 
@@ -93,7 +98,7 @@ func (r *clusterScope) unmaskFrom(text string, sources ...*xmldoc.Document) (*xm
 	comments, values, plain := map[string]string{}, map[string]string{}, map[string]bool{}
 	for _, source := range sources {
 		for _, c := range comment.FindAllString(webapi.XML(source), -1) {
-			comments["<!-- "+r.maskOf("comment", c)+" -->"] = c
+			comments[r.maskOfComment(c)] = c
 		}
 		source.Root.Walk(func(e *xmldoc.Element) {
 			for _, a := range e.Attrs {
