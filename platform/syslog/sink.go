@@ -247,10 +247,11 @@ type socket struct {
 	rest   []byte // of a line that a stream took in part
 }
 
+// dial connects to a local socket, or returns nil. It has no time limit, because the kernel accepts or refuses such a
+// connection at once, even if the listener hangs. A limit could only expire while this process has no processor, and
+// the caller would then conclude that there is no such log.
 func dial(network, path string) *socket {
-	// A local connection is there at once or not at all; the limit is for
-	// systems where it may wait.
-	c, err := net.DialTimeout(network, path, endLimit)
+	c, err := net.Dial(network, path)
 	if err != nil {
 		return nil
 	}
