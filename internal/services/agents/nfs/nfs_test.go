@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -343,6 +345,65 @@ func TestNFS_Reclaimers(t *testing.T) {
 	}
 	if got := reclaimers(&agents.Call{Env: n.Env.Env}); !slices.Equal(got, []string{"610022"}) {
 		t.Errorf("got %q", got)
+	}
+}
+
+// TestNFS_RecordAfterGrace: a client that could not be recorded during the grace period is recorded later, and the log
+// says both. The VM case nfs-server-moves has the real Python and the real database.
+func TestNFS_RecordAfterGrace(t *testing.T) {
+	t.Parallel()
+	const warning, cured, lost = "would lose their locks", "are recorded now", "will lose their locks"
+	for _, tc := range []struct {
+		name string
+		// failures is how often Python fails. With stops, the server is stopped during the last of them.
+		failures int
+		stops    bool
+		log      []string
+		status   int
+	}{
+		{name: "at once"},
+		{name: "after three failures", failures: 3, log: []string{warning, cured}},
+		{name: "the server stops meanwhile", failures: 3, stops: true, log: []string{warning}},
+		{name: "never", failures: math.MaxInt, log: []string{warning, lost}, status: agents.Generic},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			n := newNFSNode(t)
+			agentstest.Write(t, n.Env, version4Grace, "N\n")
+			agentstest.Write(t, n.Env, nfsControl+"/clients/1/info", "\nname: \"a\"\nminor version: 0\n")
+			agentstest.Write(t, n.Env, nfsControl+"/clients/1/states", "open")
+			agentstest.Write(t, n.Env, "sbin/python3", "x")
+			calls, recorded := 0, ""
+			n.Runner.Programs["python3"] = platformtest.Program{Do: func(
+				_ context.Context, cmd platform.Cmd,
+			) (platform.Result, error) {
+				agentstest.Write(t, n.Env, version4Grace, "Y\n")
+				if calls++; calls > tc.failures {
+					recorded += cmd.Args[len(cmd.Args)-1]
+					return platform.Result{}, nil
+				}
+				if tc.stops && calls == tc.failures {
+					return platform.Result{ExitCode: 1}, os.RemoveAll(n.Root + nfsControl + "/clients/1")
+				}
+				return platform.Result{ExitCode: 1}, nil
+			}}
+			a := Server(n.machine)
+			c, err := a.NewCallFor(n.Env.Env, recordAction, 0, "nfs", nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := a.Do(t.Context(), c); got != tc.status {
+				t.Errorf("status %d, want %d", got, tc.status)
+			}
+			if want := tc.status == agents.OK && !tc.stops; (recorded == "61") != want {
+				t.Errorf("recorded %q after %d calls", recorded, calls)
+			}
+			log := fmt.Sprint(n.Log)
+			got := regexp.MustCompile(warning+"|"+cured+"|"+lost).FindAllString(log, -1)
+			if !slices.Equal(got, tc.log) {
+				t.Errorf("the log has %q, want %q:\n%s", got, tc.log, log)
+			}
+		})
 	}
 }
 

@@ -3,6 +3,7 @@ package nfs
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,6 +23,8 @@ const (
 	version4Grace = nfsControl + "/v4_end_grace"
 	// recordInterval is the time between two checks of the clients. Our choice.
 	recordInterval = time.Second
+	// recordRetry is the pause after a failure. Our choice: the usual cause is an overloaded node.
+	recordRetry = 10 * time.Second
 	// recordLimit is the kernel's longest grace period, an hour, which it may double.
 	recordLimit = 2 * time.Hour
 )
@@ -48,8 +51,9 @@ func watchReclaims(ctx context.Context, c *agents.Call) {
 		return
 	}
 	p, err := c.Env.Runner.Start(context.WithoutCancel(ctx), platform.Cmd{
-		Path: agents.SelfProgram, Args: []string{"nfsserver.sh", recordAction}, Limit: recordLimit,
-		Env: []string{agents.InstanceVariable + "nfsserver:" + recordAction},
+		Path: agents.SelfProgram, Args: []string{"nfsserver.sh", recordAction},
+		Limit: recordLimit + nfsLimit + 2*agents.QueryLimit, // Its last attempt begins after recordLimit.
+		Env:   []string{agents.InstanceVariable + "nfsserver:" + recordAction},
 	})
 	if err != nil {
 		c.Errorf("Clients of NFS version 4.0 will lose their locks in the next move: %v", err)
@@ -76,42 +80,57 @@ func reclaimers(c *agents.Call) (ids []string) {
 	return ids
 }
 
-// recordReclaims is the action recordAction.
-func (n nfsd) recordReclaims(ctx context.Context, c *agents.Call) (err error) {
+// recordReclaims is the action recordAction. It ends after the grace period, once all clients are recorded. A failure
+// does not end it, because a client that is recorded at any time before the next move keeps its locks.
+func (n nfsd) recordReclaims(ctx context.Context, c *agents.Call) error {
+	recorded := map[string]bool{}
+	end, pause, failed := c.Env.Clock.Now().Add(recordLimit), recordInterval, false
+	for {
+		giveUp := c.Sleep(ctx, pause) != nil || c.Env.Clock.Now().After(end)
+		graceOver, before := !inVersion4Grace(c), len(recorded)
+		// The lock keeps a stop from unmounting the database meanwhile.
+		err := n.withLock(ctx, c, func() error { return recordClients(ctx, c, recorded) })
+		switch {
+		case err != nil && giveUp:
+			return fmt.Errorf("clients of NFS version 4.0 will lose their locks in the next move: "+
+				"add them to nfsdcld's database: %w", err)
+		case err != nil:
+			if !failed {
+				c.Errorf("Clients of NFS version 4.0 would lose their locks in a move now, trying again every %v: "+
+					"add them to nfsdcld's database: %v", recordRetry, err)
+			}
+			pause, failed = recordRetry, true
+			continue
+		case failed && len(recorded) > before:
+			c.Noticef("Clients of NFS version 4.0 are recorded now, and will keep their locks in a move")
+		}
+		if graceOver || giveUp {
+			return nil
+		}
+		pause, failed = recordInterval, false
+	}
+}
+
+// recordClients adds the clients that are not in recorded yet to nfsdcld's database, and then to recorded.
+func recordClients(ctx context.Context, c *agents.Call, recorded map[string]bool) error {
+	ids := slices.DeleteFunc(reclaimers(c), func(id string) bool { return recorded[id] })
+	if len(ids) == 0 {
+		return nil
+	}
 	python := "python3"
 	if _, err := c.Find(python); err != nil && c.Exists("/usr/libexec/platform-python") {
 		python = "/usr/libexec/platform-python" // RHEL 8
 	}
-	done := map[string]bool{}
-	for end, last := c.Env.Clock.Now().Add(recordLimit), false; !last; {
-		interrupted := c.Sleep(ctx, recordInterval)
-		last = interrupted != nil || !inVersion4Grace(c) || c.Env.Clock.Now().After(end)
-		// The lock keeps a stop from unmounting the database meanwhile.
-		err = n.withLock(ctx, c, func() error {
-			var ids []string
-			for _, id := range reclaimers(c) {
-				if !done[id] {
-					ids = append(ids, id)
-				}
-			}
-			if len(ids) == 0 {
-				return nil
-			}
-			database := c.Env.FS.Path(varNFS + "/" + clientDaemon + "/main.sqlite")
-			o, err := c.Exec(ctx, agents.QueryLimit, python,
-				append([]string{"-I", "-c", recordProgram, database}, ids...)...)
-			if err == nil && !o.OK() {
-				err = fmt.Errorf("%s: %s", python, o.Summary())
-			}
-			for _, id := range ids {
-				done[id] = err == nil
-			}
-			return err
-		})
-	}
+	database := c.Env.FS.Path(varNFS + "/" + clientDaemon + "/main.sqlite")
+	o, err := c.Exec(ctx, agents.QueryLimit, python, append([]string{"-I", "-c", recordProgram, database}, ids...)...)
 	if err != nil {
-		return fmt.Errorf("clients of NFS version 4.0 will lose their locks in the next move: "+
-			"add them to nfsdcld's database: %w", err)
+		return err
+	}
+	if !o.OK() {
+		return fmt.Errorf("%s: %s", python, o.Summary())
+	}
+	for _, id := range ids {
+		recorded[id] = true
 	}
 	return nil
 }
