@@ -56,6 +56,12 @@ type Service struct {
 // that every start succeeds, so it says nothing reliable about such a service.
 func (g *Service) DownAfterFailure() bool { return g.State != ServiceStarted && g.Reason != "" }
 
+// FailedOn reports whether the service could not be stopped on a node, so that part of it may still be running there.
+// That holds whether or not the node is online. Once the node is proven off, the service is no longer failed.
+func (g *Service) FailedOn(node cluster.NodeID) bool {
+	return g.State == ServiceFailed && g.LastOwner == node
+}
+
 // FailureMemory is how long a service must be without a failure for its count to begin again. Ours.
 const FailureMemory = time.Hour
 

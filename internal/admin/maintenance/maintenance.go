@@ -123,7 +123,7 @@ func (e evacuation) await(ctx context.Context, env platform.Env, limit time.Dura
 	for _, s := range st.Services {
 		name := strings.TrimPrefix(s.Name, "service:")
 		switch {
-		case e.node.Online && s.State == api.ServiceFailed && s.LastOwner == e.node.ID:
+		case s.FailedOn(e.node.ID):
 			return fmt.Errorf(`%s is on standby, but %s has failed there, and part of it may still be running: `+
 				`clean up, then run "haobox service stop %[2]s"`, e.node.Name, name)
 		case e.broke(s):

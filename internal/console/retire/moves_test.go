@@ -3,6 +3,7 @@
 package retire
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -28,5 +29,21 @@ func TestMovesOf_LeavesOutWhatIsDown(t *testing.T) {
 	want := []string{"service:spare@n1", "service:web"}
 	if diff := cmp.Diff(want, movesOf(st, plan, "n2").Services); diff != "" {
 		t.Errorf("the services to wait for (-want +got):\n%s", diff)
+	}
+}
+
+// A node that has left in order is not fenced, so nothing has ended a service that could not be stopped there.
+func TestPlanMoves_FailedOnOfflineNode(t *testing.T) {
+	t.Parallel()
+	st := &api.Status{
+		Nodes:    []api.Node{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
+		Services: []api.Service{{Name: "service:web", State: api.ServiceFailed, LastOwner: 2}},
+	}
+	if _, err := (Cluster{}).planMoves(t.Context(), st, st.Node("n1")); err != nil {
+		t.Errorf("another node: %v", err)
+	}
+	_, err := Cluster{}.planMoves(t.Context(), st, st.Node("n2"))
+	if err == nil || !strings.Contains(err.Error(), "web has failed on n2") {
+		t.Errorf("the node of the failure: %v", err)
 	}
 }

@@ -311,7 +311,7 @@ func (c Cluster) planMoves(ctx context.Context, st *api.Status, node *api.Node) 
 	}
 	for _, s := range st.Services {
 		name := status.Short(s.Name)
-		if node.Online && s.State == api.ServiceFailed && s.LastOwner == node.ID {
+		if s.FailedOn(node.ID) {
 			return nil, fmt.Errorf(`%s has failed on %s, and part of it may still run there: `+
 				`clean up, then run "haobox service stop %[1]s"`, name, node.Name)
 		}

@@ -193,3 +193,20 @@ func TestDestroy(t *testing.T) {
 		t.Error("the key is still there")
 	}
 }
+
+// A node that is gone is not known to be off. So what could not be stopped there may still be running until the node
+// is fenced.
+func TestStandby_OfflineNodeWithFailedService(t *testing.T) {
+	t.Parallel()
+	nodes := start(t, conf(3, "n1"), 3)
+	n1, n3 := nodes[0], nodes[2]
+	await(t, n1, "node list", `^0: .* n3 3 1 online \D*web$`)
+	n3.Jam("web")
+	const failed = `^1: .*n3 is on standby, but web has failed there`
+	await(t, n1, "node standby n3", failed) // web stays until another node has said that it can run it.
+	n3.Crash()
+	await(t, n1, "node list", `^0: .* n3 3 1 offline`)
+	expect(t, n1, "node standby n3", failed)
+	await(t, n1, "fence confirm n3 --yes", `^0: .*n3 counts as off`)
+	await(t, n1, "node standby n3", `^0: .*runs no services`)
+}
