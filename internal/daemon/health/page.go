@@ -268,6 +268,7 @@ func (p *Page) judgeFencing(f Facts) {
 		if n.State != api.NodeVictim || f.Fenced != nil {
 			continue
 		}
+		starting := f.RGManager != nil || !p.Complete // A cluster that starts fences no node that it has never seen.
 		switch last, tried := f.lastAttempt(n); {
 		case !p.Quorate:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
@@ -278,14 +279,14 @@ func (p *Page) judgeFencing(f Facts) {
 		case n.Moving && !tried:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
 				n.Name+" is moving to another host, and fencing waits up to a minute for its arrival", "")
-		case tried && last.Code == api.CodeNoMethod:
+		case tried && last.Code == api.CodeNoMethod, !starting && f.lacksFenceMethod(n.Name):
 			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name,
 				n.Name+" is missing and has no fencing, so no service of it starts elsewhere", confirmOff(n.Name))
 		case tried && !last.OK:
 			text := fmt.Sprintf("%s could not be fenced: %s (attempts: %d)",
 				n.Name, cmp.Or(last.Detail, last.Code.String()), max(last.Attempts, 1))
 			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name, text, confirmOff(n.Name))
-		case f.RGManager != nil || !p.Complete: // The cluster is starting, and fences no node that it has never seen.
+		case starting:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is not known to be off",
 				`if it stays away, `+startCluster(n.Name)+`, or go on without it with "haobox start --alone"`)
 		default:

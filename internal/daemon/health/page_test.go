@@ -59,6 +59,10 @@ func TestJudge(t *testing.T) {
 	}{
 		{"all is well", func(*Facts) {}, api.LevelGood},
 		{"a node is being fenced", victim, api.LevelBad},
+		{"it has no fence method, and fenced has not tried yet", func(f *Facts) {
+			victim(f)
+			f.Proofs[1] = api.ProofStatus{Name: "CNODE2"}
+		}, api.LevelBad},
 		{"it cannot be fenced", func(f *Facts) {
 			victim(f)
 			f.History = []api.FenceOp{{Node: 2, OK: true, End: now.Add(-time.Hour)},

@@ -20,6 +20,12 @@ const (
 // proven reports whether the others could fence a node, as far as a proof shows it.
 func (f Facts) proven(node string) bool { return f.proofOf(node).Proven() }
 
+// lacksFenceMethod reports whether fenced says that a node has no fence method.
+func (f Facts) lacksFenceMethod(node string) bool {
+	s := f.proofOf(node)
+	return s.Name == node && !s.HasMethods
+}
+
 // judgeProofs adds at most one problem for each node. Only a missing method and a failure concern a node that is away.
 func (p *Page) judgeProofs(f Facts) {
 	for _, s := range f.Proofs {
