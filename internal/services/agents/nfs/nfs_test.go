@@ -349,7 +349,7 @@ func TestNFS_Reclaimers(t *testing.T) {
 }
 
 // TestNFS_RecordAfterGrace: a client that could not be recorded during the grace period is recorded later, and the log
-// says both. The VM case nfs-server-moves has the real Python and the real database.
+// says both. The VM case nfs-recorded-late has the real Python and the real database.
 func TestNFS_RecordAfterGrace(t *testing.T) {
 	t.Parallel()
 	const warning, cured, lost = "would lose their locks", "are recorded now", "will lose their locks"
