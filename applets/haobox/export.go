@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/pacemaker"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -39,6 +40,9 @@ func (fc fileCommands) export() *cli.Command {
 			}
 			text, err := pacemaker.Export(conf, c.String("to"), pacemaker.Options{
 				Secrets: c.Bool("secrets"), OnlyFencing: c.Bool("only-fencing"), OCF: localnode.OCF(c.Context, fc.env),
+				Switches: func(agent string) config.FenceSwitches {
+					return runner.Switches(c.Context, fc.env, agent, runner.MetadataLimit)
+				},
 			})
 			switch {
 			case errors.Is(err, pacemaker.ErrFormat):

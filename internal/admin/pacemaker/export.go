@@ -50,6 +50,8 @@ type Options struct {
 	OnlyFencing bool
 	// OCF returns the metadata of an agent, or nil if that is unknown. It may be nil itself.
 	OCF func(resource.OCFAgent) *resource.Rule
+	// Switches returns the options that a fence agent must not get with a false value. It may be nil.
+	Switches func(agent string) config.FenceSwitches
 }
 
 // Export returns the configuration in a format.
@@ -247,9 +249,19 @@ func (x *exporter) switchesOnAgain(m config.Method, device string) bool {
 	return slices.ContainsFunc(m.Devices, func(d config.Device) bool { return d.Name == device && x.switchesOn(d) })
 }
 
+// passed returns the options of a node's device without the false switches, which fenced would leave out too.
+func (x *exporter) passed(d config.Device, fd config.FenceDevice) config.FenceOptions {
+	return config.FenceOptions(slices.Concat(d.Args, fd.Args)).WithoutFalseSwitches(func() config.FenceSwitches {
+		if x.Switches == nil {
+			return config.ParseFenceSwitches(fd.Agent, "")
+		}
+		return x.Switches(fd.Agent)
+	})
+}
+
 // resource finds or makes the resource for a node's device.
 func (x *exporter) resource(n config.Node, d config.Device, fd config.FenceDevice, again bool) *stonith {
-	options := config.FenceOptions(slices.Concat(d.Args, fd.Args))
+	options := x.passed(d, fd)
 	plug := options.Plug()
 	var params []config.Arg
 	seen := map[string]int{}
@@ -711,10 +723,10 @@ func (x *exporter) dlmMethod(n config.Node, m config.Method) (out []dlmLine) {
 		}
 		// The fence device's are the last that agents get from fenced, and count;
 		// those of the connection are from dlm_controld.
-		own := slices.DeleteFunc(slices.Clone(d.Args), func(a config.Arg) bool {
+		own := slices.DeleteFunc(x.passed(d, fd), func(a config.Arg) bool {
 			return slices.ContainsFunc(fd.Args, func(b config.Arg) bool { return a.Name == b.Name })
 		})
-		args, ok := x.dlmWords(fd.Args, d.Name)
+		args, ok := x.dlmWords(x.passed(config.Device{}, fd), d.Name)
 		node, ok2 := x.dlmWords(own, d.Name)
 		if !ok || !ok2 {
 			x.note("node %s, method %s is left out: a value of the fence device %s has a blank, "+

@@ -225,3 +225,23 @@ func TestExport_Qdisk(t *testing.T) {
 		}
 	}
 }
+
+// TestExport_FalseSwitch: Pacemaker and dlm_controld would pass it on, and fence_virsh would take it as true.
+func TestExport_FalseSwitch(t *testing.T) {
+	t.Parallel()
+	doc, err := config.Parse("c",
+		[]byte(`<cluster name="c" config_version="1"><clusternodes><clusternode name="n" nodeid="1"><fence>
+		<method name="m"><device name="kvm" port="1" missing_as_off="1" ssl_insecure="no" delay="0"/></method></fence>
+		</clusternode></clusternodes>
+		<fencedevices><fencedevice name="kvm" agent="fence_virsh" missing_as_off="0"/></fencedevices></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, format := range Formats() {
+		got, err := Export(config.Decode(doc), format, Options{})
+		if err != nil || strings.Contains(got, "missing_as_off") || strings.Contains(got, "ssl_insecure") ||
+			!strings.Contains(got, "delay") {
+			t.Errorf("%s: %v\n%s", format, err, got)
+		}
+	}
+}

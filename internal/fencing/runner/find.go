@@ -10,11 +10,21 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
+
+// runningProgram is this program, even after its file was replaced.
+const runningProgram = "/proc/self/exe"
+
+// installedProgram returns the path that this program had at first. After an update, the next release is there.
+var installedProgram = sync.OnceValue(func() string {
+	file, _ := os.Executable() // Without it, fewer agents count as ours.
+	return file
+})
 
 // Find returns the program of an agent. A path is taken as it is. A name is looked up in PATH, and then where
 // distributions keep fence agents. An agent of this binary is the running program itself, if it has no file or only
@@ -28,6 +38,22 @@ func Find(env platform.Env, agent string) (file string, err error) {
 func Installed(env platform.Env, agent string) bool {
 	_, err := search(env, agent, env.FS.Path)
 	return err == nil
+}
+
+// IsBuiltin reports whether [Find] leads to one of our own agents. The name does not tell: distributions have a
+// fence_zvmip too, and a site may have a script of that name.
+func IsBuiltin(env platform.Env, agent string) bool {
+	if !config.FenceAgentNamed(agent).Builtin {
+		return false
+	}
+	file, err := Find(env, agent)
+	return err == nil && (sameFile(file, installedProgram()) || sameFile(file, runningProgram))
+}
+
+func sameFile(a, b string) bool {
+	x, errX := os.Stat(a)
+	y, errY := os.Stat(b)
+	return errX == nil && errY == nil && os.SameFile(x, y)
 }
 
 // search is Find. realPath says where a path of cluster.conf or of PATH is.
@@ -60,7 +86,7 @@ func search(env platform.Env, agent string, realPath func(string) string) (strin
 		}
 	}
 	if config.FenceAgentNamed(agent).Builtin && errors.Is(why, os.ErrNotExist) {
-		return "/proc/self/exe", nil
+		return runningProgram, nil
 	}
 	return "", why
 }

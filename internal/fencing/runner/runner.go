@@ -23,6 +23,9 @@ const (
 	// killGrace is the time from SIGTERM to SIGKILL of an agent beyond its limit:
 	// ours, enough to log out of a device.
 	killGrace = 2 * time.Second
+	// switchesLimit is how long the run of an agent waits for its metadata. Ours: less than the 5 s that the winner
+	// of a fence race has beyond the token timeout.
+	switchesLimit = 3 * time.Second
 	// maxLines and maxLine bound what is shown of an agent's output; the rest is
 	// read and thrown away, so that no agent ever waits for a reader.
 	maxLines = 100
@@ -84,7 +87,7 @@ func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 	}
 	out := &output{hide: s.Hide, name: path.Base(s.Agent), debugf: r.Debugf}
 	res, err := r.Env.Runner.Run(ctx,
-		platform.Cmd{Path: file, Args: []string{s.Agent}, Stdin: bytes.NewReader(s.Stdin),
+		platform.Cmd{Path: file, Args: []string{s.Agent}, Stdin: bytes.NewReader(r.input(ctx, s)),
 			Stdout: out, Stderr: out, Limit: s.Limit, Grace: killGrace, Contained: true})
 	out.end()
 	switch {
@@ -116,6 +119,20 @@ func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 		ev.Detail += " (maybe for lack of rights: haobox-agents.service is not running)"
 	}
 	return ev
+}
+
+// input returns what an agent reads: Stdin without the false values that it might take as true.
+func (r Runner) input(ctx context.Context, s method.Start) (in []byte) {
+	var options config.FenceOptions
+	for line := range strings.Lines(string(s.Stdin)) {
+		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
+		options = append(options, config.Arg{Name: name, Value: value})
+	}
+	lookUp := func() config.FenceSwitches { return Switches(ctx, r.Env, s.Agent, switchesLimit) }
+	for _, a := range options.WithoutFalseSwitches(lookUp) {
+		in = append(in, a.Name+"="+a.Value+"\n"...)
+	}
+	return in
 }
 
 // RunAll runs the agents of a run, one after the other, until it is done.

@@ -157,3 +157,25 @@ func TestFind(t *testing.T) {
 		}
 	}
 }
+
+// TestIsBuiltin: the file decides, and not the name.
+func TestIsBuiltin(t *testing.T) {
+	t.Parallel()
+	env, dir := platformtest.NewEnv(t), t.TempDir()
+	env.Vars["PATH"] = dir
+	err := errors.Join(
+		os.Symlink(installedProgram(), dir+"/fence_libvirt"), os.Symlink(installedProgram(), dir+"/fence_a"),
+		os.WriteFile(dir+"/fence_zvmip", []byte("#!/usr/bin/python3\n"), 0o755),
+		os.WriteFile(dir+"/fence_zvm", []byte("#!/bin/sh\n"), 0o755))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for agent, want := range map[string]bool{
+		"fence_ibmz": true, "fence_libvirt": true, dir + "/fence_libvirt": true, "fence_zvmip": true,
+		dir + "/fence_zvmip": false, "fence_zvm": false, dir + "/fence_ibmz": false, "fence_a": false,
+	} {
+		if got := IsBuiltin(env.Env, agent); got != want {
+			t.Errorf("IsBuiltin(%q) = %v", agent, got)
+		}
+	}
+}

@@ -10,26 +10,15 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
-	"os"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
-	"github.com/haobox/haobox/platform"
-)
-
-const (
-	// metadataLimit bounds an agent that is asked for its metadata. Ours: Python needs seconds on a busy machine.
-	metadataLimit = 30 * time.Second
-	// maxProgram is how many bytes of an agent's file are read, and maxMetadata how many of its metadata. Ours.
-	maxProgram  = 16 << 20
-	maxMetadata = 1 << 20
 )
 
 // AskStatus is Run for the action status, but only if the agent is known to understand it: one that
@@ -39,7 +28,8 @@ func (r Runner) AskStatus(ctx context.Context, s method.Start) method.Ended {
 	if err != nil || config.FenceAgentNamed(s.Agent).Builtin {
 		return r.Run(ctx, s)
 	}
-	declared, err := r.declaredActions(ctx, file, s.Agent)
+	metadata, err := askMetadata(ctx, r.Env, file, s.Agent, MetadataLimit)
+	declared := declaredActions(metadata)
 	why := " does not declare the action status in its metadata, so it is not run"
 	switch {
 	case err != nil:
@@ -57,34 +47,13 @@ func (r Runner) AskStatus(ctx context.Context, s method.Start) method.Ended {
 	return method.Ended{ID: s.ID, Exit: -1, Failure: method.NotAsked, Detail: path.Base(s.Agent) + why}
 }
 
-// declaredActions returns the actions in an agent's metadata. A script may do its one job however it is called, so
-// the agent runs only if its file holds metadata, or uses the library of fence-agents, which prints them.
-func (r Runner) declaredActions(ctx context.Context, file, agent string) (names []string, err error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, nil // The sandbox may hide what haobox-agents.service can run.
-	}
-	defer f.Close()
-	text, _ := io.ReadAll(io.LimitReader(f, maxProgram)) // A part can only lack the marks.
-	if !bytes.Contains(text, []byte("<resource-agent")) && !bytes.Contains(text, []byte("\nfrom fencing import ")) {
-		return nil, nil
-	}
-	out := platform.Head{Limit: maxMetadata}
-	res, err := r.Env.Runner.Run(ctx, platform.Cmd{Path: file, Args: []string{agent, "-o", "metadata"},
-		Stdin: strings.NewReader("action=metadata\n"), Stdout: &out, Limit: metadataLimit, Grace: killGrace,
-		Contained: true})
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("ask %s for its metadata: %w", agent, err)
-	case !res.OK():
-		return nil, fmt.Errorf(`%s does not print its metadata: run "%[1]s -o metadata" to see why`, agent)
-	}
+// declaredActions returns the actions in an agent's metadata.
+func declaredActions(metadata string) (names []string) {
 	// Not a parser: in a sandbox, the agent's warnings are mixed in.
-	for _, m := range regexp.MustCompile(`<action\s[^>]*\bname=["']([a-z]+)["']`).
-		FindAllStringSubmatch(out.String(), -1) {
+	for _, m := range regexp.MustCompile(`<action\s[^>]*\bname=["']([a-z]+)["']`).FindAllStringSubmatch(metadata, -1) {
 		names = append(names, m[1])
 	}
-	return names, nil
+	return names
 }
 
 // PasswordID returns the password ID of [fencing.Login] for a third-party agent, or "" if the agent gets no password.
