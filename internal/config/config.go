@@ -263,6 +263,8 @@ type FenceDaemon struct {
 	RetryMax time.Duration
 	// Events lets fenced act on what a hypervisor reports before corosync notices it.
 	Events bool
+	// TrustAllAgents says that fence_events is explicitly on, so that third-party agents may speed up a failover too.
+	TrustAllAgents bool
 	// Prove lets fenced ask the fence devices for the status by itself.
 	Prove bool
 }

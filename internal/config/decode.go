@@ -126,8 +126,9 @@ func Decode(doc *xmldoc.Document) *Config {
 		OverridePath:  fd.str("override_path", DefaultOverridePath),
 		CleanStart:    fd.flag("clean_start", false), SkipUndefined: fd.flag("skip_undefined", false),
 		CheckDelay: fd.sec("fence_check_delay", defaultCheckDelay), Events: fd.flag("fence_events", true),
-		Prove: fd.flag("fence_proof", true),
-		Race:  fd.str("fence_race", defaultRace(c)), RaceDelay: fd.sec("fence_race_delay", 0),
+		TrustAllAgents: fd.flag("fence_events", false),
+		Prove:          fd.flag("fence_proof", true),
+		Race:           fd.str("fence_race", defaultRace(c)), RaceDelay: fd.sec("fence_race_delay", 0),
 		RetryMax: fd.sec("retry_max", 0),
 	}
 	c.Storage = decodeStorage(root)

@@ -67,8 +67,12 @@ type Node struct {
 	Delay time.Duration
 	// HasMethods says that there is a method to fence it.
 	HasMethods bool
-	// HasPowerStatus says that one of those methods can tell whether it has power. [ConfigOf] leaves it false.
+	// HasPowerStatus says that one of those methods is trusted to tell whether it has power. [ConfigOf] leaves it
+	// false.
 	HasPowerStatus bool
+	// UntrustedAgent is the third-party agent that makes its failover wait for the token timeout, or "". [ConfigOf]
+	// leaves it empty.
+	UntrustedAgent string
 	// Fingerprint is the result of [Fingerprint] for the node.
 	Fingerprint uint64
 	// Votes are what it counts toward quorum.

@@ -179,6 +179,9 @@ func (ef *earlyFencer) addSuspect(v Vote) {
 		ef.suspects = append(ef.suspects, s)
 	}
 	ef.ring, ef.spareVotes = ef.engine.members.Ring.Seq, v.Spare
+	if ef.configuredNode(v.Node).UntrustedAgent != "" {
+		return // It stays a suspect, because the others cannot count on its votes.
+	}
 	if v.Verb == VoteSilent {
 		s.silent = ef.statusIsProven(v.Node)
 		return
@@ -437,7 +440,7 @@ func (ef *earlyFencer) earlyRunEnded(ev FenceEnded) {
 // lastFault says why an early run failed.
 func lastFault(r Result) string {
 	if len(r.Entries) == 0 {
-		return "its first fence method does not control its power"
+		return "its first fence method does not control its power, or has a third-party agent"
 	}
 	e := r.Entries[len(r.Entries)-1]
 	return strings.TrimSuffix(e.Code.String()+": "+e.Detail, ": ")

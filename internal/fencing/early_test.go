@@ -59,6 +59,7 @@ func TestEarly_IgnoredReports(t *testing.T) {
 	t.Parallel()
 	for name, prepare := range map[string]func(r *rig){
 		"with events off":            func(r *rig) { r.cfg.Events = false; r.tell(1, Reconfigured{r.cfg}) },
+		"with an untrusted agent":    func(r *rig) { r.core(1).cfg.Nodes[2].UntrustedAgent = "a" },
 		"outside the domain":         func(r *rig) { r.tell(1, Leave{}) },
 		"about a node that has left": func(r *rig) { r.tell(3, Leave{}) },
 		"before the join is complete": func(r *rig) {
@@ -113,7 +114,7 @@ func TestEarly_ThreeLooks(t *testing.T) {
 	r.endWith("1: look 3", Result{})
 	r.wait(time.Minute)
 	r.want()
-	r.wantLog(1, "cannot prove that n3 is off (its first fence method does not control its power)")
+	r.wantLog(1, "cannot prove that n3 is off (its first fence method does not control its power, or has")
 }
 
 // A Tick that is a little late is no pause.
@@ -238,4 +239,15 @@ func TestEarly_OnAgain(t *testing.T) {
 		r.tell(1, Cluster{cluster.Lost{}})
 		r.want("1: on 4", "1: on 5", "1: exit")
 	})
+}
+
+// TestEarly_UntrustedSuspect: a node that is not acted on is still missing for quorum.
+func TestEarly_UntrustedSuspect(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, func(c *Config) { c.Nodes[1].UntrustedAgent = "a" })
+	r.still = true
+	r.report(api.VoteFailed, 2, 1)
+	r.report(api.VoteFailed, 3, 1)
+	r.wait(time.Second)
+	r.want()
 }

@@ -140,6 +140,7 @@ func (l *lab) daemon(id cluster.NodeID) {
 
 func (n *node) Now() time.Time                   { return epoch.Add(n.lab.sim.Now()) }
 func (n *node) Conf() *config.Config             { return n.lab.conf }
+func (n *node) IsBuiltin(string) bool            { return true }
 func (n *node) Checker() int                     { return 0 }
 func (n *node) Save(domain []cluster.NodeID)     { n.lab.domain[n.id] = domain }
 func (n *node) Changed()                         {}

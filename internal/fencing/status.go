@@ -251,6 +251,9 @@ func (rr *reporter) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 
 // isWatched reports whether the others would learn of this node's failure before the token timeout.
 func (rr *reporter) isWatched() bool {
+	if rr.configuredNode(rr.self.Node).UntrustedAgent != "" {
+		return false
+	}
 	return rr.HasVoter() || rr.cfg.Events && rr.early.heartbeatsVisible && rr.statusIsProven(rr.self.Node)
 }
 

@@ -152,6 +152,7 @@ func Assumptions(c *config.Config) (out []string) {
 		out = append(out, "z/VM reports logoffs and panics, sometimes late or wrongly; "+
 			"heirs take services over before the token timeout")
 	}
+	out = append(out, agentAssumptions(c)...)
 	if len(modelled) > 0 {
 		out = append(out, "assumed of "+strings.Join(modelled, ", ")+
 			": succeeds when its manual page says so, and fails for a while at random")
@@ -169,6 +170,18 @@ func Assumptions(c *config.Config) (out []string) {
 		out = append(out, "replicated data is a model; a person names the first primary, and never accepts a loss")
 	}
 	return append(append(out, diskAssumptions(c)...), "long times in which nothing changes are skipped")
+}
+
+// agentAssumptions says which agents do not speed up a failover, or may not on the real nodes.
+func agentAssumptions(c *config.Config) []string {
+	out := method.OptInHints(c, nil)
+	for _, d := range c.FenceDevices {
+		if strings.Contains(d.Agent, "/") && config.FenceAgentNamed(d.Agent).Builtin {
+			out = append(out, fmt.Sprintf(`assumed of %s (%s): it is haobox's own agent; "haobox doctor" on a node `+
+				"says if failover waits for the token timeout instead", d.Name, d.Agent))
+		}
+	}
+	return out
 }
 
 func newFences(w *world) *fenceWorld {
@@ -367,6 +380,9 @@ func (d *fencedProcess) Conf() *config.Config { return d.h.w.cfg.Conf }
 func (d *fencedProcess) Run(a method.Start, ended func(method.Ended)) (kill func()) {
 	return d.h.program(a, ended)
 }
+
+// IsBuiltin goes by the name, because a simulated host has no files.
+func (d *fencedProcess) IsBuiltin(agent string) bool { return config.FenceAgentNamed(agent).Builtin }
 
 // AskStatus runs an agent for a proof. It must only ask, and not beside this daemon's fencing.
 func (d *fencedProcess) AskStatus(a method.Start, ended func(method.Ended)) (kill func()) {

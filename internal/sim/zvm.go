@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/sim/vmsim"
 )
 
@@ -61,7 +62,7 @@ func layoutZVM(c *config.Config, spread bool) (zvmLayout, error) {
 			return zvmLayout{}, fmt.Errorf("two z/VM systems have a guest %s", guest.Name)
 		}
 		homes[guest.Name], l.guests[n.ID], home.Guests = home, guest.Name, append(home.Guests, guest)
-		if c.FenceDaemon.Events &&
+		if c.FenceDaemon.Events && method.UntrustedAgent(c, &n, nil) == "" &&
 			slices.ContainsFunc(inputs, func(in vmsim.Input) bool { return len(in.Members) == len(home.Addresses) }) {
 			l.watched = append(l.watched, n.ID)
 		}

@@ -138,6 +138,8 @@ type Facts struct {
 
 	// Agents says what is wrong with each fence agent, or has "" for it.
 	Agents map[string]string
+	// OptInHints name the third-party fence agents with which a failover waits for the token timeout.
+	OptInHints []string
 	// Files says which of the files that cluster.conf needs exist.
 	Files map[string]bool
 

@@ -25,6 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/hypervisor"
@@ -505,7 +506,8 @@ func (e examiner) agents(_ context.Context, f *Facts) (answer, error) {
 		_, err := e.env.FS.Stat(file)
 		files[file] = err == nil
 	}
-	return func(f *Facts) { f.Agents, f.Files = faults, files }, nil
+	hints := method.OptInHints(f.Conf, func(agent string) bool { return runner.IsBuiltin(e.env, agent) })
+	return func(f *Facts) { f.Agents, f.Files, f.OptInHints = faults, files, hints }, nil
 }
 
 // disks finds the quorum disk of cluster.conf.

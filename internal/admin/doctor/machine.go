@@ -332,7 +332,7 @@ func checkAgents(f *Facts, r *report) string {
 			r.add(h.verdict, h.text, h.fix)
 		}
 	}
-	return "all are installed"
+	return strings.Join(append([]string{"all are installed"}, f.OptInHints...), "; ")
 }
 
 // checkQuorumDisk checks the disk of quorumd.

@@ -96,7 +96,9 @@ func (d *Daemon) config() fencing.Config {
 	conf := d.world.Conf()
 	c := fencing.ConfigOf(conf, d.self.ID)
 	for i, n := range c.Nodes {
-		c.Nodes[i].HasPowerStatus = method.HasPowerStatus(conf, conf.NodeByID(int(n.ID)))
+		node := conf.NodeByID(int(n.ID))
+		c.Nodes[i].HasPowerStatus = method.HasPowerStatus(conf, node, d.world.IsBuiltin)
+		c.Nodes[i].UntrustedAgent = method.UntrustedAgent(conf, node, d.world.IsBuiltin)
 	}
 	if d.adjust != nil {
 		c = d.adjust(c)
@@ -276,7 +278,7 @@ func (d *Daemon) carryOut(a fencing.Action) {
 // beginAttempt begins an attempt. The configuration is looked at again for each.
 func (d *Daemon) beginAttempt(a fencing.Fence) {
 	conf := d.world.Conf()
-	opt := method.Options{Local: d.self.Name, Seen: d.seenGuests(conf, a)}
+	opt := method.Options{Local: d.self.Name, Seen: d.seenGuests(conf, a), IsBuiltin: d.world.IsBuiltin}
 	run, actions, err := method.Attempt(d.world.Now(), conf, a, opt)
 	if err != nil {
 		d.log(slog.LevelError, "%v", err)

@@ -233,13 +233,34 @@ func TestProve_SeenGuests(t *testing.T) {
 	seen()
 }
 
-// TestProve_Watched: with proven devices that tell the power, missed heartbeats speed up a failover.
+// TestProve_Watched: with proven devices that are trusted to tell the power, missed heartbeats speed up a failover.
 func TestProve_Watched(t *testing.T) {
 	t.Parallel()
 	a, _ := provers(t)
 	a.Step(fencing.Heartbeats{Visible: true})
-	if n := a.Core().Nodes()[0]; !n.Watched {
-		t.Errorf("%+v", n)
+	for _, optIn := range []bool{false, true} {
+		a.conf.FenceDaemon.TrustAllAgents = optIn
+		a.Reload()
+		if n := a.Core().Nodes()[0]; n.Watched != optIn {
+			t.Errorf("opted in: %v, but %+v", optIn, n)
+		}
+	}
+}
+
+// TestReplacedAgent: the name of our agent is not enough for heirs, nor for an early proof.
+func TestReplacedAgent(t *testing.T) {
+	t.Parallel()
+	for _, replaced := range []bool{false, true} {
+		a, _ := pair(t, setup{own: oneDevice, other: oneDevice, exits: exits{"status": "2"}})
+		a.conf.FenceDevices[0].Agent, a.agentReplaced = "fence_zvmip", replaced
+		a.conf.FenceDaemon.TrustAllAgents = false
+		a.Reload()
+		a.Vote(fencing.Vote{Verb: api.VoteWatch, Node: 1})
+		a.carryOut(fencing.Fence{Node: 2, Name: "n2", StatusOnly: true, Early: true})
+		a.sim.Run(2 * time.Second)
+		if watched := a.Core().Nodes()[0].Watched; watched == replaced || slices.Contains(a.did, "OK") == replaced {
+			t.Errorf("replaced: %v, but watched: %v, after %q", replaced, watched, a.did)
+		}
 	}
 }
 

@@ -35,6 +35,8 @@ type World interface {
 	Conf() *config.Config
 	// Run is a method.Program: it runs a fence agent.
 	Run(agent method.Start, ended func(method.Ended)) (kill func())
+	// IsBuiltin is a method.IsBuiltin: it reports whether Run would start this program for an agent.
+	IsBuiltin(agent string) bool
 	// Ask asks something on this node. The answer may come before Ask returns.
 	// cancel takes the question back: no answer comes.
 	Ask(q Question, answer func(n uint32, err error)) (cancel func())

@@ -39,6 +39,8 @@ type node struct {
 	lines   []string
 	shown   string
 	checker int
+	// agentReplaced says that a third-party program has the name of our agent.
+	agentReplaced bool
 	// onLog is called once, from the next line of the log.
 	onLog func()
 }
@@ -61,6 +63,8 @@ func (n *node) After(d time.Duration, do func()) { n.sim.After(d, do) }
 func (n *node) Engine() cluster.Engine           { return n.engine }
 func (n *node) Conf() *config.Config             { return n.conf }
 func (n *node) Save(domain []cluster.NodeID)     { n.saved = domain }
+
+func (n *node) IsBuiltin(string) bool { return !n.agentReplaced }
 
 func (n *node) Checker() int { return n.checker }
 
@@ -162,7 +166,7 @@ type setup struct {
 
 func configure(t *testing.T, own, other string) *config.Config {
 	doc, err := config.Parse("cluster.conf",
-		[]byte(`<cluster name="c" config_version="1"><fence_daemon clean_start="1"/>
+		[]byte(`<cluster name="c" config_version="1"><fence_daemon clean_start="1" fence_events="1"/>
 <clusternodes><clusternode name="n1" nodeid="1">`+own+`</clusternode><clusternode name="n2" nodeid="2">`+other+
 			`</clusternode>
 </clusternodes><fencedevices><fencedevice name="d" agent="a"/></fencedevices></cluster>`))

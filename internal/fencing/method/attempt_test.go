@@ -219,7 +219,7 @@ func TestHasPowerStatus(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]bool{"a": true, "fence_scsi": false, "fence_kdump": false, "undefined": false} {
 		c := methods(t, text)
-		if got := HasPowerStatus(c, &c.Nodes[0]); got != want {
+		if got := HasPowerStatus(c, &c.Nodes[0], nil); got != want {
 			t.Errorf("%s: %v", text, got)
 		}
 	}

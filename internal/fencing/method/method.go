@@ -102,6 +102,9 @@ type Options struct {
 	// Probe is for a status that decides something about a node that may be healthy. The run uses no method that
 	// only cuts the node off, and each Start has Probe.
 	Probe bool
+	// IsBuiltin is for Early and Probe. Unless cluster.conf opts in, a method with a third-party agent then switches
+	// nothing off, and its "off" is no proof. Its other answers still count.
+	IsBuiltin IsBuiltin
 	// SwitchOn only runs what Early left out: it switches the node on again.
 	SwitchOn bool
 	// SkipWaitOn asks our own agents not to wait for the logon after a reboot.
@@ -230,7 +233,7 @@ type Run struct {
 	allOff bool
 	// offInMethod counts the devices of the method under way that have said "off".
 	offInMethod int
-	// methodOff says that all devices of some method have said "off".
+	// methodOff says that all devices of some trusted method have said "off".
 	methodOff bool
 	// done collects the result.
 	done Done
@@ -357,7 +360,11 @@ func (r *Run) plan(n *config.Node) {
 		case r.mode == ModeStatus:
 			r.methods = append(r.methods, r.statusSteps(m, devices))
 		default:
-			if g := r.powerSteps(m, devices); len(g) > 0 { // with SwitchOn, a method may have nothing to do
+			g := r.powerSteps(m, devices)
+			if !r.opt.SwitchOn && slices.ContainsFunc(g, r.distrusts) {
+				return // The methods behind it are only for when it has failed.
+			}
+			if len(g) > 0 { // with SwitchOn, a method may have nothing to do
 				r.methods = append(r.methods, g)
 			}
 		}
@@ -382,13 +389,6 @@ func (r *Run) statusSteps(m int, devices []config.Device) (g []step) {
 // such action: it only waits for a node that writes a dump.
 func HasStatus(conf *config.Config, d config.Device) bool {
 	return !conf.FenceAgent(d).AwaitsDump
-}
-
-// HasPowerStatus reports whether a node has a method that can tell whether it has power.
-func HasPowerStatus(conf *config.Config, n *config.Node) bool {
-	r := &Run{conf: conf, mode: ModeStatus, opt: Options{Probe: true}}
-	r.plan(n)
-	return slices.ContainsFunc(r.methods, func(steps []step) bool { return steps[0].code == 0 })
 }
 
 // methodNamed returns the first method of a name. fenced(8) looks methods up in this way.
@@ -643,7 +643,7 @@ func (r *Run) recordResult(now time.Time, o step, code api.FenceCode, detail str
 		if code == api.CodeStatusOff {
 			r.offInMethod++
 		}
-		r.methodOff = r.methodOff || r.offInMethod == len(g)
+		r.methodOff = r.methodOff || r.offInMethod == len(g) && r.provesOff(g)
 	}
 	r.next++
 	return r.proceed(now)

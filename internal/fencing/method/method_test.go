@@ -18,8 +18,8 @@ import (
 // conf is a configuration with a node CNODE1 of these children, and devices d1,
 // d2 ... of the given lines.
 func conf(t interface{ Fatal(...any) }, node, devices string) *config.Config {
-	text := `<cluster name="Z" config_version="1"><clusternodes><clusternode name="CNODE1" nodeid="1">` +
-		`<altname name="alt1.example.com"/>` + node +
+	text := `<cluster name="Z" config_version="1"><fence_daemon fence_events="1"/>` +
+		`<clusternodes><clusternode name="CNODE1" nodeid="1"><altname name="alt1.example.com"/>` + node +
 		`</clusternode><clusternode name="CNODE2.example.com" nodeid="2"/></clusternodes><fencedevices>` + devices +
 		`</fencedevices></cluster>`
 	doc, err := config.Parse("cluster.conf", []byte(text))

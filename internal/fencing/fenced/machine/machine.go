@@ -215,6 +215,9 @@ func (m *machine) Run(agent method.Start, ended func(method.Ended)) (kill func()
 	return cancel
 }
 
+// IsBuiltin reports whether an agent is this program. Any goroutine may call it.
+func (m *machine) IsBuiltin(agent string) bool { return runner.IsBuiltin(m.agentEnv, agent) }
+
 // End ends the process when the domain is saved. The exit status is 0 whatever
 // ended the daemon: fenced(8).
 func (m *machine) End(silently bool) {

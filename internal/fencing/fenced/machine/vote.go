@@ -37,6 +37,10 @@ func (m *machine) vote(ctx context.Context, in *api.VoteRequest) (any, error) {
 				fmt.Errorf("%.64q is neither a node nor the port of a node's fence device", in.Name))
 		}
 	}
+	agent := method.UntrustedAgent(conf, conf.NodeByID(int(v.Node)), m.IsBuiltin)
+	if agent != "" && v.Verb != api.VoteMoving && v.Verb != api.VoteArrived {
+		return nil, unixhttp.Refuse(http.StatusConflict, errors.New(method.OptInHint(agent)))
+	}
 	for _, w := range *m.hypervisors.Load() {
 		if v.Verb == api.VoteFailed && !w.CanProveOff(ctx, v.Node, v.Voter) {
 			return nil, nil

@@ -1,0 +1,69 @@
+package method
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/config"
+)
+
+// A third-party agent may say "off" of a guest that is suspended or runs on another host. So its answer shortens no
+// wait, unless the administrator opts in (docs/adr/0139).
+
+// IsBuiltin reports whether this program is what runs for an agent of cluster.conf. If it is nil, the name decides.
+type IsBuiltin func(agent string) bool
+
+// distrusts reports whether a step must not decide anything about a node that may be healthy.
+func (r *Run) distrusts(o step) bool {
+	fd := r.conf.FenceDevice(o.dev.Name)
+	if !r.opt.Early && !r.opt.Probe || r.conf.FenceDaemon.TrustAllAgents || fd == nil {
+		return false
+	}
+	agent := config.FenceAgentNamed(fd.Agent)
+	if agent.AwaitsDump { // It neither switches off nor tells a status.
+		return false
+	}
+	return !agent.Builtin || r.opt.IsBuiltin != nil && !r.opt.IsBuiltin(fd.Agent)
+}
+
+// provesOff reports whether the node counts as off if all steps of a method say so.
+func (r *Run) provesOff(steps []step) bool {
+	return steps[0].code == 0 && !slices.ContainsFunc(steps, r.distrusts)
+}
+
+// HasPowerStatus reports whether a node has a method that is trusted to tell whether it has power.
+func HasPowerStatus(conf *config.Config, n *config.Node, isBuiltin IsBuiltin) bool {
+	r := &Run{conf: conf, mode: ModeStatus, opt: Options{Probe: true, IsBuiltin: isBuiltin}}
+	r.plan(n)
+	return slices.ContainsFunc(r.methods, r.provesOff)
+}
+
+// UntrustedAgent returns the third-party agent that makes the failover of a node wait for the token timeout. It
+// returns "" if opting in would make no difference.
+func UntrustedAgent(conf *config.Config, n *config.Node, isBuiltin IsBuiltin) string {
+	r := &Run{conf: conf, mode: ModeStatus, opt: Options{Early: true, IsBuiltin: isBuiltin}}
+	r.plan(n)
+	steps := slices.Concat(r.methods...)
+	i := slices.IndexFunc(steps, r.distrusts)
+	if i < 0 || slices.ContainsFunc(r.methods, r.provesOff) {
+		return ""
+	}
+	return conf.FenceDevice(steps[i].dev.Name).Agent
+}
+
+// OptInHint explains a result of [UntrustedAgent] to the administrator.
+func OptInHint(agent string) string {
+	return fmt.Sprintf("with the third-party agent %s, failover waits for the token timeout; if it never reports a "+
+		`paused or migrated node as off, set fence_events="1" in <fence_daemon>`, agent)
+}
+
+// OptInHints returns an [OptInHint] for each untrusted agent of a cluster, or none if early failover is turned off.
+func OptInHints(conf *config.Config, isBuiltin IsBuiltin) (hints []string) {
+	for i := range conf.Nodes {
+		if agent := UntrustedAgent(conf, &conf.Nodes[i], isBuiltin); agent != "" && conf.FenceDaemon.Events {
+			hints = append(hints, OptInHint(agent))
+		}
+	}
+	slices.Sort(hints)
+	return slices.Compact(hints)
+}
