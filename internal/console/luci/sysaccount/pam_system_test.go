@@ -42,15 +42,16 @@ func (m *machine) Start(ctx context.Context, cmd platform.Cmd) (platform.Process
 
 // daemon runs a script until the test ends, and waits for its word "ready".
 func daemon(t *testing.T, runner platform.Runner, args ...string) int {
-	out := &platformtest.Buffer{}
-	p, err := runner.Start(t.Context(), platform.Cmd{Path: args[0], Args: args, Stdout: out, Stderr: out})
+	// sssd writes each line of its log in pieces, so in a common buffer the word could land inside of one.
+	out, log := &platformtest.Buffer{}, &platformtest.Buffer{}
+	p, err := runner.Start(t.Context(), platform.Cmd{Path: args[0], Args: args, Stdout: out, Stderr: log})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = p.Wait() })
 	platformtest.Eventually(t, args[0], func() error {
 		if !slices.Contains(strings.Split(out.String(), "\n"), "ready") {
-			return fmt.Errorf("it says %q", out)
+			return fmt.Errorf("it says %q, and logs %q", out, log)
 		}
 		return nil
 	})
