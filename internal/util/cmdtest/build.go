@@ -1,6 +1,7 @@
 package cmdtest
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,8 +17,9 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// Build returns the path of the test's own copy of haobox, built as it ships, but with the
-// GOFLAGS of the test run (docs/adr/0135). It needs make and the go command.
+// Build returns a path of the test's own to haobox, built as it ships, but with the GOFLAGS of the test run
+// (docs/adr/0135). It needs make and the go command. The path is usually a hard link, so a test may move or replace
+// the file, but must not change it.
 func Build(t testing.TB) string {
 	t.Helper()
 	return BuildFor(t, runtime.GOARCH)
@@ -36,22 +38,26 @@ func BuildFor(t testing.TB, arch string) string {
 	if err != nil {
 		t.Fatalf("build haobox for %s: %v", arch, err)
 	}
+	own := filepath.Join(t.TempDir(), "haobox")
+	if os.Link(built, own) == nil {
+		return own
+	}
 	// Another process writes the copy. Linux refuses to run a file that is open for writing,
 	// and a child that a parallel test is just starting would hold our descriptor.
-	own := filepath.Join(t.TempDir(), "haobox")
 	if _, err := output(".", "cp", built, own); err != nil {
 		t.Fatal(err)
 	}
 	return own
 }
 
-// build leaves the binary in bin/built, so that the go command links it once for all packages.
+// build links the binary once for all packages. It is in the folder of this run of "go test", and so on the file
+// system of the tests' temporary folders. Without such a run, it is in bin/built.
 func build(arch string) (string, error) {
 	top, err := output(".", "go", "list", "-m", "-f", "{{.Dir}}", "github.com/haobox/haobox")
 	if err != nil {
 		return "", err
 	}
-	out := filepath.Join(top, "bin/built", arch)
+	out := filepath.Join(cmp.Or(runFolder(os.Args[0]), filepath.Join(top, "bin/built")), arch)
 	if err := os.MkdirAll(filepath.Dir(out), 0o755); err != nil {
 		return "", err
 	}
