@@ -2,7 +2,7 @@
 // judges their skips.
 //
 //	testgate run -stage NAME -out FILE -- go test -json ...
-//	testgate report FILE...
+//	testgate report [-partial] FILE...
 //
 // "run" reads the JSON stream of go test (or of go tool test2json) from the
 // command's standard output, prints the line of each package and the output of
@@ -17,7 +17,8 @@
 // "report" reads the files of several stages, lists every skip with its reason and
 // the unsteady tests, and prints the totals. Its exit status is 1 if a test failed, if a
 // skip has no reason of the forms of package platform/testskip, or if the skipped test
-// passed in no stage and the feature it misses is not in absent.
+// passed in no stage and the feature it misses is not in absent. -partial says that the
+// stage with the second kernel has not run, so a test may miss a feature of the kernel.
 package main
 
 import (
@@ -316,12 +317,17 @@ func write(name string, results []result) error {
 }
 
 // report is "testgate report".
-func report(w io.Writer, files []string, absent string) (int, error) {
-	if len(files) == 0 {
-		return 2, errors.New("usage: testgate report FILE [FILE]")
+func report(w io.Writer, args []string, absent string) (int, error) {
+	fs := flag.NewFlagSet("report", flag.ExitOnError)
+	partial := fs.Bool("partial", false, "accept the skips for a feature that this machine's kernel lacks")
+	if err := fs.Parse(args); err != nil {
+		return 2, err
+	}
+	if fs.NArg() == 0 {
+		return 2, errors.New("usage: testgate report [-partial] FILE [FILE]")
 	}
 	var all []result
-	for _, f := range files {
+	for _, f := range fs.Args() {
 		data, err := os.ReadFile(f)
 		if err != nil {
 			return 1, err
@@ -332,7 +338,7 @@ func report(w io.Writer, files []string, absent string) (int, error) {
 		}
 		all = append(all, part...)
 	}
-	bad := judge(w, all, features(absent))
+	bad := judge(w, all, features(absent), *partial)
 	for _, r := range all {
 		if r.Unsteady {
 			fmt.Fprintf(w, "unsteady in %s, passed after a time-out: %s.%s\n", r.Stage, r.Package, r.Test)
@@ -351,7 +357,7 @@ func report(w io.Writer, files []string, absent string) (int, error) {
 }
 
 // judge lists the skips and returns how many are not acceptable.
-func judge(w io.Writer, all []result, absent map[string]bool) int {
+func judge(w io.Writer, all []result, absent map[string]bool, partial bool) int {
 	passed := map[key][]string{}
 	excused := map[key]string{}
 	for _, r := range all {
@@ -382,6 +388,8 @@ func judge(w io.Writer, all []result, absent map[string]bool) int {
 			verdict = "passed in " + strings.Join(stages, ", ")
 		case excused[k] != "":
 			verdict = "no stage has " + excused[k]
+		case partial && strings.HasPrefix(r.Reason, kernelLacks):
+			verdict = `left to "make nightly"`
 		default:
 			verdict = "NOT ACCEPTED: passed in no stage"
 			bad++
@@ -398,6 +406,9 @@ func judge(w io.Writer, all []result, absent map[string]bool) int {
 	return bad
 }
 
+// kernelLacks begins the reason that testskip.Kernel gives.
+const kernelLacks = "kernel lacks "
+
 // classify reads the forms of package platform/testskip. feature is what the
 // kernel lacks, "foreign" or "short".
 func classify(reason string) (feature string, known bool) {
@@ -411,7 +422,7 @@ func classify(reason string) (feature string, known bool) {
 	case "short":
 		return "short", true
 	}
-	name, ok := strings.CutPrefix(head, "kernel lacks ")
+	name, ok := strings.CutPrefix(head, kernelLacks)
 	if !ok || name == "" || strings.Contains(name, " ") {
 		return "", false
 	}

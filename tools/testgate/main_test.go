@@ -198,3 +198,22 @@ func TestReport(t *testing.T) {
 		})
 	}
 }
+
+// TestReport_Partial: only a missing feature of the kernel may wait for the second tier.
+func TestReport_Partial(t *testing.T) {
+	t.Parallel()
+	for reason, want := range map[string]int{
+		"kernel lacks softdog: ENODEV": 0, "kernel lacks softdog: ": 1, "short: slow": 1, "guest: no ip": 1, "no": 1,
+	} {
+		file := filepath.Join(t.TempDir(), "r.json")
+		err := write(file, []result{{Test: "TestA", Action: "pass"}, {Test: "TestB", Action: "skip", Reason: reason}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var w bytes.Buffer
+		got, err := report(&w, []string{"-partial", file}, "")
+		if err != nil || got != want || !strings.Contains(w.String(), "TestB") {
+			t.Errorf("%q: status %d, %v; want %d, and the skip listed:\n%s", reason, got, err, want, &w)
+		}
+	}
+}
