@@ -168,7 +168,7 @@ clean: ## remove bin and dist
 	rm -rf bin dist
 
 # The targets below need root and Debian packages. They run in tools/cleanroom, which has them.
-IN_CLEANROOM := test-system test-long test-tools test-race test-kernel test-guest test-browser test-gfs2 test-ocf \
+IN_CLEANROOM := nightly test-system test-long test-tools test-host test-race test-kernel test-guest test-browser test-gfs2 test-ocf \
 	check lab lab-cases lab-all nemesis endurance oracle vmlab mainframe mainframe-packages bench
 .PHONY: $(IN_CLEANROOM)
 
@@ -179,11 +179,19 @@ $(IN_CLEANROOM):
 
 else
 
-# -k: one failing stage does not hide what the others have to say.
-test-system: tools ## as root: the tests with real daemons, kernels, an emulator and a browser
+# "make test" has run the plain tests. They run again only in packages where the race detector can find something.
+test-system: tools ## as root: the tests with real daemons, on this machine's kernel
 	@rm -rf bin/test
-	@status=0; $(MAKE) -k test-tools test-race test-kernel test-guest test-browser || status=1; \
-		$(GATE) report bin/test/*.json && exit $$status
+	@tools/stages 'make test-tools' 'make test-host' \
+		'list=$$(tools/select-tests concurrent) && make test-race PACKAGES="$$list"' \
+		'$(GATE) report -partial bin/test/*.json'
+
+# The second tier of CI (docs/adr/0137). It has test-race for all packages, because the command scripts run our daemons
+# in the test's own program, and because the report must see that each skipped test has passed on the other kernel.
+nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual machines, the browser, the packages
+	@rm -rf bin/test
+	@tools/stages 'make test-race' 'make test-kernel' '$(GATE) report bin/test/*.json' 'make test-guest' \
+		'make test-browser' 'make vmlab VMLAB="lvm-owner-freezes nfs-server-starts"' 'make check CHECKS=nightly'
 
 test-long: tools ## as root: what takes too long for CI; run it before you finish a change of a daemon
 	RAPID_SEED=0 go test -count=1 -timeout 0 \
@@ -201,6 +209,11 @@ test-long: tools ## as root: what takes too long for CI; run it before you finis
 test-tools: tools ## a stage of test-system: the tests of the programs in tools
 	$(GATE) run -stage tools -out bin/test/tools.json -- go -C tools test -json -count=1 -tags system ./...
 
+test-host: tools ## a stage of test-system: the system tests of the packages that start no goroutines
+	@names=$$(tools/select-tests names) && list=$$(tools/select-tests sequential) && \
+		$(GATE) run -stage host -out bin/test/host.json -- go test -json -count=1 -tags system -vet=off \
+		-p $(AT_A_TIME) -timeout $(TEST_TIMEOUT) -run "$$names" $$list
+
 # The race detector needs cgo; everything else is built without. By default it makes every
 # process sleep for a second at its end. Its reports go to files, so that those of daemons
 # count too: tests kill them, and never see their exit status. A test that counts bytes
@@ -210,7 +223,7 @@ RACE_SKIP := ^TestHostileNode_Memory$$
 # and the scripts of "haobox simulate" cover the code that runs several at once.
 SIMULATIONS := ./internal/sim $(addprefix ./internal/sim/,clustersim phasim)
 RACE_PACKAGES = $(filter-out $(SIMULATIONS),$(patsubst $(MODULE)/%,./%,$(patsubst $(MODULE),./,$(shell go list -tags system $(PACKAGES)))))
-test-race: tools ## a stage of test-system: plain and system tests with the race detector
+test-race: tools ## a stage of test-system and nightly: plain and system tests with the race detector
 	@mkdir -p bin/test && rm -f bin/test/race-report.*
 	@CGO_ENABLED=1 GORACE='atexit_sleep_ms=10 log_path=$(CURDIR)/bin/test/race-report' \
 		$(GATE) run -stage race -out bin/test/race.json -- \
@@ -228,17 +241,17 @@ KERNEL_PACKAGES := busybox-static,lvm2,nfs-kernel-server,mount,iproute2,util-lin
 KERNEL_TESTS ?= ./ ./platform/... ./applets/mkqdisk ./internal/quorumdisk/qdiskd/machine \
 	$(addprefix ./internal/,services/agents/... services/catalog services/executor quorumdisk hypervisor/zvm/smapi cluster/wire)
 KERNEL_SKIP  ?= ^TestScripts$$|^TestFS_
-test-kernel: tools ## a stage of test-system: tests as s390x on Debian's s390x kernel, under emulation
+test-kernel: tools ## a stage of nightly: tests as s390x on Debian's s390x kernel, under emulation
 	GOFLAGS='$(GOFLAGS) -tags=system' $(GATE) run -stage kernel -out bin/test/kernel.json -- \
 		bin/tools/vm test -arch s390x -short -packages $(KERNEL_PACKAGES) -modules $(KERNEL_MODULES) \
 		-limit $(TEST_TIMEOUT_EMULATED) -skip '$(KERNEL_SKIP)' $(KERNEL_TESTS)
 
-test-guest: tools ## a stage of test-system: a cluster of one s390x guest with real corosync, from start to stop
+test-guest: tools ## a stage of nightly: a cluster of one s390x guest with real corosync, from start to stop
 	$(MAKE) dist DIST=linux/s390x
 	bin/tools/vm run -cpus 1 -modules virtio_net -packages busybox-static,corosync -qemu '-smp 1,maxcpus=2 -nic user,model=virtio,restrict=on' \
 		-file dist/haobox-linux-s390x=/usr/sbin/haobox -file tools/mainframe/short=/short -- sh /short
 
-test-browser: build ## a stage of test-system: the manual's cluster, built by clicks; screenshots in bin/screenshots
+test-browser: build ## a stage of nightly: the manual's cluster, built by clicks; screenshots in bin/screenshots
 	tools/browser/run -v
 
 test-ocf: build ## as root: runs Debian's OCF agents, and writes docs/ocf-agents.md; takes minutes
