@@ -42,7 +42,7 @@ func (sc serviceCommands) service() *cli.Command {
 			{
 				Name: "stop", Usage: "stop a service, and keep it stopped", ArgsUsage: "NAME",
 				Description: `It stays stopped until "haobox service start", even if all nodes restart.`,
-				Flags:       serviceFlags(""),
+				Flags:       serviceFlags("confirm that nothing of it is running, although its stop fails"),
 				Action: sc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
 					return sc.serviceResult(c)(o.Stop(c.Context, c.Args().First()))
 				}),

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"time"
 
@@ -191,10 +192,14 @@ func (t *clusvcadmCmd) request() error {
 	}
 	t.warnOfOthers(in, r.Node)
 	io.WriteString(t.out, r.Attempt())
-	in.ByDomain, in.Force = t.byDomain, t.force
+	in.ByDomain, in.Force, in.Lenient = t.byDomain, t.force, true
 	a, err := t.client(requestLimit).Request(t.ctx, in)
+	var refused *unixhttp.Error
+	if errors.As(err, &refused) && refused.Status == http.StatusBadRequest {
+		in.Lenient = false // Up to release 0.2.0, rgmanager is always lenient, and rejects the field.
+		a, err = t.client(requestLimit).Request(t.ctx, in)
+	}
 	if err != nil {
-		var refused *unixhttp.Error
 		if !errors.As(err, &refused) {
 			fmt.Fprintln(t.env.Stderr, "Error receiving reply!")
 		}

@@ -31,12 +31,16 @@ type Request struct {
 	// Action is "enable", "disable", "stop", "restart", "relocate",
 	// "migrate", "freeze", "unfreeze", "refresh" or "convalesce".
 	Action string `json:"action"`
-	// Target is the preferred node, 0 for none.
+	// Target is where the service should run, or 0. The request is refused if the service may not run there.
 	Target cluster.NodeID `json:"target,omitempty"`
 	// ByDomain lets the failover domain choose the node (clusvcadm -e -F).
 	ByDomain bool `json:"by_domain,omitempty"`
-	// Force skips validate-all before a restart or a relocation (clusvcadm --force).
+	// Force skips validate-all before a restart or a relocation (clusvcadm --force). With "disable", it confirms that
+	// nothing is left of a service whose stop has failed, even if that stop fails again.
 	Force bool `json:"force,omitempty"`
+	// Lenient gives the request the meaning that it has in clusvcadm. Target is only a preference, and a disabled
+	// service starts even if its stop has failed.
+	Lenient bool `json:"lenient,omitempty"`
 }
 
 // Answer is the outcome of a request.
@@ -47,7 +51,7 @@ type Answer struct {
 	Owner cluster.NodeID `json:"owner,omitempty"`
 	// Text is the code in words.
 	Text string `json:"text"`
-	// Reason is why it failed, as in Service.
+	// Reason is why it failed, as in Service, or why it was refused.
 	Reason string `json:"reason,omitempty"`
 	// Unsaved says why a decision that is in force is not on this node's disk, and what follows from that.
 	Unsaved string `json:"unsaved,omitempty"`

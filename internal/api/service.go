@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -21,6 +22,9 @@ type Service struct {
 	Owner cluster.NodeID `json:"owner"`
 	// LastOwner is the owner before that, or 0.
 	LastOwner cluster.NodeID `json:"last_owner"`
+	// StopFailedOn is the node on which a stop has failed, so that the service may still be running there, or 0. It
+	// stays if the service is then disabled. Releases up to 0.2.0 leave it 0.
+	StopFailedOn cluster.NodeID `json:"stop_failed_on,omitempty"`
 	// Restarts counts the restarts in a row after failures.
 	Restarts uint32 `json:"restarts"`
 	// Failures is zero unless the service has failed within FailureMemory.
@@ -56,10 +60,13 @@ type Service struct {
 // that every start succeeds, so it says nothing reliable about such a service.
 func (g *Service) DownAfterFailure() bool { return g.State != ServiceStarted && g.Reason != "" }
 
+// StopFailed reports whether the service could not be stopped, so that part of it may still be running.
+func (g *Service) StopFailed() bool { return g.State == ServiceFailed || g.StopFailedOn != 0 }
+
 // FailedOn reports whether the service could not be stopped on a node, so that part of it may still be running there.
 // That holds whether or not the node is online. Once the node is proven off, the service is no longer failed.
 func (g *Service) FailedOn(node cluster.NodeID) bool {
-	return g.State == ServiceFailed && g.LastOwner == node
+	return g.StopFailed() && cmp.Or(g.StopFailedOn, g.LastOwner) == node
 }
 
 // FailureMemory is how long a service must be without a failure for its count to begin again. Ours.

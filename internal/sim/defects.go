@@ -264,7 +264,7 @@ func (w *world) reviveServices() {
 			w.sendRequest(h, state.Disable{Service: x.Name})
 		case x.State == api.ServiceDisabled,
 			x.State == api.ServiceStopped && x.Failures.Count > 0 && w.res.Counts["resets"] > 1: // it may be barred
-			w.sendRequest(h, state.Enable{Service: x.Name, ByDomain: true})
+			w.sendRequest(h, state.Enable{Service: x.Name, ByDomain: true, Lenient: true})
 		case x.Flags&api.FlagPartial != 0:
 			w.sendRequest(h, state.Convalesce{Service: x.Name})
 		}

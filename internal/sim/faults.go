@@ -474,7 +474,7 @@ func (w *world) randomUserRequest(h *host, s *service) {
 		"migrate", "convalesce",
 	}
 	action := actions[w.rng.IntN(len(actions))]
-	var o state.Options
+	o := state.Options{Lenient: true} // as clusvcadm asks
 	if w.chance(50) {
 		o.Node = w.anyHost().id
 	}
@@ -668,7 +668,7 @@ func (w *world) repair() {
 					}
 					if s := w.service(x.Name); s != nil && s.autostart &&
 						(x.State == api.ServiceDisabled || i > 0 && w.leftStopped(s, x)) {
-						w.sendRequest(h, state.Enable{Service: x.Name, ByDomain: true})
+						w.sendRequest(h, state.Enable{Service: x.Name, ByDomain: true, Lenient: true})
 					}
 				}
 				break

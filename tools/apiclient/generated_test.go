@@ -245,7 +245,7 @@ type Answer struct {
 	// Owner Owner is the node that the service runs on now.
 	Owner *int64 `json:"owner,omitempty"`
 
-	// Reason Reason is why it failed, as in Service.
+	// Reason Reason is why it failed, as in Service, or why it was refused.
 	Reason *string `json:"reason,omitempty"`
 
 	// Text Text is the code in words.
@@ -348,7 +348,7 @@ type Change struct {
 	// RolledBack RolledBack says that a service did not run with the file, so that the old one is in force again.
 	RolledBack *bool `json:"rolled_back,omitempty"`
 
-	// Version Version is the config_version that is in force afterwards, or would be.
+	// Version Version is the config_version that is active afterwards, or would be.
 	Version int `json:"version"`
 }
 
@@ -1386,13 +1386,16 @@ type Request struct {
 	// ByDomain ByDomain lets the failover domain choose the node (clusvcadm -e -F).
 	ByDomain *bool `json:"by_domain,omitempty"`
 
-	// Force Force skips validate-all before a restart or a relocation (clusvcadm --force).
+	// Force Force skips validate-all before a restart or a relocation (clusvcadm --force). With "disable", it confirms that nothing is left of a service whose stop has failed, even if that stop fails again.
 	Force *bool `json:"force,omitempty"`
+
+	// Lenient Lenient gives the request the meaning that it has in clusvcadm. Target is only a preference, and a disabled service starts even if its stop has failed.
+	Lenient *bool `json:"lenient,omitempty"`
 
 	// Service Service is a name with or without its type: "service:web" or "web".
 	Service string `json:"service"`
 
-	// Target Target is the preferred node, 0 for none.
+	// Target Target is where the service should run, or 0. The request is refused if the service may not run there.
 	Target *int64 `json:"target,omitempty"`
 }
 
@@ -1529,6 +1532,9 @@ type Service struct {
 
 	// StateName StateName is State in a word, for readers of the JSON.
 	StateName string `json:"state_name"`
+
+	// StopFailedOn StopFailedOn is the node on which a stop has failed, so that the service may still be running there, or 0. It stays if the service is then disabled. Releases up to 0.2.0 leave it 0.
+	StopFailedOn *int64 `json:"stop_failed_on,omitempty"`
 
 	// Transition Transition is when the state last changed, in whole seconds. It is zero if it never has.
 	Transition time.Time `json:"transition"`
@@ -2475,7 +2481,7 @@ type ClientInterface interface {
 	// Corresponds with GET /clusters/{cluster}/resource-types (the `ListResourceTypes` operationId).
 	ListResourceTypes(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ListRevisions List the versions that have been in force, as a node keeps them.
+	// ListRevisions List the versions that have been active, as a node keeps them.
 	//
 	// Corresponds with GET /clusters/{cluster}/revisions (the `ListRevisions` operationId).
 	ListRevisions(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error)
@@ -3910,7 +3916,7 @@ func (c *Client) ListResourceTypes(ctx context.Context, cluster string, reqEdito
 	return c.Client.Do(req)
 }
 
-// ListRevisions List the versions that have been in force, as a node keeps them.
+// ListRevisions List the versions that have been active, as a node keeps them.
 //
 // Corresponds with GET /clusters/{cluster}/revisions (the `ListRevisions` operationId).
 func (c *Client) ListRevisions(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -8519,7 +8525,7 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with GET /clusters/{cluster}/resource-types (the `ListResourceTypes` operationId).
 	ListResourceTypesWithResponse(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*ListResourceTypesReply, error)
 
-	// ListRevisionsWithResponse List the versions that have been in force, as a node keeps them.
+	// ListRevisionsWithResponse List the versions that have been active, as a node keeps them.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
@@ -13653,7 +13659,7 @@ func (c *ClientWithResponses) ListResourceTypesWithResponse(ctx context.Context,
 	return ParseListResourceTypesReply(rsp)
 }
 
-// ListRevisionsWithResponse List the versions that have been in force, as a node keeps them.
+// ListRevisionsWithResponse List the versions that have been active, as a node keeps them.
 //
 // Returns a wrapper object for the known response body format(s).
 //

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"strings"
 	"time"
 
@@ -135,9 +134,13 @@ func (o Operator) request(ctx context.Context, r api.Request) error {
 			return err
 		case early:
 			continue
+		case a.Code == api.ResultWarning && r.Force:
+			o.Progress(fmt.Sprintf("warning: %s could not be stopped: %s", shortName(r.Service),
+				cmp.Or(a.Reason, a.Text)))
 		case a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning:
 			return o.refusal(ctx, r, a)
-		case a.Unsaved != "":
+		}
+		if a.Unsaved != "" {
 			return errors.New(a.Unsaved)
 		}
 		return nil
@@ -159,8 +162,12 @@ func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) erro
 	case s.State == api.ServiceStarted:
 		return fmt.Errorf("%s still runs on %s: %s", shortName(s.Name), s.OwnerName, why)
 	case r.Action == "disable" || r.Action == "stop":
-		return fmt.Errorf("%s could not be stopped, and parts of it may still run: %s; repair that, and repeat this",
+		return fmt.Errorf("%s could not be stopped, and parts of it may still run: %s; repair that, and repeat this; "+
+			`if you are sure that nothing of it runs, give --force to "haobox service stop"`,
 			shortName(s.Name), cmp.Or(a.Reason, s.Reason, a.Text))
+	case r.Action == "enable" && a.Code == api.ResultFail && s.StopFailed(),
+		r.Target != 0 && a.Reason != "" && (a.Code == api.ResultNoNode || a.Code == api.ResultDepend):
+		return fmt.Errorf("%s was not started: %s", shortName(s.Name), why)
 	}
 	return notRunning(s, cmp.Or(a.Reason, s.Reason, s.Wait.Text, a.Text))
 }
@@ -242,46 +249,26 @@ func (o Operator) proveRunning(ctx context.Context, id string, node cluster.Node
 	return resultOf(s, changed), nil
 }
 
-// enable has a service started, on node if that is not 0 and can run it.
+// enable has a service started, on node if that is not 0.
 func (o Operator) enable(ctx context.Context, id string, node cluster.NodeID) error {
 	return o.request(ctx, api.Request{Service: id, Action: "enable", Target: node, ByDomain: node == 0})
 }
 
-// target returns the ID of a node that can take a service, or 0 for no name. rgmanager would take another node in
-// place of one that cannot.
-func (o Operator) target(ctx context.Context, st *api.Status, id, name string) (cluster.NodeID, error) {
+// nodeID returns the ID of a node, or 0 for no name.
+func nodeID(st *api.Status, name string) (cluster.NodeID, error) {
 	if name == "" {
 		return 0, nil
 	}
-	n := st.Node(name)
-	switch {
-	case n == nil || n.QDisk:
-		var known []string
-		for _, x := range st.Nodes {
-			if !x.QDisk {
-				known = append(known, x.Name)
-			}
+	if n := st.Node(name); n != nil && !n.QDisk {
+		return n.ID, nil
+	}
+	var known []string
+	for _, x := range st.Nodes {
+		if !x.QDisk {
+			known = append(known, x.Name)
 		}
-		return 0, unknownNode(name, known)
-	case !n.Online || !n.RGManager:
-		return 0, fmt.Errorf(`%s takes no services now; "haobox status" says why`, name)
-	case n.Standby:
-		return 0, fmt.Errorf(`%s is on standby; run "haobox node standby --off %[1]s" first`, name)
 	}
-	doc, err := o.Cluster.Config(ctx)
-	if err != nil {
-		return 0, err
-	}
-	d, err := find(doc, id)
-	if err != nil {
-		return 0, err
-	}
-	info := d.info()
-	if info.Only && !slices.ContainsFunc(info.Prefers, func(p string) bool { return strings.EqualFold(p, name) }) {
-		return 0, fmt.Errorf(`%s may run only on %s; "haobox service set %[1]s --prefer" changes that`,
-			info.Name, strings.Join(info.Prefers, ", "))
-	}
-	return n.ID, nil
+	return 0, unknownNode(name, known)
 }
 
 // Start starts a service, on node unless that is "". It asks before it clears a failed one.
@@ -293,7 +280,7 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 	if st.Copies(s.Name) != nil {
 		return o.startCopies(ctx, st, s.Name, node)
 	}
-	target, err := o.target(ctx, st, s.ConfiguredName(), node)
+	target, err := nodeID(st, node)
 	if err != nil {
 		return Result{}, err
 	}
@@ -304,7 +291,7 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 	case runs && partial:
 		o.Progress("starting the part of " + name + " that has failed")
 		err = o.request(ctx, api.Request{Service: s.Name, Action: "convalesce"})
-	case s.State == api.ServiceFailed, s.State == api.ServiceDisabled && s.Reason != "":
+	case needsClearing(s):
 		err = o.clear(ctx, s)
 	}
 	if err != nil {
@@ -319,7 +306,13 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 	return o.proveRunning(ctx, s.Name, target, !runs || partial)
 }
 
-// clear has a stop that has failed tried again. Only with Force does a service start although that fails too.
+// needsClearing reports whether the last stop of a service may have failed. Up to release 0.2.0, only the reason shows
+// that for a disabled service.
+func needsClearing(s *api.Service) bool {
+	return s.StopFailed() || s.State == api.ServiceDisabled && s.Reason != ""
+}
+
+// clear repeats a stop that has failed, because rgmanager refuses to start the service until then.
 func (o Operator) clear(ctx context.Context, s *api.Service) error {
 	name := shortName(s.Name)
 	if s.State == api.ServiceFailed {
@@ -331,15 +324,16 @@ func (o Operator) clear(ctx context.Context, s *api.Service) error {
 		}
 		o.Progress("clearing " + name + ": stopping what is left of it, so that no second copy can destroy its data")
 	}
-	err := o.request(ctx, api.Request{Service: s.Name, Action: "disable"})
-	if err == nil || errors.Is(err, errStillBusy) {
+	return o.disable(ctx, s.Name, o.Options.Force)
+}
+
+// disable has a service stopped. With force, the cluster forgets a stop that fails twice.
+func (o Operator) disable(ctx context.Context, id string, force bool) error {
+	err := o.request(ctx, api.Request{Service: id, Action: "disable"})
+	if err == nil || !force || errors.Is(err, errStillBusy) {
 		return err
 	}
-	if o.Options.Force {
-		o.Progress("warning: " + err.Error())
-		return nil
-	}
-	return fmt.Errorf("%w; if you are sure that nothing of it runs, give --force", err)
+	return o.request(ctx, api.Request{Service: id, Action: "disable", Force: true})
 }
 
 // ConfirmOthers asks the person if an event of "haobox plan" interrupts other services than those that it is about,
@@ -374,8 +368,11 @@ func (o Operator) stop(ctx context.Context, name string) (Result, error) {
 	if s.OwnerName != "" {
 		o.Progress(fmt.Sprintf("stopping %s on %s", shortName(s.Name), s.OwnerName))
 	}
-	if err := o.request(ctx, api.Request{Service: s.Name, Action: "disable"}); err != nil {
+	if err := o.disable(ctx, s.Name, o.Options.Force); err != nil {
 		return Result{}, err
+	}
+	if st, err := o.status(ctx); err == nil && st.Summary(s.Name) == nil { // Only a failed stop had kept it.
+		return Result{Name: shortName(s.Name), Changed: true, State: "removed"}, nil
 	}
 	after, err := o.settle(ctx, s.Name)
 	if err != nil {
@@ -384,7 +381,7 @@ func (o Operator) stop(ctx context.Context, name string) (Result, error) {
 	if after.State != api.ServiceDisabled {
 		return Result{}, fmt.Errorf(`%s is %v again; "haobox why %[1]s" says why`, shortName(s.Name), after.State)
 	}
-	return resultOf(after, s.State != api.ServiceDisabled), nil
+	return resultOf(after, s.State != api.ServiceDisabled || s.StopFailed()), nil
 }
 
 // lookRunning is lookToAct for a service that has to run.
@@ -442,10 +439,7 @@ func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
 		return resultOf(s, false), nil
 	}
 	r := api.Request{Service: s.Name, Action: "relocate", Force: o.Options.Force}
-	if r.Target, err = o.target(ctx, st, s.Name, node); err != nil {
-		return Result{}, err
-	}
-	if err := refuseSwitchover(s, node); err != nil {
+	if r.Target, err = nodeID(st, node); err != nil {
 		return Result{}, err
 	}
 	if strings.HasPrefix(s.Name, "vm:") && r.Target != 0 {

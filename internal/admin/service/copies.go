@@ -18,16 +18,16 @@ import (
 // startCopies starts all copies of a service, or the one on a node. A copy that runs is not touched.
 func (o Operator) startCopies(ctx context.Context, st *api.Status, id, node string) (Result, error) {
 	if node != "" {
-		if _, err := o.target(ctx, st, id, node); err != nil {
+		if _, err := nodeID(st, node); err != nil {
 			return Result{}, err
 		}
-		return o.Start(ctx, resource.CopyName(id, node), "")
+		return o.Start(ctx, resource.CopyName(id, node), node)
 	}
 	changed := false
 	for _, c := range st.Copies(id) {
 		var err error
 		switch {
-		case c.State == api.ServiceFailed, c.State == api.ServiceDisabled && c.Reason != "":
+		case needsClearing(&c):
 			err = o.clear(ctx, &c)
 		case c.Flags&api.FlagPartial != 0:
 			err = o.request(ctx, api.Request{Service: c.Name, Action: "convalesce"})
@@ -98,23 +98,6 @@ func refuseMove(st *api.Status, s *api.Service) error {
 	return fmt.Errorf(`a copy never moves; "haobox service stop %s@NODE" stops one`, shortName(id))
 }
 
-// refuseSwitchover says why rgmanager would refuse to move a primary to a node, if its data are the reason.
-func refuseSwitchover(s *api.Service, node string) error {
-	if s.Replication == nil {
-		return nil
-	}
-	d, name := s.Replication.On(node), shortName(s.Name)
-	switch why := cmp.Or(d.Health.Stalled, d.Health.Unfit); {
-	case d.Remote:
-		return fmt.Errorf(`the copy on %s is remote, so it is never synchronous; run "haobox service stop %s", `+
-			`and then "haobox promote %[2]s %[1]s"`, node, name)
-	case why != "":
-		return fmt.Errorf("%s stays on %s, because the copy on %s could not be promoted: %s", name, s.OwnerName, node,
-			why)
-	}
-	return nil
-}
-
 // Promote starts a service with <promote> on a node whose copy is not known to have all data. Without acceptLoss that
 // copy must hold all that is known to exist. It shows what is known, and asks before data may be lost.
 func (o Operator) Promote(ctx context.Context, name, node string, acceptLoss bool) (Result, error) {
@@ -131,7 +114,7 @@ func (o Operator) Promote(ctx context.Context, name, node string, acceptLoss boo
 	if s.Replication == nil {
 		return Result{}, notARole(st, s)
 	}
-	target, err := o.target(ctx, st, s.ConfiguredName(), node)
+	target, err := nodeID(st, node)
 	switch {
 	case err != nil:
 		return Result{}, err
@@ -192,7 +175,9 @@ func PromoteError(a api.Answer, service, node string) error {
 		return fmt.Errorf("%s may lack acknowledged data of %s, so nothing was done; "+
 			"wait for the node that has it, or give --accept-loss", node, service)
 	case api.ResultDepend:
-		why = "its copy there is not started, or a condition rules that node out"
+		why = "its copy there is not started, or a condition or the failover domain rules that node out"
+	case api.ResultNoNode:
+		why = "that node is offline, on standby, or takes no services for another reason"
 	case api.ResultFencePending:
 		why = "it may still run on a node that is not known to be off"
 	case api.ResultAlreadyRunning:

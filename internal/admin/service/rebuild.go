@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -77,7 +78,7 @@ func (o Operator) RebuildPostgres(ctx context.Context, attributes Attributes, na
 	r := rebuilding{o, db, attributes, node}
 	st, role, err := r.examine(ctx)
 	if err == nil {
-		_, err = o.target(ctx, st, db.copies, node)
+		err = o.checkHost(ctx, st, db.copies, node)
 	}
 	if err == nil {
 		err = o.Confirm(r.question(st, role))
@@ -238,4 +239,29 @@ func (r rebuilding) awaitStream(ctx context.Context) error {
 		return r.gaveUp(ctx, r.id(), "catches up")
 	}
 	return r.timedOut(r.id(), "does not stream yet")
+}
+
+// checkHost returns an error if a service could not start on a node. It is for commands that replace data first, for
+// which rgmanager's refusal of the start would come too late.
+func (o Operator) checkHost(ctx context.Context, st *api.Status, id, name string) error {
+	switch n := st.Node(name); {
+	case n == nil || !n.Online || !n.RGManager:
+		return fmt.Errorf(`%s takes no services now; "haobox status" says why`, name)
+	case n.Standby:
+		return fmt.Errorf(`%s is on standby; run "haobox node standby --off %[1]s" first`, name)
+	}
+	doc, err := o.Cluster.Config(ctx)
+	if err != nil {
+		return err
+	}
+	d, err := find(doc, id)
+	if err != nil {
+		return err
+	}
+	info := d.info()
+	if info.Only && !slices.ContainsFunc(info.Prefers, func(p string) bool { return strings.EqualFold(p, name) }) {
+		return fmt.Errorf(`%s may run only on %s; "haobox service set %[1]s --prefer" changes that`,
+			info.Name, strings.Join(info.Prefers, ", "))
+	}
+	return nil
 }

@@ -108,7 +108,7 @@ func (o Operator) newRestoration(
 		return nil, fmt.Errorf("%s promotes %d resources of the type postgres; a restore needs exactly one",
 			shortName(s.Name), len(servers))
 	}
-	if _, err := o.target(ctx, st, s.ConfiguredName(), r.node); err != nil {
+	if err := o.checkHost(ctx, st, s.ConfiguredName(), r.node); err != nil {
 		return nil, err
 	}
 	if st.Service(resource.CopyName(r.copies, r.node)) == nil {

@@ -277,10 +277,10 @@ func (r *rig) wait(d time.Duration) {
 // pause lets time pass in which no core runs.
 func (r *rig) pause(d time.Duration) { r.now = r.now.Add(d) }
 
-// ask requests an action for a service on a node.
+// ask requests an action for a service on a node, as clusvcadm does.
 func (r *rig) ask(id cluster.NodeID, action, service string, target cluster.NodeID) {
 	r.t.Helper()
-	r.request(id, state.NewServiceRequest(action, "service:"+service, state.Options{Node: target}))
+	r.request(id, state.NewServiceRequest(action, "service:"+service, state.Options{Node: target, Lenient: true}))
 }
 
 // request makes a request on a node.

@@ -41,6 +41,7 @@ import (
 //	check SERVICE on NODE           a watcher asks for a check
 //	move GUEST NODE                 somebody moves or starts it by hand
 //	ask NODE WORD [SERVICE] [on NODE] [best] [for DURATION] [&]   & waits for nothing
+//	ask ... [strictly] [force]      without "strictly", it asks as clusvcadm does
 //	update ATTRIBUTES               a new <rm>, up to "end"; then: config NODE...
 //	wait DURATION | show | why SERVICE | plan EVENT
 //
@@ -365,13 +366,17 @@ func (p *play) show() {
 func (p *play) ask(w []string) {
 	a := p.procs[w[0]]
 	var subject string
-	var o state.Options
+	o := state.Options{Lenient: true}
 	var until int64
 	for i := 2; i < len(w); i++ {
 		switch w[i] {
 		case "on":
 			i++
 			o.Node = p.id(w[i])
+		case "strictly":
+			o.Lenient = false
+		case "force":
+			o.Force = true
 		case "best":
 			o.ByDomain = true
 		case "for":

@@ -60,7 +60,7 @@ func serviceStatuses(s *state.State, now time.Time) (all []api.Service) {
 			Owner: r.Owner, OwnerName: name(r.Owner), LastOwner: r.LastOwner, LastOwnerName: name(r.LastOwner),
 			Restarts: r.Restarts, Reason: r.FailureReason, Heir: name(r.Heir),
 			CopyOf: s.PolicyOf(r).CopyOf, CopyOn: name(s.PolicyOf(r).CopyOn), Role: s.Promotion.Role(r),
-			Failures: s.Failures.FailuresOf(r, now.Unix()), Missing: r.Lack.Subtrees,
+			Failures: s.Failures.FailuresOf(r, now.Unix()), Missing: r.Lack.Subtrees, StopFailedOn: r.StopFailedOn,
 		}
 		if r.RetryAt != 0 && r.RetryAt == r.DueAt() && g.Failures.Count > 0 {
 			g.RetryAt = time.Unix(r.RetryAt, 0).UTC()

@@ -92,6 +92,26 @@ func besideAnOldNode(t *testing.T, services string) *rig {
 	return r
 }
 
+// The old protocol has only lenient requests, so the node that gets a request applies the safeguards.
+func TestUpdate_SafeguardsBesideAnOldNode(t *testing.T) {
+	t.Parallel()
+	r := besideAnOldNode(t, web)
+	r.ask(1, "relocate", "web", 1)
+	r.request(1, state.Standby{Node: 3})
+	r.did = nil
+	r.request(2, state.Relocate{Service: "service:web", Node: 3})
+	r.want()
+
+	r.fails["1: stop web"] = true
+	r.ask(2, "disable", "web", 0)
+	r.ask(2, "disable", "web", 0)
+	r.request(2, state.Enable{Service: "service:web", Node: 2})
+	r.want("1: stop web", "1: stop web")
+	r.cutPower(1)
+	r.ask(2, "enable", "web", 2)
+	r.wantState(3, "web started on 2")
+}
+
 func TestUpdate_CopiesWaitForAllNodes(t *testing.T) {
 	t.Parallel()
 	r := besideAnOldNode(t, web)

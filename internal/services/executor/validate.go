@@ -120,9 +120,18 @@ func (vd *validator) sendRequest(q *heldRequest) {
 		}
 		return
 	}
+	if vd.st.Version < state.SafeguardsVersion { // The request will arrive as a lenient one.
+		if res, why := vd.st.Placer.Refusal(q.request); res != api.ResultOK {
+			if res == api.ResultFail {
+				why += `; until all nodes are updated, only "clusvcadm -e" overrides this`
+			}
+			vd.reply(q, Reply{Result: res, Reason: why})
+			return
+		}
+	}
 	if len(q.refused) > 0 {
 		// Only a relocation goes on after a refusal. The state would choose a node that has refused.
-		q.request = state.Relocate{Service: q.service, Node: q.node.Node}
+		q.request = state.Relocate{Service: q.service, Node: q.node.Node, Lenient: true}
 	}
 	vd.broadcast(state.RequestMsg{ID: q.id, Request: q.request})
 }

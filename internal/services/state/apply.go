@@ -292,7 +292,7 @@ func (s *State) settleService(r *Record) bool {
 	if stopping {
 		return true
 	}
-	if r.Removed && r.State != api.ServiceStarted && r.State != api.ServiceFailed {
+	if r.Removed && r.State != api.ServiceStarted && r.State != api.ServiceFailed && !s.outlivesRemoval(r) {
 		s.lifecycle.dropRecord(r)
 		return true
 	}

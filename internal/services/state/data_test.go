@@ -172,7 +172,7 @@ func TestData_Primary(t *testing.T) {
 			d.stop().restartCopy(nodeA)
 			d.ask("enable", d.r)
 			d.hold(atRecord, atRecord)
-			d.from(nodeC, RequestMsg{1, Disable{d.copy(nodeC).Name}})
+			d.from(nodeC, RequestMsg{1, Disable{Service: d.copy(nodeC).Name}})
 			return d.r.Summary()
 		}},
 		{"a start ends what its node has said, and its success what all have", "<nil> true <nil>",
@@ -201,7 +201,7 @@ func TestData_Holding(t *testing.T) {
 	playCases(t, []databaseCase{
 		{"not beside a primary", "false", func(d database) any { d.hold("-", atNew); return read(d) }},
 		{"not from a copy that is stopping", "false", func(d database) any {
-			d.stop().from(nodeC, RequestMsg{1, Disable{d.copy(nodeB).Name}})
+			d.stop().from(nodeC, RequestMsg{1, Disable{Service: d.copy(nodeB).Name}})
 			d.hold("-", atNew)
 			return read(d)
 		}},

@@ -172,11 +172,7 @@ func (lc *lifecycle) stopDone(r *Record, ok bool) {
 		r.lentTo = 0
 	}
 	if r.retriesFailedStop {
-		r.StopFailedOn = 0
-		_, apart := lc.PolicyOf(r).Required()
-		for _, base := range apart { // they may have waited for this node
-			lc.markDirty(freed, lc.RecordsOf(base)...)
-		}
+		lc.endFailedStop(r)
 	}
 	lc.update(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, end; r.Flags &^= api.FlagPartial })
 	lc.log(owner, platform.LevelNotice, r, "Service %s is %s", r.Name, end)

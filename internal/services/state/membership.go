@@ -299,6 +299,9 @@ func (ms *membership) ownerStopped(r *Record, why string) {
 	was, follow, target := r.State, r.AfterStop, r.Target
 	removed, migrating := r.Removed, r.Task == TaskMigrate
 	stopping := r.Task == TaskStop
+	if r.StopFailedOn == n.ID && ms.Version >= SafeguardsVersion { // it was repeating the stop
+		ms.lifecycle.endFailedStop(r)
+	}
 	ms.lifecycle.endTask(r)
 	ms.update(r, func() {
 		r.LastOwner, r.Owner, r.State = r.Owner, 0, api.ServiceStopped

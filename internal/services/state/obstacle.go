@@ -98,6 +98,9 @@ func (pl *Placer) NextOwner(q ServiceRequest, not []cluster.NodeID) (next cluste
 	if r == nil || !pl.movable(r) {
 		return 0, false
 	}
+	if res, _ := pl.Refusal(q); res != api.ResultOK {
+		return 0, false
+	}
 	switch q.(type) {
 	case Failback:
 		if !pl.shouldFailBack(r, target) {

@@ -128,7 +128,7 @@ func TestRole_Shown(t *testing.T) {
 				d.st.Promotion.Role(d.r) + "."
 		}},
 		{"a copy whose role is stopping", "unpromoted", func(d database) any {
-			d.from(nodeC, RequestMsg{1, Disable{d.r.Name}})
+			d.from(nodeC, RequestMsg{1, Disable{Service: d.r.Name}})
 			return d.st.Promotion.Role(d.copy(nodeA))
 		}},
 		{"the owner needs no switchover", "false", func(d database) any {

@@ -109,8 +109,8 @@ type Record struct {
 	// empty, the service is not started.
 	LocationKnown bool
 	// StopFailedOn is the node on which a stop has failed, so that the service may still be running there. It stays
-	// if the service is then disabled. It returns to 0 when a stop succeeds there, the node is off, or the service is
-	// started or found.
+	// if the service is then disabled or removed, and only a lenient request starts the service meanwhile. It returns
+	// to 0 with that start, when a stop succeeds there, when the node is off, or with Disable.Force.
 	StopFailedOn cluster.NodeID
 	// Removed says that the service is not in the policy. Such a record stays only while the service may be running.
 	Removed bool

@@ -235,7 +235,17 @@ func (lc *lifecycle) stopFailed(r *Record) {
 		lc.addDecision(Decision{
 			Service: r.Name, From: was, To: api.ServiceDisabled, Why: "asked for, though its stop failed again",
 		})
+		q, _ := r.serving.request.(Disable)
 		lc.replyToRequester(r, api.ResultWarning)
+		if q.Force {
+			lc.addDecision(Decision{
+				Service: r.Name, From: r.State, To: r.State,
+				Why: "an administrator has confirmed that it is not running on " + lc.NodeName(owner),
+			})
+			lc.endFailedStop(r)
+			r.FailureReason = ""
+			r.clearFailures()
+		}
 		r.resetAttempt()
 		return
 	}
@@ -249,6 +259,15 @@ func (lc *lifecycle) stopFailed(r *Record) {
 		res = api.ResultAbort
 	}
 	lc.markFailed(r, res)
+}
+
+// endFailedStop notes that a service is no longer running on the node where its stop has failed.
+func (lc *lifecycle) endFailedStop(r *Record) {
+	r.StopFailedOn = 0
+	_, apart := lc.PolicyOf(r).Required()
+	for _, base := range apart { // they may have waited for this node
+		lc.markDirty(freed, lc.RecordsOf(base)...)
+	}
 }
 
 // markFailed notes that a service could not be stopped, so that no node may start it.

@@ -24,17 +24,24 @@ type ServiceRequest interface {
 // Enable starts a service that is stopped or disabled.
 type Enable struct {
 	Service string
-	// Node is the preferred node. With 0 that is the node that got the request, unless ByDomain is set.
+	// Node is where it should run. With 0 that is the node that got the request, unless ByDomain is set.
 	Node cluster.NodeID
 	// ByDomain leaves the setting to the failover domain (clusvcadm -F).
 	ByDomain bool
+	// Lenient gives the request the meaning that it has in clusvcadm. Node is only a preference, and a disabled service
+	// starts even if its stop has failed.
+	Lenient bool
 }
 
 // Start is Enable for event scripts: it leaves a disabled service alone.
 type Start Enable
 
-// Disable stops a service and keeps it stopped until it is enabled again.
-type Disable struct{ Service string }
+// Disable stops a service and keeps it stopped until it is enabled again. It repeats a stop that has failed.
+type Disable struct {
+	Service string
+	// Force is a person's word that nothing is left of the service, even if the repeated stop fails too.
+	Force bool
+}
 
 // Stop stops a service until the next change of the members.
 type Stop struct{ Service string }
@@ -48,21 +55,27 @@ type Restart struct {
 	ByDomain bool
 	// Force skips validate-all on the next node (clusvcadm --force). Only the node that got the request sees it.
 	Force bool
+	// Lenient has the same meaning as in Enable.
+	Lenient bool
 }
 
 // Relocate stops a service and starts it on another node. It enables a service that is stopped.
 type Relocate struct {
 	Service string
-	// Node is the preferred node, or 0 for the best one.
+	// Node is where it should run, or 0 for the best one.
 	Node cluster.NodeID
 	// Force skips validate-all on the next node (clusvcadm --force). Only the node that got the request sees it.
 	Force bool
+	// Lenient has the same meaning as in Enable.
+	Lenient bool
 }
 
 // Migrate moves a virtual machine to a node without stopping it.
 type Migrate struct {
 	Service string
 	Node    cluster.NodeID
+	// Lenient has the same meaning as in Enable.
+	Lenient bool
 }
 
 // Failback relocates a service to a node that its failover domain prefers. The owner sends it when that node has
@@ -151,25 +164,26 @@ type Options struct {
 	Node     cluster.NodeID
 	ByDomain bool
 	Force    bool
+	Lenient  bool
 }
 
 // NewServiceRequest returns the request for an action such as "relocate", or nil if there is no such action.
 func NewServiceRequest(action, service string, o Options) ServiceRequest {
 	switch action {
 	case "enable":
-		return Enable{service, o.Node, o.ByDomain}
+		return Enable{service, o.Node, o.ByDomain, o.Lenient}
 	case "start":
-		return Start{service, o.Node, o.ByDomain}
+		return Start{service, o.Node, o.ByDomain, o.Lenient}
 	case "disable":
-		return Disable{service}
+		return Disable{service, o.Force}
 	case "stop":
 		return Stop{service}
 	case "restart":
-		return Restart{service, o.Node, o.ByDomain, o.Force}
+		return Restart{service, o.Node, o.ByDomain, o.Force, o.Lenient}
 	case "relocate":
-		return Relocate{service, o.Node, o.Force}
+		return Relocate{service, o.Node, o.Force, o.Lenient}
 	case "migrate":
-		return Migrate{service, o.Node}
+		return Migrate{service, o.Node, o.Lenient}
 	case "freeze":
 		return Freeze{service}
 	case "unfreeze":

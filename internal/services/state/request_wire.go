@@ -36,6 +36,7 @@ func (q Enable) write(w *writer) {
 	w.Text(q.Service)
 	w.Node(q.Node)
 	w.Bool(q.ByDomain)
+	w.override(q.Lenient)
 }
 
 func (q Start) write(w *writer) {
@@ -43,11 +44,13 @@ func (q Start) write(w *writer) {
 	w.Text(q.Service)
 	w.Node(q.Node)
 	w.Bool(q.ByDomain)
+	w.override(q.Lenient)
 }
 
 func (q Disable) write(w *writer) {
 	w.U8(requestDisable)
 	w.Text(q.Service)
+	w.override(q.Force)
 }
 
 func (q Stop) write(w *writer) {
@@ -60,18 +63,21 @@ func (q Restart) write(w *writer) {
 	w.Text(q.Service)
 	w.Node(q.Node)
 	w.Bool(q.ByDomain)
+	w.override(q.Lenient)
 }
 
 func (q Relocate) write(w *writer) {
 	w.U8(requestRelocate)
 	w.Text(q.Service)
 	w.Node(q.Node)
+	w.override(q.Lenient)
 }
 
 func (q Migrate) write(w *writer) {
 	w.U8(requestMigrate)
 	w.Text(q.Service)
 	w.Node(q.Node)
+	w.override(q.Lenient)
 }
 
 func (q Failback) write(w *writer) {
@@ -142,6 +148,21 @@ func (q Promote) write(w *writer) {
 	w.Text(q.RequestedBy)
 }
 
+// override writes a flag that overrides a safeguard.
+func (w *writer) override(on bool) {
+	if w.Version >= SafeguardsVersion {
+		w.Bool(on)
+	}
+}
+
+// override reads a flag that overrides a safeguard. implied is its value in the versions that lack it.
+func (r *reader) override(implied bool) bool {
+	if r.Version >= SafeguardsVersion {
+		return r.Bool()
+	}
+	return implied
+}
+
 // optionalRequest writes a request that may be nil.
 func (w *writer) optionalRequest(q Request) {
 	if q == nil {
@@ -158,19 +179,19 @@ func (r *reader) optionalRequest() Request {
 	case noRequest:
 		return nil
 	case requestEnable:
-		return Enable{Service: r.Text(), Node: r.Node(), ByDomain: r.Bool()}
+		return Enable{Service: r.Text(), Node: r.Node(), ByDomain: r.Bool(), Lenient: r.override(true)}
 	case requestStart:
-		return Start{Service: r.Text(), Node: r.Node(), ByDomain: r.Bool()}
+		return Start{Service: r.Text(), Node: r.Node(), ByDomain: r.Bool(), Lenient: r.override(true)}
 	case requestDisable:
-		return Disable{Service: r.Text()}
+		return Disable{Service: r.Text(), Force: r.override(false)}
 	case requestStop:
 		return Stop{Service: r.Text()}
 	case requestRestart:
-		return Restart{Service: r.Text(), Node: r.Node(), ByDomain: r.Bool()}
+		return Restart{Service: r.Text(), Node: r.Node(), ByDomain: r.Bool(), Lenient: r.override(true)}
 	case requestRelocate:
-		return Relocate{Service: r.Text(), Node: r.Node()}
+		return Relocate{Service: r.Text(), Node: r.Node(), Lenient: r.override(true)}
 	case requestMigrate:
-		return Migrate{Service: r.Text(), Node: r.Node()}
+		return Migrate{Service: r.Text(), Node: r.Node(), Lenient: r.override(true)}
 	case requestFailback:
 		return Failback{Service: r.Text(), Node: r.Node()}
 	case requestFreeze:

@@ -124,9 +124,9 @@ func (w *world) recount() scheduler.Running {
 	return w.st.running()
 }
 
-// ask lets node 3 request an action for web.
+// ask lets node 3 request an action for web, as clusvcadm does.
 func (w *world) ask(action string, target cluster.NodeID) {
-	w.request(NewServiceRequest(action, w.web.Name, Options{Node: target}))
+	w.request(NewServiceRequest(action, w.web.Name, Options{Node: target, Lenient: true}))
 }
 
 func (w *world) request(q Request) { w.from(3, RequestMsg{1, q}.Encode) }
@@ -220,7 +220,7 @@ func (w *world) disarm() { w.st.DisarmedUntil = w.now + 60 }
 
 // event adds an event that disables a service.
 func (w *world) event(central bool, ev trigger, disable string) {
-	ev.ServiceOwner, ev.Orders = -1, []ServiceRequest{Disable{"service:" + disable}}
+	ev.ServiceOwner, ev.Orders = -1, []ServiceRequest{Disable{Service: "service:" + disable}}
 	w.st.Policy.Central, w.st.Policy.Triggers = central, append(w.st.Policy.Triggers, ev)
 }
 

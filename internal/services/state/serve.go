@@ -87,11 +87,12 @@ func (rq *requests) serveCluster(from requester, q Request) api.Result {
 }
 
 // route serves, queues or refuses a request about the service r, which may be nil. Here and below, done says that
-// the result is known. Otherwise the reply follows when the work has ended.
+// the result is known. Otherwise the caller must not reply: that has been done, or follows when the work has ended.
 func (rq *requests) route(r *Record, q pendingRequest) (res api.Result, done bool) {
 	failback, isFailback := q.request.(Failback)
+	_, isDisable := q.request.(Disable)
 	switch {
-	case r == nil || r.Removed:
+	case r == nil || r.Removed && !(isDisable && rq.outlivesRemoval(r)):
 		return api.ResultNoService, true
 	case rq.viewPending:
 		return api.ResultAgain, true
@@ -141,6 +142,15 @@ func (rq *requests) serve(r *Record, q pendingRequest) (res api.Result, done boo
 		Service: r.Name, From: r.State,
 		Why: "asked to " + strings.TrimPrefix(q.request.String(), "user ") + rq.destination(q.request),
 	})
+	_, target := q.request.Subject()
+	if q.from.Node == 0 {
+		target = 0 // The node of an event script is a preference, because nobody would see a refusal.
+	}
+	if refusal, why := rq.placer.refusalWith(q.request, target); refusal != api.ResultOK {
+		rq.amendDecision(asked, ": "+OneLine(why))
+		rq.reply(q.from, Reply{Result: refusal, Owner: r.Owner, Reason: why})
+		return 0, false
+	}
 	res, done = rq.begin(r, q)
 	if done && res != api.ResultOK {
 		rq.amendDecision(asked, ": "+res.String())
@@ -163,12 +173,13 @@ func (rq *requests) begin(r *Record, q pendingRequest) (res api.Result, done boo
 		rq.refresher.refresh(r)
 		return api.ResultOK, true
 	}
+	_, isDisable := q.request.(Disable)
 	switch promote, isPromote := q.request.(Promote); {
 	case rq.LeftAlone(r) || rq.DisarmedUntil != 0:
 		return api.ResultFrozen, true
 	case rq.Unmanaged(r) && isPromote:
 		return rq.refresher.acceptPromoted(r, promote), true
-	case rq.Unmanaged(r) && q.request != (Disable{r.Name}): // with that, a person takes an undecided service over
+	case rq.Unmanaged(r) && !isDisable: // with that, a person takes an undecided service over
 		return api.ResultFrozen, true
 	}
 	if _, moves := q.request.(Relocate); q.from.Node != 0 && (r.Owner == 0 || moves) {
@@ -232,7 +243,7 @@ func (rq *requests) serveRestart(r *Record, from requester, q Restart) (api.Resu
 		rq.lifecycle.stop(r, AfterStopRestart, api.ServiceStopping)
 		return 0, false
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
-		return rq.serveEnable(r, from, Enable{q.Service, q.Node, q.ByDomain})
+		return rq.serveEnable(r, from, Enable{q.Service, q.Node, q.ByDomain, q.Lenient})
 	}
 	return api.ResultFail, true
 }
@@ -345,7 +356,9 @@ func (rq *requests) serveStop(r *Record, q pendingRequest) (api.Result, bool) {
 }
 
 func (rq *requests) serveDisable(r *Record, q pendingRequest) (api.Result, bool) {
-	rq.recordSetting(SettingDisabled, r.Name, true)
+	if !rq.outlivesRemoval(r) {
+		rq.recordSetting(SettingDisabled, r.Name, true)
+	}
 	switch r.State {
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
 		r.RetryAt = 0
@@ -376,7 +389,7 @@ func (rq *requests) retryFailedStop(r *Record) {
 	r.retriesFailedStop = true
 	rq.update(r, func() { r.Owner = r.StopFailedOn })
 	if !n.Alive() {
-		// Nobody can be asked to stop it, so the person takes the risk.
+		// Nobody can be asked to stop it, which counts as another failed stop.
 		r.AfterStop = AfterStopDisable
 		rq.lifecycle.stopDone(r, false)
 		return

@@ -20,7 +20,7 @@ func TestRequests(t *testing.T) {
 		}
 	}
 	ask := func(action string, target cluster.NodeID, changes ...change) change {
-		return send(NewServiceRequest(action, "service:web", Options{Node: target}), changes...)
+		return send(NewServiceRequest(action, "service:web", Options{Node: target, Lenient: true}), changes...)
 	}
 	in := func(state api.ServiceState) change { return func(w *world) { w.web.State, w.web.Owner = state, 0 } }
 	db := func(central bool, web, db int) change {

@@ -7,11 +7,14 @@ import "errors"
 // CONTRIBUTING.md says how to make a new one.
 const (
 	// Version is the newest version that this release knows.
-	Version = 6
+	Version = 7
 	// Oldest is the oldest one. The numbers below it belonged to builds that were never released.
 	Oldest = 5
 	// RolesVersion is the first with copies, roles, conditions and attributes; see Policy.NeedsRoles.
 	RolesVersion = 6
+	// SafeguardsVersion is the first in which the state has the safeguards of refusal.go. In older ones, every request
+	// arrives as a lenient one.
+	SafeguardsVersion = 7
 	// TestVersion stands in for the next release in tests of rolling updates. No daemon offers or accepts it. It has
 	// one more field, Record.failedAttempts, and decides differently in retryDelay.
 	TestVersion = Version + 1

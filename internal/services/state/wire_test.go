@@ -362,7 +362,7 @@ func wireOf(version uint8) string {
 			Orders: []ServiceRequest{Relocate{Service: "vm:g", Node: 16}, Enable{ByDomain: true}}}},
 	}
 	one := cluster.Member{Node: 17, Instance: 18}
-	request := RequestMsg{19, Migrate{"vm:g", 20}}
+	request := RequestMsg{19, Migrate{"vm:g", 20, true}}
 	pending := pendingRequest{requester{one, 69}, Relocate{Service: "vm:g", Node: 21}}
 	var out strings.Builder
 	for _, b := range [][]byte{
@@ -435,8 +435,9 @@ func wireOf(version uint8) string {
 // allRequests returns a request of each type.
 func allRequests() []Request {
 	return []Request{
-		Enable{"a", 1, true}, Start{"b", 2, true}, Disable{"c"}, Stop{"d"}, Restart{"e", 3, true, false},
-		Relocate{"f", 4, false}, Migrate{"g", 5}, Failback{"h", 6}, Freeze{"i"}, Unfreeze{"j"}, Convalesce{"k"},
+		Enable{"a", 1, true, false}, Start{"b", 2, true, true}, Disable{"c", true}, Stop{"d"},
+		Restart{"e", 3, true, false, false}, Relocate{"f", 4, false, true}, Migrate{"g", 5, false},
+		Failback{"h", 6}, Freeze{"i"}, Unfreeze{"j"}, Convalesce{"k"},
 		Lock{}, Unlock{}, QueryLock{}, AssumeIdle{7, "anna"}, Standby{8}, EndStandby{9}, Disarm{"bert", 10}, Arm{},
 	}
 }

@@ -192,7 +192,7 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 
 // requestOne carries out a request for a service or a copy, which has its full name.
 func (m *machine) requestOne(ctx context.Context, in *api.Request, name string) (api.Answer, error) {
-	o := state.Options{Node: in.Target, ByDomain: in.ByDomain, Force: in.Force}
+	o := state.Options{Node: in.Target, ByDomain: in.ByDomain, Force: in.Force, Lenient: in.Lenient}
 	if in.Action == "enable" {
 		m.awaitPositions(ctx, name)
 	}

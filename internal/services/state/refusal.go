@@ -1,0 +1,115 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/scheduler"
+)
+
+// Two safeguards apply to every request that starts or moves a service, whichever client sends it. No service starts
+// while a stop has failed, and no other node is taken in place of one that the request names. Only a lenient request,
+// which is what clusvcadm sends, goes without them (docs/adr/0140).
+
+// guarded reports whether the safeguards apply to a request. servePromote has stricter ones of its own.
+func guarded(q ServiceRequest) bool {
+	switch q := q.(type) {
+	case Enable:
+		return !q.Lenient
+	case Start:
+		return !q.Lenient
+	case Restart:
+		return !q.Lenient
+	case Relocate:
+		return !q.Lenient
+	case Migrate:
+		return !q.Lenient
+	}
+	return false
+}
+
+// Refusal returns the result for a request that the safeguards refuse, and a reason that says what to do. It returns
+// api.ResultOK for any other request.
+func (pl *Placer) Refusal(q ServiceRequest) (res api.Result, reason string) {
+	_, target := q.Subject()
+	return pl.refusalWith(q, target)
+}
+
+// refusalWith is Refusal for a request that insists on the node target, or on none for 0.
+func (pl *Placer) refusalWith(q ServiceRequest, target cluster.NodeID) (res api.Result, reason string) {
+	name, _ := q.Subject()
+	r := pl.Records[name]
+	if r == nil || !guarded(q) {
+		return api.ResultOK, ""
+	}
+	if r.StopFailedOn != 0 && !r.State.Running() {
+		return api.ResultFail, fmt.Sprintf(`%s could not be stopped, and may still be running on %s; `+
+			`clean up there, then run "haobox service stop %[1]s"`, r.shortName(), pl.NodeName(r.StopFailedOn))
+	}
+	_, relocates := q.(Relocate)
+	_, migrates := q.(Migrate)
+	stays := r.State.Running() && (target == r.Owner || !relocates && !migrates)
+	if target == 0 || stays {
+		return api.ResultOK, ""
+	}
+	return pl.targetRefusal(r, target)
+}
+
+// targetRefusal says why a service may not run on a node that a person has named. Earlier failures there do not
+// count, because the person may have repaired their cause.
+func (pl *Placer) targetRefusal(r *Record, id cluster.NodeID) (res api.Result, reason string) {
+	service := pl.schedulerService(r)
+	service.Barred, service.Tried = nil, nil
+	placement := scheduler.Place(pl.schedulerNodes(), service, pl.running())
+	name, node := r.shortName(), pl.NodeName(id)
+	switch verdict := placement.Refusal(id); verdict {
+	case scheduler.Fits:
+		return api.ResultOK, ""
+	case scheduler.OnStandby:
+		return api.ResultNoNode, fmt.Sprintf(`%s is on standby; run "haobox node standby --off %[1]s" first`, node)
+	case scheduler.NotMember, scheduler.NotQuorate, scheduler.NodeLeaving, scheduler.OtherConfig:
+		return api.ResultNoNode, fmt.Sprintf(`%s takes no services now (%v); see "haobox status"`, node, verdict)
+	case scheduler.NotInDomain:
+		var allowed []cluster.NodeID
+		for _, n := range service.Domain.Nodes {
+			allowed = append(allowed, n.ID)
+		}
+		return api.ResultDepend, fmt.Sprintf(`%s may run only on %s; "haobox service set %[1]s --prefer" changes that`,
+			name, pl.NodeNames(allowed))
+	case scheduler.NotPromotable:
+		if why := pl.dataRefusal(r, id); why != "" {
+			return api.ResultDepend, why
+		}
+	}
+	all := placement.Candidates
+	c := all[slices.IndexFunc(all, func(c scheduler.Candidate) bool { return c.Node == id })]
+	why := strings.TrimSpace(c.Verdict.String() + " " + pl.conditionOf(r.Name, c))
+	return api.ResultDepend, fmt.Sprintf(`%s %s; choose another node, or see "haobox why %s"`, node, why, name)
+}
+
+// dataRefusal says why the copy of a database on a node cannot be promoted, or returns "" if no details are known.
+func (pl *Placer) dataRefusal(r *Record, id cluster.NodeID) string {
+	node := pl.NodeName(id)
+	switch {
+	case pl.pairs.isRemote(r, node):
+		return fmt.Sprintf(`the copy on %s is remote, so it is never synchronous; run "haobox service stop %s", `+
+			`and then "haobox promote %[2]s %[1]s"`, node, r.shortName())
+	case pl.pairs.unfit(r, id):
+		health := pl.RecordOn(pl.PolicyOf(r).Synchronous(), id).Health
+		return fmt.Sprintf("the copy on %s could not be promoted: %s", node, cmp.Or(health.Stalled, health.Unfit))
+	}
+	return ""
+}
+
+// outlivesRemoval reports whether a service has left the configuration, but keeps its record because of a failed stop.
+// It would otherwise start on a second node when it is added again.
+func (s *Store) outlivesRemoval(r *Record) bool {
+	return r.Removed && r.StopFailedOn != 0 && s.Version >= SafeguardsVersion
+}
+
+// shortName returns the name of the service as a person types it.
+func (r *Record) shortName() string { return strings.TrimPrefix(r.Name, "service:") }

@@ -1,0 +1,66 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// insists is asks for any client but clusvcadm.
+func insists(action string, id cluster.NodeID) step {
+	return func(w *world) { w.request(NewServiceRequest(action, w.web.Name, Options{Node: id})) }
+}
+
+func byScript(q Request) step { return func(w *world) { w.st.requests.request(requester{}, q) } }
+
+func TestRefusal_FailedStop(t *testing.T) {
+	const (
+		web, stays = "service:web", "web disabled, may run on 1"
+		refused    = "; = Failure | may still be running on lnx1"
+		warned     = "; = Warning; see system logs"
+	)
+	stuck, force := story(isFailed, isDisabled), orders(Disable{Service: web, Force: true})
+	checkRules(t, []rule{
+		{"enable", story(stuck, insists("enable", 2)), stays + refused},
+		{"with force", story(stuck, orders(NewServiceRequest("enable", web, Options{Force: true}))), stays + refused},
+		{"a copy", story(isCopy, stuck, insists("enable", 0)), stays + refused},
+		{"restart", story(stuck, insists("restart", 0)), stays + refused},
+		{"an event script", story(stuck, byScript(Enable{Service: web})), stays},
+		{"behind a stop that fails", story(isFailed, asks("disable", 0), insists("enable", 2), ends(false)),
+			stays + warned + refused},
+		{"behind one that works", story(isFailed, asks("disable", 0), insists("enable", 2), ends(true)),
+			"web starting on 2; = Success"},
+		{"clusvcadm", story(stuck, asks("enable", 2)), "web starting on 2"},
+		{"an old release", story(oldRelease, stuck, insists("enable", 2)), "web starting on 2"},
+		{"a person's word", story(stuck, force, ends(false), insists("enable", 2)), "web starting on 2" + warned},
+		{"about a node that has left", story(stuck, nodeLeft(1), force), "web disabled" + warned},
+		{"a removal", story(stuck, isRemoved, timerFires), stays},
+		{"ends with the stop", story(stuck, isRemoved, asks("disable", 0), ends(true)), "= Success"},
+		{"and at once in an old release", story(oldRelease, stuck, isRemoved, timerFires), ""},
+	})
+}
+
+func TestRefusal_Target(t *testing.T) {
+	const noNode, depend = "; = Target node dead / nonexistent | ", "; = Operation violates dependency rule | "
+	move := insists("relocate", 2)
+	checkRules(t, []rule{
+		{"it fits", move, "web stopping on 1, from 1, to 2"},
+		{"standby", story(onStandby(2), move), webRuns + noNode + "lnx2 is on standby"},
+		{"offline", story(nodeLeft(2), move), webRuns + noNode + "rgmanager is not running there"},
+		{"unknown", insists("relocate", 7), webRuns + noNode + "node7 takes no services"},
+		{"another configuration", story(outdated(2), move), webRuns + noNode + "has another configuration"},
+		{"outside the domain", story(onlyOn(1, 3), move), webRuns + depend + "web may run only on lnx1, lnx3"},
+		{"a condition", story(relates(Relations{Require: onNode("lnx1")}), move),
+			webRuns + depend + "lnx2 does not meet the condition"},
+		{"a person may lift a bar", story(barredFrom(2), move), "web stopping on 1, from 1, to 2"},
+		{"it is there already", story(onStandby(1), insists("relocate", 1)), webRuns + "; = Success"},
+		{"a restart ignores the node", story(onStandby(2), insists("restart", 2)), "web stopping on 1"},
+		{"unless it is a start", story(isStopped, onStandby(2), insists("restart", 2)), "web stopped" + noNode},
+		{"enable", story(isDisabled, onStandby(2), insists("enable", 2)), "web disabled" + noNode},
+		{"a copy", story(isCopy, isDisabled, onStandby(1), insists("enable", 1)), "web disabled" + noNode},
+		{"migrate", story(isGuest, onStandby(2), insists("migrate", 2)), webRuns + noNode + "lnx2 is on standby"},
+		{"clusvcadm", story(onStandby(2), asks("relocate", 2)), "web stopping on 1, from 1"},
+		{"an event script", story(isStopped, onStandby(2), byScript(Start{Service: "service:web", Node: 2})),
+			"web starting on 3"},
+	})
+}
