@@ -44,7 +44,7 @@ func (r clusterPage) serviceButtons(name, node string, verbs ...string) (out []b
 	for _, verb := range verbs {
 		b := button{Label: capital(verb),
 			Post: r.url("service-action", "do", verb, "name", name, "node", node, "back", r.URL.EscapedPath())}
-		if r.state.clearsFailure(verb, name) {
+		if r.state.repeatsStop(verb, name) {
 			b.Style = danger
 		}
 		out = append(out, b)
@@ -58,8 +58,8 @@ func serviceVerbOf(word string) string {
 	return cmp.Or(map[string]string{"disable": "stop", "unfreeze": "thaw"}[word], word)
 }
 
-// clearsFailure reports whether a verb makes the cluster forget that parts of a service may still be running.
-func (s *snapshot) clearsFailure(verb, name string) bool {
+// repeatsStop reports whether a verb begins by repeating the stop of a failed service.
+func (s *snapshot) repeatsStop(verb, name string) bool {
 	return slices.Contains([]string{"start", "move", "relocate", "stop"}, verb) && s.row(name).State == "failed"
 }
 
@@ -112,7 +112,7 @@ func (s *snapshot) serviceStep(verb, name, node string) (step client.Step, err e
 // serviceWarning is what the user has to confirm, or "".
 func (r servicePages) serviceWarning(verb string, names []string) string {
 	for _, name := range names {
-		if r.state.clearsFailure(verb, name) {
+		if r.state.repeatsStop(verb, name) {
 			return name + " has failed, and parts of it may still be running. Make sure that they are not: " +
 				"running it twice can destroy data."
 		}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/haobox/haobox/internal/admin/operate"
@@ -57,58 +58,32 @@ func readPlacement(action string, in ricci.Vars) (r operate.ServiceRequest, err 
 	return r, err
 }
 
-// startService starts a service. One that has failed is disabled first, which says that somebody has looked after
-// it. One that runs is relocated, because the original's clients have no other way to ask for that.
+// startService starts a service or its copies. A stop that has failed is repeated first. A service that runs is
+// relocated, because the original's clients have no other way to ask for that.
 func (w *Worker) startService(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	r, err := readPlacement("enable", in)
 	if err != nil {
 		return nil, err
 	}
-	if copies := w.copies(ctx, r.Service); copies != nil {
-		return nil, w.startCopies(ctx, r, copies)
-	}
-	view, err := w.View(ctx)
+	st, err := w.daemons(rgmanagerLimit).Status(ctx)
 	if err != nil {
-		return nil, err
+		return nil, asCommand("clusvcadm", err)
 	}
-	for _, s := range view.ChildrenNamed("service") {
-		if strings.TrimPrefix(s.Get("name"), "service:") != strings.TrimPrefix(r.Service, "service:") {
+	id := st.FullName(r.Service)
+	for _, s := range st.Services {
+		switch {
+		case s.Name != id && s.CopyOf != id:
 			continue
-		}
-		if s.Get("failed") == "true" {
-			if err := w.request(ctx, operate.ServiceRequest{Action: "disable", Service: r.Service}); err != nil {
-				return nil, err
+		case s.StopFailed():
+			if err := w.request(ctx, operate.ServiceRequest{Action: "disable", Service: s.Name}); err != nil {
+				return nil, fmt.Errorf("%s could not be stopped, and may still be running on %s: %w",
+					strings.TrimPrefix(s.Name, "service:"), s.LastOwnerName, err)
 			}
-		} else if s.Get("running") == "true" {
+		case s.CopyOf == "" && (s.State.Running() || s.State == api.ServiceMigrating):
 			r.Action = "relocate"
 		}
 	}
 	return nil, w.request(ctx, r)
-}
-
-// copies returns the copies that a name stands for. It is nil for other services, and if rgmanager does not answer.
-func (w *Worker) copies(ctx context.Context, name string) []api.Service {
-	st, err := w.daemons(rgmanagerLimit).Status(ctx)
-	if err != nil {
-		return nil
-	}
-	if s := st.Service(st.FullName(name)); s != nil && s.CopyOf != "" {
-		return []api.Service{*s}
-	}
-	return st.Copies(st.FullName(name))
-}
-
-// startCopies is startService for copies, which never move. Only those that have failed are disabled first.
-func (w *Worker) startCopies(ctx context.Context, r operate.ServiceRequest, copies []api.Service) error {
-	for _, c := range copies {
-		if c.State != api.ServiceFailed {
-			continue
-		}
-		if err := w.request(ctx, operate.ServiceRequest{Action: "disable", Service: c.Name}); err != nil {
-			return err
-		}
-	}
-	return w.request(ctx, r)
 }
 
 func (w *Worker) migrateService(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
