@@ -179,7 +179,7 @@ func awaitsAnother(st *api.Status, s *api.Service) bool {
 // remedy returns the request that may make a service run, or "".
 func (w *watch) remedy(s *api.Service) string {
 	switch {
-	case s.State == api.ServiceFailed:
+	case s.StopFailed():
 		return "" // Only a person may say that nothing of it is left.
 	case s.State == api.ServiceStarted && w.Restore:
 		return "convalesce"

@@ -113,7 +113,7 @@ func TestRemedies(t *testing.T) {
 	viewer.open("").sees("Failed while restarting", "!Try Again", "!Dismiss")
 	n.Unjam("web")
 	b.open("/cluster/c/").awaits("Clear and Start").click("Clear and Start").sees("can destroy data").click("Start")
-	b.awaits("!half stopped", "1 of 1", "!Start web")
+	b.awaits("!and may still be running on", "1 of 1", "!Start web")
 	starts := n.Starts("web")
 	b.click("Try Again", "Restart")
 	c.finished()

@@ -134,7 +134,7 @@ func (c Cluster) checkStoppable(ctx context.Context) (running []string, err erro
 		case s.Owner != 0 && s.Flags&api.FlagFrozen != 0:
 			return nil, fmt.Errorf(`%s is frozen, and would go on running: run "haobox service thaw %[1]s" first`,
 				name)
-		case s.State == api.ServiceFailed:
+		case s.StopFailed():
 			return nil, fmt.Errorf(`%s has failed, and part of it may still run: `+
 				`clean up, then run "haobox service stop %[1]s"`, name)
 		case s.Owner != 0:

@@ -97,9 +97,10 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 	switch {
 	case g.Wait.For != "":
 		j.waits(g, &row)
-	case g.State == api.ServiceFailed:
-		text := strings.TrimSuffix("failed, and may be half stopped on "+st.NodeName(g.LastOwner), " on none")
-		report(api.LevelBad, KindServiceFailed, g.Transition, text,
+	case g.StopFailed():
+		row.Reason = g.Reason
+		text := "failed, and may still be running on " + st.NodeName(cmp.Or(g.StopFailedOn, g.LastOwner))
+		report(api.LevelBad, KindServiceFailed, g.Transition, strings.TrimSuffix(text, " on none"),
 			`once all of it has stopped: "haobox service start `+name+`"`)
 	case g.State == api.ServiceStopped && j.f.sketch:
 		report(api.LevelBusy, KindServiceDown, g.Transition, "is stopped", "")
