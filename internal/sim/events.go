@@ -192,7 +192,7 @@ func (h *host) moveWhileHeirsLag(span time.Duration) {
 		if s.Owner != h.id {
 			continue
 		}
-		r := state.Relocate{Service: s.Name}
+		r := state.Relocate{Service: s.Name, Lenient: true}
 		for _, o := range w.hosts {
 			if o.name == s.Heir && o.rgmanager != nil {
 				o.rgmanager.lag(span)
@@ -203,7 +203,7 @@ func (h *host) moveWhileHeirsLag(span time.Duration) {
 		if w.chance(30) {
 			w.service(s.Name).userStop = true
 			w.sendRequest(h, state.Stop{Service: s.Name})
-			w.sendRequest(h, state.Enable{Service: s.Name, Node: r.Node})
+			w.sendRequest(h, state.Enable{Service: s.Name, Node: r.Node, Lenient: true})
 		} else {
 			w.sendRequest(h, r)
 		}

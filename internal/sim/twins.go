@@ -183,7 +183,7 @@ func (p *plot) stopFails(service int) {
 				h.set(s.name+"/"+part, down)
 			}
 			s.settle(h)
-			w.sendRequest(h, state.Enable{Service: s.name, Node: w.hosts[to].id})
+			w.sendRequest(h, state.Enable{Service: s.name, Node: w.hosts[to].id, Lenient: true})
 		})
 	if p.IntN(3) == 0 {
 		p.powerFails(service)
@@ -216,7 +216,7 @@ func (p *plot) anything(service int) {
 		to := p.IntN(p.nodes)
 		onOwner(fmt.Sprint("is asked to move it to the node at ", to), func(h *host, w *world) {
 			w.sendRequest(h,
-				state.Relocate{Service: w.services[service].name, Node: w.hosts[to].id})
+				state.Relocate{Service: w.services[service].name, Node: w.hosts[to].id, Lenient: true})
 		})
 		p.acts[len(p.acts)-1].moves = true
 	}

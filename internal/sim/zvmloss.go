@@ -130,7 +130,7 @@ func withoutPower(agent, action string, victim *host) (e method.Ended, known boo
 func (w *world) gatherServices(to []*host) {
 	for i, s := range w.services {
 		if h := w.host(s.node); h != nil && s.only == 0 && !slices.Contains(to, h) {
-			w.sendRequest(h, state.Relocate{Service: s.name, Node: to[i%len(to)].id})
+			w.sendRequest(h, state.Relocate{Service: s.name, Node: to[i%len(to)].id, Lenient: true})
 		}
 	}
 	w.run(w.elapsed() + RecoveryLimit)
