@@ -14,8 +14,9 @@ export GOFLAGS := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
 export CGO_ENABLED ?= 0
 
 # A newcomer waits for these two targets, and mostly for the compiler. They leave out debug information and, but for the
-# standard library, inlining. They share Go's cache with each other (docs/adr/0135).
-demo test: GOFLAGS += '-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false
+# standard library, inlining. Each compiler has one thread, because many of them run at once. The two targets share
+# Go's cache with each other (docs/adr/0135).
+demo test: GOFLAGS += '-gcflags=all=-dwarf=false -c=1 -l' '-gcflags=std=-dwarf=false -c=1'
 
 # The compiler needs a tenth less time if it collects its garbage less often. Its output is the same.
 FAST_GC := GOGC=400
