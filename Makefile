@@ -90,10 +90,9 @@ repo: ## a repository for apt, dnf and zypper in dist/repo, signed with gpg's KE
 	$(MAKE) packages
 	tools/repo '$(KEY)' '$(or $(URL),file://$(CURDIR)/dist/repo)' dist/packages dist/repo
 
-aix: ## build and vet for AIX what builds there
+aix: ## only the binary for AIX, in dist/
 	@mkdir -p dist
 	GOOS=aix GOARCH=ppc64 $(BUILD) -o dist/haobox-aix-ppc64 .
-	tools/check vet-aix
 
 # Only the commands that are installed get completion. The other names of the binary belong to other programs, which
 # keep theirs: those of resource agents (ip, named), of Pacemaker (crm_mon), and of what phasim simulates.
