@@ -41,39 +41,11 @@ jobs:
           name: fuzz-inputs-${{ strategy.job-index }}
           path: "**/testdata/fuzz"
 
-  # These run in tools/cleanroom, which needs root on a Debian.
   labs:
-    name: ${{ matrix.command }}
-    runs-on: ubuntu-24.04
-    timeout-minutes: 350
-    container:
-      image: golang:1.26-bookworm
-      options: --privileged --cgroupns=host --volume /dev:/dev
     strategy:
       fail-fast: false
       matrix:
-        command:
-          - make test-system
-          - make check
-          - make lab-cases
-          - make vmlab
-          - make nemesis
-          - make endurance
-    env:
-      LAB_SLACK: 4 # the runner is shared
-      HAOBOX_CACHE: /__w/_temp/haobox # a real file system, which can carry the clean room's overlay
-    steps:
-      - uses: actions/checkout@v6
-        with:
-          fetch-depth: 0
-          persist-credentials: false
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: ${{ matrix.command }}
-      - if: failure()
-        uses: actions/upload-artifact@v4
-        with:
-          name: logs-${{ strategy.job-index }}
-          path: |
-            bin/lab
-            bin/test
-            bin/screenshots
+        target: [test-system, check CHECKS=commit, nightly, lab-cases, vmlab, nemesis, endurance]
+    uses: ./.github/workflows/cleanroom.yml
+    with:
+      target: ${{ matrix.target }}
