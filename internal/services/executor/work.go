@@ -175,6 +175,12 @@ func (wk *worker) beginTask(l *localService, r *state.Record) {
 		}
 		wk.jobs.begin(l, resource.Start, forTask, r.Task, "")
 	case state.TaskStop:
+		if l.tree == nil && r.StopFailedOn == wk.self.Node { // A stop that runs no agent proves nothing.
+			wk.reports.add(l, state.ReportDone, r.Epoch, false, 0)
+			l.report.Reason = "it is no longer in cluster.conf, so its resources are unknown"
+			wk.agenda.touch(l)
+			return
+		}
 		if r.AfterStop == state.AfterStopRemove && l.tree != nil && l.tree.KeepOnDelete() {
 			wk.reconfig.abandonRemovedGuest(l)
 		}
