@@ -244,24 +244,32 @@ func (ev *evaluator) serviceEvent(c Service) bool {
 // It stops the first service that the scheduler allows, and reports whether there was one.
 // The service is considered again when that stop is done.
 func (lc *lifecycle) displace(r *Record) bool {
-	if !lc.Policy.Central || lc.PolicyOf(r).Exclusive == 0 {
+	o := lc.placer.displaceable(r)
+	if o == nil {
 		return false
 	}
-	nodes, service := lc.placer.schedulerNodes(), lc.placer.schedulerService(r)
-	for _, o := range lc.OrderedRecords() {
-		if o.State != api.ServiceStarted || o.Task != NoTask || lc.Unmanaged(o) ||
-			!scheduler.MayDisplace(nodes, service, lc.placer.schedulerService(o)) {
-			continue
-		}
-		lc.log(o.Owner, platform.LevelInfo, o, "STOPPING service %s because %s is a higher priority.", o.Name, r.Name)
-		lc.addDecision(Decision{
-			Service: o.Name, From: api.ServiceStarted, To: api.ServiceStopping,
-			Why: r.Name + " is exclusive and has a stronger claim",
-		})
-		r.displacing = true
-		o.resetAttempt()
-		lc.stop(o, AfterStopStay, api.ServiceStopping)
-		return true
+	lc.log(o.Owner, platform.LevelInfo, o, "STOPPING service %s because %s is a higher priority.", o.Name, r.Name)
+	lc.addDecision(Decision{
+		Service: o.Name, From: api.ServiceStarted, To: api.ServiceStopping,
+		Why: r.Name + " is exclusive and has a stronger claim",
+	})
+	r.displacing = true
+	o.resetAttempt()
+	lc.stop(o, AfterStopStay, api.ServiceStopping)
+	return true
+}
+
+// displaceable returns the service that displace would stop, or nil.
+func (pl *Placer) displaceable(r *Record) *Record {
+	if !pl.Policy.Central || pl.PolicyOf(r).Exclusive == 0 {
+		return nil
 	}
-	return false
+	nodes, service := pl.schedulerNodes(), pl.schedulerService(r)
+	for _, o := range pl.OrderedRecords() {
+		if o.State == api.ServiceStarted && o.Task == NoTask && !pl.Unmanaged(o) &&
+			scheduler.MayDisplace(nodes, service, pl.schedulerService(o)) {
+			return o
+		}
+	}
+	return nil
 }

@@ -80,6 +80,10 @@ func (pl *Placer) targetRefusal(r *Record, id cluster.NodeID) (res api.Result, r
 		}
 		return api.ResultDepend, fmt.Sprintf(`%s may run only on %s; "haobox service set %[1]s --prefer" changes that`,
 			name, pl.NodeNames(allowed))
+	case scheduler.ExclusiveThere:
+		if o := pl.displaceable(r); o != nil && o.Owner == id && r.Owner == 0 && placement.Node == 0 {
+			return api.ResultOK, "" // The start makes room on that very node.
+		}
 	case scheduler.NotPromotable:
 		if why := pl.dataRefusal(r, id); why != "" {
 			return api.ResultDepend, why
