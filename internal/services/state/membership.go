@@ -286,6 +286,9 @@ func (ms *membership) applySafe(m SafeMsg) {
 			ms.addDecision(Decision{Service: r.Name, From: api.ServiceFailed, To: api.ServiceStopped, Why: ms.cause})
 		case r.State == api.ServiceDisabled:
 			r.StopFailedOn = 0
+			if ms.Version >= SafeguardsVersion {
+				r.clearFailures() // A person has disabled it, not its recovery policy.
+			}
 		}
 	}
 	ms.lifecycle.dropLostProbes()

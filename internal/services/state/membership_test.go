@@ -299,6 +299,13 @@ func TestNodes_OffButNoStart(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	run, r = trio(t)
+	r.Owner, r.State, r.StopFailedOn = 0, api.ServiceDisabled, 1
+	r.Failures, r.failedOn = 1, []nodeFailures{{node: 1}}
+	fence(run, 2, 3)
+	if r.StopFailedOn != 0 || run.st.Failures.FailuresOf(r, 1002).Disabled {
+		t.Errorf("a service that a person has disabled is still a problem: %+v", r)
+	}
+	run, r = trio(t)
 	r.Task, r.Target, r.Removed = TaskMigrate, 2, true
 	fence(run, 2, 3)
 	if len(run.st.Records) > 0 {
