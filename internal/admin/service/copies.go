@@ -23,6 +23,11 @@ func (o Operator) startCopies(ctx context.Context, st *api.Status, id, node stri
 		}
 		return o.Start(ctx, resource.CopyName(id, node), node)
 	}
+	if former := st.Service(id); former != nil && former.StopFailed() { // It failed before it got copies.
+		if err := o.clear(ctx, former); err != nil {
+			return Result{}, err
+		}
+	}
 	changed := false
 	for _, c := range st.Copies(id) {
 		var err error

@@ -198,6 +198,12 @@ func (rr *reporter) Copies(service string) (names []string) {
 	return names
 }
 
+// StopFailed reports whether a service may still be running because its stop has failed.
+func (rr *reporter) StopFailed(service string) bool {
+	r := rr.st.Records[service]
+	return r != nil && r.StopFailedOn != 0
+}
+
 // AwaitsPosition reports whether a stopped service may be able to start once a copy has said where its data end.
 func (rr *reporter) AwaitsPosition(service string) bool {
 	r := rr.st.Records[service]

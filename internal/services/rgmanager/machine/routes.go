@@ -179,6 +179,9 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 	err := m.whenManaging(ctx, func() error {
 		name = m.Core().FullName(in.Service)
 		copies = m.Core().Copies(name)
+		if copies != nil && in.Action == "disable" && m.Core().StopFailed(name) {
+			copies = append(copies, name) // It failed before it got copies, and they wait for its stop.
+		}
 		return nil
 	})
 	switch {
