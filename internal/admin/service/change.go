@@ -12,7 +12,6 @@ import (
 	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -68,15 +67,15 @@ func (o Operator) Add(ctx context.Context, name string, spec *Spec) (Result, err
 	case s.State == api.ServiceStarted, s.State == api.ServiceFailed, change.Changed && s.Reason != "":
 		result, err = o.proveRunning(ctx, s.Name, 0, change.Changed)
 	default:
-		result, err = o.bringUp(ctx, s.Name, 0)
+		result, err = o.bringUp(ctx, s.Name)
 	}
 	result.Change = &change
 	return result, err
 }
 
-// bringUp starts a service unless it runs, preferably on a node, and proves that it runs.
-func (o Operator) bringUp(ctx context.Context, id string, node cluster.NodeID) (Result, error) {
-	if err := o.enable(ctx, id, node); err != nil {
+// bringUp starts a service unless it runs, and proves that it runs.
+func (o Operator) bringUp(ctx context.Context, id string) (Result, error) {
+	if err := o.enable(ctx, id, 0); err != nil {
 		return Result{}, err
 	}
 	return o.proveRunning(ctx, id, 0, true)
@@ -221,7 +220,7 @@ func (o Operator) Remove(ctx context.Context, name string) (Result, error) {
 	for _, id := range slices.Backward(stopped) {
 		if was := st.Summary(id); err != nil && was.State.Running() {
 			o.Progress("starting " + shortName(id) + " again")
-			_, failure := o.bringUp(context.WithoutCancel(ctx), id, 0)
+			_, failure := o.bringUp(context.WithoutCancel(ctx), id)
 			err = errors.Join(err, failure)
 		}
 	}

@@ -206,7 +206,7 @@ func (a *adoption) startCopy(ctx context.Context, node string) error {
 	s, err := a.settle(ctx, id)
 	if err == nil && s.State != api.ServiceStarted {
 		a.acted = true
-		_, err = a.bringUp(ctx, id, 0)
+		_, err = a.bringUp(ctx, id)
 	}
 	return err
 }

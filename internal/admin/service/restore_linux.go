@@ -174,7 +174,7 @@ func (r *restoration) replace(ctx context.Context) error {
 	}
 	if err == nil {
 		r.Progress("starting the recovered data on " + r.node)
-		_, err = r.bringUp(ctx, own, 0)
+		_, err = r.bringUp(ctx, own)
 	}
 	if err == nil {
 		err = r.promoteRestored(ctx)

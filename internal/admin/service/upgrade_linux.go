@@ -124,7 +124,9 @@ func (u *upgrading) goBack(ctx context.Context, why error) error {
 			err = errors.Join(err, u.enable(ctx, c.Name, 0))
 		}
 	}
-	if _, down := u.bringUp(ctx, u.role, u.before.Node(u.node).ID); down != nil {
+	// The former primary is only preferred. If the cluster refuses it, bringUp takes any node that has all data.
+	_ = u.enable(ctx, u.role, u.before.Node(u.node).ID)
+	if _, down := u.bringUp(ctx, u.role); down != nil {
 		return fmt.Errorf("upgrade %s: %w; and with the old version: %w", name, why, cmp.Or(err, down))
 	}
 	return fmt.Errorf("upgrade %s: %w; it runs with the old version again", name, why)
@@ -147,7 +149,7 @@ func (u *upgrading) edit(doc *xmldoc.Document) error {
 
 // promoteNew makes the new data the primary. They have a new system identifier, which takes a person's word.
 func (u *upgrading) promoteNew(ctx context.Context) error {
-	if _, err := u.bringUp(ctx, resource.CopyName(u.copies, u.node), 0); err != nil {
+	if _, err := u.bringUp(ctx, resource.CopyName(u.copies, u.node)); err != nil {
 		return err
 	}
 	return (&restoration{Operator: u.Operator, role: u.role, node: u.node}).promoteRestored(ctx)
