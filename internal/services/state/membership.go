@@ -284,11 +284,11 @@ func (ms *membership) applySafe(m SafeMsg) {
 			r.StopFailedOn = 0
 			ms.update(r, func() { r.State = api.ServiceStopped })
 			ms.addDecision(Decision{Service: r.Name, From: api.ServiceFailed, To: api.ServiceStopped, Why: ms.cause})
+		case ms.Version >= SafeguardsVersion:
+			ms.lifecycle.endFailedStop(r)
+			r.clearFailures() // A person has taken it out of the failed state, not its recovery policy.
 		case r.State == api.ServiceDisabled:
 			r.StopFailedOn = 0
-			if ms.Version >= SafeguardsVersion {
-				r.clearFailures() // A person has disabled it, not its recovery policy.
-			}
 		}
 	}
 	ms.lifecycle.dropLostProbes()

@@ -306,6 +306,12 @@ func TestNodes_OffButNoStart(t *testing.T) {
 		t.Errorf("a service that a person has disabled is still a problem: %+v", r)
 	}
 	run, r = trio(t)
+	r.Owner, r.State, r.StopFailedOn, run.st.Locked = 0, api.ServiceStopped, 1, true
+	fence(run, 2, 3)
+	if r.StopFailedOn != 0 {
+		t.Errorf("the failed stop of a service that clusvcadm has enabled outlives its node: %+v", r)
+	}
+	run, r = trio(t)
 	r.Task, r.Target, r.Removed = TaskMigrate, 2, true
 	fence(run, 2, 3)
 	if len(run.st.Records) > 0 {
