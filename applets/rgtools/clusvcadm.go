@@ -215,7 +215,8 @@ func (t *clusvcadmCmd) request() error {
 
 // warnOfOthers names the other services that a request interrupts. The original asks no question.
 func (t *clusvcadmCmd) warnOfOthers(in api.Request, node string) {
-	plan, _ := t.client(statusLimit).Plan(t.ctx, in.Action+" "+in.Service+" "+node) // The request says what is wrong.
+	event := api.PlanLenient + in.Action + " " + in.Service + " " + node
+	plan, _ := t.client(statusLimit).Plan(t.ctx, event) // The request says what is wrong.
 	if warning := api.WarningOf(plan, nil); warning != "" {
 		fmt.Fprintln(t.env.Stderr, "clusvcadm: warning:", warning)
 	}

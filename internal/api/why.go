@@ -113,6 +113,10 @@ func WarningOf(p Plan, err error) string {
 	return "this also interrupts other services: " + strings.Join(texts, ", ")
 }
 
+// PlanLenient is a prefix for the action in an event, as in "lenient-relocate web n2". It stands for
+// Request.Lenient.
+const PlanLenient = "lenient-"
+
 // PlanRequest is the body of POST /v1/plan: "kill CNODE1".
 type PlanRequest struct {
 	Event string `json:"event"`

@@ -70,7 +70,8 @@ func (p *planner) failure(plan *Forecast, what string) error {
 // request plays a request; what is "SERVICE" or "SERVICE NODE".
 func (p *planner) request(plan *Forecast, asker *Node, word, what string) error {
 	st := p.st
-	q := NewServiceRequest(word, st.FullName(what), Options{})
+	word, lenient := strings.CutPrefix(word, api.PlanLenient)
+	q := NewServiceRequest(word, st.FullName(what), Options{Lenient: lenient})
 	if q == nil {
 		return fmt.Errorf("%w; there are: %s", ErrPlan, PlanUsage)
 	}
@@ -82,7 +83,7 @@ func (p *planner) request(plan *Forecast, asker *Node, word, what string) error 
 			return fmt.Errorf("there is no node %q: %w", what[at+1:], ErrPlan)
 		}
 		service = st.FullName(strings.TrimSpace(what[:at]))
-		q = NewServiceRequest(word, service, Options{Node: n.ID})
+		q = NewServiceRequest(word, service, Options{Node: n.ID, Lenient: lenient})
 	}
 	plan.Event = "somebody asks to " + word + " " + service + st.destination(q)
 	p.subjects = st.RecordsOf(service)
@@ -91,7 +92,7 @@ func (p *planner) request(plan *Forecast, asker *Node, word, what string) error 
 	}
 	if copies := st.relations.copies[service]; copies != nil {
 		for _, name := range copies {
-			p.send(asker, RequestMsg{1, NewServiceRequest(word, name, Options{})}.Encode(p.stamp()))
+			p.send(asker, RequestMsg{1, NewServiceRequest(word, name, Options{Lenient: lenient})}.Encode(p.stamp()))
 		}
 		return nil
 	}
