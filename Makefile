@@ -25,6 +25,7 @@ BUILD = $(FAST_GC) go build -buildvcs=false -ldflags "-s -w -X $(MODULE)/interna
 GATE := bin/tools/testgate
 # Packages that are tested at a time, with the race detector and without. Tests with real daemons wait most of their time.
 AT_A_TIME             ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
+AT_A_TIME_HOST        ?= $(shell echo $$((4 + $$(getconf _NPROCESSORS_ONLN))))
 AT_A_TIME_PLAIN       ?= $(shell echo $$((6 + $$(getconf _NPROCESSORS_ONLN))))
 # Time limit of one package's tests, for a machine that is four times slower.
 TEST_TIMEOUT          ?= 30m
@@ -183,11 +184,11 @@ else
 test-system: tools ## as root: the tests with real daemons, on this machine's kernel
 	@rm -rf bin/test
 	@tools/stages 'make test-tools' 'make test-host' \
-		'list=$$(tools/select-tests concurrent) && make test-race PACKAGES="$$list"' \
+		'list=$$(tools/select-tests concurrent) && make test-race RACE_TAGS= PACKAGES="$$list"' \
 		'$(GATE) report -partial bin/test/*.json'
 
-# The second tier of CI (docs/adr/0137). It has test-race for all packages, because the command scripts run our daemons
-# in the test's own program, and because the report must see that each skipped test has passed on the other kernel.
+# The second tier of CI (docs/adr/0137). Here the race detector sees all tests, and the report checks that each test that
+# one kernel skips has passed on the other.
 nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual machines, the browser, the packages
 	@rm -rf bin/test
 	@tools/stages 'make test-race' 'make test-kernel' '$(GATE) report bin/test/*.json' 'make test-guest' \
@@ -209,10 +210,10 @@ test-long: tools ## as root: what takes too long for CI; run it before you finis
 test-tools: tools ## a stage of test-system: the tests of the programs in tools
 	$(GATE) run -stage tools -out bin/test/tools.json -- go -C tools test -json -count=1 -tags system ./...
 
-test-host: tools ## a stage of test-system: the system tests of the packages that start no goroutines
-	@names=$$(tools/select-tests names) && list=$$(tools/select-tests sequential) && \
+test-host: tools ## a stage of test-system: the system tests on this machine's kernel
+	@names=$$(tools/select-tests names) && list=$$(tools/select-tests system) && \
 		$(GATE) run -stage host -out bin/test/host.json -- go test -json -count=1 -tags system -vet=off \
-		-p $(AT_A_TIME) -timeout $(TEST_TIMEOUT) -run "$$names" $$list
+		-p $(AT_A_TIME_HOST) -timeout $(TEST_TIMEOUT) -run "$$names" $$list
 
 # The race detector needs cgo; everything else is built without. By default it makes every
 # process sleep for a second at its end. Its reports go to files, so that those of daemons
@@ -222,12 +223,14 @@ RACE_SKIP := ^TestHostileNode_Memory$$
 # A simulation is one goroutine, so the detector only makes it slow. "make test" runs these,
 # and the scripts of "haobox simulate" cover the code that runs several at once.
 SIMULATIONS := ./internal/sim $(addprefix ./internal/sim/,clustersim phasim)
-RACE_PACKAGES = $(filter-out $(SIMULATIONS),$(patsubst $(MODULE)/%,./%,$(patsubst $(MODULE),./,$(shell go list -tags system $(PACKAGES)))))
+# RACE_TAGS= leaves out the system tests.
+RACE_TAGS ?= system
+RACE_PACKAGES = $(filter-out $(SIMULATIONS),$(patsubst $(MODULE)/%,./%,$(patsubst $(MODULE),./,$(shell go list -tags=$(RACE_TAGS) $(PACKAGES)))))
 test-race: tools ## a stage of test-system and nightly: plain and system tests with the race detector
 	@mkdir -p bin/test && rm -f bin/test/race-report.*
 	@CGO_ENABLED=1 GORACE='atexit_sleep_ms=10 log_path=$(CURDIR)/bin/test/race-report' \
 		$(GATE) run -stage race -out bin/test/race.json -- \
-		go test -json -count=1 -race -tags system -vet=off -gcflags=all=-dwarf=false \
+		go test -json -count=1 -race -tags=$(RACE_TAGS) -vet=off -gcflags=all=-dwarf=false \
 		-p $(AT_A_TIME) -timeout $(TEST_TIMEOUT) -skip '$(RACE_SKIP)' $(RACE_PACKAGES); \
 		status=$$?; if cat bin/test/race-report.* 2>/dev/null; then exit 1; fi; exit $$status
 

@@ -31,7 +31,7 @@ func TestStages(t *testing.T) {
 	}
 }
 
-// TestSelectTests checks that each system test that the go command knows is in exactly one stage.
+// TestSelectTests checks that each system test that the go command knows is selected.
 func TestSelectTests(t *testing.T) {
 	t.Parallel()
 	words := func(args ...string) []string {
@@ -51,16 +51,15 @@ func TestSelectTests(t *testing.T) {
 	if len(system) == 0 {
 		t.Fatal("the go command knows no system test")
 	}
-	concurrent, sequential := words("tools/select-tests", "concurrent"), words("tools/select-tests", "sequential")
+	if !slices.Contains(words("tools/select-tests", "concurrent"), "./internal/daemon/") {
+		t.Error("the race detector does not get the daemons' loop")
+	}
+	packages := words("tools/select-tests", "system")
 	names := regexp.MustCompile(words("tools/select-tests", "names")[0])
 	for _, file := range system {
 		pkg, _ := filepath.Split(file)
-		runsWhole := slices.Contains(concurrent, pkg)
-		if runsWhole == slices.Contains(sequential, pkg) {
-			t.Errorf("%s is in no stage, or in both", file)
-		}
 		for _, test := range words("sed", "-n", `s/^func \(Test[^(]*\).*/\1/p`, file) {
-			if !runsWhole && !names.MatchString(test) {
+			if !slices.Contains(packages, pkg) || !names.MatchString(test) {
 				t.Errorf("no stage runs %s of %s", test, file)
 			}
 		}
