@@ -38,10 +38,10 @@ FIRST                 ?= 1
 PACKAGES              ?= ./...
 # Arguments of tools/lab/bench: make bench BENCH='-n 1 -w haobox,patroni postgres'.
 BENCH                 ?= commands
-# make lab: the cases that CI runs; tools/lab/cases has them all.
-LAB                   ?= update-by-node boot-after-new-configuration tutorial first-start-2s \
-	relocate-during-failover event-panic orderly-shutdown restart-fenced change-a-running-cluster fencing-is-proven \
-	change-loses-its-leader restart-during-change
+# make lab: the cases that CI runs, the longest first; tools/lab/cases has them all.
+LAB                   ?= change-a-running-cluster fencing-is-proven tutorial update-by-node event-panic \
+	change-loses-its-leader relocate-during-failover orderly-shutdown restart-fenced first-start-2s \
+	boot-after-new-configuration restart-during-change
 # Options of tools/nemesis: make nemesis NEMESIS='-n 2q,5 -m 60'.
 NEMESIS               ?= -n 2,2q,3,4,5 -r 100
 # make endurance: how long it runs.
@@ -267,9 +267,9 @@ test-gfs2: tools ## as root: docs/gfs2.md on one s390x guest with systemd; takes
 check: ## as root: golangci-lint, other lints, the builds for all targets, packages
 	tools/check $(CHECKS)
 
-# Two at a time: a case waits most of its time. z/VM answers at once, but for the cases that are about its latency.
+# Three at a time: a case waits most of its time. z/VM answers at once, but for the cases that are about its latency.
 lab: tools ## as root: boot clusters of real machines and let some things happen to them
-	SMAPID_INSTANT=1 tools/lab/run -2 -j 2 $(LAB)
+	SMAPID_INSTANT=1 tools/lab/run -2 -j 3 $(LAB)
 
 lab-cases: tools ## as root: all cases of docs/faults.md once; takes hours
 	bash -c '. tools/lab/agents.sh && tools/lab/lab base' # beforehand: it would use up the time limit of a case
