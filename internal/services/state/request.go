@@ -28,8 +28,8 @@ type Enable struct {
 	Node cluster.NodeID
 	// ByDomain leaves the setting to the failover domain (clusvcadm -F).
 	ByDomain bool
-	// Lenient gives the request the meaning that it has in clusvcadm. Node is only a preference, and a disabled service
-	// starts even if its stop has failed.
+	// Lenient gives the request the meaning that it has in clusvcadm. Node is only a preference, and a disabled
+	// service starts even if its stop has failed.
 	Lenient bool
 }
 
