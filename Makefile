@@ -180,7 +180,7 @@ $(IN_CLEANROOM):
 
 else
 
-# "make test" has run the plain tests. They run again only in packages where the race detector can find something.
+# "make test" has run the plain tests. They run again only where a data race could break a failover.
 test-system: tools ## as root: the tests with real daemons, on this machine's kernel
 	@rm -rf bin/test
 	@tools/stages 'make test-tools' 'make test-host' \

@@ -15,7 +15,7 @@ on:
       - internal/**/*wire.go
       - internal/admin/install/**
       - internal/cluster/wire/**
-      - internal/console/luci/**
+      - internal/console/**
       - internal/daemon/**
       - internal/hypervisor/zvm/smapi/**
       - internal/quorumdisk/**
