@@ -267,9 +267,10 @@ test-gfs2: tools ## as root: docs/gfs2.md on one s390x guest with systemd; takes
 check: ## as root: golangci-lint, other lints, the builds for all targets, packages
 	tools/check $(CHECKS)
 
-# Three at a time: a case waits most of its time. z/VM answers at once, but for the cases that are about its latency.
+# Two at a time: with three, the machines starve the scripts of the cases.
+# z/VM answers at once, but for the cases that are about its latency.
 lab: tools ## as root: boot clusters of real machines and let some things happen to them
-	SMAPID_INSTANT=1 tools/lab/run -2 -j 3 $(LAB)
+	SMAPID_INSTANT=1 tools/lab/run -2 -j 2 $(LAB)
 
 lab-cases: tools ## as root: all cases of docs/faults.md once; takes hours
 	bash -c '. tools/lab/agents.sh && tools/lab/lab base' # beforehand: it would use up the time limit of a case
