@@ -189,6 +189,7 @@ test-system: tools ## as root: the tests with real daemons, on this machine's ke
 
 # The second tier of CI (docs/adr/0137). Here the race detector sees all tests, and the report checks that each test that
 # one kernel skips has passed on the other.
+nightly: export LAB_SLACK ?= 4
 nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual machines, the browser, the packages
 	@rm -rf bin/test
 	@tools/stages 'make test-race' 'make test-kernel' '$(GATE) report bin/test/*.json' 'make test-guest' \
