@@ -88,7 +88,7 @@ func (ad *adopter) offerAttributes() {
 	have := ad.st.Attributes.All()
 	for _, x := range ad.opt.Attributes {
 		same := func(y api.Attribute) bool { return x.Node == y.Node && x.Name == y.Name && x.Lifetime == y.Lifetime }
-		if !slices.ContainsFunc(have, same) && ad.st.Version >= state.RolesVersion {
+		if !slices.ContainsFunc(have, same) {
 			ad.broadcast(state.RequestMsg{Request: state.SetAttribute{Attribute: x}})
 		}
 	}

@@ -209,18 +209,15 @@ func TestAdoption_Attributes(t *testing.T) {
 		{Node: "n1", Name: "y", Value: "old", Lifetime: api.UntilReboot},
 		{Node: "n2", Name: "x", Value: "old", Lifetime: api.UntilReboot},
 	}
-	for version, want := range map[uint8][]api.Attribute{
-		state.Version: append([]api.Attribute{have}, others...), state.RolesVersion - 1: {},
-	} {
-		r := inAdoption(t, 3, twoScripts)
-		r.opt.Newest, r.opt.Attributes = version, []api.Attribute{have}
-		r.boot(1, 2)
-		r.opt.Attributes = append([]api.Attribute{{Node: "n1", Name: "x", Value: "old", Lifetime: have.Lifetime}},
-			others...)
-		r.boot(3)
-		if diff := cmp.Diff(want, r.proc(1).st.Attributes.All()); diff != "" {
-			t.Errorf("version %d (-want +got):\n%s", version, diff)
-		}
+	want := append([]api.Attribute{have}, others...)
+	r := inAdoption(t, 3, twoScripts)
+	r.opt.Attributes = []api.Attribute{have}
+	r.boot(1, 2)
+	r.opt.Attributes = append([]api.Attribute{{Node: "n1", Name: "x", Value: "old", Lifetime: have.Lifetime}},
+		others...)
+	r.boot(3)
+	if diff := cmp.Diff(want, r.proc(1).st.Attributes.All()); diff != "" {
+		t.Errorf("attributes (-want +got):\n%s", diff)
 	}
 }
 

@@ -27,8 +27,6 @@ type configuration struct {
 	tree       map[string]*resource.Node // the services of current, by name
 	next       *Config                   // waits until the cluster has agreed on it; nil if none does
 	nextPolicy *state.Policy             // of next
-	// refused is the version of the last configuration that the log has called too new for the other members.
-	refused uint64
 }
 
 // configure takes a new configuration.
@@ -96,13 +94,8 @@ func (rc *reconfigurer) sendConfig() {
 	if p == nil {
 		return
 	}
-	switch news := p.Version > rc.st.Policy.Version || len(rc.st.Policy.Nodes) == 0; {
-	case news && (rc.st.Version >= state.RolesVersion || !p.NeedsRoles()):
+	if p.Version > rc.st.Policy.Version || len(rc.st.Policy.Nodes) == 0 {
 		rc.broadcast(state.ConfigMsg{Policy: p})
-	case news && rc.conf.refused != p.Version:
-		rc.conf.refused = p.Version
-		rc.log(platform.LevelErr, "", "configuration %d is not taken yet: it has copies, roles or conditions, "+
-			"and another node has haobox 0.1.0, which does not know them; update that node", p.Version)
 	}
 	if me := rc.me(); rc.join.phase == phaseReady && me != nil && rc.conf.next == nil &&
 		(me.ConfigVersion != p.Version || me.ConfigSum != p.Sum) {

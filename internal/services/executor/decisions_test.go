@@ -17,8 +17,8 @@ import (
 )
 
 // released is the newest version that a release has: what is decided by it must
-// not change any more. Raise it with each release; 0 means that there has been none.
-const released = 6
+// not change any more. Raise it with each release; it is 0 until release 0.3.0.
+const released = 0
 
 // recorded are the scenarios that are recorded: together they have every kind of
 // message and most decisions.

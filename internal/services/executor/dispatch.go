@@ -117,13 +117,7 @@ func (m replicaAdapter) Dropped(b []byte) {
 }
 
 // Versions implements cluster.Versioned, as the next methods do.
-func (m replicaAdapter) Versions() (oldest, newest uint8) {
-	c := m.c
-	if c.st.Policy.NeedsRoles() || c.conf.policy != nil && c.conf.policy.NeedsRoles() {
-		return state.RolesVersion, c.opt.Newest // an older member would run a service with copies once
-	}
-	return state.Oldest, c.opt.Newest
-}
+func (m replicaAdapter) Versions() (oldest, newest uint8) { return state.Oldest, m.c.opt.Newest }
 
 func (m replicaAdapter) Agreed(a cluster.Agreement) {
 	c := m.c
@@ -262,8 +256,6 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 				"it does not know the version of the others", l.name)
 		}
 		l.checkFailed = !ok
-	case forRepair:
-		c.worker.localRepairDone(j, ok)
 	case forInit:
 		l.initDone = true
 		l.stopFailed = l.stopFailed && l.possiblyRunning // a failure counts only if something may be running

@@ -193,9 +193,6 @@ func (lk *link) owns(r *state.Record) bool {
 	return r != nil && r.Owner == lk.self.Node && r.OwnerInstance == lk.self.Instance
 }
 
-// countsFailures reports whether the state decides about subtrees. It does not while a node has release 0.1.0.
-func (lk *link) countsFailures() bool { return lk.st.Version >= state.RolesVersion }
-
 // IsOwnerOrHeir reports whether other nodes must assume that a service runs on this one.
 func (lk *link) IsOwnerOrHeir() bool {
 	return lk.current() && lk.st.IsOwnerOrHeir(lk.self.Node)

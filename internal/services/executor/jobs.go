@@ -16,7 +16,6 @@ type purpose uint8
 const (
 	forTask     purpose = iota // The state has given this node a task.
 	forStatus                  // It is the regular check of a started service.
-	forRepair                  // It is a repair that the state does not know of, because a node has release 0.1.0.
 	forInit                    // It is the first stop of a service, which somebody may have started by hand.
 	forAdopt                   // It is the check of a service that an earlier process has left running.
 	forDisowned                // It is the stop of a service that this node may no longer run.
@@ -139,7 +138,7 @@ func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t state
 		l.tree.All(func(n *resource.Node) { n.Quiesce, n.NeedStart = false, false })
 	}
 	sh := resource.Shell{Now: func() time.Time { return jr.now }, Target: target,
-		LeaveOut: jr.countsFailures(), NoRecover: jr.st.Failures.LastChance(l.name),
+		LeaveOut: true, NoRecover: jr.st.Failures.LastChance(l.name),
 		Note: func(kind resource.Kind, text string) {
 			if kind == resource.KindWarning {
 				jr.log(platform.LevelWarning, l.name, "%s", text)

@@ -194,7 +194,7 @@ func TestJobs_Abandoned(t *testing.T) {
 		_, p, l, _ := owner(t, webWithScripts)
 		l.tree.All(func(n *resource.Node) { n.NeedStop = true; n.Recheck() })
 		l.started, p.pause.active = tc.started, true // so its agent waits
-		p.jobs.begin(l, tc.op, forRepair, state.NoTask, "")
+		p.jobs.begin(l, tc.op, forUpdate, state.NoTask, "")
 		j := l.job
 		p.jobs.abandon(j)
 		if _, more := j.operation.Next(); more || l.job != nil || l.started != tc.really || len(p.jobs.running) > 0 {

@@ -349,7 +349,7 @@ func TestCopy_AbandonedRepairEndsItsDemotion(t *testing.T) {
 	t.Parallel()
 	r, l := withCopies(t, twoAgents+promoter)
 	l.promoted, l.tree.NeedStop, r.slow["1: demote b"], r.still = true, true, true, true
-	r.proc(1).jobs.begin(l, resource.CondStop, forRepair, state.NoTask, "")
+	r.proc(1).jobs.begin(l, resource.CondStop, forUpdate, state.NoTask, "")
 	r.send(1, Tick{})
 	r.proc(1).jobs.abandon(l.job)
 	r.send(1, Tick{})

@@ -61,7 +61,7 @@ func (nt *notifier) takeNotice(n state.Notice) {
 				seq.call(x, resource.ActionNotify, func(facts *resource.Copy) { facts.Notice = &n.Notice })
 			}
 		}
-		if !n.Post && nt.maySend() && nt.st.Version >= state.RolesVersion {
+		if !n.Post && nt.maySend() {
 			nt.broadcast(state.NotifiedMsg{Clone: n.Clone, Service: n.Service, Epoch: n.Epoch})
 		}
 	})

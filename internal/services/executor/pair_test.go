@@ -177,7 +177,7 @@ func TestPair_Primary(t *testing.T) {
 	const observes = "followers n2, send observe"
 	playBench(t, 1, 2, []benchCase{
 		{"it observes", "followers n2", due(func(*bench) {})},
-		{"not during a job", "", due(func(b *bench) { b.l.job = &job{purpose: forRepair} })},
+		{"not during a job", "", due(func(b *bench) { b.l.job = &job{purpose: forUpdate} })},
 		{"not with a copy that is not started", "", due(func(b *bench) { b.l.started = false })},
 		{"or is another process's", "", due(func(b *bench) { b.own.OwnerInstance++ })},
 		{"or is not promoted", "", due(func(b *bench) { b.l.promoted = false })},

@@ -69,7 +69,7 @@ func (rt *readinessTracker) take(ev ReadinessChecked) {
 // send tells the others what this node lacks, unless the state has that.
 func (rt *readinessTracker) send() {
 	me := rt.me()
-	if me != nil && me.Member && rt.st.Version >= state.RolesVersion && !me.Readiness.Equal(rt.own) {
+	if me != nil && me.Member && !me.Readiness.Equal(rt.own) {
 		rt.broadcast(rt.own)
 	}
 }

@@ -25,13 +25,9 @@ func (wk *worker) statusDone(j *job, res resource.Result) {
 	case res&resource.Recoverable != 0:
 		wk.log(platform.LevelWarning, l.name, "Some independent resources in %s failed; Attempting inline recovery",
 			l.name)
-		if !wk.countsFailures() {
-			wk.jobs.begin(l, resource.CondStop, forRepair, state.NoTask, "")
-			return
-		}
 		wk.reports.reportCheckFailed(l, j.reason)
 		l.report.Lack = forReport(l.tree.Damage())
-	case j.recovered && wk.countsFailures():
+	case j.recovered:
 		wk.reports.reportCheckFailed(l, j.reason)
 		l.report.Code = state.CodeRecovered
 	default:
@@ -86,14 +82,6 @@ func (wk *worker) continueRepair(j *job, ok bool) bool {
 		}
 	}
 	return false
-}
-
-// localRepairDone takes the end of a step of a repair that the state does not know of.
-func (wk *worker) localRepairDone(j *job, ok bool) {
-	continues := wk.continueRepair(j, ok)
-	if !continues && !ok {
-		wk.reports.reportFailure(j.service, j.reason, "")
-	}
 }
 
 // addLack adds to the pending report what the service runs without.

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -63,20 +62,12 @@ func (rq *reportQueue) reportProbeResult(l *localService, seen state.ProbeResult
 	rq.agenda.touch(l)
 }
 
-// lackUnreported reports whether the record of a service does not say what it runs without.
-func (rq *reportQueue) lackUnreported(lack resource.Lack, r *state.Record) bool {
-	if !rq.countsFailures() {
-		return lack.Subtrees != "" && r.Flags&api.FlagPartial == 0
-	}
-	return lack != r.Lack
-}
-
 // reportOutcome tells the state what a started service runs without, and that it has held, if either is news.
 func (rq *reportQueue) reportOutcome(l *localService, r *state.Record) {
 	switch {
 	case l.report.Kind != state.NoReport:
 		return
-	case rq.lackUnreported(forReport(l.tree.Lack()), r):
+	case forReport(l.tree.Lack()) != r.Lack:
 		rq.add(l, state.ReportPartial, l.epoch, true, 0)
 		l.addLack()
 		rq.send(l, r)
@@ -129,7 +120,7 @@ func (rq *reportQueue) wanted(l *localService, r *state.Record) bool {
 	case state.ReportCheckFailed, state.ReportChanged:
 		return !rq.st.Unmanaged(r)
 	case state.ReportPartial:
-		return rq.lackUnreported(l.report.Lack, r)
+		return l.report.Lack != r.Lack
 	case state.ReportHeld:
 		return r.AwaitsProof()
 	}

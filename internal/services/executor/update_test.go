@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/state"
 )
@@ -78,77 +77,4 @@ func TestUpdate_Rolling(t *testing.T) {
 	want("with one node back", state.Version, firstPause)
 	install(3, state.TestVersion)
 	want("after all have forgotten the new field", state.TestVersion, firstPause/2)
-}
-
-// besideAnOldNode returns a cluster of three in which node 3 has release 0.1.0.
-func besideAnOldNode(t *testing.T, services string) *rig {
-	t.Helper()
-	r := emptyRig(t, 3, services)
-	r.opt.Newest = state.RolesVersion - 1
-	r.boot(3)
-	r.opt.Newest = state.Version
-	r.boot(1, 2)
-	r.did, r.log = nil, nil
-	return r
-}
-
-// The old protocol has only lenient requests, so the node that gets a request applies the safeguards.
-func TestUpdate_SafeguardsBesideAnOldNode(t *testing.T) {
-	t.Parallel()
-	r := besideAnOldNode(t, web)
-	r.ask(1, "relocate", "web", 1)
-	r.request(1, state.Standby{Node: 3})
-	r.did = nil
-	r.request(2, state.Relocate{Service: "service:web", Node: 3})
-	r.want()
-
-	r.fails["1: stop web"] = true
-	r.ask(2, "disable", "web", 0)
-	r.ask(2, "disable", "web", 0)
-	r.request(2, state.Enable{Service: "service:web", Node: 2})
-	r.want("1: stop web", "1: stop web")
-	r.cutPower(1)
-	r.ask(2, "enable", "web", 2)
-	r.wantState(3, "web started on 2")
-}
-
-func TestUpdate_CopiesWaitForAllNodes(t *testing.T) {
-	t.Parallel()
-	r := besideAnOldNode(t, web)
-	r.configure(2, webWithScripts, 1)
-	r.configure(3, webWithScripts+twoAgents, 1)
-	r.wait(time.Second)
-	r.wantLog(1, "configuration 3 is not taken yet")
-	if got := r.proc(1).st.Policy.Version; got != 2 {
-		t.Errorf("the cluster has configuration %d", got)
-	}
-}
-
-// An old node would run a service with copies only once.
-func TestUpdate_CopiesKeepOldNodesOut(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, 1, twoAgents)
-	fromFile, fromState := r.newProc(1).Core, New(Options{})
-	fromState.st = r.proc(1).st
-	for name, c := range map[string]*Core{"its cluster.conf": fromFile, "the state": fromState} {
-		if oldest, _ := (replicaAdapter{c}).Versions(); oldest != state.RolesVersion {
-			t.Errorf("with copies in %s it offers version %d", name, oldest)
-		}
-	}
-}
-
-func TestUpdate_RepairBesideAnOldNode(t *testing.T) {
-	t.Parallel()
-	r := besideAnOldNode(t, chain("", "", critical))
-	r.once("exporter")
-	r.want("1: status exporter", "1: stop exporter", "1: start exporter")
-
-	r = besideAnOldNode(t, chain("", "", nonCritical))
-	for _, want := range []string{"", "partial"} {
-		r.wait(2 * time.Second)
-		if got := words(r.shownAs("web").Flags == api.FlagPartial, "partial"); got != want {
-			t.Errorf("it is %q, want %q", got, want)
-		}
-		r.failing("1: status exporter")
-	}
 }

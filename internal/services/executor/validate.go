@@ -120,15 +120,6 @@ func (vd *validator) sendRequest(q *heldRequest) {
 		}
 		return
 	}
-	if vd.st.Version < state.SafeguardsVersion { // The request will arrive as a lenient one.
-		if res, why := vd.st.Placer.Refusal(q.request); res != api.ResultOK {
-			if res == api.ResultFail {
-				why += `; until all nodes are updated, only "clusvcadm -e" overrides this`
-			}
-			vd.reply(q, Reply{Result: res, Reason: why})
-			return
-		}
-	}
 	if len(q.refused) > 0 {
 		// Only a relocation goes on after a refusal. The state would choose a node that has refused.
 		q.request = state.Relocate{Service: q.service, Node: q.node.Node, Lenient: true}
@@ -351,15 +342,8 @@ func (vd *validator) takeRequest(ev Client) {
 	res := vd.requestRefusal()
 	_, isAttribute := ev.Request.(state.SetAttribute)
 	_, isDampen := ev.Request.(state.Dampen)
-	isAttribute = isAttribute || isDampen
-	_, isPromote := ev.Request.(state.Promote)
-	if isAttribute && vd.maySend() {
+	if (isAttribute || isDampen) && vd.maySend() {
 		res = api.ResultOK // agents write in their stops, also before a join and after the loss of quorum
-	}
-	_, isRefresh := ev.Request.(state.Refresh)
-	isRefresh = isRefresh || ev.Request == state.Preview{}
-	if res == api.ResultOK && (isAttribute || isPromote || isRefresh) && vd.st.Version < state.RolesVersion {
-		res = api.ResultInvalid
 	}
 	idle, isIdle := ev.Request.(state.AssumeIdle)
 	if res == api.ResultOK && isIdle && !slices.Contains(vd.engine.members, idle.Node) {

@@ -69,7 +69,7 @@ func TestWork_OutdatedJobs(t *testing.T) {
 	}{
 		{job{purpose: forStatus}, started, false},
 		{job{purpose: forStatus}, &busy, true},
-		{job{purpose: forRepair}, &busy, false},
+		{job{purpose: forUpdate}, &busy, false},
 		{job{purpose: forTask, op: resource.Start}, &busy, false},
 		{job{purpose: forTask, op: resource.Start}, &gone, true},
 		{job{purpose: forTask, op: resource.Start}, nil, true},

@@ -62,9 +62,6 @@ type Service struct {
 	Name string
 	// Domain is the failover domain, or nil for none.
 	Domain *Domain
-	// ByPriority says that the priorities also choose among the nodes that are not the best. In release 0.1.0, as in
-	// rgmanager, they do not.
-	ByPriority bool
 	// Exclusive is 0 for a service that shares its node. Otherwise, the lower the number,
 	// the stronger its claim to a node.
 	Exclusive int

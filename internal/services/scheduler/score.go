@@ -16,7 +16,7 @@ func rankByScore(_ *planner, _ *Service, out *Placement) {
 // rankByPriority leaves the nodes with the best priority in an ordered failover domain. The scores tell only the best
 // node that is online from all others, so they are equal once that node has been refused.
 func rankByPriority(_ *planner, s *Service, out *Placement) {
-	if !s.ByPriority || s.Domain == nil || !s.Domain.Ordered {
+	if s.Domain == nil || !s.Domain.Ordered {
 		return
 	}
 	best := worstPriority

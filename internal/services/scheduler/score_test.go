@@ -17,23 +17,18 @@ func TestRankByPriority(t *testing.T) {
 	checkPlacements(t, []placeCase{
 		{
 			name:    "the second node follows the first",
-			service: Service{Domain: ordered(1, 2, 3), Tried: ids{1}, ByPriority: true},
+			service: Service{Domain: ordered(1, 2, 3), Tried: ids{1}},
 			want:    2, verdicts: []Verdict{TriedBefore, Fits, LowerPriority},
 		},
 		{
 			name:    "only in an ordered domain",
-			service: Service{Domain: &Domain{Nodes: ordered(1, 2, 3).Nodes}, ByPriority: true},
+			service: Service{Domain: &Domain{Nodes: ordered(1, 2, 3).Nodes}},
 			want:    3, verdicts: []Verdict{BusierNode, BusierNode, Fits},
 		},
 		{
 			name:    "and not without one",
-			service: Service{ByPriority: true},
+			service: Service{},
 			want:    3, verdicts: []Verdict{BusierNode, BusierNode, Fits},
-		},
-		{
-			name:    "but not in release 0.1.0",
-			service: Service{Domain: ordered(1, 2, 3), Tried: ids{1}},
-			want:    3, verdicts: []Verdict{TriedBefore, BusierNode, Fits},
 		},
 	})
 }

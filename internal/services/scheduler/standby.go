@@ -20,8 +20,5 @@ func MayRestartOn(nodes []Node, service Service, running Running, id cluster.Nod
 	}
 	active := nodes[indexOf(nodes, id)]
 	active.Standby = false
-	if service.Rate != nil {
-		return Place([]Node{active}, service, running).Node != 0
-	}
-	return active.Verdict() == Fits
+	return Place([]Node{active}, service, running).Node != 0
 }

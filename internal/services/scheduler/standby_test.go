@@ -44,8 +44,7 @@ func TestMayRestartOn_ConditionsCountOnStandby(t *testing.T) {
 			t.Errorf("with %d false conditions: want %v", unmet, want)
 		}
 	}
-	// Release 0.1.0 asks no other rule, and both must decide alike.
-	if !MayRestartOn(nodes, Service{Domain: restricted(2)}, nil, 1) {
-		t.Error("a service without conditions is refused")
+	if MayRestartOn(nodes, Service{Domain: restricted(2)}, nil, 1) {
+		t.Error("it may restart outside of its restricted domain")
 	}
 }

@@ -95,7 +95,7 @@ func (s *State) applyConfig(p *Policy) {
 	s.Pairs.forgetData()
 	for _, x := range p.Nodes {
 		s.ensureNode(x.ID).Name = x.Name
-		if was := before.node(x.ID).Name; was != "" && was != x.Name && s.Version >= RolesVersion {
+		if was := before.node(x.ID).Name; was != "" && was != x.Name {
 			s.overrides.renameSettings(was, x.Name)
 		}
 	}
@@ -210,9 +210,7 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 			s.lifecycle.checkFailed(r, m)
 		}
 	case ReportPartial:
-		if s.Version < RolesVersion {
-			s.update(r, func() { r.Flags |= api.FlagPartial })
-		} else if r.Task == NoTask {
+		if r.Task == NoTask {
 			s.lifecycle.lackChanged(r, m.Lack)
 		}
 	case ReportHeld:
@@ -240,10 +238,7 @@ func (s *State) settle() {
 	if s.DisarmedUntil != 0 {
 		defer s.overrides.endFinishing()
 	}
-	rounds := len(s.Records) + 2
-	if s.Version >= RolesVersion {
-		rounds += refreshRounds
-	}
+	rounds := len(s.Records) + 2 + refreshRounds
 	if s.relations.inUse {
 		rounds *= 4 // news need rounds of their own
 	}

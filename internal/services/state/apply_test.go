@@ -38,8 +38,6 @@ func TestApply_Reports(t *testing.T) {
 			"web failed, may run on 1; = Failure"},
 		{"a new subtree has not started", reports(ReportPartial, ReportMsg{OK: true, Lack: subtree(0), Reason: "no"}),
 			webRuns + ", partial, again in 10, lnx1: no"},
-		{"release 0.1.0 does not say which", story(oldRelease, reports(ReportPartial, partial)),
-			webRuns + ", partial"},
 		{"a repair will tell", story(isBusy, reports(ReportPartial, partial)), webRuns + ", busy"},
 		{"a frozen service is not restarted", story(isFrozen, reports(ReportChanged, ReportMsg{})),
 			webRuns + ", frozen"},
@@ -136,7 +134,6 @@ func TestApply_WorkOfOneMessageIsBounded(t *testing.T) {
 		story(hasNews, timerFires)(w)
 		return fmt.Sprint(len(w.st.out.Replies), " served", news(w))
 	}, []rule{
-		{"in release 0.1.0", oldRelease, "3 served"},
 		{"now", story(), "7 served"},
 		{"with relations", withRelations, "28 served"},
 	})

@@ -26,9 +26,6 @@ func (f fencing) counts(now int64) bool { return now-f.at < int64(api.FailureMem
 
 // noteFencing notes that the owner of a service is fenced for it.
 func (fs *Failures) noteFencing(r *Record) {
-	if fs.Version < RolesVersion {
-		return
-	}
 	again := slices.ContainsFunc(r.fencings, func(f fencing) bool { return f.node == r.Owner && f.counts(fs.now) })
 	r.forgetFencing(r.Owner)
 	r.fencings = append(r.fencings, fencing{r.Owner, fs.now, again})

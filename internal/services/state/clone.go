@@ -71,9 +71,6 @@ func (cl *Clones) idlesOnStandbyNode(r *Record) bool {
 
 // formerSelf returns the old form of a service that has got or lost its copies, while that may be running, or nil.
 func (cl *Clones) formerSelf(r *Record) *Record {
-	if cl.Version < RolesVersion {
-		return nil
-	}
 	all := cl.OrderedRecords()
 	for _, old := range all[min(len(all), len(cl.Policy.Services)):] { // the removed ones
 		same := old.Name == cl.PolicyOf(r).CopyOf || old != r && cl.baseNameOf(old.Name) == r.Name

@@ -28,9 +28,6 @@ func (s *Store) copiesFrozen(role Role) bool {
 
 // letMovesFinish marks the services that are being stopped or started, and the stopped ones that wait for those.
 func (ov *overrides) letMovesFinish() {
-	if ov.Version < RolesVersion {
-		return
-	}
 	var moving []*Record
 	for _, r := range ov.OrderedRecords() {
 		if r.State != api.ServiceStarted && ov.atWork(r) {

@@ -15,7 +15,7 @@ import (
 // Every failed check, start and stop is counted for its service and its node. That includes repairs, promotions and
 // demotions. A start that succeeds does not reset the count until the checks have passed for HoldTime, because a
 // service that dies right after each start would otherwise be restarted forever. The counts choose the next step of
-// the recovery policy, and the pause before the next attempt. Release 0.1.0 has none. docs/adr/0109 has the reasons.
+// the recovery policy, and the pause before the next attempt. docs/adr/0109 has the reasons.
 
 // HoldTime is how long after a start or a repair the checks must still pass for it to have held. Ours: twice the
 // time after which Nomad takes a task to be healthy.
@@ -130,9 +130,6 @@ func (fs *Failures) clearFailuresOn(id cluster.NodeID) {
 
 // countFailure counts a failure on the owner, and returns the entry of that node.
 func (fs *Failures) countFailure(r *Record) *nodeFailures {
-	if fs.Version < RolesVersion {
-		return &nodeFailures{}
-	}
 	count := r.Failures
 	if count == 0 || fs.now-r.FailedAt >= int64(api.FailureMemory.Seconds()) {
 		count, r.FailingSince = 0, fs.now

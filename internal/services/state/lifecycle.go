@@ -288,9 +288,7 @@ func (lc *lifecycle) dropRecord(r *Record) {
 	lc.order, lc.loads = nil, nil
 	lc.out.Changes = append(lc.out.Changes, ServiceChange{Old: r.Service})
 	delete(lc.dirty, r)
-	if base := lc.baseNameOf(r.Name); lc.Version >= RolesVersion { // its successors have waited for this
-		lc.markDirty(changed, lc.RecordsOf(base)...)
-	}
+	lc.markDirty(changed, lc.RecordsOf(lc.baseNameOf(r.Name))...) // its successors have waited for this
 }
 
 // assignTask tells an owner what to do.

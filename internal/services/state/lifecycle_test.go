@@ -139,7 +139,6 @@ func TestLifecycle_Notices(t *testing.T) {
 }
 
 func TestLifecycle_CopiesWaitForTheirFormerSelf(t *testing.T) {
-	namesake := story(isStopped, another("web@lnx2", 2), func(w *world) { w.configure(2, *w.pol()) })
 	cloned := func(w *world) {
 		w.configure(2, ServicePolicy{Name: "service:web@lnx2", Autostart: true,
 			Relations: Relations{CopyOf: w.web.Name, CopyOn: 2, Copies: resource.AllCopies}})
@@ -150,9 +149,6 @@ func TestLifecycle_CopiesWaitForTheirFormerSelf(t *testing.T) {
 		{"they start after its stop", story(cloned, ends(true)), "web@lnx2 starting on 2, not known"},
 		{"not if that has failed", story(cloned, ends(false), node2Comes),
 			"web@lnx2 stopped, not known; web failed, may run on 1"},
-		{"in release 0.1.0, such a name delays nothing", story(oldRelease, namesake, asks("enable", 0)),
-			"web starting on 3; web@lnx2 stopping on 2"},
-		{"and starts nothing", story(oldRelease, namesake, about("web@lnx2", ends(true))), "web stopped"},
 	})
 }
 

@@ -284,11 +284,9 @@ func (ms *membership) applySafe(m SafeMsg) {
 			r.StopFailedOn = 0
 			ms.update(r, func() { r.State = api.ServiceStopped })
 			ms.addDecision(Decision{Service: r.Name, From: api.ServiceFailed, To: api.ServiceStopped, Why: ms.cause})
-		case ms.Version >= SafeguardsVersion:
+		default:
 			ms.lifecycle.endFailedStop(r)
 			r.clearFailures() // A person has taken it out of the failed state, not its recovery policy.
-		case r.State == api.ServiceDisabled:
-			r.StopFailedOn = 0
 		}
 	}
 	ms.lifecycle.dropLostProbes()
@@ -302,7 +300,7 @@ func (ms *membership) ownerStopped(r *Record, why string) {
 	was, follow, target := r.State, r.AfterStop, r.Target
 	removed, migrating := r.Removed, r.Task == TaskMigrate
 	stopping := r.Task == TaskStop
-	if r.StopFailedOn == n.ID && ms.Version >= SafeguardsVersion { // it was repeating the stop
+	if r.StopFailedOn == n.ID { // it was repeating the stop
 		ms.lifecycle.endFailedStop(r)
 	}
 	ms.lifecycle.endTask(r)

@@ -177,7 +177,7 @@ func (ov *overrides) renameSettings(was, now string) {
 // forgetRemoved takes back the settings about services that have left the configuration.
 func (ov *overrides) forgetRemoved() {
 	for _, c := range slices.Clone(ov.Settings) {
-		ofData := (c.What == SettingPair || c.What == SettingPosition) && ov.Version >= RolesVersion // see forgetData
+		ofData := c.What == SettingPair || c.What == SettingPosition // see forgetData
 		if r := ov.Records[c.Name]; c.On && r != nil && r.Removed && !ofData {
 			ov.recordSetting(c.What, c.Name, false)
 		}

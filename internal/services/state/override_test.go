@@ -113,7 +113,6 @@ func TestOverride_WhatIsSaved(t *testing.T) {
 		{"whatever the new name had", story(on("lnx2", SettingStandby),
 			hasSettings(chosen("new", SettingStandby, false, 5000)), renamed),
 			"[lnx2 standby false 1000 new standby true 5001]"},
-		{"not in release 0.1.0", story(oldRelease, on("lnx2", SettingStandby), renamed), "[lnx2 standby true 1]"},
 		{"its attributes", story(on("lnx2/a", SettingAttribute), on("/b", SettingAttribute), renamed),
 			"[/b attribute true 1 lnx2/a attribute false 1000 new/a attribute true 1000]"},
 		{"its disabled copies", story(on("a@lnx2", SettingDisabled), on("b", SettingDisabled), renamed),
@@ -131,8 +130,6 @@ func TestOverride_WhatIsSaved(t *testing.T) {
 		{"they are taken back once", story(off(web, SettingFrozen, 9), forgotten), "[service:web frozen false 991]"},
 		{"those of its data stay", story(on(web, SettingPair), on(web, SettingPosition), forgotten),
 			"[service:web pair true 1 service:web position true 1]"},
-		{"which release 0.1.0 does not know", story(oldRelease, on(web, SettingPair), forgotten),
-			"[service:web pair false 1000]"},
 	})
 }
 

@@ -39,7 +39,7 @@ func (pl *Placer) schedulerNodesWithout(lost cluster.NodeID) []scheduler.Node {
 func (pl *Placer) configured(r *Record, o assumptions) scheduler.Service {
 	p := pl.PolicyOf(r)
 	service := scheduler.Service{Name: r.Name, Exclusive: p.Exclusive, Barred: pl.barredNodes(r)}
-	service.ByPriority, service.Unready = pl.Version >= RolesVersion, pl.unreadyNodes(r)
+	service.Unready = pl.unreadyNodes(r)
 	if pl.relations.inUse {
 		service.Copy, service.Only, service.Uses, service.Rate = p.CopyOf != "", p.CopyOn, p.Uses,
 			pl.constraints.rater(r, o)

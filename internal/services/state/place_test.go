@@ -81,7 +81,6 @@ func TestPlace_Again(t *testing.T) {
 			"2"},
 		{"not on one that lacks something", story(isStopped, unreadyOn(3)), "2"},
 		{"the second of its domain follows the first", second, "2"},
-		{"but not in release 0.1.0", story(second, oldRelease), "3"},
 		{"a copy beside an exclusive service", story(isStopped, isCopy, another("db", 1, isExclusive)), "1"},
 		{"a domain without a name binds nobody", story(isStopped, onlyOn(1), func(w *world) {
 			w.pol().Domain, w.st.Policy.Domains[0].Name = "", ""

@@ -145,7 +145,7 @@ func (rf *refresher) lacksPreview(r *Record) bool {
 
 // makeDue has one record refreshed. Answers that were given before do not count.
 func (rf *refresher) makeDue(r *Record, preview bool) {
-	if rf.Version < RolesVersion || !rf.refreshable(r) {
+	if !rf.refreshable(r) {
 		return
 	}
 	if r.Refresh.Asking() {

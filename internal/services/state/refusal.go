@@ -112,7 +112,7 @@ func (pl *Placer) dataRefusal(r *Record, id cluster.NodeID) string {
 // outlivesRemoval reports whether a service has left the configuration, but keeps its record because of a failed stop.
 // It would otherwise start on a second node when it is added again.
 func (s *Store) outlivesRemoval(r *Record) bool {
-	return r.Removed && r.StopFailedOn != 0 && s.Version >= SafeguardsVersion
+	return r.Removed && r.StopFailedOn != 0
 }
 
 // shortName returns the name of the service as a person types it.

@@ -31,12 +31,10 @@ func TestRefusal_FailedStop(t *testing.T) {
 		{"behind one that works", story(isFailed, asks("disable", 0), insists("enable", 2), ends(true)),
 			"web starting on 2; = Success"},
 		{"clusvcadm", story(stuck, asks("enable", 2)), "web starting on 2"},
-		{"an old release", story(oldRelease, stuck, insists("enable", 2)), "web starting on 2"},
 		{"a person's word", story(stuck, force, ends(false), insists("enable", 2)), "web starting on 2" + warned},
 		{"about a node that has left", story(stuck, nodeLeft(1), force), "web disabled" + warned},
 		{"a removal", story(stuck, isRemoved, timerFires), stays},
 		{"ends with the stop", story(stuck, isRemoved, asks("disable", 0), ends(true)), "= Success"},
-		{"and at once in an old release", story(oldRelease, stuck, isRemoved, timerFires), ""},
 	})
 }
 

@@ -212,8 +212,6 @@ func TestRequests_Effects(t *testing.T) {
 		{"and is answered then", story(isBusy, asks("freeze", 0), ends(true)), webRuns + ", frozen" + ok},
 		{"it keeps a stop by hand", story(isStopped, byHand, asks("freeze", 0)), "web stopped, frozen, by hand" + ok},
 		{"a thaw ends that", story(isStopped, byHand, isFrozen, asks("unfreeze", 0)), "web stopped" + probes},
-		{"in release 0.1.0 it starts at once", story(oldRelease, isStopped, isFrozen, asks("unfreeze", 0)),
-			"web starting on 3" + ok},
 		{"an undecided service can be disabled", story(isUndecided, disable), "web stopping on 1"},
 		{"a disable ends the retries", story(isStopped, retryIn(1), disable), "web disabled" + ok},
 		{"it repeats a failed stop", story(isFailed, isDisabled, disable, ends(true)), "web disabled" + ok},

@@ -62,9 +62,6 @@ func (lc *lifecycle) repairDone(r *Record, m ReportMsg) {
 		res = api.ResultFail
 	}
 	lc.replyToRequester(r, res)
-	if !m.OK && lc.Version < RolesVersion {
-		return
-	}
 	if !m.OK || m.Lack.Retried && r.Repair != RepairLeaveOut {
 		lc.cause = "repair of " + r.Name + " on " + lc.NodeName(r.Owner) + " failed" + lc.agentReason
 	}
