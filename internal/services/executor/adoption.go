@@ -52,9 +52,9 @@ func (ad *adopter) adoptAll() bool {
 		if why == "" {
 			continue
 		}
-		ad.leftAlone[l.name] = why
-		if why != before[l.name] {
-			ad.log(platform.LevelErr, l.name, "Service %s %s", l.name, why)
+		ad.leftAlone[l.Name()] = why
+		if why != before[l.Name()] {
+			ad.log(platform.LevelErr, l.Name(), "Service %s %s", l.Name(), why)
 		}
 	}
 	ad.services.save()
@@ -98,14 +98,14 @@ func (ad *adopter) offerAttributes() {
 func (ad *adopter) adoptService(l *localService) string {
 	found := ad.found
 	x := ad.prober.takeInventory(found, resourcesOf(l))
-	l.promoted = len(ad.st.Promoters(l.clone)) > 0 &&
-		slices.ContainsFunc(x.running, func(n *resource.Node) bool { return ad.prober.foundOf(found, n).Exit != 0 })
-	l.initDone, l.possiblyRunning, l.started, l.checkNow = true, x.running != nil || x.unclear != nil, false, false
+	l.FoundRole(len(ad.st.Promoters(l.clone)) > 0 &&
+		slices.ContainsFunc(x.running, func(n *resource.Node) bool { return ad.prober.foundOf(found, n).Exit != 0 }))
+	l.BeginAdoption(x.running != nil || x.unclear != nil)
 	if x.running != nil && x.stopped == nil && x.unclear == nil {
-		l.markAdopted()
+		l.FoundRunning()
 	}
 	here := "is left alone on " + ad.st.NodeName(ad.self.Node) + ": "
-	switch other := ad.st.OtherOwner(l.name, ad.me()); {
+	switch other := ad.st.OtherOwner(l.Name(), ad.me()); {
 	case x.unclear != nil:
 		return here + ad.prober.describeFailure(found, x.unclear[0])
 	case x.running != nil && x.stopped != nil:

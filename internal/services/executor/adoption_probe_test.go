@@ -117,8 +117,8 @@ func TestAdoption_ServiceWithoutResourcesIsNotFound(t *testing.T) {
 	t.Parallel()
 	r := inAdoption(t, 1, web)
 	r.boot(1)
-	if l := r.proc(1).services.get("service:web"); l.started || !r.proc(1).me().Joined {
-		t.Errorf("started: %t; the log: %q", l.started, r.log)
+	if l := r.proc(1).services.get("service:web"); l.Started() || !r.proc(1).me().Joined {
+		t.Errorf("started: %t; the log: %q", l.Started(), r.log)
 	}
 }
 
@@ -150,7 +150,7 @@ func TestAdoption_Roles(t *testing.T) {
 			t.Errorf("%s: the agent is not told that this is a probe", c.name)
 		}
 		r.find(1, c.a, c.b)
-		if got := r.proc(1).services.copyOf("service:data").promoted; got != c.promoted {
+		if got := r.proc(1).services.copyOf("service:data").Promoted(); got != c.promoted {
 			t.Errorf("%s: promoted is %t", c.name, got)
 		}
 		r.wait(lookAgainAfter)
@@ -162,7 +162,7 @@ func TestAdoption_Roles(t *testing.T) {
 	r = inAdoption(t, 1, twoAgents)
 	r.boot(1)
 	r.find(1, foundPromoted, foundPromoted)
-	if r.proc(1).services.copyOf("service:data").promoted {
+	if r.proc(1).services.copyOf("service:data").Promoted() {
 		t.Error("a role without a <promote> is taken for the cluster's")
 	}
 }
@@ -252,7 +252,7 @@ func TestAdoption_Join(t *testing.T) {
 		change     func(c *Core, l *localService)
 	}{
 		{"the state takes the service for stopped", "joins", func(c *Core, l *localService) {
-			c.st.Records[l.name].LocationKnown = true
+			c.st.Records[l.Name()].LocationKnown = true
 		}},
 		{"a job is held", "joins, has a job", func(c *Core, l *localService) {
 			c.jobs.begin(l, resource.Stop, forInit, state.NoTask, "")

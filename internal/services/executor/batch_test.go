@@ -3,7 +3,6 @@ package executor
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/state"
@@ -47,11 +46,12 @@ func TestBatch_ReportConcernsOneService(t *testing.T) {
 	r.still = true
 	r.send(1, ends[1])
 	web, db := p.services.get("service:web"), p.services.get("service:db")
-	web.checkDueAt, db.checkDueAt = time.Time{}, time.Time{} // a look finds it out again
+	web.EndJob()
+	db.EndJob() // a look finds it out again
 	r.resume()
-	if !web.checkDueAt.IsZero() || db.checkDueAt.IsZero() || db.report.Kind != state.NoReport {
+	if !web.CheckDueAt().IsZero() || db.CheckDueAt().IsZero() || db.HasReport() {
 		t.Errorf("the next check of web is at %v, that of db at %v; its report is %d",
-			web.checkDueAt, db.checkDueAt, db.report.Kind)
+			web.CheckDueAt(), db.CheckDueAt(), db.Report().Kind)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestBatch_EndsWithAReboot(t *testing.T) {
 
 func TestBatch_WhichReportsConcernAllServices(t *testing.T) {
 	t.Parallel()
-	elsewhere := func(l *localService, r *state.Record) { l.possiblyRunning, r.Owner = false, 2 }
+	elsewhere := func(l *localService, r *state.Record) { r.Owner = 2; l.setPossiblyRunning(false) }
 	for _, tc := range []struct {
 		name      string
 		own, want bool

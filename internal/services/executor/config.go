@@ -47,11 +47,10 @@ func (rc *reconfigurer) configure(ev Config) {
 		rc.setTree(ev.Set)
 		rc.warnDomains(p)
 		for name, n := range rc.conf.tree {
-			rc.services.get(name).tree = n
+			rc.services.get(name).Configure(n)
 		}
 		for _, k := range rc.opt.Saved {
-			l := rc.services.get(k.Name)
-			l.possiblyRunning, l.started, l.epoch = true, k.Started, k.Epoch
+			rc.services.get(k.Name).Restore(k)
 		}
 	case p.Version <= rc.conf.policy.Version:
 		if p.Sum != rc.conf.policy.Sum || p.Version < rc.conf.policy.Version {
@@ -139,10 +138,10 @@ func (rc *reconfigurer) activateNextConfig() {
 	rc.log(platform.LevelInfo, "", "Restarting changed resources.")
 	for _, l := range rc.services.all() {
 		rc.refreshTree(l)
-		if r := rc.st.Records[l.name]; l.possiblyRunning && rc.owns(r) && r.Flags&api.FlagFrozen != 0 {
-			rc.log(platform.LevelNotice, l.name,
+		if r := rc.st.Records[l.Name()]; l.PossiblyRunning() && rc.owns(r) && r.Flags&api.FlagFrozen != 0 {
+			rc.log(platform.LevelNotice, l.Name(),
 				"Service %s is frozen: it gets the new configuration when it is unfrozen",
-				l.name)
+				l.Name())
 		}
 	}
 	for _, n := range now.Set.Tree {
@@ -157,51 +156,49 @@ func (rc *reconfigurer) activateNextConfig() {
 // resource that another service still runs.
 func (rc *reconfigurer) initAdded(name string, n *resource.Node) {
 	l, skip := rc.services.get(name), n.KeepOnAdd()
-	l.tree, l.initDone = n, true
+	l.Configure(n)
+	l.Initialize()
 	n.All(func(x *resource.Node) { skip = skip || rc.services.formerHolder(x) != nil })
 	if skip {
-		rc.log(platform.LevelInfo, l.name, "%s was added to the config, but I am not initializing it.", l.name)
+		rc.log(platform.LevelInfo, l.Name(), "%s was added to the config, but I am not initializing it.", l.Name())
 		return
 	}
-	rc.log(platform.LevelNotice, l.name, "Initializing %s", l.name)
+	rc.log(platform.LevelNotice, l.Name(), "Initializing %s", l.Name())
 	rc.jobs.begin(l, resource.Stop, forInit, state.NoTask, "")
 }
 
-// refreshTree gives an idle service the newest tree, unless it may be running: its resources must be stopped with the
-// parameters that they were started with.
+// refreshTree gives an idle service the newest tree, unless it may be running.
 func (rc *reconfigurer) refreshTree(l *localService) {
 	if l.job != nil {
 		return
 	}
-	n := rc.conf.tree[l.name]
-	switch {
-	case n == nil:
-		// The service has left the configuration. If this node owns it, the state will ask for its stop.
-		if l.tree != nil && l.tree.KeepOnDelete() {
-			rc.abandonRemovedGuest(l)
-		}
-	case !l.possiblyRunning:
-		l.tree = n
+	if n := rc.conf.tree[l.Name()]; n != nil {
+		l.Configure(n)
+	} else if l.Tree() != nil && l.Tree().KeepOnDelete() {
+		// For any other service that has left the configuration, the state asks its owner for a stop.
+		rc.abandonRemovedGuest(l)
 	}
 }
 
 // beginUpdate begins to take a started and idle service to the tree n.
 func (rc *reconfigurer) beginUpdate(l *localService, n *resource.Node) {
-	if l.report.Kind != state.NoReport {
+	if l.HasReport() {
 		return // A service has one report at a time, and the update may need one.
 	}
 	switch {
-	case !n.Continues(l.tree):
-		rc.reports.add(l, state.ReportChanged, l.epoch, true, 0) // The whole service must be restarted.
+	case !n.Continues(l.Tree()):
+		// The whole service must be restarted.
+		l.QueueReport(state.ReportMsg{Kind: state.ReportChanged, Epoch: l.Epoch(), OK: true})
 		rc.agenda.touch(l)
 	default:
-		resource.DeltaNode(l.tree, n)
+		resource.DeltaNode(l.Tree(), n)
 		n.All(func(x *resource.Node) {
 			if x.Readdressed {
-				rc.log(platform.LevelNotice, l.name, "Restarting %s: the addresses of %s have changed", x.ID(), l.name)
+				rc.log(platform.LevelNotice, l.Name(), "Restarting %s: the addresses of %s have changed",
+					x.ID(), l.Name())
 			}
 		})
-		l.nextTree = n
+		l.BeginUpdate(n)
 		rc.jobs.begin(l, resource.CondStop, forUpdate, state.NoTask, "")
 	}
 }
@@ -211,22 +208,21 @@ func (rc *reconfigurer) beginUpdate(l *localService, n *resource.Node) {
 func (rc *reconfigurer) updateDone(j *job, ok bool) {
 	switch l := j.service; {
 	case !ok:
-		l.nextTree = nil
-		rc.reports.reportFailure(l, j.reason, "")
+		l.AbortUpdate()
+		rc.reports.reportFailure(l, state.ReportMsg{Reason: j.reason})
 	case j.op == resource.CondStop:
-		l.tree, l.nextTree = l.nextTree, nil
-		l.tree.Readmit() // The change may have fixed the subtrees that were left out.
+		l.CommitUpdate()
 		rc.jobs.begin(l, resource.CondStart, forUpdate, state.NoTask, "")
 	case l.clone != "" && l.synchronous().Synchronous():
-		rc.services.check(Check{Service: l.name}) // its Health tells whether new settings are in force
+		rc.services.check(Check{Service: l.Name()}) // its Health tells whether new settings are in force
 	}
 }
 
 // abandonRemovedGuest leaves a guest running that is no longer in the configuration.
 func (rc *reconfigurer) abandonRemovedGuest(l *localService) {
-	if l.possiblyRunning {
-		rc.log(platform.LevelNotice, l.name, "%s removed from the config, but I am not stopping it.", l.name)
+	if l.PossiblyRunning() {
+		rc.log(platform.LevelNotice, l.Name(), "%s removed from the config, but I am not stopping it.", l.Name())
 	}
-	l.possiblyRunning, l.started, l.tree = false, false, nil
+	l.Abandon()
 	rc.services.save()
 }

@@ -153,7 +153,7 @@ func TestConfig_Frozen(t *testing.T) {
 		r.wait(2 * time.Second)
 		r.say(1, func(s state.Stamp) []byte { // sent just before the freeze
 			return state.ReportMsg{Kind: state.ReportChanged, Service: "service:web",
-				Epoch: r.proc(1).services.get("service:web").epoch}.Encode(s)
+				Epoch: r.proc(1).services.get("service:web").Epoch()}.Encode(s)
 		})
 		r.want()
 		r.wantLog(1, "service:web is frozen: it gets the new configuration when it is unfrozen")
@@ -275,7 +275,7 @@ func TestConfig_InUse(t *testing.T) {
 	r := newRig(t, 2, webWithScripts)
 	next := parse(t, r.confText(2, webWithC))
 	r.send(2, next)
-	if p := r.proc(2); p.Config() != next.Config || !has(p.services.get("service:web").tree, "script:c") {
+	if p := r.proc(2); p.Config() != next.Config || !has(p.services.get("service:web").Tree(), "script:c") {
 		t.Error("a node that runs nothing keeps the old configuration")
 	}
 }
@@ -303,7 +303,7 @@ func TestConfig_WhileAnUnknownServiceStops(t *testing.T) {
 	t.Parallel()
 	r, p, l, _ := owner(t, web)
 	r.configure(2, web, 2)
-	delete(p.st.Records, l.name)
+	delete(p.st.Records, l.Name())
 	r.still, r.slow["1: stop web"] = true, true
 	r.configure(2, web, 1)
 	r.want("1: stop web")
@@ -343,10 +343,11 @@ func TestConfig_StartsWhatWasLeftOut(t *testing.T) {
 func TestConfig_SynchronousCopy(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, 2, 1)
-	b.l.followedAt, b.l.checkNow = b.now, false
+	b.l.followedAt = b.now
+	b.l.BeginCheck(time.Time{})
 	b.jobs.begin(b.l, resource.CondStart, forUpdate, state.NoTask, "")
-	if !b.l.followedAt.IsZero() || !b.l.checkNow {
-		t.Errorf("it has followed at %v; it is checked: %t", b.l.followedAt, b.l.checkNow)
+	if !b.l.followedAt.IsZero() || !b.l.CheckRequested() {
+		t.Errorf("it has followed at %v; it is checked: %t", b.l.followedAt, b.l.CheckRequested())
 	}
 }
 
@@ -411,9 +412,10 @@ func TestConfig_FormerHolder(t *testing.T) {
 		{name: "it is shared", running: "web", shared: true},
 	} {
 		_, p, l, _ := owner(t, webWithScripts)
-		b, all := l.tree.Children[1], map[string]*localService{"web": l, "db": p.services.get("service:db")}
+		b, all := l.Tree().Children[1], map[string]*localService{"web": l, "db": p.services.get("service:db")}
 		for name, x := range all {
-			x.tree, x.possiblyRunning = l.tree, strings.Contains(tc.running, name)
+			x.setTree(l.Tree())
+			x.setPossiblyRunning(strings.Contains(tc.running, name))
 		}
 		if tc.was != "" {
 			p.services.formerHolders = map[string][]*localService{b.ID(): {all[tc.was]}}
@@ -438,10 +440,10 @@ func TestConfig_FormerHoldersAreForgotten(t *testing.T) {
 	clear(p.conf.tree)
 	p.services.noteFormerHolders()
 	p.services.noteFormerHolders()
-	if all := p.services.formerHolders[l.tree.Children[1].ID()]; len(all) != 1 {
+	if all := p.services.formerHolders[l.Tree().Children[1].ID()]; len(all) != 1 {
 		t.Errorf("one service is listed %d times", len(all))
 	}
-	l.possiblyRunning = false
+	l.setPossiblyRunning(false)
 	p.services.noteFormerHolders()
 	if left := p.services.formerHolders; len(left) > 0 {
 		t.Errorf("a stopped service still holds %v", left)
@@ -455,10 +457,10 @@ func TestConfig_OnlyTheStartOfAnotherServiceWaits(t *testing.T) {
 	p.services.noteFormerHolders()
 	for _, x := range []*localService{l, p.services.get("service:db")} {
 		for _, action := range []string{"start", "stop"} {
-			step := &resource.Step{Call: resource.Call{Node: l.tree.Children[0], Action: action}}
+			step := &resource.Step{Call: resource.Call{Node: l.Tree().Children[0], Action: action}}
 			waits := p.jobs.awaitsFormerHolder(&run{job: &job{service: x}, step: step})
 			if waits != (x != l && action == "start") {
-				t.Errorf("the %s in %s waits: %t", action, x.name, waits)
+				t.Errorf("the %s in %s waits: %t", action, x.Name(), waits)
 			}
 		}
 	}
@@ -468,10 +470,10 @@ func TestConfig_OnlyTheStartOfAnotherServiceWaits(t *testing.T) {
 func TestConfig_RemovalEndsOldWaits(t *testing.T) {
 	t.Parallel()
 	r, _, l, _ := owner(t, web)
-	l.notified.epoch, l.catchUpEpoch = 1, 1
+	l.notified.epoch, l.catchUp.epoch = 1, 1
 	r.configure(2, "", 1, 2, 3)
-	if l.notified.epoch != 0 || l.catchUpEpoch != 0 {
-		t.Errorf("it remembers the waits of the epochs %d and %d", l.notified.epoch, l.catchUpEpoch)
+	if l.notified.epoch != 0 || l.catchUp.epoch != 0 {
+		t.Errorf("it remembers the waits of the epochs %d and %d", l.notified.epoch, l.catchUp.epoch)
 	}
 }
 
@@ -485,22 +487,24 @@ func TestConfig_Progress(t *testing.T) {
 	}{
 		{"it runs", waits, func(*Core, *localService, *state.Record) {}},
 		{"it is removed", waits, func(c *Core, _ *localService, _ *state.Record) { clear(c.conf.tree) }},
-		{"it had no tree", waits, func(_ *Core, l *localService, _ *state.Record) { l.tree = nil }},
+		{"it had no tree", waits, func(_ *Core, l *localService, _ *state.Record) { l.setTree(nil) }},
 		{"only a type differs", waits, func(c *Core, l *localService, _ *state.Record) {
 			other := parse(t, emptyRig(t, 1, guest).conf).Set.Tree[0]
-			other.Resource.Attrs, other.Children, c.conf.tree[l.name] = l.tree.Resource.Attrs, l.tree.Children, other
+			other.Resource.Attrs, other.Children, c.conf.tree[l.Name()] =
+				l.Tree().Resource.Attrs, l.Tree().Children, other
 		}},
 		{"it is being initialized", waits, func(_ *Core, l *localService, _ *state.Record) {
-			l.possiblyRunning, l.job = false, &job{purpose: forInit}
+			l.job = &job{purpose: forInit}
+			l.setPossiblyRunning(false)
 		}},
-		{"it does not run", done, func(_ *Core, l *localService, _ *state.Record) { l.possiblyRunning = false }},
+		{"it does not run", done, func(_ *Core, l *localService, _ *state.Record) { l.setPossiblyRunning(false) }},
 		{"it has another owner", done, func(_ *Core, _ *localService, r *state.Record) { r.Owner = 2 }},
 		{"it has failed", done, func(_ *Core, _ *localService, r *state.Record) { r.State = api.ServiceFailed }},
 		{"the node joins", unknown, func(c *Core, _ *localService, _ *state.Record) { c.join.phase = phaseInit }},
 		{"it is not known", unknown, func(c *Core, _ *localService, _ *state.Record) { c.me().Instance++ }},
 	} {
 		r, p, l, w := owner(t, webWithScripts)
-		p.conf.tree[l.name] = parse(t, strings.Replace(r.conf, `"/b"`, `"/c"`, 1)).Set.Tree[0]
+		p.conf.tree[l.Name()] = parse(t, strings.Replace(r.conf, `"/b"`, `"/c"`, 1)).Set.Tree[0]
 		tc.change(p.Core, l, w)
 		if got := fmt.Sprint(p.ConfigProgress()); got != tc.want {
 			t.Errorf("%s: %s, want %s", tc.name, got, tc.want)
@@ -515,7 +519,7 @@ func TestConfig_TakenAfterAStop(t *testing.T) {
 	r.ask(1, "disable", "web", 0)
 	r.configure(2, webWithC, 1)
 	r.end("1: stop b")
-	if !has(l.tree, "script:c") {
+	if !has(l.Tree(), "script:c") {
 		t.Error("it keeps its old tree")
 	}
 }

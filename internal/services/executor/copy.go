@@ -3,6 +3,7 @@ package executor
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -10,12 +11,10 @@ import (
 )
 
 // localCopy is what this node knows about its copy of a service, besides what it knows of any service.
+// serviceTable sets clone, healthMonitor keeps health, and replicator the rest. Other parts call the methods below.
 type localCopy struct {
 	// clone is the service of cluster.conf. It is "" if the localService is no copy.
-	clone string
-	// promoted says that a resource may be promoted: a promotion has begun, or a check has said so, and no check has
-	// confirmed a demotion since.
-	promoted    bool
+	clone       string
 	replication // pair.go
 	// rollback is set from when this node has made itself the primary of the pair until its promotion has succeeded.
 	rollback *rollback
@@ -25,12 +24,34 @@ type localCopy struct {
 	rebuilding bool
 	// owesFollow says that a switchover has gone on during a disarm, and the copy has yet to follow its primary.
 	owesFollow bool
-	health     healthState // health.go
+	// answerAt is the earliest time for the next check that a stall asks for.
+	answerAt time.Time
+	health   healthState // health.go
+}
+
+// resetReplication forgets the replication, because the copy changes its role.
+func (c *localCopy) resetReplication() { c.replication = replication{} }
+
+// resetCopy also forgets what checks have seen, because the copy has stopped or is being promoted.
+func (c *localCopy) resetCopy() { c.replication, c.health.seen = replication{}, resource.Health{} }
+
+// roleChangedByHand forgets the replication, and the way back from a promotion.
+func (c *localCopy) roleChangedByHand() { c.replication, c.rollback = replication{}, nil }
+
+// followAgain makes a follow due, because resources of the copy are restarted.
+func (c *localCopy) followAgain() { c.followedAt = time.Time{} }
+
+// claimPair keeps the pair to go back to if the promotion fails.
+func (c *localCopy) claimPair(old state.Pair) { c.rollback = &rollback{to: old} }
+
+// endPromotion notes that the copy is the primary, and that its commits wait for a node, or for none with "".
+func (c *localCopy) endPromotion(syncStandby string) {
+	c.primary, c.rollback = primary{waitsFor: syncStandby, waitKnown: true}, nil
 }
 
 // copyOf returns this node's copy of a service, or nil. It may be one that has left the configuration.
 func (tb *serviceTable) copyOf(clone string) *localService {
-	i := slices.IndexFunc(tb.copies, func(l *localService) bool { return l.clone == clone && l.tree != nil })
+	i := slices.IndexFunc(tb.copies, func(l *localService) bool { return l.clone == clone && l.Tree() != nil })
 	if i < 0 {
 		return nil
 	}
@@ -70,7 +91,7 @@ func (tb *serviceTable) describeCopy(l *localService) *resource.Copy {
 	if l.clone == "" {
 		return nil
 	}
-	x := &resource.Copy{Node: l.name[len(l.clone)+1:], Probe: !l.possiblyRunning}
+	x := &resource.Copy{Node: l.Name()[len(l.clone)+1:], Probe: !l.PossiblyRunning()}
 	x.Service = strings.TrimPrefix(l.clone, "service:")
 	x.Rebuild = tb.st.Pairs.RebuildWanted(l.clone, x.Node)
 	copies := resource.AllCopies
@@ -93,7 +114,7 @@ func (tb *serviceTable) describeCopy(l *localService) *resource.Copy {
 	if copies > 0 {
 		x.Max = min(x.Max, copies)
 	}
-	if l.promoted {
+	if l.Promoted() {
 		x.PromotedMax = max(x.PromotedMax, 1) // its <promote> may have left the configuration
 	}
 	for _, r := range tb.st.Promoters(l.clone) {
@@ -109,8 +130,8 @@ func (tb *serviceTable) describeCopy(l *localService) *resource.Copy {
 func (tb *serviceTable) roleOf(l *localService) *localService {
 	for _, o := range tb.dependents {
 		found := false
-		if o.possiblyRunning && o.tree != nil {
-			o.tree.All(func(n *resource.Node) { found = found || n.Promotes() == l.clone })
+		if o.PossiblyRunning() && o.Tree() != nil {
+			o.Tree().All(func(n *resource.Node) { found = found || n.Promotes() == l.clone })
 		}
 		if found {
 			return o
@@ -122,18 +143,18 @@ func (tb *serviceTable) roleOf(l *localService) *localService {
 // aboutToStop reports whether a service is being stopped here, or is certain to be stopped without a further decision
 // of the state.
 func (tb *serviceTable) aboutToStop(l *localService) bool {
-	r := tb.st.Records[l.name]
+	r := tb.st.Records[l.Name()]
 	switch {
 	case l.job != nil:
 		return l.job.op == resource.Stop || l.job.abandoned || l.job.purpose == forAdopt
-	case l.stopFailed || l.tree == nil:
+	case l.StopFailed() || l.Tree() == nil:
 		return false
 	case tb.emergency.active():
-		return l.possiblyRunning
+		return l.PossiblyRunning()
 	case tb.join.phase == phaseInit:
-		return l.possiblyRunning && !l.started || !tb.join.initialized && !l.initDone && !l.possiblyRunning
+		return l.PossiblyRunning() && !l.Started() || !tb.join.initialized && !l.Initialized() && !l.PossiblyRunning()
 	}
-	return l.possiblyRunning && tb.join.phase == phaseReady && l.takeover == nil &&
+	return l.PossiblyRunning() && tb.join.phase == phaseReady && l.takeover == nil &&
 		(!tb.owns(r) || r.Task == state.TaskStop)
 }
 

@@ -80,7 +80,7 @@ func (c *Core) addParts() {
 	c.reconfig = &reconfigurer{node: n, services: c.services, reports: c.reports, jobs: c.jobs}
 	c.leases = newLeases(n)
 	c.heirs = &heirs{
-		node: n, disk: c.disk, services: c.services, reports: c.reports, jobs: c.jobs, leases: c.leases,
+		node: n, disk: c.disk, services: c.services, jobs: c.jobs, leases: c.leases,
 		resigning: map[string]bool{},
 	}
 	c.worker = &worker{

@@ -15,7 +15,7 @@ func TestCore_Wake(t *testing.T) {
 	const never, soon = time.Duration(0), 5 * time.Second
 	type change = func(c *Core, l *localService, at time.Time)
 	var (
-		due      change = func(_ *Core, l *localService, at time.Time) { l.checkDueAt = at }
+		due      change = func(_ *Core, l *localService, at time.Time) { l.setCheckDue(at) }
 		shutdown change = func(c *Core, _ *localService, _ time.Time) { c.shutdown.requested = true }
 		doubt    change = func(c *Core, _ *localService, _ time.Time) { c.pause.active = true }
 		stale    change = func(c *Core, _ *localService, _ time.Time) { c.heirs.needsReview = true }
@@ -36,7 +36,7 @@ func TestCore_Wake(t *testing.T) {
 		{"a check", true, []change{due}, soon},
 		{"not without checks", false, []change{due}, never},
 		{"not if it is not started", true,
-			[]change{due, func(_ *Core, l *localService, _ time.Time) { l.started = false }},
+			[]change{due, func(_ *Core, l *localService, _ time.Time) { l.Degrade() }},
 			never},
 		{"not during a job", true, []change{due, func(_ *Core, l *localService, _ time.Time) { l.job = &job{} }},
 			never},
@@ -82,7 +82,8 @@ func TestCore_Wake(t *testing.T) {
 			LeaveLimit},
 	} {
 		_, p, l, _ := owner(t, web)
-		l.checkDueAt, p.heirs.needsReview, p.heirs.reviewAt = time.Time{}, false, time.Time{}
+		p.heirs.needsReview, p.heirs.reviewAt = false, time.Time{}
+		l.EndJob()
 		for _, f := range tc.changes {
 			f(p.Core, l, p.now.Add(soon))
 		}

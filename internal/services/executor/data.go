@@ -81,7 +81,7 @@ func (rp *replicator) rollBack(l *localService, r *state.Record) {
 	if node := rp.st.Pairs.RollbackTo(r, old, *l.rollback.end); node != "" {
 		rp.log(platform.LevelWarning, r.Name,
 			"The promotion of %s has failed, and has changed no data; %s goes back to %s",
-			l.name, r.Name, node)
+			l.Name(), r.Name, node)
 		old.Counter, l.rollback = pair.Counter, nil
 		rp.disk.savePair(old.Next(rp.now.Unix(), node, ""))
 	}
@@ -132,9 +132,8 @@ func (rp *replicator) driveStandby(l *localService, r *state.Record) {
 		if primary == "" {
 			l.notePosition(end.Report.Position)
 		}
-		if end.Exit != 0 && !end.Unknown && l.started {
-			rp.reports.failCopy(l, end.Reason)
-			l.report.Code = state.CodeGiveUp
+		if end.Exit != 0 && !end.Unknown && l.Started() {
+			rp.reports.failCopy(l, end.Reason, state.CodeGiveUp)
 		}
 	})
 }

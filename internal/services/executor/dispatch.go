@@ -168,7 +168,7 @@ func (c *Core) returned(m state.Message) {
 		c.pause.lastAnswered = max(c.pause.lastAnswered, m.Serial)
 	case state.ReportMsg:
 		if l := c.services.locals[m.Service]; l != nil {
-			l.reported(m.Kind, m.Epoch)
+			l.ReportReturned(m.Kind, m.Epoch)
 		}
 	}
 }
@@ -194,7 +194,7 @@ func (c *Core) takeEffects(e state.Effects) {
 	}
 	for _, x := range e.Changes {
 		if l := c.services.locals[x.Old.Name]; l != nil && x.New.Name == "" {
-			l.forgetTasks() // if the service is added again, its epochs begin at 0
+			l.recordRemoved()
 		}
 		c.do(Changed(x))
 	}
@@ -237,12 +237,10 @@ func (c *Core) engineEvent(ev cluster.Event) {
 // takeResult acts on the result of a job that ran to its end.
 func (c *Core) takeResult(j *job, res resource.Result) {
 	l, ok := j.service, res&resource.Failure == 0
-	if ok && l.tree != nil && j.op != resource.Stop && j.op != resource.Status && l.tree.Lack().Essential {
+	if ok && l.Tree() != nil && j.op != resource.Stop && j.op != resource.Status && l.Tree().Lack().Essential {
 		ok = false
 	}
-	if l.tree != nil && l.tree.Lack().Retried && j.reason != "" && j.op != resource.Status {
-		l.leftOutFor = j.reason
-	}
+	c.reports.noteLeftOut(j)
 	switch j.purpose {
 	case forTask:
 		c.worker.taskDone(j, ok)
@@ -251,14 +249,13 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 	case forStatus:
 		c.worker.statusDone(j, res)
 	case forWatch:
-		if !ok && !l.checkFailed {
-			c.log(platform.LevelErr, l.name, "Service %s failed, and this rgmanager may not restart it: "+
-				"it does not know the version of the others", l.name)
+		if !ok && !l.CheckFailed() {
+			c.log(platform.LevelErr, l.Name(), "Service %s failed, and this rgmanager may not restart it: "+
+				"it does not know the version of the others", l.Name())
 		}
-		l.checkFailed = !ok
+		l.EndUnreportedCheck(ok)
 	case forInit:
-		l.initDone = true
-		l.stopFailed = l.stopFailed && l.possiblyRunning // a failure counts only if something may be running
+		l.Initialize()
 	case forAdopt:
 		c.joiner.adoptDone(l, ok)
 	case forDisowned:
@@ -268,9 +265,9 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 		}
 	case forRetry:
 		if !ok {
-			c.log(platform.LevelErr, l.name,
+			c.log(platform.LevelErr, l.Name(),
 				"Service %s still cannot be stopped here: %s; repair that, or this node reboots if it loses quorum",
-				l.name, j.reason)
+				l.Name(), j.reason)
 		}
 	case forStray:
 		c.prober.strayStopped(j, ok)

@@ -44,9 +44,9 @@ func (rr *reporter) shownState(r *state.Record) api.ServiceState {
 	switch {
 	case n == nil || rr.hasQuorum() && !rr.away(n.ID) && !rr.st.OwnerLost(r):
 		return r.State
-	case n.ID == rr.self.Node && (l == nil || !l.possiblyRunning):
+	case n.ID == rr.self.Node && (l == nil || !l.PossiblyRunning()):
 		return api.ServiceStopped
-	case n.ID == rr.self.Node && !l.started:
+	case n.ID == rr.self.Node && !l.Started():
 		return api.ServiceStopping
 	case n.ID == rr.self.Node:
 		return r.State
@@ -93,7 +93,7 @@ func (rr *reporter) wait(r *state.Record) api.Wait {
 func (rr *reporter) waitForOwner(r *state.Record) api.Wait {
 	w := rr.waitForNode(api.WaitForOwner, r.Owner)
 	switch _, off := rr.offProofs[r.Owner]; {
-	case rr.services.takingOver(r.Name) && rr.services.locals[r.Name].started:
+	case rr.services.takingOver(r.Name) && rr.services.locals[r.Name].Started():
 		w.Text += "; its heir " + rr.st.NodeName(rr.self.Node) + " runs it already"
 	case off && r.Heir != 0 && r.Heir != rr.self.Node:
 		w.Text += "; its heir " + rr.st.NodeName(r.Heir) + " may run it already"
@@ -169,8 +169,8 @@ func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
 		(l.job.purpose == forTask || l.job.purpose == forUpdate) {
 		step := l.job.runs[0].step
 		if giver := rr.services.formerHolder(step.Node); giver != nil && l.job.runs[0].waitLogged {
-			return api.Wait{For: api.WaitForResource, On: giver.name,
-				Text: "waits until " + giver.name + " has stopped " + step.Node.ID()}
+			return api.Wait{For: api.WaitForResource, On: giver.Name(),
+				Text: "waits until " + giver.Name() + " has stopped " + step.Node.ID()}
 		}
 		if l.job.purpose == forUpdate {
 			return api.Wait{For: api.WaitForAgent, On: self,
@@ -193,8 +193,9 @@ func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
 			For: api.WaitForAgent, On: rr.st.NodeName(r.Owner),
 			Text: "waits for its agents on " + rr.st.NodeName(r.Owner),
 		}
-	case l != nil && l.started && l.unchecked != "":
-		return api.Wait{For: api.WaitForCheck, On: self, Text: "cannot check " + l.unchecked + ": " + unknownReason}
+	case l != nil && l.Started() && l.unchecked.resource != "":
+		return api.Wait{For: api.WaitForCheck, On: self,
+			Text: "cannot check " + l.unchecked.resource + ": " + unknownReason}
 	}
 	return api.Wait{}
 }

@@ -15,6 +15,9 @@
 //   - A node that was paused runs no agent before a message of its own has come back to it.
 //   - A node that was cut off stops what the state no longer gives it, before it joins again.
 //
+// What may be running on this node is kept in package local, and changes only by the named transitions of
+// local.Service. localService adds the fields that a single part writes.
+//
 // # The parts
 //
 // Each part is a type, whose comment states its invariants. It uses only those above it; see Core.addParts. The first
@@ -24,7 +27,7 @@
 //	link              group.go         the replicated state and its messages; membership.go follows the members
 //	node              node.go          whether this node may act; pause.go finds out that it was paused
 //	settingsStore     settings.go      the settings and pairs that outlive a reboot
-//	serviceTable      local.go         what may be running here; copy.go has the local copies of clones
+//	serviceTable      local.go         holds and saves the local services; copy.go has the local copies of clones
 //	reportQueue       reports.go       sends the results of tasks, checks and probes
 //	healthMonitor     health.go        what the checks of a synchronous copy see
 //	sequencer         sequence.go      runs the agent calls of a copy that are not part of a job

@@ -73,7 +73,7 @@ func (es *emergencyStop) begin(why string) {
 	if !es.emergency.active() {
 		es.emergency.why, es.emergency.since = why, es.now
 		for _, l := range es.services.locals {
-			l.stopFailed = l.stopFailed && !l.leftToAdmin // a person may have cleaned up since: try the stop again
+			l.BeginEmergency()
 		}
 	}
 	es.join.phase = phaseWait
@@ -119,7 +119,7 @@ func (es *emergencyStop) stopAll() {
 	for _, l := range es.services.all() {
 		ok := es.stopUnclean(l)
 		if !ok {
-			es.hardDown("service " + l.name + " could not be stopped after " + es.emergency.why)
+			es.hardDown("service " + l.Name() + " could not be stopped after " + es.emergency.why)
 			return
 		}
 		busy = busy || l.job != nil
@@ -139,10 +139,10 @@ func (es *emergencyStop) stopAll() {
 // stopped too.
 func (es *emergencyStop) claimMigrated() {
 	for _, r := range es.st.Records {
-		if l := es.services.locals[r.Name]; l != nil && !l.possiblyRunning && l.tree != nil && l.tree.KeepOnAdd() &&
-			l.job == nil && !l.stopOnLoss &&
+		l := es.services.locals[r.Name]
+		if l != nil && !l.PossiblyRunning() && l.Tree() != nil && l.Tree().KeepOnAdd() && l.job == nil &&
 			es.owns(r) && r.State == api.ServiceStarted {
-			l.possiblyRunning, l.started, l.stopOnLoss = true, true, true
+			l.ClaimForEmergency()
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (es *emergencyStop) claimMigrated() {
 // stopUnclean begins or continues the emergency stop of a service. It returns false
 // if the stop has failed.
 func (es *emergencyStop) stopUnclean(l *localService) bool {
-	l.report.Kind, l.checkFailed = state.NoReport, false
+	l.DropReport()
 	if l.job != nil && l.job.op != resource.Stop {
 		es.jobs.abandon(l.job)
 	}
@@ -158,12 +158,12 @@ func (es *emergencyStop) stopUnclean(l *localService) bool {
 		es.jobs.issue(l.job) // it may have been held
 		return true
 	}
-	if !l.possiblyRunning {
+	if !l.PossiblyRunning() {
 		return true
 	}
-	if !l.stopFailed {
-		es.log(platform.LevelWarning, l.name, "#69: Unclean stop of %s", l.name)
+	if !l.StopFailed() {
+		es.log(platform.LevelWarning, l.Name(), "#69: Unclean stop of %s", l.Name())
 		es.jobs.begin(l, resource.Stop, forDisowned, state.NoTask, "")
 	}
-	return !l.stopFailed
+	return !l.StopFailed()
 }

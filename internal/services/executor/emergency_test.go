@@ -185,13 +185,16 @@ func TestEmergency_Disarmed(t *testing.T) {
 func TestEmergency_GuestThatCame(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(l *localService, w *state.Record){
-		"":                       func(*localService, *state.Record) {},
-		"it was stopped already": func(l *localService, _ *state.Record) { l.stopOnLoss = true },
-		"it is being stopped":    func(l *localService, _ *state.Record) { l.job = &job{} },
-		"it is known":            func(l *localService, _ *state.Record) { l.possiblyRunning = true },
-		"it has no tree":         func(l *localService, _ *state.Record) { l.tree = nil },
-		"it is elsewhere":        func(_ *localService, w *state.Record) { w.Owner = 3 },
-		"it is not started":      func(_ *localService, w *state.Record) { w.State = api.ServiceStarting },
+		"": func(*localService, *state.Record) {},
+		"it was stopped already": func(l *localService, _ *state.Record) {
+			l.ClaimForEmergency()
+			l.EndStop(true, false)
+		},
+		"it is being stopped": func(l *localService, _ *state.Record) { l.job = &job{} },
+		"it is known":         func(l *localService, _ *state.Record) { l.BeginStart() },
+		"it has no tree":      func(l *localService, _ *state.Record) { l.setTree(nil) },
+		"it is elsewhere":     func(_ *localService, w *state.Record) { w.Owner = 3 },
+		"it is not started":   func(_ *localService, w *state.Record) { w.State = api.ServiceStarting },
 	} {
 		r := emptyRig(t, 3, guest+web)
 		r.fails["1: status guest"], r.fails["2: status guest"], r.fails["3: status guest"] = true, true, true
@@ -202,11 +205,11 @@ func TestEmergency_GuestThatCame(t *testing.T) {
 			w.Owner, w.OwnerInstance, w.State = 2, p.self.Instance, api.ServiceStarted
 		}
 		l := p.services.get("vm:guest")
-		change(l, p.st.Records[l.name])
+		change(l, p.st.Records[l.Name()])
 		p.stopper.claimMigrated()
-		if l.started != (name == "") || p.services.get("service:web").possiblyRunning {
+		if l.Started() != (name == "") || p.services.get("service:web").PossiblyRunning() {
 			t.Errorf("%q: the guest is to be stopped: %v; web: %v",
-				name, l.started, p.services.get("service:web").possiblyRunning)
+				name, l.Started(), p.services.get("service:web").PossiblyRunning())
 		}
 	}
 }

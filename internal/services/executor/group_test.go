@@ -164,10 +164,12 @@ func TestReplica_WhichReportHasReturned(t *testing.T) {
 	}{{state.ReportDone, state.ReportDone, 1, true}, {state.ReportProbed, state.ReportProbed, 2, true},
 		{state.ReportDone, state.ReportDone, 2, false},
 		{state.ReportDone, state.ReportCheckFailed, 1, false}} {
-		l := &localService{epoch: 1, probeEpoch: 2, report: state.ReportMsg{Kind: tc.sent}, reportInFlight: true}
-		l.reported(tc.back, tc.epoch)
-		if l.reportInFlight == tc.want {
-			t.Errorf("%+v: it is on its way: %v", tc, l.reportInFlight)
+		l, epochs := &localService{}, map[state.ReportKind]uint64{state.ReportDone: 1, state.ReportProbed: 2}
+		l.QueueReport(state.ReportMsg{Kind: tc.sent, Epoch: epochs[tc.sent]})
+		l.SendReport()
+		l.ReportReturned(tc.back, tc.epoch)
+		if l.ReportInFlight() == tc.want {
+			t.Errorf("%+v: it is on its way: %v", tc, l.ReportInFlight())
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 // wantsFencing reports whether this node offers to be fenced for a service that it cannot
 // stop.
 func (wk *worker) wantsFencing(l *localService) bool {
-	n := wk.conf.tree[l.name]
+	n := wk.conf.tree[l.Name()]
 	return n != nil && n.Service().HardRecovery && wk.mayBeFenced()
 }
 

@@ -121,8 +121,8 @@ func TestHardRecovery_OfferAfterAFailedCheck(t *testing.T) {
 		p := fenceable(t, web).proc(1)
 		l := p.services.get("service:web")
 		tc.change(p.Core)
-		p.reports.reportFailure(l, "", tc.recovery)
-		if offers := l.report.Code == state.CodeFence; offers != (tc.name == "") {
+		p.reports.reportFailure(l, state.ReportMsg{Recovery: tc.recovery})
+		if offers := l.Report().Code == state.CodeFence; offers != (tc.name == "") {
 			t.Errorf("%q: the node offers to be fenced: %t", tc.name, offers)
 		}
 	}

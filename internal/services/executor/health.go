@@ -37,7 +37,6 @@ type healthState struct {
 	seen      resource.Health
 	stalledAt time.Time // when a check has last seen a stall
 	stallFrom time.Time // when a check has first seen it
-	answerAt  time.Time // no check for a stall begins before
 	probedAt  time.Time // when the last probe of the settings began
 	saves     int       // Core.saves at that time
 }
@@ -60,7 +59,7 @@ func (hm *healthMonitor) note(l *localService, end AgentEnded) {
 	}
 	if h.Stalled != "" {
 		if l.health.seen.Stalled == "" {
-			hm.log(platform.LevelErr, l.name, "%s is stalled: %s", l.name, h.Stalled)
+			hm.log(platform.LevelErr, l.Name(), "%s is stalled: %s", l.Name(), h.Stalled)
 			l.health.stallFrom = hm.now
 		}
 		l.health.stalledAt = hm.now
@@ -74,7 +73,7 @@ func (hm *healthMonitor) of(l *localService) resource.Health {
 	switch {
 	case hm.savesWork(&l.health):
 		return h
-	case l.promoted:
+	case l.Promoted():
 		h.Problems = append(slices.Clone(h.Problems), resource.Problem{Kind: "state-unwritable",
 			Text:   "cannot write " + api.SettingsFile + ", so commits would wait for a standby that has failed",
 			Remedy: "free or repair that disk"})

@@ -144,7 +144,9 @@ func TestHeir_Resigns(t *testing.T) {
 	owned.Owner, owned.OwnerInstance, failed.StopFailedOn = 2, p.self.Instance, 2
 	// It may run the service, if the state says so in another way.
 	for x, want := range map[*state.Record]bool{&w: false, &owned: true, &failed: true} {
-		if op, due := p.heirs.actAsHeir(&localService{possiblyRunning: true},
+		l := &localService{}
+		l.BeginStart()
+		if op, due := p.heirs.actAsHeir(l,
 			x); due != want || due && op != state.OpResign {
 			t.Errorf("%s, failed on %d: operation %d, due %v", x.Summary(), x.StopFailedOn, op, due)
 		}
@@ -155,7 +157,7 @@ func TestHeir_MayInherit(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(c *Core, l *localService){
 		"":                             func(*Core, *localService) {},
-		"parts of it may run here":     func(_ *Core, l *localService) { l.possiblyRunning = true },
+		"parts of it may run here":     func(_ *Core, l *localService) { l.BeginStart() },
 		"an agent of it runs here":     func(_ *Core, l *localService) { l.job = &job{} },
 		"the heir is shutting down":    func(c *Core, _ *localService) { c.shutdown.requested = true },
 		"a new configuration waits":    func(c *Core, _ *localService) { c.conf.next = c.conf.current },
@@ -166,7 +168,7 @@ func TestHeir_MayInherit(t *testing.T) {
 		p := withHeir(t, 3).proc(2)
 		l := p.services.get("service:web")
 		change(p.Core, l)
-		if p.heirs.mayInherit(l, p.st.Records[l.name]) != (name == "") {
+		if p.heirs.mayInherit(l, p.st.Records[l.Name()]) != (name == "") {
 			t.Errorf("%q: the heir may start it: %v", name, name != "")
 		}
 	}
@@ -201,7 +203,8 @@ func TestHeir_StartsAfresh(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
 	l := r.proc(2).services.get("service:web")
-	l.tree, l.stopFailed = nil, true
+	l.setTree(nil)
+	l.EndStop(false, false)
 	r.logOff(1)
 	r.want("2: start web")
 }
@@ -351,7 +354,7 @@ func TestHeir_HoldsUpNoStopBesideIt(t *testing.T) {
 func TestHeir_Relations(t *testing.T) {
 	t.Parallel()
 	const depend, apart, after = `depend="service:db"`, `require="!service:db"`, `after="service:db"`
-	removed := func(c *Core, db *localService) { delete(c.st.Records, db.name) }
+	removed := func(c *Core, db *localService) { delete(c.st.Records, db.Name()) }
 	for _, tc := range []struct {
 		relation, name string
 		want           bool
@@ -359,11 +362,11 @@ func TestHeir_Relations(t *testing.T) {
 	}{
 		{depend, "is removed", true, removed},
 		{depend, "starts", false, func(c *Core, db *localService) {
-			c.st.Records[db.name].State = api.ServiceStarting
+			c.st.Records[db.Name()].State = api.ServiceStarting
 		}},
-		{apart, "may run here", false, func(_ *Core, db *localService) { db.possiblyRunning = true }},
+		{apart, "may run here", false, func(_ *Core, db *localService) { db.BeginStart() }},
 		{apart, "is removed", true, removed},
-		{apart, "is unknown here", true, func(c *Core, db *localService) { delete(c.services.locals, db.name) }},
+		{apart, "is unknown here", true, func(c *Core, db *localService) { delete(c.services.locals, db.Name()) }},
 		{after, "is being taken over", false, func(_ *Core, db *localService) {
 			db.takeover, db.job = &takeover{}, &job{}
 		}},
@@ -394,12 +397,15 @@ func TestHeir_Report(t *testing.T) {
 	t.Parallel()
 	for _, started := range []bool{true, false} {
 		_, p, l, w := owner(t, webWithPart(critical))
-		l.takeover, w.Task, l.tree.Children[0].State = &takeover{noticedAt: p.now}, state.TaskStart, resource.Disabled
-		l.started, l.stopFailed = started, !started
+		l.takeover, w.Task = &takeover{noticedAt: p.now}, state.TaskStart
+		l.Tree().Children[0].State = resource.Disabled
+		if !started {
+			l.EndStop(false, false)
+		}
 		p.agenda.touch(l)
 		p.worker.advance()
-		if !l.reportInFlight || l.report.OK != started || (l.report.Lack.Subtrees == "script:a") != started {
-			t.Errorf("started %t: %+v is on its way: %t", started, l.report, l.reportInFlight)
+		if !l.ReportInFlight() || l.Report().OK != started || (l.Report().Lack.Subtrees == "script:a") != started {
+			t.Errorf("started %t: %+v is on its way: %t", started, l.Report(), l.ReportInFlight())
 		}
 	}
 }

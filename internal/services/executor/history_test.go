@@ -62,7 +62,7 @@ func TestHistory_Since(t *testing.T) {
 	if news, _ := p.Since(cursor); len(first) == 0 || len(news) != 1 || news[0].Serial != p.st.LastDecision {
 		t.Errorf("after %d decisions, the new ones are %+v", len(first), news)
 	}
-	if why := p.Why(l.name); why[len(why)-1].ReceivedAt != r.now.UnixMilli() {
+	if why := p.Why(l.Name()); why[len(why)-1].ReceivedAt != r.now.UnixMilli() {
 		t.Errorf("the last decision lacks its time: %+v", why)
 	}
 	replicaAdapter{p.Core}.Restore(p.st.Snapshot(), true)

@@ -67,8 +67,8 @@ func (ip *inspector) confirmInactive(ev ConfirmInactive) {
 		say(api.ResultNoNode, "no node of the cluster has that name")
 	case !there && !n.Member && ip.provenGone(n):
 		say(api.ResultOK, "it is not in the cluster")
-	case l != nil && l.handover == (handover{n.ID, l.epoch}) && (!canAnswer || n.Leaving):
-		say(api.ResultOK, "it has just stopped "+l.name)
+	case l != nil && l.handover == (handover{n.ID, l.Epoch()}) && (!canAnswer || n.Leaving):
+		say(api.ResultOK, "it has just stopped "+l.Name())
 	case !there && (n.Member || n.GoneReason == cluster.Failed):
 		say(api.ResultFencePending, "it has failed and is not known to be off")
 	case !there:
@@ -81,7 +81,7 @@ func (ip *inspector) confirmInactive(ev ConfirmInactive) {
 	default:
 		ip.waitingClients[ev.ID] = true
 		m := state.ConfirmInactiveMsg{
-			ID: ev.ID, To: n.Process(), Service: l.name,
+			ID: ev.ID, To: n.Process(), Service: l.Name(),
 			Resource: ev.Resource,
 		}
 		ip.broadcast(m)
@@ -117,7 +117,7 @@ func (ip *inspector) starting(resource string) *localService {
 // inspect runs the check of the resource that another member asks about.
 func (ip *inspector) inspect(m inspection) {
 	var res *resource.Node
-	if n := ip.conf.tree[m.Service]; n != nil && !ip.services.get(m.Service).possiblyRunning {
+	if n := ip.conf.tree[m.Service]; n != nil && !ip.services.get(m.Service).PossiblyRunning() {
 		n.All(func(x *resource.Node) {
 			if x.ID() == m.Resource {
 				res = x

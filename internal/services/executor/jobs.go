@@ -48,7 +48,7 @@ type job struct {
 	held      bool   // it is in jobRunner.held
 	recovered bool   // it is a check, and has had an agent run its action recover
 	demoted   bool   // it is a stop of a copy, and has had it demoted
-	epoch     uint64 // local.epoch when the job began
+	epoch     uint64 // the epoch of the service when the job began
 }
 
 // running reports whether an agent of the job is running. j may be nil.
@@ -112,44 +112,42 @@ func (jr *jobRunner) hold(j *job) {
 
 // begin starts a job on a service that has none.
 func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t state.Task, target string) {
-	j := &job{service: l, op: op, purpose: why, task: t, epoch: l.epoch}
+	j := &job{service: l, op: op, purpose: why, task: t, epoch: l.Epoch()}
 	l.job = j
-	if l.tree == nil {
+	if l.Tree() == nil {
 		// This node's configuration lacks the service, so there is no agent to run.
 		jr.jobDone(j, 0)
 		return
 	}
 	if op == resource.Start || op == resource.Convalesce || op == resource.CondStart || why == forUpdate {
-		l.possiblyRunning, l.leftToAdmin, l.stoppedForShutdown = true, false, false
+		l.BeginStart()
 		jr.services.save()
 	}
 	if op == resource.CondStart {
-		l.followedAt = time.Time{}
+		l.followAgain()
 	}
 	if why == forAdopt {
-		l.tree.All((*resource.Node).Recheck)
+		l.Tree().All((*resource.Node).Recheck)
 	}
 	if op == resource.Stop {
-		if l.started { // the next process must not adopt what is half stopped
-			l.started = false
+		if l.Started() { // the next process must not adopt what is half stopped
 			jr.services.save()
 		}
-		// A stop forgets which subtrees were left out, so that the next start tries all of them.
-		l.tree.All(func(n *resource.Node) { n.Quiesce, n.NeedStart = false, false })
+		l.BeginStop()
 	}
 	sh := resource.Shell{Now: func() time.Time { return jr.now }, Target: target,
-		LeaveOut: true, NoRecover: jr.st.Failures.LastChance(l.name),
+		LeaveOut: true, NoRecover: jr.st.Failures.LastChance(l.Name()),
 		Note: func(kind resource.Kind, text string) {
 			if kind == resource.KindWarning {
-				jr.log(platform.LevelWarning, l.name, "%s", text)
+				jr.log(platform.LevelWarning, l.Name(), "%s", text)
 			} else {
-				jr.log(platform.LevelDebug, l.name, "%s", text)
+				jr.log(platform.LevelDebug, l.Name(), "%s", text)
 			}
 		}}
 	if op == resource.Status && jr.conf.current.Config.RM.StatusChildMax > 0 {
 		sh.NoStatus = func() bool { return jr.statusRunning() >= jr.conf.current.Config.RM.StatusChildMax }
 	}
-	j.operation = resource.BeginNode(op, l.tree, sh)
+	j.operation = resource.BeginNode(op, l.Tree(), sh)
 	jr.advance(j)
 }
 
@@ -199,7 +197,7 @@ func (jr *jobRunner) issue(j *job) {
 			call.Copy = jr.services.describeCopy(j.service)
 			silent := j.purpose == forInit || call.Action == resource.CheckParallel ||
 				call.Action == "status" && call.Node.State != resource.Started
-			a := RunAgent{ID: r.id, Service: j.service.name, Call: call, FailureExpected: silent}
+			a := RunAgent{ID: r.id, Service: j.service.Name(), Call: call, FailureExpected: silent}
 			if t := j.service.takeover; t != nil {
 				a.ProvenOffOwner = jr.st.NodeName(t.owner)
 			}
@@ -299,37 +297,35 @@ func (jr *jobRunner) closeIfIdle(j *job) {
 // about what may be running is saved.
 func (jr *jobRunner) jobDone(j *job, res resource.Result) {
 	l := j.service
-	l.job, l.checkDueAt = nil, time.Time{}
-	if j.op == resource.Status && l.tree != nil {
+	l.job = nil
+	l.EndJob()
+	if j.op == resource.Status && l.Tree() != nil {
 		jr.services.scheduleCheck(l)
 	}
 	jr.agenda.touch(l)
-	before := api.SavedService{Started: l.started, Epoch: l.epoch}
-	had := l.possiblyRunning
+	before := api.SavedService{Started: l.Started(), Epoch: l.Epoch()}
+	had := l.PossiblyRunning()
 	defer func() {
-		if j.purpose == forUpdate || had != l.possiblyRunning ||
-			before != (api.SavedService{Started: l.started, Epoch: l.epoch}) {
+		if j.purpose == forUpdate || had != l.PossiblyRunning() ||
+			before != (api.SavedService{Started: l.Started(), Epoch: l.Epoch()}) {
 			jr.services.save()
 		}
 	}()
 	ok := res&resource.Failure == 0
 	if j.purpose == forProbe {
-		jr.reports.reportProbe(l, l.probeEpoch, ok && !j.abandoned)
+		jr.reports.reportProbe(l, l.ProbeEpoch(), ok && !j.abandoned)
 		return
 	}
 	if j.op == resource.Stop {
-		l.stoppedForShutdown = jr.shutdown.requested
+		l.EndStop(ok, jr.shutdown.requested)
 		if ok {
-			l.possiblyRunning, l.started, l.stopFailed, l.leftToAdmin = false, false, false, false
-			l.promoted, l.replication, l.health.seen = false, replication{}, resource.Health{}
-		} else {
-			l.stopFailed, l.started = true, false
+			l.resetCopy()
 		}
 	}
 	if j.abandoned && j.op != resource.Stop {
-		// The job was broken off halfway, so parts of the service may be running.
-		l.nextTree = nil
-		l.started = l.started && j.op == resource.Status
+		if j.op != resource.Status {
+			l.Degrade() // The job was broken off halfway.
+		}
 		return
 	}
 	jr.onResult(j, res)
@@ -352,7 +348,8 @@ func (jr *jobRunner) runPromote(r *run) {
 	j, clone := r.job, r.step.Node.Promotes()
 	l := jr.services.copyOf(clone)
 	if l == nil {
-		l = &localService{initDone: true} // nothing of it runs
+		l = &localService{}
+		l.Initialize() // nothing of it runs
 	}
 	action := r.step.Action
 	if action != "status" {
@@ -374,7 +371,7 @@ func (jr *jobRunner) runPromote(r *run) {
 func (jr *jobRunner) awaitsOthers(j *job) bool {
 	l := j.service
 	if j.op == resource.Stop && slices.ContainsFunc(jr.services.dependents, func(o *localService) bool {
-		return o != l && (slices.Contains(o.needs, l.name) || slices.Contains(o.needs, l.clone)) &&
+		return o != l && (slices.Contains(o.needs, l.Name()) || slices.Contains(o.needs, l.clone)) &&
 			jr.services.aboutToStop(o)
 	}) {
 		return true
@@ -384,7 +381,7 @@ func (jr *jobRunner) awaitsOthers(j *job) bool {
 	}
 	if j.op == resource.Stop || j.op == resource.CondStop {
 		jr.sequences.cancel(func(seq *sequence) bool { return seq.copy == l && seq.dispensable() })
-		if l.promoted && !j.demoted && (j.op == resource.Stop || stopsPromotable(l.tree)) {
+		if l.Promoted() && !j.demoted && (j.op == resource.Stop || stopsPromotable(l.Tree())) {
 			j.demoted = true
 			seq := &sequence{copy: l, stopOf: j, may: func() bool { return jr.permitted(j) }}
 			jr.sequences.add(seq, func(seq *sequence) { jr.roles.demote(seq) })
@@ -403,9 +400,9 @@ func (jr *jobRunner) awaitsFormerHolder(r *run) bool {
 	}
 	if !r.waitLogged {
 		r.waitLogged = true
-		jr.log(platform.LevelNotice, l.name,
+		jr.log(platform.LevelNotice, l.Name(),
 			"Service %s waits until %s has stopped %s; if %[2]s is frozen or failed, unfreeze or disable it",
-			l.name, giver.name, r.step.Node.ID())
+			l.Name(), giver.Name(), r.step.Node.ID())
 	}
 	return true
 }

@@ -66,7 +66,7 @@ func TestJobs_Migration(t *testing.T) {
 		r.fails["1: migrate guest"], r.fails["2: status guest"] = fails, false
 		r.send(1, Client{ID: 1, Request: state.Migrate{Service: "vm:guest", Node: 2}})
 		if p := r.proc(1); (len(p.kept) > 0) != fails ||
-			(p.services.get("vm:guest").tree.State == resource.Started) != fails {
+			(p.services.get("vm:guest").Tree().State == resource.Started) != fails {
 			t.Errorf("it fails: %v; node 1 takes %+v to be running", fails, p.kept)
 		}
 	}
@@ -172,7 +172,7 @@ func TestJobs_FirstStopFails(t *testing.T) {
 	r := emptyRig(t, 3, web)
 	r.fails["2: stop web"] = true
 	r.boot(1, 2, 3)
-	if r.proc(2).services.get("service:web").stopFailed {
+	if r.proc(2).services.get("service:web").StopFailed() {
 		t.Error("it is stuck")
 	}
 }
@@ -192,13 +192,14 @@ func TestJobs_Abandoned(t *testing.T) {
 		started, really bool
 	}{{resource.Status, true, true}, {resource.Status, false, false}, {resource.CondStop, true, false}} {
 		_, p, l, _ := owner(t, webWithScripts)
-		l.tree.All(func(n *resource.Node) { n.NeedStop = true; n.Recheck() })
-		l.started, p.pause.active = tc.started, true // so its agent waits
+		l.Tree().All(func(n *resource.Node) { n.NeedStop = true; n.Recheck() })
+		p.pause.active = true
+		l.EndStart(tc.started) // so its agent waits
 		p.jobs.begin(l, tc.op, forUpdate, state.NoTask, "")
 		j := l.job
 		p.jobs.abandon(j)
-		if _, more := j.operation.Next(); more || l.job != nil || l.started != tc.really || len(p.jobs.running) > 0 {
-			t.Errorf("%+v: it goes on: %v, %v; the service is started: %v", tc, more, l.job != nil, l.started)
+		if _, more := j.operation.Next(); more || l.job != nil || l.Started() != tc.really || len(p.jobs.running) > 0 {
+			t.Errorf("%+v: it goes on: %v, %v; the service is started: %v", tc, more, l.job != nil, l.Started())
 		}
 		if slices.Contains(p.out, Action(KillAgent{})) {
 			t.Errorf("%+v: an agent is killed that does not run", tc)
@@ -247,8 +248,8 @@ func TestUnknown_Limits(t *testing.T) {
 		{"status", forProbe, false, forever, failure},
 	} {
 		_, p, l, _ := owner(t, web)
-		l.possiblyRunning = tc.mayRun
-		call := resource.Call{Node: l.tree, Action: tc.action}
+		l.setPossiblyRunning(tc.mayRun)
+		call := resource.Call{Node: l.Tree(), Action: tc.action}
 		x := &run{job: &job{service: l, purpose: tc.why}, step: &resource.Step{Call: call, Exit: failure}}
 		began := p.now
 		for past, want := range []bool{true, true, tc.limit == forever} {
@@ -267,7 +268,7 @@ func TestUnknown_Alarms(t *testing.T) {
 	t.Parallel()
 	r, p, l, _ := owner(t, webWithScripts)
 	call := func(i int, action string) resource.Call {
-		return resource.Call{Node: l.tree.Children[i], Action: action}
+		return resource.Call{Node: l.Tree().Children[i], Action: action}
 	}
 	a := call(0, "status")
 	b := call(1, "status")
@@ -316,12 +317,14 @@ func TestProbe_Begins(t *testing.T) {
 		want   string
 	}{
 		{"as usual", func(*Core, *localService, *state.Record) {}, "looks"},
-		{"it has looked", func(_ *Core, l *localService, r *state.Record) { l.probeEpoch = r.Epoch }, ""},
+		{"it has looked", func(_ *Core, l *localService, r *state.Record) { l.BeginProbe(r.Epoch) }, ""},
 		{"an earlier report is on its way",
-			func(_ *Core, l *localService, _ *state.Record) { l.report.Kind = state.ReportDone }, ""},
+			func(_ *Core, l *localService, _ *state.Record) {
+				l.QueueReport(state.ReportMsg{Kind: state.ReportDone})
+			}, ""},
 		{"it has just been removed", func(c *Core, _ *localService, _ *state.Record) { clear(c.conf.tree) }, "looks"},
 		{"it is not in the configuration", func(c *Core, l *localService, _ *state.Record) {
-			l.tree = nil
+			l.setTree(nil)
 			clear(c.conf.tree)
 		},
 			"not here"},
@@ -334,7 +337,7 @@ func TestProbe_Begins(t *testing.T) {
 		p.prober.runProbe(l, w)
 		if l.job != nil {
 			got = "looks"
-		} else if l.report.Kind == state.ReportProbed && !l.report.OK && slices.Contains(p.agenda.touched, l) {
+		} else if l.Report().Kind == state.ReportProbed && !l.Report().OK && slices.Contains(p.agenda.touched, l) {
 			got = "not here"
 		}
 		if got != tc.want {
@@ -374,8 +377,8 @@ func TestProbe_WaitsForLookers(t *testing.T) {
 	for _, tc := range []struct{ guest, member, waits bool }{{true, true, true}, {false, true, false},
 		{true, false, false}} {
 		_, p, l, w := owner(t, web)
-		p.st.PolicyOf(w).Migratory, p.st.Node(2).Member, p.st.Node(2).Joined, l.checkFailedAt = tc.guest,
-			tc.member, false, p.now
+		p.st.PolicyOf(w).Migratory, p.st.Node(2).Member, p.st.Node(2).Joined = tc.guest, tc.member, false
+		l.FailCheck(p.now, state.ReportMsg{})
 		if p.reports.waitsForJoiners(l, w) != tc.waits {
 			t.Errorf("%+v: it waits: %v", tc, !tc.waits)
 		}
@@ -386,10 +389,11 @@ func TestProbe_OnlyAFailedCheckWaitsForJoiners(t *testing.T) {
 	t.Parallel()
 	p := withGuest(t).proc(1)
 	l, w := p.services.get("vm:guest"), p.st.Records["vm:guest"]
-	p.st.Node(2).Joined, l.checkFailedAt, w.Task = false, p.now, state.TaskStop
-	p.reports.add(l, state.ReportDone, w.Epoch, true, 0)
+	p.st.Node(2).Joined, w.Task = false, state.TaskStop
+	l.FailCheck(p.now, state.ReportMsg{})
+	l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: w.Epoch, OK: true})
 	p.reports.send(l, w)
-	if !l.reportInFlight {
+	if !l.ReportInFlight() {
 		t.Error("the end of a stop is held back")
 	}
 }
@@ -409,7 +413,7 @@ func TestJobs_WaitForNoProbe(t *testing.T) {
 	t.Parallel()
 	r, p, l, _ := owner(t, webWithScripts)
 	r.slow["1: status a"] = true
-	r.request(1, state.Refresh{Service: l.name})
+	r.request(1, state.Refresh{Service: l.Name()})
 	if p.jobs.awaitsOthers(&job{service: l, op: resource.Stop}) {
 		t.Error("the stop waits")
 	}

@@ -42,6 +42,12 @@ type joining struct {
 	earlierMembers []state.Node // the other working members then
 }
 
+// joinProbe is the check for a virtual machine that comes before each join.
+type joinProbe struct {
+	serial uint32 // the join during which it last ran
+	failed bool   // it has failed, so the machine is stopped before the join
+}
+
 // advance takes this node through the phases of joining as far as it can go now.
 func (jn *joiner) advance() {
 	if me := jn.me(); me != nil && me.Joined && me.JoinSerial == jn.join.serial && jn.join.phase == phaseJoining {
@@ -84,10 +90,9 @@ func (jn *joiner) beginInit() {
 		if j := l.job; j != nil && j.op != resource.Stop {
 			jn.jobs.abandon(j) // it belongs to the last join
 		}
-		l.takeover = nil
 	}
 	jn.sequences.cancel((*sequence).dispensable)
-	jn.heirs.forgetResignations()
+	jn.heirs.forgetAppointments()
 	jn.join.phase = phaseInit
 	jn.join.serial++
 }
@@ -117,7 +122,7 @@ func (jn *joiner) initAndJoin() {
 		Settings:  jn.disk.settings, Boot: jn.opt.Boot,
 	}
 	for _, l := range jn.services.all() {
-		if !l.possiblyRunning && len(jn.jobs.running) >= initWindow {
+		if !l.PossiblyRunning() && len(jn.jobs.running) >= initWindow {
 			busy = true
 			continue
 		}
@@ -139,25 +144,24 @@ func (jn *joiner) initAndJoin() {
 	}
 	jn.join.phase = phaseJoining
 	for _, l := range jn.services.locals {
-		// The join makes the state assign its tasks again, so what was done for earlier epochs no longer counts.
-		l.report.Kind, l.checkFailed, l.epoch, l.probeEpoch, l.stopOnLoss = state.NoReport, false, 0, 0, false
+		l.Join()
 	}
 	jn.broadcast(m)
 }
 
 // declare adds a service to the join message if it may be running here.
 func (jn *joiner) declare(l *localService, m *state.JoinMsg) {
-	switch name := l.name; {
-	case l.started && !l.stopFailed:
+	switch name := l.Name(); {
+	case l.Started() && !l.StopFailed():
 		m.Running = append(m.Running, name)
-		if l.tree != nil {
+		if l.Tree() != nil {
 			partial := false
-			l.tree.All(func(n *resource.Node) { partial = partial || n.State == resource.Disabled })
+			l.Tree().All(func(n *resource.Node) { partial = partial || n.State == resource.Disabled })
 			if partial {
 				m.Partial = append(m.Partial, name)
 			}
 		}
-	case l.possiblyRunning:
+	case l.PossiblyRunning():
 		m.Failed = append(m.Failed, name)
 		if r := jn.st.Records[name]; r != nil && r.LocationKnown {
 			jn.rebootIfUnstoppable(l)
@@ -167,16 +171,16 @@ func (jn *joiner) declare(l *localService, m *state.JoinMsg) {
 
 // settleBeforeJoin stops, adopts or leaves alone a service before this node joins.
 func (jn *joiner) settleBeforeJoin(l *localService) {
-	r := jn.st.Records[l.name]
+	r := jn.st.Records[l.Name()]
 	mine := r == nil || r.Owner == jn.self.Node || r.Owner == 0 && !r.LocationKnown
 	switch {
-	case l.stopFailed:
+	case l.StopFailed():
 		jn.worker.stopAgain(l, r)
-	case !l.possiblyRunning:
+	case !l.PossiblyRunning():
 		jn.initialize(l, r)
-	case !jn.join.initialized && l.started && !l.initDone && mine && l.tree != nil:
+	case !jn.join.initialized && l.Started() && !l.Initialized() && mine && l.Tree() != nil:
 		jn.jobs.begin(l, resource.Status, forAdopt, state.NoTask, "")
-	case !l.started || !mine:
+	case !l.Started() || !mine:
 		// It was being started or stopped when this process or its part of the
 		// cluster ended, or others have it.
 		jn.jobs.begin(l, resource.Stop, forDisowned, state.NoTask, "")
@@ -186,25 +190,25 @@ func (jn *joiner) settleBeforeJoin(l *localService) {
 // initialize stops a service once that is not known to be running here, because somebody may have started parts of it
 // by hand. A healthy virtual machine is adopted instead.
 func (jn *joiner) initialize(l *localService, r *state.Record) {
-	guest := l.tree != nil && l.tree.KeepOnAdd()
+	guest := l.Tree() != nil && l.Tree().KeepOnAdd()
 	switch {
-	case guest && l.probedAtJoin != jn.join.serial:
+	case guest && l.joinProbe.serial != jn.join.serial:
 		// A guest that runs is left alone; it may have come by a migration.
-		l.probedAtJoin = jn.join.serial
+		l.joinProbe.serial = jn.join.serial
 		if r != nil && r.Owner == jn.self.Node {
 			// It has migrated here, and this node has not noticed that yet. If its check fails, it must be stopped
 			// before the join tells the others that it is not running here.
-			l.possiblyRunning, l.started = true, true
+			l.PresumeMigrated()
 			jn.services.save()
 		}
 		jn.jobs.begin(l, resource.Status, forAdopt, state.NoTask, "")
-	case guest && l.probeFailed:
+	case guest && l.joinProbe.failed:
 		// The probe has failed, but parts of the virtual machine may still be running.
-		l.probeFailed = false
+		l.joinProbe.failed = false
 		jn.jobs.begin(l, resource.Stop, forInit, state.NoTask, "")
-	case !jn.join.initialized && !l.initDone:
-		l.initDone = true
-		if l.tree != nil && !jn.opt.SkipInit && !guest {
+	case !jn.join.initialized && !l.Initialized():
+		l.Initialize()
+		if l.Tree() != nil && !jn.opt.SkipInit && !guest {
 			jn.jobs.begin(l, resource.Stop, forInit, state.NoTask, "")
 		}
 	}
@@ -212,20 +216,18 @@ func (jn *joiner) initialize(l *localService, r *state.Record) {
 
 // adoptDone takes the result of checking a service that was left running.
 func (jn *joiner) adoptDone(l *localService, ok bool) {
-	l.initDone = true
-	frozen := jn.disk.settings.Get(state.SettingFrozen, l.name).On ||
+	l.Initialize()
+	frozen := jn.disk.settings.Get(state.SettingFrozen, l.Name()).On ||
 		jn.disk.settings.Get(state.SettingDisarmed, "").Until > jn.now.Unix()
-	if !ok && l.started && frozen {
+	if !ok && l.Started() && frozen {
 		// A person may be working on it. It is checked again when it is unfrozen.
 		ok = true
-		l.tree.All((*resource.Node).Recheck)
+		l.Tree().All((*resource.Node).Recheck)
 	}
 	if ok {
-		// What is optional and failed is repaired by the next check.
-		l.possiblyRunning, l.started, l.checkNow = true, true, true
-		l.tree.Adopt()
+		l.Adopt()
 	} else {
-		l.started = false // whatever may be running is stopped next
-		l.probeFailed = !l.possiblyRunning && !jn.opt.SkipInit
+		l.Degrade() // whatever may be running is stopped next
+		l.joinProbe.failed = !l.PossiblyRunning() && !jn.opt.SkipInit
 	}
 }

@@ -73,13 +73,13 @@ func TestJoin_Settle(t *testing.T) {
 	var (
 		first change = func(c *Core, l *localService, _ *state.Record) { c.join.initialized = false }
 		idle  change = func(_ *Core, l *localService, _ *state.Record) {
-			l.possiblyRunning, l.started = false, false
+			l.setPossiblyRunning(false)
 		}
 		others  change = func(_ *Core, _ *localService, r *state.Record) { r.Owner = 2 }
 		unknown change = func(c *Core, _ *localService, r *state.Record) { delete(c.st.Records, r.Name) }
-		noTree  change = func(_ *Core, l *localService, _ *state.Record) { l.tree = nil }
-		looked  change = func(c *Core, l *localService, _ *state.Record) { l.probedAtJoin = c.join.serial }
-		sick    change = func(_ *Core, l *localService, _ *state.Record) { l.probeFailed = true }
+		noTree  change = func(_ *Core, l *localService, _ *state.Record) { l.setTree(nil) }
+		looked  change = func(c *Core, l *localService, _ *state.Record) { l.joinProbe.serial = c.join.serial }
+		sick    change = func(_ *Core, l *localService, _ *state.Record) { l.joinProbe.failed = true }
 		skip    change = func(c *Core, _ *localService, _ *state.Record) { c.opt.SkipInit = true }
 	)
 	const check, stop = "status, kept", "stop, kept"
@@ -97,7 +97,7 @@ func TestJoin_Settle(t *testing.T) {
 		{"it is known to be stopped", false, []change{func(_ *Core, _ *localService, r *state.Record) { r.Owner = 0 }},
 			stop},
 		{"its stop has failed", false,
-			[]change{others, func(_ *Core, l *localService, _ *state.Record) { l.stopFailed = true }},
+			[]change{others, func(_ *Core, l *localService, _ *state.Record) { l.EndStop(false, false) }},
 			", kept"},
 		{"the first stop", false, []change{first, idle}, "stop"},
 		{"not with -N", false, []change{first, idle, skip}, ""},
@@ -115,7 +115,8 @@ func TestJoin_Settle(t *testing.T) {
 		}
 		p := r.proc(1)
 		l, w := p.services.get(name), p.st.Records[name]
-		l.initDone, l.probedAtJoin, l.probeFailed = false, 0, false
+		l.joinProbe.serial, l.joinProbe.failed = 0, false
+		l.uninitialize()
 		for _, f := range tc.changes {
 			f(p.Core, l, w)
 		}
@@ -150,10 +151,11 @@ func TestJoin_CheckFails(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ mayRun, skip, sick bool }{{false, false, true}, {true, false, false},
 		{false, true, false}} {
-		l := &localService{possiblyRunning: tc.mayRun}
+		l := &localService{}
+		l.setPossiblyRunning(tc.mayRun)
 		New(Options{SkipInit: tc.skip}).joiner.adoptDone(l, false)
-		if l.probeFailed != tc.sick {
-			t.Errorf("%+v: sick is %v", tc, l.probeFailed)
+		if l.joinProbe.failed != tc.sick {
+			t.Errorf("%+v: sick is %v", tc, l.joinProbe.failed)
 		}
 	}
 }
@@ -165,25 +167,25 @@ func TestJoin_AdoptsSharedResources(t *testing.T) {
 		<service name="db"><script ref="s"/></service><service name="web"><script ref="s"/></service>`)
 	p := r.newProc(1)
 	l := p.services.get("service:web")
-	l.tree.Children[0].State = resource.Started
+	l.Tree().Children[0].State = resource.Started
 	p.joiner.adoptDone(l, true)
-	if p.services.get("service:db").tree.Children[0].Others() != 1 {
+	if p.services.get("service:db").Tree().Children[0].Others() != 1 {
 		t.Error("the other service does not know of it")
 	}
 }
 
 func TestJoin_Declare(t *testing.T) {
 	t.Parallel()
-	stuck := func(l *localService, r *state.Record) { l.stopFailed, r.Owner = true, 2 }
+	stuck := func(l *localService, r *state.Record) { r.Owner = 2; l.EndStop(false, false) }
 	for _, tc := range []struct {
 		name   string
 		change func(c *Core, l *localService, r *state.Record)
 		want   string
 	}{
 		{"it runs", func(*Core, *localService, *state.Record) {}, "1 running, 0 partial, 0 failed, reboot false"},
-		{"without a tree", func(_ *Core, l *localService, _ *state.Record) { l.tree = nil },
+		{"without a tree", func(_ *Core, l *localService, _ *state.Record) { l.setTree(nil) },
 			"1 running, 0 partial, 0 failed, reboot false"},
-		{"in part", func(_ *Core, l *localService, _ *state.Record) { l.tree.Children[0].State = resource.Disabled },
+		{"in part", func(_ *Core, l *localService, _ *state.Record) { l.Tree().Children[0].State = resource.Disabled },
 			"1 running, 1 partial, 0 failed, reboot false"},
 		{"it is stuck, and runs elsewhere", func(_ *Core, l *localService, r *state.Record) { stuck(l, r) },
 			"0 running, 0 partial, 1 failed, reboot true"},
@@ -219,7 +221,8 @@ func TestJoin_Window(t *testing.T) {
 	p := newRig(t, 1, services.String()+`<service name="z"/>`).proc(1)
 	p.join.initialized, p.lastRunID = false, 0
 	for _, l := range p.services.locals {
-		l.initDone, l.started = false, false
+		l.uninitialize()
+		l.Degrade()
 	}
 	// The window is full, and what may be running is stopped nevertheless.
 	p.joiner.initAndJoin()

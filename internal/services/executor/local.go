@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/executor/local"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -36,59 +37,47 @@ type serviceTable struct {
 	formerHolders map[string][]*localService
 }
 
-// localService is what this node knows about a service on its own machine.
+// localService is what this node knows about a service on its own machine. What several parts change is in
+// local.Service and localCopy, and changes only by their transitions. Each other field belongs to the part that its
+// comment names: all parts may read it, and only that one writes it.
 type localService struct {
-	name     string         // "type:name"
-	tree     *resource.Node // the tree that the service was started with; nil if the configuration lacks it
-	nextTree *resource.Node // the tree that replaces tree once the changed resources have stopped, or nil
-	job      *job           // the operation under way, or nil
-	epoch    uint64         // Record.Epoch when the last task began here
+	local.Service
+	localCopy // copy.go
 
-	possiblyRunning    bool   // parts of the service may be running here
-	started            bool   // all parts are running here
-	initDone           bool   // the service was stopped or adopted once since this process began
-	stopFailed         bool   // the last stop here has failed
-	leftToAdmin        bool   // the cluster knows of that failure, and has left it to a person
-	stopRetriedAtJoin  uint32 // the join during which that stop was last tried again
-	stoppedForShutdown bool   // a stop has ended since this node was asked to shut down
+	needs          []string    // serviceTable: the services that must run here as long as this one does
+	leftOutFor     string      // reportQueue: what the agent said whose start has left a subtree out
+	hold           deadline    // reportQueue: from when on good checks prove that a start or a repair has held
+	catchUp        deadline    // replicator: how long a stop waits for the next synchronous standby
+	notified       notified    // notifier
+	job            *job        // jobRunner: the operation under way, or nil
+	unchecked      unchecked   // jobRunner
+	probeStartedAt time.Time   // prober: when the last probe for a virtual machine began
+	probeRound     *probeRound // prober: the last probes for a refresh, or nil
+	takeover       *takeover   // heirs: the start that this node has made as an heir, or nil
+	heirHint       deadline    // heirs: when to log that a task still waits for an heir; no time once that is done
+	joinProbe      joinProbe   // joiner
+	handover       handover    // inspector
+}
 
-	report         state.ReportMsg // what the cluster has yet to take from this node; its Kind is NoReport if nothing
-	reportInFlight bool            // that report is on its way
-	checkFailed    bool            // a check has failed, and the state does not show it yet
-	checkFailedAt  time.Time       // when that check failed
+// deadline is a time that is set once for each epoch of a record.
+type deadline struct {
+	epoch uint64
+	at    time.Time
+}
 
-	checkNow       bool       // a watcher wants a check at once
-	checkDueAt     time.Time  // when the next check is due; zero if that has to be worked out
-	leftOutFor     string     // what the agent said whose start has left a subtree out
-	hold           holdPeriod // repair.go
-	unchecked      string     // the resource whose checks find nothing out, or ""
-	uncheckedSince time.Time  // when that began
-	alarmed        bool       // the log has an alert about it
-
-	localCopy              // copy.go
-	needs        []string  // the services that must run here as long as this one does
-	notified     notified  // notify.go
-	catchUpEpoch uint64    // the stop that last had to wait for the next synchronous standby
-	catchUpBy    time.Time // when that wait ends
-
-	handover   handover  // the last stop on another node that has led straight to a start here
-	takeover   *takeover // the start that this node has made as an heir, or nil
-	heirEpoch  uint64    // the task that last had to wait for an heir
-	heirHintAt time.Time // when to log that it still waits; zero once that is done
-
-	probedAtJoin   uint32      // the join during which this node last probed for the virtual machine
-	probeFailed    bool        // that probe failed, so the machine is stopped before the join
-	stopOnLoss     bool        // it migrated here unnoticed, and must be stopped because quorum was lost
-	probeEpoch     uint64      // Record.Epoch of the last probe that the cluster has asked for
-	probeStartedAt time.Time   // when that probe began
-	probeRound     *probeRound // the last probes for a refresh, or nil
+// setOnce sets the time, unless that was done for this epoch, and returns the time that counts.
+func (d *deadline) setOnce(epoch uint64, at time.Time) time.Time {
+	if d.epoch != epoch {
+		*d = deadline{epoch, at}
+	}
+	return d.at
 }
 
 // get returns what this node knows about a service, and adds an entry if there is none.
 func (tb *serviceTable) get(name string) *localService {
 	l := tb.locals[name]
 	if l == nil {
-		l = &localService{name: name}
+		l = &localService{Service: local.New(name)}
 		tb.locals[name] = l
 		tb.sorted = nil
 	}
@@ -99,28 +88,16 @@ func (tb *serviceTable) get(name string) *localService {
 func (tb *serviceTable) all() []*localService {
 	if tb.sorted == nil {
 		tb.sorted = slices.SortedFunc(maps.Values(tb.locals), func(a, b *localService) int {
-			return strings.Compare(a.name, b.name)
+			return strings.Compare(a.Name(), b.Name())
 		})
 	}
 	return tb.sorted
 }
 
-// forgetTasks makes this node take every task for a new one, even if it has done one with the same epoch.
-func (l *localService) forgetTasks() {
-	l.report.Kind, l.checkFailed, l.epoch, l.probeEpoch, l.handover = state.NoReport, false, 0, 0, handover{}
-	l.notified, l.catchUpEpoch = notified{}, 0
-}
-
-// reported notes that a report has come back or was dropped. It is sent again if
-// the state still waits for it.
-func (l *localService) reported(kind state.ReportKind, epoch uint64) {
-	want := l.epoch
-	if kind == state.ReportProbed {
-		want = l.probeEpoch
-	}
-	if l.report.Kind == kind && epoch == want {
-		l.reportInFlight = false
-	}
+// recordRemoved forgets what refers to the epochs of a record. If the service is added again, they begin at 0.
+func (l *localService) recordRemoved() {
+	l.ForgetTasks()
+	l.handover, l.notified, l.catchUp = handover{}, notified{}, deadline{}
 }
 
 // save records which services may be running here, before the actions that follow.
@@ -140,9 +117,9 @@ func (tb *serviceTable) insertSave() {
 	tb.unsaved = false
 	var kept []api.SavedService
 	for _, l := range tb.all() {
-		if l.possiblyRunning {
+		if l.PossiblyRunning() {
 			changing := l.job != nil && l.job.purpose == forUpdate // parts of it are stopped
-			kept = append(kept, api.SavedService{Name: l.name, Started: l.started && !changing, Epoch: l.epoch})
+			kept = append(kept, api.SavedService{Name: l.Name(), Started: l.Started() && !changing, Epoch: l.Epoch()})
 		}
 	}
 	if !slices.Equal(kept, tb.saved) {
@@ -153,8 +130,8 @@ func (tb *serviceTable) insertSave() {
 
 // nextDue adds the times at which the service needs attention.
 func (l *localService) nextDue(next *earliest, now time.Time, checks bool) {
-	if checks && l.started && l.job == nil && !l.checkDueAt.IsZero() {
-		next.add(l.checkDueAt)
+	if checks && l.Started() && l.job == nil && !l.CheckDueAt().IsZero() {
+		next.add(l.CheckDueAt())
 	}
 	if l.job == nil {
 		return
@@ -171,7 +148,7 @@ func (l *localService) nextDue(next *earliest, now time.Time, checks bool) {
 
 // anyPossiblyRunning reports whether any service may be running here.
 func (tb *serviceTable) anyPossiblyRunning() bool {
-	return slices.ContainsFunc(tb.all(), func(l *localService) bool { return l.possiblyRunning })
+	return slices.ContainsFunc(tb.all(), func(l *localService) bool { return l.PossiblyRunning() })
 }
 
 // involved reports whether this node has, or had until now, anything to do with a service.
@@ -182,7 +159,7 @@ func (tb *serviceTable) involved(r *state.Record) bool {
 // scheduleCheck sets the time of the next status check when one has ended.
 func (tb *serviceTable) scheduleCheck(l *localService) {
 	// A check may skip a resource, which is then due at once. The least pause keeps that from becoming a busy loop.
-	d, found := l.tree.Due(tb.now)
+	d, found := l.Tree().Due(tb.now)
 	if !found {
 		d = 24 * time.Hour
 	}
@@ -190,19 +167,19 @@ func (tb *serviceTable) scheduleCheck(l *localService) {
 	if rm := tb.conf.current.Config.RM; rm.StatusPollSet {
 		least = max(least, rm.StatusPollInterval)
 	}
-	l.checkDueAt = tb.now.Add(max(d, least))
+	l.ScheduleCheck(tb.now.Add(max(d, least)))
 }
 
 // check makes a status check due at once, because a watcher saw a change.
 func (tb *serviceTable) check(ev Check) {
 	l := tb.locals[ev.Service]
-	if l == nil || !l.started || l.tree == nil {
+	if l == nil || !l.Started() || l.Tree() == nil {
 		return
 	}
-	l.tree.All(func(n *resource.Node) {
+	l.Tree().All(func(n *resource.Node) {
 		if ev.Resource == "" || n.ID() == ev.Resource {
 			n.Recheck()
-			l.checkNow = true
+			l.RequestCheck()
 		}
 	})
 	tb.agenda.touch(l)
@@ -232,7 +209,7 @@ func (tb *serviceTable) takingOver(service string) bool {
 
 // active reports whether the service may be running here or has a report pending. l may be nil.
 func (l *localService) active() bool {
-	return l != nil && (l.possiblyRunning || l.report.Kind != state.NoReport)
+	return l != nil && (l.PossiblyRunning() || l.HasReport())
 }
 
 // noteFormerHolders finds the resources that have left a service which may be running here.
@@ -243,18 +220,18 @@ func (tb *serviceTable) noteFormerHolders() {
 	}
 	for id, all := range tb.formerHolders {
 		tb.formerHolders[id] = slices.DeleteFunc(all, func(l *localService) bool {
-			return !l.holds(id) || has(tb.conf.tree[l.name], id)
+			return !l.holds(id) || has(tb.conf.tree[l.Name()], id)
 		})
 	}
 	maps.DeleteFunc(tb.formerHolders, func(_ string, all []*localService) bool { return len(all) == 0 })
 	for _, l := range tb.all() {
-		for _, top := range []*resource.Node{l.tree, l.nextTree} {
-			if top == nil || !l.possiblyRunning {
+		for _, top := range []*resource.Node{l.Tree(), l.NextTree()} {
+			if top == nil || !l.PossiblyRunning() {
 				continue
 			}
 			top.All(func(x *resource.Node) {
 				if id := x.ID(); x.Resource.Refs <= 1 && !slices.Contains(tb.formerHolders[id], l) &&
-					!has(tb.conf.tree[l.name], id) {
+					!has(tb.conf.tree[l.Name()], id) {
 					tb.formerHolders[id] = append(tb.formerHolders[id], l)
 				}
 			})
@@ -274,7 +251,7 @@ func (tb *serviceTable) formerHolder(n *resource.Node) *localService {
 
 // holds reports whether the service may be running a resource here.
 func (l *localService) holds(id string) bool {
-	return l.possiblyRunning && (has(l.tree, id) || has(l.nextTree, id))
+	return l.PossiblyRunning() && (has(l.Tree(), id) || has(l.NextTree(), id))
 }
 
 // has reports whether a resource is in a tree, which may be nil.

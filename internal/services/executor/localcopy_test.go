@@ -40,7 +40,7 @@ func TestCopy_WhatAgentsAreTold(t *testing.T) {
 		{"a role on each node", twoAgents + numbered("db", "all", promote), false, 3, 3},
 	} {
 		r, l := withCopies(t, c.services)
-		l.promoted = c.promoted
+		l.FoundRole(c.promoted)
 		x, nodes := r.proc(1).services.describeCopy(l), []string{"n1", "n2", "n3"}
 		if x.Service != "data" || x.Node != "n1" || !slices.Equal(x.Nodes, nodes) || !slices.Equal(x.Hosts, nodes) ||
 			x.Max != c.max || x.PromotedMax != c.promotedMax {
@@ -65,10 +65,11 @@ func TestCopy_PrimaryIsAnotherNode(t *testing.T) {
 func TestCopy_IsDemotedBeforeItsStop(t *testing.T) {
 	t.Parallel()
 	r, l := withCopies(t, twoAgents+promoter)
-	l.promoted, r.slow["1: demote b"], r.slow["1: demote a"] = true, true, true
+	r.slow["1: demote b"], r.slow["1: demote a"] = true, true
+	l.FoundRole(true)
 	routine := &sequence{copy: l, may: func() bool { return false }}
 	r.proc(1).sequences.add(routine, func(seq *sequence) {
-		seq.call(l.tree.Promotables()[0], resource.ActionPromote, nil)
+		seq.call(l.Tree().Promotables()[0], resource.ActionPromote, nil)
 	})
 	r.ask(1, "disable", "data@n1", 0)
 	r.wait(NotifyLimit + TickEvery) // the notification is behind that sequence
@@ -104,8 +105,8 @@ func TestCopy_Checks(t *testing.T) {
 		r, l := withCopies(t, c.services)
 		p := r.proc(1)
 		got := p.roles.checkedCopy(&job{service: l, purpose: c.purpose}, resourcesOf(l)[c.resource], c.exit)
-		if got != c.want || l.promoted != c.promoted || p.sequences.has(l) != c.demoted {
-			t.Errorf("%s: status %d, promoted %t, to be demoted %t", c.name, got, l.promoted, p.sequences.has(l))
+		if got != c.want || l.Promoted() != c.promoted || p.sequences.has(l) != c.demoted {
+			t.Errorf("%s: status %d, promoted %t, to be demoted %t", c.name, got, l.Promoted(), p.sequences.has(l))
 		}
 		p.Close()
 	}
@@ -142,9 +143,10 @@ func TestCopy_AboutToStop(t *testing.T) {
 		}, true},
 		{"it has another owner", func(_ *Core, _ *localService, r *state.Record) { r.Owner = 2 }, true},
 		{"its stop has failed", func(_ *Core, l *localService, r *state.Record) {
-			r.Owner, l.stopFailed = 2, true
+			r.Owner = 2
+			l.EndStop(false, false)
 		}, false},
-		{"it has no tree", func(_ *Core, l *localService, r *state.Record) { r.Owner, l.tree = 2, nil }, false},
+		{"it has no tree", func(_ *Core, l *localService, r *state.Record) { r.Owner = 2; l.setTree(nil) }, false},
 		{"an heir runs it", func(_ *Core, l *localService, r *state.Record) {
 			r.Owner, l.takeover = 2, &takeover{}
 		}, false},
@@ -152,18 +154,22 @@ func TestCopy_AboutToStop(t *testing.T) {
 			r.Owner, c.join.phase = 2, phaseJoining
 		}, false},
 		{"it is half started at a join", func(c *Core, l *localService, _ *state.Record) {
-			c.join.phase, l.started = phaseInit, false
+			c.join.phase = phaseInit
+			l.Degrade()
 		}, true},
 		{"it is whole at the first join", func(c *Core, l *localService, _ *state.Record) {
-			c.join.phase, c.join.initialized, l.initDone = phaseInit, false, false
+			c.join.phase, c.join.initialized = phaseInit, false
+			l.uninitialize()
 		}, false},
 		{"it is new at a later join", func(c *Core, l *localService, _ *state.Record) {
-			c.join.phase, l.initDone, l.possiblyRunning = phaseInit, false, false
+			c.join.phase = phaseInit
+			l.uninitialize()
+			l.setPossiblyRunning(false)
 		}, false},
 	} {
 		p := newRig(t, 3, web).proc(1)
 		l := p.services.get("service:web")
-		c.do(p.Core, l, p.st.Records[l.name])
+		c.do(p.Core, l, p.st.Records[l.Name()])
 		if got := p.services.aboutToStop(l); got != c.want {
 			t.Errorf("%s: %t", c.name, got)
 		}
@@ -218,20 +224,23 @@ func TestCopy_OutOfTheConfiguration(t *testing.T) {
 		t.Errorf("the agents are told %+v", x)
 	}
 	role := p.services.get("service:db")
-	role.possiblyRunning, role.tree = true, p.conf.tree[role.name]
+	role.BeginStart()
+	role.setTree(p.conf.tree[role.Name()])
 	if p.services.roleOf(l) != role ||
 		p.services.roleOf(&localService{localCopy: localCopy{clone: "service:other"}}) != nil {
 		t.Error("the role belongs to the wrong copy")
 	}
-	delete(p.st.Records, role.name)
-	if p.roles.checkedCopy(&job{service: l}, resourcesOf(l)[0], resource.ExitPromoted); !l.promoted {
+	delete(p.st.Records, role.Name())
+	if p.roles.checkedCopy(&job{service: l}, resourcesOf(l)[0], resource.ExitPromoted); !l.Promoted() {
 		t.Error("the copy below a role that still runs here does not count as promoted")
 	}
 	p.self.Node = 9
-	if got := p.nameHere(l.tree); got != resource.CopyName(l.clone, p.opt.Name) {
+	if got := p.nameHere(l.Tree()); got != resource.CopyName(l.clone, p.opt.Name) {
 		t.Errorf("a node that was removed calls its copy %s", got)
 	}
-	if role.tree, l.tree = nil, nil; p.services.roleOf(l) != nil || p.services.copyOf(l.clone) != nil {
+	role.setTree(nil)
+	l.setTree(nil)
+	if p.services.roleOf(l) != nil || p.services.copyOf(l.clone) != nil {
 		t.Error("a service without a tree was found")
 	}
 }
@@ -248,18 +257,19 @@ func TestCopy_AwaitsOthers(t *testing.T) {
 		{"a repair of something else", resource.CondStop, func(*proc, *localService) {}, false, false},
 		{"a repair of the promoted resource", resource.CondStop,
 			func(_ *proc, l *localService) { resourcesOf(l)[0].NeedStop = true }, true, true},
-		{"or of its parent", resource.CondStop, func(_ *proc, l *localService) { l.tree.NeedStop = true }, true, true},
+		{"or of its parent", resource.CondStop,
+			func(_ *proc, l *localService) { l.Tree().NeedStop = true }, true, true},
 		{"a service that needs this very copy stops first", resource.Stop, func(p *proc, l *localService) {
 			role := p.services.get("service:db")
-			role.needs, role.job = []string{l.name}, &job{op: resource.Stop}
+			role.needs, role.job = []string{l.Name()}, &job{op: resource.Stop}
 		}, false, true},
 		{"it does not wait for itself", resource.Stop, func(p *proc, l *localService) {
-			l.needs, l.job, p.services.dependents = []string{l.name}, &job{op: resource.Stop}, []*localService{l}
+			l.needs, l.job, p.services.dependents = []string{l.Name()}, &job{op: resource.Stop}, []*localService{l}
 		}, true, true},
 	} {
 		r, l := withCopies(t, twoAgents+promoter)
 		p, j, foreign := r.proc(1), &job{service: l, op: c.op}, &sequence{copy: &localService{}}
-		l.promoted = true
+		l.FoundRole(true)
 		p.sequences.add(foreign, func(*sequence) {})
 		c.change(p, l)
 		if wait := p.jobs.awaitsOthers(j); wait != c.wait || j.demoted != c.demoted || foreign.canceled {
@@ -284,8 +294,9 @@ func TestSequence_Call(t *testing.T) {
 		{action: "unknown"},
 	} {
 		b := newBench(t, 1, 2)
-		n := b.l.tree.Promotables()[0]
-		n.EnforceTimeouts, b.l.possiblyRunning, b.out = c.enforce, !c.probe, nil
+		n := b.l.Tree().Promotables()[0]
+		n.EnforceTimeouts, b.out = c.enforce, nil
+		b.l.setPossiblyRunning(!c.probe)
 		b.results[c.action] = []AgentEnded{{Report: resource.Report{Health: &resource.Health{Stalled: "it hangs"}}}}
 		b.sequences.add(b.sequences.routine(b.l), func(seq *sequence) { seq.call(n, c.action, nil) })
 		b.sequences.advance()
@@ -308,7 +319,7 @@ func TestSequence_Ends(t *testing.T) {
 	var ends []int
 	for range 2 {
 		b.sequences.add(b.sequences.routine(b.l), func(seq *sequence) {
-			ends = append(ends, seq.call(b.l.tree.Promotables()[0], resource.ActionDemote, nil).Exit)
+			ends = append(ends, seq.call(b.l.Tree().Promotables()[0], resource.ActionDemote, nil).Exit)
 		})
 	}
 	b.sequences.advance()
@@ -339,8 +350,8 @@ func TestCopy_WhichAgentsTellTheRole(t *testing.T) {
 		p.jobs.running[end.ID], j.runs = x, []*run{x, {id: p.newRunID()}} // the second one keeps the job open
 		change(x, &end)
 		p.jobs.runEnded(end)
-		if want := name == ""; l.promoted != want || (j.exit == 0) != want {
-			t.Errorf("%q: promoted %t, status %d", name, l.promoted, j.exit)
+		if want := name == ""; l.Promoted() != want || (j.exit == 0) != want {
+			t.Errorf("%q: promoted %t, status %d", name, l.Promoted(), j.exit)
 		}
 	}
 }
@@ -348,7 +359,8 @@ func TestCopy_WhichAgentsTellTheRole(t *testing.T) {
 func TestCopy_AbandonedRepairEndsItsDemotion(t *testing.T) {
 	t.Parallel()
 	r, l := withCopies(t, twoAgents+promoter)
-	l.promoted, l.tree.NeedStop, r.slow["1: demote b"], r.still = true, true, true, true
+	l.Tree().NeedStop, r.slow["1: demote b"], r.still = true, true, true
+	l.FoundRole(true)
 	r.proc(1).jobs.begin(l, resource.CondStop, forUpdate, state.NoTask, "")
 	r.send(1, Tick{})
 	r.proc(1).jobs.abandon(l.job)
@@ -361,7 +373,8 @@ func TestCopy_DoubtfulPromotionIsRepeated(t *testing.T) {
 	t.Parallel()
 	r, l := withCopies(t, twoAgents+promoter)
 	p := r.proc(1)
-	l.promoted, r.slow["1: promote a"] = true, true
+	r.slow["1: promote a"] = true
+	l.FoundRole(true)
 	p.sequences.add(p.sequences.routine(l), func(seq *sequence) { p.roles.promote(seq, p.services.get("service:db")) })
 	r.send(1, Tick{})
 	r.want("1: promote a")

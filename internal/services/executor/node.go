@@ -57,7 +57,7 @@ func (nd *node) nameHere(n *resource.Node) string {
 
 // rebootIfUnstoppable reboots this node if it cannot stop a service of another node.
 func (nd *node) rebootIfUnstoppable(l *localService) {
-	r := nd.st.Records[l.name]
+	r := nd.st.Records[l.Name()]
 	if r == nil || r.Owner == nd.self.Node {
 		return
 	}
@@ -65,7 +65,7 @@ func (nd *node) rebootIfUnstoppable(l *localService) {
 	if !unreported && (r.State == api.ServiceFailed || r.State == api.ServiceDisabled) {
 		return
 	}
-	nd.hardDown("service " + l.name + " runs here, belongs to another node and could not be stopped")
+	nd.hardDown("service " + l.Name() + " runs here, belongs to another node and could not be stopped")
 }
 
 // Config returns the configuration that the services of this node come from, or nil.

@@ -56,8 +56,8 @@ func (nt *notifier) takeNotice(n state.Notice) {
 		l = &localService{}
 	}
 	nt.sequences.add(&sequence{copy: l, may: nt.MayAct}, func(seq *sequence) {
-		if l.started {
-			for _, x := range l.tree.Notified() {
+		if l.Started() {
+			for _, x := range l.Tree().Notified() {
 				seq.call(x, resource.ActionNotify, func(facts *resource.Copy) { facts.Notice = &n.Notice })
 			}
 		}
@@ -85,8 +85,8 @@ func (nt *notifier) awaitsNotified(l *localService, r *state.Record) bool {
 		nt.agenda.dueBy(w.until)
 		return true
 	}
-	nt.log(platform.LevelWarning, l.name, "Service %s goes on, although the copy on %s has not answered for %v",
-		l.name, nt.st.NodeName(w.missing[0].node), NotifyLimit)
+	nt.log(platform.LevelWarning, l.Name(), "Service %s goes on, although the copy on %s has not answered for %v",
+		l.Name(), nt.st.NodeName(w.missing[0].node), NotifyLimit)
 	w.missing = nil
 	return false
 }

@@ -76,25 +76,25 @@ func (rp *replicator) advance() {
 			continue
 		}
 		r := roles[0]
-		own, role := rp.st.Records[l.name], rp.services.locals[r.Name]
-		if !l.promoted && !rp.sequences.has(l) {
+		own, role := rp.st.Records[l.Name()], rp.services.locals[r.Name]
+		if !l.Promoted() && !rp.sequences.has(l) {
 			rp.rollBack(l, r)
 		}
-		l.owesFollow = r.Finishing || l.owesFollow && !l.promoted
+		l.owesFollow = r.Finishing || l.owesFollow && !l.Promoted()
 		rp.sendPair(l, r)
 		rp.resign(r)
-		if l.started && rp.owns(own) && own.State == api.ServiceStarted {
+		if l.Started() && rp.owns(own) && own.State == api.ServiceStarted {
 			rp.sendPosition(l, r, own)
 			rp.health.send(l, own)
 		}
 		busy := l.job != nil && l.job.purpose != forStatus
-		if busy || !l.started || l.checkFailed || !rp.owns(own) || rp.shutdown.keepServices {
+		if busy || !l.Started() || l.CheckFailed() || !rp.owns(own) || rp.shutdown.keepServices {
 			continue
 		}
 		switch {
-		case role != nil && role.started && l.promoted:
+		case role != nil && role.Started() && l.Promoted():
 			rp.drivePrimary(l, r)
-		case !l.promoted && own.Task == state.NoTask && rp.mayFollow(l, r, own) && !role.active():
+		case !l.Promoted() && own.Task == state.NoTask && rp.mayFollow(l, r, own) && !role.active():
 			rp.driveStandby(l, r)
 			rp.answerStall(l, r)
 		}
@@ -152,7 +152,7 @@ func (rp *replicator) drivePrimary(l *localService, r *state.Record) {
 		return
 	}
 	switch {
-	case rp.st.Pairs.SyncStandbyWrites(r) && rp.health.stallOutlastsPause(l) && rp.reached(l.health.answerAt):
+	case rp.st.Pairs.SyncStandbyWrites(r) && rp.health.stallOutlastsPause(l) && rp.reached(l.answerAt):
 		rp.confirmStall(l, r)
 	case alone && want != nil && rp.owns(r) && !rp.disk.pairUnsent(r) && !rp.now.Before(l.syncAt):
 		rp.chooseSyncStandby(l, r, want)
@@ -194,11 +194,11 @@ func (rp *replicator) wantedSyncStandby(l *localService, r *state.Record) *state
 
 // synchronous returns the synchronous resource of a copy. The validator allows only one.
 func (l *localService) synchronous() *resource.Node {
-	all := l.tree.Promotables()
+	all := l.Tree().Promotables()
 	if i := slices.IndexFunc(all, (*resource.Node).Synchronous); i >= 0 {
 		return all[i]
 	}
-	return l.tree
+	return l.Tree()
 }
 
 // chooseSyncStandby makes commits wait for a node, and appoints it once it has caught up (rule 1). With nil they wait
@@ -246,7 +246,7 @@ func (rp *replicator) observeFollowers(l *localService, r *state.Record) {
 		if end.Exit != 0 {
 			// A primary that has just failed must keep its standby: that node is about to be promoted.
 			if !seq.canceled && !end.Unknown {
-				rp.services.check(Check{Service: l.name})
+				rp.services.check(Check{Service: l.Name()})
 			}
 			return
 		}
@@ -300,35 +300,32 @@ func (rp *replicator) lagging(l *localService, r *state.Record) (nodes []string)
 // awaitsSyncStandby reports whether the stop of a switchover waits for the next node. After CatchUpLimit the service
 // stays.
 func (rp *replicator) awaitsSyncStandby(l *localService, r *state.Record) bool {
-	if !l.started || !rp.st.Pairs.AwaitsSyncStandby(r) {
+	if !l.Started() || !rp.st.Pairs.AwaitsSyncStandby(r) {
 		return false
 	}
-	if l.catchUpEpoch != r.Epoch {
-		l.catchUpEpoch, l.catchUpBy = r.Epoch, rp.now.Add(CatchUpLimit)
-	}
-	if !rp.reached(l.catchUpBy) {
-		rp.agenda.dueBy(l.catchUpBy)
+	if by := l.catchUp.setOnce(r.Epoch, rp.now.Add(CatchUpLimit)); !rp.reached(by) {
+		rp.agenda.dueBy(by)
 		return true
 	}
-	l.epoch = r.Epoch
-	rp.reports.add(l, state.ReportDone, r.Epoch, false, state.CodeStays)
-	l.report.Reason = "the next node did not become the synchronous standby within " + CatchUpLimit.String()
+	l.Acknowledge(r.Epoch)
+	l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch, Code: state.CodeStays,
+		Reason: "the next node did not become the synchronous standby within " + CatchUpLimit.String()})
 	rp.agenda.touch(l)
 	return true
 }
 
 // answerStall has the synchronous standby check its disk after that of the primary has stalled.
 func (rp *replicator) answerStall(l *localService, r *state.Record) {
-	stall, u := rp.st.Pairs.Stall(r), &l.health
+	stall := rp.st.Pairs.Stall(r)
 	if stall == 0 || rp.st.Pairs.SyncStandbyWrites(r) ||
 		rp.disk.pair(l.clone).SyncStandby != rp.st.NodeName(rp.self.Node) ||
-		rp.sequences.has(l) || !rp.reached(u.answerAt) {
+		rp.sequences.has(l) || !rp.reached(l.answerAt) {
 		return
 	}
 	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
 		end := seq.call(l.synchronous(), "status", nil)
-		u.answerAt = rp.now.Add(answerEvery)
-		works := end.Report.Health != nil && !rp.now.Before(u.stalledAt.Add(resumeGrace))
+		l.answerAt = rp.now.Add(answerEvery)
+		works := end.Report.Health != nil && !rp.now.Before(l.health.stalledAt.Add(resumeGrace))
 		if works && rp.MayAct() {
 			rp.broadcast(state.HealthMsg{Service: l.clone, Health: rp.health.of(l), Stall: stall})
 		}
@@ -340,12 +337,12 @@ func (rp *replicator) confirmStall(l *localService, r *state.Record) {
 	service, stall := r.Name, rp.st.Pairs.Stall(r)
 	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
 		end := seq.call(l.synchronous(), "status", nil)
-		l.health.answerAt = rp.now.Add(answerEvery)
+		l.answerAt = rp.now.Add(answerEvery)
 		r := rp.st.Records[service] // the state may have been replaced
 		stalled := end.Report.Health != nil && end.Report.Health.Stalled != ""
 		if stalled && rp.owns(r) && rp.st.Pairs.Stall(r) == stall && rp.st.Pairs.SyncStandbyWrites(r) {
 			rp.reports.failCopy(l, end.Report.Health.Stalled+", while the disk of "+rp.disk.pair(l.clone).SyncStandby+
-				" works")
+				" works", 0)
 		}
 	})
 }

@@ -50,9 +50,10 @@ func newBench(t *testing.T, primary, standby cluster.NodeID) *bench {
 		Pair:        b.st.Pairs.PairOf(b.r).Next(1, b.st.NodeName(primary), b.st.NodeName(standby))})
 	b.disk.settings, b.disk.onDisk = slices.Clone(b.st.Settings), slices.Clone(b.st.Settings)
 	b.l.replication, b.l.health = replication{}, healthState{probedAt: b.now, saves: -1}
-	b.role.tree = b.conf.tree[b.role.name]
+	b.role.setTree(b.conf.tree[b.role.Name()])
 	if name := b.st.NodeName(standby); primary == 1 {
-		b.l.promoted, b.role.started, b.role.possiblyRunning = true, true, true
+		b.l.FoundRole(true)
+		b.role.EndStart(true)
 		b.l.waitsFor, b.l.waitKnown, b.l.observed, b.l.observeAt = name, true, true, b.now.Add(time.Hour)
 		b.l.followers = []resource.Follower{{Node: name}}
 	}
@@ -178,10 +179,10 @@ func TestPair_Primary(t *testing.T) {
 	playBench(t, 1, 2, []benchCase{
 		{"it observes", "followers n2", due(func(*bench) {})},
 		{"not during a job", "", due(func(b *bench) { b.l.job = &job{purpose: forUpdate} })},
-		{"not with a copy that is not started", "", due(func(b *bench) { b.l.started = false })},
+		{"not with a copy that is not started", "", due(func(b *bench) { b.l.Degrade() })},
 		{"or is another process's", "", due(func(b *bench) { b.own.OwnerInstance++ })},
-		{"or is not promoted", "", due(func(b *bench) { b.l.promoted = false })},
-		{"or without a role", "", due(func(b *bench) { delete(b.services.locals, b.role.name) })},
+		{"or is not promoted", "", due(func(b *bench) { b.l.FoundRole(false) })},
+		{"or without a role", "", due(func(b *bench) { delete(b.services.locals, b.role.Name()) })},
 		{"not while rgmanager ends", "", due(func(b *bench) { b.shutdown.keepServices = true })},
 		{"nothing is told after it has left", "", due(func(b *bench) { b.knows("n1", ""); b.shutdown.left = true })},
 		{"a position that has grown can wait", "followers n2", sees(at(5), at(6))},
@@ -189,10 +190,11 @@ func TestPair_Primary(t *testing.T) {
 		{"a new timeline cannot", observes,
 			sees(at(5), &resource.Position{System: "1", History: []resource.Timeline{{ID: 2, Begin: 5}}, End: 6})},
 		{"an observation that is broken off asks for no check", "false", func(b *bench) any {
-			b.l.checkNow, b.during[resource.ActionFollowers] = false, b.cancel
+			b.during[resource.ActionFollowers] = b.cancel
+			b.l.BeginCheck(time.Time{})
 			b.fails(resource.ActionFollowers, 1)
 			due(func(*bench) {})(b)
-			return b.l.checkNow
+			return b.l.CheckRequested()
 		}},
 		{"a standby that is lost is revoked", "send revoke", keeps(lost)},
 		{"not by a node that the state does not know as the owner", "", keeps(func(b *bench) {
@@ -238,7 +240,7 @@ func TestPair_Primary(t *testing.T) {
 			due := b.agenda.dueAt.Equal(b.now.Add(CatchUpLimit))
 			b.now = b.now.Add(CatchUpLimit)
 			b.pairs.awaitsSyncStandby(b.role, b.r)
-			b.role.started = false
+			b.role.Degrade()
 			return fmt.Sprint(waits, due, len(b.agenda.touched), b.pairs.awaitsSyncStandby(b.role, b.r))
 		}},
 	})
@@ -263,7 +265,7 @@ func TestPair_Stall(t *testing.T) {
 			b.during["status"] = func() { meanwhile(b) }
 			b.pairs.confirmStall(b.l, b.r)
 			b.run()
-			return b.l.checkFailed
+			return b.l.CheckFailed()
 		}
 	}
 	playBench(t, 1, 2, []benchCase{
@@ -280,7 +282,7 @@ func TestPair_Stall(t *testing.T) {
 				b.health.note(b.l, end)
 				b.pairs.drivePrimary(b.l, b.r)
 				b.run()
-				return b.l.checkFailed
+				return b.l.CheckFailed()
 			}
 			return fmt.Sprint(failsAfter(59*time.Second), failsAfter(time.Second))
 		}},
@@ -325,8 +327,8 @@ func TestPair_Standby(t *testing.T) {
 	}
 	playBench(t, 2, 1, []benchCase{
 		{"it follows", "follow", keeps(func(*bench) {})},
-		{"not while it is promoted", "", keeps(func(b *bench) { b.l.promoted = true })},
-		{"or its role may be running", "", keeps(func(b *bench) { b.role.possiblyRunning = true })},
+		{"not while it is promoted", "", keeps(func(b *bench) { b.l.FoundRole(true) })},
+		{"or its role may be running", "", keeps(func(b *bench) { b.role.BeginStart() })},
 		{"the state may know a newer pair than the disk", "n2", func(b *bench) any {
 			b.disk.settings = nil
 			return b.disk.pair(pgClone).Primary
@@ -335,7 +337,7 @@ func TestPair_Standby(t *testing.T) {
 		{"not from a pair that it has left", "follow, send saved",
 			keeps(func(b *bench) { revoked(b); b.knows("n1", "") })},
 		{"it says what it holds", "send position", keeps(stopped)},
-		{"not before its start has ended", "", keeps(func(b *bench) { stopped(b); b.l.started = false })},
+		{"not before its start has ended", "", keeps(func(b *bench) { stopped(b); b.l.Degrade() })},
 		{"or for another process", "", keeps(func(b *bench) { stopped(b); b.own.OwnerInstance++ })},
 		{"it knows that while it looks again, and not while it follows", "true false", func(b *bench) any {
 			b.give(0, api.ServiceStopped)
@@ -353,9 +355,9 @@ func TestPair_Standby(t *testing.T) {
 		}},
 		{"a follow that fails during a stop reports nothing", "false", func(b *bench) any {
 			b.fails(resource.ActionFollow, 1)
-			b.during[resource.ActionFollow] = func() { b.l.started = false }
+			b.during[resource.ActionFollow] = func() { b.l.Degrade() }
 			b.keep()
-			return b.l.checkFailed
+			return b.l.CheckFailed()
 		}},
 		{"a rebuild needs a primary", "false", func(b *bench) any {
 			wantRebuild(b)
@@ -372,7 +374,7 @@ func TestPair_Standby(t *testing.T) {
 			return fmt.Sprint(again, b.l.rebuilt)
 		}},
 		{"a rollback", "n2 false", failed(func(*bench) {})},
-		{"none while the copy may be promoted", "n1 true", failed(func(b *bench) { b.l.promoted = true })},
+		{"none while the copy may be promoted", "n1 true", failed(func(b *bench) { b.l.FoundRole(true) })},
 		{"or is being promoted again", "n1 true",
 			failed(func(b *bench) { b.sequences.add(b.sequences.routine(b.l), func(*sequence) {}) })},
 		{"none after another node has got the pair", "n3 false", failed(func(b *bench) { b.knows("n3", "") })},
@@ -405,9 +407,9 @@ func TestPair_StandbyWhileDisarmed(t *testing.T) {
 		{"the copy is frozen", "false", follows(true, func(b *bench) { b.own.Flags = api.FlagFrozen })},
 		{"during a refresh", "false", follows(true, func(b *bench) { b.r.Refresh.Phase = state.RefreshProbing })},
 		{"the copy was promoted meanwhile", "false", follows(true, func(b *bench) {
-			b.l.promoted = true
+			b.l.FoundRole(true)
 			b.pairs.advance()
-			b.l.promoted = false
+			b.l.FoundRole(false)
 		})},
 	})
 }
@@ -487,27 +489,28 @@ func TestRole_Demotion(t *testing.T) {
 		return func(b *bench) any {
 			b.fails(resource.ActionDemote, first)
 			b.fails("status", checks...)
-			b.l.checkNow = false
+			b.l.BeginCheck(time.Time{})
 			change(b)
-			return fmt.Sprint(b.runSequence(b.roles.demote), "; check ", b.l.checkNow)
+			return fmt.Sprint(b.runSequence(b.roles.demote), "; check ", b.l.CheckRequested())
 		}
 	}
-	same, probe := func(*bench) {}, func(b *bench) { b.l.promoted = false }
-	unstarted := func(b *bench) { b.l.promoted, b.l.possiblyRunning = false, false }
+	same, probe := func(*bench) {}, func(b *bench) { b.l.FoundRole(false) }
+	unstarted := func(b *bench) { b.l.FoundRole(false); b.l.setPossiblyRunning(false) }
 	checks := func(exit int) func(*bench) any {
 		return func(b *bench) any {
-			b.l.promoted, b.l.checkNow = false, false
+			b.l.FoundRole(false)
+			b.l.BeginCheck(time.Time{})
 			b.fails("status", exit)
-			return fmt.Sprint(b.runSequence(b.roles.checkPromoted), "; ", b.l.promoted, b.l.checkNow)
+			return fmt.Sprint(b.runSequence(b.roles.checkPromoted), "; ", b.l.Promoted(), b.l.CheckRequested())
 		}
 	}
 	stops := func(change func(*bench)) func(*bench) any {
 		return func(b *bench) any {
 			b.fails("status", promoted)
-			b.l.checkNow = false
+			b.l.BeginCheck(time.Time{})
 			change(b)
 			b.runSequence(b.roles.demoteOrStop)
-			return words(b.l.checkFailed, "failed", b.l.checkNow, "checked")
+			return words(b.l.CheckFailed(), "failed", b.l.CheckRequested(), "checked")
 		}
 	}
 	const done = "demote, status => 0; check false"
@@ -525,8 +528,9 @@ func TestRole_Demotion(t *testing.T) {
 		{"it is missing now", "status, " + done, demotes(probe, 0, resource.ExitNotInstalled, 0)},
 		{"it never ran, but is promoted", "status, " + done, demotes(unstarted, 0, promoted, 0)},
 		{"a copy that is stopped instead has failed", "failed, checked", stops(same)},
-		{"not if it was not started", "", stops(func(b *bench) { b.l.started = false })},
-		{"another report is not replaced", "checked", stops(func(b *bench) { b.l.report.Kind = state.ReportDone })},
+		{"not if it was not started", "", stops(func(b *bench) { b.l.Degrade() })},
+		{"another report is not replaced", "checked",
+			stops(func(b *bench) { b.l.QueueReport(state.ReportMsg{Kind: state.ReportDone}) })},
 		{"a stop that fails gives its reason", "demote, status, stop, stop => 1 stop1", func(b *bench) any {
 			b.fails("status", promoted)
 			b.fails("stop", 1, 0)
@@ -545,7 +549,7 @@ func TestRole_Demotion(t *testing.T) {
 func TestRole_StandsInForAnAgent(t *testing.T) {
 	t.Parallel()
 	begin := func(b *bench, action string) *sequence {
-		step := &resource.Step{Call: resource.Call{Node: b.role.tree.Children[0], Action: action}}
+		step := &resource.Step{Call: resource.Call{Node: b.role.Tree().Children[0], Action: action}}
 		b.jobs.runPromote(&run{job: &job{service: b.role}, step: step})
 		seq := b.sequences.all[len(b.sequences.all)-1]
 		seq.served, seq.ended = nil, AgentEnded{Exit: -1}
@@ -559,14 +563,14 @@ func TestRole_StandsInForAnAgent(t *testing.T) {
 		}
 	}
 	missing := func(b *bench) { b.services.copies = nil }
-	stopped := func(b *bench) { b.l.started, b.l.possiblyRunning = false, false }
+	stopped := func(b *bench) { b.l.setPossiblyRunning(false) }
 	const notRunning = "=> 1 the copy of service:pg is not running here"
 	playBench(t, 1, 2, []benchCase{
 		{"a stop without a copy", "=> 0", does("stop", missing)},
 		{"with a stopped one", "=> 0", does("stop", stopped)},
 		{"with one that nobody has looked at", "demote, status => 0", does("stop", func(b *bench) {
 			stopped(b)
-			b.l.initDone = false
+			b.l.uninitialize()
 		})},
 		{"a start without a copy", notRunning, does("start", missing)},
 		{"with a stopped one", notRunning, does("start", stopped)},

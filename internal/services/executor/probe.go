@@ -58,12 +58,13 @@ func (pb *prober) runProbe(l *localService, r *state.Record) {
 		pb.runRefresh(l, r)
 		return
 	}
-	if l.probeEpoch == r.Epoch || l.report.Kind != state.NoReport {
+	if l.ProbeEpoch() == r.Epoch || l.HasReport() {
 		return
 	}
-	l.probeEpoch, l.probeStartedAt = r.Epoch, pb.now
+	l.BeginProbe(r.Epoch)
+	l.probeStartedAt = pb.now
 	pb.probes = append(pb.probes, l)
-	if l.tree == nil {
+	if l.Tree() == nil {
 		pb.reports.reportProbe(l, r.Epoch, false) // not in this node's configuration
 		return
 	}
@@ -84,7 +85,7 @@ func (pb *prober) expireProbes() {
 	})
 	for _, l := range late {
 		if j := l.job; j != nil && j.purpose == forProbe && !j.abandoned {
-			pb.log(platform.LevelWarning, l.name, "Looking for %s took longer than %v", l.name, ProbeLimit)
+			pb.log(platform.LevelWarning, l.Name(), "Looking for %s took longer than %v", l.Name(), ProbeLimit)
 			pb.jobs.abandon(j)
 		}
 	}

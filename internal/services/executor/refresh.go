@@ -44,8 +44,8 @@ type probeRound struct {
 
 // resourcesOf returns the resources of a service, without the service itself.
 func resourcesOf(l *localService) (all []*resource.Node) {
-	if l.tree != nil {
-		l.tree.All(func(n *resource.Node) {
+	if l.Tree() != nil {
+		l.Tree().All(func(n *resource.Node) {
 			if n.Resource.Rule.Type != "service" {
 				all = append(all, n)
 			}
@@ -76,7 +76,7 @@ func (pb *prober) foundOf(found probeResults, n *resource.Node) AgentEnded {
 	}
 	var all []*resource.Node
 	if l := pb.services.copyOf(n.Promotes()); l != nil {
-		all = l.tree.Promotables()
+		all = l.Tree().Promotables()
 	}
 	promoted := 0
 	for _, x := range all {
@@ -118,23 +118,16 @@ func (pb *prober) describeFailure(found probeResults, n *resource.Node) string {
 		cmp.Or(state.OneLine(end.Reason), fmt.Sprint("status ", end.Exit)))
 }
 
-// markAdopted counts a service that somebody else has started as started here.
-func (l *localService) markAdopted() {
-	l.possiblyRunning, l.started, l.checkNow = true, true, true
-	l.tree.All(func(n *resource.Node) { n.State = resource.Started; n.Recheck() })
-	l.tree.Adopt()
-}
-
 // runRefresh takes the next step toward the answer that a refresh waits for.
 func (pb *prober) runRefresh(l *localService, r *state.Record) {
 	switch s := l.probeRound; {
-	case l.report.Kind != state.NoReport:
+	case l.HasReport():
 		return
-	case r.Refresh.Phase == state.RefreshClearing && l.probeEpoch != r.Epoch:
-		l.probeEpoch = r.Epoch
-		pb.log(platform.LevelNotice, l.name, "Stopping what was found of service %s", l.name)
+	case r.Refresh.Phase == state.RefreshClearing && l.ProbeEpoch() != r.Epoch:
+		l.BeginProbe(r.Epoch)
+		pb.log(platform.LevelNotice, l.Name(), "Stopping what was found of service %s", l.Name())
 		pb.jobs.begin(l, resource.Stop, forStray, state.NoTask, "")
-	case l.probeEpoch != r.Epoch:
+	case l.ProbeEpoch() != r.Epoch:
 		pb.beginProbing(l, r)
 	case s == nil || s.epoch != r.Epoch:
 		return
@@ -153,7 +146,8 @@ func (pb *prober) beginProbing(l *localService, r *state.Record) {
 		return
 	}
 	s := &probeRound{epoch: r.Epoch, found: probeResults{}}
-	l.probeRound, l.probeEpoch, pb.refreshing = s, r.Epoch, append(pb.refreshing, l)
+	l.BeginProbe(r.Epoch)
+	l.probeRound, pb.refreshing = s, append(pb.refreshing, l)
 	var timeouts time.Duration
 	probe := func(holder *localService, all []*resource.Node) {
 		for _, n := range all {
@@ -170,7 +164,7 @@ func (pb *prober) beginProbing(l *localService, r *state.Record) {
 	}
 	for _, n := range checkedResources(l) {
 		if holder := pb.services.copyOf(n.Promotes()); n.Promotes() != "" && holder != nil {
-			probe(holder, holder.tree.Promotables())
+			probe(holder, holder.Tree().Promotables())
 		}
 	}
 	probe(l, slices.DeleteFunc(checkedResources(l), func(n *resource.Node) bool { return n.Promotes() != "" }))
@@ -183,7 +177,7 @@ func (pb *prober) beginProbing(l *localService, r *state.Record) {
 func checkedResources(l *localService) []*resource.Node {
 	return slices.DeleteFunc(resourcesOf(l), func(n *resource.Node) bool {
 		_, has := n.CallFor("status")
-		return !has && n.Promotes() == "" || n.State == resource.Disabled && l.started
+		return !has && n.Promotes() == "" || n.State == resource.Disabled && l.Started()
 	})
 }
 
@@ -203,7 +197,7 @@ func (pb *prober) probeAll(seq *sequence, all []*resource.Node, found probeResul
 		found[n] = end
 	}
 	promotables := slices.DeleteFunc(slices.Clone(all), func(n *resource.Node) bool {
-		return !slices.Contains(l.tree.Promotables(), n)
+		return !slices.Contains(l.Tree().Promotables(), n)
 	})
 	if len(promotables) == 0 || len(pb.st.Promoters(l.clone)) == 0 {
 		return
@@ -212,9 +206,10 @@ func (pb *prober) probeAll(seq *sequence, all []*resource.Node, found probeResul
 	promoted := slices.ContainsFunc(promotables, func(n *resource.Node) bool {
 		return found[n].Exit == resource.ExitPromoted || found[n].Exit == resource.ExitFailedPromoted
 	})
-	promoted = promoted || l.promoted && len(x.unclear) > 0
-	if promoted != l.promoted {
-		l.promoted, l.replication, l.rollback = promoted, replication{}, nil
+	promoted = promoted || l.Promoted() && len(x.unclear) > 0
+	if promoted != l.Promoted() {
+		l.FoundRole(promoted)
+		l.roleChangedByHand()
 	}
 }
 
@@ -230,8 +225,8 @@ func (pb *prober) endProbing(l *localService) {
 // dropOldRounds ends the probes that the state no longer waits for.
 func (pb *prober) dropOldRounds() {
 	for _, l := range slices.Clone(pb.refreshing) {
-		r := pb.st.Records[l.name]
-		if r == nil || r.Epoch != l.probeEpoch || !slices.Contains(r.PendingProbes, pb.self.Node) {
+		r := pb.st.Records[l.Name()]
+		if r == nil || r.Epoch != l.ProbeEpoch() || !slices.Contains(r.PendingProbes, pb.self.Node) {
 			pb.endProbing(l)
 		}
 	}
@@ -242,11 +237,11 @@ func (pb *prober) probeResult(l *localService, found probeResults) state.ProbeRe
 	all := checkedResources(l)
 	x := pb.takeInventory(found, all)
 	if i := slices.IndexFunc(x.unclear, func(n *resource.Node) bool { return pb.foundOf(found, n).Unknown }); i >= 0 {
-		pb.log(platform.LevelErr, l.name, "Cannot find out whether %s of %s runs here: its check does not answer",
-			x.unclear[i].ID(), l.name)
+		pb.log(platform.LevelErr, l.Name(), "Cannot find out whether %s of %s runs here: its check does not answer",
+			x.unclear[i].ID(), l.Name())
 		return state.SeenUnknown
 	}
-	if !l.possiblyRunning {
+	if !l.PossiblyRunning() {
 		// Another service may have started a resource that they share. And only OCF agents tell "failed" from "not
 		// running": an init script has no status for the difference that all of them keep to.
 		x.running = slices.DeleteFunc(x.running, func(n *resource.Node) bool { return n.Resource.Refs > 1 })
@@ -261,7 +256,7 @@ func (pb *prober) probeResult(l *localService, found probeResults) state.ProbeRe
 	promotes := func(n *resource.Node) bool { return n.Promotes() != "" }
 	missing := slices.Concat(x.stopped, x.unclear)
 	switch {
-	case len(missing) == 0 && (len(x.running) > 0 || l.started):
+	case len(missing) == 0 && (len(x.running) > 0 || l.Started()):
 		return state.SeenWhole
 	case slices.ContainsFunc(x.running, promotes) && !slices.ContainsFunc(missing, promotes):
 		return state.SeenPromoted
@@ -277,36 +272,35 @@ func (pb *prober) probeResult(l *localService, found probeResults) state.ProbeRe
 // failure counts only if something may be running.
 func (pb *prober) strayStopped(j *job, ok bool) {
 	l := j.service
-	l.stopFailed = false // the state keeps the service unmanaged instead
-	if ok || !l.possiblyRunning && l.probeRound != nil && l.probeRound.seen == state.SeenFault {
+	l.EndStrayStop()
+	if ok || !l.PossiblyRunning() && l.probeRound != nil && l.probeRound.seen == state.SeenFault {
 		pb.reports.reportProbeResult(l, state.SeenStopped)
 		return
 	}
-	pb.log(platform.LevelErr, l.name, "What was found of service %s could not be stopped: %s", l.name, j.reason)
+	pb.log(platform.LevelErr, l.Name(), "What was found of service %s could not be stopped: %s", l.Name(), j.reason)
 	pb.reports.reportProbeResult(l, state.SeenUnstoppable)
 }
 
 // takeRefreshed brings what this node knows of a service in line with its corrected record.
 func (pb *prober) takeRefreshed(r *state.Record) {
 	l := pb.services.locals[r.Name]
-	if l == nil || l.probeRound == nil || l.tree == nil {
+	if l == nil || l.probeRound == nil || l.Tree() == nil {
 		return
 	}
 	pb.endProbing(l)
 	switch seen := l.probeRound.seen; {
-	case pb.owns(r) && !l.started && seen == state.SeenWhole && r.Task != state.TaskStart:
-		l.markAdopted()
+	case pb.owns(r) && !l.Started() && seen == state.SeenWhole && r.Task != state.TaskStart:
+		l.FoundRunning()
 	case pb.owns(r):
-		l.tree.All(func(n *resource.Node) {
+		l.Tree().All(func(n *resource.Node) {
 			if n.State == resource.Failed { // the next check says whether it still needs a repair
 				n.NeedStop, n.NeedStart, n.Quiesce = false, false, false
 			}
 			n.Recheck()
 		})
-		l.checkNow = true
-	case l.possiblyRunning && seen == state.SeenNothing:
-		l.possiblyRunning, l.started = false, false
-		l.tree.Release()
+		l.RequestCheck()
+	case l.PossiblyRunning() && seen == state.SeenNothing:
+		l.FoundStopped()
 	}
 	l.probeRound = nil
 	pb.services.save()

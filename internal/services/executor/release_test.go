@@ -117,10 +117,10 @@ func TestRelease_OnlyWhatIsSurelyStopped(t *testing.T) {
 		change     func(c *Core, vm *localService)
 	}{
 		{"the guest may have come unnoticed", "stops", func(*Core, *localService) {}},
-		{"it was stopped", "sends, leaves", func(_ *Core, vm *localService) { vm.stoppedForShutdown = true }},
+		{"it was stopped", "sends, leaves", func(_ *Core, vm *localService) { vm.EndStop(true, true) }},
 		{"it has a job", "", func(_ *Core, vm *localService) { vm.job = &job{} }},
-		{"it is elsewhere", "sends, leaves", func(c *Core, vm *localService) { c.st.Records[vm.name].Owner = 2 }},
-		{"it has no tree", "sends, leaves", func(_ *Core, vm *localService) { vm.tree = nil }},
+		{"it is elsewhere", "sends, leaves", func(c *Core, vm *localService) { c.st.Records[vm.Name()].Owner = 2 }},
+		{"it has no tree", "sends, leaves", func(_ *Core, vm *localService) { vm.setTree(nil) }},
 		{"neither is known here", "leaves", func(c *Core, _ *localService) { clear(c.services.locals) }},
 		{"the cluster does not answer", "sends, leaves", func(c *Core, _ *localService) { c.leaver.alone = true }},
 		{"nor does the job end", "sends, leaves", func(c *Core, vm *localService) {
@@ -133,7 +133,7 @@ func TestRelease_OnlyWhatIsSurelyStopped(t *testing.T) {
 	} {
 		p := newRig(t, 1, guest+web).proc(1)
 		for _, l := range p.services.all() {
-			l.possiblyRunning, l.started = false, false
+			l.setPossiblyRunning(false)
 		}
 		tc.change(p.Core, p.services.get("vm:guest"))
 		leaves := p.leaver.sendRelease()
@@ -151,7 +151,8 @@ func TestFailedStop_IsNotTriedWhileRecordedHere(t *testing.T) {
 		"as failed": {StopFailedOn: 1}, "as owned": {Service: state.Service{Owner: 1}},
 	} {
 		_, p, l, _ := owner(t, web)
-		l.stopFailed, l.leftToAdmin = true, true
+		l.EndStop(false, false)
+		l.LeaveToAdmin()
 		p.worker.stopAgain(l, w)
 		if l.job != nil {
 			t.Errorf("%s: it is stopped again", name)
@@ -162,9 +163,10 @@ func TestFailedStop_IsNotTriedWhileRecordedHere(t *testing.T) {
 func TestFailedStop_OfADisabledServiceIsLeftToAPerson(t *testing.T) {
 	t.Parallel()
 	_, p, l, w := owner(t, web)
-	l.stopFailed, w.Owner, w.State, w.StopFailedOn = true, 0, api.ServiceDisabled, 1
+	w.Owner, w.State, w.StopFailedOn = 0, api.ServiceDisabled, 1
+	l.EndStop(false, false)
 	p.worker.disown(l, w)
-	if !l.leftToAdmin {
+	if !l.LeftToAdmin() {
 		t.Error("the stop would never be tried again")
 	}
 }

@@ -1,8 +1,6 @@
 package executor
 
 import (
-	"time"
-
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
@@ -11,29 +9,22 @@ import (
 // The state decides what follows a failed check, even that of a subtree, because only it knows the other nodes. This
 // file reports such failures, and carries out the repairs that the state asks for.
 
-// holdPeriod says from when on good checks prove that a start or a repair has held.
-type holdPeriod struct {
-	epoch uint64 // Record.Epoch of that start or repair
-	from  time.Time
-}
-
 // statusDone reports a check that has failed.
 func (wk *worker) statusDone(j *job, res resource.Result) {
+	m := state.ReportMsg{Reason: j.reason, Resource: state.OneLine(j.culprit)}
 	switch l := j.service; {
 	case res&resource.Failure != 0:
-		wk.reports.reportFailure(l, j.reason, j.operation.Recovery())
+		m.Recovery = j.operation.Recovery()
+		wk.reports.reportFailure(l, m)
 	case res&resource.Recoverable != 0:
-		wk.log(platform.LevelWarning, l.name, "Some independent resources in %s failed; Attempting inline recovery",
-			l.name)
-		wk.reports.reportCheckFailed(l, j.reason)
-		l.report.Lack = forReport(l.tree.Damage())
+		wk.log(platform.LevelWarning, l.Name(), "Some independent resources in %s failed; Attempting inline recovery",
+			l.Name())
+		m.Lack = forReport(l.Tree().Damage())
+		l.FailCheck(wk.now, m)
 	case j.recovered:
-		wk.reports.reportCheckFailed(l, j.reason)
-		l.report.Code = state.CodeRecovered
-	default:
-		return
+		m.Code = state.CodeRecovered
+		l.FailCheck(wk.now, m)
 	}
-	j.service.report.Resource = state.OneLine(j.culprit)
 }
 
 // forReport shortens the names of what is missing, so that they fit into a message.
@@ -45,14 +36,14 @@ func forReport(lack resource.Lack) resource.Lack {
 // beginRepair begins TaskConvalesce.
 func (wk *worker) beginRepair(l *localService, r *state.Record) {
 	if r.Repair == state.RepairAll {
-		wk.log(platform.LevelInfo, l.name, "Repairing %s", l.name)
+		wk.log(platform.LevelInfo, l.Name(), "Repairing %s", l.Name())
 		wk.jobs.begin(l, resource.Convalesce, forTask, r.Task, "")
 		return
 	}
-	if l.tree != nil && r.Repair == state.RepairLeaveOut {
-		l.tree.LeaveOut()
-	} else if l.tree != nil {
-		l.tree.Readmit()
+	if l.Tree() != nil && r.Repair == state.RepairLeaveOut {
+		l.Tree().LeaveOut()
+	} else if l.Tree() != nil {
+		l.Tree().Readmit()
 	}
 	wk.jobs.begin(l, resource.CondStop, forTask, r.Task, "")
 }
@@ -61,36 +52,36 @@ func (wk *worker) beginRepair(l *localService, r *state.Record) {
 func (wk *worker) continueRepair(j *job, ok bool) bool {
 	l := j.service
 	var lack resource.Lack
-	if l.tree != nil {
-		lack = l.tree.Lack()
+	if l.Tree() != nil {
+		lack = l.Tree().Lack()
 	}
 	switch {
 	case j.op == resource.Convalesce && ok && lack.Subtrees == "":
-		wk.log(platform.LevelInfo, l.name, "Repair of %s was successful", l.name)
+		wk.log(platform.LevelInfo, l.Name(), "Repair of %s was successful", l.Name())
 	case j.op == resource.Convalesce:
-		wk.log(platform.LevelWarning, l.name, "Failed to repair %s", l.name)
+		wk.log(platform.LevelWarning, l.Name(), "Failed to repair %s", l.Name())
 	case j.op == resource.CondStop && ok:
 		wk.jobs.begin(l, resource.CondStart, j.purpose, j.task, "")
 		return true
 	case !ok || lack.Retried:
-		wk.log(platform.LevelWarning, l.name, "Inline recovery of %s failed", l.name)
+		wk.log(platform.LevelWarning, l.Name(), "Inline recovery of %s failed", l.Name())
 	default:
-		wk.log(platform.LevelNotice, l.name, "Inline recovery of %s complete", l.name)
+		wk.log(platform.LevelNotice, l.Name(), "Inline recovery of %s complete", l.Name())
 		if lack.Subtrees != "" {
-			wk.log(platform.LevelNotice, l.name, "Note: Some non-critical resources were stopped during recovery.")
-			wk.log(platform.LevelNotice, l.name, "Run 'clusvcadm -c %s' to restore them to operation.", l.name)
+			wk.log(platform.LevelNotice, l.Name(), "Note: Some non-critical resources were stopped during recovery.")
+			wk.log(platform.LevelNotice, l.Name(), "Run 'clusvcadm -c %s' to restore them to operation.", l.Name())
 		}
 	}
 	return false
 }
 
-// addLack adds to the pending report what the service runs without.
-func (l *localService) addLack() {
-	if l.tree == nil {
-		return
+// withLack adds to a report what the service runs without.
+func (l *localService) withLack(m state.ReportMsg) state.ReportMsg {
+	if l.Tree() != nil {
+		m.Lack = forReport(l.Tree().Lack())
 	}
-	l.report.Lack = forReport(l.tree.Lack())
-	if l.report.Lack.Retried {
-		l.report.Reason = l.leftOutFor
+	if m.Lack.Retried {
+		m.Reason = l.leftOutFor
 	}
+	return m
 }

@@ -274,10 +274,11 @@ func TestFailures_WhyASubtreeIsLeftOut(t *testing.T) {
 func TestFailures_RepairWithoutATree(t *testing.T) {
 	t.Parallel()
 	_, p, l, w := owner(t, web)
-	l.tree, w.Task = nil, state.TaskConvalesce
+	w.Task = state.TaskConvalesce
+	l.setTree(nil)
 	p.worker.beginRepair(l, w)
-	if l.job != nil || l.report.Kind != state.ReportDone {
-		t.Errorf("it does not end: %+v", l.report)
+	if l.job != nil || l.Report().Kind != state.ReportDone {
+		t.Errorf("it does not end: %+v", l.Report())
 	}
 }
 
@@ -286,10 +287,11 @@ func TestFailures_LackIsReported(t *testing.T) {
 	t.Parallel()
 	for pending, want := range map[state.ReportKind]string{state.NoReport: "script:a", state.ReportHeld: ""} {
 		_, p, l, w := owner(t, webWithPart(nonCritical))
-		l.tree.Children[0].State, w.Flags, l.report.Kind = resource.Disabled, api.FlagPartial, pending
+		l.Tree().Children[0].State, w.Flags = resource.Disabled, api.FlagPartial
+		l.QueueReport(state.ReportMsg{Kind: pending})
 		p.reports.reportOutcome(l, w)
-		if l.report.Lack.Subtrees != want || l.reportInFlight != (want != "") {
-			t.Errorf("with report %d pending: %+v is on its way: %t", pending, l.report, l.reportInFlight)
+		if l.Report().Lack.Subtrees != want || l.ReportInFlight() != (want != "") {
+			t.Errorf("with report %d pending: %+v is on its way: %t", pending, l.Report(), l.ReportInFlight())
 		}
 	}
 }

@@ -4,12 +4,13 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
 // reportQueue sends the results of tasks, checks and probes to the group.
 //
-// A service has at most one pending report, in localService.report. The report carries the epoch of the task that it
+// A service has at most one pending report, local.Service.Report. The report carries the epoch of the task that it
 // answers. It stays pending, and is sent again if it gets lost, until the state no longer waits for it. It is held
 // back while this node knows a newer pair than the others do, because the state would choose the next node by the old
 // one.
@@ -18,70 +19,60 @@ type reportQueue struct {
 	disk *settingsStore
 }
 
-// failCopy reports a failure of a copy that no check of its own has found.
-func (rq *reportQueue) failCopy(l *localService, reason string) {
-	rq.reportFailure(l, state.OneLine(reason), "")
+// failCopy reports a failure of a copy that no check of its own has found. code is for ReportMsg.Code.
+func (rq *reportQueue) failCopy(l *localService, reason string, code int32) {
+	rq.reportFailure(l, state.ReportMsg{Reason: state.OneLine(reason), Code: code})
 	rq.agenda.touch(l)
 }
 
-// reportCheckFailed tells the cluster that a check failed.
-func (rq *reportQueue) reportCheckFailed(l *localService, reason string) {
-	l.checkFailed, l.checkFailedAt = true, rq.now
-	rq.add(l, state.ReportCheckFailed, l.epoch, false, 0)
-	l.report.Reason = reason
-}
-
 // reportFailure tells the cluster that a service needs its recovery policy, or that of one of its resources.
-func (rq *reportQueue) reportFailure(l *localService, reason, recovery string) {
-	rq.reportCheckFailed(l, reason)
-	l.report.Recovery = recovery
-	if r := rq.st.Records[l.name]; r != nil && rq.st.PolicyOf(r).FencesOnFailure(recovery) && rq.mayBeFenced() {
-		l.report.Code = state.CodeFence
+// Unless m has a code, this node offers to be fenced if that policy asks for it.
+func (rq *reportQueue) reportFailure(l *localService, m state.ReportMsg) {
+	r := rq.st.Records[l.Name()]
+	if m.Code == 0 && r != nil && rq.st.PolicyOf(r).FencesOnFailure(m.Recovery) && rq.mayBeFenced() {
+		m.Code = state.CodeFence
 	}
+	l.FailCheck(rq.now, m)
 }
 
-func (rq *reportQueue) add(l *localService, kind state.ReportKind, epoch uint64, ok bool, code int) {
-	l.reportInFlight = false
-	l.report = state.ReportMsg{Kind: kind, Service: l.name, Epoch: epoch, OK: ok, Code: int32(code)}
+// noteLeftOut keeps for later reports why a job has left a subtree out.
+func (rq *reportQueue) noteLeftOut(j *job) {
+	if l := j.service; l.Tree() != nil && l.Tree().Lack().Retried && j.reason != "" && j.op != resource.Status {
+		l.leftOutFor = j.reason
+	}
 }
 
 // waitsForJoiners reports whether the failed check of a virtual machine is held back. The machine may have been moved
 // to a node that can be probed as soon as it has joined. After a pause of several nodes, each of them joins again.
 func (rq *reportQueue) waitsForJoiners(l *localService, r *state.Record) bool {
-	return rq.now.Before(l.checkFailedAt.Add(JoinLimit)) && rq.st.PolicyOf(r).Migratory &&
+	return rq.now.Before(l.CheckFailedAt().Add(JoinLimit)) && rq.st.PolicyOf(r).Migratory &&
 		slices.ContainsFunc(rq.st.Nodes, func(n *state.Node) bool { return n.Member && !n.Joined })
 }
 
 func (rq *reportQueue) reportProbe(l *localService, epoch uint64, found bool) {
-	rq.add(l, state.ReportProbed, epoch, found, 0)
+	l.QueueReport(state.ReportMsg{Kind: state.ReportProbed, Epoch: epoch, OK: found})
 	rq.agenda.touch(l)
 }
 
 func (rq *reportQueue) reportProbeResult(l *localService, seen state.ProbeResult) {
-	rq.add(l, state.ReportProbed, l.probeEpoch, false, int(seen))
+	l.QueueReport(state.ReportMsg{Kind: state.ReportProbed, Epoch: l.ProbeEpoch(), Code: int32(seen)})
 	rq.agenda.touch(l)
 }
 
 // reportOutcome tells the state what a started service runs without, and that it has held, if either is news.
 func (rq *reportQueue) reportOutcome(l *localService, r *state.Record) {
 	switch {
-	case l.report.Kind != state.NoReport:
+	case l.HasReport():
 		return
-	case forReport(l.tree.Lack()) != r.Lack:
-		rq.add(l, state.ReportPartial, l.epoch, true, 0)
-		l.addLack()
+	case forReport(l.Tree().Lack()) != r.Lack:
+		l.QueueReport(l.withLack(state.ReportMsg{Kind: state.ReportPartial, Epoch: l.Epoch(), OK: true}))
 		rq.send(l, r)
 	case !r.AwaitsProof():
 		return
-	case l.hold.epoch != r.Epoch || rq.now.Before(l.hold.from):
-		if l.hold.epoch != r.Epoch {
-			l.hold = holdPeriod{r.Epoch, rq.now.Add(state.HoldTime)}
-		}
-		if l.hold.from.Before(l.checkDueAt) { // a service without checks has held by then
-			l.checkDueAt = l.hold.from
-		}
-	case l.tree.PassedSince(l.hold.from):
-		rq.add(l, state.ReportHeld, l.epoch, true, 0)
+	case rq.now.Before(l.hold.setOnce(r.Epoch, rq.now.Add(state.HoldTime))):
+		l.ScheduleCheck(l.hold.at) // a service without checks has held by then
+	case l.Tree().PassedSince(l.hold.at):
+		l.QueueReport(state.ReportMsg{Kind: state.ReportHeld, Epoch: l.Epoch(), OK: true})
 		rq.send(l, r)
 	}
 }
@@ -90,37 +81,36 @@ func (rq *reportQueue) reportOutcome(l *localService, r *state.Record) {
 func (rq *reportQueue) send(l *localService, r *state.Record) {
 	switch {
 	case !rq.wanted(l, r):
-		l.report.Kind, l.checkFailed = state.NoReport, false
-	case l.report.Kind == state.ReportCheckFailed && rq.waitsForJoiners(l, r):
-		rq.agenda.dueBy(l.checkFailedAt.Add(JoinLimit))
-	case !l.reportInFlight && !rq.disk.pairUnsent(r): // the state must not choose the next node by an old pair
-		l.reportInFlight = true
-		rq.broadcast(l.report)
+		l.DropReport()
+	case l.Report().Kind == state.ReportCheckFailed && rq.waitsForJoiners(l, r):
+		rq.agenda.dueBy(l.CheckFailedAt().Add(JoinLimit))
+	case !l.ReportInFlight() && !rq.disk.pairUnsent(r): // the state must not choose the next node by an old pair
+		rq.broadcast(l.SendReport())
 	}
 }
 
 // wanted reports whether the state still waits for the report about a service.
 func (rq *reportQueue) wanted(l *localService, r *state.Record) bool {
-	if r == nil || r.Epoch != l.report.Epoch {
+	if r == nil || r.Epoch != l.Report().Epoch {
 		return false
 	}
-	if l.report.Kind == state.ReportProbed {
+	if l.Report().Kind == state.ReportProbed {
 		return slices.Contains(r.PendingProbes, rq.self.Node)
 	}
 	if !rq.owns(r) {
 		return false
 	}
-	if l.report.Kind == state.ReportDone {
+	if l.Report().Kind == state.ReportDone {
 		return r.Task != state.NoTask
 	}
 	if r.Task != state.NoTask || r.State != api.ServiceStarted {
 		return false
 	}
-	switch l.report.Kind {
+	switch l.Report().Kind {
 	case state.ReportCheckFailed, state.ReportChanged:
 		return !rq.st.Unmanaged(r)
 	case state.ReportPartial:
-		return l.report.Lack != r.Lack
+		return l.Report().Lack != r.Lack
 	case state.ReportHeld:
 		return r.AwaitsProof()
 	}

@@ -32,7 +32,7 @@ func (rm *roleManager) perform(seq *sequence, action, clone string, role *localS
 		return AgentEnded{}
 	case action == "stop":
 		return rm.demoteOrStop(seq)
-	case !seq.copy.started:
+	case !seq.copy.Started():
 		return failure("the copy of %s is not running here", clone)
 	case action == "start":
 		return rm.promote(seq, role)
@@ -47,7 +47,9 @@ func failure(format string, args ...any) AgentEnded {
 }
 
 // stoppedForSure reports whether a stop has proved that nothing of a service runs here.
-func (l *localService) stoppedForSure() bool { return l.initDone && !l.possiblyRunning && l.job == nil }
+func (l *localService) stoppedForSure() bool {
+	return l.Initialized() && !l.PossiblyRunning() && l.job == nil
+}
 
 // promote promotes the copy for a service.
 func (rm *roleManager) promote(seq *sequence, role *localService) AgentEnded {
@@ -55,9 +57,9 @@ func (rm *roleManager) promote(seq *sequence, role *localService) AgentEnded {
 	if !seq.await(seq.may) {
 		return failure("the promotion was broken off")
 	}
-	r := rm.st.Records[role.name]
+	r := rm.st.Records[role.Name()]
 	if r == nil {
-		return failure("%s has left the configuration", role.name)
+		return failure("%s has left the configuration", role.Name())
 	}
 	standby := ""
 	if rm.st.PolicyOf(r).Synchronous() == l.clone {
@@ -66,37 +68,38 @@ func (rm *roleManager) promote(seq *sequence, role *localService) AgentEnded {
 		}
 		standby = rm.disk.pair(l.clone).SyncStandby
 	}
-	byHand := l.promoted
-	l.promoted, l.replication, l.health.seen = true, replication{}, resource.Health{}
+	byHand := l.Promoted()
+	l.BeginPromotion()
+	l.resetCopy()
 	l.notePosition(nil)
-	for _, n := range l.tree.Promotables() {
+	for _, n := range l.Tree().Promotables() {
 		if byHand && !n.Synchronous() && seq.call(n, "status", nil).Exit == resource.ExitPromoted {
 			continue
 		}
-		rm.log(platform.LevelNotice, role.name, "Promoting %s of %s", n.ID(), l.name)
+		rm.log(platform.LevelNotice, role.Name(), "Promoting %s of %s", n.ID(), l.Name())
 		end := seq.call(n, resource.ActionPromote, func(x *resource.Copy) { x.SyncStandby = standby })
 		if end.Exit != 0 {
 			return end
 		}
 	}
-	l.primary, l.rollback = primary{waitsFor: standby, waitKnown: true}, nil
-	rm.services.check(Check{Service: l.name}) // OCF agents rate the other copies in a check
+	l.endPromotion(standby)
+	rm.services.check(Check{Service: l.Name()}) // OCF agents rate the other copies in a check
 	return AgentEnded{}
 }
 
 // checkPromoted is the check of a <promote>.
 func (rm *roleManager) checkPromoted(seq *sequence) AgentEnded {
-	for _, n := range seq.copy.tree.Promotables() {
+	for _, n := range seq.copy.Tree().Promotables() {
 		switch end := seq.call(n, "status", nil); {
 		case end.Unknown:
 			return end
 		case end.Exit == 0:
-			return failure("%s of %s is no longer promoted", n.ID(), seq.copy.name)
+			return failure("%s of %s is no longer promoted", n.ID(), seq.copy.Name())
 		case end.Exit != resource.ExitPromoted:
-			rm.services.check(Check{Service: seq.copy.name})
+			rm.services.check(Check{Service: seq.copy.Name()})
 			return end
 		}
-		seq.copy.promoted = true // as after an adoption
+		seq.copy.FoundRole(true) // as after an adoption
 	}
 	return AgentEnded{}
 }
@@ -106,29 +109,29 @@ func (rm *roleManager) demote(seq *sequence) AgentEnded {
 	l := seq.copy
 	demoted := func(end AgentEnded) bool {
 		return !end.Unknown && (end.Exit == 0 || end.Exit == resource.ExitNotRunning ||
-			end.Exit == resource.ExitNotInstalled && !l.possiblyRunning)
+			end.Exit == resource.ExitNotInstalled && !l.PossiblyRunning())
 	}
-	for _, n := range slices.Backward(l.tree.Promotables()) {
-		if !l.promoted && demoted(seq.call(n, "status", nil)) {
+	for _, n := range slices.Backward(l.Tree().Promotables()) {
+		if !l.Promoted() && demoted(seq.call(n, "status", nil)) {
 			continue
 		}
-		rm.log(platform.LevelNotice, l.name, "Demoting %s of %s", n.ID(), l.name)
-		l.replication = replication{}
+		rm.log(platform.LevelNotice, l.Name(), "Demoting %s of %s", n.ID(), l.Name())
+		l.resetReplication()
 		first := seq.call(n, resource.ActionDemote, nil)
 		end := seq.call(n, "status", nil)
 		switch {
 		case end.Exit == resource.ExitNotRunning:
-			rm.services.check(Check{Service: l.name}) // some agents demote with a stop
+			rm.services.check(Check{Service: l.Name()}) // some agents demote with a stop
 		case end.Unknown:
 			return end
 		case first.Exit != 0 && !demoted(end):
 			return first
 		case !demoted(end):
-			return failure("%s of %s is not demoted after its demotion: %s", n.ID(), l.name, end.Reason)
+			return failure("%s of %s is not demoted after its demotion: %s", n.ID(), l.Name(), end.Reason)
 		}
 		l.notePosition(first.Report.Position)
 	}
-	l.promoted = false
+	l.FoundRole(false)
 	return AgentEnded{}
 }
 
@@ -139,9 +142,9 @@ func (rm *roleManager) demoteOrStop(seq *sequence) AgentEnded {
 	if end.Exit == 0 || end.Unknown || seq.canceled {
 		return end
 	}
-	rm.log(platform.LevelErr, l.name, "%s could not be demoted, so it is stopped: %s", l.name, end.Reason)
+	rm.log(platform.LevelErr, l.Name(), "%s could not be demoted, so it is stopped: %s", l.Name(), end.Reason)
 	why := "it could not be demoted: " + end.Reason
-	stopped := resource.OperateNode(resource.Stop, l.tree, resource.Shell{Run: func(call resource.Call) int {
+	stopped := resource.OperateNode(resource.Stop, l.Tree(), resource.Shell{Run: func(call resource.Call) int {
 		call.Copy = rm.services.describeCopy(l)
 		x := seq.run(call)
 		if x.Exit != 0 {
@@ -149,14 +152,14 @@ func (rm *roleManager) demoteOrStop(seq *sequence) AgentEnded {
 		}
 		return x.Exit
 	}})
-	rm.services.check(Check{Service: l.name})
-	if l.started && l.report.Kind == state.NoReport {
-		rm.reports.failCopy(l, why)
+	rm.services.check(Check{Service: l.Name()})
+	if l.Started() && !l.HasReport() {
+		rm.reports.failCopy(l, why, 0)
 	}
 	if stopped&resource.Failure != 0 {
 		return end
 	}
-	l.promoted = false
+	l.FoundRole(false)
 	return AgentEnded{}
 }
 
@@ -189,10 +192,10 @@ func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded 
 	}
 	if pair.Primary != self {
 		// Commits waited for this copy, so what others have beyond it on the old primary's timeline is unacknowledged.
-		if reached.Report.Position != nil && !l.promoted { // a copy that was promoted by hand has left that timeline
+		if reached.Report.Position != nil && !l.Promoted() { // a copy that was promoted by hand has left that timeline
 			position = *reached.Report.Position
 		}
-		l.rollback = &rollback{to: pair}
+		l.claimPair(pair)
 		rm.disk.savePair(rm.disk.nextPair(l, "").Abandon(position))
 	}
 	return rm.awaitDisk(seq, func() bool { return rm.disk.pairOnDisk(l.clone) })
@@ -226,23 +229,25 @@ func (rm *roleManager) checkedCopy(j *job, n *resource.Node, exit int) int {
 	l := j.service
 	role := rm.services.roleOf(l)
 	switch {
-	case len(rm.st.Promoters(l.clone)) == 0 && role == nil || !slices.Contains(l.tree.Promotables(), n):
+	case len(rm.st.Promoters(l.clone)) == 0 && role == nil || !slices.Contains(l.Tree().Promotables(), n):
 		if exit == resource.ExitPromoted {
 			return 0 // its roles are not the cluster's business
 		}
 		return exit
 	case exit == 0 && role != nil:
-		rm.services.check(Check{Service: role.name, Resource: "promote:" + l.clone[len("service:"):]})
+		rm.services.check(Check{Service: role.Name(), Resource: "promote:" + l.clone[len("service:"):]})
 		return 0
 	case exit != resource.ExitPromoted:
-		l.promoted = l.promoted || exit == resource.ExitFailedPromoted
+		if exit == resource.ExitFailedPromoted {
+			l.FoundRole(true)
+		}
 		return exit
 	}
-	l.promoted = true
+	l.FoundRole(true)
 	tolerated := func(r *state.Record) bool { return rm.st.Unmanaged(r) || rm.owns(r) && r.Task == state.TaskStart }
 	if role == nil && j.purpose == forStatus && !slices.ContainsFunc(rm.st.Promoters(l.clone), tolerated) {
-		rm.log(platform.LevelAlert, l.name, "%s of %s is promoted, and the cluster did not do that; it is demoted",
-			n.ID(), l.name)
+		rm.log(platform.LevelAlert, l.Name(), "%s of %s is promoted, and the cluster did not do that; it is demoted",
+			n.ID(), l.Name())
 		rm.sequences.add(&sequence{copy: l, may: rm.MayAct}, func(seq *sequence) { rm.demoteOrStop(seq) })
 		j.recovered, j.reason = true, n.ID()+" was promoted, and the cluster did not do that"
 	}

@@ -132,7 +132,8 @@ func (seq *sequence) run(call resource.Call) AgentEnded {
 		return AgentEnded{Exit: 1, Reason: call.Action + " of " + call.Node.ID() + " was broken off"}
 	}
 	seq.runID = sq.newRunID()
-	sq.do(RunAgent{ID: seq.runID, Service: seq.copy.name, Call: call, FailureExpected: call.Probe || call.Copy.Probe})
+	sq.do(RunAgent{ID: seq.runID, Service: seq.copy.Name(), Call: call,
+		FailureExpected: call.Probe || call.Copy.Probe})
 	for seq.runID != 0 {
 		if !seq.yield(struct{}{}) {
 			return AgentEnded{Exit: 1}

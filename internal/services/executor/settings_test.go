@@ -123,8 +123,8 @@ func TestSettings_DisarmedIsAdopted(t *testing.T) {
 		until := p.now.Unix() + int64(seconds)
 		p.disk.settings = state.Settings{{What: state.SettingDisarmed, On: true, MadeAt: 1, Until: until}}
 		p.joiner.adoptDone(l, false)
-		due, _ := l.tree.Due(p.now)
-		if got := words(l.started, "adopted", due == 0, "due for a check"); got != want {
+		due, _ := l.Tree().Due(p.now)
+		if got := words(l.Started(), "adopted", due == 0, "due for a check"); got != want {
 			t.Errorf("disarmed for %d s: it is %q, want %q", seconds, got, want)
 		}
 	}

@@ -125,14 +125,14 @@ func (lv *leaver) sendRelease() bool {
 	busy := false
 	for _, r := range lv.st.OrderedRecords() {
 		l := lv.services.locals[r.Name]
-		if r.Owner != lv.self.Node && r.Heir != lv.self.Node || l == nil || l.tree == nil || l.possiblyRunning {
+		if r.Owner != lv.self.Node && r.Heir != lv.self.Node || l == nil || l.Tree() == nil || l.PossiblyRunning() {
 			continue
 		}
-		sure := lv.join.initialized && !l.tree.KeepOnAdd()
-		if !sure && !l.stoppedForShutdown && l.job == nil && !lv.alone {
+		sure := lv.join.initialized && !l.Tree().KeepOnAdd()
+		if !sure && !l.StoppedForShutdown() && l.job == nil && !lv.alone {
 			lv.jobs.begin(l, resource.Stop, forRelease, state.NoTask, "")
 		}
-		if sure || l.stoppedForShutdown && !l.stopFailed {
+		if sure || l.StoppedForShutdown() && !l.StopFailed() {
 			m = append(m, r.Name)
 		} else if l.job != nil && !lv.alone {
 			busy = true

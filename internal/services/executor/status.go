@@ -118,7 +118,7 @@ func (rr *reporter) Dump() string {
 	}
 	for _, l := range rr.services.all() {
 		fmt.Fprintf(&b, "local %s mayRun %v started %v stuck %v epoch %d report %d failed %v",
-			l.name, l.possiblyRunning, l.started, l.stopFailed, l.epoch, l.report.Kind, l.checkFailed)
+			l.Name(), l.PossiblyRunning(), l.Started(), l.StopFailed(), l.Epoch(), l.Report().Kind, l.CheckFailed())
 		if j := l.job; j != nil {
 			fmt.Fprintf(&b, " job op %d why %d task %d agents %d running %v kill %v",
 				j.op, j.purpose, j.task, len(j.runs), j.running(), j.abandoned)
@@ -253,12 +253,12 @@ func (rr *reporter) ConfigProgress() (version int, services []string) {
 		return 0, nil
 	}
 	for _, l := range rr.services.all() {
-		r := rr.st.Records[l.name]
+		r := rr.st.Records[l.Name()]
 		updating := l.job != nil && (l.job.purpose == forUpdate || l.job.purpose == forInit)
-		outdated := l.possiblyRunning && rr.owns(r) && r.State != api.ServiceFailed && !rr.st.Unmanaged(r) &&
-			!sameTree(l.tree, rr.conf.tree[l.name])
+		outdated := l.PossiblyRunning() && rr.owns(r) && r.State != api.ServiceFailed && !rr.st.Unmanaged(r) &&
+			!sameTree(l.Tree(), rr.conf.tree[l.Name()])
 		if updating || outdated {
-			services = append(services, l.name)
+			services = append(services, l.Name())
 		}
 	}
 	return int(me.ConfigVersion), services

@@ -32,7 +32,6 @@ type heirs struct {
 	*node
 	disk     *settingsStore
 	services *serviceTable
-	reports  *reportQueue
 	jobs     *jobRunner
 	leases   *leases
 
@@ -151,8 +150,8 @@ func (hs *heirs) actAsHeir(l *localService, r *state.Record) (op state.HeirOp, d
 	case !r.HeirMayStart():
 		// The appointment is what tells the others that the service may be running here. It must last until that
 		// is over, or the record says so in another way.
-		failedStopKnown := l.leftToAdmin || r.StopFailedOn == hs.self.Node
-		if (!l.possiblyRunning || hs.owns(r) || failedStopKnown) && !hs.disk.pairUnsent(r) {
+		failedStopKnown := l.LeftToAdmin() || r.StopFailedOn == hs.self.Node
+		if (!l.PossiblyRunning() || hs.owns(r) || failedStopKnown) && !hs.disk.pairUnsent(r) {
 			hs.resigning[r.Name] = true
 			return state.OpResign, true
 		}
@@ -161,7 +160,7 @@ func (hs *heirs) actAsHeir(l *localService, r *state.Record) (op state.HeirOp, d
 			r.Name, hs.st.NodeName(r.Owner))
 		proof := hs.offProofs[r.Owner]
 		l.takeover = &takeover{offAt: proof.At, owner: r.Owner, ring: proof.Ring}
-		l.tree, l.stopFailed = hs.conf.tree[r.Name], false
+		l.PrepareStart(hs.conf.tree[r.Name])
 		hs.jobs.begin(l, resource.Start, forTakeover, state.NoTask, "")
 		return state.OpClaim, true
 	}
@@ -170,7 +169,7 @@ func (hs *heirs) actAsHeir(l *localService, r *state.Record) (op state.HeirOp, d
 
 // mayInherit reports whether the rules of placement let this node start a service now.
 func (hs *heirs) mayInherit(l *localService, r *state.Record) bool {
-	if l.possiblyRunning || l.job != nil || hs.shutdown.requested || hs.conf.next != nil {
+	if l.PossiblyRunning() || l.job != nil || hs.shutdown.requested || hs.conf.next != nil {
 		return false
 	}
 	return hs.st.Heirs.MayHaveHeir(r) && hs.st.Heirs.MayTakeOver(r, hs.me(), hs.services.takingOver) &&
@@ -196,7 +195,7 @@ func (hs *heirs) dependencyRuns(r *state.Record) bool {
 		}
 		switch {
 		case hs.services.takingOver(name):
-			if !hs.services.locals[name].started {
+			if !hs.services.locals[name].Started() {
 				return false
 			}
 		case d.State != api.ServiceStarted || hs.st.OwnerLost(d) || hs.provenOff(d.Owner):
@@ -210,9 +209,9 @@ func (hs *heirs) dependencyRuns(r *state.Record) bool {
 		return &localService{}
 	}
 	together, apart := p.Required()
-	return !slices.ContainsFunc(together, func(name string) bool { return !here(name).started }) &&
+	return !slices.ContainsFunc(together, func(name string) bool { return !here(name).Started() }) &&
 		!slices.ContainsFunc(slices.Concat(apart, hs.st.Constraints.Excluding(r)), func(name string) bool {
-			return here(name).possiblyRunning
+			return here(name).PossiblyRunning()
 		}) &&
 		!slices.ContainsFunc(p.After, func(name string) bool {
 			return hs.services.takingOver(name) && here(name).job != nil
@@ -239,14 +238,14 @@ func (hs *heirs) returned(m state.HeirMsg) {
 // takeoverDone keeps the result of a start until the cluster can hear it.
 func (hs *heirs) takeoverDone(j *job, ok bool) {
 	l := j.service
-	l.started = ok
+	l.EndStart(ok)
 	l.takeover.endedAt = hs.now
 	if ok {
-		hs.log(platform.LevelNotice, l.name, "Service %s is running here, %.2f s after its owner went off",
-			l.name, hs.now.Sub(l.takeover.offAt).Seconds())
+		hs.log(platform.LevelNotice, l.Name(), "Service %s is running here, %.2f s after its owner went off",
+			l.Name(), hs.now.Sub(l.takeover.offAt).Seconds())
 	} else {
-		hs.log(platform.LevelWarning, l.name,
-			"Could not take over service %s early; trying again when the cluster has noticed the failure", l.name)
+		hs.log(platform.LevelWarning, l.Name(),
+			"Could not take over service %s early; trying again when the cluster has noticed the failure", l.Name())
 	}
 }
 
@@ -270,17 +269,16 @@ func (hs *heirs) finishTakeover(l *localService, r *state.Record) {
 		return
 	}
 	switch {
-	case l.started:
-		l.epoch = r.Epoch
-		hs.reports.add(l, state.ReportDone, r.Epoch, true, 0)
-		l.report.Reason = t.String()
-		l.addLack()
+	case l.Started():
+		l.Acknowledge(r.Epoch)
+		m := state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch, OK: true, Reason: t.String()}
+		l.QueueReport(l.withLack(m))
 		hs.endTakeover(l)
-	case l.stopFailed:
-		l.epoch = r.Epoch
-		hs.reports.add(l, state.ReportDone, r.Epoch, false, 0)
+	case l.StopFailed():
+		l.Acknowledge(r.Epoch)
+		l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch})
 		hs.endTakeover(l)
-	case l.possiblyRunning: // the start has failed
+	case l.PossiblyRunning(): // the start has failed
 		hs.jobs.begin(l, resource.Stop, forDisowned, state.NoTask, "")
 	case hs.engine.view.Ring.Seq > t.ring: // it is stopped, and the new membership is there for the usual start
 		hs.endTakeover(l)
@@ -299,31 +297,25 @@ func (hs *heirs) dependencyStarts(r *state.Record) bool {
 	together, _ := hs.st.PolicyOf(r).Required()
 	return slices.ContainsFunc(slices.Concat(hs.st.PolicyOf(r).Depend, together), func(name string) bool {
 		d := hs.st.Records[name]
-		return hs.owns(d) && d.Task == state.TaskStart && hs.services.get(d.Name).started
+		return hs.owns(d) && d.Task == state.TaskStart && hs.services.get(d.Name).Started()
 	})
 }
 
 // awaitHeir explains a long wait for an heir, once.
 func (hs *heirs) awaitHeir(l *localService, r *state.Record) {
-	if l.heirEpoch != r.Epoch {
-		l.heirEpoch, l.heirHintAt = r.Epoch, hs.now.Add(heirPatience)
-	}
-	if l.heirHintAt.IsZero() {
-		return
-	}
-	switch {
-	case hs.now.Before(l.heirHintAt):
-		hs.agenda.dueBy(l.heirHintAt)
-	default:
-		l.heirHintAt = time.Time{}
+	switch at := l.heirHint.setOnce(r.Epoch, hs.now.Add(heirPatience)); {
+	case hs.now.Before(at):
+		hs.agenda.dueBy(at)
+	case !at.IsZero():
+		l.heirHint.at = time.Time{}
 		if heir := hs.st.NodeName(r.Heir); hs.st.Node(r.AppointedBy).Alive() {
-			hs.log(platform.LevelWarning, l.name,
+			hs.log(platform.LevelWarning, l.Name(),
 				"Service %s waits for its heir %s, until that node answers or has been silent for %v",
-				l.name, heir, state.HeirLimit)
+				l.Name(), heir, state.HeirLimit)
 		} else {
-			hs.log(platform.LevelWarning, l.name,
+			hs.log(platform.LevelWarning, l.Name(),
 				"Service %s cannot move until its heir %s answers or is fenced; check rgmanager on that node",
-				l.name, heir)
+				l.Name(), heir)
 		}
 	}
 }
@@ -341,8 +333,13 @@ func (hs *heirs) stateChanged() {
 // noteStop records that a service has stopped, which a resignation may have been waiting for.
 func (hs *heirs) noteStop() { hs.stopped = true }
 
-// forgetResignations is called before a join, which revokes every appointment that names this node.
-func (hs *heirs) forgetResignations() { clear(hs.resigning) }
+// forgetAppointments is called before a join, which revokes every appointment that names this node.
+func (hs *heirs) forgetAppointments() {
+	clear(hs.resigning)
+	for _, l := range hs.services.all() {
+		l.takeover = nil
+	}
+}
 
 // nextDue adds the times of the next review and of the next dismissal.
 func (hs *heirs) nextDue(next *earliest) {

@@ -37,8 +37,8 @@ func describeCall(l *localService, call *resource.Call) string {
 	if verb == "status" {
 		verb = "check"
 	}
-	if id != l.name {
-		id += " of " + l.name
+	if id != l.Name() {
+		id += " of " + l.Name()
 	}
 	return verb + " " + id
 }
@@ -58,28 +58,28 @@ func (jr *jobRunner) repeat(r *run) bool {
 		r.unknownSince, r.alarmed = jr.now, false
 	}
 	limit := RepeatStart
-	if call.Action == "stop" || check && !l.possiblyRunning {
+	if call.Action == "stop" || check && !l.PossiblyRunning() {
 		limit = RepeatStop
 	}
 	past := jr.now.Sub(r.unknownSince)
 	switch {
 	case past >= limit && j.purpose != forProbe:
-		if check && l.possiblyRunning {
+		if check && l.PossiblyRunning() {
 			// The service was healthy when the last process checked it, so it is adopted. Later checks will tell.
-			jr.log(platform.LevelAlert, l.name, "Could not %s for %v; it counts as running",
+			jr.log(platform.LevelAlert, l.Name(), "Could not %s for %v; it counts as running",
 				describeCall(l, call), limit)
 			r.step.Exit = resource.ExitUnknown
 		} else {
-			jr.log(platform.LevelAlert, l.name, "Could not %s for %v; this counts as a failure",
+			jr.log(platform.LevelAlert, l.Name(), "Could not %s for %v; this counts as a failure",
 				describeCall(l, call), limit)
 		}
 		return false
 	case r.unknownCount == 0:
-		jr.log(platform.LevelErr, l.name, "Cannot %s now: %s; trying again for up to %v",
+		jr.log(platform.LevelErr, l.Name(), "Cannot %s now: %s; trying again for up to %v",
 			describeCall(l, call), unknownReason, limit)
 	case past >= AlarmAfter && !r.alarmed:
 		r.alarmed = true
-		jr.log(platform.LevelAlert, l.name,
+		jr.log(platform.LevelAlert, l.Name(),
 			"Still cannot %s after %v; look at the processes, descriptors and memory of this node",
 			describeCall(l, call), past.Round(time.Second))
 	}
@@ -89,17 +89,24 @@ func (jr *jobRunner) repeat(r *run) bool {
 	return true
 }
 
+// unchecked is a period in which the checks of a started service find nothing out.
+type unchecked struct {
+	resource string // the ID of the resource; "" outside such a period
+	since    time.Time
+	alarmed  bool // the log has an alert about it
+}
+
 // unchecked notes that a check of a started service found nothing out.
 func (jr *jobRunner) unchecked(l *localService, call *resource.Call) {
-	past := jr.now.Sub(l.uncheckedSince)
+	past := jr.now.Sub(l.unchecked.since)
 	switch {
-	case l.unchecked == "":
-		l.unchecked, l.uncheckedSince, l.alarmed = call.Node.ID(), jr.now, false
-		jr.log(platform.LevelWarning, l.name, "Cannot %s now: %s; it counts as running",
+	case l.unchecked.resource == "":
+		l.unchecked = unchecked{resource: call.Node.ID(), since: jr.now}
+		jr.log(platform.LevelWarning, l.Name(), "Cannot %s now: %s; it counts as running",
 			describeCall(l, call), unknownReason)
-	case l.unchecked == call.Node.ID() && !l.alarmed && past >= AlarmAfter:
-		l.alarmed = true
-		jr.log(platform.LevelAlert, l.name,
+	case l.unchecked.resource == call.Node.ID() && !l.unchecked.alarmed && past >= AlarmAfter:
+		l.unchecked.alarmed = true
+		jr.log(platform.LevelAlert, l.Name(),
 			"Still cannot %s after %v; look at the processes, descriptors and memory of this node",
 			describeCall(l, call), past.Round(time.Second))
 	}
@@ -107,8 +114,8 @@ func (jr *jobRunner) unchecked(l *localService, call *resource.Call) {
 
 // checked notes that an agent found something out or did something.
 func (jr *jobRunner) checked(l *localService, resource string) {
-	if l.unchecked == resource {
-		jr.log(platform.LevelNotice, l.name, "%s can be checked again", resource)
-		l.unchecked = ""
+	if l.unchecked.resource == resource {
+		jr.log(platform.LevelNotice, l.Name(), "%s can be checked again", resource)
+		l.unchecked = unchecked{}
 	}
 }

@@ -25,14 +25,15 @@ func TestUpdate_Watch(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(c *Core, l *localService){
 		"":                  func(*Core, *localService) {},
-		"no check is due":   func(c *Core, l *localService) { l.checkDueAt = c.now.Add(1) },
-		"it is not started": func(_ *Core, l *localService) { l.started = false },
+		"no check is due":   func(c *Core, l *localService) { l.setCheckDue(c.now.Add(1)) },
+		"it is not started": func(_ *Core, l *localService) { l.Degrade() },
 		"a job runs":        func(_ *Core, l *localService) { l.job = &job{} },
-		"it has no tree":    func(_ *Core, l *localService) { l.tree = nil },
+		"it has no tree":    func(_ *Core, l *localService) { l.setTree(nil) },
 	} {
 		_, p, l, _ := owner(t, webWithScripts)
-		l.tree.Children[0].Recheck()
-		l.checkDueAt, p.group.agreed.Outside, p.agenda.touched = p.now, true, []*localService{l}
+		l.Tree().Children[0].Recheck()
+		p.group.agreed.Outside, p.agenda.touched = true, []*localService{l}
+		l.setCheckDue(p.now)
 		change(p.Core, l)
 		p.worker.monitorWithoutCluster()
 		if (len(p.jobs.running) > 0) != (name == "") || slices.Contains(p.agenda.touched, l) {

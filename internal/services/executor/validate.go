@@ -150,7 +150,7 @@ func (vd *validator) beginValidation(from cluster.Member, m state.ValidateMsg) {
 	t := &validationRun{ValidateMsg: m, from: from, until: vd.now.Add(ValidateLimit)}
 	if n := vd.conf.tree[m.Service]; n != nil {
 		l := vd.services.locals[m.Service]
-		t.calls = Validations(n, l != nil && l.started)
+		t.calls = Validations(n, l != nil && l.Started())
 		for i := range t.calls {
 			t.calls[i].Call.Copy = vd.services.describeCopy(vd.services.get(m.Service))
 		}

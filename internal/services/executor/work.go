@@ -15,7 +15,7 @@ import (
 //
 //   - It begins jobs only while this node has joined and may act. The only exception is monitorWithoutCluster, which
 //     just checks.
-//   - It begins each task once: localService.epoch is the epoch of the last one.
+//   - It begins each task once: local.Service.Epoch is the epoch of the last one.
 //   - It decides nothing about recovery. It reports a failure, and the state answers with the next task.
 type worker struct {
 	*node
@@ -72,8 +72,8 @@ func (wk *worker) workList() []string {
 		if !l.active() {
 			continue
 		}
-		if r := wk.st.Records[l.name]; r == nil && l.possiblyRunning {
-			unlisted = append(unlisted, l.name)
+		if r := wk.st.Records[l.Name()]; r == nil && l.PossiblyRunning() {
+			unlisted = append(unlisted, l.Name())
 		} else if r != nil && r.Owner != wk.self.Node {
 			stray[r] = true
 		}
@@ -88,9 +88,9 @@ func (wk *worker) workList() []string {
 
 // workOn takes the next step that brings a local service in line with the state.
 func (wk *worker) workOn(l *localService) {
-	r := wk.st.Records[l.name]
+	r := wk.st.Records[l.Name()]
 	wk.reconfig.refreshTree(l)
-	if l.report.Kind != state.NoReport {
+	if l.HasReport() {
 		wk.reports.send(l, r)
 	}
 	switch {
@@ -109,7 +109,7 @@ func (wk *worker) workOn(l *localService) {
 	case r.WaitsForHeir():
 		wk.heirs.awaitHeir(l, r)
 	case r.Task != state.NoTask:
-		if l.epoch != r.Epoch && wk.st.Constraints.Blocker(r) == nil && !wk.heirs.awaitsTakeover(r) &&
+		if l.Epoch() != r.Epoch && wk.st.Constraints.Blocker(r) == nil && !wk.heirs.awaitsTakeover(r) &&
 			!wk.pairs.awaitsSyncStandby(l, r) &&
 			!wk.notifier.awaitsNotified(l, r) {
 			wk.beginTask(l, r)
@@ -131,15 +131,15 @@ func (wk *worker) outdated(j *job, r *state.Record) bool {
 // disown stops a service that this node no longer owns.
 func (wk *worker) disown(l *localService, r *state.Record) {
 	failedHere := r != nil && r.StopFailedOn == wk.self.Node
-	if failedHere && (r.State == api.ServiceFailed || l.stopFailed) {
-		l.started, l.leftToAdmin, l.stopRetriedAtJoin = false, l.stopFailed, 0 // a person looks after it
+	if failedHere && (r.State == api.ServiceFailed || l.StopFailed()) {
+		l.LeaveToAdmin()
 		return
 	}
 	switch {
-	case l.stopFailed:
+	case l.StopFailed():
 		wk.stopAgain(l, r)
-	case l.possiblyRunning:
-		wk.log(platform.LevelWarning, l.name, "Stopping service %s: it now belongs to another node", l.name)
+	case l.PossiblyRunning():
+		wk.log(platform.LevelWarning, l.Name(), "Stopping service %s: it now belongs to another node", l.Name())
 		wk.jobs.begin(l, resource.Stop, forDisowned, state.NoTask, "")
 	}
 }
@@ -147,41 +147,38 @@ func (wk *worker) disown(l *localService, r *state.Record) {
 // stopAgain repeats a failed stop once an administrator has given the service to another node, and again before each
 // join. This node cannot know otherwise whether the administrator has cleaned up.
 func (wk *worker) stopAgain(l *localService, r *state.Record) {
-	alreadyRetried := l.stopRetriedAtJoin == wk.join.serial
 	stillRecordedHere := r != nil && (r.StopFailedOn == wk.self.Node || r.Owner == wk.self.Node)
-	if !l.leftToAdmin || alreadyRetried || stillRecordedHere {
+	if stillRecordedHere {
 		return
 	}
-	l.stopRetriedAtJoin = wk.join.serial
-	wk.log(platform.LevelNotice, l.name, "Stopping service %s once more: its last stop here failed", l.name)
+	due := l.RetryStop(wk.join.serial)
+	if !due {
+		return
+	}
+	wk.log(platform.LevelNotice, l.Name(), "Stopping service %s once more: its last stop here failed", l.Name())
 	wk.jobs.begin(l, resource.Stop, forRetry, state.NoTask, "")
 }
 
 // beginTask begins what the state tells this node to do with a service.
 func (wk *worker) beginTask(l *localService, r *state.Record) {
-	l.epoch, l.checkFailed, l.stopFailed = r.Epoch, false, false
+	l.BeginTask(r.Epoch)
 	switch r.Task {
 	case state.TaskStart:
-		if n := wk.conf.tree[l.name]; n != nil && n != l.tree {
-			if l.possiblyRunning && l.tree != nil {
-				resource.DeltaNode(l.tree, n) // what could not be stopped still counts as in use
-			}
-			l.tree = n
-		}
+		l.PrepareStart(wk.conf.tree[l.Name()])
 		if silent := wk.prober.unprobedNodes(r); len(silent) > 0 {
-			wk.log(platform.LevelNotice, l.name,
+			wk.log(platform.LevelNotice, l.Name(),
 				"Could not check whether %s runs on %s: rgmanager is not running there",
-				l.name, wk.st.NodeNames(silent))
+				l.Name(), wk.st.NodeNames(silent))
 		}
 		wk.jobs.begin(l, resource.Start, forTask, r.Task, "")
 	case state.TaskStop:
-		if l.tree == nil && r.StopFailedOn == wk.self.Node { // A stop that runs no agent proves nothing.
-			wk.reports.add(l, state.ReportDone, r.Epoch, false, 0)
-			l.report.Reason = "it is no longer in cluster.conf, so its resources are unknown"
+		if l.Tree() == nil && r.StopFailedOn == wk.self.Node { // A stop that runs no agent proves nothing.
+			l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch,
+				Reason: "it is no longer in cluster.conf, so its resources are unknown"})
 			wk.agenda.touch(l)
 			return
 		}
-		if r.AfterStop == state.AfterStopRemove && l.tree != nil && l.tree.KeepOnDelete() {
+		if r.AfterStop == state.AfterStopRemove && l.Tree() != nil && l.Tree().KeepOnDelete() {
 			wk.reconfig.abandonRemovedGuest(l)
 		}
 		wk.jobs.begin(l, resource.Stop, forTask, r.Task, "")
@@ -194,38 +191,33 @@ func (wk *worker) beginTask(l *localService, r *state.Record) {
 
 // monitor applies a new configuration to a started service, and checks it when due.
 func (wk *worker) monitor(l *localService, r *state.Record) {
-	if !l.possiblyRunning && !r.Removed {
+	if !l.PossiblyRunning() && !r.Removed {
 		// The state says that it is started, and this node has not started it, so it has migrated here.
-		l.possiblyRunning, l.started = true, true
-		l.epoch = r.Epoch
-		if l.tree != nil {
-			l.tree.State = resource.Started
-			l.tree.Adopt()
-		}
+		l.MigrateIn()
 		wk.services.save()
 	}
-	l.epoch = r.Epoch
-	if wk.st.Unmanaged(r) || l.checkFailed || l.tree == nil {
+	l.Acknowledge(r.Epoch)
+	if wk.st.Unmanaged(r) || l.CheckFailed() || l.Tree() == nil {
 		return
 	}
-	if n := wk.conf.tree[l.name]; n != nil && n != l.tree {
+	if n := wk.conf.tree[l.Name()]; n != nil && n != l.Tree() {
 		wk.reconfig.beginUpdate(l, n)
 		return
 	}
-	if l.checkDueAt.IsZero() {
-		if d, found := l.tree.Due(wk.now); found {
-			l.checkDueAt = wk.now.Add(d)
-		} else {
-			l.checkDueAt = wk.now.Add(24 * time.Hour)
+	if l.CheckDueAt().IsZero() {
+		d, found := l.Tree().Due(wk.now)
+		if !found {
+			d = 24 * time.Hour
 		}
+		l.ScheduleCheck(wk.now.Add(d))
 	}
 	wk.reports.reportOutcome(l, r)
-	if l.checkNow || !wk.now.Before(l.checkDueAt) {
-		l.checkNow = false
+	due := l.BeginCheck(wk.now)
+	if due {
 		wk.jobs.begin(l, resource.Status, forStatus, state.NoTask, "")
 		return
 	}
-	wk.agenda.dueBy(l.checkDueAt)
+	wk.agenda.dueBy(l.CheckDueAt())
 }
 
 // taskDone reports the result of a task to the cluster.
@@ -237,14 +229,13 @@ func (wk *worker) taskDone(j *job, ok bool) {
 			j.exit = state.CodeFence
 		}
 	case state.TaskStart:
-		l.started = ok
-		if ok && l.clone != "" && len(l.tree.Promotables()) > 0 {
-			wk.services.check(Check{Service: l.name}) // OCF agents rate their copies in a check
+		l.EndStart(ok)
+		if ok && l.clone != "" && len(l.Tree().Promotables()) > 0 {
+			wk.services.check(Check{Service: l.Name()}) // OCF agents rate their copies in a check
 		}
 	case state.TaskMigrate:
 		if ok {
-			l.possiblyRunning, l.started = false, false
-			l.tree.State = resource.Stopped
+			l.MigrateOut()
 		}
 	case state.TaskConvalesce:
 		continues := wk.continueRepair(j, ok)
@@ -252,12 +243,13 @@ func (wk *worker) taskDone(j *job, ok bool) {
 			return
 		}
 	}
-	wk.reports.add(l, state.ReportDone, j.epoch, ok, j.exit)
+	m := state.ReportMsg{Kind: state.ReportDone, Epoch: j.epoch, OK: ok, Code: int32(j.exit)}
 	if !ok {
-		l.report.Reason = j.reason
+		m.Reason = j.reason
 	} else if j.task == state.TaskStart || j.task == state.TaskConvalesce {
-		l.addLack()
+		m = l.withLack(m)
 	}
+	l.QueueReport(m)
 }
 
 // monitorWithoutCluster checks what an earlier process has left running, while this one has no version in common with
@@ -265,7 +257,7 @@ func (wk *worker) taskDone(j *job, ok bool) {
 func (wk *worker) monitorWithoutCluster() {
 	wk.agenda.touched, wk.agenda.all = nil, true // advance does not run meanwhile, so the list would only grow.
 	for _, l := range wk.services.all() {
-		if l.started && l.job == nil && l.tree != nil && !wk.now.Before(l.checkDueAt) {
+		if l.Started() && l.job == nil && l.Tree() != nil && !wk.now.Before(l.CheckDueAt()) {
 			wk.jobs.begin(l, resource.Status, forWatch, state.NoTask, "")
 		}
 	}

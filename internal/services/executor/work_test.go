@@ -48,8 +48,7 @@ func TestWork_WantedReports(t *testing.T) {
 		tc.change(&r)
 		for _, cmd := range []state.ReportKind{state.ReportDone, state.ReportCheckFailed, state.ReportPartial,
 			state.ReportChanged, state.ReportProbed} {
-			p.reports.add(l, cmd, started.Epoch, true, 0)
-			l.report.Lack.Subtrees = "script:a"
+			l.QueueReport(state.ReportMsg{Kind: cmd, Epoch: started.Epoch, Lack: resource.Lack{Subtrees: "script:a"}})
 			if p.reports.wanted(l, &r) != slices.Contains(tc.want, cmd) || p.reports.wanted(l, nil) {
 				t.Errorf("%s: report %d is wanted: %v", tc.name, cmd, p.reports.wanted(l, &r))
 			}
@@ -129,7 +128,7 @@ func TestWork_Disowned(t *testing.T) {
 			tc.change(p, l, w)
 			r.send(1, HypervisorWatching(false))
 			r.want(tc.want...)
-			if l.started {
+			if l.Started() {
 				t.Error("it still counts as started")
 			}
 		})
@@ -220,8 +219,10 @@ func TestWork_Agenda(t *testing.T) {
 	for name, change := range map[string]func(l *localService, r *state.Record){
 		"":                func(*localService, *state.Record) {},
 		"it is the heir":  func(_ *localService, r *state.Record) { r.Heir = 2 },
-		"it may run here": func(l *localService, _ *state.Record) { l.possiblyRunning = true },
-		"a report waits":  func(l *localService, _ *state.Record) { l.report.Kind = state.ReportProbed },
+		"it may run here": func(l *localService, _ *state.Record) { l.BeginStart() },
+		"a report waits": func(l *localService, _ *state.Record) {
+			l.QueueReport(state.ReportMsg{Kind: state.ReportProbed})
+		},
 	} {
 		p := newRig(t, 3, web).proc(2)
 		r := p.st.Records["service:web"]
@@ -261,20 +262,21 @@ func TestWork_GuestArrives(t *testing.T) {
 		l, w := p.services.get("vm:guest"), p.st.Records["vm:guest"]
 		w.Flags = api.FlagFrozen
 		if !configured {
-			l.tree, w.Flags = nil, 0
+			w.Flags = 0
+			l.setTree(nil)
 		}
 		p.worker.monitor(l, w)
 		p.services.insertSave()
-		if want := (api.SavedService{Name: l.name, Started: true, Epoch: w.Epoch}); !slices.Equal(p.services.saved,
+		if want := (api.SavedService{Name: l.Name(), Started: true, Epoch: w.Epoch}); !slices.Equal(p.services.saved,
 			[]api.SavedService{want}) {
 			t.Errorf("the next process finds %+v", p.services.saved)
 		}
-		if configured && l.tree.State != resource.Started {
-			t.Errorf("its resource is %v", l.tree.State)
+		if configured && l.Tree().State != resource.Started {
+			t.Errorf("its resource is %v", l.Tree().State)
 		}
-		l.started = false
+		l.Degrade()
 		p.worker.monitor(l, w)
-		if l.started {
+		if l.Started() {
 			t.Error("it has arrived twice")
 		}
 	}
@@ -283,17 +285,17 @@ func TestWork_GuestArrives(t *testing.T) {
 func TestWork_WhichTreeIsUsed(t *testing.T) {
 	t.Parallel()
 	r, p, l, w := owner(t, web)
-	l.tree = nil
-	r.send(1, Check{Service: l.name})
+	l.setTree(nil)
+	r.send(1, Check{Service: l.Name()})
 	r.ask(1, "restart", "web", 0)
 	r.want("1: start web")
 	clear(p.conf.tree)
 	r.ask(1, "restart", "web", 0)
 	r.want("1: stop web", "1: start web")
-	l.tree = nil
+	l.setTree(nil)
 	w.State, w.Task, w.AfterStop, w.Epoch = api.ServiceStopping, state.TaskStop, state.AfterStopRemove, w.Epoch+1
 	p.worker.beginTask(l, w)
-	if l.possiblyRunning {
+	if l.PossiblyRunning() {
 		t.Error("a service without a tree is not stopped")
 	}
 }
@@ -301,19 +303,20 @@ func TestWork_WhichTreeIsUsed(t *testing.T) {
 func TestWork_NothingToCheck(t *testing.T) {
 	t.Parallel()
 	_, p, l, w := owner(t, web)
-	l.tree.Actions, l.checkDueAt = nil, time.Time{}
+	l.Tree().Actions = nil
+	l.EndJob()
 	p.worker.monitor(l, w)
-	if l.job != nil || l.checkDueAt.Before(p.now.Add(time.Hour)) {
-		t.Errorf("the first check is due at %v", l.checkDueAt)
+	if l.job != nil || l.CheckDueAt().Before(p.now.Add(time.Hour)) {
+		t.Errorf("the first check is due at %v", l.CheckDueAt())
 	}
 	p.services.scheduleCheck(l)
-	if l.checkDueAt.Before(p.now.Add(time.Hour)) {
-		t.Errorf("the next check is due at %v", l.checkDueAt)
+	if l.CheckDueAt().Before(p.now.Add(time.Hour)) {
+		t.Errorf("the next check is due at %v", l.CheckDueAt())
 	}
 	_, p, l, _ = owner(t, webWithScripts)
-	l.started = false
-	p.services.check(Check{Service: l.name})
-	if l.checkNow {
+	l.Degrade()
+	p.services.check(Check{Service: l.Name()})
+	if l.CheckRequested() {
 		t.Error("a service that is not started is to be checked")
 	}
 }
@@ -322,8 +325,10 @@ func TestWork_StopsWhatTheStateDoesNotList(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, "")
 	l := r.proc(1).services.get("service:web")
-	l.possiblyRunning, l.tree = true, parse(t, r.confText(1, web)).Set.Tree[0]
-	r.proc(1).services.get("service:gone").report.Kind = state.ReportDone // only a report is left of this one
+	l.BeginStart()
+	l.setTree(parse(t, r.confText(1, web)).Set.Tree[0])
+	// only a report is left of this one
+	r.proc(1).services.get("service:gone").QueueReport(state.ReportMsg{Kind: state.ReportDone})
 	r.send(1, HypervisorWatching(false))
 	r.want("1: stop web")
 }
@@ -333,19 +338,20 @@ func TestWork_StartTakesTheNewestTree(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(l *localService, newest *resource.Node){
 		"":                  func(*localService, *resource.Node) {},
-		"it is stopped":     func(l *localService, _ *resource.Node) { l.possiblyRunning = false },
-		"it had no tree":    func(l *localService, _ *resource.Node) { l.tree = nil },
-		"it has the newest": func(l *localService, newest *resource.Node) { l.tree = newest },
+		"it is stopped":     func(l *localService, _ *resource.Node) { l.setPossiblyRunning(false) },
+		"it had no tree":    func(l *localService, _ *resource.Node) { l.setTree(nil) },
+		"it has the newest": func(l *localService, newest *resource.Node) { l.setTree(newest) },
 	} {
 		r, p, l, w := owner(t, webWithScripts)
 		set := parse(t, r.confText(2, webWithC)).Set
 		resource.Inherit(p.conf.current.Set, set)
 		newest, before := set.Tree[0], *set.Tree[0].Children[0]
-		p.conf.tree[l.name], w.Task = newest, state.TaskStart
+		p.conf.tree[l.Name()], w.Task = newest, state.TaskStart
 		change(l, newest)
 		p.worker.beginTask(l, w)
-		if inherits := !reflect.DeepEqual(before, *newest.Children[0]); l.tree != newest || inherits != (name == "") {
-			t.Errorf("%q: it has the newest tree: %t; that inherits: %t", name, l.tree == newest, inherits)
+		inherits := !reflect.DeepEqual(before, *newest.Children[0])
+		if l.Tree() != newest || inherits != (name == "") {
+			t.Errorf("%q: it has the newest tree: %t; that inherits: %t", name, l.Tree() == newest, inherits)
 		}
 	}
 }
