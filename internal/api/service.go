@@ -203,7 +203,7 @@ const (
 	WaitForResource Obstacle = "resource"
 	// WaitForCheck is a check that finds nothing out. Only the owner knows of it.
 	WaitForCheck Obstacle = "check"
-	// WaitForCondition has a word of require in On.
+	// WaitForCondition says that the service's own attributes rule the nodes out. On has a word of require, if any.
 	WaitForCondition Obstacle = "condition"
 	// WaitForCapacity has no On.
 	WaitForCapacity Obstacle = "capacity"
@@ -228,6 +228,8 @@ type Wait struct {
 	On string `json:"on,omitempty"`
 	// Text has the words of "haobox why".
 	Text string `json:"text"`
+	// Remedy says how to give a node to a service that the placement rules leave without one. Otherwise it is empty.
+	Remedy string `json:"remedy,omitempty"`
 }
 
 // Result is what became of a request, with rgmanager's numbers.

@@ -1785,6 +1785,9 @@ type Wait struct {
 	// On On names the node or service that is waited for, as the obstacle says.
 	On *string `json:"on,omitempty"`
 
+	// Remedy Remedy says how to give a node to a service that the placement rules leave without one. Otherwise it is empty.
+	Remedy *string `json:"remedy,omitempty"`
+
 	// Text Text has the words of "haobox why".
 	Text string `json:"text"`
 }

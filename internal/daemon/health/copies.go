@@ -275,19 +275,11 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 	j.add(x)
 }
 
-// ofRelation is ofWait for the obstacles that come from copies, roles, conditions and capacity.
+// ofRelation is ofWait for the obstacles that come from copies, roles and the order of services.
 func (j *serviceJudge) ofRelation(g api.Service) api.Problem {
 	name, on := shortName(g.ConfiguredName()), g.Wait.On
-	x := api.Problem{Level: api.LevelBad, Kind: KindWaitPlace}
+	x := api.Problem{Level: api.LevelBad}
 	switch g.Wait.For {
-	case api.WaitForCondition:
-		x.Remedy = `make ` + on + ` true for a node, or change the list with "haobox service set ` + name +
-			` require=..."`
-		if strings.HasPrefix(on, "!") && strings.Contains(on, ":") { // It gives way, as somebody wanted it.
-			x.Level = api.LevelBusy
-		}
-	case api.WaitForCapacity:
-		x.Remedy = `make room with "haobox service move" or "haobox service stop", or raise the capacity of a node`
 	case api.WaitForCopy:
 		x.Kind, x.Level = KindWaitDependency, api.LevelBusy
 		x.Remedy = `"haobox why ` + name + `" names the copy`

@@ -52,6 +52,7 @@ func TestCopies(t *testing.T) {
 			stop(p.db, api.WaitForCopy, "CNODE1")
 			stop(p.primary, api.WaitForCondition, "site=east")
 			stop(p.standby, api.WaitForCondition, "site=east")
+			p.primary.Wait.Remedy = "make site=east true for a node"
 		}, "2 wait-place pg@CNODE1, 1 wait-dependency db", "make site=east true"},
 		{"none is eligible", func(p parts) { stop(p.db, api.WaitForPromotable, "CNODE1") },
 			"2 wait-eligible db", "haobox promote db NODE --accept-loss"},

@@ -142,6 +142,7 @@ func TestDisk_BeingAdded(t *testing.T) {
 
 func TestWaits(t *testing.T) {
 	t.Parallel()
+	refused := func(f *Facts) { f.Status.Services[0].Wait.Remedy = "do this" }
 	for _, tc := range []struct {
 		why    api.Obstacle
 		on     string
@@ -166,10 +167,13 @@ func TestWaits(t *testing.T) {
 		{api.WaitForDependency, "service:db", nil, api.LevelBusy, KindWaitDependency, "haobox why db"},
 		{api.WaitForDependency, "service:db", func(f *Facts) { f.Status.Services[1].State = api.ServiceDisabled },
 			api.LevelBad, KindWaitDependency, "haobox service start db"},
-		{api.WaitForStandby, "CNODE2", nil, api.LevelBad, KindWaitPlace, "haobox node standby --off CNODE2"},
-		{api.WaitForExclusive, "CNODE2", nil, api.LevelBad, KindWaitPlace, "make room on CNODE2"},
-		{api.WaitForDomain, "CNODE2", nil, api.LevelBad, KindWaitPlace, "failover domain"},
-		{api.WaitForConfig, "CNODE2", nil, api.LevelBad, KindWaitPlace, "cman_tool version -r"},
+		{api.WaitForStandby, "CNODE2", refused, api.LevelBad, KindWaitPlace, "do this"},
+		{api.WaitForConfig, "CNODE2", refused, api.LevelBad, KindWaitPlace, "do this"},
+		{api.WaitForConfig, "", nil, api.LevelBusy, KindChanging, ""},
+		{api.WaitForCondition, "!site", refused, api.LevelBad, KindWaitPlace, "do this"},
+		{api.WaitForCondition, "!service:db", refused, api.LevelBusy, KindWaitPlace, "do this"},
+		{"of a new rule", "", refused, api.LevelBad, KindWaitPlace, "do this"},
+		{api.WaitForRetry, "", refused, api.LevelBad, KindWaitRetry, "do this"},
 		{api.WaitForRetry, "", nil, api.LevelBad, KindWaitRetry, "haobox service start web"},
 		{api.WaitForCheck, "CNODE1", nil, api.LevelBad, KindUnchecked, "memory of CNODE1"},
 		{api.WaitForAgent, "CNODE1", nil, api.LevelBusy, KindChanging, ""},

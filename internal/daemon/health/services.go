@@ -176,6 +176,9 @@ func (j *serviceJudge) waits(g api.Service, row *ServiceRow) {
 
 // ofWait returns the problem without its text.
 func (j *serviceJudge) ofWait(g api.Service) api.Problem {
+	if g.Wait.Remedy != "" {
+		return ofPlacement(g.Wait)
+	}
 	name, on := shortName(g.Name), shortName(g.Wait.On)
 	bad := func(kind api.ProblemKind, remedy string) api.Problem {
 		return api.Problem{Level: api.LevelBad, Kind: kind, Remedy: remedy}
@@ -204,31 +207,30 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 			}
 		}
 		return bad(KindWaitDependency, `"haobox service start `+on+`" starts both`)
-	case api.WaitForStandby:
-		return bad(KindWaitPlace, `"haobox node standby --off `+on+`" gives it a node`)
-	case api.WaitForExclusive:
-		return bad(KindWaitPlace, `make room on `+on+`: "haobox service move" or "haobox service stop"`)
-	case api.WaitForDomain:
-		if on == "" {
-			return bad(KindWaitPlace, "add a node to its failover domain")
-		}
-		return bad(KindWaitPlace, startCluster(on)+", or add a node to its failover domain")
 	case api.WaitForConfig:
-		if on == "" {
-			return api.Problem{Level: api.LevelBusy, Kind: KindChanging}
-		}
-		return bad(KindWaitPlace, `"cman_tool version -r" gives `+on+" the configuration")
+		return api.Problem{Level: api.LevelBusy, Kind: KindChanging}
 	case api.WaitForRetry:
 		return bad(KindWaitRetry, `repair the cause, then "haobox service start `+name+`" tries at once`)
 	case api.WaitForRepair:
 		return bad(KindServiceDown, `"haobox why `+name+`" tells what failed`)
 	case api.WaitForCheck:
 		return bad(KindUnchecked, "look at the processes, descriptors and memory of "+on)
-	case api.WaitForCondition, api.WaitForCapacity, api.WaitForCopy, api.WaitForService, api.WaitForPromotable,
-		api.WaitForDecision, api.WaitForVacancy:
+	case api.WaitForCopy, api.WaitForService, api.WaitForPromotable, api.WaitForDecision, api.WaitForVacancy:
 		return j.ofRelation(g)
 	}
 	return j.ofWork(g)
+}
+
+// ofPlacement judges a service that no node may run. The remedy comes from the scheduler's table of verdicts.
+func ofPlacement(w api.Wait) api.Problem {
+	x := api.Problem{Level: api.LevelBad, Kind: KindWaitPlace, Remedy: w.Remedy}
+	switch {
+	case w.For == api.WaitForRetry:
+		x.Kind = KindWaitRetry
+	case w.For == api.WaitForCondition && strings.HasPrefix(w.On, "!") && strings.Contains(w.On, ":"):
+		x.Level = api.LevelBusy // It gives way to another service, as somebody wanted it.
+	}
+	return x
 }
 
 // ofAbsent judges the wait for a node whose rgmanager is not a working member.

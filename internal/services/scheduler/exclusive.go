@@ -1,6 +1,9 @@
 package scheduler
 
-import "github.com/haobox/haobox/internal/cluster"
+import (
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
 
 // exclusiveBonus is added to the score of an empty node for an exclusive service, as in rgmanager.
 const exclusiveBonus = 2
@@ -31,7 +34,7 @@ func keepExclusiveAlone(p *planner, s *Service, out *Placement) {
 }
 
 // Occupied reports whether only an exclusive service, this one or another, rules the node out.
-func (c Candidate) Occupied() bool { return c.Verdict == ExclusiveThere || c.Verdict == NotEmpty }
+func (c Candidate) Occupied() bool { return c.Verdict.Row().Obstacle == api.WaitForExclusive }
 
 // HasRoom reports whether a service keeps to that rule on a node. It asks no other
 // rule: it is for an heir that has begun to start the service already.

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -34,94 +35,23 @@ type Candidate struct {
 	Condition uint8 `json:"condition,omitempty"`
 }
 
-// Verdict says why a node was or was not taken for a service.
-type Verdict uint8
-
-// The verdicts. Their numbers are in the replicated history, so a new one goes to the end.
-const (
-	Fits Verdict = iota
-	NotMember
-	NotQuorate
-	NodeLeaving
-	OtherConfig
-	NotInDomain
-	ExclusiveThere
-	NotEmpty
-	TriedBefore
-	LowerPriority
-	BusierNode
-	OnStandby
-	OtherCopy
-	ConditionFalse
-	MustGiveWay
-	NotPromotable
-	NoRoom
-	LessPreferred
-	LowerScore
-	LessPreferredAtStart
-	WorseForOthers
-	FencedTwice
-	NotReady
-)
-
-var verdictTexts = [...]string{
-	Fits:           "chosen",
-	NotMember:      "rgmanager is not running there",
-	NotQuorate:     "no quorum there",
-	NodeLeaving:    "is shutting down",
-	OtherConfig:    "has another configuration",
-	NotInDomain:    "not in the restricted failover domain",
-	ExclusiveThere: "runs an exclusive service",
-	NotEmpty:       "runs services, and this one is exclusive",
-	TriedBefore:    "was tried already",
-	LowerPriority:  "is less preferred by the failover domain",
-	BusierNode:     "same preference, but it already runs more services or has a lower ID",
-	OnStandby:      "is on standby",
-
-	OtherCopy:            "has a copy of its own",
-	ConditionFalse:       "does not meet the condition",
-	MustGiveWay:          "runs a service that would have to give way",
-	NotPromotable:        "has a copy that is not eligible for the promotion",
-	NoRoom:               "has too little capacity left",
-	LessPreferred:        "does not meet the preference",
-	LowerScore:           "has a lower promotion score",
-	LessPreferredAtStart: "does not meet the preference for a start",
-	WorseForOthers:       "is worse for the services that name this one",
-	FencedTwice:          "was fenced for it twice within an hour",
-	NotReady:             "lacks something that the service needs",
-}
-
-// String returns the verdict as a phrase about a node, or "?" for one of a later release.
-func (v Verdict) String() string {
-	if int(v) < len(verdictTexts) {
-		return verdictTexts[v]
-	}
-	return "?"
-}
-
 // Eligible reports whether the node may run the service, even if another one is better.
-func (c Candidate) Eligible() bool {
-	switch c.Verdict {
-	case Fits, NotReady, LessPreferred, LowerScore, LessPreferredAtStart, LowerPriority, WorseForOthers, BusierNode:
-		return true
-	}
-	return false
-}
+func (c Candidate) Eligible() bool { return c.Verdict.Row().Results.Strict == api.ResultOK }
 
 // refuse rules the node out.
 func (c *Candidate) refuse(why Verdict) { c.Score, c.Verdict = 0, why }
 
 // Refusal returns why a node must not run the service, or Fits if it may.
 func (p *Placement) Refusal(id cluster.NodeID) Verdict {
-	c := p.candidate(id)
+	c := p.Candidate(id)
 	if c.Eligible() {
 		return Fits
 	}
 	return c.Verdict
 }
 
-// candidate returns the verdict on a node. A node that the plan did not know is not a member.
-func (p *Placement) candidate(id cluster.NodeID) Candidate {
+// Candidate returns the verdict on a node. A node that the plan did not know is not a member.
+func (p *Placement) Candidate(id cluster.NodeID) Candidate {
 	i := slices.IndexFunc(p.Candidates, func(c Candidate) bool { return c.Node == id })
 	if i < 0 {
 		return Candidate{Node: id, Verdict: NotMember}

@@ -4,15 +4,13 @@
 // what runs already go in; a placement for each service comes out, with a verdict on every
 // node. The package keeps no state, and starts nothing.
 //
-// Each rule has a file of its own. They apply in this order:
+// The table in verdict.go says what each verdict means for requests and for status. The rules apply in this order:
 //
 //	depend.go         a service waits for the service that it needs
 //	membership.go     a node must be a working member with quorum
 //	standby.go        a node on standby gets no services
 //	configuration.go  a node must have the current cluster.conf
-//	tried.go          a node where the service has just failed is left out
-//	copy.go           a copy runs only on its own node
-//	barred.go         a node that was fenced repeatedly because of the service is left out
+//	verdict.go        the rules that need only the service and the node, such as "it has just failed there"
 //	domain.go         the failover domain refuses nodes, and scores the others
 //	exclusive.go      an exclusive service runs alone
 //	condition.go      the conditions of require must hold
@@ -28,7 +26,7 @@
 //	heir.go           an heir stays unless another node has a better score
 //	preferred.go      a node that somebody asked for wins if it may run the service
 //
-// A rule is listed in nodeRules or serviceRules (docs/adr/0078); docs/architecture.md has the steps to add one.
+// A rule is in that table, in nodeRules or in serviceRules; docs/architecture.md has the steps to add one.
 // All nodes must choose alike, also during an update, so first read "Change a protocol or
 // a decision" in CONTRIBUTING.md.
 package scheduler
@@ -102,7 +100,7 @@ type serviceRule func(*planner, *Service, *Placement)
 var (
 	nodeRules    = []nodeRule{checkMembership, checkStandby, checkConfiguration}
 	serviceRules = []serviceRule{
-		refuseTried, tieCopy, refuseBarred, scoreByDomain, keepExclusiveAlone, // which nodes may run it
+		refuseByRows, scoreByDomain, keepExclusiveAlone, // which nodes may run it
 		rateNodes, refuseUnmet, refuseNotPromotable, refuseFull,
 		rankByReadiness, rankByPrefer, rankByPromotionScore, rankByPreferAtStart, // which of them is the best
 		rankByScore, rankByPriority, rankByDependents, rankByLoad,

@@ -148,15 +148,6 @@ func TestPlacement_Refusal(t *testing.T) {
 	}
 }
 
-// A later release may send a verdict that this one does not know.
-func TestVerdict_String(t *testing.T) {
-	t.Parallel()
-	last, next := NotReady.String(), (NotReady + 1).String()
-	if last == "?" || next != "?" {
-		t.Errorf("%q, %q", last, next)
-	}
-}
-
 func drawNodes(t *rapid.T) []Node {
 	nodes := healthy(rapid.IntRange(1, 5).Draw(t, "nodes"))
 	for i := range nodes {
@@ -238,7 +229,7 @@ func TestPlan_Properties(t *testing.T) {
 
 // checkBest fails if another node is better than the chosen one, without a reason to prefer that one.
 func checkBest(t *rapid.T, s Service, p Placement) {
-	chosen := p.candidate(p.Node)
+	chosen := p.Candidate(p.Node)
 	for _, c := range p.Candidates {
 		lighter := c.Score == chosen.Score && c.Running < chosen.Running && p.Node != s.Heir
 		if p.Node != s.Preferred && (c.Score > chosen.Score || lighter) {

@@ -111,7 +111,6 @@ func (pl *Placer) shouldFailBack(r *Record, id cluster.NodeID) bool {
 // WaitForPlace says why no node may run a service. Of the nodes that the failover domain
 // allows, it names the one that is the easiest to make fit.
 func (pl *Placer) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
-	w, verdicts := api.Wait{For: api.WaitForDomain}, []string{}
 	domain, p := pl.configured(r, assumptions{}).Domain, pl.PolicyOf(r)
 	if p.CopyOn != 0 {
 		all = slices.DeleteFunc(slices.Clone(all), func(c scheduler.Candidate) bool { return c.Node != p.CopyOn })
@@ -119,39 +118,48 @@ func (pl *Placer) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 	if pl.promotion.lacksPromotable(r, all) {
 		return pl.promotion.waitForPromotable(r)
 	}
+	easiest, verdicts := scheduler.Candidate{Verdict: scheduler.NotInDomain}, []string{}
 	for _, c := range all {
 		if !domain.Allows(c.Node) {
 			continue
 		}
-		name, condition := pl.NodeName(c.Node), pl.conditionOf(r.Name, c)
-		verdicts = append(verdicts, strings.TrimSpace(name+": "+c.Verdict.String()+" "+condition))
-		if w.For == api.WaitForStandby {
-			continue // nothing is easier to end
-		}
-		switch {
-		case c.Verdict == scheduler.OnStandby:
-			w.For, w.On = api.WaitForStandby, name
-		case c.Verdict == scheduler.OtherConfig:
-			w.For, w.On = api.WaitForConfig, name
-		case c.Verdict == scheduler.FencedTwice:
-			w.For, w.On = api.WaitForRetry, ""
-		case c.Occupied():
-			w.For, w.On = api.WaitForExclusive, name
-		case pl.relations.copies[condition] != nil:
-			w.For, w.On = api.WaitForCopy, name
-		case condition != "":
-			w.For, w.On = api.WaitForCondition, condition
-		case c.Verdict == scheduler.NoRoom:
-			w.For, w.On = api.WaitForCapacity, ""
-		case w.For == api.WaitForDomain && w.On == "":
-			w.On = name
+		verdicts = append(verdicts, pl.NodeName(c.Node)+": "+pl.verdictText(r, c))
+		// Nothing is easier to end than standby, and nothing is harder than to bring a node back.
+		if easiest.Node == 0 ||
+			easiest.Verdict.Row().Obstacle != api.WaitForStandby && c.Verdict.Row().Obstacle != api.WaitForDomain {
+			easiest = c
 		}
 	}
 	if len(verdicts) < len(all) {
 		verdicts = append(verdicts, "the others: "+scheduler.NotInDomain.String())
 	}
-	w.Text = "no node may run it (" + strings.Join(verdicts, "; ") + ")"
-	return w
+	text := "no node may run it (" + strings.Join(verdicts, "; ") + ")"
+	row, words := easiest.Verdict.Row(), pl.words(r, easiest)
+	if pl.relations.copies[words.Condition] != nil { // The remedy depends on the state of that copy.
+		return api.Wait{For: api.WaitForCopy, On: words.Node, Text: text}
+	}
+	return api.Wait{For: row.Obstacle, On: row.On.Fill(words), Text: text, Remedy: row.Remedy.Fill(words)}
+}
+
+// verdictText returns a verdict with the condition that it is about.
+func (pl *Placer) verdictText(r *Record, c scheduler.Candidate) string {
+	return strings.TrimSpace(c.Verdict.String() + " " + pl.conditionOf(r.Name, c))
+}
+
+// words returns what the texts in the row of a verdict may name.
+func (pl *Placer) words(r *Record, c scheduler.Candidate) scheduler.Words {
+	p := pl.PolicyOf(r)
+	var members []cluster.NodeID
+	if d := pl.Policy.Domain(p.Domain); d != nil {
+		for _, n := range d.Nodes {
+			members = append(members, n.ID)
+		}
+	}
+	return scheduler.Words{
+		Service: r.shortName(), Base: strings.TrimPrefix(p.BaseName(), "service:"),
+		Node: pl.NodeName(c.Node), Members: pl.NodeNames(members),
+		Verdict: pl.verdictText(r, c), Condition: pl.conditionOf(r.Name, c),
+	}
 }
 
 // StrandedByLossOf says which service would stay down if a node failed now and was fenced, or returns "".
@@ -215,12 +223,7 @@ func (pl *Placer) planLoss(lost cluster.NodeID) (records []*Record, placements [
 // promotion scores speak for another.
 func (pl *Placer) placeAgain(r *Record) scheduler.Placement {
 	placement := pl.Place(r, 0)
-	last := slices.IndexFunc(placement.Candidates, func(c scheduler.Candidate) bool { return c.Node == r.LastOwner })
-	if !pl.PolicyOf(r).Ordered || last < 0 {
-		return placement
-	}
-	switch placement.Candidates[last].Verdict {
-	case scheduler.LowerPriority, scheduler.WorseForOthers, scheduler.BusierNode, scheduler.Fits:
+	if pl.PolicyOf(r).Ordered && placement.Candidate(r.LastOwner).Verdict.Row().Minor {
 		return pl.Place(r, r.LastOwner)
 	}
 	return placement

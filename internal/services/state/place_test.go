@@ -25,6 +25,23 @@ func TestPlace_Wait(t *testing.T) {
 	})
 }
 
+func TestPlace_Remedy(t *testing.T) {
+	checkAnswers(t, func(w *world) any {
+		return w.st.Placer.WaitForPlace(w.web, w.st.Placer.Place(w.web, 0).Candidates).Remedy
+	}, []rule{
+		{"an empty domain", onlyOn(), "add a node to its failover domain"},
+		{"an absent node", story(onlyOn(2), notJoined(2)),
+			`run "haobox node start lnx2", or add a node to its failover domain`},
+		{"standby", story(onlyOn(2), onStandby(2)), `"haobox node standby --off lnx2" gives it a node`},
+		{"a configuration", story(onlyOn(2), outdated(2)), `"cman_tool version -r" gives lnx2 the configuration`},
+		{"a ban", story(onlyOn(2), barredFrom(2)), `repair the cause, then "haobox service start web" tries at once`},
+		{"an exclusive service", story(onlyOn(2), another("db", 2, isExclusive)),
+			`make room on lnx2: "haobox service move" or "haobox service stop"`},
+		{"a condition", relates(Relations{Require: beside("db")}),
+			`make service:db true for a node, or change the list with "haobox service set web require=..."`},
+	})
+}
+
 func TestPlace_WaitNamesEachNode(t *testing.T) {
 	checkAnswers(t, func(w *world) any {
 		w.standby(1, 2, 3)

@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
@@ -65,34 +64,17 @@ func (pl *Placer) targetRefusal(r *Record, id cluster.NodeID) (res api.Result, r
 	service := pl.schedulerService(r)
 	service.Barred, service.Tried = nil, nil
 	placement := scheduler.Place(pl.schedulerNodes(), service, pl.running())
-	name, node := r.shortName(), pl.NodeName(id)
-	switch verdict := placement.Refusal(id); verdict {
-	case scheduler.Fits:
-		return api.ResultOK, ""
-	case scheduler.OnStandby:
-		return api.ResultNoNode, fmt.Sprintf(`%s is on standby; run "haobox node standby --off %[1]s" first`, node)
-	case scheduler.NotMember, scheduler.NotQuorate, scheduler.NodeLeaving, scheduler.OtherConfig:
-		return api.ResultNoNode, fmt.Sprintf(`%s takes no services now (%v); see "haobox status"`, node, verdict)
-	case scheduler.NotInDomain:
-		var allowed []cluster.NodeID
-		for _, n := range service.Domain.Nodes {
-			allowed = append(allowed, n.ID)
-		}
-		return api.ResultDepend, fmt.Sprintf(`%s may run only on %s; "haobox service set %[1]s --prefer" changes that`,
-			name, pl.NodeNames(allowed))
-	case scheduler.ExclusiveThere:
-		if o := pl.displaceable(r); o != nil && o.Owner == id && r.Owner == 0 && placement.Node == 0 {
+	c := placement.Candidate(id)
+	if c.Verdict == scheduler.ExclusiveThere && r.Owner == 0 && placement.Node == 0 {
+		if o := pl.displaceable(r); o != nil && o.Owner == id {
 			return api.ResultOK, "" // The start makes room on that very node.
 		}
-	case scheduler.NotPromotable:
-		if why := pl.dataRefusal(r, id); why != "" {
-			return api.ResultDepend, why
-		}
 	}
-	all := placement.Candidates
-	c := all[slices.IndexFunc(all, func(c scheduler.Candidate) bool { return c.Node == id })]
-	why := strings.TrimSpace(c.Verdict.String() + " " + pl.conditionOf(r.Name, c))
-	return api.ResultDepend, fmt.Sprintf(`%s %s; choose another node, or see "haobox why %s"`, node, why, name)
+	if c.Verdict == scheduler.NotPromotable {
+		reason = pl.dataRefusal(r, id)
+	}
+	row := c.Verdict.Row()
+	return row.Results.Strict, cmp.Or(reason, row.Reason.Fill(pl.words(r, c)))
 }
 
 // dataRefusal says why the copy of a database on a node cannot be promoted, or returns "" if no details are known.

@@ -300,13 +300,13 @@ func (rq *requests) enable(r *Record, from requester, q Enable) (api.Result, boo
 	}
 	placement := rq.placer.Place(r, target)
 	if target != 0 {
-		switch placement.Refusal(target) {
-		case scheduler.NotInDomain:
-			return api.ResultFail, true
-		case scheduler.NotMember, scheduler.NotQuorate, scheduler.NodeLeaving:
-			if q.Node != 0 {
-				return api.ResultNoNode, true
-			}
+		results := placement.Refusal(target).Row().Results
+		res := results.Enable
+		if q.Node == 0 {
+			res = results.EnableHere
+		}
+		if res != api.ResultOK {
+			return res, true
 		}
 	}
 	if placement.Node == 0 {
@@ -415,10 +415,8 @@ func (rq *requests) serveRelocate(r *Record, from requester, q Relocate) (api.Re
 	target := q.Node
 	if target != 0 {
 		refusal := rq.placer.refusal(r, target)
-		switch refusal {
-		case scheduler.ExclusiveThere, scheduler.NotEmpty, scheduler.ConditionFalse, scheduler.NotPromotable,
-			scheduler.NoRoom:
-			return api.ResultDepend, true
+		if res := refusal.Row().Results.Relocate; res != api.ResultOK {
+			return res, true
 		}
 		if refusal != scheduler.Fits {
 			target = 0

@@ -1,0 +1,216 @@
+package scheduler
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// Verdict says why a node was or was not taken for a service.
+type Verdict uint8
+
+// These are the verdicts. Each has a row in verdicts. Their numbers are in the replicated history, so a new one goes
+// to the end.
+const (
+	Fits Verdict = iota
+	NotMember
+	NotQuorate
+	NodeLeaving
+	OtherConfig
+	NotInDomain
+	ExclusiveThere
+	NotEmpty
+	TriedBefore
+	LowerPriority
+	BusierNode
+	OnStandby
+	OtherCopy
+	ConditionFalse
+	MustGiveWay
+	NotPromotable
+	NoRoom
+	LessPreferred
+	LowerScore
+	LessPreferredAtStart
+	WorseForOthers
+	FencedTwice
+	NotReady
+	verdictCount
+)
+
+// Row says what a verdict means for the scheduler, for requests and for status. A verdict that only ranks nodes has
+// nothing but Text and Minor.
+type Row struct {
+	// Text is a phrase about the node, which "haobox why" prints.
+	Text string
+	// Minor says that the verdict is no reason for a service with depend_mode="ordered" to leave its last node.
+	Minor bool
+	// refuses is the rule itself, if it needs only the service and the node. Other rules are in serviceRules.
+	refuses func(*Service, *Node) bool
+	// Results are the answers to requests for the node, and Reason explains Results.Strict.
+	Results Results
+	Reason  Template
+	// Obstacle, On and Remedy make the api.Wait of a service that has no other node. On may be "".
+	Obstacle   api.Obstacle
+	On, Remedy Template
+}
+
+// Results has the answer to each kind of request for a refused node. With api.ResultOK, another node is taken.
+type Results struct {
+	// Strict answers a request that names the node and is not lenient. It is never api.ResultOK for a refused node.
+	Strict api.Result
+	// Relocate and Enable answer clusvcadm and event scripts when they name the node.
+	Relocate, Enable api.Result
+	// EnableHere answers a request to enable that comes from the node, and names none.
+	EnableHere api.Result
+}
+
+// These are the values that several rows share.
+const (
+	elsewhere = api.ResultOK
+
+	takesNone     Template = `{node} takes no services now ({verdict}); see "haobox status"`
+	chooseAnother Template = `{node} {verdict}; choose another node, or see "haobox why {service}"`
+	startNode     Template = `run "haobox node start {node}", or add a node to its failover domain`
+	makeRoom      Template = `make room on {node}: "haobox service move" or "haobox service stop"`
+)
+
+var verdicts = [verdictCount]Row{
+	Fits:                 {Text: "chosen", Minor: true},
+	NotReady:             {Text: "lacks something that the service needs"},
+	LessPreferred:        {Text: "does not meet the preference"},
+	LowerScore:           {Text: "has a lower promotion score"},
+	LessPreferredAtStart: {Text: "does not meet the preference for a start"},
+	LowerPriority:        {Text: "is less preferred by the failover domain", Minor: true},
+	WorseForOthers:       {Text: "is worse for the services that name this one", Minor: true},
+	BusierNode:           {Text: "same preference, but it already runs more services or has a lower ID", Minor: true},
+
+	NotMember: {
+		Text:    "rgmanager is not running there",
+		Results: Results{api.ResultNoNode, elsewhere, api.ResultNoNode, elsewhere}, Reason: takesNone,
+		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
+	},
+	NotQuorate: {
+		Text:    "no quorum there",
+		Results: Results{api.ResultNoNode, elsewhere, api.ResultNoNode, elsewhere}, Reason: takesNone,
+		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
+	},
+	NodeLeaving: {
+		Text:    "is shutting down",
+		Results: Results{api.ResultNoNode, elsewhere, api.ResultNoNode, elsewhere}, Reason: takesNone,
+		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
+	},
+	OnStandby: {
+		Text:     "is on standby",
+		Results:  Results{api.ResultNoNode, elsewhere, elsewhere, elsewhere},
+		Reason:   `{node} is on standby; run "haobox node standby --off {node}" first`,
+		Obstacle: api.WaitForStandby, On: "{node}", Remedy: `"haobox node standby --off {node}" gives it a node`,
+	},
+	OtherConfig: {
+		Text:    "has another configuration",
+		Results: Results{api.ResultNoNode, elsewhere, elsewhere, elsewhere}, Reason: takesNone,
+		Obstacle: api.WaitForConfig, On: "{node}", Remedy: `"cman_tool version -r" gives {node} the configuration`,
+	},
+	TriedBefore: {
+		Text:    "was tried already",
+		refuses: func(s *Service, n *Node) bool { return slices.Contains(s.Tried, n.ID) },
+		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
+		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
+	},
+	OtherCopy: {
+		Text:    "has a copy of its own",
+		refuses: func(s *Service, n *Node) bool { return s.Only != 0 && n.ID != s.Only },
+		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
+		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
+	},
+	FencedTwice: {
+		Text:    "was fenced for it twice within an hour",
+		refuses: func(s *Service, n *Node) bool { return slices.Contains(s.Barred, n.ID) },
+		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
+		Obstacle: api.WaitForRetry, Remedy: `repair the cause, then "haobox service start {service}" tries at once`,
+	},
+	NotInDomain: {
+		Text:     "not in the restricted failover domain",
+		Results:  Results{api.ResultDepend, elsewhere, api.ResultFail, api.ResultFail},
+		Reason:   `{service} may run only on {members}; "haobox service set {service} --prefer" changes that`,
+		Obstacle: api.WaitForDomain, Remedy: "add a node to its failover domain",
+	},
+	ExclusiveThere: {
+		Text:    "runs an exclusive service",
+		Results: Results{api.ResultDepend, api.ResultDepend, elsewhere, elsewhere}, Reason: chooseAnother,
+		Obstacle: api.WaitForExclusive, On: "{node}", Remedy: makeRoom,
+	},
+	NotEmpty: {
+		Text:    "runs services, and this one is exclusive",
+		Results: Results{api.ResultDepend, api.ResultDepend, elsewhere, elsewhere}, Reason: chooseAnother,
+		Obstacle: api.WaitForExclusive, On: "{node}", Remedy: makeRoom,
+	},
+	ConditionFalse: {
+		Text:    "does not meet the condition",
+		Results: Results{api.ResultDepend, api.ResultDepend, elsewhere, elsewhere}, Reason: chooseAnother,
+		Obstacle: api.WaitForCondition, On: "{condition}",
+		Remedy: `make {condition} true for a node, or change the list with "haobox service set {base} require=..."`,
+	},
+	MustGiveWay: {
+		Text:    "runs a service that would have to give way",
+		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
+		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
+	},
+	NotPromotable: {
+		Text:    "has a copy that is not eligible for the promotion",
+		Results: Results{api.ResultDepend, api.ResultDepend, elsewhere, elsewhere}, Reason: chooseAnother,
+		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
+	},
+	NoRoom: {
+		Text:    "has too little capacity left",
+		Results: Results{api.ResultDepend, api.ResultDepend, elsewhere, elsewhere}, Reason: chooseAnother,
+		Obstacle: api.WaitForCapacity,
+		Remedy:   `make room with "haobox service move" or "haobox service stop", or raise the capacity of a node`,
+	},
+}
+
+// Row returns the row of the verdict. One of a later release refuses the node, and has the text "?".
+func (v Verdict) Row() Row {
+	if v >= verdictCount {
+		return Row{Text: "?", Results: Results{Strict: api.ResultDepend}}
+	}
+	return verdicts[v]
+}
+
+// String returns the verdict as a phrase about a node.
+func (v Verdict) String() string { return v.Row().Text }
+
+// refuseByRows applies the rules that are written in the table, in the order of the verdicts' numbers.
+func refuseByRows(p *planner, s *Service, out *Placement) {
+	for v := range verdictCount {
+		refuses := verdicts[v].refuses
+		if refuses == nil {
+			continue
+		}
+		for i, c := range out.remaining() {
+			if refuses(s, &p.nodes[i]) {
+				c.refuse(v)
+			}
+		}
+	}
+}
+
+// Template is a text that names fields of Words in lower case and in braces, such as {node}.
+type Template string
+
+// Words are what a Template may say about a verdict. Names are as a person types them.
+type Words struct {
+	// Service is the name of the service or copy, and Base its name in cluster.conf.
+	Service, Base string
+	// Node is the name of the node. Members lists the nodes of the service's failover domain.
+	Node, Members string
+	// Verdict is Row.Text and Condition. That is the condition that the verdict is about, or "".
+	Verdict, Condition string
+}
+
+// Fill returns the text with the words put in.
+func (t Template) Fill(w Words) string {
+	return strings.NewReplacer("{service}", w.Service, "{base}", w.Base, "{node}", w.Node, "{members}", w.Members,
+		"{verdict}", w.Verdict, "{condition}", w.Condition).Replace(string(t))
+}
