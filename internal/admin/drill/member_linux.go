@@ -15,8 +15,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// killTopic carries an api.KillRequest over the members' channel. Its value is that of release 0.1.0.
-const killTopic = "strike"
+// killTopic carries an api.KillRequest over the members' channel.
+const killTopic = "kill"
 
 // Member is this node's part in the drills of the cluster. fenced runs it.
 type Member struct{}

@@ -23,16 +23,15 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Group is the group of the members' channel.
-const Group = "haobox:channel"
+// Group is the group of the members' channel. Its number is the version of the messages. A node with another version
+// is not in the group, so it gets no request, and the asker reports ErrNoAnswer without waiting for it.
+const Group = "haobox:channel:2"
 
 const (
 	// Limit bounds the work on one request: reading and writing some small files, on a busy machine.
 	Limit = 30 * time.Second
 	// answerMargin is how much longer than Limit a member may take to answer. Our choice.
 	answerMargin = 10 * time.Second
-	// format is the version of the messages. Others are ignored.
-	format = 1
 
 	// MaxPayload is the largest request or reply in bytes. It is that of a cluster.conf.
 	MaxPayload = 8 << 20
@@ -46,7 +45,7 @@ const (
 // The reasons why a node has no reply.
 var (
 	ErrNotMember = cluster.ErrNotMember
-	ErrNoAnswer  = errors.New("no answer: fenced must run there, of this release of haobox")
+	ErrNoAnswer  = errors.New("no answer: its fenced is not running, or is of an incompatible release of haobox")
 	// ErrOtherSecret means that the two nodes could not prove themselves to each other.
 	ErrOtherSecret = errors.New(
 		"it has another key than this node, or without a key other passwords in its running cluster.conf")
@@ -66,7 +65,7 @@ type Handler func(ctx context.Context, from string, payload []byte) ([]byte, err
 type kind int
 
 const (
-	kindHello   kind = iota + 1 // the asker's public keys
+	kindHello   kind = iota + 1 // the asker's public key
 	kindWelcome                 // a public key that serves for one request
 	kindRequest
 	kindReply // without Body: the request could not be opened
@@ -74,12 +73,9 @@ const (
 
 // envelope is a message of Group. Whoever has corosync's key, which may be public, can read and forge it.
 type envelope struct {
-	Format int  `json:"format"`
-	Kind   kind `json:"kind"`
-	// Asker is the X25519 key of who asks. It names the exchange.
-	Asker []byte `json:"asker"`
-	// P256 is the other key that a hello offers. Release 0.1.0 neither sends nor reads it.
-	P256   []byte `json:"p256,omitempty"`
+	Kind kind `json:"kind"`
+	// Asker is the public key of who asks. It names the exchange.
+	Asker  []byte `json:"asker"`
 	Public []byte `json:"public,omitempty"`
 	// Keys has the key of a request's Body, sealed for each node.
 	Keys map[cluster.NodeID][]byte `json:"keys,omitempty"`
@@ -87,13 +83,12 @@ type envelope struct {
 }
 
 func (m envelope) bytes() []byte {
-	m.Format = format
 	b, _ := json.Marshal(m) // cannot fail: numbers and bytes
 	return b
 }
 
 func decodeEnvelope(b []byte) (m envelope, ok bool) {
-	if len(b) > maxEnvelope || json.Unmarshal(b, &m) != nil || m.Format != format || len(m.Asker) != x25519Size {
+	if len(b) > maxEnvelope || json.Unmarshal(b, &m) != nil || len(m.Asker) != publicKeySize {
 		return envelope{}, false
 	}
 	return m, true
@@ -162,18 +157,15 @@ type server struct {
 // exchange waits for its request.
 type exchange struct {
 	asker []byte
-	// public is the key that was chosen from the asker's offer.
-	public []byte
-	own    *ecdh.PrivateKey
+	own   *ecdh.PrivateKey
 }
 
 func (s *server) welcome(g cluster.Group, hello envelope) {
-	public := choose(hello.P256, hello.Asker)
-	own, err := answerKey(public)
+	own, err := newEphemeralKey()
 	if err != nil {
 		return
 	}
-	s.open = append(s.open[max(0, len(s.open)-maxOpen+1):], exchange{hello.Asker, public, own})
+	s.open = append(s.open[max(0, len(s.open)-maxOpen+1):], exchange{hello.Asker, own})
 	// fails with the engine only
 	_ = g.Send(envelope{Kind: kindWelcome, Asker: hello.Asker, Public: own.PublicKey().Bytes()}.bytes())
 }
@@ -207,7 +199,7 @@ func unseal(salt []byte, conf *config.Config, x exchange, from, self cluster.Nod
 	if salt == nil {
 		return nil, nil, localnode.ErrNoSecret
 	}
-	a, err := sharedCipher(x.own, x.public, salt, binding(conf, from, self, m.Asker, x.own.PublicKey().Bytes()))
+	a, err := sharedCipher(x.own, x.asker, salt, binding(conf, from, self, m.Asker, x.own.PublicKey().Bytes()))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -298,7 +290,7 @@ type asker struct {
 }
 
 func (t *asker) tell(ctx context.Context, e cluster.Engine, body []byte) error {
-	own, err := newEphemeralKeys()
+	own, err := newEphemeralKey()
 	if err != nil {
 		return err
 	}
@@ -313,23 +305,17 @@ func (t *asker) tell(ctx context.Context, e cluster.Engine, body []byte) error {
 		return err
 	}
 	defer t.caller.Close()
-	p256, public := own.offer()
+	public := own.PublicKey().Bytes()
 	request := envelope{
 		Kind: kindRequest, Asker: public, Keys: map[cluster.NodeID][]byte{}, Body: all.Seal(nil, nil, body, nil),
 	}
 	ciphers := map[cluster.Member]cipher.AEAD{}
-	unanswered := func(x cluster.Member) bool {
-		r := t.replies[x.Node]
-		return r != nil && request.Keys[x.Node] == nil && !errors.Is(r.Err, errOldCurve)
-	}
-	hello := envelope{Kind: kindHello, Asker: public, P256: p256}
+	unanswered := func(x cluster.Member) bool { return t.replies[x.Node] != nil && request.Keys[x.Node] == nil }
+	hello := envelope{Kind: kindHello, Asker: public}
 	err = t.round(ctx, hello, unanswered, func(from cluster.Member, m envelope) {
-		a, err := own.cipher(m.Public, t.salt, binding(t.conf, t.caller.Self().Node, from.Node, public, m.Public))
-		switch {
-		case err == nil:
+		info := binding(t.conf, t.caller.Self().Node, from.Node, public, m.Public)
+		if a, err := sharedCipher(own, m.Public, t.salt, info); err == nil {
 			ciphers[from], request.Keys[from.Node] = a, a.Seal(nil, nil, key, []byte(asRequest))
-		case errors.Is(err, errOldCurve):
-			t.replies[from.Node].Err = err
 		}
 	})
 	if err != nil || len(ciphers) == 0 {

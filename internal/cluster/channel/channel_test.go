@@ -203,9 +203,9 @@ func TestHasSecret(t *testing.T) {
 
 // FuzzEnvelope: what others send into the group of the channel.
 func FuzzEnvelope(f *testing.F) {
-	f.Add(envelope{Kind: kindRequest, Asker: make([]byte, 32), Keys: map[cluster.NodeID][]byte{2: {1}},
+	f.Add(envelope{Kind: kindRequest, Asker: make([]byte, publicKeySize), Keys: map[cluster.NodeID][]byte{2: {1}},
 		Body: []byte("a\x00b")}.bytes())
-	f.Add([]byte(`{"format":1,"kind":-1,"asker":""}`))
+	f.Add([]byte(`{"kind":-1,"asker":""}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, ok := decodeEnvelope(b)
 		if !ok {

@@ -18,7 +18,8 @@ import (
 // KeyGroup is where members get a new key for corosync. What corosync sends may
 // be plain text or encrypted with a public key, so the key is encrypted for each
 // member (ECDH, mixed with the cluster's Secret): who lacks that neither learns a key nor sets one.
-const KeyGroup = "haobox:key"
+// Its number is the version of the messages, as in Group.
+const KeyGroup = "haobox:key:2"
 
 // keyInfo is the info of HKDF for the exchange of a key.
 const keyInfo = "haobox key"
@@ -45,27 +46,23 @@ const (
 
 // keyMessage is an order or an answer in KeyGroup.
 type keyMessage struct {
-	Format int     `json:"format"`
-	Step   keyStep `json:"step"`
+	Step keyStep `json:"step"`
 	// Round is a random name of an order, which its answers repeat.
 	Round  string `json:"round,omitempty"`
 	Answer bool   `json:"answer,omitempty"`
 	Public []byte `json:"public,omitempty"`
-	// P256 is the other key that the orders hello and stage offer. Release 0.1.0 neither sends nor reads it.
-	P256 []byte `json:"p256,omitempty"`
 	// Sealed has the key for each node that said hello.
 	Sealed map[cluster.NodeID][]byte `json:"sealed,omitempty"`
 	Error  string                    `json:"error,omitempty"`
 }
 
 func (m keyMessage) bytes() []byte {
-	m.Format = format
 	b, _ := json.Marshal(m) // cannot fail: numbers, strings and bytes
 	return b
 }
 
 func decodeKey(b []byte) (m keyMessage, ok bool) {
-	if len(b) > 1<<20 || json.Unmarshal(b, &m) != nil || m.Format != format {
+	if len(b) > 1<<20 || json.Unmarshal(b, &m) != nil {
 		return keyMessage{}, false
 	}
 	return m, true
@@ -98,7 +95,7 @@ func ListenForKeys(e cluster.Engine, secret func() []byte, stage func(key []byte
 			var err error
 			switch m.Step {
 			case stepHello:
-				own, err = answerKey(m.P256)
+				own, err = newEphemeralKey()
 				if err == nil {
 					answer.Public = own.PublicKey().Bytes()
 				}
@@ -128,7 +125,7 @@ func openKey(own *ecdh.PrivateKey, secret []byte, m keyMessage, node cluster.Nod
 	if own == nil {
 		return nil, errors.New("the key exchange was not started")
 	}
-	a, err := sharedCipher(own, choose(m.P256, m.Public), secret, keyInfo)
+	a, err := sharedCipher(own, m.Public, secret, keyInfo)
 	if err != nil {
 		return nil, err
 	}
@@ -166,18 +163,17 @@ func HandKey(ctx context.Context, e cluster.Engine, secret, key []byte, nodes []
 func (h *KeyHandover) stage(ctx context.Context, secret, key []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, Limit)
 	defer cancel()
-	own, err := newEphemeralKeys()
+	own, err := newEphemeralKey()
 	if err != nil {
 		return err
 	}
-	p256, public := own.offer()
-	hellos, err := h.ask(ctx, keyMessage{Step: stepHello, P256: p256})
+	hellos, err := h.ask(ctx, keyMessage{Step: stepHello})
 	if err != nil {
 		return err
 	}
-	m := keyMessage{Step: stepStage, Public: public, P256: p256, Sealed: map[cluster.NodeID][]byte{}}
+	m := keyMessage{Step: stepStage, Public: own.PublicKey().Bytes(), Sealed: map[cluster.NodeID][]byte{}}
 	for _, n := range h.nodes {
-		a, err := own.cipher(hellos[n.ID].Public, secret, keyInfo)
+		a, err := sharedCipher(own, hellos[n.ID].Public, secret, keyInfo)
 		if err != nil {
 			return fmt.Errorf("node %s: %w", n.Name, err)
 		}
@@ -223,8 +219,7 @@ func (h *KeyHandover) ask(ctx context.Context, m keyMessage) (map[cluster.NodeID
 	silent := func(n cluster.Node) bool { return !got[n.ID].Answer }
 	for slices.ContainsFunc(h.nodes, silent) {
 		if ctx.Err() != nil {
-			return nil, fmt.Errorf("node %s does not answer: fenced must run there, of this release of haobox",
-				h.nodes[slices.IndexFunc(h.nodes, silent)].Name)
+			return nil, fmt.Errorf("node %s: %w", h.nodes[slices.IndexFunc(h.nodes, silent)].Name, ErrNoAnswer)
 		}
 		err := h.caller.Exchange(ctx, resendEvery, m.bytes(), receive, func() bool {
 			return !slices.ContainsFunc(h.nodes, silent)
