@@ -74,7 +74,7 @@ func (d *elemDef) attr(name string) *attrDef {
 const (
 	// MaxClusterName is the longest cluster name in characters: the kernel's DLM has 64 bytes, with the NUL.
 	MaxClusterName = 63
-	// ShortClusterName is the longest one that cman(5) and release 0.1.0 take.
+	// ShortClusterName is the longest one that cman(5) allows.
 	ShortClusterName = 15
 	// maxAltNames is how many further links a node can have: knet has eight
 	// (corosync.conf(5), linknumber).

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/severity"
@@ -15,51 +14,6 @@ import (
 
 // relationAttrs are the attributes of a service that came with copies.
 var relationAttrs = []string{"copies", "require", "prefer", "prefer_at_start", "after", "uses", "on_standby"}
-
-// NewWord returns the first word of the file that release 0.1.0 does not know, such as "<promote>" or "copies". It
-// returns "" if there is none.
-func (c *Config) NewWord() (word string) {
-	c.Doc.Root.Walk(func(e *xmldoc.Element) {
-		if word == "" {
-			word = newWord(e)
-		}
-	})
-	return word
-}
-
-func newWord(e *xmldoc.Element) string {
-	if e.Has("__recovery") {
-		return "__recovery"
-	}
-	var attrs []string
-	switch e.Name {
-	case "cluster":
-		if e.Parent == nil && utf8.RuneCountInString(e.Get("name")) > ShortClusterName {
-			return "a cluster name of more than 15 characters"
-		}
-	case "promote", "postgres", "ping", "attribute", "qdevice":
-		return "<" + e.Name + ">"
-	case "clusternode":
-		attrs = []string{"capacity"}
-	case "service", "vm":
-		attrs = relationAttrs
-		if resource.ParseRecovery(e.Get(resource.AttrRecovery)) == resource.RecoverFence {
-			return `recovery="fence"`
-		}
-		if strings.EqualFold(e.Get(resource.AttrDependMode), string(resource.DependOrdered)) {
-			return `depend_mode="ordered"`
-		}
-		depend := e.Get("depend")
-		named := func(x *xmldoc.Element) bool { return x.Name+":"+x.Get("name") == FullName(depend, isNone) }
-		if len(strings.Fields(depend)) > 1 && !slices.ContainsFunc(e.Parent.Elements(), named) {
-			return "a list in depend"
-		}
-	}
-	if i := slices.IndexFunc(attrs, e.Has); i >= 0 {
-		return attrs[i]
-	}
-	return ""
-}
 
 func isNone(string) bool { return false }
 

@@ -140,29 +140,6 @@ func TestRelations(t *testing.T) {
 	}
 }
 
-func TestNewWord(t *testing.T) {
-	t.Parallel()
-	s := plainService
-	for _, tc := range []struct{ node, rm, want string }{
-		{">", s("a b", "") + s("c", `depend="a b" recovery="relocate"`), ""},
-		{">", s("a", "") + s("b", "") + s("c", `depend="a b"`), "a list in depend"},
-		{">", s("a", `recovery="fence"`), `recovery="fence"`},
-		{">", `<vm name="v" uses="cpu=1"/>`, "uses"},
-		{">", pgRole, "<promote>"},
-		{` capacity="cpu=1">`, "", "capacity"},
-		{`><attribute name="a" value="1"/>`, "", "<attribute>"},
-	} {
-		if got := Decode(withRelations(t, tc.node, tc.rm)).NewWord(); got != tc.want {
-			t.Errorf("%s %s: got %q, want %q", tc.node, tc.rm, got, tc.want)
-		}
-	}
-	for name, isNew := range map[string]bool{"fifteen-letters": false, "sixteen-letters-": true} {
-		if got := Decode(xmldoc.New("", xmldoc.NewElement("cluster", "name", name))).NewWord(); (got != "") != isNew {
-			t.Errorf("the cluster %s: got %q", name, got)
-		}
-	}
-}
-
 // issueLabel returns "schema", "error" or "warning".
 func issueLabel(i Issue) string {
 	switch {

@@ -164,13 +164,6 @@ func (c RolloutClient) ServiceOwners(ctx context.Context) ([]cluster.NodeID, err
 	return owners(status.Services), nil
 }
 
-// LacksRoles reports whether rgmanager is of a release without node attributes, which came with roles.
-func (c RolloutClient) LacksRoles(ctx context.Context) bool {
-	_, err := c.client.Attributes(ctx)
-	refusal, refused := errors.AsType[*unixhttp.Error](err)
-	return refused && refusal.Status == http.StatusNotFound
-}
-
 // owners does not look at the state: a service whose owner is gone is shown as recovering (docs/adr/0063).
 func owners(services []api.Service) (ids []cluster.NodeID) {
 	for _, s := range services {

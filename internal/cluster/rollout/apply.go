@@ -246,9 +246,8 @@ func (a *activation) propose(ctx context.Context, p proposal) (plan confchange.P
 		return plan, err
 	}
 	request = append(request, '\n')
-	word := ""
 	if p.Action == actCheck || p.Action == actKeep {
-		request, word = append(request, a.conf.Doc.Bytes()...), a.conf.NewWord()
+		request = append(request, a.conf.Doc.Bytes()...)
 	}
 	local, _ := a.before.Node(a.before.Local)
 	hosts := []string{local.Name}
@@ -261,9 +260,6 @@ func (a *activation) propose(ctx context.Context, p proposal) (plan confchange.P
 	checked := CheckResults{Hosts: hosts}
 	for _, host := range hosts {
 		receipt, fault := receiptOf(host, replies)
-		if replies[host].Data != nil && replies[host].Err == nil {
-			refuseIfOld(&receipt.Plan, host, word)
-		}
 		checked.Plans, err = append(checked.Plans, receipt.Plan), cmp.Or(err, fault)
 		a.verified = a.verified || receipt.Plan.Verifies
 		longer := len(receipt.Plan.Steps) > len(plan.Steps)
@@ -286,7 +282,7 @@ func receiptOf(host string, replies map[string]channel.Reply) (r confchange.Rece
 	switch {
 	case err != nil:
 		return r, fmt.Errorf("read the answer of node %s: %w", host, err)
-	case errors.Is(codes[r.Code], ErrPendingEdit), r.Error == pendingEditOfRelease010:
+	case errors.Is(codes[r.Code], ErrPendingEdit):
 		return r, fmt.Errorf(`node %s %w: there, run "haobox apply %s" to activate it, or "cp %s %[3]s" to drop it`,
 			host, ErrPendingEdit, config.Path, config.RunningPath)
 	case r.Error != "":
@@ -305,11 +301,7 @@ func (n *Node) receiveProposal(ctx context.Context, request []byte) (plan confch
 	}
 	switch p.Action {
 	case actCheck, actKeep:
-		plan, err = n.checkProposal(ctx, p, file)
-		// An error must not look like an old release.
-		doc, unreadable := config.Parse("cluster.conf", file)
-		plan.KnowsNewWords = unreadable == nil && config.Decode(doc).NewWord() != ""
-		return plan, err
+		return n.checkProposal(ctx, p, file)
 	case actDrop:
 		n.withdraw(p.Version)
 		return plan, nil

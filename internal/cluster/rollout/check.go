@@ -64,7 +64,6 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 		return plan, err
 	}
 	plan = confchange.Compare(old, next, live)
-	n.checkNewWords(ctx, &plan, next)
 	if plan.Err() == nil && len(plan.Differences) > 0 && localnode.OnCorosync(n.Env) {
 		n.checkAddresses(ctx, &plan, old, next)
 		n.checkDisk(&plan, old, next)
@@ -77,16 +76,6 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 		}
 	}
 	return plan, nil
-}
-
-// checkNewWords refuses a file that this node's rgmanager cannot read: it may be older than this program.
-func (n *Node) checkNewWords(ctx context.Context, plan *confchange.Plan, next *config.Config) {
-	word := next.NewWord()
-	plan.KnowsNewWords = word != ""
-	if word != "" && len(plan.Differences) > 0 && n.Daemons.LacksRoles(ctx) {
-		plan.Refuse("the rgmanager that is running here is of release 0.1.0, which does not know "+word,
-			`run "systemctl restart haobox-rgmanager" on this node first`)
-	}
 }
 
 // checkHostLPAR refuses a file whose HMC devices do not fit the partition that this node runs in.

@@ -35,7 +35,7 @@ var (
 	// ErrOutdated means that somebody else has changed the configuration since it was read.
 	ErrOutdated = errors.New("somebody else has changed the configuration meanwhile")
 	// ErrPendingEdit means that Apply would replace an edit of a node's cluster.conf, which would be lost.
-	ErrPendingEdit = errors.New(pendingEditOfRelease010)
+	ErrPendingEdit = errors.New("has an edit of cluster.conf that is not in force")
 	// ErrInterrupted means that the caller has stopped waiting.
 	ErrInterrupted = errors.New("interrupted; " + goesOn)
 )
@@ -48,10 +48,6 @@ const goesOn = `the cluster finishes a change that it has begun, and rolls it ba
 var codes = map[string]error{
 	"outdated": ErrOutdated, "in force": ErrAlreadyInForce, "pending edit": ErrPendingEdit, "invalid": ErrInvalid,
 }
-
-// pendingEditOfRelease010 is how a member with release 0.1.0, which sends no code, reports ErrPendingEdit. As a
-// leader, that release also recognizes the error by these words, so they must not change.
-const pendingEditOfRelease010 = "has an edit of cluster.conf that is not in force"
 
 func codeOf(err error) string {
 	for code, known := range codes {

@@ -45,8 +45,6 @@ type Daemons interface {
 	Changeover(ctx context.Context) (version int, pending []string, err error)
 	// ServiceOwners returns the nodes that own a service according to rgmanager, whatever the service's state is.
 	ServiceOwners(ctx context.Context) ([]cluster.NodeID, error)
-	// LacksRoles reports whether rgmanager is running and says that it knows neither copies nor conditions.
-	LacksRoles(ctx context.Context) bool
 	// Victims returns the nodes that fenced has to fence, and whether this node has ever worked in the domain.
 	Victims(ctx context.Context) (victims []cluster.NodeID, joined bool, err error)
 	// Disarm suspends fencing and recovery for at most length, and arm ends that. Both leave a person's decision

@@ -57,7 +57,7 @@ func ReadPending(env platform.Env) (p Pending, found bool) {
 	return p, true
 }
 
-// agree records a change that this node has checked. A leader that sends no terms looks after the change alone.
+// agree records a change that this node has checked. terms is nil if the change is pending already.
 func (n *Node) agree(
 	ctx context.Context, next *config.Config, steps []confchange.Step, by confchange.Origin, terms *confchange.Terms,
 ) error {

@@ -46,23 +46,11 @@ type CheckResults struct {
 // CheckOn asks all hosts what their running cluster makes of a file. It changes nothing.
 func CheckOn(ctx context.Context, t Transport, hosts []string, doc *xmldoc.Document) CheckResults {
 	v := CheckResults{Hosts: hosts, Plans: make([]confchange.Plan, len(hosts))}
-	word := config.Decode(doc).NewWord()
 	v.Errors = inParallel(hosts, func(i int, host string) (err error) {
 		v.Plans[i], err = t.Plan(ctx, host, doc)
-		if err == nil && v.Plans[i].Steps != nil { // Only a member has steps.
-			refuseIfOld(&v.Plans[i], host, word)
-		}
 		return err
 	})
 	return v
-}
-
-// refuseIfOld adds a refusal to the plan of a member that does not know a word of the file. word may be "".
-func refuseIfOld(plan *confchange.Plan, host, word string) {
-	if word != "" && !plan.KnowsNewWords {
-		plan.Refuse("node "+host+" runs haobox 0.1.0, which does not know "+word,
-			"update that node first, or stop the cluster on it")
-	}
 }
 
 // Refusal returns why hosts refuse the file, or nil if none does.

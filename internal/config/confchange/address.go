@@ -84,11 +84,8 @@ func CheckMoves(hosts []string, plans []Plan) error {
 		return nil
 	}
 	for i, p := range plans {
-		switch {
-		case p.Steps == nil || slices.Equal(p.Absent, plans[first].Absent): // Only a member has steps.
+		if p.Steps == nil || slices.Equal(p.Absent, plans[first].Absent) { // Only a member has steps.
 			continue
-		case p.Absent == nil:
-			return fmt.Errorf("%s cannot give another node a new address: update haobox there", hosts[i])
 		}
 		return fmt.Errorf("the members disagree on an address: %s has %s, and %s has %s; "+
 			"correct /etc/hosts or the name service on all nodes", hosts[first],

@@ -91,9 +91,7 @@ type Plan struct {
 	Problems []string `json:"problems,omitempty"`
 	// Verifies says that the member has agreed to the file, and has services that must run with it, or may have.
 	Verifies bool `json:"verifies,omitempty"`
-	// KnowsNewWords is set if the file has a config.Config.NewWord. So it is missing in the plan of release 0.1.0.
-	KnowsNewWords bool `json:"knows_new_words,omitempty"`
-	// Absent is Cluster.Absent. It is missing in the plan of release 0.1.0.
+	// Absent is Cluster.Absent.
 	Absent []string `json:"absent,omitempty"`
 }
 

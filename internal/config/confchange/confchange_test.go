@@ -189,7 +189,7 @@ func TestCheckMoves(t *testing.T) {
 	for want, other := range map[string]Plan{
 		"<nil>":                 at("10.0.0.33", Write), // It has started since the name service changed.
 		"b has c at 10.0.0.3; ": at("10.0.0.3", Write),
-		"update haobox there":   {Steps: []Step{Write}},
+		"the members disagree":  {Steps: []Step{Write}},
 	} {
 		err := CheckMoves([]string{"a", "b", "c"}, []Plan{at("10.0.0.33", Detach), other, {}})
 		if !strings.Contains(fmt.Sprint(err), want) {

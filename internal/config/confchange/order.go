@@ -33,6 +33,6 @@ type Receipt struct {
 	Plan Plan `json:"plan"`
 	// Error is "" if the member has checked or stored the file.
 	Error string `json:"error,omitempty"`
-	// Code names the kind of Error, if programs act on it. Release 0.1.0 sends none.
+	// Code names the kind of Error, if programs act on it.
 	Code string `json:"code,omitempty"`
 }

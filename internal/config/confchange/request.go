@@ -44,7 +44,7 @@ type Outcome struct {
 	Code  string `json:"code,omitempty"`
 }
 
-// Terms make a member keep what it needs to finish a change without its leader. Release 0.1.0 sends none.
+// Terms make a member keep what it needs to finish a change without its leader.
 type Terms struct {
 	// Wait bounds the wait for the services.
 	Wait time.Duration `json:"wait"`
