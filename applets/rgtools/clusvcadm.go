@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"time"
 
@@ -194,13 +193,8 @@ func (t *clusvcadmCmd) request() error {
 	io.WriteString(t.out, r.Attempt())
 	in.ByDomain, in.Force, in.Lenient = t.byDomain, t.force, true
 	a, err := t.client(requestLimit).Request(t.ctx, in)
-	var refused *unixhttp.Error
-	if errors.As(err, &refused) && refused.Status == http.StatusBadRequest {
-		in.Lenient = false // Up to release 0.2.0, rgmanager is always lenient, and rejects the field.
-		a, err = t.client(requestLimit).Request(t.ctx, in)
-	}
 	if err != nil {
-		if !errors.As(err, &refused) {
+		if !errors.As(err, new(*unixhttp.Error)) {
 			fmt.Fprintln(t.env.Stderr, "Error receiving reply!")
 		}
 		return t.failWithCause(err)

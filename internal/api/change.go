@@ -16,8 +16,6 @@ type ApplyOptions struct {
 	Base int `json:"base,omitempty"`
 	// Check changes nothing, and only finds out what would change.
 	Check bool `json:"check,omitempty"`
-	// TryServices has no effect: each change tries its services. Clients of release 0.1.0 send it.
-	TryServices bool `json:"try_services,omitempty"`
 	// Force goes on although the preflight finds a problem, and does not roll back.
 	Force bool `json:"force,omitempty"`
 	// Wait bounds the wait for the services, in nanoseconds. With 0 it is 5 minutes.

@@ -92,7 +92,7 @@ func (c Client) Dump(ctx context.Context, d Daemon) ([]byte, error) {
 	return get[[]byte](ctx, c, d, "/v1/dump")
 }
 
-// Goroutines returns how many goroutines a daemon has. Release 0.1.0 does not have this route.
+// Goroutines returns how many goroutines a daemon has.
 func (c Client) Goroutines(ctx context.Context, d Daemon) (int, error) {
 	return get[int](ctx, c, d, "/v1/goroutines")
 }

@@ -2,8 +2,6 @@ package api
 
 import (
 	"context"
-	"net/url"
-	"strconv"
 
 	"github.com/haobox/haobox/internal/config/secrets"
 )
@@ -95,6 +93,5 @@ func (c Client) NodeReports(ctx context.Context) ([]NodeReport, error) {
 // ChangeSecret sets or removes a named secret on all members, and returns who has which secrets
 // then. The zero change only asks.
 func (c Client) ChangeSecret(ctx context.Context, change secrets.Change) (secrets.Inventory, error) {
-	query := url.Values{"by": {change.By}, "force": {strconv.FormatBool(change.Force)}}
-	return post[secrets.Inventory](ctx, c, Fenced, "/v1/secrets?"+query.Encode(), change)
+	return post[secrets.Inventory](ctx, c, Fenced, "/v2/secrets", change)
 }

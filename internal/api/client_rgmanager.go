@@ -24,7 +24,7 @@ func (c Client) WatchStatus(ctx context.Context, changed func()) error {
 // Request has something done with a service, and waits for the result. A request that the
 // cluster refuses or that fails is an Answer with its code, not an error.
 func (c Client) Request(ctx context.Context, r Request) (Answer, error) {
-	return post[Answer](ctx, c, RGManager, "/v1/request", r)
+	return post[Answer](ctx, c, RGManager, "/v2/request", r)
 }
 
 // Lock locks or unlocks all services, or only asks. It returns whether they are locked then.

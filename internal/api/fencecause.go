@@ -5,7 +5,7 @@ import "strings"
 // FenceCause is a code for why a fence agent has failed.
 //
 // The Fence Agent API gives an agent only an exit status and its output, and the nodes replicate that output as a
-// text. So a cause travels as a fixed token inside that text. The tokens are protocol: release 0.1.0 writes and reads
+// text. So a cause travels as a fixed token inside that text. The tokens are protocol: other releases write and read
 // them too. An agent builds its message from the constant, and may change all the words around it (docs/adr/0136).
 type FenceCause string
 

@@ -104,14 +104,11 @@ type ProofStatus struct {
 	Expired bool `json:"old,omitempty"`
 	// SelfChecked says that the node has only asked about itself.
 	SelfChecked bool `json:"own,omitempty"`
-	// ZVM has the address of the node's z/VM system, or those of all members of its SSI cluster. It is empty if
-	// the node is not fenced as a z/VM guest.
-	ZVM []string `json:"zvm,omitempty"`
-	// Hypervisor names the kind of hypervisor that the node is fenced as a guest of, or is "". Hosts may run it.
-	// Release 0.1.0 has only ZVM.
-	Hypervisor string   `json:"hypervisor,omitempty"`
-	Hosts      []string `json:"hosts,omitempty"`
-	// HostProofs are the methods that can succeed when that system is gone, the best first.
+	// Hypervisor names the kind of hypervisor that the node is fenced as a guest of, or is "".
+	Hypervisor string `json:"hypervisor,omitempty"`
+	// Hosts may run the node. For z/VM, these are the addresses of its system, or of all members of its SSI cluster.
+	Hosts []string `json:"hosts,omitempty"`
+	// HostProofs are the methods that can succeed when its host is gone, the best first.
 	HostProofs []HostProof `json:"host_proofs,omitempty"`
 }
 

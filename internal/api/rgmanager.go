@@ -24,7 +24,7 @@ type Rivals struct {
 	Findings []Finding `json:"findings,omitempty"`
 }
 
-// Request is the body of POST /v1/request: something to do with a service.
+// Request is the body of POST /v2/request: something to do with a service.
 type Request struct {
 	// Service is a name with or without its type: "service:web" or "web".
 	Service string `json:"service"`
@@ -103,8 +103,8 @@ type Self struct {
 	Name string `json:"name"`
 }
 
-// ConfirmInactiveRequest is the body of POST /v1/vouch, whose path keeps an older name. It asks whether a resource,
-// such as "lvm:data", is proven not to be active on a node. The Answer has ResultOK if so, and always a reason.
+// ConfirmInactiveRequest is the body of POST /v1/vouch. It asks whether a resource, such as "lvm:data",
+// is proven not to be active on a node. The Answer has ResultOK if so, and always a reason.
 type ConfirmInactiveRequest struct {
 	Node     string `json:"node"`
 	Resource string `json:"resource"`

@@ -23,13 +23,13 @@ type Service struct {
 	// LastOwner is the owner before that, or 0.
 	LastOwner cluster.NodeID `json:"last_owner"`
 	// StopFailedOn is the node on which a stop has failed, so that the service may still be running there, or 0. It
-	// stays if the service is then disabled. Releases up to 0.2.0 leave it 0.
+	// stays if the service is then disabled.
 	StopFailedOn cluster.NodeID `json:"stop_failed_on,omitempty"`
 	// Restarts counts the restarts in a row after failures.
 	Restarts uint32 `json:"restarts"`
 	// Failures is zero unless the service has failed within FailureMemory.
 	Failures Failures `json:"failures,omitzero"`
-	// Missing names the subtrees that a service with FlagPartial runs without. Release 0.1.0 leaves it empty.
+	// Missing names the subtrees that a service with FlagPartial runs without.
 	Missing string `json:"missing,omitempty"`
 	// RetryAt is when the service, or what it runs without, is next tried. It is zero if that waits for an event.
 	RetryAt time.Time `json:"retry_at,omitzero"`

@@ -41,7 +41,7 @@ type Decision struct {
 }
 
 // RequestCause begins the Cause of a decision that an administrator has asked for. It is protocol: the Cause is
-// replicated and kept in the history, also by release 0.1.0.
+// replicated and kept in the history.
 const RequestCause = "request "
 
 // Requested reports whether an administrator has asked for the decision.

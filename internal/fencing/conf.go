@@ -81,7 +81,6 @@ type Node struct {
 	Postponed  bool
 	Hypervisor config.Hypervisor
 	Hosts      []string
-	ZVM        []string
 	HostProofs []api.HostProof
 }
 
@@ -135,7 +134,7 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 	out.Race, _ = ParseRace(fd.Race)
 	for _, n := range c.Nodes {
 		node := Node{ID: cluster.NodeID(n.ID), Name: n.Name, Delay: n.FenceDelay, HasMethods: len(n.Methods) > 0,
-			Votes: n.Votes, Fingerprint: Fingerprint(c, &n), ZVM: c.ZVMAddresses(n), Postponed: n.FencingPostponed()}
+			Votes: n.Votes, Fingerprint: Fingerprint(c, &n), Postponed: n.FencingPostponed()}
 		node.Hypervisor, node.Hosts = c.Hosts(n)
 		if node.Hosts != nil {
 			for _, p := range c.HostProofs(n) {

@@ -5,9 +5,7 @@ package safeguard
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -101,11 +99,7 @@ func tryResources(ctx context.Context, env platform.Env, c rollout.Candidate) ro
 	}
 	request := api.PreflightRequest{Config: string(c.New.Doc.Bytes()), Force: c.Force}
 	result, err := api.NewClient(env.FS).Preflight(ctx, request)
-	refusal, refused := errors.AsType[*unixhttp.Error](err)
-	switch {
-	case refused && refusal.Status == http.StatusNotFound:
-		return unchecked("the rgmanager of this node is of an older release")
-	case err != nil:
+	if err != nil {
 		return rollout.Findings{Problems: []string{"check the new resources: " + err.Error()}}
 	}
 	problems := append(result.Problems, unmetDependencies(st, c.Old, c.New)...)

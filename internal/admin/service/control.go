@@ -291,7 +291,7 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 	case runs && partial:
 		o.Progress("starting the part of " + name + " that has failed")
 		err = o.request(ctx, api.Request{Service: s.Name, Action: "convalesce"})
-	case needsClearing(s):
+	case s.StopFailed():
 		err = o.clear(ctx, s)
 	}
 	if err != nil {
@@ -304,12 +304,6 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 		return Result{}, err
 	}
 	return o.proveRunning(ctx, s.Name, target, !runs || partial)
-}
-
-// needsClearing reports whether the last stop of a service may have failed. Up to release 0.2.0, only the reason shows
-// that for a disabled service.
-func needsClearing(s *api.Service) bool {
-	return s.StopFailed() || s.State == api.ServiceDisabled && s.Reason != ""
 }
 
 // clear repeats a stop that has failed, because rgmanager refuses to start the service until then.

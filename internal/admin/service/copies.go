@@ -32,7 +32,7 @@ func (o Operator) startCopies(ctx context.Context, st *api.Status, id, node stri
 	for _, c := range st.Copies(id) {
 		var err error
 		switch {
-		case needsClearing(&c):
+		case c.StopFailed():
 			err = o.clear(ctx, &c)
 		case c.Flags&api.FlagPartial != 0:
 			err = o.request(ctx, api.Request{Service: c.Name, Action: "convalesce"})

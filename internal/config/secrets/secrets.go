@@ -151,10 +151,10 @@ type Change struct {
 	Name   string `json:"name,omitempty"`
 	Value  string `json:"value,omitempty"`
 	Remove bool   `json:"remove,omitempty"`
-	// By is who asks, for the history. Force keeps a value that a fence device refuses. Both travel beside the JSON,
-	// because release 0.1.0 refuses keys that it does not know.
-	By    string `json:"-"`
-	Force bool   `json:"-"`
+	// By is who asks, for the history.
+	By string `json:"by,omitempty"`
+	// Force keeps a value that a fence device refuses.
+	Force bool `json:"force,omitempty"`
 }
 
 // Apply makes a change on this node. It wins over all that the node has, whatever the clock

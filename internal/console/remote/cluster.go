@@ -71,7 +71,6 @@ func (c *Cluster) document(ctx context.Context, path string) (*xmldoc.Document, 
 
 // Apply implements operate.Cluster.
 func (c *Cluster) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptions) (api.Change, error) {
-	o.TryServices = true // Through release 0.1.0, there is no preflight without it.
 	change, err := post[api.Change](ctx, c, "/config", webapi.Application{XML: webapi.XML(doc), ApplyOptions: o})
 	if refusal, ok := errors.AsType[*webapi.Error](err); ok && refusal.Change != nil {
 		change = *refusal.Change

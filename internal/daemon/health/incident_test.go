@@ -50,7 +50,7 @@ func TestIncidents(t *testing.T) {
 			[]string{"node-offline:n2 1", "device a 1"}},
 		{"a missing secret", "fencing-broken:n1 secret-missing:n2 events-off:n2", faults("zvm", "zvm"),
 			[]string{"secret-missing:n2 3"}},
-		{"release 0.1.0 names no device", "node-offline:n2 node-unfenced:n2 fencing-broken:n1 wait-fencing:n2", nil,
+		{"no device is named", "node-offline:n2 node-unfenced:n2 fencing-broken:n1 wait-fencing:n2", nil,
 			[]string{"node-unfenced:n2 3", "fencing-broken:n1 1"}},
 		{"fencing is under way", "node-offline:n2 wait-fencing:n2 -node-unfenced:n2", faults("zvm", "zvm"),
 			[]string{"node-offline:n2 3"}},

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
 )
 
 // System says whether the cluster would survive the loss of a z/VM system or another host now, with all its guests.
@@ -43,7 +44,7 @@ func (p *Page) systemsBy(f Facts, locate func(node string) (name, doubt string))
 		s := &all[i]
 		condition, why := hostProof(f.proofOf(row.Name))
 		why = cmp.Or(doubt, why)
-		if proof := f.proofOf(row.Name); proof.ZVM == nil {
+		if proof := f.proofOf(row.Name); !onZVM(proof) {
 			s.Hypervisor = proof.Hypervisor
 		}
 		s.Nodes = append(s.Nodes, row.Name)
@@ -75,24 +76,29 @@ func (f Facts) proofOf(node string) api.ProofStatus {
 	return api.ProofStatus{}
 }
 
+func onZVM(s api.ProofStatus) bool { return s.Hypervisor == string(config.ZVM) }
+
 // systemOf names the z/VM system of a node, "" if it has none. There is a doubt if that is a whole SSI cluster.
 func (f Facts) systemOf(node string) (name, doubt string) {
-	addresses := f.proofOf(node).ZVM
-	if len(addresses) < 2 {
-		return strings.Join(addresses, ""), ""
+	s := f.proofOf(node)
+	if !onZVM(s) {
+		return "", ""
+	}
+	if len(s.Hosts) < 2 {
+		return strings.Join(s.Hosts, ""), ""
 	}
 	for _, r := range f.Reports {
 		if r.Node == node && r.LPAR != "" {
 			return r.LPAR, ""
 		}
 	}
-	return strings.Join(addresses, ","), node + " does not say on which member of the SSI cluster it runs"
+	return strings.Join(s.Hosts, ","), node + " does not say on which member of the SSI cluster it runs"
 }
 
 // hostOf is systemOf for the guests of other hypervisors, which cannot tell where they run.
 func (f Facts) hostOf(node string) (name, doubt string) {
 	s := f.proofOf(node)
-	if s.ZVM != nil {
+	if onZVM(s) {
 		return "", ""
 	}
 	if len(s.Hosts) > 1 {

@@ -10,7 +10,8 @@ import (
 func TestSystemLosses(t *testing.T) {
 	t.Parallel()
 	on := func(f *Facts, first, second string) {
-		f.Proofs[0].ZVM, f.Proofs[1].ZVM = strings.Fields(first), strings.Fields(second)
+		f.Proofs[0].Hypervisor, f.Proofs[1].Hypervisor = "z/VM", "z/VM"
+		f.Proofs[0].Hosts, f.Proofs[1].Hosts = strings.Fields(first), strings.Fields(second)
 	}
 	second := func(f *Facts, node int, condition string, o api.Outcome) {
 		s := &f.Proofs[node]

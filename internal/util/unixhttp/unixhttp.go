@@ -116,7 +116,6 @@ func Starting(err error) error {
 }
 
 // IsStarting reports whether err comes from Starting, in this process or in the daemon that has answered.
-// Release 0.1.0 marks no answer in this way.
 func IsStarting(err error) bool {
 	e, is := errors.AsType[*Error](err)
 	return is && e.starting
@@ -232,6 +231,10 @@ func refusal(method, path string, status int, text []byte) *Error {
 	var e errorBody
 	if json.Unmarshal(text, &e) != nil || e.Error == "" {
 		e.Error = fmt.Sprintf("%s %s: %s", method, path, strings.TrimSpace(string(text)))
+		if status == http.StatusNotFound {
+			e.Error = fmt.Sprintf("the daemon does not know the request %s %s, so it is probably of another release: "+
+				"finish the update of haobox on this node", method, path)
+		}
 	}
 	return &Error{Status: status, Text: e.Error, starting: e.Starting}
 }

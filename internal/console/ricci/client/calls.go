@@ -82,13 +82,6 @@ type Application struct {
 	Options api.ApplyOptions `json:"options"`
 }
 
-// MarshalJSON also asks for the preflight, which a node of release 0.1.0 leaves out otherwise.
-func (a Application) MarshalJSON() ([]byte, error) {
-	type plain Application
-	a.Options.TryServices = true
-	return json.Marshal(plain(a))
-}
-
 // StoreOrder is the argument of CallStore, which replaces the cluster.conf of a node where the cluster is stopped.
 type StoreOrder struct {
 	Text []byte `json:"text"`

@@ -85,7 +85,7 @@ func (m *machine) shareSecrets() {
 	} else {
 		m.After(firstSyncLimit, fresh)
 	}
-	m.d.HandleFunc("POST /v1/secrets", unixhttp.Answer(m.changeSecret))
+	m.d.HandleFunc("POST /v2/secrets", unixhttp.Take(m.changeSecret))
 	m.d.OnReload(func(*config.Config) { m.secrets.request() })
 	m.secrets.request()
 	go func() {
@@ -229,20 +229,13 @@ func (m *machine) takeSecrets(_ context.Context, _ string, payload []byte) ([]by
 }
 
 // changeSecret serves "haobox secret" and ricci. Without a change, it only says who has what.
-func (m *machine) changeSecret(r *http.Request) (any, error) {
-	var c secrets.Change
-	err := unixhttp.Read(r, &c)
-	if err != nil {
-		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
-	}
-	ctx := r.Context()
+func (m *machine) changeSecret(ctx context.Context, c *secrets.Change) (any, error) {
 	s, err := m.exchangeSecrets(ctx) // The change must be newer than all that the members have.
-	if err != nil || c == (secrets.Change{}) {
+	if err != nil || *c == (secrets.Change{}) {
 		return s, unixhttp.Refuse(http.StatusConflict, err)
 	}
-	c.By, c.Force = r.URL.Query().Get("by"), r.URL.Query().Get("force") == "true"
-	err = m.d.ChangeSecret(ctx, c, func() (err error) {
-		s, err = m.commitSecret(context.WithoutCancel(ctx), c)
+	err = m.d.ChangeSecret(ctx, *c, func() (err error) {
+		s, err = m.commitSecret(context.WithoutCancel(ctx), *c)
 		return err
 	})
 	return s, unixhttp.Refuse(http.StatusConflict, err)

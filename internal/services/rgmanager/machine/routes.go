@@ -28,7 +28,7 @@ const engineStatusLimit = 5 * time.Second
 // registerRoutes is the route table of the control socket. Each route has a method of api.Client.
 func (m *machine) registerRoutes() {
 	m.d.HandleFunc("GET /v1/status", atMost(func() int { return m.d.Conf().RM.StatusMax }, unixhttp.Answer(m.status)))
-	m.d.HandleFunc("POST /v1/request", unixhttp.Take(m.request))
+	m.d.HandleFunc("POST /v2/request", unixhttp.Take(m.request))
 	m.d.HandleFunc("POST /v1/promote", unixhttp.Take(m.promote))
 	m.d.HandleFunc("GET /v1/attributes", unixhttp.Answer(m.attributes))
 	m.d.HandleFunc("POST /v1/attributes", unixhttp.Take(m.setAttribute))
