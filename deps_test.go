@@ -73,7 +73,7 @@ var serviceLayers = []string{"scheduler", "state", "executor/local", "executor",
 var deciders = []string{
 	"internal/config/...", "internal/cluster", "internal/cluster/wire", "internal/daemon/alert",
 	"internal/daemon/health", "internal/fencing", "internal/fencing/method", "internal/fencing/fenced",
-	"internal/ksys",
+	"internal/ksys", "internal/cluster/codec",
 	"internal/quorumdisk", "internal/quorumdisk/qdiskd", "internal/services/scheduler", "internal/services/state",
 	"internal/services/executor/...", "internal/services/rgmanager",
 }

@@ -91,7 +91,7 @@ func TestAnotherVersion(t *testing.T) {
 	}
 	n1.in("web", api.ServiceStarted, 1)
 	want := []string{"rgmanager of n2 is ignored: another version of rgmanager: " +
-		"it speaks version 8, this one 5 to 7; install the same haobox on all nodes"}
+		"it speaks version 9, this one 8 to 8; install the same haobox on all nodes"}
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}
@@ -108,7 +108,7 @@ func TestAnotherVersion(t *testing.T) {
 		t.Errorf("rgmanager ended with %v, want exit status 1", err)
 	}
 	want = append(want,
-		"the state of the group: another version of rgmanager: it is of version 8, this one speaks 5 to 7; "+
+		"the state of the group: another version of rgmanager: it is of version 9, this one speaks 8 to 8; "+
 			"rgmanager ends: install the haobox that the other nodes have, or stop their rgmanagers first")
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)

@@ -8,16 +8,16 @@ const MaxDampening = 24 * 3600
 // Dampen is the body of POST /v1/attributes/dampenings.
 type Dampen struct {
 	// Name is that of an attribute. With "" the waiting changes of all attributes count at once.
-	Name string `json:"name"`
+	Name string `json:"name" cbor:"1,keyasint,omitempty"`
 	// Seconds is how long the attribute must be steady on all nodes before its changes count.
-	Seconds int64 `json:"seconds"`
+	Seconds int64 `json:"seconds" cbor:"2,keyasint,omitempty"`
 }
 
 // AttributeChange is a new value of an attribute on one node, or its removal.
 type AttributeChange struct {
-	Node   string `json:"node"`
-	Value  string `json:"value"`
-	Delete bool   `json:"delete,omitempty"`
+	Node   string `json:"node" cbor:"1,keyasint,omitempty"`
+	Value  string `json:"value" cbor:"2,keyasint,omitempty"`
+	Delete bool   `json:"delete,omitempty" cbor:"3,keyasint,omitempty"`
 }
 
 // Dampening is the delay of an attribute that lasts until a boot.

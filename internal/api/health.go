@@ -112,14 +112,14 @@ type DeadLink struct {
 
 // Finding is something that a node has found on its machine. Both texts name the node.
 type Finding struct {
-	Verdict severity.Level `json:"verdict"`
-	Text    string         `json:"text"`
+	Verdict severity.Level `json:"verdict" cbor:"1,keyasint,omitempty"`
+	Text    string         `json:"text" cbor:"2,keyasint,omitempty"`
 	// Fix says what to do, or is "".
-	Fix string `json:"fix,omitempty"`
+	Fix string `json:"fix,omitempty" cbor:"3,keyasint,omitempty"`
 	// Node is the name of the node that has found it. The node that has asked fills it in.
-	Node string `json:"node,omitempty"`
+	Node string `json:"node,omitempty" cbor:"-"`
 	// UUID is set only if Verdict is VerdictFileSystem. It never leaves rgmanager, so it is not in the JSON.
-	UUID string `json:"-"`
+	UUID string `json:"-" cbor:"4,keyasint,omitempty"`
 }
 
 // VerdictFileSystem marks a Finding that reports a fact and no fault: the device in its Text holds the file system

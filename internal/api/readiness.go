@@ -8,11 +8,11 @@ import (
 // Shortfall is something that a node lacks in order to start a service (docs/adr/0118).
 type Shortfall struct {
 	// Service is the full name of the service. It is "" if all services are affected, as by a full disk.
-	Service string `json:"service,omitempty"`
+	Service string `json:"service,omitempty" cbor:"1,keyasint,omitempty"`
 	// Resource is "type:name" of the resource that could not start, or "".
-	Resource string `json:"resource,omitempty"`
+	Resource string `json:"resource,omitempty" cbor:"2,keyasint,omitempty"`
 	// Text says what is wrong. It is "" if the node has too many shortfalls to describe them all.
-	Text string `json:"text,omitempty"`
+	Text string `json:"text,omitempty" cbor:"3,keyasint,omitempty"`
 }
 
 // Cause names the resource, and says what is wrong with it.

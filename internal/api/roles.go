@@ -89,23 +89,23 @@ const (
 // exists of UntilReboot, Forever and Configured, and then that of the whole cluster.
 type Attribute struct {
 	// Node is the name of the node. It is "" for an attribute of the whole cluster, whose lifetime is Forever.
-	Node     string   `json:"node,omitempty"`
-	Name     string   `json:"name"`
-	Value    string   `json:"value"`
-	Lifetime Lifetime `json:"lifetime"`
+	Node     string   `json:"node,omitempty" cbor:"1,keyasint,omitempty"`
+	Name     string   `json:"name" cbor:"2,keyasint,omitempty"`
+	Value    string   `json:"value" cbor:"3,keyasint,omitempty"`
+	Lifetime Lifetime `json:"lifetime" cbor:"4,keyasint,omitempty"`
 }
 
 // SetAttribute is the body of POST /v1/attributes.
 type SetAttribute struct {
-	Attribute
+	Attribute `cbor:"1,keyasint,omitempty"`
 	// Delete removes the attribute of that lifetime. It succeeds if there is none.
-	Delete bool `json:"delete,omitempty"`
+	Delete bool `json:"delete,omitempty" cbor:"2,keyasint,omitempty"`
 	// Dampened lets the change wait for the delay of the attribute, if it has one; see Dampening. Otherwise it counts
 	// at once.
-	Dampened bool `json:"dampened,omitempty"`
+	Dampened bool `json:"dampened,omitempty" cbor:"3,keyasint,omitempty"`
 	// AwaitSaved also waits until this node has saved the change, and sets Answer.Unsaved if it cannot. OCF agents
 	// leave it out: a slow disk must not fail their checks.
-	AwaitSaved bool `json:"await_saved,omitempty"`
+	AwaitSaved bool `json:"await_saved,omitempty" cbor:"-"`
 }
 
 // Attributes returns all node attributes, sorted by node and name, and then in the order in which they count.

@@ -64,9 +64,9 @@ func (r RingID) String() string { return fmt.Sprintf("%d.%x", r.Node, r.Seq) }
 
 // Member is a process in a group.
 type Member struct {
-	Node NodeID `json:"node"`
+	Node NodeID `json:"node" cbor:"1,keyasint,omitempty"`
 	// Instance tells the joins of a node apart. No value occurs twice while the node is up.
-	Instance uint32 `json:"instance"`
+	Instance uint32 `json:"instance" cbor:"2,keyasint,omitempty"`
 }
 
 // Compare orders members by node and instance.
@@ -117,8 +117,8 @@ func (r Reason) String() string {
 
 // Change is a member that came or went, and why.
 type Change struct {
-	Member
-	Reason Reason
+	Member `cbor:"1,keyasint,omitempty"`
+	Reason Reason `cbor:"2,keyasint,omitempty"`
 }
 
 // Event is one of View, Message, Membership, Quorum and Lost.

@@ -126,8 +126,8 @@ type FenceDevice struct {
 
 // Arg is an argument of a fence agent.
 type Arg struct {
-	Name  string `json:"name"`
-	Value string `json:"value"`
+	Name  string `json:"name" cbor:"1,keyasint,omitempty"`
+	Value string `json:"value" cbor:"2,keyasint,omitempty"`
 }
 
 // Secret reports whether the value must not be shown or logged.

@@ -182,15 +182,15 @@ type Health struct {
 	// Stalled says why writes to the resource's disk do not end, or is "". That alone is no failure, because the
 	// storage of all nodes may have paused. rgmanager fails a stalled primary over once the synchronous standby has
 	// written since, and the primary is still stalled after that.
-	Stalled string `json:"stalled,omitempty"`
+	Stalled string `json:"stalled,omitempty" cbor:"1,keyasint,omitempty"`
 	// Unfit says why a promotion of this standby would fail now, or is "".
-	Unfit string `json:"unfit,omitempty"`
+	Unfit string `json:"unfit,omitempty" cbor:"2,keyasint,omitempty"`
 	// NotReplaying says that the standby has stopped applying what it receives, so that its answers grow old.
-	NotReplaying bool `json:"not_replaying,omitempty"`
+	NotReplaying bool `json:"not_replaying,omitempty" cbor:"3,keyasint,omitempty"`
 	// Problems need a person, and no restart or failover.
-	Problems []Problem `json:"problems,omitempty"`
+	Problems []Problem `json:"problems,omitempty" cbor:"4,keyasint,omitempty"`
 	// Digests are of the settings that should be the same on all copies, sorted by name.
-	Digests []Digest `json:"digests,omitempty"`
+	Digests []Digest `json:"digests,omitempty" cbor:"5,keyasint,omitempty"`
 }
 
 // Equal reports whether two checks have seen the same.
@@ -202,27 +202,27 @@ func (h Health) Equal(other Health) bool {
 // Problem is something about a running resource that status and alerts show.
 type Problem struct {
 	// Kind is a fixed word for programs, such as "archive-failing".
-	Kind string `json:"kind"`
+	Kind string `json:"kind" cbor:"1,keyasint,omitempty"`
 	// Text says what is wrong, and Remedy what to do. Status puts the name of the copy in front of Text.
-	Text   string `json:"text"`
-	Remedy string `json:"remedy,omitempty"`
+	Text   string `json:"text" cbor:"2,keyasint,omitempty"`
+	Remedy string `json:"remedy,omitempty" cbor:"3,keyasint,omitempty"`
 	// Minor says that it is only a warning, which leaves the exit status of "haobox status" at 0.
-	Minor bool `json:"minor,omitempty"`
+	Minor bool `json:"minor,omitempty" cbor:"4,keyasint,omitempty"`
 }
 
 // Digest stands for the value of a setting, which may be a secret.
 type Digest struct {
-	Name string `json:"name"`
-	Sum  uint32 `json:"sum"`
+	Name string `json:"name" cbor:"1,keyasint,omitempty"`
+	Sum  uint32 `json:"sum" cbor:"2,keyasint,omitempty"`
 }
 
 // Follower is a standby as the primary sees it.
 type Follower struct {
-	Node string `json:"node"`
+	Node string `json:"node" cbor:"1,keyasint,omitempty"`
 	// Lag is how many bytes the standby does not have on its disk yet.
-	Lag uint64 `json:"lag_bytes"`
+	Lag uint64 `json:"lag_bytes" cbor:"2,keyasint,omitempty"`
 	// Backlog is how many bytes it has, and must still replay before it can be promoted.
-	Backlog uint64 `json:"backlog_bytes"`
+	Backlog uint64 `json:"backlog_bytes" cbor:"3,keyasint,omitempty"`
 }
 
 // CallFor returns the call of an action that no Op has. Such a call always ends with the timeout of the action table,

@@ -12,13 +12,13 @@ import (
 // Lack says which independent subtrees of a service do not run. It is zero if all do.
 type Lack struct {
 	// Subtrees has the IDs of their top resources, separated by commas.
-	Subtrees string
+	Subtrees string `cbor:"1,keyasint,omitempty"`
 	// Critical counts their resources that are not in a non-critical subtree.
-	Critical uint16
+	Critical uint16 `cbor:"2,keyasint,omitempty"`
 	// Retried says that one of them is to be started again. The others wait for a person.
-	Retried bool
+	Retried bool `cbor:"3,keyasint,omitempty"`
 	// Essential says that the rest of the service must not run without them, or would be of no use.
-	Essential bool
+	Essential bool `cbor:"4,keyasint,omitempty"`
 }
 
 // Lack returns what the service n runs without.

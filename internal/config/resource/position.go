@@ -13,19 +13,19 @@ const MaxTimelines = 64
 
 // Timeline is the part of a database's log that one primary has written, from its promotion on.
 type Timeline struct {
-	ID uint32 `json:"id"`
+	ID uint32 `json:"id" cbor:"1,keyasint,omitempty"`
 	// Begin is the offset in the log at which it branches off its parent, in bytes.
-	Begin uint64 `json:"begin"`
+	Begin uint64 `json:"begin" cbor:"2,keyasint,omitempty"`
 }
 
 // Position says which data a copy of a database holds. The zero value is a copy without usable data.
 type Position struct {
 	// System identifies the database, and is the same on all of its copies. It has no blanks.
-	System string `json:"system"`
+	System string `json:"system" cbor:"1,keyasint,omitempty"`
 	// History has the last MaxTimelines timelines that lead to End, oldest first. It is empty only in the zero value.
-	History []Timeline `json:"history"`
+	History []Timeline `json:"history" cbor:"2,keyasint,omitempty"`
 	// End is the offset in the log behind the last complete record, in bytes.
-	End uint64 `json:"end"`
+	End uint64 `json:"end" cbor:"3,keyasint,omitempty"`
 }
 
 // NewPosition returns a position whose history has no timeline that begins at end or later, except for the first.

@@ -17,15 +17,15 @@ const (
 // Condition is one word of require, prefer or prefer_at_start. It is true or false for each node.
 type Condition struct {
 	// Not turns the condition round.
-	Not bool
+	Not bool `cbor:"1,keyasint,omitempty"`
 	// Service is "type:name" in a condition about a service, and otherwise "".
-	Service string
+	Service string `cbor:"2,keyasint,omitempty"`
 	// Combination joins several conditions on attributes, or is "".
-	Combination Combination
+	Combination Combination `cbor:"3,keyasint,omitempty"`
 	// Attribute is the name of a node attribute if Service and Combination are "".
-	Attribute string
+	Attribute string `cbor:"4,keyasint,omitempty"`
 	// Value is what that attribute must be. With "" it must be set, and not be 0.
-	Value string
+	Value string `cbor:"5,keyasint,omitempty"`
 }
 
 // String returns the condition as cluster.conf has it.

@@ -65,8 +65,8 @@ boot a`)
 	if b == nil || b.Core().Ready() {
 		t.Fatalf("it ended, or works\n%s", p.out.String())
 	}
-	for _, line := range []string{"b | The other rgmanagers use version 9 of their protocol, " +
-		"and this one knows 5 to 7",
+	for _, line := range []string{"b | The other rgmanagers use version 10 of their protocol, " +
+		"and this one knows 8 to 8",
 		"b | Service service:db failed, and this rgmanager may not restart it"} {
 		if n := strings.Count(p.out.String(), line); n != 1 {
 			t.Errorf("%d times %q", n, line)

@@ -5,22 +5,22 @@ import "github.com/haobox/haobox/internal/cluster"
 // Domain is a failover domain of cluster.conf. It is part of state.Policy, so it is replicated: a new field needs a
 // new version of the protocol.
 type Domain struct {
-	Name string
+	Name string `cbor:"1,keyasint,omitempty"`
 	// Ordered says that the priorities of the nodes count.
-	Ordered bool
+	Ordered bool `cbor:"2,keyasint,omitempty"`
 	// Restricted says that no other node may run the services.
-	Restricted bool
+	Restricted bool `cbor:"3,keyasint,omitempty"`
 	// NoFailback says that a running service does not move to a node with a better priority.
-	NoFailback bool
-	Nodes      []DomainNode
+	NoFailback bool         `cbor:"4,keyasint,omitempty"`
+	Nodes      []DomainNode `cbor:"5,keyasint,omitempty"`
 }
 
 // DomainNode is a member of a Domain.
 type DomainNode struct {
-	ID cluster.NodeID
+	ID cluster.NodeID `cbor:"1,keyasint,omitempty"`
 	// Priority is from 1, the most preferred, to 100. It is 0 if cluster.conf gives none, which ranks even
 	// better than 1.
-	Priority int
+	Priority int `cbor:"2,keyasint,omitempty"`
 }
 
 // The scores of a failover domain, as rgmanager has them.

@@ -24,15 +24,15 @@ type Placement struct {
 // Candidate is a node that was looked at for a service. It is kept small: a plan has one for
 // each service and node.
 type Candidate struct {
-	Node cluster.NodeID `json:"node"`
+	Node cluster.NodeID `json:"node" cbor:"1,keyasint,omitempty"`
 	// Score is 0 for a refused node. Otherwise it is the score of the failover domain, from
 	// 1 to 3, and 2 more for an exclusive service. The numbers are those of rgmanager.
-	Score int32 `json:"score"`
+	Score int32 `json:"score" cbor:"2,keyasint,omitempty"`
 	// Running counts the other services on the node.
-	Running int32   `json:"running"`
-	Verdict Verdict `json:"verdict"`
+	Running int32   `json:"running" cbor:"3,keyasint,omitempty"`
+	Verdict Verdict `json:"verdict" cbor:"4,keyasint,omitempty"`
 	// Condition is the number of the condition that Verdict is about, from 1, or 0.
-	Condition uint8 `json:"condition,omitempty"`
+	Condition uint8 `json:"condition,omitempty" cbor:"-"`
 }
 
 // Eligible reports whether the node may run the service, even if another one is better.

@@ -294,10 +294,10 @@ func (s *State) settleService(r *Record) bool {
 	if len(r.Queue) > 0 {
 		q := r.Queue[0]
 		r.Queue = r.Queue[1:]
-		s.cause = q.from.cause(q.request)
+		s.cause = q.From.cause(q.Request)
 		res, done := s.requests.serve(r, q)
 		if done {
-			s.reply(q.from, r.answer(res))
+			s.reply(q.From, r.answer(res))
 		}
 		return true
 	}

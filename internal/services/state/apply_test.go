@@ -130,7 +130,7 @@ func TestApply_ErrorNamesTheSender(t *testing.T) {
 // All members must stop at the same point, whatever their release, and keep nothing that a snapshot lacks.
 func TestApply_WorkOfOneMessageIsBounded(t *testing.T) {
 	checkAnswers(t, func(w *world) any {
-		w.web.Queue = slices.Repeat([]pendingRequest{{request: Freeze{w.web.Name}}}, 30)
+		w.web.Queue = slices.Repeat([]pendingRequest{{Request: Freeze{w.web.Name}}}, 30)
 		story(hasNews, timerFires)(w)
 		return fmt.Sprint(len(w.st.out.Replies), " served", news(w))
 	}, []rule{

@@ -15,20 +15,20 @@ import (
 
 // fencing notes that a node was fenced for a service, which has not held there since.
 type fencing struct {
-	node cluster.NodeID
-	// at is when that last happened, in Unix seconds. It counts for api.FailureMemory.
-	at int64
-	// again says that it has happened before.
-	again bool
+	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
+	// At is when that last happened, in Unix seconds. It counts for api.FailureMemory.
+	At int64 `cbor:"2,keyasint,omitempty"`
+	// Again says that it has happened before.
+	Again bool `cbor:"3,keyasint,omitempty"`
 }
 
-func (f fencing) counts(now int64) bool { return now-f.at < int64(api.FailureMemory.Seconds()) }
+func (f fencing) counts(now int64) bool { return now-f.At < int64(api.FailureMemory.Seconds()) }
 
 // noteFencing notes that the owner of a service is fenced for it.
 func (fs *Failures) noteFencing(r *Record) {
-	again := slices.ContainsFunc(r.fencings, func(f fencing) bool { return f.node == r.Owner && f.counts(fs.now) })
+	again := slices.ContainsFunc(r.Fencings, func(f fencing) bool { return f.Node == r.Owner && f.counts(fs.now) })
 	r.forgetFencing(r.Owner)
-	r.fencings = append(r.fencings, fencing{r.Owner, fs.now, again})
+	r.Fencings = append(r.Fencings, fencing{r.Owner, fs.now, again})
 	if again {
 		fs.log(0, platform.LevelErr, r, "Service %s has had %s fenced twice, and is not started there for an hour",
 			r.Name, fs.NodeName(r.Owner))
@@ -37,35 +37,19 @@ func (fs *Failures) noteFencing(r *Record) {
 
 // wasFenced reports whether a node was fenced for a service, which has not held there since.
 func (r *Record) wasFenced(id cluster.NodeID) bool {
-	return slices.ContainsFunc(r.fencings, func(f fencing) bool { return f.node == id })
+	return slices.ContainsFunc(r.Fencings, func(f fencing) bool { return f.Node == id })
 }
 
 func (r *Record) forgetFencing(id cluster.NodeID) {
-	r.fencings = slices.DeleteFunc(r.fencings, func(f fencing) bool { return f.node == id })
+	r.Fencings = slices.DeleteFunc(r.Fencings, func(f fencing) bool { return f.Node == id })
 }
 
 // barredNodes returns the nodes that get a service only when a person asks for it.
 func (pl *Placer) barredNodes(r *Record) (all []cluster.NodeID) {
-	for _, f := range r.fencings {
-		if f.again && f.counts(pl.now) {
-			all = append(all, f.node)
+	for _, f := range r.Fencings {
+		if f.Again && f.counts(pl.now) {
+			all = append(all, f.Node)
 		}
-	}
-	return all
-}
-
-func (w *writer) fencings(all []fencing) {
-	w.Count(len(all))
-	for _, f := range all {
-		w.Node(f.node)
-		w.I64(f.at)
-		w.Bool(f.again)
-	}
-}
-
-func (r *reader) fencings() (all []fencing) {
-	for range r.Count(maxNodes, 13) {
-		all = append(all, fencing{r.Node(), r.I64(), r.Bool()})
 	}
 	return all
 }

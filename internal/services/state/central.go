@@ -19,19 +19,21 @@ import (
 // "final" ends the processing of the event, the default policy included.
 type trigger struct {
 	// Name is that of the element. It appears as the cause of decisions.
-	Name string
+	Name string `cbor:"1,keyasint,omitempty"`
 	// Class is classAny, classNode or classService.
-	Class uint8
+	Class uint8 `cbor:"2,keyasint,omitempty"`
 	// NodeID and NodeState select events of classNode. A negative number matches all; the states are 1 (up) and 0.
-	NodeID, NodeState int
+	NodeID    int `cbor:"3,keyasint,omitempty"`
+	NodeState int `cbor:"4,keyasint,omitempty"`
 	// Service selects events of classService by the full name. "" matches all.
-	Service string
+	Service string `cbor:"5,keyasint,omitempty"`
 	// ServiceState and ServiceOwner select events of classService. A negative number matches all.
-	ServiceState, ServiceOwner int
+	ServiceState int `cbor:"6,keyasint,omitempty"`
+	ServiceOwner int `cbor:"7,keyasint,omitempty"`
 	// Orders are the requests that a matching event makes. It is empty only if Final is set.
-	Orders []ServiceRequest
+	Orders []ServiceRequest `cbor:"8,keyasint,omitempty"`
 	// Final says that no later trigger runs, and not the default policy either.
-	Final bool
+	Final bool `cbor:"9,keyasint,omitempty"`
 }
 
 // newTriggers reads the events of a configuration in the order of their
@@ -116,36 +118,6 @@ func parseOrder(line string, p *Policy) (ServiceRequest, error) {
 	return nil, fmt.Errorf("no node %q", rest[1])
 }
 
-func (w *writer) triggers(all []trigger) {
-	w.Count(len(all))
-	for _, t := range all {
-		w.Text(t.Name)
-		w.U8(t.Class)
-		w.U32(uint32(int32(t.NodeID)))
-		w.U32(uint32(int32(t.NodeState)))
-		w.Text(t.Service)
-		w.U32(uint32(int32(t.ServiceState)))
-		w.U32(uint32(int32(t.ServiceOwner)))
-		w.Bool(t.Final)
-		w.Count(len(t.Orders))
-		for _, o := range t.Orders {
-			o.write(w)
-		}
-	}
-}
-
-func (r *reader) triggers() (out []trigger) {
-	for range r.Count(maxServices, 26) {
-		t := trigger{Name: r.Text(), Class: r.U8(), NodeID: int(int32(r.U32())), NodeState: int(int32(r.U32())),
-			Service: r.Text(), ServiceState: int(int32(r.U32())), ServiceOwner: int(int32(r.U32())), Final: r.Bool()}
-		for range r.Count(maxServices, 3) {
-			t.Orders = append(t.Orders, readRequest[ServiceRequest](r))
-		}
-		out = append(out, t)
-	}
-	return out
-}
-
 const (
 	classAny     = uint8(resource.AnyEvent)
 	classNode    = uint8(resource.NodeEvent)
@@ -215,7 +187,7 @@ func (ev *evaluator) serviceEvent(c Service) bool {
 	// last: only disabling it does. The stronger come first.
 	var waiting []*Record
 	for _, r := range ev.OrderedRecords() {
-		wantsStart := r.displacing || ev.PolicyOf(r).Exclusive >= 2 && r.LocationKnown && r.RetryAt == 0
+		wantsStart := r.Displacing || ev.PolicyOf(r).Exclusive >= 2 && r.LocationKnown && r.RetryAt == 0
 		if r.State == api.ServiceStopped && r.Task == NoTask && wantsStart {
 			waiting = append(waiting, r)
 		}
@@ -224,7 +196,7 @@ func (ev *evaluator) serviceEvent(c Service) bool {
 		return ev.PolicyOf(a).Exclusive - ev.PolicyOf(b).Exclusive
 	})
 	for _, r := range waiting {
-		if !r.displacing {
+		if !r.Displacing {
 			ev.log(ev.LowestMember(), platform.LevelInfo, r, "Restarting stopped exclusive priority %d service %s",
 				ev.PolicyOf(r).Exclusive, r.Name)
 			ev.cause = "a stopped exclusive service is started again"
@@ -232,8 +204,8 @@ func (ev *evaluator) serviceEvent(c Service) bool {
 		ev.lifecycle.startIfPossible(r)
 		switch {
 		case r.State != api.ServiceStopped:
-			r.displacing = false
-		case !r.displacing:
+			r.Displacing = false
+		case !r.Displacing:
 			r.RetryAt = ev.now + int64(RetryAfter.Seconds())
 		}
 	}
@@ -253,7 +225,7 @@ func (lc *lifecycle) displace(r *Record) bool {
 		Service: o.Name, From: api.ServiceStarted, To: api.ServiceStopping,
 		Why: r.Name + " is exclusive and has a stronger claim",
 	})
-	r.displacing = true
+	r.Displacing = true
 	o.resetAttempt()
 	lc.stop(o, AfterStopStay, api.ServiceStopping)
 	return true

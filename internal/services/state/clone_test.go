@@ -71,10 +71,10 @@ func TestCopy_WhichIsStarted(t *testing.T) {
 		want cluster.NodeID
 	}{
 		{"the best", func(w *world, x [4]*Record) { x[3].RetryAt = w.st.now }, 3},
-		{"a person has stopped it", func(_ *world, x [4]*Record) { x[3].stoppedByHand = true }, 2},
+		{"a person has stopped it", func(_ *world, x [4]*Record) { x[3].StoppedByHand = true }, 2},
 		{"it has just failed", func(w *world, x [4]*Record) { x[3].RetryAt = w.st.now + 1 }, 2},
 		{"the caller never waits", func(_ *world, x [4]*Record) {
-			x[2].stoppedByHand, x[3].stoppedByHand = true, true
+			x[2].StoppedByHand, x[3].StoppedByHand = true, true
 		}, 2},
 		{"a failed stop", func(_ *world, x [4]*Record) { x[1].State, x[1].StopFailedOn = api.ServiceFailed, 1 }, 0},
 	} {
@@ -109,12 +109,12 @@ func TestCopy_Enable(t *testing.T) {
 	} {
 		w := newWorld(t)
 		r := w.copies(c.number, 1)[2]
-		r.stoppedByHand = c.want != api.ResultInvalid
+		r.StoppedByHand = c.want != api.ResultInvalid
 		c.do(w, r)
 		w.recount()
 		if got, _ := w.st.requests.enableCopy(r, pendingRequest{}, c.target); got != c.want || r.Owner != c.owner ||
-			r.stoppedByHand {
-			t.Errorf("%s: %v, on %d, resting: %t", c.name, got, r.Owner, r.stoppedByHand)
+			r.StoppedByHand {
+			t.Errorf("%s: %v, on %d, resting: %t", c.name, got, r.Owner, r.StoppedByHand)
 		}
 	}
 }

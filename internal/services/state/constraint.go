@@ -149,7 +149,7 @@ func (cs *Constraints) Excluding(r *Record) (all []string) {
 func (cs *Constraints) unmet(r *Record) string {
 	for _, c := range cs.PolicyOf(r).Require {
 		switch {
-		case c.soft:
+		case c.Soft:
 			continue
 		case !cs.holds(c, r.Owner, false, assumptions{}, nil):
 			return "the condition " + c.String() + " no longer holds on " + cs.NodeName(r.Owner)

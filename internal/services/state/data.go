@@ -21,8 +21,8 @@ const maxAbandoned = 16
 // PositionReport is what the node of a copy has read from its data while there is no primary.
 type PositionReport struct {
 	// Read says that the node has answered. Position is nil if it has not, or could not read the data in time.
-	Read     bool
-	Position *resource.Position
+	Read     bool               `cbor:"1,keyasint,omitempty"`
+	Position *resource.Position `cbor:"2,keyasint,omitempty"`
 }
 
 // Equal reports whether two answers are the same.
@@ -35,8 +35,8 @@ func (h PositionReport) Equal(other PositionReport) bool {
 
 // PositionMsg sets Record.Data of the sender's copy of a service.
 type PositionMsg struct {
-	Service string
-	PositionReport
+	Service        string `cbor:"1,keyasint,omitempty"`
+	PositionReport `cbor:"2,keyasint,omitempty"`
 }
 
 // LastKnown returns a position that the primary of a service with copies has reached, together with its synchronous
@@ -58,7 +58,7 @@ func (ps *Pairs) setLastKnown(service string, p resource.Position) {
 
 // Abandoned returns resource.Copy.Abandoned.
 func (p Pair) Abandoned() []resource.Timeline {
-	all, _ := resource.ParseTimelines(p.abandoned) // a damaged list allows no rewind
+	all, _ := resource.ParseTimelines(p.AbandonedText) // a damaged list allows no rewind
 	return all
 }
 
@@ -70,7 +70,7 @@ func (p Pair) Abandon(ends ...resource.Position) Pair {
 			all = append(all, end.Timeline())
 		}
 	}
-	p.abandoned = resource.TimelinesText(all[max(0, len(all)-maxAbandoned):])
+	p.AbandonedText = resource.TimelinesText(all[max(0, len(all)-maxAbandoned):])
 	return p
 }
 
@@ -134,10 +134,10 @@ func (ps *Pairs) ahead(r *Record, own resource.Position) (all []resource.Positio
 func (ps *Pairs) checkPrimary(r *Record, id cluster.NodeID) api.Wait {
 	pair := ps.PairOf(r)
 	own := ps.positionOn(r, pair.Primary)
-	confirmed := r.confirmed == id && r.lentTo == 0
-	unchanged := confirmed && r.continuous == id
+	confirmed := r.Confirmed == id && r.LentTo == 0
+	unchanged := confirmed && r.Continuous == id
 	switch unread := ps.Unread(r); {
-	case r.forced == id:
+	case r.Forced == id:
 		return api.Wait{}
 	case own != nil && (!ps.agrees(r, own) || ps.ahead(r, *own) != nil):
 		return ps.disagreement(r)
@@ -230,10 +230,10 @@ func (ps *Pairs) acceptLoss(r *Record, node string) Pair {
 // the end of the old primary's data, and that the service can still go back there.
 func (s *State) PositionToReach(r *Record) (p resource.Position, switchover bool) {
 	last := s.Settings.LastKnown(s.Pairs.PairOf(r).Service)
-	if r.origin == r.Owner || !s.usable(s.Node(r.origin)) {
+	if r.Origin == r.Owner || !s.usable(s.Node(r.Origin)) {
 		return last, false
 	}
-	if end := s.Pairs.positionOn(r, s.NodeName(r.origin)); s.Pairs.agrees(r, end) {
+	if end := s.Pairs.positionOn(r, s.NodeName(r.Origin)); s.Pairs.agrees(r, end) {
 		return end.Tip(), true
 	}
 	return last, false
@@ -292,37 +292,4 @@ func (ps *Pairs) forgetData() {
 			ps.setLastKnown(old.Service, resource.Position{})
 		}
 	}
-}
-
-// Encode implements Message.
-func (m PositionMsg) Encode(s Stamp) []byte {
-	w := newWriter(cmdPosition, s)
-	w.Text(m.Service)
-	w.positionReport(m.PositionReport)
-	return w.Bytes()
-}
-
-func (w *writer) positionReport(h PositionReport) {
-	w.bits(h.Read, h.Position != nil)
-	if h.Position != nil {
-		w.Text(h.Position.Text())
-	}
-}
-
-func (r *reader) positionReport() (h PositionReport) {
-	var known bool
-	r.bits(&h.Read, &known)
-	if known {
-		h.Position = new(r.position())
-	}
-	return h
-}
-
-func (r *reader) position() resource.Position {
-	text := r.Text()
-	p, _ := resource.ParsePosition(text) // the zero value has another text
-	if p.Text() != text {
-		r.Fail("position %q", text)
-	}
-	return p
 }

@@ -127,17 +127,17 @@ func TestData_Primary(t *testing.T) {
 		{"unless it has joined since", "0", func(d database) any {
 			lend(d)
 			d.from(nodeB, JoinMsg{Serial: 2, ConfigVersion: 1})
-			return d.r.confirmed
+			return d.r.Confirmed
 		}},
 		{"an old pair that the owner tells confirms nothing", "1", func(d database) any {
 			lend(d)
 			d.from(nodeB, PairMsg{Op: PairSaved, Pair: Pair{pg, 1, "b", "", ""}})
-			return d.r.confirmed
+			return d.r.Confirmed
 		}},
 		{"or a further node has got the service", "0", func(d database) any {
 			lend(d)
 			d.st.update(d.r, func() { d.r.Owner = nodeC })
-			return d.r.confirmed
+			return d.r.Confirmed
 		}},
 		{"a node that has made the pair knows that it is the newest", "b", func(d database) any {
 			lend(d)
@@ -147,7 +147,7 @@ func TestData_Primary(t *testing.T) {
 		{"a node that gives it away does not", "1", func(d database) any {
 			lend(d)
 			d.from(nodeB, PairMsg{Op: PairSaved, Pair: d.pair().Next(d.now, "a", "")})
-			return d.r.confirmed
+			return d.r.Confirmed
 		}},
 		{"an answer does not repeat a promotion that has failed", "db stopped", func(d database) any {
 			retry(d)
@@ -220,12 +220,9 @@ func TestData_Holding(t *testing.T) {
 			some, none := PositionReport{true, new(positionOf(atNew))}, PositionReport{Read: true}
 			return fmt.Sprint(none.Equal(some), some.Equal(none), none.Equal(none))
 		}},
-		{"a position has one form", `position "7 01 1:0"`, func(d database) any {
-			w := newWriter(cmdPosition, d.stamp())
-			w.Text(pg)
-			w.bits(true, true)
-			w.Text("7 01 1:0")
-			_, _, err := d.st.Decode(w.Bytes())
+		{"a position has one form", `position "7 0 1 1:0"`, func(d database) any {
+			odd := resource.Position{System: "7 0", End: 1, History: []resource.Timeline{{ID: 1}}}
+			_, _, err := d.st.Decode(PositionMsg{pg, PositionReport{true, &odd}}.Encode(d.stamp()))
 			return err
 		}},
 	})

@@ -36,7 +36,7 @@ func (ov *overrides) letMovesFinish() {
 	}
 	for ; len(moving) > 0; moving = moving[1:] {
 		for _, f := range ov.dependentsOf(moving[0]) {
-			if f.State == api.ServiceStopped && !f.stoppedByHand && !f.Finishing {
+			if f.State == api.ServiceStopped && !f.StoppedByHand && !f.Finishing {
 				f.Finishing, moving = true, append(moving, f)
 			}
 		}

@@ -77,7 +77,7 @@ func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
 // placeInTurn is placeServices for services that name each other: each one sees where those before it have gone.
 func (ev *evaluator) placeInTurn(records []*Record, id cluster.NodeID, up bool) {
 	for _, r := range records {
-		r.stoppedByHand = false
+		r.StoppedByHand = false
 	}
 	for _, r := range records {
 		switch {
@@ -162,7 +162,7 @@ func (ev *evaluator) reconsider(r *Record) bool {
 		return true
 	}
 	switch {
-	case r.State == api.ServiceStopped && !r.stoppedByHand && (what == changed || r.RetryAt <= ev.now):
+	case r.State == api.ServiceStopped && !r.StoppedByHand && (what == changed || r.RetryAt <= ev.now):
 		ev.lifecycle.startIfPossible(r)
 		if p := ev.PolicyOf(r); p.Ordered && p.CopyOf != "" { // others may wait for a restart below it
 			ev.markDirty(freed, ev.dependents(p.CopyOf)...)
@@ -204,7 +204,7 @@ func (ev *evaluator) followScore(r *Record, before int64) {
 	}
 	ev.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopping, Node: next, Why: why})
 	r.resetAttempt()
-	r.Target, r.origin = next, r.Owner
+	r.Target, r.Origin = next, r.Owner
 	ev.lifecycle.stop(r, AfterStopRelocate, api.ServiceStopping)
 }
 

@@ -102,7 +102,7 @@ func TestEvaluate_ScoreOfAnotherNode(t *testing.T) {
 		return func(d database) any {
 			d.scored("5", "5", "5").r.Tried = []cluster.NodeID{nodeB}
 			d.score(id, score)
-			return fmt.Sprint(d.r.State, ", rescored ", d.r.rescored)
+			return fmt.Sprint(d.r.State, ", rescored ", d.r.Rescored)
 		}
 	}
 	playCases(t, []databaseCase{

@@ -8,7 +8,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -31,9 +30,9 @@ const (
 	firstPause = 10
 	// backoffRounds is the round from which on news of other services no longer end a pause. Ours.
 	backoffRounds = 3
-	// maxFailedResources bounds nodeFailures.resources. Ours: enough for some resources that fail in turn.
+	// maxFailedResources bounds nodeFailures.Resources. Ours: enough for some resources that fail in turn.
 	maxFailedResources = 8 * longestStreak
-	// wholeService is nodeFailures.size for a failure that is not confined to subtrees.
+	// wholeService is nodeFailures.Size for a failure that is not confined to subtrees.
 	wholeService = math.MaxUint16
 )
 
@@ -45,51 +44,52 @@ type Failures struct{ *Journal }
 type FailureHistory struct {
 	// FailingSince is the time of the first failure that Service.Failures counts, and FailedAt that of the last, in
 	// Unix seconds. The count begins again after api.FailureMemory without a failure.
-	FailingSince, FailedAt int64
-	// rounds counts the pauses since the service has last held.
-	rounds uint8
-	// failedOn has the nodes where it has failed since then.
-	failedOn []nodeFailures
-	// fencings outlive both; see bar.go.
-	fencings []fencing
+	FailingSince int64 `cbor:"1,keyasint,omitempty"`
+	FailedAt     int64 `cbor:"2,keyasint,omitempty"`
+	// Rounds counts the pauses since the service has last held.
+	Rounds uint8 `cbor:"3,keyasint,omitempty"`
+	// FailedOn has the nodes where it has failed since then.
+	FailedOn []nodeFailures `cbor:"4,keyasint,omitempty"`
+	// Fencings outlive both; see bar.go.
+	Fencings []fencing `cbor:"5,keyasint,omitempty"`
 }
 
 // nodeFailures describes the failures of a service on one node.
 type nodeFailures struct {
-	node cluster.NodeID
-	// resources has the resource of each check that has failed since the service last held, oldest first.
-	resources []string
-	// streak says how often the last of them is in that list.
-	streak uint8
-	// size is how many critical resources the failures concern, or wholeService.
-	size uint16
-	// broken says that the node is not tried again in this round.
-	broken bool
-	// lapsed says that a start or a repair there has not held. It outlasts the streak, which a retry begins again.
-	lapsed bool
+	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
+	// Resources has the resource of each check that has failed since the service last held, oldest first.
+	Resources []string `cbor:"2,keyasint,omitempty"`
+	// Streak says how often the last of them is in that list.
+	Streak uint8 `cbor:"3,keyasint,omitempty"`
+	// Size is how many critical resources the failures concern, or wholeService.
+	Size uint16 `cbor:"4,keyasint,omitempty"`
+	// Broken says that the node is not tried again in this round.
+	Broken bool `cbor:"5,keyasint,omitempty"`
+	// Lapsed says that a start or a repair there has not held. It outlasts the streak, which a retry begins again.
+	Lapsed bool `cbor:"6,keyasint,omitempty"`
 }
 
 // on returns the failures on a node, or nil.
 func (f *FailureHistory) on(id cluster.NodeID) *nodeFailures {
-	if i := slices.IndexFunc(f.failedOn, func(x nodeFailures) bool { return x.node == id }); i >= 0 {
-		return &f.failedOn[i]
+	if i := slices.IndexFunc(f.FailedOn, func(x nodeFailures) bool { return x.Node == id }); i >= 0 {
+		return &f.FailedOn[i]
 	}
 	return nil
 }
 
-// streakOn returns nodeFailures.streak of a node.
+// streakOn returns nodeFailures.Streak of a node.
 func (f *FailureHistory) streakOn(id cluster.NodeID) int {
 	if x := f.on(id); x != nil {
-		return int(x.streak)
+		return int(x.Streak)
 	}
 	return 0
 }
 
 // brokenNodes returns the nodes that are not tried again in this round.
 func (f *FailureHistory) brokenNodes() (all []cluster.NodeID) {
-	for _, x := range f.failedOn {
-		if x.broken {
-			all = append(all, x.node)
+	for _, x := range f.FailedOn {
+		if x.Broken {
+			all = append(all, x.Node)
 		}
 	}
 	return all
@@ -97,34 +97,34 @@ func (f *FailureHistory) brokenNodes() (all []cluster.NodeID) {
 
 // endRound notes that no node is left. After the pause, each gets one more chance.
 func (f *FailureHistory) endRound() {
-	for i := range f.failedOn {
-		f.failedOn[i].broken = false
+	for i := range f.FailedOn {
+		f.FailedOn[i].Broken = false
 	}
 	f.lengthenPause()
 }
 
 func (f *FailureHistory) lengthenPause() {
-	if len(f.failedOn) > 0 && f.rounds < math.MaxUint8 {
-		f.rounds++
+	if len(f.FailedOn) > 0 && f.Rounds < math.MaxUint8 {
+		f.Rounds++
 	}
 }
 
 // pause returns how many seconds a service waits before its next attempt.
 func (f *FailureHistory) pause() int64 {
 	longest := int64(RetryAfter.Seconds())
-	if f.rounds == 0 {
+	if f.Rounds == 0 {
 		return longest
 	}
-	return min(int64(firstPause)<<min(f.rounds-1, 8), longest)
+	return min(int64(firstPause)<<min(f.Rounds-1, 8), longest)
 }
 
 // clearFailures gives all nodes a new chance. The count that people see stays.
-func (f *FailureHistory) clearFailures() { f.rounds, f.failedOn = 0, nil }
+func (f *FailureHistory) clearFailures() { f.Rounds, f.FailedOn = 0, nil }
 
 // clearFailuresOn gives a node that has booted a new chance for all services.
 func (fs *Failures) clearFailuresOn(id cluster.NodeID) {
 	for _, r := range fs.Records {
-		r.failedOn = slices.DeleteFunc(r.failedOn, func(x nodeFailures) bool { return x.node == id })
+		r.FailedOn = slices.DeleteFunc(r.FailedOn, func(x nodeFailures) bool { return x.Node == id })
 	}
 }
 
@@ -137,7 +137,7 @@ func (fs *Failures) countFailure(r *Record) *nodeFailures {
 	r.FailedAt = fs.now
 	fs.update(r, func() { r.Failures = count + 1 })
 	if r.on(r.Owner) == nil {
-		r.failedOn = append(r.failedOn, nodeFailures{node: r.Owner})
+		r.FailedOn = append(r.FailedOn, nodeFailures{Node: r.Owner})
 	}
 	return r.on(r.Owner)
 }
@@ -145,7 +145,7 @@ func (fs *Failures) countFailure(r *Record) *nodeFailures {
 // countFailedStart counts a start or a repair that has left so many critical resources stopped.
 func (fs *Failures) countFailedStart(r *Record, size uint16) {
 	x := fs.countFailure(r)
-	x.size, x.broken = size, size > 0
+	x.Size, x.Broken = size, size > 0
 }
 
 // countFailedCheck counts a failed check of the resource culprit, which concerns so many critical resources. Each
@@ -155,14 +155,14 @@ func (fs *Failures) countFailedCheck(r *Record, culprit string, size uint16) {
 	if size == 0 {
 		return // it never moves the service
 	}
-	x.resources = append(x.resources[max(0, len(x.resources)+1-maxFailedResources):], culprit)
-	x.size, x.streak = size, 0
-	for _, other := range x.resources {
+	x.Resources = append(x.Resources[max(0, len(x.Resources)+1-maxFailedResources):], culprit)
+	x.Size, x.Streak = size, 0
+	for _, other := range x.Resources {
 		if other == culprit {
-			x.streak++
+			x.Streak++
 		}
 	}
-	x.lapsed = x.lapsed || x.streak > 1
+	x.Lapsed = x.Lapsed || x.Streak > 1
 }
 
 // streakLimit returns the failure in a row at which a service leaves its node.
@@ -179,9 +179,9 @@ func (fs *Failures) exhausted(r *Record, id cluster.NodeID) bool {
 // worseNodes returns the nodes on which more than so many critical resources have not held, in any round. Going
 // back there for a subtree would take the rest of the service down again in each round.
 func (fs *Failures) worseNodes(r *Record, size uint16) (all []cluster.NodeID) {
-	for _, x := range r.failedOn {
-		if x.size > size && fs.exhausted(r, x.node) {
-			all = append(all, x.node)
+	for _, x := range r.FailedOn {
+		if x.Size > size && fs.exhausted(r, x.Node) {
+			all = append(all, x.Node)
 		}
 	}
 	return all
@@ -195,7 +195,7 @@ func (fs *Failures) LastChance(service string) bool {
 
 // giveUpOn leaves a node out of this round, because the service does not hold there.
 func (fs *Failures) giveUpOn(r *Record, id cluster.NodeID) {
-	r.on(id).broken = true
+	r.on(id).Broken = true
 	fs.cause = fmt.Sprintf("%s has failed %d times in a row on %s", r.Name, r.streakOn(id), fs.NodeName(id))
 	fs.log(id, platform.LevelWarning, r, "Service %s", fs.cause)
 }
@@ -205,7 +205,7 @@ func (r *Record) AwaitsProof() bool {
 	if r.Lack.Retried {
 		return r.streakOn(r.Owner) > 0
 	}
-	return len(r.failedOn) > 0 || r.rounds > 0 || r.wasFenced(r.Owner)
+	return len(r.FailedOn) > 0 || r.Rounds > 0 || r.wasFenced(r.Owner)
 }
 
 // held takes the owner's word that what runs of a service has held.
@@ -214,7 +214,7 @@ func (fs *Failures) held(r *Record) {
 		r.clearFailures()
 		r.forgetFencing(r.Owner)
 	} else if x := r.on(r.Owner); x != nil {
-		x.resources, x.streak = nil, 0
+		x.Resources, x.Streak = nil, 0
 	}
 }
 
@@ -229,8 +229,8 @@ func (r *Record) ordinal() string {
 // unlikelyToHold reports whether a recovery on a node has not held, or whether the service is back on a node where a
 // check has failed, after a recovery elsewhere has not held.
 func (f *FailureHistory) unlikelyToHold(id cluster.NodeID) bool {
-	return slices.ContainsFunc(f.failedOn, func(x nodeFailures) bool {
-		return x.lapsed && (x.node == id || f.streakOn(id) > 0)
+	return slices.ContainsFunc(f.FailedOn, func(x nodeFailures) bool {
+		return x.Lapsed && (x.Node == id || f.streakOn(id) > 0)
 	})
 }
 
@@ -238,19 +238,19 @@ func (f *FailureHistory) unlikelyToHold(id cluster.NodeID) bool {
 func (r *Record) repeats() bool {
 	switch {
 	case r.Owner == 0 && r.Task == NoTask:
-		return r.rounds > 1 && r.State == api.ServiceStopped && r.RetryAt != 0
+		return r.Rounds > 1 && r.State == api.ServiceStopped && r.RetryAt != 0
 	case r.unlikelyToHold(r.Owner):
 		return true
 	case r.State == api.ServiceStarted:
-		return r.rounds > 1 && r.Lack.Retried
+		return r.Rounds > 1 && r.Lack.Retried
 	}
-	return r.rounds > 0
+	return r.Rounds > 0
 }
 
 // FailuresOf returns what people are shown of the failures of a service. now is in Unix seconds.
 func (fs *Failures) FailuresOf(r *Record, now int64) api.Failures {
 	repeats := r.repeats() && !fs.PolicyOf(r).Sensor
-	disabled := r.State == api.ServiceDisabled && len(r.failedOn) > 0
+	disabled := r.State == api.ServiceDisabled && len(r.FailedOn) > 0
 	if r.Failures == 0 || !repeats && !disabled && now-r.FailedAt >= int64(api.FailureMemory.Seconds()) {
 		return api.Failures{}
 	}
@@ -258,46 +258,4 @@ func (fs *Failures) FailuresOf(r *Record, now int64) api.Failures {
 		Count: r.Failures, Since: time.Unix(r.FailingSince, 0).UTC(), Last: time.Unix(r.FailedAt, 0).UTC(),
 		Repeating: repeats, Disabled: disabled,
 	}
-}
-
-func (w *writer) lack(l resource.Lack) {
-	w.Text(l.Subtrees)
-	w.U16(l.Critical)
-	w.bits(l.Retried, l.Essential)
-}
-
-func (r *reader) lack() resource.Lack {
-	l := resource.Lack{Subtrees: r.Text(), Critical: r.U16()}
-	r.bits(&l.Retried, &l.Essential)
-	return l
-}
-
-func (w *writer) failures(r *Record) {
-	w.U32(r.Failures)
-	w.I64(r.FailingSince)
-	w.I64(r.FailedAt)
-	w.U8(r.rounds)
-	w.Count(len(r.failedOn))
-	for _, x := range r.failedOn {
-		w.Node(x.node)
-		w.texts(x.resources)
-		w.U8(x.streak)
-		w.U16(x.size)
-		w.bits(x.broken, x.lapsed)
-	}
-	w.fencings(r.fencings)
-	w.lack(r.Lack)
-	w.U8(uint8(r.Repair))
-	w.Text(r.ownRecovery)
-}
-
-func (r *reader) failures(x *Record) {
-	x.Failures, x.FailingSince, x.FailedAt, x.rounds = r.U32(), r.I64(), r.I64(), r.U8()
-	for range r.Count(maxNodes, 8) {
-		f := nodeFailures{node: r.Node(), resources: r.texts(), streak: r.U8(), size: r.U16()}
-		r.bits(&f.broken, &f.lapsed)
-		x.failedOn = append(x.failedOn, f)
-	}
-	x.fencings = r.fencings()
-	x.Lack, x.Repair, x.ownRecovery = r.lack(), Repair(r.U8()), r.Text()
 }

@@ -9,13 +9,13 @@ import (
 
 // failedBefore adds the failures of web on a node in an earlier round.
 func failedBefore(x nodeFailures) step {
-	return func(w *world) { w.web.failedOn, w.web.Failures = append(w.web.failedOn, x), w.web.Failures+1 }
+	return func(w *world) { w.web.FailedOn, w.web.Failures = append(w.web.FailedOn, x), w.web.Failures+1 }
 }
 
 func TestFailures_Shown(t *testing.T) {
 	disabled := story(recovers(recoverDisable), checkFails, ends(true))
-	checkFailedHere := failedBefore(nodeFailures{node: 1, streak: 1})
-	lapsedOn := func(id cluster.NodeID) step { return failedBefore(nodeFailures{node: id, lapsed: true}) }
+	checkFailedHere := failedBefore(nodeFailures{Node: 1, Streak: 1})
+	lapsedOn := func(id cluster.NodeID) step { return failedBefore(nodeFailures{Node: id, Lapsed: true}) }
 	checkAnswers(t, func(w *world) any {
 		f := w.st.Failures.FailuresOf(w.web, w.now)
 		return fmt.Sprintf("repeating %v, disabled %v", f.Repeating, f.Disabled)
@@ -41,7 +41,7 @@ func TestFailures_RefusedRequest(t *testing.T) {
 func TestFailures_SubtreeAfterARound(t *testing.T) {
 	fails := reports(ReportCheckFailed, ReportMsg{Lack: subtree(1)})
 	after := func(size uint16, streak uint8) step {
-		return story(onlyOn(1, 2), failedBefore(nodeFailures{node: 2, size: size, streak: streak}),
+		return story(onlyOn(1, 2), failedBefore(nodeFailures{Node: 2, Size: size, Streak: streak}),
 			fails, ends(true), fails, ends(true), fails)
 	}
 	checkAnswers(t, func(w *world) any { return w.web.Summary() }, []rule{

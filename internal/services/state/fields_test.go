@@ -1,46 +1,31 @@
 package state
 
 import (
-	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/wire"
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/fieldtest"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
-// oneOfEach returns a zero value of each type that decode knows. It asks with each code, so no list has to be kept.
-func oneOfEach[T any](decode func(r *reader, code byte) T) (all []T) {
-	for code := range 256 {
-		r := &reader{wire.NewReader([]byte{byte(code)}, maxName, ErrMessage)}
-		r.Version = TestVersion
-		if kind := reflect.TypeOf(decode(r, byte(code))); kind != nil {
-			all = append(all, reflect.Zero(kind).Interface().(T))
-		}
-	}
-	return all
-}
-
 func allMessages() []Message {
-	all := oneOfEach(func(r *reader, code byte) Message { return r.message(command(code)) })
-	for _, q := range oneOfEach(func(r *reader, _ byte) Request { return r.optionalRequest() }) {
-		all = append(all, RequestMsg{Request: q})
+	all := slices.Clone(messageTypes)
+	for _, q := range requestTypes {
+		all = append(all, RequestMsg{Request: q.(Request)})
 	}
 	return all
 }
 
-// fieldVariants are the values that decide which other fields are written.
-var fieldVariants = []any{nil, SettingDisarmed, SettingPair, api.VerdictFileSystem, resource.Combination("any(a,b)")}
-
-// adjustPolicy gives each condition either an attribute or a combination, because they share a place on the wire.
-func adjustPolicy(p *Policy) {
-	service := p.Services[0]
-	for _, list := range [][]condition{service.Require, service.Prefer, service.PreferAtStart} {
-		if list[0].Combination != "" {
-			list[0].Attribute = ""
-		}
+// TestWire_Keys checks the tag of every field that travels, and pins the keys. A key of a released version keeps its
+// meaning, and a later field needs the tag "since".
+func TestWire_Keys(t *testing.T) {
+	t.Parallel()
+	all := append([]any{envelope{}, snapshot{}}, requestTypes...)
+	for _, m := range messageTypes {
+		all = append(all, m)
 	}
+	goldentest.Compare(t, "testdata/keys.golden", fieldtest.Keys(t, all...))
 }
 
 // TestMessages_AllFields fails if a field of a message or of a request is missing from its codec.
@@ -58,14 +43,7 @@ func TestMessages_AllFields(t *testing.T) {
 			}
 			return got, nil
 		},
-		Values: []any{Enable{}, resource.Combination("")}, Variants: fieldVariants,
-		Adjust: func(all []Message) {
-			for _, m := range all {
-				if config, is := m.(ConfigMsg); is {
-					adjustPolicy(config.Policy)
-				}
-			}
-		},
+		Values: []any{Enable{}},
 		Local: []string{
 			// Only the node that has got the request acts on these.
 			"Relocate.Force", "Restart.Force", "SetAttribute.AwaitSaved",
@@ -81,10 +59,9 @@ func TestSnapshot_AllFields(t *testing.T) {
 	fieldtest.Check(t, fieldtest.Codec[*State]{
 		New:       func() *State { return New(TestVersion) },
 		RoundTrip: func(s *State) (*State, error) { return Restore(s.Snapshot(), TestVersion) },
-		Values:    []any{api.ServiceStarted, Enable{}, resource.Combination("")}, Variants: fieldVariants,
+		Values:    []any{api.ServiceStarted, Enable{}},
 		Adjust: func(s *State) {
 			s.Version = TestVersion
-			adjustPolicy(s.Policy)
 			for _, r := range s.Records {
 				s.Records = map[string]*Record{r.Name: r}
 			}

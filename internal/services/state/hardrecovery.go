@@ -18,7 +18,7 @@ import (
 func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
 	failedStop := m.Kind == ReportDone && r.Task == TaskStop
 	failedCheck := m.Kind == ReportCheckFailed && r.Task == NoTask && pl.PolicyOf(r).FencesOnFailure(m.Recovery)
-	if !failedStop && !failedCheck || r.retriesFailedStop || pl.Unmanaged(r) || r.Finishing || pl.Locked ||
+	if !failedStop && !failedCheck || r.RetriesFailedStop || pl.Unmanaged(r) || r.Finishing || pl.Locked ||
 		slices.ContainsFunc(pl.Nodes, func(n *Node) bool { return n.Member && !n.Joined }) {
 		return false
 	}

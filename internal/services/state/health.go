@@ -13,17 +13,17 @@ import (
 
 // LastCheck is the result of the last check of a started copy.
 type LastCheck struct {
-	Health resource.Health
-	// writtenIn is the stall of the primary in which this copy's disk was seen to work, or 0.
-	writtenIn uint64
+	Health resource.Health `cbor:"1,keyasint,omitempty"`
+	// WrittenIn is the stall of the primary in which this copy's disk was seen to work, or 0.
+	WrittenIn uint64 `cbor:"2,keyasint,omitempty"`
 }
 
 // HealthMsg sets Checkup.Health of the sender's copy of a service.
 type HealthMsg struct {
-	Service string
-	Health  resource.Health
+	Service string          `cbor:"1,keyasint,omitempty"`
+	Health  resource.Health `cbor:"2,keyasint,omitempty"`
 	// Stall is the result of State.Stall before the check began, if the check is an answer to that. Otherwise it is 0.
-	Stall uint64
+	Stall uint64 `cbor:"3,keyasint,omitempty"`
 }
 
 // Stall returns a number for the present stall of a primary's disk, or 0 if there is none. It changes when the disk of
@@ -33,7 +33,7 @@ func (ps *Pairs) Stall(r *Record) uint64 {
 	if r.State != api.ServiceStarted || x == nil || x.Health.Stalled == "" {
 		return 0
 	}
-	return r.stalls
+	return r.Stalls
 }
 
 // SyncStandbyWrites reports whether the synchronous standby could take over, and has written to its disk since that of
@@ -42,7 +42,7 @@ func (ps *Pairs) SyncStandbyWrites(r *Record) bool {
 	pair := ps.PairOf(r)
 	x := ps.Records[resource.CopyName(pair.Service, pair.SyncStandby)]
 	return ps.Stall(r) != 0 && ps.SyncState(r) == Synced && x != nil && ps.reachable(x) &&
-		x.writtenIn == ps.Stall(r) && !ps.unfit(r, x.Owner)
+		x.WrittenIn == ps.Stall(r) && !ps.unfit(r, x.Owner)
 }
 
 // unfit reports whether the last check of a node's copy says that its promotion would fail.
@@ -77,47 +77,8 @@ func (ps *Pairs) applyHealth(m HealthMsg) {
 		ps.markDirty(changed, ps.dependents(m.Service)...)
 	}
 	if x.Health.Stalled == "" && m.Health.Stalled != "" {
-		r.stalls++
+		r.Stalls++
 	}
-	x.writtenIn = max(x.writtenIn, m.Stall)
+	x.WrittenIn = max(x.WrittenIn, m.Stall)
 	x.Health = m.Health
-}
-
-// Encode implements Message.
-func (m HealthMsg) Encode(s Stamp) []byte {
-	w := newWriter(cmdHealth, s)
-	w.Text(m.Service)
-	w.health(m.Health)
-	w.U64(m.Stall)
-	return w.Bytes()
-}
-
-func (w *writer) health(h resource.Health) {
-	w.Text(h.Stalled)
-	w.Text(h.Unfit)
-	w.Bool(h.NotReplaying)
-	w.Count(len(h.Problems))
-	for _, p := range h.Problems {
-		w.Text(p.Kind)
-		w.Text(p.Text)
-		w.Text(p.Remedy)
-		w.Bool(p.Minor)
-	}
-	w.Count(len(h.Digests))
-	for _, d := range h.Digests {
-		w.Text(d.Name)
-		w.U32(d.Sum)
-	}
-}
-
-func (r *reader) health() resource.Health {
-	h := resource.Health{Stalled: r.Text(), Unfit: r.Text(), NotReplaying: r.Bool()}
-	for range r.Count(resource.MaxProblems, 7) {
-		h.Problems = append(h.Problems, resource.Problem{Kind: r.Text(), Text: r.Text(), Remedy: r.Text(),
-			Minor: r.Bool()})
-	}
-	for range r.Count(resource.MaxDigests, 6) {
-		h.Digests = append(h.Digests, resource.Digest{Name: r.Text(), Sum: r.U32()})
-	}
-	return h
 }

@@ -28,11 +28,11 @@ type Heirs struct {
 type Appointment struct {
 	// Heir is that node. Only the owner sets it, and only while it is 0. Until it is 0 again, the service may be
 	// running there, and no other node but AppointedBy starts it.
-	Heir cluster.NodeID
+	Heir cluster.NodeID `cbor:"1,keyasint,omitempty"`
 	// AppointedBy is the owner that has named the heir. It is 0 if that node may have booted since, or Heir is 0.
-	AppointedBy cluster.NodeID
+	AppointedBy cluster.NodeID `cbor:"2,keyasint,omitempty"`
 	// Revoked asks the heir to resign. Only the end of the appointment clears it.
-	Revoked bool
+	Revoked bool `cbor:"3,keyasint,omitempty"`
 }
 
 // HeirMayStart reports whether the heir may still use its right. If not, it resigns.

@@ -155,7 +155,7 @@ func TestHeir_Claims(t *testing.T) {
 		if r.Summary() != tc.want {
 			t.Errorf("%s: %s, want %s", tc.name, r.Summary(), tc.want)
 		}
-		if r.Owner == 2 && (r.LastOwner != 1 || r.Flags != 0 || r.serving.from.Node != 0 || r.Target != 0) {
+		if r.Owner == 2 && (r.LastOwner != 1 || r.Flags != 0 || r.Serving.From.Node != 0 || r.Target != 0) {
 			t.Errorf("%s: something is left of the last owner: %+v", tc.name, r)
 		}
 	}

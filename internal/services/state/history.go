@@ -15,28 +15,28 @@ const MaxHistory = 2000
 // kept. They are for people: no other decision depends on them, and the checksum leaves them out.
 type Decision struct {
 	// Serial numbers the decisions of the cluster from 1, without gaps.
-	Serial uint64 `json:"serial"`
+	Serial uint64 `json:"serial" cbor:"1,keyasint,omitempty"`
 	// At is the time of the message that led to it, in Unix seconds by the sender's clock. It may go backward.
-	At int64 `json:"at"`
+	At int64 `json:"at" cbor:"2,keyasint,omitempty"`
 	// ReceivedAt is the same moment by the clock of this node, in Unix milliseconds. It is not replicated: the
 	// executor sets it in copies. It is 0 if this process was not there, or the clocks differ by a second.
-	ReceivedAt int64 `json:"-"`
+	ReceivedAt int64 `json:"-" cbor:"-"`
 	// Service is "type:name".
-	Service string `json:"service"`
+	Service string `json:"service" cbor:"3,keyasint,omitempty"`
 	// Cause names the event that led to it.
-	Cause string `json:"cause"`
+	Cause string `json:"cause" cbor:"4,keyasint,omitempty"`
 	// From is the state of the service before.
-	From api.ServiceState `json:"from"`
+	From api.ServiceState `json:"from" cbor:"5,keyasint,omitempty"`
 	// To is the state that the service goes to. It equals From if the service waits, and is 0 for a request.
-	To api.ServiceState `json:"to"`
+	To api.ServiceState `json:"to" cbor:"6,keyasint,omitempty"`
 	// Node is the node that was chosen, or 0.
-	Node cluster.NodeID `json:"node"`
+	Node cluster.NodeID `json:"node" cbor:"7,keyasint,omitempty"`
 	// Why is the reason, in the words of "haobox why".
-	Why string `json:"why"`
+	Why string `json:"why" cbor:"8,keyasint,omitempty"`
 	// Candidates are the nodes that the scheduler has looked at. It is empty if it was not asked.
-	Candidates []scheduler.Candidate `json:"candidates,omitempty"`
+	Candidates []scheduler.Candidate `json:"candidates,omitempty" cbor:"9,keyasint,omitempty"`
 	// Conditions has, for each of Candidates, the condition that its verdict is about. It is empty if none has one.
-	Conditions []string `json:"conditions,omitempty"`
+	Conditions []string `json:"conditions,omitempty" cbor:"10,keyasint,omitempty"`
 }
 
 // Verdict says in words what became of a candidate. The node that was taken was

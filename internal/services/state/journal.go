@@ -55,20 +55,20 @@ func (j *Journal) TakeEffects() Effects {
 
 // reply answers a request.
 func (j *Journal) reply(to requester, a Reply) {
-	a.To, a.ID = to.Member, to.id
+	a.To, a.ID = to.Member, to.ID
 	j.out.Replies = append(j.out.Replies, a)
 }
 
 // replyToRequester answers the request that a service is serving, if there is one.
 func (j *Journal) replyToRequester(r *Record, res api.Result) {
-	if r.serving.from.Node != 0 {
+	if r.Serving.From.Node != 0 {
 		a := Reply{Result: res, Owner: r.Owner}
 		if res != api.ResultOK {
 			a.Reason = r.FailureReason
 		}
-		j.reply(r.serving.from, a)
+		j.reply(r.Serving.From, a)
 	}
-	r.serving = pendingRequest{}
+	r.Serving = pendingRequest{}
 }
 
 // log adds a line for the log of the node at, or of all nodes for 0. r may be nil.

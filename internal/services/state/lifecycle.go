@@ -21,7 +21,7 @@ type lifecycle struct {
 	failures    *Failures
 	notifier    *notifier
 	scripts     *eventScripts
-	// startCount counts the starts that have succeeded. It never falls, and only gives Record.startSerial its value.
+	// startCount counts the starts that have succeeded. It never falls, and only gives Record.StartSerial its value.
 	startCount uint64
 }
 
@@ -51,7 +51,7 @@ func (lc *lifecycle) start(r *Record, id cluster.NodeID, why string, all []sched
 	}
 	lc.update(r, func() { r.State, r.Owner, r.Restarts = api.ServiceStarting, id, restarts })
 	r.OwnerInstance, r.RetryAt, r.StopFailedOn = lc.Node(id).Instance, 0, 0
-	r.MoveAt, r.pendingFailback, r.stoppedByHand = 0, 0, false
+	r.MoveAt, r.PendingFailback, r.StoppedByHand = 0, 0, false
 	lc.assignTask(r, TaskStart)
 }
 
@@ -81,7 +81,7 @@ func (lc *lifecycle) migrate(r *Record, id cluster.NodeID) {
 // taskDone takes the result of the owner's task.
 func (lc *lifecycle) taskDone(r *Record, m ReportMsg) {
 	t := r.Task
-	lc.cause, r.Task, r.taskCause = r.taskCause, NoTask, ""
+	lc.cause, r.Task, r.TaskCause = r.TaskCause, NoTask, ""
 	switch t {
 	case TaskStart:
 		if m.OK && m.Reason != "" && !m.Lack.Retried { // an heir says how long it took
@@ -117,23 +117,23 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 			return
 		}
 	}
-	home := r.backAtOrigin
+	home := r.BackAtOrigin
 	lc.startCount++
-	r.startSerial = lc.startCount
+	r.StartSerial = lc.startCount
 	lc.update(r, func() { r.State = api.ServiceStarted })
 	lc.log(r.Owner, platform.LevelNotice, r, "Service %s started", r.Name)
-	if r.origin != 0 && r.origin != r.Owner {
-		lc.log(r.origin, platform.LevelNotice, r, "Service %s is now running on member %d", r.Name, r.Owner)
+	if r.Origin != 0 && r.Origin != r.Owner {
+		lc.log(r.Origin, platform.LevelNotice, r, "Service %s is now running on member %d", r.Name, r.Owner)
 	}
 	lc.notifier.notify(r, after, TaskStart, r.Owner)
-	if len(lc.PolicyOf(r).Prefer) > 0 && r.serving.request == nil && !home {
+	if len(lc.PolicyOf(r).Prefer) > 0 && r.Serving.Request == nil && !home {
 		lc.markDirty(changed, r) // its conditions may have changed during the start
 	}
 	res := api.ResultOK
 	switch {
 	case lack.Critical > 0:
 		res = api.ResultFail
-	case home && r.serving.request != nil:
+	case home && r.Serving.Request != nil:
 		res = api.ResultRestored
 	}
 	lc.replyToRequester(r, res)
@@ -153,7 +153,7 @@ func (lc *lifecycle) leaveOwner(r *Record) {
 
 // stopDone takes the end of a stop, and does what Record.AfterStop says.
 func (lc *lifecycle) stopDone(r *Record, ok bool) {
-	defer func() { r.probed = false }()
+	defer func() { r.Probed = false }()
 	owner, recovering := r.Owner, r.State == api.ServiceRecoverable
 	if !ok {
 		lc.failures.countFailure(r)
@@ -168,23 +168,23 @@ func (lc *lifecycle) stopDone(r *Record, ok bool) {
 		end = api.ServiceRecovering
 	}
 	r.LocationKnown, r.OwnerInstance = true, 0
-	if r.lentTo == owner { // it tells its pair before its report
-		r.lentTo = 0
+	if r.LentTo == owner { // it tells its pair before its report
+		r.LentTo = 0
 	}
-	if r.retriesFailedStop {
+	if r.RetriesFailedStop {
 		lc.endFailedStop(r)
 	}
 	lc.update(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, end; r.Flags &^= api.FlagPartial })
 	lc.log(owner, platform.LevelNotice, r, "Service %s is %s", r.Name, end)
 	lc.notifier.notify(r, after, TaskStop, owner)
-	r.stoppedByHand = r.AfterStop == AfterStopStay && lc.relations.inUse
+	r.StoppedByHand = r.AfterStop == AfterStopStay && lc.relations.inUse
 	if r.AfterStop == AfterStopRemove && !r.Removed { // it is back in the configuration
 		r.AfterStop = AfterStopEvaluate
 	}
 	switch r.AfterStop {
 	case AfterStopStay, AfterStopDisable:
 		if r.AfterStop == AfterStopDisable {
-			r.restartTimes = nil
+			r.RestartTimes = nil
 		}
 		lc.addDecision(
 			Decision{Service: r.Name, From: api.ServiceStopping, To: end, Why: "stopped on " + lc.NodeName(owner)})
@@ -214,7 +214,7 @@ func (lc *lifecycle) stopDone(r *Record, ok bool) {
 
 // stay ends a relocation whose stop has not begun.
 func (lc *lifecycle) stay(r *Record) {
-	lc.cause, r.Task, r.taskCause = r.taskCause, NoTask, ""
+	lc.cause, r.Task, r.TaskCause = r.TaskCause, NoTask, ""
 	lc.addDecision(Decision{
 		Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner, Why: "the next node did not catch up",
 	})
@@ -282,7 +282,7 @@ func (lc *lifecycle) endTask(r *Record) {
 func (lc *lifecycle) dropRecord(r *Record) {
 	lc.replyToRequester(r, api.ResultNoService)
 	for _, q := range r.Queue {
-		lc.reply(q.from, Reply{Result: api.ResultNoService})
+		lc.reply(q.From, Reply{Result: api.ResultNoService})
 	}
 	delete(lc.Records, r.Name)
 	lc.order, lc.loads = nil, nil
@@ -293,7 +293,7 @@ func (lc *lifecycle) dropRecord(r *Record) {
 
 // assignTask tells an owner what to do.
 func (lc *lifecycle) assignTask(r *Record, t Task) {
-	r.Task, r.taskCause = t, lc.cause
+	r.Task, r.TaskCause = t, lc.cause
 	r.Epoch++
 	if t == TaskStart || t == TaskStop {
 		lc.notifier.notify(r, before, t, r.Owner)

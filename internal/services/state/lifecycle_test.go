@@ -28,7 +28,7 @@ func TestLifecycle_StartEnds(t *testing.T) {
 			webRuns + ", moves in 6"},
 		{"a person has chosen the node", story(starts, prefersNode2, ends(true)), webRuns + "; = Success"},
 		{"it has just come back", story(checkFails, ends(true), prefersNode2,
-			func(w *world) { w.web.backAtOrigin = true }, ends(true)), webRuns},
+			func(w *world) { w.web.BackAtOrigin = true }, ends(true)), webRuns},
 		{"its node has gone on standby", story(checkFails, ends(true), onStandby(1), ends(true)),
 			webRuns + "; move service:web"},
 		{"but no other could start it", story(home, onStandby(1), ends(true)),
@@ -161,9 +161,9 @@ func TestLifecycle_RestartsAreCounted(t *testing.T) {
 // A node that was given a role may have made a pair that only it knows.
 func TestLifecycle_OnlyItsOwnStopClearsANode(t *testing.T) {
 	lent := func(id cluster.NodeID) step {
-		return story(func(w *world) { w.web.lentTo = id }, asks("stop", 0), ends(true))
+		return story(func(w *world) { w.web.LentTo = id }, asks("stop", 0), ends(true))
 	}
-	checkAnswers(t, func(w *world) any { return w.web.lentTo }, []rule{
+	checkAnswers(t, func(w *world) any { return w.web.LentTo }, []rule{
 		{"the owner", lent(1), "0"},
 		{"another node", lent(2), "2"},
 	})

@@ -87,7 +87,7 @@ func (ms *membership) addMembers(m ViewMsg) {
 			}
 			*n = Node{
 				ID: n.ID, Name: n.Name, Instance: x.Instance, Member: true, ServicesKnown: n.ServicesKnown,
-				Standby: n.Standby, boot: n.boot,
+				Standby: n.Standby, Boot: n.Boot,
 			}
 		}
 	}
@@ -124,8 +124,8 @@ func (ms *membership) removeMembers(m ViewMsg) (downs []*Node) {
 func (ms *membership) nodeDown(n *Node) {
 	ms.cause = fmt.Sprintf("node %s %s", n.Name, goneText(n.GoneReason))
 	for _, r := range ms.OrderedRecords() {
-		if r.Owner == n.ID && r.serving.from.Node != 0 {
-			ms.log(r.serving.from.Node, platform.LevelErr, r, "#XX: Cancelling relocation: Target node down")
+		if r.Owner == n.ID && r.Serving.From.Node != 0 {
+			ms.log(r.Serving.From.Node, platform.LevelErr, r, "#XX: Cancelling relocation: Target node down")
 			ms.replyToRequester(r, api.ResultFail)
 		}
 		if r.Owner == n.ID && ms.OwnerLost(r) {
@@ -200,11 +200,11 @@ func (ms *membership) applyJoin(m JoinMsg) {
 			ms.logNode(o.ID, n.ID, platform.LevelInfo, "State change: %s UP", n.Name)
 		}
 	}
-	if n.boot != 0 && n.boot != m.Boot {
+	if n.Boot != 0 && n.Boot != m.Boot {
 		ms.attributes.endTransient(n)
 		ms.failures.clearFailuresOn(n.ID)
 	}
-	n.boot = m.Boot
+	n.Boot = m.Boot
 	ms.overrides.mergeSettings(m.Settings)
 	for _, r := range ms.OrderedRecords() {
 		ms.pairs.forgetIncarnation(r, n)

@@ -300,7 +300,7 @@ func TestNodes_OffButNoStart(t *testing.T) {
 	}
 	run, r = trio(t)
 	r.Owner, r.State, r.StopFailedOn = 0, api.ServiceDisabled, 1
-	r.Failures, r.failedOn = 1, []nodeFailures{{node: 1}}
+	r.Failures, r.FailedOn = 1, []nodeFailures{{Node: 1}}
 	fence(run, 2, 3)
 	if r.StopFailedOn != 0 || run.st.Failures.FailuresOf(r, 1002).Disabled {
 		t.Errorf("a service that a person has disabled is still a problem: %+v", r)

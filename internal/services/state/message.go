@@ -8,60 +8,67 @@ import (
 
 // Message is what a member sends to all. Every member applies every message, in the same order.
 type Message interface {
-	// Encode returns the bytes for State.Apply.
+	// Encode returns the bytes for State.Apply. The type must be listed in messageTypes.
 	Encode(Stamp) []byte
 }
 
 // ViewMsg says what its sender sees of the group. Every member sends one for each view.
 type ViewMsg struct {
 	// Ring is the sequence number of the view's ring.
-	Ring uint64
+	Ring uint64 `cbor:"1,keyasint,omitempty"`
 	// Quorate says that the sender has quorum in that ring.
-	Quorate bool
-	Members []cluster.Member
+	Quorate bool             `cbor:"2,keyasint,omitempty"`
+	Members []cluster.Member `cbor:"3,keyasint,omitempty"`
 	// Gone says why former members have left.
-	Gone []cluster.Change
+	Gone []cluster.Change `cbor:"4,keyasint,omitempty"`
 }
 
 // JoinMsg says that its sender is ready for tasks. It runs no service but those that the message names.
 type JoinMsg struct {
 	// Serial counts the attempts of the sender's process to join, from 1.
-	Serial uint32
+	Serial uint32 `cbor:"1,keyasint,omitempty"`
 	// Leaving says that the sender joins only to hand its services over.
-	Leaving bool
+	Leaving bool `cbor:"2,keyasint,omitempty"`
 	// ConfigVersion is the version of the sender's cluster.conf.
-	ConfigVersion uint64
+	ConfigVersion uint64 `cbor:"3,keyasint,omitempty"`
 	// ConfigSum is Policy.Sum of that file.
-	ConfigSum uint64
+	ConfigSum uint64 `cbor:"4,keyasint,omitempty"`
 	// Running are the services that are started there.
-	Running []string
+	Running []string `cbor:"5,keyasint,omitempty"`
 	// Failed are the services that it could not stop.
-	Failed []string
+	Failed []string `cbor:"6,keyasint,omitempty"`
 	// Partial are those of Running that lack some non-critical resources.
-	Partial []string
+	Partial []string `cbor:"7,keyasint,omitempty"`
 	// Settings are those that it has saved.
-	Settings Settings
+	Settings Settings `cbor:"8,keyasint,omitempty"`
 	// Boot is a number that the node has another one of after each boot, or 0.
-	Boot uint64
+	Boot uint64 `cbor:"9,keyasint,omitempty"`
 }
 
 // ConfigMsg offers the policy of a newer cluster.conf.
-type ConfigMsg struct{ Policy *Policy }
+type ConfigMsg struct {
+	Policy *Policy `cbor:"1,keyasint,omitempty"`
+}
 
 // ConfigLoadedMsg says that its sender now uses the cluster.conf with this Policy.Version and Policy.Sum.
-type ConfigLoadedMsg struct{ Version, Sum uint64 }
+type ConfigLoadedMsg struct {
+	Version uint64 `cbor:"1,keyasint,omitempty"`
+	Sum     uint64 `cbor:"2,keyasint,omitempty"`
+}
 
 // SafeMsg passes on fenced's word that the services of a node may start elsewhere.
 type SafeMsg struct {
-	Node cluster.NodeID
+	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
 	// Ring is the last ring that fenced has taken into account.
-	Ring uint64
+	Ring uint64 `cbor:"2,keyasint,omitempty"`
 	// Left says that the node is not off, but has left the fence domain in order.
-	Left bool
+	Left bool `cbor:"3,keyasint,omitempty"`
 }
 
 // AssumeIdleMsg says that a node has been without rgmanager for so long that it is taken to run no service.
-type AssumeIdleMsg struct{ Node cluster.NodeID }
+type AssumeIdleMsg struct {
+	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
+}
 
 // ReportKind says what a ReportMsg reports.
 type ReportKind uint8
@@ -92,31 +99,31 @@ const (
 
 // ReportMsg tells the cluster what agents have done with a service, or found out about it.
 type ReportMsg struct {
-	Kind    ReportKind
-	Service string
+	Kind    ReportKind `cbor:"1,keyasint,omitempty"`
+	Service string     `cbor:"2,keyasint,omitempty"`
 	// Epoch is Record.Epoch as of the task or the check.
-	Epoch uint64
+	Epoch uint64 `cbor:"3,keyasint,omitempty"`
 	// OK says that the task has succeeded, or that the probe has found the virtual machine.
-	OK bool
+	OK bool `cbor:"4,keyasint,omitempty"`
 	// Code is the exit status of a migration, or one of the constants.
-	Code int32
+	Code int32 `cbor:"5,keyasint,omitempty"`
 	// Reason is the last error line of the agent that failed. With OK, an heir says here how long its takeover took.
-	Reason string
+	Reason string `cbor:"6,keyasint,omitempty"`
 	// Lack is what the service runs without after a start or a repair. For a failed check, it is set if a repair of
 	// those subtrees would do. It and the fields below came with RolesVersion.
-	Lack resource.Lack
+	Lack resource.Lack `cbor:"7,keyasint,omitempty"`
 	// Resource is the ID of the resource whose check has failed, or "" if that is not known.
-	Resource string
+	Resource string `cbor:"8,keyasint,omitempty"`
 	// Recovery is the recovery policy of that resource, or "" for that of the service.
-	Recovery string
+	Recovery string `cbor:"9,keyasint,omitempty"`
 }
 
 // RequestMsg carries a request.
 type RequestMsg struct {
 	// ID comes back in the Reply. It is 0 if no client waits for one.
-	ID uint64
+	ID uint64 `cbor:"1,keyasint,omitempty"`
 	// Request must not be nil.
-	Request Request
+	Request Request `cbor:"2,keyasint,omitempty"`
 }
 
 // LeavingMsg says that its sender shuts down, and wants its services moved away.
@@ -132,7 +139,7 @@ type RetryMsg struct{}
 // PingMsg proves to a node that was paused that it is still a member, by coming back.
 type PingMsg struct {
 	// Serial counts the pauses of the sender.
-	Serial uint64
+	Serial uint64 `cbor:"1,keyasint,omitempty"`
 }
 
 // HeirOp is a change of an Appointment.
@@ -153,10 +160,10 @@ type HeirMsg []HeirItem
 
 // HeirItem is the change for one service.
 type HeirItem struct {
-	Op      HeirOp
-	Service string
+	Op      HeirOp `cbor:"1,keyasint,omitempty"`
+	Service string `cbor:"2,keyasint,omitempty"`
 	// Heir is set for OpAppoint and OpDismiss.
-	Heir cluster.NodeID
+	Heir cluster.NodeID `cbor:"3,keyasint,omitempty"`
 }
 
 // The messages below change no service and no node. They use the group to reach other members.
@@ -164,62 +171,62 @@ type HeirItem struct {
 // HeartbeatMsg renews the leases of heirs.
 type HeartbeatMsg struct {
 	// Mark identifies the heartbeat. It has a meaning only for the sender.
-	Mark   int64
-	Echoes []Echo
+	Mark   int64  `cbor:"1,keyasint,omitempty"`
+	Echoes []Echo `cbor:"2,keyasint,omitempty"`
 }
 
 // Echo repeats the mark of the last heartbeat from a node.
 type Echo struct {
-	Node cluster.NodeID
-	Mark int64
+	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
+	Mark int64          `cbor:"2,keyasint,omitempty"`
 }
 
 // ValidateMsg asks the member To whether it could run a service.
 type ValidateMsg struct {
 	// ID is that of the request that waits for the answer.
-	ID      uint64
-	To      cluster.Member
-	Service string
+	ID      uint64         `cbor:"1,keyasint,omitempty"`
+	To      cluster.Member `cbor:"2,keyasint,omitempty"`
+	Service string         `cbor:"3,keyasint,omitempty"`
 }
 
 // ValidatedMsg answers a ValidateMsg of the member To.
 type ValidatedMsg struct {
-	ID      uint64
-	To      cluster.Member
-	Service string
-	OK      bool
+	ID      uint64         `cbor:"1,keyasint,omitempty"`
+	To      cluster.Member `cbor:"2,keyasint,omitempty"`
+	Service string         `cbor:"3,keyasint,omitempty"`
+	OK      bool           `cbor:"4,keyasint,omitempty"`
 	// Reason is the error line of the agent that has refused.
-	Reason string
+	Reason string `cbor:"5,keyasint,omitempty"`
 }
 
 // ConfirmInactiveMsg asks the member To whether a resource of a service is inactive there.
 type ConfirmInactiveMsg struct {
 	// ID is that of the question that waits for the answer.
-	ID      uint64
-	To      cluster.Member
-	Service string
+	ID      uint64         `cbor:"1,keyasint,omitempty"`
+	To      cluster.Member `cbor:"2,keyasint,omitempty"`
+	Service string         `cbor:"3,keyasint,omitempty"`
 	// Resource is "type:name".
-	Resource string
+	Resource string `cbor:"4,keyasint,omitempty"`
 }
 
 // ConfirmInactiveReplyMsg answers a ConfirmInactiveMsg of the member To.
 type ConfirmInactiveReplyMsg struct {
-	ID       uint64
-	To       cluster.Member
-	Inactive bool
+	ID       uint64         `cbor:"1,keyasint,omitempty"`
+	To       cluster.Member `cbor:"2,keyasint,omitempty"`
+	Inactive bool           `cbor:"3,keyasint,omitempty"`
 	// Reason explains the answer in either case.
-	Reason string
+	Reason string `cbor:"4,keyasint,omitempty"`
 }
 
 // QueryMsg asks all members what they find on their machines, or is the answer of one. It changes no state.
 type QueryMsg struct {
 	// Asker and ID identify the question.
-	Asker cluster.Member
-	ID    uint64
+	Asker cluster.Member `cbor:"1,keyasint,omitempty"`
+	ID    uint64         `cbor:"2,keyasint,omitempty"`
 	// From is the node that answers. It is 0 in a question.
-	From     cluster.NodeID
-	Findings []api.Finding
+	From     cluster.NodeID `cbor:"3,keyasint,omitempty"`
+	Findings []api.Finding  `cbor:"4,keyasint,omitempty"`
 	// Preflight is a question of package preflight, of at most MaxPreflight bytes. Without it, the question is for
 	// rivals.
-	Preflight string
+	Preflight []byte `cbor:"5,keyasint,omitempty"`
 }

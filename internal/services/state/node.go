@@ -5,47 +5,47 @@ import "github.com/haobox/haobox/internal/cluster"
 // Node is what the cluster knows about the rgmanager of one node. Only Apply changes it. A node is never removed.
 type Node struct {
 	// ID is the node's ID in corosync. It is never 0, and never changes.
-	ID cluster.NodeID
+	ID cluster.NodeID `cbor:"1,keyasint,omitempty"`
 	// Name is the node's name in the last policy that had it, and "node7" or the like if none had.
-	Name string
+	Name string `cbor:"2,keyasint,omitempty"`
 	// Instance identifies the last process that was in the group, and is 0 before the first one. When it changes,
 	// all fields below are reset, except for Standby and ServicesKnown.
-	Instance uint32
+	Instance uint32 `cbor:"3,keyasint,omitempty"`
 	// Member says that this process is in the last view of the group. Only a ViewMsg changes it.
-	Member bool
+	Member bool `cbor:"4,keyasint,omitempty"`
 	// Quorate says that the process has reported quorum in its last ViewMsg. It implies Member.
-	Quorate bool
+	Quorate bool `cbor:"5,keyasint,omitempty"`
 	// Joined says that the process has declared what it runs (JoinMsg), and acts on its tasks. It implies Quorate.
 	// The loss of quorum clears it, and so does the decision to fence the node for hardrecovery.
-	Joined bool
+	Joined bool `cbor:"6,keyasint,omitempty"`
 	// JoinSerial is JoinMsg.Serial of the last join of this process. It is 0 before the first one.
-	JoinSerial uint32
+	JoinSerial uint32 `cbor:"7,keyasint,omitempty"`
 	// Leaving says that the process is shutting down, and gets no more services. It implies Member.
-	Leaving bool
+	Leaving bool `cbor:"8,keyasint,omitempty"`
 	// Standby says that a person wants the node to run no services. It follows State.Settings.
-	Standby bool
+	Standby bool `cbor:"9,keyasint,omitempty"`
 	// ServicesKnown says that the node runs nothing but what the records say. A join, the proof that the node is off,
 	// or a person's word sets it. A failure clears it, because the node may go on in another part of the cluster.
-	ServicesKnown bool
+	ServicesKnown bool `cbor:"10,keyasint,omitempty"`
 	// Safe says of a node that is not a member that it is off, or has left in order without services, as of GoneRing.
 	// For a member it only says that the process has joined at some time, so readers check Member first. Safe implies
 	// ServicesKnown. The reverse does not hold: a node whose rgmanager has ended, or that a person has declared idle,
 	// runs nothing but what the records say, and yet the services that it owns are not released.
-	Safe bool
+	Safe bool `cbor:"11,keyasint,omitempty"`
 	// GoneRing is the oldest ring from which a SafeMsg about the node counts: as a rule, the one in which it went.
 	// It is 0 for a member.
-	GoneRing uint64
+	GoneRing uint64 `cbor:"12,keyasint,omitempty"`
 	// GoneReason is why the last process left the group. A node that was never seen counts as cluster.Failed. It means
 	// nothing for a member.
-	GoneReason cluster.Reason
+	GoneReason cluster.Reason `cbor:"13,keyasint,omitempty"`
 	// ConfigVersion is the version of cluster.conf that the process has loaded. It is 0 before its first join.
-	ConfigVersion uint64
+	ConfigVersion uint64 `cbor:"14,keyasint,omitempty"`
 	// ConfigSum is Policy.Sum of that file. The node gets services only while both agree with State.Policy.
-	ConfigSum uint64
+	ConfigSum uint64 `cbor:"15,keyasint,omitempty"`
 	// Readiness is what the process has last said that it lacks. It means nothing for a node that is not a member.
-	Readiness Readiness
-	// boot is JoinMsg.Boot of the node's last join. A new process does not reset it.
-	boot uint64
+	Readiness Readiness `cbor:"16,keyasint,omitempty"`
+	// Boot is JoinMsg.Boot of the node's last join. A new process does not reset it.
+	Boot uint64 `cbor:"17,keyasint,omitempty"`
 }
 
 // Alive reports whether a node is a working member. n may be nil.

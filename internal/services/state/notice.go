@@ -26,17 +26,9 @@ type Notice struct {
 
 // NotifiedMsg says that its sender has passed a Notice on to its agents. It changes no state.
 type NotifiedMsg struct {
-	Clone, Service string
-	Epoch          uint64
-}
-
-// Encode implements Message.
-func (m NotifiedMsg) Encode(s Stamp) []byte {
-	w := newWriter(cmdNotified, s)
-	w.Text(m.Clone)
-	w.Text(m.Service)
-	w.U64(m.Epoch)
-	return w.Bytes()
+	Clone   string `cbor:"1,keyasint,omitempty"`
+	Service string `cbor:"2,keyasint,omitempty"`
+	Epoch   uint64 `cbor:"3,keyasint,omitempty"`
 }
 
 // moment says which side of a step a notice is about.
@@ -99,10 +91,10 @@ func (nt *notifier) changeOfRole(
 		return []string{nt.NodeName(id)}
 	}
 	if task == TaskStart {
-		if r.origin != r.LastOwner {
+		if r.Origin != r.LastOwner {
 			return "promote", nil, name(on)
 		}
-		return "promote", name(r.origin), name(on)
+		return "promote", name(r.Origin), name(on)
 	}
 	switch {
 	// pgsqlms 2.3.0 can stop a crashed primary only if it hears that this node will be promoted again. Either

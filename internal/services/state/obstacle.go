@@ -68,12 +68,12 @@ func (pl *Placer) awaitsConfig(r *Record) bool {
 
 // backsOff reports whether a stopped service must sit out its pause, whatever other services do.
 func (pl *Placer) backsOff(r *Record) bool {
-	if r.rounds < backoffRounds || r.RetryAt <= pl.now || pl.PolicyOf(r).Sensor {
+	if r.Rounds < backoffRounds || r.RetryAt <= pl.now || pl.PolicyOf(r).Sensor {
 		return false
 	}
 	service := pl.schedulerService(r)
-	for _, x := range r.failedOn {
-		service.Tried = append(slices.Clip(service.Tried), x.node)
+	for _, x := range r.FailedOn {
+		service.Tried = append(slices.Clip(service.Tried), x.Node)
 	}
 	return scheduler.Place(pl.schedulerNodes(), service, pl.running()).Node == 0
 }

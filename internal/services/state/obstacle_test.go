@@ -9,7 +9,7 @@ import (
 func TestObstacle_Start(t *testing.T) {
 	manual := func(w *world) { w.pol().Autostart = false }
 	unseen := func(w *world) { w.web.LocationKnown = false }
-	rounds := func(n uint8) step { return story(isStopped, retryIn(1), func(w *world) { w.web.rounds = n }) }
+	rounds := func(n uint8) step { return story(isStopped, retryIn(1), func(w *world) { w.web.Rounds = n }) }
 	hopeless := story(rounds(backoffRounds), brokenOn(1, 2, 3))
 	names := map[startObstacle]string{
 		noObstacle: "none", autostartOff: "autostart", configPending: "configuration", backingOff: "pause",

@@ -31,13 +31,14 @@ type Pairs struct {
 // so every node saves it, and the highest counter wins.
 type Pair struct {
 	// Service is the service with copies.
-	Service string
+	Service string `cbor:"1,keyasint,omitempty"`
 	// Counter is Setting.MadeAt. It is 0 before the first promotion.
-	Counter int64
+	Counter int64 `cbor:"2,keyasint,omitempty"`
 	// Primary and SyncStandby are names of nodes. SyncStandby is "" if the primary goes on alone.
-	Primary, SyncStandby string
-	// abandoned is the result of Abandoned, as resource.TimelinesText writes it.
-	abandoned string
+	Primary     string `cbor:"3,keyasint,omitempty"`
+	SyncStandby string `cbor:"4,keyasint,omitempty"`
+	// AbandonedText is the result of Abandoned, as resource.TimelinesText writes it.
+	AbandonedText string `cbor:"5,keyasint,omitempty"`
 }
 
 // Pair returns the pair of a service with copies.
@@ -51,13 +52,13 @@ func (t Settings) Pair(service string) Pair {
 func (p Pair) Setting() Setting {
 	value := strings.TrimSpace(p.Primary + " " + p.SyncStandby)
 	return Setting{Name: p.Service, What: SettingPair, On: value != "", MadeAt: p.Counter, Value: value,
-		Abandoned: p.abandoned}
+		Abandoned: p.AbandonedText}
 }
 
 // Next returns the pair that follows p. now is in Unix seconds. It matters only after "haobox promote", whose pair
 // should win against those that an absent node knows.
 func (p Pair) Next(now int64, primary, standby string) Pair {
-	return Pair{p.Service, max(now, p.Counter+1), primary, standby, p.abandoned}
+	return Pair{p.Service, max(now, p.Counter+1), primary, standby, p.AbandonedText}
 }
 
 // SyncState says what the standby of a pair may do.
@@ -76,21 +77,22 @@ const (
 
 // ReplicationState is what the record of a service that promotes a synchronous resource knows besides the Pair.
 type ReplicationState struct {
-	// sync is the state of the standby in the pair whose counter is syncCounter. That of any other pair is Unsynced.
-	sync        SyncState
-	syncCounter int64
-	// confirmed is the primary of the pair if this state has seen it get the service, and otherwise 0 or an earlier
+	// Sync is the state of the standby in the pair whose counter is SyncCounter. That of any other pair is Unsynced.
+	Sync        SyncState `cbor:"1,keyasint,omitempty"`
+	SyncCounter int64     `cbor:"2,keyasint,omitempty"`
+	// Confirmed is the primary of the pair if this state has seen it get the service, and otherwise 0 or an earlier
 	// one. continuous is the same node until its copy stops, so that its data are still those that it has served.
-	confirmed, continuous cluster.NodeID
-	// lentTo is another node that was given the service since, and may have made a pair that only it knows. It returns
+	Confirmed  cluster.NodeID `cbor:"3,keyasint,omitempty"`
+	Continuous cluster.NodeID `cbor:"4,keyasint,omitempty"`
+	// LentTo is another node that was given the service since, and may have made a pair that only it knows. It returns
 	// to 0 when that node reports its stop.
-	lentTo cluster.NodeID
+	LentTo cluster.NodeID `cbor:"5,keyasint,omitempty"`
 	// Followers are the standbys that the owner has last reported. A start clears them.
-	Followers []resource.Follower
+	Followers []resource.Follower `cbor:"6,keyasint,omitempty"`
 	// Lagging are the nodes whose copies have been cut off or far behind for a while, as the last owner has seen it.
-	Lagging []string
-	// stalls counts how often the disk of any copy has begun to stall.
-	stalls uint64
+	Lagging []string `cbor:"7,keyasint,omitempty"`
+	// Stalls counts how often the disk of any copy has begun to stall.
+	Stalls uint64 `cbor:"8,keyasint,omitempty"`
 }
 
 // PairOp is what a PairMsg says.
@@ -108,25 +110,26 @@ const (
 
 // PairMsg is about the pair of a service with copies.
 type PairMsg struct {
-	Op   PairOp
-	Pair Pair
+	Op   PairOp `cbor:"1,keyasint,omitempty"`
+	Pair Pair   `cbor:"2,keyasint,omitempty"`
 	// Incarnation says, for PairAppoint, which life of the standby has caught up.
-	Incarnation Incarnation
-	Observation
+	Incarnation Incarnation `cbor:"3,keyasint,omitempty"`
+	Observation `cbor:"4,keyasint,omitempty"`
 }
 
 // Incarnation identifies one run of a copy, under one membership of its node. Epoch is that of the copy's record.
 type Incarnation struct {
-	JoinSerial, Instance uint32
-	Epoch                uint64
+	JoinSerial uint32 `cbor:"1,keyasint,omitempty"`
+	Instance   uint32 `cbor:"2,keyasint,omitempty"`
+	Epoch      uint64 `cbor:"3,keyasint,omitempty"`
 }
 
 // Observation is what a primary has seen of the replication.
 type Observation struct {
-	Followers []resource.Follower
-	Lagging   []string
+	Followers []resource.Follower `cbor:"1,keyasint,omitempty"`
+	Lagging   []string            `cbor:"2,keyasint,omitempty"`
 	// Position is the next result of Settings.LastKnown. The zero value leaves that as it is.
-	Position resource.Position
+	Position resource.Position `cbor:"3,keyasint,omitempty"`
 }
 
 // IncarnationOf returns the present life of a node's copy of a service. It is zero if that copy is not started.
@@ -146,10 +149,10 @@ func (ps *Pairs) PairOf(r *Record) Pair { return ps.Settings.Pair(ps.PolicyOf(r)
 
 // SyncState returns the state of the standby in PairOf.
 func (ps *Pairs) SyncState(r *Record) SyncState {
-	if r.syncCounter != ps.PairOf(r).Counter {
+	if r.SyncCounter != ps.PairOf(r).Counter {
 		return Unsynced
 	}
-	return r.sync
+	return r.Sync
 }
 
 // hasAllData reports whether a node is known to have every acknowledged commit.
@@ -239,7 +242,7 @@ func (ps *Pairs) applyPair(m PairMsg) {
 		fromOwner := r.Owner == ps.from.Node && r.OwnerInstance == ps.from.Instance
 		standby := ps.NodeNamed(m.Pair.SyncStandby)
 		set := func(to SyncState) {
-			r.sync, r.syncCounter = to, m.Pair.Counter
+			r.Sync, r.SyncCounter = to, m.Pair.Counter
 			ps.markDirty(changed, r)
 		}
 		switch {
@@ -281,15 +284,15 @@ func SameNodes(a, b []resource.Follower) bool {
 }
 
 // confirm notes that the owner is the primary of the newest pair.
-func (r *Record) confirm() { r.confirmed, r.continuous, r.lentTo = r.Owner, r.Owner, 0 }
+func (r *Record) confirm() { r.Confirmed, r.Continuous, r.LentTo = r.Owner, r.Owner, 0 }
 
 // forgetIncarnation takes back what was granted to an earlier life of a node that joins (rule 3).
 func (ps *Pairs) forgetIncarnation(r *Record, n *Node) {
 	if ps.PolicyOf(r).CopyOn == n.ID {
 		ps.forgetCopy(r)
 	}
-	if r.confirmed == n.ID || r.lentTo == n.ID {
-		r.confirmed = 0
+	if r.Confirmed == n.ID || r.LentTo == n.ID {
+		r.Confirmed = 0
 	}
 }
 
@@ -299,11 +302,11 @@ func (ps *Pairs) forgetCopy(x *Record) {
 	p := ps.PolicyOf(x)
 	x.Data, x.LastCheck = PositionReport{}, LastCheck{}
 	for _, r := range ps.Promoters(p.CopyOf) {
-		if ps.PairOf(r).SyncStandby == ps.NodeName(p.CopyOn) && r.sync == Synced {
-			r.sync = Unsynced
+		if ps.PairOf(r).SyncStandby == ps.NodeName(p.CopyOn) && r.Sync == Synced {
+			r.Sync = Unsynced
 		}
-		if r.continuous == p.CopyOn {
-			r.continuous = 0
+		if r.Continuous == p.CopyOn {
+			r.Continuous = 0
 		}
 	}
 }
@@ -332,55 +335,11 @@ func (ps *Pairs) noteOwner(r *Record) {
 		return
 	case ps.NodeName(r.Owner) == ps.PairOf(r).Primary:
 		r.confirm()
-	case r.lentTo != 0:
-		r.confirmed = 0
+	case r.LentTo != 0:
+		r.Confirmed = 0
 	default:
-		r.lentTo = r.Owner
+		r.LentTo = r.Owner
 	}
-}
-
-// Encode implements Message.
-func (m PairMsg) Encode(s Stamp) []byte {
-	w := newWriter(cmdPair, s)
-	w.U8(uint8(m.Op))
-	w.Text(m.Pair.Service)
-	w.I64(m.Pair.Counter)
-	w.Text(m.Pair.Primary)
-	w.Text(m.Pair.SyncStandby)
-	w.Text(m.Pair.abandoned)
-	w.U32(m.Incarnation.JoinSerial)
-	w.U32(m.Incarnation.Instance)
-	w.U64(m.Incarnation.Epoch)
-	w.followers(m.Followers)
-	w.texts(m.Lagging)
-	w.Text(m.Position.Text())
-	return w.Bytes()
-}
-
-func (r *reader) pairMsg() PairMsg {
-	m := PairMsg{PairOp(r.U8()), Pair{r.Text(), r.I64(), r.Text(), r.Text(), r.Text()},
-		Incarnation{r.U32(), r.U32(), r.U64()},
-		Observation{r.followers(), r.texts(), r.position()}}
-	if m.Op >= pairOpCount || len(m.Pair.Primary)+len(m.Pair.SyncStandby) >= maxName {
-		r.Fail("operation %d of a pair", m.Op)
-	}
-	return m
-}
-
-func (w *writer) followers(all []resource.Follower) {
-	w.Count(len(all))
-	for _, f := range all {
-		w.Text(f.Node)
-		w.U64(f.Lag)
-		w.U64(f.Backlog)
-	}
-}
-
-func (r *reader) followers() (all []resource.Follower) {
-	for range r.Count(maxNodes, 18) {
-		all = append(all, resource.Follower{Node: r.Text(), Lag: r.U64(), Backlog: r.U64()})
-	}
-	return all
 }
 
 // renameInPair gives a node of a pair its new name, so that nobody waits for the old one. The owner of a role makes

@@ -274,7 +274,7 @@ func TestRole_Promote(t *testing.T) {
 		}},
 		{"a person accepts what was promoted by hand", is(api.ResultOK), promote(nodeC, func(d database) {
 			seen := []nodeResult{{nodeA, SeenNothing}, {nodeB, SeenNothing}, {nodeC, SeenWhole}}
-			d.r.Refresh = RefreshState{Phase: RefreshUndecided, seen: seen}
+			d.r.Refresh = RefreshState{Phase: RefreshUndecided, Seen: seen}
 		})},
 	})
 }

@@ -246,8 +246,8 @@ func (pl *Placer) betterNode(r *Record) cluster.NodeID {
 			return best
 		}
 	}
-	if r.pendingFailback != 0 && pl.shouldFailBack(r, r.pendingFailback) {
-		return r.pendingFailback
+	if r.PendingFailback != 0 && pl.shouldFailBack(r, r.PendingFailback) {
+		return r.PendingFailback
 	}
 	return 0
 }

@@ -244,7 +244,7 @@ func (p *planner) probeResult(r *Record, id cluster.NodeID) ProbeResult {
 		return SeenUnknown // the probe for a guest has no sighting
 	case r.Refresh.Phase == RefreshClearing:
 		return SeenStopped
-	case before != nil && before.Refresh.preview && !before.Refresh.unasked(id):
+	case before != nil && before.Refresh.Preview && !before.Refresh.unasked(id):
 		return before.Refresh.on(id)
 	case id == r.Owner:
 		return SeenWhole

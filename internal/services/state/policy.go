@@ -36,30 +36,30 @@ func recoveryOf(r resource.Recovery) recovery { return recovery(slices.Index(rec
 // ServicePolicy is what decisions need to know of a service. Each field comes from the attribute of the same name.
 type ServicePolicy struct {
 	// Name is "type:name". It is unique in a Policy, and never "".
-	Name string
+	Name string `cbor:"1,keyasint,omitempty"`
 	// Autostart says that a new service starts without being enabled.
-	Autostart bool
+	Autostart bool `cbor:"2,keyasint,omitempty"`
 	// Exclusive is 0 for a service that shares its node. With central processing, a lower number is a stronger claim.
-	Exclusive int
+	Exclusive int `cbor:"3,keyasint,omitempty"`
 	// Migratory says that the service has no children, and that its agent has the action migrate.
-	Migratory bool
+	Migratory bool `cbor:"4,keyasint,omitempty"`
 	// Recovery says what follows a failure.
-	Recovery recovery
+	Recovery recovery `cbor:"5,keyasint,omitempty"`
 	// Depend are the services without copies that must be started first, as "type:name".
-	Depend []string
+	Depend []string `cbor:"6,keyasint,omitempty"`
 	// DependSoft says that the service runs on when one of those stops.
-	DependSoft bool
+	DependSoft bool `cbor:"7,keyasint,omitempty"`
 	// MaxRestarts is how often it is restarted in place within RestartExpire. It is 0 for no limit.
-	MaxRestarts int
+	MaxRestarts int `cbor:"8,keyasint,omitempty"`
 	// RestartExpire is how many seconds a restart counts. It is 0 for forever.
-	RestartExpire int
+	RestartExpire int `cbor:"9,keyasint,omitempty"`
 	// OwnRestarts is the highest __max_restarts of its subtrees. It came with RolesVersion.
-	OwnRestarts int
+	OwnRestarts int `cbor:"10,keyasint,omitempty"`
 	// Priority orders the starts of central processing, the lowest number first. It is 0 if it is not set.
-	Priority int
+	Priority int `cbor:"11,keyasint,omitempty"`
 	// Domain is the name of the failover domain, or "". A domain that does not exist counts as none.
-	Domain string
-	Relations
+	Domain    string `cbor:"12,keyasint,omitempty"`
+	Relations `cbor:"13,keyasint,omitempty"`
 }
 
 // FencesOnFailure reports whether a failed check is a reason to fence the node. own is ReportMsg.Recovery.
@@ -74,10 +74,10 @@ func (p *ServicePolicy) recovery(own string) recovery {
 }
 
 type policyNode struct {
-	ID         cluster.NodeID
-	Name       string
-	Attributes []config.Arg
-	Capacity   []scheduler.Use
+	ID         cluster.NodeID  `cbor:"1,keyasint,omitempty"`
+	Name       string          `cbor:"2,keyasint,omitempty"`
+	Attributes []config.Arg    `cbor:"3,keyasint,omitempty"`
+	Capacity   []scheduler.Use `cbor:"4,keyasint,omitempty"`
 }
 
 // node returns a node of the policy, or the zero value.
@@ -94,20 +94,20 @@ func (p *Policy) node(id cluster.NodeID) policyNode {
 // one with a higher Version. Members that have loaded another file get nothing to start.
 type Policy struct {
 	// Version is config_version.
-	Version uint64
+	Version uint64 `cbor:"1,keyasint,omitempty"`
 	// Sum is a checksum of the whole file. It tells files of one version apart.
-	Sum uint64
+	Sum uint64 `cbor:"2,keyasint,omitempty"`
 	// Central says that central processing is on.
-	Central bool
+	Central bool `cbor:"3,keyasint,omitempty"`
 	// Nodes are the nodes that have an ID, in the order of the file. It is empty only before the first ConfigMsg.
-	Nodes []policyNode
+	Nodes []policyNode `cbor:"4,keyasint,omitempty"`
 	// Domains are the failover domains.
-	Domains []scheduler.Domain
+	Domains []scheduler.Domain `cbor:"5,keyasint,omitempty"`
 	// Services are the services and virtual machines, in the order of the file. If the policy NeedsRoles, each copy is
 	// one, and they are in the order in which they choose their nodes.
-	Services []ServicePolicy
+	Services []ServicePolicy `cbor:"6,keyasint,omitempty"`
 	// Triggers are the event scripts, in the order of their priorities. They run only if Central is set.
-	Triggers []trigger
+	Triggers []trigger `cbor:"7,keyasint,omitempty"`
 }
 
 // Domain returns a failover domain by its name, in any case, or nil.
@@ -168,106 +168,5 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 		p.sortServices()
 	}
 	p.Triggers = newTriggers(set, p)
-	return p
-}
-
-func (w *writer) policy(p *Policy) {
-	w.U64(p.Version)
-	w.U64(p.Sum)
-	w.Bool(p.Central)
-	w.Count(len(p.Nodes))
-	for _, n := range p.Nodes {
-		w.Node(n.ID)
-		w.Text(n.Name)
-		if w.Version >= RolesVersion {
-			w.Count(len(n.Attributes))
-			for _, a := range n.Attributes {
-				w.Text(a.Name)
-				w.Text(a.Value)
-			}
-			w.uses(n.Capacity)
-		}
-	}
-	w.Count(len(p.Domains))
-	for _, d := range p.Domains {
-		w.Text(d.Name)
-		w.Bool(d.Ordered)
-		w.Bool(d.Restricted)
-		w.Bool(d.NoFailback)
-		w.Count(len(d.Nodes))
-		for _, n := range d.Nodes {
-			w.Node(n.ID)
-			w.U8(uint8(n.Priority))
-		}
-	}
-	w.Count(len(p.Services))
-	for i := range p.Services {
-		s := &p.Services[i]
-		w.Text(s.Name)
-		w.Bool(s.Autostart)
-		w.U32(uint32(s.Exclusive))
-		w.Bool(s.Migratory)
-		w.U8(uint8(s.Recovery))
-		if w.Version < RolesVersion {
-			w.Text(strings.Join(s.Depend, " "))
-		}
-		w.Bool(s.DependSoft)
-		w.U32(uint32(s.MaxRestarts))
-		w.U32(uint32(s.RestartExpire))
-		w.U32(uint32(int32(s.Priority)))
-		w.Text(s.Domain)
-		if w.Version >= RolesVersion {
-			w.U32(uint32(s.OwnRestarts))
-			w.relations(s)
-		}
-	}
-	w.triggers(p.Triggers)
-}
-
-func (r *reader) policy() *Policy {
-	p := &Policy{Version: r.U64(), Sum: r.U64(), Central: r.Bool()}
-	for range r.Count(maxNodes, 6) {
-		n := policyNode{ID: r.Node(), Name: r.Text()}
-		if r.Version >= RolesVersion {
-			for range r.Count(maxServices, 4) {
-				n.Attributes = append(n.Attributes, config.Arg{Name: r.Text(), Value: r.Text()})
-			}
-			n.Capacity = r.uses()
-		}
-		p.Nodes = append(p.Nodes, n)
-	}
-	for range r.Count(maxServices, 9) {
-		d := scheduler.Domain{Name: r.Text(), Ordered: r.Bool(), Restricted: r.Bool(), NoFailback: r.Bool()}
-		for range r.Count(maxNodes, 5) {
-			d.Nodes = append(d.Nodes, scheduler.DomainNode{ID: r.Node(), Priority: int(r.U8())})
-		}
-		p.Domains = append(p.Domains, d)
-	}
-	seen := map[string]bool{}
-	for range r.Count(maxServices, 26) {
-		s := ServicePolicy{
-			Name: r.Text(), Autostart: r.Bool(), Exclusive: int(r.U32()), Migratory: r.Bool(),
-			Recovery: recovery(r.U8()),
-		}
-		last := recoverFence
-		if r.Version < RolesVersion {
-			last = recoverRestartDisable
-			if name := r.Text(); name != "" {
-				s.Depend = []string{name}
-			}
-		}
-		s.DependSoft, s.MaxRestarts, s.RestartExpire = r.Bool(), int(r.U32()), int(r.U32())
-		s.Priority, s.Domain = int(int32(r.U32())), r.Text()
-		if r.Version >= RolesVersion {
-			s.OwnRestarts = int(r.U32())
-			r.relations(&s)
-		}
-		if s.Name == "" || seen[s.Name] || s.Recovery > last {
-			r.Fail("service %q", s.Name)
-		}
-		seen[s.Name] = true
-		p.Services = append(p.Services, s)
-	}
-	p.Triggers = r.triggers()
 	return p
 }

@@ -42,8 +42,8 @@ func (lc *lifecycle) beginProbes(r *Record, target cluster.NodeID) bool {
 		// for these.
 		unfenced = lc.unfencedNodes()
 	}
-	if r.probed || len(who)+len(unfenced) == 0 {
-		r.probed = false
+	if r.Probed || len(who)+len(unfenced) == 0 {
+		r.Probed = false
 		return false
 	}
 	if len(unfenced) > 0 {
@@ -54,7 +54,7 @@ func (lc *lifecycle) beginProbes(r *Record, target cluster.NodeID) bool {
 			Why: "it may run on " + lc.NodeNames(unfenced) + ", and waits until that is known to be off",
 		})
 	}
-	r.PendingProbes, r.startAfterProbes = append(who, unfenced...), target
+	r.PendingProbes, r.StartAfterProbes = append(who, unfenced...), target
 	slices.Sort(r.PendingProbes)
 	lc.assignTask(r, TaskProbe)
 	return true
@@ -88,7 +88,7 @@ func (lc *lifecycle) adopt(r *Record, n *Node) {
 	lc.log(n.ID, platform.LevelNotice, r, "Service %s is found running on member %d", r.Name, n.ID)
 	lc.update(r, func() { r.setOwner(n.ID, api.ServiceStarted) })
 	lc.startCount++
-	r.OwnerInstance, r.LocationKnown, r.RetryAt, r.StopFailedOn, r.startSerial = n.Instance, true, 0, 0, lc.startCount
+	r.OwnerInstance, r.LocationKnown, r.RetryAt, r.StopFailedOn, r.StartSerial = n.Instance, true, 0, 0, lc.startCount
 	lc.addDecision(Decision{
 		Service: r.Name, From: was, To: api.ServiceStarted, Node: n.ID,
 		Why: "it runs there already, though rgmanager did not start it",
@@ -102,11 +102,11 @@ func (lc *lifecycle) continueAfterProbes(r *Record) {
 	if len(r.PendingProbes) > 0 {
 		return
 	}
-	target := r.startAfterProbes
-	lc.cause = r.taskCause
+	target := r.StartAfterProbes
+	lc.cause = r.TaskCause
 	lc.endProbes(r)
-	r.probed = true
-	defer func() { r.probed = r.probed && r.State == api.ServiceRecoverable }()
+	r.Probed = true
+	defer func() { r.Probed = r.Probed && r.State == api.ServiceRecoverable }()
 	if target == 0 && lc.OwnerLost(r) {
 		return
 	}
@@ -128,14 +128,14 @@ func (lc *lifecycle) continueAfterProbes(r *Record) {
 	case lc.placer.refusal(r, target) == scheduler.Fits:
 		lc.startOn(r, target, "no other member runs it")
 	default:
-		r.probed = false // the target was not asked, and the guest may have migrated there
+		r.Probed = false // the target was not asked, and the guest may have migrated there
 		lc.startOnNextNode(r)
 	}
 }
 
 // endProbes ends a TaskProbe. A refresh that is broken off begins again.
 func (lc *lifecycle) endProbes(r *Record) {
-	r.Task, r.PendingProbes, r.startAfterProbes = NoTask, nil, 0
+	r.Task, r.PendingProbes, r.StartAfterProbes = NoTask, nil, 0
 	if r.Refresh.Asking() {
 		r.Refresh.Phase = RefreshDue
 	}

@@ -35,12 +35,12 @@ type Promotion struct {
 // Promote makes a node promotable on a person's word, and starts the service there. The result is api.ResultNo if that
 // needs AcceptLoss.
 type Promote struct {
-	Service string
-	Node    cluster.NodeID
+	Service string         `cbor:"1,keyasint,omitempty"`
+	Node    cluster.NodeID `cbor:"2,keyasint,omitempty"`
 	// AcceptLoss allows it for a node that may lack acknowledged data.
-	AcceptLoss bool
+	AcceptLoss bool `cbor:"3,keyasint,omitempty"`
 	// RequestedBy is the name of that person, or "".
-	RequestedBy string
+	RequestedBy string `cbor:"4,keyasint,omitempty"`
 }
 
 func (Promote) String() string { return "promote" }
@@ -65,7 +65,7 @@ func (pr *Promotion) promotionScore(r *Record, id cluster.NodeID, switchover boo
 				n, err = infinity, nil
 			}
 			score += n
-			notPromotable = notPromotable || (err != nil || n < 0) && r.forced != id
+			notPromotable = notPromotable || (err != nil || n < 0) && r.Forced != id
 		}
 	}
 	return score, notPromotable
@@ -98,7 +98,7 @@ func (pr *Promotion) scoreOf(r *Record, id cluster.NodeID) int64 {
 // promotion and demotion change it.
 func (pr *Promotion) noteRise(r *Record, id cluster.NodeID, before int64) {
 	if id != r.Owner && slices.Contains(r.Tried, id) && pr.scoreOf(r, id) > before {
-		r.rescored = true
+		r.Rescored = true
 	}
 }
 
@@ -122,7 +122,7 @@ func (pr *Promotion) force(r *Record, q Promote) bool {
 			pr.pairs.setLastKnown(clone, resource.Position{})
 		}
 	}
-	r.forced = q.Node
+	r.Forced = q.Node
 	if clone != "" {
 		pr.pairs.mergePair(pair.Next(pr.now, name, ""))
 	}

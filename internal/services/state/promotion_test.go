@@ -41,7 +41,7 @@ func TestRole_Scores(t *testing.T) {
 		return func(d database) any {
 			d.scored("5", "5", "5").r.Tried = []cluster.NodeID{nodeA, nodeB}
 			d.st.Promotion.noteRise(d.r, id, before)
-			return d.r.rescored
+			return d.r.Rescored
 		}
 	}
 	// second adds a role in front of the synchronous one, whose score no node has.

@@ -15,9 +15,9 @@ import (
 // says that nothing is known to be missing.
 type Readiness struct {
 	// Checking says that the first check of this process has not ended yet.
-	Checking bool
+	Checking bool `cbor:"1,keyasint,omitempty"`
 	// Shortfalls are sorted by their services. A service may have several.
-	Shortfalls []api.Shortfall
+	Shortfalls []api.Shortfall `cbor:"2,keyasint,omitempty"`
 }
 
 // describedShortfalls is how many shortfalls of a node keep their texts. Our choice: more than fit on a screen. A
@@ -129,33 +129,8 @@ func (s *State) applyReadiness(m Readiness) {
 			s.lifecycle.startIfPossible(r)
 		case s.onStandbyNode(r):
 			s.lifecycle.moveAway(r)
-		case r.pendingFailback == n.ID:
+		case r.PendingFailback == n.ID:
 			s.lifecycle.failBack(r, n.ID, false)
 		}
 	}
-}
-
-// Encode implements Message.
-func (x Readiness) Encode(s Stamp) []byte {
-	w := newWriter(cmdReadiness, s)
-	w.readiness(x)
-	return w.Bytes()
-}
-
-func (w *writer) readiness(x Readiness) {
-	w.Bool(x.Checking)
-	w.Count(len(x.Shortfalls))
-	for _, s := range x.Shortfalls {
-		w.Text(s.Service)
-		w.Text(s.Resource)
-		w.Text(s.Text)
-	}
-}
-
-func (r *reader) readiness() Readiness {
-	x := Readiness{Checking: r.Bool()}
-	for range r.Count(maxServices, 6) {
-		x.Shortfalls = append(x.Shortfalls, api.Shortfall{Service: r.Text(), Resource: r.Text(), Text: r.Text()})
-	}
-	return x
 }

@@ -14,25 +14,25 @@ import (
 // as a ServiceChange.
 type Service struct {
 	// Name is "type:name". It never changes, and is the key in State.Records.
-	Name string
+	Name string `cbor:"1,keyasint,omitempty"`
 	// State is what clustat shows. It is between api.ServiceStopped and api.ServiceMigrating.
-	State api.ServiceState
+	State api.ServiceState `cbor:"2,keyasint,omitempty"`
 	// Owner is the one node that may run the service, or 0. A start, an adoption, a migration or the claim of an
 	// heir sets it. So does the repetition of a failed stop. It returns to 0 when the stop has ended, or the node is
 	// off or no longer has the service. A failed migration that may have done harm clears it too: markFailed then
 	// keeps the node in Record.StopFailedOn. Record lists the states that have an owner.
-	Owner cluster.NodeID
+	Owner cluster.NodeID `cbor:"3,keyasint,omitempty"`
 	// LastOwner is the owner before the present one. It is 0 if the service has had none.
-	LastOwner cluster.NodeID
+	LastOwner cluster.NodeID `cbor:"4,keyasint,omitempty"`
 	// Restarts counts the starts in a row that followed a failure. Any other start resets it to 0.
-	Restarts uint32
+	Restarts uint32 `cbor:"5,keyasint,omitempty"`
 	// Failures counts the failed checks, starts and stops since FailingSince; see failure.go.
-	Failures uint32
+	Failures uint32 `cbor:"6,keyasint,omitempty"`
 	// StateChangedAt is when State last changed, in Unix seconds. It is 0 while it has never changed; see isNew.
-	StateChangedAt int64
+	StateChangedAt int64 `cbor:"7,keyasint,omitempty"`
 	// Flags has api.FlagFrozen as a person has set it, and api.FlagPartial while the owner runs the service without
 	// some independent subtrees.
-	Flags api.ServiceFlags
+	Flags api.ServiceFlags `cbor:"8,keyasint,omitempty"`
 }
 
 // Task is what a service needs to have done next.
@@ -87,124 +87,124 @@ const (
 // Some fields describe an attempt: the search for a node that can start the service, from the first stop or start
 // until a start succeeds or no node is left. resetAttempt clears them.
 type Record struct {
-	Service
-	Appointment
-	ReplicationState
+	Service          `cbor:"1,keyasint,omitempty"`
+	Appointment      `cbor:"2,keyasint,omitempty"`
+	ReplicationState `cbor:"3,keyasint,omitempty"`
 	// Data and Checkup are those of a started copy with a synchronous resource.
-	Data PositionReport
-	LastCheck
-	FailureHistory
+	Data           PositionReport `cbor:"4,keyasint,omitempty"`
+	LastCheck      `cbor:"5,keyasint,omitempty"`
+	FailureHistory `cbor:"6,keyasint,omitempty"`
 	// Lack is what the owner runs the service without. It is zero without api.FlagPartial.
-	Lack resource.Lack
+	Lack resource.Lack `cbor:"7,keyasint,omitempty"`
 	// Repair says what TaskConvalesce is for.
-	Repair Repair
-	// ownRecovery replaces the recovery policy after the present stop, or is "".
-	ownRecovery string
+	Repair Repair `cbor:"8,keyasint,omitempty"`
+	// OwnRecovery replaces the recovery policy after the present stop, or is "".
+	OwnRecovery string `cbor:"9,keyasint,omitempty"`
 
 	// OwnerInstance is the process of rgmanager that Owner had when it got the service. If the node has another
 	// process now, the owner counts as lost until that one has joined. It means nothing while Owner is 0.
-	OwnerInstance uint32
+	OwnerInstance uint32 `cbor:"10,keyasint,omitempty"`
 	// LocationKnown says that the service runs nowhere but where this record says. It is false for a new record,
 	// and becomes false for one without an owner when a node fails. While it is false and State.UnknownNodes is not
 	// empty, the service is not started.
-	LocationKnown bool
+	LocationKnown bool `cbor:"11,keyasint,omitempty"`
 	// StopFailedOn is the node on which a stop has failed, so that the service may still be running there. It stays
 	// if the service is then disabled or removed, and only a lenient request starts the service meanwhile. It returns
 	// to 0 with that start, when a stop succeeds there, when the node is off, or with Disable.Force.
-	StopFailedOn cluster.NodeID
+	StopFailedOn cluster.NodeID `cbor:"12,keyasint,omitempty"`
 	// Removed says that the service is not in the policy. Such a record stays only while the service may be running.
-	Removed bool
+	Removed bool `cbor:"13,keyasint,omitempty"`
 	// FailureReason is why the service failed last, in the words of an agent: "CNODE2: [fs] no such device". It is ""
 	// once the service has started again or a person has stopped it. Nothing is decided on it.
-	FailureReason string
+	FailureReason string `cbor:"14,keyasint,omitempty"`
 
 	// Task is the one piece of work that is under way, or NoTask. Requests wait in Queue until it has ended.
-	Task Task
+	Task Task `cbor:"15,keyasint,omitempty"`
 	// Epoch grows with each task and each migration, and never falls. A report counts only if it has this epoch.
-	Epoch uint64
-	// taskCause is the cause of the decision that set Task. The decisions that follow from the result inherit it.
+	Epoch uint64 `cbor:"16,keyasint,omitempty"`
+	// TaskCause is the cause of the decision that set Task. The decisions that follow from the result inherit it.
 	// Nothing is decided on it.
-	taskCause string
+	TaskCause string `cbor:"17,keyasint,omitempty"`
 	// AfterStop says what follows the present stop, and decides nothing unless Task is TaskStop. Every stop sets it.
 	// An attempt also sets it to AfterStopRelocate before a start. It is AfterStopStay outside of an attempt.
-	AfterStop AfterStop
-	// retriesFailedStop says that the present stop repeats one that failed, because a person disables the service.
+	AfterStop AfterStop `cbor:"18,keyasint,omitempty"`
+	// RetriesFailedStop says that the present stop repeats one that failed, because a person disables the service.
 	// The service is disabled even if it fails again.
-	retriesFailedStop bool
+	RetriesFailedStop bool `cbor:"19,keyasint,omitempty"`
 
 	// Target is the node that a migration goes to, or that the attempt prefers. It is 0 if there is none.
-	Target cluster.NodeID
-	// origin is the node that the attempt falls back to when all others have failed: the one that a relocation has
+	Target cluster.NodeID `cbor:"20,keyasint,omitempty"`
+	// Origin is the node that the attempt falls back to when all others have failed: the one that a relocation has
 	// left. It is 0 if there is none.
-	origin cluster.NodeID
-	// backAtOrigin says that the attempt has fallen back. It does so only once.
-	backAtOrigin bool
+	Origin cluster.NodeID `cbor:"21,keyasint,omitempty"`
+	// BackAtOrigin says that the attempt has fallen back. It does so only once.
+	BackAtOrigin bool `cbor:"22,keyasint,omitempty"`
 	// Tried are the nodes that the attempt does not use again. It is empty outside of an attempt.
-	Tried []cluster.NodeID
+	Tried []cluster.NodeID `cbor:"23,keyasint,omitempty"`
 	// RetryAt is when a stopped service that could not start is considered again, in Unix seconds. It is 0 if the
 	// service waits for an event instead. For a started service, it is when the subtrees that were left out are tried
 	// again. A start clears it.
-	RetryAt int64
+	RetryAt int64 `cbor:"24,keyasint,omitempty"`
 	// MoveAt is when a started service moves to a better node if nothing changes until then, in Unix seconds, or 0.
-	MoveAt int64
-	// pendingFailback is a node that the failover domain prefers, and whose conditions or data were not ready when it
+	MoveAt int64 `cbor:"25,keyasint,omitempty"`
+	// PendingFailback is a node that the failover domain prefers, and whose conditions or data were not ready when it
 	// came. A start clears it.
-	pendingFailback cluster.NodeID
-	// forced is the node that a person has made promotable for this attempt, or 0.
-	forced cluster.NodeID
-	// rescored says that the promotion score of a node has risen since this attempt tried it; see noteRise.
-	rescored bool
-	// stoppedByHand says that a person has stopped the service. News of other services do not start it; see
+	PendingFailback cluster.NodeID `cbor:"26,keyasint,omitempty"`
+	// Forced is the node that a person has made promotable for this attempt, or 0.
+	Forced cluster.NodeID `cbor:"27,keyasint,omitempty"`
+	// Rescored says that the promotion score of a node has risen since this attempt tried it; see noteRise.
+	Rescored bool `cbor:"28,keyasint,omitempty"`
+	// StoppedByHand says that a person has stopped the service. News of other services do not start it; see
 	// reconsider.
-	stoppedByHand bool
-	// displacing says that a weaker exclusive service was told to stop for this one, which has not started since.
+	StoppedByHand bool `cbor:"29,keyasint,omitempty"`
+	// Displacing says that a weaker exclusive service was told to stop for this one, which has not started since.
 	// Only central processing sets it.
-	displacing bool
-	// startSerial is State.startCount as of the last start that succeeded. It is 0 before the first one. Nothing is
+	Displacing bool `cbor:"30,keyasint,omitempty"`
+	// StartSerial is State.startCount as of the last start that succeeded. It is 0 before the first one. Nothing is
 	// decided on it, but it is part of the snapshot.
-	startSerial uint64
-	// restartTimes are the restarts that count against max_restarts, in Unix seconds, oldest first. It stays empty
+	StartSerial uint64 `cbor:"31,keyasint,omitempty"`
+	// RestartTimes are the restarts that count against max_restarts, in Unix seconds, oldest first. It stays empty
 	// without that limit, and is cleared when the service is disabled or its recovery policy relocates it.
-	restartTimes []int64
+	RestartTimes []int64 `cbor:"32,keyasint,omitempty"`
 
 	// PendingProbes are the nodes that have yet to say whether they run the service, sorted. It is empty
 	// unless Task is TaskProbe.
-	PendingProbes []cluster.NodeID
-	// startAfterProbes is the node that starts the virtual machine if no probe finds it. It is 0 if the probes follow
+	PendingProbes []cluster.NodeID `cbor:"33,keyasint,omitempty"`
+	// StartAfterProbes is the node that starts the virtual machine if no probe finds it. It is 0 if the probes follow
 	// a failed check, and unless Task is TaskProbe.
-	startAfterProbes cluster.NodeID
-	// probed says that all probes have just failed to find the virtual machine, so that the next start needs none.
+	StartAfterProbes cluster.NodeID `cbor:"34,keyasint,omitempty"`
+	// Probed says that all probes have just failed to find the virtual machine, so that the next start needs none.
 	// It outlasts a message only during the stop that follows a failed check.
-	probed bool
+	Probed bool `cbor:"35,keyasint,omitempty"`
 
 	// Refresh is the state of the probes that follow a time in which nobody has looked at the service.
-	Refresh RefreshState
+	Refresh RefreshState `cbor:"36,keyasint,omitempty"`
 	// Finishing says that the service may still be started although the cluster is disarmed; see letMovesFinish.
-	Finishing bool
+	Finishing bool `cbor:"37,keyasint,omitempty"`
 
-	// serving is the request that gets its reply when the work under way has ended. It is zero if there is none.
-	serving pendingRequest
+	// Serving is the request that gets its reply when the work under way has ended. It is zero if there is none.
+	Serving pendingRequest `cbor:"38,keyasint,omitempty"`
 	// Queue holds the requests that came during a task, oldest first, and at most maxQueue.
-	Queue []pendingRequest
+	Queue []pendingRequest `cbor:"39,keyasint,omitempty"`
 
-	// failedAttempts exists only in TestVersion; see retryDelay. In every other version it is 0.
-	failedAttempts uint32
+	// FailedAttempts exists only in TestVersion; see retryDelay. In every other version it is 0.
+	FailedAttempts uint32 `cbor:"255,keyasint,omitempty" since:"9"`
 
 	// policyIndex is where PolicyOf last found the service in the policy. It is a hint, and is not replicated.
-	policyIndex int
+	policyIndex int `cbor:"-"`
 }
 
 // requester says where the reply to a request goes. It is zero for the orders of event scripts.
 type requester struct {
-	cluster.Member
-	// id is RequestMsg.ID.
-	id uint64
+	cluster.Member `cbor:"1,keyasint,omitempty"`
+	// ID is RequestMsg.ID.
+	ID uint64 `cbor:"2,keyasint,omitempty"`
 }
 
 // pendingRequest is a request about a service that has no reply yet.
 type pendingRequest struct {
-	from    requester
-	request ServiceRequest
+	From    requester      `cbor:"1,keyasint,omitempty"`
+	Request ServiceRequest `cbor:"2,keyasint,omitempty"`
 }
 
 // isNew reports whether the service is still in the state in which it came into the configuration.
@@ -219,7 +219,7 @@ func (r *Record) stopsForGood() bool {
 func (r *Record) DueAt() int64 {
 	switch {
 	case r.Refresh.Phase == RefreshUndecided:
-		return r.Refresh.retryAt
+		return r.Refresh.RetryAt
 	case r.Task == NoTask && r.State == api.ServiceStopped:
 		return r.RetryAt
 	case r.Task == NoTask && r.Lack.Retried && r.RetryAt != 0 && (r.MoveAt == 0 || r.RetryAt < r.MoveAt):
@@ -238,11 +238,11 @@ func (r *Record) AssignedTo(id cluster.NodeID) bool {
 // resetAttempt clears the fields of an attempt that has ended.
 func (r *Record) resetAttempt() {
 	r.Target = 0
-	r.forced, r.rescored = 0, false
-	r.origin = 0
-	r.backAtOrigin = false
+	r.Forced, r.Rescored = 0, false
+	r.Origin = 0
+	r.BackAtOrigin = false
 	r.Tried = nil
-	r.retriesFailedStop, r.ownRecovery = false, ""
+	r.RetriesFailedStop, r.OwnRecovery = false, ""
 	r.AfterStop = AfterStopStay
 }
 

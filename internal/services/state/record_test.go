@@ -30,9 +30,9 @@ func TestRecord_AssignedTo(t *testing.T) {
 
 func TestRecord_NothingOutlivesAnAttempt(t *testing.T) {
 	t.Parallel()
-	r := Record{forced: 1, rescored: true, backAtOrigin: true, retriesFailedStop: true, ownRecovery: "disable"}
+	r := Record{Forced: 1, Rescored: true, BackAtOrigin: true, RetriesFailedStop: true, OwnRecovery: "disable"}
 	r.resetAttempt()
-	if r.forced != 0 || r.rescored || r.backAtOrigin || r.retriesFailedStop || r.ownRecovery != "" {
+	if r.Forced != 0 || r.Rescored || r.BackAtOrigin || r.RetriesFailedStop || r.OwnRecovery != "" {
 		t.Errorf("%+v", r)
 	}
 }

@@ -32,7 +32,7 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 		lc.leaveOwner(r)
 	default:
 		lc.failures.countFailedCheck(r, m.Resource, wholeService)
-		r.ownRecovery = m.Recovery
+		r.OwnRecovery = m.Recovery
 		lc.stop(r, AfterStopRecover, api.ServiceRecoverable)
 	}
 }
@@ -67,7 +67,7 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		lc.dropRecord(r)
 		return
 	}
-	policy, exhausted := p.recovery(r.ownRecovery), lc.failures.exhausted(r, owner)
+	policy, exhausted := p.recovery(r.OwnRecovery), lc.failures.exhausted(r, owner)
 	why := "recovery policy " + policy.String() + r.ordinal()
 	r.resetAttempt()
 	if policy == recoverFence { // fencing would not have helped
@@ -77,10 +77,10 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		lc.failures.giveUpOn(r, owner)
 	}
 	if policy == recoverRestart || policy == recoverRestartDisable {
-		r.restartTimes = slices.DeleteFunc(r.restartTimes, func(t int64) bool {
+		r.RestartTimes = slices.DeleteFunc(r.RestartTimes, func(t int64) bool {
 			return p.RestartExpire > 0 && lc.now-t >= int64(p.RestartExpire)
 		})
-		limited := p.MaxRestarts != 0 && len(r.restartTimes) >= p.MaxRestarts
+		limited := p.MaxRestarts != 0 && len(r.RestartTimes) >= p.MaxRestarts
 		exceeded := limited || exhausted
 		switch {
 		case exceeded && policy == recoverRestartDisable:
@@ -106,17 +106,17 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		})
 		lc.replyToRequester(r, api.ResultDepend)
 	case policy == recoverRelocate:
-		r.restartTimes = nil
+		r.RestartTimes = nil
 		r.Tried = []cluster.NodeID{owner}
 		if exhausted {
 			r.Tried = r.brokenNodes()
 		} else if lc.Policy.Central {
-			r.Tried, r.origin = nil, owner // the last owner comes last
+			r.Tried, r.Origin = nil, owner // the last owner comes last
 		}
 		lc.startOnNextNode(r)
 	default:
 		if p.MaxRestarts > 0 {
-			r.restartTimes = append(r.restartTimes, lc.now)
+			r.RestartTimes = append(r.RestartTimes, lc.now)
 		}
 		if !lc.placer.mayRestartOn(r, owner) {
 			r.Tried = []cluster.NodeID{owner}
@@ -130,7 +130,7 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 
 // disable leaves a service that failed, and was stopped, to a person.
 func (lc *lifecycle) disable(r *Record, owner cluster.NodeID, why string, res api.Result) {
-	r.restartTimes = nil
+	r.RestartTimes = nil
 	lc.recordSetting(SettingDisabled, r.Name, true)
 	lc.update(r, func() { r.State = api.ServiceDisabled })
 	lc.log(owner, platform.LevelNotice, r, "Service %s is disabled", r.Name)
@@ -142,7 +142,7 @@ func (lc *lifecycle) disable(r *Record, owner cluster.NodeID, why string, res ap
 // relocateStopped moves on to the next node after a service has stopped on owner.
 func (lc *lifecycle) relocateStopped(r *Record, owner cluster.NodeID, recovering bool) {
 	if recovering && len(r.Tried) > 0 {
-		if lc.disablesAfterStart(r) && !r.Removed && (r.origin == 0 || r.backAtOrigin) {
+		if lc.disablesAfterStart(r) && !r.Removed && (r.Origin == 0 || r.BackAtOrigin) {
 			// Not tried elsewhere, but a relocation that was asked for may go
 			// back to where the service ran.
 			lc.disable(r, owner, "its start failed, and the recovery policy is "+lc.PolicyOf(r).Recovery.String(),
@@ -160,7 +160,7 @@ func (lc *lifecycle) relocateStopped(r *Record, owner cluster.NodeID, recovering
 // failed. With restart-disable, a restart after a failed check moves on to another node.
 func (lc *lifecycle) disablesAfterStart(r *Record) bool {
 	policy := lc.PolicyOf(r).Recovery
-	return policy == recoverDisable || policy == recoverRestartDisable && (r.Restarts == 0 || r.backAtOrigin)
+	return policy == recoverDisable || policy == recoverRestartDisable && (r.Restarts == 0 || r.BackAtOrigin)
 }
 
 // startOnNextNode continues an attempt: it starts a service on the preferred node, or else on the best one that has
@@ -178,17 +178,17 @@ func (lc *lifecycle) startOnNextNode(r *Record) {
 		lc.giveUpStart(r, api.ResultDepend, lc.constraints.MissingDependency(r), nil)
 		return
 	}
-	if r.origin != 0 && !slices.Contains(r.Tried, r.origin) && !r.backAtOrigin {
+	if r.Origin != 0 && !slices.Contains(r.Tried, r.Origin) && !r.BackAtOrigin {
 		// Not back to where it comes from, while there are others.
-		r.Tried = append(r.Tried, r.origin)
+		r.Tried = append(r.Tried, r.Origin)
 	}
 	placement := lc.placer.Place(r, r.Target)
 	if placement.Node != 0 {
 		lc.start(r, placement.Node, "next node", placement.Candidates)
 		return
 	}
-	if o := r.origin; o != 0 && !r.backAtOrigin {
-		r.backAtOrigin = true
+	if o := r.Origin; o != 0 && !r.BackAtOrigin {
+		r.BackAtOrigin = true
 		r.Tried = slices.DeleteFunc(r.Tried, func(id cluster.NodeID) bool { return id == o })
 		if lc.placer.mayRestartOn(r, o) {
 			lc.log(o, platform.LevelWarning, r, "#70: Failed to relocate %s; restarting locally", r.Name)
@@ -224,7 +224,7 @@ func (lc *lifecycle) giveUpStart(r *Record, res api.Result, why string, all []sc
 // stopFailed leaves a service that could not be stopped to an administrator.
 func (lc *lifecycle) stopFailed(r *Record) {
 	owner := r.Owner
-	if r.retriesFailedStop {
+	if r.RetriesFailedStop {
 		lc.log(owner, platform.LevelAlert, r, "Marking %s as 'disabled', but some resources may still be allocated!",
 			r.Name)
 		was := r.State
@@ -235,7 +235,7 @@ func (lc *lifecycle) stopFailed(r *Record) {
 		lc.addDecision(Decision{
 			Service: r.Name, From: was, To: api.ServiceDisabled, Why: "asked for, though its stop failed again",
 		})
-		q, _ := r.serving.request.(Disable)
+		q, _ := r.Serving.Request.(Disable)
 		lc.replyToRequester(r, api.ResultWarning)
 		if q.Force {
 			lc.addDecision(Decision{

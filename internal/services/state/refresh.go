@@ -25,7 +25,9 @@ type refresher struct {
 }
 
 // Refresh has a service probed for on all nodes, and its record corrected. The reply does not wait for that.
-type Refresh struct{ Service string }
+type Refresh struct {
+	Service string `cbor:"1,keyasint,omitempty"`
+}
 
 // Preview has all services of a disarmed cluster probed for. It corrects nothing: only Forecast uses the answers.
 type Preview struct{}
@@ -67,20 +69,20 @@ const (
 
 // RefreshState is the part of a Record that its refresh uses.
 type RefreshState struct {
-	Phase RefreshPhase
+	Phase RefreshPhase `cbor:"1,keyasint,omitempty"`
 	// Doubt says why the last refresh has left the record as it was, or is "". Nothing is decided on it.
-	Doubt string
-	// preview says that the answers are only kept.
-	preview bool
-	// retryAt is when RefreshUndecided ends, in Unix seconds.
-	retryAt int64
-	// seen has the answers, in the order of their arrival. After a preview they stay.
-	seen []nodeResult
+	Doubt string `cbor:"2,keyasint,omitempty"`
+	// Preview says that the answers are only kept.
+	Preview bool `cbor:"3,keyasint,omitempty"`
+	// RetryAt is when RefreshUndecided ends, in Unix seconds.
+	RetryAt int64 `cbor:"4,keyasint,omitempty"`
+	// Seen has the answers, in the order of their arrival. After a preview they stay.
+	Seen []nodeResult `cbor:"5,keyasint,omitempty"`
 }
 
 type nodeResult struct {
-	node cluster.NodeID
-	what ProbeResult
+	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
+	What ProbeResult    `cbor:"2,keyasint,omitempty"`
 }
 
 // Asking reports whether the task of the record is the TaskProbe of a refresh.
@@ -88,8 +90,8 @@ func (x *RefreshState) Asking() bool { return x.Phase == RefreshProbing || x.Pha
 
 // on returns what a node has found.
 func (x *RefreshState) on(id cluster.NodeID) ProbeResult {
-	if i := slices.IndexFunc(x.seen, func(y nodeResult) bool { return y.node == id }); i >= 0 {
-		return x.seen[i].what
+	if i := slices.IndexFunc(x.Seen, func(y nodeResult) bool { return y.Node == id }); i >= 0 {
+		return x.Seen[i].What
 	}
 	return SeenUnknown
 }
@@ -140,7 +142,7 @@ func (rf *refresher) preview() {
 
 // lacksPreview reports whether the end of a disarm would refresh a record that no preview has all answers for.
 func (rf *refresher) lacksPreview(r *Record) bool {
-	return rf.DisarmedUntil != 0 && rf.refreshable(r) && (!r.Refresh.preview || r.Refresh.Phase != NoRefresh)
+	return rf.DisarmedUntil != 0 && rf.refreshable(r) && (!r.Refresh.Preview || r.Refresh.Phase != NoRefresh)
 }
 
 // makeDue has one record refreshed. Answers that were given before do not count.
@@ -151,7 +153,7 @@ func (rf *refresher) makeDue(r *Record, preview bool) {
 	if r.Refresh.Asking() {
 		rf.lifecycle.endProbes(r)
 	}
-	r.Refresh = RefreshState{Phase: RefreshDue, Doubt: r.Refresh.Doubt, preview: preview}
+	r.Refresh = RefreshState{Phase: RefreshDue, Doubt: r.Refresh.Doubt, Preview: preview}
 }
 
 // refreshable reports whether the cluster looks after a service. A disabled or failed one belongs to a person, and a
@@ -176,7 +178,7 @@ func (rf *refresher) advanceRefresh(r *Record) bool {
 	case x.Phase == RefreshUndecided:
 		return false
 	}
-	r.Refresh.seen = nil
+	r.Refresh.Seen = nil
 	rf.askNodes(r, RefreshProbing, rf.workingHosts(r))
 	return true
 }
@@ -210,15 +212,15 @@ func (rf *refresher) takeProbeResult(r *Record, id cluster.NodeID, code int32) {
 		what = ProbeResult(code)
 	}
 	x := &r.Refresh
-	x.seen = slices.DeleteFunc(x.seen, func(y nodeResult) bool { return y.node == id })
-	x.seen = append(x.seen, nodeResult{id, what})
+	x.Seen = slices.DeleteFunc(x.Seen, func(y nodeResult) bool { return y.Node == id })
+	x.Seen = append(x.Seen, nodeResult{id, what})
 	rf.out.NoneAffected = len(r.PendingProbes) > 0
 }
 
 // retryRefreshes asks again where a refresh is undecided: for all services, or for those whose time has come.
 func (rf *refresher) retryRefreshes(all bool) {
 	for _, r := range rf.OrderedRecords() {
-		if r.Refresh.Phase == RefreshUndecided && (all || r.Refresh.retryAt <= rf.now) {
+		if r.Refresh.Phase == RefreshUndecided && (all || r.Refresh.RetryAt <= rf.now) {
 			rf.makeDue(r, false)
 		}
 	}
@@ -255,37 +257,4 @@ func (rf *refresher) refreshGroup(r *Record) (group []*Record) {
 	}
 	slices.SortFunc(group, func(a, b *Record) int { return rf.index[a.Name] - rf.index[b.Name] })
 	return group
-}
-
-func (q Refresh) write(w *writer) {
-	w.U8(requestRefresh)
-	w.Text(q.Service)
-}
-
-func (Preview) write(w *writer) { w.U8(requestPreview) }
-
-func (w *writer) refreshState(x *RefreshState, withTexts bool) {
-	w.U8(uint8(x.Phase))
-	w.Bool(x.preview)
-	w.I64(x.retryAt)
-	w.Count(len(x.seen))
-	for _, y := range x.seen {
-		w.Node(y.node)
-		w.U8(uint8(y.what))
-	}
-	if withTexts {
-		w.Text(x.Doubt)
-	}
-}
-
-func (r *reader) refreshState() RefreshState {
-	x := RefreshState{Phase: RefreshPhase(r.U8()), preview: r.Bool(), retryAt: r.I64()}
-	for range r.Count(maxNodes, 5) {
-		x.seen = append(x.seen, nodeResult{r.Node(), ProbeResult(r.U8())})
-	}
-	x.Doubt = r.Text()
-	if x.Phase >= refreshPhaseCount {
-		r.Fail("phase %d of a refresh", x.Phase)
-	}
-	return x
 }

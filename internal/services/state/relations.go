@@ -13,49 +13,50 @@ import (
 // one but in a single depend.
 type Relations struct {
 	// CopyOf is the service of cluster.conf that this one is a copy of, or "". CopyOn is the node of the copy.
-	CopyOf string
-	CopyOn cluster.NodeID
+	CopyOf string         `cbor:"1,keyasint,omitempty"`
+	CopyOn cluster.NodeID `cbor:"2,keyasint,omitempty"`
 	// Copies is how many copies of CopyOf run, or resource.AllCopies.
-	Copies int
+	Copies int `cbor:"3,keyasint,omitempty"`
 	// Require has the conditions of that attribute, and one for each service with copies in depend or <promote>.
-	Require []condition
+	Require []condition `cbor:"4,keyasint,omitempty"`
 	// Prefer and PreferAtStart are the lists of those attributes.
-	Prefer, PreferAtStart []condition
+	Prefer        []condition `cbor:"5,keyasint,omitempty"`
+	PreferAtStart []condition `cbor:"6,keyasint,omitempty"`
 	// After is the list of that attribute.
-	After []string
+	After []string `cbor:"7,keyasint,omitempty"`
 	// StopsFirst says that the services in Depend wait with their stop for this one. That is so for a list, and
 	// with depend_mode="ordered".
-	StopsFirst bool
+	StopsFirst bool `cbor:"8,keyasint,omitempty"`
 	// Ordered stands for depend_mode="ordered": it waits for the restart of what it needs, and keeps its node.
-	Ordered bool
+	Ordered bool `cbor:"9,keyasint,omitempty"`
 	// StopsOnStandby stands for on_standby="stop".
-	StopsOnStandby bool
+	StopsOnStandby bool `cbor:"10,keyasint,omitempty"`
 	// Uses is what the service takes of a node's capacity.
-	Uses []scheduler.Use
+	Uses []scheduler.Use `cbor:"11,keyasint,omitempty"`
 	// Roles has an entry for each <promote>.
-	Roles []Role
+	Roles []Role `cbor:"12,keyasint,omitempty"`
 	// Notifies says that agents of CopyOf want to hear of the changes of its copies.
-	Notifies bool
+	Notifies bool `cbor:"13,keyasint,omitempty"`
 	// Sensor says that the service has only ping resources. Its failure is no fault, and it is retried often.
-	Sensor bool
+	Sensor bool `cbor:"14,keyasint,omitempty"`
 }
 
 // condition is a condition of a policy.
 type condition struct {
-	resource.Condition
-	// soft says that it must hold only for a start, because of depend_mode.
-	soft bool
+	resource.Condition `cbor:"1,keyasint,omitempty"`
+	// Soft says that it must hold only for a start, because of depend_mode.
+	Soft bool `cbor:"2,keyasint,omitempty"`
 }
 
 // Role is what decisions need to know of a <promote>.
 type Role struct {
 	// Of is the service with copies.
-	Of string
+	Of string `cbor:"1,keyasint,omitempty"`
 	// Synchronous says that a Pair decides who is promotable. Otherwise the attributes in Scores do.
-	Synchronous bool
-	Scores      []string
+	Synchronous bool     `cbor:"2,keyasint,omitempty"`
+	Scores      []string `cbor:"3,keyasint,omitempty"`
 	// Remote are the nodes whose copies are never synchronous.
-	Remote []string
+	Remote []string `cbor:"4,keyasint,omitempty"`
 }
 
 // related reports whether the service has any relations.
@@ -86,7 +87,7 @@ func (p *Relations) Synchronous() string {
 func (p *Relations) Required() (together, apart []string) {
 	for _, c := range p.Require {
 		switch {
-		case c.Service == "" || c.soft:
+		case c.Service == "" || c.Soft:
 			continue
 		case c.Not:
 			apart = append(apart, c.Service)
@@ -260,66 +261,4 @@ func newRelationIndex(p *Policy) relationIndex {
 		}
 	}
 	return x
-}
-
-func (w *writer) relations(p *ServicePolicy) {
-	w.texts(p.Depend)
-	w.Text(p.CopyOf)
-	w.Node(p.CopyOn)
-	w.U32(uint32(int32(p.Copies)))
-	w.bits(p.StopsFirst, p.Notifies, p.Sensor, p.Ordered, p.StopsOnStandby)
-	for _, list := range [][]condition{p.Require, p.Prefer, p.PreferAtStart} {
-		w.Count(len(list))
-		for _, c := range list {
-			w.bits(c.Not, c.soft, c.Combination != "")
-			w.Text(c.Service)
-			w.Text(c.Attribute + string(c.Combination))
-			w.Text(c.Value)
-		}
-	}
-	w.texts(p.After)
-	w.uses(p.Uses)
-	w.Count(len(p.Roles))
-	for _, role := range p.Roles {
-		w.Text(role.Of)
-		w.Bool(role.Synchronous)
-		w.texts(role.Scores)
-		w.texts(role.Remote)
-	}
-}
-
-func (r *reader) relations(p *ServicePolicy) {
-	p.Depend, p.CopyOf, p.CopyOn, p.Copies = r.texts(), r.Text(), r.Node(), int(int32(r.U32()))
-	r.bits(&p.StopsFirst, &p.Notifies, &p.Sensor, &p.Ordered, &p.StopsOnStandby)
-	for _, list := range []*[]condition{&p.Require, &p.Prefer, &p.PreferAtStart} {
-		for range r.Count(maxServices, 7) {
-			var c condition
-			var combined bool
-			r.bits(&c.Not, &c.soft, &combined)
-			c.Service, c.Attribute, c.Value = r.Text(), r.Text(), r.Text()
-			if combined {
-				c.Attribute, c.Combination = "", resource.Combination(c.Attribute)
-			}
-			*list = append(*list, c)
-		}
-	}
-	p.After, p.Uses = r.texts(), r.uses()
-	for range r.Count(maxServices, 7) {
-		p.Roles = append(p.Roles, Role{r.Text(), r.Bool(), r.texts(), r.texts()})
-	}
-}
-
-func (w *writer) uses(all []scheduler.Use) {
-	w.Count(len(all))
-	for _, u := range all {
-		w.Text(u.Name)
-		w.I64(u.Count)
-	}
-}
-
-func (r *reader) uses() (all []scheduler.Use) {
-	for range r.Count(maxServices, 10) {
-		all = append(all, scheduler.Use{Name: r.Text(), Count: r.I64()})
-	}
-	return all
 }

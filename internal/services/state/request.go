@@ -7,12 +7,8 @@ import (
 )
 
 // Request is what a person, an event script or a node asks of the cluster. Its String method returns the word for
-// the history of decisions.
-type Request interface {
-	fmt.Stringer
-	// write appends the type and the fields of the request to a message.
-	write(*writer)
-}
+// the history of decisions. Each type of request is listed in requestTypes.
+type Request interface{ fmt.Stringer }
 
 // ServiceRequest is a Request about one service.
 type ServiceRequest interface {
@@ -23,14 +19,14 @@ type ServiceRequest interface {
 
 // Enable starts a service that is stopped or disabled.
 type Enable struct {
-	Service string
+	Service string `cbor:"1,keyasint,omitempty"`
 	// Node is where it should run. With 0 that is the node that got the request, unless ByDomain is set.
-	Node cluster.NodeID
+	Node cluster.NodeID `cbor:"2,keyasint,omitempty"`
 	// ByDomain leaves the setting to the failover domain (clusvcadm -F).
-	ByDomain bool
+	ByDomain bool `cbor:"3,keyasint,omitempty"`
 	// Lenient gives the request the meaning that it has in clusvcadm. Node is only a preference, and a disabled
 	// service starts even if its stop has failed.
-	Lenient bool
+	Lenient bool `cbor:"4,keyasint,omitempty"`
 }
 
 // Start is Enable for event scripts: it leaves a disabled service alone.
@@ -38,61 +34,69 @@ type Start Enable
 
 // Disable stops a service and keeps it stopped until it is enabled again. It repeats a stop that has failed.
 type Disable struct {
-	Service string
+	Service string `cbor:"1,keyasint,omitempty"`
 	// Force is a person's word that nothing is left of the service, even if the repeated stop fails too.
-	Force bool
+	Force bool `cbor:"2,keyasint,omitempty"`
 }
 
 // Stop stops a service until the next change of the members.
-type Stop struct{ Service string }
+type Stop struct {
+	Service string `cbor:"1,keyasint,omitempty"`
+}
 
 // Restart stops a service and starts it again on its owner. It enables a service that is stopped.
 type Restart struct {
-	Service string
+	Service string `cbor:"1,keyasint,omitempty"`
 	// Node has the same meaning as in Enable. It counts only for a service that is stopped.
-	Node cluster.NodeID
+	Node cluster.NodeID `cbor:"2,keyasint,omitempty"`
 	// ByDomain has the same meaning as in Enable, too.
-	ByDomain bool
+	ByDomain bool `cbor:"3,keyasint,omitempty"`
 	// Force skips validate-all on the next node (clusvcadm --force). Only the node that got the request sees it.
-	Force bool
+	Force bool `cbor:"-"`
 	// Lenient has the same meaning as in Enable.
-	Lenient bool
+	Lenient bool `cbor:"4,keyasint,omitempty"`
 }
 
 // Relocate stops a service and starts it on another node. It enables a service that is stopped.
 type Relocate struct {
-	Service string
+	Service string `cbor:"1,keyasint,omitempty"`
 	// Node is where it should run, or 0 for the best one.
-	Node cluster.NodeID
+	Node cluster.NodeID `cbor:"2,keyasint,omitempty"`
 	// Force skips validate-all on the next node (clusvcadm --force). Only the node that got the request sees it.
-	Force bool
+	Force bool `cbor:"-"`
 	// Lenient has the same meaning as in Enable.
-	Lenient bool
+	Lenient bool `cbor:"3,keyasint,omitempty"`
 }
 
 // Migrate moves a virtual machine to a node without stopping it.
 type Migrate struct {
-	Service string
-	Node    cluster.NodeID
+	Service string         `cbor:"1,keyasint,omitempty"`
+	Node    cluster.NodeID `cbor:"2,keyasint,omitempty"`
 	// Lenient has the same meaning as in Enable.
-	Lenient bool
+	Lenient bool `cbor:"3,keyasint,omitempty"`
 }
 
 // Failback relocates a service to a node that its failover domain prefers. The owner sends it when that node has
 // validated the service. It gets no reply.
 type Failback struct {
-	Service string
-	Node    cluster.NodeID
+	Service string         `cbor:"1,keyasint,omitempty"`
+	Node    cluster.NodeID `cbor:"2,keyasint,omitempty"`
 }
 
 // Freeze leaves a service as it is, whatever happens to it.
-type Freeze struct{ Service string }
+type Freeze struct {
+	Service string `cbor:"1,keyasint,omitempty"`
+}
 
 // Unfreeze ends a Freeze.
-type Unfreeze struct{ Service string }
+type Unfreeze struct {
+	Service string `cbor:"1,keyasint,omitempty"`
+}
 
 // Convalesce starts the non-critical resources of a service that were left stopped.
-type Convalesce struct{ Service string }
+type Convalesce struct {
+	Service string `cbor:"1,keyasint,omitempty"`
+}
 
 // Lock forbids the start of all services.
 type Lock struct{}
@@ -105,23 +109,27 @@ type QueryLock struct{}
 
 // AssumeIdle is a person's word that a member of the cluster without rgmanager runs no service.
 type AssumeIdle struct {
-	Node cluster.NodeID
+	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
 	// RequestedBy is the name of that person, or "".
-	RequestedBy string
+	RequestedBy string `cbor:"2,keyasint,omitempty"`
 }
 
 // Standby gives a node no new services, and moves those that it runs as soon as others can run them.
-type Standby struct{ Node cluster.NodeID }
+type Standby struct {
+	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
+}
 
 // EndStandby ends a Standby.
-type EndStandby struct{ Node cluster.NodeID }
+type EndStandby struct {
+	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
+}
 
 // Disarm treats all services as frozen for a while.
 type Disarm struct {
 	// RequestedBy says who wants that, and why.
-	RequestedBy string
+	RequestedBy string `cbor:"1,keyasint,omitempty"`
 	// Until is when the cluster arms itself again, in Unix seconds.
-	Until int64
+	Until int64 `cbor:"2,keyasint,omitempty"`
 }
 
 // Arm ends a Disarm.

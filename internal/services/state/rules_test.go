@@ -67,17 +67,17 @@ func (w *world) String() string {
 				api.ServiceMigrating}, r.State)
 		note(r.Task != NoTask && !shown, "busy")
 		note(r.Task == NoTask && r.AfterStop != AfterStopStay, "has a plan")
-		note(r.origin != 0, "from ", r.origin)
+		note(r.Origin != 0, "from ", r.Origin)
 		note(r.Target != 0, "to ", r.Target)
 		note(len(r.Tried) > 0, "tried ", r.Tried)
-		note(r.probed, "is nowhere else")
+		note(r.Probed, "is nowhere else")
 		note(r.StopFailedOn != 0, "may run on ", r.StopFailedOn)
 		note(!r.LocationKnown, "not known")
 		note(r.RetryAt != 0, "again in ", r.RetryAt-w.now)
 		note(r.MoveAt != 0, "moves in ", r.MoveAt-w.now)
-		note(r.pendingFailback != 0, "awaits ", r.pendingFailback)
-		note(r.stoppedByHand, "by hand")
-		note(len(r.restartTimes) > 0, len(r.restartTimes), " restarts")
+		note(r.PendingFailback != 0, "awaits ", r.PendingFailback)
+		note(r.StoppedByHand, "by hand")
+		note(len(r.RestartTimes) > 0, len(r.RestartTimes), " restarts")
 		note(r.FailureReason != "", r.FailureReason)
 		all = append(all, text)
 	}
@@ -274,21 +274,21 @@ func TestRules_Start(t *testing.T) {
 func TestRules_StartsAreNumbered(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	first := w.web.startSerial
+	first := w.web.StartSerial
 	w.ask("restart", 0)
 	w.done(true, true)
 	w.guest()
 	w.checkFails()
 	w.says(2, ReportProbed, ReportMsg{OK: true})
-	if w.web.startSerial != first+2 || first != 2 {
-		t.Errorf("the second start has the number %d, and the fourth %d", first, w.web.startSerial)
+	if w.web.StartSerial != first+2 || first != 2 {
+		t.Errorf("the second start has the number %d, and the fourth %d", first, w.web.StartSerial)
 	}
 }
 
 func TestRules_Stop(t *testing.T) {
 	used := func(w *world) {
 		w.web.Flags = api.FlagPartial
-		w.web.restartTimes = []int64{1}
+		w.web.RestartTimes = []int64{1}
 		w.web.FailureReason = "old"
 		w.web.LocationKnown = false
 	}
@@ -392,7 +392,7 @@ func TestRules_Recovery(t *testing.T) {
 		return func(w *world) {
 			w.pol().Recovery, w.pol().MaxRestarts, w.pol().RestartExpire = policy, most, 100
 			for _, d := range ago {
-				w.web.restartTimes = append(w.web.restartTimes, w.now-d)
+				w.web.RestartTimes = append(w.web.RestartTimes, w.now-d)
 			}
 			w.checkFails()
 			w.done(true)
@@ -754,7 +754,7 @@ func TestRules_Isolated(t *testing.T) {
 		"work is left":       func(w *world) { w.st.settled = false },
 		"central processing": func(w *world) { w.st.Policy.Central = true },
 		"it is removed":      func(w *world) { w.web.Removed = true },
-		"a request waits":    func(w *world) { w.web.Queue = []pendingRequest{{request: Unfreeze{}}} },
+		"a request waits":    func(w *world) { w.web.Queue = []pendingRequest{{Request: Unfreeze{}}} },
 	} {
 		w := newWorld(t)
 		change(w)

@@ -89,8 +89,8 @@ func (rq *requests) serveCluster(from requester, q Request) api.Result {
 // route serves, queues or refuses a request about the service r, which may be nil. Here and below, done says that
 // the result is known. Otherwise the caller must not reply: that has been done, or follows when the work has ended.
 func (rq *requests) route(r *Record, q pendingRequest) (res api.Result, done bool) {
-	failback, isFailback := q.request.(Failback)
-	_, isDisable := q.request.(Disable)
+	failback, isFailback := q.Request.(Failback)
+	_, isDisable := q.Request.(Disable)
 	switch {
 	case r == nil || r.Removed && !(isDisable && rq.outlivesRemoval(r)):
 		return api.ResultNoService, true
@@ -104,7 +104,7 @@ func (rq *requests) route(r *Record, q pendingRequest) (res api.Result, done boo
 			rq.lifecycle.failBack(r, failback.Node, true)
 		}
 		return 0, false
-	case r.Task != NoTask && !(r.Refresh.Asking() && len(r.Queue) == 0 && needsNoAgent(q.request)):
+	case r.Task != NoTask && !(r.Refresh.Asking() && len(r.Queue) == 0 && needsNoAgent(q.Request)):
 		return r.enqueue(q)
 	}
 	return rq.serve(r, q)
@@ -121,8 +121,8 @@ func needsNoAgent(q ServiceRequest) bool {
 
 // enqueue makes a request wait for a busy service, or refuses it.
 func (r *Record) enqueue(q pendingRequest) (res api.Result, done bool) {
-	_, relocating := r.serving.request.(Relocate)
-	switch q.request.(type) {
+	_, relocating := r.Serving.Request.(Relocate)
+	switch q.Request.(type) {
 	case Enable, Start, Relocate:
 		if relocating {
 			return api.ResultDeadlock, true
@@ -140,15 +140,15 @@ func (rq *requests) serve(r *Record, q pendingRequest) (res api.Result, done boo
 	asked, failures := rq.LastDecision+1, r.FailureHistory
 	rq.addDecision(Decision{
 		Service: r.Name, From: r.State,
-		Why: "asked to " + strings.TrimPrefix(q.request.String(), "user ") + rq.destination(q.request),
+		Why: "asked to " + strings.TrimPrefix(q.Request.String(), "user ") + rq.destination(q.Request),
 	})
-	_, target := q.request.Subject()
-	if q.from.Node == 0 {
+	_, target := q.Request.Subject()
+	if q.From.Node == 0 {
 		target = 0 // The node of an event script is a preference, because nobody would see a refusal.
 	}
-	if refusal, why := rq.placer.refusalWith(q.request, target); refusal != api.ResultOK {
+	if refusal, why := rq.placer.refusalWith(q.Request, target); refusal != api.ResultOK {
 		rq.amendDecision(asked, ": "+OneLine(why))
-		rq.reply(q.from, Reply{Result: refusal, Owner: r.Owner, Reason: why})
+		rq.reply(q.From, Reply{Result: refusal, Owner: r.Owner, Reason: why})
 		return 0, false
 	}
 	res, done = rq.begin(r, q)
@@ -164,7 +164,7 @@ func (rq *requests) serve(r *Record, q pendingRequest) (res api.Result, done boo
 
 // begin passes a request to the function for its type.
 func (rq *requests) begin(r *Record, q pendingRequest) (res api.Result, done bool) {
-	switch q.request.(type) {
+	switch q.Request.(type) {
 	case Freeze:
 		return rq.serveFreeze(r, true), true
 	case Unfreeze:
@@ -173,8 +173,8 @@ func (rq *requests) begin(r *Record, q pendingRequest) (res api.Result, done boo
 		rq.refresher.refresh(r)
 		return api.ResultOK, true
 	}
-	_, isDisable := q.request.(Disable)
-	switch promote, isPromote := q.request.(Promote); {
+	_, isDisable := q.Request.(Disable)
+	switch promote, isPromote := q.Request.(Promote); {
 	case rq.LeftAlone(r) || rq.DisarmedUntil != 0:
 		return api.ResultFrozen, true
 	case rq.Unmanaged(r) && isPromote:
@@ -182,32 +182,32 @@ func (rq *requests) begin(r *Record, q pendingRequest) (res api.Result, done boo
 	case rq.Unmanaged(r) && !isDisable: // with that, a person takes an undecided service over
 		return api.ResultFrozen, true
 	}
-	if _, moves := q.request.(Relocate); q.from.Node != 0 && (r.Owner == 0 || moves) {
+	if _, moves := q.Request.(Relocate); q.From.Node != 0 && (r.Owner == 0 || moves) {
 		r.clearFailures() // a person may have repaired it
-		r.fencings = nil
+		r.Fencings = nil
 	}
-	switch req := q.request.(type) {
+	switch req := q.Request.(type) {
 	case Enable:
-		return rq.serveEnable(r, q.from, req)
+		return rq.serveEnable(r, q.From, req)
 	case Start:
 		if r.State == api.ServiceDisabled {
 			return api.ResultFail, true
 		}
-		return rq.serveEnable(r, q.from, Enable(req))
+		return rq.serveEnable(r, q.From, Enable(req))
 	case Disable:
 		return rq.serveDisable(r, q)
 	case Stop:
 		return rq.serveStop(r, q)
 	case Restart:
-		return rq.serveRestart(r, q.from, req)
+		return rq.serveRestart(r, q.From, req)
 	case Relocate:
-		return rq.serveRelocate(r, q.from, req)
+		return rq.serveRelocate(r, q.From, req)
 	case Migrate:
-		return rq.serveMigrate(r, q.from, req)
+		return rq.serveMigrate(r, q.From, req)
 	case Convalesce:
 		return rq.serveConvalesce(r, q)
 	case Promote:
-		return rq.servePromote(r, q.from, req)
+		return rq.servePromote(r, q.From, req)
 	}
 	return api.ResultInvalid, true
 }
@@ -220,7 +220,7 @@ func (rq *requests) serveFreeze(r *Record, freeze bool) api.Result {
 	rq.recordSetting(SettingFrozen, r.Name, freeze)
 	rq.overrides.setFrozen(r, freeze)
 	if !freeze && r.State == api.ServiceStopped {
-		r.stoppedByHand = false
+		r.StoppedByHand = false
 		rq.lifecycle.startIfPossible(r)
 	}
 	return api.ResultOK
@@ -239,7 +239,7 @@ func (rq *requests) serveRestart(r *Record, from requester, q Restart) (api.Resu
 			return res, true
 		}
 		r.resetAttempt()
-		r.serving = pendingRequest{from, q}
+		r.Serving = pendingRequest{from, q}
 		rq.lifecycle.stop(r, AfterStopRestart, api.ServiceStopping)
 		return 0, false
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
@@ -258,7 +258,7 @@ func (rq *requests) serveConvalesce(r *Record, q pendingRequest) (api.Result, bo
 	case r.Flags&api.FlagPartial == 0:
 		return api.ResultAlreadyRunning, true
 	}
-	r.serving = q
+	r.Serving = q
 	rq.lifecycle.repair(r, RepairAll)
 	return 0, false
 }
@@ -313,7 +313,7 @@ func (rq *requests) enable(r *Record, from requester, q Enable) (api.Result, boo
 		return rq.enableWithoutNode(r, pendingRequest{from, q}, placement)
 	}
 	rq.recordSetting(SettingDisabled, r.Name, false)
-	r.serving = pendingRequest{from, q}
+	r.Serving = pendingRequest{from, q}
 	rq.lifecycle.start(r, placement.Node, "enable was asked for", placement.Candidates)
 	return 0, false
 }
@@ -324,7 +324,7 @@ func (rq *requests) enableWithoutNode(r *Record, q pendingRequest, placement sch
 	if makingRoom {
 		rq.recordSetting(SettingDisabled, r.Name, false)
 		rq.update(r, func() { r.State = api.ServiceStopped })
-		r.serving = q
+		r.Serving = q
 		return 0, false
 	}
 	if slices.ContainsFunc(placement.Candidates, scheduler.Candidate.Occupied) {
@@ -333,7 +333,7 @@ func (rq *requests) enableWithoutNode(r *Record, q pendingRequest, placement sch
 	if rq.PolicyOf(r).Synchronous() != "" { // status then says which data it waits for
 		rq.recordSetting(SettingDisabled, r.Name, false)
 		rq.update(r, func() { r.State = api.ServiceStopped })
-		r.stoppedByHand = false
+		r.StoppedByHand = false
 	}
 	return api.ResultNotRunnable, true
 }
@@ -341,7 +341,7 @@ func (rq *requests) enableWithoutNode(r *Record, q pendingRequest, placement sch
 func (rq *requests) serveStop(r *Record, q pendingRequest) (api.Result, bool) {
 	switch r.State {
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
-		r.RetryAt, r.stoppedByHand = 0, rq.relations.inUse
+		r.RetryAt, r.StoppedByHand = 0, rq.relations.inUse
 		rq.update(r, func() { r.State = api.ServiceStopped })
 		return api.ResultOK, true
 	case api.ServiceDisabled, api.ServiceUninitialized:
@@ -350,7 +350,7 @@ func (rq *requests) serveStop(r *Record, q pendingRequest) (api.Result, bool) {
 		return api.ResultFail, true
 	}
 	r.resetAttempt()
-	r.serving = q
+	r.Serving = q
 	rq.lifecycle.stop(r, AfterStopStay, api.ServiceStopping)
 	return 0, false
 }
@@ -363,18 +363,18 @@ func (rq *requests) serveDisable(r *Record, q pendingRequest) (api.Result, bool)
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
 		r.RetryAt = 0
 		rq.update(r, func() { r.State = api.ServiceDisabled })
-		rq.log(q.from.Node, platform.LevelNotice, r, "Service %s is disabled", r.Name)
+		rq.log(q.From.Node, platform.LevelNotice, r, "Service %s is disabled", r.Name)
 		return api.ResultOK, true
 	case api.ServiceDisabled, api.ServiceUninitialized:
-		rq.log(q.from.Node, platform.LevelNotice, r, "Disabling disabled service %s", r.Name)
+		rq.log(q.From.Node, platform.LevelNotice, r, "Disabling disabled service %s", r.Name)
 		if r.StopFailedOn == 0 {
 			return api.ResultOK, true
 		}
 	case api.ServiceFailed:
-		rq.log(q.from.Node, platform.LevelDebug, r, "Stopping failed service %s", r.Name)
+		rq.log(q.From.Node, platform.LevelDebug, r, "Stopping failed service %s", r.Name)
 	}
 	r.resetAttempt()
-	r.serving = q
+	r.Serving = q
 	if r.State == api.ServiceFailed || r.State == api.ServiceDisabled {
 		rq.retryFailedStop(r)
 	} else {
@@ -386,7 +386,7 @@ func (rq *requests) serveDisable(r *Record, q pendingRequest) (api.Result, bool)
 // retryFailedStop asks the node on which a stop has failed to try again. The service is disabled either way.
 func (rq *requests) retryFailedStop(r *Record) {
 	n := rq.Node(r.StopFailedOn)
-	r.retriesFailedStop = true
+	r.RetriesFailedStop = true
 	rq.update(r, func() { r.Owner = r.StopFailedOn })
 	if !n.Alive() {
 		// Nobody can be asked to stop it, which counts as another failed stop.
@@ -426,8 +426,8 @@ func (rq *requests) serveRelocate(r *Record, from requester, q Relocate) (api.Re
 		return res, true
 	}
 	r.resetAttempt()
-	r.serving = pendingRequest{from, q}
-	r.Target, r.origin = target, r.Owner
+	r.Serving = pendingRequest{from, q}
+	r.Target, r.Origin = target, r.Owner
 	rq.lifecycle.stop(r, AfterStopRelocate, api.ServiceStopping)
 	return 0, false
 }
@@ -452,7 +452,7 @@ func (rq *requests) serveMigrate(r *Record, from requester, q Migrate) (api.Resu
 		return api.ResultDepend, true
 	}
 	rq.lifecycle.migrate(r, n.ID)
-	r.serving = pendingRequest{from, q}
+	r.Serving = pendingRequest{from, q}
 	return 0, false
 }
 
@@ -473,7 +473,7 @@ func (rq *requests) enableCopy(r *Record, q pendingRequest, target cluster.NodeI
 	r.resetAttempt()
 	rq.recordSetting(SettingDisabled, r.Name, false)
 	rq.update(r, func() { r.State = api.ServiceStopped })
-	r.stoppedByHand = false
+	r.StoppedByHand = false
 	placement := rq.placer.Place(r, 0)
 	switch {
 	case !rq.usable(rq.Node(p.CopyOn)):
@@ -483,7 +483,7 @@ func (rq *requests) enableCopy(r *Record, q pendingRequest, target cluster.NodeI
 	case placement.Node == 0:
 		return api.ResultDepend, true
 	}
-	r.serving = q
+	r.Serving = q
 	rq.lifecycle.start(r, p.CopyOn, "enable was asked for", nil)
 	return 0, false
 }
@@ -518,7 +518,7 @@ func (rq *requests) servePromote(r *Record, from requester, q Promote) (api.Resu
 		return api.ResultNo, true
 	}
 	rq.recordSetting(SettingDisabled, r.Name, false)
-	r.serving = pendingRequest{from, q}
+	r.Serving = pendingRequest{from, q}
 	rq.lifecycle.start(r, q.Node, "a person has named that node", nil)
 	return 0, false
 }

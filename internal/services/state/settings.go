@@ -32,31 +32,26 @@ const (
 	SettingPosition  SettingKind = "position"
 )
 
-// hasValue reports whether settings of the kind have Setting.Value.
-func (k SettingKind) hasValue() bool {
-	return k == SettingAttribute || k == SettingPair || k == SettingPosition
-}
-
 // Setting is the last decision about whether a service is disabled or frozen, a node is on standby,
 // or the cluster is disarmed. One that was taken back stays, so that it wins against older copies.
 type Setting struct {
 	// Name is that of the service, "type:name", or of the node. It is "" for the cluster.
-	Name string `json:"name"`
+	Name string `json:"name" cbor:"1,keyasint,omitempty"`
 	// What is the kind of the setting. Together with Name it is unique in Settings.
-	What SettingKind `json:"what"`
+	What SettingKind `json:"what" cbor:"2,keyasint,omitempty"`
 	// On is false if the decision was taken back.
-	On bool `json:"on"`
+	On bool `json:"on" cbor:"3,keyasint,omitempty"`
 	// MadeAt is when the decision was made, in Unix seconds, but at least one more than that of the setting before.
 	// So clocks matter only between parts of a cluster that did not know of each other.
-	MadeAt int64 `json:"at"`
+	MadeAt int64 `json:"at" cbor:"4,keyasint,omitempty"`
 	// Until is State.DisarmedUntil as of the decision. It is 0 unless What is SettingDisarmed and On is set.
-	Until int64 `json:"until,omitempty"`
+	Until int64 `json:"until,omitempty" cbor:"5,keyasint,omitempty"`
 	// By is State.DisarmedBy as of the decision, and "" whenever Until is 0.
-	By string `json:"by,omitempty"`
+	By string `json:"by,omitempty" cbor:"6,keyasint,omitempty"`
 	// Value is that of an attribute, a pair or a position.
-	Value string `json:"value,omitempty"`
+	Value string `json:"value,omitempty" cbor:"7,keyasint,omitempty"`
 	// Abandoned has the timelines of Pair.Abandoned. It is "" unless What is SettingPair.
-	Abandoned string `json:"abandoned,omitempty"`
+	Abandoned string `json:"abandoned,omitempty" cbor:"8,keyasint,omitempty"`
 }
 
 // Settings is a table of settings, sorted by name and kind. Only Merge adds to it.
@@ -103,41 +98,4 @@ func (t *Settings) Merge(others ...Setting) {
 			(*t)[i] = c
 		}
 	}
-}
-
-func (w *writer) settings(t Settings) {
-	w.Count(len(t))
-	for _, c := range t {
-		w.Text(c.Name)
-		w.Text(string(c.What))
-		w.Bool(c.On)
-		w.I64(c.MadeAt)
-		if c.What == SettingDisarmed {
-			w.I64(c.Until)
-			w.Text(c.By)
-		}
-		if c.What.hasValue() && w.Version >= RolesVersion {
-			w.Text(c.Value)
-		}
-		if c.What == SettingPair && w.Version >= RolesVersion {
-			w.Text(c.Abandoned)
-		}
-	}
-}
-
-func (r *reader) settings() (t Settings) {
-	for range r.Count(maxSettings, 13) {
-		c := Setting{Name: r.Text(), What: SettingKind(r.Text()), On: r.Bool(), MadeAt: r.I64()}
-		if c.What == SettingDisarmed {
-			c.Until, c.By = r.I64(), r.Text()
-		}
-		if c.What.hasValue() && r.Version >= RolesVersion {
-			c.Value = r.Text()
-		}
-		if c.What == SettingPair && r.Version >= RolesVersion {
-			c.Abandoned = r.Text()
-		}
-		t.Merge(c)
-	}
-	return t
 }

@@ -74,7 +74,7 @@ func (lc *lifecycle) startAsPlaced(r *Record, placement scheduler.Placement) {
 		Service: r.Name, From: api.ServiceStopped, To: api.ServiceStopped, Why: "no node may run it",
 		Candidates: placement.Candidates,
 	})
-	if !r.displacing {
+	if !r.Displacing {
 		lc.replyToRequester(r, api.ResultNotExclusive)
 	}
 }
@@ -116,7 +116,7 @@ func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
 	if !lc.placer.shouldFailBack(r, id) {
 		mayBecomeFit := lc.PolicyOf(r).related() || lc.placer.unready(r, id)
 		if mayBecomeFit && scheduler.DomainPrefers(lc.placer.schedulerNodes(), lc.placer.schedulerService(r), id) {
-			r.pendingFailback = id
+			r.PendingFailback = id
 		}
 		return
 	}
@@ -135,7 +135,7 @@ func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
 		service.Rate(id, nil).Prefer != service.Rate(r.Owner, nil).Prefer {
 		why = "its conditions prefer " + lc.NodeName(id)
 	}
-	r.MoveAt, r.pendingFailback = 0, 0
+	r.MoveAt, r.PendingFailback = 0, 0
 	lc.addDecision(Decision{
 		Service: r.Name, From: r.State, To: api.ServiceStopping, Node: id, Why: why,
 		Candidates: lc.placer.Place(r, 0).Candidates,
@@ -145,7 +145,7 @@ func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
 		return
 	}
 	r.resetAttempt()
-	r.Target, r.origin = id, r.Owner
+	r.Target, r.Origin = id, r.Owner
 	lc.stop(r, AfterStopRelocate, api.ServiceStopping)
 }
 
@@ -170,7 +170,7 @@ func (lc *lifecycle) startBestCopies(r *Record) {
 		service := lc.placer.configured(r, assumptions{})
 		service.Only = 0
 		for _, x := range all {
-			waits := x != r && (x.stoppedByHand || x.RetryAt > lc.now)
+			waits := x != r && (x.StoppedByHand || x.RetryAt > lc.now)
 			if waits || lc.placer.startObstacle(x) != noObstacle {
 				service.Tried = append(service.Tried, lc.PolicyOf(x).CopyOn)
 			}

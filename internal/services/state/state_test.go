@@ -65,7 +65,7 @@ func TestSnapshot_Sum(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	sum := w.st.Checksum()
-	w.web.taskCause, w.web.FailureReason, w.st.DisarmedBy = "a", "b", "c"
+	w.web.TaskCause, w.web.FailureReason, w.st.DisarmedBy = "a", "b", "c"
 	w.st.addDecision(Decision{Node: 1})
 	if w.st.Checksum() != sum {
 		t.Error("words change it")
@@ -85,7 +85,7 @@ func TestSnapshot_Invalid(t *testing.T) {
 		"a state is too high":  func(_ *State, r *Record) { r.State = api.ServiceMigrating + 1 },
 		"an unknown task":      func(_ *State, r *Record) { r.Task = taskCount },
 		"an unknown next step": func(_ *State, r *Record) { r.AfterStop = afterStopCount },
-		"an unknown sync":      func(_ *State, r *Record) { r.sync = syncStateCount },
+		"an unknown sync":      func(_ *State, r *Record) { r.Sync = syncStateCount },
 		"a service twice":      func(s *State, r *Record) { s.order, s.Records["x"] = []*Record{r, r}, r },
 		"node 0":               func(s *State, _ *Record) { s.Nodes[0].ID = 0 },
 		"a node twice":         func(s *State, _ *Record) { s.Nodes[0].ID = 2 },

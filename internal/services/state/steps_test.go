@@ -57,9 +57,9 @@ func isLost(w *world)     { w.web.OwnerInstance++ }
 func isRemoved(w *world)  { w.web.Removed = true }
 func isNew(w *world)      { w.stopped(); w.web.StateChangedAt = 0 }
 func isUndecided(w *world) {
-	w.web.Refresh = RefreshState{Phase: RefreshUndecided, Doubt: "is in doubt", retryAt: 1009}
+	w.web.Refresh = RefreshState{Phase: RefreshUndecided, Doubt: "is in doubt", RetryAt: 1009}
 }
-func byHand(w *world)        { w.web.stoppedByHand = true }
+func byHand(w *world)        { w.web.StoppedByHand = true }
 func isGuest(w *world)       { w.guest() }
 func isSensor(w *world)      { w.pol().Sensor = true }
 func isExclusive(w *world)   { w.pol().Exclusive = 1 }
@@ -76,7 +76,7 @@ func onStandby(ids ...cluster.NodeID) step { return func(w *world) { w.standby(i
 func inDomain(ids ...cluster.NodeID) step  { return func(w *world) { w.prefers(ids...) } }
 func retryIn(seconds int64) step           { return func(w *world) { w.web.RetryAt = w.now + seconds } }
 func moveIn(seconds int64) step            { return func(w *world) { w.web.MoveAt = w.now + seconds } }
-func awaits(id cluster.NodeID) step        { return func(w *world) { w.web.pendingFailback = id } }
+func awaits(id cluster.NodeID) step        { return func(w *world) { w.web.PendingFailback = id } }
 func heirIs(id cluster.NodeID) step        { return func(w *world) { w.web.Heir, w.web.AppointedBy = id, 1 } }
 func outdated(id cluster.NodeID) step      { return func(w *world) { w.st.Node(id).ConfigVersion = 0 } }
 func notJoined(id cluster.NodeID) step     { return func(w *world) { w.st.Node(id).Joined = false } }
@@ -96,13 +96,13 @@ func unreadyOn(id cluster.NodeID) step {
 func brokenOn(ids ...cluster.NodeID) step {
 	return func(w *world) {
 		for _, id := range ids {
-			w.web.failedOn = append(w.web.failedOn, nodeFailures{node: id, size: wholeService, broken: true})
+			w.web.FailedOn = append(w.web.FailedOn, nodeFailures{Node: id, Size: wholeService, Broken: true})
 		}
 	}
 }
 
 func barredFrom(id cluster.NodeID) step {
-	return func(w *world) { w.web.fencings = []fencing{{id, w.now, true}} }
+	return func(w *world) { w.web.Fencings = []fencing{{id, w.now, true}} }
 }
 
 // subtree is a lack that is tried again.

@@ -92,7 +92,7 @@ func (lc *lifecycle) moveForSubtrees(r *Record, lack resource.Lack) bool {
 	if lc.placer.placeAfterStop(r, tried, 0, assumptions{}) == 0 {
 		tried = slices.DeleteFunc(tried, func(id cluster.NodeID) bool {
 			x := r.on(id)
-			return x != nil && x.size < lack.Critical || x == nil && id == r.origin
+			return x != nil && x.Size < lack.Critical || x == nil && id == r.Origin
 		})
 	}
 	if lc.placer.placeAfterStop(r, tried, 0, assumptions{}) == 0 {
@@ -102,10 +102,10 @@ func (lc *lifecycle) moveForSubtrees(r *Record, lack resource.Lack) bool {
 		Service: r.Name, From: r.State, To: api.ServiceRecoverable, Why: "another node may run " + lack.Subtrees,
 	})
 	// If no node can start more, it comes back.
-	if r.origin != 0 && !slices.Contains(tried, r.origin) {
-		r.backAtOrigin = true
+	if r.Origin != 0 && !slices.Contains(tried, r.Origin) {
+		r.BackAtOrigin = true
 	} else {
-		r.origin, r.backAtOrigin = r.Owner, false
+		r.Origin, r.BackAtOrigin = r.Owner, false
 	}
 	r.Tried = tried
 	lc.leaveOwner(r)
@@ -128,7 +128,7 @@ func (lc *lifecycle) noteLack(r *Record, lack resource.Lack) {
 	if !lack.Retried {
 		r.FailureReason = ""
 		if x := r.on(r.Owner); x != nil {
-			x.broken = false
+			x.Broken = false
 		}
 		return
 	}

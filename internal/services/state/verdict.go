@@ -28,15 +28,15 @@ type verdict struct {
 
 // concludeRefresh acts on the answers about a service and those related to it. It reports false if some are missing.
 func (rf *refresher) concludeRefresh(r *Record) bool {
-	if r.Refresh.preview {
+	if r.Refresh.Preview {
 		rf.lifecycle.endProbes(r)
 		r.Refresh.Phase = NoRefresh
 		return true
 	}
-	group := slices.DeleteFunc(rf.refreshGroup(r), func(x *Record) bool { return x.Refresh.preview })
+	group := slices.DeleteFunc(rf.refreshGroup(r), func(x *Record) bool { return x.Refresh.Preview })
 	verdicts := make([]verdict, len(group))
 	for i, x := range slices.Backward(group) { // the order of stops
-		rf.cause = x.taskCause
+		rf.cause = x.TaskCause
 		if slices.ContainsFunc(rf.workingHosts(x), x.Refresh.unasked) { // it has joined since
 			rf.makeDue(x, false)
 			return true
@@ -50,7 +50,7 @@ func (rf *refresher) concludeRefresh(r *Record) bool {
 	// All records are corrected before anything is started by them.
 	next := make([]func(), len(group))
 	for i, x := range group {
-		rf.cause = x.taskCause
+		rf.cause = x.TaskCause
 		next[i] = rf.correct(x, verdicts[i])
 	}
 	for _, do := range next {
@@ -61,14 +61,14 @@ func (rf *refresher) concludeRefresh(r *Record) bool {
 
 // unasked reports whether a node has given no answer.
 func (x *RefreshState) unasked(id cluster.NodeID) bool {
-	return !slices.ContainsFunc(x.seen, func(y nodeResult) bool { return y.node == id })
+	return !slices.ContainsFunc(x.Seen, func(y nodeResult) bool { return y.Node == id })
 }
 
 // where returns the nodes whose answers are between two sightings, sorted.
 func (x *RefreshState) where(least, most ProbeResult) (ids []cluster.NodeID) {
-	for _, y := range x.seen {
-		if least <= y.what && y.what <= most {
-			ids = append(ids, y.node)
+	for _, y := range x.Seen {
+		if least <= y.What && y.What <= most {
+			ids = append(ids, y.Node)
 		}
 	}
 	slices.Sort(ids)
@@ -240,9 +240,9 @@ func (rf *refresher) leaveUndecided(r *Record, doubt string) {
 		rf.log(rf.LowestMember(), platform.LevelWarning, r, "Service %s %s", r.Name, doubt)
 		rf.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Why: "it " + doubt})
 	}
-	x.Phase, x.Doubt, x.retryAt = RefreshUndecided, doubt, rf.now+int64(RetryAfter.Seconds())
+	x.Phase, x.Doubt, x.RetryAt = RefreshUndecided, doubt, rf.now+int64(RetryAfter.Seconds())
 	if rf.LeftAlone(r) {
-		x.Phase, x.retryAt = NoRefresh, 0 // the next one follows the thaw
+		x.Phase, x.RetryAt = NoRefresh, 0 // the next one follows the thaw
 	}
 }
 
@@ -260,7 +260,7 @@ func (rf *refresher) recoverMissing(r *Record, atOwner ProbeResult) {
 	default:
 		decision.Why = "it no longer runs on " + owner + ", and was not found on another node"
 		rf.addDecision(decision)
-		r.probed = p.Migratory
+		r.Probed = p.Migratory
 		rf.lifecycle.stop(r, AfterStopRecover, api.ServiceRecoverable)
 	}
 }
@@ -268,7 +268,7 @@ func (rf *refresher) recoverMissing(r *Record, atOwner ProbeResult) {
 // resume does what was put off while a service was unmanaged.
 func (rf *refresher) resume(r *Record) {
 	switch {
-	case r.Task != NoTask || rf.Unmanaged(r) || rf.Locked || r.stoppedByHand:
+	case r.Task != NoTask || rf.Unmanaged(r) || rf.Locked || r.StoppedByHand:
 		return
 	case r.State == api.ServiceStopped:
 		rf.lifecycle.startIfPossible(r)

@@ -7,16 +7,16 @@ import "errors"
 // CONTRIBUTING.md says how to make a new one.
 const (
 	// Version is the newest version that this release knows.
-	Version = 7
-	// Oldest is the oldest one. The numbers below it belonged to builds that were never released.
-	Oldest = 5
+	Version = 8
+	// Oldest is the oldest one. The numbers below it belonged to 0.1.0, 0.2.0 and builds that were never released.
+	Oldest = 8
 	// RolesVersion is the first with copies, roles, conditions and attributes; see Policy.NeedsRoles.
 	RolesVersion = 6
 	// SafeguardsVersion is the first in which the state has the safeguards of refusal.go. In older ones, every request
 	// arrives as a lenient one.
 	SafeguardsVersion = 7
 	// TestVersion stands in for the next release in tests of rolling updates. No daemon offers or accepts it. It has
-	// one more field, Record.failedAttempts, and decides differently in retryDelay.
+	// one more field, Record.FailedAttempts, and decides differently in retryDelay.
 	TestVersion = Version + 1
 )
 
@@ -41,14 +41,14 @@ func (s *State) WithVersion(version uint8) *State {
 // countFailedAttempt notes an attempt in which no node could start a service.
 func (fs *Failures) countFailedAttempt(r *Record) {
 	if fs.Version >= TestVersion {
-		r.failedAttempts++
+		r.FailedAttempts++
 	}
 }
 
 // retryDelay returns how many seconds a service waits after an attempt in which no node could start it.
 func (fs *Failures) retryDelay(r *Record) int64 {
 	delay := r.pause()
-	if r.rescored && r.rounds < backoffRounds {
+	if r.Rescored && r.Rounds < backoffRounds {
 		return rescoredRetry
 	}
 	if fs.PolicyOf(r).Sensor {
@@ -57,7 +57,7 @@ func (fs *Failures) retryDelay(r *Record) int64 {
 	if fs.Version < TestVersion {
 		return delay
 	}
-	if r.failedAttempts == 1 {
+	if r.FailedAttempts == 1 {
 		return delay / 2
 	}
 	return delay

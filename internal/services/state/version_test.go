@@ -7,7 +7,7 @@ import (
 func TestVersion_RetryDelay(t *testing.T) {
 	next := func(w *world) { w.st.Version = TestVersion }
 	attempt := func(w *world) { w.st.Failures.countFailedAttempt(w.web) }
-	rescored := func(rounds uint8) step { return func(w *world) { w.web.rescored, w.web.rounds = true, rounds } }
+	rescored := func(rounds uint8) step { return func(w *world) { w.web.Rescored, w.web.Rounds = true, rounds } }
 	checkAnswers(t, func(w *world) any { return w.st.Failures.retryDelay(w.web) }, []rule{
 		{"as a rule", attempt, "60"},
 		{"a score has risen", rescored(backoffRounds - 1), "1"},
@@ -24,13 +24,14 @@ func TestVersion_RetryDelay(t *testing.T) {
 
 func TestVersion_OnlyAnOlderOneForgets(t *testing.T) {
 	t.Parallel()
-	for version, want := range map[uint8]int64{Oldest: 0, Version: 7, TestVersion: 7} {
+	for version, want := range map[uint8]uint32{Version: 0, TestVersion: 7} {
 		w := newWorld(t)
 		w.ask("freeze", 0) // so that there is a history
-		w.web.MoveAt = 7
+		w.st.Version, w.web.FailedAttempts = TestVersion, 7
 		s := w.st.WithVersion(version)
-		if got := s.Records[w.web.Name].MoveAt; got != want || s.Version != version || (s == w.st) != (want != 0) {
-			t.Errorf("version %d: the state has version %d, and the move is at %d", version, s.Version, got)
+		got := s.Records[w.web.Name].FailedAttempts
+		if got != want || s.Version != version || (s == w.st) != (want != 0) {
+			t.Errorf("version %d: the state has version %d, and %d failed attempts", version, s.Version, got)
 		}
 	}
 }

@@ -3,52 +3,41 @@ package state
 import (
 	"errors"
 	"fmt"
+	"reflect"
+	"slices"
+	"sync"
 
-	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/wire"
+	"github.com/haobox/haobox/internal/cluster/codec"
 )
 
 // ErrMessage means that some bytes are not a message or a snapshot of any rgmanager.
 var ErrMessage = errors.New("not a message of rgmanager")
 
-// Limits of what is decoded. A service's name is at most resource.RGNameMax
-// long in a configuration; longer ones are cut nowhere, only refused here.
-const (
-	maxName     = 4096
-	maxServices = 1 << 16
-	maxNodes    = 1 << 10
-	maxQueue    = 16
+// messageTypes and requestTypes have one value of each type. Its index identifies the type on the wire, so new ones
+// go to the end.
+var (
+	messageTypes = []Message{
+		ViewMsg{}, JoinMsg{}, ConfigMsg{}, ConfigLoadedMsg{}, SafeMsg{}, AssumeIdleMsg{}, ReportMsg{}, RequestMsg{},
+		LeavingMsg{}, ReleaseMsg{}, RetryMsg{}, PingMsg{}, HeirMsg{}, HeartbeatMsg{}, ValidateMsg{}, ValidatedMsg{},
+		ConfirmInactiveMsg{}, ConfirmInactiveReplyMsg{}, QueryMsg{}, PairMsg{}, NotifiedMsg{}, PositionMsg{},
+		HealthMsg{}, Readiness{},
+	}
+	requestTypes = []any{
+		Enable{}, Start{}, Disable{}, Stop{}, Restart{}, Relocate{}, Migrate{}, Failback{}, Freeze{}, Unfreeze{},
+		Convalesce{}, Lock{}, Unlock{}, QueryLock{}, AssumeIdle{}, Standby{}, EndStandby{}, Disarm{}, Arm{},
+		SetAttribute{}, Promote{}, Refresh{}, Preview{}, Dampen{},
+	}
 )
 
-// command is the type of a message on the wire. New ones go to the end.
-type command uint8
-
-const (
-	cmdView command = iota + 1
-	cmdJoin
-	cmdConfig
-	cmdConfigLoaded
-	cmdSafe
-	cmdAssumeIdle
-	cmdReport
-	cmdRequest
-	cmdLeaving
-	cmdRelease
-	cmdRetry
-	cmdPing
-	cmdHeir
-	cmdHeartbeat
-	cmdValidate
-	cmdValidated
-	cmdInspect
-	cmdInspected
-	cmdQuery
-	cmdPair
-	cmdNotified
-	cmdPosition
-	cmdHealth
-	cmdReadiness
+// A message has texts from outside, which are cut. A snapshot must be an exact copy, so its texts have no limit.
+var (
+	messageCodec  = sync.OnceValue(func() *codec.Codec { return newCodec(maxName) })
+	snapshotCodec = sync.OnceValue(func() *codec.Codec { return newCodec(0) })
 )
+
+func newCodec(maxText int) *codec.Codec {
+	return codec.New(codec.Options{MaxText: maxText, MaxList: maxSettings, Variants: requestTypes, Rules: wireRules()})
+}
 
 // Stamp is what every message begins with.
 type Stamp struct {
@@ -58,169 +47,76 @@ type Stamp struct {
 	At int64
 }
 
-// writer builds a message or a snapshot.
-type writer struct{ wire.Writer }
-
-// newWriter writes the header of a message: 'R' @0, 'G' @1, uint8 version @2, uint8 command @3, int64 time @4.
-// Numbers, texts and lists are as in package wire.
-func newWriter(cmd command, s Stamp) *writer {
-	w := &writer{wire.NewWriter([]byte{'R', 'G', s.Version, byte(cmd)}, maxName)}
-	w.Version = s.Version
-	w.I64(s.At)
-	return w
+// envelope is what follows the header of a message.
+type envelope struct {
+	At      int64   `cbor:"1,keyasint,omitempty"`
+	Message Message `cbor:"2,keyasint,omitempty"`
 }
 
-// reader takes a message or a snapshot apart.
-type reader struct{ wire.Reader }
+// encode returns 'R' @0, 'G' @1, uint8 version @2, uint8 index in messageTypes @3, and the envelope @4.
+func (s Stamp) encode(m Message) []byte {
+	i := slices.IndexFunc(messageTypes, func(x Message) bool { return reflect.TypeOf(x) == reflect.TypeOf(m) })
+	return messageCodec().Append([]byte{'R', 'G', s.Version, byte(i)}, s.Version, envelope{s.At, m})
+}
 
-// newReader checks the two letters and the version that b begins with, and returns a reader for the rest.
-func newReader(b []byte, letters string, newest uint8) (*reader, error) {
+// readHeader checks the two letters and the version that b begins with. All releases have these three bytes, so each
+// can name a version that it does not know.
+func readHeader(b []byte, letters string, newest uint8) (version uint8, body []byte, err error) {
 	if len(b) < 3 || string(b[:2]) != letters {
-		return nil, fmt.Errorf("%d bytes: %w", len(b), ErrMessage)
+		return 0, nil, fmt.Errorf("%d bytes: %w", len(b), ErrMessage)
 	}
 	if b[2] < Oldest || b[2] > newest {
 		text := "%w: it speaks version %d, this one %d to %d"
 		if letters == "RS" {
 			text = "%w: it is of version %d, this one speaks %d to %d"
 		}
-		return nil, fmt.Errorf(text, ErrVersion, b[2], Oldest, newest)
+		return 0, nil, fmt.Errorf(text, ErrVersion, b[2], Oldest, newest)
 	}
-	r := &reader{wire.NewReader(b[3:], maxName, ErrMessage)}
-	r.Version = b[2]
-	return r, nil
+	return b[2], b[3:], nil
 }
 
 // Decode reads a message without applying it. Errors wrap ErrVersion or ErrMessage.
 func (s *State) Decode(b []byte) (Message, Stamp, error) {
-	r, err := newReader(b, "RG", s.newest)
+	version, body, err := readHeader(b, "RG", s.newest)
 	if err != nil {
 		return nil, Stamp{}, err
 	}
-	cmd := command(r.U8())
-	stamp := Stamp{r.Version, r.I64()}
-	m := r.message(cmd)
-	if err := r.End(); err != nil {
-		return nil, Stamp{}, err
+	if len(body) == 0 || int(body[0]) >= len(messageTypes) {
+		return nil, Stamp{}, fmt.Errorf("an unknown type: %w", ErrMessage)
 	}
-	return m, stamp, nil
+	e := envelope{Message: reflect.New(reflect.TypeOf(messageTypes[body[0]])).Interface().(Message)}
+	if err := messageCodec().Decode(body[1:], version, &e); err != nil {
+		return nil, Stamp{}, fmt.Errorf("%w: %w", err, ErrMessage)
+	}
+	return e.Message, Stamp{version, e.At}, nil
 }
 
-// message reads the body of a message.
-func (r *reader) message(cmd command) Message {
-	switch cmd {
-	case cmdView:
-		return r.viewMsg()
-	case cmdJoin:
-		m := JoinMsg{r.U32(), r.Bool(), r.U64(), r.U64(), r.texts(), r.texts(), r.texts(), r.settings(), 0}
-		if r.Version >= RolesVersion {
-			m.Boot = r.U64()
-		}
-		return m
-	case cmdConfig:
-		return ConfigMsg{r.policy()}
-	case cmdConfigLoaded:
-		return ConfigLoadedMsg{r.U64(), r.U64()}
-	case cmdSafe:
-		return SafeMsg{r.Node(), r.U64(), r.Bool()}
-	case cmdAssumeIdle:
-		return AssumeIdleMsg{r.Node()}
-	case cmdReport:
-		return r.reportMsg()
-	case cmdRequest:
-		return RequestMsg{r.U64(), readRequest[Request](r)}
-	case cmdLeaving:
-		return LeavingMsg{}
-	case cmdRelease:
-		return ReleaseMsg(r.texts())
-	case cmdRetry:
-		return RetryMsg{}
-	case cmdPing:
-		return PingMsg{r.U64()}
-	case cmdHeir:
-		return r.heirMsg()
-	case cmdHeartbeat:
-		return r.heartbeatMsg()
-	case cmdValidate:
-		return ValidateMsg{r.U64(), r.member(), r.Text()}
-	case cmdValidated:
-		return ValidatedMsg{r.U64(), r.member(), r.Text(), r.Bool(), r.Text()}
-	case cmdInspect:
-		return ConfirmInactiveMsg{r.U64(), r.member(), r.Text(), r.Text()}
-	case cmdInspected:
-		return ConfirmInactiveReplyMsg{r.U64(), r.member(), r.Bool(), r.Text()}
-	case cmdQuery:
-		return r.queryMsg()
-	}
-	switch {
-	case cmd == cmdPair && r.Version >= RolesVersion:
-		return r.pairMsg()
-	case cmd == cmdNotified && r.Version >= RolesVersion:
-		return NotifiedMsg{r.Text(), r.Text(), r.U64()}
-	case cmd == cmdPosition && r.Version >= RolesVersion:
-		return PositionMsg{r.Text(), r.positionReport()}
-	case cmd == cmdHealth && r.Version >= RolesVersion:
-		return HealthMsg{r.Text(), r.health(), r.U64()}
-	case cmd == cmdReadiness && r.Version >= RolesVersion:
-		return r.readiness()
-	}
-	r.Fail("an unknown type")
-	return nil
-}
+func (m ViewMsg) Encode(s Stamp) []byte                 { return s.encode(m) }
+func (m JoinMsg) Encode(s Stamp) []byte                 { return s.encode(m) }
+func (m ConfigMsg) Encode(s Stamp) []byte               { return s.encode(m) }
+func (m ConfigLoadedMsg) Encode(s Stamp) []byte         { return s.encode(m) }
+func (m SafeMsg) Encode(s Stamp) []byte                 { return s.encode(m) }
+func (m AssumeIdleMsg) Encode(s Stamp) []byte           { return s.encode(m) }
+func (m ReportMsg) Encode(s Stamp) []byte               { return s.encode(m) }
+func (m RequestMsg) Encode(s Stamp) []byte              { return s.encode(m) }
+func (m LeavingMsg) Encode(s Stamp) []byte              { return s.encode(m) }
+func (m ReleaseMsg) Encode(s Stamp) []byte              { return s.encode(m) }
+func (m RetryMsg) Encode(s Stamp) []byte                { return s.encode(m) }
+func (m PingMsg) Encode(s Stamp) []byte                 { return s.encode(m) }
+func (m HeirMsg) Encode(s Stamp) []byte                 { return s.encode(m) }
+func (m HeartbeatMsg) Encode(s Stamp) []byte            { return s.encode(m) }
+func (m ValidateMsg) Encode(s Stamp) []byte             { return s.encode(m) }
+func (m ValidatedMsg) Encode(s Stamp) []byte            { return s.encode(m) }
+func (m ConfirmInactiveMsg) Encode(s Stamp) []byte      { return s.encode(m) }
+func (m ConfirmInactiveReplyMsg) Encode(s Stamp) []byte { return s.encode(m) }
+func (m PairMsg) Encode(s Stamp) []byte                 { return s.encode(m) }
+func (m NotifiedMsg) Encode(s Stamp) []byte             { return s.encode(m) }
+func (m PositionMsg) Encode(s Stamp) []byte             { return s.encode(m) }
+func (m HealthMsg) Encode(s Stamp) []byte               { return s.encode(m) }
+func (x Readiness) Encode(s Stamp) []byte               { return s.encode(x) }
 
-func (w *writer) nodes(ids []cluster.NodeID) {
-	w.Count(len(ids))
-	for _, id := range ids {
-		w.Node(id)
-	}
-}
-
-func (r *reader) nodes() []cluster.NodeID {
-	n := r.Count(maxNodes, 4)
-	if n == 0 {
-		return nil
-	}
-	out := make([]cluster.NodeID, n)
-	for i := range out {
-		out[i] = r.Node()
-	}
-	return out
-}
-
-func (w *writer) texts(s []string) {
-	w.Count(len(s))
-	for _, x := range s {
-		w.Text(x)
-	}
-}
-
-func (r *reader) texts() (out []string) {
-	for range r.Count(maxServices, 2) {
-		out = append(out, r.Text())
-	}
-	return out
-}
-
-func (w *writer) member(m cluster.Member) {
-	w.Node(m.Node)
-	w.U32(m.Instance)
-}
-
-func (r *reader) member() cluster.Member { return cluster.Member{Node: r.Node(), Instance: r.U32()} }
-
-// bits writes up to eight truths as one byte, the first in the lowest bit.
-func (w *writer) bits(all ...bool) {
-	var bits uint8
-	for i, b := range all {
-		if b {
-			bits |= 1 << i
-		}
-	}
-	w.U8(bits)
-}
-
-func (r *reader) bits(all ...*bool) {
-	bits := r.U8()
-	for i, b := range all {
-		*b = bits&(1<<i) != 0
-	}
+// Encode implements Message. It leaves out the findings beyond the limit.
+func (m QueryMsg) Encode(s Stamp) []byte {
+	m.Findings = m.Findings[:min(len(m.Findings), maxFindings)]
+	return s.encode(m)
 }

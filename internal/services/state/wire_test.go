@@ -45,14 +45,15 @@ func messages(t testing.TB) [][]byte {
 		RequestMsg{5, Relocate{Service: "service:web", Node: 2}}.Encode(at(1007)),
 		LeavingMsg{}.Encode(at(1008)), RetryMsg{}.Encode(at(1009)), PingMsg{Serial: 3}.Encode(at(1010)),
 		HeirMsg{{OpAppoint, "service:web", 2}, {OpClaim, "service:web", 0}}.Encode(at(1011)),
-		QueryMsg{m, 6, 2, []api.Finding{{Verdict: severity.Warning, Text: "a", Fix: "b"}}, "c"}.Encode(at(1012)),
+		QueryMsg{m, 6, 2, []api.Finding{{Verdict: severity.Warning, Text: "a", Fix: "b"}},
+			[]byte("c")}.Encode(at(1012)),
 		HeartbeatMsg{5, []Echo{{2, 6}}}.Encode(at(1013)), ReleaseMsg{"service:gone"}.Encode(at(1014)),
 		ValidateMsg{1, m, "a"}.Encode(at(1015)), ValidatedMsg{2, m, "a", true, "b"}.Encode(at(1016)),
 		ConfirmInactiveMsg{3, m, "a", "b"}.Encode(at(1017)), ConfirmInactiveReplyMsg{4, m, true, "b"}.Encode(at(1018)),
 	}, rolesMessages(at(1019))...)
 }
 
-// rolesMessages have all that came with RolesVersion.
+// rolesMessages are about copies, roles, conditions and attributes.
 func rolesMessages(at Stamp) [][]byte {
 	need := condition{resource.Condition{Not: true, Service: "service:a", Attribute: "b", Value: "c"}, true}
 	uses := []scheduler.Use{{Name: "memory", Count: 8}}
@@ -93,8 +94,8 @@ func rich(t testing.TB) *State {
 		}
 	}
 	for _, r := range s.Records {
-		r.taskCause, r.FailureReason, r.Appointment = "a cause", "a reason", Appointment{2, 1, true}
-		r.Tried, r.restartTimes, r.Flags = []cluster.NodeID{1, 2}, []int64{5, 6}, api.FlagFrozen|api.FlagPartial
+		r.TaskCause, r.FailureReason, r.Appointment = "a cause", "a reason", Appointment{2, 1, true}
+		r.Tried, r.RestartTimes, r.Flags = []cluster.NodeID{1, 2}, []int64{5, 6}, api.FlagFrozen|api.FlagPartial
 		r.Queue = []pendingRequest{
 			{requester{cluster.Member{Node: 2, Instance: 9}, 4}, Enable{Service: r.Name, Node: 1}},
 		}
@@ -169,8 +170,7 @@ func FuzzApply(f *testing.F) {
 		f.Add(b, b)
 	}
 	// A list that claims to be longer than the message.
-	f.Add([]byte{'R', 'G', Version, byte(cmdJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0,
-		0, 0, 0, 0, 0, 0, 255, 255, 255, 255}, []byte{})
+	f.Add([]byte{'R', 'G', Version, 1, 0xa1, 2, 0xa1, 5, 0x9a, 0, 1, 255, 255}, []byte{})
 	f.Fuzz(func(t *testing.T, a, b []byte) {
 		s := rich(t)
 		view := cluster.View{
@@ -386,21 +386,18 @@ func wireOf(version uint8) string {
 		ValidateMsg{96, one, "a"}.Encode(at(97)), ValidatedMsg{98, one, "a", true, "b"}.Encode(at(99)),
 		ConfirmInactiveMsg{100, one, "a", "b"}.Encode(at(101)),
 		ConfirmInactiveReplyMsg{102, one, true, "b"}.Encode(at(103)),
+		HeirMsg{{OpAppoint, "a", 84}, {OpClaim, "b", 0}}.Encode(at(85)),
+		HeartbeatMsg{91, []Echo{{92, 93}, {}}}.Encode(at(94)), ReleaseMsg{"a", "b"}.Encode(at(95)),
+		QueryMsg{one, 88, 89, []api.Finding{{Verdict: severity.Problem, Text: "t", Fix: "f"}, {}},
+			[]byte("q")}.Encode(at(90)),
 	} {
 		fmt.Fprintf(&out, "message %d: %x\n", b[3], b)
 	}
-	fmt.Fprintf(&out, "message %d: %x\n", cmdHeir, HeirMsg{{OpAppoint, "a", 84}, {OpClaim, "b", 0}}.Encode(at(85)))
-	fmt.Fprintf(&out, "message %d: %x\n", cmdHeartbeat, HeartbeatMsg{91, []Echo{{92, 93}, {}}}.Encode(at(94)))
-	fmt.Fprintf(&out, "message %d: %x\n", cmdRelease, ReleaseMsg{"a", "b"}.Encode(at(95)))
-	found := []api.Finding{{Verdict: severity.Problem, Text: "t", Fix: "f"}, {}}
-	fmt.Fprintf(&out, "message %d: %x\n", cmdQuery, QueryMsg{one, 88, 89, found, "q"}.Encode(at(90)))
 	for _, q := range allRequests() {
 		fmt.Fprintf(&out, "request %s: %x\n", q, RequestMsg{104, q}.Encode(at(105)))
 	}
-	if version >= RolesVersion {
-		for _, b := range rolesMessages(at(106)) {
-			fmt.Fprintf(&out, "message %d: %x\n", b[3], b)
-		}
+	for _, b := range rolesMessages(at(106)) {
+		fmt.Fprintf(&out, "message %d: %x\n", b[3], b)
 	}
 	s := New(Version)
 	s.Version = version
@@ -415,14 +412,14 @@ func wireOf(version uint8) string {
 		"service:s": {Service: Service{Name: "service:s", State: api.ServiceStarted, Owner: 59,
 			LastOwner: 60, Restarts: 61,
 			StateChangedAt: 62, Flags: api.FlagFrozen}, OwnerInstance: 63, Epoch: 64,
-			Task: taskCount - 1, AfterStop: afterStopCount - 1, Target: 65, origin: 66, backAtOrigin: true,
-			Tried: []cluster.NodeID{67, 68}, Removed: true, serving: pending,
-			StopFailedOn: 70, displacing: true, RetryAt: 71, startSerial: 72, restartTimes: []int64{73, -74},
-			PendingProbes: []cluster.NodeID{75}, startAfterProbes: 76,
-			Queue: []pendingRequest{pending, {request: Disable{}}}},
+			Task: taskCount - 1, AfterStop: afterStopCount - 1, Target: 65, Origin: 66, BackAtOrigin: true,
+			Tried: []cluster.NodeID{67, 68}, Removed: true, Serving: pending,
+			StopFailedOn: 70, Displacing: true, RetryAt: 71, StartSerial: 72, RestartTimes: []int64{73, -74},
+			PendingProbes: []cluster.NodeID{75}, StartAfterProbes: 76,
+			Queue: []pendingRequest{pending, {Request: Disable{}}}},
 		"vm:g": {Service: Service{Name: "vm:g", State: api.ServiceStopped, Flags: api.FlagPartial},
-			retriesFailedStop: true, LocationKnown: true,
-			probed: true, Appointment: Appointment{86, 87, true}},
+			RetriesFailedStop: true, LocationKnown: true,
+			Probed: true, Appointment: Appointment{86, 87, true}},
 	}
 	s.history = []Decision{{Serial: 78, At: 79, Service: "vm:g", Cause: "c", From: api.ServiceStopped,
 		To:   api.ServiceStarting,

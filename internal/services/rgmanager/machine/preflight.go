@@ -62,7 +62,7 @@ func (m *machine) answerPreflight(s executor.Query) {
 	go func() {
 		node := m.preflightNode(conf, name, &m.runs.runner)
 		var q preflight.Question
-		if err := json.Unmarshal([]byte(s.Preflight), &q); err != nil {
+		if err := json.Unmarshal(s.Preflight, &q); err != nil {
 			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " cannot read the question"}}
 		} else {
 			s.Findings = node.Answer(m.ctx, q)
@@ -73,7 +73,7 @@ func (m *machine) answerPreflight(s executor.Query) {
 					m.d.Infof("For a new configuration of %s: %s", m.nodeName(s.Asker.Node), f.Text)
 				}
 			}
-			s.From, s.Preflight = m.Self().Node, ""
+			s.From, s.Preflight = m.Self().Node, nil
 			m.Step(s)
 		})
 	}()

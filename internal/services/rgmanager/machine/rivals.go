@@ -84,7 +84,7 @@ func (m *machine) queryMembers(
 		m.queries.lastID++
 		id, answers = m.queries.lastID, make(chan executor.Query, len(m.d.Conf().Nodes)+len(asked))
 		m.queries.asked[id] = answers
-		m.Step(executor.Query{Asker: m.Self(), ID: id, Preflight: question})
+		m.Step(executor.Query{Asker: m.Self(), ID: id, Preflight: []byte(question)})
 		return nil
 	})
 	if err != nil {
@@ -111,7 +111,7 @@ func (m *machine) queryMembers(
 
 // onQuery takes a question to this node, or an answer to one of its own.
 func (m *machine) onQuery(s executor.Query) {
-	if s.From == 0 && s.Preflight != "" {
+	if s.From == 0 && len(s.Preflight) > 0 {
 		m.answerPreflight(s)
 		return
 	}

@@ -1,0 +1,112 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/codec"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/scheduler"
+)
+
+// Limits of what is decoded.
+const (
+	// maxName is the longest text in a message, in bytes. The sender cuts longer ones.
+	maxName     = 4096
+	maxServices = 1 << 16
+	maxNodes    = 1 << 10
+	maxQueue    = 16
+	// maxFindings is how many findings an answer carries. Our choice: more than fit on a screen.
+	maxFindings = 100
+	// MaxPreflight is the longest QueryMsg.Preflight, in bytes. Our choice: a quarter of a message of corosync.
+	MaxPreflight = 256 << 10
+)
+
+// wireRules returns what the values in messages and snapshots must satisfy. A list without a rule may have up to
+// maxSettings elements.
+func wireRules() []codec.Rule {
+	return []codec.Rule{
+		codec.MaxLen[[]cluster.NodeID](maxNodes), codec.MaxLen[[]cluster.Member](maxNodes),
+		codec.MaxLen[[]cluster.Change](maxNodes), codec.MaxLen[[]*Node](maxNodes), codec.MaxLen[[]Echo](maxNodes),
+		codec.MaxLen[[]policyNode](maxNodes), codec.MaxLen[[]scheduler.DomainNode](maxNodes),
+		codec.MaxLen[[]scheduler.Candidate](maxNodes), codec.MaxLen[[]resource.Follower](maxNodes),
+		codec.MaxLen[[]nodeFailures](maxNodes), codec.MaxLen[[]fencing](maxNodes),
+		codec.MaxLen[[]nodeResult](maxNodes),
+
+		codec.MaxLen[[]string](maxServices), codec.MaxLen[[]*Record](maxServices),
+		codec.MaxLen[[]ServicePolicy](maxServices), codec.MaxLen[[]api.Shortfall](maxServices),
+		codec.MaxLen[HeirMsg](maxServices), codec.MaxLen[ReleaseMsg](maxServices),
+
+		codec.MaxLen[[]pendingRequest](maxQueue), codec.MaxLen[[]Decision](MaxHistory),
+		codec.MaxLen[[]*dampening](maxAttributes), codec.MaxLen[[]api.AttributeChange](maxAttributes),
+		codec.MaxLen[[]resource.Problem](resource.MaxProblems), codec.MaxLen[[]resource.Digest](resource.MaxDigests),
+		codec.MaxLen[[]api.Finding](maxFindings), codec.MaxLen[[]byte](MaxPreflight),
+
+		codec.Range(0, taskCount-1), codec.Range(0, afterStopCount-1), codec.Range(0, syncStateCount-1),
+		codec.Range(0, refreshPhaseCount-1), codec.Range(0, opCount-1), codec.Range(0, pairOpCount-1),
+		codec.Range(ReportDone, reportCount-1), codec.Range(0, recoverFence),
+
+		codec.Required[Message](), codec.Required[Request](), codec.Required[*Policy](),
+
+		codec.Check(checkPolicy), codec.Check(checkRecord), codec.Check(checkPair), codec.Check(checkPosition),
+		codec.Check(sortSettings),
+	}
+}
+
+func checkPolicy(p *Policy) error {
+	for _, n := range p.Nodes {
+		if n.ID == 0 {
+			return fmt.Errorf("node %q has no ID", n.Name)
+		}
+	}
+	seen := make(map[string]bool, len(p.Services))
+	for i := range p.Services {
+		s := &p.Services[i]
+		if s.Name == "" || seen[s.Name] || s.Exclusive < 0 || s.MaxRestarts < 0 || s.OwnRestarts < 0 {
+			return fmt.Errorf("service %q", s.Name)
+		}
+		seen[s.Name] = true
+	}
+	return nil
+}
+
+func checkRecord(r *Record) error {
+	if r.Name == "" || r.State < api.ServiceStopped || r.State > api.ServiceMigrating {
+		return fmt.Errorf("service %q, state %d", r.Name, r.State)
+	}
+	for _, q := range r.Queue {
+		if q.Request == nil {
+			return fmt.Errorf("a request in the queue of %s is missing", r.Name)
+		}
+	}
+	return nil
+}
+
+// checkPair makes sure that a pair fits into a Setting.
+func checkPair(p *Pair) error {
+	if len(p.Primary)+len(p.SyncStandby) >= maxName {
+		return errors.New("the names of a pair are too long")
+	}
+	return nil
+}
+
+// checkPosition makes sure that a position comes back from its text, which is its form in a Setting. All empty
+// positions become the zero value.
+func checkPosition(p *resource.Position) error {
+	text := p.Text()
+	*p, _ = resource.ParsePosition(text) // the zero value has another text
+	if p.Text() != text || len(text) > maxName {
+		return fmt.Errorf("position %q", text)
+	}
+	return nil
+}
+
+// sortSettings restores the order of a table, and keeps one setting for each subject.
+func sortSettings(t *Settings) error {
+	all := *t
+	*t = nil
+	t.Merge(all...)
+	return nil
+}
