@@ -201,6 +201,9 @@ func (c *Core) takeEffects(e state.Effects) {
 	for _, r := range e.Refreshed {
 		c.prober.takeRefreshed(r)
 	}
+	for _, x := range e.Confirmed {
+		c.worker.takeConfirmedStop(x)
+	}
 	for _, n := range e.Notices {
 		c.notifier.takeNotice(n)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor/local"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // Tests also change a local.Service only by its transitions. These methods are shortcuts for that.
@@ -52,6 +53,32 @@ func (l *localService) restoreFrom(was local.Service, tree *resource.Node) {
 func (l *localService) setCheckDue(at time.Time) {
 	l.EndJob()
 	l.ScheduleCheck(at)
+}
+
+// An administrator's word ends only a failed stop, and only on the node that it is about.
+func TestLocalService_ConfirmedStop(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		word         state.ConfirmedStop
+		failed, ends bool
+	}{
+		{state.ConfirmedStop{Service: "service:web", Node: 1}, true, true},
+		{state.ConfirmedStop{Service: "service:web", Node: 1}, false, false},
+		{state.ConfirmedStop{Service: "service:web", Node: 2}, true, false},
+		{state.ConfirmedStop{Service: "service:other", Node: 1}, true, false},
+	} {
+		_, p, l, _ := owner(t, web)
+		l.following = "n2"
+		if tc.failed {
+			l.EndStop(false, false)
+		}
+		p.worker.takeConfirmedStop(tc.word)
+		p.services.insertSave()
+		ended := []bool{len(p.services.saved) == 0, l.Tree().State == resource.Stopped, l.following == ""}
+		if slices.Contains(ended, !tc.ends) {
+			t.Errorf("%+v: the note, the resources and the replication have ended: %v", tc, ended)
+		}
+	}
 }
 
 // The compiler guards the fields of local.Service. This test guards the other fields of localService: apart from the

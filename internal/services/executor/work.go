@@ -159,6 +159,19 @@ func (wk *worker) stopAgain(l *localService, r *state.Record) {
 	wk.jobs.begin(l, resource.Stop, forRetry, state.NoTask, "")
 }
 
+// takeConfirmedStop counts a stop that has failed here as done, because an administrator has confirmed it.
+func (wk *worker) takeConfirmedStop(x state.ConfirmedStop) {
+	l := wk.services.locals[x.Service]
+	if x.Node != wk.self.Node || l == nil || !l.StopFailed() {
+		return
+	}
+	wk.log(platform.LevelNotice, l.Name(), "Service %s counts as stopped here: an administrator has confirmed that",
+		l.Name())
+	l.ConfirmStop()
+	l.resetCopy()
+	wk.services.save()
+}
+
 // beginTask begins what the state tells this node to do with a service.
 func (wk *worker) beginTask(l *localService, r *state.Record) {
 	l.BeginTask(r.Epoch)

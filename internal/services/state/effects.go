@@ -29,8 +29,16 @@ type Effects struct {
 	NoneAffected bool
 	// Refreshed are the services whose refreshes have ended with a decision.
 	Refreshed []*Record
+	// Confirmed are the failed stops that administrators have ended with Disable.Force.
+	Confirmed []ConfirmedStop
 	// Resigned are the services whose heirs have resigned with the last message.
 	Resigned []*Record
+}
+
+// ConfirmedStop is an administrator's word that nothing of a service is running on a node.
+type ConfirmedStop struct {
+	Service string
+	Node    cluster.NodeID
 }
 
 // LogLine is a line for the log of one node or of all.

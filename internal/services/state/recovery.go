@@ -238,6 +238,7 @@ func (lc *lifecycle) stopFailed(r *Record) {
 		q, _ := r.Serving.Request.(Disable)
 		lc.replyToRequester(r, api.ResultWarning)
 		if q.Force {
+			lc.out.Confirmed = append(lc.out.Confirmed, ConfirmedStop{r.Name, owner})
 			lc.addDecision(Decision{
 				Service: r.Name, From: r.State, To: r.State,
 				Why: "an administrator has confirmed that it is not running on " + lc.NodeName(owner),

@@ -181,6 +181,14 @@ func (s *Service) RetryStop(join uint32) bool {
 	return true
 }
 
+// ConfirmStop counts a failed stop as a good one, on the word of an administrator.
+func (s *Service) ConfirmStop() {
+	s.EndStop(true, s.stoppedForShutdown)
+	if s.tree != nil {
+		s.tree.Release()
+	}
+}
+
 // EndStrayStop follows EndStop for what a refresh has found. A failure does not count here, because the state keeps
 // the service unmanaged instead.
 func (s *Service) EndStrayStop() { s.stopFailed = false }

@@ -37,7 +37,7 @@ func (x *step) is(methods string) bool { return slices.Contains(strings.Fields(m
 // violation returns the invariant of the package comment that a step breaks, or "".
 func (x *step) violation() string {
 	was, s := &x.before, &x.after
-	goodStop := x.is("EndStop") && x.ok
+	goodStop := x.is("EndStop") && x.ok || x.is("ConfirmStop")
 	gone := goodStop || x.is("MigrateOut FoundStopped Abandon") || x.is("BeginAdoption") && !x.ok
 	whole := x.is("EndStart Restore") && x.ok || x.is("Adopt FoundRunning MigrateIn PresumeMigrated") ||
 		x.is("ClaimForEmergency") && !was.claimed
