@@ -227,8 +227,7 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 // commands are such reports, and with thousands of services they must not cost a look
 // at each.
 func (s *State) isolated(r *Record) bool {
-	return s.settled && !s.Policy.Central && !s.dependedOn[r.Name] && !r.Removed && len(r.Queue) == 0 &&
-		r.Refresh.Phase == NoRefresh &&
+	return s.settled && !s.Policy.Central && !r.Removed && len(r.Queue) == 0 && r.Refresh.Phase == NoRefresh &&
 		!s.PolicyOf(r).related() && len(s.relations.namedBy[r.Name]) == 0
 }
 
@@ -238,11 +237,7 @@ func (s *State) settle() {
 	if s.DisarmedUntil != 0 {
 		defer s.overrides.endFinishing()
 	}
-	rounds := len(s.Records) + 2 + refreshRounds
-	if s.relations.inUse {
-		rounds *= 4 // news need rounds of their own
-	}
-	for range rounds {
+	for range 4 * (len(s.Records) + 2 + refreshRounds) { // News need rounds of their own.
 		again := false
 		var triggered []ServiceChange
 		if s.Policy.Central {

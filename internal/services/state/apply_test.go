@@ -127,15 +127,14 @@ func TestApply_ErrorNamesTheSender(t *testing.T) {
 	}
 }
 
-// All members must stop at the same point, whatever their release, and keep nothing that a snapshot lacks.
+// All members must stop at the same point, and keep nothing that a snapshot lacks.
 func TestApply_WorkOfOneMessageIsBounded(t *testing.T) {
 	checkAnswers(t, func(w *world) any {
 		w.web.Queue = slices.Repeat([]pendingRequest{{Request: Freeze{w.web.Name}}}, 30)
 		story(hasNews, timerFires)(w)
 		return fmt.Sprint(len(w.st.out.Replies), " served", news(w))
 	}, []rule{
-		{"now", story(), "7 served"},
-		{"with relations", withRelations, "28 served"},
+		{"a long queue", story(), "28 served"},
 	})
 }
 

@@ -164,7 +164,7 @@ func (cs *Constraints) unmet(r *Record) string {
 // later in the order of the services, so no two wait for each other. Nobody waits for one that is left to a person;
 // see stuckBeside.
 func (cs *Constraints) Blocker(r *Record) *Record {
-	if !cs.relations.inUse || r.Task != TaskStart && r.Task != TaskStop {
+	if r.Task != TaskStart && r.Task != TaskStop {
 		return nil
 	}
 	base := cs.PolicyOf(r).BaseName()

@@ -12,7 +12,7 @@ import (
 // LeftAlone reports whether a person wants a service left as it is: it is frozen, or the cluster is disarmed.
 func (s *Store) LeftAlone(r *Record) bool {
 	return r.frozen() || s.DisarmedUntil != 0 && (!r.Finishing || r.State == api.ServiceStarted) ||
-		s.relations.inUse && slices.ContainsFunc(s.PolicyOf(r).Roles, s.copiesFrozen)
+		slices.ContainsFunc(s.PolicyOf(r).Roles, s.copiesFrozen)
 }
 
 func (r *Record) frozen() bool { return r.Flags&api.FlagFrozen != 0 }

@@ -31,7 +31,8 @@ const (
 )
 
 // placeServices starts and moves services after the availability of the node id has changed. id is 0 if the cause
-// concerns no single node.
+// concerns no single node. Each service sees where those before it have gone. As in rgmanager, such a change also ends
+// a stop that a person has asked for.
 func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
 	up := change == mayTakeServices
 	ev.refresher.retryRefreshes(true)
@@ -45,37 +46,6 @@ func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
 		}
 	}
 	records := ev.OrderedRecords()
-	if ev.relations.inUse {
-		ev.placeInTurn(records, id, up)
-		return
-	}
-	plan := ev.placer.planStarts(records)
-	for i, r := range records {
-		if r.Task != NoTask || ev.Unmanaged(r) {
-			continue
-		}
-		switch {
-		case r.State == api.ServiceStopped:
-			obstacle := ev.placer.startObstacle(r)
-			_, planned := plan[r]
-			if planned != (obstacle == noObstacle) { // this loop has stopped or moved its dependency
-				plan = ev.placer.planStarts(records[i:])
-			}
-			if obstacle == noObstacle {
-				ev.lifecycle.startAsPlaced(r, plan[r])
-			} else {
-				ev.lifecycle.deferStart(r, obstacle)
-			}
-		case up && ev.onStandbyNode(r):
-			ev.lifecycle.moveAway(r)
-		case up:
-			ev.lifecycle.failBack(r, id, false)
-		}
-	}
-}
-
-// placeInTurn is placeServices for services that name each other: each one sees where those before it have gone.
-func (ev *evaluator) placeInTurn(records []*Record, id cluster.NodeID, up bool) {
 	for _, r := range records {
 		r.StoppedByHand = false
 	}

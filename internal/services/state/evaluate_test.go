@@ -10,7 +10,7 @@ import (
 )
 
 func TestEvaluate_InTurn(t *testing.T) {
-	comes := func(steps ...step) step { return story(withRelations, story(steps...), node2Comes) }
+	comes := func(steps ...step) step { return story(story(steps...), node2Comes) }
 	const moves = webRuns + "; move service:web"
 	checkRules(t, []rule{
 		{"a change of the members ends a stop by hand", comes(isStopped, byHand, onlyOn()), "web stopped"},
@@ -18,7 +18,7 @@ func TestEvaluate_InTurn(t *testing.T) {
 		{"one leaves a node on standby", comes(onStandby(1), inDomain(3, 2), isGuest), "web migrating on 1, to 3"},
 		{"not a busy one", comes(onStandby(1), isBusy), webRuns + ", busy"},
 		{"nor a frozen one", comes(onStandby(1), isFrozen), webRuns + ", frozen"},
-		{"not when a node goes", story(withRelations, onStandby(1), nodeLeft(2)), webRuns},
+		{"not when a node goes", story(onStandby(1), nodeLeft(2)), webRuns},
 		{"one fails back", comes(inDomain(2, 1)), moves},
 		{"a copy does not", comes(isCopy, inDomain(2, 1)), webRuns},
 		{"a preferred node comes", comes(prefersNode2), moves},
@@ -81,7 +81,7 @@ func TestEvaluate_StoppedServices(t *testing.T) {
 	licensed := relates(Relations{Require: []condition{{Condition: resource.Condition{Attribute: "licence"}}}})
 	checkRules(t, []rule{
 		{"nothing changes while no node is usable",
-			story(withRelations, isStopped, byHand, onStandby(1, 3), nodeLeft(2)), "web stopped, by hand"},
+			story(isStopped, byHand, onStandby(1, 3), nodeLeft(2)), "web stopped, by hand"},
 		{"without events, central processing starts them", story(isCentral, isStopped, node2Comes),
 			"web starting on 3"},
 		{"guests are spread although none has a node yet",

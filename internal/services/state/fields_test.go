@@ -70,7 +70,7 @@ func TestSnapshot_AllFields(t *testing.T) {
 			// These belong to the process.
 			"State.newest", "Journal.onUpdate", "Attributes.observe", "eventScripts.serve",
 			// These are derived from the rest, or only save work.
-			"State.settled", "Store.index", "Store.dependedOn", "Store.relations", "Store.order", "Store.loads",
+			"State.settled", "Store.index", "Store.relations", "Store.order", "Store.loads",
 			"Record.policyIndex", "Journal.changesSeen", "Journal.dirty",
 			// These describe the message that is being applied.
 			"Store.now", "Store.viewPending", "Journal.from", "Journal.cause", "Journal.agentReason", "Journal.out",

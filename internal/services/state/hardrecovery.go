@@ -37,10 +37,12 @@ func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
 // cancelStartsBeside takes back the starts that wait on a node where r runs and will not give way: it could not be
 // stopped there, or an heir has started it.
 func (lc *lifecycle) cancelStartsBeside(r *Record, id cluster.NodeID) {
-	if !lc.relations.inUse {
-		return
+	rivals := lc.dependentsOf(r)
+	_, apart := lc.PolicyOf(r).Required()
+	for _, base := range apart {
+		rivals = append(rivals, lc.RecordsOf(base)...)
 	}
-	for _, o := range lc.OrderedRecords() {
+	for _, o := range rivals {
 		if o.Task == TaskStart && o.Owner == id && !lc.OwnerLost(o) &&
 			(lc.constraints.excludes(o, r) || r.Owner == 0 && lc.constraints.excludes(r, o)) {
 			lc.cause = r.Name + " is on " + lc.NodeName(id)

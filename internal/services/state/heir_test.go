@@ -209,7 +209,7 @@ func TestHeir_Changes(t *testing.T) {
 	died := func(w *world) { w.goes(2, cluster.Died) }
 	view := func(w *world) { sends(1, ViewMsg{Ring: w.view.Ring.Seq, Quorate: true, Members: w.view.Members})(w) }
 	takesSlot := relates(Relations{Uses: slot()})
-	rival := story(withRelations, takesSlot, another("db", 0, takesSlot, onlyOn(2)))
+	rival := story(withSlots, takesSlot, another("db", 0, takesSlot, onlyOn(2)))
 	heir := func(steps ...step) step { return story(op(1, OpAppoint, 2), story(steps...)) }
 	const stays = webRuns + ", heir 2"
 	checkRules(t, []rule{
@@ -246,7 +246,7 @@ func TestHeir_Changes(t *testing.T) {
 		{"its new process has yet to say what it runs", heir(func(w *world) {
 			see(w.planner, 8, cluster.Failed, members(1)[0], cluster.Member{Node: 2, Instance: 9}, members(3)[0])
 		}, view), stays},
-		{"a revocation frees no capacity", heir(withRelations, another("db", 0, takesSlot), op(1, OpRevoke, 0)),
+		{"a revocation frees no capacity", heir(withSlots, another("db", 0, takesSlot), op(1, OpRevoke, 0)),
 			stays + " revoked; db stopped"},
 	})
 }

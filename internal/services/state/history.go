@@ -67,12 +67,10 @@ func (j *Journal) addDecision(d Decision) {
 			}
 		}
 	}
-	if j.relations.inUse {
-		if r := j.Records[d.Service]; r != nil && j.PolicyOf(r).Sensor && r.Owner == 0 && r.RetryAt != 0 {
-			return // it fails every few seconds, and would push all else out of the history
-		}
-		j.nameConditions(&d)
+	if r := j.Records[d.Service]; r != nil && j.PolicyOf(r).Sensor && r.Owner == 0 && r.RetryAt != 0 {
+		return // it fails every few seconds, and would push all else out of the history
 	}
+	j.nameConditions(&d)
 	j.LastDecision++
 	d.Serial, d.At, d.Cause = j.LastDecision, j.now, j.cause
 	j.history = append(j.history, d)

@@ -34,7 +34,7 @@ type Journal struct {
 	changesSeen int
 	// dirty has the services that settle has yet to reconsider. It is empty between two messages.
 	dirty map[*Record]staleness
-	// onUpdate is called after each change of a service, if any services name each other.
+	// onUpdate is called after each change of a service.
 	onUpdate func(r *Record, old Service)
 }
 
@@ -92,21 +92,19 @@ func (j *Journal) logNode(at, about cluster.NodeID, level slog.Level, format str
 
 // update changes the public part of a record, and publishes the change. Record.Service changes in no other way.
 func (j *Journal) update(r *Record, change func()) {
-	old := r.Service
+	old, host := r.Service, r.host()
 	change()
 	if r.Flags&api.FlagPartial == 0 {
 		r.Lack = resource.Lack{}
 	}
-	j.moveLoad(r, old.Owner)
+	j.moveLoad(r, host)
 	if old != r.Service {
 		if old.State != r.State {
 			r.StateChangedAt = j.now
 		}
 		j.out.Changes = append(j.out.Changes, ServiceChange{Old: old, New: r.Service})
-		if j.relations.inUse {
-			j.onUpdate(r, old)
-			j.markDependents(r, old)
-		}
+		j.onUpdate(r, old)
+		j.markDependents(r, old)
 	}
 }
 
@@ -142,7 +140,7 @@ func (j *Journal) markDirty(what staleness, records ...*Record) {
 
 // markDependents passes a change of a service on to those that it concerns.
 func (j *Journal) markDependents(r *Record, old Service) {
-	if !j.relations.inUse || old.State == r.State && old.Owner == r.Owner {
+	if old.State == r.State && old.Owner == r.Owner {
 		return
 	}
 	p := j.PolicyOf(r)

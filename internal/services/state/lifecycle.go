@@ -177,7 +177,7 @@ func (lc *lifecycle) stopDone(r *Record, ok bool) {
 	lc.update(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, end; r.Flags &^= api.FlagPartial })
 	lc.log(owner, platform.LevelNotice, r, "Service %s is %s", r.Name, end)
 	lc.notifier.notify(r, after, TaskStop, owner)
-	r.StoppedByHand = r.AfterStop == AfterStopStay && lc.relations.inUse
+	r.StoppedByHand = r.AfterStop == AfterStopStay
 	if r.AfterStop == AfterStopRemove && !r.Removed { // it is back in the configuration
 		r.AfterStop = AfterStopEvaluate
 	}

@@ -83,9 +83,9 @@ func TestLifecycle_StopEnds(t *testing.T) {
 	apart := relates(Relations{Require: apartFrom("db")})
 	dbStarts := another("db", 1, func(w *world) { w.web.State, w.web.Task = api.ServiceStarting, TaskStart })
 	checkRules(t, []rule{
-		{"a stop by hand is remembered", story(withRelations, asks("stop", 0), ends(true)),
+		{"a stop by hand is remembered", story(asks("stop", 0), ends(true)),
 			"web stopped, by hand; = Success"},
-		{"a disable need not be", story(withRelations, asks("disable", 0), ends(true)), "web disabled; = Success"},
+		{"a disable need not be", story(asks("disable", 0), ends(true)), "web disabled; = Success"},
 		{"a failed stop cancels the start that waits for it", story(apart, asks("stop", 0), dbStarts, ends(false)),
 			"web failed, may run on 1; db recoverable on 1, tried [1]; = Failure"},
 		{"its repetition frees the node",

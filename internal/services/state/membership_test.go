@@ -343,7 +343,7 @@ func TestNodes_Services(t *testing.T) {
 			story(isStopped, nodeFails(2), reconfigured, func(w *world) { w.has(3) }),
 			"web stopped, not known"},
 		{"a request outlasts another node", story(asks("stop", 0), nodeFails(2), ends(true)),
-			"web stopped; = Success"},
+			"web stopped, by hand; = Success"},
 		{"a service waits for its owner", nodeFails(1), webRuns + " | node lnx1 failed: waits until lnx1 is known"},
 		{"probes end when the last node is off",
 			story(isGuest, checkFails, func(w *world) { w.notOn(3) }, nodeFails(2),

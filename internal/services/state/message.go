@@ -110,7 +110,7 @@ type ReportMsg struct {
 	// Reason is the last error line of the agent that failed. With OK, an heir says here how long its takeover took.
 	Reason string `cbor:"6,keyasint,omitempty"`
 	// Lack is what the service runs without after a start or a repair. For a failed check, it is set if a repair of
-	// those subtrees would do. It and the fields below came with RolesVersion.
+	// those subtrees would do.
 	Lack resource.Lack `cbor:"7,keyasint,omitempty"`
 	// Resource is the ID of the resource whose check has failed, or "" if that is not known.
 	Resource string `cbor:"8,keyasint,omitempty"`

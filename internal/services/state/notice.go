@@ -49,9 +49,6 @@ type notifier struct {
 
 // notify adds the notices about the start or stop of a service on a node, whose record has the new state already.
 func (nt *notifier) notify(r *Record, when moment, task Task, on cluster.NodeID) {
-	if !nt.relations.inUse {
-		return
-	}
 	p, node := nt.PolicyOf(r), []string{nt.NodeName(on)}
 	if p.Notifies {
 		n := nt.newNotice(r, p.CopyOf, when)

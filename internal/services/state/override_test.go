@@ -68,7 +68,7 @@ func TestOverride_SavedDisable(t *testing.T) {
 		{"but autostart is off", story(isDisabled, func(w *world) { w.pol().Autostart = false }, enabled),
 			"web disabled"},
 		{"but the stop has failed", story(isFailed, isDisabled, enabled), "web disabled, may run on 1"},
-		{"but a person stops it", story(asks("stop", 0), enabled, ends(true)), "web stopped; = Success"},
+		{"but a person stops it", story(asks("stop", 0), enabled, ends(true)), "web stopped, by hand; = Success"},
 		{"requests wait for its stop", story(isBusy, brings(old), asks("freeze", 0), ends(true)),
 			"web stopping on 1"},
 	})

@@ -40,10 +40,8 @@ func (pl *Placer) configured(r *Record, o assumptions) scheduler.Service {
 	p := pl.PolicyOf(r)
 	service := scheduler.Service{Name: r.Name, Exclusive: p.Exclusive, Barred: pl.barredNodes(r)}
 	service.Unready = pl.unreadyNodes(r)
-	if pl.relations.inUse {
-		service.Copy, service.Only, service.Uses, service.Rate = p.CopyOf != "", p.CopyOn, p.Uses,
-			pl.constraints.rater(r, o)
-	}
+	service.Copy, service.Only, service.Uses = p.CopyOf != "", p.CopyOn, p.Uses
+	service.Rate = pl.constraints.rater(r, o)
 	if p.Domain != "" {
 		service.Domain = pl.Policy.Domain(p.Domain)
 	}
@@ -53,7 +51,7 @@ func (pl *Placer) configured(r *Record, o assumptions) scheduler.Service {
 // schedulerService describes a service as it is now.
 func (pl *Placer) schedulerService(r *Record) scheduler.Service {
 	service := pl.configured(r, assumptions{switchover: true})
-	service.Owner, service.Tried = r.Owner, r.Tried
+	service.Owner, service.Tried = r.host(), r.Tried
 	return service
 }
 
@@ -72,22 +70,6 @@ func (pl *Placer) placeAfterStop(
 	service := pl.configured(r, o)
 	service.Tried, service.Preferred = append(slices.Clone(tried), r.Owner), preferred
 	return scheduler.Place(pl.schedulerNodes(), service, pl.running()).Node
-}
-
-// planStarts places those of the services that are ready to start, in their order.
-func (pl *Placer) planStarts(records []*Record) map[*Record]scheduler.Placement {
-	var ready []*Record
-	var services []scheduler.Service
-	for _, r := range records {
-		if pl.startObstacle(r) == noObstacle {
-			ready, services = append(ready, r), append(services, pl.schedulerService(r))
-		}
-	}
-	plan := make(map[*Record]scheduler.Placement, len(ready))
-	for i, placement := range scheduler.Plan(pl.schedulerNodes(), services, pl.running()) {
-		plan[ready[i]] = placement
-	}
-	return plan
 }
 
 // refusal returns why a node must not be given a service, or scheduler.Fits.

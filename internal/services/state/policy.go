@@ -53,7 +53,7 @@ type ServicePolicy struct {
 	MaxRestarts int `cbor:"8,keyasint,omitempty"`
 	// RestartExpire is how many seconds a restart counts. It is 0 for forever.
 	RestartExpire int `cbor:"9,keyasint,omitempty"`
-	// OwnRestarts is the highest __max_restarts of its subtrees. It came with RolesVersion.
+	// OwnRestarts is the highest __max_restarts of its subtrees.
 	OwnRestarts int `cbor:"10,keyasint,omitempty"`
 	// Priority orders the starts of central processing, the lowest number first. It is 0 if it is not set.
 	Priority int `cbor:"11,keyasint,omitempty"`
@@ -103,8 +103,7 @@ type Policy struct {
 	Nodes []policyNode `cbor:"4,keyasint,omitempty"`
 	// Domains are the failover domains.
 	Domains []scheduler.Domain `cbor:"5,keyasint,omitempty"`
-	// Services are the services and virtual machines, in the order of the file. If the policy NeedsRoles, each copy is
-	// one, and they are in the order in which they choose their nodes.
+	// Services are the services, virtual machines and copies, in the order in which they choose their nodes.
 	Services []ServicePolicy `cbor:"6,keyasint,omitempty"`
 	// Triggers are the event scripts, in the order of their priorities. They run only if Central is set.
 	Triggers []trigger `cbor:"7,keyasint,omitempty"`
@@ -164,9 +163,7 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 			}
 		}
 	}
-	if p.NeedsRoles() {
-		p.sortServices()
-	}
+	p.sortServices()
 	p.Triggers = newTriggers(set, p)
 	return p
 }

@@ -54,7 +54,7 @@ func (lc *lifecycle) beginProbes(r *Record, target cluster.NodeID) bool {
 			Why: "it may run on " + lc.NodeNames(unfenced) + ", and waits until that is known to be off",
 		})
 	}
-	r.PendingProbes, r.StartAfterProbes = append(who, unfenced...), target
+	lc.update(r, func() { r.PendingProbes, r.StartAfterProbes = append(who, unfenced...), target })
 	slices.Sort(r.PendingProbes)
 	lc.assignTask(r, TaskProbe)
 	return true
@@ -135,7 +135,7 @@ func (lc *lifecycle) continueAfterProbes(r *Record) {
 
 // endProbes ends a TaskProbe. A refresh that is broken off begins again.
 func (lc *lifecycle) endProbes(r *Record) {
-	r.Task, r.PendingProbes, r.StartAfterProbes = NoTask, nil, 0
+	lc.update(r, func() { r.Task, r.PendingProbes, r.StartAfterProbes = NoTask, nil, 0 })
 	if r.Refresh.Asking() {
 		r.Refresh.Phase = RefreshDue
 	}

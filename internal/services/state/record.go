@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -229,6 +230,9 @@ func (r *Record) DueAt() int64 {
 	}
 	return 0
 }
+
+// host returns the node in whose load the service counts, or 0: its owner, or the node that starts it after the probes.
+func (r *Record) host() cluster.NodeID { return cmp.Or(r.Owner, r.StartAfterProbes) }
 
 // AssignedTo reports whether a node owns the service or has to probe for it.
 func (r *Record) AssignedTo(id cluster.NodeID) bool {

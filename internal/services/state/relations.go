@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -9,8 +10,8 @@ import (
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
-// Relations is the part of a ServicePolicy that came with RolesVersion. It is zero for a service that names no other
-// one but in a single depend.
+// Relations is the part of a ServicePolicy that rgmanager 3.2 did not have. It is zero for a service that names no
+// other one but in a single depend.
 type Relations struct {
 	// CopyOf is the service of cluster.conf that this one is a copy of, or "". CopyOn is the node of the copy.
 	CopyOf string         `cbor:"1,keyasint,omitempty"`
@@ -109,16 +110,6 @@ func (p *ServicePolicy) prerequisites() []string {
 	return names
 }
 
-// NeedsRoles reports whether the policy has anything that only RolesVersion can carry.
-func (p *Policy) NeedsRoles() bool {
-	for i := range p.Services {
-		if s := &p.Services[i]; s.related() || s.Recovery == recoverFence {
-			return true
-		}
-	}
-	return slices.ContainsFunc(p.Nodes, func(n policyNode) bool { return len(n.Attributes)+len(n.Capacity) > 0 })
-}
-
 // relate fills in Depend and Relations of a service. trees has all services by their names.
 func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees map[string]*resource.Node) {
 	conditions := func(all []resource.Condition) (out []condition) {
@@ -181,16 +172,18 @@ func (p *Policy) expand(s ServicePolicy) (all []ServicePolicy) {
 	return all
 }
 
-// sortServices puts each service behind those that it names. Apart from that they keep the order of the file, or
-// with capacities that of their priorities. In a cycle, which the validator refuses, one relation is ignored.
+// sortServices puts each service that has Relations behind those that it names. Services that use capacity and have
+// a priority come first. All others keep the order of the file, as in rgmanager. In a cycle, which the validator
+// refuses, one relation is ignored.
 func (p *Policy) sortServices() {
 	all := p.Services
-	if slices.ContainsFunc(all, func(s ServicePolicy) bool { return len(s.Uses) > 0 }) {
-		last := func(priority int) uint { return uint(priority - 1) } // none comes after all numbers
-		slices.SortStableFunc(all, func(a, b ServicePolicy) int {
-			return cmp.Compare(last(a.Priority), last(b.Priority))
-		})
+	rank := func(s *ServicePolicy) int {
+		if len(s.Uses) == 0 || s.Priority <= 0 {
+			return math.MaxInt
+		}
+		return s.Priority
 	}
+	slices.SortStableFunc(all, func(a, b ServicePolicy) int { return cmp.Compare(rank(&a), rank(&b)) })
 	bases := map[string][]ServicePolicy{}
 	for i := range all {
 		bases[all[i].BaseName()] = append(bases[all[i].BaseName()], all[i])
@@ -203,8 +196,10 @@ func (p *Policy) sortServices() {
 			return
 		}
 		delete(bases, name)
-		for _, leader := range members[0].prerequisites() {
-			add(leader)
+		if members[0].related() {
+			for _, leader := range members[0].prerequisites() {
+				add(leader)
+			}
 		}
 		p.Services = append(p.Services, members...)
 	}
@@ -219,9 +214,8 @@ const (
 	attributeSubject = "attribute "
 )
 
-// relationIndex is derived from a policy. It is zero unless Policy.NeedsRoles.
+// relationIndex is derived from a policy.
 type relationIndex struct {
-	inUse bool
 	// copies has the names of the copies of each service with copies.
 	copies map[string][]string
 	// namedBy has, for a service of cluster.conf or another subject, the services that name it, in their order.
@@ -231,10 +225,7 @@ type relationIndex struct {
 }
 
 func newRelationIndex(p *Policy) relationIndex {
-	if !p.NeedsRoles() {
-		return relationIndex{}
-	}
-	x := relationIndex{true, map[string][]string{}, map[string][]string{}, map[string][]string{}}
+	x := relationIndex{map[string][]string{}, map[string][]string{}, map[string][]string{}}
 	for i := range p.Services {
 		s := &p.Services[i]
 		if s.CopyOf != "" {

@@ -294,7 +294,7 @@ func TestRules_Stop(t *testing.T) {
 	}
 	checkRules(t, []rule{
 		{"a stop keeps the count of restarts", func(w *world) { used(w); w.ask("stop", 0); w.done(true) },
-			"web stopped, 1 restarts; = Success"},
+			"web stopped, by hand, 1 restarts; = Success"},
 		{"disabling ends it", func(w *world) { used(w); w.ask("disable", 0); w.done(true) },
 			"web disabled; = Success"},
 		{"a stop proves nothing about another node", func(w *world) {

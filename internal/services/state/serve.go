@@ -341,7 +341,7 @@ func (rq *requests) enableWithoutNode(r *Record, q pendingRequest, placement sch
 func (rq *requests) serveStop(r *Record, q pendingRequest) (api.Result, bool) {
 	switch r.State {
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
-		r.RetryAt, r.StoppedByHand = 0, rq.relations.inUse
+		r.RetryAt, r.StoppedByHand = 0, true
 		rq.update(r, func() { r.State = api.ServiceStopped })
 		return api.ResultOK, true
 	case api.ServiceDisabled, api.ServiceUninitialized:

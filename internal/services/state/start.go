@@ -152,10 +152,7 @@ func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
 // startDependents considers what depends on a service that came up.
 func (lc *lifecycle) startDependents(r *Record) {
 	lc.cause = r.Name + " started"
-	if !lc.dependedOn[r.Name] {
-		return
-	}
-	for _, o := range lc.OrderedRecords() {
+	for _, o := range lc.dependentsOf(r) {
 		if slices.Contains(lc.PolicyOf(o).Depend, r.Name) && o.State == api.ServiceStopped {
 			lc.startIfPossible(o)
 		}

@@ -116,11 +116,11 @@ func relates(r Relations) step {
 	return func(w *world) { w.pol().Relations = r; w.st.setPolicy(w.st.Policy) }
 }
 
-// slot is all the capacity that a node has after withRelations.
+// slot is all the capacity that a node has after withSlots.
 func slot() []scheduler.Use { return []scheduler.Use{{Name: "slots", Count: 1}} }
 
-// withRelations makes the policy one with relations, without giving any to a service.
-func withRelations(w *world) {
+// withSlots gives each node one slot.
+func withSlots(w *world) {
 	for i := range w.st.Policy.Nodes {
 		w.st.Policy.Nodes[i].Capacity = slot()
 	}

@@ -41,8 +41,6 @@ type Store struct {
 
 	// index maps the name of a service to its place in Policy.Services.
 	index map[string]int
-	// dependedOn holds the names of the services that others depend on.
-	dependedOn map[string]bool
 	// relations says which services name each other.
 	relations relationIndex
 	// order caches OrderedRecords. It is nil after a record or the policy has come or gone.
@@ -172,13 +170,9 @@ func (s *Store) PolicyOf(r *Record) *ServicePolicy {
 // setPolicy replaces the policy, and rebuilds what is derived from it.
 func (s *Store) setPolicy(p *Policy) {
 	s.Policy, s.order, s.loads = p, nil, nil
-	s.dependedOn = map[string]bool{}
 	s.index = make(map[string]int, len(p.Services))
 	for i := range p.Services {
 		s.index[p.Services[i].Name] = i
-		for _, name := range p.Services[i].Depend {
-			s.dependedOn[name] = true
-		}
 	}
 	s.relations = newRelationIndex(p)
 }
@@ -309,17 +303,7 @@ func (s *Store) unfencedNodes() (out []cluster.NodeID) {
 func (s *Store) gone(id cluster.NodeID) bool { return !s.Node(id).Alive() }
 
 // dependentsOf returns the services that name r.
-func (s *Store) dependentsOf(r *Record) (all []*Record) {
-	if s.relations.inUse || !s.dependedOn[r.Name] {
-		return s.dependents(s.PolicyOf(r).BaseName())
-	}
-	for _, o := range s.OrderedRecords() {
-		if slices.Contains(s.PolicyOf(o).Depend, r.Name) {
-			all = append(all, o)
-		}
-	}
-	return all
-}
+func (s *Store) dependentsOf(r *Record) []*Record { return s.dependents(s.PolicyOf(r).BaseName()) }
 
 // onStandbyNode reports whether a service is running on a node that is on standby.
 func (s *Store) onStandbyNode(r *Record) bool {
@@ -346,17 +330,17 @@ func (s *Store) running() scheduler.Running {
 	return s.loads
 }
 
-// moveLoad counts a service on its owner instead of on the former one. Either may be 0.
+// moveLoad counts a service on its host instead of on the former one. Either may be 0.
 func (s *Store) moveLoad(r *Record, former cluster.NodeID) {
-	if s.loads == nil || r.Owner == former || s.PolicyOf(r).CopyOf != "" {
+	if s.loads == nil || r.host() == former || s.PolicyOf(r).CopyOf != "" {
 		return
 	}
 	exclusive := s.PolicyOf(r).Exclusive
 	if former != 0 {
 		s.loads.Remove(scheduler.Service{Owner: former, Exclusive: exclusive})
 	}
-	if r.Owner != 0 {
-		s.loads.Add(scheduler.Service{Owner: r.Owner, Exclusive: exclusive})
+	if r.host() != 0 {
+		s.loads.Add(scheduler.Service{Owner: r.host(), Exclusive: exclusive})
 	}
 }
 

@@ -272,10 +272,8 @@ func (rf *refresher) resume(r *Record) {
 		return
 	case r.State == api.ServiceStopped:
 		rf.lifecycle.startIfPossible(r)
-	case rf.relations.inUse:
+	default:
 		rf.markDirty(changed, r)
-	case rf.onStandbyNode(r):
-		rf.lifecycle.moveAway(r)
 	}
 }
 

@@ -10,11 +10,6 @@ const (
 	Version = 8
 	// Oldest is the oldest one. The numbers below it belonged to 0.1.0, 0.2.0 and builds that were never released.
 	Oldest = 8
-	// RolesVersion is the first with copies, roles, conditions and attributes; see Policy.NeedsRoles.
-	RolesVersion = 6
-	// SafeguardsVersion is the first in which the state has the safeguards of refusal.go. In older ones, every request
-	// arrives as a lenient one.
-	SafeguardsVersion = 7
 	// TestVersion stands in for the next release in tests of rolling updates. No daemon offers or accepts it. It has
 	// one more field, Record.FailedAttempts, and decides differently in retryDelay.
 	TestVersion = Version + 1
