@@ -155,13 +155,16 @@ func (r *Replica) Current() bool { return r.current }
 func (r *Replica) View() View { return r.view }
 
 // Command returns the message that carries a command to all replicas.
-func (r *Replica) Command(command []byte) []byte {
+func (r *Replica) Command(command []byte) []byte { return r.commandFrom(r.last(), command) }
+
+// commandFrom is Command for the history that ends with an era.
+func (r *Replica) commandFrom(last era, command []byte) []byte {
 	b := make([]byte, 1, 1+noteSize+1+16+len(command))
 	b[0] = frameCommand
 	if r.agreed.Version > 1 {
 		b = append(b[:0], note(noteCommand, r.agreed.Version)...)
 	}
-	b = appendEra(b, r.last())
+	b = appendEra(b, last)
 	return append(b, command...)
 }
 
@@ -243,6 +246,11 @@ func (r *Replica) viewChange(v View) {
 	if f, is := r.m.(Fresh); is && merged && f.Fresh() {
 		r.rank = rankNone
 	}
+	// While others are brought up to it the state stays current, but not when
+	// a part of the cluster came back: its state may be the one that counts.
+	if r.rank != rankCurrent || merged {
+		r.current = false
+	}
 	// A change in the middle of an agreement or transfer starts it again, and one
 	// that lets somebody in who knew no common version begins one.
 	newRound := len(v.Joined) > 0 || r.round != nil || r.transfer
@@ -253,11 +261,6 @@ func (r *Replica) viewChange(v View) {
 		r.round, r.transfer, r.waiting, r.held = map[Member]hello{}, false, false, nil
 		r.announce()
 		r.out = append(r.out, r.hello().encode())
-	}
-	// While others are brought up to it the state stays current, but not when
-	// a part of the cluster came back: its state may be the one that counts.
-	if r.rank != rankCurrent || merged {
-		r.current = false
 	}
 	r.m.Changed(v, r.current && !v.Transitional)
 }
@@ -306,15 +309,24 @@ func (r *Replica) message(ev Message) error {
 			r.agree()
 		}
 	case frameSnapshot:
-		if !r.transfer || ev.From != r.donor {
-			return nil // of an agreement that is gone
-		}
-		r.transfer = false
-		if r.waiting {
-			return r.restore(body)
-		}
+		return r.snapshotFrame(ev.From, body)
 	default:
 		return fmt.Errorf("frame %#x of node %d: %w", ev.Payload[0], ev.From.Node, ErrBadFrame)
+	}
+	return nil
+}
+
+// snapshotFrame ends a transfer.
+func (r *Replica) snapshotFrame(from Member, body []byte) error {
+	if !r.transfer || from != r.donor {
+		return nil // of an agreement that is gone
+	}
+	r.transfer = false
+	if r.agreed.Outside {
+		return r.refuse(body)
+	}
+	if r.waiting {
+		return r.restore(body)
 	}
 	return nil
 }
@@ -435,21 +447,29 @@ func (r *Replica) snapshot() []byte {
 	return append(b, r.m.Snapshot()...)
 }
 
-func (r *Replica) restore(b []byte) error {
+// decodeHistory reads the beginning of a snapshot. chain is not empty, and rest has at least four bytes.
+func decodeHistory(b []byte) (first uint64, chain []era, rest []byte, err error) {
 	if len(b) < 12 {
-		return fmt.Errorf("snapshot of %d bytes: %w", len(b), ErrBadFrame)
+		return 0, nil, nil, fmt.Errorf("snapshot of %d bytes: %w", len(b), ErrBadFrame)
 	}
 	first, n := binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:])
 	b = b[12:]
 	if n == 0 || n > maxEras || len(b) < int(n)*16+4 {
-		return fmt.Errorf("snapshot with %d eras: %w", n, ErrBadFrame)
+		return 0, nil, nil, fmt.Errorf("snapshot with %d eras: %w", n, ErrBadFrame)
 	}
-	chain := make([]era, n)
+	chain = make([]era, n)
 	for i := range chain {
 		chain[i] = decodeEra(b[16*i:])
 	}
-	b = b[16*n:]
-	n = binary.BigEndian.Uint32(b)
+	return first, chain, b[16*n:], nil
+}
+
+func (r *Replica) restore(b []byte) error {
+	first, chain, b, err := decodeHistory(b)
+	if err != nil {
+		return err
+	}
+	n := binary.BigEndian.Uint32(b)
 	b = b[4:]
 	if uint64(n)*16 > uint64(len(b)) {
 		return fmt.Errorf("snapshot with %d members: %w", n, ErrBadFrame)

@@ -17,6 +17,9 @@ type Versioned interface {
 	// Agreed says what counts from here on. It comes before the Changed that
 	// brings the state, and before the snapshot that others get.
 	Agreed(Agreement)
+	// Refused comes in place of Restore to a member that is outside, after each agreement. Its state is void, and must
+	// be reset. Refused returns a command for the others, or nil. That is the only one that they apply.
+	Refused() (command []byte)
 	// Sum returns a checksum of the state that is the same on all members.
 	Sum() uint64
 	// Differed says that the states of members were found to differ from the one
@@ -31,7 +34,12 @@ type Agreement struct {
 	// Outside says that this member does not know Version: there is none that all
 	// members know. It gets no state, and decides nothing.
 	Outside bool
+	// Outsiders are all members that do not know Version, sorted.
+	Outsiders []Member
 }
+
+// UpdateAdvice tells an administrator what to do about members without a common version.
+const UpdateAdvice = "run the same haobox release on all nodes, as /usr/share/doc/haobox/update.md describes"
 
 // versions is the part of a Replica that is about versions and checksums.
 type versions struct {
@@ -76,7 +84,8 @@ func (r *Replica) announce() {
 	if r.vm != nil {
 		oldest, newest := r.vm.Versions()
 		used := r.agreed.Version
-		if r.rank != rankCurrent {
+		// A node that has just booted alone must not put out the members that it finds at work.
+		if r.rank != rankCurrent || !r.current && len(r.quorate) == 0 {
 			used = 0
 		}
 		r.out = append(r.out, note(noteVersions, oldest, newest, used))
@@ -126,6 +135,8 @@ func (r *Replica) takeAnswer(from Member, body []byte) {
 // there is none it is the one that most of those know who worked together until
 // now, then the one that most know. It
 // reports whether a member of the view has a part in it that had none before.
+//
+// Members of all releases must arrive at the same choice, so this rule can never change.
 func (r *Replica) chooseVersion() bool {
 	if r.vm == nil {
 		return false
@@ -162,8 +173,21 @@ func (r *Replica) chooseVersion() bool {
 	}
 	r.agreed = a
 	r.agreed.Outside = !r.knowsVersion(r.self)
+	r.agreed.Outsiders = slices.DeleteFunc(slices.Clone(r.view.Members), r.knowsVersion)
 	r.vm.Agreed(r.agreed)
 	return slices.ContainsFunc(outside, r.knowsVersion)
+}
+
+// refuse takes the snapshot of the others on a member that is outside. It can use only their history.
+func (r *Replica) refuse(snapshot []byte) error {
+	_, chain, _, err := decodeHistory(snapshot)
+	if err != nil {
+		return err
+	}
+	if command := r.vm.Refused(); command != nil {
+		r.out = append(r.out, r.commandFrom(chain[len(chain)-1], command))
+	}
+	return nil
 }
 
 // rangeOf returns what a member has announced. A machine that is not Versioned announces nothing, and has version 1.

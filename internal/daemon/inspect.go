@@ -25,7 +25,6 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -101,8 +100,8 @@ type inspector struct {
 	node    cluster.Node
 	devices func() []selfcheck.Device
 	links   engine.Links
-	// unfencing returns what the unfencing of the node waits for, or "".
-	unfencing func() string
+	// joining returns what keeps nodes out of the fence domain.
+	joining func() []api.Problem
 
 	conf               *config.Config
 	sum                string
@@ -131,7 +130,7 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 	r.Problems = slices.Concat(in.watchFile(now, changed), old, in.checkDisk(ctx), in.checkAlerts(),
 		selfcheck.SecretsMissing(node, secrets.Missing(files, in.secrets)),
 		selfcheck.Devices(node, in.devices()), selfcheck.Rivals(node, notedRivals(files)),
-		sbdProblems(files, conf, node), health.Unfencing(node, in.unfencing()))
+		sbdProblems(files, conf, node), in.joining())
 	if localnode.OnCorosync(in.env) {
 		seen := [...]any{conf, fileStampOf(files, corosyncconf.Path)}
 		found := in.corosync.problems(now, seen, func() ([]api.Problem, error) { return in.checkCorosync(ctx) })

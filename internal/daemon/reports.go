@@ -51,13 +51,12 @@ type reporter struct {
 }
 
 // ReportOnNode starts the reports of this node, and serves those of all nodes. devices returns
-// what the daemon knows of z/VM, and unfencing what the node's unfencing waits for, or "". Any goroutine may call
-// them.
-func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Device, unfencing func() string) {
+// what the daemon knows of z/VM, and joining what keeps nodes out of the fence domain. Any goroutine may call them.
+func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Device, joining func() []api.Problem) {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &reporter{d: d, engine: e, ctx: ctx, loop: StartLoop(ctx, d.Env.Clock), stopTimer: func() {}}
 	r.inspector = inspector{
-		env: d.Env, node: e.Local(), devices: devices, unfencing: unfencing,
+		env: d.Env, node: e.Local(), devices: devices, joining: joining,
 		links: engine.NewLinks(corosync.Config{Limit: inspectLimit}),
 	}
 	r.loop.Post(r.report)

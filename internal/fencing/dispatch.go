@@ -1,6 +1,7 @@
 package fencing
 
 import (
+	"bytes"
 	"errors"
 	"hash/fnv"
 	"log/slog"
@@ -19,6 +20,8 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 	c := (*Core)(m)
 	cmd, err := decodeCommand(b)
 	switch {
+	case bytes.Equal(b, greeting(c.group.agreed.Version)):
+		cmd = command{kind: kindNewDaemon}
 	case errors.Is(err, ErrVersion):
 		if !slices.Contains(c.group.otherVersion, from) { // The log says it once.
 			sameNode := func(m cluster.Member) bool { return m.Node == from.Node }
@@ -70,12 +73,7 @@ func (m *stateMachine) Restore(b []byte, replaced bool) {
 		c.exit(err)
 		return
 	}
-	c.state, c.sent = st, inFlight{}
-	c.change.restart()
-	c.revision++
-	c.group.transfers++
-	c.prover.proveAll()
-	c.fencer.dropJobs()
+	c.replaceState(st)
 	if x := st.victim(c.self.Node); replaced && c.group.reliedOn && x != nil && st.mayRejoin(x, c.now) {
 		c.group.reliedOn = false
 		c.log(slog.LevelWarn,
@@ -86,17 +84,33 @@ func (m *stateMachine) Restore(b []byte, replaced bool) {
 	}
 }
 
+// replaceState also drops all work that belongs to the old state.
+func (c *Core) replaceState(st *state) {
+	c.state, c.sent = st, inFlight{}
+	c.change.restart()
+	c.revision++
+	c.group.transfers++
+	c.prover.proveAll()
+	c.fencer.dropJobs()
+}
+
 // Versions implements cluster.Versioned, as the next methods do.
 func (m *stateMachine) Versions() (uint8, uint8) { return oldest, version }
 
-// Agreed changes over to the version that all members know, or ends the daemon if this release does not know it.
+// Agreed changes over to the version that the members use, and refuses the daemons that do not know it.
 func (m *stateMachine) Agreed(a cluster.Agreement) {
 	c := (*Core)(m)
+	was := c.group.agreed
+	c.group.agreed = a
 	if a.Outside {
-		c.log(slog.LevelError, "fenced ends: the others use version %d of its protocol, this one knows %d to %d: "+
-			"install the same haobox", a.Version, oldest, version)
-		c.exit(ErrVersion)
 		return
+	}
+	for _, daemon := range a.Outsiders {
+		c.state.refuseDaemon(daemon)
+		if !slices.Contains(was.Outsiders, daemon) {
+			c.log(slog.LevelError, "%s cannot join the fence domain: its release does not support protocol version "+
+				"%d; %s", c.nodeName(daemon.Node), a.Version, cluster.UpdateAdvice)
+		}
 	}
 	older := a.Version < c.state.version
 	c.state.version = a.Version
@@ -129,7 +143,7 @@ func (m *stateMachine) Differed(members []cluster.Member) {
 // Changed applies a view of the group.
 func (m *stateMachine) Changed(v cluster.View, current bool) {
 	c := (*Core)(m)
-	c.group.usable = current
+	c.group.usable, c.group.refused = current, c.group.refused && !current
 	c.revision++
 	noted := len(c.state.transitions)
 	c.state.applyView(v)

@@ -42,7 +42,8 @@
 //	domainLog          log.go         the log lines of the original
 //	changeProgress     change.go      waits for quorum and for the others, and picks the master
 //	reporter           status.go      what fence_tool and rgmanager are shown
-//	Core               core.go        takes an event and lets the parts act; dispatch.go passes commands on
+//	Core               core.go        takes an event and lets the parts act; dispatch.go passes commands on,
+//	                                  and incompatible.go handles releases without a common protocol version
 //
 // The folders below hold the rest of fencing:
 //

@@ -32,6 +32,10 @@ type groupState struct {
 	reliedOn bool
 	// stale says that such a daemon was cut off from the domain. It is never cleared: the daemon must be restarted.
 	stale bool
+	// agreed is the protocol version of the group.
+	agreed cluster.Agreement
+	// refused says that the others keep the domain with a version that this daemon does not know. It excludes usable.
+	refused bool
 	// transfers counts how often this node has received the state.
 	transfers uint64
 	// repairs counts how often the members' states have differed.

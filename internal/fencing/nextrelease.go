@@ -23,6 +23,7 @@ func (n *nextRelease) Agreed(a cluster.Agreement) {
 	}
 	a.Version = min(a.Version, version)
 	n.stateMachine.Agreed(a)
+	n.group.agreed.Version = n.agreed
 }
 
 func (n *nextRelease) Apply(from cluster.Member, b []byte) {

@@ -55,7 +55,7 @@ func Fingerprint(c *config.Config, n *config.Node) uint64 {
 				text, args = fmt.Appendf(text, " %q", fd.Agent), slices.Concat(args, fd.Args)
 			}
 			for _, a := range args {
-				if a.Secret() || a.Name == "all_systems" { // Release 0.1.0 takes that option for a secret.
+				if a.Secret() || a.Name == "all_systems" { // The proofs on disk have this option hashed too.
 					sum := sha256.Sum256([]byte(a.Value))
 					a.Value = string(sum[:2])
 				}

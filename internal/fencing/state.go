@@ -118,7 +118,13 @@ const (
 	departureUnknown departure = iota // Nothing is known. Unknown is not off.
 	departureOff                      // The node was fenced, and no daemon of it has spoken since.
 	departureLeft                     // The node left in order, and runs no service.
+	// departureRefused is as departureUnknown, but the node's daemon was refused and has not sent its greeting. Such a
+	// daemon may leave the group in order while services are running.
+	departureRefused
 )
+
+// runsNothing reports whether the node is known to run no service.
+func (d departure) runsNothing() bool { return d == departureOff || d == departureLeft }
 
 // nodeRecord is the replicated record of how a node has left the domain.
 type nodeRecord struct {
@@ -256,6 +262,8 @@ func (s *state) applyView(v cluster.View) {
 			failed = append(failed, c.Node)
 		case m != nil || s.victim(c.Node) != nil:
 			continue // It is an earlier daemon of a member or a victim.
+		case s.record(c.Node).departure == departureRefused:
+			continue
 		case c.Reason == cluster.Left:
 			if r := s.record(c.Node); r.departure == departureUnknown {
 				r.departure = departureLeft
@@ -457,7 +465,7 @@ func (s *state) addMember(from cluster.Member, v cluster.View, c command) {
 		return
 	}
 	for _, n := range c.startupVictims {
-		if s.member(n.id) != nil || s.victim(n.id) != nil || s.record(n.id).departure != departureUnknown ||
+		if s.member(n.id) != nil || s.victim(n.id) != nil || s.record(n.id).departure.runsNothing() ||
 			slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Node == n.id }) {
 			continue
 		}

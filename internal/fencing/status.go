@@ -117,8 +117,11 @@ func (rr *reporter) Inputs() Inputs {
 
 // Domain returns the nodes that are in the domain or failed in it, sorted. The next
 // daemon of this node has to know them, should no other one be left to tell. While
-// this one does not know the domain it returns nil.
+// this one does not know the domain it returns nil. A refused daemon returns only its own node, if that was a member.
 func (rr *reporter) Domain() []cluster.NodeID {
+	if rr.group.refused {
+		return rr.joiner.previousDomain
+	}
 	if !rr.ready() || rr.localMember() == nil {
 		return nil
 	}

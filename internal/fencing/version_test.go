@@ -1,6 +1,7 @@
 package fencing
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -9,7 +10,13 @@ import (
 // update restarts the daemon of a node as the next release, which knows the versions from oldest on.
 func (r *rig) update(id cluster.NodeID, oldest uint8) *nextRelease {
 	r.t.Helper()
-	r.quit(id, cluster.Left)
+	return r.replace(id, cluster.Left, oldest)
+}
+
+// replace is update with the way in which the old daemon ends.
+func (r *rig) replace(id cluster.NodeID, end cluster.Reason, oldest uint8) *nextRelease {
+	r.t.Helper()
+	r.quit(id, end)
 	c := r.newCore(id)
 	next := &nextRelease{stateMachine: (*stateMachine)(c), oldest: oldest}
 	c.replica = cluster.NewReplica(next, c.self)
@@ -63,16 +70,78 @@ func TestVersions_NextRelease(t *testing.T) {
 	}
 }
 
-// TestVersions_NoneInCommon starts this release among nodes that no longer know its version.
+// TestVersions_NoneInCommon restarts the daemons one by one with a release that is too far ahead.
 func TestVersions_NoneInCommon(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 2)
-	r.quit(2, cluster.Left)
-	r.update(1, nextVersion)
-	r.boot(2)
-	r.want("2: exit")
-	r.wantLog(1, "2: fenced ends: the others use version 4 of its protocol, this one knows 3 to 3")
-	r.wantNodes(1, "member unknown")
+	r := newRig(t, 3)
+	for id := cluster.NodeID(3); id > 1; id-- {
+		r.replace(id, cluster.Died, nextVersion)
+		r.wait(2 * processGrace)
+	}
+	r.wantNodes(1, "member unknown unknown")
+	r.wantLog(1, "3: cannot join the fence domain")
+	r.wantLog(1, "1: n3 cannot join the fence domain")
+	if got := r.core(3).Incompatible(); !slices.Equal(got, []string{"n3"}) {
+		t.Errorf("n3 reports %q", got)
+	}
+	r.replace(1, cluster.Died, nextVersion)
+	r.wait(2 * compareEvery)
+	for _, c := range r.cores {
+		r.wantNodes(c.self.Node, "member member member")
+		if c.Incompatible() != nil || c.Repairs() > 0 {
+			t.Errorf("node %d reports %q, after %d repairs", c.self.Node, c.Incompatible(), c.Repairs())
+		}
+	}
+	r.want()
+}
+
+// TestVersions_RefusedDaemonLeaves: its leave shows that no service is running only if it has sent its greeting.
+// The daemon of release 0.2.0 leaves at once.
+func TestVersions_RefusedDaemonLeaves(t *testing.T) {
+	t.Parallel()
+	for greets, want := range map[bool]string{true: "member left", false: "member unknown"} {
+		r := newRig(t, 2)
+		r.quit(2, cluster.Died)
+		c := r.newCore(2)
+		c.replica = cluster.NewReplica(&nextRelease{stateMachine: (*stateMachine)(c), oldest: nextVersion}, c.self)
+		r.stall(r.nextRing(r.in, r.add(c, cluster.Joined))...)
+		for !c.Refused() {
+			r.deliver()
+		}
+		if greets {
+			r.resume()
+		}
+		r.quit(2, cluster.Left)
+		r.resume()
+		r.wait(2 * processGrace)
+		r.want()
+		r.wantNodes(1, want)
+		if got := r.core(1).Incompatible(); (got == nil) != greets {
+			t.Errorf("greeting %v: n1 reports %q", greets, got)
+		}
+		if _, err := decodeState(r.core(1).state.encode()); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// TestVersions_RefusedDaemonForgets: it does not know what has become of a node, so it only asks whether it is off.
+func TestVersions_RefusedDaemonForgets(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 4)
+	r.quit(4, cluster.Left)
+	r.replace(1, cluster.Died, nextVersion)
+	r.tell(1, PreviousDomain{Nodes: []cluster.NodeID{1, 2, 3}})
+	r.quit(3, cluster.Left)
+	r.setRing([]cluster.NodeID{1, 2})
+	r.boot(4)
+	if got := r.core(1).Domain(); !slices.Equal(got, []cluster.NodeID{1}) {
+		t.Errorf("it saves the domain %v", got)
+	}
+	r.replace(4, cluster.Died, nextVersion)
+	r.replace(2, cluster.Died, nextVersion)
+	r.wait(processGrace)
+	r.want("1: look 3")
 }
 
 // TestVersions_StepBack: after a change to an older version, a daemon writes that one, and offers again what the state

@@ -39,12 +39,12 @@ func TestCodecs_AllFields(t *testing.T) {
 	}})
 }
 
-// TestSignal_Length keeps signals at the only length that release 0.1.0 reads.
+// TestSignal_Length keeps signals at the only length that other releases read.
 func TestSignal_Length(t *testing.T) {
 	t.Parallel()
 	b := Signal{Kind: SignalGuarantee}.Encode()
 	if len(b) != 45 {
-		t.Errorf("a signal has %d bytes, so release 0.1.0 ignores it: see signalSize", len(b))
+		t.Errorf("a signal has %d bytes, so other releases ignore it: see signalSize", len(b))
 	}
 	for _, other := range [][]byte{b[:len(b)-1], append(b, 0)} {
 		if _, ok := DecodeSignal(other); ok {

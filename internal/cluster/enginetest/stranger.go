@@ -129,6 +129,7 @@ func (stateOf) Dropped([]byte)               {}
 
 // Versions claims all versions, so that the others take the stranger in and get to see its bytes.
 func (stateOf) Versions() (oldest, newest uint8) { return 1, 255 }
+func (stateOf) Refused() []byte                  { return nil }
 func (stateOf) Agreed(cluster.Agreement)         {}
 func (stateOf) Differed([]cluster.Member)        {}
 

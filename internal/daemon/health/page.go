@@ -135,7 +135,7 @@ func Judge(f Facts) *Page {
 	p.judgeProofs(f)
 	p.judgeRivals(f.Rivals)
 	p.judgeReports(f)
-	p.explainUnfencing()
+	p.explainJoining()
 	p.judgeDrills(f)
 	p.judgeRoll(f.Roll)
 	return p.finish(f)

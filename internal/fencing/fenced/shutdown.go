@@ -96,7 +96,7 @@ func (d *Daemon) endMember() {
 			d.end(true)
 			return
 		}
-		if !d.core.Info().Joined {
+		if !d.core.Info().Joined && !d.core.Refused() {
 			d.log(slog.LevelInfo, "stopped during a restart; this node joins the fence domain to leave it in order")
 			d.setShutdownStatus("waiting until this node is back in the fence domain, to leave it in order")
 			d.Step(fencing.Join{})
@@ -105,12 +105,13 @@ func (d *Daemon) endMember() {
 	})
 }
 
-// awaitJoin goes on once this node is in the fence domain: only a member can leave it.
+// awaitJoin goes on once this node is in the fence domain: only a member can leave it. A node whose daemon was
+// refused is out already.
 func (d *Daemon) awaitJoin(limit time.Time) {
 	if d.closed {
 		return
 	}
-	if !d.core.Info().Joined {
+	if !d.core.Info().Joined && !d.core.Refused() {
 		if d.world.Now().Before(limit) {
 			d.world.After(shutdownPollEvery, func() { d.awaitJoin(limit) })
 			return

@@ -53,7 +53,6 @@ func (m replicaAdapter) Snapshot() []byte { return m.c.st.Snapshot() }
 
 func (m replicaAdapter) Restore(b []byte, replaced bool) {
 	c := m.c
-	c.agenda.all = true
 	st, err := state.Restore(b, c.opt.Newest)
 	if err != nil {
 		c.group.refused = fmt.Errorf("the state of the group: %w", err)
@@ -64,10 +63,25 @@ func (m replicaAdapter) Restore(b []byte, replaced bool) {
 		c.log(platform.LevelErr, "", "%v; rgmanager ends%s", c.group.refused, what)
 		return
 	}
-	c.group.knowsServices = false
+	c.replaceState(st.WithVersion(c.group.agreed.Version), replaced)
+}
+
+// Refused forgets what this node knows of the others, because they go on without it. When they have gone, it must not
+// take one of them for off or idle.
+func (m replicaAdapter) Refused() []byte {
+	c := m.c
+	c.replaceState(state.New(c.opt.Newest), true)
+	for _, member := range c.engine.view.Members {
+		delete(c.safeNodes, member.Node)
+	}
+	return nil
+}
+
+// replaceState goes on with another state. replaced says that the old one is void.
+func (c *Core) replaceState(st *state.State, replaced bool) {
+	c.agenda.all, c.group.knowsServices = true, false
 	old := c.st
 	c.st, c.receipts = st, receiptTimes{first: st.LastDecision + 1}
-	c.st = c.st.WithVersion(c.group.agreed.Version)
 	for _, r := range st.OrderedRecords() {
 		was := state.Service{}
 		if o := old.Records[r.Name]; o != nil {
@@ -127,10 +141,16 @@ func (m replicaAdapter) Agreed(a cluster.Agreement) {
 		if oldest, newest := m.Versions(); !was.Outside {
 			c.log(platform.LevelErr, "",
 				"The other rgmanagers use version %d of their protocol, and this one knows %d to %d: "+
-					"it starts and stops nothing; update the nodes that are behind",
-				a.Version, oldest, newest)
+					"it starts and stops nothing; %s",
+				a.Version, oldest, newest, cluster.UpdateAdvice)
 		}
 		return
+	}
+	for _, member := range a.Outsiders {
+		if !slices.Contains(was.Outsiders, member) {
+			c.log(platform.LevelErr, "", "rgmanager on %s cannot join: its release does not support protocol "+
+				"version %d; %s", c.st.NodeName(member.Node), a.Version, cluster.UpdateAdvice)
+		}
 	}
 	if was.Outside {
 		c.log(platform.LevelNotice, "",

@@ -68,6 +68,9 @@ func (lk *link) current() bool {
 	return lk.rep.Current() && !lk.engine.view.Transitional && lk.group.refused == nil
 }
 
+// Outside reports whether the other rgmanagers use a protocol version that this one does not know.
+func (lk *link) Outside() bool { return lk.group.agreed.Outside }
+
 // passQuorumToReplica reports quorum to the replica, but only once the state knows something.
 // With two_node, a node that boots alone is quorate at once. Its empty state must
 // not win against the state of a node that has been working.

@@ -20,6 +20,7 @@ func (foreigner) Restore([]byte, bool)          {}
 func (foreigner) Changed(cluster.View, bool)    {}
 func (foreigner) Dropped([]byte)                {}
 func (f foreigner) Versions() (uint8, uint8)    { return f.oldest, f.newest }
+func (foreigner) Refused() []byte               { return nil }
 func (foreigner) Agreed(cluster.Agreement)      {}
 func (foreigner) Sum() uint64                   { return 0 }
 func (foreigner) Differed(all []cluster.Member) {}

@@ -330,6 +330,8 @@ func (d *Daemon) CheckManaging() error {
 	switch {
 	case d.core == nil:
 		return ErrStarting
+	case d.core.Outside():
+		return ErrIncompatible
 	case !d.managing:
 		return ErrNotInFenceDomain
 	}

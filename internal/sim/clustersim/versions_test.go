@@ -22,6 +22,7 @@ type speaker struct {
 }
 
 func (m *speaker) Versions() (uint8, uint8)   { return m.oldest, m.newest }
+func (m *speaker) Refused() []byte            { return nil }
 func (m *speaker) Agreed(a cluster.Agreement) { m.agreed = a }
 func (m *speaker) Sum() uint64 {
 	h := fnv.New64a()
@@ -106,6 +107,27 @@ func TestReplica_Versions(t *testing.T) {
 	// Back to an old release: it brings the version down.
 	begin(2, 1, 1)
 	check("an old one comes", m4, 1, false, true)
+}
+
+// TestReplica_BootsAlone: a member of an incompatible release has begun alone, without quorum. It does not put out
+// the member that it then finds at work.
+func TestReplica_BootsAlone(t *testing.T) {
+	t.Parallel()
+	s := clustersim.New(clustersim.Config{Nodes: []clustersim.NodeConfig{{ID: 1}, {ID: 2}, {ID: 3}}})
+	s.Partition([]cluster.NodeID{1, 2}, []cluster.NodeID{3})
+	for id := range cluster.NodeID(3) {
+		s.Start(id + 1)
+	}
+	s.Run(time.Minute)
+	working, booting := &speaker{oldest: 1, newest: 1}, &speaker{oldest: 2, newest: 2}
+	startAs(t, s, 1, working, &working.list)
+	startAs(t, s, 3, booting, &booting.list)
+	s.Run(time.Second)
+	s.Heal()
+	s.Run(time.Minute)
+	if !working.current || !booting.agreed.Outside {
+		t.Errorf("the working member has %+v, and the other one %+v", working.agreed, booting.agreed)
+	}
 }
 
 // TestReplica_Compare: a state that differs is found and replaced by the one that

@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/guestwatch"
@@ -88,8 +89,9 @@ type machine struct {
 	// heartbeats says whose heartbeats are watched. Any goroutine may read it. It is nil before the first change.
 	heartbeats atomic.Pointer[heartbeatPlan]
 
-	// unfencing is Core.Unfencing. Any goroutine may read it. It is nil before the first change.
-	unfencing atomic.Pointer[string]
+	// obstacles are the problems that keep nodes out of the fence domain. Any goroutine may read it. It is nil before
+	// the first change.
+	obstacles atomic.Pointer[[]api.Problem]
 
 	// turns are the logins that wait for their turn, by ID.
 	turns map[int]chan<- fencing.MayLogin
@@ -148,7 +150,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	m.shareSecrets()
 	m.watchHypervisors(d.Conf())
 	m.watchHeartbeats()
-	d.ReportOnNode(m.engine, m.watchedDevices, m.unfencingFault)
+	d.ReportOnNode(m.engine, m.watchedDevices, m.joinProblems)
 	d.OnReload(func(c *config.Config) {
 		m.Reload()
 		m.watchHypervisors(c)
@@ -266,12 +268,16 @@ func (m *machine) Changed() {
 	m.updateHeartbeats(in)
 	m.finder.domainChanged(in, m.Core().History())
 	ready := in.Current && !in.Stale && (in.Joined || !m.opts.Join)
-	m.unfencing.Store(new(m.Core().Unfencing()))
+	unfencing := m.Core().Unfencing()
+	m.obstacles.Store(new(slices.Concat(health.Unfencing(m.engine.Local().Name, unfencing),
+		health.Incompatible(m.Core().Incompatible()))))
 	switch {
 	case m.ShutdownStatus() != "":
 		m.d.Status(m.ShutdownStatus())
-	case m.unfencingFault() != "":
-		m.d.Status("waiting to be unfenced: " + m.unfencingFault())
+	case m.Core().Refused():
+		m.d.Status("waiting for the other nodes, which run an incompatible release: " + cluster.UpdateAdvice)
+	case unfencing != "":
+		m.d.Status("waiting to be unfenced: " + unfencing)
 	case ready && in.Joined:
 		m.d.Ready(fmt.Sprintf("in the fence domain, %d members, %d victims", len(in.Members), len(in.Victims)))
 	case ready:
@@ -279,8 +285,10 @@ func (m *machine) Changed() {
 	}
 }
 
-// unfencingFault returns what the unfencing of this node waits for, or "". Any goroutine may call it.
-func (m *machine) unfencingFault() string { return *cmp.Or(m.unfencing.Load(), new("")) }
+// joinProblems returns what keeps nodes out of the fence domain. Any goroutine may call it.
+func (m *machine) joinProblems() []api.Problem {
+	return *cmp.Or(m.obstacles.Load(), new([]api.Problem))
+}
 
 // signalBus sends the D-Bus signal of fenced(8), for failures too.
 func (m *machine) signalBus(a fenced.Attempted) {

@@ -4,10 +4,25 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 )
 
 // KindUnfencing is a node that cannot join the fence domain, because its unfence devices fail.
 const KindUnfencing api.ProblemKind = "node-unfencing"
+
+// KindIncompatible is a node that cannot join the fence domain, because its release is too far from the others'.
+const KindIncompatible api.ProblemKind = "release-incompatible"
+
+// Incompatible returns that problem for each of the nodes.
+func Incompatible(nodes []string) (all []api.Problem) {
+	for _, node := range nodes {
+		all = append(all, api.Problem{Level: api.LevelBad, Kind: KindIncompatible, Object: node,
+			Text: node + " runs a haobox release that is incompatible with the cluster's, " +
+				"so it is not fenced if it fails, and its services do not fail over",
+			Remedy: cluster.UpdateAdvice})
+	}
+	return all
+}
 
 // Unfencing returns the problem of a node whose unfencing waits for something. It returns none if fault is "".
 func Unfencing(node, fault string) []api.Problem {
@@ -19,18 +34,19 @@ func Unfencing(node, fault string) []api.Problem {
 		Remedy: "make the disks of its <unfence> devices available on " + node + "; it then joins by itself"}}
 }
 
-// explainUnfencing removes what only follows from an unfencing that waits. Those remedies would not help.
-func (p *Page) explainUnfencing() {
+// explainJoining removes what only follows from the problems above. Those remedies would not help.
+func (p *Page) explainJoining() {
+	keepsOut := func(x api.Problem) bool { return x.Kind == KindUnfencing || x.Kind == KindIncompatible }
 	waits := map[string]bool{}
 	for _, x := range p.Problems {
-		waits[x.Object] = waits[x.Object] || x.Kind == KindUnfencing
+		waits[x.Object] = waits[x.Object] || keepsOut(x)
 	}
 	p.Problems = slices.DeleteFunc(p.Problems, func(x api.Problem) bool {
 		return waits[x.Object] && (x.Kind == KindFencedDown || x.Kind == KindRGManagerDown)
 	})
 	// The node is out, however young its report is.
 	for i, x := range p.Problems {
-		if x.Kind == KindUnfencing {
+		if keepsOut(x) {
 			p.Problems[i].Level = api.LevelBad
 		}
 	}

@@ -30,3 +30,15 @@ func TestUnfencing(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// TestIncompatible: on the refused node, the page names the cause in place of the daemons that wait.
+func TestIncompatible(t *testing.T) {
+	t.Parallel()
+	page := Judge(Facts{
+		Status:  &api.Status{Quorate: true, Local: 1, Nodes: []api.Node{{ID: 1, Name: "n1", Online: true}}},
+		Reports: []api.NodeReport{{ID: 1, Node: "n1", Problems: Incompatible([]string{"n1"})}},
+	})
+	if got := page.Problems; len(got) != 1 || got[0].Kind != KindIncompatible || page.Level != api.LevelBad {
+		t.Errorf("%+v", got)
+	}
+}
