@@ -25,19 +25,10 @@ func (foreigner) Agreed(cluster.Agreement)      {}
 func (foreigner) Sum() uint64                   { return 0 }
 func (foreigner) Differed(all []cluster.Member) {}
 
-// TestCore_Outside: a rgmanager that has no version in common with the others touches
-// no service. It checks those that its predecessor left running, says when one fails,
-// and adopts them as soon as it may.
-func TestCore_Outside(t *testing.T) {
-	t.Parallel()
-	p := newPlay(t)
-	p.run(`nodes a b two_node
-rm
-<service name="web"><script name="s" file="/s"/></service>
-<service name="db"><script name="d" file="/d"/></service>
-end
-boot a`)
-	e, err := p.sim.Engine(1)
+// startForeigner runs a rgmanager of an incompatible release on a node, until the engine is closed.
+func startForeigner(t *testing.T, p *play, id cluster.NodeID) cluster.Engine {
+	t.Helper()
+	e, err := p.sim.Engine(id)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,6 +50,46 @@ boot a`)
 	}
 	replica = cluster.NewReplica(foreigner{oldest: state.Version + 1, newest: state.Version + 2}, group.Self())
 	p.sim.Run(time.Second)
+	return e
+}
+
+// TestCore_OutsideForgets: a node has left in order and come back while this rgmanager was refused. It may be running
+// services when its own rgmanager restarts.
+func TestCore_OutsideForgets(t *testing.T) {
+	t.Parallel()
+	p := newPlay(t)
+	p.run(`nodes a b c
+rm
+<service name="web"><script name="s" file="/s"/></service>
+end
+boot a
+boot c`)
+	a := startForeigner(t, p, 1)
+	p.run("start b\nwait 5s")
+	b := p.procs["b"]
+	b.Step(executor.NodeSafe{Node: 3, Ring: b.Core().Status().Ring, Left: true})
+	c := startForeigner(t, p, 3)
+	a.Close()
+	c.Close()
+	p.run("wait 5s\nstart a\nwait 1m")
+	if out := p.out.String(); !b.Core().Ready() || strings.Contains(out, "start script:s") {
+		t.Errorf("it does not work, or has started the service\n%s", out)
+	}
+}
+
+// TestCore_Outside: a rgmanager that has no version in common with the others touches
+// no service. It checks those that its predecessor left running, says when one fails,
+// and adopts them as soon as it may.
+func TestCore_Outside(t *testing.T) {
+	t.Parallel()
+	p := newPlay(t)
+	p.run(`nodes a b two_node
+rm
+<service name="web"><script name="s" file="/s"/></service>
+<service name="db"><script name="d" file="/d"/></service>
+end
+boot a`)
+	e := startForeigner(t, p, 1)
 	p.kept["b"] = []api.SavedService{{Name: "service:db", Started: true, Epoch: 1},
 		{Name: "service:web", Started: true, Epoch: 1}}
 	p.run("start b\nbreak script:d on b\nwait 2m")
