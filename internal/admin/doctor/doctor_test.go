@@ -113,8 +113,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		return plant(func(f *Facts) {
 			for i, guest := range []string{"GUEST1", "GUEST2"} {
 				var fault ondemand.DeviceFault
-				fault.Detail = fmt.Sprintf("exit status 1: 2026-12-21 23:56:2%d,587 ERROR: status of %s: %s %[2]s",
-					i, guest, why)
+				fault.Detail = fmt.Sprintf("exit status 1: status of %s: %s %[1]s", guest, why)
 				f.Fencing[i].Failed, f.Fencing[i].Faults = true, []ondemand.DeviceFault{fault}
 			}
 		})

@@ -73,9 +73,8 @@ func proofOf(conf *config.Config, n *config.Node, entries []fencing.DeviceResult
 	return p
 }
 
-// AgentMessage returns the Detail of an entry without the exit status, and without the time stamp and the level that
-// release 0.1.0 has left in it.
+// AgentMessage returns the Detail of an entry without the exit status.
 func AgentMessage(detail string) string {
-	prefix := regexp.MustCompile(`^exit status \d+: (\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} [A-Z]+: )?`)
+	prefix := regexp.MustCompile(`^exit status \d+: `)
 	return prefix.ReplaceAllString(detail, "")
 }
