@@ -190,10 +190,11 @@ test-system: tools ## as root: the tests with real daemons, on this machine's ke
 # The second tier of CI (docs/adr/0137). Here the race detector sees all tests, and the report checks that each test that
 # one kernel skips has passed on the other.
 nightly: export LAB_SLACK ?= 4
-nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual machines, the browser, the packages
+nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual machines, the browser, the packages, release 0.2.0
 	@rm -rf bin/test
 	@tools/stages 'make test-race' 'make test-kernel' '$(GATE) report bin/test/*.json' 'make test-guest' \
-		'make test-browser' 'make vmlab VMLAB="lvm-owner-freezes nfs-server-starts"' 'make check CHECKS=nightly'
+		'make test-browser' 'make vmlab VMLAB="lvm-owner-freezes nfs-server-starts"' \
+		'make lab LAB="update-from-0.2.0 update-refused"' 'make check CHECKS=nightly'
 
 test-long: tools ## as root: what takes too long for CI; run it before you finish a change of a daemon
 	RAPID_SEED=0 go test -count=1 -timeout 0 \

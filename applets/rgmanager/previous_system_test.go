@@ -19,8 +19,8 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// noRelease names the run before the first release, in which this build plays both parts.
-const noRelease = "no release yet, so this build on both nodes"
+// noRelease names the run before release 0.3.0, in which this build plays both parts.
+const noRelease = "no compatible release yet, so this build on both nodes"
 
 // TestPreviousReleases: two nodes are updated one after the other. While one has a
 // release of tools/previous-releases and the other one this, requests work on both,
