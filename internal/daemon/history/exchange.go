@@ -1,17 +1,18 @@
 package history
 
 import (
-	"encoding/binary"
 	"slices"
+	"sync"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/codec"
 )
 
-// The first byte of a message. Others are those of later releases, and are ignored.
+// The first byte of a message. Others are those of other releases, and are ignored.
 const (
-	// msgHave is followed by the sums of the sender's events, eight bytes each.
-	msgHave = 'h'
+	// msgHave is followed by the sums of the sender's events, as a CBOR list.
+	msgHave = 's'
 	// msgEvents is followed by lines.
 	msgEvents = 'e'
 	// msgRound begins a round.
@@ -21,6 +22,9 @@ const (
 // perMessage is how many events go into one message. Ours: about 50 KiB, so that the
 // messages of other groups get through in between.
 const perMessage = 128
+
+// sumsCodec is for msgHave. A sum takes about eight bytes.
+var sumsCodec = sync.OnceValue(func() *codec.Codec { return codec.New(codec.Options{MaxList: MaxFile / 8}) })
 
 // Group is the group in which the daemons of one name exchange their history. It is not the
 // one in which they decide, so that nothing there waits for a disk.
@@ -68,11 +72,14 @@ func (x *Exchange) message(from cluster.Member, kind byte, body []byte) [][]byte
 	case kind == msgEvents && from != x.Self:
 		decode(body, func(e api.Event, _ int) { x.Log.Add(e) })
 	case kind == msgHave && x.have != nil:
-		sums := map[uint64]bool{}
-		for ; len(body) >= 8; body = body[8:] {
-			sums[binary.BigEndian.Uint64(body)] = true
+		var sums []uint64
+		if sumsCodec().Decode(body, 0, &sums) != nil {
+			sums = nil // The round must still end, so that member gets all events.
 		}
-		x.have[from] = sums
+		x.have[from] = map[uint64]bool{}
+		for _, sum := range sums {
+			x.have[from][sum] = true
+		}
 		return x.finish()
 	}
 	return nil
@@ -91,11 +98,7 @@ func (x *Exchange) begin() [][]byte {
 		}
 	}
 	slices.Sort(sums)
-	message := []byte{msgHave}
-	for _, sum := range sums {
-		message = binary.BigEndian.AppendUint64(message, sum)
-	}
-	return [][]byte{message}
+	return [][]byte{sumsCodec().Append([]byte{msgHave}, 0, sums)}
 }
 
 // finish sends this member's part, once all have said what they have.
