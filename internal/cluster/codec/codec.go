@@ -23,8 +23,10 @@ import (
 const (
 	// maxDepth bounds the nesting of structs and lists. Ours: twice what rgmanager's snapshot needs.
 	maxDepth = 16
-	// firstTag is the CBOR tag of Options.Variants[0]. It is in the range that RFC 8949 leaves to applications.
+	// firstTag is the CBOR tag of Options.Variants[0]. Ours: far from the tags that RFC 8949 defines.
 	firstTag = 61000
+	// These are the numbers of two simple values (RFC 8949, section 3.3).
+	null, undefined = 22, 23
 )
 
 // Options describe the values of one protocol.
@@ -104,11 +106,15 @@ func New(opt Options) *Codec {
 		BinaryMarshaler: cbor.BinaryMarshalerNone,
 	}.EncModeWithTags(tags)
 	must(err)
+	// A nil pointer is left out of its struct, so null could only put nil into a list.
+	noNull, err := cbor.NewSimpleValueRegistryFromDefaults(
+		cbor.WithRejectedSimpleValue(null), cbor.WithRejectedSimpleValue(undefined))
+	must(err)
 	dec, err := cbor.DecOptions{
 		DupMapKey: cbor.DupMapKeyEnforcedAPF, ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
 		IndefLength: cbor.IndefLengthForbidden, MaxNestedLevels: maxDepth, MaxArrayElements: opt.MaxList,
 		ByteStringToString: cbor.ByteStringToStringAllowed, ByteStringToTime: cbor.ByteStringToTimeAllowed,
-		BinaryUnmarshaler: cbor.BinaryUnmarshalerNone,
+		BinaryUnmarshaler: cbor.BinaryUnmarshalerNone, SimpleValues: noNull,
 	}.DecModeWithTags(tags)
 	must(err)
 	return &Codec{opt: opt, enc: enc, dec: dec}

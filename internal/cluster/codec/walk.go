@@ -134,11 +134,7 @@ func listWalker(element walker) walker {
 			v.Set(reflect.AppendSlice(reflect.Zero(v.Type()), v))
 		}
 		for i := range v.Len() {
-			e := v.Index(i)
-			if p.mode == verify && (e.Kind() == reflect.Pointer || e.Kind() == reflect.Interface) && e.IsNil() {
-				return fmt.Errorf("a list of %s contains null", e.Type())
-			}
-			if err := element(e, p); err != nil {
+			if err := element(v.Index(i), p); err != nil {
 				return err
 			}
 		}

@@ -48,7 +48,7 @@ func wireRules() []codec.Rule {
 		codec.Range(0, refreshPhaseCount-1), codec.Range(0, opCount-1), codec.Range(0, pairOpCount-1),
 		codec.Range(ReportDone, reportCount-1), codec.Range(0, recoverFence),
 
-		codec.Required[Message](), codec.Required[Request](), codec.Required[*Policy](),
+		codec.Required[Request](), codec.Required[*Policy](),
 
 		codec.Check(checkPolicy), codec.Check(checkRecord), codec.Check(checkPair), codec.Check(checkPosition),
 		codec.Check(sortSettings),
