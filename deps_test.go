@@ -71,9 +71,9 @@ var serviceLayers = []string{"scheduler", "state", "executor/local", "executor",
 // deciders are the packages that decide. They get the time, files and connections handed in, so the simulator can run
 // them.
 var deciders = []string{
-	"internal/config/...", "internal/cluster", "internal/cluster/wire", "internal/daemon/alert",
+	"internal/config/...", "internal/cluster", "internal/cluster/codec", "internal/daemon/alert",
 	"internal/daemon/health", "internal/fencing", "internal/fencing/method", "internal/fencing/fenced",
-	"internal/ksys", "internal/cluster/codec",
+	"internal/ksys",
 	"internal/quorumdisk", "internal/quorumdisk/qdiskd", "internal/services/scheduler", "internal/services/state",
 	"internal/services/executor/...", "internal/services/rgmanager",
 }

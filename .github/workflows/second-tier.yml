@@ -14,7 +14,7 @@ on:
       - internal/**/machine/**
       - internal/**/*wire.go
       - internal/admin/install/**
-      - internal/cluster/wire/**
+      - internal/cluster/codec/**
       - internal/console/**
       - internal/daemon/**
       - internal/hypervisor/zvm/smapi/**

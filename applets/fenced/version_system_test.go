@@ -142,7 +142,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	})
 	stranger.Leave()
 	domain(1)
-	want := []string{"ignoring fenced on node 2: another version of fenced: it speaks version 9, this one 3 to 3; " +
+	want := []string{"ignoring fenced on node 2: another version of fenced: it speaks version 9, this one 4 to 4; " +
 		"install the same haobox version everywhere"}
 	if diff := cmp.Diff(want, lines()); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
@@ -164,7 +164,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	if err := <-start(); err != nil { // the exit status of fenced is 0 whatever ended it
 		t.Errorf("fenced ended with %v\n%s", err, out[1])
 	}
-	want = append(want, "fenced ends: another version of fenced: it is of version 9, this one speaks 3 to 3: "+
+	want = append(want, "fenced ends: another version of fenced: it speaks version 9, this one 4 to 4: "+
 		"install the others' haobox")
 	if diff := cmp.Diff(want, lines()); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)

@@ -92,33 +92,33 @@ func (r FenceReason) String() string {
 // FenceOp is an entry of the replicated history of fencing.
 type FenceOp struct {
 	// Node is the victim.
-	Node cluster.NodeID `json:"node"`
+	Node cluster.NodeID `json:"node" cbor:"1,keyasint,omitempty"`
 	// Name is the victim's name.
-	Name string `json:"name"`
+	Name string `json:"name" cbor:"2,keyasint,omitempty"`
 	// Master is the node that has made the attempt or passed the override on. It is 0 for HowExternal.
-	Master cluster.NodeID `json:"master"`
+	Master cluster.NodeID `json:"master" cbor:"3,keyasint,omitempty"`
 	// How says how the node stopped being a victim.
-	How FenceHow `json:"how"`
+	How FenceHow `json:"how" cbor:"4,keyasint,omitempty"`
 	// Method is the method of the last device that was tried. It counts from 0, as in log lines.
-	Method int `json:"method"`
+	Method int `json:"method" cbor:"5,keyasint,omitempty"`
 	// Device is the place of that device in its method, from 0.
-	Device int `json:"device"`
+	Device int `json:"device" cbor:"6,keyasint,omitempty"`
 	// Agent is the agent of that device.
-	Agent string `json:"agent"`
+	Agent string `json:"agent" cbor:"7,keyasint,omitempty"`
 	// Code is the result of that device.
-	Code FenceCode `json:"code"`
+	Code FenceCode `json:"code" cbor:"8,keyasint,omitempty"`
 	// OK says that the node is no longer a victim.
-	OK bool `json:"ok"`
+	OK bool `json:"ok" cbor:"9,keyasint,omitempty"`
 	// Start is when the attempt began, by the clock of the master.
-	Start time.Time `json:"start"`
+	Start time.Time `json:"start" cbor:"10,keyasint,omitzero"`
 	// End is when it ended, by the same clock.
-	End time.Time `json:"end"`
+	End time.Time `json:"end" cbor:"11,keyasint,omitzero"`
 	// Attempts is how many attempts in a row ended in this way.
-	Attempts int `json:"attempts"`
+	Attempts int `json:"attempts" cbor:"12,keyasint,omitempty"`
 	// Reason is why the node became a victim.
-	Reason FenceReason `json:"reason"`
+	Reason FenceReason `json:"reason" cbor:"13,keyasint,omitempty"`
 	// Detail is one more line about the result, or "". It has nothing secret.
-	Detail string `json:"detail,omitempty"`
+	Detail string `json:"detail,omitempty" cbor:"14,keyasint,omitempty"`
 }
 
 // FenceState is what the domain knows of a node.

@@ -24,10 +24,10 @@ const (
 
 // DeviceAnswer is what one device has said about a node. Method and Device are names in cluster.conf.
 type DeviceAnswer struct {
-	Method  string  `json:"method"`
-	Device  string  `json:"device"`
-	Outcome Outcome `json:"outcome"`
-	Detail  string  `json:"detail"`
+	Method  string  `json:"method" cbor:"1,keyasint,omitempty"`
+	Device  string  `json:"device" cbor:"2,keyasint,omitempty"`
+	Outcome Outcome `json:"outcome" cbor:"3,keyasint,omitempty"`
+	Detail  string  `json:"detail" cbor:"4,keyasint,omitempty"`
 }
 
 // Failed reports whether the device would not fence the node.
@@ -41,20 +41,20 @@ func (a DeviceAnswer) SaidOff() bool { return a.Detail == CodeStatusOff.String()
 // Proof is what the devices of a node have said last.
 type Proof struct {
 	// Node is the node that the devices were asked about.
-	Node cluster.NodeID `json:"node"`
+	Node cluster.NodeID `json:"node" cbor:"1,keyasint,omitempty"`
 	// By is the node that has asked.
-	By cluster.NodeID `json:"by"`
+	By cluster.NodeID `json:"by" cbor:"2,keyasint,omitempty"`
 	// Sum is the fencing.Fingerprint of the node in the configuration that was used.
-	Sum uint64 `json:"sum"`
+	Sum uint64 `json:"sum" cbor:"3,keyasint,omitempty"`
 	// Time is when the proof ended. It is later than that of the proof which it replaces.
-	Time time.Time `json:"time"`
+	Time time.Time `json:"time" cbor:"4,keyasint,omitzero"`
 	// Since is when the proofs of the node began to fail, or to work.
-	Since time.Time `json:"since"`
+	Since time.Time `json:"since" cbor:"5,keyasint,omitzero"`
 	// Authoritative marks a real fencing, or the check of a person who insists. Only such a proof counts for
 	// a victim, or replaces OutcomeDenied.
-	Authoritative bool `json:"final,omitempty"`
+	Authoritative bool `json:"final,omitempty" cbor:"6,keyasint,omitempty"`
 	// Answers end for each method at the first device that does not work.
-	Answers []DeviceAnswer `json:"answers"`
+	Answers []DeviceAnswer `json:"answers" cbor:"7,keyasint,omitempty"`
 }
 
 // Works reports whether all devices of some method work.

@@ -19,7 +19,7 @@ type changeProgress struct {
 	fencer *fencer
 	logged *domainLog
 
-	// seq is the state.changeSeq that the other fields are about. It is 0 while this node is not a member.
+	// seq is the state.ChangeSeq that the other fields are about. It is 0 while this node is not a member.
 	seq   uint64
 	phase api.DomainPhase
 	// master is the node that fences. It is chosen when all members have quorum for a change.
@@ -36,7 +36,7 @@ type changeProgress struct {
 func (ch *changeProgress) advance() {
 	if ch.ringsAgree() {
 		ch.engine.processedRing = max(ch.engine.processedRing, ch.engine.members.Ring.Seq)
-		if ch.engine.quorate() && len(ch.state.victims) == 0 {
+		if ch.engine.quorate() && len(ch.state.Victims) == 0 {
 			ch.engine.justGainedQuorum = false // A node that fails from now on gets post_fail_delay.
 		}
 	}
@@ -46,8 +46,8 @@ func (ch *changeProgress) advance() {
 		ch.fencer.dropJobs()
 		return
 	}
-	if ch.seq != ch.state.changeSeq {
-		ch.seq = ch.state.changeSeq
+	if ch.seq != ch.state.ChangeSeq {
+		ch.seq = ch.state.ChangeSeq
 		ch.phase = api.PhaseQuorum
 		ch.notQuorate = false
 		ch.blocked = false
@@ -66,7 +66,7 @@ func (ch *changeProgress) advance() {
 	}
 	if ch.master != ch.self.Node {
 		ch.fencer.dropJobs()
-		if ch.phase == api.PhaseFencing && len(ch.state.victims) > 0 {
+		if ch.phase == api.PhaseFencing && len(ch.state.Victims) > 0 {
 			ch.log(slog.LevelInfo, "fencing deferred to %s", ch.nodeName(ch.master))
 		}
 		ch.phase = api.PhaseIdle
@@ -80,7 +80,7 @@ func (ch *changeProgress) advance() {
 // fenceAsMaster has the victims fenced while this node has quorum, and completes the change after the last one.
 func (ch *changeProgress) fenceAsMaster() {
 	ch.fencer.updateJobs()
-	if len(ch.state.victims) == 0 {
+	if len(ch.state.Victims) == 0 {
 		ch.blocked, ch.phase = false, api.PhaseIdle
 		ch.sendComplete()
 		return
@@ -119,24 +119,24 @@ func (ch *changeProgress) awaitQuorum(mine *member) {
 	if ch.sent.start != ch.seq {
 		ch.sent.start = ch.seq
 		failed := 0
-		for _, x := range ch.state.victims {
-			failed += bit(x.failureID == ch.seq)
+		for _, x := range ch.state.Victims {
+			failed += bit(x.FailureID == ch.seq)
 		}
 		ch.counts = fmt.Sprintf("started %d m %d j %d r %d f %d",
-			mine.startedSeq, len(ch.state.members), bit(ch.state.joinPending), failed, failed)
+			mine.StartedSeq, len(ch.state.Members), bit(ch.state.JoinPending), failed, failed)
 		ch.log(slog.LevelDebug, "send_start %d:%d flags %d %s",
-			ch.self.Node, ch.seq, bit(!mine.established)|bit(mine.established)<<1, ch.counts)
-		ch.send(command{kind: kindStart, changeSeq: ch.seq})
+			ch.self.Node, ch.seq, bit(!mine.Established)|bit(mine.Established)<<1, ch.counts)
+		ch.send(command{Kind: kindStart, ChangeSeq: ch.seq})
 	}
 	ch.phase = api.PhaseMessages
 }
 
 // awaitMessages picks the master once all members are ready for the change. It then goes on to the phase "fencing".
 func (ch *changeProgress) awaitMessages() {
-	if slices.ContainsFunc(ch.state.members, func(m member) bool { return m.startedSeq != ch.seq }) {
+	if slices.ContainsFunc(ch.state.Members, func(m member) bool { return m.StartedSeq != ch.seq }) {
 		return
 	}
-	ch.log(slog.LevelDebug, "wait_messages cg %d got all %d", ch.seq, len(ch.state.members))
+	ch.log(slog.LevelDebug, "wait_messages cg %d got all %d", ch.seq, len(ch.state.Members))
 	master, established := ch.state.master()
 	word := "low"
 	if established {
@@ -152,6 +152,6 @@ func (ch *changeProgress) sendComplete() {
 	if ch.sent.complete != ch.seq {
 		ch.sent.complete = ch.seq
 		ch.log(slog.LevelDebug, "send_complete %d:%d flags 2 %s", ch.self.Node, ch.seq, ch.counts)
-		ch.send(command{kind: kindComplete, changeSeq: ch.seq})
+		ch.send(command{Kind: kindComplete, ChangeSeq: ch.seq})
 	}
 }

@@ -196,7 +196,7 @@ func (c *Core) decide() {
 			c.fencer.setOverride(false)
 			if c.group.usable && !c.exited && !c.sent.stale && c.state.victim(c.self.Node) == nil {
 				c.sent.stale = true
-				c.send(command{kind: kindStale})
+				c.send(command{Kind: kindStale})
 			}
 		}
 		return

@@ -177,7 +177,7 @@ func TestCore_LogOfAFailure(t *testing.T) {
 		"check_ringid done cluster 8 cpg 1:8",
 		"check_quorum done",
 		"send_start 1:3 flags 2 started 2 m 1 j 0 r 1 f 1",
-		"receive_start 1:3 len 18",
+		"receive_start 1:3 len 32",
 		"match_change 1:3 matches cg 3",
 		"wait_messages cg 3 got all 1",
 		"set_master from 1 to complete node 1",
@@ -188,9 +188,9 @@ func TestCore_LogOfAFailure(t *testing.T) {
 		"fence CNODE1 success",
 		"send_victim_done cg 3 flags 2 victim nodeid 2",
 		"send_complete 1:3 flags 2 started 2 m 1 j 0 r 1 f 1",
-		"receive_victim_done 1:3 flags 2 len 80",
+		"receive_victim_done 1:3 flags 2 len 115",
 		"receive_victim_done 1:3 remove victim 2 time 1388500764 how 1",
-		"receive_complete 1:3 len 18",
+		"receive_complete 1:3 len 32",
 	}
 	if diff := cmp.Diff(want, s.log); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
@@ -649,12 +649,12 @@ func TestCore_Versions(t *testing.T) {
 	}
 	// A replica's command: 18 bytes before its version, 16 of history, then ours.
 	const begin = 18 + 1 + 16
-	if len(sent) <= begin || sent[begin] != 3 {
-		t.Fatalf("%x is not a command of version 3", sent)
+	if len(sent) <= begin || sent[begin] != 4 {
+		t.Fatalf("%x is not a command of version 4", sent)
 	}
 	sent[begin] = 9
 	s.engine(cluster.Message{From: cluster.Member{Node: 2, Instance: 2}, Payload: sent})
-	if len(s.log) != 1 || !strings.Contains(s.log[0], "speaks version 9, this one 3 to 3") {
+	if len(s.log) != 1 || !strings.Contains(s.log[0], "speaks version 9, this one 4 to 4") {
 		t.Errorf("%q", s.log)
 	}
 	var errs []error
@@ -690,7 +690,7 @@ func TestCore_Versions(t *testing.T) {
 	}
 	// Behind the history and the members of the replica.
 	at := 1 + 8 + 4 + 16*int(snapshot[12]) + 4 + 16*2
-	if snapshot[at] != 3 {
+	if snapshot[at] != 4 {
 		t.Fatalf("%x at %d is not a state of version 3", snapshot, at)
 	}
 	snapshot[at] = 9

@@ -69,10 +69,10 @@ func TestDecisions(t *testing.T) {
 			l := newLab(t, 3)
 			story(l)
 			l.note()
-			if err := os.MkdirAll("testdata/decisions/3", 0o755); err != nil {
+			if err := os.MkdirAll("testdata/decisions/4", 0o755); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.WriteFile("testdata/decisions/3/"+name, []byte(l.record.String()), 0o644); err != nil {
+			if err := os.WriteFile("testdata/decisions/4/"+name, []byte(l.record.String()), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -99,7 +99,7 @@ func TestDecisions(t *testing.T) {
 				if at == "knows" {
 					if got := knows(core); got != what {
 						t.Fatalf("line %d: decisions changed, and the version did not: see CONTRIBUTING.md, "+
-							"\"Change what daemons tell each other\"\nwas %s\nis  %s", n, what, got)
+							"\"Change a protocol or a decision\"\nwas %s\nis  %s", n, what, got)
 					}
 					continue
 				}

@@ -7,7 +7,7 @@ import (
 
 // fenceDelay is the post_fail_delay or post_join_delay before the victims of a change are fenced.
 type fenceDelay struct {
-	// changeSeq is the change for which the delay has begun.
+	// ChangeSeq is the change for which the delay has begun.
 	changeSeq uint64
 	// setting names the delay in the log.
 	setting string
@@ -30,7 +30,7 @@ func (fc *fencer) awaitDelay() {
 	if held == 0 {
 		return
 	}
-	if d.changeSeq != fc.state.changeSeq {
+	if d.changeSeq != fc.state.ChangeSeq {
 		if fc.checkPID != 0 {
 			fc.limitCheck()
 			if fc.now.Before(d.checkUntil) {
@@ -89,10 +89,10 @@ func (fc *fencer) killCheck() {
 func (fc *fencer) beginDelay(held int) {
 	d := &fc.delay
 	*d = fenceDelay{
-		changeSeq: fc.state.changeSeq, setting: "post_fail_delay", length: fc.cfg.PostFailDelay, startedAt: fc.now,
+		changeSeq: fc.state.ChangeSeq, setting: "post_fail_delay", length: fc.cfg.PostFailDelay, startedAt: fc.now,
 		victims: held,
 	}
-	if fc.state.joinPending || fc.engine.justGainedQuorum {
+	if fc.state.JoinPending || fc.engine.justGainedQuorum {
 		d.setting, d.length = "post_join_delay", fc.cfg.PostJoinDelay
 	}
 	fc.log(slog.LevelDebug, "delay %s %d quorate_from_last_update %d",
@@ -103,7 +103,7 @@ func (fc *fencer) beginDelay(held int) {
 // waits for the longer of the two configured delays, because the other side may have chosen that one.
 func (fc *fencer) releaseTimes(j *job, end time.Time) (base, grace time.Time) {
 	v := fc.state.victim(j.node)
-	if fc.cfg.Race != RaceNone && !v.raceSettled {
+	if fc.cfg.Race != RaceNone && !v.RaceSettled {
 		end = later(end, fc.delay.startedAt.Add(max(fc.cfg.PostJoinDelay, fc.cfg.PostFailDelay)))
 	}
 	grace = later(end, j.seenAt.Add(processGrace))
@@ -130,7 +130,7 @@ func (fc *fencer) awaitRelease(j *job) (base time.Time, over bool) {
 		return base, false
 	}
 	if !j.running && fc.disarmed() {
-		fc.wakeAt(fc.state.disarm.Until)
+		fc.wakeAt(fc.state.Disarm.Until)
 		return base, false
 	}
 	return base, true

@@ -20,12 +20,12 @@ type disarmer struct {
 // Of those that the nodes bring along, the newest one counts.
 type DisarmDecision struct {
 	// Until is when fencing begins again. It is zero if the decision was to arm.
-	Until time.Time `json:"until,omitzero"`
+	Until time.Time `json:"until,omitzero" cbor:"1,keyasint,omitzero"`
 	// By says who has decided, and why.
-	By string `json:"by"`
+	By string `json:"by" cbor:"2,keyasint,omitempty"`
 	// At is when it was decided. It is later than At of the decision before, whatever the clocks say, and zero only
 	// if nothing was ever decided.
-	At time.Time `json:"at"`
+	At time.Time `json:"at" cbor:"3,keyasint,omitzero"`
 }
 
 // SavedDecision is the content of api.DisarmFile. It counts in its own cluster only.
@@ -41,7 +41,7 @@ func (DisarmDecision) action() {}
 // one that is newer than theirs. That goes out before the join, so that this node never
 // acts without it.
 func (ds *disarmer) shareDecision() {
-	switch agreed := ds.state.disarm; {
+	switch agreed := ds.state.Disarm; {
 	case agreed.At.After(ds.savedDecision.At):
 		ds.savedDecision = agreed
 		ds.do(agreed)
@@ -52,8 +52,8 @@ func (ds *disarmer) shareDecision() {
 				ds.savedDecision.Until.Format(time.RFC3339), ds.savedDecision.By)
 		}
 		ds.send(command{
-			kind: kindSavedDisarm, disarmUntil: ds.savedDecision.Until, disarmedBy: ds.savedDecision.By,
-			decidedAt: ds.savedDecision.At,
+			Kind: kindSavedDisarm, DisarmUntil: ds.savedDecision.Until, DisarmedBy: ds.savedDecision.By,
+			DecidedAt: ds.savedDecision.At,
 		})
 	}
 }
@@ -61,12 +61,12 @@ func (ds *disarmer) shareDecision() {
 // sendDisarm sends an administrator's new decision to the group, unless CheckDisarm refuses it.
 func (ds *disarmer) sendDisarm(ev Disarm) {
 	if ds.CheckDisarm() == nil {
-		ds.send(command{kind: kindDisarm, disarmUntil: ev.Until, disarmedBy: ev.By})
+		ds.send(command{Kind: kindDisarm, DisarmUntil: ev.Until, DisarmedBy: ev.By})
 	}
 }
 
 // disarmed reports whether an administrator has suspended fencing.
-func (lk *link) disarmed() bool { return lk.now.Before(lk.state.disarm.Until) }
+func (lk *link) disarmed() bool { return lk.now.Before(lk.state.Disarm.Until) }
 
 // CheckDisarm returns why the event Disarm would be ignored now, or nil.
 func (lk *link) CheckDisarm() error {

@@ -21,7 +21,7 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 	cmd, err := decodeCommand(b)
 	switch {
 	case bytes.Equal(b, greeting(c.group.agreed.Version)):
-		cmd = command{kind: kindNewDaemon}
+		cmd = command{Kind: kindNewDaemon}
 	case errors.Is(err, ErrVersion):
 		if !slices.Contains(c.group.otherVersion, from) { // The log says it once.
 			sameNode := func(m cluster.Member) bool { return m.Node == from.Node }
@@ -37,23 +37,23 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 	if from == c.self && cmd.isEcho() {
 		c.early.echoReturned()
 	}
-	if from == c.self && (cmd.kind == kindLoginTurn || cmd.kind == kindLoginVerdict) {
+	if from == c.self && (cmd.Kind == kindLoginTurn || cmd.Kind == kindLoginVerdict) {
 		c.sent.logins = max(c.sent.logins-1, 0)
 	}
-	if cmd.kind == kindProof && !cmd.fromDisk {
-		c.prover.proofReceived(from, cmd.proof)
+	if cmd.Kind == kindProof && !cmd.FromDisk {
+		c.prover.proofReceived(from, cmd.Proof)
 	}
 	c.revision++
-	wasVictim := c.state.victim(cmd.node) != nil
+	wasVictim := c.state.victim(cmd.Node) != nil
 	c.logged.logReceived(from, cmd, len(b))
 	noted := len(c.state.transitions)
 	c.state.apply(from, c.replica.View(), cmd)
-	c.reportCommand(c.state.transitions[noted:], cmd.sentAt)
-	if cmd.kind == kindFenceIssued {
-		c.fencer.issuedReturned(cmd.node)
+	c.reportCommand(c.state.transitions[noted:], cmd.SentAt)
+	if cmd.Kind == kindFenceIssued {
+		c.fencer.issuedReturned(cmd.Node)
 	}
-	c.logged.logApplied(from, cmd, wasVictim && c.state.victim(cmd.node) == nil)
-	if mine := c.localMember(); mine != nil && mine.established {
+	c.logged.logApplied(from, cmd, wasVictim && c.state.victim(cmd.Node) == nil)
+	if mine := c.localMember(); mine != nil && mine.Established {
 		c.group.reliedOn = true
 	}
 }
@@ -155,9 +155,9 @@ func (m *stateMachine) Dropped(b []byte) {
 	c := (*Core)(m)
 	c.sent = inFlight{}
 	c.fencer.sendAgain()
-	if cmd, err := decodeCommand(b); err == nil && (cmd.kind == kindOverride || cmd.kind == kindExternal) {
+	if cmd, err := decodeCommand(b); err == nil && (cmd.Kind == kindOverride || cmd.Kind == kindExternal) {
 		c.log(slog.LevelWarn, "the report about %s was lost during a membership change: repeat the command",
-			c.nodeName(cmd.node))
+			c.nodeName(cmd.Node))
 	}
 }
 
@@ -170,7 +170,7 @@ func (m *stateMachine) Fresh() bool { return !m.group.reliedOn }
 func (m *stateMachine) Committed(against cluster.View) bool {
 	return m.cfg.TwoNode && slices.ContainsFunc(against.Members, func(x cluster.Member) bool {
 		v := m.state.victim(x.Node)
-		return v != nil && v.fenceIssued && x.Node != m.self.Node
+		return v != nil && v.FenceIssued && x.Node != m.self.Node
 	})
 }
 

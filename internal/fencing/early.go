@@ -144,7 +144,7 @@ func (ef *earlyFencer) suspect(id cluster.NodeID) *suspect {
 // mayActEarly reports whether this node may use reports: it is an established member of an armed, quorate domain.
 func (ef *earlyFencer) mayActEarly() bool {
 	mine := ef.localMember()
-	return ef.cfg.Events && ef.ready() && mine != nil && mine.established && ef.ringsAgree() &&
+	return ef.cfg.Events && ef.ready() && mine != nil && mine.Established && ef.ringsAgree() &&
 		ef.engine.quorate() && !ef.disarmed()
 }
 
@@ -243,11 +243,11 @@ func (ef *earlyFencer) forgetAnswers(s *suspect) {
 // wire: it is a kindRaceAck of race version 0, which changes nothing in the state.
 func (ef *earlyFencer) sendEcho() {
 	ef.echoesSent++
-	ef.send(command{kind: kindRaceAck})
+	ef.send(command{Kind: kindRaceAck})
 }
 
 // isEcho reports whether sendEcho has made the command.
-func (c command) isEcho() bool { return c.kind == kindRaceAck && c.raceVersion == 0 }
+func (c command) isEcho() bool { return c.Kind == kindRaceAck && c.RaceVersion == 0 }
 
 // echoReturned notes that an echo of this node has come back.
 func (ef *earlyFencer) echoReturned() { ef.echoesReturned = min(ef.echoesReturned+1, ef.echoesSent) }
@@ -393,10 +393,10 @@ func (ef *earlyFencer) actOnReport(s *suspect) {
 
 // isEarlyMaster reports whether this node would be the master without the suspects.
 func (ef *earlyFencer) isEarlyMaster() bool {
-	i := slices.IndexFunc(ef.state.members, func(m member) bool {
-		return m.established && ef.suspect(m.node) == nil
+	i := slices.IndexFunc(ef.state.Members, func(m member) bool {
+		return m.Established && ef.suspect(m.Node) == nil
 	})
-	return i >= 0 && ef.state.members[i].node == ef.self.Node
+	return i >= 0 && ef.state.Members[i].Node == ef.self.Node
 }
 
 // startEarlyRun asks the daemon for the status of a suspect, or to switch it off, and returns the Run.

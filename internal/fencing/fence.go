@@ -103,7 +103,7 @@ func (fc *fencer) dropFinishedJobs() {
 	for _, j := range fc.jobs {
 		v := fc.state.victim(j.node)
 		switch {
-		case v != nil && v.failureID == j.failureID:
+		case v != nil && v.FailureID == j.failureID:
 			remaining = append(remaining, j)
 		case j.running:
 			fc.detachOrCancel(j)
@@ -117,7 +117,7 @@ func (fc *fencer) dropFinishedJobs() {
 // detachOrCancel deals with the running agent of a victim that has ended: see fencer.detached.
 func (fc *fencer) detachOrCancel(j *job) {
 	r := fc.findRecord(j.node)
-	if !j.statusOnly && r != nil && r.how == api.HowMember {
+	if !j.statusOnly && r != nil && r.How == api.HowMember {
 		fc.detached = append(fc.detached, j)
 	} else {
 		fc.do(Cancel{j.run})
@@ -127,11 +127,11 @@ func (fc *fencer) detachOrCancel(j *job) {
 // updateJobs keeps one job for each victim.
 func (fc *fencer) updateJobs() {
 	fc.dropFinishedJobs()
-	for i := range fc.state.victims {
-		v := &fc.state.victims[i]
-		if fc.job(v.node) == nil {
-			j := &job{failureID: v.failureID, node: v.node, seenAt: fc.now, statusOnly: fc.joiner.neverSeen(v)}
-			if v.fenceIssued { // The previous master has started an agent.
+	for i := range fc.state.Victims {
+		v := &fc.state.Victims[i]
+		if fc.job(v.Node) == nil {
+			j := &job{failureID: v.FailureID, node: v.Node, seenAt: fc.now, statusOnly: fc.joiner.neverSeen(v)}
+			if v.FenceIssued { // The previous master has started an agent.
 				j.mayHitUntil = fc.now.Add(lateOffLimit)
 			}
 			fc.jobs = append(fc.jobs, j)
@@ -175,9 +175,9 @@ func (fc *fencer) advanceJob(j *job) {
 	if j.success != nil {
 		if !j.sentDone {
 			j.sentDone = true
-			fc.log(slog.LevelDebug, "send_victim_done cg %d flags 2 victim nodeid %d", fc.state.changeSeq, j.node)
+			fc.log(slog.LevelDebug, "send_victim_done cg %d flags 2 victim nodeid %d", fc.state.ChangeSeq, j.node)
 			fc.send(command{
-				kind: kindVictimDone, node: j.node, failureID: j.failureID, how: j.success.How, op: *j.success,
+				Kind: kindVictimDone, Node: j.node, FailureID: j.failureID, How: j.success.How, Op: *j.success,
 			})
 		}
 		return
@@ -200,12 +200,12 @@ func (fc *fencer) advanceJob(j *job) {
 	}
 	fc.killEngine(v)
 	if j.running {
-		if !v.fenceIssued {
+		if !v.FenceIssued {
 			fc.sendFenceIssued(j, true)
 		}
 		return
 	}
-	if v.fenceIssued && fc.hasRestarted(v) {
+	if v.FenceIssued && fc.hasRestarted(v) {
 		// The node is back with a new daemon. Either it is switched off in a moment, or the
 		// attempts have failed and it is left alone.
 		if fc.now.Before(j.mayHitUntil) {
@@ -244,7 +244,7 @@ func (fc *fencer) beginAttempt(j *job, v *victim) {
 		j.logAgainAt = fc.now.Add(retryLogEvery)
 	}
 	fc.do(Fence{Run: j.run, Node: j.node, Name: name, Attempt: j.attempt})
-	if !v.fenceIssued {
+	if !v.FenceIssued {
 		fc.sendFenceIssued(j, true)
 	}
 }
@@ -268,7 +268,7 @@ func (fc *fencer) attemptEnded(ev FenceEnded) {
 		Node: j.node, Name: name, Master: fc.self.Node, OK: ev.Result.OK, Start: j.startedAt, End: fc.now, Attempts: 1,
 	}
 	if v := fc.state.victim(j.node); v != nil {
-		op.Reason = v.reason
+		op.Reason = v.Reason
 	}
 	var lines strings.Builder
 	for _, e := range ev.Result.Entries {
@@ -303,7 +303,7 @@ func (fc *fencer) attemptEnded(ev FenceEnded) {
 	j.retryAt = fc.now.Add(pause)
 	fc.log(slog.LevelDebug, "fence %s attempt %d failed, next in %s", name, j.attempt, pause)
 	if fc.ready() {
-		fc.send(command{kind: kindAttemptFailed, op: op})
+		fc.send(command{Kind: kindAttemptFailed, Op: op})
 	}
 }
 
@@ -320,27 +320,27 @@ func (fc *fencer) retryPause(attempt int) time.Duration {
 func (fc *fencer) sendFenceIssued(j *job, issued bool) {
 	if !j.sentIssued {
 		j.sentIssued = true
-		fc.send(command{kind: kindFenceIssued, node: j.node, failureID: j.failureID, issued: issued})
+		fc.send(command{Kind: kindFenceIssued, Node: j.node, FailureID: j.failureID, Issued: issued})
 	}
 }
 
 // killEngine ends corosync on a victim that is still a member of the cluster, because only its fence daemon has failed
 // or because it came back without a restart. That makes its other daemons stop. It does not replace fencing.
 func (fc *fencer) killEngine(v *victim) {
-	stale := fc.replica.View().Has(cluster.Member{Node: v.node, Instance: v.instance})
-	k := killedEngine{v.node, fc.engine.members.Ring.Seq}
-	mustEnd := v.reason == api.ReasonProcess || stale
+	stale := fc.replica.View().Has(cluster.Member{Node: v.Node, Instance: v.Instance})
+	k := killedEngine{v.Node, fc.engine.members.Ring.Seq}
+	mustEnd := v.Reason == api.ReasonProcess || stale
 	alreadyKilled := slices.Contains(fc.killed, k)
-	if !mustEnd || !fc.engine.has(v.node) || alreadyKilled {
+	if !mustEnd || !fc.engine.has(v.Node) || alreadyKilled {
 		return
 	}
-	fc.killed = append(slices.DeleteFunc(fc.killed, func(o killedEngine) bool { return o.node == v.node }), k)
-	fc.log(slog.LevelInfo, "telling cman to remove nodeid %d from cluster", v.node)
-	reason := v.reason.String()
+	fc.killed = append(slices.DeleteFunc(fc.killed, func(o killedEngine) bool { return o.node == v.Node }), k)
+	fc.log(slog.LevelInfo, "telling cman to remove nodeid %d from cluster", v.Node)
+	reason := v.Reason.String()
 	if stale {
 		reason = "came back without a restart"
 	}
-	fc.do(Kill{v.node, reason})
+	fc.do(Kill{v.Node, reason})
 }
 
 // dropJobs cancels all work of the master, because this node is no longer the master or no longer knows the state.

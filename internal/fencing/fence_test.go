@@ -59,9 +59,9 @@ func TestChange_LostMessagesAreSentAgain(t *testing.T) {
 	r.still = true
 	r.after(time.Second, "1: fence 3")
 	r.wantQueue(1) // the others must hear at once that it is being fenced
-	r.core(1).state.disarm.Until = r.now.Add(time.Hour)
+	r.core(1).state.Disarm.Until = r.now.Add(time.Hour)
 	r.drop()
-	if !r.core(2).state.victim(3).fenceIssued {
+	if !r.core(2).state.victim(3).FenceIssued {
 		t.Error("the others do not know that it is being fenced")
 	}
 	r.still = true
@@ -278,7 +278,7 @@ func TestRace_InputIsSentOnce(t *testing.T) {
 	r.wantQueue(1)
 	r.resume()
 	r.tell(2, Join{})
-	if r.core(1).state.member(2).weight != 6 {
+	if r.core(1).state.member(2).Weight != 6 {
 		t.Error("a node that joins again has lost its weight")
 	}
 }
@@ -291,7 +291,7 @@ func TestRace_NoneAgainstADaemon(t *testing.T) {
 	r.wait(8 * time.Second)
 	r.end("2: fence 1", false)
 	r.after(defaultOverrideTime, "2: fence 1")
-	if n := r.cfg.rank(&victim{reason: api.ReasonProcess}) + (&Config{}).rank(&victim{}); n != 0 {
+	if n := r.cfg.rank(&victim{Reason: api.ReasonProcess}) + (&Config{}).rank(&victim{}); n != 0 {
 		t.Errorf("without a race the rank is %d", n)
 	}
 }
@@ -338,7 +338,7 @@ func TestFence_Override(t *testing.T) {
 	r = fencing3(t)
 	r.still = true
 	r.tell(2, Ack{Name: "n3"})
-	r.core(1).state.victim(3).failureID++
+	r.core(1).state.victim(3).FailureID++
 	r.resume()
 	r.want("1: cancel fence 3", "1: fence 3")
 	r.wantLog(0, "1: fence n3 overridden")
@@ -494,7 +494,7 @@ func TestManual_OnlyInTheDomain(t *testing.T) {
 		"it has left": func(r *rig) { r.tell(2, Leave{}) },
 		"it is stale": func(r *rig) { r.core(2).group.stale, r.core(2).sent.stale = true, true },
 		"its last daemon is still in": func(r *rig) {
-			r.core(2).state.member(2).instance++
+			r.core(2).state.member(2).Instance++
 			r.core(2).joiner.joinWanted = false
 		},
 	} {
@@ -564,7 +564,7 @@ func TestStatus_NodesOutsideTheConfiguration(t *testing.T) {
 	r.boot(1, 2, 3, 4, 5)
 	r.tell(5, Leave{})
 	r.fail(2)
-	r.core(1).state.records = r.core(1).state.records[4:5]
+	r.core(1).state.Records = r.core(1).state.Records[4:5]
 	r.tell(1, Reconfigured{Config{Nodes: r.cfg.Nodes[:1]}})
 	var names []string
 	for _, n := range r.core(1).Nodes() {
@@ -587,7 +587,7 @@ func TestStatus_OffAsOfWhichRing(t *testing.T) {
 		want      uint64
 	}{{4, 12, true, 7}, {4, 12, false, 7}, {4, 4, true, 4}, {8, 12, true, 7}, {8, 12, false, 12}, {12, 12, true, 12}} {
 		c := New(Config{}, cluster.Member{Node: 1})
-		c.group.usable, c.state.records = true, []nodeRecord{{node: 3, departure: departureOff, offRing: tc.off}}
+		c.group.usable, c.state.Records = true, []nodeRecord{{Node: 3, Departure: departureOff, OffRing: tc.off}}
 		c.membersChanged(cluster.Membership{Ring: cluster.RingID{Seq: 8}, Members: []cluster.NodeID{1, 3}})
 		if !tc.here {
 			c.membersChanged(cluster.Membership{Ring: cluster.RingID{Seq: 12}, Members: []cluster.NodeID{1}})

@@ -4,19 +4,22 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/util/fieldtest"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
-// TestCommand_AllFields fails if no kind of command carries a field.
+// TestWire_Keys checks the tag of every field that travels, and pins the keys. A key of a released version keeps its
+// meaning, and a later field needs the tag "since".
+func TestWire_Keys(t *testing.T) {
+	t.Parallel()
+	goldentest.Compare(t, "testdata/keys.golden", fieldtest.Keys(t, command{}, state{}))
+}
+
+// TestCommand_AllFields fails if a field of a command does not arrive.
 func TestCommand_AllFields(t *testing.T) {
 	t.Parallel()
-	var kinds []any
-	for k := kindNewDaemon; k <= kindProof; k++ {
-		kinds = append(kinds, k)
-	}
 	fieldtest.Check(t, fieldtest.Codec[command]{
 		RoundTrip: func(c command) (command, error) { return decodeCommand(c.encode()) },
 		Local:     []string{"command.version"}, // It chooses the format, and 0 stands for the newest.
-		Variants:  kinds,
 	})
 }
 

@@ -72,7 +72,7 @@ type inFlight struct {
 
 // send sends a command to the group, with the time and the agreed version.
 func (lk *link) send(cmd command) {
-	cmd.sentAt, cmd.version = lk.now, lk.state.version
+	cmd.SentAt, cmd.version = lk.now, lk.state.version
 	lk.do(Send{lk.replica.Command(cmd.encode())})
 }
 
@@ -96,7 +96,7 @@ func (lk *link) ready() bool { return lk.group.usable && !lk.group.stale && !lk.
 
 // localMember returns this daemon's record in the domain, or nil if it is not a member.
 func (lk *link) localMember() *member {
-	if m := lk.state.member(lk.self.Node); m != nil && m.instance == lk.self.Instance {
+	if m := lk.state.member(lk.self.Node); m != nil && m.Instance == lk.self.Instance {
 		return m
 	}
 	return nil
@@ -109,8 +109,8 @@ func (lk *link) nodeName(id cluster.NodeID) string {
 			return n.Name
 		}
 	}
-	if v := lk.state.victim(id); v != nil && v.name != "" {
-		return v.name
+	if v := lk.state.victim(id); v != nil && v.Name != "" {
+		return v.Name
 	}
 	return fmt.Sprintf("node%d", id)
 }
@@ -118,9 +118,9 @@ func (lk *link) nodeName(id cluster.NodeID) string {
 // findRecord returns the record of a node, or nil. Unlike state.record, it does not create one, which would make this
 // node's state differ from the others.
 func (lk *link) findRecord(id cluster.NodeID) *nodeRecord {
-	for i := range lk.state.records {
-		if lk.state.records[i].node == id {
-			return &lk.state.records[i]
+	for i := range lk.state.Records {
+		if lk.state.Records[i].Node == id {
+			return &lk.state.Records[i]
 		}
 	}
 	return nil
@@ -130,13 +130,13 @@ func (lk *link) findRecord(id cluster.NodeID) *nodeRecord {
 // and no agent has begun. That includes a node that rebooted within the token timeout, which leaves and joins in one
 // membership.
 func (lk *link) mayBeRestarting(v *victim) bool {
-	return lk.engine.has(v.node) && !v.fenceIssued &&
-		!lk.replica.View().Has(cluster.Member{Node: v.node, Instance: v.instance})
+	return lk.engine.has(v.Node) && !v.FenceIssued &&
+		!lk.replica.View().Has(cluster.Member{Node: v.Node, Instance: v.Instance})
 }
 
 // hasRestarted reports whether the node of a victim is in the group with a new daemon.
 func (lk *link) hasRestarted(v *victim) bool {
 	return slices.ContainsFunc(lk.replica.View().Members, func(m cluster.Member) bool {
-		return m.Node == v.node && m.Instance != v.instance
+		return m.Node == v.Node && m.Instance != v.Instance
 	})
 }

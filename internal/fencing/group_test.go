@@ -13,9 +13,9 @@ func TestReplica_UnreadableMessages(t *testing.T) {
 	r := newRig(t, 3)
 	for _, from := range []cluster.NodeID{2, 3, 2, 3} {
 		(*stateMachine)(r.core(1)).
-			Apply(r.core(from).self, append([]byte{version + 1}, command{kind: kindLeave}.encode()[1:]...))
+			Apply(r.core(from).self, append([]byte{version + 1}, command{Kind: kindLeave}.encode()[1:]...))
 	}
-	(*stateMachine)(r.core(1)).Apply(r.core(2).self, append(command{kind: kindLeave}.encode(), 0))
+	(*stateMachine)(r.core(1)).Apply(r.core(2).self, append(command{Kind: kindLeave}.encode(), 0))
 	r.tell(1, Tick{})
 	r.wantLog(2, "install the same haobox version everywhere")
 	r.wantLog(1, "message of node 2 ignored")
@@ -53,9 +53,9 @@ func TestReplica_Restore(t *testing.T) {
 	}{{true, true, false, true, 0}, {false, true, false, false, 0}, {true, false, false, false, 0},
 		{true, true, true, false, 1}, {false, true, true, false, 0}, {true, false, true, false, 0}} {
 		r := fencing3(t)
-		c, other := r.core(1), &state{victims: []victim{{node: 1, reason: api.ReasonNode}}}
+		c, other := r.core(1), &state{Victims: []victim{{Node: 1, Reason: api.ReasonNode}}}
 		if tc.disarmed {
-			other.disarm.Until = r.now.Add(time.Hour)
+			other.Disarm.Until = r.now.Add(time.Hour)
 		}
 		revision, transfers := c.Revision(), c.Transfers()
 		c.group.reliedOn, r.still = tc.stateful, true
@@ -96,9 +96,9 @@ func TestReplica_StaleStranger(t *testing.T) {
 func TestReplica_DifferenceIsRepaired(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3)
-	r.core(3).state.record(2).departure = departureOff
+	r.core(3).state.record(2).Departure = departureOff
 	r.wait(compareEvery)
-	if c := r.core(3); c.Repairs() != 1 || c.findRecord(2).departure != departureUnknown {
+	if c := r.core(3); c.Repairs() != 1 || c.findRecord(2).Departure != departureUnknown {
 		t.Errorf("%d differences; %+v", c.Repairs(), c.findRecord(2))
 	}
 }
@@ -122,7 +122,7 @@ func TestReplica_WhatIsAnEcho(t *testing.T) {
 func TestReplica_RepairBringsAVictim(t *testing.T) {
 	t.Parallel()
 	r := fencing3(t)
-	r.core(1).state.victims = nil
+	r.core(1).state.Victims = nil
 	r.tell(1, Tick{})
 	r.want("1: cancel fence 3")
 	(*stateMachine)(r.core(1)).Restore(r.core(2).state.encode(), false)
@@ -139,7 +139,7 @@ func TestReplica_Committed(t *testing.T) {
 		want   bool
 	}{{2, 2, true}, {2, 1, false}, {3, 2, false}} {
 		c := newRig(t, tc.nodes).core(1)
-		c.state.victims = []victim{{node: tc.victim, fenceIssued: true}}
+		c.state.Victims = []victim{{Node: tc.victim, FenceIssued: true}}
 		if got := (*stateMachine)(c).Committed(c.replica.View()); got != tc.want {
 			t.Errorf("%+v: committed is %v", tc, got)
 		}

@@ -38,7 +38,7 @@ func (m *stateMachine) Refused() []byte {
 // refuseDaemon takes note of a daemon that cannot join. Like any new daemon, it ends its node's time as a victim.
 func (s *state) refuseDaemon(daemon cluster.Member) {
 	if s.admitDaemon(daemon, time.Time{}) {
-		s.record(daemon.Node).departure = departureRefused
+		s.record(daemon.Node).Departure = departureRefused
 	}
 }
 
@@ -51,9 +51,9 @@ func (rr *reporter) Incompatible() (names []string) {
 	if rr.group.refused {
 		return []string{rr.nodeName(rr.self.Node)}
 	}
-	for _, r := range rr.state.records {
-		if r.departure == departureRefused && rr.engine.has(r.node) {
-			names = append(names, rr.nodeName(r.node))
+	for _, r := range rr.state.Records {
+		if r.Departure == departureRefused && rr.engine.has(r.Node) {
+			names = append(names, rr.nodeName(r.Node))
 		}
 	}
 	return names

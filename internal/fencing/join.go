@@ -84,9 +84,9 @@ func (jn *joiner) advance() {
 	if jn.leaveWanted && !jn.sent.leave && jn.leaveAwaits == 0 {
 		jn.sent.leave = true
 		if jn.leave.Busy {
-			jn.send(command{kind: kindLeaveBusy})
+			jn.send(command{Kind: kindLeaveBusy})
 		} else {
-			jn.send(command{kind: kindLeave})
+			jn.send(command{Kind: kindLeave})
 		}
 	}
 	jn.race.share(mine)
@@ -94,7 +94,7 @@ func (jn *joiner) advance() {
 
 // awaitRestart sets leaveAwaits.
 func (jn *joiner) awaitRestart() {
-	i := slices.IndexFunc(jn.state.victims, func(v victim) bool { return jn.mayBeRestarting(&v) })
+	i := slices.IndexFunc(jn.state.Victims, func(v victim) bool { return jn.mayBeRestarting(&v) })
 	if i < 0 {
 		jn.restartSeenAt, jn.leaveAwaits = time.Time{}, 0
 		return
@@ -102,7 +102,7 @@ func (jn *joiner) awaitRestart() {
 	if jn.restartSeenAt.IsZero() {
 		jn.restartSeenAt = jn.now
 	}
-	node, end := jn.state.victims[i].node, jn.restartSeenAt.Add(LeaveDelayLimit)
+	node, end := jn.state.Victims[i].Node, jn.restartSeenAt.Add(LeaveDelayLimit)
 	if !jn.leave.Stopping || !jn.now.Before(end) {
 		jn.leaveAwaits = 0
 		return
@@ -119,7 +119,7 @@ func (jn *joiner) awaitRestart() {
 func (jn *joiner) askToJoin() {
 	if !jn.sent.newDaemon {
 		jn.sent.newDaemon = true
-		jn.send(command{kind: kindNewDaemon})
+		jn.send(command{Kind: kindNewDaemon})
 	}
 	if !jn.joinWanted || jn.sent.join || len(jn.engine.members.Members) == 0 {
 		return
@@ -129,7 +129,7 @@ func (jn *joiner) askToJoin() {
 		return
 	}
 	jn.sent.join = true
-	jn.send(command{kind: kindJoin, startupVictims: jn.startupVictims()})
+	jn.send(command{Kind: kindJoin, StartupVictims: jn.startupVictims()})
 }
 
 // beginUnfencing begins an attempt if one is due.
@@ -189,9 +189,9 @@ func unfenceFault(r Result) string {
 // to fence it, that ends once the last attempt can no longer switch it off.
 func (jn *joiner) isBeingFenced() bool {
 	x := jn.state.victim(jn.self.Node)
-	if x == nil || !x.fenceIssued || len(jn.state.members) > 0 {
+	if x == nil || !x.FenceIssued || len(jn.state.Members) > 0 {
 		jn.orphanedAt = time.Time{}
-		return x != nil && x.fenceIssued
+		return x != nil && x.FenceIssued
 	}
 	if jn.orphanedAt.IsZero() {
 		jn.orphanedAt = jn.now
@@ -204,7 +204,7 @@ func (jn *joiner) isBeingFenced() bool {
 	return true
 }
 
-// startupVictims returns the nodes that become victims if the domain begins with this node.
+// StartupVictims returns the nodes that become victims if the domain begins with this node.
 func (jn *joiner) startupVictims() (out []namedNode) {
 	if jn.cfg.CleanStart {
 		return nil
@@ -220,5 +220,5 @@ func (jn *joiner) startupVictims() (out []namedNode) {
 // neverSeen reports whether a victim was never seen, neither by this daemon nor by the one
 // before it.
 func (jn *joiner) neverSeen(v *victim) bool {
-	return v.reason == api.ReasonStartup && !slices.Contains(jn.previousDomain, v.node)
+	return v.Reason == api.ReasonStartup && !slices.Contains(jn.previousDomain, v.Node)
 }

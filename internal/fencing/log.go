@@ -32,21 +32,21 @@ func (dl *domainLog) logTransitions() {
 		switch n.kind {
 		case memberJoined:
 			joined++
-			dl.log(slog.LevelDebug, "add_change cg %d joined nodeid %d", dl.state.changeSeq, n.node)
+			dl.log(slog.LevelDebug, "add_change cg %d joined nodeid %d", dl.state.ChangeSeq, n.node)
 		case memberLeft:
 			removed++
-			dl.log(slog.LevelDebug, "add_change cg %d remove nodeid %d reason 2", dl.state.changeSeq, n.node)
+			dl.log(slog.LevelDebug, "add_change cg %d remove nodeid %d reason 2", dl.state.ChangeSeq, n.node)
 		case nodeFailed:
 			removed, failed = removed+1, failed+1
-			dl.log(slog.LevelDebug, "add_change cg %d remove nodeid %d reason 3", dl.state.changeSeq, n.node)
+			dl.log(slog.LevelDebug, "add_change cg %d remove nodeid %d reason 3", dl.state.ChangeSeq, n.node)
 		case daemonFailed:
 			removed, failed = removed+1, failed+1
-			dl.log(slog.LevelDebug, "add_change cg %d remove nodeid %d reason 5", dl.state.changeSeq, n.node)
+			dl.log(slog.LevelDebug, "add_change cg %d remove nodeid %d reason 5", dl.state.ChangeSeq, n.node)
 		}
 	}
 	if joined+removed > 0 {
 		dl.log(slog.LevelDebug, "add_change cg %d m %d j %d r %d f %d",
-			dl.state.changeSeq, len(dl.state.members), joined, removed, failed)
+			dl.state.ChangeSeq, len(dl.state.Members), joined, removed, failed)
 	}
 	for _, n := range dl.state.transitions {
 		switch n.kind {
@@ -69,7 +69,7 @@ func (dl *domainLog) logTransitions() {
 // logDomain logs a change of the domain as the original does, which has a
 // group of its own for it. Nodes outside hear nothing of that group.
 func (dl *domainLog) logDomain() {
-	now := memberIDs(dl.state.members)
+	now := memberIDs(dl.state.Members)
 	before := dl.domain
 	if slices.Equal(now, before) {
 		return
@@ -104,31 +104,31 @@ func (dl *domainLog) logRing() {
 
 // logReceived logs a command of size bytes before it is applied.
 func (dl *domainLog) logReceived(from cluster.Member, cmd command, size int) {
-	switch cmd.kind {
+	switch cmd.Kind {
 	case kindStart:
-		dl.log(slog.LevelDebug, "receive_start %d:%d len %d", from.Node, cmd.changeSeq, size)
-		if cmd.changeSeq == dl.state.changeSeq {
-			dl.log(slog.LevelDebug, "match_change %d:%d matches cg %d", from.Node, cmd.changeSeq, dl.state.changeSeq)
+		dl.log(slog.LevelDebug, "receive_start %d:%d len %d", from.Node, cmd.ChangeSeq, size)
+		if cmd.ChangeSeq == dl.state.ChangeSeq {
+			dl.log(slog.LevelDebug, "match_change %d:%d matches cg %d", from.Node, cmd.ChangeSeq, dl.state.ChangeSeq)
 		}
 	case kindComplete:
-		dl.log(slog.LevelDebug, "receive_complete %d:%d len %d", from.Node, cmd.changeSeq, size)
+		dl.log(slog.LevelDebug, "receive_complete %d:%d len %d", from.Node, cmd.ChangeSeq, size)
 	case kindVictimDone:
-		dl.log(slog.LevelDebug, "receive_victim_done %d:%d flags 2 len %d", from.Node, dl.state.changeSeq, size)
+		dl.log(slog.LevelDebug, "receive_victim_done %d:%d flags 2 len %d", from.Node, dl.state.ChangeSeq, size)
 	}
 }
 
 // logApplied logs the effect of a command. released says that it removed a victim.
 func (dl *domainLog) logApplied(from cluster.Member, cmd command, released bool) {
 	switch {
-	case cmd.kind == kindVictimDone && released:
+	case cmd.Kind == kindVictimDone && released:
 		dl.log(slog.LevelDebug, "receive_victim_done %d:%d remove victim %d time %d how %d",
-			from.Node, dl.state.changeSeq, cmd.node, cmd.op.End.Unix(), cmd.how)
-	case cmd.kind == kindOverride && released:
-		dl.log(slog.LevelWarn, "fence %s overridden by administrator intervention", dl.nodeName(cmd.node))
-	case cmd.kind == kindDisarm && dl.disarmed():
+			from.Node, dl.state.ChangeSeq, cmd.Node, cmd.Op.End.Unix(), cmd.How)
+	case cmd.Kind == kindOverride && released:
+		dl.log(slog.LevelWarn, "fence %s overridden by administrator intervention", dl.nodeName(cmd.Node))
+	case cmd.Kind == kindDisarm && dl.disarmed():
 		dl.log(slog.LevelWarn, "disarmed until %s: nobody is fenced (%s)",
-			cmd.disarmUntil.Format(time.RFC3339), cmd.disarmedBy)
-	case cmd.kind == kindDisarm:
+			cmd.DisarmUntil.Format(time.RFC3339), cmd.DisarmedBy)
+	case cmd.Kind == kindDisarm:
 		dl.log(slog.LevelInfo, "armed: failed nodes are fenced")
 	}
 }

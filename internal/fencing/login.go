@@ -56,37 +56,37 @@ func (MayLogin) action()  {}
 
 // refusal is the replicated record of a password whose last login was refused. An accepted login removes it.
 type refusal struct {
-	// passwordID is Login.PasswordID. It is unique among the refusals.
-	passwordID string
-	// count is the number of refusals in a row. It is at least 1 and at most maxRefusals.
-	count uint8
-	// configVersion is the highest config_version with which the password was refused. A routine login sends the
+	// PasswordID is Login.PasswordID. It is unique among the refusals.
+	PasswordID string `cbor:"1,keyasint,omitempty"`
+	// Count is the number of refusals in a row. It is at least 1 and at most maxRefusals.
+	Count uint8 `cbor:"2,keyasint,omitempty"`
+	// ConfigVersion is the highest config_version with which the password was refused. A routine login sends the
 	// password again only with a higher one.
-	configVersion uint64
+	ConfigVersion uint64 `cbor:"3,keyasint,omitempty"`
 }
 
 // refusals is a list with the most recently refused password last.
 type refusals []refusal
 
 func (all refusals) find(password string) refusal {
-	if i := slices.IndexFunc(all, func(r refusal) bool { return r.passwordID == password }); i >= 0 {
+	if i := slices.IndexFunc(all, func(r refusal) bool { return r.PasswordID == password }); i >= 0 {
 		return all[i]
 	}
-	return refusal{passwordID: password}
+	return refusal{PasswordID: password}
 }
 
 func (all refusals) allow(w WantLogin) bool {
 	r := all.find(w.PasswordID)
-	return r.count == 0 || w.Urge == api.UrgeInsist ||
-		r.count < maxRefusals && (w.Urge == api.UrgeCheck || w.ConfigVersion > r.configVersion)
+	return r.Count == 0 || w.Urge == api.UrgeInsist ||
+		r.Count < maxRefusals && (w.Urge == api.UrgeCheck || w.ConfigVersion > r.ConfigVersion)
 }
 
 // applyVerdict takes a command of kindLoginVerdict.
 func (all *refusals) applyVerdict(c command) {
-	r := all.find(c.passwordID)
-	*all = slices.DeleteFunc(*all, func(o refusal) bool { return o.passwordID == c.passwordID })
-	if !c.accepted {
-		r.count, r.configVersion = min(r.count, maxRefusals-1)+1, max(r.configVersion, c.configVersion)
+	r := all.find(c.PasswordID)
+	*all = slices.DeleteFunc(*all, func(o refusal) bool { return o.PasswordID == c.PasswordID })
+	if !c.Accepted {
+		r.Count, r.ConfigVersion = min(r.Count, maxRefusals-1)+1, max(r.ConfigVersion, c.ConfigVersion)
 		*all = append(*all, r)
 		*all = (*all)[max(0, len(*all)-maxPasswords):]
 	}
@@ -112,17 +112,17 @@ type loginGate struct {
 // applyLogin takes the commands about logins, which any member of the group may send.
 func (s *state) applyLogin(from cluster.Member, c command) {
 	switch {
-	case c.kind == kindLoginVerdict:
-		s.refusals.applyVerdict(c)
-	case c.wantsTurn && s.loginTurn == cluster.Member{}:
-		s.loginTurn = from
-	case !c.wantsTurn && s.loginTurn == from:
-		s.loginTurn = cluster.Member{}
+	case c.Kind == kindLoginVerdict:
+		s.Refusals.applyVerdict(c)
+	case c.WantsTurn && s.LoginTurn == cluster.Member{}:
+		s.LoginTurn = from
+	case !c.WantsTurn && s.LoginTurn == from:
+		s.LoginTurn = cluster.Member{}
 	}
 }
 
 // AnyRefused reports whether a password is known to be refused.
-func (lk *link) AnyRefused() bool { return len(lk.state.refusals) > 0 }
+func (lk *link) AnyRefused() bool { return len(lk.state.Refusals) > 0 }
 
 // wantLogin queues a login for the turn.
 func (lg *loginGate) wantLogin(ev WantLogin) { lg.waiting = append(lg.waiting, ev) }
@@ -134,7 +134,7 @@ func (lg *loginGate) loginEnded(ev LoginEnded) {
 		lg.running = 0
 	}
 	if ev.Verdict == api.VerdictRefused ||
-		ev.Verdict == api.VerdictAccepted && lg.state.refusals.find(ev.PasswordID).count > 0 {
+		ev.Verdict == api.VerdictAccepted && lg.state.Refusals.find(ev.PasswordID).Count > 0 {
 		lg.ended = append(lg.ended, ev)
 	}
 }
@@ -163,7 +163,7 @@ func (lg *loginGate) advance() {
 func (lg *loginGate) denyRefusedLogins() {
 	var remaining []WantLogin
 	for _, w := range lg.waiting {
-		if lg.state.refusals.allow(w) {
+		if lg.state.Refusals.allow(w) {
 			remaining = append(remaining, w)
 		} else {
 			lg.do(MayLogin{ID: w.ID, OK: false})
@@ -174,14 +174,14 @@ func (lg *loginGate) denyRefusedLogins() {
 
 // passTurn gives the turn to the next login of this node, asks the group for it, or gives it back.
 func (lg *loginGate) passTurn() {
-	wanted, held := len(lg.waiting) > 0, lg.state.loginTurn == lg.self
+	wanted, held := len(lg.waiting) > 0, lg.state.LoginTurn == lg.self
 	switch {
 	case wanted && held:
 		lg.running, lg.runningUntil, lg.waiting = lg.waiting[0].ID, lg.now.Add(turnLimit), lg.waiting[1:]
 		lg.do(MayLogin{lg.running, true})
-	case wanted && lg.state.loginTurn == cluster.Member{}, held:
+	case wanted && lg.state.LoginTurn == cluster.Member{}, held:
 		lg.sent.logins++
-		lg.send(command{kind: kindLoginTurn, wantsTurn: wanted})
+		lg.send(command{Kind: kindLoginTurn, WantsTurn: wanted})
 	}
 }
 
@@ -189,8 +189,8 @@ func (lg *loginGate) passTurn() {
 func (lg *loginGate) sendVerdicts() {
 	for _, ev := range lg.ended {
 		cmd := command{
-			kind: kindLoginVerdict, passwordID: ev.PasswordID, configVersion: ev.ConfigVersion,
-			accepted: ev.Verdict == api.VerdictAccepted,
+			Kind: kindLoginVerdict, PasswordID: ev.PasswordID, ConfigVersion: ev.ConfigVersion,
+			Accepted: ev.Verdict == api.VerdictAccepted,
 		}
 		lg.sent.logins++
 		lg.send(cmd)

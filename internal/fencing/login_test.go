@@ -79,9 +79,9 @@ func TestLogin_Bounded(t *testing.T) {
 	t.Parallel()
 	var s state
 	for i := range maxPasswords + 1 {
-		s.refusals.applyVerdict(command{passwordID: fmt.Sprint(i)})
+		s.Refusals.applyVerdict(command{PasswordID: fmt.Sprint(i)})
 	}
-	if got, err := decodeState(s.encode()); err != nil || got.refusals[0].passwordID != "1" {
+	if got, err := decodeState(s.encode()); err != nil || got.Refusals[0].PasswordID != "1" {
 		t.Errorf("%+v, %v", got, err)
 	}
 }

@@ -38,7 +38,7 @@ func (mf *manualFencing) sendExternalFences() {
 	for _, x := range mf.externalFences {
 		switch {
 		case member && mf.state.victim(x.node) != nil:
-			mf.send(command{kind: kindExternal, node: x.node, externalRing: x.ring})
+			mf.send(command{Kind: kindExternal, Node: x.node, ExternalRing: x.ring})
 		case mf.now.Before(x.until):
 			remaining = append(remaining, x)
 		}
@@ -48,15 +48,15 @@ func (mf *manualFencing) sendExternalFences() {
 
 // acknowledge sends an administrator's confirmation that a victim is off.
 func (mf *manualFencing) acknowledge(name string) {
-	for _, v := range mf.state.victims {
-		if !strings.EqualFold(mf.nodeName(v.node), name) {
+	for _, v := range mf.state.Victims {
+		if !strings.EqualFold(mf.nodeName(v.Node), name) {
 			continue
 		}
 		if !mf.ready() || mf.localMember() == nil {
 			mf.log(slog.LevelWarn, "override of %s ignored: this node is not in the fence domain", name)
 			return
 		}
-		mf.send(command{kind: kindOverride, node: v.node, failureID: v.failureID})
+		mf.send(command{Kind: kindOverride, Node: v.Node, FailureID: v.FailureID})
 		return
 	}
 	mf.log(slog.LevelDebug, "override of %q ignored: no such victim", name)

@@ -42,7 +42,7 @@ func (lk *link) reportView(transitions []transition, v cluster.View) {
 		return
 	}
 	for _, n := range transitions {
-		lk.reportTransition(n, fmt.Sprint(v.Ring, "/", lk.state.changeSeq))
+		lk.reportTransition(n, fmt.Sprint(v.Ring, "/", lk.state.ChangeSeq))
 	}
 }
 
@@ -50,14 +50,14 @@ func (lk *link) reportTransition(n transition, id string) {
 	w := NodeEvent{Name: lk.nodeName(n.node), By: lk.nodeName(lk.self.Node), ID: id}
 	switch n.kind {
 	case memberJoined:
-		w.Kind, w.Instance = api.EventJoined, lk.state.member(n.node).instance
+		w.Kind, w.Instance = api.EventJoined, lk.state.member(n.node).Instance
 	case nodeFailed:
 		w.Kind = api.EventLost
 	case daemonFailed:
 		w.Kind = api.EventDaemonEnded
 	case memberLeft:
 		w.Kind = api.EventLeft
-		if r := lk.findRecord(n.node); r != nil && r.departure != departureLeft {
+		if r := lk.findRecord(n.node); r != nil && r.Departure != departureLeft {
 			w.Detail = "services may have been left running there"
 		}
 	default:

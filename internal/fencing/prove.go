@@ -90,11 +90,11 @@ func (all Proofs) lacks(p api.Proof) bool {
 
 // applyProof takes a new proof, or one that an earlier daemon has saved.
 func (s *state) applyProof(cmd command) {
-	if cmd.fromDisk {
-		s.proofs.put(cmd.proof)
+	if cmd.FromDisk {
+		s.Proofs.put(cmd.Proof)
 		return
 	}
-	p, old := cmd.proof, s.proofs.find(cmd.proof.Node)
+	p, old := cmd.Proof, s.Proofs.find(cmd.Proof.Node)
 	switch {
 	case s.victim(p.Node) != nil && !p.Authoritative:
 		return // The node has failed meanwhile, so "off" was not a wrong answer.
@@ -106,7 +106,7 @@ func (s *state) applyProof(cmd command) {
 			inheritFailures(&p, *old)
 		}
 	}
-	s.proofs.put(p)
+	s.Proofs.put(p)
 }
 
 // inheritFailures keeps the failures of the proof before that this one does not disprove.
@@ -154,9 +154,9 @@ type proofInputs struct {
 }
 
 func (pv *prover) proofInputsOf(n Node) proofInputs {
-	x := proofInputs{sum: n.Fingerprint, refusals: len(pv.state.refusals)}
+	x := proofInputs{sum: n.Fingerprint, refusals: len(pv.state.Refusals)}
 	if m := pv.state.member(n.ID); m != nil {
-		x.instance = m.instance
+		x.instance = m.Instance
 	}
 	return x
 }
@@ -164,9 +164,9 @@ func (pv *prover) proofInputsOf(n Node) proofInputs {
 // proverOf returns the node that would be the master if a member failed, or 0. In a cluster of one node, that node
 // proves itself.
 func (pv *prover) proverOf(id cluster.NodeID) cluster.NodeID {
-	for _, m := range pv.state.members {
-		if m.established && (m.node != id || len(pv.cfg.Nodes) == 1) {
-			return m.node
+	for _, m := range pv.state.Members {
+		if m.Established && (m.Node != id || len(pv.cfg.Nodes) == 1) {
+			return m.Node
 		}
 	}
 	return 0
@@ -237,12 +237,12 @@ func (pv *prover) sendProof(p api.Proof) {
 		return
 	}
 	p.By, p.Time, p.Since, p.Answers = pv.self.Node, pv.now, pv.now, p.Answers[:min(len(p.Answers), maxAnswers)]
-	old := pv.state.proofs.find(p.Node)
+	old := pv.state.Proofs.find(p.Node)
 	if pv.isSelfProof(p) && p.Failure() == nil && old != nil && old.Sum == p.Sum && old.Failure() == nil {
 		return // It must not replace another node's proof.
 	}
 	pv.sent.proofs++
-	pv.send(command{kind: kindProof, proof: p})
+	pv.send(command{Kind: kindProof, Proof: p})
 }
 
 // isSelfProof reports whether a node has asked about itself, although another one would fence it.
@@ -268,7 +268,7 @@ func (pv *prover) proofReceived(from cluster.Member, p api.Proof) {
 		}
 	}
 	pv.attempts[p.Node] = t
-	old := pv.state.proofs.find(p.Node)
+	old := pv.state.Proofs.find(p.Node)
 	if old != nil && old.Sum == p.Sum && (old.Failure() == nil) == (failure == nil) {
 		return // The log says so already.
 	}
@@ -284,7 +284,7 @@ func (pv *prover) proofReceived(from cluster.Member, p api.Proof) {
 // shareProofs saves the proofs that are newer than this node's, and offers those that are newer than the others'.
 func (pv *prover) shareProofs() {
 	changed := false
-	for _, p := range pv.state.proofs {
+	for _, p := range pv.state.Proofs {
 		if pv.saved.lacks(p) {
 			pv.saved.put(p)
 			changed = true
@@ -298,8 +298,8 @@ func (pv *prover) shareProofs() {
 	}
 	pv.sent.savedProofs = true
 	for _, p := range pv.saved {
-		if pv.state.proofs.lacks(p) && pv.configuredNode(p.Node).HasMethods && len(p.Answers) <= maxAnswers {
-			pv.send(command{kind: kindProof, fromDisk: true, proof: p})
+		if pv.state.Proofs.lacks(p) && pv.configuredNode(p.Node).HasMethods && len(p.Answers) <= maxAnswers {
+			pv.send(command{Kind: kindProof, FromDisk: true, Proof: p})
 		}
 	}
 }

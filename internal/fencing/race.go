@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// winsEveryRace is the victim.raceWins of survivors that win under every policy.
+// winsEveryRace is the victim.RaceWins of survivors that win under every policy.
 const winsEveryRace = 1<<RaceServices | 1<<RaceLowest | 1<<RaceQdisk
 
 // decideRace decides the fence race between the members of the domain that failed and
@@ -20,19 +20,19 @@ func (s *state) decideRace(failed []cluster.NodeID) (settled bool, wins uint8) {
 	var low, lowFailed cluster.NodeID
 	var weight, weightFailed uint64
 	settled = true
-	for _, m := range s.members { // They are sorted, so the first of each side is its lowest.
-		if slices.Contains(failed, m.node) {
-			weightFailed += uint64(m.weight)
+	for _, m := range s.Members { // They are sorted, so the first of each side is its lowest.
+		if slices.Contains(failed, m.Node) {
+			weightFailed += uint64(m.Weight)
 			if lowFailed == 0 {
-				lowFailed = m.node
+				lowFailed = m.Node
 			}
 		} else {
-			weight += uint64(m.weight)
+			weight += uint64(m.Weight)
 			if low == 0 {
-				low = m.node
+				low = m.Node
 			}
 		}
-		settled = settled && m.ackedRaceVersion == s.raceVersion
+		settled = settled && m.AckedRaceVersion == s.RaceVersion
 	}
 	lowest := low != 0 && low < lowFailed
 	services, qdisk := lowest, lowest
@@ -50,12 +50,12 @@ func (s *state) decideRace(failed []cluster.NodeID) (settled bool, wins uint8) {
 	return settled, wins
 }
 
-// diskMaster returns the master of the quorum disk, or 0 if the members disagree.
+// DiskMaster returns the master of the quorum disk, or 0 if the members disagree.
 func (s *state) diskMaster() (disk cluster.NodeID) {
-	for _, m := range s.members {
+	for _, m := range s.Members {
 		if disk == 0 {
-			disk = m.diskMaster
-		} else if m.diskMaster != 0 && m.diskMaster != disk {
+			disk = m.DiskMaster
+		} else if m.DiskMaster != 0 && m.DiskMaster != disk {
 			return 0
 		}
 	}
@@ -94,14 +94,14 @@ func (c *Config) Turn() time.Duration {
 // than that; two settled sides have the same input. Unsettled sides come after
 // settled ones, and among themselves by the lowest node.
 func (c *Config) rank(v *victim) int {
-	if c.Race == RaceNone || v.reason == api.ReasonProcess {
+	if c.Race == RaceNone || v.Reason == api.ReasonProcess {
 		return 0
 	}
 	policy, first := c.Race, 0
-	if !v.raceSettled {
+	if !v.RaceSettled {
 		policy, first = RaceLowest, 2
 	}
-	if v.raceWins&(1<<policy) != 0 {
+	if v.RaceWins&(1<<policy) != 0 {
 		return first
 	}
 	return first + 1
@@ -110,7 +110,7 @@ func (c *Config) rank(v *victim) int {
 // mayStart reports whether an attempt against a victim may begin now. It may in the first half of each turn of this
 // side. base is when the victim's delays have ended. If the answer is no, the time says when to ask again.
 func (c *Config) mayStart(v *victim, base, now time.Time) (bool, time.Time) {
-	if c.Race == RaceNone || v.reason == api.ReasonProcess {
+	if c.Race == RaceNone || v.Reason == api.ReasonProcess {
 		return !now.Before(base), base
 	}
 	turn := c.Turn()
@@ -121,7 +121,7 @@ func (c *Config) mayStart(v *victim, base, now time.Time) (bool, time.Time) {
 	// Two settled sides have every other turn; with four, retries of a side
 	// whose other side is gone would wait for nobody most of the time.
 	round := 2 * turn
-	if !v.raceSettled {
+	if !v.RaceSettled {
 		round = raceTurns * turn
 	}
 	in := now.Sub(first) % round
@@ -142,16 +142,16 @@ type raceInput struct {
 
 // share sends this node's input to fence races, and confirms that of the others.
 func (ri *raceInput) share(mine *member) {
-	if mine.weight == ri.weight && mine.diskMaster == ri.diskMaster {
+	if mine.Weight == ri.weight && mine.DiskMaster == ri.diskMaster {
 		ri.sent.race = false
 	} else if !ri.sent.race || ri.sent.weight != ri.weight || ri.sent.diskMaster != ri.diskMaster {
 		ri.sent.race, ri.sent.weight, ri.sent.diskMaster = true, ri.weight, ri.diskMaster
-		ri.send(command{kind: kindRaceInput, weight: ri.weight, diskMaster: ri.diskMaster})
+		ri.send(command{Kind: kindRaceInput, Weight: ri.weight, DiskMaster: ri.diskMaster})
 	}
-	if mine.ackedRaceVersion != ri.state.raceVersion &&
-		!(ri.sent.acked && ri.sent.ackedVersion == ri.state.raceVersion) {
-		ri.sent.acked, ri.sent.ackedVersion = true, ri.state.raceVersion
-		ri.send(command{kind: kindRaceAck, raceVersion: ri.state.raceVersion})
+	if mine.AckedRaceVersion != ri.state.RaceVersion &&
+		!(ri.sent.acked && ri.sent.ackedVersion == ri.state.RaceVersion) {
+		ri.sent.acked, ri.sent.ackedVersion = true, ri.state.RaceVersion
+		ri.send(command{Kind: kindRaceAck, RaceVersion: ri.state.RaceVersion})
 	}
 }
 
@@ -223,7 +223,7 @@ func (fc *fencer) logRaceWait(j *job, v *victim, until time.Time) {
 }
 
 func (fc *fencer) raceText(v *victim) string {
-	if !v.raceSettled {
+	if !v.RaceSettled {
 		return "node id (" + fc.cfg.Race.String() + " was just changing)"
 	}
 	return fc.cfg.Race.String()

@@ -103,7 +103,7 @@ func (b *probeBudget) spend(now time.Time) bool {
 // statusIsProven reports whether the devices have lately said "on" of a node while it ran, with the present
 // configuration. Without that, their "off" may be about another machine.
 func (lk *link) statusIsProven(id cluster.NodeID) bool {
-	n, p := lk.configuredNode(id), lk.state.proofs.find(id)
+	n, p := lk.configuredNode(id), lk.state.Proofs.find(id)
 	if !n.HasPowerStatus || p == nil || p.Sum != n.Fingerprint || lk.now.Sub(p.Time) > api.ProofMaxAge {
 		return false
 	}

@@ -173,7 +173,7 @@ func TestSilence_NobodyIsAsked(t *testing.T) {
 		"if status is unknown":    proof(func(p *api.Proof) { p.Answers[0].Outcome = api.OutcomeUnknown }),
 		"if the proof saw it off": proof(func(p *api.Proof) { p.Answers[0].Detail = api.CodeStatusOff.String() }),
 		"if the proof has expired": then(func(r *rig) {
-			r.core(1).state.proofs[0].Time = r.now.Add(-api.ProofMaxAge - 1)
+			r.core(1).state.Proofs[0].Time = r.now.Add(-api.ProofMaxAge - 1)
 		}),
 		"if another device fails":  proof(func(p *api.Proof) { p.Answers = append(p.Answers, failed) }),
 		"if no device tells power": then(func(r *rig) { r.core(1).cfg.Nodes[2].HasPowerStatus = false }),

@@ -14,13 +14,13 @@ import (
 // newState is a domain of the nodes 1 to 3, all complete, instance 10 times the
 // id, in ring 4.
 func newState() (*state, cluster.View) {
-	s := &state{changeSeq: 3}
+	s := &state{ChangeSeq: 3}
 	v := cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}}
 	for id := cluster.NodeID(1); id <= 3; id++ {
 		m := cluster.Member{Node: id, Instance: uint32(id) * 10}
 		v.Members = append(v.Members, m)
-		s.members = append(s.members,
-			member{node: id, instance: m.Instance, established: true, startedSeq: 3, joinRing: 4})
+		s.Members = append(s.Members,
+			member{Node: id, Instance: m.Instance, Established: true, StartedSeq: 3, JoinRing: 4})
 	}
 	return s, v
 }
@@ -54,18 +54,18 @@ func TestState_LaterLife(t *testing.T) {
 		old := *s.victim(3)
 		v = come(v, 12, again)
 		s.applyView(v)
-		s.apply(again, v, command{kind: kindJoin})
+		s.apply(again, v, command{Kind: kindJoin})
 		if s.victim(3) != nil || s.member(3) == nil {
 			t.Fatal("node 3 is not back")
 		}
 		v = gone(v, 16, again, cluster.Failed)
 		s.applyView(v)
-		s.apply(one, v, command{kind: k, node: 3, failureID: old.failureID, how: api.HowAgent})
+		s.apply(one, v, command{Kind: k, Node: 3, FailureID: old.FailureID, How: api.HowAgent})
 		if s.victim(3) == nil {
 			t.Errorf("kind %d for the first incarnation ends the second", k)
 		}
-		s.apply(one, v, command{kind: k, node: 3, failureID: s.victim(3).failureID, how: api.HowAgent})
-		if s.victim(3) != nil || s.record(3).offRing != 16 || s.record(3).departure != departureOff {
+		s.apply(one, v, command{Kind: k, Node: 3, FailureID: s.victim(3).FailureID, How: api.HowAgent})
+		if s.victim(3) != nil || s.record(3).OffRing != 16 || s.record(3).Departure != departureOff {
 			t.Errorf("kind %d: %+v", k, s.record(3))
 		}
 	}
@@ -77,36 +77,36 @@ func TestState_Trust(t *testing.T) {
 	s, v := newState()
 	one, three := v.Members[0], v.Members[2]
 	stranger := cluster.Member{Node: 9, Instance: 90}
-	s.apply(stranger, v, command{kind: kindJoin})
+	s.apply(stranger, v, command{Kind: kindJoin})
 	if s.member(9) != nil {
 		t.Error("a member of no view joined the domain")
 	}
 	failed := gone(v, 8, three, cluster.Failed)
 	s.applyView(failed)
-	id := s.victim(3).failureID
+	id := s.victim(3).FailureID
 	// It merges: the same instance, which was relied on.
 	back := come(failed, 12, three)
 	s.applyView(back)
 	for _, k := range []kind{kindNewDaemon, kindJoin, kindLeave} {
-		s.apply(three, back, command{kind: k})
+		s.apply(three, back, command{Kind: k})
 		if s.victim(3) == nil || s.member(3) != nil {
 			t.Fatalf("kind %d lets a stale node go", k)
 		}
 	}
-	s.apply(three, back, command{kind: kindVictimDone, node: 3, failureID: id, how: api.HowAgent})
-	s.apply(three, back, command{kind: kindOverride, node: 3, failureID: id})
+	s.apply(three, back, command{Kind: kindVictimDone, Node: 3, FailureID: id, How: api.HowAgent})
+	s.apply(three, back, command{Kind: kindOverride, Node: 3, FailureID: id})
 	if s.victim(3) == nil {
 		t.Error("a stale node says that it is off")
 	}
-	s.apply(one, back, command{kind: kindComplete, changeSeq: s.changeSeq})
-	if !s.member(1).established || s.victim(3) == nil {
+	s.apply(one, back, command{Kind: kindComplete, ChangeSeq: s.ChangeSeq})
+	if !s.member(1).Established || s.victim(3) == nil {
 		t.Error("a change is complete although there is a victim")
 	}
 	// Taking a view twice changes nothing.
-	n := s.changeSeq
+	n := s.ChangeSeq
 	s.applyView(failed)
-	if s.changeSeq != n || len(s.victims) != 1 {
-		t.Errorf("change %d, victims %+v", s.changeSeq, s.victims)
+	if s.ChangeSeq != n || len(s.Victims) != 1 {
+		t.Errorf("change %d, victims %+v", s.ChangeSeq, s.Victims)
 	}
 }
 
@@ -118,15 +118,15 @@ func TestState_Shot(t *testing.T) {
 	one, three, again := v.Members[0], v.Members[2], cluster.Member{Node: 3, Instance: 31}
 	v = gone(v, 8, three, cluster.Failed)
 	s.applyView(v)
-	s.apply(one, v, command{kind: kindFenceIssued, node: 3, failureID: s.victim(3).failureID, issued: true})
+	s.apply(one, v, command{Kind: kindFenceIssued, Node: 3, FailureID: s.victim(3).FailureID, Issued: true})
 	v = come(v, 12, again)
 	s.applyView(v)
-	s.apply(again, v, command{kind: kindJoin})
+	s.apply(again, v, command{Kind: kindJoin})
 	if s.member(3) != nil {
 		t.Error("a node joined that is about to lose its power")
 	}
-	s.members = nil // the others went on elsewhere, and do nothing any more
-	s.apply(again, v, command{kind: kindJoin})
+	s.Members = nil // the others went on elsewhere, and do nothing any more
+	s.apply(again, v, command{Kind: kindJoin})
 	if s.member(3) == nil {
 		t.Error("nobody is left who could fence the node, and it may not join")
 	}
@@ -144,18 +144,18 @@ func TestState_Forgives(t *testing.T) {
 		{"being fenced", time.Hour, true, false}} {
 		s, v := newState()
 		three, now := v.Members[2], time.Unix(1000, 0)
-		s.disarm.Until = now.Add(tc.disarmed)
+		s.Disarm.Until = now.Add(tc.disarmed)
 		v = gone(v, 8, three, cluster.Failed)
 		s.applyView(v)
-		s.victim(3).fenceIssued = tc.shot
+		s.victim(3).FenceIssued = tc.shot
 		v = come(v, 12, three)
 		s.applyView(v)
-		s.apply(three, v, command{kind: kindNewDaemon, sentAt: now.Add(time.Second)})
+		s.apply(three, v, command{Kind: kindNewDaemon, SentAt: now.Add(time.Second)})
 		if s.victim(3) == nil {
 			t.Errorf("%s: it is not a victim any more, and not yet a member", tc.name)
 		}
-		s.apply(three, v, command{kind: kindJoin, sentAt: now.Add(time.Second)})
-		if m := s.member(3); (m != nil) != tc.is || m != nil && !m.established {
+		s.apply(three, v, command{Kind: kindJoin, SentAt: now.Add(time.Second)})
+		if m := s.member(3); (m != nil) != tc.is || m != nil && !m.Established {
 			t.Errorf("%s: %+v", tc.name, m)
 		}
 	}
@@ -172,18 +172,18 @@ func TestState_NotBesideAVictim(t *testing.T) {
 	s.applyView(v)
 	v = come(v, 12, four)
 	s.applyView(v)
-	s.apply(four, v, command{kind: kindJoin})
+	s.apply(four, v, command{Kind: kindJoin})
 	complete := func() bool {
 		for _, m := range []cluster.Member{one, two, four} {
-			s.apply(m, v, command{kind: kindStart, changeSeq: s.changeSeq})
+			s.apply(m, v, command{Kind: kindStart, ChangeSeq: s.ChangeSeq})
 		}
-		s.apply(one, v, command{kind: kindComplete, changeSeq: s.changeSeq})
-		return s.member(4).established
+		s.apply(one, v, command{Kind: kindComplete, ChangeSeq: s.ChangeSeq})
+		return s.member(4).Established
 	}
 	if complete() {
 		t.Error("it is a whole member while there is a victim")
 	}
-	s.apply(one, v, command{kind: kindVictimDone, node: 3, failureID: s.victim(3).failureID, how: api.HowAgent})
+	s.apply(one, v, command{Kind: kindVictimDone, Node: 3, FailureID: s.victim(3).FailureID, How: api.HowAgent})
 	if !complete() {
 		t.Error("it is none when the victim is off")
 	}
@@ -196,20 +196,20 @@ func TestState_ExternalOfAnotherTime(t *testing.T) {
 	one, two := cluster.Member{Node: 1, Instance: 10}, cluster.Member{Node: 2, Instance: 20}
 	v := cluster.View{Ring: cluster.RingID{Node: 1, Seq: 56}, Members: []cluster.Member{one}}
 	s := &state{}
-	s.apply(one, v, command{kind: kindJoin, startupVictims: []namedNode{{3, "CNODE3"}}})
+	s.apply(one, v, command{Kind: kindJoin, StartupVictims: []namedNode{{3, "CNODE3"}}})
 	v = come(v, 60, two)
 	s.applyView(v)
-	s.apply(two, v, command{kind: kindExternal, node: 3, externalRing: 60})
+	s.apply(two, v, command{Kind: kindExternal, Node: 3, ExternalRing: 60})
 	if s.victim(3) == nil {
 		t.Error("taken from a daemon that is not in the domain")
 	}
-	s.apply(two, v, command{kind: kindJoin})
+	s.apply(two, v, command{Kind: kindJoin})
 	for _, tc := range []struct {
 		from cluster.Member
 		ring uint64
 		want bool
 	}{{one, 48, false}, {two, 48, false}, {two, 56, false}, {one, 56, true}} {
-		s.apply(tc.from, v, command{kind: kindExternal, node: 3, externalRing: tc.ring})
+		s.apply(tc.from, v, command{Kind: kindExternal, Node: 3, ExternalRing: tc.ring})
 		if (s.victim(3) == nil) != tc.want {
 			t.Errorf("from node %d as of ring %d: victim %v", tc.from.Node, tc.ring, s.victim(3))
 		}
@@ -235,15 +235,15 @@ func TestState_Departures(t *testing.T) {
 		s, v := newState()
 		three := v.Members[2]
 		if tc.leave {
-			s.apply(three, v, command{kind: kindLeave})
+			s.apply(three, v, command{Kind: kindLeave})
 		}
 		s.applyView(gone(v, 8, three, tc.why))
 		got := api.FenceReason(0)
 		if x := s.victim(3); x != nil {
-			got = x.reason
+			got = x.Reason
 		}
-		if got != tc.victim || s.record(3).departure != tc.fate || s.member(3) != nil {
-			t.Errorf("%s: victim for %v, fate %v", tc.name, got, s.record(3).departure)
+		if got != tc.victim || s.record(3).Departure != tc.fate || s.member(3) != nil {
+			t.Errorf("%s: victim for %v, fate %v", tc.name, got, s.record(3).Departure)
 		}
 	}
 }
@@ -251,19 +251,19 @@ func TestState_Departures(t *testing.T) {
 // summary is the number of the change, the members (+ if complete), the victims with their
 // reasons, and the fates.
 func summary(s *state) string {
-	text := fmt.Sprint(s.changeSeq, ":")
-	for _, m := range s.members {
-		text += fmt.Sprint(" ", m.node) + strings.Repeat("+", bit(m.established))
+	text := fmt.Sprint(s.ChangeSeq, ":")
+	for _, m := range s.Members {
+		text += fmt.Sprint(" ", m.Node) + strings.Repeat("+", bit(m.Established))
 	}
-	for _, v := range s.victims {
-		text += fmt.Sprintf(" %d=%s", v.node,
+	for _, v := range s.Victims {
+		text += fmt.Sprintf(" %d=%s", v.Node,
 			map[api.FenceReason]string{api.ReasonNode: "node", api.ReasonProcess: "process",
-				api.ReasonStartup: "startup"}[v.reason])
+				api.ReasonStartup: "startup"}[v.Reason])
 	}
-	for _, r := range s.records {
-		if r.departure != departureUnknown {
+	for _, r := range s.Records {
+		if r.Departure != departureUnknown {
 			text += fmt.Sprintf(" %d=%s",
-				r.node, map[departure]string{departureOff: "off", departureLeft: "left"}[r.departure])
+				r.Node, map[departure]string{departureOff: "off", departureLeft: "left"}[r.Departure])
 		}
 	}
 	return text
@@ -291,7 +291,7 @@ func TestState_Views(t *testing.T) {
 			"4: 1+ 2+ 3=node 5=off"},
 	} {
 		s, v := newState()
-		s.record(5).departure, v.Left = departureOff, tc.left
+		s.record(5).Departure, v.Left = departureOff, tc.left
 		s.applyView(v)
 		if summary(s) != tc.want {
 			t.Errorf("%s: %s, want %s", tc.name, summary(s), tc.want)
@@ -307,17 +307,17 @@ func TestState_Commands(t *testing.T) {
 	four := cluster.Member{Node: 4, Instance: 40}
 	fails := func(instance uint32, complete bool) func(*state) {
 		return func(s *state) {
-			s.disarm.Until = time.Unix(1, 0)
-			s.addVictim(victim{node: 4, instance: instance, wasEstablished: complete, reason: api.ReasonNode})
+			s.Disarm.Until = time.Unix(1, 0)
+			s.addVictim(victim{Node: 4, Instance: instance, WasEstablished: complete, Reason: api.ReasonNode})
 		}
 	}
 	young := func(s *state) {
-		s.members[0].established, s.members[1].startedSeq, s.members[2].established = false, 2, false
+		s.Members[0].Established, s.Members[1].StartedSeq, s.Members[2].Established = false, 2, false
 	}
 	fresh := func(s *state) {
-		s.members = []member{{node: 9}}
-		s.record(5).departure = departureOff
-		s.addVictim(victim{node: 6, reason: api.ReasonNode})
+		s.Members = []member{{Node: 9}}
+		s.record(5).Departure = departureOff
+		s.addVictim(victim{Node: 6, Reason: api.ReasonNode})
 	}
 	others := []namedNode{{1, ""}, {5, ""}, {6, ""}, {7, ""}, {9, ""}}
 	for _, tc := range []struct {
@@ -327,26 +327,26 @@ func TestState_Commands(t *testing.T) {
 		c      command
 		want   string
 	}{
-		{"a member leaves", nil, one, command{kind: kindLeave}, "4: 2+ 3+ 1=left"},
-		{"a second daemon cannot leave for the first", nil, three, command{kind: kindLeave}, "3: 1+ 2+ 3+"},
-		{"nor join beside it", nil, three, command{kind: kindJoin}, "3: 1+ 2+ 3+"},
-		{"an outsider is not stale by any word", nil, four, command{kind: kindStart}, "3: 1+ 2+ 3+"},
-		{"a victim is stale", fails(40, true), four, command{kind: kindStale}, "3: 1+ 2+ 3+ 4=node"},
-		{"a new daemon is not forgiven, but new", fails(39, true), four, command{kind: kindJoin}, "4: 1+ 2+ 3+ 4"},
-		{"so is one that nobody relied on", fails(40, false), four, command{kind: kindJoin}, "4: 1+ 2+ 3+ 4"},
-		{"the old one is forgiven", fails(40, true), four, command{kind: kindJoin}, "4: 1+ 2+ 3+ 4+"},
-		{"a node that speaks is not off", func(s *state) { s.record(4).departure = departureOff }, four,
-			command{kind: kindNewDaemon}, "3: 1+ 2+ 3+"},
+		{"a member leaves", nil, one, command{Kind: kindLeave}, "4: 2+ 3+ 1=left"},
+		{"a second daemon cannot leave for the first", nil, three, command{Kind: kindLeave}, "3: 1+ 2+ 3+"},
+		{"nor join beside it", nil, three, command{Kind: kindJoin}, "3: 1+ 2+ 3+"},
+		{"an outsider is not stale by any word", nil, four, command{Kind: kindStart}, "3: 1+ 2+ 3+"},
+		{"a victim is stale", fails(40, true), four, command{Kind: kindStale}, "3: 1+ 2+ 3+ 4=node"},
+		{"a new daemon is not forgiven, but new", fails(39, true), four, command{Kind: kindJoin}, "4: 1+ 2+ 3+ 4"},
+		{"so is one that nobody relied on", fails(40, false), four, command{Kind: kindJoin}, "4: 1+ 2+ 3+ 4"},
+		{"the old one is forgiven", fails(40, true), four, command{Kind: kindJoin}, "4: 1+ 2+ 3+ 4+"},
+		{"a node that speaks is not off", func(s *state) { s.record(4).Departure = departureOff }, four,
+			command{Kind: kindNewDaemon}, "3: 1+ 2+ 3+"},
 		{"nor is one that has joined the ring", fails(0, false), one,
-			command{kind: kindVictimDone, node: 4, how: api.HowMember},
+			command{Kind: kindVictimDone, Node: 4, How: api.HowMember},
 			"3: 1+ 2+ 3+"},
-		{"nobody has failed", nil, one, command{kind: kindVictimDone, node: 3}, "3: 1+ 2+ 3+"},
-		{"nor was fenced", nil, one, command{kind: kindExternal, node: 3, externalRing: 4}, "3: 1+ 2+ 3+"},
-		{"an earlier change is complete", young, one, command{kind: kindComplete, changeSeq: 2}, "3: 1 2+ 3"},
-		{"this one is", young, one, command{kind: kindComplete, changeSeq: 3}, "3: 1+ 2+ 3+"},
-		{"a late joiner makes no victims", nil, four, command{kind: kindJoin, startupVictims: others},
+		{"nobody has failed", nil, one, command{Kind: kindVictimDone, Node: 3}, "3: 1+ 2+ 3+"},
+		{"nor was fenced", nil, one, command{Kind: kindExternal, Node: 3, ExternalRing: 4}, "3: 1+ 2+ 3+"},
+		{"an earlier change is complete", young, one, command{Kind: kindComplete, ChangeSeq: 2}, "3: 1 2+ 3"},
+		{"this one is", young, one, command{Kind: kindComplete, ChangeSeq: 3}, "3: 1+ 2+ 3+"},
+		{"a late joiner makes no victims", nil, four, command{Kind: kindJoin, StartupVictims: others},
 			"4: 1+ 2+ 3+ 4"},
-		{"an early one only of unknown nodes", fresh, four, command{kind: kindJoin, startupVictims: others},
+		{"an early one only of unknown nodes", fresh, four, command{Kind: kindJoin, StartupVictims: others},
 			"4: 4 9 6=node 7=startup 5=off"},
 	} {
 		s, v := newState()
@@ -364,7 +364,7 @@ func TestState_NewNodeWasNoVictim(t *testing.T) {
 	t.Parallel()
 	s, _ := newState()
 	s.admitDaemon(cluster.Member{Node: 4}, time.Unix(1000, 0))
-	if *s.record(4) != (nodeRecord{node: 4}) {
+	if *s.record(4) != (nodeRecord{Node: 4}) {
 		t.Errorf("%+v", s.record(4))
 	}
 }
@@ -374,20 +374,20 @@ func TestState_RaceAtTheStart(t *testing.T) {
 	t.Parallel()
 	s, two := &state{}, cluster.Member{Node: 2}
 	s.apply(two, cluster.View{Members: []cluster.Member{two}},
-		command{kind: kindJoin, startupVictims: []namedNode{{1, ""}, {3, ""}}})
+		command{Kind: kindJoin, StartupVictims: []namedNode{{1, ""}, {3, ""}}})
 	if c := (Config{Race: RaceServices}); c.rank(s.victim(1)) != 1 || c.rank(s.victim(3)) != 0 {
-		t.Errorf("%+v", s.victims)
+		t.Errorf("%+v", s.Victims)
 	}
 }
 
 func TestState_RaceVersion(t *testing.T) {
 	t.Parallel()
 	s, v := newState()
-	for _, c := range []command{{kind: kindRaceInput, weight: 5}, {kind: kindRaceInput, weight: 5},
-		{kind: kindRaceAck, raceVersion: 2}, {kind: kindStart, changeSeq: 4}} {
+	for _, c := range []command{{Kind: kindRaceInput, Weight: 5}, {Kind: kindRaceInput, Weight: 5},
+		{Kind: kindRaceAck, RaceVersion: 2}, {Kind: kindStart, ChangeSeq: 4}} {
 		s.apply(v.Members[0], v, c)
-		if s.raceVersion != 1 || s.members[0].ackedRaceVersion != 0 || s.members[0].startedSeq != 3 {
-			t.Errorf("after %+v: version %d, %+v", c, s.raceVersion, s.members[0])
+		if s.RaceVersion != 1 || s.Members[0].AckedRaceVersion != 0 || s.Members[0].StartedSeq != 3 {
+			t.Errorf("after %+v: version %d, %+v", c, s.RaceVersion, s.Members[0])
 		}
 	}
 }
@@ -407,15 +407,15 @@ func TestState_Race(t *testing.T) {
 		{ids{2}, ids{2, 0, 3}, all},
 	} {
 		s, _ := newState()
-		for i := range s.members {
-			s.members[i].diskMaster = tc.disks[i]
+		for i := range s.Members {
+			s.Members[i].DiskMaster = tc.disks[i]
 		}
 		if settled, wins := s.decideRace(tc.failed); !settled || wins != tc.wins {
 			t.Errorf("%+v: settled %v, wins %04b", tc, settled, wins)
 		}
 	}
 	s, _ := newState()
-	s.members[0].ackedRaceVersion++
+	s.Members[0].AckedRaceVersion++
 	if settled, _ := s.decideRace(ids{3}); settled {
 		t.Error("it is settled although a member knows another input")
 	}
@@ -427,8 +427,8 @@ func TestState_History(t *testing.T) {
 	s := &state{}
 	s.addToHistory(api.FenceOp{Attempts: 1})
 	s.addToHistory(api.FenceOp{Attempts: 1, End: end})
-	if !slices.Equal(s.history, []api.FenceOp{{Attempts: 2, End: end}}) {
-		t.Errorf("two equal failures: %+v", s.history)
+	if !slices.Equal(s.History, []api.FenceOp{{Attempts: 2, End: end}}) {
+		t.Errorf("two equal failures: %+v", s.History)
 	}
 	for _, other := range []api.FenceOp{{OK: true}, {Master: 1}, {Method: 1}, {Device: 1}, {Agent: "a"}, {Detail: "d"},
 		{Reason: 1}} {
@@ -436,8 +436,8 @@ func TestState_History(t *testing.T) {
 		s.addToHistory(api.FenceOp{})
 		s.addToHistory(other)
 		s.addToHistory(api.FenceOp{})
-		if len(s.history) != 3 {
-			t.Errorf("%+v between two failures: %+v", other, s.history)
+		if len(s.History) != 3 {
+			t.Errorf("%+v between two failures: %+v", other, s.History)
 		}
 	}
 }

@@ -25,7 +25,7 @@ type reporter struct {
 func (rr *reporter) Info() api.FenceDomain {
 	mine := rr.localMember()
 	in := api.FenceDomain{
-		Joined: mine != nil, Established: mine != nil && mine.established && rr.ready(), Wait: rr.change.phase,
+		Joined: mine != nil, Established: mine != nil && mine.Established && rr.ready(), Wait: rr.change.phase,
 		Current: rr.group.usable && !rr.exited, Stale: rr.group.stale,
 	}
 	in.Master = rr.change.master
@@ -36,11 +36,11 @@ func (rr *reporter) Info() api.FenceDomain {
 		in.Wait = api.PhaseQuorum
 	}
 	if rr.disarmed() {
-		in.DisarmedUntil, in.DisarmedBy = rr.state.disarm.Until, rr.state.disarm.By
+		in.DisarmedUntil, in.DisarmedBy = rr.state.Disarm.Until, rr.state.Disarm.By
 	}
-	in.Members = memberIDs(rr.state.members)
-	for _, v := range rr.state.victims {
-		in.Victims = append(in.Victims, v.node)
+	in.Members = memberIDs(rr.state.Members)
+	for _, v := range rr.state.Victims {
+		in.Victims = append(in.Victims, v.Node)
 	}
 	in.VictimNow, in.Racing = rr.fencer.victimNow(), rr.fencer.racing()
 	for _, id := range rr.knownNodes() {
@@ -48,7 +48,7 @@ func (rr *reporter) Info() api.FenceDomain {
 			ID: id, Name: rr.nodeName(id), Member: rr.state.member(id) != nil, Victim: rr.state.victim(id) != nil,
 		}
 		if r := rr.findRecord(id); r != nil {
-			n.LastMaster, n.LastHow, n.LastTime = r.fencedBy, r.how, r.endedAt
+			n.LastMaster, n.LastHow, n.LastTime = r.FencedBy, r.How, r.EndedAt
 		}
 		in.Nodes = append(in.Nodes, n)
 	}
@@ -73,14 +73,14 @@ func (rr *reporter) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
 	n := api.FenceNode{ID: id, Name: rr.nodeName(id), State: api.NodeUnknown, Ring: ring}
 	r := rr.findRecord(id)
 	if r != nil {
-		n.LastOffRing = r.offRing
+		n.LastOffRing = r.OffRing
 	}
 	if rr.ready() {
 		n.State, n.Instance = rr.nodeState(id)
 	}
 	rr.addEarlyStatus(&n)
 	since, here := rr.engine.joinedRing[id], rr.engine.has(id)
-	if n.State == api.NodeOff && ring >= since && (since > r.offRing || here && since == r.offRing) {
+	if n.State == api.NodeOff && ring >= since && (since > r.OffRing || here && since == r.OffRing) {
 		// It came back, and its daemon did not: what is known is about its earlier
 		// incarnation, even if it is gone again.
 		n.Ring = since - 1
@@ -92,15 +92,15 @@ func (rr *reporter) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
 func (rr *reporter) nodeState(id cluster.NodeID) (api.FenceState, uint32) {
 	m, v, r := rr.state.member(id), rr.state.victim(id), rr.findRecord(id)
 	switch {
-	case m != nil && m.established:
-		return api.NodeMember, m.instance
+	case m != nil && m.Established:
+		return api.NodeMember, m.Instance
 	case m != nil:
-		return api.NodeUnknown, m.instance
+		return api.NodeUnknown, m.Instance
 	case v != nil:
-		return api.NodeVictim, v.instance
-	case r != nil && r.departure == departureOff:
+		return api.NodeVictim, v.Instance
+	case r != nil && r.Departure == departureOff:
 		return api.NodeOff, 0
-	case r != nil && r.departure == departureLeft:
+	case r != nil && r.Departure == departureLeft:
 		return api.NodeLeft, 0
 	}
 	return api.NodeUnknown, 0
@@ -111,7 +111,7 @@ func (rr *reporter) nodeState(id cluster.NodeID) (api.FenceState, uint32) {
 // event that may make one.
 func (rr *reporter) Inputs() Inputs {
 	return Inputs{
-		Weight: rr.cfg.Race == RaceServices, QuorumDisk: rr.cfg.Race == RaceQdisk, Check: len(rr.state.victims) > 0,
+		Weight: rr.cfg.Race == RaceServices, QuorumDisk: rr.cfg.Race == RaceQdisk, Check: len(rr.state.Victims) > 0,
 	}
 }
 
@@ -125,10 +125,10 @@ func (rr *reporter) Domain() []cluster.NodeID {
 	if !rr.ready() || rr.localMember() == nil {
 		return nil
 	}
-	ids := memberIDs(rr.state.members)
-	for i := range rr.state.victims {
-		if v := &rr.state.victims[i]; !rr.joiner.neverSeen(v) {
-			ids = append(ids, v.node)
+	ids := memberIDs(rr.state.Members)
+	for i := range rr.state.Victims {
+		if v := &rr.state.Victims[i]; !rr.joiner.neverSeen(v) {
+			ids = append(ids, v.Node)
 		}
 	}
 	slices.Sort(ids)
@@ -151,7 +151,7 @@ func (rr *reporter) Revision() uint64 { return rr.revision }
 // History returns the last HistorySize operations of the domain, oldest first.
 // The slice is the caller's.
 func (rr *reporter) History() []api.FenceOp {
-	ops := slices.Clone(rr.state.history)
+	ops := slices.Clone(rr.state.History)
 	for i := range ops {
 		if ops[i].Name == "" { // The node was fenced by hand, and the state does not have its name.
 			ops[i].Name = rr.nodeName(ops[i].Node)
@@ -163,18 +163,18 @@ func (rr *reporter) History() []api.FenceOp {
 // knownNodes returns the IDs of all nodes of the configuration and of the state, sorted.
 func (rr *reporter) knownNodes() []cluster.NodeID {
 	ids := make([]cluster.NodeID, 0,
-		len(rr.cfg.Nodes)+len(rr.state.members)+len(rr.state.victims)+len(rr.state.records))
+		len(rr.cfg.Nodes)+len(rr.state.Members)+len(rr.state.Victims)+len(rr.state.Records))
 	for _, n := range rr.cfg.Nodes {
 		ids = append(ids, n.ID)
 	}
-	for _, m := range rr.state.members {
-		ids = append(ids, m.node)
+	for _, m := range rr.state.Members {
+		ids = append(ids, m.Node)
 	}
-	for _, v := range rr.state.victims {
-		ids = append(ids, v.node)
+	for _, v := range rr.state.Victims {
+		ids = append(ids, v.Node)
 	}
-	for _, r := range rr.state.records {
-		ids = append(ids, r.node)
+	for _, r := range rr.state.Records {
+		ids = append(ids, r.Node)
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
@@ -211,7 +211,7 @@ func (rr *reporter) Unfencing() string {
 // MayProve reports whether this node may ask devices now: nobody is to be fenced, is reported as failed, or is
 // moving.
 func (rr *reporter) MayProve() bool {
-	return rr.cfg.Prove && rr.CheckProof() == nil && rr.localMember() != nil && len(rr.state.victims) == 0 &&
+	return rr.cfg.Prove && rr.CheckProof() == nil && rr.localMember() != nil && len(rr.state.Victims) == 0 &&
 		!slices.ContainsFunc(rr.early.suspects, func(s *suspect) bool { return s.voter != "" || s.stalled }) &&
 		len(rr.relocations.moving) == 0
 }
@@ -233,14 +233,14 @@ func (rr *reporter) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 			s.WaitReason = err.Error()
 		case !rr.cfg.Prove:
 			s.WaitReason = `cluster.conf has fence_proof="0"`
-		case len(rr.state.victims) > 0:
+		case len(rr.state.Victims) > 0:
 			s.WaitReason = "a node is to be fenced first"
 		case len(rr.relocations.moving) > 0:
 			s.WaitReason = rr.nodeName(rr.relocations.moving[0].node) + " is moving to another host"
 		case rr.prover.proverOf(n.ID) == 0:
 			s.WaitReason = "no other node is in the fence domain"
 		}
-		if p := rr.state.proofs.find(n.ID); p != nil {
+		if p := rr.state.Proofs.find(n.ID); p != nil {
 			s.Proof = new(*p)
 			s.By = rr.nodeName(p.By)
 			s.ConfigChanged = p.Sum != n.Fingerprint

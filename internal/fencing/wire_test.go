@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
 	"github.com/haobox/haobox/internal/api"
@@ -67,46 +68,46 @@ func drawProof(t *rapid.T) api.Proof {
 func TestCommand_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
-		c := command{version: version, kind: kind(rapid.IntRange(int(kindNewDaemon), int(kindProof)).Draw(t, "kind")),
-			sentAt: drawTime(t, "time")}
-		switch c.kind {
+		c := command{version: version, Kind: kind(rapid.IntRange(int(kindNewDaemon), int(kindProof)).Draw(t, "kind")),
+			SentAt: drawTime(t, "time")}
+		switch c.Kind {
 		case kindJoin:
 			for range rapid.IntRange(0, 5).Draw(t, "nodes") {
-				c.startupVictims = append(c.startupVictims, namedNode{drawID(t, "id"), drawText(t, "name")})
+				c.StartupVictims = append(c.StartupVictims, namedNode{drawID(t, "id"), drawText(t, "name")})
 			}
 		case kindRaceAck:
-			c.raceVersion = rapid.Uint64().Draw(t, "version")
+			c.RaceVersion = rapid.Uint64().Draw(t, "version")
 		case kindStart, kindComplete:
-			c.changeSeq = rapid.Uint64().Draw(t, "change")
+			c.ChangeSeq = rapid.Uint64().Draw(t, "change")
 		case kindVictimDone:
-			c.node = drawID(t, "victim")
-			c.failureID = rapid.Uint64().Draw(t, "id")
-			c.how = api.HowAgent
-			c.op = drawOp(t)
+			c.Node = drawID(t, "victim")
+			c.FailureID = rapid.Uint64().Draw(t, "id")
+			c.How = api.HowAgent
+			c.Op = drawOp(t)
 		case kindAttemptFailed:
-			c.op = drawOp(t)
+			c.Op = drawOp(t)
 		case kindExternal:
-			c.node, c.externalRing = drawID(t, "victim"), rapid.Uint64().Draw(t, "ring")
+			c.Node, c.ExternalRing = drawID(t, "victim"), rapid.Uint64().Draw(t, "ring")
 		case kindOverride:
-			c.node, c.failureID = drawID(t, "victim"), rapid.Uint64().Draw(t, "id")
+			c.Node, c.FailureID = drawID(t, "victim"), rapid.Uint64().Draw(t, "id")
 		case kindFenceIssued:
-			c.node = drawID(t, "victim")
-			c.failureID = rapid.Uint64().Draw(t, "id")
-			c.issued = rapid.Bool().Draw(t, "on")
+			c.Node = drawID(t, "victim")
+			c.FailureID = rapid.Uint64().Draw(t, "id")
+			c.Issued = rapid.Bool().Draw(t, "on")
 		case kindDisarm:
-			c.disarmUntil, c.disarmedBy = drawTime(t, "until"), drawText(t, "by")
+			c.DisarmUntil, c.DisarmedBy = drawTime(t, "until"), drawText(t, "by")
 		case kindSavedDisarm:
-			c.disarmUntil, c.disarmedBy, c.decidedAt = drawTime(t, "until"), drawText(t, "by"), drawTime(t, "at")
+			c.DisarmUntil, c.DisarmedBy, c.DecidedAt = drawTime(t, "until"), drawText(t, "by"), drawTime(t, "at")
 		case kindLoginTurn:
-			c.wantsTurn = rapid.Bool().Draw(t, "on")
+			c.WantsTurn = rapid.Bool().Draw(t, "on")
 		case kindLoginVerdict:
-			c.passwordID = drawText(t, "password")
-			c.configVersion = rapid.Uint64().Draw(t, "config")
-			c.accepted = rapid.Bool().Draw(t, "on")
+			c.PasswordID = drawText(t, "password")
+			c.ConfigVersion = rapid.Uint64().Draw(t, "config")
+			c.Accepted = rapid.Bool().Draw(t, "on")
 		case kindProof:
-			c.fromDisk, c.proof = rapid.Bool().Draw(t, "on"), drawProof(t)
+			c.FromDisk, c.Proof = rapid.Bool().Draw(t, "on"), drawProof(t)
 		case kindRaceInput:
-			c.weight, c.diskMaster = rapid.Uint32().Draw(t, "weight"), drawID(t, "master")
+			c.Weight, c.DiskMaster = rapid.Uint32().Draw(t, "weight"), drawID(t, "master")
 		}
 		b := c.encode()
 		got, err := decodeCommand(b)
@@ -127,19 +128,19 @@ func TestCommand_RoundTrip(t *testing.T) {
 
 func drawState(t *rapid.T) *state {
 	s := &state{
-		version: version, changeSeq: rapid.Uint64().Draw(t, "change"), joinPending: rapid.Bool().Draw(t, "joining"),
-		raceVersion: rapid.Uint64().Draw(t, "race"),
+		version: version, ChangeSeq: rapid.Uint64().Draw(t, "change"), JoinPending: rapid.Bool().Draw(t, "joining"),
+		RaceVersion: rapid.Uint64().Draw(t, "race"),
 	}
 	few := rapid.IntRange(0, 3)
 	for range few.Draw(t, "domain") {
-		s.members = append(s.members,
+		s.Members = append(s.Members,
 			member{drawID(t, "id"), rapid.Uint32().Draw(t, "instance"), rapid.Bool().Draw(t, "complete"),
 				rapid.Uint64().Draw(t, "started"),
 				rapid.Uint64().Draw(t, "ring"), rapid.Uint32().Draw(t, "weight"), drawID(t, "disk"),
 				rapid.Uint64().Draw(t, "known")})
 	}
 	for range few.Draw(t, "victims") {
-		s.victims = append(s.victims,
+		s.Victims = append(s.Victims,
 			victim{drawID(t, "id"), drawText(t, "name"), rapid.Uint32().Draw(t, "instance"),
 				rapid.Bool().Draw(t, "complete"),
 				api.ReasonNode, rapid.Uint64().Draw(t, "fate"), rapid.Uint64().Draw(t, "ring"),
@@ -148,23 +149,23 @@ func drawState(t *rapid.T) *state {
 				rapid.Bool().Draw(t, "shot")})
 	}
 	for range few.Draw(t, "records") {
-		s.records = append(s.records,
+		s.Records = append(s.Records,
 			nodeRecord{drawID(t, "id"), departureOff, rapid.Uint64().Draw(t, "off"), drawID(t, "master"),
 				api.HowMember,
 				drawTime(t, "time")})
 	}
 	for range few.Draw(t, "history") {
-		s.history = append(s.history, drawOp(t))
+		s.History = append(s.History, drawOp(t))
 	}
-	s.loginTurn = cluster.Member{Node: drawID(t, "turn"), Instance: rapid.Uint32().Draw(t, "instance")}
+	s.LoginTurn = cluster.Member{Node: drawID(t, "turn"), Instance: rapid.Uint32().Draw(t, "instance")}
 	for range few.Draw(t, "refusals") {
-		s.refusals = append(s.refusals,
+		s.Refusals = append(s.Refusals,
 			refusal{drawText(t, "password"), rapid.Uint8().Draw(t, "count"), rapid.Uint64().Draw(t, "config")})
 	}
 	for range few.Draw(t, "proofs") {
-		s.proofs = append(s.proofs, drawProof(t))
+		s.Proofs = append(s.Proofs, drawProof(t))
 	}
-	s.disarm = DisarmDecision{drawTime(t, "disarmed"), drawText(t, "by"), drawTime(t, "at")}
+	s.Disarm = DisarmDecision{drawTime(t, "disarmed"), drawText(t, "by"), drawTime(t, "at")}
 	return s
 }
 
@@ -190,7 +191,7 @@ func TestState_RoundTrip(t *testing.T) {
 func TestState_EachVersion(t *testing.T) {
 	t.Parallel()
 	for v := uint8(oldest); v <= version; v++ {
-		s := &state{version: v, victims: []victim{{node: 2}, {node: 3}}, history: make([]api.FenceOp, HistorySize)}
+		s := &state{version: v, Victims: []victim{{Node: 2}, {Node: 3}}, History: make([]api.FenceOp, HistorySize)}
 		if got, err := decodeState(s.encode()); err != nil || !cmp.Equal(s, got, everything) {
 			t.Errorf("version %d: %+v, %v", v, got, err)
 		}
@@ -200,8 +201,8 @@ func TestState_EachVersion(t *testing.T) {
 // TestCommand_Bytes: the first bytes of a message.
 func TestCommand_Bytes(t *testing.T) {
 	t.Parallel()
-	c := command{version: 3, kind: kindOverride, sentAt: time.Unix(0, 0x0102030405060708), node: 2, failureID: 3}
-	want := []byte{3, 9, 1, 2, 3, 4, 5, 6, 7, 8, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3}
+	c := command{version: 4, Kind: kindOverride, Node: 2, FailureID: 3}
+	want := []byte{4, 0xa5, 1, 9, 5, 2, 6, 3, 9, 0xa0, 21, 0xa0} // A struct with a time is never left out.
 	if diff := cmp.Diff(want, c.encode()); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
@@ -217,7 +218,7 @@ func TestWire_Refusals(t *testing.T) {
 		{[]byte{version + 1, 1}, ErrVersion},
 		{[]byte{oldest - 1, 1}, ErrVersion},
 		{nil, ErrBadMessage},
-		{command{kind: kindProof + 1}.encode(), ErrBadMessage},
+		{command{Kind: kindProof + 1, Node: 2}.encode(), ErrBadMessage},
 	} {
 		if _, err := decodeCommand(tc.message); !errors.Is(err, tc.want) {
 			t.Errorf("the command %x gives %v", tc.message, err)
@@ -231,10 +232,10 @@ func TestWire_Refusals(t *testing.T) {
 // FuzzCommand: no message makes the decoder panic or a state machine fall over.
 func FuzzCommand(f *testing.F) {
 	for k := kindNewDaemon; k <= kindProof; k++ {
-		f.Add(command{kind: k, node: 2, startupVictims: []namedNode{{2, "CNODE2"}},
-			op: api.FenceOp{Name: "CNODE2"}}.encode())
+		f.Add(command{Kind: k, Node: 2, StartupVictims: []namedNode{{2, "CNODE2"}},
+			Op: api.FenceOp{Name: "CNODE2"}}.encode())
 	}
-	f.Add([]byte{version, byte(kindJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff})
+	f.Add([]byte{version, 0xa2, 1, byte(kindJoin), 3, 0x9a, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := decodeCommand(b)
 		if err != nil {
@@ -244,7 +245,7 @@ func FuzzCommand(f *testing.F) {
 		v := cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}, Members: []cluster.Member{one}}
 		s := &state{}
 		s.apply(one, v, c)
-		s.apply(one, v, command{kind: kindJoin, startupVictims: []namedNode{{2, "CNODE2"}, {1, "CNODE1"}}})
+		s.apply(one, v, command{Kind: kindJoin, StartupVictims: []namedNode{{2, "CNODE2"}, {1, "CNODE1"}}})
 		s.apply(one, v, c)
 		if _, err := decodeState(s.encode()); err != nil {
 			t.Fatalf("after %+v: %v", c, err)
@@ -254,15 +255,16 @@ func FuzzCommand(f *testing.F) {
 
 func FuzzState(f *testing.F) {
 	f.Add((&state{}).encode())
-	f.Add((&state{members: []member{{node: 1}}, victims: []victim{{node: 2}}, records: []nodeRecord{{node: 3}},
-		history: []api.FenceOp{{Node: 4}}}).encode())
-	f.Add(append((&state{}).encode()[:18], 0xff, 0xff, 0xff, 0xff))
+	f.Add((&state{Members: []member{{Node: 1}}, Victims: []victim{{Node: 2}}, Records: []nodeRecord{{Node: 3}},
+		History: []api.FenceOp{{Node: 4}}}).encode())
+	f.Add([]byte{version, 0xa1, 4, 0x9a, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := decodeState(b)
 		if err != nil {
 			return
 		}
-		if again, err := decodeState(s.encode()); err != nil || !cmp.Equal(s, again, everything) {
+		again, err := decodeState(s.encode())
+		if err != nil || !cmp.Equal(s, again, everything, cmpopts.EquateEmpty()) {
 			t.Fatalf("%v", err)
 		}
 	})
@@ -275,17 +277,17 @@ func TestHistory_Limit(t *testing.T) {
 	for i := range HistorySize + 10 {
 		s.addToHistory(api.FenceOp{Node: cluster.NodeID(i), OK: true})
 	}
-	if len(s.history) != HistorySize || s.history[0].Node != 10 {
-		t.Errorf("%d operations from node %d on", len(s.history), s.history[0].Node)
+	if len(s.History) != HistorySize || s.History[0].Node != 10 {
+		t.Errorf("%d operations from node %d on", len(s.History), s.History[0].Node)
 	}
-	s.history = nil
+	s.History = nil
 	for _, o := range []api.FenceOp{{Node: 1, Attempts: 1}, {Node: 2, Attempts: 1}, {Node: 1, Attempts: 1},
 		{Node: 1, Code: api.CodeAgent, Attempts: 1}, {Node: 1, OK: true, Attempts: 1},
 		{Node: 1, Code: api.CodeAgent, Attempts: 1}} {
 		s.addToHistory(o)
 	}
 	var got []int
-	for _, o := range s.history {
+	for _, o := range s.History {
 		got = append(got, o.Attempts)
 	}
 	if diff := cmp.Diff([]int{2, 1, 1, 1, 1}, got); diff != "" {
@@ -308,19 +310,19 @@ func TestRank(t *testing.T) {
 		// side has not seen the other has not confirmed.
 		var log []func(s *state)
 		join := func(id cluster.NodeID) func(s *state) {
-			return func(s *state) { s.members = append(s.members, member{node: id, instance: uint32(id)}) }
+			return func(s *state) { s.Members = append(s.Members, member{Node: id, Instance: uint32(id)}) }
 		}
 		log = append(log, join(1), join(2))
 		version := uint64(0)
 		ack := func(id cluster.NodeID, v uint64) func(s *state) {
-			return func(s *state) { s.member(id).ackedRaceVersion = v }
+			return func(s *state) { s.member(id).AckedRaceVersion = v }
 		}
 		sizes := []int{}
 		for i := range 2 {
 			version++
 			log = append(log, func(s *state) {
-				s.raceVersion++
-				s.members[i].weight, s.members[i].diskMaster = weights[i], disks[i]
+				s.RaceVersion++
+				s.Members[i].Weight, s.Members[i].DiskMaster = weights[i], disks[i]
 			})
 			sizes = append(sizes, len(log))
 			first := cluster.NodeID(rapid.IntRange(1, 2).Draw(t, "first"))
@@ -337,7 +339,7 @@ func TestRank(t *testing.T) {
 					do(probe)
 				}
 				other := probe.member(cluster.NodeID(2 - side))
-				if other.ackedRaceVersion > 0 && seen[1-side] < sizes[other.ackedRaceVersion-1] {
+				if other.AckedRaceVersion > 0 && seen[1-side] < sizes[other.AckedRaceVersion-1] {
 					seen[side] = pos
 					break
 				}
@@ -350,7 +352,7 @@ func TestRank(t *testing.T) {
 				do(s)
 			}
 			settled, wins := s.decideRace([]cluster.NodeID{cluster.NodeID(2 - side)})
-			rank[side] = cfg.rank(&victim{reason: api.ReasonNode, raceSettled: settled, raceWins: wins})
+			rank[side] = cfg.rank(&victim{Reason: api.ReasonNode, RaceSettled: settled, RaceWins: wins})
 		}
 		if rank[0] == rank[1] {
 			t.Fatalf("both sides have rank %d; seen %v of %d", rank[0], seen, len(log))
@@ -386,24 +388,24 @@ func TestTurn(t *testing.T) {
 		want bool
 		next time.Duration
 	}{
-		{"the winner at once", victim{reason: api.ReasonNode, raceSettled: true, raceWins: 1 << RaceLowest}, 0, true,
+		{"the winner at once", victim{Reason: api.ReasonNode, RaceSettled: true, RaceWins: 1 << RaceLowest}, 0, true,
 			0},
 		{"the winner in the first half of its turn",
-			victim{reason: api.ReasonNode, raceSettled: true, raceWins: 1 << RaceLowest},
+			victim{Reason: api.ReasonNode, RaceSettled: true, RaceWins: 1 << RaceLowest},
 			3 * time.Second, true, 3 * time.Second},
-		{"but not in the second", victim{reason: api.ReasonNode, raceSettled: true, raceWins: 1 << RaceLowest},
+		{"but not in the second", victim{Reason: api.ReasonNode, RaceSettled: true, RaceWins: 1 << RaceLowest},
 			4 * time.Second,
 			false, 12 * time.Second},
-		{"nor in the other's turn", victim{reason: api.ReasonNode, raceSettled: true, raceWins: 1 << RaceLowest},
+		{"nor in the other's turn", victim{Reason: api.ReasonNode, RaceSettled: true, RaceWins: 1 << RaceLowest},
 			7 * time.Second,
 			false, 12 * time.Second},
-		{"the loser waits", victim{reason: api.ReasonNode, raceSettled: true}, 0, false, 6 * time.Second},
-		{"for its turn", victim{reason: api.ReasonNode, raceSettled: true}, 6 * time.Second, true, 6 * time.Second},
-		{"in doubt the lower waits two turns", victim{reason: api.ReasonNode, raceWins: 1 << RaceLowest}, 0, false,
+		{"the loser waits", victim{Reason: api.ReasonNode, RaceSettled: true}, 0, false, 6 * time.Second},
+		{"for its turn", victim{Reason: api.ReasonNode, RaceSettled: true}, 6 * time.Second, true, 6 * time.Second},
+		{"in doubt the lower waits two turns", victim{Reason: api.ReasonNode, RaceWins: 1 << RaceLowest}, 0, false,
 			12 * time.Second},
-		{"and the higher three", victim{reason: api.ReasonNode}, 0, false, 18 * time.Second},
-		{"there is no race with a dead daemon", victim{reason: api.ReasonProcess}, 0, true, 0},
-		{"so its retries wait for no turn", victim{reason: api.ReasonProcess}, 7 * time.Second, true, 0},
+		{"and the higher three", victim{Reason: api.ReasonNode}, 0, false, 18 * time.Second},
+		{"there is no race with a dead daemon", victim{Reason: api.ReasonProcess}, 0, true, 0},
+		{"so its retries wait for no turn", victim{Reason: api.ReasonProcess}, 7 * time.Second, true, 0},
 	} {
 		ok, next := cfg.mayStart(&tc.v, base, base.Add(tc.at))
 		if ok != tc.want || next.Sub(base) != tc.next {
@@ -412,7 +414,7 @@ func TestTurn(t *testing.T) {
 	}
 }
 
-// TestWire_Golden pins every command and the snapshot of each version, with a value
+// TestWire_Golden pins a command and the snapshot of each version, with a value
 // of its own in each field: nodes of different releases understand each other. Only
 // the file of a version that was never released may change.
 func TestWire_Golden(t *testing.T) {
@@ -433,32 +435,30 @@ func wireOf(version uint8) string {
 		Answers: []api.DeviceAnswer{{Method: "m", Device: "d", Outcome: api.OutcomeFailed, Detail: "why"}},
 	}
 	var out strings.Builder
-	for k := kindNewDaemon; k <= kindProof; k++ {
-		c := command{version: version, kind: k, changeSeq: 1<<40 + 8, node: 9, failureID: 10, externalRing: 11,
-			how: api.HowMember, op: op,
-			startupVictims: []namedNode{{12, "a"}, {13, ""}}, weight: 14, diskMaster: 15,
-			raceVersion: 1<<40 + 8, configVersion: 1<<40 + 8, issued: true, wantsTurn: true, accepted: true,
-			fromDisk: true, disarmUntil: at(36), decidedAt: at(39), passwordID: "U/1", proof: proof,
-			disarmedBy: "root: why", sentAt: at(16)}
-		fmt.Fprintf(&out, "command %d: %x\n", k, c.encode())
-	}
-	s := &state{version: version, changeSeq: 17, joinPending: true, raceVersion: 18,
-		members: []member{
-			{node: 19, instance: 20, established: true, startedSeq: 21, joinRing: 22, weight: 23, diskMaster: 24,
-				ackedRaceVersion: 25},
-			{node: 26},
+	c := command{version: version, Kind: kindProof, ChangeSeq: 1<<40 + 8, Node: 9, FailureID: 10, ExternalRing: 11,
+		How: api.HowMember, Op: op,
+		StartupVictims: []namedNode{{12, "a"}, {13, ""}}, Weight: 14, DiskMaster: 15,
+		RaceVersion: 1<<40 + 8, ConfigVersion: 1<<40 + 8, Issued: true, WantsTurn: true, Accepted: true,
+		FromDisk: true, DisarmUntil: at(36), DecidedAt: at(39), PasswordID: "U/1", Proof: proof,
+		DisarmedBy: "root: why", SentAt: at(16)}
+	fmt.Fprintf(&out, "command: %x\n", c.encode())
+	s := &state{version: version, ChangeSeq: 17, JoinPending: true, RaceVersion: 18,
+		Members: []member{
+			{Node: 19, Instance: 20, Established: true, StartedSeq: 21, JoinRing: 22, Weight: 23, DiskMaster: 24,
+				AckedRaceVersion: 25},
+			{Node: 26},
 		},
-		victims: []victim{
-			{node: 27, name: "b", instance: 28, wasEstablished: true, reason: api.ReasonProcess, failureID: 29,
-				failRing: 30, aliveRing: 31,
-				raceSettled: true, raceWins: 5, fenceIssued: true},
+		Victims: []victim{
+			{Node: 27, Name: "b", Instance: 28, WasEstablished: true, Reason: api.ReasonProcess, FailureID: 29,
+				FailRing: 30, AliveRing: 31,
+				RaceSettled: true, RaceWins: 5, FenceIssued: true},
 		},
-		records: []nodeRecord{
-			{node: 32, departure: departureOff, offRing: 33, fencedBy: 34, how: api.HowAgent, endedAt: at(35)},
+		Records: []nodeRecord{
+			{Node: 32, Departure: departureOff, OffRing: 33, FencedBy: 34, How: api.HowAgent, EndedAt: at(35)},
 		},
-		proofs:  Proofs{proof},
-		history: []api.FenceOp{op, {}}, disarm: DisarmDecision{at(37), "root: why", at(38)},
-		loginTurn: cluster.Member{Node: 40, Instance: 41}, refusals: refusals{{"U/1", 2, 42}},
+		Proofs:  Proofs{proof},
+		History: []api.FenceOp{op, {}}, Disarm: DisarmDecision{at(37), "root: why", at(38)},
+		LoginTurn: cluster.Member{Node: 40, Instance: 41}, Refusals: refusals{{"U/1", 2, 42}},
 	}
 	fmt.Fprintf(&out, "snapshot: %x\n", s.encode())
 	return out.String()
@@ -466,7 +466,7 @@ func wireOf(version uint8) string {
 
 func TestWire_UnknownKindOrVersion(t *testing.T) {
 	t.Parallel()
-	for want, cmd := range map[error]command{ErrBadMessage: {}, ErrVersion: {version: nextVersion, kind: kindLeave}} {
+	for want, cmd := range map[error]command{ErrBadMessage: {}, ErrVersion: {version: nextVersion, Kind: kindLeave}} {
 		if _, err := decodeCommand(cmd.encode()); !errors.Is(err, want) {
 			t.Errorf("%v, want %v", err, want)
 		}

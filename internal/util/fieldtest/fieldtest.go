@@ -25,9 +25,6 @@ type Codec[T any] struct {
 	// Values holds a valid value for each number or text of which the decoder does not accept every value. For an
 	// interface, it holds a struct that implements it, and that struct is filled too.
 	Values []any
-	// Variants are for a codec that writes some fields only for certain kinds. Each is tried as the first of Values,
-	// and a field must come back with one of them at least.
-	Variants []any
 	// Adjust restores the invariants of a filled value. It may be nil.
 	Adjust func(T)
 }
@@ -45,26 +42,17 @@ func Check[T any](t testing.TB, c Codec[T]) {
 }
 
 func (c Codec[T]) faults() (faults []string, err error) {
-	local, kept := map[string]bool{}, map[string]bool{}
+	local := map[string]bool{}
 	for _, name := range c.Local {
 		local[name] = false
 	}
-	variants := c.Variants
-	if variants == nil {
-		variants = []any{nil}
+	sent, got, err := c.try(local)
+	if err != nil {
+		return nil, err
 	}
-	for _, variant := range variants {
-		sent, got, err := c.try(append([]any{variant}, c.Values...), local)
-		if err != nil {
-			return nil, err
-		}
-		for path, value := range sent {
-			kept[path] = kept[path] || value != nil && got[path] == value
-		}
-	}
-	for _, path := range slices.Sorted(maps.Keys(kept)) {
-		if !kept[path] {
-			faults = append(faults, path+" is lost: add it to the encoder and the decoder, or to Local")
+	for _, path := range slices.Sorted(maps.Keys(sent)) {
+		if sent[path] == nil || got[path] != sent[path] {
+			faults = append(faults, path+" is lost: make the codec carry it, or add it to Local")
 		}
 	}
 	for _, name := range c.Local {
@@ -76,12 +64,12 @@ func (c Codec[T]) faults() (faults []string, err error) {
 }
 
 // try fills a value and sends it through the codec. It returns the leaves from before and after.
-func (c Codec[T]) try(values []any, local map[string]bool) (sent, got map[string]any, err error) {
+func (c Codec[T]) try(local map[string]bool) (sent, got map[string]any, err error) {
 	var value T
 	if c.New != nil {
 		value = c.New()
 	}
-	f := filler{values: values, local: local, seen: map[any]bool{}}
+	f := filler{values: c.Values, local: local, seen: map[any]bool{}}
 	f.fill(reflect.ValueOf(&value).Elem())
 	if c.Adjust != nil {
 		c.Adjust(value)
@@ -129,7 +117,7 @@ type filler struct {
 // given returns the first of the values that can be stored in the type t.
 func (f *filler) given(t reflect.Type) (reflect.Value, bool) {
 	for _, value := range f.values {
-		if value != nil && reflect.TypeOf(value).AssignableTo(t) {
+		if reflect.TypeOf(value).AssignableTo(t) {
 			return reflect.ValueOf(value), true
 		}
 	}

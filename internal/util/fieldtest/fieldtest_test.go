@@ -49,15 +49,10 @@ func TestCheck_NamesLostFields(t *testing.T) {
 			damage: func(o *outer) { o.list[0] = inner{o.list[0].b, o.list[0].a} },
 			want:   []string{".list[0].a", ".list[0].b"},
 		},
-		"only one kind has the text": {damage: func(o *outer) {
-			if o.kind == 1 {
-				o.text = ""
-			}
-		}},
 	} {
 		faults, err := Codec[outer]{
 			RoundTrip: func(o outer) (outer, error) { tc.damage(&o); return o, nil },
-			Local:     tc.local, Values: []any{inner{}}, Variants: []any{kind(2), kind(1)},
+			Local:     tc.local, Values: []any{inner{}, kind(2)},
 		}.faults()
 		var got []string
 		for _, fault := range faults {

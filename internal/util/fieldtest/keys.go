@@ -66,6 +66,8 @@ func (s *schema) addStruct(t reflect.Type) {
 			s.faults = append(s.faults, name+" must be exported")
 		case owners[tag[1]] != "":
 			s.faults = append(s.faults, name+" has the same key as "+owners[tag[1]])
+		case f.Tag.Get("since") != "" && neverEmpty(f.Type):
+			s.faults = append(s.faults, name+" would change the bytes of older versions: make it a pointer")
 		default:
 			owners[tag[1]] = f.Name
 			line := fmt.Sprintf("\t%s %s %s since %s", tag[1], f.Name, f.Type, f.Tag.Get("since"))
@@ -73,4 +75,14 @@ func (s *schema) addStruct(t reflect.Type) {
 			s.add(f.Type)
 		}
 	}
+}
+
+// neverEmpty reports whether the library writes a struct with a field of this type even if all of it is zero.
+func neverEmpty(t reflect.Type) bool {
+	if t.Kind() != reflect.Struct || t == timeType {
+		return t == timeType || t.Kind() == reflect.Array
+	}
+	return slices.ContainsFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool {
+		return f.Tag.Get("cbor") != "-" && neverEmpty(f.Type)
+	})
 }

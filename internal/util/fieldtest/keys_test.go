@@ -18,6 +18,7 @@ func TestKeys_NamesFaults(t *testing.T) {
 		At       time.Time   `cbor:"3,keyasint,omitempty"`
 		Deep     []*inner    `cbor:"4,keyasint,omitempty"`
 		Map      map[int]int `cbor:"5,keyasint,omitempty"`
+		Later    time.Time   `cbor:"6,keyasint,omitzero" since:"9"`
 	}
 	s := schema{structs: map[string]string{}}
 	s.add(reflect.TypeOf(tagged{hidden: 1}))
@@ -25,7 +26,8 @@ func TestKeys_NamesFaults(t *testing.T) {
 	for _, fault := range s.faults {
 		got = append(got, strings.TrimPrefix(strings.Fields(fault)[0], "fieldtest."))
 	}
-	if strings.Join(got, " ") != "tagged.Untagged tagged.Twice tagged.hidden tagged.At inner.a inner.b map[int]int" {
+	want := "tagged.Untagged tagged.Twice tagged.hidden tagged.At inner.a inner.b map[int]int tagged.Later"
+	if strings.Join(got, " ") != want {
 		t.Errorf("the faults are %q", s.faults)
 	}
 	if listing := s.structs["fieldtest.tagged"]; !strings.Contains(listing, "\t1 Good int since 9\n") {
