@@ -66,7 +66,8 @@ var floors = [][]string{
 }
 
 // serviceLayers are the packages of services that make rgmanager, from the bottom.
-var serviceLayers = []string{"scheduler", "state", "executor/local", "executor", "rgmanager", "rgmanager/machine"}
+var serviceLayers = []string{"scheduler", "record", "state", "executor/local", "executor", "rgmanager",
+	"rgmanager/machine"}
 
 // deciders are the packages that decide. They get the time, files and connections handed in, so the simulator can run
 // them.
@@ -75,7 +76,7 @@ var deciders = []string{
 	"internal/daemon/health", "internal/fencing", "internal/fencing/method", "internal/fencing/fenced",
 	"internal/ksys",
 	"internal/quorumdisk", "internal/quorumdisk/qdiskd", "internal/services/scheduler", "internal/services/state",
-	"internal/services/executor/...", "internal/services/rgmanager",
+	"internal/services/record", "internal/services/executor/...", "internal/services/rgmanager",
 }
 
 // simulators stand in for a cluster or a part of it.

@@ -9,12 +9,13 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
 // changeLimit is how long the other services may take to run again: a fencing, some
 // agents, and one retry.
-const changeLimit = state.RetryAfter + time.Minute
+const changeLimit = record.RetryAfter + time.Minute
 
 // TestChanges: new configurations arrive while one service is busy for minutes, or frozen.
 // That service holds up no other one, and a frozen one is not touched.

@@ -127,6 +127,9 @@ func (p *rgmanagerProcess) Services(c *config.Config) (*resource.Set, []config.L
 
 // Stepped has the core woken when something is due.
 func (p *rgmanagerProcess) Stepped() {
+	if c := p.Core(); c != nil && c.CheckRecords() != nil {
+		p.h.w.violation("one state", "%s: %v", p.h.name, c.CheckRecords())
+	}
 	p.wake++
 	n := p.wake
 	sick := p.h.w.cfg.hasDefects()

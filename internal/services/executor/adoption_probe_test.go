@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -255,7 +256,7 @@ func TestAdoption_Join(t *testing.T) {
 			c.st.Records[l.Name()].LocationKnown = true
 		}},
 		{"a job is held", "joins, has a job", func(c *Core, l *localService) {
-			c.jobs.begin(l, resource.Stop, forInit, state.NoTask, "")
+			c.jobs.begin(l, resource.Stop, forInit, record.NoTask, "")
 		}},
 		{"the state does not know this process", "", func(c *Core, _ *localService) { c.me().Instance++ }},
 	} {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -74,7 +75,7 @@ func TestBatch_WhichReportsConcernAllServices(t *testing.T) {
 	}{
 		{"it is at rest", true, false, func(*localService, *state.Record) {}},
 		{"it has an heir", true, true, func(_ *localService, r *state.Record) { r.Heir = 2 }},
-		{"it has a task", true, true, func(_ *localService, r *state.Record) { r.Task = state.TaskConvalesce }},
+		{"it has a task", true, true, func(_ *localService, r *state.Record) { r.Task = record.TaskConvalesce }},
 		{"it is not started", true, true, func(_ *localService, r *state.Record) { r.State = api.ServiceStopping }},
 		{"it has come here", false, true, func(*localService, *state.Record) {}},
 		{"it has left", true, true, elsewhere},

@@ -35,7 +35,8 @@ func TestBystander(t *testing.T) {
 	if strings.Count(want, "Service service:web started") != 1 {
 		t.Errorf("web must start once, and stay stopped after the refresh:\n%s", want)
 	}
-	for _, attributes := range []string{`on_standby="stop"`, `recovery="fence"`, `uses="cpu=1"`, `prefer="site=east"`} {
+	for _, attributes := range []string{`on_standby="stop"`, `recovery="fence"`, `uses="cpu=1"`,
+		`prefer="site=east"`} {
 		if diff := cmp.Diff(want, played(attributes)); diff != "" {
 			t.Errorf("with %s (-want +got):\n%s", attributes, diff)
 		}

@@ -3,6 +3,7 @@ package executor
 import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -164,7 +165,7 @@ func (rc *reconfigurer) initAdded(name string, n *resource.Node) {
 		return
 	}
 	rc.log(platform.LevelNotice, l.Name(), "Initializing %s", l.Name())
-	rc.jobs.begin(l, resource.Stop, forInit, state.NoTask, "")
+	rc.jobs.begin(l, resource.Stop, forInit, record.NoTask, "")
 }
 
 // refreshTree gives an idle service the newest tree, unless it may be running.
@@ -199,7 +200,7 @@ func (rc *reconfigurer) beginUpdate(l *localService, n *resource.Node) {
 			}
 		})
 		l.BeginUpdate(n)
-		rc.jobs.begin(l, resource.CondStop, forUpdate, state.NoTask, "")
+		rc.jobs.begin(l, resource.CondStop, forUpdate, record.NoTask, "")
 	}
 }
 
@@ -212,7 +213,7 @@ func (rc *reconfigurer) updateDone(j *job, ok bool) {
 		rc.reports.reportFailure(l, state.ReportMsg{Reason: j.reason})
 	case j.op == resource.CondStop:
 		l.CommitUpdate()
-		rc.jobs.begin(l, resource.CondStart, forUpdate, state.NoTask, "")
+		rc.jobs.begin(l, resource.CondStart, forUpdate, record.NoTask, "")
 	case l.clone != "" && l.synchronous().Synchronous():
 		rc.services.check(Check{Service: l.Name()}) // its Health tells whether new settings are in force
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -345,7 +346,7 @@ func TestConfig_SynchronousCopy(t *testing.T) {
 	b := newBench(t, 2, 1)
 	b.l.followedAt = b.now
 	b.l.BeginCheck(time.Time{})
-	b.jobs.begin(b.l, resource.CondStart, forUpdate, state.NoTask, "")
+	b.jobs.begin(b.l, resource.CondStart, forUpdate, record.NoTask, "")
 	if !b.l.followedAt.IsZero() || !b.l.CheckRequested() {
 		t.Errorf("it has followed at %v; it is checked: %t", b.l.followedAt, b.l.CheckRequested())
 	}

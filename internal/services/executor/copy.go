@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -155,7 +156,7 @@ func (tb *serviceTable) aboutToStop(l *localService) bool {
 		return l.PossiblyRunning() && !l.Started() || !tb.join.initialized && !l.Initialized() && !l.PossiblyRunning()
 	}
 	return l.PossiblyRunning() && tb.join.phase == phaseReady && l.takeover == nil &&
-		(!tb.owns(r) || r.Task == state.TaskStop)
+		(!tb.owns(r) || r.Task == record.TaskStop)
 }
 
 // hasInterlocks reports whether the job of one service may have to wait for that of another.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -60,7 +61,7 @@ func (rp *replicator) sendPosition(l *localService, r, own *state.Record) {
 	case l.readBy.IsZero():
 		l.readBy = rp.now.Add(ReadLimit)
 	}
-	report := state.PositionReport{Read: true, Position: l.position}
+	report := record.PositionReport{Read: true, Position: l.position}
 	if (l.position != nil && r.State != api.ServiceStarted || awaited && rp.reached(l.readBy)) &&
 		!report.Equal(own.Data) {
 		rp.broadcast(state.PositionMsg{Service: l.clone, PositionReport: report})
@@ -92,7 +93,7 @@ func (rp *replicator) rollBack(l *localService, r *state.Record) {
 func (rp *replicator) mayFollow(l *localService, r, own *state.Record) bool {
 	followed := l.following == rp.st.NodeName(r.Owner) && !l.followedAt.IsZero()
 	l.owesFollow = l.owesFollow && (r.Finishing || !followed && r.State == api.ServiceStarted)
-	return r.Refresh.Phase == state.NoRefresh &&
+	return r.Refresh.Phase == record.NoRefresh &&
 		(!rp.st.Unmanaged(own) || l.owesFollow && own.Flags&api.FlagFrozen == 0)
 }
 

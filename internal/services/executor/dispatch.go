@@ -9,6 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -83,7 +84,7 @@ func (c *Core) replaceState(st *state.State, replaced bool) {
 	old := c.st
 	c.st, c.receipts = st, receiptTimes{first: st.LastDecision + 1}
 	for _, r := range st.OrderedRecords() {
-		was := state.Service{}
+		was := record.Service{}
 		if o := old.Records[r.Name]; o != nil {
 			was = o.Service
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -68,11 +69,11 @@ func (rr *reporter) wait(r *state.Record) api.Wait {
 		return api.Wait{For: api.WaitForQuorum, On: "", Text: "waits for quorum"}
 	case r.Owner != 0 && (rr.away(r.Owner) || s.OwnerLost(r)):
 		return rr.waitForOwner(r)
-	case r.Refresh.Doubt != "" && (r.Task == state.NoTask || r.Refresh.Asking()):
+	case r.Refresh.Doubt != "" && (r.Task == record.NoTask || r.Refresh.Asking()):
 		return api.Wait{For: api.WaitForRefresh, Text: r.Refresh.Doubt}
 	case r.WaitsForHeir():
 		return rr.waitForHeir(r)
-	case r.Task == state.NoTask && r.Owner == 0:
+	case r.Task == record.NoTask && r.Owner == 0:
 		return rr.waitToStart(r)
 	case s.Constraints.Blocker(r) != nil:
 		on := s.Constraints.Blocker(r).Name
@@ -165,7 +166,7 @@ func (rr *reporter) waitToStart(r *state.Record) api.Wait {
 // waitForAgent names the agent if it runs on this node.
 func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
 	l, self := rr.services.locals[r.Name], rr.st.NodeName(rr.self.Node)
-	if l != nil && l.job != nil && len(l.job.runs) > 0 && r.Task != state.TaskConvalesce &&
+	if l != nil && l.job != nil && len(l.job.runs) > 0 && r.Task != record.TaskConvalesce &&
 		(l.job.purpose == forTask || l.job.purpose == forUpdate) {
 		step := l.job.runs[0].step
 		if giver := rr.services.formerHolder(step.Node); giver != nil && l.job.runs[0].waitLogged {
@@ -184,11 +185,11 @@ func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
 	case len(r.PendingProbes) > 0:
 		return api.Wait{For: api.WaitForAgent, On: rr.st.NodeName(r.PendingProbes[0]),
 			Text: "is being looked for on " + rr.st.NodeNames(r.PendingProbes)}
-	case r.Task == state.TaskConvalesce:
+	case r.Task == record.TaskConvalesce:
 		return api.Wait{For: api.WaitForRepair, On: rr.st.NodeName(r.Owner), Text: "a part of it is being repaired"}
 	case r.Refresh.Asking():
 		return api.Wait{For: api.WaitForAgent, On: self, Text: "waits until related services have been looked for"}
-	case r.Task != state.NoTask:
+	case r.Task != record.NoTask:
 		return api.Wait{
 			For: api.WaitForAgent, On: rr.st.NodeName(r.Owner),
 			Text: "waits for its agents on " + rr.st.NodeName(r.Owner),

@@ -6,7 +6,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -163,7 +163,7 @@ func (es *emergencyStop) stopUnclean(l *localService) bool {
 	}
 	if !l.StopFailed() {
 		es.log(platform.LevelWarning, l.Name(), "#69: Unclean stop of %s", l.Name())
-		es.jobs.begin(l, resource.Stop, forDisowned, state.NoTask, "")
+		es.jobs.begin(l, resource.Stop, forDisowned, record.NoTask, "")
 	}
 	return !l.StopFailed()
 }

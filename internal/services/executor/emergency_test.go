@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -200,7 +201,7 @@ func TestEmergency_GuestThatCame(t *testing.T) {
 		r.fails["1: status guest"], r.fails["2: status guest"], r.fails["3: status guest"] = true, true, true
 		r.boot(1, 2, 3)
 		p := r.proc(2)
-		p.st.Records["service:unknown"] = &state.Record{Service: state.Service{Name: "service:unknown"}}
+		p.st.Records["service:unknown"] = &state.Record{Service: record.Service{Name: "service:unknown"}}
 		for _, w := range p.st.Records {
 			w.Owner, w.OwnerInstance, w.State = 2, p.self.Instance, api.ServiceStarted
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -188,7 +189,7 @@ func (lk *link) compareStates() {
 // atRest reports whether a service is running here and needs nothing but its checks. A report that leaves it in that
 // condition cannot give another service anything to do, so only this one needs a look. r may be nil.
 func (lk *link) atRest(r *state.Record) bool {
-	return lk.owns(r) && r.State == api.ServiceStarted && r.Task == state.NoTask && r.Heir == 0
+	return lk.owns(r) && r.State == api.ServiceStarted && r.Task == record.NoTask && r.Heir == 0
 }
 
 // owns reports whether this process owns a service. r may be nil.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -97,7 +98,7 @@ func TestReplica_Changes(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web+`<service name="db" domain="d"/>`)
 	p := r.proc(2)
-	if first := p.changed[0]; first.Old != (state.Service{}) {
+	if first := p.changed[0]; first.Old != (record.Service{}) {
 		t.Errorf("the first change is %+v", first)
 	}
 	old, snapshot := p.st.Records["service:web"].Service, p.st.Snapshot()
@@ -113,7 +114,7 @@ func TestReplica_Changes(t *testing.T) {
 	r = newRig(t, 1, web)
 	r.configure(2, "", 1)
 	r.wait(time.Second)
-	if all := r.proc(1).changed; all[len(all)-1].New != (state.Service{}) {
+	if all := r.proc(1).changed; all[len(all)-1].New != (record.Service{}) {
 		t.Errorf("a removal ends with %+v", all[len(all)-1])
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -41,7 +42,7 @@ func (es *emergencyStop) fenceSelf() {
 // the replica has finished its step.
 func (es *emergencyStop) requestFencing(r *state.Record) {
 	es.fenceReason = "service " + r.Name + " could not be stopped, and has hardrecovery"
-	if r.Task == state.NoTask {
+	if r.Task == record.NoTask {
 		es.fenceReason = "service " + r.Name + " has failed, and its recovery policy is fence"
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -96,7 +97,7 @@ func TestHardRecovery_NotAgainAndAgain(t *testing.T) {
 			r.fence(1)
 			r.boot(1)
 		}
-		r.wait(state.RetryAfter)
+		r.wait(record.RetryAfter)
 	}
 	if reboots != 2 {
 		t.Errorf("node 1 was fenced %d times, want 2", reboots)

@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -192,7 +193,7 @@ func TestHeir_Dependency(t *testing.T) {
 	// The heir does not wait with its report for a dependency that is still starting.
 	p := r.proc(2)
 	db, w := p.st.Records["service:db"], p.st.Records["service:web"]
-	db.Owner, db.OwnerInstance, db.Task = 2, p.self.Instance, state.TaskStart
+	db.Owner, db.OwnerInstance, db.Task = 2, p.self.Instance, record.TaskStart
 	if p.heirs.dependencyStarts(w) {
 		t.Error("it waits")
 	}
@@ -299,9 +300,9 @@ func TestHeir_OtherPlans(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		owner cluster.NodeID
-		task  state.Task
+		task  record.Task
 		why   purpose
-	}{{3, state.TaskStart, forTakeover}, {2, state.TaskStop, forTakeover}, {2, state.TaskStop, forDisowned}} {
+	}{{3, record.TaskStart, forTakeover}, {2, record.TaskStop, forTakeover}, {2, record.TaskStop, forDisowned}} {
 		r := withHeir(t, 3)
 		r.slow["2: start web"] = true
 		r.logOff(1)
@@ -342,7 +343,7 @@ func TestHeir_HoldsUpNoStopBesideIt(t *testing.T) {
 	_, p, l, _ := owner(t, web+`<service name="test" require="!service:web"/>`)
 	test := p.st.Records["service:test"]
 	l.takeover = &takeover{}
-	for task, want := range map[state.Task]bool{state.TaskStart: true, state.TaskStop: false} {
+	for task, want := range map[record.Task]bool{record.TaskStart: true, record.TaskStop: false} {
 		test.Task = task
 		if p.heirs.awaitsTakeover(test) != want {
 			t.Errorf("task %d waits: %t", task, !want)
@@ -397,7 +398,7 @@ func TestHeir_Report(t *testing.T) {
 	t.Parallel()
 	for _, started := range []bool{true, false} {
 		_, p, l, w := owner(t, webWithPart(critical))
-		l.takeover, w.Task = &takeover{noticedAt: p.now}, state.TaskStart
+		l.takeover, w.Task = &takeover{noticedAt: p.now}, record.TaskStart
 		l.Tree().Children[0].State = resource.Disabled
 		if !started {
 			l.EndStop(false, false)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -34,7 +35,7 @@ func TestHousekeeping(t *testing.T) {
 		{"a retry", []change{retry}, "retry"},
 		{"not of a disabled service",
 			[]change{retry, func(_ *Core, r *state.Record) { r.State = api.ServiceDisabled }}, ""},
-		{"not during a look", []change{retry, func(_ *Core, r *state.Record) { r.Task = state.TaskProbe }}, ""},
+		{"not during a look", []change{retry, func(_ *Core, r *state.Record) { r.Task = record.TaskProbe }}, ""},
 		{"a node is taken to be idle", []change{idle}, "idle, hint"},
 		{"not if it came later",
 			[]change{idle, func(c *Core, _ *state.Record) { c.engine.since[3] = c.engine.since[3].Add(1) }}, "hint"},
@@ -77,7 +78,7 @@ func TestHousekeeping_Due(t *testing.T) {
 		{"a retry", []change{retry}, 5},
 		{"no retry", []change{retry, func(_ *Core, r *state.Record) { r.RetryAt = 0 }}, 0},
 		{"a disabled service", []change{retry, func(_ *Core, r *state.Record) { r.State = api.ServiceDisabled }}, 0},
-		{"a look", []change{retry, func(_ *Core, r *state.Record) { r.Task = state.TaskProbe }}, 0},
+		{"a look", []change{retry, func(_ *Core, r *state.Record) { r.Task = record.TaskProbe }}, 0},
 		{"it has not joined", []change{retry, func(c *Core, _ *state.Record) { c.join.phase = phaseJoining }}, 0},
 		{"it is not the lowest node", []change{retry, func(c *Core, _ *state.Record) { c.self.Node = 2 }}, 0},
 		{"a node may become idle", []change{option, unknown}, 1},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -33,7 +34,7 @@ type job struct {
 	service   *localService
 	op        resource.Op
 	purpose   purpose
-	task      state.Task
+	task      record.Task
 	operation *resource.Operation
 	// runs are the agent calls that must end before the job can go on.
 	runs []*run
@@ -111,7 +112,7 @@ func (jr *jobRunner) hold(j *job) {
 }
 
 // begin starts a job on a service that has none.
-func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t state.Task, target string) {
+func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t record.Task, target string) {
 	j := &job{service: l, op: op, purpose: why, task: t, epoch: l.Epoch()}
 	l.job = j
 	if l.Tree() == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -195,7 +196,7 @@ func TestJobs_Abandoned(t *testing.T) {
 		l.Tree().All(func(n *resource.Node) { n.NeedStop = true; n.Recheck() })
 		p.pause.active = true
 		l.EndStart(tc.started) // so its agent waits
-		p.jobs.begin(l, tc.op, forUpdate, state.NoTask, "")
+		p.jobs.begin(l, tc.op, forUpdate, record.NoTask, "")
 		j := l.job
 		p.jobs.abandon(j)
 		if _, more := j.operation.Next(); more || l.job != nil || l.Started() != tc.really || len(p.jobs.running) > 0 {
@@ -331,7 +332,7 @@ func TestProbe_Begins(t *testing.T) {
 	} {
 		p := withGuest(t).proc(2)
 		l, w := p.services.get("vm:guest"), p.st.Records["vm:guest"]
-		w.Task, w.Epoch = state.TaskProbe, w.Epoch+1
+		w.Task, w.Epoch = record.TaskProbe, w.Epoch+1
 		tc.change(p.Core, l, w)
 		got := ""
 		p.prober.runProbe(l, w)
@@ -389,7 +390,7 @@ func TestProbe_OnlyAFailedCheckWaitsForJoiners(t *testing.T) {
 	t.Parallel()
 	p := withGuest(t).proc(1)
 	l, w := p.services.get("vm:guest"), p.st.Records["vm:guest"]
-	p.st.Node(2).Joined, w.Task = false, state.TaskStop
+	p.st.Node(2).Joined, w.Task = false, record.TaskStop
 	l.FailCheck(p.now, state.ReportMsg{})
 	l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: w.Epoch, OK: true})
 	p.reports.send(l, w)

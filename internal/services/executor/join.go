@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -179,11 +180,11 @@ func (jn *joiner) settleBeforeJoin(l *localService) {
 	case !l.PossiblyRunning():
 		jn.initialize(l, r)
 	case !jn.join.initialized && l.Started() && !l.Initialized() && mine && l.Tree() != nil:
-		jn.jobs.begin(l, resource.Status, forAdopt, state.NoTask, "")
+		jn.jobs.begin(l, resource.Status, forAdopt, record.NoTask, "")
 	case !l.Started() || !mine:
 		// It was being started or stopped when this process or its part of the
 		// cluster ended, or others have it.
-		jn.jobs.begin(l, resource.Stop, forDisowned, state.NoTask, "")
+		jn.jobs.begin(l, resource.Stop, forDisowned, record.NoTask, "")
 	}
 }
 
@@ -201,15 +202,15 @@ func (jn *joiner) initialize(l *localService, r *state.Record) {
 			l.PresumeMigrated()
 			jn.services.save()
 		}
-		jn.jobs.begin(l, resource.Status, forAdopt, state.NoTask, "")
+		jn.jobs.begin(l, resource.Status, forAdopt, record.NoTask, "")
 	case guest && l.joinProbe.failed:
 		// The probe has failed, but parts of the virtual machine may still be running.
 		l.joinProbe.failed = false
-		jn.jobs.begin(l, resource.Stop, forInit, state.NoTask, "")
+		jn.jobs.begin(l, resource.Stop, forInit, record.NoTask, "")
 	case !jn.join.initialized && !l.Initialized():
 		l.Initialize()
 		if l.Tree() != nil && !jn.opt.SkipInit && !guest {
-			jn.jobs.begin(l, resource.Stop, forInit, state.NoTask, "")
+			jn.jobs.begin(l, resource.Stop, forInit, record.NoTask, "")
 		}
 	}
 }

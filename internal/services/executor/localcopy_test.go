@@ -9,6 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -361,7 +362,7 @@ func TestCopy_AbandonedRepairEndsItsDemotion(t *testing.T) {
 	r, l := withCopies(t, twoAgents+promoter)
 	l.Tree().NeedStop, r.slow["1: demote b"], r.still = true, true, true
 	l.FoundRole(true)
-	r.proc(1).jobs.begin(l, resource.CondStop, forUpdate, state.NoTask, "")
+	r.proc(1).jobs.begin(l, resource.CondStop, forUpdate, record.NoTask, "")
 	r.send(1, Tick{})
 	r.proc(1).jobs.abandon(l.job)
 	r.send(1, Tick{})
@@ -385,9 +386,9 @@ func TestCopy_IsNotDemotedJustBeforeItsRoleStarts(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		owner   cluster.NodeID
-		task    state.Task
+		task    record.Task
 		demoted bool
-	}{{1, state.TaskStart, false}, {2, state.TaskStart, true}, {1, state.TaskStop, true}} {
+	}{{1, record.TaskStart, false}, {2, record.TaskStart, true}, {1, record.TaskStop, true}} {
 		r, l := withCopies(t, twoAgents+promoter)
 		p := r.proc(1)
 		db := p.st.Records["service:db"]

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -94,7 +95,7 @@ func (rp *replicator) advance() {
 		switch {
 		case role != nil && role.Started() && l.Promoted():
 			rp.drivePrimary(l, r)
-		case !l.Promoted() && own.Task == state.NoTask && rp.mayFollow(l, r, own) && !role.active():
+		case !l.Promoted() && own.Task == record.NoTask && rp.mayFollow(l, r, own) && !role.active():
 			rp.driveStandby(l, r)
 			rp.answerStall(l, r)
 		}
@@ -123,7 +124,7 @@ func (rp *replicator) sendPair(l *localService, r *state.Record) {
 // itself as an heir.
 func (rp *replicator) resign(r *state.Record) {
 	pair := rp.st.Pairs.PairOf(r)
-	if pair.SyncStandby == rp.st.NodeName(rp.self.Node) && rp.st.Pairs.SyncState(r) == state.Unsynced &&
+	if pair.SyncStandby == rp.st.NodeName(rp.self.Node) && rp.st.Pairs.SyncState(r) == record.Unsynced &&
 		!rp.disk.pairUnsent(r) {
 		rp.broadcast(state.PairMsg{Op: state.PairResign, Pair: pair})
 	}
@@ -143,7 +144,7 @@ func (rp *replicator) drivePrimary(l *localService, r *state.Record) {
 		rp.disk.savePair(rp.disk.nextPair(l, ""))
 	case pair.SyncStandby != "" && (off || agreed && rp.st.Pairs.SyncStandbyReleased(r)):
 		rp.disk.savePair(rp.disk.nextPair(l, ""))
-	case agreed && want != standby && l.observed && rp.st.Pairs.SyncState(r) == state.Synced:
+	case agreed && want != standby && l.observed && rp.st.Pairs.SyncState(r) == record.Synced:
 		rp.broadcast(state.PairMsg{Op: state.PairRevoke, Pair: pair})
 	}
 	rp.sendPair(l, r)

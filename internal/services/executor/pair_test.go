@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -233,8 +234,8 @@ func TestPair_Primary(t *testing.T) {
 			return fmt.Sprint(first, b.pairs.lagging(b.l, b.r))
 		}},
 		{"a switchover waits for its target, and then stays", "true true 1 false", func(b *bench) any {
-			b.r.Task, b.r.State, b.r.AfterStop, b.r.Target = state.TaskStop, api.ServiceStopping,
-				state.AfterStopRelocate, 3
+			b.r.Task, b.r.State, b.r.AfterStop, b.r.Target = record.TaskStop, api.ServiceStopping,
+				record.AfterStopRelocate, 3
 			b.r.Epoch, b.agenda.dueAt, b.agenda.touched = 9, b.now.Add(time.Hour), nil
 			waits := b.pairs.awaitsSyncStandby(b.role, b.r)
 			due := b.agenda.dueAt.Equal(b.now.Add(CatchUpLimit))
@@ -312,7 +313,7 @@ func TestPair_Standby(t *testing.T) {
 		return func(b *bench) any {
 			stopped(b)
 			b.hear(2, state.PositionMsg{Service: pgClone,
-				PositionReport: state.PositionReport{Read: true, Position: at(5)}})
+				PositionReport: record.PositionReport{Read: true, Position: at(5)}})
 			b.l.rollback = &rollback{to: b.disk.pair(pgClone), end: at(5)}
 			b.knows("n1", "")
 			then(b)
@@ -405,7 +406,7 @@ func TestPair_StandbyWhileDisarmed(t *testing.T) {
 		{"it has followed the new one", "false", follows(true, func(b *bench) { b.keep() })},
 		{"the switchover has failed", "false", follows(true, func(b *bench) { b.give(0, api.ServiceStopped) })},
 		{"the copy is frozen", "false", follows(true, func(b *bench) { b.own.Flags = api.FlagFrozen })},
-		{"during a refresh", "false", follows(true, func(b *bench) { b.r.Refresh.Phase = state.RefreshProbing })},
+		{"during a refresh", "false", follows(true, func(b *bench) { b.r.Refresh.Phase = record.RefreshProbing })},
 		{"the copy was promoted meanwhile", "false", follows(true, func(b *bench) {
 			b.l.FoundRole(true)
 			b.pairs.advance()

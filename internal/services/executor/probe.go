@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -68,7 +69,7 @@ func (pb *prober) runProbe(l *localService, r *state.Record) {
 		pb.reports.reportProbe(l, r.Epoch, false) // not in this node's configuration
 		return
 	}
-	pb.jobs.begin(l, resource.StatusInquiry, forProbe, state.NoTask, "")
+	pb.jobs.begin(l, resource.StatusInquiry, forProbe, record.NoTask, "")
 }
 
 // expireProbes ends the probes that take too long.

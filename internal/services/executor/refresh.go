@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -39,7 +40,7 @@ type probeRound struct {
 	found     probeResults
 	sequences []*sequence // those that have not ended
 	until     time.Time
-	seen      state.ProbeResult // the answer, once it has been given
+	seen      record.ProbeResult // the answer, once it has been given
 }
 
 // resourcesOf returns the resources of a service, without the service itself.
@@ -123,10 +124,10 @@ func (pb *prober) runRefresh(l *localService, r *state.Record) {
 	switch s := l.probeRound; {
 	case l.HasReport():
 		return
-	case r.Refresh.Phase == state.RefreshClearing && l.ProbeEpoch() != r.Epoch:
+	case r.Refresh.Phase == record.RefreshClearing && l.ProbeEpoch() != r.Epoch:
 		l.BeginProbe(r.Epoch)
 		pb.log(platform.LevelNotice, l.Name(), "Stopping what was found of service %s", l.Name())
-		pb.jobs.begin(l, resource.Stop, forStray, state.NoTask, "")
+		pb.jobs.begin(l, resource.Stop, forStray, record.NoTask, "")
 	case l.ProbeEpoch() != r.Epoch:
 		pb.beginProbing(l, r)
 	case s == nil || s.epoch != r.Epoch:
@@ -233,13 +234,13 @@ func (pb *prober) dropOldRounds() {
 }
 
 // probeResult sums up the probes of a service's resources in one answer.
-func (pb *prober) probeResult(l *localService, found probeResults) state.ProbeResult {
+func (pb *prober) probeResult(l *localService, found probeResults) record.ProbeResult {
 	all := checkedResources(l)
 	x := pb.takeInventory(found, all)
 	if i := slices.IndexFunc(x.unclear, func(n *resource.Node) bool { return pb.foundOf(found, n).Unknown }); i >= 0 {
 		pb.log(platform.LevelErr, l.Name(), "Cannot find out whether %s of %s runs here: its check does not answer",
 			x.unclear[i].ID(), l.Name())
-		return state.SeenUnknown
+		return record.SeenUnknown
 	}
 	if !l.PossiblyRunning() {
 		// Another service may have started a resource that they share. And only OCF agents tell "failed" from "not
@@ -257,15 +258,15 @@ func (pb *prober) probeResult(l *localService, found probeResults) state.ProbeRe
 	missing := slices.Concat(x.stopped, x.unclear)
 	switch {
 	case len(missing) == 0 && (len(x.running) > 0 || l.Started()):
-		return state.SeenWhole
+		return record.SeenWhole
 	case slices.ContainsFunc(x.running, promotes) && !slices.ContainsFunc(missing, promotes):
-		return state.SeenPromoted
+		return record.SeenPromoted
 	case len(x.running) > 0 || slices.ContainsFunc(x.unclear, promotes):
-		return state.SeenPart
+		return record.SeenPart
 	case len(x.unclear) > 0:
-		return state.SeenFault
+		return record.SeenFault
 	}
-	return state.SeenNothing
+	return record.SeenNothing
 }
 
 // strayStopped reports the end of the stop of a service that should not run here. As at the start of rgmanager, a
@@ -273,12 +274,12 @@ func (pb *prober) probeResult(l *localService, found probeResults) state.ProbeRe
 func (pb *prober) strayStopped(j *job, ok bool) {
 	l := j.service
 	l.EndStrayStop()
-	if ok || !l.PossiblyRunning() && l.probeRound != nil && l.probeRound.seen == state.SeenFault {
-		pb.reports.reportProbeResult(l, state.SeenStopped)
+	if ok || !l.PossiblyRunning() && l.probeRound != nil && l.probeRound.seen == record.SeenFault {
+		pb.reports.reportProbeResult(l, record.SeenStopped)
 		return
 	}
 	pb.log(platform.LevelErr, l.Name(), "What was found of service %s could not be stopped: %s", l.Name(), j.reason)
-	pb.reports.reportProbeResult(l, state.SeenUnstoppable)
+	pb.reports.reportProbeResult(l, record.SeenUnstoppable)
 }
 
 // takeRefreshed brings what this node knows of a service in line with its corrected record.
@@ -289,7 +290,7 @@ func (pb *prober) takeRefreshed(r *state.Record) {
 	}
 	pb.endProbing(l)
 	switch seen := l.probeRound.seen; {
-	case pb.owns(r) && !l.Started() && seen == state.SeenWhole && r.Task != state.TaskStart:
+	case pb.owns(r) && !l.Started() && seen == record.SeenWhole && r.Task != record.TaskStart:
 		l.FoundRunning()
 	case pb.owns(r):
 		l.Tree().All(func(n *resource.Node) {
@@ -299,7 +300,7 @@ func (pb *prober) takeRefreshed(r *state.Record) {
 			n.Recheck()
 		})
 		l.RequestCheck()
-	case l.PossiblyRunning() && seen == state.SeenNothing:
+	case l.PossiblyRunning() && seen == record.SeenNothing:
 		l.FoundStopped()
 	}
 	l.probeRound = nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -148,7 +149,7 @@ func TestRelease_OnlyWhatIsSurelyStopped(t *testing.T) {
 func TestFailedStop_IsNotTriedWhileRecordedHere(t *testing.T) {
 	t.Parallel()
 	for name, w := range map[string]*state.Record{
-		"as failed": {StopFailedOn: 1}, "as owned": {Service: state.Service{Owner: 1}},
+		"as failed": {StopFailedOn: 1}, "as owned": {Service: record.Service{Owner: 1}},
 	} {
 		_, p, l, _ := owner(t, web)
 		l.EndStop(false, false)

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -35,12 +36,12 @@ func forReport(lack resource.Lack) resource.Lack {
 
 // beginRepair begins TaskConvalesce.
 func (wk *worker) beginRepair(l *localService, r *state.Record) {
-	if r.Repair == state.RepairAll {
+	if r.Repair == record.RepairAll {
 		wk.log(platform.LevelInfo, l.Name(), "Repairing %s", l.Name())
 		wk.jobs.begin(l, resource.Convalesce, forTask, r.Task, "")
 		return
 	}
-	if l.Tree() != nil && r.Repair == state.RepairLeaveOut {
+	if l.Tree() != nil && r.Repair == record.RepairLeaveOut {
 		l.Tree().LeaveOut()
 	} else if l.Tree() != nil {
 		l.Tree().Readmit()

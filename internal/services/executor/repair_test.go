@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -122,7 +123,7 @@ func TestFailures_PausesGrow(t *testing.T) {
 			t.Errorf("%s: the pauses are %v, and the failures %+v", name, pauses, f)
 		}
 		clear(r.fails)
-		r.wait(state.RetryAfter + state.HoldTime + 5*time.Second)
+		r.wait(record.RetryAfter + state.HoldTime + 5*time.Second)
 		if g := r.shownAs("web"); g.State != api.ServiceStarted || g.Flags != 0 || g.Failures.Repeating {
 			t.Errorf("%s: after the repair it is %+v", name, g)
 		}
@@ -274,7 +275,7 @@ func TestFailures_WhyASubtreeIsLeftOut(t *testing.T) {
 func TestFailures_RepairWithoutATree(t *testing.T) {
 	t.Parallel()
 	_, p, l, w := owner(t, web)
-	w.Task = state.TaskConvalesce
+	w.Task = record.TaskConvalesce
 	l.setTree(nil)
 	p.worker.beginRepair(l, w)
 	if l.job != nil || l.Report().Kind != state.ReportDone {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -54,7 +55,7 @@ func (rq *reportQueue) reportProbe(l *localService, epoch uint64, found bool) {
 	rq.agenda.touch(l)
 }
 
-func (rq *reportQueue) reportProbeResult(l *localService, seen state.ProbeResult) {
+func (rq *reportQueue) reportProbeResult(l *localService, seen record.ProbeResult) {
 	l.QueueReport(state.ReportMsg{Kind: state.ReportProbed, Epoch: l.ProbeEpoch(), Code: int32(seen)})
 	rq.agenda.touch(l)
 }
@@ -101,9 +102,9 @@ func (rq *reportQueue) wanted(l *localService, r *state.Record) bool {
 		return false
 	}
 	if l.Report().Kind == state.ReportDone {
-		return r.Task != state.NoTask
+		return r.Task != record.NoTask
 	}
-	if r.Task != state.NoTask || r.State != api.ServiceStarted {
+	if r.Task != record.NoTask || r.State != api.ServiceStarted {
 		return false
 	}
 	switch l.Report().Kind {

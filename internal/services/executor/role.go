@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -244,7 +245,7 @@ func (rm *roleManager) checkedCopy(j *job, n *resource.Node, exit int) int {
 		return exit
 	}
 	l.FoundRole(true)
-	tolerated := func(r *state.Record) bool { return rm.st.Unmanaged(r) || rm.owns(r) && r.Task == state.TaskStart }
+	tolerated := func(r *state.Record) bool { return rm.st.Unmanaged(r) || rm.owns(r) && r.Task == record.TaskStart }
 	if role == nil && j.purpose == forStatus && !slices.ContainsFunc(rm.st.Promoters(l.clone), tolerated) {
 		rm.log(platform.LevelAlert, l.Name(), "%s of %s is promoted, and the cluster did not do that; it is demoted",
 			n.ID(), l.Name())

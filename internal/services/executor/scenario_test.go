@@ -471,7 +471,12 @@ func (a *actor) Services(c *config.Config) (*resource.Set, []config.LeftOut) {
 	return c.Set(resource.Builtin()), nil
 }
 
-func (a *actor) Stepped() { a.up = a.up || a.Core().Ready() }
+func (a *actor) Stepped() {
+	if c := a.Core(); c != nil && c.CheckRecords() != nil {
+		a.p.t.Errorf("%s: %v", a.name, c.CheckRecords())
+	}
+	a.up = a.up || a.Core().Ready()
+}
 
 func (a *actor) End(code int) {
 	a.say("! exit %d", code)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -96,7 +97,7 @@ func (lv *leaver) handOver(me *state.Node) bool {
 		return false
 	}
 	for _, r := range lv.st.OrderedRecords() {
-		if r.Owner == lv.self.Node && !(lv.st.Unmanaged(r) && r.Task == state.NoTask) {
+		if r.Owner == lv.self.Node && !(lv.st.Unmanaged(r) && r.Task == record.NoTask) {
 			return false
 		}
 		if r.AppointedBy == lv.self.Node && r.Owner != lv.self.Node {
@@ -130,7 +131,7 @@ func (lv *leaver) sendRelease() bool {
 		}
 		sure := lv.join.initialized && !l.Tree().KeepOnAdd()
 		if !sure && !l.StoppedForShutdown() && l.job == nil && !lv.alone {
-			lv.jobs.begin(l, resource.Stop, forRelease, state.NoTask, "")
+			lv.jobs.begin(l, resource.Stop, forRelease, record.NoTask, "")
 		}
 		if sure || l.StoppedForShutdown() && !l.StopFailed() {
 			m = append(m, r.Name)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -80,7 +81,7 @@ func TestShutdown_Services(t *testing.T) {
 		{"alone, it waits for its stops", []change{alone}, "waits"},
 		{"unless it has no configuration",
 			[]change{alone, func(c *Core, _ *state.Record) { c.conf.current = nil }}, "leaves"},
-		{"unless it is busy", []change{leaving, frozen, func(_ *Core, r *state.Record) { r.Task = state.TaskStop }},
+		{"unless it is busy", []change{leaving, frozen, func(_ *Core, r *state.Record) { r.Task = record.TaskStop }},
 			"waits"},
 		{"between two rings", []change{func(c *Core, _ *state.Record) { c.engine.view.Transitional = true }}, "waits"},
 		{"the state does not know it yet", []change{func(c *Core, _ *state.Record) { c.me().Instance++ }}, "waits"},

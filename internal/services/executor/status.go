@@ -241,6 +241,16 @@ func (rr *reporter) Refreshing(service string) bool {
 	})
 }
 
+// CheckRecords returns the first violation of an invariant of package record, or nil. The simulator asks for it.
+func (rr *reporter) CheckRecords() error {
+	for _, r := range rr.st.OrderedRecords() {
+		if err := r.Check(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // StateRepairs returns how often the states of the members were found to differ, and were made equal.
 func (rr *reporter) StateRepairs() int { return rr.group.differed }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -164,9 +165,9 @@ func TestStatus_AwaitsPosition(t *testing.T) {
 		return func(b *bench) any {
 			b.give(owner, api.ServiceStopped)
 			for i, x := range b.st.RecordsOf(pgClone) {
-				x.Data = state.PositionReport{}
+				x.Data = record.PositionReport{}
 				if i < len(ends) {
-					x.Data = state.PositionReport{Read: true, Position: at(ends[i])}
+					x.Data = record.PositionReport{Read: true, Position: at(ends[i])}
 				}
 			}
 			return b.AwaitsPosition(b.r.Name)

@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -20,7 +21,7 @@ const (
 	heirPatience = 2 * time.Second
 )
 
-// heirs is this node's part in the appointments (state.Appointment). As an owner it appoints and dismisses heirs. As
+// heirs is this node's part in the appointments (record.Appointment). As an owner it appoints and dismisses heirs. As
 // an heir it starts a service before corosync has noticed that the owner is gone.
 //
 //   - An heir starts a service only if the owner is proven off in the present ring, and the proof arrived during its
@@ -161,7 +162,7 @@ func (hs *heirs) actAsHeir(l *localService, r *state.Record) (op state.HeirOp, d
 		proof := hs.offProofs[r.Owner]
 		l.takeover = &takeover{offAt: proof.At, owner: r.Owner, ring: proof.Ring}
 		l.PrepareStart(hs.conf.tree[r.Name])
-		hs.jobs.begin(l, resource.Start, forTakeover, state.NoTask, "")
+		hs.jobs.begin(l, resource.Start, forTakeover, record.NoTask, "")
 		return state.OpClaim, true
 	}
 	return 0, false
@@ -180,7 +181,7 @@ func (hs *heirs) mayInherit(l *localService, r *state.Record) bool {
 // beside it. The state can put the two in order only when it has heard of that.
 func (hs *heirs) awaitsTakeover(r *state.Record) bool {
 	_, apart := hs.st.PolicyOf(r).Required()
-	return r.Task == state.TaskStart &&
+	return r.Task == record.TaskStart &&
 		slices.ContainsFunc(slices.Concat(apart, hs.st.Constraints.Excluding(r)), hs.services.takingOver)
 }
 
@@ -257,7 +258,7 @@ func (hs *heirs) finishTakeover(l *localService, r *state.Record) {
 	if t.noticedAt.IsZero() {
 		return // the claim has not come back yet
 	}
-	claimRefused := !hs.owns(r) || r.Task != state.TaskStart
+	claimRefused := !hs.owns(r) || r.Task != record.TaskStart
 	if claimRefused {
 		if l.job != nil && l.job.purpose == forTakeover {
 			hs.jobs.abandon(l.job)
@@ -279,7 +280,7 @@ func (hs *heirs) finishTakeover(l *localService, r *state.Record) {
 		l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch})
 		hs.endTakeover(l)
 	case l.PossiblyRunning(): // the start has failed
-		hs.jobs.begin(l, resource.Stop, forDisowned, state.NoTask, "")
+		hs.jobs.begin(l, resource.Stop, forDisowned, record.NoTask, "")
 	case hs.engine.view.Ring.Seq > t.ring: // it is stopped, and the new membership is there for the usual start
 		hs.endTakeover(l)
 	}
@@ -297,7 +298,7 @@ func (hs *heirs) dependencyStarts(r *state.Record) bool {
 	together, _ := hs.st.PolicyOf(r).Required()
 	return slices.ContainsFunc(slices.Concat(hs.st.PolicyOf(r).Depend, together), func(name string) bool {
 		d := hs.st.Records[name]
-		return hs.owns(d) && d.Task == state.TaskStart && hs.services.get(d.Name).Started()
+		return hs.owns(d) && d.Task == record.TaskStart && hs.services.get(d.Name).Started()
 	})
 }
 

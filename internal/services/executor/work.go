@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -108,7 +109,7 @@ func (wk *worker) workOn(l *localService) {
 		return // no new job may begin
 	case r.WaitsForHeir():
 		wk.heirs.awaitHeir(l, r)
-	case r.Task != state.NoTask:
+	case r.Task != record.NoTask:
 		if l.Epoch() != r.Epoch && wk.st.Constraints.Blocker(r) == nil && !wk.heirs.awaitsTakeover(r) &&
 			!wk.pairs.awaitsSyncStandby(l, r) &&
 			!wk.notifier.awaitsNotified(l, r) {
@@ -123,7 +124,7 @@ func (wk *worker) workOn(l *localService) {
 func (wk *worker) outdated(j *job, r *state.Record) bool {
 	if wk.owns(r) {
 		// A check that is broken off counts as failed, and a repair would not make up for that as a stop does.
-		return j.purpose == forStatus && r.Task != state.NoTask && r.Task != state.TaskConvalesce
+		return j.purpose == forStatus && r.Task != record.NoTask && r.Task != record.TaskConvalesce
 	}
 	return j.purpose == forTask && j.op != resource.Stop
 }
@@ -140,7 +141,7 @@ func (wk *worker) disown(l *localService, r *state.Record) {
 		wk.stopAgain(l, r)
 	case l.PossiblyRunning():
 		wk.log(platform.LevelWarning, l.Name(), "Stopping service %s: it now belongs to another node", l.Name())
-		wk.jobs.begin(l, resource.Stop, forDisowned, state.NoTask, "")
+		wk.jobs.begin(l, resource.Stop, forDisowned, record.NoTask, "")
 	}
 }
 
@@ -156,7 +157,7 @@ func (wk *worker) stopAgain(l *localService, r *state.Record) {
 		return
 	}
 	wk.log(platform.LevelNotice, l.Name(), "Stopping service %s once more: its last stop here failed", l.Name())
-	wk.jobs.begin(l, resource.Stop, forRetry, state.NoTask, "")
+	wk.jobs.begin(l, resource.Stop, forRetry, record.NoTask, "")
 }
 
 // takeConfirmedStop counts a stop that has failed here as done, because an administrator has confirmed it.
@@ -176,7 +177,7 @@ func (wk *worker) takeConfirmedStop(x state.ConfirmedStop) {
 func (wk *worker) beginTask(l *localService, r *state.Record) {
 	l.BeginTask(r.Epoch)
 	switch r.Task {
-	case state.TaskStart:
+	case record.TaskStart:
 		l.PrepareStart(wk.conf.tree[l.Name()])
 		if silent := wk.prober.unprobedNodes(r); len(silent) > 0 {
 			wk.log(platform.LevelNotice, l.Name(),
@@ -184,20 +185,20 @@ func (wk *worker) beginTask(l *localService, r *state.Record) {
 				l.Name(), wk.st.NodeNames(silent))
 		}
 		wk.jobs.begin(l, resource.Start, forTask, r.Task, "")
-	case state.TaskStop:
+	case record.TaskStop:
 		if l.Tree() == nil && r.StopFailedOn == wk.self.Node { // A stop that runs no agent proves nothing.
 			l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch,
 				Reason: "it is no longer in cluster.conf, so its resources are unknown"})
 			wk.agenda.touch(l)
 			return
 		}
-		if r.AfterStop == state.AfterStopRemove && l.Tree() != nil && l.Tree().KeepOnDelete() {
+		if r.AfterStop == record.AfterStopRemove && l.Tree() != nil && l.Tree().KeepOnDelete() {
 			wk.reconfig.abandonRemovedGuest(l)
 		}
 		wk.jobs.begin(l, resource.Stop, forTask, r.Task, "")
-	case state.TaskMigrate:
+	case record.TaskMigrate:
 		wk.jobs.begin(l, resource.Migrate, forTask, r.Task, wk.st.NodeName(r.Target))
-	case state.TaskConvalesce:
+	case record.TaskConvalesce:
 		wk.beginRepair(l, r)
 	}
 }
@@ -227,7 +228,7 @@ func (wk *worker) monitor(l *localService, r *state.Record) {
 	wk.reports.reportOutcome(l, r)
 	due := l.BeginCheck(wk.now)
 	if due {
-		wk.jobs.begin(l, resource.Status, forStatus, state.NoTask, "")
+		wk.jobs.begin(l, resource.Status, forStatus, record.NoTask, "")
 		return
 	}
 	wk.agenda.dueBy(l.CheckDueAt())
@@ -237,20 +238,20 @@ func (wk *worker) monitor(l *localService, r *state.Record) {
 func (wk *worker) taskDone(j *job, ok bool) {
 	l := j.service
 	switch j.task {
-	case state.TaskStop:
+	case record.TaskStop:
 		if !ok && wk.wantsFencing(l) {
 			j.exit = state.CodeFence
 		}
-	case state.TaskStart:
+	case record.TaskStart:
 		l.EndStart(ok)
 		if ok && l.clone != "" && len(l.Tree().Promotables()) > 0 {
 			wk.services.check(Check{Service: l.Name()}) // OCF agents rate their copies in a check
 		}
-	case state.TaskMigrate:
+	case record.TaskMigrate:
 		if ok {
 			l.MigrateOut()
 		}
-	case state.TaskConvalesce:
+	case record.TaskConvalesce:
 		continues := wk.continueRepair(j, ok)
 		if continues {
 			return
@@ -259,7 +260,7 @@ func (wk *worker) taskDone(j *job, ok bool) {
 	m := state.ReportMsg{Kind: state.ReportDone, Epoch: j.epoch, OK: ok, Code: int32(j.exit)}
 	if !ok {
 		m.Reason = j.reason
-	} else if j.task == state.TaskStart || j.task == state.TaskConvalesce {
+	} else if j.task == record.TaskStart || j.task == record.TaskConvalesce {
 		m = l.withLack(m)
 	}
 	l.QueueReport(m)
@@ -271,7 +272,7 @@ func (wk *worker) monitorWithoutCluster() {
 	wk.agenda.touched, wk.agenda.all = nil, true // advance does not run meanwhile, so the list would only grow.
 	for _, l := range wk.services.all() {
 		if l.Started() && l.job == nil && l.Tree() != nil && !wk.now.Before(l.CheckDueAt()) {
-			wk.jobs.begin(l, resource.Status, forWatch, state.NoTask, "")
+			wk.jobs.begin(l, resource.Status, forWatch, record.NoTask, "")
 		}
 	}
 }

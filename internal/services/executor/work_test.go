@@ -9,6 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -36,7 +37,7 @@ func TestWork_WantedReports(t *testing.T) {
 		{"frozen", func(r *state.Record) { r.Flags = api.FlagFrozen }, []state.ReportKind{state.ReportPartial}},
 		{"partly failed", func(r *state.Record) { r.Flags, r.Lack.Subtrees = api.FlagPartial, "script:a" },
 			[]state.ReportKind{state.ReportCheckFailed, state.ReportChanged}},
-		{"busy", func(r *state.Record) { r.Task = state.TaskConvalesce }, []state.ReportKind{state.ReportDone}},
+		{"busy", func(r *state.Record) { r.Task = record.TaskConvalesce }, []state.ReportKind{state.ReportDone}},
 		{"not started", func(r *state.Record) { r.State = api.ServiceRecoverable }, nil},
 		{"told something since", func(r *state.Record) { r.Epoch++ }, nil},
 		{"another node's", func(r *state.Record) { r.Owner = 2 }, nil},
@@ -60,7 +61,7 @@ func TestWork_OutdatedJobs(t *testing.T) {
 	t.Parallel()
 	_, p, _, started := owner(t, web)
 	busy, gone := *started, *started
-	busy.Task, gone.Owner = state.TaskStop, 2
+	busy.Task, gone.Owner = record.TaskStop, 2
 	for i, tc := range []struct {
 		j    job
 		r    *state.Record
@@ -110,7 +111,7 @@ func TestWork_Disowned(t *testing.T) {
 		},
 			[]string{stop}},
 		{"after a failure here", func(_ *proc, _ *localService, r *state.Record) {
-			r.Owner, r.State, r.StopFailedOn, r.Appointment = 0, api.ServiceDisabled, 1, state.Appointment{Heir: 1}
+			r.Owner, r.State, r.StopFailedOn, r.Appointment = 0, api.ServiceDisabled, 1, record.Appointment{Heir: 1}
 		}, []string{stop}},
 		{"it has failed elsewhere", func(_ *proc, _ *localService, r *state.Record) {
 			r.Owner, r.State, r.StopFailedOn = 0, api.ServiceFailed, 2
@@ -142,7 +143,7 @@ func TestWork_NoNewJob(t *testing.T) {
 		"the services are left running": func(c *Core) { c.shutdown.keepServices = true },
 	} {
 		_, p, l, w := owner(t, web)
-		w.State, w.Task, w.AfterStop, w.Epoch = api.ServiceStopping, state.TaskStop, state.AfterStopStay, w.Epoch+1
+		w.State, w.Task, w.AfterStop, w.Epoch = api.ServiceStopping, record.TaskStop, record.AfterStopStay, w.Epoch+1
 		change(p.Core)
 		p.worker.workOn(l)
 		if (l.job != nil) != (name == "") {
@@ -293,7 +294,7 @@ func TestWork_WhichTreeIsUsed(t *testing.T) {
 	r.ask(1, "restart", "web", 0)
 	r.want("1: stop web", "1: start web")
 	l.setTree(nil)
-	w.State, w.Task, w.AfterStop, w.Epoch = api.ServiceStopping, state.TaskStop, state.AfterStopRemove, w.Epoch+1
+	w.State, w.Task, w.AfterStop, w.Epoch = api.ServiceStopping, record.TaskStop, record.AfterStopRemove, w.Epoch+1
 	p.worker.beginTask(l, w)
 	if l.PossiblyRunning() {
 		t.Error("a service without a tree is not stopped")
@@ -346,7 +347,7 @@ func TestWork_StartTakesTheNewestTree(t *testing.T) {
 		set := parse(t, r.confText(2, webWithC)).Set
 		resource.Inherit(p.conf.current.Set, set)
 		newest, before := set.Tree[0], *set.Tree[0].Children[0]
-		p.conf.tree[l.Name()], w.Task = newest, state.TaskStart
+		p.conf.tree[l.Name()], w.Task = newest, record.TaskStart
 		change(l, newest)
 		p.worker.beginTask(l, w)
 		inherits := !reflect.DeepEqual(before, *newest.Children[0])

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // Apply changes the state by a message of the member from, which has arrived in view. It returns the message; what is
@@ -52,8 +53,8 @@ func (s *State) dispatch(m Message, view cluster.View) {
 			s.applyReport(m)
 		}
 	case RequestMsg:
-		from := requester{s.from, m.ID}
-		s.cause = from.cause(m.Request)
+		from := record.Requester{Member: s.from, ID: m.ID}
+		s.cause = causeOf(from, m.Request)
 		if why := s.AdoptionRefusal(m.Request); why != "" {
 			s.reply(from, Reply{Result: api.ResultAgain, Reason: why})
 			return
@@ -107,22 +108,16 @@ func (s *State) applyConfig(p *Policy) {
 	}
 	for i := range p.Services {
 		name := p.Services[i].Name
-		r := s.Records[name]
-		if r == nil {
-			r = &Record{Service: Service{Name: name, State: api.ServiceStopped}}
+		if s.Records[name] == nil {
+			r := record.New(name)
 			s.Records[name] = r
 			s.order, s.loads = nil, nil
 			s.out.Changes = append(s.out.Changes, ServiceChange{New: r.Service})
 		}
-		r.Removed = false
-		if r.State == api.ServiceStopped {
-			r.clearFailures() // the change may be the repair
-		}
 	}
 	for _, r := range s.OrderedRecords() {
-		if _, ok := s.index[r.Name]; !ok {
-			r.Removed = true
-		}
+		_, listed := s.index[r.Name]
+		r.Reconfigure(listed)
 	}
 	s.overrides.forgetRemoved()
 	s.overrides.mergeSettings(nil) // a service that was left out for a fault may be back
@@ -163,16 +158,16 @@ func (s *State) applyRetry() {
 	s.cause = "retry"
 	s.refresher.retryRefreshes(false)
 	for _, r := range s.OrderedRecords() {
-		if r.RetryAt != 0 && r.RetryAt <= s.now && r.State == api.ServiceStopped && r.Task == NoTask {
+		if r.RetryAt != 0 && r.RetryAt <= s.now && r.State == api.ServiceStopped && r.Task == record.NoTask {
 			s.lifecycle.startIfPossible(r)
 			if r.RetryAt <= s.now {
-				r.RetryAt = 0
+				r.CancelRetry()
 			}
 		}
-		if r.RetryAt != 0 && r.RetryAt <= s.now && r.Lack.Retried && r.Task == NoTask {
+		if r.RetryAt != 0 && r.RetryAt <= s.now && r.Lack.Retried && r.Task == record.NoTask {
 			s.lifecycle.retrySubtrees(r)
 		}
-		if r.MoveAt != 0 && r.MoveAt <= s.now && r.State == api.ServiceStarted && r.Task == NoTask {
+		if r.MoveAt != 0 && r.MoveAt <= s.now && r.State == api.ServiceStarted && r.Task == record.NoTask {
 			s.evaluator.moveIfSteady(r)
 		}
 	}
@@ -188,12 +183,13 @@ func (s *State) applyReport(m ReportMsg) {
 		s.out.SoleAffected = r
 	}
 	if text := OneLine(m.Reason); (!m.OK || m.Lack.Retried) && text != "" {
-		r.FailureReason, s.agentReason = s.NodeName(r.Owner)+": "+text, ": "+text
+		s.agentReason = ": " + text
+		r.NoteReason(s.NodeName(r.Owner) + s.agentReason)
 	}
 	switch {
 	case m.Code == CodeFence && s.Placer.fencingHelps(r, m):
 		s.lifecycle.fenceOwner(r)
-	case m.Kind == ReportDone && m.Code == CodeStays && r.Task == TaskStop && s.PolicyOf(r).Synchronous() != "":
+	case m.Kind == ReportDone && m.Code == CodeStays && r.Task == record.TaskStop && s.PolicyOf(r).Synchronous() != "":
 		s.lifecycle.stay(r)
 	case m.Kind == ReportDone:
 		s.lifecycle.taskDone(r, m)
@@ -206,19 +202,19 @@ func (s *State) applyReport(m ReportMsg) {
 func (s *State) applyObservation(r *Record, m ReportMsg) {
 	switch m.Kind {
 	case ReportCheckFailed:
-		if r.Task == NoTask && !s.Unmanaged(r) {
+		if r.Task == record.NoTask && !s.Unmanaged(r) {
 			s.lifecycle.checkFailed(r, m)
 		}
 	case ReportPartial:
-		if r.Task == NoTask {
+		if r.Task == record.NoTask {
 			s.lifecycle.lackChanged(r, m.Lack)
 		}
 	case ReportHeld:
-		s.Failures.held(r)
+		r.MarkHeld()
 	case ReportChanged:
-		if r.Task == NoTask && !s.Unmanaged(r) {
+		if r.Task == record.NoTask && !s.Unmanaged(r) {
 			s.cause = "its configuration changed"
-			s.lifecycle.stop(r, AfterStopEvaluate, api.ServiceStopping)
+			s.lifecycle.stop(r, record.AfterStopEvaluate)
 		}
 	}
 }
@@ -227,7 +223,7 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 // commands are such reports, and with thousands of services they must not cost a look
 // at each.
 func (s *State) isolated(r *Record) bool {
-	return s.settled && !s.Policy.Central && !r.Removed && len(r.Queue) == 0 && r.Refresh.Phase == NoRefresh &&
+	return s.settled && !s.Policy.Central && !r.Removed && len(r.Queue) == 0 && r.Refresh.Phase == record.NoRefresh &&
 		!s.PolicyOf(r).related() && len(s.relations.namedBy[r.Name]) == 0
 }
 
@@ -271,7 +267,7 @@ func (s *State) settleService(r *Record) bool {
 	if refreshed {
 		return true
 	}
-	if r.Task != NoTask || s.OwnerLost(r) {
+	if r.Task != record.NoTask || s.OwnerLost(r) {
 		return false
 	}
 	disabled := s.lifecycle.keepDisabled(r)
@@ -286,13 +282,11 @@ func (s *State) settleService(r *Record) bool {
 		s.lifecycle.dropRecord(r)
 		return true
 	}
-	if len(r.Queue) > 0 {
-		q := r.Queue[0]
-		r.Queue = r.Queue[1:]
-		s.cause = q.From.cause(q.Request)
+	if q, ok := r.Dequeue(); ok {
+		s.cause = causeOf(q.From, q.Request)
 		res, done := s.requests.serve(r, q)
 		if done {
-			s.reply(q.From, r.answer(res))
+			s.reply(q.From, answer(r, res))
 		}
 		return true
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 func TestApply_Timer(t *testing.T) {
@@ -130,7 +131,7 @@ func TestApply_ErrorNamesTheSender(t *testing.T) {
 // All members must stop at the same point, and keep nothing that a snapshot lacks.
 func TestApply_WorkOfOneMessageIsBounded(t *testing.T) {
 	checkAnswers(t, func(w *world) any {
-		w.web.Queue = slices.Repeat([]pendingRequest{{Request: Freeze{w.web.Name}}}, 30)
+		w.web.Queue = slices.Repeat([]record.Pending{{Request: Freeze{w.web.Name}}}, 30)
 		story(hasNews, timerFires)(w)
 		return fmt.Sprint(len(w.st.out.Replies), " served", news(w))
 	}, []rule{

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/platform"
 )
@@ -173,7 +174,7 @@ func (t *trigger) fits(ev trigger) bool {
 
 // serviceEvent does what central processing does when a service has changed, and reports whether that changed
 // anything.
-func (ev *evaluator) serviceEvent(c Service) bool {
+func (ev *evaluator) serviceEvent(c record.Service) bool {
 	if c.State == api.ServiceRecovering {
 		return false // its events came when it was stopped
 	}
@@ -188,7 +189,7 @@ func (ev *evaluator) serviceEvent(c Service) bool {
 	var waiting []*Record
 	for _, r := range ev.OrderedRecords() {
 		wantsStart := r.Displacing || ev.PolicyOf(r).Exclusive >= 2 && r.LocationKnown && r.RetryAt == 0
-		if r.State == api.ServiceStopped && r.Task == NoTask && wantsStart {
+		if r.State == api.ServiceStopped && r.Task == record.NoTask && wantsStart {
 			waiting = append(waiting, r)
 		}
 	}
@@ -204,9 +205,9 @@ func (ev *evaluator) serviceEvent(c Service) bool {
 		ev.lifecycle.startIfPossible(r)
 		switch {
 		case r.State != api.ServiceStopped:
-			r.Displacing = false
+			r.EndDisplacing()
 		case !r.Displacing:
-			r.RetryAt = ev.now + int64(RetryAfter.Seconds())
+			r.RetryLater(ev.now + int64(record.RetryAfter.Seconds()))
 		}
 	}
 	return len(ev.out.Changes) > before
@@ -225,9 +226,9 @@ func (lc *lifecycle) displace(r *Record) bool {
 		Service: o.Name, From: api.ServiceStarted, To: api.ServiceStopping,
 		Why: r.Name + " is exclusive and has a stronger claim",
 	})
-	r.Displacing = true
-	o.resetAttempt()
-	lc.stop(o, AfterStopStay, api.ServiceStopping)
+	r.BeginDisplacing()
+	o.EndAttempt()
+	lc.stop(o, record.AfterStopStay)
 	return true
 }
 
@@ -238,7 +239,7 @@ func (pl *Placer) displaceable(r *Record) *Record {
 	}
 	nodes, service := pl.schedulerNodes(), pl.schedulerService(r)
 	for _, o := range pl.OrderedRecords() {
-		if o.State == api.ServiceStarted && o.Task == NoTask && !pl.Unmanaged(o) &&
+		if o.State == api.ServiceStarted && o.Task == record.NoTask && !pl.Unmanaged(o) &&
 			scheduler.MayDisplace(nodes, service, pl.schedulerService(o)) {
 			return o
 		}

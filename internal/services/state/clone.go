@@ -2,6 +2,8 @@ package state
 
 import (
 	"slices"
+
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // Clones keeps the number of running copies within its limit. A clone is a service of cluster.conf with the attribute
@@ -33,7 +35,7 @@ func (cl *Clones) Surplus(r *Record) bool {
 func (cl *Clones) lastOfMany(r *Record) bool {
 	var last *Record
 	for _, x := range cl.RecordsOf(cl.PolicyOf(r).CopyOf) {
-		if x.Task != NoTask || cl.OwnerLost(x) {
+		if x.Task != record.NoTask || cl.OwnerLost(x) {
 			return false
 		}
 		if x.Owner != 0 && (last == nil || !cl.needed(x) || cl.needed(last)) {

@@ -6,6 +6,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 const dns = "service:dns"
@@ -49,7 +50,7 @@ func TestCopy_WhichIsStopped(t *testing.T) {
 				w.withDNS(n.ID, true)
 			}
 		}, 3},
-		{"one is stopping", func(_ *world, x [4]*Record) { x[1].Task = TaskStop }, 0},
+		{"one is stopping", func(_ *world, x [4]*Record) { x[1].Task = record.TaskStop }, 0},
 		{"one is lost", func(_ *world, x [4]*Record) { x[1].OwnerInstance++ }, 0},
 	} {
 		w := newWorld(t)
@@ -112,7 +113,7 @@ func TestCopy_Enable(t *testing.T) {
 		r.StoppedByHand = c.want != api.ResultInvalid
 		c.do(w, r)
 		w.recount()
-		if got, _ := w.st.requests.enableCopy(r, pendingRequest{}, c.target); got != c.want || r.Owner != c.owner ||
+		if got, _ := w.st.requests.enableCopy(r, record.Pending{}, c.target); got != c.want || r.Owner != c.owner ||
 			r.StoppedByHand {
 			t.Errorf("%s: %v, on %d, resting: %t", c.name, got, r.Owner, r.StoppedByHand)
 		}

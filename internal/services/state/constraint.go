@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
@@ -164,19 +165,19 @@ func (cs *Constraints) unmet(r *Record) string {
 // later in the order of the services, so no two wait for each other. Nobody waits for one that is left to a person;
 // see stuckBeside.
 func (cs *Constraints) Blocker(r *Record) *Record {
-	if r.Task != TaskStart && r.Task != TaskStop {
+	if r.Task != record.TaskStart && r.Task != record.TaskStop {
 		return nil
 	}
 	base := cs.PolicyOf(r).BaseName()
 	for _, f := range cs.dependents(base) {
-		if f.Owner == 0 || cs.OwnerLost(f) || cs.Unmanaged(f) && f.Task == NoTask ||
+		if f.Owner == 0 || cs.OwnerLost(f) || cs.Unmanaged(f) && f.Task == record.NoTask ||
 			cs.index[f.Name] <= cs.index[r.Name] {
 			continue
 		}
 		p := cs.PolicyOf(f)
 		together, apart := p.Required()
 		inTheWay := f.Owner == r.Owner && slices.Contains(apart, base)
-		if r.Task == TaskStop {
+		if r.Task == record.TaskStop {
 			inTheWay = f.Owner == r.Owner && slices.Contains(together, base) ||
 				p.StopsFirst && !p.DependSoft && slices.Contains(p.Depend, base)
 		}
@@ -205,9 +206,9 @@ func (cs *Constraints) Predecessor(r *Record) *Record {
 		return nil
 	}
 	starts := func(x *Record) bool {
-		return x.Task == TaskStart && !(cs.PolicyOf(x).Sensor && x.LastOwner != 0) ||
-			x.Task == TaskProbe && x.Owner == 0 ||
-			x.Task == TaskStop && !x.stopsForGood() && cs.PolicyOf(x).CopyOf == ""
+		return x.Task == record.TaskStart && !(cs.PolicyOf(x).Sensor && x.LastOwner != 0) ||
+			x.Task == record.TaskProbe && x.Owner == 0 ||
+			x.Task == record.TaskStop && !x.StopsForGood() && cs.PolicyOf(x).CopyOf == ""
 	}
 	awaited := slices.Clone(p.After)
 	for _, role := range p.Roles {
@@ -222,7 +223,7 @@ func (cs *Constraints) Predecessor(r *Record) *Record {
 	}
 	// Without this wait, a service would take any node when the cluster starts, and move a moment later.
 	firstStart := func(x *Record) bool {
-		return x.Task == TaskStart && x.LastOwner == 0 && cs.PolicyOf(x).CopyOf != ""
+		return x.Task == record.TaskStart && x.LastOwner == 0 && cs.PolicyOf(x).CopyOf != ""
 	}
 	conditions := slices.Concat(p.Prefer, p.PreferAtStart)
 	if d := cs.Policy.Domain(p.Domain); r.LastOwner == 0 && d != nil && d.Ordered && p.CopyOf == "" && p.Roles == nil {
@@ -249,7 +250,8 @@ func (cs *Constraints) restartingBelow(r *Record) *Record {
 		if x == nil || cs.PolicyOf(x).CopyOf == "" || cs.index[x.Name] >= cs.index[r.Name] || cs.OwnerLost(x) {
 			continue
 		}
-		if x.Task == TaskStart && !cs.PolicyOf(x).Sensor || x.Task == TaskStop && x.AfterStop == AfterStopRecover {
+		if x.Task == record.TaskStart && !cs.PolicyOf(x).Sensor ||
+			x.Task == record.TaskStop && x.AfterStop == record.AfterStopRecover {
 			return x
 		}
 		if below := cs.restartingBelow(x); below != nil {

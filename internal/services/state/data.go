@@ -9,6 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // The saved pair is not enough to allow a promotion, because a node may come back with a restored or empty disk while
@@ -18,25 +19,10 @@ import (
 // maxAbandoned is how many timelines a Pair remembers. Ours: a copy that has missed more failovers needs a rebuild.
 const maxAbandoned = 16
 
-// PositionReport is what the node of a copy has read from its data while there is no primary.
-type PositionReport struct {
-	// Read says that the node has answered. Position is nil if it has not, or could not read the data in time.
-	Read     bool               `cbor:"1,keyasint,omitempty"`
-	Position *resource.Position `cbor:"2,keyasint,omitempty"`
-}
-
-// Equal reports whether two answers are the same.
-func (h PositionReport) Equal(other PositionReport) bool {
-	if h.Position == nil || other.Position == nil {
-		return h == other
-	}
-	return h.Position.Equal(*other.Position)
-}
-
 // PositionMsg sets Record.Data of the sender's copy of a service.
 type PositionMsg struct {
-	Service        string `cbor:"1,keyasint,omitempty"`
-	PositionReport `cbor:"2,keyasint,omitempty"`
+	Service               string `cbor:"1,keyasint,omitempty"`
+	record.PositionReport `cbor:"2,keyasint,omitempty"`
 }
 
 // LastKnown returns a position that the primary of a service with copies has reached, together with its synchronous
@@ -258,7 +244,7 @@ func (ps *Pairs) applyPosition(m PositionMsg) {
 	}
 	ps.cause = ps.NodeName(x.Owner) + " has read where its data end"
 	was := ps.PrimaryPromotable(r)
-	x.Data = m.PositionReport
+	x.NotePosition(m.PositionReport)
 	if !was && ps.PrimaryPromotable(r) { // any other answer is no reason to repeat a promotion that has just failed
 		ps.markDirty(changed, r)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // TestData_AfterABoot: the record comes from a disk, and the copies say what they hold.
@@ -136,7 +137,7 @@ func TestData_Primary(t *testing.T) {
 		}},
 		{"or a further node has got the service", "0", func(d database) any {
 			lend(d)
-			d.st.update(d.r, func() { d.r.Owner = nodeC })
+			d.r.BeginStart(d.st.event(), d.st.Node(nodeC).Process())
 			return d.r.Confirmed
 		}},
 		{"a node that has made the pair knows that it is the newest", "b", func(d database) any {
@@ -157,7 +158,7 @@ func TestData_Primary(t *testing.T) {
 		{"nor does one that leaves the primary in doubt", "0", func(d database) any {
 			d.stop().restartCopy(nodeA)
 			d.st.from = d.st.Node(nodeA).Process()
-			d.st.Pairs.applyPosition(PositionMsg{pg, PositionReport{Read: true}})
+			d.st.Pairs.applyPosition(PositionMsg{pg, record.PositionReport{Read: true}})
 			return len(d.st.dirty)
 		}},
 		{"unless it was missing", "db starting on 1 after c has read where its data end", func(d database) any {
@@ -211,18 +212,20 @@ func TestData_Holding(t *testing.T) {
 			return read(d)
 		}},
 		{"not for a service that nothing promotes", "false", func(d database) any {
-			d.from(nodeA, PositionMsg{"service:none", PositionReport{Read: true}})
+			d.from(nodeA, PositionMsg{"service:none", record.PositionReport{Read: true}})
 			d.from(nodeA, HealthMsg{Service: "service:none"})
-			d.from(nodeA, PositionMsg{d.r.Name, PositionReport{Read: true}})
+			d.from(nodeA, PositionMsg{d.r.Name, record.PositionReport{Read: true}})
 			return d.r.Data.Read
 		}},
 		{"an answer differs from none", "false false true", func(d database) any {
-			some, none := PositionReport{true, new(positionOf(atNew))}, PositionReport{Read: true}
+			some, none := record.PositionReport{Read: true, Position: new(positionOf(atNew))},
+				record.PositionReport{Read: true}
 			return fmt.Sprint(none.Equal(some), some.Equal(none), none.Equal(none))
 		}},
 		{"a position has one form", `position "7 0 1 1:0"`, func(d database) any {
 			odd := resource.Position{System: "7 0", End: 1, History: []resource.Timeline{{ID: 1}}}
-			_, _, err := d.st.Decode(PositionMsg{pg, PositionReport{true, &odd}}.Encode(d.stamp()))
+			_, _, err := d.st.Decode(PositionMsg{pg,
+				record.PositionReport{Read: true, Position: &odd}}.Encode(d.stamp()))
 			return err
 		}},
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // The nodes of a database, and its service with copies.
@@ -68,7 +69,7 @@ func newDatabase(t *testing.T, more ...ServicePolicy) database {
 	d.done(d.r, true)
 	d.observe(nil, "b", "c")
 	d.from(nodeA, d.appointment(nodeB))
-	if d.r.State != api.ServiceStarted || st.Pairs.SyncState(d.r) != Synced {
+	if d.r.State != api.ServiceStarted || st.Pairs.SyncState(d.r) != record.Synced {
 		t.Fatalf("%s, and the standby is %v", d.r.Summary(), st.Pairs.SyncState(d.r))
 	}
 	return d
@@ -108,7 +109,7 @@ func (d database) alone() { d.from(nodeA, PairMsg{Op: PairSaved, Pair: d.pair().
 // ask sends a request about a service, and lets its owner do the first task that follows.
 func (d database) ask(word string, r *Record) {
 	d.from(nodeC, RequestMsg{1, NewServiceRequest(word, r.Name, Options{})})
-	if r.Task != NoTask {
+	if r.Task != record.NoTask {
 		d.done(r, true)
 	}
 }
@@ -139,7 +140,7 @@ func (d database) rejoin(id cluster.NodeID) {
 // hold lets the copies say what they hold, from a on. "-" is no answer, and "?" data that cannot be read.
 func (d database) hold(positions ...string) {
 	for i, text := range positions {
-		h := PositionReport{true, new(positionOf(text))}
+		h := record.PositionReport{Read: true, Position: new(positionOf(text))}
 		if text == "?" {
 			h.Position = nil
 		}

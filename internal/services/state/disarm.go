@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // A disarm lets the moves that are under way finish. Otherwise a service that has just been stopped for a move would
@@ -11,18 +12,16 @@ import (
 
 // LeftAlone reports whether a person wants a service left as it is: it is frozen, or the cluster is disarmed.
 func (s *Store) LeftAlone(r *Record) bool {
-	return r.frozen() || s.DisarmedUntil != 0 && (!r.Finishing || r.State == api.ServiceStarted) ||
+	return r.Frozen() || s.DisarmedUntil != 0 && (!r.Finishing || r.State == api.ServiceStarted) ||
 		slices.ContainsFunc(s.PolicyOf(r).Roles, s.copiesFrozen)
 }
-
-func (r *Record) frozen() bool { return r.Flags&api.FlagFrozen != 0 }
 
 // copiesFrozen reports whether all copies below a role are frozen. A promotion would then act on what a person is
 // working on, so the role counts as frozen too.
 func (s *Store) copiesFrozen(role Role) bool {
 	names := s.relations.copies[role.Of]
 	return names != nil && !slices.ContainsFunc(names, func(name string) bool {
-		return s.Records[name] == nil || !s.Records[name].frozen()
+		return s.Records[name] == nil || !s.Records[name].Frozen()
 	})
 }
 
@@ -31,13 +30,15 @@ func (ov *overrides) letMovesFinish() {
 	var moving []*Record
 	for _, r := range ov.OrderedRecords() {
 		if r.State != api.ServiceStarted && ov.atWork(r) {
-			r.Finishing, moving = true, append(moving, r)
+			r.BeginFinishing()
+			moving = append(moving, r)
 		}
 	}
 	for ; len(moving) > 0; moving = moving[1:] {
 		for _, f := range ov.dependentsOf(moving[0]) {
 			if f.State == api.ServiceStopped && !f.StoppedByHand && !f.Finishing {
-				f.Finishing, moving = true, append(moving, f)
+				f.BeginFinishing()
+				moving = append(moving, f)
 			}
 		}
 	}
@@ -45,7 +46,7 @@ func (ov *overrides) letMovesFinish() {
 
 // atWork reports whether a service has a task that will end without fencing.
 func (ov *overrides) atWork(r *Record) bool {
-	return r.Task != NoTask && !r.Refresh.Asking() && !ov.OwnerLost(r)
+	return r.Task != record.NoTask && !r.Refresh.Asking() && !ov.OwnerLost(r)
 }
 
 // endFinishing takes the marks of letMovesFinish away when the last move has ended.
@@ -55,6 +56,6 @@ func (ov *overrides) endFinishing() {
 		return
 	}
 	for _, r := range all {
-		r.Finishing = false
+		r.EndFinishing()
 	}
 }

@@ -16,7 +16,7 @@
 //
 //   - The messages (message.go) and the requests among them (request.go). They are the only input.
 //   - Apply and TakeEffects, and Snapshot, Restore, Checksum and WithVersion for the replication.
-//   - The fields of Store, Record (record.go), Node (node.go) and Policy, and the exported parts of State, which
+//   - The fields of Store, Record (package record), Node (node.go) and Policy, and the exported parts of State, which
 //     answer questions about them. Only Apply changes those fields.
 //   - Forecast, which plays an event on a copy for "haobox plan".
 //
@@ -36,7 +36,7 @@
 //	Clones        clone.go       how many copies run
 //	Constraints   constraint.go  location, colocation and ordering; relations.go reads them from cluster.conf
 //	Placer        place.go       where a service runs; obstacle.go says why it does not start
-//	Failures      failure.go     fail counts and back-off; bar.go bans a service from a node
+//	Failures      failure.go     the limits of fail counts, and back-off
 //	notifier      notice.go      what OCF agents hear of other copies
 //	eventScripts  central.go     the event scripts of central processing
 //	lifecycle     lifecycle.go   the tasks of one service; start.go, recovery.go, subtree.go and probe.go

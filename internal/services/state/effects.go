@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // Effects are what the applied messages leave for the nodes to do. Each node picks what concerns it.
@@ -67,7 +68,7 @@ type Reply struct {
 }
 
 // ServiceChange is a change of a service. Old is the zero value for a new service, and New for a removed one.
-type ServiceChange struct{ Old, New Service }
+type ServiceChange struct{ Old, New record.Service }
 
 // maxReason bounds the reason of a failure in bytes, ours: a few lines of a terminal.
 const maxReason = 300

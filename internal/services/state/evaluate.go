@@ -5,6 +5,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -47,11 +48,11 @@ func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
 	}
 	records := ev.OrderedRecords()
 	for _, r := range records {
-		r.StoppedByHand = false
+		r.EndStopByHand()
 	}
 	for _, r := range records {
 		switch {
-		case r.Task != NoTask || ev.Unmanaged(r):
+		case r.Task != record.NoTask || ev.Unmanaged(r):
 			continue
 		case r.State == api.ServiceStopped:
 			ev.lifecycle.startIfPossible(r)
@@ -87,18 +88,17 @@ func (ev *evaluator) stopIfUnwanted(r *Record) bool {
 	switch {
 	case r.Removed && ev.DisarmedUntil == 0:
 		ev.cause = "it was removed from the configuration"
-		r.Flags &^= api.FlagFrozen
-		ev.lifecycle.stop(r, AfterStopRemove, api.ServiceStopping)
+		ev.lifecycle.stop(r, record.AfterStopRemove)
 		return true
 	case owner.Leaving && !ev.Unmanaged(r):
 		ev.cause = "node " + owner.Name + " leaves"
-		ev.lifecycle.stop(r, AfterStopEvaluate, api.ServiceStopping)
+		ev.lifecycle.stop(r, record.AfterStopEvaluate)
 		return true
 	case !ev.Unmanaged(r) && ev.constraints.dependency(r).ForcesStop(p.DependSoft):
 		ev.log(r.Owner, platform.LevelWarning, r, "Stopping service %s: Dependency missing", r.Name)
 		ev.cause = ev.constraints.MissingDependency(r)
 		ev.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopping, Why: ev.cause})
-		ev.lifecycle.stop(r, AfterStopEvaluate, api.ServiceStopping)
+		ev.lifecycle.stop(r, record.AfterStopEvaluate)
 		return true
 	case !p.related() || ev.Unmanaged(r):
 		return false
@@ -113,7 +113,7 @@ func (ev *evaluator) stopIfUnwanted(r *Record) bool {
 		return false
 	}
 	ev.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopping, Why: ev.cause})
-	ev.lifecycle.stop(r, AfterStopEvaluate, api.ServiceStopping)
+	ev.lifecycle.stop(r, record.AfterStopEvaluate)
 	return true
 }
 
@@ -128,7 +128,7 @@ func (ev *evaluator) reconsider(r *Record) bool {
 		return false
 	}
 	delete(ev.dirty, r)
-	if r.Task != NoTask || ev.Unmanaged(r) || ev.OwnerLost(r) {
+	if r.Task != record.NoTask || ev.Unmanaged(r) || ev.OwnerLost(r) {
 		return true
 	}
 	switch {
@@ -142,16 +142,16 @@ func (ev *evaluator) reconsider(r *Record) bool {
 	case ev.onStandbyNode(r):
 		ev.lifecycle.moveAway(r)
 	case ev.placer.betterNode(r) != 0:
-		r.MoveAt = ev.now + steadyFor + 1 // now is cut to a second
+		r.MoveLater(ev.now + steadyFor + 1) // now is cut to a second
 	default:
-		r.MoveAt = 0
+		r.CancelMove()
 	}
 	return true
 }
 
 // moveIfSteady moves a running service whose Record.MoveAt has come.
 func (ev *evaluator) moveIfSteady(r *Record) {
-	r.MoveAt = 0
+	r.CancelMove()
 	if id := ev.placer.betterNode(r); id != 0 && !ev.Unmanaged(r) && !ev.Locked {
 		ev.lifecycle.failBack(r, id, false)
 	}
@@ -173,9 +173,7 @@ func (ev *evaluator) followScore(r *Record, before int64) {
 		why = "the promotion score of " + ev.NodeName(r.Owner) + " has fallen below that of " + ev.NodeName(next)
 	}
 	ev.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopping, Node: next, Why: why})
-	r.resetAttempt()
-	r.Target, r.Origin = next, r.Owner
-	ev.lifecycle.stop(r, AfterStopRelocate, api.ServiceStopping)
+	ev.lifecycle.relocate(r, next)
 }
 
 // observeAttribute notes the promotion scores before an attribute changes on some nodes. The function that it returns

@@ -5,17 +5,18 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // failedBefore adds the failures of web on a node in an earlier round.
-func failedBefore(x nodeFailures) step {
+func failedBefore(x record.NodeFailures) step {
 	return func(w *world) { w.web.FailedOn, w.web.Failures = append(w.web.FailedOn, x), w.web.Failures+1 }
 }
 
 func TestFailures_Shown(t *testing.T) {
 	disabled := story(recovers(recoverDisable), checkFails, ends(true))
-	checkFailedHere := failedBefore(nodeFailures{Node: 1, Streak: 1})
-	lapsedOn := func(id cluster.NodeID) step { return failedBefore(nodeFailures{Node: id, Lapsed: true}) }
+	checkFailedHere := failedBefore(record.NodeFailures{Node: 1, Streak: 1})
+	lapsedOn := func(id cluster.NodeID) step { return failedBefore(record.NodeFailures{Node: id, Lapsed: true}) }
 	checkAnswers(t, func(w *world) any {
 		f := w.st.Failures.FailuresOf(w.web, w.now)
 		return fmt.Sprintf("repeating %v, disabled %v", f.Repeating, f.Disabled)
@@ -31,7 +32,7 @@ func TestFailures_Shown(t *testing.T) {
 }
 
 func TestFailures_RefusedRequest(t *testing.T) {
-	checkAnswers(t, func(w *world) any { return w.web.brokenNodes() }, []rule{
+	checkAnswers(t, func(w *world) any { return w.web.BrokenNodes() }, []rule{
 		{"a disabled service keeps its failures", story(brokenOn(2), isDisabled, underLock, asks("enable", 0)), "[2]"},
 		{"a stopped one gets its new chance later", story(brokenOn(2), isStopped, underLock, asks("enable", 0)), "[]"},
 	})
@@ -41,12 +42,13 @@ func TestFailures_RefusedRequest(t *testing.T) {
 func TestFailures_SubtreeAfterARound(t *testing.T) {
 	fails := reports(ReportCheckFailed, ReportMsg{Lack: subtree(1)})
 	after := func(size uint16, streak uint8) step {
-		return story(onlyOn(1, 2), failedBefore(nodeFailures{Node: 2, Size: size, Streak: streak}),
+		return story(onlyOn(1, 2), failedBefore(record.NodeFailures{Node: 2, Size: size, Streak: streak}),
 			fails, ends(true), fails, ends(true), fails)
 	}
 	checkAnswers(t, func(w *world) any { return w.web.Summary() }, []rule{
-		{"more has not held there", after(wholeService, usualStreak), "web started on 1 | stops only script:extra"},
-		{"more has failed there, but not often", after(wholeService, usualStreak-1), "web recoverable on 1"},
+		{"more has not held there", after(record.WholeService, usualStreak),
+			"web started on 1 | stops only script:extra"},
+		{"more has failed there, but not often", after(record.WholeService, usualStreak-1), "web recoverable on 1"},
 		{"as much has not held there", after(1, usualStreak), "web recoverable on 1"},
 	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -16,8 +17,8 @@ import (
 // fencingHelps reports whether the offer of an owner should be accepted. Only one is at a time, because the next node
 // has counted on the vote of this one.
 func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
-	failedStop := m.Kind == ReportDone && r.Task == TaskStop
-	failedCheck := m.Kind == ReportCheckFailed && r.Task == NoTask && pl.PolicyOf(r).FencesOnFailure(m.Recovery)
+	failedStop := m.Kind == ReportDone && r.Task == record.TaskStop
+	failedCheck := m.Kind == ReportCheckFailed && r.Task == record.NoTask && pl.PolicyOf(r).FencesOnFailure(m.Recovery)
 	if !failedStop && !failedCheck || r.RetriesFailedStop || pl.Unmanaged(r) || r.Finishing || pl.Locked ||
 		slices.ContainsFunc(pl.Nodes, func(n *Node) bool { return n.Member && !n.Joined }) {
 		return false
@@ -43,7 +44,7 @@ func (lc *lifecycle) cancelStartsBeside(r *Record, id cluster.NodeID) {
 		rivals = append(rivals, lc.RecordsOf(base)...)
 	}
 	for _, o := range rivals {
-		if o.Task == TaskStart && o.Owner == id && !lc.OwnerLost(o) &&
+		if o.Task == record.TaskStart && o.Owner == id && !lc.OwnerLost(o) &&
 			(lc.constraints.excludes(o, r) || r.Owner == 0 && lc.constraints.excludes(r, o)) {
 			lc.cause = r.Name + " is on " + lc.NodeName(id)
 			lc.addDecision(Decision{
@@ -57,10 +58,13 @@ func (lc *lifecycle) cancelStartsBeside(r *Record, id cluster.NodeID) {
 // fenceOwner accepts the offer.
 func (lc *lifecycle) fenceOwner(r *Record) {
 	n := lc.Node(r.Owner)
-	lc.failures.countFailure(r)
-	lc.failures.noteFencing(r)
+	r.CountFailure(lc.event())
+	if r.NoteFencing(lc.now) {
+		lc.log(0, platform.LevelErr, r, "Service %s has had %s fenced twice, and is not started there for an hour",
+			r.Name, n.Name)
+	}
 	n.Joined, lc.out.SoleAffected, lc.out.ToFence = false, nil, r
-	if r.Task == NoTask {
+	if r.Task == record.NoTask {
 		lc.cause = "status check of " + r.Name + " failed" + lc.agentReason
 		lc.log(0, platform.LevelCrit, r,
 			"Service %s has failed on %s; that node is fenced, as its recovery policy says", r.Name, n.Name)

@@ -6,17 +6,11 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // This file has what the checks of a synchronous resource have seen, and the two decisions that follow from it: a
 // failover from a stalled disk, and which standbys may serve readers.
-
-// LastCheck is the result of the last check of a started copy.
-type LastCheck struct {
-	Health resource.Health `cbor:"1,keyasint,omitempty"`
-	// WrittenIn is the stall of the primary in which this copy's disk was seen to work, or 0.
-	WrittenIn uint64 `cbor:"2,keyasint,omitempty"`
-}
 
 // HealthMsg sets Checkup.Health of the sender's copy of a service.
 type HealthMsg struct {
@@ -41,7 +35,7 @@ func (ps *Pairs) Stall(r *Record) uint64 {
 func (ps *Pairs) SyncStandbyWrites(r *Record) bool {
 	pair := ps.PairOf(r)
 	x := ps.Records[resource.CopyName(pair.Service, pair.SyncStandby)]
-	return ps.Stall(r) != 0 && ps.SyncState(r) == Synced && x != nil && ps.reachable(x) &&
+	return ps.Stall(r) != 0 && ps.SyncState(r) == record.Synced && x != nil && ps.reachable(x) &&
 		x.WrittenIn == ps.Stall(r) && !ps.unfit(r, x.Owner)
 }
 
@@ -76,9 +70,5 @@ func (ps *Pairs) applyHealth(m HealthMsg) {
 	if x.Health.NotReplaying != m.Health.NotReplaying {
 		ps.markDirty(changed, ps.dependents(m.Service)...)
 	}
-	if x.Health.Stalled == "" && m.Health.Stalled != "" {
-		r.Stalls++
-	}
-	x.WrittenIn = max(x.WrittenIn, m.Stall)
-	x.Health = m.Health
+	x.NoteHealth(r, m.Health, m.Stall)
 }

@@ -24,35 +24,6 @@ type Heirs struct {
 	lifecycle *lifecycle
 }
 
-// Appointment says who may start a service without asking when its owner is proven off. It is zero if nobody may.
-type Appointment struct {
-	// Heir is that node. Only the owner sets it, and only while it is 0. Until it is 0 again, the service may be
-	// running there, and no other node but AppointedBy starts it.
-	Heir cluster.NodeID `cbor:"1,keyasint,omitempty"`
-	// AppointedBy is the owner that has named the heir. It is 0 if that node may have booted since, or Heir is 0.
-	AppointedBy cluster.NodeID `cbor:"2,keyasint,omitempty"`
-	// Revoked asks the heir to resign. Only the end of the appointment clears it.
-	Revoked bool `cbor:"3,keyasint,omitempty"`
-}
-
-// HeirMayStart reports whether the heir may still use its right. If not, it resigns.
-func (r *Record) HeirMayStart() bool {
-	return r.Heir != 0 && !r.Revoked && r.AppointedBy == r.Owner && r.State == api.ServiceStarted
-}
-
-// WaitsForHeir reports whether the owner must put off its task until the heir has
-// resigned. The appointer may restart the service: while it lives, the heir does
-// nothing. A relocation waits before its stop, so that the wait causes no outage.
-func (r *Record) WaitsForHeir() bool {
-	switch {
-	case r.Heir == 0 || r.Heir == r.Owner:
-		return false
-	case r.Task == TaskStart:
-		return r.Owner != r.AppointedBy
-	}
-	return r.Task == TaskStop && r.State == api.ServiceStopping && r.AfterStop == AfterStopRelocate
-}
-
 // applyHeir takes changes of appointments.
 func (hs *Heirs) applyHeir(m HeirMsg) {
 	// After a failover every heir resigns. None of those messages may cost a look at all services.
@@ -71,7 +42,7 @@ func (hs *Heirs) applyHeir(m HeirMsg) {
 		case r.Heir != hs.from.Node:
 			continue // only the heir resigns or claims
 		case x.Op == OpResign:
-			r.Appointment = Appointment{}
+			r.EndAppointment()
 			hs.out.Resigned = append(hs.out.Resigned, r)
 		default:
 			hs.applyClaim(r)
@@ -87,12 +58,12 @@ func (hs *Heirs) changeAppointment(r *Record, x HeirItem) {
 		return
 	}
 	if x.Op == OpRevoke {
-		r.Revoked = r.Heir != 0
+		r.Revoke()
 		return
 	}
 	heir := hs.Node(x.Heir)
-	if r.Heir == 0 && heir != nil && (heir.Member || !heir.Safe) {
-		r.Appointment = Appointment{Heir: x.Heir, AppointedBy: r.Owner}
+	if heir != nil && (heir.Member || !heir.Safe) {
+		r.Appoint(x.Heir)
 	}
 }
 
@@ -101,24 +72,17 @@ func (hs *Heirs) changeAppointment(r *Record, x HeirItem) {
 // wanted, the heir stops it and resigns.
 func (hs *Heirs) applyClaim(r *Record) {
 	n := hs.sender()
-	unwanted := r.State == api.ServiceDisabled || r.State == api.ServiceFailed || r.stopsForGood()
+	unwanted := r.State == api.ServiceDisabled || !r.MayStart() || r.StopsForGood()
 	if unwanted || !n.Alive() || !scheduler.HasRoom(hs.placer.schedulerService(r), hs.running(), n.ID) {
-		r.Revoked = true
+		r.Revoke()
 		return
 	}
 	hs.cause = "its owner was proven off before the token timeout"
 	hs.addDecision(
 		Decision{Service: r.Name, From: r.State, To: api.ServiceStarting, Node: n.ID, Why: n.Name + " was its heir"})
 	hs.lifecycle.endTask(r)
-	hs.update(r, func() {
-		if r.AppointedBy != 0 {
-			r.LastOwner = r.AppointedBy
-		}
-		r.State, r.Owner, r.Restarts = api.ServiceStarting, n.ID, 0
-		r.Flags &^= api.FlagPartial
-	})
-	r.Appointment, r.OwnerInstance, r.LocationKnown, r.RetryAt = Appointment{}, n.Instance, true, 0
-	hs.lifecycle.assignTask(r, TaskStart)
+	r.Claim(hs.event(), n.Process())
+	hs.lifecycle.announceTask(r)
 	hs.lifecycle.cancelStartsBeside(r, n.ID)
 }
 
@@ -135,7 +99,8 @@ func (hs *Heirs) releaseGoneHeirs() {
 		}
 		for _, r := range hs.OrderedRecords() {
 			if r.Heir == n.ID && r.AppointedBy == witness.ID {
-				r.Appointment, hs.out.NoneAffected = Appointment{}, false
+				r.EndAppointment()
+				hs.out.NoneAffected = false
 			}
 		}
 	}
@@ -145,7 +110,7 @@ func (hs *Heirs) releaseGoneHeirs() {
 func (hs *Heirs) endAppointmentsOf(id cluster.NodeID) {
 	for _, r := range hs.OrderedRecords() {
 		if r.Heir == id {
-			r.Appointment = Appointment{}
+			r.EndAppointment()
 		}
 	}
 }
@@ -155,7 +120,7 @@ func (hs *Heirs) endAppointmentsOf(id cluster.NodeID) {
 func (hs *Heirs) heirLeft(id cluster.NodeID) {
 	for _, r := range hs.OrderedRecords() {
 		if r.Heir == id && !r.Revoked {
-			r.Appointment = Appointment{}
+			r.EndAppointment()
 		}
 	}
 }
@@ -163,15 +128,6 @@ func (hs *Heirs) heirLeft(id cluster.NodeID) {
 // isHeir reports whether any appointment names a node.
 func (hs *Heirs) isHeir(id cluster.NodeID) bool {
 	return slices.ContainsFunc(hs.OrderedRecords(), func(r *Record) bool { return r.Heir == id })
-}
-
-// rejoined revokes an appointment that was made by or for a node that joins again. The node stays
-// the appointer only if it has had power all along.
-func (w *Appointment) rejoined(id cluster.NodeID, stayedOn bool) {
-	w.Revoked = w.Revoked || w.Heir == id || w.AppointedBy == id
-	if w.AppointedBy == id && !stayedOn {
-		w.AppointedBy = 0
-	}
 }
 
 // MayHaveHeir reports whether the next node of a service can be chosen in advance. A
@@ -206,7 +162,7 @@ func (hs *Heirs) applyDismissal(r *Record, heir cluster.NodeID) {
 	hs.addDecision(Decision{
 		Service: r.Name, From: r.State, To: r.State, Why: "no longer waits for " + name + ", whose lease has run out",
 	})
-	r.Appointment = Appointment{}
+	r.EndAppointment()
 }
 
 // PlanHeirs returns, by name, the node that would get each of the services if their owner

@@ -6,7 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -35,7 +35,7 @@ type Journal struct {
 	// dirty has the services that settle has yet to reconsider. It is empty between two messages.
 	dirty map[*Record]staleness
 	// onUpdate is called after each change of a service.
-	onUpdate func(r *Record, old Service)
+	onUpdate func(r *Record, old record.Service)
 }
 
 // sender returns the member that sent the present command, or nil if it has gone.
@@ -54,7 +54,7 @@ func (j *Journal) TakeEffects() Effects {
 }
 
 // reply answers a request.
-func (j *Journal) reply(to requester, a Reply) {
+func (j *Journal) reply(to record.Requester, a Reply) {
 	a.To, a.ID = to.Member, to.ID
 	j.out.Replies = append(j.out.Replies, a)
 }
@@ -68,7 +68,7 @@ func (j *Journal) replyToRequester(r *Record, res api.Result) {
 		}
 		j.reply(r.Serving.From, a)
 	}
-	r.Serving = pendingRequest{}
+	r.EndServing()
 }
 
 // log adds a line for the log of the node at, or of all nodes for 0. r may be nil.
@@ -90,18 +90,15 @@ func (j *Journal) logNode(at, about cluster.NodeID, level slog.Level, format str
 	j.out.Logs[len(j.out.Logs)-1].About = about
 }
 
-// update changes the public part of a record, and publishes the change. Record.Service changes in no other way.
-func (j *Journal) update(r *Record, change func()) {
-	old, host := r.Service, r.host()
-	change()
-	if r.Flags&api.FlagPartial == 0 {
-		r.Lack = resource.Lack{}
-	}
-	j.moveLoad(r, host)
+// event describes the present message to a transition of a record.
+func (j *Journal) event() record.Event {
+	return record.Event{Now: j.now, Cause: j.cause, Changed: j.changed}
+}
+
+// changed publishes the change of a record, and passes it on to all that it concerns.
+func (j *Journal) changed(r *Record, old record.Service, oldHost cluster.NodeID) {
+	j.moveLoad(r, oldHost)
 	if old != r.Service {
-		if old.State != r.State {
-			r.StateChangedAt = j.now
-		}
 		j.out.Changes = append(j.out.Changes, ServiceChange{Old: old, New: r.Service})
 		j.onUpdate(r, old)
 		j.markDependents(r, old)
@@ -139,7 +136,7 @@ func (j *Journal) markDirty(what staleness, records ...*Record) {
 }
 
 // markDependents passes a change of a service on to those that it concerns.
-func (j *Journal) markDependents(r *Record, old Service) {
+func (j *Journal) markDependents(r *Record, old record.Service) {
 	if old.State == r.State && old.Owner == r.Owner {
 		return
 	}

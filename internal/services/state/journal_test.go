@@ -27,7 +27,9 @@ func TestJournal_WhoHearsOfAChange(t *testing.T) {
 	becomes := func(state api.ServiceState, owner cluster.NodeID) step {
 		return func(w *world) {
 			clear(w.st.dirty)
-			w.st.update(w.web, func() { w.web.State, w.web.Owner = state, owner })
+			old := w.web.Service
+			w.web.State, w.web.Owner = state, owner
+			w.st.changed(w.web, old, old.Owner)
 		}
 	}
 	app, takesSlot := another("app", 0, relates(Relations{Require: beside("web")})), relates(Relations{Uses: slot()})

@@ -6,6 +6,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/platform"
 )
@@ -21,14 +22,16 @@ type lifecycle struct {
 	failures    *Failures
 	notifier    *notifier
 	scripts     *eventScripts
-	// startCount counts the starts that have succeeded. It never falls, and only gives Record.StartSerial its value.
-	startCount uint64
 }
 
 // start gives a service to a node, unless it must stay disabled or has to be probed for first.
 func (lc *lifecycle) start(r *Record, id cluster.NodeID, why string, all []scheduler.Candidate) {
 	disabled := lc.keepDisabled(r)
 	if disabled {
+		return
+	}
+	if !r.MayStart() {
+		lc.giveUpStart(r, api.ResultFail, "it may still be running on "+lc.NodeName(r.StopFailedOn), nil)
 		return
 	}
 	probing := lc.beginProbes(r, id)
@@ -45,14 +48,8 @@ func (lc *lifecycle) start(r *Record, id cluster.NodeID, why string, all []sched
 		text = "Starting disabled service %s"
 	}
 	lc.log(id, platform.LevelNotice, r, text, r.Name)
-	restarts := uint32(0)
-	if was == api.ServiceRecovering {
-		restarts = r.Restarts + 1
-	}
-	lc.update(r, func() { r.State, r.Owner, r.Restarts = api.ServiceStarting, id, restarts })
-	r.OwnerInstance, r.RetryAt, r.StopFailedOn = lc.Node(id).Instance, 0, 0
-	r.MoveAt, r.PendingFailback, r.StoppedByHand = 0, 0, false
-	lc.assignTask(r, TaskStart)
+	r.BeginStart(lc.event(), lc.Node(id).Process())
+	lc.announceTask(r)
 }
 
 // startOn is start for a node that the scheduler has not chosen.
@@ -60,30 +57,38 @@ func (lc *lifecycle) startOn(r *Record, id cluster.NodeID, why string) {
 	lc.start(r, id, why, lc.placer.Place(r, 0).Candidates)
 }
 
-// stop tells the owner to stop a service. Until it has, the service is shown as stopping, or as recoverable during a
-// recovery.
-func (lc *lifecycle) stop(r *Record, next AfterStop, state api.ServiceState) {
+// stop tells the owner to stop a service that has not failed.
+func (lc *lifecycle) stop(r *Record, next record.AfterStop) {
 	lc.log(r.Owner, platform.LevelNotice, r, "Stopping service %s", r.Name)
-	lc.update(r, func() { r.State = state })
-	r.AfterStop = next
-	lc.assignTask(r, TaskStop)
+	r.BeginStop(lc.event(), next)
+	lc.announceTask(r)
+}
+
+// stopToRecover is stop after a failure. policy replaces the recovery policy, unless it is "".
+func (lc *lifecycle) stopToRecover(r *Record, next record.AfterStop, policy string) {
+	lc.log(r.Owner, platform.LevelNotice, r, "Stopping service %s", r.Name)
+	r.BeginRecovery(lc.event(), next, policy)
+	lc.announceTask(r)
+}
+
+// relocate stops a service so that it starts on target, or on the best other node for 0.
+func (lc *lifecycle) relocate(r *Record, target cluster.NodeID) {
+	r.PlanRelocation(r.Owner, target)
+	lc.stop(r, record.AfterStopRelocate)
 }
 
 // migrate tells the owner to migrate a virtual machine to a node.
 func (lc *lifecycle) migrate(r *Record, id cluster.NodeID) {
-	r.resetAttempt()
-	r.Target = id
 	lc.log(r.Owner, platform.LevelNotice, r, "Migrating %s to %s", r.Name, lc.NodeName(id))
-	lc.update(r, func() { r.State = api.ServiceMigrating })
-	lc.assignTask(r, TaskMigrate)
+	r.BeginMigration(lc.event(), id)
 }
 
 // taskDone takes the result of the owner's task.
 func (lc *lifecycle) taskDone(r *Record, m ReportMsg) {
 	t := r.Task
-	lc.cause, r.Task, r.TaskCause = r.TaskCause, NoTask, ""
+	lc.cause = r.EndTask(lc.event())
 	switch t {
-	case TaskStart:
+	case record.TaskStart:
 		if m.OK && m.Reason != "" && !m.Lack.Retried { // an heir says how long it took
 			lc.addDecision(
 				Decision{
@@ -91,41 +96,38 @@ func (lc *lifecycle) taskDone(r *Record, m ReportMsg) {
 				})
 		}
 		lc.startDone(r, m.OK, m.Lack)
-	case TaskStop:
+	case record.TaskStop:
 		lc.stopDone(r, m.OK)
-	case TaskMigrate:
+	case record.TaskMigrate:
 		lc.migrateDone(r, m.OK, int(m.Code))
-	case TaskConvalesce:
+	case record.TaskConvalesce:
 		lc.repairDone(r, m)
 	}
 }
 
 // startDone takes the end of a start. After a failure the service is stopped, and the next node is tried.
 func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
-	r.LocationKnown = true
 	switch {
 	case !ok:
 		lc.log(r.Owner, platform.LevelWarning, r, "#68: Failed to start %s; return value: 1", r.Name)
 		lc.cause = "start of " + r.Name + " on " + lc.NodeName(r.Owner) + " failed" + lc.agentReason
-		lc.failures.countFailedStart(r, wholeService)
+		r.CountFailedStart(lc.event(), record.WholeService)
 		lc.leaveOwner(r)
 		return
 	case lack.Retried:
 		lc.cause = "start of " + lack.Subtrees + " on " + lc.NodeName(r.Owner) + " failed" + lc.agentReason
-		lc.failures.countFailedStart(r, lack.Critical)
+		r.CountFailedStart(lc.event(), lack.Critical)
 		if lc.moveForSubtrees(r, lack) {
 			return
 		}
 	}
 	home := r.BackAtOrigin
-	lc.startCount++
-	r.StartSerial = lc.startCount
-	lc.update(r, func() { r.State = api.ServiceStarted })
+	r.MarkStarted(lc.event())
 	lc.log(r.Owner, platform.LevelNotice, r, "Service %s started", r.Name)
 	if r.Origin != 0 && r.Origin != r.Owner {
 		lc.log(r.Origin, platform.LevelNotice, r, "Service %s is now running on member %d", r.Name, r.Owner)
 	}
-	lc.notifier.notify(r, after, TaskStart, r.Owner)
+	lc.notifier.notify(r, after, record.TaskStart, r.Owner)
 	if len(lc.PolicyOf(r).Prefer) > 0 && r.Serving.Request == nil && !home {
 		lc.markDirty(changed, r) // its conditions may have changed during the start
 	}
@@ -138,7 +140,7 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 	}
 	lc.replyToRequester(r, res)
 	lc.noteLack(r, lack)
-	r.resetAttempt()
+	r.EndAttempt()
 	lc.startDependents(r)
 	if !home && lc.onStandbyNode(r) && !lc.Unmanaged(r) { // since it began to start
 		lc.moveAway(r)
@@ -147,81 +149,66 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 
 // leaveOwner stops a service that does not start on its owner, so that the next node is tried.
 func (lc *lifecycle) leaveOwner(r *Record) {
-	r.Tried = append(r.Tried, r.Owner)
-	lc.stop(r, AfterStopRelocate, api.ServiceRecoverable)
+	r.Exclude(r.Owner)
+	lc.stopToRecover(r, record.AfterStopRelocate, "")
 }
 
 // stopDone takes the end of a stop, and does what Record.AfterStop says.
 func (lc *lifecycle) stopDone(r *Record, ok bool) {
-	defer func() { r.Probed = false }()
+	defer r.ExpireProbes()
 	owner, recovering := r.Owner, r.State == api.ServiceRecoverable
 	if !ok {
-		lc.failures.countFailure(r)
+		r.CountFailure(lc.event())
 		lc.stopFailed(r)
 		return
 	}
-	end := api.ServiceStopped
-	switch {
-	case r.AfterStop == AfterStopDisable:
-		end = api.ServiceDisabled
-	case recovering:
-		end = api.ServiceRecovering
-	}
-	r.LocationKnown, r.OwnerInstance = true, 0
-	if r.LentTo == owner { // it tells its pair before its report
-		r.LentTo = 0
-	}
-	if r.RetriesFailedStop {
+	if r.StopFailedOn == owner {
 		lc.endFailedStop(r)
 	}
-	lc.update(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, end; r.Flags &^= api.FlagPartial })
+	r.MarkStopped(lc.event())
+	end, next := r.State, r.AfterStop
 	lc.log(owner, platform.LevelNotice, r, "Service %s is %s", r.Name, end)
-	lc.notifier.notify(r, after, TaskStop, owner)
-	r.StoppedByHand = r.AfterStop == AfterStopStay
-	if r.AfterStop == AfterStopRemove && !r.Removed { // it is back in the configuration
-		r.AfterStop = AfterStopEvaluate
+	lc.notifier.notify(r, after, record.TaskStop, owner)
+	if next == record.AfterStopRemove && !r.Removed { // it is back in the configuration
+		next = record.AfterStopEvaluate
 	}
-	switch r.AfterStop {
-	case AfterStopStay, AfterStopDisable:
-		if r.AfterStop == AfterStopDisable {
-			r.RestartTimes = nil
-		}
+	switch next {
+	case record.AfterStopStay, record.AfterStopDisable:
 		lc.addDecision(
 			Decision{Service: r.Name, From: api.ServiceStopping, To: end, Why: "stopped on " + lc.NodeName(owner)})
 		lc.replyToRequester(r, api.ResultOK)
-		r.FailureReason = ""
-		r.clearFailures()
-		r.resetAttempt()
-	case AfterStopEvaluate:
-		r.resetAttempt()
+		r.ForgetReason()
+		r.ClearFailures()
+		r.EndAttempt()
+	case record.AfterStopEvaluate:
+		r.EndAttempt()
 		lc.startIfPossible(r)
-	case AfterStopRemove:
+	case record.AfterStopRemove:
 		lc.dropRecord(r)
-	case AfterStopRestart:
-		r.AfterStop = AfterStopRelocate
+	case record.AfterStopRestart:
 		if lc.placer.mayRestartOn(r, owner) && lc.constraints.DependencyMet(r) {
 			lc.startOn(r, owner, "restart was asked for")
 		} else {
-			r.Tried = append(r.Tried, owner)
+			r.Exclude(owner)
 			lc.startOnNextNode(r)
 		}
-	case AfterStopRelocate:
+	case record.AfterStopRelocate:
 		lc.relocateStopped(r, owner, recovering)
-	case AfterStopRecover:
+	case record.AfterStopRecover:
 		lc.recoverStopped(r, owner)
 	}
 }
 
 // stay ends a relocation whose stop has not begun.
 func (lc *lifecycle) stay(r *Record) {
-	lc.cause, r.Task, r.TaskCause = r.TaskCause, NoTask, ""
+	lc.cause = r.EndTask(lc.event())
 	lc.addDecision(Decision{
 		Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner, Why: "the next node did not catch up",
 	})
-	lc.update(r, func() { r.State = api.ServiceStarted })
+	r.MarkStarted(lc.event())
 	lc.replyToRequester(r, api.ResultRestored)
-	r.FailureReason = ""
-	r.resetAttempt()
+	r.ForgetReason()
+	r.EndAttempt()
 }
 
 // These are the exit statuses with which rgmanager's vm agent says that a migration has failed without harm.
@@ -246,36 +233,33 @@ func (lc *lifecycle) migrateDone(r *Record, ok bool, code int) {
 		case migrationStillHere:
 			res = api.ResultRestored
 		default:
-			lc.markFailed(r, api.ResultFail)
+			lc.markFailed(r, owner, api.ResultFail)
 			return
 		}
-		lc.update(r, func() { r.State = api.ServiceStarted })
+		r.MarkStarted(lc.event())
 		lc.addDecision(Decision{
 			Service: r.Name, From: api.ServiceMigrating, To: api.ServiceStarted, Node: owner,
 			Why: fmt.Sprintf("the migration failed with %d and it still runs", code),
 		})
 		lc.replyToRequester(r, res)
-		r.resetAttempt()
+		r.EndAttempt()
 		return
 	}
 	lc.log(owner, platform.LevelNotice, r, "Migration of %s to %s completed", r.Name, lc.NodeName(target))
-	n := lc.Node(target)
-	lc.update(r, func() { r.LastOwner, r.Owner, r.State = owner, target, api.ServiceStarted })
-	r.OwnerInstance = n.Instance
-	r.Epoch++
+	r.MarkMigrated(lc.event(), lc.Node(target).Process())
 	lc.addDecision(Decision{
 		Service: r.Name, From: api.ServiceMigrating, To: api.ServiceStarted, Node: target,
 		Why: "migrated from " + lc.NodeName(owner),
 	})
 	lc.replyToRequester(r, api.ResultOK)
-	r.resetAttempt()
+	r.EndAttempt()
 }
 
 // endTask forgets what the owner had to do, and what should have followed.
 func (lc *lifecycle) endTask(r *Record) {
-	lc.endProbes(r)
+	r.EndTask(lc.event())
 	lc.replyToRequester(r, api.ResultAgain)
-	r.resetAttempt()
+	r.EndAttempt()
 }
 
 // dropRecord forgets a service that is no longer in any configuration.
@@ -291,14 +275,8 @@ func (lc *lifecycle) dropRecord(r *Record) {
 	lc.markDirty(changed, lc.RecordsOf(lc.baseNameOf(r.Name))...) // its successors have waited for this
 }
 
-// assignTask tells an owner what to do.
-func (lc *lifecycle) assignTask(r *Record, t Task) {
-	r.Task, r.TaskCause = t, lc.cause
-	r.Epoch++
-	if t == TaskStart || t == TaskStop {
-		lc.notifier.notify(r, before, t, r.Owner)
-	}
-}
+// announceTask tells the agents of other copies of the start or the stop that has just begun.
+func (lc *lifecycle) announceTask(r *Record) { lc.notifier.notify(r, before, r.Task, r.Owner) }
 
 func (lc *lifecycle) disabled(r *Record) bool { return lc.Settings.Get(SettingDisabled, r.Name).On }
 
@@ -306,17 +284,17 @@ func (lc *lifecycle) disabled(r *Record) bool { return lc.Settings.Get(SettingDi
 func (lc *lifecycle) keepDisabled(r *Record) bool {
 	const why = "it was disabled, and has not been enabled since"
 	switch {
-	case r.Task != NoTask || !lc.disabled(r):
+	case r.Task != record.NoTask || !lc.disabled(r):
 		return false
 	case r.State == api.ServiceStopped || r.State == api.ServiceRecovering:
 		lc.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceDisabled, Why: why})
 		lc.log(lc.LowestMember(), platform.LevelNotice, r, "Service %s is disabled", r.Name)
-		lc.update(r, func() { r.State = api.ServiceDisabled })
+		r.Disable(lc.event())
 		lc.replyToRequester(r, api.ResultFail)
-		r.resetAttempt()
+		r.EndAttempt()
 	case r.State == api.ServiceStarted && !lc.Unmanaged(r) && !lc.OwnerLost(r):
 		lc.addDecision(Decision{Service: r.Name, From: api.ServiceStarted, To: api.ServiceStopping, Why: why})
-		lc.stop(r, AfterStopDisable, api.ServiceStopping)
+		lc.stop(r, record.AfterStopDisable)
 	default:
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 func TestLifecycle_StartEnds(t *testing.T) {
@@ -81,7 +82,7 @@ func TestLifecycle_Texts(t *testing.T) {
 
 func TestLifecycle_StopEnds(t *testing.T) {
 	apart := relates(Relations{Require: apartFrom("db")})
-	dbStarts := another("db", 1, func(w *world) { w.web.State, w.web.Task = api.ServiceStarting, TaskStart })
+	dbStarts := another("db", 1, func(w *world) { w.web.State, w.web.Task = api.ServiceStarting, record.TaskStart })
 	checkRules(t, []rule{
 		{"a stop by hand is remembered", story(asks("stop", 0), ends(true)),
 			"web stopped, by hand; = Success"},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -17,15 +18,11 @@ type membership struct {
 	*Journal
 	attributes *Attributes
 	pairs      *Pairs
-	failures   *Failures
 	notifier   *notifier
 	lifecycle  *lifecycle
 	heirs      *Heirs
 	evaluator  *evaluator
 	overrides  *overrides
-	// beganAt is the time of the first ViewMsg, in Unix seconds. It is 0 before, and never changes after.
-	// Nothing is decided on it, but it is part of the snapshot.
-	beganAt int64
 }
 
 // applyView takes over the members of the group. Every member sends what it sees. A message that does not match the
@@ -34,9 +31,6 @@ type membership struct {
 func (ms *membership) applyView(m ViewMsg, view cluster.View) {
 	if m.Ring != view.Ring.Seq || !slices.Equal(m.Members, view.Members) {
 		return
-	}
-	if ms.beganAt == 0 {
-		ms.beganAt = ms.now
 	}
 	known := ms.knowsView(m)
 	ms.out.NoneAffected = known
@@ -140,7 +134,7 @@ func (ms *membership) nodeDown(n *Node) {
 func (ms *membership) markServicesUnknown(n *Node) {
 	n.ServicesKnown = false
 	for _, r := range ms.Records {
-		r.LocationKnown = r.LocationKnown && r.Owner != 0
+		r.DoubtLocation()
 	}
 }
 
@@ -169,7 +163,7 @@ func (ms *membership) distrustAbsentNodes(ring uint64) {
 		}
 	}
 	for _, r := range ms.Records {
-		r.LocationKnown = r.LocationKnown && r.Owner != 0
+		r.DoubtLocation()
 	}
 }
 
@@ -202,7 +196,9 @@ func (ms *membership) applyJoin(m JoinMsg) {
 	}
 	if n.Boot != 0 && n.Boot != m.Boot {
 		ms.attributes.endTransient(n)
-		ms.failures.clearFailuresOn(n.ID)
+		for _, r := range ms.Records {
+			r.ClearFailuresOn(n.ID)
+		}
 	}
 	n.Boot = m.Boot
 	ms.overrides.mergeSettings(m.Settings)
@@ -210,7 +206,7 @@ func (ms *membership) applyJoin(m JoinMsg) {
 		ms.pairs.forgetIncarnation(r, n)
 		// An appointer that still runs the service cannot have booted since.
 		stillRuns := r.AppointedBy == n.ID && slices.Contains(m.Running, r.Name)
-		r.rejoined(n.ID, again || stillRuns)
+		r.RevokeOnJoin(n.ID, again || stillRuns)
 		mayRunAnywhere := r.Owner == 0 && (!r.LocationKnown || ms.Adopting()) && r.State != api.ServiceFailed
 		if r.Owner == n.ID || mayRunAnywhere {
 			ms.reconcile(r, n, m)
@@ -226,35 +222,22 @@ func (ms *membership) reconcile(r *Record, n *Node, m JoinMsg) {
 	runs, failed := slices.Contains(m.Running, r.Name), slices.Contains(m.Failed, r.Name)
 	switch {
 	case r.Owner == n.ID && failed:
-		ms.lifecycle.markFailed(r, api.ResultFail)
-	case r.Owner == n.ID && runs && r.Task == TaskStop:
-		r.OwnerInstance = n.Instance
-		ms.lifecycle.assignTask(r, TaskStop)
+		ms.lifecycle.markFailed(r, n.ID, api.ResultFail)
+	case r.Owner == n.ID && runs && r.Task == record.TaskStop:
+		r.ResumeStop(ms.event(), n.Process())
+		ms.lifecycle.announceTask(r)
 	case runs:
 		was := r.State
 		ms.lifecycle.endTask(r)
-		r.OwnerInstance, r.LocationKnown = n.Instance, true
-		ms.update(r, func() {
-			r.State, r.Owner, r.Flags = api.ServiceStarted, n.ID,
-				withFlag(r.Flags, api.FlagPartial, slices.Contains(m.Partial, r.Name))
-		})
+		r.Rejoin(ms.event(), n.Process(), slices.Contains(m.Partial, r.Name))
 		ms.addDecision(Decision{
 			Service: r.Name, From: was, To: api.ServiceStarted, Node: n.ID, Why: "was left running and is adopted",
 		})
 	case r.Owner == n.ID:
 		ms.ownerStopped(r, "no longer runs on "+n.Name)
 	case failed:
-		r.LastOwner, r.LocationKnown = n.ID, true
-		ms.lifecycle.markFailed(r, api.ResultFail)
+		ms.lifecycle.markFailed(r, n.ID, api.ResultFail)
 	}
-}
-
-// withFlag returns flags with one of them set or cleared.
-func withFlag(flags, flag api.ServiceFlags, set bool) api.ServiceFlags {
-	if set {
-		return flags | flag
-	}
-	return flags &^ flag
 }
 
 // applySafe releases the services of a node that has gone and is off.
@@ -281,12 +264,11 @@ func (ms *membership) applySafe(m SafeMsg) {
 			ms.log(ms.LowestMember(), platform.LevelNotice, r,
 				"Service %s is stopped: %s, where it could not be stopped, is off",
 				r.Name, n.Name)
-			r.StopFailedOn = 0
-			ms.update(r, func() { r.State = api.ServiceStopped })
+			r.EndFailedStop(ms.event())
 			ms.addDecision(Decision{Service: r.Name, From: api.ServiceFailed, To: api.ServiceStopped, Why: ms.cause})
 		default:
 			ms.lifecycle.endFailedStop(r)
-			r.clearFailures() // A person has taken it out of the failed state, not its recovery policy.
+			r.ClearFailures() // A person has taken it out of the failed state, not its recovery policy.
 		}
 	}
 	ms.lifecycle.dropLostProbes()
@@ -298,35 +280,30 @@ func (ms *membership) ownerStopped(r *Record, why string) {
 	n := ms.Node(r.Owner)
 	ms.log(ms.LowestMember(), platform.LevelDebug, r, "Marking %s on down member %d as stopped", r.Name, r.Owner)
 	was, follow, target := r.State, r.AfterStop, r.Target
-	removed, migrating := r.Removed, r.Task == TaskMigrate
-	stopping := r.Task == TaskStop
+	removed, migrating := r.Removed, r.Task == record.TaskMigrate && target != n.ID
+	stopping := r.Task == record.TaskStop
 	if r.StopFailedOn == n.ID { // it was repeating the stop
 		ms.lifecycle.endFailedStop(r)
 	}
 	ms.lifecycle.endTask(r)
-	ms.update(r, func() {
-		r.LastOwner, r.Owner, r.State = r.Owner, 0, api.ServiceStopped
-		r.Flags &^= api.FlagPartial
-	})
 	// Others that failed with the owner may have taken it over from it before
 	// anybody here could know.
-	r.OwnerInstance, r.LocationKnown = 0, len(ms.UnknownNodes()) == 0
+	r.LoseOwner(ms.event(), migrating || len(ms.UnknownNodes()) == 0)
 	ms.addDecision(Decision{Service: r.Name, From: was, To: api.ServiceStopped, Why: why})
-	ms.notifier.notify(r, after, TaskStop, n.ID)
+	ms.notifier.notify(r, after, record.TaskStop, n.ID)
 	switch {
 	case removed:
 		ms.lifecycle.dropRecord(r)
-	case stopping && follow == AfterStopDisable:
-		ms.update(r, func() { r.State = api.ServiceDisabled })
-	case migrating && target != n.ID:
+	case stopping && follow == record.AfterStopDisable:
+		r.Disable(ms.event())
+	case migrating:
 		// The guest may be there already; its agent finds out.
 		t := ms.Node(target)
-		r.LocationKnown = true
 		if t.Alive() {
 			ms.lifecycle.startOn(r, target, "the migration from "+n.Name+" may have been completed")
 			return
 		}
-		ms.update(r, func() { r.State, r.Owner = api.ServiceStarted, target })
+		r.MarkMigrated(ms.event(), cluster.Member{Node: target})
 		ms.addDecision(Decision{
 			Service: r.Name, From: api.ServiceStopped, To: api.ServiceStarted, Node: target,
 			Why: "the migration from " + n.Name + " may have been completed",
@@ -374,7 +351,7 @@ func (ms *membership) applyRelease(m ReleaseMsg) {
 	for _, name := range m {
 		r := ms.Records[name]
 		if r != nil && r.Heir == n.ID {
-			r.Appointment = Appointment{}
+			r.EndAppointment()
 		}
 		if r != nil && r.Owner == n.ID {
 			ms.ownerStopped(r, "no longer runs on "+n.Name)

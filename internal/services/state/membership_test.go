@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // members returns the first processes of some nodes of a trio.
@@ -143,14 +144,14 @@ func TestNodes_Join(t *testing.T) {
 		{"it runs its own", func(r *Record) { r.Flags |= api.FlagPartial }, runs, "web started on 1"},
 		{"in part", func(*Record) {}, JoinMsg{Running: name, Partial: name}, "web started on 1, partly"},
 		{"while it was starting", func(r *Record) {
-			r.State, r.Task, r.LocationKnown = api.ServiceStarting, TaskStart, false
+			r.State, r.Task, r.LocationKnown = api.ServiceStarting, record.TaskStart, false
 		},
 			runs,
 			"web started on 1"},
-		{"while it was stopping", func(r *Record) { r.State, r.Task = api.ServiceStopping, TaskStop }, runs,
+		{"while it was stopping", func(r *Record) { r.State, r.Task = api.ServiceStopping, record.TaskStop }, runs,
 			"web stopping on 1, task 2, told again"},
 		{"it has stopped it", func(r *Record) {
-			r.State, r.Task, r.AfterStop = api.ServiceStopping, TaskStop, AfterStopDisable
+			r.State, r.Task, r.AfterStop = api.ServiceStopping, record.TaskStop, record.AfterStopDisable
 		},
 			JoinMsg{}, "web disabled"},
 		{"it cannot stop its own", func(*Record) {}, failed, "web failed, on 1"},
@@ -172,7 +173,7 @@ func TestNodes_Join(t *testing.T) {
 		for _, x := range []struct {
 			is   bool
 			text string
-		}{{r.Flags&api.FlagPartial != 0, "partly"}, {r.Task != NoTask, fmt.Sprint("task ", r.Task)},
+		}{{r.Flags&api.FlagPartial != 0, "partly"}, {r.Task != record.NoTask, fmt.Sprint("task ", r.Task)},
 			{r.Epoch != epoch, "told again"},
 			{r.StopFailedOn != 0, fmt.Sprint("on ", r.StopFailedOn)}, {!r.LocationKnown, "not known"},
 			{run.st.OwnerLost(r), "lost"}} {
@@ -195,12 +196,12 @@ func TestNodes_Off(t *testing.T) {
 		want   string
 	}{
 		{"it was being disabled", func(r *Record) {
-			r.Task, r.AfterStop, r.Flags = TaskStop, AfterStopDisable, api.FlagPartial
+			r.Task, r.AfterStop, r.Flags = record.TaskStop, record.AfterStopDisable, api.FlagPartial
 		},
 			"web disabled"},
-		{"it was being stopped", func(r *Record) { r.Task = TaskStop }, "web starting on 3"},
-		{"it was migrating", func(r *Record) { r.Task, r.Target = TaskMigrate, 2 }, "web starting on 2"},
-		{"it was moving", func(r *Record) { r.Task, r.Target = TaskStop, 2 }, "web starting on 3"},
+		{"it was being stopped", func(r *Record) { r.Task = record.TaskStop }, "web starting on 3"},
+		{"it was migrating", func(r *Record) { r.Task, r.Target = record.TaskMigrate, 2 }, "web starting on 2"},
+		{"it was moving", func(r *Record) { r.Task, r.Target = record.TaskStop, 2 }, "web starting on 3"},
 		{"it could not be stopped there", func(r *Record) {
 			r.Owner, r.State, r.StopFailedOn = 0, api.ServiceFailed, 1
 		},
@@ -244,19 +245,10 @@ func TestNodes_KnownViews(t *testing.T) {
 	}
 }
 
-func TestNodes_Began(t *testing.T) {
-	t.Parallel()
-	run, _ := trio(t)
-	see(run, 8, cluster.Failed, members(2, 3)...)
-	if run.st.membership.beganAt != 1000 {
-		t.Errorf("the state began at %d", run.st.membership.beganAt)
-	}
-}
-
 func TestNodes_WhatEndsWithAMember(t *testing.T) {
 	t.Parallel()
 	run, r := trio(t)
-	r.Task, r.PendingProbes = TaskProbe, []cluster.NodeID{2, 3}
+	r.Task, r.PendingProbes = record.TaskProbe, []cluster.NodeID{2, 3}
 	see(run, 4, cluster.Died, members(1, 3)...)
 	if len(r.PendingProbes) != 1 {
 		t.Errorf("the nodes %v are still to look for it", r.PendingProbes)
@@ -274,7 +266,8 @@ func TestNodes_WhatEndsWithAMember(t *testing.T) {
 func TestNodes_NotJoined(t *testing.T) {
 	t.Parallel()
 	run, r := trio(t)
-	r.Appointment, run.st.Node(2).Joined, run.st.Node(1).Joined = Appointment{Heir: 2, AppointedBy: 1}, false, false
+	r.Appointment, run.st.Node(2).Joined, run.st.Node(1).Joined = record.Appointment{Heir: 2, AppointedBy: 1}, false,
+		false
 	run.st.from = members(3)[0]
 	if run.st.membership.hasWitness(run.view) {
 		t.Error("there is a witness")
@@ -300,7 +293,7 @@ func TestNodes_OffButNoStart(t *testing.T) {
 	}
 	run, r = trio(t)
 	r.Owner, r.State, r.StopFailedOn = 0, api.ServiceDisabled, 1
-	r.Failures, r.FailedOn = 1, []nodeFailures{{Node: 1}}
+	r.Failures, r.FailedOn = 1, []record.NodeFailures{{Node: 1}}
 	fence(run, 2, 3)
 	if r.StopFailedOn != 0 || run.st.Failures.FailuresOf(r, 1002).Disabled {
 		t.Errorf("a service that a person has disabled is still a problem: %+v", r)
@@ -312,13 +305,13 @@ func TestNodes_OffButNoStart(t *testing.T) {
 		t.Errorf("the failed stop of a service that clusvcadm has enabled outlives its node: %+v", r)
 	}
 	run, r = trio(t)
-	r.Task, r.Target, r.Removed = TaskMigrate, 2, true
+	r.Task, r.Target, r.Removed = record.TaskMigrate, 2, true
 	fence(run, 2, 3)
 	if len(run.st.Records) > 0 {
 		t.Errorf("a removed guest is %s", r.Summary())
 	}
 	run, r = trio(t)
-	r.Task, r.Target = TaskMigrate, 2
+	r.Task, r.Target = record.TaskMigrate, 2
 	fence(run, 3)
 	if r.Summary() != "web started on 2" || !r.LocationKnown {
 		t.Errorf("%+v", r)

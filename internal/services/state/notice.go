@@ -6,6 +6,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // OCF agents with roles want to hear of each start, stop, promotion and demotion of any copy, before and after it.
@@ -48,11 +49,11 @@ type notifier struct {
 }
 
 // notify adds the notices about the start or stop of a service on a node, whose record has the new state already.
-func (nt *notifier) notify(r *Record, when moment, task Task, on cluster.NodeID) {
+func (nt *notifier) notify(r *Record, when moment, task record.Task, on cluster.NodeID) {
 	p, node := nt.PolicyOf(r), []string{nt.NodeName(on)}
 	if p.Notifies {
 		n := nt.newNotice(r, p.CopyOf, when)
-		if task == TaskStart {
+		if task == record.TaskStart {
 			n.Operation, n.Start = "start", node
 			n.Active = slices.DeleteFunc(n.Active, func(name string) bool { return name == node[0] })
 		} else {
@@ -79,7 +80,7 @@ func (nt *notifier) notify(r *Record, when moment, task Task, on cluster.NodeID)
 // changeOfRole describes the whole change that a task of a role belongs to. Agents recognize a switchover because
 // both lists are filled.
 func (nt *notifier) changeOfRole(
-	r *Record, task Task, on cluster.NodeID,
+	r *Record, task record.Task, on cluster.NodeID,
 ) (operation string, demote, promote []string) {
 	name := func(id cluster.NodeID) []string {
 		if id == 0 {
@@ -87,7 +88,7 @@ func (nt *notifier) changeOfRole(
 		}
 		return []string{nt.NodeName(id)}
 	}
-	if task == TaskStart {
+	if task == record.TaskStart {
 		if r.Origin != r.LastOwner {
 			return "promote", nil, name(on)
 		}
@@ -96,10 +97,10 @@ func (nt *notifier) changeOfRole(
 	switch {
 	// pgsqlms 2.3.0 can stop a crashed primary only if it hears that this node will be promoted again. Either
 	// the check of the copy or that of the role may be the first to find the crash.
-	case r.AfterStop == AfterStopRestart, nt.constraints.restartingBelow(r) != nil,
-		r.AfterStop == AfterStopRecover && nt.PolicyOf(r).Ordered:
+	case r.AfterStop == record.AfterStopRestart, nt.constraints.restartingBelow(r) != nil,
+		r.AfterStop == record.AfterStopRecover && nt.PolicyOf(r).Ordered:
 		promote = name(on)
-	case r.AfterStop == AfterStopRelocate:
+	case r.AfterStop == record.AfterStopRelocate:
 		promote = name(nt.placer.placeAfterStop(r, append(slices.Clone(r.Tried), on), r.Target, assumptions{}))
 	}
 	return "demote", name(on), promote

@@ -5,6 +5,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
@@ -26,9 +27,9 @@ const (
 // startObstacle returns the first obstacle of a service. It changes nothing.
 func (pl *Placer) startObstacle(r *Record) startObstacle {
 	switch {
-	case r.State != api.ServiceStopped || r.Task != NoTask || pl.Unmanaged(r) || r.Removed || pl.Locked:
+	case r.State != api.ServiceStopped || r.Task != record.NoTask || pl.Unmanaged(r) || r.Removed || pl.Locked:
 		return notStartable
-	case r.isNew() && !pl.PolicyOf(r).Autostart && !r.LocationKnown:
+	case r.IsNew() && !pl.PolicyOf(r).Autostart && !r.LocationKnown:
 		return autostartOff
 	case pl.clones.MayRunUnseen(r):
 		return locationUnknown
@@ -53,7 +54,7 @@ const configWait = 5
 // awaitsConfig reports whether a new service waits for that. Otherwise it would start on
 // the first node that has the configuration, and with nofailback stay there.
 func (pl *Placer) awaitsConfig(r *Record) bool {
-	if !r.isNew() || r.RetryAt != 0 && r.RetryAt <= pl.now {
+	if !r.IsNew() || r.RetryAt != 0 && r.RetryAt <= pl.now {
 		return false
 	}
 	behind := func(n *Node) bool { return n.Alive() && n.ConfigVersion < pl.Policy.Version }
@@ -124,7 +125,7 @@ func (pl *Placer) NextOwner(q ServiceRequest, not []cluster.NodeID) (next cluste
 
 // movable reports whether a service is running and a request may stop it now.
 func (pl *Placer) movable(r *Record) bool {
-	return r.State == api.ServiceStarted && r.Task == NoTask && !r.Removed && !pl.Unmanaged(r) &&
+	return r.State == api.ServiceStarted && r.Task == record.NoTask && !r.Removed && !pl.Unmanaged(r) &&
 		!pl.viewPending && !pl.Locked &&
 		!pl.OwnerLost(r)
 }

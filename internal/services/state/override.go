@@ -96,10 +96,10 @@ func (ov *overrides) markDisarmed(until int64, by string) (armed bool) {
 
 // setFrozen sets or clears api.FlagFrozen. A thaw is followed by a refresh.
 func (ov *overrides) setFrozen(r *Record, freeze bool) {
-	if !freeze && r.frozen() {
+	if !freeze && r.Frozen() {
 		ov.refresher.refresh(r)
 	}
-	ov.update(r, func() { r.Flags = withFlag(r.Flags, api.FlagFrozen, freeze) })
+	r.Freeze(ov.event(), freeze)
 }
 
 // mergeSettings merges what a node has saved, and brings nodes and services in line with the
@@ -134,16 +134,11 @@ func (ov *overrides) mergeSettings(saved Settings) {
 
 // undoDisable releases a service that an outdated setting has disabled.
 func (ov *overrides) undoDisable(r *Record) {
-	if r.StopFailedOn != 0 {
-		return // it may still be running there
-	}
-	switch {
-	case r.State == api.ServiceDisabled:
-		ov.update(r, func() { r.State = api.ServiceStopped })
+	was := r.State
+	r.UndoDisable(ov.event())
+	if r.State != was {
 		ov.addDecision(
 			Decision{Service: r.Name, From: api.ServiceDisabled, To: api.ServiceStopped, Why: "it was enabled later"})
-	case r.Task == TaskStop && r.AfterStop == AfterStopDisable:
-		r.AfterStop = AfterStopEvaluate
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // No acknowledged commit of a synchronous resource is lost, because of four rules. This file is their replicated part,
@@ -59,40 +60,6 @@ func (p Pair) Setting() Setting {
 // should win against those that an absent node knows.
 func (p Pair) Next(now int64, primary, standby string) Pair {
 	return Pair{p.Service, max(now, p.Counter+1), primary, standby, p.AbandonedText}
-}
-
-// SyncState says what the standby of a pair may do.
-type SyncState uint8
-
-// The states of a standby. It goes through them in the order Synced, Unsynced, Resigned, and may skip the first.
-const (
-	// Unsynced has no right, but may not know that yet.
-	Unsynced SyncState = iota
-	// Synced has every acknowledged commit, and may be promoted.
-	Synced
-	// Resigned has said that it knows that it has no right.
-	Resigned
-	syncStateCount
-)
-
-// ReplicationState is what the record of a service that promotes a synchronous resource knows besides the Pair.
-type ReplicationState struct {
-	// Sync is the state of the standby in the pair whose counter is SyncCounter. That of any other pair is Unsynced.
-	Sync        SyncState `cbor:"1,keyasint,omitempty"`
-	SyncCounter int64     `cbor:"2,keyasint,omitempty"`
-	// Confirmed is the primary of the pair if this state has seen it get the service, and otherwise 0 or an earlier
-	// one. continuous is the same node until its copy stops, so that its data are still those that it has served.
-	Confirmed  cluster.NodeID `cbor:"3,keyasint,omitempty"`
-	Continuous cluster.NodeID `cbor:"4,keyasint,omitempty"`
-	// LentTo is another node that was given the service since, and may have made a pair that only it knows. It returns
-	// to 0 when that node reports its stop.
-	LentTo cluster.NodeID `cbor:"5,keyasint,omitempty"`
-	// Followers are the standbys that the owner has last reported. A start clears them.
-	Followers []resource.Follower `cbor:"6,keyasint,omitempty"`
-	// Lagging are the nodes whose copies have been cut off or far behind for a while, as the last owner has seen it.
-	Lagging []string `cbor:"7,keyasint,omitempty"`
-	// Stalls counts how often the disk of any copy has begun to stall.
-	Stalls uint64 `cbor:"8,keyasint,omitempty"`
 }
 
 // PairOp is what a PairMsg says.
@@ -148,9 +115,9 @@ func (ps *Pairs) IncarnationOf(service string, n *Node) Incarnation {
 func (ps *Pairs) PairOf(r *Record) Pair { return ps.Settings.Pair(ps.PolicyOf(r).Synchronous()) }
 
 // SyncState returns the state of the standby in PairOf.
-func (ps *Pairs) SyncState(r *Record) SyncState {
+func (ps *Pairs) SyncState(r *Record) record.SyncState {
 	if r.SyncCounter != ps.PairOf(r).Counter {
-		return Unsynced
+		return record.Unsynced
 	}
 	return r.Sync
 }
@@ -159,7 +126,7 @@ func (ps *Pairs) SyncState(r *Record) SyncState {
 func (ps *Pairs) hasAllData(r *Record, id cluster.NodeID) bool {
 	switch pair := ps.PairOf(r); ps.NodeName(id) {
 	case pair.SyncStandby:
-		return ps.SyncState(r) == Synced && !ps.isRemote(r, pair.SyncStandby)
+		return ps.SyncState(r) == record.Synced && !ps.isRemote(r, pair.SyncStandby)
 	case pair.Primary:
 		return ps.checkPrimary(r, id).For == ""
 	}
@@ -188,7 +155,7 @@ func (ps *Pairs) Follows(r *Record, id cluster.NodeID) bool {
 // or its rgmanager has ended, and a new one has no right (rule 3).
 func (ps *Pairs) SyncStandbyReleased(r *Record) bool {
 	n := ps.NodeNamed(ps.PairOf(r).SyncStandby)
-	return ps.SyncState(r) == Resigned || n == nil || ps.isRemoved(n) ||
+	return ps.SyncState(r) == record.Resigned || n == nil || ps.isRemoved(n) ||
 		!n.Member && (n.Safe || n.GoneReason != cluster.Failed)
 }
 
@@ -214,11 +181,11 @@ func (ps *Pairs) syncCandidates(r *Record, followers []resource.Follower) (all [
 // AwaitsSyncStandby reports whether the owner must put off the stop of a relocation, because the next node has not
 // caught up yet.
 func (ps *Pairs) AwaitsSyncStandby(r *Record) bool {
-	if r.Task != TaskStop || r.State != api.ServiceStopping || r.AfterStop != AfterStopRelocate ||
+	if r.Task != record.TaskStop || r.State != api.ServiceStopping || r.AfterStop != record.AfterStopRelocate ||
 		ps.PolicyOf(r).Synchronous() == "" {
 		return false
 	}
-	return ps.SyncState(r) != Synced || r.Target != 0 && ps.PairOf(r).SyncStandby != ps.NodeName(r.Target)
+	return ps.SyncState(r) != record.Synced || r.Target != 0 && ps.PairOf(r).SyncStandby != ps.NodeName(r.Target)
 }
 
 // mergePair takes a pair if it is newer, and reports whether it was.
@@ -241,22 +208,22 @@ func (ps *Pairs) applyPair(m PairMsg) {
 		current := ps.PairOf(r) == m.Pair
 		fromOwner := r.Owner == ps.from.Node && r.OwnerInstance == ps.from.Instance
 		standby := ps.NodeNamed(m.Pair.SyncStandby)
-		set := func(to SyncState) {
-			r.Sync, r.SyncCounter = to, m.Pair.Counter
+		set := func(to record.SyncState) {
+			r.NoteSync(to, m.Pair.Counter)
 			ps.markDirty(changed, r)
 		}
 		switch {
 		case m.Op == PairResign && current && standby != nil && standby == ps.sender():
-			set(Resigned)
+			set(record.Resigned)
 		case !fromOwner:
 			continue
 		case m.Op == PairSaved && current && m.Pair.Primary == ps.NodeName(r.Owner):
-			r.confirm()
+			r.ConfirmPrimary()
 		case m.Op == PairAppoint && newer && m.Incarnation != (Incarnation{}) &&
 			m.Incarnation == ps.IncarnationOf(m.Pair.Service, standby):
-			set(Synced)
-		case m.Op == PairRevoke && current && ps.SyncState(r) == Synced:
-			set(Unsynced)
+			set(record.Synced)
+		case m.Op == PairRevoke && current && ps.SyncState(r) == record.Synced:
+			set(record.Unsynced)
 		case m.Op == PairObserve:
 			ps.takeObservation(r, m.Observation)
 		}
@@ -272,7 +239,7 @@ func (ps *Pairs) takeObservation(r *Record, seen Observation) {
 	if !slices.Equal(r.Lagging, seen.Lagging) {
 		ps.markDirty(changed, ps.dependents(clone)...)
 	}
-	r.Followers, r.Lagging = seen.Followers, seen.Lagging
+	r.NoteFollowers(seen.Followers, seen.Lagging)
 	if !seen.Position.Empty() {
 		ps.setLastKnown(clone, seen.Position)
 	}
@@ -283,47 +250,34 @@ func SameNodes(a, b []resource.Follower) bool {
 	return slices.EqualFunc(a, b, func(a, b resource.Follower) bool { return a.Node == b.Node })
 }
 
-// confirm notes that the owner is the primary of the newest pair.
-func (r *Record) confirm() { r.Confirmed, r.Continuous, r.LentTo = r.Owner, r.Owner, 0 }
-
 // forgetIncarnation takes back what was granted to an earlier life of a node that joins (rule 3).
 func (ps *Pairs) forgetIncarnation(r *Record, n *Node) {
 	if ps.PolicyOf(r).CopyOn == n.ID {
 		ps.forgetCopy(r)
 	}
-	if r.Confirmed == n.ID || r.LentTo == n.ID {
-		r.Confirmed = 0
-	}
+	r.DoubtPrimary(n.ID)
 }
 
 // forgetCopy forgets what was known of a copy, because it may have other data from now on (rule 3). Of any other
 // service, nothing is known.
 func (ps *Pairs) forgetCopy(x *Record) {
 	p := ps.PolicyOf(x)
-	x.Data, x.LastCheck = PositionReport{}, LastCheck{}
+	x.ForgetData()
 	for _, r := range ps.Promoters(p.CopyOf) {
-		if ps.PairOf(r).SyncStandby == ps.NodeName(p.CopyOn) && r.Sync == Synced {
-			r.Sync = Unsynced
-		}
-		if r.Continuous == p.CopyOn {
-			r.Continuous = 0
-		}
+		r.DoubtCopy(p.CopyOn, ps.PairOf(r).SyncStandby == ps.NodeName(p.CopyOn))
 	}
 }
 
-// followOwner keeps Mirroring, Holding and Checkup in step with a change of a service.
-func (ps *Pairs) followOwner(r *Record, old Service) {
+// followOwner keeps what is known of the replication in step with a change of a service.
+func (ps *Pairs) followOwner(r *Record, old record.Service) {
 	if old.State == r.State && old.Owner == r.Owner {
 		return
 	}
 	ps.forgetCopy(r)
 	for _, x := range ps.copiesOf(r) {
 		if r.State == api.ServiceStarted || old.State == api.ServiceStarting && x.Owner == old.Owner {
-			x.Data = PositionReport{}
+			x.NotePosition(record.PositionReport{})
 		}
-	}
-	if r.State == api.ServiceStarting {
-		r.Followers = nil
 	}
 	ps.noteOwner(r)
 }
@@ -334,11 +288,9 @@ func (ps *Pairs) noteOwner(r *Record) {
 	case r.State != api.ServiceStarting && r.State != api.ServiceStarted, ps.PolicyOf(r).Synchronous() == "":
 		return
 	case ps.NodeName(r.Owner) == ps.PairOf(r).Primary:
-		r.confirm()
-	case r.LentTo != 0:
-		r.Confirmed = 0
+		r.ConfirmPrimary()
 	default:
-		r.LentTo = r.Owner
+		r.Lend()
 	}
 }
 

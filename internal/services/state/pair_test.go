@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
@@ -176,9 +177,9 @@ func TestPair_Switchover(t *testing.T) {
 		{"to any node", "false", awaits(0, same)},
 		{"to a follower", "true", awaits(nodeC, same)},
 		{"the standby has lost its right", "true", awaits(nodeB, func(d database) { d.rejoin(nodeB) })},
-		{"its stop is done", "false", awaits(nodeC, func(d database) { d.r.Task = NoTask })},
+		{"its stop is done", "false", awaits(nodeC, func(d database) { d.r.Task = record.NoTask })},
 		{"a recovery", "false", awaits(nodeC, func(d database) { d.r.State = api.ServiceRecoverable })},
-		{"a plain stop", "false", awaits(nodeC, func(d database) { d.r.AfterStop = AfterStopStay })},
+		{"a plain stop", "false", awaits(nodeC, func(d database) { d.r.AfterStop = record.AfterStopStay })},
 		{"an OCF role", "false", awaits(nodeC, func(d database) { d.role().Synchronous = false })},
 		{"not to a node that does not follow", "true", refusal(nodeC, func(d database) { d.observe(nil, "b") })},
 		{"unless it has all data", "false", refusal(nodeB, func(d database) { d.observe(nil) })},
@@ -273,8 +274,9 @@ func TestRole_Promote(t *testing.T) {
 			return len(d.replies)
 		}},
 		{"a person accepts what was promoted by hand", is(api.ResultOK), promote(nodeC, func(d database) {
-			seen := []nodeResult{{nodeA, SeenNothing}, {nodeB, SeenNothing}, {nodeC, SeenWhole}}
-			d.r.Refresh = RefreshState{Phase: RefreshUndecided, Seen: seen}
+			seen := []record.NodeResult{{nodeA, record.SeenNothing}, {nodeB, record.SeenNothing},
+				{nodeC, record.SeenWhole}}
+			d.r.Refresh = record.RefreshState{Phase: record.RefreshUndecided, Seen: seen}
 		})},
 	})
 }

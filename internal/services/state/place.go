@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
@@ -38,7 +39,7 @@ func (pl *Placer) schedulerNodesWithout(lost cluster.NodeID) []scheduler.Node {
 // It leaves the dependency out: that says when a service may start, not where.
 func (pl *Placer) configured(r *Record, o assumptions) scheduler.Service {
 	p := pl.PolicyOf(r)
-	service := scheduler.Service{Name: r.Name, Exclusive: p.Exclusive, Barred: pl.barredNodes(r)}
+	service := scheduler.Service{Name: r.Name, Exclusive: p.Exclusive, Barred: r.BarredNodes(pl.now)}
 	service.Unready = pl.unreadyNodes(r)
 	service.Copy, service.Only, service.Uses = p.CopyOf != "", p.CopyOn, p.Uses
 	service.Rate = pl.constraints.rater(r, o)
@@ -51,7 +52,7 @@ func (pl *Placer) configured(r *Record, o assumptions) scheduler.Service {
 // schedulerService describes a service as it is now.
 func (pl *Placer) schedulerService(r *Record) scheduler.Service {
 	service := pl.configured(r, assumptions{switchover: true})
-	service.Owner, service.Tried = r.host(), r.Tried
+	service.Owner, service.Tried = r.Host(), r.Tried
 	return service
 }
 
@@ -138,7 +139,7 @@ func (pl *Placer) words(r *Record, c scheduler.Candidate) scheduler.Words {
 		}
 	}
 	return scheduler.Words{
-		Service: r.shortName(), Base: strings.TrimPrefix(p.BaseName(), "service:"),
+		Service: r.ShortName(), Base: strings.TrimPrefix(p.BaseName(), "service:"),
 		Node: pl.NodeName(c.Node), Members: pl.NodeNames(members),
 		Verdict: pl.verdictText(r, c), Condition: pl.conditionOf(r.Name, c),
 	}
@@ -216,14 +217,14 @@ func (pl *Placer) placeAgain(r *Record) scheduler.Placement {
 func (pl *Placer) betterNode(r *Record) cluster.NodeID {
 	p := pl.PolicyOf(r)
 	for _, c := range p.Prefer {
-		if x := pl.Records[c.Service]; x != nil && (x.Task != NoTask || pl.OwnerLost(x)) {
+		if x := pl.Records[c.Service]; x != nil && (x.Task != record.NoTask || pl.OwnerLost(x)) {
 			return 0 // nobody knows where it will be
 		}
 	}
 	if len(p.Prefer) > 0 {
 		service := pl.schedulerService(r)
 		best := scheduler.Place(pl.schedulerNodes(), service, pl.running()).Node
-		if best != 0 && !slices.Contains(r.brokenNodes(), best) &&
+		if best != 0 && !slices.Contains(r.BrokenNodes(), best) &&
 			service.Rate(best, nil).Prefer > service.Rate(r.Owner, nil).Prefer {
 			return best
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // ErrPlan means that an event cannot be planned.
@@ -210,10 +211,10 @@ func (p *planner) finish() {
 			return
 		}
 		p.playPair(next)
-		if next.Task == TaskStop {
+		if next.Task == record.TaskStop {
 			p.stopped = append(p.stopped, next)
 		}
-		if next.Task == TaskProbe {
+		if next.Task == record.TaskProbe {
 			p.send(looker, ReportMsg{
 				Kind: ReportProbed, Service: next.Name, Epoch: next.Epoch, Code: int32(p.probeResult(next, looker.ID)),
 			}.Encode(p.stamp()))
@@ -229,7 +230,7 @@ func (p *planner) finish() {
 func (p *planner) outcome(r *Record) ReportMsg {
 	report := ReportMsg{Kind: ReportDone, Service: r.Name, Epoch: r.Epoch, OK: true}
 	owner := p.st.Node(r.Owner)
-	if lacks := owner.Readiness.Of(r.Name); len(lacks) > 0 && r.Task == TaskStart {
+	if lacks := owner.Readiness.Of(r.Name); len(lacks) > 0 && r.Task == record.TaskStart {
 		report.OK, report.Reason = false, lacks[0].Text
 		p.failedStart = cmp.Or(p.failedStart, lacks[0].On(owner.Name))
 	}
@@ -238,18 +239,18 @@ func (p *planner) outcome(r *Record) ReportMsg {
 
 // probeResult returns what a node would answer to a refresh: what it has said in a preview, or else what the record
 // says.
-func (p *planner) probeResult(r *Record, id cluster.NodeID) ProbeResult {
+func (p *planner) probeResult(r *Record, id cluster.NodeID) record.ProbeResult {
 	switch before := p.before[r.Name]; {
 	case !r.Refresh.Asking():
-		return SeenUnknown // the probe for a guest has no sighting
-	case r.Refresh.Phase == RefreshClearing:
-		return SeenStopped
-	case before != nil && before.Refresh.Preview && !before.Refresh.unasked(id):
-		return before.Refresh.on(id)
+		return record.SeenUnknown // the probe for a guest has no sighting
+	case r.Refresh.Phase == record.RefreshClearing:
+		return record.SeenStopped
+	case before != nil && before.Refresh.Preview && !before.Refresh.Unasked(id):
+		return before.Refresh.On(id)
 	case id == r.Owner:
-		return SeenWhole
+		return record.SeenWhole
 	}
-	return SeenNothing
+	return record.SeenNothing
 }
 
 // awaitMoves lets the time pass until preferences are steady, and reports whether any service waits for that.
@@ -273,7 +274,7 @@ func (p *planner) playPair(r *Record) {
 		return
 	}
 	switch pair, next := st.Pairs.PairOf(r), st.Node(st.Placer.PlanSyncStandby(r, r.Followers)); {
-	case r.Task == TaskStart && pair.Primary != owner.Name:
+	case r.Task == record.TaskStart && pair.Primary != owner.Name:
 		p.send(owner, PairMsg{Op: PairSaved, Pair: pair.Next(p.now, owner.Name, "")}.Encode(p.stamp()))
 	case st.Pairs.AwaitsSyncStandby(r) && next != nil:
 		p.send(owner, PairMsg{Op: PairAppoint, Pair: pair.Next(p.now, owner.Name, next.Name),
@@ -287,7 +288,8 @@ func (p *planner) playPosition() bool {
 	for _, r := range p.st.OrderedRecords() {
 		clone := p.st.PolicyOf(r).Synchronous()
 		if n := p.st.NodeNamed(p.st.Pairs.Unread(r)); r.Owner == 0 && n != nil {
-			p.send(n, PositionMsg{clone, PositionReport{true, new(p.st.Settings.LastKnown(clone))}}.Encode(p.stamp()))
+			p.send(n, PositionMsg{clone, record.PositionReport{Read: true,
+				Position: new(p.st.Settings.LastKnown(clone))}}.Encode(p.stamp()))
 			return true
 		}
 	}
@@ -297,10 +299,10 @@ func (p *planner) playPosition() bool {
 // nextTask returns a service whose task can be done, and for TaskProbe a node that looks.
 func (p *planner) nextTask() (next *Record, looker *Node) {
 	for _, r := range p.st.OrderedRecords() {
-		if r.Task == NoTask || p.st.OwnerLost(r) || p.st.Constraints.Blocker(r) != nil {
+		if r.Task == record.NoTask || p.st.OwnerLost(r) || p.st.Constraints.Blocker(r) != nil {
 			continue
 		}
-		if r.Task == TaskProbe {
+		if r.Task == record.TaskProbe {
 			i := slices.IndexFunc(r.PendingProbes, func(id cluster.NodeID) bool { return p.st.Node(id).Alive() })
 			if i < 0 {
 				continue // it waits for nodes that failed

@@ -5,6 +5,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/platform"
 )
@@ -43,7 +44,7 @@ func (lc *lifecycle) beginProbes(r *Record, target cluster.NodeID) bool {
 		unfenced = lc.unfencedNodes()
 	}
 	if r.Probed || len(who)+len(unfenced) == 0 {
-		r.Probed = false
+		r.ExpireProbes()
 		return false
 	}
 	if len(unfenced) > 0 {
@@ -54,27 +55,27 @@ func (lc *lifecycle) beginProbes(r *Record, target cluster.NodeID) bool {
 			Why: "it may run on " + lc.NodeNames(unfenced) + ", and waits until that is known to be off",
 		})
 	}
-	lc.update(r, func() { r.PendingProbes, r.StartAfterProbes = append(who, unfenced...), target })
-	slices.Sort(r.PendingProbes)
-	lc.assignTask(r, TaskProbe)
+	r.BeginProbes(lc.event(), append(who, unfenced...), target)
 	return true
 }
 
 // applyProbed takes the result of a probe.
 func (s *State) applyProbed(m ReportMsg) {
 	r, n := s.Records[m.Service], s.Node(s.from.Node)
-	if r == nil || r.Task != TaskProbe || r.Epoch != m.Epoch || !slices.Contains(r.PendingProbes, s.from.Node) ||
+	if r == nil || r.Task != record.TaskProbe || r.Epoch != m.Epoch ||
+		!slices.Contains(r.PendingProbes, s.from.Node) ||
 		!n.Alive() ||
 		n.Instance != s.from.Instance {
 		return
 	}
-	r.PendingProbes = slices.DeleteFunc(r.PendingProbes, func(id cluster.NodeID) bool { return id == n.ID })
+	r.DropProbes(func(id cluster.NodeID) bool { return id == n.ID })
 	switch {
 	case r.Refresh.Asking():
-		s.refresher.takeProbeResult(r, n.ID, m.Code)
+		r.NoteAnswer(n.ID, m.Code) // advanceRefresh goes on when all have answered.
+		s.out.NoneAffected = len(r.PendingProbes) > 0
 	case m.OK:
 		s.cause = r.Name + " was looked for"
-		s.lifecycle.endProbes(r)
+		r.EndTask(s.event())
 		s.lifecycle.adopt(r, n)
 		s.lifecycle.startDependents(r)
 	default:
@@ -86,15 +87,13 @@ func (s *State) applyProbed(m ReportMsg) {
 func (lc *lifecycle) adopt(r *Record, n *Node) {
 	was := r.State
 	lc.log(n.ID, platform.LevelNotice, r, "Service %s is found running on member %d", r.Name, n.ID)
-	lc.update(r, func() { r.setOwner(n.ID, api.ServiceStarted) })
-	lc.startCount++
-	r.OwnerInstance, r.LocationKnown, r.RetryAt, r.StopFailedOn, r.StartSerial = n.Instance, true, 0, 0, lc.startCount
+	r.Adopt(lc.event(), n.Process())
 	lc.addDecision(Decision{
 		Service: r.Name, From: was, To: api.ServiceStarted, Node: n.ID,
 		Why: "it runs there already, though rgmanager did not start it",
 	})
 	lc.replyToRequester(r, api.ResultOK)
-	r.resetAttempt()
+	r.EndAttempt()
 }
 
 // continueAfterProbes starts or recovers a virtual machine once all probes have failed to find it.
@@ -103,18 +102,19 @@ func (lc *lifecycle) continueAfterProbes(r *Record) {
 		return
 	}
 	target := r.StartAfterProbes
-	lc.cause = r.TaskCause
-	lc.endProbes(r)
-	r.Probed = true
-	defer func() { r.Probed = r.Probed && r.State == api.ServiceRecoverable }()
+	lc.cause = r.EndTask(lc.event())
 	if target == 0 && lc.OwnerLost(r) {
 		return
 	}
-	switch {
-	case target == 0:
+	r.MarkProbed()
+	if target == 0 {
 		// What follows its stop need not look again.
-		lc.failures.countFailedCheck(r, r.Name, wholeService)
-		lc.stop(r, AfterStopRecover, api.ServiceRecoverable)
+		r.CountFailedCheck(lc.event(), r.Name, record.WholeService)
+		lc.stopToRecover(r, record.AfterStopRecover, "")
+		return
+	}
+	defer r.ExpireProbes()
+	switch {
 	case r.Removed:
 		lc.dropRecord(r)
 	case lc.Locked, lc.Unmanaged(r):
@@ -128,16 +128,8 @@ func (lc *lifecycle) continueAfterProbes(r *Record) {
 	case lc.placer.refusal(r, target) == scheduler.Fits:
 		lc.startOn(r, target, "no other member runs it")
 	default:
-		r.Probed = false // the target was not asked, and the guest may have migrated there
+		r.ExpireProbes() // the target was not asked, and the guest may have migrated there
 		lc.startOnNextNode(r)
-	}
-}
-
-// endProbes ends a TaskProbe. A refresh that is broken off begins again.
-func (lc *lifecycle) endProbes(r *Record) {
-	lc.update(r, func() { r.Task, r.PendingProbes, r.StartAfterProbes = NoTask, nil, 0 })
-	if r.Refresh.Asking() {
-		r.Refresh.Phase = RefreshDue
 	}
 }
 
@@ -146,11 +138,11 @@ func (lc *lifecycle) endProbes(r *Record) {
 // is no.
 func (lc *lifecycle) dropLostProbes() {
 	for _, r := range lc.OrderedRecords() {
-		if r.Task != TaskProbe || r.Refresh.Asking() {
+		if r.Task != record.TaskProbe || r.Refresh.Asking() {
 			continue
 		}
 		before := len(r.PendingProbes)
-		r.PendingProbes = slices.DeleteFunc(r.PendingProbes, func(id cluster.NodeID) bool {
+		r.DropProbes(func(id cluster.NodeID) bool {
 			n := lc.Node(id)
 			return n == nil || !n.Member && (n.Safe || n.GoneReason != cluster.Failed)
 		})

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 func TestProbe_Rules(t *testing.T) {
@@ -22,8 +23,8 @@ func TestProbe_Rules(t *testing.T) {
 			story(asks("refresh", 0), notOn(2), joins(1, JoinMsg{Running: []string{"service:web"}})),
 			webRuns + ", asks [1 2 3]; = Success"},
 		{"it is no failure if the last node leaves without an answer", story(asks("refresh", 0), func(w *world) {
-			w.says(1, ReportProbed, ReportMsg{Code: int32(SeenWhole)})
-			w.says(3, ReportProbed, ReportMsg{Code: int32(SeenNothing)})
+			w.says(1, ReportProbed, ReportMsg{Code: int32(record.SeenWhole)})
+			w.says(3, ReportProbed, ReportMsg{Code: int32(record.SeenNothing)})
 		}, nodeLeft(2)), webRuns},
 	})
 }
@@ -34,7 +35,7 @@ func TestProbe_UnfinishedRefreshIsDueAgain(t *testing.T) {
 	w := newWorld(t)
 	w.ask("refresh", 0)
 	w.st.lifecycle.endTask(w.web)
-	if w.web.Refresh.Phase != RefreshDue {
+	if w.web.Refresh.Phase != record.RefreshDue {
 		t.Errorf("its phase is %d", w.web.Refresh.Phase)
 	}
 }

@@ -98,7 +98,7 @@ func (pr *Promotion) scoreOf(r *Record, id cluster.NodeID) int64 {
 // promotion and demotion change it.
 func (pr *Promotion) noteRise(r *Record, id cluster.NodeID, before int64) {
 	if id != r.Owner && slices.Contains(r.Tried, id) && pr.scoreOf(r, id) > before {
-		r.Rescored = true
+		r.NoteRescored()
 	}
 }
 
@@ -122,7 +122,7 @@ func (pr *Promotion) force(r *Record, q Promote) bool {
 			pr.pairs.setLastKnown(clone, resource.Position{})
 		}
 	}
-	r.Forced = q.Node
+	r.ForcePromotion(q.Node)
 	if clone != "" {
 		pr.pairs.mergePair(pair.Next(pr.now, name, ""))
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // Every node keeps checking whether it could start the services that it may have to take, and tells the others what
@@ -122,10 +123,10 @@ func (s *State) applyReadiness(m Readiness) {
 	for _, r := range s.OrderedRecords() {
 		repaired := len(before.affecting(r)) > 0 && len(m.affecting(r)) == 0
 		switch {
-		case !repaired || r.Task != NoTask || s.Unmanaged(r):
+		case !repaired || r.Task != record.NoTask || s.Unmanaged(r):
 			continue
 		case r.State == api.ServiceStopped && r.RetryAt != 0:
-			r.clearFailures()
+			r.ClearFailures()
 			s.lifecycle.startIfPossible(r)
 		case s.onStandbyNode(r):
 			s.lifecycle.moveAway(r)

@@ -2,8 +2,6 @@ package state
 
 import (
 	"testing"
-
-	"github.com/haobox/haobox/internal/cluster"
 )
 
 func TestRecord_DueAt(t *testing.T) {
@@ -18,21 +16,4 @@ func TestRecord_DueAt(t *testing.T) {
 		{"only a move", story(lacksSubtree, moveIn(1)), "1001"},
 		{"during a repair", story(lacksSubtree, isBusy, retryIn(2), moveIn(3)), "0"},
 	})
-}
-
-func TestRecord_AssignedTo(t *testing.T) {
-	t.Parallel()
-	r := Record{Service: Service{Owner: 1}, PendingProbes: []cluster.NodeID{2}}
-	if !r.AssignedTo(1) || !r.AssignedTo(2) || r.AssignedTo(3) {
-		t.Error("only the owner and the nodes that probe have work")
-	}
-}
-
-func TestRecord_NothingOutlivesAnAttempt(t *testing.T) {
-	t.Parallel()
-	r := Record{Forced: 1, Rescored: true, BackAtOrigin: true, RetriesFailedStop: true, OwnRecovery: "disable"}
-	r.resetAttempt()
-	if r.Forced != 0 || r.Rescored || r.BackAtOrigin || r.RetriesFailedStop || r.OwnRecovery != "" {
-		t.Errorf("%+v", r)
-	}
 }

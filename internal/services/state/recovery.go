@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/platform"
 )
@@ -15,25 +16,23 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	lc.cause = "status check of " + r.Name + " failed" + lc.agentReason
 	switch p := lc.PolicyOf(r); {
 	case m.Code == CodeRecovered && !lc.failures.LastChance(r.Name):
-		lc.failures.countFailedCheck(r, m.Resource, wholeService)
+		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
 		lc.addDecision(Decision{
-			Service: r.Name, From: r.State, To: r.State, Why: "it was repaired in place" + r.ordinal(),
+			Service: r.Name, From: r.State, To: r.State, Why: "it was repaired in place" + ordinal(r),
 		})
-		r.Epoch++ // the report is taken
-		r.FailureReason = ""
+		r.MarkRepaired()
 	case m.Lack.Subtrees != "":
 		lc.subtreesFailed(r, m.Resource, m.Lack)
 	case lc.beginProbes(r, 0):
 		return
 	case p.CopyOf != "" && (m.Code == CodeGiveUp || p.Sensor):
-		lc.failures.countFailedCheck(r, m.Resource, wholeService)
+		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
 		lc.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopped,
 			Why: "it is tried again later"})
 		lc.leaveOwner(r)
 	default:
-		lc.failures.countFailedCheck(r, m.Resource, wholeService)
-		r.OwnRecovery = m.Recovery
-		lc.stop(r, AfterStopRecover, api.ServiceRecoverable)
+		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
+		lc.stopToRecover(r, record.AfterStopRecover, m.Recovery)
 	}
 }
 
@@ -41,14 +40,14 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 func (lc *lifecycle) recoverStopped(r *Record, owner cluster.NodeID) {
 	if lc.Policy.Central && !r.Removed {
 		// The table of events comes first.
-		r.resetAttempt()
+		r.EndAttempt()
 		final := lc.scripts.runTriggers(trigger{Class: classService, Service: r.Name,
 			ServiceState: int(api.ServiceRecovering)})
-		if r.State != api.ServiceRecovering || r.Task != NoTask {
+		if r.State != api.ServiceRecovering || r.Task != record.NoTask {
 			return
 		}
 		if final {
-			lc.update(r, func() { r.State = api.ServiceStopped })
+			r.AwaitStart(lc.event())
 			lc.addDecision(
 				Decision{
 					Service: r.Name, From: api.ServiceRecovering, To: api.ServiceStopped,
@@ -68,8 +67,8 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		return
 	}
 	policy, exhausted := p.recovery(r.OwnRecovery), lc.failures.exhausted(r, owner)
-	why := "recovery policy " + policy.String() + r.ordinal()
-	r.resetAttempt()
+	why := "recovery policy " + policy.String() + ordinal(r)
+	r.EndAttempt()
 	if policy == recoverFence { // fencing would not have helped
 		policy = recoverRestart
 	}
@@ -77,9 +76,9 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		lc.failures.giveUpOn(r, owner)
 	}
 	if policy == recoverRestart || policy == recoverRestartDisable {
-		r.RestartTimes = slices.DeleteFunc(r.RestartTimes, func(t int64) bool {
-			return p.RestartExpire > 0 && lc.now-t >= int64(p.RestartExpire)
-		})
+		if p.RestartExpire > 0 {
+			r.ExpireRestarts(lc.now - int64(p.RestartExpire))
+		}
 		limited := p.MaxRestarts != 0 && len(r.RestartTimes) >= p.MaxRestarts
 		exceeded := limited || exhausted
 		switch {
@@ -99,44 +98,45 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		lc.disable(r, owner, why, api.ResultOK)
 	case !lc.constraints.DependencyMet(r):
 		lc.log(owner, platform.LevelInfo, r, "Dependency for %s missing during recovery; marking as stopped", r.Name)
-		lc.update(r, func() { r.State = api.ServiceStopped })
+		r.AwaitStart(lc.event())
 		lc.addDecision(Decision{
 			Service: r.Name, From: api.ServiceRecovering, To: api.ServiceStopped,
 			Why: lc.constraints.MissingDependency(r),
 		})
 		lc.replyToRequester(r, api.ResultDepend)
 	case policy == recoverRelocate:
-		r.RestartTimes = nil
-		r.Tried = []cluster.NodeID{owner}
-		if exhausted {
-			r.Tried = r.brokenNodes()
-		} else if lc.Policy.Central {
-			r.Tried, r.Origin = nil, owner // the last owner comes last
+		r.ForgetRestarts()
+		switch {
+		case exhausted:
+			r.Exclude(r.BrokenNodes()...)
+		case lc.Policy.Central:
+			r.PlanRelocation(owner, 0) // the last owner comes last
+		default:
+			r.Exclude(owner)
 		}
 		lc.startOnNextNode(r)
 	default:
 		if p.MaxRestarts > 0 {
-			r.RestartTimes = append(r.RestartTimes, lc.now)
+			r.CountRestart(lc.now)
 		}
 		if !lc.placer.mayRestartOn(r, owner) {
-			r.Tried = []cluster.NodeID{owner}
+			r.Exclude(owner)
 			lc.startOnNextNode(r)
 			return
 		}
-		r.AfterStop = AfterStopRelocate
 		lc.startOn(r, owner, why)
 	}
 }
 
 // disable leaves a service that failed, and was stopped, to a person.
 func (lc *lifecycle) disable(r *Record, owner cluster.NodeID, why string, res api.Result) {
-	r.RestartTimes = nil
+	r.ForgetRestarts()
 	lc.recordSetting(SettingDisabled, r.Name, true)
-	lc.update(r, func() { r.State = api.ServiceDisabled })
+	r.Disable(lc.event())
 	lc.log(owner, platform.LevelNotice, r, "Service %s is disabled", r.Name)
 	lc.addDecision(Decision{Service: r.Name, From: api.ServiceRecovering, To: api.ServiceDisabled, Why: why})
 	lc.replyToRequester(r, res)
-	r.resetAttempt()
+	r.EndAttempt()
 }
 
 // relocateStopped moves on to the next node after a service has stopped on owner.
@@ -166,7 +166,6 @@ func (lc *lifecycle) disablesAfterStart(r *Record) bool {
 // startOnNextNode continues an attempt: it starts a service on the preferred node, or else on the best one that has
 // not been tried. When none is left, a relocation goes back to where it began.
 func (lc *lifecycle) startOnNextNode(r *Record) {
-	r.AfterStop = AfterStopRelocate
 	switch {
 	case r.Removed:
 		lc.dropRecord(r)
@@ -180,21 +179,17 @@ func (lc *lifecycle) startOnNextNode(r *Record) {
 	}
 	if r.Origin != 0 && !slices.Contains(r.Tried, r.Origin) && !r.BackAtOrigin {
 		// Not back to where it comes from, while there are others.
-		r.Tried = append(r.Tried, r.Origin)
+		r.Exclude(r.Origin)
 	}
 	placement := lc.placer.Place(r, r.Target)
 	if placement.Node != 0 {
 		lc.start(r, placement.Node, "next node", placement.Candidates)
 		return
 	}
-	if o := r.Origin; o != 0 && !r.BackAtOrigin {
-		r.BackAtOrigin = true
-		r.Tried = slices.DeleteFunc(r.Tried, func(id cluster.NodeID) bool { return id == o })
-		if lc.placer.mayRestartOn(r, o) {
-			lc.log(o, platform.LevelWarning, r, "#70: Failed to relocate %s; restarting locally", r.Name)
-			lc.startOn(r, o, "nobody else could start it")
-			return
-		}
+	if o := r.Origin; r.FallBack() && lc.placer.mayRestartOn(r, o) {
+		lc.log(o, platform.LevelWarning, r, "#70: Failed to relocate %s; restarting locally", r.Name)
+		lc.startOn(r, o, "nobody else could start it")
+		return
 	}
 	res := api.ResultFail
 	if !slices.ContainsFunc(placement.Candidates, func(c scheduler.Candidate) bool { return !c.Occupied() }) {
@@ -207,18 +202,18 @@ func (lc *lifecycle) startOnNextNode(r *Record) {
 // over.
 func (lc *lifecycle) giveUpStart(r *Record, res api.Result, why string, all []scheduler.Candidate) {
 	was := r.State
-	lc.update(r, func() { r.State = api.ServiceStopped })
+	r.AwaitStart(lc.event())
 	lc.failures.countFailedAttempt(r)
 	if len(r.Tried) > 0 {
-		r.endRound()
+		r.EndRound()
 	}
-	r.RetryAt = lc.now + lc.failures.retryDelay(r)
+	r.RetryLater(lc.now + lc.failures.retryDelay(r))
 	if lc.PolicyOf(r).CopyOf != "" && len(r.Tried) > 0 {
 		why, all = "a copy does not move, and is tried again later", nil
 	}
 	lc.addDecision(Decision{Service: r.Name, From: was, To: api.ServiceStopped, Why: why, Candidates: all})
 	lc.replyToRequester(r, res)
-	r.resetAttempt()
+	r.EndAttempt()
 }
 
 // stopFailed leaves a service that could not be stopped to an administrator.
@@ -228,10 +223,7 @@ func (lc *lifecycle) stopFailed(r *Record) {
 		lc.log(owner, platform.LevelAlert, r, "Marking %s as 'disabled', but some resources may still be allocated!",
 			r.Name)
 		was := r.State
-		lc.update(r, func() {
-			r.LastOwner, r.Owner, r.State = owner, 0, api.ServiceDisabled
-			r.Flags &^= api.FlagPartial
-		})
+		r.MarkFailed(lc.event(), owner, true)
 		lc.addDecision(Decision{
 			Service: r.Name, From: was, To: api.ServiceDisabled, Why: "asked for, though its stop failed again",
 		})
@@ -244,10 +236,10 @@ func (lc *lifecycle) stopFailed(r *Record) {
 				Why: "an administrator has confirmed that it is not running on " + lc.NodeName(owner),
 			})
 			lc.endFailedStop(r)
-			r.FailureReason = ""
-			r.clearFailures()
+			r.ForgetReason()
+			r.ClearFailures()
 		}
-		r.resetAttempt()
+		r.EndAttempt()
 		return
 	}
 	if len(r.Tried) > 0 {
@@ -256,15 +248,15 @@ func (lc *lifecycle) stopFailed(r *Record) {
 		lc.log(owner, platform.LevelCrit, r, "#12: RG %s failed to stop; intervention required", r.Name)
 	}
 	res := api.ResultFail
-	if r.AfterStop == AfterStopRelocate {
+	if r.AfterStop == record.AfterStopRelocate {
 		res = api.ResultAbort
 	}
-	lc.markFailed(r, res)
+	lc.markFailed(r, owner, res)
 }
 
 // endFailedStop notes that a service is no longer running on the node where its stop has failed.
 func (lc *lifecycle) endFailedStop(r *Record) {
-	r.StopFailedOn = 0
+	r.EndFailedStop(lc.event())
 	_, apart := lc.PolicyOf(r).Required()
 	for _, base := range apart { // they may have waited for this node
 		lc.markDirty(freed, lc.RecordsOf(base)...)
@@ -272,14 +264,9 @@ func (lc *lifecycle) endFailedStop(r *Record) {
 }
 
 // markFailed notes that a service could not be stopped, so that no node may start it.
-func (lc *lifecycle) markFailed(r *Record, res api.Result) {
-	owner, was := r.Owner, r.State
-	if owner == 0 {
-		owner = r.LastOwner
-	}
-	r.Task = NoTask
-	lc.update(r, func() { r.LastOwner, r.Owner, r.State = owner, 0, api.ServiceFailed; r.Flags &^= api.FlagPartial })
-	r.StopFailedOn, r.LocationKnown, r.OwnerInstance = owner, true, 0
+func (lc *lifecycle) markFailed(r *Record, owner cluster.NodeID, res api.Result) {
+	was := r.State
+	r.MarkFailed(lc.event(), owner, false)
 	lc.log(owner, platform.LevelNotice, r, "Service %s is failed", r.Name)
 	lc.log(owner, platform.LevelAlert, r, "#2: Service %s returned failure code.  Last Owner: %s",
 		r.Name, lc.NodeName(owner))
@@ -290,5 +277,5 @@ func (lc *lifecycle) markFailed(r *Record, res api.Result) {
 	})
 	defer lc.cancelStartsBeside(r, owner)
 	lc.replyToRequester(r, res)
-	r.resetAttempt()
+	r.EndAttempt()
 }

@@ -3,6 +3,8 @@ package state
 import (
 	"fmt"
 	"testing"
+
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 func TestRecovery_FailedCheck(t *testing.T) {
@@ -72,7 +74,7 @@ func TestRecovery_NewChance(t *testing.T) {
 	past := func(steps ...step) step { return story(brokenOn(2), barredFrom(3), story(steps...)) }
 	boot := func(n uint64) step { return joins(2, JoinMsg{Boot: n}) }
 	checkAnswers(t, func(w *world) any {
-		return fmt.Sprint(w.web.brokenNodes(), w.st.Placer.barredNodes(w.web))
+		return fmt.Sprint(w.web.BrokenNodes(), w.web.BarredNodes(w.st.now))
 	}, []rule{
 		{"it has held", past(reports(ReportHeld, ReportMsg{})), "[] [3]"},
 		{"a person stops it", past(asks("stop", 0), ends(true)), "[] [3]"},
@@ -80,7 +82,7 @@ func TestRecovery_NewChance(t *testing.T) {
 		{"or enables it", past(isStopped, asks("enable", 0)), "[] []"},
 		{"a restart is none", past(asks("restart", 0)), "[2] [3]"},
 		{"nor is an event script", past(func(w *world) {
-			w.st.requests.request(requester{}, Relocate{Service: w.web.Name})
+			w.st.requests.request(record.Requester{}, Relocate{Service: w.web.Name})
 		}), "[2] [3]"},
 		{"a new configuration", past(isStopped, reconfigured), "[] [3]"},
 		{"not while it runs", past(reconfigured), "[2] [3]"},

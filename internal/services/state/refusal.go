@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -47,7 +46,7 @@ func (pl *Placer) refusalWith(q ServiceRequest, target cluster.NodeID) (res api.
 	}
 	if r.StopFailedOn != 0 && !r.State.Running() {
 		return api.ResultFail, fmt.Sprintf(`%s could not be stopped, and may still be running on %s; `+
-			`clean up there, then run "haobox service stop %[1]s"`, r.shortName(), pl.NodeName(r.StopFailedOn))
+			`clean up there, then run "haobox service stop %[1]s"`, r.ShortName(), pl.NodeName(r.StopFailedOn))
 	}
 	_, relocates := q.(Relocate)
 	_, migrates := q.(Migrate)
@@ -83,7 +82,7 @@ func (pl *Placer) dataRefusal(r *Record, id cluster.NodeID) string {
 	switch {
 	case pl.pairs.isRemote(r, node):
 		return fmt.Sprintf(`the copy on %s is remote, so it is never synchronous; run "haobox service stop %s", `+
-			`and then "haobox promote %[2]s %[1]s"`, node, r.shortName())
+			`and then "haobox promote %[2]s %[1]s"`, node, r.ShortName())
 	case pl.pairs.unfit(r, id):
 		health := pl.RecordOn(pl.PolicyOf(r).Synchronous(), id).Health
 		return fmt.Sprintf("the copy on %s could not be promoted: %s", node, cmp.Or(health.Stalled, health.Unfit))
@@ -96,6 +95,3 @@ func (pl *Placer) dataRefusal(r *Record, id cluster.NodeID) string {
 func (s *Store) outlivesRemoval(r *Record) bool {
 	return r.Removed && r.StopFailedOn != 0
 }
-
-// shortName returns the name of the service as a person types it.
-func (r *Record) shortName() string { return strings.TrimPrefix(r.Name, "service:") }

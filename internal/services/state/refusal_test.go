@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // insists is asks for any client but clusvcadm.
@@ -11,7 +12,7 @@ func insists(action string, id cluster.NodeID) step {
 	return func(w *world) { w.request(NewServiceRequest(action, w.web.Name, Options{Node: id})) }
 }
 
-func byScript(q Request) step { return func(w *world) { w.st.requests.request(requester{}, q) } }
+func byScript(q Request) step { return func(w *world) { w.st.requests.request(record.Requester{}, q) } }
 
 func TestRefusal_FailedStop(t *testing.T) {
 	const (

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // Request is what a person, an event script or a node asks of the cluster. Its String method returns the word for
@@ -11,11 +12,7 @@ import (
 type Request interface{ fmt.Stringer }
 
 // ServiceRequest is a Request about one service.
-type ServiceRequest interface {
-	Request
-	// Subject returns the service as "type:name", and the node that the request names, or 0.
-	Subject() (service string, node cluster.NodeID)
-}
+type ServiceRequest = record.Request
 
 // Enable starts a service that is stopped or disabled.
 type Enable struct {

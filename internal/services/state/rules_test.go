@@ -9,6 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
@@ -61,12 +62,12 @@ func (w *world) String() string {
 			}
 		}
 		note(r.Flags != 0, strings.Join(r.Flags.Names(), " "))
-		note(r.Task == TaskProbe, "asks ", r.PendingProbes)
-		shown := r.Task == TaskProbe ||
+		note(r.Task == record.TaskProbe, "asks ", r.PendingProbes)
+		shown := r.Task == record.TaskProbe ||
 			slices.Contains([]api.ServiceState{api.ServiceStarting, api.ServiceStopping, api.ServiceRecoverable,
 				api.ServiceMigrating}, r.State)
-		note(r.Task != NoTask && !shown, "busy")
-		note(r.Task == NoTask && r.AfterStop != AfterStopStay, "has a plan")
+		note(r.Task != record.NoTask && !shown, "busy")
+		note(r.Task == record.NoTask && r.AfterStop != record.AfterStopStay, "has a plan")
 		note(r.Origin != 0, "from ", r.Origin)
 		note(r.Target != 0, "to ", r.Target)
 		note(len(r.Tried) > 0, "tried ", r.Tried)
@@ -186,7 +187,8 @@ func (w *world) stopped() { w.web.State, w.web.Owner = api.ServiceStopped, 0 }
 // add adds a service that runs on a node, or is stopped if that is 0.
 func (w *world) add(name string, owner cluster.NodeID, p ServicePolicy) *Record {
 	p.Name = "service:" + name
-	r := &Record{Service: Service{Name: p.Name, State: api.ServiceStopped, StateChangedAt: 1}, LocationKnown: true}
+	r := &Record{Service: record.Service{Name: p.Name, State: api.ServiceStopped, StateChangedAt: 1},
+		LocationKnown: true}
 	if owner != 0 {
 		r.State, r.Owner, r.OwnerInstance = api.ServiceStarted, owner, uint32(owner)
 	}
@@ -268,21 +270,6 @@ func TestRules_Start(t *testing.T) {
 			w.done(true)
 		}, "web stopped"},
 	})
-}
-
-// The number is a part of the checksum by which all releases compare their states.
-func TestRules_StartsAreNumbered(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	first := w.web.StartSerial
-	w.ask("restart", 0)
-	w.done(true, true)
-	w.guest()
-	w.checkFails()
-	w.says(2, ReportProbed, ReportMsg{OK: true})
-	if w.web.StartSerial != first+2 || first != 2 {
-		t.Errorf("the second start has the number %d, and the fourth %d", first, w.web.StartSerial)
-	}
 }
 
 func TestRules_Stop(t *testing.T) {
@@ -565,7 +552,7 @@ func TestRules_Moves(t *testing.T) {
 		{"from a node on standby", standby(func(*world) {}), stays + "; move service:web"},
 		{"not during a lock", standby(func(w *world) { w.st.Locked = true }), stays},
 		{"not if it is frozen", standby(func(w *world) { w.web.Flags = api.FlagFrozen }), stays + ", frozen"},
-		{"not if it is busy", standby(func(w *world) { w.web.Task = TaskConvalesce }), stays + ", busy"},
+		{"not if it is busy", standby(func(w *world) { w.web.Task = record.TaskConvalesce }), stays + ", busy"},
 		{"not if its owner has failed", standby(func(w *world) { w.goes(1, cluster.Failed) }), stays},
 		{"not when a node goes", func(w *world) { w.standby(1); w.goes(2, cluster.Died) }, stays},
 		{"to a better node, which is asked first", better(func(*world) {}),
@@ -615,7 +602,8 @@ func TestRules_StoppedServices(t *testing.T) {
 	checkRules(t, []rule{
 		{"it starts", consider(nothing), "web starting on 3"},
 		{"not if it is disabled", consider(func(w *world) { w.web.State = api.ServiceDisabled }), "web disabled"},
-		{"not while it is looked for", consider(func(w *world) { w.web.Task = TaskProbe }), "web stopped, asks []"},
+		{"not while it is looked for", consider(func(w *world) { w.web.Task = record.TaskProbe }),
+			"web stopped, asks []"},
 		{"not if it is frozen", consider(func(w *world) { w.web.Flags = api.FlagFrozen }), "web stopped, frozen"},
 		{"not if it is removed", consider(func(w *world) { w.web.Removed = true }), "web stopped"},
 		{"not during a lock", consider(func(w *world) { w.st.Locked = true }), "web stopped"},
@@ -639,7 +627,7 @@ func TestRules_StoppedServices(t *testing.T) {
 		{"not after a person has stopped it", retry(0, func(w *world) { w.web.RetryAt = 0 }), "web stopped"},
 		{"not if it is disabled by then", retry(0, func(w *world) { w.web.State = api.ServiceDisabled }),
 			"web disabled, again in 0"},
-		{"not during a look", retry(0, func(w *world) { w.web.Task = TaskProbe }),
+		{"not during a look", retry(0, func(w *world) { w.web.Task = record.TaskProbe }),
 			"web stopped, asks [], again in 0"},
 		{"once, if no node is there", retry(0, func(w *world) { w.standby(1, 2, 3) }), "web stopped"},
 		{"and again, if there is no room",
@@ -754,7 +742,7 @@ func TestRules_Isolated(t *testing.T) {
 		"work is left":       func(w *world) { w.st.settled = false },
 		"central processing": func(w *world) { w.st.Policy.Central = true },
 		"it is removed":      func(w *world) { w.web.Removed = true },
-		"a request waits":    func(w *world) { w.web.Queue = []pendingRequest{{Request: Unfreeze{}}} },
+		"a request waits":    func(w *world) { w.web.Queue = []record.Pending{{Request: Unfreeze{}}} },
 	} {
 		w := newWorld(t)
 		change(w)
@@ -771,7 +759,7 @@ func TestRules_IgnoredCommands(t *testing.T) {
 		return func(w *world) { _, _ = w.st.Apply(members(1)[0], w.view, append(encode(w.stamp()), 0)); w.has(2) }
 	}
 	busy := func(cmd ReportKind) func(*world) {
-		return func(w *world) { w.web.Task = TaskConvalesce; w.says(1, cmd, ReportMsg{}) }
+		return func(w *world) { w.web.Task = record.TaskConvalesce; w.says(1, cmd, ReportMsg{}) }
 	}
 	// Node 2 has an old configuration, and is the only one that could run web.
 	have := func(change func(n *Node)) func(*world) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/platform"
 )
@@ -27,35 +28,35 @@ type requests struct {
 }
 
 // request serves a request, or queues it if its service is busy.
-func (rq *requests) request(from requester, q Request) {
+func (rq *requests) request(from record.Requester, q Request) {
 	about, ok := q.(ServiceRequest)
 	if !ok {
 		rq.reply(from, Reply{Result: rq.serveCluster(from, q)})
 		return
 	}
 	name, _ := about.Subject()
-	res, done := rq.route(rq.Records[name], pendingRequest{from, about})
+	res, done := rq.route(rq.Records[name], record.Pending{From: from, Request: about})
 	if !done {
 		return
 	}
 	a := Reply{Result: res}
 	if r := rq.Records[name]; r != nil {
-		a = r.answer(res)
+		a = answer(r, res)
 	}
 	rq.reply(from, a)
 }
 
 // answer returns the reply to a request that has ended at once.
-func (r *Record) answer(res api.Result) Reply {
+func answer(r *Record, res api.Result) Reply {
 	a := Reply{Result: res, Owner: r.Owner}
-	if res == api.ResultFrozen && r.Refresh.Phase == RefreshUndecided {
+	if res == api.ResultFrozen && r.Refresh.Phase == record.RefreshUndecided {
 		a.Reason = "it " + r.Refresh.Doubt
 	}
 	return a
 }
 
 // serveCluster serves a request that is not about one service.
-func (rq *requests) serveCluster(from requester, q Request) api.Result {
+func (rq *requests) serveCluster(from record.Requester, q Request) api.Result {
 	switch q := q.(type) {
 	case Lock:
 		rq.overrides.setLocked(true)
@@ -88,7 +89,7 @@ func (rq *requests) serveCluster(from requester, q Request) api.Result {
 
 // route serves, queues or refuses a request about the service r, which may be nil. Here and below, done says that
 // the result is known. Otherwise the caller must not reply: that has been done, or follows when the work has ended.
-func (rq *requests) route(r *Record, q pendingRequest) (res api.Result, done bool) {
+func (rq *requests) route(r *Record, q record.Pending) (res api.Result, done bool) {
 	failback, isFailback := q.Request.(Failback)
 	_, isDisable := q.Request.(Disable)
 	switch {
@@ -99,13 +100,13 @@ func (rq *requests) route(r *Record, q pendingRequest) (res api.Result, done boo
 	case rq.OwnerLost(r):
 		return api.ResultFencePending, true
 	case isFailback:
-		if r.Task == NoTask && !rq.Unmanaged(r) && !rq.Locked {
+		if r.Task == record.NoTask && !rq.Unmanaged(r) && !rq.Locked {
 			rq.cause = "node " + rq.NodeName(failback.Node) + " can run it"
 			rq.lifecycle.failBack(r, failback.Node, true)
 		}
 		return 0, false
-	case r.Task != NoTask && !(r.Refresh.Asking() && len(r.Queue) == 0 && needsNoAgent(q.Request)):
-		return r.enqueue(q)
+	case r.Task != record.NoTask && !(r.Refresh.Asking() && len(r.Queue) == 0 && needsNoAgent(q.Request)):
+		return enqueue(r, q)
 	}
 	return rq.serve(r, q)
 }
@@ -120,7 +121,7 @@ func needsNoAgent(q ServiceRequest) bool {
 }
 
 // enqueue makes a request wait for a busy service, or refuses it.
-func (r *Record) enqueue(q pendingRequest) (res api.Result, done bool) {
+func enqueue(r *Record, q record.Pending) (res api.Result, done bool) {
 	_, relocating := r.Serving.Request.(Relocate)
 	switch q.Request.(type) {
 	case Enable, Start, Relocate:
@@ -131,12 +132,12 @@ func (r *Record) enqueue(q pendingRequest) (res api.Result, done bool) {
 	if len(r.Queue) >= maxQueue {
 		return api.ResultAgain, true
 	}
-	r.Queue = append(r.Queue, q)
+	r.Enqueue(q)
 	return 0, false
 }
 
 // serve begins a request on a service that is not busy, and adds it to the history.
-func (rq *requests) serve(r *Record, q pendingRequest) (res api.Result, done bool) {
+func (rq *requests) serve(r *Record, q record.Pending) (res api.Result, done bool) {
 	asked, failures := rq.LastDecision+1, r.FailureHistory
 	rq.addDecision(Decision{
 		Service: r.Name, From: r.State,
@@ -156,14 +157,14 @@ func (rq *requests) serve(r *Record, q pendingRequest) (res api.Result, done boo
 		rq.amendDecision(asked, ": "+res.String())
 		if r.State == api.ServiceDisabled {
 			// Nothing was tried, so a service that its recovery policy has disabled remains a problem.
-			r.FailureHistory = failures
+			r.RestoreFailures(failures)
 		}
 	}
 	return res, done
 }
 
 // begin passes a request to the function for its type.
-func (rq *requests) begin(r *Record, q pendingRequest) (res api.Result, done bool) {
+func (rq *requests) begin(r *Record, q record.Pending) (res api.Result, done bool) {
 	switch q.Request.(type) {
 	case Freeze:
 		return rq.serveFreeze(r, true), true
@@ -183,8 +184,7 @@ func (rq *requests) begin(r *Record, q pendingRequest) (res api.Result, done boo
 		return api.ResultFrozen, true
 	}
 	if _, moves := q.Request.(Relocate); q.From.Node != 0 && (r.Owner == 0 || moves) {
-		r.clearFailures() // a person may have repaired it
-		r.Fencings = nil
+		r.AssumeRepaired()
 	}
 	switch req := q.Request.(type) {
 	case Enable:
@@ -220,13 +220,13 @@ func (rq *requests) serveFreeze(r *Record, freeze bool) api.Result {
 	rq.recordSetting(SettingFrozen, r.Name, freeze)
 	rq.overrides.setFrozen(r, freeze)
 	if !freeze && r.State == api.ServiceStopped {
-		r.StoppedByHand = false
+		r.EndStopByHand()
 		rq.lifecycle.startIfPossible(r)
 	}
 	return api.ResultOK
 }
 
-func (rq *requests) serveRestart(r *Record, from requester, q Restart) (api.Result, bool) {
+func (rq *requests) serveRestart(r *Record, from record.Requester, q Restart) (api.Result, bool) {
 	switch r.State {
 	case api.ServiceStarted:
 		// Differs from rgmanager, whose lock holds back the start alone: it
@@ -238,9 +238,9 @@ func (rq *requests) serveRestart(r *Record, from requester, q Restart) (api.Resu
 		if res := rq.placer.restartable(r, q); res != api.ResultOK {
 			return res, true
 		}
-		r.resetAttempt()
-		r.Serving = pendingRequest{from, q}
-		rq.lifecycle.stop(r, AfterStopRestart, api.ServiceStopping)
+		r.EndAttempt()
+		r.Serve(from, q)
+		rq.lifecycle.stop(r, record.AfterStopRestart)
 		return 0, false
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
 		return rq.serveEnable(r, from, Enable{q.Service, q.Node, q.ByDomain, q.Lenient})
@@ -248,7 +248,7 @@ func (rq *requests) serveRestart(r *Record, from requester, q Restart) (api.Resu
 	return api.ResultFail, true
 }
 
-func (rq *requests) serveConvalesce(r *Record, q pendingRequest) (api.Result, bool) {
+func (rq *requests) serveConvalesce(r *Record, q record.Pending) (api.Result, bool) {
 	switch {
 	case r.State == api.ServiceStarting, r.State == api.ServiceStopping, r.State == api.ServiceRecovering,
 		r.State == api.ServiceMigrating, r.State == api.ServiceRecoverable:
@@ -258,18 +258,18 @@ func (rq *requests) serveConvalesce(r *Record, q pendingRequest) (api.Result, bo
 	case r.Flags&api.FlagPartial == 0:
 		return api.ResultAlreadyRunning, true
 	}
-	r.Serving = q
-	rq.lifecycle.repair(r, RepairAll)
+	r.Serve(q.From, q.Request)
+	r.BeginRepair(rq.event(), record.RepairAll)
 	return 0, false
 }
 
-func (rq *requests) serveEnable(r *Record, from requester, q Enable) (api.Result, bool) {
+func (rq *requests) serveEnable(r *Record, from record.Requester, q Enable) (api.Result, bool) {
 	switch {
 	case r.State == api.ServiceFailed:
 		rq.log(from.Node, platform.LevelErr, r, "#43: Service %s has failed; can not start.", r.Name)
 		return api.ResultFail, true
 	case r.Lack.Retried:
-		return rq.serveConvalesce(r, pendingRequest{from, q})
+		return rq.serveConvalesce(r, record.Pending{From: from, Request: q})
 	case r.State == api.ServiceMigrating || r.State.Running() || r.State == api.ServiceStopping ||
 		r.State == api.ServiceChecking:
 		rq.recordSetting(SettingDisabled, r.Name, false) // a node that is away may have saved otherwise
@@ -283,14 +283,14 @@ func (rq *requests) serveEnable(r *Record, from requester, q Enable) (api.Result
 	case rq.clones.formerSelf(r) != nil:
 		return api.ResultAgain, true
 	case rq.PolicyOf(r).CopyOf != "":
-		return rq.enableCopy(r, pendingRequest{from, q}, q.Node)
+		return rq.enableCopy(r, record.Pending{From: from, Request: q}, q.Node)
 	}
 	return rq.enable(r, from, q)
 }
 
 // enable starts a service on the node that a request prefers, or else on the best one.
-func (rq *requests) enable(r *Record, from requester, q Enable) (api.Result, bool) {
-	r.resetAttempt()
+func (rq *requests) enable(r *Record, from record.Requester, q Enable) (api.Result, bool) {
+	r.EndAttempt()
 	target := q.Node
 	if p := rq.PolicyOf(r); target == 0 && !q.ByDomain && len(p.Roles)+len(p.Prefer)+len(p.PreferAtStart) == 0 {
 		target = from.Node
@@ -310,59 +310,65 @@ func (rq *requests) enable(r *Record, from requester, q Enable) (api.Result, boo
 		}
 	}
 	if placement.Node == 0 {
-		return rq.enableWithoutNode(r, pendingRequest{from, q}, placement)
+		return rq.enableWithoutNode(r, record.Pending{From: from, Request: q}, placement)
 	}
-	rq.recordSetting(SettingDisabled, r.Name, false)
-	r.Serving = pendingRequest{from, q}
+	rq.markEnabled(r, q)
+	r.Serve(from, q)
 	rq.lifecycle.start(r, placement.Node, "enable was asked for", placement.Candidates)
 	return 0, false
 }
 
+// markEnabled notes that a request to enable a service has been accepted. Only a lenient one overrides a failed stop.
+func (rq *requests) markEnabled(r *Record, q ServiceRequest) {
+	rq.recordSetting(SettingDisabled, r.Name, false)
+	if !guarded(q) {
+		r.OverrideFailedStop()
+	}
+}
+
 // enableWithoutNode makes room for a service that no node may run, or refuses the request.
-func (rq *requests) enableWithoutNode(r *Record, q pendingRequest, placement scheduler.Placement) (api.Result, bool) {
+func (rq *requests) enableWithoutNode(r *Record, q record.Pending, placement scheduler.Placement) (api.Result, bool) {
 	makingRoom := rq.lifecycle.displace(r)
 	if makingRoom {
-		rq.recordSetting(SettingDisabled, r.Name, false)
-		rq.update(r, func() { r.State = api.ServiceStopped })
-		r.Serving = q
+		rq.markEnabled(r, q.Request)
+		r.AwaitStart(rq.event())
+		r.Serve(q.From, q.Request)
 		return 0, false
 	}
 	if slices.ContainsFunc(placement.Candidates, scheduler.Candidate.Occupied) {
 		return api.ResultNotExclusive, true
 	}
 	if rq.PolicyOf(r).Synchronous() != "" { // status then says which data it waits for
-		rq.recordSetting(SettingDisabled, r.Name, false)
-		rq.update(r, func() { r.State = api.ServiceStopped })
-		r.StoppedByHand = false
+		rq.markEnabled(r, q.Request)
+		r.AwaitStart(rq.event())
 	}
 	return api.ResultNotRunnable, true
 }
 
-func (rq *requests) serveStop(r *Record, q pendingRequest) (api.Result, bool) {
+func (rq *requests) serveStop(r *Record, q record.Pending) (api.Result, bool) {
 	switch r.State {
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
-		r.RetryAt, r.StoppedByHand = 0, true
-		rq.update(r, func() { r.State = api.ServiceStopped })
+		r.StopByHand(rq.event())
 		return api.ResultOK, true
 	case api.ServiceDisabled, api.ServiceUninitialized:
 		return api.ResultOK, true
 	case api.ServiceFailed:
 		return api.ResultFail, true
 	}
-	r.resetAttempt()
-	r.Serving = q
-	rq.lifecycle.stop(r, AfterStopStay, api.ServiceStopping)
+	r.EndAttempt()
+	r.Serve(q.From, q.Request)
+	rq.lifecycle.stop(r, record.AfterStopStay)
 	return 0, false
 }
 
-func (rq *requests) serveDisable(r *Record, q pendingRequest) (api.Result, bool) {
+func (rq *requests) serveDisable(r *Record, q record.Pending) (api.Result, bool) {
 	if !rq.outlivesRemoval(r) {
 		rq.recordSetting(SettingDisabled, r.Name, true)
 	}
 	switch r.State {
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
-		r.RetryAt = 0
-		rq.update(r, func() { r.State = api.ServiceDisabled })
+		r.CancelRetry()
+		r.Disable(rq.event())
 		rq.log(q.From.Node, platform.LevelNotice, r, "Service %s is disabled", r.Name)
 		return api.ResultOK, true
 	case api.ServiceDisabled, api.ServiceUninitialized:
@@ -373,12 +379,12 @@ func (rq *requests) serveDisable(r *Record, q pendingRequest) (api.Result, bool)
 	case api.ServiceFailed:
 		rq.log(q.From.Node, platform.LevelDebug, r, "Stopping failed service %s", r.Name)
 	}
-	r.resetAttempt()
-	r.Serving = q
+	r.EndAttempt()
+	r.Serve(q.From, q.Request)
 	if r.State == api.ServiceFailed || r.State == api.ServiceDisabled {
 		rq.retryFailedStop(r)
 	} else {
-		rq.lifecycle.stop(r, AfterStopDisable, api.ServiceStopping)
+		rq.lifecycle.stop(r, record.AfterStopDisable)
 	}
 	return 0, false
 }
@@ -386,19 +392,17 @@ func (rq *requests) serveDisable(r *Record, q pendingRequest) (api.Result, bool)
 // retryFailedStop asks the node on which a stop has failed to try again. The service is disabled either way.
 func (rq *requests) retryFailedStop(r *Record) {
 	n := rq.Node(r.StopFailedOn)
-	r.RetriesFailedStop = true
-	rq.update(r, func() { r.Owner = r.StopFailedOn })
 	if !n.Alive() {
 		// Nobody can be asked to stop it, which counts as another failed stop.
-		r.AfterStop = AfterStopDisable
+		r.RetryFailedStop(rq.event(), 0)
 		rq.lifecycle.stopDone(r, false)
 		return
 	}
-	r.OwnerInstance = n.Instance
-	rq.lifecycle.stop(r, AfterStopDisable, api.ServiceStopping)
+	r.RetryFailedStop(rq.event(), n.Instance)
+	rq.lifecycle.stop(r, record.AfterStopDisable)
 }
 
-func (rq *requests) serveRelocate(r *Record, from requester, q Relocate) (api.Result, bool) {
+func (rq *requests) serveRelocate(r *Record, from record.Requester, q Relocate) (api.Result, bool) {
 	switch {
 	case r.State == api.ServiceDisabled || r.State == api.ServiceUninitialized || rq.PolicyOf(r).CopyOf != "":
 		return api.ResultInvalid, true
@@ -425,14 +429,12 @@ func (rq *requests) serveRelocate(r *Record, from requester, q Relocate) (api.Re
 	if res := rq.placer.restartable(r, q); res != api.ResultOK {
 		return res, true
 	}
-	r.resetAttempt()
-	r.Serving = pendingRequest{from, q}
-	r.Target, r.Origin = target, r.Owner
-	rq.lifecycle.stop(r, AfterStopRelocate, api.ServiceStopping)
+	r.Serve(from, q)
+	rq.lifecycle.relocate(r, target)
 	return 0, false
 }
 
-func (rq *requests) serveMigrate(r *Record, from requester, q Migrate) (api.Result, bool) {
+func (rq *requests) serveMigrate(r *Record, from record.Requester, q Migrate) (api.Result, bool) {
 	n := rq.Node(q.Node)
 	switch {
 	case !rq.PolicyOf(r).Migratory || n == nil:
@@ -452,12 +454,12 @@ func (rq *requests) serveMigrate(r *Record, from requester, q Migrate) (api.Resu
 		return api.ResultDepend, true
 	}
 	rq.lifecycle.migrate(r, n.ID)
-	r.Serving = pendingRequest{from, q}
+	r.Serve(from, q)
 	return 0, false
 }
 
-// cause describes a request as the cause of what follows.
-func (from requester) cause(q Request) string {
+// causeOf describes a request as the cause of what follows.
+func causeOf(from record.Requester, q Request) string {
 	if from.Node == 0 {
 		return fmt.Sprintf(api.RequestCause+"%s", q)
 	}
@@ -465,15 +467,14 @@ func (from requester) cause(q Request) string {
 }
 
 // enableCopy enables a copy, also if it cannot start now. The result then says why not.
-func (rq *requests) enableCopy(r *Record, q pendingRequest, target cluster.NodeID) (api.Result, bool) {
+func (rq *requests) enableCopy(r *Record, q record.Pending, target cluster.NodeID) (api.Result, bool) {
 	p := rq.PolicyOf(r)
 	if target != 0 && target != p.CopyOn {
 		return api.ResultInvalid, true
 	}
-	r.resetAttempt()
-	rq.recordSetting(SettingDisabled, r.Name, false)
-	rq.update(r, func() { r.State = api.ServiceStopped })
-	r.StoppedByHand = false
+	r.EndAttempt()
+	rq.markEnabled(r, q.Request)
+	r.AwaitStart(rq.event())
 	placement := rq.placer.Place(r, 0)
 	switch {
 	case !rq.usable(rq.Node(p.CopyOn)):
@@ -483,13 +484,13 @@ func (rq *requests) enableCopy(r *Record, q pendingRequest, target cluster.NodeI
 	case placement.Node == 0:
 		return api.ResultDepend, true
 	}
-	r.Serving = q
+	r.Serve(q.From, q.Request)
 	rq.lifecycle.start(r, p.CopyOn, "enable was asked for", nil)
 	return 0, false
 }
 
 // servePromote makes a node promotable, and nothing else.
-func (rq *requests) servePromote(r *Record, from requester, q Promote) (api.Result, bool) {
+func (rq *requests) servePromote(r *Record, from record.Requester, q Promote) (api.Result, bool) {
 	p := rq.PolicyOf(r)
 	switch {
 	case len(p.Roles) == 0:
@@ -507,7 +508,7 @@ func (rq *requests) servePromote(r *Record, from requester, q Promote) (api.Resu
 	case !rq.usable(rq.Node(q.Node)):
 		return api.ResultNoNode, true
 	}
-	r.resetAttempt()
+	r.EndAttempt()
 	service := rq.placer.configured(r, assumptions{})
 	service.Rate = ignoringData(service.Rate)
 	placement := scheduler.Place(rq.placer.schedulerNodes(), service, rq.running())
@@ -518,7 +519,7 @@ func (rq *requests) servePromote(r *Record, from requester, q Promote) (api.Resu
 		return api.ResultNo, true
 	}
 	rq.recordSetting(SettingDisabled, r.Name, false)
-	r.Serving = pendingRequest{from, q}
+	r.Serve(from, q)
 	rq.lifecycle.start(r, q.Node, "a person has named that node", nil)
 	return 0, false
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // Node 3 gets a request about web.
@@ -52,13 +53,14 @@ func TestRequests(t *testing.T) {
 			"web stopping on 1, from 1, to 2 | node lnx2 can run it"},
 		{"but there is a lock", send(Failback{"service:web", 2}, better, locked), runs},
 		{"but it is frozen", send(Failback{"service:web", 2}, better, (*world).disarm), runs},
-		{"but it is busy", send(Failback{"service:web", 2}, better, func(w *world) { w.web.Task = TaskConvalesce }),
+		{"but it is busy", send(Failback{"service:web", 2}, better,
+			func(w *world) { w.web.Task = record.TaskConvalesce }),
 			runs + ", busy"},
 
 		{"enable during a relocation", ask("enable", 0, moving), deadlock},
 		{"start during a relocation", ask("start", 0, moving), deadlock},
 		{"too many wait",
-			ask("disable", 0, func(w *world) { w.ask("stop", 0); w.web.Queue = make([]pendingRequest, maxQueue) }),
+			ask("disable", 0, func(w *world) { w.ask("stop", 0); w.web.Queue = make([]record.Pending, maxQueue) }),
 			"web stopping on 1" + again},
 
 		{"a second unlock starts nothing", send(Unlock{}, stopped), "web stopped; = Success"},

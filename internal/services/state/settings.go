@@ -26,7 +26,7 @@ const (
 	SettingFrozen   SettingKind = "frozen"
 	SettingStandby  SettingKind = "standby"
 	SettingDisarmed SettingKind = "disarmed"
-	// These came with RolesVersion, and are no decisions of people; see attribute.go, pair.go and data.go.
+	// These are no decisions of people; see attribute.go, pair.go and data.go.
 	SettingAttribute SettingKind = "attribute"
 	SettingPair      SettingKind = "pair"
 	SettingPosition  SettingKind = "position"

@@ -21,8 +21,6 @@ type snapshot struct {
 	History       []Decision   `cbor:"10,keyasint,omitempty"`
 	Transient     Settings     `cbor:"11,keyasint,omitempty"`
 	Dampenings    []*dampening `cbor:"12,keyasint,omitempty"`
-	StartCount    uint64       `cbor:"13,keyasint,omitempty"`
-	BeganAt       int64        `cbor:"14,keyasint,omitempty"`
 }
 
 func (s *State) snapshot() *snapshot {
@@ -31,7 +29,6 @@ func (s *State) snapshot() *snapshot {
 		DisarmedUntil: s.DisarmedUntil, DisarmedBy: s.DisarmedBy, Settings: s.Settings, Ring: s.Ring,
 		LastDecision: s.LastDecision, History: s.RecentDecisions(),
 		Transient: s.Attributes.transient, Dampenings: s.Attributes.dampenings,
-		StartCount: s.lifecycle.startCount, BeganAt: s.membership.beganAt,
 	}
 }
 
@@ -56,7 +53,6 @@ func Restore(b []byte, newest uint8) (*State, error) {
 	s.DisarmedUntil, s.DisarmedBy, s.Settings = x.DisarmedUntil, x.DisarmedBy, x.Settings
 	s.LastDecision, s.history = x.LastDecision, x.History
 	s.Attributes.transient, s.Attributes.dampenings = x.Transient, x.Dampenings
-	s.lifecycle.startCount, s.membership.beganAt = x.StartCount, x.BeganAt
 	s.setPolicy(x.Policy)
 	slices.SortFunc(x.Nodes, func(a, b *Node) int { return cmp.Compare(a.ID, b.ID) })
 	for _, n := range x.Nodes {
@@ -85,8 +81,7 @@ func (s *State) Checksum() uint64 {
 	h.Write(b)
 	var bare Record
 	for _, r := range s.OrderedRecords() {
-		bare = *r
-		bare.TaskCause, bare.FailureReason, bare.Refresh.Doubt = "", "", ""
+		bare = r.WithoutTexts()
 		b = snapshotCodec().Append(b[:0], s.Version, &bare)
 		h.Write(b)
 	}

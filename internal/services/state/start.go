@@ -2,10 +2,10 @@ package state
 
 import (
 	"slices"
-	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/platform"
 )
@@ -30,7 +30,7 @@ func (lc *lifecycle) deferStart(r *Record, obstacle startObstacle) {
 	}
 	switch obstacle {
 	case autostartOff:
-		lc.update(r, func() { r.State = api.ServiceDisabled })
+		r.Disable(lc.event())
 		decide(api.ServiceDisabled, "autostart is off")
 	case locationUnknown:
 		decide(api.ServiceStopped, "it is not known whether it runs on "+lc.NodeNames(lc.UnknownNodes())+
@@ -42,7 +42,7 @@ func (lc *lifecycle) deferStart(r *Record, obstacle startObstacle) {
 		decide(api.ServiceStopped, "waits for "+lc.constraints.Predecessor(r).Name)
 	case configPending:
 		if r.RetryAt == 0 {
-			r.RetryAt = lc.now + configWait
+			r.RetryLater(lc.now + configWait)
 		}
 	}
 }
@@ -68,7 +68,7 @@ func (lc *lifecycle) startAsPlaced(r *Record, placement scheduler.Placement) {
 		return
 	}
 	if slices.ContainsFunc(placement.Candidates, scheduler.Candidate.Occupied) {
-		r.RetryAt = lc.now + int64(RetryAfter.Seconds())
+		r.RetryLater(lc.now + int64(record.RetryAfter.Seconds()))
 	}
 	lc.addDecision(Decision{
 		Service: r.Name, From: api.ServiceStopped, To: api.ServiceStopped, Why: "no node may run it",
@@ -116,7 +116,7 @@ func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
 	if !lc.placer.shouldFailBack(r, id) {
 		mayBecomeFit := lc.PolicyOf(r).related() || lc.placer.unready(r, id)
 		if mayBecomeFit && scheduler.DomainPrefers(lc.placer.schedulerNodes(), lc.placer.schedulerService(r), id) {
-			r.PendingFailback = id
+			r.DeferFailback(id)
 		}
 		return
 	}
@@ -135,7 +135,7 @@ func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
 		service.Rate(id, nil).Prefer != service.Rate(r.Owner, nil).Prefer {
 		why = "its conditions prefer " + lc.NodeName(id)
 	}
-	r.MoveAt, r.PendingFailback = 0, 0
+	r.BeginFailback()
 	lc.addDecision(Decision{
 		Service: r.Name, From: r.State, To: api.ServiceStopping, Node: id, Why: why,
 		Candidates: lc.placer.Place(r, 0).Candidates,
@@ -144,9 +144,7 @@ func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
 		lc.migrate(r, id)
 		return
 	}
-	r.resetAttempt()
-	r.Target, r.Origin = id, r.Owner
-	lc.stop(r, AfterStopRelocate, api.ServiceStopping)
+	lc.relocate(r, id)
 }
 
 // startDependents considers what depends on a service that came up.
@@ -180,7 +178,3 @@ func (lc *lifecycle) startBestCopies(r *Record) {
 		lc.start(best, placement.Node, "best node without a copy", placement.Candidates)
 	}
 }
-
-// RetryAfter is the longest that a service waits which no node could start, before it is tried again without any
-// other reason. Ours; rgmanager waits for the next change of members.
-const RetryAfter = 60 * time.Second

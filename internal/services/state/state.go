@@ -1,5 +1,7 @@
 package state
 
+import "github.com/haobox/haobox/internal/services/record"
+
 // State is the replicated state machine. All members that have applied the same messages have equal states. Other
 // packages read it, and change it only through Apply. It is not safe for concurrent use.
 //
@@ -51,13 +53,13 @@ func New(newest uint8) *State {
 	s.Placer = &Placer{store, s.Pairs, s.Promotion, s.Clones, s.Constraints}
 	s.Failures = &Failures{j}
 	notifier, scripts := &notifier{j, s.Constraints, s.Placer}, &eventScripts{Journal: j}
-	s.lifecycle = &lifecycle{j, s.Constraints, s.Placer, s.Failures, notifier, scripts, 0}
+	s.lifecycle = &lifecycle{j, s.Constraints, s.Placer, s.Failures, notifier, scripts}
 	s.Heirs = &Heirs{j, s.Placer, s.lifecycle}
 	s.refresher = &refresher{j, s.Promotion, s.Clones, s.lifecycle}
 	s.evaluator = &evaluator{j, s.Promotion, s.Clones, s.Constraints, s.Placer, scripts, s.lifecycle, s.refresher}
 	s.overrides = &overrides{j, s.Pairs, s.lifecycle, s.refresher, s.evaluator}
 	s.membership = &membership{
-		j, s.Attributes, s.Pairs, s.Failures, notifier, s.lifecycle, s.Heirs, s.evaluator, s.overrides, 0,
+		j, s.Attributes, s.Pairs, notifier, s.lifecycle, s.Heirs, s.evaluator, s.overrides,
 	}
 	s.requests = &requests{
 		j, s.Attributes, s.Promotion, s.Clones, s.Constraints, s.Placer, s.lifecycle, s.refresher, s.overrides,
@@ -67,6 +69,6 @@ func New(newest uint8) *State {
 	// These three calls go the other way.
 	j.onUpdate = s.Pairs.followOwner
 	s.Attributes.observe = s.evaluator.observeAttribute
-	scripts.serve = func(q Request) { s.requests.request(requester{}, q) }
+	scripts.serve = func(q Request) { s.requests.request(record.Requester{}, q) }
 	return s
 }

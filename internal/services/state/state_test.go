@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 func TestState_Processes(t *testing.T) {
@@ -83,9 +84,9 @@ func TestSnapshot_Invalid(t *testing.T) {
 		"no name":              func(_ *State, r *Record) { r.Name = "" },
 		"a state is too low":   func(_ *State, r *Record) { r.State = api.ServiceStopped - 1 },
 		"a state is too high":  func(_ *State, r *Record) { r.State = api.ServiceMigrating + 1 },
-		"an unknown task":      func(_ *State, r *Record) { r.Task = taskCount },
-		"an unknown next step": func(_ *State, r *Record) { r.AfterStop = afterStopCount },
-		"an unknown sync":      func(_ *State, r *Record) { r.Sync = syncStateCount },
+		"an unknown task":      func(_ *State, r *Record) { r.Task = record.TaskProbe + 1 },
+		"an unknown next step": func(_ *State, r *Record) { r.AfterStop = record.AfterStopRemove + 1 },
+		"an unknown sync":      func(_ *State, r *Record) { r.Sync = record.Resigned + 1 },
 		"a service twice":      func(s *State, r *Record) { s.order, s.Records["x"] = []*Record{r, r}, r },
 		"node 0":               func(s *State, _ *Record) { s.Nodes[0].ID = 0 },
 		"a node twice":         func(s *State, _ *Record) { s.Nodes[0].ID = 2 },

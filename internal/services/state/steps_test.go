@@ -4,6 +4,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
@@ -52,12 +53,12 @@ func isStopped(w *world)  { w.stopped() }
 func isDisabled(w *world) { w.web.State, w.web.Owner = api.ServiceDisabled, 0 }
 func isFailed(w *world)   { w.web.State, w.web.Owner, w.web.StopFailedOn = api.ServiceFailed, 0, 1 }
 func isFrozen(w *world)   { w.web.Flags |= api.FlagFrozen }
-func isBusy(w *world)     { w.web.Task = TaskConvalesce }
+func isBusy(w *world)     { w.web.Task = record.TaskConvalesce }
 func isLost(w *world)     { w.web.OwnerInstance++ }
 func isRemoved(w *world)  { w.web.Removed = true }
 func isNew(w *world)      { w.stopped(); w.web.StateChangedAt = 0 }
 func isUndecided(w *world) {
-	w.web.Refresh = RefreshState{Phase: RefreshUndecided, Doubt: "is in doubt", RetryAt: 1009}
+	w.web.Refresh = record.RefreshState{Phase: record.RefreshUndecided, Doubt: "is in doubt", RetryAt: 1009}
 }
 func byHand(w *world)        { w.web.StoppedByHand = true }
 func isGuest(w *world)       { w.guest() }
@@ -96,13 +97,14 @@ func unreadyOn(id cluster.NodeID) step {
 func brokenOn(ids ...cluster.NodeID) step {
 	return func(w *world) {
 		for _, id := range ids {
-			w.web.FailedOn = append(w.web.FailedOn, nodeFailures{Node: id, Size: wholeService, Broken: true})
+			w.web.FailedOn = append(w.web.FailedOn,
+				record.NodeFailures{Node: id, Size: record.WholeService, Broken: true})
 		}
 	}
 }
 
 func barredFrom(id cluster.NodeID) step {
-	return func(w *world) { w.web.Fencings = []fencing{{id, w.now, true}} }
+	return func(w *world) { w.web.Fencings = []record.Fencing{{Node: id, At: w.now, Again: true}} }
 }
 
 // subtree is a lack that is tried again.

@@ -9,8 +9,12 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
+
+// Record is all that the cluster knows about a service. Only its transitions change it.
+type Record = record.Record
 
 // Store holds the replicated tables: the policy, the nodes, the records of the services and the settings. Its methods
 // answer questions about them, and decide nothing. Every part of the state machine reads it, and only State.Apply
@@ -94,7 +98,9 @@ func (s *Store) NodeName(id cluster.NodeID) string {
 }
 
 // Unmanaged reports whether rgmanager leaves a service alone, because a person wants that, or until its refresh ends.
-func (s *Store) Unmanaged(r *Record) bool { return s.LeftAlone(r) || r.Refresh.Phase != NoRefresh }
+func (s *Store) Unmanaged(r *Record) bool {
+	return s.LeftAlone(r) || r.Refresh.Phase != record.NoRefresh
+}
 
 // OwnerLost reports whether the owner has gone or has to join again. The service may
 // still be running there.
@@ -157,12 +163,9 @@ func (s *Store) OrderedRecords() []*Record {
 
 // PolicyOf returns the policy of a service. For one that was removed, that is an empty one.
 func (s *Store) PolicyOf(r *Record) *ServicePolicy {
-	if all := s.Policy.Services; r.policyIndex < len(all) && all[r.policyIndex].Name == r.Name {
-		return &all[r.policyIndex]
-	}
-	if i, ok := s.index[r.Name]; ok {
-		r.policyIndex = i
-		return &s.Policy.Services[i]
+	all := s.Policy.Services
+	if i, ok := r.FindPolicy(func(i int) bool { return i < len(all) && all[i].Name == r.Name }, s.index); ok {
+		return &all[i]
 	}
 	return &ServicePolicy{Name: r.Name}
 }
@@ -319,7 +322,7 @@ func (s *Store) schedulerNode(n *Node) scheduler.Node {
 }
 
 // running returns the load of each node. The caller must not change it. The services are
-// counted once, and update keeps the numbers current, so no question looks at all services.
+// counted once, and Journal.changed keeps the numbers current, so no question looks at all services.
 func (s *Store) running() scheduler.Running {
 	if s.loads == nil {
 		s.loads = scheduler.Running{}
@@ -332,15 +335,15 @@ func (s *Store) running() scheduler.Running {
 
 // moveLoad counts a service on its host instead of on the former one. Either may be 0.
 func (s *Store) moveLoad(r *Record, former cluster.NodeID) {
-	if s.loads == nil || r.host() == former || s.PolicyOf(r).CopyOf != "" {
+	if s.loads == nil || r.Host() == former || s.PolicyOf(r).CopyOf != "" {
 		return
 	}
 	exclusive := s.PolicyOf(r).Exclusive
 	if former != 0 {
 		s.loads.Remove(scheduler.Service{Owner: former, Exclusive: exclusive})
 	}
-	if r.host() != 0 {
-		s.loads.Add(scheduler.Service{Owner: r.host(), Exclusive: exclusive})
+	if r.Host() != 0 {
+		s.loads.Add(scheduler.Service{Owner: r.Host(), Exclusive: exclusive})
 	}
 }
 

@@ -95,7 +95,7 @@ func TestStore_CentralOrder(t *testing.T) {
 func TestStore_Loads(t *testing.T) {
 	checkAnswers(t, func(w *world) any { return w.st.running() }, []rule{
 		{"copies do not count", story(hasCopies(2, 2), another("db", 0)), "map[1:{1 0}]"},
-		{"nor does a service that has stopped", func(w *world) { w.recount(); w.st.update(w.web, w.stopped) },
+		{"nor does a service that has stopped", func(w *world) { w.recount(); w.web.MarkStopped(w.st.event()) },
 			"map[1:{0 0}]"},
 	})
 }

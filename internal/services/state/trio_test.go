@@ -5,6 +5,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 // trio is a state of three nodes with one service that runs on node 1.
@@ -51,7 +52,7 @@ func TestState_StaleSafe(t *testing.T) {
 	run, r := trio(t)
 	see(run, 12, cluster.Failed, cluster.Member{Node: 2, Instance: 2}, cluster.Member{Node: 3, Instance: 3})
 	run.send(run.st.Node(3), SafeMsg{Node: 1, Ring: 8}.Encode(at(1002)))
-	if r.Owner != 1 || r.Task != NoTask {
+	if r.Owner != 1 || r.Task != record.NoTask {
 		t.Fatalf("it was taken over by node %d on an old word", r.Owner)
 	}
 	run.send(run.st.Node(3), SafeMsg{Node: 1, Ring: 12}.Encode(at(1002)))
@@ -67,7 +68,7 @@ func TestState_LeftIsNotOff(t *testing.T) {
 	run, r := trio(t)
 	see(run, 12, cluster.Died, cluster.Member{Node: 2, Instance: 2}, cluster.Member{Node: 3, Instance: 3})
 	run.send(run.st.Node(3), SafeMsg{Node: 1, Ring: 16, Left: true}.Encode(at(1002)))
-	if r.Owner != 1 || r.Task != NoTask {
+	if r.Owner != 1 || r.Task != record.NoTask {
 		t.Fatalf("it was taken over by node %d", r.Owner)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -29,15 +30,14 @@ type verdict struct {
 // concludeRefresh acts on the answers about a service and those related to it. It reports false if some are missing.
 func (rf *refresher) concludeRefresh(r *Record) bool {
 	if r.Refresh.Preview {
-		rf.lifecycle.endProbes(r)
-		r.Refresh.Phase = NoRefresh
+		r.EndPreview(rf.event())
 		return true
 	}
 	group := slices.DeleteFunc(rf.refreshGroup(r), func(x *Record) bool { return x.Refresh.Preview })
 	verdicts := make([]verdict, len(group))
 	for i, x := range slices.Backward(group) { // the order of stops
 		rf.cause = x.TaskCause
-		if slices.ContainsFunc(rf.workingHosts(x), x.Refresh.unasked) { // it has joined since
+		if slices.ContainsFunc(rf.workingHosts(x), x.Refresh.Unasked) { // it has joined since
 			rf.makeDue(x, false)
 			return true
 		}
@@ -59,28 +59,12 @@ func (rf *refresher) concludeRefresh(r *Record) bool {
 	return len(group) > 0
 }
 
-// unasked reports whether a node has given no answer.
-func (x *RefreshState) unasked(id cluster.NodeID) bool {
-	return !slices.ContainsFunc(x.Seen, func(y nodeResult) bool { return y.Node == id })
-}
-
-// where returns the nodes whose answers are between two sightings, sorted.
-func (x *RefreshState) where(least, most ProbeResult) (ids []cluster.NodeID) {
-	for _, y := range x.Seen {
-		if least <= y.What && y.What <= most {
-			ids = append(ids, y.Node)
-		}
-	}
-	slices.Sort(ids)
-	return ids
-}
-
 // foundOn returns the nodes on which a service could stay: those that run all of it, or have promoted it. If there is
 // none, it is the one node that runs a part of it, unless that is the owner or the part lacks its promotion.
 func (rf *refresher) foundOn(r *Record) []cluster.NodeID {
 	p := rf.PolicyOf(r)
-	found := r.Refresh.where(SeenPromoted, SeenWhole)
-	parts := r.Refresh.where(SeenPart, SeenWhole)
+	found := r.Refresh.Where(record.SeenPromoted, record.SeenWhole)
+	parts := r.Refresh.Where(record.SeenPart, record.SeenWhole)
 	if len(parts) == 1 && parts[0] != r.Owner && len(p.Roles) == 0 {
 		found = parts
 	}
@@ -100,10 +84,10 @@ func (rf *refresher) decide(r *Record) (v verdict) {
 	case len(found) > 1:
 		return verdict{doubt: "runs on " + rf.NodeNames(found) + "; stop it by hand on all of them but one"}
 	}
-	v.strays = slices.DeleteFunc(x.where(SeenFault, SeenWhole), func(id cluster.NodeID) bool {
+	v.strays = slices.DeleteFunc(x.Where(record.SeenFault, record.SeenWhole), func(id cluster.NodeID) bool {
 		return id == v.keeper || id == r.Owner && v.keeper == 0
 	})
-	if v.keeper != 0 && x.on(r.Owner) == SeenNothing && !rf.LeftAlone(r) {
+	if v.keeper != 0 && x.On(r.Owner) == record.SeenNothing && !rf.LeftAlone(r) {
 		v.strays = append(v.strays, r.Owner) // only a stop removes all that a start has left
 		slices.Sort(v.strays)
 	}
@@ -114,14 +98,14 @@ func (rf *refresher) decide(r *Record) (v verdict) {
 // doubtOf returns why a verdict must not be carried out now, or "".
 func (rf *refresher) doubtOf(r *Record, v verdict) string {
 	x, keeper := &r.Refresh, rf.NodeName(v.keeper)
-	whole, moves := x.on(v.keeper) == SeenWhole, v.keeper != 0 && v.keeper != r.Owner
+	whole, moves := x.On(v.keeper) == record.SeenWhole, v.keeper != 0 && v.keeper != r.Owner
 	silent := slices.DeleteFunc(rf.silentHosts(r), func(id cluster.NodeID) bool {
 		if id == r.Owner {
 			return !moves // its checks go on
 		}
 		return whole // so nothing has to be started
 	})
-	switch stuck := x.where(SeenUnstoppable, SeenUnstoppable); {
+	switch stuck := x.Where(record.SeenUnstoppable, record.SeenUnstoppable); {
 	case len(stuck) > 0:
 		return "cannot be stopped on " + rf.NodeNames(stuck) + ", where it should not run; stop it there by hand"
 	case len(silent) > 0:
@@ -138,7 +122,7 @@ func (rf *refresher) doubtOf(r *Record, v verdict) string {
 	case len(v.strays) > 0:
 		return "was found on " + rf.NodeNames(v.strays) +
 			", and is stopped there when the cluster manages it again"
-	case r.Owner != 0 && !whole && x.on(r.Owner) != SeenUnknown:
+	case r.Owner != 0 && !whole && x.On(r.Owner) != record.SeenUnknown:
 		return "does not run properly on " + rf.NodeName(r.Owner) +
 			", and is recovered when the cluster manages it again"
 	}
@@ -157,7 +141,7 @@ func (rf *refresher) silentHosts(r *Record) (ids []cluster.NodeID) {
 		switch {
 		case x == nil || !rf.mayHost(x, n.ID):
 			continue
-		case n.Alive() && x.Refresh.Phase != NoRefresh && x.Refresh.on(n.ID) == SeenUnknown,
+		case n.Alive() && x.Refresh.Phase != record.NoRefresh && x.Refresh.On(n.ID) == record.SeenUnknown,
 			!n.Alive() && (n.Member || !n.ServicesKnown || rf.IsOwnerOrHeir(n.ID)):
 			ids = append(ids, n.ID)
 		}
@@ -168,14 +152,14 @@ func (rf *refresher) silentHosts(r *Record) (ids []cluster.NodeID) {
 // needsStart reports whether a node where a service was found has to start it too. That start adds the resources that
 // are missing, and makes the node the primary of the pair.
 func (rf *refresher) needsStart(r *Record, id cluster.NodeID) bool {
-	return r.Refresh.on(id) != SeenWhole || rf.PolicyOf(r).Synchronous() != ""
+	return r.Refresh.On(id) != record.SeenWhole || rf.PolicyOf(r).Synchronous() != ""
 }
 
 // clearStrays has a service stopped where it should not run.
 func (rf *refresher) clearStrays(r *Record, v verdict) {
 	why := "it was found on " + rf.NodeNames(v.strays) + ", and is stopped there first"
 	level := platform.LevelWarning
-	switch twice := r.Refresh.where(SeenPromoted, SeenWhole); {
+	switch twice := r.Refresh.Where(record.SeenPromoted, record.SeenWhole); {
 	case len(twice) > 1:
 		why, level = "it runs on "+rf.NodeNames(twice)+", and is stopped on "+rf.NodeNames(v.strays),
 			platform.LevelAlert
@@ -185,24 +169,24 @@ func (rf *refresher) clearStrays(r *Record, v verdict) {
 	}
 	rf.log(rf.LowestMember(), level, r, "Service %s: %s", r.Name, why)
 	rf.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Why: why})
-	rf.askNodes(r, RefreshClearing, v.strays)
+	r.BeginClearing(rf.event(), v.strays)
 }
 
 // correct ends a refresh, and gives the record the owner of the verdict. It returns what is to be done next.
 func (rf *refresher) correct(r *Record, v verdict) (next func()) {
-	rf.lifecycle.endProbes(r)
+	r.EndTask(rf.event())
 	rf.markDirty(freed, rf.dependentsOf(r)...)
 	if v.doubt != "" {
 		rf.leaveUndecided(r, v.doubt)
 		return func() {}
 	}
-	atOwner, start, cause := r.Refresh.on(r.Owner), rf.needsStart(r, v.keeper), rf.cause
-	r.Refresh = RefreshState{}
+	atOwner, start, cause := r.Refresh.On(r.Owner), rf.needsStart(r, v.keeper), rf.cause
+	r.EndRefresh()
 	rf.out.Refreshed = append(rf.out.Refreshed, r)
 	moves := v.keeper != 0 && v.keeper != r.Owner
 	switch {
 	case moves && start:
-		rf.update(r, func() { r.setOwner(0, api.ServiceStopped) })
+		r.LoseOwner(rf.event(), r.LocationKnown)
 	case moves:
 		rf.lifecycle.adopt(r, rf.Node(v.keeper))
 	}
@@ -210,12 +194,11 @@ func (rf *refresher) correct(r *Record, v verdict) (next func()) {
 		rf.cause = cause
 		switch {
 		case moves && start:
-			r.AfterStop, r.Target = AfterStopRelocate, 0
 			rf.lifecycle.startOn(r, v.keeper, "it was found there, though rgmanager did not start it")
 		case moves:
 			rf.lifecycle.startDependents(r)
 			rf.resume(r)
-		case r.Owner != 0 && v.keeper == 0 && atOwner != SeenUnknown:
+		case r.Owner != 0 && v.keeper == 0 && atOwner != record.SeenUnknown:
 			rf.recoverMissing(r, atOwner)
 		default:
 			rf.resume(r)
@@ -223,52 +206,41 @@ func (rf *refresher) correct(r *Record, v verdict) (next func()) {
 	}
 }
 
-// setOwner gives a record another owner, or none. It must be called inside of State.update.
-func (r *Record) setOwner(id cluster.NodeID, state api.ServiceState) {
-	if r.Owner != 0 {
-		r.LastOwner = r.Owner
-	}
-	r.State, r.Owner, r.Restarts = state, id, 0
-	r.Flags &^= api.FlagPartial
-}
-
 // leaveUndecided keeps a service unmanaged, and says why.
 func (rf *refresher) leaveUndecided(r *Record, doubt string) {
-	x := &r.Refresh
 	doubt = OneLine(doubt)
-	if doubt != x.Doubt {
+	if doubt != r.Refresh.Doubt {
 		rf.log(rf.LowestMember(), platform.LevelWarning, r, "Service %s %s", r.Name, doubt)
 		rf.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Why: "it " + doubt})
 	}
-	x.Phase, x.Doubt, x.RetryAt = RefreshUndecided, doubt, rf.now+int64(RetryAfter.Seconds())
-	if rf.LeftAlone(r) {
-		x.Phase, x.RetryAt = NoRefresh, 0 // the next one follows the thaw
-	}
+	r.LeaveUndecided(rf.event(), doubt, !rf.LeftAlone(r)) // Otherwise the next refresh follows the thaw.
 }
 
 // recoverMissing deals with a started service that runs properly nowhere.
-func (rf *refresher) recoverMissing(r *Record, atOwner ProbeResult) {
+func (rf *refresher) recoverMissing(r *Record, atOwner record.ProbeResult) {
 	p, decision := rf.PolicyOf(r), Decision{Service: r.Name, From: r.State, To: api.ServiceRecoverable}
 	switch owner := rf.NodeName(r.Owner); {
 	case rf.clones.Surplus(r):
 		decision.To, decision.Why = api.ServiceStopping, "another copy runs in its place"
 		rf.addDecision(decision)
-		rf.lifecycle.stop(r, AfterStopEvaluate, api.ServiceStopping)
-	case atOwner == SeenPart && len(p.Roles) == 0: // the check knows which parts are repaired in place
+		rf.lifecycle.stop(r, record.AfterStopEvaluate)
+	case atOwner == record.SeenPart && len(p.Roles) == 0: // the check knows which parts are repaired in place
 		decision.To, decision.Why = r.State, "a part of it does not run on "+owner+"; it is checked at once"
 		rf.addDecision(decision)
 	default:
 		decision.Why = "it no longer runs on " + owner + ", and was not found on another node"
 		rf.addDecision(decision)
-		r.Probed = p.Migratory
-		rf.lifecycle.stop(r, AfterStopRecover, api.ServiceRecoverable)
+		if p.Migratory {
+			r.MarkProbed()
+		}
+		rf.lifecycle.stopToRecover(r, record.AfterStopRecover, "")
 	}
 }
 
 // resume does what was put off while a service was unmanaged.
 func (rf *refresher) resume(r *Record) {
 	switch {
-	case r.Task != NoTask || rf.Unmanaged(r) || rf.Locked || r.StoppedByHand:
+	case r.Task != record.NoTask || rf.Unmanaged(r) || rf.Locked || r.StoppedByHand:
 		return
 	case r.State == api.ServiceStopped:
 		rf.lifecycle.startIfPossible(r)

@@ -36,13 +36,13 @@ func (s *State) WithVersion(version uint8) *State {
 // countFailedAttempt notes an attempt in which no node could start a service.
 func (fs *Failures) countFailedAttempt(r *Record) {
 	if fs.Version >= TestVersion {
-		r.FailedAttempts++
+		r.CountFailedAttempt()
 	}
 }
 
 // retryDelay returns how many seconds a service waits after an attempt in which no node could start it.
 func (fs *Failures) retryDelay(r *Record) int64 {
-	delay := r.pause()
+	delay := r.Pause()
 	if r.Rescored && r.Rounds < backoffRounds {
 		return rescoredRetry
 	}

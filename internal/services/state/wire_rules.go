@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/codec"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
@@ -32,20 +33,20 @@ func wireRules() []codec.Rule {
 		codec.MaxLen[[]cluster.Change](maxNodes), codec.MaxLen[[]*Node](maxNodes), codec.MaxLen[[]Echo](maxNodes),
 		codec.MaxLen[[]policyNode](maxNodes), codec.MaxLen[[]scheduler.DomainNode](maxNodes),
 		codec.MaxLen[[]scheduler.Candidate](maxNodes), codec.MaxLen[[]resource.Follower](maxNodes),
-		codec.MaxLen[[]nodeFailures](maxNodes), codec.MaxLen[[]fencing](maxNodes),
-		codec.MaxLen[[]nodeResult](maxNodes),
+		codec.MaxLen[[]record.NodeFailures](maxNodes), codec.MaxLen[[]record.Fencing](maxNodes),
+		codec.MaxLen[[]record.NodeResult](maxNodes),
 
 		codec.MaxLen[[]string](maxServices), codec.MaxLen[[]*Record](maxServices),
 		codec.MaxLen[[]ServicePolicy](maxServices), codec.MaxLen[[]api.Shortfall](maxServices),
 		codec.MaxLen[HeirMsg](maxServices), codec.MaxLen[ReleaseMsg](maxServices),
 
-		codec.MaxLen[[]pendingRequest](maxQueue), codec.MaxLen[[]Decision](MaxHistory),
+		codec.MaxLen[[]record.Pending](maxQueue), codec.MaxLen[[]Decision](MaxHistory),
 		codec.MaxLen[[]*dampening](maxAttributes), codec.MaxLen[[]api.AttributeChange](maxAttributes),
 		codec.MaxLen[[]resource.Problem](resource.MaxProblems), codec.MaxLen[[]resource.Digest](resource.MaxDigests),
 		codec.MaxLen[[]api.Finding](maxFindings), codec.MaxLen[[]byte](MaxPreflight),
 
-		codec.Range(0, taskCount-1), codec.Range(0, afterStopCount-1), codec.Range(0, syncStateCount-1),
-		codec.Range(0, refreshPhaseCount-1), codec.Range(0, opCount-1), codec.Range(0, pairOpCount-1),
+		codec.Range(0, record.TaskProbe), codec.Range(0, record.AfterStopRemove), codec.Range(0, record.Resigned),
+		codec.Range(0, record.RefreshUndecided), codec.Range(0, opCount-1), codec.Range(0, pairOpCount-1),
 		codec.Range(ReportDone, reportCount-1), codec.Range(0, recoverFence),
 
 		codec.Required[Request](), codec.Required[*Policy](),

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/internal/util/severity"
@@ -69,7 +70,7 @@ func rolesMessages(at Stamp) [][]byte {
 		ConfigMsg{p}.Encode(at), JoinMsg{Settings: Settings{pair.Setting()}, Boot: 3}.Encode(at),
 		PairMsg{PairAppoint, pair.Abandon(end), Incarnation{4, 5, 6},
 			Observation{[]resource.Follower{{Node: "b", Lag: 6, Backlog: 7}}, []string{"c"}, end}}.Encode(at),
-		PositionMsg{"service:pg", PositionReport{true, &end}}.Encode(at),
+		PositionMsg{"service:pg", record.PositionReport{Read: true, Position: &end}}.Encode(at),
 		HealthMsg{"service:pg", resource.Health{Stalled: "s", Unfit: "u", NotReplaying: true,
 			Problems: []resource.Problem{{Kind: "k", Text: "t", Remedy: "r", Minor: true}},
 			Digests:  []resource.Digest{{Name: "n", Sum: 9}}}, 3}.Encode(at),
@@ -94,10 +95,11 @@ func rich(t testing.TB) *State {
 		}
 	}
 	for _, r := range s.Records {
-		r.TaskCause, r.FailureReason, r.Appointment = "a cause", "a reason", Appointment{2, 1, true}
+		r.TaskCause, r.FailureReason, r.Appointment = "a cause", "a reason",
+			record.Appointment{Heir: 2, AppointedBy: 1, Revoked: true}
 		r.Tried, r.RestartTimes, r.Flags = []cluster.NodeID{1, 2}, []int64{5, 6}, api.FlagFrozen|api.FlagPartial
-		r.Queue = []pendingRequest{
-			{requester{cluster.Member{Node: 2, Instance: 9}, 4}, Enable{Service: r.Name, Node: 1}},
+		r.Queue = []record.Pending{
+			{record.Requester{cluster.Member{Node: 2, Instance: 9}, 4}, Enable{Service: r.Name, Node: 1}},
 		}
 	}
 	return s
@@ -363,7 +365,7 @@ func wireOf(version uint8) string {
 	}
 	one := cluster.Member{Node: 17, Instance: 18}
 	request := RequestMsg{19, Migrate{"vm:g", 20, true}}
-	pending := pendingRequest{requester{one, 69}, Relocate{Service: "vm:g", Node: 21}}
+	pending := record.Pending{record.Requester{one, 69}, Relocate{Service: "vm:g", Node: 21}}
 	var out strings.Builder
 	for _, b := range [][]byte{
 		ViewMsg{Ring: 21, Quorate: true, Members: []cluster.Member{one, {Node: 22}},
@@ -403,23 +405,24 @@ func wireOf(version uint8) string {
 	s.Version = version
 	s.setPolicy(p)
 	s.Settings = Settings{chosen("e", SettingStandby, false, 92)}
-	s.Locked, s.Ring, s.lifecycle.startCount, s.membership.beganAt, s.LastDecision = true, 48, 49, 50, 51
+	s.Locked, s.Ring, s.LastDecision = true, 48, 51
 	s.Nodes = []*Node{{ID: 52, Name: "a", Instance: 53, JoinSerial: 54, Member: true, Quorate: true,
 		ServicesKnown: true,
 		GoneRing:      55, GoneReason: cluster.Died, ConfigVersion: 56, ConfigSum: 57},
 		{ID: 58, Joined: true, Leaving: true, Safe: true}}
 	s.Records = map[string]*Record{
-		"service:s": {Service: Service{Name: "service:s", State: api.ServiceStarted, Owner: 59,
+		"service:s": {Service: record.Service{Name: "service:s", State: api.ServiceStarted, Owner: 59,
 			LastOwner: 60, Restarts: 61,
 			StateChangedAt: 62, Flags: api.FlagFrozen}, OwnerInstance: 63, Epoch: 64,
-			Task: taskCount - 1, AfterStop: afterStopCount - 1, Target: 65, Origin: 66, BackAtOrigin: true,
-			Tried: []cluster.NodeID{67, 68}, Removed: true, Serving: pending,
-			StopFailedOn: 70, Displacing: true, RetryAt: 71, StartSerial: 72, RestartTimes: []int64{73, -74},
+			Task: record.TaskProbe,
+			Attempt: record.Attempt{AfterStop: record.AfterStopRemove, Target: 65, Origin: 66, BackAtOrigin: true,
+				Tried: []cluster.NodeID{67, 68}}, Removed: true, Serving: pending,
+			StopFailedOn: 70, Displacing: true, RetryAt: 71, RestartTimes: []int64{73, -74},
 			PendingProbes: []cluster.NodeID{75}, StartAfterProbes: 76,
-			Queue: []pendingRequest{pending, {Request: Disable{}}}},
-		"vm:g": {Service: Service{Name: "vm:g", State: api.ServiceStopped, Flags: api.FlagPartial},
-			RetriesFailedStop: true, LocationKnown: true,
-			Probed: true, Appointment: Appointment{86, 87, true}},
+			Queue: []record.Pending{pending, {Request: Disable{}}}},
+		"vm:g": {Service: record.Service{Name: "vm:g", State: api.ServiceStopped, Flags: api.FlagPartial},
+			Attempt: record.Attempt{RetriesFailedStop: true}, LocationKnown: true,
+			Probed: true, Appointment: record.Appointment{Heir: 86, AppointedBy: 87, Revoked: true}},
 	}
 	s.history = []Decision{{Serial: 78, At: 79, Service: "vm:g", Cause: "c", From: api.ServiceStopped,
 		To:   api.ServiceStarting,

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -129,7 +130,7 @@ type moveTracker struct {
 }
 
 type move struct {
-	state.Service
+	record.Service
 	from cluster.NodeID
 }
 

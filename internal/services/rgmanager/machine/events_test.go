@@ -14,17 +14,17 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/internal/services/executor"
-	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/services/record"
 )
 
 func TestTransitionAlerts(t *testing.T) {
 	t.Parallel()
-	web := func(s api.ServiceState, owner cluster.NodeID) state.Service {
-		return state.Service{Name: "web", State: s, Owner: owner}
+	web := func(s api.ServiceState, owner cluster.NodeID) record.Service {
+		return record.Service{Name: "web", State: s, Owner: owner}
 	}
 	for _, tc := range []struct {
 		name    string
-		was, is state.Service
+		was, is record.Service
 		want    string
 	}{
 		{"a start", web(api.ServiceStarting, 3), web(api.ServiceStarted, 3), "3 service-started: web started on n3"},
@@ -35,7 +35,7 @@ func TestTransitionAlerts(t *testing.T) {
 		{"a dead owner", web(api.ServiceStarted, 1), web(api.ServiceStopped, 0),
 			"2 service-stopped: web is no longer running on n1: why"},
 		{"no autostart", web(api.ServiceStopped, 0), web(api.ServiceDisabled, 0), ""},
-		{"state from the others", state.Service{}, web(api.ServiceStarted, 3), ""},
+		{"state from the others", record.Service{}, web(api.ServiceStarted, 3), ""},
 	} {
 		got, change := "", executor.Changed{Old: tc.was, New: tc.is}
 		for id := cluster.NodeID(1); id <= 3; id++ {
@@ -69,14 +69,14 @@ func TestMoves(t *testing.T) {
 	}
 	conf := config.Decode(doc)
 	at := func(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
-	walk := func(name string, steps ...state.Service) {
+	walk := func(name string, steps ...record.Service) {
 		for i := 1; i < len(steps); i++ {
 			steps[i].Name, steps[i].StateChangedAt = name, at(9).Unix()
 			m.step(executor.Changed{Old: steps[i-1], New: steps[i]}, func(id cluster.NodeID) bool { return id == 2 })
 		}
 	}
-	in := func(s api.ServiceState, owner cluster.NodeID) state.Service {
-		return state.Service{State: s, Owner: owner}
+	in := func(s api.ServiceState, owner cluster.NodeID) record.Service {
+		return record.Service{State: s, Owner: owner}
 	}
 	walk("lost", in(api.ServiceStarted, 2), in(api.ServiceStopped, 0), in(api.ServiceStarting, 3),
 		in(api.ServiceStarting, 1),

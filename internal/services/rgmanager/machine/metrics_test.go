@@ -16,8 +16,8 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/runner"
-	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/internal/util/metricstest"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -38,8 +38,8 @@ func page() (string, *metrics) {
 			Ring: cluster.RingID{Seq: 8}, Members: []cluster.NodeID{1, 2, 3}, Joined: []cluster.NodeID{1, 2, 3},
 		})
 	m.observeEngine(at(0), cluster.Quorum{Quorate: true})
-	record := func(s api.ServiceState, owner cluster.NodeID) state.Service {
-		return state.Service{Name: "service:web", State: s, Owner: owner}
+	service := func(s api.ServiceState, owner cluster.NodeID) record.Service {
+		return record.Service{Name: "service:web", State: s, Owner: owner}
 	}
 	life := []struct {
 		ms    int
@@ -48,12 +48,12 @@ func page() (string, *metrics) {
 		{5400, api.ServiceRecovering}, {5410, api.ServiceStarting}, {5500, api.ServiceStarted},
 		{9000, api.ServiceStopping},
 		{9700, api.ServiceStopped}}
-	old := state.Service{}
+	old := record.Service{}
 	for _, s := range life {
 		if s.state == api.ServiceRecoverable {
 			m.observeEvent(at(s.ms-2), "service:web")
 		}
-		now := record(s.state, 1)
+		now := service(s.state, 1)
 		m.countTransitions([]api.Event{transitionEvent(at(s.ms), executor.Changed{Old: old, New: now})})
 		old = now
 	}

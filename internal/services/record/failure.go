@@ -1,0 +1,215 @@
+package record
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// RetryAfter is the longest that a service waits which no node could start, before it is tried again without any
+// other reason. Ours; rgmanager waits for the next change of members.
+const RetryAfter = 60 * time.Second
+
+const (
+	// firstPause is how many seconds a service waits after the first round in which it failed on all nodes. Each
+	// round doubles it, up to RetryAfter. Ours.
+	firstPause = 10
+	// maxFailedResources bounds NodeFailures.Resources. Ours: enough for some resources that fail in turn.
+	maxFailedResources = 80
+	// WholeService is NodeFailures.Size for a failure that is not confined to subtrees.
+	WholeService = math.MaxUint16
+)
+
+// FailureHistory describes the failures of a service that belong together. It is zero before the first one.
+type FailureHistory struct {
+	// FailingSince is the time of the first failure that Service.Failures counts, and FailedAt that of the last, in
+	// Unix seconds. The count begins again after api.FailureMemory without a failure.
+	FailingSince int64 `cbor:"1,keyasint,omitempty"`
+	FailedAt     int64 `cbor:"2,keyasint,omitempty"`
+	// Rounds counts the pauses since the service has last held.
+	Rounds uint8 `cbor:"3,keyasint,omitempty"`
+	// FailedOn has the nodes where it has failed since then.
+	FailedOn []NodeFailures `cbor:"4,keyasint,omitempty"`
+	// Fencings outlive both; see ban.go.
+	Fencings []Fencing `cbor:"5,keyasint,omitempty"`
+}
+
+// NodeFailures describes the failures of a service on one node.
+type NodeFailures struct {
+	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
+	// Resources has the resource of each check that has failed since the service last held, oldest first.
+	Resources []string `cbor:"2,keyasint,omitempty"`
+	// Streak says how often the last of them is in that list.
+	Streak uint8 `cbor:"3,keyasint,omitempty"`
+	// Size is how many critical resources the failures concern, or WholeService.
+	Size uint16 `cbor:"4,keyasint,omitempty"`
+	// Broken says that the node is not tried again in this round.
+	Broken bool `cbor:"5,keyasint,omitempty"`
+	// Lapsed says that a start or a repair there has not held. It outlasts the streak, which a retry begins again.
+	Lapsed bool `cbor:"6,keyasint,omitempty"`
+}
+
+// On returns the failures on a node, or nil.
+func (f *FailureHistory) On(id cluster.NodeID) *NodeFailures {
+	if i := slices.IndexFunc(f.FailedOn, func(x NodeFailures) bool { return x.Node == id }); i >= 0 {
+		return &f.FailedOn[i]
+	}
+	return nil
+}
+
+// StreakOn returns NodeFailures.Streak of a node.
+func (f *FailureHistory) StreakOn(id cluster.NodeID) int {
+	if x := f.On(id); x != nil {
+		return int(x.Streak)
+	}
+	return 0
+}
+
+// BrokenNodes returns the nodes that are not tried again in this round.
+func (f *FailureHistory) BrokenNodes() (all []cluster.NodeID) {
+	for _, x := range f.FailedOn {
+		if x.Broken {
+			all = append(all, x.Node)
+		}
+	}
+	return all
+}
+
+func (f *FailureHistory) lengthenPause() {
+	if len(f.FailedOn) > 0 && f.Rounds < math.MaxUint8 {
+		f.Rounds++
+	}
+}
+
+// Pause returns how many seconds a service waits before its next attempt.
+func (f *FailureHistory) Pause() int64 {
+	longest := int64(RetryAfter.Seconds())
+	if f.Rounds == 0 {
+		return longest
+	}
+	return min(int64(firstPause)<<min(f.Rounds-1, 8), longest)
+}
+
+// ClearFailures gives all nodes a new chance. The count that people see stays.
+func (f *FailureHistory) ClearFailures() { f.Rounds, f.FailedOn = 0, nil }
+
+// ClearFailuresOn gives a node that has booted a new chance.
+func (f *FailureHistory) ClearFailuresOn(id cluster.NodeID) {
+	f.FailedOn = slices.DeleteFunc(f.FailedOn, func(x NodeFailures) bool { return x.Node == id })
+}
+
+// AssumeRepaired is ClearFailures that also lifts all bans, because a person asks for the service.
+func (f *FailureHistory) AssumeRepaired() { f.Rounds, f.FailedOn, f.Fencings = 0, nil, nil }
+
+// RestoreFailures undoes AssumeRepaired for a request that has come to nothing. before is a copy from before that.
+func (f *FailureHistory) RestoreFailures(before FailureHistory) { *f = before }
+
+// GiveUpOn leaves a node where the service has failed out of this round.
+func (f *FailureHistory) GiveUpOn(id cluster.NodeID) { f.On(id).Broken = true }
+
+// EndRound notes that no node is left. After the pause, each gets one more chance.
+func (f *FailureHistory) EndRound() {
+	for i := range f.FailedOn {
+		f.FailedOn[i].Broken = false
+	}
+	f.lengthenPause()
+}
+
+// CountFailure counts a failure on the owner.
+func (r *Record) CountFailure(ev Event) {
+	defer r.publish(ev, r.Service, r.Host())
+	if r.Failures == 0 || ev.Now-r.FailedAt >= int64(api.FailureMemory.Seconds()) {
+		r.Failures, r.FailingSince = 0, ev.Now
+	}
+	r.Failures, r.FailedAt = r.Failures+1, ev.Now
+	if r.On(r.Owner) == nil {
+		r.FailedOn = append(r.FailedOn, NodeFailures{Node: r.Owner})
+	}
+}
+
+// CountFailedStart counts a start or a repair that has left so many critical resources stopped.
+func (r *Record) CountFailedStart(ev Event, size uint16) {
+	r.CountFailure(ev)
+	x := r.On(r.Owner)
+	x.Size, x.Broken = size, size > 0
+}
+
+// CountFailedCheck counts a failed check of the resource culprit, which concerns so many critical resources. Each
+// resource has its own streak: three servers that die once each are no reason to leave a node.
+func (r *Record) CountFailedCheck(ev Event, culprit string, size uint16) {
+	r.CountFailure(ev)
+	x := r.On(r.Owner)
+	if size == 0 {
+		return // it never moves the service
+	}
+	x.Resources = append(x.Resources[max(0, len(x.Resources)+1-maxFailedResources):], culprit)
+	x.Size, x.Streak = size, 0
+	for _, other := range x.Resources {
+		if other == culprit {
+			x.Streak++
+		}
+	}
+	x.Lapsed = x.Lapsed || x.Streak > 1
+}
+
+// MarkHeld takes the owner's word that what runs of a service has held.
+func (r *Record) MarkHeld() {
+	if !r.Lack.Retried {
+		r.ClearFailures()
+		r.forgetFencing(r.Owner)
+	} else if x := r.On(r.Owner); x != nil {
+		x.Resources, x.Streak = nil, 0
+	}
+}
+
+// CountFailedAttempt counts an attempt in which no node could start the service.
+func (r *Record) CountFailedAttempt() { r.FailedAttempts++ }
+
+// NoteReason keeps an agent's words about the last failure.
+func (r *Record) NoteReason(text string) { r.FailureReason = text }
+
+// ForgetReason drops those words, because the failure has been dealt with.
+func (r *Record) ForgetReason() { r.FailureReason = "" }
+
+// CountRestart counts a restart against max_restarts. now is in Unix seconds.
+func (r *Record) CountRestart(now int64) { r.RestartTimes = append(r.RestartTimes, now) }
+
+// ExpireRestarts forgets the restarts up to a time in Unix seconds.
+func (r *Record) ExpireRestarts(until int64) {
+	r.RestartTimes = slices.DeleteFunc(r.RestartTimes, func(t int64) bool { return t <= until })
+}
+
+// ForgetRestarts begins the count for max_restarts again.
+func (r *Record) ForgetRestarts() { r.RestartTimes = nil }
+
+// AwaitsProof reports whether the owner has to say when the service has held.
+func (r *Record) AwaitsProof() bool {
+	if r.Lack.Retried {
+		return r.StreakOn(r.Owner) > 0
+	}
+	return len(r.FailedOn) > 0 || r.Rounds > 0 || r.wasFenced(r.Owner)
+}
+
+// unlikelyToHold reports whether a recovery on a node has not held, or whether the service is back on a node where a
+// check has failed, after a recovery elsewhere has not held.
+func (f *FailureHistory) unlikelyToHold(id cluster.NodeID) bool {
+	return slices.ContainsFunc(f.FailedOn, func(x NodeFailures) bool {
+		return x.Lapsed && (x.Node == id || f.StreakOn(id) > 0)
+	})
+}
+
+// Repeats returns api.Failures.Repeating. The first pause is none: the wait of the service tells of that.
+func (r *Record) Repeats() bool {
+	switch {
+	case r.Owner == 0 && r.Task == NoTask:
+		return r.Rounds > 1 && r.State == api.ServiceStopped && r.RetryAt != 0
+	case r.unlikelyToHold(r.Owner):
+		return true
+	case r.State == api.ServiceStarted:
+		return r.Rounds > 1 && r.Lack.Retried
+	}
+	return r.Rounds > 0
+}

@@ -1,0 +1,44 @@
+package record
+
+import (
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// Repair says what the owner has to do with the subtrees of a started service.
+type Repair uint8
+
+// The repairs.
+const (
+	RepairAll      Repair = iota // start all that the service runs without, as a person has asked
+	RepairFailed                 // restart those whose checks have failed, and start those that were left out
+	RepairLeaveOut               // stop those whose checks have failed, and leave them out
+)
+
+// BeginRepair tells the owner of a started service to repair subtrees.
+func (r *Record) BeginRepair(ev Event, what Repair) {
+	r.Repair, r.RetryAt = what, 0
+	r.assign(ev, TaskConvalesce)
+}
+
+// MarkRepaired notes that the owner has put a failed check right by itself. The new epoch acknowledges its report.
+func (r *Record) MarkRepaired() {
+	r.Epoch++
+	r.FailureReason = ""
+}
+
+// NoteLack notes what a started service runs without, which may be nothing, and when that is tried again.
+func (r *Record) NoteLack(ev Event, lack resource.Lack) {
+	defer r.publish(ev, r.Service, r.Host())
+	r.Lack = lack
+	r.setFlag(api.FlagPartial, lack.Subtrees != "")
+	if lack.Retried {
+		r.lengthenPause()
+		r.RetryAt = ev.Now + r.Pause()
+		return
+	}
+	r.RetryAt, r.FailureReason = 0, ""
+	if x := r.On(r.Owner); x != nil {
+		x.Broken = false
+	}
+}

@@ -1,0 +1,113 @@
+package record
+
+import (
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// SyncState says what the standby of a pair may do.
+type SyncState uint8
+
+// The states of a standby. It goes through them in the order Synced, Unsynced, Resigned, and may skip the first.
+const (
+	// Unsynced has no right, but may not know that yet.
+	Unsynced SyncState = iota
+	// Synced has every acknowledged commit, and may be promoted.
+	Synced
+	// Resigned has said that it knows that it has no right.
+	Resigned
+)
+
+// ReplicationState is what the record of a service that promotes a synchronous resource knows besides the Pair.
+type ReplicationState struct {
+	// Sync is the state of the standby in the pair whose counter is SyncCounter. That of any other pair is Unsynced.
+	Sync        SyncState `cbor:"1,keyasint,omitempty"`
+	SyncCounter int64     `cbor:"2,keyasint,omitempty"`
+	// Confirmed is the primary of the pair if this state has seen it get the service, and otherwise 0 or an earlier
+	// one. continuous is the same node until its copy stops, so that its data are still those that it has served.
+	Confirmed  cluster.NodeID `cbor:"3,keyasint,omitempty"`
+	Continuous cluster.NodeID `cbor:"4,keyasint,omitempty"`
+	// LentTo is another node that was given the service since, and may have made a pair that only it knows. It returns
+	// to 0 when that node reports its stop.
+	LentTo cluster.NodeID `cbor:"5,keyasint,omitempty"`
+	// Followers are the standbys that the owner has last reported. A start clears them.
+	Followers []resource.Follower `cbor:"6,keyasint,omitempty"`
+	// Lagging are the nodes whose copies have been cut off or far behind for a while, as the last owner has seen it.
+	Lagging []string `cbor:"7,keyasint,omitempty"`
+	// Stalls counts how often the disk of any copy has begun to stall.
+	Stalls uint64 `cbor:"8,keyasint,omitempty"`
+}
+
+// PositionReport is what the node of a copy has read from its data while there is no primary.
+type PositionReport struct {
+	// Read says that the node has answered. Position is nil if it has not, or could not read the data in time.
+	Read     bool               `cbor:"1,keyasint,omitempty"`
+	Position *resource.Position `cbor:"2,keyasint,omitempty"`
+}
+
+// Equal reports whether two answers are the same.
+func (h PositionReport) Equal(other PositionReport) bool {
+	if h.Position == nil || other.Position == nil {
+		return h == other
+	}
+	return h.Position.Equal(*other.Position)
+}
+
+// LastCheck is the result of the last check of a started copy.
+type LastCheck struct {
+	Health resource.Health `cbor:"1,keyasint,omitempty"`
+	// WrittenIn is the stall of the primary in which this copy's disk was seen to work, or 0.
+	WrittenIn uint64 `cbor:"2,keyasint,omitempty"`
+}
+
+// ConfirmPrimary notes that the owner is the primary of the newest pair.
+func (r *Record) ConfirmPrimary() { r.Confirmed, r.Continuous, r.LentTo = r.Owner, r.Owner, 0 }
+
+// Lend notes that the owner is not the primary of the pair. After two such owners, no primary is confirmed any more.
+func (r *Record) Lend() {
+	if r.LentTo != 0 {
+		r.Confirmed = 0
+	} else {
+		r.LentTo = r.Owner
+	}
+}
+
+// DoubtPrimary withdraws the confirmation of the primary if a node that joins may have made a newer pair.
+func (r *Record) DoubtPrimary(joiner cluster.NodeID) {
+	if r.Confirmed == joiner || r.LentTo == joiner {
+		r.Confirmed = 0
+	}
+}
+
+// DoubtCopy notes that the copy on a node may have other data from now on. If it is the sync standby, its right ends.
+func (r *Record) DoubtCopy(on cluster.NodeID, syncStandby bool) {
+	if syncStandby && r.Sync == Synced {
+		r.Sync = Unsynced
+	}
+	if r.Continuous == on {
+		r.Continuous = 0
+	}
+}
+
+// NoteSync notes what the standby may do in the pair with a given counter.
+func (r *Record) NoteSync(to SyncState, counter int64) { r.Sync, r.SyncCounter = to, counter }
+
+// NoteFollowers keeps what the primary has seen of its standbys.
+func (r *Record) NoteFollowers(all []resource.Follower, lagging []string) {
+	r.Followers, r.Lagging = all, lagging
+}
+
+// NotePosition keeps what the node of a copy has read from its data. The zero value has it read again.
+func (r *Record) NotePosition(p PositionReport) { r.Data = p }
+
+// NoteHealth keeps the result of a copy's check, which answers the given stall, or none for 0. role is the service
+// that promotes the copy, and counts the stalls.
+func (r *Record) NoteHealth(role *Record, h resource.Health, stall uint64) {
+	if r.Health.Stalled == "" && h.Stalled != "" {
+		role.Stalls++
+	}
+	r.LastCheck = LastCheck{Health: h, WrittenIn: max(r.WrittenIn, stall)}
+}
+
+// ForgetData drops the position and the health of a copy.
+func (r *Record) ForgetData() { r.Data, r.LastCheck = PositionReport{}, LastCheck{} }

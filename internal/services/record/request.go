@@ -1,0 +1,44 @@
+package record
+
+import (
+	"fmt"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Request is what a person, an event script or a node asks for about one service.
+type Request interface {
+	fmt.Stringer
+	// Subject returns the service as "type:name", and the node that the request names, or 0.
+	Subject() (service string, node cluster.NodeID)
+}
+
+// Requester says where the reply to a request goes. It is zero for the orders of event scripts.
+type Requester struct {
+	cluster.Member `cbor:"1,keyasint,omitempty"`
+	// ID is RequestMsg.ID.
+	ID uint64 `cbor:"2,keyasint,omitempty"`
+}
+
+// Pending is a request about a service that has no reply yet.
+type Pending struct {
+	From    Requester `cbor:"1,keyasint,omitempty"`
+	Request Request   `cbor:"2,keyasint,omitempty"`
+}
+
+// Serve notes the request that gets its reply when the work that begins now has ended.
+func (r *Record) Serve(from Requester, q Request) { r.Serving = Pending{from, q} }
+
+// EndServing notes that the request has got its reply.
+func (r *Record) EndServing() { r.Serving = Pending{} }
+
+// Enqueue makes a request wait for the present task.
+func (r *Record) Enqueue(q Pending) { r.Queue = append(r.Queue, q) }
+
+// Dequeue removes the oldest request from the queue, and reports whether there was one.
+func (r *Record) Dequeue() (q Pending, ok bool) {
+	if ok = len(r.Queue) > 0; ok {
+		q, r.Queue = r.Queue[0], r.Queue[1:]
+	}
+	return q, ok
+}

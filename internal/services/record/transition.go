@@ -1,0 +1,287 @@
+package record
+
+import (
+	"cmp"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// Event describes the message that causes a transition.
+type Event struct {
+	// Now is its time in Unix seconds.
+	Now int64
+	// Cause names it for the history. A task that begins keeps that in Record.TaskCause.
+	Cause string
+	// Changed is called after each transition that has changed Record.Service or Record.Host, with their old values.
+	Changed func(r *Record, old Service, oldHost cluster.NodeID)
+}
+
+// New returns the record of a service that has just come into the configuration. It may be running anywhere.
+func New(name string) *Record {
+	return &Record{Service: Service{Name: name, State: api.ServiceStopped}}
+}
+
+// nobody is the owner of a service that has none.
+var nobody cluster.Member
+
+// become is the only function that assigns the state and the owner.
+func (r *Record) become(state api.ServiceState, owner cluster.Member) {
+	if owner.Node != r.Owner {
+		r.LastOwner = cmp.Or(r.Owner, r.LastOwner)
+		r.setFlag(api.FlagPartial, false)
+	}
+	r.State, r.Owner, r.OwnerInstance = state, owner.Node, owner.Instance
+	r.StopOverridden = r.StopOverridden && state == api.ServiceStopped
+}
+
+func (r *Record) owner() cluster.Member {
+	return cluster.Member{Node: r.Owner, Instance: r.OwnerInstance}
+}
+
+func (r *Record) setFlag(flag api.ServiceFlags, on bool) {
+	r.Flags &^= flag
+	if on {
+		r.Flags |= flag
+	} else if flag == api.FlagPartial {
+		r.Lack = resource.Lack{}
+	}
+}
+
+// assign begins a task. It has a new epoch, so that a late report cannot be mistaken for its result.
+func (r *Record) assign(ev Event, t Task) {
+	r.Task, r.TaskCause = t, ev.Cause
+	r.Epoch++
+}
+
+// publish ends a transition that may change what users see. It is deferred with the values from before.
+func (r *Record) publish(ev Event, old Service, oldHost cluster.NodeID) {
+	if old.State != r.State {
+		r.StateChangedAt = ev.Now
+	}
+	if old != r.Service || oldHost != r.Host() {
+		ev.Changed(r, old, oldHost)
+	}
+}
+
+// EndTask ends the present task, whatever its result, and returns its cause. A refresh that is broken off is due
+// again.
+func (r *Record) EndTask(ev Event) (cause string) {
+	defer r.publish(ev, r.Service, r.Host())
+	cause = r.TaskCause
+	r.Task, r.TaskCause, r.PendingProbes, r.StartAfterProbes = NoTask, "", nil, 0
+	if r.Refresh.Asking() {
+		r.Refresh.Phase = RefreshDue
+	}
+	return cause
+}
+
+// MayStart reports whether no failed stop is in the way of a start.
+func (r *Record) MayStart() bool { return r.StopFailedOn == 0 || r.StopOverridden }
+
+// BeginStart gives the service to a node that has to start it. It does nothing unless MayStart is true.
+func (r *Record) BeginStart(ev Event, on cluster.Member) {
+	defer r.publish(ev, r.Service, r.Host())
+	r.start(ev, on)
+}
+
+// start is the only way into the state starting. It reports whether the service may start.
+func (r *Record) start(ev Event, on cluster.Member) bool {
+	if !r.MayStart() {
+		return false
+	}
+	if r.Restarts++; r.State != api.ServiceRecovering {
+		r.Restarts = 0
+	}
+	r.become(api.ServiceStarting, on)
+	r.StopFailedOn, r.StoppedByHand, r.RetryAt, r.MoveAt, r.PendingFailback, r.Followers = 0, false, 0, 0, 0, nil
+	r.assign(ev, TaskStart)
+	return true
+}
+
+// Claim is BeginStart for the heir, which has begun the start already. It ends the appointment.
+func (r *Record) Claim(ev Event, heir cluster.Member) {
+	defer r.publish(ev, r.Service, r.Host())
+	last := cmp.Or(r.AppointedBy, r.LastOwner) // A node that was told to start it meanwhile has not begun.
+	if r.start(ev, heir) {
+		r.LastOwner, r.LocationKnown, r.Appointment = last, true, Appointment{}
+	}
+}
+
+// MarkStarted notes that the service runs on its owner, after a start or after a move that was called off.
+func (r *Record) MarkStarted(ev Event) {
+	defer r.publish(ev, r.Service, r.Host())
+	r.LocationKnown = r.LocationKnown || r.State == api.ServiceStarting
+	r.become(api.ServiceStarted, r.owner())
+}
+
+// Adopt gives the service to a node on which a probe has found it running.
+func (r *Record) Adopt(ev Event, on cluster.Member) {
+	defer r.publish(ev, r.Service, r.Host())
+	r.become(api.ServiceStarted, on)
+	r.LocationKnown, r.Restarts, r.RetryAt, r.StopFailedOn = true, 0, 0, 0
+}
+
+// Rejoin gives the service to a process that joins with it running. partial says that it lacks some subtrees.
+func (r *Record) Rejoin(ev Event, on cluster.Member, partial bool) {
+	defer r.publish(ev, r.Service, r.Host())
+	r.become(api.ServiceStarted, on)
+	r.setFlag(api.FlagPartial, partial)
+	r.LocationKnown = true
+}
+
+// BeginMigration tells the owner to migrate the service to a node.
+func (r *Record) BeginMigration(ev Event, target cluster.NodeID) {
+	defer r.publish(ev, r.Service, r.Host())
+	r.become(api.ServiceMigrating, r.owner())
+	r.Attempt = Attempt{Target: target}
+	r.assign(ev, TaskMigrate)
+}
+
+// MarkMigrated gives the service to the target of a migration that has succeeded, or may have.
+func (r *Record) MarkMigrated(ev Event, target cluster.Member) {
+	defer r.publish(ev, r.Service, r.Host())
+	r.become(api.ServiceStarted, target)
+	r.Epoch++
+}
+
+// BeginStop tells the owner to stop a service that has not failed. next says what follows.
+func (r *Record) BeginStop(ev Event, next AfterStop) {
+	defer r.publish(ev, r.Service, r.Host())
+	r.become(api.ServiceStopping, r.owner())
+	r.setFlag(api.FlagFrozen, r.Frozen() && next != AfterStopRemove)
+	r.AfterStop = next
+	r.assign(ev, TaskStop)
+}
+
+// BeginRecovery is BeginStop after a failed start or check. policy replaces the recovery policy, unless it is "".
+func (r *Record) BeginRecovery(ev Event, next AfterStop, policy string) {
+	defer r.publish(ev, r.Service, r.Host())
+	r.LocationKnown = r.LocationKnown || r.State == api.ServiceStarting && r.Task == NoTask // The start has run.
+	r.become(api.ServiceRecoverable, r.owner())
+	r.AfterStop, r.OwnRecovery = next, policy
+	r.assign(ev, TaskStop)
+}
+
+// ResumeStop gives the present stop to a new process of the owner.
+func (r *Record) ResumeStop(ev Event, owner cluster.Member) {
+	r.become(r.State, owner)
+	r.assign(ev, TaskStop)
+}
+
+// MarkStopped takes the service from an owner whose stop has succeeded. It is then disabled, recovering or stopped.
+func (r *Record) MarkStopped(ev Event) {
+	defer r.publish(ev, r.Service, r.Host())
+	end := api.ServiceStopped
+	switch {
+	case r.AfterStop == AfterStopDisable:
+		end, r.RestartTimes = api.ServiceDisabled, nil
+	case r.State == api.ServiceRecoverable:
+		end = api.ServiceRecovering
+	}
+	if r.LentTo == r.Owner { // It has sent its pair before its report.
+		r.LentTo = 0
+	}
+	r.LocationKnown, r.StoppedByHand = true, r.AfterStop == AfterStopStay
+	r.become(end, nobody)
+}
+
+// LoseOwner takes the service from an owner that has not reported a stop, but is proven not to run it. located says
+// that no other node can have taken it over unnoticed.
+func (r *Record) LoseOwner(ev Event, located bool) {
+	defer r.publish(ev, r.Service, r.Host())
+	r.become(api.ServiceStopped, nobody)
+	r.LocationKnown = located
+}
+
+// DoubtLocation notes that another part of the cluster may have started the service, unless it has an owner.
+func (r *Record) DoubtLocation() { r.LocationKnown = r.LocationKnown && r.Owner != 0 }
+
+// MarkFailed notes that the service could not be stopped on a node. If a person has asked to repeat that stop, the
+// service is disabled, and otherwise it is failed. Either way it may not start.
+func (r *Record) MarkFailed(ev Event, on cluster.NodeID, repeated bool) {
+	r.EndTask(ev)
+	defer r.publish(ev, r.Service, r.Host())
+	end := api.ServiceFailed
+	if repeated {
+		end = api.ServiceDisabled
+	}
+	r.become(end, nobody)
+	r.LastOwner, r.StopFailedOn, r.LocationKnown = on, on, r.LocationKnown || !repeated
+}
+
+// RetryFailedStop makes the node of the failed stop the owner again. BeginStop or MarkFailed must follow. instance is
+// its present process.
+func (r *Record) RetryFailedStop(ev Event, instance uint32) {
+	defer r.publish(ev, r.Service, r.Host())
+	r.become(r.State, cluster.Member{Node: r.StopFailedOn, Instance: instance})
+	r.RetriesFailedStop = true
+}
+
+// OverrideFailedStop allows one start although a stop has failed. Disabling the service takes that back.
+func (r *Record) OverrideFailedStop() {
+	r.StopOverridden = r.StopFailedOn != 0 && r.State != api.ServiceFailed
+}
+
+// EndFailedStop notes that nothing is left where the stop has failed. A failed service is then stopped.
+func (r *Record) EndFailedStop(ev Event) {
+	defer r.publish(ev, r.Service, r.Host())
+	r.StopFailedOn, r.StopOverridden = 0, false
+	if r.State == api.ServiceFailed {
+		r.become(api.ServiceStopped, nobody)
+	}
+}
+
+// idle moves between the states in which nothing runs. It never takes a service from its owner, or out of the state
+// failed, because both need proof.
+func (r *Record) idle(ev Event, state api.ServiceState) {
+	defer r.publish(ev, r.Service, r.Host())
+	if r.Owner == 0 && r.State != api.ServiceFailed {
+		r.become(state, nobody)
+	}
+}
+
+// Disable disables a service without an owner.
+func (r *Record) Disable(ev Event) { r.idle(ev, api.ServiceDisabled) }
+
+// AwaitStart leaves a service without an owner stopped until it can start.
+func (r *Record) AwaitStart(ev Event) {
+	r.idle(ev, api.ServiceStopped)
+	r.StoppedByHand = false
+}
+
+// StopByHand leaves a service without an owner stopped until EndStopByHand, or until it is started.
+func (r *Record) StopByHand(ev Event) {
+	r.idle(ev, api.ServiceStopped)
+	r.StoppedByHand, r.RetryAt = true, 0
+}
+
+// EndStopByHand lets a service that a person has stopped start again.
+func (r *Record) EndStopByHand() { r.StoppedByHand = false }
+
+// UndoDisable lets a service start again that is disabled, or is being stopped for that, unless a stop has failed.
+func (r *Record) UndoDisable(ev Event) {
+	switch {
+	case r.StopFailedOn != 0:
+		return
+	case r.State == api.ServiceDisabled:
+		r.AwaitStart(ev)
+	case r.Task == TaskStop && r.AfterStop == AfterStopDisable:
+		r.AfterStop = AfterStopEvaluate
+	}
+}
+
+// Freeze freezes the service, or thaws it if on is false.
+func (r *Record) Freeze(ev Event, on bool) {
+	defer r.publish(ev, r.Service, r.Host())
+	r.setFlag(api.FlagFrozen, on)
+}
+
+// Reconfigure notes whether a new configuration has the service. The change may have repaired a stopped one.
+func (r *Record) Reconfigure(listed bool) {
+	r.Removed = !listed
+	if listed && r.State == api.ServiceStopped {
+		r.ClearFailures()
+	}
+}

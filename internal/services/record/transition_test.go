@@ -1,0 +1,125 @@
+package record
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+var (
+	n1, n2 = cluster.Member{Node: 1, Instance: 7}, cluster.Member{Node: 2, Instance: 8}
+	unseen = Event{Changed: func(*Record, Service, cluster.NodeID) {}}
+)
+
+// running returns a service that is started on n1.
+func running() *Record {
+	r := New("service:web")
+	r.Adopt(unseen, n1)
+	return r
+}
+
+// withoutProof are transitions that neither prove the end of a failed stop nor override it.
+var withoutProof = []func(*Record, Event){
+	(*Record).MarkStarted, (*Record).MarkStopped, (*Record).Disable, (*Record).AwaitStart, (*Record).StopByHand,
+	(*Record).UndoDisable,
+	func(r *Record, ev Event) { r.EndTask(ev) },
+	func(r *Record, ev Event) { r.BeginStart(ev, n2) },
+	func(r *Record, ev Event) { r.Claim(ev, n2) },
+	func(r *Record, ev Event) { r.Rejoin(ev, n1, true) },
+	func(r *Record, ev Event) { r.BeginMigration(ev, 2) },
+	func(r *Record, ev Event) { r.MarkMigrated(ev, n2) },
+	func(r *Record, ev Event) { r.BeginStop(ev, AfterStopRemove) },
+	func(r *Record, ev Event) { r.BeginRecovery(ev, AfterStopRecover, "") },
+	func(r *Record, ev Event) { r.LoseOwner(ev, true) },
+	func(r *Record, ev Event) { r.MarkFailed(ev, 1, false) },
+	func(r *Record, ev Event) { r.MarkFailed(ev, 1, true) },
+	func(r *Record, ev Event) { r.RetryFailedStop(ev, 9) },
+	func(r *Record, ev Event) { r.BeginProbes(ev, nil, 2) },
+	func(r *Record, ev Event) { r.Freeze(ev, !r.Frozen()) },
+	func(r *Record, ev Event) { r.NoteLack(ev, resource.Lack{Subtrees: "ip"}) },
+	(*Record).CountFailure,
+}
+
+// Even a caller that gets the order wrong cannot start a service after a failed stop, or change one unseen.
+func TestTransitions_InAnyOrder(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(2000) {
+		random, r := rand.New(rand.NewPCG(seed, 0)), running()
+		shown, host, failed := r.Service, r.Host(), false
+		ev := Event{Changed: func(r *Record, old Service, oldHost cluster.NodeID) {
+			if old != shown || oldHost != host {
+				t.Fatalf("seed %d: a change begins at %+v, but the last one ended at %+v", seed, old, shown)
+			}
+			shown, host = r.Service, r.Host()
+		}}
+		for range 12 {
+			withoutProof[random.IntN(len(withoutProof))](r, ev)
+			failed = failed || r.StopFailedOn != 0
+			if failed && (r.State == api.ServiceStarting || r.Task == TaskStart) {
+				t.Fatalf("seed %d: %s after a failed stop", seed, r.Summary())
+			}
+			if shown != r.Service || host != r.Host() {
+				t.Fatalf("seed %d: %s was not published", seed, r.Summary())
+			}
+		}
+	}
+}
+
+func TestFailedStop_WhatAllowsAStart(t *testing.T) {
+	t.Parallel()
+	disable := func(r *Record) { r.MarkFailed(unseen, 1, true) }
+	for name, tc := range map[string]struct {
+		do   func(*Record)
+		want string
+	}{
+		"proof":             {func(r *Record) { r.EndFailedStop(unseen) }, "web starting on 2"},
+		"a wish to start":   {func(r *Record) { r.AwaitStart(unseen) }, "web failed"},
+		"an early override": {(*Record).OverrideFailedStop, "web failed"},
+		"a disable":         {disable, "web disabled"},
+		"and an override":   {func(r *Record) { disable(r); r.OverrideFailedStop() }, "web starting on 2"},
+		"that has to wait": {
+			func(r *Record) { disable(r); r.OverrideFailedStop(); r.AwaitStart(unseen) }, "web starting on 2",
+		},
+		"or is taken back": {func(r *Record) { disable(r); r.OverrideFailedStop(); r.Disable(unseen) },
+			"web disabled"},
+	} {
+		r := running()
+		r.MarkFailed(unseen, 1, false)
+		tc.do(r)
+		r.BeginStart(unseen, n2)
+		if r.Summary() != tc.want || r.Check() != nil {
+			t.Errorf("%s: got %s (%v), want %s", name, r.Summary(), r.Check(), tc.want)
+		}
+	}
+}
+
+func TestOwner_StaysWithoutProof(t *testing.T) {
+	t.Parallel()
+	r := running()
+	r.Disable(unseen)
+	r.AwaitStart(unseen)
+	r.StopByHand(unseen)
+	if r.Summary() != "web started on 1" {
+		t.Error(r.Summary())
+	}
+}
+
+func TestCheck(t *testing.T) {
+	t.Parallel()
+	for name, damage := range map[string]func(*Record){
+		"started without an owner": func(r *Record) { r.Owner = 0 },
+		"stopping without a task":  func(r *Record) { r.State = api.ServiceStopping },
+		"failed on no node":        func(r *Record) { r.MarkFailed(unseen, 0, false) },
+		"starting although stuck":  func(r *Record) { r.BeginStart(unseen, n2); r.StopFailedOn = 1 },
+		"probes without the task":  func(r *Record) { r.PendingProbes = []cluster.NodeID{2} },
+		"partial without an owner": func(r *Record) { r.MarkStopped(unseen); r.Flags = api.FlagPartial },
+	} {
+		r := running()
+		if damage(r); r.Check() == nil {
+			t.Errorf("a record may be %s", name)
+		}
+	}
+}
