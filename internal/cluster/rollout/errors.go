@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 )
@@ -47,6 +48,7 @@ const goesOn = `the cluster finishes a change that it has begun, and rolls it ba
 // or Receipt.
 var codes = map[string]error{
 	"outdated": ErrOutdated, "in force": ErrAlreadyInForce, "pending edit": ErrPendingEdit, "invalid": ErrInvalid,
+	"not running": cluster.ErrNotRunning,
 }
 
 func codeOf(err error) string {
