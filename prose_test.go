@@ -21,7 +21,6 @@ var textReaders = map[string]string{
 	"internal/cluster/rollout/check.go":      "corosync's",
 	"internal/config/redact.go":              "any that may hold a secret",
 	"internal/console/luci/audit.go":         "stored lines of the audit log, only to lay them out",
-	"internal/console/ricci/release010.go":   "the errors of release 0.1.0, which have no code",
 	"internal/fencing/runner":                "that of third-party fence agents",
 	"internal/hypervisor/libvirt":            "that of libvirt and of the library for SSH",
 	"internal/ksys":                          "that of PowerHA, RSCT and AIX",

@@ -122,14 +122,14 @@ func TestGeneratedClient(t *testing.T) {
 	})
 	nodes[1].AwaitProofs()
 
-	disable := ServiceAction{Action: "disable", Services: []string{"web"}}
-	asked, err := c.ActOnServicesWithResponse(ctx, "c", disable)
+	stop := ServiceAction{Action: "stop", Services: []string{"web"}}
+	asked, err := c.ActOnServicesWithResponse(ctx, "c", stop)
 	check(t, err)
 	if got := same(t, asked.JSONDefault, asked.Body); got.Kind != "unconfirmed" || !nodes[0].Runs("web") {
 		t.Errorf("without a confirmation: %+v", got)
 	}
 	moved, err := c.ActOnServicesWithResponse(ctx, "c",
-		ServiceAction{Action: "relocate", Services: []string{"web"}, Node: new("n2")})
+		ServiceAction{Action: "move", Services: []string{"web"}, Node: new("n2")})
 	check(t, err)
 	same(t, moved.JSON200, moved.Body)
 	if !nodes[1].Runs("web") {
@@ -169,7 +169,7 @@ func TestGeneratedClient(t *testing.T) {
 	timeline, err := c.GetTimelineWithResponse(ctx, "c")
 	check(t, err)
 	same(t, timeline.JSON200, timeline.Body)
-	audit, err := c.SearchAuditWithResponse(ctx, &SearchAuditParams{Words: new("Relocate web")})
+	audit, err := c.SearchAuditWithResponse(ctx, &SearchAuditParams{Words: new("Move web")})
 	check(t, err)
 	if len(same(t, audit.JSON200, audit.Body)) == 0 {
 		t.Error("the audit log does not have the move")

@@ -54,16 +54,12 @@ func (e NewNodesPackages) Valid() bool {
 // Defines values for NodeActionAction.
 const (
 	NodeActionActionConfirm        NodeActionAction = "confirm"
-	NodeActionActionConfirmOff     NodeActionAction = "confirm-off"
 	NodeActionActionFence          NodeActionAction = "fence"
 	NodeActionActionIdle           NodeActionAction = "idle"
-	NodeActionActionJoin           NodeActionAction = "join"
-	NodeActionActionLeave          NodeActionAction = "leave"
 	NodeActionActionReboot         NodeActionAction = "reboot"
 	NodeActionActionRestartDaemons NodeActionAction = "restart-daemons"
 	NodeActionActionRestartFenced  NodeActionAction = "restart-fenced"
 	NodeActionActionRestartQdiskd  NodeActionAction = "restart-qdiskd"
-	NodeActionActionResume         NodeActionAction = "resume"
 	NodeActionActionStandby        NodeActionAction = "standby"
 	NodeActionActionStandbyOff     NodeActionAction = "standby-off"
 	NodeActionActionStart          NodeActionAction = "start"
@@ -77,15 +73,9 @@ func (e NodeActionAction) Valid() bool {
 	switch e {
 	case NodeActionActionConfirm:
 		return true
-	case NodeActionActionConfirmOff:
-		return true
 	case NodeActionActionFence:
 		return true
 	case NodeActionActionIdle:
-		return true
-	case NodeActionActionJoin:
-		return true
-	case NodeActionActionLeave:
 		return true
 	case NodeActionActionReboot:
 		return true
@@ -94,8 +84,6 @@ func (e NodeActionAction) Valid() bool {
 	case NodeActionActionRestartFenced:
 		return true
 	case NodeActionActionRestartQdiskd:
-		return true
-	case NodeActionActionResume:
 		return true
 	case NodeActionActionStandby:
 		return true
@@ -116,33 +104,20 @@ func (e NodeActionAction) Valid() bool {
 
 // Defines values for ServiceActionAction.
 const (
-	ServiceActionActionConvalesce ServiceActionAction = "convalesce"
-	ServiceActionActionDisable    ServiceActionAction = "disable"
-	ServiceActionActionFreeze     ServiceActionAction = "freeze"
-	ServiceActionActionMigrate    ServiceActionAction = "migrate"
-	ServiceActionActionMove       ServiceActionAction = "move"
-	ServiceActionActionRelocate   ServiceActionAction = "relocate"
-	ServiceActionActionRestart    ServiceActionAction = "restart"
-	ServiceActionActionStart      ServiceActionAction = "start"
-	ServiceActionActionStop       ServiceActionAction = "stop"
-	ServiceActionActionThaw       ServiceActionAction = "thaw"
-	ServiceActionActionUnfreeze   ServiceActionAction = "unfreeze"
+	ServiceActionActionFreeze  ServiceActionAction = "freeze"
+	ServiceActionActionMove    ServiceActionAction = "move"
+	ServiceActionActionRestart ServiceActionAction = "restart"
+	ServiceActionActionStart   ServiceActionAction = "start"
+	ServiceActionActionStop    ServiceActionAction = "stop"
+	ServiceActionActionThaw    ServiceActionAction = "thaw"
 )
 
 // Valid indicates whether the value is a known member of the ServiceActionAction enum.
 func (e ServiceActionAction) Valid() bool {
 	switch e {
-	case ServiceActionActionConvalesce:
-		return true
-	case ServiceActionActionDisable:
-		return true
 	case ServiceActionActionFreeze:
 		return true
-	case ServiceActionActionMigrate:
-		return true
 	case ServiceActionActionMove:
-		return true
-	case ServiceActionActionRelocate:
 		return true
 	case ServiceActionActionRestart:
 		return true
@@ -151,8 +126,6 @@ func (e ServiceActionAction) Valid() bool {
 	case ServiceActionActionStop:
 		return true
 	case ServiceActionActionThaw:
-		return true
-	case ServiceActionActionUnfreeze:
 		return true
 	default:
 		return false
@@ -272,9 +245,6 @@ type Application struct {
 
 	// SkipNew SkipNew does not wait for the services that the change adds. The caller does that.
 	SkipNew *bool `json:"skip_new,omitempty"`
-
-	// TryServices TryServices has no effect: each change tries its services. Clients of release 0.1.0 send it.
-	TryServices *bool `json:"try_services,omitempty"`
 
 	// Wait Wait bounds the wait for the services, in nanoseconds. With 0 it is 5 minutes.
 	Wait *int64 `json:"wait,omitempty"`
@@ -1158,7 +1128,7 @@ type Node struct {
 
 // NodeAction NodeAction does something with nodes.
 type NodeAction struct {
-	// Action Action is a verb of "haobox node". confirm gives your word that a node is off, and idle that it runs no services. A wrong word can destroy data. join, leave, resume and confirm-off are the older names of start, stop, standby-off and confirm.
+	// Action Action is a verb of "haobox node". confirm gives your word that a node is off, and idle that it runs no services. A wrong word can destroy data.
 	Action NodeActionAction `json:"action"`
 
 	// Confirm Confirm answers the page's question with yes. Without it, such a request gets the status 428 and the warning.
@@ -1166,7 +1136,7 @@ type NodeAction struct {
 	Nodes   []string `json:"nodes"`
 }
 
-// NodeActionAction Action is a verb of "haobox node". confirm gives your word that a node is off, and idle that it runs no services. A wrong word can destroy data. join, leave, resume and confirm-off are the older names of start, stop, standby-off and confirm.
+// NodeActionAction Action is a verb of "haobox node". confirm gives your word that a node is off, and idle that it runs no services. A wrong word can destroy data.
 type NodeActionAction string
 
 // NodeFile NodeFile names the node whose cluster.conf is meant.
@@ -1301,11 +1271,13 @@ type ProofStatus struct {
 	// Changed ConfigChanged says that cluster.conf has changed since then.
 	Changed *bool `json:"changed,omitempty"`
 
-	// HostProofs HostProofs are the methods that can succeed when that system is gone, the best first.
+	// HostProofs HostProofs are the methods that can succeed when its host is gone, the best first.
 	HostProofs *[]HostProof `json:"host_proofs,omitempty"`
-	Hosts      *[]string    `json:"hosts,omitempty"`
 
-	// Hypervisor Hypervisor names the kind of hypervisor that the node is fenced as a guest of, or is "". Hosts may run it. Release 0.1.0 has only ZVM.
+	// Hosts Hosts may run the node. For z/VM, these are the addresses of its system, or of all members of its SSI cluster.
+	Hosts *[]string `json:"hosts,omitempty"`
+
+	// Hypervisor Hypervisor names the kind of hypervisor that the node is fenced as a guest of, or is "".
 	Hypervisor *string `json:"hypervisor,omitempty"`
 
 	// Member Member says that the node is in the fence domain.
@@ -1331,9 +1303,6 @@ type ProofStatus struct {
 
 	// Waits WaitReason says why no proof comes by itself now. It is empty if one does.
 	Waits *string `json:"waits,omitempty"`
-
-	// Zvm ZVM has the address of the node's z/VM system, or those of all members of its SSI cluster. It is empty if the node is not fenced as a z/VM guest.
-	Zvm *[]string `json:"zvm,omitempty"`
 }
 
 // Proposal Proposal is a whole cluster.conf as a pending change.
@@ -1378,7 +1347,7 @@ type Replication struct {
 	Synchronous bool `json:"synchronous"`
 }
 
-// Request Request is the body of POST /v1/request: something to do with a service.
+// Request Request is the body of POST /v2/request: something to do with a service.
 type Request struct {
 	// Action Action is "enable", "disable", "stop", "restart", "relocate", "migrate", "freeze", "unfreeze", "refresh" or "convalesce".
 	Action string `json:"action"`
@@ -1500,7 +1469,7 @@ type Service struct {
 	// LastOwnerName LastOwnerName is the name of LastOwner.
 	LastOwnerName *string `json:"last_owner_name,omitempty"`
 
-	// Missing Missing names the subtrees that a service with FlagPartial runs without. Release 0.1.0 leaves it empty.
+	// Missing Missing names the subtrees that a service with FlagPartial runs without.
 	Missing *string `json:"missing,omitempty"`
 
 	// Name Name is the full name, with the type: "service:web".
@@ -1533,7 +1502,7 @@ type Service struct {
 	// StateName StateName is State in a word, for readers of the JSON.
 	StateName string `json:"state_name"`
 
-	// StopFailedOn StopFailedOn is the node on which a stop has failed, so that the service may still be running there, or 0. It stays if the service is then disabled. Releases up to 0.2.0 leave it 0.
+	// StopFailedOn StopFailedOn is the node on which a stop has failed, so that the service may still be running there, or 0. It stays if the service is then disabled.
 	StopFailedOn *int64 `json:"stop_failed_on,omitempty"`
 
 	// Transition Transition is when the state last changed, in whole seconds. It is zero if it never has.
@@ -1545,7 +1514,7 @@ type Service struct {
 
 // ServiceAction ServiceAction does something with services.
 type ServiceAction struct {
-	// Action Action is a verb of "haobox service". disable and unfreeze are the older names of stop and thaw. relocate and migrate are the two ways to move, and convalesce is start for a service that runs in part.
+	// Action Action is a verb of "haobox service".
 	Action ServiceActionAction `json:"action"`
 
 	// Confirm Confirm answers the page's question with yes. Without it, such a request gets the status 428 and the warning.
@@ -1558,7 +1527,7 @@ type ServiceAction struct {
 	Services []string `json:"services"`
 }
 
-// ServiceActionAction Action is a verb of "haobox service". disable and unfreeze are the older names of stop and thaw. relocate and migrate are the two ways to move, and convalesce is start for a service that runs in part.
+// ServiceActionAction Action is a verb of "haobox service".
 type ServiceActionAction string
 
 // ServiceName ServiceName names a service.
@@ -1768,16 +1737,6 @@ type UserChange struct {
 	Password *string `json:"password,omitempty"`
 }
 
-// Version Version is a cluster.conf that luci has written or seen.
-type Version struct {
-	Time  time.Time `json:"time"`
-	Title *string   `json:"title,omitempty"`
-
-	// User User is missing for a version that was made outside this luci.
-	User    *string `json:"user,omitempty"`
-	Version int     `json:"version"`
-}
-
 // Wait Wait says what keeps a service from running, or from being known to run. It is zero if nothing does.
 type Wait struct {
 	For string `json:"for"`
@@ -1899,9 +1858,6 @@ type ActOnNodesJSONRequestBody = NodeAction
 
 // ConnectNodesJSONRequestBody defines body for ConnectNodes for application/json ContentType.
 type ConnectNodesJSONRequestBody = Hosts
-
-// DeleteNodesJSONRequestBody defines body for DeleteNodes for application/json ContentType.
-type DeleteNodesJSONRequestBody = Removal
 
 // RemoveNodesJSONRequestBody defines body for RemoveNodes for application/json ContentType.
 type RemoveNodesJSONRequestBody = Removal
@@ -2347,20 +2303,6 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/nodes/connect (the `ConnectNodes` operationId).
 	ConnectNodes(ctx context.Context, cluster string, body ConnectNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// DeleteNodesWithBody The name of removeNodes in release 0.1.0.
-	//
-	// Takes any type of body and a specified content type.
-	//
-	// Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
-	DeleteNodesWithBody(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
-
-	// DeleteNodes The name of removeNodes in release 0.1.0.
-	//
-	// Takes a body of the `application/json` content type.
-	//
-	// Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
-	DeleteNodes(ctx context.Context, cluster string, body DeleteNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
-
 	// RemoveNodesWithBody Do what "haobox node remove" does. With all nodes, a stopped cluster is destroyed.
 	//
 	// Takes any type of body and a specified content type.
@@ -2494,6 +2436,11 @@ type ClientInterface interface {
 	// Corresponds with GET /clusters/{cluster}/revisions/{name} (the `GetRevision` operationId).
 	GetRevision(ctx context.Context, cluster string, name string, reqEditors ...RequestEditorFn) (*http.Response, error)
 
+	// RestoreRevision Make an old version the pending change.
+	//
+	// Corresponds with POST /clusters/{cluster}/revisions/{name}/restore (the `RestoreRevision` operationId).
+	RestoreRevision(ctx context.Context, cluster string, name string, reqEditors ...RequestEditorFn) (*http.Response, error)
+
 	// SetSecretWithBody Give a named secret to all members.
 	//
 	// Takes any type of body and a specified content type.
@@ -2616,21 +2563,6 @@ type ClientInterface interface {
 	//
 	// Corresponds with POST /clusters/{cluster}/trusts/revoke (the `RevokeTrust` operationId).
 	RevokeTrust(ctx context.Context, cluster string, body RevokeTrustJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
-
-	// ListVersions List the same versions in short, the oldest first.
-	//
-	// Corresponds with GET /clusters/{cluster}/versions (the `ListVersions` operationId).
-	ListVersions(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error)
-
-	// GetVersion Get a version of cluster.conf without its secrets.
-	//
-	// Corresponds with GET /clusters/{cluster}/versions/{name} (the `GetVersion` operationId).
-	GetVersion(ctx context.Context, cluster string, name string, reqEditors ...RequestEditorFn) (*http.Response, error)
-
-	// RestoreVersion Make an old version the pending change.
-	//
-	// Corresponds with POST /clusters/{cluster}/versions/{name}/restore (the `RestoreVersion` operationId).
-	RestoreVersion(ctx context.Context, cluster string, name string, reqEditors ...RequestEditorFn) (*http.Response, error)
 
 	// GetWhy Say why a service is where it is, or what has happened to a node.
 	//
@@ -3572,40 +3504,6 @@ func (c *Client) ConnectNodes(ctx context.Context, cluster string, body ConnectN
 	return c.Client.Do(req)
 }
 
-// DeleteNodesWithBody The name of removeNodes in release 0.1.0.
-//
-// Takes any type of body and a specified content type.
-//
-// Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
-func (c *Client) DeleteNodesWithBody(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewDeleteNodesRequestWithBody(c.Server, cluster, contentType, body)
-	if err != nil {
-		return nil, err
-	}
-	req = req.WithContext(ctx)
-	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
-		return nil, err
-	}
-	return c.Client.Do(req)
-}
-
-// DeleteNodes The name of removeNodes in release 0.1.0.
-//
-// Takes a body of the `application/json` content type.
-//
-// Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
-func (c *Client) DeleteNodes(ctx context.Context, cluster string, body DeleteNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewDeleteNodesRequest(c.Server, cluster, body)
-	if err != nil {
-		return nil, err
-	}
-	req = req.WithContext(ctx)
-	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
-		return nil, err
-	}
-	return c.Client.Do(req)
-}
-
 // RemoveNodesWithBody Do what "haobox node remove" does. With all nodes, a stopped cluster is destroyed.
 //
 // Takes any type of body and a specified content type.
@@ -3949,6 +3847,21 @@ func (c *Client) GetRevision(ctx context.Context, cluster string, name string, r
 	return c.Client.Do(req)
 }
 
+// RestoreRevision Make an old version the pending change.
+//
+// Corresponds with POST /clusters/{cluster}/revisions/{name}/restore (the `RestoreRevision` operationId).
+func (c *Client) RestoreRevision(ctx context.Context, cluster string, name string, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewRestoreRevisionRequest(c.Server, cluster, name)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
 // SetSecretWithBody Give a named secret to all members.
 //
 // Takes any type of body and a specified content type.
@@ -4252,51 +4165,6 @@ func (c *Client) RevokeTrustWithBody(ctx context.Context, cluster string, conten
 // Corresponds with POST /clusters/{cluster}/trusts/revoke (the `RevokeTrust` operationId).
 func (c *Client) RevokeTrust(ctx context.Context, cluster string, body RevokeTrustJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
 	req, err := NewRevokeTrustRequest(c.Server, cluster, body)
-	if err != nil {
-		return nil, err
-	}
-	req = req.WithContext(ctx)
-	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
-		return nil, err
-	}
-	return c.Client.Do(req)
-}
-
-// ListVersions List the same versions in short, the oldest first.
-//
-// Corresponds with GET /clusters/{cluster}/versions (the `ListVersions` operationId).
-func (c *Client) ListVersions(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewListVersionsRequest(c.Server, cluster)
-	if err != nil {
-		return nil, err
-	}
-	req = req.WithContext(ctx)
-	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
-		return nil, err
-	}
-	return c.Client.Do(req)
-}
-
-// GetVersion Get a version of cluster.conf without its secrets.
-//
-// Corresponds with GET /clusters/{cluster}/versions/{name} (the `GetVersion` operationId).
-func (c *Client) GetVersion(ctx context.Context, cluster string, name string, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewGetVersionRequest(c.Server, cluster, name)
-	if err != nil {
-		return nil, err
-	}
-	req = req.WithContext(ctx)
-	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
-		return nil, err
-	}
-	return c.Client.Do(req)
-}
-
-// RestoreVersion Make an old version the pending change.
-//
-// Corresponds with POST /clusters/{cluster}/versions/{name}/restore (the `RestoreVersion` operationId).
-func (c *Client) RestoreVersion(ctx context.Context, cluster string, name string, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewRestoreVersionRequest(c.Server, cluster, name)
 	if err != nil {
 		return nil, err
 	}
@@ -6113,53 +5981,6 @@ func NewConnectNodesRequestWithBody(server string, cluster string, contentType s
 	return req, nil
 }
 
-// NewDeleteNodesRequest calls the generic DeleteNodes builder with application/json body
-func NewDeleteNodesRequest(server string, cluster string, body DeleteNodesJSONRequestBody) (*http.Request, error) {
-	var bodyReader io.Reader
-	buf, err := runtime.JSONMarshal(body)
-	if err != nil {
-		return nil, err
-	}
-	bodyReader = bytes.NewReader(buf)
-	return NewDeleteNodesRequestWithBody(server, cluster, "application/json", bodyReader)
-}
-
-// NewDeleteNodesRequestWithBody constructs an http.Request for the DeleteNodes method, with any body, and a specified content type
-func NewDeleteNodesRequestWithBody(server string, cluster string, contentType string, body io.Reader) (*http.Request, error) {
-	var err error
-
-	var pathParam0 string
-
-	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
-	if err != nil {
-		return nil, err
-	}
-
-	serverURL, err := url.Parse(server)
-	if err != nil {
-		return nil, err
-	}
-
-	operationPath := "/clusters/" + pathParam0 + "/nodes/delete"
-	if operationPath[0] == '/' {
-		operationPath = "." + operationPath
-	}
-
-	queryURL, err := serverURL.Parse(operationPath)
-	if err != nil {
-		return nil, err
-	}
-
-	req, err := http.NewRequest(http.MethodPost, queryURL.String(), body)
-	if err != nil {
-		return nil, err
-	}
-
-	req.Header.Add("Content-Type", contentType)
-
-	return req, nil
-}
-
 // NewRemoveNodesRequest calls the generic RemoveNodes builder with application/json body
 func NewRemoveNodesRequest(server string, cluster string, body RemoveNodesJSONRequestBody) (*http.Request, error) {
 	var bodyReader io.Reader
@@ -6787,6 +6608,47 @@ func NewGetRevisionRequest(server string, cluster string, name string) (*http.Re
 	return req, nil
 }
 
+// NewRestoreRevisionRequest constructs an http.Request for the RestoreRevision method
+func NewRestoreRevisionRequest(server string, cluster string, name string) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	var pathParam1 string
+
+	pathParam1, err = runtime.StyleParamWithOptions("simple", false, "name", name, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/clusters/" + pathParam0 + "/revisions/" + pathParam1 + "/restore"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	req, err := http.NewRequest(http.MethodPost, queryURL.String(), nil)
+	if err != nil {
+		return nil, err
+	}
+
+	return req, nil
+}
+
 // NewSetSecretRequest calls the generic SetSecret builder with application/json body
 func NewSetSecretRequest(server string, cluster string, body SetSecretJSONRequestBody) (*http.Request, error) {
 	var bodyReader io.Reader
@@ -7282,122 +7144,6 @@ func NewRevokeTrustRequestWithBody(server string, cluster string, contentType st
 	}
 
 	req.Header.Add("Content-Type", contentType)
-
-	return req, nil
-}
-
-// NewListVersionsRequest constructs an http.Request for the ListVersions method
-func NewListVersionsRequest(server string, cluster string) (*http.Request, error) {
-	var err error
-
-	var pathParam0 string
-
-	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
-	if err != nil {
-		return nil, err
-	}
-
-	serverURL, err := url.Parse(server)
-	if err != nil {
-		return nil, err
-	}
-
-	operationPath := "/clusters/" + pathParam0 + "/versions"
-	if operationPath[0] == '/' {
-		operationPath = "." + operationPath
-	}
-
-	queryURL, err := serverURL.Parse(operationPath)
-	if err != nil {
-		return nil, err
-	}
-
-	req, err := http.NewRequest(http.MethodGet, queryURL.String(), nil)
-	if err != nil {
-		return nil, err
-	}
-
-	return req, nil
-}
-
-// NewGetVersionRequest constructs an http.Request for the GetVersion method
-func NewGetVersionRequest(server string, cluster string, name string) (*http.Request, error) {
-	var err error
-
-	var pathParam0 string
-
-	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
-	if err != nil {
-		return nil, err
-	}
-
-	var pathParam1 string
-
-	pathParam1, err = runtime.StyleParamWithOptions("simple", false, "name", name, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
-	if err != nil {
-		return nil, err
-	}
-
-	serverURL, err := url.Parse(server)
-	if err != nil {
-		return nil, err
-	}
-
-	operationPath := "/clusters/" + pathParam0 + "/versions/" + pathParam1
-	if operationPath[0] == '/' {
-		operationPath = "." + operationPath
-	}
-
-	queryURL, err := serverURL.Parse(operationPath)
-	if err != nil {
-		return nil, err
-	}
-
-	req, err := http.NewRequest(http.MethodGet, queryURL.String(), nil)
-	if err != nil {
-		return nil, err
-	}
-
-	return req, nil
-}
-
-// NewRestoreVersionRequest constructs an http.Request for the RestoreVersion method
-func NewRestoreVersionRequest(server string, cluster string, name string) (*http.Request, error) {
-	var err error
-
-	var pathParam0 string
-
-	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
-	if err != nil {
-		return nil, err
-	}
-
-	var pathParam1 string
-
-	pathParam1, err = runtime.StyleParamWithOptions("simple", false, "name", name, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
-	if err != nil {
-		return nil, err
-	}
-
-	serverURL, err := url.Parse(server)
-	if err != nil {
-		return nil, err
-	}
-
-	operationPath := "/clusters/" + pathParam0 + "/versions/" + pathParam1 + "/restore"
-	if operationPath[0] == '/' {
-		operationPath = "." + operationPath
-	}
-
-	queryURL, err := serverURL.Parse(operationPath)
-	if err != nil {
-		return nil, err
-	}
-
-	req, err := http.NewRequest(http.MethodPost, queryURL.String(), nil)
-	if err != nil {
-		return nil, err
-	}
 
 	return req, nil
 }
@@ -8381,20 +8127,6 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/nodes/connect (the `ConnectNodes` operationId).
 	ConnectNodesWithResponse(ctx context.Context, cluster string, body ConnectNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*ConnectNodesReply, error)
 
-	// DeleteNodesWithBodyWithResponse The name of removeNodes in release 0.1.0.
-	//
-	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
-	//
-	// Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
-	DeleteNodesWithBodyWithResponse(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*DeleteNodesReply, error)
-
-	// DeleteNodesWithResponse The name of removeNodes in release 0.1.0.
-	//
-	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
-	//
-	// Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
-	DeleteNodesWithResponse(ctx context.Context, cluster string, body DeleteNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*DeleteNodesReply, error)
-
 	// RemoveNodesWithBodyWithResponse Do what "haobox node remove" does. With all nodes, a stopped cluster is destroyed.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
@@ -8542,6 +8274,13 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with GET /clusters/{cluster}/revisions/{name} (the `GetRevision` operationId).
 	GetRevisionWithResponse(ctx context.Context, cluster string, name string, reqEditors ...RequestEditorFn) (*GetRevisionReply, error)
 
+	// RestoreRevisionWithResponse Make an old version the pending change.
+	//
+	// Returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with POST /clusters/{cluster}/revisions/{name}/restore (the `RestoreRevision` operationId).
+	RestoreRevisionWithResponse(ctx context.Context, cluster string, name string, reqEditors ...RequestEditorFn) (*RestoreRevisionReply, error)
+
 	// SetSecretWithBodyWithResponse Give a named secret to all members.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
@@ -8674,27 +8413,6 @@ type ClientWithResponsesInterface interface {
 	//
 	// Corresponds with POST /clusters/{cluster}/trusts/revoke (the `RevokeTrust` operationId).
 	RevokeTrustWithResponse(ctx context.Context, cluster string, body RevokeTrustJSONRequestBody, reqEditors ...RequestEditorFn) (*RevokeTrustReply, error)
-
-	// ListVersionsWithResponse List the same versions in short, the oldest first.
-	//
-	// Returns a wrapper object for the known response body format(s).
-	//
-	// Corresponds with GET /clusters/{cluster}/versions (the `ListVersions` operationId).
-	ListVersionsWithResponse(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*ListVersionsReply, error)
-
-	// GetVersionWithResponse Get a version of cluster.conf without its secrets.
-	//
-	// Returns a wrapper object for the known response body format(s).
-	//
-	// Corresponds with GET /clusters/{cluster}/versions/{name} (the `GetVersion` operationId).
-	GetVersionWithResponse(ctx context.Context, cluster string, name string, reqEditors ...RequestEditorFn) (*GetVersionReply, error)
-
-	// RestoreVersionWithResponse Make an old version the pending change.
-	//
-	// Returns a wrapper object for the known response body format(s).
-	//
-	// Corresponds with POST /clusters/{cluster}/versions/{name}/restore (the `RestoreVersion` operationId).
-	RestoreVersionWithResponse(ctx context.Context, cluster string, name string, reqEditors ...RequestEditorFn) (*RestoreVersionReply, error)
 
 	// GetWhyWithResponse Say why a service is where it is, or what has happened to a node.
 	//
@@ -10478,61 +10196,6 @@ func (r ConnectNodesReply) ContentType() string {
 	return ""
 }
 
-type DeleteNodesReply struct {
-	Body         []byte
-	HTTPResponse *http.Response
-	// JSON200 the response for an HTTP 200 `application/json` response
-	JSON200 *Outcome
-	// JSON202 the response for an HTTP 202 `application/json` response
-	JSON202 *Outcome
-	// JSONDefault the response for an HTTP default `application/json` response
-	JSONDefault *Failure
-}
-
-// GetJSON200 returns the response for an HTTP 200 `application/json` response
-func (r DeleteNodesReply) GetJSON200() *Outcome {
-	return r.JSON200
-}
-
-// GetJSON202 returns the response for an HTTP 202 `application/json` response
-func (r DeleteNodesReply) GetJSON202() *Outcome {
-	return r.JSON202
-}
-
-// GetJSONDefault returns the response for an HTTP default `application/json` response
-func (r DeleteNodesReply) GetJSONDefault() *Failure {
-	return r.JSONDefault
-}
-
-// GetBody returns the raw response body bytes
-func (r DeleteNodesReply) GetBody() []byte {
-	return r.Body
-}
-
-// Status returns HTTPResponse.Status
-func (r DeleteNodesReply) Status() string {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.Status
-	}
-	return http.StatusText(0)
-}
-
-// StatusCode returns HTTPResponse.StatusCode
-func (r DeleteNodesReply) StatusCode() int {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.StatusCode
-	}
-	return 0
-}
-
-// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
-func (r DeleteNodesReply) ContentType() string {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.Header.Get("Content-Type")
-	}
-	return ""
-}
-
 type RemoveNodesReply struct {
 	Body         []byte
 	HTTPResponse *http.Response
@@ -11233,6 +10896,61 @@ func (r GetRevisionReply) ContentType() string {
 	return ""
 }
 
+type RestoreRevisionReply struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *Outcome
+	// JSON202 the response for an HTTP 202 `application/json` response
+	JSON202 *Outcome
+	// JSONDefault the response for an HTTP default `application/json` response
+	JSONDefault *Failure
+}
+
+// GetJSON200 returns the response for an HTTP 200 `application/json` response
+func (r RestoreRevisionReply) GetJSON200() *Outcome {
+	return r.JSON200
+}
+
+// GetJSON202 returns the response for an HTTP 202 `application/json` response
+func (r RestoreRevisionReply) GetJSON202() *Outcome {
+	return r.JSON202
+}
+
+// GetJSONDefault returns the response for an HTTP default `application/json` response
+func (r RestoreRevisionReply) GetJSONDefault() *Failure {
+	return r.JSONDefault
+}
+
+// GetBody returns the raw response body bytes
+func (r RestoreRevisionReply) GetBody() []byte {
+	return r.Body
+}
+
+// Status returns HTTPResponse.Status
+func (r RestoreRevisionReply) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r RestoreRevisionReply) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
+func (r RestoreRevisionReply) ContentType() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Header.Get("Content-Type")
+	}
+	return ""
+}
+
 type SetSecretReply struct {
 	Body         []byte
 	HTTPResponse *http.Response
@@ -11845,157 +11563,6 @@ func (r RevokeTrustReply) StatusCode() int {
 
 // ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
 func (r RevokeTrustReply) ContentType() string {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.Header.Get("Content-Type")
-	}
-	return ""
-}
-
-type ListVersionsReply struct {
-	Body         []byte
-	HTTPResponse *http.Response
-	// JSON200 the response for an HTTP 200 `application/json` response
-	JSON200 *[]Version
-	// JSONDefault the response for an HTTP default `application/json` response
-	JSONDefault *Failure
-}
-
-// GetJSON200 returns the response for an HTTP 200 `application/json` response
-func (r ListVersionsReply) GetJSON200() *[]Version {
-	return r.JSON200
-}
-
-// GetJSONDefault returns the response for an HTTP default `application/json` response
-func (r ListVersionsReply) GetJSONDefault() *Failure {
-	return r.JSONDefault
-}
-
-// GetBody returns the raw response body bytes
-func (r ListVersionsReply) GetBody() []byte {
-	return r.Body
-}
-
-// Status returns HTTPResponse.Status
-func (r ListVersionsReply) Status() string {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.Status
-	}
-	return http.StatusText(0)
-}
-
-// StatusCode returns HTTPResponse.StatusCode
-func (r ListVersionsReply) StatusCode() int {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.StatusCode
-	}
-	return 0
-}
-
-// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
-func (r ListVersionsReply) ContentType() string {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.Header.Get("Content-Type")
-	}
-	return ""
-}
-
-type GetVersionReply struct {
-	Body         []byte
-	HTTPResponse *http.Response
-	// JSON200 the response for an HTTP 200 `application/json` response
-	JSON200 *Config
-	// JSONDefault the response for an HTTP default `application/json` response
-	JSONDefault *Failure
-}
-
-// GetJSON200 returns the response for an HTTP 200 `application/json` response
-func (r GetVersionReply) GetJSON200() *Config {
-	return r.JSON200
-}
-
-// GetJSONDefault returns the response for an HTTP default `application/json` response
-func (r GetVersionReply) GetJSONDefault() *Failure {
-	return r.JSONDefault
-}
-
-// GetBody returns the raw response body bytes
-func (r GetVersionReply) GetBody() []byte {
-	return r.Body
-}
-
-// Status returns HTTPResponse.Status
-func (r GetVersionReply) Status() string {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.Status
-	}
-	return http.StatusText(0)
-}
-
-// StatusCode returns HTTPResponse.StatusCode
-func (r GetVersionReply) StatusCode() int {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.StatusCode
-	}
-	return 0
-}
-
-// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
-func (r GetVersionReply) ContentType() string {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.Header.Get("Content-Type")
-	}
-	return ""
-}
-
-type RestoreVersionReply struct {
-	Body         []byte
-	HTTPResponse *http.Response
-	// JSON200 the response for an HTTP 200 `application/json` response
-	JSON200 *Outcome
-	// JSON202 the response for an HTTP 202 `application/json` response
-	JSON202 *Outcome
-	// JSONDefault the response for an HTTP default `application/json` response
-	JSONDefault *Failure
-}
-
-// GetJSON200 returns the response for an HTTP 200 `application/json` response
-func (r RestoreVersionReply) GetJSON200() *Outcome {
-	return r.JSON200
-}
-
-// GetJSON202 returns the response for an HTTP 202 `application/json` response
-func (r RestoreVersionReply) GetJSON202() *Outcome {
-	return r.JSON202
-}
-
-// GetJSONDefault returns the response for an HTTP default `application/json` response
-func (r RestoreVersionReply) GetJSONDefault() *Failure {
-	return r.JSONDefault
-}
-
-// GetBody returns the raw response body bytes
-func (r RestoreVersionReply) GetBody() []byte {
-	return r.Body
-}
-
-// Status returns HTTPResponse.Status
-func (r RestoreVersionReply) Status() string {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.Status
-	}
-	return http.StatusText(0)
-}
-
-// StatusCode returns HTTPResponse.StatusCode
-func (r RestoreVersionReply) StatusCode() int {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.StatusCode
-	}
-	return 0
-}
-
-// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
-func (r RestoreVersionReply) ContentType() string {
 	if r.HTTPResponse != nil {
 		return r.HTTPResponse.Header.Get("Content-Type")
 	}
@@ -13389,32 +12956,6 @@ func (c *ClientWithResponses) ConnectNodesWithResponse(ctx context.Context, clus
 	return ParseConnectNodesReply(rsp)
 }
 
-// DeleteNodesWithBodyWithResponse The name of removeNodes in release 0.1.0.
-//
-// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
-//
-// Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
-func (c *ClientWithResponses) DeleteNodesWithBodyWithResponse(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*DeleteNodesReply, error) {
-	rsp, err := c.DeleteNodesWithBody(ctx, cluster, contentType, body, reqEditors...)
-	if err != nil {
-		return nil, err
-	}
-	return ParseDeleteNodesReply(rsp)
-}
-
-// DeleteNodesWithResponse The name of removeNodes in release 0.1.0.
-//
-// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
-//
-// Corresponds with POST /clusters/{cluster}/nodes/delete (the `DeleteNodes` operationId).
-func (c *ClientWithResponses) DeleteNodesWithResponse(ctx context.Context, cluster string, body DeleteNodesJSONRequestBody, reqEditors ...RequestEditorFn) (*DeleteNodesReply, error) {
-	rsp, err := c.DeleteNodes(ctx, cluster, body, reqEditors...)
-	if err != nil {
-		return nil, err
-	}
-	return ParseDeleteNodesReply(rsp)
-}
-
 // RemoveNodesWithBodyWithResponse Do what "haobox node remove" does. With all nodes, a stopped cluster is destroyed.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
@@ -13688,6 +13229,19 @@ func (c *ClientWithResponses) GetRevisionWithResponse(ctx context.Context, clust
 	return ParseGetRevisionReply(rsp)
 }
 
+// RestoreRevisionWithResponse Make an old version the pending change.
+//
+// Returns a wrapper object for the known response body format(s).
+//
+// Corresponds with POST /clusters/{cluster}/revisions/{name}/restore (the `RestoreRevision` operationId).
+func (c *ClientWithResponses) RestoreRevisionWithResponse(ctx context.Context, cluster string, name string, reqEditors ...RequestEditorFn) (*RestoreRevisionReply, error) {
+	rsp, err := c.RestoreRevision(ctx, cluster, name, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseRestoreRevisionReply(rsp)
+}
+
 // SetSecretWithBodyWithResponse Give a named secret to all members.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
@@ -13933,45 +13487,6 @@ func (c *ClientWithResponses) RevokeTrustWithResponse(ctx context.Context, clust
 		return nil, err
 	}
 	return ParseRevokeTrustReply(rsp)
-}
-
-// ListVersionsWithResponse List the same versions in short, the oldest first.
-//
-// Returns a wrapper object for the known response body format(s).
-//
-// Corresponds with GET /clusters/{cluster}/versions (the `ListVersions` operationId).
-func (c *ClientWithResponses) ListVersionsWithResponse(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*ListVersionsReply, error) {
-	rsp, err := c.ListVersions(ctx, cluster, reqEditors...)
-	if err != nil {
-		return nil, err
-	}
-	return ParseListVersionsReply(rsp)
-}
-
-// GetVersionWithResponse Get a version of cluster.conf without its secrets.
-//
-// Returns a wrapper object for the known response body format(s).
-//
-// Corresponds with GET /clusters/{cluster}/versions/{name} (the `GetVersion` operationId).
-func (c *ClientWithResponses) GetVersionWithResponse(ctx context.Context, cluster string, name string, reqEditors ...RequestEditorFn) (*GetVersionReply, error) {
-	rsp, err := c.GetVersion(ctx, cluster, name, reqEditors...)
-	if err != nil {
-		return nil, err
-	}
-	return ParseGetVersionReply(rsp)
-}
-
-// RestoreVersionWithResponse Make an old version the pending change.
-//
-// Returns a wrapper object for the known response body format(s).
-//
-// Corresponds with POST /clusters/{cluster}/versions/{name}/restore (the `RestoreVersion` operationId).
-func (c *ClientWithResponses) RestoreVersionWithResponse(ctx context.Context, cluster string, name string, reqEditors ...RequestEditorFn) (*RestoreVersionReply, error) {
-	rsp, err := c.RestoreVersion(ctx, cluster, name, reqEditors...)
-	if err != nil {
-		return nil, err
-	}
-	return ParseRestoreVersionReply(rsp)
 }
 
 // GetWhyWithResponse Say why a service is where it is, or what has happened to a node.
@@ -15431,46 +14946,6 @@ func ParseConnectNodesReply(rsp *http.Response) (*ConnectNodesReply, error) {
 	return response, nil
 }
 
-// ParseDeleteNodesReply parses an HTTP response from a DeleteNodesWithResponse call
-func ParseDeleteNodesReply(rsp *http.Response) (*DeleteNodesReply, error) {
-	bodyBytes, err := io.ReadAll(rsp.Body)
-	defer func() { _ = rsp.Body.Close() }()
-	if err != nil {
-		return nil, err
-	}
-
-	response := &DeleteNodesReply{
-		Body:         bodyBytes,
-		HTTPResponse: rsp,
-	}
-
-	switch {
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
-		var dest Outcome
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.JSON200 = &dest
-
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 202:
-		var dest Outcome
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.JSON202 = &dest
-
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
-		var dest Failure
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.JSONDefault = &dest
-
-	}
-
-	return response, nil
-}
-
 // ParseRemoveNodesReply parses an HTTP response from a RemoveNodesWithResponse call
 func ParseRemoveNodesReply(rsp *http.Response) (*RemoveNodesReply, error) {
 	bodyBytes, err := io.ReadAll(rsp.Body)
@@ -15961,6 +15436,46 @@ func ParseGetRevisionReply(rsp *http.Response) (*GetRevisionReply, error) {
 	return response, nil
 }
 
+// ParseRestoreRevisionReply parses an HTTP response from a RestoreRevisionWithResponse call
+func ParseRestoreRevisionReply(rsp *http.Response) (*RestoreRevisionReply, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &RestoreRevisionReply{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest Outcome
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 202:
+		var dest Outcome
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON202 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Failure
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
 // ParseSetSecretReply parses an HTTP response from a SetSecretWithResponse call
 func ParseSetSecretReply(rsp *http.Response) (*SetSecretReply, error) {
 	bodyBytes, err := io.ReadAll(rsp.Body)
@@ -16368,112 +15883,6 @@ func ParseRevokeTrustReply(rsp *http.Response) (*RevokeTrustReply, error) {
 	}
 
 	response := &RevokeTrustReply{
-		Body:         bodyBytes,
-		HTTPResponse: rsp,
-	}
-
-	switch {
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
-		var dest Outcome
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.JSON200 = &dest
-
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 202:
-		var dest Outcome
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.JSON202 = &dest
-
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
-		var dest Failure
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.JSONDefault = &dest
-
-	}
-
-	return response, nil
-}
-
-// ParseListVersionsReply parses an HTTP response from a ListVersionsWithResponse call
-func ParseListVersionsReply(rsp *http.Response) (*ListVersionsReply, error) {
-	bodyBytes, err := io.ReadAll(rsp.Body)
-	defer func() { _ = rsp.Body.Close() }()
-	if err != nil {
-		return nil, err
-	}
-
-	response := &ListVersionsReply{
-		Body:         bodyBytes,
-		HTTPResponse: rsp,
-	}
-
-	switch {
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
-		var dest []Version
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.JSON200 = &dest
-
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
-		var dest Failure
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.JSONDefault = &dest
-
-	}
-
-	return response, nil
-}
-
-// ParseGetVersionReply parses an HTTP response from a GetVersionWithResponse call
-func ParseGetVersionReply(rsp *http.Response) (*GetVersionReply, error) {
-	bodyBytes, err := io.ReadAll(rsp.Body)
-	defer func() { _ = rsp.Body.Close() }()
-	if err != nil {
-		return nil, err
-	}
-
-	response := &GetVersionReply{
-		Body:         bodyBytes,
-		HTTPResponse: rsp,
-	}
-
-	switch {
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
-		var dest Config
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.JSON200 = &dest
-
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
-		var dest Failure
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.JSONDefault = &dest
-
-	}
-
-	return response, nil
-}
-
-// ParseRestoreVersionReply parses an HTTP response from a RestoreVersionWithResponse call
-func ParseRestoreVersionReply(rsp *http.Response) (*RestoreVersionReply, error) {
-	bodyBytes, err := io.ReadAll(rsp.Body)
-	defer func() { _ = rsp.Body.Close() }()
-	if err != nil {
-		return nil, err
-	}
-
-	response := &RestoreVersionReply{
 		Body:         bodyBytes,
 		HTTPResponse: rsp,
 	}

@@ -181,8 +181,7 @@ func (v *visit) admit() (*config.Config, error) {
 	v.guest, err = server.ShowInvitation(v.Env, conf, v.Visitor)
 	switch {
 	case errors.Is(err, server.ErrNotRoot):
-		return nil, fmt.Errorf(`%w: run this as root; behind NAT or with haobox 0.1.0, run "haobox invite --secret" `+
-			"there", err)
+		return nil, fmt.Errorf(`%w: run this as root; behind NAT, run "haobox invite --secret" there`, err)
 	case errors.Is(err, server.ErrClaimed):
 		return nil, fmt.Errorf(`%w, at %s: run "haobox invite" there; if that machine is not yours, revoke its token `+
 			"and change the passwords", err, strings.Join(v.guest.From, " or "))

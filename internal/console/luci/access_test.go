@@ -122,7 +122,7 @@ var accessTable = []struct{ request, who, form string }{
 	{"POST c/delete" + atShare, editors, ""},
 	{"POST c/secret", editors, "name=new&value=new-hush"},
 	{"POST c/sync", editors, "version=2"},
-	{"POST c/service-action", "services operator " + owners, "do=disable&name=web&confirmed=1"},
+	{"POST c/service-action", "services operator " + owners, "do=stop&name=web&confirmed=1"},
 	{"POST c/promote", "services operator " + owners, "-"}, // see TestRoles_Promote
 	{"POST c/node-action", "nodes operator " + owners, "do=standby&name=n1&confirmed=1"},
 	{"POST c/fence-check", "nodes operator " + owners, ""},

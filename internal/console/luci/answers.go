@@ -326,14 +326,6 @@ func diffLines(base, doc *xmldoc.Document) (lines []string) {
 	return lines
 }
 
-func (r clusterAnswers) listVersions(none) (all []webapi.Version, err error) {
-	history, err := r.history()
-	for _, v := range slices.Backward(history) {
-		all = append(all, webapi.Version{Version: v.Version, Time: v.Time, User: v.By, Title: v.Command})
-	}
-	return all, err
-}
-
 func (r clusterAnswers) listResourceTypes(none) ([]edit.Agent, error) {
 	return edit.Resources(r.rules()), nil
 }

@@ -137,14 +137,14 @@ func TestAPI_Access(t *testing.T) {
 	}
 
 	// A limit takes rights away, and gives none.
-	const disable = `{"action":"disable","services":["web"]}`
+	const stop = `{"action":"stop","services":["web"]}`
 	c.tokenOf("admin", "viewer").gets(200, "GET c/config", "").gets(403, "GET /users", "").
-		gets(403, "POST c/services/action", disable).gets(403, "POST c/tasks/dismiss", `{"id":"x"}`).
+		gets(403, "POST c/services/action", stop).gets(403, "POST c/tasks/dismiss", `{"id":"x"}`).
 		gets(403, "POST /tokens", `{"name":"more"}`).gets(200, "GET /tokens", "", `!"user":"owner"`)
-	c.tokenOf("admin", "operator").gets(428, "POST c/services/action", disable).gets(403, "GET c/pending", "")
-	c.tokenOf("view", "owner").gets(403, "POST c/services/action", disable)
+	c.tokenOf("admin", "operator").gets(428, "POST c/services/action", stop).gets(403, "GET c/pending", "")
+	c.tokenOf("view", "owner").gets(403, "POST c/services/action", stop)
 	single := c.tokenOf("single", "operator", access.RunService("web"))
-	single.gets(428, "POST c/services/action", disable)
+	single.gets(428, "POST c/services/action", stop)
 	for _, service := range []string{"db", "vm:web", "service:service:web"} {
 		single.gets(403, "POST c/services/request", `{"action":"disable","service":"`+service+`"}`)
 	}
@@ -292,7 +292,7 @@ func TestAPI_Operates(t *testing.T) {
 	}
 
 	// An action answers when it is done, and asks where its page asks.
-	p.gets(200, "POST c/services/action", `{"action":"relocate","services":["web"],"node":"n2"}`)
+	p.gets(200, "POST c/services/action", `{"action":"move","services":["web"],"node":"n2"}`)
 	if !nodes[1].Runs("web") {
 		t.Error("web does not run on n2")
 	}
@@ -302,10 +302,8 @@ func TestAPI_Operates(t *testing.T) {
 	p.gets(200, "POST c/services/action", `{"action":"move","services":["web"],"node":"n2"}`, "already running")
 	p.gets(200, "GET c/incidents", "")
 	p.gets(428, "POST c/nodes/action", `{"action":"stop","nodes":["n2"]}`, "stays out of the cluster")
-	p.gets(428, "POST c/nodes/action", `{"action":"leave","nodes":["n2"]}`, "stays out of the cluster")
 	p.gets(428, "POST c/services/action", `{"action":"stop","services":["web"]}`, "stays stopped")
-	p.gets(428, "POST c/services/action", `{"action":"disable","services":["web"]}`, "stays stopped")
-	p.gets(400, "POST c/services/action", `{"action":"disable","services":["web"],"confirmed":true}`, "unknown field")
+	p.gets(400, "POST c/services/action", `{"action":"stop","services":["web"],"confirmed":true}`, "unknown field")
 	p.gets(400, "POST c/services/action", `{"action":"melt","services":["web"]}`, "must be one of")
 	p.gets(400, "POST c/secrets", `{"name":"a"}`, "value is missing")
 	p.gets(404, "POST /nowhere", `{"a":1}`)
@@ -333,7 +331,7 @@ func TestAPI_Operates(t *testing.T) {
 			t.Errorf("%s runs with\n%s", m.Name, text)
 		}
 	}
-	p.gets(200, "GET c/versions", "", `"user":"admin","title":"rename"`)
+	p.gets(200, "GET c/revisions", "", `"by":"admin"`, `"command":"rename"`)
 
 	// The pending changes are those of the pages.
 	p.gets(200, "POST c/pending", withXML(file, ""), `+<fencedevice name=\"zvm\"`)
@@ -342,7 +340,7 @@ func TestAPI_Operates(t *testing.T) {
 
 	// A task that fails is an error.
 	nodes[1].Jam("web")
-	p.gets(409, "POST c/services/action", `{"action":"disable","services":["web"],"confirm":true}`, "Stop web")
+	p.gets(409, "POST c/services/action", `{"action":"stop","services":["web"],"confirm":true}`, "Stop web")
 	p.gets(200, "GET c/tasks", "", `"error":`)
 	p.gets(200, "GET /audit?words=rename", "", `"user":"admin"`, "with token", "+<fencedevice")
 }

@@ -269,7 +269,7 @@ func TestAudit_NamesEverything(t *testing.T) {
 	}
 	c.manageStopped(sample("c", nodes...), nodes[0])
 	b := c.as("ann", access.RunNodes, access.Configure)
-	b.send("POST", "/cluster/c/node-action", "do=leave&confirmed=1&name="+strings.Join(nodes, "&name="))
+	b.send("POST", "/cluster/c/node-action", "do=stop&confirmed=1&name="+strings.Join(nodes, "&name="))
 	b.editWeb(restarts, "3").click("Submit").apply()
 	b.post("/cluster/c/versions/1", nil).apply()
 	var log strings.Builder

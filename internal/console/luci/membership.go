@@ -128,19 +128,13 @@ func (r memberPages) confirmRemoval(names, plan []string, more []field) error {
 
 // planRemoval has a member that stays check the removal of each node, and returns that member and its plan.
 func (r memberPages) planRemoval(names []string) (by *peer, plan []string, err error) {
-	err = errors.New("no member that stays answers; start one, or stop the cluster on all nodes")
 	for _, by := range r.state.peers {
-		if by.status == nil || !by.status.Member || slices.Contains(names, by.Name) {
-			continue
-		}
-		plan, err = planRemovalOn(r.Context(), by, names)
-		if !errors.Is(err, client.ErrUnsupported) {
+		if by.status != nil && by.status.Member && !slices.Contains(names, by.Name) {
+			plan, err = planRemovalOn(r.Context(), by, names)
 			return by, plan, withoutSecretsOf(err, r.state.conf.Doc)
 		}
-		err = fmt.Errorf(`the release of haobox on the members is too old to remove a node for luci; `+
-			`update them, or run "haobox node remove %s" on %s`, names[0], by.Name)
 	}
-	return nil, nil, err
+	return nil, nil, errors.New("no member that stays answers; start one, or stop the cluster on all nodes")
 }
 
 func planRemovalOn(ctx context.Context, by *peer, names []string) (plan []string, err error) {

@@ -48,12 +48,6 @@ var nodeVerbs = []nodeVerb{
 		"Do this on one node at a time.", ""},
 }
 
-// nodeVerbOf returns the command line's verb for a word of release 0.1.0, and any other word as it is.
-func nodeVerbOf(word string) string {
-	older := map[string]string{"join": "start", "leave": "stop", "resume": "standby-off", "confirm-off": "confirm"}
-	return cmp.Or(older[word], word)
-}
-
 // destroysData reports whether a mistake with this verb can destroy data. The user then has to type the names.
 func (v nodeVerb) destroysData() bool {
 	return slices.Contains([]string{"fence", "confirm", "idle"}, v.name)
@@ -79,7 +73,7 @@ func (r *clusterScope) selectedNodes() ([]string, error) {
 }
 
 func (r nodePages) nodeAction() error {
-	i := slices.IndexFunc(nodeVerbs, func(v nodeVerb) bool { return v.name == nodeVerbOf(r.FormValue("do")) })
+	i := slices.IndexFunc(nodeVerbs, func(v nodeVerb) bool { return v.name == r.FormValue("do") })
 	names, err := r.selectedNodes()
 	if i < 0 || err != nil {
 		return cmp.Or(err, error(errNotFound))

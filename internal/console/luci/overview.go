@@ -158,6 +158,11 @@ func (r overviewPages) overviewPage() error {
 var questions = []option{{"kill", "fails"}, {"leave", "stops"}, {"standby", "goes on standby"},
 	{"fail", "fails"}, {"relocate", "moves"}, {"disable", "stops"}, {"enable", "starts"}}
 
+// buttonVerbs has the verb of the button that makes the event of a question happen.
+var buttonVerbs = map[string]string{
+	"leave": "stop", "standby": "standby", "relocate": "move", "disable": "stop", "enable": "start",
+}
+
 // whatIfCard answers the question in the address; it is nil without one.
 func (r overviewPages) whatIfCard() (*card, map[string]client.Move) {
 	verb, service, node := r.FormValue("if"), r.FormValue("service"), r.FormValue("node")
@@ -170,14 +175,14 @@ func (r overviewPages) whatIfCard() (*card, map[string]client.Move) {
 	var do []button
 	switch {
 	case service == "":
-		others, open, do = questions[:3], r.link("nodes", node), r.nodeButtons(node, nodeVerbOf(verb))
+		others, open, do = questions[:3], r.link("nodes", node), r.nodeButtons(node, buttonVerbs[verb])
 	case verb == "enable":
 		title = strings.TrimSuffix(title+" on "+node, " on ")
 		others = nil
-		do = r.serviceButtons(service, node, "start")
+		do = r.serviceButtons(service, node, buttonVerbs[verb])
 	case verb != "fail":
 		title = strings.TrimSuffix(title+" to "+node, " to ")
-		do = r.serviceButtons(service, node, map[string]string{"relocate": "move", "disable": "stop"}[verb])
+		do = r.serviceButtons(service, node, buttonVerbs[verb])
 	}
 	c, moves := r.planCard("What if "+title+"?", strings.Join(strings.Fields(verb+" "+service+" "+node), " "))
 	if service != "" {

@@ -93,7 +93,7 @@ func TestRemedies(t *testing.T) {
 		t.Fatal("safety rule: web has started before n2 was confirmed off")
 	}
 	b.fill("Type n2 to confirm", "n2").click("Confirm It Is Off").awaits("!not fenced yet", "1 of 1")
-	b.post("/cluster/c/node-action?do=confirm-off&name=n1", url.Values{"confirmed": {"1"}, "word": {"n1"}}).
+	b.post("/cluster/c/node-action?do=confirm&name=n1", url.Values{"confirmed": {"1"}, "word": {"n1"}}).
 		sees("nothing to confirm")
 
 	b.open("/cluster/c/").click("Disarm").fill("Minutes", "0").click("Disarm").sees("Enter 1 to")

@@ -27,7 +27,7 @@ func TestServiceGrants_OnlyTheNamedOnes(t *testing.T) {
 	admin.fill(onlyThese, "service:web").click("Submit")
 
 	before := c.state(n1)
-	for _, verb := range []string{"start", "relocate", "migrate", "restart", "disable", "freeze", "unfreeze"} {
+	for _, verb := range []string{"start", "move", "restart", "stop", "freeze", "thaw"} {
 		action := "/cluster/c/service-action?confirmed=1&node=n1&do=" + verb
 		for names, want := range map[string]string{
 			"name=db": "403", "name=Web": "403", "name=vm:web": "403", "name=web&name=db": "403",
@@ -39,13 +39,16 @@ func TestServiceGrants_OnlyTheNamedOnes(t *testing.T) {
 		}
 		ann.gets("403", "POST", action+"&name=db", "confirmed=1&name=web")
 	}
-	ann.gets("409", "POST", "/cluster/c/service-action", "do=migrate&name=web&node=n1").sees("not a virtual machine")
+	// rgmanager's own words would skip the question, and ricci would take the name in a migration for that of vm:web.
+	for _, word := range []string{"migrate", "disable"} {
+		ann.gets("404", "POST", "/cluster/c/service-action", "name=web&node=n1&do="+word)
+	}
 	ann.gets("403", "POST", "/cluster/c/node-action", "do=standby&name=n1&confirmed=1")
 	ann.gets("403", "POST", "/cluster/c/edit/service", "name=new")
 	if diff := cmp.Diff(before, c.state(n1)); diff != "" {
 		t.Fatalf("a refused request had an effect (-before +after):\n%s", diff)
 	}
-	if !slices.Contains(c.audited(), "ann: Act on vm:web: migrate!") {
+	if !slices.Contains(c.audited(), "ann: Act on vm:web: move!") {
 		t.Errorf("the audit log lacks a refusal: %q", c.audited())
 	}
 

@@ -52,19 +52,13 @@ func (r clusterPage) serviceButtons(name, node string, verbs ...string) (out []b
 	return out
 }
 
-// serviceVerbOf returns the verb of "haobox service" for a word of release 0.1.0, and any other word as it is.
-// relocate, migrate and convalesce also still work, as the special cases of move and start that they are.
-func serviceVerbOf(word string) string {
-	return cmp.Or(map[string]string{"disable": "stop", "unfreeze": "thaw"}[word], word)
-}
-
 // repeatsStop reports whether a verb begins by repeating the stop of a failed service.
 func (s *snapshot) repeatsStop(verb, name string) bool {
-	return slices.Contains([]string{"start", "move", "relocate", "stop"}, verb) && s.row(name).State == "failed"
+	return slices.Contains([]string{"start", "move", "stop"}, verb) && s.row(name).State == "failed"
 }
 
 // requestOf returns what rgmanager calls a verb. As in "haobox service", a virtual machine that is moved to a named
-// node migrates, and the start of a service that runs in part starts the rest.
+// node migrates, and the start of a service that runs in part starts the rest. An unknown verb gives "".
 func (s *snapshot) requestOf(verb, name, node string) string {
 	v := s.row(name)
 	running := v.State == "started" && v.Copies == nil
@@ -74,7 +68,10 @@ func (s *snapshot) requestOf(verb, name, node string) string {
 	case verb == "start" && running && slices.Contains(v.Flags, "partial") && cmp.Or(node, v.Node) == v.Node:
 		return "convalesce"
 	}
-	return cmp.Or(map[string]string{"move": "relocate", "stop": "disable", "thaw": "unfreeze"}[verb], verb)
+	return map[string]string{
+		"start": "start", "stop": "disable", "restart": "restart", "move": "relocate",
+		"freeze": "freeze", "thaw": "unfreeze",
+	}[verb]
 }
 
 // serviceStep returns what a node has to do for a button. node is where the service group should run, or "".
@@ -93,9 +90,6 @@ func (s *snapshot) serviceStep(verb, name, node string) (step client.Step, err e
 		}
 		return client.StartService(name, node), nil
 	case "migrate":
-		if !strings.HasPrefix(name, "vm:") { // ricci would take it for the virtual machine of that name
-			return step, fmt.Errorf("cannot migrate %s: it is not a virtual machine; move it", name)
-		}
 		return client.MigrateService(name, node), nil
 	case "restart":
 		return client.RestartService(name), nil
@@ -154,7 +148,7 @@ func (r servicePages) serviceAction() error {
 	if err != nil {
 		return err
 	}
-	verb, node := serviceVerbOf(r.FormValue("do")), r.FormValue("node")
+	verb, node := r.FormValue("do"), r.FormValue("node")
 	if node != "" && r.state.conf.Node(node) == nil {
 		return fmt.Errorf("the cluster has no node %.80q", node)
 	}

@@ -41,7 +41,7 @@ func (c *Cluster) ProveFencing(ctx context.Context, node string, insist bool) ([
 // ConfirmOff implements operate.Cluster.
 func (c *Cluster) ConfirmOff(ctx context.Context, node string) error {
 	return c.act(ctx, "/nodes/action",
-		webapi.NodeAction{Action: "confirm-off", Nodes: []string{node}, Confirmation: confirmed})
+		webapi.NodeAction{Action: "confirm", Nodes: []string{node}, Confirmation: confirmed})
 }
 
 // Disarm implements operate.Cluster. luci names the user itself, so only the reason in d.By counts. A decision that

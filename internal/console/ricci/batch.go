@@ -92,7 +92,7 @@ const (
 	CodeNotRunning ErrorCode = "not_running"
 )
 
-// ErrNoConfig is the error with CodeNoConfig. Clients of release 0.1.0 compare its text.
+// ErrNoConfig is the error with CodeNoConfig.
 var ErrNoConfig = errors.New("this node has no cluster.conf")
 
 // NoFunction begins the APIError for a function that the node does not have. Such an answer has no variables, and so
@@ -126,7 +126,7 @@ func (r *Response) Err() error {
 	if n, has := r.Vars.Int("error_code"); has {
 		e.Number = n
 	}
-	e.Code = cmp.Or(ErrorCode(r.Vars.String(ErrorCodeVar)), codeOfRelease010(e.Text))
+	e.Code = ErrorCode(r.Vars.String(ErrorCodeVar))
 	if e.Text == "" {
 		e.Text = fmt.Sprintf("failed with error %d", e.Number)
 	}

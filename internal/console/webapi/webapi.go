@@ -264,18 +264,16 @@ type Daemon struct {
 // NodeAction does something with nodes.
 type NodeAction struct {
 	// Action is a verb of "haobox node". confirm gives your word that a node is off, and idle that it runs no
-	// services. A wrong word can destroy data. join, leave, resume and confirm-off are the older names of start, stop,
-	// standby-off and confirm.
-	Action string   `json:"action" form:"do" enum:"start,stop,reboot,standby,standby-off,fence,confirm,idle,start-rgmanager,start-fenced,restart-fenced,restart-qdiskd,restart-daemons,join,leave,resume,confirm-off"` //nolint:lll // A tag is one line.
+	// services. A wrong word can destroy data.
+	Action string   `json:"action" form:"do" enum:"start,stop,reboot,standby,standby-off,fence,confirm,idle,start-rgmanager,start-fenced,restart-fenced,restart-qdiskd,restart-daemons"` //nolint:lll // A tag is one line.
 	Nodes  []string `json:"nodes" form:"name"`
 	Confirmation
 }
 
 // ServiceAction does something with services.
 type ServiceAction struct {
-	// Action is a verb of "haobox service". disable and unfreeze are the older names of stop and thaw. relocate and
-	// migrate are the two ways to move, and convalesce is start for a service that runs in part.
-	Action string `json:"action" form:"do" enum:"start,stop,restart,move,freeze,thaw,disable,unfreeze,relocate,migrate,convalesce"` //nolint:lll // A tag is one line.
+	// Action is a verb of "haobox service".
+	Action string `json:"action" form:"do" enum:"start,stop,restart,move,freeze,thaw"`
 	// Services are names such as "web" or "vm:guest".
 	Services []string `json:"services" form:"name"`
 	// Node is where they should run.
@@ -359,15 +357,6 @@ type Application struct {
 	// XML is the whole file. Its config_version does not matter.
 	XML string `json:"xml"`
 	api.ApplyOptions
-}
-
-// Version is a cluster.conf that luci has written or seen.
-type Version struct {
-	Version int       `json:"version"`
-	Time    time.Time `json:"time"`
-	// User is missing for a version that was made outside this luci.
-	User  string `json:"user,omitempty"`
-	Title string `json:"title,omitempty"`
 }
 
 // Sync names the version that all nodes are to have. It must be the newest.

@@ -26,8 +26,7 @@ type Call[In, Out any] struct {
 	Describe func(In) string
 }
 
-// These are the calls. "get_" makes the node log who has asked. Release 0.1.0 lacks CallPromote, CallStore,
-// CallRemove and CallLifecycle.
+// These are the calls. "get_" makes the node log who has asked.
 var (
 	CallStatus   = Call[struct{}, *api.Status]{Name: "cluster_status"}
 	CallPage     = Call[struct{}, *health.Page]{Name: "cluster_page"}
@@ -148,11 +147,7 @@ func (f Call[In, Out]) Over(s *Session, in In) (out Out, err error) {
 
 func (f Call[In, Out]) arguments(in In) []ricci.Var {
 	text, _ := json.Marshal(in) // The arguments have nothing that cannot be encoded.
-	vars := []ricci.Var{ricci.String(Result, string(text))}
-	if f.Describe != nil { // A node of release 0.1.0 logs this.
-		vars = append(vars, ricci.String("name", f.Describe(in)))
-	}
-	return vars
+	return []ricci.Var{ricci.String(Result, string(text))}
 }
 
 // OrFail is an argument of a Call. If it is true, a call that has a Failure ends its batch, and loses its value.
@@ -217,7 +212,7 @@ func refusalOf(a api.Answer, err error) error {
 // Store replaces the cluster.conf of a node where the cluster is stopped. replaces is as in StoreOrder.
 func (c *Client) Store(ctx context.Context, doc *xmldoc.Document, replaces int) error {
 	_, err := CallStore.On(ctx, c, StoreOrder{Text: doc.Bytes(), Replaces: replaces})
-	if errors.Is(err, ErrUnsupported) { // Release 0.1.0 has only the function of RHEL 6.
+	if errors.Is(err, ErrUnsupported) { // It is the ricci of RHEL 6.
 		return c.Run(ctx, SetConfig(doc, replaces))
 	}
 	return err

@@ -15,7 +15,7 @@ const (
 )
 
 // plan reads the answer to CheckConf. The plan is empty if no cluster runs on the node, or
-// if its release cannot tell.
+// if it has the ricci of RHEL 6.
 func (b budget) plan(batch *ricci.Batch) (p confchange.Plan, err error) {
 	vars, err := results(batch)
 	if errors.Is(err, ErrUnsupported) {

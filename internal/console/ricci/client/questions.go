@@ -18,7 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// HasModule reports whether the node has Module. Older ones answer most questions
+// HasModule reports whether the node has Module. The ricci of RHEL 6 answers most questions
 // with ErrUnsupported.
 func (c *Client) HasModule(ctx context.Context) (bool, error) {
 	_, err := c.ask(ctx, Module, "APIs")
@@ -176,10 +176,10 @@ const (
 	LogLeftOut = "haobox_left_out"
 )
 
-// Log returns the lines within age that have each of the words. Older nodes ignore the
-// words, and give whole seconds.
+// Log returns the lines within age that have each of the words. The ricci of RHEL 6 ignores the
+// words, and gives whole seconds.
 func (c *Client) Log(ctx context.Context, age time.Duration, words string) (log Log, err error) {
-	const olderLimit, maxClauses, maxClause = 2000, 32, 300 // lines of an older node; clauses; bytes
+	const maxClauses, maxClause = 32, 300 // clauses; bytes
 	vars, err := c.ask(ctx, "log", "get", ricci.Int("age", int(age.Seconds())), ricci.Strings("tags", "cluster"),
 		ricci.String(LogWords, fold.Short(words, maxClause)))
 	if err := c.budget("log").fit(vars.Elements("log_entries")); err != nil {
@@ -189,9 +189,6 @@ func (c *Client) Log(ctx context.Context, age time.Duration, words string) (log 
 		if len(log.LeftOut) < maxClauses {
 			log.LeftOut = append(log.LeftOut, fold.Short(text, maxClause))
 		}
-	}
-	if len(vars.Elements("log_entries")) == olderLimit && log.LeftOut == nil {
-		log.LeftOut = []string{"older lines may be left out"}
 	}
 	now := c.Clock.Now()
 	for _, e := range vars.Elements("log_entries") {

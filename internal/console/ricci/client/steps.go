@@ -121,7 +121,7 @@ func SetConfig(doc *xmldoc.Document, replaces int) Step {
 func service(name string) ricci.Var { return ricci.String("servicename", name) }
 func node(name string) ricci.Var    { return ricci.String("nodename", name) }
 
-// StartService starts a service. on may be "". It relocates one that runs, which is the only way on an older node.
+// StartService starts a service. on may be "". It relocates one that runs, which is the only way on RHEL 6.
 func StartService(name, on string) Step {
 	return step("starting "+name, "cluster", "start_service", service(name), node(on))
 }

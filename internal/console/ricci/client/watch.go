@@ -25,7 +25,7 @@ const (
 	watchLimit = WatchWait + 5*time.Second
 	// watchPause keeps a node that always has news from using up the console.
 	watchPause = 50 * time.Millisecond
-	// pollPause is the time between two questions to an older node.
+	// pollPause is the time between two questions to the ricci of RHEL 6.
 	pollPause = 2 * time.Second
 )
 

@@ -61,8 +61,7 @@ func typedCalls() []typedCall {
 	}
 }
 
-func callFunctions() []function {
-	all := formerFunctions()
+func callFunctions() (all []function) {
 	for _, call := range typedCalls() {
 		all = append(all, call.function)
 	}

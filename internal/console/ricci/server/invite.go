@@ -47,7 +47,7 @@ const FirstUserPort = 1024
 type Visitor struct {
 	// Token is the part of it that names the invitation.
 	Token string `json:"token"`
-	// Claim is a secret that the machine has made. Release 0.1.0 sends none.
+	// Claim is a secret that the machine has made.
 	Claim string         `json:"claim"`
 	From  netip.AddrPort `json:"from"`
 }

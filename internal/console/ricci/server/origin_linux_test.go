@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"errors"
-	"fmt"
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
@@ -31,7 +30,7 @@ type reworded struct{ error }
 func (reworded) Error() string   { return "other words" }
 func (r reworded) Unwrap() error { return r.error }
 
-// TestFailure_Code shows that a client knows a failure whatever its text is, and also that of release 0.1.0.
+// TestFailure_Code shows that a client knows a failure whatever its text is.
 func TestFailure_Code(t *testing.T) {
 	t.Parallel()
 	for i, tc := range []struct {
@@ -43,8 +42,7 @@ func TestFailure_Code(t *testing.T) {
 		{reworded{&api.NotRunningError{Daemon: api.Fenced}}, ricci.CodeNotRunning},
 		{reworded{&localnode.ConnectError{Stopped: true}}, ricci.CodeNotRunning},
 		{reworded{&localnode.ConnectError{Err: cluster.ErrDenied}}, ""},
-		{errors.New("this node has no cluster.conf"), ricci.CodeNoConfig},
-		{fmt.Errorf("cman_tool: %s is not running on this node", "corosync"), ricci.CodeNotRunning},
+		{errors.New("this node has no cluster.conf"), ""},
 	} {
 		response := failure(ricci.Call{}, tc.err)
 		if got, _ := errors.AsType[*ricci.FunctionError](response.Err()); got == nil || got.Code != tc.want {

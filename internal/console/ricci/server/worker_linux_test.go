@@ -131,7 +131,7 @@ func TestWorker_Interrupted(t *testing.T) {
 	}
 }
 
-// TestWorker_ServiceErrors: a client gets the words that clusvcadm and "haobox standby" end with.
+// TestWorker_ServiceErrors: a client gets the words that clusvcadm ends with.
 func TestWorker_ServiceErrors(t *testing.T) {
 	t.Parallel()
 	n := member(t)
@@ -147,9 +147,8 @@ func TestWorker_ServiceErrors(t *testing.T) {
 		}
 	}
 	compare(serviceAction("disable"), ricci.Vars{service("ghost")}, "clusvcadm", "-d", "ghost")
-	compare(formerRelocate, ricci.Vars{service("web")}, "clusvcadm", "-r", "web")
-	compare(formerRelocate, ricci.Vars{service("web"), node}, "clusvcadm", "-r", "web", "-m", "zz")
-	compare(formerStandby, ricci.Vars{node}, "haobox", "standby", "--off", "zz")
+	compare((*Worker).startService, ricci.Vars{service("web")}, "clusvcadm", "-r", "web")
+	compare((*Worker).startService, ricci.Vars{service("web"), node}, "clusvcadm", "-r", "web", "-m", "zz")
 	n.Run("clusvcadm", "-l")
 	compare(serviceAction("restart"), ricci.Vars{service("web")}, "clusvcadm", "-R", "web")
 }
