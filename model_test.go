@@ -5,14 +5,16 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // modelled are the attributes of cluster.conf that have a typed reader in internal/config (docs/adr/0117).
-var modelled = []string{
+var modelled = append(resource.ConstraintNames(),
 	"config_version", "two_node", "expected_votes", "nodeid", "votes", "capacity", "agent_limit", "verify",
 	"domain", "autostart", "exclusive", "recovery", "__recovery", "hardrecovery", "depend_mode", "on_standby",
 	"max_restarts", "restart_expire_time", "ordered", "restricted", "nofailback",
-}
+)
 
 // xmlReaders are the packages that may read such a name: config, and those that read other XML with the same words.
 var xmlReaders = []string{
@@ -47,8 +49,9 @@ func rawAccess(pkg string, n ast.Node) string {
 	return name + " is read as text: ask config.Config, resource.Service, resource.Domain or config.FenceOptions"
 }
 
-// notClusterConf are single words that a package reads elsewhere.
+// notClusterConf are single words that a package reads elsewhere, or only quotes.
 var notClusterConf = map[string][]string{
+	"internal/admin/explain":          {"uses"},      // quoted as it is
 	"internal/console/modclusterd":    {"autostart"}, // its own protocol
 	"internal/fencing/fenced/machine": {"domain"},    // an option of fence_xvm
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// relationAttrs are the attributes of a service that came with copies.
-var relationAttrs = []string{"copies", "require", "prefer", "prefer_at_start", "after", "uses", "on_standby"}
+// notCentral are the attributes of a service that central processing would ignore.
+var notCentral = slices.Concat([]string{"copies"}, resource.ConstraintNames(), []string{resource.AttrOnStandby})
 
 func isNone(string) bool { return false }
 
@@ -100,26 +100,21 @@ func (k *relationChecker) syntax(n *resource.Node) {
 		k.add(severity.Problem, n.Elem, resource.AttrOnStandby, "not what a service can do on standby",
 			strings.Join(legal, ", "), word)
 	}
-	for _, attr := range []string{"require", "prefer", "prefer_at_start"} {
-		_, err := resource.ParseConditions(n.Get(attr))
-		if err != nil {
-			k.add(severity.Problem, n.Elem, attr, clip(err.Error()),
-				"service:NAME, vm:NAME, ATTRIBUTE, ATTRIBUTE=VALUE, or any(A,B) or all(A,B) of attributes, "+
-					"each with or without ! in front")
+	k.set.Constraints(n, func(a resource.ConstraintAttr, err error) {
+		if a.Allowed != "" {
+			k.add(severity.Problem, n.Elem, a.Name, clip(err.Error()), a.Allowed)
+		} else {
+			k.err(n.Elem, a.Name, "%s: %s", clip(err.Error()), a.Advice)
 		}
-	}
-	_, err := resource.ParseAmounts(n.Get("uses"))
-	if err != nil {
-		k.err(n.Elem, "uses", `%s: write amounts such as uses="memory=8 cpu=2"`, clip(err.Error()))
-	}
+	})
 }
 
 // central refuses what central processing would ignore.
 func (k *relationChecker) central(n *resource.Node) {
-	i := slices.IndexFunc(relationAttrs, func(attr string) bool { return n.Get(attr) != "" })
+	i := slices.IndexFunc(notCentral, func(attr string) bool { return n.Get(attr) != "" })
 	if k.conf.RM.CentralProcessing && i >= 0 {
-		k.err(n.Elem, relationAttrs[i], "%s does not work with central_processing of rm: remove one of the two",
-			relationAttrs[i])
+		k.err(n.Elem, notCentral[i], "%s does not work with central_processing of rm: remove one of the two",
+			notCentral[i])
 	}
 }
 

@@ -52,11 +52,11 @@ func compare(old, now *Resource) difference {
 // steering are the attributes of a service or virtual machine that no start passes on to what runs. They say where
 // and when it runs, and how it is checked, recovered, migrated and stopped. "copies" is not among them: a service
 // that gets or loses that attribute changes its name.
-var steering = []string{
-	AttrDomain, AttrAutostart, AttrExclusive, "priority", "require", "prefer", "prefer_at_start", "after", "uses",
+var steering = append(ConstraintNames(),
+	AttrDomain, AttrAutostart, AttrExclusive, "priority",
 	AttrOnStandby, AttrDepend, AttrDependMode, AttrRecovery, "hardrecovery", "max_restarts", "restart_expire_time",
 	"migrate", "migration_mapping", "migration_uri", "migrate_options", "tunnelled", "status_program", "no_kill",
-}
+)
 
 // steers reports whether an attribute only tells the cluster what to do. Unlike all others, it may come, change and
 // go without a restart, whatever the agent's metadata say (docs/adr/0128).

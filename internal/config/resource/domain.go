@@ -57,7 +57,7 @@ func (d *Domain) Ranked() []DomainNode {
 // loadDomains reads the failover domains. A domain that has no name or was
 // defined before ends the list, and a node likewise those of its domain.
 func (s *Set) loadDomains(rm, cluster *xmldoc.Element) {
-	ids := nodeIDs(cluster)
+	s.nodeIDs = nodeIDs(cluster)
 	for _, e := range section(rm, "failoverdomains", "failoverdomain") {
 		name := e.Get("name")
 		if name == "" {
@@ -69,7 +69,7 @@ func (s *Set) loadDomains(rm, cluster *xmldoc.Element) {
 		}
 		d := Domain{Name: name, Ordered: Atoi(e.Get("ordered")) != 0, Restricted: Atoi(e.Get("restricted")) != 0,
 			NoFailback: Atoi(e.Get("nofailback")) != 0, Elem: e}
-		s.domainNodes(&d, e, ids)
+		s.domainNodes(&d, e)
 		if s.domainAt == nil {
 			s.domainAt = map[string]int{}
 		}
@@ -78,7 +78,7 @@ func (s *Set) loadDomains(rm, cluster *xmldoc.Element) {
 	}
 }
 
-func (s *Set) domainNodes(d *Domain, e *xmldoc.Element, ids map[string]int) {
+func (s *Set) domainNodes(d *Domain, e *xmldoc.Element) {
 	seen := map[string]bool{}
 	for _, x := range e.ChildrenNamed("failoverdomainnode") {
 		n := DomainNode{Name: x.Get("name")}
@@ -92,7 +92,7 @@ func (s *Set) domainNodes(d *Domain, e *xmldoc.Element, ids map[string]int) {
 		}
 		seen[key] = true
 		var ok bool
-		n.ID, ok = ids[n.Name]
+		n.ID, ok = s.nodeIDs[n.Name]
 		switch {
 		case !ok:
 			n.ID = -1

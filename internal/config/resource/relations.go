@@ -26,6 +26,8 @@ type Condition struct {
 	Attribute string `cbor:"4,keyasint,omitempty"`
 	// Value is what that attribute must be. With "" it must be set, and not be 0.
 	Value string `cbor:"5,keyasint,omitempty"`
+	// Soft says that it must hold only for a start. rgmanager derives such conditions from depend_mode="soft".
+	Soft bool `cbor:"6,keyasint,omitempty"`
 }
 
 // String returns the condition as cluster.conf has it.
@@ -81,8 +83,8 @@ func IsAttributeName(name string) bool {
 
 // Amount is one word of capacity or uses, such as memory=8. The unit is the administrator's.
 type Amount struct {
-	Name  string
-	Count int64
+	Name  string `cbor:"1,keyasint,omitempty"`
+	Count int64  `cbor:"2,keyasint,omitempty"`
 }
 
 // ParseAmounts reads a list with blanks between its words. With an error it still returns the good words.
@@ -109,22 +111,16 @@ type Relations struct {
 	Copies int
 	// Promotes are the services that its <promote> resources name, in the order of the file.
 	Promotes []string
-	// Depend and After are the lists of those attributes.
-	Depend, After []string
-	// Require, Prefer and PreferAtStart are the lists of those attributes.
-	Require, Prefer, PreferAtStart []Condition
-	// Uses is what the service takes of a node's capacity.
-	Uses []Amount
+	// Depend is the list of that attribute.
+	Depend []string
+	Constraints
 }
 
 // Relations reads them from a service of the set. It leaves out what is malformed; the validator reports that.
 // n may be nil.
 func (s *Set) Relations(n *Node) Relations {
-	r := Relations{Copies: n.Copies(), Depend: s.serviceList(n.Get("depend")), After: s.serviceList(n.Get("after"))}
-	r.Require, _ = ParseConditions(n.Get("require"))
-	r.Prefer, _ = ParseConditions(n.Get("prefer"))
-	r.PreferAtStart, _ = ParseConditions(n.Get("prefer_at_start"))
-	r.Uses, _ = ParseAmounts(n.Get("uses"))
+	r := Relations{Copies: n.Copies(), Depend: s.serviceList(n.Get("depend"))}
+	r.Constraints = s.Constraints(n, func(ConstraintAttr, error) {})
 	if n == nil {
 		return r
 	}

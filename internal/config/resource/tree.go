@@ -194,6 +194,8 @@ type Set struct {
 	Faults []Fault
 
 	index index
+	// nodeIDs gives the nodeid of each node of the cluster, by its name.
+	nodeIDs map[string]int
 }
 
 // FaultKind says why a part of the configuration is not used.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/state"
 )
@@ -50,6 +51,7 @@ func (c copies) powerOff(node string) {
 //	demote RESOURCE on NODE            or demotes it
 //	full NODE                          its settings cannot be written
 //	waits                              what the services wait for, and their data
+//	remedies                           what "haobox status" advises for the services that wait
 func (p *play) doCopies(w []string) bool {
 	switch w[0] {
 	case "set":
@@ -74,6 +76,13 @@ func (p *play) doCopies(w []string) bool {
 		p.copies.status[w[1]+" "+w[3]] = 0
 	case "full":
 		p.copies.full[w[1]] = true
+	case "remedies":
+		status := api.Status{Quorate: true, Services: p.any().Core().Report().Services}
+		for _, row := range health.Judge(health.Facts{Status: &status}).Services {
+			if row.Remedy != "" {
+				fmt.Fprintf(&p.out, "    %s (%v): %s\n", row.Name, row.Level, row.Remedy)
+			}
+		}
 	case "waits":
 		for _, s := range p.any().Core().Report().Services {
 			if s.Wait.Text != "" {

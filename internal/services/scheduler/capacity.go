@@ -2,12 +2,6 @@ package scheduler
 
 import "github.com/haobox/haobox/internal/cluster"
 
-// Use is what a service takes of one kind of capacity.
-type Use struct {
-	Name  string `cbor:"1,keyasint,omitempty"`
-	Count int64  `cbor:"2,keyasint,omitempty"`
-}
-
 // share names one kind of capacity of one node.
 type share struct {
 	node cluster.NodeID

@@ -35,6 +35,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // Node is what the rules need to know of a node.
@@ -81,8 +82,8 @@ type Service struct {
 	Copy bool
 	// Only is the one node that may run it, or 0.
 	Only cluster.NodeID
-	// Uses is what it takes of a node's capacity.
-	Uses []Use
+	// Constraints are its attributes in cluster.conf. The conditions among them are evaluated by Rate.
+	resource.Constraints
 	// Rate rates a node, given the placements before this one in the plan. It must depend on nothing but its
 	// arguments and the replicated state. It is nil for a service without conditions, roles, capacity and dependents.
 	Rate func(id cluster.NodeID, earlier []Placement) Rating

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform/rapidtest"
 )
 
@@ -118,10 +119,11 @@ func TestPlan_ServiceWithoutANodeKeepsItsOwn(t *testing.T) {
 func TestPlan_RatingsSeeThoseBeforeIt(t *testing.T) {
 	t.Parallel()
 	var seen int
-	service := Service{Uses: []Use{{"slots", 1}}, Rate: func(_ cluster.NodeID, earlier []Placement) Rating {
+	service := Service{Rate: func(_ cluster.NodeID, earlier []Placement) Rating {
 		seen = len(earlier)
 		return Rating{Free: []int64{1}}
-	}}
+	},
+		Constraints: resource.Constraints{Uses: []resource.Amount{{Name: "slots", Count: 1}}}}
 	plan := Plan(healthy(1), []Service{service, service}, nil)
 	if plan[0].Node != 1 || plan[1].Refusal(1) != NoRoom || seen != 1 {
 		t.Errorf("the second has seen %d placements: %+v", seen, plan)

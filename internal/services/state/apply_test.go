@@ -96,7 +96,7 @@ func TestApply_WhoIsAffected(t *testing.T) {
 		{"a report", held, "web"},
 		{"the next message", story(held, ping), "all"},
 		{"another service depends on it", story(another("app", 2, needsWeb), held), "all"},
-		{"or names it", story(another("app", 1, relates(Relations{Require: beside("web")})), held), "all"},
+		{"or names it", story(another("app", 1, requires(beside("web"))), held), "all"},
 		{"it has conditions", story(prefersNode2, held), "all"},
 		{"it is being refreshed", story(isUndecided, held), "all"},
 		{"a heartbeat", sends(3, HeartbeatMsg{}), "resigned []"},

@@ -27,10 +27,10 @@ func (w *world) copies(number int, started cluster.NodeID) (all [4]*Record) {
 
 // withDNS adds a service on a node that must run with dns, or only prefers to.
 func (w *world) withDNS(id cluster.NodeID, must bool) {
-	c := []condition{{Condition: resource.Condition{Service: dns}}}
-	p := Relations{Prefer: c}
+	c := []resource.Condition{{Service: dns}}
+	p := Relations{Constraints: resource.Constraints{Prefer: c}}
 	if must {
-		p = Relations{Require: c}
+		p = Relations{Constraints: resource.Constraints{Require: c}}
 	}
 	w.add("user-"+w.st.NodeName(id), id, ServicePolicy{Relations: p})
 }
@@ -105,7 +105,7 @@ func TestCopy_Enable(t *testing.T) {
 		{"its node is away", 3, 0, func(w *world, _ *Record) { w.st.Node(2).Joined = false }, api.ResultNoNode, 0},
 		{"enough run", 1, 0, func(*world, *Record) {}, api.ResultNotRunnable, 0},
 		{"it needs a service of another node", 3, 0, func(w *world, r *Record) {
-			w.st.PolicyOf(r).Require = []condition{{Condition: resource.Condition{Service: w.web.Name}}}
+			w.st.PolicyOf(r).Require = []resource.Condition{{Service: w.web.Name}}
 		}, api.ResultDepend, 0},
 	} {
 		w := newWorld(t)

@@ -40,7 +40,7 @@ func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []sc
 		return nil
 	}
 	return func(id cluster.NodeID, earlier []scheduler.Placement) (x scheduler.Rating) {
-		ranks := func(list []condition) (bits uint32) {
+		ranks := func(list []resource.Condition) (bits uint32) {
 			for i, c := range list[:min(len(list), resource.MaxConditions)] {
 				if cs.holds(c, id, true, o, earlier) {
 					bits |= 1 << (resource.MaxConditions - 1 - i)
@@ -48,7 +48,7 @@ func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []sc
 			}
 			return bits
 		}
-		unmet := slices.IndexFunc(p.Require, func(c condition) bool {
+		unmet := slices.IndexFunc(p.Require, func(c resource.Condition) bool {
 			return !cs.holds(c, id, c.Not, o, earlier) || cs.pairs.readsStale(r, c, id)
 		})
 		x.Unmet = uint8(min(unmet+1, 255))
@@ -64,7 +64,7 @@ func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []sc
 // holds reports whether a condition is true on a node. With early, a service counts from the beginning of its start.
 // A negated one counts until the end of its stop.
 func (cs *Constraints) holds(
-	c condition, id cluster.NodeID, early bool, o assumptions, earlier []scheduler.Placement,
+	c resource.Condition, id cluster.NodeID, early bool, o assumptions, earlier []scheduler.Placement,
 ) bool {
 	if c.Service == "" {
 		return c.Holds(func(name string) (string, bool) { return cs.attributes.Value(id, name) })
@@ -100,9 +100,9 @@ func (cs *Constraints) free(r *Record, id cluster.NodeID) []int64 {
 		return nil
 	}
 	left := make([]int64, len(wanted))
-	add := func(all []scheduler.Use, sign int64) {
+	add := func(all []resource.Amount, sign int64) {
 		for _, u := range all {
-			if k := slices.IndexFunc(wanted, func(w scheduler.Use) bool { return w.Name == u.Name }); k >= 0 {
+			if k := slices.IndexFunc(wanted, func(w resource.Amount) bool { return w.Name == u.Name }); k >= 0 {
 				left[k] += sign * u.Count
 			}
 		}
@@ -122,7 +122,9 @@ func (cs *Constraints) countDependents(r *Record, id cluster.NodeID) (joining, l
 	for _, f := range cs.dependents(base) {
 		p := cs.PolicyOf(f)
 		together, apart := p.Required()
-		barred := func(c condition) bool { return c.Service != base && !cs.holds(c, id, true, assumptions{}, nil) }
+		barred := func(c resource.Condition) bool {
+			return c.Service != base && !cs.holds(c, id, true, assumptions{}, nil)
+		}
 		switch {
 		case slices.Contains(apart, base) && f.Owner == id:
 			leaving++

@@ -16,7 +16,7 @@ func pinged(t *testing.T) *world {
 	for _, node := range []string{"lnx1", "lnx2", "lnx3"} {
 		w.request(setting(node, "pingd", "1", api.UntilReboot))
 	}
-	w.pol().Require = []condition{{Condition: resource.Condition{Attribute: "pingd"}}}
+	w.pol().Require = []resource.Condition{{Attribute: "pingd"}}
 	w.st.setPolicy(w.st.Policy)
 	w.request(Dampen{Name: "pingd", Seconds: 30})
 	return w

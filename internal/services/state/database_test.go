@@ -48,8 +48,8 @@ func databasePolicy(more ...ServicePolicy) *Policy {
 	}
 	p.Services = p.expand(ServicePolicy{Name: pg, Autostart: true, Relations: Relations{Copies: resource.AllCopies}})
 	p.Services = append(p.Services, ServicePolicy{Name: "service:db", Autostart: true, Relations: Relations{
-		Roles: []Role{{Of: pg, Synchronous: true}}, Require: []condition{{Condition: resource.Condition{Service: pg}}},
-	}})
+		Roles:       []Role{{Of: pg, Synchronous: true}},
+		Constraints: resource.Constraints{Require: []resource.Condition{{Service: pg}}}}})
 	p.Services = append(p.Services, more...)
 	return p
 }

@@ -29,7 +29,7 @@ func TestEvaluate_InTurn(t *testing.T) {
 }
 
 func TestEvaluate_Unwanted(t *testing.T) {
-	unmet, stops := relates(Relations{Require: beside("db")}), relates(Relations{StopsOnStandby: true})
+	unmet, stops := requires(beside("db")), relates(Relations{StopsOnStandby: true})
 	const stopping = "web stopping on 1"
 	checkAnswers(t, func(w *world) any { timerFires(w); return w }, []rule{
 		{"a condition is false", unmet, stopping + " | the condition service:db no longer holds on lnx1"},
@@ -41,7 +41,7 @@ func TestEvaluate_Unwanted(t *testing.T) {
 		{"it can move", story(stops, onStandby(1)), webRuns},
 		{"its node is not on standby", story(stops, outdated(1), onStandby(2, 3)), webRuns},
 		{"another service stays", story(prefersNode2, onStandby(1, 2, 3)), webRuns},
-		{"and so does a copy that it needs", story(hasCopies(1, 1), relates(Relations{Require: beside("dns")}),
+		{"and so does a copy that it needs", story(hasCopies(1, 1), requires(beside("dns")),
 			onStandby(1), about("dns@lnx1", func(w *world) { w.pol().StopsOnStandby = true })),
 			webRuns + "; dns@lnx1 started on 1; dns@lnx2 stopped; dns@lnx3 stopped"},
 		{"too many copies", hasCopies(1, 2),
@@ -68,7 +68,7 @@ func TestEvaluate_News(t *testing.T) {
 
 func TestEvaluate_OrderedCopyPassesNewsOn(t *testing.T) {
 	checkAnswers(t, func(w *world) any {
-		story(another("app", 0, relates(Relations{Require: beside("dns")})), isStopped, onStandby(1), hasNews)(w)
+		story(another("app", 0, requires(beside("dns"))), isStopped, onStandby(1), hasNews)(w)
 		w.st.evaluator.reconsider(w.web)
 		return news(w)
 	}, []rule{
@@ -78,7 +78,7 @@ func TestEvaluate_OrderedCopyPassesNewsOn(t *testing.T) {
 }
 
 func TestEvaluate_StoppedServices(t *testing.T) {
-	licensed := relates(Relations{Require: []condition{{Condition: resource.Condition{Attribute: "licence"}}}})
+	licensed := requires([]resource.Condition{{Attribute: "licence"}})
 	checkRules(t, []rule{
 		{"nothing changes while no node is usable",
 			story(isStopped, byHand, onStandby(1, 3), nodeLeft(2)), "web stopped, by hand"},

@@ -55,7 +55,7 @@ func (ps *Pairs) stale(service string, id cluster.NodeID) bool {
 
 // readsStale reports whether a required condition makes a service a reader of a stale standby on a node. A service
 // with copies has no other node to go to, and a promotion brings a standby up to date.
-func (ps *Pairs) readsStale(r *Record, c condition, id cluster.NodeID) bool {
+func (ps *Pairs) readsStale(r *Record, c resource.Condition, id cluster.NodeID) bool {
 	p := ps.PolicyOf(r)
 	return !c.Not && p.CopyOf == "" && p.Synchronous() != c.Service && ps.stale(c.Service, id)
 }

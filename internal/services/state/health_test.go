@@ -64,10 +64,10 @@ func TestHealth_Stall(t *testing.T) {
 
 func TestHealth_Readers(t *testing.T) {
 	t.Parallel()
-	needs := condition{Condition: resource.Condition{Service: pg}}
-	apart := condition{Condition: resource.Condition{Service: "service:db", Not: true}}
+	needs := resource.Condition{Service: pg}
+	apart := resource.Condition{Service: "service:db", Not: true}
 	reader := ServicePolicy{Name: "service:read", Autostart: true,
-		Relations: Relations{Require: []condition{needs, apart}}}
+		Relations: Relations{Constraints: resource.Constraints{Require: []resource.Condition{needs, apart}}}}
 	paused := resource.Health{NotReplaying: true}
 	// left lets both standbys become stale, and then calls cure.
 	left := func(stale, cure func(database)) func(database) any {
@@ -95,7 +95,7 @@ func TestHealth_Readers(t *testing.T) {
 		}},
 		{"who is a reader", "true false false false false", func(d database) any {
 			d.observe([]string{"b", "node 4"})
-			read, not := d.st.Records[reader.Name], condition{Condition: resource.Condition{Service: pg, Not: true}}
+			read, not := d.st.Records[reader.Name], resource.Condition{Service: pg, Not: true}
 			return fmt.Sprint(d.st.Pairs.readsStale(read, needs, nodeB), d.st.Pairs.readsStale(read, not, nodeB),
 				d.st.Pairs.readsStale(d.copy(nodeB), needs, nodeB), d.st.Pairs.readsStale(d.r, needs, nodeB),
 				d.st.Pairs.readsStale(read, needs, nodeC+1))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 )
 
@@ -146,7 +147,7 @@ func TestHeir_Changes(t *testing.T) {
 	}
 	died := func(w *world) { w.goes(2, cluster.Died) }
 	view := func(w *world) { sends(1, ViewMsg{Ring: w.view.Ring.Seq, Quorate: true, Members: w.view.Members})(w) }
-	takesSlot := relates(Relations{Uses: slot()})
+	takesSlot := constrained(resource.Constraints{Uses: slot()})
 	rival := story(withSlots, takesSlot, another("db", 0, takesSlot, onlyOn(2)))
 	heir := func(steps ...step) step { return story(op(1, OpAppoint, 2), story(steps...)) }
 	const stays = webRuns + ", heir 2"
@@ -178,7 +179,7 @@ func TestHeir_Changes(t *testing.T) {
 		{"nor one without room", heir(another("db", 2, isExclusive), op(2, OpClaim, 0)),
 			stays + " revoked; db started on 2"},
 		{"a claim cancels a start that must not be beside it",
-			heir(another("db", 0, relates(Relations{Require: apartFrom("web")}), asks("enable", 2)),
+			heir(another("db", 0, requires(apartFrom("web")), asks("enable", 2)),
 				op(2, OpClaim, 0)),
 			"web starting on 2; db recoverable on 2, tried [2]"},
 		{"its new process has yet to say what it runs", heir(func(w *world) {

@@ -32,7 +32,7 @@ func TestJournal_WhoHearsOfAChange(t *testing.T) {
 			w.st.changed(w.web, old, old.Owner)
 		}
 	}
-	app, takesSlot := another("app", 0, relates(Relations{Require: beside("web")})), relates(Relations{Uses: slot()})
+	app, takesSlot := another("app", 0, requires(beside("web"))), constrained(resource.Constraints{Uses: slot()})
 	rival := another("rival", 0, takesSlot)
 	stopping, stopped := becomes(api.ServiceStopping, 1), becomes(api.ServiceStopped, 0)
 	checkAnswers(t, news, []rule{

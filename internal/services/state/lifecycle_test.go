@@ -81,8 +81,8 @@ func TestLifecycle_Texts(t *testing.T) {
 }
 
 func TestLifecycle_StopEnds(t *testing.T) {
-	apart := relates(Relations{Require: apartFrom("db")})
 	dbStarts := another("db", 1, func(w *world) { w.web.State, w.web.Task = api.ServiceStarting, record.TaskStart })
+	apart := requires(apartFrom("db"))
 	checkRules(t, []rule{
 		{"a stop by hand is remembered", story(asks("stop", 0), ends(true)),
 			"web stopped, by hand; = Success"},

@@ -41,7 +41,7 @@ func (pl *Placer) configured(r *Record, o assumptions) scheduler.Service {
 	p := pl.PolicyOf(r)
 	service := scheduler.Service{Name: r.Name, Exclusive: p.Exclusive, Barred: r.BarredNodes(pl.now)}
 	service.Unready = pl.unreadyNodes(r)
-	service.Copy, service.Only, service.Uses = p.CopyOf != "", p.CopyOn, p.Uses
+	service.Copy, service.Only, service.Constraints = p.CopyOf != "", p.CopyOn, p.Constraints
 	service.Rate = pl.constraints.rater(r, o)
 	if p.Domain != "" {
 		service.Domain = pl.Policy.Domain(p.Domain)

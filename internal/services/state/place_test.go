@@ -18,9 +18,9 @@ func TestPlace_Wait(t *testing.T) {
 		{"a configuration", story(notJoined(1), outdated(2), notJoined(3)), "configuration/lnx2"},
 		{"the end of a ban", story(notJoined(1), barredFrom(2), notJoined(3)), "retry/"},
 		{"an exclusive service", story(onlyOn(2), another("db", 2, isExclusive)), "exclusive/lnx2"},
-		{"a copy", story(onlyOn(2), hasCopies(1, 0), relates(Relations{Require: beside("dns")})), "copy/lnx2"},
-		{"a condition", relates(Relations{Require: beside("db")}), "condition/service:db"},
-		{"capacity", relates(Relations{Uses: slot()}), "capacity/"},
+		{"a copy", story(onlyOn(2), hasCopies(1, 0), requires(beside("dns"))), "copy/lnx2"},
+		{"a condition", requires(beside("db")), "condition/service:db"},
+		{"capacity", constrained(resource.Constraints{Uses: slot()}), "capacity/"},
 		{"a copy waits only for its own node", story(isCopy, outdated(1), onStandby(2)), "configuration/lnx1"},
 	})
 }
@@ -37,7 +37,7 @@ func TestPlace_Remedy(t *testing.T) {
 		{"a ban", story(onlyOn(2), barredFrom(2)), `repair the cause, then "haobox service start web" tries at once`},
 		{"an exclusive service", story(onlyOn(2), another("db", 2, isExclusive)),
 			`make room on lnx2: "haobox service move" or "haobox service stop"`},
-		{"a condition", relates(Relations{Require: beside("db")}),
+		{"a condition", requires(beside("db")),
 			`make service:db true for a node, or change the list with "haobox service set web require=..."`},
 	})
 }
@@ -94,7 +94,8 @@ func TestPlace_Again(t *testing.T) {
 		{"on the best node", ranOn(1), "3"},
 		{"an ordered service on its last one", story(ordered, ranOn(1)), "1"},
 		{"if it has had one", story(ordered, ranOn(0)), "3"},
-		{"unless it prefers another", story(relates(Relations{Ordered: true, Prefer: onNode("lnx2")}), ranOn(1)),
+		{"unless it prefers another", story(relates(Relations{Ordered: true,
+			Constraints: resource.Constraints{Prefer: onNode("lnx2")}}), ranOn(1)),
 			"2"},
 		{"not on one that lacks something", story(isStopped, unreadyOn(3)), "2"},
 		{"the second of its domain follows the first", second, "2"},
@@ -106,7 +107,7 @@ func TestPlace_Again(t *testing.T) {
 }
 
 func TestPlace_BetterNode(t *testing.T) {
-	nearDB := relates(Relations{Prefer: beside("db")})
+	nearDB := constrained(resource.Constraints{Prefer: beside("db")})
 	checkAnswers(t, func(w *world) any { return w.st.Placer.betterNode(w.web) }, []rule{
 		{"there is none", story(), "0"},
 		{"a preferred one", story(nearDB, another("db", 2)), "2"},

@@ -74,10 +74,10 @@ func (p *ServicePolicy) recovery(own string) recovery {
 }
 
 type policyNode struct {
-	ID         cluster.NodeID  `cbor:"1,keyasint,omitempty"`
-	Name       string          `cbor:"2,keyasint,omitempty"`
-	Attributes []config.Arg    `cbor:"3,keyasint,omitempty"`
-	Capacity   []scheduler.Use `cbor:"4,keyasint,omitempty"`
+	ID         cluster.NodeID    `cbor:"1,keyasint,omitempty"`
+	Name       string            `cbor:"2,keyasint,omitempty"`
+	Attributes []config.Arg      `cbor:"3,keyasint,omitempty"`
+	Capacity   []resource.Amount `cbor:"4,keyasint,omitempty"`
 }
 
 // node returns a node of the policy, or the zero value.
@@ -130,7 +130,7 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 	for _, n := range cfg.Nodes {
 		if n.ID > 0 {
 			capacity, _ := resource.ParseAmounts(n.Capacity) // the validator reports it
-			p.Nodes = append(p.Nodes, policyNode{cluster.NodeID(n.ID), n.Name, n.Attributes, uses(capacity)})
+			p.Nodes = append(p.Nodes, policyNode{cluster.NodeID(n.ID), n.Name, n.Attributes, capacity})
 		}
 	}
 	for _, d := range set.Domains {

@@ -171,7 +171,7 @@ func (s *State) Replication(r *Record) *api.Replication {
 	}
 	for _, n := range s.Nodes {
 		down := func(clone string) bool {
-			return !s.Constraints.holds(condition{Condition: resource.Condition{Service: clone}}, n.ID, false,
+			return !s.Constraints.holds(resource.Condition{Service: clone}, n.ID, false,
 				assumptions{}, nil)
 		}
 		if n.Alive() && n.ID != r.Owner && s.Promotion.Promotable(r, n.ID) && !slices.ContainsFunc(x.Copies, down) {

@@ -49,7 +49,7 @@ func TestRefusal_Target(t *testing.T) {
 		{"unknown", insists("relocate", 7), webRuns + noNode + "node7 takes no services"},
 		{"another configuration", story(outdated(2), move), webRuns + noNode + "has another configuration"},
 		{"outside the domain", story(onlyOn(1, 3), move), webRuns + depend + "web may run only on lnx1, lnx3"},
-		{"a condition", story(relates(Relations{Require: onNode("lnx1")}), move),
+		{"a condition", story(requires(onNode("lnx1")), move),
 			webRuns + depend + "lnx2 does not meet the condition"},
 		{"a person may lift a bar", story(barredFrom(2), move), "web stopping on 1, from 1, to 2"},
 		{"it is there already", story(onStandby(1), insists("relocate", 1)), webRuns + "; = Success"},

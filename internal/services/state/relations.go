@@ -7,7 +7,6 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
 // Relations is the part of a ServicePolicy that rgmanager 3.2 did not have. It is zero for a service that names no
@@ -18,35 +17,21 @@ type Relations struct {
 	CopyOn cluster.NodeID `cbor:"2,keyasint,omitempty"`
 	// Copies is how many copies of CopyOf run, or resource.AllCopies.
 	Copies int `cbor:"3,keyasint,omitempty"`
-	// Require has the conditions of that attribute, and one for each service with copies in depend or <promote>.
-	Require []condition `cbor:"4,keyasint,omitempty"`
-	// Prefer and PreferAtStart are the lists of those attributes.
-	Prefer        []condition `cbor:"5,keyasint,omitempty"`
-	PreferAtStart []condition `cbor:"6,keyasint,omitempty"`
-	// After is the list of that attribute.
-	After []string `cbor:"7,keyasint,omitempty"`
+	// Constraints.Require begins with a condition for each service with copies in <promote> or depend.
+	resource.Constraints `cbor:"4,keyasint,omitempty"`
 	// StopsFirst says that the services in Depend wait with their stop for this one. That is so for a list, and
 	// with depend_mode="ordered".
-	StopsFirst bool `cbor:"8,keyasint,omitempty"`
+	StopsFirst bool `cbor:"5,keyasint,omitempty"`
 	// Ordered stands for depend_mode="ordered": it waits for the restart of what it needs, and keeps its node.
-	Ordered bool `cbor:"9,keyasint,omitempty"`
+	Ordered bool `cbor:"6,keyasint,omitempty"`
 	// StopsOnStandby stands for on_standby="stop".
-	StopsOnStandby bool `cbor:"10,keyasint,omitempty"`
-	// Uses is what the service takes of a node's capacity.
-	Uses []scheduler.Use `cbor:"11,keyasint,omitempty"`
+	StopsOnStandby bool `cbor:"7,keyasint,omitempty"`
 	// Roles has an entry for each <promote>.
-	Roles []Role `cbor:"12,keyasint,omitempty"`
+	Roles []Role `cbor:"8,keyasint,omitempty"`
 	// Notifies says that agents of CopyOf want to hear of the changes of its copies.
-	Notifies bool `cbor:"13,keyasint,omitempty"`
+	Notifies bool `cbor:"9,keyasint,omitempty"`
 	// Sensor says that the service has only ping resources. Its failure is no fault, and it is retried often.
-	Sensor bool `cbor:"14,keyasint,omitempty"`
-}
-
-// condition is a condition of a policy.
-type condition struct {
-	resource.Condition `cbor:"1,keyasint,omitempty"`
-	// Soft says that it must hold only for a start, because of depend_mode.
-	Soft bool `cbor:"2,keyasint,omitempty"`
+	Sensor bool `cbor:"10,keyasint,omitempty"`
 }
 
 // Role is what decisions need to know of a <promote>.
@@ -60,7 +45,7 @@ type Role struct {
 	Remote []string `cbor:"4,keyasint,omitempty"`
 }
 
-// related reports whether the service has any relations.
+// related reports whether the service has any relations. A rule that needs only the service and the node is none.
 func (p *Relations) related() bool {
 	return p.CopyOf != "" || p.StopsFirst || p.StopsOnStandby ||
 		len(p.Require)+len(p.Prefer)+len(p.PreferAtStart)+len(p.After)+len(p.Uses)+len(p.Roles) > 0
@@ -112,12 +97,7 @@ func (p *ServicePolicy) prerequisites() []string {
 
 // relate fills in Depend and Relations of a service. trees has all services by their names.
 func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees map[string]*resource.Node) {
-	conditions := func(all []resource.Condition) (out []condition) {
-		for _, c := range all {
-			out = append(out, condition{Condition: c})
-		}
-		return out
-	}
+	var implied []resource.Condition
 	for _, name := range rel.Promotes {
 		role := Role{Of: name}
 		if tree := trees[name]; tree != nil {
@@ -129,31 +109,23 @@ func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees m
 			}
 		}
 		p.Roles = append(p.Roles, role)
-		p.Require = append(p.Require, condition{Condition: resource.Condition{Service: name}})
+		implied = append(implied, resource.Condition{Service: name})
 	}
 	for _, name := range rel.Depend {
 		if tree := trees[name]; tree != nil && tree.Copies() != 0 {
-			p.Require = append(p.Require, condition{resource.Condition{Service: name}, p.DependSoft})
+			implied = append(implied, resource.Condition{Service: name, Soft: p.DependSoft})
 		} else {
 			p.Depend = append(p.Depend, name)
 		}
 	}
-	p.Require = append(p.Require, conditions(rel.Require)...)
-	p.Prefer, p.PreferAtStart, p.After = conditions(rel.Prefer), conditions(rel.PreferAtStart), rel.After
+	p.Copies, p.Constraints = rel.Copies, rel.Constraints
+	p.Require = append(implied, p.Require...)
 	p.StopsFirst = len(rel.Depend) > 1 || p.Ordered
-	p.Copies, p.Uses = rel.Copies, uses(rel.Uses)
 	if rel.Copies == 0 {
 		return
 	}
 	p.Notifies, p.Sensor = len(n.Notified()) > 0, n.HasChildren()
 	n.All(func(x *resource.Node) { p.Sensor = p.Sensor && (x == n || x.Resource.Rule.Type == "ping") })
-}
-
-func uses(all []resource.Amount) (out []scheduler.Use) {
-	for _, a := range all {
-		out = append(out, scheduler.Use(a))
-	}
-	return out
 }
 
 // expand returns a service, or its copies on the nodes that its failover domain allows.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 )
 
@@ -221,7 +222,8 @@ func TestRequests_Effects(t *testing.T) {
 			"web disabled, may run on 1; = Warning; see system logs"},
 		{"enable prefers the node that is asked", story(isStopped, inDomain(2), enable), "web starting on 3"},
 		{"unless the service has preferences", story(isStopped, prefersNode2, enable), "web starting on 2"},
-		{"of both kinds", story(isStopped, relates(Relations{Prefer: onNode("lnx2"), PreferAtStart: onNode("lnx2")}),
+		{"of both kinds", story(isStopped,
+			constrained(resource.Constraints{Prefer: onNode("lnx2"), PreferAtStart: onNode("lnx2")}),
 			enable), "web starting on 2"},
 		{"or that node is not ready", story(isStopped, unreadyOn(3), enable), "web starting on 2"},
 		{"a person may name it anyway", story(isStopped, unreadyOn(3), asks("enable", 3)), "web starting on 3"},

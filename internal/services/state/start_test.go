@@ -3,6 +3,8 @@ package state
 import (
 	"fmt"
 	"testing"
+
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 func TestStart_Why(t *testing.T) {
@@ -24,7 +26,8 @@ func TestStart_Why(t *testing.T) {
 		{"a node is in doubt", story(isStopped, nodeFails(2)),
 			"stopped: it is not known whether it runs on lnx2, which is not there and not known to be off"},
 		{"another service comes first", story(asks("restart", 0), func(w *world) {
-			w.web = w.add("app", 0, ServicePolicy{Relations: Relations{After: []string{"service:web"}}})
+			after := resource.Constraints{After: []string{"service:web"}}
+			w.web = w.add("app", 0, ServicePolicy{Relations: Relations{Constraints: after}})
 		}), "stopped: waits for service:web"},
 	})
 }
@@ -48,7 +51,7 @@ func TestStart_MoveAway(t *testing.T) {
 
 func TestStart_FailBack(t *testing.T) {
 	better, validated := inDomain(2, 1), orders(Failback{"service:web", 2})
-	unmet := relates(Relations{Require: onNode("lnx1")})
+	unmet := requires(onNode("lnx1"))
 	const moves = "web stopping on 1, from 1, to 2 | "
 	checkRules(t, []rule{
 		{"it waits until the node is ready", story(better, unreadyOn(2), node2Comes), webRuns + ", awaits 2"},
@@ -57,7 +60,7 @@ func TestStart_FailBack(t *testing.T) {
 		{"the move ends the wait", story(better, awaits(2), moveIn(3), validated),
 			moves + "Relocating service:web to better node lnx2"},
 		{"for its conditions", story(prefersNode2, validated), moves + "its conditions prefer lnx2"},
-		{"for its domain", story(better, relates(Relations{Prefer: beside("db")}), validated),
+		{"for its domain", story(better, constrained(resource.Constraints{Prefer: beside("db")}), validated),
 			moves + "its failover domain likes lnx2 better"},
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
-	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
 // step is a part of a rule. It is about web unless it names something else.
@@ -118,8 +117,12 @@ func relates(r Relations) step {
 	return func(w *world) { w.pol().Relations = r; w.st.setPolicy(w.st.Policy) }
 }
 
+func constrained(c resource.Constraints) step { return relates(Relations{Constraints: c}) }
+
+func requires(all []resource.Condition) step { return constrained(resource.Constraints{Require: all}) }
+
 // slot is all the capacity that a node has after withSlots.
-func slot() []scheduler.Use { return []scheduler.Use{{Name: "slots", Count: 1}} }
+func slot() []resource.Amount { return []resource.Amount{{Name: "slots", Count: 1}} }
 
 // withSlots gives each node one slot.
 func withSlots(w *world) {
@@ -129,19 +132,19 @@ func withSlots(w *world) {
 	w.st.setPolicy(w.st.Policy)
 }
 
-func onNode(name string) []condition {
-	return []condition{{Condition: resource.Condition{Attribute: resource.NodeNameAttribute, Value: name}}}
+func onNode(name string) []resource.Condition {
+	return []resource.Condition{{Attribute: resource.NodeNameAttribute, Value: name}}
 }
 
-func beside(name string) []condition {
-	return []condition{{Condition: resource.Condition{Service: "service:" + name}}}
+func beside(name string) []resource.Condition {
+	return []resource.Condition{{Service: "service:" + name}}
 }
 
-func apartFrom(name string) []condition {
-	return []condition{{Condition: resource.Condition{Service: "service:" + name, Not: true}}}
+func apartFrom(name string) []resource.Condition {
+	return []resource.Condition{{Service: "service:" + name, Not: true}}
 }
 
-func prefersNode2(w *world) { relates(Relations{Prefer: onNode("lnx2")})(w) }
+func prefersNode2(w *world) { constrained(resource.Constraints{Prefer: onNode("lnx2")})(w) }
 
 // another adds a service as world.add does. The steps are about that service.
 func another(name string, owner cluster.NodeID, steps ...step) step {

@@ -359,7 +359,7 @@ func (s *Store) conditionOf(service string, c scheduler.Candidate) string {
 		return ""
 	}
 	p := &s.Policy.Services[i]
-	list := map[scheduler.Verdict][]condition{
+	list := map[scheduler.Verdict][]resource.Condition{
 		scheduler.ConditionFalse: p.Require, scheduler.LessPreferred: p.Prefer,
 		scheduler.LessPreferredAtStart: p.PreferAtStart,
 	}[c.Verdict]

@@ -82,7 +82,7 @@ func TestStore_Dependents(t *testing.T) {
 	checkAnswers(t, func(w *world) any { return namesOf(w.st.dependentsOf(w.web)) }, []rule{
 		{"by depend", story(another("a", 0, needsWeb), another("b", 0)), "[a]"},
 		{"and by a condition",
-			story(another("a", 0, needsWeb), another("b", 0, relates(Relations{Require: beside("web")}))), "[a b]"},
+			story(another("a", 0, needsWeb), another("b", 0, requires(beside("web")))), "[a b]"},
 	})
 }
 
@@ -103,7 +103,7 @@ func TestStore_Loads(t *testing.T) {
 func TestStore_ConditionOfAVerdict(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	relates(Relations{Require: beside("db")})(w)
+	requires(beside("db"))(w)
 	for _, tc := range []struct {
 		service string
 		number  uint8

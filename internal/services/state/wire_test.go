@@ -56,12 +56,14 @@ func messages(t testing.TB) [][]byte {
 
 // rolesMessages are about copies, roles, conditions and attributes.
 func rolesMessages(at Stamp) [][]byte {
-	need := condition{resource.Condition{Not: true, Service: "service:a", Attribute: "b", Value: "c"}, true}
-	uses := []scheduler.Use{{Name: "memory", Count: 8}}
+	need := resource.Condition{Not: true, Service: "service:a", Attribute: "b", Value: "c", Soft: true}
+	uses := []resource.Amount{{Name: "memory", Count: 8}}
+	constraints := resource.Constraints{Require: []resource.Condition{need}, Prefer: []resource.Condition{{}},
+		PreferAtStart: []resource.Condition{need, {}}, After: []string{"g"}, Uses: uses}
 	p := &Policy{Nodes: []policyNode{{1, "a", []config.Arg{{Name: "site", Value: "east"}}, uses}},
 		Services: []ServicePolicy{{Name: "service:d@a", Recovery: recoverFence, Depend: []string{"e", "f"},
-			Relations: Relations{"service:d", 1, -1, []condition{need}, []condition{{}}, []condition{need, {}},
-				[]string{"g"}, true, false, false, uses, []Role{{"h", true, []string{"i"}, []string{"j"}}},
+			Relations: Relations{"service:d", 1, -1, constraints,
+				true, false, false, []Role{{"h", true, []string{"i"}, []string{"j"}}},
 				false, true}}}}
 	attribute := api.Attribute{Node: "lnxa", Name: "n", Value: "o", Lifetime: "reboot"}
 	end := resource.Position{System: "7", History: []resource.Timeline{{ID: 2, Begin: 3}}, End: 8}
