@@ -691,7 +691,7 @@ func TestCore_Versions(t *testing.T) {
 	// Behind the history and the members of the replica.
 	at := 1 + 8 + 4 + 16*int(snapshot[12]) + 4 + 16*2
 	if snapshot[at] != 4 {
-		t.Fatalf("%x at %d is not a state of version 3", snapshot, at)
+		t.Fatalf("%x at %d is not a state of version 4", snapshot, at)
 	}
 	snapshot[at] = 9
 	for _, a := range j.core.Step(j.now, fencing.Cluster{Event: cluster.Message{From: s.self, Payload: snapshot}}) {
