@@ -247,7 +247,7 @@ func (ms *membership) applySafe(m SafeMsg) {
 		return
 	}
 	n := ms.Node(m.Node)
-	n.Safe, n.ServicesKnown = true, true
+	n.Safe, n.MayBeOn, n.ServicesKnown = true, m.Left, true
 	ms.heirs.endAppointmentsOf(n.ID)
 	ms.attributes.endTransient(n)
 	ms.cause = "node " + n.Name + " is off"

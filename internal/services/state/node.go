@@ -32,6 +32,8 @@ type Node struct {
 	// ServicesKnown. The reverse does not hold: a node whose rgmanager has ended, or that a person has declared idle,
 	// runs nothing but what the records say, and yet the services that it owns are not released.
 	Safe bool `cbor:"11,keyasint,omitempty"`
+	// MayBeOn says that a safe node has only left in order. A failed stop there lasts until it is proven off.
+	MayBeOn bool `cbor:"18,keyasint,omitempty"`
 	// GoneRing is the oldest ring from which a SafeMsg about the node counts: as a rule, the one in which it went.
 	// It is 0 for a member.
 	GoneRing uint64 `cbor:"12,keyasint,omitempty"`

@@ -21,6 +21,7 @@ func TestRefusal_FailedStop(t *testing.T) {
 		warned     = "; = Warning; see system logs"
 	)
 	stuck, force := story(isFailed, isDisabled), orders(Disable{Service: web, Force: true})
+	safe := func(left bool) step { return sends(3, SafeMsg{Node: 1, Ring: 99, Left: left}) }
 	checkRules(t, []rule{
 		{"enable", story(stuck, insists("enable", 2)), stays + refused},
 		{"with force", story(stuck, orders(NewServiceRequest("enable", web, Options{Force: true}))), stays + refused},
@@ -34,6 +35,10 @@ func TestRefusal_FailedStop(t *testing.T) {
 		{"clusvcadm", story(stuck, asks("enable", 2)), "web starting on 2"},
 		{"a person's word", story(stuck, force, ends(false), insists("enable", 2)), "web starting on 2" + warned},
 		{"about a node that has left", story(stuck, nodeLeft(1), force), "web disabled" + warned},
+		{"a node that has left", story(isFailed, nodeLeft(1), safe(true)), "web failed, may run on 1"},
+		{"and is fenced later", story(isFailed, nodeLeft(1), safe(true), safe(false)), "web starting on 3"},
+		{"a start that no request has allowed", story(isFailed, isStopped, node2Comes),
+			"web stopped, may run on 1, again in 60 | it may still be running on lnx1"},
 		{"a removal", story(stuck, isRemoved, timerFires), stays},
 		{"ends with the stop", story(stuck, isRemoved, asks("disable", 0), ends(true)), "= Success"},
 	})

@@ -263,7 +263,7 @@ func (s *Store) isRemoved(n *Node) bool {
 // AcceptsSafe reports whether a SafeMsg would be news, and is proof enough that its node runs nothing.
 func (s *Store) AcceptsSafe(m SafeMsg) bool {
 	n := s.Node(m.Node)
-	if n == nil || n.Member || n.Safe {
+	if n == nil || n.Member || n.Safe && (m.Left || !n.MayBeOn) {
 		return false
 	}
 	outdated := m.Ring < n.GoneRing
