@@ -214,7 +214,8 @@ func (r *Record) ShortName() string { return strings.TrimPrefix(r.Name, "service
 
 // FindPolicy returns the place of the service in a list. It asks search only if the last result no longer matches.
 func (r *Record) FindPolicy(matches func(int) bool, search map[string]int) (i int, found bool) {
-	if found = matches(r.policyIndex); !found {
+	found = matches(r.policyIndex)
+	if !found {
 		r.policyIndex, found = search[r.Name]
 	}
 	return r.policyIndex, found

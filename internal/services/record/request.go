@@ -37,8 +37,9 @@ func (r *Record) Enqueue(q Pending) { r.Queue = append(r.Queue, q) }
 
 // Dequeue removes the oldest request from the queue, and reports whether there was one.
 func (r *Record) Dequeue() (q Pending, ok bool) {
-	if ok = len(r.Queue) > 0; ok {
-		q, r.Queue = r.Queue[0], r.Queue[1:]
+	if len(r.Queue) == 0 {
+		return q, false
 	}
-	return q, ok
+	q, r.Queue = r.Queue[0], r.Queue[1:]
+	return q, true
 }

@@ -91,7 +91,8 @@ func (r *Record) start(ev Event, on cluster.Member) bool {
 	if !r.MayStart() {
 		return false
 	}
-	if r.Restarts++; r.State != api.ServiceRecovering {
+	r.Restarts++
+	if r.State != api.ServiceRecovering {
 		r.Restarts = 0
 	}
 	r.become(api.ServiceStarting, on)

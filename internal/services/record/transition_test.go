@@ -118,7 +118,8 @@ func TestCheck(t *testing.T) {
 		"partial without an owner": func(r *Record) { r.MarkStopped(unseen); r.Flags = api.FlagPartial },
 	} {
 		r := running()
-		if damage(r); r.Check() == nil {
+		damage(r)
+		if r.Check() == nil {
 			t.Errorf("a record may be %s", name)
 		}
 	}
