@@ -144,6 +144,20 @@ func TestVersions_RefusedDaemonForgets(t *testing.T) {
 	r.want("1: look 3")
 }
 
+// TestVersions_Greeting holds the bytes that release 0.2.0 reads. A daemon that was cut off from a working domain must
+// not send them, because it has not just started.
+func TestVersions_Greeting(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	for c, want := range map[*Core]string{r.newCore(1): "\x03\x01\x00\x00\x00\x00\x00\x00\x00\x00", r.core(1): ""} {
+		m := (*stateMachine)(c)
+		m.Agreed(cluster.Agreement{Version: 3, Outside: true})
+		if got := string(m.Refused()); got != want || c.Stale() != (want == "") {
+			t.Errorf("it sends %q, want %q; stale: %v", got, want, c.Stale())
+		}
+	}
+}
+
 // TestVersions_StepBack: after a change to an older version, a daemon writes that one, and offers again what the state
 // may have lost.
 func TestVersions_StepBack(t *testing.T) {

@@ -80,7 +80,8 @@ func (m replicaAdapter) Refused() []byte {
 
 // replaceState goes on with another state. replaced says that the old one is void.
 func (c *Core) replaceState(st *state.State, replaced bool) {
-	c.agenda.all, c.group.knowsServices = true, false
+	c.agenda.all = true
+	c.group.knowsServices = false
 	old := c.st
 	c.st, c.receipts = st, receiptTimes{first: st.LastDecision + 1}
 	for _, r := range st.OrderedRecords() {
