@@ -48,6 +48,8 @@ type Row struct {
 	Minor bool
 	// refuses is the rule itself, if it needs only the service and the node. Other rules are in serviceRules.
 	refuses func(*Service, *Node) bool
+	// applies comes with refuses, and says which services the rule is about. That saves a call for each node.
+	applies func(*Service) bool
 	// Results are the answers to requests for the node, and Reason explains Results.Strict.
 	Results Results
 	Reason  Template
@@ -114,18 +116,21 @@ var verdicts = [verdictCount]Row{
 	},
 	TriedBefore: {
 		Text:    "was tried already",
+		applies: func(s *Service) bool { return len(s.Tried) > 0 },
 		refuses: func(s *Service, n *Node) bool { return slices.Contains(s.Tried, n.ID) },
 		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
 		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
 	},
 	OtherCopy: {
 		Text:    "has a copy of its own",
-		refuses: func(s *Service, n *Node) bool { return s.Only != 0 && n.ID != s.Only },
+		applies: func(s *Service) bool { return s.Only != 0 },
+		refuses: func(s *Service, n *Node) bool { return n.ID != s.Only },
 		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
 		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
 	},
 	FencedTwice: {
 		Text:    "was fenced for it twice within an hour",
+		applies: func(s *Service) bool { return len(s.Barred) > 0 },
 		refuses: func(s *Service, n *Node) bool { return slices.Contains(s.Barred, n.ID) },
 		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
 		Obstacle: api.WaitForRetry, Remedy: `repair the cause, then "haobox service start {service}" tries at once`,
@@ -184,12 +189,12 @@ func (v Verdict) String() string { return v.Row().Text }
 // refuseByRows applies the rules that are written in the table, in the order of the verdicts' numbers.
 func refuseByRows(p *planner, s *Service, out *Placement) {
 	for v := range verdictCount {
-		refuses := verdicts[v].refuses
-		if refuses == nil {
+		row := &verdicts[v]
+		if row.applies == nil || !row.applies(s) {
 			continue
 		}
 		for i, c := range out.remaining() {
-			if refuses(s, &p.nodes[i]) {
+			if row.refuses(s, &p.nodes[i]) {
 				c.refuse(v)
 			}
 		}

@@ -18,6 +18,7 @@ func TestVerdicts_RowsAreComplete(t *testing.T) {
 		refuses := row.refuses != nil || row.Results != Results{} || row.Obstacle != "" || row.Reason+row.Remedy != ""
 		for column, missing := range map[string]bool{
 			"Text":     row.Text == "",
+			"applies":  row.refuses != nil && row.applies == nil,
 			"Results":  refuses && row.Results.Strict == api.ResultOK,
 			"Reason":   refuses && row.Reason == "",
 			"Obstacle": refuses && row.Obstacle == "",
