@@ -34,7 +34,7 @@ type step struct {
 // is reports whether the method is one of a list of words.
 func (x *step) is(methods string) bool { return slices.Contains(strings.Fields(methods), x.method) }
 
-// violation returns the invariant of the package comment that a step breaks, or "".
+// violation says how a step breaks an invariant or the promise of its transition, or returns "".
 func (x *step) violation() string {
 	was, s := &x.before, &x.after
 	goodStop := x.is("EndStop") && x.ok || x.is("ConfirmStop")
@@ -61,6 +61,13 @@ func (x *step) violation() string {
 		return "it is left to an administrator without a failed stop"
 	case s.ReportInFlight() && (!s.HasReport() || s.Report() != was.Report()):
 		return "a report is on its way that was not sent"
+	case x.is("PrepareStart BeginTask EndStrayStop") && s.StopFailed(),
+		x.is("BeginStart") && (s.LeftToAdmin() || s.StoppedForShutdown()):
+		return "an earlier stop still counts"
+	case x.is("AbortUpdate CommitUpdate Degrade") && s.NextTree() != nil:
+		return "the update has not ended"
+	case x.is("ForgetTasks Join") && s.HasReport(), x.is("Join") && s.claimed:
+		return "something is left of the earlier tasks"
 	}
 	return ""
 }
@@ -105,5 +112,24 @@ func TestService_Invariants(t *testing.T) {
 				retried = retried || results[0].Bool()
 			}
 		}
+	}
+}
+
+func TestService_Adoption(t *testing.T) {
+	t.Parallel()
+	s, now := New("service:web"), time.Unix(1e9, 0)
+	s.Configure(newTree(t))
+	shell := resource.Shell{Now: func() time.Time { return now }, Run: func(resource.Call) int { return 0 }}
+	resource.OperateNode(resource.Start, s.Tree(), shell)
+	resource.OperateNode(resource.Status, s.Tree(), shell)
+	s.Restore(api.SavedService{Epoch: 7})
+	s.BeginAdoption(true)
+	s.FoundRunning()
+	if due, _ := s.Tree().Due(now); due > 0 || !s.CheckRequested() || !s.Initialized() || s.Epoch() != 7 {
+		t.Errorf("a check is due in %v: %+v", due, s)
+	}
+	s.FoundStopped()
+	if got := s.Tree().Children[0].State; got != resource.Stopped {
+		t.Errorf("after it was found stopped, its script is %v", got)
 	}
 }
