@@ -75,6 +75,7 @@ const (
 	takesNone     Template = `{node} takes no services now ({verdict}); see "haobox status"`
 	chooseAnother Template = `{node} {verdict}; choose another node, or see "haobox why {service}"`
 	startNode     Template = `run "haobox node start {node}", or add a node to its failover domain`
+	seeWhy        Template = `see "haobox why {service}", or add a node to its failover domain`
 	makeRoom      Template = `make room on {node}: "haobox service move" or "haobox service stop"`
 )
 
@@ -119,14 +120,14 @@ var verdicts = [verdictCount]Row{
 		applies: func(s *Service) bool { return len(s.Tried) > 0 },
 		refuses: func(s *Service, n *Node) bool { return slices.Contains(s.Tried, n.ID) },
 		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
-		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
+		Obstacle: api.WaitForDomain, On: "{node}", Remedy: seeWhy,
 	},
 	OtherCopy: {
 		Text:    "has a copy of its own",
 		applies: func(s *Service) bool { return s.Only != 0 },
 		refuses: func(s *Service, n *Node) bool { return n.ID != s.Only },
 		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
-		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
+		Obstacle: api.WaitForDomain, On: "{node}", Remedy: seeWhy,
 	},
 	FencedTwice: {
 		Text:    "was fenced for it twice within an hour",
@@ -160,12 +161,12 @@ var verdicts = [verdictCount]Row{
 	MustGiveWay: {
 		Text:    "runs a service that would have to give way",
 		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
-		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
+		Obstacle: api.WaitForDomain, On: "{node}", Remedy: seeWhy,
 	},
 	NotPromotable: {
 		Text:    "has a copy that is not eligible for the promotion",
 		Results: Results{api.ResultDepend, api.ResultDepend, elsewhere, elsewhere}, Reason: chooseAnother,
-		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
+		Obstacle: api.WaitForDomain, On: "{node}", Remedy: seeWhy,
 	},
 	NoRoom: {
 		Text:    "has too little capacity left",
