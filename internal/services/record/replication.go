@@ -63,7 +63,7 @@ type LastCheck struct {
 // ConfirmPrimary notes that the owner is the primary of the newest pair.
 func (r *Record) ConfirmPrimary() { r.Confirmed, r.Continuous, r.LentTo = r.Owner, r.Owner, 0 }
 
-// Lend notes that the owner is not the primary of the pair. After two such owners, no primary is confirmed any more.
+// Lend notes that the owner is not the primary of the pair. After two such owners, the primary is unconfirmed.
 func (r *Record) Lend() {
 	if r.LentTo != 0 {
 		r.Confirmed = 0
