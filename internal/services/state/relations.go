@@ -180,6 +180,18 @@ func (p *Policy) sortServices() {
 	}
 }
 
+// startOrder returns the services in the order in which they start. Central processing sorts them by priority.
+func (p *Policy) startOrder() []*ServicePolicy {
+	all := make([]*ServicePolicy, len(p.Services))
+	for i := range all {
+		all[i] = &p.Services[i]
+	}
+	if p.Central {
+		slices.SortStableFunc(all, func(a, b *ServicePolicy) int { return cmp.Compare(a.Priority, b.Priority) })
+	}
+	return all
+}
+
 // These are subjects of relationIndex.namedBy besides the names of services.
 const (
 	capacitySubject  = "capacity"
@@ -198,8 +210,7 @@ type relationIndex struct {
 
 func newRelationIndex(p *Policy) relationIndex {
 	x := relationIndex{map[string][]string{}, map[string][]string{}, map[string][]string{}}
-	for i := range p.Services {
-		s := &p.Services[i]
+	for _, s := range p.startOrder() {
 		if s.CopyOf != "" {
 			x.copies[s.CopyOf] = append(x.copies[s.CopyOf], s.Name)
 		}

@@ -140,13 +140,10 @@ func (s *Store) OrderedRecords() []*Record {
 		return s.order
 	}
 	out := make([]*Record, 0, len(s.Records))
-	for i := range s.Policy.Services {
-		if r := s.Records[s.Policy.Services[i].Name]; r != nil {
+	for _, p := range s.Policy.startOrder() {
+		if r := s.Records[p.Name]; r != nil {
 			out = append(out, r)
 		}
-	}
-	if s.Policy.Central {
-		slices.SortStableFunc(out, func(a, b *Record) int { return s.PolicyOf(a).Priority - s.PolicyOf(b).Priority })
 	}
 	if len(out) < len(s.Records) {
 		n := len(out)
