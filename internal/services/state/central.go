@@ -232,14 +232,14 @@ func (lc *lifecycle) displace(r *Record) bool {
 	return true
 }
 
-// displaceable returns the service that displace would stop, or nil.
+// displaceable returns the service that displace would stop, or nil. It is never one that r cannot start without.
 func (pl *Placer) displaceable(r *Record) *Record {
 	if !pl.Policy.Central || pl.PolicyOf(r).Exclusive == 0 {
 		return nil
 	}
-	nodes, service := pl.schedulerNodes(), pl.schedulerService(r)
+	nodes, service, needed := pl.schedulerNodes(), pl.schedulerService(r), pl.constraints.neededBy(r)
 	for _, o := range pl.OrderedRecords() {
-		if o.State == api.ServiceStarted && o.Task == record.NoTask && !pl.Unmanaged(o) &&
+		if o.State == api.ServiceStarted && o.Task == record.NoTask && !pl.Unmanaged(o) && !needed[o] &&
 			scheduler.MayDisplace(nodes, service, pl.schedulerService(o)) {
 			return o
 		}

@@ -283,6 +283,23 @@ func (cs *Constraints) dependency(r *Record) scheduler.Dependency {
 	return worst
 }
 
+// neededBy returns the services whose stop would keep r from starting: its dependencies, and their hard ones.
+func (cs *Constraints) neededBy(r *Record) map[*Record]bool {
+	needed := map[*Record]bool{}
+	for queue := []*Record{r}; len(queue) > 0; queue = queue[1:] {
+		p := cs.PolicyOf(queue[0])
+		if p.DependSoft && queue[0] != r {
+			continue
+		}
+		for _, x := range cs.records(p.Depend) {
+			if !needed[x] {
+				needed[x], queue = true, append(queue, x)
+			}
+		}
+	}
+	return needed
+}
+
 // DependencyMet reports whether the dependency of a service lets it start.
 func (cs *Constraints) DependencyMet(r *Record) bool { return cs.dependency(r).AllowsStart() }
 
