@@ -255,7 +255,7 @@ func (r *Record) AwaitStart(ev Event) {
 // StopByHand leaves a service without an owner stopped until EndStopByHand, or until it is started.
 func (r *Record) StopByHand(ev Event) {
 	r.idle(ev, api.ServiceStopped)
-	r.StoppedByHand, r.RetryAt = true, 0
+	r.StoppedByHand, r.RetryAt, r.Displacing = true, 0, false
 }
 
 // EndStopByHand lets a service that a person has stopped start again.

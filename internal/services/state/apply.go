@@ -270,6 +270,9 @@ func (s *State) settleService(r *Record) bool {
 	if r.Task != record.NoTask || s.OwnerLost(r) {
 		return false
 	}
+	if r.Serving.Request != nil && !s.awaitsRoom(r) { // No work is left that would end with the reply.
+		s.replyToRequester(r, api.ResultAgain)
+	}
 	disabled := s.lifecycle.keepDisabled(r)
 	if disabled {
 		return true

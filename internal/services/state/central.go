@@ -232,6 +232,13 @@ func (lc *lifecycle) displace(r *Record) bool {
 	return true
 }
 
+// awaitsRoom reports whether a service is waiting for the stop that displace has begun.
+func (s *Store) awaitsRoom(r *Record) bool {
+	return r.Displacing && slices.ContainsFunc(s.OrderedRecords(), func(o *Record) bool {
+		return o.Task == record.TaskStop && s.PolicyOf(o).Exclusive > s.PolicyOf(r).Exclusive
+	})
+}
+
 // displaceable returns the service that displace would stop, or nil. It is never one that r cannot start without.
 func (pl *Placer) displaceable(r *Record) *Record {
 	if !pl.Policy.Central || pl.PolicyOf(r).Exclusive == 0 {
