@@ -36,13 +36,6 @@ type Options struct {
 	// Awake, in a simulation, says that the node was not paused since it was last
 	// asked. Then no Ticks are needed but those that Wake asks for.
 	Awake func() bool
-	// AssumeIdle is how long the members of the cluster whose rgmanager is not
-	// there are waited for after the first one of the group came, until they are
-	// taken to run no service. 0 means forever: until their rgmanager comes,
-	// they are known to be off, or a person says so (state.AssumeIdle). A
-	// process that was killed, or is still stopping after its engine ended, may
-	// have left services running for any time.
-	AssumeIdle time.Duration
 	// Debug logs what rgmanager logs at its debug level, too.
 	Debug bool
 	// Newest is the newest version of the protocol that the core offers. 0 means state.Version; tests of rolling

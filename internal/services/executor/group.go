@@ -42,7 +42,6 @@ func newLink(opt Options) link {
 	return link{
 		outbox:         outbox{opt: opt, self: opt.Self},
 		st:             state.New(opt.Newest),
-		engine:         engineView{since: map[cluster.NodeID]time.Time{}},
 		group:          groupState{ignored: map[cluster.Member]bool{}},
 		inFlight:       map[string]bool{},
 		waitingClients: map[uint64]bool{},
@@ -130,8 +129,6 @@ func subject(m state.Message) string {
 		return "config loaded"
 	case state.SafeMsg:
 		return fmt.Sprint("safe ", m.Node)
-	case state.AssumeIdleMsg:
-		return fmt.Sprint("idle ", m.Node)
 	case state.LeavingMsg:
 		return "leaving"
 	case state.RetryMsg:

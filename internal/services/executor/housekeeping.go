@@ -35,7 +35,7 @@ func (hk *housekeeper) advance() {
 	if t := hk.st.DisarmedUntil; t != 0 && t <= hk.now.Unix() {
 		hk.broadcast(state.RequestMsg{Request: state.Arm{}})
 	}
-	hk.awaitUnknownNodes()
+	hk.logUnknownNodes()
 	if at := hk.st.Attributes.DueAt(); at != 0 && at <= hk.now.Unix() {
 		hk.broadcast(state.RetryMsg{})
 	}
@@ -47,9 +47,8 @@ func (hk *housekeeper) advance() {
 	}
 }
 
-// awaitUnknownNodes logs which nodes the services wait for, and ends the wait after
-// Options.AssumeIdle.
-func (hk *housekeeper) awaitUnknownNodes() {
+// logUnknownNodes logs which nodes the services wait for, and after hintAfter how to end the wait.
+func (hk *housekeeper) logUnknownNodes() {
 	unknown := hk.st.UnknownNodes()
 	if names := hk.st.NodeNames(unknown); names != hk.waitsFor {
 		hk.waitsFor = names
@@ -62,14 +61,6 @@ func (hk *housekeeper) awaitUnknownNodes() {
 	if idle := hk.idleNames(); idle != "" && !hk.hintAt.IsZero() && !hk.now.Before(hk.hintAt) {
 		hk.hintAt = time.Time{}
 		hk.log(platform.LevelNotice, "", "If you know that none of them runs there, confirm it: haobox idle %s", idle)
-	}
-	for _, id := range unknown {
-		n := hk.st.Node(id)
-		since, there := hk.engine.since[id]
-		if !n.Member && there && hk.opt.AssumeIdle > 0 && hk.now.Sub(since) >= hk.opt.AssumeIdle &&
-			hk.now.Sub(hk.join.readyAt) >= hk.opt.AssumeIdle {
-			hk.broadcast(state.AssumeIdleMsg{Node: id})
-		}
 	}
 }
 
@@ -95,9 +86,6 @@ func (hk *housekeeper) nextDue(next *earliest) {
 		}
 		if at := hk.st.Attributes.DueAt(); at != 0 {
 			next.add(time.Unix(max(at, hk.now.Unix()+1), 0))
-		}
-		if hk.opt.AssumeIdle > 0 && len(hk.st.UnknownNodes()) > 0 {
-			next.add(hk.now.Add(time.Second))
 		}
 	}
 	if t := hk.st.DisarmedUntil; t != 0 {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
@@ -17,9 +16,8 @@ func TestHousekeeping(t *testing.T) {
 	var (
 		over  change = func(c *Core, _ *state.Record) { c.st.DisarmedUntil = c.now.Unix() }
 		retry change = func(c *Core, r *state.Record) { r.State, r.RetryAt = api.ServiceStopped, c.now.Unix() }
-		// Node 3 has been in the cluster without rgmanager for just as long as the option allows.
+		// Node 3 is in the cluster without rgmanager.
 		idle change = func(c *Core, _ *state.Record) {
-			c.opt.AssumeIdle, c.now = time.Minute, c.now.Add(time.Minute)
 			c.st.Node(3).Member, c.st.Node(3).ServicesKnown = false, false
 		}
 	)
@@ -36,14 +34,9 @@ func TestHousekeeping(t *testing.T) {
 		{"not of a disabled service",
 			[]change{retry, func(_ *Core, r *state.Record) { r.State = api.ServiceDisabled }}, ""},
 		{"not during a look", []change{retry, func(_ *Core, r *state.Record) { r.Task = record.TaskProbe }}, ""},
-		{"a node is taken to be idle", []change{idle}, "idle, hint"},
-		{"not if it came later",
-			[]change{idle, func(c *Core, _ *state.Record) { c.engine.since[3] = c.engine.since[3].Add(1) }}, "hint"},
-		{"not if node 1 did",
-			[]change{idle, func(c *Core, _ *state.Record) { c.join.readyAt = c.join.readyAt.Add(1) }},
-			"hint"},
+		{"a node may be idle", []change{idle}, "hint"},
 		{"not if it is outside the cluster",
-			[]change{idle, func(c *Core, _ *state.Record) { c.engine.setMembers(cluster.Membership{}, c.now) }}, ""},
+			[]change{idle, func(c *Core, _ *state.Record) { c.engine.members = nil }}, ""},
 		{"not if its rgmanager is there",
 			[]change{idle, func(c *Core, _ *state.Record) { c.st.Node(3).Member = true }}, ""},
 	} {
@@ -53,9 +46,7 @@ func TestHousekeeping(t *testing.T) {
 			f(p.Core, w)
 		}
 		p.housekeeper.advance()
-		assumed := p.inFlight["idle 3"]
-		got := words(p.inFlight["arm"], "arm", p.inFlight["retry"], "retry", assumed, "idle",
-			p.housekeeper.idleNames() != "", "hint")
+		got := words(p.inFlight["arm"], "arm", p.inFlight["retry"], "retry", p.housekeeper.idleNames() != "", "hint")
 		if got != tc.want {
 			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
 		}
@@ -67,7 +58,6 @@ func TestHousekeeping_Due(t *testing.T) {
 	type change = func(c *Core, r *state.Record)
 	var (
 		retry   change = func(c *Core, r *state.Record) { r.State, r.RetryAt = api.ServiceStopped, c.now.Unix()+4 }
-		option  change = func(c *Core, _ *state.Record) { c.opt.AssumeIdle = time.Minute }
 		unknown change = func(c *Core, _ *state.Record) { c.st.Node(3).ServicesKnown = false }
 	)
 	for _, tc := range []struct {
@@ -81,9 +71,7 @@ func TestHousekeeping_Due(t *testing.T) {
 		{"a look", []change{retry, func(_ *Core, r *state.Record) { r.Task = record.TaskProbe }}, 0},
 		{"it has not joined", []change{retry, func(c *Core, _ *state.Record) { c.join.phase = phaseJoining }}, 0},
 		{"it is not the lowest node", []change{retry, func(c *Core, _ *state.Record) { c.self.Node = 2 }}, 0},
-		{"a node may become idle", []change{option, unknown}, 1},
-		{"not without the option", []change{unknown}, 0},
-		{"all are known", []change{option}, 0},
+		{"an unknown node", []change{unknown}, 0},
 		{"the end of disarming is late", []change{func(c *Core, _ *state.Record) { c.st.DisarmedUntil = 1 }}, 1},
 	} {
 		_, p, _, w := owner(t, web)

@@ -1,8 +1,6 @@
 package executor
 
 import (
-	"time"
-
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
@@ -39,7 +37,6 @@ type joining struct {
 	phase          phase
 	serial         uint32       // counts the attempts to join
 	initialized    bool         // every service was stopped or adopted once
-	readyAt        time.Time    // when phaseReady began
 	earlierMembers []state.Node // the other working members then
 }
 
@@ -53,7 +50,7 @@ type joinProbe struct {
 func (jn *joiner) advance() {
 	if me := jn.me(); me != nil && me.Joined && me.JoinSerial == jn.join.serial && jn.join.phase == phaseJoining {
 		jn.join.phase = phaseReady
-		jn.join.readyAt, jn.join.earlierMembers = jn.now, jn.st.OtherMembers(jn.self.Node)
+		jn.join.earlierMembers = jn.st.OtherMembers(jn.self.Node)
 	} else if jn.join.phase == phaseReady && (me == nil || !me.Joined) {
 		jn.join.phase = phaseWait
 	}

@@ -38,7 +38,7 @@ func TestJoin_Phases(t *testing.T) {
 		p.join.phase, p.now = tc.from, p.now.Add(time.Second)
 		tc.change(p.Core)
 		p.joiner.advance()
-		if p.join.phase != tc.to || tc.to == phaseReady && p.join.readyAt != p.now {
+		if p.join.phase != tc.to {
 			t.Errorf("%s: %+v", tc.name, p.join)
 		}
 	}
@@ -242,15 +242,9 @@ func TestJoin_Window(t *testing.T) {
 	}
 }
 
-func TestMembership_Since(t *testing.T) {
+func TestMembership_NoteLeft(t *testing.T) {
 	t.Parallel()
 	e := New(Options{}).engine
-	for i, in := range [][]cluster.NodeID{{1, 2}, {1}, {1, 2}} {
-		e.setMembers(cluster.Membership{Members: in}, time.Unix(int64(i), 0))
-	}
-	if e.since[1] != time.Unix(0, 0) || e.since[2] != time.Unix(2, 0) {
-		t.Errorf("%v", e.since)
-	}
 	for i := range uint32(100) {
 		e.noteLeft([]cluster.Change{{Member: cluster.Member{Instance: i}}})
 	}

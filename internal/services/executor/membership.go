@@ -1,9 +1,7 @@
 package executor
 
 import (
-	"maps"
 	"slices"
-	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/state"
@@ -15,20 +13,8 @@ type engineView struct {
 	gone    []cluster.Change // why members left the group, newest last
 	members []cluster.NodeID // of the cluster, as of ring
 	ring    uint64
-	since   map[cluster.NodeID]time.Time // when each member was first seen
 	quorum  cluster.Quorum
 	lost    bool // the engine ended or stopped answering
-}
-
-// setMembers records a new membership of the cluster.
-func (e *engineView) setMembers(m cluster.Membership, now time.Time) {
-	e.members, e.ring = m.Members, m.Ring.Seq
-	for _, id := range m.Members {
-		if _, ok := e.since[id]; !ok {
-			e.since[id] = now
-		}
-	}
-	maps.DeleteFunc(e.since, func(id cluster.NodeID, _ time.Time) bool { return !slices.Contains(m.Members, id) })
 }
 
 // noteLeft remembers why the last 64 members left the group.
@@ -114,7 +100,7 @@ func (lk *link) noteProvenOff(ev MemberProvenOff) {
 
 // setMembers records a new membership of the cluster, and forgets that the nodes in it were off.
 func (lk *link) setMembers(ev cluster.Membership) {
-	lk.engine.setMembers(ev, lk.now)
+	lk.engine.members, lk.engine.ring = ev.Members, ev.Ring.Seq
 	for _, id := range ev.Members {
 		if lk.obsolete(lk.safeNodes[id]) {
 			delete(lk.safeNodes, id)

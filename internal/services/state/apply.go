@@ -44,8 +44,6 @@ func (s *State) dispatch(m Message, view cluster.View) {
 		s.applyConfigLoaded(m)
 	case SafeMsg:
 		s.membership.applySafe(m)
-	case AssumeIdleMsg:
-		s.membership.applyAssumeIdle(m.Node)
 	case ReportMsg:
 		if m.Kind == ReportProbed {
 			s.applyProbed(m)

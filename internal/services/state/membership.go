@@ -311,13 +311,6 @@ func (ms *membership) ownerStopped(r *Record, why string) {
 	}
 }
 
-// applyAssumeIdle takes a node without rgmanager to run nothing.
-func (ms *membership) applyAssumeIdle(id cluster.NodeID) {
-	if n := ms.Node(id); n != nil && !n.ServicesKnown && !n.Member {
-		ms.markIdle(id, "rgmanager is not running on "+n.Name)
-	}
-}
-
 // markIdle notes that a node runs no services, and starts those that have waited for it.
 func (ms *membership) markIdle(id cluster.NodeID, cause string) {
 	ms.Node(id).ServicesKnown = true

@@ -51,7 +51,7 @@ func TestNodes_Changes(t *testing.T) {
 	}
 	leaving := LeavingMsg{}.Encode
 	assume := func(id cluster.NodeID) func(*planner) {
-		return says(three, AssumeIdleMsg{Node: id}.Encode)
+		return says(three, RequestMsg{Request: AssumeIdle{Node: id}}.Encode)
 	}
 	died := func(m cluster.Member) cluster.Change { return cluster.Change{Member: m, Reason: cluster.Died} }
 	noQuorum := func(from cluster.Member) func(*planner) {
@@ -273,7 +273,6 @@ func TestNodes_NotJoined(t *testing.T) {
 		t.Error("there is a witness")
 	}
 	see(run, 4, cluster.Left, members(1, 3)...)
-	run.send(run.st.Node(3), AssumeIdleMsg{Node: 2}.Encode(at(1002)))
 	if r.Heir != 2 {
 		t.Error("the will has ended")
 	}
@@ -330,8 +329,8 @@ func TestNodes_Services(t *testing.T) {
 		{"but nothing of a node that runs a service twice", story(another("db", 0), isAdopting,
 			joins(2, JoinMsg{Running: []string{"service:web", "service:db"}})), webRuns + "; db stopped"},
 		{"a node that is taken to be idle is not waited for",
-			story(isStopped, nodeFails(2), sends(3, AssumeIdleMsg{2})),
-			"web starting on 3, not known | rgmanager is not running on lnx2"},
+			story(isStopped, nodeFails(2), sends(3, RequestMsg{Request: AssumeIdle{Node: 2}})),
+			"web starting on 3, not known; = Success | somebody says that lnx2 runs no services"},
 		{"a new configuration does not do that",
 			story(isStopped, nodeFails(2), reconfigured, func(w *world) { w.has(3) }),
 			"web stopped, not known"},

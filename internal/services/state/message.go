@@ -65,11 +65,6 @@ type SafeMsg struct {
 	Left bool `cbor:"3,keyasint,omitempty"`
 }
 
-// AssumeIdleMsg says that a node has been without rgmanager for so long that it is taken to run no service.
-type AssumeIdleMsg struct {
-	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
-}
-
 // ReportKind says what a ReportMsg reports.
 type ReportKind uint8
 

@@ -17,10 +17,10 @@ var ErrMessage = errors.New("not a message of rgmanager")
 // go to the end.
 var (
 	messageTypes = []Message{
-		ViewMsg{}, JoinMsg{}, ConfigMsg{}, ConfigLoadedMsg{}, SafeMsg{}, AssumeIdleMsg{}, ReportMsg{}, RequestMsg{},
+		ViewMsg{}, JoinMsg{}, ConfigMsg{}, ConfigLoadedMsg{}, SafeMsg{}, Readiness{}, ReportMsg{}, RequestMsg{},
 		LeavingMsg{}, ReleaseMsg{}, RetryMsg{}, PingMsg{}, HeirMsg{}, HeartbeatMsg{}, ValidateMsg{}, ValidatedMsg{},
 		ConfirmInactiveMsg{}, ConfirmInactiveReplyMsg{}, QueryMsg{}, PairMsg{}, NotifiedMsg{}, PositionMsg{},
-		HealthMsg{}, Readiness{},
+		HealthMsg{},
 	}
 	requestTypes = []any{
 		Enable{}, Start{}, Disable{}, Stop{}, Restart{}, Relocate{}, Migrate{}, Failback{}, Freeze{}, Unfreeze{},
@@ -96,7 +96,6 @@ func (m JoinMsg) Encode(s Stamp) []byte                 { return s.encode(m) }
 func (m ConfigMsg) Encode(s Stamp) []byte               { return s.encode(m) }
 func (m ConfigLoadedMsg) Encode(s Stamp) []byte         { return s.encode(m) }
 func (m SafeMsg) Encode(s Stamp) []byte                 { return s.encode(m) }
-func (m AssumeIdleMsg) Encode(s Stamp) []byte           { return s.encode(m) }
 func (m ReportMsg) Encode(s Stamp) []byte               { return s.encode(m) }
 func (m RequestMsg) Encode(s Stamp) []byte              { return s.encode(m) }
 func (m LeavingMsg) Encode(s Stamp) []byte              { return s.encode(m) }
