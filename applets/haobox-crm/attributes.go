@@ -297,7 +297,7 @@ func (t command) changed(what string, answer api.Answer, err error) error {
 	case err != nil:
 		return t.unreachable(err)
 	case answer.Code != api.ResultOK:
-		return cmdline.Fail("%s: change %s: %s", t.name, what, cmp.Or(answer.Reason, answer.Refusal()))
+		return cmdline.Fail("%s: change %s: %s", t.name, what, answer.Refusal())
 	}
 	return nil
 }

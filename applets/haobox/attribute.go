@@ -203,7 +203,7 @@ func (ac attributeCommands) changeAttribute(c *cli.Context, s api.SetAttribute) 
 		return failed(c, err)
 	case answer.Code != api.ResultOK:
 		return failed(c, fmt.Errorf("change %s of %s: %s", s.Name, ownerOf(s.Attribute),
-			cmp.Or(answer.Reason, answer.Refusal())))
+			answer.Refusal()))
 	case answer.Unsaved != "":
 		return failed(c, errors.New(answer.Unsaved))
 	}

@@ -57,13 +57,8 @@ type Answer struct {
 	Unsaved string `json:"unsaved,omitempty"`
 }
 
-// Refusal returns Text for a request about the cluster or a node, which every member has to know.
-func (a Answer) Refusal() string {
-	if a.Code == ResultInvalid {
-		return a.Text + " (another node has an older release of haobox: update it first)"
-	}
-	return cmp.Or(a.Reason, a.Text)
-}
+// Refusal says why a request was refused: Reason if there is one, and otherwise Text.
+func (a Answer) Refusal() string { return cmp.Or(a.Reason, a.Text) }
 
 // SaveLimit is how long an answer waits for a decision to reach the disk. Our choice: a busy disk
 // needs a few seconds, and clients wait for 30.

@@ -178,7 +178,7 @@ func (l *leader) steer(ctx context.Context, node string) error {
 			Request(ctx, api.Request{Service: service, Action: moveAction(service), Target: s.st.Node(to).ID})
 		if err != nil || answer.Code != api.ResultOK {
 			return fmt.Errorf("move %s to %s: %w", status.Short(service), to,
-				cmp.Or(err, errors.New(cmp.Or(answer.Reason, answer.Refusal()))))
+				cmp.Or(err, errors.New(answer.Refusal())))
 		}
 	}
 }
