@@ -14,9 +14,8 @@ type GroupChange struct {
 // gone and then those that came back, and then the id of the new ring; a
 // process that joins gets the view first and the ring after it. It is a core.
 type Assembler struct {
-	// Group and Self name this membership.
+	// Group is the name of the group.
 	Group string
-	Self  Member
 
 	ring RingID
 	// held are views whose ring is not known yet, and what came after them.

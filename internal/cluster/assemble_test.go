@@ -25,7 +25,7 @@ func TestAssembler(t *testing.T) {
 		msg    string
 		want   []cluster.Event
 	}
-	a := &cluster.Assembler{Group: "g", Self: m(1)}
+	a := &cluster.Assembler{Group: "g"}
 	for i, s := range []step{
 		// The own join comes before the ring.
 		{change: &cluster.GroupChange{Members: []cluster.Member{m(2), m(1)}, Joined: ch(cluster.Joined, 1)}},

@@ -480,7 +480,8 @@ func TestClient_Lines(t *testing.T) {
 		return nil
 	})
 	var got []string
-	err := api.NewClient(env.FS).Raw(api.Fenced).Lines(t.Context(), "/v1/events", func(line []byte) error {
+	client := api.NewClient(env.FS).Raw(api.Fenced)
+	err := client.Exchange(t.Context(), "GET", "/v1/events", nil, func(line []byte) error {
 		got = append(got, string(line))
 		if len(got) == 3 {
 			return io.EOF

@@ -47,9 +47,8 @@ type database struct {
 	// score is the attribute that has the promotion score. It is "" for a synchronous resource; only those have data.
 	score    string
 	replicas []*replica
-	// acked is the newest commit that a client was told of, and ackedAt is when.
-	acked   position
-	ackedAt time.Duration
+	// acked is the newest commit that a client was told of.
+	acked position
 	// timelines counts the promotions.
 	timelines    uint32
 	everPromoted bool
@@ -196,7 +195,7 @@ func (r *replica) acknowledge() {
 	if !r.log.has(d.acked) {
 		d.w.violation("lost commit", "%s acknowledges commits of %s, and lacks earlier ones", r.h.name, d.clone)
 	}
-	d.acked, d.ackedAt = r.log, d.w.sim.Now()
+	d.acked = r.log
 }
 
 // promote promotes a server that runs.

@@ -342,7 +342,7 @@ func (g *cpgGroup) retry(f func(context.Context) error) error {
 func (g *cpgGroup) receive() {
 	defer close(g.ended)
 	defer g.conn.Close()
-	a := &cluster.Assembler{Group: g.name, Self: g.self}
+	a := &cluster.Assembler{Group: g.name}
 	for {
 		ev, err := g.conn.Next(context.Background())
 		if err != nil {

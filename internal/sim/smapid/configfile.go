@@ -34,14 +34,10 @@ import (
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 )
 
-// ParseConfig reads the text of a configuration file called name. read opens the
+// parseConfig reads the text of a configuration file called name. read opens the
 // files that it names; their names are taken relative to its folder. All
 // faults are in the error, which is an ErrConfigFile.
-func ParseConfig(name string, text []byte, read func(name string) ([]byte, error)) (Setup, error) {
-	return parseConfig(name, text, read, zvmsim.DefaultDelays())
-}
-
-// parseConfig is ParseConfig with the delays that count where the file names none.
+// delays count where the file names none.
 func parseConfig(name string, text []byte, read func(string) ([]byte, error), delays zvmsim.Delays) (Setup, error) {
 	var setup Setup
 	r := &reader{name: name, readFile: read, delays: delays}

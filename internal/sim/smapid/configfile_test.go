@@ -37,7 +37,7 @@ func ptr[T any](v T) *T { return &v }
 
 func TestParse_Shortest(t *testing.T) {
 	t.Parallel()
-	got, err := ParseConfig("sim.yaml",
+	got, err := parseText("sim.yaml",
 		[]byte("listen: tcp:127.0.0.1:44444\nguests: [CNODE1, 0012]\nauthorize: CMANAGER:SEC:RET\n"), files())
 	if err != nil {
 		t.Fatal(err)
@@ -103,7 +103,7 @@ systems:
     guests: CNODE1
     authorize: [A:B]
 `
-	got, err := ParseConfig("etc/sim.yaml", []byte(text),
+	got, err := parseText("etc/sim.yaml", []byte(text),
 		files("etc/both.authlist", entry("CMANAGER", "NODES", "ALL"), "etc/pw", "SECRET\n"))
 	if err != nil {
 		t.Fatal(err)
@@ -209,7 +209,7 @@ func TestParse_SaysAllThatIsWrong(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			_, err := ParseConfig("sim.yaml", []byte(tc.text), files())
+			_, err := parseText("sim.yaml", []byte(tc.text), files())
 			if err == nil {
 				t.Fatal("no error")
 			}
@@ -234,7 +234,7 @@ func TestParse_PasswordIsInNoError(t *testing.T) {
 		"authorize: [':hunter2xyz']",
 		"authorize: ['TOOLONGNAME:hunter2xyz']",
 	} {
-		if _, err := ParseConfig("sim.yaml", []byte(text),
+		if _, err := parseText("sim.yaml", []byte(text),
 			files()); err == nil || strings.Contains(err.Error(), "hunter2xyz") {
 			t.Errorf("%s: %v", text, err)
 		}
@@ -302,7 +302,7 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte("systems: [&a {name: X, guests: [*a]}]\nfaults: do=drop\nusers: !!str x\n"))
 	f.Add([]byte("a: &a *a\n<<: *a\n? x\n: |\n  y\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		setup, err := ParseConfig("sim.yaml", text, files())
+		setup, err := parseText("sim.yaml", text, files())
 		if err != nil {
 			return
 		}
@@ -336,4 +336,8 @@ func TestFlags_Instant(t *testing.T) {
 			t.Errorf("%s: answer and directory take %s, want %s", name, got, tc.want)
 		}
 	}
+}
+
+func parseText(name string, text []byte, read func(string) ([]byte, error)) (Setup, error) {
+	return parseConfig(name, text, read, zvmsim.DefaultDelays())
 }

@@ -316,15 +316,11 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 // maxLine bounds a line of a stream. Our choice: two of the largest cluster.conf fit, in base64.
 const maxLine = 24 << 20
 
-// Lines requests path, whose answer is a stream of JSON objects, one a line,
+// Exchange requests path, whose answer is a stream of JSON objects, one a line,
 // and calls each with every line until the daemon ends the stream, each gives
 // an error, or ctx is done. Limit bounds only the time until the answer
 // begins: a stream may be silent for days.
-func (c *Client) Lines(ctx context.Context, path string, each func(line []byte) error) error {
-	return c.Exchange(ctx, "GET", path, nil, each)
-}
-
-// Exchange is Lines for any method. It sends in as JSON, if it is not nil.
+// It sends in as JSON, if it is not nil.
 func (c *Client) Exchange(ctx context.Context, method, path string, in any, each func(line []byte) error) error {
 	begin, cancel := context.WithTimeout(ctx, c.limit())
 	defer cancel()
@@ -380,7 +376,7 @@ func (c *Client) Exchange(ctx context.Context, method, path string, in any, each
 	return nil
 }
 
-// Stream begins an answer that is a stream of lines for Client.Lines, and
+// Stream begins an answer that is a stream of lines for Client.Exchange, and
 // returns what writes one. The error of a write means that the client is gone.
 func Stream(w http.ResponseWriter) (write func(v any) error) {
 	w.Header().Set("Content-Type", "application/jsonl")

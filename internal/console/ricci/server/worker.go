@@ -66,9 +66,8 @@ type Worker struct {
 	Fence func(ctx context.Context, node string) error
 	// Hello says what this node is.
 	Hello func() ricci.Hello
-	// Status is the answer to cluster/status. View is what this node itself sees, in
-	// the same form: nothing is done because of what others say.
-	Status, View func(ctx context.Context) (*xmldoc.Element, error)
+	// Status is the answer to cluster/status.
+	Status func(ctx context.Context) (*xmldoc.Element, error)
 	// LockConfig keeps others from changing cluster.conf until release.
 	LockConfig func(ctx context.Context) (release func(), err error)
 	// Rollout checks, stores and activates a cluster.conf.

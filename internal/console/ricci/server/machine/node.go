@@ -54,7 +54,7 @@ func newMachine(env platform.Env, node *rollout.Node) *machine {
 func (m *machine) worker(log server.Log) *server.Worker {
 	return &server.Worker{
 		Env: m.env, Log: log, Dir: server.QueueDir, Rollout: m.rollout, Embedded: !localnode.OnCorosync(m.env),
-		Node: m, Fence: m.fence, Hello: m.hello, Status: m.status, View: m.view, LockConfig: m.lockConfig,
+		Node: m, Fence: m.fence, Hello: m.hello, Status: m.status, LockConfig: m.lockConfig,
 		Key: func(conf *config.Config) []byte { return localnode.SecretKey(m.env, conf) },
 	}
 }
@@ -158,10 +158,6 @@ func (m *machine) status(ctx context.Context) (*xmldoc.Element, error) {
 	if e, err := m.modclusterd(ctx); err == nil {
 		return e, nil
 	}
-	return m.view(ctx)
-}
-
-func (m *machine) view(ctx context.Context) (*xmldoc.Element, error) {
 	c, err := modclusterd.LocalView(ctx, m.env, server.QuestionLimit)
 	if err != nil {
 		return nil, err
