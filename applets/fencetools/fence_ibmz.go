@@ -4,9 +4,7 @@ import (
 	"context"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/hmc"
-	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 )
@@ -30,9 +28,5 @@ func runIBMZHost(ctx context.Context, env platform.Env, args []string) error {
 // runHMC runs one of the agents. Without arguments, it reads its options from standard input.
 func runHMC(ctx context.Context, env platform.Env, name string, args []string) error {
 	a := hmc.Agent{Name: name, Version: version.String()}
-	run := func(line *agentproto.CommandLine) error { return exit.With(a.Run(ctx, env, line)) }
-	if len(args) == 1 {
-		return run(nil)
-	}
-	return parseAgentLine(ctx, env, hmc.Options(name), args, run)
+	return runAgent(ctx, env, hmc.Options(name), args, a.Run)
 }

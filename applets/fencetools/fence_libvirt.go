@@ -4,9 +4,7 @@ import (
 	"context"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/libvirt"
-	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 )
@@ -18,9 +16,5 @@ var Libvirt = applet.Applet{Name: libvirt.AgentName, Section: 8, Class: applet.A
 // runLibvirt runs the agent. Without arguments, it reads its options from standard input.
 func runLibvirt(ctx context.Context, env platform.Env, args []string) error {
 	a := libvirt.Agent{Version: version.String()}
-	run := func(line *agentproto.CommandLine) error { return exit.With(a.Run(ctx, env, line)) }
-	if len(args) == 1 {
-		return run(nil)
-	}
-	return parseAgentLine(ctx, env, libvirt.Options(), args, run)
+	return runAgent(ctx, env, libvirt.Options(), args, a.Run)
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
-	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
@@ -57,15 +56,12 @@ func runQdisk(ctx context.Context, env platform.Env, args []string) error {
 			"notice. Otherwise its hardware watchdog resets it, and the agent waits until that is certain.",
 		URL: agentproto.URL, Options: qdiskOptions,
 	}}
-	run := func(line *agentproto.CommandLine) error {
-		return exit.With(frame.Run(env, line, func(action string, v *agentproto.Values, log *agentproto.Log) int {
+	agent := func(ctx context.Context, env platform.Env, line *agentproto.CommandLine) int {
+		return frame.Run(env, line, func(action string, v *agentproto.Values, log *agentproto.Log) int {
 			return qdiskAction(ctx, env, action, v, log)
-		}))
+		})
 	}
-	if len(args) == 1 {
-		return run(nil)
-	}
-	return parseAgentLine(ctx, env, qdiskOptions, args, run)
+	return runAgent(ctx, env, qdiskOptions, args, agent)
 }
 
 // qdiskAction carries out an action, and returns the exit status.

@@ -15,7 +15,6 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
-	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/sbd"
@@ -47,15 +46,12 @@ func runSBD(ctx context.Context, env platform.Env, args []string) error {
 			"or its watchdog has reset it.",
 		URL: agentproto.URL, Options: sbdOptions,
 	}}
-	run := func(line *agentproto.CommandLine) error {
-		return exit.With(frame.Run(env, line, func(action string, v *agentproto.Values, log *agentproto.Log) int {
+	agent := func(ctx context.Context, env platform.Env, line *agentproto.CommandLine) int {
+		return frame.Run(env, line, func(action string, v *agentproto.Values, log *agentproto.Log) int {
 			return sbdAction(ctx, env, action, v, log)
-		}))
+		})
 	}
-	if len(args) == 1 {
-		return run(nil)
-	}
-	return parseAgentLine(ctx, env, sbdOptions, args, run)
+	return runAgent(ctx, env, sbdOptions, args, agent)
 }
 
 // sbdAction carries out an action, and returns the exit status.

@@ -22,11 +22,20 @@ import (
 // agent reads its options from standard input.
 func RunZVM(ctx context.Context, env platform.Env, kind string, args []string) error {
 	a := zvm.Agent{Name: kind, Version: version.String(), Dial: zvm.Dial}
-	run := func(line *agentproto.CommandLine) error { return exit.With(a.Run(ctx, env, line)) }
+	return runAgent(ctx, env, zvm.Options(kind), args, a.Run)
+}
+
+// runAgent runs a fence agent, which returns its exit status. Without arguments, the agent gets no command line, and
+// reads its options from standard input.
+func runAgent(
+	ctx context.Context, env platform.Env, options []agentproto.Option, args []string,
+	agent func(context.Context, platform.Env, *agentproto.CommandLine) int,
+) error {
+	run := func(line *agentproto.CommandLine) error { return exit.With(agent(ctx, env, line)) }
 	if len(args) == 1 {
 		return run(nil)
 	}
-	return parseAgentLine(ctx, env, zvm.Options(kind), args, run)
+	return parseAgentLine(ctx, env, options, args, run)
 }
 
 // parseAgentLine parses the command line of a fence agent, and calls run with the result.

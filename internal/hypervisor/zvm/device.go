@@ -78,23 +78,26 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 func (d *device) send(ctx context.Context, call Call) Answer {
 	ctx, cancel := context.WithTimeout(ctx, call.Limit)
 	defer cancel()
-	req := smapi.Request{Function: call.Function, Target: call.Target}
-	switch call.Function {
+	return d.do(ctx, call.ID, call.Member, call.Request(d.self))
+}
+
+// Request returns the SMAPI request for the call. self is the target of a query of the whole directory.
+func (c Call) Request(self string) smapi.Request {
+	req := smapi.Request{Function: c.Function, Target: c.Target}
+	switch c.Function {
 	case smapi.ImageDeactivate:
-		req.Params = smapi.AppendString(nil, call.Param)
+		req.Params = smapi.AppendString(nil, c.Param)
 	case smapi.ImageNameQueryDM:
-		req.Target = d.self
+		req.Target = self
 	case smapi.ImageQueryActivateTime:
 		req.Params = []byte{smapi.DateYYYYMMDD} // any would do: they are only compared
 	}
-	return d.do(ctx, call.ID, call.Member, req)
+	return req
 }
 
-// do sends a request to a member and reads from the answer what the core
-// needs. An answer that reports success but cannot be read does not count.
-func (d *device) do(ctx context.Context, id, member int, req smapi.Request) Answer {
-	started := d.clock.Now()
-	resp, err := d.exchange(ctx, member, req)
+// AnswerOf reads what the core needs from the outcome of a request. A response that reports success but cannot be
+// read does not count.
+func AnswerOf(id int, req smapi.Request, resp smapi.Response, err error) Answer {
 	a := Answer{ID: id, Return: resp.Return, Reason: resp.Reason, Err: err}
 	if err == nil && resp.Return == 0 {
 		switch req.Function {
@@ -115,6 +118,14 @@ func (d *device) do(ctx context.Context, id, member int, req smapi.Request) Answ
 			}
 		}
 	}
+	return a
+}
+
+// do sends a request to a member, and logs the exchange.
+func (d *device) do(ctx context.Context, id, member int, req smapi.Request) Answer {
+	started := d.clock.Now()
+	resp, err := d.exchange(ctx, member, req)
+	a := AnswerOf(id, req, resp, err)
 	logExchange(d.log, d.names[member], req, a, d.clock.Now().Sub(started))
 	return a
 }

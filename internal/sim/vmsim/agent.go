@@ -87,15 +87,7 @@ func (a *agentProcess) step(answer *zvm.Answer) {
 }
 
 func (a *agentProcess) call(c zvm.Call) {
-	req := smapi.Request{Function: c.Function, Target: c.Target}
-	switch c.Function {
-	case smapi.ImageDeactivate:
-		req.Params = smapi.AppendString(nil, c.Param)
-	case smapi.ImageNameQueryDM:
-		req.Target = smapiUser
-	case smapi.ImageQueryActivateTime:
-		req.Params = []byte{byte(smapi.DateYYYYMMDD)}
-	}
+	req := c.Request(smapiUser)
 	answered := false
 	answer := func(resp smapi.Response, err error) {
 		if answered || a.over {
@@ -103,24 +95,7 @@ func (a *agentProcess) call(c zvm.Call) {
 		}
 		answered = true
 		delete(a.open, c.ID)
-		ans := zvm.Answer{ID: c.ID, Return: resp.Return, Reason: resp.Reason, Err: err}
-		if err == nil && resp.Return == 0 {
-			switch c.Function {
-			case smapi.ImageStatusQuery, smapi.ImageNameQueryDM:
-				ans.Names, err = smapi.DecodeNameArray(resp.Data)
-			case smapi.SSIQuery:
-				ans.SSI, err = smapi.DecodeSSI(resp.Data)
-			case smapi.ImageQueryActivateTime:
-				var t smapi.ActivateTime
-				t, err = smapi.DecodeActivateTime(resp.Data)
-				if err == nil {
-					ans.Names = []string{t.Date, t.Time}
-				}
-			}
-			if err != nil {
-				ans.Err = &smapi.TransportError{Function: c.Function, Kind: smapi.ErrProtocol, Err: err}
-			}
-		}
+		ans := zvm.AnswerOf(c.ID, req, resp, err)
 		a.step(&ans)
 	}
 	hangup := a.hv.Call(a.members[c.Member], req, func(r smapi.Response, err error) {

@@ -109,7 +109,7 @@ func parseEntry(line string) (Entry, error) {
 			return Entry{}, fmt.Errorf("%w: there is a tab in the %s; only blanks fill columns",
 				ErrMisaligned, names[n])
 		}
-		fields[n] = upper(word)
+		fields[n] = smapi.Upper(word)
 		n++
 		pos += len(word)
 	}
@@ -170,7 +170,7 @@ func ParseNameList(text []byte, comments bool) ([]List, []LineFault) {
 						LineFault{i + 1, fmt.Errorf("%w: :list. without a :nick. before it", ErrNameList)})
 				}
 			}
-			value = upper(value)
+			value = smapi.Upper(value)
 			if value == "" {
 				continue
 			}
@@ -194,7 +194,7 @@ func cutTag(word string) (tag, value string, ok bool) {
 		return "", "", false
 	}
 	tag, value, ok = strings.Cut(word, ".")
-	return upper(tag), value, ok
+	return smapi.Upper(tag), value, ok
 }
 
 // imageOperations and imageCharacteristics are lists of functions that the
@@ -266,20 +266,4 @@ func matches(field, name string, list func(string) ([]string, bool)) bool {
 	}
 	items, _ := list(field)
 	return slices.ContainsFunc(items, func(item string) bool { return strings.EqualFold(item, name) })
-}
-
-// upper folds ASCII letters alone: user ids and names of z/VM have no others.
-func upper(s string) string {
-	for i := 0; i < len(s); i++ {
-		if c := s[i]; 'a' <= c && c <= 'z' {
-			b := []byte(s)
-			for j := i; j < len(b); j++ {
-				if 'a' <= b[j] && b[j] <= 'z' {
-					b[j] -= 'a' - 'A'
-				}
-			}
-			return string(b)
-		}
-	}
-	return s
 }

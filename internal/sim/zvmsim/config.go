@@ -247,7 +247,7 @@ func (c *Config) grant(user string, password smapi.Secret, functions ...string) 
 		for j := range s.Members {
 			m := &s.Members[j]
 			for _, f := range functions {
-				m.AuthList = append(m.AuthList, FormatEntry(Entry{upper(user), allWord, upper(f)})+"\n"...)
+				m.AuthList = append(m.AuthList, FormatEntry(Entry{smapi.Upper(user), allWord, smapi.Upper(f)})+"\n"...)
 			}
 		}
 	}
@@ -270,15 +270,15 @@ func (c *Config) Validate() error {
 	}
 	var systems, members []string
 	unique := func(seen *[]string, what, name string) {
-		if !smapi.ValidUserID(upper(name)) {
+		if !smapi.ValidUserID(smapi.Upper(name)) {
 			bad("%s %q: a name has 1 to %d characters without blanks", what, name, smapi.MaxNameLength)
 		}
 		for _, s := range *seen {
-			if s == upper(name) {
-				bad("%s %s is there twice", what, upper(name))
+			if s == smapi.Upper(name) {
+				bad("%s %s is there twice", what, smapi.Upper(name))
 			}
 		}
-		*seen = append(*seen, upper(name))
+		*seen = append(*seen, smapi.Upper(name))
 	}
 	for i := range c.Systems {
 		s := &c.Systems[i]
@@ -318,5 +318,5 @@ func (c *Config) Validate() error {
 }
 
 func containsFold(names []string, name string) bool {
-	return slices.ContainsFunc(names, func(n string) bool { return upper(n) == upper(name) })
+	return slices.ContainsFunc(names, func(n string) bool { return smapi.Upper(n) == smapi.Upper(name) })
 }

@@ -81,7 +81,7 @@ func (c *Core) directoryNames(j *job) answer {
 
 // directoryEntry is Image_Query_DM.
 func (c *Core) directoryEntry(j *job) answer {
-	g := j.conn.member.sys.byName[upper(j.req.Target)]
+	g := j.conn.member.sys.byName[smapi.Upper(j.req.Target)]
 	if g == nil || g.def.Undefined {
 		return answer{ret: 400, reason: 4}
 	}
@@ -125,7 +125,7 @@ func (c *Core) savedResponse(j *job) answer {
 func (c *Core) eventSubscribe(j *job, pretend bool) answer {
 	if !pretend {
 		key, _, _ := smapi.CutString(j.req.Params)
-		j.conn.matchKey, j.conn.requester = upper(key), j.requester
+		j.conn.matchKey, j.conn.requester = smapi.Upper(key), j.requester
 	}
 	return answer{keepOpen: !pretend}
 }
@@ -168,7 +168,7 @@ func (c *Core) eventStreamAdd(j *job, pretend bool) answer {
 // target. some is the reason code when it failed for a part of a list.
 func (c *Core) each(j *job, some int, do func(*guest) (ret, reason int)) answer {
 	s := j.conn.member.sys
-	names := []string{upper(j.req.Target)}
+	names := []string{smapi.Upper(j.req.Target)}
 	list := c.images(j)
 	switch {
 	case list != nil:
@@ -217,7 +217,7 @@ func (c *Core) visible(m *member, g *guest) bool {
 // status is Image_Status_Query.
 func (c *Core) status(j *job) answer {
 	m := j.conn.member
-	name := upper(j.req.Target)
+	name := smapi.Upper(j.req.Target)
 	var names []string
 	add := func(g *guest) {
 		if g != nil && c.visible(m, g) {
@@ -255,7 +255,7 @@ func (c *Core) status(j *job) answer {
 // active returns the guest that the target names if it is active at the
 // member, with the codes if it is not.
 func (c *Core) active(j *job) (*guest, answer) {
-	g := j.conn.member.sys.byName[upper(j.req.Target)]
+	g := j.conn.member.sys.byName[smapi.Upper(j.req.Target)]
 	if g == nil || !c.visible(j.conn.member, g) {
 		return nil, answer{ret: 200, reason: 12}
 	}
@@ -366,7 +366,7 @@ type disk struct{ owner, ownerAt, at, mode string }
 // disks reads the statements "MDISK ADDRESS ... MODE" and "LINK OWNER ADDRESS ADDRESS MODE".
 func (g *guest) disks() (out []disk) {
 	for _, s := range g.statements() {
-		w := strings.Fields(upper(s))
+		w := strings.Fields(smapi.Upper(s))
 		mode := "READ"
 		if len(w) > 0 && strings.ContainsAny(w[len(w)-1], "WM") {
 			mode = "WRITE"
@@ -433,7 +433,7 @@ func (c *Core) authorizationList(j *job, pretend bool) answer {
 	auth := &j.conn.member.auth
 	forID, rest, _ := smapi.CutString(j.req.Params)
 	function, _, _ := smapi.CutString(rest)
-	e := Entry{upper(j.req.Target), upper(forID), upper(function)}
+	e := Entry{smapi.Upper(j.req.Target), smapi.Upper(forID), smapi.Upper(function)}
 	switch j.fn.Name {
 	case smapi.AuthorizationListAdd:
 		if slices.Contains(auth.entries, e) {

@@ -253,12 +253,12 @@ func (c *Core) publish(m *member, e smapi.Event, key string) {
 func (c *Core) guest(sys, name string) (*guest, error) {
 	var found *guest
 	for _, s := range c.systems {
-		if sys != "" && s.Name != upper(sys) {
+		if sys != "" && s.Name != smapi.Upper(sys) {
 			continue
 		}
-		if g := s.byName[upper(name)]; g != nil {
+		if g := s.byName[smapi.Upper(name)]; g != nil {
 			if found != nil {
-				return nil, fmt.Errorf("%w: %s", ErrAmbiguous, upper(name))
+				return nil, fmt.Errorf("%w: %s", ErrAmbiguous, smapi.Upper(name))
 			}
 			found = g
 		}

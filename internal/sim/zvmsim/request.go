@@ -69,7 +69,7 @@ func (c *Core) request(ev Request) {
 	j := &job{conn: cn, req: ev.Request, id: c.requestID, slot: -1}
 	j.audit = Audit{
 		Time: c.now, Member: cn.member.name, Peer: cn.peer, Remote: cn.remote,
-		RequestID: j.id, Function: j.req.Function, User: upper(j.req.User), Target: upper(j.req.Target),
+		RequestID: j.id, Function: j.req.Function, User: smapi.Upper(j.req.User), Target: smapi.Upper(j.req.Target),
 	}
 	if ret, reason, ok := smapi.RequestFault(ev.Err); ok {
 		j.fault = &answer{ret: ret, reason: reason}
@@ -269,7 +269,7 @@ const syntaxMissing smapi.SyntaxKind = 24
 func (c *Core) checkSyntax(j *job) *answer {
 	req := j.req
 	if !j.conn.member.sys.Switches.StrictCase {
-		req.User, req.Target = upper(req.User), upper(req.Target)
+		req.User, req.Target = smapi.Upper(req.User), smapi.Upper(req.Target)
 	}
 	if e := req.Check(); e != nil {
 		return &answer{ret: e.Return, reason: e.Reason}
@@ -361,7 +361,7 @@ func (p *paramChecker) check(function string) {
 func keyword(params []byte, key string) string {
 	for text := range strings.SplitSeq(string(params), "\x00") {
 		if k, v, ok := strings.Cut(text, "="); ok && strings.EqualFold(k, key) {
-			return upper(v)
+			return smapi.Upper(v)
 		}
 	}
 	return ""
@@ -376,7 +376,7 @@ func (c *Core) admit(j *job) (a answer, granted bool) {
 	no := func(ret, reason int) (answer, bool) {
 		return c.withError(j, answer{ret: ret, reason: reason}), false
 	}
-	user := upper(j.req.User)
+	user := smapi.Upper(j.req.User)
 	switch {
 	case j.conn.peer != "" && (s.Switches.PeerWins || user == "" && j.req.Password == ""):
 		j.requester = j.conn.peer
@@ -417,7 +417,7 @@ func (c *Core) admit(j *job) (a answer, granted bool) {
 
 func samePassword(want, got smapi.Secret, anyCase bool) bool {
 	if anyCase {
-		return upper(want.Reveal()) == upper(got.Reveal())
+		return smapi.Upper(want.Reveal()) == smapi.Upper(got.Reveal())
 	}
 	return want == got
 }
@@ -426,7 +426,7 @@ func samePassword(want, got smapi.Secret, anyCase bool) bool {
 // them; the check stops at the first that it does not.
 func (c *Core) authorized(j *job) bool {
 	m := j.conn.member
-	fn, target := j.fn.Name, upper(j.req.Target)
+	fn, target := j.fn.Name, smapi.Upper(j.req.Target)
 	if fn == smapi.ImageStatusQuery && target == "*" && m.sys.Switches.StatusStarFilters {
 		return true
 	}
@@ -448,7 +448,7 @@ func (c *Core) images(j *job) []string {
 	if j.fn.Target != smapi.ListTarget && j.fn.Target != smapi.StatusTarget {
 		return nil
 	}
-	name := upper(j.req.Target)
+	name := smapi.Upper(j.req.Target)
 	if j.conn.member.sys.byName[name] != nil {
 		return nil
 	}

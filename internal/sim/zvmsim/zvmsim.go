@@ -262,16 +262,16 @@ func New(cfg Config) (*Core, []Warning, error) {
 
 func (c *Core) addSystem(cfg System) {
 	s := &system{System: cfg, byName: map[string]*guest{}, users: map[string]*User{}}
-	s.Name = upper(s.Name)
+	s.Name = smapi.Upper(s.Name)
 	for i, mc := range cfg.Members {
-		m := &member{name: upper(mc.Name), slot: i + 1, sys: s, state: mc.State}
+		m := &member{name: smapi.Upper(mc.Name), slot: i + 1, sys: s, state: mc.State}
 		m.busy = make([]bool, cmp.Or(mc.Workers, DefaultWorkers))
 		c.setAuthority(m, mc.AuthList, mc.NameList)
 		s.members = append(s.members, m)
 		c.members = append(c.members, m)
 	}
 	for i, gc := range cfg.Guests {
-		g := &guest{name: upper(gc.Name), sys: s, def: gc, member: s.members[0]}
+		g := &guest{name: smapi.Upper(gc.Name), sys: s, def: gc, member: s.members[0]}
 		// The first guest sits at L0003, as CNODE1 does in figure 21.
 		g.terminal = fmt.Sprintf("L%04X", i+3)
 		if m := findMember(s.members, gc.Member); m != nil {
@@ -286,7 +286,7 @@ func (c *Core) addSystem(cfg System) {
 	slices.SortFunc(s.guests, func(a, b *guest) int { return strings.Compare(a.name, b.name) })
 	for i := range s.Users {
 		u := &s.Users[i]
-		s.users[upper(u.Name)] = u
+		s.users[smapi.Upper(u.Name)] = u
 	}
 	c.systems = append(c.systems, s)
 }
@@ -302,7 +302,7 @@ func (s *system) ssi() bool { return s.SSI || len(s.members) > 1 }
 // findMember returns the member of that name or nil.
 func findMember(members []*member, name string) *member {
 	for _, m := range members {
-		if m.name == upper(name) {
+		if m.name == smapi.Upper(name) {
 			return m
 		}
 	}
@@ -492,7 +492,7 @@ func (c *Core) connect(ev Connect) {
 	case c.pickFault(true, "", "", m.name, "") != nil:
 		turnAway(EndReset)
 	default:
-		c.conns[ev.Conn] = &conn{id: ev.Conn, member: m, peer: upper(ev.Peer), remote: ev.Remote}
+		c.conns[ev.Conn] = &conn{id: ev.Conn, member: m, peer: smapi.Upper(ev.Peer), remote: ev.Remote}
 	}
 }
 

@@ -58,7 +58,7 @@ func (c *Client) call(ctx context.Context, function, target string, params []byt
 
 // malformed is the error of an answer that says success and cannot be read.
 func malformed(function, target string, err error) error {
-	return &TransportError{Function: function, Target: upper(target), Kind: ErrProtocol, Err: err}
+	return &TransportError{Function: function, Target: Upper(target), Kind: ErrProtocol, Err: err}
 }
 
 // self is the target of a function that asks about no image.
@@ -79,7 +79,7 @@ func (c *Client) ImageStatus(ctx context.Context, target string) (Power, error) 
 	if err != nil {
 		return PowerUnknown, malformed(ImageStatusQuery, target, err)
 	}
-	listed := slices.ContainsFunc(names, func(n string) bool { return trimName(n) == upper(target) })
+	listed := slices.ContainsFunc(names, func(n string) bool { return trimName(n) == Upper(target) })
 	switch {
 	case resp.Reason == 0 && (listed || len(names) == 0):
 		return PowerOn, nil
@@ -91,7 +91,7 @@ func (c *Client) ImageStatus(ctx context.Context, target string) (Power, error) 
 }
 
 // trimName makes a name from the wire comparable.
-func trimName(s string) string { return upper(strings.TrimRight(s, " ")) }
+func trimName(s string) string { return Upper(strings.TrimRight(s, " ")) }
 
 // ActiveImages lists the active images, in the server's order. With an
 // ErrProtocol the names before the fault are returned.
@@ -213,7 +213,7 @@ func (c *Client) SSI(ctx context.Context) (SSI, error) {
 // DiskLinks asks who uses a minidisk: the disk with the address device of an
 // active image. The answer covers all members of an SSI cluster.
 func (c *Client) DiskLinks(ctx context.Context, target, device string) ([]DiskLink, error) {
-	return callAndDecode(ctx, c, ImageMDISKLinkQuery, target, []byte("vdev="+upper(device)+"\x00"), DecodeDiskLinks)
+	return callAndDecode(ctx, c, ImageMDISKLinkQuery, target, []byte("vdev="+Upper(device)+"\x00"), DecodeDiskLinks)
 }
 
 // Relocations asks which guests are on their way to another member of the SSI
@@ -221,7 +221,7 @@ func (c *Client) DiskLinks(ctx context.Context, target, device string) ([]DiskLi
 func (c *Client) Relocations(ctx context.Context, target string) ([]Relocation, error) {
 	which := "ALL"
 	if target != "" {
-		which = "USER " + upper(target)
+		which = "USER " + Upper(target)
 	}
 	list, err := callAndDecode(ctx, c, VMRelocateStatus, c.self(), []byte("status_target="+which+"\x00"),
 		DecodeRelocations)

@@ -150,7 +150,7 @@ func (c *Client) start(ctx context.Context, req Request) (*exchange, error) {
 	if req.User == "" {
 		req.User, req.Password = c.User, c.Password
 	}
-	req.User, req.Target = upper(req.User), upper(req.Target)
+	req.User, req.Target = Upper(req.User), Upper(req.Target)
 	x := &exchange{client: c, req: req, caller: ctx, limit: c.ExchangeLimit}
 	if x.limit <= 0 {
 		x.limit = DefaultExchangeLimit
@@ -320,8 +320,8 @@ func withLimit(ctx context.Context, clock platform.Clock, d time.Duration) (cont
 	return ctx, func() { expire(context.Canceled); cancel() }
 }
 
-// upper folds to upper case the way user ids are: ASCII only.
-func upper(s string) string {
+// Upper folds to upper case the way user ids are: ASCII only.
+func Upper(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' {
 			return r - 'a' + 'A'

@@ -426,8 +426,8 @@ func DecodeDiskLinks(data []byte) ([]DiskLink, error) {
 func WithoutLink(links []DiskLink, guests []string) []string {
 	var missing []string
 	for _, g := range guests {
-		if !slices.ContainsFunc(links, func(l DiskLink) bool { return l.User == upper(g) }) {
-			missing = append(missing, upper(g))
+		if !slices.ContainsFunc(links, func(l DiskLink) bool { return l.User == Upper(g) }) {
+			missing = append(missing, Upper(g))
 		}
 	}
 	return missing
