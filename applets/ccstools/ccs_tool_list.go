@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -93,16 +94,9 @@ func lsService(l listing) {
 		}
 		s := n.Service()
 		fmt.Fprintf(l.out, "%-32s       %3d       %3d %s\n",
-			n.Resource.Name(), bit(s.Autostart), s.Exclusive, s.Recovery)
+			n.Resource.Name(), phrase.Bit(s.Autostart), s.Exclusive, s.Recovery)
 		l.properties(n.Resource.Elem, "name", resource.AttrAutostart, resource.AttrExclusive, resource.AttrRecovery)
 	}
-}
-
-func bit(on bool) int {
-	if on {
-		return 1
-	}
-	return 0
 }
 
 // lsResource lists shared resources with one attribute beside the name.
@@ -125,7 +119,7 @@ func lsDomains(l listing) {
 		for _, n := range d.Elem.ChildrenNamed("failoverdomainnode") { // as addfdomain takes them
 			nodes = append(nodes, strings.TrimSuffix(n.Get("name")+":"+n.Get("priority"), ":"))
 		}
-		fmt.Fprintf(l.out, "%-32s     %3d        %3d        %3d %s\n", d.Name, bit(d.Ordered), bit(d.Restricted),
-			bit(d.NoFailback), strings.Join(nodes, " "))
+		fmt.Fprintf(l.out, "%-32s     %3d        %3d        %3d %s\n", d.Name, phrase.Bit(d.Ordered),
+			phrase.Bit(d.Restricted), phrase.Bit(d.NoFailback), strings.Join(nodes, " "))
 	}
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -173,7 +174,7 @@ func (t *toolCmd) ls() error {
 		b.WriteString("all nodes\n")
 		for _, n := range in.Nodes {
 			fmt.Fprintf(&b, "nodeid %d member %d victim %d last fence master %d how %s\n",
-				n.ID, bit(n.Member), bit(n.Victim), n.LastMaster, n.LastHow)
+				n.ID, phrase.Bit(n.Member), phrase.Bit(n.Victim), n.LastMaster, n.LastHow)
 		}
 	}
 	b.WriteByte('\n')
@@ -273,12 +274,4 @@ func (t *toolCmd) leave() error {
 	}
 	t.wait("leave", false)
 	return nil
-}
-
-// bit returns 1 for true and 0 for false.
-func bit(on bool) int {
-	if on {
-		return 1
-	}
-	return 0
 }

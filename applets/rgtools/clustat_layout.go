@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 const (
@@ -202,13 +203,6 @@ func attr(s string) string {
 		"\n", "&#10;", "\t", "&#9;", "\r", "&#13;").Replace(s) // which would be blanks to whoever reads it
 }
 
-func bit(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
-}
-
 // clustatXML is the output of clustat -x.
 func clustatXML(s *api.Status, v clustatView) string {
 	var b strings.Builder
@@ -222,15 +216,15 @@ func clustatXML(s *api.Status, v clustatView) string {
 		if !s.Quorate {
 			after = "\n"
 		}
-		line(`  <quorum quorate="%d"%s groupmember="%d"/>`, bit(s.Quorate), after, bit(s.GroupMember))
+		line(`  <quorum quorate="%d"%s groupmember="%d"/>`, phrase.Bit(s.Quorate), after, phrase.Bit(s.GroupMember))
 	}
 	if v.Service == "" {
 		line(`  <nodes>`)
 		for _, n := range sortedNodes(s, v.Member) {
 			line(`    <node name="%s" state="%d" local="%d" estranged="%d" rgmanager="%d" rgmanager_master="%d" `+
 				`qdisk="%d" nodeid="0x%08x"/>`,
-				attr(n.Name), bit(n.Online), bit(n.Local), bit(n.Estranged), bit(n.RGManager), bit(n.Master),
-				bit(n.QDisk), n.ID)
+				attr(n.Name), phrase.Bit(n.Online), phrase.Bit(n.Local), phrase.Bit(n.Estranged),
+				phrase.Bit(n.RGManager), phrase.Bit(n.Master), phrase.Bit(n.QDisk), n.ID)
 		}
 		line(`  </nodes>`)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // changeProgress takes this node through the newest change of the domain: it waits for quorum, then until all members
@@ -120,12 +121,12 @@ func (ch *changeProgress) awaitQuorum(mine *member) {
 		ch.sent.start = ch.seq
 		failed := 0
 		for _, x := range ch.state.Victims {
-			failed += bit(x.FailureID == ch.seq)
+			failed += phrase.Bit(x.FailureID == ch.seq)
 		}
 		ch.counts = fmt.Sprintf("started %d m %d j %d r %d f %d",
-			mine.StartedSeq, len(ch.state.Members), bit(ch.state.JoinPending), failed, failed)
+			mine.StartedSeq, len(ch.state.Members), phrase.Bit(ch.state.JoinPending), failed, failed)
 		ch.log(slog.LevelDebug, "send_start %d:%d flags %d %s",
-			ch.self.Node, ch.seq, bit(!mine.Established)|bit(mine.Established)<<1, ch.counts)
+			ch.self.Node, ch.seq, phrase.Bit(!mine.Established)|phrase.Bit(mine.Established)<<1, ch.counts)
 		ch.send(command{Kind: kindStart, ChangeSeq: ch.seq})
 	}
 	ch.phase = api.PhaseMessages

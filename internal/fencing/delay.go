@@ -3,6 +3,8 @@ package fencing
 import (
 	"log/slog"
 	"time"
+
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // fenceDelay is the post_fail_delay or post_join_delay before the victims of a change are fenced.
@@ -25,7 +27,7 @@ func (fc *fencer) awaitDelay() {
 	d := &fc.delay
 	held := 0
 	for _, j := range fc.jobs {
-		held += bit(!j.released)
+		held += phrase.Bit(!j.released)
 	}
 	if held == 0 {
 		return
@@ -96,7 +98,7 @@ func (fc *fencer) beginDelay(held int) {
 		d.setting, d.length = "post_join_delay", fc.cfg.PostJoinDelay
 	}
 	fc.log(slog.LevelDebug, "delay %s %d quorate_from_last_update %d",
-		d.setting, seconds(d.length), bit(fc.engine.justGainedQuorum))
+		d.setting, seconds(d.length), phrase.Bit(fc.engine.justGainedQuorum))
 }
 
 // releaseTimes returns job.releasedAt and job.graceUntil for a delay that ends at end. An unsettled side of a race

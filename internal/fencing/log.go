@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // domainLog writes the log lines of the original fenced about changes of the domain, which scripts and people know. It
@@ -58,8 +59,8 @@ func (dl *domainLog) logTransitions() {
 		case victimEnded:
 			if j := dl.fencer.job(n.node); j != nil && (n.how == api.HowMember || n.how == api.HowExternal) {
 				dl.log(slog.LevelDebug, "averting fence of node %s cluster member %d cpg member %d external %d",
-					dl.nodeName(n.node),
-					bit(dl.engine.has(n.node)), bit(hasNode(dl.replica.View(), n.node)), bit(n.how == api.HowExternal))
+					dl.nodeName(n.node), phrase.Bit(dl.engine.has(n.node)),
+					phrase.Bit(hasNode(dl.replica.View(), n.node)), phrase.Bit(n.how == api.HowExternal))
 			}
 		}
 	}
@@ -139,13 +140,6 @@ func formatIDs(list []cluster.NodeID) string {
 		fmt.Fprintf(&b, " %d", id)
 	}
 	return b.String()
-}
-
-func bit(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 func seconds(d time.Duration) int {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // newState is a domain of the nodes 1 to 3, all complete, instance 10 times the
@@ -253,7 +254,7 @@ func TestState_Departures(t *testing.T) {
 func summary(s *state) string {
 	text := fmt.Sprint(s.ChangeSeq, ":")
 	for _, m := range s.Members {
-		text += fmt.Sprint(" ", m.Node) + strings.Repeat("+", bit(m.Established))
+		text += fmt.Sprint(" ", m.Node) + strings.Repeat("+", phrase.Bit(m.Established))
 	}
 	for _, v := range s.Victims {
 		text += fmt.Sprintf(" %d=%s", v.Node,

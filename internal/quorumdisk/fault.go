@@ -3,6 +3,8 @@ package quorumdisk
 import (
 	"fmt"
 	"time"
+
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // These are the indexes of faults. The indexes 1 to MaxNodes stand for the blocks of those nodes.
@@ -64,13 +66,7 @@ func (c *Core) fault(of int, format string, args ...any) {
 func seconds(d time.Duration) string { return plural(d.Round(time.Second)) }
 
 // plural returns "1 second", "4 seconds" and so on.
-func plural(d time.Duration) string {
-	n := int(d / time.Second)
-	if n == 1 {
-		return "1 second"
-	}
-	return fmt.Sprintf("%d seconds", n)
-}
+func plural(d time.Duration) string { return phrase.Count(int(d/time.Second), "second") }
 
 // micros formats a duration as the original did: "%d.%06d".
 func micros(d time.Duration) string {

@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
@@ -47,5 +48,5 @@ func checkDaemons(f *Facts, r *report) string {
 	if len(f.Reports) == 0 {
 		return ""
 	}
-	return "the reports of " + count(len(f.Reports), "node") + " show nothing else"
+	return "the reports of " + phrase.Count(len(f.Reports), "node") + " show nothing else"
 }

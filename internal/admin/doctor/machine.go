@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/shell"
 )
@@ -188,13 +189,13 @@ func checkFencing(f *Facts, r *report) string {
 	if tested < methods {
 		r.add(severity.Unknown,
 			fmt.Sprintf("%d of %s of fencing could not be tried: %s",
-				methods-tested, count(methods, "method"), refused), "fence_check -f")
+				methods-tested, phrase.Count(methods, "method"), refused), "fence_check -f")
 	}
 	if methods == 0 {
 		return "" // config says so
 	}
 	return fmt.Sprintf("%s answered; fence_node NODE, which switches the node off, is the full proof",
-		count(tested-skipped, "method"))
+		phrase.Count(tested-skipped, "method"))
 }
 
 // devices are the names of a node's fence devices.

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/shell"
 )
@@ -53,7 +54,8 @@ func checkConfig(f *Facts, r *report) string {
 	if f.Running != nil && f.Status != nil {
 		r.problems(severity.Warning, selfcheck.File{Name: f.File, Conf: f.Conf}.Check(here, f.Running))
 	}
-	return fmt.Sprintf("cluster %s, version %d, %s", f.Conf.Name, f.Conf.Version, count(len(f.Conf.Nodes), "node"))
+	return fmt.Sprintf("cluster %s, version %d, %s", f.Conf.Name, f.Conf.Version,
+		phrase.Count(len(f.Conf.Nodes), "node"))
 }
 
 // checkMembers compares cluster.conf with those of the other nodes.
@@ -115,7 +117,7 @@ func checkCluster(f *Facts, r *report) string {
 		}
 		r.add(verdict, x.Text, x.Remedy)
 	}
-	return fmt.Sprintf("quorate, %s", count(len(s.Members()), "member"))
+	return fmt.Sprintf("quorate, %s", phrase.Count(len(s.Members()), "member"))
 }
 
 // checkCorosync checks the program and its configuration.
@@ -344,11 +346,4 @@ func verb(words []string, one, many string) string {
 		return one
 	}
 	return many
-}
-
-func count(n int, one string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %ss", n, one)
 }

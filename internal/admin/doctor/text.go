@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
@@ -40,10 +41,10 @@ func Text(all []Finding) string {
 func summary(n map[severity.Level]int) string {
 	var parts []string
 	if n[severity.Problem] > 0 {
-		parts = append(parts, count(n[severity.Problem], "problem"))
+		parts = append(parts, phrase.Count(n[severity.Problem], "problem"))
 	}
 	if n[severity.Warning] > 0 {
-		parts = append(parts, count(n[severity.Warning], "warning"))
+		parts = append(parts, phrase.Count(n[severity.Warning], "warning"))
 	}
 	if n[severity.Unknown] > 0 {
 		parts = append(parts, fmt.Sprintf("%d unknown", n[severity.Unknown]))

@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/suggest"
 	"github.com/haobox/haobox/platform"
 )
@@ -26,8 +27,6 @@ const (
 	// settleLimit is how long problems that pass by themselves may hold up the beginning. Our choice: the first
 	// proof of fencing after a join takes some seconds.
 	settleLimit = 30 * time.Second
-	// maxListed is how many services a sentence names. Our choice.
-	maxListed = 8
 )
 
 // drill is one drill, on the node that leads it.
@@ -116,17 +115,9 @@ func chooseService(st *api.Status, name string) (string, error) {
 	case name != "":
 		return st.FullName(name), nil
 	case len(wanted) != 1:
-		return "", fmt.Errorf("name the service to drill: %s", list(names))
+		return "", fmt.Errorf("name the service to drill: %s", phrase.Names(names))
 	}
 	return st.FullName(wanted[0]), nil
-}
-
-// list joins names for a sentence.
-func list(names []string) string {
-	if len(names) > maxListed {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListed], ", "), len(names)-maxListed)
-	}
-	return strings.Join(names, ", ")
 }
 
 // obstacle returns the worst problem that forbids a step, or nil. A drill that has failed is none: only another one
@@ -268,7 +259,7 @@ func (d *drill) chooseVictim(st *api.Status, page *health.Page, places []string)
 		case name == d.local:
 			return "", fmt.Errorf("a drill never fences its own node: run it on another one than %s", name)
 		case !slices.Contains(places, name):
-			return "", fmt.Errorf("%s may not run %s: name one of %s", name, d.Service, list(places))
+			return "", fmt.Errorf("%s may not run %s: name one of %s", name, d.Service, phrase.Names(places))
 		}
 		places = []string{name}
 	}
@@ -349,7 +340,7 @@ func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.KillTarge
 		take(api.DrillFence, "Fence %s while it runs %s. It loses its power, and all that runs there ends at once.",
 			d.Victim, d.Service)
 		if others := d.bystanders(st, d.Victim); len(others) > 0 {
-			d.Plan[len(d.Plan)-1] += " That interrupts " + list(others) + " too."
+			d.Plan[len(d.Plan)-1] += " That interrupts " + phrase.Names(others) + " too."
 		}
 		d.Plan = append(d.Plan, fmt.Sprintf("Wait up to %v until %s is back. If fencing leaves it off, switch it on.",
 			d.limit, d.Victim))
@@ -366,11 +357,11 @@ func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.KillTarge
 // victims says what a kill ends.
 func victims(t api.KillTargets) string {
 	if len(t.Processes) > 0 {
-		return "the processes of " + list(slices.Sorted(maps.Keys(t.Processes)))
+		return "the processes of " + phrase.Names(slices.Sorted(maps.Keys(t.Processes)))
 	}
 	var names []string
 	for _, a := range t.Addresses {
 		names = append(names, a.String())
 	}
-	return "the address " + list(names)
+	return "the address " + phrase.Names(names)
 }

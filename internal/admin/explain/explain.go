@@ -18,6 +18,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -223,13 +224,6 @@ func durationText(d time.Duration) string {
 	return strconv.Itoa(int(d/time.Minute)) + " min " + strconv.Itoa(int(d%time.Minute/time.Second)) + " s"
 }
 
-func plural(n int, one string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return strconv.Itoa(n) + " " + one + "s"
-}
-
 func node(c *config.Config, n config.Node) Node {
 	out := Node{Name: n.Name, ID: n.ID, Votes: n.Votes, Methods: []Method{}, Unfence: uses(c, n.Unfence)}
 	out.Capacity = n.Capacity
@@ -335,7 +329,7 @@ func disk(c *config.Config) *Disk {
 		d.MaxScore += h.Score
 		d.Heuristics = append(d.Heuristics,
 			fmt.Sprintf("%s: every %s, down after %s in a row, score %d", c.Redactor().Text(h.Program),
-				durationText(h.Interval), plural(h.TKO, "failure"), h.Score))
+				durationText(h.Interval), phrase.Count(h.TKO, "failure"), h.Score))
 	}
 	d.MaxScore = max(d.MaxScore, 1)
 	if d.MinScore == 0 {

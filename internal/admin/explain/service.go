@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // settings is the part of a Service that its own elements say.
@@ -148,7 +149,8 @@ func ownsPolicy(n *resource.Node) bool { return n.Recovery != "" && !n.NonCritic
 func mark(n *resource.Node) string {
 	limit := ""
 	if n.MaxRestarts > 0 {
-		limit = fmt.Sprintf(", at most %s in %s", plural(n.MaxRestarts, "restart"), durationText(n.RestartWindow))
+		limit = fmt.Sprintf(", at most %s in %s",
+			phrase.Count(n.MaxRestarts, "restart"), durationText(n.RestartWindow))
 	}
 	switch {
 	case ownsPolicy(n) && n.MaxRestarts == 0:
@@ -227,7 +229,7 @@ func resourceFailure(n *resource.Node, s *Service) string {
 	times, window := own.MaxRestarts, own.RestartExpire
 	limit := ""
 	if times > 0 {
-		limit = "; after " + plural(times, "restart")
+		limit = "; after " + phrase.Count(times, "restart")
 		if window > 0 {
 			limit += " within " + durationText(time.Duration(window)*time.Second)
 		}

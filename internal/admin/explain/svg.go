@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -69,12 +70,12 @@ func (p *Page) SVG(w io.Writer) error {
 
 // votes is the line below the title.
 func (p *Page) votes() string {
-	text := fmt.Sprintf("Quorum is %d of %s.", p.Quorum.Quorum, plural(p.Quorum.Expected, "expected vote"))
+	text := fmt.Sprintf("Quorum is %d of %s.", p.Quorum.Quorum, phrase.Count(p.Quorum.Expected, "expected vote"))
 	if p.Quorum.TwoNode {
 		text = "Two-node mode: one vote is quorum."
 	}
 	if p.Disk != nil {
-		text += fmt.Sprintf(" The quorum disk (%s) has %s.", p.Disk.Where, plural(p.Disk.Votes, "vote"))
+		text += fmt.Sprintf(" The quorum disk (%s) has %s.", p.Disk.Where, phrase.Count(p.Disk.Votes, "vote"))
 	}
 	return text
 }
@@ -86,7 +87,7 @@ func (d drawing) column(c Column, x, y, height int) {
 	d.rect("node", x, y, cellWidth-padding/2, height)
 	x += padding
 	d.text("head", x, y+lineRoom, room, c.Name)
-	d.text("note", x, y+2*lineRoom, room, fmt.Sprintf("node %d, %s", c.ID, plural(c.Votes, "vote")))
+	d.text("note", x, y+2*lineRoom, room, fmt.Sprintf("node %d, %s", c.ID, phrase.Count(c.Votes, "vote")))
 	if len(c.Fence) == 0 {
 		d.text("bad", x, y+3*lineRoom, room, "cannot be fenced")
 	}

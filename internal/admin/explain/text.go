@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // JSON writes the page as one JSON object.
@@ -60,7 +62,7 @@ func (t printer) nodes(p *Page) {
 		if n.Capacity != "" {
 			second += ", capacity " + n.Capacity
 		}
-		t.line("  %s: node %d, %s%s", n.Name, n.ID, plural(n.Votes, "vote"), second)
+		t.line("  %s: node %d, %s%s", n.Name, n.ID, phrase.Count(n.Votes, "vote"), second)
 	}
 	if len(p.Nodes) == 0 {
 		t.line("  none")
@@ -79,7 +81,7 @@ func (t printer) quorum(p *Page) {
 	if q.TwoNode {
 		t.line("  Two-node mode: one vote is quorum. A node that loses the other one fences it and continues.")
 	} else {
-		t.line("  Quorum: %s, more than half of the expected and of the present ones.", plural(q.Quorum, "vote"))
+		t.line("  Quorum: %s, more than half of the expected and of the present ones.", phrase.Count(q.Quorum, "vote"))
 	}
 	for _, c := range q.Cases {
 		disk := ""
@@ -93,18 +95,18 @@ func (t printer) quorum(p *Page) {
 		if !c.Quorate {
 			verdict = "no quorum: services are stopped"
 		}
-		down := plural(c.Down, "node") + " down"
+		down := phrase.Count(c.Down, "node") + " down"
 		if c.Down == 0 {
 			down = "all nodes up"
 		}
-		t.line("    %s%s: %s, %s", down, disk, plural(c.Votes, "vote"), verdict)
+		t.line("    %s%s: %s, %s", down, disk, phrase.Count(c.Votes, "vote"), verdict)
 	}
 	if d := p.Disk; d != nil {
 		auto := ""
 		if d.VotesAuto {
 			auto = " (one less than there are nodes)"
 		}
-		t.line("  Quorum disk: %s, %s%s.", d.Where, plural(d.Votes, "vote"), auto)
+		t.line("  Quorum disk: %s, %s%s.", d.Where, phrase.Count(d.Votes, "vote"), auto)
 		t.line("    Each node writes every %s; one that misses more than %d in a row is evicted, after %s. "+
 			"A new master is elected after %s.", d.Interval, d.TKO, d.Evicts, d.Recovery)
 		if d.MasterWins {

@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -619,7 +620,7 @@ func (x *exporter) text() string {
 func (x *exporter) dlm() {
 	d := x.conf.DLM
 	fmt.Fprintf(&x.b, "log_debug=%d\nenable_fencing=%d\nenable_plock=%d\nplock_ownership=%d\n",
-		bit(d.LogDebug), bit(d.EnableFencing), bit(d.EnablePlock), bit(d.PlockOwnership))
+		phrase.Bit(d.LogDebug), phrase.Bit(d.EnableFencing), phrase.Bit(d.EnablePlock), phrase.Bit(d.PlockOwnership))
 	if d.Protocol == "tcp" || d.Protocol == "sctp" {
 		fmt.Fprintf(&x.b, "protocol=%s\n", d.Protocol)
 	}
@@ -759,12 +760,4 @@ func (x *exporter) dlmWords(args []config.Arg, device string) (string, bool) {
 		out += " " + a.Name + "=" + a.Value
 	}
 	return out, true
-}
-
-// bit returns 1 for true and 0 for false.
-func bit(on bool) int {
-	if on {
-		return 1
-	}
-	return 0
 }

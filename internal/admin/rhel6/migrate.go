@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -149,7 +150,7 @@ func (g *migration) faults() {
 // works reports members, votes and fencing.
 func (g *migration) works(c *config.Config) {
 	votes := fmt.Sprintf("%s; quorum is %d of %s",
-		count(len(c.Nodes), "node"), c.Quorum(0), count(c.NodeVotes()+c.DeviceVotes(), "vote"))
+		phrase.Count(len(c.Nodes), "node"), c.Quorum(0), phrase.Count(c.NodeVotes()+c.DeviceVotes(), "vote"))
 	g.addRow(Works, g.doc.Root.Child("clusternodes"), "clusternodes", votes, "", "")
 	if q := c.Quorumd; q != nil {
 		g.addRow(Works, q.Elem, "quorumd", "qdiskd takes the disk over as it is", "", "")
@@ -167,14 +168,6 @@ func (g *migration) works(c *config.Config) {
 			g.addRow(Works, d.Elem, "fencedevice "+d.Name, d.Agent+" fences "+strings.Join(nodes, ", "), "", "")
 		}
 	}
-}
-
-// count is a number of things.
-func count(n int, one string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %ss", n, one)
 }
 
 // Text is the table for people: the worst first, and what was or is to be done below
@@ -204,6 +197,6 @@ func Text(rows []Row) string {
 		}
 	}
 	fmt.Fprintf(&b, "\n%d wrong, %d missing, %d changed, %d as before; %s corrected.\n",
-		n[Wrong], n[Missing], n[Changed], n[Works], count(corrected, "place"))
+		n[Wrong], n[Missing], n[Changed], n[Works], phrase.Count(corrected, "place"))
 	return b.String()
 }

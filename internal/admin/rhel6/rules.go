@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -119,7 +120,7 @@ func (g *migration) votes(c *config.Config) {
 			"two_node beside a quorum disk: one vote would be quorum, whatever the disk says",
 			fmt.Sprintf("expected_votes=%q without two_node", strconv.Itoa(fit.Expected)), "")
 	case len(c.Nodes) != 2:
-		g.addRow(Changed, cman, "cman", "two_node with "+count(len(c.Nodes), "node"), removed, "")
+		g.addRow(Changed, cman, "cman", "two_node with "+phrase.Count(len(c.Nodes), "node"), removed, "")
 	case !fit.TwoNode:
 		g.addRow(Changed, cman, "cman", "two_node is for two nodes with one vote each and no other", removed, "")
 	default:

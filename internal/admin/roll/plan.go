@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/suggest"
 )
@@ -186,13 +187,9 @@ func Describe(r *api.Roll, st *api.Status) (lines []string) {
 
 // names lists some services for a sentence.
 func names(services []api.Service) string {
-	const most = 8
 	var words []string
-	for _, g := range services[:min(most, len(services))] {
+	for _, g := range services {
 		words = append(words, status.Short(g.Name))
 	}
-	if len(services) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(words, ", "), len(services)-most)
-	}
-	return strings.Join(words, ", ")
+	return phrase.Names(words)
 }

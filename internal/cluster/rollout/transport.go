@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -124,13 +124,7 @@ func NodeNames(conf *config.Config) (names []string) {
 
 // inParallel calls f for all hosts at the same time, and returns the results in their order.
 func inParallel(hosts []string, f func(i int, host string) error) []error {
-	errs := make([]error, len(hosts))
-	var all sync.WaitGroup
-	for i, host := range hosts {
-		all.Go(func() { errs[i] = f(i, host) })
-	}
-	all.Wait()
-	return errs
+	return parallel.Run(len(hosts), func(i int) error { return f(i, hosts[i]) })
 }
 
 func succeeded(hosts []string, errs []error) (names []string) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // Identity says which cluster a corosync belongs to. All daemons name nodes by corosync's ids,
@@ -300,13 +301,9 @@ func (m Match) refuse(differs bool) error {
 
 // String returns the first differences in one line.
 func (m Match) String() string {
-	const most = 4
 	var texts []string
-	for _, d := range m.Differences[:min(most, len(m.Differences))] {
+	for _, d := range m.Differences {
 		texts = append(texts, d.Text)
 	}
-	if more := len(m.Differences) - most; more > 0 {
-		texts = append(texts, fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(texts, "; ")
+	return phrase.Clauses(texts)
 }

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/operate"
@@ -24,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/parallel"
 )
 
 // here stands for this node. Its name may change while it starts, when it takes the members' cluster.conf.
@@ -107,12 +107,7 @@ func (s *starter) startAll(ctx context.Context) (r operate.LifecycleResult, err 
 	}
 	r.Changed = len(names) > 1 || s.lack(page, here) != ""
 	s.Progress("Starting the cluster on all nodes, now and at each boot.")
-	errs := make([]error, len(names))
-	var all sync.WaitGroup
-	for i, name := range names {
-		all.Go(func() { errs[i] = s.launch(ctx, name) })
-	}
-	all.Wait()
+	errs := parallel.Run(len(names), func(i int) error { return s.launch(ctx, names[i]) })
 	if errs[0] != nil {
 		return r, errors.Join(errs...)
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // Account is what the system or the provider of OpenID Connect says about a person.
@@ -298,6 +299,6 @@ func (r accountPages) endLoginsAction() error {
 		return err
 	}
 	n := r.s.endLogins(func(l *login) bool { return l.user == name && (id == "" || l.id == id) })
-	r.notify(good, "Ended %s.", count(n, "login"))
+	r.notify(good, "Ended %s.", phrase.Count(n, "login"))
 	return r.redirect("/admin/logins")
 }

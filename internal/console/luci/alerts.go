@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -95,7 +96,7 @@ func (r configPages) testAlerts() error {
 		return err
 	}
 	results := make([][]client.Delivery, len(nodes))
-	errs := inParallel(len(nodes), func(i int) (err error) {
+	errs := parallel.Run(len(nodes), func(i int) (err error) {
 		p := r.state.peer(nodes[i])
 		if p == nil {
 			return errNotConnected

@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/parallel"
 	release "github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -162,7 +163,7 @@ func (r clusterAnswers) getDoctor(none) ([]webapi.Examination, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), doctorLimit)
 	defer cancel()
 	all := make([]webapi.Examination, len(r.state.peers))
-	inParallel(len(all), func(i int) error {
+	parallel.Run(len(all), func(i int) error {
 		p := r.state.peers[i]
 		err := p.reachable()
 		if err == nil {

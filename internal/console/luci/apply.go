@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -98,7 +99,7 @@ func (r configPages) discard() error {
 	id := r.FormValue("change")
 	gone := slices.DeleteFunc(r.pending(), func(c change) bool { return id != "" && c.ID != id })
 	if len(gone) > 1 && !r.confirmed("") {
-		return r.confirm(&page{Title: "Discard " + count(len(gone), "change") + "?", Tab: "review",
+		return r.confirm(&page{Title: "Discard " + phrase.Count(len(gone), "change") + "?", Tab: "review",
 			Form: &form{Intro: titles(gone) + ".", Button: "Discard All", Back: r.url("review")}}, "")
 	}
 	r.action = "Discard: " + titles(gone)

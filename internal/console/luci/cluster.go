@@ -331,14 +331,3 @@ func (p *peer) reachable() error {
 	}
 	return nil
 }
-
-// inParallel calls f for 0 to n-1 and returns the errors in that order.
-func inParallel(n int, f func(i int) error) []error {
-	errs := make([]error, n)
-	var all sync.WaitGroup
-	for i := range n {
-		all.Go(func() { errs[i] = f(i) })
-	}
-	all.Wait()
-	return errs
-}

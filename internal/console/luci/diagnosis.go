@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
+	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
@@ -18,7 +19,7 @@ func (r overviewPages) doctorPage() error {
 	defer cancel()
 	peers := r.state.peers
 	found := make([][]doctor.Finding, len(peers))
-	errs := inParallel(len(peers), func(i int) (err error) {
+	errs := parallel.Run(len(peers), func(i int) (err error) {
 		err = peers[i].reachable()
 		if err == nil {
 			found[i], err = peers[i].client.Doctor(ctx)

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -31,7 +32,7 @@ type candidate struct {
 const maxRows = 64
 
 func forEach(all []*candidate, f func(*candidate) error) error {
-	return errors.Join(inParallel(len(all), func(i int) error {
+	return errors.Join(parallel.Run(len(all), func(i int) error {
 		if err := f(all[i]); err != nil {
 			return fmt.Errorf("%s: %w", all[i].Name, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -308,7 +309,7 @@ func (r nodePages) fenceHistory() *card {
 	for _, op := range slices.Backward(ops) {
 		result, by := cell{Level: good, Text: "Fenced"}, fmt.Sprint("node ", op.Master)
 		if !op.OK {
-			result = cell{Level: bad, Text: "Failed, " + count(max(op.Attempts, 1), "attempt"),
+			result = cell{Level: bad, Text: "Failed, " + phrase.Count(max(op.Attempts, 1), "attempt"),
 				Note: r.redact(cmp.Or(op.Detail, op.Code.String()))}
 		}
 		if n := r.state.conf.NodeByID(int(op.Master)); n != nil {

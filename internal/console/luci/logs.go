@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/parallel"
 )
 
 // logLine is a line of the merged log.
@@ -20,7 +21,7 @@ type logLine struct {
 func (r *clusterScope) logLines(age time.Duration, words, node string) (lines []logLine, missing []notice) {
 	peers := slices.DeleteFunc(slices.Clone(r.state.peers), func(p *peer) bool { return node != "" && p.Name != node })
 	logs := make([]client.Log, len(peers))
-	errs := inParallel(len(peers), func(i int) (err error) {
+	errs := parallel.Run(len(peers), func(i int) (err error) {
 		logs[i], err = ask(r, peers[i], func(c *client.Client, ctx context.Context) (client.Log, error) {
 			return c.Log(ctx, age, words)
 		})

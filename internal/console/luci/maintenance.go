@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 func (s *snapshot) disarmed() bool { return s.countProblems(health.KindDisarmed) > 0 }
@@ -84,7 +85,7 @@ func (r maintenancePages) disarmPage() error {
 		if err := d.Check(); err != nil {
 			return "", err
 		}
-		length := count(minutes, "minute")
+		length := phrase.Count(minutes, "minute")
 		return r.url(""), r.runOn(r.state.contact, "Disarm for "+length+" ("+d.By+")",
 			"The cluster is disarmed for "+length+".", client.Disarm(d))
 	})

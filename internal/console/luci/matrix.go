@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // The matrix has a column for each node and a row for each service group. Each Href
@@ -155,7 +156,7 @@ func (r overviewPages) matrixColumns(m *explain.Matrix) (columns []matrixColumn)
 	for _, c := range m.Columns {
 		column := matrixColumn{
 			Name: c.Name, Short: strings.TrimSuffix(c.Name, domain), Href: r.link("nodes", c.Name).Href,
-			Votes: count(c.Votes, "vote"), Fence: strings.Join(c.Fence, " → "),
+			Votes: phrase.Count(c.Votes, "vote"), Fence: strings.Join(c.Fence, " → "),
 			State: r.state.nodeState(c.Name), Chosen: c.Name == r.FormValue("node"),
 			Services: owned[c.Name], Only: r.viewURL("q", c.Name) + "#matrix",
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -107,7 +108,7 @@ func (r nodePages) nodeAction() error {
 		return err
 	}
 	if err := errors.Join(
-		inParallel(len(names), func(i int) error { return r.startNodeTask(v, names[i]) })...); err != nil {
+		parallel.Run(len(names), func(i int) error { return r.startNodeTask(v, names[i]) })...); err != nil {
 		return err
 	}
 	return r.redirect(r.back("nodes"))
@@ -120,7 +121,7 @@ func (r nodePages) signsOfLife(names []string) (warnings []notice, err error) {
 	ctx, cancel := context.WithTimeout(r.Context(), limit)
 	defer cancel()
 	alive := make([]bool, len(names))
-	err = errors.Join(inParallel(len(names), func(i int) error {
+	err = errors.Join(parallel.Run(len(names), func(i int) error {
 		name, p := names[i], r.state.peer(names[i])
 		if !r.state.unfenced(name) {
 			return fmt.Errorf("no fencing of %s is pending, so there is nothing to confirm", name)

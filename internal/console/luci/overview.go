@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // visible returns the clusters that the user may see, the worst first.
@@ -102,7 +103,8 @@ func (s *snapshot) tiles() []tile {
 	if s.contact == nil {
 		return nil
 	}
-	quorum := tile{"Quorum", s.Status, fmt.Sprintf("%s, %d needed", count(s.status.Votes, "vote"), s.status.Quorum),
+	quorum := tile{"Quorum", s.Status,
+		fmt.Sprintf("%s, %d needed", phrase.Count(s.status.Votes, "vote"), s.status.Quorum),
 		goodIf(s.status.Quorate, bad)}
 	if d := s.status.Disk; d != nil && d.Online {
 		quorum.Note += ", with the quorum disk"
@@ -133,7 +135,7 @@ func (s *snapshot) fencingTile() tile {
 		}
 	}
 	if n := s.countProblems(health.KindFencingBroken); n > 0 {
-		return tile{"Fencing", "Failed", "for " + count(n, "node"), bad}
+		return tile{"Fencing", "Failed", "for " + phrase.Count(n, "node"), bad}
 	}
 	level := goodIf(proven == len(s.Nodes), busy)
 	if s.countProblems(health.KindFencingMissing) > 0 {
@@ -221,7 +223,7 @@ func (s *snapshot) planWarnings(event string) (out []notice) {
 	if left := s.status.Votes - n.Votes; verb == "leave" && left < s.status.Quorum {
 		const format = "That leaves %s, and the quorum needs %d. Without a quorum all services stop, " +
 			"whatever this plan says."
-		out = append(out, notice{bad, fmt.Sprintf(format, count(left, "vote"), s.status.Quorum)})
+		out = append(out, notice{bad, fmt.Sprintf(format, phrase.Count(left, "vote"), s.status.Quorum)})
 	}
 	return out
 }

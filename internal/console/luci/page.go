@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -193,7 +194,7 @@ func (r *request) frame(p *page) *frame {
 	f.Cluster, f.Tasks = &r.scope.state.summary, as[clusterPage](r).shownTasks()
 	f.Events = address("/events", "cluster", r.scope.c.name, "since", strconv.Itoa(r.scope.state.count))
 	if n := len(r.scope.pending()); n > 0 && p.Tab != "review" && p.Form == nil { // its link would drop what is typed
-		f.Pending = count(n, "change")
+		f.Pending = phrase.Count(n, "change")
 	}
 	f.Tabs = tabs(r.scope.url(""), p.Tab,
 		[]option{{"", "Overview"}, {"timeline", "Timeline"}, {"nodes", "Nodes"}, {"fences", "Fence Devices"},
@@ -345,20 +346,9 @@ func capital(text string) string {
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
-func count(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return strconv.Itoa(n) + " " + noun
-}
-
 // list names the first few of many.
 func list(names []string) string {
-	const most = 8
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return cmp.Or(strings.Join(names, ", "), "None")
+	return cmp.Or(phrase.Names(names), "None")
 }
 
 func yesNo(yes bool) cell {
@@ -378,11 +368,11 @@ func (r *request) ago(t time.Time) string {
 	case d < time.Minute:
 		return "just now"
 	case d < time.Hour:
-		return count(int(d.Minutes()), "minute") + " ago"
+		return phrase.Count(int(d.Minutes()), "minute") + " ago"
 	case d < 48*time.Hour:
-		return count(int(d.Hours()), "hour") + " ago"
+		return phrase.Count(int(d.Hours()), "hour") + " ago"
 	default:
-		return count(int(d.Hours()/24), "day") + " ago"
+		return phrase.Count(int(d.Hours()/24), "day") + " ago"
 	}
 }
 

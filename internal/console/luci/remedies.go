@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // problem is something that needs a person. Text has all of it in one line.
@@ -232,7 +233,7 @@ func (x remedyFinder) startMissing() []button {
 	case 1:
 		return x.offer("Start the Cluster on "+names[0], "node-action", query...)
 	}
-	return x.offer("Start the Cluster on "+count(len(names), "Node"), "node-action", query...)
+	return x.offer("Start the Cluster on "+phrase.Count(len(names), "Node"), "node-action", query...)
 }
 
 func (x remedyFinder) arm() []button {

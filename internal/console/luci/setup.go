@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -143,7 +144,7 @@ func (r memberPages) setupPage() error {
 		if err != nil {
 			return "", err
 		}
-		r.failure = errors.Join(inParallel(len(failed), func(i int) error {
+		r.failure = errors.Join(parallel.Run(len(failed), func(i int) error {
 			t := failed[i]
 			o, from := t.Setup.with(s), t.Steps[t.Step]
 			if !reflect.DeepEqual(o, *t.Setup) {

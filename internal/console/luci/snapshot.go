@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // snapshot is what luci knows of a cluster at one moment. It never changes.
@@ -293,7 +294,7 @@ func (s *snapshot) serviceState(name string) cell {
 	case v.Node != "" && !s.member(v.Node):
 		c.Brief, c.Text = "Last seen", "Last seen on "+v.Node
 	case v.State == "started" && len(v.Nodes()) > 2:
-		c.Brief, c.Text = "Running", "Running on "+count(len(v.Nodes()), "node")
+		c.Brief, c.Text = "Running", "Running on "+phrase.Count(len(v.Nodes()), "node")
 	case v.State == "started":
 		c.Brief, c.Text = "Running", "Running on "+strings.Join(v.Nodes(), ", ")
 	case v.State == "disabled" && c.Level != bad:

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -229,7 +230,7 @@ func (r *clusterScope) storeOnNodes(s submission) (api.Change, error) {
 	others := slices.DeleteFunc(nodeNames(s.doc), func(name string) bool {
 		return name == s.node.Name || !slices.Contains(nodeNames(doc), name)
 	})
-	for i, err := range inParallel(len(others), func(i int) error {
+	for i, err := range parallel.Run(len(others), func(i int) error {
 		p := r.state.peer(others[i])
 		if p == nil {
 			return errNotConnected

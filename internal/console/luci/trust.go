@@ -10,13 +10,14 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/parallel"
 )
 
 // trusts asks all nodes whom they trust. The notices name those that did not say.
 func (r *clusterScope) trusts() (all []trust.Trust, silent []notice) {
 	names := nodeNames(r.state.conf.Doc)
 	lists := make([][]trust.Trust, len(names))
-	errs := inParallel(len(names), func(i int) (err error) {
+	errs := parallel.Run(len(names), func(i int) (err error) {
 		p := r.state.peer(names[i])
 		if p == nil {
 			return errNotConnected
@@ -175,7 +176,7 @@ func (r *clusterScope) wipe(name string) (ids []string) {
 // revokeDeletedNodes wipes deleted nodes, and has those that stay revoke them.
 func (r *clusterScope) revokeDeletedNodes(names []string) {
 	ids := make([][]string, len(names))
-	inParallel(len(names), func(i int) error { ids[i] = r.wipe(names[i]); return nil })
+	parallel.Run(len(names), func(i int) error { ids[i] = r.wipe(names[i]); return nil })
 	stay := slices.DeleteFunc(nodeNames(r.state.conf.Doc), func(name string) bool {
 		return slices.Contains(names, name)
 	})
@@ -193,7 +194,7 @@ func (r *clusterScope) revokeDeletedNodes(names []string) {
 func (r *clusterScope) endOwnTrust() {
 	peers := r.state.peers
 	away := slices.ContainsFunc(peers, func(p *peer) bool { return p.status == nil })
-	for i, err := range inParallel(len(peers), func(i int) error {
+	for i, err := range parallel.Run(len(peers), func(i int) error {
 		ctx, cancel := context.WithTimeout(r.Context(), askLimit)
 		defer cancel()
 		return peers[i].client.EndOwnTrust(ctx, away)

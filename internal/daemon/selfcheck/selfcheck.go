@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 func problem(kind api.ProblemKind, object, text, remedy string) []api.Problem {
@@ -67,18 +68,9 @@ func Corosync(node string, differences []string) []api.Problem {
 		return nil
 	}
 	return problem(health.KindCorosyncDiffers, node,
-		"corosync on "+node+" does not run as cluster.conf says: "+joinFirst(differences),
+		"corosync on "+node+" does not run as cluster.conf says: "+phrase.Clauses(differences),
 		`raise config_version in cluster.conf and run "cman_tool version -r"; `+
 			`what remains needs a restart of corosync`)
-}
-
-// joinFirst joins the first texts.
-func joinFirst(texts []string) string {
-	const most = 4
-	if len(texts) <= most {
-		return strings.Join(texts, "; ")
-	}
-	return fmt.Sprintf("%s; and %d more", strings.Join(texts[:most], "; "), len(texts)-most)
 }
 
 // NoKey is the problem of a cluster without a secret key. Its level is Good: cman's clusters had
@@ -177,7 +169,7 @@ func oneProblem(kind api.ProblemKind, node string, texts []string, remedy string
 	if len(texts) == 0 {
 		return nil
 	}
-	return problem(kind, node, joinFirst(texts), remedy)
+	return problem(kind, node, phrase.Clauses(texts), remedy)
 }
 
 // Replaced takes the daemons whose program was replaced after their start.
@@ -229,7 +221,7 @@ func Devices(node string, all []Device) (out []api.Problem) {
 		return out
 	}
 	text := node + " gets no z/VM events, so a kernel panic is noticed only after the token timeout: " +
-		joinFirst(texts)
+		phrase.Clauses(texts)
 	remedy := cmp.Or(advice, `test the device with "haobox fence check"`) +
 		`; "systemctl restart haobox-fenced" there subscribes again at once`
 	return append(out, problem(health.KindEventsOff, node, text, remedy)...)

@@ -2,6 +2,7 @@ package libvirt
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
@@ -18,6 +19,7 @@ import (
 	"github.com/digitalocean/go-libvirt/socket/dialers"
 
 	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -345,16 +347,10 @@ func CloseAll(conns []*Conn) {
 
 // each calls f for all items at the same time. It returns all results, and the first error in the order of items.
 func each[T, R any](items []T, f func(T) (R, error)) ([]R, error) {
-	results, errs := make([]R, len(items)), make([]error, len(items))
-	var calls sync.WaitGroup
-	for i, item := range items {
-		calls.Go(func() { results[i], errs[i] = f(item) })
-	}
-	calls.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return results, err
-		}
-	}
-	return results, nil
+	results := make([]R, len(items))
+	errs := parallel.Run(len(items), func(i int) (err error) {
+		results[i], err = f(items[i])
+		return err
+	})
+	return results, cmp.Or(errs...)
 }

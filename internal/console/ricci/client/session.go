@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/identity"
+	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -292,13 +293,7 @@ func (s *Session) SetConfig(doc *xmldoc.Document, more ...ricci.Var) error {
 // Each calls f with a session to each host, all at the same time. The errors are in the order of
 // the hosts, nil for those where it worked.
 func (d *Dialer) Each(ctx context.Context, hosts []string, f func(s *Session) error) []error {
-	errs := make([]error, len(hosts))
-	var all sync.WaitGroup
-	for i, host := range hosts {
-		all.Go(func() { errs[i] = d.With(ctx, host, f) })
-	}
-	all.Wait()
-	return errs
+	return parallel.Run(len(hosts), func(i int) error { return d.With(ctx, hosts[i], f) })
 }
 
 // With calls f with a session to one host, and closes that afterwards.
