@@ -89,17 +89,8 @@ func (x *scene) startNodes(ctx, lifetime context.Context, all *sync.WaitGroup) e
 	s.heading("Act 1: " + x.nodeNames() + " start")
 	start := x.env.Clock.Now()
 	all.Go(func() { x.client.run(lifetime) })
-	for _, m := range x.nodes {
-		if err := x.boot(lifetime, m); err != nil {
-			return err
-		}
-		s.log(m.name, "boots: %s", x.daemonNames())
-		if err := x.eventually(ctx, "fenced of "+m.name+" answers", func() bool {
-			_, err := m.daemons.FenceDomain(ctx)
-			return err == nil
-		}); err != nil {
-			return err
-		}
+	if err := x.bootAll(ctx, lifetime); err != nil {
+		return err
 	}
 	all.Go(func() { x.watch(lifetime, n2) })
 	_, back, err := x.awaitService(ctx, n1, start)
@@ -226,4 +217,21 @@ func (x *scene) failBack(ctx context.Context) error {
 		}
 	}
 	return x.finishAct(ctx, n1, &row)
+}
+
+// bootAll boots the nodes one after the other. Their daemons run until lifetime ends.
+func (x *scene) bootAll(ctx, lifetime context.Context) error {
+	for _, m := range x.nodes {
+		if err := x.boot(lifetime, m); err != nil {
+			return err
+		}
+		x.story.log(m.name, "boots: %s", x.daemonNames())
+		if err := x.eventually(ctx, "fenced of "+m.name+" answers", func() bool {
+			_, err := m.daemons.FenceDomain(ctx)
+			return err == nil
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -213,17 +213,8 @@ func (d *database) prepareDatabase(ctx, lifetime context.Context) error {
 // begin boots both nodes, and names the first primary.
 func (d *database) begin(ctx, lifetime context.Context) error {
 	first := d.nodes[0]
-	for _, m := range d.nodes {
-		if err := d.boot(lifetime, m); err != nil {
-			return err
-		}
-		d.story.log(m.name, "boots: %s", d.daemonNames())
-		if err := d.eventually(ctx, "fenced of "+m.name+" answers", func() bool {
-			_, err := m.daemons.FenceDomain(ctx)
-			return err == nil
-		}); err != nil {
-			return err
-		}
+	if err := d.bootAll(ctx, lifetime); err != nil {
+		return err
 	}
 	if err := d.eventually(ctx, first.name+" is promoted", func() bool {
 		a, err := first.daemons.Promote(ctx, api.Promote{Service: "db", Node: first.name, By: "the demo"})

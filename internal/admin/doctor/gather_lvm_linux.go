@@ -12,7 +12,7 @@ import (
 
 // volumes asks the lvm agent about each of its resources.
 func (e examiner) volumes(ctx context.Context, f *Facts) (answer, error) {
-	resources := f.lvmResources()
+	resources := f.resourcesOf("lvm")
 	if len(resources) == 0 {
 		return nil, nil
 	}

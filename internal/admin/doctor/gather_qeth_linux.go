@@ -10,7 +10,7 @@ import (
 
 // takeover finds the qeth cards in layer 3 mode that the addresses of services would use.
 func (e examiner) takeover(_ context.Context, f *Facts) (answer, error) {
-	addresses := f.ipResources()
+	addresses := f.resourcesOf("ip")
 	if len(addresses) == 0 {
 		return nil, nil
 	}

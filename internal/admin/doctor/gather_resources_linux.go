@@ -31,10 +31,7 @@ func (e examiner) resources(ctx context.Context, f *Facts) (answer, error) {
 // databases examines the replicated PostgreSQL servers that run on this node.
 func (e examiner) databases(ctx context.Context, f *Facts) (found []api.Finding) {
 	m := agents.Machine{AsUser: proc.As, IsRoot: os.Geteuid() == 0}
-	for _, res := range f.resourceSet().Resources {
-		if res.Rule.Type != "postgres" {
-			continue
-		}
+	for _, res := range f.resourcesOf("postgres") {
 		var params []agents.Param
 		for _, name := range []string{"data", "user", "password"} {
 			if v := res.Value(name); v != "" {

@@ -3,7 +3,6 @@ package doctor
 import (
 	"strings"
 
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
@@ -13,16 +12,6 @@ type Volume struct {
 	// Guard is what keeps other nodes from the group. Fault is what is wrong, with the
 	// remedy after a semicolon, or "" if nothing is.
 	Guard, Fault string
-}
-
-// lvmResources returns the resources that Facts.Volumes must describe.
-func (f *Facts) lvmResources() (out []*resource.Resource) {
-	for _, res := range f.resourceSet().Resources {
-		if res.Rule.Type == "lvm" {
-			out = append(out, res)
-		}
-	}
-	return out
 }
 
 // checkVolumes checks the volume groups that move with services.

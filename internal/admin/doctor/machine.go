@@ -411,3 +411,13 @@ func checkSELinux(f *Facts, r *report) string {
 	}
 	return f.SELinux
 }
+
+// resourcesOf lists the resources of cluster.conf that have a type.
+func (f *Facts) resourcesOf(typ string) (out []*resource.Resource) {
+	for _, res := range f.resourceSet().Resources {
+		if res.Rule.Type == typ {
+			out = append(out, res)
+		}
+	}
+	return out
+}

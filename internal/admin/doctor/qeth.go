@@ -1,19 +1,8 @@
 package doctor
 
 import (
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/severity"
 )
-
-// ipResources lists the ip resources of cluster.conf.
-func (f *Facts) ipResources() (out []*resource.Resource) {
-	for _, res := range f.resourceSet().Resources {
-		if res.Rule.Type == "ip" {
-			out = append(out, res)
-		}
-	}
-	return out
-}
 
 // checkQeth checks the addresses of services on qeth cards in layer 3 mode.
 func checkQeth(f *Facts, r *report) string {

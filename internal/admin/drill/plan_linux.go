@@ -277,16 +277,10 @@ func (d *drill) chooseVictim(st *api.Status, page *health.Page, places []string)
 }
 
 func canLose(page *health.Page, node string) error {
-	if slices.Contains(page.CanLose, node) {
-		return nil
+	if err := page.CheckLoss(node); err != nil {
+		return fmt.Errorf("%w; the steps move and kill need no fencing", err)
 	}
-	why := "it is not online"
-	for _, n := range page.Nodes {
-		if n.Name == node {
-			why = cmp.Or(n.CannotLose, why)
-		}
-	}
-	return fmt.Errorf("the cluster cannot lose %s: %s; the steps move and kill need no fencing", node, why)
+	return nil
 }
 
 // chooseURL takes the first URL at which the service answers now.

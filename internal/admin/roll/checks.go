@@ -63,20 +63,6 @@ func (s snapshot) healthy() error {
 	return nil
 }
 
-// canLose checks that the cluster would survive the sudden loss of a node.
-func (s snapshot) canLose(node string) error {
-	if slices.Contains(s.page.CanLose, node) {
-		return nil
-	}
-	why := "it is not online"
-	for _, n := range s.page.Nodes {
-		if n.Name == node {
-			why = cmp.Or(n.CannotLose, why)
-		}
-	}
-	return fmt.Errorf("the cluster cannot lose %s: %s", node, why)
-}
-
 // allRun checks the services that ran when the roll began. One that a person has stopped or removed does not count.
 func (s snapshot) allRun(r *api.Roll) error {
 	if !s.st.Quorate || !s.page.Complete {
@@ -152,7 +138,7 @@ func (s snapshot) drained(r *api.Roll, node string) error {
 	if err := s.allRun(r); err != nil {
 		return err
 	}
-	return s.canLose(node)
+	return s.page.CheckLoss(node)
 }
 
 // joined checks that a node works in the cluster, and has what the services need.

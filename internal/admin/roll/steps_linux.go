@@ -106,7 +106,7 @@ func (l *leader) lookAtMember(ctx context.Context, s snapshot, node string) (rep
 
 // mayDrain checks that all services could go on without a node.
 func mayDrain(ctx context.Context, env platform.Env, s snapshot, node string) error {
-	err := s.canLose(node)
+	err := s.page.CheckLoss(node)
 	if err != nil {
 		return err
 	}
@@ -367,7 +367,7 @@ func (l *leader) rejoin(ctx context.Context, node string) error {
 		if err := s.healthy(); err != nil {
 			return err
 		}
-		return s.canLose(node)
+		return s.page.CheckLoss(node)
 	})
 }
 
@@ -382,7 +382,7 @@ func (l *leader) proveFencing(ctx context.Context, node string) error {
 		if err != nil {
 			return err
 		}
-		return s.canLose(node)
+		return s.page.CheckLoss(node)
 	})
 }
 

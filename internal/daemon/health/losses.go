@@ -135,3 +135,17 @@ func (f Facts) quorumWithout(lost []string) string {
 	}
 	return ""
 }
+
+// CheckLoss checks that the cluster would survive the sudden loss of a node.
+func (p *Page) CheckLoss(node string) error {
+	if slices.Contains(p.CanLose, node) {
+		return nil
+	}
+	why := "it is not online"
+	for _, n := range p.Nodes {
+		if n.Name == node {
+			why = cmp.Or(n.CannotLose, why)
+		}
+	}
+	return fmt.Errorf("the cluster cannot lose %s: %s", node, why)
+}

@@ -97,13 +97,6 @@ func refusal(c *cib.CIB) error {
 	return c.Unsettled()
 }
 
-func primitives(c *cib.CIB) (all []*cib.Resource) {
-	for _, r := range c.Resources {
-		all = append(all, r.Primitives()...)
-	}
-	return all
-}
-
 // unmarked returns the nodes that are away, or whose attribute lacks this value.
 func unmarked(c *cib.CIB, value string) (names []string) {
 	for _, n := range c.Nodes {

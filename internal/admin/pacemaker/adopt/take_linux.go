@@ -167,7 +167,7 @@ func (r *run) checkMachine(ctx context.Context, c *cib.CIB) error {
 				"node by node; see docs/adopt.md", u.Name)
 		}
 	}
-	for _, p := range primitives(c) {
+	for _, p := range c.Primitives() {
 		file := resource.OCFAgent{Provider: p.Provider, Type: p.Type}.File()
 		if p.IsFenceDevice() {
 			file = "/usr/sbin/" + p.Type
