@@ -278,3 +278,5 @@ func (w *world) stopsWork(s *service, h *host) bool {
 
 // ready reports whether the host's rgmanager is a working member.
 func (h *host) ready() bool { return h.running() && h.rgmanager != nil && h.rgmanager.Core().Ready() }
+
+func (h *host) running() bool { return h.poweredOn && !h.w.sim.Frozen(h.id) }

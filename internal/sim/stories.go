@@ -55,17 +55,6 @@ func StoryOf(seed uint64) Story {
 	return s
 }
 
-// DiskStoryOf returns the story of a seed with a quorum disk in it, and in some with
-// services.
-func DiskStoryOf(seed uint64) Story {
-	s := StoryOf(seed)
-	s.Disk, s.Services = true, !s.Split && seed%3 == 0
-	if s.Nodes == 2 && seed%8 < 6 {
-		s.Race = fencing.RaceQdisk
-	}
-	return s
-}
-
 // story is a running Story.
 type story struct {
 	Story

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/fencing"
 )
 
 // TestStories_Replay: a seed gives the same story every time, traced or not.
@@ -76,4 +78,15 @@ func TestStories_Upkeep(t *testing.T) {
 	storiesWith(t, 2000, 30, func(seed uint64) Story {
 		return Story{Seed: seed, Nodes: 2 + int(seed%3), Steps: 6, Upkeep: true}
 	}, "interrupted restarts", "power failures")
+}
+
+// DiskStoryOf returns the story of a seed with a quorum disk in it, and in some with
+// services.
+func DiskStoryOf(seed uint64) Story {
+	s := StoryOf(seed)
+	s.Disk, s.Services = true, !s.Split && seed%3 == 0
+	if s.Nodes == 2 && seed%8 < 6 {
+		s.Race = fencing.RaceQdisk
+	}
+	return s
 }

@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
@@ -13,6 +14,10 @@ import (
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/platform"
 )
+
+// RecoveryLimit is how long the services have after a lasting fault. Ours: fenced's
+// longest pause between two attempts (30 s), executor.RetryAfter (60 s), and the time to boot.
+const RecoveryLimit = 2 * time.Minute
 
 // Loss is what became of the services when a z/VM system failed and stayed away.
 type Loss struct {

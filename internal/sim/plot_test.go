@@ -16,10 +16,6 @@ import (
 // the services are judged. So Run cannot see a service that waits for a node that stays
 // away. The acts of a plot are fixed beforehand, and their effects last.
 
-// RecoveryLimit is how long the services have after each act of a plot. Ours: fenced's
-// longest pause between two attempts (30 s), executor.RetryAfter (60 s), and the time to boot.
-const RecoveryLimit = 2 * time.Minute
-
 // act is a fault, or something that an operator does.
 type act struct {
 	text string
@@ -102,8 +98,6 @@ func (ck *checker) checkAfterAct() {
 		ck.checkLiveness(&st, RecoveryLimit)
 	}
 }
-
-func (h *host) running() bool { return h.poweredOn && !h.w.sim.Frozen(h.id) }
 
 // plot draws acts. Nodes and services are named by their places in world.
 type plot struct {
