@@ -113,7 +113,6 @@ func (r *Record) Claim(ev Event, heir cluster.Member) {
 // MarkStarted notes that the service runs on its owner, after a start or after a move that was called off.
 func (r *Record) MarkStarted(ev Event) {
 	defer r.publish(ev, r.Service, r.Host())
-	r.LocationKnown = r.LocationKnown || r.State == api.ServiceStarting
 	r.become(api.ServiceStarted, r.owner())
 }
 
@@ -159,7 +158,6 @@ func (r *Record) BeginStop(ev Event, next AfterStop) {
 // BeginRecovery is BeginStop after a failed start or check. policy replaces the recovery policy, unless it is "".
 func (r *Record) BeginRecovery(ev Event, next AfterStop, policy string) {
 	defer r.publish(ev, r.Service, r.Host())
-	r.LocationKnown = r.LocationKnown || r.State == api.ServiceStarting && r.Task == NoTask // The start has run.
 	r.become(api.ServiceRecoverable, r.owner())
 	r.AfterStop, r.OwnRecovery = next, policy
 	r.assign(ev, TaskStop)
@@ -195,6 +193,9 @@ func (r *Record) LoseOwner(ev Event, located bool) {
 	r.become(api.ServiceStopped, nobody)
 	r.LocationKnown = located
 }
+
+// ConfirmLocation notes that the owner has carried out a start, so that the service runs nowhere else.
+func (r *Record) ConfirmLocation() { r.LocationKnown = true }
 
 // DoubtLocation notes that another part of the cluster may have started the service, unless it has an owner.
 func (r *Record) DoubtLocation() { r.LocationKnown = r.LocationKnown && r.Owner != 0 }

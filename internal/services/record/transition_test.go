@@ -115,12 +115,72 @@ func TestCheck(t *testing.T) {
 		"failed on no node":        func(r *Record) { r.MarkFailed(unseen, 0, false) },
 		"starting although stuck":  func(r *Record) { r.BeginStart(unseen, n2); r.StopFailedOn = 1 },
 		"probes without the task":  func(r *Record) { r.PendingProbes = []cluster.NodeID{2} },
+		"a start after no probes":  func(r *Record) { r.StartAfterProbes = 2 },
+		"refreshed without probes": func(r *Record) { r.Refresh.Phase = RefreshProbing },
+		"stopped with a process":   func(r *Record) { r.MarkStopped(unseen); r.OwnerInstance = 7 },
+		"stopped without subtrees": func(r *Record) { r.MarkStopped(unseen); r.Lack.Retried = true },
 		"partial without an owner": func(r *Record) { r.MarkStopped(unseen); r.Flags = api.FlagPartial },
 	} {
 		r := running()
 		damage(r)
 		if r.Check() == nil {
 			t.Errorf("a record may be %s", name)
+		}
+	}
+}
+
+func TestCheck_TheLifeOfAGuest(t *testing.T) {
+	t.Parallel()
+	r := running()
+	for i, step := range []func(){
+		func() { r.BeginMigration(unseen, 2) },
+		func() { r.MarkMigrated(unseen, n2) },
+		func() { r.BeginRecovery(unseen, AfterStopRecover, "") },
+		func() { r.MarkStopped(unseen); r.BeginProbes(unseen, []cluster.NodeID{1}, 2) },
+	} {
+		step()
+		if err := r.Check(); err != nil {
+			t.Errorf("step %d: %v", i, err)
+		}
+		r.EndTask(unseen)
+	}
+}
+
+func TestTransitions_Details(t *testing.T) {
+	t.Parallel()
+	for claim, holds := range map[string]func(r *Record) bool{
+		"an adoption settles the location": func(r *Record) bool { return r.LocationKnown },
+		"a thaw keeps what is lacking": func(r *Record) bool {
+			r.NoteLack(unseen, resource.Lack{Subtrees: "ip"})
+			r.Freeze(unseen, false)
+			return r.Lack.Subtrees == "ip"
+		},
+		"a refused claim keeps the appointment": func(r *Record) bool {
+			r.Appoint(2)
+			r.MarkFailed(unseen, 1, false)
+			r.Claim(unseen, n2)
+			return r.Heir == 2
+		},
+		"only a failed stop is overridden": func(r *Record) bool { r.OverrideFailedStop(); return !r.StopOverridden },
+		"no fallback without an origin":    func(r *Record) bool { return !r.FallBack() },
+		"displacing ends": func(r *Record) bool {
+			r.BeginDisplacing()
+			r.EndDisplacing()
+			return !r.Displacing
+		},
+		"a move for subtrees may go back to the origin": func(r *Record) bool {
+			r.PlanRelocation(2, 1)
+			r.PlanMoveForSubtrees(nil)
+			return r.Origin == 2 && r.BackAtOrigin
+		},
+		"or else ends on the owner": func(r *Record) bool {
+			r.PlanRelocation(2, 1)
+			r.PlanMoveForSubtrees([]cluster.NodeID{2})
+			return r.Origin == 1 && !r.BackAtOrigin
+		},
+	} {
+		if !holds(running()) {
+			t.Errorf("it is not true that %s", claim)
 		}
 	}
 }

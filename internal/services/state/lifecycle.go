@@ -107,6 +107,7 @@ func (lc *lifecycle) taskDone(r *Record, m ReportMsg) {
 
 // startDone takes the end of a start. After a failure the service is stopped, and the next node is tried.
 func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
+	r.ConfirmLocation()
 	switch {
 	case !ok:
 		lc.log(r.Owner, platform.LevelWarning, r, "#68: Failed to start %s; return value: 1", r.Name)
