@@ -217,6 +217,9 @@ func (ev *evaluator) serviceEvent(c record.Service) bool {
 // It stops the first service that the scheduler allows, and reports whether there was one.
 // The service is considered again when that stop is done.
 func (lc *lifecycle) displace(r *Record) bool {
+	if lc.awaitsRoom(r) {
+		return true // One node is enough.
+	}
 	o := lc.placer.displaceable(r)
 	if o == nil {
 		return false

@@ -321,6 +321,7 @@ func (rq *requests) enable(r *Record, from record.Requester, q Enable) (api.Resu
 // markEnabled notes that a request to enable a service has been accepted. Only a lenient one overrides a failed stop.
 func (rq *requests) markEnabled(r *Record, q ServiceRequest) {
 	rq.recordSetting(SettingDisabled, r.Name, false)
+	rq.replyToRequester(r, api.ResultAgain) // An earlier one may still be waiting for room.
 	if !guarded(q) {
 		r.OverrideFailedStop()
 	}

@@ -227,7 +227,7 @@ func TestRequests_Effects(t *testing.T) {
 			enable), "web starting on 2"},
 		{"or that node is not ready", story(isStopped, unreadyOn(3), enable), "web starting on 2"},
 		{"a person may name it anyway", story(isStopped, unreadyOn(3), asks("enable", 3)), "web starting on 3"},
-		{"it makes room", story(crowdedOut, enable), "web stopped, again in 60; db stopping on 2"},
+		{"it makes room", story(crowdedOut, enable), "web stopped; db stopping on 2"},
 		{"and is answered after the start", story(crowdedOut, enable, about("db", ends(true)), ends(true)),
 			"web started on 2; db stopped, again in 60, by hand" + ok},
 		{"a copy is enabled although it cannot start", story(isCopy, isDisabled, onStandby(1), enable),
