@@ -6,7 +6,7 @@ type Dependency uint8
 const (
 	// DependencyMet says that the service is started, or that none is needed.
 	DependencyMet Dependency = iota
-	// DependencyUnknown says that it was started on a node that has gone and is not known to be off.
+	// DependencyUnknown says that it may be running on a node that is missing and is not known to be off.
 	DependencyUnknown
 	// DependencyDown says that it is not started.
 	DependencyDown

@@ -269,10 +269,11 @@ func (cs *Constraints) Dependency(r *Record) (worst scheduler.Dependency, name s
 		switch d := cs.Records[x]; {
 		case d == nil:
 			continue
+		case d.State == api.ServiceStarted && cs.OwnerLost(d),
+			d.Owner == 0 && d.LastOwner == 0 && cs.clones.MayRunUnseen(d): // All daemons may just have restarted.
+			worst, name = scheduler.DependencyUnknown, cmp.Or(name, x)
 		case d.State != api.ServiceStarted:
 			return scheduler.DependencyDown, x
-		case cs.OwnerLost(d) && name == "":
-			worst, name = scheduler.DependencyUnknown, x
 		}
 	}
 	return worst, name

@@ -111,3 +111,18 @@ func TestEvaluate_ScoreOfAnotherNode(t *testing.T) {
 		{"a fall is not", "started, rescored false", becomes(nodeB, "4")},
 	})
 }
+
+func TestEvaluate_Dependency(t *testing.T) {
+	needs := func(name string) step {
+		return func(w *world) { w.pol().Depend = []string{"service:" + name}; w.st.setPolicy(w.st.Policy) }
+	}
+	unseen := story(another("db", 0), needs("db"), nodeFails(2))
+	restart := story(asks("restart", 0), ends(true, true))
+	checkRules(t, []rule{
+		{"one that may be running on a missing node stops nothing", unseen, webRuns + "; db stopped, not known"},
+		{"its start ends a stop by hand, as in rgmanager", story(another("app", 0, needs("web"), byHand), restart),
+			webRuns + "; app starting on 3; = Success"},
+		{"but not for other relations", story(another("app", 0, requires(beside("web")), byHand), restart),
+			webRuns + "; app stopped, by hand; = Success"},
+	})
+}
