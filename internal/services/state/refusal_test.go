@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -39,6 +40,12 @@ func TestRefusal_FailedStop(t *testing.T) {
 		{"and is fenced later", story(isFailed, nodeLeft(1), safe(true), safe(false)), "web starting on 3"},
 		{"a start that no request has allowed", story(isFailed, isStopped, node2Comes),
 			"web stopped, may run on 1, again in 60 | it may still be running on lnx1"},
+		{"it is fenced while it repeats the stop", story(isFailed, asks("disable", 0), nodeFails(1), safe(false)),
+			"web disabled"},
+		{"another owner is fenced", story(func(w *world) { w.web.StopFailedOn = 2 }, nodeFails(1), safe(false)),
+			"web stopped, may run on 2, again in 60"},
+		{"a removed service takes no other request", story(stuck, isRemoved, asks("enable", 2)),
+			stays + "; = Service does not exist"},
 		{"a removal", story(stuck, isRemoved, timerFires), stays},
 		{"ends with the stop", story(stuck, isRemoved, asks("disable", 0), ends(true)), "= Success"},
 	})
@@ -66,5 +73,23 @@ func TestRefusal_Target(t *testing.T) {
 		{"clusvcadm", story(onStandby(2), asks("relocate", 2)), "web stopping on 1, from 1"},
 		{"an event script", story(isStopped, onStandby(2), byScript(Start{Service: "service:web", Node: 2})),
 			"web starting on 3"},
+	})
+}
+
+func TestRefusal_ForceLeavesNothingBehind(t *testing.T) {
+	checkAnswers(t, func(w *world) any {
+		return fmt.Sprintf("%v %q %v", w.st.out.Confirmed, w.web.FailureReason, w.web.FailedOn)
+	}, []rule{{"after another failed stop", story(isFailed, orders(Disable{Service: "service:web", Force: true}),
+		reports(ReportDone, ReportMsg{Reason: "busy"})), `[{service:web 1}] "" [] | an administrator has confirmed`}})
+}
+
+// The nodes send a report about a safe node for as long as it is news.
+func TestAcceptsSafe_OnlyNews(t *testing.T) {
+	left, off := SafeMsg{Node: 2, Ring: 99, Left: true}, SafeMsg{Node: 2, Ring: 99}
+	checkAnswers(t, func(w *world) any {
+		return fmt.Sprint("left ", w.st.AcceptsSafe(left), ", off ", w.st.AcceptsSafe(off))
+	}, []rule{
+		{"it has left", story(nodeLeft(2), sends(3, left)), "left false, off true"},
+		{"it is off", story(nodeLeft(2), sends(3, off)), "left false, off false"},
 	})
 }

@@ -132,3 +132,13 @@ func TestState_RemovedNode(t *testing.T) {
 		t.Errorf("after a loss of quorum, services would wait for %v", unknown)
 	}
 }
+
+func TestChecksum_CoversMoreThanTheRecords(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	before := w.st.Checksum()
+	underLock(w)
+	if w.st.Checksum() == before {
+		t.Error("the lock does not change the checksum")
+	}
+}
