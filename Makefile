@@ -136,9 +136,13 @@ uninstall: build ## remove what install put there, but for configuration
 demo: build ## move a web service between two nodes, through everything that happens to it
 	@bin/haobox demo service --luci $$([ -t 0 ] && echo --keep)
 
+# In a run of all packages, most tests start a reduced binary, and stay cached until that changes (docs/adr/0145).
+REDUCE = $(if $(filter ./...,$(PACKAGES)),$(FAST_GC) go run tools/reduce/main.go bin/built/reduced,true)
+
 # "make check" runs go vet, so the tests do not.
 test: ## the plain tests, which need only Go: no root, no packages, no network
-	$(FAST_GC) go test -vet=off -p $(AT_A_TIME_PLAIN) -parallel 8 -timeout $(TEST_TIMEOUT) $(PACKAGES)
+	reduced=$$($(REDUCE)) && HAOBOX_TEST_REDUCED=$$reduced \
+		$(FAST_GC) go test -vet=off -p $(AT_A_TIME_PLAIN) -parallel 8 -timeout $(TEST_TIMEOUT) $(PACKAGES)
 
 setup: ## install the Debian packages of the system tests on this machine; no other target needs it
 	tools/setup --host $(DEBS)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"slices"
 	"testing"
 
@@ -23,12 +22,9 @@ func names() []string {
 	return slices.DeleteFunc(out, func(name string) bool { return name == "ping" })
 }
 
-// TestScripts runs testdata/*.txtar: the applets as commands.
+// TestScripts runs testdata/*.txtar: the applets as commands. In "make test", most of them run in
+// applets/internal/commandtest instead.
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	scripts, err := os.ReadDir("testdata")
-	if err != nil || len(scripts) == 0 {
-		t.Fatalf("no scripts in testdata: %v", err)
-	}
-	cmdtest.Scripts(t, "testdata", goldentest.Updating())
+	cmdtest.FullScripts(t, "testdata", goldentest.Updating())
 }

@@ -31,7 +31,7 @@ type console struct {
 
 func newConsole(t *testing.T) console {
 	t.Parallel()
-	return console{t, cmdtest.Build(t), t.TempDir()}
+	return console{t, cmdtest.BuildReduced(t), t.TempDir()}
 }
 
 func (c console) command(input string, args ...string) *exec.Cmd {

@@ -38,16 +38,27 @@ func BuildFor(t testing.TB, arch string) string {
 	if err != nil {
 		t.Fatalf("build haobox for %s: %v", arch, err)
 	}
+	return ownPath(t, built)
+}
+
+// ownPath gives a binary the name haobox in a new folder of the test.
+func ownPath(t testing.TB, binary string) string {
+	t.Helper()
 	own := filepath.Join(t.TempDir(), "haobox")
-	if os.Link(built, own) == nil {
-		return own
-	}
-	// Another process writes the copy. Linux refuses to run a file that is open for writing,
-	// and a child that a parallel test is just starting would hold our descriptor.
-	if _, err := output(".", "cp", built, own); err != nil {
+	if err := linkOrCopy(binary, own); err != nil {
 		t.Fatal(err)
 	}
 	return own
+}
+
+func linkOrCopy(from, to string) error {
+	if os.Link(from, to) == nil {
+		return nil
+	}
+	// Another process writes the copy. Linux refuses to run a file that is open for writing,
+	// and a child that a parallel test is just starting would hold our descriptor.
+	_, err := output(".", "cp", from, to)
+	return err
 }
 
 // build links the binary once for all packages. It is in the folder of this run of "go test", and so on the file

@@ -49,13 +49,20 @@ func Main(m *testing.M, names []string, run func() int) {
 // exec for a command that must end with that exit status.
 func Scripts(t *testing.T, dir string, update bool) {
 	t.Helper()
+	p := scriptParams(t, update)
+	p.Dir = dir
+	testscript.Run(t, p)
+}
+
+// scriptParams returns all parameters except for which scripts to run.
+func scriptParams(t *testing.T, update bool) testscript.Params {
+	t.Helper()
 	platformtest.Contain()
 	packaging, err := filepath.Abs("packaging")
 	if err != nil {
 		t.Fatal(err)
 	}
-	testscript.Run(t, testscript.Params{
-		Dir:                dir,
+	return testscript.Params{
 		WorkdirRoot:        platformtest.ShortDir(t), // for sockets
 		UpdateScripts:      update,
 		RequireUniqueNames: true,
@@ -68,7 +75,7 @@ func Scripts(t *testing.T, dir string, update bool) {
 			e.Setenv("SMAPID_INSTANT", "1") // A script that is about latency names its delays.
 			return nil
 		},
-	})
+	}
 }
 
 // status is the script command of that name.

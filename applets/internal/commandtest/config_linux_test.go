@@ -1,4 +1,4 @@
-package haobox
+package commandtest
 
 import (
 	"encoding/json"
@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/platform/host"
 )
 
 // key lets the members prove themselves to each other.
@@ -134,7 +135,7 @@ func TestApply(t *testing.T) {
 		t.Errorf("after the undo:\n%s", got)
 	}
 	cmdtest.Eventually(t, func() error {
-		events, err := api.NewClient(envOf(t, n2.Node).FS).Events(t.Context(), api.Fenced,
+		events, err := api.NewClient(host.NewFS(n2.Root)).Events(t.Context(), api.Fenced,
 			api.EventQuery{Kind: api.EventConfigured})
 		if len(events) != 4 || events[3].Version != 5 || events[3].By != "fred" || events[3].Node != "n1" {
 			return fmt.Errorf("the events are %+v, %w", events, err)

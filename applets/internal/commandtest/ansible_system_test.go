@@ -1,6 +1,6 @@
 //go:build linux && system
 
-package haobox
+package commandtest
 
 import (
 	"encoding/json"
@@ -52,7 +52,7 @@ func TestAnsible(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	roles, err := filepath.Abs("../../packaging/ansible")
+	roles, err := filepath.Abs("../../../packaging/ansible")
 	if err != nil {
 		t.Fatal(err)
 	}

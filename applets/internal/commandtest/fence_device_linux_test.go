@@ -1,4 +1,4 @@
-package haobox
+package commandtest
 
 import (
 	"strings"
