@@ -274,8 +274,9 @@ func TestRole_Promote(t *testing.T) {
 			return len(d.replies)
 		}},
 		{"a person accepts what was promoted by hand", is(api.ResultOK), promote(nodeC, func(d database) {
-			seen := []record.NodeResult{{nodeA, record.SeenNothing}, {nodeB, record.SeenNothing},
-				{nodeC, record.SeenWhole}}
+			seen := []record.NodeResult{{Node: nodeA, What: record.SeenNothing},
+				{Node: nodeB, What: record.SeenNothing},
+				{Node: nodeC, What: record.SeenWhole}}
 			d.r.Refresh = record.RefreshState{Phase: record.RefreshUndecided, Seen: seen}
 		})},
 	})

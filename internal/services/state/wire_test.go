@@ -366,7 +366,8 @@ func wireOf(version uint8) string {
 	}
 	one := cluster.Member{Node: 17, Instance: 18}
 	request := RequestMsg{19, Migrate{"vm:g", 20, true}}
-	pending := record.Pending{record.Requester{one, 69}, Relocate{Service: "vm:g", Node: 21}}
+	pending := record.Pending{From: record.Requester{Member: one, ID: 69},
+		Request: Relocate{Service: "vm:g", Node: 21}}
 	var out strings.Builder
 	for _, b := range [][]byte{
 		ViewMsg{Ring: 21, Quorate: true, Members: []cluster.Member{one, {Node: 22}},
