@@ -204,7 +204,7 @@ func (jn *joiner) isBeingFenced() bool {
 	return true
 }
 
-// StartupVictims returns the nodes that become victims if the domain begins with this node.
+// startupVictims returns the nodes that become victims if the domain begins with this node.
 func (jn *joiner) startupVictims() (out []namedNode) {
 	if jn.cfg.CleanStart {
 		return nil

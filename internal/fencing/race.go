@@ -50,7 +50,7 @@ func (s *state) decideRace(failed []cluster.NodeID) (settled bool, wins uint8) {
 	return settled, wins
 }
 
-// DiskMaster returns the master of the quorum disk, or 0 if the members disagree.
+// diskMaster returns the master of the quorum disk, or 0 if the members disagree.
 func (s *state) diskMaster() (disk cluster.NodeID) {
 	for _, m := range s.Members {
 		if disk == 0 {

@@ -18,7 +18,7 @@ import (
 
 // Service is the part of a Record that users see. Event.Changed hears of every change of it.
 type Service struct {
-	// Name is "type:name". It never changes, and is the key in State.Records.
+	// Name is "type:name". It never changes, and is the key in state.Store.Records.
 	Name string `cbor:"1,keyasint,omitempty"`
 	// State is what clustat shows. It is between api.ServiceStopped and api.ServiceMigrating.
 	State api.ServiceState `cbor:"2,keyasint,omitempty"`
@@ -33,7 +33,7 @@ type Service struct {
 	Restarts uint32 `cbor:"5,keyasint,omitempty"`
 	// Failures counts the failed checks, starts and stops since FailingSince; see failure.go.
 	Failures uint32 `cbor:"6,keyasint,omitempty"`
-	// StateChangedAt is when State last changed, in Unix seconds. It is 0 while it has never changed; see isNew.
+	// StateChangedAt is when State last changed, in Unix seconds. It is 0 while it has never changed; see IsNew.
 	StateChangedAt int64 `cbor:"7,keyasint,omitempty"`
 	// Flags has api.FlagFrozen as a person has set it, and api.FlagPartial while the owner runs the service without
 	// some independent subtrees.
@@ -71,13 +71,13 @@ const (
 //	recoverable        TaskStop        set    the stop follows a failed start or check
 //	failed             NoTask          0      it may still be running on StopFailedOn
 //
-// The loss of the owner changes none of the three by itself; see State.OwnerLost.
+// The loss of the owner changes none of the three by itself; see state.Store.OwnerLost.
 type Record struct {
 	Service          `cbor:"1,keyasint,omitempty"`
 	Attempt          `cbor:"2,keyasint,omitempty"`
 	Appointment      `cbor:"3,keyasint,omitempty"`
 	ReplicationState `cbor:"4,keyasint,omitempty"`
-	// Data and Checkup are those of a started copy with a synchronous resource.
+	// Data and LastCheck are those of a started copy with a synchronous resource.
 	Data           PositionReport `cbor:"5,keyasint,omitempty"`
 	LastCheck      `cbor:"6,keyasint,omitempty"`
 	FailureHistory `cbor:"7,keyasint,omitempty"`
@@ -87,11 +87,11 @@ type Record struct {
 	Repair Repair `cbor:"9,keyasint,omitempty"`
 
 	// OwnerInstance is the process of rgmanager that Owner had when it got the service. If the node has another
-	// process now, the owner counts as lost until that one has joined. It means nothing while Owner is 0.
+	// process now, the owner counts as lost until that one has joined. It is 0 while Owner is 0.
 	OwnerInstance uint32 `cbor:"10,keyasint,omitempty"`
 	// LocationKnown says that the service runs nowhere but where this record says. It is false for a new record,
-	// and becomes false for one without an owner when a node fails. While it is false and State.UnknownNodes is not
-	// empty, the service is not started.
+	// and becomes false for one without an owner when a node fails. While it is false and the services of any node
+	// are unknown, the service is not started.
 	LocationKnown bool `cbor:"11,keyasint,omitempty"`
 	// StopFailedOn is the node on which a stop has failed, so that the service may still be running there. It stays
 	// if the service is then disabled or removed, and only a lenient request starts the service meanwhile. It returns
@@ -122,8 +122,7 @@ type Record struct {
 	// PendingFailback is a node that the failover domain prefers, and whose conditions or data were not ready when it
 	// came. A start clears it.
 	PendingFailback cluster.NodeID `cbor:"21,keyasint,omitempty"`
-	// StoppedByHand says that a person has stopped the service. News of other services do not start it; see
-	// reconsider.
+	// StoppedByHand says that a person has stopped the service. News of other services do not start it.
 	StoppedByHand bool `cbor:"22,keyasint,omitempty"`
 	// Displacing says that a weaker exclusive service was told to stop for this one, which has not started since.
 	// Only central processing sets it.
@@ -144,15 +143,15 @@ type Record struct {
 
 	// Refresh is the state of the probes that follow a time in which nobody has looked at the service.
 	Refresh RefreshState `cbor:"28,keyasint,omitempty"`
-	// Finishing says that the service may still be started although the cluster is disarmed; see letMovesFinish.
+	// Finishing says that the service may still be started although the cluster is disarmed, to end a move.
 	Finishing bool `cbor:"29,keyasint,omitempty"`
 
 	// Serving is the request that gets its reply when the work under way has ended. It is zero if there is none.
 	Serving Pending `cbor:"30,keyasint,omitempty"`
-	// Queue holds the requests that came during a task, oldest first, and at most maxQueue.
+	// Queue holds the requests that came during a task, oldest first.
 	Queue []Pending `cbor:"31,keyasint,omitempty"`
 
-	// FailedAttempts exists only in TestVersion; see retryDelay. In every other version it is 0.
+	// FailedAttempts exists only in state.TestVersion. In every other version it is 0.
 	FailedAttempts uint32 `cbor:"255,keyasint,omitempty" since:"9"`
 
 	// policyIndex is where FindPolicy last found the service in the policy. It is a hint, and is not replicated.
@@ -182,8 +181,7 @@ func (r *Record) DueAt() int64 {
 	return 0
 }
 
-// Host returns the node in whose load the service counts, or 0: its owner, or the node that starts it after the
-// probes.
+// Host returns the node in whose load the service counts, or 0: its owner, or else StartAfterProbes.
 func (r *Record) Host() cluster.NodeID { return cmp.Or(r.Owner, r.StartAfterProbes) }
 
 // AssignedTo reports whether a node owns the service or has to probe for it.
