@@ -100,7 +100,8 @@ func rich(t testing.TB) *State {
 			record.Appointment{Heir: 2, AppointedBy: 1, Revoked: true}
 		r.Tried, r.RestartTimes, r.Flags = []cluster.NodeID{1, 2}, []int64{5, 6}, api.FlagFrozen|api.FlagPartial
 		r.Queue = []record.Pending{
-			{record.Requester{cluster.Member{Node: 2, Instance: 9}, 4}, Enable{Service: r.Name, Node: 1}},
+			{From: record.Requester{Member: cluster.Member{Node: 2, Instance: 9}, ID: 4},
+				Request: Enable{Service: r.Name, Node: 1}},
 		}
 	}
 	return s

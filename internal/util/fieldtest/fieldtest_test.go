@@ -35,6 +35,8 @@ func TestCheck_NamesLostFields(t *testing.T) {
 	}{
 		"nothing": {damage: func(*outer) {}},
 		"a flag":  {damage: func(o *outer) { o.Flag = false }, want: []string{".Flag"}},
+		"a kind":  {damage: func(o *outer) { o.kind = 0 }, want: []string{".kind"}},
+		"a text":  {damage: func(o *outer) { o.text = "" }, want: []string{".text"}},
 		"a time":  {damage: func(o *outer) { o.at = time.Time{} }, want: []string{".at"}},
 		"a list":  {damage: func(o *outer) { o.list = nil }, want: []string{".list[0].a", ".list[0].b"}},
 		"a map": {
