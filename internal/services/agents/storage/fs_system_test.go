@@ -417,3 +417,24 @@ func TestFS_RootDevice(t *testing.T) {
 		t.Errorf("status %d: %s", got, out)
 	}
 }
+
+// A claim that is gone at the second look, like that of another check, does not refuse a change.
+func TestExamineMount_LooksAgain(t *testing.T) {
+	testskip.IfForeign(t, "mkfs, losetup and blkid")
+	t.Parallel()
+	params := []agents.Param{
+		{Name: "device", Value: loopDevice(t, 16*mib, "mkfs.ext4", "-q")}, {Name: "mountpoint", Value: t.TempDir()},
+	}
+	for lasts, want := range map[bool]string{false: "<nil>", true: "is in use"} {
+		machine, looks := agentstest.RealMachine(), 0
+		machine.DeviceInUse = func(string) (bool, error) { looks++; return lasts || looks == 1, nil }
+		c, err := FS(machine).NewCallFor(agentstest.RealEnv(t).Env, "validate-all", 0, "data", params)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = ExamineMount(t.Context(), agents.PreflightResource{Type: "fs"}, c, machine)
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}

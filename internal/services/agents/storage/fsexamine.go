@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
 )
@@ -61,8 +62,13 @@ func ExamineMount(
 	if slices.Contains(n.Held, c.Param("device")) {
 		return uuid, nil
 	}
-	busy, err := checkInUse(m.Machine, c, device)
-	if busy {
+	var busy bool
+	free := func() bool {
+		busy, err = checkInUse(m.Machine, c, device)
+		return !busy
+	}
+	// The check itself claims the device for a moment, so two checks at once can find each other.
+	if !c.Poll(ctx, 50*time.Millisecond, releasePause, free) {
 		err = fmt.Errorf(`%s is in use; "lsblk %[1]s" may show by what`, device)
 	}
 	return uuid, err
