@@ -520,7 +520,8 @@ func TestReal_MySQL(t *testing.T) {
 	agentstest.SetUpNode(t)
 	agentstest.Private(t, "/run/mysqld", "/var/lib/mysql", "/var/log/mysql")
 	agentstest.Run(t, "chown", "mysql", "/run/mysqld", "/var/lib/mysql", "/var/log/mysql")
-	agentstest.Run(t, "mysql_install_db", "--user=mysql", "--datadir=/var/lib/mysql")
+	// The MariaDB of another test deletes all temporary tables in /tmp when it starts.
+	agentstest.Run(t, "mysql_install_db", "--user=mysql", "--datadir=/var/lib/mysql", "--tmpdir=/run/mysqld")
 	agentstest.Put(t, "/tmp/room/my.cnf",
 		"[mysqld]\ndatadir=/var/lib/mysql\nsocket=/run/mysqld/mysqld.sock\n[mysqld_safe]\n"+
 			"log-error=/var/lib/mysql/err.log\n")
