@@ -19,6 +19,7 @@ import (
 
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/proc"
 )
 
 // Patience bounds each wait for something that must happen, also on a busy machine.
@@ -150,6 +151,10 @@ func (n *Node) Start(args ...string) *Daemon {
 		n.t.Fatal(err)
 	}
 	n.t.Cleanup(func() {
+		// Its agents go too. One that the daemon has just stopped in order to kill it would otherwise stay forever.
+		if cmd.Process.Signal(syscall.Signal(0)) == nil {
+			_ = proc.KillTree(cmd.Process.Pid)
+		}
 		input.Close()
 		_ = guard.Wait()
 		_ = cmd.Wait()
