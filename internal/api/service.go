@@ -29,6 +29,8 @@ type Service struct {
 	Restarts uint32 `json:"restarts"`
 	// Failures is zero unless the service has failed within FailureMemory.
 	Failures Failures `json:"failures,omitzero"`
+	// Health says whether the service serves.
+	Health ServiceHealth `json:"health,omitzero"`
 	// Missing names the subtrees that a service with FlagPartial runs without.
 	Missing string `json:"missing,omitempty"`
 	// RetryAt is when the service, or what it runs without, is next tried. It is zero if that waits for an event.
@@ -197,6 +199,8 @@ const (
 	WaitForRetry Obstacle = "retry"
 	// WaitForAgent is a start, stop or change that is under way.
 	WaitForAgent Obstacle = "agent"
+	// WaitForHealth is the end of a start: the resources run, and the health check has yet to pass.
+	WaitForHealth Obstacle = "health"
 	// WaitForRepair is a restart of subtrees that is under way. They do not serve meanwhile.
 	WaitForRepair Obstacle = "repair"
 	// WaitForResource has in On the service that must first stop a resource. Only the owner knows of it.

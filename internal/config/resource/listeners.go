@@ -78,3 +78,17 @@ func (n *Node) eachListener(marked func(*Node) bool, mark func(*Node)) {
 		}
 	}
 }
+
+// Addresses returns the valid addresses of the resources <ip> below n, in the order of the tree.
+func (n *Node) Addresses() (all []netip.Addr) {
+	n.All(func(x *Node) {
+		if x.Resource.Rule.Type != "ip" {
+			return
+		}
+		text, _, _ := strings.Cut(x.Resource.Name(), "/")
+		if a, err := netip.ParseAddr(strings.TrimSpace(text)); err == nil {
+			all = append(all, a)
+		}
+	})
+	return all
+}

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"cmp"
+	"time"
+)
+
+// HealthState says whether a running service serves.
+type HealthState string
+
+// These are the states of a service's health.
+const (
+	// HealthUnknown is the state of a service that does not run, or that has neither a check nor a listening socket.
+	HealthUnknown HealthState = ""
+	// HealthPending says that the service has not passed since it was started or changed, and still has time to.
+	HealthPending HealthState = "pending"
+	HealthPassing HealthState = "passing"
+	HealthFailing HealthState = "failing"
+)
+
+// ServiceHealth is the result of a service's health check. For a service without one, it is what its listening sockets
+// show. Every command, page and alert that asks whether a service serves reads it (docs/adr/0146).
+type ServiceHealth struct {
+	// Check describes the configured check without secrets, such as "http://:8080/ready". It is "" if there is none.
+	Check string `json:"check,omitempty"`
+	// State is what the owner sees.
+	State HealthState `json:"state,omitempty"`
+	// Since is when State or Rejected last changed, in whole seconds.
+	Since time.Time `json:"since,omitzero"`
+	// Text says in our own words why the service has not passed, such as "status 503".
+	Text string `json:"text,omitempty"`
+	// Output is the beginning of the page, or the last line of the command. The application has written it.
+	Output string `json:"output,omitempty"`
+	// Rejected says that the application does answer, but with an error.
+	Rejected bool `json:"rejected,omitempty"`
+	// Recovering says that the check has failed, and has not passed since, although State may be pending again.
+	Recovering bool `json:"recovering,omitempty"`
+	// Everywhere says that the check fails, and that no node is left to try. The service keeps running where it is.
+	Everywhere bool `json:"everywhere,omitempty"`
+	// StartSeconds is how long the service took to pass after the last start that it did pass.
+	StartSeconds uint32 `json:"start_seconds,omitempty"`
+	// Ports are the TCP ports on which the service was last seen to listen for clients, sorted. They outlast a stop.
+	Ports []uint16 `json:"ports,omitempty"`
+	// Page is the URL, without a host, of a page that a service without a check has been seen to serve, or "".
+	Page string `json:"page,omitempty"`
+	// Peer says whether other nodes reach the service's address. It is unknown unless State is passing, and if no node
+	// can try.
+	Peer HealthState `json:"peer,omitempty"`
+	// PeerText says why they do not, such as "n2 cannot reach 192.0.2.9:80: no route to host".
+	PeerText string `json:"peer_text,omitempty"`
+}
+
+// Verdict combines what the owner and the other nodes see. why is set for a service that fails, and may be for one
+// that is pending.
+func (h ServiceHealth) Verdict() (state HealthState, why string) {
+	if h.State == HealthPassing {
+		return cmp.Or(h.Peer, h.State), h.PeerText
+	}
+	return h.State, h.Text
+}

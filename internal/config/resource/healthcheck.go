@@ -1,0 +1,99 @@
+package resource
+
+import (
+	"cmp"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"time"
+)
+
+// HealthCheckElement is the child of a service or virtual machine that describes its health check. It is not a
+// resource, so it comes, changes and goes without a restart.
+const HealthCheckElement = "healthcheck"
+
+// These are the defaults of a health check. docs/adr/0146 compares them with those of Kubernetes and Nomad.
+const (
+	DefaultHealthInterval  = 2 * time.Second
+	DefaultHealthTimeout   = 3 * time.Second
+	DefaultHealthThreshold = 3
+	DefaultHealthGrace     = time.Minute
+)
+
+// HealthCheck is what <healthcheck> says, with the defaults filled in. It can be compared with ==.
+type HealthCheck struct {
+	// URL has the scheme http, https or tcp, or is "". Without a host it means Address.
+	URL string
+	// Command is a command line whose exit status 0 passes, or "". A check has a URL or a command, not both.
+	Command string
+	// Status lists the HTTP statuses that pass, such as "200-299,401". "" means 200 to 399.
+	Status string
+	// Text must occur in the page, unless it is "".
+	Text string
+	// Host is the Host header and the name that the certificate must have. "" means the host of the URL.
+	Host string
+	// CA is the path of a PEM file with the certificates to trust. "" means those of the system.
+	CA string
+	// Interval is the time from the beginning of one attempt to that of the next. Timeout limits one attempt.
+	Interval, Timeout time.Duration
+	// Threshold is how many attempts in a row must fail for the check to fail.
+	Threshold int
+	// Grace is how long after a start failed attempts do not count. The first one that passes ends it.
+	Grace time.Duration
+	// GraceSet says that Grace is not just the default.
+	GraceSet bool
+	// Peer says that other nodes try the address of the service too.
+	Peer bool
+	// Sockets says that the listening sockets are watched if there is neither a URL nor a command.
+	Sockets bool
+	// Address is the first address of the service. It is the zero value if the service has none.
+	Address netip.Addr
+}
+
+// HealthCheck reads the health check of a node at the top of the tree. A malformed value counts as its default; the
+// validator reports it.
+func (n *Node) HealthCheck() HealthCheck {
+	e := n.Elem.Child(HealthCheckElement)
+	seconds := func(attr string) time.Duration { return time.Duration(max(ParseTime(e.Get(attr)), 0)) * time.Second }
+	on := func(attr string) bool { return e.Get(attr) == "" || IsYes(e.Get(attr)) }
+	h := HealthCheck{
+		URL: e.Get("url"), Command: e.Get("command"),
+		Status: e.Get("status"), Text: e.Get("text"), Host: e.Get("host"), CA: e.Get("ca"),
+		Interval:  cmp.Or(seconds("interval"), DefaultHealthInterval),
+		Timeout:   cmp.Or(seconds("timeout"), DefaultHealthTimeout),
+		Threshold: cmp.Or(max(Atoi(e.Get("threshold")), 0), DefaultHealthThreshold),
+		Grace:     cmp.Or(seconds("grace"), DefaultHealthGrace), GraceSet: seconds("grace") > 0,
+		Peer: on("peer"), Sockets: on("sockets"),
+	}
+	if all := n.Addresses(); len(all) > 0 {
+		h.Address = all[0]
+	}
+	return h
+}
+
+// Configured reports whether there is a URL or a command. Only such a check leads to a recovery.
+func (h HealthCheck) Configured() bool { return h.URL != "" || h.Command != "" }
+
+// Port returns the TCP port at which the check asks the service's own address, or its node. It is 0 for a command, and
+// for a URL that names another host.
+func (h HealthCheck) Port() uint16 {
+	u, err := url.Parse(h.URL)
+	if err != nil || u.Hostname() != "" && u.Hostname() != h.Address.String() {
+		return 0
+	}
+	port, _ := strconv.ParseUint(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]), 10, 16)
+	return uint16(port)
+}
+
+// String describes the check for status and logs. It leaves out the query of a URL and the words of a command, which
+// may hold secrets. It is "" unless the check is configured.
+func (h HealthCheck) String() string {
+	if h.Command != "" {
+		return "command"
+	}
+	u, err := url.Parse(h.URL)
+	if err != nil {
+		return "malformed URL"
+	}
+	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
+}

@@ -1,0 +1,40 @@
+// Package healthcheck finds out whether the services serve. It decides when to ask and what the answers mean, and does
+// no I/O: package prober asks. docs/adr/0146 has the reasons.
+package healthcheck
+
+import "net/netip"
+
+// Outcome is how one attempt has ended.
+type Outcome uint8
+
+// These are the outcomes.
+const (
+	// Unknown means that this node could not ask, for lack of descriptors, memory or the like (safety rule 9).
+	Unknown Outcome = iota
+	Passed
+	// Silent means that the connection was refused or broken, or that no answer came in time.
+	Silent
+	// Rejected means that the answer was wrong: its status, its text, or the exit status of a command.
+	Rejected
+	// Invalid means that no restart can make the check pass: the certificate is not trusted, or the CA file or the
+	// command is missing.
+	Invalid
+)
+
+// Result is the end of one attempt.
+type Result struct {
+	Outcome Outcome
+	// Text says why it has not passed, in one line of our own words and without secrets. The same fault always has the
+	// same text.
+	Text string
+	// Output is one short line of what the application has answered, or "". It is "" if the attempt has passed.
+	Output string
+}
+
+// Listener is a listening TCP socket of a service that is not bound to a loopback address.
+type Listener struct {
+	// At may have the unspecified address.
+	At netip.AddrPort
+	// Waiting says that a connection has been waiting to be accepted since the last scan or longer.
+	Waiting bool
+}
