@@ -105,6 +105,12 @@ func (o *specOptions) flag(name, arg, text string, take func(string) error) cli.
 
 func (o *specOptions) flags() []cli.Flag {
 	s := &o.spec
+	check := func(attr, arg, text string) cli.Flag {
+		return o.flag("health-"+attr, arg, text, func(value string) error { return s.Health(attr, value) })
+	}
+	seconds := func(attr, text string, preset time.Duration) cli.Flag {
+		return check(attr, "SECONDS", fmt.Sprintf("%s (default: %.0f)", text, preset.Seconds()))
+	}
 	return []cli.Flag{
 		o.flag("ip", "ADDRESS", "an address that moves with the service, such as 10.0.0.5/24", s.Address),
 		o.flag("fs", "DEVICE:FOLDER", "a file system, such as LABEL=shop:/srv/www or nas:/shop:/srv/www",
@@ -126,6 +132,20 @@ func (o *specOptions) flags() []cli.Flag {
 			func(value string) error { return s.Resource("promote,service=" + value) }),
 		o.flag("require", "CONDITIONS", "run it only where all hold, such as 'service:db site=east'",
 			func(value string) error { return s.Attribute("require=" + value) }),
+		o.flag("health", "URL|none", "the health check, such as http://:8080/ready, https://:443/ or tcp://:5432",
+			func(value string) error { return s.Health("url", value) }),
+		check("command", "COMMAND", "check with a command instead; exit status 0 passes"),
+		check("status", "LIST", "the HTTP statuses that pass, such as 200,401 (default: 200-399)"),
+		check("text", "TEXT", "text that the page must contain"),
+		check("host", "NAME", "the Host header, and the name that the certificate must have"),
+		check("ca", "FILE", "the certificates to trust (default: those of the system)"),
+		seconds("interval", "how often to check", resource.DefaultHealthInterval),
+		seconds("timeout", "how long an answer may take", resource.DefaultHealthTimeout),
+		check("threshold", "NUMBER",
+			fmt.Sprintf("how many attempts in a row must fail (default: %d)", resource.DefaultHealthThreshold)),
+		seconds("grace", "how long it may take to pass after a start", resource.DefaultHealthGrace),
+		check("peer", "on|off", "whether other nodes try its address too (default: on)"),
+		check("sockets", "on|off", "whether its ports are watched if it has no check (default: on)"),
 		checkFlag(),
 	}
 }
@@ -214,13 +234,16 @@ func (sc serviceCommands) listServices(c *cli.Context, o service.Operator) error
 	}
 	var text, notes strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "SERVICE\tSTATE\tNODE\tRESOURCES")
+	fmt.Fprintln(table, "SERVICE\tSTATE\tNODE\tHEALTH\tRESOURCES")
 	for _, s := range all {
 		var parts []string
 		for _, r := range s.Resources {
 			parts = append(parts, r.Summary)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", s.Name, serviceState(s), cmp.Or(s.Node, "-"),
+		verdict, why := s.Health.Verdict()
+		check := strings.TrimPrefix(string(verdict)+", "+cmp.Or(s.Health.Check, "no check"), ", ")
+		s.Note = cmp.Or(s.Note, why)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", s.Name, serviceState(s), cmp.Or(s.Node, "-"), check,
 			cmp.Or(strings.Join(parts, ", "), "-"))
 		if s.Note != "" {
 			fmt.Fprintf(&notes, "%s: %s\n", s.Name, s.Note)
@@ -267,6 +290,12 @@ func (sc serviceCommands) showService(c *cli.Context, o service.Operator) error 
 	row("service", s.Name)
 	row("state", state)
 	row("note", s.Note)
+	verdict, why := s.Health.Verdict()
+	row("check", strings.TrimSpace(cmp.Or(s.HealthCheck["url"], s.HealthCheck["command"], "none")+"  "+
+		pairs(s.HealthCheck, "url", "command")))
+	row("health", strings.TrimSuffix(string(verdict)+": "+why, ": "))
+	row("answer", s.Health.Output)
+	row("ports", strings.Trim(fmt.Sprint(s.Health.Ports), "[]"))
 	label := "copies"
 	for _, c := range s.Copies {
 		row(label, strings.TrimSuffix(c.String()+": "+c.Why, ": "))

@@ -83,7 +83,8 @@ func keyOf(e *xmldoc.Element) string {
 // uses returns the elements of the resources below the service that have one of some types, or any type.
 func (d definition) uses(kinds ...string) (all []*xmldoc.Element) {
 	d.elem.Walk(func(e *xmldoc.Element) {
-		if e != d.elem && e.Name != "action" && (kinds == nil || slices.Contains(kinds, e.Name)) {
+		isResource := e != d.elem && e.Name != "action" && e.Name != resource.HealthCheckElement
+		if isResource && (kinds == nil || slices.Contains(kinds, e.Name)) {
 			all = append(all, e)
 		}
 	})
@@ -179,6 +180,7 @@ func (s *Spec) edit(d definition) error {
 		touched = append(touched, use)
 	}
 	setAttrs(d.elem, s.attrs)
+	s.editHealth(d)
 	if err := s.editDependencies(d); err != nil {
 		return err
 	}

@@ -20,6 +20,9 @@ func specOf(line string) (*Spec, error) {
 		"ip": s.Address, "fs": s.FileSystem, "lvm": s.Volume, "unit": s.Unit, "script": s.Script, "drop": s.Drop,
 		"resource": s.Resource, "prefer": s.Prefer, "attr": s.Attribute,
 	}
+	for _, attr := range []string{"url", "command", "text", "grace"} {
+		take[attr] = func(value string) error { return s.Health(attr, value) }
+	}
 	for words := strings.Fields(line); len(words) > 0; words = words[2:] {
 		if err := take[words[0]](words[1]); err != nil {
 			return nil, err
@@ -60,6 +63,7 @@ func TestEdit(t *testing.T) {
 	const (
 		shared = `<resources><ip address="10.0.0.5" monitor_link="0"/></resources>`
 		ref    = `<ip ref="10.0.0.5"/>`
+		check  = `<healthcheck url="https://:1/" text="ok" ca="/ca" grace="9"/>`
 		other  = `<service name="b">` + ref + `</service>`
 		nested = `<fs name="a" device="/dev/a" mountpoint="/a" fstype="xfs"><systemd name="u" unit="u.service"/></fs>`
 		domain = `<failoverdomains><failoverdomain name="prefer-shop" ordered="1">` +
@@ -102,6 +106,16 @@ func TestEdit(t *testing.T) {
 		"remove takes what only it has used": {domain + shared + `<service name="shop" domain="prefer-shop">` + ref +
 			`</service>`, "remove", "", `<resources/>`},
 		"remove leaves what others use": {shared + shop(ref) + other, "remove", "", shared + other},
+		"a check":                       {"", "add", "text ok url http://:1/", shop(`<healthcheck text="ok" url="http://:1/"/>`)},
+		"a check keeps what still applies": {shop(check), "set", "url http://:2/",
+			shop(`<healthcheck url="http://:2/" text="ok" grace="9"/>`)},
+		"a command replaces a URL": {shop(check), "set", "command /x", shop(`<healthcheck grace="9" command="/x"/>`)},
+		"no check":                 {shop(check), "set", "url none", `<service name="shop"/>`},
+		"no check, and still no peer": {shop(`<healthcheck command="/x" peer="0"/>`), "set", "url none",
+			shop(`<healthcheck peer="0"/>`)},
+		"a check outlasts a unit": {shop(`<systemd name="u" unit="u"/>` + check), "set", "drop unit", shop(check)},
+		"two checks": {"", "add", "url tcp://:1 command /x",
+			"a service has one health check; give either one URL or one command"},
 		"a folder of the node": {"", "add", "fs /dev/a:/var/",
 			"/var belongs to the node; mount the file system on a folder of its own"},
 	} {

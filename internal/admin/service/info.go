@@ -29,6 +29,11 @@ type Info struct {
 	// Copies are set for a service with copies, and Failover for a started one with <promote>.
 	Copies   []health.Copy    `json:"copies,omitempty"`
 	Failover *health.Failover `json:"failover,omitempty"`
+	// Health says whether it serves, and on which ports.
+	Health api.ServiceHealth `json:"health,omitzero"`
+
+	// HealthCheck has the attributes of its <healthcheck>.
+	HealthCheck map[string]string `json:"healthcheck,omitempty"`
 
 	Recovery string `json:"recovery"`
 	// Prefers are the nodes of its failover domain, the best first.
@@ -66,6 +71,9 @@ func (d definition) infoIn(set *resource.Set) Info {
 		Name: shortName(d.id()), Recovery: string(top.Service().Recovery), Attributes: attributes(d.resolve(d.elem)),
 		Resources: []Resource{},
 	}
+	if e := d.elem.Child(resource.HealthCheckElement); e != nil {
+		info.HealthCheck = attributes(e)
+	}
 	if domain := set.DomainOf(top); domain != nil {
 		info.Prefers, info.Only, info.Stays = preferred(domain), domain.Restricted, domain.NoFailback
 	}
@@ -92,7 +100,7 @@ func (d definition) infoWith(set *resource.Set, st *api.Status) Info {
 		return info
 	}
 	info.State, info.Node, info.Since, info.Flags = s.State.String(), s.OwnerName, s.Transition, s.Flags.Names()
-	info.Note = cmp.Or(s.Reason, s.Wait.Text)
+	info.Note, info.Health = cmp.Or(s.Reason, s.Wait.Text), s.Health
 	info.Copies = health.CopiesOf(st, d.id())
 	if info.Copies == nil {
 		info.Failover = health.FailoverOf(st, s)

@@ -4,6 +4,7 @@
 package service
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"path"
@@ -27,6 +28,8 @@ type Spec struct {
 	resources []*xmldoc.Element
 	// dropped are "TYPE" or "TYPE:NAME".
 	dropped []string
+	// health has attributes of the health check.
+	health []xmldoc.Attr
 
 	// depend is nil if the dependencies stay as they are, and empty to end them.
 	depend []string
@@ -42,7 +45,7 @@ var systemFolders = []string{"/", "/boot", "/dev", "/etc", "/proc", "/run", "/sy
 // IsEmpty reports whether nothing has been said.
 func (s *Spec) IsEmpty() bool {
 	return len(s.attrs)+len(s.lists)+len(s.resources)+len(s.dropped)+len(s.domainAttrs) == 0 && s.prefer == nil &&
-		s.depend == nil
+		s.depend == nil && s.health == nil
 }
 
 // HasResources reports whether a resource has been named.
@@ -131,6 +134,9 @@ func (s *Spec) Resource(word string) error {
 	e, rule := xmldoc.NewElement(pieces[0]), ruleOf(pieces[0])
 	if !isWord(e.Name) || e.Name == "service" || len(pieces) > 1 && !strings.Contains(pieces[1], "=") {
 		return fmt.Errorf("'%s' is not TYPE,KEY=VALUE...; write it like apache,server_root=/etc/apache2", pieces[0])
+	}
+	if e.Name == resource.HealthCheckElement {
+		return errors.New("a health check is not a resource; use --health")
 	}
 	last := ""
 	for _, piece := range pieces[1:] {

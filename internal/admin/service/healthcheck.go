@@ -1,0 +1,46 @@
+// This file edits the health check of a service.
+
+package service
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Health takes an attribute of the health check. The URL "none" removes the check. The validator judges the values.
+func (s *Spec) Health(attr, value string) error {
+	isTarget := func(a xmldoc.Attr) bool { return a.Name == "url" || a.Name == "command" }
+	a := xmldoc.Attr{Name: attr, Value: value}
+	switch {
+	case isTarget(a) && slices.ContainsFunc(s.health, isTarget):
+		return errors.New("a service has one health check; give either one URL or one command")
+	case isTarget(a) && value == "": // A script with an empty variable must not remove the check.
+		return errors.New("the value is empty; --health none removes the check")
+	case attr == "url" && value == "none":
+		a.Value = ""
+	}
+	s.health = append(s.health, a)
+	return nil
+}
+
+// editHealth changes the health check. Its other attributes stay, as far as they still apply.
+func (s *Spec) editHealth(d definition) {
+	if s.health == nil {
+		return
+	}
+	e := d.elem.Ensure(resource.HealthCheckElement)
+	for _, a := range s.health {
+		for _, attr := range resource.ObsoleteHealthAttrs(a.Name, a.Value) {
+			if !slices.ContainsFunc(s.health, func(given xmldoc.Attr) bool { return given.Name == attr }) {
+				e.RemoveAttr(attr)
+			}
+		}
+	}
+	setAttrs(e, s.health)
+	if len(e.Attrs) == 0 {
+		d.elem.Remove(e)
+	}
+}
