@@ -9,7 +9,6 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/status"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/proc"
@@ -102,7 +101,7 @@ func (sc statusCommands) printStatus(c *cli.Context) error {
 	} else {
 		err = cmdline.Print(sc.env.Stdout, p.Text(view))
 	}
-	if err == nil && p.Level == api.LevelBad {
+	if err == nil && !p.OK() {
 		err = exit.With(cmdline.ExitFailed)
 	}
 	return err

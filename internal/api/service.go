@@ -31,6 +31,9 @@ type Service struct {
 	Failures Failures `json:"failures,omitzero"`
 	// Health says whether the service serves.
 	Health ServiceHealth `json:"health,omitzero"`
+	// Application says that the service has a resource that only a health check can prove to serve, such as a unit.
+	// Addresses, storage and replicated PostgreSQL are proven by their agents.
+	Application bool `json:"application,omitempty"`
 	// Missing names the subtrees that a service with FlagPartial runs without.
 	Missing string `json:"missing,omitempty"`
 	// RetryAt is when the service, or what it runs without, is next tried. It is zero if that waits for an event.

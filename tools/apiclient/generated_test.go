@@ -753,7 +753,10 @@ type HealthCopy struct {
 
 	// Follower Follower is a standby as the primary sees it.
 	Follower *ResourceFollower `json:"follower,omitempty"`
-	Level    string            `json:"level"`
+
+	// Health Serving says whether a service or a copy serves its clients.
+	Health *HealthServing `json:"health,omitempty"`
+	Level  string         `json:"level"`
 
 	// Name Name is the name that commands take for it, such as "pg@n1".
 	Name string `json:"name"`
@@ -876,9 +879,12 @@ type HealthServiceRow struct {
 	// Failures Failures is api.Failures.Count if the service has failed more than once, and otherwise 0.
 	Failures *int64    `json:"failures,omitempty"`
 	Flags    *[]string `json:"flags,omitempty"`
-	Level    string    `json:"level"`
-	Name     string    `json:"name"`
-	Node     *string   `json:"node,omitempty"`
+
+	// Health Serving says whether a service or a copy serves its clients.
+	Health *HealthServing `json:"health,omitempty"`
+	Level  string         `json:"level"`
+	Name   string         `json:"name"`
+	Node   *string        `json:"node,omitempty"`
 
 	// Promotes Promotes names the services whose copies it promotes. Failover is set while it is known to run.
 	Promotes *[]string `json:"promotes,omitempty"`
@@ -894,6 +900,21 @@ type HealthServiceRow struct {
 
 	// WaitsOn WaitsOn names the node or service that it waits for, if there is one.
 	WaitsOn *string `json:"waits_on,omitempty"`
+}
+
+// HealthServing Serving says whether a service or a copy serves its clients.
+type HealthServing struct {
+	// Check Check describes the health check. It is empty if there is none.
+	Check *string `json:"check,omitempty"`
+
+	// NoCheck NoCheck says that the service runs an application without a health check.
+	NoCheck *bool `json:"no_check,omitempty"`
+
+	// State State is the verdict of the owner and its peers. It is "failing" throughout a recovery. For a service with copies, it is that of the worst copy.
+	State *string `json:"state,omitempty"`
+
+	// Text Text says why it fails or is pending. It never has the application's own words.
+	Text *string `json:"text,omitempty"`
 }
 
 // HealthSystem System says whether the cluster would survive the loss of a z/VM system or another host now, with all its guests.
@@ -1452,6 +1473,9 @@ type Secret struct {
 
 // Service Service is the status of a service or virtual machine. It is the only such struct: other forms, such as clustat's, are made from it.
 type Service struct {
+	// Application Application says that the service has a resource that only a health check can prove to serve, such as a unit. Addresses, storage and replicated PostgreSQL are proven by their agents.
+	Application *bool `json:"application,omitempty"`
+
 	// CopyOf CopyOf is the full name of the service in cluster.conf if this is one of its copies, and otherwise "". Name is then as resource.CopyName makes it, and CopyOn is the one node that can run it.
 	CopyOf *string `json:"copy_of,omitempty"`
 	CopyOn *string `json:"copy_on,omitempty"`
@@ -1459,6 +1483,9 @@ type Service struct {
 	// Failures Failures counts the checks, starts, stops, repairs, promotions and demotions of a service that have failed.
 	Failures *Failures `json:"failures,omitempty"`
 	Flags    int64     `json:"flags"`
+
+	// Health ServiceHealth is the result of a service's health check. For a service without one, it is what its listening sockets show. Every command, page and alert that asks whether a service serves reads it (docs/adr/0146).
+	Health *ServiceHealth `json:"health,omitempty"`
 
 	// Heir Heir is the node that starts the service as soon as its owner is proven off, or "".
 	Heir *string `json:"heir,omitempty"`
@@ -1529,6 +1556,48 @@ type ServiceAction struct {
 
 // ServiceActionAction Action is a verb of "haobox service".
 type ServiceActionAction string
+
+// ServiceHealth ServiceHealth is the result of a service's health check. For a service without one, it is what its listening sockets show. Every command, page and alert that asks whether a service serves reads it (docs/adr/0146).
+type ServiceHealth struct {
+	// Check Check describes the configured check without secrets, such as "http://:8080/ready". It is "" if there is none.
+	Check *string `json:"check,omitempty"`
+
+	// Everywhere Everywhere says that the check fails, and that no node is left to try. The service keeps running where it is.
+	Everywhere *bool `json:"everywhere,omitempty"`
+
+	// Output Output is the beginning of the page, or the last line of the command. The application has written it.
+	Output *string `json:"output,omitempty"`
+
+	// Page Page is the URL, without a host, of a page that a service without a check has been seen to serve, or "".
+	Page *string `json:"page,omitempty"`
+
+	// Peer Peer says whether other nodes reach the service's address. It is unknown unless State is passing, and if no node can try.
+	Peer *string `json:"peer,omitempty"`
+
+	// PeerText PeerText says why they do not, such as "n2 cannot reach 192.0.2.9:80: no route to host".
+	PeerText *string `json:"peer_text,omitempty"`
+
+	// Ports Ports are the TCP ports on which the service was last seen to listen for clients, sorted. They outlast a stop.
+	Ports *[]int64 `json:"ports,omitempty"`
+
+	// Recovering Recovering says that the check has failed, and has not passed since, although State may be pending again.
+	Recovering *bool `json:"recovering,omitempty"`
+
+	// Rejected Rejected says that the application does answer, but with an error.
+	Rejected *bool `json:"rejected,omitempty"`
+
+	// Since Since is when State or Rejected last changed, in whole seconds.
+	Since *time.Time `json:"since,omitempty"`
+
+	// StartSeconds StartSeconds is how long the service took to pass after the last start that it did pass.
+	StartSeconds *int64 `json:"start_seconds,omitempty"`
+
+	// State State is what the owner sees.
+	State *string `json:"state,omitempty"`
+
+	// Text Text says in our own words why the service has not passed, such as "status 503".
+	Text *string `json:"text,omitempty"`
+}
 
 // ServiceName ServiceName names a service.
 type ServiceName struct {

@@ -147,3 +147,16 @@ func (s *Set) ByID(id string) *Node {
 	typ, name, _ := strings.Cut(id, ":")
 	return s.TopLevel(typ, name)
 }
+
+// HasApplication reports whether a tree has a resource whose agent cannot tell whether it serves. n may be nil.
+func (n *Node) HasApplication() bool {
+	if n == nil {
+		return false
+	}
+	switch n.Elem.Name {
+	case "service", "ip", "ping", "lvs", "fs", "clusterfs", "netfs", "bind-mount", "lvm", "drbd", "nfsexport",
+		"nfsclient", "postgres", "promote":
+		return slices.ContainsFunc(n.Children, (*Node).HasApplication)
+	}
+	return true
+}

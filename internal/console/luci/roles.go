@@ -57,6 +57,9 @@ func (s *snapshot) copyState(c health.Copy) cell {
 	if !c.Started() && out.Level != bad && (c.Unneeded || c.State == api.ServiceDisabled.String()) {
 		out.Level = idle
 	}
+	if c.Started() && c.Health.InDoubt() {
+		out.Text = "Not serving"
+	}
 	if c.Role == api.RolePromoted {
 		out.Text, out.Primary = "Primary", true
 	}

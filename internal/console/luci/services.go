@@ -236,6 +236,11 @@ func (r servicePages) servicePage() error {
 	if state.Note != "" {
 		p.Notices = []notice{{state.Level, state.Note}}
 	}
+	if h := r.state.services[name].Health; h.NoCheck {
+		p.Notices = append(p.Notices, notice{idle, "It has no health check, so it is not recovered if it hangs."})
+	} else if h.Check != "" && h.State == api.HealthPassing {
+		p.Notices = append(p.Notices, notice{good, r.redact("Its health check passes (" + h.Check + ").")})
+	}
 	if e.Name == "service" {
 		p.Cards = append(p.Cards, r.treeCard(doc, e))
 	}

@@ -109,7 +109,7 @@ func (s *snapshot) summarize(name string) {
 	s.services = make(map[string]health.ServiceRow, len(s.status.Services))
 	for _, v := range s.status.Services {
 		s.services[v.Name] = v
-		if v.State == "started" && slices.ContainsFunc(v.Nodes(), s.member) {
+		if v.Serves() && slices.ContainsFunc(v.Nodes(), s.member) {
 			s.Running++
 		}
 	}
@@ -293,6 +293,8 @@ func (s *snapshot) serviceState(name string) cell {
 		return cell{Level: unknown, Text: "Unknown"}
 	case v.Node != "" && !s.member(v.Node):
 		c.Brief, c.Text = "Last seen", "Last seen on "+v.Node
+	case v.State == "started" && !v.Serves():
+		c.Brief, c.Text = "Not serving", "Not serving on "+list(v.Nodes())
 	case v.State == "started" && len(v.Nodes()) > 2:
 		c.Brief, c.Text = "Running", "Running on "+phrase.Count(len(v.Nodes()), "node")
 	case v.State == "started":

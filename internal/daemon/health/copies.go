@@ -26,6 +26,8 @@ type Copy struct {
 	Level api.Level `json:"level"`
 	State string    `json:"state"`
 	Flags []string  `json:"flags,omitempty"`
+	// Health says whether it serves.
+	Health Serving `json:"health,omitzero"`
 	// Role is as in api.Service.
 	Role string `json:"role,omitempty"`
 	// Synchronous says that it is the standby that has every acknowledged commit.
@@ -136,7 +138,7 @@ func CopiesOf(st *api.Status, name string) (out []Copy) {
 	for _, g := range all {
 		c := Copy{Name: shortName(g.Name), Node: g.CopyOn, State: g.State.String(), Flags: g.Flags.Names(),
 			Role: g.Role, Remote: data.On(g.CopyOn).Remote, Unneeded: st.Unneeded(&g),
-			Why: cmp.Or(g.Reason, g.Wait.Text)}
+			Health: ServingOf(&g), Why: cmp.Or(g.Reason, g.Wait.Text)}
 		i := slices.IndexFunc(data.Followers, func(f resource.Follower) bool { return f.Node == g.CopyOn })
 		if i >= 0 && g.Role == api.RoleUnpromoted {
 			c.Follower, c.Synchronous = &data.Followers[i], data.SyncStandby == g.CopyOn
@@ -202,6 +204,10 @@ func (j *serviceJudge) copiesRow(name string) ServiceRow {
 		c.State, c.Why = own.State, own.Why()
 		c.Level = max(own.Level, j.judgeStream(g, c), j.judgeData(g, c))
 		row.Level = max(row.Level, c.Level)
+		if own.Health.InDoubt() {
+			own.Health.Text = c.Name + " " + own.Health.Text
+		}
+		row.Health = row.Health.worse(own.Health)
 		if own.Since.After(row.Since) {
 			row.Since = own.Since
 		}

@@ -244,8 +244,11 @@ func (g *grouping) serviceCauses(x api.Problem) []int {
 		away = g.absence(node)
 	}
 	switch x.Kind {
-	case KindServiceDown, KindServicePartial, KindServiceSlow, KindWaitRetry:
-		return slices.Concat(g.first(KindNoQuorum), away, g.find(x.Object, KindServiceFailing, KindServiceFrozen))
+	case KindServiceDown, KindServicePartial, KindServiceSlow, KindWaitRetry, KindHealthPending:
+		return slices.Concat(g.first(KindNoQuorum), away,
+			g.find(x.Object, KindUnhealthy, KindServiceFailing, KindServiceFrozen))
+	case KindServiceFailing:
+		return g.find(x.Object, KindUnhealthy)
 	case KindWaitPlace, KindWaitEligible:
 		return slices.Concat(away, g.absence(row.WaitsOn), g.find(row.WaitsOn, KindNodeStandby))
 	case KindWaitDependency:
@@ -261,7 +264,7 @@ func (g *grouping) serviceCauses(x api.Problem) []int {
 // outage returns the problems for which a service or a copy is not running.
 func (g *grouping) outage(name string) []int {
 	found := g.find(name, KindServiceFailed, KindServiceDown, KindServiceSlow, KindWaitRetry, KindWaitPlace,
-		KindWaitEligible, KindWaitDecision, KindWaitDependency)
+		KindWaitEligible, KindWaitDecision, KindWaitDependency, KindUnhealthy, KindHealthPending)
 	if row := g.services[name]; row != nil { // Those that wait for the same node share one problem.
 		found = append(found, g.find(row.WaitsOn, KindWaitFencing, KindWaitNode, KindWaitHeir)...)
 	}

@@ -64,13 +64,21 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 	}
 	// Without quorum another part may speak. Without an answer of a daemon, a problem may only be out of sight.
 	speaks, sees := p.Quorate && p.Complete, f.Fenced == nil
+	unproven := p.unproven()
 	for i := range next {
 		r := &next[i]
 		x, there := present[identity{r.Kind, r.Object}]
+		if there && r.Since.IsZero() {
+			r.Since = f.Now
+		}
+		// An outage lasts through all steps of its recovery, and their failures get no second alert.
+		if !there && (r.Kind == KindUnhealthy || r.Kind == KindUnreachable) && unproven[r.Object] ||
+			there && r.Kind == KindServiceFailing && r.AlertedText == "" && known[identity{KindUnhealthy, r.Object}] {
+			r.OutdatedSince = time.Time{}
+			continue
+		}
 		if !there && p.Complete {
 			r.Since = time.Time{}
-		} else if there && r.Since.IsZero() {
-			r.Since = f.Now
 		}
 		switch due := there && x.Level == api.LevelBad && !hasOwnAlert(x.Kind); {
 		case due == (r.AlertedText != "") || !speaks || !due && !sees:
@@ -98,4 +106,23 @@ func (r *Remembered) flip(began bool, x api.Problem) api.Event {
 	ended := api.Problem{Kind: r.Kind, Object: r.Object, Text: r.AlertedText}
 	r.AlertedText = ""
 	return api.Event{Kind: api.EventProblemEnded, Problem: &ended}
+}
+
+// unproven returns the names of the services and copies that should serve, and are not known to.
+func (p *Page) unproven() map[string]bool {
+	names := map[string]bool{}
+	note := func(name, state string, s Serving) {
+		if s.InDoubt() || state != api.ServiceStarted.String() && state != api.ServiceDisabled.String() {
+			names[name] = true
+		}
+	}
+	for _, g := range p.Services {
+		note(g.Name, g.State, g.Health)
+		for _, c := range g.Copies {
+			if !c.Unneeded {
+				note(c.Name, c.State, c.Health)
+			}
+		}
+	}
+	return names
 }

@@ -84,6 +84,8 @@ type ServiceRow struct {
 	Flags []string  `json:"flags,omitempty"`
 	Node  string    `json:"node,omitempty"`
 	Since time.Time `json:"since"`
+	// Health says whether it serves.
+	Health Serving `json:"health,omitzero"`
 	// Reason is why it failed last.
 	Reason string `json:"reason,omitempty"`
 	// Failures is api.Failures.Count if the service has failed more than once, and otherwise 0.

@@ -19,14 +19,18 @@ const (
 
 func shortName(service string) string { return strings.TrimPrefix(service, "service:") }
 
-// Why joins what a service waits for, how often and why it has failed, and the remedy.
+// Why joins why a service does not serve, what it waits for, how often and why it has failed, and the remedy.
 func (g ServiceRow) Why() string {
 	count := ""
 	if g.Failures > 0 {
 		count = "has failed " + api.Failures{Count: g.Failures}.String()
 	}
-	return strings.Join(
-		slices.DeleteFunc([]string{g.Waits, count, g.Reason, g.Remedy}, func(s string) bool { return s == "" }), "; ")
+	return joinPhrases(g.Health.Text, g.Waits, count, g.Reason, g.Remedy)
+}
+
+// joinPhrases joins those that are not empty.
+func joinPhrases(all ...string) string {
+	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), "; ")
 }
 
 // serviceJudge judges the services. Thousands of them may wait for one thing, which is then one problem.
@@ -95,6 +99,8 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 		row.Since = time.Time{} // the last transition was that into the state before
 	}
 	switch {
+	case g.Wait.For == api.WaitForHealth:
+		row.Waits = "" // judgeServing says it
 	case g.Wait.For != "":
 		j.waits(g, &row)
 	case g.StopFailed():
@@ -133,6 +139,7 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 		report(api.LevelBad, KindServiceFailing, g.Failures.Since,
 			"has failed "+g.Failures.String()+", and no recovery has held", `"haobox why `+name+`" tells why`)
 	}
+	j.judgeServing(&g, &row)
 	j.judgeFailover(g, &row)
 	return row
 }

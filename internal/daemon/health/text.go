@@ -79,7 +79,10 @@ func (p *Page) ProblemsText(v View) string {
 
 // Losses says in sentences which members the cluster can lose, and why not the others.
 func (p *Page) Losses() (lines []string) {
-	if len(p.CanLose) > 0 {
+	if name := p.notServing(); name != "" && len(p.CanLose) > 0 {
+		lines = append(lines,
+			"Quorum and fencing allow the loss of "+p.anyOf(p.CanLose)+", but "+name+" is not serving.")
+	} else if len(p.CanLose) > 0 {
 		lines = append(lines, "Can lose "+p.anyOf(p.CanLose)+".")
 	}
 	var reasons []string
@@ -157,7 +160,7 @@ func (p *Page) Text(v View) string {
 		rows := make([][]string, len(p.Services))
 		for i, g := range p.Services {
 			rows[i] = []string{g.Name, strings.Join(append([]string{g.State}, g.Flags...), ", "),
-				cmp.Or(strings.Join(g.Nodes(), ","), "-"), v.ago(g.Since), strings.Trim(g.Notes()+"; "+g.Why(), "; ")}
+				cmp.Or(strings.Join(g.Nodes(), ","), "-"), v.ago(g.Since), g.remarks()}
 		}
 		v.table(&b, []string{"SERVICE", "STATE", "NODE", "SINCE", "WHY"}, rows, func(i int) api.Level {
 			return p.Services[i].Level
@@ -193,7 +196,7 @@ func (p *Page) Reached(want string) (reached, known bool) {
 		}
 		if g.Name == strings.TrimPrefix(name, "service:") {
 			// While its rgmanager is away, nobody sees whether a started service still runs.
-			doubtful := g.State == api.ServiceStarted.String() && g.Waits != ""
+			doubtful := g.State == api.ServiceStarted.String() && (g.Waits != "" || g.Health.InDoubt())
 			known = slices.ContainsFunc(states, func(s api.ServiceState) bool { return s.String() == state })
 			return g.State == state && !doubtful, known
 		}

@@ -23,6 +23,7 @@ func (rr *reporter) Report() Status {
 		r := s.Records[g.Name]
 		g.Wait, g.State = rr.wait(r), rr.shownState(r)
 		g.StateName, g.Replication = g.State.String(), s.Replication(r)
+		g.Application = rr.conf.tree[g.Name].HasApplication()
 		if g.State != api.ServiceStarted {
 			g.Role = ""
 		}
