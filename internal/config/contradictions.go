@@ -46,6 +46,7 @@ func (v *validator) contradictions() {
 	v.relations(c, set)
 	v.addresses(set)
 	v.timeExpressions(set)
+	v.healthChecks(set)
 	v.ocfParameters(set)
 	v.eventTriggers()
 	v.pitfalls(c, set)

@@ -311,6 +311,9 @@ func (g *grammar) addResources() {
 		text("file", "node", "node_id", "node_state", "node_clean", "node_local", "service", "service_state",
 			"service_owner"))})
 	g.add("action", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("depth", "timeout", "interval"))})
+	g.add(resource.HealthCheckElement, &elemDef{attrs: slices.Concat(
+		text("url", "command", "status", "text", "host", "ca", "interval", "timeout", "grace", "peer", "sockets"),
+		[]attrDef{{name: "threshold", typ: positive}})})
 
 	var shared, defaults, inner []childDef
 	for _, r := range g.rules {
@@ -344,6 +347,9 @@ func (g *grammar) addResources() {
 				children: inner,
 			})
 		g.add("default:"+r.Type, &elemDef{name: r.Type, attrs: plain})
+	}
+	for _, key := range g.topLevel() {
+		g.defs[key].children = slices.Concat(inner, one(resource.HealthCheckElement))
 	}
 }
 

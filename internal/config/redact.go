@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -193,6 +194,8 @@ func (r *Redactor) Value(element, attr, value string) string {
 		return value
 	case Sensitive(element, attr):
 		return hidden
+	case element == resource.HealthCheckElement:
+		value = redactHealthCheck(attr, value)
 	case strings.HasSuffix(attr, "_script"): // it may only echo the password
 		if text, ok := strings.CutPrefix(r.Text(attr+"="+value), attr+"="); ok {
 			return text
@@ -236,6 +239,8 @@ func (r *Redactor) LearnValue(element, attr, value string) {
 		if value != "" && len(value) <= shortSecret && !Secret(element, attr) { // No pattern knows this name.
 			r.learn(attr+"="+value, true)
 		}
+	case element == resource.HealthCheckElement && redactHealthCheck(attr, value) != value:
+		r.learn(value, false)
 	case strings.HasSuffix(attr, "_script"):
 		value = attr + "=" + value
 	}

@@ -167,6 +167,8 @@ func (w *rngWriter) content(d *elemDef) {
 	switch {
 	case d.text:
 		w.line(`<text/>`)
+	case d.use && len(d.children) > len(w.g.inside):
+		w.interleave(append([]childDef{{def: "inside", required: true}}, d.children[len(w.g.inside):]...))
 	case d.use:
 		w.line(`<ref name="inside"/>`)
 	case len(d.children) == 0:

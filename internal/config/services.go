@@ -86,10 +86,10 @@ type fault struct {
 }
 
 // faulty returns the elements that the faults below <rm> take out, each once.
-// Unknown attributes are ignored, as the original does.
+// Unknown attributes are ignored, as the original does. A faulty health check must not stop its service either.
 func (v *validator) faulty() (out []fault) {
 	for _, i := range v.issues {
-		if i.Severity == severity.Warning || i.ignored {
+		if i.Severity == severity.Warning || i.ignored || i.elem.Name == resource.HealthCheckElement {
 			continue
 		}
 		e := i.elem

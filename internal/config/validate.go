@@ -326,6 +326,9 @@ func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 		}
 		def, many := v.child(d, c.Name)
 		switch {
+		case def == nil && c.Name == resource.HealthCheckElement:
+			v.addSchema(c, "", "Did not expect element healthcheck there: "+healthCheckPlace, "")
+			continue
 		case def == nil:
 			v.addSchema(c, "", fmt.Sprintf("Did not expect element %s there", c.Name), v.childNames(d))
 			continue
@@ -407,7 +410,7 @@ func UnknownTypes(doc *xmldoc.Document, rules resource.Rules) []string {
 			continue
 		}
 		top.Walk(func(e *xmldoc.Element) {
-			if e != top && e.Name != "action" && rules.Find(e.Name) == nil && !slices.Contains(out, e.Name) {
+			if e != top && !resource.IsSetting(e.Name) && rules.Find(e.Name) == nil && !slices.Contains(out, e.Name) {
 				out = append(out, e.Name)
 			}
 		})

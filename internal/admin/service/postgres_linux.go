@@ -172,6 +172,9 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 	below := role.elem.Elements()
 	role.elem.Append(promote)
 	for _, e := range below {
+		if resource.IsSetting(e.Name) {
+			continue
+		}
 		role.elem.Remove(e)
 		e.SetAttr("__independent_subtree", "1") // Its restart needs no new promotion.
 		promote.Append(e)

@@ -2,15 +2,24 @@ package resource
 
 import (
 	"cmp"
+	"errors"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
 // HealthCheckElement is the child of a service or virtual machine that describes its health check. It is not a
 // resource, so it comes, changes and goes without a restart.
 const HealthCheckElement = "healthcheck"
+
+// IsSetting reports whether an element of this name describes its parent, and is not a resource itself.
+func IsSetting(element string) bool { return element == "action" || element == HealthCheckElement }
+
+// NoCA is the value of HealthCheck.CA that accepts any certificate.
+const NoCA = "none"
 
 // These are the defaults of a health check. docs/adr/0146 compares them with those of Kubernetes and Nomad.
 const (
@@ -32,7 +41,7 @@ type HealthCheck struct {
 	Text string
 	// Host is the Host header and the name that the certificate must have. "" means the host of the URL.
 	Host string
-	// CA is the path of a PEM file with the certificates to trust. "" means those of the system.
+	// CA is the path of a PEM file with the certificates to trust, or NoCA. "" means those of the system.
 	CA string
 	// Interval is the time from the beginning of one attempt to that of the next. Timeout limits one attempt.
 	Interval, Timeout time.Duration
@@ -96,4 +105,52 @@ func (h HealthCheck) String() string {
 		return "malformed URL"
 	}
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
+}
+
+// ParseHealthURL parses the URL of a health check. The error gives advice, and does not repeat the URL.
+func ParseHealthURL(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if err != nil || !slices.Contains([]string{"http", "https", "tcp"}, u.Scheme) ||
+		!strings.HasPrefix(text[len(u.Scheme):], "://") {
+		return nil, errors.New("the URL must look like http://:8080/ready, https://HOST/PATH or tcp://:5432")
+	}
+	port, err := strconv.ParseUint(cmp.Or(u.Port(), "80"), 10, 16)
+	switch {
+	case u.User != nil:
+		return nil, errors.New("the URL must not have a user or a password; use a page that needs none, or a command")
+	case err != nil || port == 0:
+		return nil, errors.New("the port in the URL must be between 1 and 65535")
+	case strings.Contains(text, " "):
+		return nil, errors.New("the URL must not contain a space; write %20 instead")
+	case u.Scheme == "tcp" && u.Port() == "":
+		return nil, errors.New("a TCP check needs a port, as in tcp://:5432")
+	case u.Scheme == "tcp" && u.RequestURI() != "/":
+		return nil, errors.New("a TCP check has no path; use http:// to ask for a page")
+	}
+	return u, nil
+}
+
+// Statuses are ranges of HTTP statuses, each with its first and last one.
+type Statuses [][2]int
+
+// ParseStatuses parses HealthCheck.Status.
+func ParseStatuses(text string) (all Statuses, err error) {
+	for part := range strings.SplitSeq(cmp.Or(text, "200-399"), ",") {
+		from, to, isRange := strings.Cut(part, "-")
+		if !isRange {
+			to = from
+		}
+		first, _ := strconv.Atoi(strings.TrimSpace(from)) // After an error, the number is out of range.
+		last, _ := strconv.Atoi(strings.TrimSpace(to))
+		if first < 100 || last < first || last > 599 {
+			return nil, errors.New("status must list HTTP statuses between 100 and 599, as in 200-299,401")
+		}
+		all = append(all, [2]int{first, last})
+	}
+	return all, nil
+}
+
+// Has reports whether a status is in one of the ranges.
+func (s Statuses) Has(status int) bool {
+	return slices.ContainsFunc(s, func(r [2]int) bool { return r[0] <= status && status <= r[1] })
 }

@@ -13,7 +13,7 @@ import (
 var (
 	// ErrNoRule is XML that is not the metadata of a resource agent.
 	ErrNoRule = errors.New("no resource agent metadata")
-	// ErrReserved is an agent whose type is the word "action".
+	// ErrReserved is an agent whose type is the word "action" or "healthcheck".
 	ErrReserved = errors.New("resource type is reserved")
 	// ErrTwoPrimaries is a second parameter with primary="1".
 	ErrTwoPrimaries = errors.New("more than one primary parameter")
@@ -150,9 +150,9 @@ func ParseRule(agent string, text []byte) (*Rule, []Message, error) {
 	if root.Name != "resource-agent" || !ok || typ == "" {
 		return nil, nil, fmt.Errorf("%s: %w: <%s> without a name", agent, ErrNoRule, root.Name)
 	}
-	if typ == "action" {
-		return nil, []Message{{Kind: KindError, Text: "Resource type 'action' is reserved", NoNewline: true}},
-			fmt.Errorf("%s: %w: action", agent, ErrReserved)
+	if IsSetting(typ) {
+		return nil, []Message{{Kind: KindError, Text: "Resource type '" + typ + "' is reserved", NoNewline: true}},
+			fmt.Errorf("%s: %w: %s", agent, ErrReserved, typ)
 	}
 	r := &Rule{
 		Type: typ, Agent: agent, InitOnAdd: true, DestroyOnDelete: true,

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -53,7 +54,7 @@ func (r clusterPage) chosen() string { return r.URL.Query().Get("type") }
 // roleOf says what an element is to the forms: its name, or "resource".
 func roleOf(e *xmldoc.Element) string {
 	for above := e.Parent; above != nil; above = above.Parent {
-		if slices.Contains([]string{"resources", "service", "vm"}, above.Name) && e.Name != "action" {
+		if slices.Contains([]string{"resources", "service", "vm"}, above.Name) && !resource.IsSetting(e.Name) {
 			return "resource"
 		}
 	}

@@ -344,7 +344,7 @@ func (r servicePages) branches(parent *xmldoc.Element, order map[*xmldoc.Element
 			Order: order[e], Kind: resourceType(e.Name), Name: nameOf(e), Note: r.values(e),
 			Below: r.branches(e, order),
 		}
-		if e.Name == "action" {
+		if resource.IsSetting(e.Name) {
 			b.Buttons = r.branchButtons(e)
 		} else {
 			b.Buttons = r.branchButtons(e, r.dialogButton("Add Child Resource", "child", e),
