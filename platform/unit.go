@@ -17,6 +17,8 @@ type Unit struct {
 	OneShot bool
 	// Programs are those of ExecStart.
 	Programs []string
+	// Listen has the addresses of ListenStream in a socket unit, such as "[::]:80" or a path.
+	Listen []string
 	// NoKill says that the unit has SendSIGKILL=no.
 	NoKill bool
 

@@ -77,6 +77,12 @@ func (c *conn) describe(ctx context.Context, name string) (platform.Unit, error)
 		program, _ := command[0].(string)
 		u.Programs = append(u.Programs, program)
 	}
+	sockets, _ := p["Listen"].([][]any)
+	for _, socket := range sockets {
+		if address, _ := socket[1].(string); socket[0] == "Stream" {
+			u.Listen = append(u.Listen, address)
+		}
+	}
 	group := p.text("ControlGroup")
 	if slice := p.text("Slice"); group == "" && slice != "" {
 		// Older releases forget the group of a stopped unit, even with processes in it.

@@ -33,22 +33,28 @@ const (
 // older release) the environment decides, although some servers overwrite theirs.
 func (c *Call) OwnsProcess(pid int) (mine, sure bool) {
 	group := c.cgroupOf(ProcFile(pid, ""))
-	if name := cgroupResource(group); name != "" {
+	if name := CgroupResource(group); name != "" {
 		return name == c.cgroupName(), true
 	}
 	// Processes that this action has started stay in the agent's group until the action ends.
 	if c.inOwnCgroup() && group != "" && group == c.cgroupOf("/proc/self/") {
 		return true, true
 	}
-	root := ""
-	for v := range strings.SplitSeq(c.ReadText(ProcFile(pid, "environ")), "\x00") {
-		if name, ok := strings.CutPrefix(v, InstanceVariable); ok {
-			mine, sure = name == c.Instance() || c.Type == "ocf" && name == c.Name, true
+	name, root, sure := EnvironResource(c.ReadText(ProcFile(pid, "environ")))
+	return sure && (name == c.Instance() || c.Type == "ocf" && name == c.Name) && root == c.root(), sure
+}
+
+// EnvironResource returns the resource that the text of /proc/PID/environ names, and its RootVariable. The name is
+// "type:name", or only the name for an OCF agent.
+func EnvironResource(environ string) (name, root string, found bool) {
+	for v := range strings.SplitSeq(environ, "\x00") {
+		if n, ok := strings.CutPrefix(v, InstanceVariable); ok {
+			name, found = n, true
 		} else if r, ok := strings.CutPrefix(v, RootVariable+"="); ok {
 			root = r
 		}
 	}
-	return mine && root == c.root(), sure
+	return name, root, found
 }
 
 // InContainer reports whether a process lives in a container: that is another machine,
@@ -62,10 +68,10 @@ func (c *Call) InContainer(pid int) bool {
 	return err == nil && theirs != ours
 }
 
-// cgroupResource is the platform.GroupName of the resource that a control group was
+// CgroupResource is the platform.GroupName of the resource that a control group was
 // made for, or "". Users have groups of their own below that of their systemd, and
 // name them as they like.
-func cgroupResource(group string) string {
+func CgroupResource(group string) string {
 	if strings.Contains(group, "/user@") {
 		return ""
 	}

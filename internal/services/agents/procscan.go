@@ -87,7 +87,7 @@ func (c *Call) scanProcesses() *processTable {
 	p := &processTable{byCgroup: map[string][]int{}}
 	p.ungrouped = c.PIDs(func(pid int) bool {
 		group := c.cgroupOf(ProcFile(pid, ""))
-		if name := cgroupResource(group); name != "" {
+		if name := CgroupResource(group); name != "" {
 			p.byCgroup[name] = append(p.byCgroup[name], pid)
 		}
 		return group == ""

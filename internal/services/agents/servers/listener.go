@@ -42,7 +42,7 @@ func hasListener(c *agents.Call, pid int, at netip.AddrPort) bool {
 		table = "net/tcp6"
 	}
 	for _, f := range listeners(c, pid, table) {
-		a, ok := procAddress(f[1])
+		a, ok := ProcAddress(f[1])
 		if ok && (a.Addr() == at.Addr().WithZone("") || a.Addr().IsUnspecified()) &&
 			(at.Port() == 0 || at.Port() == a.Port()) {
 			return true
@@ -66,7 +66,7 @@ func endpoints(c *agents.Call, pid int, local bool) (out []endpoint) {
 	}
 	var tcp []netip.AddrPort
 	for _, f := range append(listeners(c, pid, "net/tcp"), listeners(c, pid, "net/tcp6")...) {
-		if a, ok := procAddress(f[1]); ok && !slices.Contains(tcp, dialable(a)) {
+		if a, ok := ProcAddress(f[1]); ok && !slices.Contains(tcp, dialable(a)) {
 			tcp = append(tcp, dialable(a))
 		}
 	}
@@ -117,9 +117,9 @@ func listeners(c *agents.Call, pid int, table string) [][]string {
 	return out
 }
 
-// procAddress reads "0100007F:0035": words of 32 bits as the machine holds
+// ProcAddress reads "0100007F:0035": words of 32 bits as the machine holds
 // them, and the port as a number.
-func procAddress(s string) (netip.AddrPort, bool) {
+func ProcAddress(s string) (netip.AddrPort, bool) {
 	addr, port, ok := strings.Cut(s, ":")
 	n, err := strconv.ParseUint(port, 16, 16)
 	if !ok || err != nil || len(addr) != 8 && len(addr) != 32 {
@@ -140,7 +140,7 @@ func procAddress(s string) (netip.AddrPort, bool) {
 // ListeningAt returns the TCP addresses at which a process listens.
 func ListeningAt(c *agents.Call, pid int) (sockets []netip.AddrPort) {
 	for _, f := range append(listeners(c, pid, "net/tcp"), listeners(c, pid, "net/tcp6")...) {
-		if at, ok := procAddress(f[1]); ok {
+		if at, ok := ProcAddress(f[1]); ok {
 			sockets = append(sockets, at)
 		}
 	}

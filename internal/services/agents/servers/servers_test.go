@@ -565,12 +565,12 @@ func TestPostgres_Conf(t *testing.T) {
 
 func TestProcAddress(t *testing.T) {
 	t.Parallel()
-	if _, ok := procAddress("0100007F:0035"); !ok {
+	if _, ok := ProcAddress("0100007F:0035"); !ok {
 		t.Error("an address as the kernel prints it is not read")
 	}
 	for _, bad := range []string{"", "0100007F", "0100007F:", "0100007:0035", "0100007G:0035", "0100007F:10000",
 		strings.Repeat("0", 31) + ":0035"} {
-		if a, ok := procAddress(bad); ok {
+		if a, ok := ProcAddress(bad); ok {
 			t.Errorf("%q is read as %v", bad, a)
 		}
 	}
@@ -653,7 +653,7 @@ func FuzzServerText(f *testing.F) {
 			t.Errorf("%q grows", text)
 		}
 		expand(text, []agents.Param{{Name: "A", Value: "b"}})
-		procAddress(text)
+		ProcAddress(text)
 		_ = wasEdited(text)
 		if words, err := agents.SplitWords(text); err == nil && len(strings.Join(words, "")) > len(text) {
 			t.Errorf("%q grows", text)

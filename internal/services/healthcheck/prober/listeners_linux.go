@@ -1,0 +1,148 @@
+package prober
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/healthcheck"
+)
+
+// Resource is a resource whose processes may listen for clients.
+type Resource struct {
+	Type, Name string
+	// Unit is the parameter unit of the type systemd, and "" for other types.
+	Unit string
+}
+
+// notServers are the types that start no server. The helpers that NFS starts have random ports.
+var notServers = []string{
+	"service", "vm", "ip", "fs", "clusterfs", "netfs", "bind-mount", "lvm", "drbd", "lvs", "ping", "promote",
+	"nfsserver", "nfsexport", "nfsclient",
+}
+
+// Resources copies what Listeners needs from some trees. It leaves out the subtrees that a service can do without.
+func Resources(trees ...*resource.Node) (all []Resource) {
+	for _, n := range trees {
+		if n == nil || n.NonCritical {
+			continue
+		}
+		r := Resource{Type: n.Resource.Rule.Type, Name: n.Resource.Name()}
+		if r.Type == "systemd" {
+			r.Unit = n.Get("unit")
+		}
+		if !slices.Contains(notServers, r.Type) {
+			all = append(all, r)
+		}
+		all = append(all, Resources(n.Children...)...)
+	}
+	return all
+}
+
+// Listeners returns the listening sockets of services, sorted by port. A service without any has no entry. Each call
+// should name all services that run here, because what is known about the others is forgotten. An error means that
+// this node could not find out.
+func (p *Prober) Listeners(
+	ctx context.Context, services map[string][]Resource,
+) (map[string][]healthcheck.Listener, error) {
+	p.scanning.Lock()
+	defer p.scanning.Unlock()
+	if err := p.owners.watch(ctx, services); err != nil || len(p.owners.resources) == 0 {
+		return nil, err
+	}
+	sockets, err := p.sockets(listening)
+	if err != nil {
+		return nil, fmt.Errorf("list the listening sockets: %w", err)
+	}
+	sockets = slices.DeleteFunc(sockets, func(s socket) bool { return s.local.Addr().IsLoopback() })
+	if err := p.owners.find(ctx, sockets); err != nil {
+		return nil, fmt.Errorf("find the owners of the listening sockets: %w", err)
+	}
+	sockets = slices.DeleteFunc(sockets, func(s socket) bool { return p.owners.of(s) == nil })
+	queues, err := p.readQueues(sockets)
+	if err != nil {
+		return nil, fmt.Errorf("list the waiting connections: %w", err)
+	}
+	slices.SortFunc(sockets, func(a, b socket) int {
+		return cmp.Or(cmp.Compare(a.local.Port(), b.local.Port()), a.local.Compare(b.local))
+	})
+	found := map[string][]healthcheck.Listener{}
+	for _, s := range sockets {
+		l := healthcheck.Listener{
+			At:      netip.AddrPortFrom(s.local.Addr().Unmap(), s.local.Port()),
+			Waiting: queues[s.local].stalledSince(p.queues[s.local]),
+		}
+		for _, service := range p.owners.of(s).services {
+			if !slices.Contains(found[service], l) { // Workers may have a socket each (SO_REUSEPORT).
+				found[service] = append(found[service], l)
+			}
+		}
+	}
+	p.queues = queues
+	return found, nil
+}
+
+// queue is what one scan has seen of the connections that wait to be accepted at an address.
+type queue struct {
+	// before and after are its lengths before and after the connections were listed.
+	before, after uint32
+	// accepted says for each connection, by its client, whether the server has accepted it.
+	accepted map[netip.AddrPort]bool
+}
+
+// readQueues returns the queues of those listening sockets at which a connection waits. Mostly there is none.
+func (p *Prober) readQueues(sockets []socket) (map[netip.AddrPort]*queue, error) {
+	queues := map[netip.AddrPort]*queue{}
+	for _, s := range sockets {
+		if s.queued > 0 {
+			queues[s.local] = cmp.Or(queues[s.local], &queue{accepted: map[netip.AddrPort]bool{}})
+			queues[s.local].before += s.queued
+		}
+	}
+	if len(queues) == 0 {
+		return nil, nil
+	}
+	connections, err := p.sockets(connected)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range connections {
+		wildcard := netip.IPv6Unspecified()
+		if c.local.Addr().Is4() {
+			wildcard = netip.IPv4Unspecified()
+		}
+		if q := cmp.Or(queues[c.local], queues[netip.AddrPortFrom(wildcard, c.local.Port())]); q != nil {
+			q.accepted[c.remote] = c.inode != 0
+		}
+	}
+	sockets, err = p.sockets(listening)
+	for _, s := range sockets {
+		if q := queues[s.local]; q != nil {
+			q.after += s.queued
+		}
+	}
+	return queues, err
+}
+
+// stalledSince reports whether the server has accepted nothing since an earlier scan. The queue has then grown by at
+// least the connections that are new. Looking for the old ones would not do: a connection that its client has reset
+// is no longer listed, although it stays in the queue. A nil queue is an empty one.
+func (q *queue) stalledSince(old *queue) bool {
+	if q == nil || old == nil {
+		return false
+	}
+	arrived := uint32(0)
+	for client, accepted := range q.accepted {
+		wasAccepted, known := old.accepted[client]
+		if accepted && !wasAccepted {
+			return false
+		}
+		if !known {
+			arrived++
+		}
+	}
+	return q.after >= old.before+arrived && slices.IsSorted([]uint32{old.before, old.after, q.before, q.after})
+}

@@ -1,0 +1,194 @@
+package prober
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/healthcheck"
+	"github.com/haobox/haobox/platform"
+)
+
+// maxStuck is how many attempts of one check may hang in the kernel before no more begin. Our choice.
+const maxStuck = 4
+
+// These are the shell's exit statuses for a command that it cannot run (POSIX, "Exit Status for Commands").
+const exitNotExecutable, exitNotFound = 126, 127
+
+// Prober runs the health checks of one node. It is safe for concurrent use.
+type Prober struct {
+	env platform.Env
+	ca  caFiles
+
+	mu sync.Mutex
+	// stuck counts the attempts of each check that have been given up, but have not ended.
+	stuck map[resource.HealthCheck]int
+
+	// scanning guards the fields below it.
+	scanning sync.Mutex
+	owners   owners
+	queues   map[netip.AddrPort]*queue
+	sockets  socketTable
+}
+
+// New returns a Prober. It holds nothing that needs closing.
+func New(env platform.Env, m agents.Machine) *Prober {
+	return &Prober{
+		env: env, stuck: map[resource.HealthCheck]int{}, sockets: listSockets,
+		owners: owners{env: env, units: m.Units, resources: map[Resource]*watched{}},
+	}
+}
+
+// Check makes one attempt within h.Timeout. It takes agents.KillWait longer if a command or the read of the CA file
+// hangs in the kernel. The outcome is Unknown if ctx is canceled.
+func (p *Prober) Check(ctx context.Context, h resource.HealthCheck) healthcheck.Result {
+	h.Timeout = cmp.Or(h.Timeout, resource.DefaultHealthTimeout)
+	switch {
+	case h.Command != "":
+		return p.bounded(ctx, h, commandTimeout(h), func() healthcheck.Result { return p.run(ctx, h) })
+	case h.CA == "" || h.CA == resource.NoCA:
+		return ask(ctx, h, nil)
+	}
+	late := unusable(fmt.Errorf("reading the CA file %s takes too long", h.CA))
+	return p.bounded(ctx, h, late, func() healthcheck.Result {
+		roots, err := p.ca.load(p.env.FS, h.CA)
+		if err != nil {
+			return unusable(err)
+		}
+		return ask(ctx, h, roots)
+	})
+}
+
+// bounded returns the result of an attempt, or late if that does not end, as on a file system that hangs. Such
+// attempts do not pile up (kubernetes/kubernetes#124226).
+func (p *Prober) bounded(
+	ctx context.Context, h resource.HealthCheck, late healthcheck.Result, attempt func() healthcheck.Result,
+) healthcheck.Result {
+	if p.addStuck(h, 0) >= maxStuck {
+		return late
+	}
+	done := make(chan healthcheck.Result, 1)
+	go func() { done <- attempt() }()
+	select {
+	case result := <-done:
+		return result
+	case <-time.After(h.Timeout + agents.KillWait):
+	}
+	p.addStuck(h, 1)
+	go func() {
+		<-done
+		p.addStuck(h, -1)
+	}()
+	if ctx.Err() != nil {
+		return interrupted
+	}
+	return late
+}
+
+func (p *Prober) addStuck(h resource.HealthCheck, n int) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.stuck[h] += n
+	if p.stuck[h] == 0 {
+		delete(p.stuck, h)
+	}
+	return p.stuck[h]
+}
+
+func commandTimeout(h resource.HealthCheck) healthcheck.Result {
+	return silent(fmt.Sprintf("the command did not finish within %g s", h.Timeout.Seconds()))
+}
+
+// run runs the command of a check. It returns when all processes of its group have ended.
+func (p *Prober) run(ctx context.Context, h resource.HealthCheck) healthcheck.Result {
+	address, _ := h.Address.MarshalText() // It never fails, and is empty without an address.
+	out := &platform.Tail{Limit: maxExcerpt}
+	process, err := p.env.Runner.Start(ctx, platform.Cmd{
+		Path: "/bin/sh", Args: []string{"sh", "-c", h.Command}, Dir: "/", Stdout: out, Stderr: out,
+		Env: append(agents.BaseEnviron(), "HAOBOX_ADDRESS="+string(address)), Limit: h.Timeout, Contained: true,
+	})
+	if err != nil {
+		return unusable(platform.NoAnswer(err))
+	}
+	end, err := process.Wait()
+	for pause := time.Millisecond; groupLives(process); pause = min(2*pause, time.Second) {
+		_ = process.Signal(syscall.SIGKILL) // It may have ended meanwhile.
+		time.Sleep(pause)
+	}
+	switch {
+	case err != nil:
+		return unusable(platform.NoAnswer(err))
+	case end.ExitCode == 0:
+		return passed
+	case ctx.Err() == context.Canceled:
+		return interrupted
+	}
+	return commandFailure(h, end, strings.TrimSpace(string(out.Bytes())))
+}
+
+func commandFailure(h resource.HealthCheck, end platform.Result, output string) healthcheck.Result {
+	last := output[strings.LastIndexByte(output, '\n')+1:]
+	r := healthcheck.Result{Outcome: healthcheck.Rejected}
+	switch {
+	case end.TimedOut:
+		r = commandTimeout(h)
+	case agents.IsShortage(last):
+		r.Outcome, r.Text = healthcheck.Unknown, "this node lacks the resources to run the command"
+	case end.ExitCode == exitNotFound:
+		r.Outcome, r.Text = healthcheck.Invalid, "the command was not found"
+	case end.ExitCode == exitNotExecutable:
+		r.Outcome, r.Text = healthcheck.Invalid, "the command is not executable"
+	case end.Signal != 0:
+		r.Text = fmt.Sprintf("the command was killed by signal %d", end.Signal)
+	default:
+		r.Text = fmt.Sprintf("the command exited with status %d", end.ExitCode)
+	}
+	secrets := config.NewRedactor()
+	secrets.LearnValue(resource.HealthCheckElement, "command", h.Command)
+	r.Output = shortLine(secrets.Text(last))
+	return r
+}
+
+// groupLives reports whether the process group of a program has more than zombies, which are for init to reap.
+func groupLives(leader platform.Process) (lives bool) {
+	if leader.Signal(syscall.Signal(0)) != nil {
+		return false
+	}
+	var proc procReader
+	for _, pid := range proc.pids() {
+		f := platform.StatFields(proc.text(pid, "stat"))
+		lives = lives || len(f) > 2 && f[0] != "Z" && f[2] == strconv.Itoa(leader.PID())
+	}
+	return lives
+}
+
+// Reach reports whether this node can connect to a port before the deadline of ctx. The server sees no connection.
+func (p *Prober) Reach(ctx context.Context, at netip.AddrPort) healthcheck.Result {
+	conn, err := (&net.Dialer{KeepAlive: -1, Control: halfOpen}).DialContext(ctx, "tcp", at.String())
+	if err != nil {
+		return failure(ctx, err, 0)
+	}
+	conn.Close()
+	return passed
+}
+
+// halfOpen makes the kernel delay the last ACK of the handshake, by up to 200 ms, and send a reset at the close. The
+// server's accept(2) then never returns the connection, so sshd logs nothing and MySQL does not ban this node
+// (max_connect_errors). HAProxy's checks do the same.
+func halfOpen(_, _ string, c syscall.RawConn) error {
+	return c.Control(func(fd uintptr) {
+		// An emulator may lack these options. The server then sees the connection.
+		_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_QUICKACK, 0)
+		_ = syscall.SetsockoptLinger(int(fd), syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1})
+	})
+}

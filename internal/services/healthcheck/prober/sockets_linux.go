@@ -1,0 +1,111 @@
+package prober
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"io/fs"
+	"net/netip"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/internal/services/agents/servers"
+	"github.com/haobox/haobox/platform"
+)
+
+// These are sets of TCP states. A connection whose client has given up is in CLOSE_WAIT.
+const (
+	listening = 1 << unix.BPF_TCP_LISTEN
+	connected = 1<<unix.BPF_TCP_ESTABLISHED | 1<<unix.BPF_TCP_CLOSE_WAIT
+)
+
+// socket is a TCP socket of this network namespace.
+type socket struct {
+	local, remote netip.AddrPort
+	// inode is 0 for a connection that has not been accepted.
+	inode, uid uint32
+	// queued is how many connections a listening socket has yet to accept.
+	queued uint32
+}
+
+// socketTable lists the sockets that are in one of some states.
+type socketTable func(states uint32) ([]socket, error)
+
+// listSockets prefers sock_diag(7), with which the list of listening sockets does not depend on the number of
+// connections. A security policy may deny it, and a kernel may lack the module.
+func listSockets(states uint32) ([]socket, error) {
+	all, err := diagSockets(states)
+	if err != nil && !platform.Unknown(err) {
+		return procSockets(states)
+	}
+	return all, err
+}
+
+// diagSockets makes its own request, because netlink.SocketDiagTCP always asks for all states.
+func diagSockets(states uint32) (all []socket, err error) {
+	const requestSize, messageSize = 56, 72 // struct inet_diag_req_v2 and struct inet_diag_msg
+	for family, size := range map[byte]int{unix.AF_INET: 4, unix.AF_INET6: 16} {
+		body := make([]byte, requestSize)
+		body[0], body[1] = family, unix.IPPROTO_TCP
+		binary.NativeEndian.PutUint32(body[4:], states)
+		request := nl.NewNetlinkRequest(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP)
+		request.AddRawData(body)
+		endpoint := func(address, port []byte) netip.AddrPort {
+			a, _ := netip.AddrFromSlice(address[:size])
+			return netip.AddrPortFrom(a, binary.BigEndian.Uint16(port))
+		}
+		number := binary.NativeEndian.Uint32
+		err := request.ExecuteIter(unix.NETLINK_SOCK_DIAG, nl.SOCK_DIAG_BY_FAMILY, func(m []byte) bool {
+			if len(m) >= messageSize {
+				all = append(all, socket{
+					local: endpoint(m[8:], m[4:]), remote: endpoint(m[24:], m[6:]),
+					queued: number(m[56:]), uid: number(m[64:]), inode: number(m[68:]),
+				})
+			}
+			return true
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// procSockets reads the tables of proc_net(5).
+func procSockets(states uint32) (all []socket, err error) {
+	number := func(text string, base int) uint32 {
+		n, _ := strconv.ParseUint(text, base, 32) // It is 0 for the heading.
+		return uint32(n)
+	}
+	for _, table := range []string{"tcp", "tcp6"} {
+		file, err := os.Open("/proc/net/" + table)
+		if table == "tcp6" && errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		lines := bufio.NewScanner(file)
+		for lines.Scan() {
+			f := strings.Fields(lines.Text())
+			if len(f) < 10 || states&(1<<number(f[3], 16)) == 0 {
+				continue
+			}
+			local, _ := servers.ProcAddress(f[1])
+			remote, _ := servers.ProcAddress(f[2])
+			_, queued, _ := strings.Cut(f[4], ":")
+			all = append(all, socket{
+				local: local, remote: remote,
+				queued: number(queued, 16), uid: number(f[7], 10), inode: number(f[9], 10),
+			})
+		}
+		if err := errors.Join(lines.Err(), file.Close()); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
