@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
@@ -164,6 +165,10 @@ func (p *rgmanagerProcess) Do(a executor.Action) {
 		}
 		if w.cfg.Trace && a.Level >= platform.LevelInfo {
 			w.line(h.id, false, a.Level, "%s", a.Text)
+		}
+	case executor.WatchHealth: // The simulated applications serve whenever they run.
+		if a.Check.Configured() {
+			p.Step(a.Checked(healthcheck.Report{State: api.HealthPassing}))
 		}
 	case executor.Save:
 		h.savedServices = a.Services

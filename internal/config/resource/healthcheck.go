@@ -23,7 +23,7 @@ const NoCA = "none"
 
 // These are the defaults of a health check. docs/adr/0146 compares them with those of Kubernetes and Nomad.
 const (
-	DefaultHealthInterval  = 2 * time.Second
+	DefaultHealthInterval  = 3 * time.Second
 	DefaultHealthTimeout   = 3 * time.Second
 	DefaultHealthThreshold = 3
 	DefaultHealthGrace     = time.Minute

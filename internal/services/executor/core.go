@@ -30,6 +30,7 @@ type Core struct {
 	reconfig    *reconfigurer
 	leases      *leases
 	heirs       *heirs
+	checks      *healthChecker
 	worker      *worker
 	adopter     *adopter
 	joiner      *joiner
@@ -83,9 +84,10 @@ func (c *Core) addParts() {
 		node: n, disk: c.disk, services: c.services, jobs: c.jobs, leases: c.leases,
 		resigning: map[string]bool{},
 	}
+	c.checks = &healthChecker{node: n, services: c.services, watches: map[string]*healthWatch{}}
 	c.worker = &worker{
 		node: n, services: c.services, reports: c.reports, pairs: c.pairs, notifier: c.notifier, jobs: c.jobs,
-		prober: c.prober, reconfig: c.reconfig, heirs: c.heirs,
+		prober: c.prober, reconfig: c.reconfig, heirs: c.heirs, checks: c.checks,
 	}
 	c.adopter = &adopter{node: n, services: c.services, sequences: c.sequences, prober: c.prober}
 	c.joiner = &joiner{
@@ -156,6 +158,8 @@ func (c *Core) take(ev Event) {
 		c.disk.noteSaved(ev)
 	case Check:
 		c.services.check(ev)
+	case HealthChecked:
+		c.checks.take(ev)
 	case Client:
 		c.validator.takeRequest(ev)
 	case ConfirmInactive:
@@ -233,6 +237,7 @@ func (c *Core) react() {
 	c.passQuorumToReplica()
 	c.validator.advance()
 	c.worker.advance()
+	c.checks.advance()
 	c.leaver.advance()
 }
 

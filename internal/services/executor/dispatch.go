@@ -44,6 +44,7 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 		c.validator.receive(from, msg)
 	}
 	c.heirs.stateChanged()
+	c.checks.noteAffected(effects)
 	c.services.noteAffected(effects, from == c.self)
 	if from == c.self {
 		c.returned(msg)
@@ -81,6 +82,7 @@ func (m replicaAdapter) Refused() []byte {
 // replaceState goes on with another state. replaced says that the old one is void.
 func (c *Core) replaceState(st *state.State, replaced bool) {
 	c.agenda.all = true
+	c.checks.forgetAll()
 	c.group.knowsServices = false
 	old := c.st
 	c.st, c.receipts = st, receiptTimes{first: st.LastDecision + 1}
@@ -120,7 +122,7 @@ func (m replicaAdapter) Changed(v cluster.View, current bool) {
 
 func (m replicaAdapter) Dropped(b []byte) {
 	c := m.c
-	c.agenda.all = true
+	c.agenda.all, c.checks.all = true, true
 	msg, _, err := c.st.Decode(b)
 	if err != nil {
 		return

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -22,6 +23,12 @@ func (rr *reporter) Report() Status {
 		g := &st.Services[i]
 		r := s.Records[g.Name]
 		g.Wait, g.State = rr.wait(r), rr.shownState(r)
+		switch {
+		case g.State != api.ServiceStarted:
+			g.Health.State, g.Health.Peer = api.HealthUnknown, api.HealthUnknown
+		case r.HealthCheck.Start.Waiting:
+			g.State = api.ServiceStarting
+		}
 		g.StateName, g.Replication = g.State.String(), s.Replication(r)
 		g.Application = rr.conf.tree[g.Name].HasApplication()
 		if g.State != api.ServiceStarted {
@@ -195,6 +202,10 @@ func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
 			For: api.WaitForAgent, On: rr.st.NodeName(r.Owner),
 			Text: "waits for its agents on " + rr.st.NodeName(r.Owner),
 		}
+	case r.HealthCheck.Start.Waiting:
+		on := rr.st.NodeName(r.Owner)
+		return api.Wait{For: api.WaitForHealth, On: on,
+			Text: strings.TrimSuffix("waits for its health check on "+on+": "+r.HealthCheck.Report.Text, ": ")}
 	case l != nil && l.Started() && l.unchecked.resource != "":
 		return api.Wait{For: api.WaitForCheck, On: self,
 			Text: "cannot check " + l.unchecked.resource + ": " + unknownReason}

@@ -39,6 +39,7 @@
 //	reconfigurer      config.go        changes over to a new cluster.conf
 //	leases            lease.go         renews the right of an heir
 //	heirs             takeover.go      appoints heirs, and starts services as an heir
+//	healthChecker     healthcheck.go   has the health of services watched, and sends the results
 //	worker            work.go          picks the next job for each service; repair.go handles failed subtrees
 //	adopter           adoption.go      finds the services that another cluster manager has started
 //	joiner            join.go          stops or adopts services before the node joins

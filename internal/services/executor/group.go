@@ -143,6 +143,8 @@ func subject(m state.Message) string {
 		return "position " + m.Service
 	case state.Readiness:
 		return "readiness"
+	case state.HealthCheckMsg:
+		return "health check " + m.Service
 	case state.HealthMsg:
 		return fmt.Sprint("health ", m.Stall, " ", m.Service)
 	case state.RequestMsg:

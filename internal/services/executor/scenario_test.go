@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/sim/clustersim"
@@ -45,7 +46,8 @@ import (
 //	update ATTRIBUTES               a new <rm>, up to "end"; then: config NODE...
 //	wait DURATION | show | why SERVICE | plan EVENT
 //
-// doCopies, doData, doAdoption and doReadiness have further lines. Most lines take 3 s, and none if they end with &.
+// doCopies, doData, doAdoption, doReadiness and doHealth have further lines.
+// Most lines take 3 s, and none if they end with &.
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	goldentest.Scenarios(t, func(t *testing.T, text string) string {
@@ -59,7 +61,7 @@ func newPlay(t *testing.T) *play {
 	return &play{
 		t: t, broken: map[string]bool{}, fails: map[string]int{}, says: map[string]string{},
 		guest: map[string]string{}, slow: map[string]time.Duration{}, short: map[string]bool{}, version: 1,
-		copies: newCopies(),
+		copies: newCopies(), apps: map[string]*application{},
 	}
 }
 
@@ -82,19 +84,21 @@ type play struct {
 	slow    map[string]time.Duration
 	short   map[string]bool
 	copies  copies
-	found   *found // nil unless the scenario has an adoption
-	bare    bool   // processes get no configuration: they wait for the fence domain
+	apps    map[string]*application // by service and node
+	found   *found                  // nil unless the scenario has an adoption
+	bare    bool                    // processes get no configuration: they wait for the fence domain
 }
 
 // actor is a process of rgmanager, and the world that it lives in.
 type actor struct {
 	*rgmanager.Daemon
-	p    *play
-	name string
-	e    cluster.Engine
-	dead bool
-	held []func() // not nil while it lags
-	up   bool     // joined once: what it did before is not told
+	p      *play
+	name   string
+	e      cluster.Engine
+	checks *healthcheck.Monitor
+	dead   bool
+	held   []func() // not nil while it lags
+	up     bool     // joined once: what it did before is not told
 }
 
 func (p *play) id(name string) cluster.NodeID {
@@ -296,7 +300,7 @@ func (p *play) do(w []string) {
 		}
 		return
 	default:
-		if !p.doCopies(w) && !p.doData(w) && !p.doAdoption(w) && !p.doReadiness(w) {
+		if !p.doCopies(w) && !p.doData(w) && !p.doAdoption(w) && !p.doReadiness(w) && !p.doHealth(w) {
 			p.t.Fatalf("unknown line %q", w)
 		}
 	}
@@ -414,6 +418,7 @@ func (p *play) start(name string) {
 	if a.e, err = p.sim.Engine(p.id(name)); err != nil {
 		p.t.Fatal(err)
 	}
+	a.checks = healthcheck.NewMonitor(a)
 	a.Daemon = rgmanager.New(a, executor.Options{})
 	a.RestoreSettings(slices.DeleteFunc(slices.Clone(p.copies.settings[name]), func(s state.Setting) bool {
 		// the scenarios about other settings have the rig
@@ -475,6 +480,7 @@ func (a *actor) Stepped() {
 	if c := a.Core(); c != nil && c.CheckRecords() != nil {
 		a.p.t.Errorf("%s: %v", a.name, c.CheckRecords())
 	}
+	a.checks.Tick()
 	a.up = a.up || a.Core().Ready()
 }
 
@@ -502,6 +508,7 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 		switch {
 		case x.Call.Action == "start" && exit == 0:
 			delete(p.broken, id+" "+a.name)
+			p.apps[x.Call.Node.Resource.Name()+" "+a.name].start(p.now())
 		case x.Call.Action == "status" &&
 			(p.broken[id+" "+a.name] || strings.HasPrefix(id, "vm:") && p.guest[id] != a.name):
 			exit = 7
@@ -577,6 +584,10 @@ func (a *actor) Do(x executor.Action) {
 		if x.Level >= platform.LevelInfo && !boot {
 			a.say("| %s", x.Text)
 		}
+	case executor.WatchHealth:
+		a.checks.Watch(x.Target, func(r healthcheck.Report) { a.Step(x.Checked(r)) })
+	case executor.ForgetHealth:
+		a.checks.Forget(x.Service)
 	case executor.Save:
 		p.kept[a.name] = x.Services
 	case executor.SaveSettings:

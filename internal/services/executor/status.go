@@ -61,6 +61,7 @@ func serviceStatuses(s *state.State, now time.Time) (all []api.Service) {
 			Restarts: r.Restarts, Reason: r.FailureReason, Heir: name(r.Heir),
 			CopyOf: s.PolicyOf(r).CopyOf, CopyOn: name(s.PolicyOf(r).CopyOn), Role: s.Promotion.Role(r),
 			Failures: s.Failures.FailuresOf(r, now.Unix()), Missing: r.Lack.Subtrees, StopFailedOn: r.StopFailedOn,
+			Health: s.HealthChecks.Of(r),
 		}
 		if r.RetryAt != 0 && r.RetryAt == r.DueAt() && g.Failures.Count > 0 {
 			g.RetryAt = time.Unix(r.RetryAt, 0).UTC()

@@ -196,7 +196,7 @@ func (hs *heirs) dependencyRuns(r *state.Record) bool {
 		}
 		switch {
 		case hs.services.takingOver(name):
-			if !hs.services.locals[name].Started() {
+			if !hs.services.locals[name].Started() || hs.st.PolicyOf(d).Health.Check != "" {
 				return false
 			}
 		case d.State != api.ServiceStarted || hs.st.OwnerLost(d) || hs.provenOff(d.Owner):

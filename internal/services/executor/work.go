@@ -28,6 +28,7 @@ type worker struct {
 	prober   *prober
 	reconfig *reconfigurer
 	heirs    *heirs
+	checks   *healthChecker
 }
 
 // advance lets the parts that begin jobs take their next steps, and then works on the services of the agenda.
@@ -218,6 +219,7 @@ func (wk *worker) monitor(l *localService, r *state.Record) {
 		wk.reconfig.beginUpdate(l, n)
 		return
 	}
+	wk.checks.noteIdle(l.Name())
 	if l.CheckDueAt().IsZero() {
 		d, found := l.Tree().Due(wk.now)
 		if !found {

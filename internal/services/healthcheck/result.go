@@ -2,7 +2,12 @@
 // no I/O: package prober asks. docs/adr/0146 has the reasons.
 package healthcheck
 
-import "net/netip"
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+)
 
 // Outcome is how one attempt has ended.
 type Outcome uint8
@@ -37,4 +42,27 @@ type Listener struct {
 	At netip.AddrPort
 	// Waiting says that a connection has been waiting to be accepted since the last scan or longer.
 	Waiting bool
+}
+
+// MaxPorts is how many ports of a service are kept, the lowest first. Our choice.
+const MaxPorts = 16
+
+// Report is what a series of attempts says about a service. It is replicated. api.ServiceHealth explains the fields
+// that the two share.
+type Report struct {
+	State    api.HealthState `cbor:"1,keyasint,omitempty"`
+	Text     string          `cbor:"2,keyasint,omitempty"`
+	Output   string          `cbor:"3,keyasint,omitempty"`
+	Rejected bool            `cbor:"4,keyasint,omitempty"`
+	// Inconclusive says that the check fails without showing a fault of the application, because attempts have ended
+	// with Unknown or Invalid.
+	Inconclusive bool     `cbor:"5,keyasint,omitempty"`
+	Ports        []uint16 `cbor:"6,keyasint,omitempty"`
+	Page         string   `cbor:"7,keyasint,omitempty"`
+}
+
+// Same reports whether two reports differ in nothing but Output, which may be new in each answer.
+func (r Report) Same(o Report) bool {
+	return r.State == o.State && r.Text == o.Text && r.Rejected == o.Rejected && r.Inconclusive == o.Inconclusive &&
+		slices.Equal(r.Ports, o.Ports) && r.Page == o.Page
 }

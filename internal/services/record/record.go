@@ -38,6 +38,8 @@ type Service struct {
 	// Flags has api.FlagFrozen as a person has set it, and api.FlagPartial while the owner runs the service without
 	// some independent subtrees.
 	Flags api.ServiceFlags `cbor:"8,keyasint,omitempty"`
+	// HealthState is the state in the owner's last report; see HealthCheck.
+	HealthState api.HealthState `cbor:"9,keyasint,omitempty"`
 }
 
 // Task is what a service needs to have done next.
@@ -151,6 +153,9 @@ type Record struct {
 	// Queue holds the requests that came during a task, oldest first.
 	Queue []Pending `cbor:"31,keyasint,omitempty"`
 
+	// HealthCheck says whether the service serves.
+	HealthCheck HealthCheck `cbor:"40,keyasint,omitempty"`
+
 	// FailedAttempts exists only in state.TestVersion. In every other version it is 0.
 	FailedAttempts uint32 `cbor:"255,keyasint,omitempty" since:"9"`
 
@@ -168,6 +173,11 @@ func (r *Record) StopsForGood() bool {
 
 // DueAt returns when a RetryMsg is due for the service, in Unix seconds, or 0.
 func (r *Record) DueAt() int64 {
+	retry, review := r.retryDueAt(), r.HealthCheck.Recovery.ReviewAt
+	return min(cmp.Or(retry, review), cmp.Or(review, retry))
+}
+
+func (r *Record) retryDueAt() int64 {
 	switch {
 	case r.Refresh.Phase == RefreshUndecided:
 		return r.Refresh.RetryAt
@@ -223,6 +233,7 @@ func (r *Record) FindPolicy(matches func(int) bool, search map[string]int) (i in
 func (r *Record) WithoutTexts() Record {
 	bare := *r
 	bare.TaskCause, bare.FailureReason, bare.Refresh.Doubt = "", "", ""
+	bare.HealthCheck.Start.Reason = ""
 	return bare
 }
 
@@ -252,6 +263,8 @@ func (r *Record) Check() error {
 		return fmt.Errorf("%s: a failed stop on node %d does not go with that state", r.Summary(), r.StopFailedOn)
 	case r.Task != TaskProbe && (len(r.PendingProbes) > 0 || r.StartAfterProbes != 0 || r.Refresh.Asking()):
 		return fmt.Errorf("%s: it waits for probes that are not its task", r.Summary())
+	case r.State != api.ServiceStarted && (r.HealthCheck.Start.Waiting || r.HealthState != api.HealthUnknown):
+		return fmt.Errorf("%s: it has the health of a running service", r.Summary())
 	case !owned && (r.OwnerInstance != 0 || r.Flags&api.FlagPartial != 0 || r.Lack != resource.Lack{}):
 		return fmt.Errorf("%s: something is left of its last owner", r.Summary())
 	}

@@ -32,6 +32,8 @@ func (r *Record) become(state api.ServiceState, owner cluster.Member) {
 		r.LastOwner = cmp.Or(r.Owner, r.LastOwner)
 		r.setFlag(api.FlagPartial, false)
 	}
+	r.nextSeries()
+	r.EndUnprovenStart()
 	r.State, r.Owner, r.OwnerInstance = state, owner.Node, owner.Instance
 	r.StopOverridden = r.StopOverridden && state == api.ServiceStopped
 }
@@ -178,6 +180,9 @@ func (r *Record) MarkStopped(ev Event) {
 		end, r.RestartTimes = api.ServiceDisabled, nil
 	case r.State == api.ServiceRecoverable:
 		end = api.ServiceRecovering
+	}
+	if r.AfterStop == AfterStopDisable || r.AfterStop == AfterStopStay {
+		r.HealthCheck.Recovery = HealthRecovery{}
 	}
 	if r.LentTo == r.Owner { // It has sent its pair before its report.
 		r.LentTo = 0

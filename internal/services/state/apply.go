@@ -78,6 +78,8 @@ func (s *State) dispatch(m Message, view cluster.View) {
 		s.Pairs.applyPosition(m)
 	case HealthMsg:
 		s.Pairs.applyHealth(m)
+	case HealthCheckMsg:
+		s.applyHealthCheck(m)
 	case Readiness:
 		s.applyReadiness(m)
 	}
@@ -116,6 +118,12 @@ func (s *State) applyConfig(p *Policy) {
 	for _, r := range s.OrderedRecords() {
 		_, listed := s.index[r.Name]
 		r.Reconfigure(listed)
+	}
+	for i := range before.Services {
+		was := &before.Services[i]
+		if r := s.Records[was.Name]; r != nil && s.PolicyOf(r).Health != was.Health {
+			r.NoteChanged(s.event())
+		}
 	}
 	s.overrides.forgetRemoved()
 	s.overrides.mergeSettings(nil) // a service that was left out for a fault may be back
@@ -168,7 +176,23 @@ func (s *State) applyRetry() {
 		if r.MoveAt != 0 && r.MoveAt <= s.now && r.State == api.ServiceStarted && r.Task == record.NoTask {
 			s.evaluator.moveIfSteady(r)
 		}
+		if at := r.HealthCheck.Recovery.ReviewAt; at != 0 && at <= s.now {
+			s.HealthChecks.review(r)
+			s.cause = "retry"
+		}
 	}
+}
+
+// applyHealthCheck takes the result of a health check. It ignores those of earlier series.
+func (s *State) applyHealthCheck(m HealthCheckMsg) {
+	r := s.Records[m.Service]
+	if r == nil || r.HealthCheck.Series != m.Series || !s.Watched(r) || s.sender() == nil {
+		return
+	}
+	if s.isolated(r) {
+		s.out.SoleAffected = r
+	}
+	s.HealthChecks.apply(r, m.Report)
 }
 
 // applyReport takes the report of an owner. It ignores those of other processes and of earlier epochs.
@@ -261,6 +285,9 @@ func (s *State) settle() {
 
 // settleService does the next thing that follows from the state for one service, and reports whether there was any.
 func (s *State) settleService(r *Record) bool {
+	if r.HealthState != api.HealthUnknown && s.Unmanaged(r) {
+		r.RecheckHealth(s.event())
+	}
 	refreshed := s.refresher.advanceRefresh(r)
 	if refreshed {
 		return true
@@ -268,8 +295,12 @@ func (s *State) settleService(r *Record) bool {
 	if r.Task != record.NoTask || s.OwnerLost(r) {
 		return false
 	}
-	if r.Serving.Request != nil && !s.awaitsRoom(r) { // No work is left that would end with the reply.
-		s.replyToRequester(r, api.ResultAgain)
+	proven := s.HealthChecks.endStart(r)
+	if proven {
+		return true
+	}
+	if r.Serving.Request != nil && !s.awaitsRoom(r) && !r.HealthCheck.Start.Waiting {
+		s.replyToRequester(r, api.ResultAgain) // No work is left that would end with the reply.
 	}
 	disabled := s.lifecycle.keepDisabled(r)
 	if disabled {

@@ -49,7 +49,8 @@ func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []sc
 			return bits
 		}
 		unmet := slices.IndexFunc(p.Require, func(c resource.Condition) bool {
-			return !cs.holds(c, id, c.Not, o, earlier) || cs.pairs.readsStale(r, c, id)
+			return !cs.holds(c, id, c.Not, o, earlier) || cs.pairs.readsStale(r, c, id) ||
+				cs.needsUnhealthyCopy(r, c, id)
 		})
 		x.Unmet = uint8(min(unmet+1, 255))
 		x.Prefer, x.PreferAtStart = ranks(p.Prefer), ranks(p.PreferAtStart)
@@ -158,6 +159,8 @@ func (cs *Constraints) unmet(r *Record) string {
 			return "the condition " + c.String() + " no longer holds on " + cs.NodeName(r.Owner)
 		case cs.pairs.readsStale(r, c, r.Owner):
 			return "the standby of " + c.Service + " on " + cs.NodeName(r.Owner) + " is cut off or lags"
+		case cs.needsUnhealthyCopy(r, c, r.Owner):
+			return c.Service + " does not pass its health check on " + cs.NodeName(r.Owner)
 		}
 	}
 	return ""
@@ -193,8 +196,8 @@ func (cs *Constraints) Blocker(r *Record) *Record {
 // Predecessor returns a service that a stopped one must wait for, although it does not need it, or nil.
 func (cs *Constraints) Predecessor(r *Record) *Record {
 	p := cs.PolicyOf(r)
-	if old := cs.clones.formerSelf(r); old != nil || !p.related() {
-		return old
+	if x := cmp.Or(cs.clones.formerSelf(r), cs.unprovenPrerequisite(r)); x != nil || !p.related() {
+		return x
 	}
 	if x := cs.restartingBelow(r); x != nil {
 		return x

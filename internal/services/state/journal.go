@@ -61,10 +61,15 @@ func (j *Journal) reply(to record.Requester, a Reply) {
 
 // replyToRequester answers the request that a service is serving, if there is one.
 func (j *Journal) replyToRequester(r *Record, res api.Result) {
+	j.replyWithReason(r, res, r.FailureReason)
+}
+
+// replyWithReason is replyToRequester with another reason than the service's last failure.
+func (j *Journal) replyWithReason(r *Record, res api.Result, reason string) {
 	if r.Serving.From.Node != 0 {
 		a := Reply{Result: res, Owner: r.Owner}
 		if res != api.ResultOK {
-			a.Reason = r.FailureReason
+			a.Reason = reason
 		}
 		j.reply(r.Serving.From, a)
 	}

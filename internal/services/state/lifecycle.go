@@ -139,13 +139,27 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 	case home && r.Serving.Request != nil:
 		res = api.ResultRestored
 	}
-	lc.replyToRequester(r, res)
+	lc.awaitHealth(r, res)
 	lc.noteLack(r, lack)
 	r.EndAttempt()
 	lc.startDependents(r)
 	if !home && lc.onStandbyNode(r) && !lc.Unmanaged(r) { // since it began to start
 		lc.moveAway(r)
 	}
+}
+
+// awaitHealth answers the request for a start with res, or keeps that answer until the health check has passed.
+func (lc *lifecycle) awaitHealth(r *Record, res api.Result) {
+	var start record.UnprovenStart
+	if lc.PolicyOf(r).Health.Check == "" {
+		lc.replyToRequester(r, res)
+	} else {
+		start = record.UnprovenStart{Waiting: true, Result: res, Reason: r.FailureReason}
+	}
+	if start.Waiting && r.Origin != r.Owner {
+		start.Origin = r.Origin
+	}
+	r.AwaitHealth(lc.now, start)
 }
 
 // leaveOwner stops a service that does not start on its owner, so that the next node is tried.

@@ -198,6 +198,7 @@ func (ms *membership) applyJoin(m JoinMsg) {
 		ms.attributes.endTransient(n)
 		for _, r := range ms.Records {
 			r.ClearFailuresOn(n.ID)
+			r.ForgetRemedyOn(n.ID)
 		}
 	}
 	n.Boot = m.Boot

@@ -87,7 +87,7 @@ func (pl *Placer) mayRestartOn(r *Record, id cluster.NodeID) bool {
 // shouldFailBack reports whether a service that works should move to a node that its
 // failover domain prefers.
 func (pl *Placer) shouldFailBack(r *Record, id cluster.NodeID) bool {
-	return r.State == api.ServiceStarted && !pl.OwnerLost(r) && pl.usable(pl.Node(id)) &&
+	return r.State == api.ServiceStarted && !pl.OwnerLost(r) && pl.usable(pl.Node(id)) && !r.UnhealthyOn(id, pl.now) &&
 		scheduler.ShouldFailBack(pl.schedulerNodes(), pl.schedulerService(r), pl.running(), id)
 }
 
@@ -224,7 +224,7 @@ func (pl *Placer) betterNode(r *Record) cluster.NodeID {
 	if len(p.Prefer) > 0 {
 		service := pl.schedulerService(r)
 		best := scheduler.Place(pl.schedulerNodes(), service, pl.running()).Node
-		if best != 0 && !slices.Contains(r.BrokenNodes(), best) &&
+		if best != 0 && !slices.Contains(r.BrokenNodes(), best) && !r.UnhealthyOn(best, pl.now) &&
 			service.Rate(best, nil).Prefer > service.Rate(r.Owner, nil).Prefer {
 			return best
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/record"
 )
 
@@ -204,7 +205,7 @@ func (p *planner) finish() {
 			continue
 		}
 		next, looker := p.nextTask()
-		if next == nil && p.err == nil && (p.playPosition() || p.awaitMoves()) {
+		if next == nil && p.err == nil && (p.passHealthChecks() || p.playPosition() || p.awaitMoves()) {
 			continue
 		}
 		if next == nil || p.err != nil {
@@ -223,6 +224,18 @@ func (p *planner) finish() {
 		p.send(p.st.Node(next.Owner), p.outcome(next).Encode(p.stamp()))
 	}
 	p.err = fmt.Errorf("no end after %d steps: %w", planSteps, ErrPlan)
+}
+
+// passHealthChecks lets the services pass that have just started, and reports whether there were any.
+func (p *planner) passHealthChecks() (any bool) {
+	for _, r := range p.st.OrderedRecords() {
+		if h := r.HealthCheck; h.Start.Waiting && p.st.Watched(r) && r.Task == record.NoTask {
+			passed := healthcheck.Report{State: api.HealthPassing}
+			p.send(p.st.Node(r.Owner), HealthCheckMsg{r.Name, h.Series, passed}.Encode(p.stamp()))
+			any = true
+		}
+	}
+	return any
 }
 
 // outcome returns the report that the owner of a service would send for its task. Only the start on a node that lacks

@@ -60,6 +60,7 @@ type ServicePolicy struct {
 	// Domain is the name of the failover domain, or "". A domain that does not exist counts as none.
 	Domain    string `cbor:"12,keyasint,omitempty"`
 	Relations `cbor:"13,keyasint,omitempty"`
+	Health    HealthPolicy `cbor:"20,keyasint,omitempty"`
 }
 
 // FencesOnFailure reports whether a failed check is a reason to fence the node. own is ReportMsg.Recovery.
@@ -152,7 +153,7 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 			Name: n.ID(), Autostart: own.Autostart, Recovery: recoveryOf(own.Recovery), Domain: own.Domain,
 			DependSoft: own.DependMode == resource.DependSoft, Priority: own.Priority, Exclusive: own.Exclusive,
 			MaxRestarts: own.MaxRestarts, RestartExpire: own.RestartExpire,
-			Migratory: !n.HasChildren() && n.Resource.Rule.HasAction("migrate"),
+			Migratory: !n.HasChildren() && n.Resource.Rule.HasAction("migrate"), Health: newHealthPolicy(n),
 		}
 		s.Ordered, s.StopsOnStandby = own.DependMode == resource.DependOrdered, own.StopsOnStandby
 		n.All(func(x *resource.Node) { s.OwnRestarts = max(s.OwnRestarts, x.MaxRestarts) })

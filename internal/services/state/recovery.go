@@ -21,6 +21,7 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 			Service: r.Name, From: r.State, To: r.State, Why: "it was repaired in place" + ordinal(r),
 		})
 		r.MarkRepaired()
+		r.RecheckHealth(lc.event())
 	case m.Lack.Subtrees != "":
 		lc.subtreesFailed(r, m.Resource, m.Lack)
 	case lc.beginProbes(r, 0):
@@ -32,7 +33,10 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 		lc.leaveOwner(r)
 	default:
 		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
-		lc.stopToRecover(r, record.AfterStopRecover, m.Recovery)
+		returning := lc.returnToOrigin(r)
+		if !returning {
+			lc.stopToRecover(r, record.AfterStopRecover, m.Recovery)
+		}
 	}
 }
 
@@ -76,10 +80,7 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		lc.failures.giveUpOn(r, owner)
 	}
 	if policy == recoverRestart || policy == recoverRestartDisable {
-		if p.RestartExpire > 0 {
-			r.ExpireRestarts(lc.now - int64(p.RestartExpire))
-		}
-		limited := p.MaxRestarts != 0 && len(r.RestartTimes) >= p.MaxRestarts
+		limited := lc.restartLimitReached(r)
 		exceeded := limited || exhausted
 		switch {
 		case exceeded && policy == recoverRestartDisable:
@@ -126,6 +127,15 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		}
 		lc.startOn(r, owner, why)
 	}
+}
+
+// restartLimitReached forgets the restarts that have expired, and reports whether the others reach max_restarts.
+func (lc *lifecycle) restartLimitReached(r *Record) bool {
+	p := lc.PolicyOf(r)
+	if p.RestartExpire > 0 {
+		r.ExpireRestarts(lc.now - int64(p.RestartExpire))
+	}
+	return p.MaxRestarts != 0 && len(r.RestartTimes) >= p.MaxRestarts
 }
 
 // disable leaves a service that failed, and was stopped, to a person.

@@ -70,6 +70,11 @@ func (rq *requests) serveCluster(from record.Requester, q Request) api.Result {
 	case AssumeIdle:
 		return rq.membership.assumeIdle(from.Node, q)
 	case Standby:
+		for _, r := range rq.Records {
+			if r.Owner == q.Node { // Whoever asks for that takes the other nodes to be repaired.
+				r.ForgetRemedies()
+			}
+		}
 		return rq.overrides.setStandby(q.Node, true)
 	case EndStandby:
 		return rq.overrides.setStandby(q.Node, false)
@@ -152,7 +157,12 @@ func (rq *requests) serve(r *Record, q record.Pending) (res api.Result, done boo
 		rq.reply(q.From, Reply{Result: refusal, Owner: r.Owner, Reason: why})
 		return 0, false
 	}
+	earlier, unproven := r.Serving.From, r.HealthCheck.Start.Waiting
 	res, done = rq.begin(r, q)
+	if unproven && earlier.Node != 0 && r.Serving.From != earlier {
+		rq.reply(earlier, Reply{Result: api.ResultFail, Owner: r.Owner,
+			Reason: "another request came before its health check had passed"})
+	}
 	if done && res != api.ResultOK {
 		rq.amendDecision(asked, ": "+res.String())
 		if r.State == api.ServiceDisabled {
@@ -185,6 +195,7 @@ func (rq *requests) begin(r *Record, q record.Pending) (res api.Result, done boo
 	}
 	if _, moves := q.Request.(Relocate); q.From.Node != 0 && (r.Owner == 0 || moves) {
 		r.AssumeRepaired()
+		r.ForgetRemedies()
 	}
 	switch req := q.Request.(type) {
 	case Enable:
@@ -240,6 +251,7 @@ func (rq *requests) serveRestart(r *Record, from record.Requester, q Restart) (a
 		}
 		r.EndAttempt()
 		r.Serve(from, q)
+		r.RelearnPorts()
 		rq.lifecycle.stop(r, record.AfterStopRestart)
 		return 0, false
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:

@@ -86,6 +86,9 @@ func (lc *lifecycle) moveAway(r *Record) {
 		return // stopIfUnwanted stops it
 	}
 	best := lc.placer.Place(r, 0).Node
+	unhealthy := slices.IndexFunc(lc.Nodes, func(n *Node) bool {
+		return n.ID != r.Owner && r.UnhealthyOn(n.ID, lc.now)
+	})
 	switch {
 	case best == 0 && lc.PolicyOf(r).StopsOnStandby:
 		return // likewise
@@ -98,6 +101,12 @@ func (lc *lifecycle) moveAway(r *Record) {
 		lc.addDecision(Decision{
 			Service: r.Name, From: r.State, To: r.State,
 			Why: "it stays on " + lc.NodeName(r.Owner) + ", which is on standby: " + lc.Node(best).doubtAbout(r),
+		})
+	case unhealthy >= 0 && !lc.PolicyOf(r).StopsOnStandby:
+		lc.addDecision(Decision{
+			Service: r.Name, From: r.State, To: r.State,
+			Why: "it stays on " + lc.NodeName(r.Owner) + ", which is on standby: its health check has failed on " +
+				lc.Nodes[unhealthy].Name,
 		})
 	case lc.PolicyOf(r).Migratory:
 		lc.addDecision(Decision{

@@ -12,14 +12,15 @@ type State struct {
 
 	// Other packages ask these parts questions.
 
-	Attributes  *Attributes
-	Pairs       *Pairs
-	Promotion   *Promotion
-	Clones      *Clones
-	Constraints *Constraints
-	Placer      *Placer
-	Failures    *Failures
-	Heirs       *Heirs
+	Attributes   *Attributes
+	Pairs        *Pairs
+	Promotion    *Promotion
+	Clones       *Clones
+	Constraints  *Constraints
+	Placer       *Placer
+	Failures     *Failures
+	Heirs        *Heirs
+	HealthChecks *HealthChecks
 
 	// These parts only act on messages.
 
@@ -54,6 +55,7 @@ func New(newest uint8) *State {
 	s.Failures = &Failures{j}
 	notifier, scripts := &notifier{j, s.Constraints, s.Placer}, &eventScripts{Journal: j}
 	s.lifecycle = &lifecycle{j, s.Constraints, s.Placer, s.Failures, notifier, scripts}
+	s.HealthChecks = &HealthChecks{j, s.Placer, s.Failures, s.lifecycle}
 	s.Heirs = &Heirs{j, s.Placer, s.lifecycle}
 	s.refresher = &refresher{j, s.Promotion, s.Clones, s.lifecycle}
 	s.evaluator = &evaluator{j, s.Promotion, s.Clones, s.Constraints, s.Placer, scripts, s.lifecycle, s.refresher}

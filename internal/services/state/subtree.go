@@ -37,6 +37,9 @@ func (lc *lifecycle) subtreesFailed(r *Record, culprit string, damage resource.L
 	}
 	lc.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Node: r.Owner, Why: why + ordinal(r)})
 	r.BeginRepair(lc.event(), what)
+	if size > 0 {
+		r.RecheckHealth(lc.event())
+	}
 }
 
 // repairDone takes the end of TaskConvalesce.
@@ -46,7 +49,9 @@ func (lc *lifecycle) repairDone(r *Record, m ReportMsg) {
 	if !m.OK || m.Lack.Subtrees != "" {
 		res = api.ResultFail
 	}
-	lc.replyToRequester(r, res)
+	if res != api.ResultOK || !r.HealthCheck.Start.Waiting {
+		lc.replyToRequester(r, res)
+	}
 	if !m.OK || m.Lack.Retried && r.Repair != record.RepairLeaveOut {
 		lc.cause = "repair of " + r.Name + " on " + lc.NodeName(r.Owner) + " failed" + lc.agentReason
 	}

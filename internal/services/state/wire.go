@@ -20,7 +20,7 @@ var (
 		ViewMsg{}, JoinMsg{}, ConfigMsg{}, ConfigLoadedMsg{}, SafeMsg{}, Readiness{}, ReportMsg{}, RequestMsg{},
 		LeavingMsg{}, ReleaseMsg{}, RetryMsg{}, PingMsg{}, HeirMsg{}, HeartbeatMsg{}, ValidateMsg{}, ValidatedMsg{},
 		ConfirmInactiveMsg{}, ConfirmInactiveReplyMsg{}, QueryMsg{}, PairMsg{}, NotifiedMsg{}, PositionMsg{},
-		HealthMsg{},
+		HealthMsg{}, HealthCheckMsg{},
 	}
 	requestTypes = []any{
 		Enable{}, Start{}, Disable{}, Stop{}, Restart{}, Relocate{}, Migrate{}, Failback{}, Freeze{}, Unfreeze{},
@@ -112,6 +112,7 @@ func (m PairMsg) Encode(s Stamp) []byte                 { return s.encode(m) }
 func (m NotifiedMsg) Encode(s Stamp) []byte             { return s.encode(m) }
 func (m PositionMsg) Encode(s Stamp) []byte             { return s.encode(m) }
 func (m HealthMsg) Encode(s Stamp) []byte               { return s.encode(m) }
+func (m HealthCheckMsg) Encode(s Stamp) []byte          { return s.encode(m) }
 func (x Readiness) Encode(s Stamp) []byte               { return s.encode(x) }
 
 // Encode implements Message. It leaves out the findings beyond the limit.

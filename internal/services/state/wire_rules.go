@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/codec"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
@@ -34,7 +35,8 @@ func wireRules() []codec.Rule {
 		codec.MaxLen[[]policyNode](maxNodes), codec.MaxLen[[]scheduler.DomainNode](maxNodes),
 		codec.MaxLen[[]scheduler.Candidate](maxNodes), codec.MaxLen[[]resource.Follower](maxNodes),
 		codec.MaxLen[[]record.NodeFailures](maxNodes), codec.MaxLen[[]record.Fencing](maxNodes),
-		codec.MaxLen[[]record.NodeResult](maxNodes),
+		codec.MaxLen[[]record.NodeResult](maxNodes), codec.MaxLen[[]record.PeerReport](maxNodes),
+		codec.MaxLen[[]uint16](healthcheck.MaxPorts),
 
 		codec.MaxLen[[]string](maxServices), codec.MaxLen[[]*Record](maxServices),
 		codec.MaxLen[[]ServicePolicy](maxServices), codec.MaxLen[[]api.Shortfall](maxServices),

@@ -21,6 +21,8 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/healthcheck"
+	"github.com/haobox/haobox/internal/services/healthcheck/prober"
 	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/services/runner"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -65,6 +67,7 @@ type machine struct {
 	health   *healthWatch
 
 	readiness readinessWatch
+	checks    *healthcheck.Monitor
 
 	// ready says that the daemon has been a working member, and has told systemd so.
 	ready bool
@@ -106,6 +109,7 @@ func (m *machine) start(ctx context.Context) error {
 	m.d.OnStop(m.endAgents)
 	m.runs.runner = runner.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: NativeAgents(m.runs.machine),
 		LookupTTL: agentLookupTTL, Log: m.logAgent, Debugging: m.d.Debugging}
+	m.checks = healthcheck.NewMonitor(checkWorld{m, prober.New(m.d.Env, m.runs.machine)})
 	var err error
 	if m.watch, err = newResourceWatch(m); err != nil {
 		return err
@@ -239,6 +243,10 @@ func (m *machine) Do(a executor.Action) {
 		m.watch.onServiceChange(a)
 		m.moves.step(a, m.Core().IsGoneOrLeaving)
 		m.publishTransition(a)
+	case executor.WatchHealth:
+		m.checks.Watch(a.Target, func(r healthcheck.Report) { m.Step(a.Checked(r)) })
+	case executor.ForgetHealth:
+		m.checks.Forget(a.Service)
 	case executor.Save:
 		m.saveServices(a.Services)
 	case executor.SaveSettings:
@@ -271,6 +279,7 @@ func (m *machine) evict(reason string) {
 
 // Stepped publishes the decisions, and tells systemd when the daemon works.
 func (m *machine) Stepped() {
+	m.checks.Tick()
 	m.publishDecisions()
 	m.checkNewReadiness()
 	if now := m.Now(); now.Sub(m.refreshedAt) >= refreshEvery { // The ticks spare it a timer of its own.

@@ -1,0 +1,196 @@
+package executor
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/healthcheck"
+	"github.com/haobox/haobox/internal/services/record"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+// longestLearnedGrace bounds the grace period that a service without a check gets from its last start. Our choice.
+const longestLearnedGrace = 30 * time.Minute
+
+// WatchHealth asks for HealthChecked events about a service, as healthcheck.Monitor.Watch delivers them.
+type WatchHealth struct {
+	// ID is new for each watch.
+	ID uint64
+	healthcheck.Target
+}
+
+// Checked returns the event for a report.
+func (a WatchHealth) Checked(r healthcheck.Report) HealthChecked {
+	return HealthChecked{a.ID, a.Service, r}
+}
+
+// ForgetHealth ends the last WatchHealth of a service.
+type ForgetHealth struct{ Service string }
+
+// HealthChecked is news of a WatchHealth.
+type HealthChecked struct {
+	ID      uint64
+	Service string
+	Report  healthcheck.Report
+}
+
+func (WatchHealth) isAction()  {}
+func (ForgetHealth) isAction() {}
+func (HealthChecked) isEvent() {}
+
+// healthChecker has the services watched that this node runs or tries as a peer, and sends the results to the group.
+//
+//   - A watch belongs to one record.HealthCheck.Series. It begins only when the service runs with the configuration of
+//     the cluster, so the answer of an old server never counts for a new one.
+//   - Only the newest result is sent, until the state has it. One that was overtaken during a pause is never sent.
+type healthChecker struct {
+	*node
+	services *serviceTable
+
+	watches map[string]*healthWatch
+	lastID  uint64
+	// due has the services that the present step has to look at, unless all is set.
+	due []string
+	all bool
+}
+
+// healthWatch is a WatchHealth that has not ended.
+type healthWatch struct {
+	id     uint64
+	series uint32
+	// peerPorts are the ports that a peer tries. They are nil on the owner.
+	peerPorts []uint16
+	report    healthcheck.Report
+}
+
+// noteAffected takes the effects of a message.
+func (hc *healthChecker) noteAffected(effects state.Effects) {
+	if r := effects.SoleAffected; r != nil {
+		hc.due = append(hc.due, r.Name)
+	} else if !effects.NoneAffected {
+		hc.all = true
+	}
+}
+
+// noteIdle says that a service runs here with the newest configuration, and has no job.
+func (hc *healthChecker) noteIdle(service string) {
+	if hc.watches[service] == nil {
+		hc.due = append(hc.due, service)
+	}
+}
+
+func (hc *healthChecker) take(ev HealthChecked) {
+	if w := hc.watches[ev.Service]; w != nil && w.id == ev.ID {
+		w.report, hc.due = ev.Report, append(hc.due, ev.Service)
+		w.report.Text, w.report.Output = state.OneLine(w.report.Text), state.OneLine(w.report.Output)
+	}
+}
+
+// forgetAll ends all watches, because all services stop, or because the series of a new state mean other things.
+func (hc *healthChecker) forgetAll() {
+	for _, name := range slices.Sorted(maps.Keys(hc.watches)) {
+		hc.review(name, nil)
+	}
+	hc.all = true
+}
+
+// advance begins and ends watches, and sends what the state lacks.
+func (hc *healthChecker) advance() {
+	due := hc.due
+	hc.due = nil
+	if hc.emergency.active() {
+		hc.forgetAll()
+	}
+	if !hc.MayAct() || !hc.Ready() || !hc.maySend() {
+		hc.all = true
+		return
+	}
+	if !hc.all {
+		for _, name := range due {
+			hc.review(name, hc.st.Records[name])
+		}
+		return
+	}
+	hc.all, due = false, nil
+	for name := range hc.watches {
+		if hc.st.Records[name] == nil {
+			due = append(due, name)
+		}
+	}
+	for _, name := range slices.Sorted(slices.Values(due)) {
+		hc.review(name, nil)
+	}
+	for _, r := range hc.st.OrderedRecords() {
+		hc.review(r.Name, r)
+	}
+}
+
+// review looks at one service. r is nil if it has been removed.
+func (hc *healthChecker) review(name string, r *state.Record) {
+	wanted := r != nil && hc.st.Watched(r)
+	var peerPorts []uint16
+	if wanted && !hc.owns(r) {
+		wanted = slices.Contains(hc.st.HealthChecks.Peers(r), hc.self.Node)
+		peerPorts = hc.st.HealthChecks.PeerPorts(r)
+	}
+	w := hc.watches[name]
+	if w != nil && (!wanted || w.series != r.HealthCheck.Series || !slices.Equal(w.peerPorts, peerPorts)) {
+		delete(hc.watches, name)
+		hc.do(ForgetHealth{name})
+		w = nil
+	}
+	if !wanted {
+		return
+	}
+	known := r.HealthCheck.Report
+	if peerPorts != nil {
+		known = r.HealthCheck.PeerReport(hc.self.Node)
+	}
+	if w == nil {
+		hc.watch(r, &healthWatch{series: r.HealthCheck.Series, peerPorts: peerPorts, report: known})
+	} else if !w.report.Same(known) {
+		hc.broadcast(state.HealthCheckMsg{Service: name, Series: w.series, Report: w.report})
+	}
+}
+
+// watch begins a watch, unless the service has yet to change over to the configuration of the cluster.
+func (hc *healthChecker) watch(r *state.Record, w *healthWatch) {
+	top, h := hc.conf.tree[r.Name], &r.HealthCheck
+	if top == nil || hc.conf.policy.Sum != hc.st.Policy.Sum {
+		return
+	}
+	t := healthcheck.Target{Service: r.Name, Trees: []*resource.Node{top}, Check: top.HealthCheck()}
+	switch l := hc.services.get(r.Name); {
+	case w.peerPorts != nil:
+		t.Peer, t.Ports = true, w.peerPorts
+	case r.Task != record.NoTask || l.Tree() != top || l.job != nil && l.job.purpose == forUpdate:
+		return
+	default:
+		t.Ports, t.Page, t.Relearn = h.Report.Ports, h.Report.Page, h.Relearn
+	}
+	if !t.Check.Configured() && !t.Check.GraceSet {
+		t.Check.Grace = min(max(t.Check.Grace, 2*time.Duration(h.StartSeconds)*time.Second), longestLearnedGrace)
+	}
+	for _, role := range hc.st.PolicyOf(r).Roles {
+		if x := hc.st.RecordOn(role.Of, hc.self.Node); x != nil && hc.conf.tree[x.Name] != nil {
+			t.Trees = append(t.Trees, hc.conf.tree[x.Name])
+		}
+	}
+	hc.lastID++
+	w.id, hc.watches[r.Name] = hc.lastID, w
+	hc.do(WatchHealth{w.id, t})
+}
+
+// Ports returns the TCP ports that clients of a service need, sorted: that of its check, and those that it was last
+// seen to listen on.
+func (rr *reporter) Ports(service string) []uint16 {
+	r := rr.st.Records[service]
+	if r == nil {
+		return nil
+	}
+	ports := slices.Concat(r.HealthCheck.Report.Ports, rr.st.HealthChecks.PeerPorts(r))
+	slices.Sort(ports)
+	return slices.Compact(ports)
+}

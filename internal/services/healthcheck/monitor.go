@@ -1,0 +1,246 @@
+package healthcheck
+
+import (
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// These times are our choice.
+const (
+	// WatchInterval is the least time between two scans of the sockets, and between two attempts of a peer. Nobody has
+	// asked for those, and they restart nothing.
+	WatchInterval = 5 * time.Second
+	// Right after a start, the next attempt follows after a quarter of the time since then, but within these bounds.
+	// So a start is not reported much later than it has ended.
+	shortestPause = 50 * time.Millisecond
+	longestPause  = time.Second
+	// pauseLimit is the longest time between two calls of Monitor.Tick for which this process counts as running.
+	pauseLimit = 1500 * time.Millisecond
+)
+
+// World is what a Monitor reaches. None of its methods waits. Each calls back once, later, and never at the same time
+// as another one or a method of the Monitor.
+type World interface {
+	Now() time.Time
+	After(d time.Duration, do func())
+	// Check makes one attempt, within its timeout.
+	Check(h resource.HealthCheck, done func(Result))
+	// Reach tries to connect to a port within a limit.
+	Reach(at netip.AddrPort, limit time.Duration, done func(Result))
+	// Scan finds the listening sockets of all services that run here, which it gets with their Target.Trees.
+	Scan(services map[string][]*resource.Node, done func(map[string][]Listener, error))
+}
+
+// Target is a service that has just been started, changed or found running.
+type Target struct {
+	Service string
+	Check   resource.HealthCheck
+	// Trees has the service, followed by the clones that it promotes: their servers answer at its address.
+	Trees []*resource.Node
+	// Peer says that it runs on another node, and that only Ports are tried.
+	Peer bool
+	// Ports and Page are those of the last Report, from any node.
+	Ports []uint16
+	Page  string
+	// Relearn says that the service may have given those up on purpose.
+	Relearn bool
+}
+
+// Monitor watches the health of services. It is for one goroutine at a time.
+//
+//   - A service has one attempt under way at a time, so a slow server never gets more requests than a fast one.
+//   - Time in which this process did not run counts for nothing: it uses up no grace period, and the attempts that
+//     failed before or during it are forgotten.
+//   - A report goes out only if it is news. Attempts that pass cost the cluster no message.
+type Monitor struct {
+	world   World
+	watches map[string]*watch
+	scanner scanner
+	// tickedAt is the last call of Tick, and paused the sum of the pauses until then.
+	tickedAt time.Time
+	paused   time.Duration
+}
+
+// NewMonitor returns a Monitor that watches nothing. Call Tick at least once a second from then on.
+func NewMonitor(w World) *Monitor {
+	m := &Monitor{world: w, watches: map[string]*watch{}, tickedAt: w.Now()}
+	m.scanner = scanner{Monitor: m, epoch: m.tickedAt}
+	return m
+}
+
+// Tick says that this process is running.
+func (m *Monitor) Tick() {
+	now := m.world.Now()
+	if gap := now.Sub(m.tickedAt); gap > pauseLimit || gap < 0 {
+		m.paused += gap
+	}
+	m.tickedAt = now
+}
+
+// now reads a clock that stands still while this process is paused.
+func (m *Monitor) now() time.Time {
+	m.Tick()
+	return m.tickedAt.Add(-m.paused)
+}
+
+// Watch begins to watch a service, with a new grace period. report is called whenever there is news, until the next
+// Watch or Forget for that service.
+func (m *Monitor) Watch(t Target, report func(Report)) {
+	w := &watch{m: m, Target: t, beganAt: m.now(), deliver: report}
+	w.report = Report{Ports: t.Ports, Page: t.Page}
+	w.delivered, m.watches[t.Service] = w.report, w
+	switch {
+	case t.Peer:
+		w.Check.Grace, w.Check.Interval = 0, max(t.Check.Interval, WatchInterval) // The owner has seen it serve.
+		w.repeat(w.reach)
+		return
+	case t.Check.Configured():
+		w.report.Page = ""
+		w.repeat(w.check)
+	}
+	w.sockets.dueAt = w.beganAt
+	m.scanner.scanBy(w.beganAt)
+}
+
+// Forget stops watching a service.
+func (m *Monitor) Forget(service string) { delete(m.watches, service) }
+
+// watch is the series of attempts on one Target.
+type watch struct {
+	m *Monitor
+	Target
+	beganAt time.Time
+	deliver func(Report)
+	// report is the present result, and delivered the last one that has gone out.
+	report, delivered Report
+	// failures counts the attempts in a row that have not passed, and faults those that have shown a fault.
+	failures, faults int
+	// paused is Monitor.paused as of those attempts.
+	paused  time.Duration
+	sockets socketState
+}
+
+// attempt is the moment at which an attempt has begun.
+type attempt struct {
+	at     time.Time
+	paused time.Duration
+}
+
+func (m *Monitor) begin() attempt {
+	at := m.now()
+	return attempt{at, m.paused}
+}
+
+func (w *watch) ended() bool { return w.m.watches[w.Service] != w }
+
+// decided reports whether the service has passed or failed since the watch began.
+func (w *watch) decided() bool {
+	return w.report.State == api.HealthPassing || w.report.State == api.HealthFailing
+}
+
+// repeat makes one attempt after the other, until the watch has ended.
+func (w *watch) repeat(try func(done func(Result))) {
+	if w.ended() {
+		return
+	}
+	a := w.m.begin()
+	try(func(res Result) {
+		w.count(a, res)
+		w.publish()
+		pause := w.Check.Interval
+		switch {
+		case !w.decided() && w.Peer:
+			pause = longestPause
+		case !w.decided():
+			pause = min(max(a.at.Sub(w.beganAt)/4, shortestPause), longestPause)
+		}
+		w.m.world.After(max(a.at.Add(pause).Sub(w.m.now()), 0), func() { w.repeat(try) })
+	})
+}
+
+// count takes the result of an attempt.
+func (w *watch) count(a attempt, res Result) {
+	r := &w.report
+	w.m.Tick()
+	if res.Outcome == Passed || w.paused != w.m.paused {
+		w.failures, w.faults, w.paused = 0, 0, w.m.paused
+	}
+	if res.Outcome == Passed {
+		*r = Report{State: api.HealthPassing, Ports: r.Ports, Page: r.Page}
+		return
+	}
+	if a.paused != w.m.paused {
+		return
+	}
+	w.failures++
+	w.faults++
+	if res.Outcome == Unknown || res.Outcome == Invalid {
+		w.faults = 0
+	}
+	age := a.at.Sub(w.beganAt)
+	switch {
+	case w.failures >= w.Check.Threshold && (w.decided() || age >= w.Check.Grace):
+		r.State, r.Inconclusive = api.HealthFailing, w.faults < w.Check.Threshold
+	case w.decided(), age < longestPause: // Most servers need a moment, which is not worth a message.
+		return
+	default:
+		r.State = api.HealthPending
+	}
+	r.Text, r.Output, r.Rejected = res.Text, res.Output, res.Outcome == Rejected
+}
+
+// publish delivers the report if it is news.
+func (w *watch) publish() {
+	if !w.ended() && !w.report.Same(w.delivered) {
+		w.delivered = w.report
+		w.deliver(w.report)
+	}
+}
+
+// check makes an attempt of the configured check. The kernel completes connections for a hung server too, so a TCP
+// check passes only while the server also accepts them.
+func (w *watch) check(done func(Result)) {
+	w.m.world.Check(w.Check, func(res Result) {
+		if res.Outcome == Passed && w.sockets.stuck && strings.HasPrefix(w.Check.URL, "tcp:") {
+			res = notAccepting(w.Check.Port())
+		}
+		done(res)
+	})
+}
+
+// reach tries the ports at the addresses of a service on another node. One that answers is enough, because the others
+// may be closed on purpose.
+func (w *watch) reach(done func(Result)) {
+	addresses := w.Trees[0].Addresses()
+	if w.Check.Port() != 0 {
+		addresses = addresses[:1]
+	}
+	var all []netip.AddrPort
+	for _, port := range w.Ports {
+		for _, a := range addresses {
+			all = append(all, netip.AddrPortFrom(a, port))
+		}
+	}
+	all = all[:min(len(all), 2*MaxPorts)]
+	left := len(all)
+	var first Result
+	for i, at := range all {
+		w.m.world.Reach(at, w.Check.Timeout, func(res Result) {
+			if i == 0 {
+				first = Result{Outcome: res.Outcome, Text: at.String() + ": " + res.Text}
+			}
+			left--
+			switch {
+			case left >= 0 && res.Outcome == Passed:
+				left = 0
+				done(res)
+			case left == 0:
+				done(first)
+			}
+		})
+	}
+}

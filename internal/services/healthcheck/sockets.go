@@ -1,0 +1,235 @@
+package healthcheck
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// This file finds the ports of all services that run here, and judges by them the services that have no check.
+
+// relearnLimit is how long after a change a service has to listen again before it is taken to have no ports. Our
+// choice: the time for which a start must hold.
+const relearnLimit = 20 * time.Second
+
+// scanRest is how many times as long as a scan has taken the next one waits. Our choice: in a wave of starts, scans
+// must leave the processor to those.
+const scanRest = 9
+
+// webPorts has the ports at which a page is tried without being asked for, with their schemes. Other servers may log
+// or punish a request that they do not understand.
+var webPorts = map[uint16]string{
+	80: "http", 3000: "http", 8000: "http", 8080: "http", 8081: "http", 9080: "http",
+	443: "https", 8443: "https", 9443: "https",
+}
+
+// scanner looks at the sockets of all services, in one scan at a time.
+type scanner struct {
+	*Monitor
+	// epoch is the time from which the intervals are counted.
+	epoch time.Time
+	// next is the time of the timer that counts. It is zero if there is none.
+	next time.Time
+	busy bool
+	// rest is the least time before the next scan.
+	rest time.Duration
+}
+
+// socketState is what a watch keeps between two scans.
+type socketState struct {
+	dueAt time.Time
+	// seen has the ports of the last scan.
+	seen []uint16
+	// stuck says that it has found connections waiting at the port of the check.
+	stuck bool
+	// asking says that a page has yet to answer.
+	asking bool
+	// guesses counts the pages that were tried in vain.
+	guesses int
+}
+
+// scanBy makes sure that a scan begins at a time or soon after, which lets services that start together share it.
+func (s *scanner) scanBy(at time.Time) {
+	if s.busy || !s.next.IsZero() && !at.Before(s.next) {
+		return
+	}
+	s.next = at
+	s.world.After(max(at.Sub(s.now()), shortestPause, s.rest), func() {
+		if s.next.Equal(at) {
+			s.scan()
+		}
+	})
+}
+
+func (s *scanner) scan() {
+	a, due, trees := s.begin(), map[string]*watch{}, map[string][]*resource.Node{}
+	for name, w := range s.watches {
+		if w.Peer {
+			continue
+		}
+		trees[name] = w.Trees
+		if !a.at.Before(w.sockets.dueAt) {
+			due[name] = w
+		}
+	}
+	s.next, s.busy = time.Time{}, true
+	s.world.Scan(trees, func(found map[string][]Listener, err error) {
+		for _, name := range slices.Sorted(maps.Keys(due)) {
+			due[name].takeScan(a, found[name], err)
+			due[name].planScan(a.at)
+		}
+		s.busy, s.rest = false, min(scanRest*s.now().Sub(a.at), longestPause)
+		var first *watch
+		for _, w := range s.watches {
+			if !w.Peer && (first == nil || w.sockets.dueAt.Before(first.sockets.dueAt)) {
+				first = w
+			}
+		}
+		if first != nil {
+			s.scanBy(first.sockets.dueAt)
+		}
+	})
+}
+
+// planScan sets the time of the next scan. At rest, that is the same moment for all services.
+func (w *watch) planScan(last time.Time) {
+	age, every := last.Sub(w.beganAt), WatchInterval
+	awaited := !w.decided() && len(w.report.Ports) > 0 && w.Check.Sockets
+	switch {
+	case awaited, len(w.sockets.seen) == 0 && age < relearnLimit:
+		every = longestPause
+		if age < 2*longestPause {
+			every /= 5
+		}
+	case !w.Check.Configured():
+		every = max(every, w.Check.Interval)
+	}
+	w.sockets.dueAt = last.Add(every - last.Sub(w.m.scanner.epoch)%every)
+}
+
+// takeScan takes the listening sockets of a service.
+func (w *watch) takeScan(a attempt, all []Listener, err error) {
+	if w.ended() {
+		return
+	}
+	defer w.publish()
+	all = w.forClients(all)
+	w.notePorts(all)
+	w.sockets.stuck = slices.ContainsFunc(all, func(l Listener) bool {
+		return l.Waiting && l.At.Port() == w.Check.Port()
+	})
+	r, age := &w.report, a.at.Sub(w.beganAt)
+	stuck := slices.IndexFunc(all, func(l Listener) bool { return l.Waiting })
+	switch {
+	case err == nil && len(all) == 0 && w.Relearn && age >= relearnLimit:
+		r.Ports, r.Page = nil, ""
+		if !w.Check.Configured() {
+			*r = Report{}
+		}
+	case w.Check.Configured() || !w.Check.Sockets || w.sockets.asking || len(r.Ports) == 0:
+		return
+	case err != nil:
+		w.count(a, Result{Outcome: Unknown, Text: "cannot list its sockets: " + err.Error()})
+	case len(all) == 0:
+		w.count(a, notListening(r.Ports[0]))
+	case stuck >= 0:
+		w.count(a, notAccepting(all[stuck].At.Port()))
+	default:
+		w.askPage(a, all)
+	}
+}
+
+func notAccepting(port uint16) Result {
+	return Result{Outcome: Silent, Text: fmt.Sprintf("connections to port %d are not accepted", port)}
+}
+
+func notListening(port uint16) Result {
+	return Result{Outcome: Silent, Text: fmt.Sprintf("it does not listen on port %d", port)}
+}
+
+// forClients returns the sockets that take connections to an address of the service, sorted by port. For a service
+// without addresses, those are all.
+func (w *watch) forClients(all []Listener) []Listener {
+	if len(all) == 0 {
+		return nil
+	}
+	own := w.Trees[0].Addresses()
+	all = slices.DeleteFunc(slices.Clone(all), func(l Listener) bool {
+		at := l.At.Addr().Unmap()
+		return len(own) > 0 && !slices.ContainsFunc(own, func(a netip.Addr) bool {
+			return at == a || at.IsUnspecified() && (at.Is6() || a.Is4())
+		})
+	})
+	slices.SortStableFunc(all, func(a, b Listener) int { return int(a.At.Port()) - int(b.At.Port()) })
+	return all
+}
+
+// notePorts updates Report.Ports. A further port counts when two scans have seen it, so that those of single transfers
+// are left out. The last known ports stay while there are none.
+func (w *watch) notePorts(all []Listener) {
+	var seen, steady []uint16
+	for _, l := range all {
+		port := l.At.Port()
+		seen = append(seen, port)
+		if len(w.sockets.seen) == 0 || slices.Contains(w.sockets.seen, port) {
+			steady = append(steady, port)
+		}
+	}
+	w.sockets.seen, steady = seen, slices.Compact(steady)
+	if len(steady) > 0 {
+		w.report.Ports = steady[:min(len(steady), MaxPorts)]
+	}
+}
+
+func pageAt(port uint16) string { return fmt.Sprintf("%s://:%d/", webPorts[port], port) }
+
+// askPage judges a service whose sockets take connections. A page counts only once it has been seen to answer, so a
+// server whose front page has always been an error is not called broken.
+func (w *watch) askPage(a attempt, all []Listener) {
+	r := &w.report
+	web := slices.DeleteFunc(all, func(l Listener) bool { return webPorts[l.At.Port()] == "" })
+	i := slices.IndexFunc(web, func(l Listener) bool { return pageAt(l.At.Port()) == r.Page })
+	if i < 0 && w.Relearn {
+		r.Page = ""
+	}
+	w.Relearn = false
+	switch {
+	case i < 0 && r.Page != "":
+		w.count(a, notListening(resource.HealthCheck{URL: r.Page}.Port()))
+		return
+	case i < 0:
+		w.count(a, Result{Outcome: Passed})
+		if len(web) == 0 || time.Duration(w.sockets.guesses)*WatchInterval > w.Check.Grace {
+			return
+		}
+		i = w.sockets.guesses % len(web)
+		w.sockets.guesses++
+	}
+	page := PageCheck(w.Check, pageAt(web[i].At.Port()))
+	if at := web[i].At.Addr().Unmap(); !at.IsUnspecified() {
+		page.Address = at
+	}
+	w.sockets.asking = true
+	w.m.world.Check(page, func(res Result) {
+		w.sockets.asking = false
+		if res.Outcome == Passed {
+			r.Page = page.URL
+		}
+		if r.Page != "" {
+			res.Text = r.Page + ": " + res.Text
+			w.count(a, res)
+		}
+		w.publish()
+	})
+}
+
+// PageCheck returns the check that stands for api.ServiceHealth.Page. Any answer below 500 passes, and any certificate
+// will do. h is the check of that service, which is not configured.
+func PageCheck(h resource.HealthCheck, page string) resource.HealthCheck {
+	h.URL, h.Status, h.CA = page, "100-499", "none"
+	return h
+}

@@ -1,0 +1,185 @@
+package record
+
+import (
+	"math"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/healthcheck"
+)
+
+// HealthCheck is what the cluster knows about whether a service serves (docs/adr/0146).
+type HealthCheck struct {
+	// Series grows whenever all earlier results become void: with each new state or owner, a restart of subtrees and a
+	// change of the service. A result counts only if it has this number.
+	Series uint32 `cbor:"1,keyasint,omitempty"`
+	// Report is the last one of the owner. Only its Ports and its Page outlast the series.
+	Report healthcheck.Report `cbor:"2,keyasint,omitempty"`
+	// Since is api.ServiceHealth.Since in Unix seconds. It is 0 if that is Service.StateChangedAt.
+	Since int64 `cbor:"3,keyasint,omitempty"`
+	// Peers has the last reports of other nodes in this series.
+	Peers []PeerReport `cbor:"4,keyasint,omitempty"`
+	// StartedAt is when the resources were started, in Unix seconds. It is 0 once the service has passed.
+	StartedAt int64 `cbor:"5,keyasint,omitempty"`
+	// StartSeconds is api.ServiceHealth.StartSeconds.
+	StartSeconds uint32 `cbor:"6,keyasint,omitempty"`
+	// Changed says that the check or the resources were changed while the service ran, and that it has not passed
+	// since. A failure then calls for a rollback, not for a recovery.
+	Changed bool `cbor:"7,keyasint,omitempty"`
+	// Relearn is healthcheck.Target.Relearn.
+	Relearn  bool           `cbor:"8,keyasint,omitempty"`
+	Start    UnprovenStart  `cbor:"9,keyasint,omitempty"`
+	Recovery HealthRecovery `cbor:"10,keyasint,omitempty"`
+}
+
+// PeerReport says whether a node reaches a service that runs on another one.
+type PeerReport struct {
+	Node   cluster.NodeID     `cbor:"1,keyasint,omitempty"`
+	Report healthcheck.Report `cbor:"2,keyasint,omitempty"`
+}
+
+// UnprovenStart is a start whose agents have succeeded, and whose health check has yet to pass. The record says
+// "started" meanwhile, so that the resources are checked and requests are served, but people are shown "starting".
+type UnprovenStart struct {
+	// Waiting is false in the zero value only.
+	Waiting bool `cbor:"1,keyasint,omitempty"`
+	// Origin is the node that a move has left, and goes back to if the check does not pass, or 0.
+	Origin cluster.NodeID `cbor:"2,keyasint,omitempty"`
+	// Result and Reason are the reply that Record.Serving gets if it passes.
+	Result api.Result `cbor:"3,keyasint,omitempty"`
+	Reason string     `cbor:"4,keyasint,omitempty"`
+}
+
+// HealthRecovery is what has been tried since a health check began to fail. Each remedy is tried once in a round, so a
+// cause outside of the cluster cannot keep a service moving.
+type HealthRecovery struct {
+	// Active says that the check has not passed since its last failure.
+	Active bool `cbor:"1,keyasint,omitempty"`
+	// Tried has the nodes on which the service has been restarted or has failed, or to which it has been sent.
+	Tried []cluster.NodeID `cbor:"2,keyasint,omitempty"`
+	// Helped says that the check has passed after a start of this round, if only for a moment.
+	Helped bool `cbor:"3,keyasint,omitempty"`
+	// ExhaustedAt is when no remedy was left, in Unix seconds, or 0.
+	ExhaustedAt int64 `cbor:"4,keyasint,omitempty"`
+	// Rounds counts the rounds before this one.
+	Rounds uint8 `cbor:"5,keyasint,omitempty"`
+	// ReviewAt is when a remedy is looked for again, in Unix seconds. It is 0 unless the check is failing.
+	ReviewAt int64 `cbor:"6,keyasint,omitempty"`
+}
+
+// nextSeries makes all results void.
+func (r *Record) nextSeries() {
+	h := &r.HealthCheck
+	h.Series++
+	h.Report = healthcheck.Report{Ports: h.Report.Ports, Page: h.Report.Page}
+	h.Since, h.Peers, h.StartedAt, h.Recovery.ReviewAt, h.Recovery.ExhaustedAt = 0, nil, 0, 0, 0
+	r.HealthState = api.HealthUnknown
+}
+
+// RecheckHealth gives a service a new grace period, because a part of it is restarted, or nobody checks it now.
+func (r *Record) RecheckHealth(ev Event) {
+	defer r.publish(ev, r.Service, r.Host())
+	r.nextSeries()
+	r.HealthCheck.Since = ev.Now
+}
+
+// NoteChanged notes that the check or the resources of a service have changed in the configuration.
+func (r *Record) NoteChanged(ev Event) {
+	r.RecheckHealth(ev)
+	h := &r.HealthCheck
+	h.Changed, h.Relearn, h.Recovery = r.Owner != 0, true, HealthRecovery{}
+}
+
+// RelearnPorts notes that a person restarts the service, perhaps to give it other ports.
+func (r *Record) RelearnPorts() { r.HealthCheck.Relearn = true }
+
+// AwaitHealth follows MarkStarted at the end of a start. start is zero for a service without a check.
+func (r *Record) AwaitHealth(now int64, start UnprovenStart) {
+	r.HealthCheck.StartedAt, r.HealthCheck.Start = now, start
+}
+
+// EndUnprovenStart ends the wait for the first pass, whatever its result.
+func (r *Record) EndUnprovenStart() { r.HealthCheck.Start = UnprovenStart{} }
+
+// NoteHealthReport takes a report of the owner.
+func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
+	defer r.publish(ev, r.Service, r.Host())
+	h := &r.HealthCheck
+	if report.State != h.Report.State || report.Rejected != h.Report.Rejected {
+		h.Since, h.Peers = ev.Now, nil
+	}
+	h.Report, r.HealthState = report, report.State
+	if report.State != api.HealthFailing {
+		h.Recovery.ReviewAt, h.Recovery.ExhaustedAt = 0, 0
+	}
+	if report.State != api.HealthPassing {
+		return
+	}
+	if h.StartedAt != 0 {
+		h.StartSeconds, h.Recovery.Helped = uint32(max(ev.Now-h.StartedAt, 0)), h.Recovery.Active
+	}
+	h.StartedAt, h.Changed, h.Relearn, h.Recovery.Active = 0, false, false, false
+}
+
+// PeerReport returns the last report of another node, or the zero value.
+func (h *HealthCheck) PeerReport(id cluster.NodeID) healthcheck.Report {
+	for _, p := range h.Peers {
+		if p.Node == id {
+			return p.Report
+		}
+	}
+	return healthcheck.Report{}
+}
+
+// NotePeerReport takes a report of another node.
+func (r *Record) NotePeerReport(id cluster.NodeID, report healthcheck.Report) {
+	others := slices.DeleteFunc(r.HealthCheck.Peers, func(p PeerReport) bool { return p.Node == id })
+	r.HealthCheck.Peers = append(others, PeerReport{id, report})
+}
+
+// CountFailedHealthCheck counts a configured check that has begun to fail.
+func (r *Record) CountFailedHealthCheck(ev Event) {
+	r.CountFailure(ev)
+	r.HealthCheck.Recovery.Active, r.HealthCheck.StartedAt = true, 0
+}
+
+// ForgetRemedies makes every remedy available again.
+func (r *Record) ForgetRemedies() {
+	x := &r.HealthCheck.Recovery
+	*x = HealthRecovery{Active: x.Active, ReviewAt: x.ReviewAt}
+}
+
+// ForgetRemedyOn gives a node that has booted a new chance.
+func (r *Record) ForgetRemedyOn(id cluster.NodeID) {
+	x := &r.HealthCheck.Recovery
+	x.Tried = slices.DeleteFunc(x.Tried, func(other cluster.NodeID) bool { return other == id })
+}
+
+// NextRoundOfRemedies is ForgetRemedies that lengthens the next pause.
+func (r *Record) NextRoundOfRemedies() {
+	rounds := min(r.HealthCheck.Recovery.Rounds, math.MaxUint8-1)
+	r.ForgetRemedies()
+	r.HealthCheck.Recovery.Rounds = rounds + 1
+}
+
+// TryRemedyOn uses up a node for this round, and reports whether it had not been used.
+func (r *Record) TryRemedyOn(id cluster.NodeID) bool {
+	x := &r.HealthCheck.Recovery
+	unused := !slices.Contains(x.Tried, id)
+	if unused {
+		x.Tried = append(x.Tried, id)
+	}
+	return unused
+}
+
+// ExhaustRemedies notes that no remedy is left at a time in Unix seconds.
+func (r *Record) ExhaustRemedies(now int64) { r.HealthCheck.Recovery.ExhaustedAt = now }
+
+// ReviewHealthLater has a remedy looked for again at a time in Unix seconds.
+func (r *Record) ReviewHealthLater(at int64) { r.HealthCheck.Recovery.ReviewAt = at }
+
+// UnhealthyOn reports whether the health check has lately failed on a node. now is in Unix seconds.
+func (r *Record) UnhealthyOn(id cluster.NodeID, now int64) bool {
+	return now-r.FailedAt < int64(api.FailureMemory.Seconds()) && slices.Contains(r.HealthCheck.Recovery.Tried, id)
+}

@@ -1,0 +1,339 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"hash/fnv"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/healthcheck"
+	"github.com/haobox/haobox/internal/services/record"
+	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/platform"
+)
+
+// These limits are our choice. The times are in seconds.
+const (
+	// maxPeers is how many nodes try a service from outside. With two, a fault of one of them is not the service's.
+	maxPeers = 2
+	// reviewEvery is how often a remedy is looked for while a check fails, because a node may have become usable.
+	reviewEvery = 10
+	// A server that does not answer at all gets another round of remedies after a pause: shortPause if a start has
+	// made it pass for a moment, and else longPause. Each round doubles that, up to maxDoublings times.
+	shortPause   = 10
+	longPause    = 300
+	maxDoublings = 8
+)
+
+// HealthPolicy is what decisions need to know of a service's health check.
+type HealthPolicy struct {
+	// Check is resource.HealthCheck.String, which is "" if no check is configured.
+	Check string `cbor:"1,keyasint,omitempty"`
+	// Port is resource.HealthCheck.Port.
+	Port uint16 `cbor:"2,keyasint,omitempty"`
+	// Peer says that the service has an address, which other nodes try.
+	Peer bool `cbor:"3,keyasint,omitempty"`
+	// IgnoreSockets says that its sockets do not stand in for a check.
+	IgnoreSockets bool `cbor:"4,keyasint,omitempty"`
+	// Sum is a checksum of the check and of the resources. A result says nothing about a service with another one.
+	Sum uint32 `cbor:"5,keyasint,omitempty"`
+}
+
+func newHealthPolicy(top *resource.Node) HealthPolicy {
+	h, sum := top.HealthCheck(), fnv.New32a()
+	if e := top.Elem.Child(resource.HealthCheckElement); e != nil {
+		for _, a := range e.Attrs {
+			sum.Write([]byte(a.Name + "=" + a.Value + "\n"))
+		}
+	}
+	for _, child := range top.Children {
+		child.All(func(n *resource.Node) {
+			for _, a := range n.Resource.Attrs {
+				sum.Write([]byte(a.Name + "=" + a.Value + "\n"))
+			}
+		})
+	}
+	return HealthPolicy{h.String(), h.Port(), h.Peer && h.Address.IsValid(), !h.Sockets, sum.Sum32()}
+}
+
+// HealthCheckMsg is the report of the owner of a service, or of another node that has tried its address.
+type HealthCheckMsg struct {
+	Service string `cbor:"1,keyasint,omitempty"`
+	// Series is record.HealthCheck.Series as of the attempts.
+	Series uint32             `cbor:"2,keyasint,omitempty"`
+	Report healthcheck.Report `cbor:"3,keyasint,omitempty"`
+}
+
+// HealthChecks takes the results of health checks, and decides what follows from them (docs/adr/0146).
+//
+//   - Only a configured check that the owner has seen fail leads to a recovery.
+//   - A service is stopped for its check only if it is known where it starts next. So a check never leaves a service
+//     stopped or disabled, and never has a node fenced.
+type HealthChecks struct {
+	*Journal
+	placer    *Placer
+	failures  *Failures
+	lifecycle *lifecycle
+}
+
+// Watched reports whether the health of a service is being checked.
+func (s *Store) Watched(r *Record) bool {
+	return r.State == api.ServiceStarted && !s.OwnerLost(r) && !s.Unmanaged(r) && !r.Removed
+}
+
+// Of returns what people and commands are told.
+func (hc *HealthChecks) Of(r *Record) api.ServiceHealth {
+	p, h := hc.PolicyOf(r).Health, &r.HealthCheck
+	out := api.ServiceHealth{Check: p.Check, Ports: h.Report.Ports, Page: h.Report.Page, StartSeconds: h.StartSeconds}
+	out.Recovering = h.Recovery.Active && r.Owner != 0 && !hc.Unmanaged(r)
+	if !hc.Watched(r) || p.Check == "" && (p.IgnoreSockets || len(out.Ports) == 0) {
+		return out
+	}
+	out.State = cmp.Or(h.Report.State, api.HealthPending)
+	out.Since = time.Unix(cmp.Or(h.Since, r.StateChangedAt), 0).UTC()
+	out.Text, out.Output, out.Rejected = h.Report.Text, h.Report.Output, h.Report.Rejected
+	out.Everywhere = h.Recovery.ExhaustedAt != 0
+	for _, id := range hc.Peers(r) {
+		switch seen := h.PeerReport(id); {
+		case seen.State == api.HealthPassing:
+			out.Peer, out.PeerText = seen.State, ""
+			return out
+		case seen.State != api.HealthFailing:
+			out.Peer = api.HealthPending
+		case !seen.Inconclusive && out.Peer == api.HealthUnknown:
+			out.Peer, out.PeerText = seen.State, hc.NodeName(id)+" cannot reach "+seen.Text
+		}
+	}
+	return out
+}
+
+// PeerPorts returns the ports that other nodes try.
+func (hc *HealthChecks) PeerPorts(r *Record) []uint16 {
+	if port := hc.PolicyOf(r).Health.Port; port != 0 {
+		return []uint16{port}
+	}
+	return r.HealthCheck.Report.Ports
+}
+
+// Peers returns the nodes that try the address of a service. Those that may never run it are left out, because they
+// need not be on its network.
+func (hc *HealthChecks) Peers(r *Record) (ids []cluster.NodeID) {
+	p := hc.PolicyOf(r)
+	if r.HealthState != api.HealthPassing || !p.Health.Peer || len(hc.PeerPorts(r)) == 0 {
+		return nil
+	}
+	for _, n := range hc.Nodes {
+		if len(ids) < maxPeers && n.ID != r.Owner && n.Alive() && hc.Policy.Domain(p.Domain).Allows(n.ID) {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+// apply takes a report about the present series.
+func (hc *HealthChecks) apply(r *Record, report healthcheck.Report) {
+	if hc.from.Node != r.Owner {
+		hc.applyPeer(r, report)
+		return
+	}
+	was, check := r.HealthCheck, hc.PolicyOf(r).Health.Check
+	if was.Report.State == api.HealthPassing && hc.now-was.Since >= int64(HoldTime.Seconds()) &&
+		report.State == api.HealthFailing {
+		r.ForgetRemedies()
+	}
+	r.NoteHealthReport(hc.event(), report)
+	if report.State != was.Report.State && check != "" {
+		hc.markDirty(changed, hc.dependentsOf(r)...)
+	}
+	switch owner := hc.NodeName(r.Owner); {
+	case report.State == was.Report.State:
+		return
+	case report.State == api.HealthPassing && (was.Recovery.Active || was.Report.State == api.HealthFailing):
+		hc.cause = r.Name + " serves again on " + owner
+		hc.explain(r, platform.LevelNotice, "it serves again")
+		if !r.Lack.Retried {
+			r.ForgetReason()
+		}
+	case report.State == api.HealthFailing && check == "":
+		hc.cause = r.Name + " does not serve on " + owner + ": " + report.Text
+		hc.explain(r, platform.LevelWarning, "it has no health check, so it is not restarted")
+	case report.State == api.HealthFailing:
+		hc.cause = hc.failure(r)
+		hc.explain(r, platform.LevelWarning, "its health check fails on "+owner)
+		r.CountFailedHealthCheck(hc.event())
+		hc.review(r)
+	}
+}
+
+func (hc *HealthChecks) applyPeer(r *Record, report healthcheck.Report) {
+	was := hc.Of(r).Peer
+	r.NotePeerReport(hc.from.Node, report)
+	switch now := hc.Of(r); {
+	case now.Peer == api.HealthFailing && was != now.Peer:
+		hc.cause = r.Name + " is unreachable: " + now.PeerText
+		hc.explain(r, platform.LevelWarning, "it serves on its own node, so it is not restarted")
+	case now.Peer == api.HealthPassing && was == api.HealthFailing:
+		hc.cause = r.Name + " is reachable again"
+		hc.explain(r, platform.LevelNotice, "other nodes reach it again")
+	}
+}
+
+// explain logs the present cause, and adds a decision that changes nothing.
+func (hc *HealthChecks) explain(r *Record, level slog.Level, why string) {
+	hc.log(r.Owner, level, r, "Service %s", hc.cause)
+	hc.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Why: why})
+}
+
+// failure describes a failing check as a cause.
+func (hc *HealthChecks) failure(r *Record) string {
+	return fmt.Sprintf("%s failed its health check on %s: %s", r.Name, hc.NodeName(r.Owner), r.HealthCheck.Report.Text)
+}
+
+// review tries the next remedy for a check that is failing: the node that a move has left, a restart in place, and
+// then each other node.
+func (hc *HealthChecks) review(r *Record) {
+	h, p := &r.HealthCheck, hc.PolicyOf(r)
+	r.ReviewHealthLater(hc.now + reviewEvery)
+	r.NoteReason(fmt.Sprintf("%s: the health check (%s) failed: %s",
+		hc.NodeName(r.Owner), p.Health.Check, h.Report.Text))
+	if r.Task != record.NoTask || !hc.Watched(r) || h.Changed || !hc.lifecycle.mayStartAgain(r) {
+		return
+	}
+	hc.cause = hc.failure(r)
+	returning := hc.lifecycle.returnToOrigin(r)
+	if returning || h.Report.Inconclusive || p.Recovery == recoverDisable {
+		return
+	}
+	if x := h.Recovery; x.ExhaustedAt != 0 && !h.Report.Rejected && hc.now >= x.ExhaustedAt+remedyPause(x) {
+		r.NextRoundOfRemedies()
+	}
+	firstHere := r.TryRemedyOn(r.Owner)
+	next := hc.placer.placeAfterStop(r, slices.Concat(h.Recovery.Tried, hc.placer.unreadyNodes(r)), 0, assumptions{})
+	if p.Recovery == recoverRestartDisable || p.CopyOf != "" {
+		next = 0
+	}
+	switch {
+	case firstHere && !h.Start.Waiting && (p.Recovery != recoverRelocate || next == 0) && hc.mayRestart(r):
+		hc.lifecycle.stopToRecover(r, record.AfterStopRecover, recoverRestart.String())
+	case next != 0:
+		r.ForgetRestarts()
+		r.PlanRelocation(r.Owner, next)
+		r.Exclude(h.Recovery.Tried...)
+		r.TryRemedyOn(next)
+		hc.lifecycle.stopToRecover(r, record.AfterStopRelocate, "")
+	case h.Recovery.ExhaustedAt == 0:
+		r.ExhaustRemedies(hc.now)
+		hc.log(r.Owner, platform.LevelErr, r, "Service %s keeps running here: no other node is left to try", r.Name)
+		hc.addDecision(Decision{
+			Service: r.Name, From: r.State, To: r.State,
+			Why: "it keeps running on " + hc.NodeName(r.Owner) + ", because no other node is left to try",
+		})
+	}
+}
+
+// remedyPause returns the seconds between two rounds of remedies.
+func remedyPause(x record.HealthRecovery) int64 {
+	pause := int64(longPause)
+	if x.Helped {
+		pause = shortPause
+	}
+	return pause << min(x.Rounds, maxDoublings)
+}
+
+// mayRestart reports whether lifecycle.recover would restart a service in place.
+func (hc *HealthChecks) mayRestart(r *Record) bool {
+	return !hc.lifecycle.restartLimitReached(r) && !hc.failures.exhausted(r, r.Owner) &&
+		hc.placer.mayRestartOn(r, r.Owner)
+}
+
+// endStart ends the wait for the first pass of a service that has no task, if there is nothing left to wait for. It
+// reports whether it did.
+func (hc *HealthChecks) endStart(r *Record) bool {
+	start := r.HealthCheck.Start
+	if !start.Waiting || hc.PolicyOf(r).Health.Check != "" && hc.Of(r).State == api.HealthPending {
+		return false
+	}
+	r.EndUnprovenStart()
+	if r.HealthState == api.HealthFailing {
+		start.Result, start.Reason = api.ResultFail, r.FailureReason
+	}
+	hc.replyWithReason(r, start.Result, start.Reason)
+	hc.lifecycle.startDependents(r)
+	hc.markDirty(changed, hc.dependentsOf(r)...)
+	return true
+}
+
+// mayStartAgain reports whether nothing but the choice of a node would keep a running service from starting again.
+func (lc *lifecycle) mayStartAgain(r *Record) bool {
+	return !lc.Locked && lc.DisarmedUntil == 0 && lc.constraints.DependencyMet(r)
+}
+
+// returnToOrigin takes back a move that has failed before its health check has passed, and reports whether it did.
+func (lc *lifecycle) returnToOrigin(r *Record) bool {
+	origin, service := r.HealthCheck.Start.Origin, lc.placer.configured(r, assumptions{})
+	if origin == 0 || slices.Contains(r.HealthCheck.Recovery.Tried, origin) {
+		return false
+	}
+	for _, n := range lc.Nodes {
+		if n.ID != origin {
+			service.Tried = append(service.Tried, n.ID)
+		}
+	}
+	if !scheduler.MayRestartOn(lc.placer.schedulerNodes(), service, lc.running(), origin) {
+		return false
+	}
+	r.TryRemedyOn(r.Owner)
+	r.PlanRelocation(origin, 0)
+	r.Exclude(service.Tried...)
+	lc.stopToRecover(r, record.AfterStopRelocate, "")
+	return true
+}
+
+// unprovenPrerequisite returns a service that must pass its health check before r starts, or nil. Nobody waits for one
+// that is being recovered, because that may take a grace period on each node. A role does not wait for its copy, whose
+// check may need the promotion.
+func (cs *Constraints) unprovenPrerequisite(r *Record) *Record {
+	p := cs.PolicyOf(r)
+	together, _ := p.Required()
+	for _, base := range slices.Concat(p.Depend, p.After, together) {
+		var awaited *Record
+		passing := false
+		for _, x := range cs.RecordsOf(base) {
+			if on := cs.PolicyOf(x).CopyOn; !cs.Watched(x) || on != 0 && p.CopyOn != 0 && on != p.CopyOn {
+				continue
+			}
+			passing = passing || x.HealthState == api.HealthPassing
+			if x.HealthCheck.Start.Waiting && !x.HealthCheck.Recovery.Active {
+				awaited = x
+			}
+		}
+		if awaited != nil && !passing && !p.promotes(base) {
+			return awaited
+		}
+	}
+	return nil
+}
+
+func (p *Relations) promotes(base string) bool {
+	return slices.ContainsFunc(p.Roles, func(x Role) bool { return x.Of == base })
+}
+
+// needsUnhealthyCopy reports whether a required condition ties r to a copy on a node that does not pass its health
+// check, while r could run beside one that does.
+func (cs *Constraints) needsUnhealthyCopy(r *Record, c resource.Condition, id cluster.NodeID) bool {
+	p, x := cs.PolicyOf(r), cs.RecordOn(c.Service, id)
+	if c.Not || x == nil || p.CopyOf != "" || len(p.Roles) > 0 ||
+		!x.HealthCheck.Start.Waiting && !x.HealthCheck.Recovery.Active {
+		return false
+	}
+	return slices.ContainsFunc(cs.RecordsOf(c.Service), func(o *Record) bool {
+		barred := func(c resource.Condition) bool { return !cs.holds(c, o.Owner, false, assumptions{}, nil) }
+		return o.HealthState == api.HealthPassing && o != x && cs.usable(cs.Node(o.Owner)) &&
+			cs.Policy.Domain(p.Domain).Allows(o.Owner) && !slices.ContainsFunc(p.Require, barred)
+	})
+}
