@@ -240,3 +240,12 @@ func TestSystemFailures(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthCheck(t *testing.T) {
+	t.Parallel()
+	text := render(t, page(t, "c", []byte(`<cluster name="c" config_version="1"><rm><service name="s">`+
+		`<healthcheck url="http://:80/ready?k=S3CRET"/></service></rm></cluster>`)), asText)
+	if !strings.Contains(text, "Health check: http://:80/ready every") || strings.Contains(text, "S3CRET") {
+		t.Error(text)
+	}
+}

@@ -45,8 +45,23 @@ func service(c *config.Config, set *resource.Set, n *resource.Node) Service {
 		s.StopOrder = append(s.StopOrder, call.Node.ID())
 	}
 	s.Promotes, s.Rules = set.Relations(n).Promotes, rules(set, n)
+	if h := n.HealthCheck(); h.Configured() {
+		s.Rules = append(s.Rules, healthCheck(h))
+	}
 	s.Failures = append(outcomes(c, d, n, &s), relationOutcomes(set, n)...)
 	return s
+}
+
+func healthCheck(h resource.HealthCheck) string {
+	text := fmt.Sprintf("Health check: %v every %s, with a timeout of %s",
+		h, durationText(h.Interval), durationText(h.Timeout))
+	if h.Status != "" {
+		text += "; the status must be " + h.Status
+	}
+	if h.Text != "" {
+		text += fmt.Sprintf("; the page must contain %q", config.WithoutPasswords(h.Text))
+	}
+	return text
 }
 
 // dryRun returns the calls of agents that an operation makes if all succeed.
@@ -170,6 +185,12 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 	var out []Outcome
 	add := func(when, then string) { out = append(out, Outcome{when, then}) }
 	add("a resource fails its check", resourceFailure(n, s))
+	if h := n.HealthCheck(); h.Configured() {
+		add("its health check fails "+phrase.Count(h.Threshold, "time")+" in a row",
+			"its recovery policy applies; if the check fails on every node, the service keeps running where it is")
+		add("its health check does not pass within "+durationText(h.Grace)+" of a start",
+			"the start has failed; if no other node is left to try, the service keeps running where it is")
+	}
 	n.All(func(x *resource.Node) {
 		switch {
 		case x.NonCritical && x.MaxRestarts == 0:

@@ -245,3 +245,16 @@ func TestExport_FalseSwitch(t *testing.T) {
 		}
 	}
 }
+
+func TestExport_HealthCheck(t *testing.T) {
+	t.Parallel()
+	doc, err := config.Parse("c", []byte(`<cluster name="c" config_version="1"><rm><service name="s">`+
+		`<ip address="10.0.0.5/24"/><healthcheck url="tcp://:80"/></service></rm></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := Export(config.Decode(doc), "pcs", Options{})
+	if !strings.Contains(got, "the health check of service:s (tcp://:80) is left out") {
+		t.Errorf("%v\n%s", err, got)
+	}
+}

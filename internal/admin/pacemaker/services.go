@@ -563,6 +563,11 @@ func (t *translation) rest() {
 			t.note("<%s> is left out: Pacemaker's alerts and rules work in another way", e.Name)
 		}
 	}
+	for _, s := range t.kept {
+		if h := s.Node.HealthCheck(); h.Configured() {
+			t.note("the health check of %s (%v) is left out: Pacemaker only runs the agents' monitors", s.id(), h)
+		}
+	}
 	if t.conf.RM.Disabled && len(t.kept) > 0 {
 		t.note("<rm> is disabled, but its services are exported")
 	}
