@@ -55,7 +55,10 @@ type Node struct {
 	// Validate runs validate-all of a resource. It returns why the agent objects, or "".
 	Validate func(ctx context.Context, call executor.RunAgent) string
 	// Room returns how many bytes can still be written into a folder.
-	Room func(folder string) (uint64, error)
+	Room   func(folder string) (uint64, error)
+	Cipher Cipher
+	// Started has the full names of the services that are started on this node. A copy has that of its clone.
+	Started map[string]bool
 }
 
 // candidate is a service that this node may have to run.
@@ -83,6 +86,9 @@ func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 	defer cancel()
 	if q.GiveBack {
 		return n.giveBack(ctx, q.Version)
+	}
+	if q.HealthChecks != nil {
+		return n.answerHealthChecks(ctx, q.HealthChecks)
 	}
 	var candidates []candidate
 	var claims []rivals.Claim

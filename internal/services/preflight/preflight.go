@@ -40,6 +40,8 @@ type Question struct {
 	GiveBack bool `json:"give_back,omitempty"`
 	// Version is the config_version that the steps are for.
 	Version int `json:"version,omitempty"`
+	// HealthChecks are sealed by a Cipher. A question with them asks for nothing else.
+	HealthChecks []byte `json:"health_checks,omitempty"`
 }
 
 // Service is a service of the new file.
@@ -59,6 +61,7 @@ type Ask func(ctx context.Context, q Question) (map[string][]api.Finding, error)
 type Change struct {
 	Old, New *config.Config
 	Rules    resource.Rules
+	Cipher   Cipher
 }
 
 // Run tries the services that the change adds or alters. It does not read t.Config.
@@ -92,6 +95,11 @@ func (c Change) Run(ctx context.Context, t api.PreflightRequest, ask Ask) (api.P
 		if r.add(q, answers) {
 			q.TakeOver = true
 			takeOvers = append(takeOvers, q)
+		}
+	}
+	if !t.TakeOver { // A takeover follows a preflight that has tried them.
+		if err := c.tryHealthChecks(ctx, c.trials(old, now), ask, &r); err != nil {
+			return api.PreflightResult{}, err
 		}
 	}
 	result := r.result(t.Force)

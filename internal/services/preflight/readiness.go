@@ -122,7 +122,7 @@ func (w *Watch) checkService(ctx context.Context, s *watched, programs string) [
 	defer stop()
 	done := make(chan []api.Shortfall, 1)
 	go func() {
-		var found []api.Shortfall
+		found := w.checkHealthFile(s.top)
 		for _, x := range w.node.examine(ctx, s.candidate, func(k check, run func() string) string {
 			return w.recall(s, k, programs, run)
 		}) {

@@ -115,7 +115,8 @@ func (p *Prober) run(ctx context.Context, h resource.HealthCheck) healthcheck.Re
 	out := &platform.Tail{Limit: maxExcerpt}
 	process, err := p.env.Runner.Start(ctx, platform.Cmd{
 		Path: "/bin/sh", Args: []string{"sh", "-c", h.Command}, Dir: "/", Stdout: out, Stderr: out,
-		Env: append(agents.BaseEnviron(), "HAOBOX_ADDRESS="+string(address)), Limit: h.Timeout, Contained: true,
+		Env:   []string{"PATH=" + commandPath, "LC_ALL=C", "HOME=/", "HAOBOX_ADDRESS=" + string(address)},
+		Limit: h.Timeout, Contained: true,
 	})
 	if err != nil {
 		return unusable(platform.NoAnswer(err))

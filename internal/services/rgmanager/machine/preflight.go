@@ -5,11 +5,13 @@ package machine
 import (
 	"cmp"
 	"context"
+	"crypto/cipher"
 	"encoding/json"
 	"fmt"
 	"net/http"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
@@ -31,7 +33,13 @@ func (m *machine) servePreflight(ctx context.Context, in *api.PreflightRequest) 
 	if err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
-	return preflight.Change{Old: m.d.Conf(), New: config.Decode(doc), Rules: m.rules}.Run(ctx, *in, m.askPreflight)
+	change := preflight.Change{Old: m.d.Conf(), New: config.Decode(doc), Rules: m.rules, Cipher: m.preflightCipher}
+	return change.Run(ctx, *in, m.askPreflight)
+}
+
+// preflightCipher implements preflight.Cipher.
+func (m *machine) preflightCipher() (cipher.AEAD, error) {
+	return channel.Cipher(m.d.Env, m.d.Conf(), "preflight")
 }
 
 // askPreflight implements preflight.Ask.
@@ -65,6 +73,9 @@ func (m *machine) answerPreflight(s executor.Query) {
 		if err := json.Unmarshal(s.Preflight, &q); err != nil {
 			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " cannot read the question"}}
 		} else {
+			if q.HealthChecks != nil {
+				node.Cipher, node.Started = m.preflightCipher, m.startedHere()
+			}
 			s.Findings = node.Answer(m.ctx, q)
 		}
 		m.d.Loop.Post(func() {
@@ -77,6 +88,23 @@ func (m *machine) answerPreflight(s executor.Query) {
 			m.Step(s)
 		})
 	}()
+}
+
+// startedHere returns preflight.Node.Started, from outside the loop. It is nil if this node manages no services.
+func (m *machine) startedHere() map[string]bool {
+	started := map[string]bool{}
+	err := m.whenManaging(m.ctx, func() error {
+		for _, s := range m.Core().Status().Services {
+			if s.State == api.ServiceStarted && s.Owner == m.Self().Node {
+				started[s.ConfiguredName()] = true
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil
+	}
+	return started
 }
 
 // preflightNode returns this node for the checks of package preflight. Any goroutine.

@@ -1,0 +1,223 @@
+// This file tries a new or changed health check against the running service, and looks for the files that it needs.
+
+package preflight
+
+import (
+	"context"
+	"crypto/cipher"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/catalog"
+	"github.com/haobox/haobox/internal/services/healthcheck"
+	"github.com/haobox/haobox/internal/services/healthcheck/prober"
+	"github.com/haobox/haobox/internal/util/severity"
+)
+
+const (
+	// trialAttempts is how often a check may fail before it is refused, and trialPause the time between two attempts.
+	// Our choice: a hiccup refuses nothing, and a typing error is reported within a second.
+	trialAttempts = 3
+	trialPause    = 300 * time.Millisecond
+	// trialLimit bounds all attempts. It leaves time for the answer.
+	trialLimit = checkLimit - 5*time.Second
+)
+
+// Cipher returns what seals Question.HealthChecks. They may hold secrets, and their commands run as root, while
+// corosync's key may be public.
+type Cipher func() (cipher.AEAD, error)
+
+// trial is the health check of a service in the new file.
+type trial struct {
+	Service string               `json:"service"`
+	Check   resource.HealthCheck `json:"check"`
+	// Nodes are the nodes that must have its files.
+	Nodes []string `json:"nodes"`
+	// Mounts are the folders whose files may exist only while the service is running.
+	Mounts []string `json:"mounts,omitempty"`
+	// MayMount says that its resources may bring further folders.
+	MayMount bool `json:"may_mount,omitempty"`
+	// Live says that the check must pass where the service is running now.
+	Live bool `json:"live,omitempty"`
+}
+
+// newTrial returns that of a service. points are the mount points of all services.
+func newTrial(top *resource.Node, points []string) trial {
+	t := trial{Service: top.ID(), Check: top.HealthCheck(), Mounts: []string{"/run", "/var/run"}}
+	file := prober.File(t.Check)
+	if file == "" {
+		return t
+	}
+	t.Mounts = append(t.Mounts, slices.DeleteFunc(slices.Clone(points), func(p string) bool {
+		return !isBelow(file, p)
+	})...)
+	top.All(func(x *resource.Node) {
+		t.MayMount = t.MayMount || catalog.MayProvide(x.Resource.Rule.Type)
+		if folder := x.Resource.Value("directory"); folder != "" { // ocf:heartbeat:Filesystem
+			t.Mounts = append(t.Mounts, folder)
+		}
+	})
+	return t
+}
+
+func isBelow(file string, folders ...string) bool {
+	return slices.ContainsFunc(folders, func(f string) bool { return strings.HasPrefix(file, path.Clean(f)+"/") })
+}
+
+// trials returns the checks that are new, changed, or new to some node.
+func (c Change) trials(old, now *resource.Set) (all []trial) {
+	var points []string
+	for _, r := range now.Resources {
+		if point := r.Value("mountpoint"); point != "" {
+			points = append(points, point)
+		}
+	}
+	for _, top := range now.Tree {
+		t := newTrial(top, points)
+		if !t.Check.Configured() {
+			continue
+		}
+		was := old.ByID(top.ID())
+		changed := was == nil || asksMore(was.HealthCheck(), t.Check)
+		t.Live = changed && was != nil && sameResources(was, top)
+		for _, n := range c.Old.Nodes {
+			if now.Allows(top, n.Name) && (changed || !old.Allows(was, n.Name)) && prober.File(t.Check) != "" {
+				t.Nodes = append(t.Nodes, n.Name)
+			}
+		}
+		if t.Live || t.Nodes != nil {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+// asksMore reports whether an attempt might fail that passed before. Anything else, such as a longer timeout, can be
+// changed while the service is failing.
+func asksMore(old, now resource.HealthCheck) bool {
+	return old.URL != now.URL || old.Command != now.Command || old.Status != now.Status || old.Text != now.Text ||
+		old.Host != now.Host || old.CA != now.CA || old.Timeout > now.Timeout
+}
+
+// sameResources ignores the attributes of a <service>, which say where and when it runs.
+func sameResources(a, b *resource.Node) bool {
+	sameAttrs := a.Resource.Rule.Type == "service" || slices.Equal(a.Resource.Attrs, b.Resource.Attrs)
+	return a.ID() == b.ID() && sameAttrs && slices.EqualFunc(a.Children, b.Children, sameResources)
+}
+
+// tryHealthChecks puts the trials to all members, and adds their answers to r.
+func (c Change) tryHealthChecks(ctx context.Context, trials []trial, ask Ask, r *report) error {
+	for batch := range slices.Chunk(trials, batchSize) {
+		sealer, err := c.Cipher()
+		if err != nil {
+			r.findings = append(r.findings,
+				api.Finding{Verdict: severity.Unknown, Text: "cannot try the health checks: " + err.Error()})
+			return nil
+		}
+		text, _ := json.Marshal(batch) // It has only texts and numbers.
+		answers, err := ask(ctx, Question{HealthChecks: sealer.Seal(nil, nil, text, nil)})
+		if err != nil {
+			return err
+		}
+		var expected Question
+		for _, t := range batch {
+			expected.Services = append(expected.Services, Service{Nodes: t.Nodes})
+		}
+		r.add(expected, answers)
+		if r.hasProblem() {
+			break // Each further batch might wait for its timeouts.
+		}
+	}
+	return nil
+}
+
+func (n Node) answerHealthChecks(ctx context.Context, sealed []byte) (found []api.Finding) {
+	opener, err := n.Cipher()
+	if err != nil {
+		return n.unknown(err)
+	}
+	var trials []trial
+	text, err := opener.Open(nil, nil, sealed, nil)
+	if err != nil || json.Unmarshal(text, &trials) != nil {
+		return n.unknown(errors.New(`its key or its version of cluster.conf is different; see "haobox status"`))
+	}
+	results := make([]chan []api.Finding, len(trials))
+	for i, t := range trials {
+		results[i] = make(chan []api.Finding, 1)
+		go func() { results[i] <- n.tryHealthCheck(ctx, t) }()
+	}
+	for _, result := range results {
+		select {
+		case some := <-result:
+			found = append(found, some...)
+		case <-ctx.Done(): // A look at a file may hang.
+			return n.unknown(fmt.Errorf("the health checks take more than %v", checkLimit))
+		}
+	}
+	return found
+}
+
+func (n Node) tryHealthCheck(ctx context.Context, t trial) []api.Finding {
+	if why := n.missingFile(t); why != "" && slices.Contains(t.Nodes, n.Name) {
+		return []api.Finding{{
+			Verdict: severity.Problem, Fix: "install it there, or correct the check",
+			Text: fmt.Sprintf("the health check of %s cannot run on %s: %s", t.Service, n.Name, why),
+		}}
+	}
+	if !t.Live || !n.Started[t.Service] {
+		return nil
+	}
+	t.Check.Timeout = min(t.Check.Timeout, trialLimit)
+	p := prober.New(n.Env, n.Machine)
+	lastBegin := n.Env.Clock.Now().Add(trialLimit - t.Check.Timeout)
+	result := p.Check(ctx, t.Check)
+	for i := 1; i < trialAttempts && result.Outcome != healthcheck.Passed && n.Env.Clock.Now().Before(lastBegin); i++ {
+		_ = n.Env.Clock.Sleep(ctx, trialPause) // Check notices the end of ctx.
+		result = p.Check(ctx, t.Check)
+	}
+	if result.Outcome == healthcheck.Passed {
+		return nil
+	}
+	if result.Outcome == healthcheck.Unknown {
+		return n.unknown(fmt.Errorf("the health check of %s: %s", t.Service, result.Text))
+	}
+	f := api.Finding{
+		Verdict: severity.Problem,
+		Text:    fmt.Sprintf("the health check of %s fails on %s: %s", t.Service, n.Name, result.Text),
+		Fix:     "correct or remove the check, or use --force if the service itself is at fault",
+	}
+	if result.Output != "" {
+		f.Text += fmt.Sprintf(" (%q)", result.Output)
+	}
+	return []api.Finding{f}
+}
+
+// missingFile says why the program or the CA file of a check is of no use on this node. It returns "" if the file is
+// fine, or if the start of the service may bring it.
+func (n Node) missingFile(t trial) string {
+	file := prober.File(t.Check)
+	if file == "" || isBelow(file, t.Mounts...) {
+		return ""
+	}
+	if t.MayMount && path.IsAbs(file) && !isBelow(file, "/usr", "/etc") {
+		if entries, _ := n.Env.FS.ReadDir(path.Dir(file)); len(entries) == 0 {
+			return ""
+		}
+	}
+	return prober.FileFault(n.Env.FS, t.Check)
+}
+
+// checkHealthFile returns a shortfall if the health check of a service could not run here.
+func (w *Watch) checkHealthFile(top *resource.Node) []api.Shortfall {
+	if why := w.node.missingFile(newTrial(top, w.points)); why != "" {
+		return []api.Shortfall{{Service: top.ID(), Text: "its health check cannot run: " + why}}
+	}
+	return nil
+}
