@@ -13,14 +13,15 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Cipher seals and opens a payload that travels in a daemon's own group. It chooses its nonces itself. conf is the
-// running configuration. Without the cluster's secret, nobody can read or forge such a payload. Unlike a request of
-// Tell, it can be replayed, until the version of the configuration changes.
-//
-// In a cluster with neither a key nor a password it protects nothing. Anybody can set the key of such a cluster.
-func Cipher(env platform.Env, conf *config.Config, topic string) (cipher.AEAD, error) {
-	info := fmt.Sprintf("haobox payload %q %d %q", conf.Name, conf.Version, topic)
-	key, err := hkdf.Key(sha256.New, localnode.Secret(env, conf), nil, info, sha256.Size)
+// GroupCipher returns the cipher for the messages of a group that only members may read and write. It makes its own
+// nonces. Unlike a request of Tell, such a message can be played again, so that must do no harm. The error is
+// localnode.ErrNoSecret if the cluster has no secret.
+func GroupCipher(env platform.Env, conf *config.Config, group string) (cipher.AEAD, error) {
+	secret := localnode.Secret(env, conf)
+	if secret == nil {
+		return nil, localnode.ErrNoSecret
+	}
+	key, err := hkdf.Key(sha256.New, secret, nil, fmt.Sprintf("haobox group %q %q", conf.Name, group), sha256.Size)
 	if err != nil {
 		return nil, err
 	}
