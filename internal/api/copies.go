@@ -32,7 +32,7 @@ func (s *Status) Unneeded(g *Service) bool {
 
 // Summary is Service, but also knows the name of a service with copies. The result then stands for all copies. It has
 // the state of one that is changing, or else of one that is failed, started, stopped or disabled, in this order. Its
-// OwnerName lists the nodes of all copies that have an owner.
+// OwnerName lists the nodes of all copies that have an owner, and its Health is the worst of theirs.
 func (s *Status) Summary(name string) *Service {
 	all := s.Copies(name)
 	if all == nil {
@@ -48,6 +48,7 @@ func (s *Status) Summary(name string) *Service {
 		return slices.Index([]ServiceState{ServiceFailed, ServiceStarted, ServiceStopped, 0, ServiceDisabled}, g.State)
 	}
 	sum := slices.MinFunc(all, func(a, b Service) int { return rank(a) - rank(b) })
+	sum.Health = worstHealth(all)
 	var owners []string
 	for _, g := range all {
 		sum.Flags |= g.Flags

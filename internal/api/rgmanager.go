@@ -41,6 +41,9 @@ type Request struct {
 	// Lenient gives the request the meaning that it has in clusvcadm. Target is only a preference, and a disabled
 	// service starts even if its stop has failed.
 	Lenient bool `json:"lenient,omitempty"`
+	// Verify delays the answer until the service serves, and makes it a failure if it does not. A service that served
+	// before a move then goes back, unless the move has Force. Through luci, the node sets this itself.
+	Verify bool `json:"verify,omitempty"`
 }
 
 // Answer is the outcome of a request.

@@ -1387,6 +1387,9 @@ type Request struct {
 
 	// Target Target is where the service should run, or 0. The request is refused if the service may not run there.
 	Target *int64 `json:"target,omitempty"`
+
+	// Verify Verify delays the answer until the service serves, and makes it a failure if it does not. A service that served before a move then goes back, unless the move has Force. Through luci, the node sets this itself.
+	Verify *bool `json:"verify,omitempty"`
 }
 
 // ResourceDigest Digest stands for the value of a setting, which may be a secret.

@@ -148,15 +148,17 @@ func (s *Set) ByID(id string) *Node {
 	return s.TopLevel(typ, name)
 }
 
-// HasApplication reports whether a tree has a resource whose agent cannot tell whether it serves. n may be nil.
+// HasApplication reports whether a tree has a resource that IsApplication. n may be nil.
 func (n *Node) HasApplication() bool {
-	if n == nil {
-		return false
-	}
+	return n != nil && (n.IsApplication() || slices.ContainsFunc(n.Children, (*Node).HasApplication))
+}
+
+// IsApplication reports whether this resource may run processes, and its agent cannot tell whether they serve.
+func (n *Node) IsApplication() bool {
 	switch n.Elem.Name {
 	case "service", "ip", "ping", "lvs", "fs", "clusterfs", "netfs", "bind-mount", "lvm", "drbd", "nfsexport",
 		"nfsclient", "postgres", "promote":
-		return slices.ContainsFunc(n.Children, (*Node).HasApplication)
+		return false
 	}
 	return true
 }

@@ -44,7 +44,9 @@ func (m *machine) loadBoot() uint64 {
 
 // requestCopies carries out a request for all copies of a service, or for that of the node which it names. A restart
 // takes one copy after the other, and ends at the first failure. The answer is the first one that is no success.
-func (m *machine) requestCopies(ctx context.Context, in *api.Request, name string, copies []string) (any, error) {
+func (m *machine) requestCopies(
+	ctx context.Context, in *api.Request, name string, copies []string,
+) (api.Answer, error) {
 	if in.Action == "relocate" || in.Action == "migrate" {
 		return api.Answer{Code: api.ResultInvalid, Text: api.ResultInvalid.String(),
 			Reason: "copies do not move; move the service that promotes one"}, nil
@@ -88,7 +90,7 @@ func (m *machine) requestCopies(ctx context.Context, in *api.Request, name strin
 // promote takes a person's word that a node may be promoted.
 func (m *machine) promote(ctx context.Context, in *api.Promote) (any, error) {
 	if len(in.By) > maxName || len(in.Service) > maxName || strings.ContainsFunc(in.By, unicode.IsControl) {
-		return nil, unixhttp.Refuse(http.StatusBadRequest,
+		return api.Answer{}, unixhttp.Refuse(http.StatusBadRequest,
 			fmt.Errorf("the names must be at most %d printable characters", maxName))
 	}
 	n := m.d.Conf().Node(in.Node)

@@ -174,6 +174,14 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 	if in.Service == "" || len(in.Service) > maxName {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("a service's name has 1 to %d bytes", maxName))
 	}
+	if in.Verify {
+		return m.requestVerified(ctx, *in)
+	}
+	return m.requestAll(ctx, in)
+}
+
+// requestAll carries out a request for a service, or for each of its copies.
+func (m *machine) requestAll(ctx context.Context, in *api.Request) (api.Answer, error) {
 	var name string
 	var copies []string
 	err := m.whenManaging(ctx, func() error {
@@ -186,7 +194,7 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 	})
 	switch {
 	case err != nil:
-		return nil, err
+		return api.Answer{}, err
 	case copies != nil:
 		return m.requestCopies(ctx, in, name, copies)
 	}

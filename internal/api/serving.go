@@ -1,0 +1,73 @@
+// This file says when a command may report that a service has started.
+
+package api
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// Up reports whether the resources of a service have started, whatever its health is.
+func (g *Service) Up() bool { return g.State == ServiceStarted || g.Wait.For == WaitForHealth }
+
+// Unproven says what a service that is up has yet to show, such as "waits for its health check on n1: status 503". It
+// is "" once that is decided, and for a frozen service, which is not checked.
+func (g *Service) Unproven() string {
+	state, why := g.Health.Verdict()
+	what := "waits for its health check on "
+	switch {
+	case !g.Up(), g.Flags&FlagFrozen != 0, state != HealthPending && g.Wait.For != WaitForHealth:
+		return ""
+	case g.Health.State == HealthPassing:
+		what = "waits for another node to reach it on "
+	case g.Health.Check == "":
+		what = "has yet to answer on "
+	}
+	return strings.TrimSuffix(what+g.OwnerName+": "+why, ": ")
+}
+
+// Awaited says what a command that has started a service still waits for. When it is "", State and Unhealthy have the
+// result.
+func (g *Service) Awaited() string { return cmp.Or(g.Unproven(), g.Busy()) }
+
+// Unhealthy says why a service that is up does not serve, such as "fails its health check on n1: status 503", or
+// returns "". It has none of the application's output, so everybody may see it.
+func (g *Service) Unhealthy() string {
+	state, why := g.Health.Verdict()
+	what := "fails its health check on "
+	switch {
+	case !g.Up(), state != HealthFailing:
+		return ""
+	case g.Health.State == HealthPassing:
+		what = "cannot be reached on "
+	case g.Health.Check == "":
+		what = "does not answer on "
+	}
+	return what + g.OwnerName + ": " + why
+}
+
+// Verified returns the request with Verify set if it starts a service whose health can be known. An rgmanager that is
+// too old for that field reports no health, and so never gets it.
+func (r Request) Verified(st *Status) Request {
+	s := st.Summary(st.FullName(r.Service))
+	r.Verify = s != nil && (s.Health.Check != "" || len(s.Health.Ports) > 0) &&
+		slices.Contains([]string{"enable", "restart", "relocate", "migrate", "convalesce"}, r.Action)
+	return r
+}
+
+// worstHealth returns the health that stands for all copies of a service. Its Text names the copy's node.
+func worstHealth(copies []Service) ServiceHealth {
+	rank := func(g Service) int {
+		h := g.Health
+		return slices.Index([]bool{
+			h.State == HealthFailing, h.Recovering, h.State == HealthPending, h.Peer == HealthFailing,
+			h.Peer == HealthPending, h.State == HealthPassing, len(h.Ports) > 0, true,
+		}, true)
+	}
+	worst := slices.MinFunc(copies, func(a, b Service) int { return rank(a) - rank(b) })
+	if worst.Health.Text != "" {
+		worst.Health.Text += " (on " + worst.CopyOn + ")"
+	}
+	return worst.Health
+}
