@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/api"
@@ -25,6 +26,49 @@ type effect struct {
 	changed bool
 	// needsStop says that storage comes or goes while a server would go on running.
 	needsStop bool
+	// startsProcesses says that a resource starts which may run processes, and startsUnit that it is a unit.
+	startsProcesses, startsUnit bool
+	// checkChanged says that the health check is new or differs.
+	checkChanged bool
+	// grace is the longer one of its two grace periods: a rollback needs the old one.
+	grace time.Duration
+}
+
+// noteStarts sets startsProcesses and startsUnit for a subtree. starts says that all of it starts.
+func (e *effect) noteStarts(x *resource.Node, starts bool) {
+	starts = starts || x.NeedStart && !x.Reconfig
+	e.startsProcesses = e.startsProcesses || starts && x.IsApplication()
+	e.startsUnit = e.startsUnit || starts && x.Resource.Rule.Type == "systemd"
+	for _, child := range x.Children {
+		e.noteStarts(child, starts)
+	}
+}
+
+// expectation returns what a service that is up has to do after the change.
+func (e effect) expectation(s *api.Service) rollout.Expectation {
+	h := s.Health
+	undecided := h.State == api.HealthPending && !e.changed
+	// The end of a script's process is seen in time only through a check or a port.
+	watched := e.startsUnit || e.checkChanged || h.State != api.HealthUnknown
+	return rollout.Expectation{
+		Service: s.Name, Failures: s.Failures.Count, Partial: s.Flags&api.FlagPartial != 0,
+		Changed: e.changed, NeedsStop: e.needsStop, CheckChanged: e.checkChanged, Grace: e.grace,
+		Unhealthy: h.State == api.HealthFailing || h.Recovering || undecided || s.State != api.ServiceStarted,
+		Reached:   h.Peer == api.HealthPassing && !e.checkChanged, // A new check may ask an internal port.
+		MustHold:  e.changed && e.startsProcesses && watched,
+	}
+}
+
+// addedWithChecks returns the new services that have a health check, and that the cluster starts by itself.
+func addedWithChecks(old, next *config.Config) (added []rollout.Expectation) {
+	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
+	for _, top := range after.Tree {
+		if h := top.HealthCheck(); h.Configured() && startsAsNew(before, after, top) {
+			added = append(added,
+				rollout.Expectation{Service: top.ID(), New: true, MayWait: true, CheckChanged: true, Grace: h.Grace})
+		}
+	}
+	return added
 }
 
 // effects returns the effect on each service, by its full name.
@@ -51,7 +95,14 @@ func effects(old, next *config.Config) map[string]effect {
 			changed = changed || x.NeedStart && x != now
 			storage = storage || x.NeedStart && !x.Reconfig && isStorage(x)
 		})
-		all[was.ID()] = effect{changed, storage && server}
+		oldCheck, check := was.HealthCheck(), now.HealthCheck()
+		oldCheck.Address = check.Address
+		e := effect{
+			changed: changed, needsStop: storage && server,
+			checkChanged: check.Configured() && check != oldCheck, grace: max(check.Grace, oldCheck.Grace),
+		}
+		e.noteStarts(now, e.needsStop)
+		all[was.ID()] = e
 	}
 	return all
 }
@@ -95,14 +146,11 @@ func (Checks) Expect(
 		if s.State == api.ServiceDisabled && !stays { // rgmanager forgets that with the service.
 			all = append(all, rollout.Expectation{Service: s.Name, Disabled: true})
 		}
-		if s.State != api.ServiceStarted || s.Flags&api.FlagFrozen != 0 {
-			continue
+		if s.Up() && s.Flags&api.FlagFrozen == 0 {
+			all = append(all, e.expectation(&s))
 		}
-		all = append(all, rollout.Expectation{
-			Service: s.Name, Failures: s.Failures.Count, Partial: s.Flags&api.FlagPartial != 0,
-			Changed: e.changed, NeedsStop: e.needsStop,
-		})
 	}
+	all = append(all, addedWithChecks(old, next)...)
 	if len(byService) == 0 {
 		return all, nil
 	}

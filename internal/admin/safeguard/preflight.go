@@ -155,8 +155,14 @@ func (Checks) GiveBack(ctx context.Context, env platform.Env, version int) ([]st
 	return result.Steps, result.Err()
 }
 
-// addedWithUnits returns the new services that have units, and that the cluster starts by itself. A replicated
-// database is not among them: its first start may copy all data, and waits for somebody to name the first primary.
+// startsAsNew reports whether a service of after is new, and the cluster starts it by itself. A replicated database
+// does not count: its first start may copy all data, and waits for somebody to name the first primary.
+func startsAsNew(before, after *resource.Set, top *resource.Node) bool {
+	replicated := top.Copies() != 0 && top.Promotables() != nil || after.Relations(top).Promotes != nil
+	return !replicated && top.Service().Autostart && before.ByID(top.ID()) == nil
+}
+
+// addedWithUnits returns the new services that have units, and that the cluster starts by itself.
 func addedWithUnits(old, next *config.Config) (added []rollout.Expectation) {
 	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
 	claims := rivals.Claims(after, "")
@@ -164,8 +170,7 @@ func addedWithUnits(old, next *config.Config) (added []rollout.Expectation) {
 		hasUnits := slices.ContainsFunc(claims, func(c rivals.Claim) bool {
 			return c.Units != nil && slices.Contains(c.Services, top.ID())
 		})
-		replicated := top.Copies() != 0 && top.Promotables() != nil || after.Relations(top).Promotes != nil
-		if hasUnits && !replicated && top.Service().Autostart && before.ByID(top.ID()) == nil {
+		if hasUnits && startsAsNew(before, after, top) {
 			added = append(added, rollout.Expectation{Service: top.ID(), New: true})
 		}
 	}

@@ -45,11 +45,14 @@ func TestEffects(t *testing.T) {
 		{`file="/s"`, `file="/s2"`, effect{changed: true}, effect{}},
 		{"/dev/a", "/dev/c", effect{changed: true, needsStop: true}, effect{}},
 		{"/dev/b", "/dev/c", effect{}, effect{changed: true}}, // Its server stops with the file system.
-		{`<fs name="f"`, `<fs name="h" device="/dev/h" mountpoint="/h"/><fs name="f"`, effect{true, true}, effect{}},
+		{`<fs name="f"`, `<fs name="h" device="/dev/h" mountpoint="/h"/><fs name="f"`, effect{changed: true, needsStop: true}, effect{}},
 		{`<script name="s"`, `<ip address="192.0.2.1"/><script name="s"`, effect{changed: true}, effect{}},
 		{`restricted="1"`, `restricted="0"`, effect{}, effect{}},
 	} {
 		got := effects(edited(t), edited(t, c.from, c.to))
+		for id, e := range got { // TestExpectation has the other fields.
+			got[id] = effect{changed: e.changed, needsStop: e.needsStop}
+		}
 		if got["service:flat"] != c.flat || got["service:nested"] != c.nested {
 			t.Errorf("%s to %s: %+v", c.from, c.to, got)
 		}

@@ -28,6 +28,12 @@ const (
 	restartLimit = 5 * time.Second
 	// silenceLimit is how long rgmanager may be without an answer or without quorum, as after the loss of a node.
 	silenceLimit = time.Minute
+	// requestLimit is how long the answer to a request is waited for. rgmanager goes on with it, and the next looks
+	// see the result. The answer to a start would come only after the grace period on each node.
+	requestLimit = 10 * time.Second
+	// minHealthyTime is how long a server that a change has restarted must stay healthy. Nomad's min_healthy_time is
+	// 10 s; the rest lets a check with the default settings notice a failure at the end of that time.
+	minHealthyTime = 15 * time.Second
 )
 
 // Stop implements rollout.Safeguards. rgmanager would take the disk from under the server. After "stop", unlike
@@ -52,7 +58,11 @@ func (Checks) Stop(ctx context.Context, env platform.Env, v rollout.Verification
 
 // Verify implements rollout.Safeguards.
 func (Checks) Verify(ctx context.Context, env platform.Env, v rollout.Verification) rollout.Verdict {
-	limited, cancel := context.WithTimeout(ctx, v.Limit)
+	began, healthLimit := env.Clock.Now(), v.Limit
+	for _, e := range v.Services {
+		healthLimit = max(healthLimit, v.Limit+e.Grace+minHealthyTime)
+	}
+	limited, cancel := context.WithTimeout(ctx, healthLimit)
 	defer cancel()
 	daemons, w := api.NewClient(env.FS), newWatch(v)
 	answered, told := env.Clock.Now(), ""
@@ -72,9 +82,10 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v rollout.Verificati
 		switch {
 		case l.waits == "":
 			return l.verdict
-		case limited.Err() != nil:
+		case limited.Err() != nil, now.Sub(began) >= v.Limit && !w.awaitsHealth:
 			return rollout.Verdict{Unknown: fmt.Errorf(
-				`after %v, %s; the cluster goes on with it: see "haobox status"`, v.Limit, l.waits)}
+				`after %v, %s; the cluster goes on with it: see "haobox status"`,
+				max(v.Limit, now.Sub(began).Truncate(time.Second)), l.waits)}
 		case now.Sub(answered) > silenceLimit:
 			return rollout.Verdict{Unknown: fmt.Errorf(`%s: see "haobox status"`, l.waits)}
 		case l.waits != told:
@@ -82,7 +93,7 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v rollout.Verificati
 			v.Progress(told)
 		}
 		for _, r := range l.requests {
-			a, err := daemons.WithLimit(v.Limit).Request(limited, r)
+			a, err := daemons.WithLimit(requestLimit).Request(limited, r)
 			if err == nil && a.Code == api.ResultAgain { // The owner has yet to say that it has the configuration.
 				delete(w.asked, r.Service)
 			}
@@ -98,10 +109,17 @@ type watch struct {
 	asked map[string]bool
 	// downSince is when a service was first found stopped while no other was busy.
 	downSince map[string]time.Time
+	// healthySince and failingSince are when a service was first found so, without a break since.
+	healthySince, failingSince map[string]time.Time
+	// awaitsHealth says that the health of a service has been waited for. That has its own limit.
+	awaitsHealth bool
 }
 
 func newWatch(v rollout.Verification) *watch {
-	return &watch{Verification: v, asked: map[string]bool{}, downSince: map[string]time.Time{}}
+	return &watch{
+		Verification: v, asked: map[string]bool{}, downSince: map[string]time.Time{},
+		healthySince: map[string]time.Time{}, failingSince: map[string]time.Time{},
+	}
 }
 
 // look is what a watch makes of a status.
@@ -115,6 +133,7 @@ type look struct {
 func (w *watch) look(now time.Time, st *api.Status) (l look) {
 	l.verdict.Nodes = map[string]string{}
 	var down []*api.Service
+	var up []runner
 	for _, e := range w.Services {
 		s := serviceFor(st, e.Service)
 		switch {
@@ -128,22 +147,30 @@ func (w *watch) look(now time.Time, st *api.Status) (l look) {
 				short(s.Name), verdictOn(s).Reason)}}
 		case s == nil || e.Disabled || leftAlone(st, s), e.New && w.Restore && s.Busy() == "":
 			continue
-		case !w.Restore && e.Changed && !e.Partial && s.Failures.Count > e.Failures:
+		case w.hasBroken(e, s):
 			return look{verdict: verdictOn(s)}
-		case s.Busy() != "":
+		case e.Unhealthy && !e.Changed && s.Failures.Count > e.Failures:
+			continue // Its recovery has nothing to do with the change.
+		case s.Busy() != "" && (s.Wait.For != api.WaitForHealth || e.New && w.Restore):
+			delete(w.healthySince, s.Name)
 			l.waits = cmp.Or(l.waits, short(s.Name)+" "+s.Busy())
-		case s.State == api.ServiceStarted && (e.Partial || s.Flags&api.FlagPartial == 0):
+		case s.Up() && (e.Partial || s.Flags&api.FlagPartial == 0):
 			l.verdict.Nodes[short(e.Service)] = s.OwnerName
+			up = append(up, runner{e, s})
 		case e.New && s.Reason != "":
 			return look{verdict: verdictOn(s)}
 		case awaitsAnother(st, s):
 			l.waits = cmp.Or(l.waits, short(s.Name)+" waits: "+s.Wait.Text)
-		default:
+			w.awaitsHealth = w.awaitsHealth || slices.ContainsFunc(st.Services, func(other api.Service) bool {
+				return other.Wait.For == api.WaitForHealth
+			})
+		case !e.MayWait:
 			down = append(down, s)
 		}
 	}
 	if l.waits != "" {
 		clear(w.downSince)
+		clear(w.failingSince)
 		return l
 	}
 	for _, s := range down {
@@ -166,7 +193,75 @@ func (w *watch) look(now time.Time, st *api.Status) (l look) {
 			l.verdict = verdictOn(s)
 		}
 	}
+	if down == nil {
+		return w.lookAtHealth(now, up, l)
+	}
 	return l
+}
+
+// runner is a service that is up, and what is expected of it.
+type runner struct {
+	rollout.Expectation
+	status *api.Service
+}
+
+// altered reports whether the change is about the service itself, so that its first failure counts.
+func (w *watch) altered(e rollout.Expectation) bool {
+	return !w.Restore && (e.New || e.Changed || e.CheckChanged)
+}
+
+// hasBroken reports whether a service that the change alters has failed. No other node is tried then.
+func (w *watch) hasBroken(e rollout.Expectation, s *api.Service) bool {
+	counts := e.Changed && !e.Partial || e.New && e.CheckChanged
+	applied := s.Wait.For != api.WaitForConfig && s.Wait.For != api.WaitForAgent
+	return w.altered(e) && (counts && s.Failures.Count > e.Failures || applied && fails(e, s))
+}
+
+// fails reports whether the health of a service is worse than before the change.
+func fails(e rollout.Expectation, s *api.Service) bool {
+	h := s.Health
+	return !e.Unhealthy && (h.State == api.HealthFailing || h.Recovering && h.State == api.HealthPending ||
+		e.Reached && h.Peer == api.HealthFailing)
+}
+
+// lookAtHealth completes a look at services that are all up.
+func (w *watch) lookAtHealth(now time.Time, up []runner, l look) look {
+	backendStarts := slices.ContainsFunc(up, func(r runner) bool {
+		return w.altered(r.Expectation) && r.status.Health.State == api.HealthPending
+	})
+	for _, r := range up {
+		s, waits := r.status, ""
+		failing := fails(r.Expectation, s)
+		failingFor := lasted(w.failingSince, s.Name, now, failing && !backendStarts)
+		healthyFor := lasted(w.healthySince, s.Name, now, !failing && s.Health.State != api.HealthPending)
+		switch {
+		case r.Unhealthy:
+			continue
+		// One that the change does not alter gets time to recover: it may only have missed its backend.
+		case failingFor >= minHealthyTime && (s.Unproven() == "" || failingFor >= r.Grace):
+			return look{verdict: verdictOn(s)}
+		case failing, s.Unproven() != "" && (r.Reached || s.Health.State != api.HealthPassing):
+			waits = short(s.Name) + " " + cmp.Or(s.Unhealthy(), s.Unproven())
+		case r.MustHold && !w.Restore && !w.Forced && healthyFor < minHealthyTime:
+			waits = fmt.Sprintf("watching %s for %.0f s: the change is rolled back if it fails",
+				short(s.ConfiguredName()), minHealthyTime.Seconds())
+		}
+		l.waits = cmp.Or(l.waits, waits)
+	}
+	w.awaitsHealth = w.awaitsHealth || l.waits != ""
+	return l
+}
+
+// lasted returns for how long something has been true of a service. since keeps the beginnings.
+func lasted(since map[string]time.Time, name string, now time.Time, holds bool) time.Duration {
+	if !holds {
+		delete(since, name)
+		return 0
+	}
+	if since[name].IsZero() {
+		since[name] = now
+	}
+	return now.Sub(since[name])
 }
 
 // awaitsAnother reports whether a service needs others, and one may be about to run: a new one is not expected itself.
@@ -207,6 +302,9 @@ func leftAlone(st *api.Status, s *api.Service) bool {
 }
 
 func verdictOn(s *api.Service) rollout.Verdict {
-	why := cmp.Or(s.Reason, s.Wait.Text, fmt.Sprintf(`"haobox why %s" has the reason`, short(s.Name)))
+	why := cmp.Or(s.Reason, s.Health.Text, s.Wait.Text, fmt.Sprintf(`"haobox why %s" has the reason`, short(s.Name)))
+	if s.Unhealthy() != "" {
+		why = "it " + s.Unhealthy()
+	}
 	return rollout.Verdict{Down: short(s.Name), Reason: why}
 }

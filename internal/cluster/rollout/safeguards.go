@@ -17,12 +17,12 @@ type Safeguards interface {
 	TakeOver(ctx context.Context, env platform.Env, c Candidate) ([]string, error)
 	// GiveBack undoes on all members what TakeOver has done for a version, and returns the steps that are done.
 	GiveBack(ctx context.Context, env platform.Env, version int) ([]string, error)
-	// Expect returns the services that run now, and that a change could take down. An error means that there may be
-	// more, because an rgmanager is starting or does not answer.
+	// Expect returns the services that run now, and that a change could take down, and the new ones with a health
+	// check. An error means that there may be more, because an rgmanager is starting or does not answer.
 	Expect(ctx context.Context, env platform.Env, old, next *config.Config) ([]Expectation, error)
 	// Stop stops those services that cannot change while they run. Verify starts them again.
 	Stop(ctx context.Context, env platform.Env, v Verification) error
-	// Verify waits until the services run, or one of them has failed.
+	// Verify waits until the services run and serve, or one of them has failed.
 	Verify(ctx context.Context, env platform.Env, v Verification) Verdict
 }
 
@@ -62,8 +62,20 @@ type Expectation struct {
 	Changed bool `json:"changed,omitempty"`
 	// Disabled stands for a service that did not run. A person had disabled it, and the change removes it.
 	Disabled bool `json:"disabled,omitempty"`
-	// New stands for a service that the change adds, in place of units that ran or were enabled.
+	// New stands for a service that the change adds, with a health check or in place of units that ran or were enabled.
 	New bool `json:"new,omitempty"`
+	// MayWait says that a New service replaces nothing, so that it may stay stopped as long as it has not failed.
+	MayWait bool `json:"may_wait,omitempty"`
+	// Unhealthy says that it was not serving before, so that its health says nothing about the change.
+	Unhealthy bool `json:"unhealthy,omitempty"`
+	// Reached says that other nodes reached its address, and have to afterwards.
+	Reached bool `json:"reached,omitempty"`
+	// CheckChanged says that its health check is new or differs.
+	CheckChanged bool `json:"check_changed,omitempty"`
+	// MustHold says that its server restarts, and then has to stay healthy for a while.
+	MustHold bool `json:"must_hold,omitempty"`
+	// Grace is how long its health may stay undecided, in nanoseconds.
+	Grace time.Duration `json:"grace,omitempty"`
 	// NeedsStop says that all of it has to stop before the change.
 	NeedsStop bool `json:"needs_stop,omitempty"`
 }
@@ -76,6 +88,8 @@ type Verification struct {
 	// Restore says that the old configuration is in force again. Failures so far do not count then, and what they
 	// have left stopped is started.
 	Restore bool
+	// Forced says that the change stays whatever the verdict is.
+	Forced bool
 	// Progress gets a line for each thing that is waited for.
 	Progress func(line string)
 }

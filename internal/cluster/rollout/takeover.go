@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/haobox/haobox/internal/config"
 )
@@ -32,6 +33,10 @@ func (p *Pending) addTakeover(added []Expectation) {
 	p.TakesOver = true
 	if p.Old != nil { // Without the old file there is no rollback.
 		p.expect(added)
+	}
+	for i, e := range p.Services {
+		replacesUnits := slices.ContainsFunc(added, func(a Expectation) bool { return a.Service == e.Service })
+		p.Services[i].MayWait = e.MayWait && !replacesUnits
 	}
 }
 

@@ -182,7 +182,7 @@ func (t *transaction) expectServices(ctx context.Context, a *activation, old *co
 
 func (t *transaction) verification(restore bool) Verification {
 	return Verification{
-		Services: t.pending.Services, Limit: t.pending.Wait, Restore: restore,
+		Services: t.pending.Services, Limit: t.pending.Wait, Restore: restore, Forced: t.pending.Origin.Forced,
 		Progress: func(line string) { t.notify(Stage, line) },
 	}
 }
@@ -258,7 +258,11 @@ func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, e
 	}
 	isNew := func(e Expectation) bool { return e.New && strings.TrimPrefix(e.Service, "service:") == v.Down }
 	if slices.ContainsFunc(t.pending.Services, isNew) {
-		return "rolled back: " + cause, fmt.Errorf("%s; it is removed again, and its units are as they were", cause)
+		removed := "; it is removed again"
+		if t.pending.TakesOver {
+			removed += ", and its units are as they were"
+		}
+		return "rolled back: " + cause, errors.New(cause + removed)
 	}
 	return "rolled back: " + cause,
 		fmt.Errorf("%s; it runs on %s again, with its old settings", cause, cmp.Or(back.Nodes[v.Down], "its node"))
