@@ -87,7 +87,10 @@ func (l lifecycleCommands) action(a operate.Action, least, most int) cli.ActionF
 
 // run carries out an order for a command that has between least and most operands.
 func (l lifecycleCommands) run(c *cli.Context, least, most int, o operate.LifecycleOrder) error {
-	o.Node, o.Force, o.Wait = c.Args().First(), c.Bool("force"), c.Duration("wait")
+	o.Node, o.Force = c.Args().First(), c.Bool("force")
+	if c.IsSet("wait") {
+		o.Wait = c.Duration("wait")
+	}
 	switch {
 	case most == 0 && o.Node != "":
 		return usage(c, "this is for the whole cluster; did you mean 'haobox node %[1]s' or 'haobox service %[1]s'?",

@@ -63,7 +63,7 @@ func (mc maintenanceCommands) putOnStandby(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	unsaved, err := cluster.Standby(c.Context, node, on, c.Duration("wait"))
+	unsaved, err := cluster.Standby(c.Context, node, on, waitOption(c, cluster))
 	if err != nil {
 		err = fmt.Errorf("%s: %w", c.Command.HelpName, err)
 	} else {

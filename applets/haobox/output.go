@@ -116,6 +116,9 @@ func (t terminal) serviceResult(c *cli.Context) func(service.Result, error) erro
 		switch r.State {
 		case "started":
 			text = r.Name + " runs on " + r.Node
+			if r.Unhealthy != "" {
+				text = "Warning: " + r.Name + " is started, but " + r.Unhealthy
+			}
 		case "disabled":
 			text = fmt.Sprintf(`%s is stopped, and stays so until "haobox service start %[1]s"`, r.Name)
 		}

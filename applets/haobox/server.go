@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -229,10 +230,22 @@ func (cn connection) withOperator(least, most int, do func(*cli.Context, service
 		options := cn.applyOptions(c)
 		options.Check, options.Force, options.Progress = c.Bool("check"), c.Bool("force"), cn.progress
 		return do(c, service.Operator{
-			Cluster: cluster, Clock: cn.env.Clock, Wait: c.Duration("wait"), Options: options, Progress: cn.progress,
-			Confirm: func(question string) error { return cn.confirm(c, question) },
+			Cluster: cluster, Clock: cn.env.Clock, Wait: waitOption(c, cluster), Options: options,
+			Progress: cn.progress, Confirm: func(question string) error { return cn.confirm(c, question) },
 		})
 	})
+}
+
+// waitOption returns the value of --wait. Its default grows with the grace periods of the health checks.
+func waitOption(c *cli.Context, cluster operate.Cluster) time.Duration {
+	limit := c.Duration("wait")
+	if c.IsSet("wait") || limit == 0 {
+		return limit
+	}
+	if doc, err := cluster.Config(c.Context); err == nil { // The command itself reports a cluster that is away.
+		limit += config.Decode(doc).Outline().GraceAllowance()
+	}
+	return limit
 }
 
 // applyOptions say who changes the configuration with this command.

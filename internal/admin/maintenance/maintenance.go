@@ -104,8 +104,16 @@ func (e evacuation) moving(s api.Service) bool {
 		return s.Owner == e.node.ID
 	case s.CopyOn == e.node.Name, planned.State == api.ServiceStopped:
 		return s.Owner != 0
+	case !e.served(s):
+		return !s.Up() || s.Owner == e.node.ID
 	}
-	return s.State != api.ServiceStarted || s.Owner == e.node.ID
+	return s.State != api.ServiceStarted || s.Owner == e.node.ID || s.Unproven() != ""
+}
+
+// served reports whether the plan changes a service whose health was not failing.
+func (e evacuation) served(s api.Service) bool {
+	was := e.before.Service(s.Name)
+	return e.affects(s) && was.Unhealthy() == "" && !was.Health.Recovering
 }
 
 // broke reports whether a service has failed on its way, and now waits for a person.
@@ -126,6 +134,9 @@ func (e evacuation) await(ctx context.Context, env platform.Env, limit time.Dura
 		case s.FailedOn(e.node.ID):
 			return fmt.Errorf(`%s is on standby, but %s has failed there, and part of it may still be running: `+
 				`clean up, then run "haobox service stop %[2]s"`, e.node.Name, name)
+		case e.served(s) && s.Unhealthy() != "":
+			return fmt.Errorf(`%s is on standby, but %s %s; fix that, or run "haobox node standby --off %[1]s" `+
+				`and "haobox service move %[2]s %[1]s"`, e.node.Name, name, s.Unhealthy())
 		case e.broke(s):
 			broken = append(broken, name)
 		case e.moving(s):

@@ -26,7 +26,7 @@ type Cluster interface {
 	// Disarm suspends fencing and recovery, or with 0 seconds ends that. unsaved says why the decision may not
 	// outlive a restart.
 	Disarm(ctx context.Context, d api.Disarm) (unsaved []string, err error)
-	// Request has rgmanager act on a service, and waits for its answer.
+	// Request has rgmanager act on a service, and waits for its answer. A start succeeds only if the service serves.
 	Request(ctx context.Context, r api.Request) (api.Answer, error)
 	// Promote makes a node eligible for a service with <promote>, starts the service there, and waits for the answer.
 	Promote(ctx context.Context, p api.Promote) (api.Answer, error)

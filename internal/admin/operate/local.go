@@ -41,7 +41,11 @@ const requestLimit = 12 * time.Hour
 
 // Request implements Cluster.
 func (l Local) Request(ctx context.Context, r api.Request) (api.Answer, error) {
-	return l.daemons().WithLimit(requestLimit).Request(ctx, r)
+	st, err := l.Status(ctx)
+	if err != nil {
+		return api.Answer{}, err
+	}
+	return l.daemons().WithLimit(requestLimit).Request(ctx, r.Verified(st))
 }
 
 // Promote implements Cluster.
@@ -147,8 +151,8 @@ func (l Local) awaitNew(ctx context.Context, added []string, o api.ApplyOptions,
 			}
 			s := st.Summary(id)
 			switch {
-			case s != nil && s.Busy() != "":
-				waits = status.Short(id) + " " + s.Busy()
+			case s != nil && s.Awaited() != "":
+				waits = status.Short(id) + " " + s.Awaited()
 				return false
 			case s != nil && s.State != api.ServiceStarted && s.Reason != "":
 				change.NotStarted = append(change.NotStarted, status.Short(id))

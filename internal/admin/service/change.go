@@ -12,6 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -64,13 +66,36 @@ func (o Operator) Add(ctx context.Context, name string, spec *Spec) (Result, err
 		o.Progress("with autostart=0 the cluster does not start it by itself")
 	case s.State == api.ServiceDisabled && s.Reason == "" && !change.Changed:
 		err = fmt.Errorf(`%s exists already, and somebody has stopped it; run "haobox service start %[1]s"`, name)
-	case s.State == api.ServiceStarted, s.State == api.ServiceFailed, change.Changed && s.Reason != "":
-		result, err = o.proveRunning(ctx, s.Name, 0, change.Changed)
+	case s.Up(), s.State == api.ServiceFailed, change.Changed && s.Reason != "":
+		result, err = o.proveNew(ctx, added, change.Changed)
 	default:
-		result, err = o.bringUp(ctx, s.Name)
+		err = o.enable(ctx, s.Name, 0)
+		if err == nil {
+			result, err = o.proveNew(ctx, added, true)
+		}
 	}
 	result.Change = &change
 	return result, err
+}
+
+// proveNew is proveRunning for a service that has just been added. That other nodes cannot reach it is no error: its
+// port may be opened next.
+func (o Operator) proveNew(ctx context.Context, d definition, changed bool) (Result, error) {
+	top := config.Decode(d.doc).Set(resource.Builtin()).ByID(d.id())
+	if top == nil { // Only the nodes know its agents.
+		return o.proveRunning(ctx, d.id(), 0, changed)
+	}
+	if _, err := o.awaitPorts(ctx, top); err != nil {
+		return Result{}, err
+	}
+	s, err := o.proveStarted(ctx, d.id())
+	if err != nil {
+		return Result{}, err
+	}
+	if s.Health.State == api.HealthFailing {
+		return Result{}, unhealthy(s, "")
+	}
+	return resultOf(s, changed), nil
 }
 
 // bringUp starts a service unless it runs, and proves that it runs.
@@ -133,7 +158,7 @@ func (o Operator) Set(ctx context.Context, name string, spec *Spec) (Result, err
 			return Result{}, err
 		}
 	}
-	result, change, err := r.carryOut(ctx)
+	result, change, err := r.carryOut(ctx, plan.Interruptions != nil || spec.health != nil)
 	change.Interruptions = plan.Interruptions
 	result.Change = &change
 	return result, err
@@ -142,7 +167,7 @@ func (o Operator) Set(ctx context.Context, name string, spec *Spec) (Result, err
 // interruptions returns what the clients of the service will notice.
 func (r *revision) interruptions(plan api.Change) (lines []string) {
 	s, name := r.service, shortName(r.service.Name)
-	if s.State != api.ServiceStarted || !plan.Changed {
+	if !s.Up() || !plan.Changed {
 		return nil
 	}
 	for _, line := range plan.Interruptions {
@@ -157,19 +182,26 @@ func (r *revision) interruptions(plan api.Change) (lines []string) {
 	return lines
 }
 
-// carryOut makes the change. The cluster takes it back if the service ran, and does not with the change.
-func (r *revision) carryOut(ctx context.Context) (result Result, change api.Change, err error) {
+// carryOut makes the change. The cluster takes it back if the service served, and does not with the change. If it did
+// not serve, only a change that mayRepair it waits for its health.
+func (r *revision) carryOut(ctx context.Context, mayRepair bool) (result Result, change api.Change, err error) {
 	change, err = r.change(ctx, r.spec, false, r.edit)
 	if err != nil {
 		return Result{}, change, err
 	}
-	if r.service.State == api.ServiceStarted {
-		result, err = r.proveRunning(ctx, r.service.Name, 0, true)
-		return result, change, err
+	was, wait := r.service, r.settle
+	if was.Up() && (mayRepair || was.Unhealthy()+was.Unproven() == "") {
+		wait = r.proveStarted
 	}
-	now, err := r.settle(ctx, r.service.Name)
-	if err != nil {
+	now, err := wait(ctx, was.Name)
+	switch {
+	case err != nil:
 		return Result{}, change, err
+	case now.Health.State == api.HealthFailing && mayRepair && (now.Health.Check != "" || r.spec.health == nil):
+		return Result{}, change, fmt.Errorf("the change is active, but %w", unhealthy(now, ""))
+	case was.Health.State == api.HealthPassing && now.Health.State == api.HealthUnknown && r.spec.health == nil:
+		r.Progress("warning: " + shortName(now.Name) +
+			` no longer listens on any port; "haobox config undo" rolls the change back`)
 	}
 	return resultOf(now, true), change, nil
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"iter"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/operate"
@@ -22,6 +23,8 @@ const (
 	DefaultWait = 5 * time.Minute
 	// lookPause is the time between two looks at a service. Our choice.
 	lookPause = 100 * time.Millisecond
+	// quietTime is how long a command waits for the health of a service before it says so. Our choice.
+	quietTime = 2 * time.Second
 )
 
 // Operator acts on the services of a cluster for a person.
@@ -47,6 +50,9 @@ type Result struct {
 	State string `json:"state"`
 	// Node is where the service runs.
 	Node string `json:"node,omitempty"`
+	// Unhealthy says why a started service does not serve, such as "cannot be reached on n1: ...". Only a change of
+	// the configuration that is not to blame for it succeeds with that.
+	Unhealthy string `json:"unhealthy,omitempty"`
 	// Change is what has changed in the configuration, or would.
 	Change *api.Change `json:"change,omitempty"`
 }
@@ -54,7 +60,10 @@ type Result struct {
 func shortName(id string) string { return strings.TrimPrefix(id, "service:") }
 
 func resultOf(s *api.Service, changed bool) Result {
-	return Result{Name: shortName(s.Name), Changed: changed, State: s.State.String(), Node: s.OwnerName}
+	return Result{
+		Name: shortName(s.Name), Changed: changed, State: s.State.String(), Node: s.OwnerName,
+		Unhealthy: s.Unhealthy(),
+	}
 }
 
 // status returns the state of a cluster that can act.
@@ -119,7 +128,7 @@ func (o Operator) request(ctx context.Context, r api.Request) error {
 	defer cancel()
 	told := api.ResultOK
 	for {
-		a, err := o.Cluster.Request(limited, r)
+		a, err := o.send(limited, r)
 		early := a.Code == api.ResultAgain || a.Code == api.ResultDeadlock || a.Code == api.ResultFencePending
 		if err == nil && early {
 			if a.Code != told {
@@ -130,6 +139,8 @@ func (o Operator) request(ctx context.Context, r api.Request) error {
 		switch {
 		case err != nil && limited.Err() != nil && ctx.Err() == nil:
 			return o.timedOut(r.Service, "is not done")
+		case err != nil && ctx.Err() != nil:
+			return o.gaveUp(ctx, r.Service, "is not done")
 		case err != nil:
 			return err
 		case early:
@@ -147,6 +158,23 @@ func (o Operator) request(ctx context.Context, r api.Request) error {
 	}
 }
 
+// send sends a request once. While its answer waits for the health of the service, the person hears why.
+func (o Operator) send(ctx context.Context, r api.Request) (api.Answer, error) {
+	var narrator sync.WaitGroup
+	defer narrator.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	narrator.Go(func() {
+		for told := ""; o.Clock.Sleep(ctx, quietTime) == nil; {
+			if _, s, err := o.look(ctx, r.Service); err == nil && s.Unproven() != "" && s.Unproven() != told {
+				told = s.Unproven()
+				o.Progress(shortName(s.Name) + " " + told)
+			}
+		}
+	})
+	return o.Cluster.Request(ctx, r)
+}
+
 // refusal says why a request has failed, and how the service is now.
 func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) error {
 	why := strings.Replace(cmp.Or(a.Reason, a.Text), "clusvcadm --force", "--force", 1)
@@ -154,6 +182,8 @@ func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) erro
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s %s: %s", r.Action, shortName(r.Service), why)
+	case s.Unhealthy() != "" && a.Code == api.ResultFail:
+		return unhealthy(s, a.Reason)
 	case s.Flags&api.FlagPartial != 0 && a.Code == api.ResultFail:
 		return notRunning(s, cmp.Or(a.Reason, s.Reason))
 	case s.State == api.ServiceStarted && a.Reason == "" && a.Code == api.ResultRestored:
@@ -197,21 +227,43 @@ func notRunning(s *api.Service, why string) error {
 	return e
 }
 
-// settle waits until a service is at rest, and returns its state.
+// unhealthy returns the error about a service that is up and does not serve. reason is rgmanager's, or "".
+func unhealthy(s *api.Service, reason string) error {
+	if !strings.Contains(reason, s.Unhealthy()) {
+		reason = shortName(s.Name) + " " + s.Unhealthy()
+	}
+	if s.Health.Output != "" {
+		reason += fmt.Sprintf("; it answers %q", s.Health.Output)
+	}
+	return fmt.Errorf(`%s; see "haobox why %s"`, reason, shortName(s.Name))
+}
+
+// settle waits until a service is at rest, and returns its state. It does not wait for a health check, which would
+// hold up the command that fixes it.
 func (o Operator) settle(ctx context.Context, id string) (*api.Service, error) {
+	return o.await(ctx, id, func(s *api.Service) string {
+		if s.Wait.For == api.WaitForHealth {
+			return ""
+		}
+		return s.Busy()
+	})
+}
+
+// await waits while busy says what a service is in the middle of, and returns its state.
+func (o Operator) await(ctx context.Context, id string, busy func(*api.Service) string) (*api.Service, error) {
 	what := ""
 	for waited := range o.poll(ctx) {
 		_, s, err := o.look(ctx, id)
 		if err != nil {
 			return nil, err
 		}
-		if s.Busy() == "" {
+		if busy(s) == "" {
 			return s, nil
 		}
-		if s.Busy() != what && waited < o.Wait {
-			o.Progress(shortName(id) + " " + s.Busy())
+		if busy(s) != what && waited < o.Wait {
+			o.Progress(shortName(id) + " " + busy(s))
 		}
-		what = s.Busy()
+		what = busy(s)
 	}
 	return nil, o.gaveUp(ctx, id, what)
 }
@@ -229,24 +281,33 @@ func (o Operator) gaveUp(ctx context.Context, id, what string) error {
 	return o.timedOut(id, what)
 }
 
-// proveRunning waits until a service is at rest, and fails unless all of it runs, on node if that is not 0.
+// proveRunning waits until a service is at rest, and fails unless all of it runs and serves, on node if that is not 0.
 func (o Operator) proveRunning(ctx context.Context, id string, node cluster.NodeID, changed bool) (Result, error) {
-	s, err := o.settle(ctx, id)
+	s, err := o.proveStarted(ctx, id)
 	switch {
 	case err != nil:
 		return Result{}, err
-	case s.State != api.ServiceStarted:
-		return Result{}, notRunning(s, cmp.Or(s.Reason, s.Wait.Text))
-	case s.Flags&api.FlagPartial != 0:
-		return Result{}, notRunning(s, s.Reason)
+	case s.Unhealthy() != "":
+		return Result{}, unhealthy(s, "")
 	case node != 0 && s.Owner != node:
 		return Result{}, fmt.Errorf(`%s runs on %s, not on the node that you asked for; "haobox why %[1]s" says why`,
 			shortName(id), s.OwnerName)
 	}
-	if err := o.missingCopy(ctx, id); err != nil {
-		return Result{}, err
-	}
 	return resultOf(s, changed), nil
+}
+
+// proveStarted is proveRunning, but leaves it to the caller what a failing health means.
+func (o Operator) proveStarted(ctx context.Context, id string) (*api.Service, error) {
+	s, err := o.await(ctx, id, (*api.Service).Awaited)
+	switch {
+	case err != nil:
+		return nil, err
+	case s.State != api.ServiceStarted:
+		return nil, notRunning(s, cmp.Or(s.Reason, s.Wait.Text))
+	case s.Flags&api.FlagPartial != 0:
+		return nil, notRunning(s, s.Reason)
+	}
+	return s, o.missingCopy(ctx, id)
 }
 
 // enable has a service started, on node if that is not 0.
@@ -288,6 +349,8 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 	switch {
 	case runs && target != 0 && s.Owner != target:
 		err = fmt.Errorf(`%s runs on %s; to move it, run "haobox service move %[1]s %[3]s"`, name, s.OwnerName, node)
+	case s.Wait.For == api.WaitForHealth: // Another request would end that wait.
+		return o.proveRunning(ctx, s.Name, target, false)
 	case runs && partial:
 		o.Progress("starting the part of " + name + " that has failed")
 		err = o.request(ctx, api.Request{Service: s.Name, Action: "convalesce"})
@@ -384,7 +447,7 @@ func (o Operator) lookRunning(ctx context.Context, name string) (*api.Status, *a
 	if err == nil {
 		s, err = o.settle(ctx, s.Name)
 	}
-	if err == nil && s.State != api.ServiceStarted {
+	if err == nil && !s.Up() {
 		err = fmt.Errorf(`%s is %v; run "haobox service start %[1]s"`, shortName(s.Name), s.State)
 	}
 	return st, s, err
@@ -420,7 +483,7 @@ func (o Operator) restartNow(ctx context.Context, name string) (Result, error) {
 }
 
 // Move brings a service to a node, or to the best other one if node is "". A virtual machine migrates to a node that
-// is named. It asks first if that interrupts other services.
+// is named. It asks first if that interrupts other services. If it no longer serves there, rgmanager moves it back.
 func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
 	st, s, err := o.lookRunning(ctx, name)
 	if err == nil {
@@ -430,7 +493,7 @@ func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
 		return Result{}, err
 	}
 	if node != "" && node == s.OwnerName {
-		return resultOf(s, false), nil
+		return o.proveRunning(ctx, s.Name, s.Owner, false)
 	}
 	r := api.Request{Service: s.Name, Action: "relocate", Force: o.Options.Force}
 	if r.Target, err = nodeID(st, node); err != nil {

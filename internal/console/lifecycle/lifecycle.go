@@ -61,12 +61,12 @@ func (c Cluster) Do(ctx context.Context, o operate.LifecycleOrder) (r operate.Li
 }
 
 func (c Cluster) dispatch(ctx context.Context, o operate.LifecycleOrder) (r operate.LifecycleResult, err error) {
-	limit := cmp.Or(o.Wait, service.DefaultWait)
-	out := retire.Cluster{Local: c.Local, Confirm: c.Confirm, Progress: c.Progress, MoveLimit: limit, Check: o.Check}
 	conf, err := c.config(ctx)
 	if err != nil {
 		return r, err
 	}
+	limit := cmp.Or(o.Wait, service.DefaultWait+conf.Outline().GraceAllowance())
+	out := retire.Cluster{Local: c.Local, Confirm: c.Confirm, Progress: c.Progress, MoveLimit: limit, Check: o.Check}
 	s := &starter{Cluster: c, conf: conf, order: o, limit: limit}
 	switch o.Action {
 	case operate.StopNode:

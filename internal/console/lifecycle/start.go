@@ -5,6 +5,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -312,9 +313,12 @@ func awaitedService(st *api.Status) (what string, err error) {
 		if isAsWanted(st, x) {
 			continue
 		}
-		busy = busy || x.Busy() != ""
+		busy = busy || x.Awaited() != ""
 		what = fmt.Sprintf(`%s is not fully running (%v); "haobox why %[1]s" tells why`, status.Short(x.Name), x.State)
-		if isGivenUp(st, x) {
+		if how := cmp.Or(x.Unhealthy(), x.Unproven()); how != "" {
+			what = status.Short(x.Name) + " " + how
+		}
+		if isGivenUp(st, x) || x.Unhealthy() != "" {
 			err = errors.New(what)
 		}
 	}
@@ -328,7 +332,7 @@ func awaitedService(st *api.Status) (what string, err error) {
 func isAsWanted(st *api.Status, x api.Service) bool {
 	switch x.State {
 	case api.ServiceStarted:
-		return x.Busy() == "" && x.Flags&api.FlagPartial == 0
+		return x.Awaited() == "" && x.Unhealthy() == "" && x.Flags&api.FlagPartial == 0
 	case api.ServiceDisabled:
 		return !x.Failures.Disabled
 	}

@@ -79,7 +79,7 @@ func (m moves) pending(ctx context.Context, daemons api.Client) ([]string, error
 	}
 	return slices.DeleteFunc(slices.Clone(m.Services), func(name string) bool {
 		s := st.Service(name)
-		return s != nil && s.State == api.ServiceStarted && s.Busy() == "" && s.OwnerName != m.From
+		return s != nil && s.State == api.ServiceStarted && s.Awaited() == "" && s.OwnerName != m.From
 	}), nil
 }
 

@@ -25,7 +25,7 @@ func (w *Worker) request(ctx context.Context, r operate.ServiceRequest) (err err
 	if err != nil {
 		return err
 	}
-	a, err := w.daemons(serviceLimit).Request(ctx, request)
+	a, err := w.daemons(serviceLimit).Request(ctx, request.Verified(before))
 	switch {
 	case err != nil:
 		return err
