@@ -167,6 +167,9 @@ func (r servicePages) serviceAction() error {
 		v := r.state.row(name)
 		inPlace := v.State == "started" && v.Copies == nil && cmp.Or(node, v.Node) == v.Node
 		if inPlace && (r.state.requestOf(verb, name, node) == "start" || verb == "move" && node != "") {
+			if v.Health.InDoubt() {
+				return fmt.Errorf("%s is already running on %s, but %s", name, v.Node, r.redact(v.Health.Text))
+			}
 			r.notify(idle, "%s is already running on %s.", name, v.Node)
 		} else {
 			steps, how.Services = append(steps, step), append(how.Services, name)
@@ -340,6 +343,9 @@ func (r servicePages) branches(parent *xmldoc.Element, order map[*xmldoc.Element
 		if r.isTooLarge() {
 			break
 		}
+		if e.Name == resource.HealthCheckElement {
+			continue
+		}
 		b := branch{
 			Order: order[e], Kind: resourceType(e.Name), Name: nameOf(e), Note: r.values(e),
 			Below: r.branches(e, order),
@@ -370,6 +376,35 @@ func (r servicePages) serviceSection(root, e *xmldoc.Element) *section {
 	return bind("", "", e, s.Fields...)
 }
 
+// healthSection has the URL of a service's health check.
+func healthSection(service *xmldoc.Element) *section {
+	check := element(service, resource.HealthCheckElement)
+	f := field{Attr: "url", Label: "Health Check",
+		Help: "A URL such as http://:8080/ready or tcp://:5432. Without a host, it means the service's address."}
+	if check.Has("command") {
+		f.Help += " A URL replaces the command that checks the service now."
+	}
+	return bind("", "health.", check, f)
+}
+
+// updateHealth writes a healthSection. The other attributes of the check stay, as far as they still apply.
+func (e *editor) updateHealth(service *xmldoc.Element, s *section) {
+	url := s.Fields[0]
+	if e.err != nil || !url.changed() {
+		return
+	}
+	place := placeOf(service) + "/" + resource.HealthCheckElement
+	e.update(&section{at: place, Fields: s.Fields})
+	args := []string{place}
+	for _, attr := range resource.ObsoleteHealthAttrs(url.Attr, url.Value) {
+		args = append(args, attr+"=")
+	}
+	e.ccs("expset", args...)
+	if check, err := config.Find(e.doc, place); err == nil && len(check.Attrs) == 0 {
+		e.ccs("exprm", place)
+	}
+}
+
 func (r servicePages) addServiceDialog(root, _ *xmldoc.Element) (*dialog, error) {
 	kind, d := "service", newDialog("Add Service Group to Cluster", nil)
 	d.Intro = "You add its resources on the next page."
@@ -377,10 +412,12 @@ func (r servicePages) addServiceDialog(root, _ *xmldoc.Element) (*dialog, error)
 		kind, d = "vm", newDialog("Add Virtual Machine to Cluster", nil)
 	}
 	s := r.serviceSection(root, xmldoc.NewElement(kind))
-	d.Sections = []*section{s}
+	check := healthSection(xmldoc.NewElement(kind))
+	d.Sections = []*section{s, check}
 	d.submit = func(e *editor) string {
 		e.add("add"+kind, "service group", s)
 		added := xmldoc.NewElement(kind, "name", s.get("name").Value)
+		e.updateHealth(findService(e.doc, serviceName(added)), check)
 		_, d.next = r.home(added)
 		return "Add " + describe(added)
 	}
@@ -388,5 +425,10 @@ func (r servicePages) addServiceDialog(root, _ *xmldoc.Element) (*dialog, error)
 }
 
 func (r servicePages) serviceDialog(root, at *xmldoc.Element) (*dialog, error) {
-	return updateDialog(at, r.serviceSection(root, at)), nil
+	s, check := r.serviceSection(root, at), healthSection(at)
+	return newDialog("Edit "+describe(at), func(e *editor) string {
+		e.updateHealth(at, check)
+		e.update(s)
+		return "Change " + describe(at)
+	}, s, check), nil
 }
