@@ -171,3 +171,16 @@ func TestForms_EachParameterHasOneField(t *testing.T) {
 		}
 	}
 }
+
+func TestForms_HealthCheck(t *testing.T) {
+	const field = "Health Check"
+	c := newConsole(t)
+	conf := strings.Replace(sample("c", "n1"), "</rm>",
+		`<service name="shop"><healthcheck command="/bin/true" grace="9"/></service></rm>`, 1)
+	n := c.manageStopped(conf, "n1")[0]
+	b := c.as(root).open("/cluster/c/services/shop").sees("has no resources yet")
+	b.click("Service Groups", "Edit: shop").fill(field, "http://:81/").click("Submit")
+	b.editWeb(field, "tcp://:82").click("Submit").editWeb(field, "").click("Submit")
+	b.click("Service Groups", "Add").fill("Service Name", "new", field, "tcp://:83").click("Submit").apply()
+	n.has(t, `<healthcheck grace="9" url="http://:81/"/>`, `<healthcheck url="tcp://:83"/>`, "!:82", "!<healthcheck/>")
+}
