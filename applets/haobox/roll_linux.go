@@ -201,9 +201,10 @@ func (x rollCommand) abort() error {
 		return cmp.Or(err, roll.ErrNoRoll)
 	}
 	question := "The remaining nodes stay as they are."
-	n := r.Current()
-	if n != nil && n.Standby {
-		question += fmt.Sprintf(" %s, which is in the step %s, may run services again.", n.Name, n.Step)
+	for _, n := range r.Nodes {
+		if n.Standby {
+			question += fmt.Sprintf(" %s, which is in the step %s, may run services again.", n.Name, n.Step)
+		}
 	}
 	err = x.confirm(x.c, question+" Give the roll up?")
 	if err == nil {

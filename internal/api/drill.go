@@ -114,8 +114,6 @@ type KillTargets struct {
 	Processes map[string][]int `json:"processes,omitempty"`
 	// Addresses are those of the service that the node has. They are taken away only if there are no Processes.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
-	// Listeners are the TCP ports of the Processes at the Addresses.
-	Listeners []netip.AddrPort `json:"listeners,omitempty"`
 }
 
 // Drills returns the last result of each step of each service that has had a drill.

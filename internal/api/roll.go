@@ -36,6 +36,10 @@ type Roll struct {
 	Services []RollService `json:"services"`
 	// Copies are the full names of the services with copies that ran at the beginning.
 	Copies []string `json:"copies,omitempty"`
+	// Failures has the time of each service's last failure before this attempt, by its full name.
+	Failures map[string]time.Time `json:"failures,omitempty"`
+	// Failed are the full names of the services and copies that have failed in this attempt.
+	Failed []string `json:"failed,omitempty"`
 	// Log has the last lines of the progress, and Dropped counts those before them.
 	Log     []string `json:"log"`
 	Dropped int      `json:"dropped,omitempty"`
@@ -109,6 +113,10 @@ type RollService struct {
 	// Owner is the node on which it was last seen to run.
 	Owner string `json:"owner,omitempty"`
 	Moves int    `json:"moves"`
+	// Home is the node on which it served when the present turn began.
+	Home string `json:"home,omitempty"`
+	// Prefers is the last node to which it has failed back, or "".
+	Prefers string `json:"prefers,omitempty"`
 	// URL is what a client asks, or "". Client has the sums of all steps.
 	URL    string       `json:"url,omitempty"`
 	Client *DrillClient `json:"client,omitempty"`
@@ -127,6 +135,26 @@ func (r *Roll) Current() *RollNode {
 		}
 	}
 	return nil
+}
+
+// Node returns a node by its name, or nil if the roll leaves it out.
+func (r *Roll) Node(name string) *RollNode {
+	for i := range r.Nodes {
+		if r.Nodes[i].Name == name {
+			return &r.Nodes[i]
+		}
+	}
+	return nil
+}
+
+// Service returns the row of a service by its full name. It is empty if the service has none.
+func (r *Roll) Service(name string) RollService {
+	for _, row := range r.Services {
+		if row.Name == name {
+			return row
+		}
+	}
+	return RollService{}
 }
 
 // Roll returns the newest roll that this node knows of, or nil.

@@ -2,13 +2,17 @@ package drill
 
 import (
 	"errors"
-	"net/netip"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 func TestTally(t *testing.T) {
@@ -26,6 +30,7 @@ func TestTally(t *testing.T) {
 		"one is refused":       {[]request{{0, 1, false}, {20, 21, true}, {40, 41, false}}, 40, 1, false},
 		"answers come late":    {[]request{{0, 1, false}, {20, 901, false}, {950, 951, false}}, 900, 0, true},
 		"an old one times out": {[]request{{0, 1, false}, {950, 951, false}, {20, 990, true}}, 950, 1, true},
+		"each answer is slow":  {[]request{{0, 950, false}}, 950, 0, true},
 		"it never comes back":  {[]request{{0, 1, false}, {950, 951, true}}, 999, 1, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -47,20 +52,49 @@ func TestTally(t *testing.T) {
 	}
 }
 
-func TestCandidates(t *testing.T) {
+func TestTargets(t *testing.T) {
 	t.Parallel()
-	a := netip.MustParseAddr("fd00::5")
-	targets := api.KillTargets{Addresses: []netip.Addr{a}}
-	for _, port := range []uint16{3306, 443, 22} {
-		targets.Listeners = append(targets.Listeners, netip.AddrPortFrom(a, port))
+	ports := api.ServiceHealth{Ports: []uint16{22, 443}}
+	page := api.ServiceHealth{Ports: ports.Ports, Page: "https://:443/"}
+	for _, c := range []struct {
+		check  string
+		health api.ServiceHealth
+		want   string
+	}{
+		{`url="http:///ready?key=secret"`, page, "[http://[fd00::5]/ready]"},
+		{`url="http://shop:81/"`, page, "[http://shop:81/]"},
+		{`url="http://127.0.0.1:81/"`, ports, "[tcp://[fd00::5]:22 tcp://[fd00::5]:443]"},
+		{"", page, "[https://[fd00::5]:443/]"},
+		{"", api.ServiceHealth{Ports: []uint16{3306}}, "[tcp://[fd00::5]:3306]"},
+		{"", api.ServiceHealth{}, "[ping://[fd00::5]]"},
+		{`sockets="0"`, api.ServiceHealth{}, "[]"},
+		{`command="/bin/true"`, api.ServiceHealth{}, "[]"},
+		{`peer="0"`, page, "[]"},
+	} {
+		doc, err := config.Parse("cluster.conf", []byte(`<cluster><rm><service name="web"><ip address="fd00::5"/>`+
+			`<healthcheck `+c.check+`/></service></rm></cluster>`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := fmt.Sprint(Targets(resource.Load(resource.Builtin(), doc.Root).Tree[0], c.health))
+		if got != c.want {
+			t.Errorf("%s: got %s, want %s", c.check, got, c.want)
+		}
 	}
-	var got []string
-	for _, u := range candidates(targets) {
-		got = append(got, Shown(u))
+}
+
+func TestChooseTarget(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(resource.Atoi(r.URL.Path[1:]))
+	}))
+	defer server.Close()
+	all := []*Target{plainTarget(server.URL + "/503"), plainTarget(server.URL + "/403")}
+	if got, err := ChooseTarget(t.Context(), all); got != all[1] {
+		t.Errorf("got %v and %v, want the page that answers", got, err)
 	}
-	want := []string{"https://[fd00::5]:443/", "tcp://[fd00::5]:22", "tcp://[fd00::5]:443", "ping://[fd00::5]"}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
+	if _, err := ChooseTarget(t.Context(), all[:1]); !errors.As(err, new(Rejection)) {
+		t.Errorf("got %v, want a refusal", err)
 	}
 }
 

@@ -4,15 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/url"
 
-	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/channel"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/platform"
 )
 
 // killTopic carries an api.KillRequest over the members' channel.
@@ -40,38 +36,15 @@ func (Member) Topics(d *daemon.Daemon) map[string]channel.Handler {
 func (Member) Serving(d *daemon.Daemon, e cluster.Engine) { d.KeepDrills(e) }
 
 // requestKill asks a node what it has of the service, and may have that killed.
-func (d *drill) requestKill(ctx context.Context, node string, kill bool) (api.KillTargets, error) {
-	return sendKillRequest(ctx, d.env, d.conf, node, node == d.local, api.KillRequest{Service: d.service, Kill: kill})
-}
-
-func sendKillRequest(
-	ctx context.Context, env platform.Env, conf *config.Config, node string, local bool, s api.KillRequest,
-) (t api.KillTargets, err error) {
-	if local {
-		t, err = api.NewClient(env.FS).KillService(ctx, s)
+func (d *drill) requestKill(ctx context.Context, node string, kill bool) (t api.KillTargets, err error) {
+	s := api.KillRequest{Service: d.service, Kill: kill}
+	if node == d.local {
+		t, err = d.daemons.KillService(ctx, s)
 	} else {
-		err = channel.AskMember(ctx, env, conf, node, killTopic, s, &t)
+		err = channel.AskMember(ctx, d.env, d.conf, node, killTopic, s, &t)
 	}
 	if err != nil {
-		return t, fmt.Errorf("ask %s for the processes of %s: %w", node, status.Short(s.Service), err)
+		return t, fmt.Errorf("ask %s for the processes of %s: %w", node, d.Service, err)
 	}
 	return t, nil
-}
-
-// FindURL returns where a started service answers now, or nil if it does at no address that the cluster knows.
-func FindURL(ctx context.Context, env platform.Env, conf *config.Config, st *api.Status, g *api.Service) *url.URL {
-	targets, err := sendKillRequest(ctx, env, conf, g.OwnerName, g.Owner == st.Local, api.KillRequest{Service: g.Name})
-	if err != nil {
-		return nil
-	}
-	return firstToAnswer(ctx, targets)
-}
-
-func firstToAnswer(ctx context.Context, t api.KillTargets) *url.URL {
-	for _, u := range candidates(t) {
-		if Ask(ctx, u) == nil {
-			return u
-		}
-	}
-	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -48,8 +47,8 @@ type drill struct {
 	// local is this node, home is where the service ran at first, and away is where the first step moves it.
 	local, home, away string
 	steps             []api.DrillStep
-	// url is nil if there is no client.
-	url *url.URL
+	// target is nil if there is no client.
+	target *Target
 }
 
 // Prepare returns what Run would do now, or why it would refuse. It changes nothing.
@@ -158,12 +157,9 @@ func (d *drill) plan(ctx context.Context) error {
 		return fmt.Errorf("the cluster would not survive the loss of a node. %s",
 			strings.TrimSuffix(strings.Join(page.Losses(), " "), "."))
 	}
-	st, g, err := d.look(ctx)
+	st, g, err := d.awaitVerdict(ctx)
 	if err != nil {
 		return err
-	}
-	if g.State != api.ServiceStarted {
-		return fmt.Errorf(`%s is %s: "haobox service start %[1]s" starts it`, d.Service, g.State)
 	}
 	d.home = g.OwnerName
 	places, err := d.places(ctx, st)
@@ -186,7 +182,7 @@ func (d *drill) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := d.chooseURL(ctx, targets); err != nil {
+	if err := d.chooseTarget(ctx, g); err != nil {
 		return err
 	}
 	return d.chooseSteps(ctx, st, targets)
@@ -283,21 +279,43 @@ func canLose(page *health.Page, node string) error {
 	return nil
 }
 
-// chooseURL takes the first URL at which the service answers now.
-func (d *drill) chooseURL(ctx context.Context, t api.KillTargets) error {
+// chooseTarget finds what the client asks, and refuses if that does not answer now.
+func (d *drill) chooseTarget(ctx context.Context, g *api.Service) (err error) {
 	if d.request.URL != "" {
-		d.url, _ = ParseURL(d.request.URL) // Check has passed.
-		d.URL = Shown(d.url)
-		if err := Ask(ctx, d.url); err != nil {
-			return fmt.Errorf("%s does not answer even now: %w; check the URL", d.URL, err)
-		}
+		d.target, err = TryURL(ctx, d.request.URL)
+	} else {
+		set := d.conf.Set(localnode.Rules(ctx, d.env, d.conf.Doc, nil))
+		d.target, err = ChooseTarget(ctx, Targets(set.ByID(d.service), g.Health))
+	}
+	if d.target != nil {
+		d.URL = d.target.String()
+	}
+	return cmp.Or(d.refusePing(g), err)
+}
+
+// refusePing returns an error if the client pings a service that has a port.
+func (d *drill) refusePing(g *api.Service) error {
+	if d.target == nil || !d.target.isPing() || len(g.Health.Ports) == 0 {
 		return nil
 	}
-	d.url = firstToAnswer(ctx, t)
-	if d.url != nil {
-		d.URL = Shown(d.url)
-	}
-	return ctx.Err()
+	return fmt.Errorf("%s listens on port %d, so a ping does not show that it serves; repeat the drill without --url",
+		d.Service, g.Health.Ports[0])
+}
+
+// awaitVerdict waits while the health of the service is pending. It refuses a service that does not serve.
+func (d *drill) awaitVerdict(ctx context.Context) (st *api.Status, g *api.Service, err error) {
+	err = d.await(ctx, min(settleLimit, d.limit), func() (bool, error) {
+		st, g, err = d.look(ctx)
+		if err != nil {
+			return true, err
+		}
+		if !g.State.Running() {
+			return true, fmt.Errorf(`%s is %s: "haobox service start %[1]s" starts it`, d.Service, g.State)
+		}
+		state, _ := g.Health.Verdict()
+		return state != api.HealthPending, Serves(g)
+	})
+	return st, g, err
 }
 
 // chooseSteps leaves out the kill where it does not fit, unless a person has asked for it by name.
@@ -340,7 +358,7 @@ func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.KillTarge
 			d.limit, d.Victim))
 	}
 	d.Plan = append(d.Plan, fmt.Sprintf("Put %s back on %s.", d.Service, d.home))
-	if d.url == nil {
+	if d.target == nil {
 		d.Plan = append(d.Plan, "No client watches, as the service answers at no known address. A URL would give one.")
 	} else {
 		d.Plan = append(d.Plan, fmt.Sprintf("A client on %s asks %s every %v.", d.local, d.URL, RequestEvery))

@@ -127,8 +127,8 @@ func (d *drill) take(ctx, lingering context.Context, step api.DrillStep) error {
 		do = d.fence
 	}
 	var c *Client
-	if d.url != nil {
-		c = StartClient(lingering, d.env.Clock, d.url, RequestEvery)
+	if d.target != nil {
+		c = StartClient(lingering, d.env.Clock, d.target, RequestEvery)
 	}
 	r := api.DrillResult{Step: step}
 	var err error
@@ -196,40 +196,37 @@ func (d *drill) await(ctx context.Context, limit time.Duration, check func() (do
 // failed returns a failure.
 func failed(format string, args ...any) error { return failure{fmt.Errorf(format, args...)} }
 
-// describe says what a service is doing, and why.
-func (d *drill) describe(g *api.Service) string {
-	text := d.Service + " is " + g.State.String()
-	if g.Owner != 0 {
-		text += " on " + g.OwnerName
-	}
-	if why := cmp.Or(g.Wait.Text, g.Reason); why != "" {
-		text += " (" + why + ")"
-	}
-	return text
-}
-
 // givenUp reports whether a service needs a person.
 func givenUp(g *api.Service) bool {
 	return g.State == api.ServiceFailed || g.State == api.ServiceDisabled
 }
 
-// awaitWell waits until the service has been running and answering on one node for steadyTime, and returns that node.
+// awaitWell waits until the service has been serving on one node for steadyTime, and returns that node.
 // lacks says what else is missing while it runs there. c may be nil.
 func (d *drill) awaitWell(ctx context.Context, c *Client, lacks func(owner string) error) (owner string, err error) {
 	var since time.Time
 	err = d.await(ctx, d.limit, func() (bool, error) {
 		now := d.env.Clock.Now()
-		_, g, err := d.look(ctx)
+		st, g, err := d.look(ctx)
 		switch {
 		case err != nil:
 			owner = ""
 			return false, err
 		case givenUp(g):
-			return true, failed("%s", d.describe(g))
-		case g.State != api.ServiceStarted:
-			err = failed("%s", d.describe(g))
+			return true, failed("%s", Describe(g))
+		case d.refusePing(g) != nil:
+			return true, d.refusePing(g)
+		case Serves(g) != nil:
+			// After a kill, the health fails until the cluster has noticed and repaired that.
+			if state, _ := g.Health.Verdict(); state == api.HealthFailing && lacks == nil {
+				return true, failure{Serves(g)}
+			}
+			err = failure{Serves(g)}
 		case lacks != nil:
 			err = lacks(g.OwnerName)
+		}
+		if err == nil && AllServe(st) != nil { // A step may have restarted or moved others too.
+			err = failure{AllServe(st)}
 		}
 		if err != nil {
 			owner = ""
@@ -240,7 +237,7 @@ func (d *drill) awaitWell(ctx context.Context, c *Client, lacks func(owner strin
 		}
 		if c != nil && now.Sub(since) >= steadyTime {
 			if err := c.ServedSince(now.Add(-steadyTime)); err != nil {
-				return false, failed("%s, but %w", d.describe(g), err)
+				return false, failed("%s, but %w", Describe(g), err)
 			}
 		}
 		return now.Sub(since) >= steadyTime, nil
@@ -335,8 +332,8 @@ func (d *drill) aim(ctx, lingering context.Context) error {
 		}
 	}
 	var c *Client
-	if d.url != nil {
-		c = StartClient(lingering, d.env.Clock, d.url, RequestEvery)
+	if d.target != nil {
+		c = StartClient(lingering, d.env.Clock, d.target, RequestEvery)
 		defer c.Stop()
 	}
 	owner, err := d.awaitWell(ctx, c, nil)
@@ -411,8 +408,8 @@ func (d *drill) putBack(ctx context.Context) error {
 		return fmt.Errorf("put %s back on %s: %w", d.Service, d.home, err)
 	}
 	switch home := st.Node(d.home); {
-	case g.State != api.ServiceStarted:
-		return fmt.Errorf(`%s: "haobox status" says what it needs`, d.describe(g))
+	case g.State != api.ServiceStarted && g.Wait.For != api.WaitForHealth:
+		return fmt.Errorf(`%s: "haobox status" says what it needs`, Describe(g))
 	case g.OwnerName == d.home:
 		return nil
 	case home == nil || !home.Online || !home.RGManager:
@@ -422,9 +419,11 @@ func (d *drill) putBack(ctx context.Context) error {
 	d.say("Putting %s back on %s.", d.Service, d.home)
 	var c *Client
 	err = d.relocate(ctx, d.home)
-	if err == nil && d.url != nil {
-		c = StartClient(ctx, d.env.Clock, d.url, RequestEvery)
+	if err == nil && d.target != nil {
+		c = StartClient(ctx, d.env.Clock, d.target, RequestEvery)
 		defer c.Stop()
+	}
+	if err == nil {
 		_, err = d.awaitWell(ctx, c, nil)
 	}
 	if err != nil {

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
+	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -60,10 +60,11 @@ func (s snapshot) healthy() error {
 			}
 		}
 	}
-	return nil
+	return drill.AllServe(s.st)
 }
 
-// allRun checks the services that ran when the roll began. One that a person has stopped or removed does not count.
+// allRun checks that the services that ran when the roll began are running, and that all serve. One that a person has
+// stopped or removed does not count.
 func (s snapshot) allRun(r *api.Roll) error {
 	if !s.st.Quorate || !s.page.Complete {
 		return errors.New("the cluster has no quorum, or rgmanager does not say what runs")
@@ -71,22 +72,19 @@ func (s snapshot) allRun(r *api.Roll) error {
 	for _, wanted := range r.Services {
 		g := s.st.Service(wanted.Name)
 		if !unwanted(g) && g.State != api.ServiceStarted {
-			return errors.New(describe(g))
+			return errors.New(drill.Describe(g))
 		}
 	}
 	for _, name := range r.Copies {
 		started, wanted := false, false
 		for _, g := range s.st.Copies(name) {
-			if g.State == api.ServiceStarting { // It may replace one that has stopped.
-				return errors.New(describe(&g))
-			}
 			started, wanted = started || g.State == api.ServiceStarted, wanted || !unwanted(&g)
 		}
 		if wanted && !started {
 			return fmt.Errorf("no copy of %s is running", status.Short(name))
 		}
 	}
-	return nil
+	return drill.AllServe(s.st)
 }
 
 // unwanted reports whether a person has stopped a service, or has removed it, so that g is nil.
@@ -98,7 +96,7 @@ func unwanted(g *api.Service) bool {
 func (s snapshot) keepsCopies(node string, standby api.Plan) error {
 	after := &api.Status{Services: standby.After}
 	for _, own := range s.st.Services {
-		if own.CopyOn != node || own.State != api.ServiceStarted {
+		if own.CopyOn != node || !own.State.Running() {
 			continue
 		}
 		stays := func(g api.Service) bool {
@@ -112,16 +110,16 @@ func (s snapshot) keepsCopies(node string, standby api.Plan) error {
 	return nil
 }
 
-func describe(g *api.Service) string {
-	text := status.Short(g.Name) + " is " + g.State.String()
-	if g.Owner != 0 {
-		text += " on " + g.OwnerName
+// canSpare reports whether, by the forecast of a node's standby, all its services would go on elsewhere.
+func (s snapshot) canSpare(node string, standby api.Plan) bool {
+	after := &api.Status{Services: standby.After}
+	for _, g := range s.st.Services {
+		next := cmp.Or(after.Service(g.Name), &g)
+		if g.CopyOf == "" && g.State.Running() && (!next.State.Running() || next.OwnerName == node) {
+			return false
+		}
 	}
-	why := cmp.Or(g.Wait.Text, g.Reason)
-	if why != "" {
-		text += " (" + why + ")"
-	}
-	return text
+	return s.keepsCopies(node, standby) == nil
 }
 
 // drained checks that a node may go: it runs nothing and gets nothing, and the others run all services.
@@ -130,15 +128,17 @@ func (s snapshot) drained(r *api.Roll, node string) error {
 	if n == nil || !n.Standby {
 		return fmt.Errorf("%s is not on standby", node)
 	}
+	return cmp.Or(s.empty(n), s.allRun(r), s.page.CheckLoss(node))
+}
+
+// empty checks that a node runs no service and no copy.
+func (s snapshot) empty(n *api.Node) error {
 	for _, g := range s.st.Services {
 		if g.Owner == n.ID {
-			return errors.New(describe(&g))
+			return errors.New(drill.Describe(&g))
 		}
 	}
-	if err := s.allRun(r); err != nil {
-		return err
-	}
-	return s.page.CheckLoss(node)
+	return nil
 }
 
 // joined checks that a node works in the cluster, and has what the services need.
@@ -162,28 +162,11 @@ func (s snapshot) needs(node string) bool {
 	})
 }
 
-// failures holds the time of the last failure of each service that has had one.
-type failures map[string]time.Time
-
-func (s snapshot) failures() failures {
-	all := failures{}
-	for _, g := range s.st.Services {
-		all[g.Name] = g.Failures.Last
-	}
-	return all
-}
-
-// doubt returns why the roll must stop, or nil: a node other than the one whose turn it is has left, or a service has
-// failed since known was taken.
-func (s snapshot) doubt(current string, known failures) error {
+// othersOnline checks that no node has left, other than the one whose turn it is.
+func (s snapshot) othersOnline(current string) error {
 	for _, n := range s.st.Nodes {
 		if !n.QDisk && !n.Online && n.Name != current {
 			return fmt.Errorf("%s has left the cluster, although it was the turn of %s", n.Name, current)
-		}
-	}
-	for _, g := range s.st.Services {
-		if !g.Failures.Last.IsZero() && !g.Failures.Last.Equal(known[g.Name]) {
-			return fmt.Errorf(`%s has failed meanwhile ("haobox why %[1]s" tells more)`, status.Short(g.Name))
 		}
 	}
 	return nil

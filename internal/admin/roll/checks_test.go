@@ -52,6 +52,11 @@ func TestChecks(t *testing.T) {
 		{func(snapshot) {}, ""},
 		{problem(api.LevelBusy), "not healthy: a link is down"},
 		{problem(api.LevelBad), "not healthy: a link is down"},
+		{func(s snapshot) { web(s).Health.State = api.HealthPassing }, ""},
+		{func(s snapshot) { web(s).Health.State = api.HealthPending }, "checked); web does not serve on n2 yet"},
+		{func(s snapshot) { web(s).Health.State, web(s).Health.Peer = api.HealthPassing, api.HealthFailing },
+			"; web does not serve"},
+		{func(s snapshot) { s.st.Services[3].Health.State = api.HealthFailing }, "; pg@n1 does not serve"},
 		{behind(maxLag, 0), ""},
 		{behind(maxLag, 1), "on n2 is 16 MiB behind"},
 		{func(s snapshot) {
@@ -81,10 +86,13 @@ func TestChecks(t *testing.T) {
 	} {
 		s, r := wellCluster()
 		web(s).Failures.Last = time.Unix(1, 0)
-		known := s.failures()
+		r.Failures = s.lastFailures()
 		c.change(s)
 		got := ""
-		for _, err := range []error{s.healthy(), s.drained(r, "n3"), s.joined("n3"), s.doubt("n3", known)} {
+		for _, f := range s.counted(r) {
+			got += f.Error()
+		}
+		for _, err := range []error{s.healthy(), s.drained(r, "n3"), s.joined("n3"), s.othersOnline("n3")} {
 			if err != nil {
 				got += err.Error() + "; "
 			}

@@ -2,6 +2,7 @@ package roll
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/drill"
@@ -19,18 +20,43 @@ const (
 // clients has a client for each index of api.Roll.Services that has a URL.
 type clients map[int]*drill.Client
 
-// served checks that all services that are still wanted have answered without a fault since a time.
-func (all clients) served(r *api.Roll, st *api.Status, since time.Time) error {
-	for i, c := range all {
-		if r.Services[i].Name != "" && unwanted(st.Service(r.Services[i].Name)) {
-			continue
-		}
-		err := c.ServedSince(since)
-		if err != nil {
-			return err
+// unserved returns the errors of the clients that have not been served without a fault for servedFor. It leaves out
+// the services that are no longer wanted.
+func (l *leader) unserved(s snapshot) map[int]error {
+	all, rows := map[int]error{}, l.get().Services
+	for i, c := range l.clients {
+		err := c.ServedSince(l.env.Clock.Now().Add(-servedFor))
+		if err != nil && (rows[i].Name == "" || !unwanted(s.st.Service(rows[i].Name))) {
+			all[i] = err
 		}
 	}
+	return all
+}
+
+// served returns one of the errors of unserved, or nil.
+func (l *leader) served(s snapshot) error {
+	for _, err := range l.unserved(s) {
+		return err
+	}
 	return nil
+}
+
+// target returns what the client of a row asks, or nil. A service may have got another check since the roll began.
+func (l *leader) target(row api.RollService) *drill.Target {
+	if row.Name == "" {
+		t, _ := drill.ParseURL(row.URL) // Check has passed.
+		return t
+	}
+	g := l.seen.st.Service(row.Name)
+	if g == nil {
+		return nil
+	}
+	all := drill.Targets(l.monitor.set.ByID(row.Name), g.Health)
+	i := max(0, slices.IndexFunc(all, func(t *drill.Target) bool { return t.String() == row.URL }))
+	if len(all) == 0 {
+		return nil
+	}
+	return all[i]
 }
 
 // watch replaces the clients by those with another pause between their requests, or by none if that is 0. What the
@@ -39,9 +65,11 @@ func (l *leader) watch(ctx context.Context, pause time.Duration) {
 	old := l.clients
 	l.clients = clients{}
 	for i, g := range l.get().Services {
-		u, err := drill.ParseURL(g.URL)
-		if err == nil && g.Client != nil && pause > 0 {
-			l.clients[i] = drill.StartClient(ctx, l.env.Clock, u, pause)
+		if g.Client == nil || pause == 0 {
+			continue
+		}
+		if t := l.target(g); t != nil {
+			l.clients[i] = drill.StartClient(ctx, l.env.Clock, t, pause)
 		}
 	}
 	for i, c := range old {

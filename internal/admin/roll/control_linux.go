@@ -6,13 +6,13 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/platform"
 )
@@ -52,7 +52,7 @@ func Prepare(ctx context.Context, env platform.Env, q api.RollRequest) (Plan, er
 	}
 	r := &api.Roll{
 		Cluster: s.st.Cluster, ID: rand.Text()[:8], RollRequest: q, Began: env.Clock.Now(), Log: []string{},
-		Services: []api.RollService{},
+		Services: []api.RollService{}, Failures: s.lastFailures(),
 	}
 	if last != nil {
 		r.Term = last.Term
@@ -103,17 +103,26 @@ func awaitHealthy(ctx context.Context, env platform.Env) (s snapshot, err error)
 	return s, err
 }
 
+// loadServices reads the services of the active cluster.conf.
+func loadServices(ctx context.Context, env platform.Env) (*resource.Set, error) {
+	conf, err := localnode.RunningConfig(env)
+	if err != nil {
+		return nil, err
+	}
+	return conf.Set(localnode.Rules(ctx, env, conf.Doc, nil)), nil
+}
+
 // addServices notes which services run, and finds out where clients can ask them.
 func addServices(ctx context.Context, env platform.Env, r *api.Roll, st *api.Status) error {
-	conf, err := localnode.RunningConfig(env)
+	set, err := loadServices(ctx, env)
 	if err != nil {
 		return err
 	}
 	watched := 0
-	add := func(row api.RollService, u *url.URL) {
-		if u != nil {
+	add := func(row api.RollService, t *drill.Target) {
+		if t != nil {
 			watched++
-			row.URL, row.Client = u.String(), &api.DrillClient{URL: drill.Shown(u)}
+			row.URL, row.Client = cmp.Or(row.URL, t.String()), &api.DrillClient{URL: t.String()}
 		}
 		r.Services = append(r.Services, row)
 	}
@@ -124,22 +133,21 @@ func addServices(ctx context.Context, env platform.Env, r *api.Roll, st *api.Sta
 		if g.CopyOf != "" || g.State != api.ServiceStarted {
 			continue
 		}
-		var u *url.URL
+		var t *drill.Target
 		if watched < maxClients {
-			u = drill.FindURL(ctx, env, conf, st, &g)
+			t, err = drill.ChooseTarget(ctx, drill.Targets(set.ByID(g.Name), g.Health))
 		}
-		add(api.RollService{Name: g.Name, Owner: g.OwnerName}, u)
-	}
-	for _, text := range r.URLs {
-		u, err := drill.ParseURL(text)
 		if err != nil {
 			return err
 		}
-		err = drill.Ask(ctx, u)
+		add(api.RollService{Name: g.Name, Owner: g.OwnerName}, t)
+	}
+	for _, text := range r.URLs {
+		t, err := drill.TryURL(ctx, text)
 		if err != nil {
-			return fmt.Errorf("%s does not answer even now: %w; check the URL", drill.Shown(u), err)
+			return err
 		}
-		add(api.RollService{}, u)
+		add(api.RollService{URL: t.URL}, t)
 	}
 	return nil
 }
@@ -160,14 +168,19 @@ func PrepareResume(ctx context.Context, env platform.Env, by string) (Plan, erro
 	if err != nil {
 		return Plan{}, err
 	}
-	r.By = by
+	r.By, r.Failures, r.Failed = by, s.lastFailures(), nil
 	r.Nodes = slices.DeleteFunc(r.Nodes, func(n api.RollNode) bool { return s.st.Node(n.Name) == nil })
 	if r.Current() == nil {
 		return Plan{}, errors.New(`no node of the roll is left to do; "haobox roll --abort" ends it`)
 	}
-	err = s.doubt(r.Current().Name, s.failures())
+	err = s.othersOnline(r.Current().Name)
 	if err != nil {
 		return Plan{}, fmt.Errorf("%w; bring it back first", err)
+	}
+	for _, g := range s.st.Services {
+		if g.Health.State == api.HealthFailing {
+			return Plan{}, fmt.Errorf("%w; fix that first", drill.Serves(&g))
+		}
 	}
 	return Plan{r, Describe(r, s.st)}, nil
 }
@@ -252,8 +265,11 @@ func Abort(ctx context.Context, env platform.Env, by string) (*api.Roll, error) 
 	}
 	next := successor(r, "")
 	next.State, next.By = api.RollAborted, by
-	n := next.Current()
-	if n != nil && n.Standby && st.Node(n.Name) != nil {
+	for i := range slices.Backward(next.Nodes) { // Only the last one on standby can be running the command.
+		n := &next.Nodes[i]
+		if !n.Standby || st.Node(n.Name) == nil {
+			continue
+		}
 		answer, err := ask(ctx, env, n.Name, newRequest(r, verbLook))
 		if answer.Running {
 			err = fmt.Errorf(`the command is still running on %s: wait for its end, or run "systemctl stop %s" there`,

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -33,6 +34,8 @@ var (
 	// errSuperseded ends a leader whose record another process has taken over.
 	errSuperseded = errors.New("another process has taken the roll over")
 	errHalted     = errors.New("a person has stopped it")
+	// errBusy is the refusal of a request that may be repeated.
+	errBusy = errors.New("the service is busy with another request")
 )
 
 // timeout is the error of a wait that has reached its limit.
@@ -40,6 +43,8 @@ type timeout struct{ error }
 
 // fatal is an error that ends a wait at once.
 type fatal struct{ error }
+
+func (f fatal) Unwrap() error { return f.error }
 
 // progress is the leader's hold on the record. Any goroutine may use it.
 type progress struct {
@@ -98,13 +103,15 @@ type leader struct {
 	local string
 	// limit bounds each wait.
 	limit time.Duration
-	// known are the failures of services that the roll is not to blame for. It is nil before the first look.
-	known   failures
+	// seen is the last look at which rgmanager has answered, and failing what monitor has found in it.
+	seen    snapshot
+	failing []failure
+	monitor monitor
 	clients clients
 	// lastMove is when a service was last seen to arrive on another node.
 	lastMove time.Time
-	// stopping says that a doubt no longer ends a wait, because the roll is stopping already.
-	stopping bool
+	// stopping is nil until the roll winds down. From then on a doubt no longer ends a wait.
+	stopping *fallback
 }
 
 // Lead is the process of a leader's unit. It carries out the roll for one term. When ctx ends, it leaves the rest to
@@ -114,7 +121,7 @@ func Lead(ctx context.Context, env platform.Env, term uint64) error {
 	defer cancel(nil)
 	l := &leader{progress: &progress{
 		env: env, daemons: api.NewClient(env.FS).WithLimit(lookLimit), supersede: func() { cancel(errSuperseded) },
-	}}
+	}, seen: snapshot{st: new(api.Status)}}
 	err := l.open(working, term)
 	if err != nil {
 		return err
@@ -180,6 +187,14 @@ func (l *leader) work(ctx context.Context) error {
 		return err
 	}
 	defer release()
+	for _, n := range l.get().Nodes {
+		if n.Step == api.RollFinished { // The last attempt may have put it back on standby.
+			err = cmp.Or(err, l.endStandby(ctx, n.Name))
+		}
+	}
+	if err != nil {
+		return err
+	}
 	for n := l.get().Current(); n != nil && n.Name != l.local; n = l.get().Current() {
 		if n.Step == api.RollPending && l.halt(ctx) != 0 {
 			return errHalted
@@ -286,13 +301,7 @@ func retry(ctx context.Context, clock platform.Clock, limit time.Duration, try f
 func (l *leader) await(ctx context.Context, limit time.Duration, check func(snapshot) error) error {
 	began, reminder := l.env.Clock.Now(), remindEvery
 	return retry(ctx, l.env.Clock, limit, func() error {
-		if l.halt(ctx) == api.RollHaltNow {
-			return fatal{errHalted}
-		}
-		s, err := look(ctx, l.env)
-		if err == nil {
-			err = l.observe(ctx, s)
-		}
+		s, err := l.observe(ctx)
 		if err == nil {
 			err = check(s)
 		}
@@ -304,27 +313,93 @@ func (l *leader) await(ctx context.Context, limit time.Duration, check func(snap
 	})
 }
 
-// observe counts the moves of services, and returns a fatal error if there is a reason to stop.
-func (l *leader) observe(ctx context.Context, s snapshot) error {
+// whileLooking makes a request that may block, and keeps looking at the cluster. A reason to stop cancels the request,
+// and is returned as a fatal error.
+func (l *leader) whileLooking(ctx context.Context, request func(context.Context) error) error {
+	asking, cancel := context.WithCancel(ctx)
+	defer cancel()
+	done := make(chan error, 1)
+	go func() {
+		defer cancel()
+		done <- request(asking)
+	}()
+	for l.env.Clock.Sleep(asking, lookEvery) == nil {
+		_, err := l.observe(ctx)
+		if errors.As(err, new(fatal)) {
+			cancel()
+			<-done
+			return err
+		}
+	}
+	return <-done
+}
+
+// observe looks at the cluster, and returns a fatal error if there is a reason to stop. If the roll is stopping
+// already, it moves the services back that have failed.
+func (l *leader) observe(ctx context.Context) (snapshot, error) {
+	if l.halt(ctx) == api.RollHaltNow {
+		return snapshot{}, fatal{errHalted}
+	}
+	s, err := look(ctx, l.env)
+	if err != nil {
+		return s, err
+	}
+	doubt := s.othersOnline(l.get().Current().Name)
+	if s.page.Complete {
+		err = l.follow(ctx, s)
+		if err != nil {
+			return s, err
+		}
+		r := l.get()
+		l.failing = l.monitor.failing(l.env.Clock.Now(), s, r, l.unserved(s))
+		for _, f := range slices.Concat(l.failing, s.counted(r)) {
+			doubt = cmp.Or(doubt, f.error)
+			l.blame(ctx, f.services...)
+		}
+	}
+	if l.stopping != nil {
+		l.stopping.unfinished = l.fallBack(ctx, s)
+	} else if doubt != nil {
+		return s, fatal{doubt}
+	}
+	return s, nil
+}
+
+// follow notes the moves of services, and gives the clients and the monitor each new version of cluster.conf.
+func (l *leader) follow(ctx context.Context, s snapshot) error {
+	if l.monitor.set == nil || s.st.ConfigVersion != l.seen.st.ConfigVersion {
+		set, err := loadServices(ctx, l.env)
+		if err != nil {
+			return err
+		}
+		l.monitor.set, l.seen = set, s
+		l.watch(ctx, idlePause)
+	}
+	l.seen = s
+	if slices.ContainsFunc(s.st.Services, func(g api.Service) bool { return g.Health.State == api.HealthPending }) &&
+		l.stopping == nil {
+		l.lastMove = l.env.Clock.Now() // A slow start must not use up the time for which a service is watched.
+	}
 	r := l.get()
+	n := r.Current()
 	for i, was := range r.Services {
 		g := s.st.Service(was.Name)
-		if g != nil && g.State == api.ServiceStarted && g.OwnerName != was.Owner {
+		if g == nil || g.OwnerName == was.Owner {
+			continue
+		}
+		// These changes go out with the next line at the latest.
+		if n.Step == api.RollRejoin && g.OwnerName == n.Name && was.Prefers != n.Name {
+			_ = l.update(ctx, func(r *api.Roll) { r.Services[i].Prefers = n.Name })
+		}
+		if g.State == api.ServiceStarted || g.Wait.For == api.WaitForHealth {
 			l.lastMove = l.env.Clock.Now()
-			_ = l.update(ctx, func(r *api.Roll) { // It goes out with the next line.
+			_ = l.update(ctx, func(r *api.Roll) {
 				r.Services[i].Owner, r.Services[i].Moves = g.OwnerName, was.Moves+1
 			})
 			l.say(ctx, "  %s has moved from %s to %s.", status.Short(g.Name), was.Owner, g.OwnerName)
 		}
 	}
-	if l.known == nil && s.page.Complete {
-		l.known = s.failures()
-	}
-	doubt := s.doubt(r.Current().Name, l.known)
-	if doubt == nil || l.stopping {
-		return nil
-	}
-	return fatal{doubt}
+	return nil
 }
 
 // commit changes the record of the node whose turn it is. What is about to be done to a node is recorded first.

@@ -36,6 +36,7 @@ func merge(own, offered *api.Roll) *api.Roll {
 func clone(r *api.Roll) *api.Roll {
 	c := *r
 	c.Nodes, c.Services, c.Log = slices.Clone(r.Nodes), slices.Clone(r.Services), slices.Clone(r.Log)
+	c.Failed = slices.Clone(r.Failed)
 	return &c
 }
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -63,9 +64,9 @@ type node struct {
 	t *testing.T
 }
 
-func startCluster(t *testing.T) (all []node) {
+func startCluster(t *testing.T, conf string) (all []node) {
 	t.Helper()
-	for _, n := range cmdtest.Nodes(t, threeNodes, "n1", "n2", "n3") {
+	for _, n := range cmdtest.Nodes(t, conf, "n1", "n2", "n3") {
 		for name, text := range programs {
 			n.Write(name, "#!/bin/sh\ncd \"$HAOBOX_ROOT\" || exit 1\n"+text+"\n")
 		}
@@ -150,7 +151,7 @@ func (n node) story(want string) {
 
 func TestRoll(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t)
+	nodes := startCluster(t, threeNodes)
 	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
 	n1.Must("clusvcadm", "-e", "web", "-m", "n1")
 	n1.Must("clusvcadm", "-e", "shop", "-m", "n2")
@@ -188,7 +189,7 @@ func TestRoll(t *testing.T) {
 
 func TestRoll_Interruptions(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t)
+	nodes := startCluster(t, threeNodes)
 	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
 	n1.Must("haobox", "node", "standby", "n1")
 	running := func(n node, then func(*exec.Cmd)) func(string, *exec.Cmd) {
@@ -226,5 +227,49 @@ func TestRoll_Interruptions(t *testing.T) {
 	page := n1.Must("haobox", "status")
 	if strings.Contains(page, "n2 is on standby") || strings.Contains(page, "roll") {
 		t.Errorf("the roll has left something behind:\n%s", page)
+	}
+}
+
+// spoiltCheck fails on a node that has the file "spoilt", once patch-me has run there. Only the environment of
+// rgmanager says which node that is.
+const spoiltCheck = `<healthcheck interval="1" threshold="2"
+command="cd $(sed -nz s/^HAOBOX_ROOT=//p /proc/$PPID/environ); [ ! -e begun ] || [ ! -e spoilt ]"/>`
+
+// TestRoll_FallsBack has an update that makes the health check of web fail.
+func TestRoll_FallsBack(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ from, to, nodes, said, story string }{
+		"after a move":     {nodes: "n2,n1", said: "Moving web back to n1", story: "n2 runs"},
+		"after a failback": {` nofailback="1"`, "", "n1,n2", "n1 stays on standby", "n1 runs"},
+		"a copy":           {`"web" domain="d"`, `"web" copies="all"`, "n1,n2", "n1 stays on standby", "n1 runs"},
+		"with its partner": {
+			`"web" domain="d"`, `"web" require="service:shop"`, "n2,n1", "Moving shop back to n1", "n2 runs",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			conf := strings.Replace(threeNodes, `<script name="web"`, spoiltCheck+`<script name="web"`, 1)
+			nodes := startCluster(t, strings.Replace(conf, c.from, c.to, 1))
+			n1 := nodes[0]
+			n1.Must("clusvcadm", "-e", "shop", "-m", "n1")
+			n1.Must("haobox", "service", "start", "web")
+			for _, n := range nodes {
+				n.Write("spoilt", "")
+			}
+			r := n1.roll(nil, 1, c.said, "--yes", "--settle", "1s", "--nodes", c.nodes+",n3", "--", "patch-me")
+			n1.story(c.story)
+			if !slices.Contains(r.Log, "All services run.") || !strings.Contains(r.Fault, "--health-grace") {
+				t.Errorf("the roll has stopped with %q, after %q", r.Fault, r.Log)
+			}
+			for _, n := range nodes {
+				_, err := os.Stat(n.Root + "/web")
+				if err == nil && n.Name == r.Nodes[0].Name {
+					t.Errorf("web is still running on %s", n.Name)
+				}
+				n.remove("spoilt")
+			}
+			n1.roll(nil, 0, "n3 is done", "--yes", "--resume", "--settle", "0s")
+			n1.Must("haobox", "status", "--wait-for", "good", "--timeout", "1m")
+		})
 	}
 }

@@ -54,7 +54,11 @@ func (l *leader) ask(ctx context.Context, node string, v verb) (report, error) {
 	r := l.get()
 	q := newRequest(r, v)
 	q.BootID = r.Current().BootID
-	answer, err := ask(ctx, l.env, node, q)
+	var answer report
+	err := l.whileLooking(ctx, func(ctx context.Context) (err error) {
+		answer, err = ask(ctx, l.env, node, q)
+		return err
+	})
 	if errors.As(err, new(refusal)) {
 		return answer, fatal{err}
 	}
@@ -137,6 +141,11 @@ func (l *leader) drain(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
+	_ = l.update(ctx, func(r *api.Roll) { // It goes out with the next change.
+		for i, g := range r.Services {
+			r.Services[i].Home = g.Owner
+		}
+	})
 	err = l.commit(ctx, func(n *api.RollNode) {
 		n.Standby = n.Standby || !member.Standby
 		if n.Step == api.RollPending {
@@ -152,9 +161,9 @@ func (l *leader) drain(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	answer, err := l.daemons.Standby(ctx, api.Standby{Node: member.ID, On: true})
-	if err != nil || answer.Code != api.ResultOK {
-		return fmt.Errorf("put %s on standby: %w", node, cmp.Or(err, errors.New(answer.Refusal())))
+	err = l.beginStandby(ctx, &member)
+	if err != nil {
+		return err
 	}
 	return l.settle(ctx, func(s snapshot) error { return s.drained(l.get(), node) })
 }
@@ -174,13 +183,31 @@ func (l *leader) steer(ctx context.Context, node string) error {
 			return err
 		}
 		tried[service] = true
-		answer, err := l.daemons.WithLimit(l.limit).
-			Request(ctx, api.Request{Service: service, Action: moveAction(service), Target: s.st.Node(to).ID})
-		if err != nil || answer.Code != api.ResultOK {
-			return fmt.Errorf("move %s to %s: %w", status.Short(service), to,
-				cmp.Or(err, errors.New(answer.Refusal())))
+		err = l.whileLooking(ctx, func(ctx context.Context) error {
+			return l.requestMove(ctx, moveAction(service), service, s.st.Node(to))
+		})
+		if err != nil {
+			return err
 		}
 	}
+}
+
+// requestMove has a service relocated or migrated, and waits for the result. Any goroutine may call it.
+func (l *leader) requestMove(ctx context.Context, action, service string, to *api.Node) error {
+	a, err := l.daemons.WithLimit(l.limit).
+		Request(ctx, api.Request{Service: service, Action: action, Target: to.ID})
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		err = timeout{err}
+	case err != nil:
+	case a.Code == api.ResultOK:
+		return nil
+	case a.Code == api.ResultAgain || a.Code == api.ResultDeadlock:
+		err = errBusy
+	default:
+		err = errors.New(a.Refusal())
+	}
+	return fmt.Errorf("move %s to %s: %w", status.Short(service), to.Name, err)
 }
 
 // nextMove returns the next move of steer, or no service.
@@ -218,15 +245,19 @@ func (l *leader) nextMove(
 }
 
 // settle waits until a check passes and all clients are served, and until the last move has held.
-func (l *leader) settle(ctx context.Context, check func(snapshot) error) error {
+func (l *leader) settle(ctx context.Context, check func(snapshot) error) (err error) {
 	well := func(s snapshot) error {
 		if err := check(s); err != nil {
 			return err
 		}
-		return l.clients.served(l.get(), s.st, l.env.Clock.Now().Add(-servedFor))
+		return l.served(s)
 	}
-	defer l.watch(ctx, idlePause)
-	err := l.await(ctx, l.limit, well)
+	defer func() {
+		if err == nil { // Otherwise services may have to move back.
+			l.watch(ctx, idlePause)
+		}
+	}()
+	err = l.await(ctx, l.limit, well)
 	if err != nil {
 		return err
 	}
@@ -374,7 +405,10 @@ func (l *leader) rejoin(ctx context.Context, node string) error {
 // proveFencing asks the fence devices now, because the last proof may be older than the reboot.
 func (l *leader) proveFencing(ctx context.Context, node string) error {
 	return l.await(ctx, min(l.limit, briefLimit), func(snapshot) error {
-		_, err := operate.ProveFencing(ctx, l.env, node, false)
+		err := l.whileLooking(ctx, func(ctx context.Context) error {
+			_, err := operate.ProveFencing(ctx, l.env, node, false)
+			return err
+		})
 		if err != nil {
 			return fmt.Errorf("prove the fencing of %s: %w", node, err)
 		}
@@ -386,9 +420,17 @@ func (l *leader) proveFencing(ctx context.Context, node string) error {
 	})
 }
 
-// endStandby ends the standby of the node whose turn it is, unless that is a person's.
+func (l *leader) beginStandby(ctx context.Context, n *api.Node) error {
+	answer, err := l.daemons.Standby(ctx, api.Standby{Node: n.ID, On: true})
+	if err != nil || answer.Code != api.ResultOK {
+		return fmt.Errorf("put %s on standby: %w", n.Name, cmp.Or(err, errors.New(answer.Refusal())))
+	}
+	return nil
+}
+
+// endStandby ends the standby of a node, unless that is a person's.
 func (l *leader) endStandby(ctx context.Context, node string) error {
-	if !l.get().Current().Standby {
+	if !l.get().Node(node).Standby {
 		return nil
 	}
 	err := retry(ctx, l.env.Clock, briefLimit, func() error {
@@ -401,43 +443,7 @@ func (l *leader) endStandby(ctx context.Context, node string) error {
 	if err != nil {
 		return fmt.Errorf("end the standby of %s: %w", node, err)
 	}
-	return l.commit(ctx, func(n *api.RollNode) { n.Standby = false })
-}
-
-// windDown leaves the cluster with all services running, as far as it can, and returns the fault with what is left to
-// do. It runs no command and reboots nothing. The node comes off standby if the roll has not touched it, if it has
-// come back from its reboot, or if a service can run nowhere else. Otherwise nobody knows in what state it is.
-func (l *leader) windDown(ctx context.Context, fault error) error {
-	n := l.get().Current()
-	if n == nil || ctx.Err() != nil || errors.Is(fault, errHalted) {
-		return fault
-	}
-	l.stopping = true
-	_ = l.update(ctx, func(r *api.Roll) { r.Fault = fault.Error() }) // It goes out with the next line.
-	l.say(ctx, "Stopping: %v.", fault)
-	late := errors.As(fault, new(timeout))
-	back := n.Step == api.RollRejoin && !late
-	if n.Step == api.RollReboot && n.BootID != "" && !late {
-		back = l.awaitReboot(ctx, n.Name) == nil
-	}
-	release := n.Step == api.RollDrain ||
-		back && l.await(ctx, briefLimit, func(s snapshot) error { return s.joined(n.Name) }) == nil
-	err := l.await(ctx, max(briefLimit, min(l.limit, maintenance.DefaultMoveLimit)), func(s snapshot) error {
-		if s.st.Quorate && (release || s.needs(n.Name)) {
-			if err := l.endStandby(ctx, n.Name); err != nil {
-				return err
-			}
-			return s.allRun(l.get())
-		}
-		return s.allRun(l.get())
+	return retry(ctx, l.env.Clock, briefLimit, func() error {
+		return l.update(ctx, func(r *api.Roll) { r.Node(node).Standby = false })
 	})
-	if errors.As(err, new(timeout)) {
-		l.say(ctx, `Not all services run: %v. "haobox status" says what to do.`, err)
-	} else if err == nil {
-		l.say(ctx, "All services run.")
-	}
-	if l.get().Current().Standby {
-		l.say(ctx, "%s stays on standby.", n.Name)
-	}
-	return fault
 }

@@ -31,6 +31,11 @@ func (p *Page) judgeRoll(r *api.Roll) {
 			Level: api.LevelBad, Kind: KindRollStopped, Remedy: RollRemedy,
 			Text: fmt.Sprintf("the roll has stopped at %s: %s", n.Name, r.Fault),
 		}
+	} else if r.Fault != "" { // That may take minutes, and the alert must not wait.
+		x = api.Problem{
+			Level: api.LevelBad, Kind: KindRollStopped, Remedy: x.Remedy,
+			Text: fmt.Sprintf("the roll is stopping at %s: %s", n.Name, r.Fault),
+		}
 	}
 	p.add(x)
 }

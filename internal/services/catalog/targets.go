@@ -11,15 +11,13 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/initsys"
-	"github.com/haobox/haobox/internal/services/agents/servers"
 	"github.com/haobox/haobox/platform"
 )
 
-// FindTargets returns the processes, addresses and listening sockets that some resources have on this machine, for a
-// drill. Each Call needs only Env, Type, Name and Params.
+// FindTargets returns the processes and addresses that some resources have on this machine, for a drill. Each Call
+// needs only Env, Type, Name and Params.
 func FindTargets(ctx context.Context, m agents.Machine, resources []*agents.Call) (api.KillTargets, error) {
 	t := api.KillTargets{Processes: map[string][]int{}}
-	var sockets []netip.AddrPort
 	for _, c := range resources {
 		if c.Type == "ip" {
 			text, _, _ := strings.Cut(c.Param("address"), "/")
@@ -40,24 +38,9 @@ func FindTargets(ctx context.Context, m agents.Machine, resources []*agents.Call
 		if len(pids) > 0 {
 			t.Processes[c.Instance()] = pids
 		}
-		for _, pid := range pids[:min(len(pids), maxListening)] {
-			sockets = append(sockets, servers.ListeningAt(c, pid)...)
-		}
-	}
-	for _, a := range t.Addresses {
-		for _, s := range sockets {
-			at := netip.AddrPortFrom(a, s.Port())
-			if (s.Addr().Unmap() == a || s.Addr().IsUnspecified()) && !slices.Contains(t.Listeners, at) {
-				t.Listeners = append(t.Listeners, at)
-			}
-		}
 	}
 	return t, nil
 }
-
-// maxListening is how many processes of a resource are asked for their ports. Our choice: a database has hundreds,
-// and each answer is a table of all connections of the machine.
-const maxListening = 8
 
 // runningProcesses lists the processes of a resource in ascending order. A unit has none until it has started.
 func runningProcesses(ctx context.Context, m agents.Machine, c *agents.Call) (pids []int, err error) {

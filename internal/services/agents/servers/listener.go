@@ -136,13 +136,3 @@ func ProcAddress(s string) (netip.AddrPort, bool) {
 	a, _ := netip.AddrFromSlice(raw)
 	return netip.AddrPortFrom(a, uint16(n)), true
 }
-
-// ListeningAt returns the TCP addresses at which a process listens.
-func ListeningAt(c *agents.Call, pid int) (sockets []netip.AddrPort) {
-	for _, f := range append(listeners(c, pid, "net/tcp"), listeners(c, pid, "net/tcp6")...) {
-		if at, ok := ProcAddress(f[1]); ok {
-			sockets = append(sockets, at)
-		}
-	}
-	return sockets
-}

@@ -1,0 +1,153 @@
+package drill
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/healthcheck"
+	"github.com/haobox/haobox/internal/services/healthcheck/prober"
+	"github.com/haobox/haobox/platform"
+)
+
+// answerLimit is when a request counts as lost, unless a health check has its own timeout. Our choice: TCP has
+// repeated its first packet by then.
+const answerLimit = 2 * time.Second
+
+// Rejection is the error of a request to which the application has given a wrong answer.
+type Rejection string
+
+// Error returns what was wrong with the answer.
+func (r Rejection) Error() string { return string(r) }
+
+// Target is what a client asks. Its URL has a host, and may also have the scheme ping.
+type Target struct{ resource.HealthCheck }
+
+// plainTarget accepts any certificate, and any status below 500.
+func plainTarget(address string) *Target {
+	return &Target{resource.HealthCheck{URL: address, Timeout: answerLimit, Status: "100-499", CA: resource.NoCA}}
+}
+
+// ParseURL checks what a person wants the client to ask.
+func ParseURL(text string) (*Target, error) {
+	u, err := url.Parse(text)
+	switch {
+	case err != nil || u.Hostname() == "" || !slices.Contains([]string{"http", "https", "tcp", "ping"}, u.Scheme),
+		u.Scheme == "tcp" && u.Port() == "":
+		return nil, errors.New("the URL must look like http://HOST/PATH, https://HOST, tcp://HOST:PORT or ping://HOST")
+	case u.User != nil:
+		return nil, errors.New("the URL must have no user and no password: name a page that needs none")
+	}
+	return plainTarget(u.String()), nil
+}
+
+// TryURL is ParseURL, and also sends one request. If only that fails, it returns the target with the error.
+func TryURL(ctx context.Context, text string) (*Target, error) {
+	t, err := ParseURL(text)
+	if err != nil {
+		return nil, err
+	}
+	err = t.Ask(ctx)
+	if err != nil {
+		return t, fmt.Errorf("a request to %s fails even now: %w; check the URL", t, err)
+	}
+	return t, nil
+}
+
+// Hostname returns the name or the address in the URL.
+func (t *Target) Hostname() string {
+	u, _ := url.Parse(t.URL) // It has been parsed before.
+	return u.Hostname()
+}
+
+func (t *Target) isPing() bool { return strings.HasPrefix(t.URL, "ping:") }
+
+// Ask sends one request over a new connection. The error has nothing that the application has written.
+// platform.Unknown reports true for it if this node could not ask.
+func (t *Target) Ask(ctx context.Context) error {
+	if t.isPing() {
+		ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+		defer cancel()
+		return ping(ctx, t.Hostname())
+	}
+	switch r := prober.Ask(ctx, t.HealthCheck); r.Outcome {
+	case healthcheck.Passed:
+		return nil
+	case healthcheck.Rejected:
+		return Rejection(r.Text)
+	case healthcheck.Unknown:
+		return platform.NoAnswer(errors.New(r.Text))
+	default:
+		return errors.New(r.Text)
+	}
+}
+
+// remoteURL fills in the host of a URL. It returns "" if only the node that runs the service could ask it.
+func remoteURL(text string, service netip.Addr) string {
+	u, err := url.Parse(text)
+	if err != nil || text == "" {
+		return ""
+	}
+	if u.Hostname() == "" && service.IsValid() {
+		u.Host = strings.TrimSuffix(net.JoinHostPort(service.String(), u.Port()), ":")
+	}
+	a, _ := netip.ParseAddr(u.Hostname()) // A name gives the zero value.
+	if u.Hostname() == "" || u.Hostname() == "localhost" || a.IsLoopback() {
+		return ""
+	}
+	return u.String()
+}
+
+// Targets returns what any node can ask of a service: its health check, or else its page, or else its ports. Only a
+// service that has none of these is pinged. top is the service in cluster.conf, or nil.
+func Targets(top *resource.Node, h api.ServiceHealth) (all []*Target) {
+	if top == nil {
+		return nil
+	}
+	check := top.HealthCheck()
+	configured, page := remoteURL(check.URL, check.Address), remoteURL(h.Page, check.Address)
+	switch {
+	case !check.Peer:
+		return nil
+	case configured != "":
+		check.URL = configured
+		return []*Target{{check}}
+	case page != "":
+		return []*Target{plainTarget(page)}
+	}
+	for _, a := range top.Addresses() {
+		for _, port := range h.Ports {
+			all = append(all, plainTarget("tcp://"+netip.AddrPortFrom(a.WithZone(""), port).String()))
+		}
+		if len(h.Ports) == 0 && check.Sockets && !check.Configured() {
+			all = append(all, plainTarget(remoteURL("ping://:", a)))
+		}
+	}
+	return all
+}
+
+// ChooseTarget returns the first of Targets that answers now. It returns nil if the service can have no client, and
+// an error if it has a check, a page or ports, and none answers.
+func ChooseTarget(ctx context.Context, all []*Target) (*Target, error) {
+	var fault error
+	for _, t := range all {
+		err := t.Ask(ctx)
+		switch {
+		case err == nil:
+			return t, nil
+		case !t.isPing():
+			fault = cmp.Or(fault, fmt.Errorf("a request to %s fails even now: %w; fix that first, or set "+
+				`peer="0" in its <healthcheck> if the nodes are not meant to reach it`, t, err))
+		}
+	}
+	return nil, cmp.Or(ctx.Err(), fault)
+}

@@ -1,0 +1,223 @@
+package roll
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/drill"
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/platform"
+)
+
+// failure says why some services, which it has by their full names, count as failed.
+type failure struct {
+	error
+	services []string
+}
+
+// patience is how long a service may be without a good answer, and how long it may answer with errors.
+type patience struct{ silent, rejected time.Duration }
+
+// defaultPatience is that of a health check with all defaults.
+var defaultPatience = patience{
+	resource.DefaultHealthGrace,
+	resource.DefaultHealthInterval*resource.DefaultHealthThreshold + resource.DefaultHealthTimeout,
+}
+
+// monitor finds the services that are failing now. It reads no clock, and compares no times of different nodes.
+type monitor struct {
+	set *resource.Set
+	// before and current say since when each symptom has been seen without a break, in the last look and in this one.
+	before, current map[string]time.Time
+	now             time.Time
+}
+
+// lasts notes a symptom, and reports whether it has been seen for longer than limit.
+func (m *monitor) lasts(symptom string, limit time.Duration) bool {
+	m.current[symptom] = cmp.Or(m.before[symptom], m.now)
+	return m.now.Sub(m.current[symptom]) > limit
+}
+
+// patienceFor gives errors less time than the default grace period, because a node that works is at hand.
+func (m *monitor) patienceFor(g *api.Service) patience {
+	top := m.set.ByID(g.ConfiguredName())
+	if top == nil {
+		return defaultPatience
+	}
+	check := top.HealthCheck()
+	window := check.Interval*time.Duration(check.Threshold) + check.Timeout
+	if check.GraceSet {
+		return patience{max(window, check.Grace), max(window, check.Grace)}
+	}
+	return patience{max(window, check.Grace), max(window, 2*time.Duration(g.Health.StartSeconds)*time.Second)}
+}
+
+// graceHint says how to give a service more time.
+func graceHint(service string) string {
+	return fmt.Sprintf(`if it needs longer to start, run "haobox service set %s --health-grace TIME"`,
+		cmp.Or(status.Short(service), "SERVICE"))
+}
+
+// failing takes one look. unserved has the errors of the clients, by their index in r.Services.
+func (m *monitor) failing(now time.Time, s snapshot, r *api.Roll, unserved map[int]error) (all []failure) {
+	m.before, m.current, m.now = m.current, map[string]time.Time{}, now
+	for i := range s.st.Services {
+		g := &s.st.Services[i]
+		err := m.judgeHealth(r, g)
+		if err != nil {
+			all = append(all, failure{err, m.suspects(r, g)})
+		}
+	}
+	for i, row := range r.Services {
+		if unserved[i] != nil && !platform.Unknown(unserved[i]) {
+			all = append(all, m.judgeClient(s, r, row, unserved[i])...)
+		}
+	}
+	return all
+}
+
+func (m *monitor) judgeHealth(r *api.Roll, g *api.Service) error {
+	state, _ := g.Health.Verdict()
+	if n := r.Current(); n.Standby && updated(r, n.Name) {
+		state = g.Health.State // A node in the middle of its update may reach nothing. The clients still ask.
+	}
+	switch {
+	case state == api.HealthFailing:
+		return drill.Serves(g)
+	case state != api.HealthPending || !g.Health.Rejected:
+		return nil
+	}
+	limit := m.patienceFor(g).rejected
+	if !m.lasts(fmt.Sprint(g.Name, " ", g.Owner, " ", g.Health.Since.Unix()), limit) {
+		return nil
+	}
+	return fmt.Errorf("%s has answered with errors on %s for %v (%s; %s)",
+		status.Short(g.Name), g.OwnerName, limit, g.Health.Text, graceHint(g.ConfiguredName()))
+}
+
+// judgeClient judges a client that is not served. Its time counts only while the cluster sees nothing wrong.
+func (m *monitor) judgeClient(s snapshot, r *api.Roll, row api.RollService, fault error) []failure {
+	limit, where := defaultPatience, row.Name+" "+row.URL
+	var services []string
+	for _, g := range m.behind(s, r, row) {
+		if drill.Serves(g) != nil && g.Health.Peer != api.HealthFailing {
+			return nil
+		}
+		own := m.patienceFor(g)
+		limit = patience{max(limit.silent, own.silent), max(limit.rejected, own.rejected)}
+		services, where = append(services, m.suspects(r, g)...), where+" "+g.OwnerName
+	}
+	silent := m.lasts("silent "+where, limit.silent)
+	rejected := errors.As(fault, new(drill.Rejection)) && m.lasts("rejected "+where, limit.rejected)
+	if !silent && !rejected {
+		return nil
+	}
+	return []failure{{fmt.Errorf("%w (%s)", fault, graceHint(row.Name)), services}}
+}
+
+// behind returns the services that may be answering a client. For a URL at which no service has its address, these
+// are all that have moved, and the copies on a node that has just rejoined.
+func (m *monitor) behind(s snapshot, r *api.Roll, row api.RollService) (all []*api.Service) {
+	name := cmp.Or(row.Name, m.serviceAt(row.URL))
+	for i := range s.st.Services {
+		g, n := &s.st.Services[i], r.Current()
+		moved := g.CopyOf == "" && (mustLeave(r, g) || g.State != api.ServiceStarted)
+		rejoined := g.CopyOn == n.Name && n.Step == api.RollRejoin && g.State.Running()
+		if g.Name == name || name == "" && !unwanted(g) && (moved || rejoined) {
+			all = append(all, g)
+		}
+	}
+	return all
+}
+
+// serviceAt returns the service whose address is the host of a URL, or "".
+func (m *monitor) serviceAt(url string) string {
+	t, err := drill.ParseURL(url)
+	if err != nil {
+		return ""
+	}
+	for _, top := range m.set.Tree {
+		for _, a := range top.Addresses() {
+			if a.String() == t.Hostname() {
+				return top.ID()
+			}
+		}
+	}
+	return ""
+}
+
+// suspects returns a failing service. If its node is not to blame, it adds the services that it depends on.
+func (m *monitor) suspects(r *api.Roll, g *api.Service) []string {
+	top := m.set.ByID(g.ConfiguredName())
+	if top == nil || mustLeave(r, g) {
+		return []string{g.Name}
+	}
+	return append([]string{g.Name}, m.set.Relations(top).Depend...)
+}
+
+// lastFailures returns the value for api.Roll.Failures.
+func (s snapshot) lastFailures() map[string]time.Time {
+	all := map[string]time.Time{}
+	for _, g := range s.st.Services {
+		if !g.Failures.Last.IsZero() {
+			all[g.Name] = g.Failures.Last
+		}
+	}
+	return all
+}
+
+// counted returns the failures that rgmanager has counted in this attempt. The services may have recovered since.
+func (s snapshot) counted(r *api.Roll) (all []failure) {
+	for _, g := range s.st.Services {
+		if !g.Failures.Last.IsZero() && !g.Failures.Last.Equal(r.Failures[g.Name]) {
+			err := fmt.Errorf(`%s has failed meanwhile ("haobox why %[1]s" tells more)`, status.Short(g.Name))
+			all = append(all, failure{err, []string{g.Name}})
+		}
+	}
+	return all
+}
+
+// updated reports whether the command or the reboot has begun on a node.
+func updated(r *api.Roll, node string) bool {
+	n := r.Node(node)
+	return n != nil && n.Step != api.RollPending && n.Step != api.RollDrain
+}
+
+// mustLeave reports whether a service should leave its node if it has failed: that node is updated, or the service has
+// just come from one that is not.
+func mustLeave(r *api.Roll, g *api.Service) bool {
+	home := r.Service(g.Name).Home
+	return g.Owner != 0 && (updated(r, g.OwnerName) || home != "" && home != g.OwnerName && !updated(r, home))
+}
+
+// fallbacks returns the nodes to which a service that must leave could go: they are not updated, and no person has put
+// them on standby. The one that it has come from is the first.
+func (m *monitor) fallbacks(s snapshot, r *api.Roll, g *api.Service) (all []string) {
+	top, home := m.set.ByID(g.ConfiguredName()), r.Service(g.Name).Home
+	for _, n := range s.st.Nodes {
+		draining := n.Name == r.Current().Name && r.Current().Standby
+		switch {
+		case !n.RGManager || n.ID == g.Owner || updated(r, n.Name) || n.Standby && !draining:
+		case top != nil && !m.set.Allows(top, n.Name):
+		case n.Name == home:
+			all = slices.Insert(all, 0, n.Name)
+		case updated(r, g.OwnerName):
+			all = append(all, n.Name)
+		}
+	}
+	return all
+}
+
+// attractor returns the updated node on which rgmanager would start a service again by itself, or "".
+func attractor(r *api.Roll, g *api.Service) string {
+	node := cmp.Or(g.CopyOn, r.Service(g.Name).Prefers)
+	if !updated(r, node) {
+		return ""
+	}
+	return node
+}

@@ -1,0 +1,123 @@
+package roll
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/drill"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/platform"
+)
+
+// midRoll is wellCluster after n1 and n2 were updated, and web has come from n3, which is being drained.
+func midRoll(t *testing.T, check string) (snapshot, *api.Roll, *monitor) {
+	t.Helper()
+	doc, err := config.Parse("cluster.conf", []byte(`<cluster><rm><service name="db"/>
+		<service name="web" depend="service:db"><ip address="192.0.2.9"/><healthcheck `+check+`/></service>
+		</rm></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, r := wellCluster()
+	r.Nodes = []api.RollNode{
+		{Name: "n1", Step: api.RollFinished}, {Name: "n2", Step: api.RollFinished},
+		{Name: "n3", Step: api.RollDrain, Standby: true},
+	}
+	r.Services[1].Home = "n3"
+	return s, r, &monitor{set: resource.Load(resource.Builtin(), doc.Root)}
+}
+
+func TestMonitor(t *testing.T) {
+	t.Parallel()
+	rejected := api.ServiceHealth{State: api.HealthPending, Rejected: true}
+	unreachable := api.ServiceHealth{State: api.HealthPassing, Peer: api.HealthFailing}
+	for name, c := range map[string]struct {
+		check  string
+		health api.ServiceHealth
+		client map[int]error
+		change func(*api.Roll)
+		want   string // the first second with a failure, and its services
+	}{
+		"failing":      {health: api.ServiceHealth{State: api.HealthFailing}, want: "0 [service:web]"},
+		"silent start": {health: api.ServiceHealth{State: api.HealthPending}, client: map[int]error{1: errBroken}},
+		"errors":       {health: rejected, want: "13 [service:web]"},
+		"own window":   {health: rejected, check: `interval="10"`, want: "34 [service:web]"},
+		"own grace":    {health: rejected, check: `grace="40"`, want: "41 [service:web]"},
+		"slow before": {
+			health: api.ServiceHealth{State: api.HealthPending, Rejected: true, StartSeconds: 12},
+			want:   "25 [service:web]",
+		},
+		"unreachable":           {health: unreachable, want: "0 [service:web]"},
+		"peer is being updated": {health: unreachable, change: func(r *api.Roll) { r.Nodes[2].Step = api.RollReboot }},
+		"dependency": {
+			health: rejected, want: "13 [service:web service:db]",
+			change: func(r *api.Roll) { r.Nodes[1].Step, r.Services[1].Home = api.RollPending, "n2" },
+		},
+		"silent client": {client: map[int]error{1: errBroken}, want: "61 [service:web]"},
+		"cannot ask":    {client: map[int]error{1: platform.NoAnswer(errBroken)}},
+		"foreign URL":   {client: map[int]error{2: drill.Rejection("503")}, want: "13 [service:db service:web]"},
+		"URL of web": {
+			client: map[int]error{2: drill.Rejection("503")}, want: "13 [service:web]",
+			change: func(r *api.Roll) { r.Services[2].URL = "http://192.0.2.9/" },
+		},
+	} {
+		s, r, m := midRoll(t, c.check)
+		s.st.Services[1].Health = c.health
+		if c.change != nil {
+			c.change(r)
+		}
+		got := ""
+		for second := int64(0); second < 100 && got == ""; second++ {
+			for _, f := range m.failing(time.Unix(second, 0), s, r, c.client) {
+				got = fmt.Sprint(second, f.services)
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+var errBroken = errors.New("connection refused")
+
+func TestFallbacks(t *testing.T) {
+	t.Parallel()
+	for i, c := range []struct {
+		change func(*api.Roll)
+		want   string
+	}{
+		{func(*api.Roll) {}, "true [n3]"},
+		{func(r *api.Roll) { r.Nodes = r.Nodes[1:] }, "true [n3 n1]"},
+		{func(r *api.Roll) { r.Nodes = r.Nodes[2:] }, "true [n3]"},
+		{func(r *api.Roll) { r.Nodes[2].Standby = false }, "true []"},
+		{func(r *api.Roll) { r.Nodes[2].Step = api.RollCommand }, "true []"},
+		{func(r *api.Roll) { r.Nodes = []api.RollNode{{Name: "n3", Step: api.RollCommand}} }, "false []"},
+	} {
+		s, r, m := midRoll(t, "")
+		c.change(r)
+		web := &s.st.Services[1]
+		got := fmt.Sprint(mustLeave(r, web), m.fallbacks(s, r, web))
+		if got != c.want {
+			t.Errorf("row %d: got %s, want %s", i, got, c.want)
+		}
+	}
+}
+
+func TestCanSpare(t *testing.T) {
+	t.Parallel()
+	s, _ := wellCluster()
+	after := func(service string, state api.ServiceState) api.Plan {
+		return api.Plan{After: []api.Service{{Name: service, State: state, OwnerName: "n3"}}}
+	}
+	if !s.canSpare("n2", after("service:web", api.ServiceStarted)) {
+		t.Error("a node whose service would move is needed")
+	}
+	if s.canSpare("n2", api.Plan{}) || s.canSpare("n2", after("service:web", api.ServiceStopped)) ||
+		s.canSpare("n1", after("service:db", api.ServiceStarted)) {
+		t.Error("a node can be spared although a service would stay, stop or lose its last copy")
+	}
+}

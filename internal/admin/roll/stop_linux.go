@@ -1,0 +1,242 @@
+package roll
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/admin/drill"
+	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/platform"
+)
+
+// move is a service and the node that it is sent to.
+type move struct{ service, to string }
+
+// fallback is what a leader that is stopping has done about the services that have failed. Each move and each standby
+// happens once, so that nothing goes back and forth.
+type fallback struct {
+	// underWay has the channel for the result of each move that has been requested. It is nil once that has ended.
+	underWay map[move]chan error
+	// excluded are the nodes that were put back on standby.
+	excluded map[string]bool
+	// unfinished says what is left to do after the last look, or is nil.
+	unfinished error
+}
+
+// windDown leaves the cluster with all services serving, as far as it can, and returns the fault. It runs no command
+// and reboots nothing. Each of its looks calls fallBack. The node comes off standby if the roll has not touched it, if
+// it has come back from its reboot, or if a service can run nowhere else. Otherwise nobody knows in what state it is.
+func (l *leader) windDown(ctx context.Context, fault error) error {
+	n := l.get().Current()
+	if n == nil || ctx.Err() != nil || errors.Is(fault, errHalted) {
+		return fault
+	}
+	l.stopping = &fallback{underWay: map[move]chan error{}, excluded: map[string]bool{}}
+	_ = l.update(ctx, func(r *api.Roll) { r.Fault = fault.Error() }) // It goes out with the next line.
+	l.say(ctx, "Stopping: %v.", fault)
+	late := errors.As(fault, new(timeout))
+	if late {
+		l.blameUnserved(ctx)
+	}
+	back := n.Step == api.RollRejoin && !late
+	if n.Step == api.RollReboot && n.BootID != "" && !late {
+		back = l.awaitReboot(ctx, n.Name) == nil
+	}
+	release := n.Step == api.RollDrain ||
+		back && l.await(ctx, briefLimit, func(s snapshot) error { return s.joined(n.Name) }) == nil
+	err := l.await(ctx, max(briefLimit, min(l.limit, maintenance.DefaultMoveLimit)), func(s snapshot) error {
+		for _, x := range l.get().Nodes {
+			free := release && x.Name == n.Name && !l.stopping.excluded[x.Name]
+			if x.Standby && s.st.Quorate && (free || s.needs(x.Name)) {
+				return cmp.Or(l.endStandby(ctx, x.Name), fmt.Errorf("%s has just come off standby", x.Name))
+			}
+		}
+		if l.stopping.unfinished != nil {
+			return l.stopping.unfinished
+		}
+		err := cmp.Or(s.allRun(l.get()), l.served(s))
+		if err != nil && l.beyondHelp(s) {
+			return fatal{err}
+		}
+		return err
+	})
+	l.sayOutcome(ctx, err)
+	return fault
+}
+
+// beyondHelp reports whether a service is still failing some time after the last move, and no other one is starting.
+func (l *leader) beyondHelp(s snapshot) bool {
+	failed := l.get().Failed
+	undecided := func(g api.Service) bool {
+		return g.Owner != 0 && drill.Serves(&g) != nil && !slices.Contains(failed, g.Name)
+	}
+	return len(l.failing) > 0 && l.env.Clock.Now().Sub(l.lastMove) > defaultPatience.rejected &&
+		!slices.ContainsFunc(s.st.Services, undecided)
+}
+
+// sayOutcome says in what state windDown leaves the cluster. err is the end of its wait.
+func (l *leader) sayOutcome(ctx context.Context, err error) {
+	if ctx.Err() != nil || errors.Is(err, errHalted) {
+		return
+	}
+	r := l.get()
+	for _, g := range l.failed(l.seen) {
+		if g.CopyOf == "" && mustLeave(r, g) {
+			l.say(ctx, "%s stays on %s: no node without the update can take it.", status.Short(g.Name), g.OwnerName)
+		}
+	}
+	if err != nil {
+		l.say(ctx, `The services need your attention: %v. "haobox status" says what to do.`, err)
+	} else {
+		l.say(ctx, "All services run.")
+	}
+	for _, n := range r.Nodes {
+		if n.Standby {
+			l.say(ctx, "%s stays on standby.", n.Name)
+		}
+	}
+}
+
+// blame records that services have failed.
+func (l *leader) blame(ctx context.Context, services ...string) {
+	for _, name := range services {
+		if !slices.Contains(l.get().Failed, name) {
+			_ = l.update(ctx, func(r *api.Roll) { r.Failed = append(r.Failed, name) }) // Or with the next line.
+		}
+	}
+}
+
+// blameUnserved counts the services as failed that did not serve when the time limit ended.
+func (l *leader) blameUnserved(ctx context.Context) {
+	r := l.get()
+	for _, g := range l.seen.st.Services {
+		if g.State.Running() && drill.Serves(&g) != nil {
+			l.blame(ctx, g.Name)
+		}
+	}
+	for i, err := range l.unserved(l.seen) {
+		if platform.Unknown(err) {
+			continue
+		}
+		for _, g := range l.monitor.behind(l.seen, r, r.Services[i]) {
+			l.blame(ctx, g.Name)
+		}
+	}
+}
+
+// failed returns the services that have failed in this attempt, and are still wanted.
+func (l *leader) failed(s snapshot) (all []*api.Service) {
+	for _, name := range l.get().Failed {
+		if g := s.st.Service(name); !unwanted(g) {
+			all = append(all, g)
+		}
+	}
+	return all
+}
+
+// fallBack takes the next step to bring each failed service to a node that is not updated, and to keep it there. It
+// does not wait. The error says what is left to do.
+func (l *leader) fallBack(ctx context.Context, s snapshot) (unfinished error) {
+	moving := map[string]bool{}
+	for m, done := range l.stopping.underWay {
+		if done == nil {
+			continue
+		}
+		// Even if the move has ended, s is older than that.
+		moving[m.service], unfinished = true, fmt.Errorf("%s is moving to %s", status.Short(m.service), m.to)
+		select {
+		case err := <-done:
+			l.stopping.underWay[m] = nil
+			if errors.Is(err, errBusy) {
+				delete(l.stopping.underWay, m)
+			} else if err != nil {
+				l.say(ctx, "  Could not %v.", err)
+			}
+		default:
+		}
+	}
+	for _, g := range l.failed(s) {
+		if moving[g.Name] {
+			continue
+		}
+		err := l.moveBack(ctx, s, g, moving)
+		if err == nil {
+			err = l.exclude(ctx, s, g)
+		}
+		unfinished = cmp.Or(unfinished, err)
+	}
+	return unfinished
+}
+
+// moveBack requests the move of a failed service, or of the one that it has to run with. It forces nothing, so a
+// database moves only to a replica that has caught up. It returns nil if no move is needed, or none is left to try.
+func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service, moving map[string]bool) (left error) {
+	r := l.get()
+	if g.CopyOf != "" || !mustLeave(r, g) {
+		return nil
+	}
+	for _, to := range l.monitor.fallbacks(s, r, g) {
+		if _, tried := l.stopping.underWay[move{g.Name, to}]; tried {
+			continue
+		}
+		left = fmt.Errorf("%s has not gone back from %s to %s", status.Short(g.Name), g.OwnerName, to)
+		if s.st.Node(to).Standby || g.State != api.ServiceStarted && g.Wait.For != api.WaitForHealth {
+			return left
+		}
+		for _, x := range append([]api.Service{*g}, movable(s.st, g.OwnerName)...) {
+			m := move{x.Name, to}
+			if _, tried := l.stopping.underWay[m]; tried || moving[x.Name] {
+				continue
+			}
+			// A virtual machine that is still starting cannot migrate.
+			action := "relocate"
+			if x.State == api.ServiceStarted {
+				action = moveAction(x.Name)
+			}
+			plan, err := l.daemons.Plan(ctx, action+" "+x.Name+" "+to)
+			if err != nil || !arrives(plan, g.Name, to) {
+				continue
+			}
+			l.say(ctx, "  Moving %s back to %s, which this roll has not updated.", status.Short(x.Name), to)
+			done := make(chan error, 1)
+			l.stopping.underWay[m], moving[x.Name] = done, true
+			go func() { done <- l.requestMove(ctx, action, m.service, s.st.Node(to)) }()
+			return left
+		}
+	}
+	return left
+}
+
+// exclude puts an updated node back on standby if a failed service would otherwise return to it, or if that is a copy,
+// which cannot move. That also moves the node's other services, so it is not done for every failure.
+func (l *leader) exclude(ctx context.Context, s snapshot, g *api.Service) error {
+	r := l.get()
+	n := s.st.Node(attractor(r, g))
+	if n != nil && n.Standby {
+		l.stopping.excluded[n.Name] = true
+		return s.empty(n)
+	}
+	if n == nil || l.stopping.excluded[n.Name] {
+		return nil
+	}
+	plan, err := l.daemons.Plan(ctx, "standby "+n.Name)
+	if err != nil {
+		return fmt.Errorf("ask rgmanager what would move: %w", err)
+	}
+	if !s.canSpare(n.Name, plan) {
+		return nil
+	}
+	l.say(ctx, "  Putting %s back on standby, so that %s stays away from it.", n.Name,
+		status.Short(g.ConfiguredName()))
+	err = l.update(ctx, func(r *api.Roll) { r.Node(n.Name).Standby = true })
+	if err == nil {
+		err = l.beginStandby(ctx, n)
+	}
+	l.stopping.excluded[n.Name], l.lastMove = err == nil, l.env.Clock.Now()
+	return cmp.Or(err, fmt.Errorf("%s has just gone on standby", n.Name))
+}
