@@ -432,7 +432,7 @@ func TestExternalCommands(t *testing.T) {
 	for _, tc := range []struct {
 		script string
 		most   int
-	}{{"startupmonksys", 0}, {"longrunmonksys", 3}} {
+	}{{"startupmonksys", 0}, {"longrunmonksys", 4}} {
 		before := l.calls()
 		if out, code := l.on("ksys7001", tc.script); code > 1 {
 			t.Fatalf("%s: %d %s", tc.script, code, out)

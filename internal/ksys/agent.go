@@ -107,7 +107,7 @@ func Agent(ctx context.Context, env platform.Env, m Machine, words []string) int
 			code = ExitMissing
 		}
 	default:
-		code = s.Longrun(ctx)
+		code = s.run(ctx, (&monitor{Script: s, reportOnly: true}).check)
 		switch code {
 		case LongrunNotActive, LongrunNotLeader:
 			// It does not run here, and a manager that asks before a start must

@@ -21,6 +21,7 @@ var (
 	errSignal   = errors.New("ended by a signal")
 	errDown     = errors.New("resource manager is not running") // message 0513-036
 	errNoLeader = errors.New("no group leader")
+	errSilent   = errors.New("no answer")
 	errRefused  = errors.New("request refused")
 )
 
@@ -111,16 +112,23 @@ func (c Commands) Daemon(ctx context.Context, limit time.Duration) Daemon {
 }
 
 // DaemonAnswers asks the daemon itself for its long status. A process that
-// hangs does not answer although SRC calls it active.
-func (c Commands) DaemonAnswers(ctx context.Context, limit time.Duration) error {
-	o, err := c.Run(ctx, limit, "lssrc", "-ls", DaemonName)
+// hangs does not answer although SRC calls it active; the error is then
+// errSilent. Any other error proves nothing. host is "" for this node.
+func (c Commands) DaemonAnswers(ctx context.Context, limit time.Duration, host string) error {
+	argv := []string{"lssrc", "-ls", DaemonName}
+	if host != "" {
+		argv = append([]string{"cl_rsh", host}, argv...)
+	}
+	o, err := c.Run(ctx, limit, argv...)
 	switch {
+	case errors.Is(err, context.DeadlineExceeded),
+		strings.Contains(o.Text(), "0513-056"), // SRC's own timeout
+		strings.Contains(o.Text(), "0513-036"): // SRC could not pass the request on
+		return fmt.Errorf("%s: %w", strings.Join(argv, " "), errSilent)
 	case err != nil:
 		return err
-	case strings.Contains(o.Text(), "0513-036"):
-		return fmt.Errorf("long status of %s: %w", DaemonName, errDown)
 	case o.Code != 0:
-		return fmt.Errorf("long status of %s: exit status %d", DaemonName, o.Code)
+		return fmt.Errorf("%s: exit status %d, %q", strings.Join(argv, " "), o.Code, FirstLine(o.Text()))
 	}
 	return nil
 }

@@ -62,6 +62,9 @@ type Config struct {
 	UnknownTolerance int
 	// DeepProbe also asks the daemon itself.
 	DeepProbe bool
+	// HangChecks is the number of consecutive unanswered checks after which an
+	// idle daemon counts as hung. BusyChecks is that for one that keeps working.
+	HangChecks, BusyChecks int
 }
 
 // DefaultConfig returns the built-in values.
@@ -69,7 +72,7 @@ func DefaultConfig() Config {
 	return Config{
 		StateDir: "/var/ksys/run", Path: strings.Split(defaultPath, ":"), Policy: PolicyPaper,
 		FlagMaxAge: 900 * time.Second, StopMode: StopModeStop, LeaderConfirm: 5 * time.Second,
-		UnknownTolerance: 1,
+		UnknownTolerance: 1, DeepProbe: true, HangChecks: 3, BusyChecks: 48,
 	}
 }
 
@@ -133,11 +136,11 @@ func (c *Config) set(key, value string) error {
 	case "leader_unknown":
 		c.AssumeLocal = value == "assume-local"
 	case "unknown_tolerance":
-		n, err := strconv.Atoi(value)
-		if err != nil || n < 0 || n > 100 {
-			return errors.New("must be a number from 0 to 100")
-		}
-		c.UnknownTolerance = n
+		return setCount(&c.UnknownTolerance, value, 0, 100)
+	case "hang_checks":
+		return setCount(&c.HangChecks, value, 2, 10000) // It takes two checks to see work.
+	case "busy_checks":
+		return setCount(&c.BusyChecks, value, 2, 10000)
 	case "deep_probe":
 		c.DeepProbe = value == "yes"
 	default:
@@ -180,6 +183,15 @@ func (c *Config) setLocation(key, value string) error {
 	default:
 		return errors.New("no such key")
 	}
+	return nil
+}
+
+func setCount(to *int, value string, low, high int) error {
+	n, err := strconv.Atoi(value)
+	if err != nil || n < low || n > high {
+		return fmt.Errorf("must be a number from %d to %d", low, high)
+	}
+	*to = n
 	return nil
 }
 

@@ -26,7 +26,7 @@ func (s *Script) Explain(ctx context.Context) int {
 			"local": l.Where == LeaderLocal, "known": l.Where != LeaderUnknown, "name": l.Name, "why": l.Why,
 		},
 		"flag": seen, "lock": object{"held": held, "by": strings.Join(strings.Fields(by), " ")},
-		"unknown_results": s.counter().Unknown,
+		"unknown_results": s.counter().Unknown, "unanswered_checks": s.counter().Silence.Checks,
 	})
 	if err != nil {
 		return 1

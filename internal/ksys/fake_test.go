@@ -43,6 +43,8 @@ type system struct {
 	onCall    func(call string)
 	startErr  error
 	queryTook time.Duration
+	// processes is the output of ps, and powerHA that of both clRGinfo and clmgr, if they are installed.
+	processes, powerHA string
 }
 
 func newSystem(clock *platformtest.Clock) *system {
@@ -124,6 +126,14 @@ func (s *system) Run(_ context.Context, cmd platform.Cmd) (platform.Result, erro
 		s.call("probe")
 		if len(s.probes) > 0 {
 			err, s.probes = s.probes[0], s.probes[1:]
+		}
+	case "ps -A -o pid,ppid,time":
+		out = s.processes
+	case "clRGinfo -c", "clmgr query application_monitor ksysmonlongrun":
+		s.call(path.Base(cmd.Path))
+		out = s.powerHA
+		if out == "" {
+			err = fs.ErrNotExist
 		}
 	default:
 		return platform.Result{}, fmt.Errorf("unexpected command %q", argv)

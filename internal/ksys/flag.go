@@ -1,6 +1,7 @@
 package ksys
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -117,37 +118,32 @@ func JudgeFlag(
 type Counter struct {
 	// Unknown is the number of consecutive results that proved nothing.
 	Unknown int
-	// Verdict is the last one, and Logged when it last went to the log.
+	// Verdict is the last one, and Logged when it last went to the log, in Unix seconds.
 	Verdict string
-	Logged  time.Time
+	Logged  int64
+	// Good is the number of good checks since the last failure, up to stableChecks.
+	Good int
+	// Starts is how often the monitor has started the daemon since the last good check.
+	Starts  int
+	Silence Silence
 }
 
 // Encode returns the file's content.
 func (c Counter) Encode() []byte {
-	return fmt.Appendf(nil, "unknown=%d\nverdict=%s\nlogged=%d\n", c.Unknown, c.Verdict, c.Logged.Unix())
+	data, _ := json.Marshal(c) // Plain data cannot fail.
+	return append(data, '\n')
 }
 
 // ParseCounter reads the file; anything unreadable counts as nothing.
 func ParseCounter(data []byte) Counter {
 	var c Counter
-	for line := range strings.Lines(string(data)) {
-		key, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
-		switch key {
-		case "unknown":
-			n, err := strconv.Atoi(value)
-			if err != nil || n < 0 {
-				return Counter{}
-			}
-			c.Unknown = n
-		case "verdict":
-			c.Verdict = value
-		case "logged":
-			n, err := strconv.ParseInt(value, 10, 64)
-			if err != nil {
-				return Counter{}
-			}
-			c.Logged = time.Unix(n, 0)
-		}
+	if json.Unmarshal(data, &c) != nil {
+		// Up to 0.2.0, the file had these three lines.
+		c = Counter{}
+		_, _ = fmt.Sscanf(string(data), "unknown=%d\nverdict=%s\nlogged=%d", &c.Unknown, &c.Verdict, &c.Logged)
+	}
+	if min(c.Unknown, c.Good, c.Silence.Checks, c.Silence.Idle) < 0 {
+		return Counter{}
 	}
 	return c
 }

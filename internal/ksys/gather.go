@@ -24,8 +24,11 @@ type Gatherer struct {
 
 // ask runs a command within the query limit and the time that is left.
 func (g *Gatherer) ask(ctx context.Context, argv ...string) (Output, error) {
-	limit := max(min(QueryLimit, g.deadline.Sub(g.Env.Clock.Now())), 100*time.Millisecond)
-	return g.Commands.Run(ctx, limit, argv...)
+	return g.Commands.Run(ctx, g.queryLimit(), argv...)
+}
+
+func (g *Gatherer) queryLimit() time.Duration {
+	return max(min(QueryLimit, g.deadline.Sub(g.Env.Clock.Now())), 100*time.Millisecond)
 }
 
 // viewOf returns the entry for a node, and adds one if there is none.
@@ -58,7 +61,26 @@ func (g *Gatherer) Report(ctx context.Context, preconfig bool) (r Report, instal
 	if !o.Reached {
 		g.askThisNode(ctx, viewOf(&o, g.Node()))
 	}
+	for i, v := range o.Nodes {
+		if g.Config.DeepProbe && v.Daemon.State == DaemonActive {
+			g.askDaemon(ctx, &o.Nodes[i])
+		}
+	}
 	return Judge(o, preconfig), installed
+}
+
+// askDaemon asks the daemon of one node itself. Through clcmd, one that hangs would hide the answers of all.
+func (g *Gatherer) askDaemon(ctx context.Context, v *NodeView) {
+	host := v.Name
+	if g.Self.Is(host, 0) {
+		host = ""
+	}
+	limit := min(g.queryLimit(), lookupLimit)
+	err := g.Commands.DaemonAnswers(ctx, limit, host)
+	v.Silent = errors.Is(err, errSilent) && limit == lookupLimit
+	if err != nil {
+		v.ProbeWhy = err.Error()
+	}
 }
 
 // askCluster asks PowerHA and KSYS about the cluster.

@@ -96,10 +96,11 @@ func TestParseConfig(t *testing.T) {
 	t.Parallel()
 	c, err := ParseConfig("# a comment\nstatedir = /x/y/\npolicy=strict # why\n\nflag_max_age = 60\n" +
 		"leader_confirm=0\nstop_mode=restart\n" +
-		"leader_unknown=assume-local\nunknown_tolerance=3\ndeep_probe=yes\npath=/a:/b\nnode=n7\n")
+		"leader_unknown=assume-local\nunknown_tolerance=3\ndeep_probe=no\nhang_checks=5\nbusy_checks=9\n" +
+		"path=/a:/b\nnode=n7\n")
 	want := Config{StateDir: "/x/y", Path: []string{"/a", "/b"}, Node: "n7", Policy: PolicyStrict,
 		FlagMaxAge: time.Minute, StopMode: "restart",
-		AssumeLocal: true, UnknownTolerance: 3, DeepProbe: true}
+		AssumeLocal: true, UnknownTolerance: 3, HangChecks: 5, BusyChecks: 9}
 	if d := cmp.Diff(want, c); err != nil || d != "" {
 		t.Errorf("error %v (-want +got):\n%s", err, d)
 	}

@@ -3,6 +3,7 @@ package ksys
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -14,93 +15,120 @@ const (
 	longrunRetries = 3
 	// longrunReserve is what two more questions can take.
 	longrunReserve = 2*QueryLimit + longrunRetry
-	probes         = 2
+	// longrunMargin is the part of the budget that is kept for killing a command and for logging.
+	longrunMargin = 5 * time.Second
+	// lookupLimit bounds a query whose answer the monitor can do without.
+	lookupLimit = 5 * time.Second
 	// logEvery is how often an unchanged success is logged.
 	logEvery = time.Hour
 )
 
+// monitor is one call of the long-running monitor.
+type monitor struct {
+	*Script
+	// reportOnly leaves every restart to the caller.
+	reportOnly bool
+	// state is what the next call needs to know, and saved is what CounterFile holds.
+	state, saved Counter
+}
+
 // Longrun is longrunmonksys, the long-running monitor. The paper's rule is: it
 // deletes the temporary file, and fails when this node is not the group leader
-// or the daemon is not active.
-func (s *Script) Longrun(ctx context.Context) int { return s.run(ctx, s.longrun) }
+// or the daemon is not active. hang.go adds a daemon that does not answer, and
+// restart.go one that fails repeatedly.
+func (s *Script) Longrun(ctx context.Context) int { return s.run(ctx, (&monitor{Script: s}).check) }
 
-func (s *Script) longrun(ctx context.Context) error {
-	s.budget = LongrunBudget
-	s.remove(FlagFile)
-	if by, busy := s.restarting(); busy {
-		return &exitError{code: ExitOK, verdict: "SKIP", text: "restart-in-progress by=" + by + " node=" + s.Node()}
+func (m *monitor) check(ctx context.Context) error {
+	m.budget = LongrunBudget - longrunMargin
+	m.saved = m.counter()
+	m.state = m.saved
+	if _, _, err := m.Store.Read(FlagFile); err == nil && m.saved.Verdict == "" {
+		m.state.Good = stableChecks // The group has just come online, so PowerHA has counted no restart.
+	}
+	m.remove(FlagFile)
+	if skip := m.skipIfRestarting(); skip != nil {
+		return skip
 	}
 
 	for tries := 0; ; tries++ {
-		d := s.Commands.Daemon(ctx, s.limit(QueryLimit))
-		s.leader = s.Commands.Leader(ctx, s.limit(QueryLimit), s.Self)
-		s.linePrefix = func() string {
-			return fmt.Sprintf("node=%s leader=%s vmr=%s", s.Node(), s.leader, d.State)
+		d := m.Commands.Daemon(ctx, m.limit(QueryLimit))
+		m.leader = m.Commands.Leader(ctx, m.limit(2*QueryLimit)/2, m.Self) // It runs two commands.
+		m.linePrefix = func() string {
+			return fmt.Sprintf("node=%s leader=%s vmr=%s", m.Node(), m.leader, d.State)
+		}
+		m.state.Unknown = 0
+		if m.leader.Where == LeaderUnknown || d.State == DaemonUnknown {
+			m.state.Unknown = m.saved.Unknown + 1
 		}
 		switch {
-		case s.leader.Where == LeaderRemote:
-			return s.finishMonitor(LongrunNotLeader, "FAIL", 0)
+		case m.leader.Where == LeaderRemote:
+			return m.finish(LongrunNotLeader, "FAIL", "")
 		case d.State == DaemonDown, d.State == DaemonStopping, d.State == DaemonAbsent:
-			return s.finishMonitor(LongrunNotActive, "FAIL", 0)
-		case s.leader.Where == LeaderLocal && d.State == DaemonActive:
-			if err := s.probe(ctx); err != nil {
-				s.fault("deep probe: " + err.Error())
-				return s.finishMonitor(LongrunProbe, "FAIL", 0)
-			}
-			return s.finishMonitor(ExitOK, "OK", 0)
+			return m.daemonFailed(ctx, d, LongrunNotActive)
+		case m.leader.Where == LeaderLocal && d.State == DaemonActive:
+			return m.probe(ctx, d)
 		}
 		// A command that is not installed does not appear within seconds.
-		if d.Missing && s.leader.Missing || tries == longrunRetries || s.timeLeft() <= longrunReserve {
-			return s.finishUnknown(d)
+		if d.Missing && m.leader.Missing || tries == longrunRetries || m.timeLeft() <= longrunReserve {
+			return m.finishUnknown(d)
 		}
-		if err := s.sleep(ctx, longrunRetry); err != nil {
+		if err := m.sleep(ctx, longrunRetry); err != nil {
 			return err
 		}
 	}
 }
 
-// probe asks the daemon itself, if that is configured.
-func (s *Script) probe(ctx context.Context) (err error) {
-	for range probes {
-		if !s.Config.DeepProbe || s.timeLeft() <= 0 {
-			return err
-		}
-		err = s.Commands.DaemonAnswers(ctx, s.limit(QueryLimit))
-		if err == nil {
-			return nil
-		}
+// skipIfRestarting ends the call if another script is starting or stopping the daemon.
+func (m *monitor) skipIfRestarting() error {
+	if by, busy := m.restarting(); busy {
+		return &exitError{code: ExitOK, verdict: "SKIP", text: "restart-in-progress by=" + by + " node=" + m.Node()}
 	}
-	return err
+	return nil
 }
 
 // finishUnknown ends a call that proved nothing: the first ones in a row are
 // forgiven.
-func (s *Script) finishUnknown(d Daemon) error {
-	count := s.counter().Unknown + 1
-	if count <= s.Config.UnknownTolerance {
-		s.warn("state unknown, tolerated")
-		return s.finishMonitor(ExitOK, "WARN", count)
+func (m *monitor) finishUnknown(d Daemon) error {
+	if m.state.Unknown <= m.Config.UnknownTolerance {
+		m.warn("state unknown, tolerated")
+		return m.finish(ExitOK, "WARN", "")
 	}
-	s.crit("group leader " + s.leader.String() + ", " + DaemonName + " " + d.State.String())
+	m.crit("group leader " + m.leader.String() + ", " + DaemonName + " " + d.State.String())
 	if d.Missing {
-		return s.finishMonitor(ExitMissing, "FAIL", count)
+		return m.finish(ExitMissing, "FAIL", "")
 	}
-	return s.finishMonitor(LongrunUnknown, "FAIL", count)
+	return m.finish(LongrunUnknown, "FAIL", "")
 }
 
-// finishMonitor ends a call of the monitor; unknown is how many in a row proved
-// nothing. A success like the one before is logged once an hour.
-func (s *Script) finishMonitor(code int, verdict string, unknown int) error {
-	before, now := s.counter(), s.now()
-	since := now.Sub(before.Logged)
-	quiet := code == ExitOK && before.Verdict == verdict && since >= 0 && since < logEvery
-	after := Counter{Unknown: unknown, Verdict: verdict, Logged: now}
-	if quiet {
-		after.Logged = before.Logged
+// finish ends a call of the monitor. A success like the one before is logged once an hour.
+func (m *monitor) finish(code int, verdict, detail string) error {
+	now := m.now()
+	since := now.Sub(time.Unix(m.state.Logged, 0))
+	quiet := verdict == "OK" && m.state.Verdict == verdict && since >= 0 && since < logEvery
+	if !quiet {
+		m.state.Verdict, m.state.Logged = verdict, now.Unix()
 	}
-	// A call that is like the one before need not wait for the disk.
-	if after != before {
-		s.logError(s.Store.Replace(CounterFile, after.Encode()))
+	switch verdict {
+	case "OK":
+		m.state.Good, m.state.Starts = min(m.state.Good+1, stableChecks), 0
+	case "FAIL":
+		m.state.Good = 0
 	}
-	return &exitError{code: code, verdict: verdict, text: s.linePrefix(), quiet: quiet}
+	m.save()
+	text := strings.TrimSpace(m.linePrefix() + " " + detail)
+	return &exitError{code: code, verdict: verdict, text: text, quiet: quiet}
+}
+
+// save writes the state if it has changed, and reports whether the file has it now.
+func (m *monitor) save() bool {
+	if m.state == m.saved {
+		return true
+	}
+	if err := m.Store.Replace(CounterFile, m.state.Encode()); err != nil {
+		m.logError(err)
+		m.remove(CounterFile) // On a full disk, no counts are better than outdated ones.
+		return false
+	}
+	m.saved = m.state
+	return true
 }

@@ -429,11 +429,9 @@ func TestLongrun_LockAndProbe(t *testing.T) {
 			func(g *rig) { at(g, 91*time.Second, "stopksys"); g.sys.state = "stopping" }, LongrunNotActive, "FAIL"},
 		{"a note that says nothing does not excuse", func(g *rig) { g.mem.holder = "x"; g.sys.state = "stopping" },
 			LongrunNotActive, "FAIL"},
-		{"probe answers", func(g *rig) { g.Config.DeepProbe = true }, ExitOK, "OK"},
-		{"probe answers the second time", func(g *rig) { g.Config.DeepProbe = true; g.sys.probes = []error{slow} },
-			ExitOK, "OK"},
-		{"probe hangs twice", func(g *rig) { g.Config.DeepProbe = true; g.sys.probes = []error{slow, slow} },
-			LongrunProbe, "FAIL"},
+		{"probe answers", func(*rig) {}, ExitOK, "OK"},
+		{"probe hangs once", func(g *rig) { g.sys.probes = []error{slow} }, ExitOK, "WARN"},
+		{"probe is off", func(g *rig) { g.Config.DeepProbe = false; g.sys.probes = []error{slow} }, ExitOK, "OK"},
 		{"no state folder", func(g *rig) { g.Store = unusableStore{errFull} }, ExitOK, "OK"},
 		{"disk full", func(g *rig) { g.mem.full = true }, ExitOK, "OK"},
 	} {
@@ -451,7 +449,7 @@ func TestLongrun_LockAndProbe(t *testing.T) {
 	}
 }
 
-// Each call runs at most one command more than the two it cannot do without,
+// Each call runs at most one command more than the three it cannot do without,
 // and repeated successes are logged once an hour.
 func TestLongrun_CommandsAndLog(t *testing.T) {
 	t.Parallel()
@@ -461,7 +459,7 @@ func TestLongrun_CommandsAndLog(t *testing.T) {
 		if got := g.Longrun(t.Context()); got != ExitOK {
 			t.Fatalf("exit status %d", got)
 		}
-		if d := cmp.Diff([]string{"status", "leader", "domain"}, g.sys.calls); d != "" {
+		if d := cmp.Diff([]string{"status", "leader", "domain", "probe"}, g.sys.calls); d != "" {
 			t.Fatalf("commands (-want +got):\n%s", d)
 		}
 		g.env.Clock.Advance(time.Minute)

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// The start script's own limits; together with a stop's 40 s they stay below
-// StartBudget, and that below the stabilization interval of 120 s. Our choice.
+// The start script's own limits. StartBudget bounds their sum, and is below the
+// stabilization interval of 120 s. Our choice.
 const (
 	startLockWait = 5 * time.Second
 	leaderRetry   = 2 * time.Second
@@ -36,6 +36,7 @@ func (s *Script) start(ctx context.Context) error {
 	if err := s.lock(ctx, startLockWait); err != nil {
 		return err
 	}
+	s.resetCounter()
 
 	if err := s.findLeader(ctx); err != nil {
 		return err

@@ -218,3 +218,13 @@ func (s *Script) counter() Counter {
 	}
 	return ParseCounter(data)
 }
+
+// resetCounter forgets what the monitor knew about the previous daemon. It keeps the fact that the monitor has
+// reported a failure, because PowerHA remembers that too.
+func (s *Script) resetCounter() {
+	failed := s.counter().Verdict == "FAIL"
+	s.remove(CounterFile)
+	if failed {
+		s.logError(s.Store.Replace(CounterFile, Counter{Verdict: "FAIL"}.Encode()))
+	}
+}

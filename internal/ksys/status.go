@@ -41,6 +41,9 @@ type NodeView struct {
 	// Manager is the state of the cluster manager, "" when unknown.
 	Manager string
 	Daemon  Daemon
+	// Silent says that the active daemon did not answer. Otherwise ProbeWhy, if set, says why it could not be asked.
+	Silent   bool
+	ProbeWhy string
 	// Leader is the group leader that the node names, "" when unknown.
 	Leader string
 }
@@ -335,7 +338,7 @@ func (j *judge) checkGroupOnLeader() Check {
 		fmt.Sprintf("%s is on %s, the group leader is %s", ResourceGroup, j.owner, j.nodeOf(j.leader))}
 }
 
-// checkDaemons is C5: the daemon is active everywhere.
+// checkDaemons is C5: the daemon is active everywhere, and answers.
 func (j *judge) checkDaemons() Check {
 	c := Check{ID: "C5"}
 	if len(j.names) == 0 {
@@ -354,6 +357,10 @@ func (j *judge) checkDaemons() Check {
 			c.add(HealthUnknown, "%s unknown", n)
 		case v.Daemon.State != DaemonActive:
 			c.add(ifDown, "%s %s", n, v.Daemon.State)
+		case v.Silent:
+			c.add(HealthWarn, "%s is active but does not answer (busy or hung)", n)
+		case v.ProbeWhy != "":
+			c.add(HealthUnknown, "%s is active but could not be asked (%s)", n, v.ProbeWhy)
 		}
 	}
 	return c

@@ -41,7 +41,7 @@ func (s *Script) stop(ctx context.Context) error {
 	}
 
 	s.remove(FlagFile)
-	s.remove(CounterFile)
+	s.resetCounter()
 	if s.Config.StopMode == StopModeNone {
 		return s.exitOK("stop_mode=none")
 	}
@@ -80,12 +80,13 @@ func (s *Script) stop(ctx context.Context) error {
 }
 
 // The times of a stop that escalates: the normal request, after 20 s a forced
-// one, 10 s later a cancel, which SRC ends with SIGKILL, and 10 s for that.
+// one, 10 s later a cancel, which SRC ends with SIGKILL, and 35 s for that:
+// SRC first waits for the subsystem's grace period, which we assume is up to 30 s.
 // Our choice: together they stay below the scripts' budgets.
 const (
 	forceAfter   = 20 * time.Second
 	cancelAfter  = 30 * time.Second
-	stuckAfter   = 40 * time.Second
+	cancelWait   = 35 * time.Second
 	pollEvery    = time.Second
 	stateRetry   = 2 * time.Second
 	stateRetries = 3
@@ -101,8 +102,11 @@ var (
 // to respawns of these are stopped as well.
 func (s *Script) stopDaemon(ctx context.Context, d Daemon, respawns int) (Daemon, error) {
 	began, pid := s.now(), d.PID
+	var cancelled time.Time
+	silent := false // A daemon that does not take one request will not take a forced one.
 	request := func(force string) error {
 		err := s.Commands.StopDaemon(ctx, s.limit(RequestLimit), force)
+		silent = errors.Is(err, context.DeadlineExceeded)
 		if errors.Is(err, fs.ErrNotExist) {
 			return errNoStopsrc
 		} else if err != nil {
@@ -114,7 +118,7 @@ func (s *Script) stopDaemon(ctx context.Context, d Daemon, respawns int) (Daemon
 	if d.State == DaemonActive {
 		err = request("")
 	}
-	for forced, cancelled := false, false; err == nil; {
+	for forced := false; err == nil; {
 		if err := s.sleep(ctx, pollEvery); err != nil {
 			return d, err
 		}
@@ -132,16 +136,18 @@ func (s *Script) stopDaemon(ctx context.Context, d Daemon, respawns int) (Daemon
 			respawns--
 			pid = d.PID
 			err = request("")
+		case !cancelled.IsZero():
+			if s.now().Sub(cancelled) >= cancelWait {
+				return d, errStuck
+			}
+		case silent, waited >= cancelAfter:
+			s.warn(DaemonName + " does not stop, trying stopsrc -c")
+			err = request("-c")
+			cancelled = s.now()
 		case !forced && waited >= forceAfter:
 			s.warn(DaemonName + " does not stop, trying stopsrc -f")
 			forced = true
 			err = request("-f")
-		case forced && !cancelled && waited >= cancelAfter:
-			s.warn(DaemonName + " does not stop, trying stopsrc -c")
-			cancelled = true
-			err = request("-c")
-		case cancelled && waited >= stuckAfter:
-			return d, errStuck
 		}
 	}
 	return d, err

@@ -15,7 +15,7 @@ import (
 // Names are the commands that are simulated.
 func Names() []string {
 	return []string{"chrsrc", "clRGinfo", "cl_rsh", "clcmd", "clmgr", "ksysmgr", "lslpp", "lspv", "lsrpdomain",
-		"lssrc", "startrpdomain", "startsrc", "stoprpdomain", "stopsrc"}
+		"lssrc", "ps", "startrpdomain", "startsrc", "stoprpdomain", "stopsrc"}
 }
 
 // Files are the nodes' files, by absolute name.
@@ -109,6 +109,8 @@ func (w *World) program(c Call, n *Node, name string) (a Answer, found bool) {
 		a = w.ksysmgr(c, n, args)
 	case "chrsrc":
 		a = w.chrsrc(c, n, args)
+	case "ps":
+		a = ps(n)
 	case "lslpp":
 		a = lslpp(n, args)
 	case "lspv":
@@ -209,7 +211,7 @@ func (w *World) longStatus(n *Node, name string) Answer {
 	if s.State != stateActive {
 		return down
 	}
-	if name == ksys.DaemonName && w.has(n, "vmr hang") {
+	if name == ksys.DaemonName && w.silent(n) {
 		return Answer{Hang: true}
 	}
 	return Answer{Stdout: fmt.Sprintf("Subsystem         : %s\nPID               : %d\n", name, s.PID)}
@@ -229,6 +231,15 @@ func (w *World) startstop(n *Node, verb string, args []string) Answer {
 			return Answer{Stderr: "0513-017 The clcomd Subsystem could not be started.\n", Code: 1}
 		}
 		return w.startSubsystem(s)
+	}
+	if name == ksys.DaemonName && w.hung(n) {
+		// It takes no request and ignores SIGTERM.
+		if !slices.Contains(args, "-c") {
+			return Answer{Hang: true}
+		}
+		if s.State == stateActive {
+			s.State, s.Next, s.At = stateStopping, stateDown, w.Now+killDelay.Milliseconds()
+		}
 	}
 	return w.stopSubsystem(s, slices.Contains(args, "-f") || slices.Contains(args, "-c"))
 }
@@ -353,6 +364,17 @@ func (w *World) chrsrc(c Call, n *Node, args []string) Answer {
 	}
 	w.KsysHA = true
 	return Answer{}
+}
+
+// ps prints what "ps -A -o pid,ppid,time" does. A daemon that works uses 1% of a processor.
+func ps(n *Node) Answer {
+	out := "     PID     PPID        TIME\n"
+	for _, s := range n.Subsys {
+		if s.PID != 0 {
+			out += fmt.Sprintf("%8d %8d %11s\n", s.PID, 1, time.UnixMilli(s.Worked/100).UTC().Format(time.TimeOnly))
+		}
+	}
+	return Answer{Stdout: out}
 }
 
 func lslpp(n *Node, args []string) Answer {

@@ -26,13 +26,15 @@ type Fault struct {
 	Value string `json:"value"`
 	// Until is its end in milliseconds, 0 for none.
 	Until int64 `json:"until_ms"`
+	// PID is the process of the KSYS daemon with which it ends, 0 for none.
+	PID int `json:"pid,omitempty"`
 }
 
 // kinds are the injections: the words, and what may follow.
 var kinds = []struct{ what, value string }{
 	{"node crash", ""}, {"node reboot", "seconds"},
 	{"vmr crash", ""}, {"vmr stuck-stopping", "[seconds]"}, {"vmr fail-start", "count"}, {"vmr flap", ""},
-	{"vmr hang", ""},
+	{"vmr hang", ""}, {"vmr spin", ""}, {"vmr busy", ""},
 	{"leader move", "node"}, {"leader unknown", ""}, {"split", "a,b|c"}, {"heal", ""},
 	{"cmd", "NAME missing|timeout|garbage|slow SECONDS|rc N"},
 	{"configrm down", ""}, {"domain offline", ""}, {"domain pending", ""}, {"clcomd down", ""},
@@ -111,6 +113,11 @@ func (w *World) apply(i Injection) {
 			n.RebootAt = w.Now + seconds(i.Value, 60000)
 		case "vmr crash", "vmr stuck-stopping", "vmr fail-start", "vmr flap", "vmr calm":
 			w.applyToDaemon(n, i)
+		case "vmr hang", "vmr spin", "vmr busy":
+			if pid := n.VMR().PID; pid != 0 {
+				w.fault(n.Name, i)
+				w.Faults[len(w.Faults)-1].PID = pid
+			}
 		case "leader move":
 			w.loseLeader(n.Part, w.Node(i.Value).Name)
 		case "split":
@@ -173,6 +180,15 @@ func (w *World) has(n *Node, what string) bool {
 	return ok
 }
 
+// processGone reports whether f is the fault of a process that has ended.
+func (w *World) processGone(f Fault) bool { return f.PID != 0 && f.PID != w.Node(f.Node).VMR().PID }
+
+// hung reports whether the node's KSYS daemon is blocked, or in an endless loop.
+func (w *World) hung(n *Node) bool { return w.has(n, "vmr hang") || w.has(n, "vmr spin") }
+
+// silent reports whether the node's KSYS daemon does not answer. We assume the worst of one that is busy.
+func (w *World) silent(n *Node) bool { return w.hung(n) || w.has(n, "vmr busy") }
+
 // writeFault returns the injected error for a write to the node's disk, or nil.
 func (w *World) writeFault(n *Node) error {
 	switch {
@@ -189,7 +205,7 @@ func (w *World) writeFault(n *Node) error {
 func (w *World) faultOf(n *Node, what, begin string) (string, bool) {
 	for _, f := range w.Faults {
 		rest, ok := strings.CutPrefix(f.Value, begin)
-		if f.Node == n.Name && f.What == what && ok {
+		if f.Node == n.Name && f.What == what && ok && !w.processGone(f) {
 			return strings.TrimSpace(rest), true
 		}
 	}

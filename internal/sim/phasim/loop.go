@@ -54,6 +54,7 @@ func (l *Loop) Run(ctx context.Context, until int, stop func(w *World) bool) err
 		}
 		w.Cluster.Online = true
 		start = w.Now
+		l.powerha.Settings = w.monitorSettings()
 		l.powerha.Nodes, up = w.names()
 		for _, name := range up {
 			l.known[name] = true
@@ -63,7 +64,6 @@ func (l *Loop) Run(ctx context.Context, until int, stop func(w *World) bool) err
 	if err != nil {
 		return err
 	}
-	l.powerha.Settings = DefaultSettings()
 	if err := l.deliver(ctx, ClusterOnline{Up: up}); err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func (w *World) Observe() ksys.Observation {
 			continue
 		}
 		v := ksys.NodeView{
-			Name: w.FQDN(n), Manager: n.Manager,
+			Name: w.FQDN(n), Manager: n.Manager, Silent: w.silent(n),
 			Daemon: ksys.Daemon{State: ksys.DaemonState(n.VMR().State), PID: n.VMR().PID},
 		}
 		if l := w.Node(w.LeaderOf(n)); l != nil && !w.has(n, "leader unknown") {

@@ -88,7 +88,7 @@ func (p *proc) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, erro
 		return platform.Result{ExitCode: -1, Signal: 9}, nil
 	}
 	a := p.sim.World.Exec(Call{Node: p.node.Name, Argv: append([]string{cmd.Path}, cmd.Args[1:]...), Scope: "2"})
-	if a.Hang {
+	if a.Hang || a.Took > cmd.Limit {
 		return platform.Result{ExitCode: -1, Signal: 15, TimedOut: true}, p.Sleep(ctx, cmd.Limit)
 	}
 	if err := p.Sleep(ctx, a.Took); err != nil {

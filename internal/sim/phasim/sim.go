@@ -56,6 +56,7 @@ func NewSim(w *World, s Settings, c ksys.Config) *Sim {
 		sim.files[n.Name] = disk{}
 		sim.known[n.Name] = n.Up
 	}
+	w.defineMonitor(s)
 	sim.PowerHA = &PowerHA{Settings: s, Nodes: names}
 	return sim
 }

@@ -138,7 +138,7 @@ func (h *history) inject() {
 	other := h.nodes[h.n(len(h.nodes))]
 	lasting := time.Duration(5+h.n(120)) * time.Second
 	var what string
-	switch h.n(19) {
+	switch h.n(22) {
 	case 0, 1:
 		what = "vmr crash"
 	case 2:
@@ -170,10 +170,19 @@ func (h *history) inject() {
 	case 17:
 		h.ambush = true
 		return
+	case 18, 19:
+		what, lasting = "vmr hang", 0
+	case 20:
+		what, lasting = "vmr busy", 10*lasting
 	default:
 		h.split(node, 0)
 		return
 	}
+	h.apply(node, what, lasting)
+}
+
+// apply injects a fault now.
+func (h *history) apply(node, what string, lasting time.Duration) {
 	w := h.sim.World
 	i, err := w.ParseInjection(node, strings.Fields(what), 0, lasting)
 	if err != nil {
@@ -353,6 +362,9 @@ func (h *history) run() *Sim {
 	}
 	if r := s.Status(); r.Result == ksys.HealthFail || r.Result == ksys.HealthUnknown {
 		h.fail("after the faults the status is %v:\n%s", r.Result, r.Table())
+	}
+	if node, _, _ := s.PowerHA.Group(); s.World.hung(s.World.Node(node)) {
+		h.fail("after the faults the daemon on %s still hangs", node)
 	}
 	return s
 }

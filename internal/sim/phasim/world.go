@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -36,6 +37,7 @@ const (
 	electDelayMin = 3 * time.Second
 	electDelayMax = 8 * time.Second
 	flapDelay     = time.Second
+	killDelay     = 30 * time.Second // from stopsrc -c to SIGKILL
 	joinTime      = 20 * time.Second
 )
 
@@ -106,6 +108,8 @@ type Subsystem struct {
 	FailStarts int   `json:"fail_starts"`
 	Flap       bool  `json:"flap"`
 	StuckUntil int64 `json:"stuck_until_ms"`
+	// Worked is how long it has been busy or spinning, in milliseconds.
+	Worked int64 `json:"worked_ms"`
 }
 
 // Part is one half of a split peer domain.
@@ -357,8 +361,19 @@ func (w *World) nextDue() int64 {
 // happens on the way, in order of time.
 func (w *World) AdvanceTo(t int64) {
 	for due := w.nextDue(); due != never && due <= t; due = w.nextDue() {
-		w.Now = max(w.Now, due)
+		w.passTime(due)
 		w.applyDue()
+	}
+	w.passTime(t)
+}
+
+// passTime moves the time to t. Nothing may be due before then.
+func (w *World) passTime(t int64) {
+	w.Faults = slices.DeleteFunc(w.Faults, w.processGone)
+	for _, n := range w.Nodes {
+		if w.silent(n) && !w.has(n, "vmr hang") {
+			n.VMR().Worked += max(t-w.Now, 0)
+		}
 	}
 	w.Now = max(w.Now, t)
 }
@@ -586,4 +601,39 @@ func (w *World) Define() {
 		{"resource_group", ksys.ResourceGroup,
 			[]Attr{{"NODES", strings.Join(names, " ")}, {"APPLICATIONS", ksys.Controller}}},
 	}
+	w.defineMonitor(DefaultSettings())
+}
+
+// isLongrunMonitor reports whether o defines the long-running monitor.
+func isLongrunMonitor(o Object) bool {
+	return o.Class == "application_monitor" && o.Name == ksys.LongrunMonitor
+}
+
+// defineMonitor makes clmgr show these settings for the long-running monitor.
+func (w *World) defineMonitor(s Settings) {
+	w.Objects = append(slices.DeleteFunc(w.Objects, isLongrunMonitor),
+		Object{"application_monitor", ksys.LongrunMonitor, []Attr{
+			{"MONITORINTERVAL", fmt.Sprint(s.Interval.Seconds())},
+			{"STABILIZATION", fmt.Sprint(s.Stabilization.Seconds())},
+			{"RESTARTCOUNT", strconv.Itoa(s.RestartCount)},
+			{"RESTARTINTERVAL", strconv.Itoa(int(s.RestartInterval().Seconds()))},
+		}})
+}
+
+// monitorSettings returns the settings that clmgr was given for the long-running monitor, or else the defaults.
+func (w *World) monitorSettings() Settings {
+	s := DefaultSettings()
+	if i := slices.IndexFunc(w.Objects, isLongrunMonitor); i >= 0 {
+		for _, a := range w.Objects[i].Attrs {
+			switch n, _ := strconv.Atoi(a.Value); a.Key {
+			case "MONITORINTERVAL":
+				s.Interval = time.Duration(max(n, 1)) * time.Second
+			case "STABILIZATION":
+				s.Stabilization = time.Duration(max(n, 1)) * time.Second
+			case "RESTARTCOUNT":
+				s.RestartCount = n
+			}
+		}
+	}
+	return s
 }

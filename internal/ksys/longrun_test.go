@@ -1,0 +1,134 @@
+package ksys
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// Each row says which call of the monitor first takes a daemon that never answers for hung.
+func TestLongrun_Hang(t *testing.T) {
+	t.Parallel()
+	const never = 100
+	cpu := func(g *rig, seconds int) { g.sys.processes = fmt.Sprintf("100 1 00:00:%02d\n", seconds) }
+	third := func(do func(*rig)) func(*rig, int) {
+		return func(g *rig, call int) {
+			if call == 3 {
+				do(g)
+			}
+		}
+	}
+	for _, tc := range []struct {
+		name   string
+		before func(g *rig, call int)
+		want   int
+	}{
+		{"blocked", func(*rig, int) {}, 3},
+		{"endless loop", cpu, 48},
+		{"hangs during its work", func(g *rig, i int) { cpu(g, min(i, 20)) }, 31},
+		{"its children work", func(g *rig, i int) { g.sys.processes += fmt.Sprint(i, " 100 0:00\n") }, 48},
+		{"other processes work", func(g *rig, i int) { g.sys.processes += fmt.Sprint(i, " 1 0:00\n") }, 3},
+		{"ps does not tell", func(g *rig, _ int) { g.sys.processes = "" }, 48},
+		{"slow node", func(g *rig, _ int) { g.sys.queryTook = 2 * time.Second }, 12},
+		{"no time left to ask", func(g *rig, _ int) { g.sys.queryTook = 11 * time.Second }, never},
+		{"called every 10 s", func(g *rig, _ int) { g.env.Clock.Advance(-50 * time.Second) }, 13},
+		{"answers once", third(func(g *rig) { g.sys.probes = nil }), 6},
+		{"another process", third(func(g *rig) { g.sys.pid, g.sys.processes = 102, "102 1 0:00" }), 5},
+		{"state file lost", third(func(g *rig) { clear(g.mem.files) }), 5},
+		{"state file cut off", third(func(g *rig) { g.mem.files[CounterFile] = g.mem.files[CounterFile][:90] }), 5},
+		{"clock jumps forward", third(func(g *rig) { g.env.Clock.Advance(time.Hour) }), 3},
+		{"clock jumps back", third(func(g *rig) { g.env.Clock.Advance(-time.Hour) }), 3},
+		{"disk full for a while", func(g *rig, i int) { g.mem.full = i == 3 }, 6},
+		{"lssrc cannot be run", func(g *rig, _ int) { g.sys.probes = []error{errFull} }, never},
+	} {
+		g := newRig(t)
+		cpu(g, 0)
+		call := 1
+		for ; call < never; call++ {
+			g.sys.probes = []error{context.DeadlineExceeded}
+			g.env.Clock.Advance(time.Minute)
+			tc.before(g, call)
+			if g.Longrun(t.Context()) == LongrunProbe {
+				break
+			}
+		}
+		if call != tc.want {
+			t.Errorf("%s: hung at call %d, want %d", tc.name, call, tc.want)
+		}
+	}
+}
+
+const groupOnline = "ksysRG:ONLINE:n1:\nRESTARTCOUNT=\"1\"\nMONITORINTERVAL=\"60\"\nRESTARTINTERVAL=\"198\"\n"
+
+// A dead daemon is either reported or started, never both.
+func TestLongrun_WhoRestarts(t *testing.T) {
+	t.Parallel()
+	type steps = []func(*rig)
+	check := func(g *rig) { g.Longrun(t.Context()) }
+	restarted := func(g *rig) { g.sys.become("inoperative"); check(g); g.Stop(t.Context()); g.Start(t.Context()) }
+	unknown := func(g *rig) { g.sys.offline = true }
+	powerHA := func(from, to string) func(*rig) {
+		return func(g *rig) { g.sys.powerHA = strings.Replace(g.sys.powerHA, from, to, 1) }
+	}
+	for _, tc := range []struct {
+		name    string
+		steps   steps
+		reports bool
+	}{
+		{"first failure", nil, true},
+		{"second failure", steps{restarted, check}, false},
+		{"an hour later", append(steps{restarted}, slices.Repeat(steps{check}, stableChecks)...), true},
+		{"the restart ran the startup monitor", steps{restarted, func(g *rig) { g.Startup(t.Context()) }}, false},
+		{"state file lost", steps{restarted, func(g *rig) { clear(g.mem.files) }}, false},
+		{"disk full", steps{check, func(g *rig) { g.mem.full = true }}, false},
+		{"no state folder", steps{func(g *rig) { g.Store = unusableStore{errFull} }}, false},
+		{"PowerHA never restarts", steps{powerHA(`"1"`, `"0"`)}, false},
+		{"PowerHA counts for a day", steps{powerHA("198", "86400")}, false},
+		{"PowerHA prints nonsense", steps{powerHA(groupOnline, "?")}, false},
+		{"the group has another name", steps{restarted, powerHA("ksysRG", "RG1")}, false},
+		{"the group is unmanaged", steps{restarted, powerHA("ONLINE", "UNMANAGED:n1:\ndb:ONLINE")}, true},
+		{"PowerHA is stopped", steps{restarted, powerHA(groupOnline, "is in ST_INIT")}, true},
+		{"a script hangs with the lock", steps{restarted, func(g *rig) { g.mem.holder = "x" }}, true},
+		{"not the leader", steps{restarted, func(g *rig) { g.sys.leader = leaderIs("n2") }}, true},
+		{"leader unknown once", steps{restarted, unknown}, false},
+		{"leader unknown twice", steps{restarted, unknown, check}, true},
+	} {
+		g := newRig(t)
+		g.sys.powerHA = groupOnline
+		g.flag(FlagStarted)
+		for _, step := range tc.steps {
+			step(g)
+		}
+		g.sys.become("inoperative")
+		code := g.Longrun(t.Context())
+		if (code != ExitOK) != tc.reports || (g.sys.state == "active") == tc.reports {
+			t.Errorf("%s: exit status %d, and the daemon is %s", tc.name, code, g.sys.state)
+		}
+	}
+}
+
+// The monitor does not end a process that has replaced the hung one in the meantime.
+func TestLongrun_SparesANewProcess(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	g.sys.powerHA = groupOnline
+	g.mem.files[CounterFile] = Counter{Silence: Silence{PID: g.sys.pid, Checks: 100}}.Encode()
+	g.sys.probes = []error{context.DeadlineExceeded}
+	g.mem.onLock = func() { g.sys.become("active") }
+	g.Longrun(t.Context())
+	g.Longrun(t.Context())
+	if g.count("clRGinfo") != 1 || g.count("stop -c") != 0 {
+		t.Errorf("commands: %q", g.sys.calls)
+	}
+}
+
+func TestParseCounter_OfRelease020(t *testing.T) {
+	t.Parallel()
+	got := ParseCounter([]byte("unknown=1\nverdict=WARN\nlogged=7\n"))
+	if got != (Counter{Unknown: 1, Verdict: "WARN", Logged: 7}) {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -1,0 +1,103 @@
+// This file decides who restarts a failed daemon. When PowerHA has used up its restarts, it moves the group. But only
+// the group leader accepts the group, so it would end in ERROR, where nothing monitors or starts KSYS again.
+
+package ksys
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// stableChecks is the number of good checks after which we rely on PowerHA to have reset its restart
+// counter. Our choice: an hour, where the paper's restart interval is 198 s.
+const stableChecks = 60
+
+// daemonFailed ends a call that found the daemon dead or hung. It reports code once the process is gone, because a
+// stop script that cannot end it would put the group in ERROR too. If PowerHA might then move the group, the monitor
+// starts the daemon instead.
+//
+// Each call takes one step and does not wait for the result: PowerHA kills a monitor that exceeds its interval.
+func (m *monitor) daemonFailed(ctx context.Context, d Daemon, code int) error {
+	if m.state.Silence.Cancelled {
+		code = LongrunProbe
+	}
+	gone := d.State == DaemonDown || d.State == DaemonAbsent
+	if m.reportOnly || m.state.Unknown > m.Config.UnknownTolerance || gone && m.powerHARestarts(ctx) {
+		return m.finish(code, "FAIL", "")
+	}
+
+	// With the lock held, stopksys cannot run between the question to PowerHA and the start.
+	if err := m.lock(ctx, 0); err != nil && !errors.Is(err, errStateDir) {
+		if skip := m.skipIfRestarting(); skip != nil {
+			return skip
+		}
+		return m.finish(code, "FAIL", "")
+	}
+	if m.groupOffline(ctx) {
+		return m.finish(code, "FAIL", "")
+	}
+	if gone {
+		return m.requestStart(ctx)
+	}
+	m.state.Silence.Cancelled = code == LongrunProbe
+	return m.requestCancel(ctx, d.PID)
+}
+
+// requestCancel asks SRC to end the daemon, if it is still the same process, and ends the call.
+func (m *monitor) requestCancel(ctx context.Context, pid int) error {
+	if m.timeLeft() <= 0 || m.Commands.Daemon(ctx, m.limit(QueryLimit)).PID != pid {
+		return m.finish(ExitOK, "WARN", "restart=postponed")
+	}
+	m.logError(m.Commands.StopDaemon(ctx, m.limit(QueryLimit), "-c"))
+	m.fault("ending " + DaemonName + " with stopsrc -c to restart it; if it does not end, reboot this node")
+	return m.finish(ExitOK, "WARN", "restart=stopping")
+}
+
+// requestStart asks SRC to start the daemon, and ends the call.
+func (m *monitor) requestStart(ctx context.Context) error {
+	m.state.Silence = Silence{}
+	m.state.Starts++
+	m.logError(m.Commands.StartDaemon(ctx, m.limit(RequestLimit)))
+	if m.state.Starts <= maxStarts {
+		m.fault(DaemonName + " has failed; starting it again on this node, because only the leader can run KSYS")
+	} else {
+		m.crit(DaemonName + " still fails after " + strconv.Itoa(m.state.Starts-1) + " starts; " +
+			"fix the cause (see errpt), or shut this node down so that another one becomes the group leader")
+	}
+	return m.finish(ExitOK, "WARN", "restart=starting")
+}
+
+// powerHARestarts records a failure, and reports whether PowerHA is known to answer it with a restart on this node.
+func (m *monitor) powerHARestarts(ctx context.Context) bool {
+	stable := m.state.Good >= stableChecks
+	m.state.Good = 0
+	if !stable || !m.save() {
+		return false
+	}
+	o, err := m.Commands.Run(ctx, m.limit(lookupLimit), "clmgr", "query", "application_monitor", LongrunMonitor)
+	number := func(key string) int {
+		value, _ := Attr(ParseAttributes(o.Stdout), key)
+		n, _ := strconv.Atoi(value)
+		return n
+	}
+	return err == nil && number("RESTARTCOUNT") > 0 &&
+		number("RESTARTINTERVAL") < (stableChecks-1)*number("MONITORINTERVAL")
+}
+
+// groupOffline reports whether PowerHA is known not to run the group, as when somebody calls the monitor by hand
+// during maintenance. If no group has the paper's name, any group counts.
+func (m *monitor) groupOffline(ctx context.Context) bool {
+	o, err := m.Commands.Run(ctx, m.limit(lookupLimit), "clRGinfo", "-c")
+	groups := ParseGroups(o.Stdout)
+	if err != nil || len(groups) == 0 {
+		return errors.Is(err, fs.ErrNotExist) || strings.Contains(o.Text(), "ST_INIT")
+	}
+	named := slices.ContainsFunc(groups, func(g GroupState) bool { return g.Group == ResourceGroup })
+	return !slices.ContainsFunc(groups, func(g GroupState) bool {
+		return g.State == "ONLINE" && (g.Group == ResourceGroup || !named)
+	})
+}
