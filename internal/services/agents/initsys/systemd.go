@@ -335,13 +335,11 @@ func checkUnitsNotSuspended(ctx context.Context, c *agents.Call, f *UnitGroup) e
 	return nil
 }
 
-// resume lets the units run again whose processes are suspended. systemd refuses to stop a unit that it has frozen.
+// resume lets the suspended processes of the units run again. systemd refuses to stop a unit that it has frozen. With
+// KillMode=mixed it continues only the main process, which then waits for its stopped workers.
 func (s systemdAgent) resume(ctx context.Context, c *agents.Call, f *UnitGroup) {
 	for _, u := range f.Members() {
-		if c.SuspensionReason(u.Processes) == "" {
-			continue
-		}
-		if c.FrozenCgroup(u.Processes[0]) != "" {
+		if c.SuspensionReason(u.Processes) != "" && c.FrozenCgroup(u.Processes[0]) != "" {
 			c.Warn(c.ExecChecked(ctx, agents.UnitQueryLimit, systemd.Program, "thaw", "--", u.Name))
 		}
 		c.Resume(s.kill, u.Processes...)

@@ -33,6 +33,7 @@ func TestReal_Systemd(t *testing.T) {
 		"stays.service": "[Service]\nExecStart=/bin/sh -c 'trap \"\" TERM; exec sleep 1002'\nSendSIGKILL=no\n" +
 			"TimeoutStopSec=50ms",
 		"leaves.service": "[Service]\nExecStart=/bin/sh -c 'sleep 1003 & exec sleep 1003'\nKillMode=process",
+		"pool.service":   "[Service]\nExecStart=/bin/sh /lingers 1007\nKillMode=mixed\nTimeoutStopSec=infinity",
 		"app.service":    "[Service]\nExecStart=/bin/sleep 1004",
 		"app.socket":     "[Socket]\nListenStream=/run/app\n[Install]\nWantedBy=sockets.target",
 		"all.target":     "[Unit]\nWants=leaves.service systemd-journald.service",
@@ -69,6 +70,8 @@ is() { [ "$(systemctl is-active $1)" = $2 ]; }
 			agent stop all.target; gone 1003; is systemd-journald active`},
 		{"a unit that is stopped by a signal", `agent start app; await runs 1004; systemctl kill -s STOP app
 			if agent status app; then false; fi; agent stop app; gone 1004`},
+		{"a unit that waits for a stopped worker", `agent start pool; await runs 1007; kill -STOP $(runs 1007)
+			agent status pool; agent stop pool; gone 1007`},
 		{"a socket stops and starts with its unit", `systemctl enable --now app.socket; agent start app; agent stop app
 			is app.socket inactive; agent start app; is app.socket active`},
 		{"doctor names the rivals", `systemctl enable postgresql apache2; HAOBOX_NODE=n1 haobox doctor | tee /run/said
