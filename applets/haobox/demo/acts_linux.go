@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"syscall"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/platform/proc"
@@ -50,7 +51,9 @@ func (x *scene) playActs(ctx, lifetime context.Context, all *sync.WaitGroup) err
 		s.log("luci", "%s", x.console.login())
 	}
 	rejoin := func(ctx context.Context) error { return x.rejoin(ctx, lifetime) }
-	acts := []func(context.Context) error{x.relocate, x.crashWeb, x.freeze, rejoin, x.failBack, x.printSummary}
+	acts := []func(context.Context) error{
+		x.relocate, x.crashWeb, x.freeze, rejoin, x.failBack, x.hangWeb, x.printSummary,
+	}
 	if x.options.fenceOnly {
 		acts = []func(context.Context) error{x.freeze, rejoin, x.printSummary}
 	}
@@ -82,6 +85,7 @@ func (x *scene) introduce() {
 		what += ", its pages on " + x.device + " (ext4)"
 	}
 	s.log("service", "ZHA_WEBSERVICE: %s", what)
+	s.log("health check", "asks for the page every second, and fails after three attempts")
 }
 
 func (x *scene) startNodes(ctx, lifetime context.Context, all *sync.WaitGroup) error {
@@ -116,23 +120,30 @@ func (x *scene) relocate(ctx context.Context) error {
 }
 
 func (x *scene) crashWeb(ctx context.Context) error {
-	s, n2, n1 := x.story, x.nodes[0], x.nodes[1]
-	s.heading("Act 3: the web server on CNODE2 is killed; recovery=\"relocate\"")
-	row := actResult{name: "web server killed", startedAt: x.env.Clock.Now()}
-	if n := x.killWeb(n2); n == 0 {
-		return errors.New("found no process of the web server on CNODE2")
-	}
-	var err error
-	row.detectedAt, err = x.awaitObservation(ctx, "rgmanager sees that the web server is gone", row.startedAt,
-		func(s observation) bool {
-			return s.state != api.ServiceStarted || s.owner != n2.name
-		})
+	x.story.heading("Act 3: the web server on CNODE2 is killed; recovery=\"relocate\"")
+	return x.breakWeb(ctx, "web server killed", syscall.SIGKILL, x.nodes[0], x.nodes[1])
+}
+
+func (x *scene) hangWeb(ctx context.Context) error {
+	x.story.heading("Act 7: the web server on CNODE1 hangs; its processes live, but its health check fails")
+	return x.breakWeb(ctx, "web server hangs", syscall.SIGSTOP, x.nodes[1], x.nodes[0])
+}
+
+// breakWeb sends a signal to the web server of one node, and waits until the other one serves.
+func (x *scene) breakWeb(ctx context.Context, act string, signal syscall.Signal, from, to *member) error {
+	row := actResult{name: act, startedAt: x.env.Clock.Now()}
+	err := x.signalWeb(from, signal)
 	if err != nil {
 		return err
 	}
-	s.logAt(row.detectedAt, "rgmanager", "shows that the service has failed, after %.3f s",
+	row.detectedAt, err = x.awaitObservation(ctx, "rgmanager sees that the web server has failed", row.startedAt,
+		func(s observation) bool { return s.state != api.ServiceStarted || s.owner != from.name })
+	if err != nil {
+		return err
+	}
+	x.story.logAt(row.detectedAt, "rgmanager", "shows that the service has failed, after %.3f s",
 		row.detectedAt.Sub(row.startedAt).Seconds())
-	return x.finishAct(ctx, n1, &row)
+	return x.finishAct(ctx, to, &row)
 }
 
 func (x *scene) freeze(ctx context.Context) error {

@@ -57,11 +57,11 @@ func play(ctx context.Context, t *testing.T, s *telling) {
 	on, lines, _ := strings.Cut(rest, "\"\n")
 	for _, tc := range []struct{ command, want string }{
 		{"CNODE2 clustat", `(?m)^ CNODE2 +2 Online, Local, rgmanager$`},
-		{"CNODE2 haobox why ZHA_WEBSERVICE", `service:ZHA_WEBSERVICE is started on CNODE1`},
+		{"CNODE2 haobox why ZHA_WEBSERVICE", `service:ZHA_WEBSERVICE is started on CNODE2`},
+		{"CNODE2 clusvcadm -r ZHA_WEBSERVICE -m CNODE1", `is now running on CNODE1`},
 		{"CNODE2 haobox plan kill CNODE1", `started on CNODE1  =>  started on CNODE2`},
 		{"CNODE2 fence_history", `CNODE1 +off +agent`},
 		{"CNODE2 cman_tool nodes", `3 +M +[0-9]+ .*CNODE3`},
-		{"CNODE2 clusvcadm -r ZHA_WEBSERVICE -m CNODE2", `is now running on CNODE2`},
 		{"CNODE1 freeze", ``},
 	} {
 		if name, _, _ := strings.Cut(tc.command,
@@ -149,11 +149,12 @@ func testStory(t *testing.T, binary string, args, want []string) {
 	}
 	for _, want := range append(want,
 		`apache2 at 172\.17\.16\.3/24, its pages on /dev/loop[0-9]+ \(ext4\)`,
-		`(?m)^ service:ZHA_WEBSERVICE +CNODE1 +started`,
+		`(?m)^ service:ZHA_WEBSERVICE +CNODE2 +started`,
 		`\[fs\] mounting /dev/loop`, `\[ip\] Adding IPv4 address 172\.17\.16\.3/24 to eth0`,
 		`(?m)^  start of all nodes +- +- +\d+\.\d+ s +-$`,
 		`(?m)^  relocate by clusvcadm +- +- +\d+\.\d+ s +[1-9]\d*$`,
 		`(?m)^  web server killed +\d+\.\d+ s +- +\d+\.\d+ s +[1-9]\d*$`,
+		`(?m)^  web server hangs +\d+\.\d+ s +- +\d+\.\d+ s +[1-9]\d*$`,
 		`(?m)^  CNODE1 frozen +\d+\.\d+ s +\d+\.\d+ s +\d+\.\d+ s +[1-9]\d*$`,
 		`client +lost no request; the service is on CNODE2|client +is answered again by CNODE2`,
 		// a machine that is busy may be late with an answer

@@ -322,6 +322,8 @@ func (x *scene) configure(version, nofailback int) error {
 		fmt.Fprintf(&resources, "      <ip address=\"%s/24\" sleep_time=\"0\"/>\n", serviceAddress)
 	}
 	fmt.Fprintf(&resources, "      %s\n", x.web.resource)
+	fmt.Fprintf(&resources, "      <healthcheck url=\"http://%s/index.html\" interval=\"1\" timeout=\"1\"/>\n",
+		x.address)
 	votes, totem := `two_node="1" expected_votes="1"`, fmt.Sprintf(`token="%d"`, freezeToken)
 	if x.corosync {
 		totem = fmt.Sprintf(`token="%d"`, corosyncToken)
@@ -584,7 +586,7 @@ func (x *scene) printInstructions() {
 	x.story.heading("It keeps running until you press Ctrl-C. In another terminal:")
 	lines := []string{
 		"$on CNODE2 clustat -i 1",
-		"$on CNODE2 clusvcadm -r ZHA_WEBSERVICE -m CNODE2",
+		"$on CNODE2 clusvcadm -r ZHA_WEBSERVICE -m CNODE1",
 		"$on CNODE2 haobox why ZHA_WEBSERVICE",
 		"$on CNODE2 haobox plan kill CNODE1",
 		"$on CNODE2 fence_history",

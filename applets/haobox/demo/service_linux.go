@@ -547,16 +547,19 @@ func (x *scene) command(ctx context.Context, m *member, args ...string) (string,
 	return x.run(ctx, strings.Join(args, " "), platform.Cmd{Path: x.self, Args: args, Env: env, Limit: readyLimit})
 }
 
-// killWeb kills the web server of a node, and reports how many processes it had.
-func (x *scene) killWeb(m *member) int {
+// signalWeb sends a signal to all processes of the web server of a node.
+func (x *scene) signalWeb(m *member, signal syscall.Signal) error {
 	n := 0
 	for _, pid := range proc.Tree(m.proc.PID()) {
 		line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-		if err == nil && strings.Contains(string(line), x.web.mark) && proc.Kill(pid, int(syscall.SIGKILL)) == nil {
+		if err == nil && strings.Contains(string(line), x.web.mark) && proc.Kill(pid, int(signal)) == nil {
 			n++
 		}
 	}
-	return n
+	if n == 0 {
+		return fmt.Errorf("found no process of the web server on %s", m.name)
+	}
+	return nil
 }
 
 // dumpLogs prints the last lines of the nodes' logs, to show why the story stopped.

@@ -83,8 +83,9 @@ start)
 stop)
 	[ -n "$p" ] || exit 0
 	kill -- -"$p" 2>/dev/null || kill "$p" 2>/dev/null
+	kill -s CONT -- -"$p" 2>/dev/null
 	for i in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do alive || break; sleep 0.1; done
-	kill -9 -- -"$p" 2>/dev/null
+	kill -s KILL -- -"$p" 2>/dev/null
 	rm -f "$P";;
 status) alive;;
 esac
