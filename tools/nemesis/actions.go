@@ -19,8 +19,16 @@ const (
 	hidden
 	// lasts: it is about a service, and an operator has to take it back.
 	lasts
-	// checked: only the next status check of a service finds it.
-	checked
+	// spoils: the application of a service does not serve, and the cluster has to find that out.
+	spoils
+	// kills: its process ends, so it is recovered even without a health check.
+	kills
+	// everywhere: no restart and no other node helps.
+	everywhere
+	// blocks: only another machine can see it.
+	blocks
+	// harmless: no service may be restarted for it.
+	harmless
 	needsDisk
 	needsDatabase
 	// needsPerson: the manual has a step for a person after it, see repairDatabase.
@@ -52,7 +60,7 @@ func find(name string) *action {
 }
 
 var actions = slices.Concat(machineActions, daemonActions, operatorActions, serviceActions, configActions,
-	databaseActions, storageActions)
+	applicationActions, databaseActions, storageActions)
 
 // suits says whether an action can happen to a kind of cluster.
 func (a *action) suits(cluster shape) bool {
@@ -62,7 +70,7 @@ func (a *action) suits(cluster shape) bool {
 	if !cluster.database {
 		return !a.is(needsDatabase)
 	}
-	return a.inject != nil && !slices.Contains(serviceActions, a) && !slices.Contains(configActions, a)
+	return a.inject != nil && !slices.Contains(slices.Concat(serviceActions, configActions, applicationActions), a)
 }
 
 var machineActions = []*action{
@@ -91,7 +99,7 @@ var machineActions = []*action{
 			r.doom(r.shape.nodes()...)
 		}
 	}},
-	{"pause", "N", 1, stalls, func(r *round, s step) {
+	{"pause", "N", 1, stalls | harmless, func(r *round, s step) {
 		r.lab.do("freeze", s.node())
 		r.sleep(700 * time.Millisecond)
 		if !r.doomed[s.node()] {
@@ -124,7 +132,7 @@ var machineActions = []*action{
 		r.start(s.arg(aPeer), "fence_node "+s.node())
 	}},
 	{"smapi-away", "", 1, hidden, func(r *round, _ step) { r.zvm("member", "ZVM1", "noservice") }},
-	{"smapi-slow", "", 1, 0, func(r *round, _ step) { r.lab.write("slow-logoff", "5") }},
+	{"smapi-slow", "", 1, harmless, func(r *round, _ step) { r.lab.write("slow-logoff", "5") }},
 	{"refused", "", 2, 0, func(r *round, _ step) {
 		r.zvm("fault", "do=auth")
 		r.busy.Go(func() { // or nobody would log in for half a minute
@@ -149,8 +157,8 @@ var daemonActions = []*action{
 	{"kill-rgmanager", "N", 1, 0, kill},
 	{"kill-agents", "N", 1, 0, kill},
 	{"kill-qdiskd", "N", 1, needsDisk | late, kill},
-	{"stall-fenced", "N", 1, hidden, stall},
-	{"stall-rgmanager", "N", 1, hidden, stall},
+	{"stall-fenced", "N", 1, hidden | harmless, stall},
+	{"stall-rgmanager", "N", 1, hidden | harmless, stall},
 	{"stall-qdiskd", "N", 1, needsDisk | stalls | hidden, func(r *round, s step) {
 		r.doom(s.node())
 		stall(r, s)
@@ -180,12 +188,12 @@ func stall(r *round, s step) {
 
 var operatorActions = []*action{
 	{"standby", "N", 1, 0, typed("haobox standby --wait 20s $1", "haobox standby --off $1")},
-	{"disarm", "", 1, 0, typed("haobox disarm --for 10m --reason nemesis", "haobox arm")},
-	{"lock", "", 1, 0, typed("clusvcadm -l", "clusvcadm -u")},
+	{"disarm", "", 1, harmless, typed("haobox disarm --for 10m --reason nemesis", "haobox arm")},
+	{"lock", "", 1, harmless, typed("clusvcadm -l", "clusvcadm -u")},
 	{"move", "ST", 2, 0, typed("clusvcadm -r $1 -m $2", "")},
 	{"disable", "S", 1, lasts, typed("clusvcadm -d $1", "clusvcadm -e $1 -F")},
 	{"rerun", "S", 1, 0, typed("clusvcadm -R $1", "")},
-	{"freeze", "S", 1, lasts, typed("clusvcadm -Z $1", "clusvcadm -U $1")},
+	{"freeze", "S", 1, lasts | harmless, typed("clusvcadm -Z $1", "clusvcadm -U $1")},
 	// The planner adds this one, see oracle.go.
 	{"lose", "RH", 0, 0, nil},
 }
@@ -206,7 +214,7 @@ func typed(command, undo string) func(*round, step) {
 }
 
 var serviceActions = []*action{
-	{"crash", "S", 2, checked, func(r *round, s step) {
+	{"crash", "S", 2, spoils | kills, func(r *round, s step) {
 		r.on(r.lab.clients()[s.service()], "kill -9 $(cat /run/"+s.service()+".pid)")
 	}},
 	{"slow-start", "S", 1, 0, func(r *round, s step) { r.misbehave(s, ".start", "sleep 5", "") }},
@@ -215,7 +223,7 @@ var serviceActions = []*action{
 		r.misbehave(s, ".start."+s.arg(aTarget), "exit 1", " -m "+s.arg(aTarget))
 	}},
 	{"bad-stop", "S", 3, hidden | lasts, func(r *round, s step) {
-		owner := r.owners[slices.Index(r.shape.services(), s.service())]
+		owner := r.owner(s)
 		if owner == r.keep {
 			return
 		}

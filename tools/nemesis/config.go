@@ -12,6 +12,9 @@ import (
 // hardService has hardrecovery="1".
 const hardService = "s2"
 
+// longerToken is what the action "totem" adds, in milliseconds.
+const longerToken = 1000
+
 // A conf is the text of a cluster.conf, in the layout of "lab conf".
 type conf string
 
@@ -63,14 +66,14 @@ func (c conf) services() []string { return slices.Sorted(maps.Keys(c.addresses()
 
 // Each of these changes lasts until the cluster is well with it. The operator then goes back to the first file.
 var configActions = []*action{
-	{"configure", "", 1, 0, func(r *round, _ step) { r.configure(r.conf) }},
+	{"configure", "", 1, harmless, func(r *round, _ step) { r.configure(r.conf) }},
 	{"add-service", "", 1, 0, func(r *round, _ step) { r.configure(r.conf.with(r.shape.count+1, r.lab.network)) }},
 	{"remove-service", "S", 1, 0, func(r *round, s step) { r.configure(r.conf.without(s.service())) }},
 	{"change-service", "S", 1, 0, func(r *round, s step) {
 		r.configure(r.conf.secondAddress(s.service(), r.lab.network))
 	}},
 	{"totem", "", 1, 0, func(r *round, _ step) {
-		longer := 1000
+		longer := longerToken
 		if r.shape.qdisk { // A whole second would change the disk's tko, which a running cluster refuses.
 			longer = 100
 		}

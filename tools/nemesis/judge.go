@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 )
 
 // This file judges texts that others have collected. It runs nothing.
@@ -153,6 +152,9 @@ type page struct {
 	Problems []struct{ Kind, Text string }
 	Services []struct{ Name, State string }
 	CanLose  []string `json:"can_lose"`
+	// text and exitsZero are the output and the exit status of the command.
+	text      string
+	exitsZero bool
 }
 
 var errNoOracle = errors.New(`"haobox status --json" has no field can_lose; for such a build, say -oracle=false`)
@@ -190,10 +192,10 @@ func (p page) in(state string) (all []string) {
 	return all
 }
 
-// conceals says whether the page is good although a service does not answer. One that is disabled need not, nor one
+// conceals says whether status exits 0 although a service does not answer. One that is disabled need not, nor one
 // that the node has not heard of.
 func (p page) conceals(service string) bool {
-	return p.good() == nil && slices.ContainsFunc(p.Services, func(s struct{ Name, State string }) bool {
+	return p.exitsZero && slices.ContainsFunc(p.Services, func(s struct{ Name, State string }) bool {
 		return s.Name == service && s.State != "disabled"
 	})
 }
@@ -205,25 +207,6 @@ func (p page) victim(rank int, keep string) string {
 		return ""
 	}
 	return all[(rank-1)%len(all)]
-}
-
-// silence has the time since which each service has not answered.
-type silence map[string]time.Time
-
-// longerThan takes note of the services that do not answer now, and lists those that have not for longer than the
-// limit.
-func (q silence) longerThan(
-	limit time.Duration, now time.Time, services []string, owners map[string]string,
-) (long []string) {
-	maps.DeleteFunc(q, func(s string, _ time.Time) bool { return owners[s] != "" || !slices.Contains(services, s) })
-	for _, s := range services {
-		if since, known := q[s]; known && now.Sub(since) > limit {
-			long = append(long, s)
-		} else if !known && owners[s] == "" {
-			q[s] = now
-		}
-	}
-	return long
 }
 
 var wasWell = regexp.MustCompile(`VIOLATION (n\d) was well`)

@@ -44,7 +44,10 @@ func labConf(t *testing.T) conf {
 // A change that no longer fits the layout of "lab conf" would change nothing, and every round with it would be right.
 func TestConf_Changes(t *testing.T) {
 	t.Parallel()
-	first := labConf(t)
+	first := labConf(t).withChecks()
+	if strings.Count(string(first), "<healthcheck") != 2 || strings.Count(string(first), "recovery=") != 1 {
+		t.Errorf("both services must have a check, and one the default policy:\n%s", first)
+	}
 	changes := map[string]func(conf) conf{
 		"add":    func(c conf) conf { return c.with(3, network) },
 		"remove": func(c conf) conf { return c.without("s1") },
@@ -147,6 +150,7 @@ func TestOracle_Page(t *testing.T) {
 	if got := p.victim(1, "") + p.victim(2, "") + p.victim(3, "") + p.victim(1, "n1"); got != "n1n2n1n2" {
 		t.Errorf("the victims are %s", got)
 	}
+	p.exitsZero = true
 	if !p.conceals("s1") || p.conceals("s2") {
 		t.Error("a good page conceals that s1 is silent; s2 is disabled")
 	}
@@ -165,16 +169,56 @@ func TestOracle_Page(t *testing.T) {
 	wantError(t, "no JSON", err, "usage")
 }
 
+// Each letter of a story is a second in which s1 does not answer, and the page is good, busy (with the exit status 0)
+// or red. At a "|" the client is served for a moment. The check allows 7 s to find the fault, and 7 s for a start.
 func TestOracle_Silence(t *testing.T) {
 	t.Parallel()
-	q := silence{}
-	for second, c := range []struct{ answers, want string }{{"", ""}, {"s2", ""}, {"", "s1"}, {"", "s1"},
-		{"s1", "s2"}, {"", "s2"}} {
-		got := q.longerThan(time.Second, time.Unix(int64(second), 0), []string{"s1", "s2"},
-			map[string]string{c.answers: "n1"})
-		if strings.Join(got, " ") != c.want {
-			t.Errorf("after %d s: %v, want %s", second, got, c.want)
+	n := strings.Repeat
+	for _, c := range []struct{ name, steps, story, want string }{
+		{"found in time", "app-hang s1 +0", n("g", 8) + n("r", 60) + "bbbbg", ""},
+		{"never found", "app-hang s1 +0", n("g", 10), "is good, and s1 has not answered for more than 7s"},
+		{"forgotten", "backend-down s1 +0", n("r", 30) + "gg", "is good"},
+		{"starts forever", "app-hang s1 +0", n("b", 16), "exited 0 for more than 14s"},
+		{"red only now and then", "backend-down s1 +0", n("bbbbbbr", 3), "exited 0"},
+		{"two outages", "app-hang s1 +0", n("g", 8) + "|" + n("g", 8), ""},
+		{"the fault of another service", "app-hang s2 +0", "ggg", "is good"},
+		{"a peer needs longer", "block-port s1 +0", n("g", 19), ""},
+		{"no peer tries", "block-port s1 +0", n("g", 21), "more than 18s"},
+		{"a peer that comes late", "block-port s1 +0 reset n2 +0", n("r", 40) + n("g", 19), ""},
+		{"a lost node", "hang n1 +0", n("g", 13), "more than 10s"},
+	} {
+		round, q, log := mustParse(t, c.steps), silence{}, ""
+		allow := func(service string) allowance { return round.allowanceOf(service, ringTime(4000), 0) }
+		p, err := readPage(recorded(t, "page.json"), true)
+		for second, letter := range c.story {
+			if letter == '|' {
+				log += "18:00:00.000 up s1 n1 n1 8.0\n18:00:00.500 down s1 n1\n"
+				continue
+			}
+			now := time.Unix(int64(second), 0)
+			p.Level, p.exitsZero = map[rune]string{'g': "good", 'b': "busy", 'r': "bad"}[letter], letter != 'r'
+			q.update(now, []string{"s1", "s2"}, log)
+			err = errors.Join(err, q.judge(now, p, allow))
 		}
+		wantError(t, c.name, err, c.want)
+	}
+}
+
+func TestJudge_NeedlessStarts(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ steps, starts, want string }{
+		{"app-hang s1 +0", "s1", ""},
+		{"app-hang s3 +0", "s3", "harmless"},
+		{"app-dies s3 n1 +0", "s3 s3", ""},
+		{"overload s1 +0 pause n2 +0", "s2", "harmless"},
+		{"overload s1 +0 logoff n1 +0", "s1", ""},
+		{"block-port s1 +0", "s1", "harmless"},
+		{"warm-up s1 +0", "s1", ""},
+		{"warm-up s1 +0", "s1 s1", "harmless"},
+		{"backend-down s1 +0", "s1 s1 s1 s1", ""},
+		{"backend-down s1 +0", "s1 s1 s1 s1 s1", "5 times"},
+	} {
+		wantError(t, c.steps, mustParse(t, c.steps).needlessStarts(strings.Fields(c.starts)), c.want)
 	}
 }
 

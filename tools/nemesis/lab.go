@@ -190,7 +190,7 @@ func (l *lab) up(cluster shape) (conf, error) {
 		env = []string{"QDISK=1", "TOKEN=" + cmp.Or(os.Getenv("TOKEN"), "10000")}
 	}
 	count, services := fmt.Sprint(cluster.count), "SERVICES="
-	asked := []string{fmt.Sprint("SERVICES=", cluster.count+1)}
+	asked := []string{fmt.Sprint("SERVICES=", cluster.count+1), "LAB_HTTP=1"}
 	if cluster.database {
 		env, services, asked = append(env, "DATABASE=1"), "SERVICES=0", []string{"LAB_PACKAGES=" + databasePackages}
 		asked = append(asked, "LAB_OWN_DISKS="+dataDisk+" "+recordDisk)
@@ -209,7 +209,7 @@ func (l *lab) up(cluster shape) (conf, error) {
 	if err != nil {
 		return "", err
 	}
-	c := conf(text).replace(`<service name="`+hardService+`"`, `$0 hardrecovery="1"`)
+	c := conf(text).withChecks().replace(`<service name="`+hardService+`"`, `$0 hardrecovery="1"`)
 	key := make([]byte, 256)
 	rand.Read(key)
 	for _, n := range cluster.nodes() {

@@ -37,6 +37,9 @@ func (o *operator) attend() error {
 			}
 		}
 	}
+	if err := o.endApplicationFaults(); err != nil {
+		return err
+	}
 	if !idle {
 		return errors.New("a command does not end")
 	}

@@ -11,12 +11,8 @@ import (
 
 // The judge of haobox status is an oracle: the nemesis takes it at its word.
 
-const (
-	// grace is the time for a node to learn what corosync or a check has found, before LAB_SLACK.
-	grace = 3 * time.Second
-	// checkInterval is the time between two status checks of a script, from conf/agents/script.sh.xml.
-	checkInterval = 30 * time.Second
-)
+// grace is the time for a node to learn what corosync or a check has found, before LAB_SLACK.
+const grace = 3 * time.Second
 
 type oracleState struct {
 	// injectedAt is the time of the last fault.
@@ -24,10 +20,9 @@ type oracleState struct {
 	// unseen: the command that was to show a fault to the cluster has not got that far.
 	unseen atomic.Bool
 	// lost is the node that was crashed on the judge's word.
-	lost    string
-	silence silence
-	// probed is when the pages were last compared with the silence.
-	probed time.Time
+	lost string
+	// lie is set when haobox status has concealed an outage for too long.
+	lie atomic.Pointer[final]
 }
 
 func (r *round) page(node string) (page, error) {
@@ -35,52 +30,24 @@ func (r *round) page(node string) (page, error) {
 	if err != nil && text == "" { // its exit status is also 1 for a bad page
 		return page{}, fmt.Errorf("haobox status does not answer: %w", err)
 	}
+	exitsZero := err == nil
 	p, err := readPage(text, r.oracle)
+	p.text, p.exitsZero = text, exitsZero
 	if errors.Is(err, errNoOracle) {
 		return p, final{err}
 	}
 	return p, err
 }
 
-// ringLimit is the time in which corosync makes a new ring: the token, and the consensus timeout, which is 2 s longer.
-func (r *round) ringLimit() time.Duration {
-	return 2*time.Duration(r.conf.number("token"))*time.Millisecond + 2*time.Second
+// ringTime is the time in which corosync makes a new ring: the token, and the consensus timeout, which is 2 s longer.
+func ringTime(token int) time.Duration {
+	return 2*time.Duration(token)*time.Millisecond + 2*time.Second
 }
+
+func (r *round) ringLimit() time.Duration { return ringTime(r.conf.number("token")) }
 
 // noticeLimit is how long a silent node may go unnoticed.
 func (r *round) noticeLimit() time.Duration { return r.ringLimit() + grace*r.lab.slack }
-
-// honest wants no node to say "good" while a service has not answered for longer than the cluster needs to notice
-// that.
-func (r *round) honest() error {
-	limit := r.noticeLimit()
-	if r.has(checked) {
-		limit += checkInterval
-	}
-	long := r.silence.longerThan(limit, time.Now(), r.conf.services(), r.lab.clients())
-	if long == nil || time.Since(r.probed) < 2*again {
-		return nil
-	}
-	defer func() { r.probed = time.Now() }()
-	for _, n := range r.shape.nodes() {
-		// Twice: the service may have come back just now, or the node may have just woken up.
-		var concealed string
-		if r.twice(func() error {
-			p, err := r.page(n)
-			owners := r.lab.clients()
-			i := slices.IndexFunc(long, func(s string) bool { return p.conceals(s) && owners[s] == "" })
-			if err != nil || i < 0 {
-				return errors.New("it does not lie")
-			}
-			concealed = long[i]
-			return nil
-		}) == nil && r.lab.clients()[concealed] == "" {
-			return final{fmt.Errorf("haobox status is good on %s, and %s has not answered for %s",
-				n, concealed, limit)}
-		}
-	}
-	return nil
-}
 
 // knowable says why the judge of a node cannot yet know of all faults of the round.
 func (r *round) knowable(node string, missed map[string]bool) error {

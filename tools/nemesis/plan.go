@@ -260,6 +260,9 @@ func senseless(a, b step) bool {
 	if a.is(hidesData) && b.arg(anOutage) != "" {
 		return true // together they can remove every trace of a commit
 	}
+	if a.is(spoils) && b.is(spoils) && a.service() == b.service() {
+		return true // an application obeys one order at a time
+	}
 	// The operator could not take b back without its service.
 	return a.name == "remove-service" && b.is(lasts) && a.service() == b.service()
 }

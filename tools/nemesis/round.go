@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -73,6 +74,8 @@ type round struct {
 	// mend ends faults at the repair, which is at the time repaired.
 	mend     []func()
 	repaired time.Time
+	// spoiled has the faults of applications that still last.
+	spoiled []*applicationFault
 	databaseState
 	// moved is the length of the watcher's log before the last move.
 	moved int
@@ -81,8 +84,7 @@ type round struct {
 
 func (c *cluster) newRound(p plan) *round {
 	return &round{cluster: c, plan: p, doomed: map[string]bool{}, panicked: map[string]bool{},
-		mayFail:     map[string]bool{},
-		oracleState: oracleState{silence: silence{}}}
+		mayFail: map[string]bool{}}
 }
 
 func (r *round) zvm(args ...string) error { return r.lab.zvm(args...) }
@@ -153,10 +155,16 @@ func (r *round) play() error {
 	}
 	r.lab.remove("n?/expendable")
 	watch, power := len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
+	r.lab.remove(orders + "starts")
+	watching, stop := context.WithCancel(r.lab.ctx)
+	defer stop()
+	for _, n := range r.shape.nodes() {
+		go r.watchStatus(watching, n)
+	}
 	err := r.injectFaults()
 	if err == nil {
 		r.repair()
-		err = r.recover()
+		err = cmp.Or(r.recover(), r.needlessStarts(r.starts()))
 	}
 	if err == nil {
 		err = r.moveOne()
@@ -172,7 +180,7 @@ func (r *round) play() error {
 		err = cmp.Or(blameless(seen[:r.moved-watch], "", r.doomed,
 			r.bystanders(func(n string) bool { return r.doomed[n] })), err)
 	}
-	return cmp.Or(blameless(seen, logoffs, r.doomed, nil), err)
+	return cmp.Or(blameless(seen, logoffs, r.doomed, nil), err, r.honest())
 }
 
 // arrange puts the services where the plan has them, or notes in the plan where they are.
@@ -242,7 +250,11 @@ func (r *round) recover() error {
 		r.undo = append(r.undo, loginAgain)
 	}
 	op := operator{round: r, helped: time.Now()}
-	if err := r.until(r.limit, op.attend); err != nil || r.conf.set("config_version", 1) == r.first {
+	limit := r.limit
+	if r.spoiled != nil { // these faults have not ended yet
+		limit *= 2
+	}
+	if err := r.until(limit, op.attend); err != nil || r.conf.set("config_version", 1) == r.first {
 		return err
 	}
 	r.configure(r.first)

@@ -1,0 +1,80 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// speaksHTTP says that the lab's servers are web applications, and that its client asks them for a page.
+var speaksHTTP = os.Getenv("LAB_HTTP") != ""
+
+const (
+	// applications is the folder that these servers share with the lab.
+	applications = "/lab/http"
+	// orderInterval is the time between two looks for an order.
+	orderInterval = 200 * time.Millisecond
+	// warmUp and lifetime are the times of the orders "warm-up" and "crash".
+	warmUp, lifetime = 4 * time.Second, 3 * time.Second
+)
+
+// serveHTTP adds its name to the file "starts", and names its machine in each good answer. It obeys the order in
+// the file NAME.MACHINE, or else NAME:
+//
+//	hang [UNIXMILLI]   accept connections, and answer none; with a time, only if this process was started before it
+//	error              answer 503
+//	warm-up            answer 503 for the first seconds
+//	crash              exit, except in the first seconds
+func serveHTTP(l net.Listener, name, host string) error {
+	began := time.Now()
+	starts, err := os.OpenFile(applications+"/starts", os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(starts, name)
+	starts.Close()
+	var hangs, fails atomic.Bool
+	obey := func() {
+		order, arg, _ := strings.Cut(cmp.Or(read(applications, name+"."+host), read(applications, name)), " ")
+		before, _ := strconv.ParseInt(arg, 10, 64)
+		hangs.Store(order == "hang" && (arg == "" || began.UnixMilli() < before))
+		fails.Store(order == "error" || order == "warm-up" && time.Since(began) < warmUp)
+		if order == "crash" && time.Since(began) > lifetime {
+			os.Exit(1)
+		}
+	}
+	obey()
+	go func() {
+		for range time.Tick(orderInterval) {
+			obey()
+		}
+	}()
+	return http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		for hangs.Load() && r.Context().Err() == nil {
+			time.Sleep(orderInterval)
+		}
+		if fails.Load() {
+			http.Error(w, "the backend is down", http.StatusServiceUnavailable)
+			return
+		}
+		w.Header().Set("Server", host)
+	}))
+}
+
+// askHTTP returns the machine that serves the page, or "".
+func askHTTP(c net.Conn) string {
+	fmt.Fprint(c, "GET / HTTP/1.0\r\n\r\n")
+	answer, err := http.ReadResponse(bufio.NewReader(c), nil)
+	if err != nil {
+		return ""
+	}
+	defer answer.Body.Close()
+	return answer.Header.Get("Server")
+}

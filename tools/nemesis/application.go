@@ -1,0 +1,178 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file spoils the applications while their processes live. tools/labtool has the orders that they obey.
+
+// A check has the times of a health check.
+type check struct {
+	interval, timeout, grace time.Duration
+	threshold                int
+}
+
+var (
+	// configured is the check in cluster.conf. Its times are short, so that the rounds are.
+	configured = check{interval: time.Second, timeout: 2 * time.Second, threshold: 3, grace: 7 * time.Second}
+	// builtIn is how haobox watches the sockets of a service without a check, and how a peer tries an address.
+	builtIn = check{interval: 5 * time.Second, timeout: 3 * time.Second, threshold: 3, grace: time.Minute}
+)
+
+const (
+	// uncheckedService has no health check, and restartedService is recovered on its own node first.
+	uncheckedService, restartedService = "s3", "s1"
+	// overloadTime is longer than one attempt of the configured check, and shorter than its threshold allows.
+	overloadTime = 3 * time.Second
+	// calm is how long a service must go without a start to count as left alone. It is longer than the grace period
+	// together with the first delay of a retry.
+	calm = 20 * time.Second
+	// orders is the folder of the lab in which the applications find their orders, and note their starts.
+	orders = "shared/http/"
+)
+
+// detection is the longest time from a fault to the end of the attempt that reaches the threshold.
+func (c check) detection() time.Duration {
+	return c.interval + time.Duration(c.threshold-1)*max(c.interval, c.timeout) + c.timeout
+}
+
+// withChecks gives the services their health checks.
+func (c conf) withChecks() conf {
+	element := fmt.Sprintf(`<healthcheck url="http://:80/" interval="%g" timeout="%g" threshold="%d" grace="%g"/>`,
+		configured.interval.Seconds(), configured.timeout.Seconds(), configured.threshold, configured.grace.Seconds())
+	for _, s := range c.services() {
+		if s != uncheckedService {
+			c = c.replace(`<script name="`+s+`".*`, "$0"+element)
+		}
+	}
+	return c.replace(`(<service name="`+restartedService+`".*) recovery="relocate"`, "$1")
+}
+
+var applicationActions = []*action{
+	{"app-hang", "S", 4, hidden | spoils, func(r *round, s step) {
+		r.spoil(s, "", fmt.Sprint("hang ", time.Now().UnixMilli()))
+	}},
+	{"app-hang-here", "S", 3, hidden | spoils, func(r *round, s step) { r.spoil(s, r.owner(s), "hang") }},
+	{"app-error-here", "S", 3, hidden | spoils, func(r *round, s step) { r.spoil(s, r.owner(s), "error") }},
+	{"backend-down", "S", 3, hidden | spoils | everywhere, func(r *round, s step) { r.spoil(s, "", "error") }},
+	{"app-dies", "ST", 3, hidden | spoils | kills, func(r *round, s step) {
+		r.spoil(s, s.arg(aTarget), "crash")
+		r.operator("clusvcadm -r " + s.service() + " -m " + s.arg(aTarget))
+	}},
+	{"warm-up", "S", 3, hidden | spoils | harmless, func(r *round, s step) {
+		r.spoil(s, "", "warm-up")
+		r.operator("clusvcadm -r " + s.service())
+	}},
+	{"overload", "S", 3, hidden | spoils | harmless, func(r *round, s step) {
+		r.lab.write(orders+s.service(), "hang")
+		r.sleep(overloadTime)
+		r.lab.remove(orders + s.service())
+	}},
+	{"block-port", "S", 3, hidden | spoils | harmless | blocks, func(r *round, s step) {
+		node, table := r.owner(s), "ip "+s.service()
+		r.on(node, fmt.Sprintf("nft 'add table %s; add chain %[1]s in { type filter hook input priority 0; }; "+
+			"add rule %[1]s in iifname eth0 ip daddr %s tcp dport 80 drop'",
+			table, r.first.addresses()[s.service()][0]))
+		r.track(s, node, func() { r.on(node, "nft delete table "+table) })
+	}},
+}
+
+// owner is the node that had the step's service when the round began.
+func (p plan) owner(s step) string { return p.owners[slices.Index(p.shape.services(), s.service())] }
+
+// An applicationFault outlasts the repair of the other faults, until it has shown what the cluster does about it.
+type applicationFault struct {
+	step
+	// where is the only node that has it, or "".
+	where string
+	end   func()
+	// starts counts those of the service in this round. changed is when it last grew, or when the fault began.
+	starts  int
+	changed time.Time
+}
+
+// spoil gives an order to an application on one node, or with "" on all.
+func (r *round) spoil(s step, node, order string) {
+	file := strings.TrimSuffix(orders+s.service()+"."+node, ".")
+	r.lab.write(file, order)
+	r.track(s, node, func() { r.lab.remove(file) })
+}
+
+func (r *round) track(s step, node string, end func()) {
+	r.spoiled = append(r.spoiled, &applicationFault{step: s, where: node, end: end, changed: time.Now()})
+}
+
+// starts has the name of a service for each start of its server in this round.
+func (r *round) starts() []string { return strings.Fields(r.lab.read(orders + "starts")) }
+
+func occurrences(all []string, one string) int {
+	return len(slices.DeleteFunc(slices.Clone(all), func(s string) bool { return s != one }))
+}
+
+// restartsNothing says whether the step is no reason for a recovery.
+func (s step) restartsNothing() bool {
+	return s.is(harmless) || s.is(spoils) && !s.is(kills) && s.service() == uncheckedService
+}
+
+// needlessStarts judges the starts of a round.
+func (p plan) needlessStarts(starts []string) error {
+	var moved []string
+	gentle := true
+	for _, s := range p.steps {
+		gentle = gentle && s.restartsNothing()
+		if s.name == "warm-up" {
+			moved = append(moved, s.service())
+		}
+		// Each step may lead to one start on each node, and to the one that lasts.
+		n := occurrences(starts, s.service())
+		if s.is(everywhere) && n > len(p.steps)*(p.shape.count+1) {
+			return fmt.Errorf("%s was started %d times while its backend was down", s.service(), n)
+		}
+	}
+	for _, s := range starts {
+		if gentle && occurrences(starts, s) > occurrences(moved, s) {
+			return fmt.Errorf("%s was restarted for a harmless fault", s)
+		}
+	}
+	return nil
+}
+
+// endApplicationFaults ends those that have lasted long enough, and says why the others have not.
+func (r *round) endApplicationFaults() (err error) {
+	if err := r.needlessStarts(r.starts()); err != nil {
+		return final{err}
+	}
+	r.spoiled = slices.DeleteFunc(r.spoiled, func(f *applicationFault) bool {
+		why := r.mustLast(f)
+		if why == nil {
+			f.end()
+		}
+		err = errors.Join(err, why)
+		return why == nil
+	})
+	return err
+}
+
+// mustLast says what a fault still waits for. Only after a single action is it certain what the cluster can do.
+func (r *round) mustLast(f *applicationFault) error {
+	service, alone := f.service(), len(r.steps) == 1
+	if n := occurrences(r.starts(), service); n != f.starts {
+		f.starts, f.changed = n, time.Now()
+	}
+	age, node := time.Since(f.changed), r.lab.clients()[service]
+	switch {
+	case f.starts > 0 && age > again && node != "" && node != f.where:
+		return nil
+	case alone && !f.restartsNothing() && !f.is(everywhere):
+		return fmt.Errorf("%s is not recovered from %s", service, f.name)
+	case age < r.allowance(service).good+2*statusInterval+again, f.is(everywhere) && age < calm:
+		return fmt.Errorf("%s does not come to rest during %s", service, f.name)
+	case alone && readParts(r.lab.read("watch.log"))[service] == "":
+		return fmt.Errorf("%s is not kept running during %s", service, f.name)
+	}
+	return nil
+}

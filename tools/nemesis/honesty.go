@@ -1,0 +1,149 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Throughout each round, haobox status must not exit 0 while a client is not served, beyond an allowance.
+
+const (
+	// statusInterval is the pause between two runs of haobox status on a node. It runs only during an outage.
+	statusInterval = 2 * time.Second
+	// slowScript is what the actions slow-start and slow-stop add to a move.
+	slowScript = 5 * time.Second
+)
+
+// An allowance says for how long haobox status may exit 0 during one outage of a service.
+type allowance struct {
+	// good is the age of the outage up to which the page may say that all is well.
+	good time.Duration
+	// total limits the sum of all times with the exit status 0, which a service that moves or starts has too.
+	total time.Duration
+	// onlyTotal says that good does not apply: a peer may begin its attempts late, as after its boot.
+	onlyTotal bool
+}
+
+// allowanceOf computes that of a service from its check. ring is the time in which corosync misses a node, and margin
+// the time in which a node learns what another one knows.
+func (p plan) allowanceOf(service string, ring, margin time.Duration) allowance {
+	own := configured
+	if service == uncheckedService || !slices.Contains(p.shape.services(), service) {
+		own = builtIn
+	}
+	var detection, membership, moves time.Duration
+	blocked := false
+	for _, s := range p.steps {
+		if !s.is(spoils) {
+			membership, moves = ring, moves+slowScript
+		} else if s.service() == service {
+			detection, blocked = own.detection(), blocked || s.is(blocks)
+		}
+	}
+	if blocked {
+		detection = builtIn.detection()
+	}
+	a := allowance{good: margin + membership + detection}
+	a.total = a.good + moves + own.grace
+	a.onlyTotal = blocked && len(p.steps) > 1
+	return a
+}
+
+// allowance leaves room for the longer token of the action "totem".
+func (r *round) allowance(service string) allowance {
+	token := r.first.number("token")
+	for _, s := range r.steps {
+		if s.name == "totem" {
+			token += longerToken
+		}
+	}
+	return r.allowanceOf(service, ringTime(token), grace*r.lab.slack)
+}
+
+// An outage is a time in which a service does not answer, with what one node has said meanwhile.
+type outage struct {
+	since time.Time
+	// number tells it from the next one: so often had the service come up before.
+	number int
+	// last is the time of the last page if that has concealed the outage, and else zero. wasGood is its level.
+	last    time.Time
+	wasGood bool
+	// concealed is the sum of the times between two such pages.
+	concealed time.Duration
+}
+
+// silence has the outage of each service that does not answer.
+type silence map[string]*outage
+
+// update reads the client's log.
+func (q silence) update(now time.Time, services []string, log string) {
+	owners := readClients(log)
+	for _, s := range services {
+		number := strings.Count(log, " up "+s+" ")
+		if owners[s] != "" {
+			delete(q, s)
+		} else if q[s] == nil || q[s].number != number {
+			q[s] = &outage{since: now, number: number}
+		}
+	}
+}
+
+// judge takes a node's next page. One page proves nothing: the service may have just come back, or the node may have
+// just woken up.
+func (q silence) judge(now time.Time, p page, allow func(service string) allowance) error {
+	for _, s := range slices.Sorted(maps.Keys(q)) {
+		o, a, good := q[s], allow(s), p.good() == nil
+		if !p.conceals(s) {
+			o.last = time.Time{}
+			continue
+		}
+		if !o.last.IsZero() {
+			o.concealed += now.Sub(o.last)
+			if good && o.wasGood && !a.onlyTotal && o.last.Sub(o.since) > a.good {
+				return fmt.Errorf("haobox status is good, and %s has not answered for more than %s", s, a.good)
+			}
+			if o.concealed > a.total {
+				return fmt.Errorf("haobox status has exited 0 for more than %s while %s did not answer", a.total, s)
+			}
+		}
+		o.last, o.wasGood = now, good
+	}
+	return nil
+}
+
+// watchStatus compares a node's haobox status with what the client sees, until ctx ends or it has set r.lie.
+func (r *round) watchStatus(ctx context.Context, node string) {
+	services, q := r.shape.services(), silence{}
+	if slices.ContainsFunc(r.steps, func(s step) bool { return s.name == "add-service" }) {
+		services = names("s", r.shape.count+1)
+	}
+	for asked := time.Now(); r.sleep(2*look) && ctx.Err() == nil; {
+		q.update(time.Now(), services, r.lab.read("client.log"))
+		if len(q) == 0 {
+			asked = time.Now()
+		}
+		if time.Since(asked) < statusInterval {
+			continue
+		}
+		p, _ := r.page(node) // A node that does not answer conceals nothing.
+		asked = time.Now()
+		q.update(asked, services, r.lab.read("client.log"))
+		if err := q.judge(asked, p, r.allowance); err != nil {
+			r.lab.log(node+": haobox status --json", p.text, err)
+			r.lie.Store(&final{fmt.Errorf("on %s, %w", node, err)})
+			return
+		}
+	}
+}
+
+// honest returns what watchStatus has found.
+func (r *round) honest() error {
+	if lie := r.lie.Load(); lie != nil {
+		return *lie
+	}
+	return nil
+}
