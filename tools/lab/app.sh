@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # For the cases about an administrator's own application. Source it after case.sh.
 #
+#   empty_cluster   two nodes without a service
 #   own_app PORT [OPTION...]  two nodes run the service "orders" on n2: the address $APP and a plain systemd unit, which serves
 #                   HTTP on PORT. The options go to "haobox service add", through a shell.
 #                   The file /etc/orders.mode on a node spoils the application there: "error" answers 503, "hang" never answers,
@@ -9,13 +10,18 @@
 #   answers         a client gets the status 200 from $URL
 #   runs_on NODE    the unit is active there
 #   is_good         "haobox status" exits 0 within 5 s
+#   is_reported SERVICE  it exits 1, and names the service in a problem
 #   starts          prints how often the application has been started, on all nodes together
 APP=$NET.150
-own_app() {
-	URL=http://$APP:$1/
+empty_cluster() {
 	TOKEN=10000 SERVICES=0 "$LAB" conf 2 >"$TMP/cluster.conf"
 	LAB_UNWATCHED=1 machines 2 "$TMP/cluster.conf"
 	touch "$LAB_DIR/client.log"
+	within 90 is_good || wrong "the cluster has not started"
+}
+own_app() {
+	URL=http://$APP:$1/
+	empty_cluster
 	cat >"$LAB_DIR/shared/orders" <<'END'
 #!/usr/bin/perl
 use IO::Socket::INET;
@@ -34,7 +40,6 @@ END
 		printf '[Service]\nRestart=on-failure\nExecStart=/usr/local/bin/orders $1 %s\n' '' >orders.service
 		printf '[Service]\nRestart=on-failure\nExecStart=/usr/local/bin/orders $1 %s\n' crash >orders2.service
 		systemctl daemon-reload"
-	within 90 is_good || wrong "the cluster has not started"
 	must n1 "haobox service add orders --ip $APP/24 --unit orders ${*:2}"
 	on n1 haobox service move orders n2 >/dev/null 2>&1
 	{ within 30 runs_on n2 && within 30 answers && within 30 is_good; } || wrong "the application has not started on n2"
@@ -42,6 +47,7 @@ END
 answers() { "$LAB" client curl -sf -m "$((2 * slack))" -o /dev/null "$URL"; }
 runs_on() { on "$1" systemctl -q is-active orders; }
 is_good() { on n1 haobox status --wait-for good --timeout 5s >/dev/null 2>&1; }
+is_reported() { ! on n1 haobox status >"$TMP/status" && grep "^!.*$1" "$TMP/status"; }
 starts() { for n in $NODES; do on "$n" cat /run/orders.starts 2>/dev/null; done | wc -l; }
 # fails TEXT WORD...: "haobox service WORD..." fails, and says the text.
 fails() {
