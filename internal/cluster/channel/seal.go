@@ -21,6 +21,16 @@ func GroupCipher(env platform.Env, conf *config.Config, group string) (cipher.AE
 	if secret == nil {
 		return nil, localnode.ErrNoSecret
 	}
+	return groupCipher(secret, conf, group)
+}
+
+// Cipher is GroupCipher for messages that can be replayed only until the version of conf changes. It also works in a
+// cluster without a secret, where it protects nothing: anybody can set the key of such a cluster.
+func Cipher(env platform.Env, conf *config.Config, topic string) (cipher.AEAD, error) {
+	return groupCipher(localnode.Secret(env, conf), conf, fmt.Sprintf("%s %d", topic, conf.Version))
+}
+
+func groupCipher(secret []byte, conf *config.Config, group string) (cipher.AEAD, error) {
 	key, err := hkdf.Key(sha256.New, secret, nil, fmt.Sprintf("haobox group %q %q", conf.Name, group), sha256.Size)
 	if err != nil {
 		return nil, err
