@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/healthcheck/prober"
 	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -176,14 +177,17 @@ func (n Node) tryHealthCheck(ctx context.Context, t trial) []api.Finding {
 	}
 	t.Check.Timeout = min(t.Check.Timeout, trialLimit)
 	p := prober.New(n.Env, n.Machine)
-	lastBegin := n.Env.Clock.Now().Add(trialLimit - t.Check.Timeout)
-	result := p.Check(ctx, t.Check)
-	for i := 1; i < trialAttempts && result.Outcome != healthcheck.Passed && n.Env.Clock.Now().Before(lastBegin); i++ {
-		_ = n.Env.Clock.Sleep(ctx, trialPause) // Check notices the end of ctx.
+	var result healthcheck.Result
+	failures := 0
+	for range platform.Poll(ctx, n.Env.Clock, trialPause, trialLimit-t.Check.Timeout) {
 		result = p.Check(ctx, t.Check)
-	}
-	if result.Outcome == healthcheck.Passed {
-		return nil
+		if result.Outcome == healthcheck.Passed {
+			return nil
+		}
+		failures++
+		if failures == trialAttempts {
+			break
+		}
 	}
 	if result.Outcome == healthcheck.Unknown {
 		return n.unknown(fmt.Errorf("the health check of %s: %s", t.Service, result.Text))
