@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/platform/proc"
 )
 
 // serviceCommands are "haobox service" and "haobox promote".
@@ -138,7 +139,7 @@ func (o *specOptions) flags() []cli.Flag {
 		check("status", "LIST", "the HTTP statuses that pass, such as 200,401 (default: 200-399)"),
 		check("text", "TEXT", "text that the page must contain"),
 		check("host", "NAME", "the Host header, and the name that the certificate must have"),
-		check("ca", "FILE", "the certificates to trust (default: those of the system)"),
+		check("ca", "FILE", "the certificates to trust, or none to accept any (default: those of the system)"),
 		seconds("interval", "how often to check", resource.DefaultHealthInterval),
 		seconds("timeout", "how long an answer may take", resource.DefaultHealthTimeout),
 		check("threshold", "NUMBER",
@@ -175,7 +176,7 @@ func (sc serviceCommands) serviceAdd() *cli.Command {
 		Description: "Example: haobox service add shop --ip 10.0.0.5/24 --fs LABEL=shop:/srv/www --unit nginx\n\n" +
 			"Nothing changes unless all nodes can run it. From then on only the cluster starts its units: they are\n" +
 			"stopped and disabled at boot on all nodes. If it does not start, they are given back as they were.\n" +
-			"Each option for a resource can be given several times.\n" +
+			"Each option for a resource can be given several times. Without a check, it proposes one.\n" +
 			"KEY=VALUE is an attribute of the service, such as max_restarts=3, prefer=service:db or uses=memory=8.",
 		Flags: slices.Concat([]cli.Flag{&cli.StringFlag{Name: "postgres",
 			Usage: "replicate the PostgreSQL server that runs in this data `FOLDER` to all nodes"}},
@@ -195,7 +196,12 @@ func (sc serviceCommands) serviceAdd() *cli.Command {
 			if !options.spec.HasResources() {
 				return usage(c, "say what it is made of, such as --ip 10.0.0.5/24 --unit nginx")
 			}
-			return sc.serviceResult(c)(o.Add(c.Context, c.Args().First(), &options.spec))
+			result, err := o.Add(c.Context, c.Args().First(), &options.spec)
+			if err == nil && !c.Bool("check") && !options.spec.ChoosesCheck() {
+				ask := proc.IsTerminal(sc.env.Stdin) && !c.Bool("yes") && !c.Bool("json")
+				err = o.ProposeCheck(c.Context, &result, ask)
+			}
+			return sc.serviceResult(c)(result, err)
 		}),
 	}
 }

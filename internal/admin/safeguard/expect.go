@@ -52,7 +52,8 @@ func (e effect) expectation(s *api.Service) rollout.Expectation {
 	watched := e.startsUnit || e.checkChanged || h.State != api.HealthUnknown
 	return rollout.Expectation{
 		Service: s.Name, Failures: s.Failures.Count, Partial: s.Flags&api.FlagPartial != 0,
-		Changed: e.changed, NeedsStop: e.needsStop, CheckChanged: e.checkChanged, Grace: e.grace,
+		Changed: e.changed, NeedsStop: e.needsStop, CheckChanged: e.checkChanged,
+		Grace:     max(e.grace, 2*time.Duration(h.StartSeconds)*time.Second), // as rgmanager learns it
 		Unhealthy: h.State == api.HealthFailing || h.Recovering || undecided || s.State != api.ServiceStarted,
 		Reached:   h.Peer == api.HealthPassing && !e.checkChanged, // A new check may ask an internal port.
 		MustHold:  e.changed && e.startsProcesses && watched,

@@ -53,6 +53,8 @@ type Result struct {
 	// Unhealthy says why a started service does not serve, such as "cannot be reached on n1: ...". Only a change of
 	// the configuration that is not to blame for it succeeds with that.
 	Unhealthy string `json:"unhealthy,omitempty"`
+	// ProposedCheck is the command that gives a new service a health check which it passes.
+	ProposedCheck string `json:"proposed_check,omitempty"`
 	// Change is what has changed in the configuration, or would.
 	Change *api.Change `json:"change,omitempty"`
 }

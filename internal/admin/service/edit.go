@@ -83,8 +83,7 @@ func keyOf(e *xmldoc.Element) string {
 // uses returns the elements of the resources below the service that have one of some types, or any type.
 func (d definition) uses(kinds ...string) (all []*xmldoc.Element) {
 	d.elem.Walk(func(e *xmldoc.Element) {
-		isResource := e != d.elem && !resource.IsSetting(e.Name) && e.Name != resource.HealthCheckElement
-		if isResource && (kinds == nil || slices.Contains(kinds, e.Name)) {
+		if e != d.elem && !resource.IsSetting(e.Name) && (kinds == nil || slices.Contains(kinds, e.Name)) {
 			all = append(all, e)
 		}
 	})

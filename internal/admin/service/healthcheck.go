@@ -12,10 +12,9 @@ import (
 
 // Health takes an attribute of the health check. The URL "none" removes the check. The validator judges the values.
 func (s *Spec) Health(attr, value string) error {
-	isTarget := func(a xmldoc.Attr) bool { return a.Name == "url" || a.Name == "command" }
 	a := xmldoc.Attr{Name: attr, Value: value}
 	switch {
-	case isTarget(a) && slices.ContainsFunc(s.health, isTarget):
+	case isTarget(a) && s.ChoosesCheck():
 		return errors.New("a service has one health check; give either one URL or one command")
 	case isTarget(a) && value == "": // A script with an empty variable must not remove the check.
 		return errors.New("the value is empty; --health none removes the check")
@@ -25,6 +24,11 @@ func (s *Spec) Health(attr, value string) error {
 	s.health = append(s.health, a)
 	return nil
 }
+
+// ChoosesCheck reports whether a URL or a command has been given, or "none".
+func (s *Spec) ChoosesCheck() bool { return slices.ContainsFunc(s.health, isTarget) }
+
+func isTarget(a xmldoc.Attr) bool { return a.Name == "url" || a.Name == "command" }
 
 // editHealth changes the health check. Its other attributes stay, as far as they still apply.
 func (s *Spec) editHealth(d definition) {
