@@ -42,6 +42,16 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.service }} is started nowhere"
           description: "haobox why {{ $labels.service }} tells what was decided."
+      # A service that is not started has the rule above. The steps of a recovery do not interrupt this one.
+      - alert: ServiceUnhealthy
+        expr: |
+          group by (cluster, object) (haobox_problem_since_seconds{kind=~"service-unhealthy|service-unreachable"}
+            unless on (job, instance) haobox_quorate == 0)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}: {{ $labels.object }} is running, but does not serve its clients"
+          description: "haobox why {{ $labels.object }} has the result of its check and its last output."
       # Every copy has the series haobox_copy_promoted. One that is stopped may be spare, so these two rules are for them.
       - alert: CopiesDown
         expr: |
@@ -147,7 +157,7 @@ groups:
       - alert: NeedsAttention
         expr: |
           group by (cluster, kind, object) (
-            haobox_problem_since_seconds{level="bad",kind!~"no-quorum|disarmed|node-unfenced|service-failed|service-down|no-failover|wait-.*"}
+            haobox_problem_since_seconds{level="bad",kind!~"no-quorum|disarmed|node-unfenced|service-failed|service-down|service-unhealthy|service-unreachable|no-failover|wait-.*"}
             unless on (job, instance) haobox_quorate == 0)
         for: 2m
         labels: {severity: warning}

@@ -6,6 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -20,7 +21,10 @@ func (sc statusCommands) why() *cli.Command {
 			"it was missed, who fenced it and how, what moved, and when it was back. " +
 			"node:NAME always means the node.\n" +
 			"Every node keeps this history on disk, and answers even while the cluster is stopped.",
-		Flags: []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print JSON"}},
+		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: "json", Usage: "print JSON"},
+			&cli.BoolFlag{Name: "no-output", Usage: "leave out what the application has written"},
+		},
 		Action: func(c *cli.Context) error {
 			subject := c.Args().First()
 			if c.NArg() != 1 || strings.TrimPrefix(subject, "node:") == "" {
@@ -36,6 +40,9 @@ func (sc statusCommands) why() *cli.Command {
 			}
 			if err != nil {
 				return cmdline.Fail("haobox why: %v", err)
+			}
+			if c.Bool("no-output") {
+				explanation.Withhold(api.Stranger)
 			}
 			answer := explanation.Answer()
 			if c.Bool("json") {

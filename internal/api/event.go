@@ -58,6 +58,8 @@ const (
 	EventDecided EventKind = "decided"
 	// EventMoved says that a service of a node that had failed or was leaving runs again.
 	EventMoved EventKind = "moved"
+	// EventOutput has the Output of an application that has failed on Node. Detail is the reason.
+	EventOutput EventKind = "output"
 )
 
 // These kinds are for alerts and metrics. The history does not keep them.
@@ -73,6 +75,8 @@ const (
 	EventFenceAttempted EventKind = "fence-attempted"
 	// EventServiceChanged says that a service has another state. It has a Transition.
 	EventServiceChanged EventKind = "service-changed"
+	// EventServicePassed says that a service has passed its health check for the first time since its start.
+	EventServicePassed EventKind = "service-passed"
 	// EventServiceRepaired says that a part of a started service has failed, and is put right in place.
 	EventServiceRepaired EventKind = "service-repaired"
 	// EventPromotionForced says that a person has had Service promoted on Node, and accepts the loss of data.
@@ -117,6 +121,8 @@ type Event struct {
 	Op *FenceOp `json:"op,omitempty"`
 	// Decision is set for EventDecided.
 	Decision *Decision `json:"decision,omitempty"`
+	// Output is set for EventOutput, and is as FailureOutput.Lines.
+	Output []string `json:"output,omitempty"`
 
 	// The other fields never leave the process that found the event.
 

@@ -14,6 +14,8 @@ type Why struct {
 	Decisions []Decision `json:"decisions"`
 	// Unready says what the nodes lack to start the service, one sentence for each shortfall.
 	Unready []string `json:"unready,omitempty"`
+	// Outputs say what the application has written before its last failures, oldest first.
+	Outputs []FailureOutput `json:"outputs,omitempty"`
 	// Error says why rgmanager does not give the state of the service. Service then has only its name.
 	Error string `json:"error,omitempty"`
 }
@@ -160,6 +162,7 @@ func (w *Why) Text(zone *time.Location) string {
 	if w.Service.Wait.Text != "" {
 		fmt.Fprintf(&b, "Now: %s.\n", w.Service.Wait.Text)
 	}
+	w.Service.Health.write(&b)
 	if w.Service.Heir != "" {
 		fmt.Fprintf(&b, "Its heir is %s, which takes over as soon as the owner is proven off.\n", w.Service.Heir)
 	}
@@ -190,7 +193,27 @@ func (w *Why) Text(zone *time.Location) string {
 		fmt.Fprintf(&b, "%s  %s\n", d.Time.In(zone).Format(layout), d.Cause)
 		d.write(&b)
 	}
+	for _, o := range w.Outputs {
+		o.write(&b, zone)
+	}
 	return b.String()
+}
+
+// write writes the result of the health check, or what the sockets say against a service without one.
+func (h ServiceHealth) write(b *strings.Builder) {
+	state, why := h.Verdict()
+	result := strings.TrimSuffix(string(state)+": "+why, ": ")
+	if h.Check != "" && state != HealthUnknown {
+		fmt.Fprintf(b, "Its health check (%s) is %s.\n", h.Check, result)
+	} else if why != "" {
+		fmt.Fprintf(b, "It has no health check, and the watch of its ports is %s.\n", result)
+	}
+	if h.Output != "" {
+		fmt.Fprintf(b, "It has answered: %s\n", h.Output)
+	}
+	if h.Everywhere {
+		b.WriteString("No other node is left to try, so it keeps running. Look at what it depends on.\n")
+	}
 }
 
 // write writes the lines of a decision that stand below its cause.

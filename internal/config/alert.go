@@ -47,6 +47,7 @@ const (
 	ServiceStopped    EventKind = "service-stopped"
 	ServiceRecovering EventKind = "service-recovering"
 	ServiceFailed     EventKind = "service-failed"
+	ServiceOutput     EventKind = "service-output"
 	PromotionForced   EventKind = "promotion-forced"
 	ClusterDisarmed   EventKind = "cluster-disarmed"
 	ClusterArmed      EventKind = "cluster-armed"
@@ -56,7 +57,7 @@ const (
 
 var eventKinds = []EventKind{NodeJoined, NodeLeft, NodeLost, FenceSucceeded, FenceFailed, QuorumLost, QuorumRegained,
 	ServiceStarted, ServiceStopped, ServiceRecovering, ServiceFailed, ClusterDisarmed, ClusterArmed,
-	ProblemBegan, ProblemEnded, PromotionForced}
+	ProblemBegan, ProblemEnded, PromotionForced, ServiceOutput}
 
 // Alerts returns the alerts in the order of the file.
 func (c *Config) Alerts() (all []Alert) {
@@ -74,8 +75,12 @@ func (c *Config) Alerts() (all []Alert) {
 	return all
 }
 
-// Wants reports whether the alert is for events of this kind.
+// Wants reports whether the alert is for events of this kind. What an application has written may be confidential, so
+// only an alert that names ServiceOutput in full gets it.
 func (a Alert) Wants(kind EventKind) bool {
+	if kind == ServiceOutput {
+		return slices.Contains(a.Events, string(kind))
+	}
 	return len(a.Events) == 0 || slices.ContainsFunc(a.Events, func(pattern string) bool {
 		is, _ := path.Match(pattern, string(kind)) // a bad pattern matches nothing
 		return is

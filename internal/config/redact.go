@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
 )
 
 // Redactor is the one rule for hiding secrets (docs/adr/0071). It knows those of
@@ -445,4 +446,30 @@ func WithoutSecrets(doc *xmldoc.Document) string {
 		b.WriteString("<!-- " + hidden + " -->")
 		_, text, _ = strings.Cut(rest, "-->")
 	}
+}
+
+// LoadRedactor returns a Redactor that knows the secrets in a node's files, including the named ones. It runs no
+// script that would tell more: a viewer must not make programs run.
+func LoadRedactor(files platform.FS) (*Redactor, error) {
+	r := NewRedactor()
+	var elsewhere SecretSources
+	for _, file := range []string{Path, Path + ".old", RunningPath} {
+		text, _ := Read(files, file) // One that is missing has no secrets.
+		if doc, err := Parse(file, text); err == nil {
+			r.LearnConfig(doc, &elsewhere)
+		} else {
+			r.LearnBroken(string(text), &elsewhere)
+		}
+	}
+	for _, file := range elsewhere.Files {
+		if info, err := files.Stat(file); err == nil && info.Mode().IsRegular() { // A pipe would never end.
+			text, _ := Read(files, file)
+			r.LearnFile(string(text))
+		}
+	}
+	named, err := secrets.Load(files)
+	for _, e := range named {
+		r.Learn(e.Value)
+	}
+	return r, err
 }

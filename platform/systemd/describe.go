@@ -52,6 +52,26 @@ func (p properties) units(names ...string) (out []string) {
 	return slices.Compact(out)
 }
 
+// failure returns platform.Unit.Failure. systemd.exec(5) lists the results.
+func (p properties) failure() string {
+	status, _ := p["ExecMainStatus"].(int32) // It is 0 if another process has failed, such as that of ExecStartPre.
+	result := p.text("Result")
+	switch {
+	case result == "" || result == "success":
+		return ""
+	case result == "oom-kill":
+		return "it ran out of memory and was killed"
+	case result == "exit-code" && status != 0 && p["ExecMainCode"] == childExited:
+		return fmt.Sprint("it exited with status ", status)
+	case (result == "signal" || result == "core-dump") && status != 0 && p["ExecMainCode"] != childExited:
+		return fmt.Sprintf("it was ended by signal %d (%v)", status, syscall.Signal(status))
+	}
+	return "its result is " + result
+}
+
+// childExited is CLD_EXITED of waitid(2).
+const childExited int32 = 1
+
 func (c *conn) describe(ctx context.Context, name string) (platform.Unit, error) {
 	all, err := c.GetAllPropertiesContext(ctx, name)
 	if err != nil {
@@ -61,8 +81,8 @@ func (c *conn) describe(ctx context.Context, name string) (platform.Unit, error)
 	tested, _ := p["ConditionTimestamp"].(uint64)
 	u := platform.Unit{
 		Name: p.text("Id"), Load: p.text("LoadState"), Active: p.text("ActiveState"), Sub: p.text("SubState"),
-		File: p.text("UnitFileState"),
-		Job:  jobID(p["Job"]) != 0, Skipped: tested != 0 && p["ConditionResult"] == false,
+		File: p.text("UnitFileState"), Failure: p.failure(),
+		Job: jobID(p["Job"]) != 0, Skipped: tested != 0 && p["ConditionResult"] == false,
 		OneShot: p.text("Type") == "oneshot", NoKill: p["SendSIGKILL"] == false,
 		Parts:       p.units("ConsistsOf", "BoundBy", "PropagatesStopTo", "Triggers"),
 		TriggeredBy: p.units("TriggeredBy"),

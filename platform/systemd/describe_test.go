@@ -32,3 +32,24 @@ func TestProcesses(t *testing.T) {
 		t.Errorf("%v, want %v: %v", got, want, err)
 	}
 }
+
+func TestFailure(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		result       string
+		code, status int32
+		want         string
+	}{
+		{"success", 2, 15, ""},
+		{"exit-code", 1, 78, "it exited with status 78"},
+		{"exit-code", 2, 15, "its result is exit-code"}, // ExecStartPost has failed
+		{"core-dump", 3, 11, "it was ended by signal 11 (segmentation fault)"},
+		{"oom-kill", 2, 9, "it ran out of memory and was killed"},
+		{"watchdog", 3, 6, "its result is watchdog"},
+	} {
+		p := properties{"Result": tc.result, "ExecMainCode": tc.code, "ExecMainStatus": tc.status}
+		if got := p.failure(); got != tc.want {
+			t.Errorf("%v: got %q", tc, got)
+		}
+	}
+}

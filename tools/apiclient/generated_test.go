@@ -678,6 +678,19 @@ type Examination struct {
 	Node     string           `json:"node"`
 }
 
+// FailureOutput FailureOutput is what an application has written before one failure.
+type FailureOutput struct {
+	// Lines Lines are its last lines, oldest first, and then its answer to the health check. They are left out for those who may not start and stop the service.
+	Lines *[]string `json:"lines,omitempty"`
+
+	// Node Node is the node on which it has failed.
+	Node string `json:"node"`
+
+	// Reason Reason says what has failed, with the exit status if there is one.
+	Reason string    `json:"reason"`
+	Time   time.Time `json:"time"`
+}
+
 // Failures Failures counts the checks, starts, stops, repairs, promotions and demotions of a service that have failed.
 type Failures struct {
 	Count int64 `json:"count"`
@@ -1830,6 +1843,9 @@ type Why struct {
 
 	// Error Error says why rgmanager does not give the state of the service. Service then has only its name.
 	Error *string `json:"error,omitempty"`
+
+	// Outputs Outputs say what the application has written before its last failures, oldest first.
+	Outputs *[]FailureOutput `json:"outputs,omitempty"`
 
 	// Service Service is the status of a service or virtual machine. It is the only such struct: other forms, such as clustat's, are made from it.
 	Service Service `json:"service"`

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -201,7 +200,7 @@ type Log struct {
 
 // Read returns lines of this node's journal, and of the daemons' files.
 func Read(ctx context.Context, env platform.Env, query Query) (log Log, err error) {
-	redactor, err := newRedactor(env)
+	redactor, err := config.LoadRedactor(env.FS)
 	if err != nil {
 		return log, fmt.Errorf("find out which secrets to hide: %w", err)
 	}
@@ -418,30 +417,4 @@ func (q *search) logFile(program string) (x excerpt) {
 	}
 	x.unread = longer
 	return x
-}
-
-// newRedactor knows the secrets that a report knows, but for those that only a script can tell: a viewer must not
-// make programs run.
-func newRedactor(env platform.Env) (*config.Redactor, error) {
-	r := config.NewRedactor()
-	var elsewhere config.SecretSources
-	for _, file := range []string{config.Path, config.Path + ".old", config.RunningPath} {
-		text, _ := config.Read(env.FS, file) // One that is missing has no secrets.
-		if doc, err := config.Parse(file, text); err == nil {
-			r.LearnConfig(doc, &elsewhere)
-		} else {
-			r.LearnBroken(string(text), &elsewhere)
-		}
-	}
-	for _, file := range elsewhere.Files {
-		if info, err := env.FS.Stat(file); err == nil && info.Mode().IsRegular() { // A pipe would never end.
-			text, _ := config.Read(env.FS, file)
-			r.LearnFile(string(text))
-		}
-	}
-	named, err := secrets.Load(env.FS)
-	for _, e := range named {
-		r.Learn(e.Value)
-	}
-	return r, err
 }

@@ -36,6 +36,9 @@ func jsonSource[T any](name string, get func(api.Client, context.Context) (T, er
 		if err != nil {
 			return nil, err
 		}
+		if holder, is := any(answer).(api.OutputHolder); is { // A report is sent to strangers.
+			holder.Withhold(api.Stranger)
+		}
 		text, err := json.Marshal(answer)
 		return append(text, '\n'), err
 	}}
@@ -100,7 +103,7 @@ func Sources(subjects []string) []Source {
 		out = append(out, own)
 	}
 	for _, s := range subjects {
-		out = append(out, ours("history/"+strings.Map(fileRune, s)+".txt", "haobox", "why", s))
+		out = append(out, ours("history/"+strings.Map(fileRune, s)+".txt", "haobox", "why", "--no-output", s))
 	}
 	return out
 }

@@ -104,7 +104,7 @@ func Objects(p *health.Page, st *api.Status, conf *config.Config) []agentx.Varia
 		}
 		code |= t.nodes(p, hosted)
 	}
-	if code == 0 && (p.Level == api.LevelBad || !p.Complete) {
+	if code == 0 && (!p.OK() || !p.Complete) {
 		code = needsAttention
 	}
 	code = cmp.Or(code, allFunctional)

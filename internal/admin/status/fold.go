@@ -150,6 +150,8 @@ func wavePhrase(m Mark) string {
 		return "were fenced"
 	case FenceFailed:
 		return "could not be fenced"
+	case Unhealthy, Healthy:
+		return "became " + string(m.Kind)
 	case Waiting:
 		return "had to wait"
 	case Requested:

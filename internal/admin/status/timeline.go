@@ -39,6 +39,9 @@ const (
 	Fencing     MarkKind = "fencing"
 	Fenced      MarkKind = "fenced"
 	FenceFailed MarkKind = "fence-failed"
+	// Unhealthy begins a time in which a service runs and does not serve, and Healthy ends it.
+	Unhealthy MarkKind = "unhealthy"
+	Healthy   MarkKind = "healthy"
 	// Waiting is a decision that left a service in its state.
 	Waiting MarkKind = "waiting"
 	// Requested is a request of a person, such as to disable a service.
@@ -104,17 +107,44 @@ func Observe(marks []Mark, at time.Time, was, is *Status, conf *config.Config) [
 	}
 	for _, s := range is.Services {
 		old := before[s.Name]
+		if s.Health.State != old.Health.State {
+			marks = withHealth(marks, at, s)
+		}
 		if s.State != api.ServiceStarted.String() && s.State != api.ServiceDisabled.String() || s.Since.IsZero() ||
 			s.State == old.State && s.Node == old.Node && s.Since.Equal(old.Since) {
 			continue
 		}
 		e := serviceMark(api.Decision{Time: at, Service: s.Name, Node: s.Node, To: s.State})
+		if s.Health.State == api.HealthFailing {
+			e.Level = api.LevelBad
+		}
 		if old.Name == "" && endOfSecond(s.Since).Before(at) {
 			e.Time = endOfSecond(s.Since)
 		}
 		marks = append(marks, e)
 	}
 	return Newest(marks)
+}
+
+// withHealth appends the mark for the beginning or the end of an outage, which may span several starts.
+func withHealth(marks []Mark, at time.Time, s health.ServiceRow) []Mark {
+	var last Mark
+	for _, e := range marks {
+		if e.Service == s.Name && (e.Kind == Unhealthy || e.Kind == Healthy) {
+			last = e
+		}
+	}
+	e := Mark{Time: at, Node: s.Node, Service: s.Name}
+	switch {
+	case s.Health.State == api.HealthFailing && last.Kind != Unhealthy:
+		e.Kind, e.Level, e.Text, e.Why = Unhealthy, api.LevelBad, s.Name+" is unhealthy", s.Health.Text
+	case s.Health.State == api.HealthPassing && last.Kind == Unhealthy:
+		e.Kind, e.Text = Healthy, s.Name+" is serving again"
+		e.Why = fmt.Sprintf("it was unhealthy for %.0f s", at.Sub(last.Time).Seconds())
+	default:
+		return marks
+	}
+	return append(marks, e)
 }
 
 func membershipMarks(at time.Time, was, is *Status, conf *config.Config) (marks []Mark) {
@@ -351,7 +381,7 @@ func withReasons(marks []Mark) []Mark {
 				before.Kind = ""
 			}
 		}
-		if e.Kind != Waiting && e.Kind != Requested {
+		if !slices.Contains([]MarkKind{Waiting, Requested, Unhealthy, Healthy}, e.Kind) {
 			last[e.Service] = e
 		}
 	}

@@ -82,3 +82,18 @@ func TestTimeline_Order(t *testing.T) {
 		}
 	}
 }
+
+// An outage has one beginning and one end, although the service is pending in between.
+func TestObserve_Outage(t *testing.T) {
+	t.Parallel()
+	var marks []Mark
+	var was *Status
+	for i, state := range []api.HealthState{"passing", "failing", "pending", "failing", "", "passing"} {
+		is := &Status{}
+		is.Services = []health.ServiceRow{{Name: "web", Health: health.Serving{State: state}}}
+		marks, was = Observe(marks, time.Unix(int64(i), 0), was, is, nil), is
+	}
+	if len(marks) != 2 || marks[0].Level != api.LevelBad || marks[1].Why != "it was unhealthy for 4 s" {
+		t.Errorf("got %+v", marks)
+	}
+}

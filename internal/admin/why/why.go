@@ -48,6 +48,9 @@ func (e Explanation) Answer() Answer {
 	return cmp.Or(e.Service, &api.Why{})
 }
 
+// Withhold implements api.OutputHolder.
+func (e Explanation) Withhold(may api.Reader) { e.Service.Withhold(may) }
+
 // Asker asks on one node.
 type Asker struct {
 	// Env is the node. If a name is ambiguous, a hint goes to Env.Stderr.
@@ -92,6 +95,8 @@ func (a Asker) service(ctx context.Context, name string) (Answer, error) {
 	why.Service.Name = config.FullName(name, func(service string) bool { return len(decisions(service)) > 0 })
 	why.Decisions, why.Error = decisions(why.Service.Name), askErr.Error()
 	if len(why.Decisions) > 0 {
+		outputs, _ := past.Events(ctx, api.EventQuery{Kind: api.EventOutput, Service: why.Service.Name})
+		why.Outputs = api.LastOutputs(outputs)
 		return &why, nil
 	}
 	unknown := a.Conf() != nil && !configuredService(a.Conf(), name)

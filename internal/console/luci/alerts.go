@@ -59,7 +59,8 @@ func alertSection(kind string, e *xmldoc.Element) *section {
 	}
 	fields = append(fields,
 		field{Attr: "events", Label: "Events", Default: "all",
-			Help: "For example: node-lost fence-* quorum-lost service-failed problem-*"},
+			Help: "For example: node-lost fence-* quorum-lost service-failed problem-*. " +
+				"The last lines of a failed application are sent only if you name service-output."},
 		field{Attr: "timeout", Label: "Timeout (seconds)", Kind: number, Default: "30", Advanced: true})
 	return bind(labelOf(alertKinds, kind), "", e, withRest(fields, e)...)
 }

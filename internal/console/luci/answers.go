@@ -111,7 +111,16 @@ func callContact[In, Out any](r *clusterScope, call client.Call[In, Out], in In)
 	if err := r.state.contact.reachable(); err != nil {
 		return out, err
 	}
-	return call.On(r.Context(), r.state.contact.client, in)
+	out, err = call.On(r.Context(), r.state.contact.client, in)
+	r.withhold(out)
+	return out, err
+}
+
+// withhold removes from a node's answer the output of the applications that the user may neither run nor configure.
+func (r *clusterScope) withhold(answer any) {
+	if holder, is := answer.(api.OutputHolder); is && !r.may(access.Configure) {
+		holder.Withhold(func(service string) bool { return r.mayRunService(status.Short(service)) })
+	}
 }
 
 // changeContact is callContact for a call that changes something. It records the action first.

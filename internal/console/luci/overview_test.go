@@ -23,6 +23,9 @@ func TestOverview_PromisesNoMoreThanItKnows(t *testing.T) {
 			[]string{"Can lose a or b.", "Running on c", "!bad"}},
 		{"a is not proven", func(s *snapshot) { s.status.Nodes[1].Proven, s.status.Nodes[0].CannotLose = true, "X" },
 			[]string{"Cannot lose a: X.", "Fencing 1 of 3", "cannot lose a: X."}},
+		{"it does not serve", func(s *snapshot) {
+			s.status.Services[0].Health = health.Serving{State: "failing", Text: "status 503"}
+		}, []string{"!Running on", "Not serving on c", "status 503", "Services running 0 of 1"}},
 		{"the owner has failed", func(s *snapshot) {
 			s.status.Votes, s.status.Nodes[2] = 2, health.Node{Name: "c", State: "offline", Fencing: "victim"}
 			s.status.Services[0] = health.ServiceRow{

@@ -303,6 +303,7 @@ func (r servicePages) whyCard(name string) *card {
 		c.Notices = []notice{{unknown, sentence(err)}}
 		return c
 	}
+	r.withhold(why)
 	for text := range strings.Lines(why.Text(time.Local)) {
 		c.Lines = append(c.Lines, line{Text: r.chargePage(r.redact(strings.TrimRight(text, "\n")))})
 	}

@@ -2,11 +2,13 @@ package alert
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 )
@@ -142,4 +144,15 @@ func FuzzOutbox(f *testing.F) {
 			t.Errorf("a pause until %v", next)
 		}
 	})
+}
+
+func TestOutput_OnlyByName(t *testing.T) {
+	t.Parallel()
+	n := Describe(api.Event{Kind: api.EventOutput, Output: []string{"last words"}})
+	for events, want := range map[string]bool{"": false, "*": false, "service-*": false, "* service-output": true} {
+		to := config.Alert{Events: strings.Fields(events)}
+		if to.Wants(n.Kind) != want || !strings.HasSuffix(n.Text, "last words") {
+			t.Errorf("events=%q: want %v for %+v", events, want, n)
+		}
+	}
 }

@@ -3,6 +3,7 @@ package alert
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -60,6 +61,10 @@ func KindOf(e api.Event) config.EventKind {
 		return config.ProblemEnded
 	case api.EventPromotionForced:
 		return config.PromotionForced
+	case api.EventServicePassed:
+		return config.ServiceStarted
+	case api.EventOutput:
+		return config.ServiceOutput
 	case api.EventServiceRepaired:
 		return config.ServiceRecovering
 	case api.EventServiceChanged:
@@ -150,6 +155,8 @@ func serviceText(kind config.EventKind, e api.Event) string {
 		reason = fmt.Sprintf(" (it has failed %s)%s", e.Failures, reason)
 	}
 	switch kind {
+	case config.ServiceOutput:
+		return e.Service + " failed on " + node + reason + "; its last output was:\n" + strings.Join(e.Output, "\n")
 	case config.ServiceStarted:
 		return e.Service + " started on " + node
 	case config.ServiceRecovering:

@@ -30,7 +30,7 @@ func Keeps(kind api.EventKind) bool {
 func NeedsSharing(kind api.EventKind) bool {
 	switch kind {
 	case api.EventJoined, api.EventLeft, api.EventLost, api.EventDaemonEnded, api.EventReported, api.EventRefuted,
-		api.EventSwitchedOff, api.EventQuorumLost, api.EventQuorumRegained, api.EventConfigured:
+		api.EventSwitchedOff, api.EventQuorumLost, api.EventQuorumRegained, api.EventConfigured, api.EventOutput:
 		return true
 	}
 	return false

@@ -3,6 +3,7 @@ package history
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -149,7 +150,7 @@ func TestLog_Damage(t *testing.T) {
 			l.Add(news)
 			damaged := again.Load(save(&l, []byte(file)))
 			if got := again.Events(api.EventQuery{}); damaged > 0 ||
-				!slices.Equal(got, append(slices.Clone(left), news)) {
+				!reflect.DeepEqual(got, append(slices.Clone(left), news)) {
 				t.Fatalf("byte %d of %q: %d lines are damaged, and left are %v", i, file, damaged, got)
 			}
 		}

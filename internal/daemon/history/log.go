@@ -19,6 +19,8 @@ const (
 	MaxFile = 2 * maxSize
 	// perSubject is how many events of one kind are kept of one node or service.
 	perSubject = 200
+	// outputsPerService replaces it for the output of applications, which is large and may be confidential.
+	outputsPerService = 10
 	// skew is how far the times of two witnesses of one event may differ.
 	skew = time.Minute
 )
@@ -111,7 +113,7 @@ func (l *Log) insert(e api.Event, size int) bool {
 		list = slices.Delete(list, i, i+1)
 	}
 	at, _ := slices.BinarySearchFunc(list, e, func(o entry, e api.Event) int { return compare(o.Event, e) })
-	if len(list) == perSubject {
+	if len(list) == perSubject || e.Kind == api.EventOutput && len(list) == outputsPerService {
 		if at == 0 {
 			return false
 		}

@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -88,11 +89,17 @@ type failureReason struct {
 	mu    sync.Mutex
 	level slog.Level
 	text  string
+	// lines are the last keptLines of all levels.
+	lines []string
 }
+
+// keptLines bounds Result.Lines. Our choice.
+const keptLines = 20
 
 func (s *failureReason) record(level slog.Level, text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.lines = append(s.lines[max(0, len(s.lines)-keptLines+1):], text)
 	level = min(level, platform.LevelErr)
 	if s.text == "" || level >= s.level {
 		s.level, s.text = level, text
@@ -111,6 +118,16 @@ func (j Job) reason() string {
 	j.failure.mu.Lock()
 	defer j.failure.mu.Unlock()
 	return j.redact(j.failure.text)
+}
+
+// lastLines returns what the job has written last, without secrets.
+func (j Job) lastLines() (lines []string) {
+	j.failure.mu.Lock()
+	defer j.failure.mu.Unlock()
+	for _, line := range j.failure.lines {
+		lines = append(lines, j.redact(line))
+	}
+	return slices.Compact(lines) // A line of a child is recorded when it is read, and again when it is logged.
 }
 
 // redact returns a text without the values of secret parameters, which agents print.
@@ -196,6 +213,8 @@ type Result struct {
 	Canceled bool
 	// Reason is what the agent had to say last when it failed, or how it ended.
 	Reason string
+	// Lines are the last lines of an agent that has failed, oldest first.
+	Lines []string
 	// Signal is the number of the signal that ended the agent, or 0.
 	Signal int
 	// InProcess says that no program was started.
@@ -273,7 +292,7 @@ func (r *Runner) Run(ctx context.Context, j Job) Result {
 		return res
 	}
 	if res.Exit != agents.OK {
-		res.Reason = cmp.Or(j.reason(), j.exitText(res.Exit))
+		res.Reason, res.Lines = cmp.Or(j.reason(), j.exitText(res.Exit)), j.lastLines()
 		if res.TimedOut {
 			res.Reason = j.timeoutText()
 		}

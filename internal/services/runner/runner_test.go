@@ -131,7 +131,7 @@ func TestRun_ShellAgents(t *testing.T) {
 			b := newBench(t, strings.ReplaceAll(tc.script, ">pid", ">${0%/*}/pid"))
 			t.Cleanup(func() { b.end(t) })
 			got := b.Run(t.Context(), tc.job)
-			got.Elapsed, got.Reason = 0, ""
+			got.Elapsed, got.Reason, got.Lines = 0, "", nil
 			if !cmp.Equal(got, tc.want) {
 				t.Errorf("got %+v, want %+v", got, tc.want)
 			}
@@ -287,6 +287,7 @@ func TestRun_Stuck(t *testing.T) {
 		got := b.Run(t.Context(), j)
 		close(release)
 		if want := (Result{Exit: 1, TimedOut: true, Stuck: true, Reason: "stop on bad:x timed out after 30 seconds",
+			Lines:   got.Lines,
 			Elapsed: 31 * time.Second}); !cmp.Equal(got, want) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
@@ -334,7 +335,7 @@ func TestRun_InProcess(t *testing.T) {
 				got := b.Run(t.Context(), Job{Type: "script", Name: "x", Program: "script.sh", Action: "status",
 					Timeout: 10 * time.Second, Enforced: true,
 					Params: []agents.Param{{Name: "name", Value: "x"}, {Name: "file", Value: "/y"}}})
-				got.Reason = "" // TestRun_Reason
+				got.Reason, got.Lines = "", nil // TestRun_Reason
 				if !cmp.Equal(got, tc.want) {
 					t.Errorf("got %+v, want %+v", got, tc.want)
 				}
@@ -557,7 +558,7 @@ func TestRun_BrokenOff(t *testing.T) {
 				}()
 			}
 			got := b.Run(ctx, j)
-			got.Elapsed, got.Reason = 0, ""
+			got.Elapsed, got.Reason, got.Lines = 0, "", nil
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("result (-want +got):\n%s", diff)
 			}

@@ -156,7 +156,7 @@ func (s systemdAgent) start(ctx context.Context, c *agents.Call) error {
 			c.Instance(), unit, limit)
 	}
 	if err != nil {
-		return err
+		return s.withFailure(ctx, c, err)
 	}
 	// The job of an umbrella does not always wait for its parts.
 	f, err = s.await(ctx, c, end.Sub(c.Env.Clock.Now()), func(f *UnitGroup) bool {
@@ -170,6 +170,21 @@ func (s systemdAgent) start(ctx context.Context, c *agents.Call) error {
 			c.Instance(), unit, unitState(u), u.Name)
 	}
 	return nil
+}
+
+// withFailure adds to the error of a start how a unit has failed, if systemd says so.
+func (s systemdAgent) withFailure(ctx context.Context, c *agents.Call, cause error) error {
+	if platform.Unknown(cause) {
+		return cause
+	}
+	if f, err := s.group(ctx, c); err == nil {
+		for _, u := range f.needed() {
+			if u.Failure != "" {
+				return fmt.Errorf("%s; %w", unitState(u), cause)
+			}
+		}
+	}
+	return cause
 }
 
 // errUnitLate means that the jobs of runJobs did not end within its limit.

@@ -147,5 +147,8 @@ func unitState(u *platform.Unit) string {
 	if !u.Up() && len(u.Processes) > 0 {
 		text += fmt.Sprintf(", with the processes %v", u.Processes[:min(len(u.Processes), shownProcesses)])
 	}
+	if !u.Up() && u.Failure != "" {
+		text += ": " + u.Failure
+	}
 	return text
 }

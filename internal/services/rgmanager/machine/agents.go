@@ -72,6 +72,7 @@ func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 			m.d.Loop.Post(func() {
 				done()
 				m.metrics.observeAgent(j.Type, j.Action, res)
+				m.explainAgent(a, j, res)
 				ended(executor.AgentEnded{Exit: res.Exit, Unknown: res.Unknown, Reason: res.Reason,
 					Report: res.Report})
 				if slices.Contains(startsProcesses, j.Action) && res.Exit == 0 {

@@ -26,22 +26,38 @@ import (
 func (m *machine) publishTransition(c executor.Changed) {
 	if c.Old.State == c.New.State {
 		m.publishRepair(c)
+		m.publishFirstPass(c)
 		return
 	}
 	e := transitionEvent(m.Now(), c)
+	delete(m.unproven, e.Service)
 	// The status costs time with many services. Until the daemon is ready, it only learns what the others know.
 	if m.ready && alert.KindOf(e) != "" && m.alerts.Configured() {
 		st := m.Core().Status()
 		addOwner(&e, c, st)
 		e.Reporter = !m.retries.repeats(e, st.Services) && e.Reporter
+		g := (&api.Status{Services: st.Services}).Service(e.Service)
+		if c.New.State == api.ServiceStarted && g != nil && g.Health.Check != "" {
+			m.unproven[e.Service], e.Reporter = true, false
+		}
 	}
 	m.d.Events.Publish(e)
 }
 
+// publishFirstPass publishes that a service has passed its health check after a start.
+func (m *machine) publishFirstPass(c executor.Changed) {
+	if c.New.HealthState == api.HealthPassing && m.unproven[c.New.Name] {
+		delete(m.unproven, c.New.Name)
+		e := api.Event{Time: m.Now(), Kind: api.EventServicePassed, Service: c.New.Name}
+		addOwner(&e, c, m.Core().Status())
+		m.d.Events.Publish(e)
+	}
+}
+
 // publishRepair publishes a failure after which a service is still started. One that repeats is a problem, which has
-// its own alert.
+// its own alert, and so is a failing health check.
 func (m *machine) publishRepair(c executor.Changed) {
-	if c.Old.Failures == c.New.Failures || !m.ready || !m.alerts.Configured() {
+	if c.Old.Failures == c.New.Failures || c.New.HealthState == api.HealthFailing || !m.ready || !m.alerts.Configured() {
 		return
 	}
 	st := m.Core().Status()

@@ -156,3 +156,24 @@ func healthMetrics(page *unixhttp.Metrics, p *health.Page) {
 		page.Sample(s.CannotLose == "", "system", s.Name)
 	}
 }
+
+// servingMetrics adds whether the services serve.
+func servingMetrics(p *unixhttp.Metrics, services []api.Service) {
+	p.Family("haobox_service_has_health_check", "Whether a service has a health check.")
+	for _, g := range services {
+		p.Sample(g.Health.Check != "", "service", g.Name)
+	}
+	p.Family("haobox_service_healthy", "Whether a service is known to serve, by its health check or its sockets. "+
+		"A service that has neither is left out.")
+	for _, g := range services {
+		if s := health.ServingOf(&g); s.State != api.HealthUnknown || s.Check != "" || len(g.Health.Ports) > 0 {
+			p.Sample(s.State == api.HealthPassing && g.State == api.ServiceStarted, "service", g.Name)
+		}
+	}
+	p.Family("haobox_service_reachable", "Whether other nodes reach the port of a service, if they have tried.")
+	for _, g := range services {
+		if g.Health.Peer == api.HealthPassing || g.Health.Peer == api.HealthFailing {
+			p.Sample(g.Health.Peer == api.HealthPassing, "service", g.Name)
+		}
+	}
+}

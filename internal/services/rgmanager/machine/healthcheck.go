@@ -27,6 +27,7 @@ func (w checkWorld) Check(h resource.HealthCheck, done func(healthcheck.Result))
 	began := w.Now()
 	w.runs.running.Go(func() {
 		res := w.prober.Check(w.runs.ctx, h)
+		res.Output = w.maskAnswer(res.Output)
 		w.d.Loop.Post(func() {
 			run := runner.Result{Elapsed: w.Now().Sub(began), Unknown: res.Outcome == healthcheck.Unknown}
 			if res.Outcome != healthcheck.Passed {

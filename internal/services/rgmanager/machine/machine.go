@@ -60,6 +60,7 @@ type machine struct {
 	lvs      lvsBackup
 	settings settingsWriter
 	eventLog *daemon.History
+	output   outputReader
 	moves    moveTracker
 	retries  retryFilter
 	metrics  *metrics
@@ -71,6 +72,8 @@ type machine struct {
 
 	// ready says that the daemon has been a working member, and has told systemd so.
 	ready bool
+	// unproven has the started services whose alert for that waits until their health check passes.
+	unproven map[string]bool
 	// unsaved is the list of services that could not be written for the next process, or nil.
 	unsaved []api.SavedService
 	// refreshedAt is when refresh was last asked for.
@@ -83,9 +86,10 @@ type machine struct {
 
 func newMachine(d *daemon.Daemon, o Options) *machine {
 	m := &machine{
-		d: d, o: o, metrics: newMetrics(), health: newHealthWatch(),
+		d: d, o: o, metrics: newMetrics(), health: newHealthWatch(), unproven: map[string]bool{},
 		queries: queries{asked: map[uint64]chan executor.Query{}}, readiness: readinessWatch{stopTimer: func() {}},
 	}
+	m.output = outputReader{startedAt: map[string]time.Time{}, unread: make(chan failure, maxUnreadOutputs)}
 	m.Daemon = rgmanager.New(m, executor.Options{SkipInit: o.SkipInit, Debug: true})
 	return m
 }
@@ -164,6 +168,7 @@ func (m *machine) join(e cluster.Engine) error {
 	m.d.OnReload(func(*config.Config) { m.Reload(); m.scheduleInspection() })
 	m.d.StayResident()
 	m.scheduleInspection()
+	go m.readOutputs()
 	go m.followFenced()
 	go m.watchHealth()
 	return nil
@@ -243,8 +248,9 @@ func (m *machine) Do(a executor.Action) {
 		m.watch.onServiceChange(a)
 		m.moves.step(a, m.Core().IsGoneOrLeaving)
 		m.publishTransition(a)
+		m.noteStart(a)
 	case executor.WatchHealth:
-		m.checks.Watch(a.Target, func(r healthcheck.Report) { m.Step(a.Checked(r)) })
+		m.checks.Watch(a.Target, m.explainChecks(a.Target, func(r healthcheck.Report) { m.Step(a.Checked(r)) }))
 	case executor.ForgetHealth:
 		m.checks.Forget(a.Service)
 	case executor.Save:

@@ -199,6 +199,7 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 		p.Sample(g.Restarts, "service", g.Name)
 	}
 	failureMetrics(p, st.Services)
+	servingMetrics(p, st.Services)
 	roleMetrics(p, st.Services)
 	p.Family("haobox_service_transitions_total", "Transitions of a service into a state, as this node saw them.")
 	for _, k := range sortedKeys(m.transitions) {

@@ -68,7 +68,9 @@ func page() (string, *metrics) {
 	p := m.page(executor.Status{Self: 1, ConfigVersion: 7,
 		Nodes: []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", Waiting: true}},
 		Services: []api.Service{
-			{Name: "service:web", State: api.ServiceStarted, Owner: 1, OwnerName: "n1"},
+			{Name: "service:web", State: api.ServiceStarted,
+				Health: api.ServiceHealth{Check: "command", State: api.HealthPassing, Peer: api.HealthFailing},
+				Owner:  1, OwnerName: "n1"},
 			{Name: "vm:two", State: api.ServiceDisabled, Flags: api.FlagFrozen, OwnerName: "none",
 				Reason: `n2: [vm] no "disk"`},
 			{Name: "service:pg@n1", State: api.ServiceStarted, Owner: 1, OwnerName: "n1", CopyOf: "service:pg",

@@ -178,6 +178,11 @@ func stories() []story {
 				states:         "started"}},
 		{name: "a problem needs a person", begin: 2, end: 5, fault: problem(api.LevelBad, health.KindServicePartial),
 			firing: map[int]string{3: "", 4: "NeedsAttention cluster=b kind=service-partial object=web", 5: ""}},
+		{name: "a service does not serve", begin: 2, fault: func(n *scraped) {
+			n.web().Health.State = api.HealthFailing
+			problem(api.LevelBad, health.KindUnhealthy)(n)
+		}, firing: map[int]string{2: "", 5: "ServiceUnhealthy cluster=b object=web"},
+			shows: map[string]string{states: "not serving"}},
 		{name: "another rule has it", begin: 2, fault: problem(api.LevelBad, health.KindWaitPlace),
 			firing: map[int]string{5: ""},
 			shows:  map[string]string{"Health": "needs attention", "Problems": "", "Nodes that can be lost": "2"}},

@@ -348,7 +348,12 @@ func (m *machine) why(r *http.Request) (any, error) {
 		}
 		return unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("there is no service %s", name))
 	})
+	if err != nil {
+		return nil, err
+	}
+	outputs, err := m.eventLog.Events(r.Context(), api.EventQuery{Kind: api.EventOutput, Service: out.Service.Name})
 	if err == nil {
+		out.Outputs = api.LastOutputs(outputs)
 		out.Decisions, err = m.withSavedDecisions(r.Context(), out.Service.Name, live)
 	}
 	return &out, err
