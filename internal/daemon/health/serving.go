@@ -54,7 +54,7 @@ func ServingOf(g *api.Service) Serving {
 	case h.State == api.HealthFailing:
 		s.State, s.Text = api.HealthFailing, withDetail("fails its health check", h.Text)
 	case h.Recovering:
-		s.State, s.Text = api.HealthFailing, withDetail("has failed its health check, and has yet to pass again", h.Text)
+		s.State, s.Text = api.HealthFailing, withDetail("failed its health check, and has yet to pass again", h.Text)
 	case h.State == api.HealthPending && h.Check == "":
 		s.State, s.Text = api.HealthPending, withDetail("is not serving yet", h.Text)
 	case h.State == api.HealthPending || g.Wait.For == api.WaitForHealth:

@@ -57,7 +57,8 @@ func (m *machine) publishFirstPass(c executor.Changed) {
 // publishRepair publishes a failure after which a service is still started. One that repeats is a problem, which has
 // its own alert, and so is a failing health check.
 func (m *machine) publishRepair(c executor.Changed) {
-	if c.Old.Failures == c.New.Failures || c.New.HealthState == api.HealthFailing || !m.ready || !m.alerts.Configured() {
+	if c.Old.Failures == c.New.Failures || c.New.HealthState == api.HealthFailing ||
+		!m.ready || !m.alerts.Configured() {
 		return
 	}
 	st := m.Core().Status()
