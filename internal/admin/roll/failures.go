@@ -26,7 +26,7 @@ type patience struct{ silent, rejected time.Duration }
 // defaultPatience is that of a health check with all defaults.
 var defaultPatience = patience{
 	resource.DefaultHealthGrace,
-	resource.DefaultHealthInterval*resource.DefaultHealthThreshold + resource.DefaultHealthTimeout,
+	resource.DefaultHealthInterval * resource.DefaultHealthThreshold,
 }
 
 // monitor finds the services that are failing now. It reads no clock, and compares no times of different nodes.
@@ -50,7 +50,7 @@ func (m *monitor) patienceFor(g *api.Service) patience {
 		return defaultPatience
 	}
 	check := top.HealthCheck()
-	window := check.Interval*time.Duration(check.Threshold) + check.Timeout
+	window := check.Interval * time.Duration(check.Threshold) // An attempt that gets an answer does not time out.
 	if check.GraceSet {
 		return patience{max(window, check.Grace), max(window, check.Grace)}
 	}

@@ -44,8 +44,8 @@ func TestMonitor(t *testing.T) {
 	}{
 		"failing":      {health: api.ServiceHealth{State: api.HealthFailing}, want: "0 [service:web]"},
 		"silent start": {health: api.ServiceHealth{State: api.HealthPending}, client: map[int]error{1: errBroken}},
-		"errors":       {health: rejected, want: "13 [service:web]"},
-		"own window":   {health: rejected, check: `interval="10"`, want: "34 [service:web]"},
+		"errors":       {health: rejected, want: "10 [service:web]"},
+		"own window":   {health: rejected, check: `interval="10"`, want: "31 [service:web]"},
 		"own grace":    {health: rejected, check: `grace="40"`, want: "41 [service:web]"},
 		"slow before": {
 			health: api.ServiceHealth{State: api.HealthPending, Rejected: true, StartSeconds: 12},
@@ -54,14 +54,14 @@ func TestMonitor(t *testing.T) {
 		"unreachable":           {health: unreachable, want: "0 [service:web]"},
 		"peer is being updated": {health: unreachable, change: func(r *api.Roll) { r.Nodes[2].Step = api.RollReboot }},
 		"dependency": {
-			health: rejected, want: "13 [service:web service:db]",
+			health: rejected, want: "10 [service:web service:db]",
 			change: func(r *api.Roll) { r.Nodes[1].Step, r.Services[1].Home = api.RollPending, "n2" },
 		},
 		"silent client": {client: map[int]error{1: errBroken}, want: "61 [service:web]"},
 		"cannot ask":    {client: map[int]error{1: platform.NoAnswer(errBroken)}},
-		"foreign URL":   {client: map[int]error{2: drill.Rejection("503")}, want: "13 [service:db service:web]"},
+		"foreign URL":   {client: map[int]error{2: drill.Rejection("503")}, want: "10 [service:db service:web]"},
 		"URL of web": {
-			client: map[int]error{2: drill.Rejection("503")}, want: "13 [service:web]",
+			client: map[int]error{2: drill.Rejection("503")}, want: "10 [service:web]",
 			change: func(r *api.Roll) { r.Services[2].URL = "http://192.0.2.9/" },
 		},
 	} {
