@@ -202,8 +202,9 @@ func (m *monitor) fallbacks(s snapshot, r *api.Roll, g *api.Service) (all []stri
 	for _, n := range s.st.Nodes {
 		draining := n.Name == r.Current().Name && r.Current().Standby
 		switch {
-		case !n.RGManager || n.ID == g.Owner || updated(r, n.Name) || n.Standby && !draining:
-		case top != nil && !m.set.Allows(top, n.Name):
+		case !n.RGManager || n.ID == g.Owner || updated(r, n.Name) || n.Standby && !draining,
+			top != nil && !m.set.Allows(top, n.Name):
+			continue
 		case n.Name == home:
 			all = slices.Insert(all, 0, n.Name)
 		case updated(r, g.OwnerName):

@@ -199,12 +199,11 @@ func (l *leader) requestMove(ctx context.Context, action, service string, to *ap
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		err = timeout{err}
-	case err != nil:
-	case a.Code == api.ResultOK:
+	case err == nil && a.Code == api.ResultOK:
 		return nil
 	case a.Code == api.ResultAgain || a.Code == api.ResultDeadlock:
 		err = errBusy
-	default:
+	case err == nil:
 		err = errors.New(a.Refusal())
 	}
 	return fmt.Errorf("move %s to %s: %w", status.Short(service), to.Name, err)
