@@ -166,6 +166,9 @@ func (c Commands) request(ctx context.Context, limit time.Duration, good []strin
 	return fmt.Errorf("%s: exit status %d, %q: %w", strings.Join(argv, " "), o.Code, FirstLine(o.Text()), errRefused)
 }
 
+// domainNotOnline is Leader.Why on a node that names itself, but has no quorum.
+const domainNotOnline = "domain-not-online"
+
 // Leader asks RSCT for the group leader and says whether it is this node. When
 // it is, the peer domain has to be online too: in a split both halves name a
 // leader, but only the one with quorum is online.
@@ -191,7 +194,7 @@ func (c Commands) Leader(ctx context.Context, limit time.Duration, self Identity
 	domains := ParseDomains(o.Stdout)
 	online := func(d Domain) bool { return d.OpState == "Online" }
 	if err == nil && o.Code == 0 && len(domains) > 0 && !slices.ContainsFunc(domains, online) {
-		return Leader{Name: name, Why: "domain-not-online"}
+		return Leader{Name: name, Why: domainNotOnline}
 	}
 	return Leader{Where: LeaderLocal, Name: name}
 }

@@ -72,7 +72,7 @@ func DefaultConfig() Config {
 	return Config{
 		StateDir: "/var/ksys/run", Path: strings.Split(defaultPath, ":"), Policy: PolicyPaper,
 		FlagMaxAge: 900 * time.Second, StopMode: StopModeStop, LeaderConfirm: 5 * time.Second,
-		UnknownTolerance: 1, DeepProbe: true, HangChecks: 3, BusyChecks: 48,
+		UnknownTolerance: 1, DeepProbe: true, HangChecks: 3, BusyChecks: 1200,
 	}
 }
 

@@ -123,6 +123,10 @@ type Counter struct {
 	Logged  int64
 	// Good is the number of good checks since the last failure, up to stableChecks.
 	Good int
+	// GoodAt is the time of the last of them, in Unix seconds.
+	GoodAt int64
+	// Hangs is the number of processes that were taken for hung since the daemon last answered.
+	Hangs int
 	// Starts is how often the monitor has started the daemon since the last good check.
 	Starts  int
 	Silence Silence

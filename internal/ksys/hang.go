@@ -19,16 +19,22 @@ const (
 	probeLimit = 15 * time.Second
 	// slowQueries is the time for the other queries from which the whole node counts as slow. Our choice.
 	slowQueries = 5 * time.Second
-	// checkSpacing is the least time between two unanswered checks that both count, so that calls by hand do not
+	// checkSpacing is the least time between two checks that both count, so that calls by hand do not
 	// hasten a restart. Our choice: just below the usual monitor interval.
 	checkSpacing = 55 * time.Second
 	// busyFactor multiplies Config.HangChecks for a busy daemon, which may be waiting for an HMC. Our choice.
 	busyFactor = 4
+	// After promptRestarts restarts without any answer, the probe itself may be at fault, so each further restart
+	// waits backoffFactor times as long as the one before. Our choice: five restarts on the first day.
+	promptRestarts = 3
+	backoffFactor  = 10
 )
 
 // Silence describes the consecutive checks that one process has not answered.
 type Silence struct {
 	PID int
+	// EarlierHangs is Counter.Hangs at the first of them.
+	EarlierHangs int
 	// Checks is their number. Idle is how many of the latest ones saw the same Activity.
 	Checks, Idle int
 	// Counted is the time of the last one, in Unix seconds.
@@ -41,9 +47,15 @@ type Silence struct {
 	Cancelled bool
 }
 
+// tooSoon reports whether a check is too close to the last one that counted, whose time is in Unix seconds.
+func tooSoon(now time.Time, counted int64) bool {
+	since := now.Sub(time.Unix(counted, 0))
+	return since >= 0 && since < checkSpacing
+}
+
 // add records one more check without an answer. Unknown activity counts as work.
 func (q *Silence) add(now time.Time, activity uint32, slow bool) {
-	if since := now.Sub(time.Unix(q.Counted, 0)); since >= 0 && since < checkSpacing {
+	if tooSoon(now, q.Counted) {
 		return
 	}
 	q.Counted = now.Unix()
@@ -57,10 +69,14 @@ func (q *Silence) add(now time.Time, activity uint32, slow bool) {
 
 // hung reports whether the silence has lasted too long.
 func (q *Silence) hung(c Config) bool {
-	if q.Busy {
-		return q.Idle >= busyFactor*c.HangChecks || q.Checks >= max(c.BusyChecks, c.HangChecks)
+	idle, checks := q.Idle, q.Checks
+	for range q.EarlierHangs - promptRestarts + 1 {
+		idle, checks = idle/backoffFactor, checks/backoffFactor
 	}
-	return q.Idle >= c.HangChecks
+	if q.Busy {
+		return idle >= busyFactor*c.HangChecks || checks >= max(c.BusyChecks, c.HangChecks)
+	}
+	return idle >= c.HangChecks
 }
 
 // probe asks the active daemon of the leader itself, and ends the call.
@@ -79,7 +95,7 @@ func (m *monitor) probe(ctx context.Context, d Daemon) error {
 	slow, limit := m.now().Sub(m.startedAt) >= slowQueries, m.limit(probeLimit)
 	switch err := m.Commands.DaemonAnswers(ctx, limit, ""); {
 	case err == nil:
-		*silence = Silence{}
+		*silence, m.state.Hangs = Silence{}, 0
 		return m.finish(ExitOK, "OK", "")
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -88,30 +104,48 @@ func (m *monitor) probe(ctx context.Context, d Daemon) error {
 		return m.finish(ExitOK, "WARN", "answer=unknown")
 	}
 
-	silence.PID = d.PID
+	if silence.Checks == 0 {
+		silence.PID, silence.EarlierHangs = d.PID, m.state.Hangs
+	}
 	silence.add(m.now(), m.Commands.Activity(ctx, m.limit(lookupLimit), d.PID), slow)
-	switch {
-	case !m.save():
+	switch err := m.save(); {
+	case errors.Is(err, errOutdated):
+		m.inform("this check does not count, because another script ran at the same time")
+	case err != nil:
 		m.crit(DaemonName + " does not answer, and the monitor cannot record for how long; make " +
 			m.Config.StateDir + " writable, or a hang goes unrepaired")
 	case silence.hung(m.Config):
 		m.fault(fmt.Sprintf("%s hangs: process %d has not answered %d checks", DaemonName, d.PID, silence.Checks))
+		m.state.Hangs = silence.EarlierHangs + 1
 		return m.daemonFailed(ctx, d, LongrunProbe)
+	case silence.EarlierHangs >= promptRestarts:
+		m.crit(fmt.Sprintf("%s has not answered despite %d restarts, so the next one is delayed; "+
+			"if KSYS works, set deep_probe = no in %s", DaemonName, silence.EarlierHangs, ConfigFile))
+	case silence.Checks >= m.Config.HangChecks:
+		m.warn(DaemonName + " does not answer, but seems busy; " +
+			"if no discovery or recovery is running, restart it with stopsrc -c -s " + DaemonName)
 	}
 	return m.finish(ExitOK, "WARN", fmt.Sprintf("unanswered=%d busy=%t", silence.Checks, silence.Busy))
 }
 
-// Activity returns a checksum that changes when a process or one of its children uses a second of processor time,
-// and when a child starts or ends. It returns 0 if ps does not tell.
+// Activity returns a checksum that changes when a process or one of its descendants uses a second of processor time,
+// and when a descendant starts or ends. It returns 0 if ps does not tell.
 func (c Commands) Activity(ctx context.Context, limit time.Duration, pid int) uint32 {
 	o, err := c.Run(ctx, limit, "ps", "-A", "-o", "pid,ppid,time")
 	if err != nil {
 		return 0
 	}
-	var rows []string
+	times, children := map[string]string{}, map[string][]string{}
 	for line := range strings.Lines(o.Stdout) {
-		if f := strings.Fields(line); len(f) == 3 && slices.Contains(f[:2], strconv.Itoa(pid)) {
-			rows = append(rows, f[0]+" "+f[2])
+		if f := strings.Fields(line); len(f) == 3 {
+			times[f[0]], children[f[1]] = f[2], append(children[f[1]], f[0])
+		}
+	}
+	var rows []string
+	for queue := []string{strconv.Itoa(pid)}; len(queue) > 0; queue = queue[1:] {
+		if p := queue[0]; times[p] != "" {
+			rows, queue = append(rows, p+" "+times[p]), append(queue, children[p]...)
+			delete(times, p) // A reused PID could make a cycle.
 		}
 	}
 	slices.Sort(rows)

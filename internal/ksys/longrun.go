@@ -2,6 +2,7 @@ package ksys
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -40,15 +41,16 @@ func (s *Script) Longrun(ctx context.Context) int { return s.run(ctx, (&monitor{
 
 func (m *monitor) check(ctx context.Context) error {
 	m.budget = LongrunBudget - longrunMargin
+	if by, busy := m.restarting(); busy {
+		// The flag file stays, because a start script still has to mark it.
+		return &exitError{code: ExitOK, verdict: "SKIP", text: "restart-in-progress by=" + by + " node=" + m.Node()}
+	}
 	m.saved = m.counter()
 	m.state = m.saved
 	if _, _, err := m.Store.Read(FlagFile); err == nil && m.saved.Verdict == "" {
 		m.state.Good = stableChecks // The group has just come online, so PowerHA has counted no restart.
 	}
 	m.remove(FlagFile)
-	if skip := m.skipIfRestarting(); skip != nil {
-		return skip
-	}
 
 	for tries := 0; ; tries++ {
 		d := m.Commands.Daemon(ctx, m.limit(QueryLimit))
@@ -70,7 +72,7 @@ func (m *monitor) check(ctx context.Context) error {
 		}
 		// A command that is not installed does not appear within seconds.
 		if d.Missing && m.leader.Missing || tries == longrunRetries || m.timeLeft() <= longrunReserve {
-			return m.finishUnknown(d)
+			return m.finishUnknown(ctx, d)
 		}
 		if err := m.sleep(ctx, longrunRetry); err != nil {
 			return err
@@ -78,17 +80,9 @@ func (m *monitor) check(ctx context.Context) error {
 	}
 }
 
-// skipIfRestarting ends the call if another script is starting or stopping the daemon.
-func (m *monitor) skipIfRestarting() error {
-	if by, busy := m.restarting(); busy {
-		return &exitError{code: ExitOK, verdict: "SKIP", text: "restart-in-progress by=" + by + " node=" + m.Node()}
-	}
-	return nil
-}
-
 // finishUnknown ends a call that proved nothing: the first ones in a row are
-// forgiven.
-func (m *monitor) finishUnknown(d Daemon) error {
+// forgiven, and so are those whose report would only put the group in ERROR.
+func (m *monitor) finishUnknown(ctx context.Context, d Daemon) error {
 	if m.state.Unknown <= m.Config.UnknownTolerance {
 		m.warn("state unknown, tolerated")
 		return m.finish(ExitOK, "WARN", "")
@@ -96,6 +90,10 @@ func (m *monitor) finishUnknown(d Daemon) error {
 	m.crit("group leader " + m.leader.String() + ", " + DaemonName + " " + d.State.String())
 	if d.Missing {
 		return m.finish(ExitMissing, "FAIL", "")
+	}
+	// The stop script fails if the daemon's state is unknown, so PowerHA could not restart it then.
+	if !m.reportOnly && m.noOtherLeader(ctx) && (d.State == DaemonUnknown || !m.powerHARestarts(ctx)) {
+		return m.finish(ExitOK, "WARN", "other-leader=none")
 	}
 	return m.finish(LongrunUnknown, "FAIL", "")
 }
@@ -110,25 +108,36 @@ func (m *monitor) finish(code int, verdict, detail string) error {
 	}
 	switch verdict {
 	case "OK":
-		m.state.Good, m.state.Starts = min(m.state.Good+1, stableChecks), 0
+		m.state.Starts = 0
+		if m.state.Good < stableChecks && !tooSoon(now, m.state.GoodAt) {
+			m.state.Good, m.state.GoodAt = m.state.Good+1, now.Unix()
+		}
 	case "FAIL":
 		m.state.Good = 0
+		m.saved = m.counter() // A failure is recorded even if another call has written since.
 	}
-	m.save()
+	_ = m.save() // The result is the same either way.
 	text := strings.TrimSpace(m.linePrefix() + " " + detail)
 	return &exitError{code: code, verdict: verdict, text: text, quiet: quiet}
 }
 
-// save writes the state if it has changed, and reports whether the file has it now.
-func (m *monitor) save() bool {
-	if m.state == m.saved {
-		return true
+// errOutdated says that another script has changed CounterFile during this call.
+var errOutdated = errors.New("the state has changed")
+
+// save writes the state if it has changed, unless that would undo what another script has recorded.
+func (m *monitor) save() error {
+	switch {
+	case m.state == m.saved:
+		return nil
+	case m.counter() != m.saved:
+		return errOutdated
 	}
 	if err := m.Store.Replace(CounterFile, m.state.Encode()); err != nil {
 		m.logError(err)
 		m.remove(CounterFile) // On a full disk, no counts are better than outdated ones.
-		return false
+		m.saved = m.counter()
+		return err
 	}
 	m.saved = m.state
-	return true
+	return nil
 }

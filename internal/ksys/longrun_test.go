@@ -30,6 +30,7 @@ func TestLongrun_Hang(t *testing.T) {
 		{"endless loop", cpu, 48},
 		{"hangs during its work", func(g *rig, i int) { cpu(g, min(i, 20)) }, 31},
 		{"its children work", func(g *rig, i int) { g.sys.processes += fmt.Sprint(i, " 100 0:00\n") }, 48},
+		{"a grandchild works", func(g *rig, i int) { g.sys.processes += fmt.Sprintf("7 100 0\n8 7 %d\n", i) }, 48},
 		{"other processes work", func(g *rig, i int) { g.sys.processes += fmt.Sprint(i, " 1 0:00\n") }, 3},
 		{"ps does not tell", func(g *rig, _ int) { g.sys.processes = "" }, 48},
 		{"slow node", func(g *rig, _ int) { g.sys.queryTook = 2 * time.Second }, 12},
@@ -45,6 +46,7 @@ func TestLongrun_Hang(t *testing.T) {
 		{"lssrc cannot be run", func(g *rig, _ int) { g.sys.probes = []error{errFull} }, never},
 	} {
 		g := newRig(t)
+		g.Config.BusyChecks = 48
 		cpu(g, 0)
 		call := 1
 		for ; call < never; call++ {
@@ -69,6 +71,16 @@ func TestLongrun_WhoRestarts(t *testing.T) {
 	type steps = []func(*rig)
 	check := func(g *rig) { g.Longrun(t.Context()) }
 	restarted := func(g *rig) { g.sys.become("inoperative"); check(g); g.Stop(t.Context()); g.Start(t.Context()) }
+	later := func(g *rig) { g.env.Clock.Advance(time.Minute); check(g) }
+	overlapping := func(g *rig) {
+		g.env.Clock.Advance(logEvery) // Now this call has something to write.
+		g.sys.onCall = func(call string) {
+			if call == "probe" {
+				restarted(g)
+			}
+		}
+		check(g)
+	}
 	unknown := func(g *rig) { g.sys.offline = true }
 	powerHA := func(from, to string) func(*rig) {
 		return func(g *rig) { g.sys.powerHA = strings.Replace(g.sys.powerHA, from, to, 1) }
@@ -80,7 +92,9 @@ func TestLongrun_WhoRestarts(t *testing.T) {
 	}{
 		{"first failure", nil, true},
 		{"second failure", steps{restarted, check}, false},
-		{"an hour later", append(steps{restarted}, slices.Repeat(steps{check}, stableChecks)...), true},
+		{"an hour later", append(steps{restarted}, slices.Repeat(steps{later}, stableChecks)...), true},
+		{"many calls by hand", append(steps{restarted}, slices.Repeat(steps{check}, stableChecks)...), false},
+		{"a slow call overlaps the first failure", steps{check, overlapping}, false},
 		{"the restart ran the startup monitor", steps{restarted, func(g *rig) { g.Startup(t.Context()) }}, false},
 		{"state file lost", steps{restarted, func(g *rig) { clear(g.mem.files) }}, false},
 		{"disk full", steps{check, func(g *rig) { g.mem.full = true }}, false},
@@ -91,7 +105,6 @@ func TestLongrun_WhoRestarts(t *testing.T) {
 		{"the group has another name", steps{restarted, powerHA("ksysRG", "RG1")}, false},
 		{"the group is unmanaged", steps{restarted, powerHA("ONLINE", "UNMANAGED:n1:\ndb:ONLINE")}, true},
 		{"PowerHA is stopped", steps{restarted, powerHA(groupOnline, "is in ST_INIT")}, true},
-		{"a script hangs with the lock", steps{restarted, func(g *rig) { g.mem.holder = "x" }}, true},
 		{"not the leader", steps{restarted, func(g *rig) { g.sys.leader = leaderIs("n2") }}, true},
 		{"leader unknown once", steps{restarted, unknown}, false},
 		{"leader unknown twice", steps{restarted, unknown, check}, true},
@@ -115,7 +128,7 @@ func TestLongrun_SparesANewProcess(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
 	g.sys.powerHA = groupOnline
-	g.mem.files[CounterFile] = Counter{Silence: Silence{PID: g.sys.pid, Checks: 100}}.Encode()
+	g.mem.files[CounterFile] = Counter{Silence: Silence{PID: g.sys.pid, Checks: 10000}}.Encode()
 	g.sys.probes = []error{context.DeadlineExceeded}
 	g.mem.onLock = func() { g.sys.become("active") }
 	g.Longrun(t.Context())
@@ -130,5 +143,27 @@ func TestParseCounter_OfRelease020(t *testing.T) {
 	got := ParseCounter([]byte("unknown=1\nverdict=WARN\nlogged=7\n"))
 	if got != (Counter{Unknown: 1, Verdict: "WARN", Logged: 7}) {
 		t.Errorf("got %+v", got)
+	}
+}
+
+// A call by hand must not take away the flag file that the start script is about to mark.
+func TestLongrun_DuringTheStart(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	g.flag(FlagRequested)
+	g.mem.holder = "applet=startksys\ntime=" + timeText(g.env.Clock.Now())
+	if code := g.Longrun(t.Context()); code != ExitOK || g.flagState() != FlagRequested {
+		t.Errorf("exit status %d, flag %q", code, g.flagState())
+	}
+}
+
+// Whether its holder has just begun or hangs, a report would only put the group in ERROR.
+func TestLongrun_LockHeld(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	g.mem.holder, g.sys.powerHA = "x", groupOnline
+	g.sys.become("inoperative")
+	if code := g.Longrun(t.Context()); code != ExitOK || g.count("start") != 0 {
+		t.Errorf("exit status %d after %q", code, g.sys.calls)
 	}
 }

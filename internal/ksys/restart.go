@@ -26,21 +26,18 @@ func (m *monitor) daemonFailed(ctx context.Context, d Daemon, code int) error {
 		code = LongrunProbe
 	}
 	gone := d.State == DaemonDown || d.State == DaemonAbsent
-	if m.reportOnly || m.state.Unknown > m.Config.UnknownTolerance || gone && m.powerHARestarts(ctx) {
+	unknown := m.state.Unknown > m.Config.UnknownTolerance
+	if m.reportOnly || unknown && !m.noOtherLeader(ctx) || gone && m.powerHARestarts(ctx) {
 		return m.finish(code, "FAIL", "")
 	}
 
 	// With the lock held, stopksys cannot run between the question to PowerHA and the start.
-	if err := m.lock(ctx, 0); err != nil && !errors.Is(err, errStateDir) {
-		if skip := m.skipIfRestarting(); skip != nil {
-			return skip
-		}
+	switch err := m.lock(ctx, 0); {
+	case m.groupOffline(ctx):
 		return m.finish(code, "FAIL", "")
-	}
-	if m.groupOffline(ctx) {
-		return m.finish(code, "FAIL", "")
-	}
-	if gone {
+	case err != nil && !errors.Is(err, errStateDir):
+		return m.finish(ExitOK, "WARN", "restart=postponed lock=held")
+	case gone:
 		return m.requestStart(ctx)
 	}
 	m.state.Silence.Cancelled = code == LongrunProbe
@@ -75,7 +72,7 @@ func (m *monitor) requestStart(ctx context.Context) error {
 func (m *monitor) powerHARestarts(ctx context.Context) bool {
 	stable := m.state.Good >= stableChecks
 	m.state.Good = 0
-	if !stable || !m.save() {
+	if !stable || m.save() != nil {
 		return false
 	}
 	o, err := m.Commands.Run(ctx, m.limit(lookupLimit), "clmgr", "query", "application_monitor", LongrunMonitor)
@@ -85,19 +82,51 @@ func (m *monitor) powerHARestarts(ctx context.Context) bool {
 		return n
 	}
 	return err == nil && number("RESTARTCOUNT") > 0 &&
-		number("RESTARTINTERVAL") < (stableChecks-1)*number("MONITORINTERVAL")
+		number("RESTARTINTERVAL") < (stableChecks-1)*int(checkSpacing.Seconds())
 }
 
 // groupOffline reports whether PowerHA is known not to run the group, as when somebody calls the monitor by hand
-// during maintenance. If no group has the paper's name, any group counts.
+// during maintenance.
 func (m *monitor) groupOffline(ctx context.Context) bool {
-	o, err := m.Commands.Run(ctx, m.limit(lookupLimit), "clRGinfo", "-c")
-	groups := ParseGroups(o.Stdout)
-	if err != nil || len(groups) == 0 {
-		return errors.Is(err, fs.ErrNotExist) || strings.Contains(o.Text(), "ST_INIT")
+	states, known := m.groupStates(ctx)
+	return known && !anyInState(states, "ONLINE")
+}
+
+// noOtherLeader reports whether the group is online, and it is certain that no other node would accept it. A node
+// that does not answer may lead the other half of a split domain.
+func (m *monitor) noOtherLeader(ctx context.Context) bool {
+	states, _ := m.groupStates(ctx)
+	if !anyInState(states, "ONLINE") || m.leader.Why == domainNotOnline {
+		return false
 	}
-	named := slices.ContainsFunc(groups, func(g GroupState) bool { return g.Group == ResourceGroup })
-	return !slices.ContainsFunc(groups, func(g GroupState) bool {
-		return g.State == "ONLINE" && (g.Group == ResourceGroup || !named)
-	})
+	mayLead := func(g GroupState) bool {
+		if g.State == "ONLINE" && g.Group == ResourceGroup {
+			return false // PowerHA calls the monitor there, so it is this node.
+		}
+		o, err := m.Commands.Run(ctx, m.limit(lookupLimit), "cl_rsh", g.Node, "lssrc", "-ls", "IBM.ConfigRM")
+		if err != nil || o.Code != 0 {
+			return true
+		}
+		name, id, err := ParseLeader(o.Stdout)
+		return !errors.Is(err, errNoLeader) && !m.Self.Is(name, id)
+	}
+	return m.leader.Where == LeaderLocal || !slices.ContainsFunc(states, mayLead)
+}
+
+// groupStates asks PowerHA for the state of the group on each node. If no group has the paper's name, all groups
+// count. Where PowerHA is stopped or not installed, it is known that there are none.
+func (s *Script) groupStates(ctx context.Context) (states []GroupState, known bool) {
+	o, err := s.Commands.Run(ctx, s.limit(lookupLimit), "clRGinfo", "-c")
+	states = ParseGroups(o.Stdout)
+	if err != nil || len(states) == 0 {
+		return nil, errors.Is(err, fs.ErrNotExist) || strings.Contains(o.Text(), "ST_INIT")
+	}
+	if slices.ContainsFunc(states, func(g GroupState) bool { return g.Group == ResourceGroup }) {
+		states = slices.DeleteFunc(states, func(g GroupState) bool { return g.Group != ResourceGroup })
+	}
+	return states, true
+}
+
+func anyInState(states []GroupState, state string) bool {
+	return slices.ContainsFunc(states, func(g GroupState) bool { return g.State == state })
 }

@@ -85,6 +85,7 @@ func TestStartup_Table(t *testing.T) {
 
 func TestStart_Sequences(t *testing.T) {
 	t.Parallel()
+	acquiring := func(g *rig) { g.sys.failStarts, g.sys.powerHA = 2, "ksysRG:ACQUIRING:n1:" }
 	down := func(g *rig) { g.sys.state, g.sys.pid = "inoperative", 0 }
 	for _, tc := range []struct {
 		name    string
@@ -172,6 +173,13 @@ func TestStart_Sequences(t *testing.T) {
 					t.Errorf("%d starts", g.count("start"))
 				}
 			}},
+		{"starts fail while PowerHA acquires the group", acquiring, ExitOK, "", FlagStarted, nil},
+		{"starts fail, and PowerHA did not ask here", func(g *rig) { acquiring(g); clear(g.mem.files) },
+			StartNotActive, "", "", nil},
+		{"starts fail, and quorum is lost", func(g *rig) {
+			acquiring(g)
+			g.sys.onCall = func(string) { g.sys.offline = g.count("start") > 0 }
+		}, StartLeaderUnknown, "", FlagFailed, nil},
 		{"first start fails", func(g *rig) { down(g); g.sys.failStarts = 1 }, ExitOK, "", FlagStarted, nil},
 		{"slow start", func(g *rig) { down(g); g.sys.startTakes = 2 * time.Second }, ExitOK, "", FlagStarted,
 			func(t *testing.T, g *rig) {

@@ -62,6 +62,8 @@ func (s *Script) start(ctx context.Context) error {
 		switch {
 		case errors.Is(err, errNoStopsrc):
 			return s.exitFailed(ExitMissing, err.Error())
+		case errors.Is(err, errStuck) && after.State == DaemonStopping:
+			return s.leaveToMonitor(ctx, "vmr=stopping after stopsrc -c")
 		case errors.Is(err, errStuck):
 			return s.exitFailed(StartNotActive, "vmr="+after.State.String()+" after stopsrc -c")
 		case err != nil:
@@ -73,7 +75,17 @@ func (s *Script) start(ctx context.Context) error {
 		return err
 	}
 
-	return s.confirmLeader(ctx, before, pid)
+	return s.confirmLeader(ctx, "OK", fmt.Sprintf("pid=%d->%d", before.PID, pid))
+}
+
+// leaveToMonitor ends a start in which the old process was stopped, but no new one stays active. While PowerHA
+// acquires the group, a failure would put it in ERROR. So the start passes, and the monitor keeps trying.
+func (s *Script) leaveToMonitor(ctx context.Context, why string) error {
+	if states, _ := s.groupStates(ctx); !anyInState(states, "ACQUIRING") || s.Flag(ctx).Verdict != FlagFresh {
+		return s.exitFailed(StartNotActive, why)
+	}
+	s.crit(DaemonName + " did not start (" + why + "); the monitor will try again; see errpt for the cause")
+	return s.confirmLeader(ctx, "WARN", why)
 }
 
 // startInterrupted ends a start that stopksys has canceled, or whose time is up.
@@ -89,7 +101,7 @@ func (s *Script) startInterrupted() error {
 
 // confirmLeader ends the start. The restart took time, and a half of a split domain
 // that has lost its quorum since must not report success.
-func (s *Script) confirmLeader(ctx context.Context, before Daemon, pid int) error {
+func (s *Script) confirmLeader(ctx context.Context, verdict, text string) error {
 	for began := s.now(); ; {
 		s.leader = s.Commands.Leader(ctx, s.limit(QueryLimit), s.Self)
 		switch {
@@ -98,9 +110,7 @@ func (s *Script) confirmLeader(ctx context.Context, before Daemon, pid int) erro
 				code: StartLeaderMoved, verdict: "FAIL", text: "leader moved during the start", flag: FlagRejected,
 			})
 		case s.leader.Where == LeaderLocal || s.Config.AssumeLocal:
-			return s.end(exitError{
-				code: ExitOK, verdict: "OK", text: fmt.Sprintf("pid=%d->%d", before.PID, pid), flag: FlagStarted,
-			})
+			return s.end(exitError{code: ExitOK, verdict: verdict, text: text, flag: FlagStarted})
 		case s.now().Sub(began) >= recheckTimeout:
 			s.crit("group leader " + s.leader.String() + " after the restart")
 			return s.exitFailed(StartLeaderUnknown, "leader unknown after the restart")
@@ -183,7 +193,7 @@ func (s *Script) startDaemon(ctx context.Context, d Daemon) (pid int, err error)
 		case d.State == DaemonActive && s.now().Sub(active) >= activeStable:
 			return pid, nil
 		case down && starts == maxStarts:
-			return 0, s.exitFailed(StartNotActive, "vmr=inoperative after two starts")
+			return 0, s.leaveToMonitor(ctx, "vmr=inoperative after two starts")
 		case down:
 			if starts > 0 || !active.IsZero() {
 				s.warn(DaemonName + " fell back to inoperative, starting it again")
@@ -197,7 +207,7 @@ func (s *Script) startDaemon(ctx context.Context, d Daemon) (pid int, err error)
 				s.fault(err.Error())
 			}
 		case s.now().Sub(began) >= activeWait:
-			return 0, s.exitFailed(StartNotActive, "vmr="+d.State.String()+" after 33 s")
+			return 0, s.leaveToMonitor(ctx, "vmr="+d.State.String()+" after 33 s")
 		}
 		if err := s.sleep(ctx, pollEvery); err != nil {
 			return 0, err

@@ -220,11 +220,15 @@ func (s *Script) counter() Counter {
 }
 
 // resetCounter forgets what the monitor knew about the previous daemon. It keeps the fact that the monitor has
-// reported a failure, because PowerHA remembers that too.
+// reported a failure, because PowerHA remembers that too, and the number of hangs.
 func (s *Script) resetCounter() {
-	failed := s.counter().Verdict == "FAIL"
+	old := s.counter()
+	kept := Counter{Hangs: old.Hangs}
+	if old.Verdict == "FAIL" {
+		kept.Verdict = old.Verdict
+	}
 	s.remove(CounterFile)
-	if failed {
-		s.logError(s.Store.Replace(CounterFile, Counter{Verdict: "FAIL"}.Encode()))
+	if kept != (Counter{}) {
+		s.logError(s.Store.Replace(CounterFile, kept.Encode()))
 	}
 }

@@ -211,7 +211,7 @@ func (w *World) longStatus(n *Node, name string) Answer {
 	if s.State != stateActive {
 		return down
 	}
-	if name == ksys.DaemonName && w.silent(n) {
+	if name == ksys.DaemonName && (w.silent(n) || w.has(n, "vmr no-status")) {
 		return Answer{Hang: true}
 	}
 	return Answer{Stdout: fmt.Sprintf("Subsystem         : %s\nPID               : %d\n", name, s.PID)}

@@ -27,6 +27,7 @@ func (h *history) runDaemonFaults() {
 	s.PowerHA.Settings.RestartCount = h.n(4)
 	s.PowerHA.Settings.Interval = []time.Duration{46 * time.Second, time.Minute}[h.n(2)]
 	w.defineMonitor(s.PowerHA.Settings)
+	s.Config.BusyChecks = 48 // An hour instead of a day keeps the test short.
 	s.Watch = func(*Sim) {
 		if _, _, failed := s.PowerHA.Group(); failed {
 			h.fail("the group is in ERROR")
@@ -140,13 +141,100 @@ func TestLeaderCannotRunTheDaemon(t *testing.T) {
 	h.awaitService(5 * time.Minute)
 }
 
-// With PowerHA's default of a start in the background, the monitor also takes over from a start script that failed.
+// unattended returns a history of two nodes in which no operator helps.
+func unattended(t *testing.T, seed uint64) *history {
+	t.Helper()
+	h := newHistory(t, seed, 2, []ksys.Policy{ksys.PolicyPaper, ksys.PolicyStrict}[seed%2], seed/2%2 == 0)
+	t.Cleanup(h.sim.Close)
+	h.sim.Watch = nil
+	return h
+}
+
+// The monitor takes over from a start script that failed, with each policy and start mode.
 func TestDaemonFailsFromTheStart(t *testing.T) {
 	t.Parallel()
-	h := newHistory(t, 1, 2, ksys.PolicyPaper, true)
-	defer h.sim.Close()
-	h.sim.Watch = nil // no operator
-	h.apply("n1", "vmr fail-start 10", 0)
-	h.sim.Online()
-	h.awaitService(15 * time.Minute)
+	for seed := range uint64(8) {
+		h := unattended(t, seed)
+		h.apply("n1", []string{"vmr fail-start 10", "vmr stuck-stopping 400"}[seed/4], 0)
+		h.sim.Online()
+		h.awaitService(15 * time.Minute)
+	}
+}
+
+// The daemons of both nodes fail at any moment, also during a start or a takeover.
+func TestWhatIf_FaultsDuringTakeover(t *testing.T) {
+	t.Parallel()
+	faults := []string{"vmr crash", "vmr crash", "vmr hang", "vmr fail-start 3"}
+	for i := range uint64(*seeds) {
+		h := unattended(t, *firstSeed+i)
+		h.sim.Online()
+		for range 4 {
+			for range h.n(30) {
+				h.apply(h.nodes[h.n(2)], faults[h.n(len(faults))], 0)
+				h.wait(time.Duration(h.n(1<<h.n(9))) * time.Second)
+			}
+			h.awaitService(time.Hour)
+			h.apply(h.sim.World.Parts[0].Leader, "node reboot 60", 0)
+		}
+	}
+}
+
+// The group survives a time in which its node cannot name the leader, and follows one that another node names.
+func TestLeaderUnknownForAWhile(t *testing.T) {
+	t.Parallel()
+	for _, fault := range [][2]string{{"*", "leader unknown"}, {"n1", "configrm down"}, {"n1", "cmd lssrc timeout"}} {
+		h := unattended(t, 1)
+		h.sim.Online()
+		h.awaitService(5 * time.Minute)
+		h.apply(fault[0], fault[1], time.Hour)
+		h.wait(30 * time.Minute)
+		h.apply("n1", "vmr crash", 0)
+		h.wait(30 * time.Minute)
+		h.awaitService(10 * time.Minute)
+
+		h.apply("n1", "configrm down", 0)
+		h.apply("n1", "leader move n2", 0)
+		h.awaitService(15 * time.Minute)
+	}
+}
+
+// A node that cannot rule out another leader stops its daemon.
+func TestLeaderUnknownInASplit(t *testing.T) {
+	t.Parallel()
+	for _, faults := range [][]string{
+		{"domain pending"}, {"leader unknown", "clcomd down"}, {"leader unknown", "cmd cl_rsh garbage"},
+		{"leader unknown", "cmd clRGinfo timeout"}, {"leader unknown", "split n1|n2"},
+	} {
+		h := unattended(t, 1)
+		h.sim.Online()
+		h.awaitService(5 * time.Minute)
+		for _, fault := range faults {
+			h.apply("n1", fault, 0)
+		}
+		h.wait(15 * time.Minute)
+		if h.sim.World.Node("n1").VMR().State != stateDown {
+			h.fail("the daemon still runs after %q", faults)
+		}
+	}
+}
+
+func TestRestartsOfAHealthyDaemonInADay(t *testing.T) {
+	t.Parallel()
+	for fault, want := range map[string]int{"vmr busy": 0, "vmr no-status": 5} {
+		h := unattended(t, 1)
+		h.sim.Online()
+		h.awaitService(5 * time.Minute)
+		pids := map[int]bool{}
+		h.sim.Watch = func(s *Sim) { pids[s.World.Node("n1").VMR().PID] = true }
+		h.apply("n1", fault, 24*time.Hour)
+		h.wait(24 * time.Hour)
+		delete(pids, 0)
+		if got := len(pids) - 1; got != want {
+			h.fail("%s: %d restarts, want %d", fault, got, want)
+		}
+		// One answer ends the backoff.
+		h.awaitService(5 * time.Minute)
+		h.apply("n1", "vmr hang", 0)
+		h.awaitService(10 * time.Minute)
+	}
 }

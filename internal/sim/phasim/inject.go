@@ -34,7 +34,7 @@ type Fault struct {
 var kinds = []struct{ what, value string }{
 	{"node crash", ""}, {"node reboot", "seconds"},
 	{"vmr crash", ""}, {"vmr stuck-stopping", "[seconds]"}, {"vmr fail-start", "count"}, {"vmr flap", ""},
-	{"vmr hang", ""}, {"vmr spin", ""}, {"vmr busy", ""},
+	{"vmr hang", ""}, {"vmr spin", ""}, {"vmr busy", ""}, {"vmr no-status", ""},
 	{"leader move", "node"}, {"leader unknown", ""}, {"split", "a,b|c"}, {"heal", ""},
 	{"cmd", "NAME missing|timeout|garbage|slow SECONDS|rc N"},
 	{"configrm down", ""}, {"domain offline", ""}, {"domain pending", ""}, {"clcomd down", ""},
