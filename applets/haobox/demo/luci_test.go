@@ -167,7 +167,7 @@ func (v visit) maintenance() {
 		s.Votes != 2 || s.Node != "BILLING1" {
 		v.Errorf("the status: %+v", s)
 	}
-	v.check(n.Run(v.ctx, client.Standby("BILLING2", false), client.FreezeService("reports", false)))
+	v.check(n.Run(v.ctx, client.Standby("BILLING2", false, 0), client.FreezeService("reports", false)))
 	v.until("the maintenance is over", n.good)
 	v.check(n.Run(v.ctx, client.RestartService("reports"), client.DisableService("reports"),
 		client.StartService("reports", "BILLING2")))

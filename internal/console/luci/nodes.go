@@ -164,7 +164,8 @@ func (r nodePages) startNodeTask(v nodeVerb, name string) error {
 	case "stop":
 		steps[0] = client.StopNode()
 	case "standby", "standby-off":
-		on, steps[0] = r.state.contact, client.Standby(name, v.name == "standby")
+		on = r.state.contact
+		steps[0] = client.Standby(name, v.name == "standby", r.state.conf.Outline().GraceAllowance())
 	case "fence":
 		on, steps[0] = r.state.otherMember(name), client.FenceNode(name)
 		if on == nil {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"slices"
+	"time"
 
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/api"
@@ -178,12 +179,13 @@ func Reboot() Step { return step("rebooting", "reboot", "reboot_now") }
 func FenceNode(name string) Step { return step("fencing "+name, "cluster", "fence_node", node(name)) }
 
 // Standby moves all services away from a node, or lets it run services again.
-func Standby(name string, on bool) Step {
+// extra is how much longer than by default the services may take.
+func Standby(name string, on bool, extra time.Duration) Step {
 	text := "moving services away from "
 	if !on {
 		text = "ending the standby of "
 	}
-	return CallStandby.Step(text+name, StandbyOrder{Node: name, On: on, Limit: maintenance.DefaultMoveLimit})
+	return CallStandby.Step(text+name, StandbyOrder{Node: name, On: on, Limit: maintenance.DefaultMoveLimit + extra})
 }
 
 // NewConfig returns version 1 of a cluster with one vote for each node.
