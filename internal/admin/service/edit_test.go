@@ -106,7 +106,8 @@ func TestEdit(t *testing.T) {
 		"remove takes what only it has used": {domain + shared + `<service name="shop" domain="prefer-shop">` + ref +
 			`</service>`, "remove", "", `<resources/>`},
 		"remove leaves what others use": {shared + shop(ref) + other, "remove", "", shared + other},
-		"a check":                       {"", "add", "text ok url http://:1/", shop(`<healthcheck text="ok" url="http://:1/"/>`)},
+		"a check": {"", "add", "text ok url http://:1/",
+			shop(`<healthcheck text="ok" url="http://:1/"/>`)},
 		"a check keeps what still applies": {shop(check), "set", "url http://:2/",
 			shop(`<healthcheck url="http://:2/" text="ok" grace="9"/>`)},
 		"a command replaces a URL": {shop(check), "set", "command /x", shop(`<healthcheck grace="9" command="/x"/>`)},

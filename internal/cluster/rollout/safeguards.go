@@ -62,7 +62,7 @@ type Expectation struct {
 	Changed bool `json:"changed,omitempty"`
 	// Disabled stands for a service that did not run. A person had disabled it, and the change removes it.
 	Disabled bool `json:"disabled,omitempty"`
-	// New stands for a service that the change adds, with a health check or in place of units that ran or were enabled.
+	// New stands for a service that the change adds, with a health check or in place of existing units.
 	New bool `json:"new,omitempty"`
 	// MayWait says that a New service replaces nothing, so that it may stay stopped as long as it has not failed.
 	MayWait bool `json:"may_wait,omitempty"`
