@@ -66,6 +66,8 @@ type HealthRecovery struct {
 	Rounds uint8 `cbor:"5,keyasint,omitempty"`
 	// ReviewAt is when a remedy is looked for again, in Unix seconds. It is 0 unless the check is failing.
 	ReviewAt int64 `cbor:"6,keyasint,omitempty"`
+	// Passed says that the check has passed in this round. The nodes may then have been tried for an earlier fault.
+	Passed bool `cbor:"7,keyasint,omitempty"`
 }
 
 // nextSeries makes all results void.
@@ -119,6 +121,7 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 	if h.StartedAt != 0 {
 		h.StartSeconds, h.Recovery.Helped = uint32(max(ev.Now-h.StartedAt, 0)), h.Recovery.Active
 	}
+	h.Recovery.Passed = len(h.Recovery.Tried) > 0
 	h.StartedAt, h.Changed, h.Relearn, h.Recovery.Active = 0, false, false, false
 }
 

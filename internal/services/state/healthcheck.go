@@ -28,6 +28,8 @@ const (
 	shortPause   = 10
 	longPause    = 300
 	maxDoublings = 8
+	// relapsePause is the pause for any server that has passed in between, because its fault may be a new one.
+	relapsePause = 60
 )
 
 // HealthPolicy is what decisions need to know of a service's health check.
@@ -209,7 +211,7 @@ func (hc *HealthChecks) review(r *Record) {
 	if returning || h.Report.Inconclusive || p.Recovery == recoverDisable {
 		return
 	}
-	if x := h.Recovery; x.ExhaustedAt != 0 && !h.Report.Rejected && hc.now >= x.ExhaustedAt+remedyPause(x) {
+	if hc.nextRoundIsDue(h) {
 		r.NextRoundOfRemedies()
 	}
 	firstHere := r.TryRemedyOn(r.Owner)
@@ -236,13 +238,18 @@ func (hc *HealthChecks) review(r *Record) {
 	}
 }
 
-// remedyPause returns the seconds between two rounds of remedies.
-func remedyPause(x record.HealthRecovery) int64 {
-	pause := int64(longPause)
-	if x.Helped {
+// nextRoundIsDue reports whether the pause after a round of remedies is over.
+func (hc *HealthChecks) nextRoundIsDue(h *record.HealthCheck) bool {
+	x, pause := h.Recovery, int64(longPause)
+	switch {
+	case x.Helped && !h.Report.Rejected:
 		pause = shortPause
+	case x.Passed:
+		pause = relapsePause
+	case h.Report.Rejected:
+		return false
 	}
-	return pause << min(x.Rounds, maxDoublings)
+	return x.ExhaustedAt != 0 && hc.now >= x.ExhaustedAt+pause<<min(x.Rounds, maxDoublings)
 }
 
 // mayRestart reports whether lifecycle.recover would restart a service in place.
