@@ -19,8 +19,12 @@ import (
 // MayProvide reports whether starting a resource of this type may make disks or interfaces appear that the
 // configuration does not name.
 func MayProvide(kind string) bool {
-	known := slices.ContainsFunc(kinds, func(k agents.Kind) bool { return k.Type == kind })
-	return !known || slices.Contains([]string{"script", "ocf", "systemd", "promote"}, kind)
+	return !IsBuiltIn(kind) || slices.Contains([]string{"script", "ocf", "systemd", "promote"}, kind)
+}
+
+// IsBuiltIn reports whether this program has the agent for a type of resource.
+func IsBuiltIn(kind string) bool {
+	return slices.ContainsFunc(kinds, func(k agents.Kind) bool { return k.Type == kind })
 }
 
 // Examine returns why the resource could not start on this node, or would take an address or disk that is in use. For

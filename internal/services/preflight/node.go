@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -92,6 +93,7 @@ func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 	}
 	var candidates []candidate
 	var claims []rivals.Claim
+	var found []api.Finding
 	for _, s := range q.Services {
 		if !slices.Contains(s.Nodes, n.Name) {
 			continue
@@ -104,16 +106,24 @@ func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 		if len(set.Tree) == 0 {
 			return n.unknown(errors.New("rgmanager lacks a resource agent"))
 		}
+		doc.Root.Child("rm").Elements()[0].Walk(func(e *xmldoc.Element) {
+			if e.Name != resource.HealthCheckElement && n.Rules.Find(e.Name) == nil { // The tree leaves it out.
+				found = append(found, api.Finding{
+					Verdict: severity.Problem, Fix: "install it, and restart haobox-rgmanager there",
+					Text: fmt.Sprintf("rgmanager on %s has no agent for <%s>", n.Name, e.Name),
+				})
+			}
+		})
 		c := candidate{Service: s, top: set.Tree[0], fresh: n.freshResources(set.Tree[0])}
 		candidates = append(candidates, c)
 		claims = append(claims, slices.DeleteFunc(rivals.Claims(set, ""), func(x rivals.Claim) bool {
 			return !c.fresh[x.Resource]
 		})...)
 	}
-	found := n.answerForUnits(ctx, claims, q)
 	if q.TakeOver {
-		return found
+		return n.answerForUnits(ctx, claims, q)
 	}
+	found = append(found, n.answerForUnits(ctx, claims, q)...)
 	held := n.held(q.Replaced)
 	results := make([][]api.Finding, len(candidates))
 	var all sync.WaitGroup
@@ -195,6 +205,11 @@ func (n Node) examine(ctx context.Context, c candidate, recall func(check, func(
 		why = strings.ReplaceAll(strings.TrimPrefix(why, "["+x.Resource.Rule.Type+"] "), x.ID()+": ", "")
 		found = append(found, outcome{resource: x, why: why})
 	}
+	for _, x := range c.examined {
+		if why := n.missingAgent(x.node); why != "" && wanted(x.node) {
+			refuse(x.node, why)
+		}
+	}
 	for _, call := range c.validations {
 		x := call.Call.Node
 		if !wanted(x) {
@@ -224,6 +239,22 @@ func (n Node) examine(ctx context.Context, c candidate, recall func(check, func(
 		}
 	}
 	return found
+}
+
+// missingAgent says that the agent of a resource is neither built in nor installed, or returns "". No resource that
+// starts earlier can bring it.
+func (n Node) missingAgent(x *resource.Node) string {
+	if catalog.IsBuiltIn(x.Resource.Rule.Type) {
+		return ""
+	}
+	file := path.Join(resource.AgentDir, x.Resource.Rule.Agent)
+	switch info, err := n.Env.FS.Stat(file); {
+	case errors.Is(err, fs.ErrNotExist):
+		return "the agent " + file + " is not installed"
+	case err == nil && (!info.Mode().IsRegular() || info.Mode()&0o111 == 0):
+		return "the agent " + file + " is not executable"
+	}
+	return ""
 }
 
 // prepare lists the checks of a service. held is as in agents.PreflightResource. borrowed are the folders in which
