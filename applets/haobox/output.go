@@ -31,6 +31,10 @@ type terminal struct {
 
 func jsonFlag() cli.Flag { return &cli.BoolFlag{Name: "json", Usage: "print JSON"} }
 
+func noFirewallFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "no-firewall", Usage: "do not offer to open ports in firewalld"}
+}
+
 func yesFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask"}
 }

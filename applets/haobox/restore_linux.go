@@ -22,7 +22,7 @@ func (bc backupCommands) restore() *cli.Command {
 			"On a stopped or bare node, it puts the files in place and starts the cluster. It looks for\n" +
 			"the other nodes first, and joins them if they run.",
 		Flags: []cli.Flag{
-			checkFlag(), jsonFlag(), yesFlag(),
+			checkFlag(), jsonFlag(), yesFlag(), noFirewallFlag(),
 			&cli.BoolFlag{Name: "with-nodes", Usage: "take the nodes of the backup in place of the present ones"},
 			&cli.BoolFlag{
 				Name: "others-are-off", Usage: "confirm that all nodes that do not answer are off, also later ones",
@@ -47,7 +47,7 @@ func (bc backupCommands) restoreFile(c *cli.Context) error {
 		strings.Join(archive.Nodes, ", ")))
 	o := backup.Options{ApplyOptions: bc.applyOptions(c), WithNodes: c.Bool("with-nodes")}
 	o.Progress = bc.progress
-	o.Start = setup.Machine{Node: bc.local().Node}.Enable
+	o.Start = setup.Machine{Node: bc.local().Node, Progress: bc.progress, MayOpen: bc.mayOpen(c)}.Enable
 	r, err := backup.Prepare(c.Context, bc.local(), archive, o)
 	if err != nil {
 		return err

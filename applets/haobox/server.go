@@ -232,6 +232,7 @@ func (cn connection) withOperator(least, most int, do func(*cli.Context, service
 		return do(c, service.Operator{
 			Cluster: cluster, Clock: cn.env.Clock, Wait: waitOption(c, cluster), Options: options,
 			Progress: cn.progress, Confirm: func(question string) error { return cn.confirm(c, question) },
+			NoFirewall: c.Bool("no-firewall"),
 		})
 	})
 }

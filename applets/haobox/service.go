@@ -147,7 +147,8 @@ func (o *specOptions) flags() []cli.Flag {
 		seconds("grace", "how long it may take to pass after a start", resource.DefaultHealthGrace),
 		check("peer", "on|off", "whether other nodes try its address too (default: on)"),
 		check("sockets", "on|off", "whether its ports are watched if it has no check (default: on)"),
-		checkFlag(),
+		o.flag("open-port", "PORT,...", "open these in firewalld on all its nodes, such as 80,53/udp", s.OpenPort),
+		noFirewallFlag(), checkFlag(),
 	}
 }
 

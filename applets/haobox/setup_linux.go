@@ -38,13 +38,14 @@ func machineFlags() []cli.Flag {
 			Usage: "this machine's `NAME` at the fence device (default: what the hypervisor says, or the host name)"},
 		&cli.StringFlag{Name: "address", Usage: "this machine's `IP` address in the cluster (default: found out)"},
 		&cli.BoolFlag{Name: "no-start", Usage: "only write the files"},
-		jsonFlag(),
+		&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "open the ports in firewalld without asking"},
+		noFirewallFlag(), jsonFlag(),
 	}
 }
 
 // machine returns this machine, and what the command line says about it. words are KEY=VALUE.
 func (sc setupCommands) machine(c *cli.Context, words []string) (setup.Machine, setup.Options, error) {
-	m := setup.Machine{Node: assemble.Rollout(sc.env), Progress: sc.progress}
+	m := setup.Machine{Node: assemble.Rollout(sc.env), Progress: sc.progress, MayOpen: sc.mayOpen(c)}
 	args, err := config.ParseArgs(words)
 	if err != nil { // Its text has the word, which may be a password or a token.
 		return m, setup.Options{}, usage(c, "the options of a fence agent have the form KEY=VALUE")
@@ -61,6 +62,21 @@ func (sc setupCommands) machine(c *cli.Context, words []string) (setup.Machine, 
 	return m, setup.Options{
 		Address: c.String("address"), Guest: c.String("guest"), FenceArgs: args, NoStart: c.Bool("no-start"),
 	}, nil
+}
+
+// mayOpen returns a setup.Machine.MayOpen that asks once. The default is yes, also at the end of the input, because
+// the command cannot do what it is for without these ports.
+func (t terminal) mayOpen(c *cli.Context) func(string) bool {
+	answered, agreed := c.Bool("yes") || c.Bool("no-firewall"), !c.Bool("no-firewall")
+	return func(ports string) bool {
+		if !answered {
+			answer, _ := t.prompter.Line(c.Context, t.env,
+				"firewalld blocks the cluster's ports "+ports+". Open them? [Y/n] ")
+			answered = true
+			agreed = slices.Contains([]string{"", "y", "yes"}, strings.ToLower(strings.TrimSpace(answer)))
+		}
+		return agreed && c.Err() == nil
+	}
 }
 
 func (t terminal) askSecret(c *cli.Context) func(string) (string, error) {
@@ -259,6 +275,10 @@ func (sc setupCommands) invite() *cli.Command {
 			}
 			if !ticket.Served {
 				sc.progress(`No systemd runs for this node: run "haobox invitations" here until the other has joined.`)
+			}
+			if ticket.Blocked != "" {
+				sc.progress(fmt.Sprintf(`Warning: the firewall blocks %s; run "firewall-cmd --add-port=%d/tcp".`,
+					ticket.Blocked, invitation.Port))
 			}
 			until := "It works once, until " + ticket.Until.Format(time.DateTime) + ".\n"
 			if c.Bool("secret") {

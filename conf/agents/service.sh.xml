@@ -105,6 +105,11 @@
       <shortdesc lang="en">stay or stop, if it cannot leave a node on standby</shortdesc>
       <content type="string"/>
     </parameter>
+    <parameter name="open_ports" reconfig="1">
+      <longdesc lang="en">The ports that every node that may run it opens in firewalld, such as 80,443,53/udp.</longdesc>
+      <shortdesc lang="en">Ports to open in firewalld</shortdesc>
+      <content type="string"/>
+    </parameter>
   </parameters>
   <actions>
     <action name="start" timeout="5"/>

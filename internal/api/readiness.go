@@ -9,7 +9,7 @@ import (
 type Shortfall struct {
 	// Service is the full name of the service. It is "" if all services are affected, as by a full disk.
 	Service string `json:"service,omitempty" cbor:"1,keyasint,omitempty"`
-	// Resource is "type:name" of the resource that could not start, or "".
+	// Resource is "type:name" of the resource that could not start, or a port such as "tcp:80", or "".
 	Resource string `json:"resource,omitempty" cbor:"2,keyasint,omitempty"`
 	// Text says what is wrong. It is "" if the node has too many shortfalls to describe them all.
 	Text string `json:"text,omitempty" cbor:"3,keyasint,omitempty"`

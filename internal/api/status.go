@@ -75,6 +75,8 @@ type Node struct {
 	Lacks []Shortfall `json:"lacks,omitempty"`
 	// Checking says that the node's rgmanager has just started, and has not checked that yet.
 	Checking bool `json:"checking,omitempty"`
+	// Firewall says whether clients would reach the services on the node.
+	Firewall Firewall `json:"firewall,omitzero"`
 }
 
 // FromCluster returns the part of a Status that does not need rgmanager: the nodes of the

@@ -100,6 +100,9 @@ func (k *relationChecker) syntax(n *resource.Node) {
 		k.add(severity.Problem, n.Elem, resource.AttrOnStandby, "not what a service can do on standby",
 			strings.Join(legal, ", "), word)
 	}
+	if _, err := resource.ParsePorts(n.Get(resource.AttrOpenPorts)); err != nil {
+		k.err(n.Elem, resource.AttrOpenPorts, "%v", err)
+	}
 	k.set.Constraints(n, func(a resource.ConstraintAttr, err error) {
 		if a.Allowed != "" {
 			k.add(severity.Problem, n.Elem, a.Name, clip(err.Error()), a.Allowed)

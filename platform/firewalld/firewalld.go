@@ -1,180 +1,215 @@
-//go:build linux
-
-// Package firewalld asks firewalld for the ports that it lets in, and opens some:
-// firewalld.dbus(5).
+// Package firewalld asks firewalld what it lets in, and opens and closes ports: firewalld.dbus(5). It never reloads
+// firewalld, because that would drop the runtime rules of others.
 //
-//	zone, open, err := firewalld.Ports(ctx, "eth0")
-//	err = firewalld.Open(ctx, zone, "haobox", []string{"5405/udp"})
+//	c, err := firewalld.Connect(ctx)
+//	zone, access := c.Admits(firewalld.Runtime, traffic)
+//	c.Add(firewalld.Rule{Zone: zone, Priority: 7, Port: "80/tcp"})
+//	err = c.Err()
 package firewalld
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"strconv"
+	"net/netip"
+	"slices"
 	"strings"
-
-	"github.com/godbus/dbus/v5"
 )
 
-const (
-	name   = "org.fedoraproject.FirewallD1"
-	object = dbus.ObjectPath("/org/fedoraproject/FirewallD1")
-)
+const object = "/org/fedoraproject/FirewallD1"
 
 // ErrNotRunning means that firewalld is not installed or not running.
 var ErrNotRunning = errors.New("firewalld is not running")
 
-// conn is a connection to the system bus.
-type conn struct {
-	*dbus.Conn
-	ctx context.Context
+// Scope is one of firewalld's two configurations.
+type Scope int
+
+// Runtime is active now. Permanent replaces it at the next reload or boot.
+const (
+	Runtime Scope = iota
+	Permanent
+)
+
+// Conn is for one short piece of work in one goroutine, because it remembers what it has read. After the first error
+// its methods do nothing and their results mean nothing, so the caller must check Err.
+type Conn struct {
+	bus func(at, method string, out any, args ...any) error
+	err error
+
+	defaultZone string
+	// zones and policies are the active ones. Each has lists such as "interfaces", "sources" or "ingress_zones".
+	zones, policies map[string]map[string][]string
+	cache           map[subject]*settings
 }
 
-func connect(ctx context.Context) (conn, error) {
-	c, err := dbus.ConnectSystemBus(dbus.WithContext(ctx))
-	if err != nil {
-		return conn{}, fmt.Errorf("%w: no system bus: %w", ErrNotRunning, err)
-	}
-	return conn{c, ctx}, nil
+// subject names a "Zone", a "Policy" or a "Service".
+type subject struct {
+	scope      Scope
+	kind, name string
 }
 
-// call calls a method of firewalld, which it does not start.
-func (c conn) call(at dbus.ObjectPath, method string, out any, args ...any) error {
-	call := c.Object(name, at).CallWithContext(c.ctx, name+"."+method, dbus.FlagNoAutoStart, args...)
-	var e dbus.Error
-	if errors.As(call.Err, &e) &&
-		(e.Name == "org.freedesktop.DBus.Error.ServiceUnknown" ||
-			e.Name == "org.freedesktop.DBus.Error.NameHasNoOwner") {
-		return ErrNotRunning
-	}
-	err := call.Err
-	if err == nil && out != nil {
-		err = call.Store(out)
-	}
-	if err != nil {
-		return fmt.Errorf("ask firewalld (%s): %w", method, err)
-	}
-	return nil
+// settings are what a subject lets in.
+type settings struct {
+	target string
+	// ports are like "80-81/tcp", or the name of a whole protocol.
+	ports    []string
+	services []string
+	// rules are sorted as firewalld applies them.
+	rules []richRule
 }
 
-// Range is a range of ports that are open.
-type Range struct {
-	Protocol    string // "udp"
-	First, Last int
+func newConn(bus func(at, method string, out any, args ...any) error) (*Conn, error) {
+	c := &Conn{bus: bus, cache: map[subject]*settings{}}
+	c.call(object, "getDefaultZone", &c.defaultZone)
+	c.call(object, "zone.getActiveZones", &c.zones)
+	c.call(object, "policy.getActivePolicies", &c.policies)
+	return c, c.err
 }
 
-// Covers reports whether a port ("5405/udp") is in one of the ranges.
-func Covers(all []Range, port string) bool {
-	number, protocol, _ := strings.Cut(port, "/")
-	n, err := strconv.Atoi(number)
-	for _, r := range all {
-		if err == nil && r.Protocol == protocol && r.First <= n && n <= r.Last {
-			return true
+// Err returns the first error.
+func (c *Conn) Err() error { return c.err }
+
+// harmless are the errors for a change that was made before, and for a subject that only the other scope has.
+var harmless = []string{"ALREADY_ENABLED", "NOT_ENABLED", "INVALID_SERVICE", "INVALID_ZONE", "INVALID_POLICY"}
+
+func (c *Conn) call(at, method string, out any, args ...any) {
+	if c.err != nil || at == "" {
+		return
+	}
+	err := c.bus(at, method, out, args...)
+	if err != nil && !slices.ContainsFunc(harmless, func(s string) bool { return strings.Contains(err.Error(), s) }) {
+		c.err = err
+	}
+}
+
+// saved returns the object of a subject in the permanent configuration, or "".
+func (c *Conn) saved(kind, name string) (at string) {
+	c.call(object+"/config", "config.get"+kind+"ByName", &at, name)
+	return at
+}
+
+// getters has the method that returns the settings of each kind of subject, by scope.
+var getters = map[string][2]string{
+	"Zone":    {"zone.getZoneSettings2", "config.zone.getSettings2"},
+	"Policy":  {"policy.getPolicySettings", "config.policy.getSettings"},
+	"Service": {"getServiceSettings2", "config.service.getSettings2"},
+}
+
+func (c *Conn) settings(scope Scope, kind, name string) *settings {
+	key := subject{scope, kind, name}
+	if s := c.cache[key]; s != nil {
+		return s
+	}
+	var raw map[string]any
+	if scope == Runtime {
+		c.call(object, getters[kind][scope], &raw, name)
+	} else {
+		c.call(c.saved(kind, name), getters[kind][scope], &raw)
+	}
+	list := func(key string) []string {
+		words, _ := raw[key].([]string) // An empty list may be left out.
+		return words
+	}
+	s := &settings{
+		ports: list("protocols"), services: list("services"),
+		rules: parseRules(append(list("rules_str"), list("rich_rules")...)),
+	}
+	c.cache[key] = s // A cycle of includes ends here.
+	s.target, _ = raw["target"].(string)
+	pairs, _ := raw["ports"].([][]any)
+	for _, pair := range pairs {
+		s.ports = append(s.ports, strings.TrimPrefix(fmt.Sprintf("%v/%v", pair...), "/"))
+	}
+	for _, included := range list("includes") {
+		s.ports = append(s.ports, c.settings(scope, kind, included).ports...)
+	}
+	return s
+}
+
+// change calls a method that adds something to a zone, or removes it.
+func (c *Conn) change(scope Scope, zone, method string, args ...any) {
+	delete(c.cache, subject{scope, "Zone", zone})
+	if scope == Permanent {
+		c.call(c.saved("Zone", zone), "config.zone."+method, nil, args...)
+		return
+	}
+	if strings.HasPrefix(method, "add") {
+		args = append(args, int32(0)) // It has no timeout.
+	}
+	c.call(object, "zone."+method, nil, append([]any{zone}, args...)...)
+}
+
+// AddService adds a service to a zone in both scopes, and those ports ("5405/udp") that it does not cover. The runtime
+// configuration does not know a service that was installed after the last reload.
+func (c *Conn) AddService(zone, service string, ports []string) {
+	for _, scope := range []Scope{Runtime, Permanent} {
+		c.change(scope, zone, "addService", service)
+		for _, p := range ports {
+			if number, protocol, _ := strings.Cut(p, "/"); !c.lists(scope, nil, []string{service}, p) {
+				c.change(scope, zone, "addPort", number, protocol)
+			}
 		}
 	}
-	return false
 }
 
-// ranges reads what settings have as "ports": pairs of a port or range, and a protocol.
-func ranges(settings map[string]dbus.Variant) (out []Range) {
-	var all [][]any
-	if v, has := settings["ports"]; !has || v.Store(&all) != nil {
-		return nil
-	}
-	for _, pair := range all {
-		if len(pair) != 2 {
-			continue
-		}
-		text, _ := pair[0].(string)
-		protocol, _ := pair[1].(string)
-		first, last, isRange := strings.Cut(text, "-")
-		if !isRange {
-			last = first
-		}
-		a, err1 := strconv.Atoi(first)
-		b, err2 := strconv.Atoi(last)
-		if err1 == nil && err2 == nil {
-			out = append(out, Range{protocol, a, b})
-		}
-	}
-	return out
+// Rule is a rich rule that opens a port.
+type Rule struct {
+	Zone string
+	// Priority is above 0, so that the zone's ordinary rules go first. It also shows whose rule this is.
+	Priority int
+	// To is the destination, or the zero value for any.
+	To netip.Addr
+	// Port is like "80/tcp" or "5404-5405/udp".
+	Port string
 }
 
-// Ports returns the zone of an interface and the ports that it lets in now.
-func Ports(ctx context.Context, iface string) (zone string, open []Range, err error) {
-	c, err := connect(ctx)
-	if err != nil {
-		return "", nil, err
+// String returns the rule as firewalld prints it.
+func (r Rule) String() string {
+	to := ""
+	if r.To.IsValid() {
+		to = fmt.Sprintf(" family=%q destination address=%q", family(r.To), r.To.WithZone(""))
 	}
-	defer c.Close()
-	if err := c.call(object, "zone.getZoneOfInterface", &zone, iface); err != nil {
-		return "", nil, err
-	}
-	if zone == "" {
-		if err := c.call(object, "getDefaultZone", &zone); err != nil {
-			return "", nil, err
-		}
-	}
-	open, err = c.open(zone)
-	return zone, open, err
+	port, protocol, _ := strings.Cut(r.Port, "/")
+	return fmt.Sprintf(`rule priority="%d"%s port port=%q protocol=%q accept`, r.Priority, to, port, protocol)
 }
 
-// open are the ports that a zone lets in.
-func (c conn) open(zone string) (open []Range, err error) {
-	settings := map[string]dbus.Variant{}
-	if err := c.call(object, "zone.getZoneSettings2", &settings, zone); err != nil {
-		return nil, err
-	}
-	if target, _ := settings["target"].Value().(string); target == "ACCEPT" {
-		return []Range{{"tcp", 0, 65535}, {"udp", 0, 65535}}, nil
-	}
-	open = ranges(settings)
-	services, _ := settings["services"].Value().([]string)
-	for _, s := range services {
-		settings := map[string]dbus.Variant{}
-		if err := c.call(object, "getServiceSettings2", &settings, s); err != nil {
-			return nil, err
-		}
-		open = append(open, ranges(settings)...)
-	}
-	return open, nil
-}
-
-// Open adds a service to a zone, and those ports ("5405/udp") that are closed even then:
-// now and for good. firewalld knows a service that came after its own start only from
-// the next one.
-func Open(ctx context.Context, zone, service string, ports []string) error {
-	c, err := connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	var saved dbus.ObjectPath
-	if err := c.call(object+"/config", "config.getZoneByName", &saved, zone); err != nil {
-		return err
-	}
-	errs := []error{
-		ignoreHarmless(c.call(object, "zone.addService", nil, zone, service, int32(0))),
-		ignoreHarmless(c.call(saved, "config.zone.addService", nil, service)),
-	}
-	open, err := c.open(zone)
-	errs = append(errs, err)
-	for _, p := range ports {
-		if number, protocol, _ := strings.Cut(p, "/"); !Covers(open, p) {
-			errs = append(errs,
-				ignoreHarmless(c.call(object, "zone.addPort", nil, zone, number, protocol, int32(0))),
-				ignoreHarmless(c.call(saved, "config.zone.addPort", nil, number, protocol)))
+// Add adds rules to both scopes. It returns those that the runtime configuration lacked.
+func (c *Conn) Add(rules ...Rule) (added []Rule) {
+	for _, scope := range []Scope{Runtime, Permanent} {
+		for _, r := range rules {
+			text := r.String()
+			same := func(x richRule) bool { return x.text == text }
+			if slices.ContainsFunc(c.settings(scope, "Zone", r.Zone).rules, same) {
+				continue
+			}
+			c.change(scope, r.Zone, "addRichRule", text)
+			if scope == Runtime && c.err == nil {
+				added = append(added, r)
+			}
 		}
 	}
-	return errors.Join(errs...)
+	return added
 }
 
-// ignoreHarmless returns err, or nil if the change was made before or takes effect at the next start.
-func ignoreHarmless(err error) error {
-	if err != nil &&
-		(strings.Contains(err.Error(), "ALREADY_ENABLED") || strings.Contains(err.Error(), "INVALID_SERVICE")) {
-		return nil
+// Prune removes each Rule with a priority from all zones in both scopes, except those in keep. It returns those that
+// the runtime configuration had.
+func (c *Conn) Prune(priority int, keep []Rule) (removed []Rule) {
+	var zones [2][]string
+	c.call(object, "zone.getZones", &zones[Runtime])
+	c.call(object+"/config", "config.getZoneNames", &zones[Permanent])
+	for _, scope := range []Scope{Permanent, Runtime} { // A reload in between brings nothing back.
+		for _, zone := range zones[scope] {
+			for _, x := range c.settings(scope, "Zone", zone).rules {
+				to, _ := netip.ParseAddr(x.values["destination address"])
+				r := Rule{Zone: zone, Priority: priority, To: to, Port: x.port()}
+				if x.text != r.String() || slices.Contains(keep, r) {
+					continue
+				}
+				c.change(scope, zone, "removeRichRule", x.text)
+				if scope == Runtime && c.err == nil {
+					removed = append(removed, r)
+				}
+			}
+		}
 	}
-	return err
+	return removed
 }

@@ -38,19 +38,24 @@ func Local() (out []netip.Addr) {
 	return out
 }
 
-// Interfaces returns the names of the interfaces that have one of the addresses, without loopback.
-func Interfaces(of []netip.Addr) (out []string, err error) {
-	all, err := net.Interfaces()
+// Network is an address of this machine, with the length of its prefix and its interface.
+type Network struct {
+	Interface string
+	Prefix    netip.Prefix
+}
+
+// Networks returns those of all interfaces but loopback, as far as they can be found out.
+func Networks() (out []Network) {
+	all, _ := net.Interfaces()
 	for _, i := range all {
 		addresses, _ := i.Addrs() // an interface that has just gone
-		if i.Flags&net.FlagLoopback == 0 && slices.ContainsFunc(addresses, func(a net.Addr) bool {
-			p, err := netip.ParsePrefix(a.String())
-			return err == nil && slices.Contains(of, p.Addr().Unmap())
-		}) {
-			out = append(out, i.Name)
+		for _, a := range addresses {
+			if p, err := netip.ParsePrefix(a.String()); err == nil && i.Flags&net.FlagLoopback == 0 {
+				out = append(out, Network{i.Name, p})
+			}
 		}
 	}
-	return out, err
+	return out
 }
 
 // Names returns the names of an address, if any.

@@ -760,6 +760,34 @@ type FenceOp struct {
 	Start time.Time `json:"start"`
 }
 
+// Firewall Firewall is what a node's firewalld does with the ports of the services that the node may run (docs/adr/0149).
+type Firewall struct {
+	// Fault Fault says why firewalld could not be asked or changed. Ports is empty then.
+	Fault *string `json:"fault,omitempty"`
+
+	// Ports Ports are the TCP ports that the services are known to use.
+	Ports *[]FirewallPort `json:"ports,omitempty"`
+
+	// Running Running says that firewalld is running, or may be.
+	Running *bool `json:"running,omitempty"`
+}
+
+// FirewallPort FirewallPort is a TCP port of a service in a node's firewalld.
+type FirewallPort struct {
+	Access string `json:"access"`
+
+	// Declared Declared says that the port is in the service's open_ports.
+	Declared *bool `json:"declared,omitempty"`
+	Port     int64 `json:"port"`
+
+	// Service Service is the full name of the service. For a clone it is that of all copies.
+	Service string `json:"service"`
+
+	// Temporary Temporary says that fewer clients get through after the next reload of firewalld, or boot.
+	Temporary *bool  `json:"temporary,omitempty"`
+	Zone      string `json:"zone"`
+}
+
 // HealthCopy Copy is one copy in the row of its service.
 type HealthCopy struct {
 	Flags *[]string `json:"flags,omitempty"`
@@ -1061,8 +1089,9 @@ type Logs struct {
 
 // NewCluster NewCluster creates a cluster.
 type NewCluster struct {
-	Name  string `json:"name"`
-	Nodes []Host `json:"nodes"`
+	Name         string `json:"name"`
+	Nodes        []Host `json:"nodes"`
+	OpenFirewall *bool  `json:"open_firewall,omitempty"`
 
 	// Packages Packages is download to update installed packages too. The default is local.
 	Packages      *NewClusterPackages `json:"packages,omitempty"`
@@ -1083,8 +1112,9 @@ type NewGroup struct {
 // NewNodes NewNodes adds nodes to a cluster.
 type NewNodes struct {
 	// Force Force goes on despite the preflight, and does not roll back a change that fails.
-	Force *bool  `json:"force,omitempty"`
-	Nodes []Host `json:"nodes"`
+	Force        *bool  `json:"force,omitempty"`
+	Nodes        []Host `json:"nodes"`
+	OpenFirewall *bool  `json:"open_firewall,omitempty"`
 
 	// Packages Packages is download to update installed packages too. The default is local.
 	Packages      *NewNodesPackages `json:"packages,omitempty"`
@@ -1120,7 +1150,10 @@ type Node struct {
 
 	// Estranged Estranged says that the engine knows the node, and the configuration does not.
 	Estranged *bool `json:"estranged,omitempty"`
-	Id        int64 `json:"id"`
+
+	// Firewall Firewall is what a node's firewalld does with the ports of the services that the node may run (docs/adr/0149).
+	Firewall *Firewall `json:"firewall,omitempty"`
+	Id       int64     `json:"id"`
 
 	// Joining Joining says that the node's rgmanager runs, but is not a working member.
 	Joining *bool `json:"joining,omitempty"`
@@ -1626,6 +1659,7 @@ type ServiceName struct {
 type SetupRetry struct {
 	// Node Node is one node. Without it, all are meant.
 	Node          *string             `json:"node,omitempty"`
+	OpenFirewall  *bool               `json:"open_firewall,omitempty"`
 	Packages      *SetupRetryPackages `json:"packages,omitempty"`
 	Reboot        *bool               `json:"reboot,omitempty"`
 	SharedStorage *bool               `json:"shared_storage,omitempty"`
@@ -1636,7 +1670,7 @@ type SetupRetryPackages string
 
 // Shortfall Shortfall is something that a node lacks in order to start a service (docs/adr/0118).
 type Shortfall struct {
-	// Resource Resource is "type:name" of the resource that could not start, or "".
+	// Resource Resource is "type:name" of the resource that could not start, or a port such as "tcp:80", or "".
 	Resource *string `json:"resource,omitempty"`
 
 	// Service Service is the full name of the service. It is "" if all services are affected, as by a full disk.

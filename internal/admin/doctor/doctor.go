@@ -112,6 +112,8 @@ type Facts struct {
 	Closed []Zone
 	// Firewall is true if firewalld runs.
 	Firewall bool
+	// Nodes are those that rgmanager describes, if it answers.
+	Nodes []api.Node
 
 	// Cards are the qeth cards in layer 3 mode, once for each address of a service on them.
 	Cards []qeth.Card
@@ -205,6 +207,7 @@ var checks = slices.Concat([]check{
 	{"names", checkNames},
 	{"ports", checkPorts},
 	{"firewall", checkFirewall},
+	{"clients", checkServicePorts},
 	{"qeth", checkQeth},
 	{"clock", checkClock},
 	{"kernel", checkKernel},

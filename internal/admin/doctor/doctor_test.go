@@ -67,6 +67,7 @@ func healthy(t *testing.T) *Facts {
 		Names:   map[string][]netip.Addr{"cnode1": {one}, "cnode2": {two}},
 		Reverse: map[netip.Addr][]string{one: {"cnode1."}, two: {"cnode2.example.com."}}, Local: []netip.Addr{one},
 		UDP: map[int]string{5405: "corosync", 5404: "rgmanager", 123: "chronyd"}, Firewall: true, Synchronised: true,
+		Nodes:  []api.Node{{Firewall: api.Firewall{Ports: []api.FirewallPort{{Port: 80, Access: api.PortOpen}}}}},
 		Clocks: map[string]time.Duration{"cnode2": 3 * time.Millisecond},
 		Cards: []qeth.Card{
 			{Interface: "encf500", Bus: "0.0.f500", Address: netip.MustParseAddr("10.0.0.9"), Enabled: true},
@@ -190,6 +191,12 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a firewall that is closed", plant(func(f *Facts) { f.Closed = []Zone{{"public", f.neededPorts()}} }),
 			`^problem firewall .* zone public does not let in 5404/udp and 5405/udp -> firewall-cmd --zone=public ` +
 				`--add-service=haobox && .* safe$`},
+		{"a service that no client reaches", plant(withPorts(api.FirewallPort{Port: 80, Access: api.PortClosed})),
+			`^warning clients shop on n2: the firewall blocks port 80 .* -> .*set shop --open-port 80`},
+		{"a port that is open until a reload, and one that is closed on purpose", plant(withPorts(
+			api.FirewallPort{Port: 79, Access: api.PortClosed},
+			api.FirewallPort{Port: 80, Access: api.PortOpen, Temporary: true})),
+			`^warning clients shop on n2: the firewall will block port 80`},
 		{"a clock on its own", plant(func(f *Facts) { f.Synchronised = false }),
 			`^warning clock the clock of this machine is not synchronised.* -> .*chronyd`},
 		{"a node that is late", plant(func(f *Facts) { f.Clocks["cnode2"] = -90 * time.Second }),
@@ -367,5 +374,14 @@ func TestReadModules(t *testing.T) {
 		"kernel/fs/ext4/ext4.ko\n")
 	if diff := cmp.Diff(map[string]bool{"xfs": true, "af_iucv": true, "ext4": true}, got); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
+	}
+}
+
+func withPorts(ports ...api.FirewallPort) func(*Facts) {
+	for i := range ports {
+		ports[i].Service = "service:shop"
+	}
+	return func(f *Facts) {
+		f.Nodes = []api.Node{{Name: "n2", Firewall: api.Firewall{Running: true, Ports: ports}}}
 	}
 }

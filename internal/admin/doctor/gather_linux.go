@@ -19,6 +19,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -103,7 +104,7 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 			login.after(diskLimit+driver.CheckLimit, e.diskLinks)},
 		{"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
 		{"resources", machineLimit, e.resources}, {"daemons", machineLimit, e.daemons}, {"sbd", diskLimit, e.sbd},
-		{"disk-pause", diskLimit, e.diskTimeouts},
+		{"disk-pause", diskLimit, e.diskTimeouts}, {"clients", corosyncLimit + machineLimit, e.servicePorts},
 		{"qdevice", nameLimit + qnetd.ProbeLimit, e.qdevice},
 	}, e.driverQuestions(&login)...))
 	return f, ctx.Err()
@@ -367,41 +368,52 @@ func (e examiner) firewall(ctx context.Context, f *Facts) (answer, error) {
 	if f.Conf == nil {
 		return nil, nil
 	}
-	var own []netip.Addr
-	for _, name := range allNames(f.Conf) {
-		all, _ := host.Addresses(ctx, e.env.Runner, name) // names reports it
-		for _, a := range all {
-			own = append(own, a.Unmap())
-		}
-	}
 	ports := f.neededPorts()
 	if _, err := e.env.FS.Stat(api.ModclusterdSocket); err == nil {
 		ports = append(ports, modclusterdPort)
 	}
-	closed, known := []Zone{}, map[string]bool{}
-	interfaces, err := host.Interfaces(own)
-	for _, i := range interfaces {
-		zone, open, err := firewalld.Ports(ctx, i)
-		if errors.Is(err, firewalld.ErrNotRunning) {
-			return nil, nil
+	var closed []Zone
+	running := false
+	err := firewall.With(ctx, e.env, func(c *firewalld.Conn) {
+		nodes := firewall.Resolve(ctx, e.env, allNames(f.Conf)...)
+		running = nodes.Own != nil
+		if nodes.Missing(c, ports) == nil {
+			return
 		}
-		if err != nil {
-			return nil, err
+		// The fix must also open the ports that are needed only at times, such as that of invitations.
+		for _, r := range nodes.Missing(c, append(ports, firewall.Ports(f.Conf)...)) {
+			i := slices.IndexFunc(closed, func(z Zone) bool { return z.Name == r.Zone })
+			if i < 0 {
+				i, closed = len(closed), append(closed, Zone{Name: r.Zone})
+			}
+			closed[i].Ports = append(closed[i].Ports, r.Port)
 		}
-		missing := slices.DeleteFunc(slices.Clone(ports), func(p string) bool { return firewalld.Covers(open, p) })
-		if len(missing) > 0 && !known[zone] {
-			closed = append(closed, Zone{Name: zone, Ports: missing})
-		}
-		known[zone] = true
+	})
+	if err != nil {
+		return nil, err
 	}
-	return func(f *Facts) { f.Closed, f.Firewall = closed, len(interfaces) > 0 }, err
+	return func(f *Facts) { f.Closed, f.Firewall = closed, running }, nil
+}
+
+// servicePorts asks rgmanager what the firewalls of all nodes do with the ports of the services.
+func (e examiner) servicePorts(ctx context.Context, _ *Facts) (answer, error) {
+	st, err := api.NewClient(e.env.FS).WithLimit(corosyncLimit).Status(ctx)
+	if err != nil {
+		return nil, nil // Other checks report an rgmanager that does not answer.
+	}
+	return func(f *Facts) { f.Nodes = st.Nodes }, nil
 }
 
 // openFirewall is "doctor --fix" for a zone.
 func openFirewall(ctx context.Context, z *Zone) error {
 	ctx, cancel := context.WithTimeout(ctx, fixLimit)
 	defer cancel()
-	return firewalld.Open(ctx, z.Name, firewallService, z.Ports)
+	c, err := firewalld.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	c.AddService(z.Name, firewallService, z.Ports)
+	return c.Err()
 }
 
 func (e examiner) clock(ctx context.Context, f *Facts) (answer, error) {

@@ -275,7 +275,7 @@ func checkFirewall(f *Facts, r *report) string {
 			command += " --add-service=haobox-modclusterd"
 		}
 		r.all = append(r.all, Finding{Verdict: severity.Problem, Check: r.check, Safe: true, Open: &z,
-			Text: fmt.Sprintf("the firewall keeps other nodes away: zone %s does not let in %s",
+			Text: fmt.Sprintf("the firewall keeps other nodes away, now or after a reload: zone %s does not let in %s",
 				z.Name, list(z.Ports)),
 			Fix: command + " && " + command + " --permanent"})
 	}
@@ -283,6 +283,34 @@ func checkFirewall(f *Facts, r *report) string {
 		return ""
 	}
 	return "firewalld lets in the other nodes"
+}
+
+// checkServicePorts checks whether the firewalls of all nodes let clients reach the services.
+func checkServicePorts(f *Facts, r *report) (fine string) {
+	for _, n := range f.Nodes {
+		if n.Firewall.Fault != "" {
+			r.add(severity.Unknown, "cannot check or open the ports of the services on "+n.Name+": "+n.Firewall.Fault,
+				`see "systemctl status firewalld" there`)
+		}
+		for _, p := range n.Firewall.Ports {
+			fine = "firewalld lets clients reach the services"
+			where := strings.TrimPrefix(p.Service, "service:") + " on " + n.Name + ": "
+			better := func(o api.Node) bool {
+				return o.RGManager && p.Access.Below(o.Firewall.Port(p.Service, p.Port).Access)
+			}
+			reachable := func(o api.FirewallPort) bool { return o.Service == p.Service && o.Access != api.PortClosed }
+			switch {
+			case slices.Contains(n.Lacks, p.Shortfall()), p.Declared && p.Access == api.PortClosed:
+				r.add(severity.Problem, where+p.Obstacle(), p.Remedy())
+			case slices.ContainsFunc(f.Nodes, better), !slices.ContainsFunc(n.Firewall.Ports, reachable):
+				r.add(severity.Warning, where+p.Obstacle(), p.Remedy())
+			case p.Temporary:
+				r.add(severity.Warning,
+					fmt.Sprintf("%sthe firewall will block port %d after its next reload", where, p.Port), p.Remedy())
+			}
+		}
+	}
+	return fine
 }
 
 // maxClockOffset is how far clocks may be apart before it is worth a word. Our choice: more than

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -74,6 +75,9 @@ func (o Operator) Add(ctx context.Context, name string, spec *Spec) (Result, err
 			result, err = o.proveNew(ctx, added, true)
 		}
 	}
+	if err == nil {
+		err = o.offerPorts(ctx, added, spec, nil, &result)
+	}
 	result.Change = &change
 	return result, err
 }
@@ -112,8 +116,9 @@ type revision struct {
 	spec *Spec
 	// service is its state at the beginning.
 	service *api.Service
-	// after is the service as the last edit has left it.
-	after Info
+	// after and edited are the service as the last edit has left it.
+	after  Info
+	edited definition
 }
 
 func (r *revision) edit(doc *xmldoc.Document) error {
@@ -122,7 +127,7 @@ func (r *revision) edit(doc *xmldoc.Document) error {
 		return err
 	}
 	err = r.spec.edit(d)
-	r.after = d.info()
+	r.after, r.edited = d.info(), d
 	return err
 }
 
@@ -159,6 +164,10 @@ func (o Operator) Set(ctx context.Context, name string, spec *Spec) (Result, err
 		}
 	}
 	result, change, err := r.carryOut(ctx, plan.Interruptions != nil || spec.health != nil)
+	if err == nil && (plan.Interruptions != nil || spec.health != nil || spec.choosesPorts()) {
+		before := slices.AppendSeq(learnedPorts(st, s.Name), maps.Keys(reportsOn(st, s.Name)))
+		err = o.offerPorts(ctx, r.edited, spec, before, &result)
+	}
 	change.Interruptions = plan.Interruptions
 	result.Change = &change
 	return result, err

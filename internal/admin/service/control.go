@@ -39,6 +39,8 @@ type Operator struct {
 	Progress func(line string)
 	// Confirm asks the person. It returns an error unless they agree.
 	Confirm func(question string) error
+	// NoFirewall says not to offer to open ports.
+	NoFirewall bool
 }
 
 // Result is what a command has achieved.

@@ -179,6 +179,7 @@ func (s *Spec) edit(d definition) error {
 		touched = append(touched, use)
 	}
 	setAttrs(d.elem, s.attrs)
+	s.editPorts(d)
 	s.editHealth(d)
 	if err := s.editDependencies(d); err != nil {
 		return err

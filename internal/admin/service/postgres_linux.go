@@ -47,6 +47,8 @@ type adoption struct {
 	acted bool
 	// copiesID is the service with the copies, if it has not the usual name.
 	copiesID string
+	// doc is the configuration as the last edit has left it.
+	doc *xmldoc.Document
 }
 
 func (a *adoption) id() string     { return "service:" + a.name }
@@ -104,6 +106,9 @@ func (o Operator) AddPostgres(ctx context.Context, env platform.Env, name, data 
 		err = a.promoteFirst(ctx)
 	}
 	if err == nil {
+		err = a.offerServerPort(ctx)
+	}
+	if err == nil {
 		err = a.awaitStandbys(ctx)
 	}
 	if err != nil {
@@ -112,6 +117,30 @@ func (o Operator) AddPostgres(ctx context.Context, env platform.Env, name, data 
 	result, err := o.proveRunning(ctx, a.id(), 0, change.Changed || a.acted)
 	result.Change = &change
 	return result, err
+}
+
+// offerServerPort offers to open the port of the copies, without which no standby can follow the primary.
+func (a *adoption) offerServerPort(ctx context.Context) error {
+	for range platform.Poll(ctx, a.Clock, lookPause, bindLimit) {
+		st, err := a.status(ctx)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.Firewall.Running }) {
+			return nil
+		}
+		if learnedPorts(st, a.copies()) != nil {
+			break
+		}
+	}
+	copies, err := find(a.doc, a.copies())
+	if err != nil {
+		return err
+	}
+	var r Result
+	err = a.offerPorts(ctx, copies, new(Spec), nil, &r)
+	a.acted = a.acted || r.Changed
+	return err
 }
 
 // findServer finds the server of this node, and refuses one that cannot be the first primary.
@@ -141,6 +170,7 @@ func (a *adoption) findServer(ctx context.Context, exists bool) (err error) {
 
 // edit adds the two services, unless they are there.
 func (a *adoption) edit(doc *xmldoc.Document) error {
+	a.doc = doc
 	if copies, err := find(doc, a.copies()); err == nil {
 		same := func(e *xmldoc.Element) bool { return copies.resolve(e).Get("data") == a.data }
 		if _, err := find(doc, a.id()); err != nil || !slices.ContainsFunc(copies.uses("postgres"), same) {

@@ -28,6 +28,8 @@ type Spec struct {
 	resources []*xmldoc.Element
 	// dropped are "TYPE" or "TYPE:NAME".
 	dropped []string
+	// ports are added to open_ports.
+	ports []resource.PortRange
 	// health has attributes of the health check.
 	health []xmldoc.Attr
 
@@ -45,7 +47,7 @@ var systemFolders = []string{"/", "/boot", "/dev", "/etc", "/proc", "/run", "/sy
 // IsEmpty reports whether nothing has been said.
 func (s *Spec) IsEmpty() bool {
 	return len(s.attrs)+len(s.lists)+len(s.resources)+len(s.dropped)+len(s.domainAttrs) == 0 && s.prefer == nil &&
-		s.depend == nil && s.health == nil
+		s.depend == nil && s.health == nil && s.ports == nil
 }
 
 // HasResources reports whether a resource has been named.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
@@ -41,6 +42,9 @@ type Machine struct {
 	*rollout.Node
 	// Progress gets a line for each step.
 	Progress func(line string)
+	// MayOpen reports whether the person wants the ports opened that firewalld blocks. It may be called twice. If it
+	// is nil, the firewall is left alone.
+	MayOpen func(ports string) bool
 }
 
 // Options are what a person says about the machine. What is missing is found out.
@@ -215,6 +219,10 @@ func (m Machine) systemctl(ctx context.Context, args ...string) error {
 // Start starts the cluster on this node, now and at each boot. It waits until the node is a member that fences
 // and can run services. It does no harm on a node that is one already.
 func (m Machine) Start(ctx context.Context) error {
+	m.openFirewall(ctx)
+	if ctx.Err() != nil {
+		return errors.New("interrupted before the start")
+	}
 	m.Sayf("starting the cluster, now and at each boot")
 	ctx, cancel := context.WithTimeout(ctx, StartLimit)
 	defer cancel()
@@ -306,6 +314,7 @@ func failedUnit(ctx context.Context) string {
 
 // Enable has systemd start the cluster on this node, now and at each boot. It does not wait for the daemons.
 func (m Machine) Enable(ctx context.Context) error {
+	m.openFirewall(ctx)
 	return m.systemctl(ctx, "enable", "--now", clusterUnit)
 }
 
@@ -324,7 +333,8 @@ func (m Machine) Stop(ctx context.Context) error {
 }
 
 // Retreat stops a node that has not got quorum, and removes the files that it was given, so that no boot starts
-// it. If the node has quorum, Retreat changes nothing and returns false. It works also when ctx has ended.
+// it. It closes the ports that were opened for it. If the node has quorum, Retreat changes nothing and returns false.
+// It works also when ctx has ended.
 func (m Machine) Retreat(ctx context.Context, f Files) (done bool, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), StopLimit)
 	defer cancel()
@@ -356,5 +366,5 @@ func (m Machine) Retreat(ctx context.Context, f Files) (done bool, err error) {
 		}
 	}
 	m.Forget(rollout.Options{Progress: func(n rollout.Notice) { m.Progress(n.Text) }})
-	return err == nil, err
+	return err == nil, errors.Join(err, firewall.Close(ctx, m.Env))
 }

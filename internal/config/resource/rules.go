@@ -607,6 +607,7 @@ var builtinRules = [...]Rule{
 		{Name: "after", Reconfig: true, ContentType: "string", Short: "Services that start first", Long: "It waits while these services are starting, or are about to. It does not need them."},
 		{Name: "uses", Reconfig: true, ContentType: "string", Short: "What it takes of the capacity of a node", Long: "What it takes of the capacity of a node, such as memory=8 cpu=2."},
 		{Name: "on_standby", Reconfig: true, ContentType: "string", Short: "stay or stop, if it cannot leave a node on standby", Long: "What it does on a node on standby if no other node may run it: stay, which is the default, or stop."},
+		{Name: "open_ports", Reconfig: true, ContentType: "string", Short: "Ports to open in firewalld", Long: "The ports that every node that may run it opens in firewalld, such as 80,443,53/udp."},
 	}, Actions: []Action{
 		{Name: "start", Timeout: 5},
 		{Name: "stop", Timeout: 5},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -39,6 +40,8 @@ type Ticket struct {
 	Until time.Time `json:"until"`
 	// Served is false on a machine without systemd, where somebody must run "haobox invitations".
 	Served bool `json:"served"`
+	// Blocked names the port and the zone if this node's firewalld keeps the new node out.
+	Blocked string `json:"blocked,omitempty"`
 }
 
 // Terms say who is invited.
@@ -90,6 +93,11 @@ func Invite(ctx context.Context, env platform.Env, terms Terms) (Ticket, error) 
 	t.Join = "haobox join " + t.Host
 	if !terms.Secret {
 		t.Join += " " + t.Token
+	}
+	names := append(local.Names(), guest.From...)
+	missing, _ := firewall.Check(ctx, env, names, []string{fmt.Sprint(Port, "/tcp")}) // Unknown is not blocked.
+	if missing != nil {
+		t.Blocked = firewall.Describe(missing)
 	}
 	// The unit does not see the files of a node that lives in a folder.
 	t.Served = t.Served && env.FS.Path("/") == "/"

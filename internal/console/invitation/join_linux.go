@@ -45,6 +45,9 @@ func (j Joiner) Join(ctx context.Context) (setup.Result, error) {
 	if j.hasJoined(ctx, own) {
 		return j.resume(ctx, own)
 	}
+	if !j.NoStart {
+		j.AskFirewall(ctx, j.Host)
+	}
 	j.Sayf("asking %s for the cluster", j.Host)
 	w, offer, err := j.greet(ctx, request{})
 	if err != nil {
@@ -106,7 +109,8 @@ func (j Joiner) start(
 	if err != nil {
 		done, fault := j.Retreat(ctx, f)
 		if done {
-			_, fault = j.ask(w, request{GaveUp: true})
+			_, untold := j.ask(w, request{GaveUp: true})
+			fault = cmp.Or(untold, fault)
 		}
 		if fault != nil {
 			j.Sayf("could not roll everything back: %v", fault)

@@ -73,6 +73,8 @@ var knownParams = []field{
 		Options: []option{{"", "Default (Restart)"}, {"relocate", "Relocate"}, {"restart", "Restart"},
 			{"restart-disable", "Restart-Disable"}, {"disable", "Disable"}, {"fence", "Fence Its Node"}}},
 	{Attr: "copies", Label: "Copies", Help: "Empty: it runs on one node. all: on every node. Or a number of nodes."},
+	{Attr: resource.AttrOpenPorts, Label: "Ports to Open in firewalld",
+		Help: "Such as 80,443,53/udp. Every node that may run it opens them for its addresses."},
 	{Attr: "require", Label: "Run Only Where", Advanced: true,
 		Help: "Conditions with blanks between them, such as service:db, !service:db or site=east."},
 	{Attr: "prefer", Label: "Prefer Nodes Where", Advanced: true,

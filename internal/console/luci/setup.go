@@ -22,6 +22,7 @@ type setup struct {
 	Download      bool `json:"download,omitempty"`
 	Reboot        bool `json:"reboot,omitempty"`
 	SharedStorage bool `json:"shared_storage,omitempty"`
+	OpenFirewall  bool `json:"open_firewall,omitempty"`
 	NewCluster    bool `json:"new_cluster,omitempty"`
 	// Key is corosync's. The nodes of a new cluster need the same one, also if they come to it at different times.
 	Key []byte `json:"key,omitempty"`
@@ -37,6 +38,7 @@ func setupSection(o setup) *section {
 			Options: []option{{"download", "Download Packages"}, {"local", "Use Locally Installed Packages"}}},
 		{Name: "reboot_nodes", Label: "Reboot Nodes Before Joining Cluster", Kind: checkbox, Value: tick(o.Reboot)},
 		{Name: "shared_storage", Label: "Enable Shared Storage Support", Kind: checkbox, Value: tick(o.SharedStorage)},
+		{Name: "open_firewall", Label: "Open Cluster Ports in firewalld", Kind: checkbox, Value: tick(o.OpenFirewall)},
 	}}
 }
 
@@ -44,6 +46,7 @@ func setupSection(o setup) *section {
 func (o setup) with(s *section) setup {
 	o.Download = s.get("download_pkgs").Value == "download"
 	o.Reboot, o.SharedStorage = s.get("reboot_nodes").on(), s.get("shared_storage").on()
+	o.OpenFirewall = s.get("open_firewall").on()
 	return o
 }
 

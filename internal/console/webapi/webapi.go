@@ -230,6 +230,7 @@ type Setup struct {
 	// Packages is download to update installed packages too. The default is local.
 	Packages      string `json:"packages,omitempty" form:"download_pkgs" enum:"local,download"`
 	Reboot        bool   `json:"reboot,omitempty" form:"reboot_nodes"`
+	OpenFirewall  bool   `json:"open_firewall,omitempty" form:"open_firewall"`
 	SharedStorage bool   `json:"shared_storage,omitempty" form:"shared_storage"`
 }
 
@@ -445,6 +446,7 @@ type SetupRetry struct {
 	Node          string `json:"node,omitempty" form:"name"`
 	Packages      string `json:"packages,omitempty" form:"download_pkgs" enum:"local,download"`
 	Reboot        *bool  `json:"reboot,omitempty" form:"reboot_nodes"`
+	OpenFirewall  *bool  `json:"open_firewall,omitempty" form:"open_firewall"`
 	SharedStorage *bool  `json:"shared_storage,omitempty" form:"shared_storage"`
 }
 

@@ -1,7 +1,9 @@
 package executor
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/state"
@@ -55,6 +57,7 @@ func (rt *readinessTracker) take(ev ReadinessChecked) {
 	}
 	next := state.NewReadiness(all)
 	next.Checking = ev.Checking
+	next.SetFirewall(ev.Firewall)
 	for _, x := range next.Shortfalls {
 		if x.Text != "" && !slices.Contains(rt.own.Of(x.Service), x) {
 			rt.log(platform.LevelWarning, x.Service, "%s", x.On(rt.opt.Name))
@@ -72,4 +75,41 @@ func (rt *readinessTracker) send() {
 	if me != nil && me.Member && !me.Readiness.Equal(rt.own) {
 		rt.broadcast(rt.own)
 	}
+}
+
+// ServicePort is a TCP port of a service that this node may run.
+type ServicePort struct {
+	// Service is the full name of the service. For a clone it is that of all copies.
+	Service string
+	Port    uint16
+	// Listens says that the service's own processes were seen to listen on it. A check may ask another server.
+	Listens bool
+	// OnOwner is what the firewall of the node that runs the service does with the port. It is unknown for a clone.
+	OnOwner api.PortAccess
+}
+
+// PortsToCheck returns the known ports of the services that this node may run. Those of a virtual machine are not
+// the node's.
+func (rr *reporter) PortsToCheck() (all []ServicePort) {
+	seen := map[ServicePort]int{}
+	for _, r := range rr.st.OrderedRecords() {
+		p := rr.st.PolicyOf(r)
+		if strings.HasPrefix(r.Name, "vm:") || !rr.st.Policy.Domain(p.Domain).Allows(rr.self.Node) {
+			continue
+		}
+		for _, port := range rr.Ports(r.Name) {
+			x := ServicePort{Service: cmp.Or(p.CopyOf, r.Name), Port: port}
+			x.Listens = slices.Contains(r.HealthCheck.Report.Ports, port)
+			if n := rr.st.Node(r.Owner); p.CopyOf == "" && n != nil && n.Alive() && !n.Readiness.Checking {
+				x.OnOwner = n.Readiness.Firewall.Port(r.Name, port).Access
+			}
+			key := ServicePort{Service: x.Service, Port: port}
+			if i, isCopy := seen[key]; isCopy {
+				all[i].Listens = all[i].Listens || x.Listens
+			} else {
+				seen[key], all = len(all), append(all, x)
+			}
+		}
+	}
+	return all
 }

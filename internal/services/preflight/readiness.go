@@ -46,6 +46,8 @@ type Watch struct {
 	required []rivals.Claim
 	// points are the mount points of all services.
 	points []string
+
+	firewall firewallMemory
 }
 
 // watched is what a Watch remembers of a service.

@@ -86,6 +86,10 @@ func TestWatch_Check(t *testing.T) {
 			resources: `<script name="s" file="/opt/s">` + disk + address +
 				`<script name="t" file="/srv/t"/></script>`,
 		},
+		"no script brings an agent": {
+			resources: `<script name="s" file="/opt/s"><oracledb name="d" user="u" home="/h"/></script>`,
+			want:      "oracledb:d",
+		},
 		"no script brings a program": {
 			resources: `<script name="s" file="/opt/s"/><script name="t" file="/usr/bin/t"/>`, want: "script:t",
 		},
@@ -144,4 +148,24 @@ func TestWatch_RepeatsOnlyAfterChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect("after the loss", 1, 3)
+}
+
+func TestWatch_Occupied(t *testing.T) {
+	t.Parallel()
+	w := NewWatch(watchedNode(t, `<service name="new"><ip address="10.0.0.6"/></service>`, machine{}))
+	w.Check(t.Context(), []string{"service:new"}, nil)
+	ports := []executor.ServicePort{
+		{Service: "service:new", Port: 80, Listens: true},
+		{Service: "service:new", Port: 81},
+		{Service: "service:new", Port: 82, Listens: true},
+		{Service: "service:running", Port: 82, Listens: true},
+		{Service: "service:running", Port: 83, Listens: true},
+	}
+	for socket, want := range map[string]int{
+		"0.0.0.0:80": 1, "10.0.0.6:80": 1, "10.0.0.1:80": 0, "[::]:81": 0, "[::]:82": 0, "[::]:83": 0,
+	} {
+		if found := w.Occupied(ports, []netip.AddrPort{netip.MustParseAddrPort(socket)}); len(found) != want {
+			t.Errorf("with a socket at %s: %v", socket, found)
+		}
+	}
 }

@@ -108,10 +108,25 @@ func (hc *HealthChecks) Of(r *Record) api.ServiceHealth {
 		case seen.State != api.HealthFailing:
 			out.Peer = api.HealthPending
 		case !seen.Inconclusive && out.Peer == api.HealthUnknown:
-			out.Peer, out.PeerText = seen.State, hc.NodeName(id)+" cannot reach "+seen.Text
+			out.Peer, out.PeerText = seen.State, hc.NodeName(id)+" cannot reach "+seen.Text+hc.firewallHint(r)
 		}
 	}
 	return out
+}
+
+// firewallHint returns a clause about a port that the owner's firewall keeps the peers from, or "".
+func (hc *HealthChecks) firewallHint(r *Record) string {
+	owner := hc.Node(r.Owner)
+	if owner == nil {
+		return ""
+	}
+	for _, port := range hc.PeerPorts(r) {
+		p := owner.Readiness.Firewall.Port(cmp.Or(hc.PolicyOf(r).CopyOf, r.Name), port)
+		if p.Access.Below(api.PortOpen) {
+			return "; " + p.Obstacle() + "; " + p.Remedy()
+		}
+	}
+	return ""
 }
 
 // PeerPorts returns the ports that other nodes try.

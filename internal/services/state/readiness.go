@@ -19,6 +19,8 @@ type Readiness struct {
 	Checking bool `cbor:"1,keyasint,omitempty"`
 	// Shortfalls are sorted by their services. A service may have several.
 	Shortfalls []api.Shortfall `cbor:"2,keyasint,omitempty"`
+	// Firewall is what the other nodes compare their own firewalls with. It decides nothing by itself.
+	Firewall api.Firewall `cbor:"3,keyasint,omitempty"`
 }
 
 // describedShortfalls is how many shortfalls of a node keep their texts. Our choice: more than fit on a screen. A
@@ -39,9 +41,18 @@ func NewReadiness(found []api.Shortfall) Readiness {
 	return Readiness{Shortfalls: all[:min(len(all), maxServices)]}
 }
 
+// maxFirewallPorts is how many ports a node reports on. Our choice: the message stays below 100 KiB.
+const maxFirewallPorts = 1000
+
+// SetFirewall sets Firewall, in the form in which it arrives at the other nodes.
+func (x *Readiness) SetFirewall(f api.Firewall) {
+	f.Fault, f.Ports = OneLine(f.Fault), f.Ports[:min(len(f.Ports), maxFirewallPorts)]
+	x.Firewall = f
+}
+
 // Equal reports whether two results say the same.
 func (x Readiness) Equal(y Readiness) bool {
-	return x.Checking == y.Checking && slices.Equal(x.Shortfalls, y.Shortfalls)
+	return x.Checking == y.Checking && slices.Equal(x.Shortfalls, y.Shortfalls) && x.Firewall.Equal(y.Firewall)
 }
 
 // Of returns the shortfalls that name a service. With "" it returns those that affect all services.

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/console/clustertrust"
 	"github.com/haobox/haobox/internal/console/luci"
@@ -24,7 +25,6 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/identity"
 	"github.com/haobox/haobox/platform/firewalld"
-	"github.com/haobox/haobox/platform/host"
 )
 
 const (
@@ -171,25 +171,12 @@ func (o OnNode) publish(ctx context.Context, node string, out *Enabled) {
 func (o OnNode) openFirewall(ctx context.Context, name, port string) error {
 	ctx, cancel := context.WithTimeout(ctx, firewallLimit)
 	defer cancel()
-	addresses, _ := host.Addresses(ctx, o.Env.Runner, name) // connect reports a name that does not resolve.
-	for i, a := range addresses {
-		addresses[i] = a.Unmap()
-	}
-	interfaces, err := host.Interfaces(addresses)
-	for _, i := range interfaces {
-		zone, open, err := firewalld.Ports(ctx, i)
-		if errors.Is(err, firewalld.ErrNotRunning) {
-			return nil
+	return firewall.With(ctx, o.Env, func(c *firewalld.Conn) {
+		for _, r := range firewall.Resolve(ctx, o.Env, name).Missing(c, []string{port}) {
+			o.Progress(fmt.Sprintf("opening port %s in firewalld's zone %s", port, r.Zone))
+			c.AddService(r.Zone, firewallService, []string{port})
 		}
-		if err == nil && !firewalld.Covers(open, port) {
-			o.Progress(fmt.Sprintf("opening port %s in firewalld's zone %s", port, zone))
-			err = firewalld.Open(ctx, zone, firewallService, []string{port})
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return err
+	})
 }
 
 // Disable stops luci on this node, also after a boot, and ends the members' trust in it. luci keeps its users and its

@@ -208,6 +208,8 @@ func NewKey() []byte {
 type SetupOptions struct {
 	// Download updates installed packages, too. Missing ones are always installed.
 	Download, Reboot, SharedStorage bool
+	// OpenFirewall opens the cluster's ports in a running firewalld.
+	OpenFirewall bool
 	// NewCluster is false for a node that joins a running cluster.
 	NewCluster bool
 	// Key is corosync's key; nil leaves the node's as it is.
@@ -239,6 +241,9 @@ func Setup(doc *xmldoc.Document, o SetupOptions) []Step {
 	if o.SharedStorage {
 		steps = append(steps, step("enabling shared storage", "storage", "enable_clustered_lvm"))
 	}
-	return append(steps,
-		step("starting the cluster", "cluster", "start_node", ricci.Bool("cluster_startup", o.NewCluster)))
+	how := ricci.Vars{ricci.Bool("cluster_startup", o.NewCluster)}
+	if o.OpenFirewall {
+		how = append(how, ricci.Bool("open_firewall", true))
+	}
+	return append(steps, step("starting the cluster", "cluster", "start_node", how...))
 }

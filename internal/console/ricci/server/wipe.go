@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
@@ -142,6 +144,10 @@ func wipe(env platform.Env, cluster, keep string, stop func() error, sure bool) 
 	}
 	if err := stop(); err != nil {
 		return r, err
+	}
+	// A wipe is not interrupted halfway. Each call to firewalld has a limit.
+	if err := firewall.Close(context.Background(), env); err != nil {
+		r.Left = append(r.Left, err.Error())
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(c.named))) {
 		if dir := path.Dir(name); dir == "/etc/cluster" || dir == "/etc/corosync" || dir == secrets.Dir {

@@ -45,6 +45,15 @@ func listSockets(states uint32) ([]socket, error) {
 	return all, err
 }
 
+// Listening returns the addresses of all listening TCP sockets, whoever owns them.
+func Listening() (all []netip.AddrPort, err error) {
+	sockets, err := listSockets(listening)
+	for _, s := range sockets {
+		all = append(all, s.local)
+	}
+	return all, err
+}
+
 // diagSockets makes its own request, because netlink.SocketDiagTCP always asks for all states.
 func diagSockets(states uint32) (all []socket, err error) {
 	const requestSize, messageSize = 56, 72 // struct inet_diag_req_v2 and struct inet_diag_msg

@@ -178,6 +178,7 @@ func (m *machine) join(e cluster.Engine) error {
 // to save.
 func (m *machine) refresh() {
 	m.d.Refresh()
+	m.checkNewPorts()
 	if m.unsaved != nil {
 		m.saveServices(m.unsaved)
 	}

@@ -4,11 +4,14 @@ package machine
 
 import (
 	"log/slog"
+	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/healthcheck/prober"
 	"github.com/haobox/haobox/internal/services/preflight"
 	"github.com/haobox/haobox/internal/services/runner"
 )
@@ -27,6 +30,9 @@ type readinessWatch struct {
 	// conf is the configuration of the last check, and watch was made for it. Both are nil before the first one.
 	conf  *config.Config
 	watch *preflight.Watch
+	// ports are those of the last check, and firewall is what it has found.
+	ports    []executor.ServicePort
+	firewall api.Firewall
 	// checking says that a check is under way. Only one is at a time.
 	checking bool
 	// stopTimer cancels the next periodic check.
@@ -36,6 +42,13 @@ type readinessWatch struct {
 // checkNewReadiness checks at once when this node has joined, or has another configuration.
 func (m *machine) checkNewReadiness() {
 	if m.Core().Config() != m.readiness.conf && m.Core().Ready() {
+		m.checkReadiness()
+	}
+}
+
+// checkNewPorts checks at once when firewalld has to be asked about other ports, or compared with another owner's.
+func (m *machine) checkNewPorts() {
+	if r := &m.readiness; r.firewall.Running && !r.checking && !slices.Equal(r.ports, m.Core().PortsToCheck()) {
 		m.checkReadiness()
 	}
 }
@@ -51,23 +64,36 @@ func (m *machine) checkReadiness() {
 	if conf != r.conf {
 		watch = nil
 	}
-	r.conf, r.checking = conf, true
+	ports := m.Core().PortsToCheck()
+	r.conf, r.ports, r.checking = conf, ports, true
 	go func() {
 		if watch == nil {
 			watch = preflight.NewWatch(m.preflightNode(conf, name, m.quietRunner()))
 		}
-		var nodes []string
+		var nodes, ownNames []string
 		for _, n := range conf.Nodes {
 			nodes = append(nodes, n.Name)
+			if n.Name == name {
+				ownNames = n.Names()
+			}
 		}
-		found := watch.Check(m.ctx, services, nodes)
+		firewall := watch.KeepFirewall(m.ctx, ports, ownNames, m.d.Infof)
+		found := append(watch.Check(m.ctx, services, nodes), watch.Blocked(ports, firewall)...)
+		if len(ports) > 0 && m.d.Env.FS.Path("/") == "/" { // Nodes that live in folders may share their ports.
+			sockets, _ := prober.Listening() // Unknown is not in use.
+			found = append(found, watch.Occupied(ports, sockets)...)
+		}
 		m.d.Loop.Post(func() {
+			if firewall.Fault != "" && firewall.Fault != r.firewall.Fault {
+				m.d.Warnf("Cannot check or open the ports of the services: %s", firewall.Fault)
+			}
+			r.firewall = firewall
 			pause := readinessEvery
-			if len(found) > 0 {
+			if len(found) > 0 || firewall.Fault != "" {
 				pause = readinessAfterFinding
 			}
 			r.watch, r.checking, r.stopTimer = watch, false, m.d.Loop.After(pause, m.checkReadiness)
-			m.Step(executor.ReadinessChecked{Shortfalls: found})
+			m.Step(executor.ReadinessChecked{Shortfalls: found, Firewall: firewall})
 		})
 	}()
 }

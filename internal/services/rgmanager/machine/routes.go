@@ -147,6 +147,7 @@ func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
 				out.Nodes[i].RGManager, out.Nodes[i].Standby = n.RGManager, n.Standby
 				out.Nodes[i].Joining, out.Nodes[i].StrandedOnLoss = n.Joining, n.StrandedOnLoss
 				out.Nodes[i].Lacks, out.Nodes[i].Checking = n.Readiness.Shortfalls, n.Readiness.Checking
+				out.Nodes[i].Firewall = n.Readiness.Firewall
 				out.Nodes[i].Worker = n.RGManager && conf.RM.CentralProcessing
 			}
 		}

@@ -1,0 +1,186 @@
+// This file offers to open the ports of a service. It only edits open_ports; the nodes do the rest (docs/adr/0149).
+
+package service
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// firewallLimit bounds the wait for the nodes to report on their firewalls, and that for a peer to notice an opened
+// port. Our choice: each takes a few seconds.
+const firewallLimit = 30 * time.Second
+
+// OpenPort takes ports to add to open_ports, such as "80,53/udp".
+func (s *Spec) OpenPort(word string) error {
+	ports, err := resource.ParsePorts(word)
+	s.ports = append(s.ports, ports...)
+	return err
+}
+
+func (d definition) openPorts() []resource.PortRange {
+	return resource.Outline(d.doc.Root).At(d.elem).OpenPorts()
+}
+
+func (s *Spec) editPorts(d definition) {
+	for _, p := range s.ports {
+		if !slices.Contains(d.openPorts(), p) {
+			list := d.elem.Get(resource.AttrOpenPorts) + "," + strings.TrimSuffix(p.String(), "/tcp")
+			d.elem.SetAttr(resource.AttrOpenPorts, strings.TrimPrefix(list, ","))
+		}
+	}
+}
+
+// choosesPorts reports whether the person has said which ports to open.
+func (s *Spec) choosesPorts() bool {
+	isList := func(a xmldoc.Attr) bool { return a.Name == resource.AttrOpenPorts }
+	return s.ports != nil || slices.ContainsFunc(s.attrs, isList)
+}
+
+// learnedPorts returns those on which a service, or one of its copies, was seen to listen.
+func learnedPorts(st *api.Status, id string) (ports []uint16) {
+	for _, s := range st.Services {
+		if s.Name == id || s.CopyOf == id {
+			ports = append(ports, s.Health.Ports...)
+		}
+	}
+	return ports
+}
+
+// portReports are what the nodes with firewalld say about the ports of one service, by port and node.
+type portReports map[uint16]map[string]api.FirewallPort
+
+func reportsOn(st *api.Status, id string) portReports {
+	all := portReports{}
+	for _, n := range st.Nodes {
+		for _, p := range n.Firewall.Ports {
+			if p.Service != id || !n.RGManager {
+				continue
+			}
+			if all[p.Port] == nil {
+				all[p.Port] = map[string]api.FirewallPort{}
+			}
+			all[p.Port][n.Name] = p
+		}
+	}
+	return all
+}
+
+// offered returns the closed ports that are worth a question. One that the service had before was decided on then,
+// and one that somebody has limited to certain sources must not be opened for all.
+func (r portReports) offered(before []uint16) (ports []string) {
+	for _, port := range slices.Sorted(maps.Keys(r)) {
+		closed, decided := false, slices.Contains(before, port)
+		for _, p := range r[port] {
+			closed = closed || p.Access == api.PortClosed
+			decided = decided || p.Declared || p.Access == api.PortLimited
+		}
+		if closed && !decided {
+			ports = append(ports, strconv.Itoa(int(port)))
+		}
+	}
+	return ports
+}
+
+// warnings returns a line for each port that is closed on some nodes.
+func (r portReports) warnings() (lines []string) {
+	for _, port := range slices.Sorted(maps.Keys(r)) {
+		nodes := slices.DeleteFunc(slices.Sorted(maps.Keys(r[port])), func(node string) bool {
+			return r[port][node].Access != api.PortClosed
+		})
+		if len(nodes) > 0 {
+			p := r[port][nodes[0]]
+			lines = append(lines, fmt.Sprintf("%s on %s; %s", p.Obstacle(), strings.Join(nodes, ", "), p.Remedy()))
+		}
+	}
+	return lines
+}
+
+// awaitFirewalls waits until each node that may run a service has reported on its ports, and knows its open_ports as
+// they are in d. silent has a line for each node that has not.
+func (o Operator) awaitFirewalls(ctx context.Context, d definition) (all portReports, silent []string, err error) {
+	set := resource.Load(resource.Builtin().Clone(), d.doc.Root)
+	top := set.ByID(d.id())
+	if top == nil || d.elem.Name == "vm" {
+		return nil, nil, nil
+	}
+	for range platform.Poll(ctx, o.Clock, lookPause, min(firewallLimit, o.Wait)) {
+		st, err := o.status(ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		all, silent = reportsOn(st, d.id()), nil
+		waiting := false
+		for _, n := range st.Nodes {
+			outdated := func(port uint16) bool {
+				p, reported := all[port][n.Name]
+				return port != 0 && (!reported || p.Declared != top.OpensPort(port))
+			}
+			if n.RGManager && n.Firewall.Running && set.Allows(top, n.Name) &&
+				(slices.ContainsFunc(learnedPorts(st, d.id()), outdated) || outdated(top.HealthCheck().Port())) {
+				waiting = waiting || n.Firewall.Fault == ""
+				silent = append(silent, fmt.Sprintf(`the firewall on %s may block %s: %s; see "haobox doctor"`,
+					n.Name, d.name(), cmp.Or(n.Firewall.Fault, "the node has not checked it yet")))
+			}
+		}
+		if !waiting {
+			break
+		}
+	}
+	return all, silent, ctx.Err()
+}
+
+// offerPorts asks whether to open the new ports of a service that firewalld blocks, and warns of those that stay
+// closed. before are the ports that the service had. It updates r.
+func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, before []uint16, r *Result) error {
+	all, silent, err := o.awaitFirewalls(ctx, d)
+	opened, ports := spec.choosesPorts(), strings.Join(all.offered(before), ",")
+	if err == nil && ports != "" && !opened && !o.NoFirewall &&
+		o.Confirm(fmt.Sprintf("firewalld blocks port %s of %s. Open it on all its nodes?", ports, d.name())) == nil {
+		o.Progress(fmt.Sprintf("opening port %s in the firewall of each node that may run %s", ports, d.name()))
+		var more Spec
+		_ = more.OpenPort(ports) // They are numbers.
+		id := d.id()
+		_, err = o.change(ctx, &more, false, func(doc *xmldoc.Document) (err error) {
+			d, err = find(doc, id)
+			if err != nil {
+				return err
+			}
+			return more.edit(d)
+		})
+		if err != nil {
+			return fmt.Errorf("%s is running, but its port was not opened: %w", shortName(id), err)
+		}
+		opened, r.Changed = true, true
+		all, silent, err = o.awaitFirewalls(ctx, d)
+	}
+	warnings := append(all.warnings(), silent...)
+	for _, line := range warnings {
+		o.Progress("warning: " + line)
+	}
+	if err != nil || !opened || len(warnings) >= len(all) {
+		return cmp.Or(err, ctx.Err())
+	}
+	for range platform.Poll(ctx, o.Clock, lookPause, min(firewallLimit, o.Wait)) { // A peer has to try again.
+		_, s, err := o.look(ctx, d.id())
+		if err != nil {
+			return err
+		}
+		r.Unhealthy = s.Unhealthy()
+		if s.Health.Peer != api.HealthFailing && s.Health.Peer != api.HealthPending {
+			break
+		}
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,32 @@
+package preflight
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/executor"
+)
+
+// Occupied returns the ports on which the services of the last Check could not listen, because another program does.
+// A port that two services use is left out: their constraints may keep them apart.
+func (w *Watch) Occupied(ports []executor.ServicePort, sockets []netip.AddrPort) (found []api.Shortfall) {
+	users := map[uint16]int{}
+	for _, p := range ports {
+		if p.Listens {
+			users[p.Port]++
+		}
+	}
+	for _, p := range ports {
+		clashes := func(s netip.AddrPort) bool {
+			return s.Port() == p.Port &&
+				(s.Addr().IsUnspecified() || slices.Contains(w.tops[p.Service].Addresses(), s.Addr().Unmap()))
+		}
+		if p.Listens && users[p.Port] == 1 && w.services[p.Service] != nil && slices.ContainsFunc(sockets, clashes) {
+			found = append(found, api.Shortfall{Service: p.Service, Resource: fmt.Sprint("listen:", p.Port),
+				Text: fmt.Sprintf(`port %d is already in use; "ss -ltnp" shows by which program`, p.Port)})
+		}
+	}
+	return found
+}

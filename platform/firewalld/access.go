@@ -1,0 +1,217 @@
+// This file works out what firewalld does with a new connection: firewalld.zones(5), firewalld.richlanguage(5).
+
+package firewalld
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Traffic describes connections to this machine.
+type Traffic struct {
+	Interface string
+	// From holds the senders, and To is the address that they connect to.
+	From netip.Prefix
+	To   netip.Addr
+	// Port is like "80/tcp".
+	Port string
+}
+
+// Access says how much of some traffic gets through. More is greater.
+type Access int
+
+// Limited means that only some senders get through, or that it depends on something unknown, such as an ipset.
+const (
+	Closed Access = iota
+	Limited
+	Open
+)
+
+// share says how much of some traffic a condition matches.
+type share int
+
+const (
+	none share = iota
+	some
+	all
+)
+
+// matching returns how much of a network lies in a source or destination. An ipset or a MAC address matches some.
+func matching(text string, network netip.Prefix) share {
+	p, err := netip.ParsePrefix(text)
+	if a, notSingle := netip.ParseAddr(text); notSingle == nil {
+		p, err = a.Prefix(a.BitLen())
+	}
+	switch {
+	case err == nil && !p.Overlaps(network):
+		return none
+	case err == nil && p.Bits() <= network.Bits():
+		return all
+	}
+	return some
+}
+
+func (c *Conn) matchingSources(zone string, from netip.Prefix) (s share) {
+	for _, source := range c.zones[zone]["sources"] {
+		s = max(s, matching(source, from))
+	}
+	return s
+}
+
+// ZoneOf returns the zone that handles traffic. A zone whose sources hold all senders goes before the interface's.
+func (c *Conn) ZoneOf(t Traffic) string {
+	zone := c.defaultZone
+	for _, name := range slices.Sorted(maps.Keys(c.zones)) {
+		if c.matchingSources(name, t.From) == all {
+			return name
+		}
+		if slices.Contains(c.zones[name]["interfaces"], t.Interface) {
+			zone = name
+		}
+	}
+	return zone
+}
+
+// Bans reports whether the senders of some traffic are sources of the zone drop or block.
+func (c *Conn) Bans(t Traffic) bool {
+	return max(c.matchingSources("drop", t.From), c.matchingSources("block", t.From)) == all
+}
+
+// Admits returns the zone that handles traffic, and how much gets through. Both scopes count with the present
+// interfaces and sources of the zones. It does not see direct rules, forwarded ports, or what a policy refuses.
+func (c *Conn) Admits(scope Scope, t Traffic) (zone string, access Access) {
+	zone = c.ZoneOf(t)
+	access = c.judge(scope, c.settings(scope, "Zone", zone), t)
+	for name, p := range c.policies {
+		enters := slices.Contains(p["ingress_zones"], zone) || slices.Contains(p["ingress_zones"], "ANY")
+		if access < Open && enters && slices.Contains(p["egress_zones"], "HOST") {
+			access = max(access, c.judge(scope, c.settings(scope, "Policy", name), t))
+		}
+	}
+	for name := range c.zones {
+		if access > Closed || c.matchingSources(name, t.From) != some {
+			continue
+		}
+		// That a few machines are trusted with everything says nothing about the clients of a port.
+		if s := c.settings(scope, "Zone", name); s.target != "ACCEPT" || t.From.IsSingleIP() {
+			access = min(Limited, c.judge(scope, s, t))
+		}
+	}
+	return zone, access
+}
+
+// judge applies one zone or policy. A rule that refuses only some senders leaves a port open.
+func (c *Conn) judge(scope Scope, s *settings, t Traffic) (access Access) {
+	listed := c.lists(scope, s.ports, s.services, t.Port)
+	for _, r := range s.rules {
+		if listed && r.priority > 0 {
+			break
+		}
+		switch match := c.matchingRule(scope, r, t); {
+		case match == all && r.has("accept"):
+			return Open
+		case match == some && r.has("accept"):
+			access = Limited
+		case match == all && r.refuses():
+			return access
+		}
+	}
+	if listed || s.target == "ACCEPT" {
+		return Open
+	}
+	return access
+}
+
+// lists reports whether a port is among some ports, or those of some services.
+func (c *Conn) lists(scope Scope, ports, services []string, port string) bool {
+	text, protocol, _ := strings.Cut(port, "/")
+	n, _ := strconv.Atoi(text)
+	covers := func(entry string) bool {
+		numbers, sameProtocol := strings.CutSuffix(entry, "/"+protocol)
+		from, to, _ := strings.Cut(numbers, "-")
+		first, _ := strconv.Atoi(from)
+		last, _ := strconv.Atoi(cmp.Or(to, from))
+		return entry == protocol || sameProtocol && first <= n && n <= last
+	}
+	return slices.ContainsFunc(ports, covers) || slices.ContainsFunc(services, func(name string) bool {
+		return slices.ContainsFunc(c.settings(scope, "Service", name).ports, covers)
+	})
+}
+
+// richRule is a rich rule as firewalld prints it.
+type richRule struct {
+	text     string
+	priority int
+	// values has keys such as "source", "source NOT" and "source address". Only the last kind has a value.
+	values map[string]string
+}
+
+func parseRules(texts []string) (rules []richRule) {
+	word := regexp.MustCompile(`([\w-]+)(="([^"]*)")?`)
+	for _, text := range texts {
+		r, element := richRule{text: text, values: map[string]string{}}, ""
+		for _, m := range word.FindAllStringSubmatch(text, -1) {
+			if m[2] == "" && m[1] != "NOT" {
+				element, r.values[m[1]] = m[1], ""
+			} else {
+				r.values[element+" "+m[1]] = m[3]
+			}
+		}
+		r.priority, _ = strconv.Atoi(r.values["rule priority"])
+		if r.refuses() { // It goes before the other rules of its priority.
+			rules = slices.Insert(rules, 0, r)
+		} else {
+			rules = append(rules, r)
+		}
+	}
+	slices.SortStableFunc(rules, func(a, b richRule) int { return cmp.Compare(a.priority, b.priority) })
+	return rules
+}
+
+func (r richRule) has(key string) bool {
+	_, found := r.values[key]
+	return found
+}
+
+func (r richRule) refuses() bool { return r.has("reject") || r.has("drop") }
+
+// port returns what the rule matches, as in settings.ports.
+func (r richRule) port() string {
+	return cmp.Or(r.values["protocol value"], r.values["port port"]+"/"+r.values["port protocol"])
+}
+
+// matchingAddress returns how much of a network the rule's "source" or "destination" matches.
+func (r richRule) matchingAddress(element string, network netip.Prefix) share {
+	if !r.has(element) {
+		return all
+	}
+	s := matching(r.values[element+" address"], network)
+	if r.has(element + " NOT") {
+		return all - s
+	}
+	return s
+}
+
+func (c *Conn) matchingRule(scope Scope, r richRule, t Traffic) share {
+	switch {
+	case r.has("rule family") && r.values["rule family"] != family(t.To), r.has("icmp-type"), r.has("source-port"):
+		return none
+	case (r.has("port") || r.has("protocol") || r.has("service")) &&
+		!c.lists(scope, []string{r.port()}, strings.Fields(r.values["service name"]), t.Port):
+		return none
+	}
+	return min(r.matchingAddress("source", t.From),
+		r.matchingAddress("destination", netip.PrefixFrom(t.To, t.To.BitLen())))
+}
+
+func family(a netip.Addr) string {
+	if a.Is6() {
+		return "ipv6"
+	}
+	return "ipv4"
+}

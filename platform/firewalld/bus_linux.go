@@ -1,0 +1,49 @@
+package firewalld
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/godbus/dbus/v5"
+)
+
+const busName = "org.fedoraproject.FirewallD1"
+
+// callLimit bounds the connection to the bus, and each call. Our choice: a permanent change takes less than a second.
+const callLimit = 6 * time.Second
+
+// Connect connects to firewalld, which it does not start. The connection ends with ctx, which the caller must cancel.
+func Connect(ctx context.Context) (*Conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	late := time.AfterFunc(callLimit, cancel)
+	bus, err := dbus.ConnectSystemBus(dbus.WithContext(ctx))
+	if !late.Stop() || ctx.Err() != nil {
+		return nil, errors.New("ask firewalld: the system bus has not answered")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: no system bus: %w", ErrNotRunning, err)
+	}
+	return newConn(func(at, method string, out any, args ...any) error {
+		ctx, cancel := context.WithTimeout(ctx, callLimit)
+		defer cancel()
+		call := bus.Object(busName, dbus.ObjectPath(at)).
+			CallWithContext(ctx, busName+"."+method, dbus.FlagNoAutoStart, args...)
+		var e dbus.Error
+		err := call.Err
+		switch {
+		case errors.As(err, &e) && (e.Name == "org.freedesktop.DBus.Error.ServiceUnknown" ||
+			e.Name == "org.freedesktop.DBus.Error.NameHasNoOwner"):
+			return ErrNotRunning
+		case errors.Is(err, context.DeadlineExceeded):
+			return errors.New("firewalld has not answered in time")
+		case err == nil && out != nil:
+			err = call.Store(out)
+		}
+		if err != nil {
+			return fmt.Errorf("ask firewalld (%s): %w", method, err)
+		}
+		return nil
+	})
+}
