@@ -29,16 +29,18 @@ func (s *Spec) OpenPort(word string) error {
 	return err
 }
 
-func (d definition) openPorts() []resource.PortRange {
-	return resource.Outline(d.doc.Root).At(d.elem).OpenPorts()
-}
-
+// editPorts adds to open_ports. It leaves a list alone that has the ports already.
 func (s *Spec) editPorts(d definition) {
 	for _, p := range s.ports {
-		if !slices.Contains(d.openPorts(), p) {
-			list := d.elem.Get(resource.AttrOpenPorts) + "," + strings.TrimSuffix(p.String(), "/tcp")
-			d.elem.SetAttr(resource.AttrOpenPorts, strings.TrimPrefix(list, ","))
+		have := resource.Outline(d.doc.Root).At(d.elem).OpenPorts()
+		if slices.Contains(have, p) {
+			continue
 		}
+		var words []string
+		for _, x := range append(have, p) {
+			words = append(words, strings.TrimSuffix(x.String(), "/tcp"))
+		}
+		d.elem.SetAttr(resource.AttrOpenPorts, strings.Join(words, ","))
 	}
 }
 

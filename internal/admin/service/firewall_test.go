@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
 )
 
 func TestPortReports_Offered(t *testing.T) {
@@ -19,5 +20,16 @@ func TestPortReports_Offered(t *testing.T) {
 	}
 	if got := all.offered([]uint16{5}); !slices.Equal(got, []string{"1"}) {
 		t.Errorf("the ports %v are offered", got)
+	}
+}
+
+func TestSpec_OpenPort(t *testing.T) {
+	t.Parallel()
+	doc, _ := config.Parse("", []byte(`<cluster><rm><service name="a" open_ports="80 53/udp"/></rm></cluster>`))
+	d, _ := find(doc, "a")
+	var s Spec
+	s.OpenPort("80,443")
+	if err := s.edit(d); err != nil || d.elem.Get("open_ports") != "80,53/udp,443" {
+		t.Errorf("%v: %s", err, doc.Bytes())
 	}
 }
