@@ -224,7 +224,7 @@ func (pl *Placer) betterNode(r *Record) cluster.NodeID {
 	if len(p.Prefer) > 0 {
 		service := pl.schedulerService(r)
 		best := scheduler.Place(pl.schedulerNodes(), service, pl.running()).Node
-		if best != 0 && !slices.Contains(r.BrokenNodes(), best) && !r.UnhealthyOn(best, pl.now) &&
+		if best != 0 && !slices.Contains(r.BrokenNodes(), best) &&
 			service.Rate(best, nil).Prefer > service.Rate(r.Owner, nil).Prefer {
 			return best
 		}
