@@ -117,19 +117,19 @@ func JudgeFlag(
 // Counter is the long-running monitor's memory between two calls.
 type Counter struct {
 	// Unknown is the number of consecutive results that proved nothing.
-	Unknown int
+	Unknown int `json:"unknown"`
 	// Verdict is the last one, and Logged when it last went to the log, in Unix seconds.
-	Verdict string
-	Logged  int64
+	Verdict string `json:"verdict"`
+	Logged  int64  `json:"logged"`
 	// Good is the number of good checks since the last failure, up to stableChecks.
-	Good int
+	Good int `json:"good"`
 	// GoodAt is the time of the last of them, in Unix seconds.
-	GoodAt int64
+	GoodAt int64 `json:"good_at"`
 	// Hangs is the number of processes that were taken for hung since the daemon last answered.
-	Hangs int
+	Hangs int `json:"hangs"`
 	// Starts is how often the monitor has started the daemon since the last good check.
-	Starts  int
-	Silence Silence
+	Starts  int     `json:"starts"`
+	Silence Silence `json:"silence"`
 }
 
 // Encode returns the file's content.

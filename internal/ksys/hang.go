@@ -32,19 +32,20 @@ const (
 
 // Silence describes the consecutive checks that one process has not answered.
 type Silence struct {
-	PID int
+	PID int `json:"pid"`
 	// EarlierHangs is Counter.Hangs at the first of them.
-	EarlierHangs int
+	EarlierHangs int `json:"earlier_hangs"`
 	// Checks is their number. Idle is how many of the latest ones saw the same Activity.
-	Checks, Idle int
+	Checks int `json:"checks"`
+	Idle   int `json:"idle"`
 	// Counted is the time of the last one, in Unix seconds.
-	Counted int64
+	Counted int64 `json:"counted"`
 	// Activity is the last result of Commands.Activity.
-	Activity uint32
+	Activity uint32 `json:"activity"`
 	// Busy says that the daemon worked, or that the node was slow, during any of them.
-	Busy bool
+	Busy bool `json:"busy"`
 	// Cancelled says that the monitor has decided to end the process.
-	Cancelled bool
+	Cancelled bool `json:"cancelled"`
 }
 
 // tooSoon reports whether a check is too close to the last one that counted, whose time is in Unix seconds.

@@ -32,31 +32,32 @@ const (
 // HealthCheck is what <healthcheck> says, with the defaults filled in. It can be compared with ==.
 type HealthCheck struct {
 	// URL has the scheme http, https or tcp, or is "". Without a host it means Address.
-	URL string
+	URL string `json:"url"`
 	// Command is a command line whose exit status 0 passes, or "". A check has a URL or a command, not both.
-	Command string
+	Command string `json:"command"`
 	// Status lists the HTTP statuses that pass, such as "200-299,401". "" means 200 to 399.
-	Status string
+	Status string `json:"status"`
 	// Text must occur in the page, unless it is "".
-	Text string
+	Text string `json:"text"`
 	// Host is the Host header and the name that the certificate must have. "" means the host of the URL.
-	Host string
+	Host string `json:"host"`
 	// CA is the path of a PEM file with the certificates to trust, or NoCA. "" means those of the system.
-	CA string
+	CA string `json:"ca"`
 	// Interval is the time from the beginning of one attempt to that of the next. Timeout limits one attempt.
-	Interval, Timeout time.Duration
+	Interval time.Duration `json:"interval"`
+	Timeout  time.Duration `json:"timeout"`
 	// Threshold is how many attempts in a row must fail for the check to fail.
-	Threshold int
+	Threshold int `json:"threshold"`
 	// Grace is how long after a start failed attempts do not count. The first one that passes ends it.
-	Grace time.Duration
+	Grace time.Duration `json:"grace"`
 	// GraceSet says that Grace is not just the default.
-	GraceSet bool
+	GraceSet bool `json:"grace_set"`
 	// Peer says that other nodes try the address of the service too.
-	Peer bool
+	Peer bool `json:"peer"`
 	// Sockets says that the listening sockets are watched if there is neither a URL nor a command.
-	Sockets bool
+	Sockets bool `json:"sockets"`
 	// Address is the first address of the service. It is the zero value if the service has none.
-	Address netip.Addr
+	Address netip.Addr `json:"address"`
 }
 
 // HealthCheck reads the health check of a node at the top of the tree. A malformed value counts as its default; the
