@@ -49,8 +49,8 @@ runs_on() { on "$1" systemctl -q is-active orders; }
 is_good() { on n1 haobox status --wait-for good --timeout 5s >/dev/null 2>&1; }
 is_reported() { ! on n1 haobox status >"$TMP/status" && grep "^!.*$1" "$TMP/status"; }
 starts() { for n in $NODES; do on "$n" cat /run/orders.starts 2>/dev/null; done | wc -l; }
-# fails TEXT WORD...: "haobox service WORD..." fails, and says the text.
-fails() {
+# service_fails TEXT WORD...: "haobox service WORD..." fails, and says the text.
+service_fails() {
 	if T=150 on n1 haobox service "${@:2}" --yes >"$TMP/said" 2>&1; then wrong "${*:2}: exit status 0"; fi
 	cat "$TMP/said"
 	grep -q "$1" "$TMP/said" || wrong "${*:2} does not say \"$1\""
