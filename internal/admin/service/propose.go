@@ -23,7 +23,7 @@ import (
 const (
 	// tryLimit bounds one attempt at a port. Our choice: a page that takes longer is too close to the default timeout.
 	tryLimit = 2 * time.Second
-	// mysqlPort is never tried or proposed: MySQL blocks a host after max_connect_errors connections without a login.
+	// mysqlPort is not asked for a page: MySQL blocks a host after max_connect_errors connections without a login.
 	mysqlPort = 3306
 	// withoutStartPage are the statuses of a web server that works, but may show nothing at "/". 400 is what an HTTPS
 	// port answers to plain HTTP.
@@ -60,14 +60,17 @@ func tryPort(ctx context.Context, host string, port uint16) proposal {
 		return prober.Ask(ctx, resource.HealthCheck{URL: url, Status: p.status, CA: p.ca, Timeout: tryLimit})
 	}
 	tcp := proposal{url: "tcp://:" + number}
-	if port == mysqlPort || ask(tcp).Outcome != healthcheck.Passed {
+	if ask(tcp).Outcome != healthcheck.Passed {
 		return proposal{}
+	}
+	if port == mysqlPort {
+		return tcp
 	}
 	for _, p := range []proposal{
 		{url: "http://:" + number + "/"}, {url: "https://:" + number + "/", ca: resource.NoCA},
 	} {
 		result := ask(p)
-		if strings.HasPrefix(result.Text, "HTTP ") { // It speaks HTTP, but the status is wrong.
+		if result.Status != 0 { // It speaks HTTP, but the status is wrong.
 			rejected, p.status = true, withoutStartPage
 			result = ask(p)
 		}
@@ -124,7 +127,7 @@ func (o Operator) ProposeCheck(ctx context.Context, r *Result, ask bool) error {
 		return ctx.Err()
 	}
 	if strings.HasPrefix(p.url, "tcp") {
-		o.Progress("A TCP check only shows that the port is open; --health-command can ask the server itself.")
+		o.Progress("A TCP check only shows that it takes connections; --health-command can ask the server itself.")
 	}
 	if ask && o.Confirm(fmt.Sprintf(`The check "%s" passes. Add it?`, p.options())) == nil {
 		if _, err := o.Set(ctx, s.Name, spec); err != nil {

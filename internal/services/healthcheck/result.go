@@ -34,6 +34,8 @@ type Result struct {
 	Text string
 	// Output is one short line of what the application has answered, or "". It is "" if the attempt has passed.
 	Output string
+	// Status is the HTTP status of an answer that has not passed, or 0.
+	Status int
 }
 
 // Listener is a listening TCP socket of a service that is not bound to a loopback address.

@@ -158,7 +158,7 @@ func get(conn net.Conn, u *url.URL, h resource.HealthCheck) (healthcheck.Result,
 		return passed, err
 	}
 	page, err := io.ReadAll(body)
-	result := healthcheck.Result{Outcome: healthcheck.Rejected}
+	result := healthcheck.Result{Outcome: healthcheck.Rejected, Status: answer.StatusCode}
 	switch {
 	case !statuses.Has(answer.StatusCode):
 		result.Text = fmt.Sprintf("HTTP %d", answer.StatusCode)
