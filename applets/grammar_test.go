@@ -43,7 +43,7 @@ const everything = `<cluster name="c" config_version="1">
 <resources><fs name="f"/><clusterfs name="c"/><netfs name="n"/><nfsclient name="x"/></resources>
 <service name="s" depend="vm:v" max_restarts="5">
 <script name="s" file="/s" __independent_subtree="1" __max_restarts="5" __restart_expire_time="5" __max_failures="5"
- __failure_expire_time="5"><action name="status" interval="5"/></script></service>
+ __failure_expire_time="5"><action name="status" interval="5"/></script><healthcheck/></service>
 <vm name="v" depend="service:s" max_restarts="5"/>
 </rm></cluster>`
 
@@ -153,6 +153,7 @@ func effects(t *testing.T, doc *xmldoc.Document, rules resource.Rules) string {
 		all = append(all, e)
 	}
 	for _, top := range set.Tree {
+		all = append(all, top.HealthCheck(), top.OpenPorts())
 		top.All(func(n *resource.Node) {
 			all = append(all, n.Actions, n.EnforceTimeouts, n.MaxFailures, n.FailureWindow)
 		})
