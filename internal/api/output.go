@@ -1,5 +1,6 @@
 // This file has what an application has written: its last log lines, and its answer to a health check. That may hold
-// secrets and personal data, so it has fields of its own, and is never a part of another text (docs/adr/0147).
+// secrets and personal data, so it has fields of its own, and is a part of another text only through WithAnswer
+// (docs/adr/0147).
 
 package api
 
@@ -86,4 +87,24 @@ func withhold(services []Service, may Reader) {
 			g.Health.Output = ""
 		}
 	}
+}
+
+// answerMark comes before an application's answer, which takes the rest of its line.
+const answerMark = "; its answer was "
+
+// WithAnswer ends the line that refuses a health check with the application's answer, unless that is "".
+func WithAnswer(line, answer string) string {
+	if answer == "" {
+		return line
+	}
+	return fmt.Sprintf("%s%s%q", line, answerMark, answer)
+}
+
+// WithoutAnswers takes out of a text what WithAnswer has added, before the text is logged or shown to others.
+func WithoutAnswers(text string) string {
+	lines := strings.Split(text, "\n")
+	for i := range lines {
+		lines[i], _, _ = strings.Cut(lines[i], answerMark)
+	}
+	return strings.Join(lines, "\n")
 }

@@ -100,6 +100,29 @@ func (c Change) trials(old, now *resource.Set) (all []trial) {
 	return all
 }
 
+// checksOfOneNode finds the new URLs that name a node, although their service may run on another one. Such a check
+// passes today, and fails after a failover.
+func (c Change) checksOfOneNode(old, now *resource.Set) (found []api.Finding) {
+	for _, top := range now.Tree {
+		text, was := top.HealthCheck().URL, old.ByID(top.ID())
+		u, err := resource.ParseHealthURL(text)
+		if err != nil || c.New.Node(u.Hostname()) == nil || was != nil && was.HealthCheck().URL == text {
+			continue
+		}
+		for _, n := range c.New.Nodes {
+			if n.Name != u.Hostname() && now.Allows(top, n.Name) {
+				found = append(found, api.Finding{
+					Verdict: severity.Problem, Fix: "leave the host out of the URL, or use localhost",
+					Text: fmt.Sprintf("the health check of %s would ask %s even while the service runs on %s",
+						top.ID(), u.Hostname(), n.Name),
+				})
+				break
+			}
+		}
+	}
+	return found
+}
+
 // asksMore reports whether an attempt might fail that passed before. Anything else, such as a longer timeout, can be
 // changed while the service is failing.
 func asksMore(old, now resource.HealthCheck) bool {
@@ -149,10 +172,11 @@ func (n Node) answerHealthChecks(ctx context.Context, sealed []byte) (found []ap
 	if err != nil || json.Unmarshal(text, &trials) != nil {
 		return n.unknown(errors.New(`its key or its version of cluster.conf is different; see "haobox status"`))
 	}
+	authentic := n.Authentic(sealed)
 	results := make([]chan []api.Finding, len(trials))
 	for i, t := range trials {
 		results[i] = make(chan []api.Finding, 1)
-		go func() { results[i] <- n.tryHealthCheck(ctx, t) }()
+		go func() { results[i] <- n.tryHealthCheck(ctx, t, authentic) }()
 	}
 	for _, result := range results {
 		select {
@@ -165,7 +189,8 @@ func (n Node) answerHealthChecks(ctx context.Context, sealed []byte) (found []ap
 	return found
 }
 
-func (n Node) tryHealthCheck(ctx context.Context, t trial) []api.Finding {
+// tryHealthCheck runs no command and quotes no answer unless the question is authentic.
+func (n Node) tryHealthCheck(ctx context.Context, t trial, authentic bool) []api.Finding {
 	if why := n.missingFile(t); why != "" && slices.Contains(t.Nodes, n.Name) {
 		return []api.Finding{{
 			Verdict: severity.Problem, Fix: "install it there, or correct the check",
@@ -174,6 +199,13 @@ func (n Node) tryHealthCheck(ctx context.Context, t trial) []api.Finding {
 	}
 	if !t.Live || !n.Started[t.Service] {
 		return nil
+	}
+	if t.Check.Command != "" && !authentic {
+		return []api.Finding{{
+			Verdict: severity.Warning, Fix: `make a key with "haobox key"`,
+			Text: fmt.Sprintf("the health check of %s is not tried in advance on %s, "+
+				"because the request to run its command could be forged", t.Service, n.Name),
+		}}
 	}
 	t.Check.Timeout = min(t.Check.Timeout, trialLimit)
 	p := prober.New(n.Env, n.Machine)
@@ -197,8 +229,8 @@ func (n Node) tryHealthCheck(ctx context.Context, t trial) []api.Finding {
 		Text:    fmt.Sprintf("the health check of %s fails on %s: %s", t.Service, n.Name, result.Text),
 		Fix:     "correct or remove the check, or use --force if the service itself is at fault",
 	}
-	if result.Output != "" {
-		f.Text += fmt.Sprintf(" (%q)", result.Output)
+	if authentic {
+		f.Fix = api.WithAnswer(f.Fix, n.Mask(result.Output))
 	}
 	return []api.Finding{f}
 }

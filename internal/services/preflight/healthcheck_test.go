@@ -26,7 +26,8 @@ func cipherWithKey(t *testing.T, letter string) Cipher {
 	return func() (cipher.AEAD, error) { return channel.Cipher(env, confWith(t, ""), "preflight") }
 }
 
-// tryChange returns the problems of a change to a service that runs on n2. The nodes have the key "a".
+// tryChange returns the problems of a change to a service that runs on n2. The nodes have the key "a". With the key
+// "", nobody has one.
 func tryChange(t *testing.T, old, now, askersKey string) string {
 	ask := func(ctx context.Context, q Question) (map[string][]api.Finding, error) {
 		answers := map[string][]api.Finding{"n1": nil, "n2": nil}
@@ -36,6 +37,11 @@ func tryChange(t *testing.T, old, now, askersKey string) string {
 		for name := range answers {
 			n := watchedNode(t, "", machine{})
 			n.Name, n.Env.Runner, n.Cipher = name, host.Env().Runner, cipherWithKey(t, "a")
+			if askersKey == "" {
+				n.Cipher = cipherWithKey(t, "")
+			}
+			n.Authentic = func([]byte) bool { return askersKey != "" }
+			n.Mask = strings.NewReplacer("sesame", "***").Replace
 			n.Started = map[string]bool{"service:s": name == "n2"}
 			if q.HealthChecks != nil {
 				answers[name] = n.Answer(ctx, q)
@@ -59,7 +65,8 @@ func TestChange_HealthCheck(t *testing.T) {
 	for name, c := range map[string]struct{ old, now, want string }{
 		"passes":        {now: `<healthcheck command="exit 0"/>`},
 		"passes later":  {now: `<healthcheck command="! mkdir ` + t.TempDir() + `/once"/>`},
-		"fails":         {now: failing + `/>`, want: `fails on n2: the command exited with status 1 ("down")`},
+		"fails":         {now: failing + `/>`, want: `fails on n2: the command exited with status 1`},
+		"one node":      {now: `<healthcheck url="tcp://n2:1"/><ip address="10.0.0.6"/>`, want: "would ask n2"},
 		"new resources": {now: failing + `/><ip address="10.0.0.6"/>`},
 		"more patient":  {old: failing + `/>`, now: failing + ` timeout="9" threshold="9"/>`},
 		"removed":       {old: failing + `/>`},
@@ -82,6 +89,23 @@ func TestChange_HealthCheckOfAStranger(t *testing.T) {
 	got := tryChange(t, "", `<healthcheck command="touch `+file+`"/>`, "b")
 	if _, err := os.Stat(file); err == nil || !strings.Contains(got, "its key") {
 		t.Errorf("the command has run, or the answer is wrong: %q", got)
+	}
+}
+
+func TestChange_HealthCheckWithoutAKey(t *testing.T) {
+	t.Parallel()
+	file := t.TempDir() + "/ran"
+	got := tryChange(t, "", `<healthcheck command="touch `+file+`"/>`, "")
+	if _, err := os.Stat(file); err == nil || got != "" {
+		t.Errorf("the command has run, or the change is refused: %q", got)
+	}
+}
+
+func TestChange_HealthCheckAnswer(t *testing.T) {
+	t.Parallel()
+	got := tryChange(t, "", `<healthcheck command="echo open sesame; false"/>`, "a")
+	if !strings.HasSuffix(got, `"open ***"`) || !strings.HasSuffix(api.WithoutAnswers(got+"\nx"), "at fault\nx") {
+		t.Errorf("got %q, want a masked answer that can be withheld", got)
 	}
 }
 

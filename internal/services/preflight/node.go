@@ -58,6 +58,10 @@ type Node struct {
 	// Room returns how many bytes can still be written into a folder.
 	Room   func(folder string) (uint64, error)
 	Cipher Cipher
+	// Authentic reports whether a question that Cipher has opened can be neither a forgery nor a replay.
+	Authentic func(sealed []byte) bool
+	// Mask returns an application's answer without the known secrets.
+	Mask func(answer string) string
 	// Started has the full names of the services that are started on this node. A copy has that of its clone.
 	Started map[string]bool
 }

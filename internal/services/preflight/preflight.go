@@ -98,6 +98,7 @@ func (c Change) Run(ctx context.Context, t api.PreflightRequest, ask Ask) (api.P
 		}
 	}
 	if !t.TakeOver { // A takeover follows a preflight that has tried them.
+		r.findings = append(r.findings, c.checksOfOneNode(old, now)...)
 		if err := c.tryHealthChecks(ctx, c.trials(old, now), ask, &r); err != nil {
 			return api.PreflightResult{}, err
 		}

@@ -157,10 +157,10 @@ func offerOwn[In, Out any](
 		out, err := method(w, ctx, in)
 		reply := client.Reply[Out]{Value: out, Outdated: errors.Is(err, operate.ErrOutdated)}
 		if err != nil {
-			reply.Error = err.Error()
+			reply.Error = api.WithoutAnswers(err.Error()) // luci shows a failed task to all of its users.
 		}
 		if err != nil && call.Describe != nil { // The function has a result, so the log will call it done.
-			w.Log.Infof("%s has failed: %v", call.Name, err)
+			w.Log.Infof("%s has failed: %s", call.Name, reply.Error)
 		}
 		result, err := asJSON(reply)
 		if orFail, _ := vars.Bool(client.OrFail); orFail && err == nil {

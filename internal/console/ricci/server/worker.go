@@ -378,7 +378,7 @@ func (w *Worker) run(ctx context.Context, j *job) {
 			answers = append(answers, a)
 			if err := a.Err(); err != nil {
 				w.Log.Warnf("batch %d: %s; %s",
-					j.batch.ID, fold.Short(m.Name+": "+err.Error(), maxObject), j.batch.Client)
+					j.batch.ID, fold.Short(m.Name+": "+api.WithoutAnswers(err.Error()), maxObject), j.batch.Client)
 				status, failed = ricci.Failed, true
 				break
 			}

@@ -12,6 +12,7 @@ import (
 	"os"
 	"runtime/debug"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -69,6 +70,8 @@ type machine struct {
 
 	readiness readinessWatch
 	checks    *healthcheck.Monitor
+	// triedChecks has the digests of the preflights of health checks that this process has answered.
+	triedChecks sync.Map
 
 	// ready says that the daemon has been a working member, and has told systemd so.
 	ready bool

@@ -6,12 +6,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/cipher"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net/http"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/channel"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
@@ -40,6 +42,18 @@ func (m *machine) servePreflight(ctx context.Context, in *api.PreflightRequest) 
 // preflightCipher implements preflight.Cipher.
 func (m *machine) preflightCipher() (cipher.AEAD, error) {
 	return channel.Cipher(m.d.Env, m.d.Conf(), "preflight")
+}
+
+// isAuthentic implements preflight.Node.Authentic. The embedded engine has no network on which to forge anything.
+func (m *machine) isAuthentic(sealed []byte) bool {
+	if !localnode.OnCorosync(m.d.Env) {
+		return true
+	}
+	if !localnode.HasSecret(m.d.Env, m.d.Conf()) {
+		return false
+	}
+	_, replayed := m.triedChecks.LoadOrStore(sha256.Sum256(sealed), true)
+	return !replayed
 }
 
 // askPreflight implements preflight.Ask.
@@ -75,6 +89,7 @@ func (m *machine) answerPreflight(s executor.Query) {
 		} else {
 			if q.HealthChecks != nil {
 				node.Cipher, node.Started = m.preflightCipher, m.startedHere()
+				node.Authentic, node.Mask = m.isAuthentic, m.maskAnswer
 			}
 			s.Findings = node.Answer(m.ctx, q)
 		}
