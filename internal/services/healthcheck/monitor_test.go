@@ -160,8 +160,12 @@ func TestSockets(t *testing.T) {
 	r := newRig(t, "", Target{})
 	r.sockets = []string{"198.51.100.1:22"} // not at an address of the service
 	r.run(91, Passed, api.HealthUnknown)
+	r.sockets = []string{"0.0.0.0:45123"} // A job fetches a file by active FTP.
+	r.run(60, Passed, api.HealthUnknown)
+	r.sockets = nil
+	r.run(60, Passed, api.HealthUnknown)
 	r.sockets = []string{"0.0.0.0:3306", "[::]:3306"}
-	r.run(5, Passed, api.HealthPassing)
+	r.run(305, Passed, api.HealthPassing)
 	r.sockets = append(r.sockets, "0.0.0.0:30001") // for one transfer
 	r.run(5, Passed, api.HealthPassing)
 	if !slices.Equal(r.last.Ports, []uint16{3306}) || len(r.asked) > 0 {

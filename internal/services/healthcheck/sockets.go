@@ -16,6 +16,9 @@ import (
 // choice: the time for which a start must hold.
 const relearnLimit = 20 * time.Second
 
+// settleLimit is how long a port that opens after relearnLimit must stay to make a server of a service. Our choice.
+const settleLimit = 5 * time.Minute
+
 // scanRest is how many times as long as a scan has taken the next one waits. Our choice: in a wave of starts, scans
 // must leave the processor to those.
 const scanRest = 9
@@ -44,6 +47,8 @@ type socketState struct {
 	dueAt time.Time
 	// seen has the ports of the last scan.
 	seen []uint16
+	// closedAtAge is how old the watch was at the last scan that has found no port.
+	closedAtAge time.Duration
 	// stuck says that it has found connections waiting at the port of the check.
 	stuck bool
 	// asking says that a page has yet to answer.
@@ -118,7 +123,7 @@ func (w *watch) takeScan(a attempt, all []Listener, err error) {
 	}
 	defer w.publish()
 	all = w.forClients(all)
-	w.notePorts(all)
+	w.notePorts(all, a.at.Sub(w.beganAt))
 	w.sockets.stuck = slices.ContainsFunc(all, func(l Listener) bool {
 		return l.Waiting && l.At.Port() == w.Check.Port()
 	})
@@ -169,8 +174,16 @@ func (w *watch) forClients(all []Listener) []Listener {
 }
 
 // notePorts updates Report.Ports. A further port counts when two scans have seen it, so that those of single transfers
-// are left out. The last known ports stay while there are none.
-func (w *watch) notePorts(all []Listener) {
+// are left out. The last known ports stay while there are none. A service that has started without ports may be a job
+// that listens now and then, so it becomes a server only when it has listened for settleLimit.
+func (w *watch) notePorts(all []Listener, age time.Duration) {
+	if len(all) == 0 {
+		w.sockets.closedAtAge = age
+	}
+	closed := w.sockets.closedAtAge
+	if len(w.report.Ports) == 0 && closed >= relearnLimit && age-closed < settleLimit && !w.Check.Configured() {
+		return
+	}
 	var seen, steady []uint16
 	for _, l := range all {
 		port := l.At.Port()
