@@ -186,7 +186,7 @@ func unmetDependencies(st *api.Status, old, next *config.Config) (problems []str
 	before, after := old.Outline(), next.Outline()
 	for _, top := range after.Tree {
 		s, was := st.Summary(top.ID()), before.ByID(top.ID())
-		if s == nil || s.State != api.ServiceStarted || top.Service().DependMode == resource.DependSoft {
+		if s == nil || !s.Up() || top.Service().DependMode == resource.DependSoft {
 			continue
 		}
 		for _, id := range after.Relations(top).Depend {

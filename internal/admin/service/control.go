@@ -349,7 +349,7 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 	if err != nil {
 		return Result{}, err
 	}
-	name, runs, partial := shortName(s.Name), s.State == api.ServiceStarted, s.Flags&api.FlagPartial != 0
+	name, runs, partial := shortName(s.Name), s.Up(), s.Flags&api.FlagPartial != 0
 	switch {
 	case runs && target != 0 && s.Owner != target:
 		err = fmt.Errorf(`%s runs on %s; to move it, run "haobox service move %[1]s %[3]s"`, name, s.OwnerName, node)

@@ -36,7 +36,7 @@ func (o Operator) startCopies(ctx context.Context, st *api.Status, id, node stri
 			err = o.clear(ctx, &c)
 		case c.Flags&api.FlagPartial != 0:
 			err = o.request(ctx, api.Request{Service: c.Name, Action: "convalesce"})
-		case c.State == api.ServiceStarted, st.Unneeded(&c):
+		case c.Up(), st.Unneeded(&c):
 			continue
 		}
 		if err != nil {
@@ -55,7 +55,7 @@ func (o Operator) startCopies(ctx context.Context, st *api.Status, id, node stri
 
 // restartCopies restarts one copy after the other, and the promoted ones last.
 func (o Operator) restartCopies(ctx context.Context, st *api.Status, id string) (Result, error) {
-	if role := primaryService(st, id); role != nil && role.State == api.ServiceStarted {
+	if role := primaryService(st, id); role != nil && role.Up() {
 		if err := (rollingRestart{o, id, role.Name}).run(ctx); err != nil {
 			return Result{}, err
 		}
@@ -63,7 +63,7 @@ func (o Operator) restartCopies(ctx context.Context, st *api.Status, id string) 
 	}
 	for _, promoted := range []bool{false, true} {
 		for _, c := range st.Copies(id) {
-			if c.State != api.ServiceStarted || (c.Role == api.RolePromoted) != promoted {
+			if !c.Up() || (c.Role == api.RolePromoted) != promoted {
 				continue
 			}
 			if _, err := o.restartNow(ctx, c.Name); err != nil {

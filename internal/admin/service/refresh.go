@@ -115,7 +115,7 @@ func (o Operator) awaitRefresh(ctx context.Context, id string) (Result, error) {
 		return Result{}, err
 	}
 	for _, x := range withCopies(st, s) {
-		if s, err = o.settle(ctx, x.Name); err != nil {
+		if s, err = o.await(ctx, x.Name, (*api.Service).Awaited); err != nil {
 			return Result{}, err
 		}
 		if s.Wait.For == api.WaitForRefresh {
@@ -128,6 +128,8 @@ func (o Operator) awaitRefresh(ctx context.Context, id string) (Result, error) {
 		return Result{}, err
 	case s.State != api.ServiceStarted && s.State != api.ServiceDisabled && hindrance(st, s, true) == nil:
 		return Result{}, notRunning(s, s.Wait.Text)
+	case s.Unhealthy() != "":
+		return Result{}, unhealthy(s, "")
 	}
 	return resultOf(s, true), nil
 }

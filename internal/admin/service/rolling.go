@@ -69,7 +69,7 @@ func (r rollingRestart) restartStandbys(ctx context.Context, onlyPending bool) e
 	}
 	for _, synchronous := range []bool{false, true} {
 		for _, c := range st.Copies(r.id) {
-			if c.State != api.ServiceStarted || c.Role == api.RolePromoted || onlyPending && !pending(st, &c) ||
+			if !c.Up() || c.Role == api.RolePromoted || onlyPending && !pending(st, &c) ||
 				(c.CopyOn == role.Replication.SyncStandby) != synchronous {
 				continue
 			}

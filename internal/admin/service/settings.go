@@ -210,7 +210,7 @@ func primaryService(st *api.Status, id string) *api.Service {
 
 // checkOf returns what the last check of a started copy has seen.
 func checkOf(st *api.Status, c *api.Service) resource.Health {
-	if role := primaryService(st, c.CopyOf); role != nil && c.State == api.ServiceStarted {
+	if role := primaryService(st, c.CopyOf); role != nil && c.Up() {
 		return role.Replication.On(c.CopyOn).Health
 	}
 	return resource.Health{}

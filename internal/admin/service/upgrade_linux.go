@@ -120,7 +120,7 @@ func (u *upgrading) goBack(ctx context.Context, why error) error {
 	u.Progress("starting " + name + " again with the old version")
 	var err error
 	for _, c := range u.before.Copies(u.copies) {
-		if c.State == api.ServiceStarted {
+		if c.Up() {
 			err = errors.Join(err, u.enable(ctx, c.Name, 0))
 		}
 	}

@@ -25,15 +25,12 @@ func (rr *reporter) Report() Status {
 		g.Wait, g.State = rr.wait(r), rr.shownState(r)
 		switch {
 		case g.State != api.ServiceStarted:
-			g.Health.State, g.Health.Peer = api.HealthUnknown, api.HealthUnknown
+			g.Health.State, g.Health.Peer, g.Role = api.HealthUnknown, api.HealthUnknown, ""
 		case r.HealthCheck.Start.Waiting:
 			g.State = api.ServiceStarting
 		}
 		g.StateName, g.Replication = g.State.String(), s.Replication(r)
 		g.Application = rr.conf.tree[g.Name].HasApplication()
-		if g.State != api.ServiceStarted {
-			g.Role = ""
-		}
 		if g.State == api.ServiceStopped && g.Owner != 0 {
 			g.LastOwner, g.LastOwnerName, g.Owner, g.OwnerName = g.Owner, g.OwnerName, 0, ""
 		}

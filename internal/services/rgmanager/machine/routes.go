@@ -241,8 +241,14 @@ func (m *machine) await(ctx context.Context, send func(answer func(executor.Repl
 		return a, nil
 	case <-ctx.Done():
 		m.d.Loop.Post(cancel)
-		return executor.Reply{}, ctx.Err()
+		return executor.Reply{}, unanswered(ctx)
 	}
+}
+
+// unanswered returns the error for a request whose context has ended. A client that is still there has outlasted this
+// process.
+func unanswered(ctx context.Context) error {
+	return fmt.Errorf(`rgmanager on this node has stopped waiting for the result (%w); see "haobox status"`, ctx.Err())
 }
 
 func (m *machine) lock(ctx context.Context, in *api.Lock) (any, error) {

@@ -33,7 +33,7 @@ func (m *machine) requestVerified(ctx context.Context, in api.Request) (api.Answ
 	case err := <-done:
 		return a, err
 	case <-ctx.Done():
-		return api.Answer{}, ctx.Err()
+		return api.Answer{}, unanswered(ctx)
 	}
 }
 
