@@ -120,6 +120,7 @@ func (f *FailureHistory) EndRound() {
 
 // CountFailure counts a failure on the owner.
 func (r *Record) CountFailure(ev Event) {
+	r.expireRemedies(ev.Now)
 	defer r.publish(ev, r.Service, r.Host())
 	if r.Failures == 0 || ev.Now-r.FailedAt >= int64(api.FailureMemory.Seconds()) {
 		r.Failures, r.FailingSince = 0, ev.Now

@@ -27,6 +27,8 @@ type HealthCheck struct {
 	// Changed says that the check or the resources were changed while the service ran, and that it has not passed
 	// since. A failure then calls for a rollback, not for a recovery.
 	Changed bool `cbor:"7,keyasint,omitempty"`
+	// SumBefore is the checksum that the service had before Changed was set. A rollback to that clears Changed.
+	SumBefore uint32 `cbor:"11,keyasint,omitempty"`
 	// Relearn is healthcheck.Target.Relearn.
 	Relearn  bool           `cbor:"8,keyasint,omitempty"`
 	Start    UnprovenStart  `cbor:"9,keyasint,omitempty"`
@@ -46,6 +48,8 @@ type UnprovenStart struct {
 	Waiting bool `cbor:"1,keyasint,omitempty"`
 	// Origin is the node that a move has left, and goes back to if the check does not pass, or 0.
 	Origin cluster.NodeID `cbor:"2,keyasint,omitempty"`
+	// MigratedFrom takes the place of Origin after a migration.
+	MigratedFrom cluster.NodeID `cbor:"5,keyasint,omitempty"`
 	// Result and Reason are the reply that Record.Serving gets if it passes.
 	Result api.Result `cbor:"3,keyasint,omitempty"`
 	Reason string     `cbor:"4,keyasint,omitempty"`
@@ -64,7 +68,7 @@ type HealthRecovery struct {
 	ExhaustedAt int64 `cbor:"4,keyasint,omitempty"`
 	// Rounds counts the rounds before this one.
 	Rounds uint8 `cbor:"5,keyasint,omitempty"`
-	// ReviewAt is when a remedy is looked for again, in Unix seconds. It is 0 unless the check is failing.
+	// ReviewAt is when a remedy is looked for again, or when the last one has held, in Unix seconds, or 0.
 	ReviewAt int64 `cbor:"6,keyasint,omitempty"`
 	// Passed says that the check has passed in this round. The nodes may then have been tried for an earlier fault.
 	Passed bool `cbor:"7,keyasint,omitempty"`
@@ -86,17 +90,22 @@ func (r *Record) RecheckHealth(ev Event) {
 	r.HealthCheck.Since = ev.Now
 }
 
-// NoteChanged notes that the check or the resources of a service have changed in the configuration.
-func (r *Record) NoteChanged(ev Event) {
+// NoteChanged notes that the check or the resources of a service have changed in the configuration. It gets their
+// checksums, which are equal if only the timing of the check is new.
+func (r *Record) NoteChanged(ev Event, oldSum, newSum uint32) {
 	r.RecheckHealth(ev)
 	h := &r.HealthCheck
-	h.Changed, h.Relearn, h.Recovery = r.Owner != 0, true, HealthRecovery{}
+	if !h.Changed {
+		h.SumBefore = oldSum
+	}
+	h.Changed, h.Relearn, h.Recovery = r.Owner != 0 && newSum != h.SumBefore, true, HealthRecovery{}
 }
 
 // RelearnPorts notes that a person restarts the service, perhaps to give it other ports.
 func (r *Record) RelearnPorts() { r.HealthCheck.Relearn = true }
 
-// AwaitHealth follows MarkStarted at the end of a start. start is zero for a service without a check.
+// AwaitHealth follows MarkStarted at the end of a start. start is zero for a service without a check. now is 0
+// after a migration, which says nothing about how long a start takes.
 func (r *Record) AwaitHealth(now int64, start UnprovenStart) {
 	r.HealthCheck.StartedAt, r.HealthCheck.Start = now, start
 }
@@ -153,7 +162,14 @@ func (r *Record) ForgetRemedies() {
 	*x = HealthRecovery{Active: x.Active, ReviewAt: x.ReviewAt}
 }
 
-// ForgetRemedyOn gives a node that has booted a new chance.
+// expireRemedies keeps a new failure from bringing back the suspects of an old one. now is in Unix seconds.
+func (r *Record) expireRemedies(now int64) {
+	if !r.HealthCheck.Recovery.Active && now-r.FailedAt >= int64(api.FailureMemory.Seconds()) {
+		r.ForgetRemedies()
+	}
+}
+
+// ForgetRemedyOn gives a node that has booted or has served a new chance.
 func (r *Record) ForgetRemedyOn(id cluster.NodeID) {
 	x := &r.HealthCheck.Recovery
 	x.Tried = slices.DeleteFunc(x.Tried, func(other cluster.NodeID) bool { return other == id })

@@ -128,7 +128,9 @@ func (r *Record) Adopt(ev Event, on cluster.Member) {
 // Rejoin gives the service to a process that joins with it running. partial says that it lacks some subtrees.
 func (r *Record) Rejoin(ev Event, on cluster.Member, partial bool) {
 	defer r.publish(ev, r.Service, r.Host())
+	start := r.HealthCheck.Start
 	r.become(api.ServiceStarted, on)
+	r.HealthCheck.Start = start // A new process is no proof that the service serves.
 	r.setFlag(api.FlagPartial, partial)
 	r.LocationKnown = true
 }

@@ -122,7 +122,7 @@ func (s *State) applyConfig(p *Policy) {
 	for i := range before.Services {
 		was := &before.Services[i]
 		if r := s.Records[was.Name]; r != nil && s.PolicyOf(r).Health != was.Health {
-			r.NoteChanged(s.event())
+			r.NoteChanged(s.event(), was.Health.Sum, s.PolicyOf(r).Health.Sum)
 		}
 	}
 	s.overrides.forgetRemoved()

@@ -3,7 +3,7 @@ package state
 import (
 	"cmp"
 	"fmt"
-	"hash/fnv"
+	"hash/crc32"
 	"log/slog"
 	"slices"
 	"time"
@@ -44,13 +44,22 @@ type HealthPolicy struct {
 	IgnoreSockets bool `cbor:"4,keyasint,omitempty"`
 	// Sum is a checksum of the check and of the resources. A result says nothing about a service with another one.
 	Sum uint32 `cbor:"5,keyasint,omitempty"`
+	// TuningSum is one of the tuningAttributes, which Sum leaves out.
+	TuningSum uint32 `cbor:"6,keyasint,omitempty"`
 }
 
+// tuningAttributes are those of a check that change neither its question nor the right answer.
+var tuningAttributes = []string{"interval", "timeout", "threshold", "grace", "peer", "sockets"}
+
 func newHealthPolicy(top *resource.Node) HealthPolicy {
-	h, sum := top.HealthCheck(), fnv.New32a()
+	h, sum, tuning := top.HealthCheck(), crc32.NewIEEE(), crc32.NewIEEE()
 	if e := top.Elem.Child(resource.HealthCheckElement); e != nil {
 		for _, a := range e.Attrs {
-			sum.Write([]byte(a.Name + "=" + a.Value + "\n"))
+			to := sum
+			if slices.Contains(tuningAttributes, a.Name) {
+				to = tuning
+			}
+			to.Write([]byte(a.Name + "=" + a.Value + "\n"))
 		}
 	}
 	for _, child := range top.Children {
@@ -60,7 +69,7 @@ func newHealthPolicy(top *resource.Node) HealthPolicy {
 			}
 		})
 	}
-	return HealthPolicy{h.String(), h.Port(), h.Peer && h.Address.IsValid(), !h.Sockets, sum.Sum32()}
+	return HealthPolicy{h.String(), h.Port(), h.Peer && h.Address.IsValid(), !h.Sockets, sum.Sum32(), tuning.Sum32()}
 }
 
 // HealthCheckMsg is the report of the owner of a service, or of another node that has tried its address.
@@ -164,6 +173,9 @@ func (hc *HealthChecks) apply(r *Record, report healthcheck.Report) {
 		r.ForgetRemedies()
 	}
 	r.NoteHealthReport(hc.event(), report)
+	if report.State == api.HealthPassing && slices.Contains(was.Recovery.Tried, r.Owner) {
+		r.ReviewHealthLater(r.HealthCheck.Since + int64(HoldTime.Seconds()))
+	}
 	if report.State != was.Report.State && check != "" {
 		hc.markDirty(changed, hc.dependentsOf(r)...)
 	}
@@ -212,18 +224,27 @@ func (hc *HealthChecks) failure(r *Record) string {
 }
 
 // review tries the next remedy for a check that is failing: the node that a move has left, a restart in place, and
-// then each other node.
+// then each other node. If the check has been passing instead, its node is no longer a suspect.
 func (hc *HealthChecks) review(r *Record) {
 	h, p := &r.HealthCheck, hc.PolicyOf(r)
+	if r.HealthState == api.HealthPassing {
+		r.ForgetRemedyOn(r.Owner)
+		r.ReviewHealthLater(0)
+		return
+	}
 	r.ReviewHealthLater(hc.now + reviewEvery)
-	r.NoteReason(fmt.Sprintf("%s: the health check (%s) failed: %s",
-		hc.NodeName(r.Owner), p.Health.Check, h.Report.Text))
+	reason := fmt.Sprintf("%s: the health check (%s) failed: %s", hc.NodeName(r.Owner), p.Health.Check, h.Report.Text)
+	awaited := cmp.Or(hc.failingBackend(r), hc.restartingCopy(r))
+	if awaited != nil {
+		reason += "; its recovery waits for " + awaited.Name
+	}
+	r.NoteReason(reason)
 	if r.Task != record.NoTask || !hc.Watched(r) || h.Changed || !hc.lifecycle.mayStartAgain(r) {
 		return
 	}
 	hc.cause = hc.failure(r)
-	returning := hc.lifecycle.returnToOrigin(r)
-	if returning || h.Report.Inconclusive || p.Recovery == recoverDisable {
+	returning := hc.migrateBack(r) || hc.lifecycle.returnToOrigin(r)
+	if returning || h.Report.Inconclusive || p.Recovery == recoverDisable || awaited != nil {
 		return
 	}
 	if hc.nextRoundIsDue(h) {
@@ -250,7 +271,80 @@ func (hc *HealthChecks) review(r *Record) {
 			Service: r.Name, From: r.State, To: r.State,
 			Why: "it keeps running on " + hc.NodeName(r.Owner) + ", because no other node is left to try",
 		})
+	default:
+		hc.movePrimaries(r)
 	}
+}
+
+// failingBackend returns a service that r needs and whose own check fails, or nil. No start would help r then. A
+// backend that serves again still counts for a moment, in which r can notice that.
+func (hc *HealthChecks) failingBackend(r *Record) *Record {
+	p := hc.PolicyOf(r)
+	together, _ := p.Required()
+	for _, x := range hc.records(slices.Concat(p.Depend, together)) {
+		h := &x.HealthCheck
+		justBack := x.HealthState == api.HealthPassing && h.Since >= r.HealthCheck.Since &&
+			hc.now-h.Since < reviewEvery
+		if hc.Watched(x) && (justBack || h.Recovery.Active && !h.Changed && !h.Report.Inconclusive) {
+			return x
+		}
+	}
+	return nil
+}
+
+// restartingCopy returns another copy that is being restarted for its check, or nil. Copies that still answer take
+// turns, so that a common cause does not stop them all at once.
+func (hc *HealthChecks) restartingCopy(r *Record) *Record {
+	base, h := hc.PolicyOf(r).CopyOf, &r.HealthCheck
+	if base == "" || !h.Report.Rejected || h.Start.Waiting || slices.Contains(h.Recovery.Tried, r.Owner) {
+		return nil
+	}
+	for _, x := range hc.RecordsOf(base) {
+		busy := x.Task != record.NoTask || x.HealthCheck.Start.Waiting
+		if x != r && busy && x.HealthCheck.Recovery.Active && !hc.OwnerLost(x) {
+			return x
+		}
+	}
+	return nil
+}
+
+// movePrimaries switches over from a promoted copy for which no remedy is left to one that passes its check. Each node
+// is tried once in a round. Where agents choose the copy to promote, that is left to them.
+func (hc *HealthChecks) movePrimaries(failing *Record) {
+	base := hc.PolicyOf(failing).CopyOf
+	for _, r := range hc.Promoters(base) {
+		if r.Owner != failing.Owner || r.Task != record.NoTask || !hc.Watched(r) ||
+			hc.PolicyOf(r).Synchronous() == "" || !hc.lifecycle.mayStartAgain(r) {
+			continue
+		}
+		unfit := slices.Concat(failing.HealthCheck.Recovery.Tried, hc.placer.unreadyNodes(r))
+		next := hc.placer.placeAfterStop(r, unfit, 0, assumptions{switchover: true})
+		if x := hc.RecordOn(base, next); x != nil && x.HealthState == api.HealthPassing {
+			failing.TryRemedyOn(next)
+			hc.addDecision(Decision{
+				Service: r.Name, From: r.State, To: api.ServiceStopping, Node: next,
+				Why: x.Name + " passes its health check",
+			})
+			hc.lifecycle.relocate(r, next)
+		}
+	}
+}
+
+// migrateBack takes back a migration after which the check has not passed, and reports whether it did. The new host
+// may lack the guest's network, which is no reason to lose the guest's memory.
+func (hc *HealthChecks) migrateBack(r *Record) bool {
+	h := &r.HealthCheck
+	origin := h.Start.MigratedFrom
+	if h.Report.Inconclusive || !hc.lifecycle.mayReturnTo(r, origin) {
+		return false
+	}
+	r.TryRemedyOn(r.Owner)
+	hc.replyToRequester(r, api.ResultFail)
+	hc.addDecision(Decision{
+		Service: r.Name, From: r.State, To: api.ServiceMigrating, Node: origin, Why: "the migration is taken back",
+	})
+	hc.lifecycle.migrate(r, origin)
+	return true
 }
 
 // nextRoundIsDue reports whether the pause after a round of remedies is over.
@@ -281,8 +375,11 @@ func (hc *HealthChecks) endStart(r *Record) bool {
 		return false
 	}
 	r.EndUnprovenStart()
-	if r.HealthState == api.HealthFailing {
+	switch {
+	case r.HealthState == api.HealthFailing:
 		start.Result, start.Reason = api.ResultFail, r.FailureReason
+	case !hc.Watched(r):
+		start.Result, start.Reason = api.ResultFail, "its health check was suspended before it had passed"
 	}
 	hc.replyWithReason(r, start.Result, start.Reason)
 	hc.lifecycle.startDependents(r)
@@ -297,23 +394,46 @@ func (lc *lifecycle) mayStartAgain(r *Record) bool {
 
 // returnToOrigin takes back a move that has failed before its health check has passed, and reports whether it did.
 func (lc *lifecycle) returnToOrigin(r *Record) bool {
-	origin, service := r.HealthCheck.Start.Origin, lc.placer.configured(r, assumptions{})
-	if origin == 0 || slices.Contains(r.HealthCheck.Recovery.Tried, origin) {
-		return false
-	}
-	for _, n := range lc.Nodes {
-		if n.ID != origin {
-			service.Tried = append(service.Tried, n.ID)
-		}
-	}
-	if !scheduler.MayRestartOn(lc.placer.schedulerNodes(), service, lc.running(), origin) {
+	origin := r.HealthCheck.Start.Origin
+	if !lc.mayReturnTo(r, origin) {
 		return false
 	}
 	r.TryRemedyOn(r.Owner)
 	r.PlanRelocation(origin, 0)
-	r.Exclude(service.Tried...)
+	r.Exclude(lc.nodesExcept(origin)...)
 	lc.stopToRecover(r, record.AfterStopRelocate, "")
 	return true
+}
+
+// mayReturnTo reports whether a service may go back to the node that it has left, even on standby. origin may be 0.
+func (lc *lifecycle) mayReturnTo(r *Record, origin cluster.NodeID) bool {
+	if origin == 0 || slices.Contains(r.HealthCheck.Recovery.Tried, origin) {
+		return false
+	}
+	service := lc.placer.configured(r, assumptions{})
+	service.Tried = lc.nodesExcept(origin)
+	return scheduler.MayRestartOn(lc.placer.schedulerNodes(), service, lc.running(), origin)
+}
+
+func (s *Store) nodesExcept(id cluster.NodeID) (others []cluster.NodeID) {
+	for _, n := range s.Nodes {
+		if n.ID != id {
+			others = append(others, n.ID)
+		}
+	}
+	return others
+}
+
+// unlikelyToServe reports whether a service has left a node for its health check, or would promote a copy there that
+// fails its own.
+func (pl *Placer) unlikelyToServe(r *Record, id cluster.NodeID) bool {
+	if r.UnhealthyOn(id, pl.now) && id != cmp.Or(r.Owner, r.LastOwner) && id != r.Target {
+		return true
+	}
+	return slices.ContainsFunc(pl.PolicyOf(r).Roles, func(role Role) bool {
+		x := pl.RecordOn(role.Of, id)
+		return x != nil && x.HealthCheck.Recovery.Active
+	})
 }
 
 // unprovenPrerequisite returns a service that must pass its health check before r starts, or nil. Nobody waits for one

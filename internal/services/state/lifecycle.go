@@ -266,7 +266,11 @@ func (lc *lifecycle) migrateDone(r *Record, ok bool, code int) {
 		Service: r.Name, From: api.ServiceMigrating, To: api.ServiceStarted, Node: target,
 		Why: "migrated from " + lc.NodeName(owner),
 	})
-	lc.replyToRequester(r, api.ResultOK)
+	if lc.PolicyOf(r).Health.Check == "" {
+		lc.replyToRequester(r, api.ResultOK)
+	} else {
+		r.AwaitHealth(0, record.UnprovenStart{Waiting: true, MigratedFrom: owner})
+	}
 	r.EndAttempt()
 }
 

@@ -85,7 +85,7 @@ func (pl *Placer) unready(r *Record, id cluster.NodeID) bool {
 // there are none: the copy on a ready node may have less data.
 func (pl *Placer) unreadyNodes(r *Record) (ids []cluster.NodeID) {
 	for _, n := range pl.Nodes {
-		if len(n.Readiness.affecting(r)) > 0 {
+		if len(n.Readiness.affecting(r)) > 0 || pl.unlikelyToServe(r, n.ID) {
 			ids = append(ids, n.ID)
 		}
 	}

@@ -193,6 +193,9 @@ func (rq *requests) begin(r *Record, q record.Pending) (res api.Result, done boo
 	case rq.Unmanaged(r) && !isDisable: // with that, a person takes an undecided service over
 		return api.ResultFrozen, true
 	}
+	if _, migrates := q.Request.(Migrate); migrates {
+		r.ForgetRemedies()
+	}
 	if _, moves := q.Request.(Relocate); q.From.Node != 0 && (r.Owner == 0 || moves) {
 		r.AssumeRepaired()
 		r.ForgetRemedies()
