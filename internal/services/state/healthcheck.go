@@ -377,11 +377,12 @@ func (hc *HealthChecks) endStart(r *Record) bool {
 	r.EndUnprovenStart()
 	switch {
 	case r.HealthState == api.HealthFailing:
-		start.Result, start.Reason = api.ResultFail, r.FailureReason
+		hc.replyToRequester(r, api.ResultFail)
 	case !hc.Watched(r):
-		start.Result, start.Reason = api.ResultFail, "its health check was suspended before it had passed"
+		hc.replyWithReason(r, api.ResultFail, "its health check was suspended before it had passed")
+	default:
+		hc.replyWithReason(r, start.Result, start.Reason)
 	}
-	hc.replyWithReason(r, start.Result, start.Reason)
 	hc.lifecycle.startDependents(r)
 	hc.markDirty(changed, hc.dependentsOf(r)...)
 	return true

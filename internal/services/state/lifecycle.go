@@ -150,16 +150,16 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 
 // awaitHealth answers the request for a start with res, or keeps that answer until the health check has passed.
 func (lc *lifecycle) awaitHealth(r *Record, res api.Result) {
-	var start record.UnprovenStart
 	if lc.PolicyOf(r).Health.Check == "" {
 		lc.replyToRequester(r, res)
-	} else {
-		start = record.UnprovenStart{Waiting: true, Result: res, Reason: r.FailureReason}
+		r.AwaitHealth(lc.now, record.UnprovenStart{})
+		return
 	}
-	if start.Waiting && r.Origin != r.Owner {
-		start.Origin = r.Origin
+	origin := r.Origin
+	if origin == r.Owner {
+		origin = 0
 	}
-	r.AwaitHealth(lc.now, start)
+	r.AwaitHealth(lc.now, record.UnprovenStart{Waiting: true, Origin: origin, Result: res, Reason: r.FailureReason})
 }
 
 // leaveOwner stops a service that does not start on its owner, so that the next node is tried.
