@@ -30,6 +30,8 @@ type effect struct {
 	startsProcesses, startsUnit bool
 	// checkChanged says that the health check is new or differs.
 	checkChanged bool
+	// checkPort is the port that the health check asks if that is new, or else 0.
+	checkPort uint16
 	// grace is the longer one of its two grace periods: a rollback needs the old one.
 	grace time.Duration
 }
@@ -50,12 +52,14 @@ func (e effect) expectation(s *api.Service) rollout.Expectation {
 	undecided := h.State == api.HealthPending && !e.changed
 	// The end of a script's process is seen in time only through a check or a port.
 	watched := e.startsUnit || e.checkChanged || h.State != api.HealthUnknown
+	// Other nodes try only the port of the check. A new one may be internal, unless the service has no other.
+	samePort := e.checkPort == 0 || slices.Equal(h.Ports, []uint16{e.checkPort})
 	return rollout.Expectation{
 		Service: s.Name, Failures: s.Failures.Count, Partial: s.Flags&api.FlagPartial != 0,
 		Changed: e.changed, NeedsStop: e.needsStop, CheckChanged: e.checkChanged,
 		Grace:     max(e.grace, 2*time.Duration(h.StartSeconds)*time.Second), // as rgmanager learns it
 		Unhealthy: h.State == api.HealthFailing || h.Recovering || undecided || s.State != api.ServiceStarted,
-		Reached:   h.Peer == api.HealthPassing && !e.checkChanged, // A new check may ask an internal port.
+		Reached:   h.Peer == api.HealthPassing && samePort,
 		MustHold:  e.changed && e.startsProcesses && watched,
 	}
 }
@@ -101,6 +105,9 @@ func effects(old, next *config.Config) map[string]effect {
 		e := effect{
 			changed: changed, needsStop: storage && server,
 			checkChanged: check.Configured() && check != oldCheck, grace: max(check.Grace, oldCheck.Grace),
+		}
+		if check.Port() != oldCheck.Port() {
+			e.checkPort = check.Port()
 		}
 		e.noteStarts(now, e.needsStop)
 		all[was.ID()] = e

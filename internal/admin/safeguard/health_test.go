@@ -16,7 +16,7 @@ func inHealth(word string) api.Service {
 	s := api.Service{Name: "service:flat", State: api.ServiceStarted}
 	switch word {
 	case "passing":
-		s.Health = api.ServiceHealth{State: api.HealthPassing, Peer: api.HealthPassing}
+		s.Health = api.ServiceHealth{State: api.HealthPassing, Peer: api.HealthPassing, Ports: []uint16{80}}
 	case "closed":
 		s.Health = api.ServiceHealth{State: api.HealthPassing, Peer: api.HealthFailing}
 	case "pending", "failing":
@@ -53,6 +53,7 @@ func TestExpectation(t *testing.T) {
 		"never reached":               {"closed", address, "closed", "runs"},
 		"a wrong check":               {"passing", check, "pending failing", "down"},
 		"a check of an internal port": {"passing", check, "closed", "runs"},
+		"a check of its only port":    {"passing", address + `<healthcheck url="tcp://:80"/>`, "closed", "down"},
 		"failing before":              {"failing", same, "failing", "runs"},
 		"recovering before":           {"recovering", same, "recovering", "runs"},
 		"an attempt to repair":        {"failing", unit, "failing", "runs"},
