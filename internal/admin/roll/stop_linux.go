@@ -86,7 +86,7 @@ func (l *leader) sayOutcome(ctx context.Context, err error) {
 	}
 	r := l.get()
 	for _, g := range l.failed(l.seen) {
-		if g.CopyOf == "" && mustLeave(r, g) {
+		if err != nil && g.CopyOf == "" && mustLeave(r, g) {
 			l.say(ctx, "%s stays on %s: no node without the update can take it.", status.Short(g.Name), g.OwnerName)
 		}
 	}
