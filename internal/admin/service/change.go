@@ -89,7 +89,7 @@ func (o Operator) proveNew(ctx context.Context, d definition, changed bool) (Res
 	if top == nil { // Only the nodes know its agents.
 		return o.proveRunning(ctx, d.id(), 0, changed)
 	}
-	if _, err := o.awaitPorts(ctx, top); err != nil {
+	if err := o.awaitPorts(ctx, top); err != nil {
 		return Result{}, err
 	}
 	s, err := o.proveStarted(ctx, d.id())
@@ -163,9 +163,9 @@ func (o Operator) Set(ctx context.Context, name string, spec *Spec) (Result, err
 			return Result{}, err
 		}
 	}
-	result, change, err := r.carryOut(ctx, plan.Interruptions != nil || spec.health != nil)
+	before := slices.AppendSeq(learnedPorts(st, s.Name), maps.Keys(reportsOn(st, s.Name)))
+	result, change, err := r.carryOutWithPorts(ctx, plan.Interruptions != nil || spec.health != nil, before)
 	if err == nil && (plan.Interruptions != nil || spec.health != nil || spec.choosesPorts()) {
-		before := slices.AppendSeq(learnedPorts(st, s.Name), maps.Keys(reportsOn(st, s.Name)))
 		err = o.offerPorts(ctx, r.edited, spec, before, &result)
 	}
 	change.Interruptions = plan.Interruptions

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -60,6 +61,11 @@ func learnedPorts(st *api.Status, id string) (ports []uint16) {
 	return ports
 }
 
+// hasFirewalld reports whether firewalld is running on some node.
+func hasFirewalld(st *api.Status) bool {
+	return slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.Firewall.Running })
+}
+
 // portReports are what the nodes with firewalld say about the ports of one service, by port and node.
 type portReports map[uint16]map[string]api.FirewallPort
 
@@ -93,6 +99,21 @@ func (r portReports) offered(before []uint16) (ports []string) {
 		}
 	}
 	return ports
+}
+
+// shutsOut reports whether other nodes cannot reach a service, and its owner's firewalld is known to block all of its
+// ports. Either alone may be on purpose.
+func (r portReports) shutsOut(s *api.Service) bool {
+	return s.Health.Peer == api.HealthFailing && r.allClosedOn(s.OwnerName)
+}
+
+func (r portReports) allClosedOn(node string) bool {
+	for _, byNode := range r {
+		if byNode[node].Access != api.PortClosed {
+			return false
+		}
+	}
+	return len(r) > 0
 }
 
 // warnings returns a line for each port that is closed on some nodes.
@@ -143,8 +164,49 @@ func (o Operator) awaitFirewalls(ctx context.Context, d definition) (all portRep
 	return all, silent, ctx.Err()
 }
 
+// carryOutWithPorts is carryOut for a change that may move the service to ports that firewalld blocks. Nobody knows
+// them beforehand, so the cluster rolls such a change back, and clients are served while the person decides. If they
+// agree, the change is made again together with the ports. before are the ports that the service had.
+func (r *revision) carryOutWithPorts(
+	ctx context.Context, mayRepair bool, before []uint16,
+) (Result, api.Change, error) {
+	if r.NoFirewall || r.spec.choosesPorts() || r.Options.Force {
+		return r.carryOut(ctx, mayRepair)
+	}
+	var ports string
+	var watcher sync.WaitGroup
+	watching, stop := context.WithCancel(ctx)
+	watcher.Go(func() {
+		for r.Clock.Sleep(watching, lookPause) == nil {
+			st, err := r.status(watching)
+			if err != nil {
+				continue
+			}
+			if !hasFirewalld(st) {
+				return
+			}
+			ports = cmp.Or(strings.Join(reportsOn(st, r.service.Name).offered(before), ","), ports)
+		}
+	})
+	result, change, err := r.carryOut(ctx, mayRepair)
+	stop()
+	watcher.Wait()
+	if err == nil || ctx.Err() != nil || ports == "" || !strings.Contains(err.Error(), api.Unreachable) {
+		return result, change, err
+	}
+	name := shortName(r.service.Name)
+	r.Progress(fmt.Sprintf("with this change, %s listens on port %s, which firewalld blocks", name, ports))
+	if r.Confirm("Open it on all its nodes, and make the change again?") != nil {
+		return result, change, err
+	}
+	r.Progress(fmt.Sprintf("opening port %s, and changing %s again", ports, name))
+	_ = r.spec.OpenPort(ports) // They are numbers.
+	return r.carryOut(ctx, mayRepair)
+}
+
 // offerPorts asks whether to open the new ports of a service that firewalld blocks, and warns of those that stay
-// closed. before are the ports that the service had. It updates r.
+// closed. before are the ports that the service had. It updates r, and fails if no client can get through, unless
+// the person has said to leave the firewall alone, or has chosen the ports.
 func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, before []uint16, r *Result) error {
 	all, silent, err := o.awaitFirewalls(ctx, d)
 	opened, ports := spec.choosesPorts(), strings.Join(all.offered(before), ",")
@@ -171,6 +233,9 @@ func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, befo
 	for _, line := range warnings {
 		o.Progress("warning: " + line)
 	}
+	if err == nil && ports != "" && !opened && !o.NoFirewall {
+		return o.checkLetIn(ctx, d, all)
+	}
 	if err != nil || !opened || len(warnings) >= len(all) {
 		return cmp.Or(err, ctx.Err())
 	}
@@ -185,4 +250,13 @@ func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, befo
 		}
 	}
 	return ctx.Err()
+}
+
+// checkLetIn fails if firewalld keeps all clients from a service.
+func (o Operator) checkLetIn(ctx context.Context, d definition, all portReports) error {
+	_, s, err := o.look(ctx, d.id())
+	if err == nil && all.shutsOut(s) {
+		return fmt.Errorf("%s is configured and started, but %s", d.name(), s.Unhealthy())
+	}
+	return err
 }

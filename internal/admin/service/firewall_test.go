@@ -33,3 +33,23 @@ func TestSpec_OpenPort(t *testing.T) {
 		t.Errorf("%v: %s", err, doc.Bytes())
 	}
 }
+
+func TestPortReports_ShutsOut(t *testing.T) {
+	t.Parallel()
+	closed, limited := api.FirewallPort{Access: api.PortClosed}, api.FirewallPort{Access: api.PortLimited}
+	for name, c := range map[string]struct {
+		all  portReports
+		peer api.HealthState
+		want bool
+	}{
+		"closed":                {portReports{80: {"n1": closed}}, api.HealthFailing, true},
+		"reached all the same":  {portReports{80: {"n1": closed}}, api.HealthPassing, false},
+		"open for some clients": {portReports{80: {"n1": closed}, 443: {"n1": limited}}, api.HealthFailing, false},
+		"closed on another":     {portReports{80: {"n2": closed}}, api.HealthFailing, false},
+		"no firewalld":          {nil, api.HealthFailing, false},
+	} {
+		if c.all.shutsOut(&api.Service{OwnerName: "n1", Health: api.ServiceHealth{Peer: c.peer}}) != c.want {
+			t.Errorf("%s: want %v", name, c.want)
+		}
+	}
+}

@@ -4,9 +4,9 @@ package service
 
 import (
 	"context"
+	"fmt"
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
@@ -15,20 +15,34 @@ import (
 // Our choice: most servers need less than a second, and a service that never listens waits all of it.
 const bindLimit = 5 * time.Second
 
-// awaitPorts waits briefly until a service that has just started is seen to listen, and returns its status.
-func (o Operator) awaitPorts(ctx context.Context, top *resource.Node) (s *api.Service, err error) {
-	told := false
-	for waited := range platform.Poll(ctx, o.Clock, lookPause, min(bindLimit, o.Wait)) {
-		_, s, err = o.look(ctx, top.ID())
+// awaitPorts waits briefly until a service that has just started is seen to listen. If firewalld may keep clients from
+// its address until its ports are known, it waits for the whole grace period.
+func (o Operator) awaitPorts(ctx context.Context, top *resource.Node) error {
+	st, err := o.status(ctx)
+	if err != nil {
+		return err
+	}
+	name, limit, told := shortName(top.ID()), bindLimit, false
+	mayBeBlocked := hasFirewalld(st) && !o.NoFirewall && top.OpenPorts() == nil
+	if mayBeBlocked && top.Addresses() != nil {
+		limit = max(limit, top.HealthCheck().Grace)
+	}
+	limit = min(limit, o.Wait)
+	for waited := range platform.Poll(ctx, o.Clock, lookPause, limit) {
+		_, s, err := o.look(ctx, top.ID())
 		if err != nil || len(s.Health.Ports) > 0 || !s.Up() || !expectsPorts(top) {
-			return s, err
+			return err
 		}
 		if waited > quietTime && !told {
 			told = true
-			o.Progress("waiting a few seconds for " + shortName(s.Name) + " to listen on a port")
+			o.Progress(fmt.Sprintf("waiting up to %.0f s for %s to listen on a port", limit.Seconds(), name))
 		}
 	}
-	return s, ctx.Err()
+	if mayBeBlocked {
+		o.Progress(fmt.Sprintf("warning: %s listens on no TCP port yet, so none is opened in firewalld; "+
+			`if it needs one, run "haobox service set %[1]s --open-port PORT"`, name))
+	}
+	return ctx.Err()
 }
 
 // expectsPorts reports whether it is worth waiting for a service to listen. One with a check has passed it already. A

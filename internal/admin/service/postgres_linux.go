@@ -126,7 +126,7 @@ func (a *adoption) offerServerPort(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.Firewall.Running }) {
+		if !hasFirewalld(st) {
 			return nil
 		}
 		if learnedPorts(st, a.copies()) != nil {
@@ -140,7 +140,18 @@ func (a *adoption) offerServerPort(ctx context.Context) error {
 	var r Result
 	err = a.offerPorts(ctx, copies, new(Spec), nil, &r)
 	a.acted = a.acted || r.Changed
-	return err
+	if err != nil || a.NoFirewall {
+		return err
+	}
+	st, s, err := a.look(ctx, a.id())
+	if err != nil || len(st.Copies(a.copies())) < 2 || s.Replication == nil || len(s.Replication.Followers) > 0 {
+		return err
+	}
+	if reportsOn(st, a.copies()).allClosedOn(s.OwnerName) {
+		return fmt.Errorf("%s runs on %s, but firewalld keeps its standbys out; open the port, and repeat this "+
+			"command (--no-firewall skips this check)", a.name, s.OwnerName)
+	}
+	return nil
 }
 
 // findServer finds the server of this node, and refuses one that cannot be the first primary.

@@ -4,7 +4,6 @@ package health
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
@@ -88,8 +87,8 @@ func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
 		x.Level, x.Kind, x.Remedy = api.LevelBusy, KindHealthPending, ""
 	case h.State == api.HealthPassing:
 		x.Kind = KindUnreachable
-		x.Remedy = fmt.Sprintf(`open that port in the firewall of %s, and check the network; `+
-			`if the nodes are not meant to reach it, set peer="0" in the <healthcheck> of %s`, row.Node, name)
+		x.Remedy = "check the firewall of each node, and the network; " +
+			`if the nodes are not meant to reach it, set peer="0" in the <healthcheck> of ` + name
 	case h.Everywhere:
 		x.Remedy = "no other node is left to try, so it keeps running on " + row.Node +
 			"; look at what it depends on; " + x.Remedy
