@@ -4,7 +4,9 @@
 package maintenance
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,6 +48,8 @@ func askStatus(ctx context.Context, env platform.Env) (*api.Status, error) {
 // BeginStandby puts a node on standby, and waits up to limit until its services run elsewhere. It fails if a service
 // is left on the node or fails on its way; the node is then on standby all the same. It does not wait for services
 // that were already down. If rgmanager could not save the decision, unsaved says so, with or without an error.
+//
+// If a service that served on the node does not serve on its new one, the standby ends, and that service moves back.
 func BeginStandby(
 	ctx context.Context, env platform.Env, n *api.Node, limit time.Duration,
 ) (unsaved string, err error) {
@@ -61,6 +65,7 @@ func BeginStandby(
 		return "", err
 	}
 	e := evacuation{node: n, before: api.Status{Services: plan.Before}, after: api.Status{Services: plan.After}}
+	e.unserved = map[string]string{}
 	return unsaved, e.await(ctx, env, limit)
 }
 
@@ -85,6 +90,28 @@ type evacuation struct {
 	node *api.Node
 	// before and after have the services that the plan changes.
 	before, after api.Status
+	// unserved says, by service, how it was last seen not to serve on another node.
+	unserved map[string]string
+}
+
+// observe keeps unserved up to date.
+func (e evacuation) observe(st *api.Status) {
+	for _, s := range st.Services {
+		switch {
+		case !e.served(s) || !s.Up() || s.Owner == e.node.ID:
+			continue
+		case s.Wait.For == api.WaitForHealth:
+			e.unserved[s.Name] = strings.TrimSuffix(
+				"has not passed its health check on "+s.OwnerName+": "+s.Health.Text, ": ")
+		case s.Unproven() == "":
+			e.unserved[s.Name] = s.Unhealthy()
+		}
+	}
+}
+
+// returned reports whether rgmanager has brought a service back to the node, because it served nowhere else.
+func (e evacuation) returned(s api.Service) bool {
+	return e.unserved[s.Name] != "" && s.Owner == e.node.ID && s.Up()
 }
 
 // affects reports whether the plan changes a service that was in order.
@@ -98,7 +125,7 @@ func (e evacuation) affects(s api.Service) bool {
 func (e evacuation) moving(s api.Service) bool {
 	planned := e.after.Service(s.Name)
 	switch {
-	case planned == nil, s.State == api.ServiceFailed, s.State == api.ServiceDisabled:
+	case planned == nil, s.State == api.ServiceFailed, s.State == api.ServiceDisabled, e.returned(s):
 		return false
 	case !e.affects(s):
 		return s.Owner == e.node.ID
@@ -123,9 +150,12 @@ func (e evacuation) broke(s api.Service) bool {
 
 // await waits up to limit for the moves. It fails if a service has not arrived, or remains on the node.
 func (e evacuation) await(ctx context.Context, env platform.Env, limit time.Duration) error {
-	st, err := waitWhileAny(ctx, env, e.moving, limit)
+	st, err := e.waitWhileAny(ctx, env, e.moving, limit)
 	if err != nil {
 		return err
+	}
+	if back := e.toMoveBack(st); back != nil {
+		return e.undo(context.WithoutCancel(ctx), env, back, limit)
 	}
 	var broken, late, staying []string
 	for _, s := range st.Services {
@@ -159,14 +189,88 @@ func (e evacuation) await(ctx context.Context, env platform.Env, limit time.Dura
 	return nil
 }
 
+// toMoveBack returns the services that served on the node, and do not where the standby has sent them. A standby that
+// was in force already is somebody else's decision.
+func (e evacuation) toMoveBack(st *api.Status) (all []api.Service) {
+	for _, s := range st.Services {
+		if e.node.Standby || e.unserved[s.Name] == "" || s.Unhealthy() == "" && !e.returned(s) {
+			continue
+		}
+		if was := e.before.Service(s.Name); was.Owner == e.node.ID && was.Health.State == api.HealthPassing {
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+// undo ends the standby, and moves services back. It always returns an error, which says why and what came of it.
+func (e evacuation) undo(ctx context.Context, env platform.Env, services []api.Service, limit time.Duration) error {
+	var outcomes []string
+	unsaved, err := EndStandby(ctx, env, e.node)
+	for _, s := range services {
+		outcome := strings.TrimPrefix(s.Name, "service:") + " " + e.unserved[s.Name]
+		if err != nil {
+			return fmt.Errorf("%s is on standby, but %s; end the standby: %w", e.node.Name, outcome, err)
+		}
+		if err := e.moveBack(ctx, env, s.Name, limit); err != nil {
+			outcomes = append(outcomes, outcome+"; moving it back has not helped: "+err.Error())
+		} else {
+			outcomes = append(outcomes, outcome+"; it was moved back")
+		}
+	}
+	if unsaved != "" {
+		outcomes = append(outcomes, unsaved)
+	}
+	return fmt.Errorf(`the standby of %s is canceled, because %s; fix that, or stop the service first`,
+		e.node.Name, strings.Join(outcomes, "; "))
+}
+
+// moveBack brings a service to the node, and waits until it serves. The end of the standby may have moved it already.
+func (e evacuation) moveBack(ctx context.Context, env platform.Env, name string, limit time.Duration) error {
+	settled := func() (*api.Service, error) {
+		st, err := e.waitWhileAny(ctx, env, func(s api.Service) bool {
+			return s.Name == name && s.Awaited() != "" && (s.Owner == e.node.ID || !s.Up())
+		}, limit)
+		if err != nil || st.Service(name) == nil {
+			return nil, cmp.Or(err, errors.New("it has been removed"))
+		}
+		return st.Service(name), nil
+	}
+	s, err := settled()
+	var a api.Answer
+	if err == nil && s.Up() && s.Owner != e.node.ID {
+		r := api.Request{Service: name, Action: "relocate", Target: e.node.ID}
+		if strings.HasPrefix(name, "vm:") {
+			r.Action = "migrate"
+		}
+		a, err = api.NewClient(env.FS).WithLimit(limit).Request(ctx, r)
+		if err == nil {
+			s, err = settled()
+		}
+	}
+	switch {
+	case err != nil:
+		return err
+	case s.Owner != e.node.ID && a.Code != api.ResultOK:
+		return errors.New(a.Refusal())
+	case s.Owner != e.node.ID || !s.Up() || s.Unhealthy()+s.Awaited() != "":
+		return errors.New("it " + cmp.Or(s.Unhealthy(), s.Awaited(), "does not run on "+e.node.Name))
+	}
+	return nil
+}
+
 // waitWhileAny returns the first status in which no service is moving, or the one at the end of limit.
-func waitWhileAny(
+func (e evacuation) waitWhileAny(
 	ctx context.Context, env platform.Env, moving func(api.Service) bool, limit time.Duration,
 ) (st *api.Status, err error) {
 	for range platform.Poll(ctx, env.Clock, movePause, limit) {
 		st, err = askStatus(ctx, env)
-		if err != nil || !slices.ContainsFunc(st.Services, moving) {
-			return st, err
+		if err != nil {
+			return nil, err
+		}
+		e.observe(st)
+		if !slices.ContainsFunc(st.Services, moving) {
+			return st, nil
 		}
 	}
 	if ctx.Err() != nil {
