@@ -8,9 +8,6 @@ import (
 	"strings"
 )
 
-// Unreachable is in every message about a service that answers only on its own node, before the name of that node.
-const Unreachable = "cannot be reached on "
-
 // Up reports whether the resources of a service have started, whatever its health is.
 func (g *Service) Up() bool { return g.State == ServiceStarted || g.Wait.For == WaitForHealth }
 
@@ -43,7 +40,7 @@ func (g *Service) Unhealthy() string {
 	case !g.Up(), state != HealthFailing:
 		return ""
 	case g.Health.State == HealthPassing:
-		what = Unreachable
+		what = "cannot be reached on "
 	case g.Health.Check == "":
 		what = "does not answer on "
 	}

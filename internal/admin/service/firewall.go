@@ -178,20 +178,24 @@ func (r *revision) carryOutWithPorts(
 	watching, stop := context.WithCancel(ctx)
 	watcher.Go(func() {
 		for r.Clock.Sleep(watching, lookPause) == nil {
-			st, err := r.status(watching)
+			st, s, err := r.look(watching, r.service.Name)
 			if err != nil {
 				continue
 			}
 			if !hasFirewalld(st) {
 				return
 			}
-			ports = cmp.Or(strings.Join(reportsOn(st, r.service.Name).offered(before), ","), ports)
+			// The rollback follows the verdict of the other nodes at once, so that may never be seen here.
+			unreached := s.Health.Peer == api.HealthPending || s.Health.Peer == api.HealthFailing
+			if all := reportsOn(st, s.Name); unreached && all.allClosedOn(s.OwnerName) {
+				ports = cmp.Or(strings.Join(all.offered(before), ","), ports)
+			}
 		}
 	})
 	result, change, err := r.carryOut(ctx, mayRepair)
 	stop()
 	watcher.Wait()
-	if err == nil || ctx.Err() != nil || ports == "" || !strings.Contains(err.Error(), api.Unreachable) {
+	if err == nil || ctx.Err() != nil || ports == "" {
 		return result, change, err
 	}
 	name := shortName(r.service.Name)
