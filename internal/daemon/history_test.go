@@ -6,7 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"slices"
+	"reflect"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -65,7 +65,7 @@ func TestHistory_BadDisk(t *testing.T) {
 		d.Events.Publish(joined(2))
 		return nil
 	})
-	if got, err := h.Events(t.Context(), api.EventQuery{}); !slices.Equal(got, []api.Event{joined(2)}) {
+	if got, err := h.Events(t.Context(), api.EventQuery{}); !reflect.DeepEqual(got, []api.Event{joined(2)}) {
 		t.Errorf("while the disk hangs: %v, %v", got, err)
 	}
 	close(disk.works)
@@ -74,7 +74,7 @@ func TestHistory_BadDisk(t *testing.T) {
 		var saved history.Log
 		text, _ := history.ReadFile(disk, historyFile)
 		saved.Load(text)
-		if got := saved.Events(api.EventQuery{}); !slices.Equal(got, []api.Event{joined(1), joined(2)}) {
+		if got := saved.Events(api.EventQuery{}); !reflect.DeepEqual(got, []api.Event{joined(1), joined(2)}) {
 			return fmt.Errorf("the file has %v", got)
 		}
 		return nil
