@@ -53,7 +53,8 @@ func expect(t *testing.T, p *Prober, h check, want string) {
 func pages(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/broken":
-		http.Error(w, "<head><title>x</title></head><p>no\x1b\ndatabase for "+r.URL.RawQuery, 503)
+		http.Error(w, "<head><title>x</title></head><p>no\x1b\ndatabase for "+r.URL.RawQuery,
+			http.StatusServiceUnavailable)
 	case "/moved":
 		http.Redirect(w, r, "/broken", http.StatusFound)
 	case "/hints":
