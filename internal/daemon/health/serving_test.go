@@ -27,7 +27,7 @@ func TestServing(t *testing.T) {
 		{h{Check: url, State: failing, Text: "status 503"}, api.LevelBad, "fails its health check: status 503"},
 		{h{Check: url, State: failing, Everywhere: true}, api.LevelBad, "keeps running on CNODE1; look at what it"},
 		{h{State: failing}, api.LevelBad, "haobox service restart"},
-		{h{State: passing, Peer: failing, PeerText: "port 80"}, api.LevelBad, "port 80; open that port in the fire"},
+		{h{State: passing, Peer: failing, PeerText: "port 80"}, api.LevelBad, "port 80; check the firewall of each"},
 	} {
 		for _, clone := range []bool{false, true} {
 			f := well()
