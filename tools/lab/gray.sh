@@ -1,0 +1,37 @@
+# shellcheck shell=bash
+# Sourced after case.sh by the cases about faults that are short or partial. All use the default token timeout of 10 s.
+export TOKEN=''
+
+# ready waits until status is good, and promises that any node may fail.
+promises() { on "$1" haobox status >"$TMP/status" 2>&1 && grep -q '^Can lose' "$TMP/status" && ! grep -q '^Cannot lose' "$TMP/status"; }
+ready() {
+	within 60 promises n2 || wrong "the status is not good before the fault: $(cat "$TMP/status")"
+	mark
+}
+
+# for_up_to SECONDS COMMAND... is "within" for limits that are generous already.
+for_up_to() { slack=1 within "$@"; }
+
+# cable up|down NODE...: unlike "lab cut", the nodes still count as well.
+cable() { for n in "${@:2}"; do echo "link set v$n $1"; done | ip -n "$LAB_NAME" -batch -; }
+
+# pause SECONDS NODE: the hypervisor does not run that guest.
+pause() {
+	"$LAB" freeze "$2"
+	ip -n "$LAB_NAME" link set "v$2" nomaster # The shared kernel would answer ARP for it.
+	sleep "$1"
+	ip -n "$LAB_NAME" link set "v$2" master br0
+	"$LAB" thaw "$2"
+}
+
+# default_cluster N [SED-SCRIPT]: one service, s1 on n1, with the default recovery policy.
+default_cluster() {
+	SERVICES=1 "$LAB" conf "$1" | sed "s/ recovery=\"relocate\"//; ${2:-}" >"$TMP/cluster.conf"
+	machines "$1" "$TMP/cluster.conf"
+	within 60 up s1 || wrong "s1 did not start"
+	is_on s1 n1 || on n1 clusvcadm -r s1 -m n1
+	within 30 arrived s1 n1 || wrong "s1 did not start on n1"
+}
+
+# refused_logins: how often the fault "do=auth" of z/VM has applied.
+refused_logins() { echo $(($("$LAB" zvm --json faults | grep -o '"hits": *[0-9]*' | head -n 1 | tr -dc 0-9) + 0)); }
