@@ -12,7 +12,6 @@ import (
 	"os"
 	"runtime/debug"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -70,8 +69,7 @@ type machine struct {
 
 	readiness readinessWatch
 	checks    *healthcheck.Monitor
-	// triedChecks has the digests of the preflights of health checks that this process has answered.
-	triedChecks sync.Map
+	answered  questions
 
 	// ready says that the daemon has been a working member, and has told systemd so.
 	ready bool

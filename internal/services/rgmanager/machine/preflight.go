@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"sync"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/channel"
@@ -23,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/volume"
 )
 
@@ -44,15 +46,19 @@ func (m *machine) preflightCipher() (cipher.AEAD, error) {
 	return channel.Cipher(m.d.Env, m.d.Conf(), "preflight")
 }
 
-// isAuthentic implements preflight.Node.Authentic. The embedded engine has no network on which to forge anything.
-func (m *machine) isAuthentic(sealed []byte) bool {
-	if !localnode.OnCorosync(m.d.Env) {
+// questions has the digests of the preflights of health checks that this process has answered. It is safe for
+// concurrent use.
+type questions struct{ digests sync.Map }
+
+// authentic implements preflight.Node.Authentic. The embedded engine has no network on which to forge anything.
+func (q *questions) authentic(env platform.Env, conf *config.Config, sealed []byte) bool {
+	if !localnode.OnCorosync(env) {
 		return true
 	}
-	if !localnode.HasSecret(m.d.Env, m.d.Conf()) {
+	if !localnode.HasSecret(env, conf) {
 		return false
 	}
-	_, replayed := m.triedChecks.LoadOrStore(sha256.Sum256(sealed), true)
+	_, replayed := q.digests.LoadOrStore(sha256.Sum256(sealed), true)
 	return !replayed
 }
 
@@ -88,8 +94,8 @@ func (m *machine) answerPreflight(s executor.Query) {
 			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " cannot read the question"}}
 		} else {
 			if q.HealthChecks != nil {
-				node.Cipher, node.Started = m.preflightCipher, m.startedHere()
-				node.Authentic, node.Mask = m.isAuthentic, m.maskAnswer
+				node.Cipher, node.Started, node.Mask = m.preflightCipher, m.startedHere(), m.maskAnswer
+				node.Authentic = func(sealed []byte) bool { return m.answered.authentic(m.d.Env, conf, sealed) }
 			}
 			s.Findings = node.Answer(m.ctx, q)
 		}
