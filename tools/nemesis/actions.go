@@ -29,6 +29,12 @@ const (
 	blocks
 	// harmless: no service may be restarted for it.
 	harmless
+	// gray: it is short or partial, see gray.go.
+	gray
+	// severs: while it lasts, the others may take the node for failed.
+	severs
+	// halts: meanwhile the node may not write to the quorum disk either.
+	halts
 	needsDisk
 	needsDatabase
 	// needsPerson: the manual has a step for a person after it, see repairDatabase.
@@ -60,7 +66,7 @@ func find(name string) *action {
 }
 
 var actions = slices.Concat(machineActions, daemonActions, operatorActions, serviceActions, configActions,
-	applicationActions, databaseActions, storageActions)
+	applicationActions, databaseActions, storageActions, grayActions)
 
 // suits says whether an action can happen to a kind of cluster.
 func (a *action) suits(cluster shape) bool {
@@ -70,7 +76,8 @@ func (a *action) suits(cluster shape) bool {
 	if !cluster.database {
 		return !a.is(needsDatabase)
 	}
-	return a.inject != nil && !slices.Contains(slices.Concat(serviceActions, configActions, applicationActions), a)
+	return a.inject != nil && !a.is(gray) &&
+		!slices.Contains(slices.Concat(serviceActions, configActions, applicationActions), a)
 }
 
 var machineActions = []*action{

@@ -68,6 +68,12 @@ func (l *lab) do(args ...string) {
 	l.log("lab "+strings.Join(args, " "), out, err)
 }
 
+// host is do for a program of this computer.
+func (l *lab) host(argv ...string) {
+	out, err := l.run(l.ctx, toolLimit, nil, argv...)
+	l.log(strings.Join(argv, " "), out, err)
+}
+
 func (l *lab) zvm(args ...string) error {
 	argv := append([]string{l.build + "/usr/sbin/smapid", "ctl", "--control", l.dir + "/zvm.sock"}, args...)
 	_, err := l.run(l.ctx, commandLimit, nil, argv...)
@@ -190,7 +196,8 @@ func (l *lab) up(cluster shape) (conf, error) {
 		env = []string{"QDISK=1", "TOKEN=" + cmp.Or(os.Getenv("TOKEN"), "10000")}
 	}
 	count, services := fmt.Sprint(cluster.count), "SERVICES="
-	asked := []string{fmt.Sprint("SERVICES=", cluster.count+1), "LAB_HTTP=1"}
+	asked := []string{fmt.Sprint("SERVICES=", cluster.count+1), "LAB_HTTP=1",
+		"LAB_OWN_DISKS=" + strings.Join(systemDisks, " ")}
 	if cluster.database {
 		env, services, asked = append(env, "DATABASE=1"), "SERVICES=0", []string{"LAB_PACKAGES=" + databasePackages}
 		asked = append(asked, "LAB_OWN_DISKS="+dataDisk+" "+recordDisk)

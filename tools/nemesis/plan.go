@@ -154,6 +154,7 @@ const (
 	aRank    = 'R' // which of the nodes that the judge names, counted round and round
 	aCrash   = 'H' // how that node is lost
 	anOutage = 'O' // one of outages
+	aLength  = 'L' // one of lengths
 )
 
 func choices(kind byte, cluster shape) []string {
@@ -171,6 +172,8 @@ func choices(kind byte, cluster shape) []string {
 		return cluster.services()
 	case aChange:
 		return badChanges
+	case aLength:
+		return lengths
 	case aRank:
 		return names("", cluster.count)
 	case aCrash:
@@ -289,7 +292,7 @@ func (p plan) touched(node string) bool { return slices.Contains(p.named(aNode, 
 // bystanders are the services that must not be interrupted: those that a single action has nothing to do with, on
 // nodes that must keep their power.
 func (p plan) bystanders(doomed func(node string) bool) (all []string) {
-	if len(p.steps) > 1 {
+	if len(p.steps) > 1 || p.steps[0].name == "switch" {
 		return nil
 	}
 	for i, s := range p.shape.services() {

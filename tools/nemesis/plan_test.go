@@ -49,20 +49,21 @@ func TestPlan_LineIsTheRound(t *testing.T) {
 
 func TestPlan_Actions(t *testing.T) {
 	t.Parallel()
+	optionals := append(withGrayActions([]string{"change", "gray"}), "little-memory")
 	for _, c := range []struct {
 		name    string
 		cluster shape
 		options options
 		drawn   func(a *action) bool
 	}{
-		{"everything", shape{3, true, false}, options{oracle: true, with: []string{"change"}}, func(a *action) bool {
+		{"everything", shape{3, true, false}, options{oracle: true, with: optionals}, func(a *action) bool {
 			return !a.is(needsDatabase)
 		}},
 		{"no disk, no oracle", shape{3, false, false}, options{}, func(a *action) bool {
 			return !a.is(needsDisk|needsDatabase|optional) && a.name != "lose"
 		}},
 		{"a database", shape{2, true, true}, options{oracle: true}, func(a *action) bool {
-			return a.name != "lose" && !a.is(spoils) && !slices.Contains(serviceActions, a) &&
+			return a.name != "lose" && !a.is(spoils|gray) && !slices.Contains(serviceActions, a) &&
 				!slices.Contains(configActions, a)
 		}},
 		{"only one", shape{2, false, false}, options{only: []string{"hang"}}, func(a *action) bool {

@@ -80,6 +80,7 @@ type round struct {
 	// moved is the length of the watcher's log before the last move.
 	moved int
 	oracleState
+	grayState
 }
 
 func (c *cluster) newRound(p plan) *round {
@@ -155,6 +156,7 @@ func (r *round) play() error {
 	}
 	r.lab.remove("n?/expendable")
 	watch, power := len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
+	client := len(r.lab.read("client.log"))
 	r.lab.remove(orders + "starts")
 	watching, stop := context.WithCancel(r.lab.ctx)
 	defer stop()
@@ -164,7 +166,8 @@ func (r *round) play() error {
 	err := r.injectFaults()
 	if err == nil {
 		r.repair()
-		err = cmp.Or(r.recover(), r.needlessStarts(r.starts()))
+		err = cmp.Or(r.recover(), r.needlessStarts(r.starts()),
+			r.harmless(r.lab.read("client.log")[client:], r.lab.read("power.log")[power:]))
 	}
 	if err == nil {
 		err = r.moveOne()

@@ -1,0 +1,276 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// Gray faults are short or partial, and end by themselves. The cluster must not make them worse.
+
+// lengths are those of a gray fault, in percent of the token timeout, which most of haobox's limits follow.
+var lengths = []string{"10%", "40%", "75%", "130%", "270%", "600%"}
+
+// These are the allowances, before LAB_SLACK.
+const (
+	// resumeAllowance is what a client may lose beyond a fault that moves nothing: ARP and TCP have to try again.
+	resumeAllowance = 2 * time.Second
+	// restartAllowance is what it may lose beyond a longer fault and a new ring: a fencing, a stop and a start.
+	restartAllowance = 10 * time.Second
+	// orderAllowance is how long after the end of a fault an order that z/VM already had may log a node off.
+	orderAllowance = 3 * time.Second
+)
+
+// These say how hard some of the faults are.
+const (
+	lostFrames   = "10"  // in percent
+	largestFrame = "700" // in bytes
+	// A throttled node runs for one share of each period.
+	throttlePeriod, throttleShares = 200 * time.Millisecond, 10
+	// littleMemory is less than a booted node uses.
+	littleMemory = "24M"
+)
+
+// systemDisks are the folders in which the daemons keep their state.
+var systemDisks = []string{"/var/lib/corosync", recordDisk}
+
+const grayFault = gray | hidden | optional
+
+var grayActions = []*action{
+	{"blink", "NL", 3, grayFault | severs, lasting(func(r *round, s step) func() {
+		r.setPorts("down", s.node())
+		return func() { r.setPorts("up", s.node()) }
+	})},
+	{"switch", "L", 3, grayFault | severs, lasting(func(r *round, _ step) func() {
+		r.setPorts("nomaster", r.shape.nodes()...)
+		return func() { r.setPorts("master br0", r.shape.nodes()...) }
+	})},
+	{"loss", "NL", 1, grayFault | severs, lasting(filter("loss", lostFrames))},
+	{"small-mtu", "NL", 1, grayFault | severs, lasting(filter("mtu", largestFrame))},
+	{"suspend", "NL", 2, grayFault | severs | halts, lasting(func(r *round, s step) func() {
+		r.setFrozen(s.node(), true)
+		return func() { r.setFrozen(s.node(), false) }
+	})},
+	{"throttle", "NL", 1, grayFault | severs | halts, lasting(throttle)},
+	{"little-memory", "NL", 1, grayFault | severs | halts, lasting(limitMemory)},
+	{"slow-disk", "NL", 1, grayFault, lasting(func(r *round, s step) func() {
+		r.freezeDisks("--freeze", s.node())
+		return func() { r.freezeDisks("--unfreeze", s.node()) }
+	})},
+	{"slow-smapi", "L", 1, grayFault, func(r *round, s step) {
+		r.zvm("fault", "do=stall-response,delay="+r.length(s).String())
+	}},
+	{"no-dns", "", 1, grayFault, silenceNameServer},
+	{"freeze-fenced", "NL", 1, grayFault, lasting(freezeDaemon)},
+	{"freeze-rgmanager", "NL", 1, grayFault, lasting(freezeDaemon)},
+	{"freeze-agents", "NL", 1, grayFault, lasting(freezeDaemon)},
+	{"freeze-qdiskd", "NL", 1, grayFault | needsDisk | severs | halts, lasting(freezeDaemon)},
+}
+
+// lasting makes an action of a fault that returns how it ends.
+func lasting(begin func(*round, step) (end func())) func(*round, step) {
+	return func(r *round, s step) {
+		if s.is(severs) {
+			r.mustHeal = true
+			r.doom(r.mayBeFenced(s)...)
+		}
+		began, end := time.Now(), begin(r, s)
+		r.sleep(r.length(s))
+		end()
+		r.grayEnd = time.Now()
+		if s.is(severs) {
+			r.grayCost += r.grayEnd.Sub(began)
+		}
+	}
+}
+
+func (r *round) setPorts(how string, nodes ...string) {
+	for _, n := range nodes {
+		r.lab.host(slices.Concat([]string{"ip", "-n", r.lab.name, "link", "set", "v" + n}, strings.Fields(how))...)
+	}
+}
+
+func filter(command, value string) func(*round, step) func() {
+	return func(r *round, s step) func() {
+		r.lab.do(command, s.node(), value)
+		r.lab.remove(s.node() + "/failed") // It may hand its services over.
+		return func() { r.lab.do("heal") }
+	}
+}
+
+// setFrozen is "lab freeze" without its marks, and fast. A node that hangs for another action stays so.
+func (r *round) setFrozen(node string, frozen bool) {
+	value := "0"
+	if frozen || r.lab.read(node+"/failed") != "" {
+		value = "1"
+	}
+	_ = os.WriteFile(r.lab.group(node)+"/cgroup.freeze", []byte(value), 0) // It may be off.
+}
+
+// throttle does what cpu.max does, also where the lab has no controller for the processor.
+func throttle(r *round, s step) func() {
+	var over atomic.Bool
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for !over.Load() {
+			r.setFrozen(s.node(), true)
+			time.Sleep(throttlePeriod - throttlePeriod/throttleShares)
+			r.setFrozen(s.node(), false)
+			time.Sleep(throttlePeriod / throttleShares)
+		}
+	}()
+	return func() { over.Store(true); <-ended }
+}
+
+func limitMemory(r *round, s step) func() {
+	group := r.lab.group(s.node())
+	err := errors.Join(os.WriteFile(filepath.Dir(group)+"/cgroup.subtree_control", []byte("+memory"), 0),
+		os.WriteFile(group+"/memory.high", []byte(littleMemory), 0))
+	if err != nil {
+		r.notes = append(r.notes, "the memory could not be limited")
+	}
+	return func() { _ = os.WriteFile(group+"/memory.high", []byte("max"), 0) } // It may be off.
+}
+
+// withGrayActions replaces the name "gray" with the gray faults that this computer can make.
+func withGrayActions(names []string) []string {
+	i := slices.Index(names, "gray")
+	if i < 0 {
+		return names
+	}
+	controllers, _ := os.ReadFile(cgroups + "/cgroup.controllers")
+	for _, a := range grayActions {
+		if a.name != "little-memory" || strings.Contains(string(controllers), "memory") {
+			names = append(names, a.name)
+		}
+	}
+	return slices.Delete(names, i, i+1)
+}
+
+func (r *round) freezeDisks(option, node string) {
+	for _, folder := range systemDisks {
+		r.lab.host("fsfreeze", option, filepath.Join(r.lab.dir, node, "disks", folder))
+	}
+}
+
+// silenceNameServer leaves z/VM's name to a name server that does not answer, until the repair.
+func silenceNameServer(r *round, _ step) {
+	for _, n := range r.shape.nodes() {
+		r.on(n, `sed -i '/ zvm$/s/^/#/' /etc/hosts; rm -f /etc/resolv.conf; `+
+			`echo nameserver `+r.lab.network+`.250 >/etc/resolv.conf`)
+		r.mend = append(r.mend, func() { r.on(n, `sed -i '/ zvm$/s/^#*//' /etc/hosts; rm /etc/resolv.conf`) })
+	}
+}
+
+func freezeDaemon(r *round, s step) func() {
+	r.signal(s.node(), "STOP", s.unit())
+	return func() { r.signal(s.node(), "CONT", s.unit()) }
+}
+
+// grayState is what the gray faults of a round have done.
+type grayState struct {
+	// grayCost is for how long they have kept clients from a node, and grayEnd is when the last one has ended.
+	grayCost time.Duration
+	grayEnd  time.Time
+}
+
+func (s step) percent() int {
+	n, _ := strconv.Atoi(strings.TrimSuffix(s.arg(aLength), "%"))
+	return n
+}
+
+func (r *round) length(s step) time.Duration {
+	return time.Duration(r.first.number("token")*s.percent()/100) * time.Millisecond
+}
+
+func (p plan) onlyGray() bool {
+	return !slices.ContainsFunc(p.steps, func(s step) bool { return !s.is(gray) })
+}
+
+// tolerable reports whether all faults are gray, and too short for a node to count as failed. A quorum disk tolerates
+// a node that does not run for half as long as corosync does.
+func (p plan) tolerable() bool {
+	sum := 0
+	for _, s := range p.steps {
+		switch {
+		case s.is(halts) && p.shape.qdisk:
+			sum += 2 * s.percent()
+		case s.is(severs):
+			sum += s.percent()
+		}
+	}
+	return p.onlyGray() && sum < 100
+}
+
+// mayBeFenced returns the nodes that may be fenced while a step lasts. Behind a dead switch nobody reaches z/VM.
+func (p plan) mayBeFenced(s step) []string {
+	switch {
+	case p.tolerable(), s.node() == "" && len(p.steps) == 1:
+		return nil
+	case s.node() == "" || p.shape.count == 2 || len(p.steps) > 1 || s.name == "loss" || s.name == "small-mtu":
+		return p.shape.nodes() // Either side may lose the fence race, or be the one that corosync drops.
+	}
+	return []string{s.node()}
+}
+
+// harmAllowance is what a client may lose beyond the time of the faults.
+func (r *round) harmAllowance() time.Duration {
+	if r.tolerable() {
+		return resumeAllowance * r.lab.slack
+	}
+	return r.ringLimit() + restartAllowance*r.lab.slack
+}
+
+// harmless judges a round of gray faults by what the client and z/VM have logged in it.
+func (r *round) harmless(client, power string) error {
+	switch starts := r.starts(); {
+	case !r.onlyGray():
+		return nil
+	case r.tolerable() && len(starts) > 0:
+		return fmt.Errorf("%s was restarted for a fault that is shorter than the cluster tolerates", starts[0])
+	}
+	return errors.Join(lostTooMuch(client, r.grayCost, r.harmAllowance()),
+		fencedTooLate(power, r.grayEnd.Add(orderAllowance*r.lab.slack)))
+}
+
+// lostTooMuch adds up the outages of each service in the client's log.
+func lostTooMuch(client string, cost, allowance time.Duration) error {
+	lost := map[string]time.Duration{}
+	for line := range strings.Lines(client) {
+		f := strings.Fields(line)
+		if len(f) != 6 || f[1] != "up" {
+			continue
+		}
+		gap, _ := time.ParseDuration(f[5] + "s")
+		lost[f[2]] += gap
+		if lost[f[2]] > cost+allowance {
+			return fmt.Errorf("the clients of %s have lost %s, although the faults lasted %s and the allowance is %s",
+				f[2], lost[f[2]], cost.Round(100*time.Millisecond), allowance)
+		}
+	}
+	return nil
+}
+
+// fencedTooLate finds a logoff after a time in z/VM's log, which has only the time of day.
+func fencedTooLate(power string, last time.Time) error {
+	const day = 24 * time.Hour
+	limit, _ := time.Parse(time.TimeOnly, last.Format("15:04:05.000"))
+	for line := range strings.Lines(power) {
+		f := strings.Fields(line)
+		if len(f) != 3 || f[2] != "logoff" {
+			continue
+		}
+		at, _ := time.Parse(time.TimeOnly, f[0])
+		if late := (at.Sub(limit) + day) % day; late > 0 && late < day/2 {
+			return fmt.Errorf("%s was fenced when it was healthy and reachable again", strings.ToLower(f[1]))
+		}
+	}
+	return nil
+}
