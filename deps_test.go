@@ -422,6 +422,8 @@ func sourceFault(pkg string, n ast.Node) string {
 	switch {
 	case slices.Contains(impure, text) && matches(full(pkg), deciders):
 		return text + " in a package that decides: hand it in"
+	case (text == "context.WithTimeout" || strings.HasSuffix(text, "Clock.After")) && runsAgents.MatchString(pkg):
+		return text + " counts a pause of this process: use platform.WithLimit or platform.AfterLimit"
 	case route.MatchString(text) && !slices.Contains(routeTables, pkg):
 		return text + " is a route: call its method of api.Client"
 	case (text == "os.Executable" || text == `"/proc/self/exe"`) && selfStarters[pkg] == "":
@@ -429,6 +431,9 @@ func sourceFault(pkg string, n ast.Node) string {
 	}
 	return cmp.Or(rawAccess(pkg, n), hiddenFlow(n))
 }
+
+// runsAgents matches the packages in which the end of a limit fails a resource (docs/adr/0155).
+var runsAgents = regexp.MustCompile(`^internal/services/(agents|postgres|runner)`)
 
 var route = regexp.MustCompile(`^"([A-Z]+ )?/v1/`)
 

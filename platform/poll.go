@@ -11,7 +11,8 @@ import (
 const NoLimit time.Duration = math.MaxInt64
 
 // Poll is the loop of everything that waits for a condition. Its body runs at once, and then again after each pause,
-// until limit has passed or ctx has ended. The loop variable is the time since the first round.
+// until limit has passed or ctx has ended. The loop variable is the time since the first round. A Stopwatch measures
+// both, so a pause of this process does not count.
 //
 //	for range platform.Poll(ctx, clock, pause, limit) {
 //		if ready() {
@@ -31,14 +32,14 @@ func PollPaced(
 	ctx context.Context, clock Clock, pause func(waited time.Duration) time.Duration, limit time.Duration,
 ) iter.Seq[time.Duration] {
 	return func(yield func(time.Duration) bool) {
-		began := clock.Now()
-		for waited := time.Duration(0); yield(waited); waited = clock.Now().Sub(began) {
-			// A round that began before the limit is never the last: it may have seen an old state, if this
-			// process was paused or the answer was slow.
+		watch := StartStopwatch(clock, limit)
+		defer watch.Stop()
+		for waited := time.Duration(0); yield(waited); waited = watch.Elapsed() {
+			// A round that began before the limit is never the last: a slow answer may show an old state.
 			if waited >= limit {
 				return
 			}
-			spent := clock.Now().Sub(began)
+			spent := watch.Elapsed()
 			if clock.Sleep(ctx, max(0, min(pause(spent), limit-spent))) != nil {
 				return
 			}

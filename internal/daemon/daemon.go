@@ -330,8 +330,8 @@ func (d *Daemon) handleInLoop(ctx context.Context, f func()) {
 // engineUnit is what all of our units stand on.
 const engineUnit = "corosync.service"
 
-// askLimit bounds the question to systemd. Our choice: it is silent for a second while
-// it is restarted in place.
+// askLimit bounds the question to systemd, unless the cluster tolerates longer pauses. Our choice: it is silent for a
+// second while it is restarted in place.
 const askLimit = 3 * time.Second
 
 // Restarting tells f, in the loop, whether systemd is restarting unit while the
@@ -342,8 +342,12 @@ func (d *Daemon) Restarting(unit string, f func(bool)) {
 		f(false)
 		return
 	}
+	limit := askLimit
+	if conf := d.Conf(); conf != nil {
+		limit = max(limit, conf.PauseTolerance())
+	}
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), askLimit)
+		ctx, cancel := platform.WithLimit(context.Background(), limit)
 		defer cancel()
 		restart, err := systemd.Restarting(ctx, unit, engineUnit)
 		if err != nil {

@@ -244,7 +244,7 @@ func bindTo(vrf string) func(_, _ string, c syscall.RawConn) error {
 // Ping sends echo requests from the address to itself and waits for an answer:
 // the address works on this node. vrf names its routing domain, or is "".
 func (n *Net) Ping(ctx context.Context, a netip.Addr, vrf string, limit time.Duration) error {
-	limited, cancel := context.WithTimeout(ctx, limit)
+	limited, cancel := platform.WithLimit(ctx, limit)
 	defer cancel()
 	from := net.Dialer{LocalAddr: &net.IPAddr{IP: a.AsSlice(), Zone: a.Zone()}, Control: bindTo(vrf)}
 	err := probe.Pinger{Dialer: from, Resend: pingInterval}.Ping(limited, a)

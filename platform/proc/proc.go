@@ -35,7 +35,7 @@ func (r Runner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, err
 func (Runner) Start(ctx context.Context, cmd platform.Cmd) (platform.Process, error) {
 	cancel := context.CancelFunc(func() {})
 	if cmd.Limit > 0 {
-		ctx, cancel = context.WithTimeout(ctx, cmd.Limit)
+		ctx, cancel = platform.WithLimit(ctx, cmd.Limit)
 	}
 	p := &process{cancel: cancel, grace: cmd.Grace}
 	err := spare.start(func() error {

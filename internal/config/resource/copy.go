@@ -176,6 +176,9 @@ const (
 	MaxDigests  = 256
 )
 
+// StallLimit is how long a disk has completed no write when a check first reports Health.Stalled. Our choice.
+const StallLimit = 6 * time.Second
+
 // Health is what a check of a running synchronous resource has seen. rgmanager tells all nodes whenever it changes, so
 // its texts must not have counters or times that change with each check. They are single lines without secrets.
 type Health struct {

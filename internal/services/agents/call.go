@@ -57,6 +57,8 @@ type Call struct {
 	Timeout time.Duration
 	// Enforced is set instead of Timeout if our rgmanager ends the action after that time.
 	Enforced time.Duration
+	// Tolerance is config.Config.PauseTolerance, or 0 if the manager does not say.
+	Tolerance time.Duration
 	// Others is the number of other started instances on this node.
 	Others int
 	// Params that have a value, in the order of the metadata.
@@ -74,6 +76,9 @@ type Call struct {
 	// uncertainty is nil unless an action runs.
 	uncertainty *uncertainty
 }
+
+// ToleranceVariable has Call.Tolerance, such as "10s", when rgmanager runs one of our agents as a child.
+const ToleranceVariable = "HAOBOX_PAUSE_TOLERANCE"
 
 // Instance is "type:name", the form of rgmanager's logs and file names.
 func (c *Call) Instance() string { return c.Type + ":" + c.Name }
@@ -288,7 +293,7 @@ func (c *Call) runWithLimit(ctx context.Context, cmd platform.Cmd) (platform.Res
 	limit := cmd.Limit
 	cmd.Limit, cmd.LateOutput = 0, LateOutput(c.Env.FS, c.Type, c.Name)
 	began := c.Env.Clock.Now()
-	expired, stop := c.Env.Clock.After(limit)
+	expired, stop := platform.AfterLimit(c.Env.Clock, limit)
 	defer stop()
 	if !c.inOwnCgroup() && !c.IsStatusCheck() {
 		cmd.Group = c.cgroupName()
@@ -314,7 +319,7 @@ func (c *Call) runWithLimit(ctx context.Context, cmd platform.Cmd) (platform.Res
 		limit = c.Env.Clock.Now().Sub(began)
 	}
 	_ = p.Signal(os.Kill) // it may be gone by now
-	gone, stopGone := c.Env.Clock.After(KillWait)
+	gone, stopGone := platform.AfterLimit(c.Env.Clock, KillWait)
 	defer stopGone()
 	res := platform.Result{ExitCode: -1, TimedOut: true, Elapsed: limit}
 	select {

@@ -102,7 +102,7 @@ type Units interface {
 // HoldUnit keeps systemd from stopping a unit at shutdown, so that the cluster can stop it in the right order. A
 // failure is only logged, because the unit works without this.
 func HoldUnit(ctx context.Context, c *Call, u Units, unit string, parts []string) {
-	ctx, cancel := context.WithTimeout(ctx, UnitQueryLimit)
+	ctx, cancel := platform.WithLimit(ctx, UnitQueryLimit)
 	defer cancel()
 	loose, err := u.Hold(ctx, unit, parts)
 	if err != nil {

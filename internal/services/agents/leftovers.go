@@ -151,11 +151,8 @@ func (c *Call) EndLeftovers(ctx context.Context, kill Kill, wait time.Duration) 
 // includes those that start meanwhile. It reports whether the list is empty.
 func (c *Call) Terminate(ctx context.Context, kill Kill, list func() []int) bool {
 	left, lastSignal := list(), map[int]int{}
-	for _, signal := range []int{SIGTERM, SIGKILL} {
-		if len(left) == 0 {
-			return true
-		}
-		gone := c.Poll(ctx, PollInterval, SignalWait, func() bool {
+	end := func(signal int, wait time.Duration) bool {
+		return len(left) == 0 || c.Poll(ctx, PollInterval, wait, func() bool {
 			left = slices.DeleteFunc(left, func(pid int) bool { return lastSignal[pid] == signal })
 			if len(left) > 0 {
 				c.Warnf("Sending signal %d to %d processes that %s left behind: %v",
@@ -170,11 +167,31 @@ func (c *Call) Terminate(ctx context.Context, kill Kill, list func() []int) bool
 			left = list()
 			return len(left) == 0
 		})
-		if gone {
+	}
+	if end(SIGTERM, SignalWait) {
+		return true
+	}
+	// A killed process may be waiting for a paused disk, or freeing much memory.
+	wait := max(SignalWait, c.Tolerance)
+	for ctx.Err() == nil {
+		killed, before := slices.Clone(left), c.Work(left)
+		if end(SIGKILL, wait) {
 			return true
 		}
+		if !c.Work(killed).BusySince(before, wait) {
+			break
+		}
 	}
-	return false
+	return end(SIGKILL, 0)
+}
+
+// Work returns what some processes have done so far.
+func (c *Call) Work(pids []int) platform.Work {
+	work := platform.Work{}
+	for _, pid := range pids {
+		work.Add(pid, c.ReadText(ProcFile(pid, "stat")), c.ReadText(ProcFile(pid, "io")))
+	}
+	return work
 }
 
 // removeCgroup removes the folder of an empty control group. One of rgmanager is
@@ -241,7 +258,7 @@ func (c *Call) ReadUntrusted(file string, limit int64) (text string, written tim
 func WithLimit[T any](c *Call, limit time.Duration, f func() T) (found T, ok bool) {
 	done := make(chan T, 1)
 	go func() { done <- f() }()
-	late, stop := c.Env.Clock.After(limit)
+	late, stop := platform.AfterLimit(c.Env.Clock, limit)
 	defer stop()
 	select {
 	case found = <-done:

@@ -3,9 +3,11 @@ package agents_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/agentstest"
@@ -56,6 +58,38 @@ func TestEndLeftovers(t *testing.T) {
 	} {
 		if got := agents.Alive(c, pid); got != want {
 			t.Errorf("process %d is alive: %v", pid, got)
+		}
+	}
+}
+
+// A killed process gets as long as a disk may pause, and longer while it is working.
+func TestTerminate_SlowExit(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name       string
+		tolerance  time.Duration
+		busy, gone bool
+	}{
+		{"it hangs", 10 * time.Second, false, false},
+		{"its disk pauses", 75 * time.Second, false, true},
+		{"it frees its memory", 0, true, true},
+	} {
+		m := agentstest.NewFakeMachine(t)
+		c := &agents.Call{Env: m.Env.Env, Type: "script", Name: "a", Tolerance: tc.tolerance}
+		began := c.Env.Clock.Now()
+		list := func() []int {
+			age, ticks := c.Env.Clock.Now().Sub(began), time.Duration(0)
+			if tc.busy {
+				ticks = age / (10 * time.Millisecond)
+			}
+			if age > time.Minute {
+				return nil
+			}
+			m.File("/proc/7/stat", fmt.Sprintf("7 (x) D 1 1 1 0 -1 0 0 0 0 0 0 %d 0 0 20 0", ticks))
+			return []int{7}
+		}
+		if gone := c.Terminate(t.Context(), func(int, int) error { return nil }, list); gone != tc.gone {
+			t.Errorf("%s: gone is %t", tc.name, gone)
 		}
 	}
 }

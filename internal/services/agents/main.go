@@ -121,6 +121,7 @@ func (a *Agent) NewCall(env platform.Env, d Dialect, action string) (*Call, erro
 		return nil, err
 	}
 	c := &Call{Env: env, Dialect: d, Type: a.Type, Action: action, rule: rule}
+	c.Tolerance, _ = time.ParseDuration(env.Getenv(ToleranceVariable)) // It is 0 under another manager.
 	for i := range rule.Params {
 		if v := env.Getenv("OCF_RESKEY_" + rule.Params[i].Name); v != "" {
 			c.Params = append(c.Params, Param{rule.Params[i].Name, v})

@@ -154,6 +154,8 @@ func (c *Core) take(ev Event) {
 		c.heirs.setWatching(bool(ev))
 	case AgentEnded:
 		c.agentEnded(ev)
+	case StopProgressed:
+		c.noteProgress()
 	case SettingsSaved:
 		c.disk.noteSaved(ev)
 	case Check:
@@ -179,7 +181,7 @@ func (c *Core) take(ev Event) {
 func (c *Core) Wake(checks bool) (time.Time, bool) {
 	var next earliest
 	if c.emergency.active() {
-		next.add(c.emergency.since.Add(StopLimit + time.Second))
+		next.add(c.emergency.since.Add(c.pause.total + StopLimit + time.Second))
 	}
 	if c.pause.active && c.pause.until.After(c.now) {
 		next.add(c.pause.until)

@@ -10,17 +10,21 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// StopLimit is how long a node that has to stop everything, because it lost
-// quorum or the engine, may take before it reboots at once. Our choice: twice the 60 s
-// that the slowest usual stop (a guest, then its end by force) takes.
+// StopLimit is how long the stops of a node that has lost quorum or the engine may make no progress before it reboots
+// at once. Our choice: twice the 60 s that the slowest usual stop (a guest, then its end by force) takes.
 const StopLimit = 2 * time.Minute
+
+// StopProgressed says that the processes of a resource that is being stopped have been working.
+type StopProgressed struct{}
+
+func (StopProgressed) isEvent() {}
 
 // emergencyStop stops all services of this node when others may take them over without asking: after the loss of
 // quorum or of corosync.
 //
-// While an emergency is active, only stops run. It ends when everything has stopped. If a stop fails or takes longer
-// than StopLimit, the node reboots at once. In maintenance mode nothing is stopped, because no other node starts
-// anything then.
+// While an emergency is active, only stops run. It ends when everything has stopped. If a stop fails, or if none makes
+// progress for StopLimit, the node reboots at once. A slow stop endangers nothing, because the others fence this node
+// before they take over. In maintenance mode nothing is stopped, because no other node starts anything then.
 type emergencyStop struct {
 	*node
 	disk      *settingsStore
@@ -35,7 +39,7 @@ type emergencyStop struct {
 // emergency is the time in which this node stops all its services on its own.
 type emergency struct {
 	why   string    // what has caused it; "" if there is no emergency
-	since time.Time // when it began
+	since time.Time // when it began or has last made progress, in runTime
 }
 
 func (e *emergency) active() bool { return e.why != "" }
@@ -71,7 +75,7 @@ func (es *emergencyStop) quorumChanged(ev cluster.Quorum) {
 // begin begins to stop everything.
 func (es *emergencyStop) begin(why string) {
 	if !es.emergency.active() {
-		es.emergency.why, es.emergency.since = why, es.now
+		es.emergency.why, es.emergency.since = why, es.runTime()
 		for _, l := range es.services.locals {
 			l.BeginEmergency()
 		}
@@ -79,6 +83,9 @@ func (es *emergencyStop) begin(why string) {
 	es.join.phase = phaseWait
 	clear(es.inFlight)
 }
+
+// noteProgress gives the stops of an emergency another StopLimit.
+func (nd *node) noteProgress() { nd.emergency.since = nd.runTime() }
 
 // advance takes the next step of an emergency, if there is one.
 func (es *emergencyStop) advance() {
@@ -92,7 +99,7 @@ func (es *emergencyStop) advance() {
 	}
 	if es.emergency.active() && es.disarmedInEmergency() {
 		// No other node starts a service before this one is off, so nothing needs to be stopped.
-		es.emergency.since = es.now
+		es.noteProgress()
 		if es.engine.quorum.Quorate {
 			es.emergency.why = ""
 		}
@@ -125,7 +132,7 @@ func (es *emergencyStop) stopAll() {
 		busy = busy || l.job != nil
 	}
 	switch {
-	case busy && es.now.Sub(es.emergency.since) > StopLimit:
+	case busy && es.runTime().Sub(es.emergency.since) > StopLimit:
 		es.hardDown("services could not be stopped in time after " + es.emergency.why)
 	case !busy:
 		es.emergency.why = ""

@@ -65,6 +65,35 @@ func TestEmergency_Limit(t *testing.T) {
 	r.want("1: reboot")
 }
 
+// A database may need longer than the limit to write its buffers.
+func TestEmergency_ProgressExtendsTheLimit(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.slow["1: stop web"] = true
+	r.loseQuorum(1)
+	for range 5 {
+		r.wait(StopLimit - time.Second)
+		r.send(1, StopProgressed{})
+	}
+	r.wait(StopLimit)
+	r.want("1: stop web")
+	r.wait(1)
+	r.want("1: reboot")
+}
+
+func TestEmergency_PauseDoesNotCount(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.slow["1: stop web"] = true
+	r.loseQuorum(1)
+	r.pause(2 * StopLimit)
+	r.send(1, Tick{})
+	r.wait(StopLimit)
+	r.want("1: stop web")
+	r.wait(1)
+	r.want("1: reboot")
+}
+
 func TestEmergency_LateStopIsNoReasonToReboot(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)

@@ -36,8 +36,8 @@ type healthState struct {
 	// seen is the result of the last check. A stop clears it.
 	seen      resource.Health
 	stalledAt time.Time // when a check has last seen a stall
-	stallFrom time.Time // when a check has first seen it
-	probedAt  time.Time // when the last probe of the settings began
+	stallFrom time.Time // when a check has first seen it, in runTime
+	probedAt  time.Time // when the last probe of the settings began, in runTime
 	saves     int       // Core.saves at that time
 }
 
@@ -60,7 +60,7 @@ func (hm *healthMonitor) note(l *localService, end AgentEnded) {
 	if h.Stalled != "" {
 		if l.health.seen.Stalled == "" {
 			hm.log(platform.LevelErr, l.Name(), "%s is stalled: %s", l.Name(), h.Stalled)
-			l.health.stallFrom = hm.now
+			l.health.stallFrom = hm.runTime()
 		}
 		l.health.stalledAt = hm.now
 	}
@@ -87,9 +87,9 @@ func (hm *healthMonitor) of(l *localService) resource.Health {
 func (hm *healthMonitor) savesWork(u *healthState) bool {
 	switch {
 	case !u.probedAt.IsZero() && hm.disk.saves == u.saves:
-		return !hm.reached(u.probedAt.Add(SaveLimit))
-	case hm.reached(u.probedAt.Add(probeEvery)):
-		u.probedAt, u.saves = hm.now, hm.disk.saves
+		return !hm.expired(u.probedAt.Add(hm.saveLimit()))
+	case hm.expired(u.probedAt.Add(probeEvery)):
+		u.probedAt, u.saves = hm.runTime(), hm.disk.saves
 		hm.disk.rewrite(true)
 	}
 	return true
@@ -102,7 +102,8 @@ func (hm *healthMonitor) send(l *localService, own *state.Record) {
 	}
 }
 
-// stallOutlastsPause reports whether a stall has lasted for longer than the storage may pause.
+// stallOutlastsPause reports whether a stall has lasted for longer than a node or the storage may pause.
 func (hm *healthMonitor) stallOutlastsPause(l *localService) bool {
-	return hm.reached(l.health.stallFrom.Add(hm.conf.current.Config.Storage.MaxPause))
+	conf := hm.conf.current.Config
+	return hm.expired(l.health.stallFrom.Add(max(conf.Storage.MaxPause, conf.Totem.Token-resource.StallLimit)))
 }

@@ -241,6 +241,9 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 		ev.Exit = jr.roles.checkedCopy(j, r.step.Node, ev.Exit)
 	}
 	r.id, j.exit = 0, ev.Exit
+	if r.step.Action == "stop" && ev.Exit == 0 {
+		jr.noteProgress()
+	}
 	j.recovered = j.recovered || r.step.Action == "recover"
 	if ev.Exit != 0 && !ev.Unknown && !parallelQuery {
 		j.culprit, j.reason = r.step.Node.ID(), state.OneLine(ev.Reason)

@@ -276,7 +276,7 @@ func TestUnknown_Alarms(t *testing.T) {
 	stop := &run{job: &job{service: l}, step: &resource.Step{Call: call(0, "stop")}}
 	for i, d := range []time.Duration{0, AlarmAfter - 1, 1} {
 		r.pause(d)
-		p.now = r.now
+		p.now, p.pause.total = r.now, 0 // The pause only keeps the real checks away.
 		p.jobs.repeat(stop)
 		if i > 0 {
 			p.jobs.unchecked(l, &b)

@@ -87,7 +87,8 @@ type agenda struct {
 // note puts every service on the agenda, unless an event is about a single one.
 func (a *agenda) note(ev Event) {
 	switch ev := ev.(type) {
-	case AgentEnded, Check, Tick, SettingsSaved, NodeSafe, Client, ConfirmInactive, ReadinessChecked, HealthChecked:
+	case AgentEnded, Check, Tick, SettingsSaved, NodeSafe, Client, ConfirmInactive, ReadinessChecked, HealthChecked,
+		StopProgressed:
 		return
 	case Engine:
 		_, message := ev.Event.(cluster.Message)

@@ -26,7 +26,7 @@ const (
 	syncPause = 5 * time.Second
 	// A standby lags when it has been cut off, or more than syncLag behind, for lagLimit. It then loses its readers.
 	lagLimit = 10 * time.Second
-	// SaveLimit is how long a promotion waits until its pair is on the disk.
+	// SaveLimit is the least time for which a promotion waits until its pair is on the disk.
 	SaveLimit = 10 * time.Second
 	// CatchUpLimit is how long a switchover waits until the next node is the synchronous standby.
 	CatchUpLimit = 15 * time.Second
@@ -162,6 +162,11 @@ func (rp *replicator) drivePrimary(l *localService, r *state.Record) {
 	case rp.reached(l.observeAt):
 		rp.observeFollowers(l, r)
 	}
+}
+
+// saveLimit is how long a save of the settings may take.
+func (nd *node) saveLimit() time.Duration {
+	return max(SaveLimit, nd.conf.current.Config.PauseTolerance())
 }
 
 // savedInTime reports whether the pair of a primary is on its disk (rule 4), and says so if that takes long.

@@ -44,11 +44,12 @@ func TickFor(pause time.Duration) time.Duration { return min(TickEvery, pause/3)
 // pauseGuard keeps a node from acting after it was paused. The cluster may have gone on without it, so it first sends
 // a ping and waits for that to come back.
 type pauseGuard struct {
-	active       bool      // the node has yet to prove that it is a member
-	lastStepAt   time.Time // when the core last ran
-	pauses       uint64    // counts the pauses
-	lastAnswered uint64    // the last pause whose ping has come back
-	until        time.Time // when the engine has reported everything that expired in the pause
+	active       bool          // the node has yet to prove that it is a member
+	lastStepAt   time.Time     // when the core last ran
+	pauses       uint64        // counts the pauses
+	lastAnswered uint64        // the last pause whose ping has come back
+	until        time.Time     // when the engine has reported everything that expired in the pause
+	total        time.Duration // the sum of all pauses
 }
 
 // needsPing reports whether the ping for the last pause has yet to come back.
@@ -59,12 +60,20 @@ func (d *pauseGuard) resolve(now time.Time) {
 	d.active = d.active && (d.needsPing() || now.Before(d.until))
 }
 
+// runTime reads a clock that stands still while this process is paused. Every limit after which the core gives up is
+// measured with it (docs/adr/0155). Leases are not.
+func (nd *node) runTime() time.Time { return nd.now.Add(-nd.pause.total) }
+
+// expired is reached for a time of runTime.
+func (nd *node) expired(limit time.Time) bool { return nd.reached(limit.Add(nd.pause.total)) }
+
 // detectPause keeps the node from acting if too much time has passed since the last step.
 func (nd *node) detectPause(now time.Time) {
 	awake := nd.opt.Awake != nil && nd.opt.Awake()
 	if !awake && !nd.pause.lastStepAt.IsZero() && now.Sub(nd.pause.lastStepAt) > nd.opt.Pause {
 		nd.pause.active = true
 		nd.pause.pauses++
+		nd.pause.total += now.Sub(nd.pause.lastStepAt)
 		delete(nd.inFlight, "ping")
 		if nd.conf.current != nil && nd.conf.current.Config.Quorumd != nil {
 			// The votes of the disk may count for others by now. A node that has

@@ -212,13 +212,14 @@ func (rm *roleManager) mayBePrimary(r *state.Record) bool {
 	return rm.st.Promotion.Promotable(r, rm.self.Node)
 }
 
-// awaitDisk waits until settings are saved, but at most for SaveLimit.
+// awaitDisk waits until settings are saved, but at most for saveLimit.
 func (rm *roleManager) awaitDisk(seq *sequence, saved func() bool) AgentEnded {
-	limit := rm.now.Add(SaveLimit)
-	seq.await(func() bool { return saved() || rm.reached(limit) })
+	wait := rm.saveLimit()
+	limit := rm.runTime().Add(wait)
+	seq.await(func() bool { return saved() || rm.expired(limit) })
 	if seq.canceled || !saved() {
 		return failure("cannot save in %s within %v that this node is the primary; free or repair that disk",
-			api.SettingsFile, SaveLimit)
+			api.SettingsFile, wait)
 	}
 	return AgentEnded{}
 }

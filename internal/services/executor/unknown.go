@@ -55,13 +55,13 @@ func (jr *jobRunner) repeat(r *run) bool {
 		return false
 	}
 	if r.unknownCount == 0 {
-		r.unknownSince, r.alarmed = jr.now, false
+		r.unknownSince, r.alarmed = jr.runTime(), false
 	}
 	limit := RepeatStart
 	if call.Action == "stop" || check && !l.PossiblyRunning() {
 		limit = RepeatStop
 	}
-	past := jr.now.Sub(r.unknownSince)
+	past := jr.runTime().Sub(r.unknownSince)
 	switch {
 	case past >= limit && j.purpose != forProbe:
 		if check && l.PossiblyRunning() {

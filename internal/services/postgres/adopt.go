@@ -47,7 +47,7 @@ func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data st
 		s.Params = []agents.Param{{Name: "user", Value: u.Username}}
 		c.Params = append(c.Params, s.Params...)
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := platform.WithLimit(ctx, answerLimit)
 	defer cancel()
 	row, err := s.own.sql.row(ctx, 8, `SELECT pg_is_in_recovery(), EXISTS (SELECT FROM pg_roles WHERE rolname = '`+
 		Login+`'), current_setting('port'), current_setting('config_file'),
@@ -106,7 +106,7 @@ func (s *Server) SetLogin(ctx context.Context, password string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := platform.WithLimit(ctx, answerLimit)
 	defer cancel()
 	if _, err := s.own.sql.query(ctx, sql); err != nil {
 		return fmt.Errorf("make the role %s in %s: %w", Login, s.own.data, err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
 )
 
 // These limits are our choice.
@@ -176,7 +177,7 @@ func (ar archive) inspectArchive(ctx context.Context, standby bool, found *resou
 	if standby {
 		return
 	}
-	waiting, cancel := context.WithTimeout(ctx, archiveWait)
+	waiting, cancel := platform.WithLimit(ctx, archiveWait)
 	defer cancel()
 	select {
 	case <-ended:
@@ -204,7 +205,7 @@ func (ar archive) startCheck(ctx context.Context) <-chan struct{} {
 		defer close(ended)
 		defer w.checking.Unlock()
 		defer ar.sql.close()
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), archiveCheckLimit)
+		ctx, cancel := platform.WithLimit(context.WithoutCancel(ctx), archiveCheckLimit)
 		defer cancel()
 		if err := ar.check(ctx, w); err != nil {
 			ar.call.Debugf("Look at the archive of %s: %v", ar.data, err) // the next check repeats it
@@ -255,7 +256,7 @@ func (ar archive) copyArchiveState(ctx context.Context) error {
 	if streams, err := ar.sql.isTrue(ctx, "EXISTS (SELECT FROM pg_stat_wal_receiver)"); !streams || node == "" {
 		return cmp.Or(err, ar.keepWAL(ctx, 0))
 	}
-	asking, cancel := context.WithTimeout(ctx, connectLimit)
+	asking, cancel := platform.WithLimit(ctx, connectLimit)
 	defer cancel()
 	row, err := ar.remote.query(asking, &upstream{node: node, host: cmp.Or(ar.meta("primary_host"), node)}, archiveSQL)
 	if err != nil {

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -110,7 +112,7 @@ func (wd walDir) lastTaken(ctx context.Context, known uint64) (uint64, error) {
 // answer, what the primary has last seen there must do. The server must be running.
 func (wd walDir) reserveTimelines(ctx context.Context) {
 	own := slices.Max(append(wd.historyFiles(), 1))
-	asking, cancel := context.WithTimeout(ctx, timelineLimit)
+	asking, cancel := platform.WithLimit(ctx, timelineLimit)
 	defer cancel()
 	last, err := wd.lastTaken(asking, max(own, parseArchived(wd.dir.readData(archivedFile)).taken))
 	if err != nil && !errors.Is(err, errNoArchive) {

@@ -118,7 +118,7 @@ func (sv server) shutDown(ctx context.Context, main int, promoted bool) {
 
 // awaitShutdown reports whether a fast shutdown ends within the limit. It does not wait long for the archiver.
 func (sv server) awaitShutdown(ctx context.Context, limit time.Duration, main int, gone func() bool) bool {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := platform.WithLimit(ctx, limit)
 	defer cancel()
 	for archiver := 0; !sv.poll(ctx, archiverWait, gone); archiver = sv.lastArchiver(ctx, main) {
 		if ctx.Err() != nil {
@@ -168,7 +168,7 @@ func (sv server) lastArchiver(ctx context.Context, main int) (archiver int) {
 // connected standby, even one that does not respond. So we write the checkpoint while clients are still served, and
 // disconnect the standbys that lag behind.
 func (sv server) prepareShutdown(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, checkpointLimit)
+	ctx, cancel := platform.WithLimit(ctx, checkpointLimit)
 	defer cancel()
 	row, err := sv.sql.row(ctx, 1, "CHECKPOINT; SELECT pg_current_wal_flush_lsn()")
 	if err != nil {
@@ -214,7 +214,7 @@ func (sv server) markStandbyInTime(ctx context.Context) {
 	if sv.monitor.diskStall() != "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, abortLimit)
+	ctx, cancel := platform.WithLimit(ctx, abortLimit)
 	defer cancel()
 	if a.wait(ctx) {
 		sv.call.Warn(a.state)
@@ -228,7 +228,7 @@ func (sv server) awaitDisk(ctx context.Context) error {
 	if !slices.Contains(needDisk, sv.call.Action) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, syncLimit)
+	ctx, cancel := platform.WithLimit(ctx, syncLimit)
 	defer cancel()
 	why := sv.monitor.diskStall()
 	if mark := sv.watch.mark.running(); why == "" && mark != nil && !mark.wait(ctx) {

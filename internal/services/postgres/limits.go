@@ -55,7 +55,7 @@ func (cf settings) hasRaisedLimits(ctx context.Context) bool {
 	if cf.procs.postmaster() == 0 || !strings.Contains(cf.dir.readData("postmaster.opts"), `"--max_`) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, syncLimit)
+	ctx, cancel := platform.WithLimit(ctx, syncLimit)
 	defer cancel()
 	alone, _ := cf.sql.isTrue(ctx, "pg_is_in_recovery() AND pg_last_wal_receive_lsn() IS NULL")
 	return alone

@@ -25,7 +25,7 @@ const (
 	// round is the time between two checks for progress.
 	round = 500 * time.Millisecond
 	// hangLimit is how long the postmaster may ignore connections, and how long a disk may complete no write.
-	hangLimit = 6 * time.Second
+	hangLimit = resource.StallLimit
 	// writeLimit is how long our write may wait while the disk completes others. One disk of an array may be dead.
 	writeLimit = 2 * time.Minute
 	// loginLimit is how long a login may wait while no process of the server works. It may be waiting for a lock.
@@ -267,7 +267,7 @@ type liveness struct {
 func (mo monitor) startLogin(ctx context.Context, main int) *attempt[loginResult] {
 	mo.sql = mo.sql.fork(mo.action)
 	return mo.watch.login.start(func(v *loginResult) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), agents.ActionLimit)
+		ctx, cancel := platform.WithLimit(context.WithoutCancel(ctx), agents.ActionLimit)
 		defer cancel()
 		defer mo.sql.close()
 		row, err := mo.sql.row(ctx, 4, loginProbeSQL)
@@ -325,7 +325,7 @@ func (mo monitor) examine(ctx context.Context, main int) (v liveness) {
 // runRound waits for a disk probe and a login probe, for one round at most. Both start at the same time, so a disk
 // that has only just stalled is not mistaken for a hung server.
 func (mo monitor) runRound(ctx context.Context, main int) (probe *attempt[diskProbe], answered bool) {
-	ctx, cancel := context.WithTimeout(ctx, round)
+	ctx, cancel := platform.WithLimit(ctx, round)
 	defer cancel()
 	probe = mo.startDiskProbe()
 	defer probe.wait(ctx)

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pgsql"
 )
 
@@ -69,7 +70,7 @@ func (ck checker) wantedSlots(ctx context.Context) []string {
 		s.names = s.run.state
 	}
 	s.run = s.task.start(func(names *[]string) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), followWait)
+		ctx, cancel := platform.WithLimit(context.WithoutCancel(ctx), followWait)
 		defer cancel()
 		*names, _ = remote.failoverSlots(ctx,
 			&upstream{node: remote.meta("primary"), host: remote.meta("primary_host")})

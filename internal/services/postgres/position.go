@@ -20,6 +20,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
 )
 
 // These limits are our choice.
@@ -53,7 +54,7 @@ func (d dataFolder) Open(name string) (fs.File, error) {
 
 // inData calls read as the server's user. It returns after the limit even if the disk hangs.
 func inData[T any](ctx context.Context, a *action, limit time.Duration, read func(fs.FS) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := platform.WithLimit(ctx, limit)
 	defer cancel()
 	var result, none T
 	done := make(chan error, 1)
@@ -237,7 +238,7 @@ func readExtent(data fs.FS, replayed, received lsn) (walExtent, error) {
 func (rp replay) extent(ctx context.Context) (walExtent, error) {
 	var replayed, received lsn
 	if rp.procs.postmaster() != 0 {
-		asking, cancel := context.WithTimeout(ctx, optionalLimit)
+		asking, cancel := platform.WithLimit(ctx, optionalLimit)
 		row, _ := rp.sql.row(asking, 2,
 			"SELECT pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn() WHERE pg_is_in_recovery()")
 		cancel()

@@ -137,7 +137,7 @@ func (pr primary) prepareForPromotion(ctx context.Context, set runSettings) erro
 // nodes, and writes the checkpoint on the new timeline that pg_rewind needs. Errors are ignored: a standby creates its
 // own slot, and the server writes a checkpoint later anyway.
 func (pr primary) afterPromotion(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, agents.ActionLimit)
+	ctx, cancel := platform.WithLimit(ctx, agents.ActionLimit)
 	defer cancel()
 	sql := pr.sql.fork(pr.action) // The next action uses the other session.
 	defer sql.close()
@@ -170,7 +170,7 @@ func (pr primary) demote(ctx context.Context) error {
 // endPromotion stops the server, unless it is a standby that nobody has told to promote.
 func (pr primary) endPromotion(ctx context.Context) error {
 	if pr.procs.postmaster() != 0 && pr.state() != statePromoted {
-		asking, cancel := context.WithTimeout(ctx, syncLimit)
+		asking, cancel := platform.WithLimit(ctx, syncLimit)
 		defer cancel()
 		if standby, _ := pr.sql.isTrue(asking, "pg_is_in_recovery()"); standby {
 			return nil

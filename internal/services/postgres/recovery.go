@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/servers"
 	"github.com/haobox/haobox/internal/util/shell"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -200,7 +201,9 @@ var segmentInTitle = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCo
 
 // await waits as long as the server replays, until done says so or fails.
 func (r *recovery) await(ctx context.Context, done func() (bool, error)) error {
-	advanced := r.call.Env.Clock.Now()
+	watch := platform.StartStopwatch(r.call.Env.Clock, recoveryStall)
+	defer watch.Stop()
+	advanced := watch.Now()
 	for at, told := "", advanced; ; {
 		if !agents.Alive(r.call, r.main) {
 			return fmt.Errorf("the recovery in %s has failed: %s", r.data, r.procs.exitReason("FATAL:"))
@@ -208,7 +211,7 @@ func (r *recovery) await(ctx context.Context, done func() (bool, error)) error {
 		if ok, err := done(); ok || err != nil {
 			return err
 		}
-		now := r.call.Env.Clock.Now()
+		now := watch.Now()
 		if segment := segmentInTitle().FindString(r.procs.startupTitle()); segment != "" && segment != at {
 			at, advanced = segment, now
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
 )
 
 // These limits are our choice.
@@ -130,14 +131,18 @@ type replayWatch struct {
 	// progress changes when the replay advances.
 	progress                               string
 	began, advanced, busy, reported, woken time.Time
+	// clock gives those times.
+	clock *platform.Stopwatch
 }
 
 // awaitReplay waits until the standby has replayed up to end, or has ended its promotion, as long as it advances.
 func (rp replay) awaitReplay(ctx context.Context, end lsn, promoting bool) (err error) {
-	now := rp.call.Env.Clock.Now()
-	w := replayWatch{rp.procs.postmaster(), end, promoting, "", now, now, now, now, now}
+	clock := platform.StartStopwatch(rp.call.Env.Clock, promoteStall)
+	defer clock.Stop()
+	now := clock.Now()
+	w := replayWatch{rp.procs.postmaster(), end, promoting, "", now, now, now, now, now, clock}
 	for done := false; !done; {
-		if ctx.Err() != nil || rp.call.Env.Clock.Now().Sub(w.began) > agents.LongLimit {
+		if ctx.Err() != nil || clock.Elapsed() > agents.LongLimit {
 			return fmt.Errorf("the server in %s has not ended its recovery in time", rp.data)
 		}
 		// A short poll stays quick, for a replay that meets one query after another.
@@ -151,10 +156,10 @@ func (rp replay) awaitReplay(ctx context.Context, end lsn, promoting bool) (err 
 
 // watchReplay takes one look for awaitReplay.
 func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, reportInterval)
+	ctx, cancel := platform.WithLimit(ctx, reportInterval)
 	defer cancel()
 	row, _ := rp.sql.row(ctx, 3, "SELECT pg_is_in_recovery(), pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn()")
-	replayed, now := parseLSN(row[1]), rp.call.Env.Clock.Now()
+	replayed, now := parseLSN(row[1]), w.clock.Now()
 	if row[0] == "" && agents.Alive(rp.call, w.main) {
 		row[1] = rp.procs.startupTitle()
 	}
@@ -199,18 +204,19 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 // awaitStandby returns nil if the server answers. It waits for a recovery from a crash as long as that advances,
 // because pg_ctl refuses to promote before that has read all of pg_wal.
 func (rp replay) awaitStandby(ctx context.Context) (err error) {
-	title, advanced := "", rp.call.Env.Clock.Now()
+	clock := platform.StartStopwatch(rp.call.Env.Clock, promoteStall)
+	defer clock.Stop()
+	title, advanced := "", clock.Now()
 	rp.call.Poll(ctx, pollInterval, agents.LongLimit, func() bool {
 		_, err = rp.sql.isTrue(ctx, "true")
 		if !errors.Is(err, errNotReady) || rp.procs.postmaster() == 0 {
 			return true
 		}
 		if now := rp.procs.startupTitle(); now != title {
-			title, advanced = now, rp.call.Env.Clock.Now()
+			title, advanced = now, clock.Now()
 		}
 		control, _ := rp.dir.control(ctx)
-		return control["Database cluster state"] == "in archive recovery" ||
-			rp.call.Env.Clock.Now().Sub(advanced) > promoteStall
+		return control["Database cluster state"] == "in archive recovery" || clock.Now().Sub(advanced) > promoteStall
 	})
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pgsql"
 )
 
@@ -214,7 +215,7 @@ func (rl replication) release(ctx context.Context, set runSettings) error {
 	if err := rl.conf.reconfigure(ctx, set); err != nil || set.standbys != "" {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, syncLimit)
+	ctx, cancel := platform.WithLimit(ctx, syncLimit)
 	defer cancel()
 	if _, err := rl.sql.query(ctx, "SET LOCAL synchronous_commit = on; "+emptyCommit); err != nil {
 		return fmt.Errorf("commits in %s still wait; a checkpoint may be under way: %w", rl.data, err)

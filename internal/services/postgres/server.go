@@ -151,7 +151,7 @@ func (sv server) stopReceiving(ctx context.Context) error {
 	if sv.procs.postmaster() == 0 {
 		return nil
 	}
-	asking, cancel := context.WithTimeout(ctx, reloadLimit+syncLimit)
+	asking, cancel := platform.WithLimit(ctx, reloadLimit+syncLimit)
 	defer cancel()
 	err := sv.replicate(asking, "")
 	if gone, _ := sv.sql.await(asking, reactionWait, "NOT EXISTS (SELECT FROM pg_stat_wal_receiver)"); gone {

@@ -200,7 +200,7 @@ func (cf settings) reload(ctx context.Context) error {
 		return nil // launch takes them
 	}
 	cf.applyShared(ctx)
-	asking, cancel := context.WithTimeout(ctx, reloadLimit)
+	asking, cancel := platform.WithLimit(ctx, reloadLimit)
 	defer cancel()
 	before, err := cf.sql.row(asking, 1, "SELECT pg_conf_load_time()")
 	cf.call.Warn(cf.m.Kill(main, agents.SIGHUP))

@@ -169,14 +169,14 @@ func (ck checker) inspectInTime(ctx context.Context, standby bool) {
 	*lent.cache, *ck.sql.cache = *ck.sql.cache, sessionState{}
 	own := newChecker(lent)
 	a := ck.watch.inspection.start(func(x *inspected) {
-		ctx, cancel := context.WithTimeout(ctx, inspectLimit)
+		ctx, cancel := platform.WithLimit(ctx, inspectLimit)
 		defer cancel()
 		own.inspect(ctx, standby)
 		if ctx.Err() == nil {
 			x.health = own.call.Report.Health
 		}
 	})
-	limited, cancel := context.WithTimeout(ctx, inspectLimit+round)
+	limited, cancel := platform.WithLimit(ctx, inspectLimit+round)
 	defer cancel()
 	if !a.wait(limited) {
 		go func() { <-a.done; own.sql.close() }()

@@ -1,4 +1,4 @@
-// This file lets resources outlast a pause of the storage (docs/adr/0130).
+// This file lets resources outlast a pause of a server, its disk or its network (docs/adr/0130, 0155).
 
 package runner
 
@@ -7,50 +7,54 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
 )
 
-// These are our choice.
-const (
-	// slowFailure is how long a failed check must have taken for a paused disk to be a possible cause. It is the
-	// shortest limit that our agents put on a file.
-	slowFailure = time.Second
-	// catchUpTime is how long a server gets to answer again after a pause.
-	catchUpTime = 15 * time.Second
-)
+// slowFailure is how long a failed check must have taken for a pause to be a possible cause. Our choice: it is the
+// shortest limit that our agents put on an answer.
+const slowFailure = time.Second
 
-// dispatchPatiently repeats a check that has run into some timeout, until the longest pause of the storage would be
-// over. Nobody can tell a server that hangs from one that waits for its disk, and each agent has its own timeouts. A
-// check that fails at once, as for a process that has ended, counts at once.
+// ToleratePauses sets Tolerance and MaxPause for a cluster.
+func (j *Job) ToleratePauses(conf *config.Config) {
+	j.Tolerance, j.MaxPause = conf.PauseTolerance(), conf.Storage.MaxPause
+	if j.Type == "ping" { // It uses no disk.
+		j.Tolerance = conf.Totem.Token
+	}
+}
+
+// dispatchPatiently repeats a check that has run into some timeout, until the tolerance is used up. Nobody can tell a
+// server that hangs from one that is paused, and each agent has its own timeouts. A check that fails at once, as for a
+// process that has ended, counts at once.
 func (r *Runner) dispatchPatiently(ctx context.Context, j Job) Result {
-	patience := j.MaxPause + catchUpTime
-	end := r.Env.Clock.Now().Add(patience)
+	if j.Action != "status" || j.ExpectFailure {
+		return r.dispatch(ctx, j)
+	}
+	watch := platform.StartStopwatch(r.Env.Clock, j.Tolerance)
+	defer watch.Stop()
 	for first := true; ; first = false {
 		began := r.Env.Clock.Now()
 		res := r.dispatch(ctx, j)
-		now := r.Env.Clock.Now()
-		if !j.mayAwaitDisk() || !j.hasFailed(res) || now.Sub(began) < slowFailure || !now.Before(end) {
+		left := j.Tolerance - watch.Elapsed()
+		if !j.mayBePaused(res) || r.Env.Clock.Now().Sub(began) < slowFailure || left <= 0 {
 			return res
 		}
 		if first {
-			r.log(j, slog.LevelWarn, "%s on %s:%s failed slowly, so the storage may be paused; checking again for %v",
-				j.Action, j.Type, j.Name, end.Sub(now).Round(time.Second))
+			r.log(j, slog.LevelWarn, "%s on %s:%s failed slowly, so it may only be paused; checking again for %v",
+				j.Action, j.Type, j.Name, left.Round(time.Second))
 		}
 		j.failure.clear()
 	}
 }
 
-// mayAwaitDisk reports whether the job checks a started resource while the storage may pause. The check of ping is
-// slow whenever it fails, and uses no disk.
-func (j Job) mayAwaitDisk() bool {
-	return j.MaxPause > 0 && j.Action == "status" && !j.ExpectFailure && j.Type != "ping"
-}
-
-// hasFailed reports whether the result of a check speaks against the resource.
-func (j Job) hasFailed(res Result) bool {
+// mayBePaused reports whether a check has failed in a way that a pause could explain. An enforced timeout is the
+// administrator's own tolerance, which only max_pause extends.
+func (j Job) mayBePaused(res Result) bool {
 	promoted := j.OfCopy && res.Exit == resource.ExitPromoted
-	return res.Exit != agents.OK && !promoted && !res.Unknown && !res.Canceled
+	failed := res.Exit != agents.OK && !promoted && !res.Unknown && !res.Canceled
+	return failed && (!res.TimedOut || j.MaxPause > 0)
 }
 
 // enforcedLimit is the timeout of the job. What changes a resource cannot be repeated, so it gets the pause on top.

@@ -7,16 +7,19 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
-// TestRun_StoragePause: only a check of a started resource that fails slowly is repeated, and only for the pause.
-func TestRun_StoragePause(t *testing.T) {
+// TestRun_Pause: only a check of a started resource that fails slowly is repeated, and only for the pause.
+func TestRun_Pause(t *testing.T) {
 	t.Parallel()
 	const s, never = time.Second, time.Hour
+	conf := &config.Config{Totem: config.Totem{Token: 10 * s}, Storage: config.Storage{MaxPause: time.Minute}}
+	withoutMaxPause := func(j *Job) { j.ToleratePauses(&config.Config{Totem: conf.Totem}) }
 	for _, tc := range []struct {
 		name string
 		edit func(*Job)
@@ -29,7 +32,11 @@ func TestRun_StoragePause(t *testing.T) {
 		{"the disk comes back", func(*Job) {}, 5 * s, 60 * s, 1, 0, 60 * s},
 		{"the disk stays away", func(*Job) {}, 5 * s, never, 1, 1, 75 * s},
 		{"a process has ended", func(*Job) {}, 0, never, 7, 7, 0},
-		{"no setting", func(j *Job) { j.MaxPause = 0 }, 5 * s, 60 * s, 1, 1, 5 * s},
+		{"a server pauses for less than a node may", withoutMaxPause, 2 * s, 7 * s, 1, 0, 8 * s},
+		{"a server hangs", withoutMaxPause, 2 * s, never, 1, 1, 10 * s},
+		{"a router is away", func(j *Job) { j.Type = "ping"; j.ToleratePauses(conf) }, 2 * s, never, 1, 1, 10 * s},
+		{"an enforced check without max_pause", func(j *Job) { withoutMaxPause(j); j.Enforced, j.Timeout = true, 2*s },
+			never, never, 1, 1, 2 * s},
 		{"not started", func(j *Job) { j.ExpectFailure = true }, 5 * s, 60 * s, 1, 1, 5 * s},
 		{"a start", func(j *Job) { j.Action = "start" }, 5 * s, 60 * s, 1, 1, 5 * s},
 		{"promoted", func(j *Job) { j.OfCopy = true }, 5 * s, never, resource.ExitPromoted, resource.ExitPromoted,
@@ -51,10 +58,11 @@ func TestRun_StoragePause(t *testing.T) {
 			}
 			agent := &agents.Agent{Type: "script", Start: act, Stop: act, Status: act,
 				InProcess: func(*agents.Call) bool { return true }}
-			r := Runner{Env: env, Native: map[string]*agents.Agent{"script": agent},
+			r := Runner{Env: env, Native: map[string]*agents.Agent{"script": agent, "ping": agent},
 				Log: func(Job, slog.Level, string) {}}
-			j := Job{Type: "script", Name: "x", Program: "script.sh", Action: "status", MaxPause: time.Minute,
+			j := Job{Type: "script", Name: "x", Program: "script.sh", Action: "status",
 				Params: []agents.Param{{Name: "name", Value: "x"}, {Name: "file", Value: "/x"}}}
+			j.ToleratePauses(conf)
 			tc.edit(&j)
 			if got := r.Run(t.Context(), j); got.Exit != tc.exit || got.Elapsed != tc.elapsed {
 				t.Errorf("%s: %+v, want status %d after %v", tc.name, got, tc.exit, tc.elapsed)

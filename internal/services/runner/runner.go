@@ -70,8 +70,8 @@ type Job struct {
 	Timeout time.Duration
 	// Enforced makes Timeout the limit.
 	Enforced bool
-	// MaxPause is config.Storage.MaxPause.
-	MaxPause time.Duration
+	// Tolerance is how long the resource may be paused, and MaxPause how long its disk may; see ToleratePauses.
+	Tolerance, MaxPause time.Duration
 	// ExpectFailure says that a failure is not worth a notice, as in a status check of what was not started.
 	ExpectFailure bool
 	// Unmounted are folders of file systems that are not mounted yet. A failure that they
@@ -332,7 +332,8 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 	if j.Action == resource.CheckParallel || ours.InProcess != nil && ours.InProcess(c) {
 		return r.runInProcess(ctx, ours, c, j)
 	}
-	env := append(append([]string{}, j.Environ...), agents.LogVariable+"=parent")
+	env := append(append([]string{}, j.Environ...), agents.LogVariable+"=parent",
+		agents.ToleranceVariable+"="+j.Tolerance.String())
 	for _, name := range nodeVariables {
 		if v := r.Env.Getenv(name); v != "" {
 			env = append(env, name+"="+v) // it belongs to the same node
@@ -414,7 +415,7 @@ func (r *Runner) call(a *agents.Agent, j Job) (*agents.Call, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Others, c.Scanner = j.Others, &r.scanner
+	c.Others, c.Scanner, c.Tolerance = j.Others, &r.scanner, j.Tolerance
 	c.Terse = r.Debugging != nil && !r.Debugging()
 	if j.Enforced {
 		c.Enforced = j.enforcedLimit()
@@ -444,7 +445,7 @@ func (r *Runner) runInProcess(ctx context.Context, a *agents.Agent, c *agents.Ca
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	expired, stop := r.Env.Clock.After(limit)
+	expired, stop := platform.AfterLimit(r.Env.Clock, limit)
 	defer stop()
 	done := make(chan int, 1)
 	go func() {
@@ -471,7 +472,7 @@ func (r *Runner) runInProcess(ctx context.Context, a *agents.Agent, c *agents.Ca
 		out.Canceled = true
 	}
 	cancel()
-	grace, stop := r.Env.Clock.After(killWait)
+	grace, stop := platform.AfterLimit(r.Env.Clock, killWait)
 	defer stop()
 	select {
 	case <-done:
@@ -504,7 +505,7 @@ func (r *Runner) runChild(ctx context.Context, j Job, cmd platform.Cmd, native b
 	// The limit is kept here, not by the runner: a program in an
 	// uninterruptible wait does not go when it is killed.
 	limit := j.Limit()
-	expired, stop := r.Env.Clock.After(limit)
+	expired, stop := platform.AfterLimit(r.Env.Clock, limit)
 	defer stop()
 	p, err := r.Env.Runner.Start(context.WithoutCancel(ctx), cmd)
 	if err != nil {
@@ -547,7 +548,7 @@ func (r *Runner) runChild(ctx context.Context, j Job, cmd platform.Cmd, native b
 	if err := p.Signal(os.Kill); err != nil {
 		r.log(j, slog.LevelDebug, "kill process group %d of %s on %s:%s: %v", p.PID(), j.Action, j.Type, j.Name, err)
 	}
-	grace, stopGrace := r.Env.Clock.After(killWait)
+	grace, stopGrace := platform.AfterLimit(r.Env.Clock, killWait)
 	defer stopGrace()
 	select {
 	case e := <-done:

@@ -103,7 +103,7 @@ func (s systemdAgent) group(ctx context.Context, c *agents.Call) (*UnitGroup, er
 			"%s: this machine does not run systemd (there is no /run/systemd/system); use a script resource instead",
 			c.Instance())
 	}
-	ctx, cancel := context.WithTimeout(ctx, agents.UnitQueryLimit)
+	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
 	defer cancel()
 	return UnitGroupOf(ctx, s.units.Describe, unit)
 }
@@ -149,7 +149,8 @@ func (s systemdAgent) start(ctx context.Context, c *agents.Call) error {
 	}
 	c.Infof("Starting %s", unit)
 	limit, _ := unitLimit(c, "start_timeout")
-	end := c.Env.Clock.Now().Add(limit)
+	watch := platform.StartStopwatch(c.Env.Clock, limit)
+	defer watch.Stop()
 	err = s.runJobs(ctx, limit, s.units.Start, append(f.enabledTriggers(), unit))
 	if errors.Is(err, errUnitLate) {
 		return agents.Fail(agents.Generic, "%s: %s did not start within %v; raise start_timeout, or leave it out",
@@ -159,7 +160,7 @@ func (s systemdAgent) start(ctx context.Context, c *agents.Call) error {
 		return s.withFailure(ctx, c, err)
 	}
 	// The job of an umbrella does not always wait for its parts.
-	f, err = s.await(ctx, c, end.Sub(c.Env.Clock.Now()), func(f *UnitGroup) bool {
+	f, err = s.await(ctx, c, limit-watch.Elapsed(), func(f *UnitGroup) bool {
 		return !slices.ContainsFunc(f.needed(), func(u *platform.Unit) bool { return u.Job })
 	})
 	if err != nil {
@@ -194,7 +195,7 @@ var errUnitLate = errors.New("the job did not end in time")
 func (s systemdAgent) runJobs(
 	ctx context.Context, limit time.Duration, job func(context.Context, string) error, units []string,
 ) error {
-	limited, cancel := context.WithTimeout(ctx, limit)
+	limited, cancel := platform.WithLimit(ctx, limit)
 	defer cancel()
 	for _, unit := range units {
 		err := job(limited, unit)
@@ -231,7 +232,8 @@ func (s systemdAgent) stop(ctx context.Context, c *agents.Call) error {
 	c.Infof("Stopping %s", unit)
 	s.resume(ctx, c, f)
 	limit, set := unitLimit(c, "stop_timeout")
-	end := c.Env.Clock.Now().Add(limit)
+	watch := platform.StartStopwatch(c.Env.Clock, limit)
+	defer watch.Stop()
 	if err := s.stopJobs(ctx, c, f, limit); err != nil && !errors.Is(err, errUnitLate) {
 		return err
 	}
@@ -239,7 +241,7 @@ func (s systemdAgent) stop(ctx context.Context, c *agents.Call) error {
 	if err != nil || f.stopped() {
 		return err
 	}
-	wait := end.Sub(c.Env.Clock.Now())
+	wait := limit - watch.Elapsed()
 	if !set {
 		wait = agents.ExitWait
 		if slices.ContainsFunc(f.All(), func(u *platform.Unit) bool { return u.NoKill && len(u.Processes) > 0 }) {
@@ -253,7 +255,7 @@ func (s systemdAgent) stop(ctx context.Context, c *agents.Call) error {
 func (s systemdAgent) stopJobs(ctx context.Context, c *agents.Call, f *UnitGroup, limit time.Duration) error {
 	return s.runJobs(ctx, limit, func(ctx context.Context, name string) error {
 		// Most parts have stopped with their unit by now, and some refuse a stop of their own.
-		question, cancel := context.WithTimeout(ctx, agents.UnitQueryLimit)
+		question, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
 		defer cancel()
 		u, err := s.units.Describe(question, name)
 		if err != nil || u[0].Down() && !u[0].Job {
@@ -327,7 +329,7 @@ func (s systemdAgent) status(ctx context.Context, c *agents.Call) error {
 		}
 		return checkUnitsNotSuspended(ctx, c, f)
 	}
-	ctx, cancel := context.WithTimeout(ctx, agents.UnitQueryLimit)
+	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
 	defer cancel()
 	// A unit that could not be held has not failed when a shutdown stops it.
 	if down, _ := s.units.ShuttingDown(ctx); down && c.Dialect != agents.OCF {

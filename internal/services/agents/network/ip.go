@@ -248,7 +248,7 @@ func (ip *ipAgent) announceAddress(
 	}
 	if c.Dialect == agents.InProcess {
 		go func() {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceLimit)
+			ctx, cancel := platform.WithLimit(context.WithoutCancel(ctx), announceLimit)
 			defer cancel()
 			_ = repeatAnnouncements(ctx, c, net, l, p)
 		}()

@@ -267,7 +267,7 @@ func (a lvsAgent) checkAll(ctx context.Context, b balancer) checkResults {
 }
 
 func (a lvsAgent) check(ctx context.Context, b balancer, at netip.AddrPort) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(b.checkSeconds)*time.Second)
+	ctx, cancel := platform.WithLimit(ctx, time.Duration(b.checkSeconds)*time.Second)
 	defer cancel()
 	if b.check == "tcp" {
 		return a.checker.Connect(ctx, at.String())

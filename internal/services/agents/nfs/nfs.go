@@ -2,6 +2,7 @@ package nfs
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"path"
 	"slices"
@@ -368,8 +369,17 @@ func (n nfsClient) exportedAs(ctx context.Context, c *agents.Call, list []export
 	if strings.ContainsAny(target, "*?@/") {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupLimit)
+	ctx, cancel := platform.WithLimit(ctx, lookupLimit)
 	defer cancel()
+	found := n.resolve(ctx, target, same)
+	if found == "" && ctx.Err() != nil && c.IsStatusCheck() {
+		_ = c.RecordUnknown(platform.NoAnswer(fmt.Errorf("look up %s: the name service does not answer", target)))
+	}
+	return found
+}
+
+// resolve returns the first answer of same, other than "", to the other names and addresses of a host.
+func (n nfsClient) resolve(ctx context.Context, target string, same func(names []string) string) string {
 	if a, err := netip.ParseAddr(strings.Trim(target, "[]")); err == nil {
 		names, _ := n.resolver.LookupAddr(ctx, a.String())
 		return same(names)

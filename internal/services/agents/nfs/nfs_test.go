@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -455,6 +456,31 @@ func TestNFSClient_ExportedAs(t *testing.T) {
 			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
 		}
 	}
+}
+
+// silentResolver is a name service that does not answer.
+type silentResolver struct{ resolver }
+
+func (silentResolver) LookupHost(ctx context.Context, _ string) ([]string, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+// The table has an address for the target, and nobody can say whether that is the same host.
+func TestNFSClient_SilentNameServer(t *testing.T) {
+	t.Parallel()
+	env := platformtest.NewEnv(t)
+	synctest.Test(t, func(t *testing.T) {
+		agent := Client(nil)
+		agent.Status = func(ctx context.Context, c *agents.Call) error {
+			nfsClient{silentResolver{}}.exportedAs(ctx, c, []export{{"/srv", "192.0.2.7"}})
+			return agents.Quiet(agents.NotRunning)
+		}
+		got := agentstest.Do(t, env, agent, agents.InProcess, "status", 0, "name=a", "target=client", "path=/srv")
+		if got != agents.Unknown {
+			t.Errorf("the check has the status %d", got)
+		}
+	})
 }
 
 func TestExportOptions(t *testing.T) {

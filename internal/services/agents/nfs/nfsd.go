@@ -151,7 +151,7 @@ func (n nfsd) holdUnits(ctx context.Context, c *agents.Call) {
 
 // stopUnits stops the units of daemons. In a shutdown, systemctl could wait for the end of rgmanager.
 func (n nfsd) stopUnits(ctx context.Context, c *agents.Call, names []string) {
-	ctx, cancel := context.WithTimeout(ctx, c.Budget(nfsLimit))
+	ctx, cancel := platform.WithLimit(ctx, c.Budget(nfsLimit))
 	defer cancel()
 	if slices.Contains(names, kernelServer) {
 		c.Warn(n.Units.Release(ctx, nfsUnits[kernelServer]))

@@ -217,7 +217,7 @@ func (a apache) checkPages(ctx context.Context, c *agents.Call) error {
 	ask := func(at netip.AddrPort) error {
 		var last error
 		for _, page := range []string{"/server-status?auto", "/"} {
-			one, cancel := context.WithTimeout(ctx, pageLimit)
+			one, cancel := platform.WithLimit(ctx, pageLimit)
 			status, err := a.web.Get(one, at, page)
 			cancel()
 			switch {

@@ -195,7 +195,7 @@ func (m mysql) stop(ctx context.Context, c *agents.Call) error {
 	} else {
 		// mysqld_safe may have started it a moment ago; MariaDB hangs when it is
 		// told to end while it starts.
-		soon, cancel := context.WithTimeout(ctx, agents.SignalWait)
+		soon, cancel := platform.WithLimit(ctx, agents.SignalWait)
 		defer cancel()
 		c.Poll(soon, agents.PollInterval, agents.SignalWait, func() bool {
 			_, err := s.runningPID(c)

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
@@ -21,8 +19,6 @@ const (
 	recoveryLimit = time.Hour
 	// answerLimit is the time limit for one answer. Our choice.
 	answerLimit = 10 * time.Second
-	// workBytes of input and output count as much as a tick of processor time, 10 ms. Our choice.
-	workBytes = 64 << 10
 )
 
 // The requests that test a server. None needs an account or reaches an application. A refusal is an answer, too.
@@ -83,7 +79,7 @@ func (s *server) checkAnswers(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	for _, at := range endpoints(c, pid, s.readiness.preferUnix) {
-		one, cancel := context.WithTimeout(ctx, answerLimit)
+		one, cancel := platform.WithLimit(ctx, answerLimit)
 		answer, failure := s.readiness.Ask(one, at.network, at.address, s.readiness.request)
 		if failure != nil && s.readiness.fallback != "" {
 			answer, failure = s.readiness.Ask(one, at.network, at.address, s.readiness.fallback)
@@ -110,8 +106,9 @@ func (s *server) awaitReady(ctx context.Context, c *agents.Call, limit time.Dura
 	if gone == nil {
 		gone = func() bool { _, err := s.runningPID(c); return err != nil }
 	}
-	began, logged := c.Env.Clock.Now(), false
-	waited := func() time.Duration { return c.Env.Clock.Now().Sub(began).Round(time.Second) }
+	watch, logged := platform.StartStopwatch(c.Env.Clock, limit), false
+	defer watch.Stop()
+	waited := func() time.Duration { return watch.Elapsed().Round(time.Second) }
 	var err error
 	over := func() bool {
 		err = s.checkAnswers(ctx, c)
@@ -136,7 +133,7 @@ func (s *server) awaitReady(ctx context.Context, c *agents.Call, limit time.Dura
 	}
 	for before := s.workDone(c); !round(); {
 		now := s.workDone(c)
-		if now-before <= int64(half/time.Second) || waited() >= most || ctx.Err() != nil { // 1% of a processor
+		if !now.BusySince(before, half) || waited() >= most || ctx.Err() != nil {
 			return fmt.Errorf("the server does not answer after %v: %w", waited(), err)
 		}
 		before = now
@@ -146,25 +143,12 @@ func (s *server) awaitReady(ctx context.Context, c *agents.Call, limit time.Dura
 
 var errEnded = errors.New("the server ended before it answered")
 
-// workDone is the processor time that the server has used, in ticks, plus its input and
-// output in workBytes (proc_pid_stat(5), proc_pid_io(5)).
-func (s *server) workDone(c *agents.Call) (sum int64) {
+// workDone returns what the processes of the server have done so far.
+func (s *server) workDone(c *agents.Call) platform.Work {
 	main, _ := s.runningPID(c)
 	left := s.leftovers(c, main)
-	number := func(s string) int64 { n, _ := strconv.ParseInt(strings.TrimSpace(s), 10, 64); return n }
-	for _, pid := range c.PIDs(func(pid int) bool {
+	return c.Work(c.PIDs(func(pid int) bool {
 		mine, _ := c.OwnsProcess(pid)
 		return pid == main || slices.Contains(left, pid) || mine && s.runsProgram(c, pid)
-	}) {
-		// utime, stime, and those of the children that have ended.
-		if f := platform.StatFields(c.ReadText(agents.ProcFile(pid, "stat"))); len(f) > 14 {
-			sum += number(f[11]) + number(f[12]) + number(f[13]) + number(f[14])
-		}
-		for line := range strings.Lines(c.ReadText(agents.ProcFile(pid, "io"))) {
-			if key, value, _ := strings.Cut(line, ":"); key == "read_bytes" || key == "write_bytes" {
-				sum += number(value) / workBytes
-			}
-		}
-	}
-	return sum
+	}))
 }

@@ -18,6 +18,15 @@ type Resource struct {
 	Unit string
 }
 
+// ResourceOf copies what tells the processes of a resource from others.
+func ResourceOf(n *resource.Node) Resource {
+	r := Resource{Type: n.Resource.Rule.Type, Name: n.Resource.Name()}
+	if r.Type == "systemd" {
+		r.Unit = n.Get("unit")
+	}
+	return r
+}
+
 // notServers are the types that start no server. The helpers that NFS starts have random ports.
 var notServers = []string{
 	"service", "vm", "ip", "fs", "clusterfs", "netfs", "bind-mount", "lvm", "drbd", "lvs", "ping", "promote",
@@ -30,11 +39,7 @@ func Resources(trees ...*resource.Node) (all []Resource) {
 		if n == nil || n.NonCritical {
 			continue
 		}
-		r := Resource{Type: n.Resource.Rule.Type, Name: n.Resource.Name()}
-		if r.Type == "systemd" {
-			r.Unit = n.Get("unit")
-		}
-		if !slices.Contains(notServers, r.Type) {
+		if r := ResourceOf(n); !slices.Contains(notServers, r.Type) {
 			all = append(all, r)
 		}
 		all = append(all, Resources(n.Children...)...)

@@ -277,3 +277,17 @@ func (r *procReader) pids() []string {
 		return err != nil
 	})
 }
+
+// Work returns what the processes of a resource have done so far. It leaves out those that it cannot find.
+func (p *Prober) Work(ctx context.Context, r Resource) platform.Work {
+	marks, _ := p.owners.marksOf(ctx, r) // While systemd does not answer, its units show no progress.
+	var proc procReader
+	work, self := platform.Work{}, proc.identity("self")
+	for _, name := range proc.pids() {
+		if id := proc.identity(name); slices.Contains(marks, id.mark(self)) {
+			pid, _ := strconv.Atoi(name)
+			work.Add(pid, id("stat"), id("io"))
+		}
+	}
+	return work
+}

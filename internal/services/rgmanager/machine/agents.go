@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/catalog"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/healthcheck/prober"
 	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/services/runner"
 )
@@ -47,7 +48,8 @@ type agentRuns struct {
 func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 	j := runner.FromCall(a.Call, resource.AgentDir)
 	j.ExpectFailure, j.Unmounted = j.ExpectFailure || a.FailureExpected, a.UnmountedDirs
-	j.MaxPause = m.Conf().Storage.MaxPause
+	j.ToleratePauses(m.Conf())
+	subject := prober.ResourceOf(a.Call.Node)
 	if a.ProvenOffOwner != "" {
 		j.Environ = append(j.Environ, agents.OffVariable+"="+a.ProvenOffOwner)
 	}
@@ -67,6 +69,9 @@ func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 			if m.MustDefer(a) {
 				m.d.Loop.Post(func() { done(); m.Requeue(a.ID) })
 				return
+			}
+			if j.Action == "stop" {
+				go m.reportProgress(ctx, subject)
 			}
 			res := m.runAgent(ctx, a.Service, j, status)
 			m.d.Loop.Post(func() {

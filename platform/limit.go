@@ -1,0 +1,141 @@
+// This file has the time limits that do not count a pause of this process (docs/adr/0155).
+
+package platform
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// A stopwatch looks at the clock this many times during its limit, but within these bounds. Our choice: a pause then
+// uses up a tenth of a limit at most, and a long wait costs few wake-ups.
+const (
+	looksPerLimit = 20
+	shortestLook  = 10 * time.Millisecond
+	longestLook   = 250 * time.Millisecond
+)
+
+// Stopwatch measures the time in which this process runs. It stands still while the hypervisor pauses the guest, while
+// the process is stopped or swapped out, and while it gets no processor. What is awaited has usually not run in that
+// time either. Never use it for a lease, which must expire during a pause. It is safe for concurrent use.
+type Stopwatch struct {
+	clock Clock
+	began time.Time
+	// every is the time between two looks at the clock. It is 0 for a simulated clock, whose jumps are no pauses.
+	every time.Duration
+
+	mu       sync.Mutex
+	lookedAt time.Time
+	elapsed  time.Duration
+	timer    *time.Timer
+}
+
+// StartStopwatch starts a Stopwatch that is precise enough for a limit. The caller must call Stop.
+func StartStopwatch(clock Clock, limit time.Duration) *Stopwatch {
+	return startStopwatch(clock, limit, nil)
+}
+
+// startStopwatch also calls expire once at the limit, if it is not nil. That needs the SystemClock.
+func startStopwatch(clock Clock, limit time.Duration, expire func()) *Stopwatch {
+	now := clock.Now()
+	s := &Stopwatch{clock: clock, began: now, lookedAt: now}
+	if clock != (SystemClock{}) {
+		return s
+	}
+	s.every = min(max(limit/looksPerLimit, shortestLook), longestLook)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.timer = time.AfterFunc(min(s.every, limit), func() {
+		next, elapsed := s.every, s.Elapsed()
+		if expire != nil {
+			next = min(next, limit-elapsed)
+		}
+		if next <= 0 {
+			expire()
+			return
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.timer != nil {
+			s.timer.Reset(next)
+		}
+	})
+	return s
+}
+
+// Elapsed returns for how long this process has run since the start.
+func (s *Stopwatch) Elapsed() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := s.clock.Now()
+	gap := now.Sub(s.lookedAt)
+	if s.every > 0 {
+		gap = min(gap, 2*s.every)
+	}
+	s.lookedAt, s.elapsed = now, s.elapsed+gap
+	return s.elapsed
+}
+
+// Now returns the time of the start plus Elapsed. Compare it only with other times of this Stopwatch.
+func (s *Stopwatch) Now() time.Time { return s.began.Add(s.Elapsed()) }
+
+// Stop releases the Stopwatch.
+func (s *Stopwatch) Stop() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.timer != nil {
+		s.timer.Stop()
+		s.timer = nil
+	}
+}
+
+// AfterLimit is Clock.After for a limit that a Stopwatch measures.
+func AfterLimit(clock Clock, limit time.Duration) (expired <-chan time.Time, stop func()) {
+	if clock != (SystemClock{}) {
+		return clock.After(limit)
+	}
+	c := make(chan time.Time, 1)
+	return c, startStopwatch(clock, limit, func() { c <- clock.Now() }).Stop
+}
+
+// WithLimit is context.WithTimeout for a limit that a Stopwatch measures. At the limit, the error of the context is
+// context.DeadlineExceeded. Its Deadline is that of the parent, because nobody knows the pauses in advance.
+func WithLimit(parent context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	if limit <= 0 {
+		return context.WithTimeout(parent, limit)
+	}
+	inner, cancel := context.WithCancel(parent)
+	c := &limitedContext{Context: parent, inner: inner}
+	s := startStopwatch(SystemClock{}, limit, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.expired = inner.Err() == nil
+		cancel()
+	})
+	return c, func() { s.Stop(); cancel() }
+}
+
+// limitedContext has the values of its parent and not those of inner. Otherwise the contexts that are derived from it
+// would take their error from inner.
+type limitedContext struct {
+	context.Context
+	inner context.Context
+
+	mu      sync.Mutex
+	expired bool
+}
+
+func (c *limitedContext) Done() <-chan struct{} { return c.inner.Done() }
+
+func (c *limitedContext) Err() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.expired {
+		return context.DeadlineExceeded
+	}
+	return c.inner.Err()
+}
+
+// AfterFunc saves each derived context a goroutine; see context.AfterFunc.
+func (c *limitedContext) AfterFunc(f func()) (stop func() bool) { return context.AfterFunc(c.inner, f) }
