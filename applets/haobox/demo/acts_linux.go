@@ -121,16 +121,17 @@ func (x *scene) relocate(ctx context.Context) error {
 
 func (x *scene) crashWeb(ctx context.Context) error {
 	x.story.heading("Act 3: the web server on CNODE2 is killed; recovery=\"relocate\"")
-	return x.breakWeb(ctx, "web server killed", syscall.SIGKILL, x.nodes[0], x.nodes[1])
+	return x.breakWeb(ctx, "web server killed", syscall.SIGKILL, x.nodes[0])
 }
 
 func (x *scene) hangWeb(ctx context.Context) error {
 	x.story.heading("Act 7: the web server on CNODE1 hangs; its processes live, but its health check fails")
-	return x.breakWeb(ctx, "web server hangs", syscall.SIGSTOP, x.nodes[1], x.nodes[0])
+	return x.breakWeb(ctx, "web server hangs", syscall.SIGSTOP, x.nodes[1])
 }
 
-// breakWeb sends a signal to the web server of one node, and waits until the other one serves.
-func (x *scene) breakWeb(ctx context.Context, act string, signal syscall.Signal, from, to *member) error {
+// breakWeb sends a signal to the web server of one node, and waits until the service is recovered. That is on the same
+// node if the health check has failed on the other one a moment ago.
+func (x *scene) breakWeb(ctx context.Context, act string, signal syscall.Signal, from *member) error {
 	row := actResult{name: act, startedAt: x.env.Clock.Now()}
 	err := x.signalWeb(from, signal)
 	if err != nil {
@@ -143,7 +144,16 @@ func (x *scene) breakWeb(ctx context.Context, act string, signal syscall.Signal,
 	}
 	x.story.logAt(row.detectedAt, "rgmanager", "shows that the service has failed, after %.3f s",
 		row.detectedAt.Sub(row.startedAt).Seconds())
-	return x.finishAct(ctx, to, &row)
+	to := -1
+	if err := x.eventually(ctx, "ZHA_WEBSERVICE is recovered", func() bool {
+		if st, s, ok := x.status(ctx, x.nodes[0]); ok && s.State == api.ServiceStarted && s.Unhealthy() == "" {
+			to = slices.IndexFunc(x.nodes, func(m *member) bool { return m.name == st.NodeName(s.Owner) })
+		}
+		return to >= 0
+	}); err != nil {
+		return err
+	}
+	return x.finishAct(ctx, x.nodes[to], &row)
 }
 
 func (x *scene) freeze(ctx context.Context) error {
