@@ -8,12 +8,11 @@ import (
 	"time"
 )
 
-// A stopwatch looks at the clock this many times during its limit, but within these bounds. Our choice: a pause then
-// uses up a tenth of a limit at most, and a long wait costs few wake-ups.
+// A stopwatch looks at the clock this many times during its limit, unless the looks would follow each other more
+// closely than shortestLook. Our choice: a pause then uses up a tenth of a limit at most.
 const (
 	looksPerLimit = 20
 	shortestLook  = 10 * time.Millisecond
-	longestLook   = 250 * time.Millisecond
 )
 
 // Stopwatch measures the time in which this process runs. It stands still while the hypervisor pauses the guest, while
@@ -43,7 +42,7 @@ func startStopwatch(clock Clock, limit time.Duration, expire func()) *Stopwatch 
 	if clock != (SystemClock{}) {
 		return s
 	}
-	s.every = min(max(limit/looksPerLimit, shortestLook), longestLook)
+	s.every = max(limit/looksPerLimit, shortestLook)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.timer = time.AfterFunc(min(s.every, limit), func() {
