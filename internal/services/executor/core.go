@@ -166,6 +166,8 @@ func (c *Core) take(ev Event) {
 		c.validator.takeRequest(ev)
 	case ConfirmInactive:
 		c.inspector.confirmInactive(ev)
+	case ResetDue:
+		c.readiness.setResetDue(bool(ev))
 	case ReadinessChecked:
 		c.readiness.take(ev)
 		c.validator.conclude()

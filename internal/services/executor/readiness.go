@@ -27,6 +27,19 @@ type ReadinessChecked state.Readiness
 
 func (ReadinessChecked) isEvent() {}
 
+// ResetDue says whether this node's watchdog is about to reset it.
+type ResetDue bool
+
+func (ResetDue) isEvent() {}
+
+// setResetDue takes that event.
+func (rt *readinessTracker) setResetDue(due bool) {
+	if due {
+		rt.log(platform.LevelWarning, "", "This node takes no services until its watchdog has reset it")
+	}
+	rt.own.ResetDue = due
+}
+
 // mayHaveToTake reports whether a failure elsewhere can bring a service to this node. A copy never moves.
 func (rt *readinessTracker) mayHaveToTake(r *state.Record) bool {
 	if r == nil || rt.conf.tree[r.Name] == nil || r.State == api.ServiceDisabled {
@@ -56,7 +69,7 @@ func (rt *readinessTracker) take(ev ReadinessChecked) {
 		}
 	}
 	next := state.NewReadiness(all)
-	next.Checking = ev.Checking
+	next.Checking, next.ResetDue = ev.Checking, rt.own.ResetDue
 	next.SetFirewall(ev.Firewall)
 	for _, x := range next.Shortfalls {
 		if x.Text != "" && !slices.Contains(rt.own.Of(x.Service), x) {

@@ -11,6 +11,7 @@ import (
 //
 //	checked NODE [SERVICE... | space]   a check there ends, and has found that these lack something
 //	checking NODE                       its first check is under way
+//	reset NODE due | off                its watchdog is about to reset it, or no longer
 //	losses                              prints what each node would check, and what its loss would strand
 func (p *play) doReadiness(w []string) bool {
 	switch w[0] {
@@ -26,6 +27,8 @@ func (p *play) doReadiness(w []string) bool {
 		p.procs[w[1]].Step(executor.ReadinessChecked{Shortfalls: found})
 	case "checking":
 		p.procs[w[1]].Step(executor.ReadinessChecked{Checking: true})
+	case "reset":
+		p.procs[w[1]].Step(executor.ResetDue(w[2] == "due"))
 	case "losses":
 		for _, n := range p.any().Core().Report().Nodes {
 			if a := p.procs[n.Name]; a != nil {

@@ -11,6 +11,8 @@ func checkMembership(n Node) Verdict {
 		return NotMember
 	case n.Leaving:
 		return NodeLeaving
+	case n.ResetDue:
+		return AwaitsReset
 	}
 	return Fits
 }

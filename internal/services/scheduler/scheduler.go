@@ -49,6 +49,8 @@ type Node struct {
 	Quorate bool
 	// Leaving says that it is shutting down.
 	Leaving bool
+	// ResetDue says that its watchdog is about to reset it.
+	ResetDue bool
 	// Standby says that an administrator wants it to run no services.
 	Standby bool
 	// UpToDate says that it is known to use the configuration that the services come from.

@@ -36,6 +36,7 @@ const (
 	WorseForOthers
 	FencedTwice
 	NotReady
+	AwaitsReset
 	verdictCount
 )
 
@@ -103,6 +104,11 @@ var verdicts = [verdictCount]Row{
 		Text:    "is shutting down",
 		Results: Results{api.ResultNoNode, elsewhere, api.ResultNoNode, elsewhere}, Reason: takesNone,
 		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
+	},
+	AwaitsReset: {
+		Text:    "waits for its watchdog's reset",
+		Results: Results{api.ResultNoNode, elsewhere, api.ResultNoNode, elsewhere}, Reason: takesNone,
+		Obstacle: api.WaitForDomain, On: "{node}", Remedy: "wait until {node} has booted again",
 	},
 	OnStandby: {
 		Text:     "is on standby",

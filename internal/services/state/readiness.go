@@ -21,6 +21,8 @@ type Readiness struct {
 	Shortfalls []api.Shortfall `cbor:"2,keyasint,omitempty"`
 	// Firewall is what the other nodes compare their own firewalls with. It decides nothing by itself.
 	Firewall api.Firewall `cbor:"3,keyasint,omitempty"`
+	// ResetDue says that the node's watchdog is about to reset it. Unlike a shortfall, that rules the node out.
+	ResetDue bool `cbor:"55,keyasint,omitempty"`
 }
 
 // describedShortfalls is how many shortfalls of a node keep their texts. Our choice: more than fit on a screen. A
@@ -52,7 +54,8 @@ func (x *Readiness) SetFirewall(f api.Firewall) {
 
 // Equal reports whether two results say the same.
 func (x Readiness) Equal(y Readiness) bool {
-	return x.Checking == y.Checking && slices.Equal(x.Shortfalls, y.Shortfalls) && x.Firewall.Equal(y.Firewall)
+	return x.Checking == y.Checking && x.ResetDue == y.ResetDue && slices.Equal(x.Shortfalls, y.Shortfalls) &&
+		x.Firewall.Equal(y.Firewall)
 }
 
 // Of returns the shortfalls that name a service. With "" it returns those that affect all services.
@@ -127,6 +130,10 @@ func (s *State) applyReadiness(m Readiness) {
 	}
 	before := n.Readiness
 	n.Readiness = m
+	if before.ResetDue && s.usable(n) {
+		s.cause = n.Name + " no longer waits for its watchdog"
+		s.evaluator.placeServices(n.ID, mayTakeServices)
+	}
 	if len(before.Shortfalls) == 0 || s.Locked || !s.usable(n) {
 		return
 	}

@@ -314,6 +314,7 @@ func (s *Store) onStandbyNode(r *Record) bool {
 func (s *Store) schedulerNode(n *Node) scheduler.Node {
 	return scheduler.Node{
 		ID: n.ID, Member: n.Member, Joined: n.Joined, Quorate: n.Quorate, Leaving: n.Leaving, Standby: n.Standby,
+		ResetDue: n.Readiness.ResetDue,
 		UpToDate: !s.viewPending && n.ConfigVersion == s.Policy.Version && n.ConfigSum == s.Policy.Sum,
 	}
 }

@@ -16,12 +16,8 @@ import (
 	"github.com/haobox/haobox/platform/host"
 )
 
-const (
-	// armedPath has the timeout of the watchdog for as long as that is armed. A boot removes it.
-	armedPath = daemon.RunDir + "/qdiskd.armed"
-	// resetSlack is how much later than its timeout a watchdog may reset the machine. Our choice.
-	resetSlack = 5 * time.Second
-)
+// resetSlack is how much later than its timeout a watchdog may reset the machine. Our choice.
+const resetSlack = 5 * time.Second
 
 // watchdog is a host.Watchdog.
 type watchdog interface {
@@ -48,7 +44,7 @@ func (b *boot) watchdogPath(setup *quorumdisk.Setup, local bool) string {
 	return cmp.Or(b.Watchdog, setup.WatchdogPath)
 }
 
-// armed is a watchdog that armedPath tells the next daemon about.
+// armed is a watchdog that daemon.ArmedPath tells the next daemon about.
 type armed struct {
 	watchdog
 	files platform.FS
@@ -59,7 +55,7 @@ func (a armed) Stop() error {
 	if err := a.watchdog.Stop(); err != nil {
 		return err
 	}
-	return a.files.Remove(armedPath)
+	return a.files.Remove(daemon.ArmedPath)
 }
 
 // arm starts the watchdog at a path with open, and puts the timeout that the device took into setup.
@@ -78,7 +74,7 @@ func arm(
 	setup.Watchdog = w.Timeout()
 	err = setup.Validate()
 	if err == nil {
-		err = recordArmed(d.Env.FS, setup.Watchdog)
+		err = daemon.RecordArmed(d.Env.FS, setup.Watchdog)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("arm the watchdog %s: %w", path, errors.Join(err, w.Stop()))
@@ -95,37 +91,15 @@ func arm(
 	return armed{w, d.Env.FS}, nil
 }
 
-// recordArmed writes armedPath. In a full /run it is a symlink with the same text, which needs no block.
-func recordArmed(files platform.FS, timeout time.Duration) error {
-	err := files.WriteFile(armedPath, []byte(timeout.String()), 0o644)
-	if platform.Full(err) {
-		return files.Symlink(timeout.String(), armedPath)
-	}
-	return err
-}
-
-// readArmed returns the text that recordArmed has written.
-func readArmed(files platform.FS) (string, error) {
-	if link, err := files.Readlink(armedPath); err == nil {
-		return link, nil
-	}
-	text, err := files.ReadFile(armedPath)
-	return string(text), err
-}
-
 // awaitReset waits for a watchdog that the last daemon left armed. systemd starts the next
 // daemon sooner than most watchdogs expire, and opening the device would call off the reset.
 func awaitReset(ctx context.Context, d *daemon.Daemon) error {
-	text, err := readArmed(d.Env.FS)
+	timeout, _, err := daemon.ReadArmed(d.Env.FS)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	var timeout time.Duration
-	if err == nil {
-		timeout, err = time.ParseDuration(text)
-	}
 	if err != nil {
-		return fmt.Errorf("find out from %s whether the watchdog is armed: %w; remove the file", armedPath, err)
+		return fmt.Errorf("find out from %s whether the watchdog is armed: %w; remove the file", daemon.ArmedPath, err)
 	}
 	limit := timeout + resetSlack
 	d.Line(quorumdisk.Critical,
@@ -134,5 +108,5 @@ func awaitReset(ctx context.Context, d *daemon.Daemon) error {
 		return err
 	}
 	d.Warnf("The watchdog did not reset this node; starting anyway")
-	return d.Env.FS.Remove(armedPath)
+	return d.Env.FS.Remove(daemon.ArmedPath)
 }

@@ -71,6 +71,8 @@ type machine struct {
 	checks    *healthcheck.Monitor
 	answered  questions
 
+	// resetDue is what the core was last told about the watchdog.
+	resetDue bool
 	// ready says that the daemon has been a working member, and has told systemd so.
 	ready bool
 	// unproven has the started services whose alert for that waits until their health check passes.
@@ -162,6 +164,7 @@ func (m *machine) join(e cluster.Engine) error {
 	m.RestoreSettings(m.loadSettings())
 	m.SetAttributes(m.loadAdoptedAttributes())
 	m.SetBoot(m.loadBoot())
+	m.checkReset()
 	m.Step(executor.ReadinessChecked{Checking: true}) // It waits for Start, and so comes before the join.
 	if err := m.Start(saved); err != nil {
 		return err
@@ -180,6 +183,7 @@ func (m *machine) join(e cluster.Engine) error {
 func (m *machine) refresh() {
 	m.d.Refresh()
 	m.checkNewPorts()
+	m.checkReset()
 	if m.unsaved != nil {
 		m.saveServices(m.unsaved)
 	}

@@ -1,0 +1,63 @@
+//go:build linux
+
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc"
+)
+
+// ArmedPath exists for as long as the machine's watchdog is armed. It has the timeout, and the process of qdiskd that
+// feeds it. A boot removes it.
+const ArmedPath = RunDir + "/qdiskd.armed"
+
+// RecordArmed writes ArmedPath for this process. In a full /run it is a symlink with the same text, which needs no
+// block.
+func RecordArmed(files platform.FS, timeout time.Duration) error {
+	text := fmt.Sprint(timeout, " ", os.Getpid())
+	err := files.WriteFile(ArmedPath, []byte(text), 0o644)
+	if platform.Full(err) {
+		return files.Symlink(text, ArmedPath)
+	}
+	return err
+}
+
+// ReadArmed returns what RecordArmed has written. pid is 0 in the file of an older release.
+func ReadArmed(files platform.FS) (timeout time.Duration, pid int, err error) {
+	text, err := files.Readlink(ArmedPath)
+	if err != nil {
+		content, err := files.ReadFile(ArmedPath)
+		if err != nil {
+			return 0, 0, err
+		}
+		text = string(content)
+	}
+	first, second, _ := strings.Cut(text, " ")
+	pid, _ = strconv.Atoi(second)
+	timeout, err = time.ParseDuration(first)
+	return timeout, pid, err
+}
+
+// ResetDue reports whether the watchdog is about to reset this machine, because the qdiskd that armed it has ended.
+// qdiskd itself must not call it.
+func ResetDue(files platform.FS) (bool, error) {
+	// The process comes first, because one that stops cleanly removes the file before it ends.
+	running, err := proc.LockHolder(files.Path(lockPath(string(api.Qdiskd))))
+	if err != nil {
+		return false, err
+	}
+	_, feeder, err := ReadArmed(files)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil && feeder != 0 && feeder != running, err
+}
