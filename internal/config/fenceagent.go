@@ -75,6 +75,10 @@ type FenceAgent struct {
 	Dummy bool
 }
 
+// AsksPermit reports whether the agent asks fenced before each order, as all agents of our hypervisor drivers do
+// (docs/adr/0154).
+func (a FenceAgent) AsksPermit() bool { return a.Builtin && a.Hypervisor != "" }
+
 // zvmSynonyms are not for all agents: fence_ipmilan has another "target".
 var zvmSynonyms = map[string]string{"target": "plug", "members": "ip"}
 

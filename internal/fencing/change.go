@@ -127,7 +127,7 @@ func (ch *changeProgress) awaitQuorum(mine *member) {
 			mine.StartedSeq, len(ch.state.Members), phrase.Bit(ch.state.JoinPending), failed, failed)
 		ch.log(slog.LevelDebug, "send_start %d:%d flags %d %s",
 			ch.self.Node, ch.seq, phrase.Bit(!mine.Established)|phrase.Bit(mine.Established)<<1, ch.counts)
-		ch.send(command{Kind: kindStart, ChangeSeq: ch.seq})
+		ch.send(command{Kind: kindStart, ChangeSeq: ch.seq, Ordered: ch.orderedVictims()})
 	}
 	ch.phase = api.PhaseMessages
 }

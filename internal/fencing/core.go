@@ -59,6 +59,7 @@ type Core struct {
 	early       *earlyFencer
 	race        *raceInput
 	joiner      *joiner
+	rejoiner    *rejoiner
 	manual      *manualFencing
 	fencer      *fencer
 	logged      *domainLog
@@ -68,7 +69,7 @@ type Core struct {
 // New returns the core of the daemon that is the member self of Group.
 func New(cfg Config, self cluster.Member) *Core {
 	lk := &link{outbox: outbox{cfg: cfg.withDefaults(), self: self}, state: &state{}}
-	lk.engine.joinedRing = map[cluster.NodeID]uint64{}
+	lk.engine.joinedRing, lk.engine.joinedAt = map[cluster.NodeID]uint64{}, map[cluster.NodeID]time.Time{}
 	c := &Core{link: lk}
 
 	// Each part uses only parts that come before it.
@@ -79,6 +80,7 @@ func New(cfg Config, self cluster.Member) *Core {
 	c.early = &earlyFencer{link: lk, prover: c.prover, relocations: c.relocations}
 	c.race = &raceInput{link: lk}
 	c.joiner = &joiner{link: lk, race: c.race}
+	c.rejoiner = &rejoiner{link: lk}
 	c.manual = &manualFencing{link: lk}
 	c.fencer = &fencer{link: lk, relocations: c.relocations, joiner: c.joiner}
 	c.logged = &domainLog{link: lk, fencer: c.fencer}
@@ -140,6 +142,10 @@ func (c *Core) handleEvent(ev Event) {
 		c.early.earlyRunEnded(ev)
 		c.early.switchOnEnded(ev)
 		c.fencer.victimProbed(ev)
+	case OrderDue:
+		c.fencer.orderDue(ev)
+	case DLMFound:
+		c.rejoiner.takeDLM(ev)
 	case Vote:
 		c.early.takeVote(ev)
 	case Heartbeats:
@@ -190,13 +196,14 @@ func (c *Core) exit(err error) {
 // decide does what is due after an event.
 func (c *Core) decide() {
 	c.logged.logTransitions()
+	c.rejoiner.advance()
 	if !c.ready() {
-		if c.group.stale {
+		if c.group.stale || c.group.rejoining {
 			c.fencer.dropJobs()
 			c.fencer.setOverride(false)
-			if c.group.usable && !c.exited && !c.sent.stale && c.state.victim(c.self.Node) == nil {
+			if c.group.stale && c.group.usable && !c.exited && !c.sent.stale {
 				c.sent.stale = true
-				c.send(command{Kind: kindStale})
+				c.send(command{Kind: kindStale, Ordered: c.orderedVictims()})
 			}
 		}
 		return

@@ -52,7 +52,11 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 	if cmd.Kind == kindFenceIssued {
 		c.fencer.issuedReturned(cmd.Node)
 	}
-	c.logged.logApplied(from, cmd, wasVictim && c.state.victim(cmd.Node) == nil)
+	released := wasVictim && c.state.victim(cmd.Node) == nil
+	if cmd.Kind == kindReadmit && released {
+		c.rejoiner.readmitted(cmd.Node)
+	}
+	c.logged.logApplied(from, cmd, released)
 	if mine := c.localMember(); mine != nil && mine.Established {
 		c.group.reliedOn = true
 	}
@@ -60,7 +64,7 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 
 func (m *stateMachine) Snapshot() []byte { return (*Core)(m).state.encode() }
 
-// Restore replaces the state with another member's. A daemon that others have relied on becomes stale by that.
+// Restore replaces the state with another member's. A daemon that others have relied on must rejoin then.
 func (m *stateMachine) Restore(b []byte, replaced bool) {
 	c := (*Core)(m)
 	st, err := decodeState(b)
@@ -73,14 +77,10 @@ func (m *stateMachine) Restore(b []byte, replaced bool) {
 		c.exit(err)
 		return
 	}
+	lost := c.state
 	c.replaceState(st)
-	if x := st.victim(c.self.Node); replaced && c.group.reliedOn && x != nil && st.mayRejoin(x, c.now) {
-		c.group.reliedOn = false
-		c.log(slog.LevelWarn,
-			"this node was cut off from the cluster while it was disarmed: it joins the fence domain again")
-	} else if replaced && c.group.reliedOn {
-		c.group.stale = true
-		c.log(slog.LevelError, "this node was cut off from the cluster: it does nothing until it is restarted")
+	if (replaced || c.group.rejoining) && c.group.reliedOn {
+		c.rejoiner.begin(lost)
 	}
 }
 

@@ -37,8 +37,10 @@
 //	                                  the hypervisor about a member that misses heartbeats
 //	raceInput          race.go        what decides which side of a split fences first
 //	joiner             join.go        unfences this node, joins and leaves the domain
+//	rejoiner           rejoin.go      offers to rejoin after a split; the file also has the master's part
 //	manualFencing      manual.go      fence_ack_manual and fence_node
-//	fencer             fence.go       fences the victims, and retries; also delay.go, race.go and startup.go
+//	fencer             fence.go       fences the victims, and retries; also delay.go, permit.go, race.go
+//	                                  and startup.go
 //	domainLog          log.go         the log lines of the original
 //	changeProgress     change.go      waits for quorum and for the others, and picks the master
 //	reporter           status.go      what fence_tool and rgmanager are shown
@@ -60,8 +62,9 @@
 //
 // A node that was frozen or cut off comes back with its daemon. The domain
 // declared it failed, so it is a victim in the state it then receives; it does
-// nothing from there on, and is fenced. Only a daemon that was restarted, and
-// therefore sends kindNewDaemon, ends its node's time as a victim. A daemon must not start on
+// nothing until the master readmits it (docs/adr/0154). If that cannot be, it is stale,
+// and is fenced. A daemon that was restarted, and therefore sends kindNewDaemon,
+// ends its node's time as a victim by itself. A daemon must not start on
 // a node where something still runs that relies on fencing; to find that out is
 // the work of the daemon.
 //

@@ -388,6 +388,9 @@ func (ef *earlyFencer) actOnReport(s *suspect) {
 		ef.reportEarly(api.EventSwitchedOff, s.node, ef.nodeName(ef.self.Node), "")
 		s.offTried, s.offRun = true, ef.startEarlyRun(s, false)
 		ef.leftOff = append(ef.leftOff, s.node)
+		if m := ef.state.member(s.node); m != nil {
+			ef.noteOrder(cluster.Member{Node: m.Node, Instance: m.Instance})
+		}
 	}
 }
 

@@ -16,7 +16,8 @@ import (
 //
 //   - It has jobs only while this node is the master, one for each victim. A job belongs to one failure of its node.
 //   - An attempt begins only with quorum, after the victim's delays, in this side's turn, and not in maintenance mode.
-//   - None begins once this node has announced its leave, which would cancel the agent half way.
+//   - It sends no order without a permit (permit.go), and none to a node that is back and may rejoin (rejoin.go).
+//   - No attempt begins once this node has announced its leave, which would cancel the agent half way.
 //   - At most one agent at a time may switch a node off, also counting those of detached jobs.
 //   - It gives a victim up only when the state has ended it. A failed attempt is repeated without a limit.
 type fencer struct {
@@ -26,7 +27,7 @@ type fencer struct {
 
 	// jobs has one job for each victim, sorted by node ID.
 	jobs []*job
-	// detached are jobs whose node came back just as the agent began. The agent goes on, because it has to switch
+	// detached are jobs whose node came back just as the order went out. The agent goes on, because it has to switch
 	// the node on again.
 	detached []*job
 	delay    fenceDelay
@@ -67,6 +68,14 @@ type job struct {
 	run int
 	// startedAt is when the newest attempt began.
 	startedAt time.Time
+	// permitAt is when that attempt may get the first permit, which it has asked for. It is zero otherwise.
+	permitAt time.Time
+	// ordered says that it has had a permit.
+	ordered bool
+	// deviceWasSilent says that an attempt or a probe has not got through to the fence devices.
+	deviceWasSilent bool
+	// mergedBy is mergeTime after an attempt has first got through since then, or zero.
+	mergedBy time.Time
 	// retryAt is the earliest time for the next attempt.
 	retryAt time.Time
 	// mayHitUntil is how long an attempt may still switch the node off, although it has failed. It never falls.
@@ -78,6 +87,8 @@ type job struct {
 	sentDone bool
 	// sentIssued says that kindFenceIssued was sent, and has not come back yet.
 	sentIssued bool
+	// sentReadmit says that kindReadmit was sent for the victim's present offer.
+	sentReadmit bool
 
 	// lastResult is the text of the last attempt's result. The log repeats it only now and then.
 	lastResult string
@@ -117,7 +128,7 @@ func (fc *fencer) dropFinishedJobs() {
 // detachOrCancel deals with the running agent of a victim that has ended: see fencer.detached.
 func (fc *fencer) detachOrCancel(j *job) {
 	r := fc.findRecord(j.node)
-	if !j.statusOnly && r != nil && r.How == api.HowMember {
+	if j.ordered && r != nil && r.How == api.HowMember {
 		fc.detached = append(fc.detached, j)
 	} else {
 		fc.do(Cancel{j.run})
@@ -165,7 +176,7 @@ func (fc *fencer) issuedReturned(id cluster.NodeID) {
 // sendAgain makes the jobs repeat their commands, because those on the way were dropped.
 func (fc *fencer) sendAgain() {
 	for _, j := range fc.jobs {
-		j.sentDone, j.sentIssued = false, false
+		j.sentDone, j.sentIssued, j.sentReadmit = false, false, false
 	}
 }
 
@@ -182,7 +193,9 @@ func (fc *fencer) advanceJob(j *job) {
 		}
 		return
 	}
-	if !j.released || fc.sent.leave {
+	fc.reviewOrder(j, v)
+	rejoins := fc.readmitVictim(j, v)
+	if rejoins || !j.released || fc.sent.leave {
 		return
 	}
 	if j.statusOnly {
@@ -195,17 +208,16 @@ func (fc *fencer) advanceJob(j *job) {
 	}
 	fc.probeVictim(j, v)
 	base, over := fc.awaitRelease(j)
-	if !over {
+	restarted := v.FenceIssued && fc.hasRestarted(v)
+	if !restarted && fc.awaitsReturn(v) || !over {
 		return
 	}
-	fc.killEngine(v)
+	killed := fc.killEngine(v)
 	if j.running {
-		if !v.FenceIssued {
-			fc.sendFenceIssued(j, true)
-		}
+		fc.grantPermit(j, v)
 		return
 	}
-	if v.FenceIssued && fc.hasRestarted(v) {
+	if restarted {
 		// The node is back with a new daemon. Either it is switched off in a moment, or the
 		// attempts have failed and it is left alone.
 		if fc.now.Before(j.mayHitUntil) {
@@ -217,23 +229,25 @@ func (fc *fencer) advanceJob(j *job) {
 		return
 	}
 	due, at := fc.nextTurn(j, v, base)
-	if !due {
+	if !due && !killed { // A node in this ring is in no race, and its services are stopping now.
 		fc.logRaceWait(j, v, at)
 		fc.wakeAt(at)
 		return
 	}
 	earlierAgentRuns := slices.ContainsFunc(fc.detached, func(o *job) bool { return o.node == j.node })
 	if !earlierAgentRuns {
-		fc.beginAttempt(j, v)
+		fc.beginAttempt(j)
 	}
 }
 
 // beginAttempt asks the daemon to fence a victim.
-func (fc *fencer) beginAttempt(j *job, v *victim) {
+func (fc *fencer) beginAttempt(j *job) {
 	name := fc.nodeName(j.node)
+	unanswered := j.probes.count > 0 && j.probes.last == 0
+	j.deviceWasSilent = j.deviceWasSilent || unanswered || j.probes.last == api.CodeStatusError
 	fc.dropProbes(j)
 	j.attempt++
-	j.running, j.run, j.startedAt = true, fc.newRun(), fc.now
+	j.running, j.run, j.startedAt, j.ordered = true, fc.newRun(), fc.now, false
 	fc.revision++
 	switch {
 	case j.attempt <= loggedRetries:
@@ -244,9 +258,6 @@ func (fc *fencer) beginAttempt(j *job, v *victim) {
 		j.logAgainAt = fc.now.Add(retryLogEvery)
 	}
 	fc.do(Fence{Run: j.run, Node: j.node, Name: name, Attempt: j.attempt})
-	if !v.FenceIssued {
-		fc.sendFenceIssued(j, true)
-	}
 }
 
 // attemptEnded takes the result of an attempt.
@@ -257,7 +268,10 @@ func (fc *fencer) attemptEnded(ev FenceEnded) {
 		return
 	}
 	j := fc.jobs[i]
-	j.running = false
+	if !j.ordered && j.permitAt.IsZero() {
+		j.deviceWasSilent, j.mergedBy = true, time.Time{}
+	}
+	j.running, j.permitAt = false, time.Time{}
 	fc.revision++
 	if j.statusOnly {
 		fc.unseenChecked(j, ev.Result)
@@ -296,7 +310,7 @@ func (fc *fencer) attemptEnded(ev FenceEnded) {
 		j.success = &op
 		return
 	}
-	if fc.now.Sub(j.startedAt) >= fc.cfg.OffTime {
+	if j.ordered && fc.now.Sub(j.startedAt) >= fc.cfg.OffTime {
 		j.mayHitUntil = fc.now.Add(lateOffLimit) // A refusal comes at once, so this request may be pending.
 	}
 	pause := fc.retryPause(j.attempt)
@@ -326,21 +340,24 @@ func (fc *fencer) sendFenceIssued(j *job, issued bool) {
 
 // killEngine ends corosync on a victim that is still a member of the cluster, because only its fence daemon has failed
 // or because it came back without a restart. That makes its other daemons stop. It does not replace fencing.
-func (fc *fencer) killEngine(v *victim) {
+// It reports whether it has done so just now.
+func (fc *fencer) killEngine(v *victim) bool {
 	stale := fc.replica.View().Has(cluster.Member{Node: v.Node, Instance: v.Instance})
 	k := killedEngine{v.Node, fc.engine.members.Ring.Seq}
-	mustEnd := v.Reason == api.ReasonProcess || stale
+	mustEnd := v.Reason == api.ReasonProcess && !fc.hasReturned(v) || stale
 	alreadyKilled := slices.Contains(fc.killed, k)
 	if !mustEnd || !fc.engine.has(v.Node) || alreadyKilled {
-		return
+		return false
 	}
 	fc.killed = append(slices.DeleteFunc(fc.killed, func(o killedEngine) bool { return o.node == v.Node }), k)
 	fc.log(slog.LevelInfo, "telling cman to remove nodeid %d from cluster", v.Node)
 	reason := v.Reason.String()
 	if stale {
 		reason = "came back without a restart"
+		fc.noteOrder(v.daemon())
 	}
 	fc.do(Kill{v.Node, reason})
+	return true
 }
 
 // dropJobs cancels all work of the master, because this node is no longer the master or no longer knows the state.

@@ -225,12 +225,13 @@ func TestDelay_AfterAPause(t *testing.T) {
 	}
 }
 
-// A node that returns with its old daemon gets no time to bring a new one.
+// A node that returns with its old daemon, and cannot rejoin, gets no time to bring a new one.
 func TestDelay_NoGraceForTheOldDaemon(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, delays(time.Second, 0))
 	old := r.core(3)
 	r.fail(3)
+	r.dlm = true
 	r.setRing([]cluster.NodeID{1, 2, 3}, r.add(old, cluster.Merged))
 	r.after(time.Second, "1: kill 3", "1: fence 3")
 	if in := old.Info(); !in.Stale || old.Nodes()[0].Ring != 0 || old.Domain() != nil {

@@ -22,6 +22,9 @@ type link struct {
 	engine  engineView
 	group   groupState
 	sent    inFlight
+	// ordered are the daemons whose nodes this daemon's side may have switched off, or has called off, at most one
+	// for a node. It outlives the state.
+	ordered []cluster.Member
 }
 
 // groupState tracks how this node's copy of the state relates to the others.
@@ -30,7 +33,9 @@ type groupState struct {
 	usable bool
 	// reliedOn says that this daemon has been an established member, so that services may rely on what it did.
 	reliedOn bool
-	// stale says that such a daemon was cut off from the domain. It is never cleared: the daemon must be restarted.
+	// rejoining says that such a daemon was cut off from the domain, and waits to be readmitted. It excludes stale.
+	rejoining bool
+	// stale says that it cannot be readmitted. It is never cleared: the daemon must be restarted.
 	stale bool
 	// agreed is the protocol version of the group.
 	agreed cluster.Agreement
@@ -53,6 +58,7 @@ type inFlight struct {
 	join        bool // kindJoin was sent.
 	leave       bool // kindLeave or kindLeaveBusy was sent.
 	stale       bool // kindStale was sent.
+	offer       bool // kindOfferRejoin was sent.
 	savedDisarm bool // kindSavedDisarm was sent.
 	savedProofs bool // The proofs on this node's disk were offered.
 
@@ -92,7 +98,9 @@ func (lk *link) compareStates() {
 }
 
 // ready reports whether this node knows the state of the domain and may act on it.
-func (lk *link) ready() bool { return lk.group.usable && !lk.group.stale && !lk.exited }
+func (lk *link) ready() bool {
+	return lk.group.usable && !lk.group.stale && !lk.group.rejoining && !lk.exited
+}
 
 // localMember returns this daemon's record in the domain, or nil if it is not a member.
 func (lk *link) localMember() *member {
@@ -127,7 +135,7 @@ func (lk *link) findRecord(id cluster.NodeID) *nodeRecord {
 }
 
 // mayBeRestarting reports whether a new daemon may still end a victim: its node is in the cluster without the old one,
-// and no agent has begun. That includes a node that rebooted within the token timeout, which leaves and joins in one
+// and no order was permitted. That includes a node that rebooted within the token timeout, which leaves and joins in one
 // membership.
 func (lk *link) mayBeRestarting(v *victim) bool {
 	return lk.engine.has(v.Node) && !v.FenceIssued &&

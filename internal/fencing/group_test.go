@@ -2,7 +2,6 @@ package fencing
 
 import (
 	"testing"
-	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -43,32 +42,50 @@ func TestReplica_UnreadableState(t *testing.T) {
 	}
 }
 
-// Node 1 is fencing, and gets a state in which it is a victim.
+// Node 1 is fencing node 3, and gets a state in which it is a victim.
 func TestReplica_Restore(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct {
-		replaced, stateful, disarmed bool
-		stale                        bool
-		forgiven                     int
-	}{{true, true, false, true, 0}, {false, true, false, false, 0}, {true, false, false, false, 0},
-		{true, true, true, false, 1}, {false, true, true, false, 0}, {true, false, true, false, 0}} {
+	for name, tc := range map[string]struct {
+		replaced, stateful bool
+		change             func(own, other *state)
+		why                string // It is "" unless node 1 becomes stale.
+		rejoins            bool
+	}{
+		"a first state":       {stateful: true},
+		"nobody relied on it": {replaced: true},
+		"nothing was done":    {replaced: true, stateful: true, rejoins: true},
+		"it is off": {true, true, func(_, other *state) { other.Victims = other.Victims[1:] },
+			"the others may have taken over", false},
+		"a master was lost": {true, true, func(_, other *state) { other.Victims[0].MasterLost = true },
+			"an order to fence it", false},
+		"no member is left": {true, true, func(_, other *state) { other.Members = nil }, "no member is left", false},
+		"its order is unknown": {true, true, func(_, other *state) { other.Victims[1].FenceIssued = false },
+			"its side has begun to fence n3", false},
+		"it has taken over": {true, true, func(own, _ *state) { own.record(2).OffRing = 99 },
+			"its side may have taken over from n2", false},
+	} {
 		r := fencing3(t)
-		c, other := r.core(1), &state{Victims: []victim{{Node: 1, Reason: api.ReasonNode}}}
-		if tc.disarmed {
-			other.Disarm.Until = r.now.Add(time.Hour)
+		c := r.core(1)
+		other := &state{
+			Members: []member{*c.state.member(2)},
+			Victims: []victim{{Node: 1, Instance: c.self.Instance, WasEstablished: true}, *c.state.victim(3)},
+		}
+		if tc.change != nil {
+			tc.change(c.state, other)
 		}
 		revision, transfers := c.Revision(), c.Transfers()
 		c.group.reliedOn, r.still = tc.stateful, true
 		(*stateMachine)(c).Restore(other.encode(), tc.replaced)
-		if c.Stale() != tc.stale || c.Revision() <= revision || c.Transfers() != transfers+1 ||
-			len(c.fencer.jobs) > 0 ||
-			(*stateMachine)(c).Fresh() != (!tc.stateful || tc.forgiven > 0) {
-			t.Errorf("%+v: %+v", tc, c.group)
+		if c.Revision() <= revision || c.Transfers() != transfers+1 || len(c.fencer.jobs) > 0 ||
+			(*stateMachine)(c).Fresh() == tc.stateful {
+			t.Errorf("%s: %+v", name, c.group)
 		}
 		r.tell(1, Tick{})
-		r.wantLog(tc.forgiven, "it joins the fence domain again")
-		if tc.stale {
-			r.wantQueue(0) // the others know that it is a victim
+		if c.Stale() != (tc.why != "") || c.sent.offer != tc.rejoins || c.sent.stale != c.Stale() {
+			t.Errorf("%s: %+v, %+v", name, c.group, c.sent)
+		}
+		if tc.why != "" {
+			r.wantLog(1, tc.why)
 		}
 	}
 }

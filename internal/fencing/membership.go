@@ -3,6 +3,7 @@ package fencing
 import (
 	"log/slog"
 	"slices"
+	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
 )
@@ -13,6 +14,8 @@ type engineView struct {
 	quorum  cluster.Quorum
 	// joinedRing holds, for each node, the ring in which it last became a member of the cluster.
 	joinedRing map[cluster.NodeID]uint64
+	// joinedAt holds the times of those rings.
+	joinedAt map[cluster.NodeID]time.Time
 	// justGainedQuorum says that the last change of the members has brought quorum.
 	justGainedQuorum bool
 	// awaitedViewRing is a ring in which a member of the group has failed. Nothing is decided before its view.
@@ -37,7 +40,7 @@ func (lk *link) membersChanged(ev cluster.Membership) {
 	}
 	for _, id := range ev.Members {
 		if lk.engine.joinedRing[id] == 0 || slices.Contains(ev.Joined, id) {
-			lk.engine.joinedRing[id] = ev.Ring.Seq
+			lk.engine.joinedRing[id], lk.engine.joinedAt[id] = ev.Ring.Seq, lk.now
 		}
 	}
 	for _, id := range ev.Joined {

@@ -38,6 +38,10 @@ type rig struct {
 	open  map[*Core]bool // the FIFO of fence_ack_manual
 	// nojoin says that new daemons do not join the domain.
 	nojoin bool
+	// asks says that the test sends OrderDue, and that did has the permits.
+	asks bool
+	// dlm says that all nodes use DLM.
+	dlm bool
 }
 
 // newRig returns a complete domain of n nodes that have had quorum for a while.
@@ -77,12 +81,27 @@ func (r *rig) step(c *Core, ev Event) {
 	r.t.Helper()
 	shows := func() []any { return []any{c.Nodes(), c.Info(), c.History()} }
 	before, revision, disarmed := shows(), c.Revision(), c.disarmed()
-	for _, a := range c.Step(r.now, ev) {
+	actions := c.Step(r.now, ev)
+	for _, a := range actions {
 		r.act(c, a)
 	}
+	defer r.react(c, actions)
 	if c.Revision() < revision || c.Revision() == revision && c.disarmed() == disarmed &&
 		!reflect.DeepEqual(before, shows()) {
 		r.t.Errorf("node %d has no new revision after %T: %s", c.self.Node, ev, cmp.Diff(before, shows()))
+	}
+}
+
+// react gives the events that a daemon gives at once. Unless the test asks for the permits, the agents are those of
+// a third party, and need theirs before they start.
+func (r *rig) react(c *Core, actions []Action) {
+	for _, a := range actions {
+		if f, is := a.(Fence); is && !f.StatusOnly && !f.Early && !r.asks {
+			r.step(c, OrderDue{Run: f.Run})
+		}
+		if _, is := a.(FindDLM); is {
+			r.step(c, DLMFound{r.dlm})
+		}
 	}
 }
 
@@ -127,7 +146,12 @@ func (r *rig) act(c *Core, a Action) {
 			}
 		}
 		line += "cancel " + what
-	case DisarmDecision:
+	case Permit:
+		if !r.asks {
+			return
+		}
+		line += "permit"
+	case DisarmDecision, FindDLM:
 		return
 	case NodeEvent:
 		r.seen = append(r.seen, a)

@@ -29,7 +29,7 @@ import (
 //	vote 2 failed | vote 2 off      z/VM tells all nodes
 //	post_fail_delay TIME            before the nodes boot
 //	weight 2 9                      what the services of a node are worth
-//	agents fail | agents work [TIME]
+//	agents fail | agents work [TIME] | agents unreachable
 //	rgmanager 2 runs | silent | gone
 //	uses 2 [TEXT]                   what relies on fencing there
 //	wait TIME | show
@@ -88,6 +88,7 @@ func (p *play) do(w []string) {
 		p.sim.Heal()
 		return
 	case "agents":
+		p.unreachable = w[1] == "unreachable"
 		works, takes := w[1] == "work", time.Second
 		if len(w) > 2 {
 			takes = p.time(w[2])

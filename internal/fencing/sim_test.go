@@ -34,6 +34,8 @@ type lab struct {
 	on      map[cluster.NodeID]bool             // machines that have power, for looks
 	domain  map[cluster.NodeID][]cluster.NodeID // what the engine keeps of Core.Domain
 	linked  bool                                // corosync of nodes that are looked at can be reached
+	// unreachable says that agents do not get as far as an order.
+	unreachable bool
 	// told hears what daemons do, for scenarios; nil in other tests.
 	told func(by cluster.NodeID, what string)
 	// record is what the first daemon of node 1 heard: see decisions_test.go.
@@ -219,8 +221,15 @@ func (n *node) Run(a method.Start, ended func(method.Ended)) (kill func()) {
 		n.After(time.Second, func() { ended(method.Ended{}) })
 		return func() {}
 	}
+	if l.unreachable {
+		n.After(10*time.Second, func() {
+			n.tell(". %s cannot reach its device", a.Agent)
+			ended(method.Ended{Exit: 1})
+		})
+		return func() {}
+	}
 	off, took := l.attempt(n.id, victim)
-	n.After(took, func() {
+	finish := func() {
 		if killed {
 			return
 		}
@@ -239,7 +248,16 @@ func (n *node) Run(a method.Start, ended func(method.Ended)) (kill func()) {
 			}
 			ended(method.Ended{})
 		}
-	})
+	}
+	if a.Ticket == "" {
+		n.After(took, finish)
+	} else {
+		n.AskPermit(a.Ticket, func(granted bool) {
+			if granted {
+				n.After(took, finish)
+			}
+		})
+	}
 	return func() { killed = true }
 }
 
@@ -260,6 +278,8 @@ func (n *node) Ask(q fenced.Question, answer func(uint32, error)) (cancel func()
 			return
 		}
 		answer(0, nil)
+	case fenced.UsesDLM:
+		answer(bit[n.uses != ""], nil)
 	case fenced.Busy:
 		answer(bit[n.rgmanager == "silent"], nil)
 	case fenced.HandOver:

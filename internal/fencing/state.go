@@ -73,7 +73,7 @@ type member struct {
 	AckedRaceVersion uint64 `cbor:"8,keyasint,omitempty"`
 }
 
-// victim is the replicated record of a node that must be fenced. Only FenceIssued changes after it is made.
+// victim is the replicated record of a node that must be fenced. Only the last four fields change.
 type victim struct {
 	// Node is never 0.
 	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
@@ -82,7 +82,7 @@ type victim struct {
 	// Instance names the daemon that has failed. It is 0 for a startup victim.
 	Instance uint32 `cbor:"3,keyasint,omitempty"`
 	// WasEstablished says that services may have relied on that daemon. That very daemon is then not trusted again,
-	// unless the cluster is disarmed. It is false for a startup victim.
+	// unless the master readmits it. It is false for a startup victim.
 	WasEstablished bool `cbor:"4,keyasint,omitempty"`
 	// Reason says why the node is a victim. It is never 0.
 	Reason api.FenceReason `cbor:"5,keyasint,omitempty"`
@@ -100,9 +100,15 @@ type victim struct {
 	// RaceWins has bit p set if the survivors win the fence race under the policy p: see decideRace.
 	RaceWins uint8 `cbor:"10,keyasint,omitempty"`
 	// FenceIssued says that an agent may be switching the node off. That cannot be taken back, so the node stays a
-	// victim even if it returns. The master sets it when it starts the agent, and clears it only if the node is back
-	// and no attempt can take effect any longer.
+	// victim even if it returns. The master sets it when it permits an order, and clears it only if the node is back
+	// with a new daemon, and no attempt can take effect any longer.
 	FenceIssued bool `cbor:"11,keyasint,omitempty"`
+	// Barred says that the failed daemon cannot rejoin: it has said so, or a member knows of an order. It stays set.
+	Barred bool `cbor:"55,keyasint,omitempty"`
+	// MasterLost says that a master has failed since, which may have permitted an order. It stays set.
+	MasterLost bool `cbor:"56,keyasint,omitempty"`
+	// Answered says that the failed daemon has offered to rejoin or is stale, and has been in the group since.
+	Answered bool `cbor:"57,keyasint,omitempty"`
 }
 
 // wasReliedOn reports whether a daemon of the victim's node is the very one that has failed, and services may have
@@ -261,7 +267,7 @@ func (s *state) applyView(v cluster.View) {
 		case inDomain:
 			failed = append(failed, c.Node)
 		case m != nil || s.victim(c.Node) != nil:
-			continue // It is an earlier daemon of a member or a victim.
+			s.withdrawAnswer(c.Member) // It is an earlier daemon of a member, or that of a victim.
 		case s.record(c.Node).Departure == departureRefused:
 			continue
 		case c.Reason == cluster.Left:
@@ -284,6 +290,7 @@ func (s *state) applyView(v cluster.View) {
 // addFailedMembers turns members of the domain that are missing from a view into victims.
 func (s *state) addFailedMembers(failed []cluster.NodeID, v cluster.View) {
 	settled, wins := s.decideRace(failed)
+	s.noteLostMaster(failed)
 	for _, id := range failed {
 		m := *s.member(id)
 		vi := victim{
@@ -326,7 +333,11 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 		s.applyMember(self, from, v, c)
 	case c.Kind == kindJoin:
 		s.applyJoin(from, v, c)
-	case c.Kind == kindStale && s.victim(from.Node) == nil:
+	case c.Kind == kindOfferRejoin:
+		s.applyOffer(from, c)
+	case c.Kind == kindStale && s.victim(from.Node) != nil:
+		s.applyRefusal(from, c)
+	case c.Kind == kindStale:
 		// The daemon ran in a domain that this one has not heard of.
 		s.ChangeSeq++
 		s.addTransition(nodeFailed, from.Node)
@@ -335,6 +346,7 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 			FailureID: s.ChangeSeq, FailRing: v.Ring.Seq, AliveRing: v.Ring.Seq,
 			RaceSettled: true, RaceWins: winsEveryRace,
 		})
+		s.applyRefusal(from, c)
 	}
 }
 
@@ -355,9 +367,12 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 		if c.ChangeSeq <= s.ChangeSeq {
 			self.StartedSeq = max(self.StartedSeq, c.ChangeSeq)
 		}
+		for _, daemon := range c.Ordered {
+			s.bar(daemon)
+		}
 	case kindComplete:
 		s.applyComplete(c)
-	case kindVictimDone, kindFenceIssued, kindOverride:
+	case kindVictimDone, kindFenceIssued, kindOverride, kindReadmit:
 		s.applyVictim(from, v, c)
 	case kindAttemptFailed:
 		s.addToHistory(c.Op)
@@ -403,6 +418,8 @@ func (s *state) applyVictim(from cluster.Member, v cluster.View, c command) {
 		s.endVictim(c.Node, c.How, from.Node, c.SentAt, max(v.Ring.Seq, x.FailRing))
 	case kindFenceIssued:
 		x.FenceIssued = c.Issued
+	case kindReadmit:
+		s.readmit(*x, from.Node, v, c.SentAt)
 	case kindOverride:
 		s.addToHistory(api.FenceOp{
 			Node: c.Node, Name: x.Name, Master: from.Node, How: api.HowOverride, OK: true,
@@ -410,12 +427,6 @@ func (s *state) applyVictim(from cluster.Member, v cluster.View, c command) {
 		})
 		s.endVictim(c.Node, api.HowOverride, from.Node, c.SentAt, max(v.Ring.Seq, x.FailRing))
 	}
-}
-
-// mayRejoin reports whether a victim may come back without a restart. That is so while the cluster is disarmed and
-// no agent has started: nobody has taken over from the node then.
-func (s *state) mayRejoin(x *victim, now time.Time) bool {
-	return !x.FenceIssued && now.Before(s.Disarm.Until)
 }
 
 // admitDaemon ends the victim of a node that is back with a new fence daemon. It reports whether the daemon can be
@@ -437,17 +448,10 @@ func (s *state) admitDaemon(from cluster.Member, at time.Time) bool {
 
 // applyJoin lets a daemon into the domain if it can be trusted.
 func (s *state) applyJoin(from cluster.Member, v cluster.View, c command) {
-	x := s.victim(from.Node)
-	rejoins := x != nil && x.wasReliedOn(from) && s.mayRejoin(x, c.SentAt)
-	if rejoins {
-		s.endVictim(from.Node, api.HowMember, from.Node, c.SentAt, 0)
-	}
 	trusted := s.admitDaemon(from, c.SentAt)
-	if !trusted {
-		return
+	if trusted {
+		s.addMember(from, v, c)
 	}
-	s.addMember(from, v, c)
-	s.member(from.Node).Established = rejoins // What relied on the daemon before its failure still runs.
 }
 
 // addMember adds a daemon to the domain. If the domain is new, the nodes that are missing become victims.

@@ -133,29 +133,38 @@ func TestState_Shot(t *testing.T) {
 	}
 }
 
-// TestState_Forgives: while the domain is disarmed, a node that it lost may join
-// again, and what was relied on counts on.
-func TestState_Forgives(t *testing.T) {
+// TestState_Readmits: a victim's old daemon becomes a member only by its offer and the master's consent.
+func TestState_Readmits(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name     string
 		disarmed time.Duration
-		shot, is bool
-	}{{"armed", 0, false, false}, {"disarmed", time.Hour, false, true}, {"over", time.Second, false, false},
-		{"being fenced", time.Hour, true, false}} {
+		change   func(*victim)
+		is       bool
+	}{
+		{"nothing is against it", 0, func(*victim) {}, true},
+		{"no offer", 0, func(x *victim) { x.Answered = false }, false},
+		{"being fenced", time.Hour, func(x *victim) { x.FenceIssued = true }, false},
+		{"barred", time.Hour, func(x *victim) { x.Barred = true }, false},
+		{"a lost master", time.Second, func(x *victim) { x.MasterLost = true }, false},
+		{"a lost master while disarmed", time.Hour, func(x *victim) { x.MasterLost = true }, true},
+	} {
 		s, v := newState()
 		three, now := v.Members[2], time.Unix(1000, 0)
 		s.Disarm.Until = now.Add(tc.disarmed)
 		v = gone(v, 8, three, cluster.Failed)
 		s.applyView(v)
-		s.victim(3).FenceIssued = tc.shot
 		v = come(v, 12, three)
 		s.applyView(v)
-		s.apply(three, v, command{Kind: kindNewDaemon, SentAt: now.Add(time.Second)})
-		if s.victim(3) == nil {
-			t.Errorf("%s: it is not a victim any more, and not yet a member", tc.name)
+		about := command{Node: 3, FailureID: s.victim(3).FailureID, SentAt: now.Add(time.Second)}
+		for _, about.Kind = range []kind{kindNewDaemon, kindJoin, kindOfferRejoin, kindReadmit} {
+			s.apply(three, v, about)
 		}
-		s.apply(three, v, command{Kind: kindJoin, SentAt: now.Add(time.Second)})
+		if s.victim(3) == nil {
+			t.Fatalf("%s: it has readmitted itself", tc.name)
+		}
+		tc.change(s.victim(3))
+		s.apply(v.Members[0], v, about)
 		if m := s.member(3); (m != nil) != tc.is || m != nil && !m.Established {
 			t.Errorf("%s: %+v", tc.name, m)
 		}
@@ -335,7 +344,7 @@ func TestState_Commands(t *testing.T) {
 		{"a victim is stale", fails(40, true), four, command{Kind: kindStale}, "3: 1+ 2+ 3+ 4=node"},
 		{"a new daemon is not forgiven, but new", fails(39, true), four, command{Kind: kindJoin}, "4: 1+ 2+ 3+ 4"},
 		{"so is one that nobody relied on", fails(40, false), four, command{Kind: kindJoin}, "4: 1+ 2+ 3+ 4"},
-		{"the old one is forgiven", fails(40, true), four, command{Kind: kindJoin}, "4: 1+ 2+ 3+ 4+"},
+		{"the old one cannot join by itself", fails(40, true), four, command{Kind: kindJoin}, "3: 1+ 2+ 3+ 4=node"},
 		{"a node that speaks is not off", func(s *state) { s.record(4).Departure = departureOff }, four,
 			command{Kind: kindNewDaemon}, "3: 1+ 2+ 3+"},
 		{"nor is one that has joined the ring", fails(0, false), one,

@@ -26,7 +26,7 @@ func (rr *reporter) Info() api.FenceDomain {
 	mine := rr.localMember()
 	in := api.FenceDomain{
 		Joined: mine != nil, Established: mine != nil && mine.Established && rr.ready(), Wait: rr.change.phase,
-		Current: rr.group.usable && !rr.exited, Stale: rr.group.stale,
+		Current: rr.group.usable && !rr.group.rejoining && !rr.exited, Stale: rr.group.stale,
 	}
 	in.Master = rr.change.master
 	if !in.Joined {

@@ -45,7 +45,7 @@ const (
 	kindOverride                      // A person has confirmed that a victim is off.
 	kindRaceInput                     // The sender's input to fence races has changed.
 	kindRaceAck                       // The sender confirms a version of the input to fence races.
-	kindStale                         // The sender ran in another domain, so its node must be fenced.
+	kindStale                         // The sender cannot rejoin, so its node must be fenced.
 	kindFenceIssued                   // An agent may be switching a victim off, or no longer can.
 	kindDisarm                        // A person disarms or arms the cluster.
 	kindLeaveBusy                     // The sender leaves the domain, but services may still run on its node.
@@ -53,6 +53,8 @@ const (
 	kindLoginTurn                     // The sender wants the turn to log in, or gives it back.
 	kindLoginVerdict                  // A fence device has accepted or refused a password.
 	kindProof                         // The devices of a node have answered a check.
+	kindOfferRejoin                   // The sender is a victim, and knows of nothing against its return.
+	kindReadmit                       // The master accepts such an offer.
 )
 
 // command is a message: uint8 version @0, then CBOR. The sender sets only the fields of its kind.
@@ -67,10 +69,12 @@ type command struct {
 	StartupVictims []namedNode `cbor:"3,keyasint,omitempty"`
 	// ChangeSeq is the change that kindStart or kindComplete is about.
 	ChangeSeq uint64 `cbor:"4,keyasint,omitempty"`
+	// Ordered are the victims for which the sender of kindStart or kindStale knows of an order that the state lacks.
+	Ordered []cluster.Member `cbor:"55,keyasint,omitempty"`
 
-	// Node is the victim of kindVictimDone, kindOverride, kindFenceIssued and kindExternal.
+	// Node is the victim of kindVictimDone, kindOverride, kindFenceIssued, kindReadmit and kindExternal.
 	Node cluster.NodeID `cbor:"5,keyasint,omitempty"`
-	// FailureID is the victim.FailureID that the first three of these refer to.
+	// FailureID is the victim.FailureID that the first four of these, and kindOfferRejoin, refer to.
 	FailureID uint64 `cbor:"6,keyasint,omitempty"`
 	// ExternalRing is the ring in which the fence_node of kindExternal began.
 	ExternalRing uint64 `cbor:"7,keyasint,omitempty"`
@@ -123,10 +127,10 @@ const (
 
 var wireCodec = sync.OnceValue(func() *codec.Codec {
 	return codec.New(codec.Options{MaxText: maxText, MaxList: maxOps, Rules: []codec.Rule{
-		codec.Range(kindNewDaemon, kindProof),
+		codec.Range(kindNewDaemon, kindReadmit),
 		codec.MaxLen[[]namedNode](maxNodes), codec.MaxLen[[]member](maxNodes), codec.MaxLen[[]victim](maxNodes),
 		codec.MaxLen[[]nodeRecord](maxNodes), codec.MaxLen[refusals](maxPasswords), codec.MaxLen[Proofs](maxProofs),
-		codec.MaxLen[[]api.DeviceAnswer](maxAnswers),
+		codec.MaxLen[[]api.DeviceAnswer](maxAnswers), codec.MaxLen[[]cluster.Member](maxNodes),
 	}})
 })
 

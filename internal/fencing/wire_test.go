@@ -68,7 +68,7 @@ func drawProof(t *rapid.T) api.Proof {
 func TestCommand_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
-		c := command{version: version, Kind: kind(rapid.IntRange(int(kindNewDaemon), int(kindProof)).Draw(t, "kind")),
+		c := command{version: version, Kind: kind(rapid.IntRange(int(kindNewDaemon), int(kindReadmit)).Draw(t, "kind")),
 			SentAt: drawTime(t, "time")}
 		switch c.Kind {
 		case kindJoin:
@@ -146,7 +146,8 @@ func drawState(t *rapid.T) *state {
 				api.ReasonNode, rapid.Uint64().Draw(t, "fate"), rapid.Uint64().Draw(t, "ring"),
 				rapid.Uint64().Draw(t, "incarnation"),
 				rapid.Bool().Draw(t, "settled"), uint8(rapid.IntRange(0, 15).Draw(t, "wins")),
-				rapid.Bool().Draw(t, "shot")})
+				rapid.Bool().Draw(t, "shot"), rapid.Bool().Draw(t, "barred"), rapid.Bool().Draw(t, "master lost"),
+				rapid.Bool().Draw(t, "offered")})
 	}
 	for range few.Draw(t, "records") {
 		s.Records = append(s.Records,
@@ -218,7 +219,7 @@ func TestWire_Refusals(t *testing.T) {
 		{[]byte{version + 1, 1}, ErrVersion},
 		{[]byte{oldest - 1, 1}, ErrVersion},
 		{nil, ErrBadMessage},
-		{command{Kind: kindProof + 1, Node: 2}.encode(), ErrBadMessage},
+		{command{Kind: kindReadmit + 1, Node: 2}.encode(), ErrBadMessage},
 	} {
 		if _, err := decodeCommand(tc.message); !errors.Is(err, tc.want) {
 			t.Errorf("the command %x gives %v", tc.message, err)
@@ -231,7 +232,7 @@ func TestWire_Refusals(t *testing.T) {
 
 // FuzzCommand: no message makes the decoder panic or a state machine fall over.
 func FuzzCommand(f *testing.F) {
-	for k := kindNewDaemon; k <= kindProof; k++ {
+	for k := kindNewDaemon; k <= kindReadmit; k++ {
 		f.Add(command{Kind: k, Node: 2, StartupVictims: []namedNode{{2, "CNODE2"}},
 			Op: api.FenceOp{Name: "CNODE2"}}.encode())
 	}

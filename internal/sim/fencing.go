@@ -38,6 +38,8 @@ type fenceWorld struct {
 	// toldToLeave has those that were told to leave the domain.
 	wasMember, toldToLeave map[cluster.Member]bool
 	attempts               []*attempt
+	// orders are those that went out to a fence device. calledOff are the reports that a node is off.
+	orders, calledOff []deed
 	// decisions are what fenced has on the disk of each host.
 	decisions map[cluster.NodeID]fencing.DisarmDecision
 	// lastAttemptAt is when the last attempt to fence began. lastFaultAt is when z/VM or a device last began to
@@ -51,6 +53,7 @@ type attempt struct {
 	d         *fencedProcess
 	victim    *host
 	ended     bool
+	ordered   bool // An order has gone out.
 	startedAt time.Duration
 }
 
@@ -75,6 +78,11 @@ type fencedProcess struct {
 	deafUntil, lateUntil time.Duration
 	// silences counts the calls of noticeSilence. Only the reports of the newest one are repeated.
 	silences int
+	// memberSince is when each other node has joined the ring, and memberBoot its bootCount then.
+	memberSince map[cluster.NodeID]time.Duration
+	memberBoot  map[cluster.NodeID]int
+	// witnessed are the orders that a master in its ring has sent, since it last took over the state of others.
+	witnessed []deed
 }
 
 // reportedNode is what a daemon last said of a node.
@@ -308,6 +316,7 @@ func (h *host) startFenced() {
 	}
 	d := &fencedProcess{
 		h: h, engine: e, stopped: map[cluster.Member]bool{}, reported: map[cluster.NodeID]reportedNode{},
+		memberSince: map[cluster.NodeID]time.Duration{}, memberBoot: map[cluster.NodeID]int{},
 	}
 	next := h.w.startsAsNextRelease("fenced")
 	d.Daemon = fenced.New(d, func(c fencing.Config) fencing.Config {
@@ -355,6 +364,7 @@ func (d *fencedProcess) Engine() cluster.Engine {
 	return cluster.Via{Engine: d.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		switch ev := ev.(type) {
 		case cluster.Membership:
+			d.noteMembers(ev)
 			for _, id := range ev.Members {
 				if o := d.h.w.host(id); len(ev.Members) > 1 {
 					o.joinedOthers = true
@@ -378,7 +388,7 @@ func (d *fencedProcess) Conf() *config.Config { return d.h.w.cfg.Conf }
 
 // Run runs an agent.
 func (d *fencedProcess) Run(a method.Start, ended func(method.Ended)) (kill func()) {
-	return d.h.program(a, ended)
+	return d.h.program(d)(a, ended)
 }
 
 // IsBuiltin goes by the name, because a simulated host has no files.
@@ -392,7 +402,7 @@ func (d *fencedProcess) AskStatus(a method.Start, ended func(method.Ended)) (kil
 		w.violation("harmless proof", "the proof of %s by %s is no question, or is in the way of fencing",
 			a.Victim, d.h.name)
 	}
-	return d.h.program(a, ended)
+	return d.h.program(d)(a, ended)
 }
 
 // Ask asks rgmanager of the same host. What qdiskd says comes by Publish.
@@ -432,6 +442,8 @@ func (d *fencedProcess) Ask(q fenced.Question, answer func(uint32, error)) (canc
 		} else {
 			answer(0, nil)
 		}
+	case fenced.UsesDLM:
+		answer(map[bool]uint32{true: 1}[d.h.usesDLM], nil)
 	case fenced.Restarting:
 		answer(map[bool]uint32{true: 1}[d.restarting], nil)
 	case fenced.DiskMaster:
@@ -490,6 +502,10 @@ func (d *fencedProcess) Do(a fencing.Action) {
 			d.ended(a)
 		} else if o := d.h.w.host(a.Node); a.StatusOnly && a.Result.OK && !o.poweredOn {
 			d.h.w.markIdle(o) // An agent other than z/VM's also knows of a crash.
+		}
+	case fencing.Permit:
+		if s := d.h.w.story; s != nil {
+			s.permitted(d.h)
 		}
 	case fencing.DisarmDecision:
 		d.h.w.fences.decisions[d.h.id] = a
@@ -608,7 +624,7 @@ func (d *fencedProcess) checkAttemptStart(at *attempt) {
 // may be ended half-way because its victim came back.
 func (d *fencedProcess) checkAttemptCanceled(at *attempt) {
 	w, in := d.h.w, d.Core().Info()
-	if at.StatusOnly || w.sim.Now()-at.startedAt < disksim.RuleGrace || !in.Joined || in.Stale {
+	if !at.ordered || w.sim.Now()-at.startedAt < disksim.RuleGrace || !in.Joined || in.Stale {
 		return
 	}
 	for _, n := range in.Nodes {
@@ -618,13 +634,13 @@ func (d *fencedProcess) checkAttemptCanceled(at *attempt) {
 	}
 }
 
-// program runs an agent, within its limit.
-func (h *host) program(a method.Start, ended func(method.Ended)) (kill func()) {
-	return vmsim.Within(h, h.agent)(a, ended)
+// program runs agents within their limits. by is nil for those of fence_node.
+func (h *host) program(by *fencedProcess) method.Program {
+	return vmsim.Within(h, func(a method.Start, ended func(method.Ended)) func() { return h.agent(by, a, ended) })
 }
 
 // agent runs an agent.
-func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
+func (h *host) agent(by *fencedProcess, a method.Start, over func(method.Ended)) (kill func()) {
 	w := h.w
 	in := input(a.Agent, string(a.Stdin))
 	victim := w.hosts[slices.IndexFunc(w.hosts, func(h *host) bool { return h.name == a.Victim })]
@@ -636,8 +652,9 @@ func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
 			return func() {}
 		}
 	}
+	caller := by.caller(a, victim)
 	if (isZVM(a.Agent) || w.story != nil) && w.fences.hv != nil && in.Complete() {
-		return w.fences.hv.StartAgent(h, in, func(o zvm.Outcome) {
+		return w.fences.hv.StartAgent(h, in, caller, func(o zvm.Outcome) {
 			e := method.Ended{}
 			switch {
 			case o.Err != nil:
@@ -652,7 +669,7 @@ func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
 	if q := w.cfg.Conf.Quorumd; q != nil && path.Base(a.Agent) == config.AgentQdisk && in.Action != agentproto.Status {
 		takes = config.QdiskFenceWait(q.WatchdogTimeout) // Package disksim proves that the node is off by then.
 	}
-	h.After(takes, func() {
+	finish := func() {
 		if killed {
 			return
 		}
@@ -672,7 +689,8 @@ func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
 			w.fences.fencedOff(victim, "switched off by "+a.Agent)
 		}
 		over(e)
-	})
+	}
+	caller.Order(func() { h.After(takes, finish) })
 	return func() { killed = true }
 }
 
@@ -687,6 +705,7 @@ func (d *fencedProcess) Changed() {
 		d.transfers, d.wasMember = t, false // what was said before is void
 		clear(d.reported)
 		clear(d.stopped)
+		d.witnessed = nil
 	}
 	nodes := d.Core().Nodes()
 	self := slices.ContainsFunc(nodes, func(n api.FenceNode) bool {
@@ -707,12 +726,21 @@ func (d *fencedProcess) checkReportedNode(n api.FenceNode, o *host, self bool) {
 	w, f := d.h.w, d.h.w.fences
 	old, seen := d.reported[n.ID]
 	now, was := reportedNode{n, old.bootCount}, cluster.Member{Node: n.ID, Instance: old.Instance}
+	relied := f.wasMember[was]
 	if n.State == api.NodeMember {
 		f.wasMember[cluster.Member{Node: n.ID, Instance: n.Instance}] = true
 		f.lastMemberAt[n.ID] = w.sim.Now()
 	}
 	if n.ProvenOffAt != 0 && o.poweredOn && o.bootCount == f.bootOf[cluster.Member{Node: n.ID, Instance: n.Instance}] {
 		w.violation("called off", "fenced of %s calls the member %s off, which runs", d.h.name, o.name)
+	}
+	if n.State == api.NodeOff && old.State == api.NodeVictim && relied {
+		f.calledOff = append(f.calledOff, deed{d.Self(), was})
+	}
+	is := cluster.Member{Node: n.ID, Instance: n.Instance}
+	wasLost := old.State == api.NodeVictim && is == was && relied || slices.Contains(f.calledOff, deed{d.Self(), is})
+	if n.State == api.NodeMember && seen && old.State != api.NodeMember && wasLost {
+		d.checkRejoin(is)
 	}
 	switch {
 	case n.State == api.NodeMember, n.State == api.NodeVictim && n.Instance != 0:

@@ -54,6 +54,7 @@ type host struct {
 	halted                bool   // it stays off, and its daemons too, until somebody boots it
 	systemLost            bool   // its z/VM system has failed for good
 	lparOff               bool   // the HMC shows the LPAR of that system as deactivated
+	usesDLM               bool   // it has lock spaces
 	joinedOthers          bool   // was a member together with another node since the story began
 	wronglyAckedBoot      int    // the bootCount at which a person wrongly acknowledged it as off
 }

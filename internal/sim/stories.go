@@ -40,6 +40,8 @@ type Story struct {
 	Services, Disk bool
 	// Upkeep is a story without faults, in which people restart, stop and disarm.
 	Upkeep bool
+	// Outages makes it a story of outages of the whole network.
+	Outages Outages
 }
 
 // StoryOf returns the story of a seed.
@@ -66,6 +68,8 @@ type story struct {
 	clusterStartDelay map[cluster.NodeID]time.Duration
 	// badRounds counts the rounds in which the operator found a node in a bad state.
 	badRounds map[cluster.NodeID]int
+	// splitsAtPermit says that the network changes with the next permit for an order.
+	splitsAtPermit bool
 }
 
 // Run runs a story. It does not panic: see Result.Failure.
@@ -97,6 +101,8 @@ func (s *story) play() {
 	switch {
 	case s.Upkeep:
 		s.maintenance()
+	case s.Outages != NoOutages:
+		s.outages()
 	case s.Split:
 		s.split()
 	default:
@@ -136,7 +142,7 @@ const falseSuccessAgent = "fence_old"
 // badAgent says how an agent fails before it has done anything; nil if it hangs.
 func (s *story) badAgent(agent, action string) (how *method.Ended, bad bool) {
 	r := s.w.rng
-	if !s.w.faultsOver && !s.Split {
+	if !s.w.faultsOver && !s.Split && s.Outages != CleanOutages {
 		switch r.IntN(20) {
 		case 0:
 			return &method.Ended{Failure: method.CannotExec, Detail: "no such file"}, true
@@ -173,12 +179,12 @@ func (s *story) clusterConf() string {
 	if s.Off {
 		action = ` action="off"`
 	}
-	if r.IntN(4) == 0 {
+	if r.IntN(4) == 0 && s.Outages != CleanOutages {
 		failDelay = r.IntN(4)
 	}
 	fmt.Fprintf(&b, "<fence_daemon post_join_delay=\"6\" post_fail_delay=\"%d\" fence_race=\"%s\"/>\n<clusternodes>\n",
 		failDelay, s.Race)
-	backup := r.IntN(4) == 0 && !s.Split
+	backup := r.IntN(4) == 0 && !s.Split && s.Outages != CleanOutages
 	for id := 1; id <= s.Nodes; id++ {
 		delay, old := "", ""
 		if r.IntN(8) == 0 {
@@ -607,7 +613,7 @@ func (s *story) fenceNode(h *host) {
 	if err != nil {
 		panic(err)
 	}
-	run.Go(w.now, actions, h.program, func(done method.Done) {
+	run.Go(w.now, actions, h.program(nil), func(done method.Done) {
 		w.note("fence_node %s: off %v, as of ring %d", victim.name, done.Result.OK, ring)
 		if d := h.fenced; done.Result.OK && ring != 0 && d != nil {
 			// a person may take a while

@@ -7,9 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path"
-
-	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/proc"
 )
 
 // DLMRelay stands in front of Pacemaker's dlm_stonith in the PATH of a dlm_controld that was adopted.
@@ -27,12 +24,6 @@ exec '%s'
 
 // IsDLMRelay reports whether a text is from DLMRelayScript.
 func IsDLMRelay(text []byte) bool { return bytes.HasPrefix(text, []byte(relayHead)) }
-
-// DLMProcess returns the process ID of dlm_controld, or 0 if it is not running.
-func DLMProcess(files platform.FS) int {
-	pid, _ := proc.LockHolder(files.Path(dlmPID))
-	return pid
-}
 
 // FenceDomain returns the path of fence_domain.
 func FenceDomain() string {

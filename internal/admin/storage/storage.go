@@ -18,14 +18,13 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/platform"
 )
 
 const (
 	// DLMConf is the configuration of dlm_controld.
 	DLMConf = "/etc/dlm/dlm.conf"
-	// dlmPID is locked while dlm_controld runs.
-	dlmPID = "/run/dlm_controld/dlm_controld.pid"
 	// LVMConf overrides lvm.conf(5).
 	LVMConf = "/etc/lvm/lvmlocal.conf"
 	// domainEvery is how often fenced is asked whether it is done. Ours.
@@ -64,7 +63,7 @@ func WriteDLMConf(_ context.Context, env platform.Env, conf *config.Config) erro
 		case foreign:
 			return "", fmt.Errorf("%s does not leave fencing to fenced: "+
 				"remove the file, or add 'enable_startup_fencing=0' and 'fence_all %s'", DLMConf, agent)
-		case DLMProcess(env.FS) != 0 && !uses: // Debian starts it when it is installed
+		case ondemand.DLMProcess(env.FS) != 0 && !uses: // Debian starts it when it is installed
 			return "", errors.New("dlm_controld is already running, and does not use fenced: " +
 				"run 'systemctl stop dlm', then try again")
 		}

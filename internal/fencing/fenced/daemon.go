@@ -51,6 +51,8 @@ type attempt struct {
 	fencing.Fence
 	conf *config.Config
 	kill func()
+	// permit answers the agent that waits for a permit. It is nil if none does.
+	permit func(granted bool)
 }
 
 // New makes a daemon for Start. adjust changes what the configuration says; nil
@@ -268,6 +270,10 @@ func (d *Daemon) carryOut(a fencing.Action) {
 			at.kill()
 			d.endAttempt(at, fencing.Result{}, true)
 		}
+	case fencing.Permit:
+		d.grantPermit(a)
+	case fencing.FindDLM:
+		d.world.Ask(UsesDLM{}, func(n uint32, err error) { d.Step(fencing.DLMFound{InUse: n > 0 || err != nil}) })
 	case fencing.Unfence:
 		d.unfence()
 	case fencing.Exit:
@@ -294,7 +300,7 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 		if !a.StatusOnly {
 			d.proving.heldUntil = d.world.Now().Add(proofHoldOff)
 		}
-		return d.world.Run(agent, ended)
+		return d.runAgent(at, agent, ended)
 	}
 	at.kill = run.Go(d.world.Now, actions, program, func(done method.Done) {
 		r, level := done.Answer(a), slog.LevelDebug
@@ -327,6 +333,7 @@ func (d *Daemon) endAttempt(at *attempt, r fencing.Result, canceled bool) {
 		return // It was canceled.
 	}
 	d.attempts = slices.Delete(d.attempts, i, i+1)
+	at.answerPermit(false)
 	d.world.Do(Attempted{at.Fence, r, canceled})
 	if !canceled {
 		d.Step(fencing.FenceEnded{Run: at.Run, Result: r})
@@ -364,6 +371,7 @@ func (d *Daemon) Close() {
 	d.stopProof()
 	for _, at := range d.attempts {
 		at.kill()
+		at.answerPermit(false)
 	}
 	d.attempts = nil
 }

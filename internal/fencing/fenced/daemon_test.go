@@ -108,6 +108,7 @@ func TestLook(t *testing.T) {
 	} {
 		n, _ := pair(t, setup{other: oneDevice, exits: exits{"status": tc.exit, "reboot": tc.exit}})
 		n.answers = map[Question][]answer{Linked{2}: {tc.linked}}
+		n.conf.FenceDevices[0].Agent = config.AgentZVMIP // It starts without a permit.
 		tc.fence.Node, tc.fence.Name = 2, "n2"
 		n.carryOut(tc.fence)
 		n.sim.Run(time.Second)

@@ -154,6 +154,7 @@ func TestTerminate_CutOff(t *testing.T) {
 	n.sim.Run(time.Second)
 	n.Step(fencing.Join{})
 	n.sim.Run(time.Second)
+	n.answers = map[Question][]answer{UsesDLM{}: {{err: ErrNoAnswer}}} // So it cannot rejoin.
 	n.sim.Freeze(1)
 	n.sim.Run(5 * time.Minute)
 	n.sim.Thaw(1)

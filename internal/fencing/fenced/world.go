@@ -90,6 +90,8 @@ type (
 	// InUse asks whether something on this node relies on fencing, such as a lock
 	// space. The error says what.
 	InUse struct{}
+	// UsesDLM asks whether this node has a lock space, a cluster file system or a dlm_controld: 1 if it has.
+	UsesDLM struct{}
 	// Busy asks whether rgmanager's list for its next process has any service: not 0
 	// if it does. rgmanager need not be running.
 	Busy struct{}
@@ -108,6 +110,7 @@ func (HandOver) question()   {}
 func (Linked) question()     {}
 func (SpareVotes) question() {}
 func (InUse) question()      {}
+func (UsesDLM) question()    {}
 func (Busy) question()       {}
 func (Restarting) question() {}
 

@@ -142,6 +142,10 @@ type Start struct {
 	Limit time.Duration
 	// Probe says that the agent must not run unless it is known to understand the action status.
 	Probe bool
+	// SwitchesOff says that the agent is run to fence the node.
+	SwitchesOff bool
+	// Ticket, unless it is "", makes the agent ask fenced before each order. Only fenced sets it.
+	Ticket string
 }
 
 // Done ends the run.
@@ -683,6 +687,7 @@ func (r *Run) proceed(now time.Time) []Action {
 		s := Start{
 			ID: r.id, Victim: r.victim, Agent: fd.Agent, Stdin: agentInput(o.dev, fd, r.victim, o.action),
 			Limit: Limit(r.conf, o.dev, r.opt.AgentLimit), Probe: r.opt.Probe,
+			SwitchesOff: r.mode == ModeFence && o.expect == mustSucceed && !r.opt.SwitchOn,
 		}
 		if config.FenceAgentNamed(fd.Agent).Builtin {
 			s.Stdin = append(r.builtinDefaults(o), s.Stdin...)

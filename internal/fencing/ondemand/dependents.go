@@ -7,7 +7,17 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc"
 )
+
+// dlmPID is locked while dlm_controld runs.
+const dlmPID = "/run/dlm_controld/dlm_controld.pid"
+
+// DLMProcess returns the process ID of dlm_controld, or 0 if it is not running.
+func DLMProcess(files platform.FS) int {
+	pid, _ := proc.LockHolder(files.Path(dlmPID))
+	return pid
+}
 
 // Dependents describes what relies on fencing on this node, and so forbids it to leave the
 // fence domain: mounted cluster file systems and DLM lock spaces.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/platform"
 )
@@ -86,8 +87,12 @@ func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 		}
 	}
 	out := &output{hide: s.Hide, name: path.Base(s.Agent), debugf: r.Debugf}
+	var environ []string
+	if s.Ticket != "" {
+		environ = append(slices.Clone(r.Env.Environ()), agentproto.TicketVariable+"="+s.Ticket)
+	}
 	res, err := r.Env.Runner.Run(ctx,
-		platform.Cmd{Path: file, Args: []string{s.Agent}, Stdin: bytes.NewReader(r.input(ctx, s)),
+		platform.Cmd{Path: file, Args: []string{s.Agent}, Env: environ, Stdin: bytes.NewReader(r.input(ctx, s)),
 			Stdout: out, Stderr: out, Limit: s.Limit, Grace: killGrace, Contained: true})
 	out.end()
 	switch {

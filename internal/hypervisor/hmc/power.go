@@ -142,6 +142,11 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 			return p, failed
 		case due && slices.Contains(op.from, p.state()):
 			began := clock.Now()
+			if slices.Contains(op.to, off) {
+				if fault := agentproto.AwaitPermit(ctx, s.env); fault != nil {
+					return p, fault
+				}
+			}
 			failed = s.operate(ctx, p, op)
 			accepted = failed == nil
 			if accepted && op.detach || isFinal(failed) {

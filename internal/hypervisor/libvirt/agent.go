@@ -99,6 +99,7 @@ func (r request) guest(conns []*Conn, plug string) *guest {
 	g := &guest{
 		plug: plug, clock: r.env.Clock, log: r.log,
 		missingAsOff: r.values.Bool("missing_as_off") && r.values.Text("verify_plug") == "",
+		awaitPermit:  func(ctx context.Context) *agentproto.FaultError { return agentproto.AwaitPermit(ctx, r.env) },
 	}
 	for _, c := range conns {
 		g.hosts = append(g.hosts, c)

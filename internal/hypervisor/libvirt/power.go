@@ -46,6 +46,8 @@ type guest struct {
 	missingAsOff bool
 	clock        platform.Clock
 	log          *agentproto.Log
+	// awaitPermit is agentproto.AwaitPermit.
+	awaitPermit func(context.Context) *agentproto.FaultError
 
 	// destroyed says that this run has ended the guest. A transient guest leaves no other trace of that.
 	destroyed bool
@@ -116,6 +118,11 @@ func (g *guest) switchOff(ctx context.Context) (changed bool, err error) {
 			return changed, err
 		}
 		c := v.condition()
+		if c == active || c == saved {
+			if fault := g.awaitPermit(ctx); fault != nil {
+				return changed, fault
+			}
+		}
 		switch {
 		case c == active:
 			g.home = v[v.decisive()].host

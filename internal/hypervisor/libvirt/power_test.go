@@ -53,6 +53,7 @@ func (w *world) Sleep(context.Context, time.Duration) error {
 func newGuest(hosts ...string) (*guest, *world) {
 	w := &world{}
 	g := &guest{plug: "g", clock: w, log: &agentproto.Log{}}
+	g.awaitPermit = func(context.Context) *agentproto.FaultError { return nil }
 	for i, text := range hosts {
 		words := strings.Fields(text)
 		g.hosts = append(g.hosts, &fakeHost{string(rune('a' + i)), strings.Split(words[0], ">"), words[1:], w})

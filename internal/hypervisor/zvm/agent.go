@@ -297,6 +297,7 @@ func (r *request) clients(env platform.Env, trace func(direction byte, data []by
 func (r *request) device(env platform.Env, log *agentproto.Log) *device {
 	return &device{names: r.names, clients: r.clients(env, traceTo(log)), clock: env.Clock, log: log,
 		self:        cmp.Or(r.user, "ALL"),
+		awaitPermit: func(ctx context.Context) *agentproto.FaultError { return agentproto.AwaitPermit(ctx, env) },
 		unreachable: UnreachableOf(r.values.Text("ssi_unreachable")),
 		allSystems:  r.values.Bool(AllSystems), fs: env.FS}
 }

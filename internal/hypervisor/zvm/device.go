@@ -2,6 +2,7 @@ package zvm
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -25,6 +26,8 @@ type device struct {
 	// allSystems is the option of that name.
 	allSystems bool
 	fs         platform.FS
+	// awaitPermit is agentproto.AwaitPermit.
+	awaitPermit func(context.Context) *agentproto.FaultError
 }
 
 // interrupted is why an operation ends when the agent is told to stop.
@@ -41,8 +44,10 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 	answers := make(chan Answer)
 	core := NewCore(p)
 	var answer *Answer
+	var waited time.Duration // The time spent waiting for permits does not count toward the core's limits.
+	now := func() time.Time { return d.clock.Now().Add(-waited) }
 	for {
-		acts := core.Step(d.clock.Now(), answer)
+		acts := core.Step(now(), answer)
 		for _, w := range acts.Warnings {
 			d.log.Warn(w)
 		}
@@ -52,6 +57,13 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 		if acts.Done != nil {
 			return *acts.Done
 		}
+		if slices.ContainsFunc(acts.Calls, Call.IsOrder) {
+			asked := d.clock.Now()
+			if fault := d.awaitPermit(ctx); fault != nil {
+				return Outcome{Err: fault}
+			}
+			waited += d.clock.Now().Sub(asked)
+		}
 		for _, call := range acts.Calls {
 			calls.Go(func() {
 				select {
@@ -60,7 +72,7 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 				}
 			})
 		}
-		wake, stop := d.clock.After(acts.Wake.Sub(d.clock.Now()))
+		wake, stop := d.clock.After(acts.Wake.Sub(now()))
 		select {
 		case a := <-answers:
 			answer = &a
@@ -79,6 +91,11 @@ func (d *device) send(ctx context.Context, call Call) Answer {
 	ctx, cancel := context.WithTimeout(ctx, call.Limit)
 	defer cancel()
 	return d.do(ctx, call.ID, call.Member, call.Request(d.self))
+}
+
+// IsOrder reports whether the call switches the guest off, and so needs a permit.
+func (c Call) IsOrder() bool {
+	return c.Function == smapi.ImageDeactivate || c.Function == smapi.ImageRecycle
 }
 
 // Request returns the SMAPI request for the call. self is the target of a query of the whole directory.

@@ -16,11 +16,34 @@ type Machine interface {
 	After(d time.Duration, do func())
 }
 
+// Caller is what an agent knows of the program that has started it. The zero value permits everything.
+type Caller struct {
+	// AskPermit is agentproto.AwaitPermit.
+	AskPermit func(answer func(granted bool))
+	// Ordering is told of each order that goes out after a permit.
+	Ordering func()
+}
+
+// Order stands in for an agent of another hypervisor. It calls next when its order may go out.
+func (c Caller) Order(next func()) {
+	if c.AskPermit == nil {
+		next()
+		return
+	}
+	c.AskPermit(func(granted bool) {
+		if granted {
+			c.Ordering()
+			next()
+		}
+	})
+}
+
 // agentProcess is a process of fence_zvmip on a machine: the core of the agent, asking
 // the simulated z/VM. It goes on when the daemon that started it is killed.
 type agentProcess struct {
 	m       Machine
 	hv      *Hypervisor
+	caller  Caller
 	core    *zvm.Core
 	open    map[int]func()
 	done    func(zvm.Outcome)
@@ -32,8 +55,8 @@ type agentProcess struct {
 // StartAgent starts fence_zvmip on a machine for a guest at some members. done
 // is called when it has ended, on the machine, if that still runs. The function
 // that is returned kills it.
-func (h *Hypervisor) StartAgent(m Machine, in Input, done func(zvm.Outcome)) (kill func()) {
-	a := &agentProcess{m: m, hv: h, members: in.Members, open: map[int]func(){}, done: done,
+func (h *Hypervisor) StartAgent(m Machine, in Input, caller Caller, done func(zvm.Outcome)) (kill func()) {
+	a := &agentProcess{m: m, hv: h, caller: caller, members: in.Members, open: map[int]func(){}, done: done,
 		core: zvm.NewCore(zvm.Plan{
 			// What fence_zvmip has for defaults.
 			Action: in.Action, Guest: in.Port, Members: in.Members, SkipWaitOn: in.SkipWaitOn,
@@ -72,7 +95,7 @@ func (a *agentProcess) step(answer *zvm.Answer) {
 		return
 	}
 	for _, c := range acts.Calls {
-		a.call(c)
+		a.callIfPermitted(c)
 	}
 	if acts.Wake.IsZero() {
 		return
@@ -83,6 +106,28 @@ func (a *agentProcess) step(answer *zvm.Answer) {
 		if a.wake == at {
 			a.step(nil)
 		}
+	})
+}
+
+// callIfPermitted makes a call, but asks first if it is an order.
+func (a *agentProcess) callIfPermitted(c zvm.Call) {
+	if !c.IsOrder() || a.caller.AskPermit == nil {
+		a.call(c)
+		return
+	}
+	a.caller.AskPermit(func(granted bool) {
+		a.m.After(0, func() {
+			switch {
+			case a.over:
+				return
+			case granted:
+				a.caller.Ordering()
+				a.call(c)
+			default:
+				a.end()
+				a.done(zvm.Outcome{Err: &agentproto.FaultError{Detail: "fenced gave no permit"}})
+			}
+		})
 	})
 }
 

@@ -26,6 +26,8 @@ type Hypervisor struct {
 	due     time.Duration
 	// Members are the names of its systems, addresses what fence devices call them.
 	Members, addresses []string
+	// Unreachable says that the network carries nothing between the machines and z/VM.
+	Unreachable bool
 }
 
 // conn is a call of an agent under way.
@@ -105,7 +107,7 @@ func (h *Hypervisor) Do(ev zvmsim.Event) {
 				c.got = append(c.got, a.Bytes()...)
 			}
 		case zvmsim.Close:
-			if c := h.conn(a.Conn); c != nil && a.How != zvmsim.EndSilence {
+			if c := h.conn(a.Conn); c != nil && a.How != zvmsim.EndSilence && !h.Unreachable {
 				h.end(c, a.Refused)
 			}
 		}
@@ -158,13 +160,26 @@ func (h *Hypervisor) Call(address string, req smapi.Request, done func(smapi.Res
 	h.last++
 	c := &conn{id: h.last, done: done}
 	h.conns = append(h.conns, c)
-	h.sim.After(time.Millisecond, func() {
+	var connect func()
+	pause := time.Second // TCP's first one, which it doubles.
+	connect = func() {
+		if h.Unreachable {
+			if h.conn(c.id) != nil {
+				h.sim.After(pause, connect)
+				pause *= 2
+			}
+			return
+		}
+		if pause > time.Second && h.conn(c.id) == nil {
+			return // The caller has given up.
+		}
 		h.Do(zvmsim.Connect{Conn: c.id, Member: member})
 		if h.conn(c.id) != nil {
 			req.User, req.Password = smapiUser, smapiPassword
 			h.Do(zvmsim.Request{Conn: c.id, Request: req})
 		}
-	})
+	}
+	h.sim.After(time.Millisecond, connect)
 	return func() {
 		if h.conn(c.id) != nil {
 			h.conns = slices.DeleteFunc(h.conns, func(o *conn) bool { return o == c })

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/admin/storage"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/services/agents/ocf"
 	"github.com/haobox/haobox/platform"
 )
@@ -19,7 +20,7 @@ func checkHandlers(files platform.FS) error {
 	if err := checkDRBD(files); err != nil {
 		return err
 	}
-	return checkDLM(files, storage.DLMProcess(files))
+	return checkDLM(files, ondemand.DLMProcess(files))
 }
 
 // hasSetting reports whether a file has a text outside its comments.
@@ -80,7 +81,7 @@ func checkDLM(files platform.FS, pid int) error {
 
 // relayDLM lets a dlm_controld that Pacemaker has started ask fenced from now on.
 func (r *run) relayDLM() error {
-	if storage.DLMProcess(r.Env.FS) == 0 {
+	if ondemand.DLMProcess(r.Env.FS) == 0 {
 		return nil
 	}
 	return r.write(storage.DLMRelay, storage.DLMRelayScript(storage.FenceDomain()), 0o755)

@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing/fenced"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -61,6 +62,8 @@ func (m *machine) ask(ctx context.Context, q fenced.Question) (uint32, error) {
 		return bit(daemon.AnyServiceSaved(m.d.Env.FS)), nil
 	case fenced.InUse:
 		return 0, m.opts.findUncontrolled(m.d.Env.FS)
+	case fenced.UsesDLM:
+		return bit(m.opts.findUncontrolled(m.d.Env.FS) != nil || ondemand.DLMProcess(m.d.Env.FS) != 0), nil
 	case fenced.Linked:
 		if !localnode.OnCorosync(m.d.Env) {
 			return 0, nil

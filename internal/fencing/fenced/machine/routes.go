@@ -34,6 +34,7 @@ func (m *machine) serve() {
 	m.d.HandleFunc("POST /v1/disarm", unixhttp.Take(m.disarm))
 	m.d.HandleFunc("POST /v1/login", unixhttp.Take(m.wantLogin))
 	m.d.HandleFunc("POST /v1/login-ended", unixhttp.Take(m.loginEnded))
+	m.d.HandleFunc("POST /v1/permit", unixhttp.Take(m.permit))
 	m.d.HandleFunc("POST /v1/ack", unixhttp.Take(m.ack))
 }
 

@@ -1,0 +1,21 @@
+package api
+
+import (
+	"context"
+	"time"
+)
+
+// permitLimit bounds the wait for a permit. Our choice: it is the usual limit of a fence agent, and fenced answers
+// within seconds unless it has lost quorum.
+const permitLimit = 5 * time.Minute
+
+// PermitRequest is the question of a fence agent whether it may switch its node off now.
+type PermitRequest struct {
+	// Ticket is what fenced has given to the agent.
+	Ticket string `json:"ticket"`
+}
+
+// AwaitPermit returns no error only if fenced permits the agent that has this ticket to send one order.
+func (c Client) AwaitPermit(ctx context.Context, ticket string) error {
+	return send(ctx, c.WithLimit(permitLimit), Fenced, "/v1/permit", PermitRequest{ticket})
+}

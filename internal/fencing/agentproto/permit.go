@@ -1,0 +1,24 @@
+package agentproto
+
+import (
+	"context"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/platform"
+)
+
+// TicketVariable is the variable in which fenced names the attempt that an agent belongs to.
+const TicketVariable = "HAOBOX_FENCE_TICKET"
+
+// AwaitPermit must be called before each order that switches a node off, and the order must not be sent after an
+// error. If fenced has started the agent, it checks again that the node must be fenced (docs/adr/0154).
+func AwaitPermit(ctx context.Context, env platform.Env) *FaultError {
+	ticket := env.Getenv(TicketVariable)
+	if ticket == "" {
+		return nil
+	}
+	if err := api.NewClient(env.FS).AwaitPermit(ctx, ticket); err != nil {
+		return &FaultError{Detail: "the order was not sent, because fenced gave no permit: " + err.Error()}
+	}
+	return nil
+}

@@ -1,0 +1,64 @@
+package fenced
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/method"
+)
+
+// runAgent runs an agent of an attempt. One that may send an order needs the core's permit. Our agents for
+// hypervisors get a ticket, and ask when they have reached their device. For all others, the run itself is the order.
+// An early attempt has no permits, because the ring stands still.
+func (d *Daemon) runAgent(at *attempt, agent method.Start, ended func(method.Ended)) (kill func()) {
+	if !agent.SwitchesOff || at.Early {
+		return d.world.Run(agent, ended)
+	}
+	if config.FenceAgentNamed(agent.Agent).AsksPermit() && d.world.IsBuiltin(agent.Agent) {
+		agent.Ticket = d.ticket(at)
+		return d.world.Run(agent, ended)
+	}
+	killAgent := func() {}
+	d.awaitPermit(at, false, func(granted bool) {
+		if granted {
+			killAgent = d.world.Run(agent, ended)
+		}
+	})
+	return func() { killAgent() }
+}
+
+// ticket names an attempt of this very daemon.
+func (d *Daemon) ticket(at *attempt) string { return fmt.Sprint(d.Self().Instance, "-", at.Run) }
+
+// AskPermit takes the question of an agent whether it may send an order now. There is one answer.
+func (d *Daemon) AskPermit(ticket string, answer func(granted bool)) {
+	i := slices.IndexFunc(d.attempts, func(at *attempt) bool { return d.ticket(at) == ticket })
+	if i < 0 {
+		answer(false)
+		return
+	}
+	d.awaitPermit(d.attempts[i], true, answer)
+}
+
+func (d *Daemon) awaitPermit(at *attempt, reached bool, answer func(granted bool)) {
+	at.answerPermit(false) // The agent that has asked before has ended.
+	at.permit = answer
+	d.Step(fencing.OrderDue{Run: at.Run, Reached: reached})
+}
+
+// grantPermit carries out a Permit.
+func (d *Daemon) grantPermit(a fencing.Permit) {
+	if i := slices.IndexFunc(d.attempts, func(at *attempt) bool { return at.Run == a.Run }); i >= 0 {
+		d.attempts[i].answerPermit(true)
+	}
+}
+
+// answerPermit answers the agent that waits for a permit, if there is one.
+func (at *attempt) answerPermit(granted bool) {
+	if answer := at.permit; answer != nil {
+		at.permit = nil
+		answer(granted)
+	}
+}

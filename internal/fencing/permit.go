@@ -1,0 +1,108 @@
+package fencing
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+	"time"
+)
+
+// An attempt may spend a long time on reaching a fence device. So it needs a permit for each order that switches the
+// node off, and the master looks again before it gives one. It also knows from that whether an order may have arrived.
+// See docs/adr/0154.
+
+const (
+	// promptLimit is how soon an agent has reached its device if nothing was in the way. TCP repeats a connection
+	// request after 1 s (RFC 6298).
+	promptLimit = time.Second
+	// mergeTime is how long an order waits for corosync to find the victim, if the network may just have come back.
+	// Our choice: a second for ARP, two pings of knet, and the new ring.
+	mergeTime = 2 * time.Second
+)
+
+// OrderDue is the event that an attempt is about to send an order. Permit or Cancel answers it.
+type OrderDue struct {
+	Run int
+	// Reached says that the fence device has just answered. Otherwise the agent has yet to start.
+	Reached bool
+}
+
+// Permit is the action that lets an attempt send the order of its OrderDue.
+type Permit struct{ Run int }
+
+func (OrderDue) event() {}
+func (Permit) action()  {}
+
+// orderDue takes a request for a permit. The first of an attempt waits for advanceJob, which needs quorum. An attempt
+// that has sent an order is finished in any case, unless the next one would hit another boot.
+func (fc *fencer) orderDue(ev OrderDue) {
+	i := slices.IndexFunc(fc.jobs, func(j *job) bool { return j.running && j.run == ev.Run })
+	if i < 0 {
+		fc.detached = slices.DeleteFunc(fc.detached, func(j *job) bool { return j.run == ev.Run })
+		fc.do(Cancel{ev.Run})
+		return
+	}
+	j, v := fc.jobs[i], fc.state.victim(fc.jobs[i].node)
+	switch {
+	case !j.ordered:
+		j.permitAt = fc.now
+		late := j.deviceWasSilent || fc.now.Sub(j.startedAt) > promptLimit
+		if ev.Reached && late && v != nil && !v.FenceIssued && !fc.engine.has(j.node) {
+			j.mergedBy = cmp.Or(j.mergedBy, fc.now.Add(mergeTime))
+			j.permitAt = j.mergedBy
+		}
+	case v == nil || v.FailureID != j.failureID || fc.isBack(v):
+		fc.callOff(j, "it is back")
+	default:
+		fc.do(Permit{j.run})
+	}
+}
+
+// isBack reports whether an order would hit a node that may rejoin, or a later boot than the one that has failed.
+func (fc *fencer) isBack(v *victim) bool {
+	return fc.awaitsReturn(v) || v.FenceIssued && fc.hasReturned(v) && fc.hasRestarted(v)
+}
+
+// reviewOrder calls off an attempt that waits for its first permit, if it would not begin now.
+func (fc *fencer) reviewOrder(j *job, v *victim) {
+	switch {
+	case j.permitAt.IsZero():
+		return
+	case fc.isBack(v), v.FenceIssued && fc.hasRestarted(v):
+		fc.callOff(j, "it is back")
+	case fc.disarmed():
+		fc.callOff(j, "the cluster is disarmed")
+	case fc.relocations.moving.has(j.node) && fc.now.Before(j.seenAt.Add(RelocationLimit)):
+		fc.callOff(j, "it is moving to another host")
+	}
+}
+
+// grantPermit gives an attempt its first permit when that is due. The group is told first.
+func (fc *fencer) grantPermit(j *job, v *victim) {
+	switch {
+	case j.permitAt.IsZero():
+		if j.ordered && !v.FenceIssued { // The command was dropped.
+			fc.sendFenceIssued(j, true)
+		}
+	case fc.now.Before(j.permitAt):
+		fc.wakeAt(j.permitAt)
+	default:
+		j.permitAt, j.ordered = time.Time{}, true
+		fc.noteOrder(v.daemon())
+		if !v.FenceIssued {
+			fc.sendFenceIssued(j, true)
+		}
+		fc.do(Permit{j.run})
+	}
+}
+
+// callOff ends an attempt in place of giving it a permit. That is not a failure of the fence device.
+func (fc *fencer) callOff(j *job, why string) {
+	fc.log(slog.LevelInfo, "not fencing %s now: %s", fc.nodeName(j.node), why)
+	fc.do(Cancel{j.run})
+	fc.revision++
+	j.running, j.permitAt = false, time.Time{}
+	if j.ordered {
+		j.mayHitUntil = fc.now.Add(lateOffLimit)
+	}
+}

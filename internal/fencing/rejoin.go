@@ -1,0 +1,233 @@
+package fencing
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// After a split, one side's state wins, and the daemons of the other sides find themselves among its victims. This
+// file lets them become members again without being fenced. docs/adr/0154 has the argument.
+
+// returnGrace is how long a victim that is back in the cluster may take to rejoin, or to start a new daemon. Our
+// choice: both take a moment, but a machine that boots is busy.
+const returnGrace = 15 * time.Second
+
+// FindDLM is the action that asks whether DLM is in use on this node. DLMFound answers it.
+type FindDLM struct{}
+
+// DLMFound is the event that answers FindDLM. InUse is also true if that could not be found out.
+type DLMFound struct{ InUse bool }
+
+func (FindDLM) action() {}
+func (DLMFound) event() {}
+
+// rejoiner is the returning node's part in a rejoin. It offers to rejoin, and the master readmits it.
+//
+//   - It offers only if this very daemon is still a victim, its own side has done nothing to a node that the winning
+//     state does not know of, and DLM is not in use here.
+//   - The daemon is not ready until it is readmitted. It becomes stale as soon as it cannot be.
+type rejoiner struct {
+	*link
+
+	// dlm is how far the search for DLM has come since the state was last replaced.
+	dlm dlmSearch
+}
+
+type dlmSearch uint8
+
+const (
+	dlmNotAsked dlmSearch = iota
+	dlmAsked
+	dlmUnused
+)
+
+// begin is called when the state of another side has replaced lost, on which others may have relied.
+func (rj *rejoiner) begin(lost *state) {
+	rj.group.rejoining, rj.dlm = !rj.group.stale, dlmNotAsked
+	for _, v := range lost.Victims {
+		if v.FenceIssued {
+			rj.noteOrder(v.daemon())
+		}
+	}
+	for _, r := range lost.Records {
+		if known := cmp.Or(rj.findRecord(r.Node), &nodeRecord{}); r.OffRing > known.OffRing {
+			rj.giveUp("its side may have taken over from " + rj.nodeName(r.Node))
+			if v := rj.state.victim(r.Node); v != nil {
+				rj.noteOrder(v.daemon())
+			}
+		}
+	}
+	for _, target := range rj.ordered {
+		m, v := rj.state.member(target.Node), rj.state.victim(target.Node)
+		if m != nil && m.Instance == target.Instance || v != nil && v.daemon() == target && !v.FenceIssued {
+			rj.giveUp("its side has begun to fence " + rj.nodeName(target.Node))
+		}
+	}
+}
+
+// advance offers to rejoin, and notices the outcome.
+func (rj *rejoiner) advance() {
+	if !rj.group.rejoining || !rj.group.usable || rj.exited {
+		return
+	}
+	switch v := rj.state.victim(rj.self.Node); {
+	case v == nil || v.daemon() != rj.self:
+		rj.giveUp("the others may have taken over from it")
+	case !rj.state.mayRejoin(v, rj.now):
+		rj.giveUp("an order to fence it may be under way")
+	case len(rj.state.Members) == 0:
+		rj.giveUp("no member is left to readmit it")
+	case rj.dlm == dlmNotAsked:
+		rj.dlm = dlmAsked
+		rj.do(FindDLM{})
+	case rj.dlm == dlmUnused && !rj.sent.offer:
+		rj.sent.offer = true
+		rj.send(command{Kind: kindOfferRejoin, FailureID: v.FailureID})
+	}
+}
+
+// takeDLM takes the answer to FindDLM. DLM cannot merge the locks of two sides, and waits until one is fenced.
+func (rj *rejoiner) takeDLM(ev DLMFound) {
+	if ev.InUse {
+		rj.giveUp("it uses DLM, which needs fencing after a split")
+	} else {
+		rj.dlm = dlmUnused
+	}
+}
+
+// readmitted notes that the master has made a victim a member again.
+func (rj *rejoiner) readmitted(id cluster.NodeID) {
+	rj.log(slog.LevelWarn, "%s rejoins without fencing: no fence order was sent, and nothing was taken over",
+		rj.nodeName(id))
+	if id == rj.self.Node {
+		rj.group.rejoining = false
+	}
+}
+
+// giveUp makes a daemon that is rejoining stale.
+func (rj *rejoiner) giveUp(why string) {
+	if rj.group.rejoining {
+		rj.group.rejoining, rj.group.stale = false, true
+		rj.revision++
+		rj.log(slog.LevelError, "this node was cut off from the cluster, and %s: it does nothing until it is restarted",
+			why)
+	}
+}
+
+// noteOrder records that an order to switch off the node of a daemon may have reached a fence device.
+func (lk *link) noteOrder(target cluster.Member) {
+	sameNode := func(m cluster.Member) bool { return m.Node == target.Node }
+	lk.ordered = append(slices.DeleteFunc(lk.ordered, sameNode), target)
+}
+
+// orderedVictims returns the victims for which this daemon knows of an order, and the state does not.
+func (lk *link) orderedVictims() (out []cluster.Member) {
+	for _, v := range lk.state.Victims {
+		if !v.FenceIssued && slices.Contains(lk.ordered, v.daemon()) {
+			out = append(out, v.daemon())
+		}
+	}
+	return out
+}
+
+// daemon returns the daemon that has failed.
+func (x *victim) daemon() cluster.Member { return cluster.Member{Node: x.Node, Instance: x.Instance} }
+
+// mayRejoin reports whether the state knows of nothing against a victim's return. A master that was lost has begun no
+// attempt while the cluster was disarmed.
+func (s *state) mayRejoin(x *victim, now time.Time) bool {
+	return !x.FenceIssued && !x.Barred && (!x.MasterLost || now.Before(s.Disarm.Until))
+}
+
+// bar keeps the daemon of a victim from rejoining.
+func (s *state) bar(daemon cluster.Member) {
+	if x := s.victim(daemon.Node); x != nil && x.daemon() == daemon {
+		x.Barred = true
+	}
+}
+
+// noteLostMaster marks the present victims if the master is among the nodes that have failed. Its last
+// kindFenceIssued may not have arrived here.
+func (s *state) noteLostMaster(failed []cluster.NodeID) {
+	if master, _ := s.master(); slices.Contains(failed, master) {
+		for i := range s.Victims {
+			s.Victims[i].MasterLost = true
+		}
+	}
+}
+
+// applyOffer takes a victim's offer to rejoin.
+func (s *state) applyOffer(from cluster.Member, c command) {
+	if x := s.victim(from.Node); x != nil && x.daemon() == from && x.FailureID == c.FailureID {
+		x.Answered = true
+	}
+}
+
+// applyRefusal takes the word of a stale daemon. What its side has done also bars the nodes that it was done to.
+func (s *state) applyRefusal(from cluster.Member, c command) {
+	if x := s.victim(from.Node); x != nil && x.daemon() == from {
+		x.Answered, x.Barred = true, true
+	}
+	for _, daemon := range c.Ordered {
+		s.bar(daemon)
+	}
+}
+
+// withdrawAnswer handles a daemon that has left the group. If it comes back, it has been on another side again.
+func (s *state) withdrawAnswer(daemon cluster.Member) {
+	if x := s.victim(daemon.Node); x != nil && x.daemon() == daemon {
+		x.Answered = false
+	}
+}
+
+// readmit makes a victim that has offered to rejoin a member again. What relied on its daemon is still running.
+func (s *state) readmit(x victim, by cluster.NodeID, v cluster.View, at time.Time) {
+	if x.Answered && s.mayRejoin(&x, at) {
+		s.endVictim(x.Node, api.HowMember, by, at, 0)
+		s.addMember(x.daemon(), v, command{})
+		s.member(x.Node).Established = x.WasEstablished
+	}
+}
+
+// readmitVictim reports whether a victim's offer to rejoin stands. It accepts the offer when all victims that are back
+// have answered, because any of them may know of something against it. Only the master does that: its own orders are
+// then in the state before its consent.
+func (fc *fencer) readmitVictim(j *job, v *victim) bool {
+	if !v.Answered || !fc.state.mayRejoin(v, fc.now) || slices.Contains(fc.ordered, v.daemon()) {
+		j.sentReadmit = false
+		return false
+	}
+	silent := slices.ContainsFunc(fc.state.Victims, func(o victim) bool {
+		return o.WasEstablished && !o.Answered && fc.replica.View().Has(o.daemon())
+	})
+	if !j.sentReadmit && !silent {
+		j.sentReadmit = true
+		fc.send(command{Kind: kindReadmit, Node: j.node, FailureID: j.failureID})
+	}
+	return true
+}
+
+// hasReturned reports whether a victim's node has left the cluster and is back, in the same boot or in another one.
+func (lk *link) hasReturned(v *victim) bool {
+	since := lk.engine.joinedRing[v.Node]
+	return lk.engine.has(v.Node) && (since > v.FailRing || since == v.FailRing && v.Reason != api.ReasonProcess)
+}
+
+// awaitsReturn reports whether a victim that is back in the cluster still has time to rejoin, or to show with a new
+// daemon that it has booted.
+func (fc *fencer) awaitsReturn(v *victim) bool {
+	if !fc.hasReturned(v) || fc.replica.View().Has(v.daemon()) && !fc.state.mayRejoin(v, fc.now) {
+		return false
+	}
+	end := fc.engine.joinedAt[v.Node].Add(returnGrace)
+	if !fc.now.Before(end) {
+		return false
+	}
+	fc.wakeAt(end)
+	return true
+}

@@ -1,0 +1,205 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
+)
+
+// Outages says which outages of the whole network a [Story] consists of.
+type Outages uint8
+
+const (
+	// NoOutages is a story of another kind.
+	NoOutages Outages = iota
+	// CleanOutages cut z/VM off too, and are the only fault. They must get nobody fenced.
+	CleanOutages
+	// RoughOutages may leave z/VM in reach, begin and end node by node, and come with other faults.
+	RoughOutages
+)
+
+// outages is the story of a switch that restarts again and again.
+func (s *story) outages() {
+	w := s.w
+	for _, h := range w.hosts {
+		h.usesDLM = s.Outages == RoughOutages && w.chance(8)
+	}
+	s.awaitCalm()
+	for range s.Steps {
+		if w.violated() {
+			return
+		}
+		w.faults++
+		if s.Outages == CleanOutages {
+			s.cleanOutage()
+		} else {
+			s.roughOutage()
+		}
+	}
+	s.repair()
+	s.awaitCalm()
+}
+
+// awaitCalm waits until the cluster is well, and has had time to prove its fencing.
+func (s *story) awaitCalm() {
+	s.await("well again", 20*time.Minute, s.fencingProblem)
+	if s.w.disk != nil {
+		s.await("quorum disk", 5*time.Minute, s.w.disk.Settled)
+	}
+	if s.Services {
+		s.await("runs again", 5*time.Minute, s.serviceProblem)
+	}
+	s.advance(15 * time.Second)
+}
+
+// isolate leaves each of some hosts alone, and the others together.
+func (w *world) isolate(hosts []*host) {
+	var parts [][]cluster.NodeID
+	for _, h := range hosts {
+		parts = append(parts, []cluster.NodeID{h.id})
+	}
+	w.partitioned = true
+	w.sim.Partition(parts...)
+}
+
+// heal ends all partitions.
+func (w *world) heal() {
+	w.partitioned, w.healedAt = false, w.sim.Now()
+	w.sim.Heal()
+}
+
+// cleanOutage lasts until the nodes have found z/VM silent. z/VM answers again before corosync has merged.
+func (s *story) cleanOutage() {
+	w, hv := s.w, s.w.fences.hv
+	boots, outages := w.totals()
+	w.note("the whole network is down")
+	hv.Unreachable = true
+	w.isolate(w.hosts)
+	s.advance(2*s.token + 2*time.Second + w.upTo(time.Minute))
+	w.note("z/VM is in reach again")
+	hv.Unreachable = false
+	s.advance(w.upTo(time.Second))
+	w.note("the network is whole again")
+	w.heal()
+	s.await("rejoin", 5*time.Second+s.token, s.fencingProblem)
+	s.awaitCalm()
+	w.count("clean outages")
+	switch b, o := w.totals(); {
+	case b != boots:
+		w.violation("rejoin", "a node was fenced after an outage of the whole network")
+	case o != outages && w.cfg.Conf.Cman.TwoNode:
+		w.violation("rejoin", "a pair has stopped a service because of an outage of the whole network")
+	}
+}
+
+// totals returns how often the hosts have gone off and on, and how often services were interrupted.
+func (w *world) totals() (boots, outages int) {
+	for _, h := range w.hosts {
+		boots += h.bootCount
+	}
+	for _, s := range w.services {
+		outages += s.stats.Outages
+	}
+	return boots, outages
+}
+
+// roughOutage takes the nodes off the network one by one, and brings them back in another order.
+func (s *story) roughOutage() {
+	w, hv := s.w, s.w.fences.hv
+	hv.Unreachable = w.chance(50)
+	w.count(map[bool]string{true: "outages without z/VM", false: "outages with z/VM"}[hv.Unreachable])
+	w.note("the network goes down; z/VM is cut off: %v", hv.Unreachable)
+	s.splitsAtPermit = w.chance(30)
+	if w.chance(50) {
+		hv.Do(zvmsim.AddFault{Fault: lostOrders()})
+	}
+	away := s.shuffledHosts()
+	for i := range away {
+		w.isolate(away[:i+1])
+		s.duringOutage()
+	}
+	s.advance(w.upTo(30 * time.Second))
+	s.duringOutage()
+	w.note("the network comes back")
+	hv.Unreachable = hv.Unreachable && w.chance(30)
+	for away = s.shuffledHosts()[2:]; len(away) > 0; away = away[1:] {
+		w.isolate(away)
+		s.duringOutage()
+	}
+	s.splitsAtPermit, hv.Unreachable = false, false
+	w.heal()
+	s.advance(w.upTo(30 * time.Second))
+	hv.Do(zvmsim.RemoveFault{})
+	for _, h := range w.hosts {
+		s.start(h)
+	}
+	s.advance(w.upTo(time.Minute))
+}
+
+// lostOrders makes z/VM take orders without carrying them out, so that their targets live to come back.
+func lostOrders() zvmsim.Fault {
+	fault, err := zvmsim.ParseFault("function=Image_Deactivate,do=not-executed")
+	if err != nil {
+		panic(err)
+	}
+	return fault
+}
+
+func (s *story) shuffledHosts() (all []*host) {
+	for _, i := range s.w.rng.Perm(len(s.w.hosts)) {
+		all = append(all, s.w.hosts[i])
+	}
+	return all
+}
+
+// duringOutage may make one more thing go wrong, and may let some time pass.
+func (s *story) duringOutage() {
+	w, h := s.w, s.w.anyHost()
+	switch w.rng.IntN(16) {
+	case 0:
+		w.count("reboots in an outage")
+		h.crash()
+	case 1:
+		w.note("z/VM wrongly reports a panic of %s", h.name)
+		h.reportedFailed = true
+		for _, o := range w.hosts {
+			if o.fenced.running() {
+				o.fenced.Vote(fencing.Vote{Verb: api.VoteFailed, Node: h.id, Voter: "z/VM"})
+			}
+		}
+	case 2:
+		s.ackBlindly(h)
+	}
+	if w.chance(50) {
+		s.advance(w.upTo(4 * s.token))
+	}
+}
+
+// ackBlindly is a person who confirms that a victim is off, and does not check.
+func (s *story) ackBlindly(at *host) {
+	w := s.w
+	if !at.fenced.running() || len(at.fenced.Core().Info().Victims) == 0 || s.Services {
+		return // The rules for services cannot hold after that.
+	}
+	x := w.host(at.fenced.Core().Info().Victims[0])
+	w.note("a person at %s vouches for %s (it runs: %v)", at.name, x.name, x.poweredOn)
+	w.count("overrides")
+	if x.poweredOn {
+		x.wronglyAckedBoot = x.bootCount
+	}
+	at.fenced.Ack(x.name)
+}
+
+// permitted is told of each permit. The network may change just then, so that the news of it stays on one side.
+func (s *story) permitted(by *host) {
+	if !s.splitsAtPermit {
+		return
+	}
+	s.splitsAtPermit = false
+	s.w.count("splits at a permit")
+	s.w.note("%s is cut off as it permits an order, and the others find each other", by.name)
+	s.w.isolate([]*host{by})
+}
