@@ -35,3 +35,7 @@ default_cluster() {
 
 # refused_logins: how often the fault "do=auth" of z/VM has applied.
 refused_logins() { echo $(($("$LAB" zvm --json faults | grep -o '"hits": *[0-9]*' | head -n 1 | tr -dc 0-9) + 0)); }
+
+# switch_off and switch_on: the nodes reach neither each other nor z/VM, but their links stay up.
+switch_off() { for n in $NODES; do echo "link set v$n nomaster"; done | ip -n "$LAB_NAME" -batch -; }
+switch_on() { for n in $NODES; do echo "link set v$n master br0"; done | ip -n "$LAB_NAME" -batch -; }
