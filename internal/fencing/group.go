@@ -135,8 +135,8 @@ func (lk *link) findRecord(id cluster.NodeID) *nodeRecord {
 }
 
 // mayBeRestarting reports whether a new daemon may still end a victim: its node is in the cluster without the old one,
-// and no order was permitted. That includes a node that rebooted within the token timeout, which leaves and joins in one
-// membership.
+// and no order was permitted. That includes a node that rebooted within the token timeout, which leaves and joins in
+// one membership.
 func (lk *link) mayBeRestarting(v *victim) bool {
 	return lk.engine.has(v.Node) && !v.FenceIssued &&
 		!lk.replica.View().Has(cluster.Member{Node: v.Node, Instance: v.Instance})

@@ -28,13 +28,17 @@ type OrderDue struct {
 }
 
 // Permit is the action that lets an attempt send the order of its OrderDue.
-type Permit struct{ Run int }
+type Permit struct {
+	Run int
+	// Withheld says that the order must not go out. The agent goes on, because an earlier one may still take effect.
+	Withheld bool
+}
 
 func (OrderDue) event() {}
 func (Permit) action()  {}
 
 // orderDue takes a request for a permit. The first of an attempt waits for advanceJob, which needs quorum. An attempt
-// that has sent an order is finished in any case, unless the next one would hit another boot.
+// that has sent an order goes on in any case, but sends none that could hit another boot.
 func (fc *fencer) orderDue(ev OrderDue) {
 	i := slices.IndexFunc(fc.jobs, func(j *job) bool { return j.running && j.run == ev.Run })
 	if i < 0 {
@@ -51,10 +55,12 @@ func (fc *fencer) orderDue(ev OrderDue) {
 			j.mergedBy = cmp.Or(j.mergedBy, fc.now.Add(mergeTime))
 			j.permitAt = j.mergedBy
 		}
-	case v == nil || v.FailureID != j.failureID || fc.isBack(v):
-		fc.callOff(j, "it is back")
+	case v != nil && v.FailureID == j.failureID && !fc.isBack(v):
+		fc.do(Permit{Run: j.run})
+	case ev.Reached:
+		fc.do(Permit{Run: j.run, Withheld: true})
 	default:
-		fc.do(Permit{j.run})
+		fc.callOff(j, "it is back")
 	}
 }
 
@@ -92,7 +98,7 @@ func (fc *fencer) grantPermit(j *job, v *victim) {
 		if !v.FenceIssued {
 			fc.sendFenceIssued(j, true)
 		}
-		fc.do(Permit{j.run})
+		fc.do(Permit{Run: j.run})
 	}
 }
 

@@ -104,7 +104,9 @@ func TestPermit(t *testing.T) {
 			r.ask()
 			r.boot(3)
 			r.ask()
-			r.want("1: permit", "1: cancel fence 3")
+			r.want("1: permit", "1: no permit")
+			r.tell(1, OrderDue{Run: r.runs["1: fence 3"]}) // The next method has a third-party agent.
+			r.want("1: cancel fence 3")
 			r.wait(lateOffLimit - 1)
 			r.wantNodes(1, "member member victim")
 			r.wait(time.Second)

@@ -150,7 +150,7 @@ func (r *rig) act(c *Core, a Action) {
 		if !r.asks {
 			return
 		}
-		line += "permit"
+		line += map[bool]string{false: "permit", true: "no permit"}[a.Withheld]
 	case DisarmDecision, FindDLM:
 		return
 	case NodeEvent:

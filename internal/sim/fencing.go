@@ -504,7 +504,7 @@ func (d *fencedProcess) Do(a fencing.Action) {
 			d.h.w.markIdle(o) // An agent other than z/VM's also knows of a crash.
 		}
 	case fencing.Permit:
-		if s := d.h.w.story; s != nil {
+		if s := d.h.w.story; s != nil && !a.Withheld {
 			s.permitted(d.h)
 		}
 	case fencing.DisarmDecision:

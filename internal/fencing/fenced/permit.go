@@ -51,7 +51,7 @@ func (d *Daemon) awaitPermit(at *attempt, reached bool, answer func(granted bool
 // grantPermit carries out a Permit.
 func (d *Daemon) grantPermit(a fencing.Permit) {
 	if i := slices.IndexFunc(d.attempts, func(at *attempt) bool { return at.Run == a.Run }); i >= 0 {
-		d.attempts[i].answerPermit(true)
+		d.attempts[i].answerPermit(!a.Withheld)
 	}
 }
 

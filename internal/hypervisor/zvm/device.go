@@ -45,6 +45,7 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 	core := NewCore(p)
 	var answer *Answer
 	var waited time.Duration // The time spent waiting for permits does not count toward the core's limits.
+	ordered := false
 	now := func() time.Time { return d.clock.Now().Add(-waited) }
 	for {
 		acts := core.Step(now(), answer)
@@ -57,17 +58,23 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 		if acts.Done != nil {
 			return *acts.Done
 		}
+		var withheld *agentproto.FaultError
 		if slices.ContainsFunc(acts.Calls, Call.IsOrder) {
 			asked := d.clock.Now()
-			if fault := d.awaitPermit(ctx); fault != nil {
-				return Outcome{Err: fault}
+			withheld = d.awaitPermit(ctx)
+			if withheld != nil && !ordered {
+				return Outcome{Err: withheld}
 			}
-			waited += d.clock.Now().Sub(asked)
+			ordered, waited = true, waited+d.clock.Now().Sub(asked)
 		}
 		for _, call := range acts.Calls {
 			calls.Go(func() {
+				a := Answer{ID: call.ID, Err: withheld} // The core goes on watching what the earlier order does.
+				if withheld == nil || !call.IsOrder() {
+					a = d.send(ctx, call)
+				}
 				select {
-				case answers <- d.send(ctx, call):
+				case answers <- a:
 				case <-ctx.Done():
 				}
 			})

@@ -49,6 +49,7 @@ type agentProcess struct {
 	done    func(zvm.Outcome)
 	members []string
 	over    bool
+	ordered bool
 	wake    time.Duration
 }
 
@@ -115,17 +116,21 @@ func (a *agentProcess) callIfPermitted(c zvm.Call) {
 		a.call(c)
 		return
 	}
+	withheld := &agentproto.FaultError{Detail: "fenced gave no permit"}
 	a.caller.AskPermit(func(granted bool) {
 		a.m.After(0, func() {
 			switch {
 			case a.over:
 				return
 			case granted:
+				a.ordered = true
 				a.caller.Ordering()
 				a.call(c)
+			case a.ordered:
+				a.step(&zvm.Answer{ID: c.ID, Err: withheld})
 			default:
 				a.end()
-				a.done(zvm.Outcome{Err: &agentproto.FaultError{Detail: "fenced gave no permit"}})
+				a.done(zvm.Outcome{Err: withheld})
 			}
 		})
 	})

@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
-// permit answers an agent of this daemon when it may send its order, or when its attempt has ended.
+// permit answers an agent of this daemon as soon as it is decided whether it may send its order.
 func (m *machine) permit(ctx context.Context, in *api.PermitRequest) (any, error) {
 	answer := make(chan bool, 1)
 	if err := m.inLoop(ctx, func() { m.AskPermit(in.Ticket, func(granted bool) { answer <- granted }) }); err != nil {
@@ -22,7 +22,7 @@ func (m *machine) permit(ctx context.Context, in *api.PermitRequest) (any, error
 		if granted {
 			return nil, nil
 		}
-		return nil, unixhttp.Refuse(http.StatusConflict, errors.New("the attempt has been called off"))
+		return nil, unixhttp.Refuse(http.StatusConflict, errors.New("the reason to fence the node no longer holds"))
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
