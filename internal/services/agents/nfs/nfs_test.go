@@ -288,6 +288,24 @@ func TestNFS_Shutdown(t *testing.T) {
 	}
 }
 
+// TestNFSServer_StopAfterALostMount: the resource that has taken the server stops it, and no other one does.
+func TestNFSServer_StopAfterALostMount(t *testing.T) {
+	t.Parallel()
+	for owner, stops := range map[string]bool{"nfsserver:x": true, "nfsserver:other": false} {
+		n, systemd := newNFSNode(t), &agentstest.Systemd{}
+		n.machine.Units = systemd
+		n.bind()
+		agentstest.Write(t, n.Env, "/run/systemd/system/x", "")
+		agentstest.Write(t, n.Env, ownerFile, attachedLists+"/"+owner)
+		code := agentstest.Do(t, n.Env, Server(n.machine), agents.RGManager, "stop", 0, "path=/srv")
+		_, err := n.FS.Stat(ownerFile)
+		if code != agents.OK || slices.Contains(systemd.Calls, "stop nfs-server.service") != stops ||
+			agents.IsMissing(err) != stops {
+			t.Errorf("the server of %s: status %d, calls %q, its record: %v", owner, code, systemd.Calls, err)
+		}
+	}
+}
+
 // bind puts folders below varNFS into the mount table.
 func (n *nfsNode) bind(dirs ...string) {
 	var text string

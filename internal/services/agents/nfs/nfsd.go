@@ -27,6 +27,8 @@ const (
 	nfsRun = agents.RunRoot + "/nfs"
 	// scopeFile has the server scope while an nfsserver runs.
 	scopeFile = nfsRun + "/scope"
+	// ownerFile has the attachedList of the nfsserver that has taken the server over, until its stop has succeeded.
+	ownerFile = nfsRun + "/owner"
 	// statdDropIn gives rpc.statd our options until the next boot.
 	statdDropIn = "/run/systemd/system/rpc-statd.service.d/haobox.conf"
 	// pipeFolder is where rpc_pipefs is mounted on a node without systemd.

@@ -119,6 +119,9 @@ func (n nfsServer) takeOver(ctx context.Context, c *agents.Call) error {
 	if err := attachClients(ctx, c, top, state+"/statd"); err != nil {
 		return err
 	}
+	if err := c.WriteText(ownerFile, attachedList(c), 0o600); err != nil {
+		return err
+	}
 	for _, dir := range folders {
 		if err := bindState(ctx, c, top, state+"/"+dir, dir); err != nil {
 			return err
@@ -213,9 +216,10 @@ func trackerHasOpen(c *agents.Call, end string) bool {
 	return false
 }
 
-// stop needs no parameter, and leaves a server alone that the resource has not taken.
+// stop needs no parameter, and leaves a server alone that the resource has not taken. If the mount that shows this is
+// lost, the server still runs with the state of the service.
 func (n nfsServer) stop(ctx context.Context, c *agents.Call) error {
-	if !n.ownsServer(c) {
+	if !n.ownsServer(c) && c.ReadText(ownerFile) != attachedList(c) {
 		c.Debugf("NFS Server %s is not running", c.Name)
 		return nil
 	}
@@ -255,7 +259,11 @@ func (n nfsServer) releaseServer(ctx context.Context, c *agents.Call) error {
 			return err
 		}
 	}
-	return DetachClients(ctx, c)
+	if err := DetachClients(ctx, c); err != nil {
+		return err
+	}
+	_ = c.Env.FS.Remove(ownerFile) // the start may not have got this far
+	return nil
 }
 
 func (n nfsServer) status(ctx context.Context, c *agents.Call) error {
