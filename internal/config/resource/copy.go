@@ -158,8 +158,11 @@ func RebuildAttribute(service string) string {
 	return "rebuild-" + strings.TrimPrefix(service, "service:")
 }
 
-// Report is what a synchronous resource says besides its exit status. The actions say which fields they set.
+// Report is what an agent says besides its exit status. All fields but Fault are for synchronous resources, whose
+// actions say which ones they set.
 type Report struct {
+	// Fault says what may end a failure without a restart.
+	Fault FaultClass `json:"-"`
 	// Position is nil if it is not known.
 	Position *Position `json:"position,omitempty"`
 	// Followers are the standbys that receive the data and keep up, sorted by name.

@@ -142,7 +142,7 @@ func (n *Node) PassedSince(t time.Time) bool {
 				checked, recent = true, recent || !x.checkedAt[i].Before(t)
 			}
 		}
-		if x.State != Disabled && checked && (!recent || x.lastExit != 0 || x.unknownChecks > 0) {
+		if x.State != Disabled && checked && (!recent || x.lastExit != 0 || x.unknownChecks > 0 || x.outage.active) {
 			passed = false
 		}
 	})

@@ -49,18 +49,6 @@ const (
 // whose program is missing counts as stopped.
 const ExitNotInstalled = 5
 
-// ExitUnknown is given to a status check that found nothing out: the last result
-// counts, and the check is repeated soon. No agent can return it.
-const ExitUnknown = -1
-
-// unknownPause is the time until a check that found nothing out is repeated; it doubles
-// each time up to unknownPauseMax, but never exceeds the check's own interval.
-// Our choice.
-const (
-	unknownPause    = time.Second
-	unknownPauseMax = 10 * time.Second
-)
-
 // Call is one run of an agent.
 type Call struct {
 	Node *Node
@@ -98,8 +86,11 @@ type Shell struct {
 	Target string
 	// LeaveOut lets a start go on without the independent subtrees that fail; see Node.Lack.
 	LeaveOut bool
-	// NoRecover keeps a failed check from running the agent's action recover.
-	NoRecover bool
+	// Tolerance is how long a Transient fault may last before it is a failure.
+	Tolerance time.Duration
+	// MayRepair says whether a failed check may run the agent's action recover. afterOutage is true if an outage has
+	// left the damage behind. nil means RepairNow.
+	MayRepair func(n *Node, afterOutage bool) RepairPermit
 }
 
 // Operate applies op to every occurrence of target in the tree, and to what is
@@ -131,6 +122,8 @@ type Step struct {
 	Call
 	// Exit is to be set before the next step is asked for.
 	Exit int
+	// Fault may be set with it, after a status check or a repair that has failed.
+	Fault FaultClass
 }
 
 // Operation is an operation whose caller runs the agents. Unlike Operate, it starts
@@ -146,8 +139,9 @@ type Operation struct {
 	next   func() ([]Step, bool)
 	stop   func()
 	result Result
-	// recovery is walk.recovery at the end.
+	// recovery and findings are those of the walk at its end.
 	recovery Recovery
+	findings Findings
 }
 
 // BeginNode begins an operation on one resource group. Shell.Run is not used.
@@ -167,7 +161,7 @@ func BeginNode(op Op, n *Node, sh Shell) *Operation {
 		}
 		w.sh.Run = func(c Call) int { return w.runAll([]Call{c})[0].Exit }
 		o.result = w.group(n, op)
-		o.recovery = w.recovery
+		o.recovery, o.findings = w.recovery, w.findings
 	})
 	return o
 }
@@ -180,6 +174,9 @@ func (o *Operation) Result() Result { return o.result }
 
 // Recovery returns Node.Recovery of the subtree that has made a status check fail, or "".
 func (o *Operation) Recovery() string { return string(o.recovery) }
+
+// Findings returns what a status check has found besides its result.
+func (o *Operation) Findings() Findings { return o.findings }
 
 // Close ends an operation early: the remaining calls count as failed.
 func (o *Operation) Close() { o.stop() }
@@ -195,6 +192,9 @@ type walk struct {
 	exits map[*Node]int
 	// recovery is set once a subtree has passed its failure to the service, past the subtrees around it.
 	recovery Recovery
+	// visited has the nodes that a status check has come by, and findings what it has found there.
+	visited  []*Node
+	findings Findings
 }
 
 func (w *walk) note(kind Kind, text string) {
@@ -369,7 +369,7 @@ func (w *walk) startAll(n *Node, op Op, action string) Result {
 	for i := range n.checkedAt {
 		n.checkedAt[i] = now
 	}
-	n.failures, n.lastExit = nil, 0
+	n.failures, n.lastExit, n.outage, n.doubted = nil, 0, outage{}, false
 	return w.children(n, op)
 }
 
@@ -475,43 +475,6 @@ func recent(times []time.Time, now time.Time, window time.Duration) []time.Time 
 	return slices.DeleteFunc(times, func(t time.Time) bool { return now.Sub(t) >= window })
 }
 
-// check runs the deepest status check that is due, or returns the last result.
-func (w *walk) check(n *Node) int {
-	now := w.now()
-	best := -1
-	if w.sh.NoStatus == nil || !w.sh.NoStatus() {
-		best = n.deepestDue(now)
-	}
-	if best < 0 {
-		return n.lastExit
-	}
-	n.checkedAt[best] = now
-	exit := w.run(n, "status", n.Actions[best].Depth)
-	if exit == ExitUnknown {
-		interval := time.Duration(n.Actions[best].Interval) * time.Second
-		pause := min(unknownPause<<min(n.unknownChecks, 4), unknownPauseMax, interval)
-		n.unknownChecks++
-		n.checkedAt[best] = now.Add(pause - interval)
-		return n.lastExit
-	}
-	n.unknownChecks = 0
-	if exit != 0 && n.MaxFailures > 0 && n.FailureWindow > 0 {
-		n.failures = recent(n.failures, now, n.FailureWindow)
-		if len(n.failures) < n.MaxFailures {
-			n.failures = append(n.failures, now)
-			exit = 0
-		}
-	}
-	if exit != 0 && n.hasAction("recover") && !w.sh.NoRecover {
-		recovered := w.run(n, "recover", 0) == 0
-		if recovered {
-			exit = 0
-		}
-	}
-	n.lastExit = exit
-	return exit
-}
-
 // deepestDue returns the index of the deepest status check that is due, or -1.
 func (n *Node) deepestDue(now time.Time) int {
 	best := -1
@@ -611,6 +574,6 @@ func (n *Node) Recheck() {
 		}
 	}
 	if best >= 0 {
-		n.checkedAt[best] = time.Time{}
+		n.checkedAt[best], n.changed = time.Time{}, true
 	}
 }

@@ -79,6 +79,10 @@ type Node struct {
 	checkedAt     []time.Time // per entry of Actions: when it was last run
 	lastExit      int         // the last check's exit status; 0 after a start
 	unknownChecks int         // checks in a row that found nothing out
+	lastCheck     int         // the entry of Actions that has given lastExit
+	changed       bool        // Recheck was called after its last check began
+	doubted       bool        // its last check has failed, and is repeated because another resource has changed
+	outage        outage
 }
 
 // ID returns "type:name" of its resource.

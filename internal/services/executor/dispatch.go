@@ -275,6 +275,8 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 		c.heirs.takeoverDone(j, ok)
 	case forStatus:
 		c.worker.statusDone(j, res)
+	case forReview:
+		c.worker.reviewDone(j, res)
 	case forWatch:
 		if !ok && !l.CheckFailed() {
 			c.log(platform.LevelErr, l.Name(), "Service %s failed, and this rgmanager may not restart it: "+

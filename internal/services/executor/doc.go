@@ -40,7 +40,7 @@
 //	leases            lease.go         renews the right of an heir
 //	heirs             takeover.go      appoints heirs, and starts services as an heir
 //	healthChecker     healthcheck.go   has the health of services watched, and sends the results
-//	worker            work.go          picks the next job for each service; repair.go handles failed subtrees
+//	worker            work.go          picks each service's next job; repair.go and outage.go handle failed checks
 //	adopter           adoption.go      finds the services that another cluster manager has started
 //	joiner            join.go          stops or adopts services before the node joins
 //	emergencyStop     emergency.go     stops everything when corosync or quorum is lost

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/record"
@@ -63,6 +64,10 @@ type healthWatch struct {
 	// peerPorts are the ports that a peer tries. They are nil on the owner.
 	peerPorts []uint16
 	report    healthcheck.Report
+	// epoch is that of the record when the watch began.
+	epoch uint64
+	// served says that the server has passed since its start.
+	served bool
 }
 
 // noteAffected takes the effects of a message.
@@ -84,6 +89,7 @@ func (hc *healthChecker) noteIdle(service string) {
 func (hc *healthChecker) take(ev HealthChecked) {
 	if w := hc.watches[ev.Service]; w != nil && w.id == ev.ID {
 		w.report, hc.due = ev.Report, append(hc.due, ev.Service)
+		w.served = w.served || ev.Report.State == api.HealthPassing
 		w.report.Text, w.report.Output = state.OneLine(w.report.Text), state.OneLine(w.report.Output)
 	}
 }
@@ -135,7 +141,9 @@ func (hc *healthChecker) review(name string, r *state.Record) {
 		wanted = slices.Contains(hc.st.HealthChecks.Peers(r), hc.self.Node)
 		peerPorts = hc.st.HealthChecks.PeerPorts(r)
 	}
-	w := hc.watches[name]
+	w, l := hc.watches[name], hc.services.locals[name]
+	// An outage begins a new series, but the server is the same.
+	served := wanted && w != nil && w.served && l != nil && w.epoch != r.Epoch && l.outlastedIn == r.Epoch
 	if w != nil && (!wanted || w.series != r.HealthCheck.Series || !slices.Equal(w.peerPorts, peerPorts)) {
 		delete(hc.watches, name)
 		hc.do(ForgetHealth{name})
@@ -149,10 +157,19 @@ func (hc *healthChecker) review(name string, r *state.Record) {
 		known = r.HealthCheck.PeerReport(hc.self.Node)
 	}
 	if w == nil {
-		hc.watch(r, &healthWatch{series: r.HealthCheck.Series, peerPorts: peerPorts, report: known})
-	} else if !w.report.Same(known) {
+		hc.watch(r, &healthWatch{
+			series: r.HealthCheck.Series, peerPorts: peerPorts, report: known, epoch: r.Epoch, served: served,
+		})
+	} else if !w.report.Same(known) && !hc.excused(name, w) {
 		hc.broadcast(state.HealthCheckMsg{Service: name, Series: w.series, Report: w.report})
 	}
+}
+
+// excused reports whether a failing health check is held back, because a resource of the service is in an outage. The
+// end of that begins a new series, or the recovery of the service.
+func (hc *healthChecker) excused(name string, w *healthWatch) bool {
+	l := hc.services.locals[name]
+	return w.peerPorts == nil && w.report.State == api.HealthFailing && l != nil && l.outage.resource != ""
 }
 
 // watch begins a watch, unless the service has yet to change over to the configuration of the cluster.
@@ -172,6 +189,9 @@ func (hc *healthChecker) watch(r *state.Record, w *healthWatch) {
 	}
 	if !t.Check.Configured() && !t.Check.GraceSet {
 		t.Check.Grace = min(max(t.Check.Grace, 2*time.Duration(h.StartSeconds)*time.Second), longestLearnedGrace)
+	}
+	if w.served { // Otherwise a link that keeps blinking would hide a server that hangs.
+		t.Check.Grace = min(t.Check.Grace, time.Duration(t.Check.Threshold)*t.Check.Interval)
 	}
 	for _, role := range hc.st.PolicyOf(r).Roles {
 		if x := hc.st.RecordOn(role.Of, hc.self.Node); x != nil && hc.conf.tree[x.Name] != nil {

@@ -27,6 +27,7 @@ const (
 	forRetry                   // It repeats a stop that has failed.
 	forRelease                 // It makes sure that a service is stopped before this process leaves.
 	forStray                   // It stops what a refresh has found here, where it should not be running.
+	forReview                  // It repeats a failed check right before the stop that follows from it.
 )
 
 // job is an operation on the tree of a service that is in progress.
@@ -47,9 +48,10 @@ type job struct {
 	reason    string
 	abandoned bool   // the job was abandoned, and its agents were told to end
 	held      bool   // it is in jobRunner.held
-	recovered bool   // it is a check, and has had an agent run its action recover
+	recovered bool   // it is the check of a copy, and has had it demoted
 	demoted   bool   // it is a stop of a copy, and has had it demoted
 	epoch     uint64 // the epoch of the service when the job began
+	beganAt   time.Time
 }
 
 // running reports whether an agent of the job is running. j may be nil.
@@ -113,7 +115,7 @@ func (jr *jobRunner) hold(j *job) {
 
 // begin starts a job on a service that has none.
 func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t record.Task, target string) {
-	j := &job{service: l, op: op, purpose: why, task: t, epoch: l.Epoch()}
+	j := &job{service: l, op: op, purpose: why, task: t, epoch: l.Epoch(), beganAt: jr.now}
 	l.job = j
 	if l.Tree() == nil {
 		// This node's configuration lacks the service, so there is no agent to run.
@@ -135,9 +137,13 @@ func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t recor
 			jr.services.save()
 		}
 		l.BeginStop()
+		jr.endOutage(l)
 	}
 	sh := resource.Shell{Now: func() time.Time { return jr.now }, Target: target,
-		LeaveOut: true, NoRecover: jr.st.Failures.LastChance(l.Name()),
+		LeaveOut: true, Tolerance: jr.tolerance(j),
+		MayRepair: func(n *resource.Node, afterOutage bool) resource.RepairPermit {
+			return jr.mayRepair(j, n, afterOutage)
+		},
 		Note: func(kind resource.Kind, text string) {
 			if kind == resource.KindWarning {
 				jr.log(platform.LevelWarning, l.Name(), "%s", text)
@@ -196,8 +202,9 @@ func (jr *jobRunner) issue(j *job) {
 				continue
 			}
 			call.Copy = jr.services.describeCopy(j.service)
+			call.Probe = call.Probe || j.purpose == forAdopt && call.Copy == nil && jr.leftAlone(j.service)
 			silent := j.purpose == forInit || call.Action == resource.CheckParallel ||
-				call.Action == "status" && call.Node.State != resource.Started
+				call.Action == "status" && (call.Node.State != resource.Started || call.Node.InOutage())
 			a := RunAgent{ID: r.id, Service: j.service.Name(), Call: call, FailureExpected: silent}
 			if t := j.service.takeover; t != nil {
 				a.ProvenOffOwner = jr.st.NodeName(t.owner)
@@ -244,7 +251,6 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 	if r.step.Action == "stop" && ev.Exit == 0 {
 		jr.noteProgress()
 	}
-	j.recovered = j.recovered || r.step.Action == "recover"
 	if ev.Exit != 0 && !ev.Unknown && !parallelQuery {
 		j.culprit, j.reason = r.step.Node.ID(), state.OneLine(ev.Reason)
 	}
@@ -253,6 +259,10 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 		return
 	}
 	r.step.Exit = ev.Exit
+	if j.op == resource.Status && ev.Exit != 0 && !ev.Unknown {
+		r.step.Fault = ev.Report.Fault
+		jr.noteOutage(j, r.step)
+	}
 	if !parallelQuery && !ev.Unknown {
 		j.spentRetries = retries{}
 		jr.checked(j.service, r.step.Node.ID())
@@ -305,6 +315,9 @@ func (jr *jobRunner) jobDone(j *job, res resource.Result) {
 	l.EndJob()
 	if j.op == resource.Status && l.Tree() != nil {
 		jr.services.scheduleCheck(l)
+		if j.operation != nil && j.operation.Findings().Unfinished {
+			l.ScheduleCheck(jr.now.Add(recheckAfter))
+		}
 	}
 	jr.agenda.touch(l)
 	before := api.SavedService{Started: l.Started(), Epoch: l.Epoch()}

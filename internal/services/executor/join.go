@@ -215,9 +215,7 @@ func (jn *joiner) initialize(l *localService, r *state.Record) {
 // adoptDone takes the result of checking a service that was left running.
 func (jn *joiner) adoptDone(l *localService, ok bool) {
 	l.Initialize()
-	frozen := jn.disk.settings.Get(state.SettingFrozen, l.Name()).On ||
-		jn.disk.settings.Get(state.SettingDisarmed, "").Until > jn.now.Unix()
-	if !ok && l.Started() && frozen {
+	if !ok && l.Started() && jn.jobs.leftAlone(l) {
 		// A person may be working on it. It is checked again when it is unfrozen.
 		ok = true
 		l.Tree().All((*resource.Node).Recheck)

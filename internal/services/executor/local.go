@@ -51,6 +51,10 @@ type localService struct {
 	notified       notified    // notifier
 	job            *job        // jobRunner: the operation under way, or nil
 	unchecked      unchecked   // jobRunner
+	outage         outage      // jobRunner
+	verdict        verdict     // worker: the last failure of the whole service
+	outlastedIn    uint64      // worker: the epoch that the end of the last outage has begun
+	repairedIn     uint64      // worker: the epoch that a repair in place has begun, until it has held
 	probeStartedAt time.Time   // prober: when the last probe for a virtual machine began
 	probeRound     *probeRound // prober: the last probes for a refresh, or nil
 	takeover       *takeover   // heirs: the start that this node has made as an heir, or nil

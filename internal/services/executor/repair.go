@@ -10,22 +10,34 @@ import (
 // The state decides what follows a failed check, even that of a subtree, because only it knows the other nodes. This
 // file reports such failures, and carries out the repairs that the state asks for.
 
-// statusDone reports a check that has failed.
+// statusDone reports a check that has failed, has repaired a resource, or has seen the end of an outage.
 func (wk *worker) statusDone(j *job, res resource.Result) {
+	l, found := j.service, j.operation.Findings()
 	m := state.ReportMsg{Reason: j.reason, Resource: state.OneLine(j.culprit)}
-	switch l := j.service; {
+	switch {
 	case res&resource.Failure != 0:
 		m.Recovery = j.operation.Recovery()
 		wk.reports.reportFailure(l, m)
+		l.verdict = verdict{epoch: l.Epoch(), staleAt: wk.now.Add(max(freshFor, wk.now.Sub(j.beganAt)))}
 	case res&resource.Recoverable != 0:
 		wk.log(platform.LevelWarning, l.Name(), "Some independent resources in %s failed; Attempting inline recovery",
 			l.Name())
 		m.Lack = forReport(l.Tree().Damage())
 		l.FailCheck(wk.now, m)
-	case j.recovered:
+	case found.Repaired != nil || j.recovered:
+		if found.Repaired != nil {
+			m.Resource = state.OneLine(found.Repaired.ID())
+		}
 		m.Code = state.CodeRecovered
 		l.FailCheck(wk.now, m)
+		l.repairedIn = l.Epoch() + 1
+	case found.Unfinished || found.Out:
+		return
+	case l.outage.resource != "":
+		l.FailCheck(wk.now, l.outage.report(wk.now, found))
+		l.outlastedIn = l.Epoch() + 1
 	}
+	wk.jobs.endOutage(l)
 }
 
 // forReport shortens the names of what is missing, so that they fit into a message.

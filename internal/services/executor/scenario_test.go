@@ -37,6 +37,8 @@ import (
 //	shutdown a [keep]
 //	fail ACTION RESOURCE on NODE [with CODE [saying TEXT]] | mend
 //	break RESOURCE on NODE          its checks fail until it is started again
+//	unplug RESOURCE on NODE | plug  its checks find a transient fault, and its starts fail; that ends
+//	drop RESOURCE on NODE           its checks find what "recover" repairs
 //	short NODE | enough NODE        agents there find and do nothing, or work again
 //	slow DURATION RESOURCE on NODE  how long its agents take there; an action can stand for RESOURCE
 //	check SERVICE on NODE           a watcher asks for a check
@@ -61,7 +63,7 @@ func newPlay(t *testing.T) *play {
 	return &play{
 		t: t, broken: map[string]bool{}, fails: map[string]int{}, says: map[string]string{},
 		guest: map[string]string{}, slow: map[string]time.Duration{}, short: map[string]bool{}, version: 1,
-		copies: newCopies(), apps: map[string]*application{},
+		copies: newCopies(), apps: map[string]*application{}, unplugged: map[string]bool{}, dropped: map[string]bool{},
 	}
 }
 
@@ -84,9 +86,11 @@ type play struct {
 	slow    map[string]time.Duration
 	short   map[string]bool
 	copies  copies
-	apps    map[string]*application // by service and node
-	found   *found                  // nil unless the scenario has an adoption
-	bare    bool                    // processes get no configuration: they wait for the fence domain
+	// unplugged and dropped are like broken.
+	unplugged, dropped map[string]bool
+	apps               map[string]*application // by service and node
+	found              *found                  // nil unless the scenario has an adoption
+	bare               bool                    // processes get no configuration: they wait for the fence domain
 }
 
 // actor is a process of rgmanager, and the world that it lives in.
@@ -248,6 +252,12 @@ func (p *play) do(w []string) {
 		clear(p.fails)
 	case "break":
 		p.broken[w[1]+" "+w[3]] = true
+	case "plug":
+		clear(p.unplugged)
+	case "unplug":
+		p.unplugged[w[1]+" "+w[3]] = true
+	case "drop":
+		p.dropped[w[1]+" "+w[3]] = true
 	case "short", "enough":
 		p.short[w[1]] = w[0] == "short"
 	case "slow":
@@ -504,6 +514,10 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 			a.After(time.Millisecond, func() { ended(executor.AgentEnded{Exit: 1, Unknown: true}) })
 			return kill
 		}
+		if end, faulty := a.networkFault(x.Call); faulty {
+			a.After(time.Millisecond, func() { ended(end) })
+			return kill
+		}
 		exit := p.fails[x.Call.Action+" "+id+" "+a.name]
 		switch {
 		case x.Call.Action == "start" && exit == 0:
@@ -560,6 +574,23 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 		})
 		return kill
 	}
+}
+
+// networkFault returns the end of an agent whose resource is unplugged or dropped.
+func (a *actor) networkFault(call resource.Call) (end executor.AgentEnded, faulty bool) {
+	p, key := a.p, call.Node.ID()+" "+a.name
+	adds := call.Action == "start" || call.Action == "recover"
+	switch {
+	case p.unplugged[key] && (adds || call.Action == "status"):
+		end.Exit, end.Reason, end.Report.Fault = 7, "no link", resource.Transient
+		return end, true
+	case p.dropped[key] && call.Action == "status":
+		return executor.AgentEnded{Exit: 7, Reason: "lost", Report: resource.Report{Fault: resource.Repairable}}, true
+	}
+	if _, scripted := p.fails[call.Action+" "+key]; adds && !scripted {
+		delete(p.dropped, key)
+	}
+	return end, false
 }
 
 func (a *actor) answered(x executor.Reply) {

@@ -49,7 +49,7 @@ func (jr *jobRunner) repeat(r *run) bool {
 	j := r.job
 	l, call := j.service, &r.step.Call
 	check := call.Action == "status"
-	if check && j.purpose == forStatus {
+	if check && (j.purpose == forStatus || j.purpose == forReview) {
 		jr.unchecked(l, call)
 		r.step.Exit = resource.ExitUnknown
 		return false

@@ -176,6 +176,10 @@ func (wk *worker) takeConfirmedStop(x state.ConfirmedStop) {
 
 // beginTask begins what the state tells this node to do with a service.
 func (wk *worker) beginTask(l *localService, r *state.Record) {
+	reviewing := wk.beginReview(l, r)
+	if reviewing {
+		return
+	}
 	l.BeginTask(r.Epoch)
 	switch r.Task {
 	case record.TaskStart:
@@ -228,6 +232,7 @@ func (wk *worker) monitor(l *localService, r *state.Record) {
 		l.ScheduleCheck(wk.now.Add(d))
 	}
 	wk.reports.reportOutcome(l, r)
+	wk.proveRepair(l, r)
 	due := l.BeginCheck(wk.now)
 	if due {
 		wk.jobs.begin(l, resource.Status, forStatus, record.NoTask, "")

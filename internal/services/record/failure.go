@@ -68,6 +68,18 @@ func (f *FailureHistory) StreakOn(id cluster.NodeID) int {
 	return 0
 }
 
+// FailuresOf returns how often the check of a resource has failed on a node since the service last held.
+func (f *FailureHistory) FailuresOf(id cluster.NodeID, culprit string) (n int) {
+	if x := f.On(id); x != nil {
+		for _, other := range x.Resources {
+			if other == culprit {
+				n++
+			}
+		}
+	}
+	return n
+}
+
 // BrokenNodes returns the nodes that are not tried again in this round.
 func (f *FailureHistory) BrokenNodes() (all []cluster.NodeID) {
 	for _, x := range f.FailedOn {
@@ -147,12 +159,7 @@ func (r *Record) CountFailedCheck(ev Event, culprit string, size uint16) {
 		return // it never moves the service
 	}
 	x.Resources = append(x.Resources[max(0, len(x.Resources)+1-maxFailedResources):], culprit)
-	x.Size, x.Streak = size, 0
-	for _, other := range x.Resources {
-		if other == culprit {
-			x.Streak++
-		}
-	}
+	x.Size, x.Streak = size, uint8(r.FailuresOf(r.Owner, culprit))
 	x.Lapsed = x.Lapsed || x.Streak > 1
 }
 

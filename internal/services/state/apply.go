@@ -213,6 +213,8 @@ func (s *State) applyReport(m ReportMsg) {
 		s.lifecycle.fenceOwner(r)
 	case m.Kind == ReportDone && m.Code == CodeStays && r.Task == record.TaskStop && s.PolicyOf(r).Synchronous() != "":
 		s.lifecycle.stay(r)
+	case m.Kind == ReportDone && m.Code == CodeStays && s.RecoveryMayBeCanceled(r):
+		s.lifecycle.cancelRecovery(r)
 	case m.Kind == ReportDone:
 		s.lifecycle.taskDone(r, m)
 	case r.State == api.ServiceStarted:

@@ -53,10 +53,10 @@ func (fs *Failures) worseNodes(r *Record, size uint16) (all []cluster.NodeID) {
 	return all
 }
 
-// LastChance reports whether the next failure of a service on its owner is no longer put right in place.
-func (fs *Failures) LastChance(service string) bool {
+// LastChance reports whether the next failure of a resource on its present node is no longer repaired in place.
+func (fs *Failures) LastChance(service, culprit string) bool {
 	r := fs.Records[service]
-	return r != nil && r.StreakOn(r.Owner)+1 >= fs.streakLimit(r)
+	return r != nil && r.FailuresOf(r.Owner, culprit)+1 >= fs.streakLimit(r)
 }
 
 // giveUpOn leaves a node out of this round, because the service does not hold there.

@@ -86,10 +86,13 @@ const (
 	CodeFence = -2
 	// CodeGiveUp in the report of a failed check says that a restart would not help.
 	CodeGiveUp = -3
-	// CodeStays in the report of a stop says that it has not begun, because the next node did not catch up.
+	// CodeStays in the report of a stop says that it has not begun, because the next node did not catch up, or
+	// because the check that was its reason passes again.
 	CodeStays = -4
 	// CodeRecovered in the report of a failed check says that the sender has put it right already.
 	CodeRecovered = -5
+	// CodeOutlasted in the report of a failed check says that the service has outlasted a short outage.
+	CodeOutlasted = -6
 )
 
 // ReportMsg tells the cluster what agents have done with a service, or found out about it.

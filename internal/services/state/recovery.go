@@ -15,13 +15,11 @@ import (
 func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	lc.cause = "status check of " + r.Name + " failed" + lc.agentReason
 	switch p := lc.PolicyOf(r); {
-	case m.Code == CodeRecovered && !lc.failures.LastChance(r.Name):
+	case m.Code == CodeOutlasted:
+		lc.keepRunning(r, "the fault has passed, so it keeps running")
+	case m.Code == CodeRecovered && !lc.failures.LastChance(r.Name, m.Resource):
 		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
-		lc.addDecision(Decision{
-			Service: r.Name, From: r.State, To: r.State, Why: "it was repaired in place" + ordinal(r),
-		})
-		r.MarkRepaired()
-		r.RecheckHealth(lc.event())
+		lc.keepRunning(r, "it was repaired in place"+ordinal(r))
 	case m.Lack.Subtrees != "":
 		lc.subtreesFailed(r, m.Resource, m.Lack)
 	case lc.beginProbes(r, 0):
@@ -37,6 +35,32 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 		if !returning {
 			lc.stopToRecover(r, record.AfterStopRecover, m.Recovery)
 		}
+	}
+}
+
+// keepRunning records a fault that has ended without a stop. Results of the health check from before that are void.
+func (lc *lifecycle) keepRunning(r *Record, why string) {
+	lc.log(r.Owner, platform.LevelNotice, r, "Service %s: %s%s", r.Name, why, lc.agentReason)
+	lc.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Node: r.Owner, Why: why})
+	r.MarkRepaired()
+	r.RecheckHealth(lc.event())
+}
+
+// cancelRecovery ends a recovery whose stop has not begun, because the failed check passes again. The failure counts.
+func (lc *lifecycle) cancelRecovery(r *Record) {
+	lc.cause = r.EndTask(lc.event())
+	lc.log(r.Owner, platform.LevelNotice, r, "Service %s is not stopped: its check passes again", r.Name)
+	lc.addDecision(Decision{
+		Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner,
+		Why: "its check passes again, so it is not stopped",
+	})
+	r.MarkStarted(lc.event())
+	r.ForgetReason()
+	r.EndAttempt()
+	lc.markDirty(changed, r) // its conditions may have changed meanwhile
+	lc.startDependents(r)
+	if lc.onStandbyNode(r) && !lc.Unmanaged(r) {
+		lc.moveAway(r)
 	}
 }
 
@@ -288,4 +312,12 @@ func (lc *lifecycle) markFailed(r *Record, owner cluster.NodeID, res api.Result)
 	defer lc.cancelStartsBeside(r, owner)
 	lc.replyToRequester(r, res)
 	r.EndAttempt()
+}
+
+// RecoveryMayBeCanceled reports whether the owner may refuse the stop of a recovery that a failed check has begun.
+// Copies and their roles may not, because the other copies have been told of the stop.
+func (s *Store) RecoveryMayBeCanceled(r *Record) bool {
+	p := s.PolicyOf(r)
+	return r.Task == record.TaskStop && r.State == api.ServiceRecoverable && r.AfterStop == record.AfterStopRecover &&
+		p.CopyOf == "" && len(p.Roles) == 0
 }

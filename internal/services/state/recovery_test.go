@@ -21,6 +21,10 @@ func TestRecovery_FailedCheck(t *testing.T) {
 			story(m, m)(w)
 		}, "1: " + webRuns},
 		{"too often", story(repaired, repaired, repaired), "3: web recoverable on 1, lnx1: down"},
+		{"each resource has its own count",
+			story(repaired, repaired, check(ReportMsg{Code: CodeRecovered, Resource: "ip:a"})), "3: " + webRuns},
+		{"an outage that has passed is no failure", check(ReportMsg{Code: CodeOutlasted, Reason: "no link"}),
+			"0: " + webRuns + " | no link: the fault has passed"},
 		{"only a subtree has failed", check(ReportMsg{Lack: subtree(1)}), "1: " + webRuns + ", busy"},
 		{"it is repaired", story(check(ReportMsg{Lack: subtree(1), Reason: "down"}), ends(true)), "1: " + webRuns},
 		{"a copy is restarted", story(isCopy, checkFails), "1: web recoverable on 1"},

@@ -1,0 +1,192 @@
+package resource
+
+import (
+	"slices"
+	"time"
+)
+
+// This file decides what follows from the status check of one resource. The smallest remedy comes first: waiting, then
+// a second check, then the agent's repair. Only then has the resource failed. docs/adr/0152 has the reasons.
+
+// ExitUnknown is given to a status check that found nothing out: the last result
+// counts, and the check is repeated soon. No agent can return it.
+const ExitUnknown = -1
+
+// These are our choice.
+const (
+	// unknownPause is the time until a check that found nothing out is repeated; it doubles
+	// each time up to unknownPauseMax, but never exceeds the check's own interval.
+	unknownPause    = time.Second
+	unknownPauseMax = 10 * time.Second
+	// longestLookGap is the most that the time between two checks adds to an outage. They follow each other closely,
+	// unless this process was paused or the service was frozen.
+	longestLookGap = 3 * time.Second
+	// flappingFactor times the tolerance is how much longer a resource may be out than it works, over several outages.
+	flappingFactor = 3
+)
+
+// FaultClass is an agent's word on what may end a failure without a restart.
+type FaultClass uint8
+
+// The kinds of faults.
+const (
+	Lasting    FaultClass = iota // Nothing is known that would.
+	Transient                    // Its cause lies outside the resource, and may pass by itself.
+	Repairable                   // The action recover puts it right, and disturbs no other resource.
+)
+
+// RepairPermit is the answer of Shell.MayRepair.
+type RepairPermit uint8
+
+// The answers.
+const (
+	RepairNow   RepairPermit = iota // The agent's action recover runs.
+	RepairLater                     // The check does not count, and stays due.
+	RepairNever                     // The check has failed.
+)
+
+// Findings are what a status check has found besides its result.
+type Findings struct {
+	// Unfinished says that a resource has neither passed nor failed. It stays due, and so do those after it, because
+	// they may depend on it.
+	Unfinished bool
+	// Out says that a resource is still in an outage, even if Node.MaxFailures has let its check pass.
+	Out bool
+	// Repaired is the last resource that was repaired without an outage before, or nil.
+	Repaired *Node
+	// Restored says that a resource was repaired after an outage.
+	Restored bool
+}
+
+// outage measures the transient faults of a resource.
+type outage struct {
+	active   bool // the last check has found one
+	lookedAt time.Time
+	// length is how long the present one has lasted. excess grows with it, and shrinks while the resource works.
+	length, excess time.Duration
+}
+
+// note takes the result of a check that has begun at now.
+func (o *outage) note(now time.Time, out bool) {
+	if gap := now.Sub(o.lookedAt); o.active {
+		o.length += min(gap, longestLookGap)
+		o.excess += min(gap, longestLookGap)
+	} else {
+		o.length, o.excess = 0, max(o.excess-gap, 0)
+	}
+	o.active, o.lookedAt = out, now
+}
+
+func (o *outage) tolerated(tolerance time.Duration) bool {
+	return o.active && o.length < tolerance && o.excess < flappingFactor*tolerance
+}
+
+// InOutage reports whether the last check of n has found a transient fault.
+func (n *Node) InOutage() bool { return n.outage.active }
+
+// RepeatFailed makes the status checks at and below n due that have failed.
+func (n *Node) RepeatFailed() {
+	n.All(func(x *Node) {
+		if x.lastExit != 0 {
+			x.checkedAt[x.lastCheck] = time.Time{}
+		}
+	})
+}
+
+// check runs the deepest status check that is due, or returns the last result.
+func (w *walk) check(n *Node) int {
+	now, best := w.now(), -1
+	if !w.findings.Unfinished && (w.sh.NoStatus == nil || !w.sh.NoStatus()) {
+		best = n.deepestDue(now)
+	}
+	earlier := w.visited
+	w.visited = append(w.visited, n)
+	defer func() { w.findings.Out = w.findings.Out || n.outage.active }()
+	if best < 0 {
+		w.findings.Unfinished = w.findings.Unfinished || n.outage.tolerated(w.sh.Tolerance)
+		return n.lastExit
+	}
+	n.checkedAt[best], n.changed = now, false
+	res := w.ask(n, &n.Actions[best], "status")
+	if res.Exit == ExitUnknown {
+		interval := time.Duration(n.Actions[best].Interval) * time.Second
+		pause := min(unknownPause<<min(n.unknownChecks, 4), unknownPauseMax, interval)
+		n.unknownChecks++
+		n.checkedAt[best] = now.Add(pause - interval)
+		return n.lastExit
+	}
+	n.unknownChecks = 0
+	// A resource that comes before it may be the cause, if that has changed during the check.
+	n.doubted = res.Exit != 0 && res.Fault == Lasting && !n.doubted && w.sh.Tolerance > 0 &&
+		slices.ContainsFunc(earlier, func(x *Node) bool { return x.changed })
+	undecided := n.doubted
+	if res.Exit != 0 && res.Fault != Transient && !undecided {
+		res, undecided = w.remedy(n, &n.Actions[best], res, now)
+	}
+	n.outage.note(now, res.Exit != 0 && res.Fault == Transient)
+	switch {
+	case undecided || n.outage.tolerated(w.sh.Tolerance):
+		n.checkedAt[best], w.findings.Unfinished = time.Time{}, true
+		return n.lastExit
+	case n.outage.active && n.toleratesFailure(now):
+		res.Exit = 0
+	}
+	n.lastExit, n.lastCheck = res.Exit, best
+	return res.Exit
+}
+
+// remedy takes a failed check, and returns the result that counts. undecided is true if the check must be repeated.
+func (w *walk) remedy(n *Node, check *Action, failed Step, now time.Time) (res Step, undecided bool) {
+	if failed.Fault != Repairable && n.toleratesFailure(now) {
+		return Step{}, false
+	}
+	repair := findAction(n.Actions, "recover", 0)
+	if repair == nil && failed.Fault == Repairable {
+		repair = findAction(n.Actions, "start", 0) // for its timeout
+	}
+	if repair == nil {
+		return failed, false
+	}
+	if w.sh.MayRepair != nil {
+		if permit := w.sh.MayRepair(n, n.outage.active); permit != RepairNow {
+			return failed, permit == RepairLater
+		}
+	}
+	res = w.ask(n, repair, "recover")
+	if res.Exit == 0 && failed.Fault == Repairable { // The repair counts by its result.
+		res = w.ask(n, check, "status")
+		// If it is lost again already, the next repair counts as one more failure.
+		undecided = res.Exit == ExitUnknown || res.Fault == Repairable
+	}
+	switch {
+	case res.Exit != 0 && !undecided:
+		return res, false
+	case n.outage.active:
+		w.findings.Restored = true
+	default:
+		w.findings.Repaired = n
+	}
+	return res, undecided
+}
+
+// toleratesFailure counts a failed check against MaxFailures, and reports whether it is within that limit.
+func (n *Node) toleratesFailure(now time.Time) bool {
+	if n.MaxFailures <= 0 || n.FailureWindow <= 0 {
+		return false
+	}
+	n.failures = recent(n.failures, now, n.FailureWindow)
+	if len(n.failures) >= n.MaxFailures {
+		return false
+	}
+	n.failures = append(n.failures, now)
+	return true
+}
+
+// ask runs an agent with the depth and the timeout of an entry of the action table.
+func (w *walk) ask(n *Node, a *Action, action string) Step {
+	c := w.call(n, a, action, a.Depth)
+	if w.runAll == nil {
+		return Step{Call: c, Exit: w.sh.Run(c)}
+	}
+	return w.runAll([]Call{c})[0]
+}

@@ -1,0 +1,122 @@
+package executor
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
+)
+
+// This file keeps a service running through a fault that needs no restart (docs/adr/0152). Package resource chooses
+// the remedy for each check. This file says which remedies are allowed, and tells the cluster about them.
+
+// These are our choice.
+const (
+	// recheckAfter is the pause before a check that has neither passed nor failed is repeated.
+	recheckAfter = 250 * time.Millisecond
+	// freshFor is how long a failed check is reason enough for a stop. The group answers within milliseconds, unless
+	// the ring stands still.
+	freshFor = time.Second
+)
+
+// outage is a transient fault that a started service is waiting out. It is zero if there is none.
+type outage struct {
+	resource, reason string
+	since            time.Time
+}
+
+// report describes an outage that has just ended.
+func (o outage) report(now time.Time, found resource.Findings) state.ReportMsg {
+	text := fmt.Sprintf("%s (for %.1f s)", o.reason, now.Sub(o.since).Seconds())
+	if found.Restored {
+		text += "; it was repaired in place"
+	}
+	return state.ReportMsg{Code: state.CodeOutlasted, Resource: state.OneLine(o.resource), Reason: state.OneLine(text)}
+}
+
+// verdict is a failed check that the cluster has been told of.
+type verdict struct {
+	epoch uint64
+	// staleAt is when the check is worth repeating. That never takes longer than the stop has waited already.
+	staleAt time.Time
+}
+
+// tolerance returns how long a job waits out a transient fault: as long as the cluster waits for a silent node.
+func (jr *jobRunner) tolerance(j *job) time.Duration {
+	if j.op != resource.Status || !j.service.Started() || j.purpose == forProbe || j.purpose == forReview {
+		return 0
+	}
+	return jr.conf.current.Config.Totem.Token
+}
+
+// leftAlone reports whether a service is frozen or in maintenance mode. It needs no current state.
+func (jr *jobRunner) leftAlone(l *localService) bool {
+	return jr.disk.settings.Get(state.SettingFrozen, l.Name()).On ||
+		jr.disk.settings.Get(state.SettingDisarmed, "").Until > jr.now.Unix()
+}
+
+// mayRepair decides whether a check may repair a resource. A repair is a start, so only the owner may make one. What
+// an outage has left behind does not show that an earlier repair has failed to hold.
+func (jr *jobRunner) mayRepair(j *job, n *resource.Node, afterOutage bool) resource.RepairPermit {
+	l := j.service
+	r := jr.st.Records[l.Name()]
+	switch {
+	case j.purpose == forProbe || j.purpose == forReview || !l.PossiblyRunning(),
+		j.purpose == forWatch && jr.leftAlone(l):
+		return resource.RepairNever
+	case j.purpose == forAdopt, j.purpose == forStatus && (!jr.owns(r) || jr.st.Unmanaged(r)):
+		return resource.RepairLater
+	case !afterOutage && jr.st.Failures.LastChance(l.Name(), state.OneLine(n.ID())):
+		return resource.RepairNever
+	}
+	return resource.RepairNow
+}
+
+// noteOutage takes a check or a repair that has failed, and logs the beginning of an outage.
+func (jr *jobRunner) noteOutage(j *job, failed *resource.Step) {
+	l := j.service
+	if failed.Fault != resource.Transient || jr.tolerance(j) == 0 || l.outage.resource != "" {
+		return
+	}
+	l.outage = outage{resource: failed.Node.ID(), reason: j.reason, since: jr.now}
+	jr.log(platform.LevelWarning, l.Name(), "Service %s keeps running for up to %v, in case this passes: %s",
+		l.Name(), jr.tolerance(j), j.reason)
+}
+
+// endOutage forgets an outage that the cluster has been told of, or that a stop makes meaningless.
+func (jr *jobRunner) endOutage(l *localService) { l.outage = outage{} }
+
+// proveRepair has all resources checked when a repair in place should have held. The service has kept running, so it
+// need not wait for its rarest check to get a new chance.
+func (wk *worker) proveRepair(l *localService, r *state.Record) {
+	if l.repairedIn != 0 && l.repairedIn <= r.Epoch && l.hold.epoch == r.Epoch && !wk.now.Before(l.hold.at) {
+		l.repairedIn = 0
+		wk.services.check(Check{Service: l.Name()})
+	}
+}
+
+// beginReview repeats a failed check, if the stop that follows from it has come late. It reports whether it did.
+func (wk *worker) beginReview(l *localService, r *state.Record) bool {
+	v := l.verdict
+	l.verdict = verdict{}
+	if v.staleAt.IsZero() || wk.now.Before(v.staleAt) || r.Epoch != v.epoch+1 || !l.Started() ||
+		!wk.st.RecoveryMayBeCanceled(r) {
+		return false
+	}
+	l.Tree().RepeatFailed()
+	wk.jobs.begin(l, resource.Status, forReview, record.NoTask, "")
+	return true
+}
+
+// reviewDone refuses the stop if all checks have passed. Otherwise the stop begins next.
+func (wk *worker) reviewDone(j *job, res resource.Result) {
+	l := j.service
+	r := wk.st.Records[l.Name()]
+	if res == 0 && wk.owns(r) && r.Epoch == j.epoch+1 && wk.st.RecoveryMayBeCanceled(r) {
+		l.BeginTask(r.Epoch)
+		l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch, Code: state.CodeStays})
+	}
+}
