@@ -115,8 +115,9 @@ func TestResources(t *testing.T) {
 
 	act("the address is taken away", func(t *testing.T, before int) {
 		l.inside(c.Nodes[0], "ip addr del %s/24 dev eth0", address)
-		again(before, "stop n1", "start n1")
+		n1.logged("Service service:data: it was repaired in place")
 		settled()
+		again(before)
 	})
 
 	act("the file system is unmounted", func(t *testing.T, before int) {

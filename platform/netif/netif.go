@@ -304,15 +304,23 @@ func (n *Net) addrs(index int, p netip.Prefix) ([]netlink.Addr, error) {
 // routes lists the unicast routes through an interface in the family of p, of every
 // table but the kernel's own "local".
 func (n *Net) routes(index int, p netip.Prefix) ([]netlink.Route, error) {
-	filter := &netlink.Route{LinkIndex: index, Type: unix.RTN_UNICAST, Table: unix.RT_TABLE_UNSPEC}
-	list, err := dump(func() ([]netlink.Route, error) {
-		return n.h.RouteListFiltered(family(p), filter,
-			netlink.RT_FILTER_OIF|netlink.RT_FILTER_TYPE|netlink.RT_FILTER_TABLE)
-	})
+	list, err := n.listRoutes(p, &netlink.Route{LinkIndex: index}, netlink.RT_FILTER_OIF)
 	if err != nil {
 		return nil, fmt.Errorf("list routes of interface %d: %w", index, err)
 	}
 	return list, nil
+}
+
+// listRoutes lists the unicast routes of all tables that pass a filter, in a form that the kernel accepts.
+func (n *Net) listRoutes(p netip.Prefix, filter *netlink.Route, mask uint64) ([]netlink.Route, error) {
+	filter.Type, filter.Table = unix.RTN_UNICAST, unix.RT_TABLE_UNSPEC
+	list, err := dump(func() ([]netlink.Route, error) {
+		return n.h.RouteListFiltered(family(p), filter, mask|netlink.RT_FILTER_TYPE|netlink.RT_FILTER_TABLE)
+	})
+	for i := range list {
+		list[i].Flags &= unix.RTNH_F_ONLINK // the others describe its state
+	}
+	return list, err
 }
 
 // restore puts routes back that went with the address p.
@@ -327,7 +335,7 @@ func (n *Net) restore(index int, p netip.Prefix, before []netlink.Route) []error
 	}
 	var faults []error
 	for _, r := range before {
-		if hasRoute(after, &r) {
+		if isSourceRoute(r) || hasRoute(after, &r) {
 			continue
 		}
 		if r.Src != nil && r.Src.Equal(net.IP(p.Addr().AsSlice())) {
@@ -337,7 +345,6 @@ func (n *Net) restore(index int, p netip.Prefix, before []netlink.Route) []error
 		if connected && !slices.ContainsFunc(state, func(a netlink.Addr) bool { return r.Dst.Contains(a.IP) }) {
 			continue // the network of the address alone
 		}
-		r.Flags &^= int(unix.RTNH_F_LINKDOWN) | int(unix.RTNH_F_DEAD)
 		if err := n.h.RouteAdd(&r); err != nil && !errors.Is(err, unix.EEXIST) {
 			faults = append(faults, fmt.Errorf("put the route to %v through interface %d back: %w", r.Dst, index, err))
 		}
@@ -355,32 +362,4 @@ func hasRoute(list []netlink.Route, r *netlink.Route) bool {
 		}
 	}
 	return false
-}
-
-// PreferSource makes the address the source of what is sent through the routes
-// of its network and through gateways in it.
-func (n *Net) PreferSource(index int, p netip.Prefix) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.closed {
-		return net.ErrClosed
-	}
-	list, err := n.routes(index, p)
-	if err != nil {
-		return err
-	}
-	src := net.IP(p.Addr().AsSlice())
-	var faults []error
-	for _, r := range list {
-		direct := r.Gw == nil && r.Dst != nil && r.Dst.Contains(src)
-		viaGateway := r.Gw != nil && ipnet(p).Contains(r.Gw)
-		if !direct && !viaGateway || r.Src.Equal(src) {
-			continue
-		}
-		r.Src = src
-		if err := n.h.RouteReplace(&r); err != nil {
-			faults = append(faults, fmt.Errorf("make %v the source of the route to %v: %w", p.Addr(), r.Dst, err))
-		}
-	}
-	return errors.Join(faults...)
 }

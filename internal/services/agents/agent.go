@@ -40,8 +40,8 @@ type Agent struct {
 	// Validate checks the parameters and what must be installed, and changes
 	// nothing. It runs before Start, too. It may be nil.
 	Validate Action
-	// Recover repairs a resource in place; nil means Stop, then Start. It is
-	// offered only if the metadata has the action.
+	// Recover repairs a resource in place; nil means Stop, then Start. rgmanager calls it after each failed check if
+	// the metadata has the action, and otherwise only after one that has returned Repairable.
 	Recover Action
 	// Reload applies changed parameters without a restart. nil means that there is nothing to do.
 	Reload Action
@@ -87,11 +87,32 @@ func (a *Agent) Rule() (*resource.Rule, error) {
 type Error struct {
 	Code int
 	Err  error
+	// Fault says what may end the failure without a restart.
+	Fault resource.FaultClass
 }
 
 // Fail returns an *Error. The text is one line for the log.
 func Fail(code int, format string, args ...any) error {
 	return &Error{Code: code, Err: fmt.Errorf(format, args...)}
+}
+
+// Transient is Fail for a fault outside the resource that may pass by itself, such as a lost link. The agent does not
+// wait for that. Our rgmanager does, if the action runs in its process.
+func Transient(code int, format string, args ...any) error {
+	return &Error{Code: code, Err: fmt.Errorf(format, args...), Fault: resource.Transient}
+}
+
+// Repairable is Fail for a check that has found what Agent.Recover puts right without harm to other resources.
+func Repairable(code int, format string, args ...any) error {
+	return &Error{Code: code, Err: fmt.Errorf(format, args...), Fault: resource.Repairable}
+}
+
+// faultOf returns Error.Fault.
+func faultOf(err error) resource.FaultClass {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Fault
+	}
+	return resource.Lasting
 }
 
 // Quiet returns an *Error that has been logged already.
@@ -211,6 +232,7 @@ func (a *Agent) Do(ctx context.Context, c *Call) int {
 	}
 	err := c.runWithRetries(ctx, do)
 	if err != nil {
+		c.Report.Fault = faultOf(err)
 		c.logFailure(err)
 	}
 	code := Code(err)

@@ -69,7 +69,7 @@ type Call struct {
 	Terse bool
 	// Scanner is shared by the calls of a daemon. It may be nil.
 	Scanner *ProcessScanner
-	// Report is set by some actions of a copy. It reaches rgmanager only from an action that runs in its process.
+	// Report is set by some actions. It reaches rgmanager only from an action that runs in its process.
 	Report resource.Report
 
 	rule *resource.Rule
@@ -99,6 +99,9 @@ func (c *Call) IsProbe() bool {
 	i := c.Env.Getenv("OCF_RESKEY_CRM_meta_interval")
 	return i == "" || i == "0"
 }
+
+// OnlyLooks reports whether a status check must change nothing: it is a probe, or its service is frozen.
+func (c *Call) OnlyLooks() bool { return c.IsProbe() || c.Bool(resource.MetaPrefix+"probe") }
 
 // Limits of programs that agents start.
 const (

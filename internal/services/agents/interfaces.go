@@ -18,8 +18,11 @@ type Net interface {
 	// Remove removes an address and leaves other addresses and the routes as
 	// they are.
 	Remove(link int, p netip.Prefix) error
-	// PreferSource makes an address the source of the routes of its network.
-	PreferSource(link int, p netip.Prefix) error
+	// PreferSource makes an address the source of the routes of its network, and reports whether it had to change
+	// anything. The node's own routes stay as they are, so they outlive the address.
+	PreferSource(link int, p netip.Prefix) (changed bool, err error)
+	// ReleaseSource undoes PreferSource, also if the address is gone.
+	ReleaseSource(a netip.Addr) error
 	// Probe returns the link-layer address of a neighbour that has the
 	// address already, or "".
 	Probe(ctx context.Context, l *platform.Link, a netip.Addr) (string, error)

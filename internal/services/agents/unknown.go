@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -153,15 +154,24 @@ func (c *Call) runAction(ctx context.Context, do Action) error {
 	return fmt.Errorf("%s: the result of %s is not certain: %w", c.Instance(), c.Action, why)
 }
 
-// runWithRetries is runAction for Pacemaker, which has no status for "unknown". It repeats an uncertain action as long
-// as there is time.
+// runWithRetries is runAction for Pacemaker, which has no status for "unknown" or "transient". It repeats an uncertain
+// action as long as there is time, and a check with a transient fault for up to retryLimit.
 func (c *Call) runWithRetries(ctx context.Context, do Action) error {
 	err := c.runAction(ctx, do)
 	if c.Dialect != OCF {
 		return err
 	}
-	end := c.Env.Clock.Now().Add(c.Budget(retryLimit))
-	for platform.Unknown(err) && c.Env.Clock.Now().Add(retryPause).Before(end) {
+	began := c.Env.Clock.Now()
+	limit := func() time.Duration {
+		switch {
+		case platform.Unknown(err):
+			return c.Budget(retryLimit)
+		case faultOf(err) == resource.Transient && Code(err) != NotRunning && c.IsStatusCheck() && !c.IsProbe():
+			return min(retryLimit, c.Budget(retryLimit)/2) // The last try needs time too.
+		}
+		return 0
+	}
+	for c.Env.Clock.Now().Add(retryPause).Before(began.Add(limit())) {
 		if c.Sleep(ctx, retryPause) != nil {
 			break
 		}

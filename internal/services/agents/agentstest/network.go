@@ -41,7 +41,10 @@ func (w *Network) Remove(link int, p netip.Prefix) error {
 }
 
 // PreferSource implements agents.Net.
-func (w *Network) PreferSource(int, netip.Prefix) error { return nil }
+func (w *Network) PreferSource(int, netip.Prefix) (bool, error) { return false, nil }
+
+// ReleaseSource implements agents.Net.
+func (w *Network) ReleaseSource(netip.Addr) error { return nil }
 
 // Probe implements agents.Net.
 func (w *Network) Probe(context.Context, *platform.Link, netip.Addr) (string, error) {

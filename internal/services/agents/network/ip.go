@@ -32,9 +32,6 @@ const (
 	// Our choice.
 	addressWait = 10 * time.Second
 	linkWait    = 3 * time.Second
-	// lossPause is how long to wait before a lost address or link is checked again and counts as a failure. Our
-	// choice: network managers remove and restore addresses within 0.1 s.
-	lossPause = 300 * time.Millisecond
 	// pingLimit bounds the local echo request; rgmanager's agent: ping -w 2.
 	pingLimit = 2 * time.Second
 	// announceAction is the action that repeats announcements.
@@ -46,7 +43,7 @@ func IP(open func() (agents.Net, error), kill agents.Kill) *agents.Agent {
 	a := &ipAgent{open: open, kill: kill}
 	return &agents.Agent{
 		Type:  "ip",
-		Start: a.start, Stop: a.stop, Status: a.status, Validate: a.validate, Parallel: a.parallel,
+		Start: a.start, Stop: a.stop, Status: a.status, Recover: a.repair, Validate: a.validate, Parallel: a.parallel,
 		More: []agents.NamedAction{{Name: announceAction, Do: a.announce}, {Name: "verify-all", Do: a.validate}},
 		// All its waits and programs have time limits.
 		InProcess: agents.Always,
@@ -61,6 +58,8 @@ type ipAgent struct {
 	// removed maps a netip.Addr to its last removal. Only a manager that runs the agent in
 	// its own process finds one here, when it restarts a service in place.
 	removed sync.Map
+	// reordering is held while addresses are removed and added again, so that no check takes them for lost.
+	reordering sync.RWMutex
 }
 
 type removal struct {
@@ -168,12 +167,48 @@ func (ip *ipAgent) start(ctx context.Context, c *agents.Call) error {
 		}
 		c.Debugf("%s already configured", a.Text())
 		a.recordLink(c, state.Link(have.Link))
+		claimSource(c, net, *have)
 		return nil
 	}
 	state, l, p, err := awaitInterface(ctx, c, net, a)
 	if err != nil {
 		return err
 	}
+	return ip.add(ctx, c, net, state, l, a, p)
+}
+
+// repair adds a lost address again. It does not wait for the interface, and leaves an address alone that is there.
+func (ip *ipAgent) repair(ctx context.Context, c *agents.Call) error {
+	a, err := parseAddress(c)
+	if err != nil {
+		return err
+	}
+	net, have, state, err := ip.locate(c, a)
+	if err != nil || have != nil {
+		return err
+	}
+	l, p, err := a.formerLink(c, state)
+	if err != nil {
+		return err
+	}
+	err = ip.add(ctx, c, net, state, l, a, p)
+	if err == nil {
+		return nil
+	}
+	state, _ = net.State() // without it, the first error counts
+	if state != nil {
+		if _, _, gone := a.formerLink(c, state); gone != nil {
+			return gone // The interface has gone down again meanwhile.
+		}
+	}
+	return err
+}
+
+// add puts an address on an interface, unless another machine has it.
+func (ip *ipAgent) add(
+	ctx context.Context, c *agents.Call, net agents.Net, state *platform.Network, l *platform.Link, a address,
+	p netip.Prefix,
+) error {
 	c.Infof("Adding %s address %v to %s", a.family(), p, l.Name)
 	if checkDuplicate(c) && !ip.justRemoved(a.Addr, l.Index, c.Env.Clock.Now()) {
 		c.Debugf("Ping addr %v from dev %s", a.Addr, l.Name)
@@ -200,9 +235,7 @@ func (ip *ipAgent) afterAdd(
 	ctx context.Context, c *agents.Call, net agents.Net, l *platform.Link, a address, p netip.Prefix,
 ) {
 	c.Warn(ip.announceAddress(ctx, c, net, l, a, p))
-	if c.Bool("update_source") {
-		c.Warn(net.PreferSource(l.Index, p))
-	}
+	claimSource(c, net, platform.LinkAddr{Link: l.Index, Prefix: p})
 	ip.wakeRdisc(ctx, c, a)
 }
 
@@ -321,6 +354,8 @@ func (ip *ipAgent) locate(
 	if net, err = ip.open(); err != nil {
 		return nil, nil, nil, err
 	}
+	ip.reordering.RLock()
+	defer ip.reordering.RUnlock()
 	if state, err = net.State(); err != nil {
 		return nil, nil, nil, err
 	}
@@ -343,6 +378,7 @@ func (ip *ipAgent) stop(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	ip.virtual.Delete(a.Addr)
+	releaseSource(c, net, state, a)
 	// It may be there more than once: on several interfaces, or with several
 	// prefix lengths.
 	removed := false
@@ -400,23 +436,21 @@ func (ip *ipAgent) status(ctx context.Context, c *agents.Call) error {
 	}
 	c.Tracef("Checking %s, Level %d", a.Text(), c.Depth)
 	net, have, state, err := ip.locate(c, a)
-	lost := have == nil || !state.Link(have.Link).Up || monitorLink(c) && !state.HasLink(have.Link)
-	if err == nil && !c.IsProbe() && lost {
-		interrupted := c.Sleep(ctx, lossPause)
-		if interrupted == nil {
-			net, have, state, err = ip.locate(c, a)
-		}
-	}
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
-	}
-	if have == nil {
-		if !c.IsProbe() {
-			c.Warnf("%s is not configured", a.Text())
-		}
+	case have != nil:
+		return ip.checkPresent(ctx, c, net, state, have, a)
+	case c.IsProbe():
+		return agents.Quiet(agents.NotRunning)
+	case c.Dialect != agents.InProcess || c.OnlyLooks():
+		c.Warnf("%s is not configured", a.Text())
 		return agents.Quiet(agents.NotRunning)
 	}
-	return ip.checkPresent(ctx, c, net, state, have, a)
+	if _, _, err := a.formerLink(c, state); err != nil {
+		return err
+	}
+	return agents.Repairable(agents.NotRunning, "%s is not configured", a.Text())
 }
 
 // checkPresent checks an address that is configured.
@@ -433,21 +467,25 @@ func (ip *ipAgent) checkPresent(
 		return agents.Fail(broken, "%v on %s: another node has it (duplicate address detection)", a.Addr, l.Name)
 	}
 	if !l.Up {
-		return agents.Fail(down, "%s, the interface of %v, is down", l.Name, a.Addr)
+		return agents.Transient(down, "%s, the interface of %v, is down", l.Name, a.Addr)
 	}
 	if monitorLink(c) {
 		if !state.HasLink(l.Index) {
-			c.Warnf("Link for %s: Not detected", l.Name)
-			c.Warnf("No link on %s...", l.Name)
-			return agents.Quiet(broken)
+			return noLink(c, l, broken)
 		}
 		c.Tracef("Link for %s: Detected", l.Name)
 		c.Tracef("Link detected on %s", l.Name)
 	}
-	if c.Dialect == agents.InProcess {
-		ip.virtual.Store(a.Addr, true)
+	ip.virtual.Store(a.Addr, true)
+	if c.Dialect == agents.InProcess && !c.OnlyLooks() {
 		if err := ip.reorderAddresses(c, net, state, have); err != nil {
 			return err
+		}
+	}
+	if !c.OnlyLooks() {
+		changed := claimSource(c, net, *have)
+		if changed {
+			c.Noticef("The routes of %s have changed; applied update_source to them again", l.Name)
 		}
 	}
 	if c.Depth >= 10 {
@@ -463,13 +501,23 @@ func (ip *ipAgent) checkPresent(
 	return nil
 }
 
+// noLink is the error of a check that finds no link. ip.sh as a program has the words of rgmanager's agent.
+func noLink(c *agents.Call, l *platform.Link, code int) error {
+	if c.Dialect != agents.RGManager {
+		return agents.Transient(code, "No link on %s", l.Name)
+	}
+	c.Warnf("Link for %s: Not detected", l.Name)
+	c.Warnf("No link on %s...", l.Name)
+	return agents.Quiet(code)
+}
+
 // reorderAddresses puts virtual addresses behind the interface's own one. The kernel sends
 // from the first address of a network: when an interface loses its own address
 // and gets it back, that is a virtual one.
 func (ip *ipAgent) reorderAddresses(
 	c *agents.Call, net agents.Net, state *platform.Network, have *platform.LinkAddr,
 ) error {
-	if have.Secondary || have.Prefix.Addr().Is6() || c.Bool("update_source") {
+	if have.Secondary || have.Prefix.Addr().Is6() || updatesSource(c) {
 		return nil // an IPv6 address is never preferred, see Net.Add
 	}
 	var before []netip.Prefix
@@ -489,6 +537,8 @@ func (ip *ipAgent) reorderAddresses(
 	}
 	c.Noticef("%v came before %v, the interface's own address, and was the source of what this node sends; "+
 		"putting it behind", have.Prefix.Addr(), own)
+	ip.reordering.Lock()
+	defer ip.reordering.Unlock()
 	for _, p := range before {
 		c.Warn(net.Remove(have.Link, p))
 	}
@@ -522,7 +572,7 @@ func (ip *ipAgent) wakeRdisc(ctx context.Context, c *agents.Call, a address) {
 // prefer_interface it may bring the network for the next one, with update_source the
 // last one wins, and nfslock acts on the node's NFS server.
 func (*ipAgent) parallel(c *agents.Call) bool {
-	return c.Param("prefer_interface") == "" && !c.Bool("update_source") && !c.Bool("nfslock")
+	return c.Param("prefer_interface") == "" && !updatesSource(c) && !c.Bool("nfslock")
 }
 
 // AddressOf returns the address of an ip resource, without its prefix length.

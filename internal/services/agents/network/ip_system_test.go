@@ -374,6 +374,93 @@ func TestIP_UpdateSource(t *testing.T) {
 	}
 }
 
+// TestIP_SourceAfterFaults: the node's own routes outlive every fault of an address with update_source, and a stop
+// leaves them as they were. Each action runs in a new agent, as after a restart of rgmanager.
+func TestIP_SourceAfterFaults(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ family, net, bits, far, other string }{
+		{"-4", "192.0.2.", "/24", "198.51.100.9", "203.0.113.0/24"},
+		{"-6", "2001:db8::", "/64", "2001:db8:1::9", "2001:db8:2::/64"},
+	} {
+		t.Run(tc.family, func(t *testing.T) {
+			t.Parallel()
+			lab := platformtest.NewNetLab(t, "n1")
+			one := newNode(t, lab, "n1")
+			ip := func(line string) (out string) {
+				t.Helper()
+				lab.In("n1", func() { out = agentstest.Run(t, "ip", strings.Fields(tc.family+" "+line)...) })
+				return out
+			}
+			do := func(code int, action, host string) {
+				t.Helper()
+				one.want(code, action, "address="+tc.net+host+tc.bits, "update_source=1")
+			}
+			lose := func(host string) { ip("address del " + tc.net + host + tc.bits + " dev eth0") }
+			sendsFrom := func(when, host string) {
+				t.Helper()
+				for _, to := range []string{tc.net + "254", tc.far} {
+					if got := ip("route get " + to); !strings.Contains(got, " src "+tc.net+host+" ") {
+						t.Fatalf("%s: %s\n%s%s", when, got, ip("route"), one.env.Stdout)
+					}
+				}
+			}
+			ip("route add default via " + tc.net + "254 src " + tc.net + "1 mtu 1400")
+			before := ip("route")
+
+			do(agents.OK, "start", "70")
+			do(agents.OK, "start", "71")
+			do(agents.OK, "status", "70")
+			do(agents.OK, "status", "71")
+			sendsFrom("the last one wins", "71")
+			if out := one.env.Stdout.String(); strings.Contains(out, "routes of") || strings.Contains(out, "<warn") {
+				t.Errorf("checks have changed something:\n%s", out)
+			}
+			lose("70")
+			do(agents.OK, "recover", "70")
+			sendsFrom("after a repair of the other one", "71")
+			lose("70")
+			lose("71")
+			sendsFrom("before any agent has run", "1")
+			do(agents.OK, "recover", "71")
+			do(agents.OK, "recover", "70")
+			sendsFrom("after a repair of both", "71")
+
+			ip("route add " + tc.other + " via " + tc.net + "253")
+			do(agents.OK, "status", "71")
+			if got := ip("route show " + tc.other); !strings.Contains(got, " src "+tc.net+"71 ") {
+				t.Errorf("a new route: %s", got)
+			}
+			ip("route del " + tc.other + " proto boot")
+			do(agents.OK, "status", "71")
+			if got := ip("route show " + tc.other); got != "" {
+				t.Errorf("a deleted route: %s", got)
+			}
+
+			do(agents.OK, "stop", "71")
+			sendsFrom("after a stop of the last one", "70")
+			lose("70")
+			do(agents.OK, "stop", "70")
+			if d := cmp.Diff(before, ip("route")); d != "" {
+				t.Errorf("routes after the stop of a lost address (-want +got):\n%s", d)
+			}
+		})
+	}
+}
+
+// TestIP_RepairFindsAnotherHolder: a lost address is not added beside a machine that has taken it.
+func TestIP_RepairFindsAnotherHolder(t *testing.T) {
+	t.Parallel()
+	lab := platformtest.NewNetLab(t, "n1", "n2")
+	one, two := newNode(t, lab, "n1"), newNode(t, lab, "n2")
+	for _, addr := range []string{"192.0.2.50/24", "2001:db8::50/64"} {
+		one.want(agents.OK, "start", "address="+addr)
+		lab.In("n1", func() { agentstest.Run(t, "ip", "address", "del", addr, "dev", "eth0") })
+		two.want(agents.OK, "start", "address="+addr)
+		one.want(agents.Generic, "recover", "address="+addr)
+		one.want(agents.NotRunning, "status", "address="+addr)
+	}
+}
+
 // TestIP_SetUpAnew: another program takes the interface's own address away and
 // brings it back. A start waits for that, and afterwards the node does not send
 // from the virtual addresses.

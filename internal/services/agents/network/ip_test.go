@@ -3,10 +3,12 @@ package network
 import (
 	"context"
 	"net/netip"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/agentstest"
 	"github.com/haobox/haobox/platform"
@@ -74,6 +76,86 @@ func TestIP_RestartInPlace(t *testing.T) {
 		tc.do()
 		if w.Asked != tc.asked || len(w.Current.Addrs) != 2 {
 			t.Errorf("%s: asked %d times, want %d; %v", tc.name, w.Asked, tc.asked, w.Current.Addrs)
+		}
+	}
+}
+
+func onNetwork(w *agentstest.Network) func() (agents.Net, error) {
+	return func() (agents.Net, error) { return w, nil }
+}
+
+// faultOf runs an action as rgmanager does. params are "name=value".
+func faultOf(
+	t *testing.T, env *platformtest.Env, a *agents.Agent, action string, params ...string,
+) (int, resource.FaultClass) {
+	t.Helper()
+	var all []agents.Param
+	for _, p := range params {
+		name, value, _ := strings.Cut(p, "=")
+		all = append(all, agents.Param{Name: name, Value: value})
+	}
+	c, err := a.NewCallFor(env.Env, action, 0, "x", all)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return a.Do(t.Context(), c), c.Report.Fault
+}
+
+// TestIP_Faults: what a check says of each fault of a started address, and what a repair then does.
+func TestIP_Faults(t *testing.T) {
+	t.Parallel()
+	const wide, own, vip = "e0=10.0.0.1/8", " e1=10.1.2.1/24", " e1=10.1.2.5/24"
+	up, unplugged := platform.Link{Up: true, Carrier: true}, platform.Link{Up: true}
+	for _, tc := range []struct {
+		name, addresses string
+		link            platform.Link
+		want            resource.FaultClass
+		repaired        string
+	}{
+		{"no link", wide + own + vip, unplugged, resource.Transient, ""},
+		{"the interface is down", wide + own + vip, platform.Link{}, resource.Transient, ""},
+		{"the address is lost", wide + own, up, resource.Repairable, vip},
+		{"so is the link", wide + own, unplugged, resource.Transient, ""},
+		{"only a wider network is left", wide, up, resource.Transient, ""},
+	} {
+		env, w := platformtest.NewEnv(t), &agentstest.Network{}
+		w.Current.Links = []platform.Link{{Index: 2, Name: "e0", Up: true, Carrier: true},
+			{Index: 3, Name: "e1", Up: true, Carrier: true}}
+		w.Set(wide + own)
+		ip := IP(onNetwork(w), nil)
+		faultOf(t, env, ip, "start", "address=10.1.2.5")
+		w.Set(tc.addresses)
+		w.Current.Links[1].Up, w.Current.Links[1].Carrier = tc.link.Up, tc.link.Carrier
+		code, fault := faultOf(t, env, ip, "status", "address=10.1.2.5")
+		faultOf(t, env, ip, "recover", "address=10.1.2.5")
+		if code == agents.OK || fault != tc.want || w.String() != tc.addresses+tc.repaired {
+			t.Errorf("%s: status %d and fault %d, want %d; after the repair: %v", tc.name, code, fault, tc.want, w)
+		}
+	}
+}
+
+// blinking is a network whose link is missing for some looks.
+type blinking struct {
+	agentstest.Network
+	looks int
+}
+
+func (b *blinking) State() (*platform.Network, error) {
+	b.looks--
+	b.Current.Links = []platform.Link{{Index: 2, Name: "e0", Up: true, Carrier: b.looks < 0}}
+	b.Set("e0=10.1.2.1/24 e0=10.1.2.5/24")
+	return b.Network.State()
+}
+
+// TestIP_BlinkUnderPacemaker: Pacemaker knows no transient faults, so the agent itself waits for a link.
+func TestIP_BlinkUnderPacemaker(t *testing.T) {
+	t.Parallel()
+	for looks, want := range map[int]int{3: agents.OK, 100: agents.Generic} {
+		env, w := platformtest.NewEnv(t), &blinking{looks: looks}
+		env.Vars["OCF_RESKEY_address"], env.Vars["OCF_RESKEY_CRM_meta_interval"] = "10.1.2.5", "10000"
+		ip := IP(func() (agents.Net, error) { return w, nil }, nil)
+		if got := ip.Main(t.Context(), env.Env, []string{"ip", "monitor"}); got != want {
+			t.Errorf("no link for %d looks: status %d, want %d", looks, got, want)
 		}
 	}
 }

@@ -97,6 +97,20 @@ func chooseLink(n *platform.Network, a address, monitor bool) (*platform.Link, n
 		a.Text(), strings.Join(slices.Compact(near), "; "))
 }
 
+// formerLink finds the interface for a lost address: the one that it was started on. While a network manager sets that
+// up again, another interface may seem to fit. The error is transient.
+func (a address) formerLink(c *agents.Call, n *platform.Network) (*platform.Link, netip.Prefix, error) {
+	name, _ := c.Env.FS.Readlink(a.recordFile()) // another cluster manager has left no record
+	for _, h := range a.candidateLinks(n) {
+		if (name == "" || name == h.link.Name) && h.link.Up && (!monitorLink(c) || n.HasLink(h.link.Index)) {
+			return h.link, netip.PrefixFrom(a.Addr, h.bits), nil
+		}
+	}
+	return nil, netip.Prefix{}, agents.Transient(agents.NotRunning,
+		"%s is not configured, and %s is down, has no link, or lacks its own address",
+		a.Text(), cmp.Or(name, "its interface"))
+}
+
 // recordFile names, until the next boot, the interface that a start has put the address on.
 func (a address) recordFile() string { return agents.RunRoot + "/addresses/" + a.Addr.String() }
 

@@ -31,6 +31,7 @@ func LVS(m agents.Machine) *agents.Agent {
 	a := lvsAgent{open: m.IPVS, checker: m.Checker}
 	return &agents.Agent{
 		Type: "lvs", Start: a.start, Stop: a.stop, Status: a.status, Validate: a.validate, Reload: a.reload,
+		Recover: a.start,
 		// The kernel answers at once, and the checks and modprobe have limits.
 		InProcess: agents.Always,
 	}
@@ -163,13 +164,18 @@ func restoreDraining(c *agents.Call, table agents.IPVS, b balancer) error {
 }
 
 func setVirtual(c *agents.Call, table agents.IPVS, v platform.VirtualServer) error {
-	if v.Persistence > 0 {
-		// Without this, a client stays with its real server although that has failed.
-		if err := setIPVS(c, "expire_quiescent_template", "1"); err != nil {
-			return err
-		}
+	if err := expireTemplates(c, v); err != nil {
+		return err
 	}
 	return table.Set(v)
+}
+
+// expireTemplates keeps persistence from tying a client to a real server that has failed.
+func expireTemplates(c *agents.Call, v platform.VirtualServer) error {
+	if v.Persistence == 0 {
+		return nil
+	}
+	return setIPVS(c, "expire_quiescent_template", "1")
 }
 
 func (a lvsAgent) stop(_ context.Context, c *agents.Call) error {
@@ -226,11 +232,15 @@ func (a lvsAgent) status(ctx context.Context, c *agents.Call) error {
 	case have == nil && c.IsProbe():
 		return agents.Quiet(agents.NotRunning)
 	case have == nil:
-		return agents.Fail(agents.NotRunning, "the kernel has no virtual server %v", b.virtual.At)
+		return agents.Repairable(agents.NotRunning, "the kernel has no virtual server %v", b.virtual.At)
+	case c.OnlyLooks():
+		return nil
 	case *have != b.virtual:
 		if err := setVirtual(c, table, b.virtual); err != nil {
 			return err
 		}
+	default:
+		c.Warn(expireTemplates(c, b.virtual)) // "sysctl --system" may have reset it
 	}
 	results := a.checkAll(ctx, b)
 	if ctx.Err() != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/agentstest"
 	"github.com/haobox/haobox/platform"
@@ -175,6 +176,26 @@ func TestLVS_Life(t *testing.T) {
 		if code != step.code || d.weights() != step.weights {
 			t.Fatalf("%s: status %d and weights %q, want %d and %q\n%s",
 				step.name, code, d.weights(), step.code, step.weights, env.Log)
+		}
+	}
+}
+
+// TestLVS_Repair: what "ipvsadm --clear" and "sysctl --system" take away comes back, but not in a probe.
+func TestLVS_Repair(t *testing.T) {
+	t.Parallel()
+	d, env, a := newDirector(t)
+	params, setting := lvsParams("persistence=60"), ipvsSettings+"expire_quiescent_template"
+	if _, fault := faultOf(t, env, a, "status", params...); fault != resource.Repairable {
+		t.Errorf("a missing virtual server is fault %d", fault)
+	}
+	if code, _ := faultOf(t, env, a, "recover", params...); code != agents.OK || d.weights() != "1=3 2=1" {
+		t.Errorf("recover: status %d and weights %q", code, d.weights())
+	}
+	for _, step := range []struct{ probe, want string }{{"true", "0\n"}, {"false", "1\n"}} {
+		agentstest.Write(t, env, setting, "0\n")
+		faultOf(t, env, a, "status", append(params, resource.MetaPrefix+"probe="+step.probe)...)
+		if got, _ := env.FS.ReadFile(setting); string(got) != step.want {
+			t.Errorf("probe=%s: the setting is %q", step.probe, got)
 		}
 	}
 }

@@ -1,0 +1,82 @@
+package network
+
+import (
+	"net/netip"
+	"strconv"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+// This file implements update_source. Of several such addresses in one network, the one that was started last is the
+// source. A repair, a restart of rgmanager and a new route do not change that.
+
+// sourceFolder has a file for each started address with update_source. The file has its rank: the highest one wins.
+const sourceFolder = agents.RunRoot + "/source-addresses/"
+
+func updatesSource(c *agents.Call) bool { return c.Bool("update_source") }
+
+// sourceRanks reads sourceFolder.
+func sourceRanks(c *agents.Call) map[netip.Addr]int {
+	ranks := map[netip.Addr]int{}
+	files, _ := c.Env.FS.ReadDir(sourceFolder) // it is missing before the first start
+	for _, f := range files {
+		if a, err := netip.ParseAddr(f.Name()); err == nil {
+			ranks[a], _ = strconv.Atoi(c.ReadText(sourceFolder + f.Name())) // a damaged file ranks last
+		}
+	}
+	return ranks
+}
+
+// claimSource gives an address the highest rank, unless it has one, and brings the routes of its network into line. It
+// reports whether they had to change.
+func claimSource(c *agents.Call, net agents.Net, have platform.LinkAddr) bool {
+	if !updatesSource(c) {
+		return false
+	}
+	ranks, own := sourceRanks(c), have.Prefix.Addr()
+	if _, ranked := ranks[own]; !ranked {
+		highest := 0
+		for _, rank := range ranks {
+			highest = max(highest, rank)
+		}
+		ranks[own] = highest + 1
+		c.Warn(c.WriteText(sourceFolder+own.String(), strconv.Itoa(ranks[own]), 0o644))
+	}
+	return chooseSource(c, net, ranks, have)
+}
+
+// releaseSource gives the routes of an address back, or to the next address. The address itself may be gone.
+func releaseSource(c *agents.Call, net agents.Net, state *platform.Network, a address) {
+	if !updatesSource(c) {
+		return
+	}
+	if err := c.Env.FS.Remove(sourceFolder + a.Addr.String()); !agents.IsMissing(err) {
+		c.Warn(err)
+	}
+	c.Warn(net.ReleaseSource(a.Addr))
+	ranks := sourceRanks(c)
+	for _, other := range state.Addrs {
+		if _, ranked := ranks[other.Prefix.Addr()]; ranked && a.inNetworkOf(other) {
+			chooseSource(c, net, ranks, other)
+		}
+	}
+}
+
+// chooseSource makes the address with the highest rank in the network of another one its source.
+func chooseSource(c *agents.Call, net agents.Net, ranks map[netip.Addr]int, best platform.LinkAddr) (changed bool) {
+	state, err := net.State()
+	if err != nil {
+		c.Warn(err)
+		return false
+	}
+	for _, x := range state.Addrs {
+		if x.Link == best.Link && x.Prefix.Masked() == best.Prefix.Masked() &&
+			ranks[x.Prefix.Addr()] > ranks[best.Prefix.Addr()] {
+			best = x
+		}
+	}
+	changed, err = net.PreferSource(best.Link, best.Prefix)
+	c.Warn(err)
+	return changed && err == nil
+}

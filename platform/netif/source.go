@@ -1,0 +1,126 @@
+//go:build linux
+
+package netif
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// The kernel deletes an IPv4 route together with its preferred source. So the node's own routes are never changed. A
+// source route is a copy of one that takes precedence over it: for IPv4 by its place in the table, and for IPv6 by a
+// metric that is lower by one. If the address is lost, the original is in use again, whether or not any process runs.
+
+// sourceProtocol marks source routes. Our choice: a number that linux/rtnetlink.h does not assign.
+const sourceProtocol = 104
+
+// routeKey is what routes have in common that the kernel chooses among by their order.
+type routeKey struct {
+	table, metric, tos int
+	dst                netip.Prefix
+}
+
+func keyOf(r *netlink.Route) routeKey { return routeKey{r.Table, r.Priority, r.Tos, prefix(r.Dst)} }
+
+func isSourceRoute(r netlink.Route) bool { return r.Protocol == sourceProtocol }
+
+// leadsInto reports whether a route is that of the network of p, or has its gateway there.
+func leadsInto(r *netlink.Route, p netip.Prefix) bool {
+	if r.Gw != nil {
+		return ipnet(p).Contains(r.Gw)
+	}
+	return prefix(r.Dst).Contains(p.Addr())
+}
+
+// planSourceRoutes compares the routes of an interface, in the kernel's order, with what PreferSource promises.
+func planSourceRoutes(all []netlink.Route, p netip.Prefix) (stale, missing []netlink.Route) {
+	src, copied := ipnet(p).IP, map[routeKey]bool{}
+	for _, r := range all {
+		if isSourceRoute(r) || copied[keyOf(&r)] {
+			continue
+		}
+		copied[keyOf(&r)] = true
+		if p.Addr().Is6() {
+			r.Priority--
+		}
+		// To IPv6, the metric 0 means the default.
+		if leadsInto(&r, p) && !r.Src.Equal(src) && (p.Addr().Is4() || r.Priority > 0) {
+			r.Src, r.Protocol = src, sourceProtocol
+			missing = append(missing, r)
+		}
+	}
+	shadowed := map[routeKey]bool{}
+	for _, r := range all {
+		key := keyOf(&r)
+		ofOtherNetwork := r.Src != nil && !ipnet(p).Contains(r.Src)
+		switch {
+		case !isSourceRoute(r):
+			shadowed[key] = true
+		case ofOtherNetwork || !shadowed[key] && slices.ContainsFunc(missing, r.Equal):
+			missing = slices.DeleteFunc(missing, func(o netlink.Route) bool { return keyOf(&o) == key })
+		default:
+			stale = append(stale, r)
+		}
+	}
+	return stale, missing
+}
+
+// PreferSource makes the address the source of what is sent to its network and through gateways in it, in the place of
+// any address that was chosen before. It reports whether it had to change anything. Call it again when the routes of
+// the interface may have changed.
+func (n *Net) PreferSource(index int, p netip.Prefix) (changed bool, err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.closed {
+		return false, net.ErrClosed
+	}
+	all, err := n.routes(index, p)
+	if err != nil {
+		return false, err
+	}
+	stale, missing := planSourceRoutes(all, p)
+	err = n.deleteRoutes(stale)
+	add := n.h.RouteAddEcmp // For IPv4, this is "ip route prepend".
+	if p.Addr().Is6() {
+		add = n.h.RouteAdd
+	}
+	for _, r := range missing {
+		if failed := add(&r); failed != nil {
+			err = errors.Join(err, fmt.Errorf("make %v the source of the route to %v: %w", p.Addr(), r.Dst, failed))
+		}
+	}
+	return len(stale)+len(missing) > 0, err
+}
+
+// ReleaseSource undoes PreferSource, also if the address has been lost. IPv6 then keeps the routes without a source.
+func (n *Net) ReleaseSource(a netip.Addr) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.closed {
+		return net.ErrClosed
+	}
+	all, err := n.listRoutes(netip.PrefixFrom(a, a.BitLen()), &netlink.Route{Protocol: sourceProtocol},
+		netlink.RT_FILTER_PROTOCOL)
+	if err != nil {
+		return fmt.Errorf("list the routes with the source %v: %w", a, err)
+	}
+	return n.deleteRoutes(slices.DeleteFunc(all, func(r netlink.Route) bool {
+		return r.Src != nil && !r.Src.Equal(a.AsSlice())
+	}))
+}
+
+func (n *Net) deleteRoutes(routes []netlink.Route) error {
+	var faults []error
+	for _, r := range routes {
+		if err := n.h.RouteDel(&r); err != nil && !errors.Is(err, unix.ESRCH) {
+			faults = append(faults, fmt.Errorf("delete the route to %v with the source %v: %w", r.Dst, r.Src, err))
+		}
+	}
+	return errors.Join(faults...)
+}
