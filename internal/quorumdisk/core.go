@@ -146,6 +146,10 @@ func (c *Core) Step(now Time, ev Event) []Action {
 		}
 	case PeerHung:
 		c.peerHung(ev)
+	case RollCall:
+		c.handleRollCall()
+	case Answered:
+		c.handleAnswered(ev.Node)
 	case Echo:
 		c.handleEcho(ev)
 	case Counted:
@@ -240,6 +244,7 @@ func (c *Core) handleRead(all *Blocks) {
 		c.io.lastGoodReadAt = c.io.readStartedAt
 	}
 	c.updatePeers()
+	c.callRoll()
 	if c.phase == phaseInit {
 		c.initialize()
 		return
@@ -439,6 +444,7 @@ func (c *Core) peerHung(ev PeerHung) {
 		c.logf(Warning, "qdiskd on node %d reports hung %s()%s", ev.Node, ev.Call, again)
 	}
 	c.peers[ev.Node].misses, c.peers[ev.Node].paused = 0, c.cfg.MaxPause > 0
+	c.handleAnswered(ev.Node)
 }
 
 // reload takes over the settings that can change while the daemon runs (qdisk(5)).

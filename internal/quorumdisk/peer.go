@@ -28,6 +28,9 @@ type peer struct {
 	lastActiveAt time.Duration
 	// paused is true if it has reported a silent disk since its last heartbeat, and the storage may pause.
 	paused bool
+	// called is true if a roll call has gone round the ring since its last heartbeat, and answered if its daemon has
+	// answered one since then.
+	called, answered bool
 	// leasedUntil is until when a lease may give it votes in a membership without this node.
 	leasedUntil time.Duration
 }
@@ -81,6 +84,7 @@ func (p *peer) observe(now time.Duration, id int, b Status) bool {
 		return false
 	default:
 		p.misses, p.lastHeartbeat, p.paused = 0, b.Timestamp, false
+		p.called, p.answered = false, false
 		p.heartbeats++
 		p.heartbeatChanges++
 		if b.State >= StateRunning {
@@ -221,6 +225,7 @@ func (c *Core) updatePeers() {
 		if !p.everRead {
 			continue
 		}
+		c.spare(id)
 		switch p.step(id, &c.cfg) {
 		case peerLeaving:
 			c.logf(Info, "Node %d is about to leave", id)

@@ -17,6 +17,8 @@ const (
 	// group carries the hung calls that the original sent on port 178 of cman, in 4 bytes,
 	// and pings of the ring, in 8 bytes, and the signals of fence_qdisk. A daemon ignores other lengths.
 	group = "haobox:qdiskd"
+	// rollCall and rollAnswer are its messages of 1 byte.
+	rollCall, rollAnswer = "?", "!"
 	// registerLimit bounds the attempts to register the device: a change of the
 	// membership refuses it for some token timeouts.
 	registerLimit = 60 * time.Second
@@ -104,12 +106,22 @@ func (d *Daemon) handleEngineEvent(ev cluster.Event) {
 		switch signal, is := quorumdisk.DecodeSignal(ev.Payload); {
 		case is:
 			d.Step(quorumdisk.Heard{From: int(ev.From.Node), Signal: signal})
+		case string(ev.Payload) == rollCall:
+			d.Step(quorumdisk.RollCall{})
+		case string(ev.Payload) == rollAnswer:
+			d.Step(quorumdisk.Answered{Node: int(ev.From.Node)})
 		case len(ev.Payload) == 4:
 			d.Step(quorumdisk.PeerHung{
 				Node: int(ev.From.Node), Call: quorumdisk.Call(binary.BigEndian.Uint32(ev.Payload)),
 			})
 		case len(ev.Payload) == 8 && ev.From == d.group.Self():
 			d.Step(quorumdisk.Echo{Sent: time.Duration(binary.BigEndian.Uint64(ev.Payload))})
+		}
+	case cluster.View:
+		for _, c := range ev.Left {
+			if c.Reason == cluster.Left { // It may have given up on its disk.
+				d.Step(quorumdisk.Answered{Node: int(c.Node)})
+			}
 		}
 	case cluster.Membership:
 		d.Step(quorumdisk.Members{Ring: ev.Ring, Nodes: maskOf(ev.Members)})
@@ -191,6 +203,10 @@ func (d *Daemon) act(action quorumdisk.Action) {
 		d.send(binary.BigEndian.AppendUint32(nil, uint32(a.Call)))
 	case quorumdisk.Ping:
 		d.send(binary.BigEndian.AppendUint64(nil, uint64(a.Sent)))
+	case quorumdisk.RollCall:
+		d.send([]byte(rollCall))
+	case quorumdisk.Answer:
+		d.send([]byte(rollAnswer))
 	case quorumdisk.Count:
 		d.count(a.Sent)
 	case quorumdisk.Log:

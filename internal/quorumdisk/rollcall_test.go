@@ -1,0 +1,63 @@
+package quorumdisk
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// TestRollCall: node 2 stops writing heartbeats. It is spared only if the ring works and its daemon alone is silent.
+func TestRollCall(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		// events follow the cycle with so many misses.
+		events  map[int][]Event
+		evicted bool
+	}{
+		"its daemon hangs":            {events: map[int][]Event{2: {RollCall{}, Answered{3}}}},
+		"the ring is a cycle late":    {events: map[int][]Event{3: {RollCall{}}}},
+		"it has answered in the past": {events: map[int][]Event{-1: {Answered{2}}, 2: {RollCall{}}}},
+		"the whole node hangs":        {evicted: true},
+		"it has lost its disk":        {events: map[int][]Event{2: {RollCall{}}, 3: {Answered{2}}}, evicted: true},
+		"it had no time to answer":    {events: map[int][]Event{4: {RollCall{}}}, evicted: true},
+		"the call came too early":     {events: map[int][]Event{1: {RollCall{}}}, evicted: true},
+		"it has left the ring since": {evicted: true, events: map[int][]Event{
+			2: {RollCall{}}, 3: {Members{Ring: cluster.RingID{Node: 1, Seq: 8}, Nodes: MaskOf(1, 3)}},
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBed(t, testConfig(1))
+			b.master()
+			b.other(2, StateRunning, nil)
+			b.cycles(5)
+			for misses := -1; misses < 10; misses++ {
+				if misses == 0 {
+					delete(b.beats, 2)
+				}
+				for _, ev := range tc.events[misses] {
+					b.tell(ev)
+				}
+				b.cycles(1)
+			}
+			if !slices.Contains(b.all, Action(RollCall{})) {
+				t.Error("it has sent no roll call")
+			}
+			if evicted := b.disk.Node(2).Status.State == StateEvicted; evicted != tc.evicted {
+				t.Fatalf("evicted is %v: %q", evicted, b.log)
+			}
+			if tc.evicted {
+				return
+			}
+			if b.own().Online.Has(2) || !slices.Contains(b.all, Action(Answer{})) {
+				t.Errorf("node 2 still counts, or this node has not answered: %+v", b.own())
+			}
+			b.beats[2] = true // The same daemon goes on.
+			b.cycles(5)
+			if !b.own().Online.Has(2) || slices.Contains(b.all, Action(Kill{2})) {
+				t.Errorf("node 2 is not back: %q", b.log)
+			}
+		})
+	}
+}
