@@ -134,7 +134,7 @@ func (ch *changeProgress) awaitQuorum(mine *member) {
 
 // awaitMessages picks the master once all members are ready for the change. It then goes on to the phase "fencing".
 func (ch *changeProgress) awaitMessages() {
-	if slices.ContainsFunc(ch.state.Members, func(m member) bool { return m.StartedSeq != ch.seq }) {
+	if slices.ContainsFunc(ch.state.responsiveMembers(), func(m member) bool { return m.StartedSeq != ch.seq }) {
 		return
 	}
 	ch.log(slog.LevelDebug, "wait_messages cg %d got all %d", ch.seq, len(ch.state.Members))

@@ -22,6 +22,7 @@ const (
 	// back with a new one before it is killed. It ends when the node itself leaves
 	// the cluster: nothing will come back then. Our choice: a restart took more than
 	// the original's 5 s on a busy machine, and the node's services run meanwhile.
+	// It begins again with each sign of progress: see restart.go.
 	processGrace = 15 * time.Second
 	// loggedRetries are the attempts logged in full.
 	loggedRetries = 4
@@ -64,12 +65,14 @@ type Core struct {
 	fencer      *fencer
 	logged      *domainLog
 	change      *changeProgress
+	rollCall    *rollCall
 }
 
 // New returns the core of the daemon that is the member self of Group.
 func New(cfg Config, self cluster.Member) *Core {
 	lk := &link{outbox: outbox{cfg: cfg.withDefaults(), self: self}, state: &state{}}
 	lk.engine.joinedRing, lk.engine.joinedAt = map[cluster.NodeID]uint64{}, map[cluster.NodeID]time.Time{}
+	lk.restarts = map[cluster.NodeID]restartProgress{}
 	c := &Core{link: lk}
 
 	// Each part uses only parts that come before it.
@@ -85,6 +88,7 @@ func New(cfg Config, self cluster.Member) *Core {
 	c.fencer = &fencer{link: lk, relocations: c.relocations, joiner: c.joiner}
 	c.logged = &domainLog{link: lk, fencer: c.fencer}
 	c.change = &changeProgress{link: lk, fencer: c.fencer, logged: c.logged}
+	c.rollCall = &rollCall{link: lk}
 	c.reporter = &reporter{
 		link: lk, prover: c.prover, relocations: c.relocations, early: c.early,
 		joiner: c.joiner, fencer: c.fencer, change: c.change,
@@ -104,6 +108,7 @@ func New(cfg Config, self cluster.Member) *Core {
 func (c *Core) Step(now time.Time, ev Event) []Action {
 	c.fencer.detectPause(now)
 	c.now, c.nextTickAt = now, time.Time{}
+	c.rollCall.detectStall()
 	before := c.visibleStatus()
 	if !c.exited {
 		c.handleEvent(ev)
@@ -150,6 +155,8 @@ func (c *Core) handleEvent(ev Event) {
 		c.early.takeVote(ev)
 	case Heartbeats:
 		c.early.heartbeatsVisible = ev.Visible
+	case Starting:
+		c.noteStarting(ev.Node)
 	case Unfenced:
 		c.joiner.unfenceEnded(ev.Result)
 	case Ack:
@@ -212,6 +219,7 @@ func (c *Core) decide() {
 	c.joiner.advance()
 	c.manual.sendExternalFences()
 	c.change.advance()
+	c.rollCall.advance()
 	c.prover.shareProofs()
 	c.compareStates()
 	c.fencer.setOverride(c.fencer.awaitsRetry())

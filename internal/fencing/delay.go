@@ -124,8 +124,8 @@ func (fc *fencer) awaitRelease(j *job) (base time.Time, over bool) {
 	if j.victimIsOff() {
 		base = fc.now
 	}
-	if fc.mayBeRestarting(fc.state.victim(j.node)) {
-		base = j.graceUntil
+	if v := fc.state.victim(j.node); fc.mayBeRestarting(v) {
+		base = later(j.graceUntil, fc.restartDeadline(v))
 	}
 	if first := later(base, fc.pausedUntil); fc.now.Before(first) {
 		fc.wakeAt(first)

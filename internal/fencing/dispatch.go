@@ -43,7 +43,10 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 	if cmd.Kind == kindProof && !cmd.FromDisk {
 		c.prover.proofReceived(from, cmd.Proof)
 	}
-	c.revision++
+	c.rollCall.received(from, cmd)
+	if cmd.Kind != kindPresent { // Its effects show in visibleStatus.
+		c.revision++
+	}
 	wasVictim := c.state.victim(cmd.Node) != nil
 	c.logged.logReceived(from, cmd, len(b))
 	noted := len(c.state.transitions)

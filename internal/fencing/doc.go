@@ -28,7 +28,8 @@
 //
 //	outbox             outbox.go      the configuration, the time and the actions of the present step
 //	link               group.go       the replicated state and its commands; membership.go follows the members,
-//	                                  and nodeevent.go reports what happens to nodes, for "haobox why"
+//	                                  and nodeevent.go reports what happens to nodes, for "haobox why";
+//	                                  restart.go counts the progress of another daemon's restart
 //	disarmer           disarm.go      no fencing in maintenance mode, also after a restart
 //	loginGate          login.go       sends a wrong password to a fence device twice at most
 //	prover             prove.go       the proof that fencing would work, before it is needed
@@ -43,6 +44,7 @@
 //	                                  and startup.go
 //	domainLog          log.go         the log lines of the original
 //	changeProgress     change.go      waits for quorum and for the others, and picks the master
+//	rollCall           takeover.go    goes on without a member whose daemon hangs
 //	reporter           status.go      what fence_tool and rgmanager are shown
 //	Core               core.go        takes an event and lets the parts act; dispatch.go passes commands on,
 //	                                  and incompatible.go handles releases without a common protocol version

@@ -24,7 +24,7 @@ type (
 		// it unknown instead of left.
 		Busy bool
 		// Stopping says that the daemon is about to end, and that nothing can start on this node meanwhile. The leave
-		// may then be delayed by LeaveDelayLimit. That of fence_tool is not: scripts stop corosync right after it.
+		// may then wait for another restart. That of fence_tool is not: scripts stop corosync right after it.
 		Stopping bool
 	}
 	// PreviousDomain tells a new daemon what Domain said last on this node, since the engine

@@ -368,7 +368,7 @@ func slowComeback(t *testing.T) *rig {
 		r.deliver()
 	}
 	r.after(processGrace, "1: fence 3")
-	r.wantQueue(3)
+	r.wantQueue(3 + 4) // Each member has sent a kindPresent too.
 	return r
 }
 

@@ -25,6 +25,10 @@ type link struct {
 	// ordered are the daemons whose nodes this daemon's side may have switched off, or has called off, at most one
 	// for a node. It outlives the state.
 	ordered []cluster.Member
+	// restarts holds what each node has last said about a restart of its fence daemon.
+	restarts map[cluster.NodeID]restartProgress
+	// stalledAt is when the ring was last seen to stand still while a victim waited. rollCall sets it.
+	stalledAt time.Time
 }
 
 // groupState tracks how this node's copy of the state relates to the others.
@@ -60,6 +64,7 @@ type inFlight struct {
 	stale       bool // kindStale was sent.
 	offer       bool // kindOfferRejoin was sent.
 	savedDisarm bool // kindSavedDisarm was sent.
+	present     bool // kindPresent was sent, and has not come back yet.
 	savedProofs bool // The proofs on this node's disk were offered.
 
 	start    uint64 // kindStart was last sent for this change.

@@ -15,8 +15,8 @@ import (
 // It does not ask to join before the node is unfenced, nor while an agent may still be switching the node off.
 // Otherwise services could start on a node that has no access to its disks, or is about to lose its power.
 //
-// A daemon that stops does not leave while the daemon of another node is restarting, for up to LeaveDelayLimit. That
-// daemon would not learn of the leave if no other member remained to tell it, and would fence this node.
+// A daemon that stops does not leave while the daemon of another node is restarting, for as long as the others wait
+// for that. That daemon would not learn of the leave if no other member remained to tell it, and would fence this node.
 type joiner struct {
 	*link
 	race *raceInput
@@ -41,8 +41,8 @@ type joiner struct {
 	leaveAwaits cluster.NodeID
 }
 
-// LeaveDelayLimit is the longest time for which a daemon that stops delays its leave. It is as long as the others wait
-// for a restart.
+// LeaveDelayLimit is how long a daemon that stops delays its leave for a restart that shows no progress. It is as long
+// as the others wait.
 const LeaveDelayLimit = processGrace
 
 // unfencePause is between two attempts to unfence this node. Our choice: at a boot, a disk may come seconds or minutes
@@ -103,6 +103,9 @@ func (jn *joiner) awaitRestart() {
 		jn.restartSeenAt = jn.now
 	}
 	node, end := jn.state.Victims[i].Node, jn.restartSeenAt.Add(LeaveDelayLimit)
+	for i := range jn.state.Victims {
+		end = later(end, jn.restartDeadline(&jn.state.Victims[i]))
+	}
 	if !jn.leave.Stopping || !jn.now.Before(end) {
 		jn.leaveAwaits = 0
 		return

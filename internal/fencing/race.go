@@ -94,7 +94,7 @@ func (c *Config) Turn() time.Duration {
 // than that; two settled sides have the same input. Unsettled sides come after
 // settled ones, and among themselves by the lowest node.
 func (c *Config) rank(v *victim) int {
-	if c.Race == RaceNone || v.Reason == api.ReasonProcess {
+	if !c.isRace(v) {
 		return 0
 	}
 	policy, first := c.Race, 0
@@ -107,10 +107,13 @@ func (c *Config) rank(v *victim) int {
 	return first + 1
 }
 
+// isRace reports whether the fencing of a victim takes turns with the other side of a split.
+func (c *Config) isRace(v *victim) bool { return c.Race != RaceNone && v.Reason != api.ReasonProcess }
+
 // mayStart reports whether an attempt against a victim may begin now. It may in the first half of each turn of this
 // side. base is when the victim's delays have ended. If the answer is no, the time says when to ask again.
 func (c *Config) mayStart(v *victim, base, now time.Time) (bool, time.Time) {
-	if c.Race == RaceNone || v.Reason == api.ReasonProcess {
+	if !c.isRace(v) {
 		return !now.Before(base), base
 	}
 	turn := c.Turn()

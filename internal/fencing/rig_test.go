@@ -42,6 +42,8 @@ type rig struct {
 	asks bool
 	// dlm says that all nodes use DLM.
 	dlm bool
+	// hung has the daemons that hang, with the events that wait for them.
+	hung map[*Core][]Event
 }
 
 // newRig returns a complete domain of n nodes that have had quorum for a while.
@@ -79,6 +81,10 @@ func (r *rig) core(id cluster.NodeID) *Core {
 // step gives one core an event, and delivers no message.
 func (r *rig) step(c *Core, ev Event) {
 	r.t.Helper()
+	if missed, hung := r.hung[c]; hung {
+		r.hung[c] = append(missed, ev)
+		return
+	}
 	shows := func() []any { return []any{c.Nodes(), c.Info(), c.History()} }
 	before, revision, disarmed := shows(), c.Revision(), c.disarmed()
 	actions := c.Step(r.now, ev)
@@ -239,7 +245,8 @@ func (r *rig) wait(d time.Duration) {
 	for {
 		var first *Core
 		for _, c := range r.cores {
-			if at := c.Next(); !at.IsZero() && !at.After(end) && (first == nil || at.Before(first.Next())) {
+			_, hung := r.hung[c]
+			if at := c.Next(); !hung && !at.IsZero() && !at.After(end) && (first == nil || at.Before(first.Next())) {
 				first = c
 			}
 		}

@@ -71,6 +71,9 @@ type member struct {
 	// AckedRaceVersion is the newest race input that the member has confirmed with kindRaceAck. It is 0 before the
 	// first confirmation, and never exceeds state.RaceVersion.
 	AckedRaceVersion uint64 `cbor:"8,keyasint,omitempty"`
+	// Unresponsive says that another member has found the daemon hanging. Only kindPresent changes it, and raises
+	// state.ChangeSeq when it does.
+	Unresponsive bool `cbor:"50,keyasint,omitempty"`
 }
 
 // victim is the replicated record of a node that must be fenced. Only the last four fields change.
@@ -235,15 +238,16 @@ func (s *state) hasEstablishedMember() bool {
 }
 
 // master returns the node that fences: the lowest established member, or else the lowest member.
-// It returns 0 if the domain is empty.
+// Unresponsive members are left out. It returns 0 if the domain is empty.
 func (s *state) master() (id cluster.NodeID, established bool) {
-	for _, m := range s.Members {
+	members := s.responsiveMembers()
+	for _, m := range members {
 		if m.Established {
 			return m.Node, true
 		}
 	}
-	if len(s.Members) > 0 {
-		return s.Members[0].Node, false
+	if len(members) > 0 {
+		return members[0].Node, false
 	}
 	return 0, false
 }
@@ -372,6 +376,8 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 		}
 	case kindComplete:
 		s.applyComplete(c)
+	case kindPresent:
+		s.applyPresent(self, c)
 	case kindVictimDone, kindFenceIssued, kindOverride, kindReadmit:
 		s.applyVictim(from, v, c)
 	case kindAttemptFailed:

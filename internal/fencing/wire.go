@@ -55,6 +55,7 @@ const (
 	kindProof                         // The devices of a node have answered a check.
 	kindOfferRejoin                   // The sender is a victim, and knows of nothing against its return.
 	kindReadmit                       // The master accepts such an offer.
+	kindPresent                       // The sender's daemon is working, and perhaps another member's is not.
 )
 
 // command is a message: uint8 version @0, then CBOR. The sender sets only the fields of its kind.
@@ -112,6 +113,9 @@ type command struct {
 	Proof api.Proof `cbor:"21,keyasint,omitempty"`
 	// FromDisk says that this proof is not new: an earlier daemon has saved it.
 	FromDisk bool `cbor:"22,keyasint,omitempty"`
+
+	// Unresponsive is the daemon that kindPresent marks. It is zero for none.
+	Unresponsive cluster.Member `cbor:"50,keyasint,omitempty"`
 }
 
 type namedNode struct {
@@ -127,7 +131,7 @@ const (
 
 var wireCodec = sync.OnceValue(func() *codec.Codec {
 	return codec.New(codec.Options{MaxText: maxText, MaxList: maxOps, Rules: []codec.Rule{
-		codec.Range(kindNewDaemon, kindReadmit),
+		codec.Range(kindNewDaemon, kindPresent),
 		codec.MaxLen[[]namedNode](maxNodes), codec.MaxLen[[]member](maxNodes), codec.MaxLen[[]victim](maxNodes),
 		codec.MaxLen[[]nodeRecord](maxNodes), codec.MaxLen[refusals](maxPasswords), codec.MaxLen[Proofs](maxProofs),
 		codec.MaxLen[[]api.DeviceAnswer](maxAnswers), codec.MaxLen[[]cluster.Member](maxNodes),

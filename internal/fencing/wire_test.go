@@ -68,7 +68,7 @@ func drawProof(t *rapid.T) api.Proof {
 func TestCommand_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
-		c := command{version: version, Kind: kind(rapid.IntRange(int(kindNewDaemon), int(kindReadmit)).Draw(t, "kind")),
+		c := command{version: version, Kind: kind(rapid.IntRange(int(kindNewDaemon), int(kindPresent)).Draw(t, "kind")),
 			SentAt: drawTime(t, "time")}
 		switch c.Kind {
 		case kindJoin:
@@ -137,7 +137,7 @@ func drawState(t *rapid.T) *state {
 			member{drawID(t, "id"), rapid.Uint32().Draw(t, "instance"), rapid.Bool().Draw(t, "complete"),
 				rapid.Uint64().Draw(t, "started"),
 				rapid.Uint64().Draw(t, "ring"), rapid.Uint32().Draw(t, "weight"), drawID(t, "disk"),
-				rapid.Uint64().Draw(t, "known")})
+				rapid.Uint64().Draw(t, "known"), rapid.Bool().Draw(t, "unresponsive")})
 	}
 	for range few.Draw(t, "victims") {
 		s.Victims = append(s.Victims,
@@ -219,7 +219,7 @@ func TestWire_Refusals(t *testing.T) {
 		{[]byte{version + 1, 1}, ErrVersion},
 		{[]byte{oldest - 1, 1}, ErrVersion},
 		{nil, ErrBadMessage},
-		{command{Kind: kindReadmit + 1, Node: 2}.encode(), ErrBadMessage},
+		{command{Kind: kindPresent + 1, Node: 2}.encode(), ErrBadMessage},
 	} {
 		if _, err := decodeCommand(tc.message); !errors.Is(err, tc.want) {
 			t.Errorf("the command %x gives %v", tc.message, err)
@@ -232,7 +232,7 @@ func TestWire_Refusals(t *testing.T) {
 
 // FuzzCommand: no message makes the decoder panic or a state machine fall over.
 func FuzzCommand(f *testing.F) {
-	for k := kindNewDaemon; k <= kindReadmit; k++ {
+	for k := kindNewDaemon; k <= kindPresent; k++ {
 		f.Add(command{Kind: k, Node: 2, StartupVictims: []namedNode{{2, "CNODE2"}},
 			Op: api.FenceOp{Name: "CNODE2"}}.encode())
 	}

@@ -19,9 +19,6 @@ const (
 	inUseLimit = 5 * time.Minute
 	// inUseEvery is how often these are looked for. Our choice.
 	inUseEvery = time.Second
-	// joinLimit is how long a join that was just sent may take to come back. Our choice:
-	// it takes milliseconds.
-	joinLimit = time.Second
 	// shutdownPollEvery is how often the daemon checks whether this node has joined, or rgmanager has ended. Our
 	// choice.
 	shutdownPollEvery = 100 * time.Millisecond
@@ -73,17 +70,14 @@ func (d *Daemon) Terminate() {
 		return
 	}
 	d.askBusy(func() {
-		if !d.shutdown.busy {
+		switch {
+		case !d.shutdown.busy:
 			d.end(false)
-			return
+		case d.core.Info().Joined || d.core.JoinInFlight(): // A member that ends without leaving is fenced.
+			d.endMember()
+		default:
+			d.end(true)
 		}
-		d.world.After(joinLimit, func() { // A member that ends without leaving is fenced.
-			if d.core.Info().Joined {
-				d.endMember()
-			} else {
-				d.end(true)
-			}
-		})
 	})
 }
 
@@ -191,15 +185,26 @@ func (d *Daemon) leave() {
 		d.log(slog.LevelWarn, "services may still be running here, so other nodes will not start them: "+
 			"start rgmanager here again, or fence this node")
 	}
-	const limit = fencing.LeaveDelayLimit + leaveLimit
-	d.world.After(limit, func() {
+	d.Step(fencing.Leave{Busy: d.shutdown.busy, Stopping: true})
+	d.limitLeave()
+}
+
+// limitLeave ends a daemon whose leave does not come back. The limit begins when the core no longer delays the leave.
+func (d *Daemon) limitLeave() {
+	switch {
+	case d.closed:
+		return
+	case d.core.DelaysLeave():
+		d.world.After(shutdownPollEvery, d.limitLeave)
+		return
+	}
+	d.world.After(leaveLimit, func() {
 		if !d.closed {
 			d.log(slog.LevelError,
-				"the fence domain did not hear in %v that this node leaves: the others may fence it", limit)
+				"the fence domain did not hear in %v that this node leaves: the others may fence it", leaveLimit)
 			d.end(false)
 		}
 	})
-	d.Step(fencing.Leave{Busy: d.shutdown.busy, Stopping: true})
 }
 
 // noticeLeft notices that this node has left the domain, and ends a daemon that waits for that.

@@ -54,7 +54,7 @@ func TestTerminate(t *testing.T) {
 		{name: "if that stays, the node is to be fenced", answers: answers{InUse{}: {{err: mounted}}},
 			story: inUse + "0s (cannot leave the), 5m0s ERROR, 5m0s ends silently", state: "victim"},
 		{name: "it ends even if the others do not hear it", before: func(n *node) { n.sim.Freeze(2) },
-			story: inUse + "0s Busy, 45s ERROR, 45s ends", state: "member"},
+			story: inUse + "0s Busy, 30s ERROR, 30s ends", state: "member"},
 		{name: "a second signal does not make it a restart",
 			answers: answers{Restarting{}: {{until: time.Second}, yes}, HandOver{}: {{until: time.Minute}, gone}},
 			story:   handsOver + "1m0s InUse, 1m0s Busy, 1m0s ends", state: "left"},
@@ -66,12 +66,15 @@ func TestTerminate(t *testing.T) {
 			story: inUse + "0s (cannot leave the)", state: "member"},
 		{name: "outside the domain it ends at once", stranger: true, story: "0s Busy, 0s ends", state: "left"},
 		{name: "but says no good-bye while services may run", stranger: true, answers: answers{Busy{}: {yes}},
-			story: "0s Busy, 1s ends silently", state: "unknown"},
-		{name: "a join that is under way makes it a member", stranger: true, before: func(n *node) {
+			story: "0s Busy, 0s ends silently", state: "unknown"},
+		{name: "a slow join makes it a member", stranger: true, before: func(n *node) {
+			n.sim.Freeze(2)
+			n.After(3*time.Second, func() { n.sim.Thaw(2) })
 			n.Step(fencing.Join{})
 		},
 			answers: answers{Busy{}: {{until: time.Second, n: 1}, {}}},
-			story:   "0s Busy, 1s Restarting, 1s HandOver, 1s InUse, 1s ends", state: "left"},
+			story:   "0s Busy, 0s Restarting, 0s (waiting until this), 3s HandOver, 3s InUse, 3s ends",
+			state:   "left"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

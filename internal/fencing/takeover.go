@@ -1,0 +1,123 @@
+package fencing
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// rollCall lets the domain go on without a member whose fence daemon hangs, and is not restarted (docs/adr/0153).
+//
+// Once a victim has waited for a while, each member sends kindPresent again and again. A member that sends nothing
+// while several of those return to their sender is marked as unresponsive. That is a change of the domain, which does
+// not wait for that member, and has another master.
+//
+//   - It counts messages and not time, so a pause of this node or of the ring makes nobody unresponsive.
+//   - The member is not fenced, and no victim ends. The new master repeats the attempts, as after a master's failure.
+//   - The member reads of the change before it can take part in it, so there are never two masters of one change.
+//   - Nobody is marked while a fence race may be under way, because a new master would shift the turns of its side.
+type rollCall struct {
+	*link
+
+	// nextAt is when this node sends its next kindPresent. It is zero while there is no need.
+	nextAt time.Time
+	// missed counts, for each other member, this node's kindPresent that have returned since its last command.
+	missed map[cluster.Member]int
+}
+
+const (
+	// presenceDelay is how long a victim waits before the first kindPresent. Our choice: most are off by then.
+	presenceDelay = 5 * time.Second
+	// presencePause is between two of them, and missedLimit is how many a member may miss. Our choice: together they
+	// take as long as the default token timeout.
+	presencePause = 2 * time.Second
+	missedLimit   = 5
+)
+
+// advance sends kindPresent if it is due. An unresponsive member also sends it to end its mark.
+func (rc *rollCall) advance() {
+	mine := rc.localMember()
+	if mine == nil || len(rc.state.Victims) == 0 && !mine.Unresponsive {
+		rc.nextAt, rc.missed = time.Time{}, nil
+		return
+	}
+	if rc.nextAt.IsZero() {
+		rc.nextAt, rc.missed = rc.now.Add(presenceDelay), map[cluster.Member]int{}
+	}
+	if rc.sent.present || len(rc.state.Members) < 2 && !mine.Unresponsive {
+		return
+	}
+	if rc.now.Before(rc.nextAt) {
+		rc.wakeAt(rc.nextAt)
+		return
+	}
+	rc.sent.present, rc.nextAt = true, rc.now.Add(presencePause)
+	rc.send(command{Kind: kindPresent, Unresponsive: rc.findUnresponsive(mine)})
+}
+
+// detectStall notes that this node's kindPresent has not come back by the time of the next one.
+func (rc *rollCall) detectStall() {
+	if rc.sent.present && !rc.nextAt.IsZero() && rc.now.After(rc.nextAt) {
+		rc.stalledAt = rc.now
+	}
+}
+
+// findUnresponsive returns a member that is to be marked, or the zero Member. One that is marked already is named
+// again by a node that is marked too, which ends the mark of that node.
+func (rc *rollCall) findUnresponsive(mine *member) cluster.Member {
+	racing := slices.ContainsFunc(rc.state.Victims, func(v victim) bool { return rc.cfg.isRace(&v) })
+	if racing || !rc.engine.quorate() {
+		return cluster.Member{}
+	}
+	for _, m := range rc.state.Members {
+		daemon := cluster.Member{Node: m.Node, Instance: m.Instance}
+		if rc.missed[daemon] >= missedLimit && (!m.Unresponsive || mine.Unresponsive) {
+			rc.log(slog.LevelWarn, "fenced on %s does not answer; fencing goes on without it", rc.nodeName(m.Node))
+			return daemon
+		}
+	}
+	return cluster.Member{}
+}
+
+// received takes each command of the group.
+func (rc *rollCall) received(from cluster.Member, cmd command) {
+	delete(rc.missed, from)
+	if from != rc.self || cmd.Kind != kindPresent {
+		return
+	}
+	rc.sent.present = false
+	for _, m := range rc.state.Members {
+		if m.Node != rc.self.Node && rc.missed != nil {
+			rc.missed[cluster.Member{Node: m.Node, Instance: m.Instance}]++
+		}
+	}
+}
+
+// applyPresent marks the member that the command names. The sender's own mark ends when that interrupts no master:
+// there is no victim, or the sender is needed in the place of another member.
+func (s *state) applyPresent(self *member, c command) {
+	changed := false
+	other := s.member(c.Unresponsive.Node)
+	named := other != nil && other.Instance == c.Unresponsive.Instance
+	if named && !other.Unresponsive {
+		other.Unresponsive, changed = true, true
+	}
+	if self.Unresponsive && (named || len(s.Victims) == 0) {
+		self.Unresponsive, changed = false, true
+	}
+	if changed {
+		s.ChangeSeq++
+	}
+}
+
+// responsiveMembers returns the members that a change waits for, and among which it chooses the master. If all are
+// marked, it returns all.
+func (s *state) responsiveMembers() []member {
+	some := slices.DeleteFunc(slices.Clone(s.Members), func(m member) bool { return m.Unresponsive })
+	if len(some) == 0 {
+		return s.Members
+	}
+	return some
+}
