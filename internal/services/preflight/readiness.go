@@ -28,13 +28,6 @@ const (
 	keepValidation = 10 * time.Minute
 )
 
-// minRoom is how many bytes must be free in each of stateFolders. Our choice: enough for the settings and for a
-// cluster.conf of ordinary size.
-const minRoom = 64 << 10
-
-// stateFolders are where the daemons keep what must outlive them.
-var stateFolders = []string{path.Dir(api.SettingsFile), api.SocketDir}
-
 // Watch repeats the checks of a preflight for services that are active, to find out whether this node could start them
 // (docs/adr/0118). It is for one configuration, and for one goroutine at a time.
 type Watch struct {

@@ -30,6 +30,8 @@ type readinessWatch struct {
 	// conf is the configuration of the last check, and watch was made for it. Both are nil before the first one.
 	conf  *config.Config
 	watch *preflight.Watch
+	// state belongs to the check that is under way.
+	state preflight.StateCheck
 	// ports are those of the last check, and firewall is what it has found.
 	ports    []executor.ServicePort
 	firewall api.Firewall
@@ -83,13 +85,17 @@ func (m *machine) checkReadiness() {
 			sockets, _ := prober.Listening() // Unknown is not in use.
 			found = append(found, watch.Occupied(ports, sockets)...)
 		}
+		unwritable, writing := r.state.Check(m.ctx, m.d.Env, conf.Storage.MaxPause)
+		if !slices.ContainsFunc(found, func(x api.Shortfall) bool { return x.Service == "" }) { // A full disk is both.
+			found = append(found, unwritable...)
+		}
 		m.d.Loop.Post(func() {
 			if firewall.Fault != "" && firewall.Fault != r.firewall.Fault {
 				m.d.Warnf("Cannot check or open the ports of the services: %s", firewall.Fault)
 			}
 			r.firewall = firewall
 			pause := readinessEvery
-			if len(found) > 0 || firewall.Fault != "" {
+			if len(found) > 0 || writing || firewall.Fault != "" {
 				pause = readinessAfterFinding
 			}
 			r.watch, r.checking, r.stopTimer = watch, false, m.d.Loop.After(pause, m.checkReadiness)

@@ -1,0 +1,121 @@
+package preflight
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// minRoom is how many bytes must be free in each of stateFolders. Our choice: enough for the settings and for a
+	// cluster.conf of ordinary size.
+	minRoom = 64 << 10
+	// writeWait is how long a check waits for a test write. It then goes on, and a later one takes the result. Our
+	// choice.
+	writeWait = 2 * time.Second
+	// writeLimit is how long that write may take, beside a pause of the storage. Our choice: corosync writes its ring
+	// number while a new ring forms, and the others give it about this long by default.
+	writeLimit = 10 * time.Second
+	// corosyncFolder is corosync's default state_dir.
+	corosyncFolder = "/var/lib/corosync"
+)
+
+var (
+	// diskFolders are where haobox and corosync keep what must outlive a boot.
+	diskFolders = []string{path.Dir(api.SettingsFile), corosyncFolder}
+	// stateFolders are all that they write to.
+	stateFolders = append([]string{api.SocketDir}, diskFolders...)
+)
+
+// StateCheck proves that this node can write the cluster's state. The zero value is ready. It is for one goroutine at
+// a time, and outlives a change of the configuration, because a write may.
+//
+// A program does the writing: a process cannot end while one of its threads waits for a disk, so the daemon could not
+// be restarted. A folder has one write at a time.
+type StateCheck struct{ writes map[string]*testWrite }
+
+// testWrite is a write into a folder. fault is its result, and must not be read before done is closed.
+type testWrite struct {
+	startedAt time.Time
+	// waits counts the checks that have waited for it in vain. It is 0 once one has taken the result.
+	waits int
+	done  chan struct{}
+	fault string
+}
+
+// Check returns a shortfall if the state cannot be written. pause is how long the storage may pause. unfinished says
+// that a write is still under way, so that the next check should come soon.
+func (c *StateCheck) Check(
+	ctx context.Context, env platform.Env, pause time.Duration,
+) (found []api.Shortfall, unfinished bool) {
+	if c.writes == nil {
+		c.writes = map[string]*testWrite{}
+	}
+	faults := make([]string, len(diskFolders))
+	var all sync.WaitGroup
+	for i, folder := range diskFolders {
+		w := c.writes[folder]
+		if w == nil {
+			w = &testWrite{startedAt: env.Clock.Now(), done: make(chan struct{})}
+			c.writes[folder] = w
+			go func() { w.fault = writeTo(ctx, env, folder); close(w.done) }()
+		}
+		all.Go(func() { faults[i] = w.await(ctx, env.Clock, folder, writeLimit+pause) })
+	}
+	all.Wait()
+	for folder, w := range c.writes {
+		if w.waits == 0 {
+			delete(c.writes, folder)
+		}
+	}
+	if fault := cmp.Or(faults...); fault != "" {
+		found = []api.Shortfall{{Text: fault}}
+	}
+	return found, len(c.writes) > 0
+}
+
+// await waits for the write for a moment, and returns its fault.
+func (w *testWrite) await(ctx context.Context, clock platform.Clock, folder string, limit time.Duration) string {
+	late, stop := clock.After(writeWait)
+	defer stop()
+	select {
+	case <-w.done:
+		w.waits = 0
+		return w.fault
+	case <-late:
+	case <-ctx.Done():
+	}
+	w.waits++
+	if w.waits < 2 || clock.Now().Sub(w.startedAt) < limit { // One wait may end because this node was paused.
+		return ""
+	}
+	return "the cluster's state cannot be written to " + folder + ": its disk does not answer"
+}
+
+// writeTo writes a small file through to the disk, and returns why that has failed. It returns "" for a folder that
+// does not exist, and if it could not try.
+func writeTo(ctx context.Context, env platform.Env, folder string) string {
+	if _, err := env.FS.Stat(folder); err != nil {
+		return ""
+	}
+	const script = `cd "$1" || exit 0
+dd if=/dev/zero of=.write-test bs=512 count=1 conv=fsync status=none; s=$?; rm -f .write-test; exit $s`
+	var out bytes.Buffer
+	res, err := env.Runner.Run(ctx, platform.Cmd{
+		Path: "/bin/sh", Args: []string{"sh", "-c", script, "sh", env.FS.Path(folder)}, Stderr: &out,
+		Env: []string{"PATH=/usr/bin:/bin", "LC_ALL=C"},
+	})
+	if err != nil || res.ExitCode != 1 { // That is how dd fails. The shell has other statuses.
+		return ""
+	}
+	why, _, _ := strings.Cut(out.String(), "\n")
+	return fmt.Sprintf("the cluster's state cannot be written to %s:%s", folder, why[strings.LastIndex(why, ":")+1:])
+}
