@@ -27,15 +27,18 @@ type Pinger struct {
 	Dialer net.Dialer
 	// Resend is the time after which a request without an answer is sent again. With 0 it is sent once.
 	Resend time.Duration
+	// Size is that of the whole IP packet of Ping, in bytes. With 0 it is a small one.
+	Size int
 }
 
 // Ping sends an echo request and waits for its answer. If ctx ends first, the error is ErrNoEcho.
 func (p Pinger) Ping(ctx context.Context, at netip.Addr) error {
-	request, answer := byte(8), byte(0)
+	const text = "haobox\x00\x00"
+	request, answer, headers := byte(8), byte(0), 20+8 // IP and ICMP
 	if at.Is6() && !at.Is4In6() {
-		request, answer = 128, 129
+		request, answer, headers = 128, 129, 40+8
 	}
-	_, err := p.exchange(ctx, at, request, answer, []byte("haobox\x00\x00"))
+	_, err := p.exchange(ctx, at, request, answer, []byte(text), make([]byte, max(p.Size-headers-len(text), 0)))
 	return err
 }
 

@@ -24,7 +24,12 @@ type conn struct {
 }
 
 // connect opens a connection that ends with ctx.
-func connect(ctx context.Context) (*conn, error) {
+func connect(ctx context.Context) (*conn, error) { return connectWith(ctx, dial) }
+
+// dialer is a way to reach systemd.
+type dialer func(context.Context) (*godbus.Conn, error)
+
+func connectWith(ctx context.Context, dial dialer) (*conn, error) {
 	c := &conn{}
 	var err error
 	c.Conn, err = dbus.NewConnection(func() (*godbus.Conn, error) {
@@ -43,22 +48,31 @@ func connect(ctx context.Context) (*conn, error) {
 // dial connects to the system bus. Without one, root uses systemd's own socket, as
 // systemctl does: a stop must not need a daemon that may be gone.
 func dial(ctx context.Context) (*godbus.Conn, error) {
-	options := []godbus.ConnOption{godbus.WithContext(ctx)}
-	auth := godbus.AuthExternal(strconv.Itoa(os.Getuid()))
-	bus, err := godbus.ConnectSystemBus(append(options, godbus.WithAuth(auth))...)
+	bus, err := godbus.ConnectSystemBus(godbus.WithContext(ctx), godbus.WithAuth(ownUser()))
 	if err == nil {
 		return bus, nil
 	}
-	bus, direct := godbus.Dial("unix:path=/run/systemd/private", options...)
+	bus, direct := dialPrivate(ctx)
 	if direct != nil {
 		return nil, err
 	}
-	if err := bus.Auth([]godbus.Auth{auth}); err != nil {
+	return bus, nil
+}
+
+// dialPrivate connects to systemd's own socket.
+func dialPrivate(ctx context.Context) (*godbus.Conn, error) {
+	bus, err := godbus.Dial("unix:path=/run/systemd/private", godbus.WithContext(ctx))
+	if err != nil {
+		return nil, err
+	}
+	if err := bus.Auth([]godbus.Auth{ownUser()}); err != nil {
 		bus.Close()
 		return nil, err
 	}
 	return bus, nil
 }
+
+func ownUser() godbus.Auth { return godbus.AuthExternal(strconv.Itoa(os.Getuid())) }
 
 // property returns a property of the manager that is a text.
 func (c *conn) property(ctx context.Context, name string) (string, error) {

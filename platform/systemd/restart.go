@@ -5,32 +5,60 @@ package systemd
 import (
 	"context"
 	"fmt"
+	"time"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // Restarting reports whether a unit is being restarted: its job is a restart, and
-// the unit that it depends on has no job.
+// the unit that it depends on has no job. It waits for a slow systemd until ctx ends.
 func Restarting(ctx context.Context, unit, base string) (bool, error) {
 	job, baseJob, err := jobsOf(ctx, unit, base)
 	return (job == "restart" || job == "try-restart") && baseJob == "", err
 }
 
 // Stopping reports whether a unit is being stopped, and not only restarted: its job is
-// a stop, or the unit that it depends on has a job too.
+// a stop, or the unit that it depends on has a job too. It waits for a slow systemd until ctx ends.
 func Stopping(ctx context.Context, unit, base string) (bool, error) {
 	job, baseJob, err := jobsOf(ctx, unit, base)
 	return job == "stop" || job != "" && baseJob != "", err
 }
 
-// jobsOf returns the types of the jobs of two units, "" for none.
+// firstAskLimit bounds the first attempt to ask for jobs. It doubles with each one. Our choice: an answer takes
+// milliseconds.
+const firstAskLimit = time.Second
+
+// jobsOf returns the types of the jobs of two units, "" for none. Its attempts take turns between the bus and
+// systemd's own socket, so it waits long only if systemd itself is slow. The jobs then have to wait anyway.
 func jobsOf(ctx context.Context, unit, base string) (job, baseJob string, err error) {
-	c, err := connect(ctx)
+	if !Running() {
+		return "", "", fmt.Errorf("ask for the job of %s: systemd is not the init system", unit)
+	}
+	for attempt := 0; ; attempt++ {
+		limited, cancel := context.WithTimeout(ctx, firstAskLimit<<attempt)
+		job, baseJob, err = askJobs(limited, []dialer{dial, dialPrivate}[attempt%2], unit, base)
+		if platform.Unknown(err) {
+			<-limited.Done() // systemd refuses connections while it executes itself again.
+		}
+		cancel()
+		if err == nil {
+			return job, baseJob, nil
+		}
+		if !platform.Unknown(err) || ctx.Err() != nil {
+			return "", "", fmt.Errorf("ask for the job of %s: %w", unit, err)
+		}
+	}
+}
+
+func askJobs(ctx context.Context, dial dialer, unit, base string) (job, baseJob string, err error) {
+	c, err := connectWith(ctx, dial)
 	if err != nil {
-		return "", "", fmt.Errorf("ask for the job of %s: %w", unit, err)
+		return "", "", err
 	}
 	defer c.Close()
 	jobs, err := c.ListJobsContext(ctx)
 	if err != nil {
-		return "", "", fmt.Errorf("ask for the job of %s: %w", unit, err)
+		return "", "", markNoAnswer(err)
 	}
 	for _, j := range jobs {
 		switch j.Unit {

@@ -1,0 +1,144 @@
+// This file feeds systemd's watchdog; see sd_watchdog_enabled(3).
+
+package systemd
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+)
+
+// feedings is how often the watchdog is fed within its unit's WatchdogSec. Our choice: the process may then pause for
+// three quarters of that time.
+const feedings = 4
+
+// Watchdog is the WatchdogSec of this process's unit. Only the main loop may feed it, so that systemd restarts a
+// process whose loop hangs. No method waits, and all are safe for concurrent use. A nil Watchdog does nothing.
+type Watchdog struct {
+	socket string
+	// unitLimit is WatchdogSec.
+	unitLimit time.Duration
+
+	mu sync.Mutex
+	// limit is how long systemd is to wait for a feeding. It is 0 once the watchdog is off.
+	limit time.Duration
+	fedAt time.Time
+	// due says that systemd has yet to hear of a feeding or of limit. sending says that a goroutine sees to that.
+	due, sending bool
+}
+
+// OpenWatchdog returns the watchdog of this process, or nil if systemd does not watch it.
+func OpenWatchdog(getenv func(string) string) *Watchdog {
+	micros, _ := strconv.ParseInt(getenv("WATCHDOG_USEC"), 10, 64)
+	socket, limit := getenv("NOTIFY_SOCKET"), time.Duration(micros)*time.Microsecond
+	if socket == "" || limit <= 0 || getenv("WATCHDOG_PID") != strconv.Itoa(os.Getpid()) {
+		return nil
+	}
+	return &Watchdog{socket: socket, unitLimit: limit, limit: limit}
+}
+
+// Interval is the longest time that may pass between two calls of Feed. It must not be called on nil.
+func (w *Watchdog) Interval() time.Duration { return w.unitLimit / feedings }
+
+// Feed says that the main loop makes progress. It is cheap enough to be called for each event.
+func (w *Watchdog) Feed() {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.limit > 0 && time.Since(w.fedAt) >= w.Interval()/2 {
+		w.fedAt = time.Now()
+		w.notify()
+	}
+}
+
+// Allow makes systemd wait at least so long for a feeding. It never waits less than WatchdogSec.
+func (w *Watchdog) Allow(limit time.Duration) {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.limit > 0 {
+		w.limit = max(limit, w.unitLimit)
+	}
+}
+
+// Disable switches the watchdog off for the rest of this process.
+func (w *Watchdog) Disable() {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.limit = 0
+	w.notify()
+}
+
+// notify needs the lock. It leaves the sending to a goroutine, because systemd reads nothing while it executes itself
+// again. Each message has the limit, so none depends on an earlier one.
+func (w *Watchdog) notify() {
+	w.due = true
+	if w.sending {
+		return
+	}
+	w.sending = true
+	go func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for w.due {
+			w.due = false
+			text := fmt.Sprintf("WATCHDOG_USEC=%d\nWATCHDOG=1", w.limit.Microseconds())
+			w.mu.Unlock()
+			w.send(text)
+			w.mu.Lock()
+		}
+		w.sending = false
+	}()
+}
+
+// send ignores errors, because the next feeding repeats the message.
+func (w *Watchdog) send(text string) {
+	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: w.socket, Net: "unixgram"})
+	if err == nil {
+		_, _ = conn.Write([]byte(text))
+		conn.Close()
+	}
+}
+
+// Listener is for a server whose main loop accepts connections. It returns l, changed so that the watchdog is fed
+// whenever that loop calls Accept, and for as long as it waits there.
+func (w *Watchdog) Listener(l net.Listener) net.Listener {
+	if w == nil {
+		return l
+	}
+	return watchedListener{l, w}
+}
+
+type watchedListener struct {
+	net.Listener
+	watchdog *Watchdog
+}
+
+// Accept feeds the watchdog until a connection comes.
+func (l watchedListener) Accept() (conn net.Conn, err error) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		conn, err = l.Listener.Accept()
+	}()
+	tick := time.NewTicker(l.watchdog.Interval())
+	defer tick.Stop()
+	for {
+		l.watchdog.Feed()
+		select {
+		case <-done:
+			return conn, err
+		case <-tick.C:
+		}
+	}
+}
