@@ -87,6 +87,12 @@ func (e *NotRunningError) Unwrap() error { return e.Err }
 // IsNotRunning reports whether a call has failed because its daemon is not running.
 func IsNotRunning(err error) bool { return errors.As(err, new(*NotRunningError)) }
 
+// Ping returns nil if the main loop of a daemon answers.
+func (c Client) Ping(ctx context.Context, d Daemon) error {
+	_, err := get[struct{}](ctx, c, d, "/v1/ready")
+	return err
+}
+
 // Dump returns the newest lines of a daemon's log, debug lines included, up to 1 MiB.
 func (c Client) Dump(ctx context.Context, d Daemon) ([]byte, error) {
 	return get[[]byte](ctx, c, d, "/v1/dump")

@@ -6,12 +6,6 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 )
 
-// PingAgents returns nil if "haobox agents" answers.
-func (c Client) PingAgents(ctx context.Context) error {
-	_, err := get[struct{}](ctx, c, Agents, "/v1/ready")
-	return err
-}
-
 // RunProgram has "haobox agents" run a program, and waits for its end. Limit must allow for that.
 // The program is ended when the call is.
 func (c Client) RunProgram(ctx context.Context, r RunRequest) (RunResult, error) {

@@ -78,9 +78,8 @@ type NodeReport struct {
 	Problems []Problem `json:"problems,omitempty"`
 	// LPAR names the partition of the z/VM system that the node runs on now. It is empty if it is no z/VM guest.
 	LPAR string `json:"lpar,omitempty"`
-	// Links holds the dead links to peers that are reachable on another link. It is empty with one link, and on the
-	// embedded engine.
-	Links []DeadLink `json:"links,omitempty"`
+	// Links holds the faulty links to peers that are reachable. It is empty on the embedded engine.
+	Links []LinkFault `json:"links,omitempty"`
 }
 
 // Age says how long a node has seen something.
@@ -101,14 +100,22 @@ func (a Age) Level() Level {
 	return LevelBusy
 }
 
-// DeadLink is a link of corosync on which a node has no contact with a peer that it reaches on another one.
-type DeadLink struct {
+// LinkFault is a link of corosync to a peer that loses frames, or does not carry large ones. If it has neither fault,
+// it is down, and the peer is reached on another link.
+type LinkFault struct {
 	// Link is corosync's number of the link, from 0.
 	Link int `json:"link"`
 	// Peer is the name of the other node. It is never the sender.
 	Peer string `json:"peer"`
+	// LossPercent is the share of heartbeats that get no answer, or 0.
+	LossPercent int `json:"loss_percent,omitempty"`
+	// MTU is the sender's MTU towards the peer, in bytes, if packets of that size do not arrive. Otherwise it is 0.
+	MTU int `json:"mtu,omitempty"`
 	Age
 }
+
+// Down reports whether the link carries nothing.
+func (l LinkFault) Down() bool { return l.LossPercent == 0 && l.MTU == 0 }
 
 // Finding is something that a node has found on its machine. Both texts name the node.
 type Finding struct {

@@ -281,7 +281,7 @@ func withFullRights[T any](
 	defer cancel()
 	if d.Env.Getenv(confinedVariable) != "" {
 		client := api.NewClient(d.Env.FS)
-		err = client.WithLimit(readyLimit).PingAgents(ctx)
+		err = client.WithLimit(readyLimit).Ping(ctx, api.Agents)
 		if err == nil {
 			result, err = remote(ctx, client.WithLimit(limit))
 			refusal, refused := errors.AsType[*unixhttp.Error](err)

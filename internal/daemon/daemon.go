@@ -106,6 +106,8 @@ type Daemon struct {
 	Loop *Loop
 	// Events carries what the daemon finds to its history, its alerts and its metrics.
 	Events Stream
+	// Watchdog is fed by Loop. A daemon disables it where a restart would do harm.
+	Watchdog *systemd.Watchdog
 
 	cfg            Config
 	mux            *http.ServeMux
@@ -163,7 +165,7 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 	cfg.EndLimit = cmp.Or(cfg.EndLimit, EndLimit)
 	cfg.Rollout = cmp.Or(cfg.Rollout, &rollout.Node{Env: env, Daemons: NewRolloutClient(env)})
 	d := &Daemon{Env: env, cfg: cfg, Loop: newLoop(env.Clock), mux: http.NewServeMux(), releaseStarter: ready}
-	d.changeDue = make(chan struct{}, 1)
+	d.changeDue, d.Watchdog = make(chan struct{}, 1), systemd.OpenWatchdog(env.Getenv)
 	d.systemdQueue.Write = func(state string) { _, _ = sd.SdNotify(false, state) }
 	d.systemdQueue.Lost = func(int) string { return "" }
 	if err := d.run(ctx, start); err != nil {
@@ -212,6 +214,9 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 		w.Write(d.Log.Dump())
 	})
 	d.HandleFunc("GET /v1/goroutines", serveGoroutines)
+	d.HandleFunc("GET /v1/ready", unixhttp.Answer(func(r *http.Request) (any, error) {
+		return nil, d.Loop.Do(r.Context(), func() {})
+	}))
 	d.HandleFunc("POST /v1/log", unixhttp.Take(d.Log.serve))
 	d.HandleFunc("POST /v1/reload", unixhttp.Answer(func(*http.Request) (any, error) {
 		return nil, unixhttp.Refuse(http.StatusConflict, d.Reload())
@@ -224,6 +229,7 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 			return
 		}
 		started()
+		d.feedWatchdog()
 	})
 	serve, endServe := context.WithCancel(context.WithoutCancel(ctx))
 	served := make(chan error, 1)
@@ -330,9 +336,9 @@ func (d *Daemon) handleInLoop(ctx context.Context, f func()) {
 // engineUnit is what all of our units stand on.
 const engineUnit = "corosync.service"
 
-// askLimit bounds the question to systemd, unless the cluster tolerates longer pauses. Our choice: it is silent for a
-// second while it is restarted in place.
-const askLimit = 3 * time.Second
+// JobLimit bounds the question whether systemd stops or restarts a unit. It is systemd's DefaultTimeoutStopSec. The
+// wait delays nothing, because a systemd that does not answer does not go on with the job either.
+const JobLimit = 90 * time.Second
 
 // Restarting tells f, in the loop, whether systemd is restarting unit while the
 // engine keeps running. If systemd does not answer, it assumes a final stop, which
@@ -342,12 +348,8 @@ func (d *Daemon) Restarting(unit string, f func(bool)) {
 		f(false)
 		return
 	}
-	limit := askLimit
-	if conf := d.Conf(); conf != nil {
-		limit = max(limit, conf.PauseTolerance())
-	}
 	go func() {
-		ctx, cancel := platform.WithLimit(context.Background(), limit)
+		ctx, cancel := platform.WithLimit(context.Background(), JobLimit)
 		defer cancel()
 		restart, err := systemd.Restarting(ctx, unit, engineUnit)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -25,6 +26,7 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -35,6 +37,8 @@ import (
 const (
 	// inspectLimit bounds each question of a look to another daemon. Our choice.
 	inspectLimit = 3 * time.Second
+	// answerLimit is how long the main loop of a daemon may take to answer before the report says so. Our choice.
+	answerLimit = 4 * time.Second
 	// costlyEvery is the longest pause of a costly check, and costlyAgain that of one that has
 	// found something. Our choice: at rest they cost less than the daemon's other timers.
 	costlyEvery = time.Minute
@@ -99,7 +103,9 @@ type inspector struct {
 	env     platform.Env
 	node    cluster.Node
 	devices func() []selfcheck.Device
-	links   engine.Links
+	links   linkWatch
+	// loop is the main loop of this daemon.
+	loop *Loop
 	// joining returns what keeps nodes out of the fence domain.
 	joining func() []api.Problem
 
@@ -109,9 +115,8 @@ type inspector struct {
 	fileStamp          fileStamp
 	file               []api.Problem
 	corosync, programs costlyCheck
-	rings              []int
 	waitForAll         bool
-	dead               []api.DeadLink
+	fenced, rgmanager  loopWatch
 }
 
 // inspect returns the report on a node that runs with conf, without its times.
@@ -130,13 +135,12 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 	r.Problems = slices.Concat(in.watchFile(now, changed), old, in.checkDisk(ctx), in.checkAlerts(),
 		selfcheck.SecretsMissing(node, secrets.Missing(files, in.secrets)),
 		selfcheck.Devices(node, in.devices()), selfcheck.Rivals(node, notedRivals(files)),
-		sbdProblems(files, conf, node), in.joining())
+		sbdProblems(files, conf, node), in.joining(), in.checkLoops(ctx))
 	if localnode.OnCorosync(in.env) {
 		seen := [...]any{conf, fileStampOf(files, corosyncconf.Path)}
 		found := in.corosync.problems(now, seen, func() ([]api.Problem, error) { return in.checkCorosync(ctx) })
 		r.Problems = slices.Concat(r.Problems, found, in.checkQdevice(ctx))
-		in.checkLinks(ctx)
-		r.Links = slices.Clone(in.dead)
+		r.Links = slices.Clone(in.links.faults(ctx, now, conf, int(in.node.ID)))
 	}
 	return r
 }
@@ -243,7 +247,7 @@ func (in *inspector) checkCorosync(ctx context.Context) ([]api.Problem, error) {
 	if err != nil {
 		return nil, err
 	}
-	in.rings, in.waitForAll = running.Links(), running["quorum.wait_for_all"] == "1"
+	in.links.rings, in.waitForAll = running.Links(), running["quorum.wait_for_all"] == "1"
 	var differences []string
 	for _, d := range m.Differences {
 		differences = append(differences, d.Text)
@@ -265,23 +269,30 @@ func (in *inspector) checkCorosync(ctx context.Context) ([]api.Problem, error) {
 	return found, nil
 }
 
-// checkLinks finds the dead links. If corosync does not answer, the last answer stands.
-func (in *inspector) checkLinks(ctx context.Context) {
-	var dead []api.DeadLink
-	for _, peer := range in.conf.Nodes {
-		if len(in.rings) < 2 || peer.ID == int(in.node.ID) {
-			continue
-		}
-		down, err := in.links.Down(ctx, peer.ID, in.rings)
-		if err != nil {
-			return
-		}
-		if len(down) == len(in.rings) { // the node is offline, which is another problem
-			continue
-		}
-		for _, link := range down {
-			dead = append(dead, api.DeadLink{Link: link, Peer: peer.Name})
-		}
+// loopWatch finds out whether the main loop of a daemon answers, and never waits for it.
+type loopWatch struct{ asking, silent atomic.Bool }
+
+// hangs begins a question unless one is under way. It reports whether the last one has run out of time.
+func (w *loopWatch) hangs(ctx context.Context, ask func(context.Context) error) bool {
+	if w.asking.CompareAndSwap(false, true) {
+		go func() {
+			defer w.asking.Store(false)
+			ctx, cancel := context.WithTimeout(ctx, answerLimit)
+			defer cancel()
+			w.silent.Store(ask(ctx) != nil && ctx.Err() != nil)
+		}()
 	}
-	in.dead = dead
+	return w.silent.Load()
+}
+
+// checkLoops returns a problem if fenced or rgmanager hangs. checkDisk covers qdiskd.
+func (in *inspector) checkLoops(ctx context.Context) (found []api.Problem) {
+	if in.fenced.hangs(ctx, func(ctx context.Context) error { return in.loop.Do(ctx, func() {}) }) {
+		found = append(found, health.Hangs(api.Fenced, in.node.Name))
+	}
+	client := api.NewClient(in.env.FS).WithLimit(2 * answerLimit)
+	if in.rgmanager.hangs(ctx, func(ctx context.Context) error { return client.Ping(ctx, api.RGManager) }) {
+		found = append(found, health.Hangs(api.RGManager, in.node.Name))
+	}
+	return found
 }

@@ -20,10 +20,12 @@ type Loop struct {
 	wake   chan struct{}
 	ended  chan struct{}
 	timers *timers // nil with another clock than the machine's
+	// progressed is called after each function. It belongs to the loop.
+	progressed func()
 }
 
 func newLoop(clock platform.Clock) *Loop {
-	l := &Loop{clock: clock, wake: make(chan struct{}, 1), ended: make(chan struct{})}
+	l := &Loop{clock: clock, wake: make(chan struct{}, 1), ended: make(chan struct{}), progressed: func() {}}
 	if _, real := clock.(platform.SystemClock); real {
 		l.timers = &timers{post: l.Post}
 	}
@@ -121,6 +123,7 @@ func (l *Loop) run(ctx context.Context) {
 				break
 			}
 			f()
+			l.progressed()
 		}
 		if len(all) > 0 {
 			continue

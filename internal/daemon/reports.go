@@ -5,9 +5,7 @@
 package daemon
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"net/http"
 	"slices"
 	"sync"
@@ -27,7 +25,7 @@ const (
 	reportGroup = "haobox:reports"
 	// reportPause is the pause between two looks at rest, and reportPauseWithProblems that while something is
 	// wrong, so that a repair shows soon. Our choice.
-	reportPause             = 3 * time.Second
+	reportPause             = selfcheck.RepeatPause
 	reportPauseWithProblems = time.Second
 )
 
@@ -44,10 +42,9 @@ type reporter struct {
 	ages      selfcheck.Ages
 	stopTimer func()
 
-	mu        sync.Mutex
-	group     cluster.Group
-	board     selfcheck.Board
-	ownReport []byte // the newest report
+	mu    sync.Mutex
+	group cluster.Group
+	board selfcheck.Board
 }
 
 // ReportOnNode starts the reports of this node, and serves those of all nodes. devices returns
@@ -55,32 +52,29 @@ type reporter struct {
 func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Device, joining func() []api.Problem) {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &reporter{d: d, engine: e, ctx: ctx, loop: StartLoop(ctx, d.Env.Clock), stopTimer: func() {}}
+	r.board.Node = e.Local().ID
 	r.inspector = inspector{
-		env: d.Env, node: e.Local(), devices: devices, joining: joining,
-		links: engine.NewLinks(corosync.Config{Limit: inspectLimit}),
+		env: d.Env, node: e.Local(), devices: devices, joining: joining, loop: d.Loop,
+		links: linkWatch{stats: engine.NewLinks(corosync.Config{Limit: inspectLimit})},
 	}
 	r.loop.Post(r.report)
 	d.OnReload(func(*config.Config) { r.loop.Post(r.report) })
-	d.OnStop(func() { cancel(); go r.inspector.links.Close() })
+	d.OnStop(func() { cancel(); go r.inspector.links.stats.Close() })
 	d.HandleFunc("GET /v1/reports", unixhttp.Answer(func(*http.Request) (any, error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		return r.board.Reports(), nil
+		return r.board.Reports(d.Env.Clock.Now()), nil
 	}))
 }
 
-// report makes a report, and sends it if it differs from the last one.
+// report makes a report, and sends it if it is new or due to be repeated.
 func (r *reporter) report() {
 	r.stopTimer()
-	joined := r.join()
+	r.join()
 	report := r.inspector.inspect(r.ctx, r.d.Conf())
 	r.ages.Date(r.d.Env.Clock.Now(), &report)
-	text, _ := json.Marshal(report) // strings, numbers and times of day
 	r.mu.Lock()
-	if joined || !bytes.Equal(text, r.ownReport) {
-		r.ownReport = text
-		r.send()
-	}
+	r.send(r.board.Offer(r.d.Env.Clock.Now(), report))
 	r.mu.Unlock()
 	pause := reportPause
 	if len(report.Links) > 0 ||
@@ -91,48 +85,46 @@ func (r *reporter) report() {
 	r.stopTimer = r.loop.After(pause, r.report)
 }
 
-// join returns true if it has joined the group just now.
-func (r *reporter) join() bool {
+// join joins the group, unless this node is in it.
+func (r *reporter) join() {
 	r.mu.Lock()
 	member := r.group != nil
 	r.mu.Unlock()
 	if member {
-		return false
+		return
 	}
 	g, err := r.engine.Join(reportGroup, r.step)
 	if err != nil {
 		r.d.Debugf("cannot report on this node: %v; trying again", err)
-		return false
+		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.group = g
-	return true
 }
 
 func (r *reporter) step(ev cluster.Event) {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.board.Step(ev) {
-		r.send()
-	}
-	err := noteUnguarded(r.d.Env.FS, r.board.Reports())
-	if err != nil {
-		r.d.Errorf("note which nodes run without sbd: %v", err)
-	}
+	now := r.d.Env.Clock.Now()
+	r.send(r.board.Step(now, ev))
 	if _, lost := ev.(cluster.Lost); lost {
 		r.group = nil
 	}
+	news := r.board.Reports(now)
+	r.mu.Unlock() // A disk that hangs must not hold up the questions.
+	if m, is := ev.(cluster.Message); is {
+		news = slices.DeleteFunc(news, func(x api.NodeReport) bool { return x.ID != m.From.Node })
+	}
+	err := noteUnguarded(r.d.Env.FS, news)
+	if err != nil {
+		r.d.Errorf("note which nodes run without sbd: %v", err)
+	}
 }
 
-// send needs the lock.
-func (r *reporter) send() {
-	if r.group == nil || r.ownReport == nil {
-		return
-	}
-	err := r.group.Send(r.ownReport)
-	if err != nil {
-		r.ownReport = nil // the next look tries again
+// send sends a message, unless it is nil. It needs the lock.
+func (r *reporter) send(message []byte) {
+	if message != nil && (r.group == nil || r.group.Send(message) != nil) {
+		r.board.NotSent() // the next look tries again
 	}
 }
 

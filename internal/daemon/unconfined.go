@@ -32,6 +32,7 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
+	"github.com/haobox/haobox/platform/systemd"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -82,7 +83,11 @@ func ServeUnconfined(ctx context.Context, env platform.Env, newNode func(platfor
 		unixhttp.Reply(w, Replaced(env))
 	})
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
-	return unixhttp.Serve(ctx, transport.OwnerOnly(l), mux)
+	watchdog := systemd.OpenWatchdog(env.Getenv)
+	if startedBySystemd(env) {
+		go followCluster(ctx, env, watchdog)
+	}
+	return unixhttp.Serve(ctx, watchdog.Listener(transport.OwnerOnly(l)), mux)
 }
 
 func runUnconfined(ctx context.Context, runner platform.Runner, q api.RunRequest) (a api.RunResult) {
@@ -131,7 +136,7 @@ func (r *unconfinedRunner) confined(ctx context.Context, cmd platform.Cmd, why e
 // Run runs cmd. Result.Confined says that it had to be in the sandbox.
 func (r *unconfinedRunner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
 	c := api.NewClient(r.env.FS).WithLimit(readyLimit)
-	if err := c.PingAgents(ctx); err != nil {
+	if err := c.Ping(ctx, api.Agents); err != nil {
 		return r.confined(ctx, cmd, err)
 	}
 	q := api.RunRequest{

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -35,11 +36,14 @@ func Running(ctx context.Context, cfg corosync.Config) (corosyncconf.Running, er
 }
 
 // Links asks for the state of corosync's links, on a connection that it keeps.
-type Links struct{ stats *redialer[*corosync.CMap] }
+type Links struct {
+	cfg   corosync.Config
+	stats *redialer[*corosync.CMap]
+}
 
 // NewLinks does not connect before the first question.
 func NewLinks(cfg corosync.Config) Links {
-	return Links{newRedialer(cfg, func(ctx context.Context, cfg corosync.Config) (*corosync.CMap, error) {
+	return Links{cfg, newRedialer(cfg, func(ctx context.Context, cfg corosync.Config) (*corosync.CMap, error) {
 		c, err := corosync.DialCMap(ctx, cfg)
 		if err != nil {
 			return nil, err
@@ -52,21 +56,36 @@ func NewLinks(cfg corosync.Config) Links {
 	})}
 }
 
-// Down returns those of the links on which knet has no contact with another node.
-func (l Links) Down(ctx context.Context, node int, links []int) (down []int, err error) {
-	err = l.stats.do(ctx, func(c *corosync.CMap) error {
-		for _, link := range links {
-			up, err := c.Uint(ctx, fmt.Sprintf("stats.knet.node%d.link%d.connected", node, link))
+// LinkState is what knet knows of a link to another node. It is zero for a link that does not exist.
+type LinkState struct {
+	Connected bool
+	// Pings counts the heartbeats that were sent, and Pongs their answers.
+	Pings, Pongs uint64
+}
+
+// State returns the state of a link to another node.
+func (l Links) State(ctx context.Context, node, link int) (LinkState, error) {
+	var values [3]uint64
+	err := l.stats.do(ctx, func(c *corosync.CMap) (err error) {
+		for i, key := range []string{"connected", "tx_ping_packets", "rx_pong_packets"} {
+			values[i], err = c.Uint(ctx, fmt.Sprintf("stats.knet.node%d.link%d.%s", node, link, key))
 			if err != nil && !errors.Is(err, corosync.ErrNotExist) {
 				return err
-			}
-			if up == 0 {
-				down = append(down, link)
 			}
 		}
 		return nil
 	})
-	return down, err
+	return LinkState{Connected: values[0] != 0, Pings: values[1], Pongs: values[2]}, err
+}
+
+// Addresses returns the addresses of a node, one for each link.
+func (l Links) Addresses(ctx context.Context, node int) ([]netip.Addr, error) {
+	c, err := corosync.DialCfg(ctx, l.cfg)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return c.Addresses(ctx, uint32(node))
 }
 
 // Heartbeats returns how many of knet's heartbeats another node has answered on a link. It fails if the link does not

@@ -62,7 +62,7 @@ func TestLosses(t *testing.T) {
 	}
 	away := func(l api.Level) func(*Facts) {
 		return func(f *Facts) {
-			f.Reports = []api.NodeReport{{Problems: []api.Problem{{Level: l, Kind: KindSSIMemberAway, Object: "z"}}}}
+			f.Reports = reportsWith(api.Problem{Level: l, Kind: KindSSIMemberAway, Object: "z"})
 		}
 	}
 	for _, tc := range []struct {
@@ -87,9 +87,9 @@ func TestLosses(t *testing.T) {
 		{"a quorum device that is away", qdevice(false, false), 0, "the others need the quorum device"},
 		{"a vote without a connection", func(f *Facts) {
 			qdevice(true, true)(f)
-			f.Reports = []api.NodeReport{{Problems: []api.Problem{QdeviceNotVoting("q", "CNODE2")}}}
+			f.Reports = reportsWith(QdeviceNotVoting("q", "CNODE2"))
 		}, 1, "Cannot lose CNODE1: the others need the quorum device"},
-		{"no sbd", func(f *Facts) { f.Reports = []api.NodeReport{{Problems: []api.Problem{Unguarded("CNODE1", "")}}} },
+		{"no sbd", func(f *Facts) { f.Reports = reportsWith(Unguarded("CNODE1", "")) },
 			1, "Cannot lose CNODE1: sbd does not guard it"},
 		{"alone", func(f *Facts) { f.Status.Nodes[1].Online = false }, 0,
 			"Cannot lose CNODE1: it is the only member."},
@@ -270,4 +270,9 @@ func TestMemory(t *testing.T) {
 			t.Errorf("%s: the memory is %v, and the problems are %v", tc.name, m, p.Problems)
 		}
 	}
+}
+
+// reportsWith returns the reports of the two nodes of well, with one problem.
+func reportsWith(x api.Problem) []api.NodeReport {
+	return []api.NodeReport{{ID: 1, Problems: []api.Problem{x}}, {ID: 2}}
 }

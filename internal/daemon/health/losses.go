@@ -67,7 +67,7 @@ func (p *Page) cannotLoseAny(f Facts) string {
 			return n.Name + " is not in the fence domain"
 		}
 	}
-	return ""
+	return p.silence()
 }
 
 // cannotLose returns a reason that concerns one member, or "".

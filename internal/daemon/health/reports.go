@@ -1,9 +1,7 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -22,6 +20,8 @@ const (
 	KindSecretMissing    api.ProblemKind = "secret-missing"
 	KindProgramReplaced  api.ProblemKind = "program-replaced"
 	KindLinkDown         api.ProblemKind = "link-down"
+	KindLinkLossy        api.ProblemKind = "link-loses-frames"
+	KindLinkMTU          api.ProblemKind = "link-mtu"
 	KindEventsOff        api.ProblemKind = "events-off"
 	KindNoSecretKey      api.ProblemKind = "no-secret-key"
 	KindSSIMemberAway    api.ProblemKind = "ssi-member-away"
@@ -34,7 +34,9 @@ func (p *Page) judgeReports(f Facts) {
 		return
 	}
 	for _, x := range slices.Concat(CompareConfigs(f.Reports), Reported(f.Reports)) {
-		if x.Kind != KindRival || !f.RivalsFresh && !p.namesAlready(x.Text) {
+		known := x.Kind == KindRival && (f.RivalsFresh || p.namesAlready(x.Text)) ||
+			x.Kind == KindDaemonHangs && x.Object == f.localName() && f.RGManager != nil
+		if !known {
 			p.add(x)
 		}
 	}
@@ -72,7 +74,7 @@ func Reported(all []api.NodeReport) (out []api.Problem) {
 			}
 		}
 	}
-	return append(out, deadLinks(all)...)
+	return append(out, linkProblems(all)...)
 }
 
 // CompareConfigs returns a problem if some nodes have another configuration than the first one.
@@ -105,41 +107,4 @@ func CompareConfigs(all []api.NodeReport) []api.Problem {
 		return nil
 	}
 	return []api.Problem{x}
-}
-
-// deadLinks returns one problem for each link. It names the node that all broken pairs have in common.
-func deadLinks(all []api.NodeReport) (out []api.Problem) {
-	pairs, ages := map[int][][2]string{}, map[int]api.Age{}
-	for _, r := range all {
-		for _, l := range r.Links {
-			if pair := [2]string{min(r.Node, l.Peer), max(r.Node, l.Peer)}; !slices.Contains(pairs[l.Link], pair) {
-				pairs[l.Link] = append(pairs[l.Link], pair)
-			}
-			age, has := ages[l.Link]
-			if !has || l.Since.Before(age.Since) {
-				age.Since = l.Since
-			}
-			age.Lasting = age.Lasting || l.Lasting
-			ages[l.Link] = age
-		}
-	}
-	for _, link := range slices.Sorted(maps.Keys(pairs)) {
-		broken, texts, common := pairs[link], []string(nil), ""
-		for _, pair := range broken {
-			texts = append(texts, pair[0]+" and "+pair[1])
-		}
-		for _, node := range broken[0] {
-			if len(broken) > 1 &&
-				!slices.ContainsFunc(broken, func(pair [2]string) bool { return !slices.Contains(pair[:], node) }) {
-				common = "on " + node
-			}
-		}
-		out = append(out,
-			api.Problem{Level: ages[link].Level(), Kind: KindLinkDown, Object: fmt.Sprint("link ", link),
-				Since: ages[link].Since,
-				Text: fmt.Sprintf("link %d of corosync is down %s, so the cluster has one ring less there",
-					link, cmp.Or(common, "between "+strings.Join(texts, ", "))),
-				Remedy: `repair that network; "corosync-cfgtool -s" shows its addresses and its state`})
-	}
-	return out
 }

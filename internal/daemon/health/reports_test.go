@@ -12,9 +12,9 @@ import (
 // TestReports: what three nodes say about themselves becomes one line for each fault.
 func TestReports(t *testing.T) {
 	t.Parallel()
-	dead := func(lasting bool, peers ...string) (all []api.DeadLink) {
+	dead := func(lasting bool, peers ...string) (all []api.LinkFault) {
 		for _, peer := range peers {
-			all = append(all, api.DeadLink{Link: 1, Peer: peer, Age: api.Age{Lasting: lasting}})
+			all = append(all, api.LinkFault{Link: 1, Peer: peer, Age: api.Age{Lasting: lasting}})
 		}
 		return all
 	}
@@ -51,6 +51,12 @@ func TestReports(t *testing.T) {
 			r[0].Links, r[1].Links = dead(false, "b"), dead(false, "a")
 		},
 			`1 link-down .* down between a and b,.*`},
+		{"a link that loses frames", func(_ *Facts, r []api.NodeReport) {
+			r[0].Links = []api.LinkFault{{Peer: "c", LossPercent: 9}}
+			r[1].Links = []api.LinkFault{{Peer: "c", LossPercent: 4}}
+		}, `1 link-loses-frames link 0: .* on c: 9% .*`},
+		{"a small MTU", func(_ *Facts, r []api.NodeReport) { r[0].Links = []api.LinkFault{{Peer: "b", MTU: 9000}} },
+			`1 link-mtu link 0: .* between a and b: .* 9000 bytes .*`},
 		{"the whole network", func(_ *Facts, r []api.NodeReport) {
 			r[0].Links, r[1].Links = dead(true, "b", "c"), dead(true, "c")
 		},
@@ -85,5 +91,26 @@ func TestReports_StoppedFencedIsOneProblem(t *testing.T) {
 		Facts{Status: &api.Status{Nodes: []api.Node{{ID: 1, Name: "a", Online: true}}}, Reports: []api.NodeReport{}})
 	if len(p.Problems) != 1 {
 		t.Errorf("got %v", p.Problems)
+	}
+}
+
+// TestReports_SilencePromisesNothing: the cluster can lose no node while the word of one is missing or old.
+func TestReports_SilencePromisesNothing(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		other   api.NodeReport
+		canLose int
+	}{
+		"a good report":   {api.NodeReport{ID: 2}, 2},
+		"none":            {api.NodeReport{ID: 3}, 0},
+		"an old one":      {api.NodeReport{ID: 2, Problems: []api.Problem{OldReport("CNODE2", api.Age{})}}, 0},
+		"a stalled ring":  {api.NodeReport{ID: 2, Problems: []api.Problem{RingStalled("CNODE2", api.Age{})}}, 0},
+		"rgmanager hangs": {api.NodeReport{ID: 2, Problems: []api.Problem{Hangs(api.RGManager, "CNODE2")}}, 0},
+	} {
+		f := well()
+		f.Reports = []api.NodeReport{{ID: 1}, tc.other}
+		if p := Judge(f); len(p.CanLose) != tc.canLose {
+			t.Errorf("%s: it can lose %v", name, p.CanLose)
+		}
 	}
 }

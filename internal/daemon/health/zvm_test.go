@@ -24,7 +24,8 @@ func TestSystemLosses(t *testing.T) {
 			on(f, "x y", "x y")
 			for i, lpar := range lpars {
 				second(f, i, "X", api.OutcomeWorks)
-				f.Reports = append(f.Reports, api.NodeReport{Node: f.Proofs[i].Name, LPAR: lpar})
+				f.Reports = append(f.Reports,
+					api.NodeReport{ID: f.Status.Nodes[i].ID, Node: f.Proofs[i].Name, LPAR: lpar})
 			}
 		}
 	}

@@ -3,15 +3,12 @@ package selfcheck
 import (
 	"cmp"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -37,7 +34,7 @@ func (a *Ages) Date(now time.Time, r *api.NodeReport) {
 		r.Problems[i].Since, r.Problems[i].Level = seen.Since, min(x.Level, seen.Level())
 	}
 	for i, l := range r.Links {
-		r.Links[i].Age = age("link", l.Link, l.Peer)
+		r.Links[i].Age = age("link", l.Link, l.Peer, l.Down())
 	}
 	a.since = next
 }
@@ -69,44 +66,4 @@ func Sum(conf *config.Config) string {
 	}
 	add(conf.Doc.Root)
 	return fmt.Sprintf("%x%x", open.Sum(nil)[:8], secret.Sum(nil)[:2])
-}
-
-// maxReport bounds a report, in bytes. Our choice: one with every problem has a tenth of that.
-const maxReport = 64 << 10
-
-// Board holds the newest report of each member of the group. The zero value is ready.
-type Board struct {
-	reports map[cluster.Member]api.NodeReport
-}
-
-// Step takes an event of the group. It returns true if a member has come that needs this node's report.
-func (b *Board) Step(ev cluster.Event) (send bool) {
-	switch ev := ev.(type) {
-	case cluster.View:
-		maps.DeleteFunc(b.reports, func(m cluster.Member, _ api.NodeReport) bool { return !ev.Has(m) })
-		return len(ev.Joined) > 0
-	case cluster.Message:
-		var r api.NodeReport
-		delete(b.reports, ev.From) // the old one is no longer true, even if the new one cannot be read
-		if len(ev.Payload) > maxReport || json.Unmarshal(ev.Payload, &r) != nil {
-			return false
-		}
-		if b.reports == nil {
-			b.reports = map[cluster.Member]api.NodeReport{}
-		}
-		r.ID = ev.From.Node
-		b.reports[ev.From] = r
-	case cluster.Lost:
-		b.reports = nil
-	}
-	return false
-}
-
-// Reports returns the reports by node id. The result is never nil.
-func (b *Board) Reports() []api.NodeReport {
-	out := []api.NodeReport{}
-	for _, m := range slices.SortedFunc(maps.Keys(b.reports), cluster.Member.Compare) {
-		out = append(out, b.reports[m])
-	}
-	return out
 }

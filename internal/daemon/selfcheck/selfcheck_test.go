@@ -104,7 +104,7 @@ func TestAges(t *testing.T) {
 		{time.Hour, time.Hour, api.LevelBusy}} {
 		var r api.NodeReport
 		if step.level != api.LevelGood {
-			r.Problems, r.Links = Replaced("a", []string{"luci"}), []api.DeadLink{{Link: 1, Peer: "b"}}
+			r.Problems, r.Links = Replaced("a", []string{"luci"}), []api.LinkFault{{Link: 1, Peer: "b"}}
 		}
 		a.Date(begin.Add(step.at), &r)
 		for _, x := range r.Problems {
@@ -133,6 +133,8 @@ func TestSum(t *testing.T) {
 func TestBoard(t *testing.T) {
 	t.Parallel()
 	var b Board
+	var now time.Time
+	b.Offer(now, api.NodeReport{})
 	one, two := cluster.Member{Node: 1}, cluster.Member{Node: 2}
 	says := func(m cluster.Member, text string) cluster.Event {
 		return cluster.Message{From: m, Payload: []byte(text)}
@@ -151,8 +153,8 @@ func TestBoard(t *testing.T) {
 		{cluster.View{Members: []cluster.Member{one}}, false, "1a"},
 		{cluster.Lost{}, false, ""},
 	} {
-		send, got := b.Step(step.ev), ""
-		for _, r := range b.Reports() {
+		send, got := b.Step(now, step.ev) != nil, ""
+		for _, r := range b.Reports(now) {
 			got += fmt.Sprint(r.ID, r.Node)
 		}
 		if diff := cmp.Diff([]any{step.send, step.want}, []any{send, got}); diff != "" {
@@ -166,9 +168,9 @@ func FuzzBoard(f *testing.F) {
 	f.Add([]byte(`{"node":"a","problems":[{"level":"new","kind":"x"}],"links":[{"link":-1,"peer":"a"}]}`))
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		var b Board
-		b.Step(cluster.Message{Payload: payload})
-		if _, err := json.Marshal(
-			append(health.Reported(b.Reports()), health.CompareConfigs(b.Reports())...)); err != nil {
+		b.Step(time.Time{}, cluster.Message{Payload: payload})
+		all := b.Reports(time.Time{})
+		if _, err := json.Marshal(append(health.Reported(all), health.CompareConfigs(all)...)); err != nil {
 			t.Error(err)
 		}
 	})

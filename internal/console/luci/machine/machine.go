@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/console/luci/sysaccount"
 	"github.com/haobox/haobox/internal/console/ricci/identity"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 // URLPrefix begins the line in which luci prints its address. The demo reads the address from that line.
@@ -83,5 +84,6 @@ func Serve(ctx context.Context, server *luci.Server, address, names string) erro
 	fmt.Fprintf(env.Stdout, URLPrefix+"%s/\nIts certificate has the SHA-256 fingerprint %x\n",
 		net.JoinHostPort(host, port), sha256.Sum256(pair.Leaf.Raw))
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
-	return server.Serve(ctx, l, &tls.Config{GetCertificate: cert.Get, MinVersion: tls.VersionTLS12})
+	return server.Serve(ctx, systemd.OpenWatchdog(env.Getenv).Listener(l),
+		&tls.Config{GetCertificate: cert.Get, MinVersion: tls.VersionTLS12})
 }

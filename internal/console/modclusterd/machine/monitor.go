@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/systemd"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -74,7 +75,9 @@ func (m *monitor) run(ctx context.Context, local net.Listener) {
 	defer all.Wait()
 	all.Go(func() { m.accept(ctx, local, m.client) })
 	var c *peerGroup
+	watchdog := systemd.OpenWatchdog(m.env.Getenv)
 	for ctx.Err() == nil {
+		watchdog.Feed()
 		b, err := m.fetchNodeInfo(ctx)
 		if err != nil {
 			c.close()

@@ -21,7 +21,7 @@ import (
 // Ask asks another daemon, or this machine.
 func (m *machine) Ask(q fenced.Question, answer func(uint32, error)) (cancel func()) {
 	if _, is := q.(fenced.Restarting); is {
-		m.d.Restarting(unit, func(restart bool) { answer(bit(restart), nil) })
+		m.d.Restarting(daemon.FencedUnit, func(restart bool) { answer(bit(restart), nil) })
 		return func() {}
 	}
 	ctx, end := context.WithCancel(m.ctx)

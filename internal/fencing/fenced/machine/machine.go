@@ -40,8 +40,6 @@ import (
 const (
 	// Name names the control socket, the log and the pid file.
 	Name = "fenced"
-	// unit is the unit of systemd.
-	unit = "haobox-fenced.service"
 	// engineLimit is how long the daemon waits for the engine; the original
 	// tries 3 times, a second apart.
 	engineLimit = 3 * time.Second
@@ -62,6 +60,7 @@ type machine struct {
 	finder   *eventFinder
 	attempts attempts
 	secrets  *secretSync
+	restarts restartPoll
 	// overridePipe is the pipe of fence_ack_manual. It is nil while it is closed.
 	overridePipe *proc.FIFO
 	// endsSilently keeps the engine from being closed in order, so that the others see a failure.
@@ -140,6 +139,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	m.refresh()
 	history.Share(m.engine)
 	m.serveMembers()
+	m.openRestartPoll()
 	m.Daemon = fenced.New(m, o.apply)
 	if err := m.Start(before); err != nil {
 		return err
@@ -266,6 +266,7 @@ func (m *machine) Changed() {
 	m.publish()
 	in := m.Core().Info()
 	m.updateHeartbeats(in)
+	m.pollRestarts()
 	m.finder.domainChanged(in, m.Core().History())
 	ready := in.Current && !in.Stale && (in.Joined || !m.opts.Join)
 	unfencing := m.Core().Unfencing()

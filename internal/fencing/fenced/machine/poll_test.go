@@ -69,6 +69,9 @@ func TestPoll_AsksWhatDecides(t *testing.T) {
 		masters.Add(1)
 	})
 	cmdtest.Tap(t, env.FS.Path(api.RGManager.Socket()), other.Socket("rgmanager"), func(r *http.Request) {
+		if r.URL.Path == "/v1/ready" { // The report asks whether rgmanager hangs.
+			return
+		}
 		weights.Add(1)
 		var not int32
 		if _, err := fmt.Sscanf(r.URL.RequestURI(), "/v1/weight?not=%d&wait=10", &not); err != nil {

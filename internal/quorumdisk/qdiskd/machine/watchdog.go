@@ -87,6 +87,7 @@ func arm(
 		d.Errorf("fence_qdisk cannot fence this node: %s is softdog, which hangs with the kernel; "+
 			"use a hardware watchdog, such as diag288_wdt", path)
 	}
+	d.Watchdog.Disable() // A kill by systemd would make the reset certain, even if the daemon was only slow.
 	d.Infof("Watchdog %s armed, with a timeout of %v", path, setup.Watchdog)
 	return armed{w, d.Env.FS}, nil
 }

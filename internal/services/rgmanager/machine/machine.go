@@ -161,6 +161,7 @@ func (m *machine) join(e cluster.Engine) error {
 		}
 	}
 	m.eventLog.Share(e)
+	m.d.AnswerAboutRestarts(m.ctx, e)
 	m.RestoreSettings(m.loadSettings())
 	m.SetAttributes(m.loadAdoptedAttributes())
 	m.SetBoot(m.loadBoot())
@@ -266,6 +267,7 @@ func (m *machine) Do(a executor.Action) {
 	case executor.Query:
 		m.onQuery(a)
 	case executor.HardDown:
+		m.d.Watchdog.Disable() // The loop waits here, and only this process knows that the node must go down.
 		if a.Fence {
 			m.evict(a.Reason)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 // guardedVariable tells a process that another one watches it.
@@ -27,6 +28,7 @@ const killallWait = 3 * time.Second
 // machine if a signal ends the child.
 func runWatchdog(ctx context.Context, env platform.Env, args []string, o Options) error {
 	ctx = context.WithoutCancel(ctx)
+	systemd.OpenWatchdog(env.Getenv).Disable() // Such a daemon cannot be restarted without harm to its services.
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGHUP, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(signals)

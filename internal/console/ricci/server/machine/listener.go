@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
+	"github.com/haobox/haobox/platform/systemd"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -73,7 +74,7 @@ func RunListener(ctx context.Context, env platform.Env, args []string, o Options
 	ready()
 	defer context.AfterFunc(ctx, func() { l.Close() })()
 	srv.Room.Places.Known = server.MaxClients
-	door := srv.Room.Listener(l)
+	door := srv.Room.Listener(systemd.OpenWatchdog(env.Getenv).Listener(l))
 	var all sync.WaitGroup
 	defer all.Wait()
 	for {

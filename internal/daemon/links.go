@@ -1,0 +1,101 @@
+//go:build linux
+
+package daemon
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/platform/probe"
+)
+
+// sizeEvery is the pause between two tests of a good link with a large ping. Our choice.
+const sizeEvery = 20 * time.Second
+
+// linkWatch finds the links of corosync that are down, lose frames, or do not carry large ones. It reads knet's
+// counters. It tests the size with pings, because knet takes minutes to notice a smaller MTU, and a large message on
+// such a link would hold up the whole ring.
+type linkWatch struct {
+	stats engine.Links
+	// rings are the numbers of the links.
+	rings []int
+
+	links  map[linkID]*watchedLink
+	readAt time.Time
+	found  []api.LinkFault
+}
+
+type linkID struct{ node, link int }
+
+// watchedLink is what is remembered of a link to another node.
+type watchedLink struct {
+	loss selfcheck.LossMeter
+	// sizedAt is when the last test of the size began. testing says that it is under way, and dropped is its result.
+	sizedAt time.Time
+	testing atomic.Bool
+	dropped atomic.Int64
+}
+
+// faults returns what is wrong with the links of the node self. If corosync does not answer, the last result stands.
+func (w *linkWatch) faults(ctx context.Context, now time.Time, conf *config.Config, self int) []api.LinkFault {
+	if now.Sub(w.readAt) < reportPause { // The meters need readings at regular times.
+		return w.found
+	}
+	var found []api.LinkFault
+	next := map[linkID]*watchedLink{}
+	for _, peer := range conf.Nodes {
+		if peer.ID == self {
+			continue
+		}
+		var faults []api.LinkFault
+		reached := false
+		for i, link := range w.rings {
+			state, err := w.stats.State(ctx, peer.ID, link)
+			if err != nil {
+				return w.found
+			}
+			id, fault := linkID{peer.ID, link}, api.LinkFault{Link: link, Peer: peer.Name}
+			l := w.links[id]
+			if l == nil {
+				l = &watchedLink{}
+			}
+			next[id], reached = l, reached || state.Connected
+			fault.LossPercent = l.loss.Observe(state.Pings, state.Pongs)
+			if !state.Connected {
+				faults = append(faults, api.LinkFault{Link: link, Peer: peer.Name})
+				continue
+			}
+			fault.MTU = w.droppedMTU(ctx, now, l, peer.ID, i)
+			if fault.LossPercent > 0 || fault.MTU > 0 {
+				faults = append(faults, fault)
+			}
+		}
+		if reached { // Otherwise the node is offline, which is another problem.
+			found = append(found, faults...)
+		}
+	}
+	w.links, w.readAt, w.found = next, now, found
+	return found
+}
+
+// droppedMTU returns the last result of probe.DroppedMTU, and begins the next test if that is due. index is the place
+// of the link among all.
+func (w *linkWatch) droppedMTU(ctx context.Context, now time.Time, l *watchedLink, peer, index int) int {
+	mtu := int(l.dropped.Load())
+	if (mtu > 0 || now.Sub(l.sizedAt) >= sizeEvery) && l.testing.CompareAndSwap(false, true) {
+		l.sizedAt = now
+		go func() {
+			defer l.testing.Store(false)
+			all, err := w.stats.Addresses(ctx, peer)
+			if err == nil && index < len(all) {
+				l.dropped.Store(int64(probe.DroppedMTU(ctx, all[index])))
+			}
+		}()
+	}
+	return mtu
+}

@@ -1,0 +1,133 @@
+//go:build linux
+
+// This file lets a node tell the others that its fenced is being started, while fenced cannot; see docs/adr/0153.
+
+package daemon
+
+import (
+	"context"
+	"encoding/binary"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+const (
+	// FencedUnit is the unit of fenced.
+	FencedUnit = "haobox-fenced.service"
+	// restartGroup carries a question, which is the ID of a node in 4 bytes, and restartAnswer. It is silent at rest.
+	restartGroup = "haobox:restarts"
+	// restartAnswer says that fenced is being started on the sender's node.
+	restartAnswer = "starting"
+	// unitLimit bounds the question to systemd about that. Our choice: the other nodes wait five times as long.
+	unitLimit = 3 * time.Second
+	// followEvery is how often "haobox agents" looks for corosync and for a new configuration. Our choice.
+	followEvery = 5 * time.Second
+)
+
+// AskAboutRestarts returns a function that asks a node whether its fenced is being started. starting is called in the
+// loop for each node that says yes, whoever has asked. A node that says no, or cannot answer, stays silent.
+func (d *Daemon) AskAboutRestarts(e cluster.Engine, starting func(cluster.NodeID)) (ask func(cluster.NodeID)) {
+	g, err := e.Join(restartGroup, func(ev cluster.Event) {
+		if m, is := ev.(cluster.Message); is && string(m.Payload) == restartAnswer {
+			d.Loop.Post(func() { starting(m.From.Node) })
+		}
+	})
+	if err != nil {
+		d.Warnf("cannot ask other nodes about a slow restart of their fenced: %v", err)
+		return func(cluster.NodeID) {}
+	}
+	// A question that fails is repeated.
+	return func(id cluster.NodeID) { _ = g.Send(binary.BigEndian.AppendUint32(nil, uint32(id))) }
+}
+
+// AnswerAboutRestarts answers those questions until the engine is closed. rgmanager and "haobox agents" both do that,
+// because either may be restarted together with fenced.
+func (d *Daemon) AnswerAboutRestarts(ctx context.Context, e cluster.Engine) {
+	if !startedBySystemd(d.Env) {
+		return
+	}
+	err := answerAboutRestarts(ctx, e, systemd.Manager{}.Describe, func() {})
+	if err != nil {
+		d.Warnf("cannot tell other nodes of a slow restart of fenced: %v", err)
+	}
+}
+
+// startedBySystemd reports whether this process belongs to a unit of a real node; see systemd.exec(5).
+func startedBySystemd(env platform.Env) bool {
+	return env.Getenv("INVOCATION_ID") != "" && systemd.Running() && localnode.OnCorosync(env)
+}
+
+// answerAboutRestarts joins the group. lost is called when the engine is gone.
+func answerAboutRestarts(
+	ctx context.Context, e cluster.Engine, describe func(context.Context, ...string) ([]platform.Unit, error),
+	lost func(),
+) error {
+	var group atomic.Pointer[cluster.Group]
+	var busy atomic.Bool
+	answer := func() {
+		defer busy.Store(false)
+		ctx, cancel := context.WithTimeout(ctx, unitLimit)
+		defer cancel()
+		units, err := describe(ctx, FencedUnit)
+		// A systemd that is too slow to answer has not given up.
+		starting := platform.Unknown(err) || err == nil && isChanging(units[0])
+		if g := group.Load(); g != nil && starting {
+			_ = (*g).Send([]byte(restartAnswer)) // The question is repeated.
+		}
+	}
+	question := string(binary.BigEndian.AppendUint32(nil, uint32(e.Local().ID)))
+	g, err := e.Join(restartGroup, func(ev cluster.Event) {
+		switch ev := ev.(type) {
+		case cluster.Lost:
+			lost()
+		case cluster.Message:
+			if string(ev.Payload) == question && busy.CompareAndSwap(false, true) {
+				go answer()
+			}
+		}
+	})
+	if err == nil {
+		group.Store(&g)
+	}
+	return err
+}
+
+// isChanging reports whether systemd is at work on a unit. A stop of fenced counts too, because it starts a daemon
+// that leaves the fence domain in order.
+func isChanging(u platform.Unit) bool {
+	return u.Job || u.Active == "activating" || u.Active == "deactivating"
+}
+
+// followCluster is for "haobox agents", which runs with and without a cluster. It answers about restarts whenever
+// corosync is running, and fits the watchdog to the running configuration. It returns when ctx ends.
+func followCluster(ctx context.Context, env platform.Env, watchdog *systemd.Watchdog) {
+	var seen fileStamp
+	var e cluster.Engine
+	var lost atomic.Bool
+	for ctx.Err() == nil {
+		if stamp := fileStampOf(env.FS, config.RunningPath); stamp != seen {
+			conf, _ := localnode.RunningConfig(env) // Without one, the unit's limit applies.
+			watchdog.Allow(hangLimit(conf))
+			seen = stamp
+		}
+		if lost.Swap(false) {
+			e.Close()
+			e = nil
+		}
+		if e == nil {
+			e, _ = engine.OpenCorosync(ctx, corosync.Config{}) // It fails while corosync is not running.
+			if e != nil && answerAboutRestarts(ctx, e, systemd.Manager{}.Describe, func() { lost.Store(true) }) != nil {
+				lost.Store(true)
+			}
+		}
+		_ = env.Clock.Sleep(ctx, followEvery)
+	}
+}

@@ -1,0 +1,99 @@
+package selfcheck
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// TestBoard_OldReports: node a looks at the board after some rounds. In each, the named nodes' reports arrive.
+func TestBoard_OldReports(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct{ rounds, want string }{
+		"all repeat their reports":        {"ab ab ab ab ab ab", ""},
+		"a late report is not old":        {"ab a a", ""},
+		"another node falls silent":       {"ab a a a a", "1 daemon-hangs b"},
+		"that lasts":                      {"ab a a a a a a a a a a", "2 daemon-hangs b"},
+		"it comes back":                   {"ab a a a a ab", ""},
+		"the ring stands still":           {"ab - - - -", "1 ring-stalled a"},
+		"after that, this node is first":  {"ab - - - - a", ""},
+		"many own reports come at a time": {"ab aaaaaa", ""},
+	} {
+		b, now := Board{Node: 1}, time.Unix(1000, 0)
+		for round := range strings.FieldsSeq(tc.rounds) {
+			now = now.Add(RepeatPause)
+			b.Offer(now, api.NodeReport{Node: "a"})
+			for _, node := range strings.Trim(round, "-") {
+				from := cluster.Member{Node: cluster.NodeID(node - 'a' + 1)}
+				b.Step(now, cluster.Message{From: from, Payload: fmt.Appendf(nil, `{"node":"%c"}`, node)})
+			}
+		}
+		got := ""
+		for _, r := range b.Reports(now) {
+			for _, x := range r.Problems {
+				got += fmt.Sprintf("%d %s %s", x.Level, x.Kind, x.Object)
+			}
+		}
+		if got != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func TestBoard_Offer(t *testing.T) {
+	t.Parallel()
+	b, now := Board{Node: 1}, time.Unix(1000, 0)
+	offer := func(when string, version int, want bool) {
+		t.Helper()
+		if got := b.Offer(now, api.NodeReport{Version: version}) != nil; got != want {
+			t.Errorf("%s: sending is %v", when, got)
+		}
+	}
+	returns := func() { b.Step(now, cluster.Message{From: cluster.Member{Node: 1}, Payload: []byte("{}")}) }
+	offer("at first", 1, true)
+	returns()
+	offer("at once again", 1, false)
+	now = now.Add(RepeatPause)
+	offer("after the pause", 1, true)
+	now = now.Add(RepeatPause)
+	offer("while it is on its way", 1, false)
+	offer("after a change", 2, true)
+	b.NotSent()
+	offer("after a loss", 2, true)
+}
+
+// TestLossMeter: 15 heartbeats go out between two readings. A story says how many answers come.
+func TestLossMeter(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		answers []uint64
+		want    int
+	}{
+		"a good link":                {[]uint64{15, 15, 15, 15, 15, 15, 15, 15}, 0},
+		"an answer is on its way":    {[]uint64{14, 16, 14, 16, 14, 16, 14, 16, 14, 16, 14}, 0},
+		"an outage":                  {[]uint64{15, 7, 0, 0, 0, 0, 0, 0, 7, 15}, 0},
+		"a pause, with late answers": {[]uint64{7, 0, 0, 53, 7, 0, 0, 53, 15}, 0},
+		"a fifth is lost":            {[]uint64{11, 12, 12, 12, 12}, 20},
+		"after an outage too":        {[]uint64{0, 0, 15, 12, 12, 12, 12, 12}, 20},
+		"now and then one is lost":   {[]uint64{13, 15, 15, 14, 15, 15, 14, 15, 15, 14, 15, 15, 14, 15}, 2},
+		"it is repaired":             {[]uint64{11, 12, 12, 12, 12, 15, 15, 15, 15, 15, 15, 15}, 0},
+	} {
+		var m LossMeter
+		sent, answered := uint64(1000), uint64(10)
+		got := m.Observe(sent, answered)
+		for _, n := range tc.answers {
+			sent, answered = sent+15, answered+n
+			got = m.Observe(sent, answered)
+		}
+		if got != tc.want {
+			t.Errorf("%s: %d%%, want %d%%", name, got, tc.want)
+		}
+		if got := m.Observe(0, 0); got != 0 {
+			t.Errorf("%s: %d%% after the counters were cleared", name, got)
+		}
+	}
+}
