@@ -39,3 +39,16 @@ refused_logins() { echo $(($("$LAB" zvm --json faults | grep -o '"hits": *[0-9]*
 # switch_off and switch_on: the nodes reach neither each other nor z/VM, but their links stay up.
 switch_off() { for n in $NODES; do echo "link set v$n nomaster"; done | ip -n "$LAB_NAME" -batch -; }
 switch_on() { for n in $NODES; do echo "link set v$n master br0"; done | ip -n "$LAB_NAME" -batch -; }
+
+# main_pid NODE DAEMON prints the process of one of our units. replaced NODE DAEMON PID: another one has become ready.
+main_pid() { on "$1" systemctl show -P MainPID "haobox-$2"; }
+replaced() { on "$1" systemctl -q is-active "haobox-$2" && [ "$(main_pid "$1" "$2")" != "$3" ]; }
+
+# drop_in NODE DAEMON SETTING changes one of our units.
+drop_in() {
+	must "$1" "mkdir -p /run/systemd/system/haobox-$2.service.d
+		printf '[Service]\n%s\n' '$3' >/run/systemd/system/haobox-$2.service.d/case.conf; systemctl daemon-reload"
+}
+
+# status_says NODE PATTERN
+status_says() { on "$1" haobox status >"$TMP/status" 2>&1; grep "$2" "$TMP/status"; }
