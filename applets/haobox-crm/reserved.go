@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/hypervisor"
 )
 
 const (
@@ -55,7 +56,7 @@ func (t command) fence(ctx context.Context, node string) error {
 			node)
 	}
 	t.log(ctx, t.name+": the attribute terminate asks to fence "+node)
-	r, err := ondemand.RunNode(ctx, t.env, ondemand.NodeRequest{Node: node})
+	r, err := ondemand.RunNode(ctx, t.env, ondemand.NodeRequest{Node: node, Drivers: hypervisor.Drivers()})
 	switch {
 	case err != nil:
 		return t.fail(ctx, "fence %s: %v", node, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/platform/argv"
 )
 
@@ -46,7 +47,7 @@ func (d *deviceCommands) commands() []*cli.Command {
 			Set: cmdline.NeverFails(func(key string) { d.unset = append(d.unset, key) }),
 		}),
 		Action: d.change(false),
-	}, {
+	}, d.trustCommand(), {
 		Name: "remove", Usage: "remove a fence device, or take it from some nodes", ArgsUsage: "DEVICE [NODE...]",
 		Flags: []cli.Flag{checkFlag(), yesFlag(), jsonFlag(),
 			&cli.BoolFlag{Name: "force", Usage: "remove it although nothing else can fence a node"}},
@@ -197,6 +198,9 @@ func (d *deviceCommands) report(c *cli.Context, cluster operate.Cluster, change 
 	}
 	name, text := c.Args().First(), ""
 	rows, err := proveDevice(c, cluster, name)
+	if errors.Is(err, ondemand.ErrGaveWay) { // That fencing may be what the change is for.
+		text, err = ondemand.ErrGaveWay.Error()+"\n", nil
+	}
 	for _, row := range rows {
 		text += strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", row.Node, row.State, row.Detail), ": ") + "\n"
 		if row.State == operate.FenceFailed {

@@ -3,7 +3,6 @@
 package haobox
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,7 +19,6 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
-	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/platform/argv"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -225,28 +223,6 @@ func (sc setupCommands) runInit(c *cli.Context) error {
 	}
 	return sc.result(c, out, fmt.Sprintf("Cluster %s runs on %s%sWithin an hour, run this on the next node:\n\n%s\n",
 		out.Cluster, out.Node, fencing, ticket.Join))
-}
-
-// trustCredential has the person confirm a certificate or a host key that nothing on this machine vouches for.
-func (sc setupCommands) trustCredential(c *cli.Context, x driver.Credential) error {
-	if c.IsSet("fingerprint") {
-		if slices.ContainsFunc(c.StringSlice("fingerprint"), x.Has) {
-			return nil
-		}
-		return fmt.Errorf("the %s of %s has another fingerprint, %s: ask its administrator which is right",
-			x.Kind, x.Host, x.Fingerprint)
-	}
-	answer, err := sc.prompter.Line(c.Context, sc.env, fmt.Sprintf(
-		"This machine does not know the %s of %s. Its SHA-256 fingerprint is\n  %s\n%s [y/N] ",
-		x.Kind, x.Host, x.Fingerprint, x.Question))
-	if err != nil && !errors.Is(err, prompt.ErrNoAnswer) {
-		return err
-	}
-	if !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
-		return fmt.Errorf("the %s of %s is not trusted, and no password was sent: "+
-			"answer 'y', or give --fingerprint SHA256 or %s", x.Kind, x.Host, x.Alternative)
-	}
-	return nil
 }
 
 // invite is "haobox invite": a token with which one node joins once.

@@ -1,6 +1,9 @@
 package api
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // FenceCause is a code for why a fence agent has failed.
 //
@@ -25,6 +28,8 @@ const (
 	CauseNoGuest FenceCause = "has no guest"
 	// CauseSystemsUndeclared means that the device does not say that it names all systems which can run the guest.
 	CauseSystemsUndeclared FenceCause = "all_systems=1"
+	// CauseLogonRefused means that the HMC does not accept the user or the password.
+	CauseLogonRefused FenceCause = "the logon was refused"
 	// CauseTimeout means that SMAPI has not answered in time.
 	CauseTimeout FenceCause = "time limit passed"
 )
@@ -40,7 +45,33 @@ const (
 // In reports whether the message of an agent has this cause. A message can have several.
 func (c FenceCause) In(message string) bool { return strings.Contains(message, string(c)) }
 
-// PasswordRefused reports whether the message of an agent says that z/VM has refused its login.
+// PasswordRefused reports whether the message of an agent says that z/VM or the HMC has refused its login.
 func PasswordRefused(message string) bool {
-	return CauseBadPassword.In(message) || CausePasswordExpired.In(message)
+	return CauseBadPassword.In(message) || CausePasswordExpired.In(message) || CauseLogonRefused.In(message)
+}
+
+// slowCauses are the words, in small letters, with which agents say that a device was reached and has missed a limit.
+// The first two are those of the library of fence-agents, which our agents use too.
+var slowCauses = []FenceCause{
+	"connection timed out", "timed out waiting", "did not finish in time", "did not answer in time", "no answer in",
+}
+
+// TooSlow reports whether the message of an agent says that the device, the name service or the password script has
+// missed a limit.
+func TooSlow(message string) bool {
+	message = strings.ToLower(message)
+	return slices.ContainsFunc(slowCauses, func(c FenceCause) bool { return c.In(message) })
+}
+
+// unreachableCauses are the words, in small letters, with which the C library, ssh and curl say that a device was not
+// reached.
+var unreachableCauses = []FenceCause{
+	CauseConnectionRefused, "no route to host", "network is unreachable", "name or service not known",
+	"failure in name resolution", "could not resolve", "timed out",
+}
+
+// Unreachable reports whether the message of an agent says that the device has not answered.
+func Unreachable(message string) bool {
+	message = strings.ToLower(message)
+	return slices.ContainsFunc(unreachableCauses, func(c FenceCause) bool { return c.In(message) })
 }

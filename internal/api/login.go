@@ -3,7 +3,7 @@ package api
 // LoginUrge says how much a login is wanted.
 type LoginUrge uint8
 
-// The urges, from the weakest to the strongest.
+// The urges. The first three wait for the cluster's turn.
 const (
 	// UrgeRoutine sends a password that was refused once only with a newer configuration.
 	UrgeRoutine LoginUrge = iota
@@ -11,6 +11,13 @@ const (
 	UrgeCheck
 	// UrgeInsist is the check of a person who knows that the password is right by now.
 	UrgeInsist
+	// UrgeProbe is a question about a silent node, while the ring stands still. It never sends a refused password,
+	// and waits for the other probes of its node.
+	UrgeProbe
+	// UrgeReport is UrgeProbe for a node that was reported as failed. It waits for nothing.
+	UrgeReport
+	// UrgeFence is a login that services wait for. It sends a refused password again, after a pause.
+	UrgeFence
 )
 
 // LoginVerdict is what a fence device has said of a password.
@@ -29,6 +36,8 @@ type LoginRequest struct {
 	// Password is a fingerprint of a user and a password. It does not reveal the password.
 	Password string    `json:"password"`
 	Urge     LoginUrge `json:"urge"`
+	// Servers are the addresses that get the password, with UrgeFence.
+	Servers string `json:"servers,omitempty"`
 }
 
 // LoginTurn is the answer to a LoginRequest.
@@ -43,7 +52,8 @@ type LoginTurn struct {
 type LoginResult struct {
 	// ID is that of the LoginTurn, or 0 for a login that had no turn.
 	ID int `json:"id"`
-	// Password is as in LoginRequest.
+	// Password and Servers are as in LoginRequest.
 	Password string       `json:"password"`
+	Servers  string       `json:"servers,omitempty"`
 	Verdict  LoginVerdict `json:"verdict"`
 }

@@ -55,6 +55,8 @@ type FenceAgent struct {
 	// UnknownIsOff says that the hypervisor calls a guest inactive also if no such guest exists. The agent then has to
 	// look the name up, unless verify_plug tells it that the guest was seen.
 	UnknownIsOff bool
+	// NeedsPassword says that it always logs in with a password, which need not be in cluster.conf.
+	NeedsPassword bool
 	// Module is a kernel module that the agent needs.
 	Module string
 	// AsksHost says that it only knows the machine that holds the node's hypervisor. Its "off" is a proof, but its
@@ -88,11 +90,11 @@ var fenceAgentTable = []struct {
 	FenceAgent
 }{
 	{AgentZVMIP, FenceAgent{Hypervisor: ZVM, Builtin: true, HostOption: "ip", Synonyms: zvmSynonyms, UpperCase: true,
-		UnknownIsOff: true}},
+		UnknownIsOff: true, NeedsPassword: true}},
 	{AgentZVMIUCV, FenceAgent{Hypervisor: ZVM, Builtin: true, HostOption: "ip", Synonyms: zvmSynonyms, UpperCase: true,
 		UnknownIsOff: true, Module: "af_iucv"}},
-	{AgentLPAR, FenceAgent{Hypervisor: HMC, Builtin: true}},
-	{AgentHostLPAR, FenceAgent{Hypervisor: HMC, Builtin: true, AsksHost: true}},
+	{AgentLPAR, FenceAgent{Hypervisor: HMC, Builtin: true, NeedsPassword: true}},
+	{AgentHostLPAR, FenceAgent{Hypervisor: HMC, Builtin: true, AsksHost: true, NeedsPassword: true}},
 	{AgentLibvirt, FenceAgent{Hypervisor: Libvirt, Builtin: true, HostOption: "uri"}},
 	{AgentQdisk + " " + AgentSBD, FenceAgent{Builtin: true, CutsOff: true}}, // They cannot switch on.
 	{"fence_brocade fence_cisco_mds fence_ifmib fence_mcdata fence_sanbox2 fence_vixel", FenceAgent{CutsOff: true}},
@@ -122,6 +124,16 @@ func FenceAgentNamed(agent string) FenceAgent { return fenceAgents[path.Base(age
 
 // FenceAgent returns what is known of the agent behind a use of a fence device.
 func (c *Config) FenceAgent(d Device) FenceAgent { return FenceAgentNamed(c.Agent(d)) }
+
+// SendsPassword reports whether an agent with these options logs in with a password, so that its account may be locked.
+func (o FenceOptions) SendsPassword(agent string) bool {
+	if known := FenceAgentNamed(agent); known.Builtin {
+		return known.NeedsPassword
+	}
+	return slices.ContainsFunc(o, func(a Arg) bool {
+		return Password("fencedevice", a.Name) || strings.Contains(a.Name, "passw") // A password script counts too.
+	})
+}
 
 // Hosts returns the hypervisor that a node is fenced as a guest of, and the sorted names of the hosts that may run
 // it. Both are empty for other nodes.

@@ -12,6 +12,9 @@ const (
 	FencePublicKeyFile = FenceKeyFile + ".pub"
 )
 
+// PinnedOption is the option of a fence device that lists the fingerprints of further certificates to trust.
+const PinnedOption = "ssl_fingerprint"
+
 // FenceFiles returns all of these files.
 func FenceFiles() []string {
 	return []string{FenceCAFile, FenceHostsFile, FenceKeyFile, FencePublicKeyFile}

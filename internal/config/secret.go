@@ -116,9 +116,9 @@ port_as_ip power_wait privlvl project project_domain project_domain_name project
 pve_node pve_node_auto quiet ram_role random_sleep_range read_retries readonly record_only redfish_uri region
 region_name resourcegroup retrans retries retry_on retrysleep ribcl rpower secure separator serial_address
 serial_device serial_params serial_port serviceaccount session_url skip_wait_on smapiserver snmp_auth_prot
-snmp_priv_prot snmp_sec_level speed ssh ssh_options ssi_unreachable ssl ssl_ca ssl_insecure ssl_secure
-stackdriver_logging stonith_status_sleep suborg subscriptionid sudo suppress_errors switch systems_uri target
-tenant_name tenantid timeout
+snmp_priv_prot snmp_sec_level speed ssh ssh_options ssi_unreachable ssl ssl_ca ssl_fingerprint ssl_insecure
+ssl_secure stackdriver_logging stonith_status_sleep suborg subscriptionid sudo suppress_errors switch systems_uri
+target tenant_name tenantid timeout
 tls1.0 tlscacert tlscert type uri use_cookies use_sudo use_uuid user user_domain user_domain_name userid username uuid
 verbose verbose_level verify verify_plug version vmtype vmware_datacenter vmware_type warntimeout zone zvm_sys zvmsys
 `

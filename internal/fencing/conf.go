@@ -70,6 +70,8 @@ type Node struct {
 	// HasPowerStatus says that one of those methods is trusted to tell whether it has power. [ConfigOf] leaves it
 	// false.
 	HasPowerStatus bool
+	// NeedsPassword says that one of its fence devices is sent a password.
+	NeedsPassword bool
 	// UntrustedAgent is the third-party agent that makes its failover wait for the token timeout, or "". [ConfigOf]
 	// leaves it empty.
 	UntrustedAgent string
@@ -135,6 +137,9 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 	for _, n := range c.Nodes {
 		node := Node{ID: cluster.NodeID(n.ID), Name: n.Name, Delay: n.FenceDelay, HasMethods: len(n.Methods) > 0,
 			Votes: n.Votes, Fingerprint: Fingerprint(c, &n), Postponed: n.FencingPostponed()}
+		node.NeedsPassword = slices.ContainsFunc(n.Devices(), func(d config.Device) bool {
+			return c.FenceOptions(d).SendsPassword(c.Agent(d))
+		})
 		node.Hypervisor, node.Hosts = c.Hosts(n)
 		if node.Hosts != nil {
 			for _, p := range c.HostProofs(n) {

@@ -175,6 +175,11 @@ func (c *Core) handleEvent(ev Event) {
 		c.logins.wantLogin(ev)
 	case LoginEnded:
 		c.logins.loginEnded(ev)
+	case Refusals:
+		c.logins.loadRefusals(ev)
+	case PasswordChanged:
+		c.prover.proveAll()
+		c.fencer.retryNow()
 	case ProofStarted:
 		c.prover.beginProof(ev.Node)
 	case ProveAgain:
@@ -188,6 +193,7 @@ func (c *Core) handleEvent(ev Event) {
 	case Reconfigured:
 		c.revision++
 		c.cfg = ev.Config.withDefaults()
+		c.fencer.retryNow()
 	}
 }
 

@@ -38,7 +38,10 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 		c.early.echoReturned()
 	}
 	if from == c.self && (cmd.Kind == kindLoginTurn || cmd.Kind == kindLoginVerdict) {
-		c.sent.logins = max(c.sent.logins-1, 0)
+		c.logins.commandReturned(cmd)
+	}
+	if cmd.Kind == kindLoginVerdict && cmd.Accepted {
+		c.fencer.retryNow()
 	}
 	if cmd.Kind == kindProof && !cmd.FromDisk {
 		c.prover.proofReceived(from, cmd.Proof)
@@ -123,6 +126,7 @@ func (m *stateMachine) Agreed(a cluster.Agreement) {
 	// All members forget what the older version cannot encode.
 	c.sent.savedDisarm, c.sent.logins = false, 0
 	c.sent.savedProofs, c.sent.proofs = false, 0
+	c.sent.savedRefusals, c.sent.verdicts = false, 0
 	st, err := decodeState(c.state.encode())
 	if err == nil {
 		st.transitions, c.state = c.state.transitions, st

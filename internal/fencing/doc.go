@@ -31,7 +31,7 @@
 //	                                  and nodeevent.go reports what happens to nodes, for "haobox why";
 //	                                  restart.go counts the progress of another daemon's restart
 //	disarmer           disarm.go      no fencing in maintenance mode, also after a restart
-//	loginGate          login.go       sends a wrong password to a fence device twice at most
+//	loginGate          login.go       the one budget for wrong passwords that all logins share
 //	prover             prove.go       the proof that fencing would work, before it is needed
 //	relocationTracker  relocation.go  which nodes their hypervisor is moving
 //	earlyFencer        early.go       acts on a hypervisor's report before corosync sees a failure; silence.go asks

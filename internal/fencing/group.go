@@ -79,6 +79,9 @@ type inFlight struct {
 
 	logins int // So many kindLoginTurn and kindLoginVerdict have not come back yet.
 	proofs int // So many new proofs have not come back yet.
+
+	verdicts      int  // So many of loginGate.verdicts have not come back yet.
+	savedRefusals bool // The refusals on this node's disk were offered.
 }
 
 // send sends a command to the group, with the time and the agreed version.

@@ -8,18 +8,18 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// RACF commonly revokes a user after three wrong passwords in a row, and then nobody can
-// be fenced. So logins that can wait take turns in the whole cluster, and all nodes hear
-// of a refusal before the next turn. Fencing does not ask. See docs/adr/0059.
+// RACF commonly revokes a user after three wrong passwords in a row, and then nobody can be fenced. So all logins of
+// the cluster share one budget. Those that can wait take turns, and all nodes hear of a refusal before the next turn.
+// Those that cannot wait are counted too. See docs/adr/0059 and 0151.
 
 const (
-	// maxRefusals is how often one password is sent in vain, unless a person insists.
+	// maxRefusals is how often one password is sent in vain, unless a person insists or a node has to be fenced.
 	maxRefusals = 2
 	// maxPasswords is how many refused passwords are remembered. Ours.
 	maxPasswords = 16
-	// turnLimit is how long a login may keep the others waiting. Ours: an agent's default
+	// TurnLimit is how long a login may keep the others waiting. Ours: an agent's default
 	// limits for a connection and an answer are shorter together.
-	turnLimit = 15 * time.Second
+	TurnLimit = 15 * time.Second
 )
 
 // Login is a login at a fence device.
@@ -30,6 +30,8 @@ type Login struct {
 	PasswordID string
 	// ConfigVersion is the config_version of this node.
 	ConfigVersion uint64
+	// Servers are the addresses that a fencing sends the password to. It is "" for other logins.
+	Servers string
 }
 
 type (
@@ -48,72 +50,97 @@ type (
 		ID int
 		OK bool
 	}
+	// PasswordChanged says that a secret of a fence device has a new value.
+	PasswordChanged struct{}
 )
 
-func (WantLogin) event()  {}
-func (LoginEnded) event() {}
-func (MayLogin) action()  {}
+func (WantLogin) event()       {}
+func (LoginEnded) event()      {}
+func (PasswordChanged) event() {}
+func (MayLogin) action()       {}
 
-// refusal is the replicated record of a password whose last login was refused. An accepted login removes it.
-type refusal struct {
+// Refusal is the replicated record of a password that was refused.
+type Refusal struct {
 	// PasswordID is Login.PasswordID. It is unique among the refusals.
-	PasswordID string `cbor:"1,keyasint,omitempty"`
-	// Count is the number of refusals in a row. It is at least 1 and at most maxRefusals.
-	Count uint8 `cbor:"2,keyasint,omitempty"`
+	PasswordID string `json:"password" cbor:"1,keyasint,omitempty"`
+	// Count is the number of refusals in a row, up to maxRefusals. It is 0 if the password was accepted since. That
+	// record stays, so that a node which was down does not bring the refusal back.
+	Count uint8 `json:"count" cbor:"2,keyasint,omitempty"`
 	// ConfigVersion is the highest config_version with which the password was refused. A routine login sends the
 	// password again only with a higher one.
-	ConfigVersion uint64 `cbor:"3,keyasint,omitempty"`
+	ConfigVersion uint64 `json:"config_version" cbor:"3,keyasint,omitempty"`
+	// At is the time of the last verdict. It only rises.
+	At time.Time `json:"at" cbor:"40,keyasint,omitzero"`
 }
 
-// refusals is a list with the most recently refused password last.
-type refusals []refusal
+// allows reports whether a login other than that of a fencing may send the password.
+func (r Refusal) allows(w WantLogin) bool {
+	switch {
+	case r.Count == 0, w.Urge == api.UrgeInsist:
+		return true
+	case w.Urge == api.UrgeRoutine:
+		return r.Count < maxRefusals && w.ConfigVersion > r.ConfigVersion
+	}
+	return r.Count < maxRefusals && w.Urge == api.UrgeCheck
+}
 
-func (all refusals) find(password string) refusal {
-	if i := slices.IndexFunc(all, func(r refusal) bool { return r.PasswordID == password }); i >= 0 {
+// after returns the record after a command of kindLoginVerdict.
+func (r Refusal) after(c command) Refusal {
+	r.At = later(c.SentAt, r.At.Add(1))
+	if c.Accepted {
+		r.Count, r.ConfigVersion = 0, 0
+	} else {
+		r.Count, r.ConfigVersion = min(r.Count, maxRefusals-1)+1, max(r.ConfigVersion, c.ConfigVersion)
+	}
+	return r
+}
+
+// Refusals is a list with the newest record last. It outlives the daemons: as an action, the daemon saves it on disk;
+// as an event, it is what was saved.
+type Refusals []Refusal
+
+func (Refusals) event()  {}
+func (Refusals) action() {}
+
+func (all Refusals) find(password string) Refusal {
+	if i := slices.IndexFunc(all, func(r Refusal) bool { return r.PasswordID == password }); i >= 0 {
 		return all[i]
 	}
-	return refusal{PasswordID: password}
+	return Refusal{PasswordID: password}
 }
 
-func (all refusals) allow(w WantLogin) bool {
-	r := all.find(w.PasswordID)
-	return r.Count == 0 || w.Urge == api.UrgeInsist ||
-		r.Count < maxRefusals && (w.Urge == api.UrgeCheck || w.ConfigVersion > r.ConfigVersion)
-}
+func (all Refusals) lacks(r Refusal) bool { return r.At.After(all.find(r.PasswordID).At) }
 
-// applyVerdict takes a command of kindLoginVerdict.
-func (all *refusals) applyVerdict(c command) {
-	r := all.find(c.PasswordID)
-	*all = slices.DeleteFunc(*all, func(o refusal) bool { return o.PasswordID == c.PasswordID })
-	if !c.Accepted {
-		r.Count, r.ConfigVersion = min(r.Count, maxRefusals-1)+1, max(r.ConfigVersion, c.ConfigVersion)
-		*all = append(*all, r)
+// put keeps a record unless a later one of its password is known.
+func (all *Refusals) put(r Refusal) {
+	if all.lacks(r) {
+		*all = append(slices.DeleteFunc(*all, func(o Refusal) bool { return o.PasswordID == r.PasswordID }), r)
 		*all = (*all)[max(0, len(*all)-maxPasswords):]
 	}
 }
 
-// loginGate lets the logins of this node take turns with those of all other nodes.
-//
-// At most one of its logins is running, and only while this daemon has the turn in the state. It gives no turn while a
-// verdict of its own is on its way, so each login knows of all earlier refusals. A turn ends after turnLimit.
-type loginGate struct {
-	*link
-
-	// waiting are the logins that wait for the turn, oldest first.
-	waiting []WantLogin
-	// running is the ID of the login that has the turn, or 0.
-	running int
-	// runningUntil is when that login loses the turn.
-	runningUntil time.Time
-	// ended are the verdicts that this node has not sent to the group yet.
-	ended []LoginEnded
+// refused counts the passwords whose last login was refused.
+func (all Refusals) refused() (n int) {
+	for _, r := range all {
+		if r.Count > 0 {
+			n++
+		}
+	}
+	return n
 }
 
 // applyLogin takes the commands about logins, which any member of the group may send.
 func (s *state) applyLogin(from cluster.Member, c command) {
 	switch {
+	case c.Kind == kindLoginVerdict && c.FromDisk:
+		s.Refusals.put(Refusal{c.PasswordID, min(c.Refusals, maxRefusals), c.ConfigVersion, c.DecidedAt})
 	case c.Kind == kindLoginVerdict:
-		s.Refusals.applyVerdict(c)
+		s.Refusals.put(s.Refusals.find(c.PasswordID).after(c))
+	case c.OutOfTurn:
+		s.endLoginsOutOfTurn(from)
+		if c.WantsTurn {
+			s.LoginsOutOfTurn = append(s.LoginsOutOfTurn, from)
+		}
 	case c.WantsTurn && s.LoginTurn == cluster.Member{}:
 		s.LoginTurn = from
 	case !c.WantsTurn && s.LoginTurn == from:
@@ -121,79 +148,205 @@ func (s *state) applyLogin(from cluster.Member, c command) {
 	}
 }
 
-// AnyRefused reports whether a password is known to be refused.
-func (lk *link) AnyRefused() bool { return len(lk.state.Refusals) > 0 }
+func (s *state) endLoginsOutOfTurn(daemon cluster.Member) {
+	s.LoginsOutOfTurn = slices.DeleteFunc(s.LoginsOutOfTurn, func(m cluster.Member) bool { return m == daemon })
+}
 
-// wantLogin queues a login for the turn.
+// mayProbe reports whether this node is one of those that ask the devices of a silent member. A ring that stands still
+// carries no refusal, so no more nodes may send a password than the budget has room for.
+func (lk *link) mayProbe(id cluster.NodeID) bool {
+	others := slices.DeleteFunc(memberIDs(lk.state.Members), func(n cluster.NodeID) bool { return n == id })
+	return !lk.configuredNode(id).NeedsPassword || slices.Index(others, lk.self.Node) < maxRefusals
+}
+
+// loginGate decides when the logins of this node may send their password.
+//
+//   - A login that can wait runs only while this daemon has the turn in the state, no verdict of its own is on its way,
+//     and no node logs in out of turn. So it knows of all earlier refusals.
+//   - A probe or the check of a report cannot wait for the ring. It runs out of turn, unless this node knows of a
+//     refusal. Only one probe runs at a time.
+//   - A fencing never waits for another login. It is held back only for refusedPause after the same servers have
+//     refused the same password to a fencing of this node.
+//   - No login keeps another one waiting for more than TurnLimit.
+type loginGate struct {
+	*link
+
+	// waiting are the logins that have no answer yet, oldest first.
+	waiting []WantLogin
+	// running are those that may send their password now, apart from fencings.
+	running []runningLogin
+	// verdicts are the commands of this node that the state does not have yet. sent.verdicts of them are on their way.
+	verdicts []command
+	// saved is what this node has on its disk.
+	saved Refusals
+	// pauses say when fencings may send refused passwords again.
+	pauses []fencingPause
+}
+
+// runningLogin is a login that holds others back until it ends.
+type runningLogin struct {
+	WantLogin
+	until time.Time
+}
+
+func (l runningLogin) outOfTurn() bool { return l.Urge == api.UrgeProbe || l.Urge == api.UrgeReport }
+
+// fencingPause follows a refusal in a fencing.
+type fencingPause struct {
+	passwordID, servers string
+	until               time.Time
+}
+
+// refusedPause is how long a fencing does not repeat a refused password. It cannot give up, because the repair may be
+// at the device. Ours: less than the longest pause between two attempts, so that this one is not doubled.
+func (c Config) refusedPause() time.Duration { return c.RetryMax * 2 / 3 }
+
+// AnyRefused reports whether this node knows of a password that is refused.
+func (c *Core) AnyRefused() bool {
+	return c.state.Refusals.refused()+c.logins.saved.refused()+len(c.logins.verdicts) > 0
+}
+
+// known returns all that this node knows of a password, also what the others have not heard yet.
+func (lg *loginGate) known(password string) Refusal {
+	r := lg.state.Refusals.find(password)
+	if saved := lg.saved.find(password); saved.At.After(r.At) {
+		r = saved
+	}
+	for _, c := range lg.verdicts {
+		if c.PasswordID == password {
+			r = r.after(c)
+		}
+	}
+	return r
+}
+
+// wantLogin queues a login.
 func (lg *loginGate) wantLogin(ev WantLogin) { lg.waiting = append(lg.waiting, ev) }
 
 // loginEnded ends the turn of a login, and queues its verdict if that is news for the group.
 func (lg *loginGate) loginEnded(ev LoginEnded) {
 	lg.waiting = slices.DeleteFunc(lg.waiting, func(w WantLogin) bool { return w.ID == ev.ID })
-	if lg.running == ev.ID {
-		lg.running = 0
+	lg.running = slices.DeleteFunc(lg.running, func(l runningLogin) bool { return l.ID == ev.ID })
+	accepted := ev.Verdict == api.VerdictAccepted
+	if ev.Verdict == api.VerdictRefused || accepted && lg.known(ev.PasswordID).Count > 0 {
+		lg.verdicts = append(lg.verdicts, command{
+			Kind: kindLoginVerdict, PasswordID: ev.PasswordID, ConfigVersion: ev.ConfigVersion, Accepted: accepted,
+		})
 	}
-	if ev.Verdict == api.VerdictRefused ||
-		ev.Verdict == api.VerdictAccepted && lg.state.Refusals.find(ev.PasswordID).Count > 0 {
-		lg.ended = append(lg.ended, ev)
+	if ev.Verdict == api.VerdictRefused && ev.Servers != "" {
+		lg.pauses = append(lg.pauses, fencingPause{ev.PasswordID, ev.Servers, lg.now.Add(lg.cfg.refusedPause())})
 	}
 }
 
-// advance passes verdicts on and gives turns. A daemon keeps the turn of the cluster
-// while it has logins, and does nothing while a message about them is on its way.
+// loadRefusals takes what an earlier daemon has saved. advance offers it to the group.
+func (lg *loginGate) loadRefusals(saved Refusals) {
+	lg.saved, lg.sent.savedRefusals = slices.Clone(saved), false
+}
+
+// commandReturned notes that a command of this node about logins has come back.
+func (lg *loginGate) commandReturned(c command) {
+	lg.sent.logins = max(lg.sent.logins-1, 0)
+	if c.Kind == kindLoginVerdict && !c.FromDisk && lg.sent.verdicts > 0 {
+		lg.verdicts, lg.sent.verdicts = lg.verdicts[1:], lg.sent.verdicts-1
+	}
+}
+
+// advance answers logins and passes verdicts on. A daemon keeps the turn of the cluster while it has logins.
 func (lg *loginGate) advance() {
-	if lg.running != 0 && !lg.now.Before(lg.runningUntil) {
-		lg.running = 0
-	}
+	lg.running = slices.DeleteFunc(lg.running, func(l runningLogin) bool { return !lg.now.Before(l.until) })
+	lg.pauses = slices.DeleteFunc(lg.pauses, func(p fencingPause) bool {
+		return !lg.now.Before(p.until) || lg.known(p.passwordID).Count == 0
+	})
+	lg.waiting = slices.DeleteFunc(lg.waiting, lg.answerWithoutTurn)
 	if lg.ready() {
-		lg.sendVerdicts()
+		lg.shareRefusals()
+		lg.announceLoginsOutOfTurn()
 	}
-	if lg.sent.logins == 0 {
-		lg.denyRefusedLogins()
-	}
-	if lg.ready() && lg.running == 0 && lg.sent.logins == 0 {
+	if lg.ready() && len(lg.running) == 0 && lg.sent.logins == 0 {
 		lg.passTurn()
 	}
-	if lg.running != 0 {
-		lg.wakeAt(lg.runningUntil)
+	for _, l := range lg.running {
+		lg.wakeAt(l.until)
 	}
 }
 
-// denyRefusedLogins answers the waiting logins whose password must not be sent again, and removes them.
-func (lg *loginGate) denyRefusedLogins() {
-	var remaining []WantLogin
-	for _, w := range lg.waiting {
-		if lg.state.Refusals.allow(w) {
-			remaining = append(remaining, w)
-		} else {
-			lg.do(MayLogin{ID: w.ID, OK: false})
-		}
+// answerWithoutTurn answers a login that needs no turn or gets none, and reports whether it has done so.
+func (lg *loginGate) answerWithoutTurn(w WantLogin) bool {
+	isProbe := func(l runningLogin) bool { return l.Urge == api.UrgeProbe }
+	switch {
+	case w.Urge == api.UrgeFence:
+		paused := func(p fencingPause) bool { return p.passwordID == w.PasswordID && p.servers == w.Servers }
+		lg.do(MayLogin{w.ID, !slices.ContainsFunc(lg.pauses, paused)})
+	case !lg.known(w.PasswordID).allows(w):
+		lg.do(MayLogin{w.ID, false})
+	case w.Urge == api.UrgeReport, w.Urge == api.UrgeProbe && !slices.ContainsFunc(lg.running, isProbe):
+		lg.begin(w)
+	default:
+		return false
 	}
-	lg.waiting = remaining
+	return true
+}
+
+func (lg *loginGate) begin(w WantLogin) {
+	lg.running = append(lg.running, runningLogin{w, lg.now.Add(TurnLimit)})
+	lg.do(MayLogin{w.ID, true})
 }
 
 // passTurn gives the turn to the next login of this node, asks the group for it, or gives it back.
 func (lg *loginGate) passTurn() {
 	wanted, held := len(lg.waiting) > 0, lg.state.LoginTurn == lg.self
 	switch {
+	case wanted && held && len(lg.state.LoginsOutOfTurn) > 0:
+		return // Their verdicts come first.
 	case wanted && held:
-		lg.running, lg.runningUntil, lg.waiting = lg.waiting[0].ID, lg.now.Add(turnLimit), lg.waiting[1:]
-		lg.do(MayLogin{lg.running, true})
+		lg.begin(lg.waiting[0])
+		lg.waiting = lg.waiting[1:]
 	case wanted && lg.state.LoginTurn == cluster.Member{}, held:
-		lg.sent.logins++
-		lg.send(command{Kind: kindLoginTurn, WantsTurn: wanted})
+		lg.sendLogin(command{Kind: kindLoginTurn, WantsTurn: wanted})
 	}
 }
 
-// sendVerdicts tells the group which passwords were refused or accepted.
-func (lg *loginGate) sendVerdicts() {
-	for _, ev := range lg.ended {
-		cmd := command{
-			Kind: kindLoginVerdict, PasswordID: ev.PasswordID, ConfigVersion: ev.ConfigVersion,
-			Accepted: ev.Verdict == api.VerdictAccepted,
-		}
-		lg.sent.logins++
-		lg.send(cmd)
+// announceLoginsOutOfTurn tells the group whether this node has such logins. The others hear that when the ring turns
+// again, and wait for the verdicts.
+func (lg *loginGate) announceLoginsOutOfTurn() {
+	has := slices.ContainsFunc(lg.running, runningLogin.outOfTurn)
+	if lg.sent.logins == 0 && has != slices.Contains(lg.state.LoginsOutOfTurn, lg.self) {
+		lg.sendLogin(command{Kind: kindLoginTurn, OutOfTurn: true, WantsTurn: has})
 	}
-	lg.ended = nil
+}
+
+// shareRefusals tells the group what it lacks, and keeps this node's disk up to date.
+func (lg *loginGate) shareRefusals() {
+	if !lg.sent.savedRefusals {
+		lg.sent.savedRefusals = true
+		for _, r := range lg.saved {
+			if lg.state.Refusals.lacks(r) {
+				lg.sendLogin(command{
+					Kind: kindLoginVerdict, FromDisk: true,
+					PasswordID: r.PasswordID, Refusals: r.Count, ConfigVersion: r.ConfigVersion, DecidedAt: r.At,
+				})
+			}
+		}
+	}
+	for ; lg.sent.verdicts < len(lg.verdicts); lg.sent.verdicts++ {
+		lg.sendLogin(lg.verdicts[lg.sent.verdicts])
+	}
+	if lg.sent.logins == 0 && slices.ContainsFunc(lg.state.Refusals, lg.saved.lacks) {
+		lg.saved = slices.Clone(lg.state.Refusals)
+		lg.do(slices.Clone(lg.saved))
+	}
+}
+
+func (lg *loginGate) sendLogin(c command) {
+	lg.sent.logins++
+	lg.send(c)
+}
+
+// retryNow ends the pause before the next attempt at each node that is away, because its password may be right now.
+func (fc *fencer) retryNow() {
+	for _, j := range fc.jobs {
+		if !fc.engine.has(j.node) {
+			j.retryAt = time.Time{}
+		}
+	}
 }

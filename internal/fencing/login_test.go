@@ -3,6 +3,7 @@ package fencing
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -54,7 +55,7 @@ func TestLogin_Turn(t *testing.T) {
 	for name, end := range map[string]func(r *rig){
 		"it is accepted":   func(r *rig) { r.tell(1, LoginEnded{typo(1, 1), api.VerdictAccepted}) },
 		"it has no answer": func(r *rig) { r.tell(1, LoginEnded{Login: typo(1, 1)}) },
-		"it never ends":    func(r *rig) { r.wait(turnLimit) },
+		"it never ends":    func(r *rig) { r.wait(TurnLimit) },
 		"its daemon dies":  func(r *rig) { r.quit(1, cluster.Died) },
 		"a message is lost": func(r *rig) {
 			r.still = true
@@ -79,7 +80,8 @@ func TestLogin_Bounded(t *testing.T) {
 	t.Parallel()
 	var s state
 	for i := range maxPasswords + 1 {
-		s.Refusals.applyVerdict(command{PasswordID: fmt.Sprint(i)})
+		s.applyLogin(cluster.Member{},
+			command{Kind: kindLoginVerdict, PasswordID: fmt.Sprint(i), SentAt: time.Unix(1, 0)})
 	}
 	if got, err := decodeState(s.encode()); err != nil || got.Refusals[0].PasswordID != "1" {
 		t.Errorf("%+v, %v", got, err)
@@ -106,4 +108,125 @@ func TestLogin_TurnOutlastsAnotherDaemon(t *testing.T) {
 	r.tellAll(WantLogin{Login: typo(1, 1)})
 	r.quit(3, cluster.Left)
 	r.want("1: login 1")
+}
+
+// TestLogin_OutOfTurn: while the ring stands still, a node sends a wrong password once. Turns wait for the verdicts.
+func TestLogin_OutOfTurn(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3)
+	r.still = true
+	r.tell(1, WantLogin{typo(1, 1), api.UrgeProbe})
+	r.tell(1, WantLogin{typo(2, 1), api.UrgeProbe})
+	r.tell(2, WantLogin{typo(1, 1), api.UrgeProbe})
+	r.want("1: login 1", "2: login 1")
+	r.tell(1, LoginEnded{typo(1, 1), api.VerdictRefused})
+	r.tell(1, WantLogin{typo(3, 1), api.UrgeReport})
+	r.want("1: no login 2", "1: no login 3")
+
+	r.tell(3, WantLogin{typo(1, 1), api.UrgeCheck})
+	r.resume()
+	r.want()
+	r.tell(2, LoginEnded{typo(1, 1), api.VerdictRefused})
+	r.want("3: no login 1")
+}
+
+// TestLogin_OutOfTurnEnds: a probe holds neither a report nor a fencing up, and the turns only while it lasts.
+func TestLogin_OutOfTurnEnds(t *testing.T) {
+	t.Parallel()
+	for _, end := range []func(r *rig){
+		func(r *rig) { r.tell(2, LoginEnded{Login: typo(1, 1)}) },
+		func(r *rig) { r.wait(TurnLimit) },
+		func(r *rig) { r.quit(2, cluster.Left) },
+	} {
+		r := newRig(t, 3)
+		r.tell(2, WantLogin{typo(1, 1), api.UrgeProbe})
+		r.tell(2, WantLogin{typo(2, 1), api.UrgeReport})
+		r.tell(2, WantLogin{typo(3, 1), api.UrgeFence})
+		r.tell(2, LoginEnded{Login: typo(2, 1)})
+		r.tell(3, WantLogin{Login: typo(1, 1)})
+		r.want("2: login 1", "2: login 2", "2: login 3")
+		end(r)
+		r.want("3: login 1")
+	}
+}
+
+// TestLogin_Fencing: a fencing is counted, and pauses only at the servers that have just refused it.
+func TestLogin_Fencing(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	at := func(id int, password, servers string) WantLogin {
+		return WantLogin{Login{ID: id, PasswordID: password, Servers: servers}, api.UrgeFence}
+	}
+	r.tell(2, LoginEnded{typo(0, 1), api.VerdictRefused})
+	r.tell(1, at(1, "typo", "a"))
+	r.tell(1, LoginEnded{at(1, "typo", "a").Login, api.VerdictRefused})
+	r.tell(2, WantLogin{typo(1, 1), api.UrgeCheck})
+	r.want("1: login 1", "2: no login 1")
+	r.tell(1, at(2, "typo", "a"))
+	r.tell(1, at(3, "typo", "b"))
+	r.tell(1, at(4, "right", "a"))
+	r.want("1: no login 2", "1: login 3", "1: login 4")
+	r.wait(defaultRetryMax - time.Second)
+	r.tell(1, at(5, "typo", "a"))
+	r.want("1: login 5")
+}
+
+// TestLogin_RepairEndsThePause: the next attempt comes as soon as the password may be right.
+func TestLogin_RepairEndsThePause(t *testing.T) {
+	t.Parallel()
+	for _, repair := range []func(r *rig){
+		func(r *rig) { r.tell(1, PasswordChanged{}) },
+		func(r *rig) { r.tell(1, Reconfigured{r.cfg}) },
+		func(r *rig) { r.tell(2, LoginEnded{typo(0, 1), api.VerdictAccepted}) },
+	} {
+		r := newRig(t, 3)
+		r.fail(3)
+		r.tell(1, LoginEnded{typo(0, 1), api.VerdictRefused})
+		r.end("1: fence 3", false)
+		r.want("1: fence 3")
+		repair(r)
+		r.want("1: fence 3")
+	}
+}
+
+// TestLogin_Saved: a refusal outlives all daemons. A node that has missed its end does not bring it back.
+func TestLogin_Saved(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	r.tell(1, LoginEnded{typo(0, 1), api.VerdictRefused})
+	saved := r.refusals
+
+	r = newRig(t, 2)
+	r.tell(1, saved)
+	r.tell(2, WantLogin{Login: typo(1, 1)})
+	r.want("2: no login 1")
+	r.tell(2, LoginEnded{typo(0, 1), api.VerdictAccepted})
+	r.tell(1, saved)
+	r.tellAll(WantLogin{typo(2, 1), api.UrgeProbe})
+	r.want("1: login 2", "2: login 2")
+}
+
+// TestLogin_VerdictIsSentAgain: a verdict that a change of the membership has dropped still reaches the others.
+func TestLogin_VerdictIsSentAgain(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	r.still = true
+	r.tell(1, LoginEnded{typo(0, 1), api.VerdictRefused})
+	r.drop()
+	r.tell(2, WantLogin{Login: typo(1, 1)})
+	r.tell(2, WantLogin{typo(2, 1), api.UrgeCheck})
+	r.want("2: no login 1", "2: login 2")
+}
+
+// TestLogin_TwoNodesProbe: more of them could use the budget up before any has heard of a refusal.
+func TestLogin_TwoNodesProbe(t *testing.T) {
+	t.Parallel()
+	for password, want := range map[bool][]string{
+		true: {"1: look 2", "3: look 2"}, false: {"1: look 2", "3: look 2", "4: look 2"},
+	} {
+		r := newRig(t, 4, withPowerStatus, func(c *Config) { c.Nodes[1].NeedsPassword = password })
+		r.prove(2)
+		r.stall(Vote{Verb: VoteSilent, Node: 2, Spare: 1})
+		r.after(stallTime, want...)
+	}
 }

@@ -154,7 +154,7 @@ type proofInputs struct {
 }
 
 func (pv *prover) proofInputsOf(n Node) proofInputs {
-	x := proofInputs{sum: n.Fingerprint, refusals: len(pv.state.Refusals)}
+	x := proofInputs{sum: n.Fingerprint, refusals: pv.state.Refusals.refused()}
 	if m := pv.state.member(n.ID); m != nil {
 		x.instance = m.Instance
 	}

@@ -188,7 +188,7 @@ func (fc *fencer) probeVictim(j *job, v *victim) {
 	}
 	due, _ := fc.cfg.mayStart(v, j.releasedAt, fc.now)
 	switch {
-	case due || j.running || !fc.statusIsProven(j.node) || fc.AnyRefused():
+	case due || j.running || !fc.statusIsProven(j.node):
 		return
 	case fc.now.Before(j.retryAt):
 		fc.wakeAt(j.retryAt)

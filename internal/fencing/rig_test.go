@@ -36,6 +36,8 @@ type rig struct {
 	debug []string
 	seen  []NodeEvent
 	open  map[*Core]bool // the FIFO of fence_ack_manual
+	// refusals is what a node has last saved.
+	refusals Refusals
 	// nojoin says that new daemons do not join the domain.
 	nojoin bool
 	// asks says that the test sends OrderDue, and that did has the permits.
@@ -158,6 +160,9 @@ func (r *rig) act(c *Core, a Action) {
 		}
 		line += map[bool]string{false: "permit", true: "no permit"}[a.Withheld]
 	case DisarmDecision, FindDLM:
+		return
+	case Refusals:
+		r.refusals = a
 		return
 	case NodeEvent:
 		r.seen = append(r.seen, a)

@@ -120,7 +120,7 @@ func (ef *earlyFencer) probeSilent(s *suspect) {
 		return
 	}
 	name := ef.nodeName(s.node)
-	allowed := !ef.AnyRefused() && ef.budget.spend(ef.now)
+	allowed := ef.mayProbe(s.node) && ef.budget.spend(ef.now)
 	if !allowed {
 		s.probes.count = maxProbes
 		ef.log(slog.LevelInfo, "%s has missed heartbeats, but its fence devices are spared another login; "+

@@ -180,9 +180,6 @@ func TestSilence_NobodyIsAsked(t *testing.T) {
 		"with events off":          then(func(r *rig) { r.core(1).cfg.Events = false }),
 		"if quorum would be lost":  then(func(r *rig) { r.silence(2) }),
 		"while it is moving":       then(func(r *rig) { r.report(api.VoteMoving, 3, 1) }),
-		"after a refused password": then(func(r *rig) {
-			r.tell(1, LoginEnded{Login: Login{PasswordID: "p"}, Verdict: api.VerdictRefused})
-		}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -357,15 +354,10 @@ func TestRace_NoProbe(t *testing.T) {
 // TestRace_OnlyProvenDevicesAreAsked: the "off" of another device would let both sides fence at once.
 func TestRace_OnlyProvenDevicesAreAsked(t *testing.T) {
 	t.Parallel()
-	for _, spoil := range []func(*rig){
-		func(r *rig) { r.prove(1, func(p *api.Proof) { p.Answers[0].Outcome = api.OutcomeFailed }) },
-		func(r *rig) { r.tell(2, LoginEnded{Login: Login{PasswordID: "p"}, Verdict: api.VerdictRefused}) },
-	} {
-		r := racers(t, byLowest)
-		spoil(r)
-		r.fail(1)
-		r.after(12*time.Second, "2: fence 1")
-	}
+	r := racers(t, byLowest)
+	r.prove(1, func(p *api.Proof) { p.Answers[0].Outcome = api.OutcomeFailed })
+	r.fail(1)
+	r.after(12*time.Second, "2: fence 1")
 }
 
 // TestRace_OffCountsOnce: the node may have been started while the attempt failed.

@@ -41,8 +41,11 @@ type state struct {
 	// LoginTurn is the one daemon that may try a password at a fence device. It is zero if the turn is free.
 	// It is cleared when that daemon gives the turn back or leaves the group.
 	LoginTurn cluster.Member `cbor:"9,keyasint,omitempty"`
-	// Refusals are the passwords whose last login was refused. There are at most maxPasswords.
-	Refusals refusals `cbor:"10,keyasint,omitempty"`
+	// LoginsOutOfTurn are the daemons that have sent a password without the turn, and have no verdict yet. No turn
+	// begins while there is one. A daemon is in it at most once, and only while it is in the group.
+	LoginsOutOfTurn []cluster.Member `cbor:"40,keyasint,omitempty"`
+	// Refusals are the passwords that were refused. There are at most maxPasswords.
+	Refusals Refusals `cbor:"10,keyasint,omitempty"`
 	// Proofs hold the newest proof of each node, for at most maxProofs nodes. The time of a node's proof only rises.
 	Proofs Proofs `cbor:"11,keyasint,omitempty"`
 
@@ -260,6 +263,7 @@ func (s *state) applyView(v cluster.View) {
 		if c.Member == s.LoginTurn {
 			s.LoginTurn = cluster.Member{}
 		}
+		s.endLoginsOutOfTurn(c.Member)
 		m := s.member(c.Node)
 		inDomain := m != nil && m.Instance == c.Instance
 		switch {

@@ -108,10 +108,14 @@ type command struct {
 	ConfigVersion uint64 `cbor:"19,keyasint,omitempty"`
 	// Accepted says that the device has accepted that password.
 	Accepted bool `cbor:"20,keyasint,omitempty"`
+	// OutOfTurn says that kindLoginTurn is about the sender's place in state.LoginsOutOfTurn.
+	OutOfTurn bool `cbor:"40,keyasint,omitempty"`
+	// Refusals is Refusal.Count, in a kindLoginVerdict with FromDisk. DecidedAt is Refusal.At then.
+	Refusals uint8 `cbor:"41,keyasint,omitempty"`
 
 	// Proof is the content of kindProof.
 	Proof api.Proof `cbor:"21,keyasint,omitempty"`
-	// FromDisk says that this proof is not new: an earlier daemon has saved it.
+	// FromDisk says that this proof or verdict is not new: an earlier daemon has saved it.
 	FromDisk bool `cbor:"22,keyasint,omitempty"`
 
 	// Unresponsive is the daemon that kindPresent marks. It is zero for none.
@@ -133,7 +137,7 @@ var wireCodec = sync.OnceValue(func() *codec.Codec {
 	return codec.New(codec.Options{MaxText: maxText, MaxList: maxOps, Rules: []codec.Rule{
 		codec.Range(kindNewDaemon, kindPresent),
 		codec.MaxLen[[]namedNode](maxNodes), codec.MaxLen[[]member](maxNodes), codec.MaxLen[[]victim](maxNodes),
-		codec.MaxLen[[]nodeRecord](maxNodes), codec.MaxLen[refusals](maxPasswords), codec.MaxLen[Proofs](maxProofs),
+		codec.MaxLen[[]nodeRecord](maxNodes), codec.MaxLen[Refusals](maxPasswords), codec.MaxLen[Proofs](maxProofs),
 		codec.MaxLen[[]api.DeviceAnswer](maxAnswers), codec.MaxLen[[]cluster.Member](maxNodes),
 	}})
 })

@@ -161,7 +161,9 @@ func drawState(t *rapid.T) *state {
 	s.LoginTurn = cluster.Member{Node: drawID(t, "turn"), Instance: rapid.Uint32().Draw(t, "instance")}
 	for range few.Draw(t, "refusals") {
 		s.Refusals = append(s.Refusals,
-			refusal{drawText(t, "password"), rapid.Uint8().Draw(t, "count"), rapid.Uint64().Draw(t, "config")})
+			Refusal{drawText(t, "password"), rapid.Uint8().Draw(t, "count"), rapid.Uint64().Draw(t, "config"),
+				drawTime(t, "at")})
+		s.LoginsOutOfTurn = append(s.LoginsOutOfTurn, s.LoginTurn)
 	}
 	for range few.Draw(t, "proofs") {
 		s.Proofs = append(s.Proofs, drawProof(t))
@@ -459,7 +461,7 @@ func wireOf(version uint8) string {
 		},
 		Proofs:  Proofs{proof},
 		History: []api.FenceOp{op, {}}, Disarm: DisarmDecision{at(37), "root: why", at(38)},
-		LoginTurn: cluster.Member{Node: 40, Instance: 41}, Refusals: refusals{{"U/1", 2, 42}},
+		LoginTurn: cluster.Member{Node: 40, Instance: 41}, Refusals: Refusals{{"U/1", 2, 42, at(43)}},
 	}
 	fmt.Fprintf(&out, "snapshot: %x\n", s.encode())
 	return out.String()

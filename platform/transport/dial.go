@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/platform/iucv"
 )
 
-// Dialer connects to one endpoint. Safe for concurrent use.
+// Dialer connects to one endpoint. Safe for concurrent use, apart from LookUp.
 type Dialer struct {
 	Endpoint Endpoint
 	// TLS is for an endpoint with TLS; its zero value verifies against the
@@ -17,6 +17,16 @@ type Dialer struct {
 	TLS ClientTLS
 	// Clock measures pauses between attempts; nil is the machine's.
 	Clock platform.Clock
+
+	// target is the result of LookUp, or nil.
+	target *Target
+}
+
+// LookUp finds the addresses of the host now, so that Dial need not spend its time on that.
+func (d *Dialer) LookUp(ctx context.Context, book AddressBook) {
+	if e := d.Endpoint; e.Scheme == TCP || e.Scheme == TLS {
+		d.target = book.LookUp(ctx, e.Host, e.Family, e.Scheme == TLS && !d.TLS.Insecure)
+	}
 }
 
 // NewDialer returns the dialer for the endpoint of a server. The error wraps
@@ -47,17 +57,15 @@ func (d *Dialer) connect(ctx context.Context) (net.Conn, error) {
 	e := d.Endpoint
 	switch e.Scheme {
 	case TCP:
-		return new(net.Dialer).DialContext(ctx, e.network(), e.address())
+		return d.target.Dial(ctx, e.network(), e.address(), func(conn net.Conn) (net.Conn, error) { return conn, nil })
 	case TLS:
 		config, err := d.TLS.config(e.Host)
 		if err != nil {
 			return nil, fmt.Errorf("connect to %s with TLS: %w", e.address(), err)
 		}
-		conn, err := new(net.Dialer).DialContext(ctx, e.network(), e.address())
-		if err != nil {
-			return nil, err
-		}
-		return handshake(ctx, conn, config, d.TLS, e)
+		return d.target.Dial(ctx, e.network(), e.address(), func(conn net.Conn) (net.Conn, error) {
+			return handshake(ctx, conn, config, d.TLS, e)
+		})
 	case IUCV:
 		return (&iucv.Dialer{Guest: e.Host, Program: e.Program, Clock: d.Clock}).Dial(ctx)
 	case VSock:

@@ -20,6 +20,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"strconv"
 	"strings"
 )
@@ -240,6 +241,12 @@ func (e Endpoint) String() string {
 		return scheme + ":" + e.Host
 	}
 	return scheme + ":" + net.JoinHostPort(e.Host, port)
+}
+
+// IsAddress reports whether Host is an IP address, which needs no name service.
+func (e Endpoint) IsAddress() bool {
+	_, err := netip.ParseAddr(e.Host)
+	return err == nil
 }
 
 // network is the name of the network for package net.

@@ -64,6 +64,8 @@ type ClientTLS struct {
 	// CAFile is a file of PEM certificates to trust in place of the system's.
 	// Without it, SSL_CERT_FILE and SSL_CERT_DIR choose the system's.
 	CAFile string
+	// Pinned are further certificates to trust, if the server sends them. Their names and dates still count.
+	Pinned []Fingerprint
 	// Insecure trusts any certificate.
 	Insecure bool
 	// ServerName is the name to check and to ask for; "" is the host.
@@ -71,6 +73,9 @@ type ClientTLS struct {
 	// Warn, if set, is told of each connection whose security is outdated. It
 	// may be called from several goroutines.
 	Warn func(text string)
+
+	// observe, if set, gets each verdict.
+	observe func(Verdict)
 }
 
 // The warnings of a connection that is outdated, but safe enough to use.
@@ -101,18 +106,13 @@ func (c ClientTLS) warn(text string) {
 	}
 }
 
-// verify checks the server's certificate as crypto/tls does, except for the
-// name of the host: see verifyHost.
+// verify is judge for a handshake.
 func (c ClientTLS) verify(state tls.ConnectionState, roots *x509.CertPool) error {
-	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
-	for _, cert := range state.PeerCertificates[1:] {
-		options.Intermediates.AddCert(cert)
+	v := c.judge(state.PeerCertificates, roots)
+	if c.observe != nil {
+		c.observe(v)
 	}
-	leaf := state.PeerCertificates[0]
-	if _, err := leaf.Verify(options); err != nil {
-		return err
-	}
-	return c.verifyHost(leaf, c.ServerName)
+	return v.Err
 }
 
 // verifyHost compares the name of the host with the certificate. Without any

@@ -39,6 +39,9 @@ func checkDaemons(f *Facts, r *report) string {
 			return true
 		case health.KindNoSecretKey:
 			return !f.Options.HaveKey
+		case health.KindCertificateExpires, health.KindCertificateInvalid:
+			return slices.ContainsFunc(f.FromDrivers["certificates"],
+				func(o driver.Finding) bool { return o.Text == x.Text })
 		case health.KindSSIMemberAway:
 			return slices.ContainsFunc(f.FromDrivers["ssi"],
 				func(x driver.Finding) bool { return x.Verdict != severity.OK })

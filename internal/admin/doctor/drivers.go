@@ -1,8 +1,16 @@
 package doctor
 
 import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/platform"
 )
 
 // driverChecks returns the checks of all kinds of hypervisor.
@@ -10,7 +18,33 @@ func driverChecks() (all []driver.Check) {
 	for _, d := range hypervisor.All() {
 		all = append(all, d.Checks()...)
 	}
-	return all
+	return append(all, driver.Check{Name: "certificates", Run: examineCertificates})
+}
+
+// examineCertificates checks the certificates that the fence devices need.
+func examineCertificates(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, _ error) {
+	if n.Conf == nil {
+		return nil, nil
+	}
+	var ends []time.Time
+	all := hypervisor.Drivers().Inspect(ctx, env, n.Conf, "")
+	for _, c := range all {
+		if !c.Expires.IsZero() { // The check "fencing" reports a server that was not reached.
+			ends = append(ends, c.Expires)
+		}
+	}
+	for _, x := range selfcheck.Certificates(env.Clock.Now(), all) {
+		verdict := severity.Problem
+		if x.Kind == health.KindCertificateExpires {
+			verdict = severity.Warning
+		}
+		f.Add(verdict, x.Text, x.Remedy)
+	}
+	if f == nil && ends != nil {
+		first := slices.MinFunc(ends, time.Time.Compare)
+		f.Add(severity.OK, "fencing can use them until "+first.UTC().Format(time.DateOnly), "")
+	}
+	return f, nil
 }
 
 // driverRows returns a row for each of them. The drivers have judged already.

@@ -111,7 +111,8 @@ var remedies = []struct {
 	{api.CauseSystemsUndeclared,
 		`give the fence device all_systems="1" if it names every z/VM system that can run the guest`},
 	{api.CauseNoGuest, correctPort + ": it is the name of the guest"},
-	{api.CauseCertificate, "give the fence device ssl_ca=\"FILE\" with the authority's certificate"},
+	{api.CauseCertificate, "give the fence device ssl_ca=\"FILE\" with the authority's certificate, " +
+		`or run "haobox fence trust"`},
 	{api.CauseConnectionRefused,
 		"start SMAPI on z/VM (XAUTOLOG VSMGUARD), or correct ipaddr and ipport of the fence device"},
 	{api.CauseTimeout,

@@ -120,10 +120,10 @@ func chooseService(st *api.Status, name string) (string, error) {
 }
 
 // obstacle returns the worst problem that forbids a step, or nil. A drill that has failed is none: only another one
-// ends that.
+// ends that. Nor is a certificate that still works.
 func obstacle(p *health.Page) *api.Problem {
 	for _, x := range p.Problems {
-		if x.Level != api.LevelGood && x.Kind != health.KindDrillFailed {
+		if x.Level != api.LevelGood && x.Kind != health.KindDrillFailed && x.Kind != health.KindCertificateExpires {
 			return &x
 		}
 	}

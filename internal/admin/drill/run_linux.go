@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -359,7 +360,8 @@ func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
 	line := fmt.Sprintf("%s fences %s in a drill of %s", d.by(), d.Victim, d.Service)
 	_ = d.daemons.Log(ctx, api.Fenced, api.LogLine{Severity: notice, Text: line}) // The drill does not depend on it.
 	// Nothing interrupts an agent, which could leave the node off. It has a limit of its own.
-	r, err := ondemand.RunNode(context.WithoutCancel(ctx), d.env, ondemand.NodeRequest{Node: d.Victim})
+	r, err := ondemand.RunNode(context.WithoutCancel(ctx), d.env,
+		ondemand.NodeRequest{Node: d.Victim, Drivers: hypervisor.Drivers()})
 	if err != nil {
 		return "", fmt.Errorf("fence %s: %w", d.Victim, err)
 	}

@@ -29,7 +29,7 @@ func harmless(kind api.ProblemKind) bool {
 	return slices.Contains([]api.ProblemKind{
 		health.KindProgramReplaced, health.KindRolling, health.KindRollStopped, health.KindNodeStandby,
 		health.KindDrillFailed, health.KindEventsOff, health.KindAlertMissing, health.KindAlertUndelivered,
-		health.KindSettingsDiffer, postgres.PendingRestart,
+		health.KindSettingsDiffer, health.KindCertificateExpires, postgres.PendingRestart,
 	}, kind)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/util/suggest"
@@ -65,6 +66,9 @@ func (m Machine) Init(ctx context.Context, p Plan) (Result, error) {
 	if err == nil {
 		err = f.Write(m.Env)
 	}
+	if err == nil {
+		m.announceCertificates(ctx, conf)
+	}
 	if err != nil || p.NoStart {
 		return ResultOf(conf, name, false), err
 	}
@@ -76,6 +80,13 @@ func (m Machine) Init(ctx context.Context, p Plan) (Result, error) {
 		return Result{}, err
 	}
 	return m.proveFirst(ctx, conf, name)
+}
+
+// announceCertificates warns of the certificates that fencing needs, and that expire soon.
+func (m Machine) announceCertificates(ctx context.Context, conf *config.Config) {
+	for _, x := range selfcheck.Certificates(m.Env.Clock.Now(), hypervisor.Drivers().Inspect(ctx, m.Env, conf, "")) {
+		m.Sayf("warning: %s", x.Line())
+	}
 }
 
 func (m Machine) proveFirst(ctx context.Context, conf *config.Config, name string) (Result, error) {

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -96,7 +97,7 @@ func (c Cluster) planFence(ctx context.Context, d departure) (m moves) {
 
 // RunFence runs the fence methods of a node, and tells fenced. It returns nil only if a device has confirmed it.
 func RunFence(ctx context.Context, env platform.Env, node string) error {
-	r, err := ondemand.RunNode(ctx, env, ondemand.NodeRequest{Node: node})
+	r, err := ondemand.RunNode(ctx, env, ondemand.NodeRequest{Node: node, Drivers: hypervisor.Drivers()})
 	switch {
 	case err != nil:
 		return fmt.Errorf("fence %s: %w", node, err)

@@ -17,6 +17,12 @@ const (
 	KindFencingOld      api.ProblemKind = "fencing-proof-old"
 )
 
+// The kinds of problems with the certificate of a fence device (docs/adr/0151). Their object is the device.
+const (
+	KindCertificateExpires api.ProblemKind = "fence-certificate-expires"
+	KindCertificateInvalid api.ProblemKind = "fence-certificate-invalid"
+)
+
 // proven reports whether the others could fence a node, as far as a proof shows it.
 func (f Facts) proven(node string) bool { return f.proofOf(node).Proven() }
 
@@ -61,7 +67,11 @@ func broken(s api.ProofStatus) api.Problem {
 	case a.Outcome == api.OutcomeDenied:
 		remedy = `let the device's user switch the node off, then run "haobox fence check --retry-password"`
 	case api.PasswordRefused(why):
-		why = "z/VM refuses the password (BAD_USER_PW or PW_EXPIRED), so it is no longer sent"
+		refuses := "z/VM refuses the password (BAD_USER_PW or PW_EXPIRED)"
+		if api.CauseLogonRefused.In(why) {
+			refuses = "the HMC refuses the password"
+		}
+		why = refuses + ", so it is no longer sent"
 		remedy = `correct the password with "haobox fence set"; if it is right by now, ` +
 			`run "haobox fence check --retry-password"`
 	}

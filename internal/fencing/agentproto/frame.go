@@ -15,7 +15,7 @@ import (
 // URL is the vendor's address in the metadata of our agents.
 const URL = "https://github.com/haobox/haobox"
 
-// PasswordScriptLimit bounds password_script. Our choice.
+// PasswordScriptLimit bounds password_script at the first attempt. Our choice.
 const PasswordScriptLimit = 10 * time.Second
 
 // LogOptions are the options that [Frame] reads for the [Log].
@@ -138,13 +138,14 @@ func Password(ctx context.Context, env platform.Env, v *Values, action string) (
 		out := platform.Head{Limit: 64 << 10}
 		res, err := env.Runner.Run(ctx, platform.Cmd{
 			Path: "/bin/sh", Args: []string{"sh", "-c", "exec 2>/dev/null; " + script}, Stdout: &out,
-			Limit: PasswordScriptLimit,
+			Limit: v.scale(PasswordScriptLimit),
 		})
 		switch {
 		case err != nil:
 			return "", usagef("Failed: password_script could not be run: %v", err)
 		case res.TimedOut:
-			return "", usagef("Failed: password_script gave no answer in %v and was stopped", PasswordScriptLimit)
+			return "", usagef("Failed: password_script gave no answer in %v and was stopped",
+				v.scale(PasswordScriptLimit))
 		case !res.OK():
 			return "", usagef("Failed: password_script ended with exit status %d; run it by hand to see why",
 				res.ExitCode)

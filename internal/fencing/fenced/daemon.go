@@ -44,6 +44,8 @@ type Daemon struct {
 	polling  pollState
 	shutdown shutdownState
 	proving  proofState
+	// patience is what fencing and proofs have learned about slow devices.
+	patience method.Patience
 }
 
 // attempt is an attempt to fence a node.
@@ -58,7 +60,7 @@ type attempt struct {
 // New makes a daemon for Start. adjust changes what the configuration says; nil
 // leaves it.
 func New(w World, adjust func(fencing.Config) fencing.Config) *Daemon {
-	return &Daemon{world: w, adjust: adjust}
+	return &Daemon{world: w, adjust: adjust, patience: method.Patience{}}
 }
 
 // Start joins the group of fence daemons, but not yet the fence domain. before is
@@ -284,7 +286,9 @@ func (d *Daemon) carryOut(a fencing.Action) {
 // beginAttempt begins an attempt. The configuration is looked at again for each.
 func (d *Daemon) beginAttempt(a fencing.Fence) {
 	conf := d.world.Conf()
-	opt := method.Options{Local: d.self.Name, Seen: d.seenGuests(conf, a), IsBuiltin: d.world.IsBuiltin}
+	opt := method.Options{
+		Local: d.self.Name, Seen: d.seenGuests(conf, a), IsBuiltin: d.world.IsBuiltin, Patience: d.patience,
+	}
 	run, actions, err := method.Attempt(d.world.Now(), conf, a, opt)
 	if err != nil {
 		d.log(slog.LevelError, "%v", err)
@@ -302,7 +306,7 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 		}
 		return d.runAgent(at, agent, ended)
 	}
-	at.kill = run.Go(d.world.Now, actions, program, func(done method.Done) {
+	at.kill = run.Go(d.world.Now, actions, d.patience.Watch(d.world.Now, program), func(done method.Done) {
 		r, level := done.Answer(a), slog.LevelDebug
 		if !slices.Contains(d.attempts, at) {
 			level = slog.LevelWarn // The core has logged its result already.

@@ -87,8 +87,8 @@ func (d *Daemon) beginProof(world Prover, id cluster.NodeID) {
 	}
 	// Only fencing can be refused.
 	run, actions, _ := method.New(d.world.Now(), method.ModeStatus, conf, n.Name,
-		method.Options{AgentLimit: proofLimit, Running: true})
-	kill = run.Go(d.world.Now, actions, world.AskStatus, func(done method.Done) {
+		method.Options{AgentLimit: proofLimit, Running: true, Patience: d.patience})
+	kill = run.Go(d.world.Now, actions, d.patience.Watch(d.world.Now, world.AskStatus), func(done method.Done) {
 		d.proving.kill = nil
 		d.Step(fencing.Proved{Proof: method.ProofOfStatus(conf, n, done.Result.Entries, true)})
 	})

@@ -23,6 +23,10 @@ type Driver interface {
 	// input. The result is nil for an agent of another kind, for one that sends no password, and for options that
 	// the agent will refuse.
 	Account(ctx context.Context, env platform.Env, agent string, options []byte) *Account
+	// Inspect connects to each server of a fence agent's options, and sends no password. That keeps the servers'
+	// addresses known for a time without a name server. It returns the certificates that the agent needs, and nil for
+	// an agent of another kind.
+	Inspect(ctx context.Context, env platform.Env, agent string, options []byte) []Certificate
 	// Watch begins to watch the fence devices of this kind in conf, until ctx ends. It does not wait. If subscribe
 	// is false, the watcher receives no events and only follows the health of the devices.
 	Watch(ctx context.Context, host Host, conf *config.Config, subscribe bool) Watcher
@@ -65,9 +69,9 @@ type Host interface {
 	ProveAgain()
 	// AwaitSecrets waits until this node has the other members' passwords, or until ctx ends.
 	AwaitSecrets(ctx context.Context)
-	// Login waits for the cluster's turn to send a password, and then calls login, which makes one request.
+	// Login waits until the cluster's budget lets a password go out, and then calls login, which makes one request.
 	// It returns false without calling login if the password was refused before. The error is that of ctx.
-	Login(ctx context.Context, passwordID string, login func() api.LoginVerdict) (allowed bool, err error)
+	Login(ctx context.Context, passwordID string, urge api.LoginUrge, login func() api.LoginVerdict) (bool, error)
 }
 
 // Set holds the drivers of all kinds of hypervisor.

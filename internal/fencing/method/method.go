@@ -113,6 +113,8 @@ type Options struct {
 	Seen []Guest
 	// Running says of ModeStatus that the node is known to run: the run is a test of its devices.
 	Running bool
+	// Patience gives slow devices longer limits. It may be nil.
+	Patience Patience
 }
 
 // Secret is text that no log may show. Its String is redacted.
@@ -134,6 +136,10 @@ type Start struct {
 	Victim string
 	// Agent is a name to be looked up in PATH, or a path.
 	Agent string
+	// Device is the name of the fence device.
+	Device string
+	// LimitFactor multiplies the agent's own limits if it is above 1.
+	LimitFactor int
 	// Stdin is written to the agent; it holds passwords.
 	Stdin Secret
 	// Hide are the values in Stdin that must not be shown.
@@ -146,6 +152,16 @@ type Start struct {
 	SwitchesOff bool
 	// Ticket, unless it is "", makes the agent ask fenced before each order. Only fenced sets it.
 	Ticket string
+	// Urge says why a fence daemon runs the agent: api.UrgeProbe, api.UrgeReport or api.UrgeFence.
+	Urge api.LoginUrge
+}
+
+// AsksStatus reports whether the agent only asks for the status.
+func (s Start) AsksStatus() bool { return bytes.Contains(s.Stdin, []byte("\naction=status\n")) }
+
+// Answered reports whether the agent has done what it was asked for.
+func (s Start) Answered(ev Ended) bool {
+	return ev.Failure == ExitedItself && (ev.Exit == 0 || ev.Exit == 2 && s.AsksStatus())
 }
 
 // Done ends the run.
@@ -684,10 +700,12 @@ func (r *Run) proceed(now time.Time) []Action {
 		}
 		fd := *r.conf.FenceDevice(o.dev.Name)
 		r.id++
+		factor := r.opt.Patience[fd.Name]
+		usual := max(r.opt.AgentLimit, min(r.opt.AgentLimit*time.Duration(factor), DefaultAgentLimit))
 		s := Start{
 			ID: r.id, Victim: r.victim, Agent: fd.Agent, Stdin: agentInput(o.dev, fd, r.victim, o.action),
-			Limit: Limit(r.conf, o.dev, r.opt.AgentLimit), Probe: r.opt.Probe,
-			SwitchesOff: r.mode == ModeFence && o.expect == mustSucceed && !r.opt.SwitchOn,
+			Limit: Limit(r.conf, o.dev, usual), Probe: r.opt.Probe, Device: fd.Name, LimitFactor: factor,
+			Urge: r.urge(), SwitchesOff: r.mode == ModeFence && o.expect == mustSucceed && !r.opt.SwitchOn,
 		}
 		if config.FenceAgentNamed(fd.Agent).Builtin {
 			s.Stdin = append(r.builtinDefaults(o), s.Stdin...)
@@ -705,6 +723,17 @@ func (r *Run) proceed(now time.Time) []Action {
 		return r.finish(r.methodAnswered)
 	}
 	return r.finish(false)
+}
+
+// urge returns how much the logins of the run are wanted. A run that only saves time can do without.
+func (r *Run) urge() api.LoginUrge {
+	switch {
+	case r.opt.Probe:
+		return api.UrgeProbe
+	case r.opt.Early && !r.opt.SwitchOn:
+		return api.UrgeReport
+	}
+	return api.UrgeFence
 }
 
 // builtinDefaults are arguments for our own agents. What is configured comes later and wins.

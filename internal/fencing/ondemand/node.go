@@ -37,7 +37,7 @@ type NodeRequest struct {
 	Method int
 	// SkipFenced keeps the result of a fencing from fenced, which then fences the node again.
 	SkipFenced bool
-	// Drivers try each password once before the agents ask for the status.
+	// Drivers try each password once before the agents ask for the status, and name the one that a fencing sends.
 	Drivers guestwatch.Set
 }
 
@@ -97,6 +97,8 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 	agents := runner.Runner{Env: env}
 	if req.Mode == method.ModeStatus {
 		agents.Passwords = &runner.Passwords{Fenced: api.NewClient(env.FS), Drivers: req.Drivers}
+	} else {
+		agents.Urgent = runner.ByHand(api.NewClient(env.FS), req.Drivers)
 	}
 	victim := conf.Node(run.Victim())
 	tellFenced := victim != nil && !req.SkipFenced && req.Mode == method.ModeFence

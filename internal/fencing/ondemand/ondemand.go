@@ -4,6 +4,7 @@
 package ondemand
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,9 @@ import (
 
 // CallLimit bounds each question to fenced or to the cluster engine. Ours.
 const CallLimit = 10 * time.Second
+
+// ErrGaveWay means that a check has ended because a node is to be fenced.
+var ErrGaveWay = errors.New(`the check has given way to a real fencing; "haobox status" shows how that goes`)
 
 // MethodResult is what the devices of one fence method have answered in a check.
 type MethodResult struct {

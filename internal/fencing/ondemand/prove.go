@@ -36,7 +36,7 @@ func Prove(ctx context.Context, env platform.Env, conf *config.Config, drivers g
 	_, err := checker.checkNodes(ctx, nodes)
 	switch {
 	case errors.Is(err, context.Canceled) && ctx.Err() == nil:
-		return errors.New(`the check has given way to a real fencing; "haobox status" shows how that goes`)
+		return ErrGaveWay
 	case err != nil:
 		return fmt.Errorf("ask the fence devices: %w", err)
 	case checker.RecordErr() != nil:

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -55,12 +56,28 @@ func Switches(ctx context.Context, env platform.Env, agent string, limit time.Du
 	if IsBuiltin(env, agent) {
 		return nil
 	}
+	return config.ParseFenceSwitches(agent, metadataOf(ctx, env, agent, limit))
+}
+
+// metadataOf returns the metadata of a third-party agent, or "". It waits for at most limit.
+func metadataOf(ctx context.Context, env platform.Env, agent string, limit time.Duration) string {
 	file, err := Find(env, agent)
 	text, found := cached(file, env.Clock.Now())
 	if err == nil && !found {
 		text, _ = askMetadata(ctx, env, file, agent, limit) // Fencing goes on without it, and the proofs report it.
 	}
-	return config.ParseFenceSwitches(agent, text)
+	return text
+}
+
+// declaredDefault returns the default of an option in an agent's metadata, and whether that declares the option.
+func declaredDefault(metadata, option string) (value string, declared bool) {
+	// Not a parser: in a sandbox, the agent's warnings are mixed in.
+	element := regexp.MustCompile(`(?s)<parameter\s[^>]*\bname=["']` + option + `["'].*?</parameter>`)
+	text := element.FindString(metadata)
+	if m := regexp.MustCompile(`<content\s[^>]*\bdefault=["']([^"']*)`).FindStringSubmatch(text); m != nil {
+		value = m[1]
+	}
+	return value, text != ""
 }
 
 // askMetadata returns an agent's metadata, or "" if it has none. A script may do its one job however it is called, so

@@ -14,7 +14,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/fencing/method"
-	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -43,12 +42,26 @@ type Passwords struct {
 	tried    map[string]bool  // The key is the password ID with the addresses.
 }
 
-// check returns why an agent must not run, or nil.
-func (p *Passwords) check(ctx context.Context, env platform.Env, s method.Start) error {
-	account := p.Drivers.Account(ctx, env, s.Agent, s.Stdin)
+// runOwn runs one of our agents, unless its password is refused.
+func (p *Passwords) runOwn(ctx context.Context, r Runner, s method.Start) method.Ended {
+	account := p.Drivers.Account(ctx, r.Env, s.Agent, s.Stdin)
 	if account == nil {
-		return nil
+		return r.start(ctx, s)
 	}
+	err := p.check(ctx, account)
+	if err != nil {
+		return notRun(s, err.Error())
+	}
+	ev := r.start(ctx, s)
+	if r.verdictOf(ctx, s, ev) == api.VerdictRefused { // The device did not answer the try, or has a new password.
+		p.refusals[account.PasswordID] = account.Withheld
+		p.endTurn(ctx, api.LoginResult{Password: account.PasswordID, Verdict: api.VerdictRefused})
+	}
+	return ev
+}
+
+// check returns why an agent must not run, or nil.
+func (p *Passwords) check(ctx context.Context, account *guestwatch.Account) error {
 	if p.tried == nil {
 		p.refusals, p.tried = map[string]error{}, map[string]bool{}
 	}
@@ -95,6 +108,9 @@ func (p *Passwords) try(ctx context.Context, account *guestwatch.Account) error 
 		return err
 	case !turn.OK:
 		return account.Withheld
+	}
+	if p.Routine { // A proof gives way to anything else, but a password that has gone out must be counted.
+		ctx = context.WithoutCancel(ctx)
 	}
 	verdict, refusal := account.Try(ctx)
 	p.endTurn(ctx, api.LoginResult{ID: turn.ID, Password: account.PasswordID, Verdict: verdict})

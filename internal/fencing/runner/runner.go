@@ -39,8 +39,9 @@ type Runner struct {
 	// Debugf gets the lines that agents print, without secrets; nil throws them
 	// away.
 	Debugf func(format string, args ...any)
-	// Passwords is set for a check, and nil for fencing, which always gets its try.
+	// Passwords is set for a check, and Urgent for a fencing or a probe.
 	Passwords *Passwords
+	Urgent    *Urgent
 }
 
 // ResolveSecrets puts the values of named secrets into the input of an agent, so that any agent can have them.
@@ -68,24 +69,29 @@ func ResolveSecrets(files platform.FS, s method.Start) (method.Start, error) {
 func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 	s, err := ResolveSecrets(r.Env.FS, s)
 	if err != nil {
-		return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: err.Error()}
+		return notRun(s, err.Error())
 	}
-	if p := r.Passwords; p != nil && PasswordID(s) != "" {
-		r.Passwords = nil
-		return p.runThirdParty(ctx, s, func() method.Ended { return r.Run(ctx, s) })
+	s = r.withLongerLimits(ctx, s)
+	switch {
+	case !SendsPassword(s):
+		return r.start(ctx, s)
+	case r.Urgent != nil:
+		return r.Urgent.run(ctx, r, s)
+	case r.Passwords != nil && PasswordID(s) != "":
+		return r.Passwords.runThirdParty(ctx, r, s)
+	case r.Passwords != nil:
+		return r.Passwords.runOwn(ctx, r, s)
 	}
-	ev := method.Ended{ID: s.ID, Exit: -1}
+	return r.start(ctx, s)
+}
+
+// start is Run for an input that is complete, once the agent may log in.
+func (r Runner) start(ctx context.Context, s method.Start) method.Ended {
 	file, err := Find(r.Env, s.Agent)
 	if err != nil {
-		ev.Failure, ev.Detail = method.CannotExec, fmt.Sprintf("%s: %v", s.Agent, err)
-		return ev
+		return notRun(s, fmt.Sprintf("%s: %v", s.Agent, err))
 	}
-	if r.Passwords != nil {
-		if err := r.Passwords.check(ctx, r.Env, s); err != nil {
-			ev.Failure, ev.Detail = method.CannotExec, err.Error()
-			return ev
-		}
-	}
+	ev := method.Ended{ID: s.ID, Exit: -1}
 	out := &output{hide: s.Hide, name: path.Base(s.Agent), debugf: r.Debugf}
 	var environ []string
 	if s.Ticket != "" {
@@ -128,13 +134,8 @@ func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 
 // input returns what an agent reads: Stdin without the false values that it might take as true.
 func (r Runner) input(ctx context.Context, s method.Start) (in []byte) {
-	var options config.FenceOptions
-	for line := range strings.Lines(string(s.Stdin)) {
-		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
-		options = append(options, config.Arg{Name: name, Value: value})
-	}
 	lookUp := func() config.FenceSwitches { return Switches(ctx, r.Env, s.Agent, switchesLimit) }
-	for _, a := range options.WithoutFalseSwitches(lookUp) {
+	for _, a := range optionsOf(s).WithoutFalseSwitches(lookUp) {
 		in = append(in, a.Name+"="+a.Value+"\n"...)
 	}
 	return in

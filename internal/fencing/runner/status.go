@@ -13,7 +13,6 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
@@ -59,52 +58,35 @@ func declaredActions(metadata string) (names []string) {
 // PasswordID returns the password ID of [fencing.Login] for a third-party agent, or "" if the agent gets no password.
 // The ID goes over the network, so it has only 16 bits of a checksum.
 func PasswordID(s method.Start) string {
-	sum, has := sha256.New(), false
-	for line := range strings.Lines(string(s.Stdin)) {
-		name, _, _ := strings.Cut(line, "=")
-		// A password script counts too.
-		secret := config.Password("fencedevice", name) || strings.Contains(name, "passw")
-		has = has || secret
-		if secret || slices.Contains([]string{"ip", "ipaddr", "login", "username"}, name) {
-			io.WriteString(sum, line)
-		}
-	}
-	if !has || config.FenceAgentNamed(s.Agent).Builtin {
+	if !SendsPassword(s) || config.FenceAgentNamed(s.Agent).Builtin {
 		return ""
+	}
+	sum := sha256.New()
+	for _, a := range optionsOf(s) {
+		secret := config.FenceOptions{a}.SendsPassword(s.Agent)
+		if secret || slices.Contains([]string{"ip", "ipaddr", "login", "username"}, a.Name) {
+			io.WriteString(sum, a.Name+"="+a.Value+"\n")
+		}
 	}
 	return fmt.Sprintf("%s/%x", path.Base(s.Agent), sum.Sum(nil)[:2])
 }
 
-// runThirdParty runs a third-party agent that gets a password. Such agents have one text for a device that
-// is away and for one that refuses the login, so each failure but a time-out counts as a refusal.
-// That holds back only the routine: a person's check always runs.
-func (p *Passwords) runThirdParty(ctx context.Context, s method.Start, run func() method.Ended) method.Ended {
+// runThirdParty runs a third-party agent that gets a password. A refusal may be a guess, so it holds back only the
+// routine: a person's check always runs.
+func (p *Passwords) runThirdParty(ctx context.Context, r Runner, s method.Start) method.Ended {
 	end := api.LoginResult{Password: PasswordID(s)}
 	if p.Routine {
 		turn, err := p.awaitTurn(ctx, end.Password)
 		if err != nil {
-			return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: err.Error()}
+			return notRun(s, err.Error())
 		}
 		end.ID = turn.ID
 		if !turn.OK {
-			return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: fencing.WithheldDetail}
+			return notRun(s, fencing.WithheldDetail)
 		}
 	}
-	ev := run()
-	end.Verdict = verdictOf(s, ev)
+	ev := r.start(ctx, s)
+	end.Verdict = r.verdictOf(ctx, s, ev)
 	p.endTurn(ctx, end)
 	return ev
-}
-
-// verdictOf says what the end of a third-party agent means for its password.
-func verdictOf(s method.Start, ev method.Ended) api.LoginVerdict {
-	switch {
-	case ev.Failure != method.ExitedItself:
-		return api.VerdictUnknown
-	case ev.Exit == 0, ev.Exit == 2 && bytes.Contains(s.Stdin, []byte("\naction=status\n")):
-		return api.VerdictAccepted
-	case strings.Contains(strings.ToLower(ev.Detail), "timed out"):
-		return api.VerdictUnknown
-	}
-	return api.VerdictRefused
 }

@@ -42,7 +42,7 @@ type Agent struct {
 func (a Agent) Run(ctx context.Context, env platform.Env, line *agentproto.CommandLine) int {
 	frame := agentproto.Frame{Description: describe(a.Name), Version: a.Version}
 	return frame.Run(env, line, func(action string, v *agentproto.Values, log *agentproto.Log) int {
-		r := &request{env: env, log: log, values: v, action: action, readOnly: a.Name == Host}
+		r := &request{env: env, log: log, values: v, action: action, readOnly: a.Name == Host, warn: log.WarnOnce}
 		err := r.check(ctx)
 		if err != nil {
 			return log.Usage(err)
@@ -67,6 +67,8 @@ type request struct {
 	values   *agentproto.Values
 	action   string
 	readOnly bool
+	// warn is told what is unusual about a connection. It may be nil.
+	warn func(text string)
 
 	consoles       []console
 	plugs          []plug
@@ -103,7 +105,13 @@ func (r *request) check(ctx context.Context) (err error) {
 
 func (r *request) checkAddresses() error {
 	v := r.values
-	trust := transport.ClientTLS{CAFile: v.Text("ssl_ca"), Insecure: v.Bool("ssl_insecure"), Warn: r.log.Debug}
+	pinned, err := agentproto.Pinned(v)
+	if err != nil {
+		return err
+	}
+	trust := transport.ClientTLS{
+		CAFile: v.Text("ssl_ca"), Pinned: pinned, Insecure: v.Bool("ssl_insecure"), Warn: r.log.Debug,
+	}
 	if trust.Insecure && v.Bool("ssl_secure") {
 		return usagef("Failed: ssl_secure and ssl_insecure exclude each other; leave out one of them")
 	}
@@ -150,7 +158,7 @@ func (r *request) checkPlugs() error {
 }
 
 // limit returns an option in seconds that bounds a wait.
-func (r *request) limit(name string) time.Duration { return cmp.Or(r.values.Duration(name), unlimited) }
+func (r *request) limit(name string) time.Duration { return cmp.Or(r.values.Limit(name), unlimited) }
 
 // execute does what was asked for, prints the result, and returns the exit status.
 func (r *request) execute(ctx context.Context) (int, error) {

@@ -19,8 +19,8 @@ import (
 // Driver is the [guestwatch.Driver] of the HMC. It tries passwords, and receives no events.
 type Driver struct{}
 
-// Account returns the HMC user of a run of fence_ibmz or fence_ibmz_host.
-func (Driver) Account(ctx context.Context, env platform.Env, agent string, options []byte) *guestwatch.Account {
+// requestOf returns the request of a run of fence_ibmz or fence_ibmz_host, unchecked. It is nil for other agents.
+func requestOf(env platform.Env, agent string, options []byte) *request {
 	name := path.Base(agent)
 	if name != Power && name != Host {
 		return nil
@@ -30,16 +30,35 @@ func (Driver) Account(ctx context.Context, env platform.Env, agent string, optio
 		return nil
 	}
 	v.Default("connect_retries", "0") // The agent that follows tries again.
-	r := &request{env: env, log: &agentproto.Log{}, values: v, action: agentproto.Monitor}
-	if r.check(ctx) != nil {
+	return &request{env: env, log: &agentproto.Log{}, values: v, action: agentproto.Monitor}
+}
+
+// Inspect implements [guestwatch.Driver].
+func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, options []byte) []guestwatch.Certificate {
+	r := requestOf(env, agent, options)
+	if r == nil || r.checkAddresses() != nil {
+		return nil // The proofs of fencing say what is wrong.
+	}
+	var all []guestwatch.Certificate
+	for _, c := range r.consoles {
+		all = append(all, guestwatch.InspectServer(ctx, env, c.name, c.dialer, agentproto.LookupLimit(r.values))...)
+	}
+	return all
+}
+
+// Account returns the HMC user of a run of fence_ibmz or fence_ibmz_host.
+func (Driver) Account(ctx context.Context, env platform.Env, agent string, options []byte) *guestwatch.Account {
+	r := requestOf(env, agent, options)
+	if r == nil || r.check(ctx) != nil {
 		return nil
 	}
 	// The ID goes over the network, so it has only 16 bits of a checksum: too few to find the password by guessing.
 	sum := sha256.Sum256([]byte(r.password))
 	account := &guestwatch.Account{
 		PasswordID: fmt.Sprintf("hmc:%s/%x", r.user, sum[:2]),
-		Withheld:   errors.New("the HMC has refused this password before, so it was not sent; " + passwordAdvice),
-		Try:        r.tryPassword,
+		Withheld: fmt.Errorf("%w before, so the HMC was not sent this password again; %s",
+			errRefused, passwordAdvice),
+		Try: r.tryPassword,
 	}
 	for _, c := range r.consoles {
 		account.Addresses = append(account.Addresses, c.name)

@@ -67,6 +67,7 @@ var options = slices.Concat([]agentproto.Option{
 		Summary: "Do not verify the HMC's certificate"},
 	{Name: "ssl_ca", Aliases: []string{"ca_file"}, Long: "ssl-ca", Arg: "file",
 		Summary: "File of the certificate authorities to trust instead of the system's"},
+	agentproto.PinnedOption,
 	{Name: "connect_retries", Long: "connect-retries", Arg: "number", Kind: agentproto.Integer, Default: "3",
 		Summary: "Further attempts to connect to each HMC"},
 	{Name: "connect_timeout", Long: "connect-timeout", Arg: "seconds", Kind: agentproto.Seconds, Default: "30",
@@ -106,7 +107,7 @@ var options = slices.Concat([]agentproto.Option{
 		Summary: "Separator in the output of list and list-status"},
 	{Name: "plug_separator", Long: "plug-separator", Arg: "char", Default: ",",
 		Summary: "Separator between several partitions in plug"},
-}, agentproto.LogOptions, agentproto.HelpOptions)
+}, agentproto.CallerOptions, agentproto.LogOptions, agentproto.HelpOptions)
 
 // describe returns the metadata of an agent.
 func describe(agent string) agentproto.Description {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -34,7 +35,7 @@ var (
 	// errNoAnswer means that the HMC may have received a request, and done the work.
 	errNoAnswer = errors.New("no answer")
 	// errRefused means that the HMC does not accept the user or the password.
-	errRefused = errors.New("the logon was refused")
+	errRefused = errors.New(string(api.CauseLogonRefused))
 )
 
 // passwordAdvice follows an error about a password.
@@ -118,6 +119,8 @@ func isPermanent(err error) bool {
 
 // askAt runs do in a session at one HMC.
 func (r *request) askAt(ctx context.Context, c console, do func(*session) error) error {
+	c.dialer = new(*c.dialer) // A dial of an earlier session may still read it.
+	c.dialer.LookUp(ctx, agentproto.AddressBook(r.env, agentproto.LookupLimit(r.values), r.warn))
 	s := &session{request: r, console: c}
 	// A Transport by itself follows no redirect and uses no proxy, so the password goes only to this address.
 	s.client = &http.Transport{DialTLSContext: s.dial}

@@ -43,6 +43,7 @@ type Conn struct {
 
 // Connect logs in at the host. ctx bounds only the login. The error names the host.
 func (h Host) Connect(ctx context.Context, env platform.Env) (*Conn, error) {
+	target := h.lookUp(ctx, env)
 	ctx, cancel := within(ctx, h.loginLimit)
 	defer cancel()
 	fail := func(err error) (*Conn, error) {
@@ -51,7 +52,7 @@ func (h Host) Connect(ctx context.Context, env platform.Env) (*Conn, error) {
 		}
 		return nil, failf(agentproto.LoginDenied, "connect to %s: %w", h.URI, err)
 	}
-	stream, err := h.dial(ctx, env)
+	stream, err := h.dial(ctx, env, target)
 	if err != nil {
 		return fail(err)
 	}

@@ -13,42 +13,50 @@ import (
 	"net"
 	"path"
 
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/transport"
 )
 
-// dial returns a stream to the daemon. ctx bounds only the dialing.
-func (h Host) dial(ctx context.Context, env platform.Env) (conn net.Conn, err error) {
-	var dialer net.Dialer
+// lookUp finds the addresses of the host. It comes before the limit of the login begins.
+func (h Host) lookUp(ctx context.Context, env platform.Env) *transport.Target {
+	if h.transport == "unix" {
+		return nil
+	}
+	name, _, _ := net.SplitHostPort(h.address) // parseURI has joined it.
+	return agentproto.AddressBook(env, h.lookupLimit, nil).LookUp(ctx, name, 0, h.transport != "tcp")
+}
+
+// dial returns a stream to the daemon. ctx bounds only the dialing. target is the result of lookUp.
+func (h Host) dial(ctx context.Context, env platform.Env, target *transport.Target) (conn net.Conn, err error) {
 	if h.transport == "unix" {
 		for _, socket := range h.sockets() {
-			conn, err = dialer.DialContext(ctx, "unix", socket)
+			conn, err = new(net.Dialer).DialContext(ctx, "unix", socket)
 			if err == nil {
 				break
 			}
 		}
 		return conn, err
 	}
-	tcp, err := dialer.DialContext(ctx, "tcp", h.address)
-	if err != nil {
-		return nil, err
-	}
-	defer context.AfterFunc(ctx, func() { tcp.Close() })()
-	switch h.transport {
-	case "ssh":
-		conn, err = h.overSSH(env, tcp)
-	case "tls":
-		conn, err = h.overTLS(ctx, env.FS, tcp)
-	default:
-		conn = tcp
-	}
-	if err != nil {
-		tcp.Close()
-	}
-	return conn, err
+	return target.Dial(ctx, "tcp", h.address, func(tcp net.Conn) (conn net.Conn, err error) {
+		defer context.AfterFunc(ctx, func() { tcp.Close() })()
+		switch h.transport {
+		case "ssh":
+			conn, err = h.overSSH(env, tcp)
+		case "tls":
+			conn, err = h.overTLS(ctx, env.FS, tcp)
+		default:
+			conn = tcp
+		}
+		if err != nil {
+			tcp.Close()
+		}
+		return conn, err
+	})
 }
 
-// overTLS logs in with the certificates that virsh uses. Source: libvirt.org/kbase/tlscerts.html.
-func (h Host) overTLS(ctx context.Context, fs platform.FS, tcp net.Conn) (net.Conn, error) {
+// tlsConfig reads the certificates that virsh uses. Source: libvirt.org/kbase/tlscerts.html.
+func (h Host) tlsConfig(fs platform.FS) (*tls.Config, error) {
 	var pem [3][]byte
 	for i, name := range []string{
 		"/etc/pki/CA/cacert.pem", "/etc/pki/libvirt/clientcert.pem", "/etc/pki/libvirt/private/clientkey.pem",
@@ -71,9 +79,18 @@ func (h Host) overTLS(ctx context.Context, fs platform.FS, tcp net.Conn) (net.Co
 		return nil, fmt.Errorf("read clientcert.pem and clientkey.pem: %w", err)
 	}
 	server, _, _ := net.SplitHostPort(h.address) // parseURI has joined it.
-	conn := tls.Client(tcp, &tls.Config{
+	return &tls.Config{
 		ServerName: server, RootCAs: authorities, Certificates: []tls.Certificate{own}, MinVersion: tls.VersionTLS12,
-	})
+	}, nil
+}
+
+// overTLS logs in with a certificate.
+func (h Host) overTLS(ctx context.Context, fs platform.FS, tcp net.Conn) (net.Conn, error) {
+	config, err := h.tlsConfig(fs)
+	if err != nil {
+		return nil, err
+	}
+	conn := tls.Client(tcp, config)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, err
 	}

@@ -111,7 +111,7 @@ func TestSSH(t *testing.T) {
 		env := platformtest.NewEnv(t).Env
 		env.FS = host.NewFS("/")
 		input := fmt.Sprintf("uri=qemu+ssh://fence@%s/system\nidentity_file=%s\nknown_hosts=%s", address, key, known)
-		conn, err := must(hostsOf(input))[0].dial(t.Context(), env)
+		conn, err := must(hostsOf(input))[0].dial(t.Context(), env, nil)
 		got := fmt.Sprint(err)
 		if err == nil {
 			said, _ := io.ReadAll(conn) // The end of the helper is an error.
@@ -156,12 +156,17 @@ func TestTLS(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		conn, err := must(hostsOf("uri=qemu://" + address + "/system?pkipath=/"))[0].dial(t.Context(), env.Env)
+		conn, err := must(hostsOf("uri=qemu://" + address + "/system?pkipath=/"))[0].dial(t.Context(), env.Env, nil)
 		if err == nil {
 			conn.Close()
 		}
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%v; want %s", err, c.want)
+		}
+		found := Driver{}.Inspect(t.Context(), env.Env, AgentName, []byte("uri=qemu://"+address+"/system?pkipath=/"))
+		if len(found) != 1 || found[0].Expires.IsZero() != (c.says == "\x00") ||
+			strings.Contains(found[0].Fault, "unknown authority") != (c.want == "unknown authority") {
+			t.Errorf("with %s, the inspection has found %+v", c.want, found)
 		}
 	}
 }

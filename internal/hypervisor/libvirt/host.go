@@ -38,8 +38,8 @@ type Host struct {
 	name      string // It is the URI that the daemon opens, such as qemu:///system.
 	// These are "" for their defaults.
 	user, socket, keyFile, knownHosts, pkiPath string
-	// loginLimit bounds the whole login, and answerLimit one question.
-	loginLimit, answerLimit time.Duration
+	// lookupLimit bounds the name service, loginLimit the whole login after that, and answerLimit one question.
+	lookupLimit, loginLimit, answerLimit time.Duration
 }
 
 func usagef(format string, args ...any) error {
@@ -48,7 +48,7 @@ func usagef(format string, args ...any) error {
 
 // limit returns an option in seconds that bounds a wait.
 func limit(v *agentproto.Values, name string) time.Duration {
-	return cmp.Or(v.Duration(name), unlimited)
+	return cmp.Or(v.Limit(name), unlimited)
 }
 
 // Hosts returns the hosts that the agent's options name. The error is an [agentproto.UsageError].
@@ -61,6 +61,7 @@ func Hosts(v *agentproto.Values) ([]Host, error) {
 		}
 		h.keyFile = cmp.Or(h.keyFile, v.Text("identity_file"))
 		h.knownHosts = cmp.Or(h.knownHosts, v.Text("known_hosts"))
+		h.lookupLimit = agentproto.LookupLimit(v)
 		h.loginLimit, h.answerLimit = limit(v, "login_timeout"), limit(v, "shell_timeout")
 		if !slices.Contains(hosts, h) {
 			hosts = append(hosts, h)

@@ -43,7 +43,7 @@ var options = slices.Concat([]agentproto.Option{
 	{Name: "verify_plug", Internal: true},
 	{Name: "separator", Long: "separator", Short: "C", Arg: "char", Default: ",",
 		Summary: "Separator in the output of list and list-status"},
-}, agentproto.LogOptions, agentproto.HelpOptions)
+}, agentproto.CallerOptions, agentproto.LogOptions, agentproto.HelpOptions)
 
 // description is the metadata of the agent.
 func description() agentproto.Description {

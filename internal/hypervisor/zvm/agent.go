@@ -91,6 +91,7 @@ func (a *Agent) Clients(
 	if err != nil {
 		return nil, nil, err
 	}
+	r.lookUp(ctx, env)
 	return r.clients(env, nil), r.plugs, nil
 }
 
@@ -275,7 +276,7 @@ func (r *request) checkPassword(ctx context.Context, env platform.Env) error {
 func (r *request) limits(env platform.Env) (login, shell, power time.Duration) {
 	v := r.values
 	if !agentproto.Unlimited(env, v) {
-		login, shell, power = v.Duration("login_timeout"), v.Duration("shell_timeout"), v.Duration("power_timeout")
+		login, shell, power = v.Limit("login_timeout"), v.Limit("shell_timeout"), v.Limit("power_timeout")
 	}
 	// In the Python agent 0 means no limit; ours always has one.
 	return cmp.Or(login, unlimitedExchange), cmp.Or(shell, unlimitedExchange), cmp.Or(power, unlimitedPower)
@@ -284,10 +285,14 @@ func (r *request) limits(env platform.Env) (login, shell, power time.Duration) {
 // clients returns a client for each address.
 func (r *request) clients(env platform.Env, trace func(direction byte, data []byte)) (out []*smapi.Client) {
 	login, shell, _ := r.limits(env)
+	var first *smapi.FirstLogin
+	if r.values.Bool(agentproto.SingleLogin) {
+		first = smapi.NewFirstLogin()
+	}
 	for _, dialer := range r.dialers {
 		out = append(out, &smapi.Client{
 			Dialer: dialer, User: r.user, Password: r.password, ConnectLimit: login, ExchangeLimit: shell,
-			Clock: env.Clock, Trace: trace,
+			Clock: env.Clock, Trace: trace, FirstLogin: first,
 		})
 	}
 	return out
@@ -305,6 +310,7 @@ func (r *request) device(env platform.Env, log *agentproto.Log) *device {
 // execute does what was asked for and returns the exit status.
 func (r *request) execute(ctx context.Context, env platform.Env, log *agentproto.Log) int {
 	v := r.values
+	r.lookUp(ctx, env)
 	login, shell, power := r.limits(env)
 	d, plan := r.device(env, log), r.plan(login, shell, power)
 	switch r.action {
@@ -340,7 +346,7 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 		// A refused connection is tried again for as long as an exchange may
 		// take, also when the caller has taken over the limits: it has other
 		// devices to try.
-		FirstAnswerLimit: v.Duration("login_timeout") + v.Duration("shell_timeout"),
+		FirstAnswerLimit: v.Limit("login_timeout") + v.Limit("shell_timeout"),
 		CallLimit:        login + shell, PowerTimeout: power,
 		PowerWait: v.Duration("power_wait"), PollInterval: v.Duration("stonith_status_sleep"),
 		OnAttempts: v.Int("retry_on"), SkipWaitOn: v.Bool("skip_wait_on"),

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
@@ -587,6 +588,45 @@ func TestAgent_BadServers(t *testing.T) {
 					t.Errorf("exit status %d and CNODE1 is on: %v", status, on)
 				}
 			})
+		})
+	}
+}
+
+// TestAgent_SingleLogin: a wrong password goes out once, however many questions the agent has. A member that is down
+// does not hold the others up.
+func TestAgent_SingleLogin(t *testing.T) {
+	t.Parallel()
+	for options, want := range map[string]int{"": 3, "single_login=1\n": 1} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := zvmtest.Config("CNODE1")
+			s := &cfg.Systems[0]
+			s.Members = append(s.Members, s.Members[0])
+			s.Members[1].Name = "ZVM2"
+			b := newBench(t, cfg)
+			b.stdin(manualStdin + "ipaddr=ZVM1,mute,ZVM2\naction=status\nverify_plug=1\npasswd=WRONG\n" + options)
+			if got := b.requests(""); got != want {
+				t.Errorf("with %q: %d requests, want %d", options, got, want)
+			}
+		})
+	}
+}
+
+// TestAgent_LimitFactor: a z/VM that is too slow for the configured limits is reached with longer ones.
+func TestAgent_LimitFactor(t *testing.T) {
+	t.Parallel()
+	for factor, want := range map[string]int{"1": 1, "2": 1, "4": 0} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := zvmtest.Config("CNODE1")
+			f, err := zvmsim.ParseFault("do=stall-id,delay=12s")
+			if err != nil {
+				t.Fatal(err)
+			}
+			cfg.Faults = append(cfg.Faults, f)
+			b := newBench(t, cfg)
+			status := b.stdin(manualStdin + "action=off\nsingle_login=1\nlimit_factor=" + factor + "\n")
+			if status != want || status != 0 && !api.TooSlow(b.env.Stderr.String()) {
+				t.Errorf("with the factor %s: status %d: %s", factor, status, b.env.Stderr.String())
+			}
 		})
 	}
 }

@@ -5,10 +5,13 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -20,18 +23,39 @@ func (Driver) Account(ctx context.Context, env platform.Env, agent string, optio
 	if path.Base(agent) != IP {
 		return nil
 	}
-	a := &Agent{Name: IP, Dial: Dial}
-	clients, _, err := a.Clients(ctx, env, options)
-	if err != nil {
+	r, err := (&Agent{Name: IP, Dial: Dial}).request(env, options)
+	if err != nil || r.check(ctx, env) != nil {
 		return nil
 	}
-	addresses, _, _ := a.Names(env, options) // Clients has checked them.
+	clients := r.clients(env, nil)
 	return &guestwatch.Account{
 		PasswordID: passwordID(clients[0]),
-		Addresses:  addresses,
+		Addresses:  r.names,
 		Withheld:   fmt.Errorf("%w; %s", ErrWithheld, PasswordAdvice),
-		Try:        func(ctx context.Context) (api.LoginVerdict, error) { return tryPassword(ctx, clients) },
+		Try: func(ctx context.Context) (api.LoginVerdict, error) {
+			r.lookUp(ctx, env)
+			return tryPassword(ctx, clients)
+		},
 	}
+}
+
+// Inspect implements [guestwatch.Driver].
+func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, options []byte) []guestwatch.Certificate {
+	if path.Base(agent) != IP {
+		return nil
+	}
+	r, err := (&Agent{Name: IP, Dial: Dial}).request(env, options)
+	if err != nil || r.checkAddress() != nil {
+		return nil // The proofs of fencing say what is wrong.
+	}
+	found := make([][]guestwatch.Certificate, len(r.dialers))
+	parallel.Run(len(found), func(i int) error {
+		if d, is := r.dialers[i].(machineDialer); is {
+			found[i] = guestwatch.InspectServer(ctx, env, r.names[i], d.transport, agentproto.LookupLimit(r.values))
+		}
+		return nil
+	})
+	return slices.Concat(found...)
 }
 
 // tryPassword logs in at the first address that answers.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/platform/transport"
 )
 
 // Endpoint is where a SMAPI server listens and how to trust it.
@@ -17,6 +18,8 @@ type Endpoint struct {
 	// nothing.
 	CAFile   string
 	Insecure bool
+	// Pinned are further certificates to trust.
+	Pinned []transport.Fingerprint
 	// Warn is told what is outdated about a connection with TLS.
 	Warn func(text string)
 }
@@ -44,6 +47,10 @@ func endpoint(agent, addr string, v *agentproto.Values) (Endpoint, error) {
 		return e, nil
 	}
 	host, port, err := agentproto.HostPort(addr, v.Text("ipport"))
+	if err != nil {
+		return e, err
+	}
+	e.Pinned, err = agentproto.Pinned(v)
 	if err != nil {
 		return e, err
 	}

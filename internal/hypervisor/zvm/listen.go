@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform"
 )
@@ -89,7 +91,7 @@ type Listener struct {
 	Server  int
 	// Guard calls login, which makes one request with the client, when it is safe to send
 	// the password. It returns the error of login, or ErrWithheld.
-	Guard func(ctx context.Context, c *smapi.Client, login func() error) error
+	Guard func(ctx context.Context, c *smapi.Client, urge api.LoginUrge, login func() error) error
 	// OnAlive is called whenever the subscription has shown that it works.
 	OnAlive func()
 	// OnEvent is called for each logoff, failure condition and step of a relocation of any guest.
@@ -100,14 +102,13 @@ type Listener struct {
 	// ErrWithheld, ErrNoHeartbeat, a fault of the options, or an error of package smapi.
 	OnBroken func(err error, advice string)
 
-	pause           time.Duration // It comes before the next subscription.
-	unreachable     bool          // The last subscription got no connection.
-	aliveSince      time.Time     // The last subscription has worked since then. It is zero if it never did.
-	losses          int           // So many subscriptions in a row have worked, but not for steadyAfter.
-	duds            int           // So many in a row have reached z/VM, and never worked.
-	unsubscribedAt  time.Time     // It is the time of the last Event_Unsubscribe.
-	standalone      atomic.Bool   // The device has one address, and its system is not in an SSI cluster.
-	passwordRefused atomic.Bool   // z/VM does not take the password.
+	pause          time.Duration // It comes before the next subscription.
+	unreachable    bool          // The last subscription got no connection.
+	aliveSince     time.Time     // The last subscription has worked since then. It is zero if it never did.
+	losses         int           // So many subscriptions in a row have worked, but not for steadyAfter.
+	duds           int           // So many in a row have reached z/VM, and never worked.
+	unsubscribedAt time.Time     // It is the time of the last Event_Unsubscribe.
+	standalone     atomic.Bool   // The device has one address, and its system is not in an SSI cluster.
 }
 
 // Listen keeps a subscription until ctx ends.
@@ -118,7 +119,6 @@ func (l *Listener) Listen(ctx context.Context) {
 			return
 		}
 		l.unreachable = errors.Is(err, smapi.ErrConnect)
-		l.passwordRefused.Store(WrongPassword(err))
 		l.pause = min(max(2*l.pause, resubscribeFirst), resubscribeMax)
 		l.countEnd(err)
 		switch {
@@ -180,7 +180,9 @@ func isRefusal(err error, why smapi.Class) bool {
 
 // WrongPassword reports whether an error says that z/VM refuses the password.
 func WrongPassword(err error) bool {
-	return isRefusal(err, smapi.Credentials) || errors.Is(err, ErrWithheld)
+	fault, _ := errors.AsType[*agentproto.FaultError](err)
+	return isRefusal(err, smapi.Credentials) || errors.Is(err, ErrWithheld) ||
+		fault != nil && api.PasswordRefused(fault.Detail)
 }
 
 // reach connects without a request. A server that is away must not keep other logins
@@ -218,23 +220,27 @@ func (l *Listener) subscribe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := l.Guard(ctx, client, func() error { return l.checkMembers(ctx, client, addresses) }); err != nil {
+	err = l.Guard(ctx, client, api.UrgeRoutine, func() error { return l.checkMembers(ctx, client, addresses) })
+	if err != nil {
 		return err
 	}
-	l.passwordRefused.Store(false)
 	l.clearWay(ctx, client)
 	ctx, cancel := context.WithCancelCause(ctx)
 	heard := make(chan struct{}, 1)
 	var heartbeat sync.WaitGroup
 	heartbeat.Go(func() { cancel(l.heartbeat(ctx, heard)) })
-	cancel(client.Subscribe(ctx, "", func(e smapi.Event) error {
+	err = client.Subscribe(ctx, "", func(e smapi.Event) error {
 		l.report(e)
 		select {
 		case heard <- struct{}{}:
 		default:
 		}
 		return nil
-	}))
+	})
+	if WrongPassword(err) { // A subscription cannot hold the turn, so its refusal is counted afterwards.
+		_ = l.Guard(ctx, client, api.UrgeReport, func() error { return err })
+	}
+	cancel(err)
 	heartbeat.Wait()
 	return context.Cause(ctx)
 }
@@ -255,23 +261,22 @@ func (l *Listener) report(e smapi.Event) {
 	}
 }
 
-// Inactive reports whether every address of the device calls a guest inactive. That is a hint, and no proof. It
-// does not ask Guard, which needs the ring. The first error ends it, so a wrong password is sent once.
+// Inactive reports whether every address of the device calls a guest inactive. That is a hint, and no proof. The first
+// error ends it.
 func (l *Listener) Inactive(ctx context.Context, guest string) (bool, error) {
-	if l.passwordRefused.Load() {
-		return false, ErrWithheld
-	}
 	clients, _, err := l.Agent.Clients(ctx, l.Env, l.Options)
 	for _, c := range clients {
-		resp, err := c.Do(ctx, smapi.Request{Function: smapi.ImageStatusQuery, Target: guest})
-		switch r := (result{smapi.ImageStatusQuery, resp.Return, resp.Reason}); {
-		case err != nil:
-			return false, err
-		case r.is(0, 0), r.is(200, 16):
-			return false, nil
-		case !r.is(0, 12) && !r.is(200, 12):
-			err = &smapi.ResultError{Function: r.function, Return: r.ret, Reason: r.reason}
-			l.passwordRefused.Store(WrongPassword(err))
+		active := false
+		err := l.Guard(ctx, c, api.UrgeReport, func() error {
+			resp, err := c.Do(ctx, smapi.Request{Function: smapi.ImageStatusQuery, Target: guest})
+			r := result{smapi.ImageStatusQuery, resp.Return, resp.Reason}
+			active = r.is(0, 0) || r.is(200, 16)
+			if err == nil && !active && !r.is(0, 12) && !r.is(200, 12) {
+				return &smapi.ResultError{Function: r.function, Return: r.ret, Reason: r.reason}
+			}
+			return err
+		})
+		if err != nil || active {
 			return false, err
 		}
 	}
@@ -330,7 +335,8 @@ func (l *Listener) heartbeat(ctx context.Context, heard <-chan struct{}) error {
 				return err
 			}
 			beat := smapi.Event{Type: heartbeatType, Data: []byte("haobox")}
-			if err := l.Guard(ctx, client, func() error { return client.AddEvent(ctx, beat) }); err != nil {
+			err = l.Guard(ctx, client, api.UrgeRoutine, func() error { return client.AddEvent(ctx, beat) })
+			if err != nil {
 				return err
 			}
 			wait, tries = heartbeatLimit, tries+1

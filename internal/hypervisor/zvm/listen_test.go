@@ -9,10 +9,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/internal/sim/zvmsim/zvmtest"
@@ -26,15 +28,22 @@ type heard struct {
 	beats int
 	// guarded counts the calls of Guard.
 	guarded int
+	refused atomic.Bool
 	// last is the listener of the last address.
 	last *Listener
 }
 
-func (h *heard) guard(_ context.Context, _ *smapi.Client, login func() error) error {
+// guard withholds the password after a refusal, from all but the routine.
+func (h *heard) guard(_ context.Context, _ *smapi.Client, urge api.LoginUrge, login func() error) error {
 	h.mu.Lock()
 	h.guarded++
 	h.mu.Unlock()
-	return login()
+	if urge != api.UrgeRoutine && h.refused.Load() {
+		return ErrWithheld
+	}
+	err := login()
+	h.refused.Store(WrongPassword(err))
+	return err
 }
 
 func (h *heard) add(line string) {
@@ -309,6 +318,7 @@ func TestListen_Inactive(t *testing.T) {
 			b := newBench(t, zvmtest.Config("CNODE1"))
 			b.fault(t, "function=Image_Status_Query,do="+tc.answer)
 			l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin + tc.options)}
+			l.Guard = new(heard).guard
 			inactive, err := l.Inactive(t.Context(), "CNODE1")
 			_, again := l.Inactive(t.Context(), "CNODE1")
 			if inactive != tc.inactive || (err != nil) != tc.fails || errors.Is(again, ErrWithheld) != tc.withheld {
@@ -324,7 +334,10 @@ func TestListen_WithheldPassword(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, h := newBench(t, zvmtest.Config("CNODE1")), &heard{}
 		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin), OnAlive: func() {}}
-		l.Guard = func(context.Context, *smapi.Client, func() error) error { l.Guard = h.guard; return ErrWithheld }
+		l.Guard = func(context.Context, *smapi.Client, api.LoginUrge, func() error) error {
+			l.Guard = h.guard
+			return ErrWithheld
+		}
 		l.OnBroken = func(_ error, advice string) { h.add(advice) }
 		go l.Listen(t.Context())
 		h.expect(t, time.Minute, PasswordAdvice)

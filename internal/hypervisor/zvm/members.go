@@ -3,6 +3,7 @@ package zvm
 import (
 	"context"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
@@ -17,7 +18,7 @@ func (l *Listener) Members(ctx context.Context) (ssi smapi.SSI, err error) {
 		err = reach(connect, c)
 		cancel()
 		if err == nil {
-			err = l.Guard(ctx, c, func() (err error) {
+			err = l.Guard(ctx, c, api.UrgeRoutine, func() (err error) {
 				ssi, _, err = querySSI(ctx, c)
 				return err
 			})

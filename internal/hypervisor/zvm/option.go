@@ -56,7 +56,8 @@ func Options(agent string) []agentproto.Option {
 // ipOnly and iucvOnly are the options that only one of the agents uses.
 var (
 	ipOnly = []string{"ipport", "username", "password", "password_script", "password_file", "ssl", "ssl_secure",
-		"ssl_insecure", "disable_ssl", "ssl_ca", "inet4_only", "inet6_only", "gnutlscli_path", "tls1.0", "notls"}
+		"ssl_insecure", "disable_ssl", "ssl_ca", config.PinnedOption, "inet4_only", "inet6_only", "gnutlscli_path",
+		"tls1.0", "notls"}
 	iucvOnly = []string{"zvmsys"}
 )
 
@@ -115,6 +116,7 @@ var options = slices.Concat([]agentproto.Option{
 		Summary: "Use plain TCP: the password crosses the network in clear"},
 	{Name: "ssl_ca", Aliases: []string{"ca_file"}, Long: "ssl-ca", Arg: "file",
 		Summary: "File of the certificate authorities to trust instead of the system's"},
+	agentproto.PinnedOption,
 	{Name: "tls1.0", Kind: agentproto.Boolean, Internal: true, Ignored: true},
 	{Name: "notls", Kind: agentproto.Boolean, Internal: true, Ignored: true},
 	{Name: "inet4_only", Long: "inet4-only", Short: "4", Kind: agentproto.Boolean,
@@ -163,7 +165,7 @@ var options = slices.Concat([]agentproto.Option{
 		Summary: "Separator in the output of list and list-status"},
 	{Name: "plug_separator", Long: "plug-separator", Arg: "char", Default: ",",
 		Summary: "Separator between several guests in plug"},
-}, agentproto.LogOptions, []agentproto.Option{
+}, agentproto.CallerOptions, agentproto.LogOptions, []agentproto.Option{
 	{Name: "gnutlscli_path", Long: "gnutlscli-path", Arg: "path", Default: "/usr/bin/gnutls-cli", Ignored: true,
 		Summary: "Accepted and ignored: TLS is built in"},
 }, agentproto.HelpOptions)

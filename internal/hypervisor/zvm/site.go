@@ -111,8 +111,9 @@ func reachSystem(ctx context.Context, env platform.Env, r driver.Request, host s
 		der, err = certificateOf(ctx, endpoint, transport.ClientTLS{Insecure: true})
 		if err == nil {
 			return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), r.Trust(driver.Credential{
-				Host: host, Kind: "certificate", Fingerprint: fingerprint(der), Alternative: "--ca FILE",
-				Question: "Is that the one of your z/VM?",
+				Host: host, Kind: "certificate", Fingerprint: transport.Fingerprint(sha256.Sum256(der)).String(),
+				Alternative: "--ca FILE",
+				Question:    "Is that the one of your z/VM?",
 			})
 		}
 	}
@@ -163,9 +164,4 @@ func certificateOf(ctx context.Context, endpoint string, check transport.ClientT
 		return c.ConnectionState().PeerCertificates[0].Raw, nil
 	}
 	return nil, nil
-}
-
-// fingerprint returns the SHA-256 of a certificate as "openssl x509 -fingerprint -sha256" prints it.
-func fingerprint(der []byte) string {
-	return strings.ReplaceAll(fmt.Sprintf("% X", sha256.Sum256(der)), " ", ":")
 }

@@ -1,11 +1,13 @@
 package zvm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform"
@@ -84,6 +86,12 @@ func (a *Agent) QueryTopology(
 	if err != nil {
 		return Topology{}, err
 	}
+	return r.topology(ctx, env, connect)
+}
+
+// topology is QueryTopology for options that are checked.
+func (r *request) topology(ctx context.Context, env platform.Env, connect time.Duration) (Topology, error) {
+	r.lookUp(ctx, env)
 	d := r.device(env, &agentproto.Log{}) // It stays silent at level 0.
 	d.limitConnect(connect)
 	return d.queryTopology(ctx, d.login)
@@ -166,12 +174,17 @@ func (l *Listener) Provable(ctx context.Context) error {
 	if l.standalone.Load() {
 		return nil
 	}
-	if l.passwordRefused.Load() { // Guard cannot be asked: it needs the ring, which stands still now
-		return ErrWithheld
+	r, err := l.Agent.request(l.Env, l.Options)
+	if err == nil {
+		err = r.check(ctx, l.Env)
 	}
-	c, err := l.Agent.QueryTopology(ctx, l.Env, l.Options, silentAfter)
 	if err != nil {
 		return err
 	}
-	return c.Gap
+	var c Topology
+	err = l.Guard(ctx, r.clients(l.Env, nil)[0], api.UrgeReport, func() (err error) {
+		c, err = r.topology(ctx, l.Env, silentAfter)
+		return err
+	})
+	return cmp.Or(err, c.Gap)
 }

@@ -69,6 +69,7 @@ func TestListen_MemberAway(t *testing.T) {
 		} {
 			b.sim.Do(zvmsim.SetMember{Member: "ZVM2", State: tc.state})
 			l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin + "ipaddr=" + tc.ip + "\n")}
+			l.Guard = new(heard).guard
 			if err := l.Provable(t.Context()); (err == nil) != tc.provable {
 				t.Errorf("%s with ZVM2 %v: %v", tc.ip, tc.state, err)
 			}

@@ -248,13 +248,13 @@ func (w *watcher) newListener(dev *watchedDevice, server int) *Listener {
 	return &Listener{Agent: dev.agent, Env: w.host.Env(), Options: dev.options, Server: server, Guard: w.guardLogin}
 }
 
-// guardLogin is [Listener.Guard]: it sends a password only in this node's turn.
-func (w *watcher) guardLogin(ctx context.Context, c *smapi.Client, login func() error) error {
+// guardLogin is [Listener.Guard]: it sends a password only when the cluster's budget allows it.
+func (w *watcher) guardLogin(ctx context.Context, c *smapi.Client, urge api.LoginUrge, login func() error) error {
 	if c.Password == "" { // IUCV needs none.
 		return login()
 	}
 	var loginErr error
-	allowed, err := w.host.Login(ctx, passwordID(c), func() api.LoginVerdict {
+	allowed, err := w.host.Login(ctx, passwordID(c), urge, func() api.LoginVerdict {
 		loginErr = login()
 		return verdictOf(loginErr)
 	})

@@ -38,7 +38,7 @@ func (h *testHost) Vote(v fencing.Vote) {
 	}
 }
 
-func (h *testHost) Login(_ context.Context, _ string, login func() api.LoginVerdict) (bool, error) {
+func (h *testHost) Login(_ context.Context, _ string, _ api.LoginUrge, login func() api.LoginVerdict) (bool, error) {
 	login()
 	return true, nil
 }

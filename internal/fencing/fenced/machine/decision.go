@@ -55,11 +55,11 @@ func (m *machine) loadDecision() {
 // saveDecision saves a decision.
 func (m *machine) saveDecision(x fencing.DisarmDecision) {
 	saved := fencing.SavedDecision{Cluster: m.d.Conf().Name, DisarmDecision: x}
-	m.saveJSON(&m.decisionWrites, decisionFile, saved, "whether fencing is disarmed")
+	m.saveJSON(&m.decisionWrites, decisionFile, 0o644, saved, "whether fencing is disarmed")
 }
 
 // saveJSON saves a value in a file, after the writes that have begun. what names its content in a warning.
-func (m *machine) saveJSON(order *writeQueue, file string, saved any, what string) {
+func (m *machine) saveJSON(order *writeQueue, file string, mode fs.FileMode, saved any, what string) {
 	w := *order
 	*order = writeQueue{last: w.next, next: newWrite()}
 	go func() {
@@ -70,13 +70,25 @@ func (m *machine) saveJSON(order *writeQueue, file string, saved any, what strin
 		text, err := json.Marshal(saved)
 		if err == nil {
 			_ = m.d.Env.FS.MkdirAll(path.Dir(file), 0o755) // The write says what is wrong.
-			err = m.d.Env.FS.WriteFile(file, text, 0o644)
+			err = m.d.Env.FS.WriteFile(file, text, mode)
 		}
 		w.next.err = err
 		if err != nil {
 			m.d.Warnf("after a restart, this node will not know %s: %v", what, err)
 		}
 	}()
+}
+
+// loadJSON reads what saveJSON has written. A missing file leaves saved as it is.
+func (m *machine) loadJSON(file string, saved any) error {
+	text, err := m.d.Env.FS.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, saved)
 }
 
 // awaitSaved waits for a write, but not in the loop, and returns its result. w may be nil.

@@ -53,9 +53,11 @@ func (h watcherHost) ProveAgain() { h.m.d.Loop.Post(func() { h.m.Step(fencing.Pr
 
 func (h watcherHost) AwaitSecrets(ctx context.Context) { h.m.secrets.awaitFirst(ctx) }
 
-func (h watcherHost) Login(ctx context.Context, passwordID string, login func() api.LoginVerdict) (bool, error) {
+func (h watcherHost) Login(
+	ctx context.Context, passwordID string, urge api.LoginUrge, login func() api.LoginVerdict,
+) (bool, error) {
 	l := fencing.Login{PasswordID: passwordID}
-	turn, err := h.m.awaitTurn(ctx, fencing.WantLogin{Login: l})
+	turn, err := h.m.awaitTurn(ctx, fencing.WantLogin{Login: l, Urge: urge})
 	if err != nil || !turn.OK {
 		return false, err
 	}

@@ -7,9 +7,10 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/fencing/method"
-	"github.com/haobox/haobox/internal/fencing/runner"
 )
+
+// refusalFile keeps the passwords that fence devices have refused.
+const refusalFile = "/var/lib/haobox/fence_refusals.json"
 
 // awaitTurn waits until the core lets a login go or withholds its password, or until ctx ends.
 func (m *machine) awaitTurn(ctx context.Context, want fencing.WantLogin) (fencing.MayLogin, error) {
@@ -44,26 +45,37 @@ func (m *machine) endTurn(end fencing.LoginEnded) {
 	})
 }
 
-// reportAccepted tells all nodes that an agent has logged in, so that subscriptions and proofs go on.
-func (m *machine) reportAccepted(agent method.Start) {
-	agent, _ = runner.ResolveSecrets(m.agentEnv.FS, agent) // It has just worked.
-	password := runner.PasswordID(agent)
-	account := m.opts.Drivers.Account(m.ctx, m.agentEnv, agent.Agent, agent.Stdin)
-	if account != nil {
-		password = account.PasswordID
+// loadRefusals tells the core what an earlier daemon has saved.
+func (m *machine) loadRefusals() {
+	var saved fencing.Refusals
+	err := m.loadJSON(refusalFile, &saved)
+	if err != nil {
+		m.d.Warnf("read %s: %v; a refused password may be sent again", refusalFile, err)
+	} else if saved != nil {
+		m.Step(saved)
 	}
-	if password != "" {
-		m.endTurn(fencing.LoginEnded{Login: fencing.Login{PasswordID: password}, Verdict: api.VerdictAccepted})
-	}
+}
+
+// loginBudget is the daemon as a [runner.Budget]. Any goroutine but that of the loop may use it.
+type loginBudget struct{ m *machine }
+
+func (b loginBudget) BeginLogin(ctx context.Context, in api.LoginRequest) (api.LoginTurn, error) {
+	login := fencing.Login{PasswordID: in.Password, Servers: in.Servers}
+	turn, err := b.m.awaitTurn(ctx, fencing.WantLogin{Login: login, Urge: in.Urge})
+	return api.LoginTurn(turn), err
+}
+
+func (b loginBudget) EndLogin(_ context.Context, in api.LoginResult) error {
+	login := fencing.Login{ID: in.ID, PasswordID: in.Password, Servers: in.Servers}
+	b.m.endTurn(fencing.LoginEnded{Login: login, Verdict: in.Verdict})
+	return nil
 }
 
 // wantLogin and loginEnded serve the checks of this node.
 func (m *machine) wantLogin(ctx context.Context, in *api.LoginRequest) (any, error) {
-	turn, err := m.awaitTurn(ctx, fencing.WantLogin{Login: fencing.Login{PasswordID: in.Password}, Urge: in.Urge})
-	return api.LoginTurn(turn), err
+	return loginBudget{m}.BeginLogin(ctx, *in)
 }
 
-func (m *machine) loginEnded(_ context.Context, in *api.LoginResult) (any, error) {
-	m.endTurn(fencing.LoginEnded{Login: fencing.Login{ID: in.ID, PasswordID: in.Password}, Verdict: in.Verdict})
-	return nil, nil
+func (m *machine) loginEnded(ctx context.Context, in *api.LoginResult) (any, error) {
+	return nil, loginBudget{m}.EndLogin(ctx, *in)
 }

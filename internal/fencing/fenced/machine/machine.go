@@ -79,11 +79,15 @@ type machine struct {
 	decisionWrites writeQueue
 	// proofWrites orders the writes of proofFile.
 	proofWrites writeQueue
+	// refusalWrites orders the writes of refusalFile.
+	refusalWrites writeQueue
 
 	// hypervisors holds a watcher for each driver. Any goroutine may read it.
 	hypervisors atomic.Pointer[[]guestwatch.Watcher]
 	// stopWatchers ends those watchers. It is nil before the first ones.
 	stopWatchers context.CancelFunc
+
+	certificates certificateWatch
 
 	// heartbeats says whose heartbeats are watched. Any goroutine may read it. It is nil before the first change.
 	heartbeats atomic.Pointer[heartbeatPlan]
@@ -105,6 +109,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 		subscribers: map[*subscriber]bool{}, turns: map[int]chan<- fencing.MayLogin{},
 		domainToSave: make(chan []cluster.NodeID, 1), domainSaved: make(chan struct{}),
 		decisionWrites: writeQueue{next: newWrite()}, proofWrites: writeQueue{next: newWrite()},
+		refusalWrites: writeQueue{next: newWrite()}, certificates: certificateWatch{due: make(chan struct{}, 1)},
 	}
 	d.Infof("fenced %s started", o.Version)
 	history := d.OpenHistory()
@@ -146,14 +151,17 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	}
 	m.loadDecision()
 	m.loadProofs()
+	m.loadRefusals()
 	go m.saveDomains()
 	m.shareSecrets()
 	m.watchHypervisors(d.Conf())
 	m.watchHeartbeats()
+	go m.inspectDevices()
 	d.ReportOnNode(m.engine, m.watchedDevices, m.joinProblems)
 	d.OnReload(func(c *config.Config) {
 		m.Reload()
 		m.watchHypervisors(c)
+		m.certificates.request()
 	})
 	d.OnSignal(func(os.Signal) { m.Terminate() })
 	m.serve()
@@ -199,21 +207,24 @@ func (m *machine) Checker() int { return daemon.LockHolder(m.d.Env, ondemand.Che
 // Run runs an agent as a process.
 func (m *machine) Run(agent method.Start, ended func(method.Ended)) (kill func()) {
 	ctx, cancel := context.WithCancel(m.ctx)
-	refused := m.Core().AnyRefused()
+	agents := runner.Runner{
+		Env: m.agentEnv, Debugf: m.d.Debugf,
+		Urgent: &runner.Urgent{Budget: loginBudget{m}, Drivers: m.opts.Drivers, AnyRefused: m.Core().AnyRefused()},
+	}
 	go func() {
 		defer cancel()
 		m.secrets.awaitFirst(ctx)
-		agents := runner.Runner{Env: m.agentEnv, Debugf: m.d.Debugf}
 		run := agents.Run
 		if agent.Probe {
 			run = agents.AskStatus
 		}
 		e := run(ctx, agent)
 		m.d.Loop.Post(func() { ended(e) })
-		if refused && e.Exit == 0 {
-			m.reportAccepted(agent)
-		}
 	}()
+	if agent.AsksStatus() && runner.SendsPassword(agent) {
+		// The answer is no longer wanted, but a password that has gone out must be counted.
+		return func() { m.After(fencing.TurnLimit, cancel) }
+	}
 	return cancel
 }
 
@@ -244,7 +255,12 @@ func (m *machine) Do(a fencing.Action) {
 	case fencing.DisarmDecision:
 		m.saveDecision(a)
 	case fencing.Proofs:
-		m.saveJSON(&m.proofWrites, proofFile, a, "how far fencing is proven")
+		m.saveJSON(&m.proofWrites, proofFile, 0o644, a, "how far fencing is proven")
+		if m.certificates.all() != nil { // The proof may have met a new certificate.
+			m.certificates.request()
+		}
+	case fencing.Refusals:
+		m.saveJSON(&m.refusalWrites, refusalFile, 0o600, a, "which passwords were refused")
 	case fencing.NodeEvent:
 		m.finder.nodeEvent(a)
 	case fencing.MayLogin:
@@ -286,9 +302,10 @@ func (m *machine) Changed() {
 	}
 }
 
-// joinProblems returns what keeps nodes out of the fence domain. Any goroutine may call it.
+// joinProblems returns what keeps nodes out of the fence domain, and the problems of certificates. Any goroutine may
+// call it.
 func (m *machine) joinProblems() []api.Problem {
-	return *cmp.Or(m.obstacles.Load(), new([]api.Problem))
+	return slices.Concat(*cmp.Or(m.obstacles.Load(), new([]api.Problem)), m.certificateProblems())
 }
 
 // signalBus sends the D-Bus signal of fenced(8), for failures too.

@@ -4,9 +4,7 @@ package machine
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"io/fs"
 	"net/http"
 	"time"
 
@@ -46,14 +44,11 @@ func (m *machine) AskStatus(agent method.Start, ended func(method.Ended)) (kill 
 // loadProofs tells the core what an earlier daemon has saved.
 func (m *machine) loadProofs() {
 	var saved fencing.Proofs
-	text, err := m.d.Env.FS.ReadFile(proofFile)
-	if err == nil {
-		err = json.Unmarshal(text, &saved)
-	}
-	if err == nil {
-		m.Step(saved)
-	} else if !errors.Is(err, fs.ErrNotExist) {
+	err := m.loadJSON(proofFile, &saved)
+	if err != nil {
 		m.d.Warnf("read %s: %v; fencing has to be proven again", proofFile, err)
+	} else if saved != nil {
+		m.Step(saved)
 	}
 }
 

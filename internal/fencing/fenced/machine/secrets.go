@@ -210,7 +210,7 @@ func (m *machine) secretChanged(name, how string) {
 	m.d.Loop.Post(func() {
 		if conf := m.d.Conf(); slices.Contains(conf.NamedSecrets(), name) {
 			m.watchHypervisors(conf)
-			m.Step(fencing.ProveAgain{})
+			m.Step(fencing.PasswordChanged{})
 		}
 	})
 }

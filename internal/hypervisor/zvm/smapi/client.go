@@ -82,6 +82,8 @@ type Client struct {
 	ExchangeLimit time.Duration
 	// Clock measures the limits; nil means the machine's.
 	Clock platform.Clock
+	// FirstLogin, if set, is shared with the other clients that have this password. Only Do asks it.
+	FirstLogin *FirstLogin
 	// Trace, if set, sees each message: direction '>' or '<' and its bytes,
 	// those of the password replaced by '*'. A reply is two messages. data
 	// is only valid during the call.
@@ -94,11 +96,40 @@ type Client struct {
 // and Password are the client's if the request has no user. The error is nil
 // or a *TransportError. Bytes after the response are not read.
 func (c *Client) Do(ctx context.Context, req Request) (Response, error) {
-	x, err := c.start(ctx, req)
+	x, err := c.open(ctx, req)
 	if err != nil {
 		return Response{}, err
 	}
 	defer x.close()
+	if c.FirstLogin == nil {
+		return x.do()
+	}
+	// The turn comes after the connection, so a system that is down holds nobody up.
+	x.removeLimit()
+	leave, refusal, err := c.FirstLogin.enter(ctx)
+	switch {
+	case err != nil:
+		return Response{}, x.fail(ErrConnect, expiry(ctx, x.limit))
+	case refusal != nil:
+		return Response{Return: refusal.Return, Reason: refusal.Reason}, nil
+	}
+	x.restartLimit()
+	resp, err := x.do()
+	if err != nil {
+		leave(nil)
+		return resp, err
+	}
+	leave(&Response{Return: resp.Return, Reason: resp.Reason})
+	return resp, nil
+}
+
+// do sends the request, and reads the response.
+func (x *exchange) do() (Response, error) {
+	c := x.client
+	err := x.send()
+	if err != nil {
+		return Response{}, err
+	}
 	if x.req.Function == EventUnsubscribe {
 		// The reply to this one ends with the request id.
 		return Response{RequestID: x.id, ResponseID: x.id}, nil
@@ -147,6 +178,19 @@ type exchange struct {
 
 // start connects, sends the request and reads the request id.
 func (c *Client) start(ctx context.Context, req Request) (*exchange, error) {
+	x, err := c.open(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	if err := x.send(); err != nil {
+		x.close()
+		return nil, err
+	}
+	return x, nil
+}
+
+// open checks the request, and connects.
+func (c *Client) open(ctx context.Context, req Request) (*exchange, error) {
 	if req.User == "" {
 		req.User, req.Password = c.User, c.Password
 	}
@@ -159,10 +203,6 @@ func (c *Client) start(ctx context.Context, req Request) (*exchange, error) {
 		return nil, x.fail(ErrRequest, fmt.Errorf("%s; nothing was sent", describeSyntax(fault.Reason)))
 	}
 	if err := x.connect(); err != nil {
-		return nil, err
-	}
-	if err := x.send(); err != nil {
-		x.close()
 		return nil, err
 	}
 	return x, nil
@@ -202,6 +242,14 @@ func (x *exchange) removeLimit() {
 	x.unguard()
 	x.cancel()
 	x.ctx, x.cancel = context.WithCancel(x.caller)
+	x.guard(x.ctx)
+}
+
+// restartLimit gives the exchange its whole limit from now on.
+func (x *exchange) restartLimit() {
+	x.unguard()
+	x.cancel()
+	x.ctx, x.cancel = withLimit(x.caller, x.client.Clock, x.limit)
 	x.guard(x.ctx)
 }
 

@@ -1,0 +1,132 @@
+// This file has the work of "haobox fence trust": docs/adr/0151.
+
+package fencedevice
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+// ErrNothingToTrust means that all servers of a device have a certificate that is trusted already.
+var ErrNothingToTrust = errors.New("its certificates are trusted already")
+
+// TrustSpec returns the change by which a device trusts more certificates. Those that it trusts now stay trusted.
+func TrustSpec(conf *config.Config, name string, more []transport.Fingerprint) (*Spec, error) {
+	device, err := Find(conf, name)
+	if err != nil {
+		return nil, err
+	}
+	all, err := transport.ParseFingerprints(config.FenceOptions(device.Args).Get(config.PinnedOption))
+	if err != nil {
+		return nil, fmt.Errorf("read %s of %s: %w", config.PinnedOption, name, err)
+	}
+	var words []string
+	for _, f := range slices.Concat(all, more) {
+		if word := fmt.Sprintf("%X", f[:]); !slices.Contains(words, word) {
+			words = append(words, word)
+		}
+	}
+	return &Spec{Name: name, Options: []config.Arg{{Name: config.PinnedOption, Value: strings.Join(words, ",")}}}, nil
+}
+
+// CheckCanPin returns why a device cannot be told to trust a certificate, or nil.
+func CheckCanPin(conf *config.Config, name string) error {
+	device, err := Find(conf, name)
+	if err != nil {
+		return err
+	}
+	_, agent := hypervisor.Find(device.Agent)
+	for _, o := range agent.Options {
+		if o.Name == config.PinnedOption && !o.Ignored {
+			return nil
+		}
+	}
+	return fmt.Errorf("the agent %s cannot pin a certificate; change its file of authorities on all nodes",
+		device.Agent)
+}
+
+// Successor returns the first certificate of a file in PEM or DER form. It must be that of a server which is to come.
+func Successor(text []byte, now time.Time) (*x509.Certificate, error) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			text = block.Bytes
+			break
+		}
+	}
+	c, err := x509.ParseCertificate(text)
+	switch {
+	case err != nil:
+		return nil, errors.New("it has no certificate in PEM or DER form")
+	case now.After(c.NotAfter):
+		return nil, fmt.Errorf("its certificate expired on %s", c.NotAfter.UTC().Format(time.DateOnly))
+	}
+	return c, nil
+}
+
+// CheckNames returns an error unless a certificate names one of the hosts of a device.
+func CheckNames(conf *config.Config, name string, c *x509.Certificate) error {
+	var hosts []string
+	for _, n := range conf.Nodes {
+		for _, d := range n.Devices() {
+			if d.Name == name {
+				hosts = append(hosts, strings.Fields(strings.ReplaceAll(conf.FenceOptions(d).Get("ip"), ",", " "))...)
+			}
+		}
+	}
+	named := func(address string) bool {
+		e, err := transport.Parse("tls:"+address, transport.Defaults{Port: 1})
+		return err == nil && transport.NamesHost(c, e.Host)
+	}
+	if hosts == nil || slices.ContainsFunc(hosts, named) {
+		return nil
+	}
+	slices.Sort(hosts)
+	return fmt.Errorf("its certificate %q is not for %s; give the server's own certificate", c.Subject.String(),
+		strings.Join(slices.Compact(hosts), " or "))
+}
+
+// Untrusted connects to the servers of a device, and returns the certificates that it does not trust yet. trust must
+// confirm each of them. No password is sent.
+func Untrusted(
+	ctx context.Context, env platform.Env, conf *config.Config, name string, trust func(driver.Credential) error,
+) (all []transport.Fingerprint, err error) {
+	found := hypervisor.Drivers().Inspect(ctx, env, conf, name)
+	if len(found) == 0 {
+		return nil, fmt.Errorf("%s verifies no certificate, or no node uses it", name)
+	}
+	nothing := ErrNothingToTrust
+	for _, c := range found {
+		sums, _ := transport.ParseFingerprints(c.Fingerprint) // The driver has written it.
+		switch {
+		case c.Expires.IsZero():
+			nothing = fmt.Errorf(`%s was not reached; "haobox fence check" says why`, c.Address)
+		case env.Clock.Now().After(c.Expires):
+			nothing = fmt.Errorf("the certificate of %s has expired; give that server a new one first", c.Address)
+		case c.Fault != "" && !slices.Contains(all, sums[0]):
+			all = append(all, sums[0])
+			err = trust(driver.Credential{
+				Host: c.Address, Kind: "certificate", Fingerprint: c.Fingerprint, Alternative: "--certificate FILE",
+				Question: "Is that the new one of this server?",
+			})
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if all == nil {
+		return nil, nothing
+	}
+	return all, nil
+}

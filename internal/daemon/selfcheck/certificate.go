@@ -1,0 +1,71 @@
+package selfcheck
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/health"
+)
+
+// CertificateNotice is how long before its end a certificate is announced. Ours: another team usually has to renew it.
+const CertificateNotice = 30 * 24 * time.Hour
+
+// Certificate is one that a fence device needs.
+type Certificate struct {
+	// Device is the name of the fence device, and Address that of the server, as the device's options have it.
+	Device, Address string
+	// Subject and Expires are those of the certificate that expires first: the server's, an authority's, or that with
+	// which the node logs in. Expires is zero if the server was not reached.
+	Subject string
+	Expires time.Time
+	// Fault says why the node does not trust the server, or is "".
+	Fault string
+	// CanPin says that "haobox fence trust" works for the device. Fingerprint is that of the server's certificate then.
+	CanPin      bool
+	Fingerprint string
+}
+
+// Certificates returns a problem for each fence device whose certificate expires soon, or no longer works.
+func Certificates(now time.Time, all []Certificate) (out []api.Problem) {
+	all = slices.Clone(all)
+	slices.SortStableFunc(all, func(a, b Certificate) int { return a.worksUntil().Compare(b.worksUntil()) })
+	for _, c := range all {
+		told := slices.ContainsFunc(out, func(x api.Problem) bool { return x.Object == c.Device })
+		if !told && !c.Expires.IsZero() && c.worksUntil().Before(now.Add(CertificateNotice)) {
+			out = append(out, c.problem(now)...)
+		}
+	}
+	return out
+}
+
+func (c Certificate) worksUntil() time.Time {
+	if c.Fault != "" {
+		return time.Time{}
+	}
+	return c.Expires
+}
+
+func (c Certificate) problem(now time.Time) []api.Problem {
+	what := fmt.Sprintf("the certificate %.80q that fence device %s needs at %s", c.Subject, c.Device, c.Address)
+	end := c.Expires.UTC().Format("2006-01-02 15:04 UTC")
+	remedy := "have it renewed; the nodes read the files of libvirt for each connection"
+	if c.CanPin {
+		remedy = fmt.Sprintf(`have it renewed, and run "haobox fence trust %s"`, c.Device)
+	}
+	switch {
+	case now.After(c.Expires):
+		return problem(health.KindCertificateInvalid, c.Device, what+" expired on "+end+", so the device fails", remedy)
+	case c.Fault != "" && c.CanPin:
+		remedy = fmt.Sprintf(`if it is the right one, run "haobox fence trust %s"`, c.Device)
+	case c.CanPin:
+		remedy = fmt.Sprintf(`have it renewed, and run "haobox fence trust %s --certificate FILE" before the `+
+			`server gets the new one`, c.Device)
+	}
+	if c.Fault != "" {
+		return problem(health.KindCertificateInvalid, c.Device,
+			fmt.Sprintf("%s is not trusted, so the device fails: %.200s", what, c.Fault), remedy)
+	}
+	return problem(health.KindCertificateExpires, c.Device, what+" expires on "+end+"; the device fails then", remedy)
+}

@@ -1,0 +1,77 @@
+package guestwatch
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/util/parallel"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+// InspectLimit bounds a connection of [Driver.Inspect]. Ours: twice the default of login_timeout.
+const InspectLimit = 10 * time.Second
+
+// Certificate is one that a fence device needs.
+type Certificate = selfcheck.Certificate
+
+// InspectServer is [Driver.Inspect] for one server. The result is empty unless that has to prove who it is with TLS.
+// Its Expires is zero if the server was not reached. limit bounds the name service.
+func InspectServer(
+	ctx context.Context, env platform.Env, address string, d *transport.Dialer, limit time.Duration,
+) []Certificate {
+	if d.Endpoint.Scheme != transport.TLS && (d.Endpoint.Scheme != transport.TCP || d.Endpoint.IsAddress()) {
+		return nil
+	}
+	d.LookUp(ctx, agentproto.AddressBook(env, limit, nil))
+	ctx, cancel := context.WithTimeout(ctx, InspectLimit)
+	defer cancel()
+	v, _ := d.Inspect(ctx) // The proofs of fencing report a server that is away.
+	c := Certificate{Address: address, CanPin: true}
+	switch {
+	case d.Endpoint.Scheme != transport.TLS || d.TLS.Insecure:
+		return nil
+	case v.Err != nil:
+		c.Subject, c.Expires, c.Fault = v.Server.Subject.String(), v.Server.NotAfter, v.Err.Error()
+	case v.Server != nil:
+		c.Subject, c.Expires = v.FirstToExpire.Subject.String(), v.FirstToExpire.NotAfter
+	}
+	if v.Server != nil {
+		c.Fingerprint = transport.FingerprintOf(v.Server).String()
+	}
+	return []Certificate{c}
+}
+
+// Inspect inspects the fence devices that the nodes of conf use, side by side. With a name, it inspects only that one.
+func (s Set) Inspect(ctx context.Context, env platform.Env, conf *config.Config, only string) []Certificate {
+	type use struct {
+		device *config.FenceDevice
+		input  []byte
+	}
+	var uses []use
+	var seen []config.FenceOptions
+	for _, n := range conf.Nodes {
+		for _, d := range n.Devices() {
+			device, options := conf.FenceDevice(d.Name), conf.FenceOptions(d).With("plug", d.Name)
+			same := func(o config.FenceOptions) bool { return slices.Equal(o, options) }
+			if device != nil && (only == "" || only == d.Name) && !slices.ContainsFunc(seen, same) {
+				uses, seen = append(uses, use{device, config.FenceArgs(d, *device, n.Name)}), append(seen, options)
+			}
+		}
+	}
+	found := make([][]Certificate, len(uses))
+	parallel.Run(len(uses), func(i int) error {
+		for _, d := range s {
+			found[i] = append(found[i], d.Inspect(ctx, env, uses[i].device.Agent, uses[i].input)...)
+		}
+		for k := range found[i] {
+			found[i][k].Device = uses[i].device.Name
+		}
+		return nil
+	})
+	return slices.Concat(found...)
+}

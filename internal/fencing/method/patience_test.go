@@ -1,0 +1,40 @@
+package method
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestPatience(t *testing.T) {
+	t.Parallel()
+	failed := func(detail string) Ended { return Ended{Exit: 1, Detail: detail} }
+	for name, tc := range map[string]struct {
+		ended Ended
+		took  time.Duration
+		// The factors after each of four runs that begin without one, and after a run with the factor 4.
+		want []int
+	}{
+		"no answer":         {failed("Connection timed out: z: no answer"), time.Minute, []int{2, 4, 8, 8, 8}},
+		"a slow script":     {failed("password_script gave no answer in 10s"), time.Minute, []int{2, 4, 8, 8, 8}},
+		"the agent's limit": {Ended{Failure: TimedOut}, time.Minute, []int{2, 4, 8, 8, 8}},
+		"no connection":     {failed("Unable to connect/login"), time.Minute, []int{2, 2, 2, 2, 2}},
+		"a closed port":     {failed("connect: connection refused"), time.Minute, []int{0, 0, 0, 0, 0}},
+		"a wrong password":  {failed("BAD_USER_PW"), time.Second, []int{0, 0, 0, 0, 0}},
+		"a slow success":    {Ended{}, time.Minute, []int{0, 0, 0, 0, 4}},
+		"a quick success":   {Ended{}, time.Second, []int{0, 0, 0, 0, 0}},
+		"it was not run":    {Ended{Failure: CannotExec}, 0, []int{0, 0, 0, 0, 4}},
+	} {
+		p, got := Patience{}, []int(nil)
+		for i := range 5 {
+			if i == 4 {
+				p["z"] = 4
+			}
+			p.learn(Start{Device: "z", LimitFactor: p["z"]}, tc.ended, tc.took)
+			got = append(got, p["z"])
+		}
+		if !slices.Equal(got, tc.want) {
+			t.Errorf("%s: got %v, want %v", name, got, tc.want)
+		}
+	}
+}
