@@ -52,3 +52,31 @@ drop_in() {
 
 # status_says NODE PATTERN
 status_says() { on "$1" haobox status >"$TMP/status" 2>&1; grep "$2" "$TMP/status"; }
+
+# two_name_servers: from now on the nodes find z/VM only through the name servers $NET.200 and $NET.201.
+two_name_servers() {
+	command -v python3 >/dev/null || skip "needs python3"
+	cat >"$TMP/dns" <<END
+import socket, sys
+s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+s.bind((sys.argv[1], 53))
+while True:
+    q, peer = s.recvfrom(1500)
+    end = q.index(0, 12) + 5
+    a = b"\xc0\x0c\0\1\0\1\0\0\x0e\x10\0\4" + socket.inet_aton("$NET.1") if q[12:end] == b"\3zvm\0\0\1\0\1" else b""
+    s.sendto(q[:2] + b"\x85\x80\0\1\0" + bytes([bool(a)]) + b"\0\0\0\0" + q[12:end] + a, peer)
+END
+	"$LAB" client ip address add "$NET.201/24" dev eth0
+	"$LAB" client python3 "$TMP/dns" "$NET.200" &
+	"$LAB" client python3 "$TMP/dns" "$NET.201" &
+	everywhere "rm -f /etc/resolv.conf; printf 'nameserver $NET.%s\n' 200 201 >/etc/resolv.conf; sed -i '/ zvm\$/d' /etc/hosts"
+	within 20 on n2 getent hosts zvm || wrong "the name servers do not work"
+	within 30 on n2 haobox fence check || wrong "fencing does not work with both name servers"
+}
+
+# silence_name_servers ADDRESS...: they drop all questions.
+silence_name_servers() {
+	local a
+	"$LAB" client nft "add table inet f; add chain inet f in { type filter hook input priority 0; }"
+	for a in "$@"; do "$LAB" client nft "add rule inet f in ip daddr $a udp dport 53 drop"; done
+}
