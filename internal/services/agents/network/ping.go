@@ -1,12 +1,10 @@
 package network
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io/fs"
 	"net/url"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -63,7 +61,7 @@ func Ping(m agents.Machine) *agents.Agent {
 // pingHosts asks all hosts at once, and succeeds at the first answer. A late answer to an earlier request counts.
 func pingHosts(ctx context.Context, c *agents.Call, m agents.Machine) error {
 	var requests sync.WaitGroup
-	hosts, unplugged := strings.Fields(c.Param("hosts")), linkLost(m)
+	hosts := strings.Fields(c.Param("hosts"))
 	failures := make(chan error, pingTries*len(hosts))
 	// Its cause is context.Canceled, unless a host has answered.
 	waiting, end := context.WithCancelCause(ctx)
@@ -93,33 +91,6 @@ func pingHosts(ctx context.Context, c *agents.Call, m agents.Machine) error {
 		}
 		detail = " (" + err.Error() + ")"
 	}
-	fail := agents.Fail
-	if name := cmp.Or(unplugged, linkLost(m)); name != "" {
-		fail, detail = agents.Transient, detail+", and "+name+" has no link"
-	}
-	return fail(agents.Generic, "%s: no answer from %s in %v%s", c.Instance(), strings.Join(hosts, " or "),
+	return agents.Fail(agents.Generic, "%s: no answer from %s in %v%s", c.Instance(), strings.Join(hosts, " or "),
 		pingTries*pingPause, detail)
-}
-
-// linkLost names an interface of this node that is up and has an address, but no link. It returns "" if there is none.
-func linkLost(m agents.Machine) string {
-	net, err := m.Net()
-	if err != nil {
-		return ""
-	}
-	state, err := net.State()
-	if err != nil {
-		return ""
-	}
-	for _, have := range state.Addrs {
-		l := state.Link(have.Link)
-		// A bridge for containers or guests has no link while none of them runs.
-		unused := l == nil || l.Kind == "bridge" && !slices.ContainsFunc(state.Links, func(port platform.Link) bool {
-			return port.Master == l.Index
-		})
-		if !unused && l.Up && have.Prefix.Addr().IsGlobalUnicast() && !state.HasLink(l.Index) {
-			return l.Name
-		}
-	}
-	return ""
 }

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/agentstest"
 	"github.com/haobox/haobox/platform"
@@ -44,8 +43,7 @@ func TestPing(t *testing.T) {
 			env.Env.Clock = platform.SystemClock{}
 			synctest.Test(t, func(t *testing.T) {
 				var requests atomic.Int32
-				net := onNetwork(&agentstest.Network{})
-				a := Ping(agents.Machine{Net: net, Ping: func(ctx context.Context, host string) error {
+				a := Ping(agents.Machine{Ping: func(ctx context.Context, host string) error {
 					if host == "a" {
 						return silent(ctx)
 					}
@@ -60,30 +58,5 @@ func TestPing(t *testing.T) {
 				}
 			})
 		})
-	}
-}
-
-// TestPing_LostLink: silent hosts are a transient fault only if this node has lost a link of its own.
-func TestPing_LostLink(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct {
-		name string
-		link platform.Link
-		want resource.FaultClass
-	}{
-		{"it has a link", platform.Link{Up: true, Carrier: true}, resource.Lasting},
-		{"it has none", platform.Link{Up: true}, resource.Transient},
-		{"it is switched off", platform.Link{}, resource.Lasting},
-		{"a bridge without ports", platform.Link{Up: true, Kind: "bridge"}, resource.Lasting},
-	} {
-		env, w := platformtest.NewEnv(t), &agentstest.Network{}
-		tc.link.Index, tc.link.Name = 2, "e0"
-		w.Current.Links = []platform.Link{tc.link}
-		w.Set("e0=10.0.0.1/24")
-		silent := func(context.Context, string) error { return syscall.EINVAL }
-		a := Ping(agents.Machine{Net: onNetwork(w), Ping: silent})
-		if code, fault := faultOf(t, env, a, "start", "hosts=a"); code != agents.Generic || fault != tc.want {
-			t.Errorf("%s: status %d and fault %d, want %d", tc.name, code, fault, tc.want)
-		}
 	}
 }
