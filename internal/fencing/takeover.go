@@ -102,6 +102,7 @@ func (s *state) applyPresent(self *member, c command) {
 	other := s.member(c.Unresponsive.Node)
 	named := other != nil && other.Instance == c.Unresponsive.Instance
 	if named && !other.Unresponsive {
+		s.noteLostMaster([]cluster.NodeID{other.Node})
 		other.Unresponsive, changed = true, true
 	}
 	if self.Unresponsive && (named || len(s.Victims) == 0) {

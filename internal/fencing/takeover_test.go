@@ -72,6 +72,22 @@ func TestTakeover_MasterHangsDuringAnAttempt(t *testing.T) {
 	r.wantNodes(1, "member member victim")
 }
 
+// A master that wakes up may permit an order before it reads of the change, so its victims cannot rejoin.
+func TestTakeover_NoRejoin(t *testing.T) {
+	t.Parallel()
+	for hung, mayRejoin := range map[cluster.NodeID]bool{1: false, 2: true} {
+		r := newRig(t, 3)
+		r.asks = true
+		r.fail(3)
+		r.hang(hung)
+		r.wait(takeoverTime + time.Second)
+		s := r.core(3 - hung).state
+		if !s.member(hung).Unresponsive || s.mayRejoin(s.victim(3), r.now) != mayRejoin {
+			t.Errorf("with node %d hanging, the victim is %+v", hung, s.victim(3))
+		}
+	}
+}
+
 func TestTakeover_AnotherMemberHangs(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3)
