@@ -50,11 +50,11 @@ func (r *Runner) dispatchPatiently(ctx context.Context, j Job) Result {
 }
 
 // mayBePaused reports whether a check has failed in a way that a pause could explain. An enforced timeout is the
-// administrator's own tolerance, which only max_pause extends.
+// administrator's own tolerance, which only max_pause extends. If the agent knows the cause, the core deals with that.
 func (j Job) mayBePaused(res Result) bool {
 	promoted := j.OfCopy && res.Exit == resource.ExitPromoted
 	failed := res.Exit != agents.OK && !promoted && !res.Unknown && !res.Canceled
-	return failed && (!res.TimedOut || j.MaxPause > 0)
+	return failed && res.Report.Fault == resource.Lasting && (!res.TimedOut || j.MaxPause > 0)
 }
 
 // enforcedLimit is the timeout of the job. What changes a resource cannot be repeated, so it gets the pause on top.

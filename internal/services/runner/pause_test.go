@@ -34,6 +34,7 @@ func TestRun_Pause(t *testing.T) {
 		{"a process has ended", func(*Job) {}, 0, never, 7, 7, 0},
 		{"a server pauses for less than a node may", withoutMaxPause, 2 * s, 7 * s, 1, 0, 8 * s},
 		{"a server hangs", withoutMaxPause, 2 * s, never, 1, 1, 10 * s},
+		{"a link is lost", func(j *Job) { j.Name = "transient" }, 2 * s, never, 1, 1, 2 * s},
 		{"a router is away", func(j *Job) { j.Type = "ping"; j.ToleratePauses(conf) }, 2 * s, never, 1, 1, 10 * s},
 		{"an enforced check without max_pause", func(j *Job) { withoutMaxPause(j); j.Enforced, j.Timeout = true, 2*s },
 			never, never, 1, 1, 2 * s},
@@ -54,6 +55,9 @@ func TestRun_Pause(t *testing.T) {
 					return nil
 				}
 				_ = c.Sleep(ctx, tc.takes)
+				if c.Name == "transient" {
+					return agents.Transient(tc.code, "no link")
+				}
 				return agents.Quiet(tc.code)
 			}
 			agent := &agents.Agent{Type: "script", Start: act, Stop: act, Status: act,
