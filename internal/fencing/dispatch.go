@@ -177,7 +177,8 @@ func (m *stateMachine) Fresh() bool { return !m.group.reliedOn }
 func (m *stateMachine) Committed(against cluster.View) bool {
 	return m.cfg.TwoNode && slices.ContainsFunc(against.Members, func(x cluster.Member) bool {
 		v := m.state.victim(x.Node)
-		return v != nil && v.FenceIssued && x.Node != m.self.Node
+		// The kindFenceIssued of a permit may still be on its way.
+		return v != nil && (v.FenceIssued || slices.Contains(m.ordered, v.daemon())) && x.Node != m.self.Node
 	})
 }
 

@@ -428,6 +428,7 @@ func (ef *earlyFencer) earlyRunEnded(ev FenceEnded) {
 				ef.leftOff = slices.DeleteFunc(ef.leftOff, func(id cluster.NodeID) bool {
 					return id == s.node
 				})
+				ef.ordered = slices.DeleteFunc(ef.ordered, func(m cluster.Member) bool { return m.Node == s.node })
 			}
 		case s.statusRun:
 			s.statusRun, s.seenOff, s.nextCheckAt = 0, s.seenOff || ev.Result.OK, ef.now.Add(statusCheckPause)

@@ -214,7 +214,7 @@ func (fc *fencer) advanceJob(j *job) {
 	}
 	killed := fc.killEngine(v)
 	if j.running {
-		fc.grantPermit(j, v)
+		fc.grantPermit(j, v, base)
 		return
 	}
 	if restarted {

@@ -160,5 +160,10 @@ func TestReplica_Committed(t *testing.T) {
 		if got := (*stateMachine)(c).Committed(c.replica.View()); got != tc.want {
 			t.Errorf("%+v: committed is %v", tc, got)
 		}
+		c.state.Victims[0].FenceIssued = false
+		c.noteOrder(c.state.Victims[0].daemon())
+		if got := (*stateMachine)(c).Committed(c.replica.View()); got != tc.want {
+			t.Errorf("%+v: right after the permit, committed is %v", tc, got)
+		}
 	}
 }

@@ -38,7 +38,8 @@ func (OrderDue) event() {}
 func (Permit) action()  {}
 
 // orderDue takes a request for a permit. The first of an attempt waits for advanceJob, which needs quorum. An attempt
-// that has sent an order goes on in any case, but sends none that could hit another boot.
+// that has sent an order goes on in any case, but sends none that could hit another boot, nor after a pause, in which
+// another master may have taken over.
 func (fc *fencer) orderDue(ev OrderDue) {
 	i := slices.IndexFunc(fc.jobs, func(j *job) bool { return j.running && j.run == ev.Run })
 	if i < 0 {
@@ -55,12 +56,12 @@ func (fc *fencer) orderDue(ev OrderDue) {
 			j.mergedBy = cmp.Or(j.mergedBy, fc.now.Add(mergeTime))
 			j.permitAt = j.mergedBy
 		}
-	case v != nil && v.FailureID == j.failureID && !fc.isBack(v):
+	case v != nil && v.FailureID == j.failureID && !fc.isBack(v) && !fc.now.Before(fc.pausedUntil):
 		fc.do(Permit{Run: j.run})
 	case ev.Reached:
 		fc.do(Permit{Run: j.run, Withheld: true})
 	default:
-		fc.callOff(j, "it is back")
+		fc.callOff(j, "it may be back")
 	}
 }
 
@@ -83,8 +84,10 @@ func (fc *fencer) reviewOrder(j *job, v *victim) {
 	}
 }
 
-// grantPermit gives an attempt its first permit when that is due. The group is told first.
-func (fc *fencer) grantPermit(j *job, v *victim) {
+// grantPermit gives an attempt its first permit when that is due. The group is told first. In a fence race, an
+// attempt that has outlasted its turn waits for the next one. base is the end of the victim's delays.
+func (fc *fencer) grantPermit(j *job, v *victim, base time.Time) {
+	inTurn, nextTurn := fc.nextTurn(j, v, base)
 	switch {
 	case j.permitAt.IsZero():
 		if j.ordered && !v.FenceIssued { // The command was dropped.
@@ -92,6 +95,8 @@ func (fc *fencer) grantPermit(j *job, v *victim) {
 		}
 	case fc.now.Before(j.permitAt):
 		fc.wakeAt(j.permitAt)
+	case !inTurn && fc.now.Sub(j.startedAt) > fc.cfg.Turn()/2 && !fc.engine.has(j.node):
+		fc.wakeAt(nextTurn)
 	default:
 		j.permitAt, j.ordered = time.Time{}, true
 		fc.noteOrder(v.daemon())

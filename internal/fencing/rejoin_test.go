@@ -91,6 +91,12 @@ func TestPermit(t *testing.T) {
 			r.ask()
 			r.want("1: permit", "1: permit")
 		},
+		"but not right after a pause of the master": func(r *rig) {
+			r.ask()
+			r.pause(time.Minute)
+			r.ask()
+			r.want("1: permit", "1: no permit")
+		},
 		"the node boots, and its daemon does not come": func(r *rig) {
 			r.wait(time.Minute)
 			r.setRing([]cluster.NodeID{1, 2, 3})
@@ -165,4 +171,17 @@ func TestRejoin_OfferEndsWithTheRing(t *testing.T) {
 	if s.member(3) != nil {
 		t.Error("an old offer was accepted")
 	}
+}
+
+// TestPermit_InTurn: both nodes of a pair may be waiting for a slow device. When it answers, only one may go on.
+func TestPermit_InTurn(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2, func(c *Config) { c.Race = RaceLowest })
+	r.asks = true
+	r.cutOff(2)
+	r.want("1: fence 2")
+	turn := r.core(1).cfg.Turn()
+	r.wait(turn)
+	r.tell(1, OrderDue{Run: r.runs["1: fence 2"], Reached: true})
+	r.after(turn, "1: permit")
 }
