@@ -100,6 +100,7 @@ func (w *walk) check(n *Node) int {
 		best = n.deepestDue(now)
 	}
 	earlier := w.visited
+	w.afterOutage = w.afterOutage || n.outage.active
 	w.visited = append(w.visited, n)
 	defer func() { w.findings.Out = w.findings.Out || n.outage.active }()
 	if best < 0 {
@@ -148,7 +149,7 @@ func (w *walk) remedy(n *Node, check *Action, failed Step, now time.Time) (res S
 		return failed, false
 	}
 	if w.sh.MayRepair != nil {
-		if permit := w.sh.MayRepair(n, n.outage.active); permit != RepairNow {
+		if permit := w.sh.MayRepair(n, w.afterOutage); permit != RepairNow {
 			return failed, permit == RepairLater
 		}
 	}
@@ -161,7 +162,7 @@ func (w *walk) remedy(n *Node, check *Action, failed Step, now time.Time) (res S
 	switch {
 	case res.Exit != 0 && !undecided:
 		return res, false
-	case n.outage.active:
+	case w.afterOutage:
 		w.findings.Restored = true
 	default:
 		w.findings.Repaired = n

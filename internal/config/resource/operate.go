@@ -195,6 +195,8 @@ type walk struct {
 	// visited has the nodes that a status check has come by, and findings what it has found there.
 	visited  []*Node
 	findings Findings
+	// afterOutage says that one of those was in an outage, which has kept the later ones from being checked.
+	afterOutage bool
 }
 
 func (w *walk) note(kind Kind, text string) {

@@ -156,6 +156,8 @@ type RunAgent struct {
 	// FailureExpected says that a failure is not worth a notice (the stop of everything at the
 	// start, or a status check of something that was not started).
 	FailureExpected bool
+	// Adopting says that this is the check of a resource that an earlier process has left started.
+	Adopting bool
 	// ProvenOffOwner is the name of the service's last owner during a takeover, else "". That node
 	// is proven off, but corosync may still list it as a member.
 	ProvenOffOwner string

@@ -206,6 +206,7 @@ func (jr *jobRunner) issue(j *job) {
 			silent := j.purpose == forInit || call.Action == resource.CheckParallel ||
 				call.Action == "status" && (call.Node.State != resource.Started || call.Node.InOutage())
 			a := RunAgent{ID: r.id, Service: j.service.Name(), Call: call, FailureExpected: silent}
+			a.Adopting = j.purpose == forAdopt && j.service.Started()
 			if t := j.service.takeover; t != nil {
 				a.ProvenOffOwner = jr.st.NodeName(t.owner)
 			}

@@ -37,6 +37,23 @@ func TestReview_BeforeALateStop(t *testing.T) {
 	}
 }
 
+// The check may pass only because the dependents have stopped. That must not go on forever.
+func TestReview_OnlyOnce(t *testing.T) {
+	t.Parallel()
+	const check = "1: status db"
+	r := newRig(t, 2, `<service name="web" domain="d"><script name="db" file="/db"/></service>`)
+	for stops := range 2 {
+		r.proc(1).deaf, r.fails[check] = true, true
+		r.send(1, Check{Service: "service:web"})
+		r.wait(2 * freshFor)
+		r.fails[check] = false
+		r.hear(1)
+		if r.count("1: stop db") != stops {
+			t.Errorf("after %d failures, the cores did %q", stops+1, r.did)
+		}
+	}
+}
+
 // The check that has failed is repeated, and not a shallower one that would pass.
 func TestReview_SameDepth(t *testing.T) {
 	t.Parallel()

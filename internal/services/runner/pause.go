@@ -29,7 +29,7 @@ func (j *Job) ToleratePauses(conf *config.Config) {
 // server that hangs from one that is paused, and each agent has its own timeouts. A check that fails at once, as for a
 // process that has ended, counts at once.
 func (r *Runner) dispatchPatiently(ctx context.Context, j Job) Result {
-	if j.Action != "status" || j.ExpectFailure {
+	if j.Action != "status" || j.ExpectFailure && !j.Adopting {
 		return r.dispatch(ctx, j)
 	}
 	watch := platform.StartStopwatch(r.Env.Clock, j.Tolerance)

@@ -39,6 +39,7 @@ func TestRun_Pause(t *testing.T) {
 		{"an enforced check without max_pause", func(j *Job) { withoutMaxPause(j); j.Enforced, j.Timeout = true, 2*s },
 			never, never, 1, 1, 2 * s},
 		{"not started", func(j *Job) { j.ExpectFailure = true }, 5 * s, 60 * s, 1, 1, 5 * s},
+		{"adopted", func(j *Job) { j.ExpectFailure, j.Adopting = true, true }, 5 * s, 60 * s, 1, 0, 60 * s},
 		{"a start", func(j *Job) { j.Action = "start" }, 5 * s, 60 * s, 1, 1, 5 * s},
 		{"promoted", func(j *Job) { j.OfCopy = true }, 5 * s, never, resource.ExitPromoted, resource.ExitPromoted,
 			5 * s},

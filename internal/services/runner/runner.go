@@ -74,6 +74,8 @@ type Job struct {
 	Tolerance, MaxPause time.Duration
 	// ExpectFailure says that a failure is not worth a notice, as in a status check of what was not started.
 	ExpectFailure bool
+	// Adopting says that the resource should be running all the same, because an earlier process has started it.
+	Adopting bool
 	// Unmounted are folders of file systems that are not mounted yet. A failure that they
 	// may be the reason of is Unknown, and nobody else has to hear of it.
 	Unmounted []string

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -32,6 +33,9 @@ const (
 	// Our choice.
 	addressWait = 10 * time.Second
 	linkWait    = 3 * time.Second
+	// lossPause is how long a check under another manager waits before it looks again for a lost address or link. Our
+	// choice: network managers remove and restore addresses within 0.1 s. Our rgmanager waits by itself.
+	lossPause = 300 * time.Millisecond
 	// pingLimit bounds the local echo request; rgmanager's agent: ping -w 2.
 	pingLimit = 2 * time.Second
 	// announceAction is the action that repeats announcements.
@@ -377,24 +381,9 @@ func (ip *ipAgent) stop(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	ip.virtual.Delete(a.Addr)
-	releaseSource(c, net, state, a)
-	// It may be there more than once: on several interfaces, or with several
-	// prefix lengths.
-	removed := false
-	for _, have := range state.Addrs {
-		l := state.Link(have.Link)
-		if have.Prefix.Addr() != a.Addr || l == nil {
-			continue
-		}
-		if !a.owns(c, state, have) && !a.isMisplaced(state, have) {
-			c.Noticef("%v stays on %s: %s does not use that interface", have.Prefix, l.Name, c.Instance())
-			continue
-		}
-		if err := ip.remove(c, net, l, a, have); err != nil {
-			return err
-		}
-		removed = true
+	removed, err := ip.release(c, net, state, a)
+	if err != nil {
+		return err
 	}
 	if err := c.Env.FS.Remove(a.recordFile()); !agents.IsMissing(err) {
 		c.Warn(err)
@@ -408,6 +397,31 @@ func (ip *ipAgent) stop(ctx context.Context, c *agents.Call) error {
 		return c.Sleep(ctx, pause)
 	}
 	return nil
+}
+
+// release removes an address and its routes, and reports whether it was there. It may be there more than once: on
+// several interfaces, or with several prefix lengths.
+func (ip *ipAgent) release(c *agents.Call, net agents.Net, state *platform.Network, a address) (bool, error) {
+	ip.reordering.RLock() // The check of another address must not put this one back.
+	defer ip.reordering.RUnlock()
+	ip.virtual.Delete(a.Addr)
+	releaseSource(c, net, state, a)
+	removed := false
+	for _, have := range state.Addrs {
+		l := state.Link(have.Link)
+		if have.Prefix.Addr() != a.Addr || l == nil {
+			continue
+		}
+		if !a.owns(c, state, have) && !a.isMisplaced(state, have) {
+			c.Noticef("%v stays on %s: %s does not use that interface", have.Prefix, l.Name, c.Instance())
+			continue
+		}
+		if err := ip.remove(c, net, l, a, have); err != nil {
+			return false, err
+		}
+		removed = true
+	}
+	return removed, nil
 }
 
 // remove removes one entry, and proves that it is gone.
@@ -436,6 +450,10 @@ func (ip *ipAgent) status(ctx context.Context, c *agents.Call) error {
 	}
 	c.Tracef("Checking %s, Level %d", a.Text(), c.Depth)
 	net, have, state, err := ip.locate(c, a)
+	lost := have == nil || !state.Link(have.Link).Up || monitorLink(c) && !state.HasLink(have.Link)
+	if err == nil && lost && c.Dialect != agents.InProcess && !c.IsProbe() && c.Sleep(ctx, lossPause) == nil {
+		net, have, state, err = ip.locate(c, a)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -539,6 +557,10 @@ func (ip *ipAgent) reorderAddresses(
 		"putting it behind", have.Prefix.Addr(), own)
 	ip.reordering.Lock()
 	defer ip.reordering.Unlock()
+	before = slices.DeleteFunc(before, func(p netip.Prefix) bool {
+		_, started := ip.virtual.Load(p.Addr())
+		return !started
+	})
 	for _, p := range before {
 		c.Warn(net.Remove(have.Link, p))
 	}

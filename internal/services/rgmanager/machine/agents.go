@@ -48,6 +48,7 @@ type agentRuns struct {
 func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 	j := runner.FromCall(a.Call, resource.AgentDir)
 	j.ExpectFailure, j.Unmounted = j.ExpectFailure || a.FailureExpected, a.UnmountedDirs
+	j.Adopting = a.Adopting
 	j.ToleratePauses(m.Conf())
 	subject := prober.ResourceOf(a.Call.Node)
 	if a.ProvenOffOwner != "" {
