@@ -114,8 +114,8 @@ func (rj *rejoiner) giveUp(why string) {
 	if rj.group.rejoining {
 		rj.group.rejoining, rj.group.stale = false, true
 		rj.revision++
-		rj.log(slog.LevelError, "this node was cut off from the cluster, and %s: it does nothing until it is restarted",
-			why)
+		rj.log(slog.LevelError,
+			"this node was cut off from the cluster, and %s: it does nothing until it is restarted", why)
 	}
 }
 
