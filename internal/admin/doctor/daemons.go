@@ -40,7 +40,7 @@ func checkDaemons(f *Facts, r *report) string {
 		case health.KindNoSecretKey:
 			return !f.Options.HaveKey
 		case health.KindCertificateExpires, health.KindCertificateInvalid:
-			return slices.ContainsFunc(f.FromDrivers["certificates"],
+			return slices.ContainsFunc(f.FromDrivers["tls"],
 				func(o driver.Finding) bool { return o.Text == x.Text })
 		case health.KindSSIMemberAway:
 			return slices.ContainsFunc(f.FromDrivers["ssi"],

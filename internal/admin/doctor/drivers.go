@@ -18,7 +18,7 @@ func driverChecks() (all []driver.Check) {
 	for _, d := range hypervisor.All() {
 		all = append(all, d.Checks()...)
 	}
-	return append(all, driver.Check{Name: "certificates", Run: examineCertificates})
+	return append(all, driver.Check{Name: "tls", Run: examineCertificates})
 }
 
 // examineCertificates checks the certificates that the fence devices need.
@@ -42,7 +42,8 @@ func examineCertificates(ctx context.Context, env platform.Env, n driver.Node) (
 	}
 	if f == nil && ends != nil {
 		first := slices.MinFunc(ends, time.Time.Compare)
-		f.Add(severity.OK, "fencing can use them until "+first.UTC().Format(time.DateOnly), "")
+		f.Add(severity.OK,
+			"the certificates that fencing needs are valid until "+first.UTC().Format(time.DateOnly), "")
 	}
 	return f, nil
 }
