@@ -85,9 +85,7 @@ func (m *stateMachine) Restore(b []byte, replaced bool) {
 	}
 	lost := c.state
 	c.replaceState(st)
-	if (replaced || c.group.rejoining) && c.group.reliedOn {
-		c.rejoiner.begin(lost)
-	}
+	c.rejoiner.begin(lost, (replaced || c.group.rejoining) && c.group.reliedOn)
 }
 
 // replaceState also drops all work that belongs to the old state.

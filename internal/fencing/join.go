@@ -122,7 +122,7 @@ func (jn *joiner) awaitRestart() {
 func (jn *joiner) askToJoin() {
 	if !jn.sent.newDaemon {
 		jn.sent.newDaemon = true
-		jn.send(command{Kind: kindNewDaemon})
+		jn.send(command{Kind: kindNewDaemon, Ordered: jn.orderedVictims()})
 	}
 	if !jn.joinWanted || jn.sent.join || len(jn.engine.members.Members) == 0 {
 		return

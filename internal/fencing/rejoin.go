@@ -46,9 +46,10 @@ const (
 	dlmUnused
 )
 
-// begin is called when the state of another side has replaced lost, on which others may have relied.
-func (rj *rejoiner) begin(lost *state) {
-	rj.group.rejoining, rj.dlm = !rj.group.stale, dlmNotAsked
+// begin is called when the state of another side has replaced lost. mustRejoin says that others may have relied on
+// this daemon. Even if nobody has, it must pass on what its side has done.
+func (rj *rejoiner) begin(lost *state, mustRejoin bool) {
+	rj.group.rejoining, rj.dlm = mustRejoin && !rj.group.stale, dlmNotAsked
 	for _, v := range lost.Victims {
 		if v.FenceIssued {
 			rj.noteOrder(v.daemon())
@@ -59,6 +60,8 @@ func (rj *rejoiner) begin(lost *state) {
 			rj.giveUp("its side may have taken over from " + rj.nodeName(r.Node))
 			if v := rj.state.victim(r.Node); v != nil {
 				rj.noteOrder(v.daemon())
+			} else if m := rj.state.member(r.Node); m != nil {
+				rj.noteOrder(cluster.Member{Node: m.Node, Instance: m.Instance})
 			}
 		}
 	}
@@ -190,7 +193,7 @@ func (s *state) readmit(x victim, by cluster.NodeID, v cluster.View, at time.Tim
 	if x.Answered && s.mayRejoin(&x, at) {
 		s.endVictim(x.Node, api.HowMember, by, at, 0)
 		s.addMember(x.daemon(), v, command{})
-		s.member(x.Node).Established = x.WasEstablished
+		s.member(x.Node).Established = true // Only such a daemon offers, even if this side has missed that.
 	}
 }
 
@@ -203,7 +206,7 @@ func (fc *fencer) readmitVictim(j *job, v *victim) bool {
 		return false
 	}
 	silent := slices.ContainsFunc(fc.state.Victims, func(o victim) bool {
-		return o.WasEstablished && !o.Answered && fc.replica.View().Has(o.daemon())
+		return !o.Answered && fc.replica.View().Has(o.daemon())
 	})
 	if !j.sentReadmit && !silent {
 		j.sentReadmit = true

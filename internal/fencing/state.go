@@ -328,6 +328,9 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 	}
 	switch self := s.member(from.Node); {
 	case c.Kind == kindNewDaemon:
+		for _, daemon := range c.Ordered {
+			s.bar(daemon)
+		}
 		s.admitDaemon(from, c.SentAt)
 	case c.Kind == kindLoginTurn, c.Kind == kindLoginVerdict:
 		s.applyLogin(from, c)

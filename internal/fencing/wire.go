@@ -70,7 +70,8 @@ type command struct {
 	StartupVictims []namedNode `cbor:"3,keyasint,omitempty"`
 	// ChangeSeq is the change that kindStart or kindComplete is about.
 	ChangeSeq uint64 `cbor:"4,keyasint,omitempty"`
-	// Ordered are the victims for which the sender of kindStart or kindStale knows of an order that the state lacks.
+	// Ordered are the victims for which the sender knows of an order that the state lacks, in kindStart,
+	// kindStale and kindNewDaemon.
 	Ordered []cluster.Member `cbor:"55,keyasint,omitempty"`
 
 	// Node is the victim of kindVictimDone, kindOverride, kindFenceIssued, kindReadmit and kindExternal.

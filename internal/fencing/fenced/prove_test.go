@@ -269,7 +269,7 @@ func TestReplacedAgent(t *testing.T) {
 func TestProve_HoldOff(t *testing.T) {
 	t.Parallel()
 	a, _ := provers(t)
-	n.conf.FenceDevices[0].Agent = config.AgentZVMIP // It starts without a permit.
+	a.conf.FenceDevices[0].Agent = config.AgentZVMIP // It starts without a permit.
 	a.carryOut(fencing.Fence{Node: 2, Name: "n2"})
 	a.Step(fencing.ProveAgain{})
 	a.sim.Run(proofHoldOff - time.Second)
