@@ -30,7 +30,8 @@ func TestQuestions_Authentic(t *testing.T) {
 		env.Getenv = func(key string) string { return map[string]string{localnode.EngineVariable: tc.engine}[key] }
 		var seen questions
 		ask := func(sealed string) bool { return seen.authentic(env, config.Decode(doc), []byte(sealed)) }
-		if first, again, other := ask("a"), ask("a"), ask("b"); first != tc.first || again != tc.again || other != first {
+		first, again, other := ask("a"), ask("a"), ask("b")
+		if first != tc.first || again != tc.again || other != first {
 			t.Errorf("%s: a question is authentic: %t, its replay: %t, the next one: %t", tc.name, first, again, other)
 		}
 	}
