@@ -112,6 +112,8 @@ dd if=/dev/zero of=.write-test bs=512 count=1 conv=fsync status=none; s=$?; rm -
 	res, err := env.Runner.Run(ctx, platform.Cmd{
 		Path: "/bin/sh", Args: []string{"sh", "-c", script, "sh", env.FS.Path(folder)}, Stderr: &out,
 		Env: []string{"PATH=/usr/bin:/bin", "LC_ALL=C"},
+		// A kill stops the program first, and it would stay so if the daemon ended just then.
+		Grace: writeWait,
 	})
 	if err != nil || res.ExitCode != 1 { // That is how dd fails. The shell has other statuses.
 		return ""
