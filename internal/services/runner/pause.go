@@ -49,12 +49,13 @@ func (r *Runner) dispatchPatiently(ctx context.Context, j Job) Result {
 	}
 }
 
-// mayBePaused reports whether a check has failed in a way that a pause could explain. An enforced timeout is the
-// administrator's own tolerance, which only max_pause extends. If the agent knows the cause, the core deals with that.
+// mayBePaused reports whether a check has failed in a way that a pause could explain. If the agent knows the cause, the
+// core deals with that. Only a paused disk explains "not running", and only max_pause extends an enforced timeout.
 func (j Job) mayBePaused(res Result) bool {
 	promoted := j.OfCopy && res.Exit == resource.ExitPromoted
 	failed := res.Exit != agents.OK && !promoted && !res.Unknown && !res.Canceled
-	return failed && res.Report.Fault == resource.Lasting && (!res.TimedOut || j.MaxPause > 0)
+	definite := res.Exit == agents.NotRunning || res.TimedOut
+	return failed && res.Report.Fault == resource.Lasting && (!definite || j.MaxPause > 0)
 }
 
 // enforcedLimit is the timeout of the job. What changes a resource cannot be repeated, so it gets the pause on top.

@@ -33,6 +33,7 @@ func TestRun_Pause(t *testing.T) {
 		{"the disk stays away", func(*Job) {}, 5 * s, never, 1, 1, 75 * s},
 		{"a process has ended", func(*Job) {}, 0, never, 7, 7, 0},
 		{"a server pauses for less than a node may", withoutMaxPause, 2 * s, 7 * s, 1, 0, 8 * s},
+		{"a slow agent says that it has ended", withoutMaxPause, 2 * s, never, 7, 7, 2 * s},
 		{"a server hangs", withoutMaxPause, 2 * s, never, 1, 1, 10 * s},
 		{"a link is lost", func(j *Job) { j.Name = "transient" }, 2 * s, never, 1, 1, 2 * s},
 		{"a router is away", func(j *Job) { j.Type = "ping"; j.ToleratePauses(conf) }, 2 * s, never, 1, 1, 10 * s},
