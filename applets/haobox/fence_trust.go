@@ -48,8 +48,8 @@ func (d *deviceCommands) trust(c *cli.Context, cluster operate.Cluster) error {
 	conf, name := config.Decode(doc), c.Args().First()
 	more, err := d.newCertificates(c, conf, name)
 	if errors.Is(err, fencedevice.ErrNothingToTrust) {
-		return d.result(c, api.Change{Version: conf.Version},
-			"No change: the servers of "+name+" are trusted. To trust the next certificate, give --certificate FILE.\n")
+		return d.result(c, api.Change{Version: conf.Version}, "No change: the servers of "+name+" are trusted. "+
+			"To trust the next certificate, give --certificate FILE.\n")
 	}
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func (d *deviceCommands) trust(c *cli.Context, cluster operate.Cluster) error {
 	return d.report(c, cluster, change)
 }
 
-// newCertificates returns what the device is to trust: the certificate in the file, or those that its servers have now.
+// newCertificates returns what the device is to trust: the certificate in the file, or those of its servers.
 func (d *deviceCommands) newCertificates(
 	c *cli.Context, conf *config.Config, name string,
 ) ([]transport.Fingerprint, error) {

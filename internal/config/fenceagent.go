@@ -125,7 +125,7 @@ func FenceAgentNamed(agent string) FenceAgent { return fenceAgents[path.Base(age
 // FenceAgent returns what is known of the agent behind a use of a fence device.
 func (c *Config) FenceAgent(d Device) FenceAgent { return FenceAgentNamed(c.Agent(d)) }
 
-// SendsPassword reports whether an agent with these options logs in with a password, so that its account may be locked.
+// SendsPassword reports whether an agent with these options logs in with a password, which can get its user revoked.
 func (o FenceOptions) SendsPassword(agent string) bool {
 	if known := FenceAgentNamed(agent); known.Builtin {
 		return known.NeedsPassword

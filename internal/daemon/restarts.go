@@ -124,8 +124,9 @@ func followCluster(ctx context.Context, env platform.Env, watchdog *systemd.Watc
 		}
 		if e == nil {
 			e, _ = engine.OpenCorosync(ctx, corosync.Config{}) // It fails while corosync is not running.
-			if e != nil && answerAboutRestarts(ctx, e, systemd.Manager{}.Describe, func() { lost.Store(true) }) != nil {
-				lost.Store(true)
+			lose := func() { lost.Store(true) }
+			if e != nil && answerAboutRestarts(ctx, e, systemd.Manager{}.Describe, lose) != nil {
+				lose()
 			}
 		}
 		_ = env.Clock.Sleep(ctx, followEvery)

@@ -16,7 +16,7 @@ import (
 // Otherwise services could start on a node that has no access to its disks, or is about to lose its power.
 //
 // A daemon that stops does not leave while the daemon of another node is restarting, for as long as the others wait
-// for that. That daemon would not learn of the leave if no other member remained to tell it, and would fence this node.
+// for that. That daemon would not learn of the leave if no other member stayed to tell it, and would fence this node.
 type joiner struct {
 	*link
 	race *raceInput

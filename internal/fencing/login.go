@@ -161,8 +161,8 @@ func (lk *link) mayProbe(id cluster.NodeID) bool {
 
 // loginGate decides when the logins of this node may send their password.
 //
-//   - A login that can wait runs only while this daemon has the turn in the state, no verdict of its own is on its way,
-//     and no node logs in out of turn. So it knows of all earlier refusals.
+//   - A login that can wait runs only while this daemon has the turn in the state, no verdict of its own is on its
+//     way, and no node logs in out of turn. So it knows of all earlier refusals.
 //   - A probe or the check of a report cannot wait for the ring. It runs out of turn, unless this node knows of a
 //     refusal. Only one probe runs at a time.
 //   - A fencing never waits for another login. It is held back only for refusedPause after the same servers have

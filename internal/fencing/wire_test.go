@@ -68,7 +68,8 @@ func drawProof(t *rapid.T) api.Proof {
 func TestCommand_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
-		c := command{version: version, Kind: kind(rapid.IntRange(int(kindNewDaemon), int(kindPresent)).Draw(t, "kind")),
+		c := command{version: version,
+			Kind:   kind(rapid.IntRange(int(kindNewDaemon), int(kindPresent)).Draw(t, "kind")),
 			SentAt: drawTime(t, "time")}
 		switch c.Kind {
 		case kindJoin:

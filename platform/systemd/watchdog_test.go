@@ -20,7 +20,8 @@ func watched(t *testing.T) (*Watchdog, func(limit int)) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	env := map[string]string{"NOTIFY_SOCKET": name, "WATCHDOG_USEC": "40000", "WATCHDOG_PID": strconv.Itoa(os.Getpid())}
+	env := map[string]string{"NOTIFY_SOCKET": name, "WATCHDOG_USEC": "40000",
+		"WATCHDOG_PID": strconv.Itoa(os.Getpid())}
 	return OpenWatchdog(func(key string) string { return env[key] }), func(limit int) {
 		t.Helper()
 		want, buf := fmt.Sprintf("WATCHDOG_USEC=%d\nWATCHDOG=1", limit), make([]byte, 100)

@@ -210,7 +210,8 @@ func (t *Target) dialLast(ctx context.Context, port string, open Open) (net.Conn
 	case <-t.answered:
 	case <-ctx.Done():
 		// The error is not wrapped: even a wrong certificate is not final while the name service may still answer.
-		return nil, fmt.Errorf("%w for %s, and its last address does not work: %s", ErrLookupLimit, t.host, err.Error())
+		return nil, fmt.Errorf("%w for %s, and its last address does not work: %s",
+			ErrLookupLimit, t.host, err.Error())
 	}
 	switch {
 	case t.err != nil:

@@ -20,7 +20,9 @@ func TestPinned(t *testing.T) {
 		"pinned":           {ServerTLS{}, true, true},
 		"another one":      {ServerTLS{}, false, false},
 		"for another host": {ServerTLS{Names: []string{"other"}}, true, false},
-		"expired":          {ServerTLS{NotBefore: now.Add(-2 * time.Hour), NotAfter: now.Add(-time.Hour)}, true, false},
+		"expired": {
+			ServerTLS{NotBefore: now.Add(-2 * time.Hour), NotAfter: now.Add(-time.Hour)}, true, false,
+		},
 	} {
 		e, _ := tlsServer(t, tc.server)
 		_, otherCA := tlsServer(t, ServerTLS{})

@@ -22,7 +22,7 @@ type Certificate struct {
 	Expires time.Time
 	// Fault says why the node does not trust the server, or is "".
 	Fault string
-	// CanPin says that "haobox fence trust" works for the device. Fingerprint is that of the server's certificate then.
+	// CanPin says that "haobox fence trust" works for the device. Fingerprint is then that of its certificate.
 	CanPin      bool
 	Fingerprint string
 }
@@ -56,7 +56,8 @@ func (c Certificate) problem(now time.Time) []api.Problem {
 	}
 	switch {
 	case now.After(c.Expires):
-		return problem(health.KindCertificateInvalid, c.Device, what+" expired on "+end+", so the device fails", remedy)
+		return problem(health.KindCertificateInvalid, c.Device,
+			what+" expired on "+end+", so the device fails", remedy)
 	case c.Fault != "" && c.CanPin:
 		remedy = fmt.Sprintf(`if it is the right one, run "haobox fence trust %s"`, c.Device)
 	case c.CanPin:

@@ -15,8 +15,8 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 )
 
-// inspectEvery is how often each node connects to the fence devices without a login. inspectAgain takes its place while
-// a certificate is a problem or a server was not reached, so that the repair shows soon. Ours.
+// inspectEvery is how often each node connects to the fence devices without a login. inspectAgain takes its place
+// while a certificate is a problem or a server was not reached, so that the repair shows soon. Ours.
 const (
 	inspectEvery = time.Hour
 	inspectAgain = time.Minute
