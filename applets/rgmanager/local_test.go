@@ -402,10 +402,10 @@ start) # a daemon that keeps the agent's output, and noise
 	head -c 3000000 /dev/urandom; exit 0;;
 status)
 	if [ -e $S/bad ]; then
-		rm $S/bad; head -c 3000000 /dev/urandom; printf 'x\033[31m\001forged\n'; yes line | head -n 20000; exit 200
+		head -c 3000000 /dev/urandom; printf 'x\033[31m\001forged\n'; yes line | head -n 20000; exit 200
 	fi
 	exit 0;;
-stop) echo stop >>$S/odd; if [ -e $S/killed ]; then kill -9 $$; fi; exit 0;;
+stop) rm -f $S/bad; echo stop >>$S/odd; if [ -e $S/killed ]; then kill -9 $$; fi; exit 0;;
 esac
 `
 
