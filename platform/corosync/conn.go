@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -61,7 +62,7 @@ const (
 // Config says how connections are made. The zero value is right on a cluster
 // node.
 type Config struct {
-	// Limit bounds each call; 0 means DefaultLimit.
+	// Limit bounds each call, without the pauses of this process; 0 means DefaultLimit.
 	Limit time.Duration
 	// QueueLimit is how many bytes of events may wait to be read before the
 	// connection is given up; 0 means DefaultQueueLimit.
@@ -161,7 +162,7 @@ func dial(ctx context.Context, service string, maxMsg int, cfg Config) (*Conn, e
 	if addr == nil {
 		addr = Address
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.limit)
+	ctx, cancel := platform.WithLimit(ctx, c.limit)
 	defer cancel()
 	for {
 		err := c.connect(ctx, addr(service))
@@ -200,10 +201,9 @@ func (c *Conn) connect(ctx context.Context, addr string) (err error) {
 		return ErrNotAllowed
 	case errors.Is(err, syscall.EAGAIN):
 		return ErrNotReady // its queue of connections is full
+	case errors.Is(err, context.DeadlineExceeded), err != nil && ctx.Err() != nil:
+		return ErrTimeout // The dialer may see a deadline before the context does.
 	case err != nil:
-		if ctx.Err() != nil {
-			return ErrTimeout
-		}
 		return err
 	}
 	sock, isUnix := nc.(*net.UnixConn)
@@ -225,9 +225,8 @@ func (c *Conn) connect(ctx context.Context, addr string) (err error) {
 	if cred.Uid != 0 && int(cred.Uid) != os.Geteuid() {
 		return fmt.Errorf("the listener is process %d of user %d: %w", cred.Pid, cred.Uid, ErrNotDaemon)
 	}
-	if t, ok := ctx.Deadline(); ok {
-		sock.SetDeadline(t)
-	}
+	keep := context.AfterFunc(ctx, func() { sock.SetDeadline(pastDeadline()) })
+	defer keep()
 	req := newRequest(-1, handshakeRequest, 0)
 	req.u32(16, uint32(c.maxMsg))
 	if _, err := sock.Write(req); err != nil {
@@ -237,7 +236,9 @@ func (c *Conn) connect(ctx context.Context, addr string) (err error) {
 	if _, err := io.ReadFull(sock, b); err != nil {
 		return lost(err)
 	}
-	sock.SetDeadline(time.Time{})
+	if !keep() {
+		return ErrTimeout
+	}
 	h, err := decodeHandshake(b)
 	if err != nil {
 		return err
@@ -511,12 +512,14 @@ func (c *Conn) post(ctx context.Context, parts ...[]byte) error {
 // exchange sends a request, again and again while the daemon cannot take it,
 // and has answer wait for what comes back.
 func (c *Conn) exchange(ctx context.Context, parts [][]byte, answer func(time.Time, func() bool) error) error {
-	deadline := time.Now().Add(c.limit)
-	if t, set := ctx.Deadline(); set && t.Before(deadline) {
-		deadline = t
-	}
 	if err := ctx.Err(); err != nil {
 		return err
+	}
+	ctx, cancel := platform.WithLimit(ctx, c.limit)
+	defer cancel()
+	deadline, set := ctx.Deadline()
+	if !set {
+		deadline = time.Now().Add(math.MaxInt64 / 2)
 	}
 	total := 0
 	for _, p := range parts {
@@ -528,16 +531,12 @@ func (c *Conn) exchange(ctx context.Context, parts [][]byte, answer func(time.Ti
 	select {
 	case c.call <- struct{}{}:
 	default:
-		t := time.NewTimer(time.Until(deadline))
-		defer t.Stop()
 		select {
 		case c.call <- struct{}{}:
 		case <-c.done:
 			return c.Err()
 		case <-ctx.Done():
-			return ctx.Err()
-		case <-t.C:
-			return fmt.Errorf("service %s: %w", c.service, ErrTimeout)
+			return c.outcome(ctx, errCallTimedOut)
 		}
 	}
 	defer func() { <-c.call }()
@@ -634,7 +633,8 @@ func (c *Conn) round(
 			return err
 		}
 	}
-	if err := c.ch.send(deadline, parts); err != nil {
+	sendBy := time.Now().Add(min(time.Until(deadline), c.limit)) // A full socket does not look at stop.
+	if err := c.ch.send(sendBy, parts); err != nil {
 		return err
 	}
 	if answer == nil {

@@ -10,6 +10,7 @@ import (
 	"math"
 	"net/netip"
 	"os"
+	"os/exec"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -678,6 +679,50 @@ func TestConn_FlowControl(t *testing.T) {
 	flow(flowNoMulticast)
 	if err := v.PollDevice(context.Background(), "disk", true, RingID{}); err != nil {
 		t.Errorf("vote while the membership changes: %v", err)
+	}
+}
+
+// TestConn_Pause has the client and the daemon stopped for longer than the limit of a call, as in a paused guest.
+func TestConn_Pause(t *testing.T) {
+	t.Parallel()
+	const variable = "HAOBOX_TEST_PAUSED"
+	if os.Getenv(variable) == "" {
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestConn_Pause$")
+		cmd.Env = append(os.Environ(), variable+"=1")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("%v: %s", err, out)
+		}
+		return
+	}
+	f := newFake(t)
+	f.answer = func(c *fakeConn, _ []byte) {
+		pause := exec.CommandContext(t.Context(), "sh", "-c", "kill -STOP $PPID; sleep 6; kill -CONT $PPID; sleep 0.3")
+		if err := pause.Run(); err != nil {
+			t.Error(err)
+		}
+		c.respondWith(ok, native.AppendUint32(nil, 42))
+	}
+	cfg := f.config()
+	cfg.Limit = 5 * time.Second
+	c, err := DialCfg(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if id, err := c.LocalNode(t.Context()); id != 42 || err != nil {
+		t.Errorf("node %d, %v", id, err)
+	}
+}
+
+// overdue is a context whose deadline has passed, and whose timer has not run yet.
+type overdue struct{ context.Context }
+
+func (overdue) Deadline() (time.Time, bool) { return time.Unix(1, 0), true }
+
+func TestDial_Overdue(t *testing.T) {
+	t.Parallel()
+	if _, err := DialCfg(overdue{t.Context()}, newFake(t).config()); !errors.Is(err, ErrTimeout) {
+		t.Errorf("%v, want ErrTimeout", err)
 	}
 }
 

@@ -83,7 +83,7 @@ func await(parent context.Context, env platform.Env, o WaitOptions, grace time.D
 // withTimeout applies a timeout, unless that is 0.
 func withTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	if timeout > 0 {
-		return context.WithTimeout(ctx, timeout)
+		return platform.WithLimit(ctx, timeout)
 	}
 	return ctx, func() {}
 }
