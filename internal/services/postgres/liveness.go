@@ -60,7 +60,7 @@ type observations struct {
 	seen   loginResult
 	health resource.Health
 	// flush and replay say since when the WAL has been waiting at a position.
-	flush, replay progress
+	flush, replay standstill
 	// failed says that the last check found the server hung, stalled or shutting down.
 	failed bool
 	// halted is true from a stop of the server until the first check after it.
@@ -369,17 +369,32 @@ func (mo monitor) stuckFlush(v liveness) (why string) {
 }
 
 // isStuck reports whether all checks for stuckLimit have found work waiting at the same position.
-func (mo monitor) isStuck(last *progress, at lsn, waiting bool) (long bool) {
-	now := mo.call.Env.Clock.Now()
+func (mo monitor) isStuck(last *standstill, at lsn, waiting bool) (long bool) {
 	mo.watch.with(func() {
-		switch {
-		case !waiting:
-			*last = progress{}
-		case last.since.IsZero() || last.flushed != at:
-			*last = progress{at, now}
-		default:
-			long = now.Sub(last.since) >= stuckLimit
+		if !waiting {
+			*last = standstill{}
+			return
 		}
+		*last = last.waitingAt(at, mo.call.Env.Clock, stuckLimit)
+		long = last.tooLong()
 	})
 	return long
 }
+
+// standstill measures for how long WAL has been waiting at one position, without the pauses of this process. The zero
+// value means that nothing waits.
+type standstill struct {
+	at      lsn
+	expired <-chan time.Time
+}
+
+// waitingAt returns s if the position is the same, and otherwise begins to count again.
+func (s standstill) waitingAt(at lsn, clock platform.Clock, limit time.Duration) standstill {
+	if s.expired != nil && s.at == at {
+		return s
+	}
+	expired, _ := platform.AfterLimit(clock, limit) // It ends by itself.
+	return standstill{at, expired}
+}
+
+func (s standstill) tooLong() bool { return len(s.expired) > 0 }
