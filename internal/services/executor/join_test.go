@@ -174,6 +174,20 @@ func TestJoin_AdoptsSharedResources(t *testing.T) {
 	}
 }
 
+// A server that an earlier process has started may be paused just now. Only its check gets the tolerance for that.
+func TestJoin_AdoptionToleratesAPause(t *testing.T) {
+	t.Parallel()
+	const check = "1: status a"
+	r := newRig(t, 1, webWithScripts)
+	kept := r.proc(1).kept
+	r.remove(cluster.Left, 1)
+	r.slow[check] = true
+	r.sendAll(r.nextRing([]cluster.NodeID{1}, r.add(r.newProc(1, kept...), cluster.Joined))...)
+	if !r.calls[check].Adopting {
+		t.Errorf("the first check is %+v", r.calls[check])
+	}
+}
+
 func TestJoin_Declare(t *testing.T) {
 	t.Parallel()
 	stuck := func(l *localService, r *state.Record) { r.Owner = 2; l.EndStop(false, false) }

@@ -2,6 +2,7 @@ package network
 
 import (
 	"context"
+	"log/slog"
 	"net/netip"
 	"strings"
 	"testing"
@@ -157,6 +158,43 @@ func TestIP_BlinkUnderPacemaker(t *testing.T) {
 		if got := ip.Main(t.Context(), env.Env, []string{"ip", "monitor"}); got != want {
 			t.Errorf("no link for %d looks: status %d, want %d", looks, got, want)
 		}
+	}
+}
+
+// TestIP_BlinkUnderAnotherManager: the original rgmanager recovers a service at its first failed check.
+func TestIP_BlinkUnderAnotherManager(t *testing.T) {
+	t.Parallel()
+	for looks, want := range map[int]int{1: agents.OK, 2: agents.NotRunning} {
+		env, w := platformtest.NewEnv(t), &blinking{looks: looks}
+		env.Vars["OCF_RESKEY_address"] = "10.1.2.5"
+		ip := IP(func() (agents.Net, error) { return w, nil }, nil)
+		if got := ip.Main(t.Context(), env.Env, []string{"ip.sh", "status"}); got != want {
+			t.Errorf("no link for %d looks: status %d, want %d", looks, got, want)
+		}
+	}
+}
+
+// TestIP_ReorderAfterAStop: a check has decided to put two addresses behind the interface's own one, and one of them
+// is stopped before it can. That one must not come back.
+func TestIP_ReorderAfterAStop(t *testing.T) {
+	t.Parallel()
+	env, w := platformtest.NewEnv(t), wireWith("e0=10.1.2.1/24")
+	ip := ipAgentOn(w)
+	faultOf(t, env, ip, "start", "address=10.1.2.5")
+	faultOf(t, env, ip, "start", "address=10.1.2.6")
+	w.Set("e0=10.1.2.5/24 e0=10.1.2.6/24 e0=10.1.2.1/24")
+	w.Current.Addrs[1].Secondary, w.Current.Addrs[2].Secondary = true, true
+	c, err := ip.NewCallFor(env.Env, "status", 0, "x", []agents.Param{{Name: "address", Value: "10.1.2.5"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Log = func(_ slog.Level, text string) {
+		if strings.Contains(text, "putting it behind") {
+			faultOf(t, env, ip, "stop", "address=10.1.2.6")
+		}
+	}
+	if code := ip.Do(t.Context(), c); code != agents.OK || w.String() != "e0=10.1.2.1/24 e0=10.1.2.5/24" {
+		t.Errorf("status %d, and the addresses %v", code, w)
 	}
 }
 
