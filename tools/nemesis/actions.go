@@ -166,10 +166,7 @@ var daemonActions = []*action{
 	{"kill-qdiskd", "N", 1, needsDisk | late, kill},
 	{"stall-fenced", "N", 1, hidden | harmless, stall},
 	{"stall-rgmanager", "N", 1, hidden | harmless, stall},
-	{"stall-qdiskd", "N", 1, needsDisk | stalls | hidden, func(r *round, s step) {
-		r.doom(s.node())
-		stall(r, s)
-	}},
+	{"stall-qdiskd", "N", 1, needsDisk | stalls | hidden, stall},
 	{"restart", "N", 1, 0, func(r *round, s step) {
 		r.start(s.node(), "systemctl restart haobox-fenced haobox-rgmanager")
 	}},

@@ -40,7 +40,7 @@ const (
 // systemDisks are the folders in which the daemons keep their state.
 var systemDisks = []string{"/var/lib/corosync", recordDisk}
 
-const grayFault = gray | hidden | optional
+const grayFault = gray | hidden
 
 var grayActions = []*action{
 	{"blink", "NL", 3, grayFault | severs, lasting(func(r *round, s step) func() {
@@ -58,7 +58,7 @@ var grayActions = []*action{
 		return func() { r.setFrozen(s.node(), false) }
 	})},
 	{"throttle", "NL", 1, grayFault | severs | halts, lasting(throttle)},
-	{"little-memory", "NL", 1, grayFault | severs | halts, lasting(limitMemory)},
+	{"little-memory", "NL", 1, grayFault | severs | halts | optional, lasting(limitMemory)},
 	{"slow-disk", "NL", 1, grayFault, lasting(func(r *round, s step) func() {
 		r.freezeDisks("--freeze", s.node())
 		return func() { r.freezeDisks("--unfreeze", s.node()) }
@@ -139,15 +139,19 @@ func limitMemory(r *round, s step) func() {
 	return func() { _ = os.WriteFile(group+"/memory.high", []byte("max"), 0) } // It may be off.
 }
 
+func canLimitMemory() bool {
+	controllers, _ := os.ReadFile(cgroups + "/cgroup.controllers")
+	return strings.Contains(string(controllers), "memory")
+}
+
 // withGrayActions replaces the name "gray" with the gray faults that this computer can make.
 func withGrayActions(names []string) []string {
 	i := slices.Index(names, "gray")
 	if i < 0 {
 		return names
 	}
-	controllers, _ := os.ReadFile(cgroups + "/cgroup.controllers")
 	for _, a := range grayActions {
-		if a.name != "little-memory" || strings.Contains(string(controllers), "memory") {
+		if !a.is(optional) || canLimitMemory() {
 			names = append(names, a.name)
 		}
 	}

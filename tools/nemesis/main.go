@@ -75,6 +75,9 @@ func parseOptions(args []string) (o options, err error) {
 		fmt.Fprintln(f.Output())
 	}
 	_ = f.Parse(args)
+	if o.only == nil && canLimitMemory() {
+		o.with = append(o.with, "little-memory")
+	}
 	for _, text := range shapes {
 		s, err := parseShape(text)
 		if err != nil {

@@ -206,8 +206,9 @@ func newPlanner(cluster shape, o options) (planner, error) {
 	for _, a := range actions {
 		chosen := slices.Contains(o.only, a.name) || slices.Contains(o.with, a.name) ||
 			o.only == nil && !a.is(optional)
-		// Of two nodes, a link has the one that is kept at one end.
-		if chosen && a.suits(cluster) && (a.name != "link" || o.keep == "" || cluster.count > 2) {
+		// Of two nodes, a link has the one that is kept at one end. And it may lose any fence race.
+		hitsAll := a.name == "link" && cluster.count == 2 || a.is(severs) || a.name == "no-dns"
+		if chosen && a.suits(cluster) && (o.keep == "" || !hitsAll) {
 			p.bag = append(p.bag, slices.Repeat([]*action{a}, a.weight)...)
 		}
 	}

@@ -49,7 +49,7 @@ func TestPlan_LineIsTheRound(t *testing.T) {
 
 func TestPlan_Actions(t *testing.T) {
 	t.Parallel()
-	optionals := append(withGrayActions([]string{"change", "gray"}), "little-memory")
+	optionals := []string{"change", "little-memory"}
 	for _, c := range []struct {
 		name    string
 		cluster shape
