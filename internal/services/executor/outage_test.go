@@ -3,6 +3,11 @@ package executor
 import (
 	"testing"
 	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // The ring stands still after a check has failed, so the stop comes late.
@@ -66,5 +71,78 @@ func TestReview_SameDepth(t *testing.T) {
 	r.hear(1)
 	if got := r.calls[check].Call.Depth; got != 10 || r.count("1: stop db") != 1 {
 		t.Errorf("the second check has the depth %d, and the cores did %q", got, r.did)
+	}
+}
+
+// Only a review of the same failure, by the service's owner, may refuse a stop.
+func TestReview_Conditions(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name            string
+		change          func(l *localService, r *state.Record)
+		begins, refuses bool
+	}{
+		{"the stop is late", func(*localService, *state.Record) {}, true, true},
+		{"no failed check", func(l *localService, _ *state.Record) { l.verdict.staleAt = time.Time{} }, false, true},
+		{"it has stopped", func(l *localService, _ *state.Record) { l.setPossiblyRunning(false) }, false, true},
+		{"a later stop", func(_ *localService, r *state.Record) { r.Epoch++ }, false, false},
+		{"somebody wants it stopped", func(_ *localService, r *state.Record) { r.AfterStop = 0 }, false, false},
+		{"another process owns it", func(_ *localService, r *state.Record) { r.OwnerInstance++ }, true, false},
+	} {
+		_, p, l, r := owner(t, webWithScripts)
+		review := &job{service: l, epoch: r.Epoch}
+		l.verdict = verdict{epoch: r.Epoch, staleAt: p.now}
+		r.Epoch++
+		r.State, r.Task, r.AfterStop = api.ServiceRecoverable, record.TaskStop, record.AfterStopRecover
+		tc.change(l, r)
+		begins := p.worker.beginReview(l, r)
+		p.worker.reviewDone(review, 0)
+		if refuses := l.Report().Code == state.CodeStays; begins != tc.begins || refuses != tc.refuses {
+			t.Errorf("%s: the review begins: %v; the stop is refused: %v", tc.name, begins, refuses)
+		}
+	}
+}
+
+// A repair is a start, and waiting delays a recovery. Each case says which of them a job may do.
+func TestOutage_Remedies(t *testing.T) {
+	t.Parallel()
+	type change = func(c *Core, l *localService, r *state.Record)
+	var (
+		same    change = func(*Core, *localService, *state.Record) {}
+		stopped change = func(_ *Core, l *localService, _ *state.Record) { l.setPossiblyRunning(false) }
+		others  change = func(_ *Core, _ *localService, r *state.Record) { r.Owner = 2 }
+		frozen  change = func(c *Core, l *localService, r *state.Record) {
+			r.Flags = api.FlagFrozen
+			c.jobs.disk.settings = state.Settings{{What: state.SettingFrozen, Name: l.Name(), On: true}}
+		}
+	)
+	const now, later, never = resource.RepairNow, resource.RepairLater, resource.RepairNever
+	for _, tc := range []struct {
+		name   string
+		op     resource.Op
+		why    purpose
+		change change
+		repair resource.RepairPermit
+		waits  bool
+	}{
+		{"a check by the owner", resource.Status, forStatus, same, now, true},
+		{"by a former owner", resource.Status, forStatus, others, later, true},
+		{"of a frozen service", resource.Status, forStatus, frozen, later, true},
+		{"of one that has stopped", resource.Status, forStatus, stopped, never, false},
+		{"an adoption", resource.Status, forAdopt, same, later, true},
+		{"a probe", resource.Status, forProbe, same, never, false},
+		{"a review", resource.Status, forReview, same, never, false},
+		{"a check without a state", resource.Status, forWatch, others, now, true},
+		{"that of a frozen service", resource.Status, forWatch, frozen, never, true},
+		{"a start", resource.Start, forTask, same, now, false},
+	} {
+		_, p, l, r := owner(t, webWithScripts)
+		tc.change(p.Core, l, r)
+		j, n := &job{op: tc.op, purpose: tc.why, service: l}, l.Tree().Children[0]
+		p.jobs.noteOutage(j, &resource.Step{Call: resource.Call{Node: n}, Fault: resource.Transient})
+		repair, waits := p.jobs.mayRepair(j, n, false), l.outage.resource != ""
+		if repair != tc.repair || waits != tc.waits {
+			t.Errorf("%s: repair %v, want %v; it waits: %v", tc.name, repair, tc.repair, waits)
+		}
 	}
 }

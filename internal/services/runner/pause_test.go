@@ -44,6 +44,11 @@ func TestRun_Pause(t *testing.T) {
 		{"a start", func(j *Job) { j.Action = "start" }, 5 * s, 60 * s, 1, 1, 5 * s},
 		{"promoted", func(j *Job) { j.OfCopy = true }, 5 * s, never, resource.ExitPromoted, resource.ExitPromoted,
 			5 * s},
+		{"a copy pauses", func(j *Job) { j.OfCopy = true }, 5 * s, 60 * s, 1, 0, 60 * s},
+		{"no copy", func(*Job) {}, 5 * s, 60 * s, resource.ExitPromoted, 0, 60 * s},
+		{"a slow check passes", func(*Job) {}, 5 * s, never, 0, 0, 5 * s},
+		{"a slow check finds nothing out", func(*Job) {}, 5 * s, never, agents.Unknown, agents.Unknown, 5 * s},
+		{"a stop without a timeout", func(j *Job) { j.Action = "stop" }, 90 * s, never, 1, 1, 90 * s},
 		{"an enforced check", func(j *Job) { j.Enforced, j.Timeout = true, 20*s }, never, 60 * s, 1, 0, 60 * s},
 		{"an enforced stop", func(j *Job) { j.Action, j.Enforced, j.Timeout = "stop", true, 20*s }, never, never, 1, 1,
 			80 * s},
@@ -57,6 +62,9 @@ func TestRun_Pause(t *testing.T) {
 					return nil
 				}
 				_ = c.Sleep(ctx, tc.takes)
+				if tc.code == agents.OK {
+					return nil
+				}
 				if c.Name == "transient" {
 					return agents.Transient(tc.code, "no link")
 				}
