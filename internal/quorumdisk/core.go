@@ -16,7 +16,7 @@ type phase int
 const (
 	phaseNew phase = iota
 	phaseInit
-	phaseRegister
+	phaseRegister // the cycles go on, but the node takes no part until the engine knows the device
 	phaseRun
 	phaseLeaving // the last block is being written
 	phaseEnd
@@ -35,7 +35,8 @@ const (
 //   - It votes only in a membership that has the master whose mask names it,
 //     and with every new membership it decides again.
 //   - Before it accepts a bid of a node outside of its membership it takes its
-//     vote back.
+//     vote back. Until the engine has confirmed that, its heartbeats repeat the
+//     last block (see withdrawal). No heartbeat waits for the engine.
 //   - When a node fell silent outside of the membership of a new master, nobody
 //     there votes before that node's vote must have run out (VoteTimeout).
 type Core struct {
@@ -61,14 +62,15 @@ type Core struct {
 	// lastWall is the wall clock of the last heartbeat, in Unix seconds.
 	lastWall int64
 	// peers holds the other nodes by id. The entries of 0 and of this node stay zero.
-	peers    [MaxNodes + 1]peer
-	cycle    cycle
-	io       diskIO
-	election election
-	ballot   ballot
-	faults   faults
-	watchdog watchdogState
-	pause    pauseState
+	peers      [MaxNodes + 1]peer
+	cycle      cycle
+	io         diskIO
+	election   election
+	ballot     ballot
+	withdrawal withdrawal
+	faults     faults
+	watchdog   watchdogState
+	pause      pauseState
 
 	// ringAt is when this node learned of its membership.
 	ringAt    time.Duration
@@ -136,6 +138,8 @@ func (c *Core) Step(now Time, ev Event) []Action {
 		c.score, c.maxScore = ev.Score, ev.Max
 	case Registered:
 		c.handleRegistered()
+	case Withdrawn:
+		c.withdrawal.pending = false
 	case Reload:
 		c.reload(ev.Config)
 	case Stop:
@@ -207,7 +211,9 @@ func (c *Core) handleRegistered() {
 	}
 	c.phase = phaseRun
 	c.vote(newRing)
-	c.beginCycle()
+	if c.cycle.idle {
+		c.beginCycle()
+	}
 }
 
 func (c *Core) handleTimer() {
@@ -245,10 +251,22 @@ func (c *Core) handleRead(all *Blocks) {
 	}
 	c.updatePeers()
 	c.callRoll()
-	if c.phase == phaseInit {
+	switch {
+	case c.phase == phaseInit:
 		c.initialize()
-		return
+	case c.withdrawal.pending && c.withdrawal.holding && c.now.Mono >= c.withdrawal.heldAt+c.cfg.VoteTimeout:
+		// The others may be waiting for this node's word. Its silence lets them go on.
+		c.end(exitFailed, "the cluster manager has not confirmed within "+seconds(c.cfg.VoteTimeout)+
+			" that the votes of the disk are withdrawn")
+	case c.phase == phaseRegister, c.withdrawal.holding:
+		c.heartbeat()
+	default:
+		c.decide()
 	}
+}
+
+// decide runs a cycle of a node that takes part.
+func (c *Core) decide() {
 	if c.checkScore() {
 		return
 	}
@@ -306,7 +324,10 @@ func (c *Core) initialize() {
 		c.end(exitFailed, "the score is too low at the start")
 		return
 	}
+	// The engine's answer begins the next cycle at once. A late one costs this one heartbeat, which is a normal miss.
+	// Those that follow say StateNone, so the others neither evict this node nor wait for it in an election.
 	c.own.State, c.phase = StateNone, phaseRegister
+	c.cycle.idle, c.cycle.nextAt = true, c.cycle.startedAt+c.cfg.Interval
 	c.emit(Register{})
 }
 
@@ -321,7 +342,7 @@ func (c *Core) heartbeat() {
 	c.own.Timestamp, c.lastWall = next, c.now.Wall
 	c.own.AverageWrite, c.own.LastWrite = c.io.writeStats()
 	c.offerLease()
-	c.write(c.own)
+	c.write(c.withdrawal.nextBlock(c.now.Mono, c.own))
 }
 
 func (c *Core) write(s Status) {
@@ -409,6 +430,9 @@ func (c *Core) publish() {
 		Cast:    c.ballot.cast, Errors: c.cycle.failuresInARow, Incarnation: c.cfg.Incarnation,
 		LastRead: c.now.Mono - c.io.lastGoodReadAt, LastWrite: c.now.Mono - c.io.lastGoodWriteAt,
 	}
+	if c.withdrawal.holding {
+		r.State = c.withdrawal.written.State // The others go by that.
+	}
 	for id := range c.peers {
 		p := &c.peers[id]
 		if p.block.State == StateInitializing && p.heartbeatChanges > 0 {
@@ -487,7 +511,7 @@ func (c *Core) leaveDisk() {
 	if c.ballot.registered {
 		c.logf(Info, "Unregistering quorum device.")
 		c.emit(Unregister{})
-		c.ballot.registered, c.ballot.cast = false, false
+		c.ballot.registered, c.ballot.cast, c.withdrawal.pending = false, false, false
 	}
 	c.phase, c.cycle.idle, c.cycle.startedAt = phaseLeaving, false, c.now.Mono
 	c.own.State, c.own.MasterMask, c.own.Online = StateNone, 0, 0

@@ -28,16 +28,18 @@ type bed struct {
 	beats map[int]bool
 	// hang leaves calls unanswered, fail answers them with errIO.
 	hang, fail bool
-	unwritable int // the node whose block cannot be written
-	all        []Action
-	log        []string
-	reading    bool
-	writing    []WriteBlock
-	exit       *Exit
-	reboot     string
-	report     Report
-	voted      Poll
-	timer      time.Duration
+	// engineHangs leaves Register and Poll unanswered.
+	engineHangs bool
+	unwritable  int // the node whose block cannot be written
+	all         []Action
+	log         []string
+	reading     bool
+	writing     []WriteBlock
+	exit        *Exit
+	reboot      string
+	report      Report
+	voted       Poll
+	timer       time.Duration
 	// fence has the blocks of fence_qdisk, and fenceErr is the error of reading them.
 	fence    FenceBlocks
 	fenceErr error
@@ -103,10 +105,15 @@ func (b *bed) tell(ev Event) {
 			b.report = a.Report
 		case Poll:
 			b.voted = a
+			if !a.Cast && !b.engineHangs {
+				b.replies = append(b.replies, Withdrawn{})
+			}
 		case SetTimer:
 			b.timer = a.At
 		case Register:
-			b.tell(Registered{})
+			if !b.engineHangs {
+				b.tell(Registered{})
+			}
 		default:
 			b.actForFencing(a)
 		}
@@ -479,6 +486,12 @@ func TestAck_OfAStrangerTakesTheVoteBack(t *testing.T) {
 		b.other(1, StateRunning, func(s *Status) { s.Message, s.Sequence = MessageBid, 5 })
 		b.all = nil
 		b.cycles(1)
+		if stranger {
+			if b.own().Message == MessageAck {
+				t.Error("the ack was written before the engine confirmed that the vote is gone")
+			}
+			b.cycles(1)
+		}
 		if b.own().Message != MessageAck {
 			t.Fatalf("no ack: %+v", b.own())
 		}

@@ -37,6 +37,72 @@ func TestStart_AnswersAtOnce(t *testing.T) {
 	b.wantDid("ReadDisk, Register, vote false, ReadDisk, write Running, Alive, vote false")
 }
 
+// While the engine does not register the device, the heartbeats go on and feed the watchdog. They tell the others
+// not to count on this node. The answer may come in the middle of a cycle.
+func TestStart_RegistersSlowly(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, testConfig(1))
+	b.engineHangs = true
+	b.tell(Start{})
+	b.cycles(4)
+	b.did()
+	for range 20 {
+		b.cycles(1)
+		b.wantDid("ReadDisk, write None, Alive")
+	}
+	b.hang = true
+	b.cycles(1)
+	b.tell(Registered{})
+	b.answerAfter(0)
+	b.wantDid("ReadDisk, vote false, write Running, Alive, vote false")
+}
+
+// While the engine does not confirm that a vote is withdrawn, the heartbeats go on, but show no new decision.
+func TestWithdrawal_SlowEngine(t *testing.T) {
+	t.Parallel()
+	unfit := func() *bed {
+		cfg := testConfig(1)
+		cfg.Reboot = false
+		b := newBed(t, cfg)
+		b.master()
+		b.engineHangs = true
+		b.tell(Score{0, 1})
+		b.cycles(1)
+		b.tell(Score{1, 1}) // It must not become master again by a bid that nobody can read.
+		b.did()
+		for range 9 {
+			before := b.own().Timestamp
+			b.cycles(1)
+			b.wantDid("ReadDisk, write Master, Alive, vote false")
+			if b.own().Timestamp == before || b.report.State != StateMaster {
+				t.Fatalf("it wrote %+v, and reports %v", b.own(), b.report.State)
+			}
+		}
+		return b
+	}
+	b := unfit()
+	b.tell(Withdrawn{})
+	b.cycles(1)
+	b.wantDid("ReadDisk, write None, Alive, vote false")
+
+	b = unfit()
+	b.cycles(1)
+	b.wantDid("ReadDisk, Unregister, Exit")
+}
+
+// A node that has won the election does not vote before the others can read that it is master.
+func TestWithdrawal_NoVoteWhileHeld(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, testConfig(1))
+	b.run()
+	b.until(func() bool { return b.own().Message == MessageBid })
+	b.engineHangs, b.c.withdrawal.pending = true, true
+	b.cycles(6)
+	if b.c.own.State != StateMaster || b.own().State != StateRunning || b.voted.Cast {
+		t.Errorf("it is %v, has written %v, and its vote is %v", b.c.own.State, b.own().State, b.voted.Cast)
+	}
+}
+
 // The score that a node needs is min_score, or more than half. With less, the node takes
 // no part; with stop_cman it leaves the cluster at the start.
 func TestScore_Needed(t *testing.T) {
@@ -332,14 +398,9 @@ func TestStop_WhileItRegisters(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, testConfig(1))
 	b.tell(Start{})
-	b.cycles(3)
+	b.engineHangs = true
+	b.cycles(4)
 	b.hang = true
-	b.cycles(1)
-	b.reading = false
-	// the bed would answer at once
-	if got := b.c.Step(b.now, Read{&b.disk}); !slices.Contains(got, Action(Register{})) {
-		t.Fatalf("it does not register: %v", got)
-	}
 	b.did()
 	b.tell(Stop{})
 	b.tell(Registered{})

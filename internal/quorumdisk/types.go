@@ -129,6 +129,8 @@ type (
 	Score struct{ Score, Max int }
 	// Registered is the answer to Register.
 	Registered struct{}
+	// Withdrawn says that the engine has taken a Poll without the votes, and that none with them was sent since.
+	Withdrawn struct{}
 	// Reload changes what can be changed while running.
 	Reload struct{ Config Config }
 	// Stop asks for an end in order.
@@ -176,6 +178,7 @@ func (Wrote) qdiskEvent()       {}
 func (Members) qdiskEvent()     {}
 func (Score) qdiskEvent()       {}
 func (Registered) qdiskEvent()  {}
+func (Withdrawn) qdiskEvent()   {}
 func (Reload) qdiskEvent()      {}
 func (Stop) qdiskEvent()        {}
 func (PeerHung) qdiskEvent()    {}
@@ -206,7 +209,7 @@ type (
 	// SetTimer replaces the one before.
 	SetTimer struct{ At time.Duration }
 	// Poll tells the cluster that the device is alive on this node and whether
-	// it votes here. It is done before what follows. If it fails because the
+	// it votes here. Nothing waits for it: see Withdrawn. If it fails because the
 	// ring is another one, a Members event is under way; after any other
 	// failure the daemon is no longer part of the cluster.
 	Poll struct {

@@ -23,6 +23,35 @@ type ballot struct {
 	holdMaster int
 }
 
+// withdrawal keeps a decision off the disk while the engine may still count a vote that this node has taken back. The
+// others could act on that decision, for instance on the acceptance of their master. The heartbeats repeat the last
+// block meanwhile, and the node neither decides nor votes until the decision is written.
+type withdrawal struct {
+	// pending is true from the Poll that takes a vote back until Withdrawn, or until the next vote is cast.
+	pending bool
+	// written is the block of the last heartbeat.
+	written Status
+	// holding is true if that heartbeat has left out a decision. heldAt is the time of the first one that did.
+	holding bool
+	heldAt  time.Duration
+}
+
+// nextBlock returns what a heartbeat may write in the place of own.
+func (w *withdrawal) nextBlock(now time.Duration, own Status) Status {
+	old := w.written
+	if !w.holding {
+		w.heldAt = now
+	}
+	w.holding = w.pending && (own.State != old.State || own.MasterMask != old.MasterMask ||
+		own.Message != old.Message || own.Argument != old.Argument || own.Sequence != old.Sequence)
+	if w.holding {
+		w.written.Timestamp = own.Timestamp
+	} else {
+		w.written = own
+	}
+	return w.written
+}
+
 // computeHold makes this node wait with its vote until the votes of nodes that fell silent outside of its membership
 // must have run out. It is called for a new master and for a new membership. Nodes that fall silent later had no vote,
 // because they did not have this master. This node's own lease ends.
@@ -75,7 +104,7 @@ func (c *Core) entitled() (cast, keep bool) {
 func (c *Core) voteValue() (cast, keep bool) {
 	cast, keep = c.entitled()
 	switch silent := c.io.silentFor(c.now.Mono); {
-	case silent >= c.cfg.evictionTimeout(), keep && c.leasedElsewhere():
+	case c.withdrawal.holding, silent >= c.cfg.evictionTimeout(), keep && c.leasedElsewhere():
 		return false, false
 	case silent > c.cfg.renewWindow() || c.cycle.failed || c.masterIsPaused():
 		return false, cast || keep
@@ -139,6 +168,7 @@ func (c *Core) withdraw() {
 }
 
 func (c *Core) poll(cast bool) {
+	c.withdrawal.pending = !cast && (c.ballot.cast || c.withdrawal.pending)
 	c.ballot.cast, c.ballot.ring = cast, c.ring
 	if cast {
 		c.ballot.castAt = c.now.Mono

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -39,6 +38,8 @@ type Daemon struct {
 	killRuns []func()
 	group    cluster.Group
 	report   quorumdisk.Report
+	// casts counts the polls that gave this node the votes.
+	casts uint64
 	// cancelTimer cancels the core's timer. It is nil before the first one.
 	cancelTimer func()
 	// ended is true once the daemon does nothing more.
@@ -163,26 +164,27 @@ func (d *Daemon) Step(ev quorumdisk.Event) {
 	if ev == (quorumdisk.Stop{}) {
 		d.stopRequested = true
 	}
-	actions := d.core.Step(d.world.Now(), ev)
-	for i := 0; i < len(actions) && !d.ended; i++ {
-		if p, is := actions[i].(quorumdisk.Poll); is {
-			d.vote(p, actions[i:])
-		} else {
-			d.act(actions[i])
+	for _, a := range d.core.Step(d.world.Now(), ev) {
+		if !d.ended {
+			d.act(a)
 		}
 	}
 }
 
-// vote passes a vote to the engine. A heartbeat among the next actions relies on it, because it may accept another
-// master.
-func (d *Daemon) vote(p quorumdisk.Poll, next []quorumdisk.Action) {
-	relied := slices.ContainsFunc(next, func(a quorumdisk.Action) bool {
-		_, is := a.(quorumdisk.WriteBlock)
-		return is
-	})
-	if err := d.world.Vote(p, relied); err != nil {
-		d.Lost(err)
+// vote passes a vote to the engine, and tells the core when the engine no longer counts the disk's votes.
+func (d *Daemon) vote(p quorumdisk.Poll) {
+	if p.Cast {
+		d.casts++
 	}
+	casts := d.casts
+	d.world.Vote(p, func(err error) {
+		switch {
+		case err != nil:
+			d.Lost(err)
+		case !p.Cast && d.casts == casts:
+			d.Step(quorumdisk.Withdrawn{})
+		}
+	})
 }
 
 // act carries out an action.
@@ -197,6 +199,8 @@ func (d *Daemon) act(action quorumdisk.Action) {
 			d.cancelTimer()
 		}
 		d.cancelTimer = d.world.After(max(a.At-d.world.Now().Mono, 0), func() { d.Step(quorumdisk.Timer{}) })
+	case quorumdisk.Poll:
+		d.vote(a)
 	case quorumdisk.Register:
 		d.register(d.world.Now().Mono + registerLimit)
 	case quorumdisk.Announce:
@@ -276,7 +280,8 @@ func (d *Daemon) register(until time.Duration) {
 		if d.ended {
 			return
 		}
-		switch final := errors.Is(err, cluster.ErrRefused) || errors.Is(err, cluster.ErrLost); {
+		gone := errors.Is(err, cluster.ErrLost) && !errors.Is(err, cluster.ErrSilent)
+		switch final := gone || errors.Is(err, cluster.ErrRefused); {
 		case err == nil:
 			d.Step(quorumdisk.Registered{})
 		case !final && d.world.Now().Mono+registerPause < until:

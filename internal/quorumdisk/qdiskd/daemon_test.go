@@ -48,16 +48,34 @@ func TestCycle(t *testing.T) {
 func TestVote_BeforeTheHeartbeat(t *testing.T) {
 	t.Parallel()
 	for err, want := range map[error]string{
-		nil:               "vote false and wait; write None; vote false",
-		cluster.ErrSilent: "vote false and wait; end 255",
+		nil:               "vote false; write Master; vote false; write None; vote false",
+		cluster.ErrSilent: "vote false; write Master; vote false; write Master; vote false",
+		errBroken:         "vote false; write Master; end 255",
 	} {
 		w := newWorld(t, func(s *quorumdisk.Setup) { s.Heuristics = nil }).master()
 		w.fails["vote"] = err
 		w.d.Step(quorumdisk.Score{Score: 0, Max: 1})
-		w.run(time.Second)
+		w.run(2 * time.Second)
 		if got := w.story("vote", "write", "end"); got != want {
 			t.Errorf("the engine answers %v: the daemon did %q, want %q", err, got, want)
 		}
+	}
+}
+
+// TestVote_OldConfirmation: the engine's answer to a vote from before the last cast one confirms no withdrawal.
+func TestVote_OldConfirmation(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, func(s *quorumdisk.Setup) { s.Heuristics = nil })
+	w.fails["vote"] = cluster.ErrSilent
+	w.master().d.Step(quorumdisk.Score{Score: 0, Max: 1})
+	old := w.unanswered
+	w.run(time.Second)
+	for _, done := range old {
+		done(nil)
+	}
+	w.run(time.Second)
+	if got := w.story("write"); got != "write Master; write Master" {
+		t.Errorf("the daemon did %q", got)
 	}
 }
 
@@ -142,6 +160,7 @@ func TestRegister(t *testing.T) {
 		{"refused", false, cluster.ErrRefused, nil, 1, "1m0s", "end 255"},
 		{"the engine is gone", false, cluster.ErrLost, nil, 1, "1m0s", "end 255"},
 		{"the engine stays busy", false, errBroken, nil, 300, "200ms", "end 255"},
+		{"the engine is slow", false, errors.Join(cluster.ErrLost, cluster.ErrSilent), nil, 300, "200ms", "end 255"},
 		{"stop_cman", true, cluster.ErrRefused, nil, 1, "1m0s", "leave; end 255"},
 		{"stop_cman fails", true, cluster.ErrRefused, errBroken, 1, "1m0s", "leave; Reboot"},
 	} {

@@ -13,8 +13,10 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk"
 )
 
-// World is the daemon's access to its surroundings. Only Vote and Leave block, and
-// both have a limit. Callbacks never overlap each other or the daemon's methods.
+// World is the daemon's access to its surroundings. Only Leave and the action
+// Unregister block. Both come at the end, and have a limit.
+//
+// Callbacks never overlap each other or the daemon's methods.
 // They run only after the method has returned, and never after the process has
 // ended.
 type World interface {
@@ -32,10 +34,10 @@ type World interface {
 	WriteFence(b quorumdisk.FenceBlock, done func(error))
 	// Register makes the device known to the engine, in limit at most.
 	Register(limit time.Duration, done func(error))
-	// Vote tells the engine what the votes of the disk are worth here. If something
-	// relies on a vote being taken back, it returns when the engine knows. An error
-	// says that there is no longer an engine to vote in.
-	Vote(p quorumdisk.Poll, relied bool) error
+	// Vote tells the engine what the votes of the disk are worth here, after the votes before it. done is called when
+	// the engine knows, and with an error if there is no longer an engine to vote in. It is not called if the engine
+	// is silent, or if a newer vote has replaced this one.
+	Vote(p quorumdisk.Poll, done func(error))
 	// NodeQuorum asks the engine whether the nodes have quorum without the disk, for limit at most.
 	NodeQuorum(limit time.Duration, done func(bool, error))
 	// QueryQuorum asks the engine for its status, for limit at most.

@@ -31,6 +31,8 @@ type world struct {
 	toGroup, toWatch func(cluster.Event)
 	sent             [][]byte
 	diskHangs        bool
+	// unanswered has the votes that a silent engine has not confirmed.
+	unanswered []func(error)
 	// fails has the errors by call: join, watch, register, vote, write, fence, status, leave and heuristic.
 	fails map[string]error
 }
@@ -130,9 +132,13 @@ func (w *world) Register(limit time.Duration, done func(error)) {
 	w.After(0, func() { done(w.fails["register"]) })
 }
 
-func (w *world) Vote(p quorumdisk.Poll, relied bool) error {
-	w.note("vote %v%s", p.Cast, map[bool]string{true: " and wait"}[relied])
-	return w.fails["vote"]
+func (w *world) Vote(p quorumdisk.Poll, done func(error)) {
+	w.note("vote %v", p.Cast)
+	if err := w.fails["vote"]; err == cluster.ErrSilent {
+		w.unanswered = append(w.unanswered, done)
+	} else {
+		w.After(0, func() { done(err) })
+	}
 }
 
 // Run runs a heuristic. One that fails with context.DeadlineExceeded hangs until it is killed.

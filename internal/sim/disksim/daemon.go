@@ -155,19 +155,21 @@ func (d *Daemon) checkEngineError(what string, err error) error {
 	return err
 }
 
-// Register makes the device known.
+// Register makes the device known. An engine that hangs confirms that late.
 func (d *Daemon) Register(_ time.Duration, done func(error)) {
 	err := d.checkEngineError("register", d.device().RegisterDevice(context.Background(), d.m.c.name))
-	d.After(time.Millisecond, func() { done(err) })
+	d.process.After(time.Millisecond, func() { d.whenEngineAnswers(func() { done(err) }) })
 }
 
-// Vote polls the engine's quorum device.
-func (d *Daemon) Vote(p quorumdisk.Poll, _ bool) error {
+// Vote polls the engine's quorum device. An engine that hangs confirms that late.
+func (d *Daemon) Vote(p quorumdisk.Poll, done func(error)) {
 	err := d.device().PollDevice(context.Background(), d.m.c.name, p.Cast, p.Ring)
 	if errors.Is(err, cluster.ErrWrongRing) {
-		return nil
+		err = nil
 	}
-	return d.checkEngineError("vote", err)
+	if d.checkEngineError("vote", err) != nil || !p.Cast { // The daemon ignores the confirmation of a cast vote.
+		d.process.After(0, func() { d.whenEngineAnswers(func() { done(err) }) })
+	}
 }
 
 // maxHeuristic is the longest run of a heuristic that does not hang.

@@ -81,7 +81,7 @@ func newShell(
 	s.Daemon = qdiskd.New(s, setup)
 	if device, is := e.(cluster.Device); is {
 		s.device = device
-		s.voter = newVoter(device, setup.Name, s.pollLimit(), func(err error) { d.Loop.Post(func() { s.Lost(err) }) })
+		s.voter = newVoter(device, setup.Name, s.pollLimit())
 		go s.voter.run(ctx)
 	}
 	// Whatever hangs behind a file must not hang the heartbeat.
@@ -168,15 +168,13 @@ func (s *shell) pollLimit() time.Duration {
 }
 
 // Vote leaves the vote to the voter.
-func (s *shell) Vote(p quorumdisk.Poll, relied bool) error {
-	switch {
-	case s.voter == nil || s.voter.vote(s.ctx, p, relied):
-		return nil
-	case s.ctx.Err() != nil:
-		s.Close() // nothing that relies on it is done
-		return nil
+func (s *shell) Vote(p quorumdisk.Poll, done func(error)) {
+	answer := func(err error) { s.d.Loop.Post(func() { done(err) }) }
+	if s.voter == nil {
+		answer(nil)
+		return
 	}
-	return fmt.Errorf("withdraw the vote of the quorum device: %w", cluster.ErrSilent)
+	s.voter.vote(ballot{p, answer})
 }
 
 // Register has corosync count the device.

@@ -68,39 +68,6 @@ func logged(s *shell) string {
 	return strings.Join(texts, "; ")
 }
 
-// TestVote_TakenBack: the heartbeat that relies on it is written only if the engine answers
-// within half of the time until eviction. A daemon that ends meanwhile does nothing more.
-func TestVote_TakenBack(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct {
-		delay time.Duration
-		ends  bool
-		want  error
-	}{{1900 * time.Millisecond, false, nil}, {2100 * time.Millisecond, false, cluster.ErrSilent},
-		{time.Hour, true, nil}} {
-		inBubble(t, func(t *testing.T, s *shell) {
-			ctx, end := context.WithCancel(s.ctx)
-			defer end()
-			s.ctx, s.voter = ctx, newVoter(&engineStub{delay: tc.delay}, "disk", s.pollLimit(), nil)
-			if tc.ends {
-				end()
-			} else {
-				go s.voter.run(ctx)
-			}
-			err := errors.Join(s.Vote(quorumdisk.Poll{Cast: true}, false), s.Vote(quorumdisk.Poll{}, true))
-			if !errors.Is(err, tc.want) {
-				t.Errorf("an answer after %v: %v", tc.delay, err)
-			}
-			if tc.ends {
-				s.Step(quorumdisk.Start{})
-				if logged(s) != "" {
-					t.Errorf("the daemon goes on: %s", logged(s))
-				}
-			}
-		})
-	}
-}
-
 // TestDevice: the engine's errors are reported, and no call waits for a silent engine forever.
 func TestDevice(t *testing.T) {
 	t.Parallel()
@@ -116,7 +83,7 @@ func TestDevice(t *testing.T) {
 			"unregister the quorum device: " + cluster.ErrSilent.Error()},
 	} {
 		inBubble(t, func(t *testing.T, s *shell) {
-			s.device, s.voter = tc.engine, newVoter(tc.engine, "disk", time.Second, func(err error) { t.Error(err) })
+			s.device, s.voter = tc.engine, newVoter(tc.engine, "disk", time.Second)
 			done := make(chan error)
 			s.Register(time.Minute, func(err error) { done <- err })
 			err := <-done
@@ -125,7 +92,11 @@ func TestDevice(t *testing.T) {
 				t.Errorf("register: %v; the engine heard %q; the log is %q", err, tc.engine.answered(), logged(s))
 			}
 			// The engine refuses a vote that was still under way. That is no failure.
-			s.voter.send(s.ctx, ballot{accepted: make(chan bool, 1)})
+			s.voter.send(s.ctx, ballot{done: func(err error) {
+				if err != nil {
+					t.Error(err)
+				}
+			}})
 		})
 	}
 }

@@ -23,52 +23,33 @@ type voter struct {
 	limit time.Duration
 	// next holds the newest ballot that was not sent yet.
 	next chan ballot
-	// failed is called when the engine no longer accepts votes from this daemon.
-	failed func(error)
-	// cast is the last vote that was handed over. It belongs to the daemon's loop.
-	cast bool
 	// unregistering is true once the device is being taken away.
 	unregistering atomic.Bool
 }
 
-// ballot is a vote. accepted says whether the engine took it within the limit.
+// ballot is a vote, with the callback of [qdiskd.World.Vote].
 type ballot struct {
 	quorumdisk.Poll
-	accepted chan bool
+	done func(error)
 }
 
-func newVoter(d cluster.Device, name string, limit time.Duration, failed func(error)) *voter {
-	return &voter{device: d, name: name, limit: limit, next: make(chan ballot, 1), failed: failed}
+func newVoter(d cluster.Device, name string, limit time.Duration) *voter {
+	return &voter{device: d, name: name, limit: limit, next: make(chan ballot, 1)}
 }
 
-// vote hands over a vote. Where something follows that relies on a vote being taken
-// back, such as the word to another master, it waits until the engine has it; false
-// means that it did not take it within the limit.
-func (v *voter) vote(ctx context.Context, p quorumdisk.Poll, follows bool) bool {
-	b := ballot{p, make(chan bool, 1)}
-	back := v.cast && !p.Cast
-	v.cast = p.Cast
+// vote hands over a vote. Only the daemon's loop calls it, so it never waits.
+func (v *voter) vote(b ballot) {
 	select {
 	case <-v.next: // an older one that is no longer needed
 	default:
 	}
 	v.next <- b
-	if !back || !follows {
-		return true
-	}
-	select {
-	case accepted := <-b.accepted: // the call has the limit, and sees an answer that came in a pause
-		return accepted
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // end is called before the device is taken away: after that, no vote counts.
 func (v *voter) end() { v.unregistering.Store(true) }
 
-// run is the goroutine. It ends with ctx, and not after a failure: the daemon's loop
-// may be waiting for the next ballot, and sees the failure only after that.
+// run is the goroutine. It ends with ctx.
 func (v *voter) run(ctx context.Context) {
 	for {
 		select {
@@ -86,11 +67,10 @@ func (v *voter) send(ctx context.Context, b ballot) {
 	err := v.device.PollDevice(limited, v.name, b.Cast, b.Ring)
 	switch {
 	case err == nil, errors.Is(err, cluster.ErrWrongRing): // the new ring is under way
-		b.accepted <- true
+		b.done(nil)
 	case errors.Is(err, cluster.ErrSilent), ctx.Err() != nil, v.unregistering.Load():
-		b.accepted <- false // the next cycle votes again; what is not renewed ends by itself
+		return // the next cycle votes again; what is not renewed ends by itself
 	default:
-		b.accepted <- false
-		v.failed(fmt.Errorf("vote of the quorum device: %w", err))
+		b.done(fmt.Errorf("vote of the quorum device: %w", err))
 	}
 }

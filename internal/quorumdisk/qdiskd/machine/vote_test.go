@@ -79,51 +79,46 @@ func (e *engineStub) Join(string, func(cluster.Event)) (cluster.Group, error) {
 	return nil, e.call(context.Background(), "join")
 }
 
-// TestVoter: a slow engine holds up nothing but the step that relies on a vote being taken
-// back. It hears the newest vote. Only a refusal ends the daemon.
+// TestVoter: a slow engine holds up nothing, and hears the newest vote. Only what it has taken is confirmed, and
+// only a refusal is an error.
 func TestVoter(t *testing.T) {
 	t.Parallel()
 	const slow, silent = time.Second, time.Hour
 	for _, tc := range []struct {
-		name  string
-		delay time.Duration
-		err   error
-		// steps are votes; a heartbeat follows one with "!". The last one returns ok, and may wait.
-		steps     string
-		ok, waits bool
-		heard     string
-		failed    bool
+		name                  string
+		delay                 time.Duration
+		err                   error
+		steps, heard, answers string
 	}{
-		{"given", silent, nil, "yes! yes! yes!", true, false, "", false},
-		{"taken back", slow, nil, "yes no!", true, true, "true, false", false},
-		{"taken back in an old ring", slow, cluster.ErrWrongRing, "yes no!", true, true, "true, false", false},
-		{"taken back without an answer", silent, nil, "yes no!", false, true, "", false},
-		{"nothing relies on it", silent, nil, "yes no", true, false, "", false},
-		{"it was never given", silent, nil, "no no!", true, false, "", false},
-		{"only the newest counts", slow, nil, "no no no yes", true, false, "false, true", false},
-		{"the engine dies during the vote before", slow, cluster.ErrLost, "yes no!", false, true, "true, false", true},
-		{"the device was taken away", slow, cluster.ErrRefused, "yes end no!", false, true, "true, false", false},
+		{"taken", slow, nil, "yes no", "true, false", "yes:true no:true"},
+		{"taken in an old ring", slow, cluster.ErrWrongRing, "yes no", "true, false", "yes:true no:true"},
+		{"no answer", silent, nil, "yes no yes no", "", ""},
+		{"only the newest counts", slow, nil, "no no no yes", "false, true", "no:true yes:true"},
+		{"the engine dies", slow, cluster.ErrLost, "yes no", "true, false", "yes:false no:false"},
+		{"the device was taken away", slow, cluster.ErrRefused, "yes end no", "true, false", ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			e, failed := &engineStub{delay: tc.delay, err: tc.err}, make(chan error, 2)
-			v := newVoter(e, "disk", 2*time.Second, func(err error) { failed <- err })
+			e, answered := &engineStub{delay: tc.delay, err: tc.err}, make(chan string, 4)
+			v := newVoter(e, "disk", 2*time.Second)
 			go v.run(t.Context())
-			ok, began := false, time.Now()
 			for step := range strings.FieldsSeq(tc.steps) {
 				if step == "end" {
 					v.end()
 					continue
 				}
-				ok = v.vote(t.Context(), quorumdisk.Poll{Cast: step[0] == 'y'}, strings.HasSuffix(step, "!"))
+				v.vote(ballot{quorumdisk.Poll{Cast: step == "yes"}, func(err error) {
+					answered <- fmt.Sprint(step, ":", err == nil)
+				}})
 				synctest.Wait()
 			}
-			if waits := time.Since(began) > 0; ok != tc.ok || waits != tc.waits {
-				t.Errorf("%s: the vote returns %v; waits is %v", tc.name, ok, waits)
-			}
 			time.Sleep(time.Minute)
-			if e.answered() != tc.heard || (len(failed) > 0) != tc.failed ||
-				tc.failed && !errors.Is(<-failed, tc.err) {
-				t.Errorf("%s: the engine heard %q, want %q; %d failures", tc.name, e.answered(), tc.heard, len(failed))
+			var answers []string
+			for len(answered) > 0 {
+				answers = append(answers, <-answered)
+			}
+			if e.answered() != tc.heard || strings.Join(answers, " ") != tc.answers {
+				t.Errorf("%s: the engine heard %q, want %q; the answers are %q", tc.name, e.answered(), tc.heard,
+					answers)
 			}
 		})
 	}
@@ -134,6 +129,6 @@ func TestVoter_AtTheEnd(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	v := newVoter(&engineStub{err: context.Canceled}, "disk", time.Second, func(err error) { t.Error(err) })
-	v.send(ctx, ballot{accepted: make(chan bool, 1)})
+	v := newVoter(&engineStub{err: context.Canceled}, "disk", time.Second)
+	v.send(ctx, ballot{done: func(err error) { t.Error(err) }})
 }
