@@ -33,8 +33,6 @@ const (
 	gray
 	// severs: while it lasts, the others may take the node for failed.
 	severs
-	// halts: meanwhile the node may not write to the quorum disk either.
-	halts
 	needsDisk
 	needsDatabase
 	// needsPerson: the manual has a step for a person after it, see repairDatabase.

@@ -53,12 +53,12 @@ var grayActions = []*action{
 	})},
 	{"loss", "NL", 1, grayFault | severs, lasting(filter("loss", lostFrames))},
 	{"small-mtu", "NL", 1, grayFault | severs, lasting(filter("mtu", largestFrame))},
-	{"suspend", "NL", 2, grayFault | severs | halts, lasting(func(r *round, s step) func() {
+	{"suspend", "NL", 2, grayFault | severs, lasting(func(r *round, s step) func() {
 		r.setFrozen(s.node(), true)
 		return func() { r.setFrozen(s.node(), false) }
 	})},
-	{"throttle", "NL", 1, grayFault | severs | halts, lasting(throttle)},
-	{"little-memory", "NL", 1, grayFault | severs | halts | optional, lasting(limitMemory)},
+	{"throttle", "NL", 1, grayFault | severs, lasting(throttle)},
+	{"little-memory", "NL", 1, grayFault | severs | optional, lasting(limitMemory)},
 	{"slow-disk", "NL", 1, grayFault, lasting(func(r *round, s step) func() {
 		r.freezeDisks("--freeze", s.node())
 		return func() { r.freezeDisks("--unfreeze", s.node()) }
@@ -70,7 +70,7 @@ var grayActions = []*action{
 	{"freeze-fenced", "NL", 1, grayFault, lasting(freezeDaemon)},
 	{"freeze-rgmanager", "NL", 1, grayFault, lasting(freezeDaemon)},
 	{"freeze-agents", "NL", 1, grayFault, lasting(freezeDaemon)},
-	{"freeze-qdiskd", "NL", 1, grayFault | needsDisk | severs | halts, lasting(freezeDaemon)},
+	{"freeze-qdiskd", "NL", 1, grayFault | needsDisk, lasting(freezeDaemon)},
 }
 
 // lasting makes an action of a fault that returns how it ends.
@@ -79,6 +79,9 @@ func lasting(begin func(*round, step) (end func())) func(*round, step) {
 		if s.is(severs) {
 			r.mustHeal = true
 			r.doom(r.mayBeFenced(s)...)
+			if !r.tolerable() && r.isDiskMaster(s.node()) { // Without heuristics, its side wins even if it is alone.
+				r.doom(r.shape.nodes()...)
+			}
 		}
 		began, end := time.Now(), begin(r, s)
 		r.sleep(r.length(s))
@@ -88,6 +91,11 @@ func lasting(begin func(*round, step) (end func())) func(*round, step) {
 			r.grayCost += r.grayEnd.Sub(began)
 		}
 	}
+}
+
+func (r *round) isDiskMaster(node string) bool {
+	return r.shape.qdisk && node != "" &&
+		r.on(node, "haobox qdisk show /dev/quorum | grep -q '^ *"+strings.TrimPrefix(node, "n")+" Master'") == nil
 }
 
 func (r *round) setPorts(how string, nodes ...string) {
@@ -198,15 +206,11 @@ func (p plan) onlyGray() bool {
 	return !slices.ContainsFunc(p.steps, func(s step) bool { return !s.is(gray) })
 }
 
-// tolerable reports whether all faults are gray, and too short for a node to count as failed. A quorum disk tolerates
-// a node that does not run for half as long as corosync does.
+// tolerable reports whether all faults are gray, and too short for a node to count as failed.
 func (p plan) tolerable() bool {
 	sum := 0
 	for _, s := range p.steps {
-		switch {
-		case s.is(halts) && p.shape.qdisk:
-			sum += 2 * s.percent()
-		case s.is(severs):
+		if s.is(severs) {
 			sum += s.percent()
 		}
 	}

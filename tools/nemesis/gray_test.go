@@ -16,7 +16,7 @@ func TestGray_MayBeFenced(t *testing.T) {
 		"3: blink n1 75% +1 slow-disk n2 600% +1":     nil,
 		"3: switch 600% +1":                           nil,
 		"3: suspend n1 75% +1":                        nil,
-		"3q: suspend n1 75% +1":                       {"n1"},
+		"3q: suspend n1 75% +1":                       nil,
 		"3: blink n1 10% +1 kill-corosync n2 +1":      {"n1", "n2", "n3"},
 		"2q: blink n1 75% +1 freeze-agents n1 10% +1": nil,
 	} {
