@@ -151,7 +151,7 @@ func (c *Core) Step(now Time, ev Event) []Action {
 	case PeerHung:
 		c.peerHung(ev)
 	case RollCall:
-		c.handleRollCall()
+		c.emit(Answer{})
 	case Answered:
 		c.handleAnswered(ev.Node)
 	case Echo:

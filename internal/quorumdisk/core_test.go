@@ -28,6 +28,8 @@ type bed struct {
 	beats map[int]bool
 	// hang leaves calls unanswered, fail answers them with errIO.
 	hang, fail bool
+	// othersHang keeps the other daemons from answering a roll call.
+	othersHang bool
 	// engineHangs leaves Register and Poll unanswered.
 	engineHangs bool
 	unwritable  int // the node whose block cannot be written
@@ -110,6 +112,10 @@ func (b *bed) tell(ev Event) {
 			}
 		case SetTimer:
 			b.timer = a.At
+		case RollCall:
+			for id := 1; id <= MaxNodes && !b.othersHang; id++ {
+				b.replies = append(b.replies, Answered{id})
+			}
 		case Register:
 			if !b.engineHangs {
 				b.tell(Registered{})

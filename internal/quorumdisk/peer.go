@@ -28,9 +28,10 @@ type peer struct {
 	lastActiveAt time.Duration
 	// paused is true if it has reported a silent disk since its last heartbeat, and the storage may pause.
 	paused bool
-	// called is true if a roll call has gone round the ring since its last heartbeat, and answered if its daemon has
-	// answered one since then.
-	called, answered bool
+	// answered is true if its daemon has answered a roll call since its last heartbeat.
+	answered bool
+	// spared is true while it would be evicted if it were not a member that does not answer.
+	spared bool
 	// leasedUntil is until when a lease may give it votes in a membership without this node.
 	leasedUntil time.Duration
 }
@@ -77,14 +78,14 @@ func (p *peer) observe(now time.Duration, id int, b Status) bool {
 			p.heartbeats++
 		}
 	case b.Updater != uint32(id):
-		return true // an eviction notice is not its heartbeat
+		p.spared = false // An eviction notice is not its heartbeat.
 	case b.State < StateInitializing:
-		p.lastHeartbeat = b.Timestamp
+		p.lastHeartbeat, p.spared = b.Timestamp, false
 	case b.Timestamp == p.lastHeartbeat:
 		return false
 	default:
 		p.misses, p.lastHeartbeat, p.paused = 0, b.Timestamp, false
-		p.called, p.answered = false, false
+		p.answered, p.spared = false, false
 		p.heartbeats++
 		p.heartbeatChanges++
 		if b.State >= StateRunning {

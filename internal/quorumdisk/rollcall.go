@@ -1,11 +1,11 @@
 package quorumdisk
 
-// This file tells a daemon that hangs or was killed from a node that has failed or lost its disk (docs/adr/0153).
+// This file tells a node that has lost its disk from one that is paused, or whose daemon hangs (docs/adr/0153).
 //
-// When a member misses heartbeats, the others send a roll call through the ring, and each daemon answers it. If a
-// call has gone round the ring, corosync on that member is working. If its daemon has not answered all the same, the
-// silence says nothing about the disk. The daemon then counts as stopped, and its node is not evicted. Its votes run
-// out by themselves, as they do when an eviction notice does not reach it.
+// When a member misses heartbeats, the others send a roll call through the ring, and each daemon answers it. A member
+// that answers has lost its disk. If it does not, its silence says nothing about the disk, and it is for corosync to
+// decide whether the node has failed. Until then its daemon counts as stopped, and the node is not evicted. Its votes
+// run out by themselves, as they do when an eviction notice does not reach it.
 
 // callAfter is the number of missed heartbeats with which the calls begin. Our choice: a single miss is normal.
 const callAfter = 2
@@ -27,34 +27,34 @@ func (Answered) qdiskEvent()  {}
 // callRoll sends a call if a member has missed heartbeats, and has not answered since.
 func (c *Core) callRoll() {
 	for _, id := range c.members.IDs() {
-		if p := &c.peers[id]; p.isUp() && p.misses >= callAfter && !p.answered && !p.called {
+		if p := &c.peers[id]; p.isUp() && p.misses >= min(callAfter, c.cfg.TKO) && !p.answered {
 			c.emit(RollCall{})
 			return
 		}
 	}
 }
 
-// handleRollCall takes a call of any node. It counts for the peers that still have a whole cycle to answer it.
-func (c *Core) handleRollCall() {
-	c.emit(Answer{})
-	for id := range c.peers {
-		if p := &c.peers[id]; p.misses >= callAfter && p.misses < c.cfg.TKO && c.members.Has(id) {
-			p.called = true
-		}
-	}
-}
-
+// handleAnswered takes an answer. A daemon that was spared is running again, and gets the usual time for a heartbeat.
 func (c *Core) handleAnswered(id int) {
-	if id >= 1 && id <= MaxNodes {
-		c.peers[id].answered = true
+	if id < 1 || id > MaxNodes {
+		return
 	}
+	p := &c.peers[id]
+	if p.spared && !p.answered {
+		p.misses = 0
+	}
+	p.answered = true
 }
 
-// spare lets a peer count as stopped that would now be declared dead, if only its daemon is silent.
+// spare lets a peer count as stopped that would be declared dead, for as long as it is a member that does not answer.
 func (c *Core) spare(id int) {
 	p := &c.peers[id]
-	if p.isUp() && p.timedOut(c.cfg.TKO) && p.called && !p.answered && c.members.Has(id) {
-		c.logf(Warning, "qdiskd on node %d does not answer, but its corosync does; the node is not evicted", id)
-		p.incarnation, p.heartbeats, p.heartbeatChanges, p.state = 0, 0, 0, StateNone
+	mayBePaused := c.members.Has(id) && !p.answered
+	switch {
+	case mayBePaused && p.isUp() && p.timedOut(c.cfg.TKO):
+		c.logf(Warning, "qdiskd on node %d does not answer; the node is not evicted while it is a member", id)
+		p.incarnation, p.heartbeats, p.heartbeatChanges, p.state, p.spared = 0, 0, 0, StateNone, true
+	case !mayBePaused && p.spared && p.misses > c.cfg.TKO:
+		p.incarnation, p.state, p.spared = p.block.Incarnation, StateEvicted, false
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// TestRollCall: node 2 stops writing heartbeats. It is spared only if the ring works and its daemon alone is silent.
+// TestRollCall: node 2 stops writing heartbeats. It is spared for as long as it is a member that does not answer.
 func TestRollCall(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -16,12 +16,13 @@ func TestRollCall(t *testing.T) {
 		evicted bool
 	}{
 		"its daemon hangs":            {events: map[int][]Event{2: {RollCall{}, Answered{3}}}},
-		"the ring is a cycle late":    {events: map[int][]Event{3: {RollCall{}}}},
 		"it has answered in the past": {events: map[int][]Event{-1: {Answered{2}}, 2: {RollCall{}}}},
-		"the whole node hangs":        {evicted: true},
+		"it is paused, and goes on":   {events: map[int][]Event{8: {RollCall{}, Answered{2}}}},
 		"it has lost its disk":        {events: map[int][]Event{2: {RollCall{}}, 3: {Answered{2}}}, evicted: true},
-		"it had no time to answer":    {events: map[int][]Event{4: {RollCall{}}}, evicted: true},
-		"the call came too early":     {events: map[int][]Event{1: {RollCall{}}}, evicted: true},
+		"it answers late, and again":  {events: map[int][]Event{5: {Answered{2}}, 8: {Answered{2}}}, evicted: true},
+		"the whole node hangs": {evicted: true, events: map[int][]Event{
+			8: {Members{Ring: cluster.RingID{Node: 1, Seq: 8}, Nodes: MaskOf(1, 3)}},
+		}},
 		"it has left the ring since": {evicted: true, events: map[int][]Event{
 			2: {RollCall{}}, 3: {Members{Ring: cluster.RingID{Node: 1, Seq: 8}, Nodes: MaskOf(1, 3)}},
 		}},
@@ -29,10 +30,11 @@ func TestRollCall(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := newBed(t, testConfig(1))
+			b.othersHang = true
 			b.master()
 			b.other(2, StateRunning, nil)
 			b.cycles(5)
-			for misses := -1; misses < 10; misses++ {
+			for misses := -1; misses < 11; misses++ {
 				if misses == 0 {
 					delete(b.beats, 2)
 				}
