@@ -475,7 +475,7 @@ func (c *Core) peerHung(ev PeerHung) {
 func (c *Core) reload(n Config) {
 	was := c.cfg
 	c.cfg.StopCman, c.cfg.IOTimeout, c.cfg.Paranoid, c.cfg.AllowKill = n.StopCman, n.IOTimeout, n.Paranoid, n.AllowKill
-	c.cfg.MaxErrorCycles = n.MaxErrorCycles
+	c.cfg.MaxErrorCycles, c.cfg.RebootDelay = n.MaxErrorCycles, n.RebootDelay
 	c.cfg.MaxPause, c.cfg.NodeVotes, c.cfg.Quorum = n.MaxPause, n.NodeVotes, n.Quorum
 	c.cfg.Reboot = was.Reboot && n.Reboot // it can only be switched off
 	c.cfg.VoteTimeout = max(was.VoteTimeout, n.VoteTimeout)

@@ -1072,6 +1072,47 @@ func TestNextInLine(t *testing.T) {
 	}
 }
 
+// TestLowScore_Reboot has a letter for each cycle: o if only this node is unfit, a if all are, and - if none is.
+func TestLowScore_Reboot(t *testing.T) {
+	t.Parallel()
+	for cycles, want := range map[string]bool{
+		"ooooooo": true, "ooooo": false, "ooooo-ooooo": false, "ooaaaaaaaaaaooooo-": false, "aaaaooooooooooo": true,
+	} {
+		b := follow(t, func(c *Config) { c.RebootDelay = 5 * time.Second })
+		for i := 0; i < len(cycles) && b.reboot == ""; i++ {
+			score, other := 0, StateMaster
+			switch cycles[i] {
+			case '-':
+				score = 1
+			case 'a':
+				other = StateNone
+			}
+			b.other(1, other, nil)
+			b.tell(Score{score, 1})
+			b.cycles(1)
+			if score == 0 && b.c.Voting() {
+				t.Errorf("%s: it votes in cycle %d", cycles, i)
+			}
+		}
+		if (b.reboot != "") != want {
+			t.Errorf("%s: the reboot is %q; the log has %q", cycles, b.reboot, b.log)
+		}
+	}
+}
+
+// A node whose score has never been sufficient would reboot without end.
+func TestLowScore_FromTheStart(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, testConfig(2))
+	b.other(1, StateMaster, nil)
+	b.tell(Score{0, 1})
+	b.tell(Start{})
+	b.cycles(20)
+	if b.reboot != "" {
+		t.Errorf("it reboots: %s", b.reboot)
+	}
+}
+
 func TestReload(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(1)

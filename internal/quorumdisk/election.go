@@ -1,5 +1,10 @@
 package quorumdisk
 
+import (
+	"slices"
+	"time"
+)
+
 // election is what a node remembers of the choice of a master.
 type election struct {
 	// cyclesUntilBid counts down the cycles before this node may bid.
@@ -10,6 +15,10 @@ type election struct {
 	master int
 	// masterCount is how many masters it found. Nobody votes while it is above 1.
 	masterCount int
+	// downgraded is true once this node's score has fallen below the minimum.
+	downgraded bool
+	// unfitCycles counts the cycles in a row in which its score was too low, and that of another node was not.
+	unfitCycles int
 }
 
 // setMessage puts a message on the disk with the next heartbeat.
@@ -23,19 +32,16 @@ func (c *Core) setMessage(m Message) {
 func (c *Core) checkScore() bool {
 	needed := c.neededScore()
 	if c.score < needed {
-		if c.own.State < StateRunning {
-			return false
+		if c.own.State >= StateRunning {
+			c.logf(Notice, "Score insufficient for master operation (%d/%d; required=%d); downgrading",
+				c.score, c.maxScore, needed)
+			c.own.State, c.own.MasterMask, c.election.downgraded = StateNone, 0, true
+			c.setMessage(MessageNone)
+			c.withdraw()
 		}
-		c.logf(Notice, "Score insufficient for master operation (%d/%d; required=%d); downgrading",
-			c.score, c.maxScore, needed)
-		c.own.State, c.own.MasterMask = StateNone, 0
-		c.setMessage(MessageNone)
-		c.withdraw()
-		if c.cfg.Reboot {
-			c.reboot("the score is too low")
-		}
-		return c.cfg.Reboot
+		return c.rebootIfUnfit()
 	}
+	c.election.unfitCycles = 0
 	c.own.Online = c.own.Online.With(c.cfg.Node)
 	switch {
 	case c.own.State == StateNone:
@@ -47,6 +53,21 @@ func (c *Core) checkScore() bool {
 		c.election.cyclesUntilBid--
 	}
 	return false
+}
+
+// rebootIfUnfit runs a cycle with too low a score, and reports whether the node reboots. That helps only if another
+// node is fit to take over. If the heuristics fail everywhere, the fault is not that of a node.
+func (c *Core) rebootIfUnfit() bool {
+	c.election.unfitCycles++
+	if !slices.ContainsFunc(c.peers[:], func(p peer) bool { return p.isRunning() }) {
+		c.election.unfitCycles = 0
+	}
+	if !c.cfg.Reboot || !c.election.downgraded ||
+		time.Duration(c.election.unfitCycles)*c.cfg.Interval <= c.cfg.RebootDelay {
+		return false
+	}
+	c.reboot("the score is too low")
+	return true
 }
 
 // findMasters counts the masters, and returns the lowest node that could be one.

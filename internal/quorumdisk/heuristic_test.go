@@ -238,7 +238,7 @@ func TestReloaded(t *testing.T) {
 				{Warning, "What is new in interval, tko, tko_up, upgrade_wait, master_wait, min_score, label, " +
 					"cman_label, reboot, heuristic of the quorum disk counts only after a restart of qdiskd"},
 			},
-			func(s *Setup) { s.VoteTimeout = 90 * time.Second }}, // the token's
+			func(s *Setup) { s.VoteTimeout, s.RebootDelay = 90*time.Second, 90*time.Second }}, // the token's
 		{"another device", `<quorumd device="/dev/a"/>` + nodes,
 			`<quorumd device="/dev/b" cman_label="/dev/a"/>` + nodes,
 			[]Log{{Warning, "What is new in device of the quorum disk counts only after a restart of qdiskd"}},

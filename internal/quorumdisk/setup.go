@@ -112,8 +112,9 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 	return s, logs, s.Config.Validate()
 }
 
-// takePause sets what the daemon needs for a pause of the storage.
+// takePause sets what the daemon needs for a pause of the network or of the storage.
 func (c *Config) takePause(conf *config.Config) {
+	c.RebootDelay = conf.Totem.Token
 	c.MaxPause, c.NodeVotes, c.Quorum = conf.Storage.MaxPause, [MaxNodes + 1]int{}, 0
 	if c.MaxPause == 0 {
 		return

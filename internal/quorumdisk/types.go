@@ -30,8 +30,10 @@ type Config struct {
 	MinScore int
 	// MasterWins gives the disk's votes to the master alone.
 	MasterWins bool
-	// Reboot reboots the node when its score is too low.
+	// Reboot reboots the node when its score has been too low for RebootDelay, while another node was fit.
 	Reboot bool
+	// RebootDelay is the token timeout.
+	RebootDelay time.Duration
 	// StopCman leaves the cluster when the daemon cannot work.
 	StopCman bool
 	// IOTimeout reboots the node when the disk is silent for TKO cycles.
