@@ -125,6 +125,9 @@ func (w *walk) check(n *Node) int {
 		res, undecided = w.remedy(n, &n.Actions[best], res, now)
 	}
 	n.outage.note(now, res.Exit != 0 && res.Fault == Transient)
+	if n.outage.active && w.sh.Stranded != nil && w.sh.Stranded(n) {
+		n.outage.length, n.outage.excess, n.lastExit = 0, 0, 0
+	}
 	switch {
 	case undecided || n.outage.tolerated(w.sh.Tolerance):
 		n.checkedAt[best], w.findings.Unfinished = time.Time{}, true

@@ -88,6 +88,9 @@ type Shell struct {
 	LeaveOut bool
 	// Tolerance is how long a Transient fault may last before it is a failure.
 	Tolerance time.Duration
+	// Stranded says that no other node could do better with a resource, so its Transient fault uses up no tolerance.
+	// It may be nil.
+	Stranded func(n *Node) bool
 	// MayRepair says whether a failed check may run the agent's action recover. afterOutage is true if an outage has
 	// left the damage behind. nil means RepairNow.
 	MayRepair func(n *Node, afterOutage bool) RepairPermit

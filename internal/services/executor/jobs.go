@@ -141,6 +141,7 @@ func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t recor
 	}
 	sh := resource.Shell{Now: func() time.Time { return jr.now }, Target: target,
 		LeaveOut: true, Tolerance: jr.tolerance(j),
+		Stranded: func(n *resource.Node) bool { return jr.stranded(j, n) },
 		MayRepair: func(n *resource.Node, afterOutage bool) resource.RepairPermit {
 			return jr.mayRepair(j, n, afterOutage)
 		},

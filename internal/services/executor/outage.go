@@ -52,6 +52,12 @@ func (jr *jobRunner) tolerance(j *job) time.Duration {
 	return jr.conf.current.Config.Totem.Token
 }
 
+// stranded reports whether the owner waits for a resource without a limit, because a stop would help nobody.
+func (jr *jobRunner) stranded(j *job, n *resource.Node) bool {
+	r := jr.st.Records[j.service.Name()]
+	return j.purpose == forStatus && jr.owns(r) && jr.st.Placer.Stranded(r, state.OneLine(n.ID()))
+}
+
 // leftAlone reports whether a service is frozen or in maintenance mode. It needs no current state.
 func (jr *jobRunner) leftAlone(l *localService) bool {
 	return jr.disk.settings.Get(state.SettingFrozen, l.Name()).On ||

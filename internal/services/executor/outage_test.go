@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
@@ -143,6 +144,44 @@ func TestOutage_Remedies(t *testing.T) {
 		repair, waits := p.jobs.mayRepair(j, n, false), l.outage.resource != ""
 		if repair != tc.repair || waits != tc.waits {
 			t.Errorf("%s: repair %v, want %v; it waits: %v", tc.name, repair, tc.repair, waits)
+		}
+	}
+}
+
+// A switch takes the link from both nodes. The failure arrives when the ring has formed again, without the other node.
+func TestOutage_NobodyCouldDoBetter(t *testing.T) {
+	t.Parallel()
+	const check = "1: status db"
+	lacks := func(resource string) func(*rig) {
+		return func(r *rig) {
+			r.send(2, ReadinessChecked{Shortfalls: []api.Shortfall{{Service: "service:web", Resource: resource}}})
+		}
+	}
+	for _, tc := range []struct {
+		name, domain string
+		fault        resource.FaultClass
+		other        func(*rig)
+		stops        bool
+	}{
+		{"the other node is gone", "d", resource.Transient, func(r *rig) { r.quit(2, cluster.Left) }, false},
+		{"it lacks the same", "d", resource.Transient, lacks("script:db"), false},
+		{"it lacks something else", "d", resource.Transient, lacks("fs:x"), true},
+		{"it is ready", "d", resource.Transient, func(*rig) {}, true},
+		{"it may never run it", "only1", resource.Transient, lacks("script:db"), true},
+		{"the fault does not pass", "d", resource.Lasting, lacks("script:db"), true},
+	} {
+		r := newRig(t, 2, `<service name="web" domain="`+tc.domain+`"><script name="db" file="/db"/></service>`)
+		r.fails[check], r.fault = true, tc.fault
+		r.proc(1).deaf = true
+		tc.other(r)
+		r.send(1, Check{Service: "service:web"})
+		r.wait(12 * time.Second)
+		r.hear(1)
+		r.wait(time.Minute)
+		r.fails[check] = false
+		r.wait(time.Minute)
+		if stops := r.count("1: stop db") > 0; stops != tc.stops {
+			t.Errorf("%s: the cores did %q", tc.name, r.did)
 		}
 	}
 }

@@ -16,9 +16,13 @@ func (wk *worker) statusDone(j *job, res resource.Result) {
 	m := state.ReportMsg{Reason: j.reason, Resource: state.OneLine(j.culprit)}
 	switch {
 	case res&resource.Failure != 0:
-		m.Recovery = j.operation.Recovery()
+		m.Recovery, m.Outage = j.operation.Recovery(), found.Out && j.culprit == l.outage.resource
 		wk.reports.reportFailure(l, m)
 		l.verdict = verdict{epoch: l.Epoch(), staleAt: wk.now.Add(max(freshFor, wk.now.Sub(j.beganAt)))}
+		if m.Outage { // The cluster may decide that it goes on waiting.
+			l.Tree().RepeatFailed()
+			return
+		}
 	case res&resource.Recoverable != 0:
 		wk.log(platform.LevelWarning, l.Name(), "Some independent resources in %s failed; Attempting inline recovery",
 			l.Name())

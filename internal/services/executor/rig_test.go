@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -28,6 +29,8 @@ type rig struct {
 	// still says that the ring stands still: messages wait in queue.
 	still bool
 	queue []cluster.Message
+	// fault is what a failing agent says of its failure.
+	fault resource.FaultClass
 	// Agents are named as in "2: start web". They succeed at once, unless they are in
 	// fails, or in slow: then they wait in running for the test to end them.
 	// Those in unknown find nothing out.
@@ -191,7 +194,9 @@ func (r *rig) runAgent(node string, a RunAgent) []Event {
 
 func (r *rig) ended(line string, id uint64) Event {
 	if r.fails[line] || r.unknown[line] {
-		return AgentEnded{ID: id, Exit: 1, Unknown: r.unknown[line], Reason: "it is broken"}
+		end := AgentEnded{ID: id, Exit: 1, Unknown: r.unknown[line], Reason: "it is broken"}
+		end.Report.Fault = r.fault
+		return end
 	}
 	delete(r.runs, strings.Replace(line, "stop ", "", 1))
 	return AgentEnded{ID: id}

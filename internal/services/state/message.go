@@ -114,6 +114,8 @@ type ReportMsg struct {
 	Resource string `cbor:"8,keyasint,omitempty"`
 	// Recovery is the recovery policy of that resource, or "" for that of the service.
 	Recovery string `cbor:"9,keyasint,omitempty"`
+	// Outage says that the fault of that resource may still pass by itself, although it has lasted too long.
+	Outage bool `cbor:"10,keyasint,omitempty"`
 }
 
 // RequestMsg carries a request.

@@ -84,6 +84,23 @@ func (pl *Placer) unready(r *Record, id cluster.NodeID) bool {
 	return n != nil && len(n.Readiness.affecting(r)) > 0
 }
 
+// Stranded reports whether all other nodes that may run a service are gone, or lack the same resource as its owner.
+// That is so while a switch restarts. It is false if there are none, because then nothing else shows the fault.
+func (pl *Placer) Stranded(r *Record, resource string) bool {
+	p, others := pl.PolicyOf(r), false
+	same := func(x api.Shortfall) bool { return x.Resource == resource }
+	for _, n := range pl.Nodes {
+		if n.ID == r.Owner || !pl.Policy.Domain(p.Domain).Allows(n.ID) {
+			continue
+		}
+		others = true
+		if n.Member && !slices.ContainsFunc(n.Readiness.Of(r.Name), same) {
+			return false
+		}
+	}
+	return others && p.CopyOf == ""
+}
+
 // unreadyNodes returns the nodes that are the last choice for a service. Where agents choose the copy to promote,
 // there are none: the copy on a ready node may have less data.
 func (pl *Placer) unreadyNodes(r *Record) (ids []cluster.NodeID) {

@@ -17,6 +17,8 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	switch p := lc.PolicyOf(r); {
 	case m.Code == CodeOutlasted:
 		lc.keepRunning(r, "the fault has passed, so it keeps running")
+	case m.Outage && lc.placer.Stranded(r, m.Resource):
+		lc.keepRunning(r, "no other node could do better, so it keeps running")
 	case m.Code == CodeRecovered && !lc.failures.LastChance(r.Name, m.Resource):
 		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
 		lc.keepRunning(r, "it was repaired in place"+ordinal(r))
@@ -38,7 +40,7 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	}
 }
 
-// keepRunning records a fault that has ended without a stop. Results of the health check from before that are void.
+// keepRunning records a fault that needs no stop. Results of the health check from before that are void.
 func (lc *lifecycle) keepRunning(r *Record, why string) {
 	lc.log(r.Owner, platform.LevelNotice, r, "Service %s: %s%s", r.Name, why, lc.agentReason)
 	lc.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Node: r.Owner, Why: why})
