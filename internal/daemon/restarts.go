@@ -7,6 +7,7 @@ package daemon
 import (
 	"context"
 	"encoding/binary"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,8 @@ import (
 const (
 	// FencedUnit is the unit of fenced.
 	FencedUnit = "haobox-fenced.service"
+	// fenceDomainUnit leaves the fence domain if a stop of FencedUnit has not.
+	fenceDomainUnit = "haobox-fence-domain.service"
 	// restartGroup carries a question, which is the ID of a node in 4 bytes, and restartAnswer. It is silent at rest.
 	restartGroup = "haobox:restarts"
 	// restartAnswer says that fenced is being started on the sender's node.
@@ -76,9 +79,9 @@ func answerAboutRestarts(
 		defer busy.Store(false)
 		ctx, cancel := context.WithTimeout(ctx, unitLimit)
 		defer cancel()
-		units, err := describe(ctx, FencedUnit)
+		units, err := describe(ctx, FencedUnit, fenceDomainUnit)
 		// A systemd that is too slow to answer has not given up.
-		starting := platform.Unknown(err) || err == nil && isChanging(units[0])
+		starting := platform.Unknown(err) || err == nil && slices.ContainsFunc(units, isChanging)
 		if g := group.Load(); g != nil && starting {
 			_ = (*g).Send([]byte(restartAnswer)) // The question is repeated.
 		}
