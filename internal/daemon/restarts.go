@@ -80,6 +80,11 @@ func answerAboutRestarts(
 		ctx, cancel := context.WithTimeout(ctx, unitLimit)
 		defer cancel()
 		units, err := describe(ctx, FencedUnit, fenceDomainUnit)
+		if err == nil && isLeftOver(units[0], units[1]) {
+			// The job outlasts ctx. If there is none, the next question brings another attempt.
+			_ = systemd.Manager{}.Stop(ctx, fenceDomainUnit)
+			return
+		}
 		// A systemd that is too slow to answer has not given up.
 		starting := platform.Unknown(err) || err == nil && slices.ContainsFunc(units, isChanging)
 		if g := group.Load(); g != nil && starting {
@@ -107,6 +112,12 @@ func answerAboutRestarts(
 // that leaves the fence domain in order.
 func isChanging(u platform.Unit) bool {
 	return u.Job || u.Active == "activating" || u.Active == "deactivating"
+}
+
+// isLeftOver reports whether fenceDomainUnit has outlived a stop of fenced. That happens if the stop only cancels a
+// start that was waiting for another unit: fenced's unit does not change, so systemd does not check who is unneeded.
+func isLeftOver(fenced, domain platform.Unit) bool {
+	return fenced.Active == "inactive" && !fenced.Job && domain.Active == "active" && !domain.Job
 }
 
 // followCluster is for "haobox agents", which runs with and without a cluster. It answers about restarts whenever
