@@ -185,3 +185,17 @@ func TestPermit_InTurn(t *testing.T) {
 	r.tell(1, OrderDue{Run: r.runs["1: fence 2"], Reached: true})
 	r.after(turn, "1: permit")
 }
+
+// TestRejoin_AfterAnEarlyOrder: an early order bars its node, but only if an agent has run.
+func TestRejoin_AfterAnEarlyOrder(t *testing.T) {
+	t.Parallel()
+	for want, entries := range map[string][]DeviceResult{
+		"member member member": nil, "member member victim": {{Code: api.CodeAgent}},
+	} {
+		r := shotEarly(t)
+		r.asks = true
+		r.endWith("1: off 3", Result{Entries: entries})
+		r.merge(r.cutOff(3))
+		r.wantNodes(1, want)
+	}
+}
