@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -121,10 +122,12 @@ type operation struct {
 // change sends an operation when the state allows it, and returns the partition when its status shows the result.
 // What the job says proves nothing: it can succeed before the status changes, and fail because another one was faster.
 func (s *session) change(ctx context.Context, p partition, op operation) (partition, error) {
-	clock, name, limit := s.env.Clock, p.plug(), s.limit("power_timeout")
+	name, limit := p.plug(), s.limit("power_timeout")
 	if agentproto.Unlimited(s.env, s.values) {
 		limit = unlimited
 	}
+	clock := platform.StartStopwatch(s.env.Clock, limit)
+	defer clock.Stop()
 	var (
 		accepted bool      // The HMC has carried it out.
 		failed   error     // It says why the last attempt has failed.
@@ -141,12 +144,14 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 		case due && failed != nil && !mayRepeat(failed):
 			return p, failed
 		case due && slices.Contains(op.from, p.state()):
-			began := clock.Now()
 			if slices.Contains(op.to, off) {
+				asked := clock.Now()
 				if fault := agentproto.AwaitPermit(ctx, s.env); fault != nil {
 					return p, fault
 				}
+				end = end.Add(clock.Now().Sub(asked)) // That wait says nothing about the HMC.
 			}
+			began := clock.Now()
 			failed = s.operate(ctx, p, op)
 			accepted = failed == nil
 			if accepted && op.detach || isFinal(failed) {
@@ -211,8 +216,9 @@ func (s *session) operate(ctx context.Context, p partition, op operation) error 
 // awaitJob waits for the end of a job, and returns its error.
 func (s *session) awaitJob(ctx context.Context, uri string) error {
 	limit := s.values.Duration("operation_timeout")
-	end := s.env.Clock.Now().Add(limit)
-	for pause := s.pauses(); s.env.Clock.Now().Before(end); {
+	watch := platform.StartStopwatch(s.env.Clock, limit)
+	defer watch.Stop()
+	for pause := s.pauses(); watch.Elapsed() < limit; {
 		var job struct {
 			Status  string `json:"status"`
 			Code    int    `json:"job-status-code"`

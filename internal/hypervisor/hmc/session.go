@@ -14,6 +14,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -211,7 +212,7 @@ func (s *session) exchange(ctx context.Context, method, path string, in, out any
 	if in != nil {
 		body, _ = json.Marshal(in) // Maps of strings and booleans cannot fail.
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.limit("connect_timeout")+s.limit("read_timeout"))
+	ctx, cancel := platform.WithLimit(ctx, s.limit("connect_timeout")+s.limit("read_timeout"))
 	defer cancel()
 	host := strings.Replace(s.console.host, "%", "%25", 1) // the zone of an IPv6 address
 	req, err := http.NewRequestWithContext(ctx, method, "https://"+host+path, bytes.NewReader(body))
@@ -226,7 +227,7 @@ func (s *session) exchange(ctx context.Context, method, path string, in, out any
 	switch {
 	case errors.Is(err, errNoConnection):
 		return err
-	case errors.Is(err, context.DeadlineExceeded):
+	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded), errors.Is(err, context.DeadlineExceeded):
 		return failf(agentproto.TimedOut, "%w to %s %s in time; see read_timeout", errNoAnswer, method, path)
 	case err != nil:
 		return failf(agentproto.ConnectionLost, "%w to %s %s: %w", errNoAnswer, method, path, err)

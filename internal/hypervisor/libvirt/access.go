@@ -76,7 +76,7 @@ func prepareAccess(ctx context.Context, env platform.Env, r driver.Request) (a d
 
 // handshake logs in with ssh, and ends the connection.
 func (h Host) handshake(ctx context.Context, client *ssh.ClientConfig) error {
-	ctx, cancel := within(ctx, h.loginLimit)
+	ctx, cancel := h.limitLogin(ctx)
 	defer cancel()
 	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", h.address)
 	if err == nil {

@@ -114,9 +114,7 @@ func (r request) act(ctx context.Context, g *guest) (on, changed bool, err error
 		return on, false, err
 	}
 	if r.action != agentproto.On {
-		offCtx, cancel := within(ctx, limit(r.values, "power_timeout"))
-		defer cancel()
-		changed, err = g.switchOff(offCtx)
+		changed, err = g.switchOff(ctx, limit(r.values, "power_timeout"))
 		if err != nil || r.action == agentproto.Off {
 			return false, changed, err
 		}

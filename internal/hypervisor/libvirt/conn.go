@@ -44,7 +44,7 @@ type Conn struct {
 // Connect logs in at the host. ctx bounds only the login. The error names the host.
 func (h Host) Connect(ctx context.Context, env platform.Env) (*Conn, error) {
 	target := h.lookUp(ctx, env)
-	ctx, cancel := within(ctx, h.loginLimit)
+	ctx, cancel := h.limitLogin(ctx)
 	defer cancel()
 	fail := func(err error) (*Conn, error) {
 		if ctx.Err() != nil {
@@ -83,9 +83,35 @@ func Ask[T any](ctx context.Context, c *Conn, f func(*rpc.Libvirt) (T, error)) (
 	return value, err
 }
 
+// limitLogin is within for a login. Its context has a deadline, which a dialer divides among the host's addresses.
+func (h Host) limitLogin(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, h.loginLimit, noAnswerIn(h.loginLimit))
+}
+
+func noAnswerIn(limit time.Duration) error {
+	return failf(agentproto.TimedOut, "%w in %v", errNoAnswer, limit)
+}
+
 // within returns a context that ends after limit, with errNoAnswer as its cause.
 func within(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, limit, failf(agentproto.TimedOut, "%w in %v", errNoAnswer, limit))
+	return (&countdown{limit: limit}).start(ctx)
+}
+
+// countdown is a limit that can be stopped and started again. It does not count a pause of this process.
+type countdown struct{ limit, used time.Duration }
+
+// start returns a context that ends when the limit is used up, with errNoAnswer as its cause. stop ends it too.
+func (c *countdown) start(parent context.Context) (ctx context.Context, stop context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(parent)
+	limited, release := platform.WithLimit(context.WithoutCancel(parent), c.limit-c.used)
+	watch := platform.StartStopwatch(platform.SystemClock{}, c.limit)
+	context.AfterFunc(limited, func() { cancel(noAnswerIn(c.limit)) })
+	return ctx, sync.OnceFunc(func() {
+		c.used += watch.Elapsed()
+		watch.Stop()
+		cancel(nil)
+		release()
+	})
 }
 
 // await calls f, and returns when that does or when ctx ends. The library has no limits of its own, so a call that

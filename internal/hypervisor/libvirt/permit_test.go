@@ -2,7 +2,10 @@ package libvirt
 
 import (
 	"context"
+	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 )
@@ -13,8 +16,26 @@ func TestSwitchOff_NoPermit(t *testing.T) {
 	for _, host := range []string{"running", "saved image"} {
 		g, w := newGuest(host)
 		g.awaitPermit = func(context.Context) *agentproto.FaultError { return &agentproto.FaultError{} }
-		if _, err := g.switchOff(t.Context()); err == nil || len(w.orders) > 0 {
+		if _, err := g.switchOff(t.Context(), time.Hour); err == nil || len(w.orders) > 0 {
 			t.Errorf("%s: %v after %q", host, err, w.orders)
 		}
 	}
+}
+
+// TestSwitchOff_SlowPermit: the limit counts the time of the hosts before and after a permit, but not the wait for it.
+func TestSwitchOff_SlowPermit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for lookTime, want := range map[time.Duration]error{time.Second: nil, 2 * time.Minute: errNoAnswer} {
+			g, w := newGuest("running>running>destroyed")
+			w.lookTime = lookTime
+			g.awaitPermit = func(context.Context) *agentproto.FaultError {
+				time.Sleep(time.Hour)
+				return nil
+			}
+			if _, err := g.switchOff(t.Context(), 3*time.Minute); !errors.Is(err, want) {
+				t.Errorf("with looks of %v: %v, want %v", lookTime, err, want)
+			}
+		}
+	})
 }

@@ -111,7 +111,11 @@ func (g *guest) isOn(ctx context.Context) (bool, error) {
 }
 
 // switchOff returns no error only after the hosts have reported that the guest is off. changed says that it was on.
-func (g *guest) switchOff(ctx context.Context) (changed bool, err error) {
+// The wait for a permit does not count toward limit.
+func (g *guest) switchOff(parent context.Context, limit time.Duration) (changed bool, err error) {
+	left := countdown{limit: limit}
+	ctx, stop := left.start(parent)
+	defer func() { stop() }()
 	for {
 		v, err := g.queryHosts(ctx)
 		if err != nil {
@@ -119,9 +123,11 @@ func (g *guest) switchOff(ctx context.Context) (changed bool, err error) {
 		}
 		c := v.condition()
 		if c == active || c == saved {
-			if fault := g.awaitPermit(ctx); fault != nil {
+			stop()
+			if fault := g.awaitPermit(parent); fault != nil {
 				return changed, fault
 			}
+			ctx, stop = left.start(parent)
 		}
 		switch {
 		case c == active:

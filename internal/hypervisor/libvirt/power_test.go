@@ -40,6 +40,8 @@ type world struct {
 	mu     sync.Mutex
 	orders []string
 	pauses int
+	// lookTime is how long a look takes.
+	lookTime time.Duration
 }
 
 func (w *world) Sleep(context.Context, time.Duration) error {
@@ -73,7 +75,11 @@ func (h *fakeHost) note(order string) {
 	h.world.orders = append(h.world.orders, order+" "+h.name)
 }
 
-func (h *fakeHost) look(context.Context, string) (hostReport, error) {
+func (h *fakeHost) look(ctx context.Context, _ string) (hostReport, error) {
+	time.Sleep(h.world.lookTime)
+	if ctx.Err() != nil {
+		return hostReport{}, context.Cause(ctx)
+	}
 	now := h.looks[0]
 	if len(h.looks) > 1 {
 		h.looks = h.looks[1:]
@@ -270,7 +276,7 @@ func TestPower(t *testing.T) {
 		g, w := newGuest(strings.Split(c.hosts, ",")...)
 		var err error
 		if c.action != "on" {
-			_, err = g.switchOff(t.Context())
+			_, err = g.switchOff(t.Context(), time.Hour)
 		}
 		if c.action != "off" && err == nil {
 			_, err = g.switchOn(t.Context(), true)
@@ -311,7 +317,7 @@ func TestMissingAsOff(t *testing.T) {
 		}
 		g, _ := newGuest("missing")
 		g.missingAsOff = request{values: v}.guest(nil, "g").missingAsOff
-		if _, err := g.switchOff(t.Context()); (err == nil) != want {
+		if _, err := g.switchOff(t.Context(), time.Hour); (err == nil) != want {
 			t.Errorf("%q: %v", input, err)
 		}
 	}

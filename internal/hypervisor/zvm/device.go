@@ -46,7 +46,9 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 	var answer *Answer
 	var waited time.Duration // The time spent waiting for permits does not count toward the core's limits.
 	ordered := false
-	now := func() time.Time { return d.clock.Now().Add(-waited) }
+	watch := platform.StartStopwatch(d.clock, resendAfter) // Neither does a pause of this process.
+	defer watch.Stop()
+	now := func() time.Time { return watch.Now().Add(-waited) }
 	for {
 		acts := core.Step(now(), answer)
 		for _, w := range acts.Warnings {
@@ -60,12 +62,12 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 		}
 		var withheld *agentproto.FaultError
 		if slices.ContainsFunc(acts.Calls, Call.IsOrder) {
-			asked := d.clock.Now()
+			asked := watch.Now()
 			withheld = d.awaitPermit(ctx)
 			if withheld != nil && !ordered {
 				return Outcome{Err: withheld}
 			}
-			ordered, waited = true, waited+d.clock.Now().Sub(asked)
+			ordered, waited = true, waited+watch.Now().Sub(asked)
 		}
 		for _, call := range acts.Calls {
 			calls.Go(func() {
