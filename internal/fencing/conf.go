@@ -41,6 +41,8 @@ type Config struct {
 	RaceDelay time.Duration
 	// Token bounds how much later than the other one half notices a split. 0 means 10 s, cman's default.
 	Token time.Duration
+	// Tolerance is how long a node, its storage or its hypervisor may pause. It is at least Token.
+	Tolerance time.Duration
 	// OffTime is the time from the decision to fence until the victim is off. 0 means 5 s.
 	OffTime time.Duration
 	// PauseLimit is the shortest pause of this node after which quorum may be lost
@@ -126,6 +128,7 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 		CleanStart: fd.CleanStart, SkipUndefined: fd.SkipUndefined, OverrideTime: fd.OverrideTime,
 		RetryMax:   fd.RetryMax,
 		CheckDelay: fd.CheckDelay, RaceDelay: fd.RaceDelay, Token: c.Totem.Token, Events: fd.Events, Prove: fd.Prove,
+		Tolerance: c.PauseTolerance(),
 	}
 	if c.Quorumd != nil {
 		// What a qdiskd says of the disk's votes lasts for a cycle or
@@ -154,6 +157,9 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 	return out.withDefaults()
 }
 
+// lateOffLimit is how long after an attempt that ran out of time the node may still be switched off.
+func (c Config) lateOffLimit() time.Duration { return slowestLogoff + c.Tolerance }
+
 func (c Config) withDefaults() Config {
 	if c.OverrideTime <= 0 {
 		c.OverrideTime = defaultOverrideTime
@@ -168,6 +174,7 @@ func (c Config) withDefaults() Config {
 	if c.Token <= 0 {
 		c.Token = defaultToken
 	}
+	c.Tolerance = max(c.Tolerance, c.Token)
 	if c.OffTime <= 0 {
 		c.OffTime = defaultOffTime
 	}

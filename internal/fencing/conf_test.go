@@ -29,6 +29,7 @@ func TestConfigOf(t *testing.T) {
 		SkipUndefined: true,
 		OverrideTime:  5 * time.Second, RetryMax: 90 * time.Second, CheckDelay: 5 * time.Second, Race: RaceServices,
 		RaceDelay: 9 * time.Second,
+		Tolerance: 3 * time.Second,
 		Token:     3 * time.Second, OffTime: 5 * time.Second, PauseLimit: 3 * time.Second, Unfence: true,
 		Events: true, Prove: true,
 	}
@@ -71,10 +72,12 @@ func TestConfig_Defaults(t *testing.T) {
 		{Config{},
 			Config{
 				OverrideTime: 3 * s, RetryMax: 30 * s, CheckDelay: 5 * s, Token: 10 * s, OffTime: 5 * s,
+				Tolerance:  10 * s,
 				PauseLimit: 10 * s,
 			}},
 		{Config{OverrideTime: 9 * s, RetryMax: s, CheckDelay: s, Token: s, OffTime: s, PauseLimit: 2 * s},
-			Config{OverrideTime: 9 * s, RetryMax: 9 * s, CheckDelay: s, Token: s, OffTime: s, PauseLimit: s}},
+			Config{OverrideTime: 9 * s, RetryMax: 9 * s, CheckDelay: s, Token: s, OffTime: s, PauseLimit: s,
+				Tolerance: s}},
 	} {
 		if diff := cmp.Diff(tc.want, tc.given.withDefaults()); diff != "" {
 			t.Errorf("(-want +got)\n%s", diff)

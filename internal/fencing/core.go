@@ -29,10 +29,8 @@ const (
 	// retryLogEvery is how often a victim that cannot be fenced is in the log: 600
 	// retries of the original's 3 s.
 	retryLogEvery = 30 * time.Minute
-	// lateOffLimit is how long after an attempt that ran out of time the node may still be
-	// switched off. Our choice: a guest of z/VM was seen to need 40 s for a logoff, and
-	// the agent waits for 20.
-	lateOffLimit = time.Minute
+	// slowestLogoff is the longest time that a guest of z/VM was seen to need for a logoff.
+	slowestLogoff = 40 * time.Second
 	// externalLimit is how long the report of fence_node waits for its node to
 	// become a victim. Our choice: longer than any token, and short, because nothing
 	// but the ring tells the incarnations of a node apart.
@@ -107,7 +105,7 @@ func New(cfg Config, self cluster.Member) *Core {
 // backwards.
 func (c *Core) Step(now time.Time, ev Event) []Action {
 	c.fencer.detectPause(now)
-	c.now, c.nextTickAt = now, time.Time{}
+	c.setTime(now)
 	c.rollCall.detectStall()
 	before := c.visibleStatus()
 	if !c.exited {
@@ -121,7 +119,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 		c.revision++
 	}
 	if len(c.fencer.jobs) > 0 {
-		c.wakeAt(c.now.Add(c.cfg.PauseLimit / 4)) // Regular ticks show whether this node was paused.
+		c.wakeAt(c.now.Add(c.cfg.lookEvery())) // Regular ticks show whether this node was paused.
 	}
 	out := c.actions
 	c.actions = nil

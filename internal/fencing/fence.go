@@ -78,7 +78,7 @@ type job struct {
 	mergedBy time.Time
 	// retryAt is the earliest time for the next attempt.
 	retryAt time.Time
-	// mayHitUntil is how long an attempt may still switch the node off, although it has failed. It never falls.
+	// mayHitUntil is the runTime until which an attempt may still switch the node off, although it has failed.
 	mayHitUntil time.Time
 	// success is the operation that ends the victim, or nil.
 	success *api.FenceOp
@@ -143,7 +143,7 @@ func (fc *fencer) updateJobs() {
 		if fc.job(v.Node) == nil {
 			j := &job{failureID: v.FailureID, node: v.Node, seenAt: fc.now, statusOnly: fc.joiner.neverSeen(v)}
 			if v.FenceIssued { // The previous master has started an agent.
-				j.mayHitUntil = fc.now.Add(lateOffLimit)
+				j.mayHitUntil = fc.runTime().Add(fc.cfg.lateOffLimit())
 			}
 			fc.jobs = append(fc.jobs, j)
 		}
@@ -220,9 +220,7 @@ func (fc *fencer) advanceJob(j *job) {
 	if restarted {
 		// The node is back with a new daemon. Either it is switched off in a moment, or the
 		// attempts have failed and it is left alone.
-		if fc.now.Before(j.mayHitUntil) {
-			fc.wakeAt(j.mayHitUntil)
-		} else {
+		if !fc.awaitRunTime(j.mayHitUntil) {
 			j.retryAt = fc.now.Add(fc.cfg.OverrideTime) // The node joins meanwhile.
 			fc.sendFenceIssued(j, false)
 		}
@@ -311,7 +309,8 @@ func (fc *fencer) attemptEnded(ev FenceEnded) {
 		return
 	}
 	if j.ordered && fc.now.Sub(j.startedAt) >= fc.cfg.OffTime {
-		j.mayHitUntil = fc.now.Add(lateOffLimit) // A refusal comes at once, so this request may be pending.
+		// A refusal comes at once, so this request may be pending.
+		j.mayHitUntil = fc.runTime().Add(fc.cfg.lateOffLimit())
 	}
 	pause := fc.retryPause(j.attempt)
 	j.retryAt = fc.now.Add(pause)

@@ -419,7 +419,7 @@ func TestFence_LateOff(t *testing.T) {
 			tc.stop(r)
 			r.wait(time.Second)
 			r.tell(3, Tick{})
-			r.wait(lateOffLimit - time.Second - 1)
+			r.wait(r.core(2).cfg.lateOffLimit() - time.Second - 1)
 			if r.core(2).state.victim(3) == nil {
 				t.Fatal("it is back too early")
 			}
@@ -443,7 +443,7 @@ func TestFence_LateOffOutlastsARefusal(t *testing.T) {
 	r.after(defaultOverrideTime, "1: fence 3")
 	r.end("1: fence 3", false)
 	r.boot(3)
-	r.wait(lateOffLimit - defaultOverrideTime - 1)
+	r.wait(r.core(2).cfg.lateOffLimit() - defaultOverrideTime - 1)
 	r.wantNodes(2, "member member victim")
 	r.wait(1)
 	r.wantNodes(2, "member member member")

@@ -33,7 +33,7 @@ type joiner struct {
 	unfenceAt    time.Time
 	// previousDomain is the domain as the previous daemon of this node knew it.
 	previousDomain []cluster.NodeID
-	// orphanedAt is when the domain that was fencing this node lost its last member. It is zero otherwise.
+	// orphanedAt is the runTime at which the domain that was fencing this node lost its last member, or zero.
 	orphanedAt time.Time
 	// restartSeenAt is since when the fence daemon of some other node has been restarting. It is zero if none is.
 	restartSeenAt time.Time
@@ -197,14 +197,9 @@ func (jn *joiner) isBeingFenced() bool {
 		return x != nil && x.FenceIssued
 	}
 	if jn.orphanedAt.IsZero() {
-		jn.orphanedAt = jn.now
+		jn.orphanedAt = jn.runTime()
 	}
-	end := jn.orphanedAt.Add(lateOffLimit)
-	if !jn.now.Before(end) {
-		return false
-	}
-	jn.wakeAt(end)
-	return true
+	return jn.awaitRunTime(jn.orphanedAt.Add(jn.cfg.lateOffLimit()))
 }
 
 // startupVictims returns the nodes that become victims if the domain begins with this node.

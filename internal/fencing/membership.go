@@ -14,7 +14,7 @@ type engineView struct {
 	quorum  cluster.Quorum
 	// joinedRing holds, for each node, the ring in which it last became a member of the cluster.
 	joinedRing map[cluster.NodeID]uint64
-	// joinedAt holds the times of those rings.
+	// joinedAt holds the runTime of those rings.
 	joinedAt map[cluster.NodeID]time.Time
 	// justGainedQuorum says that the last change of the members has brought quorum.
 	justGainedQuorum bool
@@ -40,7 +40,7 @@ func (lk *link) membersChanged(ev cluster.Membership) {
 	}
 	for _, id := range ev.Members {
 		if lk.engine.joinedRing[id] == 0 || slices.Contains(ev.Joined, id) {
-			lk.engine.joinedRing[id], lk.engine.joinedAt[id] = ev.Ring.Seq, lk.now
+			lk.engine.joinedRing[id], lk.engine.joinedAt[id] = ev.Ring.Seq, lk.runTime()
 		}
 	}
 	for _, id := range ev.Joined {

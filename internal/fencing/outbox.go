@@ -22,6 +22,8 @@ type outbox struct {
 	actions    []Action  // They are the result of the present step.
 	revision   uint64    // See Core.Revision.
 	exited     bool      // The daemon has ended.
+	// paused is how long this process has not run, as far as late Ticks have shown that.
+	paused time.Duration
 	// lastRun is the Run of the newest Fence action. All parts share the series, so a Run names one action.
 	lastRun int
 }
@@ -31,6 +33,29 @@ func (ob *outbox) wakeAt(at time.Time) {
 	if ob.nextTickAt.IsZero() || at.Before(ob.nextTickAt) {
 		ob.nextTickAt = at
 	}
+}
+
+// lookEvery is how often a part that must notice a pause of this node asks for a Tick.
+func (c Config) lookEvery() time.Duration { return c.PauseLimit / 4 }
+
+// setTime begins a step.
+func (ob *outbox) setTime(now time.Time) {
+	if late := now.Sub(later(ob.nextTickAt, ob.now)); !ob.nextTickAt.IsZero() && late > ob.cfg.lookEvery() {
+		ob.paused += late
+	}
+	ob.now, ob.nextTickAt = now, time.Time{}
+}
+
+// runTime is a clock that stands still while this process is paused during awaitRunTime (docs/adr/0155).
+func (ob *outbox) runTime() time.Time { return ob.now.Add(-ob.paused) }
+
+// awaitRunTime reports whether runTime is still before end, and asks for the Ticks that this wait needs.
+func (ob *outbox) awaitRunTime(end time.Time) (waiting bool) {
+	left := end.Sub(ob.runTime())
+	if left > 0 {
+		ob.wakeAt(ob.now.Add(min(left, ob.cfg.lookEvery())))
+	}
+	return left > 0
 }
 
 // newRun returns the Run of the next Fence action.

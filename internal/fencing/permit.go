@@ -114,6 +114,6 @@ func (fc *fencer) callOff(j *job, why string) {
 	fc.revision++
 	j.running, j.permitAt = false, time.Time{}
 	if j.ordered {
-		j.mayHitUntil = fc.now.Add(lateOffLimit)
+		j.mayHitUntil = fc.runTime().Add(fc.cfg.lateOffLimit())
 	}
 }

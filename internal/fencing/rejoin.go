@@ -14,7 +14,7 @@ import (
 // file lets them become members again without being fenced. docs/adr/0154 has the argument.
 
 // returnGrace is how long a victim that is back in the cluster may take to rejoin, or to start a new daemon. Our
-// choice: both take a moment, but a machine that boots is busy.
+// choice: both take a moment, but a machine that boots is busy. A longer Config.Tolerance takes its place.
 const returnGrace = 15 * time.Second
 
 // FindDLM is the action that asks whether DLM is in use on this node. DLMFound answers it.
@@ -227,10 +227,5 @@ func (fc *fencer) awaitsReturn(v *victim) bool {
 	if !fc.hasReturned(v) || fc.replica.View().Has(v.daemon()) && !fc.state.mayRejoin(v, fc.now) {
 		return false
 	}
-	end := fc.engine.joinedAt[v.Node].Add(returnGrace)
-	if !fc.now.Before(end) {
-		return false
-	}
-	fc.wakeAt(end)
-	return true
+	return fc.awaitRunTime(fc.engine.joinedAt[v.Node].Add(max(returnGrace, fc.cfg.Tolerance)))
 }

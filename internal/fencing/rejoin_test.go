@@ -113,7 +113,7 @@ func TestPermit(t *testing.T) {
 			r.want("1: permit", "1: no permit")
 			r.tell(1, OrderDue{Run: r.runs["1: fence 3"]}) // The next method has a third-party agent.
 			r.want("1: cancel fence 3")
-			r.wait(lateOffLimit - 1)
+			r.wait(r.core(2).cfg.lateOffLimit() - 1)
 			r.wantNodes(1, "member member victim")
 			r.wait(time.Second)
 			r.wantNodes(1, "member member member")
@@ -198,4 +198,37 @@ func TestRejoin_AfterAnEarlyOrder(t *testing.T) {
 		r.merge(r.cutOff(3))
 		r.wantNodes(1, want)
 	}
+}
+
+// TestLimits_FollowTheTolerance: the waits for a node that is back last as long as anything may pause, and a pause of
+// the master does not count.
+func TestLimits_FollowTheTolerance(t *testing.T) {
+	t.Parallel()
+	const tolerance = 5 * time.Minute
+	begin := func() *rig {
+		r := newRig(t, 3, func(c *Config) { c.Tolerance = tolerance })
+		r.asks = true
+		r.cutOff(3)
+		r.want("1: fence 3")
+		return r
+	}
+	r := begin()
+	r.ask()
+	r.wait(defaultOffTime)
+	r.end("1: fence 3", false)
+	r.boot(3)
+	r.pause(time.Hour)
+	r.wait(tolerance)
+	r.wantNodes(1, "member member victim")
+	r.wait(slowestLogoff)
+	r.wantNodes(1, "member member member")
+
+	r = begin()
+	r.setRing([]cluster.NodeID{1, 2, 3})
+	r.ask()
+	r.pause(time.Hour)
+	r.wait(tolerance - time.Minute)
+	r.want("1: cancel fence 3")
+	r.wait(time.Minute)
+	r.want("1: fence 3")
 }

@@ -624,7 +624,7 @@ func TestCore_RejoinDuringAttempt(t *testing.T) {
 	}{
 		{"it loses its power", 20 * time.Second, true, 0, 19 * time.Second},
 		{"a refusal lets it go", time.Second, false, 5 * time.Second, 500 * time.Millisecond},
-		{"a request may be late", 20 * time.Second, false, 85 * time.Second, 75 * time.Second},
+		{"a request may be late", 20 * time.Second, false, 75 * time.Second, 60 * time.Second},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

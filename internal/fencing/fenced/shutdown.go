@@ -11,8 +11,7 @@ import (
 )
 
 const (
-	// leaveLimit is how long the others may take to hear that this node leaves.
-	// Our choice: a change of the membership takes 22 s with cman's default token.
+	// leaveLimit is how long rgmanager may be silent during a shutdown, and the least groupLimit. Our choice.
 	leaveLimit = 30 * time.Second
 	// inUseLimit is how long a stop waits for lock spaces and cluster file systems
 	// to go, which a person may have to do. Our choice.
@@ -95,23 +94,27 @@ func (d *Daemon) endMember() {
 			d.setShutdownStatus("waiting until this node is back in the fence domain, to leave it in order")
 			d.Step(fencing.Join{})
 		}
-		d.awaitJoin(d.world.Now().Add(leaveLimit))
+		d.awaitJoin(0)
 	})
 }
 
+// groupLimit is how long the others may take to hear that this node joins or leaves. A change of the membership takes
+// 2.2 token timeouts.
+func (d *Daemon) groupLimit() time.Duration { return max(leaveLimit, 3*d.world.Conf().Totem.Token) }
+
 // awaitJoin goes on once this node is in the fence domain: only a member can leave it. A node whose daemon was
-// refused is out already.
-func (d *Daemon) awaitJoin(limit time.Time) {
+// refused is out already. waited is the sum of the pauses between its looks so far, so a pause of this process
+// does not count.
+func (d *Daemon) awaitJoin(waited time.Duration) {
 	if d.closed {
 		return
 	}
 	if !d.core.Info().Joined && !d.core.Refused() {
-		if d.world.Now().Before(limit) {
-			d.world.After(shutdownPollEvery, func() { d.awaitJoin(limit) })
+		if waited < d.groupLimit() {
+			d.world.After(shutdownPollEvery, func() { d.awaitJoin(waited + shutdownPollEvery) })
 			return
 		}
-		d.log(slog.LevelError, "this node is not back in the fence domain after %v: the others may fence it",
-			leaveLimit)
+		d.log(slog.LevelError, "this node is not back in the fence domain after %v: the others may fence it", waited)
 	}
 	d.setShutdownStatus("")
 	d.shutdown.answeredAt = d.world.Now()
@@ -186,25 +189,24 @@ func (d *Daemon) leave() {
 			"start rgmanager here again, or fence this node")
 	}
 	d.Step(fencing.Leave{Busy: d.shutdown.busy, Stopping: true})
-	d.limitLeave()
+	d.limitLeave(0)
 }
 
 // limitLeave ends a daemon whose leave does not come back. The limit begins when the core no longer delays the leave.
-func (d *Daemon) limitLeave() {
+// waited is as in awaitJoin.
+func (d *Daemon) limitLeave(waited time.Duration) {
 	switch {
 	case d.closed:
 		return
 	case d.core.DelaysLeave():
-		d.world.After(shutdownPollEvery, d.limitLeave)
-		return
+		d.world.After(shutdownPollEvery, func() { d.limitLeave(0) })
+	case waited < d.groupLimit():
+		d.world.After(shutdownPollEvery, func() { d.limitLeave(waited + shutdownPollEvery) })
+	default:
+		d.log(slog.LevelError,
+			"the fence domain did not hear in %v that this node leaves: the others may fence it", waited)
+		d.end(false)
 	}
-	d.world.After(leaveLimit, func() {
-		if !d.closed {
-			d.log(slog.LevelError,
-				"the fence domain did not hear in %v that this node leaves: the others may fence it", leaveLimit)
-			d.end(false)
-		}
-	})
 }
 
 // noticeLeft notices that this node has left the domain, and ends a daemon that waits for that.
