@@ -161,6 +161,9 @@ type FenceNode struct {
 	Watched bool `json:"watched,omitempty"`
 	// Moving says that the node's hypervisor is relocating it. Fencing waits for that, within a limit.
 	Moving bool `json:"moving,omitempty"`
+	// IdleRing is a ring in which a member was found without services, after its rgmanager had ended in order. It is
+	// 0 if there was none.
+	IdleRing uint64 `json:"idle,omitempty"`
 	// Instance identifies the node's fenced while that is a member or a victim. It is 0 if none is known.
 	Instance uint32 `json:"-"`
 }

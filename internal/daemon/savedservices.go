@@ -45,3 +45,23 @@ func AnyServiceSaved(files platform.FS) bool {
 	}
 	return info.Size() > int64(len("[]"))
 }
+
+// idleFile exists from an orderly end of rgmanager that has stopped all services until its next start.
+const idleFile = RunDir + "/rgmanager.idle"
+
+// MarkIdle notes that rgmanager is ending, and has stopped all services.
+func MarkIdle(files platform.FS) error { return files.WriteFile(idleFile, nil, 0o600) }
+
+// UnmarkIdle undoes MarkIdle. rgmanager must not run without it.
+func UnmarkIdle(files platform.FS) error {
+	if err := files.Remove(idleFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// IsIdle reports whether MarkIdle is in effect.
+func IsIdle(files platform.FS) bool {
+	_, err := files.Stat(idleFile)
+	return err == nil
+}

@@ -161,6 +161,8 @@ func (c *Core) handleEvent(ev Event) {
 		c.manual.acknowledge(ev.Name)
 	case ExternalFence:
 		c.manual.noteExternalFence(ev)
+	case Idle:
+		c.idleRing = max(c.idleRing, ev.Ring)
 	case Weight:
 		c.race.weight = ev.Weight
 	case QuorumDisk:
@@ -224,6 +226,7 @@ func (c *Core) decide() {
 	c.manual.sendExternalFences()
 	c.change.advance()
 	c.rollCall.advance()
+	c.shareIdle()
 	c.prover.shareProofs()
 	c.compareStates()
 	c.fencer.setOverride(c.fencer.awaitsRetry())

@@ -27,6 +27,8 @@ type link struct {
 	ordered []cluster.Member
 	// restarts holds what each node has last said about a restart of its fence daemon.
 	restarts map[cluster.NodeID]restartProgress
+	// idleRing is the ring of the newest Idle event, or 0.
+	idleRing uint64
 	// stalledAt is when the ring was last seen to stand still while a victim waited. rollCall sets it.
 	stalledAt time.Time
 }
@@ -69,6 +71,7 @@ type inFlight struct {
 
 	start    uint64 // kindStart was last sent for this change.
 	complete uint64 // kindComplete was last sent for this change.
+	idle     uint64 // kindIdle was last sent for this ring.
 
 	race       bool // kindRaceInput was sent, with the next two values.
 	weight     uint32

@@ -77,6 +77,8 @@ type member struct {
 	// Unresponsive says that another member has found the daemon hanging. Only kindPresent changes it, and raises
 	// state.ChangeSeq when it does.
 	Unresponsive bool `cbor:"50,keyasint,omitempty"`
+	// IdleRing is that of the member's last kindIdle, or 0.
+	IdleRing uint64 `cbor:"65,keyasint,omitempty"`
 }
 
 // victim is the replicated record of a node that must be fenced. Only the last four fields change.
@@ -383,6 +385,8 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 		}
 	case kindComplete:
 		s.applyComplete(c)
+	case kindIdle:
+		self.IdleRing = c.IdleRing
 	case kindPresent:
 		s.applyPresent(self, c)
 	case kindVictimDone, kindFenceIssued, kindOverride, kindReadmit:

@@ -78,6 +78,9 @@ func (rr *reporter) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
 	if rr.ready() {
 		n.State, n.Instance = rr.nodeState(id)
 	}
+	if n.State == api.NodeMember {
+		n.IdleRing = rr.state.member(id).IdleRing
+	}
 	rr.addEarlyStatus(&n)
 	since, here := rr.engine.joinedRing[id], rr.engine.has(id)
 	if n.State == api.NodeOff && ring >= since && (since > r.OffRing || here && since == r.OffRing) {

@@ -56,6 +56,7 @@ const (
 	kindOfferRejoin                   // The sender is a victim, and knows of nothing against its return.
 	kindReadmit                       // The master accepts such an offer.
 	kindPresent                       // The sender's daemon is working, and perhaps another member's is not.
+	kindIdle                          // The sender's rgmanager has ended, and has stopped all services.
 )
 
 // command is a message: uint8 version @0, then CBOR. The sender sets only the fields of its kind.
@@ -121,6 +122,8 @@ type command struct {
 
 	// Unresponsive is the daemon that kindPresent marks. It is zero for none.
 	Unresponsive cluster.Member `cbor:"50,keyasint,omitempty"`
+	// IdleRing is the ring in which the sender of kindIdle has found that out.
+	IdleRing uint64 `cbor:"65,keyasint,omitempty"`
 }
 
 type namedNode struct {
@@ -136,7 +139,7 @@ const (
 
 var wireCodec = sync.OnceValue(func() *codec.Codec {
 	return codec.New(codec.Options{MaxText: maxText, MaxList: maxOps, Rules: []codec.Rule{
-		codec.Range(kindNewDaemon, kindPresent),
+		codec.Range(kindNewDaemon, kindIdle),
 		codec.MaxLen[[]namedNode](maxNodes), codec.MaxLen[[]member](maxNodes), codec.MaxLen[[]victim](maxNodes),
 		codec.MaxLen[[]nodeRecord](maxNodes), codec.MaxLen[Refusals](maxPasswords), codec.MaxLen[Proofs](maxProofs),
 		codec.MaxLen[[]api.DeviceAnswer](maxAnswers), codec.MaxLen[[]cluster.Member](maxNodes),

@@ -69,7 +69,7 @@ func TestCommand_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
 		c := command{version: version,
-			Kind:   kind(rapid.IntRange(int(kindNewDaemon), int(kindPresent)).Draw(t, "kind")),
+			Kind:   kind(rapid.IntRange(int(kindNewDaemon), int(kindIdle)).Draw(t, "kind")),
 			SentAt: drawTime(t, "time")}
 		switch c.Kind {
 		case kindJoin:
@@ -138,7 +138,7 @@ func drawState(t *rapid.T) *state {
 			member{drawID(t, "id"), rapid.Uint32().Draw(t, "instance"), rapid.Bool().Draw(t, "complete"),
 				rapid.Uint64().Draw(t, "started"),
 				rapid.Uint64().Draw(t, "ring"), rapid.Uint32().Draw(t, "weight"), drawID(t, "disk"),
-				rapid.Uint64().Draw(t, "known"), rapid.Bool().Draw(t, "unresponsive")})
+				rapid.Uint64().Draw(t, "known"), rapid.Bool().Draw(t, "unresponsive"), rapid.Uint64().Draw(t, "idle")})
 	}
 	for range few.Draw(t, "victims") {
 		s.Victims = append(s.Victims,
@@ -222,7 +222,7 @@ func TestWire_Refusals(t *testing.T) {
 		{[]byte{version + 1, 1}, ErrVersion},
 		{[]byte{oldest - 1, 1}, ErrVersion},
 		{nil, ErrBadMessage},
-		{command{Kind: kindPresent + 1, Node: 2}.encode(), ErrBadMessage},
+		{command{Kind: kindIdle + 1, Node: 2}.encode(), ErrBadMessage},
 	} {
 		if _, err := decodeCommand(tc.message); !errors.Is(err, tc.want) {
 			t.Errorf("the command %x gives %v", tc.message, err)
@@ -235,7 +235,7 @@ func TestWire_Refusals(t *testing.T) {
 
 // FuzzCommand: no message makes the decoder panic or a state machine fall over.
 func FuzzCommand(f *testing.F) {
-	for k := kindNewDaemon; k <= kindPresent; k++ {
+	for k := kindNewDaemon; k <= kindIdle; k++ {
 		f.Add(command{Kind: k, Node: 2, StartupVictims: []namedNode{{2, "CNODE2"}},
 			Op: api.FenceOp{Name: "CNODE2"}}.encode())
 	}

@@ -436,6 +436,8 @@ func (d *fencedProcess) Ask(q fenced.Question, answer func(uint32, error)) (canc
 		answer(uint32(max(st.Total-st.Needed, 0)), err)
 	case fenced.Busy:
 		answer(uint32(len(d.h.savedServices)), nil)
+	case fenced.Idle:
+		answer(map[bool]uint32{true: 1}[d.h.idle], nil)
 	case fenced.DiskNext:
 		if q := d.h.qdiskd; q != nil && q.core.Core().NextInLine() {
 			answer(1, nil)

@@ -21,6 +21,8 @@ type host struct {
 	domain          []cluster.NodeID // what the engine keeps for the next fence daemon
 	rgmanager       *rgmanagerProcess
 	savedServices   []api.SavedService
+	idle            bool            // its rgmanager has ended with all services stopped
+	rgmanagerOff    bool            // nobody starts its rgmanager
 	savedSettings   []state.Setting // on its disk
 	diskFailsUntil  time.Duration   // no pair is saved before
 	replicas        []*replica
@@ -86,7 +88,7 @@ func (h *host) powerOn() {
 	h.stopFailsUntil = map[string]time.Duration{}
 	h.slowUntil = map[string]time.Duration{}
 	h.shortageUntil = map[string]time.Duration{}
-	h.savedServices, h.backlog, h.paused = nil, nil, false
+	h.savedServices, h.backlog, h.paused, h.idle = nil, nil, false, false
 	for _, s := range h.w.services {
 		if s.keepOnAdd {
 			delete(s.mayRunOn, h.id)

@@ -79,20 +79,57 @@ func (s *story) cleanOutage() {
 	hv.Unreachable = true
 	w.isolate(w.hosts)
 	s.advance(2*s.token + 2*time.Second + w.upTo(time.Minute))
+	var stopped *host
+	if s.Services && w.chance(30) {
+		stopped = w.anyHost()
+		stopped.stopRgmanager()
+		s.advance(time.Minute)
+	}
 	w.note("z/VM is in reach again")
 	hv.Unreachable = false
 	s.advance(w.upTo(time.Second))
 	w.note("the network is whole again")
 	w.heal()
 	s.await("rejoin", 5*time.Second+s.token, s.fencingProblem)
+	if stopped != nil {
+		w.count("rejoins without rgmanager")
+		s.await("runs again", time.Minute, w.serviceDown)
+		stopped.resumeRgmanager()
+	}
 	s.awaitCalm()
 	w.count("clean outages")
 	switch b, o := w.totals(); {
 	case b != boots:
 		w.violation("rejoin", "a node was fenced after an outage of the whole network")
-	case o != outages && w.cfg.Conf.Cman.TwoNode:
+	case o != outages && stopped == nil && w.cfg.Conf.Cman.TwoNode:
 		w.violation("rejoin", "a pair has stopped a service because of an outage of the whole network")
 	}
+}
+
+// stopRgmanager is a person who stops rgmanager. It stays off until resumeRgmanager.
+func (h *host) stopRgmanager() {
+	if h.running() && h.rgmanager != nil {
+		h.note("a person stops rgmanager on %s", h.name)
+		h.rgmanagerOff = true
+		h.rgmanager.Shutdown(false)
+	}
+}
+
+func (h *host) resumeRgmanager() {
+	if h.rgmanagerOff {
+		h.rgmanagerOff = false
+		h.startRgmanager(h.bootCount)
+	}
+}
+
+// serviceDown names a service that runs nowhere, or returns "".
+func (w *world) serviceDown() string {
+	for _, s := range w.services {
+		if s.node == 0 {
+			return s.name + " is not running"
+		}
+	}
+	return ""
 }
 
 // totals returns how often the hosts have gone off and on, and how often services were interrupted.
@@ -135,6 +172,7 @@ func (s *story) roughOutage() {
 	hv.Do(zvmsim.RemoveFault{})
 	for _, h := range w.hosts {
 		s.start(h)
+		h.resumeRgmanager()
 	}
 	s.advance(w.upTo(time.Minute))
 }
@@ -172,6 +210,10 @@ func (s *story) duringOutage() {
 		}
 	case 2:
 		s.ackBlindly(h)
+	case 3:
+		h.stopRgmanager()
+	case 4:
+		h.resumeRgmanager()
 	}
 	if w.chance(50) {
 		s.advance(w.upTo(4 * s.token))

@@ -18,7 +18,7 @@ func outageStory(kind Outages, seed uint64) Story {
 func TestOutages_Clean(t *testing.T) {
 	t.Parallel()
 	storiesWith(t, 2000, 18, func(seed uint64) Story { return outageStory(CleanOutages, seed) },
-		"clean outages", "rejoins", "masters")
+		"clean outages", "rejoins", "rejoins without rgmanager", "masters")
 }
 
 // TestOutages_Rough: no node rejoins after an order, after a takeover or with DLM, and no order hits another boot.

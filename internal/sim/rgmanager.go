@@ -37,7 +37,7 @@ type rgmanagerProcess struct {
 func (h *host) startRgmanager(life int) {
 	h.run(func() {
 		if h.bootCount != life || h.rgmanager != nil || !h.poweredOn || !h.engineUp || h.halted ||
-			len(h.w.services) == 0 {
+			h.rgmanagerOff || len(h.w.services) == 0 {
 			return
 		}
 		e, err := h.w.sim.Engine(h.id)
@@ -50,7 +50,7 @@ func (h *host) startRgmanager(life int) {
 			h.paused = false
 			return !paused
 		}})
-		h.rgmanager, h.paused = p, false
+		h.rgmanager, h.paused, h.idle = p, false, false
 		p.RestoreSettings(h.savedSettings)
 		p.SetBoot(uint64(h.bootCount))
 		if p.Start(h.savedServices) != nil {
@@ -172,6 +172,8 @@ func (p *rgmanagerProcess) Do(a executor.Action) {
 		}
 	case executor.Save:
 		h.savedServices = a.Services
+	case executor.Leave:
+		h.idle = true
 	case executor.SaveSettings:
 		p.saveSettings(a.Settings)
 	case executor.HardDown:

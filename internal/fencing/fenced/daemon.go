@@ -120,6 +120,13 @@ func (d *Daemon) engineEvent(ev cluster.Event) {
 		d.pollCheck()
 	}
 	d.Step(fencing.Cluster{Event: ev})
+	if m, is := ev.(cluster.Membership); is {
+		d.world.Ask(Idle{}, func(n uint32, err error) {
+			if err == nil && n > 0 {
+				d.Step(fencing.Idle{Ring: m.Ring.Seq})
+			}
+		})
+	}
 }
 
 // logView writes the lines of the original for a change of the group.

@@ -95,6 +95,8 @@ type (
 	// Busy asks whether rgmanager's list for its next process has any service: not 0
 	// if it does. rgmanager need not be running.
 	Busy struct{}
+	// Idle asks whether rgmanager has ended in order with all services stopped, and has not started since: 1 if so.
+	Idle struct{}
 	// Restarting asks whether this process is ended only to be started again: 1 if
 	// it is. Without an answer it is not, which is the careful side.
 	Restarting struct{}
@@ -112,6 +114,7 @@ func (SpareVotes) question() {}
 func (InUse) question()      {}
 func (UsesDLM) question()    {}
 func (Busy) question()       {}
+func (Idle) question()       {}
 func (Restarting) question() {}
 
 // Errors of answers. All others mean that the daemon answered, and refused.

@@ -130,7 +130,7 @@ func (n *node) Changed() {
 }
 
 func (n *node) Ask(q Question, then func(uint32, error)) (cancel func()) {
-	if _, is := q.(Weight); is {
+	if _, is := q.(Weight); is || q == (Idle{}) {
 		then(0, nil)
 		return func() {}
 	}

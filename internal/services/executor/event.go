@@ -67,6 +67,8 @@ type NodeSafe struct {
 	// from the cluster, not for one whose rgmanager ended and left services
 	// running.
 	Left bool
+	// Idle comes with Left, and is that of state.SafeMsg.
+	Idle bool
 }
 
 // MemberProvenOff says that fenced has proven a node off that corosync still counts as a
@@ -201,7 +203,10 @@ type HardDown struct {
 }
 
 // Leave leaves the group in order.
-type Leave struct{}
+type Leave struct {
+	// Idle says that this process has seen to every service, and that none may be running here.
+	Idle bool
+}
 
 // Exit ends the process with a status. No action follows it.
 type Exit struct{ Code int }

@@ -76,8 +76,9 @@ func (lk *link) sendSafeNodes() {
 			continue
 		}
 		backAgain := !s.Left && slices.Contains(lk.engine.members, n.ID)
-		m := state.SafeMsg{Node: n.ID, Ring: s.Ring, Left: s.Left}
-		if !backAgain && lk.st.AcceptsSafe(m) {
+		m := state.SafeMsg{Node: n.ID, Ring: s.Ring, Left: s.Left, Idle: s.Idle}
+		otherRing := s.Idle && s.Ring != lk.engine.ring // The state hears only of rings that change the group.
+		if !backAgain && !otherRing && lk.st.AcceptsSafe(m) {
 			lk.broadcast(m)
 		}
 	}

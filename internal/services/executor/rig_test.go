@@ -17,6 +17,9 @@ import (
 // rig is a cluster of cores in which the test decides when each message arrives and when
 // each agent ends. It fails the test if a service runs on two nodes.
 type rig struct {
+	// leftIdle is the Idle of the last Leave.
+	leftIdle bool
+
 	t      *testing.T
 	size   int
 	conf   string
@@ -160,7 +163,7 @@ func (r *rig) act(p *proc, a Action) []Event {
 		r.did = append(r.did, node+"reboot")
 		r.cutPower(p.self.Node)
 	case Leave:
-		r.did = append(r.did, node+"leave")
+		r.did, r.leftIdle = append(r.did, node+"leave"), a.Idle
 	case Exit:
 		r.did = append(r.did, fmt.Sprint(node, "exit ", a.Code))
 	}

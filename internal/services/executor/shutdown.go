@@ -64,7 +64,7 @@ func (lv *leaver) advance() {
 	}
 	lv.log(platform.LevelNotice, "", "Disconnecting from CMAN")
 	lv.shutdown.left = true
-	lv.do(Leave{})
+	lv.do(Leave{Idle: lv.join.initialized && !lv.shutdown.keepServices && !lv.services.anyPossiblyRunning()})
 	if lv.engine.lost {
 		lv.finish(0)
 	}

@@ -182,3 +182,20 @@ func TestShutdown_WhatIsProgress(t *testing.T) {
 		}
 	}
 }
+
+// TestShutdown_Idle: a node is idle only if its process has seen to all services, and leaves none running.
+func TestShutdown_Idle(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(c *Core, r *state.Record){
+		"":                    func(*Core, *state.Record) {},
+		"a service is frozen": func(_ *Core, r *state.Record) { r.Flags = api.FlagFrozen },
+		"it has never joined": func(c *Core, _ *state.Record) { c.join.initialized = false },
+	} {
+		r, p, _, w := owner(t, web)
+		change(p.Core, w)
+		r.send(1, Shutdown{})
+		if !p.shutdown.left || r.leftIdle != (name == "") {
+			t.Errorf("%q: left %v, idle %v", name, p.shutdown.left, r.leftIdle)
+		}
+	}
+}

@@ -160,6 +160,9 @@ func (d *Daemon) UpdateFenceNode(n api.FenceNode) {
 	case api.NodeOff, api.NodeLeft:
 		d.Step(executor.NodeSafe{Node: n.ID, Ring: n.Ring, Left: n.State == api.NodeLeft})
 	case api.NodeMember:
+		if n.IdleRing != 0 {
+			d.Step(executor.NodeSafe{Node: n.ID, Ring: n.IdleRing, Left: true, Idle: true})
+		}
 		if n.ID == d.self.ID && !d.managing {
 			d.log(platform.LevelInfo, "", "Fence domain joined")
 			d.startManaging()
@@ -281,6 +284,9 @@ func (d *Daemon) perform(a executor.Action) {
 			answer(a)
 		}
 	case executor.Leave:
+		if a.Idle {
+			d.world.Do(a)
+		}
 		if err := d.group.Leave(); err != nil {
 			d.log(platform.LevelDebug, "", "leave the group: %v", err)
 		}

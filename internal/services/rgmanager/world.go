@@ -37,7 +37,8 @@ type World interface {
 	// the agent starts.
 	Agent(a executor.RunAgent) Agent
 	// Do carries out what only the world can: Log, Changed, Save, SaveSettings, Query and HardDown. It steps
-	// the daemon with SettingsSaved when it has saved settings.
+	// the daemon with SettingsSaved when it has saved settings. It also gets a Leave with Idle, and notes that for
+	// fenced until the next process starts.
 	Do(a executor.Action)
 	// Stepped says that the daemon's Core may say something new.
 	Stepped()

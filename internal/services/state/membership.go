@@ -248,6 +248,14 @@ func (ms *membership) applySafe(m SafeMsg) {
 		return
 	}
 	n := ms.Node(m.Node)
+	if m.Idle {
+		n.ServicesKnown, ms.cause = true, "rgmanager has ended on "+n.Name+", and has stopped its services"
+		for _, r := range ms.stoppedIfIdle(n.ID) {
+			ms.ownerStopped(r, ms.cause)
+		}
+		ms.markIdle(n.ID, ms.cause)
+		return
+	}
 	n.Safe, n.MayBeOn, n.ServicesKnown = true, m.Left, true
 	ms.heirs.endAppointmentsOf(n.ID)
 	ms.attributes.endTransient(n)

@@ -380,3 +380,29 @@ func TestNodes_Log(t *testing.T) {
 			sends(3, ViewMsg{Ring: 4, Quorate: true, Members: members(2, 3)})), "0: lnx1 DOWN"},
 	})
 }
+
+// TestNodes_Idle: node 1 owns web, is cut off in ring 8, and is back without rgmanager in ring 12.
+func TestNodes_Idle(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(s *State, r *Record){
+		"":                               func(*State, *Record) {},
+		"the report is of an older ring": func(s *State, _ *Record) { s.Ring = 16 },
+		"rgmanager is back":              func(s *State, _ *Record) { s.Node(1).Member = true },
+		"rgmanager was back in the ring": func(s *State, _ *Record) { s.Node(1).GoneRing = 12 },
+		"the state has never seen it":    func(s *State, _ *Record) { s.Node(1).Instance = 0 },
+		"services are being adopted":     func(s *State, _ *Record) { s.DisarmedUntil = api.AdoptionEnd },
+		"it is a virtual machine":        func(s *State, r *Record) { s.PolicyOf(r).Migratory = true },
+	} {
+		run, r := trio(t)
+		for _, ring := range []uint64{8, 12} {
+			run.view.Ring.Seq, run.view.Members = ring, members(2, 3)
+			run.send(run.st.Node(3), ViewMsg{Ring: ring, Quorate: true, Members: members(2, 3)}.Encode(at(1001)))
+		}
+		change(run.st, r)
+		m := SafeMsg{Node: 1, Ring: 12, Left: true, Idle: true}
+		run.send(run.st.Node(3), m.Encode(at(1001)))
+		if (r.Owner != 1) != (name == "") || run.st.AcceptsSafe(m) {
+			t.Errorf("%q: %s; the report is still news: %v", name, r.Summary(), run.st.AcceptsSafe(m))
+		}
+	}
+}

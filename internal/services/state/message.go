@@ -63,6 +63,9 @@ type SafeMsg struct {
 	Ring uint64 `cbor:"2,keyasint,omitempty"`
 	// Left says that the node is not off, but has left the fence domain in order.
 	Left bool `cbor:"3,keyasint,omitempty"`
+	// Idle says instead that the node is in the fence domain, and that its rgmanager has ended in order with all
+	// services stopped. Ring is then the ring in which that was found out.
+	Idle bool `cbor:"65,keyasint,omitempty"`
 }
 
 // ReportKind says what a ReportMsg reports.

@@ -260,6 +260,9 @@ func (s *Store) isRemoved(n *Node) bool {
 // AcceptsSafe reports whether a SafeMsg would be news, and is proof enough that its node runs nothing.
 func (s *Store) AcceptsSafe(m SafeMsg) bool {
 	n := s.Node(m.Node)
+	if m.Idle {
+		return s.acceptsIdle(n, m.Ring)
+	}
 	if n == nil || n.Member || n.Safe && (m.Left || !n.MayBeOn) {
 		return false
 	}
@@ -267,6 +270,26 @@ func (s *Store) AcceptsSafe(m SafeMsg) bool {
 	// A node may leave the fence domain in order after its rgmanager has ended without stopping the services.
 	mayHaveLeftServices := m.Left && (s.IsOwnerOrHeir(n.ID) || s.Adopting())
 	return !outdated && !mayHaveLeftServices
+}
+
+// acceptsIdle is AcceptsSafe for an idle node. A process of that node could have started something since the report.
+// So this state must have seen the last one go before the ring of the report began.
+func (s *Store) acceptsIdle(n *Node, ring uint64) bool {
+	if n == nil || n.Member || n.Instance == 0 || ring < s.Ring || n.GoneRing >= ring || s.Adopting() {
+		return false
+	}
+	return !n.ServicesKnown || len(s.stoppedIfIdle(n.ID)) > 0
+}
+
+// stoppedIfIdle returns the services of a node that have stopped if it is idle. A virtual machine is not among them,
+// because it may have migrated there without the knowledge of that node's rgmanager.
+func (s *Store) stoppedIfIdle(id cluster.NodeID) (stopped []*Record) {
+	for _, r := range s.OrderedRecords() {
+		if r.Owner == id && !s.PolicyOf(r).Migratory {
+			stopped = append(stopped, r)
+		}
+	}
+	return stopped
 }
 
 // IsOwnerOrHeir reports whether the records say that some service may be running on a node.

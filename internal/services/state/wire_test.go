@@ -35,7 +35,7 @@ func messages(t testing.TB) [][]byte {
 			Partial:  []string{"service:web"},
 			Settings: Settings{chosen("lnxb", SettingStandby, true, 999)}}.Encode(at(1001)),
 		ConfigMsg{Policy: p}.Encode(at(1002)), ConfigLoadedMsg{1, p.Sum}.Encode(at(1003)),
-		SafeMsg{2, 8, true}.Encode(at(1004)),
+		SafeMsg{2, 8, true, false}.Encode(at(1004)),
 		ReportMsg{
 			Kind: ReportDone, Service: "service:web", Epoch: 3, OK: true, Code: 150, Reason: "",
 		}.Encode(at(1006)),
@@ -379,7 +379,7 @@ func wireOf(version uint8) string {
 			Partial:  []string{"c"},
 			Settings: Settings{chosen("d", SettingFrozen, true, 91)}}.Encode(at(27)),
 		ConfigMsg{Policy: p}.Encode(at(-28)), ConfigLoadedMsg{29, 30}.Encode(at(31)),
-		SafeMsg{32, 33, true}.Encode(at(34)),
+		SafeMsg{32, 33, true, true}.Encode(at(34)),
 		ReportMsg{
 			Kind: ReportDone, Service: strings.Repeat("x", maxName+1), Epoch: 37, OK: true, Code: -38, Reason: "why",
 		}.Encode(at(39)),

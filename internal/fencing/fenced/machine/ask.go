@@ -60,6 +60,8 @@ func (m *machine) ask(ctx context.Context, q fenced.Question) (uint32, error) {
 		return uint32(max(st.Total-st.Needed, 0)), err
 	case fenced.Busy:
 		return bit(daemon.AnyServiceSaved(m.d.Env.FS)), nil
+	case fenced.Idle:
+		return bit(daemon.IsIdle(m.d.Env.FS)), nil
 	case fenced.InUse:
 		return 0, m.opts.findUncontrolled(m.d.Env.FS)
 	case fenced.UsesDLM:

@@ -153,6 +153,9 @@ func (m *machine) start(ctx context.Context) error {
 // join has the daemon join the cluster.
 func (m *machine) join(e cluster.Engine) error {
 	m.engine, m.alerts = e, m.d.StartAlerts(e, m.d.Env)
+	if err := daemon.UnmarkIdle(m.d.Env.FS); err != nil {
+		return fmt.Errorf("remove the note that no service is running on this node: %w", err)
+	}
 	var saved []api.SavedService
 	if !m.o.StrictExit {
 		saved = m.loadServices()
@@ -262,6 +265,10 @@ func (m *machine) Do(a executor.Action) {
 		m.checks.Forget(a.Service)
 	case executor.Save:
 		m.saveServices(a.Services)
+	case executor.Leave:
+		if err := daemon.MarkIdle(m.d.Env.FS); err != nil {
+			m.d.Warnf("note that no service is running on this node: %v", err)
+		}
 	case executor.SaveSettings:
 		m.saveSettings(a)
 	case executor.Query:
