@@ -23,8 +23,9 @@ var rejoinConditions = []struct {
 	violation string
 	edits     []edit
 }{
-	{"1 still a victim", "rejoin after a takeover", []edit{{"rejoin.go", `rj.giveUp("the others may have taken over from it")`,
-		`if $ { rj.giveUp("the others may have taken over from it") }; rj.group.rejoining = false`}}},
+	{"1 still a victim", "rejoin after a takeover", []edit{
+		{"rejoin.go", `rj.giveUp("the others may have taken over from it")`,
+			`if $ { rj.giveUp("the others may have taken over from it") }; rj.group.rejoining = false`}}},
 	{"2 no permit", "rejoin after an order", []edit{
 		{"rejoin.go", "return !x.FenceIssued &&", "return !(x.FenceIssued && $) &&"},
 		{"permit.go", "fc.noteOrder(v.daemon())", "if $ { fc.noteOrder(v.daemon()) }"}}},
