@@ -38,9 +38,6 @@ var rejoinConditions = []struct {
 		{"rejoin.go", "r.OffRing > known.OffRing", "r.OffRing > known.OffRing && $"}}},
 	{"7 no DLM", "rejoin with DLM", []edit{{"rejoin.go", "if ev.InUse {", "if ev.InUse && $ {"}}},
 	{"a stale daemon bars others", "rejoin after", []edit{{"rejoin.go", "s.bar(daemon)", "if $ { s.bar(daemon) }"}}},
-	{"all victims have answered", "rejoin after", []edit{{"rejoin.go", "&& !silent", "&& !(silent && $)"}}},
-	{"no order for the next boot", "next boot", []edit{
-		{"rejoin.go", "if !fc.hasReturned(v) ||", "if !$ || !fc.hasReturned(v) ||"}}},
 }
 
 // TestOutages_EachConditionIsNeeded removes one condition of the rejoin at a time, and expects a story of
