@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net"
 	"net/http"
 	"os"
 	"slices"
@@ -19,7 +20,10 @@ func fetch(file, url string) error {
 	if err != nil {
 		return err
 	}
-	client := http.Client{Timeout: writeLimit, Transport: &http.Transport{DisableKeepAlives: true}}
+	// A dial outlives its request. Without a limit of their own, thousands would arrive together after an outage.
+	dialer := net.Dialer{Timeout: writeLimit}
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: dialer.DialContext}
+	client := http.Client{Timeout: writeLimit, Transport: transport}
 	get := func(request int) {
 		r, err := client.Get(url)
 		if err != nil {
