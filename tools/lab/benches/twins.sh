@@ -98,8 +98,8 @@ start_clients() {
 served() { for s in $(services); do [ "$(tail -n 100 "$TMP/$s" | grep -c ^ok)" -ge 48 ] || return 1; done; }
 
 # end_clients SINCE waits until all are served. Of the time after SINCE, it sets "lost" to the seconds without service, and
-# "ended" to the seconds until the end of the last outage, each for the service that fared worst. After a service's first
-# outage, those under a second do not count, because a busy computer causes them. So it also sets "starts" of servers.
+# "ended" to the seconds until the end of the last outage, each for the service that fared worst. Besides its longest outage,
+# those under a second do not count, because a busy computer causes them. So it also sets "starts" to those of servers.
 # shellcheck disable=SC2034 # for the benches
 end_clients() {
 	local s
@@ -111,10 +111,11 @@ end_clients() {
 	read -r lost ended < <(awk -F ', ' -v since="$(date -d "@$1" +%T.%3N)" '
 		function seconds(time, t) { split(time, t, ":"); return t[1] * 3600 + t[2] * 60 + t[3] }
 		{
-			sum = 0
+			sum = longest = 0
+			for (i = 2; i <= NF; i++) if ($i + 0 > longest) longest = $i + 0
 			for (i = 2; i <= NF; i++) {
 				split($i, word, " ")
-				if (i > 2 && word[1] < 1) continue
+				if (word[1] < 1 && word[1] < longest) continue
 				from = (seconds(word[4]) - seconds(since) + 129600) % 86400 - 43200 # also across midnight
 				sum += word[1] + (from < 0 ? from : 0)
 				if (from + word[1] > ended) ended = from + word[1]
