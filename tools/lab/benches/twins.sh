@@ -48,7 +48,8 @@ start_pacemaker() {
 	LAB_PACKAGES=pacemaker,pacemaker-cli-utils,pcs,resource-agents,resource-agents-paf,postgresql machines "$1"
 	"$LAB_BUILD/usr/sbin/haobox" corosync-conf --config "$TMP/cluster.conf" >"$LAB_DIR/shared/corosync.conf"
 	cib "$1" >"$LAB_DIR/shared/cib"
-	everywhere 'cp /lab/corosync.conf /etc/corosync; mkdir -p /var/log/cluster; ln -s /lab/svc/* /etc/init.d
+	# In a container /dev/data is a mount, which the agent Filesystem would remove in its stop.
+	everywhere 'cp -a /dev/data /disk; cp /lab/corosync.conf /etc/corosync; mkdir -p /var/log/cluster; ln -s /lab/svc/* /etc/init.d
 		systemctl -q --root=/ enable corosync pacemaker; systemctl start --no-block pacemaker'
 	case_pause=2 within 90 on n1 sh -c "crm_mon -1 2>&1 | grep -q 'Online: .$NODES '" || wrong "Pacemaker has not started"
 	must n1 'cibadmin --modify --scope configuration --xml-file /lab/cib'
@@ -65,7 +66,7 @@ cib() {
 		pcmk_host_map='n1:N1;n2:N2;n3:N3' "pcmk_delay_base=$delay"
 	for k in $(services | tr -d s); do
 		echo "<group id=\"g$k\"><meta_attributes id=\"m$k\"><nvpair id=\"k$k\" name=\"resource-stickiness\" value=\"100\"/></meta_attributes>"
-		[ "$k" != 1 ] || interval=20 primitive data Filesystem device=/dev/data directory=/srv/data fstype=ext4
+		[ "$k" != 1 ] || interval=20 primitive data Filesystem device=/disk directory=/srv/data fstype=ext4
 		interval=10 primitive "ip$k" IPaddr2 "ip=$NET.$((99 + k))" cidr_netmask=24
 		interval=15 primitive "s$k" "lsb:s$k"
 		echo '</group>'
