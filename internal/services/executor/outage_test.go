@@ -1,11 +1,11 @@
 package executor
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
@@ -160,28 +160,32 @@ func TestOutage_NobodyCouldDoBetter(t *testing.T) {
 	for _, tc := range []struct {
 		name, domain string
 		fault        resource.FaultClass
-		other        func(*rig)
-		stops        bool
+		before       func(*rig)
+		gone, stops  bool
 	}{
-		{"the other node is gone", "d", resource.Transient, func(r *rig) { r.quit(2, cluster.Left) }, false},
-		{"it lacks the same", "d", resource.Transient, lacks("script:db"), false},
-		{"it lacks something else", "d", resource.Transient, lacks("fs:x"), true},
-		{"it is ready", "d", resource.Transient, func(*rig) {}, true},
-		{"it may never run it", "only1", resource.Transient, lacks("script:db"), true},
-		{"the fault does not pass", "d", resource.Lasting, lacks("script:db"), true},
+		{"the other node is gone", "d", resource.Transient, func(*rig) {}, true, false},
+		{"it lacks the same", "d", resource.Transient, lacks("script:db"), false, false},
+		{"it lacks something else", "d", resource.Transient, lacks("fs:x"), false, true},
+		{"it is ready", "d", resource.Transient, func(*rig) {}, false, true},
+		{"it may never run it", "only1", resource.Transient, lacks("script:db"), false, true},
+		{"the fault does not pass", "d", resource.Lasting, lacks("script:db"), false, true},
 	} {
 		r := newRig(t, 2, `<service name="web" domain="`+tc.domain+`"><script name="db" file="/db"/></service>`)
 		r.fails[check], r.fault = true, tc.fault
-		r.proc(1).deaf = true
-		tc.other(r)
+		r.still = true
+		tc.before(r)
 		r.send(1, Check{Service: "service:web"})
 		r.wait(12 * time.Second)
-		r.hear(1)
+		if tc.gone {
+			r.size = 1 // One node of a pair has quorum.
+			r.fail(2)
+		}
+		r.resume()
 		r.wait(time.Minute)
 		r.fails[check] = false
 		r.wait(time.Minute)
 		if stops := r.count("1: stop db") > 0; stops != tc.stops {
-			t.Errorf("%s: the cores did %q", tc.name, r.did)
+			t.Errorf("%s: stops is %v; the log:\n%s", tc.name, stops, strings.Join(r.log, "\n"))
 		}
 	}
 }

@@ -17,6 +17,8 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	switch p := lc.PolicyOf(r); {
 	case m.Code == CodeOutlasted:
 		lc.keepRunning(r, "the fault has passed, so it keeps running")
+	case m.Outage && lc.viewPending:
+		return // The owner sends it again, and then the state knows which nodes are left.
 	case m.Outage && lc.placer.Stranded(r, m.Resource):
 		lc.keepRunning(r, "no other node could do better, so it keeps running")
 	case m.Code == CodeRecovered && !lc.failures.LastChance(r.Name, m.Resource):
