@@ -29,7 +29,7 @@ func (d *deviceCommands) trustCommand() *cli.Command {
 			"has it already, leave the file out: the command connects, and asks you to confirm the fingerprint.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "certificate", Usage: "trust the server certificate in this `FILE`"},
-			&cli.StringSliceFlag{Name: "fingerprint", Usage: "trust the server's certificate if it has this `SHA256`"},
+			&cli.StringSliceFlag{Name: "fingerprint", Usage: "trust the certificate that has this `SHA256`"},
 			&cli.BoolFlag{Name: "force", Usage: "change the device although it does not answer"},
 			checkFlag(), jsonFlag(),
 		},
@@ -41,20 +41,30 @@ func (d *deviceCommands) trust(c *cli.Context, cluster operate.Cluster) error {
 	if c.IsSet("certificate") && c.IsSet("fingerprint") {
 		return usage(c, "give either --certificate or --fingerprint")
 	}
+	given, err := transport.ParseFingerprints(strings.Join(c.StringSlice("fingerprint"), ","))
+	if err == nil && c.IsSet("fingerprint") && len(given) == 0 {
+		err = errors.New("it is empty")
+	}
+	if err != nil {
+		return usage(c, "--fingerprint: %v", err)
+	}
 	doc, err := cluster.Config(c.Context)
 	if err != nil {
 		return err
 	}
 	conf, name := config.Decode(doc), c.Args().First()
 	more, err := d.newCertificates(c, conf, name)
-	if errors.Is(err, fencedevice.ErrNothingToTrust) {
+	switch trusted := errors.Is(err, fencedevice.ErrNothingToTrust); {
+	case trusted && len(given) == 0:
 		return d.result(c, api.Change{Version: conf.Version}, "No change: the servers of "+name+" are trusted. "+
 			"To trust the next certificate, give --certificate FILE.\n")
-	}
-	if err != nil {
+	case trusted:
+		d.progress("The servers of " + name + " are trusted, so the fingerprint counts as that of the next " +
+			"certificate.\nOnly --certificate FILE would also check its name and its dates.")
+	case err != nil:
 		return err
 	}
-	spec, err := fencedevice.TrustSpec(conf, name, more)
+	spec, err := fencedevice.TrustSpec(conf, name, slices.Concat(more, given))
 	if err != nil {
 		return err
 	}
