@@ -197,3 +197,7 @@ func (d Decision) Event(at int64) Event {
 	return Event{Time: time.Unix(at, 0).UTC(), Kind: EventDecided, ID: fmt.Sprint(at, "/", d.Serial, "/", d.To),
 		Service: d.Service, Decision: &d}
 }
+
+// AfterSplit is the Detail of an EventJoined for a node that has stayed in the fence domain, but that the losing side
+// of a split had reported as lost.
+const AfterSplit = "after a split"

@@ -22,6 +22,8 @@ type link struct {
 	engine  engineView
 	group   groupState
 	sent    inFlight
+	// missed are the nodes that this daemon has reported as lost, and not as joined since. It outlives the state.
+	missed []cluster.NodeID
 	// ordered are the daemons whose nodes this daemon's side may have switched off, or has called off, at most one
 	// for a node. It outlives the state.
 	ordered []cluster.Member

@@ -3,6 +3,7 @@ package fencing
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -50,9 +51,13 @@ func (lk *link) reportTransition(n transition, id string) {
 	w := NodeEvent{Name: lk.nodeName(n.node), By: lk.nodeName(lk.self.Node), ID: id}
 	switch n.kind {
 	case memberJoined:
+		lk.missed = slices.DeleteFunc(lk.missed, func(id cluster.NodeID) bool { return id == n.node })
 		w.Kind, w.Instance = api.EventJoined, lk.state.member(n.node).Instance
 	case nodeFailed:
 		w.Kind = api.EventLost
+		if !slices.Contains(lk.missed, n.node) {
+			lk.missed = append(lk.missed, n.node)
+		}
 	case daemonFailed:
 		w.Kind = api.EventDaemonEnded
 	case memberLeft:
@@ -64,6 +69,20 @@ func (lk *link) reportTransition(n transition, id string) {
 		return
 	}
 	lk.do(w)
+}
+
+// reportReunion reports the return of the members that this daemon has missed during a split. They have never left
+// the winning state, so that has no transition for them.
+func (lk *link) reportReunion() {
+	for _, m := range lk.state.Members {
+		if i := slices.Index(lk.missed, m.Node); i >= 0 {
+			lk.missed = slices.Delete(lk.missed, i, i+1)
+			lk.do(NodeEvent{
+				Kind: api.EventJoined, Name: lk.nodeName(m.Node), By: lk.nodeName(lk.self.Node), Instance: m.Instance,
+				ID: fmt.Sprint(lk.engine.members.Ring, "/", m.Node), Detail: api.AfterSplit,
+			})
+		}
+	}
 }
 
 // reportVote records a voter's report about a member of the domain, even if nothing is done about it.

@@ -29,6 +29,9 @@ func TestWitnessed(t *testing.T) {
 		"a true report": {func(r *rig) { r.still = true; r.report(api.VoteFailed, 3, 1, 2); r.wait(stallTime) },
 			[]string{"reported n3 failed", "switched-off n3"}},
 		"the logoff of a victim": {func(r *rig) { r.fail(3); r.report(api.VoteOff, 3, 1, 2) }, []string{"lost n3"}},
+		"a split ends": {func(r *rig) { r.asks = true; r.merge(r.cutOff(3)) }, []string{
+			"lost n1", "lost n3", "joined n3", "joined n1 after a split", "joined n2 after a split",
+		}},
 		"this node was paused": {func(r *rig) {
 			c := r.core(1)
 			r.step(c,

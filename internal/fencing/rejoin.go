@@ -109,6 +109,7 @@ func (rj *rejoiner) readmitted(id cluster.NodeID) {
 		rj.nodeName(id))
 	if id == rj.self.Node {
 		rj.group.rejoining = false
+		rj.reportReunion()
 	}
 }
 

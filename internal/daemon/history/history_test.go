@@ -279,6 +279,12 @@ func TestNarrate(t *testing.T) {
 		"it wins a split": {[]api.Event{b(30, api.EventLost),
 			op(31, true, func(o *api.FenceOp) { o.Node, o.Name, o.Master = 1, "a", 2 })}, `
 00:30 a lost contact with it, and was fenced itself`},
+		"two sides lose it, and rejoin": {[]api.Event{b(30, api.EventLost), saw(31, api.EventLost, "b", "c", ""),
+			saw(40, api.EventJoined, "b", "a", api.AfterSplit), saw(90, api.EventJoined, "b", "c", api.AfterSplit)}, `
+00:18 last heard at about this time
+00:30 token lost: a no longer heard it
+00:31 token lost: c no longer heard it
+00:40 back in the cluster after 22.0 s`},
 		"it stays off at a start": {[]api.Event{
 			op(1, true, func(o *api.FenceOp) { o.Reason, o.Code = api.ReasonStartup, api.CodeStatusOff })}, `
 00:02 a found it off with method power, device zvm (fence_zvmip); it had not been seen since the cluster started`},

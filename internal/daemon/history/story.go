@@ -123,8 +123,11 @@ func (n *narrator) lost(e api.Event, l Line, witnessFenced bool) {
 		n.addLine(l, "%s lost contact with it, and was fenced itself", e.By)
 		return
 	}
-	n.goneAt, n.onlyDaemon = e.Time, false
-	if heard := e.LastHeardAt; !heard.IsZero() {
+	first := n.goneAt.IsZero() || n.onlyDaemon // Each side of a split has its own witness.
+	if first {
+		n.goneAt, n.onlyDaemon = e.Time, false
+	}
+	if heard := e.LastHeardAt; first && !heard.IsZero() {
 		// A voter reports what has happened already, so its line comes after this one.
 		if before := n.reportedAt.Add(-time.Millisecond); before.Before(heard) && heard.Sub(before) < skew {
 			heard = before
@@ -176,6 +179,8 @@ func (n *narrator) rejoined(l Line) {
 	case !n.goneAt.IsZero():
 		l.Seconds = away.Seconds()
 		n.addLine(l, "back in the cluster after %s", length(away))
+	case l.Detail == api.AfterSplit: // Another side has told of its return.
+		return
 	case !n.joinedAt.IsZero():
 		n.addLine(l, "joined the cluster again; no node saw it go, as when all fail at once")
 	default:
