@@ -239,6 +239,10 @@ type Wait struct {
 	Remedy string `json:"remedy,omitempty"`
 }
 
+// ReasonOwnerGone comes with ResultFail if the service's owner has gone in the middle of a request. The outcome is
+// still open then.
+const ReasonOwnerGone = "rgmanager on the service's node has ended, or that node has failed; the cluster goes on"
+
 // Result is what became of a request, with rgmanager's numbers.
 type Result int
 

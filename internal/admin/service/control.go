@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -149,6 +150,12 @@ func (o Operator) request(ctx context.Context, r api.Request) error {
 			return err
 		case early:
 			continue
+		case a.Code == api.ResultFail && a.Reason == api.ReasonOwnerGone:
+			_, err = o.settle(ctx, r.Service)
+			if err != nil || slices.Contains([]string{"relocate", "migrate", "restart"}, r.Action) {
+				return err // These must not be done twice. The caller looks at what has come of them.
+			}
+			continue
 		case a.Code == api.ResultWarning && r.Force:
 			o.Progress(fmt.Sprintf("warning: %s could not be stopped: %s", shortName(r.Service),
 				cmp.Or(a.Reason, a.Text)))
@@ -246,8 +253,11 @@ func unhealthy(s *api.Service, reason string) error {
 // hold up the command that fixes it.
 func (o Operator) settle(ctx context.Context, id string) (*api.Service, error) {
 	return o.await(ctx, id, func(s *api.Service) string {
-		if s.Wait.For == api.WaitForHealth {
+		switch {
+		case s.Wait.For == api.WaitForHealth:
 			return ""
+		case s.Wait.For == api.WaitForOwner && s.Busy() != "":
+			return s.Wait.Text
 		}
 		return s.Busy()
 	})

@@ -120,7 +120,7 @@ func (ms *membership) nodeDown(n *Node) {
 	for _, r := range ms.OrderedRecords() {
 		if r.Owner == n.ID && r.Serving.From.Node != 0 {
 			ms.log(r.Serving.From.Node, platform.LevelErr, r, "#XX: Cancelling relocation: Target node down")
-			ms.replyToRequester(r, api.ResultFail)
+			ms.replyWithReason(r, api.ResultFail, api.ReasonOwnerGone)
 		}
 		if r.Owner == n.ID && ms.OwnerLost(r) {
 			ms.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Node: 0, Why: WhyOwnerGone(n.Name)})
