@@ -46,8 +46,11 @@ func (rt *readinessTracker) mayHaveToTake(r *state.Record) bool {
 		return false
 	}
 	p := rt.st.PolicyOf(r)
-	runsHere := r.Owner == rt.self.Node && r.State == api.ServiceStarted
-	return !runsHere && p.CopyOf == "" && rt.st.Policy.Domain(p.Domain).Allows(rt.self.Node)
+	return !rt.runsHere(r) && p.CopyOf == "" && rt.st.Policy.Domain(p.Domain).Allows(rt.self.Node)
+}
+
+func (rt *readinessTracker) runsHere(r *state.Record) bool {
+	return r != nil && r.Owner == rt.self.Node && r.State == api.ServiceStarted
 }
 
 // busyWith reports whether agents or a person may be working on a service here. A check would prove nothing then.
@@ -76,19 +79,34 @@ func (rt *readinessTracker) take(ev ReadinessChecked) {
 			rt.log(platform.LevelWarning, x.Service, "%s", x.On(rt.opt.Name))
 		}
 	}
+	rt.replace(next)
+}
+
+// replace sets own, and logs the end of the last shortfall.
+func (rt *readinessTracker) replace(next state.Readiness) {
 	if len(next.Shortfalls) == 0 && len(rt.own.Shortfalls) > 0 {
 		rt.log(platform.LevelNotice, "", "%s no longer lacks anything for the services that it may take", rt.opt.Name)
 	}
 	rt.own = next
 }
 
-// send tells the others what this node lacks, unless the state has that.
+// send tells the others what this node lacks, unless the state has that. A start that has worked disproves what the
+// last check has found for that service.
 func (rt *readinessTracker) send() {
+	disproved := func(x api.Shortfall) bool { return rt.runsHere(rt.st.Records[x.Service]) }
+	if slices.ContainsFunc(rt.own.Shortfalls, disproved) {
+		next := rt.own
+		next.Shortfalls = slices.DeleteFunc(slices.Clone(next.Shortfalls), disproved)
+		rt.replace(next)
+	}
 	me := rt.me()
 	if me != nil && me.Member && !me.Readiness.Equal(rt.own) {
 		rt.broadcast(rt.own)
 	}
 }
+
+// Lacks reports whether this node lacks something, also for a service that the last check had to leave out.
+func (rr *reporter) Lacks() bool { return len(rr.readiness.own.Shortfalls) > 0 }
 
 // ServicePort is a TCP port of a service that this node may run.
 type ServicePort struct {

@@ -95,7 +95,7 @@ func (m *machine) checkReadiness() {
 			}
 			r.firewall = firewall
 			pause := readinessEvery
-			if len(found) > 0 || writing || firewall.Fault != "" {
+			if len(found) > 0 || m.Core().Lacks() || writing || firewall.Fault != "" {
 				pause = readinessAfterFinding
 			}
 			r.watch, r.checking, r.stopTimer = watch, false, m.d.Loop.After(pause, m.checkReadiness)
