@@ -66,6 +66,11 @@ func (fc fenceCommands) checkFences(c *cli.Context) error {
 		return failed(c, err)
 	}
 	rows := operate.FenceRows(conf, proofs, node)
+	remedy := ""
+	for i, row := range rows {
+		why, known := api.Diagnose(row.Device, row.Detail)
+		rows[i].Detail, remedy = why, cmp.Or(remedy, known)
+	}
 	err = fc.printFences(c, rows)
 	if err != nil {
 		return err
@@ -81,8 +86,9 @@ func (fc fenceCommands) checkFences(c *cli.Context) error {
 		}
 	}
 	if faulty != nil {
-		return failed(c, fmt.Errorf(`the fencing of %s is not in order: fix the device, or its entry with `+
-			`"haobox fence set"`, strings.Join(slices.Compact(faulty), ", ")))
+		return failed(c, fmt.Errorf("the fencing of %s is not in order: %s",
+			strings.Join(slices.Compact(faulty), ", "),
+			cmp.Or(remedy, `fix the device, or its entry with "haobox fence set"`)))
 	}
 	return nil
 }

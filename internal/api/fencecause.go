@@ -30,6 +30,8 @@ const (
 	CauseSystemsUndeclared FenceCause = "all_systems=1"
 	// CauseLogonRefused means that the HMC does not accept the user or the password.
 	CauseLogonRefused FenceCause = "the logon was refused"
+	// CauseUntrusted means that neither an authority nor a fingerprint vouches for the certificate of z/VM or the HMC.
+	CauseUntrusted FenceCause = "is signed by an unknown authority"
 	// CauseTimeout means that SMAPI has not answered in time.
 	CauseTimeout FenceCause = "time limit passed"
 )
@@ -48,6 +50,28 @@ func (c FenceCause) In(message string) bool { return strings.Contains(message, s
 // PasswordRefused reports whether the message of an agent says that z/VM or the HMC has refused its login.
 func PasswordRefused(message string) bool {
 	return CauseBadPassword.In(message) || CausePasswordExpired.In(message) || CauseLogonRefused.In(message)
+}
+
+// PasswordRemedy says what to do about a password that a fence device refuses.
+const PasswordRemedy = `correct the password with "haobox fence set"; if it is right by now, ` +
+	`run "haobox fence check --retry-password"`
+
+// TrustRemedy says what to do about a certificate of a fence device that the nodes do not trust.
+func TrustRemedy(device string) string {
+	return `if the server has a new certificate, run "haobox fence trust ` + device + `"`
+}
+
+// Diagnose returns the remedy for the message of an agent if one of haobox's commands is made for it, and otherwise
+// "". why is the message without the advice that the remedy replaces.
+func Diagnose(device, message string) (why, remedy string) {
+	switch {
+	case CauseUntrusted.In(message):
+		const forTheAgentAlone = ": give the authority's certificate (ssl_ca=FILE)"
+		return strings.ReplaceAll(message, forTheAgentAlone, ""), TrustRemedy(device)
+	case PasswordRefused(message):
+		return strings.TrimSuffix(message, "; "+PasswordRemedy), PasswordRemedy
+	}
+	return message, ""
 }
 
 // slowCauses are the words, in small letters, with which agents say that a device was reached and has missed a limit.

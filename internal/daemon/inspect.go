@@ -131,10 +131,14 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 		defer cancel()
 		return selfcheck.Replaced(node, askReplaced(ctx, in.env)), nil
 	})
-	r := api.NodeReport{Node: node, Version: conf.Version, Sum: in.sum, LPAR: in.lpar(conf)}
+	devices := in.devices()
+	r := api.NodeReport{
+		Node: node, Version: conf.Version, Sum: in.sum, LPAR: in.lpar(conf),
+		Unreachable: selfcheck.Unreachable(devices),
+	}
 	r.Problems = slices.Concat(in.watchFile(now, changed), old, in.checkDisk(ctx), in.checkAlerts(),
 		selfcheck.SecretsMissing(node, secrets.Missing(files, in.secrets)),
-		selfcheck.Devices(node, in.devices()), selfcheck.Rivals(node, notedRivals(files)),
+		selfcheck.Devices(node, devices), selfcheck.Rivals(node, notedRivals(files)),
 		sbdProblems(files, conf, node), in.joining(), in.checkLoops(ctx))
 	if localnode.OnCorosync(in.env) {
 		seen := [...]any{conf, fileStampOf(files, corosyncconf.Path)}

@@ -838,7 +838,7 @@ type HealthFenceFault struct {
 	AskedBy string `json:"asked_by"`
 	Device  string `json:"device"`
 
-	// Reason Reason is "password" if the device refuses the login, "authority" if it does not let its user switch the node off, and empty for any other failure.
+	// Reason Reason is "password" if the device refuses the login, "authority" if it does not let its user switch the node off, "certificate" if the node does not trust it, and empty for any other failure.
 	Reason *string `json:"reason,omitempty"`
 }
 

@@ -310,14 +310,15 @@ type FenceFault struct {
 	// AskedBy is the node that has asked the device.
 	AskedBy string `json:"asked_by"`
 	// Reason is "password" if the device refuses the login, "authority" if it does not let its user switch the node
-	// off, and empty for any other failure.
+	// off, "certificate" if the node does not trust it, and empty for any other failure.
 	Reason string `json:"reason,omitempty"`
 }
 
 // The reasons of a FenceFault.
 const (
-	FaultPassword  = "password"
-	FaultAuthority = "authority"
+	FaultPassword    = "password"
+	FaultAuthority   = "authority"
+	FaultCertificate = "certificate"
 )
 
 // fenceFault returns nil unless a device has failed for a node with its present settings.
@@ -335,6 +336,8 @@ func (f Facts) fenceFault(node string) *FenceFault {
 		fault.Reason = FaultAuthority
 	} else if api.PasswordRefused(a.Detail) {
 		fault.Reason = FaultPassword
+	} else if api.CauseUntrusted.In(a.Detail) {
+		fault.Reason = FaultCertificate
 	}
 	return fault
 }
@@ -347,6 +350,8 @@ func (f FenceFault) problem(node string, since time.Time) api.Problem {
 		what, remedy = " refuses the user name or the password", "correct them"
 	case FaultAuthority:
 		what, remedy = " does not let its user switch nodes off", "give that user the right to do so"
+	case FaultCertificate:
+		what, remedy = " has a certificate that is not trusted", api.TrustRemedy(f.Device)
 	}
 	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: node, Since: since,
 		Text: "fence device " + f.Device + what, Remedy: remedy}

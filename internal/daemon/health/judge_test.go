@@ -60,6 +60,17 @@ func TestLosses(t *testing.T) {
 			f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "Qdevice", QDisk: true, Qnetd: "q", Votes: 1})
 		}
 	}
+	// unreachable gives CNODE1 a method for each device. CNODE2 has proven them, and no longer reaches the first.
+	unreachable := func(devices ...string) func(*Facts) {
+		return func(f *Facts) {
+			f.Proofs[0].By, f.Proofs[0].Proof = "CNODE2", &api.Proof{}
+			for _, d := range devices {
+				a := api.DeviceAnswer{Method: d, Device: d, Outcome: api.OutcomeWorks}
+				f.Proofs[0].Proof.Answers = append(f.Proofs[0].Proof.Answers, a)
+			}
+			f.Reports = []api.NodeReport{{ID: 1, Node: "CNODE1"}, {ID: 2, Node: "CNODE2", Unreachable: devices[:1]}}
+		}
+	}
 	away := func(l api.Level) func(*Facts) {
 		return func(f *Facts) {
 			f.Reports = reportsWith(api.Problem{Level: l, Kind: KindSSIMemberAway, Object: "z"})
@@ -111,6 +122,9 @@ func TestLosses(t *testing.T) {
 		{"no proof", func(f *Facts) { f.Proofs[1].Proof = nil }, 1, "Cannot lose CNODE2: fencing is not proven."},
 		{"a changed device", func(f *Facts) { f.Proofs[0].ConfigChanged = true }, 1,
 			"Cannot lose CNODE1: fencing is not proven."},
+		{"a device that is out of reach", unreachable("z"), 1,
+			"Cannot lose CNODE1: CNODE2 cannot connect to fence device z."},
+		{"a second method", unreachable("z", "hmc"), 2, both},
 		{"an SSI member is shut down", away(api.LevelBusy), 2, both},
 		{"an SSI member has crashed", away(api.LevelBad), 0, "fence device z may fail"},
 		{"a service is tied", func(f *Facts) { f.Status.Nodes[0].StrandedOnLoss = "web is frozen" }, 1,

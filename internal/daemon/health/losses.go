@@ -79,6 +79,8 @@ func (f Facts) cannotLose(lost *api.Node) string {
 		return why
 	case f.reported(KindUnguarded, lost.Name):
 		return "sbd does not guard it"
+	case f.outOfReach(lost.Name) != "":
+		return f.outOfReach(lost.Name)
 	case !f.proven(lost.Name):
 		return "fencing is not proven"
 	}

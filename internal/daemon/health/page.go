@@ -171,9 +171,8 @@ func (f Facts) begin() *Page {
 			f.quorumRemedy())
 	}
 	if f.RGManager != nil {
-		p.addProblem(api.LevelBad, KindRGManagerDown, f.localName(),
-			"what the services do is unknown: "+f.RGManager.Error(),
-			"rgmanager.log tells more")
+		why, remedy := f.noAnswer("rgmanager", f.RGManager)
+		p.addProblem(api.LevelBad, KindRGManagerDown, f.localName(), "what the services do is unknown: "+why, remedy)
 	}
 	if st.Locked {
 		p.addProblem(api.LevelBusy, KindLocked, "", "services are locked, so none starts",
@@ -251,8 +250,8 @@ func (p *Page) judgeFencing(f Facts) {
 	case f.Fenced != nil && cluster.AbsenceOf(f.Engine) == cluster.NotRunning:
 		return // The whole node is stopped, which is one problem.
 	case f.Fenced != nil:
-		p.addProblem(api.LevelBad, KindFencedDown, self, "no node is fenced from here: "+f.Fenced.Error(),
-			"fenced.log tells more")
+		why, remedy := f.noAnswer("fenced", f.Fenced)
+		p.addProblem(api.LevelBad, KindFencedDown, self, "no node is fenced from here: "+why, remedy)
 	case in.Stale:
 		p.addProblem(api.LevelBad, KindFencedDown, self, "this node was cut off from the cluster", "restart the node")
 	case !in.Joined && p.Quorate: // a join waits for quorum
@@ -285,8 +284,9 @@ func (p *Page) judgeFencing(f Facts) {
 			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name,
 				n.Name+" is missing and has no fencing, so no service of it starts elsewhere", confirmOff(n.Name))
 		case tried && !last.OK:
+			why, _ := api.Diagnose("", last.Detail) // The problems of the device have the remedy.
 			text := fmt.Sprintf("%s could not be fenced: %s (attempts: %d)",
-				n.Name, cmp.Or(last.Detail, last.Code.String()), max(last.Attempts, 1))
+				n.Name, cmp.Or(why, last.Code.String()), max(last.Attempts, 1))
 			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name, text, confirmOff(n.Name))
 		case starting:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is not known to be off",

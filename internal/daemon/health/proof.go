@@ -24,7 +24,27 @@ const (
 )
 
 // proven reports whether the others could fence a node, as far as a proof shows it.
-func (f Facts) proven(node string) bool { return f.proofOf(node).Proven() }
+func (f Facts) proven(node string) bool { return f.proofOf(node).Proven() && f.outOfReach(node) == "" }
+
+// outOfReach says why a proof that has worked no longer counts, or returns "": the node that has made it now gets no
+// connection to a device of each method that worked. A new proof has to wait for the limits of such a device.
+func (f Facts) outOfReach(node string) (why string) {
+	s := f.proofOf(node)
+	i := slices.IndexFunc(f.Reports, func(r api.NodeReport) bool { return r.Node == s.By })
+	if i < 0 || !s.Proven() {
+		return ""
+	}
+	left := api.Proof{Answers: slices.Clone(s.Proof.Answers)}
+	for k, a := range left.Answers {
+		if slices.Contains(f.Reports[i].Unreachable, a.Device) {
+			left.Answers[k].Outcome, why = api.OutcomeFailed, s.By+" cannot connect to fence device "+a.Device
+		}
+	}
+	if left.Works() {
+		return ""
+	}
+	return why
+}
 
 // lacksFenceMethod reports whether fenced says that a node has no fence method.
 func (f Facts) lacksFenceMethod(node string) bool {
@@ -62,7 +82,8 @@ func broken(s api.ProofStatus) api.Problem {
 	if s.Proof.Works() {
 		what += " by method " + a.Method
 	}
-	why, remedy := a.Detail, `repair the device, or change it with "haobox fence set"; "haobox fence check" asks again`
+	why, remedy := api.Diagnose(a.Device, a.Detail)
+	remedy = cmp.Or(remedy, `repair the device, or change it with "haobox fence set"; "haobox fence check" asks again`)
 	switch {
 	case a.Outcome == api.OutcomeDenied:
 		remedy = `let the device's user switch the node off, then run "haobox fence check --retry-password"`
@@ -72,8 +93,6 @@ func broken(s api.ProofStatus) api.Problem {
 			refuses = "the HMC refuses the password"
 		}
 		why = refuses + ", so it is no longer sent"
-		remedy = `correct the password with "haobox fence set"; if it is right by now, ` +
-			`run "haobox fence check --retry-password"`
 	}
 	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: s.Name, Since: s.Proof.Since,
 		Remedy: remedy,

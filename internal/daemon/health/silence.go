@@ -1,6 +1,9 @@
 package health
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
 
 	"github.com/haobox/haobox/internal/api"
@@ -21,6 +24,15 @@ func restartRemedy(daemon, node string) string {
 func Hangs(daemon api.Daemon, node string) api.Problem {
 	return api.Problem{Level: api.LevelBad, Kind: KindDaemonHangs, Object: node,
 		Text: fmt.Sprintf("%s on %s does not answer", daemon, node), Remedy: restartRemedy(string(daemon), node)}
+}
+
+// noAnswer words the error of a question to a daemon of this node.
+func (f Facts) noAnswer(daemon api.Daemon, err error) (why, remedy string) {
+	if errors.Is(err, context.DeadlineExceeded) {
+		x := Hangs(daemon, cmp.Or(f.localName(), "this node"))
+		return x.Text, x.Remedy
+	}
+	return err.Error(), string(daemon) + ".log tells more"
 }
 
 // OldReport is the problem of a node whose fenced no longer repeats its report.

@@ -25,6 +25,8 @@ type Certificate struct {
 	// CanPin says that "haobox fence trust" works for the device. Fingerprint is then that of its certificate.
 	CanPin      bool
 	Fingerprint string
+	// LastPinned is the fingerprint that the device was last told to trust, or "".
+	LastPinned string
 }
 
 // Certificates returns a problem for each fence device whose certificate expires soon, or no longer works.
@@ -34,7 +36,8 @@ func Certificates(now time.Time, all []Certificate) (out []api.Problem) {
 	for _, c := range all {
 		told := slices.ContainsFunc(out, func(x api.Problem) bool { return x.Object == c.Device })
 		if !told && !c.Expires.IsZero() && c.worksUntil().Before(now.Add(CertificateNotice)) {
-			out = append(out, c.problem(now)...)
+			inUse := func(o Certificate) bool { return o.Device == c.Device && o.Fingerprint == c.LastPinned }
+			out = append(out, c.problem(now, c.LastPinned != "" && !slices.ContainsFunc(all, inUse))...)
 		}
 	}
 	return out
@@ -47,11 +50,16 @@ func (c Certificate) worksUntil() time.Time {
 	return c.Expires
 }
 
-func (c Certificate) problem(now time.Time) []api.Problem {
+// problem words the problem. hasSuccessor says that no server has the certificate of LastPinned yet.
+func (c Certificate) problem(now time.Time, hasSuccessor bool) []api.Problem {
 	what := fmt.Sprintf("the certificate %.80q that fence device %s needs at %s", c.Subject, c.Device, c.Address)
 	end := c.Expires.UTC().Format("2006-01-02 15:04 UTC")
 	remedy := "have it renewed; the nodes read the files of libvirt for each connection"
-	if c.CanPin {
+	switch {
+	case hasSuccessor:
+		remedy = fmt.Sprintf("its successor (%.11s...) is trusted already: have that installed on the server",
+			c.LastPinned)
+	case c.CanPin:
 		remedy = fmt.Sprintf(`have it renewed, and run "haobox fence trust %s"`, c.Device)
 	}
 	switch {
@@ -60,13 +68,14 @@ func (c Certificate) problem(now time.Time) []api.Problem {
 			what+" expired on "+end+", so the device fails", remedy)
 	case c.Fault != "" && c.CanPin:
 		remedy = fmt.Sprintf(`if it is the right one, run "haobox fence trust %s"`, c.Device)
-	case c.CanPin:
+	case c.CanPin && !hasSuccessor:
 		remedy = fmt.Sprintf(`have it renewed, and run "haobox fence trust %s --certificate FILE" before the `+
 			`server gets the new one`, c.Device)
 	}
 	if c.Fault != "" {
+		why, _ := api.Diagnose(c.Device, c.Fault)
 		return problem(health.KindCertificateInvalid, c.Device,
-			fmt.Sprintf("%s is not trusted, so the device fails: %.200s", what, c.Fault), remedy)
+			fmt.Sprintf("%s is not trusted, so the device fails: %.200s", what, why), remedy)
 	}
 	return problem(health.KindCertificateExpires, c.Device, what+" expires on "+end+"; the device fails then", remedy)
 }

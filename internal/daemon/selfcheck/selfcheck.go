@@ -190,6 +190,8 @@ type Device struct {
 	Broken []Failure
 	// Limited are the subscriptions that the hypervisor gives to another node. Nobody has to act on them.
 	Limited []Failure
+	// Unreachable says that the subscriptions get no connection, so that a fence agent would get none either.
+	Unreachable bool
 	// Summary describes the cluster of hypervisors behind the device.
 	Summary string
 	// Away is how many members of that cluster are not joined. It is 0 if the system stands alone, or has not said.
@@ -213,7 +215,8 @@ func Devices(node string, all []Device) (out []api.Problem) {
 		// A member that is shut down has no guests, and so no events.
 		if len(d.Broken) > d.Down {
 			for _, f := range d.Broken {
-				texts, advice = append(texts, "fence device "+f.Name+": "+f.Error), cmp.Or(advice, f.Advice)
+				why, remedy := api.Diagnose(d.Name, f.Error)
+				texts, advice = append(texts, "fence device "+f.Name+": "+why), cmp.Or(advice, f.Advice, remedy)
 			}
 		}
 	}
@@ -225,6 +228,16 @@ func Devices(node string, all []Device) (out []api.Problem) {
 	remedy := cmp.Or(advice, `test the device with "haobox fence check"`) +
 		`; "systemctl restart haobox-fenced" there subscribes again at once`
 	return append(out, problem(health.KindEventsOff, node, text, remedy)...)
+}
+
+// Unreachable returns the value of [api.NodeReport.Unreachable].
+func Unreachable(all []Device) (names []string) {
+	for _, d := range all {
+		if d.Unreachable {
+			names = append(names, d.Name)
+		}
+	}
+	return names
 }
 
 // memberAway returns the problem of a fence device whose SSI cluster lacks a member (docs/adr/0060).

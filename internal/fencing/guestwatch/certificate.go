@@ -43,6 +43,9 @@ func InspectServer(
 	if v.Server != nil {
 		c.Fingerprint = transport.FingerprintOf(v.Server).String()
 	}
+	if pinned := d.TLS.Pinned; len(pinned) > 0 {
+		c.LastPinned = pinned[len(pinned)-1].String()
+	}
 	return []Certificate{c}
 }
 

@@ -3,6 +3,7 @@ package libvirt
 import (
 	"context"
 	"errors"
+	"net"
 	"path"
 	"slices"
 	"strings"
@@ -175,6 +176,9 @@ func (w *watcher) Devices() (all []selfcheck.Device) {
 			i, all = len(all), append(all, selfcheck.Device{Name: device})
 		}
 		all[i].Broken = append(all[i].Broken, selfcheck.Failure{Name: name, Error: err.Error()})
+		// One host that is away is enough to stop all fencing through the device (docs/adr/0124).
+		dial, failed := errors.AsType[*net.OpError](err)
+		all[i].Unreachable = all[i].Unreachable || failed && dial.Op == "dial"
 	}
 	for _, dev := range w.devices {
 		add(dev.name, dev.name, dev.invalid)

@@ -31,7 +31,7 @@ func (Driver) Account(ctx context.Context, env platform.Env, agent string, optio
 	return &guestwatch.Account{
 		PasswordID: passwordID(clients[0]),
 		Addresses:  r.names,
-		Withheld:   fmt.Errorf("%w; %s", ErrWithheld, PasswordAdvice),
+		Withheld:   fmt.Errorf("%w; %s", ErrWithheld, api.PasswordRemedy),
 		Try: func(ctx context.Context) (api.LoginVerdict, error) {
 			r.lookUp(ctx, env)
 			return tryPassword(ctx, clients)

@@ -36,6 +36,9 @@ const (
 	// The pause doubles from resubscribeFirst to resubscribeMax.
 	resubscribeFirst = time.Second
 	resubscribeMax   = time.Minute
+	// reconnectMax takes the place of resubscribeMax while the server takes no connection. Such an attempt costs no
+	// login, and the proofs of fencing wait for the news that the server is back.
+	reconnectMax = 5 * time.Second
 	// refusedPause follows a refusal that only an administrator can end: each one is a
 	// line in z/VM's security log.
 	refusedPause = time.Hour
@@ -56,9 +59,6 @@ const (
 	// maxDuds is how many subscriptions in a row may be refused, or stay silent, before that call is made.
 	maxDuds = 2
 )
-
-// PasswordAdvice says what to do about a wrong password.
-const PasswordAdvice = `correct the password; if it is right by now, run "fence_check -f -r"`
 
 // displacedAdvice goes with ErrDisplaced.
 const displacedAdvice = "to have events on all nodes, use fence_zvm, with which each node is a user of its own"
@@ -120,10 +120,13 @@ func (l *Listener) Listen(ctx context.Context) {
 		}
 		l.unreachable = errors.Is(err, smapi.ErrConnect)
 		l.pause = min(max(2*l.pause, resubscribeFirst), resubscribeMax)
+		if l.unreachable {
+			l.pause = min(l.pause, reconnectMax)
+		}
 		l.countEnd(err)
 		switch {
 		case WrongPassword(err):
-			l.OnBroken(err, PasswordAdvice)
+			l.OnBroken(err, api.PasswordRemedy)
 			l.pause = passwordPause
 		case Forbidden(err):
 			l.OnBroken(err, `add the AUTHLIST lines of "haobox zvm-setup"`)

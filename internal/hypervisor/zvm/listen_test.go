@@ -340,7 +340,7 @@ func TestListen_WithheldPassword(t *testing.T) {
 		}
 		l.OnBroken = func(_ error, advice string) { h.add(advice) }
 		go l.Listen(t.Context())
-		h.expect(t, time.Minute, PasswordAdvice)
+		h.expect(t, time.Minute, api.PasswordRemedy)
 		if _, err := l.Inactive(t.Context(), "CNODE1"); err != nil {
 			t.Error(err)
 		}

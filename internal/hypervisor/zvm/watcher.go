@@ -37,6 +37,8 @@ type watcher struct {
 	broken map[subscriptionID]selfcheck.Failure
 	// displaced holds the subscriptions that are left to another node.
 	displaced map[subscriptionID]selfcheck.Failure
+	// unreachable is true for the subscriptions whose last attempt got no connection.
+	unreachable map[subscriptionID]bool
 	// ssi holds the last answer to SSI_Query, by the name of the device.
 	ssi map[string]smapi.SSI
 }
@@ -84,7 +86,7 @@ func (Driver) Watch(
 
 func newWatcher(host guestwatch.Host) *watcher {
 	return &watcher{
-		host: host, ssi: map[string]smapi.SSI{},
+		host: host, ssi: map[string]smapi.SSI{}, unreachable: map[subscriptionID]bool{},
 		broken: map[subscriptionID]selfcheck.Failure{}, displaced: map[subscriptionID]selfcheck.Failure{},
 	}
 }
@@ -146,7 +148,7 @@ func (w *watcher) listen(ctx context.Context, dev *watchedDevice, server int) {
 	if len(dev.addresses) > 1 {
 		label += " at " + id.address
 	}
-	works, lastAdvice := false, ""
+	works, wasUnreachable, lastAdvice := false, false, ""
 	l := w.newListener(dev, server)
 	l.OnAlive = func() {
 		if !works {
@@ -157,7 +159,7 @@ func (w *watcher) listen(ctx context.Context, dev *watchedDevice, server int) {
 		if lastAdvice != "" {
 			w.host.ProveAgain()
 		}
-		works, lastAdvice = true, ""
+		works, wasUnreachable, lastAdvice = true, false, ""
 		for _, node := range dev.nodes {
 			w.host.Vote(fencing.Vote{Verb: api.VoteWatch, Node: node, Voter: voterName})
 		}
@@ -170,10 +172,13 @@ func (w *watcher) listen(ctx context.Context, dev *watchedDevice, server int) {
 		}
 		if works {
 			dev.moves.forget()
+		}
+		unreachable := errors.Is(err, smapi.ErrConnect)
+		if works || unreachable != wasUnreachable {
 			w.host.ProveAgain()
 		}
 		w.setBroken(id, err, advice)
-		works, lastAdvice = false, advice
+		works, wasUnreachable, lastAdvice = false, unreachable, advice
 	}
 	l.OnEvent = func(e smapi.GuestEvent) { w.takeEvent(ctx, dev, e) }
 	l.OnUnreadable = dev.doubt
@@ -341,6 +346,7 @@ func (w *watcher) setBroken(id subscriptionID, err error, advice string) {
 	defer w.mu.Unlock()
 	delete(w.broken, id)
 	delete(w.displaced, id)
+	w.unreachable[id] = errors.Is(err, smapi.ErrConnect)
 	if err == nil || Forbidden(err) || errors.Is(err, ErrUndeclared) {
 		return
 	}
@@ -358,6 +364,17 @@ func (w *watcher) setBroken(id subscriptionID, err error, advice string) {
 	list[id] = selfcheck.Failure{Name: name, Error: err.Error(), Advice: advice}
 }
 
+// reachesNoServer reports whether no address of a device takes connections. The caller holds mu.
+func (w *watcher) reachesNoServer(device string) bool {
+	reached := false
+	for _, dev := range w.devices {
+		for _, address := range dev.addresses {
+			reached = reached || dev.name == device && !w.unreachable[subscriptionID{device, address}]
+		}
+	}
+	return !reached && slices.ContainsFunc(w.devices, func(dev *watchedDevice) bool { return dev.name == device })
+}
+
 // Devices implements [guestwatch.Watcher].
 func (w *watcher) Devices() []selfcheck.Device {
 	w.mu.Lock()
@@ -372,6 +389,7 @@ func (w *watcher) Devices() []selfcheck.Device {
 	for _, id := range slices.SortedFunc(maps.Keys(w.broken), byAddress) {
 		d := byName[id.device]
 		d.Name, d.Broken = id.device, append(d.Broken, w.broken[id])
+		d.Unreachable = w.reachesNoServer(id.device)
 		byName[id.device] = d
 	}
 	for _, id := range slices.SortedFunc(maps.Keys(w.displaced), byAddress) {

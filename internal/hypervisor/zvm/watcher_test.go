@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,12 +25,13 @@ type testHost struct {
 	heard
 	env     platform.Env
 	watcher *watcher
+	proofs  atomic.Int32
 }
 
 func (h *testHost) Env() platform.Env                { return h.env }
 func (h *testHost) Infof(string, ...any)             {}
 func (h *testHost) Warnf(format string, args ...any) { h.add(fmt.Sprintf(format, args...)) }
-func (h *testHost) ProveAgain()                      {}
+func (h *testHost) ProveAgain()                      { h.proofs.Add(1) }
 func (h *testHost) AwaitSecrets(context.Context)     {}
 
 func (h *testHost) Vote(v fencing.Vote) {
@@ -213,4 +215,19 @@ func TestAgent_DirectoryAsleep(t *testing.T) {
 			t.Errorf("no list from a directory that is awake: %s", b.env.Stderr)
 		}
 	})
+}
+
+// TestWatch_Unreachable: a server that takes no connection calls for one new proof, even if it has never sent an
+// event. The device is unreachable only if all its servers are.
+func TestWatch_Unreachable(t *testing.T) {
+	t.Parallel()
+	for addresses, want := range map[string]bool{"mute": true, "down": true, "down,ZVM1": false} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newBench(t, zvmtest.Config("CNODE1", "CNODE2")).watch(t, "ipaddr="+addresses+"\n")
+			h.expect(t, time.Minute, "no z/VM events")
+			if got := selfcheck.Unreachable(h.watcher.Devices()); (got != nil) != want || h.proofs.Load() != 1 {
+				t.Errorf("%s: unreachable: %q; %d proofs, want 1", addresses, got, h.proofs.Load())
+			}
+		})
+	}
 }
