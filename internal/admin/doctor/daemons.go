@@ -21,8 +21,9 @@ func (r *report) problems(v severity.Level, all []api.Problem) {
 	}
 }
 
-// checkDaemons checks what the nodes report on themselves (docs/adr/0064). It leaves out what other
-// checks find for themselves: those also work before the cluster runs.
+// checkDaemons checks what the nodes report on themselves (docs/adr/0064), and adds all else for which
+// "haobox status" is red. It leaves out what other checks find for themselves: those also work before the cluster
+// runs.
 func checkDaemons(f *Facts, r *report) string {
 	r.problems(severity.Warning, selfcheck.Replaced(here, f.Replaced))
 	self := ""
@@ -48,8 +49,31 @@ func checkDaemons(f *Facts, r *report) string {
 		}
 		return false
 	}))
+	for _, x := range f.Problems {
+		verdict := severity.Warning
+		if self != "" && x.Object == self {
+			verdict = severity.Problem
+		}
+		if x.Level == api.LevelBad && !f.foundElsewhere(x) {
+			r.add(verdict, x.Text, x.Remedy)
+		}
+	}
 	if len(f.Reports) == 0 {
 		return ""
 	}
 	return "the reports of " + phrase.Count(len(f.Reports), "node") + " show nothing else"
+}
+
+// foundElsewhere reports whether a problem of "haobox status" comes from a report, or is a finding of another check.
+func (f *Facts) foundElsewhere(x api.Problem) bool {
+	found := health.Reported(f.Reports)
+	if f.Status != nil {
+		found = append(found, health.Sketch(api.FromCluster(*f.Status, nil)).Problems...)
+	}
+	for _, m := range f.Fencing {
+		if m.Failed {
+			found = append(found, api.Problem{Kind: health.KindFencingBroken, Object: m.Node})
+		}
+	}
+	return slices.ContainsFunc(found, func(o api.Problem) bool { return o.Kind == x.Kind && o.Object == x.Object })
 }

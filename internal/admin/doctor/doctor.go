@@ -88,6 +88,8 @@ type Facts struct {
 
 	// Reports holds what the nodes say about themselves.
 	Reports []api.NodeReport
+	// Problems are those of "haobox status". There are none while the daemons of this node are stopped.
+	Problems []api.Problem
 	// SBD is nil unless a fence method of this node relies on sbd.
 	SBD *SBD
 	// QnetdFault says why this node cannot get the votes of the quorum device on the network, and what to do.

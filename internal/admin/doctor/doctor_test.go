@@ -221,7 +221,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		}), `^warning libvirt X -> Y safe$`},
 		{"a wrong password", refused("SMAPI returned 120/0 (BAD_USER_PW)"),
 			`^problem fencing cnode1 and cnode2 cannot be fenced by method 1: ` +
-				`SMAPI returned 120/0 \(BAD_USER_PW\) GUEST1 -> correct login and passwd`},
+				`SMAPI returned 120/0 \(BAD_USER_PW\) GUEST1 -> correct the password`},
 		{"refused by RACF", refused("SMAPI returned 100/8 (NOT_AUTH_ESM)"),
 			`^problem fencing .* -> have the administrator of RACF`},
 		{"not in the AUTHLIST", refused("SMAPI returned 100/16 (NOT_AUTH_SERVER)"),
@@ -283,6 +283,12 @@ func TestJudge_PlantedFaults(t *testing.T) {
 				}
 			}
 		}), `^warning daemons cnode2 -> $`},
+		{"all else for which status is red", plant(func(f *Facts) {
+			f.Problems = []api.Problem{
+				{Level: api.LevelBad, Kind: health.KindNotReady, Object: "cnode1", Text: "no space"},
+				{Level: api.LevelBusy, Kind: health.KindNodeStandby, Object: "cnode2", Text: "standby"},
+			}
+		}), `^problem daemons no space -> $`},
 		{"nowayout", plant(func(f *Facts) { f.Watchdog.NoWayOut = true }),
 			`^problem watchdog .*options diag288_wdt nowayout=0`},
 		{"a timeout that is too short", plant(func(f *Facts) { f.Watchdog.Min = time.Minute }),

@@ -98,9 +98,9 @@ var remedies = []struct {
 	cause api.FenceCause
 	fix   string
 }{
-	{api.CauseBadPassword, "correct login and passwd of the fence device in cluster.conf, raise config_version, " +
-		"then cman_tool version -r"},
-	{api.CausePasswordExpired, "give the z/VM user a new password, and enter it in cluster.conf"},
+	{api.CauseBadPassword, api.PasswordRemedy},
+	{api.CausePasswordExpired, "give the z/VM user a new password, then " + api.PasswordRemedy},
+	{api.CauseLogonRefused, api.PasswordRemedy},
 	{api.CauseSecurityManagerDenies,
 		"have the administrator of RACF (or another security manager) permit the user of the fence device to call " +
 			"SMAPI for this guest"},
@@ -111,8 +111,7 @@ var remedies = []struct {
 	{api.CauseSystemsUndeclared,
 		`give the fence device all_systems="1" if it names every z/VM system that can run the guest`},
 	{api.CauseNoGuest, correctPort + ": it is the name of the guest"},
-	{api.CauseCertificate, "give the fence device ssl_ca=\"FILE\" with the authority's certificate, " +
-		`or run "haobox fence trust"`},
+	{api.CauseCertificate, api.TrustRemedy("DEVICE")},
 	{api.CauseConnectionRefused,
 		"start SMAPI on z/VM (XAUTOLOG VSMGUARD), or correct ipaddr and ipport of the fence device"},
 	{api.CauseTimeout,
@@ -156,6 +155,7 @@ func checkFencing(f *Facts, r *report) string {
 			continue
 		}
 		x := &fault{nodes: []string{m.Node}, method: strconv.Itoa(m.Method), why: m.Reason()}
+		x.why, _ = api.Diagnose("", x.why)
 		plugs := f.plugs(m.Node)
 		for _, name := range plugs {
 			x.why = strings.TrimPrefix(x.why, "status of "+name+": ")
@@ -190,7 +190,7 @@ func checkFencing(f *Facts, r *report) string {
 	if tested < methods {
 		r.add(severity.Unknown,
 			fmt.Sprintf("%d of %s of fencing could not be tried: %s",
-				methods-tested, phrase.Count(methods, "method"), refused), "fence_check -f")
+				methods-tested, phrase.Count(methods, "method"), refused), "haobox fence check")
 	}
 	if methods == 0 {
 		return "" // config says so
