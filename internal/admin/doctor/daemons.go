@@ -51,7 +51,7 @@ func checkDaemons(f *Facts, r *report) string {
 	}))
 	for _, x := range f.Problems {
 		verdict := severity.Warning
-		if self != "" && x.Object == self {
+		if x.Kind == health.KindNotReady && x.Object == self {
 			verdict = severity.Problem
 		}
 		if x.Level == api.LevelBad && !f.foundElsewhere(x) {
