@@ -199,6 +199,8 @@ func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
 			For: api.WaitForAgent, On: rr.st.NodeName(r.Owner),
 			Text: "waits for its agents on " + rr.st.NodeName(r.Owner),
 		}
+	case l != nil && l.Report().Kind == state.ReportCheckFailed && l.Report().Epoch == r.Epoch:
+		return api.Wait{For: api.WaitForAgent, On: self, Text: "waits until the cluster has heard of its fault"}
 	case r.HealthCheck.Start.Waiting:
 		on := rr.st.NodeName(r.Owner)
 		return api.Wait{For: api.WaitForHealth, On: on,

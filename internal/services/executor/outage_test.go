@@ -189,3 +189,14 @@ func TestOutage_NobodyCouldDoBetter(t *testing.T) {
 		}
 	}
 }
+
+// Until the report of a failure has arrived, the state says "started". The owner's status must not look settled.
+func TestStatus_ReportOnItsWay(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, `<service name="web" domain="d"><script name="db" file="/db"/></service>`)
+	r.still, r.fails["1: status db"] = true, true
+	r.send(1, Check{Service: "service:web"})
+	if s := r.shownAs("web"); s.Busy() == "" {
+		t.Errorf("it is shown as %+v", s)
+	}
+}
