@@ -6,8 +6,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/internal/admin/lifecycle"
 	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/console/lifecycle"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 

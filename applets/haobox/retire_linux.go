@@ -8,10 +8,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/internal/admin/backup"
+	"github.com/haobox/haobox/internal/admin/invitation"
+	"github.com/haobox/haobox/internal/admin/retire"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/invitation"
-	"github.com/haobox/haobox/internal/console/retire"
 )
 
 // lastBackupDir is where "destroy" keeps a backup. No wipe touches it, but a purge of the package does.

@@ -1,4 +1,4 @@
-// This file has the orders that start, stop and fence nodes. Package console/lifecycle carries them out.
+// This file has the orders that start, stop and fence nodes. Package admin/lifecycle carries them out.
 
 package operate
 

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 

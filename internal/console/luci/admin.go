@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/access"
 	release "github.com/haobox/haobox/internal/util/version"
 )
 

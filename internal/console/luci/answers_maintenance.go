@@ -11,9 +11,9 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/webapi"
+	"github.com/haobox/haobox/internal/util/access"
 )
 
 func invalid(err error) error { return &webapi.Error{Kind: webapi.Invalid, Text: err.Error()} }

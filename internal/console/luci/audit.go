@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/fold"
 )
 

@@ -5,7 +5,7 @@ package luci
 import (
 	"slices"
 
-	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/access"
 )
 
 // authorize refuses a request whose user lacks a permission, and sets r.c and r.state if the address names a

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 

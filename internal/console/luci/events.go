@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/access"
 )
 
 // signal tells any number of goroutines that something has changed.

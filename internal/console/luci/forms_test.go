@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/access"
 )
 
 // TestManual builds the cluster of the manual's chapters 5 to 7, without scripts.

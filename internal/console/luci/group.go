@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/access"
 )
 
 // A group has the same record as a user, and the same pages. The beginning of a name says

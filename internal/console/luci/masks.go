@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/webapi"
+	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/access"
 )
 
 // A tag depends on luci's random key. With so many comments, about ten of the tags would have two hyphens in a row.

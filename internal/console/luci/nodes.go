@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )

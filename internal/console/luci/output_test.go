@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/nodetest"
+	"github.com/haobox/haobox/internal/util/access"
 )
 
 // The answer of a failing application reaches all nodes, and only those users and alerts that may have it.

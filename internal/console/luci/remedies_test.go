@@ -24,7 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/access"
 )
 
 // TestRemedies_EachKind: no kind of problem is forgotten, each button leads somewhere, and a viewer can only look.

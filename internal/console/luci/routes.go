@@ -3,7 +3,7 @@ package luci
 import (
 	"net/http"
 
-	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/access"
 )
 
 // route is an address. Without a method in its pattern it shows a form and takes it.

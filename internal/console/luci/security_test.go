@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/gate"
 )
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/access"
 )
 
 // task is a batch that a node works on. It survives a restart of luci and a reboot of

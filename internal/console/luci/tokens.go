@@ -19,8 +19,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/haobox/haobox/internal/console/luci/access"
 	"github.com/haobox/haobox/internal/console/webapi"
+	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/gate"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/crypto/scrypt"
 
-	"github.com/haobox/haobox/internal/console/luci/access"
+	"github.com/haobox/haobox/internal/util/access"
 )
 
 var globalPermissions = []option{

@@ -1,6 +1,5 @@
-// Package access decides what a user of luci may do. It has the permissions, the roles, and the rule that says
-// which of them include others. In package luci, routes.go names the permission that each address needs, and
-// authorize.go asks this package before a request is served.
+// Package access decides what a user may do. It has the permissions, the roles, and the rule that says which of them
+// include others. Each operation of the node API and each page of luci names the permission that it needs.
 package access
 
 import (
@@ -12,8 +11,10 @@ import (
 // and are stored in the users' files.
 type Permission string
 
-// Nobody is given these. Routes need them.
+// Nobody is given these. Operations and pages need them.
 const (
+	// Root is for what only root on a node of the cluster may do. No grant includes it.
+	Root Permission = "root"
 	// Public is for pages that need no login.
 	Public Permission = "public"
 	// LoggedIn is what every user has.
@@ -24,7 +25,7 @@ const (
 
 // These are given for luci as a whole.
 const (
-	// Administer includes all other permissions.
+	// Administer includes all other permissions but Root.
 	Administer    Permission = "managers"
 	CreateCluster Permission = "create_cluster"
 	ImportCluster Permission = "import_cluster"
@@ -76,6 +77,9 @@ type Grants struct {
 
 // Allow reports whether the grants include p for a cluster. cluster is "" for a permission that concerns none.
 func (g Grants) Allow(p Permission, cluster string) bool {
+	if p == Root {
+		return false
+	}
 	if p == LoggedIn || slices.Contains(g.Global, Administer) || slices.Contains(g.Global, p) {
 		return true
 	}

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/retire"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/console/retire"
 	"github.com/haobox/haobox/platform"
 )
 
