@@ -25,6 +25,8 @@ const (
 	Qdiskd    Daemon = "qdiskd"
 	// Agents is "haobox agents", which runs programs for the daemons that have a sandbox.
 	Agents Daemon = "agents"
+	// NodeAPI is the socket at which ricci's worker serves the operations of package admin/nodeapi.
+	NodeAPI Daemon = "node"
 )
 
 // SocketDir holds the control sockets.

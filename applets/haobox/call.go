@@ -1,0 +1,59 @@
+// This file is how a command calls an operation of the node API, on this node or through luci.
+
+package haobox
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/admin/nodeapi"
+	"github.com/haobox/haobox/internal/util/prompt"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// call carries out an operation. It prints the progress and asks the questions. Its error has an exit status.
+func call[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out], in In) (out Out, err error) {
+	to, err := cn.endpoint(c)
+	if err != nil {
+		return out, failed(c, err)
+	}
+	out, err = op.Run(c.Context, to, in, rpc.Dialog{
+		User: cn.requester(), Answers: rpc.Answers{Yes: c.Bool("yes")}, Progress: cn.progress,
+		Ask: func(q rpc.Question) error { return cn.ask(c, q) },
+	})
+	if rpc.CodeOf(err) == rpc.Invalid {
+		return out, usage(c, "%w", err)
+	}
+	return out, failed(c, err)
+}
+
+// endpoint returns where the operations of a command go.
+func (cn connection) endpoint(*cli.Context) (rpc.Endpoint, error) {
+	if cn.server.cluster != nil {
+		return nil, errors.New("this does not work through luci; run it on a node, without --server and HAOBOX_SERVER")
+	}
+	return nodeapi.Local{Node: cn.local()}, nil
+}
+
+// ask puts the question of a handler to the user. It returns nil if the user agrees.
+func (t terminal) ask(c *cli.Context, q rpc.Question) error {
+	for _, line := range q.Plan {
+		t.progress(line)
+	}
+	if q.Word == "" {
+		return t.confirm(c, q.Text)
+	}
+	if c.Bool("yes") {
+		return errors.New("nothing was done, because --yes does not confirm this")
+	}
+	answer, err := t.prompter.Line(c.Context, t.env, q.Text+" ")
+	if err != nil && !errors.Is(err, prompt.ErrNoAnswer) {
+		return err
+	}
+	if strings.TrimSpace(answer) != q.Word {
+		return errors.New("nothing was done, because nobody has confirmed it")
+	}
+	return nil
+}

@@ -1,0 +1,36 @@
+package nodeapi
+
+import (
+	"context"
+	"errors"
+	"net"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// Operations returns the table for a client that needs only names, types and permissions. Its handlers must not run.
+func Operations() rpc.Table { return Table(operate.Local{Node: new(rollout.Node)}) }
+
+// Local is the rpc.Endpoint of the node on which a command runs. Where no worker is listening, as on a machine without
+// systemd, the same handlers run in the command's own process. So do those that only read, because the status must
+// be available whatever else is broken.
+type Local struct{ Node operate.Local }
+
+// Call implements rpc.Endpoint.
+func (l Local) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
+	table := Table(l.Node)
+	if row, err := table.Find(r.Operation); err == nil && row.ReadOnly {
+		return table.Call(ctx, r, progress)
+	}
+	worker := rpc.Dialer(func(ctx context.Context) (net.Conn, error) {
+		return api.NewClient(l.Node.Env.FS).Dial(ctx, api.NodeAPI)
+	})
+	reply, err := worker.Call(ctx, r, progress)
+	if errors.Is(err, rpc.ErrUnreachable) && api.IsNotRunning(err) {
+		return table.Call(ctx, r, progress)
+	}
+	return reply, err
+}
