@@ -15,27 +15,28 @@ import (
 
 func (r configPages) alertsPage() error {
 	table := &card{Head: []string{"Name", "Sends To", "Events", ""}}
-	p := &page{Title: "Alerts", Tab: r.configureTab(), Sub: r.configureTabs("alerts"), Live: true,
+	p := &page{Title: "Alerts", Tab: r.dialogs.configureTab(), Sub: r.dialogs.configureTabs("alerts"), Live: true,
 		Lead:  "The cluster tells a webhook or a program what happens. A test goes out from every node.",
-		Cards: []*card{table}, Buttons: r.addButton("alert")}
-	inForce := element(r.state.conf.Doc.Root, "logging")
-	for _, e := range element(r.draft().Root, "logging").ChildrenNamed("alert") {
-		name, to, buttons := cell{Text: nameOf(e)}, cell{Text: "Webhook"}, r.rowButtons("alert", e)
+		Cards: []*card{table}, Buttons: r.dialogs.addButton("alert")}
+	inForce := element(r.scope.state.conf.Doc.Root, "logging")
+	for _, e := range element(r.changes.draft().Root, "logging").ChildrenNamed("alert") {
+		name, to, buttons := cell{Text: nameOf(e)}, cell{Text: "Webhook"}, r.dialogs.rowButtons("alert", e)
 		if e.Has("program") {
-			to = cell{Text: "Program", Note: r.redact(e.Get("program"))}
+			to = cell{Text: "Program", Note: r.scope.redact(e.Get("program"))}
 		}
 		if named(inForce, nameOf(e)) == nil {
 			name.Note = "Not applied yet"
 		} else {
-			buttons = append(of(nameOf(e), r.offer("Send a Test", "test-alerts", "name", nameOf(e))), buttons...)
+			buttons = append(of(nameOf(e), r.buttons.offer("Send a Test", "test-alerts", "name", nameOf(e))),
+				buttons...)
 		}
-		table.add(name, to, cell{Text: cmp.Or(r.redact(e.Get("events")), "All")}, cell{Buttons: buttons})
+		table.add(name, to, cell{Text: cmp.Or(r.scope.redact(e.Get("events")), "All")}, cell{Buttons: buttons})
 	}
 	if table.Rows == nil {
 		p.Notices = []notice{{idle, "This cluster has no alerts, so nobody is told when something fails."}}
 		p.Cards = nil
 	}
-	for _, x := range r.state.Problems {
+	for _, x := range r.scope.state.Problems {
 		if x.kind == health.KindAlertMissing || x.kind == health.KindAlertUndelivered {
 			p.Notices = append(p.Notices, notice{x.Level, x.What})
 		}
@@ -67,10 +68,10 @@ func alertSection(kind string, e *xmldoc.Element) *section {
 
 func (r configPages) addAlertDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	const title = "Add Alert"
-	if labelOf(alertKinds, r.chosen()) == "" {
-		return r.chooser(title, "Receiver", "-- Select a Receiver --", alertKinds), nil
+	if labelOf(alertKinds, r.dialogs.chosen()) == "" {
+		return r.dialogs.chooser(title, "Receiver", "-- Select a Receiver --", alertKinds), nil
 	}
-	s := alertSection(r.chosen(), xmldoc.NewElement("alert"))
+	s := alertSection(r.dialogs.chosen(), xmldoc.NewElement("alert"))
 	return newDialog(title, func(e *editor) string {
 		e.fail(checkName("alert", s.get("name").Value))
 		e.ccs("addalert", s.attributes("")...)
@@ -88,7 +89,7 @@ func (r configPages) alertDialog(_, at *xmldoc.Element) (*dialog, error) {
 // testAlerts has each node, or the one named "node", send a test to each alert, or to the one named "name".
 func (r configPages) testAlerts() error {
 	name, only := r.FormValue("name"), r.FormValue("node")
-	nodes := slices.DeleteFunc(nodeNames(r.state.conf.Doc), func(n string) bool { return n != cmp.Or(only, n) })
+	nodes := slices.DeleteFunc(nodeNames(r.scope.state.conf.Doc), func(n string) bool { return n != cmp.Or(only, n) })
 	if len(nodes) == 0 {
 		return fmt.Errorf("the cluster has no node %.80q", only)
 	}
@@ -98,7 +99,7 @@ func (r configPages) testAlerts() error {
 	}
 	results := make([][]client.Delivery, len(nodes))
 	errs := parallel.Run(len(nodes), func(i int) (err error) {
-		p := r.state.peer(nodes[i])
+		p := r.scope.state.peer(nodes[i])
 		if p == nil {
 			return errNotConnected
 		}
@@ -123,12 +124,12 @@ func (r configPages) testAlerts() error {
 			delivered = append(delivered, node)
 			continue
 		}
-		text := r.redact("the test from " + node + " has failed: " + strings.Join(faults, "; "))
+		text := r.scope.redact("the test from " + node + " has failed: " + strings.Join(faults, "; "))
 		r.failure = errors.New(quoted(text, maxOutcome))
 		r.notify(bad, "%s", sentence(r.failure))
 	}
 	if delivered != nil {
 		r.notify(good, "The test was delivered from %s.", list(delivered))
 	}
-	return r.redirect(r.back("alerts"))
+	return r.redirect(r.scope.back("alerts"))
 }

@@ -139,28 +139,28 @@ func changeContact[In, Out any](
 }
 
 func (r clusterAnswers) getHealth(none) (*health.Page, error) {
-	return callContact(r.clusterScope, client.CallPage, none{})
+	return callContact(r.scope, client.CallPage, none{})
 }
 
 func (r clusterAnswers) getStatus(none) (*api.Status, error) {
-	return callContact(r.clusterScope, client.CallStatus, none{})
+	return callContact(r.scope, client.CallStatus, none{})
 }
 
 func (r clusterAnswers) getWhy(in webapi.Subject) (why.Explanation, error) {
-	return callContact(r.clusterScope, client.CallWhy, in.Subject)
+	return callContact(r.scope, client.CallWhy, in.Subject)
 }
 
 func (r clusterAnswers) getPlan(in api.PlanRequest) (api.Plan, error) {
-	return callContact(r.clusterScope, client.CallPlan, in.Event)
+	return callContact(r.scope, client.CallPlan, in.Event)
 }
 
-func (r clusterAnswers) getTimeline(none) ([]status.Mark, error) { return r.marks() }
+func (r clusterAnswers) getTimeline(none) ([]status.Mark, error) { return r.scope.marks() }
 
 func (r clusterAnswers) getLogs(in webapi.LogQuery) (out webapi.Logs, err error) {
 	if in.Minutes < 0 || in.Minutes > 24*60 {
 		return out, invalid(errors.New("minutes must be from 1 to 1440"))
 	}
-	lines, missing := r.logLines(time.Duration(cmp.Or(in.Minutes, 60))*time.Minute, in.Words, in.Node)
+	lines, missing := r.scope.logLines(time.Duration(cmp.Or(in.Minutes, 60))*time.Minute, in.Words, in.Node)
 	for _, l := range slices.Backward(lines) {
 		out.Lines = append(out.Lines, webapi.LogLine{Time: l.Time, Node: l.Node, Program: l.Program, Text: l.Text})
 	}
@@ -171,9 +171,9 @@ func (r clusterAnswers) getLogs(in webapi.LogQuery) (out webapi.Logs, err error)
 func (r clusterAnswers) getDoctor(none) ([]webapi.Examination, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), doctorLimit)
 	defer cancel()
-	all := make([]webapi.Examination, len(r.state.peers))
+	all := make([]webapi.Examination, len(r.scope.state.peers))
 	parallel.Run(len(all), func(i int) error {
-		p := r.state.peers[i]
+		p := r.scope.state.peers[i]
 		err := p.reachable()
 		if err == nil {
 			all[i].Findings, err = p.client.Doctor(ctx)
@@ -188,7 +188,7 @@ func (r clusterAnswers) getDoctor(none) ([]webapi.Examination, error) {
 }
 
 func (r clusterAnswers) listTasks(none) (all []webapi.Task, err error) {
-	for _, t := range r.state.tasks {
+	for _, t := range r.scope.state.tasks {
 		all = append(all, webapi.Task{
 			ID: t.ID, Title: t.Title, User: t.User, Node: t.Node, Began: t.Began,
 			Step: t.Steps[t.Step], Error: t.Error,
@@ -199,7 +199,7 @@ func (r clusterAnswers) listTasks(none) (all []webapi.Task, err error) {
 
 func (r clusterAnswers) serviceRequest(in api.Request) (api.Answer, error) {
 	exists := func(name string) bool {
-		return findService(r.state.conf.Doc, groupOf(r.state.conf, status.Short(name))) != nil
+		return findService(r.scope.state.conf.Doc, groupOf(r.scope.state.conf, status.Short(name))) != nil
 	}
 	in.Service = config.FullName(in.Service, exists)
 	action := quoted(capital(in.Action)+" "+status.Short(in.Service), maxQuoted)
@@ -208,11 +208,12 @@ func (r clusterAnswers) serviceRequest(in api.Request) (api.Answer, error) {
 	}
 	// "service:vm:guest" is not the virtual machine, and no permission for a single service can name it.
 	_, name, _ := strings.Cut(in.Service, ":")
-	if !r.may(access.RunServices) && (strings.Contains(name, ":") || !r.mayRunService(status.Short(in.Service))) {
+	if !r.may(access.RunServices) && (strings.Contains(name, ":") ||
+		!r.scope.mayRunService(status.Short(in.Service))) {
 		r.action = action
 		return api.Answer{}, errForbidden
 	}
-	a, err := changeContact(r.clusterScope, action, client.CallRequest, in)
+	a, err := changeContact(r.scope, action, client.CallRequest, in)
 	if err == nil && a.Code != api.ResultOK {
 		r.action += ": " + a.Text
 	}
@@ -220,7 +221,7 @@ func (r clusterAnswers) serviceRequest(in api.Request) (api.Answer, error) {
 }
 
 func (r clusterAnswers) listContacts(none) (all []webapi.Contact, err error) {
-	for _, p := range r.state.peers {
+	for _, p := range r.scope.state.peers {
 		c := webapi.Contact{Name: p.Name, Host: p.Host, Port: p.Port, Fingerprint: p.Fingerprint}
 		if s := p.status; s != nil {
 			c.Release, c.Booted = s.Release, s.Booted
@@ -234,7 +235,7 @@ func (r clusterAnswers) listContacts(none) (all []webapi.Contact, err error) {
 }
 
 func (r clusterAnswers) listDaemons(none) (all []webapi.Daemon, err error) {
-	p := r.state.peer(r.PathValue("name"))
+	p := r.scope.state.peer(r.PathValue("name"))
 	if p == nil {
 		return nil, errNotFound
 	}
@@ -246,7 +247,7 @@ func (r clusterAnswers) listDaemons(none) (all []webapi.Daemon, err error) {
 }
 
 func (r clusterAnswers) listFenceHistory(none) ([]api.FenceOp, error) {
-	return ask(r, r.state.contact, (*client.Client).FenceHistory)
+	return ask(r, r.scope.state.contact, (*client.Client).FenceHistory)
 }
 
 // parseAnswer reads a cluster.conf that a node has sent.
@@ -262,29 +263,29 @@ func parseAnswer(text []byte, err error) (*xmldoc.Document, error) {
 }
 
 func (r clusterAnswers) getConfig(none) (webapi.Config, error) {
-	b, err := r.c.basis(r.Context())
+	b, err := r.scope.c.basis(r.Context())
 	if err != nil {
 		return webapi.Config{}, err
 	}
-	return webapi.Config{Version: config.VersionOf(b.doc), XML: r.maskedText(b.doc)}, nil
+	return webapi.Config{Version: config.VersionOf(b.doc), XML: r.masks.maskedText(b.doc)}, nil
 }
 
-func (r clusterAnswers) listRevisions(none) ([]api.Revision, error) { return r.history() }
+func (r clusterAnswers) listRevisions(none) ([]api.Revision, error) { return r.scope.history() }
 
 func (r clusterAnswers) getRevision(none) (webapi.Config, error) {
-	n, doc, err := r.namedRevision()
+	n, doc, err := r.scope.namedRevision()
 	if _, missing := errors.AsType[client.Refusal](err); missing {
-		err = &webapi.Error{Kind: webapi.NotFound, Text: r.redact(err.Error())}
+		err = &webapi.Error{Kind: webapi.NotFound, Text: r.scope.redact(err.Error())}
 	}
 	if err != nil {
 		return webapi.Config{}, err
 	}
-	return webapi.Config{Version: n, XML: r.maskedText(doc)}, nil
+	return webapi.Config{Version: n, XML: r.masks.maskedText(doc)}, nil
 }
 
 // applyConfig has a member do what "haobox apply" does there.
 func (r clusterAnswers) applyConfig(in webapi.Application) (api.Change, error) {
-	b, err := r.c.basis(r.Context())
+	b, err := r.scope.c.basis(r.Context())
 	if err != nil {
 		return api.Change{}, err
 	}
@@ -296,7 +297,7 @@ func (r clusterAnswers) applyConfig(in webapi.Application) (api.Change, error) {
 	if in.Base != 0 && in.Base != config.VersionOf(base) {
 		return api.Change{}, operate.ErrOutdated
 	}
-	doc, err := r.unmask(base, in.XML)
+	doc, err := r.masks.unmask(base, in.XML)
 	if err != nil {
 		return api.Change{}, invalid(err)
 	}
@@ -317,12 +318,12 @@ func (r clusterAnswers) applyConfig(in webapi.Application) (api.Change, error) {
 		change, err = b.check(r.Context(), doc, in.ApplyOptions)
 		err = withoutSecretsOf(err, base, doc)
 	} else {
-		change, err = r.submit(submission{basis: b, next: doc, options: in.ApplyOptions})
+		change, err = r.changes.submit(submission{basis: b, next: doc, options: in.ApplyOptions})
 	}
 	if err != nil && change.Changed {
 		shown, _ := r.forAPI().withoutSecrets(change) // If that fails, the error goes without the change.
 		refused, _ := shown.(*api.Change)
-		return change, &webapi.Error{Kind: kindOf(err), Text: r.redact(err.Error()), Change: refused}
+		return change, &webapi.Error{Kind: kindOf(err), Text: r.scope.redact(err.Error()), Change: refused}
 	}
 	return change, err
 }
@@ -337,28 +338,28 @@ func diffLines(base, doc *xmldoc.Document) (lines []string) {
 }
 
 func (r clusterAnswers) listResourceTypes(none) ([]edit.Agent, error) {
-	return edit.Resources(r.rules()), nil
+	return edit.Resources(r.scope.rules()), nil
 }
 
 func (r clusterAnswers) listFenceAgents(none) ([]string, error) {
-	return ask(r, r.state.contact, (*client.Client).FenceAgentNames)
+	return ask(r, r.scope.state.contact, (*client.Client).FenceAgentNames)
 }
 
 func (r clusterAnswers) getFenceAgent(none) (*edit.Agent, error) {
-	return ask(r, r.state.contact, func(c *client.Client, ctx context.Context) (*edit.Agent, error) {
+	return ask(r, r.scope.state.contact, func(c *client.Client, ctx context.Context) (*edit.Agent, error) {
 		return c.FenceAgent(ctx, r.PathValue("name"))
 	})
 }
 
 func (r clusterAnswers) reviewPending(none) (out webapi.Review, err error) {
-	changes := r.pending()
+	changes := r.changes.pending()
 	if len(changes) == 0 {
 		return out, nil
 	}
 	for _, c := range changes {
 		out.Changes = append(out.Changes, webapi.PendingChange{ID: c.ID, Title: c.Title})
 	}
-	v := r.review(changes)
+	v := r.changes.review(changes)
 	out.Notices, out.Diff = apiNotices(slices.Concat(v.findings, v.verdict, v.effects)), diffLines(v.base, v.doc)
 	if !v.refused() {
 		out.Reviewed = r.s.seal("review", v.digest)
@@ -369,13 +370,13 @@ func (r clusterAnswers) reviewPending(none) (out webapi.Review, err error) {
 }
 
 func (r clusterAnswers) proposeFile(in webapi.Proposal) (webapi.Review, error) {
-	if err := r.queueFile("a file through the API", in.XML); err != nil {
+	if err := r.changes.queueFile("a file through the API", in.XML); err != nil {
 		return webapi.Review{}, err
 	}
 	return r.reviewPending(none{})
 }
 
 func (r clusterAnswers) listTrusts(none) (webapi.Trusts, error) {
-	all, silent := r.trusts()
+	all, silent := r.enrollment.trusts()
 	return webapi.Trusts{Trusts: all, Notices: apiNotices(silent)}, nil
 }

@@ -30,7 +30,7 @@ func (r *clusterScope) checkNode(name string) error {
 const maxStandbyWait = actionLimit - 20*time.Second
 
 func (r clusterAnswers) setStandby(in webapi.StandbyRequest) (out webapi.Outcome, err error) {
-	if err := r.checkNode(in.Node); err != nil {
+	if err := r.scope.checkNode(in.Node); err != nil {
 		return out, err
 	}
 	order, action := client.StandbyOrder{Node: in.Node, On: in.On, Limit: maxStandbyWait}, "End Standby: "
@@ -40,7 +40,7 @@ func (r clusterAnswers) setStandby(in webapi.StandbyRequest) (out webapi.Outcome
 	if in.On {
 		action = "Standby: "
 	}
-	unsaved, err := changeContact(r.clusterScope, action+in.Node, client.CallStandby, order)
+	unsaved, err := changeContact(r.scope, action+in.Node, client.CallStandby, order)
 	if unsaved != "" {
 		err = errors.Join(err, errors.New(unsaved))
 	}
@@ -48,15 +48,15 @@ func (r clusterAnswers) setStandby(in webapi.StandbyRequest) (out webapi.Outcome
 }
 
 func (r clusterAnswers) listFenceProofs(none) ([]api.ProofStatus, error) {
-	return callContact(r.clusterScope, client.CallProofs, none{})
+	return callContact(r.scope, client.CallProofs, none{})
 }
 
 func (r clusterAnswers) proveFencing(in webapi.FenceCheck) ([]api.ProofStatus, error) {
-	if err := r.checkNode(in.Node); err != nil {
+	if err := r.scope.checkNode(in.Node); err != nil {
 		return nil, err
 	}
 	action := fmt.Sprintf("Check the fence devices; node=%s; also with refused passwords: %t", in.Node, in.Insist)
-	return changeContact(r.clusterScope, action, client.CallProve, client.ProofOrder(in))
+	return changeContact(r.scope, action, client.CallProve, client.ProofOrder(in))
 }
 
 func (r clusterAnswers) disarmFor(in webapi.Disarming) (out webapi.Outcome, err error) {
@@ -71,8 +71,8 @@ func (r clusterAnswers) disarmFor(in webapi.Disarming) (out webapi.Outcome, err 
 	if err != nil {
 		return out, invalid(err)
 	}
-	action := fmt.Sprintf("Disarm for %v (%s)", time.Duration(d.Seconds)*time.Second, r.redact(d.By))
-	return out, r.runOn(r.state.contact, action, "The cluster is disarmed.", client.Disarm(d))
+	action := fmt.Sprintf("Disarm for %v (%s)", time.Duration(d.Seconds)*time.Second, r.scope.redact(d.By))
+	return out, r.scope.runOn(r.scope.state.contact, action, "The cluster is disarmed.", client.Disarm(d))
 }
 
 // admitDrill makes the checks of drillPage, and returns the node that is to lead the drill.
@@ -80,14 +80,14 @@ func (r clusterAnswers) admitDrill(q *api.DrillRequest) (*peer, error) {
 	if !r.may(access.RunServices) || q.URL != "" && !r.may(access.Configure) {
 		return nil, errForbidden
 	}
-	if q.Service != "" && findService(r.state.conf.Doc, q.Service) == nil {
+	if q.Service != "" && findService(r.scope.state.conf.Doc, q.Service) == nil {
 		return nil, invalid(fmt.Errorf("the cluster has no service group %.80q", q.Service))
 	}
-	if err := errors.Join(drill.Check(*q), r.checkNode(q.Node)); err != nil {
+	if err := errors.Join(drill.Check(*q), r.scope.checkNode(q.Node)); err != nil {
 		return nil, invalid(err)
 	}
 	q.By = r.requester()
-	leader := r.drillLeader(q.Node)
+	leader := r.scope.drillLeader(q.Node)
 	if leader == nil {
 		return nil, errors.New("a drill needs a member that answers, and that is not the node to fence")
 	}
@@ -115,17 +115,17 @@ func (r clusterAnswers) beginDrill(in webapi.DrillStart) (out webapi.Outcome, er
 	}
 	if !in.Confirm || plan.Victim != q.Node {
 		for _, text := range plan.Plan {
-			r.notify(idle, "%s", r.redact(text))
+			r.notify(idle, "%s", r.scope.redact(text))
 		}
 		return out, &webapi.Error{Kind: webapi.Unconfirmed, Text: fmt.Sprintf(
 			`this interrupts %s; send "confirm": true and "node": %q to do it`, plan.Service, plan.Victim)}
 	}
 	q.Service = plan.Service
-	err = r.startDrill(leader, q)
+	err = r.tasks.startDrill(leader, q)
 	out.Running = slices.Collect(maps.Keys(r.api.tasks))
 	return out, err
 }
 
 func (r clusterAnswers) getDrill(none) (webapi.DrillState, error) {
-	return webapi.DrillState{Running: r.state.runningDrill() != nil, Drill: r.lastDrill()}, nil
+	return webapi.DrillState{Running: r.scope.state.runningDrill() != nil, Drill: r.scope.lastDrill()}, nil
 }

@@ -28,7 +28,7 @@ const (
 )
 
 // pending returns the user's changes that wait for Apply.
-func (r *clusterScope) pending() []change { return r.c.pending(r.user.Name) }
+func (r configChanges) pending() []change { return r.scope.c.pending(r.user.Name) }
 
 func (c *cluster) pending(user string) []change {
 	c.mu.Lock()
@@ -37,14 +37,14 @@ func (c *cluster) pending(user string) []change {
 }
 
 // draft is the configuration with the user's pending changes. Do not edit it.
-func (r *clusterScope) draft() *xmldoc.Document {
-	doc, _ := replay(r.state.conf.Doc, r.pending())
+func (r configChanges) draft() *xmldoc.Document {
+	doc, _ := replay(r.scope.state.conf.Doc, r.pending())
 	return doc
 }
 
 // propose adds what submit does to the pending changes. It refuses values that the grammar
 // forbids. Contradictions wait for the review: the next form may resolve them.
-func (r *clusterScope) propose(draft *xmldoc.Document, submit func(*editor) (title string)) error {
+func (r configChanges) propose(draft *xmldoc.Document, submit func(*editor) (title string)) error {
 	e := &editor{doc: draft.Clone()}
 	title := submit(e)
 	if e.err != nil {
@@ -61,7 +61,7 @@ func (r *clusterScope) propose(draft *xmldoc.Document, submit func(*editor) (tit
 	if err != nil {
 		return err
 	}
-	for _, issue := range edit.NewIssues(draft, doc, config.Options{Rules: r.rules()}).All {
+	for _, issue := range edit.NewIssues(draft, doc, config.Options{Rules: r.scope.rules()}).All {
 		if issue.Schema {
 			return errors.New(issue.Message())
 		}
@@ -69,7 +69,7 @@ func (r *clusterScope) propose(draft *xmldoc.Document, submit func(*editor) (tit
 	return r.queue(change{Title: title, Commands: e.commands})
 }
 
-func (r *clusterScope) queue(c change) error {
+func (r configChanges) queue(c change) error {
 	if len(r.pending()) >= maxPending {
 		return errors.New("you have too many pending changes; apply or discard them first")
 	}
@@ -77,7 +77,7 @@ func (r *clusterScope) queue(c change) error {
 	if err := r.record(); err != nil {
 		return err
 	}
-	return r.c.store(func(rec *record) { rec.Pending[r.user.Name] = append(rec.Pending[r.user.Name], c) })
+	return r.scope.c.store(func(rec *record) { rec.Pending[r.user.Name] = append(rec.Pending[r.user.Name], c) })
 }
 
 func idsOf(changes []change) (ids []string) {
@@ -97,19 +97,19 @@ func titles(changes []change) string {
 
 func (r configPages) discard() error {
 	id := r.FormValue("change")
-	gone := slices.DeleteFunc(r.pending(), func(c change) bool { return id != "" && c.ID != id })
+	gone := slices.DeleteFunc(r.changes.pending(), func(c change) bool { return id != "" && c.ID != id })
 	if len(gone) > 1 && !r.confirmed("") {
 		return r.confirm(&page{Title: "Discard " + phrase.Count(len(gone), "change") + "?", Tab: "review",
-			Form: &form{Intro: titles(gone) + ".", Button: "Discard All", Back: r.url("review")}}, "")
+			Form: &form{Intro: titles(gone) + ".", Button: "Discard All", Back: r.scope.url("review")}}, "")
 	}
 	r.action = "Discard: " + titles(gone)
 	if err := r.record(); err != nil {
 		return err
 	}
-	if err := r.c.store(func(rec *record) { rec.settle(r.user.Name, idsOf(gone), true) }); err != nil {
+	if err := r.scope.c.store(func(rec *record) { rec.settle(r.user.Name, idsOf(gone), true) }); err != nil {
 		return err
 	}
-	return r.redirect(r.url("review"))
+	return r.redirect(r.scope.url("review"))
 }
 
 // proposal is the cluster.conf that Apply would send, with what luci itself finds in it.
@@ -120,13 +120,13 @@ type proposal struct {
 	digest string
 }
 
-func (r *clusterScope) proposal(base *xmldoc.Document, changes []change) *proposal {
+func (r configChanges) proposal(base *xmldoc.Document, changes []change) *proposal {
 	doc, findings := replay(base, changes)
 	if !slices.Equal(nodeNames(base), nodeNames(doc)) {
 		findings = append(findings,
 			notice{bad, "This would change the list of nodes. Add and delete nodes on the Nodes tab."})
 	}
-	for _, issue := range edit.NewIssues(base, doc, config.Options{Rules: r.rules()}).All {
+	for _, issue := range edit.NewIssues(base, doc, config.Options{Rules: r.scope.rules()}).All {
 		n := notice{bad, config.WithoutPasswords(issue.Message())}
 		if issue.Severity == severity.Warning {
 			n.Level = busy
@@ -190,10 +190,10 @@ type review struct {
 func (v *review) refused() bool { return firstBad(slices.Concat(v.findings, v.verdict)) != nil }
 
 // review has the cluster plan the changes and run its preflight, as "haobox apply --check" does.
-func (r *clusterScope) review(changes []change) *review {
-	b, err := r.c.basis(r.Context())
+func (r configChanges) review(changes []change) *review {
+	b, err := r.scope.c.basis(r.Context())
 	if err != nil {
-		b.doc = r.state.conf.Doc
+		b.doc = r.scope.state.conf.Doc
 	}
 	v := &review{proposal: r.proposal(b.doc, changes), base: b.doc}
 	switch {
@@ -211,7 +211,7 @@ func (r *clusterScope) review(changes []change) *review {
 		}
 	}
 	for _, name := range nodeNames(v.doc) {
-		if !r.state.member(name) && r.state.peer(name).reachable() != nil {
+		if !r.scope.state.member(name) && r.scope.state.peer(name).reachable() != nil {
 			v.effects = append(v.effects,
 				notice{busy, "Node " + name + " is out of reach. It gets the cluster's version when it joins."})
 		}
@@ -264,8 +264,8 @@ func (v *review) take(change api.Change, err error) {
 }
 
 // applying reports whether the cluster is working on changes of the user.
-func (r *clusterScope) applying() bool {
-	return slices.ContainsFunc(r.state.tasks, func(t task) bool {
+func (r configChanges) applying() bool {
+	return slices.ContainsFunc(r.scope.state.tasks, func(t task) bool {
 		return t.Error == "" && t.User == r.user.Name && t.Transaction != nil && t.Transaction.Changes != nil
 	})
 }
@@ -273,27 +273,27 @@ func (r *clusterScope) applying() bool {
 const errApplying = refusal("the cluster is still applying your changes; wait for the result")
 
 func (r configPages) reviewPage() error {
-	p, changes := &page{Title: "Review and Apply", Tab: "review"}, r.pending()
+	p, changes := &page{Title: "Review and Apply", Tab: "review"}, r.changes.pending()
 	switch {
-	case r.applying():
+	case r.changes.applying():
 		p.Lead, p.Live = sentence(errApplying), true
 		return r.show(p)
 	case len(changes) == 0:
 		p.Lead = "You have no pending changes."
 		return r.show(p)
 	}
-	v := r.review(changes)
+	v := r.changes.review(changes)
 	p.Lead, p.Buttons = r.reviewButtons(v)
 	steps := &card{Title: "Your Changes", Head: []string{"Change", ""}}
 	for _, c := range changes {
 		steps.add(cell{Text: c.Title},
-			cell{Buttons: []button{{Label: "Discard", Of: c.Title, Post: r.url("discard", "change", c.ID)}}})
+			cell{Buttons: []button{{Label: "Discard", Of: c.Title, Post: r.scope.url("discard", "change", c.ID)}}})
 	}
 	if len(v.findings) == 0 {
 		v.findings = []notice{{good, "The validator finds nothing new."}}
 	}
 	commands, host := &card{Title: "The Same with ccs", Help: "Passwords are shown as " + masked + "."}, "NODE"
-	if source := r.state.source(); source != nil {
+	if source := r.scope.state.source(); source != nil {
 		host = source.Host
 	}
 	for _, text := range script(host, changes) {
@@ -315,14 +315,15 @@ func (r configPages) reviewPage() error {
 func (r configPages) reviewButtons(v *review) (lead string, all []button) {
 	reviewed := r.s.seal("review", v.digest)
 	lead = "These changes cannot be applied. Correct or discard what the checks have found."
-	all = []button{{Label: "Discard All", Post: r.url("discard")}}
+	all = []button{{Label: "Discard All", Post: r.scope.url("discard")}}
 	if !v.refused() {
 		lead = "Nothing has changed yet. Apply hands your changes to the cluster."
-		all = append(all, button{Label: "Apply", Style: "primary", Post: r.url("apply", "reviewed", reviewed)})
+		all = append(all, button{Label: "Apply", Style: "primary", Post: r.scope.url("apply", "reviewed", reviewed)})
 	}
 	if v.forcible {
 		all = append(all,
-			button{Label: "Apply Anyway", Style: "danger", Post: r.url("apply", "reviewed", reviewed, "force", "1")})
+			button{Label: "Apply Anyway", Style: "danger",
+				Post: r.scope.url("apply", "reviewed", reviewed, "force", "1")})
 	}
 	return lead, all
 }
@@ -331,25 +332,25 @@ func (r configPages) apply() error {
 	force := r.FormValue("force") != ""
 	if force && !r.confirmed("") {
 		return r.confirm(&page{Title: "Force the change?", Tab: "review",
-			Form: &form{Intro: forceWarning, Button: "Apply Anyway", Back: r.url("review")}}, "")
+			Form: &form{Intro: forceWarning, Button: "Apply Anyway", Back: r.scope.url("review")}}, "")
 	}
 	r.action = "Apply"
-	r.failure = r.unlessStillRunning(r.applyPending(force))
-	if r.failure != nil && len(r.pending()) > 0 {
+	r.failure = r.changes.unlessStillRunning(r.changes.applyPending(force))
+	if r.failure != nil && len(r.changes.pending()) > 0 {
 		r.notify(bad, "%s Your changes are kept.", sentence(r.failure))
-		return r.redirect(r.url("review"))
+		return r.redirect(r.scope.url("review"))
 	}
 	if r.failure != nil {
 		r.notify(bad, "%s", sentence(r.failure))
 	}
-	return r.redirect(r.url(""))
+	return r.redirect(r.scope.url(""))
 }
 
-func (r *clusterScope) applyPending(force bool) error {
+func (r configChanges) applyPending(force bool) error {
 	if r.applying() {
 		return errApplying
 	}
-	b, err := r.c.basis(r.Context())
+	b, err := r.scope.c.basis(r.Context())
 	if err != nil {
 		return err
 	}
@@ -360,7 +361,7 @@ func (r *clusterScope) applyPending(force bool) error {
 		return errors.New("the configuration has changed since you opened the review; look at it again")
 	}
 	r.action = fmt.Sprintf("Apply version %d%s: %s",
-		r.c.nextVersion(b, next.doc), withForce(force), strings.Join(script(b.node.Host, changes), "; "))
+		r.scope.c.nextVersion(b, next.doc), withForce(force), strings.Join(script(b.node.Host, changes), "; "))
 	if err := r.record(restoredLines(b.doc, next.doc, changes)...); err != nil {
 		return err
 	}
@@ -378,13 +379,13 @@ func withForce(force bool) string {
 
 // syncNodes applies the newest file that a node has. That also completes an activation which was cut off.
 func (r configPages) syncNodes() error {
-	b, err := r.c.basis(r.Context())
+	b, err := r.scope.c.basis(r.Context())
 	if err != nil {
 		return err
 	}
 	newest := b.doc
 	if !b.stopped {
-		newest, err = r.c.fileOf(r.Context(), r.state.source())
+		newest, err = r.scope.c.fileOf(r.Context(), r.scope.state.source())
 		if err != nil {
 			return err
 		}
@@ -397,10 +398,10 @@ func (r configPages) syncNodes() error {
 	if err := r.record(); err != nil {
 		return err
 	}
-	err = r.submitAndTell(submission{basis: b, next: newest, wait: pageWait,
+	err = r.changes.submitAndTell(submission{basis: b, next: newest, wait: pageWait,
 		options: api.ApplyOptions{Reason: "luci: " + r.action}})
-	if err := r.unlessStillRunning(err); err != nil {
+	if err := r.changes.unlessStillRunning(err); err != nil {
 		return err
 	}
-	return r.redirect(r.url(""))
+	return r.redirect(r.scope.url(""))
 }

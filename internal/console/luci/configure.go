@@ -15,24 +15,24 @@ import (
 )
 
 // configureTab is where the tab Configure leads. Who may not edit can read the file.
-func (r clusterPage) configureTab() string {
+func (r dialogMaker) configureTab() string {
 	if r.may(access.Configure) {
 		return "configure/general"
 	}
 	return "versions"
 }
 
-func (r clusterPage) configureTabs(current string) []button {
-	forms := tabs(r.url(""), current,
+func (r dialogMaker) configureTabs(current string) []button {
+	forms := tabs(r.scope.url(""), current,
 		[]option{{"configure/general", "General"}, {"configure/fence", "Fence Daemon"},
 			{"configure/network", "Network"}, {"configure/ring", "Redundant Ring"}, {"configure/qdisk", "QDisk"},
 			{"configure/logging", "Logging"}})
 	return append(r.ifPermitted(access.Configure, forms...),
-		tabs(r.url(""), current, []option{{"alerts", "Alerts"}, {"versions", "History"}})...)
+		tabs(r.scope.url(""), current, []option{{"alerts", "Alerts"}, {"versions", "History"}})...)
 }
 
 func (r configPages) configurePage() error {
-	doc, name := r.draft(), r.PathValue("name")
+	doc, name := r.changes.draft(), r.PathValue("name")
 	build := map[string]func(root *xmldoc.Element) *dialog{"general": generalDialog, "fence": fenceDaemonDialog,
 		"network": networkDialog,
 		"ring":    ringDialog, "qdisk": r.qdiskDialog, "logging": r.loggingDialog}[name]
@@ -40,12 +40,12 @@ func (r configPages) configurePage() error {
 		return errNotFound
 	}
 	d := build(doc.Root)
-	d.Button, d.next = "Review and Apply", r.url("review")
-	p := &page{Tab: r.configureTab(), Sub: r.configureTabs("configure/" + name)}
+	d.Button, d.next = "Review and Apply", r.scope.url("review")
+	p := &page{Tab: r.dialogs.configureTab(), Sub: r.dialogs.configureTabs("configure/" + name)}
 	if name == "logging" {
-		p.Cards = []*card{{Buttons: tabs(r.url("configure/logging")+"?type=", r.chosen(), loggers())}}
+		p.Cards = []*card{{Buttons: tabs(r.scope.url("configure/logging")+"?type=", r.dialogs.chosen(), loggers())}}
 	}
-	return r.serveDialog(p, doc, d)
+	return r.dialogs.serveDialog(p, doc, d)
 }
 
 // advancedFields makes advanced fields from "attribute" and "attribute=default". The validator
@@ -275,9 +275,9 @@ func loggers() []option {
 
 func (r configPages) loggingDialog(root *xmldoc.Element) *dialog {
 	const priorities = "emerg alert crit err warning notice info debug"
-	at, who := element(root, "logging"), cmp.Or(labelOf(loggers(), r.chosen()), loggers()[0].Label)
+	at, who := element(root, "logging"), cmp.Or(labelOf(loggers(), r.dialogs.chosen()), loggers()[0].Label)
 	daemon, subsystem, _ := strings.Cut(who, ":")
-	if who == r.chosen() {
+	if who == r.dialogs.chosen() {
 		all := at.Elements()
 		at = xmldoc.NewElement("logging_daemon")
 		if i := slices.IndexFunc(all, func(e *xmldoc.Element) bool {

@@ -17,7 +17,7 @@ const doctorLimit = time.Minute
 func (r overviewPages) doctorPage() error {
 	ctx, cancel := context.WithTimeout(r.Context(), doctorLimit)
 	defer cancel()
-	peers := r.state.peers
+	peers := r.scope.state.peers
 	found := make([][]doctor.Finding, len(peers))
 	errs := parallel.Run(len(peers), func(i int) (err error) {
 		err = peers[i].reachable()
@@ -29,7 +29,7 @@ func (r overviewPages) doctorPage() error {
 	table := &card{Head: []string{"Result", "Check", "Finding", "Nodes"}}
 	p := &page{
 		Title: "Doctor", Lead: `What "haobox doctor" finds on each node, the worst first.`, Tab: "doctor",
-		Cards: []*card{table}, Buttons: []button{{Label: "Check Again", Href: r.url("doctor")}},
+		Cards: []*card{table}, Buttons: []button{{Label: "Check Again", Href: r.scope.url("doctor")}},
 	}
 	var distinct []doctor.Finding
 	nodes := map[doctor.Finding][]string{}
@@ -53,7 +53,7 @@ func (r overviewPages) doctorPage() error {
 		if !known {
 			verdict = cell{Level: unknown, Text: "Unknown"}
 		}
-		table.add(verdict, cell{Text: f.Check}, cell{Text: r.redact(f.Text), Note: r.redact(f.Fix)},
+		table.add(verdict, cell{Text: f.Check}, cell{Text: r.scope.redact(f.Text), Note: r.scope.redact(f.Fix)},
 			cell{Text: list(nodes[f])})
 	}
 	slices.SortStableFunc(table.Rows, func(a, b []cell) int {

@@ -9,12 +9,12 @@ import (
 )
 
 func (r servicePages) domainsPage() error {
-	root := r.draft().Root
+	root := r.changes.draft().Root
 	table := &card{Head: []string{"Name", "Members", "Prioritized", "Restricted", "No Failback", "Used By", ""}}
 	users, set := usage(root), resource.Outline(root)
 	p := &page{
 		Title: "Failover Domains", Lead: "A domain says which nodes a service group prefers.", Tab: "failovers",
-		Search: "Find a domain", Buttons: r.addButton("domain"), Cards: []*card{table},
+		Search: "Find a domain", Buttons: r.dialogs.addButton("domain"), Cards: []*card{table},
 	}
 	for _, d := range r.searchPage(p, element(root, "rm", "failoverdomains").Elements()) {
 		var members []string
@@ -28,7 +28,7 @@ func (r servicePages) domainsPage() error {
 		}
 		table.add(cell{Text: nameOf(d)}, cell{Text: list(members)}, yesNo(is.Ordered),
 			yesNo(is.Restricted), yesNo(is.NoFailback),
-			cell{Text: list(users[describe(d)])}, cell{Buttons: r.rowButtons("domain", d)})
+			cell{Text: list(users[describe(d)])}, cell{Buttons: r.dialogs.rowButtons("domain", d)})
 	}
 	return r.show(p)
 }

@@ -47,8 +47,8 @@ func (c *cluster) drillNote(t task) string {
 }
 
 // drillButton leads to the form for a drill, which needs the permissions for nodes and for services.
-func (r clusterPage) drillButton(label string, query ...string) []button {
-	if !r.may(access.RunServices) || r.state.runningDrill() != nil {
+func (r buttonMaker) drillButton(label string, query ...string) []button {
+	if !r.may(access.RunServices) || r.scope.state.runningDrill() != nil {
 		return nil
 	}
 	return r.offer(label, "drill", query...)
@@ -64,30 +64,30 @@ func (r *clusterScope) lastDrill() *api.Drill {
 }
 
 func (r maintenancePages) drillsPage() error {
-	p := &page{Title: "Drills", Live: true, Buttons: r.drillButton("Run a Drill"),
+	p := &page{Title: "Drills", Live: true, Buttons: r.buttons.drillButton("Run a Drill"),
 		Lead: "A drill moves a service, kills it and has its node fenced, while a client asks it. That proves that " +
 			"this cluster recovers, and shows how long it takes."}
 	for i := range p.Buttons {
 		p.Buttons[i].Style = "primary"
 	}
 	results := &card{Title: "Results", Head: []string{"Service", "Step", "Result", "What a Client Saw", "When", ""}}
-	for i, x := range r.state.status.Drills {
+	for i, x := range r.scope.state.status.Drills {
 		result, saw, more := cell{Level: good, Text: "Passed"}, cell{Text: "No client has watched"}, cell{}
 		if !x.Passed {
 			result = cell{Level: bad, Text: "Failed"}
 		}
-		result.Note = r.redact(x.Detail)
+		result.Note = r.scope.redact(x.Detail)
 		if c := x.Client; c != nil {
 			saw = cell{Text: "Outage of " + c.Outage(), Note: "lost " + fraction(c.Lost, c.Requests) + " requests"}
 		}
-		if i == 0 || r.state.status.Drills[i-1].Service != x.Service {
-			more.Buttons = of(x.Service, r.offer("Forget", "forget-drills", "name", x.Service))
+		if i == 0 || r.scope.state.status.Drills[i-1].Service != x.Service {
+			more.Buttons = of(x.Service, r.buttons.offer("Forget", "forget-drills", "name", x.Service))
 		}
-		results.add(r.link("services", x.Service), cell{Text: capital(string(x.Step))}, result, saw,
+		results.add(r.scope.link("services", x.Service), cell{Text: capital(string(x.Step))}, result, saw,
 			cell{Text: r.ago(x.Time), Note: x.By}, more)
 	}
 	p.Cards = []*card{results}
-	if d := r.lastDrill(); d != nil {
+	if d := r.scope.lastDrill(); d != nil {
 		p.Cards = []*card{results, r.drillCard(d)}
 		if !d.Done {
 			slices.Reverse(p.Cards)
@@ -102,10 +102,10 @@ func (r maintenancePages) drillCard(d *api.Drill) *card {
 	case !d.Done:
 		c.Title, c.Notices = "Drill of "+d.Service, []notice{{busy, "It is under way. You can leave this page."}}
 	case d.Error != "":
-		c.Notices = []notice{{bad, r.redact(sentence(errors.New(d.Error)))}}
+		c.Notices = []notice{{bad, r.scope.redact(sentence(errors.New(d.Error)))}}
 	}
 	for _, text := range d.Log {
-		c.Lines = append(c.Lines, line{Text: r.redact(text)})
+		c.Lines = append(c.Lines, line{Text: r.scope.redact(text)})
 	}
 	return c
 }
@@ -115,7 +115,7 @@ func (r maintenancePages) drillSection() *section {
 	query := r.URL.Query()
 	service := field{Name: "service", Label: "Service Group", Required: true, Value: query.Get("service"),
 		Options: []option{{"", "-- Select a Service Group --"}}}
-	for _, e := range serviceGroups(r.state.conf.Doc) {
+	for _, e := range serviceGroups(r.scope.state.conf.Doc) {
 		service.Options = append(service.Options, option{serviceName(e), serviceName(e)})
 	}
 	if len(service.Options) == 2 {
@@ -128,7 +128,7 @@ func (r maintenancePages) drillSection() *section {
 	}
 	node := field{Name: "node", Label: "Node to Fence", Advanced: true,
 		Options: []option{{"", "The one that disturbs least"}}}
-	for _, name := range nodeNames(r.state.conf.Doc) {
+	for _, name := range nodeNames(r.scope.state.conf.Doc) {
 		node.Options = append(node.Options, option{name, name})
 	}
 	s.Fields = append(s.Fields, node)
@@ -181,12 +181,12 @@ func (r maintenancePages) drillPage() error {
 	}
 	s := r.drillSection()
 	p := &page{Title: "Run a Drill", Lead: "These are real faults. You see the plan before anything happens.",
-		Form: &form{Sections: []*section{s}, Button: "Show the Plan", Back: r.url("drills")}}
+		Form: &form{Sections: []*section{s}, Button: "Show the Plan", Back: r.scope.url("drills")}}
 	if !r.read(p.Form) {
 		return r.show(p)
 	}
 	q, err := r.drillRequest(s)
-	leader := r.drillLeader(q.Node)
+	leader := r.scope.drillLeader(q.Node)
 	var plan api.Drill
 	if err == nil && leader == nil {
 		err = errors.New("a drill needs a member that answers, and that is not the node to fence")
@@ -198,16 +198,16 @@ func (r maintenancePages) drillPage() error {
 		}
 	}
 	if err == nil {
-		err = r.startDrill(leader, q)
+		err = r.tasks.startDrill(leader, q)
 	}
 	if errors.Is(err, errForbidden) {
 		return err
 	}
 	if err != nil {
-		r.reject(p.Form, errors.New(r.redact(err.Error())))
+		r.reject(p.Form, errors.New(r.scope.redact(err.Error())))
 		return r.show(p)
 	}
-	return r.redirect(r.url("drills"))
+	return r.redirect(r.scope.url("drills"))
 }
 
 // confirmDrill puts the victim into the form, so the drill fences no other node than the one that the user has typed.
@@ -215,18 +215,18 @@ func (r maintenancePages) confirmDrill(plan api.Drill) error {
 	r.PostForm.Set("node", plan.Victim)
 	steps := &card{Title: "What Will Happen"}
 	for _, text := range plan.Plan {
-		steps.Notices = append(steps.Notices, notice{idle, r.redact(text)})
+		steps.Notices = append(steps.Notices, notice{idle, r.scope.redact(text)})
 	}
 	intro := "Clients of " + plan.Service + " are interrupted."
 	if plan.Victim != "" {
 		intro += " " + plan.Victim + " is cut off at once. Data that it has not written is lost."
 	}
 	return r.confirm(&page{Title: "Drill " + plan.Service + "?", Cards: []*card{steps},
-		Form: &form{Intro: intro, Button: "Run the Drill", Back: r.url("drills")}}, plan.Victim)
+		Form: &form{Intro: intro, Button: "Run the Drill", Back: r.scope.url("drills")}}, plan.Victim)
 }
 
-func (r clusterPage) startDrill(leader *peer, q api.DrillRequest) error {
-	if t := r.state.runningDrill(); t != nil {
+func (r taskList) startDrill(leader *peer, q api.DrillRequest) error {
+	if t := r.scope.state.runningDrill(); t != nil {
 		return fmt.Errorf("%s has started a drill that is still under way; wait for its end", t.User)
 	}
 	how := again{Path: "drill", Query: []string{"service", q.Service}}
@@ -244,36 +244,36 @@ func (r clusterPage) startDrill(leader *peer, q api.DrillRequest) error {
 	if err := r.startTask(r.action, leader, how, client.Drill(q)); err != nil {
 		return err
 	}
-	return r.c.store(func(rec *record) { rec.DrillLeader = leader.Name })
+	return r.scope.c.store(func(rec *record) { rec.DrillLeader = leader.Name })
 }
 
 func (r maintenancePages) stopDrill() error {
-	t := r.state.runningDrill()
+	t := r.scope.state.runningDrill()
 	if t == nil {
 		return errors.New("no drill that luci has started is under way")
 	}
-	return r.runAndReturn(r.state.peer(t.Node), "Stop: "+t.Title,
+	return r.runAndReturn(r.scope.state.peer(t.Node), "Stop: "+t.Title,
 		"The drill ends its step, and puts the service back.", client.StopDrill())
 }
 
 func (r maintenancePages) forgetDrills() error {
 	name := r.FormValue("name")
-	if findService(r.state.conf.Doc, name) == nil {
+	if findService(r.scope.state.conf.Doc, name) == nil {
 		return fmt.Errorf("the cluster has no service group %.80q", name)
 	}
 	if !r.confirmed("") {
 		return r.confirm(&page{Title: "Forget the drills of " + name + "?",
-			Form: &form{Button: "Forget", Back: r.back("drills"),
+			Form: &form{Button: "Forget", Back: r.scope.back("drills"),
 				Intro: "All its results go, also those that have passed. That repairs nothing."}}, "")
 	}
-	return r.runAndReturn(r.state.contact, "Forget the drills of "+name, "The drills of "+name+" are forgotten.",
+	return r.runAndReturn(r.scope.state.contact, "Forget the drills of "+name, "The drills of "+name+" are forgotten.",
 		client.ForgetDrills(name))
 }
 
 // drillAgain offers the steps that have failed.
 func (x remedyFinder) drillAgain() []button {
 	query := []string{"service", x.object}
-	for _, result := range x.state.status.Drills {
+	for _, result := range x.scope.state.status.Drills {
 		if result.Service == x.object && !result.Passed {
 			query = append(query, "step", string(result.Step))
 		}

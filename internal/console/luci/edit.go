@@ -36,7 +36,7 @@ func updateDialog(e *xmldoc.Element, sections ...*section) *dialog {
 }
 
 // chooser asks for the parameter "type", and comes back to the same address.
-func (r clusterPage) chooser(title, label, prompt string, options []option) *dialog {
+func (r dialogMaker) chooser(title, label, prompt string, options []option) *dialog {
 	d := newDialog(title, nil,
 		&section{
 			Fields: []field{
@@ -49,7 +49,7 @@ func (r clusterPage) chooser(title, label, prompt string, options []option) *dia
 }
 
 // chosen is the answer to chooser.
-func (r clusterPage) chosen() string { return r.URL.Query().Get("type") }
+func (r dialogMaker) chosen() string { return r.URL.Query().Get("type") }
 
 // roleOf says what an element is to the forms: its name, or "resource".
 func roleOf(e *xmldoc.Element) string {
@@ -102,7 +102,7 @@ func dialogKinds() []dialogKind {
 
 // target finds the element of the parameter "at". Only places that placeOf makes are
 // valid: others could ask for a password, one guess at a time.
-func (r clusterPage) target(doc *xmldoc.Document) (*xmldoc.Element, error) {
+func (r dialogMaker) target(doc *xmldoc.Document) (*xmldoc.Element, error) {
 	at := cmp.Or(r.URL.Query().Get("at"), "/cluster")
 	if e, err := config.Find(doc, at); err == nil && placeOf(e) == at {
 		return e, nil
@@ -111,25 +111,25 @@ func (r clusterPage) target(doc *xmldoc.Document) (*xmldoc.Element, error) {
 }
 
 // home returns the tab and the page that show an element. The root has none.
-func (r clusterPage) home(e *xmldoc.Element) (tab, href string) {
+func (r dialogMaker) home(e *xmldoc.Element) (tab, href string) {
 	for ; e != nil; e = e.Parent {
 		switch roleOf(e) {
 		case "clusternode":
-			return "nodes", r.link("nodes", nameOf(e)).Href
+			return "nodes", r.scope.link("nodes", nameOf(e)).Href
 		case "service", "vm":
-			return "services", r.link("services", serviceName(e)).Href
+			return "services", r.scope.link("services", serviceName(e)).Href
 		}
 		if tab := labelOf([]option{{"fencedevices", "fences"}, {"failoverdomains", "failovers"},
 			{"resources", "resources"}, {"rm", "services"}, {"logging", "alerts"}}, e.Name); tab != "" {
-			return tab, r.url(tab)
+			return tab, r.scope.url(tab)
 		}
 	}
 	return "", ""
 }
 
 func (r configPages) editPage() error {
-	doc := r.draft()
-	at, err := r.target(doc)
+	doc := r.changes.draft()
+	at, err := r.dialogs.target(doc)
 	if err != nil {
 		return err
 	}
@@ -141,54 +141,54 @@ func (r configPages) editPage() error {
 		if err != nil {
 			return err
 		}
-		tab, back := r.home(at)
-		d.Back = cmp.Or(back, r.url(kind.tab))
+		tab, back := r.dialogs.home(at)
+		d.Back = cmp.Or(back, r.scope.url(kind.tab))
 		p := &page{Tab: cmp.Or(tab, kind.tab)}
 		if p.Tab == "alerts" {
-			p.Tab, p.Sub = r.configureTab(), r.configureTabs(p.Tab)
+			p.Tab, p.Sub = r.dialogs.configureTab(), r.dialogs.configureTabs(p.Tab)
 		}
-		return r.serveDialog(p, doc, d)
+		return r.dialogs.serveDialog(p, doc, d)
 	}
 	return errNotFound
 }
 
-func (r clusterPage) serveDialog(p *page, doc *xmldoc.Document, d *dialog) error {
+func (r dialogMaker) serveDialog(p *page, doc *xmldoc.Document, d *dialog) error {
 	p.Title, p.Form = d.title, &d.form
 	if d.submit == nil || r.PostForm.Has("more") {
 		r.read(p.Form)
 		return r.show(p)
 	}
 	return r.serveForm(p, func() (string, error) {
-		err := r.propose(doc, d.submit)
+		err := r.changes.propose(doc, d.submit)
 		return cmp.Or(d.next, d.Back), err
 	})
 }
 
 // addButton opens a dialog for something new.
-func (r clusterPage) addButton(dialog string) []button {
-	return r.ifPermitted(access.Configure, button{Label: "Add", Style: "primary", Href: r.url("edit/" + dialog)})
+func (r dialogMaker) addButton(dialog string) []button {
+	return r.ifPermitted(access.Configure, button{Label: "Add", Style: "primary", Href: r.scope.url("edit/" + dialog)})
 }
 
-func (r clusterPage) dialogButton(label, dialog string, e *xmldoc.Element) button {
-	return button{Label: label, Of: nameOf(e), Href: r.url("edit/"+dialog, "at", placeOf(e))}
+func (r dialogMaker) dialogButton(label, dialog string, e *xmldoc.Element) button {
+	return button{Label: label, Of: nameOf(e), Href: r.scope.url("edit/"+dialog, "at", placeOf(e))}
 }
 
-func (r clusterPage) deleteButton(e *xmldoc.Element) button {
-	return button{Label: "Remove", Of: nameOf(e), Style: "danger", Post: r.url("delete", "at", placeOf(e))}
+func (r dialogMaker) deleteButton(e *xmldoc.Element) button {
+	return button{Label: "Remove", Of: nameOf(e), Style: "danger", Post: r.scope.url("delete", "at", placeOf(e))}
 }
 
 // rowButtons are Edit and Remove.
-func (r clusterPage) rowButtons(dialog string, e *xmldoc.Element) []button {
+func (r dialogMaker) rowButtons(dialog string, e *xmldoc.Element) []button {
 	return r.ifPermitted(access.Configure, r.dialogButton("Edit", dialog, e), r.deleteButton(e))
 }
 
 // branchButtons adds Up, Down and Remove to the buttons of an element in a tree.
-func (r clusterPage) branchButtons(e *xmldoc.Element, buttons ...button) []button {
+func (r dialogMaker) branchButtons(e *xmldoc.Element, buttons ...button) []button {
 	siblings := e.Parent.Elements()
 	for i, way := range []string{"up", "down"} {
 		if siblings[i*(len(siblings)-1)] != e {
 			buttons = append(buttons,
-				button{Label: capital(way), Of: nameOf(e), Post: r.url("move", "at", placeOf(e), "way", way)})
+				button{Label: capital(way), Of: nameOf(e), Post: r.scope.url("move", "at", placeOf(e), "way", way)})
 		}
 	}
 	return r.ifPermitted(access.Configure, append(buttons, r.deleteButton(e))...)
@@ -196,16 +196,16 @@ func (r clusterPage) branchButtons(e *xmldoc.Element, buttons ...button) []butto
 
 // editElement proposes a change that needs no form. The review is its confirmation.
 func (r configPages) editElement(edit func(*editor, *xmldoc.Element) string) error {
-	doc := r.draft()
-	at, err := r.target(doc)
+	doc := r.changes.draft()
+	at, err := r.dialogs.target(doc)
 	if err != nil {
 		return err
 	}
-	_, back := r.home(at.Parent)
+	_, back := r.dialogs.home(at.Parent)
 	if back == "" {
 		return errNotFound
 	}
-	if err := r.propose(doc, func(e *editor) string { return edit(e, at) }); err != nil {
+	if err := r.changes.propose(doc, func(e *editor) string { return edit(e, at) }); err != nil {
 		r.failure = err
 		r.notify(bad, "%s", sentence(err))
 	}

@@ -221,7 +221,7 @@ func (r memberPages) enrolDetails(f *form, all []*candidate) (details []string) 
 			}
 		}
 	}
-	if r.c == nil && !r.may(access.Administer) {
+	if r.scope.c == nil && !r.may(access.Administer) {
 		details = append(details, r.user.Name+" gets every permission for the cluster")
 	}
 	return details
@@ -321,7 +321,7 @@ func (r memberPages) enroll(p *page, known []Node, done func([]*candidate) (next
 		err = r.record(r.enrolDetails(p.Form, all)...)
 	}
 	if err == nil {
-		err = r.s.authenticate(r.Context(), r.user.Name, all, r.c)
+		err = r.s.authenticate(r.Context(), r.user.Name, all, r.scope.c)
 	}
 	var next string
 	if err == nil {
@@ -386,7 +386,7 @@ func (r memberPages) createPage() error {
 		if err := r.takeOwnership(c, doc); err != nil {
 			return "", err
 		}
-		r.setUp(c, doc, all, o.with(choices))
+		r.enrollment.setUp(c, doc, all, o.with(choices))
 		return clusterURL(name) + "nodes", nil
 	})
 }
@@ -412,8 +412,8 @@ func (r memberPages) importPage() error {
 // a new address or certificate.
 func (r memberPages) connectPage() error {
 	var known []Node
-	for _, name := range nodeNames(r.state.conf.Doc) {
-		if p := r.state.peer(name); p == nil {
+	for _, name := range nodeNames(r.scope.state.conf.Doc) {
+		if p := r.scope.state.peer(name); p == nil {
 			known = append(known, Node{Name: name})
 		} else if name == r.FormValue("name") {
 			known = append(known, p.Node)
@@ -421,22 +421,22 @@ func (r memberPages) connectPage() error {
 	}
 	p := &page{Title: "Connect Nodes", Tab: "nodes",
 		Lead: "luci talks to a node only after you have checked its certificate and given its password.",
-		Form: &form{Sections: []*section{{}}, Button: "Connect", Back: r.url("nodes")}}
+		Form: &form{Sections: []*section{{}}, Button: "Connect", Back: r.scope.url("nodes")}}
 	return r.enroll(p, known[:min(len(known), maxRows)], func(all []*candidate) (string, error) {
-		if err := belongTo(r.c.name, all); err != nil {
+		if err := belongTo(r.scope.c.name, all); err != nil {
 			return "", err
 		}
-		if err := listedIn(r.state.conf.Doc, all); err != nil {
+		if err := listedIn(r.scope.state.conf.Doc, all); err != nil {
 			return "", err
 		}
-		return r.url("nodes"), r.c.store(func(rec *record) { rec.connect(all) })
+		return r.scope.url("nodes"), r.scope.c.store(func(rec *record) { rec.connect(all) })
 	})
 }
 
 func (r memberPages) removeCluster() error {
 	if !r.confirmed("") {
 		return r.confirm(
-			&page{Title: "Remove " + r.c.name + " from luci?", Form: &form{Button: "Remove", Back: "/cluster/",
+			&page{Title: "Remove " + r.scope.c.name + " from luci?", Form: &form{Button: "Remove", Back: "/cluster/",
 				Intro: "The cluster keeps running, and no longer trusts luci. " +
 					"luci forgets its nodes, and " +
 					"everybody's permissions and pending changes for it."}}, "")
@@ -445,14 +445,14 @@ func (r memberPages) removeCluster() error {
 	if err := r.record(); err != nil {
 		return err
 	}
-	r.endOwnTrust()
+	r.enrollment.endOwnTrust()
 	return r.unregisterCluster("/cluster/")
 }
 
 // unregisterCluster removes the cluster from luci, and leads to the page next. Permissions go first: another
 // cluster may get the same name.
 func (r memberPages) unregisterCluster(next string) (err error) {
-	s, c := r.s, r.c
+	s, c := r.s, r.scope.c
 	s.enrolling.Lock()
 	defer s.enrolling.Unlock()
 	for _, name := range s.stored("users") {

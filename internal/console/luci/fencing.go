@@ -106,7 +106,7 @@ func (r nodePages) fenceFields(agent string, e *xmldoc.Element) []field {
 		}
 		fields[i].Required = f.Required && e.Parent == nil // an old one may get it from elsewhere
 	}
-	meta, err := ask(r, r.state.contact, func(c *client.Client, ctx context.Context) (*edit.Agent, error) {
+	meta, err := ask(r, r.scope.state.contact, func(c *client.Client, ctx context.Context) (*edit.Agent, error) {
 		return c.FenceAgent(ctx, agent)
 	})
 	if err != nil { // an older node: offer what nearly all agents have
@@ -137,10 +137,10 @@ func (r nodePages) deviceSection(agent string, e *xmldoc.Element) *section {
 
 func (r nodePages) addDeviceDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	const title = "Add Fence Device"
-	agent := r.chosen()
+	agent := r.dialogs.chosen()
 	if agent == "" {
 		types := fenceTypes
-		if names, err := ask(r, r.state.contact, (*client.Client).FenceAgentNames); err == nil {
+		if names, err := ask(r, r.scope.state.contact, (*client.Client).FenceAgentNames); err == nil {
 			types = ownFenceTypes()
 			for _, name := range names {
 				if labelOf(types, name) == "" {
@@ -148,7 +148,7 @@ func (r nodePages) addDeviceDialog(_, _ *xmldoc.Element) (*dialog, error) {
 				}
 			}
 		}
-		return r.chooser(title, "Fence Type", "-- Select a Fence Type --", types), nil
+		return r.dialogs.chooser(title, "Fence Type", "-- Select a Fence Type --", types), nil
 	}
 	s := r.deviceSection(agent, xmldoc.NewElement("fencedevice"))
 	return newDialog(title, func(e *editor) string {
@@ -177,7 +177,7 @@ func deviceLabel(device *xmldoc.Element) string {
 func (r nodePages) addInstanceDialog(root, at *xmldoc.Element) (*dialog, error) {
 	const title = "Add Fence Device (Instance)"
 	devices := element(root, "fencedevices")
-	device := named(devices, r.chosen())
+	device := named(devices, r.dialogs.chosen())
 	if device == nil {
 		var all []option
 		for _, d := range devices.Elements() {
@@ -186,7 +186,7 @@ func (r nodePages) addInstanceDialog(root, at *xmldoc.Element) (*dialog, error) 
 		if all == nil {
 			return nil, refusal("the cluster has no fence device yet; add one on the Fence Devices tab")
 		}
-		return r.chooser(title, "Fence Device", "-- Select a Fence Device --", all), nil
+		return r.dialogs.chooser(title, "Fence Device", "-- Select a Fence Device --", all), nil
 	}
 	blank := xmldoc.NewElement("device", "action", "on")
 	name := "addunfenceinst"
@@ -230,12 +230,12 @@ func nodesUsing(doc *xmldoc.Document, device string) (names []string) {
 // methodsCard is the editor for the fencing of a node.
 func (r nodePages) methodsCard(node *xmldoc.Element) *card {
 	c := &card{Title: "Fence Devices", Help: "Methods are tried in this order. A method works if all its devices do.",
-		Buttons: r.ifPermitted(access.Configure, r.dialogButton("Add Fence Method", "method", node),
-			r.dialogButton("Add Unfencing", "instance", node))}
+		Buttons: r.ifPermitted(access.Configure, r.dialogs.dialogButton("Add Fence Method", "method", node),
+			r.dialogs.dialogButton("Add Unfencing", "instance", node))}
 	instances := func(parent *xmldoc.Element) (out []branch) {
 		for _, d := range parent.Elements() {
-			out = append(out, branch{Kind: "Device", Name: nameOf(d), Note: r.values(d),
-				Buttons: r.branchButtons(d, r.dialogButton("Edit", "instance", d))})
+			out = append(out, branch{Kind: "Device", Name: nameOf(d), Note: r.scope.values(d),
+				Buttons: r.dialogs.branchButtons(d, r.dialogs.dialogButton("Edit", "instance", d))})
 		}
 		return out
 	}
@@ -243,7 +243,7 @@ func (r nodePages) methodsCard(node *xmldoc.Element) *card {
 		c.Tree = append(c.Tree,
 			branch{
 				Order: i + 1, Kind: "Method", Name: nameOf(m), Below: instances(m),
-				Buttons: r.branchButtons(m, r.dialogButton("Add Fence Instance", "instance", m)),
+				Buttons: r.dialogs.branchButtons(m, r.dialogs.dialogButton("Add Fence Instance", "instance", m)),
 			})
 	}
 	if c.Tree == nil {
@@ -272,7 +272,8 @@ func (r nodePages) proofCell(proofs []api.DeviceProof, device string, nodes ...s
 		}
 		if !p.OK {
 			return cell{
-				Level: bad, Text: "Failed " + r.ago(p.Time), Note: r.chargePage(p.Node + ": " + r.redact(p.Detail)),
+				Level: bad, Text: "Failed " + r.ago(p.Time),
+				Note: r.chargePage(p.Node + ": " + r.scope.redact(p.Detail)),
 			}
 		}
 		c = cell{Level: good, Text: "Worked " + r.ago(p.Time)}
@@ -285,23 +286,24 @@ func (r nodePages) proofCell(proofs []api.DeviceProof, device string, nodes ...s
 }
 
 func (r nodePages) fencesPage() error {
-	doc, proofs := r.draft(), r.proofs()
+	doc, proofs := r.changes.draft(), r.scope.proofs()
 	table := &card{Head: []string{"Name", "Fence Type", "Nodes Using", "Last Proof", ""}}
 	for _, d := range element(doc.Root, "fencedevices").Elements() {
 		nodes := nodesUsing(doc, nameOf(d))
-		table.add(r.link("fences", nameOf(d)), cell{Text: fenceType(d.Get("agent"))}, cell{Text: list(nodes)},
-			r.proofCell(proofs, nameOf(d), nodes...), cell{Buttons: r.rowButtons("fence", d)})
+		table.add(r.scope.link("fences", nameOf(d)), cell{Text: fenceType(d.Get("agent"))}, cell{Text: list(nodes)},
+			r.proofCell(proofs, nameOf(d), nodes...), cell{Buttons: r.dialogs.rowButtons("fence", d)})
 	}
 	return r.show(&page{Title: "Fence Devices", Tab: "fences", Live: true, Cards: []*card{table, r.fenceHistory()},
 		Lead: "A check asks each device for the status of each node. It switches nothing off. " +
 			"The cluster also checks by itself.",
-		Buttons: slices.Concat(r.ifPermitted(access.RunNodes, button{Label: "Check Now", Post: r.url("fence-check")}),
-			r.ifPermitted(access.Configure, button{Label: "Set a Secret", Href: r.url("secret")}),
-			r.addButton("fence"))})
+		Buttons: slices.Concat(r.ifPermitted(access.RunNodes,
+			button{Label: "Check Now", Post: r.scope.url("fence-check")}),
+			r.ifPermitted(access.Configure, button{Label: "Set a Secret", Href: r.scope.url("secret")}),
+			r.dialogs.addButton("fence"))})
 }
 
 func (r nodePages) fenceHistory() *card {
-	ops, err := ask(r, r.state.contact, (*client.Client).FenceHistory)
+	ops, err := ask(r, r.scope.state.contact, (*client.Client).FenceHistory)
 	if err != nil {
 		return &card{Title: "Fence History", Notices: []notice{{unknown, sentence(err)}}}
 	}
@@ -310,9 +312,9 @@ func (r nodePages) fenceHistory() *card {
 		result, by := cell{Level: good, Text: "Fenced"}, fmt.Sprint("node ", op.Master)
 		if !op.OK {
 			result = cell{Level: bad, Text: "Failed, " + phrase.Count(max(op.Attempts, 1), "attempt"),
-				Note: r.redact(cmp.Or(op.Detail, op.Code.String()))}
+				Note: r.scope.redact(cmp.Or(op.Detail, op.Code.String()))}
 		}
-		if n := r.state.conf.NodeByID(int(op.Master)); n != nil {
+		if n := r.scope.state.conf.NodeByID(int(op.Master)); n != nil {
 			by = n.Name
 		}
 		c.add(cell{Text: timestamp(op.End)}, cell{Text: op.Name}, result, cell{Text: fmt.Sprint(op.Reason)},
@@ -323,33 +325,35 @@ func (r nodePages) fenceHistory() *card {
 }
 
 func (r nodePages) fencePage() error {
-	doc, name := r.draft(), r.PathValue("name")
+	doc, name := r.changes.draft(), r.PathValue("name")
 	device := named(element(doc.Root, "fencedevices"), name)
 	if device == nil {
 		return errNotFound
 	}
-	table, proofs := &card{Title: "Nodes Using", Head: []string{"Node", "Method", "Values", "Last Proof"}}, r.proofs()
+	table, proofs := &card{Title: "Nodes Using", Head: []string{"Node", "Method", "Values", "Last Proof"}},
+		r.scope.proofs()
 	for _, n := range element(doc.Root, "clusternodes").Elements() {
 		for _, use := range instancesOf(n, name) {
-			table.add(r.link("nodes", nameOf(n)), cell{Text: cmp.Or(nameOf(use.Parent), "Unfencing")},
-				cell{Text: r.values(use)},
+			table.add(r.scope.link("nodes", nameOf(n)), cell{Text: cmp.Or(nameOf(use.Parent), "Unfencing")},
+				cell{Text: r.scope.values(use)},
 				r.proofCell(proofs, name, nameOf(n)))
 		}
 	}
-	return r.show(&page{Title: deviceLabel(device), Lead: r.values(device), Tab: "fences",
-		Buttons: r.rowButtons("fence", device),
+	return r.show(&page{Title: deviceLabel(device), Lead: r.scope.values(device), Tab: "fences",
+		Buttons: r.dialogs.rowButtons("fence", device),
 		Cards:   []*card{table}})
 }
 
 // checkFencing asks all fence devices. No node can prove its own fencing, so "node" names one that should not ask.
 func (r nodePages) checkFencing() error {
-	by, insist := cmp.Or(r.state.otherMember(r.FormValue("node")), r.state.contact), r.FormValue("insist") != ""
+	by, insist := cmp.Or(r.scope.state.otherMember(r.FormValue("node")), r.scope.state.contact),
+		r.FormValue("insist") != ""
 	if by == nil {
 		return errNoNode
 	}
 	if insist && !r.confirmed("") {
 		return r.confirm(&page{Title: "Check the fencing again?", Tab: "fences",
-			Form: &form{Button: "Check Again", Back: r.back("fences"),
+			Form: &form{Button: "Check Again", Back: r.scope.back("fences"),
 				Intro: "Nothing is switched off. Each device gets its password again, even if it has refused it. " +
 					"After a few wrong ones, z/VM may lock the account."}}, "")
 	}
@@ -364,5 +368,5 @@ func (r nodePages) checkFencing() error {
 		return err
 	}
 	r.notify(idle, "%s has asked the fence devices.", by.Name)
-	return r.redirect(r.back("fences"))
+	return r.redirect(r.scope.back("fences"))
 }

@@ -32,12 +32,13 @@ func limitBodies(h http.Handler) http.Handler {
 
 // fileButtons are at the top of the history.
 func (r configPages) fileButtons() []button {
-	return append(append(r.offer("Download", "cluster.conf"),
-		r.offer("Download with Passwords", "cluster-with-passwords.conf")...), r.offer("Upload", "upload")...)
+	return append(append(r.buttons.offer("Download", "cluster.conf"),
+		r.buttons.offer("Download with Passwords", "cluster-with-passwords.conf")...),
+		r.buttons.offer("Upload", "upload")...)
 }
 
 func (r configPages) sendConfig(what, text string) error {
-	conf := r.state.conf
+	conf := r.scope.state.conf
 	if conf.Version == 0 {
 		return errors.New("luci has not seen the configuration of this cluster yet")
 	}
@@ -45,45 +46,46 @@ func (r configPages) sendConfig(what, text string) error {
 	if err := r.record(); err != nil {
 		return err
 	}
-	name := fmt.Sprintf("%s-%d.cluster.conf", r.c.name, conf.Version)
+	name := fmt.Sprintf("%s-%d.cluster.conf", r.scope.c.name, conf.Version)
 	_, r.failure = io.WriteString(r.attachment(name, "application/xml", len(text)), text)
 	return nil
 }
 
 func (r configPages) downloadConfig() error {
-	return r.sendConfig("without passwords", r.maskedText(r.state.conf.Doc))
+	return r.sendConfig("without passwords", r.masks.maskedText(r.scope.state.conf.Doc))
 }
 
 func (r configPages) downloadWholeConfig() error {
-	return r.sendConfig("with its passwords", webapi.XML(r.state.conf.Doc))
+	return r.sendConfig("with its passwords", webapi.XML(r.scope.state.conf.Doc))
 }
 
 func (r configPages) uploadPage() error {
 	s := &section{Fields: []field{{Name: "file", Label: "cluster.conf", Kind: upload,
 		Help: "Passwords that a download from this luci has replaced by " + masked + " come back by themselves."}}}
-	p := &page{Title: "Upload a Configuration", Tab: r.configureTab(), Sub: r.configureTabs("versions"),
+	p := &page{Title: "Upload a Configuration", Tab: r.dialogs.configureTab(),
+		Sub:  r.dialogs.configureTabs("versions"),
 		Lead: "The file replaces the whole configuration. Nothing changes until you have reviewed and applied it.",
-		Form: &form{Sections: []*section{s}, Button: "Upload and Review", Back: r.url("versions"), Files: true}}
+		Form: &form{Sections: []*section{s}, Button: "Upload and Review", Back: r.scope.url("versions"), Files: true}}
 	return r.serveForm(p, func() (string, error) {
 		name, text, err := r.uploadedFile()
 		if err != nil {
 			return "", err
 		}
-		return r.url("review"), r.queueFile(name, text)
+		return r.scope.url("review"), r.changes.queueFile(name, text)
 	})
 }
 
 // queueFile makes a whole cluster.conf the pending change.
-func (r *clusterScope) queueFile(name, text string) error {
+func (r configChanges) queueFile(name, text string) error {
 	if len(r.pending()) > 0 {
 		return errors.New("a file would replace your pending changes; apply or discard them first")
 	}
-	doc, err := r.unmask(r.state.conf.Doc, text)
+	doc, err := r.masks.unmask(r.scope.state.conf.Doc, text)
 	if err != nil {
 		return err
 	}
-	if other := config.NameOf(doc); other != r.c.name {
-		return fmt.Errorf("the file is for the cluster %.40q, not for %s", other, r.c.name)
+	if other := config.NameOf(doc); other != r.scope.c.name {
+		return fmt.Errorf("the file is for the cluster %.40q, not for %s", other, r.scope.c.name)
 	}
 	return r.queue(change{Title: "Upload " + quoted(name, maxQuoted), Restore: webapi.XML(doc), Uploaded: true})
 }

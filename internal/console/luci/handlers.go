@@ -1,13 +1,7 @@
 package luci
 
-// This file has the types that serve a request. Each builds on the one above it, and sees nothing of its neighbours:
-//
-//	request
-//	├── signIn, accountPages      accounts; their state is in accountStore
-//	├── apiRequest                the way of a request to the API
-//	└── clusterScope              the model of a cluster, as one user reads and changes it; its state is in cluster
-//	    └── clusterPage           what the pages of a cluster share
-//	        └── overviewPages, nodePages, servicePages, configPages, memberPages, maintenancePages, clusterAnswers
+// This file has the types that serve a request. Each embeds only the request, which is the exchange with the browser.
+// A group of pages names the parts that it uses in its fields, so it cannot call any other by accident.
 
 // signIn finds out who sends a request, and begins and ends logins.
 type signIn struct{ *request }
@@ -18,8 +12,8 @@ type accountPages struct{ *request }
 // apiRequest reads and answers a request to the API.
 type apiRequest struct{ *request }
 
-// clusterScope is a cluster as the user of a request sees and changes it: pending changes, transactions, history,
-// masks and trusts. It makes no page, so the pages and the API cannot differ.
+// clusterScope is a cluster as the user of a request sees it. It makes no page, so the pages and the API cannot
+// differ.
 type clusterScope struct {
 	*request
 	// c is the cluster that the address names, or nil.
@@ -30,45 +24,134 @@ type clusterScope struct {
 	leaveTurn func()
 }
 
-// clusterPage has the buttons, dialogs and cards that several tabs use.
-type clusterPage struct{ *clusterScope }
+// masker replaces the secrets in cluster.conf by masks, and the masks by the secrets.
+type masker struct{ *request }
+
+func (masker) of(r *request) masker { return masker{r} }
+
+// configChanges are a user's pending changes, and the way from them to the cluster.
+type configChanges struct {
+	*request
+	masks masker
+}
+
+func (configChanges) of(r *request) configChanges { return configChanges{r, as[masker](r)} }
+
+// dialogMaker makes and serves the dialogs that edit an element of cluster.conf.
+type dialogMaker struct {
+	*request
+	changes configChanges
+}
+
+func (dialogMaker) of(r *request) dialogMaker { return dialogMaker{r, as[configChanges](r)} }
+
+// buttonMaker offers the buttons and remedies that the user may press.
+type buttonMaker struct{ *request }
+
+func (buttonMaker) of(r *request) buttonMaker { return buttonMaker{r} }
+
+// taskList starts, shows and dismisses the tasks of a cluster.
+type taskList struct {
+	*request
+	buttons buttonMaker
+}
+
+func (taskList) of(r *request) taskList { return taskList{r, as[buttonMaker](r)} }
+
+// nodeEnrollment sets nodes up, and ends the trust in them.
+type nodeEnrollment struct{ *request }
+
+func (nodeEnrollment) of(r *request) nodeEnrollment { return nodeEnrollment{r} }
 
 // overviewPages show the clusters and explain them: overview, timeline, logs and doctor.
-type overviewPages struct{ clusterPage }
+type overviewPages struct {
+	*request
+	buttons buttonMaker
+}
+
+func (overviewPages) of(r *request) overviewPages { return overviewPages{r, as[buttonMaker](r)} }
 
 // nodePages are the tabs Nodes and Fence Devices.
-type nodePages struct{ clusterPage }
+type nodePages struct {
+	*request
+	buttons buttonMaker
+	dialogs dialogMaker
+	changes configChanges
+	tasks   taskList
+}
+
+func (nodePages) of(r *request) nodePages {
+	return nodePages{r, as[buttonMaker](r), as[dialogMaker](r), as[configChanges](r), as[taskList](r)}
+}
 
 // servicePages are the tabs Service Groups, Resources and Failover Domains.
-type servicePages struct{ clusterPage }
+type servicePages struct {
+	*request
+	buttons buttonMaker
+	dialogs dialogMaker
+	changes configChanges
+	tasks   taskList
+}
+
+func (servicePages) of(r *request) servicePages {
+	return servicePages{r, as[buttonMaker](r), as[dialogMaker](r), as[configChanges](r), as[taskList](r)}
+}
 
 // configPages are the tab Configure, the history, and the way from a form to Apply.
-type configPages struct{ clusterPage }
+type configPages struct {
+	*request
+	buttons buttonMaker
+	dialogs dialogMaker
+	changes configChanges
+	masks   masker
+}
+
+func (configPages) of(r *request) configPages {
+	return configPages{r, as[buttonMaker](r), as[dialogMaker](r), as[configChanges](r), as[masker](r)}
+}
 
 // memberPages create, import and remove clusters, add and delete nodes, and end trusts.
-type memberPages struct{ clusterPage }
+type memberPages struct {
+	*request
+	buttons    buttonMaker
+	dialogs    dialogMaker
+	changes    configChanges
+	enrollment nodeEnrollment
+}
+
+func (memberPages) of(r *request) memberPages {
+	return memberPages{r, as[buttonMaker](r), as[dialogMaker](r), as[configChanges](r), as[nodeEnrollment](r)}
+}
 
 // maintenancePages act on a cluster as a whole: disarming, drills, its key and the support report.
-type maintenancePages struct{ clusterPage }
+type maintenancePages struct {
+	*request
+	buttons buttonMaker
+	tasks   taskList
+}
+
+func (maintenancePages) of(r *request) maintenancePages {
+	return maintenancePages{r, as[buttonMaker](r), as[taskList](r)}
+}
 
 // clusterAnswers are those operations of the API for a cluster that do not post the form of a page.
-type clusterAnswers struct{ clusterPage }
+type clusterAnswers struct {
+	*request
+	changes    configChanges
+	masks      masker
+	tasks      taskList
+	enrollment nodeEnrollment
+}
+
+func (clusterAnswers) of(r *request) clusterAnswers {
+	return clusterAnswers{r, as[configChanges](r), as[masker](r), as[taskList](r), as[nodeEnrollment](r)}
+}
 
 // handler is a type H whose methods serve requests.
 type handler[H any] interface{ of(*request) H }
 
-func (signIn) of(r *request) signIn               { return signIn{r} }
-func (accountPages) of(r *request) accountPages   { return accountPages{r} }
-func (clusterPage) of(r *request) clusterPage     { return clusterPage{r.scope} }
-func (overviewPages) of(r *request) overviewPages { return overviewPages{clusterPage{r.scope}} }
-func (nodePages) of(r *request) nodePages         { return nodePages{clusterPage{r.scope}} }
-func (servicePages) of(r *request) servicePages   { return servicePages{clusterPage{r.scope}} }
-func (configPages) of(r *request) configPages     { return configPages{clusterPage{r.scope}} }
-func (memberPages) of(r *request) memberPages     { return memberPages{clusterPage{r.scope}} }
-func (maintenancePages) of(r *request) maintenancePages {
-	return maintenancePages{clusterPage{r.scope}}
-}
-func (clusterAnswers) of(r *request) clusterAnswers { return clusterAnswers{clusterPage{r.scope}} }
+func (signIn) of(r *request) signIn             { return signIn{r} }
+func (accountPages) of(r *request) accountPages { return accountPages{r} }
 
 // as returns the handler of type H for a request.
 func as[H handler[H]](r *request) H {

@@ -109,18 +109,18 @@ func (s *snapshot) describe(x api.Problem) problem {
 }
 
 // incidents returns the n worst incidents with the buttons that the user may press, and a line for the rest.
-func (r clusterPage) incidents(n int) (out []incident) {
+func (r buttonMaker) incidents(n int) (out []incident) {
 	if r.FormValue("needs") == "all" {
 		n = maxProblems
 	}
 	// The box of its task says the same, on every page.
 	unfinished := func(x incident) bool { return x.kind == kindUnfinished }
-	all := slices.DeleteFunc(slices.Clone(r.state.Incidents), unfinished)
+	all := slices.DeleteFunc(slices.Clone(r.scope.state.Incidents), unfinished)
 	for i, x := range all {
 		if i == n && len(all) > n+1 {
 			rest := incident{problem: problem{Level: idle, What: fmt.Sprintf("and %d more", len(all)-n)}}
 			if n < maxProblems {
-				rest.Safe = []button{{Label: "Show All", Href: r.url("", "needs", "all")}}
+				rest.Safe = []button{{Label: "Show All", Href: r.scope.url("", "needs", "all")}}
 			}
 			return append(out, rest)
 		}
@@ -131,7 +131,7 @@ func (r clusterPage) incidents(n int) (out []incident) {
 }
 
 // incidentButtons returns the first remedy of the cause that cannot destroy data, and all other remedies.
-func (r clusterPage) incidentButtons(x incident) (safe, others []button) {
+func (r buttonMaker) incidentButtons(x incident) (safe, others []button) {
 	all := r.remedies(x.kind, x.object)
 	if i := slices.IndexFunc(all, func(b button) bool { return b.Style != danger }); i >= 0 {
 		safe = []button{all[i]}

@@ -81,7 +81,7 @@ func TestIncident_NoRiskyButton(t *testing.T) {
 	r.user = &user{Role: "owner"}
 	r.SetPathValue("cluster", "c")
 	check(t, r.authorize(access.View))
-	page, state := as[clusterPage](r), *r.scope.state
+	page, state := as[buttonMaker](r), *r.scope.state
 	state.status = &status.Status{Page: health.Page{Nodes: []health.Node{{Name: "n2", Fencing: "victim"}}}}
 	state.services = map[string]health.ServiceRow{"web": {State: "failed"}}
 	r.scope.state = &state

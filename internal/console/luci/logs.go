@@ -78,25 +78,25 @@ func (r overviewPages) logsPage() error {
 		template: "logs",
 	}
 	for i, o := range ages {
-		p.Sub[i].Href = r.url("logs", "age", o.Value, "q", words, "node", node)
+		p.Sub[i].Href = r.scope.url("logs", "age", o.Value, "q", words, "node", node)
 	}
 	if node != "" {
-		if r.state.peer(node) == nil {
+		if r.scope.state.peer(node) == nil {
 			return errNotFound
 		}
 		p.Lead = "The lines of " + node + ", newest first."
-		p.Buttons = []button{{Label: "Show All Nodes", Href: r.url("logs", "age", age, "q", words)}}
+		p.Buttons = []button{{Label: "Show All Nodes", Href: r.scope.url("logs", "age", age, "q", words)}}
 	}
 	type row struct {
 		logLine
 		Href string
 		Tint int
 	}
-	lines, missing := r.logLines(must(time.ParseDuration(age)), words, node)
+	lines, missing := r.scope.logLines(must(time.ParseDuration(age)), words, node)
 	var rows []row
 	for _, l := range paginate(r.request, p, lines) {
-		rows = append(rows, row{l, r.url("logs", "age", age, "q", words, "node", l.Node),
-			slices.Index(r.state.peers, r.state.peer(l.Node)) % tints})
+		rows = append(rows, row{l, r.scope.url("logs", "age", age, "q", words, "node", l.Node),
+			slices.Index(r.scope.state.peers, r.scope.state.peer(l.Node)) % tints})
 	}
 	p.Notices, p.Data = missing, rows
 	return r.show(p)

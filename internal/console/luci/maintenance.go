@@ -21,9 +21,9 @@ import (
 func (s *snapshot) disarmed() bool { return s.countProblems(health.KindDisarmed) > 0 }
 
 // clusterButtons are those at the top of the overview.
-func (r clusterPage) clusterButtons() []button {
+func (r buttonMaker) clusterButtons() []button {
 	var all []button
-	if r.state.status.Member && !r.state.disarmed() {
+	if r.scope.state.status.Member && !r.scope.state.disarmed() {
 		all = r.offer("Disarm", "disarm")
 	}
 	return slices.Concat(all, r.offer("Drills", "drills"), r.offer("Support Report", "report"))
@@ -50,10 +50,10 @@ func (r *clusterScope) runOn(p *peer, action, done string, step client.Step) err
 
 // runAndReturn is runOn for a button.
 func (r maintenancePages) runAndReturn(p *peer, action, done string, step client.Step) error {
-	if err := r.runOn(p, action, done, step); err != nil {
+	if err := r.scope.runOn(p, action, done, step); err != nil {
 		return err
 	}
-	return r.redirect(r.back(""))
+	return r.redirect(r.scope.back(""))
 }
 
 func (r maintenancePages) disarmPage() error {
@@ -70,7 +70,7 @@ func (r maintenancePages) disarmPage() error {
 		{Name: "reason", Label: "Reason", Help: "Everybody who looks at the cluster sees it."},
 	}}
 	p := &page{Title: "Disarm the Cluster", Lead: "This is for work on switches, storage or z/VM.",
-		Form: &form{Sections: []*section{s}, Button: "Disarm", Danger: true, Back: r.url(""),
+		Form: &form{Sections: []*section{s}, Button: "Disarm", Danger: true, Back: r.scope.url(""),
 			Intro: "Services keep running as they are, even without quorum. The cluster does not check, start or " +
 				"stop them, and no node is fenced. A node that is still missing at the end is fenced then."}}
 	return r.serveForm(p, func() (string, error) {
@@ -80,38 +80,41 @@ func (r maintenancePages) disarmPage() error {
 		}
 		d := api.Disarm{Seconds: minutes * 60, By: r.requester()}
 		if reason := s.get("reason"); reason.on() {
-			d.By += ": " + r.redact(reason.Value)
+			d.By += ": " + r.scope.redact(reason.Value)
 		}
 		if err := d.Check(); err != nil {
 			return "", err
 		}
 		length := phrase.Count(minutes, "minute")
-		return r.url(""), r.runOn(r.state.contact, "Disarm for "+length+" ("+d.By+")",
+		return r.scope.url(""), r.scope.runOn(r.scope.state.contact, "Disarm for "+length+" ("+d.By+")",
 			"The cluster is disarmed for "+length+".", client.Disarm(d))
 	})
 }
 
 // arm asks first if that will get a node fenced.
 func (r maintenancePages) arm() error {
-	missing := slices.DeleteFunc(nodeNames(r.state.conf.Doc), func(n string) bool { return !r.state.unfenced(n) })
+	missing := slices.DeleteFunc(nodeNames(r.scope.state.conf.Doc), func(n string) bool {
+		return !r.scope.state.unfenced(n)
+	})
 	if len(missing) > 0 && !r.confirmed("") {
-		return r.confirm(&page{Title: "Arm the cluster?", Form: &form{Button: "Arm", Back: r.back(""),
+		return r.confirm(&page{Title: "Arm the cluster?", Form: &form{Button: "Arm", Back: r.scope.back(""),
 			Intro: "The cluster will fence " + list(missing) + " at once."}}, "")
 	}
-	return r.runAndReturn(r.state.contact, "Arm", "The cluster is armed: it fences failed nodes and checks services.",
+	return r.runAndReturn(r.scope.state.contact, "Arm",
+		"The cluster is armed: it fences failed nodes and checks services.",
 		client.Disarm(api.Disarm{By: r.requester()}))
 }
 
 func (r maintenancePages) unlockServices() error {
-	return r.runAndReturn(r.state.contact, "Unlock the services", "Services may start again.", client.Unlock())
+	return r.runAndReturn(r.scope.state.contact, "Unlock the services", "Services may start again.", client.Unlock())
 }
 
 func (r maintenancePages) newKey() error {
 	if !r.confirmed("") {
-		return r.confirm(&page{Title: "Make a new key?", Form: &form{Button: "Make a Key", Back: r.back(""),
+		return r.confirm(&page{Title: "Make a new key?", Form: &form{Button: "Make a Key", Back: r.scope.back(""),
 			Intro: "All nodes switch to a new secret key, without a pause. Each of them must be a member."}}, "")
 	}
-	return r.runAndReturn(r.state.contact, "Make a new key", "All nodes use a new key.", client.ChangeKey())
+	return r.runAndReturn(r.scope.state.contact, "Make a new key", "All nodes use a new key.", client.ChangeKey())
 }
 
 // connectedNode returns the node that the parameter "name" names.
@@ -124,13 +127,13 @@ func (r *clusterScope) connectedNode() (*peer, error) {
 }
 
 func (r maintenancePages) restoreFile() error {
-	p, err := r.connectedNode()
+	p, err := r.scope.connectedNode()
 	if err != nil {
 		return err
 	}
 	if !r.confirmed("") {
 		return r.confirm(&page{Title: "Restore cluster.conf on " + p.Name + "?",
-			Form: &form{Button: "Restore", Back: r.back(""),
+			Form: &form{Button: "Restore", Back: r.scope.back(""),
 				Intro: "The file gets the configuration that the node runs with. What somebody has changed in it " +
 					"is kept beside it, as cluster.conf.old."}}, "")
 	}
@@ -140,12 +143,12 @@ func (r maintenancePages) restoreFile() error {
 
 func (r maintenancePages) reportPage() error {
 	table := &card{Head: []string{"Node", "Status", ""}}
-	for _, name := range nodeNames(r.state.conf.Doc) {
+	for _, name := range nodeNames(r.scope.state.conf.Doc) {
 		get := cell{Note: "luci cannot reach it"}
-		if r.state.peer(name).reachable() == nil {
-			get = cell{Buttons: of(name, r.offer("Download", "report.tar.gz", "name", name))}
+		if r.scope.state.peer(name).reachable() == nil {
+			get = cell{Buttons: of(name, r.buttons.offer("Download", "report.tar.gz", "name", name))}
 		}
-		table.add(r.link("nodes", name), r.state.nodeState(name), get)
+		table.add(r.scope.link("nodes", name), r.scope.state.nodeState(name), get)
 	}
 	return r.show(&page{Title: "Support Report", Cards: []*card{table},
 		Lead: "A report has the logs, configuration and history of a node, without passwords. It names hosts and " +
@@ -163,7 +166,7 @@ func (r *request) attachment(name, mediaType string, size int) io.Writer {
 }
 
 func (r maintenancePages) downloadReport() error {
-	p, err := r.connectedNode()
+	p, err := r.scope.connectedNode()
 	if err != nil {
 		return err
 	}

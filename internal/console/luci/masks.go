@@ -22,19 +22,19 @@ var (
 
 // maskOf returns what stands for a secret at one kind of place of this cluster. Without luci's key, it is of no use
 // for a guess.
-func (r *clusterScope) maskOf(place, secret string) string {
+func (r masker) maskOf(place, secret string) string {
 	const length = 12
-	return masked + "#" + r.s.sign("", fmt.Sprintf("mask %q %q %q", r.c.name, place, secret))[:length]
+	return masked + "#" + r.s.sign("", fmt.Sprintf("mask %q %q %q", r.scope.c.name, place, secret))[:length]
 }
 
 // maskOfComment returns the comment that stands for another. XML allows no two hyphens in a row there.
-func (r *clusterScope) maskOfComment(text string) string {
+func (r masker) maskOfComment(text string) string {
 	return "<!-- " + strings.ReplaceAll(r.maskOf("comment", text), "--", "-_") + " -->"
 }
 
 // maskValues masks the attributes of doc that have a secret, and returns their values by their masks.
-func (r *clusterScope) maskValues(doc *xmldoc.Document, tagged bool) map[string]string {
-	hide, values := config.RedactorOf(doc, r.state.conf.Doc), map[string]string{}
+func (r masker) maskValues(doc *xmldoc.Document, tagged bool) map[string]string {
+	hide, values := config.RedactorOf(doc, r.scope.state.conf.Doc), map[string]string{}
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range slices.Clone(e.Attrs) {
 			shown, place := hide.Value(e.Name, a.Name, a.Value), e.Name+" "+a.Name
@@ -53,7 +53,7 @@ func (r *clusterScope) maskValues(doc *xmldoc.Document, tagged bool) map[string]
 
 // maskedText returns a cluster.conf without passwords, and without comments: people write passwords there, too.
 // For a user who may configure, each mask has a tag by which unmask finds the secret, wherever it has moved.
-func (r *clusterScope) maskedText(doc *xmldoc.Document) string {
+func (r masker) maskedText(doc *xmldoc.Document) string {
 	doc, tagged := doc.Clone(), r.may(access.Configure)
 	r.maskValues(doc, tagged)
 	return comment.ReplaceAllStringFunc(webapi.XML(doc), func(text string) string {
@@ -66,15 +66,15 @@ func (r *clusterScope) maskedText(doc *xmldoc.Document) string {
 
 // unmask reads a cluster.conf that a user has sent, and replaces the masks of maskedText by the secrets of base, or
 // of a version in the history. It refuses a mask that it cannot replace, so that no password is lost.
-func (r *clusterScope) unmask(base *xmldoc.Document, text string) (*xmldoc.Document, error) {
+func (r masker) unmask(base *xmldoc.Document, text string) (*xmldoc.Document, error) {
 	doc, err := r.unmaskFrom(text, base)
 	if _, unknown := err.(unknownMask); !unknown {
 		return doc, err
 	}
 	// A file that was read before a password was changed would bring the old one back, as it would without masks.
-	revisions, _ := r.history() // Without them, err says what to do.
+	revisions, _ := r.scope.history() // Without them, err says what to do.
 	for _, v := range revisions[:min(len(revisions), maxRevisions)] {
-		if old, missing := r.revision(v.Version); missing == nil {
+		if old, missing := r.scope.revision(v.Version); missing == nil {
 			if doc, err := r.unmaskFrom(text, base, old); err == nil {
 				return doc, nil
 			}
@@ -94,7 +94,7 @@ func (u unknownMask) Error() string {
 		"or read the configuration again", string(u), masked)
 }
 
-func (r *clusterScope) unmaskFrom(text string, sources ...*xmldoc.Document) (*xmldoc.Document, error) {
+func (r masker) unmaskFrom(text string, sources ...*xmldoc.Document) (*xmldoc.Document, error) {
 	comments, values, plain := map[string]string{}, map[string]string{}, map[string]bool{}
 	for _, source := range sources {
 		for _, c := range comment.FindAllString(webapi.XML(source), -1) {

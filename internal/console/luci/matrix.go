@@ -71,7 +71,7 @@ func (r overviewPages) overviewURL(query ...string) string {
 			query = append(query, name, r.FormValue(name))
 		}
 	}
-	return r.url("", query...)
+	return r.scope.url("", query...)
 }
 
 // whatIf is the address of the overview with a question.
@@ -87,12 +87,13 @@ func (r overviewPages) viewURL(name, value string) string {
 
 // matrix is made once for each configuration, when somebody first looks.
 func (r overviewPages) matrix() *explain.Matrix {
-	r.c.matrixMu.Lock()
-	defer r.c.matrixMu.Unlock()
-	if r.c.matrixOf != r.state.conf {
-		r.c.matrix, r.c.matrixOf = explain.NewMatrix(r.state.conf.Doc, resource.Builtin()), r.state.conf
+	r.scope.c.matrixMu.Lock()
+	defer r.scope.c.matrixMu.Unlock()
+	if r.scope.c.matrixOf != r.scope.state.conf {
+		r.scope.c.matrix, r.scope.c.matrixOf = explain.NewMatrix(r.scope.state.conf.Doc, resource.Builtin()),
+			r.scope.state.conf
 	}
-	return r.c.matrix
+	return r.scope.c.matrix
 }
 
 // matrixView returns one page of the matrix. moves are those of a what-if.
@@ -112,7 +113,7 @@ func (r overviewPages) matrixView(p *page, moves map[string]client.Move) *matrix
 	rows := r.matchingRows(m)
 	troubled := slices.DeleteFunc(slices.Clone(rows), func(row explain.Row) bool {
 		_, moving := moves[row.Name]
-		return !moving && r.state.serviceState(row.Name).Level.urgency() < 0
+		return !moving && r.scope.state.serviceState(row.Name).Level.urgency() < 0
 	})
 	only := "Only Problems"
 	if len(moves) > 0 {
@@ -147,7 +148,7 @@ func (r overviewPages) matrixChoice(label, name, current string, all ...option) 
 
 func (r overviewPages) matrixColumns(m *explain.Matrix) (columns []matrixColumn) {
 	owned := map[string]int{}
-	for _, v := range r.state.services {
+	for _, v := range r.scope.state.services {
 		for _, node := range v.Nodes() {
 			owned[node]++
 		}
@@ -155,12 +156,12 @@ func (r overviewPages) matrixColumns(m *explain.Matrix) (columns []matrixColumn)
 	domain := commonDomain(m.Columns)
 	for _, c := range m.Columns {
 		column := matrixColumn{
-			Name: c.Name, Short: strings.TrimSuffix(c.Name, domain), Href: r.link("nodes", c.Name).Href,
+			Name: c.Name, Short: strings.TrimSuffix(c.Name, domain), Href: r.scope.link("nodes", c.Name).Href,
 			Votes: phrase.Count(c.Votes, "vote"), Fence: strings.Join(c.Fence, " → "),
-			State: r.state.nodeState(c.Name), Chosen: c.Name == r.FormValue("node"),
+			State: r.scope.state.nodeState(c.Name), Chosen: c.Name == r.FormValue("node"),
 			Services: owned[c.Name], Only: r.viewURL("q", c.Name) + "#matrix",
 		}
-		if r.state.member(c.Name) {
+		if r.scope.state.member(c.Name) {
 			column.Href = r.whatIf("kill", "", c.Name)
 		}
 		columns = append(columns, column)
@@ -183,9 +184,9 @@ func commonDomain(nodes []explain.Column) (domain string) {
 // matchingRows applies the filter. The name of a node selects the services that it has, so n1 does not find n10.
 func (r overviewPages) matchingRows(m *explain.Matrix) []explain.Row {
 	query := strings.TrimSpace(r.FormValue("q"))
-	isNode := r.state.conf.Node(query) != nil
+	isNode := r.scope.state.conf.Node(query) != nil
 	return slices.DeleteFunc(slices.Clone(m.Rows), func(row explain.Row) bool {
-		owners := r.state.services[row.Name].Nodes()
+		owners := r.scope.state.services[row.Name].Nodes()
 		if isNode {
 			return !slices.Contains(owners, query) && row.Name != query
 		}
@@ -200,12 +201,12 @@ func (r overviewPages) sortRows(m *explain.Matrix, rows []explain.Row, moves map
 		_, moving := moves[row.Name]
 		switch {
 		case order == "node": // those without a node come first
-			owner := r.state.services[row.Name].Node
+			owner := r.scope.state.services[row.Name].Node
 			rank[row.Name] = slices.IndexFunc(m.Columns, func(c explain.Column) bool { return c.Name == owner })
 		case moving && len(m.Rows) > roomyServices:
 			rank[row.Name] = -bad.urgency() - 1
 		default:
-			rank[row.Name] = -max(0, r.state.serviceState(row.Name).Level.urgency())
+			rank[row.Name] = -max(0, r.scope.state.serviceState(row.Name).Level.urgency())
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b explain.Row) int {
@@ -236,12 +237,12 @@ func ordinal(n int) string {
 }
 
 func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[string]client.Move) matrixRow {
-	v, state, move := r.state.services[row.Name], r.state.serviceState(row.Name), moves[row.Name]
+	v, state, move := r.scope.state.services[row.Name], r.scope.state.serviceState(row.Name), moves[row.Name]
 	out := matrixRow{
 		ID: elementID(row.Name), Name: row.Name, Href: r.whatIf("fail", row.Name, ""),
 		Note: strings.Join(row.Addresses, ", "), State: state,
 	}
-	out.State.Href = r.link("services", row.Name).Href
+	out.State.Href = r.scope.link("services", row.Name).Href
 	verb := "relocate"
 	if v.State != "started" {
 		verb, out.Href = "enable", r.whatIf("enable", row.Name, "")
@@ -267,7 +268,7 @@ func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[strin
 			c.Class, c.Text, c.Href = "owner "+string(state.Level), word, out.State.Href
 		case !place.Allowed:
 			c.Class = "barred"
-		case r.state.active(node) && row.Copies == "":
+		case r.scope.state.active(node) && row.Copies == "":
 			c.Href = r.whatIf(verb, row.Name, node)
 		default:
 			c.Class = "away"

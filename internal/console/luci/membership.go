@@ -19,20 +19,20 @@ import (
 
 func (r memberPages) addNodesPage() error {
 	choices := setupSection(setup{})
-	choices.Fields = append(choices.Fields, r.forceField()...)
+	choices.Fields = append(choices.Fields, r.dialogs.forceField()...)
 	p := &page{Title: "Add Nodes to Cluster", Tab: "nodes",
 		Lead: "This takes effect at once. Give each new node a fence method afterwards.",
-		Form: &form{Sections: []*section{{}, choices}, Button: "Add Nodes", Back: r.url("nodes")}}
+		Form: &form{Sections: []*section{{}, choices}, Button: "Add Nodes", Back: r.scope.url("nodes")}}
 	return r.enroll(p, make([]Node, 1), func(all []*candidate) (string, error) {
 		if err := belongTo("", all); err != nil {
 			return "", err
 		}
-		return r.url("nodes"), r.addNodes(all, choices)
+		return r.scope.url("nodes"), r.addNodes(all, choices)
 	})
 }
 
 func (r memberPages) addNodes(all []*candidate, choices *section) error {
-	b, err := r.c.basis(r.Context())
+	b, err := r.scope.c.basis(r.Context())
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (r memberPages) addNodes(all []*candidate, choices *section) error {
 	}
 	doc := b.doc.Clone()
 	for _, n := range all {
-		if r.state.member(n.Name) {
+		if r.scope.state.member(n.Name) {
 			return fmt.Errorf("the cluster already has a member named %s", n.Name)
 		}
 		if slices.Contains(nodeNames(b.doc), n.Name) { // It was reinstalled.
@@ -59,43 +59,43 @@ func (r memberPages) addNodes(all []*candidate, choices *section) error {
 		} else if err != nil {
 			return err
 		}
-		doc, err = r.c.fileOf(r.Context(), b.node) // The cluster has chosen the version.
+		doc, err = r.scope.c.fileOf(r.Context(), b.node) // The cluster has chosen the version.
 		if err != nil {
 			return fmt.Errorf("read the new configuration: %w; add the nodes again", err)
 		}
 	}
-	if err := r.c.store(func(rec *record) { rec.connect(all) }); err != nil {
+	if err := r.scope.c.store(func(rec *record) { rec.connect(all) }); err != nil {
 		return err
 	}
-	r.setUp(r.c, doc, all, setup{Key: key}.with(choices))
+	r.enrollment.setUp(r.scope.c, doc, all, setup{Key: key}.with(choices))
 	return nil
 }
 
 // submitNodes applies a changed list of nodes.
 func (r memberPages) submitNodes(b basis, doc *xmldoc.Document) error {
-	force, err := r.forced()
+	force, err := r.changes.forced()
 	if err != nil {
 		return err
 	}
 	if err := r.record(diffLines(b.doc, doc)...); err != nil {
 		return err
 	}
-	return r.submitAndTell(submission{basis: b, next: doc, wait: longWait,
+	return r.changes.submitAndTell(submission{basis: b, next: doc, wait: longWait,
 		options: api.ApplyOptions{Force: force, Reason: "luci: " + r.action}})
 }
 
 func (r memberPages) deleteNodes() error {
-	names, err := r.selectedNodes()
+	names, err := r.scope.selectedNodes()
 	switch {
 	case err != nil:
 		return err
-	case len(names) == len(r.state.conf.Nodes):
+	case len(names) == len(r.scope.state.conf.Nodes):
 		err = r.checkStopped(names)
 		if err != nil {
 			return err
 		}
 		return r.deleteCluster(names)
-	case r.state.status.Member:
+	case r.scope.state.status.Member:
 		return r.removeNodes(names)
 	}
 	return r.removeStopped(names)
@@ -104,7 +104,7 @@ func (r memberPages) deleteNodes() error {
 // checkStopped refuses nodes that are not known to be out of the cluster.
 func (r memberPages) checkStopped(names []string) error {
 	for _, name := range names {
-		if state := r.state.nodeState(name); r.state.member(name) || state.Level == unknown {
+		if state := r.scope.state.nodeState(name); r.scope.state.member(name) || state.Level == unknown {
 			return fmt.Errorf("node %s must be stopped before it is removed, but its status is %q; "+
 				"choose Stop first", name, state.Text)
 		}
@@ -116,10 +116,10 @@ func (r memberPages) checkStopped(names []string) error {
 func (r memberPages) confirmRemoval(names, plan []string, more []field) error {
 	c := &card{Title: "What Will Happen"}
 	for _, text := range plan {
-		c.Notices = append(c.Notices, notice{busy, r.redact(text)})
+		c.Notices = append(c.Notices, notice{busy, r.scope.redact(text)})
 	}
 	p := &page{Title: "Remove " + list(names) + "?", Tab: "nodes", Cards: []*card{c},
-		Form: &form{Button: "Remove", Back: r.url("nodes")}}
+		Form: &form{Button: "Remove", Back: r.scope.url("nodes")}}
 	if more != nil {
 		p.Form.Sections = []*section{{Fields: more}}
 	}
@@ -128,10 +128,10 @@ func (r memberPages) confirmRemoval(names, plan []string, more []field) error {
 
 // planRemoval has a member that stays check the removal of each node, and returns that member and its plan.
 func (r memberPages) planRemoval(names []string) (by *peer, plan []string, err error) {
-	for _, by := range r.state.peers {
+	for _, by := range r.scope.state.peers {
 		if by.status != nil && by.status.Member && !slices.Contains(names, by.Name) {
 			plan, err = planRemovalOn(r.Context(), by, names)
-			return by, plan, withoutSecretsOf(err, r.state.conf.Doc)
+			return by, plan, withoutSecretsOf(err, r.scope.state.conf.Doc)
 		}
 	}
 	return nil, nil, errors.New("no member that stays answers; start one, or stop the cluster on all nodes")
@@ -151,7 +151,7 @@ func planRemovalOn(ctx context.Context, by *peer, names []string) (plan []string
 
 // removeNodes has a member of the running cluster do "haobox node remove" for one node after the other.
 func (r memberPages) removeNodes(names []string) error {
-	force, err := r.forced()
+	force, err := r.changes.forced()
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (r memberPages) removeNodes(names []string) error {
 		return err
 	}
 	if !r.confirmed("") {
-		return r.confirmRemoval(names, plan, r.forceField())
+		return r.confirmRemoval(names, plan, r.dialogs.forceField())
 	}
 	r.action = "Remove nodes " + strings.Join(names, ", ") + withForce(force)
 	if err := r.record(plan...); err != nil {
@@ -171,35 +171,35 @@ func (r memberPages) removeNodes(names []string) error {
 		o := api.ApplyOptions{Force: force, By: r.user.Name, Reason: "luci: Remove node " + name}
 		steps = append(steps, client.CallRemove.Step("removing "+name, client.RemovalOrder{Node: name, Options: o}))
 	}
-	results, failure := r.transact(r.action, by, transaction{Nodes: names}, longWait, steps...)
+	results, failure := r.changes.transact(r.action, by, transaction{Nodes: names}, longWait, steps...)
 	for i, result := range results[:min(len(results), len(names))] {
 		if removal, err := client.CallRemove.Result(result); err == nil {
 			r.finishRemoval(names[i], by, removal)
 		}
 	}
-	if err := r.unlessStillRunning(failure); err != nil {
+	if err := r.changes.unlessStillRunning(failure); err != nil {
 		return err
 	}
-	return r.redirect(r.url("nodes"))
+	return r.redirect(r.scope.url("nodes"))
 }
 
 // finishRemoval tells the user the result of a removal.
 func (r memberPages) finishRemoval(name string, by *peer, removal client.Removal) {
 	r.notify(good, "Node %s is removed.", name)
 	for _, note := range removal.Notes {
-		r.notify(busy, "%s", r.redact(sentence(errors.New(note))))
+		r.notify(busy, "%s", r.scope.redact(sentence(errors.New(note))))
 	}
-	if p := r.state.peer(name); p != nil {
+	if p := r.scope.state.peer(name); p != nil {
 		r.dismissMachine(p, by, removal.Wiped)
 	}
 	if r.failure == nil && len(removal.Left) == 0 {
 		r.notify(good, "The trust in %s has ended on all nodes that are members.", name)
 	}
 	for _, text := range removal.Done {
-		r.notify(good, "%s", r.redact(sentence(errors.New(text))))
+		r.notify(good, "%s", r.scope.redact(sentence(errors.New(text))))
 	}
 	for _, text := range removal.Left {
-		r.failure = errors.New(r.redact(text))
+		r.failure = errors.New(r.scope.redact(text))
 		r.notify(bad, `Left to do on %s, with "haobox node remove %s": %s.`, by.Name, name, r.failure)
 	}
 	if len(removal.Passwords) > 0 {
@@ -213,14 +213,14 @@ func (r memberPages) dismissMachine(p, by *peer, wiped bool) {
 	ids := []string{p.Fingerprint}
 	if !wiped && p.reachable() == nil {
 		r.notify(idle, "luci still reaches %s, and wipes it itself.", p.Name)
-		ids = r.wipe(p.Name)
+		ids = r.enrollment.wipe(p.Name)
 	}
 	left, err := ask(r, by, (*client.Client).Trusts)
 	ids = slices.DeleteFunc(ids, func(id string) bool {
 		return !slices.ContainsFunc(left, func(t trust.Trust) bool { return t.ID == id })
 	})
 	if len(ids) > 0 {
-		err = r.revoke([]string{by.Name}, ids, nil)
+		err = r.enrollment.revoke([]string{by.Name}, ids, nil)
 	}
 	if err != nil {
 		r.failure = err
@@ -233,7 +233,7 @@ func (r memberPages) removeStopped(names []string) error {
 	if err := r.checkStopped(names); err != nil {
 		return err
 	}
-	b, err := r.c.basis(r.Context())
+	b, err := r.scope.c.basis(r.Context())
 	if err != nil {
 		return err
 	}
@@ -252,35 +252,35 @@ func (r memberPages) removeStopped(names []string) error {
 	if err := r.submitNodes(b, doc); err != nil {
 		return err
 	}
-	if err := r.purge(names); err != nil {
+	if err := r.enrollment.purge(names); err != nil {
 		return err
 	}
-	return r.redirect(r.url("nodes"))
+	return r.redirect(r.scope.url("nodes"))
 }
 
 func (r memberPages) deleteCluster(names []string) error {
 	if !r.may(access.RemoveCluster) {
 		return errForbidden
 	}
-	if !r.confirmed(r.c.name) {
+	if !r.confirmed(r.scope.c.name) {
 		return r.confirm(
 			&page{Title: "Destroy the whole cluster?", Tab: "nodes", Form: &form{Button: "Destroy",
-				Back:  r.url("nodes"),
+				Back:  r.scope.url("nodes"),
 				Intro: "All nodes lose their cluster.conf and its history. This cannot be undone."}},
-			r.c.name)
+			r.scope.c.name)
 	}
 	r.action = "Destroy the cluster"
 	if err := r.record("its nodes are " + strings.Join(names, ", ")); err != nil {
 		return err
 	}
-	if err := r.purge(names); err != nil {
+	if err := r.enrollment.purge(names); err != nil {
 		return err
 	}
 	return r.unregisterCluster("/cluster/")
 }
 
 // purge ends all trust in nodes, and removes them from luci.
-func (r *clusterScope) purge(names []string) error {
+func (r nodeEnrollment) purge(names []string) error {
 	r.revokeDeletedNodes(names)
-	return r.c.store(func(rec *record) { rec.forget(names) })
+	return r.scope.c.store(func(rec *record) { rec.forget(names) })
 }

@@ -55,11 +55,11 @@ func (v nodeVerb) destroysData() bool {
 }
 
 // nodeButtons act on one node, or with "" on the ticked ones.
-func (r clusterPage) nodeButtons(node string, verbs ...string) (out []button) {
+func (r buttonMaker) nodeButtons(node string, verbs ...string) (out []button) {
 	for _, v := range nodeVerbs {
 		if slices.Contains(verbs, v.name) {
 			b := button{Label: v.label,
-				Post: r.url("node-action", "do", v.name, "name", node, "back", r.URL.EscapedPath())}
+				Post: r.scope.url("node-action", "do", v.name, "name", node, "back", r.URL.EscapedPath())}
 			if v.destroysData() {
 				b.Style = danger
 			}
@@ -75,7 +75,7 @@ func (r *clusterScope) selectedNodes() ([]string, error) {
 
 func (r nodePages) nodeAction() error {
 	i := slices.IndexFunc(nodeVerbs, func(v nodeVerb) bool { return v.name == r.FormValue("do") })
-	names, err := r.selectedNodes()
+	names, err := r.scope.selectedNodes()
 	if i < 0 || err != nil {
 		return cmp.Or(err, error(errNotFound))
 	}
@@ -92,13 +92,13 @@ func (r nodePages) nodeAction() error {
 	if v.warning != "" && !r.confirmed(word) {
 		p := &page{
 			Title: v.label + ": " + list(names), Tab: "nodes",
-			Form: &form{Intro: v.warning, Button: v.label, Back: r.back("nodes")},
+			Form: &form{Intro: v.warning, Button: v.label, Back: r.scope.back("nodes")},
 		}
 		if v.destroysData() && v.event == "" {
 			p.Notices, p.Form.Intro = append(signs, notice{bad, v.warning}), ""
 		}
-		if len(names) == 1 && r.state.member(names[0]) && v.event != "" {
-			plan, _ := r.planCard("What Will Happen", v.event+" "+names[0])
+		if len(names) == 1 && r.scope.state.member(names[0]) && v.event != "" {
+			plan, _ := r.buttons.planCard("What Will Happen", v.event+" "+names[0])
 			p.Cards = []*card{plan}
 		}
 		return r.confirm(p, word)
@@ -111,7 +111,7 @@ func (r nodePages) nodeAction() error {
 		parallel.Run(len(names), func(i int) error { return r.startNodeTask(v, names[i]) })...); err != nil {
 		return err
 	}
-	return r.redirect(r.back("nodes"))
+	return r.redirect(r.scope.back("nodes"))
 }
 
 // signsOfLife asks nodes that are said to be off. It refuses one on which the cluster runs, and warns of one that
@@ -122,8 +122,8 @@ func (r nodePages) signsOfLife(names []string) (warnings []notice, err error) {
 	defer cancel()
 	alive := make([]bool, len(names))
 	err = errors.Join(parallel.Run(len(names), func(i int) error {
-		name, p := names[i], r.state.peer(names[i])
-		if !r.state.unfenced(name) {
+		name, p := names[i], r.scope.state.peer(names[i])
+		if !r.scope.state.unfenced(name) {
 			return fmt.Errorf("no fencing of %s is pending, so there is nothing to confirm", name)
 		}
 		if p == nil {
@@ -157,24 +157,24 @@ func (s *snapshot) otherMember(name string) *peer {
 }
 
 func (r nodePages) startNodeTask(v nodeVerb, name string) error {
-	on, steps := r.state.peer(name), []client.Step{client.StartNode()}
+	on, steps := r.scope.state.peer(name), []client.Step{client.StartNode()}
 	switch v.name {
 	case "reboot":
 		steps = []client.Step{client.StopNodeUntilBoot(), client.Reboot()}
 	case "stop":
 		steps[0] = client.StopNode()
 	case "standby", "standby-off":
-		on = r.state.contact
-		steps[0] = client.Standby(name, v.name == "standby", r.state.conf.Outline().GraceAllowance())
+		on = r.scope.state.contact
+		steps[0] = client.Standby(name, v.name == "standby", r.scope.state.conf.Outline().GraceAllowance())
 	case "fence":
-		on, steps[0] = r.state.otherMember(name), client.FenceNode(name)
+		on, steps[0] = r.scope.state.otherMember(name), client.FenceNode(name)
 		if on == nil {
 			return fmt.Errorf("cannot fence %s: no other member answers", name)
 		}
 	case "confirm":
-		on, steps[0] = r.state.contact, client.ConfirmOff(name)
+		on, steps[0] = r.scope.state.contact, client.ConfirmOff(name)
 	case "idle":
-		on, steps[0] = r.state.contact, client.AssumeIdle(name, r.requester())
+		on, steps[0] = r.scope.state.contact, client.AssumeIdle(name, r.requester())
 	case "start-rgmanager":
 		steps[0] = client.StartDaemon("rgmanager")
 	case "start-fenced":
@@ -184,16 +184,16 @@ func (r nodePages) startNodeTask(v nodeVerb, name string) error {
 	case "restart-daemons":
 		steps[0] = client.RestartDaemons()
 	}
-	if on == nil && r.state.contact != nil {
+	if on == nil && r.scope.state.contact != nil {
 		return fmt.Errorf("%s: %w", name, errNotConnected)
 	}
-	return r.startTask(v.label+": "+name, on,
+	return r.tasks.startTask(v.label+": "+name, on,
 		again{Path: "node-action", Query: []string{"do", v.name, "name", name}}, steps...)
 }
 
 // uptimeAndHost returns a node's uptime, as DD:HH:MM:SS, and its host.
 func (r nodePages) uptimeAndHost(name string) (uptime, host cell) {
-	p := r.state.peer(name)
+	p := r.scope.state.peer(name)
 	switch {
 	case p == nil:
 		return cell{}, cell{Level: busy, Text: "Not connected"}
@@ -208,40 +208,41 @@ func (r nodePages) uptimeAndHost(name string) (uptime, host cell) {
 
 func (r nodePages) nodesPage() error {
 	table := &card{Head: []string{"", "Node Name", "Node ID", "Votes", "Status", "Uptime", "Hostname"},
-		Buttons: append(r.nodeButtons("", "start", "stop", "reboot"),
+		Buttons: append(r.buttons.nodeButtons("", "start", "stop", "reboot"),
 			r.ifPermitted(access.ChangeNodes,
-				button{Label: "Remove", Style: "danger", Post: r.url("delete-nodes")})...)}
-	for _, n := range r.state.conf.Nodes {
+				button{Label: "Remove", Style: "danger", Post: r.scope.url("delete-nodes")})...)}
+	for _, n := range r.scope.state.conf.Nodes {
 		uptime, host := r.uptimeAndHost(n.Name)
-		table.add(cell{Tick: n.Name}, r.link("nodes", n.Name), cell{Text: strconv.Itoa(n.ID)},
-			cell{Text: strconv.Itoa(n.Votes)}, r.state.nodeState(n.Name), uptime, host)
+		table.add(cell{Tick: n.Name}, r.scope.link("nodes", n.Name), cell{Text: strconv.Itoa(n.ID)},
+			cell{Text: strconv.Itoa(n.Votes)}, r.scope.state.nodeState(n.Name), uptime, host)
 	}
 	return r.show(&page{Title: "Nodes", Tab: "nodes", Live: true, Cards: []*card{table},
-		Buttons: r.ifPermitted(access.ChangeNodes, button{Label: "Add", Style: "primary", Href: r.url("add-nodes")})})
+		Buttons: r.ifPermitted(access.ChangeNodes,
+			button{Label: "Add", Style: "primary", Href: r.scope.url("add-nodes")})})
 }
 
 func (r nodePages) nodePage() error {
-	doc, name := r.draft(), r.PathValue("name")
+	doc, name := r.changes.draft(), r.PathValue("name")
 	node := named(element(doc.Root, "clusternodes"), name)
 	if node == nil {
 		return errNotFound
 	}
-	state, verbs := r.state.nodeState(name), []string{"start"}
-	if slices.Contains(r.state.status.Standby, name) && r.state.member(name) {
+	state, verbs := r.scope.state.nodeState(name), []string{"start"}
+	if slices.Contains(r.scope.state.status.Standby, name) && r.scope.state.member(name) {
 		verbs = []string{"stop", "standby-off"}
-	} else if r.state.member(name) {
+	} else if r.scope.state.member(name) {
 		verbs = []string{"stop", "standby"}
 	}
-	if r.state.unfenced(name) {
+	if r.scope.state.unfenced(name) {
 		verbs = append(verbs, "confirm")
 	}
 	services := &card{Title: "Services", Half: true, Head: []string{"Name", "Status"}}
-	for _, v := range r.state.status.Services {
+	for _, v := range r.scope.state.status.Services {
 		if v.Node == name {
-			services.add(r.link("services", v.Name), r.state.serviceState(v.Name))
+			services.add(r.scope.link("services", v.Name), r.scope.state.serviceState(v.Name))
 		}
 		if c, has := copyOn(v, name); has {
-			services.add(r.link("services", v.Name), r.state.copyState(c))
+			services.add(r.scope.link("services", v.Name), r.scope.state.copyState(c))
 		}
 	}
 	domains := &card{Title: "Failover Domains", Half: true, Head: []string{"Name", "Priority"}}
@@ -251,7 +252,7 @@ func (r nodePages) nodePage() error {
 		}
 	}
 	return r.show(&page{Title: name, Badge: notice{state.Level, state.Text}, Tab: "nodes", Live: true,
-		Buttons: r.nodeButtons(name, append(verbs, "reboot", "fence")...),
+		Buttons: r.buttons.nodeButtons(name, append(verbs, "reboot", "fence")...),
 		Cards: []*card{
 			r.methodsCard(node), r.propertiesCard(node), r.daemonsCard(name), services, domains,
 			r.attributesCard(node),
@@ -260,18 +261,18 @@ func (r nodePages) nodePage() error {
 
 func (r nodePages) propertiesCard(node *xmldoc.Element) *card {
 	c := &card{Title: "Properties", Half: true, Head: []string{"Property", "Value"},
-		Buttons: append(r.ifPermitted(access.Configure, r.dialogButton("Update Properties", "node", node)),
+		Buttons: append(r.ifPermitted(access.Configure, r.dialogs.dialogButton("Update Properties", "node", node)),
 			r.ifPermitted(access.ChangeNodes,
-				button{Label: "Connect", Href: r.url("connect", "name", nameOf(node))})...)}
+				button{Label: "Connect", Href: r.scope.url("connect", "name", nameOf(node))})...)}
 	uptime, host := r.uptimeAndHost(nameOf(node))
-	if n := config.Decode(r.draft()).Node(nameOf(node)); n != nil {
+	if n := config.Decode(r.changes.draft()).Node(nameOf(node)); n != nil {
 		c.add(cell{Text: "Number of votes"}, cell{Text: strconv.Itoa(n.Votes)})
 		if n.Capacity != "" {
-			c.add(cell{Text: "Capacity"}, cell{Text: r.redact(n.Capacity)})
+			c.add(cell{Text: "Capacity"}, cell{Text: r.scope.redact(n.Capacity)})
 		}
 	}
 	c.add(cell{Text: "ricci host"}, host)
-	if p := r.state.peer(nameOf(node)); p != nil {
+	if p := r.scope.state.peer(nameOf(node)); p != nil {
 		c.add(cell{Text: "ricci port"}, cell{Text: strconv.Itoa(p.Port)})
 		c.add(cell{Text: "Certificate"}, cell{Note: p.Fingerprint})
 		c.add(cell{Text: "Uptime"}, uptime)
@@ -280,7 +281,7 @@ func (r nodePages) propertiesCard(node *xmldoc.Element) *card {
 }
 
 func (r nodePages) daemonsCard(name string) *card {
-	c, p := &card{Title: "Cluster Daemons", Half: true}, r.state.peer(name)
+	c, p := &card{Title: "Cluster Daemons", Half: true}, r.scope.state.peer(name)
 	daemons, err := ask(r, p, (*client.Client).Daemons)
 	if p == nil {
 		err = errNotConnected

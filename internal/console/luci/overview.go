@@ -145,14 +145,14 @@ func (s *snapshot) fencingTile() tile {
 }
 
 func (r overviewPages) overviewPage() error {
-	p := &page{Title: "Overview", Live: true, template: "overview", Buttons: r.clusterButtons()}
+	p := &page{Title: "Overview", Live: true, template: "overview", Buttons: r.buttons.clusterButtons()}
 	plan, moves := r.whatIfCard()
 	if len(moves) > 0 { // the reasons go below, so that the cells stay in sight
 		p.Cards = []*card{{Title: "Why It Would Move", Head: plan.Head, Rows: plan.Rows}}
 		plan.Head, plan.Rows = nil, nil
 	}
-	p.Data = map[string]any{"Tiles": r.state.tiles(), "Incidents": r.incidents(8), "Plan": plan,
-		"Matrix": r.matrixView(p, moves), "Timeline": r.url("timeline")}
+	p.Data = map[string]any{"Tiles": r.scope.state.tiles(), "Incidents": r.buttons.incidents(8), "Plan": plan,
+		"Matrix": r.matrixView(p, moves), "Timeline": r.scope.url("timeline")}
 	return r.show(p)
 }
 
@@ -173,20 +173,20 @@ func (r overviewPages) whatIfCard() (*card, map[string]client.Move) {
 	}
 	title := cmp.Or(service, node) + " " + labelOf(questions, verb)
 	others := questions[3:6]
-	open := r.link("services", service)
+	open := r.scope.link("services", service)
 	var do []button
 	switch {
 	case service == "":
-		others, open, do = questions[:3], r.link("nodes", node), r.nodeButtons(node, buttonVerbs[verb])
+		others, open, do = questions[:3], r.scope.link("nodes", node), r.buttons.nodeButtons(node, buttonVerbs[verb])
 	case verb == "enable":
 		title = strings.TrimSuffix(title+" on "+node, " on ")
 		others = nil
-		do = r.serviceButtons(service, node, buttonVerbs[verb])
+		do = r.buttons.serviceButtons(service, node, buttonVerbs[verb])
 	case verb != "fail":
 		title = strings.TrimSuffix(title+" to "+node, " to ")
-		do = r.serviceButtons(service, node, buttonVerbs[verb])
+		do = r.buttons.serviceButtons(service, node, buttonVerbs[verb])
 	}
-	c, moves := r.planCard("What if "+title+"?", strings.Join(strings.Fields(verb+" "+service+" "+node), " "))
+	c, moves := r.buttons.planCard("What if "+title+"?", strings.Join(strings.Fields(verb+" "+service+" "+node), " "))
 	if service != "" {
 		node = ""
 	}
@@ -229,16 +229,16 @@ func (s *snapshot) planWarnings(event string) (out []notice) {
 }
 
 // planCard asks rgmanager what it would do. The moves are by service.
-func (r clusterPage) planCard(title, event string) (*card, map[string]client.Move) {
+func (r buttonMaker) planCard(title, event string) (*card, map[string]client.Move) {
 	c, moves := &card{Title: title, Help: "Nothing has been changed."}, map[string]client.Move{}
-	plan, err := ask(r, r.state.contact, func(c *client.Client, ctx context.Context) (*client.Plan, error) {
+	plan, err := ask(r, r.scope.state.contact, func(c *client.Client, ctx context.Context) (*client.Plan, error) {
 		return c.Plan(ctx, event)
 	})
 	if err != nil {
 		c.Notices = []notice{{unknown, sentence(err)}}
 		return c, nil
 	}
-	c.Notices = r.state.planWarnings(event)
+	c.Notices = r.scope.state.planWarnings(event)
 	if plan.Assumed != "" {
 		c.Help += " Assumed: " + strings.TrimSuffix(plan.Assumed, ".") + "."
 	}
@@ -251,12 +251,12 @@ func (r clusterPage) planCard(title, event string) (*card, map[string]client.Mov
 	for _, m := range plan.Moves {
 		to := cell{Text: m.To}
 		moves[m.Service] = m
-		if m.To == "" && groupOf(r.state.conf, m.Service) != m.Service {
+		if m.To == "" && groupOf(r.scope.state.conf, m.Service) != m.Service {
 			to = cell{Level: idle, Text: "Stops", Note: "a copy never moves"}
 		} else if m.To == "" {
 			to = cell{Level: bad, Text: "Nowhere", Note: m.State}
 		}
-		c.add(cell{Text: m.Service}, cell{Text: m.From}, to, cell{Text: r.redact(m.Why)})
+		c.add(cell{Text: m.Service}, cell{Text: m.From}, to, cell{Text: r.scope.redact(m.Why)})
 	}
 	if len(c.Rows) > most {
 		slices.SortStableFunc(c.Rows, func(a, b []cell) int {

@@ -191,15 +191,16 @@ func (r *request) frame(p *page) *frame {
 	if r.scope.c == nil {
 		return f
 	}
-	f.Cluster, f.Tasks = &r.scope.state.summary, as[clusterPage](r).shownTasks()
+	f.Cluster, f.Tasks = &r.scope.state.summary, as[taskList](r).shownTasks()
 	f.Events = address("/events", "cluster", r.scope.c.name, "since", strconv.Itoa(r.scope.state.count))
-	if n := len(r.scope.pending()); n > 0 && p.Tab != "review" && p.Form == nil { // its link would drop what is typed
+	// Its link would drop what is typed.
+	if n := len(as[configChanges](r).pending()); n > 0 && p.Tab != "review" && p.Form == nil {
 		f.Pending = phrase.Count(n, "change")
 	}
 	f.Tabs = tabs(r.scope.url(""), p.Tab,
 		[]option{{"", "Overview"}, {"timeline", "Timeline"}, {"nodes", "Nodes"}, {"fences", "Fence Devices"},
 			{"failovers", "Failover Domains"}, {"resources", "Resources"}, {"services", "Service Groups"},
-			{as[clusterPage](r).configureTab(), "Configure"}, {"logs", "Logs"}, {"doctor", "Doctor"}})
+			{as[dialogMaker](r).configureTab(), "Configure"}, {"logs", "Logs"}, {"doctor", "Doctor"}})
 	f.Tabs = append(f.Tabs,
 		r.ifPermitted(access.ChangeNodes, tabs(r.scope.url(""), p.Tab, []option{{"trust", "Trust"}})...)...)
 	return f

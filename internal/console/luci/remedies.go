@@ -36,18 +36,19 @@ const (
 )
 
 // remedies returns the buttons for a problem. A kind of a newer release leads to the doctor.
-func (r clusterPage) remedies(kind api.ProblemKind, object string) []button {
+func (r buttonMaker) remedies(kind api.ProblemKind, object string) []button {
 	remedy := remedyTable()[kind]
 	if remedy == nil {
 		remedy = remedyFinder.doctor
 	}
-	return remedy(remedyFinder{r, object})
+	return remedy(remedyFinder{r, as[dialogMaker](r.request), object})
 }
 
 // remedyFinder finds buttons for the object of a problem.
 type remedyFinder struct {
-	clusterPage
-	object string
+	buttonMaker
+	dialogs dialogMaker
+	object  string
 }
 
 type remedy = func(remedyFinder) []button
@@ -71,7 +72,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 	}
 	form := func(label, name string) remedy {
 		return func(x f) []button {
-			return x.ifPermitted(access.Configure, button{Label: label, Href: x.url("configure/" + name)})
+			return x.ifPermitted(access.Configure, button{Label: label, Href: x.scope.url("configure/" + name)})
 		}
 	}
 	logs, history, alerts := page("Logs", "logs"), page("History", "versions"), page("Alerts", "alerts")
@@ -163,22 +164,22 @@ func remedyTable() map[api.ProblemKind]remedy {
 
 // offer returns a button for an address of the cluster, or none if routes.go does not let the user go there. It is a
 // link unless the address only takes a POST.
-func (r clusterPage) offer(label, path string, query ...string) []button {
+func (r buttonMaker) offer(label, path string, query ...string) []button {
 	for _, to := range routes() {
 		method, found := strings.CutSuffix(to.pattern, "/cluster/{cluster}/"+path)
 		if !found || !r.may(to.needs) {
 			continue
 		}
 		if method == "POST " {
-			return []button{{Label: label, Post: r.url(path, append(query, "back", r.here())...)}}
+			return []button{{Label: label, Post: r.scope.url(path, append(query, "back", r.here())...)}}
 		}
-		return []button{{Label: label, Href: r.url(path, query...)}}
+		return []button{{Label: label, Href: r.scope.url(path, query...)}}
 	}
 	return nil
 }
 
 // here is where a button of this page returns to. It is "" on a page that a POST has brought.
-func (r clusterPage) here() string {
+func (r buttonMaker) here() string {
 	if r.posted() {
 		return ""
 	}
@@ -196,20 +197,20 @@ func of(name string, buttons []button) []button {
 func (x remedyFinder) doctor() []button { return x.offer("Doctor", "doctor") }
 
 func (x remedyFinder) openNode() []button {
-	if x.state.conf.Node(x.object) == nil {
+	if x.scope.state.conf.Node(x.object) == nil {
 		return x.offer("Nodes", "nodes")
 	}
-	return []button{{Label: "Details", Of: x.object, Href: x.link("nodes", x.object).Href}}
+	return []button{{Label: "Details", Of: x.object, Href: x.scope.link("nodes", x.object).Href}}
 }
 
 func (x remedyFinder) why() []button {
-	return []button{{Label: "Why", Of: x.object, Href: x.link("services", x.object).Href}}
+	return []button{{Label: "Why", Of: x.object, Href: x.scope.link("services", x.object).Href}}
 }
 
 // nodeRemedy leaves out what the node itself would have to do while it does not answer.
 func (x remedyFinder) nodeRemedy(verb string) []button {
 	byOthers := slices.Contains([]string{"standby-off", "fence", "confirm", "idle"}, verb)
-	if x.state.conf.Node(x.object) == nil || !byOthers && x.state.peer(x.object).reachable() != nil {
+	if x.scope.state.conf.Node(x.object) == nil || !byOthers && x.scope.state.peer(x.object).reachable() != nil {
 		return nil
 	}
 	buttons := x.nodeButtons(x.object, verb)
@@ -231,8 +232,9 @@ func (x remedyFinder) serviceRemedy(label, verb, name string) []button {
 // startMissing starts the cluster on all nodes that answer, and on which it does not run.
 func (x remedyFinder) startMissing() []button {
 	query, names := []string{"do", "start"}, []string{}
-	for _, p := range x.state.peers {
-		if p.status != nil && !p.status.Member && p.status.ConfigVersion > 0 && x.state.conf.Node(p.Name) != nil {
+	for _, p := range x.scope.state.peers {
+		if p.status != nil && !p.status.Member && p.status.ConfigVersion > 0 &&
+			x.scope.state.conf.Node(p.Name) != nil {
 			query, names = append(query, "name", p.Name), append(names, p.Name)
 		}
 	}
@@ -246,21 +248,21 @@ func (x remedyFinder) startMissing() []button {
 }
 
 func (x remedyFinder) arm() []button {
-	if !x.state.disarmed() {
+	if !x.scope.state.disarmed() {
 		return nil
 	}
 	return x.offer("Arm", "arm")
 }
 
 func (x remedyFinder) endMaintenance() []button {
-	if x.state.disarmed() && x.state.countProblems(health.KindLocked) == 0 {
+	if x.scope.state.disarmed() && x.scope.state.countProblems(health.KindLocked) == 0 {
 		return x.arm()
 	}
 	return append(x.arm(), x.offer("Unlock", "unlock")...)
 }
 
 func (x remedyFinder) confirmOff() []button {
-	if !x.state.unfenced(x.object) {
+	if !x.scope.state.unfenced(x.object) {
 		return nil
 	}
 	return x.nodeRemedy("confirm")
@@ -268,7 +270,7 @@ func (x remedyFinder) confirmOff() []button {
 
 // startRGManager knows that rgmanager waits, at the start of a cluster, until the missing nodes are fenced.
 func (x remedyFinder) startRGManager() []button {
-	if !x.state.status.Complete && x.state.countProblems(health.KindNodeUnfenced) > 0 {
+	if !x.scope.state.status.Complete && x.scope.state.countProblems(health.KindNodeUnfenced) > 0 {
 		return x.offer("See Who Must Be Fenced", "nodes")
 	}
 	return x.nodeRemedy("start-rgmanager")
@@ -276,7 +278,7 @@ func (x remedyFinder) startRGManager() []button {
 
 // endWait is for a node that may run services, and that nobody is fencing.
 func (x remedyFinder) endWait() []button {
-	if !x.state.member(x.object) {
+	if !x.scope.state.member(x.object) {
 		return slices.Concat(x.nodeRemedy("start"), x.nodeRemedy("fence"), x.openNode())
 	}
 	return slices.Concat(x.nodeRemedy("start-rgmanager"), x.openNode(), x.nodeRemedy("fence"), x.nodeRemedy("idle"))
@@ -286,7 +288,7 @@ func (x remedyFinder) endWait() []button {
 // devices. A password that is a named secret has a form of its own.
 func (x remedyFinder) editDevices() (out []button) {
 	const most = 2
-	root, fault := x.state.conf.Doc.Root, x.state.node(x.object).FenceFault
+	root, fault := x.scope.state.conf.Doc.Root, x.scope.state.node(x.object).FenceFault
 	node := named(element(root, "clusternodes"), x.object)
 	for _, d := range element(root, "fencedevices").Elements() {
 		if node == nil || len(out) >= most || len(instancesOf(node, nameOf(d))) == 0 ||
@@ -299,13 +301,13 @@ func (x remedyFinder) editDevices() (out []button) {
 				out = append(out, of(nameOf(d), x.offer("Set the Password", "secret", "name", name))...)
 			}
 		}
-		out = append(out, button{Label: "Edit " + nameOf(d), Href: x.url("edit/fence", "at", placeOf(d))})
+		out = append(out, button{Label: "Edit " + nameOf(d), Href: x.scope.url("edit/fence", "at", placeOf(d))})
 	}
 	return x.ifPermitted(access.Configure, out...)
 }
 
 func (x remedyFinder) addMissingFencing() []button {
-	if !x.state.hasProblem(health.KindFencingMissing, x.object) {
+	if !x.scope.state.hasProblem(health.KindFencingMissing, x.object) {
 		return nil
 	}
 	return x.addFencing()
@@ -313,20 +315,20 @@ func (x remedyFinder) addMissingFencing() []button {
 
 // addFencing leads to the next form on the way to a node that can be fenced. It follows the user's pending changes.
 func (x remedyFinder) addFencing() []button {
-	root := x.draft().Root
+	root := x.dialogs.changes.draft().Root
 	node := named(element(root, "clusternodes"), x.object)
 	if node == nil {
 		return x.openNode()
 	}
-	next := x.dialogButton("Add Fence Method", "method", node)
+	next := x.dialogs.dialogButton("Add Fence Method", "method", node)
 	if methods := element(node, "fence").Elements(); len(methods) > 0 {
-		next = x.dialogButton("Add Fence Instance", "instance", methods[0])
+		next = x.dialogs.dialogButton("Add Fence Instance", "instance", methods[0])
 		if len(methods[0].Elements()) > 0 {
-			next = button{Label: "Review the Change", Href: x.url("review")}
+			next = button{Label: "Review the Change", Href: x.scope.url("review")}
 		}
 	}
 	if len(element(root, "fencedevices").Elements()) == 0 {
-		next = button{Label: "Add a Fence Device", Href: x.url("edit/fence")}
+		next = button{Label: "Add a Fence Device", Href: x.scope.url("edit/fence")}
 	}
 	return x.ifPermitted(access.Configure, next)
 }
@@ -340,12 +342,12 @@ func (x remedyFinder) proveAgain() []button {
 }
 
 func (x remedyFinder) activate() []button {
-	n := strconv.Itoa(x.state.conf.Version)
+	n := strconv.Itoa(x.scope.state.conf.Version)
 	return x.offer("Activate Version "+n, "sync", "version", n)
 }
 
 func (x remedyFinder) activateNewer() []button {
-	if x.state.conf.Version <= x.state.status.RunningVersion {
+	if x.scope.state.conf.Version <= x.scope.state.status.RunningVersion {
 		return nil
 	}
 	return x.activate()
@@ -361,7 +363,7 @@ func (x remedyFinder) testAlerts() []button {
 
 // revive leaves a service alone that the cluster is recovering.
 func (x remedyFinder) revive() []button {
-	switch v := x.state.row(x.object); {
+	switch v := x.scope.state.row(x.object); {
 	case slices.Contains(v.Flags, "frozen"):
 		return x.serviceRemedy("Thaw", "thaw", x.object)
 	case v.State == api.ServiceStopped.String():
@@ -371,14 +373,14 @@ func (x remedyFinder) revive() []button {
 }
 
 func (x remedyFinder) startDependency() []button {
-	name := groupOf(x.state.conf, x.object)
-	e := findService(x.state.conf.Doc, name)
+	name := groupOf(x.scope.state.conf, x.object)
+	e := findService(x.scope.state.conf.Doc, name)
 	if e == nil {
 		return nil
 	}
-	set := x.state.conf.Outline()
-	for _, other := range slices.Concat(set.Relations(set.At(e)).Depend, x.state.services[name].Promotes) {
-		if other := status.Short(other); x.state.services[other].State == api.ServiceDisabled.String() {
+	set := x.scope.state.conf.Outline()
+	for _, other := range slices.Concat(set.Relations(set.At(e)).Depend, x.scope.state.services[name].Promotes) {
+		if other := status.Short(other); x.scope.state.services[other].State == api.ServiceDisabled.String() {
 			return x.serviceRemedy("Start "+other, "start", other)
 		}
 	}
@@ -388,20 +390,21 @@ func (x remedyFinder) startDependency() []button {
 // makePlace offers what may give a service a node.
 func (x remedyFinder) makePlace() (out []button) {
 	const most = 2
-	doc := x.state.conf.Doc
-	e := findService(doc, groupOf(x.state.conf, x.object))
+	doc := x.scope.state.conf.Doc
+	e := findService(doc, groupOf(x.scope.state.conf, x.object))
 	if e == nil {
 		return nil
 	}
-	set := x.state.conf.Outline()
-	for _, node := range x.state.status.Standby {
+	set := x.scope.state.conf.Outline()
+	for _, node := range x.scope.state.status.Standby {
 		if len(out) < most && set.Allows(set.At(e), node) {
 			out = append(out, x.offer("End Standby of "+node, "node-action", "do", "standby-off", "name", node)...)
 		}
 	}
 	out = append(out, x.startMissing()...)
 	if d := set.DomainOf(set.At(e)); d != nil {
-		out = append(out, x.ifPermitted(access.Configure, x.dialogButton("Edit Failover Domain", "domain", d.Elem))...)
+		out = append(out, x.ifPermitted(access.Configure,
+			x.dialogs.dialogButton("Edit Failover Domain", "domain", d.Elem))...)
 	}
 	return out
 }

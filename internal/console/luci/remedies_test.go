@@ -54,7 +54,7 @@ func TestRemedies_EachKind(t *testing.T) {
 			r.user = &user{Role: role}
 			r.SetPathValue("cluster", "c")
 			check(t, r.authorize(access.View))
-			buttons := as[clusterPage](r).remedies(api.ProblemKind(kind), "n1")
+			buttons := as[buttonMaker](r).remedies(api.ProblemKind(kind), "n1")
 			if len(buttons) == 0 && role == "owner" {
 				t.Errorf("%s has no button", kind)
 			}

@@ -212,14 +212,14 @@ func resourceMenu(global []*xmldoc.Element, rules resource.Rules) (menu []option
 
 // addResourceDialog adds a global resource, or one below a service or a resource.
 func (r servicePages) addResourceDialog(root, parent *xmldoc.Element) (*dialog, error) {
-	title, global, rules := "Add Resource to Cluster", []*xmldoc.Element(nil), r.rules()
+	title, global, rules := "Add Resource to Cluster", []*xmldoc.Element(nil), r.scope.rules()
 	if parent != root {
 		title, global = "Add Resource to "+nameOf(parent), element(root, "rm", "resources").Elements()
 	}
-	if menu := resourceMenu(global, rules); labelOf(menu, r.chosen()) == "" {
-		return r.chooser(title, "Resource", "-- Select a Resource Type --", menu), nil
+	if menu := resourceMenu(global, rules); labelOf(menu, r.dialogs.chosen()) == "" {
+		return r.dialogs.chooser(title, "Resource", "-- Select a Resource Type --", menu), nil
 	}
-	kind, ref, isRef := strings.Cut(r.chosen(), ":")
+	kind, ref, isRef := strings.Cut(r.dialogs.chosen(), ":")
 	blank, rule := xmldoc.NewElement(kind), rules.Find(kind)
 	if isRef {
 		blank.SetAttr("ref", ref)
@@ -246,13 +246,14 @@ func (r servicePages) addResourceDialog(root, parent *xmldoc.Element) (*dialog, 
 // fillInDefaults enters the paths that a node's distribution has in place of those of the metadata. They go into
 // cluster.conf, so the review shows what the agent will use.
 func (r servicePages) fillInDefaults(kind string, s *section) {
-	found, _ := ask(r, r.state.contact, (*client.Client).ResourceDefaults) // an older node leaves the form as it is
+	// An older node leaves the form as it is.
+	found, _ := ask(r, r.scope.state.contact, (*client.Client).ResourceDefaults)
 	for attr, value := range found.Values[kind] {
 		s.get(attr).Value = value
 	}
 	if len(found.Values[kind]) > 0 {
 		s.Help = fmt.Sprintf("%s The paths are those of %s (%.80s).",
-			strings.TrimSuffix(s.Help, ".")+".", r.state.contact.Name, cmp.Or(found.System, "as installed"))
+			strings.TrimSuffix(s.Help, ".")+".", r.scope.state.contact.Name, cmp.Or(found.System, "as installed"))
 	}
 }
 
@@ -268,7 +269,7 @@ func (e *editor) addResource(parent *xmldoc.Element, kind string, attrs []string
 }
 
 func (r servicePages) resourceDialog(_, at *xmldoc.Element) (*dialog, error) {
-	rule, global := r.rules().Find(at.Name), at.Parent.Name == "resources"
+	rule, global := r.scope.rules().Find(at.Name), at.Parent.Name == "resources"
 	typed, subtree := resourceSection(rule, at), bind("Recovery", "", at, subtreeFields...)
 	return newDialog("Edit "+resourceType(at.Name)+" "+nameOf(at), func(e *editor) string {
 		s := asAttributes(typed)
@@ -306,16 +307,16 @@ func usage(root *xmldoc.Element) map[string][]string {
 }
 
 func (r servicePages) resourcesPage() error {
-	root := r.draft().Root
+	root := r.changes.draft().Root
 	table, users := &card{Head: []string{"Name", "Type", "In Use By", ""}}, usage(root)
 	p := &page{
 		Title: "Resources", Lead: "Service groups can use these global resources, and have their own as well.",
-		Tab: "resources", Search: "Find a resource", Buttons: r.addButton("resource"), Cards: []*card{table},
+		Tab: "resources", Search: "Find a resource", Buttons: r.dialogs.addButton("resource"), Cards: []*card{table},
 	}
 	for _, e := range r.searchPage(p, element(root, "rm", "resources").Elements()) {
-		table.add(cell{Text: nameOf(e), Note: r.values(e)}, cell{Text: resourceType(e.Name)},
+		table.add(cell{Text: nameOf(e), Note: r.scope.values(e)}, cell{Text: resourceType(e.Name)},
 			cell{Text: list(users[describe(e)])},
-			cell{Buttons: r.rowButtons("resource", e)})
+			cell{Buttons: r.dialogs.rowButtons("resource", e)})
 	}
 	return r.show(p)
 }

@@ -102,10 +102,10 @@ func (s *snapshot) canSwitchOver(role health.ServiceRow, to health.Copy) bool {
 
 // switchoverButton is "haobox service move" for the role of a copy.
 func (r servicePages) switchoverButton(role health.ServiceRow, to health.Copy) []button {
-	if !r.state.canSwitchOver(role, to) {
+	if !r.scope.state.canSwitchOver(role, to) {
 		return nil
 	}
-	buttons := r.serviceButtons(role.Name, to.Node, "move")
+	buttons := r.buttons.serviceButtons(role.Name, to.Node, "move")
 	for i := range buttons {
 		buttons[i].Label = "Move Primary to " + to.Node
 	}
@@ -128,11 +128,11 @@ func (s *snapshot) failoverNotices(role health.ServiceRow) []notice {
 
 // copiesCard is controlCard for a service group with copies.
 func (r servicePages) copiesCard(name string) *card {
-	v, role := r.state.services[name], r.state.roleOver(name)
+	v, role := r.scope.state.services[name], r.scope.state.roleOver(name)
 	c := &card{Title: "Copies", Head: []string{"Node", "Status", "Replication", ""},
 		Help:    "A copy never moves. Start and Stop up here act on all copies.",
-		Notices: r.state.failoverNotices(role),
-		Buttons: r.serviceButtons(name, "", "start", "stop")}
+		Notices: r.scope.state.failoverNotices(role),
+		Buttons: r.buttons.serviceButtons(name, "", "start", "stop")}
 	if role.Failover != nil {
 		c.Help += " " + switchoverHelp
 	}
@@ -143,23 +143,25 @@ func (r servicePages) copiesCard(name string) *card {
 		} else if x.Started() {
 			verbs = []string{"restart", "stop", "freeze"}
 		}
-		buttons := slices.Concat(r.switchoverButton(role, x), of(x.Name, r.serviceButtons(x.Name, "", verbs...)),
+		buttons := slices.Concat(r.switchoverButton(role, x),
+			of(x.Name, r.buttons.serviceButtons(x.Name, "", verbs...)),
 			r.promoteButton(x.Name, x.Node))
-		buttons = append(buttons, button{Label: "Why", Of: x.Name, Href: r.link("services", x.Name).Href})
-		c.add(r.link("nodes", x.Node), r.state.copyState(x), cell{Text: capital(x.Lag())}, cell{Buttons: buttons})
+		buttons = append(buttons, button{Label: "Why", Of: x.Name, Href: r.scope.link("services", x.Name).Href})
+		c.add(r.scope.link("nodes", x.Node), r.scope.state.copyState(x), cell{Text: capital(x.Lag())},
+			cell{Buttons: buttons})
 	}
 	return c
 }
 
 // dataCards show the copies that a service group promotes, and whether a failover is possible.
 func (r servicePages) dataCards(name string) (out []*card) {
-	v := r.state.services[name]
+	v := r.scope.state.services[name]
 	for _, group := range v.Promotes {
 		c := &card{Title: "Copies of " + group, Head: []string{"Node", "Status", "Replication", ""},
-			Help: switchoverHelp, Notices: r.state.failoverNotices(v),
-			Buttons: []button{{Label: "Details", Of: group, Href: r.link("services", group).Href}}}
-		for _, x := range r.state.services[group].Copies {
-			c.add(r.link("nodes", x.Node), r.state.copyState(x), cell{Text: capital(x.Lag())},
+			Help: switchoverHelp, Notices: r.scope.state.failoverNotices(v),
+			Buttons: []button{{Label: "Details", Of: group, Href: r.scope.link("services", group).Href}}}
+		for _, x := range r.scope.state.services[group].Copies {
+			c.add(r.scope.link("nodes", x.Node), r.scope.state.copyState(x), cell{Text: capital(x.Lag())},
 				cell{Buttons: r.switchoverButton(v, x)})
 		}
 		out = append(out, c)
@@ -175,11 +177,11 @@ func (s *snapshot) hasProblem(kind api.ProblemKind, object string) bool {
 
 // promoteButton is only for a service group that waits for an eligible copy.
 func (r servicePages) promoteButton(name, node string) []button {
-	if !r.mayRunService(name) || !r.state.hasProblem(health.KindWaitEligible, name) {
+	if !r.scope.mayRunService(name) || !r.scope.state.hasProblem(health.KindWaitEligible, name) {
 		return nil
 	}
 	return []button{{Label: "Promote " + node, Of: name, Style: "danger",
-		Post: r.url("promote", "name", name, "node", node, "back", r.here())}}
+		Post: r.scope.url("promote", "name", name, "node", node, "back", r.buttons.here())}}
 }
 
 // promote sends rgmanager a person's word, if the user may run that service group.
@@ -189,19 +191,19 @@ func (r clusterAnswers) promote(in api.Promote) (api.Answer, error) {
 	if in.AcceptLoss {
 		action += ", accepting the loss of data"
 	}
-	e := findService(r.state.conf.Doc, groupOf(r.state.conf, name))
+	e := findService(r.scope.state.conf.Doc, groupOf(r.scope.state.conf, name))
 	if e == nil || e.Name != "service" {
 		return api.Answer{}, errNotFound
 	}
-	if !r.mayRunService(name) {
+	if !r.scope.mayRunService(name) {
 		r.action = action
 		return api.Answer{}, errForbidden
 	}
-	if err := r.checkNode(in.Node); err != nil {
+	if err := r.scope.checkNode(in.Node); err != nil {
 		return api.Answer{}, err
 	}
 	in.Service, in.By = "service:"+name, r.user.Name+" in luci"
-	a, err := changeContact(r.clusterScope, action, client.CallPromote, in)
+	a, err := changeContact(r.scope, action, client.CallPromote, in)
 	if err == nil && a.Code != api.ResultOK {
 		r.action += ": " + a.Text
 	}
@@ -211,14 +213,14 @@ func (r clusterAnswers) promote(in api.Promote) (api.Answer, error) {
 // promoteAction shows what is known of the data, and promotes when the user has confirmed that.
 func (r servicePages) promoteAction() error {
 	name, node := r.FormValue("name"), r.FormValue("node")
-	if !r.mayRunService(name) {
+	if !r.scope.mayRunService(name) {
 		r.action = quoted("Promote "+name, maxQuoted)
 		return errForbidden
 	}
-	if r.state.conf.Node(node) == nil {
+	if r.scope.state.conf.Node(node) == nil {
 		return fmt.Errorf("the cluster has no node %.80q", node)
 	}
-	st, err := callContact(r.clusterScope, client.CallStatus, none{})
+	st, err := callContact(r.scope, client.CallStatus, none{})
 	if err != nil {
 		return err
 	}
@@ -235,24 +237,24 @@ func (r servicePages) promoteAction() error {
 	if !r.confirmed(word) {
 		known := &card{Title: "What Is Known"}
 		for _, text := range service.KnownData(st, s) {
-			known.Lines = append(known.Lines, line{Text: r.chargePage(r.redact(text))})
+			known.Lines = append(known.Lines, line{Text: r.chargePage(r.scope.redact(text))})
 		}
 		return r.confirm(&page{Title: "Promote " + name + " on " + node + "?", Tab: "services", Cards: []*card{known},
-			Form: &form{Intro: warning, Button: "Promote", Back: r.back("services")}}, word)
+			Form: &form{Intro: warning, Button: "Promote", Back: r.scope.back("services")}}, word)
 	}
 	a, err := as[clusterAnswers](r.request).promote(api.Promote{Service: name, Node: node, AcceptLoss: !first})
 	if err == nil {
 		err = service.PromoteError(a, name, node)
 	}
 	if err != nil {
-		return errors.New(r.redact(err.Error()))
+		return errors.New(r.scope.redact(err.Error()))
 	}
 	if first {
 		r.notify(good, "%s is promoted on %s.", name, node)
 	} else {
 		r.notify(busy, "%s is promoted on %s. Data that only another copy had may be lost.", name, node)
 	}
-	return r.redirect(r.back("services"))
+	return r.redirect(r.scope.back("services"))
 }
 
 // addDatabaseDialog adds the copies of a PostgreSQL and their role in one change: neither is valid alone.
@@ -281,7 +283,7 @@ func (r servicePages) addDatabaseDialog(_, _ *xmldoc.Element) (*dialog, error) {
 		if address := s.get("address").Value; address != "" {
 			e.ccs("addsubservice", name, "promote:ip", "address="+address, "__independent_subtree=1")
 		}
-		d.next = r.link("services", name).Href
+		d.next = r.scope.link("services", name).Href
 		return "Add replicated PostgreSQL " + name
 	}
 	return d, nil
@@ -302,9 +304,10 @@ func (e *editor) removePromoted(role *xmldoc.Element) {
 func (r nodePages) attributesCard(node *xmldoc.Element) *card {
 	c := &card{Title: "Attributes", Half: true, Head: []string{"Name", "Value", ""},
 		Help:    "The conditions of a service group can ask for them, such as site=east.",
-		Buttons: r.ifPermitted(access.Configure, r.dialogButton("Add Attribute", "attribute", node))}
+		Buttons: r.ifPermitted(access.Configure, r.dialogs.dialogButton("Add Attribute", "attribute", node))}
 	for _, e := range node.ChildrenNamed("attribute") {
-		c.add(cell{Text: nameOf(e)}, cell{Text: r.redact(e.Get("value"))}, cell{Buttons: r.rowButtons("attribute", e)})
+		c.add(cell{Text: nameOf(e)}, cell{Text: r.scope.redact(e.Get("value"))},
+			cell{Buttons: r.dialogs.rowButtons("attribute", e)})
 	}
 	return c
 }
@@ -331,13 +334,13 @@ func (r nodePages) attributeDialog(_, at *xmldoc.Element) (*dialog, error) {
 
 // fillCopyCell shows the copy of a service group in a cell of the matrix.
 func (r overviewPages) fillCopyCell(c *matrixCell, x health.Copy, moves map[string]client.Move, href string) {
-	state := r.state.copyState(x)
+	state := r.scope.state.copyState(x)
 	switch move, moving := moves[x.Name]; {
 	case moving && move.To == "":
 		c.Class, c.Text = "leaves", "Would stop"
 	case moving && move.From == "":
 		c.Class, c.Text = "arrives", "Would start"
-	case x.Unneeded && !r.state.active(x.Node):
+	case x.Unneeded && !r.scope.state.active(x.Node):
 		c.Class = "away"
 	case x.Unneeded:
 		c.Text = "Spare"
@@ -352,7 +355,8 @@ func (r overviewPages) fillCopyCell(c *matrixCell, x health.Copy, moves map[stri
 			c.Class += " promoted"
 		case api.RoleUnpromoted:
 			c.Class = "replica " + string(state.Level)
-			if role := r.state.roleOver(groupOf(r.state.conf, x.Name)); r.state.canSwitchOver(role, x) {
+			if role := r.scope.state.roleOver(groupOf(r.scope.state.conf, x.Name)); r.scope.state.canSwitchOver(role,
+				x) {
 				c.Href = r.whatIf("relocate", role.Name, x.Node)
 			}
 		}

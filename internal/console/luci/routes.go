@@ -60,7 +60,7 @@ func routes() []route {
 		{"GET " + c + "cluster-with-passwords.conf", access.Administer, servedBy(configPages.downloadWholeConfig)},
 		{"GET " + c + "alerts", access.View, servedBy(configPages.alertsPage)},
 		{"GET " + c + "drills", access.View, servedBy(maintenancePages.drillsPage)},
-		{"POST " + c + "dismiss", access.View, servedBy(clusterPage.dismissTask)},
+		{"POST " + c + "dismiss", access.View, servedBy(taskList.dismissTask)},
 
 		{c + "configure/{name}", access.Configure, servedBy(configPages.configurePage)},
 		{c + "edit/{name}", access.Configure, servedBy(configPages.editPage)},

@@ -6,13 +6,13 @@ import "github.com/haobox/haobox/internal/config/secrets"
 func (r configPages) secretPage() error {
 	s := &section{Fields: []field{
 		{Name: "name", Label: "Name", Required: true, Value: r.URL.Query().Get("name"),
-			Help: "In use: " + list(r.state.conf.NamedSecrets()) + "."},
+			Help: "In use: " + list(r.scope.state.conf.NamedSecrets()) + "."},
 		{Name: "value", Label: "Value", Kind: secret, Required: true},
 		{Name: "force", Label: "Force the Change", Kind: checkbox,
 			Help: "The cluster then takes the value even if a fence device refuses it."},
 	}}
 	p := &page{Title: "Set a Secret", Tab: "fences",
-		Form: &form{Sections: []*section{s}, Button: "Set", Back: r.url("fences")},
+		Form: &form{Sections: []*section{s}, Button: "Set", Back: r.scope.url("fences")},
 		Lead: "This takes effect at once, on all nodes. To use it, type " + secrets.Prefix +
 			"NAME as the password of a fence device."}
 	return r.serveForm(p, func() (string, error) {
@@ -20,7 +20,7 @@ func (r configPages) secretPage() error {
 		if err := secrets.CheckName(name); err != nil {
 			return "", err
 		}
-		if r.state.contact == nil {
+		if r.scope.state.contact == nil {
 			return "", errNoNode
 		}
 		force := s.get("force").on()
@@ -28,10 +28,10 @@ func (r configPages) secretPage() error {
 		if err := r.record(); err != nil {
 			return "", err
 		}
-		if err := r.state.contact.client.SetSecret(r.Context(), name, s.get("value").Value, force); err != nil {
+		if err := r.scope.state.contact.client.SetSecret(r.Context(), name, s.get("value").Value, force); err != nil {
 			return "", err
 		}
 		r.notify(good, "The secret %s is set. Nodes that are down get it when they join.", name)
-		return r.url("fences"), nil
+		return r.scope.url("fences"), nil
 	})
 }

@@ -4,8 +4,8 @@
 // Where to look:
 //
 //	routes.go request.go           every address with the permission that it needs, and the way of a request
-//	handlers.go                    the types that serve a request: accounts, the model of a cluster, pages
-//	authorize.go access/           who may do what
+//	handlers.go                    the types that serve a request: groups of pages, and the parts that they use
+//	authorize.go                   who may do what
 //	login.go user.go admin.go      logins, users, and the pages that manage them
 //	account.go group.go oidc.go    who a user is, and for how long
 //	operations.go api.go tokens.go the API: its addresses, the way of a request, and who may send one

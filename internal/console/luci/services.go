@@ -37,14 +37,14 @@ func findService(doc *xmldoc.Document, name string) *xmldoc.Element {
 }
 
 // serviceButtons act on one service group, or with "" on the ticked ones.
-func (r clusterPage) serviceButtons(name, node string, verbs ...string) (out []button) {
-	if !r.mayRunService(name) && (name != "" || !r.may(access.RunSomeService)) {
+func (r buttonMaker) serviceButtons(name, node string, verbs ...string) (out []button) {
+	if !r.scope.mayRunService(name) && (name != "" || !r.may(access.RunSomeService)) {
 		return nil
 	}
 	for _, verb := range verbs {
 		b := button{Label: capital(verb),
-			Post: r.url("service-action", "do", verb, "name", name, "node", node, "back", r.URL.EscapedPath())}
-		if r.state.repeatsStop(verb, name) {
+			Post: r.scope.url("service-action", "do", verb, "name", name, "node", node, "back", r.URL.EscapedPath())}
+		if r.scope.state.repeatsStop(verb, name) {
 			b.Style = danger
 		}
 		out = append(out, b)
@@ -106,7 +106,7 @@ func (s *snapshot) serviceStep(verb, name, node string) (step client.Step, err e
 // serviceWarning is what the user has to confirm, or "".
 func (r servicePages) serviceWarning(verb string, names []string) string {
 	for _, name := range names {
-		if r.state.repeatsStop(verb, name) {
+		if r.scope.state.repeatsStop(verb, name) {
 			return name + " has failed, and parts of it may still be running. Make sure that they are not: " +
 				"running it twice can destroy data."
 		}
@@ -122,53 +122,53 @@ func (r servicePages) serviceWarning(verb string, names []string) string {
 
 // othersWarning names the other services that a button interrupts, in sentences with a blank in front of each.
 func (r servicePages) othersWarning(verb, node string, names []string) (text string) {
-	if r.confirmed("") || r.state.status.Limited { // RHEL 6 has no plans.
+	if r.confirmed("") || r.scope.state.status.Limited { // RHEL 6 has no plans.
 		return ""
 	}
 	for _, name := range names {
-		word := r.state.requestOf(verb, name, node)
-		switch v := r.state.row(name); {
+		word := r.scope.state.requestOf(verb, name, node)
+		switch v := r.scope.state.row(name); {
 		case v.State != "started" || verb == "start" && v.Copies != nil || word == "convalesce":
 			continue
 		case verb == "start":
 			word = "relocate"
 		}
-		plan, err := callContact(r.clusterScope, client.CallPlan, word+" "+exactName(r.state.conf.Doc, name)+" "+node)
+		plan, err := callContact(r.scope, client.CallPlan, word+" "+exactName(r.scope.state.conf.Doc, name)+" "+node)
 		if warning := api.WarningOf(plan, err); warning != "" {
-			text += " " + capital(r.redact(warning)) + "."
+			text += " " + capital(r.scope.redact(warning)) + "."
 		}
 	}
 	return text
 }
 
 func (r servicePages) serviceAction() error {
-	names, err := r.selected(func(name string) bool {
-		return findService(r.state.conf.Doc, groupOf(r.state.conf, name)) != nil
+	names, err := r.scope.selected(func(name string) bool {
+		return findService(r.scope.state.conf.Doc, groupOf(r.scope.state.conf, name)) != nil
 	})
 	if err != nil {
 		return err
 	}
 	verb, node := r.FormValue("do"), r.FormValue("node")
-	if node != "" && r.state.conf.Node(node) == nil {
+	if node != "" && r.scope.state.conf.Node(node) == nil {
 		return fmt.Errorf("the cluster has no node %.80q", node)
 	}
 	var steps []client.Step
 	how := again{Path: "service-action", Query: []string{"do", verb, "node", node}}
 	for _, name := range names {
-		if !r.mayRunService(name) {
+		if !r.scope.mayRunService(name) {
 			r.action = fmt.Sprintf("Act on %s: %.20s", name, verb)
 			return errForbidden
 		}
-		step, err := r.state.serviceStep(verb, name, node)
+		step, err := r.scope.state.serviceStep(verb, name, node)
 		if err != nil {
 			return err
 		}
 		// A start of a running service would move it.
-		v := r.state.row(name)
+		v := r.scope.state.row(name)
 		inPlace := v.State == "started" && v.Copies == nil && cmp.Or(node, v.Node) == v.Node
-		if inPlace && (r.state.requestOf(verb, name, node) == "start" || verb == "move" && node != "") {
+		if inPlace && (r.scope.state.requestOf(verb, name, node) == "start" || verb == "move" && node != "") {
 			if v.Health.InDoubt() {
-				return fmt.Errorf("%s is already running on %s, but %s", name, v.Node, r.redact(v.Health.Text))
+				return fmt.Errorf("%s is already running on %s, but %s", name, v.Node, r.scope.redact(v.Health.Text))
 			}
 			r.notify(idle, "%s is already running on %s.", name, v.Node)
 		} else {
@@ -179,77 +179,79 @@ func (r servicePages) serviceAction() error {
 	warning := strings.TrimSpace(r.serviceWarning(verb, names) + r.othersWarning(verb, node, how.Services))
 	if warning != "" && !r.confirmed("") {
 		return r.confirm(&page{Title: title + "?", Tab: "services",
-			Form: &form{Intro: warning, Button: capital(verb), Back: r.back("services")}}, "")
+			Form: &form{Intro: warning, Button: capital(verb), Back: r.scope.back("services")}}, "")
 	}
 	if len(steps) > 0 {
 		r.action = title
 		if err := r.record(); err != nil {
 			return err
 		}
-		if err := r.startTask(title, r.state.contact, how, steps...); err != nil {
+		if err := r.tasks.startTask(title, r.scope.state.contact, how, steps...); err != nil {
 			return err
 		}
 	}
-	return r.redirect(r.back("services"))
+	return r.redirect(r.scope.back("services"))
 }
 
 // draftState is serviceState for a group that may exist only in the user's changes.
 func (r servicePages) draftState(name string) cell {
-	if _, known := r.state.services[name]; !known && findService(r.state.conf.Doc, name) == nil {
+	if _, known := r.scope.state.services[name]; !known && findService(r.scope.state.conf.Doc, name) == nil {
 		return cell{Level: idle, Text: "Not applied yet"}
 	}
-	return r.state.serviceState(name)
+	return r.scope.state.serviceState(name)
 }
 
 func (r servicePages) servicesPage() error {
 	table := &card{
 		Head:    []string{"", "Name", "Status", "Last Change", "Autostart", "Failover Domain", ""},
-		Buttons: r.serviceButtons("", "", "start", "restart", "stop"),
+		Buttons: r.buttons.serviceButtons("", "", "start", "restart", "stop"),
 	}
 	p := &page{Title: "Service Groups", Tab: "services", Live: true, Search: "Find a service group",
 		Cards: []*card{table},
 		Buttons: append(
 			r.ifPermitted(access.Configure,
-				button{Label: "New Replicated PostgreSQL", Href: r.url("edit/database")},
-				button{Label: "New Virtual Machine", Href: r.url("edit/service", "type", "vm")}),
-			r.addButton("service")...)}
-	doc := r.draft()
+				button{Label: "New Replicated PostgreSQL", Href: r.scope.url("edit/database")},
+				button{Label: "New Virtual Machine", Href: r.scope.url("edit/service", "type", "vm")}),
+			r.dialogs.addButton("service")...)}
+	doc := r.changes.draft()
 	set := resource.Outline(doc.Root)
 	for _, e := range r.searchPage(p, serviceGroups(doc)) {
 		name, box, own := serviceName(e), cell{}, set.At(e).Service()
-		if r.mayRunService(name) {
+		if r.scope.mayRunService(name) {
 			box.Tick = name
 		}
-		table.add(box, r.link("services", name), r.draftState(name), cell{Text: r.ago(r.state.services[name].Since)},
+		table.add(box, r.scope.link("services", name), r.draftState(name),
+			cell{Text: r.ago(r.scope.state.services[name].Since)},
 			yesNo(own.Autostart), cell{Text: cmp.Or(own.Domain, "None")},
-			cell{Buttons: r.rowButtons("service", e)})
+			cell{Buttons: r.dialogs.rowButtons("service", e)})
 	}
 	return r.show(p)
 }
 
 func (r servicePages) servicePage() error {
-	doc, name := r.draft(), groupOf(r.state.conf, r.PathValue("name"))
+	doc, name := r.changes.draft(), groupOf(r.scope.state.conf, r.PathValue("name"))
 	e := findService(doc, name)
 	if e == nil {
 		return errNotFound
 	}
 	state := r.draftState(name)
-	p := &page{Title: name, Lead: r.values(e), Badge: notice{state.Level, state.Text}, Tab: "services", Live: true,
-		Buttons: r.rowButtons("service", e)}
+	p := &page{Title: name, Lead: r.scope.values(e), Badge: notice{state.Level, state.Text}, Tab: "services",
+		Live:    true,
+		Buttons: r.dialogs.rowButtons("service", e)}
 	if state.Note != "" {
 		p.Notices = []notice{{state.Level, state.Note}}
 	}
-	if h := r.state.services[name].Health; h.NoCheck {
+	if h := r.scope.state.services[name].Health; h.NoCheck {
 		p.Notices = append(p.Notices, notice{idle, "It has no health check, so it is not recovered if it hangs."})
 	} else if h.Check != "" && h.State == api.HealthPassing {
-		p.Notices = append(p.Notices, notice{good, r.redact("Its health check passes (" + h.Check + ").")})
+		p.Notices = append(p.Notices, notice{good, r.scope.redact("Its health check passes (" + h.Check + ").")})
 	}
 	if e.Name == "service" {
 		p.Cards = append(p.Cards, r.treeCard(doc, e))
 	}
-	if _, known := r.state.services[name]; known {
+	if _, known := r.scope.state.services[name]; known {
 		p.Cards = slices.Concat(r.dataCards(name), p.Cards, []*card{r.controlCard(name)})
-		if asked := r.PathValue("name"); r.state.row(asked).Copies == nil { // each copy has a story of its own
+		if asked := r.PathValue("name"); r.scope.state.row(asked).Copies == nil { // each copy has a story of its own
 			p.Cards = append(p.Cards, r.whyCard(asked))
 		}
 	}
@@ -258,7 +260,7 @@ func (r servicePages) servicePage() error {
 
 // moveVerb is the way to bring a service group to another node.
 func (r servicePages) moveVerb(name string) string {
-	if r.state.services[name].State != "started" {
+	if r.scope.state.services[name].State != "started" {
 		return "start"
 	}
 	return "move"
@@ -266,7 +268,7 @@ func (r servicePages) moveVerb(name string) string {
 
 // controlCard is figure 31 of the manual: start a service group on a chosen node.
 func (r servicePages) controlCard(name string) *card {
-	v, verbs := r.state.services[name], []string{"start", "stop", "freeze"}
+	v, verbs := r.scope.state.services[name], []string{"start", "stop", "freeze"}
 	if v.Copies != nil {
 		return r.copiesCard(name)
 	}
@@ -276,36 +278,37 @@ func (r servicePages) controlCard(name string) *card {
 		verbs[0] = "restart"
 	}
 	c := &card{
-		Title: "Where It Runs", Head: []string{"Node", "Status", ""}, Buttons: r.serviceButtons(name, "", verbs...),
+		Title: "Where It Runs", Head: []string{"Node", "Status", ""},
+		Buttons: r.buttons.serviceButtons(name, "", verbs...),
 	}
-	for _, n := range r.state.conf.Nodes {
-		state, buttons := r.state.nodeState(n.Name), []button(nil)
+	for _, n := range r.scope.state.conf.Nodes {
+		state, buttons := r.scope.state.nodeState(n.Name), []button(nil)
 		if n.Name == v.Node {
-			state = r.state.serviceState(name)
-		} else if r.state.member(n.Name) {
-			state.Level, buttons = "", r.serviceButtons(name, n.Name, r.moveVerb(name))
+			state = r.scope.state.serviceState(name)
+		} else if r.scope.state.member(n.Name) {
+			state.Level, buttons = "", r.buttons.serviceButtons(name, n.Name, r.moveVerb(name))
 			for i, b := range buttons {
 				buttons[i].Label = strings.Replace(b.Label+" to ", "Start to", "Start on", 1) + n.Name
 			}
 			buttons = append(buttons, r.promoteButton(name, n.Name)...)
 		}
-		c.add(r.link("nodes", n.Name), state, cell{Buttons: buttons})
+		c.add(r.scope.link("nodes", n.Name), state, cell{Buttons: buttons})
 	}
 	return c
 }
 
 func (r servicePages) whyCard(name string) *card {
 	c := &card{Title: "Why"}
-	why, err := ask(r, r.state.contact, func(c *client.Client, ctx context.Context) (*api.Why, error) {
+	why, err := ask(r, r.scope.state.contact, func(c *client.Client, ctx context.Context) (*api.Why, error) {
 		return c.Why(ctx, name)
 	})
 	if err != nil {
 		c.Notices = []notice{{unknown, sentence(err)}}
 		return c
 	}
-	r.withhold(why)
+	r.scope.withhold(why)
 	for text := range strings.Lines(why.Text(time.Local)) {
-		c.Lines = append(c.Lines, line{Text: r.chargePage(r.redact(strings.TrimRight(text, "\n")))})
+		c.Lines = append(c.Lines, line{Text: r.chargePage(r.scope.redact(strings.TrimRight(text, "\n")))})
 	}
 	return c
 }
@@ -313,11 +316,11 @@ func (r servicePages) whyCard(name string) *card {
 // treeCard is the editor for the resources of a service group.
 func (r servicePages) treeCard(doc *xmldoc.Document, service *xmldoc.Element) *card {
 	order := map[*xmldoc.Element]int{}
-	if top := config.Decode(doc).Set(r.rules().Clone()).TopLevel("service", nameOf(service)); top != nil {
+	if top := config.Decode(doc).Set(r.scope.rules().Clone()).TopLevel("service", nameOf(service)); top != nil {
 		numberStarts(top, order)
 	}
 	c := &card{Title: "Resources", Tree: r.branches(service, order),
-		Buttons: r.ifPermitted(access.Configure, r.dialogButton("Add Resource", "child", service)),
+		Buttons: r.ifPermitted(access.Configure, r.dialogs.dialogButton("Add Resource", "child", service)),
 		Help: "The numbers are the start order. " +
 			"Storage and addresses go first, and a child starts after its parent."}
 	if c.Tree == nil {
@@ -348,14 +351,14 @@ func (r servicePages) branches(parent *xmldoc.Element, order map[*xmldoc.Element
 			continue
 		}
 		b := branch{
-			Order: order[e], Kind: resourceType(e.Name), Name: nameOf(e), Note: r.values(e),
+			Order: order[e], Kind: resourceType(e.Name), Name: nameOf(e), Note: r.scope.values(e),
 			Below: r.branches(e, order),
 		}
 		if resource.IsSetting(e.Name) {
-			b.Buttons = r.branchButtons(e)
+			b.Buttons = r.dialogs.branchButtons(e)
 		} else {
-			b.Buttons = r.branchButtons(e, r.dialogButton("Add Child Resource", "child", e),
-				r.dialogButton("Edit", "resource", e))
+			b.Buttons = r.dialogs.branchButtons(e, r.dialogs.dialogButton("Add Child Resource", "child", e),
+				r.dialogs.dialogButton("Edit", "resource", e))
 		}
 		if e.Get("ref") != "" {
 			b.Kind += ", global"
@@ -367,7 +370,8 @@ func (r servicePages) branches(parent *xmldoc.Element, order map[*xmldoc.Element
 
 // serviceSection is figure 26 of the manual.
 func (r servicePages) serviceSection(root, e *xmldoc.Element) *section {
-	s := &section{Fields: withRest(ruleFields(cmp.Or(r.rules().Find(e.Name), resource.Builtin().Find(e.Name))), e)}
+	s := &section{Fields: withRest(ruleFields(cmp.Or(r.scope.rules().Find(e.Name), resource.Builtin().Find(e.Name))),
+		e)}
 	*s.get("name") = nameField("Service Name", e)
 	domain := s.get("domain")
 	domain.Options = []option{{"", "None"}}
@@ -409,7 +413,7 @@ func (e *editor) updateHealth(service *xmldoc.Element, s *section) {
 func (r servicePages) addServiceDialog(root, _ *xmldoc.Element) (*dialog, error) {
 	kind, d := "service", newDialog("Add Service Group to Cluster", nil)
 	d.Intro = "You add its resources on the next page."
-	if r.chosen() == "vm" {
+	if r.dialogs.chosen() == "vm" {
 		kind, d = "vm", newDialog("Add Virtual Machine to Cluster", nil)
 	}
 	s := r.serviceSection(root, xmldoc.NewElement(kind))
@@ -419,7 +423,7 @@ func (r servicePages) addServiceDialog(root, _ *xmldoc.Element) (*dialog, error)
 		e.add("add"+kind, "service group", s)
 		added := xmldoc.NewElement(kind, "name", s.get("name").Value)
 		e.updateHealth(findService(e.doc, serviceName(added)), check)
-		_, d.next = r.home(added)
+		_, d.next = r.dialogs.home(added)
 		return "Add " + describe(added)
 	}
 	return d, nil

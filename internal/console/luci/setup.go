@@ -51,13 +51,13 @@ func (o setup) with(s *section) setup {
 }
 
 // setUp starts the task that makes each node a member.
-func (r *clusterScope) setUp(c *cluster, doc *xmldoc.Document, all []*candidate, o setup) {
+func (r nodeEnrollment) setUp(c *cluster, doc *xmldoc.Document, all []*candidate, o setup) {
 	r.failure = forEach(all, func(n *candidate) error { return r.setUpNode(c, doc, n.Name, o, "") })
 }
 
 // setUpNode begins at the step with the text from, or else at the first one. If the node does not take the task, that
 // leaves a failed one.
-func (r *clusterScope) setUpNode(c *cluster, doc *xmldoc.Document, name string, o setup, from string) error {
+func (r nodeEnrollment) setUpNode(c *cluster, doc *xmldoc.Document, name string, o setup, from string) error {
 	steps := client.Setup(doc, client.SetupOptions(o))
 	steps = steps[max(0, slices.IndexFunc(steps, func(s client.Step) bool { return s.Text == from })):]
 	t := c.newTask(r.user.Name, fmt.Sprintf("Creating node %s for cluster %s", name, c.name), steps)
@@ -98,16 +98,16 @@ func (c *cluster) dropFinishedSetups() {
 }
 
 // setupButtons are the ways out of a failed setup.
-func (r clusterPage) setupButtons(t task) []button {
+func (r buttonMaker) setupButtons(t task) []button {
 	return slices.Concat(
 		r.ifPermitted(access.ChangeNodes,
-			button{Label: "Try Again", Of: t.Node, Style: "primary", Post: r.url("setup", "name", t.Node)}),
+			button{Label: "Try Again", Of: t.Node, Style: "primary", Post: r.scope.url("setup", "name", t.Node)}),
 		r.offer("Change the Inputs", "setup"), r.giveUpButton(t))
 }
 
 // giveUpButton deletes a cluster that has never run. Of one that runs, it deletes the node.
-func (r clusterPage) giveUpButton(t task) []button {
-	if r.state.Joined == 0 && r.state.canBeGivenUp() && r.may(access.ChangeNodes) {
+func (r buttonMaker) giveUpButton(t task) []button {
+	if r.scope.state.Joined == 0 && r.scope.state.canBeGivenUp() && r.may(access.ChangeNodes) {
 		return r.offer("Give Up", "give-up")
 	}
 	return of(t.Node, r.offer("Give Up", "delete-nodes", "name", t.Node))
@@ -122,17 +122,19 @@ func (s *snapshot) canBeGivenUp() bool {
 // the step that has failed.
 func (r memberPages) setupPage() error {
 	only := r.URL.Query().Get("name")
-	failed := slices.DeleteFunc(r.state.unfinished(), func(t task) bool { return t.Node != cmp.Or(only, t.Node) })
+	failed := slices.DeleteFunc(r.scope.state.unfinished(), func(t task) bool {
+		return t.Node != cmp.Or(only, t.Node)
+	})
 	p := &page{Title: "Finish the Setup", Tab: "nodes", Lead: "No node has a setup that has failed."}
 	if len(failed) == 0 {
 		return r.show(p)
 	}
 	s := setupSection(*failed[0].Setup)
 	p.Lead = "With other choices, each node that has failed begins again at the first step."
-	p.Form = &form{Sections: []*section{s}, Button: "Continue", Back: r.url("nodes")}
-	if r.state.canBeGivenUp() && r.may(access.RemoveCluster) {
+	p.Form = &form{Sections: []*section{s}, Button: "Continue", Back: r.scope.url("nodes")}
+	if r.scope.state.canBeGivenUp() && r.may(access.RemoveCluster) {
 		p.Lead += " Other names or nodes need a clean start."
-		p.Buttons = r.offer("Change Names or Nodes", "give-up")
+		p.Buttons = r.buttons.offer("Change Names or Nodes", "give-up")
 	}
 	return r.serveForm(p, func() (string, error) {
 		var names []string
@@ -143,7 +145,7 @@ func (r memberPages) setupPage() error {
 		if err := r.record(r.enrolDetails(p.Form, nil)...); err != nil {
 			return "", err
 		}
-		key, err := r.keyInUse()
+		key, err := r.enrollment.keyInUse()
 		if err != nil {
 			return "", err
 		}
@@ -156,18 +158,18 @@ func (r memberPages) setupPage() error {
 			if key != nil && !slices.Equal(key, o.Key) {
 				o.Key, from = key, ""
 			}
-			return r.setUpNode(r.c, r.state.conf.Doc, t.Node, o, from)
+			return r.enrollment.setUpNode(r.scope.c, r.scope.state.conf.Doc, t.Node, o, from)
 		})...)
-		return r.url("nodes"), nil
+		return r.scope.url("nodes"), nil
 	})
 }
 
 // keyInUse returns the key of the members, or nil. Somebody may have changed it since a setup has failed.
-func (r *clusterScope) keyInUse() ([]byte, error) {
-	if !r.state.status.Member {
+func (r nodeEnrollment) keyInUse() ([]byte, error) {
+	if !r.scope.state.status.Member {
 		return nil, nil
 	}
-	key, err := r.state.contact.client.Key(r.Context())
+	key, err := r.scope.state.contact.client.Key(r.Context())
 	if errors.Is(err, client.ErrUnsupported) {
 		return nil, nil
 	}
@@ -196,19 +198,19 @@ func (r memberPages) giveUp() error {
 	if !r.may(access.ChangeNodes) { // as for the deletion of all nodes
 		return errForbidden
 	}
-	if !r.state.canBeGivenUp() {
+	if !r.scope.state.canBeGivenUp() {
 		return errors.New("only a new cluster without services can be given up; delete nodes on the Nodes tab")
 	}
-	if slices.ContainsFunc(r.state.tasks, func(t task) bool { return t.Error == "" }) {
+	if slices.ContainsFunc(r.scope.state.tasks, func(t task) bool { return t.Error == "" }) {
 		return errors.New("a node is still at work; wait until its task has ended")
 	}
-	names, word := nodeNames(r.state.conf.Doc), ""
-	if r.state.Joined > 0 {
-		word = r.c.name
+	names, word := nodeNames(r.scope.state.conf.Doc), ""
+	if r.scope.state.Joined > 0 {
+		word = r.scope.c.name
 	}
 	if !r.confirmed(word) {
-		return r.confirm(&page{Title: "Give up " + r.c.name + "?", Tab: "nodes",
-			Form: &form{Button: "Give Up and Clean Up", Back: r.url("nodes"),
+		return r.confirm(&page{Title: "Give up " + r.scope.c.name + "?", Tab: "nodes",
+			Form: &form{Button: "Give Up and Clean Up", Back: r.scope.url("nodes"),
 				Intro: "The cluster stops on " + list(names) + ". The nodes lose its configuration and key, " +
 					"and luci forgets it. Installed packages stay. You can then create it again."}}, word)
 	}
@@ -216,16 +218,16 @@ func (r memberPages) giveUp() error {
 	if err := r.record("its nodes are " + list(names)); err != nil {
 		return err
 	}
-	in := createInputs{Name: r.c.name, Setup: *r.state.unfinished()[0].Setup}
+	in := createInputs{Name: r.scope.c.name, Setup: *r.scope.state.unfinished()[0].Setup}
 	in.Setup.Key = nil
-	for _, p := range r.state.peers {
+	for _, p := range r.scope.state.peers {
 		in.Nodes = append(in.Nodes, Node{Name: p.Name, Host: p.Host, Port: p.Port})
 	}
 	next := "/cluster/"
 	if r.may(access.CreateCluster) {
 		next = address("/create", "inputs", r.s.seal("create", string(must(json.Marshal(in)))))
 	}
-	if err := r.purge(names); err != nil {
+	if err := r.enrollment.purge(names); err != nil {
 		return err
 	}
 	return r.unregisterCluster(next)

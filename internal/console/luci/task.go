@@ -64,18 +64,18 @@ func (c *cluster) newTask(user, title string, steps []client.Step) task {
 }
 
 // startTask hands steps to a node. The new task takes the place of the failed one that the user is trying again.
-func (r clusterPage) startTask(title string, p *peer, how again, steps ...client.Step) error {
-	t := r.c.newTask(r.user.Name, title, steps)
+func (r taskList) startTask(title string, p *peer, how again, steps ...client.Step) error {
+	t := r.scope.c.newTask(r.user.Name, title, steps)
 	t.Again = &how
-	end, err := r.c.launch(r.Context(), t, p, steps)
+	end, err := r.scope.c.launch(r.Context(), t, p, steps)
 	if err != nil {
 		return err
 	}
 	r.api.noteTask(t.ID, end)
-	for _, old := range r.state.tasks {
+	for _, old := range r.scope.state.tasks {
 		if old.ID == r.FormValue("again") && old.Error != "" && old.Again != nil && old.Again.Path == how.Path &&
 			r.tryAgainButton(old) != nil {
-			return r.c.dropTask(old.ID)
+			return r.scope.c.dropTask(old.ID)
 		}
 	}
 	return nil
@@ -180,42 +180,42 @@ type shownTask struct {
 	Buttons []button
 }
 
-func (r clusterPage) shownTasks() (all []shownTask) {
-	for _, t := range r.state.tasks {
+func (r taskList) shownTasks() (all []shownTask) {
+	for _, t := range r.scope.state.tasks {
 		shown := shownTask{task: t}
 		if t.unfinished() {
-			shown.Buttons = r.setupButtons(t)
+			shown.Buttons = r.buttons.setupButtons(t)
 		} else if t.Error != "" {
 			shown.Buttons = r.tryAgainButton(t)
 			if r.mayDismiss(t) {
-				shown.Buttons = append(shown.Buttons, r.offer("Dismiss", "dismiss", "task", t.ID)...)
+				shown.Buttons = append(shown.Buttons, r.buttons.offer("Dismiss", "dismiss", "task", t.ID)...)
 			}
 		} else if t.isDrill() {
-			shown.Buttons = r.offer("Stop the Drill", "stop-drill")
+			shown.Buttons = r.buttons.offer("Stop the Drill", "stop-drill")
 		}
 		all = append(all, shown)
 	}
 	return all
 }
 
-func (r clusterPage) tryAgainButton(t task) []button {
+func (r taskList) tryAgainButton(t task) []button {
 	if t.Again == nil || t.isDrill() && !r.may(access.RunServices) {
 		return nil
 	}
 	query := append(slices.Clone(t.Again.Query), "again", t.ID)
 	for _, name := range t.Again.Services[min(t.Step, len(t.Again.Services)):] {
-		if !r.mayRunService(name) {
+		if !r.scope.mayRunService(name) {
 			return nil
 		}
 		query = append(query, "name", name)
 	}
-	return of(t.Title, r.offer("Try Again", t.Again.Path, query...))
+	return of(t.Title, r.buttons.offer("Try Again", t.Again.Path, query...))
 }
 
-func (r clusterPage) mayDismiss(t task) bool { return t.User == r.user.Name || r.may(access.RunNodes) }
+func (r taskList) mayDismiss(t task) bool { return t.User == r.user.Name || r.may(access.RunNodes) }
 
-func (r clusterPage) dismissTask() error {
-	for _, t := range r.state.tasks {
+func (r taskList) dismissTask() error {
+	for _, t := range r.scope.state.tasks {
 		if t.ID != r.FormValue("task") || t.Error == "" {
 			continue
 		}
@@ -229,11 +229,11 @@ func (r clusterPage) dismissTask() error {
 		if err := r.record(); err != nil {
 			return err
 		}
-		if err := r.c.dropTask(t.ID); err != nil {
+		if err := r.scope.c.dropTask(t.ID); err != nil {
 			return err
 		}
 	}
-	return r.redirect(r.back(""))
+	return r.redirect(r.scope.back(""))
 }
 
 // back is the page that the request wants to return to, or else a tab.

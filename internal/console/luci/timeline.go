@@ -53,7 +53,7 @@ func (r overviewPages) timelinePage() error {
 		Title: "Timeline", Lead: "What happened to the nodes, the services and the configuration, and why.",
 		Tab: "timeline", Live: true, Search: "Find a node, service or person",
 	}
-	events, err := r.marks()
+	events, err := r.scope.marks()
 	if err != nil {
 		p.Notices = []notice{{unknown, sentence(err)}}
 		return r.show(p)
@@ -74,7 +74,7 @@ func (r overviewPages) timelinePage() error {
 		}
 		ids[marks[i].ID] = true
 		if e.Version > 0 {
-			marks[i].Href = r.link("versions", strconv.Itoa(e.Version)).Href
+			marks[i].Href = r.scope.link("versions", strconv.Itoa(e.Version)).Href
 		}
 	}
 	first := max(0, len(marks)-drawnMarks)
@@ -119,7 +119,7 @@ func entryMark(e status.Entry) mark {
 
 // diagram arranges marks by node and time. In a large cluster, only the nodes with the latest events have a lane.
 func (r overviewPages) diagram(entries []status.Entry, marks []mark) (lanes []string, moments []*moment) {
-	nodes := nodeNames(r.state.conf.Doc)
+	nodes := nodeNames(r.scope.state.conf.Doc)
 	if len(nodes) <= maxLanes {
 		lanes = slices.Clone(nodes)
 	}

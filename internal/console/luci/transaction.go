@@ -133,16 +133,16 @@ const (
 
 // transact has a member carry out steps, and waits for their end. It returns the answers that there are.
 // A failure stays on all pages as a task, unless the user is still there to be told.
-func (r *clusterScope) transact(
+func (r configChanges) transact(
 	title string, on *peer, what transaction, wait time.Duration, steps ...client.Step,
 ) ([]ricci.Vars, error) {
-	t := r.c.newTask(r.user.Name, title, steps)
+	t := r.scope.c.newTask(r.user.Name, title, steps)
 	t.Transaction = &what
-	end, err := r.c.launch(r.Context(), t, on, steps)
+	end, err := r.scope.c.launch(r.Context(), t, on, steps)
 	if err != nil {
 		return nil, err
 	}
-	r.leaveTurn()
+	r.scope.leaveTurn()
 	if r.api != nil {
 		wait = longWait
 	}
@@ -158,7 +158,7 @@ func (r *clusterScope) transact(
 		return t.results, nil
 	}
 	if r.connection.Err() == nil {
-		r.s.warn("forget a task", r.c.dropTask(t.ID))
+		r.s.warn("forget a task", r.scope.c.dropTask(t.ID))
 	}
 	return t.results, errors.New(strings.TrimSuffix(t.Error, "."))
 }
@@ -174,7 +174,7 @@ type submission struct {
 }
 
 // submit makes a configuration that of the cluster. With a refusal, the Change still says what was asked for.
-func (r *clusterScope) submit(s submission) (api.Change, error) {
+func (r configChanges) submit(s submission) (api.Change, error) {
 	if s.stopped {
 		return r.storeOnNodes(s)
 	}
@@ -218,10 +218,10 @@ func (c *cluster) nextVersion(b basis, next *xmldoc.Document) int {
 
 // storeOnNodes is submit for a stopped cluster, where no daemon can pass a file on. The node with the newest file
 // goes first, and refuses if somebody else was faster. After that the change counts.
-func (r *clusterScope) storeOnNodes(s submission) (api.Change, error) {
+func (r configChanges) storeOnNodes(s submission) (api.Change, error) {
 	doc := s.next.Clone()
 	if s.next != s.doc {
-		config.SetVersion(doc, r.c.nextVersion(s.basis, doc))
+		config.SetVersion(doc, r.scope.c.nextVersion(s.basis, doc))
 	}
 	change := api.Change{Changed: true, Version: config.VersionOf(doc)}
 	if err := s.node.client.Store(r.Context(), doc, config.VersionOf(s.doc)); err != nil {
@@ -231,7 +231,7 @@ func (r *clusterScope) storeOnNodes(s submission) (api.Change, error) {
 		return name == s.node.Name || !slices.Contains(nodeNames(doc), name)
 	})
 	for i, err := range parallel.Run(len(others), func(i int) error {
-		p := r.state.peer(others[i])
+		p := r.scope.state.peer(others[i])
 		if p == nil {
 			return errNotConnected
 		}
@@ -246,8 +246,8 @@ func (r *clusterScope) storeOnNodes(s submission) (api.Change, error) {
 				others[i], change.Version, s.node.Name, err))
 		}
 	}
-	r.c.reload(s.node.Name)
-	r.s.warn("note the end of a change", r.c.store(func(rec *record) {
+	r.scope.c.reload(s.node.Name)
+	r.s.warn("note the end of a change", r.scope.c.store(func(rec *record) {
 		rec.Stored = change.Version
 		rec.settle(r.user.Name, s.changes, true)
 	}))
@@ -255,7 +255,7 @@ func (r *clusterScope) storeOnNodes(s submission) (api.Change, error) {
 }
 
 // submitAndTell is submit for a page.
-func (r *clusterScope) submitAndTell(s submission) error {
+func (r configChanges) submitAndTell(s submission) error {
 	change, err := r.submit(s)
 	switch {
 	case err != nil:
@@ -274,7 +274,7 @@ func (r *clusterScope) submitAndTell(s submission) error {
 }
 
 // unlessStillRunning returns err. A transaction that goes on is no failure, so for that it leaves a notice.
-func (r *clusterScope) unlessStillRunning(err error) error {
+func (r configChanges) unlessStillRunning(err error) error {
 	if !errors.Is(err, errStillRunning) {
 		return err
 	}
@@ -288,7 +288,7 @@ const forceWarning = "The cluster then ignores what its checks find, and does no
 	"Services may stop, and stay down."
 
 // forceField lets a form force its change. It is for those who may configure.
-func (r clusterPage) forceField() []field {
+func (r dialogMaker) forceField() []field {
 	if !r.may(access.Configure) {
 		return nil
 	}
@@ -296,7 +296,7 @@ func (r clusterPage) forceField() []field {
 }
 
 // forced reports whether the user wants to force a change, and refuses one who may not.
-func (r *clusterScope) forced() (bool, error) {
+func (r configChanges) forced() (bool, error) {
 	force := r.FormValue("force") != ""
 	if force && !r.may(access.Configure) {
 		return false, errForbidden

@@ -14,11 +14,11 @@ import (
 )
 
 // trusts asks all nodes whom they trust. The notices name those that did not say.
-func (r *clusterScope) trusts() (all []trust.Trust, silent []notice) {
-	names := nodeNames(r.state.conf.Doc)
+func (r nodeEnrollment) trusts() (all []trust.Trust, silent []notice) {
+	names := nodeNames(r.scope.state.conf.Doc)
 	lists := make([][]trust.Trust, len(names))
 	errs := parallel.Run(len(names), func(i int) (err error) {
-		p := r.state.peer(names[i])
+		p := r.scope.state.peer(names[i])
 		if p == nil {
 			return errNotConnected
 		}
@@ -35,10 +35,10 @@ func (r *clusterScope) trusts() (all []trust.Trust, silent []notice) {
 	return all, silent
 }
 
-func (r *clusterScope) ownID() string { return trust.ID(r.s.Certificate.Certificate[0]) }
+func (r nodeEnrollment) ownID() string { return trust.ID(r.s.Certificate.Certificate[0]) }
 
 func (r memberPages) trustPage() error {
-	all, silent := r.trusts()
+	all, silent := r.enrollment.trusts()
 	table := &card{Head: []string{"Who", "From", "Since", "By", "Until", "Nodes", ""}}
 	p := &page{Title: "Trust", Tab: "trust", Notices: silent, Cards: []*card{table},
 		Lead: "Each of these amounts to root on the nodes. A name is what a certificate claims; " +
@@ -48,9 +48,10 @@ func (r memberPages) trustPage() error {
 		if !t.Since.IsZero() {
 			since = t.Since.Local().Format(trust.Stamp)
 		}
-		if t.ID != r.ownID() {
+		if t.ID != r.enrollment.ownID() {
 			action = cell{
-				Buttons: []button{{Label: "Revoke", Of: who, Style: "danger", Post: r.url("revoke", "id", t.ID)}},
+				Buttons: []button{{Label: "Revoke", Of: who, Style: "danger",
+					Post: r.scope.url("revoke", "id", t.ID)}},
 			}
 		}
 		table.add(cell{Text: who, Note: trust.Clean(string(t.Kind) + " " + trust.Short(t.ID))},
@@ -62,10 +63,10 @@ func (r memberPages) trustPage() error {
 
 func (r memberPages) revokeTrust() error {
 	id := r.FormValue("id")
-	if id == r.ownID() {
+	if id == r.enrollment.ownID() {
 		return errors.New("this is luci's own certificate; remove the cluster from luci to end that trust")
 	}
-	all, _ := r.trusts()
+	all, _ := r.enrollment.trusts()
 	i := slices.IndexFunc(all, func(t trust.Trust) bool { return t.ID == id })
 	if i < 0 || !trust.IsID(id) {
 		return errors.New("no node that answers still has this trust")
@@ -78,22 +79,22 @@ func (r memberPages) revokeTrust() error {
 	}
 	if !r.confirmed("") {
 		return r.confirm(&page{Title: "Revoke " + what + "?", Tab: "trust",
-			Form: &form{Button: "Revoke", Back: r.url("trust"), Intro: intro}}, "")
+			Form: &form{Button: "Revoke", Back: r.scope.url("trust"), Intro: intro}}, "")
 	}
 	r.action = fmt.Sprintf("Revoke %s: %s", id, what)
 	if err := r.record(); err != nil {
 		return err
 	}
-	if err := r.revoke(t.Nodes, []string{id}, nil); err != nil {
+	if err := r.enrollment.revoke(t.Nodes, []string{id}, nil); err != nil {
 		return err
 	}
-	return r.redirect(r.url("trust"))
+	return r.redirect(r.scope.url("trust"))
 }
 
 // revoke has one of the nodes named in by do it for all, and tells the user the result.
 // luci itself informs the nodes that the members' channel does not reach.
-func (r *clusterScope) revoke(by, ids, nodes []string) error {
-	state := r.c.snapshot()
+func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
+	state := r.scope.c.snapshot()
 	var first *peer
 	for _, name := range by {
 		if p := state.peer(name); p.reachable() == nil &&
@@ -139,10 +140,10 @@ func (r *clusterScope) revoke(by, ids, nodes []string) error {
 }
 
 // wipe removes all that a deleted node has of the cluster, and returns the IDs of its certificates.
-func (r *clusterScope) wipe(name string) (ids []string) {
+func (r nodeEnrollment) wipe(name string) (ids []string) {
 	const most = 3 // its own, and those of root's ccs
 	var report trust.Report
-	p, err := r.state.peer(name), error(errNotConnected)
+	p, err := r.scope.state.peer(name), error(errNotConnected)
 	if p != nil {
 		ids = []string{p.Fingerprint}
 		err = p.client.Run(r.Context(), client.StopNode())
@@ -160,7 +161,7 @@ func (r *clusterScope) wipe(name string) (ids []string) {
 	if err != nil {
 		r.notify(bad, `Node %s still has secrets of the cluster. `+
 			`Do not start the cluster there, but run "haobox trust wipe %s". %s`,
-			name, r.c.name, sentence(err))
+			name, r.scope.c.name, sentence(err))
 	}
 	for _, text := range report.Left {
 		r.notify(busy, "Left to do on %s: %s.", name, text)
@@ -174,10 +175,10 @@ func (r *clusterScope) wipe(name string) (ids []string) {
 }
 
 // revokeDeletedNodes wipes deleted nodes, and has those that stay revoke them.
-func (r *clusterScope) revokeDeletedNodes(names []string) {
+func (r nodeEnrollment) revokeDeletedNodes(names []string) {
 	ids := make([][]string, len(names))
 	parallel.Run(len(names), func(i int) error { ids[i] = r.wipe(names[i]); return nil })
-	stay := slices.DeleteFunc(nodeNames(r.state.conf.Doc), func(name string) bool {
+	stay := slices.DeleteFunc(nodeNames(r.scope.state.conf.Doc), func(name string) bool {
 		return slices.Contains(names, name)
 	})
 	if len(stay) == 0 {
@@ -191,8 +192,8 @@ func (r *clusterScope) revokeDeletedNodes(names []string) {
 }
 
 // endOwnTrust ends luci's trust on all nodes of the cluster.
-func (r *clusterScope) endOwnTrust() {
-	peers := r.state.peers
+func (r nodeEnrollment) endOwnTrust() {
+	peers := r.scope.state.peers
 	away := slices.ContainsFunc(peers, func(p *peer) bool { return p.status == nil })
 	for i, err := range parallel.Run(len(peers), func(i int) error {
 		ctx, cancel := context.WithTimeout(r.Context(), askLimit)

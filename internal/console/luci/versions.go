@@ -105,23 +105,23 @@ func (r *clusterScope) namedRevision() (n int, doc *xmldoc.Document, err error) 
 func (r configPages) versionsPage() error {
 	table := &card{Head: []string{"Version", "Time", "User", "Change", "Result"}}
 	p := &page{Title: "History", Lead: `The nodes keep this history. "haobox config history" shows the same.`,
-		Notices: r.state.refusal(), Buttons: r.fileButtons(),
-		Tab: r.configureTab(), Sub: r.configureTabs("versions"), Cards: []*card{table}}
-	all, err := r.history()
+		Notices: r.scope.state.refusal(), Buttons: r.fileButtons(),
+		Tab: r.dialogs.configureTab(), Sub: r.dialogs.configureTabs("versions"), Cards: []*card{table}}
+	all, err := r.scope.history()
 	if err != nil {
-		p.Notices = append(p.Notices, notice{unknown, "The history cannot be read. " + r.redact(sentence(err))})
+		p.Notices = append(p.Notices, notice{unknown, "The history cannot be read. " + r.scope.redact(sentence(err))})
 	}
-	n := r.state.conf.Version
+	n := r.scope.state.conf.Version
 	if n > 0 && !slices.ContainsFunc(all, func(v api.Revision) bool { return v.Version == n }) {
 		all = slices.Insert(all, 0, api.Revision{Version: n, Origin: confchange.Origin{Command: "The newest file"}})
 	}
 	for _, v := range paginate(r.request, p, all) {
-		link, when := r.link("versions", strconv.Itoa(v.Version)), cell{}
+		link, when := r.scope.link("versions", strconv.Itoa(v.Version)), cell{}
 		link.Text = "Version " + link.Text
 		if !v.Time.IsZero() {
 			when.Text = timestamp(v.Time)
 		}
-		table.add(link, when, cell{Text: r.redact(v.By), Note: v.Node}, r.changeCell(v), r.resultCell(v))
+		table.add(link, when, cell{Text: r.scope.redact(v.By), Note: v.Node}, r.changeCell(v), r.resultCell(v))
 	}
 	return r.show(p)
 }
@@ -132,11 +132,11 @@ func (r configPages) changeCell(v api.Revision) cell {
 	for _, o := range v.Secrets {
 		later = append(later, fmt.Sprintf("%s: %s (%s)", timestamp(o.Time), o.Command, o.By))
 	}
-	return cell{Text: r.redact(v.Command), Note: r.redact(strings.Join(later, "; "))}
+	return cell{Text: r.scope.redact(v.Command), Note: r.scope.redact(strings.Join(later, "; "))}
 }
 
 func (r configPages) resultCell(v api.Revision) cell {
-	c := cell{Note: r.redact(v.Result)}
+	c := cell{Note: r.scope.redact(v.Result)}
 	switch {
 	case v.RolledBack:
 		c.Level, c.Text = bad, "Rolled back"
@@ -147,40 +147,42 @@ func (r configPages) resultCell(v api.Revision) cell {
 }
 
 func (r configPages) versionPage() error {
-	n, doc, err := r.namedRevision()
-	p := &page{Title: fmt.Sprint("Version ", n), Tab: r.configureTab(), Sub: r.configureTabs("versions")}
+	n, doc, err := r.scope.namedRevision()
+	p := &page{Title: fmt.Sprint("Version ", n), Tab: r.dialogs.configureTab(),
+		Sub: r.dialogs.configureTabs("versions")}
 	if errors.Is(err, errNotFound) {
 		return err
 	}
 	if err != nil {
-		p.Notices = []notice{{unknown, r.redact(sentence(err))}}
+		p.Notices = []notice{{unknown, r.scope.redact(sentence(err))}}
 		return r.show(p)
 	}
-	if n != r.state.conf.Version {
+	if n != r.scope.state.conf.Version {
 		p.Buttons = r.ifPermitted(access.Configure, button{Label: "Restore This Version", Post: r.URL.EscapedPath()})
 	}
-	all, _ := r.history() // Without it, the page has only the file.
+	all, _ := r.scope.history() // Without it, the page has only the file.
 	if i := slices.IndexFunc(all, func(v api.Revision) bool { return v.Version < n }); i >= 0 {
-		if old, err := r.revision(all[i].Version); err == nil {
+		if old, err := r.scope.revision(all[i].Version); err == nil {
 			title := fmt.Sprint("Changes Since Version ", all[i].Version)
 			p.Cards = []*card{{Title: title, Lines: difference(old, doc)}}
 		}
 	}
-	lines := confchange.Listing(config.RedactorOf(doc, r.state.conf.Doc), doc.Root, "")
+	lines := confchange.Listing(config.RedactorOf(doc, r.scope.state.conf.Doc), doc.Root, "")
 	p.Cards = append(p.Cards, &card{Title: "cluster.conf", Help: "Without passwords and comments.", Lines: lines})
 	return r.show(p)
 }
 
 func (r configPages) restoreVersion() error {
-	n, doc, err := r.namedRevision()
+	n, doc, err := r.scope.namedRevision()
 	if err != nil {
 		return err
 	}
-	if len(r.pending()) > 0 {
+	if len(r.changes.pending()) > 0 {
 		return errors.New("restoring would replace your pending changes; apply or discard them first")
 	}
-	if err := r.queue(change{Title: fmt.Sprint("Restore version ", n), Restore: string(doc.Bytes())}); err != nil {
+	err = r.changes.queue(change{Title: fmt.Sprint("Restore version ", n), Restore: string(doc.Bytes())})
+	if err != nil {
 		return err
 	}
-	return r.redirect(r.url("review"))
+	return r.redirect(r.scope.url("review"))
 }
