@@ -128,6 +128,9 @@ var rules = append(layerRules(), []rule{
 		why:     "haobox imports its own subcommands and no other applet"},
 	{from: []string{"applets/haobox"}, forbidden: simulators, direct: true,
 		why: "of haobox's subcommands, only demo and simulate use a simulator"},
+	{from: []string{"applets/fenced", "applets/qdiskd"},
+		forbidden: []string{"internal/admin/...", "internal/console/..."},
+		why:       "fencing and quorum never need the code that administers a node"},
 	{from: []string{"applets/applet"}, forbidden: []string{"./..."}, allowed: []string{"platform"},
 		why: "the contract imports nothing but the seam types"},
 	{from: []string{"."}, forbidden: []string{"./..."},
@@ -386,7 +389,7 @@ var impure = []string{
 // routeTables are the packages that may spell out a route of our control sockets.
 var routeTables = []string{
 	"internal/api", "internal/daemon", "internal/fencing/fenced/machine", "internal/quorumdisk/qdiskd/machine",
-	"internal/services/rgmanager/machine", "internal/sim/smapid",
+	"internal/services/rgmanager/machine", "internal/sim/smapid", "internal/util/rpc",
 }
 
 // selfStarters are the packages that may start our own binary, with what they start. All others call the function.
