@@ -15,8 +15,8 @@ import (
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/platform/argv"
@@ -325,7 +325,7 @@ func (sc setupCommands) runJoin(c *cli.Context) (err error) {
 		token = strings.TrimSpace(token)
 		token = token[strings.LastIndexByte(token, ' ')+1:] // The whole line of "haobox invite" will do.
 	}
-	j.Invitation, err = ricci.ParseInvitation(token)
+	j.Invitation, err = truststore.ParseToken(token)
 	if err != nil {
 		return usage(c, "%v", err)
 	}

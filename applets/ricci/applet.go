@@ -22,7 +22,8 @@ import (
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
-	"github.com/haobox/haobox/internal/console/ricci/identity"
+	"github.com/haobox/haobox/internal/cluster/trust/identity"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/console/ricci/server/machine"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -106,7 +107,7 @@ func flags(o *machine.Options) []cli.Flag {
 
 // trusted returns the clients and authorities of this node.
 func trusted(env platform.Env) ([]trust.Trust, error) {
-	all, err := (&server.Clients{FS: env.FS}).List(nil, env.Clock.Now())
+	all, err := (&truststore.Clients{FS: env.FS}).List(nil, env.Clock.Now())
 	if err != nil {
 		return nil, fmt.Errorf("list the trusted clients: %w", err)
 	}
@@ -132,14 +133,14 @@ func revoke(env platform.Env, fingerprint string) error {
 	for _, t := range all {
 		ids = append(ids, t.ID)
 	}
-	id, err := server.Select(ids, fingerprint)
+	id, err := truststore.Select(ids, fingerprint)
 	if err != nil {
 		return fmt.Errorf("--revoke: %w", err)
 	}
 	if id == "" {
 		return fmt.Errorf("no trusted client has the fingerprint %s...: --list-clients shows them", fingerprint)
 	}
-	return (&server.Clients{FS: env.FS}).Revoke(nil, env.Clock.Now(), trust.Revocation{ID: id})
+	return (&truststore.Clients{FS: env.FS}).Revoke(nil, env.Clock.Now(), trust.Revocation{ID: id})
 }
 
 // fingerprint is --fingerprint.

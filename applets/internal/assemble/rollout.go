@@ -7,8 +7,8 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/safeguard"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/platform"
@@ -23,7 +23,7 @@ func Rollout(env platform.Env) *rollout.Node {
 		Safeguards:    safeguard.Checks{},
 		Interruptions: safeguard.Interruptions,
 		OnStored: func(conf *config.Config, previous time.Time) {
-			server.FollowInvitations(env.FS, conf, previous)
+			truststore.FollowInvitations(env.FS, conf, previous)
 		},
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/identity"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci/identity"
-	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
@@ -93,7 +93,7 @@ func admit(ctx context.Context, env platform.Env, certificate []byte) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	if err := (&server.Clients{FS: env.FS}).Grant(certificate, env.Clock.Now()); err != nil {
+	if err := (&truststore.Clients{FS: env.FS}).Grant(certificate, env.Clock.Now()); err != nil {
 		return nil, fmt.Errorf("have ricci trust luci: %w", err)
 	}
 	return []byte(print), nil

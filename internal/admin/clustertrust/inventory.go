@@ -14,8 +14,8 @@ import (
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -23,7 +23,7 @@ import (
 // inventory is what this node and the members that answer know.
 type inventory struct {
 	trust.Report
-	clients *server.Clients
+	clients *truststore.Clients
 	// conf is this node's cluster.conf. It is nil on a machine without one.
 	conf *config.Config
 }
@@ -37,7 +37,7 @@ func takeInventory(ctx context.Context, env platform.Env, running runningFunc) (
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	s := &inventory{clients: &server.Clients{FS: env.FS}, conf: conf}
+	s := &inventory{clients: &truststore.Clients{FS: env.FS}, conf: conf}
 	var local string
 	if conf != nil {
 		local, _ = localnode.LocalName(env, conf)
@@ -114,7 +114,7 @@ func (s *inventory) find(start string) (string, error) {
 	if trust.IsID(start) && len(s.Missed) > 0 {
 		all = append(all, start)
 	}
-	id, err := server.Select(all, start)
+	id, err := truststore.Select(all, start)
 	if err == nil && id == "" {
 		err = fmt.Errorf("no node that answers has a trust with the ID %s: \"haobox trust list\" shows them", start)
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci/client"
-	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
 )
 
@@ -36,7 +36,7 @@ func (Member) Topics(d *daemon.Daemon) map[string]channel.Handler {
 		client.FingerprintTopic: client.FingerprintHandler(d.Env),
 		admitTopic:              admitHandler(d),
 		trust.Topic: func(_ context.Context, _ string, request []byte) ([]byte, error) {
-			return (&server.Clients{FS: d.Env.FS}).Exchange(d.Conf(), d.Env.Clock.Now(), request)
+			return (&truststore.Clients{FS: d.Env.FS}).Exchange(d.Conf(), d.Env.Clock.Now(), request)
 		},
 	}
 }
@@ -74,7 +74,7 @@ func (Member) Serving(d *daemon.Daemon, e cluster.Engine) {
 
 // passOn makes one exchange, if this node has any revocations.
 func passOn(ctx context.Context, d *daemon.Daemon) {
-	ends, _ := (&server.Clients{FS: d.Env.FS}).Revocations(d.Conf().Name) // Without the folder there are none.
+	ends, _ := (&truststore.Clients{FS: d.Env.FS}).Revocations(d.Conf().Name) // Without the folder there are none.
 	if len(ends) == 0 {
 		return
 	}

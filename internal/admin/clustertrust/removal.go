@@ -14,12 +14,12 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
-	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
@@ -43,7 +43,7 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 	}
 	var ends []trust.Revocation
 	for _, node := range what.Nodes {
-		addresses := server.Addresses(ctx, c.Env.Runner, node)
+		addresses := truststore.Addresses(ctx, c.Env.Runner, node)
 		if !what.Replaced {
 			if err := c.checkRemoved(ctx, s.conf, node, addresses); err != nil {
 				return r, err
@@ -118,7 +118,7 @@ func (c Cluster) checkRemoved(ctx context.Context, file *config.Config, node str
 	}
 	hasOneOfTheAddresses := func(name string) bool {
 		isRemoved := func(a string) bool { return slices.Contains(addresses, a) }
-		return len(addresses) > 0 && slices.ContainsFunc(server.Addresses(ctx, c.Env.Runner, name), isRemoved)
+		return len(addresses) > 0 && slices.ContainsFunc(truststore.Addresses(ctx, c.Env.Runner, name), isRemoved)
 	}
 	for _, n := range nodes {
 		for _, name := range n.Names() {
@@ -193,13 +193,13 @@ func (c Cluster) changeKey(ctx context.Context, r *trust.Report, gone ...string)
 const stopLimit = 5 * time.Minute
 
 // WipeThisMachine deletes what this machine has of a cluster from which it was removed. The error is
-// server.ErrRunning while the cluster runs here.
+// truststore.ErrRunning while the cluster runs here.
 func (c Cluster) WipeThisMachine(ctx context.Context, cluster string) (trust.Report, error) {
 	if c.isRunning("fenced") || c.isRunning("rgmanager") {
-		return trust.Report{}, server.ErrRunning
+		return trust.Report{}, truststore.ErrRunning
 	}
 	done := "this machine has no cluster.conf of " + cluster
-	r, err := server.Wipe(c.Env, cluster, "", func() error {
+	r, err := truststore.Wipe(c.Env, cluster, "", func() error {
 		done = "removed this machine's copies of the configuration, the key and the secrets, and its clients"
 		// Without cluster.conf nothing starts at boot, so a failure does no harm.
 		_ = systemd.Ctl{Runner: c.Env.Runner, Limit: stopLimit}.Run(ctx, "disable", "--now", "haobox-cluster.target")

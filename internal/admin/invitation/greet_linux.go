@@ -19,7 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
-	"github.com/haobox/haobox/internal/console/ricci/server"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -98,7 +98,7 @@ func (j Joiner) dial(ctx context.Context, to string, from netip.AddrPort) (net.C
 
 // dialAsRoot connects to the host from a privileged port, or from another if it cannot have one.
 func (j Joiner) dialAsRoot(ctx context.Context, from netip.Addr) (net.Conn, error) {
-	for _, i := range mathrand.Perm(server.FirstUserPort - lowestPort) { // A firewall may still know the last one.
+	for _, i := range mathrand.Perm(truststore.FirstUserPort - lowestPort) { // A firewall may still know the last one.
 		conn, err := j.dial(ctx, j.Host, netip.AddrPortFrom(from, uint16(lowestPort+i)))
 		if errors.Is(err, syscall.EACCES) {
 			break

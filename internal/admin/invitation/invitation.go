@@ -39,7 +39,7 @@ const (
 
 // request is a line of the new node.
 type request struct {
-	// Secret and Claim are in the first line. See server.Visitor.
+	// Secret and Claim are in the first line. See truststore.Visitor.
 	Secret string `json:"secret,omitempty"`
 	Claim  string `json:"claim,omitempty"`
 	// OnlyClaim says that the node wants nothing yet.

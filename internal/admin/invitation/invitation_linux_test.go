@@ -15,11 +15,10 @@ import (
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -48,7 +47,7 @@ type inviter struct {
 	env     platform.Env
 	address *net.TCPAddr
 	// token is that of n2. ended is closed when the Server has ended.
-	token ricci.Invitation
+	token truststore.Token
 	ended chan struct{}
 	// control is the listener's connection to the Server. n2 is the machine for the token.
 	control *net.UnixConn
@@ -92,24 +91,24 @@ func newInviter(t *testing.T) *inviter {
 }
 
 // invite returns a secret token, which also works where the test cannot have a privileged port.
-func (n *inviter) invite(node, from string) ricci.Invitation {
+func (n *inviter) invite(node, from string) truststore.Token {
 	return n.inviteWith(Terms{Node: node, From: from, Secret: true})
 }
 
-func (n *inviter) inviteWith(terms Terms) ricci.Invitation {
+func (n *inviter) inviteWith(terms Terms) truststore.Token {
 	n.t.Helper()
 	ticket, err := Invite(n.t.Context(), n.env, terms)
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	i, err := ricci.ParseInvitation(ticket.Token)
+	i, err := truststore.ParseToken(ticket.Token)
 	if err != nil {
 		n.t.Fatal(err)
 	}
 	return i
 }
 
-func (n *inviter) joiner(env platform.Env, i ricci.Invitation) Joiner {
+func (n *inviter) joiner(env platform.Env, i truststore.Token) Joiner {
 	return Joiner{Machine: setup.Machine{Node: &rollout.Node{Env: env}, Progress: func(string) {}},
 		Options: setup.Options{NoStart: true}, Host: "127.0.0.1", Port: n.address.Port, Invitation: i}
 }
@@ -130,10 +129,10 @@ func (n *inviter) offers() {
 func TestJoin(t *testing.T) {
 	t.Parallel()
 	n := newInviter(t)
-	elsewhere, foreign := n.invite("n3", ""), ricci.NewInvitation([]byte("another host"), n.token.Secret)
+	elsewhere, foreign := n.invite("n3", ""), truststore.NewToken([]byte("another host"), n.token.Secret)
 	mistyped := n.token
 	mistyped.Secret += "X"
-	join := func(what, name, conf string, i ricci.Invitation, want string) platform.Env {
+	join := func(what, name, conf string, i truststore.Token, want string) platform.Env {
 		t.Helper()
 		env := machine(t, name)
 		_ = env.FS.MkdirAll("/var/lib/haobox", 0o755)
@@ -168,14 +167,14 @@ func TestJoin(t *testing.T) {
 		t.Errorf("the key is %v, %v", info, err)
 	}
 	join("a token that was used", "n2", "", n.token, "the token was used, or")
-	if err := server.EndInvitation(n.env.FS, elsewhere.Secret); err != nil {
+	if err := truststore.EndInvitation(n.env.FS, elsewhere.Secret); err != nil {
 		t.Fatal(err)
 	}
 	<-n.ended
 }
 
 // arrive speaks to the Server as its listener does.
-func (n *inviter) arrive(v server.Visitor) (w wire, a answer) {
+func (n *inviter) arrive(v truststore.Visitor) (w wire, a answer) {
 	n.t.Helper()
 	conn, err := handOver(n.control)
 	if err != nil {
@@ -202,7 +201,7 @@ func TestToken_IsWorthNothingToOthers(t *testing.T) {
 		{"the user, as root of another machine", "192.0.2.66:700", "user", "belongs to another machine, at 192.0.2.2"},
 		{"root again", "192.0.2.2:700", "root", ""},
 	} {
-		_, a := n.arrive(server.Visitor{Token: token, Claim: step.claim, From: netip.MustParseAddrPort(step.from)})
+		_, a := n.arrive(truststore.Visitor{Token: token, Claim: step.claim, From: netip.MustParseAddrPort(step.from)})
 		if !strings.Contains(a.Error, step.want) || (a.Files != nil) != (step.want == "") {
 			t.Errorf("%s: got %+v, want %q", step.what, a, step.want)
 		}
@@ -236,23 +235,23 @@ func TestToken_NoFilesOfAMember(t *testing.T) {
 		defer e.Close()
 	}
 	from := netip.MustParseAddrPort("127.0.0.1:700")
-	if _, a := n.arrive(server.Visitor{Token: n.token.Secret, From: from}); a.Files != nil ||
+	if _, a := n.arrive(truststore.Visitor{Token: n.token.Secret, From: from}); a.Files != nil ||
 		!strings.Contains(a.Error, "n2 is a member already") {
 		t.Errorf("the token of n2 gets %+v", a)
 	}
-	anybody, err := server.Invite(n.env, conf, server.Guest{New: true, Secret: true}, Lifetime)
+	anybody, err := truststore.Invite(n.env, conf, truststore.Guest{New: true, Secret: true}, Lifetime)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, step := range [][2]string{{"n1", "a member already"}, {"n2", "a member already"}, {"n3", ""}} {
-		w, _ := n.arrive(server.Visitor{Token: anybody.Secret, From: from})
+		w, _ := n.arrive(truststore.Visitor{Token: anybody.Secret, From: from})
 		a, _ := n.joiner(n.n2, anybody).ask(w,
 			request{Entry: &setup.Entry{Name: step[0]}, Known: true, NoStart: step[1] != ""})
 		if !strings.Contains(a.Error, step[1]) || (a.Files != nil) != (step[1] == "") {
 			t.Errorf("as %s: got %+v", step[0], a)
 		}
 	}
-	if _, a := n.arrive(server.Visitor{Token: anybody.Secret, From: from}); a.Node != "n3" {
+	if _, a := n.arrive(truststore.Visitor{Token: anybody.Secret, From: from}); a.Node != "n3" {
 		t.Errorf("after n3 has got its files, the token is for %q", a.Node)
 	}
 }

@@ -12,10 +12,9 @@ import (
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/trust/identity"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/identity"
-	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -52,7 +51,7 @@ type Terms struct {
 	From string
 	// Valid is Lifetime if it is 0.
 	Valid time.Duration
-	// Secret asks for a token that is not for a command line. See server.Guest.
+	// Secret asks for a token that is not for a command line. See truststore.Guest.
 	Secret bool
 }
 
@@ -70,7 +69,7 @@ func Invite(ctx context.Context, env platform.Env, terms Terms) (Ticket, error) 
 	if err != nil {
 		return Ticket{}, err
 	}
-	guest := server.Guest{Node: terms.Node, New: conf.Node(terms.Node) == nil, Secret: terms.Secret,
+	guest := truststore.Guest{Node: terms.Node, New: conf.Node(terms.Node) == nil, Secret: terms.Secret,
 		By: cmp.Or(env.Getenv("SUDO_USER"), identity.Account())}
 	if guest.New {
 		if s, err := localnode.Status(ctx, env); err != nil || !s.Quorate {
@@ -81,7 +80,7 @@ func Invite(ctx context.Context, env platform.Env, terms Terms) (Ticket, error) 
 	if err != nil {
 		return Ticket{}, err
 	}
-	i, err := server.Invite(env, conf, guest, valid)
+	i, err := truststore.Invite(env, conf, guest, valid)
 	if err != nil {
 		return Ticket{}, err
 	}
@@ -105,7 +104,7 @@ func Invite(ctx context.Context, env platform.Env, terms Terms) (Ticket, error) 
 		err = startUnit(ctx, env.Clock, i)
 	}
 	if err != nil {
-		_ = server.EndInvitation(env.FS, i.Secret) // Nobody has got its token.
+		_ = truststore.EndInvitation(env.FS, i.Secret) // Nobody has got its token.
 	}
 	return t, err
 }
@@ -117,11 +116,11 @@ func (t Terms) addresses(ctx context.Context, env platform.Env, conf *config.Con
 	case t.From == "any", t.From+t.Node == "":
 		return nil, nil
 	case t.From == "" && node == nil: // The name of a new node need not resolve.
-		return server.Addresses(ctx, env.Runner, t.Node), nil
+		return truststore.Addresses(ctx, env.Runner, t.Node), nil
 	case t.From == "":
 		names = node.Names()
 	}
-	all := server.Addresses(ctx, env.Runner, names...)
+	all := truststore.Addresses(ctx, env.Runner, names...)
 	if len(all) == 0 {
 		return nil, fmt.Errorf("found no address of %s: add it to /etc/hosts, or give --from", names[0])
 	}
@@ -138,7 +137,7 @@ func localNode(ctx context.Context, env platform.Env, conf *config.Config) (*con
 }
 
 // startUnit returns when a Server answers that knows the invitation. One that is just ending does not.
-func startUnit(ctx context.Context, clock platform.Clock, i ricci.Invitation) error {
+func startUnit(ctx context.Context, clock platform.Clock, i truststore.Token) error {
 	ctx, cancel := context.WithTimeout(ctx, unitLimit)
 	defer cancel()
 	for failures := 0; ; {

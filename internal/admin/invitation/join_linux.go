@@ -12,8 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/platform/host"
 )
 
@@ -24,7 +24,7 @@ type Joiner struct {
 	// Host has made the invitation, and listens on Port.
 	Host       string
 	Port       int
-	Invitation ricci.Invitation
+	Invitation truststore.Token
 }
 
 // Join makes the machine a member of the cluster, and proves that it can fence the others and be fenced. Nothing

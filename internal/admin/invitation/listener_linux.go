@@ -16,7 +16,7 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/haobox/haobox/internal/console/ricci/server"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -119,7 +119,7 @@ func (l *listener) pass(open context.Context, conn *gate.Conn) {
 	defer inner.Close()
 	defer context.AfterFunc(conn.Context(), func() { inner.Close() })()
 	worker := newWire(inner, maxAnswer)
-	who := server.Visitor{Token: r.Secret, Claim: r.Claim, From: conn.RemoteAddr().(*net.TCPAddr).AddrPort()}
+	who := truststore.Visitor{Token: r.Secret, Claim: r.Claim, From: conn.RemoteAddr().(*net.TCPAddr).AddrPort()}
 	var first json.RawMessage
 	if worker.send(arrival{who, r.OnlyClaim}, greetLimit) != nil || worker.receive(&first, talkLimit) != nil {
 		return

@@ -17,9 +17,9 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -58,7 +58,7 @@ func (s *Server) wanted() bool {
 	if conf == nil {
 		return s.guests.Load() > 0
 	}
-	open, _ := server.OpenInvitations(s.Env, conf) // One that cannot be read lets nobody in.
+	open, _ := truststore.OpenInvitations(s.Env, conf) // One that cannot be read lets nobody in.
 	return len(open) > 0 || s.guests.Load() > 0
 }
 
@@ -106,7 +106,7 @@ type visit struct {
 	*Server
 	wire wire
 	arrival
-	guest server.Guest
+	guest truststore.Guest
 	// inviter is the name of this node.
 	inviter string
 }
@@ -178,16 +178,16 @@ func (v *visit) admit() (*config.Config, error) {
 		return nil, errors.New("its cluster.conf cannot be read")
 	}
 	var err error
-	v.guest, err = server.ShowInvitation(v.Env, conf, v.Visitor)
+	v.guest, err = truststore.ShowInvitation(v.Env, conf, v.Visitor)
 	switch {
-	case errors.Is(err, server.ErrNotRoot):
+	case errors.Is(err, truststore.ErrNotRoot):
 		return nil, fmt.Errorf(`%w: run this as root; behind NAT, run "haobox invite --secret" there`, err)
-	case errors.Is(err, server.ErrClaimed):
+	case errors.Is(err, truststore.ErrClaimed):
 		return nil, fmt.Errorf(`%w, at %s: run "haobox invite" there; if that machine is not yours, revoke its token `+
 			"and change the passwords", err, strings.Join(v.guest.From, " or "))
-	case errors.Is(err, server.ErrNotGuest):
+	case errors.Is(err, truststore.ErrNotGuest):
 		return nil, fmt.Errorf(`%w, not for %s: run "haobox invite --from %[2]s" there`, err, v.Address())
-	case errors.Is(err, server.ErrNotInvited):
+	case errors.Is(err, truststore.ErrNotInvited):
 		return nil, fmt.Errorf(`%w: run "haobox invite" there`, err)
 	case err != nil:
 		v.logf("%v", err)
@@ -257,7 +257,7 @@ func (v *visit) join(ctx context.Context, r request) error {
 		return withdraw()
 	}
 	v.logf("%s is a member", e.Name)
-	err = server.EndInvitation(v.Env.FS, v.Token)
+	err = truststore.EndInvitation(v.Env.FS, v.Token)
 	if err != nil || !last.Started {
 		return err
 	}
@@ -348,9 +348,9 @@ func (v *visit) handOver(ctx context.Context, node string, final bool) error {
 		return err
 	}
 	if final {
-		err = server.EndInvitation(v.Env.FS, v.Token)
+		err = truststore.EndInvitation(v.Env.FS, v.Token)
 	} else {
-		err = server.NameInvitation(v.Env.FS, v.Token, node)
+		err = truststore.NameInvitation(v.Env.FS, v.Token, node)
 	}
 	if err != nil {
 		return err

@@ -20,7 +20,7 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/haobox/haobox/internal/console/ricci/server"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform"
 )
@@ -39,7 +39,7 @@ type certificate struct {
 
 // arrival is the first line that the Server gets about a visitor.
 type arrival struct {
-	server.Visitor
+	truststore.Visitor
 	OnlyClaim bool `json:"only_claim"`
 }
 
@@ -88,7 +88,7 @@ func (s *Server) Run(ctx context.Context, port int) error {
 }
 
 func sendCertificate(control net.Conn, files platform.FS) error {
-	pair, err := server.InviterCertificate(files)
+	pair, err := truststore.InviterCertificate(files)
 	if err != nil {
 		return fmt.Errorf("read the certificate: %w", err)
 	}

@@ -21,9 +21,9 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -227,7 +227,7 @@ func stopAndWipe(ctx context.Context, env platform.Env) (left []string, err erro
 			name = cmp.Or(name, conf.Name)
 		}
 	}
-	return server.WipeOwn(env, name)
+	return truststore.WipeOwn(env, name)
 }
 
 // stopDaemons ends all that works in the cluster, but not corosync. errNoSystemd means that none was running.

@@ -20,10 +20,10 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/edit"
-	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -103,7 +103,7 @@ func (c Cluster) begin(ctx context.Context, what string) (conf *config.Config, r
 }
 
 func (c Cluster) wasRevoked(conf *config.Config, node string) bool {
-	ends, _ := (&server.Clients{FS: c.Env.FS}).Revocations(conf.Name) // Without the folder there are none.
+	ends, _ := (&truststore.Clients{FS: c.Env.FS}).Revocations(conf.Name) // Without the folder there are none.
 	return slices.ContainsFunc(ends, func(e trust.Revocation) bool { return e.Node == node })
 }
 

@@ -26,10 +26,10 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -79,7 +79,7 @@ func (m machine) uses(t *testing.T, version int) {
 
 // reinstall gives the node a new certificate, and returns its fingerprint.
 func (m machine) reinstall(t *testing.T) string {
-	const file = server.CertDir + "/cacert.pem"
+	const file = truststore.CertDir + "/cacert.pem"
 	m.StopListener()
 	check(t, os.Remove(m.Root+file))
 	m.StartListener()

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci/client"
-	"github.com/haobox/haobox/internal/console/ricci/server"
 )
 
 // visitor returns a client with a certificate of its own that has given the password to nodes.
@@ -53,7 +53,7 @@ func TestTrust_Everywhere(t *testing.T) {
 	n2.zvm.Logon("G2")
 	n2.Join()
 	nodetest.Eventually(t, func() string { return "the revocation on n2" }, func() bool {
-		return n2.Read(server.CertDir+"/end_"+ann) != ""
+		return n2.Read(truststore.CertDir+"/end_"+ann) != ""
 	})
 	var r trust.Report
 	check(t, json.Unmarshal([]byte(n1.Run("haobox", "trust", "list", "--json")), &r))

@@ -26,6 +26,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -217,14 +218,14 @@ func newDoor(t *testing.T) *door {
 			return platform.Result{}, nil
 		}}}
 	for name, text := range map[string][]byte{
-		CertDir + "/cacert.pem": asPEM(nodeCert), CertDir + "/auth_CAs.pem": asPEM(ourCA),
+		truststore.CertDir + "/cacert.pem": asPEM(nodeCert), truststore.CertDir + "/auth_CAs.pem": asPEM(ourCA),
 		config.Path: []byte(confWith(1, "n2")), corosyncconf.KeyPath: []byte(clusterKey),
 	} {
 		check(t, errors.Join(env.FS.MkdirAll(path.Dir(name), 0o700), env.FS.WriteFile(name, text, 0o600)))
 	}
 	d.worker = newWorker(t, d.env)
 	check(t, d.worker.Load(t.Context()))
-	d.Listener = &Listener{Clock: env.Clock, Log: &d.log, Clients: &Clients{FS: env.FS},
+	d.Listener = &Listener{Clock: env.Clock, Log: &d.log, Clients: &truststore.Clients{FS: env.FS},
 		TLS: &tls.Config{Certificates: []tls.Certificate{nodeCert}, ClientAuth: tls.RequestClientCert},
 		Worker: func(context.Context) (net.Conn, error) {
 			ours, theirs := net.Pipe()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/platform"
 )
@@ -24,7 +25,7 @@ const (
 	// seenFile has a line for each certificate that is or was trusted, the newest last. It gives
 	// no access, only a budget of guesses that strangers cannot use up. A line is a
 	// fingerprint, and after Unlock a word that is new each time.
-	seenFile = CertDir + "/seen_clients"
+	seenFile = truststore.CertDir + "/seen_clients"
 	// maxSeen bounds its lines.
 	maxSeen = 2000
 )

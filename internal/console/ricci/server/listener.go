@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -39,7 +40,7 @@ type Listener struct {
 	// TLS has the certificate of this node.
 	TLS *tls.Config
 	// Clients are those that have authenticated.
-	Clients *Clients
+	Clients *truststore.Clients
 	// Worker connects to the worker.
 	Worker func(ctx context.Context) (net.Conn, error)
 	// Announce tells everybody which node of which cluster this is.

@@ -2,15 +2,12 @@ package server
 
 import (
 	"context"
-	"crypto"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -20,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/shadow"
@@ -154,7 +152,7 @@ func TestGuesses_RightOnesAreFree(t *testing.T) {
 		if line := trust.ID(luci.Leaf.Raw) + " is trusted"; !strings.Contains(d.log.String(), line) {
 			t.Errorf("the log lacks %q", line)
 		}
-		if all := must(d.Clients.files()); len(all) != 1 || !slices.Equal(all[0].der, luci.Leaf.Raw) {
+		if all := must(d.env.FS.ReadDir(truststore.CertDir + "/clients")); len(all) != 1 {
 			t.Errorf("trusted are %+v, want luci once", all)
 		}
 	})
@@ -302,9 +300,9 @@ func TestListener_FaultsGiveNoTrust(t *testing.T) {
 		"no list of clients":   func(d *door) { d.Clients.FS = faulty{d.env.FS, "list", "clients"} },
 		"no folder of clients": func(d *door) { d.Clients.FS = faulty{d.env.FS, "mkdir", "clients"} },
 		"too many clients": func(d *door) {
-			for i := range maxTrusted - 1 {
+			for i := range truststore.MaxTrusted - 1 {
 				check(d.t,
-					d.env.FS.WriteFile(fmt.Sprint(CertDir, "/clients/", i),
+					d.env.FS.WriteFile(fmt.Sprint(truststore.CertDir, "/clients/", i),
 						[]byte("-----BEGIN X-----\n-----END X-----\n"), 0o600))
 			}
 		},
@@ -321,36 +319,6 @@ func TestListener_FaultsGiveNoTrust(t *testing.T) {
 				}
 			})
 		})
-	}
-}
-
-func TestClients_Files(t *testing.T) {
-	t.Parallel()
-	env := platformtest.NewEnv(t)
-	c := &Clients{FS: env.FS}
-	if all, err := c.files(); all != nil || err != nil {
-		t.Errorf("a new node trusts %v, %v", all, err)
-	}
-	huge := issue("huge", nil, func(c *x509.Certificate, _ *crypto.Signer) {
-		c.SubjectKeyId = make([]byte, maxCertFile)
-	})
-	if c.Add(huge.Leaf.Raw, desk, time.Now()) == nil {
-		t.Error("a certificate was stored that is too large to be read")
-	}
-	dir := env.FS.Path(CertDir + "/clients/")
-	check(t, errors.Join(c.Add(luci.Leaf.Raw, desk, time.Now()), c.Add(formerLuci.Leaf.Raw, desk, time.Now()),
-		os.WriteFile(dir+"/0huge", asPEM(huge), 0o600), os.WriteFile(dir+"/0junk", []byte("junk"), 0o600),
-		os.WriteFile(dir+"/../linked", asPEM(stranger), 0o600), os.Symlink("../linked", dir+"/0link"),
-		os.WriteFile(dir+"/copy", asPEM(luci), 0o600)))
-	trusts := func(cert tls.Certificate) bool { return c.Known([]*x509.Certificate{cert.Leaf}, time.Now()) }
-	if !trusts(luci) || trusts(huge) || trusts(stranger) {
-		t.Errorf("trusted are %+v", must(c.files()))
-	}
-	if err := (&Clients{FS: faulty{env.FS, "remove", "client_cert"}}).Remove(luci.Leaf.Raw); err == nil {
-		t.Error("a certificate is left, but Remove reports success")
-	}
-	if err := c.Remove(luci.Leaf.Raw); err != nil || trusts(luci) || !trusts(formerLuci) {
-		t.Errorf("removed with %v; trusted are %+v", err, must(c.files()))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"path"
 	"strings"
@@ -171,7 +172,7 @@ func (w *Worker) makeReport(ctx context.Context, _ ricci.Vars) (ricci.Vars, erro
 	}
 	defer w.reporting.Unlock()
 	w.reportID = ""
-	if err := remove(w.Env.FS, w.reportFile()); err != nil {
+	if err := w.Env.FS.Remove(w.reportFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	env := w.Env
@@ -206,7 +207,7 @@ func (w *Worker) reportPart(_ context.Context, in ricci.Vars) (ricci.Vars, error
 	}
 	part, err := io.ReadAll(io.LimitReader(f, partSize+1))
 	if err == nil && len(part) <= partSize {
-		w.reportID, err = "", remove(w.Env.FS, w.reportFile())
+		w.reportID, err = "", w.Env.FS.Remove(w.reportFile())
 	}
 	return ricci.Vars{ricci.String("part", base64.StdEncoding.EncodeToString(part[:min(len(part), partSize)]))}, err
 }

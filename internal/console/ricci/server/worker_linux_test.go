@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/platform"
@@ -88,7 +89,7 @@ func rebootsOnce(t *testing.T, systemctl platform.Result) {
 	if calls := env.Runner.Started(); len(calls) != 1 {
 		t.Errorf("systemctl was called %q", calls)
 	}
-	if files, _ := env.FS.ReadDir(QueueDir); len(files) != 0 {
+	if files, _ := env.FS.ReadDir(truststore.QueueDir); len(files) != 0 {
 		t.Errorf("the queue still has %v", files)
 	}
 }
@@ -101,7 +102,7 @@ func TestWorker_CannotStore(t *testing.T) {
 	w := loadOn(t.Context(), t, env, n)
 	restart := queue(w, ricci.Task("cluster", "restart_service", ricci.String("servicename", "web")))
 	stop := queue(w, disable("db"))
-	check(t, env.FS.Rename(QueueDir, QueueDir+".away"))
+	check(t, env.FS.Rename(truststore.QueueDir, truststore.QueueDir+".away"))
 	w.run(t.Context(), restart)
 	w.run(t.Context(), stop)
 	if n.Starts("web") != 1 || n.Runs("db") {

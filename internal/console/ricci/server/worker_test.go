@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -38,15 +39,14 @@ func emptyCluster(version string) *xmldoc.Element {
 
 // newWorker returns a worker on a machine without a cluster. It must fence no node.
 func newWorker(t *testing.T, env *platformtest.Env) *Worker {
-	return &Worker{Env: env.Env, Log: testLog{t}, Dir: QueueDir,
+	return &Worker{Env: env.Env, Log: testLog{t}, Dir: truststore.QueueDir,
 		Fence: func(_ context.Context, node string) error {
 			t.Errorf("the worker has fenced %s", node)
 			return errors.ErrUnsupported
 		},
 		Hello:      func() ricci.Hello { return ricci.Hello{Hostname: "n1"} },
 		LockConfig: func(context.Context) (func(), error) { return func() {}, nil },
-		Rollout: &rollout.Node{Env: env.Env,
-			OnStored: func(conf *config.Config, previous time.Time) { FollowInvitations(env.FS, conf, previous) }},
+		Rollout:    &rollout.Node{Env: env.Env},
 	}
 }
 
@@ -251,7 +251,7 @@ func TestListener(t *testing.T) {
 
 func testListener(t *testing.T) {
 	env := platformtest.NewEnv(t)
-	l := &Listener{Clock: platform.SystemClock{}, Log: testLog{t}, Clients: &Clients{FS: env.FS},
+	l := &Listener{Clock: platform.SystemClock{}, Log: testLog{t}, Clients: &truststore.Clients{FS: env.FS},
 		TLS: &tls.Config{
 			Certificates: []tls.Certificate{nodeCert}, ClientAuth: tls.RequestClientCert, MinVersion: tls.VersionTLS12,
 		},

@@ -15,7 +15,8 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/haobox/haobox/internal/console/ricci/identity"
+	"github.com/haobox/haobox/internal/cluster/trust/identity"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
@@ -59,7 +60,7 @@ func RunListener(ctx context.Context, env platform.Env, args []string, o Options
 	defer end()
 	srv := &server.Listener{
 		Clock: env.Clock, Log: folded, TLS: config,
-		Clients: &server.Clients{FS: env.FS}, Announce: o.Announce,
+		Clients: &truststore.Clients{FS: env.FS}, Announce: o.Announce,
 		Worker: (&transport.Dialer{
 			Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(workerSocket)}, Clock: env.Clock,
 		}).Dial,
@@ -104,17 +105,17 @@ func open(ctx context.Context, env platform.Env, o Options) (*transport.Listener
 	if err != nil {
 		return nil, nil, err
 	}
-	err = env.FS.MkdirAll(server.StateDir, 0o755)
+	err = env.FS.MkdirAll(truststore.StateDir, 0o755)
 	if err == nil {
-		err = env.FS.MkdirAll(server.CertDir, 0o700)
+		err = env.FS.MkdirAll(truststore.CertDir, 0o700)
 	}
 	if err == nil && os.Geteuid() == 0 && uid != 0 {
 		err = leaveRoot(env, uid, gid)
 	}
 	var pair tls.Certificate
 	if err == nil {
-		if pair, err = identity.Load(env.FS, server.CertDir, name); err != nil {
-			err = fmt.Errorf("the certificate of this node in %s: %w", server.CertDir, err)
+		if pair, err = identity.Load(env.FS, truststore.CertDir, name); err != nil {
+			err = fmt.Errorf("the certificate of this node in %s: %w", truststore.CertDir, err)
 		}
 	}
 	if err != nil {
@@ -126,7 +127,7 @@ func open(ctx context.Context, env platform.Env, o Options) (*transport.Listener
 }
 
 func leaveRoot(env platform.Env, uid, gid int) error {
-	if err := os.Chown(env.FS.Path(server.CertDir), uid, gid); err != nil {
+	if err := os.Chown(env.FS.Path(truststore.CertDir), uid, gid); err != nil {
 		return err
 	}
 	if err := proc.Become(uid, gid); err != nil {
@@ -145,7 +146,7 @@ func account(name string) (uid, gid int, err error) {
 	if err != nil {
 		return 0, 0,
 			fmt.Errorf("there is no user %s: make it with \"useradd --system --home-dir %s --shell "+
-				"/usr/sbin/nologin %s\"", name, server.StateDir, name)
+				"/usr/sbin/nologin %s\"", name, truststore.StateDir, name)
 	}
 	uid, err = strconv.Atoi(u.Uid)
 	if err == nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -53,7 +54,7 @@ func newMachine(env platform.Env, node *rollout.Node) *machine {
 // worker returns a worker for this machine that has not been loaded.
 func (m *machine) worker(log server.Log) *server.Worker {
 	return &server.Worker{
-		Env: m.env, Log: log, Dir: server.QueueDir, Rollout: m.rollout, Embedded: !localnode.OnCorosync(m.env),
+		Env: m.env, Log: log, Dir: truststore.QueueDir, Rollout: m.rollout, Embedded: !localnode.OnCorosync(m.env),
 		Node: m, Fence: m.fence, Hello: m.hello, Status: m.status, LockConfig: m.lockConfig,
 		Key: func(conf *config.Config) []byte { return localnode.SecretKey(m.env, conf) },
 	}

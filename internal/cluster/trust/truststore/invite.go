@@ -1,4 +1,4 @@
-package server
+package truststore
 
 import (
 	"context"
@@ -14,9 +14,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/identity"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -146,12 +145,12 @@ func InviterCertificate(files platform.FS) (tls.Certificate, error) {
 }
 
 // Invite makes an invitation to the cluster of conf, valid for a time.
-func Invite(env platform.Env, conf *config.Config, guest Guest, valid time.Duration) (ricci.Invitation, error) {
+func Invite(env platform.Env, conf *config.Config, guest Guest, valid time.Duration) (Token, error) {
 	pair, err := InviterCertificate(env.FS)
 	if err != nil {
-		return ricci.Invitation{}, err
+		return Token{}, err
 	}
-	i := ricci.NewInvitation(pair.Certificate[0], rand.Text())
+	i := NewToken(pair.Certificate[0], rand.Text())
 	now := env.Clock.Now()
 	return i, save(env.FS, inviteFile(i.Secret), invitation{Guest: guest, Since: now, Until: now.Add(valid),
 		Cluster: conf.Name, Version: conf.Version, Written: confWritten(env.FS)}, 0o600)

@@ -1,4 +1,4 @@
-package ricci
+package truststore
 
 import (
 	"crypto/sha256"
@@ -8,21 +8,21 @@ import (
 	"strings"
 )
 
-// Invitation lets one node join the cluster once. Its text names the server that
+// Token lets one node join the cluster once. Its text names the server that
 // gave it, so the node neither sends the secret to another one nor believes it.
-type Invitation struct {
+type Token struct {
 	// server is the beginning of the SHA-256 of the server's certificate.
 	server [16]byte
 	Secret string
 }
 
-// errInvitation: the text was not copied whole.
-var errInvitation = errors.New("this is not a token of \"haobox invite\": copy the whole line")
+// errToken: the text was not copied whole.
+var errToken = errors.New("this is not a token of \"haobox invite\": copy the whole line")
 
-// NewInvitation is the invitation of a server with this certificate (DER). secret
+// NewToken is the invitation of a server with this certificate (DER). secret
 // has letters and digits alone.
-func NewInvitation(certificate []byte, secret string) Invitation {
-	i := Invitation{Secret: secret}
+func NewToken(certificate []byte, secret string) Token {
+	i := Token{Secret: secret}
 	sum := sha256.Sum256(certificate)
 	copy(i.server[:], sum[:])
 	return i
@@ -31,14 +31,14 @@ func NewInvitation(certificate []byte, secret string) Invitation {
 func code() *base32.Encoding { return base32.StdEncoding.WithPadding(base32.NoPadding) }
 
 // String returns the token for the administrator to copy.
-func (i Invitation) String() string { return code().EncodeToString(i.server[:]) + "-" + i.Secret }
+func (i Token) String() string { return code().EncodeToString(i.server[:]) + "-" + i.Secret }
 
-// ParseInvitation reads the text.
-func ParseInvitation(text string) (i Invitation, err error) {
+// ParseToken reads the text.
+func ParseToken(text string) (i Token, err error) {
 	server, secret, _ := strings.Cut(strings.TrimSpace(text), "-")
 	b, err := code().DecodeString(server)
 	if err != nil || len(b) != len(i.server) || secret == "" {
-		return i, errInvitation
+		return i, errToken
 	}
 	copy(i.server[:], b)
 	i.Secret = secret
@@ -46,7 +46,7 @@ func ParseInvitation(text string) (i Invitation, err error) {
 }
 
 // From reports whether the server with this certificate (DER) gave it.
-func (i Invitation) From(certificate []byte) bool {
+func (i Token) From(certificate []byte) bool {
 	sum := sha256.Sum256(certificate)
 	return subtle.ConstantTimeCompare(sum[:len(i.server)], i.server[:]) == 1
 }

@@ -1,14 +1,14 @@
-package ricci
+package truststore
 
 import (
 	"strings"
 	"testing"
 )
 
-func TestInvitation(t *testing.T) {
+func TestToken(t *testing.T) {
 	t.Parallel()
-	token := NewInvitation([]byte("the certificate"), "SECRET").String()
-	i, err := ParseInvitation(" " + token + "\n")
+	token := NewToken([]byte("the certificate"), "SECRET").String()
+	i, err := ParseToken(" " + token + "\n")
 	if err != nil || i.Secret != "SECRET" || !i.From([]byte("the certificate")) {
 		t.Errorf("%s is read as %+v, %v", token, i, err)
 	}
@@ -18,7 +18,7 @@ func TestInvitation(t *testing.T) {
 	server, _, _ := strings.Cut(token, "-")
 	for _, damaged := range []string{"", server, server + "-", token[2:], "AAAAAA" + token, "1" + token[1:],
 		server + "A-SECRET"} {
-		if _, err := ParseInvitation(damaged); err == nil {
+		if _, err := ParseToken(damaged); err == nil {
 			t.Errorf("%q is taken for a token", damaged)
 		}
 	}

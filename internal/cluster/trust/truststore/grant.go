@@ -1,4 +1,4 @@
-package server
+package truststore
 
 import (
 	"crypto/x509"

@@ -1,4 +1,4 @@
-package server
+package truststore
 
 import (
 	"bytes"
@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
-	"github.com/haobox/haobox/internal/console/ricci/identity"
+	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -35,8 +35,8 @@ const (
 const (
 	// maxCertFile is the largest file of a client that is read, as in the original.
 	maxCertFile = 10 << 10
-	// maxTrusted bounds the files. Our choice: each luci and each user of ccs has one.
-	maxTrusted = 1000
+	// MaxTrusted bounds the files. Our choice: each luci and each user of ccs has one.
+	MaxTrusted = 1000
 	// maxFrom bounds the addresses that are kept of a client. Our choice.
 	maxFrom = 8
 	// noteEvery is how often the use of a client is written down. Our choice.
@@ -303,7 +303,7 @@ func (c *Clients) Add(der []byte, from netip.Addr, now time.Time) error {
 		}
 		return c.forget(f) == nil
 	})
-	if len(all) >= maxTrusted {
+	if len(all) >= MaxTrusted {
 		return fmt.Errorf("there are %d trusted certificates: remove some with ricci --revoke", len(all))
 	}
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})

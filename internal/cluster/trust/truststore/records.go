@@ -1,0 +1,208 @@
+// Package truststore keeps the files that say whom this node trusts: the certificates of ricci's clients, the
+// invitations, and the revocations of both. It also wipes a node that has left its cluster. See docs/adr/0070.
+package truststore
+
+import (
+	"cmp"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+)
+
+// ids returns the IDs of the files whose names begin with prefix.
+func (c *Clients) ids(prefix string) (ids []string, err error) {
+	files, err := c.FS.ReadDir(CertDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, f := range files {
+		if id, is := strings.CutPrefix(CertDir+"/"+f.Name(), prefix); is && trust.IsID(id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids, err
+}
+
+// List returns all that this node trusts. conf is its cluster.conf, or nil.
+func (c *Clients) List(conf *config.Config, now time.Time) (all []trust.Trust, err error) {
+	add := func(t trust.Trust, valid bool) {
+		if valid && !slices.ContainsFunc(all, func(o trust.Trust) bool { return o.ID == t.ID }) {
+			all = append(all, t)
+		}
+	}
+	files, err := c.files()
+	for _, f := range files {
+		add(c.client(f, now))
+	}
+	for _, cert := range c.authorities() {
+		add(c.authority(cert, now))
+	}
+	noted, err2 := c.ids(notePrefix)
+	for _, id := range noted {
+		if chain, _ := x509.ParseCertificates(slices.Concat(c.note(id).Chain...)); len(chain) > 0 {
+			add(c.signed(chain, now))
+		}
+	}
+	if conf == nil {
+		return all, cmp.Or(err, err2)
+	}
+	invited, err3 := readInvitations(c.FS)
+	for _, id := range slices.Sorted(maps.Keys(invited)) {
+		if i := invited[id]; i.fits(conf, confWritten(c.FS)) {
+			add(c.applyRevocation(i.trust(id), now))
+		}
+	}
+	return append(all, c.key(conf)), cmp.Or(err, err2, err3)
+}
+
+// key describes the secret of the members.
+func (c *Clients) key(conf *config.Config) trust.Trust {
+	file, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	key, _ := c.FS.ReadFile(file)
+	t := trust.Trust{
+		ID: trust.ID(append([]byte("haobox trust "), key...)), Kind: trust.Key, Name: "the members", By: file,
+	}
+	if info, err := c.FS.Stat(file); err == nil {
+		t.Since = info.ModTime()
+	} else {
+		t.Name, t.By = "who knows cluster.conf", "no key: run haobox key"
+	}
+	return t
+}
+
+// Records returns what this node trusts, and the revocations that it passes on in the cluster of conf.
+// conf may be nil.
+func (c *Clients) Records(conf *config.Config, now time.Time) (r trust.Records, err error) {
+	r.Trusts, err = c.List(conf, now)
+	if err != nil || conf == nil {
+		return r, err
+	}
+	r.Revocations, err = c.Revocations(conf.Name)
+	return r, err
+}
+
+// Revocations returns the revocations that belong to a cluster.
+func (c *Clients) Revocations(cluster string) (all []trust.Revocation, err error) {
+	ids, err := c.ids(revocationPrefix)
+	for _, id := range ids {
+		var e trust.Revocation
+		if load(c.FS, revocationPrefix+id, &e) == nil && e.Cluster == cluster {
+			all = append(all, e)
+		}
+	}
+	return all, err
+}
+
+// Revoke carries out revocations and keeps them, unless it has later ones. One without a time is decided now.
+func (c *Clients) Revoke(conf *config.Config, now time.Time, ends ...trust.Revocation) error {
+	var faults []error
+	for _, e := range ends {
+		if err := c.revoke(conf, now, e); err != nil {
+			faults = append(faults, fmt.Errorf("revoke %s: %w", cmp.Or(e.Node, trust.Short(e.ID)), err))
+		}
+	}
+	return cmp.Or(faults...)
+}
+
+func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation) error {
+	if !trust.IsID(e.ID) {
+		return errors.New("this is not an ID")
+	}
+	var old trust.Revocation
+	if load(c.FS, revocationPrefix+e.ID, &old) == nil && !e.At.IsZero() && !e.At.After(old.At) {
+		return nil
+	}
+	all, err := c.List(conf, now)
+	if err != nil {
+		return err
+	}
+	if e.At.IsZero() {
+		e.At = trust.After(now, all, []trust.Revocation{old})
+	}
+	var follow []string // the IDs that end with it
+	for _, t := range all {
+		if e.Node != "" && e.Concerns(t) {
+			follow = append(follow, t.ID)
+		}
+	}
+	invited, _ := readInvitations(c.FS) // List has read them
+	for id, i := range invited {
+		if e.Node != "" && e.Concerns(i.trust(id)) { // also one that is not listed, as its node is out
+			follow = append(follow, id)
+		}
+	}
+	files, err := c.files()
+	for _, f := range files { // an authority must not let the same client in again
+		if cert, bad := x509.ParseCertificate(f.der); bad == nil && trust.ID(f.der) == e.ID &&
+			len(c.authorities()) > 0 {
+			follow = append(follow, signedID(cert))
+		}
+	}
+	for _, id := range follow {
+		err = errors.Join(err, c.revoke(conf, now,
+			trust.Revocation{ID: id, Cluster: e.Cluster, At: e.At, Until: e.Until}))
+	}
+	if e.Until.IsZero() { // the original and earlier releases know no ends
+		err = errors.Join(err,
+			c.removeIf(func(f clientFile) bool { t, _ := c.client(f, now); return t.ID == e.ID && e.Concerns(t) }))
+	}
+	if err == nil {
+		err = c.FS.MkdirAll(StateDir, 0o755)
+	}
+	if err == nil {
+		err = c.FS.MkdirAll(CertDir, 0o700)
+	}
+	if err != nil {
+		return err // it is not kept, so the next attempt does it all again
+	}
+	return save(c.FS, revocationPrefix+e.ID, e, 0o644) // root writes it, and the listener reads it
+}
+
+// Exchange takes the revocations that another member has sent, and returns this node's Records as JSON.
+func (c *Clients) Exchange(conf *config.Config, now time.Time, request []byte) ([]byte, error) {
+	var in trust.Records
+	if err := json.Unmarshal(request, &in); err != nil {
+		return nil, fmt.Errorf("read the revocations: %w", err)
+	}
+	if i := slices.IndexFunc(in.Revocations,
+		func(e trust.Revocation) bool { return conf == nil || e.Cluster != conf.Name }); i >= 0 {
+		return nil, fmt.Errorf("this node does not belong to cluster %.40q", in.Revocations[i].Cluster)
+	}
+	if err := c.Revoke(conf, now, in.Revocations...); err != nil {
+		return nil, err
+	}
+	out, err := c.Records(conf, now)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(out)
+}
+
+// minID is how much of an ID says which one is meant.
+const minID = 8
+
+// Select returns the one ID of all that begins so, or "" if there is none.
+func Select(all []string, start string) (string, error) {
+	if len(start) < minID {
+		return "", fmt.Errorf("%q is too short: give at least the first %d characters of the fingerprint",
+			start, minID)
+	}
+	found := slices.DeleteFunc(slices.Clone(all), func(id string) bool {
+		return !strings.HasPrefix(id, strings.ToLower(start))
+	})
+	slices.Sort(found)
+	if len(slices.Compact(slices.Clone(found))) > 1 {
+		return "", fmt.Errorf("several IDs begin with %s: give more of it", start)
+	}
+	return cmp.Or(found...), nil
+}
