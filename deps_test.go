@@ -472,7 +472,7 @@ func sourceFaults(fset *token.FileSet, name string, source any) (faults []string
 		if namesAgent(n) && !mayNameAgents(name) {
 			fault = "this names a fence agent: ask config.FenceAgentNamed, or the agent's driver"
 		}
-		fault = cmp.Or(fault, proseFault(name, n))
+		fault = cmp.Or(fault, proseFault(name, n), reservedCall(name, n))
 		if fault != "" {
 			faults = append(faults, fmt.Sprintf("%s: %s", fset.Position(n.Pos()), fault))
 		}

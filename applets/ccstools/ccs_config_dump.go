@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
@@ -36,11 +37,11 @@ func runDump(ctx context.Context, env platform.Env, args []string) error {
 			boolean("running", "r", "the running configuration instead of the file"),
 			boolean("version", "V", "print the version"),
 		},
-		Action: func(c *cli.Context) error { return dump(env, c.Bool("running")) },
+		Action: func(c *cli.Context) error { return dump(c.Context, env, c.Bool("running")) },
 	})
 }
 
-func dump(env platform.Env, running bool) error {
+func dump(ctx context.Context, env platform.Env, running bool) error {
 	file := config.File(env.Getenv)
 	if running {
 		file = config.RunningPath
@@ -49,7 +50,7 @@ func dump(env platform.Env, running bool) error {
 	if err != nil {
 		return exit.Errorf(dumpExitError, "%v", err)
 	}
-	host, _ := env.Hostname() // without a name there is no nodename to add
+	host := localnode.DisplayName(ctx, env, config.Decode(doc))
 	if _, err := env.Stdout.Write(config.Dump(config.Loaded(doc, host))); err != nil {
 		return exit.Errorf(dumpExitError, "%s: write the output: %v", dumpName, err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"
@@ -190,7 +191,7 @@ func (t *validateCmd) writeTemporary(c *cli.Context, doc *xmldoc.Document) error
 		return exit.Errorf(validateExitError,
 			"Selected temporary file %s already exists\nUse -o to force overwrite (dangerous)", tmp)
 	}
-	host, _ := t.env.Hostname()
+	host := localnode.DisplayName(c.Context, t.env, config.Decode(doc))
 	if err := t.env.FS.WriteFile(tmp, config.Dump(config.Loaded(doc, host)), 0o600); err != nil {
 		return exit.Errorf(validateExitError, "write the temporary file %s: %v", tmp, err)
 	}

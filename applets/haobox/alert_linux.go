@@ -38,7 +38,7 @@ func (hc hostCommands) testAlert() *cli.Command {
 			if len(all) == 0 {
 				return cmdline.Fail("haobox test-alert: %s has no alert '%s'", file, name)
 			}
-			host, _ := hc.env.Hostname()
+			host := localnode.DisplayName(c.Context, hc.env, conf)
 			e := daemon.StampAlert(hc.env, conf,
 				alert.Notification{Kind: "test", Node: host, Text: "this is a test from " + host})
 			var failed error

@@ -55,7 +55,7 @@ func (c Cluster) Admit(ctx context.Context, certificate []byte) ([]Admission, er
 	if err != nil {
 		return nil, err
 	}
-	local, err := localnode.LocalName(c.Env, conf)
+	local, err := localnode.LocalName(ctx, c.Env, conf)
 	if err != nil {
 		return nil, err
 	}

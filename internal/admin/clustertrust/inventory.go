@@ -38,13 +38,7 @@ func takeInventory(ctx context.Context, env platform.Env, running runningFunc) (
 		return nil, err
 	}
 	s := &inventory{clients: &truststore.Clients{FS: env.FS}, conf: conf}
-	var local string
-	if conf != nil {
-		local, _ = localnode.LocalName(env, conf)
-	}
-	if local == "" {
-		local, _ = env.Hostname()
-	}
+	local := localnode.DisplayName(ctx, env, conf)
 	own, err := s.clients.Records(conf, env.Clock.Now())
 	if err != nil {
 		return nil, fmt.Errorf("read whom this node trusts: %w", err)

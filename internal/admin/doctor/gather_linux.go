@@ -261,7 +261,7 @@ func (e examiner) members(ctx context.Context, f *Facts) (answer, error) {
 		return nil, errRoot
 	}
 	keys := rollout.KeysOf(e.env, f.Conf)
-	self := rollout.NewPeerState(e.env, f.Host, f.Conf).Own
+	self := rollout.NewPeerState(e.env, localnode.DisplayName(ctx, e.env, f.Conf), f.Conf).Own
 	self.Version = 0
 	p, err := rollout.OpenPeers(0, func() rollout.PeerState { return rollout.PeerState{Keys: keys, Own: self} }, nil)
 	if err != nil {
@@ -464,7 +464,7 @@ func (e examiner) driverQuestions(login *firstLogin) (all []question) {
 		ask := func(ctx context.Context, f *Facts) (answer, error) {
 			n := driver.Node{Conf: f.Conf}
 			if f.Conf != nil {
-				n.Name, _ = localnode.LocalName(e.env, f.Conf) // Another check reports a host that is not a node.
+				n.Name, _ = localnode.LocalName(ctx, e.env, f.Conf) // Another check reports a host that is not a node.
 			}
 			found, err := c.Run(ctx, e.env, n)
 			return func(f *Facts) { f.FromDrivers[c.Name] = found }, err

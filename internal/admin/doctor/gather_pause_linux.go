@@ -122,7 +122,8 @@ func dasdTimeouts(files platform.FS) (all []DiskTimeout) {
 
 // sbdTimeouts returns the watchdog timeouts of the disks on which this node has a slot.
 func (e examiner) sbdTimeouts(ctx context.Context, f *Facts) (all []DiskTimeout, err error) {
-	for _, slot := range f.Conf.SBDSlots(f.Conf.Node(localnode.MemberName(ctx, e.env, f.Conf))) {
+	local, _ := localnode.LocalName(ctx, e.env, f.Conf) // Another check reports a host that is not a node.
+	for _, slot := range f.Conf.SBDSlots(f.Conf.Node(local)) {
 		if len(slot.Devices) == 0 {
 			slot.Devices = sbd.Configured(e.env.FS)
 		}

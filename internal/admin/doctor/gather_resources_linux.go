@@ -22,7 +22,7 @@ func (e examiner) resources(ctx context.Context, f *Facts) (answer, error) {
 	if len(f.claims("")) == 0 {
 		return func(f *Facts) { f.Rivals = databases }, nil
 	}
-	name, _ := localnode.LocalName(e.env, f.Conf) // names reports it
+	name, _ := localnode.LocalName(ctx, e.env, f.Conf) // names reports it
 	found := rivals.ThisNode(e.env, cmp.Or(name, f.Host)).Inspect(ctx, f.claims(name))
 	found = append(found, daemon.AskRivals(ctx, e.env, false)...)
 	return func(f *Facts) { f.Rivals = append(found, databases...) }, nil

@@ -15,7 +15,7 @@ func (e examiner) sbd(ctx context.Context, f *Facts) (answer, error) {
 	if f.Conf == nil {
 		return nil, nil
 	}
-	node := localnode.MemberName(ctx, e.env, f.Conf)
+	node, _ := localnode.LocalName(ctx, e.env, f.Conf) // Another check reports a host that is not a node.
 	if f.Conf.SBDSlots(f.Conf.Node(node)) == nil {
 		return nil, nil
 	}

@@ -129,7 +129,8 @@ func (t Terms) addresses(ctx context.Context, env platform.Env, conf *config.Con
 
 // localNode returns the entry of this node.
 func localNode(ctx context.Context, env platform.Env, conf *config.Config) (*config.Node, error) {
-	n := conf.Node(localnode.MemberName(ctx, env, conf))
+	name, _ := localnode.LocalName(ctx, env, conf) // Without a name there is no node.
+	n := conf.Node(name)
 	if n == nil {
 		return nil, fmt.Errorf("this machine is not a node of cluster %s: invite on one that is", conf.Name)
 	}

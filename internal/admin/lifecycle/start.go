@@ -41,7 +41,7 @@ type starter struct {
 // isHere reports whether a name means this node.
 func (s *starter) isHere(ctx context.Context, name string) bool {
 	host, _ := s.Env.Hostname() // Without it, only cluster.conf counts.
-	return name == here || name == localnode.MemberName(ctx, s.Env, s.conf) ||
+	return name == here || name == localnode.DisplayName(ctx, s.Env, s.conf) ||
 		s.conf.Node(name) == nil && name == host
 }
 

@@ -72,7 +72,7 @@ func FromMembers(env platform.Env) Source {
 		if err != nil {
 			return r, err
 		}
-		local, err := localnode.LocalName(env, conf)
+		local, err := localnode.LocalName(ctx, env, conf)
 		if err != nil {
 			return r, err
 		}

@@ -25,7 +25,7 @@ func ProveFencing(ctx context.Context, env platform.Env, node string, insist boo
 	if err != nil {
 		return nil, err
 	}
-	local, err := localnode.LocalName(env, conf)
+	local, err := localnode.LocalName(ctx, env, conf)
 	if err != nil {
 		return nil, err
 	}

@@ -62,7 +62,7 @@ func Write(ctx context.Context, env platform.Env, to string) (err error) {
 	}
 	now := c.env.Clock.Now()
 	folder := "haobox-" + host + "-" + now.Format("20060102-150405")
-	k, err := c.readConfigs(ctx, host)
+	k, err := c.readConfigs(ctx)
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func unreadableSecrets(file string, err error) error {
 }
 
 // readConfigs reads the configurations, and all secrets that are where they belong.
-func (c collector) readConfigs(ctx context.Context, host string) (*knownConf, error) {
+func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 	k := &knownConf{redactor: config.NewRedactor(), files: map[string]string{}}
 	main := localnode.File(c.env)
 	files, err := c.configFiles(main)
@@ -175,7 +175,7 @@ func (c collector) readConfigs(ctx context.Context, host string) (*knownConf, er
 			k.files[file] = config.WithoutSecrets(doc)
 		}
 		if file == main {
-			c.addSubjects(ctx, k, doc, host)
+			c.addSubjects(ctx, k, doc)
 		}
 	}
 	if err := c.learnSecrets(ctx, k, secrets); err != nil {
@@ -247,7 +247,7 @@ func (c collector) listFolder(dir string) (out []string, err error) {
 }
 
 // addSubjects are the other nodes, and the services.
-func (c collector) addSubjects(ctx context.Context, k *knownConf, doc *xmldoc.Document, host string) {
+func (c collector) addSubjects(ctx context.Context, k *knownConf, doc *xmldoc.Document) {
 	conf := config.Decode(doc)
 	for _, n := range conf.Nodes {
 		k.subjects = append(k.subjects, "node:"+n.Name)
@@ -255,7 +255,7 @@ func (c collector) addSubjects(ctx context.Context, k *knownConf, doc *xmldoc.Do
 	for _, top := range conf.Set(localnode.Rules(ctx, c.env, doc, nil)).Tree {
 		k.subjects = append(k.subjects, top.ID())
 	}
-	local := cmp.Or(c.env.Getenv(localnode.NodeVariable), conf.LocalNode(host))
+	local := localnode.DisplayName(ctx, c.env, conf)
 	for _, n := range conf.Nodes {
 		if n.Name != local {
 			k.others = append(k.others, n.Name)

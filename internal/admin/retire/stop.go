@@ -42,7 +42,7 @@ func (c Cluster) StopNode(ctx context.Context, name string, force bool) (r opera
 	if err != nil {
 		return r, err
 	}
-	local := localnode.MemberName(ctx, c.Env, conf)
+	local, _ := localnode.LocalName(ctx, c.Env, conf) // A machine that is not a node has no name.
 	name = cmp.Or(name, local)
 	engine, member := Membership(ctx, c.Env)
 	if name == local && !member {

@@ -165,7 +165,7 @@ func (l *leader) open(ctx context.Context, term uint64) error {
 	if err != nil {
 		return err
 	}
-	local, err := localnode.LocalName(l.env, conf)
+	local, err := localnode.LocalName(ctx, l.env, conf)
 	if err == nil && local != l.local {
 		return errSuperseded
 	}

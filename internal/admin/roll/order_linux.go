@@ -114,7 +114,7 @@ func ask(ctx context.Context, env platform.Env, node string, q request) (answer 
 	if err != nil {
 		return answer, err
 	}
-	local, err := localnode.LocalName(env, conf)
+	local, err := localnode.LocalName(ctx, env, conf)
 	switch {
 	case err != nil:
 		return answer, err

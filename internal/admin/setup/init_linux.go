@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/secrets"
@@ -98,11 +99,8 @@ func (m Machine) proveFirst(ctx context.Context, conf *config.Config, name strin
 
 // resume completes an earlier Init with the same plan.
 func (m Machine) resume(ctx context.Context, p Plan, own *config.Config) (Result, error) {
-	hostname, err := m.Env.Hostname()
-	if err != nil {
-		return Result{}, fmt.Errorf("ask for the host name: %w", err)
-	}
-	node := own.Node(own.LocalNode(hostname))
+	local, _ := localnode.LocalName(ctx, m.Env, own) // Without a name there is no node.
+	node := own.Node(local)
 	if own.Name != p.Name || node == nil {
 		return Result{}, Taken(m.Env, own)
 	}
@@ -124,7 +122,7 @@ func (m Machine) resume(ctx context.Context, p Plan, own *config.Config) (Result
 	if p.NoStart {
 		return ResultOf(own, node.Name, false), nil
 	}
-	err = m.Start(ctx)
+	err := m.Start(ctx)
 	if err != nil {
 		return Result{}, err
 	}

@@ -72,32 +72,11 @@ func RunningConfig(env platform.Env) (*config.Config, error) {
 	return c, err
 }
 
-// LocalName returns the name in cluster.conf of this node, without asking an engine.
-func LocalName(env platform.Env, conf *config.Config) (string, error) {
-	name := env.Getenv(NodeVariable)
-	if name == "" {
-		host, err := env.Hostname()
-		if err != nil {
-			return "", fmt.Errorf("ask for the host name: %w", err)
-		}
-		name = conf.LocalNode(host)
-		if name == "" {
-			return "", fmt.Errorf("no clusternode of %s has the host name %s; set %s", conf.Name, host, NodeVariable)
-		}
-		return name, nil
-	}
-	if conf.Node(name) == nil {
-		return "", fmt.Errorf("%s is %s, which is not a clusternode of %s", NodeVariable, name, conf.Name)
-	}
-	return name, nil
-}
-
 const (
 	// EngineVariable chooses the engine: "corosync", which is the default, or
 	// "local:DIR", the embedded engine of one machine with its socket in DIR.
 	EngineVariable = "HAOBOX_ENGINE"
-	// NodeVariable is the name of the node that this process belongs to, on
-	// the embedded engine; without it, the host name decides.
+	// NodeVariable is the name of the node that this process belongs to; see LocalName.
 	NodeVariable = "HAOBOX_NODE"
 )
 

@@ -13,7 +13,6 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -95,20 +94,14 @@ func connect(ctx context.Context, env platform.Env) (cluster.Engine, error) {
 	return Observe(ctx, env, conf, corosync.Config{})
 }
 
-// MemberName returns this node's name in conf, or "". Unlike LocalName, it also finds that where the host has
-// another name, by asking the engine.
-func MemberName(ctx context.Context, env platform.Env, conf *config.Config) string {
-	name, err := LocalName(env, conf)
-	if err == nil {
-		return name
-	}
-	e, err := Observe(ctx, env, conf, corosync.Config{})
+// corosyncName returns the name that a running corosync has for this node, or "".
+func corosyncName(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, resolverLimit)
+	defer cancel()
+	e, err := engine.OpenCorosync(ctx, corosync.Config{})
 	if err != nil {
 		return ""
 	}
 	defer e.Close()
-	if conf.Node(e.Local().Name) == nil { // It is the corosync of somebody else.
-		return ""
-	}
 	return e.Local().Name
 }

@@ -42,7 +42,7 @@ func openEngine(
 	case conf == nil:
 		return nil, fmt.Errorf("open the local engine: %w", ErrConfig)
 	}
-	name, err := LocalName(env, conf)
+	name, err := LocalName(ctx, env, conf)
 	if err != nil {
 		return nil, err
 	}

@@ -2,10 +2,78 @@ package localnode
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
 )
+
+// LocalName answers "which node am I" with a name in conf. NodeVariable decides if it is set. Otherwise the host name
+// does, then a running corosync, and last the addresses of this machine. It works whether the cluster runs or not.
+func LocalName(ctx context.Context, env platform.Env, conf *config.Config) (string, error) {
+	if name := env.Getenv(NodeVariable); name != "" {
+		if conf.Node(name) == nil {
+			return "", fmt.Errorf("%s is %s, which is not a clusternode of %s", NodeVariable, name, conf.Name)
+		}
+		return name, nil
+	}
+	hostname, err := env.Hostname()
+	if err != nil {
+		return "", fmt.Errorf("ask for the host name: %w", err)
+	}
+	if name := conf.LocalNode(hostname); name != "" {
+		return name, nil
+	}
+	if !OnCorosync(env) { // All nodes of the embedded engine have the same addresses.
+		return "", fmt.Errorf("no clusternode of %s has the host name %s; set %s", conf.Name, hostname, NodeVariable)
+	}
+	if name := corosyncName(ctx); name != "" && conf.Node(name) != nil {
+		return name, nil
+	}
+	if name, found := nameByAddress(ctx, env, conf, host.Local()); found {
+		return name, nil
+	}
+	return "", fmt.Errorf("no clusternode of %s has the host name %s or an address of this machine; "+
+		"correct /etc/hosts or cluster.conf", conf.Name, hostname)
+}
+
+// nameByAddress returns the node that has one of the local addresses. It looks up all names at the same time, so that
+// one without an answer hides no other.
+func nameByAddress(ctx context.Context, env platform.Env, conf *config.Config, local []netip.Addr) (string, bool) {
+	ctx, cancel := context.WithTimeout(ctx, resolverLimit)
+	defer cancel()
+	machine := Names{Local: local, Lookup: func(name string) []netip.Addr {
+		found, _ := host.Addresses(ctx, env.Runner, name) // No answer is the same as no address.
+		return found
+	}}
+	isLocal := make([]bool, len(conf.Nodes))
+	var lookups sync.WaitGroup
+	for i, n := range conf.Nodes {
+		lookups.Go(func() { isLocal[i] = Resolves(n.Host(), machine) })
+	}
+	lookups.Wait()
+	if i := slices.Index(isLocal, true); i >= 0 {
+		return conf.Nodes[i].Name, true
+	}
+	return "", false
+}
+
+// DisplayName returns LocalName, or the host name of a machine that is not a node. conf may be nil.
+func DisplayName(ctx context.Context, env platform.Env, conf *config.Config) string {
+	if conf != nil {
+		if name, err := LocalName(ctx, env, conf); err == nil {
+			return name
+		}
+	}
+	hostname, _ := env.Hostname() // It is only shown.
+	return hostname
+}
 
 // Names holds the names and addresses that identify the local node in the
 // configuration.
@@ -22,7 +90,7 @@ type Names struct {
 	Lookup  func(string) []netip.Addr
 }
 
-// FindLocal returns the name of this node in the configuration, by the order of
+// FindLocal returns the name under which a machine would join a cluster. It follows the order of
 // cman(5): exactly; without domain; by the short part of a configured name; by
 // the names of the local addresses; by the addresses as text; by what the
 // configured names resolve to.

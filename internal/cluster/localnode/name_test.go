@@ -3,6 +3,9 @@ package localnode
 import (
 	"net/netip"
 	"testing"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
 )
 
 func TestFindLocal(t *testing.T) {
@@ -46,6 +49,17 @@ func TestFindLocal(t *testing.T) {
 		got, found := FindLocal(tc.configured, tc.n)
 		if got != tc.want || found != (tc.want != "") {
 			t.Errorf("%s: got %q, %v, want %q", tc.name, got, found, tc.want)
+		}
+	}
+}
+
+func TestNameByAddress(t *testing.T) {
+	t.Parallel()
+	conf := &config.Config{Nodes: []config.Node{{Name: "10.0.0.1"}, {Name: "n2-hb", Address: "10.0.0.2"}}}
+	for address, want := range map[string]string{"10.0.0.1": "10.0.0.1", "10.0.0.2": "n2-hb", "10.0.0.3": ""} {
+		got, found := nameByAddress(t.Context(), platform.Env{}, conf, []netip.Addr{netip.MustParseAddr(address)})
+		if got != want || found != (want != "") {
+			t.Errorf("the machine at %s is %q, want %q", address, got, want)
 		}
 	}
 }

@@ -109,6 +109,8 @@ type activation struct {
 	// conf is the new configuration, and plan what this node makes of it.
 	conf *config.Config
 	plan confchange.Plan
+	// old is the running configuration at the beginning. It is nil if no daemon has run yet.
+	old *config.Config
 	// before is the cluster at the beginning.
 	before cluster.Status
 	origin confchange.Origin
@@ -362,14 +364,9 @@ func (a *activation) reloadCorosync(ctx context.Context) error {
 	if localnode.KeepsCorosyncConf(a.Env) {
 		return nil
 	}
-	c, err := localnode.DialCorosync(ctx)
+	err := a.reload(ctx, cmp.Or(a.old, a.conf), a.conf, a.plan.Steps)
 	if err != nil {
 		return err
-	}
-	defer c.Close()
-	err = c.Reload(ctx)
-	if err != nil {
-		return fmt.Errorf("reload corosync: %w; see its log", err)
 	}
 	written := a.before
 	written.Nodes = slices.DeleteFunc(slices.Clone(written.Nodes), func(n cluster.NodeStatus) bool {

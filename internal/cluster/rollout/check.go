@@ -67,7 +67,7 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 	if plan.Err() == nil && len(plan.Differences) > 0 && localnode.OnCorosync(n.Env) {
 		n.checkAddresses(ctx, &plan, old, next)
 		n.checkDisk(&plan, old, next)
-		n.checkHostLPAR(&plan, old, next)
+		n.checkHostLPAR(ctx, &plan, old, next)
 		n.checkQdevice(ctx, &plan, old, next)
 		if localnode.KeepsCorosyncConf(n.Env) {
 			checkKept(&plan, old, next, live)
@@ -79,8 +79,8 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 }
 
 // checkHostLPAR refuses a file whose HMC devices do not fit the partition that this node runs in.
-func (n *Node) checkHostLPAR(plan *confchange.Plan, old, next *config.Config) {
-	local, _ := localnode.LocalName(n.Env, old) // Without a name there is nothing to compare.
+func (n *Node) checkHostLPAR(ctx context.Context, plan *confchange.Plan, old, next *config.Config) {
+	local, _ := localnode.LocalName(ctx, n.Env, old) // Without a name there is nothing to compare.
 	if fault, remedy := next.HostLPARFault(local, localnode.HostLPAR(n.Env)); fault != "" {
 		plan.Refuse(fault, remedy)
 	}
@@ -99,6 +99,11 @@ func (n *Node) PlanAlone(ctx context.Context, old, next *config.Config) (confcha
 
 // liveCluster returns what confchange.Compare needs to know. The result has no members if no cluster runs here.
 func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live confchange.Cluster, err error) {
+	dial := corosync.Config{Limit: AskLimit}
+	status, err := engine.Ask(ctx, AskLimit, func(ctx context.Context) (cluster.Engine, error) {
+		return localnode.Observe(ctx, n.Env, old, dial)
+	})
+	live = votesOf(status, old)
 	live.Kept = localnode.KeepsCorosyncConf(n.Env)
 	if next.Quorumd != nil {
 		live.DiskFault = errors.New("this program cannot check <quorumd>")
@@ -106,10 +111,6 @@ func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live 
 			live.DiskFault = n.QuorumDisk.CheckSettings(next)
 		}
 	}
-	dial := corosync.Config{Limit: AskLimit}
-	status, err := engine.Ask(ctx, AskLimit, func(ctx context.Context) (cluster.Engine, error) {
-		return localnode.Observe(ctx, n.Env, old, dial)
-	})
 	if errors.Is(err, cluster.ErrNotRunning) {
 		return live, nil
 	}
@@ -122,23 +123,10 @@ func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live 
 	}
 	_, noDLM := n.Env.FS.Stat(dlmPath)
 	named := next.NamedSecrets()
-	live = confchange.Cluster{
-		Quorate: status.Quorate, Needed: status.Needed, DiskAlive: status.DeviceVotes > 0,
-		Kept: live.Kept, DiskFault: live.DiskFault,
-		Corosync: match.Differences, KeyChanges: n.keyChanges(old, next), DLM: noDLM == nil,
-		MissingSecrets: secrets.Missing(n.Env.FS, named),
-		NoKey:          named != nil && localnode.SecretKey(n.Env, next) == nil,
-		Alone:          !localnode.OnCorosync(n.Env), Systemd: systemd.Running(),
-	}
-	if old.Qdevice != nil { // corosync-qdevice is also alive without corosync-qnetd.
-		local, _ := status.Node(status.Local)
-		live.DiskAlive = local.DeviceVote
-	}
-	for _, node := range status.Nodes {
-		if node.State == cluster.NodeMember {
-			live.Members = append(live.Members, int(node.ID))
-		}
-	}
+	live.Corosync, live.KeyChanges, live.DLM = match.Differences, n.keyChanges(old, next), noDLM == nil
+	live.MissingSecrets = secrets.Missing(n.Env.FS, named)
+	live.NoKey = named != nil && localnode.SecretKey(n.Env, next) == nil
+	live.Alone, live.Systemd = !localnode.OnCorosync(n.Env), systemd.Running()
 	if slices.ContainsFunc(old.Nodes, func(node config.Node) bool { return next.Node(node.Name) == nil }) {
 		live.Unfenced, err = n.unfenced(ctx, live.Members)
 	}
@@ -190,7 +178,7 @@ func (n *Node) unfenced(ctx context.Context, members []int) (ids []int, err erro
 
 // checkAddresses refuses new names that have no address, or a wrong one.
 func (n *Node) checkAddresses(ctx context.Context, plan *confchange.Plan, old, next *config.Config) {
-	local, _ := localnode.LocalName(n.Env, old) // If the host has another name, corosync reports a missing address.
+	local, _ := localnode.LocalName(ctx, n.Env, old) // Without a name, corosync reports a missing address.
 	isLocal := func(a netip.Addr) bool { return slices.Contains(host.Local(), a.Unmap()) }
 	for _, node := range next.Nodes {
 		for _, name := range corosyncconf.RingNames(&node) {

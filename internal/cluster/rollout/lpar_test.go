@@ -42,7 +42,7 @@ func TestWrongLPAR(t *testing.T) {
 		}
 		n := &Node{Env: env.Env}
 		var plan confchange.Plan
-		n.checkHostLPAR(&plan, config.Decode(doc), config.Decode(doc))
+		n.checkHostLPAR(t.Context(), &plan, config.Decode(doc), config.Decode(doc))
 		joining := &preparation{operation: n.begin(Options{})}
 		for _, err := range []error{plan.Err(), joining.refuseWrongLPAR(config.Decode(doc), "n1")} {
 			if strings.Contains(fmt.Sprint(err), "asks the HMC about CPC1/ZVM1") != wrong {

@@ -61,7 +61,7 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 	if err != nil {
 		return localnode.CannotConnect(n.Env, err)
 	}
-	defer c.Close()
+	c.Close()
 	if n.runsSample(ctx) {
 		return p.replaceSample(ctx)
 	}
@@ -75,7 +75,7 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	err = c.Reload(ctx)
+	err = n.ReloadCorosync(ctx)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errLoading, err)
 	}

@@ -67,6 +67,10 @@ func (n *Node) NewKey(ctx context.Context, force bool, gone ...string) (KeyChang
 		return KeyChange{}, fmt.Errorf("cluster.conf says keyfile=%q, secauth=%v: "+
 			`remove both with "haobox config edit", and try again`, file, conf.Totem.SecAuth)
 	}
+	err = n.CheckReload(ctx)
+	if err != nil {
+		return KeyChange{}, fmt.Errorf("the cluster keeps its key: %w", err)
+	}
 	status, err := e.Status(ctx)
 	if err != nil {
 		return KeyChange{}, err
@@ -159,13 +163,9 @@ func KeySwitchLimit(conf *config.Config) time.Duration {
 
 // loadKey makes corosync read the key file on all nodes of this node's ring.
 func (n *Node) loadKey(ctx context.Context) error {
-	c, err := corosync.DialCfg(ctx, corosync.Config{})
-	if err == nil {
-		defer c.Close()
-		err = c.Reload(ctx)
-	}
+	err := n.ReloadCorosync(ctx)
 	if err != nil {
-		return fmt.Errorf(`all nodes have the key, but corosync did not load it; run "corosync-cfgtool -R": %w`, err)
+		return fmt.Errorf(`all nodes have the key, but corosync did not load it: %w; then run "haobox key" again`, err)
 	}
 	return nil
 }

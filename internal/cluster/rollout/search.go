@@ -270,7 +270,7 @@ func (c *callers) close() {
 // NameIn returns the name of this machine in a configuration, as corosync will find it.
 func (n *Node) NameIn(ctx context.Context, conf *config.Config) (string, error) {
 	if !localnode.OnCorosync(n.Env) {
-		return localnode.LocalName(n.Env, conf)
+		return localnode.LocalName(ctx, n.Env, conf)
 	}
 	return n.begin(Options{}).localName(ctx, conf)
 }

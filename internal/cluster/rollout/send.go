@@ -74,7 +74,7 @@ func (n *Node) Send(ctx context.Context, o SendOptions) (Sent, error) {
 	if len(hosts) == 0 {
 		local := ""
 		if file == n.file() {
-			local, _ = localnode.LocalName(n.Env, conf) // A machine that is none of the nodes has no name.
+			local, _ = localnode.LocalName(ctx, n.Env, conf) // A machine that is none of the nodes has no name.
 		}
 		hosts = slices.DeleteFunc(NodeNames(conf), func(name string) bool { return name == local })
 	}
@@ -109,7 +109,7 @@ func (n *Node) tellMembers(ctx context.Context, hosts []string, topic string, fi
 	for _, reply := range channel.TellIfMember(ctx, n.Env, running, hosts, topic, file) {
 		replies[reply.Node] = reply
 	}
-	local := localnode.MemberName(ctx, n.Env, running)
+	local, _ := localnode.LocalName(ctx, n.Env, running)
 	if slices.Contains(hosts, local) {
 		data, err := json.Marshal(n.Receive(ctx, topic, file))
 		replies[local] = channel.Reply{Data: data, Err: err}

@@ -87,6 +87,7 @@ func (op *operation) transact(ctx context.Context, r confchange.Request) (confch
 // newActivation begins an activation in the cluster as it is now.
 func (t *transaction) newActivation(ctx context.Context) (a *activation, err error) {
 	a = &activation{operation: t.operation}
+	a.old, _ = t.loadRunning()
 	a.before, err = localnode.Status(ctx, t.Env)
 	local, _ := a.before.Node(a.before.Local)
 	a.origin = t.request.Origin

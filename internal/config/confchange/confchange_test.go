@@ -254,3 +254,27 @@ func TestGrammar(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckReload(t *testing.T) {
+	t.Parallel()
+	const disk = `<cman expected_votes="3"/><quorumd label="q"/>`
+	three, one, withDisk := file(t, 1, "", "a 1,b 2,c 3"), file(t, 2, "", "a 1"), file(t, 1, disk, "a 1,b 2")
+	alone := Cluster{Members: []int{1}, Quorate: true}
+	helped := Cluster{Members: []int{1}, Quorate: true, DiskAlive: true}
+	for name, tc := range map[string]struct {
+		old, next *config.Config
+		live      Cluster
+		refused   bool
+	}{
+		"a majority":                 {three, three, Cluster{Members: []int{1, 2}, Quorate: true}, false},
+		"votes lowered by hand":      {three, three, alone, true},
+		"the lost nodes are removed": {three, one, alone, false},
+		"no quorum to lose":          {three, three, Cluster{Members: []int{1}}, false},
+		"the quorum disk votes":      {withDisk, withDisk, helped, false},
+		"the quorum disk is lost":    {withDisk, withDisk, alone, true},
+	} {
+		if err := CheckReload(tc.old, tc.next, nil, tc.live); (err != nil) != tc.refused {
+			t.Errorf("%s: %v, want a refusal: %v", name, err, tc.refused)
+		}
+	}
+}

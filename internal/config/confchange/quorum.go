@@ -170,3 +170,16 @@ func (c *comparison) votes() {
 		c.add(Live, what, "")
 	}
 }
+
+// CheckReload fails if the members would lose quorum when corosync loads next in place of old, as one of steps. That
+// can happen with an unchanged file too, because a reload forgets expected votes that were lowered by hand.
+func CheckReload(old, next *config.Config, steps []Step, live Cluster) error {
+	c := &comparison{Plan: Plan{Steps: steps}, old: old, next: next, live: live}
+	votes := c.diskVotes(next, len(live.Members)) + c.memberVotes(next)
+	if needed := next.Quorum(votes); live.Quorate && votes < needed {
+		return fmt.Errorf("a reload of corosync would stop all services, because the members would have %d of %d "+
+			`votes, and quorum would be %d: start the missing nodes first, or remove them with "haobox node remove"`,
+			votes, totalVotes(next), needed)
+	}
+	return nil
+}

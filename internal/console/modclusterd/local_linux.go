@@ -15,7 +15,7 @@ func LocalView(ctx context.Context, env platform.Env, limit time.Duration) (*Clu
 	if f.Conf == nil {
 		return View(f), nil
 	}
-	f.Local, _ = localnode.LocalName(env, f.Conf)
+	f.Local, _ = localnode.LocalName(ctx, env, f.Conf)
 	if text, err := env.FS.ReadFile("/proc/uptime"); err == nil {
 		f.Uptime, _ = Uptime(text)
 	}

@@ -62,7 +62,7 @@ func (m Machine) LocalNodeName(ctx context.Context, c *Call) (string, error) {
 		return name, nil
 	}
 	for _, n := range conf.Nodes {
-		if m.IsLocalHost(ctx, c.Env, n.Name) {
+		if m.IsLocalHost(ctx, c.Env, n.Host()) {
 			return n.Name, nil
 		}
 	}

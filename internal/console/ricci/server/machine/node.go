@@ -123,7 +123,7 @@ func (m *machine) Lifecycle(ctx context.Context, o operate.LifecycleOrder) (oper
 
 // Name returns this node's name in conf, or "".
 func (m *machine) Name(conf *config.Config) string {
-	name, _ := localnode.LocalName(m.env, conf)
+	name, _ := localnode.LocalName(context.Background(), m.env, conf)
 	return name
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
@@ -20,7 +21,7 @@ func (m *machine) NewKey(ctx context.Context) (rollout.KeyChange, error) {
 
 // TestAlert sends the event of "haobox test-alert".
 func (m *machine) TestAlert(ctx context.Context, conf *config.Config, to config.Alert) error {
-	host, _ := m.env.Hostname()
+	host := localnode.DisplayName(ctx, m.env, conf)
 	e := alert.Notification{Kind: "test", Node: host, Text: "this is a test from " + host}
 	return daemon.SendAlert(ctx, m.env, to, daemon.StampAlert(m.env, conf, e))
 }

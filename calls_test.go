@@ -1,0 +1,72 @@
+package main
+
+import (
+	"go/ast"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// hostNameReaders are the files and folders that may ask for the host name, with the reason.
+var hostNameReaders = map[string]string{
+	"platform":                                      "it knows no nodes",
+	"applets/haobox/config.go":                      "the history says on which machine a file is",
+	"applets/haobox/retire_linux.go":                "the machine is no longer a node",
+	"applets/haobox-crm":                            "OCF agents call their node by its host name",
+	"applets/ksystools":                             "the nodes are those of PowerHA",
+	"applets/mkqdisk":                               "the disk's header has the host name",
+	"internal/admin/doctor":                         "it checks that the next start will find this node",
+	"internal/admin/invitation":                     "the machine is not a node yet",
+	"internal/admin/lifecycle":                      "a user may call this node by its host name",
+	"internal/admin/report":                         "the name of the archive",
+	"internal/admin/setup":                          "a new node is named after its host",
+	"internal/cluster/localnode":                    "LocalName",
+	"internal/cluster/rollout/names.go":             "the search by which a node gets its name when it starts",
+	"internal/console/luci/drill.go":                "luci's machine need not be a node",
+	"internal/console/luci/hostcert":                "the name in a certificate",
+	"internal/console/luci/machine":                 "luci's URL",
+	"internal/console/ricci/identity":               "the name in a certificate",
+	"internal/console/ricci/server/machine/node.go": "ricci's greeting has the host name",
+	"internal/ksys":                                 "the nodes are those of PowerHA",
+	"internal/services/agents/proof.go":             "an agent that runs without a cluster manager",
+	"internal/services/agents/storage":              "the name of a test file",
+}
+
+var readsHostName = regexp.MustCompile(`\b(os|[eE]nv)\.Hostname$`)
+
+// reservedCall finds a call that bypasses the one function that is responsible for it (docs/adr/0159).
+func reservedCall(file string, n ast.Node) string {
+	call, ok := n.(*ast.CallExpr)
+	if !ok {
+		return ""
+	}
+	callee := types.ExprString(call.Fun)
+	switch {
+	case readsHostName.MatchString(callee) && !mayReadHostName(file):
+		return "a node need not be named after its host: ask localnode.LocalName"
+	case strings.HasSuffix(callee, ".Reload") && len(call.Args) == 1 && types.ExprString(call.Args[0]) == "ctx" &&
+		file != "internal/cluster/rollout/reload.go":
+		return "a reload of corosync can cost quorum: call rollout.Node.ReloadCorosync"
+	}
+	return ""
+}
+
+func mayReadHostName(file string) bool {
+	return file != "." && (hostNameReaders[file] != "" || mayReadHostName(filepath.Dir(file)))
+}
+
+func TestDeps_ReservedCalls(t *testing.T) {
+	t.Parallel()
+	const source = `package p; func f() { m.env.Hostname(); os.Hostname(); url.Hostname(); cfg.Reload(ctx) }`
+	for file, want := range map[string]int{
+		"internal/admin/roll/a.go": 3, "internal/cluster/rollout/reload.go": 2, "internal/cluster/localnode/a.go": 1,
+	} {
+		faults, err := sourceFaults(token.NewFileSet(), file, source)
+		if err != nil || len(faults) != want {
+			t.Errorf("%s: %q, %v; want %d faults", file, faults, err, want)
+		}
+	}
+}
