@@ -30,11 +30,18 @@ func call[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out],
 }
 
 // endpoint returns where the operations of a command go.
-func (cn connection) endpoint(*cli.Context) (rpc.Endpoint, error) {
-	if cn.server.cluster != nil {
-		return nil, errors.New("this does not work through luci; run it on a node, without --server and HAOBOX_SERVER")
+func (cn connection) endpoint(c *cli.Context) (rpc.Endpoint, error) {
+	s := cn.server
+	if s.cluster == nil {
+		return nodeapi.Local{Node: cn.local()}, nil
 	}
-	return nodeapi.Local{Node: cn.local()}, nil
+	if !s.opened {
+		if err := s.cluster.Open(c.Context); err != nil {
+			return nil, err
+		}
+		s.opened = true
+	}
+	return s.cluster, nil
 }
 
 // ask puts the question of a handler to the user. It returns nil if the user agrees.

@@ -116,13 +116,6 @@ func callContact[In, Out any](r *clusterScope, call client.Call[In, Out], in In)
 	return out, err
 }
 
-// withhold removes from a node's answer the output of the applications that the user may neither run nor configure.
-func (r *clusterScope) withhold(answer any) {
-	if holder, is := answer.(api.OutputHolder); is && !r.may(access.Configure) {
-		holder.Withhold(func(service string) bool { return r.mayRunService(status.Short(service)) })
-	}
-}
-
 // changeContact is callContact for a call that changes something. It records the action first.
 func changeContact[In, Out any](
 	r *clusterScope, action string, call client.Call[In, Out], in In,

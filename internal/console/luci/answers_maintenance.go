@@ -16,8 +16,6 @@ import (
 	"github.com/haobox/haobox/internal/util/access"
 )
 
-func invalid(err error) error { return &webapi.Error{Kind: webapi.Invalid, Text: err.Error()} }
-
 // checkNode refuses a name that is neither "" nor that of a node.
 func (r *clusterScope) checkNode(name string) error {
 	if name != "" && r.state.conf.Node(name) == nil {

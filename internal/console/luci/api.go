@@ -19,12 +19,14 @@ import (
 	"sync"
 
 	"github.com/haobox/haobox/conf"
+	"github.com/haobox/haobox/internal/admin/nodeapi"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/internal/util/gate"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // operation is an address of the API.
@@ -66,10 +68,22 @@ func (o operation) page() route {
 	return all[slices.IndexFunc(all, func(to route) bool { return to.pattern == o.pages[0] })]
 }
 
+// route returns the route that serves the operation for a request.
+func (o operation) route(r apiRequest) route {
+	to := o.page()
+	return route{to.pattern, to.needs, func(*request) error { return r.serveCall(o, to) }}
+}
+
 // apiCall is what a request to the API has beyond one for a page.
 type apiCall struct {
 	token  *token
 	answer any
+	// readOnly marks a request that changes nothing, although it may be a POST.
+	readOnly bool
+	// streamed says that the answer has been sent.
+	streamed bool
+	// running has the IDs of the jobs that go on after the request.
+	running []string
 
 	mu sync.Mutex
 	// tasks are those that the request has started. Each channel gets its task when that has ended.
@@ -93,18 +107,19 @@ func (s *Server) withAPI(pages http.Handler) http.Handler {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = io.WriteString(w, conf.OpenAPI) // The client may be gone.
 	})
-	handle := func(pattern string, o operation) {
-		to := o.page()
+	handle := func(pattern string, routeOf func(apiRequest) route) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, req *http.Request) {
-			r := s.newRequest(w, req)
+			r := s.newRequest(w, req).forAPI()
 			r.api = &apiCall{tasks: map[string]<-chan task{}}
-			apiRequest{r}.handleCall(o, to)
+			r.handleCall(routeOf(r))
 		})
 	}
 	for _, o := range operations() {
-		handle(strings.Replace(o.pattern, " ", " "+webapi.Prefix, 1), o)
+		handle(strings.Replace(o.pattern, " ", " "+webapi.Prefix, 1), o.route)
 	}
-	handle("/", action[none]("", "", "", "/"))
+	table := nodeapi.Operations()
+	handle(webapi.Prefix+nodePattern, func(r apiRequest) route { return r.nodeRoute(table) })
+	handle("/", action[none]("", "", "", "/").route)
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if strings.HasPrefix(req.URL.Path, "/api/") {
 			mux.ServeHTTP(w, req)
@@ -114,16 +129,16 @@ func (s *Server) withAPI(pages http.Handler) http.Handler {
 	})
 }
 
-func (r apiRequest) handleCall(o operation, to route) {
+func (r apiRequest) handleCall(to route) {
 	h := r.w.Header()
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "no-store")
 	r.Form, r.PostForm = url.Values{}, url.Values{}
-	err := r.dispatchCall(o, to)
+	err := r.dispatchCall(to)
 	r.failure = cmp.Or(err, r.failure)
 	r.recordOutcome()
-	if h.Get("Content-Disposition") != "" {
+	if r.api.streamed || h.Get("Content-Disposition") != "" {
 		return // The page has sent its file, or a part that is shorter than it has said.
 	}
 	if r.failure != nil {
@@ -138,7 +153,7 @@ func (r apiRequest) handleCall(o operation, to route) {
 }
 
 // dispatchCall is dispatch for the API.
-func (r apiRequest) dispatchCall(o operation, to route) error {
+func (r apiRequest) dispatchCall(to route) error {
 	if err := r.signIn().identifyByToken(); err != nil {
 		return err
 	}
@@ -146,29 +161,24 @@ func (r apiRequest) dispatchCall(o operation, to route) error {
 		place.Known(r.user.Name)
 	}
 	err := r.authorize(to.needs)
-	if err == nil && r.posted() && r.user.limit != "" && (r.scope.c == nil || r.user.limit == "viewer") {
+	if err == nil && r.acts() && r.user.limit != "" && (r.scope.c == nil || r.user.limit == "viewer") {
 		err = errForbidden // These need no permission, but a limit is meant to keep a token from them.
 	}
 	if err != nil {
 		return r.noteRefusal(to, err)
 	}
 	ctx := r.Context()
-	if r.posted() {
+	if r.acts() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(r.s.ctx, actionLimit)
 		defer cancel()
 	}
 	r.Request = r.WithContext(client.WithUser(ctx, r.user.Name))
-	serve := to.serve
-	to.serve = func(*request) error { return r.serveCall(o, to, serve) }
-	if err := inTurn(to).serve(r.request); err != nil || o.run != nil {
-		return err
-	}
-	return r.awaitTasks()
+	return inTurn(to).serve(r.request)
 }
 
 // serveCall reads the input, and runs the operation. It has its turn, and the body has arrived.
-func (r apiRequest) serveCall(o operation, to route, page func(*request) error) (err error) {
+func (r apiRequest) serveCall(o operation, to route) (err error) {
 	in := reflect.New(o.in)
 	if err := r.readInput(in); err != nil && to.pattern != "/" {
 		return r.noteRefusal(to, &webapi.Error{Kind: webapi.Invalid, Text: "read the request: " + err.Error()})
@@ -180,7 +190,10 @@ func (r apiRequest) serveCall(o operation, to route, page func(*request) error) 
 		return err
 	}
 	if o.run == nil {
-		return page(r.request)
+		if err := to.serve(r.request); err != nil {
+			return err
+		}
+		return r.awaitTasks()
 	}
 	answer, err := o.run(r.request, in.Interface())
 	if err == nil {
@@ -198,23 +211,21 @@ func jsonName(f reflect.StructField) (name string, optional bool) {
 // readInput reads the body or the query into the struct that in points to. It refuses what it does not know: a
 // mistyped "check" must not apply a change.
 func (r apiRequest) readInput(in reflect.Value) error {
-	query := r.URL.Query()
+	into := []any{in.Interface()}
 	if r.posted() {
+		into = nil
 		body := json.NewDecoder(http.MaxBytesReader(r.w, r.Body, webapi.MaxBody))
 		body.DisallowUnknownFields()
 		if err := body.Decode(in.Interface()); err != nil && err != io.EOF {
 			return errors.New(quoted(err.Error(), maxQuoted))
 		}
 	}
+	if err := readQuery(r.URL.RawQuery, into...); err != nil {
+		return err
+	}
 	for _, f := range reflect.VisibleFields(in.Elem().Type()) {
 		name, optional := jsonName(f)
 		value := in.Elem().FieldByIndex(f.Index)
-		if !r.posted() && query.Has(name) && !f.Anonymous {
-			if err := setText(value, query.Get(name)); err != nil {
-				return fmt.Errorf("%s must be a whole number", name)
-			}
-			query.Del(name)
-		}
 		allowed := f.Tag.Get("enum")
 		switch {
 		case f.Anonymous || !value.IsZero() && allowed == "" || value.IsZero() && optional:
@@ -225,20 +236,7 @@ func (r apiRequest) readInput(in reflect.Value) error {
 			return fmt.Errorf("%s must be one of %s", name, allowed)
 		}
 	}
-	for name := range query {
-		return fmt.Errorf("this operation has no parameter %.40q in its address", name)
-	}
 	return nil
-}
-
-func setText(value reflect.Value, text string) error {
-	if value.Kind() == reflect.String {
-		value.SetString(text)
-		return nil
-	}
-	n, err := strconv.Atoi(text)
-	value.SetInt(int64(n))
-	return err
 }
 
 // fillForm puts the fields of a struct that have the tag "form" into a form, as a browser would post it.
@@ -309,7 +307,11 @@ func (r apiRequest) answerWith(p *page) error {
 
 // awaitTasks waits until the tasks of an action have ended, or actionLimit is over.
 func (r apiRequest) awaitTasks() (err error) {
-	out := webapi.Outcome{Notices: r.noticesSoFar()}
+	r.scope.leaveTurn()
+	out := webapi.Outcome{Notices: r.noticesSoFar(), Running: r.api.running}
+	if out.Running != nil {
+		r.status = http.StatusAccepted
+	}
 	for id, end := range r.api.tasks {
 		select {
 		case t := <-end:
@@ -343,14 +345,17 @@ func apiNotices(all []notice) (out []webapi.Notice) {
 	return out
 }
 
-var errorStatuses = map[webapi.ErrorKind]int{
+func invalid(err error) error { return &webapi.Error{Kind: webapi.Invalid, Text: err.Error()} }
+
+var errorStatuses = map[rpc.Code]int{
 	webapi.Invalid: http.StatusBadRequest, webapi.Unauthorized: http.StatusUnauthorized,
 	webapi.Forbidden: http.StatusForbidden, webapi.NotFound: http.StatusNotFound, webapi.Failed: http.StatusConflict,
 	webapi.Outdated: http.StatusPreconditionFailed, webapi.Unconfirmed: http.StatusPreconditionRequired,
 	webapi.TooMany: http.StatusTooManyRequests, webapi.Unavailable: http.StatusServiceUnavailable,
+	webapi.Unknown: http.StatusBadGateway, rpc.Unsupported: http.StatusNotFound,
 }
 
-func kindOf(err error) webapi.ErrorKind {
+func kindOf(err error) rpc.Code {
 	is := func(causes ...error) bool {
 		return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 	}
@@ -365,10 +370,10 @@ func kindOf(err error) webapi.ErrorKind {
 		return webapi.Outdated
 	case is(errTokenGuessing, errGuessing, errRelaying):
 		return webapi.TooMany
-	case is(errNoNode, errBusy, errAccountUnknown, errStillRunning):
+	case is(rpc.ErrUnreachable, errNoNode, errBusy, errAccountUnknown, errStillRunning):
 		return webapi.Unavailable
 	}
-	return webapi.Failed
+	return cmp.Or(rpc.CodeOf(err), webapi.Failed)
 }
 
 // describeFailure returns the body for r.failure, and sets the status.
@@ -378,7 +383,8 @@ func (r apiRequest) describeFailure() *webapi.Error {
 		e = &webapi.Error{Kind: kindOf(r.failure), Text: r.failure.Error()}
 	}
 	// The cluster's Redactor must not see this text: a viewer chooses a part of it.
-	e.Text, e.Notices, r.status = config.WithoutPasswords(e.Text), r.noticesSoFar(), errorStatuses[e.Kind]
+	e.Text, e.Notices = config.WithoutPasswords(e.Text), r.noticesSoFar()
+	r.status = cmp.Or(errorStatuses[e.Kind], http.StatusConflict)
 	if e.Kind == webapi.Unauthorized {
 		r.w.Header().Set("WWW-Authenticate", "Bearer")
 	}
@@ -389,7 +395,7 @@ func (r apiRequest) describeFailure() *webapi.Error {
 // and programs need them so. "xml" has been masked already, and "event" repeats what the user has asked.
 var verbatimKeys = []string{
 	"name", "node", "nodes", "cluster", "service", "object", "owner_name", "state", "level", "id", "xml", "event",
-	"reviewed", "refused", "fingerprint",
+	"reviewed", "refused", "fingerprint", "word",
 }
 
 // withoutSecrets returns a copy of an answer in whose texts the secrets of the request's cluster are masked.

@@ -122,7 +122,7 @@ func (r *request) entry(step, action string) auditEntry {
 
 // recordsFirst reports whether dispatch writes a request to the audit log before it
 // serves it: each POST, and each address that ends like the name of a file.
-func (r *request) recordsFirst(to route) bool { return r.posted() || path.Ext(to.pattern) != "" }
+func (r *request) recordsFirst(to route) bool { return r.acts() || path.Ext(to.pattern) != "" }
 
 // describe names a request by its address and by the fields that choose what it acts on.
 // Any other field may be a secret.

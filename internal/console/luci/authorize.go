@@ -43,6 +43,6 @@ func (r *clusterScope) mayRunService(name string) bool {
 // may reports whether the user has a permission: as root, by an own grant, or through a group.
 func (u *user) may(p access.Permission, cluster string) bool {
 	own := access.Grants{Global: u.Global, Role: u.Role, Clusters: u.Clusters}
-	return u.withinLimit(p, cluster) && (u.Name == root || own.Allow(p, cluster) ||
+	return p != access.Root && u.withinLimit(p, cluster) && (u.Name == root || own.Allow(p, cluster) ||
 		slices.ContainsFunc(u.groups, func(g *user) bool { return g.may(p, cluster) }))
 }

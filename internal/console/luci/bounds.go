@@ -197,11 +197,12 @@ const (
 )
 
 // admission bounds how many requests for one cluster run at a time. They take their places in the order in which they
-// come. gathering is held for doctor and logs, which keep the answers of all nodes.
-type admission struct{ queue, places, gathering slots }
+// come. gathering is held for doctor and logs, which keep the answers of all nodes. A request that follows a long
+// operation holds following instead of its places.
+type admission struct{ queue, places, gathering, following slots }
 
 func newAdmission() admission {
-	return admission{make(slots, 1), make(slots, admissionPlaces), make(slots, 1)}
+	return admission{make(slots, 1), make(slots, admissionPlaces), make(slots, 1), make(slots, admissionPlaces)}
 }
 
 // enter takes places until it has as many as it needs, which may change meanwhile. Call leave also after an error.
@@ -246,14 +247,11 @@ func inTurn(to route) route {
 		if c == nil {
 			return serve(r)
 		}
-		d := c.reading
 		if r.scope.onlyViews() {
-			d, r.Request = c.viewing, r.WithContext(client.AsViewer(r.Context()))
-		} else if r.posted() {
-			d = c.posting
+			r.Request = r.WithContext(client.AsViewer(r.Context()))
 		}
 		r.scope.state = nil // who waits keeps no old file in memory
-		leave, err := r.scope.awaitTurn(d, gathers, least)
+		leave, err := r.scope.awaitTurn(r.scope.admission(), gathers, least)
 		r.scope.leaveTurn = sync.OnceFunc(leave)
 		defer r.scope.leaveTurn()
 		r.scope.state = c.snapshot()
@@ -263,6 +261,17 @@ func inTurn(to route) route {
 		return serve(r)
 	}
 	return to
+}
+
+// admission returns the one in which the request waits.
+func (r *clusterScope) admission() admission {
+	switch {
+	case r.onlyViews():
+		return r.c.viewing
+	case r.acts():
+		return r.c.posting
+	}
+	return r.c.reading
 }
 
 // awaitTurn receives the body, and then takes places. Call leave also after an error.

@@ -307,5 +307,6 @@ func (r *request) confirm(p *page, word string) error {
 	}
 	r.PostForm.Del("word")
 	r.PostForm.Set("confirmed", "1")
+	r.PostForm.Set(askedField, r.PostForm.Get(askedField)) // The answer is to this page, and to no later question.
 	return r.show(p)
 }

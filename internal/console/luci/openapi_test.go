@@ -19,8 +19,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/nodeapi"
 	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/internal/util/goldentest"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // onlyForBrowsers are the routes that no operation stands for.
@@ -141,6 +143,10 @@ func (d *describer) schema(t reflect.Type) object {
 		return object{"type": "string", "format": "date-time"}
 	case t == reflect.TypeFor[time.Duration]():
 		return object{"type": "integer", "format": "int64", "x-unit": "nanoseconds"}
+	case t == reflect.TypeFor[json.RawMessage]():
+		return object{}
+	case t == reflect.TypeFor[rpc.None]():
+		return object{"type": "object"}
 	case t == reflect.TypeFor[[]byte]():
 		return object{"type": "string", "format": "byte"}
 	case t.Kind() == reflect.String, t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
@@ -243,6 +249,43 @@ func (d *describer) operation(o operation) object {
 	return out
 }
 
+// fitsQuery reports whether an input can be given as the parameters of an address.
+func (d *describer) fitsQuery(in reflect.Type) bool {
+	fits := true
+	d.fields(in, func(name string, _ bool, schema object) {
+		if items, isList := schema["items"].(object); isList && items["type"] == "string" {
+			return
+		}
+		fits = fits && name != "xml" && slices.Contains([]any{"string", "integer", "boolean"}, schema["type"])
+	})
+	return fits
+}
+
+// nodeOperation describes an operation of the node API, by its method.
+func (d *describer) nodeOperation(row rpc.Row) object {
+	parameters := []any{object{"name": "cluster", "in": "path", "required": true, "schema": object{"type": "string"}}}
+	inQuery := func(name string, optional bool, schema object) {
+		if name != "yes" && name != "confirmed" || !row.ReadOnly {
+			parameters = append(parameters,
+				object{"name": name, "in": "query", "required": !optional, "schema": schema})
+		}
+	}
+	d.fields(reflect.TypeFor[webapi.CallOptions](), inQuery)
+	method, out := "post", object{"operationId": row.Name, "summary": row.Summary, "x-permission": row.Permission,
+		"responses": object{
+			"200":     object{"description": "It is done.", "content": d.content(row.Out)},
+			"default": object{"$ref": "#/components/responses/Failure"},
+		}}
+	if row.ReadOnly && d.fitsQuery(row.In) {
+		method = "get"
+		d.fields(row.In, inQuery)
+	} else if row.In.NumField() > 0 {
+		out["requestBody"] = object{"required": true, "content": d.content(row.In)}
+	}
+	out["parameters"] = parameters
+	return object{method: out}
+}
+
 // TestOpenAPI compares conf/openapi.json with what the operations and their types say. -update rewrites it.
 func TestOpenAPI(t *testing.T) {
 	t.Parallel()
@@ -253,6 +296,15 @@ func TestOpenAPI(t *testing.T) {
 		methods := object{strings.ToLower(method): d.operation(o)}
 		maps.Copy(methods, paths[address])
 		paths[address] = methods
+	}
+	for _, row := range nodeapi.Operations() {
+		address := strings.Replace(nodePattern, "{operation}", row.Name, 1)
+		if paths[address] != nil {
+			t.Errorf("an address of luci's own hides the operation %s", row.Name)
+		}
+		if !row.RootOnly() {
+			paths[address] = d.nodeOperation(row)
+		}
 	}
 	failure := object{"description": "It has failed, or was refused.",
 		"content": d.content(reflect.TypeFor[webapi.Error]())}

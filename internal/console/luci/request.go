@@ -40,7 +40,7 @@ type request struct {
 
 func (s *Server) newRequest(w http.ResponseWriter, req *http.Request) *request {
 	r := &request{Request: req, w: w, s: s, status: http.StatusOK, nonce: rand.Text(), connection: req.Context()}
-	r.scope = &clusterScope{request: r}
+	r.scope = &clusterScope{request: r, leaveTurn: func() {}}
 	return r
 }
 
@@ -55,6 +55,9 @@ const (
 )
 
 func (r *request) posted() bool { return r.Method == http.MethodPost }
+
+// acts reports whether the request may change something.
+func (r *request) acts() bool { return r.posted() && (r.api == nil || !r.api.readOnly) }
 
 func (r *request) handle(to route) {
 	h := r.w.Header()

@@ -33,6 +33,8 @@ type task struct {
 	Setup *setup `json:"setup,omitempty"`
 	// Transaction is nil unless the task changes the configuration.
 	Transaction *transaction `json:"transaction,omitempty"`
+	// private keeps the words of the node off the pages, which all users of the cluster see.
+	private bool
 	// results are the answers of the steps when the task has ended. They are not kept.
 	results []ricci.Vars
 }
@@ -95,7 +97,7 @@ func (c *cluster) launch(ctx context.Context, t task, p *peer, steps []client.St
 		return nil, errNoNode
 	}
 	if len(c.snapshot().tasks) >= maxTasks {
-		return nil, errors.New("this cluster has too many tasks; wait for them, and dismiss those that have failed")
+		return nil, errTooManyTasks
 	}
 	batch, err := p.client.Start(ctx, steps...)
 	if err != nil {
@@ -115,6 +117,10 @@ func (c *cluster) launch(ctx context.Context, t task, p *peer, steps []client.St
 
 // follow returns when the task has ended, or luci no longer follows it. The result has an Error unless it has worked.
 func (c *cluster) follow(t task) task {
+	if t.Batch == 0 && t.Error == "" {
+		c.finishTask(t, errRestarted)
+		return t
+	}
 	for pause := firstPoll; t.Error == ""; pause = min(pause*5/4, retryPause) {
 		if !c.s.await(c.ctx, nil, pause) {
 			t.Error = "The result is unknown: luci no longer follows the task."

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strconv"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/why"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
@@ -74,6 +75,8 @@ func (c *Cluster) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOp
 	change, err := post[api.Change](ctx, c, "/config", webapi.Application{XML: webapi.XML(doc), ApplyOptions: o})
 	if refusal, ok := errors.AsType[*webapi.Error](err); ok && refusal.Change != nil {
 		change = *refusal.Change
+	} else if ok && refusal.Kind == webapi.Outdated {
+		err = operate.ErrOutdated
 	}
 	return change, err
 }

@@ -3,6 +3,7 @@
 package remote
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -17,11 +18,12 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/console/webapi"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // These limits are ours.
@@ -80,7 +82,6 @@ func New(o Options) (*Cluster, error) {
 			IdleConnTimeout: connectLimit,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Timeout:       callLimit,
 	}}, nil
 }
 
@@ -164,40 +165,71 @@ func (c *Cluster) Close() { c.web.CloseIdleConnections() }
 
 // call makes one request. A refusal is a *webapi.Error.
 func call[Out any](ctx context.Context, c *Cluster, method, path string, in any) (out Out, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	defer cancel()
 	var body []byte
 	if in != nil {
 		if body, err = json.Marshal(in); err != nil {
 			return out, err
 		}
 	}
-	req, err := http.NewRequestWithContext(ctx, method, c.base.String()+webapi.Prefix+path, bytes.NewReader(body))
+	res, err := c.send(ctx, method, path, "application/json", body)
 	if err != nil {
 		return out, err
 	}
-	req.Header.Set("Authorization", "Bearer "+c.token)
-	req.Header.Set("Content-Type", "application/json")
-	res, err := c.web.Do(req)
-	if err != nil {
+	defer res.Body.Close()
+	if err := json.NewDecoder(io.LimitReader(res.Body, maxAnswer)).Decode(&out); err != nil {
 		return out, c.explain(method, err)
+	}
+	return out, nil
+}
+
+// Call implements rpc.Endpoint. luci names the user itself.
+func (c *Cluster) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
+	answers := url.Values{"yes": {strconv.FormatBool(r.Yes)}, "confirmed": r.Confirmed}
+	path := "/clusters/" + url.PathEscape(c.Name) + "/" + url.PathEscape(r.Operation) + "?" + answers.Encode()
+	res, err := c.send(ctx, http.MethodPost, path, webapi.Stream, r.Input)
+	if refusal, ok := errors.AsType[*webapi.Error](err); ok {
+		return rpc.Reply{Error: &rpc.Error{Code: refusal.Kind, Text: refusal.Text}}, nil
+	} else if err != nil {
+		return rpc.Reply{}, err
 	}
 	defer res.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	return rpc.ReadReply(progress, func(each func([]byte) error) error {
+		lines := bufio.NewScanner(res.Body)
+		lines.Buffer(nil, maxAnswer)
+		for lines.Scan() {
+			if err := each(lines.Bytes()); err != nil {
+				return err
+			}
+		}
+		return c.explain(http.MethodPost, cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
+	})
+}
+
+// send returns a response that has the status 200. A refusal is a *webapi.Error.
+func (c *Cluster) send(ctx context.Context, method, path, accept string, body []byte) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, c.base.String()+webapi.Prefix+path, bytes.NewReader(body))
 	if err != nil {
-		return out, c.explain(method, err)
+		return nil, err
 	}
-	refusal := &webapi.Error{}
-	switch {
-	case res.StatusCode == http.StatusOK && json.Unmarshal(text, &out) == nil:
-		return out, nil
-	case res.StatusCode == http.StatusAccepted:
-		return out, errors.New(`it is not done after five minutes, and goes on; see "haobox status"`)
-	case json.Unmarshal(text, refusal) != nil || refusal.Kind == "":
-		return out, fmt.Errorf("%s answers with the status %d, and not as luci's API does; "+
+	req.Header.Set("Authorization", "Bearer "+c.token)
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Accept", accept)
+	res, err := c.web.Do(req)
+	if err != nil {
+		return nil, c.explain(method, err)
+	}
+	if res.StatusCode == http.StatusOK {
+		return res, nil
+	}
+	defer res.Body.Close()
+	refusal := new(webapi.Error)
+	if json.NewDecoder(io.LimitReader(res.Body, maxAnswer)).Decode(refusal) != nil || refusal.Kind == "" {
+		return nil, fmt.Errorf("%s answers with the status %d, and not as luci's API does; "+
 			"check the address and luci's release", c.base, res.StatusCode)
-	case refusal.Kind == webapi.Outdated:
-		return out, operate.ErrOutdated
 	}
-	return out, refusal
+	return nil, refusal
 }
 
 // explain puts the error of a connection into words.
@@ -212,7 +244,7 @@ func (c *Cluster) explain(method string, err error) error {
 	}
 	op, isOp := errors.AsType[*net.OpError](err)
 	if method == http.MethodGet || isOp && op.Op == "dial" {
-		return fmt.Errorf("ask luci at %s: %w", c.base, err)
+		return rpc.Unreachable(fmt.Errorf("ask luci at %s: %w", c.base, err))
 	}
 	return fmt.Errorf(`the result is unknown, because luci at %s has not answered: %w; see "haobox status"`,
 		c.base, err)

@@ -5,6 +5,7 @@
 package webapi
 
 import (
+	"encoding/json"
 	"regexp"
 	"time"
 	"unicode/utf8"
@@ -12,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -21,30 +23,44 @@ const Prefix = "/api/v1"
 // MaxBody bounds the body of a request, in bytes. It is twice the largest cluster.conf that luci takes.
 const MaxBody = 4 << 20
 
-// ErrorKind says for programs why a request has failed.
-type ErrorKind string
+// Stream is the media type that a client accepts to get the progress of an operation of the node API, as rpc.Line.
+const Stream = "application/jsonl"
 
-// These are the kinds of errors.
+// These are the kinds of errors. A node may report others.
 const (
-	Invalid      ErrorKind = "invalid"
-	Unauthorized ErrorKind = "unauthorized"
-	Forbidden    ErrorKind = "forbidden"
-	NotFound     ErrorKind = "not_found"
-	Failed       ErrorKind = "failed"
-	Outdated     ErrorKind = "outdated"
-	Unconfirmed  ErrorKind = "unconfirmed"
-	TooMany      ErrorKind = "too_many"
-	Unavailable  ErrorKind = "unavailable"
+	Invalid     = rpc.Invalid
+	Forbidden   = rpc.Forbidden
+	Failed      = rpc.Failed
+	Unconfirmed = rpc.Unconfirmed
+
+	Unauthorized rpc.Code = "unauthorized"
+	NotFound     rpc.Code = "not_found"
+	Outdated     rpc.Code = "outdated"
+	TooMany      rpc.Code = "too_many"
+	Unavailable  rpc.Code = "unavailable"
+	Unknown      rpc.Code = "unknown"
 )
+
+// CallOptions are the parameters in the address of an operation of the node API.
+type CallOptions struct {
+	// On is the node that is to carry out the operation. Without it, luci chooses one.
+	On string `json:"on,omitempty"`
+	rpc.Answers
+}
 
 // Error is the body of each answer whose status is 400 or more.
 type Error struct {
-	// Kind is invalid, unauthorized, forbidden, not_found, failed, outdated, unconfirmed, too_many or unavailable.
-	Kind ErrorKind `json:"kind"`
+	// Kind is invalid, unauthorized, forbidden, not_found, failed, outdated, unconfirmed, too_many, unavailable,
+	// unknown or unsupported. Treat any other like failed.
+	Kind rpc.Code `json:"kind"`
 	// Text says what has gone wrong, and what to do.
 	Text string `json:"text"`
 	// Notices say what else a page would have shown.
 	Notices []Notice `json:"notices,omitempty"`
+	// Question is what a node asks. To agree, repeat the request with its ID in the parameter "confirmed".
+	Question *rpc.Question `json:"question,omitempty"`
+	// Output is what an operation has returned although it has failed.
+	Output json.RawMessage `json:"output,omitempty"`
 	// Change is what a cluster.conf that was refused would have changed.
 	Change *api.Change `json:"change,omitempty"`
 }

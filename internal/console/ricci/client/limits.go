@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -102,6 +103,26 @@ func (b budget) decode(vars ricci.Vars, out any) error {
 		return fmt.Errorf("read the answer: %w", shortenError(err))
 	}
 	return nil
+}
+
+// maxPlan bounds the lines of a question.
+const maxPlan = 1000
+
+// Fit cuts the long texts in the node's reply to an operation, and refuses one that would take too much memory.
+func (c *Client) Fit(operation string, reply rpc.Reply) (rpc.Reply, error) {
+	b := budget{perNode: maxAnswer}
+	if _, named := budgets[operation]; named {
+		b = c.budget(operation)
+	}
+	output, weight := b.measure(string(reply.Output))
+	e := reply.Error
+	if weight > b.perNode || e != nil && e.Question != nil && len(e.Question.Plan) > maxPlan {
+		return rpc.Reply{}, c.withAddress(tooLarge(b.perNode))
+	}
+	if e != nil {
+		e.Text = shorten(e.Text)
+	}
+	return rpc.Reply{Output: output, Error: e}, nil
 }
 
 // measure returns a JSON text as it is to be read, and about the memory that this takes. It

@@ -1,0 +1,242 @@
+// This file gives each operation of the node API an address in luci's API.
+
+package luci
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"reflect"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/console/webapi"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// nodePattern is the address of an operation of the node API, below webapi.Prefix.
+const nodePattern = "/clusters/{cluster}/{operation}"
+
+// nodeRoute returns the route for the operation in the address.
+func (r apiRequest) nodeRoute(table rpc.Table) route {
+	row, err := table.Find(r.PathValue("operation"))
+	switch {
+	case err == nil && row.RootOnly():
+		err = rpc.Errorf(rpc.Forbidden, "only root on a node may use %s; run the command there", row.Name)
+	case err == nil && !r.posted() && (r.Method != http.MethodGet || !row.ReadOnly):
+		err = rpc.Errorf(rpc.Invalid, "send %s as a POST", row.Name)
+	}
+	to := route{pattern: nodePattern, needs: row.Permission}
+	if err != nil {
+		to.needs, to.serve = access.View, func(*request) error { return r.noteRefusal(to, err) }
+		return to
+	}
+	r.api.readOnly = row.ReadOnly
+	to.serve = func(*request) error { return (&nodeCall{request: r.request, row: row}).serve(to) }
+	return to
+}
+
+// nodeCall is a request to the API for an operation of the node API.
+type nodeCall struct {
+	*request
+	row     rpc.Row
+	options webapi.CallOptions
+	// in points to the input.
+	in any
+	// on is the node that the options name, or nil.
+	on *peer
+}
+
+func (r *nodeCall) serve(to route) error {
+	if err := r.decode(); err != nil {
+		return r.noteRefusal(to, invalid(errors.New(quoted(err.Error(), maxQuoted))))
+	}
+	// What only administrators may read can have secrets.
+	if !r.row.ReadOnly || r.row.Permission == access.Administer {
+		r.action = quoted(strings.TrimSpace(r.row.Name+" "+targetOf(r.in)), maxQuoted)
+	}
+	if !r.scope.permits(r.row.Spec, r.in) {
+		return errForbidden
+	}
+	if r.action != "" {
+		if err := r.record(switchesOf(r.in)...); err != nil {
+			return err
+		}
+	}
+	call := rpc.Request{Operation: r.row.Name, Input: must(json.Marshal(r.in)),
+		Origin: rpc.Origin{User: r.user.Name}, Answers: r.options.Answers}
+	if r.Header.Get("Accept") == webapi.Stream {
+		r.api.streamed = true
+		rpc.Respond(r.Context(), r.w, r, call)
+		return nil
+	}
+	reply, err := r.Call(r.Context(), call, func(string) {})
+	if e := reply.Error; e != nil {
+		return &webapi.Error{Kind: e.Code, Text: e.Text, Question: e.Question, Output: reply.Output}
+	}
+	if err != nil && !r.row.ReadOnly && !errors.Is(err, rpc.ErrUnreachable) {
+		return &webapi.Error{Kind: webapi.Unknown, Text: err.Error()}
+	}
+	r.api.answer = reply.Output
+	return rpc.Unreachable(err)
+}
+
+// decode reads the options from the address, and the input from the body of a POST or the address of a GET.
+func (r *nodeCall) decode() (err error) {
+	var body []byte
+	if r.posted() {
+		if body, err = io.ReadAll(http.MaxBytesReader(r.w, r.Body, webapi.MaxBody)); err != nil {
+			return err
+		}
+	}
+	if r.in, err = r.row.Decode(body); err != nil {
+		return err
+	}
+	into := []any{&r.options}
+	if !r.posted() {
+		into = append(into, r.in)
+	}
+	if err := readQuery(r.URL.RawQuery, into...); err != nil {
+		return err
+	}
+	r.on = r.scope.state.peer(r.options.On)
+	if r.on == nil && r.options.On != "" {
+		return fmt.Errorf("luci is not connected to a node %.80q", r.options.On)
+	}
+	return nil
+}
+
+// readQuery reads the parameters of an address into the structs that into points to. It refuses an unknown one.
+func readQuery(raw string, into ...any) error {
+	values, err := url.ParseQuery(raw)
+	for _, in := range into {
+		v := reflect.ValueOf(in).Elem()
+		if v.Kind() != reflect.Struct {
+			continue
+		}
+		for _, f := range reflect.VisibleFields(v.Type()) {
+			name, _ := jsonName(f)
+			if name == "" || name == "-" || !values.Has(name) {
+				continue
+			}
+			if !setParameter(v.FieldByIndex(f.Index).Addr().Interface(), values[name]) {
+				return fmt.Errorf("%s cannot be %.40q", name, values.Get(name))
+			}
+			values.Del(name)
+		}
+	}
+	for name := range values {
+		return fmt.Errorf("this operation has no parameter %.40q in its address", name)
+	}
+	return err
+}
+
+// setParameter stores a parameter in a field that takes a list of texts, a text, a number or a boolean.
+func setParameter(field any, texts []string) (ok bool) {
+	takes := func(value []byte) bool { return json.Unmarshal(value, field) == nil }
+	return takes(must(json.Marshal(texts))) || takes(must(json.Marshal(texts[0]))) || takes([]byte(texts[0]))
+}
+
+// Call implements rpc.Endpoint. The reply has only what the user may see.
+func (r *nodeCall) Call(ctx context.Context, call rpc.Request, progress func(string)) (rpc.Reply, error) {
+	allowWrite := func() { _ = http.NewResponseController(r.w).SetWriteDeadline(r.s.now().Add(writeLimit)) }
+	defer allowWrite()
+	forward := r.change
+	if r.row.ReadOnly {
+		forward = r.look
+	}
+	reply, err := forward(ctx, call, func(line string) { allowWrite(); progress(line) })
+	if err == nil {
+		reply, err = r.masked(reply)
+	}
+	r.failure = failureOf(reply, err)
+	return reply, err
+}
+
+func failureOf(reply rpc.Reply, err error) error {
+	if reply.Error != nil {
+		return reply.Error
+	}
+	return err
+}
+
+// look forwards a call that changes nothing. One that may wait for hours must not keep pages from their turn.
+func (r *nodeCall) look(ctx context.Context, call rpc.Request, progress func(string)) (rpc.Reply, error) {
+	if r.row.TimeLimit() > actionLimit {
+		following := r.scope.admission().following
+		select {
+		case following <- struct{}{}:
+			defer following.release()
+		default:
+			return rpc.Reply{}, rpc.Unreachable(errBusy)
+		}
+		r.scope.leaveTurn()
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.row.TimeLimit()+rpc.ReplyMargin)
+	defer cancel()
+	c := r.scope.c
+	return c.endpoint(r.row.Spec, r.on, r.in).Call(ctx, call, func(line string) { progress(c.forAllUsers(line)) })
+}
+
+// change forwards a call as a job, and waits for as long as the client does.
+func (r *nodeCall) change(_ context.Context, call rpc.Request, progress func(string)) (rpc.Reply, error) {
+	var reply rpc.Reply
+	var lost error
+	to, limit := r.scope.c.endpoint(r.row.Spec, r.on, r.in), r.row.TimeLimit()+rpc.ReplyMargin
+	t := task{Title: r.action, User: r.user.Name, Steps: []string{"running"},
+		private: r.row.Permission == access.Administer}
+	j, err := r.scope.c.startJob(t, func(ctx context.Context, j *job) error {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		reply, lost = to.Call(ctx, call, j.progress)
+		return failureOf(reply, lost)
+	})
+	if err != nil {
+		return rpc.Reply{}, rpc.Unreachable(err)
+	}
+	r.scope.leaveTurn()
+	for {
+		select {
+		case line := <-j.lines:
+			progress(line)
+		case <-j.ended:
+			for len(j.lines) > 0 {
+				progress(<-j.lines)
+			}
+			_ = j.collect() // reply and lost say the same.
+			return reply, lost
+		case <-r.connection.Done():
+			r.scope.leaveJob(j)
+			return rpc.Reply{}, nil // Nobody reads it.
+		}
+	}
+}
+
+// masked returns a reply without secrets, and without the output of applications that the user may not see.
+func (r *nodeCall) masked(reply rpc.Reply) (rpc.Reply, error) {
+	if e := reply.Error; e != nil {
+		hide := r.scope.c.forAllUsers
+		if r.row.ReadOnly { // A viewer chooses a part of this text, and could test guesses against the secrets.
+			hide = api.WithoutAnswers
+		}
+		tidy(reflect.ValueOf(e), hide)
+	}
+	out := reflect.New(r.row.Out)
+	if reply.Output != nil {
+		if err := json.Unmarshal(reply.Output, out.Interface()); err != nil {
+			return rpc.Reply{}, fmt.Errorf("read the output of %s: %s", r.row.Name, quoted(err.Error(), maxQuoted))
+		}
+	}
+	if reply.Error != nil && out.Elem().IsZero() {
+		return rpc.Reply{Error: reply.Error}, nil
+	}
+	r.scope.withhold(out.Interface())
+	tidy(out, r.scope.redact)
+	output, err := json.Marshal(out.Interface())
+	return rpc.Reply{Output: output, Error: reply.Error}, err
+}

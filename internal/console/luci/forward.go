@@ -1,0 +1,164 @@
+// This file is what luci adds to an operation of the node API: the user's permissions, a line in the audit log, and the
+// choice of a node. The node has all other checks. press.go is the way of a button, and api_nodes.go that of a program.
+
+package luci
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// privileged is an input for which a user needs more than the permission of its operation.
+type privileged interface{ Permissions() []access.Permission }
+
+// targetOf returns what an input acts on, or "".
+func targetOf(in any) string {
+	if t, ok := in.(rpc.Targeted); ok {
+		return t.Target()
+	}
+	return ""
+}
+
+// permits reports whether the user may call an operation with this input.
+func (r *clusterScope) permits(op rpc.Spec, in any) bool {
+	needs := []access.Permission{op.Permission}
+	if p, ok := in.(privileged); ok {
+		needs = append(needs, p.Permissions()...)
+	}
+	return !slices.ContainsFunc(needs, func(p access.Permission) bool {
+		return !r.may(p) || p == access.RunSomeService && !r.mayRunTarget(targetOf(in))
+	})
+}
+
+// mayRunTarget reports whether the user may run each service group that a node could take a name for.
+func (r *clusterScope) mayRunTarget(name string) bool {
+	// "service:vm:guest" is not the virtual machine, and no grant for a single service can name it.
+	if strings.Count(name, ":") > 1 {
+		return r.may(access.RunServices)
+	}
+	if doc := r.state.conf.Doc; findService(doc, "vm:"+name) != nil {
+		return r.mayRunService("vm:"+name) && (findService(doc, name) == nil || r.mayRunService(name))
+	}
+	return r.mayRunService(status.Short(name))
+}
+
+// switchesOf names the booleans that are set in an input, such as "force". Any other field may be a secret.
+func switchesOf(in any) (set []string) {
+	v := reflect.Indirect(reflect.ValueOf(in))
+	if v.Kind() != reflect.Struct {
+		return nil
+	}
+	for f, value := range v.Fields() {
+		if name, _ := jsonName(f); value.Kind() == reflect.Bool && value.Bool() {
+			set = append(set, name)
+		} else if f.IsExported() {
+			set = append(set, switchesOf(value.Interface())...)
+		}
+	}
+	return set
+}
+
+// withhold removes from a node's answer the output of the applications that the user may neither run nor configure.
+func (r *clusterScope) withhold(answer any) {
+	if holder, is := answer.(api.OutputHolder); is && !r.may(access.Configure) {
+		holder.Withhold(func(service string) bool { return r.mayRunService(status.Short(service)) })
+	} else if v := reflect.ValueOf(answer); v.Kind() == reflect.Pointer && !v.IsNil() {
+		r.withhold(v.Elem().Interface())
+	}
+}
+
+// query calls an operation that changes nothing, for a page that the user may see. on may be nil.
+func query[In, Out any](r *clusterScope, on *peer, op rpc.Operation[In, Out], in In) (Out, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(op.Limit, askLimit))
+	defer cancel()
+	out, err := op.Run(ctx, r.c.endpoint(rpc.Spec(op), on, in), in, rpc.Dialog{User: r.user.Name})
+	r.withhold(&out)
+	return out, err
+}
+
+// forwarder is the rpc.Endpoint that passes a request to the first of some nodes that takes it.
+type forwarder struct {
+	c        *cluster
+	nodes    []*peer
+	readOnly bool
+}
+
+// endpoint returns the way to the node on, or if that is nil, to the nodes that have the best view of the cluster. The
+// node that the input acts on comes last, because it may be about to stop.
+func (c *cluster) endpoint(op rpc.Spec, on *peer, in any) forwarder {
+	if on != nil {
+		return forwarder{c, []*peer{on}, op.ReadOnly}
+	}
+	state := c.snapshot()
+	nodes := slices.DeleteFunc(slices.Clone(state.peers), func(p *peer) bool {
+		return p.status == nil || p != state.contact && state.status.Member && !state.member(p.Name)
+	})
+	rank := func(p *peer) int {
+		switch {
+		case p.Name == targetOf(in):
+			return 2
+		case p != state.contact:
+			return 1
+		}
+		return 0
+	}
+	slices.SortStableFunc(nodes, func(a, b *peer) int { return cmp.Compare(rank(a), rank(b)) })
+	return forwarder{c, nodes, op.ReadOnly}
+}
+
+// maxAttempts bounds how many nodes get one request, so that it cannot cost luci the answers of all. Our choice.
+const maxAttempts = 3
+
+// Call implements rpc.Endpoint. A request that may have changed something is never sent again.
+func (f forwarder) Call(ctx context.Context, r rpc.Request, progress func(string)) (reply rpc.Reply, err error) {
+	err = rpc.Unreachable(errNoNode)
+	for _, p := range f.nodes[:min(len(f.nodes), maxAttempts)] {
+		reply, err = f.callNode(ctx, p, r, progress)
+		if err == nil || ctx.Err() != nil || !f.readOnly && !errors.Is(err, rpc.ErrUnreachable) {
+			break
+		}
+	}
+	return reply, err
+}
+
+func (f forwarder) callNode(ctx context.Context, p *peer, r rpc.Request, progress func(string)) (rpc.Reply, error) {
+	if err := p.reachable(); err != nil {
+		return rpc.Reply{}, rpc.Unreachable(err)
+	}
+	call, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if f.c.snapshot().member(p.Name) {
+		go func() { f.c.awaitLoss(call, p.Name); cancel() }()
+	}
+	reply, err := any(p.client).(rpc.Endpoint).Call(call, r, progress)
+	switch {
+	case err == nil:
+		return p.client.Fit(r.Operation, reply)
+	case call.Err() != nil && ctx.Err() == nil:
+		err = fmt.Errorf("the result is unknown: node %s has failed before it answered; see History and Logs", p.Name)
+	}
+	return reply, err
+}
+
+// awaitLoss returns when both luci and the other members have lost a node, or ctx has ended. The connection to a node
+// that was fenced would stay open for minutes.
+func (c *cluster) awaitLoss(ctx context.Context, name string) {
+	for {
+		_, change := c.changes.peek()
+		state := c.snapshot()
+		lost := state.peer(name).reachable() != nil && state.status.Member && !state.member(name)
+		if lost || !c.s.await(ctx, change, maintenanceInterval) {
+			return
+		}
+	}
+}

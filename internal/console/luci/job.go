@@ -1,0 +1,125 @@
+package luci
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/fold"
+)
+
+// job is work that luci does in the background, so that it goes on if the user leaves. Pages show it as a task.
+type job struct {
+	c  *cluster
+	id string
+	// task belongs to the work until ended is closed.
+	task task
+	// lines has the progress for a request that waits. If it is full, lines are dropped.
+	lines chan string
+	// err is set when ended is closed.
+	ended chan struct{}
+	err   error
+}
+
+const (
+	// maxBacklog is the capacity of job.lines. Our choice.
+	maxBacklog = 256
+
+	errTooManyTasks = refusal("this cluster has too many tasks; wait for them, and dismiss those that have failed")
+	errRestarted    = refusal("the result is unknown, because luci was restarted meanwhile; see History and Logs")
+)
+
+// startJob runs work, which must not use a request. t needs its Title, its User and at least one of its Steps. The
+// caller then calls either collect or detach.
+func (c *cluster) startJob(t task, work func(context.Context, *job) error) (*job, error) {
+	t.ID, t.Began = rand.Text(), c.s.now()
+	var j *job
+	err := c.store(func(rec *record) {
+		if len(rec.Tasks) >= maxTasks {
+			return
+		}
+		j = &job{c: c, id: t.ID, task: t, lines: make(chan string, maxBacklog), ended: make(chan struct{})}
+		rec.addTask(t)
+		c.s.workers.Go(func() {
+			defer close(j.ended)
+			j.err = work(client.WithUser(c.ctx, t.User), j)
+		})
+	})
+	if j == nil {
+		return nil, cmp.Or(err, error(errTooManyTasks))
+	}
+	c.s.warn("keep a task", err)
+	return j, nil
+}
+
+// forAllUsers returns a node's text without secrets and without the answers of applications.
+func (c *cluster) forAllUsers(text string) string {
+	return fold.Short(config.WithoutPasswords(c.snapshot().conf.Redactor().Text(api.WithoutAnswers(text))), maxOutcome)
+}
+
+// replaceTask updates a task, unless it has been dropped.
+func (rec *record) replaceTask(t task) {
+	if i := slices.IndexFunc(rec.Tasks, func(old task) bool { return old.ID == t.ID }); i >= 0 {
+		rec.Tasks[i] = t
+	}
+}
+
+// begin notes that the work has reached one of the task's Steps.
+func (j *job) begin(step int) {
+	if step != j.task.Step {
+		j.task.Step, j.task.Note = step, ""
+		j.c.s.warn("keep a task", j.c.store(func(rec *record) { rec.replaceTask(j.task) }))
+	}
+}
+
+// progress shows what the work is doing.
+func (j *job) progress(line string) {
+	line = j.c.forAllUsers(line)
+	if !j.task.private {
+		j.task.Note = line
+		j.c.update(func() { j.c.record.replaceTask(j.task) })
+	}
+	if len(j.lines) < cap(j.lines) {
+		j.lines <- line
+	}
+}
+
+// collect returns the error of a job that has ended. The caller tells the user, so the task goes.
+func (j *job) collect() error {
+	j.c.s.warn("forget a task", j.c.dropTask(j.id))
+	return j.err
+}
+
+// detach leaves the result to the audit log. A failure also stays on the pages.
+func (j *job) detach() {
+	j.c.update(func() {
+		if j.c.ctx.Err() == nil {
+			j.c.s.workers.Go(func() { <-j.ended; j.c.finishTask(j.task, j.err) })
+		}
+	})
+}
+
+// finishTask notes the end of a task for which nobody waits.
+func (c *cluster) finishTask(t task, err error) {
+	if c.ctx.Err() != nil {
+		return // The next luci finds the task.
+	}
+	if err != nil {
+		err = errors.New(c.forAllUsers(err.Error()))
+	}
+	c.s.audit(auditEntry{User: t.User, Cluster: c.name, Action: "Finished: " + t.Title}, err)
+	if err == nil {
+		c.s.warn("forget a task", c.dropTask(t.ID))
+		return
+	}
+	t.Error = sentence(err)
+	if t.private {
+		t.Error = "The audit log has the reason."
+	}
+	c.s.warn("keep a task", c.store(func(rec *record) { rec.replaceTask(t) }))
+}

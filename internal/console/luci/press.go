@@ -1,0 +1,220 @@
+// This file is how a button calls an operation of the node API.
+
+package luci
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// order says how a page presents an operation.
+type order[Out any] struct {
+	// title names it in the audit log, as a task, and above a question: "Stop web".
+	title string
+	// doing comes before the target in a task: "stopping".
+	doing string
+	// button answers a question. tab is where the user returns to, unless the request names a page.
+	button, tab string
+	// on is the node that is to do it. If it is nil, luci chooses one.
+	on *peer
+	// again lets the user repeat a task that has failed. It may be nil.
+	again *again
+	// explain adds to the page of a question. It may be nil.
+	explain func(*page)
+	// patient has the browser wait up to pageWait for the result, and not only briefWait.
+	patient bool
+	// done tells the user of each success, if the browser has waited for it. It may be nil.
+	done func(Out)
+	// ended gets each result, also if the browser has left. It must not use the request, and may be nil.
+	ended func(Out, error)
+}
+
+// briefWait is how long a browser waits for work that has begun, before it shows that as a task. Our choice.
+const briefWait = 2 * time.Second
+
+// These fields of a form carry a dialog from one page to the next.
+const (
+	// askedField has the ID of the question on the page. Without it, "confirmed" agrees to any, as --yes does.
+	askedField = "asked"
+	// agreedField has the IDs of the questions that the user has answered.
+	agreedField = "agreed"
+	// doneField counts the inputs that were finished before the question.
+	doneField = "done"
+)
+
+// press carries out an operation for each input in turn, and ends at the first failure. It shows the node's question as
+// a page, its refusal as the error, and work that takes long as a task.
+func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out], inputs ...In) error {
+	r.action = o.title
+	t := task{Title: o.title, User: r.user.Name, Again: o.again, private: op.Permission == access.Administer}
+	for _, in := range inputs {
+		if !r.permits(rpc.Spec(op), in) {
+			return errForbidden
+		}
+		t.Steps = append(t.Steps, strings.TrimSpace(o.doing+" "+quoted(status.Short(targetOf(in)), maxQuoted)))
+	}
+	t.Step, _ = strconv.Atoi(r.PostForm.Get(doneField))
+	if t.Step < 0 || t.Step >= len(inputs) {
+		return errNotFound
+	}
+	if err := r.record(switchesOf(inputs[0])...); err != nil {
+		return err
+	}
+	c, answers, results := r.c, r.formAnswers(), []Out(nil)
+	j, err := c.startJob(t, func(ctx context.Context, j *job) error {
+		for i := t.Step; i < len(inputs); i++ {
+			j.begin(i)
+			out, err := op.Run(ctx, c.endpoint(rpc.Spec(op), o.on, inputs[i]), inputs[i],
+				rpc.Dialog{User: t.User, Answers: answers.Answers, Progress: j.progress, Ask: answers.ask})
+			if o.ended != nil && answers.open == nil {
+				o.ended(out, err)
+			}
+			if err != nil {
+				return err
+			}
+			results = append(results, out)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	// A second try is patient, because the first may have ended with a question that came too late.
+	if !r.awaitJob(j, o.patient || r.FormValue("again") != "") {
+		return r.leavePage(o.again, o.tab)
+	}
+	err = j.collect()
+	for _, out := range results {
+		if o.done != nil {
+			o.done(out)
+		}
+	}
+	switch {
+	case answers.open != nil:
+		if results == nil {
+			r.action = ""
+		}
+		r.PostForm.Set(doneField, strconv.Itoa(j.task.Step))
+		p := &page{Title: o.title + "?", Tab: o.tab,
+			Form: &form{Button: cmp.Or(o.button, "Continue"), Back: r.back(o.tab)}}
+		if o.explain != nil {
+			o.explain(p)
+		}
+		return r.showQuestion(p, answers)
+	case err != nil:
+		return errors.New(c.forAllUsers(err.Error()))
+	}
+	return r.leavePage(o.again, o.tab)
+}
+
+// leavePage drops the failed task that the user has tried again, and returns to the page of the button.
+func (r *clusterScope) leavePage(how *again, tab string) error {
+	for _, old := range r.state.tasks {
+		if old.ID == r.FormValue("again") && old.Error != "" && old.Again != nil && how != nil &&
+			old.Again.Path == how.Path && as[taskList](r.request).tryAgainButton(old) != nil {
+			r.s.warn("forget a task", r.c.dropTask(old.ID))
+		}
+	}
+	return r.redirect(r.back(tab))
+}
+
+// awaitJob reports whether a job has ended while the user was waiting. Otherwise it detaches the job. Until the node
+// reports progress, it may still ask or refuse, so the brief wait begins only then.
+func (r *clusterScope) awaitJob(j *job, patient bool) bool {
+	r.leaveTurn()
+	limit, begun := pageWait, j.lines
+	if r.api != nil {
+		limit = longWait
+	}
+	if patient || r.api != nil {
+		begun = nil
+	}
+	over, stop := r.s.Env.Clock.After(limit)
+	defer stop()
+	select {
+	case <-begun:
+		r.s.await(r.connection, j.ended, briefWait)
+	case <-j.ended:
+	case <-over:
+	case <-r.connection.Done():
+	}
+	select {
+	case <-j.ended:
+		return true
+	default:
+		r.leaveJob(j)
+		return false
+	}
+}
+
+// leaveJob ends a request before its job.
+func (r *clusterScope) leaveJob(j *job) {
+	if r.api != nil {
+		r.api.running = append(r.api.running, j.id)
+	}
+	r.action += "; still running"
+	j.detach()
+}
+
+// formAnswers are the answers that a form has to the questions of a node.
+type formAnswers struct {
+	rpc.Answers
+	// asked is the ID of the question for which the user has typed word.
+	asked, word string
+	// open is the question that the form does not answer, or nil.
+	open *rpc.Question
+}
+
+func (r *request) formAnswers() *formAnswers {
+	if !r.PostForm.Has("confirmed") {
+		return new(formAnswers)
+	}
+	return &formAnswers{
+		Answers: rpc.Answers{Yes: !r.PostForm.Has(askedField), Confirmed: slices.Clone(r.PostForm[agreedField])},
+		asked:   r.PostForm.Get(askedField), word: strings.TrimSpace(r.PostForm.Get("word")),
+	}
+}
+
+// maxQuestions ends a dialog with a node that keeps asking. Our choice.
+const maxQuestions = 100
+
+// ask is rpc.Dialog.Ask.
+func (a *formAnswers) ask(q rpc.Question) error {
+	if q.Word != "" && q.Word == a.word && (a.Yes || q.ID == a.asked) && len(a.Confirmed) < maxQuestions {
+		a.Confirmed = append(a.Confirmed, q.ID)
+		return nil
+	}
+	a.open = &q
+	return errors.New("this needs a confirmation; try again to see the question")
+}
+
+// showQuestion puts the open question of a node on a page.
+func (r *clusterScope) showQuestion(p *page, a *formAnswers) error {
+	q := a.open
+	if q.Plan != nil {
+		plan := &card{Title: "Before You Confirm"}
+		for _, text := range q.Plan {
+			plan.Notices = append(plan.Notices, notice{busy, r.c.forAllUsers(text)})
+		}
+		p.Cards = append([]*card{plan}, p.Cards...)
+	}
+	p.Form.Intro = strings.TrimSpace(p.Form.Intro + " " + r.c.forAllUsers(q.Text))
+	if q.ID != a.asked {
+		r.PostForm.Del("confirmed") // The user has not typed a wrong word.
+	}
+	r.PostForm.Set(askedField, q.ID)
+	r.PostForm[agreedField] = a.Confirmed
+	if q.Word == "" {
+		r.PostForm.Add(agreedField, q.ID)
+	}
+	return r.confirm(p, q.Word)
+}
