@@ -19,14 +19,23 @@ func call[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out],
 	if err != nil {
 		return out, failed(c, err)
 	}
-	out, err = op.Run(c.Context, to, in, rpc.Dialog{
+	out, err = op.Run(c.Context, to, in, cn.dialog(c))
+	return out, operationFailed(c, err)
+}
+
+func (cn connection) dialog(c *cli.Context) rpc.Dialog {
+	return rpc.Dialog{
 		User: cn.requester(), Answers: rpc.Answers{Yes: c.Bool("yes")}, Progress: cn.progress,
 		Ask: func(q rpc.Question) error { return cn.ask(c, q) },
-	})
-	if rpc.CodeOf(err) == rpc.Invalid {
-		return out, usage(c, "%w", err)
 	}
-	return out, failed(c, err)
+}
+
+// operationFailed gives the error of an operation its exit status.
+func operationFailed(c *cli.Context, err error) error {
+	if rpc.CodeOf(err) == rpc.Invalid {
+		return usage(c, "%w", err)
+	}
+	return failed(c, err)
 }
 
 // endpoint returns where the operations of a command go.

@@ -130,6 +130,7 @@ func (t tool) commands() []*cli.Command {
 		luciCommands{term}.command(),
 		fileCommands{term}.migrate(),
 		nodeCommands{conn}.node(),
+		operationCommands{conn}.command(),
 		statusCommands{conn}.plan(),
 		postgresCommands{conn}.postgres(),
 		serviceCommands{conn}.promote(),

@@ -20,7 +20,7 @@ import (
 var tasks = []struct{ title, commands string }{
 	{"Build a cluster", "init join invite drill"},
 	{"Monitoring", "status why logs doctor plan explain report luci"},
-	{"Maintain it", "start stop roll disarm arm idle promote backup restore " +
+	{"Maintain it", "start stop roll operation disarm arm idle promote backup restore " +
 		"secret key trust test-alert qdisk destroy"},
 	{"Change it", "service node fence qdevice attribute config apply"},
 	{"Prepare, and move in or out", "zvm-setup migrate import export corosync-conf install uninstall"},

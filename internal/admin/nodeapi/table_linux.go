@@ -2,6 +2,7 @@ package nodeapi
 
 import (
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -21,6 +22,12 @@ func Table(node operate.Local) rpc.Table {
 		// Creating a cluster, adding nodes, and trust
 
 		// Long operations, and the roll
+		runner.List.Handle(Runner(node).List),
+		runner.Follow.Handle(Runner(node).Follow),
+		runner.Resume.Handle(Runner(node).Resume),
+		runner.Cancel.Handle(Runner(node).Cancel),
+		runner.Interrupt.Handle(Runner(node).Interrupt),
+		runner.Exchange.Handle(Runner(node).Exchange),
 
 		// Drills and PostgreSQL
 
@@ -28,4 +35,15 @@ func Table(node operate.Local) rpc.Table {
 
 		// Other questions between members
 	}
+}
+
+// Runner returns a node's part in the long operations, with all their kinds.
+func Runner(node operate.Local) runner.Member {
+	return runner.Member{Node: node, Kinds: []runner.AnyKind{
+		// The roll
+
+		// Nodes and the key
+
+		// Drills and PostgreSQL
+	}}
 }

@@ -71,6 +71,12 @@ func Progress(ctx context.Context, line string) {
 	}
 }
 
+// WithProgress returns a context whose progress goes to a function instead of the client.
+func WithProgress(ctx context.Context, progress func(line string)) context.Context {
+	c := callOf(ctx)
+	return context.WithValue(ctx, callKey{}, &call{origin: c.origin, answers: c.answers, progress: progress})
+}
+
 // Confirm returns nil if the user has agreed to q. Otherwise the handler must return the error, and must not have
 // changed anything: it runs again after the answer. A user who has said yes in advance sees the plan as progress.
 func Confirm(ctx context.Context, q Question) error {
@@ -94,5 +100,8 @@ func Confirm(ctx context.Context, q Question) error {
 // Relay returns the Dialog with which a handler passes its call on to another node.
 func Relay(ctx context.Context) Dialog {
 	c := callOf(ctx)
-	return Dialog{User: c.origin.User, Answers: c.answers, Progress: func(line string) { Progress(ctx, line) }}
+	return Dialog{
+		User: c.origin.User, Call: c.origin.Call, Answers: c.answers,
+		Progress: func(line string) { Progress(ctx, line) },
+	}
 }

@@ -76,6 +76,8 @@ type Origin struct {
 	Node string `json:"node,omitempty"`
 	// Console names a client that is not root on a node of the cluster. The listener sets it, whatever the client says.
 	Console string `json:"console,omitempty"`
+	// Call is a random word of the client, by which a later request can refer to this one. It may be empty.
+	Call string `json:"call,omitempty"`
 }
 
 // Reply is the end of a call. It can have an output together with an error.
@@ -95,6 +97,8 @@ type Endpoint interface {
 type Dialog struct {
 	// User is the person who asks.
 	User string
+	// Call becomes Origin.Call.
+	Call string
 	// Answers are given in advance.
 	Answers
 	// Progress gets a line for each thing that takes time. It may be nil.
@@ -111,7 +115,7 @@ func (o Operation[In, Out]) Call(ctx context.Context, to Endpoint, in In) (Out, 
 // Run carries out the operation, and puts its questions to a user. An error of the handler is an *Error, and may come
 // with an output. Other errors are those of Endpoint.Call and Dialog.Ask.
 func (o Operation[In, Out]) Run(ctx context.Context, to Endpoint, in In, d Dialog) (out Out, err error) {
-	r := Request{Operation: o.Name, Origin: Origin{User: d.User}, Answers: d.Answers}
+	r := Request{Operation: o.Name, Origin: Origin{User: d.User, Call: d.Call}, Answers: d.Answers}
 	if r.Input, err = json.Marshal(in); err != nil {
 		return out, fmt.Errorf("encode the input of %s: %w", o.Name, err)
 	}

@@ -1,0 +1,146 @@
+package haobox
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"sync"
+	"syscall"
+	"text/tabwriter"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// operationCommands is "haobox operation".
+type operationCommands struct{ connection }
+
+func (x operationCommands) command() *cli.Command {
+	type action func(*cli.Context, runner.Selection) (api.OperationSummary, error)
+	sub := func(name, summary string, act action, flags ...cli.Flag) *cli.Command {
+		return &cli.Command{
+			Name: name, ArgsUsage: "[ID|KIND]", Usage: summary, Flags: append(flags, jsonFlag()),
+			Action: func(c *cli.Context) error {
+				if c.NArg() > 1 {
+					return usage(c, "give at most one operation")
+				}
+				o, err := act(c, runner.Selection{ID: c.Args().First()})
+				if err != nil {
+					return err
+				}
+				return x.result(c, o, fmt.Sprintf("Operation %s: %s.\n", o.ID, o.Describe()))
+			},
+		}
+	}
+	return &cli.Command{
+		Name: "operation", Usage: "list, follow, resume and cancel long operations, such as a roll or a drill",
+		Action: x.list, Flags: []cli.Flag{jsonFlag()},
+		Subcommands: []*cli.Command{
+			{Name: "list", Usage: "list the latest operation of each kind", Flags: []cli.Flag{jsonFlag()}, Action: x.list},
+			sub("follow", "show the progress of an operation, and wait for its result", x.follow),
+			sub("resume", "continue an interrupted operation", x.resume, yesFlag()),
+			sub("cancel", "stop an operation, and undo its steps", x.cancel, yesFlag(),
+				&cli.BoolFlag{Name: "force", Usage: "give up an interrupted operation without undoing anything"}),
+		},
+	}
+}
+
+func (x operationCommands) list(c *cli.Context) error {
+	if c.NArg() > 0 {
+		return usage(c, "unexpected argument %q", c.Args().First())
+	}
+	all, err := call(c, x.connection, runner.List, rpc.None{})
+	if err != nil {
+		return err
+	}
+	if len(all.Operations) == 0 {
+		return x.result(c, all, "No operation has been recorded.\n")
+	}
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "ID\tKIND\tSTATE\tSTARTED\tBY\tLEADER\tDESCRIPTION")
+	for _, o := range all.Operations {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
+			o.ID, o.Kind, o.State, o.Began.Local().Format(time.DateTime), o.By, cmp.Or(o.Leader, "-"), o.Describe())
+	}
+	_ = w.Flush() // A Builder cannot fail.
+	return x.result(c, all, b.String())
+}
+
+func (x operationCommands) follow(c *cli.Context, in runner.Selection) (api.OperationSummary, error) {
+	return call(c, x.connection, runner.Follow, in)
+}
+
+func (x operationCommands) resume(c *cli.Context, in runner.Selection) (api.OperationSummary, error) {
+	return callLong(c, x.connection, runner.Resume, in)
+}
+
+func (x operationCommands) cancel(c *cli.Context, in runner.Selection) (api.OperationSummary, error) {
+	return call(c, x.connection, runner.Cancel, runner.CancelRequest{Selection: in, Force: c.Bool("force")})
+}
+
+// callLong is call for a handler that starts a long operation. The first Ctrl-C is passed on to the operation, and the
+// command waits for its end. A second one, SIGTERM and SIGHUP end only the command.
+func callLong[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out], in In) (Out, error) {
+	return attend(c, cn, func(ctx context.Context, to rpc.Endpoint, d rpc.Dialog) (Out, error) {
+		out, err := op.Run(ctx, to, in, d)
+		if err != nil && ctx.Err() != nil && rpc.CodeOf(err) == "" {
+			err = errDetached
+		}
+		return out, err
+	})
+}
+
+var errDetached = errors.New(`interrupted; an operation that has started goes on, see "haobox operation list"`)
+
+// attend gives run a context and a dialog for which signals have the meaning that callLong describes.
+func attend[Out any](
+	c *cli.Context, cn connection, run func(context.Context, rpc.Endpoint, rpc.Dialog) (Out, error),
+) (out Out, err error) {
+	to, err := cn.endpoint(c)
+	if err != nil {
+		return out, failed(c, err)
+	}
+	d := cn.dialog(c)
+	d.Call = rand.Text()
+	interrupts := make(chan os.Signal, 1)
+	signal.Notify(interrupts, os.Interrupt)
+	ended := c.Context.Done()
+	ctx, detach := context.WithCancel(context.WithoutCancel(c.Context))
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		defer detach()
+		select {
+		case <-ctx.Done():
+		case <-ended:
+		}
+		signal.Stop(interrupts) // When it returns, the signal that has ended the context has arrived.
+		if len(interrupts) > 0 && ctx.Err() == nil {
+			cn.interrupt(ctx, to, d.Call)
+		}
+	})
+	out, err = run(ctx, to, d)
+	detach()
+	watcher.Wait()
+	return out, operationFailed(c, err)
+}
+
+// interrupt passes Ctrl-C on. If the call has started an operation, it then waits for ctx or for another signal.
+func (cn connection) interrupt(ctx context.Context, to rpc.Endpoint, call string) {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	got, err := runner.Interrupt.Call(ctx, to, runner.InterruptRequest{Call: call})
+	if err == nil && got.Found {
+		cn.progress("Interrupted. The operation stops at the next safe point.")
+		<-ctx.Done()
+	}
+}

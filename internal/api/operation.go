@@ -1,0 +1,157 @@
+package api
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/platform"
+)
+
+// OperationsFile is this node's copy of the record of long operations: the latest Operation of each kind, as a list
+// in JSON. Package admin/runner writes it. It can contain command lines, so only root may read it.
+const OperationsFile = "/var/lib/haobox/operations.json"
+
+// OperationState says how far a long operation has come.
+type OperationState string
+
+// These are the states of an operation. An interrupted one waits for a person to resume or cancel it.
+const (
+	OperationRunning     OperationState = "running"
+	OperationInterrupted OperationState = "interrupted"
+	OperationDone        OperationState = "done"
+	OperationFailed      OperationState = "failed"
+	OperationCancelled   OperationState = "cancelled"
+)
+
+// OperationSummary is the part of an Operation that every viewer may see.
+type OperationSummary struct {
+	// ID stays the same when the operation is resumed.
+	ID string `json:"id"`
+	// Kind is a word such as "roll".
+	Kind string `json:"kind"`
+	// Title names the operation within a sentence: "a drill of web".
+	Title string         `json:"title"`
+	State OperationState `json:"state"`
+	// By names the person who last started, resumed or cancelled it, and the node.
+	By    string    `json:"by"`
+	Began time.Time `json:"began"`
+	// Leader is the node that runs the steps, or that ran them last.
+	Leader string `json:"leader"`
+	// Step has begun, and is neither completed nor undone. It is "" if there is no such step.
+	Step string `json:"step,omitempty"`
+	// Detail says more about the step.
+	Detail string `json:"detail,omitempty"`
+	// Fault says why the operation is stopping or has stopped.
+	Fault string `json:"fault,omitempty"`
+}
+
+// Unfinished reports whether the operation is running or interrupted.
+func (o OperationSummary) Unfinished() bool {
+	return o.State == OperationRunning || o.State == OperationInterrupted
+}
+
+// Describe says where the operation is, or how it has ended.
+func (o OperationSummary) Describe() string {
+	at := ""
+	if o.Step != "" {
+		at = " at " + o.Step
+	}
+	switch {
+	case o.State == OperationDone:
+		return o.Title + " is done"
+	case o.State == OperationCancelled:
+		return o.Title + " was cancelled"
+	case o.State == OperationFailed:
+		return o.Title + " has failed: " + o.Fault
+	case o.State == OperationInterrupted:
+		return fmt.Sprintf("%s has stopped%s: %s", o.Title, at, o.Fault)
+	case o.Fault != "":
+		return fmt.Sprintf("%s is stopping%s: %s", o.Title, at, o.Fault)
+	case o.Detail != "":
+		at = ": " + o.Detail
+	}
+	return fmt.Sprintf("%s is in progress%s (started by %s)", o.Title, at, o.By)
+}
+
+// RollKind is the Kind of "haobox roll", which has its own options and alerts.
+const RollKind = "roll"
+
+// Remedy names the commands for an unfinished operation.
+func (o OperationSummary) Remedy() string {
+	follow, resume, cancel := "operation follow", "operation resume", "operation cancel"
+	if o.Kind == RollKind {
+		follow, resume, cancel = "roll --wait", "roll --resume", "roll --abort"
+	}
+	if o.State == OperationRunning {
+		return fmt.Sprintf(`"haobox %s" shows its progress`, follow)
+	}
+	return fmt.Sprintf(`"haobox %s" goes on, and "haobox %s" gives up`, resume, cancel)
+}
+
+// Halt is a request to stop an operation. A higher value overrides a lower one.
+type Halt int
+
+// HaltInterrupt is the Ctrl-C of the caller, and HaltCancel is "haobox operation cancel".
+const (
+	HaltInterrupt Halt = iota + 1
+	HaltCancel
+)
+
+// Operation is a long operation, such as a roll. Nodes of different releases exchange it, so a field keeps its name
+// and its meaning. Only the process that has begun a term changes it during that term, except for Halt.
+type Operation struct {
+	OperationSummary
+	// Version is that of the kind's steps and Data. A program with another one does not continue the operation.
+	Version int `json:"version"`
+	// Cluster is the name of the only cluster in which the operation counts.
+	Cluster string `json:"cluster"`
+	// Permission is what starting it has taken.
+	Permission access.Permission `json:"permission"`
+
+	// Generation grows with each new operation of the kind, Term with each new leader, and Serial with each change.
+	Generation int64  `json:"generation"`
+	Term       uint64 `json:"term"`
+	Serial     uint64 `json:"serial"`
+	// Attempt grows when a person resumes or cancels the interrupted operation.
+	Attempt int `json:"attempt"`
+	// Call identifies the call that has begun this attempt.
+	Call string `json:"call,omitempty"`
+	// Halt is what has been asked of this attempt. Any node may raise it.
+	Halt Halt `json:"halt,omitempty"`
+	// Takeovers counts the leaders that this attempt has lost.
+	Takeovers int `json:"takeovers,omitempty"`
+	// Offered says that Leader has been asked to lead, and has not begun yet.
+	Offered bool `json:"offered,omitempty"`
+	// Unlocked says that the leader works without the cluster's lock, because the cluster is not running on its node.
+	Unlocked bool `json:"unlocked,omitempty"`
+
+	// Completed are the steps that are done and not undone.
+	Completed []string `json:"completed,omitempty"`
+	// Committed says that the point of no return has been reached. It never becomes false again.
+	Committed bool `json:"committed,omitempty"`
+	// Audit is the line with which each node logs the beginning of an attempt.
+	Audit string `json:"audit,omitempty"`
+	// Data is the input and the state of the steps. Only the kind can read it.
+	Data json.RawMessage `json:"data,omitempty"`
+	// Log has the last lines of the progress, and Dropped counts those before them.
+	Log     []string `json:"log,omitempty"`
+	Dropped int      `json:"dropped,omitempty"`
+}
+
+// ReadOperations returns the operations of a cluster from OperationsFile, the newest first. A file that is missing or
+// damaged has none: the other members have copies.
+func ReadOperations(files platform.FS, cluster string) (all []Operation, err error) {
+	text, err := files.ReadFile(OperationsFile)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read the record of operations: %w", err)
+	}
+	if json.Unmarshal(text, &all) != nil {
+		return nil, nil
+	}
+	return slices.DeleteFunc(all, func(o Operation) bool { return o.Cluster != cluster }), nil
+}
