@@ -10,10 +10,12 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/nodeapi"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // maintenanceCommands put a node on standby, and the cluster into maintenance mode and out of it.
@@ -63,7 +65,15 @@ func (mc maintenanceCommands) putOnStandby(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	unsaved, err := cluster.Standby(c.Context, node, on, waitOption(c, cluster))
+	var unsaved string
+	if mc.server.cluster != nil {
+		unsaved, err = mc.server.cluster.Standby(c.Context, node, on, waitOption(c, cluster))
+	} else {
+		in := maintenance.StandbyRequest{Node: node, Off: !on}
+		in.WaitSeconds = new(waitOption(c, cluster).Seconds())
+		asked := rpc.Dialog{Answers: rpc.Answers{Yes: true}}
+		_, err = maintenance.Standby.Run(c.Context, nodeapi.Local{Node: mc.local()}, in, asked)
+	}
 	if err != nil {
 		err = fmt.Errorf("%s: %w", c.Command.HelpName, err)
 	} else {
@@ -81,7 +91,7 @@ func (mc maintenanceCommands) confirmStandby(c *cli.Context, cluster operate.Clu
 	if err != nil || !st.Quorate || st.Node(node) == nil || !st.Node(node).RGManager {
 		return nil // The request says what is wrong.
 	}
-	ask := func(question string) error { return mc.confirm(c, question) }
+	ask := func(text string, plan ...string) error { return mc.ask(c, rpc.Question{Text: text, Plan: plan}) }
 	return service.Operator{Cluster: cluster, Progress: mc.progress, Confirm: ask}.
 		ConfirmOthers(c.Context, "standby", node)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/remote"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -231,7 +232,8 @@ func (cn connection) withOperator(least, most int, do func(*cli.Context, service
 		options.Check, options.Force, options.Progress = c.Bool("check"), c.Bool("force"), cn.progress
 		return do(c, service.Operator{
 			Cluster: cluster, Clock: cn.env.Clock, Wait: waitOption(c, cluster), Options: options,
-			Progress: cn.progress, Confirm: func(question string) error { return cn.confirm(c, question) },
+			Progress:   cn.progress,
+			Confirm:    func(text string, plan ...string) error { return cn.ask(c, rpc.Question{Text: text, Plan: plan}) },
 			NoFirewall: c.Bool("no-firewall"),
 		})
 	})

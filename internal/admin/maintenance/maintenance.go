@@ -1,6 +1,5 @@
-// Package maintenance takes single nodes out of service: it puts a node on standby, and tells the cluster when an
-// administrator has confirmed that a node runs no services. Maintenance mode for the whole cluster is
-// api.Client.Disarm.
+// Package maintenance takes a node or the whole cluster out of service and back: standby, disarming, and the word of
+// an administrator that a node runs no services.
 package maintenance
 
 import (
@@ -43,6 +42,20 @@ func askStatus(ctx context.Context, env platform.Env) (*api.Status, error) {
 		return nil, fmt.Errorf("ask rgmanager: %w", err)
 	}
 	return st, nil
+}
+
+// SetStandby is BeginStandby or EndStandby for the node of a name.
+func SetStandby(
+	ctx context.Context, env platform.Env, name string, on bool, limit time.Duration,
+) (unsaved string, err error) {
+	n, err := FindNode(ctx, env, name)
+	if err != nil {
+		return "", err
+	}
+	if on {
+		return BeginStandby(ctx, env, n, limit)
+	}
+	return EndStandby(ctx, env, n)
 }
 
 // BeginStandby puts a node on standby, and waits up to limit until its services run elsewhere. It fails if a service

@@ -1,21 +1,63 @@
 package nodeapi
 
 import (
+	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // Table returns all operations with their handlers on a node. It does no I/O and starts nothing.
 func Table(node operate.Local) rpc.Table {
+	general, services := operate.Handlers{Node: node}, service.Handlers{Node: node}
+	upkeep := maintenance.Handlers{Node: node}
 	return rpc.Table{
 		// The state of the cluster
+		operate.GetHealth.Handle(general.GetHealth),
+		operate.GetStatus.Handle(general.GetStatus),
+		operate.GetWhy.Handle(general.GetWhy),
+		operate.GetPlan.Handle(general.GetPlan),
+		operate.GetNodes.Handle(general.GetNodes),
 
 		// Services
+		service.List.Handle(services.List),
+		service.Show.Handle(services.Show),
+		service.Start.Handle(services.Start),
+		service.Stop.Handle(services.Stop),
+		service.Restart.Handle(services.Restart),
+		service.Move.Handle(services.Move),
+		service.Freeze.Handle(services.Freeze),
+		service.Thaw.Handle(services.Thaw),
+		service.Refresh.Handle(services.Refresh),
+		service.RefreshAll.Handle(services.RefreshAll),
+		service.Promote.Handle(services.Promote),
+		service.Add.Handle(services.Add),
+		service.AddPostgres.Handle(services.AddPostgres),
+		service.Set.Handle(services.Set),
+		service.Remove.Handle(services.Remove),
 
 		// The configuration
+		operate.GetConfig.Handle(general.GetConfig),
+		operate.GetHistory.Handle(general.GetHistory),
+		operate.ApplyConfig.Handle(general.ApplyConfig),
+		operate.ChangeNode.Handle(general.ChangeNode),
+		operate.ListAttributes.Handle(general.ListAttributes),
+		operate.GetAttribute.Handle(general.GetAttribute),
+		operate.SetAttribute.Handle(general.SetAttribute),
+		operate.DeleteAttribute.Handle(general.DeleteAttribute),
+		operate.TestAlerts.Handle(general.TestAlerts),
 
 		// Fencing and maintenance
+		operate.GetFences.Handle(general.GetFences),
+		operate.GetProofs.Handle(general.GetProofs),
+		operate.CheckFencing.Handle(general.CheckFencing),
+		operate.ConfirmOff.Handle(general.ConfirmOff),
+		maintenance.Standby.Handle(upkeep.Standby),
+		maintenance.Idle.Handle(upkeep.Idle),
+		maintenance.Disarm.Handle(upkeep.Disarm),
+		maintenance.Arm.Handle(upkeep.Arm),
+		maintenance.Unlock.Handle(upkeep.Unlock),
 
 		// Starting, stopping and removing nodes, and the key
 

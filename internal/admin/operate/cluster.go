@@ -3,7 +3,6 @@ package operate
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/haobox/haobox/internal/admin/why"
 	"github.com/haobox/haobox/internal/api"
@@ -30,9 +29,6 @@ type Cluster interface {
 	Request(ctx context.Context, r api.Request) (api.Answer, error)
 	// Promote makes a node eligible for a service with <promote>, starts the service there, and waits for the answer.
 	Promote(ctx context.Context, p api.Promote) (api.Answer, error)
-	// Standby takes a node out of service and waits up to limit for its services to move, or brings it back.
-	// unsaved says why the decision may not outlive a restart, with or without an error.
-	Standby(ctx context.Context, node string, on bool, limit time.Duration) (unsaved string, err error)
 	// Proofs returns for each node how far it is proven that it can be fenced.
 	Proofs(ctx context.Context) ([]api.ProofStatus, error)
 	// ProveFencing asks the fence devices now about a node, or with "" about all, and returns Proofs. insist sends a

@@ -3,16 +3,133 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
+
+// These operations show and replace cluster.conf as a whole.
+var (
+	GetConfig = rpc.Operation[ConfigQuery, Configuration]{
+		Name: "config.get", Permission: access.View, ReadOnly: true, Limit: ReadLimit,
+		Summary: "Get the active cluster.conf or an earlier one. luci masks its secrets.",
+	}
+	GetHistory = rpc.Operation[rpc.None, []api.Revision]{
+		Name: "config.history", Permission: access.View, ReadOnly: true, Limit: ReadLimit,
+		Summary: "List the versions that have been active, the newest first.",
+	}
+	ApplyConfig = rpc.Operation[Application, api.Change]{
+		Name: "config.apply", Permission: access.Configure, Limit: rpc.WaitLimit,
+		Summary: "Make a cluster.conf the configuration of the running cluster, or check it.",
+	}
+)
+
+// XML is a whole cluster.conf with its secrets. It must be a field at the top of an input or an output: luci finds it
+// there by this type, masks the secrets on the way out, and restores them on the way in.
+type XML string
+
+// encoding finds the encoding in the declaration of XML.
+var encoding = regexp.MustCompile(`^(<\?xml[^>]*\sencoding\s*=\s*["'])[^"']*`)
+
+// XMLOf returns a document as a text for JSON, which can only carry UTF-8.
+func XMLOf(doc *xmldoc.Document) XML {
+	text := doc.Bytes()
+	if utf8.Valid(text) {
+		return XML(text)
+	}
+	runes := make([]rune, len(text)) // The only other encoding of xmldoc is ISO 8859-1.
+	for i, b := range text {
+		runes[i] = rune(b)
+	}
+	return XML(encoding.ReplaceAllString(string(runes), "${1}UTF-8"))
+}
+
+// ConfigQuery is the input of GetConfig.
+type ConfigQuery struct {
+	// Version is a config_version from the history. 0 means the active one.
+	Version int `json:"version,omitempty"`
+	// Previous asks for the version from before the last change that was not rolled back.
+	Previous bool `json:"previous,omitempty"`
+}
+
+// Configuration is the output of GetConfig.
+type Configuration struct {
+	Version int `json:"version"`
+	XML     XML `json:"xml"`
+}
+
+// GetConfig reads this node's files.
+func (h Handlers) GetConfig(ctx context.Context, in ConfigQuery) (Configuration, error) {
+	doc, err := h.Node.Config(ctx)
+	if err == nil && in.Previous {
+		in.Version, err = Previous(ctx, h.Node, config.VersionOf(doc))
+	}
+	if err == nil && in.Version != 0 && in.Version != config.VersionOf(doc) {
+		doc, err = h.Node.Revision(ctx, in.Version)
+	}
+	if err != nil {
+		return Configuration{}, err
+	}
+	return Configuration{Version: config.VersionOf(doc), XML: XMLOf(doc)}, nil
+}
+
+// GetHistory lists the versions that this node keeps.
+func (h Handlers) GetHistory(ctx context.Context, _ rpc.None) ([]api.Revision, error) {
+	all, err := h.Node.History(ctx)
+	return append([]api.Revision{}, all...), err
+}
+
+// Application is the input of ApplyConfig.
+type Application struct {
+	XML XML `json:"xml"`
+	// File is the name that messages give to the text.
+	File string `json:"file,omitempty"`
+	// Base is the version that must be active. With 0, the file's config_version says from which version it was made,
+	// and the file is refused if somebody else has changed the configuration since.
+	Base int `json:"base,omitempty"`
+	// Overwrite drops such changes instead.
+	Overwrite bool `json:"overwrite,omitempty"`
+	ChangeOptions
+	Waiting
+}
+
+// Target implements rpc.Targeted.
+func (Application) Target() string { return "cluster.conf" }
+
+// ApplyConfig also returns the change with a refusal. Without Force, it fails if a new service does not start.
+func (h Handlers) ApplyConfig(ctx context.Context, in Application) (change api.Change, err error) {
+	doc, err := config.Parse(cmp.Or(in.File, "cluster.conf"), []byte(in.XML))
+	if err != nil {
+		return change, rpc.Errorf(rpc.Invalid, "%v", err)
+	}
+	o := in.Options(ctx)
+	if in.WaitSeconds != nil { // The transaction has a default of its own.
+		o.Wait = in.Limit(ctx, h.Node, 0)
+	}
+	if in.Base != 0 {
+		o.Base = in.Base
+		change, err = h.Node.Apply(ctx, doc, o)
+	} else {
+		change, err = ApplyFile(ctx, h.Node, doc, o, in.Overwrite)
+	}
+	if err != nil || change.NotStarted == nil || in.Force {
+		return change, err
+	}
+	return change, fmt.Errorf(`version %d is active, but %s does not start: "haobox why %s" says why, and `+
+		`"haobox config undo" takes the change back`, change.Version, strings.Join(change.NotStarted, ", "),
+		change.NotStarted[0])
+}
 
 // ApplyFile makes a whole file the configuration. The config_version of the file says from which version it was
 // made. If somebody else has changed the configuration since, the error wraps ErrOutdated, and the Change has what

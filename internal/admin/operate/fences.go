@@ -1,14 +1,158 @@
-// This file joins the fence methods of the configuration with their proofs.
+// This file shows and proves that nodes can be fenced, and takes a person's word that one is off.
 
 package operate
 
 import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
+
+// These operations are about the fencing of nodes. Package fencedevice has those that change a device.
+var (
+	GetFences = rpc.Operation[rpc.None, FenceList]{
+		Name: "fence.list", Permission: access.View, ReadOnly: true, Limit: ReadLimit,
+		Summary: "List each node's fence devices, with the result of their last check.",
+	}
+	GetProofs = rpc.Operation[rpc.None, []api.ProofStatus]{
+		Name: "fence.proofs", Permission: access.View, ReadOnly: true, Limit: ReadLimit,
+		Summary: "Say for each node whether its fencing is proven.",
+	}
+	CheckFencing = rpc.Operation[FenceCheck, FenceList]{
+		Name: "fence.check", Permission: access.RunNodes, Limit: rpc.WaitLimit,
+		Summary: "Ask the fence devices now. No node is switched off.",
+	}
+	ConfirmOff = rpc.Operation[NodeName, Confirmation]{
+		Name: "fence.confirm", Permission: access.RunNodes, Limit: ReadLimit + confirmLimit,
+		Summary: "Confirm that a node that cannot be fenced is off.",
+	}
+)
+
+// FenceList has fence devices, in the order in which they are tried for each node.
+type FenceList struct {
+	Devices []FenceRow `json:"devices"`
+}
+
+// GetProofs asks fenced.
+func (h Handlers) GetProofs(ctx context.Context, _ rpc.None) ([]api.ProofStatus, error) {
+	return askProofs(ctx, h.Node.Env)
+}
+
+// GetFences joins the configuration with the proofs.
+func (h Handlers) GetFences(ctx context.Context, _ rpc.None) (FenceList, error) {
+	conf, err := h.Node.ConfigWith(ctx, "")
+	if err != nil {
+		return FenceList{}, err
+	}
+	proofs, err := askProofs(ctx, h.Node.Env)
+	return FenceList{FenceRows(conf, proofs, "")}, err
+}
+
+// FenceCheck is the input of CheckFencing.
+type FenceCheck struct {
+	// Node is the node whose devices are asked. "" means all nodes.
+	Node string `json:"node,omitempty"`
+	// Insist sends a password again although the device has refused it twice.
+	Insist bool `json:"insist,omitempty"`
+}
+
+// Target implements rpc.Targeted.
+func (in FenceCheck) Target() string { return in.Node }
+
+// CheckFencing fails unless all devices work. It then still returns their answers.
+func (h Handlers) CheckFencing(ctx context.Context, in FenceCheck) (FenceList, error) {
+	conf, err := h.Node.ConfigWith(ctx, in.Node)
+	if err != nil {
+		return FenceList{}, err
+	}
+	rpc.Progress(ctx, "Asking the fence devices about "+cmp.Or(in.Node, "all nodes")+". No node is switched off.")
+	proofs, err := h.Node.ProveFencing(ctx, in.Node, in.Insist)
+	if err != nil {
+		return FenceList{}, err
+	}
+	var faulty []string
+	rows, remedy := FenceRows(conf, proofs, in.Node), ""
+	for i, row := range rows {
+		why, known := api.Diagnose(row.Device, row.Detail)
+		rows[i].Detail, remedy = why, cmp.Or(remedy, known)
+		works := slices.ContainsFunc(proofs, func(s api.ProofStatus) bool {
+			s.SelfChecked = false // No other member runs that could ask.
+			return s.Name == row.Node && s.Proven()
+		})
+		if !works || row.State == FenceFailed {
+			faulty = append(faulty, row.Node)
+		}
+	}
+	if faulty != nil {
+		err = fmt.Errorf("the fencing of %s is not in order: %s", strings.Join(slices.Compact(faulty), ", "),
+			cmp.Or(remedy, `fix the device, or its entry with "haobox fence set"`))
+	}
+	return FenceList{rows}, err
+}
+
+// NodeName is an input that only names a node.
+type NodeName struct {
+	Node string `json:"node"`
+}
+
+// Target implements rpc.Targeted.
+func (in NodeName) Target() string { return in.Node }
+
+// Confirmation is the result of a person's word about a node.
+type Confirmation struct {
+	// Changed is false if the cluster was not waiting for that word.
+	Changed bool   `json:"changed"`
+	Node    string `json:"node"`
+}
+
+// ConfirmOff asks, and waits until the fence domain has taken the confirmation.
+func (h Handlers) ConfirmOff(ctx context.Context, in NodeName) (Confirmation, error) {
+	out := Confirmation{Node: in.Node}
+	if _, err := h.Node.ConfigWith(ctx, in.Node); err != nil {
+		return out, err
+	}
+	page, err := h.GetHealth(ctx, HealthQuery{Quick: true})
+	if err != nil {
+		return out, err
+	}
+	var state api.FenceState
+	if i := slices.IndexFunc(page.Nodes, func(n health.Node) bool { return n.Name == in.Node }); i >= 0 {
+		state = api.FenceState(page.Nodes[i].Fencing)
+	}
+	switch {
+	case state == api.NodeOff:
+		return out, nil
+	case state != api.NodeVictim:
+		return out, fmt.Errorf(`no fencing of %s is pending, so there is nothing to confirm; `+
+			`"haobox status" says what the cluster waits for`, in.Node)
+	case !page.Quorate:
+		return out, errors.New(`without quorum no confirmation counts: start the other nodes, ` +
+			`or go on without them with "haobox start --alone"`)
+	}
+	err = rpc.Confirm(ctx, rpc.Question{
+		Plan: []string{
+			"The cluster will take your word, and start the services of " + in.Node + " elsewhere.",
+			"If " + in.Node + " still runs, they run twice and destroy their data. " +
+				"A node that does not answer may still be running.",
+		},
+		Text: "Have you switched " + in.Node + " off, or seen that it is off?",
+	})
+	if err == nil {
+		err = h.Node.ConfirmOff(ctx, in.Node)
+	}
+	out.Changed = err == nil
+	return out, err
+}
 
 // The states of a FenceRow.
 const (

@@ -8,12 +8,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/suggest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -25,6 +26,55 @@ const (
 	// confirmPause is the time between two looks at the fence domain. Our choice.
 	confirmPause = 100 * time.Millisecond
 )
+
+// These operations list and rename nodes.
+var (
+	GetNodes = rpc.Operation[rpc.None, NodeList]{
+		Name: "node.list", Permission: access.View, ReadOnly: true, Limit: ReadLimit,
+		Summary: "List the nodes with their states, fencing and services.",
+	}
+	ChangeNode = rpc.Operation[NodeChange, api.Change]{
+		Name: "node.set", Permission: access.ChangeNodes, Limit: rpc.WaitLimit,
+		Summary: "Give a stopped node another name or other addresses.",
+	}
+)
+
+// NodeChange is the input of ChangeNode. What is empty stays as it is. If all is, the members look the node's names
+// up again.
+type NodeChange struct {
+	Node string `json:"node"`
+	// Name is its new host name.
+	Name string `json:"name,omitempty"`
+	// Address is its new IP address.
+	Address string `json:"address,omitempty"`
+	// AltNames are its names or addresses on all further rings.
+	AltNames []string `json:"altnames,omitempty"`
+	ChangeOptions
+}
+
+// Target implements rpc.Targeted.
+func (in NodeChange) Target() string { return in.Node }
+
+// Permissions returns what a user of luci needs besides the operation's own permission.
+func (NodeChange) Permissions() []access.Permission { return []access.Permission{access.Configure} }
+
+// ChangeNode edits the node's entry in cluster.conf.
+func (h Handlers) ChangeNode(ctx context.Context, in NodeChange) (api.Change, error) {
+	to := edit.Identity{Name: in.Name, Address: in.Address, AltNames: in.AltNames}
+	return SetNode(ctx, h.Node, in.Node, to, in.Options(ctx))
+}
+
+// NodeList is the output of GetNodes.
+type NodeList struct {
+	// Nodes are in the order of the configuration.
+	Nodes []NodeRow `json:"nodes"`
+}
+
+// GetNodes joins the configuration with the answers of the daemons.
+func (h Handlers) GetNodes(ctx context.Context, _ rpc.None) (NodeList, error) {
+	rows, err := ListNodes(ctx, h.Node)
+	return NodeList{rows}, err
+}
 
 // FindNode returns a node of conf. The error suggests a similar name.
 func FindNode(conf *config.Config, name string) (*config.Node, error) {
@@ -102,18 +152,6 @@ func ListNodes(ctx context.Context, c Cluster) ([]NodeRow, error) {
 		rows = append(rows, row)
 	}
 	return rows, nil
-}
-
-// Standby implements Cluster.
-func (l Local) Standby(ctx context.Context, node string, on bool, limit time.Duration) (unsaved string, err error) {
-	n, err := maintenance.FindNode(ctx, l.Env, node)
-	if err != nil {
-		return "", err
-	}
-	if on {
-		return maintenance.BeginStandby(ctx, l.Env, n, limit)
-	}
-	return maintenance.EndStandby(ctx, l.Env, n)
 }
 
 // Proofs implements Cluster.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/clustertrust"
+	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
@@ -429,7 +430,7 @@ func (c Cluster) depart(ctx context.Context, d departure, r *Result) error {
 			`run "haobox destroy --local" there.`, name))
 	}
 	// The standby must not wait for the next machine of that name or id.
-	_, err = c.Standby(ctx, name, false, 0)
+	_, err = maintenance.SetStandby(ctx, c.Env, name, false, 0)
 	return err
 }
 
@@ -438,7 +439,7 @@ func (c Cluster) moveAway(ctx context.Context, d departure) error {
 	if d.moves != nil {
 		c.progressf("Moving %s (at most %v).", strings.Join(d.moves, ", "), c.MoveLimit)
 	}
-	_, err := c.Standby(ctx, d.node.Name, true, c.MoveLimit)
+	_, err := maintenance.SetStandby(ctx, c.Env, d.node.Name, true, c.MoveLimit)
 	if err != nil {
 		return err
 	}

@@ -156,10 +156,7 @@ func (o Operator) Set(ctx context.Context, name string, spec *Spec) (Result, err
 		if err := hindrance(st, s, true); err != nil {
 			return Result{}, err
 		}
-		for _, line := range plan.Interruptions {
-			o.Progress(line)
-		}
-		if err := o.Confirm("Change " + shortName(s.Name) + "?"); err != nil {
+		if err := o.Confirm("Change "+shortName(s.Name)+"?", plan.Interruptions...); err != nil {
 			return Result{}, err
 		}
 	}

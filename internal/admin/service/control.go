@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -38,10 +39,23 @@ type Operator struct {
 	Options api.ApplyOptions
 	// Progress gets a line for each step, and for what is being waited for.
 	Progress func(line string)
-	// Confirm asks the person. It returns an error unless they agree.
-	Confirm func(question string) error
+	// Confirm is rpc.Confirm. plan says what will happen.
+	Confirm func(question string, plan ...string) error
 	// NoFirewall says not to offer to open ports.
 	NoFirewall bool
+}
+
+// NewOperator returns the Operator for the call of ctx. Outside a call it reports no progress, and refuses whatever
+// needs a confirmation.
+func NewOperator(ctx context.Context, node operate.Local, change operate.ChangeOptions, w operate.Waiting) Operator {
+	options := change.Options(ctx)
+	return Operator{
+		Cluster: node, Clock: node.Env.Clock, Wait: w.Limit(ctx, node, DefaultWait),
+		Options: options, Progress: options.Progress,
+		Confirm: func(question string, plan ...string) error {
+			return rpc.Confirm(ctx, rpc.Question{Text: question, Plan: plan})
+		},
+	}
 }
 
 // Result is what a command has achieved.
@@ -60,6 +74,19 @@ type Result struct {
 	ProposedCheck string `json:"proposed_check,omitempty"`
 	// Change is what has changed in the configuration, or would.
 	Change *api.Change `json:"change,omitempty"`
+	// Offer is a further change that would help. It can also come with an error.
+	Offer *Offer `json:"offer,omitempty"`
+}
+
+// Offer is a change that only turned out to be useful after the operation had acted, when it could no longer ask. A
+// client accepts it with the operation service.set.
+type Offer struct {
+	// Question is what the person is asked.
+	Question string    `json:"question"`
+	Service  string    `json:"service"`
+	Settings []Setting `json:"settings"`
+	// Repeat says that the request was rolled back, so its own settings have to be sent again with these.
+	Repeat bool `json:"repeat,omitempty"`
 }
 
 func shortName(id string) string { return strings.TrimPrefix(id, "service:") }
@@ -414,8 +441,7 @@ func (o Operator) ConfirmOthers(ctx context.Context, event ...string) error {
 	if warning == "" {
 		return nil
 	}
-	o.Progress("warning: " + warning)
-	return o.Confirm("Go on?")
+	return o.Confirm("Go on?", "warning: "+warning)
 }
 
 // Stop stops a service, and keeps it stopped until somebody starts it. It asks first if others stop with it.

@@ -164,9 +164,13 @@ func (o Operator) awaitFirewalls(ctx context.Context, d definition) (all portRep
 	return all, silent, ctx.Err()
 }
 
+func portOffer(question, id, ports string) *Offer {
+	return &Offer{Question: question, Service: id, Settings: []Setting{{"open-port", ports}}}
+}
+
 // carryOutWithPorts is carryOut for a change that may move the service to ports that firewalld blocks. Nobody knows
 // them beforehand, so the cluster rolls such a change back, and clients are served while the person decides. If they
-// agree, the change is made again together with the ports. before are the ports that the service had.
+// have agreed in advance, the change is made again with the ports. before are the ports that the service had.
 func (r *revision) carryOutWithPorts(
 	ctx context.Context, mayRepair bool, before []uint16,
 ) (Result, api.Change, error) {
@@ -200,7 +204,9 @@ func (r *revision) carryOutWithPorts(
 	}
 	name := shortName(r.service.Name)
 	r.Progress(fmt.Sprintf("with this change, %s listens on port %s, which firewalld blocks", name, ports))
-	if r.Confirm("Open it on all its nodes, and make the change again?") != nil {
+	offer := portOffer("Open it on all its nodes, and make the change again?", r.service.Name, ports)
+	if r.Confirm(offer.Question) != nil {
+		offer.Repeat, result.Offer = true, offer
 		return result, change, err
 	}
 	r.Progress(fmt.Sprintf("opening port %s, and changing %s again", ports, name))
@@ -208,14 +214,15 @@ func (r *revision) carryOutWithPorts(
 	return r.carryOut(ctx, mayRepair)
 }
 
-// offerPorts asks whether to open the new ports of a service that firewalld blocks, and warns of those that stay
+// offerPorts offers to open the new ports of a service that firewalld blocks, and warns of those that stay
 // closed. before are the ports that the service had. It updates r, and fails if no client can get through, unless
 // the person has said to leave the firewall alone, or has chosen the ports.
 func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, before []uint16, r *Result) error {
 	all, silent, err := o.awaitFirewalls(ctx, d)
 	opened, ports := spec.choosesPorts(), strings.Join(all.offered(before), ",")
-	if err == nil && ports != "" && !opened && !o.NoFirewall &&
-		o.Confirm(fmt.Sprintf("firewalld blocks port %s of %s. Open it on all its nodes?", ports, d.name())) == nil {
+	offer := portOffer(fmt.Sprintf("firewalld blocks port %s of %s. Open it on all its nodes?", ports, d.name()),
+		d.id(), ports)
+	if err == nil && ports != "" && !opened && !o.NoFirewall && o.Confirm(offer.Question) == nil {
 		o.Progress(fmt.Sprintf("opening port %s in the firewall of each node that may run %s", ports, d.name()))
 		var more Spec
 		_ = more.OpenPort(ports) // They are numbers.
@@ -238,6 +245,7 @@ func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, befo
 		o.Progress("warning: " + line)
 	}
 	if err == nil && ports != "" && !opened && !o.NoFirewall {
+		r.Offer = offer
 		return o.checkLetIn(ctx, d, all)
 	}
 	if err != nil || !opened || len(warnings) >= len(all) {

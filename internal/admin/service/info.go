@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -49,6 +50,23 @@ type Info struct {
 	// Attributes are those of the service itself, as cluster.conf has them.
 	Attributes map[string]string `json:"attributes"`
 	Resources  []Resource        `json:"resources"`
+}
+
+// Withhold implements api.OutputHolder. s may be nil.
+func (s *Info) Withhold(may api.Reader) {
+	if s != nil && !may(config.FullName(s.Name, func(string) bool { return true })) {
+		s.Health.Output = ""
+	}
+}
+
+// Infos describes several services.
+type Infos []Info
+
+// Withhold implements api.OutputHolder.
+func (all Infos) Withhold(may api.Reader) {
+	for i := range all {
+		all[i].Withhold(may)
+	}
 }
 
 // Resource is a part of a service.

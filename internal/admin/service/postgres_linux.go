@@ -49,6 +49,8 @@ type adoption struct {
 	copiesID string
 	// doc is the configuration as the last edit has left it.
 	doc *xmldoc.Document
+	// offer would open the port of the copies.
+	offer *Offer
 }
 
 func (a *adoption) id() string     { return "service:" + a.name }
@@ -112,10 +114,10 @@ func (o Operator) AddPostgres(ctx context.Context, env platform.Env, name, data 
 		err = a.awaitStandbys(ctx)
 	}
 	if err != nil {
-		return Result{}, err
+		return Result{Offer: a.offer}, err
 	}
 	result, err := o.proveRunning(ctx, a.id(), 0, change.Changed || a.acted)
-	result.Change = &change
+	result.Change, result.Offer = &change, a.offer
 	return result, err
 }
 
@@ -139,7 +141,7 @@ func (a *adoption) offerServerPort(ctx context.Context) error {
 	}
 	var r Result
 	err = a.offerPorts(ctx, copies, new(Spec), nil, &r)
-	a.acted = a.acted || r.Changed
+	a.acted, a.offer = a.acted || r.Changed, r.Offer
 	if err != nil || a.NoFirewall {
 		return err
 	}

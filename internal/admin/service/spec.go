@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/suggest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -39,6 +40,63 @@ type Spec struct {
 	prefer []string
 	// domainAttrs are those of the failover domain that holds the preferences.
 	domainAttrs []xmldoc.Attr
+}
+
+// Setting is one thing that a person says about a service.
+type Setting struct {
+	// Option is an option of "haobox service set" without its hyphens, such as "ip", "unit" or "health-interval".
+	// With "", the value is KEY=VALUE for the service itself.
+	Option string `json:"option,omitempty"`
+	// Value is written as on the command line. "only" and "stay" take "true" or "false".
+	Value string `json:"value,omitempty"`
+}
+
+// parseSpec returns what some settings say. Its error has the code rpc.Invalid.
+func parseSpec(settings []Setting) (*Spec, error) {
+	s := new(Spec)
+	for _, x := range settings {
+		err := s.take(x)
+		if err != nil && x.Option != "" {
+			err = fmt.Errorf("--%s: %w", x.Option, err)
+		}
+		if err != nil {
+			return nil, rpc.Errorf(rpc.Invalid, "%v", err)
+		}
+	}
+	return s, nil
+}
+
+func (s *Spec) take(x Setting) error {
+	if attr, ok := strings.CutPrefix(x.Option, "health-"); ok && isWord(attr) {
+		return s.Health(attr, x.Value)
+	}
+	switch x.Option {
+	case "health":
+		return s.Health("url", x.Value)
+	case resource.AttrRecovery, "copies", "require":
+		return s.setAttribute(x.Option, x.Value)
+	case "promote":
+		return s.Resource("promote,service=" + x.Value)
+	}
+	parse := map[string]func(string) error{
+		"": s.Attribute, "ip": s.Address, "fs": s.FileSystem, "lvm": s.Volume, "unit": s.Unit, "script": s.Script,
+		"resource": s.Resource, "drop": s.Drop, "prefer": s.Prefer, "depend": s.Depend, "open-port": s.OpenPort,
+		"only": parseSwitch(s.Only), "stay": parseSwitch(s.Stay),
+	}[x.Option]
+	if parse == nil {
+		return errors.New(`there is no such option; see "haobox service set --help"`)
+	}
+	return parse(x.Value)
+}
+
+func parseSwitch(set func(bool)) func(string) error {
+	return func(word string) error {
+		if word != "true" && word != "false" {
+			return fmt.Errorf("'%s' is neither true nor false", word)
+		}
+		set(word == "true")
+		return nil
+	}
 }
 
 // systemFolders must not get a file system of a service: its stop kills all who use it.
@@ -169,9 +227,14 @@ func (s *Spec) Drop(word string) error {
 // Attribute takes "KEY=VALUE" for the service itself.
 func (s *Spec) Attribute(word string) error {
 	key, value, isPair := strings.Cut(word, "=")
-	switch legal := resource.Choices(key); {
-	case !isPair:
+	if !isPair {
 		return fmt.Errorf("'%s' is an unexpected argument; an attribute is written like max_restarts=3", word)
+	}
+	return s.setAttribute(key, value)
+}
+
+func (s *Spec) setAttribute(key, value string) error {
+	switch legal := resource.Choices(key); {
 	case key == "name":
 		return fmt.Errorf("a service keeps its name; remove it, and add %s", value)
 	case legal != nil && value != "" && !slices.Contains(legal, value):

@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // Scripts and the clients of ricci read these errors, so they keep the words and capitals of cman.
@@ -34,7 +35,7 @@ var (
 
 var (
 	// ErrOutdated means that somebody else has changed the configuration since it was read.
-	ErrOutdated = errors.New("somebody else has changed the configuration meanwhile")
+	ErrOutdated = rpc.Errorf("outdated", "somebody else has changed the configuration meanwhile")
 	// ErrPendingEdit means that Apply would replace an edit of a node's cluster.conf, which would be lost.
 	ErrPendingEdit = errors.New("has an edit of cluster.conf that is not in force")
 	// ErrInterrupted means that the caller has stopped waiting.

@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -56,7 +56,7 @@ func (r configPages) downloadConfig() error {
 }
 
 func (r configPages) downloadWholeConfig() error {
-	return r.sendConfig("with its passwords", webapi.XML(r.scope.state.conf.Doc))
+	return r.sendConfig("with its passwords", string(operate.XMLOf(r.scope.state.conf.Doc)))
 }
 
 func (r configPages) uploadPage() error {
@@ -87,7 +87,9 @@ func (r configChanges) queueFile(name, text string) error {
 	if other := config.NameOf(doc); other != r.scope.c.name {
 		return fmt.Errorf("the file is for the cluster %.40q, not for %s", other, r.scope.c.name)
 	}
-	return r.queue(change{Title: "Upload " + quoted(name, maxQuoted), Restore: webapi.XML(doc), Uploaded: true})
+	return r.queue(change{
+		Title: "Upload " + quoted(name, maxQuoted), Restore: string(operate.XMLOf(doc)), Uploaded: true,
+	})
 }
 
 // uploadedFile reads the field "file". It keeps nothing on the disk, because the file may have passwords.

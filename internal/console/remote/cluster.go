@@ -72,7 +72,7 @@ func (c *Cluster) document(ctx context.Context, path string) (*xmldoc.Document, 
 
 // Apply implements operate.Cluster.
 func (c *Cluster) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptions) (api.Change, error) {
-	change, err := post[api.Change](ctx, c, "/config", webapi.Application{XML: webapi.XML(doc), ApplyOptions: o})
+	change, err := post[api.Change](ctx, c, "/config", webapi.Application{XML: string(operate.XMLOf(doc)), ApplyOptions: o})
 	if refusal, ok := errors.AsType[*webapi.Error](err); ok && refusal.Change != nil {
 		change = *refusal.Change
 	} else if ok && refusal.Kind == webapi.Outdated {

@@ -6,15 +6,12 @@ package webapi
 
 import (
 	"encoding/json"
-	"regexp"
 	"time"
-	"unicode/utf8"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/util/rpc"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Prefix begins the path of each operation.
@@ -515,20 +512,4 @@ type DrillState struct {
 type ServiceName struct {
 	Service string `json:"service" form:"name"`
 	Confirmation
-}
-
-// encoding finds the encoding in the declaration of XML.
-var encoding = regexp.MustCompile(`^(<\?xml[^>]*\sencoding\s*=\s*["'])[^"']*`)
-
-// XML returns a document as a text for JSON, which can only carry UTF-8.
-func XML(doc *xmldoc.Document) string {
-	text := doc.Bytes()
-	if utf8.Valid(text) {
-		return string(text)
-	}
-	runes := make([]rune, len(text)) // The only other encoding of xmldoc is ISO 8859-1.
-	for i, b := range text {
-		runes[i] = rune(b)
-	}
-	return encoding.ReplaceAllString(string(runes), "${1}UTF-8")
 }

@@ -122,8 +122,8 @@ type Page struct {
 	Hosts []System `json:"hosts,omitempty"`
 	// Drills has the last result of each step of each service that has had a drill.
 	Drills []api.DrillResult `json:"drills,omitempty"`
-	// NoCluster is that of Facts. It stays on this machine.
-	NoCluster bool `json:"-"`
+	// NoCluster says that the machine has neither a cluster.conf nor daemons.
+	NoCluster bool `json:"no_cluster,omitempty"`
 }
 
 // Judge returns the page for the facts.

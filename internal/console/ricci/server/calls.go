@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -42,7 +43,7 @@ func typedCalls() []typedCall {
 			return l.ProveFencing(ctx, o.Node, o.Insist)
 		}),
 		offer(client.CallStandby, func(l local, ctx context.Context, o client.StandbyOrder) (string, error) {
-			return l.Standby(ctx, o.Node, o.On, o.Limit)
+			return maintenance.SetStandby(ctx, l.Env, o.Node, o.On, o.Limit)
 		}),
 		offer(client.CallHistory, withoutArgument(local.History)),
 		offer(client.CallRevision, func(l local, ctx context.Context, version int) ([]byte, error) {

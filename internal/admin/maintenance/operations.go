@@ -1,0 +1,208 @@
+package maintenance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// These operations begin and end maintenance.
+var (
+	Standby = rpc.Operation[StandbyRequest, StandbyResult]{
+		Name: "node.standby", Permission: access.RunNodes, Limit: rpc.WaitLimit,
+		Summary: "Move all services away from a node and give it none, or end that.",
+	}
+	Idle = rpc.Operation[IdleRequest, operate.Confirmation]{
+		Name: "node.idle", Permission: access.RunNodes, Limit: operate.ReadLimit,
+		Summary: "Confirm that a member without rgmanager runs no services.",
+	}
+	Disarm = rpc.Operation[DisarmRequest, Arming]{
+		Name: "cluster.disarm", Permission: access.RunNodes, Limit: rpc.WaitLimit,
+		Summary: "Suspend fencing and recovery in the whole cluster.",
+	}
+	Arm = rpc.Operation[rpc.None, Arming]{
+		Name: "cluster.arm", Permission: access.RunNodes, Limit: rpc.WaitLimit,
+		Summary: "Fence and recover again.",
+	}
+	Unlock = rpc.Operation[rpc.None, rpc.None]{
+		Name: "cluster.unlock", Permission: access.RunServices, Limit: operate.ReadLimit,
+		Summary: "Let services start again after clusvcadm -l.",
+	}
+)
+
+// Handlers carries out the operations of this package on a node.
+type Handlers struct{ Node operate.Local }
+
+func (h Handlers) daemons() api.Client { return api.NewClient(h.Node.Env.FS) }
+
+// operator returns the service.Operator of a call that waits for moves.
+func (h Handlers) operator(ctx context.Context, w operate.Waiting) service.Operator {
+	o := service.NewOperator(ctx, h.Node, operate.ChangeOptions{}, w)
+	o.Wait = w.Limit(ctx, h.Node, DefaultMoveLimit)
+	return o
+}
+
+// withUnsaved adds to err that a daemon has taken a decision, but could not save it.
+func withUnsaved(err error, unsaved ...string) error {
+	for _, text := range unsaved {
+		if text != "" {
+			err = errors.Join(err, errors.New(text))
+		}
+	}
+	return err
+}
+
+// StandbyRequest is the input of Standby.
+type StandbyRequest struct {
+	Node string `json:"node"`
+	// Off lets the node run services again.
+	Off bool `json:"off,omitempty"`
+	operate.Waiting
+}
+
+// Target implements rpc.Targeted.
+func (in StandbyRequest) Target() string { return in.Node }
+
+// StandbyResult is the output of Standby. It is also set beside the error that the decision could not be saved.
+type StandbyResult struct {
+	Node    string `json:"node"`
+	Standby bool   `json:"standby"`
+}
+
+// Standby asks if services on other nodes are interrupted, and waits for the moves.
+func (h Handlers) Standby(ctx context.Context, in StandbyRequest) (out StandbyResult, err error) {
+	if _, err := h.Node.ConfigWith(ctx, in.Node); err != nil {
+		return out, err
+	}
+	n, err := FindNode(ctx, h.Node.Env, in.Node)
+	if err != nil {
+		return out, err
+	}
+	var unsaved string
+	if in.Off {
+		unsaved, err = EndStandby(ctx, h.Node.Env, n)
+	} else {
+		unsaved, err = h.beginStandby(ctx, n, h.operator(ctx, in.Waiting))
+	}
+	if err == nil {
+		out = StandbyResult{Node: in.Node, Standby: !in.Off}
+	}
+	return out, withUnsaved(err, unsaved)
+}
+
+func (h Handlers) beginStandby(ctx context.Context, n *api.Node, o service.Operator) (unsaved string, err error) {
+	st, err := askStatus(ctx, h.Node.Env)
+	if err == nil && st.Quorate && n.RGManager { // Otherwise nothing moves.
+		err = o.ConfirmOthers(ctx, "standby", n.Name)
+	}
+	if err != nil {
+		return "", err
+	}
+	return BeginStandby(ctx, h.Node.Env, n, o.Wait)
+}
+
+// IdleRequest is the input of Idle.
+type IdleRequest struct {
+	Node string `json:"node"`
+	// Checked says that the person has looked on the node. Otherwise they are asked to type its name.
+	Checked bool `json:"checked,omitempty"`
+}
+
+// Target implements rpc.Targeted.
+func (in IdleRequest) Target() string { return in.Node }
+
+// Idle passes the person's word on to rgmanager.
+func (h Handlers) Idle(ctx context.Context, in IdleRequest) (out operate.Confirmation, err error) {
+	n, err := FindNode(ctx, h.Node.Env, in.Node)
+	switch {
+	case err != nil:
+		return out, err
+	case n.RGManager:
+		err = fmt.Errorf("rgmanager runs on %s and knows what it runs; to move its services away: "+
+			"stop rgmanager there, or use haobox service move", n.Name)
+	case !n.Online:
+		err = fmt.Errorf("%s is not a member of the cluster; if it is off, tell fenced: haobox fence confirm %[1]s",
+			n.Name)
+	case !in.Checked:
+		err = rpc.Confirm(ctx, rpc.Question{
+			Plan: []string{"If part of a service runs on " + n.Name + ", it will run twice and may destroy its data."},
+			Text: "Did you look on " + n.Name + ", and nothing runs there? Then type its name:", Word: n.Name,
+		})
+	}
+	if err != nil {
+		return out, err
+	}
+	a, err := h.daemons().AssumeIdle(ctx, api.Idle{Node: n.ID, By: operate.Requester(ctx)})
+	if err != nil {
+		return out, fmt.Errorf("tell rgmanager: %w", err)
+	}
+	if a.Code != api.ResultOK && a.Code != api.ResultInvalid {
+		return out, fmt.Errorf("%s: %s", n.Name, a.Code)
+	}
+	return operate.Confirmation{Node: n.Name, Changed: a.Code == api.ResultOK}, nil
+}
+
+// DisarmRequest is the input of Disarm.
+type DisarmRequest struct {
+	// Seconds is how long the cluster stays disarmed, at most a week.
+	Seconds int `json:"seconds"`
+	// Reason is shown in the logs and in the status.
+	Reason string `json:"reason,omitempty"`
+	operate.Waiting
+}
+
+// Target implements rpc.Targeted.
+func (in DisarmRequest) Target() string {
+	return fmt.Sprint("for ", time.Duration(in.Seconds)*time.Second)
+}
+
+// Arming is the output of Arm and Disarm.
+type Arming struct {
+	// Done says that both daemons have taken the decision. An error beside it says what still needs attention.
+	Done bool `json:"done"`
+	// Until is when a disarmed cluster arms itself.
+	Until time.Time `json:"until,omitzero"`
+}
+
+// Disarm waits for the moves that are under way.
+func (h Handlers) Disarm(ctx context.Context, in DisarmRequest) (Arming, error) {
+	d := api.Disarm{Seconds: in.Seconds, By: strings.TrimSuffix(operate.Requester(ctx)+": "+in.Reason, ": ")}
+	if err := d.Check(); err != nil {
+		return Arming{}, rpc.Errorf(rpc.Invalid, "%v", err)
+	}
+	if d.Seconds < 1 { // That would arm the cluster.
+		return Arming{}, rpc.Errorf(rpc.Invalid, "--for needs a second at least")
+	}
+	until := h.Node.Env.Clock.Now().Add(time.Duration(d.Seconds) * time.Second)
+	unsaved, err := h.daemons().Disarm(ctx, d)
+	if err != nil {
+		return Arming{}, err
+	}
+	return Arming{Done: true, Until: until}, withUnsaved(h.operator(ctx, in.Waiting).AwaitMoves(ctx), unsaved...)
+}
+
+// Arm fails for each service that the cluster could not take over.
+func (h Handlers) Arm(ctx context.Context, _ rpc.None) (Arming, error) {
+	unsaved, err := h.daemons().Disarm(ctx, api.Disarm{By: operate.Requester(ctx)})
+	if err != nil {
+		return Arming{}, err
+	}
+	return Arming{Done: true}, withUnsaved(h.operator(ctx, operate.Waiting{}).Undecided(ctx), unsaved...)
+}
+
+// Unlock tells rgmanager.
+func (h Handlers) Unlock(ctx context.Context, _ rpc.None) (rpc.None, error) {
+	locked, err := h.daemons().Lock(ctx, api.Lock{Lock: new(false)})
+	if err == nil && locked {
+		err = errors.New("the services are still locked")
+	}
+	return rpc.None{}, err
+}

@@ -1,0 +1,82 @@
+// This file has the operations that show the state of the cluster.
+
+package operate
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/why"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// These operations show the state of the cluster.
+var (
+	GetHealth = rpc.Operation[HealthQuery, health.Page]{
+		Name: "cluster.health", Permission: access.View, ReadOnly: true, Limit: ReadLimit,
+		Summary: "Get the problems, nodes and services of the status page.",
+	}
+	GetStatus = rpc.Operation[rpc.None, *api.Status]{
+		Name: "cluster.status", Permission: access.View, ReadOnly: true, Limit: ReadLimit,
+		Summary: "Get the nodes and services as rgmanager knows them.",
+	}
+	GetWhy = rpc.Operation[WhyQuery, why.Explanation]{
+		Name: "cluster.why", Permission: access.View, ReadOnly: true, Limit: ReadLimit,
+		Summary: "Say why a service is where it is, or what has happened to a node.",
+	}
+	GetPlan = rpc.Operation[api.PlanRequest, api.Plan]{
+		Name: "cluster.plan", Permission: access.View, ReadOnly: true, Limit: ReadLimit,
+		Summary: "Say what would happen after an event, without doing it.",
+	}
+)
+
+// HealthQuery is the input of GetHealth.
+type HealthQuery struct {
+	// Quick does not ask all nodes again what starts their resources outside the cluster.
+	Quick bool `json:"quick,omitempty"`
+}
+
+// GetHealth judges the answers of this node's daemons.
+func (h Handlers) GetHealth(ctx context.Context, in HealthQuery) (health.Page, error) {
+	page, err := status.Page(ctx, h.Node.Env, !in.Quick)
+	if err != nil {
+		return health.Page{}, err
+	}
+	return *page, nil
+}
+
+// GetStatus asks rgmanager.
+func (h Handlers) GetStatus(ctx context.Context, _ rpc.None) (*api.Status, error) {
+	return h.Node.Status(ctx)
+}
+
+// WhyQuery is the input of GetWhy.
+type WhyQuery struct {
+	// Subject is the name of a service or a node. "node:NAME" always means the node.
+	Subject string `json:"subject"`
+}
+
+// GetWhy asks the daemons, or reads their history files.
+func (h Handlers) GetWhy(ctx context.Context, in WhyQuery) (why.Explanation, error) {
+	if strings.TrimPrefix(in.Subject, "node:") == "" {
+		return why.Explanation{}, rpc.Errorf(rpc.Invalid, "the name of one service or node is needed")
+	}
+	return h.Node.Why(ctx, in.Subject)
+}
+
+// GetPlan asks rgmanager.
+func (h Handlers) GetPlan(ctx context.Context, in api.PlanRequest) (api.Plan, error) {
+	if in.Event == "" {
+		return api.Plan{}, rpc.Errorf(rpc.Invalid, "an event is needed, like 'kill CNODE1'")
+	}
+	plan, err := h.Node.Predict(ctx, in.Event)
+	if err != nil {
+		return plan, fmt.Errorf("ask rgmanager: %w", err)
+	}
+	return plan, nil
+}

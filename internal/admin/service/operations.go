@@ -1,0 +1,258 @@
+// This file has the operations of the node API on services. An Operator does their work.
+
+package service
+
+import (
+	"context"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// These operations are "haobox service" and "haobox promote".
+var (
+	List = rpc.Operation[rpc.None, Infos]{
+		Name: "service.list", Permission: access.View, ReadOnly: true, Limit: operate.ReadLimit,
+		Summary: "List the services with their states and definitions.",
+	}
+	Show = rpc.Operation[Name, *Info]{
+		Name: "service.show", Permission: access.View, ReadOnly: true, Limit: operate.ReadLimit,
+		Summary: "Get the state, settings and resources of a service.",
+	}
+	Start = rpc.Operation[Placement, Result]{
+		Name: "service.start", Permission: access.RunSomeService, Limit: rpc.WaitLimit,
+		Summary: "Start a service or its failed parts, and wait until it serves.",
+	}
+	Stop = rpc.Operation[Request, Result]{
+		Name: "service.stop", Permission: access.RunSomeService, Limit: rpc.WaitLimit,
+		Summary: "Stop a service, and keep it stopped.",
+	}
+	Restart = rpc.Operation[Request, Result]{
+		Name: "service.restart", Permission: access.RunSomeService, Limit: rpc.WaitLimit,
+		Summary: "Stop a service, and start it again.",
+	}
+	Move = rpc.Operation[Placement, Result]{
+		Name: "service.move", Permission: access.RunSomeService, Limit: rpc.WaitLimit,
+		Summary: "Move a service. A virtual machine migrates if the node is named.",
+	}
+	Freeze = rpc.Operation[Request, Result]{
+		Name: "service.freeze", Permission: access.RunSomeService, Limit: rpc.WaitLimit,
+		Summary: "Leave a service as it is, for work by hand.",
+	}
+	Thaw = rpc.Operation[Request, Result]{
+		Name: "service.thaw", Permission: access.RunSomeService, Limit: rpc.WaitLimit,
+		Summary: "Look after a frozen service again.",
+	}
+	Refresh = rpc.Operation[Request, Result]{
+		Name: "service.refresh", Permission: access.RunSomeService, Limit: rpc.WaitLimit,
+		Summary: "Look on all nodes where a service is running.",
+	}
+	RefreshAll = rpc.Operation[operate.Waiting, []Result]{
+		Name: "service.refresh-all", Permission: access.RunServices, Limit: rpc.WaitLimit,
+		Summary: "Look on all nodes where each service is running.",
+	}
+	Promote = rpc.Operation[Promotion, Result]{
+		Name: "service.promote", Permission: access.RunSomeService, Limit: rpc.WaitLimit,
+		Summary: "Name the primary of a service when no copy is known to have all data.",
+	}
+	Add = rpc.Operation[Edit, Result]{
+		Name: "service.add", Permission: access.Configure, Limit: rpc.WaitLimit,
+		Summary: "Check a new service on all nodes, add it, and wait until it runs.",
+	}
+	AddPostgres = rpc.Operation[PostgresAddition, Result]{
+		Name: "service.add-postgres", Permission: access.Root, Limit: rpc.WaitLimit,
+		Summary: "Replicate a PostgreSQL server that is running on this node.",
+	}
+	Set = rpc.Operation[Edit, Result]{
+		Name: "service.set", Permission: access.Configure, Limit: rpc.WaitLimit,
+		Summary: "Change a service, and wait until it runs again.",
+	}
+	Remove = rpc.Operation[Removal, Result]{
+		Name: "service.remove", Permission: access.Configure, Limit: rpc.WaitLimit,
+		Summary: "Stop a service, and take it out of the configuration.",
+	}
+)
+
+// Name names a service.
+type Name struct {
+	// Service is a name such as "web", "vm:guest", or "pg@n1" for one copy.
+	Service string `json:"service"`
+}
+
+// Target implements rpc.Targeted.
+func (in Name) Target() string { return in.Service }
+
+// Request is the input of an operation that acts on a service.
+type Request struct {
+	// Service is a name such as "web", "vm:guest", or "pg@n1" for one copy.
+	Service string `json:"service"`
+	// Force skips the checks before a move or a restart. For a start or a stop, it confirms that nothing is left of a
+	// service whose stop fails.
+	Force bool `json:"force,omitempty"`
+	operate.Waiting
+}
+
+// Target implements rpc.Targeted.
+func (in Request) Target() string { return in.Service }
+
+// Placement is the input of Start and Move.
+type Placement struct {
+	Request
+	// Node is where the service is to run. With "", the cluster chooses.
+	Node string `json:"node,omitempty"`
+}
+
+// Promotion is the input of Promote.
+type Promotion struct {
+	Request
+	// Node has the copy that is to be the primary.
+	Node string `json:"node"`
+	// AcceptLoss promotes that copy although it may lack acknowledged data. The operation then asks.
+	AcceptLoss bool `json:"accept_loss,omitempty"`
+}
+
+// Edit is the input of Add and Set.
+type Edit struct {
+	Name
+	Settings []Setting `json:"settings"`
+	// NoFirewall says not to offer to open ports in firewalld.
+	NoFirewall bool `json:"no_firewall,omitempty"`
+	operate.ChangeOptions
+	operate.Waiting
+}
+
+// PostgresAddition is the input of AddPostgres.
+type PostgresAddition struct {
+	Edit
+	// Data is the data folder of the server.
+	Data string `json:"data"`
+}
+
+// Removal is the input of Remove.
+type Removal struct {
+	Name
+	operate.ChangeOptions
+	operate.Waiting
+}
+
+// Handlers carries out the operations of this package on a node.
+type Handlers struct{ Node operate.Local }
+
+func (h Handlers) operator(ctx context.Context, in Request) Operator {
+	return NewOperator(ctx, h.Node, operate.ChangeOptions{Force: in.Force}, in.Waiting)
+}
+
+func (h Handlers) editor(ctx context.Context, in Edit) Operator {
+	o := NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting)
+	o.NoFirewall = in.NoFirewall
+	return o
+}
+
+// List calls Operator.List.
+func (h Handlers) List(ctx context.Context, _ rpc.None) (Infos, error) {
+	return Operator{Cluster: h.Node}.List(ctx)
+}
+
+// Show calls Operator.Show.
+func (h Handlers) Show(ctx context.Context, in Name) (*Info, error) {
+	info, err := Operator{Cluster: h.Node}.Show(ctx, in.Service)
+	return &info, err
+}
+
+// Start calls Operator.Start.
+func (h Handlers) Start(ctx context.Context, in Placement) (Result, error) {
+	return h.operator(ctx, in.Request).Start(ctx, in.Service, in.Node)
+}
+
+// Stop calls Operator.Stop.
+func (h Handlers) Stop(ctx context.Context, in Request) (Result, error) {
+	return h.operator(ctx, in).Stop(ctx, in.Service)
+}
+
+// Restart calls Operator.Restart.
+func (h Handlers) Restart(ctx context.Context, in Request) (Result, error) {
+	return h.operator(ctx, in).Restart(ctx, in.Service)
+}
+
+// Move calls Operator.Move.
+func (h Handlers) Move(ctx context.Context, in Placement) (Result, error) {
+	return h.operator(ctx, in.Request).Move(ctx, in.Service, in.Node)
+}
+
+// Freeze calls Operator.Freeze.
+func (h Handlers) Freeze(ctx context.Context, in Request) (Result, error) {
+	return h.operator(ctx, in).Freeze(ctx, in.Service)
+}
+
+// Thaw calls Operator.Thaw.
+func (h Handlers) Thaw(ctx context.Context, in Request) (Result, error) {
+	return h.operator(ctx, in).Thaw(ctx, in.Service)
+}
+
+// Refresh calls Operator.Refresh.
+func (h Handlers) Refresh(ctx context.Context, in Request) (Result, error) {
+	return h.operator(ctx, in).Refresh(ctx, in.Service)
+}
+
+// RefreshAll calls Operator.RefreshAll.
+func (h Handlers) RefreshAll(ctx context.Context, in operate.Waiting) ([]Result, error) {
+	return h.operator(ctx, Request{Waiting: in}).RefreshAll(ctx)
+}
+
+// Promote calls Operator.Promote.
+func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
+	if in.Node == "" {
+		return Result{}, rpc.Errorf(rpc.Invalid, "name the node whose copy is to be the primary")
+	}
+	o := h.operator(ctx, in.Request)
+	o.Options.By = operate.Requester(ctx)
+	return o.Promote(ctx, in.Service, in.Node, in.AcceptLoss)
+}
+
+// newSpec returns what an input says about a new service.
+func (in Edit) newSpec() (*Spec, error) {
+	if err := CheckName(in.Service); err != nil {
+		return nil, rpc.Errorf(rpc.Invalid, "%v", err)
+	}
+	return parseSpec(in.Settings)
+}
+
+// Add calls Operator.Add.
+func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
+	spec, err := in.newSpec()
+	if err != nil {
+		return Result{}, err
+	}
+	if !spec.HasResources() {
+		return Result{}, rpc.Errorf(rpc.Invalid, "say what it is made of, such as --ip 10.0.0.5/24 --unit nginx")
+	}
+	return h.editor(ctx, in).Add(ctx, in.Service, spec)
+}
+
+// AddPostgres calls Operator.AddPostgres.
+func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result, error) {
+	spec, err := in.newSpec()
+	if err != nil {
+		return Result{}, err
+	}
+	return h.editor(ctx, in.Edit).AddPostgres(ctx, h.Node.Env, in.Service, in.Data, spec)
+}
+
+// Set calls Operator.Set.
+func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
+	spec, err := parseSpec(in.Settings)
+	if err != nil {
+		return Result{}, err
+	}
+	if spec.IsEmpty() {
+		return Result{}, rpc.Errorf(rpc.Invalid,
+			"say what is to change, such as --ip 10.0.0.6/24; see 'haobox service set --help'")
+	}
+	return h.editor(ctx, in).Set(ctx, in.Service, spec)
+}
+
+// Remove calls Operator.Remove.
+func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
+	return NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting).Remove(ctx, in.Service)
+}
