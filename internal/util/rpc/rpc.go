@@ -15,6 +15,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -42,6 +43,8 @@ type Spec struct {
 	Summary string
 	// Permission is what a user of luci needs. A node refuses access.Root to every console.
 	Permission access.Permission
+	// Guests says that the operation is for guests, who may call no other. Its handler must authenticate them.
+	Guests bool
 	// ReadOnly says that the operation changes nothing, so a client may repeat it on another node.
 	ReadOnly bool
 	// Limit bounds the handler. 0 means DefaultLimit.
@@ -78,6 +81,8 @@ type Origin struct {
 	Console string `json:"console,omitempty"`
 	// Call is a random word of the client, by which a later request can refer to this one. It may be empty.
 	Call string `json:"call,omitempty"`
+	// Guest is the address of a client without any trust, such as a machine that wants to join. The listener sets it.
+	Guest netip.AddrPort `json:"guest,omitzero"`
 }
 
 // Reply is the end of a call. It can have an output together with an error.

@@ -77,6 +77,9 @@ func (t Table) Call(ctx context.Context, r Request, progress func(string)) (Repl
 	if row.RootOnly() && r.Console != "" {
 		return Refuse(Errorf(Forbidden, "only root on a node may use %s; run the command there", row.Name)), nil
 	}
+	if row.Guests != r.Guest.IsValid() {
+		return Refuse(Errorf(Forbidden, "%s is not for this kind of client", row.Name)), nil
+	}
 	in, err := row.Decode(r.Input)
 	if err != nil {
 		return Refuse(err), nil
