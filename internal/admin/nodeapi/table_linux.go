@@ -5,6 +5,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -76,6 +77,7 @@ func Table(node operate.Local) rpc.Table {
 		// A member's part in a change of the configuration
 
 		// Other questions between members
+		peer.GetCredentials.Handle(peer.Host{Env: node.Env}.Credentials),
 	}
 }
 

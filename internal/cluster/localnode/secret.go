@@ -1,11 +1,23 @@
 package localnode
 
 import (
+	"crypto/sha256"
 	"errors"
+	"slices"
+	"time"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// StagedKeyPath has the next key during a change of the key.
+	StagedKeyPath = corosyncconf.KeyPath + ".new"
+	// FormerSecretPath has the last result of Secret until all members have the new key.
+	FormerSecretPath = "/run/haobox/former-secret"
+	// formerSecretLife ends that secret even if the change does not. Our choice: far longer than a change takes.
+	formerSecretLife = 10 * time.Minute
 )
 
 // ErrNoSecret means that members have nothing to prove themselves with.
@@ -19,6 +31,10 @@ func SecretKey(env platform.Env, conf *config.Config) []byte {
 	if conf != nil {
 		name, _ = corosyncconf.KeyFile(conf, corosyncconf.Options{})
 	}
+	return secretKeyIn(env, conf, name)
+}
+
+func secretKeyIn(env platform.Env, conf *config.Config, name string) []byte {
 	if info, err := env.FS.Stat(name); err != nil || corosyncconf.CheckKey(name, info) != nil {
 		return nil
 	}
@@ -29,7 +45,7 @@ func SecretKey(env platform.Env, conf *config.Config) []byte {
 	return key
 }
 
-// HasSecret reports whether the cluster of conf has a secret, which channel.Tell needs.
+// HasSecret reports whether the cluster of conf has a secret, which calls between nodes need.
 func HasSecret(env platform.Env, conf *config.Config) bool { return Secret(env, conf) != nil }
 
 // Secret returns the cluster's secret. It is made from corosync's key, or else from all passwords of conf. It is nil
@@ -43,4 +59,31 @@ func Secret(env platform.Env, conf *config.Config) (all []byte) {
 		all = append(all, k[:]...)
 	}
 	return all
+}
+
+// Secrets returns all secrets that a member may have now, because the nodes do not change theirs at the same moment.
+// That of conf comes first, and some may be equal. conf may be nil.
+func Secrets(env platform.Env, conf *config.Config) (all [][]byte) {
+	addKey := func(key []byte) {
+		if key != nil {
+			derived := DeriveKey(key)
+			all = append(all, derived[:])
+		}
+	}
+	addKey(SecretKey(env, conf))
+	if all == nil && conf != nil {
+		all = append(all, Secret(env, conf))
+		for _, file := range []string{config.RunningPath, File(env)} {
+			if other, err := ReadConfig(env, file, Running); err == nil && other.Name == conf.Name {
+				all = append(all, Secret(env, other))
+			}
+		}
+	}
+	addKey(secretKeyIn(env, conf, StagedKeyPath))
+	info, err := env.FS.Stat(FormerSecretPath)
+	if err == nil && env.Clock.Now().Sub(info.ModTime()).Abs() < formerSecretLife {
+		former, _ := env.FS.ReadFile(FormerSecretPath) // The change may have just ended.
+		all = append(all, former)
+	}
+	return slices.DeleteFunc(all, func(secret []byte) bool { return len(secret) < sha256.Size })
 }

@@ -141,8 +141,6 @@ type Request struct {
 	// BatchReport tells how it goes; otherwise when it is done.
 	Batch *Batch
 	Async bool
-	// Proof is for Prove. The listener adds the Binding of the connection for the worker.
-	Proof, Binding string
 	// Origin is the node whose cluster.conf has led the client here. A node whose cluster does not have it refuses.
 	Origin string
 	// Cluster is the name of the cluster that the client means. The original's clients leave it empty.
@@ -163,7 +161,7 @@ func (r *Request) Element() *xmldoc.Element {
 	if r.Password != "" {
 		e.SetAttr("password", r.Password)
 	}
-	setAttrs(e, "haobox_proof", r.Proof, "haobox_binding", r.Binding, "haobox_origin", r.Origin)
+	setAttrs(e, "haobox_origin", r.Origin)
 	if r.Cluster != "" {
 		e.SetAttr("haobox_cluster", r.Cluster)
 	}
@@ -195,7 +193,7 @@ func setAttrs(e *xmldoc.Element, pairs ...string) {
 // know which functions there are.
 func ParseRequest(e *xmldoc.Element) (*Request, Code) {
 	r := &Request{Function: e.Get("function"), Password: e.Get("password"), Async: e.Get("async") == "true",
-		Proof: e.Get("haobox_proof"), Binding: e.Get("haobox_binding"), Origin: e.Get("haobox_origin"),
+		Origin:  e.Get("haobox_origin"),
 		Cluster: e.Get("haobox_cluster"), User: e.Get("haobox_user")}
 	switch {
 	case e.Get("version") != Version:
@@ -229,15 +227,12 @@ type Answer struct {
 	// ListModules.
 	Batch   *Batch
 	Modules []string
-	// Proof and Node, the name in cluster.conf, are the answer to Prove.
-	Proof, Node string
 }
 
 // Element is the answer's document.
 func (a *Answer) Element() *xmldoc.Element {
 	e := a.Hello.Element()
 	e.SetAttr("success", strconv.Itoa(int(a.Code)))
-	setAttrs(e, "haobox_proof", a.Proof, "haobox_node", a.Node)
 	for _, m := range a.Modules {
 		e.Append(xmldoc.NewElement("module", "name", m))
 	}
@@ -257,7 +252,7 @@ func ParseAnswer(e *xmldoc.Element) (*Answer, error) {
 		Authenticated: e.Get("authenticated") == "true",
 		Hostname:      e.Get("hostname"), Cluster: e.Get("clustername"), Alias: e.Get("clusteralias"),
 		OS: e.Get("os"), RealOS: e.Get("haobox_os"), XenHost: e.Get("xen_host") == "true",
-	}, Proof: e.Get("haobox_proof"), Node: e.Get("haobox_node")}
+	}}
 	if s, has := e.Attr("success"); has {
 		n, err := strconv.ParseInt(s, 10, 16)
 		if err != nil {

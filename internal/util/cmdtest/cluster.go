@@ -34,6 +34,7 @@ type Node struct {
 
 	t      testing.TB
 	binary string
+	worker *Daemon
 }
 
 // Nodes makes the named nodes of one cluster, each with conf as its cluster.conf. A node is a
@@ -132,7 +133,35 @@ type Daemon struct {
 
 // Start starts a daemon, and waits until it has all its routes and the engine has a hub. args
 // must keep it in the foreground. It is killed at the end of the test, and a test that failed shows its log.
+// fenced brings the Worker with it, as its unit does.
 func (n *Node) Start(args ...string) *Daemon {
+	n.t.Helper()
+	d := n.start(args...)
+	Eventually(n.t, func() error { return checkListening(filepath.Join(n.Root, "../bus/hub.sock")) })
+	if args[0] == "fenced" {
+		n.Worker()
+	}
+	return d
+}
+
+// Worker returns ricci's worker, which serves the node API. It starts one unless one is listening.
+func (n *Node) Worker() *Daemon {
+	n.t.Helper()
+	if checkListening(n.Socket("node")) != nil {
+		n.worker = n.start("ricci", "-f", "--worker")
+	}
+	return n.worker
+}
+
+func checkListening(socket string) error {
+	conn, err := net.Dial("unix", socket)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}
+
+func (n *Node) start(args ...string) *Daemon {
 	n.t.Helper()
 	var said strings.Builder
 	cmd := n.Command(args...)
@@ -163,13 +192,6 @@ func (n *Node) Start(args ...string) *Daemon {
 		}
 	})
 	Eventually(n.t, func() error { return checkStarted(n.Socket(args[0])) })
-	Eventually(n.t, func() error {
-		conn, err := net.Dial("unix", filepath.Join(n.Root, "../bus/hub.sock"))
-		if err != nil {
-			return err
-		}
-		return conn.Close()
-	})
 	return &Daemon{n.t, cmd.Process}
 }
 

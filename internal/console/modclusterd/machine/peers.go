@@ -73,7 +73,7 @@ func (c *peerGroup) open(ctx context.Context, b *modclusterd.NodeInfo, others []
 		return errors.New(`the cluster has no secret key, so nodes cannot prove who they are; ` +
 			`make one with "haobox key"`)
 	}
-	if c.tls, err = modclusterd.TLS(b.Seed); err != nil {
+	if c.tls, err = b.Seed.TLS(b.Local); err != nil {
 		return err
 	}
 	const places = 4 * modclusterd.MaxNodes

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/platform"
@@ -40,7 +41,7 @@ type node struct {
 
 var view = modclusterd.Cluster{Name: "c", Nodes: []modclusterd.Node{{Name: "n1"}, {Name: "n2"}}}
 
-func seed(key string) []byte { return must(modclusterd.Seed([]byte(key), view.Name)) }
+func seed(key string) peer.Key { return peer.DeriveKey(fmt.Appendf(nil, "%32s", key), view.Name) }
 
 // pair returns two nodes with loopback addresses of their own.
 func pair(t *testing.T) (n1, n2 *node) {
@@ -109,7 +110,7 @@ func TestPeers_OnlyWithTheKey(t *testing.T) {
 	n2.circle.close()
 	n2.circle = nil
 	with := func(key string, from netip.Addr) net.Conn {
-		config := must(modclusterd.TLS(seed(key)))
+		config := must(seed(key).TLS(""))
 		config.VerifyConnection = nil // an intruder takes any server
 		conn := tls.Client(must(n1.dialFrom(from)), config)
 		if conn.Handshake() != nil {
@@ -139,7 +140,7 @@ func TestPeers_OnlyWithTheKey(t *testing.T) {
 func TestPeers_TellNoStranger(t *testing.T) {
 	t.Parallel()
 	n1, n2 := pair(t)
-	config := must(modclusterd.TLS(seed("guess")))
+	config := must(seed("guess").TLS(""))
 	config.VerifyConnection = nil
 	l := must(tls.Listen("tcp", netip.AddrPortFrom(n2.at, n2.port).String(), config))
 	defer l.Close()

@@ -26,7 +26,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/platform"
 )
@@ -112,18 +111,20 @@ func explain(ctx context.Context, err error) error {
 	return err
 }
 
-// open connects. Without pinned, it accepts any certificate.
+// endpoint returns the way to the node. Without pinned, it accepts any certificate.
+func (c *Client) endpoint(pinned bool) endpoint {
+	e := endpoint{dial: c.Dial, address: c.Address, own: c.Certificate, allowance: c.Allowance}
+	if pinned {
+		e.verify = pin(c.Fingerprint)
+	}
+	return e
+}
+
+// open connects for XML.
 func (c *Client) open(ctx context.Context, pinned bool) (*connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, greetLimit)
 	defer cancel()
-	verify := func(certificate []byte) error {
-		if pinned && trust.ID(certificate) != c.Fingerprint {
-			return ErrCertificate
-		}
-		return nil
-	}
-	to := endpoint{dial: c.Dial, address: c.Address, own: c.Certificate, verify: verify, allowance: c.Allowance}
-	conn, err := to.connect(ctx)
+	conn, err := c.endpoint(pinned).connect(ctx)
 	if err != nil {
 		return nil, explain(ctx, err)
 	}
@@ -205,23 +206,32 @@ func (c *Client) do(ctx context.Context, limit time.Duration, r *ricci.Request) 
 	return c.queue(ctx, c.calls, limit, r)
 }
 
+// takeSlot waits for one of the slots. Viewers have their own.
+func (c *Client) takeSlot(ctx context.Context, slots chan struct{}) (release func(), err error) {
+	if isViewer(ctx) {
+		slots = c.viewing
+	}
+	select {
+	case slots <- struct{}{}:
+		return func() { <-slots }, nil
+	case <-ctx.Done():
+		return nil, c.withAddress(fmt.Errorf("waiting for earlier requests: %w", waitError(ctx)))
+	}
+}
+
 // queue sends a request when a slot is free. If the caller gives up, a question
 // keeps its slot until the node answers or limit is over: the node is still busy.
 func (c *Client) queue(
 	ctx context.Context, slots chan struct{}, limit time.Duration, r *ricci.Request,
 ) (*ricci.Answer, error) {
-	if isViewer(ctx) {
-		slots = c.viewing
-	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	select {
-	case slots <- struct{}{}:
-	case <-ctx.Done():
-		return nil, c.withAddress(fmt.Errorf("waiting for earlier requests: %w", waitError(ctx)))
+	release, err := c.takeSlot(ctx, slots)
+	if err != nil {
+		return nil, err
 	}
 	life := ctx
-	if slots != c.calls {
+	if slots != c.calls || isViewer(ctx) {
 		life = context.WithoutCancel(ctx)
 	}
 	var a *ricci.Answer
@@ -229,7 +239,7 @@ func (c *Client) queue(
 	go func() {
 		var err error
 		a, err = c.send(life, limit, r)
-		<-slots
+		release()
 		done <- err
 	}()
 	select {

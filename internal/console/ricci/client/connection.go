@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/console/ricci"
 )
@@ -26,6 +27,8 @@ type endpoint struct {
 	own *tls.Certificate
 	// verify refuses the node's certificate (DER), before anything is sent. If it is nil, all are accepted.
 	verify func(certificate []byte) error
+	// key is the cluster's key, or nil. If the node has it too, both sides use it instead of their certificates.
+	key peer.Key
 	// allowance may be nil.
 	allowance *Allowance
 }
@@ -38,6 +41,10 @@ type connection struct {
 	hello    ricci.Hello
 	// fingerprint is the SHA-256 of the node's certificate, in hexadecimal.
 	fingerprint string
+	// member says that the node has proved to have the endpoint's key.
+	member bool
+	// pinned leads to the same node again, and to no other.
+	pinned endpoint
 }
 
 // dialError means that nothing has accepted the connection.
@@ -45,8 +52,8 @@ type dialError struct{ error }
 
 func (e dialError) Unwrap() error { return e.error }
 
-// connect opens a connection and reads the greeting. All that talks to ricci begins here.
-func (e endpoint) connect(ctx context.Context) (*connection, error) {
+// handshake opens a connection. All that talks to ricci begins here. Without a protocol, ricci speaks XML.
+func (e endpoint) handshake(ctx context.Context, protocols ...string) (*connection, error) {
 	if e.dial == nil {
 		e.dial = new(net.Dialer).DialContext
 	}
@@ -60,17 +67,69 @@ func (e endpoint) connect(ctx context.Context) (*connection, error) {
 	if e.allowance != nil {
 		c.raw.turns = e.allowance.large
 	}
-	c.tls = tls.Client(c.raw, &tls.Config{
-		Certificates: []tls.Certificate{*e.own}, MinVersion: tls.VersionTLS12,
-		InsecureSkipVerify: true, // Nodes sign their own certificates, so the fingerprint decides.
+	settings, err := e.settings(c)
+	if err == nil {
+		settings.NextProtos = protocols
+		c.tls = tls.Client(c.raw, settings)
+		_, err = c.receive(ctx, greetLimit, maxGreeting, func() (*ricci.Answer, error) { return nil, c.tls.Handshake() })
+	}
+	if err != nil {
+		c.close()
+		return nil, err
+	}
+	c.pinned = e
+	c.pinned.verify = pin(c.fingerprint)
+	return c, nil
+}
+
+// pin returns the check that accepts only the certificate with this fingerprint.
+func pin(fingerprint string) func(certificate []byte) error {
+	return func(certificate []byte) error {
+		if trust.ID(certificate) != fingerprint {
+			return ErrCertificate
+		}
+		return nil
+	}
+}
+
+// settings returns the TLS configuration of c. It notes in c who answers.
+func (e endpoint) settings(c *connection) (_ *tls.Config, err error) {
+	asMember := new(tls.Config)
+	if e.key != nil {
+		if asMember, err = e.key.TLS("ccs"); err != nil {
+			return nil, err
+		}
+	}
+	return &tls.Config{
+		ServerName: asMember.ServerName, MinVersion: tls.VersionTLS12,
+		InsecureSkipVerify: true, // Nodes sign their own certificates, so the key or the fingerprint decides.
 		VerifyConnection: func(s tls.ConnectionState) error {
-			c.fingerprint = trust.ID(s.PeerCertificates[0].Raw)
+			c.member = e.key != nil && s.Version >= tls.VersionTLS13 && asMember.VerifyConnection(s) == nil
+			own := s.PeerCertificates[0]
+			if c.member { // A member names its own certificate after that of the key.
+				own = s.PeerCertificates[len(s.PeerCertificates)-1]
+			}
+			c.fingerprint = trust.ID(own.Raw)
 			if e.verify == nil {
 				return nil
 			}
-			return e.verify(s.PeerCertificates[0].Raw)
+			return e.verify(own.Raw)
 		},
-	})
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			if c.member {
+				return &asMember.Certificates[0], nil
+			}
+			return e.own, nil
+		},
+	}, nil
+}
+
+// connect opens a connection for XML, and reads the greeting.
+func (e endpoint) connect(ctx context.Context) (*connection, error) {
+	c, err := e.handshake(ctx)
+	if err != nil {
+		return nil, err
+	}
 	c.messages = ricci.NewConn(c.tls)
 	greeting, err := c.receive(ctx, greetLimit, maxGreeting, c.messages.Hello)
 	if err != nil {

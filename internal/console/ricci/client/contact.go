@@ -15,9 +15,9 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/platform"
 )
@@ -87,15 +87,11 @@ func (s *Session) recognize() error {
 	if s.Fingerprints[s.Host] != nil && !s.Fingerprints.has(s.Host, s.conn.fingerprint) {
 		return notGiven(s.conn.fingerprint)
 	}
-	byKey, err := s.prove()
-	if err != nil {
-		return err
-	}
-	s.inOwnCluster = byKey || s.onThisMachine()
+	s.inOwnCluster = s.provedByKey() || s.onThisMachine()
 	if s.inOwnCluster {
 		return nil
 	}
-	err = s.checkKnownHost(s.address, s.conn.fingerprint, false)
+	err := s.checkKnownHost(s.address, s.conn.fingerprint, false)
 	if errors.Is(err, errUnknown) && s.Fingerprints.has(s.Host, s.conn.fingerprint) {
 		return s.checkKnownHost(s.address, s.conn.fingerprint, true)
 	}
@@ -111,33 +107,22 @@ func (s *Session) onThisMachine() bool {
 	return own == s.conn.fingerprint && far != nil && near != nil && (far.IP.IsLoopback() || far.IP.Equal(near.IP))
 }
 
-// prove shows the cluster's key, if this user can read it. It reports whether the host has shown it as well.
-func (s *Session) prove() (bool, error) {
-	key := s.clusterKey()
-	if key == nil {
-		return false, nil
-	}
-	binding, err := ricci.Binding(s.conn.tls.ConnectionState())
-	if err != nil {
-		return false, nil // the old TLS of the original, which knows no such proof
-	}
-	a, err := s.do(greetLimit, &ricci.Request{Function: ricci.Prove, Proof: ricci.ClientProof(key, binding)})
-	switch {
-	case a == nil:
-		return false, err
-	case err != nil || !ricci.SameProof(a.Proof, ricci.NodeProof(key, binding, a.Node)):
-		return false, nil
-	}
-	s.Hello = a.Hello
+// provedByKey reports whether the host has shown the cluster's key together with its name.
+func (s *Session) provedByKey() bool {
 	// A node without cluster.conf has no name yet. Nor has one that was removed, or cannot find itself there.
-	return a.Node == s.Host || a.Node == "" && (a.Cluster == "" || a.Cluster == s.cluster), nil
+	name, cluster := peer.NameOf(s.conn.tls), s.Hello.Cluster
+	return s.conn.member && (name == s.Host || name == "" && (cluster == "" || cluster == s.cluster))
 }
 
-// clusterKey returns the secret key of this machine's cluster, or nil.
-func (d *Dialer) clusterKey() []byte {
+// clusterKey returns the key of this machine's cluster, or nil. Passwords do not count: any host would be told a
+// name against which it could test guesses.
+func (d *Dialer) clusterKey() peer.Key {
 	d.readKey.Do(func() {
 		conf, _ := config.Load(d.Env.FS, config.File(d.Env.Getenv)) // The key may come before cluster.conf.
-		d.key = localnode.SecretKey(d.Env, conf)
+		if key := localnode.SecretKey(d.Env, conf); key != nil {
+			secret := localnode.DeriveKey(key)
+			d.key = peer.MemberKey(secret[:])
+		}
 	})
 	return d.key
 }

@@ -11,11 +11,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -72,7 +74,7 @@ func TestFirstContact_Stranger(t *testing.T) {
 		{name: "it is given for another host", typed: "yes\n", given: Fingerprints{"n2": {print}}},
 		{name: "a line that nobody has checked",
 			files: []string{"/root/.ccs/known_hosts", "n1:11111 " + print + "\n"}},
-		{name: "it sends the proof of the key back", files: []string{corosyncconf.KeyPath, testKey}},
+		{name: "it lacks the key of the client", files: []string{corosyncconf.KeyPath, testKey}},
 		{name: "yes", typed: "yes\n", accepted: true},
 		{name: "its fingerprint is typed", typed: strings.ToUpper(print) + "\n", accepted: true},
 		{name: "its fingerprint is given", given: Fingerprints{"n1": {print}}, accepted: true},
@@ -91,10 +93,7 @@ func TestFirstContact_Stranger(t *testing.T) {
 						if err != nil {
 							return
 						}
-						a.Proof = e.Get("haobox_proof")
-						if r, _ := ricci.ParseRequest(e); r.Function != ricci.Prove || r.Cluster != "" {
-							_, _ = io.WriteString(&heard, e.Get("function"))
-						}
+						_, _ = io.WriteString(&heard, e.Get("function"))
 					}
 				}()
 				return near, nil
@@ -123,16 +122,9 @@ func TestKey(t *testing.T) {
 		t.Errorf("the node trusts the certificate now: %s", list)
 	}
 
-	// A man in the middle has two connections, and the proof of one is worth nothing on the other.
-	binding, err := ricci.Binding(s.conn.tls.ConnectionState())
-	check(t, err)
-	middle, err := (&Dialer{Env: desk(t).Env}).connect(t.Context(), name, name)
-	check(t, err)
-	defer middle.Close()
-	a, err := middle.do(callLimit,
-		&ricci.Request{Function: ricci.Prove, Proof: ricci.ClientProof([]byte(testKey), binding), Binding: binding})
-	if !errors.Is(err, ricci.AuthenticationFailed) || a.Proof != "" || a.Authenticated {
-		t.Errorf("a proof that was passed on: %+v, %v", a, err)
+	own, err := peer.GetCredentials.Call(t.Context(), s.API(), rpc.None{})
+	if err != nil || own.Node != name {
+		t.Errorf("the API of the session says %q, %v", own.Node, err)
 	}
 	// Who only forwards bytes cannot pass this node off as another.
 	_, err = (&Dialer{Env: env.Env}).open(t.Context(), "n2", name)

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/config"
@@ -69,7 +70,7 @@ type Dialer struct {
 	prompting sync.Mutex
 
 	readKey sync.Once
-	key     []byte
+	key     peer.Key
 	// source is the session from which cluster.conf was read. Follow sets it.
 	source *Session
 	// origin is the name of that node in the file.
@@ -129,10 +130,10 @@ func (d *Dialer) OpenNode(ctx context.Context, n *config.Node) (s *Session, err 
 		return nil, fmt.Errorf("its ricci does not answer at TCP port %d: %w", ricci.Port,
 			cmp.Or(errors.Unwrap(err), err))
 	}
-	s.inOwnCluster, err = s.prove()
+	s.inOwnCluster = s.provedByKey()
 	if !s.inOwnCluster {
 		s.Close()
-		return nil, cmp.Or(err, errors.New("what answers there has another key or another name"))
+		return nil, errors.New("what answers there has another key or another name")
 	}
 	return s, nil
 }
@@ -194,7 +195,8 @@ func (d *Dialer) connect(ctx context.Context, host, address string) (*Session, e
 		return nil, fmt.Errorf("the certificate of this client: %w", err)
 	}
 	// Any certificate will do: recognize takes the place of that check.
-	conn, err := endpoint{dial: d.dial, address: net.JoinHostPort(address, port), own: own}.connect(ctx)
+	to := endpoint{dial: d.dial, address: net.JoinHostPort(address, port), own: own, key: d.clusterKey()}
+	conn, err := to.connect(ctx)
 	if errors.As(err, new(dialError)) {
 		//nolint:staticcheck // the words of the original
 		return nil, fmt.Errorf("Unable to connect to %s, make sure the ricci server is started: %w", host, err)

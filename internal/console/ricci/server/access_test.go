@@ -255,7 +255,7 @@ func (d *door) greetFrom(address string, cert tls.Certificate) (*ricci.Conn, *ri
 
 func (d *door) dial(from string) net.Conn {
 	ours, theirs := platformtest.Pipe()
-	d.served.Go(func() { d.Serve(d.t.Context(), peer{theirs, from}) })
+	d.served.Go(func() { d.Serve(d.t.Context(), addressed{theirs, from}) })
 	return ours
 }
 

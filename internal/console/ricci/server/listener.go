@@ -12,10 +12,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/gate"
+	"github.com/haobox/haobox/internal/util/idle"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -41,8 +44,13 @@ type Listener struct {
 	TLS *tls.Config
 	// Clients are those that have authenticated.
 	Clients *truststore.Clients
-	// Worker connects to the worker.
+	// Worker connects to the worker, for XML.
 	Worker func(ctx context.Context) (net.Conn, error)
+	// API is the worker's node API, and Operations describes it for the log.
+	API        rpc.Endpoint
+	Operations rpc.Table
+	// Keyring recognizes the members of the cluster.
+	Keyring *peer.Keyring
 	// Announce tells everybody which node of which cluster this is.
 	Announce bool
 	// Room says which client gives way when there are too many.
@@ -65,7 +73,7 @@ func (l *Listener) Serve(ctx context.Context, raw net.Conn) {
 	defer stop()
 
 	l.deadline(raw, handshakeLimit)
-	conn := tls.Server(raw, l.TLS)
+	conn := tls.Server(raw, &tls.Config{GetConfigForClient: s.chooseTLS})
 	if err := conn.HandshakeContext(ctx); err != nil {
 		var plain tls.RecordHeaderError
 		if errors.As(err, &plain) && plain.Conn != nil {
@@ -73,7 +81,12 @@ func (l *Listener) Serve(ctx context.Context, raw net.Conn) {
 		}
 		return
 	}
-	s.conn, s.c = conn, ricci.NewConn(conn)
+	s.conn, s.certs = conn, conn.ConnectionState().PeerCertificates
+	if conn.ConnectionState().NegotiatedProtocol == peer.Protocol {
+		s.serveAPI(ctx)
+		return
+	}
+	s.c = ricci.NewConn(conn)
 	last := s.serve(ctx)
 	if last != "" {
 		_ = s.send(xmldoc.NewElement(last))
@@ -104,8 +117,8 @@ type session struct {
 	trustedByCertificate atomic.Bool
 	// wrongPasswords counts the passwords of this connection that were refused.
 	wrongPasswords int
-	// proof is the client's proof of the cluster's key. It is nil before the client has tried.
-	proof *ricci.Request
+	// member says that the handshake is with the cluster's key.
+	member bool
 }
 
 // setTrusted sets whether the client is trusted, which decides on its place in the Room.
@@ -122,11 +135,10 @@ func (s *session) send(e *xmldoc.Element) error {
 // serve returns the name of the document that ends the conversation, "" if the
 // client is gone.
 func (s *session) serve(ctx context.Context) string {
-	s.certs = s.conn.ConnectionState().PeerCertificates
 	if len(s.certs) == 0 {
 		return "Clients_SSL_certificate_required"
 	}
-	s.setTrusted(s.stillTrusted())
+	s.setTrusted(s.member || s.stillTrusted())
 	ctx, stop := s.untilRevoked(ctx)
 	defer stop()
 	hello := s.hello(ctx)
@@ -211,8 +223,6 @@ func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
 	switch {
 	case r.Function == ricci.Authenticate:
 		a = s.authenticate(ctx, r)
-	case r.Function == ricci.Prove:
-		a = s.prove(ctx, r)
 	case r.Function == ricci.Unauthenticate:
 		s.record(r)
 		s.trustedByCertificate.Store(false)
@@ -276,6 +286,7 @@ func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Ans
 		return &ricci.Answer{}
 	case errors.As(err, &code) && code == ricci.AuthenticationFailed:
 		s.wrongPasswords++
+		idle.Hold() // For good, because the count of the guesses would end with the process.
 		s.l.Log.Warnf("%v: wrong password", s.from)
 		_ = s.l.Clock.Sleep(ctx, wrongPause)
 		return &ricci.Answer{Code: code}

@@ -18,7 +18,6 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/shadow"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -337,15 +336,9 @@ func TestListener_Unauthenticate(t *testing.T) {
 
 func TestListener_TrustsTheKeyUntilItChanges(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
-		key := []byte(clusterKey)
-		d.worker.Key = func(*config.Config) []byte { return key }
-		conn := tls.Client(d.dial(desk.String()), as(stranger))
-		c := ricci.NewConn(conn)
-		must(c.Hello())
-		proof := ricci.ClientProof(key, must(ricci.Binding(conn.ConnectionState())))
-		d.ask(c, "the proof", (&ricci.Request{Function: ricci.Prove, Proof: proof}).Element(), ricci.OK, true)
+		c := d.greetWithKey(t)
 		d.ask(c, "a change", changeTo("2").Element(), ricci.OK, true)
-		key = []byte("another key")
+		d.setKey(t, "b")
 		d.ask(c, "with the old key", changeTo("3").Element(), ricci.AuthenticationRequired, false)
 	})
 }
@@ -354,7 +347,7 @@ func TestListener_HangsUpAtItsEnd(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
 		ctx, end := context.WithCancel(t.Context())
 		ours, theirs := platformtest.Pipe()
-		d.served.Go(func() { d.Serve(ctx, peer{theirs, desk.String()}) })
+		d.served.Go(func() { d.Serve(ctx, addressed{theirs, desk.String()}) })
 		c := ricci.NewConn(tls.Client(ours, as(luci)))
 		must(c.Hello())
 		end()

@@ -21,12 +21,13 @@ func (s *session) stillTrusted() bool {
 	return valid
 }
 
-// recheckTrust reports whether the client's certificate still counts, or else its proof of the cluster's key.
+// recheckTrust reports whether the client's certificate still counts, or the key that a member has used.
 func (s *session) recheckTrust(ctx context.Context) bool {
-	if s.stillTrusted() {
-		return true
+	if !s.member {
+		return s.stillTrusted()
 	}
-	return s.checkProof(ctx) != nil
+	valid, _ := s.l.Keyring.Lookup(ctx, s.conn.ConnectionState().ServerName)
+	return valid != nil
 }
 
 // untilRevoked closes the connection and ends the context when the trust in the client ends.

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -116,22 +115,15 @@ func TestRevoke_EndsOpenConnections(t *testing.T) {
 // TestRevoke_KeyChangesDuringABatch: who has proved the old key does not get the new one.
 func TestRevoke_KeyChangesDuringABatch(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
-		s := &session{l: d.Listener, certs: []*x509.Certificate{stranger.Leaf}, place: d.Room.Admit(closedPipe()),
-			proof: &ricci.Request{Function: ricci.Prove, Binding: "b", Proof: ricci.ClientProof([]byte("old"), "b")}}
-		defer s.place.Close()
-		for key, want := range map[string]ricci.Code{"old": ricci.OK, "new": ricci.AuthenticationRequired} {
-			d.worker.Key = func(*config.Config) []byte { return []byte(key) }
-			if a := s.unlessRevoked(t.Context(), ricci.Run("haobox", "get_key"), &ricci.Answer{}); a.Code != want {
-				t.Errorf("with the %s key on the node, the answer has code %d, want %d", key, a.Code, want)
-			}
+		c, dial := d.greetWithKey(t), d.Worker
+		read := ricci.Run("cluster", "get_cluster.conf").Element()
+		d.ask(c, "with the same key", read, ricci.OK, true)
+		d.Worker = func(ctx context.Context) (net.Conn, error) {
+			d.setKey(t, "b")
+			return dial(ctx)
 		}
+		d.ask(c, "while the key changes", read, ricci.AuthenticationRequired, false)
 	})
-}
-
-func closedPipe() net.Conn {
-	near, far := net.Pipe()
-	far.Close()
-	return near
 }
 
 // TestRevoke_ComesLate is a node that was down.

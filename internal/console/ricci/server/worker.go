@@ -27,11 +27,11 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/rollout"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/fold"
+	"github.com/haobox/haobox/internal/util/idle"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -72,8 +72,6 @@ type Worker struct {
 	LockConfig func(ctx context.Context) (release func(), err error)
 	// Rollout checks, stores and activates a cluster.conf.
 	Rollout *rollout.Node
-	// Key returns the cluster's key if it is secret, or nil. conf is nil without a readable cluster.conf.
-	Key func(conf *config.Config) []byte
 	// Node is for the functions of client.Module. Without it the worker has none.
 	Node Node
 	// Embedded says that the node runs on the embedded engine, where each node
@@ -141,7 +139,7 @@ func (w *Worker) Load(ctx context.Context) error {
 			continue
 		}
 		w.Log.Infof("batch %d goes on; %s", b.ID, b.Client)
-		go w.run(ctx, j)
+		w.start(ctx, j)
 	}
 	return nil
 }
@@ -211,8 +209,6 @@ func (w *Worker) answer(ctx context.Context, r *ricci.Request) *ricci.Answer {
 			return &ricci.Answer{Code: ricci.AuthenticationFailed}
 		}
 		return &ricci.Answer{}
-	case ricci.Prove:
-		return w.prove(r)
 	case ricci.ListModules:
 		return &ricci.Answer{Modules: modules()}
 	case ricci.ProcessBatch:
@@ -230,7 +226,7 @@ func (w *Worker) process(ctx context.Context, r *ricci.Request) *ricci.Answer {
 		w.Log.Warnf("refusing a batch: %v", err)
 		return &ricci.Answer{Code: ricci.InternalError}
 	}
-	go w.run(context.WithoutCancel(ctx), j)
+	w.start(context.WithoutCancel(ctx), j)
 	if r.Async {
 		return &ricci.Answer{Batch: w.snapshot(j)}
 	}
@@ -329,6 +325,15 @@ func (w *Worker) change(j *job, at int, f func(m *ricci.Module)) error {
 		w.Log.Warnf("after a restart, batch %d would go on from an earlier step: %v", j.batch.ID, err)
 	}
 	return err
+}
+
+// start runs a batch in the background. The worker is not idle meanwhile.
+func (w *Worker) start(ctx context.Context, j *job) {
+	release := idle.Hold()
+	go func() {
+		defer release()
+		w.run(ctx, j)
+	}()
 }
 
 // run runs what is left of a batch. When ctx ends, the batch stays as it is, for

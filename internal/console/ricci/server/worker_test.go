@@ -232,13 +232,13 @@ func TestWorker_Password(t *testing.T) {
 	}
 }
 
-// peer is a connection from an address.
-type peer struct {
+// addressed is a connection from an address.
+type addressed struct {
 	net.Conn
 	from string
 }
 
-func (p peer) RemoteAddr() net.Addr {
+func (p addressed) RemoteAddr() net.Addr {
 	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(p.from), 1234))
 }
 
@@ -260,7 +260,7 @@ func testListener(t *testing.T) {
 	t.Cleanup(served.Wait) // it logs until its end
 	dial := func(from string) net.Conn {
 		ours, theirs := platformtest.Pipe()
-		served.Go(func() { l.Serve(t.Context(), peer{theirs, from}) })
+		served.Go(func() { l.Serve(t.Context(), addressed{theirs, from}) })
 		t.Cleanup(func() { ours.Close() })
 		return ours
 	}

@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"os/user"
 	"strconv"
@@ -15,10 +16,14 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
+	"github.com/haobox/haobox/internal/admin/nodeapi"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/systemd"
@@ -58,7 +63,11 @@ func RunListener(ctx context.Context, env platform.Env, args []string, o Options
 	}
 	folded, end := server.Fold(log{env.Log.With(platform.AppletKey, name), env, o.Foreground}, env.Clock)
 	defer end()
+	worker := rpc.Dialer(func(ctx context.Context) (net.Conn, error) {
+		return api.NewClient(env.FS).Dial(ctx, api.NodeAPI)
+	})
 	srv := &server.Listener{
+		API: worker, Operations: nodeapi.Operations(), Keyring: peer.NewKeyring(worker),
 		Clock: env.Clock, Log: folded, TLS: config,
 		Clients: &truststore.Clients{FS: env.FS}, Announce: o.Announce,
 		Worker: (&transport.Dialer{
@@ -73,6 +82,9 @@ func RunListener(ctx context.Context, env platform.Env, args []string, o Options
 	}
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
 	ready()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	go whenIdle(ctx, stop)
 	defer context.AfterFunc(ctx, func() { l.Close() })()
 	srv.Room.Places.Known = server.MaxClients
 	door := srv.Room.Listener(systemd.OpenWatchdog(env.Getenv).Listener(l))

@@ -56,7 +56,6 @@ func (m *machine) worker(log server.Log) *server.Worker {
 	return &server.Worker{
 		Env: m.env, Log: log, Dir: truststore.QueueDir, Rollout: m.rollout, Embedded: !localnode.OnCorosync(m.env),
 		Node: m, Fence: m.fence, Hello: m.hello, Status: m.status, LockConfig: m.lockConfig,
-		Key: func(conf *config.Config) []byte { return localnode.SecretKey(m.env, conf) },
 	}
 }
 

@@ -11,8 +11,10 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/idle"
 )
 
 const (
@@ -49,6 +51,7 @@ func (m *machine) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
 // writeNodeInfo writes a NodeInfo, or nothing if it cannot find out. It never reads.
 func (m *machine) writeNodeInfo(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
+	defer idle.Hold()()
 	view, err := modclusterd.LocalView(ctx, m.env, nodeInfoLimit)
 	if err != nil {
 		return
@@ -57,7 +60,7 @@ func (m *machine) writeNodeInfo(ctx context.Context, conn net.Conn) {
 	if conf := status.Conf(m.env); conf != nil {
 		b.Local = m.Name(conf)
 		if key := localnode.SecretKey(m.env, conf); key != nil {
-			b.Seed, _ = modclusterd.Seed(key, conf.Name) // modclusterd says so if there is none
+			b.Seed = peer.DeriveKey(key, "modclusterd "+conf.Name)
 		}
 	}
 	_ = conn.SetDeadline(m.env.Clock.Now().Add(nodeInfoLimit))

@@ -9,20 +9,51 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/coreos/go-systemd/v22/activation"
 
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/idle"
 	"github.com/haobox/haobox/platform/transport"
 )
 
+// idlePeriod is how long a process that systemd can start again waits for more work. It exits after one to two of
+// these. Our choice: longer than the pauses of luci and modclusterd between two questions.
+const idlePeriod = 10 * time.Second
+
+// activated returns the sockets that systemd holds for this process.
+func activated() (held []net.Listener, err error) {
+	all, err := activation.Listeners()
+	if err != nil {
+		return nil, fmt.Errorf("take the sockets from systemd: %w", err)
+	}
+	for _, l := range all {
+		if socket, ok := l.(idle.Socket); ok {
+			held = append(held, idle.Listener(socket))
+		}
+	}
+	return held, nil
+}
+
+// whenIdle calls exit when the process has nothing to do. systemd must hold all of its sockets.
+func whenIdle(ctx context.Context, exit func()) {
+	if idle.Wait(ctx, idlePeriod) == nil {
+		exit()
+	}
+}
+
 // openPort returns the sockets of haobox-ricci.socket, or opens one.
 func openPort(ctx context.Context, o Options) (*transport.Listener, error) {
-	held, err := activation.Listeners()
+	held, err := activated()
 	if err != nil {
-		return nil, fmt.Errorf("take the sockets of haobox-ricci.socket: %w", err)
+		return nil, err
 	}
-	return useSockets(ctx, o, slices.DeleteFunc(held, func(l net.Listener) bool { return portOf(l) == 0 }))
+	held = slices.DeleteFunc(held, func(l net.Listener) bool { return portOf(l) == 0 })
+	if len(held) == 0 || o.Port != 0 {
+		idle.Hold() // For good, because no connection would start the process again.
+	}
+	return useSockets(ctx, o, held)
 }
 
 // portOf is 0 for anything but TCP.

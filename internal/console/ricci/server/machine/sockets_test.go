@@ -76,7 +76,7 @@ func FuzzWorkerSockets(f *testing.F) {
 		if err := errors.Join(env.FS.MkdirAll(daemon.RunDir, 0o755), w.Load(ctx)); err != nil {
 			t.Fatal(err)
 		}
-		l, err := workerListener(ctx, env.Env, strconv.Itoa(os.Geteuid()))
+		l, err := workerListener(ctx, env.Env, nil, workerSocket, strconv.Itoa(os.Geteuid()))
 		if err != nil {
 			t.Fatal(err)
 		}

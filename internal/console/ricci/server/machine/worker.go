@@ -7,11 +7,18 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/nodeapi"
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -30,38 +37,38 @@ func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) 
 		Rollout: o.Rollout,
 	}
 	return daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
-		l, err := workerListener(ctx, env, o.User)
+		held, err := activated()
 		if err != nil {
 			return err
 		}
 		m := newMachine(env, o.Rollout)
 		w := m.worker(d)
-		ctx, stop := context.WithCancel(ctx)
 		if err := w.Load(ctx); err != nil {
-			stop()
-			l.Close()
 			return err
 		}
-		var all sync.WaitGroup
-		all.Go(func() {
-			for {
-				conn, err := l.Accept()
-				if err != nil {
-					if ctx.Err() == nil {
-						d.Stop(fmt.Errorf("accept the listener: %w", err))
-					}
-					return
-				}
-				all.Go(func() {
-					defer conn.Close()
-					defer context.AfterFunc(ctx, func() { conn.Close() })()
-					if err := w.Serve(ctx, conn); err != nil && ctx.Err() == nil {
-						d.Debugf("the listener's connection ended: %v", err)
-					}
-				})
+		operations := nodeAPI{nodeapi.Table(operate.Local{Node: o.Rollout}), o.Rollout, d}
+		if !localnode.OnCorosync(env) {
+			if err := m.serveEmbedded(ctx, d, operations); err != nil {
+				d.Warnf("the other nodes cannot reach this one: %v", err)
+			}
+		}
+		calls, err := workerListener(ctx, env, held, api.NodeAPI.Socket(), o.User)
+		if err != nil {
+			return err
+		}
+		serve(ctx, d, calls, func(conn net.Conn) { peer.Serve(ctx, conn, rpc.Handler(operations)) })
+		batches, err := workerListener(ctx, env, held, workerSocket, o.User)
+		if err != nil {
+			return err
+		}
+		serve(ctx, d, batches, func(conn net.Conn) {
+			if err := w.Serve(ctx, conn); err != nil && ctx.Err() == nil {
+				d.Debugf("the listener's connection ended: %v", err)
 			}
 		})
-		d.OnStop(func() { stop(); l.Close(); all.Wait() })
+		if len(held) > 0 {
+			go whenIdle(ctx, func() { d.Stop(nil) })
+		}
 		d.OnSignal(func(os.Signal) { go stopAfterActivation(ctx, d) })
 		m.briefModclusterd(ctx, d)
 		d.Ready("working for ricci")
@@ -80,21 +87,46 @@ func stopAfterActivation(ctx context.Context, d *daemon.Daemon) {
 	d.Stop(nil)
 }
 
-// workerListener opens the socket for the listener's user alone.
-func workerListener(ctx context.Context, env platform.Env, name string) (net.Listener, error) {
-	uid, _, err := account(name)
-	if err != nil {
-		return nil, err
-	}
-	path := env.FS.Path(workerSocket)
-	l, err := daemon.Listen(ctx, env, workerSocket)
-	if err == nil {
-		if err = os.Chown(path, uid, -1); err != nil {
-			l.Close()
+// serve handles each connection of l in a goroutine, until the daemon stops.
+func serve(ctx context.Context, d *daemon.Daemon, l net.Listener, handle func(net.Conn)) {
+	var all sync.WaitGroup
+	all.Go(func() {
+		for ctx.Err() == nil {
+			conn, err := l.Accept()
+			if err != nil { // The daemon is stopping, or has no descriptors left.
+				_ = d.Env.Clock.Sleep(ctx, acceptPause)
+				continue
+			}
+			all.Go(func() {
+				defer conn.Close()
+				defer context.AfterFunc(ctx, func() { conn.Close() })()
+				handle(conn)
+			})
 		}
+	})
+	context.AfterFunc(ctx, func() { l.Close() })
+	d.OnStop(all.Wait)
+}
+
+// workerListener returns a socket that only root and the listener's user can connect to. It opens the socket unless
+// systemd holds it.
+func workerListener(
+	ctx context.Context, env platform.Env, held []net.Listener, socket, user string,
+) (net.Listener, error) {
+	path := env.FS.Path(socket)
+	if i := slices.IndexFunc(held, func(l net.Listener) bool { return l.Addr().String() == path }); i >= 0 {
+		return held[i], nil
 	}
+	l, err := daemon.Listen(ctx, env, socket)
 	if err != nil {
-		return nil, fmt.Errorf("open the socket for the listener: %w", err)
+		return nil, fmt.Errorf("open %s: %w", socket, err)
+	}
+	// The listener reports an account that is missing. Root does not need it.
+	if uid, _, err := account(user); err == nil && os.Geteuid() == 0 {
+		if err := os.Chown(path, uid, -1); err != nil {
+			l.Close()
+			return nil, fmt.Errorf("hand %s to the listener: %w", socket, err)
+		}
 	}
 	return l, nil
 }

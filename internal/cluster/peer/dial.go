@@ -1,0 +1,187 @@
+// This file finds a node, and makes sure that it is the one that was meant.
+
+package peer
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
+)
+
+const (
+	// dialLimit bounds the opening of a TCP connection. Our choice: the kernel repeats its SYN after 1 and 3 s.
+	dialLimit = 5 * time.Second
+	// connectLimit also covers the name service and the handshake, for which the other node may have to start both of
+	// its processes. Our choice.
+	connectLimit = 20 * time.Second
+	// linkDelay is the head start of an address over the next one (RFC 8305).
+	linkDelay = 250 * time.Millisecond
+	// addressLimit bounds the question to corosync for its addresses. Our choice: the names will do without them.
+	addressLimit = 2 * time.Second
+)
+
+// EmbeddedSocket returns the unix socket that stands in for a node's port on the embedded engine. On corosync it
+// returns "".
+func EmbeddedSocket(getenv func(string) string, node string) string {
+	dir, embedded := strings.CutPrefix(getenv(localnode.EngineVariable), "local:")
+	if !embedded {
+		return ""
+	}
+	return fmt.Sprintf("%s/%.4x", dir, sha256.Sum256([]byte(node))) // The name may be too long for a socket's path.
+}
+
+// Over returns the endpoint for one call on an open connection.
+func Over(conn net.Conn) rpc.Endpoint {
+	return rpc.Dialer(func(context.Context) (net.Conn, error) { return conn, nil })
+}
+
+// addressBook returns the engine's view. It is empty if the engine does not answer, or has no addresses.
+func (c Client) addressBook(ctx context.Context) *cluster.Status {
+	if c.status != nil || !localnode.OnCorosync(c.Env) {
+		return cmp.Or(c.status, new(cluster.Status))
+	}
+	ctx, cancel := context.WithTimeout(ctx, addressLimit)
+	defer cancel()
+	status, _ := engineStatus(ctx, c.Env)
+	return &status
+}
+
+// links returns the address of each link of a node if corosync knows them, and otherwise their names.
+func (n node) links(ctx context.Context) []string {
+	listed := n.Conf.Node(n.name)
+	if listed == nil {
+		return []string{n.name}
+	}
+	if known, _ := n.addressBook(ctx).Node(cluster.NodeID(listed.ID)); known.Name == n.name && known.Addresses != nil {
+		return known.Addresses
+	}
+	return listed.Names()
+}
+
+// connect returns a connection on which the node has proved who it is. own is the name of this one.
+func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
+	keys := slices.Concat(Keys(n.Env, n.Conf), n.Keys)
+	if len(keys) == 0 {
+		return nil, localnode.ErrNoSecret
+	}
+	ctx, cancel := platform.WithLimit(ctx, connectLimit)
+	defer cancel()
+	open := func(ctx context.Context, network, address string) (conn net.Conn, err error) {
+		for _, key := range keys {
+			conn, err = n.handshake(ctx, network, address, key, own)
+			if !errors.Is(err, ErrOtherSecret) {
+				break
+			}
+		}
+		return conn, err
+	}
+	if socket := EmbeddedSocket(n.Env.Getenv, n.name); socket != "" {
+		return open(ctx, "unix", socket)
+	}
+	return race(ctx, n.links(ctx), func(ctx context.Context, link string) (net.Conn, error) {
+		addresses, err := host.Addresses(ctx, n.Env.Runner, link)
+		if len(addresses) == 0 {
+			return nil, fmt.Errorf("look up %s: %w; add it to /etc/hosts", link, cmp.Or(err, errors.New("no such host")))
+		}
+		return race(ctx, addresses, func(ctx context.Context, a netip.Addr) (net.Conn, error) {
+			return open(ctx, "tcp", netip.AddrPortFrom(a.Unmap(), Port).String())
+		})
+	})
+}
+
+// handshake tries one key at one address.
+func (n node) handshake(ctx context.Context, network, address string, key Key, own string) (net.Conn, error) {
+	settings, err := key.TLS(own)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := (&net.Dialer{Timeout: dialLimit}).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, explainDial(err)
+	}
+	conn := tls.Client(raw, settings)
+	err = conn.HandshakeContext(ctx)
+	if err != nil && !errors.Is(err, ErrOtherSecret) {
+		err = fmt.Errorf(`no answer from its ricci at %s: %w; see "journalctl -u 'haobox-ricci*'" there`, address, err)
+	} else if err == nil && !n.answersTo(NameOf(conn)) {
+		err = fmt.Errorf("the node at %s calls itself %.80q; check its address, its host name and its cluster.conf",
+			address, NameOf(conn))
+	}
+	if err != nil {
+		raw.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+// answersTo reports whether this may be the node that calls itself name. One that was removed may have no name.
+func (n node) answersTo(name string) bool {
+	return name == n.name || name == "" && n.Conf.Node(n.name) == nil
+}
+
+// explainDial says what to do about a connection that could not be opened.
+func explainDial(err error) error {
+	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf(`its ricci does not answer at TCP port %d (%w); `+
+			`run "systemctl start haobox-ricci.socket" there, and check its firewall`, Port, err)
+	}
+	return fmt.Errorf("its ricci does not answer at TCP port %d (%w); if the node is up, open that port in its firewall",
+		Port, err)
+}
+
+// race starts an attempt for each candidate, linkDelay apart, and returns the first connection. If all attempts fail,
+// it returns the first error, or ErrOtherSecret. There must be a candidate.
+func race[T any](
+	ctx context.Context, candidates []T, try func(context.Context, T) (net.Conn, error),
+) (winner net.Conn, failure error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type attempt struct {
+		conn net.Conn
+		err  error
+	}
+	attempts := make(chan attempt)
+	for i, candidate := range candidates {
+		go func() {
+			var a attempt
+			select {
+			case <-time.After(time.Duration(i) * linkDelay):
+				a.conn, a.err = try(ctx, candidate)
+			case <-ctx.Done():
+				a.err = ctx.Err()
+			}
+			attempts <- a
+		}()
+	}
+	for range candidates {
+		switch a := <-attempts; {
+		case a.err == nil && winner == nil:
+			winner = a.conn
+			cancel()
+		case a.err == nil:
+			a.conn.Close()
+		case failure == nil || errors.Is(a.err, ErrOtherSecret):
+			failure = a.err
+		}
+	}
+	if winner != nil {
+		return winner, nil
+	}
+	return nil, failure
+}

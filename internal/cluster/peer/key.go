@@ -1,0 +1,107 @@
+// Package peer is the one transport between nodes: the node API over mutual TLS 1.3 (docs/adr/0157).
+//
+//	c := peer.Client{Env: env, Conf: conf}
+//	out, err := Operation.Call(ctx, c.Node("n2"), in)
+//	results := peer.CallMembers(ctx, c, c.Others(ctx), Operation, in)
+//
+// All nodes derive the same key pair from the cluster's secret, and accept no other. So there is no authority, and
+// nothing expires. Each node puts its name into its certificate. That protects against a wrong address, but not against
+// a member that lies: root on one node is root on all.
+package peer
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math/big"
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// Port is the TCP port of the node API. It is that of ricci.
+	Port = 11111
+	// Protocol selects the node API in a TLS handshake (ALPN). A client that does not ask for it gets ricci's XML.
+	Protocol = "haobox/1"
+	// nameSuffix ends the server name of a Key. No host has such a name (RFC 6761).
+	nameSuffix = ".haobox.invalid"
+)
+
+// ErrOtherSecret means that the other end has not proved that it has the key.
+var ErrOtherSecret = errors.New(
+	"it has another key than this node, or without a key other passwords in its running cluster.conf")
+
+// Key is the seed of an Ed25519 key pair that both ends of a connection have.
+type Key []byte
+
+// DeriveKey derives a key that is good for only one purpose (RFC 5869). The secret must have at least 16 bytes.
+func DeriveKey(secret []byte, purpose string) Key {
+	seed, err := hkdf.Key(sha256.New, secret, nil, "haobox "+purpose, ed25519.SeedSize)
+	if err != nil {
+		panic(err) // It fails only for a short secret.
+	}
+	return seed
+}
+
+// MemberKey returns the key of the members that have this result of localnode.Secret.
+func MemberKey(secret []byte) Key { return DeriveKey(secret, "node API") }
+
+// Keys returns the keys that this node accepts, in the order in which it tries them on others. conf may be nil.
+func Keys(env platform.Env, conf *config.Config) (keys []Key) {
+	for _, secret := range localnode.Secrets(env, conf) {
+		key := MemberKey(secret)
+		if !slices.ContainsFunc(keys, func(k Key) bool { return bytes.Equal(k, key) }) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// ServerName returns the name (SNI) by which a client asks for this key. A server shows the public key to nobody
+// else, because a stranger could test guessed passwords against it.
+func (k Key) ServerName() string {
+	return hex.EncodeToString(DeriveKey(k, "server name")[:16]) + nameSuffix
+}
+
+// TLS returns the configuration for either end of a connection. It accepts only a peer that has the same key. name is
+// what this end calls itself.
+func (k Key) TLS(name string) (*tls.Config, error) {
+	if len(k) != ed25519.SeedSize {
+		return nil, fmt.Errorf("the key has %d bytes instead of %d", len(k), ed25519.SeedSize)
+	}
+	private := ed25519.NewKeyFromSeed(k)
+	public := private.Public().(ed25519.PublicKey)
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}}
+	cert, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	if err != nil {
+		return nil, fmt.Errorf("make a certificate for %q: %w", name, err)
+	}
+	return &tls.Config{
+		Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: private}},
+		MinVersion:   tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
+		ServerName: k.ServerName(), NextProtos: []string{Protocol},
+		InsecureSkipVerify: true, // The key decides, and no authority.
+		VerifyConnection: func(s tls.ConnectionState) error {
+			if len(s.PeerCertificates) == 0 || !public.Equal(s.PeerCertificates[0].PublicKey) {
+				return ErrOtherSecret
+			}
+			return nil
+		},
+	}, nil
+}
+
+// NameOf returns what the other end calls itself, after a successful handshake with Key.TLS.
+func NameOf(conn *tls.Conn) string {
+	return conn.ConnectionState().PeerCertificates[0].Subject.CommonName
+}

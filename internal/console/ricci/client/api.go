@@ -1,0 +1,94 @@
+// This file is how a console calls the node API.
+
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+)
+
+// maxProgress bounds the lines of progress of one call, in bytes. Later lines are dropped. Our choice.
+const maxProgress = 1 << 20
+
+// Call implements rpc.Endpoint. It refuses an output that is over the operation's budget. It takes no slot, because a
+// call may last for hours, so the caller must limit their number.
+func (c *Client) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
+	r.Cluster, r.User = c.Cluster, cmp.Or(r.User, userOf(ctx))
+	reply, err := c.endpoint(true).call(ctx, r, maxAnswer, progress)
+	if err != nil {
+		return reply, c.withAddress(err)
+	}
+	if e := reply.Error; e != nil {
+		if errors.Is(e, peer.ErrOtherCluster) {
+			return rpc.Reply{}, c.withAddress(rpc.Unreachable(ErrOtherCluster))
+		}
+		e.Text = shorten(e.Text)
+	}
+	b := c.budget(r.Operation)
+	output, weight := b.measure(string(reply.Output))
+	if reply.Error != nil && reply.Error.Question != nil {
+		weight += itemSize * len(reply.Error.Question.Plan)
+	}
+	if weight > b.perNode {
+		return rpc.Reply{}, c.withAddress(tooLarge(b.perNode))
+	}
+	reply.Output = output
+	return reply, nil
+}
+
+// API returns the endpoint of the session's node. Each call has a connection of its own.
+func (s *Session) API() rpc.Endpoint { return sessionAPI{s} }
+
+type sessionAPI struct{ s *Session }
+
+// Call implements rpc.Endpoint.
+func (a sessionAPI) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
+	r.Cluster, r.User = a.s.cluster, cmp.Or(r.User, a.s.localUser())
+	if a.s.source != nil && a.s.source.conn.fingerprint != a.s.conn.fingerprint {
+		// Only ricci's XML names the origin of a followed cluster.conf, so let the node refuse that first.
+		if _, err := a.s.do(callLimit, ricci.Run("cluster", "status")); err != nil {
+			return rpc.Reply{}, rpc.Unreachable(err)
+		}
+	}
+	return a.s.conn.pinned.call(ctx, r, rpc.MaxRequest, progress)
+}
+
+// call makes one call on a new connection. Each line of the response may have size bytes.
+func (e endpoint) call(ctx context.Context, r rpc.Request, size int, progress func(string)) (rpc.Reply, error) {
+	conn, err := e.handshake(ctx, peer.Protocol)
+	if err != nil {
+		return rpc.Reply{}, rpc.Unreachable(explain(ctx, err))
+	}
+	defer conn.close()
+	if conn.tls.ConnectionState().NegotiatedProtocol != peer.Protocol {
+		return rpc.Reply{}, rpc.Unreachable(ErrUnsupported)
+	}
+	end, left := conn.raw.begin(ctx, size), maxProgress
+	defer func() { end() }()
+	reply, err := peer.Over(conn.tls).Call(ctx, r, func(line string) {
+		if line != "" { // A heartbeat is empty.
+			left -= itemSize + len(line)
+		}
+		if left >= 0 {
+			end()
+			end = conn.raw.begin(ctx, size)
+		}
+		if left >= 0 && line != "" {
+			progress(shorten(line))
+		}
+	})
+	if refusal, ok := errors.AsType[*unixhttp.Error](err); ok && refusal.Status == http.StatusUnauthorized {
+		return reply, rpc.Unreachable(ErrNotTrusted)
+	}
+	if err != nil && ctx.Err() != nil {
+		return reply, waitError(ctx)
+	}
+	return reply, shortenError(err)
+}

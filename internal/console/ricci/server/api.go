@@ -1,0 +1,99 @@
+// This file is the listener's part of the node API. See docs/adr/0157.
+
+package server
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/fold"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+)
+
+var errNotTrusted = errors.New("the node does not trust this client")
+
+// chooseTLS returns the configuration for a client. The server name chooses the key: a member gets the cluster's,
+// and everybody else the node's own.
+func (s *session) chooseTLS(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	settings, err := s.l.Keyring.Lookup(hello.Context(), hello.ServerName)
+	if err != nil {
+		s.l.Log.Warnf("no answer from the part of ricci that runs as root: %v", err)
+		return nil, err
+	}
+	s.member = settings != nil
+	if s.member { // ccs also needs the node's own certificate, if it has called the node by another name.
+		chain := &settings.Certificates[0].Certificate
+		*chain = append(*chain, s.l.TLS.Certificates[0].Certificate[0])
+		return settings, nil
+	}
+	settings = s.l.TLS.Clone()
+	if slices.Contains(hello.SupportedProtos, peer.Protocol) {
+		settings.NextProtos = []string{peer.Protocol}
+	}
+	return settings, nil
+}
+
+// serveAPI answers one call. It does not read the body of a stranger's request.
+func (s *session) serveAPI(ctx context.Context) {
+	switch {
+	case s.member:
+		s.place.Known("member " + peer.NameOf(s.conn))
+		peer.ServeMember(ctx, s.conn, s.l.API)
+	case len(s.certs) > 0 && s.stillTrusted():
+		s.setTrusted(true)
+		ctx, stop := s.untilRevoked(ctx)
+		defer stop()
+		peer.Serve(ctx, s.conn, rpc.Handler(fromConsole{s}))
+	default:
+		peer.Serve(ctx, s.conn, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			unixhttp.Fail(w, http.StatusUnauthorized, errNotTrusted)
+		}))
+	}
+}
+
+// fromConsole is the endpoint of a client whose certificate is trusted.
+type fromConsole struct{ *session }
+
+// Call implements rpc.Endpoint.
+func (s fromConsole) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
+	if !s.stillTrusted() {
+		return rpc.Reply{}, rpc.Unreachable(errNotTrusted)
+	}
+	id, name := trust.ID(s.certs[0].Raw), fold.Short(s.certs[0].Subject.CommonName, maxName)
+	r.Origin = rpc.Origin{User: fold.Short(r.User, maxName), Console: cmp.Or(name, id)}
+	// What a viewer may read has no secrets. A newer worker may have operations that this process does not know.
+	if row, _ := s.l.Operations.Find(r.Operation); !row.ReadOnly || row.Permission != access.View {
+		s.l.Log.Infof("%v: %s; certificate %s, name %s, user %s",
+			s.from, Describe(s.l.Operations, r), id, quote(name), quote(r.User))
+	}
+	// luci shows a task to all of its users.
+	reply, err := s.l.API.Call(ctx, r, func(line string) { progress(api.WithoutAnswers(line)) })
+	if reply.Error != nil {
+		reply.Error.Text = api.WithoutAnswers(reply.Error.Text)
+	}
+	if !s.stillTrusted() {
+		return rpc.Reply{}, errNotTrusted
+	}
+	return reply, err
+}
+
+// Describe returns the operation of a request and its target, for a log.
+func Describe(table rpc.Table, r rpc.Request) string {
+	row, err := table.Find(r.Operation)
+	if err != nil {
+		return quote(r.Operation)
+	}
+	if target := row.Target(r.Input); target != "" {
+		return row.Name + " " + quote(target)
+	}
+	return row.Name
+}

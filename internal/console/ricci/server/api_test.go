@@ -1,0 +1,133 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+var (
+	forConsoles = rpc.Operation[rpc.None, rpc.Origin]{Name: "test.change", Permission: access.Configure}
+	forRoot     = rpc.Operation[rpc.None, rpc.Origin]{Name: "test.root", Permission: access.Root}
+)
+
+// setKey gives the node a key that consists of one letter, and returns that of its members.
+func (d *door) setKey(t *testing.T, letter string) peer.Key {
+	check(t, d.worker.Env.FS.WriteFile(corosyncconf.KeyPath, bytes.Repeat([]byte(letter), 256), 0o600))
+	return peer.Keys(d.worker.Env, nil)[0]
+}
+
+// offerAPI gives the node two operations that run work, and return who has asked.
+func (d *door) offerAPI(work func(context.Context) error) {
+	handler := func(ctx context.Context, _ rpc.None) (rpc.Origin, error) { return rpc.OriginOf(ctx), work(ctx) }
+	d.Operations = rpc.Table{
+		forConsoles.Handle(handler), forRoot.Handle(handler),
+		peer.GetCredentials.Handle(peer.Host{Env: d.worker.Env}.Credentials),
+	}
+	d.API, d.Keyring = d.Operations, peer.NewKeyring(d.Operations)
+}
+
+// greetWithKey opens a member's connection for XML.
+func (d *door) greetWithKey(t *testing.T) *ricci.Conn {
+	d.offerAPI(nil)
+	settings := must(d.setKey(t, "a").TLS("n2"))
+	settings.NextProtos = nil
+	c := ricci.NewConn(tls.Client(d.dial(desk.String()), settings))
+	must(c.Hello())
+	return c
+}
+
+// call makes a call that claims to come from the node n3.
+func (d *door) call(t *testing.T, settings *tls.Config, operation string) (who rpc.Origin, err error) {
+	settings.NextProtos = []string{peer.Protocol}
+	r := rpc.Request{Operation: operation, Origin: rpc.Origin{User: "ann", Node: "n3"}}
+	reply, err := peer.Over(tls.Client(d.dial(desk.String()), settings)).Call(t.Context(), r, func(string) {})
+	if err != nil {
+		return who, err
+	}
+	if reply.Error != nil {
+		return who, reply.Error
+	}
+	return who, json.Unmarshal(reply.Output, &who)
+}
+
+func TestAPI_Certificates(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		calls := 0
+		d.offerAPI(func(context.Context) error { calls++; return nil })
+		for _, c := range certificates {
+			calls = 0
+			_, rootErr := d.call(t, as(c.cert), forRoot.Name)
+			who, err := d.call(t, as(c.cert), forConsoles.Name)
+			if c.is < pinned && (calls > 0 || err == nil) {
+				t.Errorf("%s: it was let in", c.name)
+			}
+			if c.is >= pinned && (calls != 1 || rpc.CodeOf(rootErr) != rpc.Forbidden ||
+				who != rpc.Origin{User: "ann", Console: c.cert.Leaf.Subject.CommonName}) {
+				t.Errorf("%s: %d calls as %+v: %v, and for root %v", c.name, calls, who, err, rootErr)
+			}
+		}
+		want := "test.change; certificate " + trust.ID(luci.Leaf.Raw) + `, name "luci", user "ann"`
+		if !strings.Contains(d.log.String(), want) {
+			t.Errorf("the log lacks %s:\n%s", want, d.log.String())
+		}
+	})
+}
+
+func TestAPI_Keys(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		d.offerAPI(func(ctx context.Context) error { return d.Clock.Sleep(ctx, 5*time.Second) })
+		old := d.setKey(t, "a")
+		if who, err := d.call(t, must(old.TLS("n2")), forRoot.Name); (who != rpc.Origin{User: "ann", Node: "n2"}) {
+			t.Errorf("a member is %+v: %v", who, err)
+		}
+		key := d.setKey(t, "b")
+		if _, err := d.call(t, must(old.TLS("n2")), forRoot.Name); !errors.Is(err, peer.ErrOtherSecret) {
+			t.Errorf("with the old key: %v", err)
+		}
+		copied := tls.Certificate{
+			Certificate: must(key.TLS("n2")).Certificates[0].Certificate,
+			PrivateKey:  must(old.TLS("n2")).Certificates[0].PrivateKey,
+		}
+		for name, cert := range map[string]tls.Certificate{"none": {}, "a console's": luci, "a copy": copied} {
+			eavesdropper := as(cert)
+			eavesdropper.ServerName = key.ServerName()
+			if _, err := d.call(t, eavesdropper, forRoot.Name); err == nil {
+				t.Errorf("the server name and the certificate %q are enough", name)
+			}
+		}
+		guesser := as(stranger)
+		guesser.ServerName = old.ServerName()
+		conn := tls.Client(d.dial(desk.String()), guesser)
+		must(ricci.NewConn(conn).Hello())
+		if shown := conn.ConnectionState().PeerCertificates; len(shown) != 1 || !shown[0].Equal(nodeCert.Leaf) {
+			t.Error("a stranger is shown more than the node's own certificate")
+		}
+	})
+}
+
+func TestAPI_Withholds(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		d.offerAPI(func(context.Context) error { return errors.New(api.WithAnswer("it fails", "hush")) })
+		if _, err := d.call(t, as(luci), forConsoles.Name); err == nil || err.Error() != "it fails" {
+			t.Errorf("a console is told %v", err)
+		}
+		d.offerAPI(func(context.Context) error { return d.Clients.Remove(luci.Leaf.Raw) })
+		if _, err := d.call(t, as(luci), forConsoles.Name); err == nil {
+			t.Error("a console that was revoked during its call gets the output")
+		}
+	})
+}
