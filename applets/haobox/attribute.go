@@ -2,20 +2,19 @@ package haobox
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// attributeCommands are the subcommands of "haobox attribute". They talk to this node's rgmanager.
-type attributeCommands struct{ terminal }
+// attributeCommands are the subcommands of "haobox attribute".
+type attributeCommands struct{ connection }
 
 // attribute is "haobox attribute": the node attributes that conditions test and that OCF agents keep.
 func (ac attributeCommands) attribute() *cli.Command {
@@ -30,37 +29,31 @@ func (ac attributeCommands) attribute() *cli.Command {
 		Name: "attribute", Usage: "list, get, set and delete node attributes",
 		Subcommands: []*cli.Command{{
 			Name: "list", Usage: "list the attributes of all nodes",
-			Flags: []cli.Flag{jsonFlag()}, Action: ac.listAttributes,
+			Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, ac.listAttributes),
 		}, {
 			Name: "get", Usage: "print the value that conditions see", ArgsUsage: "NAME",
 			Description: "That is the first of: the node's value until its reboot, its lasting one, the one in\n" +
 				"cluster.conf, and that of the whole cluster. The exit status is 1 if there is none.",
-			Flags: whose(), Action: ac.getAttribute,
+			Flags: whose(), Action: action(1, 1, ac.getAttribute),
 		}, {
 			Name: "set", Usage: "set an attribute", ArgsUsage: "NAME VALUE",
 			Description: "Services whose require or prefer names the attribute may move or stop.",
 			Flags: append(whose(),
 				&cli.BoolFlag{Name: "until-reboot", Usage: "forget it when the node is fenced or boots"}),
-			Action: ac.setAttribute,
+			Action: action(2, 2, ac.setAttribute),
 		}, {
 			Name: "delete", Usage: "remove an attribute that was set at run time", ArgsUsage: "NAME",
-			Flags: whose(), Action: ac.deleteAttribute,
+			Flags: whose(), Action: action(1, 1, ac.deleteAttribute),
 		}},
 	}
 }
 
 func (ac attributeCommands) listAttributes(c *cli.Context) error {
-	if err := operands(c, 0, 0); err != nil {
+	list, err := call(c, ac.connection, operate.ListAttributes, rpc.None{})
+	if err != nil {
 		return err
 	}
-	all, err := ac.daemons().Attributes(c.Context)
-	if err != nil {
-		return failed(c, err)
-	}
-	waiting, err := ac.waitingAttributes(c)
-	if err != nil {
-		return failed(c, err)
-	}
+	all, waiting := list.Attributes, ac.waitingAttributes(list.Dampenings)
 	if len(all) == 0 {
 		return ac.result(c, []api.Attribute{}, "No attribute is set.\n"+waiting)
 	}
@@ -75,8 +68,7 @@ func (ac attributeCommands) listAttributes(c *cli.Context) error {
 }
 
 // waitingAttributes returns a line for each change that waits for the delay of its attribute.
-func (ac attributeCommands) waitingAttributes(c *cli.Context) (string, error) {
-	all, err := ac.daemons().Dampenings(c.Context)
+func (ac attributeCommands) waitingAttributes(all []api.Dampening) string {
 	var text strings.Builder
 	for _, d := range all {
 		for _, x := range d.Waiting {
@@ -88,124 +80,35 @@ func (ac attributeCommands) waitingAttributes(c *cli.Context) (string, error) {
 				max(d.DueAt-ac.env.Clock.Now().Unix(), 0))
 		}
 	}
-	return text.String(), err
+	return text.String()
 }
 
-// namedAttribute returns name and node of the attribute on a command line with so many operands.
-func (ac attributeCommands) namedAttribute(c *cli.Context, count int) (api.Attribute, error) {
-	a := api.Attribute{Name: c.Args().First()}
-	if err := operands(c, count, count); err != nil {
-		return a, err
-	}
-	switch {
-	case !resource.IsAttributeName(a.Name):
-		return a, usage(c, "%q is not a name; use up to %d letters, digits and the characters -_.:#", a.Name,
-			resource.MaxAttributeName)
-	case c.Bool("cluster-wide") && (c.IsSet("node") || c.Bool("until-reboot")):
-		return a, usage(c, "--cluster-wide goes with neither --node nor --until-reboot")
-	case c.Bool("cluster-wide"):
-		return a, nil
-	}
-	s, err := ac.daemons().Status(c.Context)
-	if err != nil {
-		return a, failed(c, err)
-	}
-	a.Node = cmp.Or(c.String("node"), s.NodeName(s.Local))
-	if n := s.Node(a.Node); n == nil || n.QDisk {
-		return a, failed(c, fmt.Errorf("the cluster has no node %s; 'haobox status' lists the nodes", a.Node))
-	}
-	return a, nil
+func attributeName(c *cli.Context) operate.AttributeName {
+	return operate.AttributeName{Name: c.Args().First(), Node: c.String("node"), ClusterWide: c.Bool("cluster-wide")}
 }
-
-// attributesLike returns the attributes with the name and node of a, and then those of the whole cluster.
-func (ac attributeCommands) attributesLike(c *cli.Context, a api.Attribute) (own, shared []api.Attribute, err error) {
-	all, err := ac.daemons().Attributes(c.Context)
-	for _, x := range all {
-		switch {
-		case x.Name == a.Name && x.Node == a.Node:
-			own = append(own, x)
-		case x.Name == a.Name && x.Node == "":
-			shared = append(shared, x)
-		}
-	}
-	return own, shared, failed(c, err)
-}
-
-func ownerOf(a api.Attribute) string { return cmp.Or(a.Node, "the cluster") }
 
 func (ac attributeCommands) getAttribute(c *cli.Context) error {
-	a, err := ac.namedAttribute(c, 1)
+	a, err := call(c, ac.connection, operate.GetAttribute, attributeName(c))
 	if err != nil {
 		return err
 	}
-	own, shared, err := ac.attributesLike(c, a)
-	if err != nil {
-		return err
-	}
-	all := slices.Concat(own, shared)
-	if len(all) == 0 {
-		return failed(c, fmt.Errorf("%s has no attribute %s", ownerOf(a), a.Name))
-	}
-	return ac.result(c, all[0], all[0].Value+"\n")
+	return ac.result(c, a, a.Value+"\n")
 }
 
 func (ac attributeCommands) setAttribute(c *cli.Context) error {
-	a, err := ac.namedAttribute(c, 2)
+	out, err := call(c, ac.connection, operate.SetAttribute, operate.AttributeValue{
+		AttributeName: attributeName(c), Value: c.Args().Get(1), UntilReboot: c.Bool("until-reboot"),
+	})
 	if err != nil {
 		return err
 	}
-	a.Value, a.Lifetime = c.Args().Get(1), api.Forever
-	if c.Bool("until-reboot") {
-		a.Lifetime = api.UntilReboot
-	}
-	if err := ac.changeAttribute(c, api.SetAttribute{Attribute: a}); err != nil {
-		return err
-	}
-	text := fmt.Sprintf("%s of %s is now %q.\n", a.Name, ownerOf(a), a.Value)
-	if own, _, _ := ac.attributesLike(c, a); len(own) > 0 && own[0].Value != a.Value {
-		text = fmt.Sprintf("%s of %s is set, but the value %q counts until the node reboots; "+
-			"'haobox attribute delete' removes both.\n", a.Name, ownerOf(a), own[0].Value)
-	}
-	return ac.result(c, a, text)
+	return ac.result(c, out.Set, out.Text+"\n")
 }
 
 func (ac attributeCommands) deleteAttribute(c *cli.Context) error {
-	a, err := ac.namedAttribute(c, 1)
+	out, err := call(c, ac.connection, operate.DeleteAttribute, attributeName(c))
 	if err != nil {
 		return err
 	}
-	own, _, err := ac.attributesLike(c, a)
-	if err != nil {
-		return err
-	}
-	deleted, text := []api.Attribute{}, fmt.Sprintf("%s has no attribute %s now.\n", ownerOf(a), a.Name)
-	for _, x := range slices.Backward(own) { // so that no hidden value shows for a moment
-		switch {
-		case x.Lifetime == api.Configured && len(own) == 1:
-			return failed(c, fmt.Errorf("%s of %s is in cluster.conf; remove it there", a.Name, a.Node))
-		case x.Lifetime == api.Configured:
-			text = fmt.Sprintf("%s of %s is now %q, as cluster.conf says.\n", a.Name, a.Node, x.Value)
-			continue
-		}
-		if err := ac.changeAttribute(c, api.SetAttribute{Attribute: x, Delete: true}); err != nil {
-			return err
-		}
-		deleted = append(deleted, x)
-	}
-	return ac.result(c, deleted, text)
-}
-
-func (ac attributeCommands) changeAttribute(c *cli.Context, s api.SetAttribute) error {
-	s.AwaitSaved = true
-	answer, err := ac.daemons().SetAttribute(c.Context, s)
-	switch {
-	case err != nil:
-		return failed(c, err)
-	case answer.Code != api.ResultOK:
-		return failed(c, fmt.Errorf("change %s of %s: %s", s.Name, ownerOf(s.Attribute),
-			answer.Refusal()))
-	case answer.Unsaved != "":
-		return failed(c, errors.New(answer.Unsaved))
-	}
-	return nil
+	return ac.result(c, append([]api.Attribute{}, out.Deleted...), out.Text+"\n")
 }

@@ -3,12 +3,15 @@
 package haobox
 
 import (
+	"context"
 	"errors"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/internal/admin/nodeapi"
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -20,12 +23,15 @@ func call[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out],
 		return out, failed(c, err)
 	}
 	out, err = op.Run(c.Context, to, in, cn.dialog(c))
+	if errors.Is(err, context.Canceled) && !op.ReadOnly {
+		err = errors.New(`interrupted; the cluster goes on with what it has begun: see "haobox status"`)
+	}
 	return out, operationFailed(c, err)
 }
 
 func (cn connection) dialog(c *cli.Context) rpc.Dialog {
 	return rpc.Dialog{
-		User: cn.requester(), Answers: rpc.Answers{Yes: c.Bool("yes")}, Progress: cn.progress,
+		User: cn.requester(), Answers: rpc.Answers{Yes: cn.yes || c.Bool("yes")}, Progress: cn.progress,
 		Ask: func(q rpc.Question) error { return cn.ask(c, q) },
 	}
 }
@@ -72,4 +78,38 @@ func (t terminal) ask(c *cli.Context, q rpc.Question) error {
 		return errors.New("nothing was done, because nobody has confirmed it")
 	}
 	return nil
+}
+
+// action returns the action of a command that has between least and most operands. It gives each error an exit status.
+func action(least, most int, run cli.ActionFunc) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		if err := operands(c, least, most); err != nil {
+			return err
+		}
+		return failed(c, run(c))
+	}
+}
+
+// changeOptions returns --check and --force, and the words by which the history names the command.
+func changeOptions(c *cli.Context) operate.ChangeOptions {
+	return operate.ChangeOptions{
+		Check: c.Bool("check"), Force: c.Bool("force"),
+		Reason: strings.TrimSpace(c.Command.HelpName + " " + c.Args().First()),
+	}
+}
+
+// waiting returns --wait. Without that option, the node chooses the time.
+func waiting(c *cli.Context) (w operate.Waiting) {
+	if c.IsSet("wait") {
+		w.WaitSeconds = new(c.Duration("wait").Seconds())
+	}
+	return w
+}
+
+// eachLineFailed begins each line of an error of call with the command's name. Such an error lists several failures.
+func eachLineFailed(c *cli.Context, err error) error {
+	if e, ok := errors.AsType[*exit.Error](err); ok && e.Err != nil {
+		return exit.Errorf(e.Code, "%s", strings.ReplaceAll(e.Error(), "\n", "\n"+c.Command.HelpName+": "))
+	}
+	return err
 }

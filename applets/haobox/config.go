@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -50,7 +51,7 @@ func (cc configCommands) apply() *cli.Command {
 			Name: "stopped", Usage: `after "haobox stop": give the file to all nodes, for their next start`,
 		}},
 		HideHelpCommand: true,
-		Action:          cc.onCluster(1, 1, cc.applyFile),
+		Action:          action(1, 1, cc.applyFile),
 	}
 }
 
@@ -64,17 +65,17 @@ func (cc configCommands) config() *cli.Command {
 		Name: "config", Usage: "show and edit the configuration, see who changed it, and undo that",
 		HideHelpCommand: true,
 		Subcommands: []*cli.Command{
-			sub("show", "[VERSION]", "print the configuration", cc.onCluster(0, 1, cc.showConfig),
+			sub("show", "[VERSION]", "print the configuration", action(0, 1, cc.showConfig),
 				&cli.BoolFlag{Name: "secrets", Usage: "also print passwords and comments"}),
-			sub("edit", " ", "change the configuration in $VISUAL or $EDITOR", cc.onCluster(0, 0, cc.editConfig),
+			sub("edit", " ", "change the configuration in $VISUAL or $EDITOR", action(0, 0, cc.editConfig),
 				forceFlag(), yesFlag()),
 			sub("diff", "[VERSION [VERSION] | FILE]",
 				"show the last change, the changes since a version, or what a file would change",
-				cc.onCluster(0, 2, cc.diffConfig)),
+				action(0, 2, cc.diffConfig)),
 			sub("history", " ", "list who has changed the configuration, when and how",
-				cc.onCluster(0, 0, cc.configHistory)),
+				action(0, 0, cc.configHistory)),
 			sub("undo", "[VERSION]", "roll back the last change, or return to a version",
-				cc.onCluster(0, 1, cc.undoConfig), checkFlag(), forceFlag(), yesFlag()),
+				action(0, 1, cc.undoConfig), checkFlag(), forceFlag(), yesFlag()),
 		},
 		Action: func(c *cli.Context) error { return usage(c, "say show, edit, diff, history or undo") },
 	}
@@ -96,7 +97,7 @@ func (cc configCommands) readFile(name string) (*xmldoc.Document, error) {
 	return config.Parse(name, text)
 }
 
-func (cc configCommands) applyFile(c *cli.Context, cluster operate.Cluster) error {
+func (cc configCommands) applyFile(c *cli.Context) error {
 	name := c.Args().First()
 	doc, err := cc.readFile(name)
 	if err != nil {
@@ -105,33 +106,35 @@ func (cc configCommands) applyFile(c *cli.Context, cluster operate.Cluster) erro
 	if c.Bool("stopped") {
 		return lifecycleCommands(cc).applyStopped(c, doc)
 	}
-	o := cc.applyOptions(c)
-	o.Check, o.Progress = c.Bool("check"), cc.progress
+	in := application(c, doc)
 	whole, err := filepath.Abs(name)
 	host, noHost := cc.env.Hostname()
 	if err == nil && noHost == nil && name != "-" {
-		o.Reason = c.Command.HelpName + " " + host + ":" + whole
+		in.Reason = c.Command.HelpName + " " + host + ":" + whole
 	}
-	change, err := operate.ApplyFile(c.Context, cluster, doc, o, c.Bool("overwrite"))
+	change, err := call(c, cc.connection, operate.ApplyConfig, in)
 	if errors.Is(err, operate.ErrOutdated) {
-		return fmt.Errorf(`%w; "haobox config diff %d" shows their changes: add those to the file and give it `+
+		return cmdline.Fail(`%w; "haobox config diff %d" shows their changes: add those to the file and give it `+
 			"version %d, or drop them with --overwrite", err, config.VersionOf(doc), change.Version)
 	}
-	if err != nil {
-		return err
-	}
-	return cc.changeResult(c, change, changeText(change)+outcomeText(change, o.Check))
+	return cc.changeResult(c, change, changeText(change)+outcomeText(change, in.Check), err)
 }
 
-// changeResult prints the result of a change. It fails if a new service does not start, unless the change was forced.
-func (cc configCommands) changeResult(c *cli.Context, change api.Change, text string) error {
-	err := cc.result(c, change, text)
-	if err != nil || change.NotStarted == nil || c.Bool("force") {
+func application(c *cli.Context, doc *xmldoc.Document) operate.Application {
+	return operate.Application{
+		XML: operate.XMLOf(doc), File: doc.Name, Overwrite: c.Bool("overwrite"), ChangeOptions: changeOptions(c),
+	}
+}
+
+// accepted reports whether the cluster has taken a change, even if a new service does not start.
+func accepted(change api.Change, err error) bool { return err == nil || len(change.NotStarted) > 0 }
+
+// changeResult prints the result of a change that was accepted, and returns its error.
+func (cc configCommands) changeResult(c *cli.Context, change api.Change, text string, err error) error {
+	if !accepted(change, err) {
 		return err
 	}
-	return fmt.Errorf(`version %d is active, but %s does not start: "haobox why %s" says why, and `+
-		`"haobox config undo" takes the change back`, change.Version, strings.Join(change.NotStarted, ", "),
-		change.NotStarted[0])
+	return cmp.Or(cc.result(c, change, text), err)
 }
 
 // changeText shows the difference of a change, and what follows from it.
@@ -161,12 +164,10 @@ func outcomeText(change api.Change, check bool) string {
 	return fmt.Sprintf("changed: version %d is active\n", change.Version)
 }
 
-// reviewAndApply has the members check doc, shows what it does, asks, and applies it.
-func (cc configCommands) reviewAndApply(
-	c *cli.Context, cluster operate.Cluster, doc *xmldoc.Document, o api.ApplyOptions, question string,
-) (api.Change, error) {
-	o.Check, o.Progress = true, cc.progress
-	change, err := cluster.Apply(c.Context, doc, o)
+// reviewAndApply has the members check a file, shows what it does, asks, and applies it.
+func (cc configCommands) reviewAndApply(c *cli.Context, in operate.Application, question string) (api.Change, error) {
+	in.Check = true
+	change, err := call(c, cc.connection, operate.ApplyConfig, in)
 	if err != nil || !change.Changed || c.Bool("check") {
 		return change, err
 	}
@@ -175,8 +176,8 @@ func (cc configCommands) reviewAndApply(
 	if err != nil {
 		return change, err
 	}
-	o.Check = false
-	return cluster.Apply(c.Context, doc, o)
+	in.Check = false
+	return call(c, cc.connection, operate.ApplyConfig, in)
 }
 
 // reviewedText is the result of reviewAndApply for people.
@@ -187,36 +188,29 @@ func reviewedText(c *cli.Context, change api.Change) string {
 	return outcomeText(change, false)
 }
 
-// configOf returns the configuration of a version as it was typed.
-func configOf(c *cli.Context, cluster operate.Cluster, word string) (*xmldoc.Document, error) {
-	version, err := strconv.Atoi(word)
-	if err != nil || version < 1 {
-		return nil, usage(c, "'%s' is not a version; 'haobox config history' lists them", word)
-	}
-	now, err := cluster.Config(c.Context)
-	if err != nil || config.Decode(now).Version == version {
-		return now, err
-	}
-	return cluster.Revision(c.Context, version)
-}
-
-// earlierConfig returns the configuration of the first operand, or without one, that from before the last change.
-func earlierConfig(c *cli.Context, cluster operate.Cluster, now *xmldoc.Document) (*xmldoc.Document, error) {
-	if c.Args().Present() {
-		return configOf(c, cluster, c.Args().First())
-	}
-	version, err := operate.Previous(c.Context, cluster, config.Decode(now).Version)
+// fetchConfig returns a configuration of the cluster. Through luci, its secrets are masked.
+func (cn connection) fetchConfig(c *cli.Context, q operate.ConfigQuery) (*xmldoc.Document, error) {
+	out, err := call(c, cn, operate.GetConfig, q)
 	if err != nil {
 		return nil, err
 	}
-	return cluster.Revision(c.Context, version)
+	return config.Parse(config.Path, []byte(out.XML))
 }
 
-func (cc configCommands) showConfig(c *cli.Context, cluster operate.Cluster) error {
-	doc, err := cluster.Config(c.Context)
-	if err == nil && c.Args().Present() {
-		doc, err = configOf(c, cluster, c.Args().First())
+// configAt returns the configuration whose version is an operand. Without that operand, q says which is meant.
+func (cc configCommands) configAt(c *cli.Context, operand int, q operate.ConfigQuery) (*xmldoc.Document, error) {
+	if operand < c.NArg() {
+		version, err := strconv.Atoi(c.Args().Get(operand))
+		if err != nil || version < 1 {
+			return nil, usage(c, "'%s' is not a version; 'haobox config history' lists them", c.Args().Get(operand))
+		}
+		q = operate.ConfigQuery{Version: version}
 	}
+	return cc.fetchConfig(c, q)
+}
+
+func (cc configCommands) showConfig(c *cli.Context) error {
+	doc, err := cc.configAt(c, 0, operate.ConfigQuery{})
 	if err != nil {
 		return err
 	}
@@ -231,8 +225,8 @@ func (cc configCommands) showConfig(c *cli.Context, cluster operate.Cluster) err
 	}{config.Decode(doc).Version, text}, strings.TrimSuffix(text, "\n")+"\n")
 }
 
-func (cc configCommands) diffConfig(c *cli.Context, cluster operate.Cluster) error {
-	now, err := cluster.Config(c.Context)
+func (cc configCommands) diffConfig(c *cli.Context) error {
+	now, err := cc.fetchConfig(c, operate.ConfigQuery{})
 	if err != nil {
 		return err
 	}
@@ -248,10 +242,10 @@ func (cc configCommands) diffConfig(c *cli.Context, cluster operate.Cluster) err
 		result.To = c.Args().First()
 		to, err = cc.readFile(result.To)
 	} else {
-		from, err = earlierConfig(c, cluster, now)
+		from, err = cc.configAt(c, 0, operate.ConfigQuery{Previous: true})
 	}
 	if err == nil && c.NArg() == 2 {
-		to, err = configOf(c, cluster, c.Args().Get(1))
+		to, err = cc.configAt(c, 1, operate.ConfigQuery{})
 	}
 	if err != nil {
 		return err
@@ -265,8 +259,8 @@ func (cc configCommands) diffConfig(c *cli.Context, cluster operate.Cluster) err
 	return cc.result(c, result, text)
 }
 
-func (cc configCommands) configHistory(c *cli.Context, cluster operate.Cluster) error {
-	all, err := cluster.History(c.Context)
+func (cc configCommands) configHistory(c *cli.Context) error {
+	all, err := call(c, cc.connection, operate.GetHistory, rpc.None{})
 	if err != nil {
 		return err
 	}
@@ -292,26 +286,23 @@ func (cc configCommands) configHistory(c *cli.Context, cluster operate.Cluster) 
 		row(strconv.Itoa(r.Version), r.Origin, r.Result)
 	}
 	_ = table.Flush() // It writes to memory.
-	return cc.result(c, append([]api.Revision{}, all...), text.String())
+	return cc.result(c, all, text.String())
 }
 
-func (cc configCommands) undoConfig(c *cli.Context, cluster operate.Cluster) error {
-	now, err := cluster.Config(c.Context)
+func (cc configCommands) undoConfig(c *cli.Context) error {
+	now, err := cc.fetchConfig(c, operate.ConfigQuery{})
 	if err != nil {
 		return err
 	}
-	doc, err := earlierConfig(c, cluster, now)
+	doc, err := cc.configAt(c, 0, operate.ConfigQuery{Previous: true})
 	if err != nil {
 		return err
 	}
-	o, version := cc.applyOptions(c), strconv.Itoa(config.VersionOf(doc))
-	o.Base, o.Reason = config.Decode(now).Version, c.Command.HelpName+" "+version
-	change, err := cc.reviewAndApply(c, cluster, doc, o, "Go back to what version "+version+" says?")
+	in, version := application(c, doc), strconv.Itoa(config.VersionOf(doc))
+	in.Base, in.Reason = config.Decode(now).Version, c.Command.HelpName+" "+version
+	change, err := cc.reviewAndApply(c, in, "Go back to what version "+version+" says?")
 	if errors.Is(err, operate.ErrOutdated) {
-		return fmt.Errorf(`%w, so nothing was undone: see "haobox config history"`, err)
+		return cmdline.Fail(`%w, so nothing was undone: see "haobox config history"`, err)
 	}
-	if err != nil {
-		return err
-	}
-	return cc.changeResult(c, change, reviewedText(c, change))
+	return cc.changeResult(c, change, reviewedText(c, change), err)
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -25,8 +24,7 @@ import (
 // editing is one call of "haobox config edit".
 type editing struct {
 	configCommands
-	c       *cli.Context
-	cluster operate.Cluster
+	c *cli.Context
 	// file is the private copy, and base the configuration from which that was made.
 	file string
 	base *xmldoc.Document
@@ -34,14 +32,14 @@ type editing struct {
 
 var errCannotMerge = errors.New("somebody else has changed the same lines meanwhile")
 
-func (cc configCommands) editConfig(c *cli.Context, cluster operate.Cluster) error {
-	base, err := cluster.Config(c.Context)
+func (cc configCommands) editConfig(c *cli.Context) error {
+	base, err := cc.fetchConfig(c, operate.ConfigQuery{})
 	if err != nil {
 		return err
 	}
 	// /var/tmp outlives a boot, as when this node is fenced while somebody types.
 	dir := path.Join(cmp.Or(cc.env.Getenv("TMPDIR"), "/var/tmp"), "haobox-edit-"+rand.Text()[:12])
-	e := &editing{configCommands: cc, c: c, cluster: cluster, file: path.Join(dir, "cluster.conf"), base: base}
+	e := &editing{configCommands: cc, c: c, file: path.Join(dir, "cluster.conf"), base: base}
 	err = cc.env.FS.MkdirAll(dir, 0o700)
 	if err == nil {
 		err = cc.env.FS.WriteFile(e.file, base.Bytes(), 0o600)
@@ -51,12 +49,12 @@ func (cc configCommands) editConfig(c *cli.Context, cluster operate.Cluster) err
 	}
 	change, err := e.run()
 	text, gone := cc.env.FS.ReadFile(e.file)
-	if err != nil && gone == nil && string(text) != string(e.base.Bytes()) {
+	if !accepted(change, err) && gone == nil && string(text) != string(e.base.Bytes()) {
 		cc.progress(fmt.Sprintf(`your text is kept: "haobox apply %s" applies it`, e.file))
 		return err
 	}
 	left, _ := cc.env.FS.ReadDir(dir)
-	if err != nil && len(left) > 1 {
+	if !accepted(change, err) && len(left) > 1 {
 		cc.progress("what the editor has saved is kept in " + dir)
 		return err
 	}
@@ -64,10 +62,7 @@ func (cc configCommands) editConfig(c *cli.Context, cluster operate.Cluster) err
 		_ = cc.env.FS.Remove(path.Join(dir, entry.Name()))
 	}
 	_ = cc.env.FS.Remove(dir) // Only its owner can read what stays.
-	if err != nil {
-		return err
-	}
-	return cc.changeResult(c, change, outcomeText(change, false))
+	return cc.changeResult(c, change, outcomeText(change, false), err)
 }
 
 // run opens the editor until the cluster takes the file, or the person gives up.
@@ -81,8 +76,8 @@ func (e *editing) run() (change api.Change, err error) {
 		if change.RolledBack {
 			config.SetVersion(e.base, change.Version) // It is in force again.
 		}
-		_, declined := errors.AsType[*exit.Error](err)
-		if err == nil || declined || errors.Is(err, errCannotMerge) || e.c.Bool("yes") || e.c.Err() != nil {
+		final := accepted(change, err) || errors.Is(err, errDeclined) || errors.Is(err, errCannotMerge)
+		if final || e.c.Bool("yes") || e.c.Err() != nil {
 			return change, err
 		}
 		e.progress(err.Error())
@@ -109,23 +104,23 @@ func (e *editing) apply() (api.Change, error) {
 		if err != nil {
 			return api.Change{}, err
 		}
-		o := e.applyOptions(e.c)
-		o.Base = config.Decode(e.base).Version
+		in := application(e.c, doc)
+		in.Base = config.Decode(e.base).Version
 		if !confchange.Differs(e.base, doc) {
-			return api.Change{Version: o.Base}, nil
+			return api.Change{Version: in.Base}, nil
 		}
-		change, err := e.reviewAndApply(e.c, e.cluster, doc, o, "Apply this?")
+		change, err := e.reviewAndApply(e.c, in, "Apply this?")
 		if !errors.Is(err, operate.ErrOutdated) {
 			return change, err
 		}
-		theirs, err := e.cluster.Config(e.c.Context)
+		theirs, err := e.fetchConfig(e.c, operate.ConfigQuery{})
 		if err != nil {
 			return change, err
 		}
 		merged, ok := confchange.Merge(e.base, doc, theirs)
 		if !ok {
 			return change, fmt.Errorf(`%w, so nothing was changed: "haobox config diff %d" shows what they did`,
-				errCannotMerge, o.Base)
+				errCannotMerge, in.Base)
 		}
 		err = e.env.FS.WriteFile(e.file, merged.Bytes(), 0o600)
 		if err != nil {

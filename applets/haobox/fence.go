@@ -2,7 +2,6 @@ package haobox
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,8 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // fenceCommands are "haobox fence". Its subcommands that change fence devices are deviceCommands.
@@ -25,79 +23,48 @@ func (fc fenceCommands) fence() *cli.Command {
 		Name: "fence", Usage: "add, change and prove fence devices, or confirm that a node is off",
 		Subcommands: slices.Insert([]*cli.Command{{
 			Name: "list", Usage: "print each node's methods and devices, and the age of their proofs",
-			Flags: []cli.Flag{jsonFlag()}, Action: fc.listFences,
+			Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, fc.listFences),
 		}, {
 			Name: "check", Usage: "prove now that the nodes could be fenced; none is switched off",
 			ArgsUsage: "[NODE]",
 			Flags: []cli.Flag{jsonFlag(), &cli.BoolFlag{
 				Name: "retry-password", Usage: "send a password again although the device has refused it twice",
 			}},
-			Action: fc.checkFences,
+			Action: action(0, 1, fc.checkFences),
 		}, {
 			Name: "confirm", Usage: "say that you have switched off a node that cannot be fenced", ArgsUsage: "NODE",
 			Description: "The cluster takes your word, and starts the node's services elsewhere.\n" +
 				"If the node still runs, they run twice and destroy their data.",
-			Flags: []cli.Flag{jsonFlag(), yesFlag()}, Action: fc.confirmFence,
+			Flags: []cli.Flag{jsonFlag(), yesFlag()}, Action: action(1, 1, fc.confirmFence),
 		}}, 1, (&deviceCommands{connection: fc.connection}).commands()...),
 	}
 }
 
 func (fc fenceCommands) listFences(c *cli.Context) error {
-	cluster, conf, err := fc.clusterOfNode(c, 0, 0)
+	list, err := call(c, fc.connection, operate.GetFences, rpc.None{})
 	if err != nil {
 		return err
 	}
-	proofs, err := cluster.Proofs(c.Context)
-	if err != nil {
-		return failed(c, err)
-	}
-	return fc.printFences(c, operate.FenceRows(conf, proofs, ""))
+	return fc.printFences(c, list)
 }
 
 func (fc fenceCommands) checkFences(c *cli.Context) error {
-	cluster, conf, err := fc.clusterOfNode(c, 0, 1)
-	if err != nil {
+	if c.Args().Present() && c.Args().First() == "" {
+		return usage(c, "the name of the node is empty")
+	}
+	in := operate.FenceCheck{Node: c.Args().First(), Insist: c.Bool("retry-password")}
+	list, err := call(c, fc.connection, operate.CheckFencing, in)
+	if len(list.Devices) == 0 {
 		return err
 	}
-	node := c.Args().First()
-	fc.progress("Asking the fence devices about " + cmp.Or(node, "all nodes") + ". No node is switched off.")
-	proofs, err := cluster.ProveFencing(c.Context, node, c.Bool("retry-password"))
-	if err != nil {
-		return failed(c, err)
-	}
-	rows := operate.FenceRows(conf, proofs, node)
-	remedy := ""
-	for i, row := range rows {
-		why, known := api.Diagnose(row.Device, row.Detail)
-		rows[i].Detail, remedy = why, cmp.Or(remedy, known)
-	}
-	err = fc.printFences(c, rows)
-	if err != nil {
-		return err
-	}
-	var faulty []string
-	for _, row := range rows {
-		works := slices.ContainsFunc(proofs, func(s api.ProofStatus) bool {
-			s.SelfChecked = false // No other member runs that could ask.
-			return s.Name == row.Node && s.Proven()
-		})
-		if !works || row.State == operate.FenceFailed {
-			faulty = append(faulty, row.Node)
-		}
-	}
-	if faulty != nil {
-		return failed(c, fmt.Errorf("the fencing of %s is not in order: %s",
-			strings.Join(slices.Compact(faulty), ", "),
-			cmp.Or(remedy, `fix the device, or its entry with "haobox fence set"`)))
-	}
-	return nil
+	return cmp.Or(fc.printFences(c, list), err)
 }
 
-func (fc fenceCommands) printFences(c *cli.Context, rows []operate.FenceRow) error {
+func (fc fenceCommands) printFences(c *cli.Context, list operate.FenceList) error {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tMETHOD\tDEVICE\tAGENT\tPORT\tCHECKED\tRESULT")
-	for _, r := range rows {
+	for _, r := range list.Devices {
 		checked, result := "never", r.State
 		if !r.CheckedAt.IsZero() {
 			checked = roughly(fc.env.Clock.Now().Sub(r.CheckedAt)) + " ago by " + r.CheckedBy
@@ -109,7 +76,7 @@ func (fc fenceCommands) printFences(c *cli.Context, rows []operate.FenceRow) err
 			cmp.Or(r.Agent, "-"), cmp.Or(r.Port, "-"), checked, result)
 	}
 	_ = w.Flush()
-	return fc.result(c, map[string]any{"devices": rows}, b.String())
+	return fc.result(c, list, b.String())
 }
 
 // roughly returns a time in one unit.
@@ -126,39 +93,12 @@ func roughly(d time.Duration) string {
 }
 
 func (fc fenceCommands) confirmFence(c *cli.Context) error {
-	cluster, _, err := fc.clusterOfNode(c, 1, 1)
-	if err != nil {
-		return err
-	}
-	node := c.Args().First()
-	page, err := cluster.Page(c.Context)
-	if err != nil {
-		return failed(c, err)
-	}
-	var state api.FenceState
-	i := slices.IndexFunc(page.Nodes, func(n health.Node) bool { return n.Name == node })
-	if i >= 0 {
-		state = api.FenceState(page.Nodes[i].Fencing)
-	}
-	answer := map[string]any{"node": node, "changed": state != api.NodeOff}
+	out, err := call(c, fc.connection, operate.ConfirmOff, operate.NodeName{Node: c.Args().First()})
 	switch {
-	case state == api.NodeOff:
-		return fc.result(c, answer, node+" is known to be off already.\n")
-	case state != api.NodeVictim:
-		return failed(c, fmt.Errorf(`no fencing of %s is pending, so there is nothing to confirm; `+
-			`"haobox status" says what the cluster waits for`, node))
-	case !page.Quorate:
-		return failed(c, errors.New(`without quorum no confirmation counts: start the other nodes, `+
-			`or go on without them with "haobox start --alone"`))
+	case err != nil:
+		return err
+	case !out.Changed:
+		return fc.result(c, out, out.Node+" is known to be off already.\n")
 	}
-	fc.progress(fmt.Sprintf("The cluster will take your word, and start the services of %s elsewhere. If %[1]s still "+
-		"runs,\nthey run twice and destroy their data. A node that does not answer may still be running.", node))
-	err = fc.confirm(c, fmt.Sprintf("Have you switched %s off, or seen that it is off?", node))
-	if err == nil {
-		err = cluster.ConfirmOff(c.Context, node)
-	}
-	if err != nil {
-		return failed(c, err)
-	}
-	return fc.result(c, answer, node+" counts as off. The other nodes take its services over.\n")
+	return fc.result(c, out, out.Node+" counts as off. The other nodes take its services over.\n")
 }

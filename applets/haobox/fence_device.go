@@ -6,17 +6,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/fencedevice"
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform/argv"
 )
 
@@ -33,7 +30,7 @@ const deviceHelp = "KEY=VALUE are options of the agent. A password is never give
 func (d *deviceCommands) commands() []*cli.Command {
 	return []*cli.Command{{
 		Name: "show", Usage: "show the options and the nodes of a fence device", ArgsUsage: "DEVICE",
-		Flags: []cli.Flag{jsonFlag()}, Action: d.onCluster(1, 1, d.show),
+		Flags: []cli.Flag{jsonFlag()}, Action: action(1, 1, d.show),
 	}, {
 		Name: "add", Usage: "try a new fence device, and add it", ArgsUsage: "DEVICE AGENT [KEY=VALUE...]",
 		Description: "Example: haobox fence add pdu fence_apc ip=pdu1 username=apc --node n1=3 --node n2=4\n\n" +
@@ -51,7 +48,7 @@ func (d *deviceCommands) commands() []*cli.Command {
 		Name: "remove", Usage: "remove a fence device, or take it from some nodes", ArgsUsage: "DEVICE [NODE...]",
 		Flags: []cli.Flag{checkFlag(), yesFlag(), jsonFlag(),
 			&cli.BoolFlag{Name: "force", Usage: "remove it although nothing else can fence a node"}},
-		Action: d.onCluster(1, -1, d.remove),
+		Action: action(1, -1, d.remove),
 	}}
 }
 
@@ -68,15 +65,15 @@ func (d *deviceCommands) flags() []cli.Flag {
 	}
 }
 
-// spec returns what the command line says. No error repeats a word that may be a password.
-func (d *deviceCommands) spec(c *cli.Context, add bool) (*fencedevice.Spec, error) {
-	spec := &fencedevice.Spec{Name: c.Args().First(), Method: c.String("method"), First: c.Bool("first")}
+// input returns what the command line says. No error repeats a word that may be a password.
+func (d *deviceCommands) input(c *cli.Context, add bool) (in fencedevice.DeviceEdit, fault error) {
+	in.Spec = fencedevice.Spec{Name: c.Args().First(), Method: c.String("method"), First: c.Bool("first")}
+	in.Unset, in.ChangeOptions = d.unset, changeOptions(c)
 	words := c.Args().Tail()
 	if add {
 		words = append([]string{"agent=" + words[0]}, words[1:]...)
 	}
-	var fault error
-	if strings.Contains(spec.Name, "=") || add && strings.Contains(c.Args().Get(1), "=") {
+	if strings.Contains(in.Name, "=") || add && strings.Contains(c.Args().Get(1), "=") {
 		fault = fmt.Errorf("an argument is missing: %s %s", c.Command.HelpName, c.Command.ArgsUsage)
 	}
 	for _, word := range words {
@@ -84,159 +81,73 @@ func (d *deviceCommands) spec(c *cli.Context, add bool) (*fencedevice.Spec, erro
 		if err != nil {
 			fault = errors.New("the options of a fence agent have the form KEY=VALUE")
 		}
-		spec.Options = append(spec.Options, args...)
+		in.Spec.Options = append(in.Spec.Options, args...)
 	}
-	all := spec.Options
 	for _, word := range d.nodes {
 		use, err := fencedevice.ParseUse(word)
-		spec.Nodes, all, fault = append(spec.Nodes, use), slices.Concat(all, use.Options), cmp.Or(fault, err)
+		in.Nodes, fault = append(in.Nodes, use), cmp.Or(fault, err)
 	}
-	for _, a := range all {
+	for _, a := range in.AllOptions() {
 		if fencedevice.IsInline(a) {
 			argv.Hide(a.Value)
 			fault = fmt.Errorf("others can see a command line; %s= without a value asks for it", a.Name)
-		} else if a.Name == "name" || a.Name == "agent" && a.Value == "" || slices.Contains(d.unset, "name") {
-			fault = cmp.Or(fault, errors.New("a fence device keeps its name, and needs an agent"))
 		}
 	}
-	if len(all)+len(spec.Nodes)+len(d.unset) == 0 && spec.Method == "" && !spec.First {
-		fault = fmt.Errorf("say what is to change, such as password=; see '%s --help'", c.Command.HelpName)
-	}
-	return spec, fault
+	return in, fault
 }
 
-// change returns the action of add or set.
+// change returns the action of add or set. It asks for the passwords that the node reports as missing.
 func (d *deviceCommands) change(add bool) cli.ActionFunc {
-	least, apply := 1, fencedevice.Operator.Set
+	least, op := 1, fencedevice.Set
 	if add {
-		least, apply = 2, fencedevice.Operator.Add
+		least, op = 2, fencedevice.Add
 	}
-	return d.onCluster(least, -1, func(c *cli.Context, cluster operate.Cluster) error {
-		spec, err := d.spec(c, add)
+	return action(least, -1, func(c *cli.Context) error {
+		in, err := d.input(c, add)
 		if err != nil {
 			return usage(c, "%w", err)
 		}
-		err = d.fillIn(c, cluster, spec, add)
-		if err != nil {
-			return err
+		out, err := call(c, d.connection, op, in)
+		for _, p := range out.Missing {
+			value, err := d.askSecret(c)(p.Prompt)
+			if _, named := secrets.Named(value); err == nil && (named || value == "") {
+				err = errors.New("it is empty, or names a secret")
+			}
+			if err != nil {
+				return fmt.Errorf("read the %s: %w", p.Prompt, err)
+			}
+			in.Supply(p, value)
 		}
-		change, err := apply(d.operator(c, cluster), c.Context, spec)
-		if err != nil {
-			return err
+		if len(out.Missing) > 0 {
+			out, err = call(c, d.connection, op, in)
 		}
-		return d.report(c, cluster, change)
+		return d.report(c, out, err)
 	})
 }
 
-// fillIn checks a spec against the agent's metadata, and asks for the passwords.
-func (d *deviceCommands) fillIn(c *cli.Context, cluster operate.Cluster, spec *fencedevice.Spec, add bool) error {
-	doc, err := cluster.Config(c.Context)
-	if err != nil {
+// report prints the result of add, set or trust, and returns its error.
+func (d *deviceCommands) report(c *cli.Context, out fencedevice.DeviceResult, err error) error {
+	text := strings.TrimPrefix(out.Note+"\n", "\n")
+	switch {
+	case !out.Active && err != nil:
 		return err
+	case !out.Active:
+		return d.result(c, out.Change, cmp.Or(text, reviewedText(c, out.Change)))
 	}
-	options := config.FenceOptions(spec.Options)
-	if !add {
-		device, err := fencedevice.Find(config.Decode(doc), spec.Name)
-		if err != nil {
-			return err
-		}
-		options = slices.Concat(device.Args, options)
-	}
-	err = d.consultAgent(c, options.Get("agent"), spec, add)
-	if err != nil && !c.Bool("force") {
-		return err
-	}
-	err = d.askPasswords(c, spec.Options, cmp.Or(options.Get("username"), spec.Name))
-	for _, use := range spec.Nodes {
-		if err == nil {
-			err = d.askPasswords(c, use.Options, spec.Name+" for "+use.Node)
-		}
-	}
-	for _, key := range d.unset {
-		spec.Options = append(spec.Options, config.Arg{Name: key})
-	}
-	return err
-}
-
-// askPasswords gives a value to each password that has none.
-func (d *deviceCommands) askPasswords(c *cli.Context, options []config.Arg, of string) (err error) {
-	for i, a := range options {
-		if a.Value != "" || !fencedevice.IsPassword(a.Name) {
-			continue
-		}
-		if d.server.cluster != nil {
-			return fmt.Errorf("--server takes no password; set a secret in luci, and give %s=secret:NAME", a.Name)
-		}
-		options[i].Value, err = d.askSecret(c)(a.Name + " of " + of)
-		if err == nil && !fencedevice.IsInline(options[i]) {
-			err = errors.New("it is empty, or names a secret")
-		}
-		if err != nil {
-			return fmt.Errorf("read the %s of %s: %w", a.Name, of, err)
-		}
-	}
-	return nil
-}
-
-func (d *deviceCommands) operator(c *cli.Context, cluster operate.Cluster) fencedevice.Operator {
-	options := d.applyOptions(c)
-	options.Check, options.Progress = c.Bool("check"), d.progress
-	return fencedevice.Operator{
-		Cluster: cluster, Secrets: memberSecrets{d.env}, Options: options,
-		Confirm: func(question string) error { return d.confirm(c, question) },
-	}
-}
-
-// report prints the result of add or set. The preflight has asked the device from one node, so the members prove it
-// now, as they would use it.
-func (d *deviceCommands) report(c *cli.Context, cluster operate.Cluster, change api.Change) error {
-	if c.Bool("check") || !change.Changed {
-		return d.result(c, change, reviewedText(c, change))
-	}
-	for _, note := range change.Notes {
-		d.progress(note)
-	}
-	name, text := c.Args().First(), ""
-	rows, err := proveDevice(c, cluster, name)
-	if errors.Is(err, ondemand.ErrGaveWay) { // That fencing may be what the change is for.
-		text, err = ondemand.ErrGaveWay.Error()+"\n", nil
-	}
-	for _, row := range rows {
+	for _, row := range out.Proofs {
 		text += strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", row.Node, row.State, row.Detail), ": ") + "\n"
-		if row.State == operate.FenceFailed {
-			err = cmp.Or(err, fmt.Errorf("it cannot fence %s: %s", row.Node, row.Detail))
-		}
 	}
-	if printing := d.result(c, change, text+"The fence device "+name+" is active on all members.\n"); printing != nil {
-		return printing
-	}
-	if err != nil && !c.Bool("force") {
-		return fmt.Errorf(`%s is changed, but %w; fix that, and run "haobox fence check"`, name, err)
-	}
-	return nil
+	text += "The fence device " + c.Args().First() + " is active on all members.\n"
+	return cmp.Or(d.result(c, out.Change, text), err)
 }
 
-// proveDevice has the fencing proven, and returns the rows of one device.
-func proveDevice(c *cli.Context, cluster operate.Cluster, name string) ([]operate.FenceRow, error) {
-	doc, err := cluster.Config(c.Context)
-	if err != nil {
-		return nil, err
-	}
-	conf := config.Decode(doc)
-	if !conf.FenceDaemon.Prove || c.Bool("force") { // A password that is not valid yet could lock the account.
-		return nil, nil
-	}
-	proofs, err := cluster.ProveFencing(c.Context, "", false)
-	if err != nil {
-		return nil, fmt.Errorf("it is not proven: %w", err)
-	}
-	others := func(r operate.FenceRow) bool { return r.Device != name }
-	return slices.DeleteFunc(operate.FenceRows(conf, proofs, ""), others), nil
+func deviceName(c *cli.Context) fencedevice.DeviceName {
+	return fencedevice.DeviceName{Name: c.Args().First()}
 }
 
-func (d *deviceCommands) remove(c *cli.Context, cluster operate.Cluster) error {
-	var nodes []string
-	change, err := d.operator(c, cluster).Remove(c.Context, c.Args().First(), append(nodes, c.Args().Tail()...))
+func (d *deviceCommands) remove(c *cli.Context) error {
+	change, err := call(c, d.connection, fencedevice.Remove,
+		fencedevice.DeviceRemoval{DeviceName: deviceName(c), Nodes: c.Args().Tail(), ChangeOptions: changeOptions(c)})
 	if err != nil {
 		return err
 	}
@@ -248,12 +159,8 @@ func (d *deviceCommands) remove(c *cli.Context, cluster operate.Cluster) error {
 	return d.result(c, change, reviewedText(c, change))
 }
 
-func (d *deviceCommands) show(c *cli.Context, cluster operate.Cluster) error {
-	doc, err := cluster.Config(c.Context)
-	if err != nil {
-		return err
-	}
-	info, err := fencedevice.Describe(config.Decode(doc), c.Args().First())
+func (d *deviceCommands) show(c *cli.Context) error {
+	info, err := call(c, d.connection, fencedevice.Show, deviceName(c))
 	if err != nil {
 		return err
 	}

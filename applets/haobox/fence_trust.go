@@ -8,17 +8,12 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/internal/admin/fencedevice"
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/util/prompt"
-	"github.com/haobox/haobox/platform/transport"
 )
 
 func (d *deviceCommands) trustCommand() *cli.Command {
@@ -33,76 +28,34 @@ func (d *deviceCommands) trustCommand() *cli.Command {
 			&cli.BoolFlag{Name: "force", Usage: "change the device although it does not answer"},
 			checkFlag(), jsonFlag(),
 		},
-		Action: d.onCluster(1, 1, d.trust),
+		Action: action(1, 1, d.trust),
 	}
 }
 
-func (d *deviceCommands) trust(c *cli.Context, cluster operate.Cluster) error {
-	if c.IsSet("certificate") && c.IsSet("fingerprint") {
-		return usage(c, "give either --certificate or --fingerprint")
+func (d *deviceCommands) trust(c *cli.Context) (err error) {
+	in := fencedevice.DeviceTrust{
+		DeviceName: deviceName(c), File: c.String("certificate"), Fingerprints: c.StringSlice("fingerprint"),
+		ChangeOptions: changeOptions(c),
 	}
-	given, err := transport.ParseFingerprints(strings.Join(c.StringSlice("fingerprint"), ","))
-	if err == nil && c.IsSet("fingerprint") && len(given) == 0 {
-		err = errors.New("it is empty")
+	if c.IsSet("certificate") {
+		if in.Certificate, err = os.ReadFile(in.File); err != nil {
+			return err
+		}
 	}
-	if err != nil {
-		return usage(c, "--fingerprint: %v", err)
+	for { // The device may have several servers.
+		out, err := call(c, d.connection, fencedevice.Trust, in)
+		if out.Untrusted == nil || slices.Contains(in.Fingerprints, out.Untrusted.Fingerprint) {
+			return d.report(c, out, err)
+		}
+		err = d.trustCredential(c, driver.Credential{
+			Host: out.Untrusted.Host, Kind: "certificate", Fingerprint: out.Untrusted.Fingerprint,
+			Alternative: "--certificate FILE", Question: "Is that the new one of this server?",
+		})
+		if err != nil {
+			return err
+		}
+		in.Fingerprints = append(in.Fingerprints, out.Untrusted.Fingerprint)
 	}
-	doc, err := cluster.Config(c.Context)
-	if err != nil {
-		return err
-	}
-	conf, name := config.Decode(doc), c.Args().First()
-	more, err := d.newCertificates(c, conf, name)
-	switch trusted := errors.Is(err, fencedevice.ErrNothingToTrust); {
-	case trusted && len(given) == 0:
-		return d.result(c, api.Change{Version: conf.Version}, "No change: the servers of "+name+" are trusted. "+
-			"To trust the next certificate, give --certificate FILE.\n")
-	case trusted:
-		d.progress("The servers of " + name + " are trusted, so the fingerprint counts as that of the next " +
-			"certificate.\nOnly --certificate FILE would also check its name and its dates.")
-	case err != nil:
-		return err
-	}
-	spec, err := fencedevice.TrustSpec(conf, name, slices.Concat(more, given))
-	if err != nil {
-		return err
-	}
-	change, err := d.operator(c, cluster).Set(c.Context, spec)
-	if err != nil {
-		return err
-	}
-	return d.report(c, cluster, change)
-}
-
-// newCertificates returns what the device is to trust: the certificate in the file, or those of its servers.
-func (d *deviceCommands) newCertificates(
-	c *cli.Context, conf *config.Config, name string,
-) ([]transport.Fingerprint, error) {
-	err := fencedevice.CheckCanPin(conf, name)
-	switch {
-	case err != nil:
-		return nil, err
-	case !c.IsSet("certificate") && d.server.cluster != nil:
-		return nil, errors.New("only a node can connect to the device; with --server, give --certificate FILE")
-	case !c.IsSet("certificate"):
-		confirm := func(x driver.Credential) error { return d.trustCredential(c, x) }
-		return fencedevice.Untrusted(c.Context, d.env, conf, name, confirm)
-	}
-	text, err := os.ReadFile(c.String("certificate"))
-	if err != nil {
-		return nil, err
-	}
-	next, err := fencedevice.Successor(text, d.env.Clock.Now())
-	if err == nil {
-		err = fencedevice.CheckNames(conf, name, next)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("trust %s: %w", c.String("certificate"), err)
-	}
-	d.progress(fmt.Sprintf("The certificate %q is valid from %s to %s.", next.Subject.String(),
-		next.NotBefore.UTC().Format(time.DateOnly), next.NotAfter.UTC().Format(time.DateOnly)))
-	return []transport.Fingerprint{transport.FingerprintOf(next)}, nil
 }
 
 // trustCredential has the person confirm a certificate or a host key that nothing on this machine vouches for.

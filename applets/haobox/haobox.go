@@ -6,7 +6,7 @@
 //
 //   - terminal (output.go) prints, asks questions, and reaches the files and daemons of this machine.
 //   - connection (server.go) adds the cluster on which the command acts, and the name of the person who asks.
-//     Only a group with a connection can support --server.
+//     A command that only calls operations (call.go) supports --server, and says so with connection.remote.
 //
 // To add a command, write it as a method of its group, and name it in tool.commands and in tasks (help.go).
 package haobox
@@ -56,7 +56,7 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 		env.Stdout = out
 	}
 	term := terminal{env: env, prompter: new(prompt.Prompter)}
-	t := tool{connection: connection{term, &server{given: map[string]string{}}}, all: all, args: args}
+	t := tool{connection: connection{terminal: term}, all: all, args: args}
 	app := t.app()
 	if len(args) > 1 && args[1] == completeCommand {
 		return t.complete(app, args[2:])
@@ -79,6 +79,7 @@ func HasSubcommand(name, sub string) bool {
 
 // app returns the command line with all commands.
 func (t tool) app() *cli.App {
+	t.server = &server{given: map[string]string{}}
 	app := &cli.App{
 		Name:  Name,
 		Usage: Summary,
@@ -103,22 +104,22 @@ func (t tool) commands() []*cli.Command {
 	env, all, term, conn := t.env, t.all, t.terminal, t.connection
 	return []*cli.Command{
 		hostCommands{term}.agents(),
-		configCommands{conn}.apply(),
-		maintenanceCommands{conn}.arm(),
-		attributeCommands{term}.attribute(),
+		conn.remote(configCommands{conn}.apply()),
+		conn.remote(maintenanceCommands{conn}.arm()),
+		conn.remote(attributeCommands{conn}.attribute()),
 		backupCommands{conn}.backup(),
-		configCommands{conn}.config(),
+		conn.remote(configCommands{conn}.config()),
 		fileCommands{term}.corosyncConf(),
 		demo.Command(env, all),
 		retireCommands{conn}.destroy(),
-		maintenanceCommands{conn}.disarm(),
-		drillCommand{conn}.drill(),
+		conn.remote(maintenanceCommands{conn}.disarm()),
+		conn.remote(drillCommand{conn}.drill()),
 		doctor.Command(env),
 		fileCommands{term}.explain(),
 		fileCommands{term}.export(),
 		t.help(),
-		fenceCommands{conn}.fence(),
-		maintenanceCommands{conn}.idle(),
+		conn.remote(fenceCommands{conn}.fence()),
+		conn.remote(maintenanceCommands{conn}.idle()),
 		importCommand{term}.importCIB(),
 		setupCommands{term}.initCluster(),
 		install.Command(env, all),
@@ -126,14 +127,14 @@ func (t tool) commands() []*cli.Command {
 		setupCommands{term}.invite(),
 		setupCommands{term}.join(),
 		securityCommands{conn}.key(),
-		logsCommand{conn}.command(),
+		conn.remote(logsCommand{conn}.command()),
 		luciCommands{term}.command(),
 		fileCommands{term}.migrate(),
 		nodeCommands{conn}.node(),
-		operationCommands{conn}.command(),
-		statusCommands{conn}.plan(),
+		conn.remote(operationCommands{conn}.command()),
+		conn.remote(statusCommands{conn}.plan()),
 		postgresCommands{conn}.postgres(),
-		serviceCommands{conn}.promote(),
+		conn.remote(serviceCommands{conn}.promote()),
 		qdeviceCommand(conn),
 		quorumCommands{term}.qdisk(),
 		report.Command(env),
@@ -141,19 +142,19 @@ func (t tool) commands() []*cli.Command {
 		retireCommands{conn}.retire(),
 		rollCommand{connection: conn, args: t.args}.command(),
 		securityCommands{conn}.secret(),
-		serviceCommands{conn}.service(),
+		conn.remote(serviceCommands{conn}.service()),
 		simulate.Command(env),
-		maintenanceCommands{conn}.standby(),
+		conn.remote(maintenanceCommands{conn}.standby()),
 		lifecycleCommands{conn}.start(),
-		statusCommands{conn}.status(),
+		conn.remote(statusCommands{conn}.status()),
 		lifecycleCommands{conn}.stop(),
 		hostCommands{term}.storage(),
-		hostCommands{term}.testAlert(),
+		conn.remote(maintenanceCommands{conn}.testAlert()),
 		securityCommands{conn}.trust(),
 		install.Uninstall(env, all),
 		t.version(),
 		quorumCommands{term}.vote(),
-		statusCommands{conn}.why(),
+		conn.remote(statusCommands{conn}.why()),
 		fileCommands{term}.zvmSetup(),
 	}
 }

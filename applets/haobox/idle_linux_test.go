@@ -36,9 +36,9 @@ func TestIdle(t *testing.T) {
 	nodes[0].AwaitLog("rgmanager", "Services wait until rgmanager runs on n2, n3, n4")
 	// The refusals come first: had one of them sent its word, nothing would wait for n2 later.
 	for _, tc := range []struct{ name, args, typed, out, fault, logged string }{
-		{name: "yes is not a name", args: "n2", typed: "yes\n", fault: "that is not 'n2'"},
-		{name: "nothing was typed", args: "n2", fault: "that is not 'n2'"},
-		{name: "an endless answer", args: "n2", typed: strings.Repeat("n2", 3000), fault: "that is not 'n2'"},
+		{name: "yes is not a name", args: "n2", typed: "yes\n", fault: "nobody has confirmed"},
+		{name: "nothing was typed", args: "n2", fault: "nobody has confirmed"},
+		{name: "an endless answer", args: "n2", typed: strings.Repeat("n2", 3000), fault: "nobody has confirmed"},
 		{name: "its rgmanager runs", args: "-y n1", fault: "rgmanager runs on n1"},
 		{name: "it is off", args: "-y n3", fault: "haobox fence confirm n3"},
 		{name: "no node of that name", args: "-y n9", fault: "'n9' is not a node"},

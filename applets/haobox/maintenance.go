@@ -1,19 +1,13 @@
 package haobox
 
 import (
-	"errors"
-	"fmt"
-	"strings"
+	"cmp"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/maintenance"
-	"github.com/haobox/haobox/internal/admin/nodeapi"
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/service"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -35,65 +29,20 @@ func (mc maintenanceCommands) standby() *cli.Command {
 			&cli.BoolFlag{Name: "off", Usage: "the node may run services again"},
 			moveLimitFlag("how long to wait until the services have moved"), yesFlag(), jsonFlag(),
 		},
-		Action: mc.putOnStandby,
+		Action: action(1, 1, mc.putOnStandby),
 	}
-}
-
-// namedNode asks rgmanager for the node that is the command's only argument.
-func (mc maintenanceCommands) namedNode(c *cli.Context) (*api.Node, error) {
-	if c.NArg() != 1 {
-		return nil, exit.Errorf(cmdline.ExitUsage, "haobox %s: the name of one node is needed", c.Command.Name)
-	}
-	n, err := maintenance.FindNode(c.Context, mc.env, c.Args().First())
-	if err != nil {
-		return nil, cmdline.Fail("haobox %s: %v", c.Command.Name, err)
-	}
-	return n, nil
 }
 
 func (mc maintenanceCommands) putOnStandby(c *cli.Context) error {
-	cluster, _, err := mc.clusterOfNode(c, 1, 1)
-	if err != nil {
-		return err
+	in := maintenance.StandbyRequest{Node: c.Args().First(), Off: c.Bool("off"), Waiting: waiting(c)}
+	out, err := call(c, mc.connection, maintenance.Standby, in)
+	switch {
+	case out.Standby:
+		err = cmp.Or(err, mc.result(c, out, out.Node+" is on standby and runs no services.\n"))
+	case out.Node != "":
+		err = cmp.Or(err, mc.result(c, out, out.Node+" may run services again.\n"))
 	}
-	node, on := c.Args().First(), !c.Bool("off")
-	done := " may run services again.\n"
-	if on {
-		done = " is on standby and runs no services.\n"
-		err = mc.confirmStandby(c, cluster, node)
-	}
-	if err != nil {
-		return err
-	}
-	var unsaved string
-	if mc.server.cluster != nil {
-		unsaved, err = mc.server.cluster.Standby(c.Context, node, on, waitOption(c, cluster))
-	} else {
-		in := maintenance.StandbyRequest{Node: node, Off: !on}
-		in.WaitSeconds = new(waitOption(c, cluster).Seconds())
-		asked := rpc.Dialog{Answers: rpc.Answers{Yes: true}}
-		_, err = maintenance.Standby.Run(c.Context, nodeapi.Local{Node: mc.local()}, in, asked)
-	}
-	if err != nil {
-		err = fmt.Errorf("%s: %w", c.Command.HelpName, err)
-	} else {
-		err = mc.result(c, map[string]any{"node": node, "standby": on}, node+done)
-	}
-	if unsaved != "" {
-		err = errors.Join(err, errors.New(c.Command.HelpName+": "+unsaved))
-	}
-	return cmdline.FailAll([]error{err})
-}
-
-// confirmStandby asks if services on other nodes are interrupted. A node without rgmanager has none to hand over.
-func (mc maintenanceCommands) confirmStandby(c *cli.Context, cluster operate.Cluster, node string) error {
-	st, err := cluster.Status(c.Context)
-	if err != nil || !st.Quorate || st.Node(node) == nil || !st.Node(node).RGManager {
-		return nil // The request says what is wrong.
-	}
-	ask := func(text string, plan ...string) error { return mc.ask(c, rpc.Question{Text: text, Plan: plan}) }
-	return service.Operator{Cluster: cluster, Progress: mc.progress, Confirm: ask}.
-		ConfirmOthers(c.Context, "standby", node)
+	return eachLineFailed(c, err)
 }
 
 // defaultDisarm is how long "disarm" lasts if nobody says. Our choice.
@@ -115,26 +64,19 @@ func (mc maintenanceCommands) disarm() *cli.Command {
 			moveLimitFlag("how long to wait for services that are moving"),
 		},
 		Action: func(c *cli.Context) error {
-			length := c.Duration("for")
-			in := api.Disarm{Seconds: int(length / time.Second), By: mc.requester()}
-			if c.String("reason") != "" {
-				in.By += ": " + c.String("reason")
-			}
-			err := in.Check()
-			switch {
-			case c.NArg() > 0:
-				err = fmt.Errorf("'%s' is an unexpected argument; put the reason after --reason, in quotes",
+			if c.NArg() > 0 {
+				return usage(c, "'%s' is an unexpected argument; put the reason after --reason, in quotes",
 					c.Args().First())
-			case err == nil && in.Seconds < 1:
-				err = errors.New("--for needs a second at least")
 			}
-			if err != nil {
-				return exit.Errorf(cmdline.ExitUsage, "haobox disarm: %v", err)
+			out, err := call(c, mc.connection, maintenance.Disarm, maintenance.DisarmRequest{
+				Seconds: int(c.Duration("for") / time.Second), Reason: c.String("reason"), Waiting: waiting(c),
+			})
+			if out.Done {
+				until := out.Until.In(cmdline.Zone(mc.env)).Format("2006-01-02 15:04:05 MST")
+				err = cmp.Or(err, cmdline.Print(mc.env.Stdout, "Disarmed until "+until+
+					": no node is fenced, and no service is monitored. \"haobox arm\" ends it.\n"))
 			}
-			until := mc.env.Clock.Now().Add(length).Format("2006-01-02 15:04:05 MST")
-			return mc.setDisarmed(c, in,
-				fmt.Sprintf("Disarmed until %s: no node is fenced, and no service is monitored. "+
-					"\"haobox arm\" ends it.\n", until))
+			return eachLineFailed(c, err)
 		},
 	}
 }
@@ -150,38 +92,12 @@ func (mc maintenanceCommands) arm() *cli.Command {
 			if c.NArg() > 0 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox arm: '%s' is an unexpected argument", c.Args().First())
 			}
-			return mc.setDisarmed(c, api.Disarm{By: mc.requester()},
-				"Armed: failed nodes are fenced, and services monitored.\n")
+			out, err := call(c, mc.connection, maintenance.Arm, rpc.None{})
+			if out.Done {
+				const text = "Armed: failed nodes are fenced, and services monitored.\n"
+				err = cmp.Or(err, cmdline.Print(mc.env.Stdout, text))
+			}
+			return eachLineFailed(c, err)
 		},
 	}
-}
-
-// setDisarmed tells fenced and rgmanager. It prints done if both have taken it, even if they
-// could not save it.
-func (mc maintenanceCommands) setDisarmed(c *cli.Context, in api.Disarm, done string) error {
-	prefix := "haobox " + c.Command.Name + ": "
-	cluster, err := mc.cluster(c)
-	if err != nil {
-		return err
-	}
-	unsaved, err := cluster.Disarm(c.Context, in)
-	if err != nil {
-		return cmdline.Fail("%s%s", prefix, strings.ReplaceAll(err.Error(), "\n", "\n"+prefix))
-	}
-	operator := service.Operator{Cluster: cluster, Clock: mc.env.Clock, Progress: mc.progress}
-	var left error
-	if in.Seconds > 0 {
-		operator.Wait = c.Duration("wait")
-		left = operator.AwaitMoves(c.Context)
-	} else {
-		left = operator.Undecided(c.Context)
-	}
-	errs := []error{cmdline.Print(mc.env.Stdout, done)}
-	if left != nil {
-		errs = append(errs, errors.New(prefix+strings.ReplaceAll(left.Error(), "\n", "\n"+prefix)))
-	}
-	for _, text := range unsaved {
-		errs = append(errs, errors.New(prefix+text))
-	}
-	return cmdline.FailAll(errs)
 }

@@ -13,7 +13,6 @@ import (
 
 func (securityCommands) secret() *cli.Command { return linuxOnly("secret") }
 func (hostCommands) storage() *cli.Command    { return linuxOnly("storage") }
-func (hostCommands) testAlert() *cli.Command  { return linuxOnly("test-alert") }
 
 func (backupCommands) restore() *cli.Command { return linuxOnly("restore") }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // nodeCommands are "haobox node", which also offers commands of the groups for lifecycle, maintenance and
@@ -32,10 +32,12 @@ func (nc nodeCommands) node() *cli.Command {
 	return &cli.Command{
 		Name: "node", Usage: "list, start, stop, fence, rename, remove or replace nodes, or put one on standby",
 		HideHelpCommand: true,
-		Subcommands: slices.Concat([]*cli.Command{{
+		Subcommands: slices.Concat([]*cli.Command{conn.remote(&cli.Command{
 			Name: "list", Usage: "print each node with its state, its fencing and its services",
-			Flags: []cli.Flag{jsonFlag()}, Action: nc.listNodes,
-		}}, lifecycleCommands{conn}.ofNode(), []*cli.Command{maintenanceCommands{conn}.standby(), nc.nodeSet(), {
+			Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, nc.listNodes),
+		})}, lifecycleCommands{conn}.ofNode(), []*cli.Command{
+			conn.remote(maintenanceCommands{conn}.standby()), conn.remote(nc.nodeSet()),
+		}, []*cli.Command{{
 			Name: "remove", Usage: "take a node out of the cluster for good", ArgsUsage: "NODE",
 			Description: "Run it on a node that stays. A running NODE hands its services over, leaves, and loses\n" +
 				"its configuration, key and secrets. The votes follow, and the cluster gets a new key.",
@@ -51,7 +53,7 @@ func (nc nodeCommands) node() *cli.Command {
 
 // nodeSet is "haobox node set".
 func (nc nodeCommands) nodeSet() *cli.Command {
-	var to edit.Identity
+	var to operate.NodeChange
 	return &cli.Command{
 		Name: "set", Usage: "give a node another address or name", ArgsUsage: "NODE",
 		Description: "Stop the cluster on NODE first, and run this on a member. NODE takes it when it starts.\n" +
@@ -63,35 +65,26 @@ func (nc nodeCommands) nodeSet() *cli.Command {
 				Set: cmdline.NeverFails(func(name string) { to.AltNames = append(to.AltNames, name) })},
 			checkFlag(), jsonFlag(),
 		},
-		Action: nc.onCluster(1, 1, func(c *cli.Context, cluster operate.Cluster) error {
-			o := nc.applyOptions(c)
-			o.Check, o.Progress = c.Bool("check"), nc.progress
-			change, err := operate.SetNode(c.Context, cluster, c.Args().First(), to, o)
+		Action: action(1, 1, func(c *cli.Context) error {
+			to.Node, to.ChangeOptions = c.Args().First(), changeOptions(c)
+			change, err := call(c, nc.connection, operate.ChangeNode, to)
 			if err != nil {
 				return err
 			}
-			return nc.result(c, change, changeText(change)+outcomeText(change, o.Check))
+			return nc.result(c, change, changeText(change)+outcomeText(change, to.Check))
 		}),
 	}
 }
 
 func (nc nodeCommands) listNodes(c *cli.Context) error {
-	err := operands(c, 0, 0)
+	list, err := call(c, nc.connection, operate.GetNodes, rpc.None{})
 	if err != nil {
 		return err
-	}
-	cluster, err := nc.cluster(c)
-	if err != nil {
-		return failed(c, err)
-	}
-	rows, err := operate.ListNodes(c.Context, cluster)
-	if err != nil {
-		return failed(c, err)
 	}
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tID\tVOTES\tSTATE\tFENCING\tSERVICES")
-	for _, n := range rows {
+	for _, n := range list.Nodes {
 		state, fencing, services := n.State, "not proven", cmp.Or(strings.Join(n.Services, ", "), "-")
 		switch n.Fencing {
 		case "victim":
@@ -111,5 +104,5 @@ func (nc nodeCommands) listNodes(c *cli.Context) error {
 		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", n.Name, n.ID, n.Votes, state, fencing, services)
 	}
 	_ = w.Flush()
-	return nc.result(c, map[string]any{"nodes": rows}, b.String())
+	return nc.result(c, list, b.String())
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc"
 )
 
 // terminal is how a command talks to the person who runs it, and to the machine on which it runs. It knows nothing
@@ -77,6 +78,8 @@ func (t terminal) result(c *cli.Context, value any, text string) error {
 // progress tells the user on standard error what the command does now, or what it waits for.
 func (t terminal) progress(line string) { fmt.Fprintln(t.env.Stderr, line) }
 
+var errDeclined = errors.New("nothing was done; answer 'y', or give --yes")
+
 // confirm asks a question, unless --yes answers it. It returns nil for "y" or "yes".
 func (t terminal) confirm(c *cli.Context, question string) error {
 	if c.Bool("yes") {
@@ -88,7 +91,7 @@ func (t terminal) confirm(c *cli.Context, question string) error {
 	}
 	answer = strings.ToLower(strings.TrimSpace(answer))
 	if answer != "y" && answer != "yes" {
-		return failed(c, errors.New("nothing was done; answer 'y', or give --yes"))
+		return failed(c, errDeclined)
 	}
 	return nil
 }
@@ -138,7 +141,11 @@ func (t terminal) serviceResult(c *cli.Context) func(service.Result, error) erro
 	}
 }
 
-// callFailed returns the error of a command whose call to a daemon has failed. doing describes the call.
-func callFailed(c *cli.Context, doing string, err error) error {
-	return cmdline.Fail("haobox %s: %s: %v", c.Command.Name, doing, err)
+func (t terminal) askSecret(c *cli.Context) func(string) (string, error) {
+	return func(what string) (string, error) {
+		if !proc.IsTerminal(t.env.Stdin) {
+			defer t.progress("") // Nobody presses Enter.
+		}
+		return t.prompter.Secret(c.Context, t.env, what)
+	}
 }

@@ -17,8 +17,10 @@ func (sc serviceCommands) promote() *cli.Command {
 			`For a switchover, run "haobox service move".`,
 		Flags: append(serviceFlags(""),
 			&cli.BoolFlag{Name: "accept-loss", Usage: "promote it although it may lack acknowledged data"}),
-		Action: sc.withOperator(2, 2, func(c *cli.Context, o service.Operator) error {
-			return sc.serviceResult(c)(o.Promote(c.Context, c.Args().First(), c.Args().Get(1), c.Bool("accept-loss")))
+		Action: action(2, 2, func(c *cli.Context) error {
+			return sc.serviceResult(c)(call(c, sc.connection, service.Promote, service.Promotion{
+				Request: serviceRequest(c), Node: c.Args().Get(1), AcceptLoss: c.Bool("accept-loss"),
+			}))
 		}),
 	}
 }

@@ -26,13 +26,6 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// remoteCommands reach the cluster through connection.cluster only. A command that is not named here or in
-// machineFreeCommands refuses --server.
-var remoteCommands = []string{
-	"status", "why", "logs", "plan", "service", "node list", "node standby", "standby", "fence", "config", "apply",
-	"disarm", "arm", "drill", "promote",
-}
-
 // machineFreeCommands have nothing to do with a real cluster, so HAOBOX_SERVER does not hinder them.
 var machineFreeCommands = []string{"help", "version", "demo", "simulate"}
 
@@ -42,12 +35,16 @@ var machineFreeCommands = []string{"help", "version", "demo", "simulate"}
 type connection struct {
 	terminal
 	server *server
+	// yes answers the questions of an operation as --yes does.
+	yes bool
 }
 
 // server is what the options before the command say about luci.
 type server struct {
 	// given has the values of the options by their names.
 	given map[string]string
+	// remote has the commands that accept --server, with their subcommands.
+	remote []*cli.Command
 	// cluster is nil unless the command runs with a server. It has not been contacted until opened is true.
 	cluster *remote.Cluster
 	opened  bool
@@ -62,22 +59,32 @@ var serverOptions = [][3]string{
 	{"ca-file", "HAOBOX_CA_FILE", "`FILE` with --server: trust only these authorities"},
 }
 
+var errNotRemote = errors.New("this does not work through luci; run it on a node, without --server and HAOBOX_SERVER")
+
+// remote declares that a command and its subcommands reach the cluster only through call, and returns the command.
+// Any other command may act on this machine, so it refuses --server before it runs.
+func (cn connection) remote(command *cli.Command) *cli.Command {
+	cn.server.remote = append(cn.server.remote, command)
+	return command
+}
+
 // offerServer adds the options for luci to app, and makes each command obey or refuse them.
 func (cn connection) offerServer(app *cli.App) {
 	for _, o := range serverOptions {
 		app.Flags = append(app.Flags, &cli.StringFlag{Name: o[0], Usage: o[2],
 			Action: func(_ *cli.Context, value string) error { cn.server.given[o[0]] = value; return nil }})
 	}
-	var guard func(above string, commands []*cli.Command)
-	guard = func(above string, commands []*cli.Command) {
+	var guard func(above string, inherited bool, commands []*cli.Command)
+	guard = func(above string, inherited bool, commands []*cli.Command) {
 		for _, command := range commands {
 			name, action := above+command.Name, command.Action
-			guard(name+" ", command.Subcommands)
+			isRemote := inherited || slices.Contains(cn.server.remote, command)
+			guard(name+" ", isRemote, command.Subcommands)
 			if action == nil {
 				continue
 			}
 			command.Action = func(c *cli.Context) error {
-				if err := cn.chooseServer(name); err != nil {
+				if err := cn.chooseServer(name, isRemote); err != nil {
 					return usage(c, "%w", err)
 				}
 				if cn.server.cluster != nil {
@@ -87,11 +94,11 @@ func (cn connection) offerServer(app *cli.App) {
 			}
 		}
 	}
-	guard("", app.Commands)
+	guard("", false, app.Commands)
 }
 
 // chooseServer sets cn.server.cluster if the options or the environment name a server.
-func (cn connection) chooseServer(command string) error {
+func (cn connection) chooseServer(command string, isRemote bool) error {
 	within := func(name string) bool { return command == name || strings.HasPrefix(command, name+" ") }
 	values := map[string]string{}
 	for _, o := range serverOptions {
@@ -106,8 +113,8 @@ func (cn connection) chooseServer(command string) error {
 		return errors.New("the options before the command need --server URL")
 	case values["server"] == "" || slices.ContainsFunc(machineFreeCommands, within):
 		return nil
-	case !slices.ContainsFunc(remoteCommands, within):
-		return errors.New("this does not work through luci; run it on a node, without --server and HAOBOX_SERVER")
+	case !isRemote:
+		return errNotRemote
 	}
 	token, err := cn.readOption(values["token-file"])
 	if err != nil {
@@ -199,27 +206,6 @@ func (cn connection) onCluster(least, most int, run func(*cli.Context, operate.C
 		}
 		return failed(c, run(c, cluster))
 	}
-}
-
-// clusterOfNode returns the cluster and its configuration, for a command whose operands are least to most nodes.
-func (cn connection) clusterOfNode(c *cli.Context, least, most int) (operate.Cluster, *config.Config, error) {
-	err := operands(c, least, most)
-	if err != nil {
-		return nil, nil, err
-	}
-	cluster, err := cn.cluster(c)
-	if err != nil {
-		return nil, nil, failed(c, err)
-	}
-	doc, err := cluster.Config(c.Context)
-	if err != nil {
-		return nil, nil, failed(c, err)
-	}
-	conf := config.Decode(doc)
-	if c.Args().Present() {
-		_, err = operate.FindNode(conf, c.Args().First())
-	}
-	return cluster, conf, failed(c, err)
 }
 
 // withOperator returns an action that has between least and most operands, and works on the cluster's services.

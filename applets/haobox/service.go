@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/proc"
 )
 
@@ -29,38 +31,30 @@ func (sc serviceCommands) service() *cli.Command {
 		Subcommands: []*cli.Command{
 			sc.serviceAdd(),
 			{Name: "list", Usage: "list the services, and where they run", Flags: []cli.Flag{jsonFlag()},
-				Action: sc.withOperator(0, 0, sc.listServices)},
+				Action: action(0, 0, sc.listServices)},
 			{Name: "show", Usage: "show the state, settings and resources of a service", ArgsUsage: "NAME",
-				Flags: []cli.Flag{jsonFlag()}, Action: sc.withOperator(1, 1, sc.showService)},
+				Flags: []cli.Flag{jsonFlag()}, Action: action(1, 1, sc.showService)},
 			{
 				Name: "start", Usage: "start a service, also one that has failed", ArgsUsage: "NAME [NODE]",
 				Description: "For a service that has failed, it asks first, and has the stop tried again.",
 				Flags:       serviceFlags("start a failed service although its stop fails again"),
-				Action: sc.withOperator(1, 2, func(c *cli.Context, o service.Operator) error {
-					return sc.serviceResult(c)(o.Start(c.Context, c.Args().First(), c.Args().Get(1)))
-				}),
+				Action:      sc.place(service.Start),
 			},
 			{
 				Name: "stop", Usage: "stop a service, and keep it stopped", ArgsUsage: "NAME",
 				Description: `It stays stopped until "haobox service start", even if all nodes restart.`,
 				Flags:       serviceFlags("confirm that nothing of it is running, although its stop fails"),
-				Action: sc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
-					return sc.serviceResult(c)(o.Stop(c.Context, c.Args().First()))
-				}),
+				Action:      sc.act(service.Stop),
 			},
 			{
 				Name: "restart", Usage: "stop a service, and start it again", ArgsUsage: "NAME",
-				Flags: serviceFlags("stop it without checking that it can start again"),
-				Action: sc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
-					return sc.serviceResult(c)(o.Restart(c.Context, c.Args().First()))
-				}),
+				Flags:  serviceFlags("stop it without checking that it can start again"),
+				Action: sc.act(service.Restart),
 			},
 			{
 				Name: "move", Usage: "move a service to a node, or to the best other one", ArgsUsage: "NAME [NODE]",
-				Flags: serviceFlags("stop it without checking that the other node can start it"),
-				Action: sc.withOperator(1, 2, func(c *cli.Context, o service.Operator) error {
-					return sc.serviceResult(c)(o.Move(c.Context, c.Args().First(), c.Args().Get(1)))
-				}),
+				Flags:  serviceFlags("stop it without checking that the other node can start it"),
+				Action: sc.place(service.Move),
 			},
 			sc.serviceFreeze(), sc.serviceThaw(), sc.serviceRefresh(),
 			sc.serviceSet(),
@@ -68,18 +62,47 @@ func (sc serviceCommands) service() *cli.Command {
 				Name: "remove", Usage: "stop a service, and take it out of the cluster", ArgsUsage: "NAME",
 				Description: "Its data stay on the disks, and its units stay disabled. A role takes its copies along.",
 				Flags:       append(serviceFlags("remove it although its stop fails"), checkFlag()),
-				Action: sc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
-					return sc.serviceResult(c)(o.Remove(c.Context, c.Args().First()))
+				Action: action(1, 1, func(c *cli.Context) error {
+					return sc.serviceResult(c)(call(c, sc.connection, service.Remove, service.Removal{
+						Name: serviceName(c), ChangeOptions: changeOptions(c), Waiting: waiting(c),
+					}))
 				}),
 			},
 		},
 	}
 }
 
+func serviceName(c *cli.Context) service.Name { return service.Name{Service: c.Args().First()} }
+
+func serviceRequest(c *cli.Context) service.Request {
+	return service.Request{Service: c.Args().First(), Force: c.Bool("force"), Waiting: waiting(c)}
+}
+
+// act returns the action of a command whose operand is a service.
+func (sc serviceCommands) act(op rpc.Operation[service.Request, service.Result]) cli.ActionFunc {
+	return action(1, 1, func(c *cli.Context) error {
+		return sc.serviceResult(c)(call(c, sc.connection, op, serviceRequest(c)))
+	})
+}
+
+// place is act for a command that may also name a node.
+func (sc serviceCommands) place(op rpc.Operation[service.Placement, service.Result]) cli.ActionFunc {
+	return action(1, 2, func(c *cli.Context) error {
+		in := service.Placement{Request: serviceRequest(c), Node: c.Args().Get(1)}
+		return sc.serviceResult(c)(call(c, sc.connection, op, in))
+	})
+}
+
 // serviceFlags returns the options of a command that acts on a service. force describes --force, if it has that.
 func serviceFlags(force string) []cli.Flag {
 	flags := []cli.Flag{
-		&cli.DurationFlag{Name: "wait", Value: service.DefaultWait, Usage: "how long a start or a stop may take"},
+		&cli.DurationFlag{Name: "wait", Value: service.DefaultWait, Usage: "how long a start or a stop may take",
+			Action: func(c *cli.Context, limit time.Duration) error {
+				if limit <= 0 {
+					return usage(c, "--wait needs a time, such as 90s")
+				}
+				return nil
+			}},
 		yesFlag(), jsonFlag(),
 	}
 	if force != "" {
@@ -89,52 +112,42 @@ func serviceFlags(force string) []cli.Flag {
 }
 
 // specOptions are the options that describe a service.
-type specOptions struct {
-	spec service.Spec
-	// fault is the first wrong value.
-	fault error
+type specOptions struct{ settings []service.Setting }
+
+func (o *specOptions) add(option, value string) {
+	o.settings = append(o.settings, service.Setting{Option: option, Value: value})
 }
 
 // flag returns an option that may be repeated. Unlike the library's lists, it leaves commas in its value alone.
-func (o *specOptions) flag(name, arg, text string, take func(string) error) cli.Flag {
-	return &cmdline.FuncFlag{Name: name, Arg: arg, Usage: text, Set: cmdline.NeverFails(func(value string) {
-		if err := take(value); err != nil && o.fault == nil {
-			o.fault = fmt.Errorf("--%s: %w", name, err)
-		}
-	})}
+func (o *specOptions) flag(name, arg, text string) cli.Flag {
+	return &cmdline.FuncFlag{Name: name, Arg: arg, Usage: text,
+		Set: cmdline.NeverFails(func(value string) { o.add(name, value) })}
 }
 
 func (o *specOptions) flags() []cli.Flag {
-	s := &o.spec
 	check := func(attr, arg, text string) cli.Flag {
-		return o.flag("health-"+attr, arg, text, func(value string) error { return s.Health(attr, value) })
+		return o.flag("health-"+attr, arg, text)
 	}
 	seconds := func(attr, text string, preset time.Duration) cli.Flag {
 		return check(attr, "SECONDS", fmt.Sprintf("%s (default: %.0f)", text, preset.Seconds()))
 	}
 	return []cli.Flag{
-		o.flag("ip", "ADDRESS", "an address that moves with the service, such as 10.0.0.5/24", s.Address),
-		o.flag("fs", "DEVICE:FOLDER", "a file system, such as LABEL=shop:/srv/www or nas:/shop:/srv/www",
-			s.FileSystem),
-		o.flag("lvm", "GROUP", "a volume group that only the node with the service activates", s.Volume),
-		o.flag("unit", "UNIT", "a unit of systemd, such as nginx", s.Unit),
-		o.flag("script", "FILE", "a script that knows start, stop and status", s.Script),
-		o.flag("resource", "TYPE,KEY=VALUE...", "any other resource, or attributes of one", s.Resource),
-		o.flag("prefer", "NODE,...", "the nodes on which it should run, the best first", s.Prefer),
+		o.flag("ip", "ADDRESS", "an address that moves with the service, such as 10.0.0.5/24"),
+		o.flag("fs", "DEVICE:FOLDER", "a file system, such as LABEL=shop:/srv/www or nas:/shop:/srv/www"),
+		o.flag("lvm", "GROUP", "a volume group that only the node with the service activates"),
+		o.flag("unit", "UNIT", "a unit of systemd, such as nginx"),
+		o.flag("script", "FILE", "a script that knows start, stop and status"),
+		o.flag("resource", "TYPE,KEY=VALUE...", "any other resource, or attributes of one"),
+		o.flag("prefer", "NODE,...", "the nodes on which it should run, the best first"),
 		&cli.BoolFlag{Name: "only", Usage: "run it on no other nodes than those"},
 		&cli.BoolFlag{Name: "stay", Usage: "do not move it back when a better node returns"},
 		o.flag(resource.AttrRecovery, "WHAT",
-			"after a failure: "+strings.Join(resource.Choices(resource.AttrRecovery), ", ")+" (default: restart)",
-			func(value string) error { return s.Attribute("recovery=" + value) }),
-		o.flag("depend", "SERVICE,...", "the services that must run first; it stops when one of them does", s.Depend),
-		o.flag("copies", "all|NUMBER", "run it on all nodes, or on so many",
-			func(value string) error { return s.Attribute("copies=" + value) }),
-		o.flag("promote", "SERVICE", "promote the copy of that service on its node",
-			func(value string) error { return s.Resource("promote,service=" + value) }),
-		o.flag("require", "CONDITIONS", "run it only where all hold, such as 'service:db site=east'",
-			func(value string) error { return s.Attribute("require=" + value) }),
-		o.flag("health", "URL|none", "the health check, such as http://:8080/ready, https://:443/ or tcp://:5432",
-			func(value string) error { return s.Health("url", value) }),
+			"after a failure: "+strings.Join(resource.Choices(resource.AttrRecovery), ", ")+" (default: restart)"),
+		o.flag("depend", "SERVICE,...", "the services that must run first; it stops when one of them does"),
+		o.flag("copies", "all|NUMBER", "run it on all nodes, or on so many"),
+		o.flag("promote", "SERVICE", "promote the copy of that service on its node"),
+		o.flag("require", "CONDITIONS", "run it only where all hold, such as 'service:db site=east'"),
+		o.flag("health", "URL|none", "the health check, such as http://:8080/ready, https://:443/ or tcp://:5432"),
 		check("command", "COMMAND", "check with a command instead; exit status 0 passes"),
 		check("status", "LIST", "the HTTP statuses that pass, such as 200,401 (default: 200-399)"),
 		check("text", "TEXT", "text that the page must contain"),
@@ -147,26 +160,93 @@ func (o *specOptions) flags() []cli.Flag {
 		seconds("grace", "how long it may take to pass after a start", resource.DefaultHealthGrace),
 		check("peer", "on|off", "whether other nodes try its address too (default: on)"),
 		check("sockets", "on|off", "whether its ports are watched if it has no check (default: on)"),
-		o.flag("open-port", "PORT,...", "open these in firewalld on all its nodes, such as 80,53/udp", s.OpenPort),
+		o.flag("open-port", "PORT,...", "open these in firewalld on all its nodes, such as 80,53/udp"),
 		noFirewallFlag(), checkFlag(),
 	}
 }
 
-// finish adds the switches and the attributes among the operands.
-func (o *specOptions) finish(c *cli.Context) error {
-	if c.IsSet("only") {
-		o.spec.Only(c.Bool("only"))
-	}
-	if c.IsSet("stay") {
-		o.spec.Stay(c.Bool("stay"))
+// input adds the switches and the attributes among the operands, and returns all that the command line says.
+func (o *specOptions) input(c *cli.Context) service.Edit {
+	for _, name := range []string{"only", "stay"} {
+		if c.IsSet(name) {
+			o.add(name, strconv.FormatBool(c.Bool(name)))
+		}
 	}
 	for _, word := range c.Args().Tail() {
-		o.fault = cmp.Or(o.fault, o.spec.Attribute(word))
+		o.add("", word)
 	}
-	if o.fault != nil {
-		return usage(c, "%w", o.fault)
+	return service.Edit{
+		Name: serviceName(c), Settings: o.settings, NoFirewall: c.Bool("no-firewall"),
+		ChangeOptions: changeOptions(c), Waiting: waiting(c),
 	}
-	return nil
+}
+
+// accepts asks whether to take an offer, which may be nil.
+func (sc serviceCommands) accepts(c *cli.Context, offer *service.Offer) bool {
+	return offer != nil && sc.confirm(c, offer.Question) == nil
+}
+
+// take makes the change that the node has offered in answer to in.
+func (sc serviceCommands) take(c *cli.Context, in service.Edit, offer *service.Offer) (service.Result, error) {
+	if !offer.Repeat {
+		in.Settings, in.Force = nil, false
+	}
+	in.Service, in.Settings = offer.Service, slices.Concat(in.Settings, offer.Settings)
+	agreed := sc.connection
+	agreed.yes = true
+	return call(c, agreed, service.Set, in)
+}
+
+// edit adds or changes a service, and asks about the ports that the node then offers to open.
+func (sc serviceCommands) edit(
+	c *cli.Context, op rpc.Operation[service.Edit, service.Result], in service.Edit,
+) (service.Result, error) {
+	first, err := call(c, sc.connection, op, in)
+	if !sc.accepts(c, first.Offer) {
+		return first, err
+	}
+	result, err := sc.take(c, in, first.Offer)
+	if !first.Offer.Repeat {
+		result.Change = first.Change
+	}
+	return result, err
+}
+
+// add adds a service, and proposes a health check unless the person has decided on one.
+func (sc serviceCommands) add(c *cli.Context, in service.Edit) (service.Result, error) {
+	result, err := sc.edit(c, service.Add, in)
+	decided := slices.ContainsFunc(in.Settings, func(s service.Setting) bool { return s.Option == "health" })
+	if err != nil || in.Check || decided {
+		return result, err
+	}
+	check, err := call(c, sc.connection, service.ProposeCheck, in.Name)
+	if err != nil || check.Offer == nil {
+		return result, err
+	}
+	if !proc.IsTerminal(sc.env.Stdin) || c.Bool("yes") || c.Bool("json") || !sc.accepts(c, check.Offer) {
+		result.ProposedCheck = check.Command
+		sc.progress("This adds a check that passes: " + check.Command)
+		return result, nil
+	}
+	if _, err := sc.take(c, in, check.Offer); err != nil {
+		return result, cmdline.Fail("%w; %s is added, but not its health check", err, result.Name)
+	}
+	result.Changed = true
+	return result, nil
+}
+
+// addPostgres is "haobox service add --postgres". After the port has been opened, the same request goes on.
+func (sc serviceCommands) addPostgres(c *cli.Context, in service.PostgresAddition) (service.Result, error) {
+	first, err := call(c, sc.connection, service.AddPostgres, in)
+	if !sc.accepts(c, first.Offer) {
+		return first, err
+	}
+	if _, err := sc.take(c, in.Edit, first.Offer); err != nil {
+		return first, err
+	}
+	result, err := call(c, sc.connection, service.AddPostgres, in)
+	result.Changed = true
+	return result, err
 }
 
 func (sc serviceCommands) serviceAdd() *cli.Command {
@@ -182,34 +262,19 @@ func (sc serviceCommands) serviceAdd() *cli.Command {
 		Flags: slices.Concat([]cli.Flag{&cli.StringFlag{Name: "postgres",
 			Usage: "replicate the PostgreSQL server that runs in this data `FOLDER` to all nodes"}},
 			options.flags(), serviceFlags("add it although a node finds a problem")),
-		Action: sc.withOperator(1, -1, func(c *cli.Context, o service.Operator) error {
-			options.fault = cmp.Or(service.CheckName(c.Args().First()), options.fault)
-			if err := options.finish(c); err != nil {
-				return err
-			}
+		Action: action(1, -1, func(c *cli.Context) error {
 			if c.IsSet("postgres") {
-				if sc.server.cluster != nil {
-					return usage(c, "--postgres works only on the node that runs the server")
-				}
-				return sc.serviceResult(c)(o.AddPostgres(c.Context, sc.env, c.Args().First(), c.String("postgres"),
-					&options.spec))
+				in := service.PostgresAddition{Edit: options.input(c), Data: c.String("postgres")}
+				return sc.serviceResult(c)(sc.addPostgres(c, in))
 			}
-			if !options.spec.HasResources() {
-				return usage(c, "say what it is made of, such as --ip 10.0.0.5/24 --unit nginx")
-			}
-			result, err := o.Add(c.Context, c.Args().First(), &options.spec)
-			if err == nil && !c.Bool("check") && !options.spec.ChoosesCheck() {
-				ask := proc.IsTerminal(sc.env.Stdin) && !c.Bool("yes") && !c.Bool("json")
-				err = o.ProposeCheck(c.Context, &result, ask)
-			}
-			return sc.serviceResult(c)(result, err)
+			return sc.serviceResult(c)(sc.add(c, options.input(c)))
 		}),
 	}
 }
 
 func (sc serviceCommands) serviceSet() *cli.Command {
 	var options specOptions
-	drop := options.flag("drop", "TYPE[:NAME]", "take resources out, such as fs or ip:10.0.0.5", options.spec.Drop)
+	drop := options.flag("drop", "TYPE[:NAME]", "take resources out, such as fs or ip:10.0.0.5")
 	return &cli.Command{
 		Name: "set", Usage: "change a service, and wait until it runs again", ArgsUsage: "NAME [KEY=VALUE...]",
 		Description: "Example: haobox service set shop --ip 10.0.0.6/24\n\n" +
@@ -219,20 +284,14 @@ func (sc serviceCommands) serviceSet() *cli.Command {
 			"It asks before it interrupts the service. If the service then does not start, the change is rolled back.",
 		Flags: slices.Concat(options.flags(), []cli.Flag{drop},
 			serviceFlags("change it although a node finds a problem, and keep the change if it does not start")),
-		Action: sc.withOperator(1, -1, func(c *cli.Context, o service.Operator) error {
-			if err := options.finish(c); err != nil {
-				return err
-			}
-			if options.spec.IsEmpty() {
-				return usage(c, "say what is to change, such as --ip 10.0.0.6/24; see '%s --help'", c.Command.HelpName)
-			}
-			return sc.serviceResult(c)(o.Set(c.Context, c.Args().First(), &options.spec))
+		Action: action(1, -1, func(c *cli.Context) error {
+			return sc.serviceResult(c)(sc.edit(c, service.Set, options.input(c)))
 		}),
 	}
 }
 
-func (sc serviceCommands) listServices(c *cli.Context, o service.Operator) error {
-	all, err := o.List(c.Context)
+func (sc serviceCommands) listServices(c *cli.Context) error {
+	all, err := call(c, sc.connection, service.List, rpc.None{})
 	if err != nil {
 		return err
 	}
@@ -267,8 +326,8 @@ func serviceState(s service.Info) string {
 	return strings.Join(append([]string{s.State}, s.Flags...), ", ")
 }
 
-func (sc serviceCommands) showService(c *cli.Context, o service.Operator) error {
-	s, err := o.Show(c.Context, c.Args().First())
+func (sc serviceCommands) showService(c *cli.Context) error {
+	s, err := call(c, sc.connection, service.Show, serviceName(c))
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,7 @@
 package haobox
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -15,9 +15,7 @@ func (sc serviceCommands) serviceFreeze() *cli.Command {
 		Name: "freeze", Usage: "leave a service as it is, so that you can work on it by hand", ArgsUsage: "NAME",
 		Description: `Nobody checks, starts or stops it until "haobox service thaw". A role takes its copies along.`,
 		Flags:       serviceFlags(""),
-		Action: sc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
-			return sc.serviceResult(c)(o.Freeze(c.Context, c.Args().First()))
-		}),
+		Action:      sc.act(service.Freeze),
 	}
 }
 
@@ -26,9 +24,7 @@ func (sc serviceCommands) serviceThaw() *cli.Command {
 		Name: "thaw", Usage: "look after a frozen service again", ArgsUsage: "NAME",
 		Description: "All nodes first look for it. If you have moved or promoted it by hand, it stays there.",
 		Flags:       serviceFlags(""),
-		Action: sc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
-			return sc.serviceResult(c)(o.Thaw(c.Context, c.Args().First()))
-		}),
+		Action:      sc.act(service.Thaw),
 	}
 }
 
@@ -39,16 +35,16 @@ func (sc serviceCommands) serviceRefresh() *cli.Command {
 			"While the service is frozen or the cluster is disarmed,\n" +
 			"that starts and stops nothing.",
 		Flags: serviceFlags(""),
-		Action: sc.withOperator(0, 1, func(c *cli.Context, o service.Operator) error {
+		Action: action(0, 1, func(c *cli.Context) error {
 			if c.Args().Present() {
-				return sc.serviceResult(c)(o.Refresh(c.Context, c.Args().First()))
+				return sc.serviceResult(c)(call(c, sc.connection, service.Refresh, serviceRequest(c)))
 			}
-			all, err := o.RefreshAll(c.Context)
+			all, err := call(c, sc.connection, service.RefreshAll, waiting(c))
 			var text strings.Builder
 			for _, r := range all {
 				fmt.Fprintln(&text, strings.TrimSuffix(r.Name+" is "+r.State+" on "+r.Node, " on ")+".")
 			}
-			return errors.Join(sc.result(c, append([]service.Result{}, all...), text.String()), err)
+			return cmp.Or(sc.result(c, append([]service.Result{}, all...), text.String()), err)
 		}),
 	}
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/platform/argv"
-	"github.com/haobox/haobox/platform/proc"
 )
 
 const notStarted = `the files are written; "haobox node start" starts the node` + "\n"
@@ -74,15 +73,6 @@ func (t terminal) mayOpen(c *cli.Context) func(string) bool {
 			agreed = slices.Contains([]string{"", "y", "yes"}, strings.ToLower(strings.TrimSpace(answer)))
 		}
 		return agreed && c.Err() == nil
-	}
-}
-
-func (t terminal) askSecret(c *cli.Context) func(string) (string, error) {
-	return func(what string) (string, error) {
-		if !proc.IsTerminal(t.env.Stdin) {
-			defer t.progress("") // Nobody presses Enter.
-		}
-		return t.prompter.Secret(c.Context, t.env, what)
 	}
 }
 

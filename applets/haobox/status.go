@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -63,19 +64,12 @@ func (sc statusCommands) showStatus(c *cli.Context) error {
 
 // printStatus prints the page once, or keeps it up to date with --watch.
 func (sc statusCommands) printStatus(c *cli.Context) error {
-	cluster, err := sc.cluster(c)
-	if err != nil {
-		return err
-	}
 	columns, _ := proc.ScreenSize(sc.env.Stdout)
 	view := health.View{Colour: columns > 0 && sc.env.Getenv("NO_COLOR") == ""}
 	page := func() (*health.Page, error) {
-		p, err := cluster.Page(c.Context)
-		if err != nil {
-			return nil, cmdline.Fail("haobox status: %v", err)
-		}
+		p, err := call(c, sc.connection, operate.GetHealth, operate.HealthQuery{})
 		view.Now = sc.env.Clock.Now()
-		return p, nil
+		return &p, err
 	}
 	if c.Bool("watch") {
 		var fault error
@@ -109,20 +103,14 @@ func (sc statusCommands) printStatus(c *cli.Context) error {
 
 // waitFor is --wait-for.
 func (sc statusCommands) waitFor(c *cli.Context) error {
-	cluster, err := sc.cluster(c)
-	if err != nil {
-		return err
+	want := c.String("wait-for")
+	look := func(context.Context) (*health.Page, error) {
+		p, err := call(c, sc.connection, operate.GetHealth, operate.HealthQuery{Quick: want != "good"})
+		return &p, err
 	}
-	want, look := c.String("wait-for"), cluster.Page
-	if sc.server.cluster == nil && want != "good" { // This spares all nodes the search for rivals.
-		look = func(ctx context.Context) (*health.Page, error) { return status.Page(ctx, sc.env, false) }
-	}
-	err = status.WaitFor(c.Context, sc.env.Clock, look, want, c.Duration("timeout"))
+	err := status.WaitFor(c.Context, sc.env.Clock, look, want, c.Duration("timeout"))
 	if errors.Is(err, status.ErrUnknownState) {
 		return exit.Errorf(cmdline.ExitUsage, "haobox status: %v; --help lists them", err)
 	}
-	if err != nil {
-		return cmdline.Fail("haobox status: %v", err)
-	}
-	return nil
+	return failed(c, err)
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/exit"
 )
 
 // why is "haobox why": the decisions about a service, or the story of a node.
@@ -26,20 +26,15 @@ func (sc statusCommands) why() *cli.Command {
 			&cli.BoolFlag{Name: "no-output", Usage: "leave out what the application has written"},
 		},
 		Action: func(c *cli.Context) error {
-			subject := c.Args().First()
-			if c.NArg() != 1 || strings.TrimPrefix(subject, "node:") == "" {
-				return exit.Errorf(cmdline.ExitUsage, "haobox why: the name of one service or node is needed")
+			if c.NArg() != 1 {
+				return usage(c, "the name of one service or node is needed")
 			}
-			cluster, err := sc.cluster(c)
-			if err != nil {
-				return err
-			}
-			explanation, err := cluster.Why(c.Context, subject)
+			explanation, err := call(c, sc.connection, operate.GetWhy, operate.WhyQuery{Subject: c.Args().First()})
 			if explanation.Hint != "" {
 				sc.progress(explanation.Hint)
 			}
 			if err != nil {
-				return cmdline.Fail("haobox why: %v", err)
+				return err
 			}
 			if c.Bool("no-output") {
 				explanation.Withhold(api.Stranger)
@@ -66,21 +61,12 @@ func (sc statusCommands) plan() *cli.Command {
 			"state and by the code that would decide.",
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print JSON"}},
 		Action: func(c *cli.Context) error {
-			if c.NArg() == 0 {
-				return exit.Errorf(cmdline.ExitUsage, "haobox plan: an event is needed, like 'kill CNODE1'")
-			}
-			cluster, err := sc.cluster(c)
+			in := api.PlanRequest{Event: strings.Join(c.Args().Slice(), " ")}
+			out, err := call(c, sc.connection, operate.GetPlan, in)
 			if err != nil {
 				return err
 			}
-			out, err := cluster.Predict(c.Context, strings.Join(c.Args().Slice(), " "))
-			if err != nil {
-				return callFailed(c, "ask rgmanager", err)
-			}
-			if c.Bool("json") {
-				return cmdline.PrintJSON(sc.env.Stdout, out)
-			}
-			return cmdline.Print(sc.env.Stdout, out.Text())
+			return sc.result(c, out, out.Text())
 		},
 	}
 }

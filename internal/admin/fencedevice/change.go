@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -28,13 +29,10 @@ type Secrets interface {
 
 // Operator changes the fence devices of a cluster for a person.
 type Operator struct {
-	Cluster operate.Cluster
-	// Secrets may be nil if no Spec has a password.
+	Cluster operate.Local
 	Secrets Secrets
 	// Options go with each change of the configuration.
 	Options api.ApplyOptions
-	// Confirm asks the person. It returns an error unless they agree.
-	Confirm func(question string) error
 }
 
 // IsInline reports whether an option has a password itself, and not the name of a secret.
@@ -49,16 +47,6 @@ type password struct {
 	attr, value string
 	// old is what the attribute had before, and node is "" for the device itself.
 	old, node string
-}
-
-// Add defines a device, and gives it to its nodes. One that is as spec says stays as it is.
-func (o Operator) Add(ctx context.Context, spec *Spec) (api.Change, error) {
-	return (&change{Operator: o, spec: spec, add: true}).run(ctx)
-}
-
-// Set changes a device, or how its nodes use it.
-func (o Operator) Set(ctx context.Context, spec *Spec) (api.Change, error) {
-	return (&change{Operator: o, spec: spec}).run(ctx)
 }
 
 // change is one call of Add or Set.
@@ -215,7 +203,7 @@ func (o Operator) Remove(ctx context.Context, name string, nodes []string) (api.
 	if nodes != nil {
 		question += " from " + strings.Join(nodes, ", ")
 	}
-	if err := o.Confirm(question + "?"); err != nil {
+	if err := rpc.Confirm(ctx, rpc.Question{Text: question + "?"}); err != nil {
 		return api.Change{}, err
 	}
 	return operate.Change(ctx, o.Cluster, o.Options, edit)

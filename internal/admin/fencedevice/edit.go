@@ -19,23 +19,23 @@ import (
 
 // Spec is what a person has said about a fence device. In each list of options, an empty value removes the option.
 type Spec struct {
-	Name string
+	Name string `json:"name"`
 	// Options are those of the device, with "agent".
-	Options []config.Arg
+	Options []config.Arg `json:"options,omitempty"`
 	// Nodes get the device if they lack it. Without any, a new device is for all nodes.
-	Nodes []Use
+	Nodes []Use `json:"nodes,omitempty"`
 	// Method is the method that has the device on those nodes. By default, it gets one of its own.
-	Method string
+	Method string `json:"method,omitempty"`
 	// First has that method tried before all others. By default, a new one is tried last.
-	First bool
-	// NeedsPort says that the agent has to be told its name for a node.
-	NeedsPort bool
+	First bool `json:"first,omitempty"`
+	// needsPort says that the agent has to be told its name for a node.
+	needsPort bool
 }
 
 // Use is a node that a device fences, with the options that are only for this node.
 type Use struct {
-	Node    string
-	Options []config.Arg
+	Node    string       `json:"node"`
+	Options []config.Arg `json:"options,omitempty"`
 }
 
 // ParseUse reads "NODE[=PORT][,KEY=VALUE...]". A piece that is no such pair belongs to the value before it.
@@ -68,13 +68,18 @@ func IsPassword(option string) bool {
 // ownOptions are those that fenced reads itself. Unlike with an agent's, that of a node wins over the device's.
 var ownOptions = []string{"verify", "agent_limit"}
 
-// AgentOptions returns all options that are meant for the agent.
-func (s *Spec) AgentOptions() []config.Arg {
+// AllOptions returns the options of the device, and those of its nodes.
+func (s *Spec) AllOptions() []config.Arg {
 	all := slices.Clone(s.Options)
 	for _, u := range s.Nodes {
 		all = append(all, u.Options...)
 	}
-	return slices.DeleteFunc(all, func(a config.Arg) bool {
+	return all
+}
+
+// AgentOptions returns all options that are meant for the agent.
+func (s *Spec) AgentOptions() []config.Arg {
+	return slices.DeleteFunc(s.AllOptions(), func(a config.Arg) bool {
 		return a.Name == "agent" || slices.Contains(ownOptions, a.Name)
 	})
 }
@@ -236,7 +241,7 @@ func (e *editor) defaultPort(conf *config.Config, node *config.Node) string {
 			return port
 		}
 	}
-	if !e.NeedsPort {
+	if !e.needsPort {
 		return ""
 	}
 	name, _, _ := strings.Cut(node.Name, ".")

@@ -14,7 +14,6 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/hypervisor"
-	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -97,16 +96,16 @@ func CheckNames(conf *config.Config, name string, c *x509.Certificate) error {
 		strings.Join(slices.Compact(hosts), " or "))
 }
 
-// Untrusted connects to the servers of a device, and returns the certificates that it does not trust yet. trust must
-// confirm each of them. No password is sent.
+// Untrusted connects to the servers of a device, without sending a password. It succeeds if they have new
+// certificates, and all of those are confirmed. It returns the first that is not, together with an error.
 func Untrusted(
-	ctx context.Context, env platform.Env, conf *config.Config, name string, trust func(driver.Credential) error,
-) (all []transport.Fingerprint, err error) {
+	ctx context.Context, env platform.Env, conf *config.Config, name string, confirmed []transport.Fingerprint,
+) (*Certificate, error) {
 	found := hypervisor.Drivers().Inspect(ctx, env, conf, name)
 	if len(found) == 0 {
 		return nil, fmt.Errorf("%s verifies no certificate, or no node uses it", name)
 	}
-	nothing := ErrNothingToTrust
+	nothing, anyNew := ErrNothingToTrust, false
 	for _, c := range found {
 		sums, _ := transport.ParseFingerprints(c.Fingerprint) // The driver has written it.
 		switch {
@@ -114,19 +113,15 @@ func Untrusted(
 			nothing = fmt.Errorf(`%s was not reached; "haobox fence check" says why`, c.Address)
 		case env.Clock.Now().After(c.Expires):
 			nothing = fmt.Errorf("the certificate of %s has expired; give that server a new one first", c.Address)
-		case c.Fault != "" && !slices.Contains(all, sums[0]):
-			all = append(all, sums[0])
-			err = trust(driver.Credential{
-				Host: c.Address, Kind: "certificate", Fingerprint: c.Fingerprint, Alternative: "--certificate FILE",
-				Question: "Is that the new one of this server?",
-			})
-		}
-		if err != nil {
-			return nil, err
+		case c.Fault != "" && !slices.Contains(confirmed, sums[0]):
+			return &Certificate{Host: c.Address, Fingerprint: c.Fingerprint},
+				fmt.Errorf("the certificate of %s is not trusted; its fingerprint is %s", c.Address, c.Fingerprint)
+		case c.Fault != "":
+			anyNew = true
 		}
 	}
-	if all == nil {
-		return nil, nothing
+	if anyNew {
+		return nil, nil
 	}
-	return all, nil
+	return nil, nothing
 }

@@ -1,6 +1,7 @@
 package nodeapi
 
 import (
+	"github.com/haobox/haobox/internal/admin/fencedevice"
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/runner"
@@ -12,7 +13,7 @@ import (
 // Table returns all operations with their handlers on a node. It does no I/O and starts nothing.
 func Table(node operate.Local) rpc.Table {
 	general, services := operate.Handlers{Node: node}, service.Handlers{Node: node}
-	upkeep := maintenance.Handlers{Node: node}
+	upkeep, devices := maintenance.Handlers{Node: node}, fencedevice.Handlers{Node: node}
 	return rpc.Table{
 		// The state of the cluster
 		operate.GetHealth.Handle(general.GetHealth),
@@ -35,6 +36,7 @@ func Table(node operate.Local) rpc.Table {
 		service.Promote.Handle(services.Promote),
 		service.Add.Handle(services.Add),
 		service.AddPostgres.Handle(services.AddPostgres),
+		service.ProposeCheck.Handle(services.ProposeCheck),
 		service.Set.Handle(services.Set),
 		service.Remove.Handle(services.Remove),
 
@@ -54,6 +56,11 @@ func Table(node operate.Local) rpc.Table {
 		operate.GetProofs.Handle(general.GetProofs),
 		operate.CheckFencing.Handle(general.CheckFencing),
 		operate.ConfirmOff.Handle(general.ConfirmOff),
+		fencedevice.Show.Handle(devices.Show),
+		fencedevice.Add.Handle(devices.Add),
+		fencedevice.Set.Handle(devices.Set),
+		fencedevice.Trust.Handle(devices.Trust),
+		fencedevice.Remove.Handle(devices.Remove),
 		maintenance.Standby.Handle(upkeep.Standby),
 		maintenance.Idle.Handle(upkeep.Idle),
 		maintenance.Disarm.Handle(upkeep.Disarm),

@@ -65,8 +65,8 @@ type AttributeValue struct {
 
 // AttributeChange is the result of a change of an attribute.
 type AttributeChange struct {
-	// Attributes are those that were set or removed.
-	Attributes []api.Attribute `json:"attributes"`
+	Set     api.Attribute   `json:"set,omitzero"`
+	Deleted []api.Attribute `json:"deleted,omitempty"`
 	// Text says which value counts now.
 	Text string `json:"text"`
 }
@@ -153,7 +153,7 @@ func (h Handlers) SetAttribute(ctx context.Context, in AttributeValue) (out Attr
 	if err := h.Node.changeAttribute(ctx, api.SetAttribute{Attribute: a}); err != nil {
 		return out, err
 	}
-	out = AttributeChange{[]api.Attribute{a}, fmt.Sprintf("%s of %s is now %q.", a.Name, ownerOf(a), a.Value)}
+	out = AttributeChange{Set: a, Text: fmt.Sprintf("%s of %s is now %q.", a.Name, ownerOf(a), a.Value)}
 	if own, _, _ := h.Node.attributesLike(ctx, a); len(own) > 0 && own[0].Value != a.Value {
 		out.Text = fmt.Sprintf("%s of %s is set, but the value %q counts until the node reboots; "+
 			"'haobox attribute delete' removes both.", a.Name, ownerOf(a), own[0].Value)
@@ -185,7 +185,7 @@ func (h Handlers) DeleteAttribute(ctx context.Context, in AttributeName) (out At
 		}
 		deleted = append(deleted, x)
 	}
-	return AttributeChange{deleted, text}, nil
+	return AttributeChange{Deleted: deleted, Text: text}, nil
 }
 
 func (l Local) changeAttribute(ctx context.Context, s api.SetAttribute) error {

@@ -52,9 +52,9 @@ type Info struct {
 	Resources  []Resource        `json:"resources"`
 }
 
-// Withhold implements api.OutputHolder. s may be nil.
+// Withhold implements api.OutputHolder.
 func (s *Info) Withhold(may api.Reader) {
-	if s != nil && !may(config.FullName(s.Name, func(string) bool { return true })) {
+	if !may(config.FullName(s.Name, func(string) bool { return true })) {
 		s.Health.Output = ""
 	}
 }

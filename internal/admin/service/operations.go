@@ -16,7 +16,7 @@ var (
 		Name: "service.list", Permission: access.View, ReadOnly: true, Limit: operate.ReadLimit,
 		Summary: "List the services with their states and definitions.",
 	}
-	Show = rpc.Operation[Name, *Info]{
+	Show = rpc.Operation[Name, Info]{
 		Name: "service.show", Permission: access.View, ReadOnly: true, Limit: operate.ReadLimit,
 		Summary: "Get the state, settings and resources of a service.",
 	}
@@ -63,6 +63,10 @@ var (
 	AddPostgres = rpc.Operation[PostgresAddition, Result]{
 		Name: "service.add-postgres", Permission: access.Root, Limit: rpc.WaitLimit,
 		Summary: "Replicate a PostgreSQL server that is running on this node.",
+	}
+	ProposeCheck = rpc.Operation[Name, ProposedCheck]{
+		Name: "service.propose-check", Permission: access.Configure, ReadOnly: true, Limit: rpc.WaitLimit,
+		Summary: "Find a health check that a running service passes.",
 	}
 	Set = rpc.Operation[Edit, Result]{
 		Name: "service.set", Permission: access.Configure, Limit: rpc.WaitLimit,
@@ -155,9 +159,8 @@ func (h Handlers) List(ctx context.Context, _ rpc.None) (Infos, error) {
 }
 
 // Show calls Operator.Show.
-func (h Handlers) Show(ctx context.Context, in Name) (*Info, error) {
-	info, err := Operator{Cluster: h.Node}.Show(ctx, in.Service)
-	return &info, err
+func (h Handlers) Show(ctx context.Context, in Name) (Info, error) {
+	return Operator{Cluster: h.Node}.Show(ctx, in.Service)
 }
 
 // Start calls Operator.Start.

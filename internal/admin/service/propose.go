@@ -17,7 +17,6 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/healthcheck/prober"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 const (
@@ -95,16 +94,24 @@ func bestCheck(ctx context.Context, host string, h api.ServiceHealth) proposal {
 	return cmp.Or(slices.MinFunc(all, func(a, b proposal) int { return a.rank() - b.rank() }), proposal{url: h.Page})
 }
 
-// ProposeCheck tries the ports of a service that has just been added without a health check, and proposes one. With
-// ask, it adds the check if the person agrees. Otherwise it sets r.ProposedCheck, and changes nothing.
-func (o Operator) ProposeCheck(ctx context.Context, r *Result, ask bool) error {
+// ProposedCheck is a health check that a service passes. It is empty if the service needs none, or none fits.
+type ProposedCheck struct {
+	// Offer adds the check.
+	Offer *Offer `json:"offer,omitempty"`
+	// Command is the command line that does the same.
+	Command string `json:"command,omitempty"`
+}
+
+// ProposeCheck tries the ports of a service without a health check, and proposes one. It changes nothing.
+func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck, err error) {
+	o := h.operator(ctx, Request{})
 	doc, st, err := o.read(ctx)
 	if err != nil {
-		return err
+		return out, err
 	}
-	s := st.Summary(st.FullName(r.Name))
+	s := st.Summary(st.FullName(in.Service))
 	if s == nil || !s.Up() || !s.Application || s.Health.Check != "" || len(s.Health.Ports) == 0 {
-		return nil
+		return out, nil
 	}
 	host, _, _ := strings.Cut(s.OwnerName, ",")
 	top := resource.Load(resource.Builtin().Clone(), doc.Root).ByID(s.Name)
@@ -112,31 +119,24 @@ func (o Operator) ProposeCheck(ctx context.Context, r *Result, ask bool) error {
 		host = top.HealthCheck().Address.String()
 	}
 	p := bestCheck(ctx, host, s.Health)
-	spec := &Spec{health: []xmldoc.Attr{
-		{Name: "url", Value: p.url}, {Name: "status", Value: p.status}, {Name: "ca", Value: p.ca},
-	}}
-	o.Options.Force = false
-	if p.url != "" { // The preflight tries it where it would run.
+	settings := []Setting{{"health", p.url}, {"health-status", p.status}, {"health-ca", p.ca}}
+	spec, err := parseSpec(settings) // It refuses an empty URL.
+	if err == nil {                  // The preflight tries it where it would run.
 		_, err = o.change(ctx, spec, true, (&revision{spec: spec, service: s}).edit)
 	}
 	o.Progress(fmt.Sprintf("%s listens on port %s. It has no health check, so it is not recovered if it hangs.",
-		r.Name, strings.ReplaceAll(strings.Trim(fmt.Sprint(s.Health.Ports), "[]"), " ", ", ")))
-	if p.url == "" || err != nil {
+		in.Service, strings.ReplaceAll(strings.Trim(fmt.Sprint(s.Health.Ports), "[]"), " ", ", ")))
+	if err != nil {
 		o.Progress(fmt.Sprintf(`No standard check fits it; give "haobox service set %s" `+
-			"the option --health URL or --health-command COMMAND.", r.Name))
-		return ctx.Err()
+			"the option --health URL or --health-command COMMAND.", in.Service))
+		return out, ctx.Err()
 	}
 	if strings.HasPrefix(p.url, "tcp") {
 		o.Progress("A TCP check only shows that it takes connections; --health-command can ask the server itself.")
 	}
-	if ask && o.Confirm(fmt.Sprintf(`The check "%s" passes. Add it?`, p.options())) == nil {
-		if _, err := o.Set(ctx, s.Name, spec); err != nil {
-			return fmt.Errorf("%s is added, but not its health check: %w", r.Name, err)
-		}
-		r.Changed = true
-		return nil
-	}
-	r.ProposedCheck = "haobox service set " + r.Name + " " + p.options()
-	o.Progress("This adds a check that passes: " + r.ProposedCheck)
-	return ctx.Err()
+	question := fmt.Sprintf(`The check "%s" passes. Add it?`, p.options())
+	return ProposedCheck{
+		Offer:   &Offer{Question: question, Service: s.Name, Settings: settings},
+		Command: "haobox service set " + in.Service + " " + p.options(),
+	}, ctx.Err()
 }

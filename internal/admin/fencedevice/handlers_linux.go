@@ -1,0 +1,264 @@
+package fencedevice
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+// Handlers carries out the operations of this package on a node.
+type Handlers struct{ Node operate.Local }
+
+func (h Handlers) operator(ctx context.Context, o operate.ChangeOptions) Operator {
+	return Operator{Cluster: h.Node, Secrets: memberSecrets{h.Node.Env}, Options: o.Options(ctx)}
+}
+
+// Show calls Describe.
+func (h Handlers) Show(ctx context.Context, in DeviceName) (Info, error) {
+	conf, err := h.Node.ConfigWith(ctx, "")
+	if err != nil {
+		return Info{}, err
+	}
+	return Describe(conf, in.Name)
+}
+
+// Add defines a device, and gives it to its nodes. One that is already as the input says stays as it is.
+func (h Handlers) Add(ctx context.Context, in DeviceEdit) (DeviceResult, error) {
+	return h.edit(ctx, in, true)
+}
+
+// Set changes a device, or how its nodes use it.
+func (h Handlers) Set(ctx context.Context, in DeviceEdit) (DeviceResult, error) {
+	return h.edit(ctx, in, false)
+}
+
+// Remove calls Operator.Remove.
+func (h Handlers) Remove(ctx context.Context, in DeviceRemoval) (api.Change, error) {
+	if len(in.Nodes) == 0 {
+		in.Nodes = nil
+	}
+	return h.operator(ctx, in.ChangeOptions).Remove(ctx, in.Name, in.Nodes)
+}
+
+// check refuses an input that is wrong in any cluster. No error repeats a word that may be a password.
+func (in DeviceEdit) check(add bool) error {
+	all := in.AllOptions()
+	for _, a := range all {
+		if parsed, err := config.ParseArgs([]string{a.Name + "="}); err != nil || parsed[0].Name != a.Name {
+			return rpc.Errorf(rpc.Invalid, "the options of a fence agent have the form KEY=VALUE")
+		}
+	}
+	breaks := func(a config.Arg) bool { return a.Name == "name" || a.Name == "agent" && a.Value == "" }
+	switch {
+	case slices.ContainsFunc(all, breaks), slices.Contains(in.Unset, "name"),
+		add && config.FenceOptions(in.Spec.Options).Get("agent") == "":
+		return rpc.Errorf(rpc.Invalid, "a fence device keeps its name, and needs an agent")
+	case len(all)+len(in.Nodes)+len(in.Unset) == 0 && in.Method == "" && !in.First:
+		return rpc.Errorf(rpc.Invalid, "say what is to change, such as password=; see 'haobox fence set --help'")
+	}
+	return nil
+}
+
+func (h Handlers) edit(ctx context.Context, in DeviceEdit, add bool) (out DeviceResult, err error) {
+	if err := in.check(add); err != nil {
+		return out, err
+	}
+	conf, err := h.Node.ConfigWith(ctx, "")
+	if err != nil {
+		return out, err
+	}
+	spec, options := &in.Spec, config.FenceOptions(in.Spec.Options)
+	if !add {
+		device, err := Find(conf, in.Name)
+		if err != nil {
+			return out, err
+		}
+		options = slices.Concat(device.Args, options)
+	}
+	if err := h.consultAgent(ctx, options.Get("agent"), spec, add); err != nil && !in.Force {
+		return out, err
+	}
+	out.Missing = spec.missingPasswords(options.Get("username"))
+	if out.Missing != nil {
+		return out, fmt.Errorf("the %s is missing", out.Missing[0].Prompt)
+	}
+	for _, key := range in.Unset {
+		spec.Options = append(spec.Options, config.Arg{Name: key})
+	}
+	return (&change{Operator: h.operator(ctx, in.ChangeOptions), spec: spec, add: add}).runAndProve(ctx)
+}
+
+// consultAgent refuses options that the agent would ignore, and notes in spec what else it needs.
+func (h Handlers) consultAgent(ctx context.Context, name string, spec *Spec, add bool) error {
+	options := spec.AgentOptions()
+	machine := setup.Machine{Node: h.Node.Node, Progress: func(line string) { rpc.Progress(ctx, line) }}
+	agent, err := machine.AskAgent(ctx, name, options)
+	spec.needsPort = slices.ContainsFunc(agent.Params, func(p edit.Param) bool {
+		return p.Required && config.FenceOptionName(name, p.Name) == "plug"
+	})
+	if add && setup.NeedsPassword(agent, options) {
+		spec.Options = append(spec.Options, config.Arg{Name: "password"})
+	}
+	return err
+}
+
+// missingPasswords returns those that have no value. user is the device's login, or "".
+func (s *Spec) missingPasswords(user string) (all []MissingPassword) {
+	for _, use := range append([]Use{{Options: s.Options}}, s.Nodes...) {
+		owner := cmp.Or(user, s.Name)
+		if use.Node != "" {
+			owner = s.Name + " for " + use.Node
+		}
+		for _, a := range use.Options {
+			if a.Value == "" && IsPassword(a.Name) {
+				all = append(all, MissingPassword{Node: use.Node, Option: a.Name, Prompt: a.Name + " of " + owner})
+			}
+		}
+	}
+	return all
+}
+
+// runAndProve makes the change. The preflight has asked the device from only one node, so the members then prove it
+// as they would use it.
+func (c *change) runAndProve(ctx context.Context) (out DeviceResult, err error) {
+	out.Change, err = c.run(ctx)
+	if err != nil || c.Options.Check || !out.Change.Changed {
+		return out, err
+	}
+	out.Active = true
+	for _, note := range out.Change.Notes {
+		rpc.Progress(ctx, note)
+	}
+	if c.Options.Force { // A password that is not valid yet could lock the account.
+		return out, nil
+	}
+	out.Proofs, err = c.prove(ctx)
+	if errors.Is(err, ondemand.ErrGaveWay) { // That fencing may be what the change is for.
+		out.Note, err = ondemand.ErrGaveWay.Error(), nil
+	}
+	if err != nil {
+		err = fmt.Errorf(`%s is changed, but %w; fix that, and run "haobox fence check"`, c.spec.Name, err)
+	}
+	return out, err
+}
+
+// prove returns the answers of the device for its nodes, and an error for the first that is a failure.
+func (c *change) prove(ctx context.Context) (rows []operate.FenceRow, err error) {
+	conf, err := c.Cluster.ConfigWith(ctx, "")
+	if err != nil || !conf.FenceDaemon.Prove {
+		return nil, err
+	}
+	proofs, err := c.Cluster.ProveFencing(ctx, "", false)
+	if err != nil {
+		return nil, fmt.Errorf("it is not proven: %w", err)
+	}
+	for _, row := range operate.FenceRows(conf, proofs, "") {
+		if row.Device != c.spec.Name {
+			continue
+		}
+		rows = append(rows, row)
+		if row.State == operate.FenceFailed {
+			err = cmp.Or(err, fmt.Errorf("it cannot fence %s: %s", row.Node, row.Detail))
+		}
+	}
+	return rows, err
+}
+
+// Trust never trusts a certificate that the input does not name, whatever the client has agreed to in advance.
+func (h Handlers) Trust(ctx context.Context, in DeviceTrust) (out DeviceResult, err error) {
+	more, err := in.fingerprints()
+	if err != nil {
+		return out, err
+	}
+	conf, err := h.Node.ConfigWith(ctx, "")
+	if err == nil {
+		err = CheckCanPin(conf, in.Name)
+	}
+	if err != nil {
+		return out, err
+	}
+	if in.Certificate != nil {
+		more, err = h.successor(ctx, conf, in)
+	} else {
+		out.Untrusted, err = Untrusted(ctx, h.Node.Env, conf, in.Name, more)
+	}
+	switch trusted := errors.Is(err, ErrNothingToTrust); {
+	case trusted && len(more) == 0:
+		return DeviceResult{Change: api.Change{Version: conf.Version}, Note: "No change: the servers of " + in.Name +
+			" are trusted. To trust the next certificate, give --certificate FILE."}, nil
+	case trusted:
+		rpc.Progress(ctx, "The servers of "+in.Name+" are trusted, so the fingerprint counts as that of the next "+
+			"certificate.\nOnly --certificate FILE would also check its name and its dates.")
+	case err != nil:
+		return out, err
+	}
+	spec, err := TrustSpec(conf, in.Name, more)
+	if err != nil {
+		return out, err
+	}
+	return (&change{Operator: h.operator(ctx, in.ChangeOptions), spec: spec}).runAndProve(ctx)
+}
+
+func (in DeviceTrust) fingerprints() ([]transport.Fingerprint, error) {
+	given, err := transport.ParseFingerprints(strings.Join(in.Fingerprints, ","))
+	switch {
+	case in.Certificate != nil && len(in.Fingerprints) > 0:
+		return nil, rpc.Errorf(rpc.Invalid, "give either --certificate or --fingerprint")
+	case err != nil:
+		return nil, rpc.Errorf(rpc.Invalid, "--fingerprint: %v", err)
+	case len(in.Fingerprints) > 0 && len(given) == 0:
+		return nil, rpc.Errorf(rpc.Invalid, "--fingerprint: it is empty")
+	}
+	return given, nil
+}
+
+// successor checks the certificate of the input, and returns its fingerprint.
+func (h Handlers) successor(ctx context.Context, conf *config.Config, in DeviceTrust) ([]transport.Fingerprint, error) {
+	next, err := Successor(in.Certificate, h.Node.Env.Clock.Now())
+	if err == nil {
+		err = CheckNames(conf, in.Name, next)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("trust %s: %w", cmp.Or(in.File, "the file"), err)
+	}
+	rpc.Progress(ctx, fmt.Sprintf("The certificate %q is valid from %s to %s.", next.Subject.String(),
+		next.NotBefore.UTC().Format(time.DateOnly), next.NotAfter.UTC().Format(time.DateOnly)))
+	return []transport.Fingerprint{transport.FingerprintOf(next)}, nil
+}
+
+// memberSecrets are the Secrets of the cluster of which this machine is a member.
+type memberSecrets struct{ env platform.Env }
+
+func (s memberSecrets) Value(name string) string {
+	value, _ := secrets.Read(s.env.FS, name) // Change fails too if the folder cannot be read.
+	return value
+}
+
+func (s memberSecrets) Change(ctx context.Context, c secrets.Change) error {
+	inventory, alone, err := daemon.ChangeSecret(ctx, s.env, c)
+	switch {
+	case err != nil:
+		return err
+	case alone:
+		return errors.New("only this node has it, because fenced is not running here; use another node")
+	case inventory.Faults() != nil:
+		return errors.New(strings.Join(inventory.Faults(), "; "))
+	}
+	return nil
+}
