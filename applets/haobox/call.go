@@ -24,7 +24,7 @@ func call[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out],
 	}
 	out, err = op.Run(c.Context, to, in, cn.dialog(c))
 	if errors.Is(err, context.Canceled) && !op.ReadOnly {
-		err = errors.New(`interrupted; the cluster goes on with what it has begun: see "haobox status"`)
+		err = errors.New(`interrupted; the cluster finishes what it has begun: see "haobox status"`)
 	}
 	return out, operationFailed(c, err)
 }

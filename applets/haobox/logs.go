@@ -48,11 +48,7 @@ func (l logsCommand) command() *cli.Command {
 			if err != nil {
 				return usage(c, "%w", err)
 			}
-			cluster, err := l.cluster(c)
-			if err != nil {
-				return err
-			}
-			return failed(c, l.show(c, cluster, q))
+			return failed(c, l.show(c, q))
 		},
 	}
 }
@@ -108,8 +104,8 @@ func parseLogTime(word string, now time.Time) (time.Time, error) {
 	return now, fmt.Errorf("'%s' is not a time; write it like 10m, 2d, 03:15 or '2026-05-17 03:15'", word)
 }
 
-func (l logsCommand) show(c *cli.Context, cluster operate.Cluster, q logs.Query) error {
-	doc, err := cluster.Config(c.Context)
+func (l logsCommand) show(c *cli.Context, q logs.Query) error {
+	doc, err := l.fetchConfig(c, operate.ConfigQuery{})
 	if err != nil {
 		return err
 	}

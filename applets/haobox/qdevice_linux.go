@@ -10,9 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/qdevice"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/proc"
 )
 
@@ -48,18 +48,18 @@ func qdeviceCommand(conn connection) *cli.Command {
 				&cli.BoolFlag{Name: "no-tls", Usage: "use neither encryption nor certificates", Destination: &s.NoTLS},
 				jsonFlag(),
 			},
-			Action: conn.onCluster(1, 1, q.add),
-		}, {
+			Action: action(1, 1, q.add),
+		}, conn.remote(&cli.Command{
 			Name: "status", ArgsUsage: " ", Usage: "show which members have its votes, and try the connection",
-			Flags: []cli.Flag{jsonFlag()}, Action: conn.onCluster(0, 0, q.show),
-		}, {
+			Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, q.show),
+		}), conn.remote(&cli.Command{
 			Name: "remove", ArgsUsage: " ", Usage: "go on without the quorum device",
-			Flags: []cli.Flag{checkFlag(), jsonFlag()}, Action: conn.onCluster(0, 0, q.remove),
-		}},
+			Flags: []cli.Flag{checkFlag(), jsonFlag()}, Action: action(0, 0, q.remove),
+		})},
 	}
 }
 
-func (q *qdeviceCommands) add(c *cli.Context, _ operate.Cluster) error {
+func (q *qdeviceCommands) add(c *cli.Context) error {
 	q.settings.Host = c.Args().First()
 	if q.settings.Host == "" || q.manual && q.login != "" {
 		return usage(c, "give a HOST, and at most one of --ssh and --manual")
@@ -68,19 +68,14 @@ func (q *qdeviceCommands) add(c *cli.Context, _ operate.Cluster) error {
 	if q.manual {
 		sign = q.signByHand
 	}
-	change, err := qdevice.Add(c.Context, q.local(), q.settings, sign, q.options(c))
+	o := api.ApplyOptions{By: q.requester(), Reason: changeOptions(c).Reason, Progress: q.progress}
+	change, err := qdevice.Add(c.Context, q.local(), q.settings, sign, o)
 	return q.print(c, change, err)
 }
 
-func (q *qdeviceCommands) remove(c *cli.Context, _ operate.Cluster) error {
-	change, err := qdevice.Remove(c.Context, q.local(), q.options(c))
+func (q *qdeviceCommands) remove(c *cli.Context) error {
+	change, err := call(c, q.connection, qdevice.Remove, changeOptions(c))
 	return q.print(c, change, err)
-}
-
-func (q *qdeviceCommands) options(c *cli.Context) api.ApplyOptions {
-	o := q.applyOptions(c)
-	o.Check, o.Progress = c.Bool("check"), q.progress
-	return o
 }
 
 func (q *qdeviceCommands) print(c *cli.Context, change api.Change, err error) error {
@@ -124,8 +119,8 @@ func (q *qdeviceCommands) signByHand(ctx context.Context, command string) (strin
 	return answer, nil
 }
 
-func (q *qdeviceCommands) show(c *cli.Context, _ operate.Cluster) error {
-	s, err := qdevice.Inspect(c.Context, q.local())
+func (q *qdeviceCommands) show(c *cli.Context) error {
+	s, err := call(c, q.connection, qdevice.GetStatus, rpc.None{})
 	if err != nil {
 		return err
 	}

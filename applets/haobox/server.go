@@ -11,16 +11,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/internal/admin/drill"
-	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/remote"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
@@ -148,21 +145,6 @@ func (cn connection) readOption(file string) ([]byte, error) {
 	return append([]byte{}, text...), err
 }
 
-// cluster returns the cluster on which the command acts.
-func (cn connection) cluster(c *cli.Context) (operate.Cluster, error) {
-	s := cn.server
-	if s.cluster == nil {
-		return cn.local(), nil
-	}
-	if !s.opened {
-		if err := s.cluster.Open(c.Context); err != nil {
-			return nil, failed(c, err)
-		}
-		s.opened = true
-	}
-	return s.cluster, nil
-}
-
 // drillLeader leads drills: this node, or one that luci chooses.
 type drillLeader interface {
 	PrepareDrill(ctx context.Context, r api.DrillRequest) (api.Drill, error)
@@ -174,7 +156,7 @@ func (cn connection) drillLeader(c *cli.Context) (drillLeader, error) {
 	if cn.server.cluster == nil {
 		return localLeader{cn.daemons(), cn.env}, nil
 	}
-	_, err := cn.cluster(c)
+	_, err := cn.endpoint(c)
 	return cn.server.cluster, err
 }
 
@@ -193,48 +175,14 @@ func (l localLeader) RunDrill(
 	return drill.Run(ctx, l.env, r, news)
 }
 
-// onCluster makes the action of a command that has between least and most operands.
-func (cn connection) onCluster(least, most int, run func(*cli.Context, operate.Cluster) error) cli.ActionFunc {
-	return func(c *cli.Context) error {
-		err := operands(c, least, most)
-		if err != nil {
-			return err
-		}
-		cluster, err := cn.cluster(c)
-		if err != nil {
-			return err
-		}
-		return failed(c, run(c, cluster))
-	}
-}
-
-// withOperator returns an action that has between least and most operands, and works on the cluster's services.
+// withOperator returns an action that has between least and most operands, and works on this node's services.
 func (cn connection) withOperator(least, most int, do func(*cli.Context, service.Operator) error) cli.ActionFunc {
-	return cn.onCluster(least, most, func(c *cli.Context, cluster operate.Cluster) error {
-		if c.IsSet("wait") && c.Duration("wait") <= 0 {
-			return usage(c, "--wait needs a time, such as 90s")
-		}
-		options := cn.applyOptions(c)
-		options.Check, options.Force, options.Progress = c.Bool("check"), c.Bool("force"), cn.progress
-		return do(c, service.Operator{
-			Cluster: cluster, Clock: cn.env.Clock, Wait: waitOption(c, cluster), Options: options,
-			Progress:   cn.progress,
-			Confirm:    func(text string, plan ...string) error { return cn.ask(c, rpc.Question{Text: text, Plan: plan}) },
-			NoFirewall: c.Bool("no-firewall"),
-		})
+	return action(least, most, func(c *cli.Context) error {
+		o := service.NewOperator(c.Context, cn.local(), changeOptions(c), waiting(c))
+		o.Options.By, o.Options.Progress, o.Progress = cn.requester(), cn.progress, cn.progress
+		o.Confirm = func(text string, plan ...string) error { return cn.ask(c, rpc.Question{Text: text, Plan: plan}) }
+		return do(c, o)
 	})
-}
-
-// waitOption returns the value of --wait. Its default grows with the grace periods of the health checks.
-func waitOption(c *cli.Context, cluster operate.Cluster) time.Duration {
-	limit := c.Duration("wait")
-	if c.IsSet("wait") || limit == 0 {
-		return limit
-	}
-	if doc, err := cluster.Config(c.Context); err == nil { // The command itself reports a cluster that is away.
-		limit += config.Decode(doc).Outline().GraceAllowance()
-	}
-	return limit
 }
 
 // applyOptions say who changes the configuration with this command.

@@ -39,7 +39,7 @@ const (
 // Server answers the invitations of this node.
 type Server struct {
 	Env     platform.Env
-	Cluster operate.Cluster
+	Cluster operate.Local
 	// Log gets a line for each step of a join.
 	Log func(line string)
 

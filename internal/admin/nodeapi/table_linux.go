@@ -4,6 +4,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/fencedevice"
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/qdevice"
 	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/cluster/peer"
@@ -50,6 +51,8 @@ func Table(node operate.Local) rpc.Table {
 		operate.SetAttribute.Handle(general.SetAttribute),
 		operate.DeleteAttribute.Handle(general.DeleteAttribute),
 		operate.TestAlerts.Handle(general.TestAlerts),
+		qdevice.GetStatus.Handle(qdevice.Handlers{Node: node}.GetStatus),
+		qdevice.Remove.Handle(qdevice.Handlers{Node: node}.Remove),
 
 		// Fencing and maintenance
 		operate.GetFences.Handle(general.GetFences),

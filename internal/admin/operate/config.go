@@ -136,7 +136,7 @@ func (h Handlers) ApplyConfig(ctx context.Context, in Application) (change api.C
 // the file would do. A file without a version replaces whatever is in force, and so does any file with force.
 // o.Reason names the file as HOST:PATH, if it has a name.
 func ApplyFile(
-	ctx context.Context, c Cluster, file *xmldoc.Document, o api.ApplyOptions, force bool,
+	ctx context.Context, c Local, file *xmldoc.Document, o api.ApplyOptions, force bool,
 ) (api.Change, error) {
 	from := config.VersionOf(file)
 	for attempt := 1; ; attempt++ {
@@ -168,7 +168,7 @@ func ApplyFile(
 
 // lastChange returns the revision of the last change that was not rolled back. It has only a version if the history
 // lacks it.
-func lastChange(ctx context.Context, c Cluster, inForce int) (api.Revision, error) {
+func lastChange(ctx context.Context, c Local, inForce int) (api.Revision, error) {
 	all, err := c.History(ctx)
 	all, inForce = withoutRollbacks(all, inForce)
 	for _, r := range all {
@@ -193,7 +193,7 @@ func madeBy(r api.Revision) string {
 }
 
 // Previous returns the version that was in force before the last change.
-func Previous(ctx context.Context, c Cluster, inForce int) (int, error) {
+func Previous(ctx context.Context, c Local, inForce int) (int, error) {
 	all, err := c.History(ctx)
 	if err != nil {
 		return 0, err

@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/history"
 )
 
-// Why implements Cluster.
+// Why says why a service is where it is, or what has happened to a node.
 func (l Local) Why(ctx context.Context, subject string) (e why.Explanation, err error) {
 	var hint strings.Builder
 	asker := why.Asker{Env: l.Env, Conf: sync.OnceValue(func() *config.Config { return status.Conf(l.Env) })}
@@ -24,12 +24,7 @@ func (l Local) Why(ctx context.Context, subject string) (e why.Explanation, err 
 	return e, err
 }
 
-// Predict implements Cluster.
+// Predict returns what would happen after an event, such as "kill n1". It changes nothing.
 func (l Local) Predict(ctx context.Context, event string) (api.Plan, error) {
 	return l.daemons().Plan(ctx, event)
-}
-
-// Disarm implements Cluster.
-func (l Local) Disarm(ctx context.Context, d api.Disarm) (unsaved []string, err error) {
-	return l.daemons().Disarm(ctx, d)
 }

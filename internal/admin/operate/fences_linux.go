@@ -13,12 +13,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// ProveFencing implements Cluster.
+// ProveFencing asks the fence devices now about a node, or with "" about all, and returns Proofs. insist sends a
+// password however often it was refused.
 func (l Local) ProveFencing(ctx context.Context, node string, insist bool) ([]api.ProofStatus, error) {
 	return ProveFencing(ctx, l.Env, node, insist)
 }
 
-// ProveFencing is Cluster.ProveFencing on a member. Another member proves the fencing of this node, because that one
+// ProveFencing is Local.ProveFencing on a member. Another member proves the fencing of this node, because that one
 // would do it.
 func ProveFencing(ctx context.Context, env platform.Env, node string, insist bool) ([]api.ProofStatus, error) {
 	conf, err := localnode.RunningConfig(env)

@@ -23,23 +23,23 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Local is the Cluster of which this machine is a member.
+// Local is the cluster of which this machine is a member.
 type Local struct {
 	*rollout.Node
 }
 
 func (l Local) daemons() api.Client { return api.NewClient(l.Env.FS) }
 
-// Status implements Cluster.
+// Status returns the nodes and services as rgmanager knows them.
 func (l Local) Status(ctx context.Context) (*api.Status, error) { return l.daemons().Status(ctx) }
 
-// Page implements Cluster.
+// Page returns the judged state of the whole cluster, which "haobox status" shows.
 func (l Local) Page(ctx context.Context) (*health.Page, error) { return status.Page(ctx, l.Env, true) }
 
 // requestLimit bounds a request whose caller has no shorter limit. Our choice: longer than any agent may run.
 const requestLimit = 12 * time.Hour
 
-// Request implements Cluster.
+// Request has rgmanager act on a service, and waits for its answer. A start succeeds only if the service serves.
 func (l Local) Request(ctx context.Context, r api.Request) (api.Answer, error) {
 	st, err := l.Status(ctx)
 	if err != nil {
@@ -48,12 +48,12 @@ func (l Local) Request(ctx context.Context, r api.Request) (api.Answer, error) {
 	return l.daemons().WithLimit(requestLimit).Request(ctx, r.Verified(st))
 }
 
-// Promote implements Cluster.
+// Promote makes a node eligible for a service with <promote>, starts the service there, and waits for the answer.
 func (l Local) Promote(ctx context.Context, p api.Promote) (api.Answer, error) {
 	return l.daemons().WithLimit(requestLimit).Promote(ctx, p)
 }
 
-// Config implements Cluster.
+// Config returns the cluster.conf that is in force. The caller may edit it.
 func (l Local) Config(context.Context) (*xmldoc.Document, error) {
 	conf, err := localnode.RunningConfig(l.Env)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -69,7 +69,9 @@ func (l Local) Config(context.Context) (*xmldoc.Document, error) {
 // maxReason bounds a name or a command in the history, in bytes. Our choice.
 const maxReason = 200
 
-// Apply implements Cluster. With a refusal, the Change still says what was asked for.
+// Apply gives doc the next version, and brings it into force on all members. It returns ErrOutdated if the
+// version in force is not o.Base.
+// With a refusal, the Change still says what was asked for.
 func (l Local) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptions) (api.Change, error) {
 	now, err := l.Config(ctx)
 	if err != nil {
@@ -187,7 +189,7 @@ func Diff(old, next *xmldoc.Document) (lines []string) {
 	return lines
 }
 
-// History implements Cluster.
+// History returns the configurations that have been in force and are still kept, the newest first.
 func (l Local) History(ctx context.Context) ([]api.Revision, error) {
 	doc, err := l.Config(ctx)
 	if err != nil {
@@ -205,7 +207,7 @@ func (l Local) History(ctx context.Context) ([]api.Revision, error) {
 	return all, err
 }
 
-// Revision implements Cluster.
+// Revision returns the cluster.conf of a version that History has.
 func (l Local) Revision(_ context.Context, version int) (*xmldoc.Document, error) {
 	doc, err := revision.Read(l.Env.FS, version)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -213,4 +215,33 @@ func (l Local) Revision(_ context.Context, version int) (*xmldoc.Document, error
 			version)
 	}
 	return doc, err
+}
+
+// ErrOutdated means that somebody else has changed the configuration since it was read.
+var ErrOutdated = rollout.ErrOutdated
+
+// changeAttempts is how often Change edits again because somebody else was faster. Each time somebody wins, so
+// this many people can change things at once. Our choice: one on each node of the largest cluster.
+const changeAttempts = 32
+
+// Change edits the configuration that is in force, and applies the result. If somebody else was faster, it calls
+// edit again on their configuration, so that neither change is lost. It sets o.Base itself.
+func Change(
+	ctx context.Context, c Local, o api.ApplyOptions, edit func(*xmldoc.Document) error,
+) (api.Change, error) {
+	for attempt := 1; ; attempt++ {
+		doc, err := c.Config(ctx)
+		if err != nil {
+			return api.Change{}, err
+		}
+		o.Base = config.VersionOf(doc)
+		err = edit(doc)
+		if err != nil {
+			return api.Change{}, err
+		}
+		change, err := c.Apply(ctx, doc, o)
+		if !errors.Is(err, ErrOutdated) || attempt == changeAttempts {
+			return change, err
+		}
+	}
 }

@@ -94,7 +94,7 @@ func FindNode(conf *config.Config, name string) (*config.Node, error) {
 }
 
 // SetNode gives a node another name or other addresses. With a zero to, the members look its names up again.
-func SetNode(ctx context.Context, c Cluster, node string, to edit.Identity, o api.ApplyOptions) (api.Change, error) {
+func SetNode(ctx context.Context, c Local, node string, to edit.Identity, o api.ApplyOptions) (api.Change, error) {
 	return Change(ctx, c, o, func(doc *xmldoc.Document) error {
 		_, err := FindNode(config.Decode(doc), node)
 		if err != nil {
@@ -123,7 +123,7 @@ type NodeRow struct {
 }
 
 // ListNodes returns all nodes, in the order of the configuration.
-func ListNodes(ctx context.Context, c Cluster) ([]NodeRow, error) {
+func ListNodes(ctx context.Context, c Local) ([]NodeRow, error) {
 	doc, err := c.Config(ctx)
 	if err != nil {
 		return nil, err
@@ -154,7 +154,7 @@ func ListNodes(ctx context.Context, c Cluster) ([]NodeRow, error) {
 	return rows, nil
 }
 
-// Proofs implements Cluster.
+// Proofs returns for each node how far it is proven that it can be fenced.
 func (l Local) Proofs(ctx context.Context) ([]api.ProofStatus, error) { return askProofs(ctx, l.Env) }
 
 func askProofs(ctx context.Context, env platform.Env) ([]api.ProofStatus, error) {
@@ -165,7 +165,7 @@ func askProofs(ctx context.Context, env platform.Env) ([]api.ProofStatus, error)
 	return proofs, nil
 }
 
-// ConfirmOff implements Cluster.
+// ConfirmOff gives a person's word that a node is off whose fencing the cluster waits for.
 func (l Local) ConfirmOff(ctx context.Context, node string) error {
 	err := l.daemons().AckFenced(ctx, node)
 	if err != nil {

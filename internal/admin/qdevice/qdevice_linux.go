@@ -15,6 +15,8 @@ import (
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -146,10 +148,25 @@ func dropUnused(ctx context.Context, c operate.Local, name, by string) {
 	}
 }
 
+// These are operations of the node API. Add is none, because it has the certificate signed at the terminal.
+var (
+	GetStatus = rpc.Operation[rpc.None, Status]{
+		Name: "qdevice.status", Permission: access.View, ReadOnly: true, Limit: operate.ReadLimit,
+		Summary: "Say which members have the votes of the quorum device, and try the connection.",
+	}
+	Remove = rpc.Operation[operate.ChangeOptions, api.Change]{
+		Name: "qdevice.remove", Permission: access.Configure, Limit: rpc.WaitLimit,
+		Summary: "Go on without the quorum device.",
+	}
+)
+
+// Handlers carries out the operations of this package on a node.
+type Handlers struct{ Node operate.Local }
+
 // Remove removes the quorum device, and gives two nodes two_node. The certificate's secrets stay, so that the change
 // can be undone.
-func Remove(ctx context.Context, c operate.Local, o api.ApplyOptions) (api.Change, error) {
-	return operate.Change(ctx, c, o, func(doc *xmldoc.Document) error {
+func (h Handlers) Remove(ctx context.Context, in operate.ChangeOptions) (api.Change, error) {
+	return operate.Change(ctx, h.Node, in.Options(ctx), func(doc *xmldoc.Document) error {
 		e := doc.Root.Child("qdevice")
 		if e != nil {
 			doc.Root.Remove(e)
@@ -173,9 +190,9 @@ type Status struct {
 	Fault string `json:"fault,omitempty"`
 }
 
-// Inspect asks corosync for the votes, and tries the connection. It needs none of our daemons, and no quorum.
-func Inspect(ctx context.Context, c operate.Local) (s Status, err error) {
-	doc, err := c.Config(ctx)
+// GetStatus asks corosync for the votes, and tries the connection. It needs none of our daemons, and no quorum.
+func (h Handlers) GetStatus(ctx context.Context, _ rpc.None) (s Status, err error) {
+	doc, err := h.Node.Config(ctx)
 	if err != nil {
 		return s, err
 	}
@@ -184,7 +201,7 @@ func Inspect(ctx context.Context, c operate.Local) (s Status, err error) {
 	if q == nil {
 		return s, errors.New(`the cluster has no quorum device; "haobox qdevice add HOST" adds one`)
 	}
-	members, err := localnode.Status(ctx, c.Env)
+	members, err := localnode.Status(ctx, h.Node.Env)
 	if err != nil {
 		return s, err
 	}
@@ -199,7 +216,7 @@ func Inspect(ctx context.Context, c operate.Local) (s Status, err error) {
 			s.NotVoting = append(s.NotVoting, n.Name)
 		}
 	}
-	err = qnetd.Check(ctx, c.Env, conf)
+	err = qnetd.Check(ctx, h.Node.Env, conf)
 	if err != nil {
 		s.Fault = err.Error()
 	}

@@ -31,7 +31,7 @@ const (
 
 // Operator acts on the services of a cluster for a person.
 type Operator struct {
-	Cluster operate.Cluster
+	Cluster operate.Local
 	Clock   platform.Clock
 	// Wait bounds each wait for a service.
 	Wait time.Duration

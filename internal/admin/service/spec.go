@@ -1,6 +1,6 @@
 // Package service does the work of "haobox service": it adds, changes and removes services, starts, stops and moves
-// them, and waits until the status of the cluster shows that each operation has taken effect. It works on any
-// operate.Cluster (docs/adr/0087).
+// them, and waits until the status of the cluster shows that each operation has taken effect. See
+// docs/adr/0087.
 package service
 
 import (
