@@ -6,6 +6,7 @@ package fenced
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/logs"
 	"github.com/haobox/haobox/internal/admin/retire"
-	"github.com/haobox/haobox/internal/admin/roll"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced/machine"
@@ -69,7 +70,7 @@ func serve(ctx context.Context, env platform.Env, args []string, o options) erro
 	o.foreground = o.foreground || o.AfterStop
 	o.Version, o.Drivers = cmdline.SuiteVersion, hypervisor.Drivers()
 	o.ChannelUsers = []machine.ChannelUser{
-		clustertrust.Member{}, drill.Member{}, logs.Member{}, roll.Member{}, retire.Member{},
+		clustertrust.Member{}, drill.Member{}, logs.Member{}, retire.Member{},
 	}
 	if o.AfterStop && !machine.StopUnfinished(ctx) {
 		return nil
@@ -79,7 +80,22 @@ func serve(ctx context.Context, env platform.Env, args []string, o options) erro
 			Name: machine.Name, Args: args, Foreground: o.foreground, Debug: o.debug, DumpMax: dumpMax,
 			OneProcessor: true, Rollout: assemble.Rollout(env),
 		},
-		func(ctx context.Context, d *daemon.Daemon) error { return machine.Start(ctx, d, o.Options) })
+		func(ctx context.Context, d *daemon.Daemon) error {
+			go wakeWorker(ctx, env, d.Conf().Name)
+			return machine.Start(ctx, d, o.Options)
+		})
+}
+
+// wakeWorker has systemd start ricci's worker if a long operation was unfinished when this node went down. After a
+// power failure of all nodes, nothing else would. Fencing does not depend on it.
+func wakeWorker(ctx context.Context, env platform.Env, cluster string) {
+	all, _ := api.ReadOperations(env.FS, cluster) // The worker could not read it either.
+	if !slices.ContainsFunc(all, api.Operation.Unfinished) {
+		return
+	}
+	if conn, err := api.NewClient(env.FS).Dial(ctx, api.NodeAPI); err == nil {
+		conn.Close()
+	}
 }
 
 func (o *options) flags() []cli.Flag {

@@ -3,13 +3,10 @@ package haobox
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"slices"
 	"strings"
-	"syscall"
 	"text/tabwriter"
 	"time"
 
@@ -18,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/roll"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // rollCommand is "haobox roll".
@@ -45,13 +43,14 @@ func (x rollCommand) command() *cli.Command {
 			},
 			&cli.DurationFlag{
 				Name: "settle", Usage: "how long services that have moved must run well", Value: roll.DefaultSettle,
+				DefaultText: "by their health checks, or 20s",
 			},
 			&cli.StringFlag{Name: "url", Usage: "a client also asks `URL`: http://, https://, tcp:// or ping://"},
 			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"check"}, Usage: "only check, and say what it would do"},
 			&cli.BoolFlag{Name: "wait", Usage: "show the progress of the last roll until it ends, and its result"},
 			&cli.BoolFlag{Name: "resume", Usage: "go on with a roll that has stopped"},
 			&cli.BoolFlag{Name: "abort", Usage: "give a roll up, and take its node off standby"},
-			&cli.Uint64Flag{Name: "lead", Hidden: true}, &cli.BoolFlag{Name: "run", Hidden: true},
+			&cli.BoolFlag{Name: "run", Hidden: true},
 			yesFlag(), jsonFlag(),
 		},
 		Action: func(c *cli.Context) error {
@@ -67,8 +66,6 @@ func (x rollCommand) run() error {
 	switch {
 	case err != nil:
 		return err
-	case c.IsSet("lead"):
-		return roll.Lead(c.Context, x.env, c.Uint64("lead"))
 	case c.Bool("run"):
 		return roll.RunCommand(c.Context, x.env)
 	case c.Bool("wait"):
@@ -77,24 +74,22 @@ func (x rollCommand) run() error {
 			return err
 		}
 		r.Log = nil // It shows all lines.
-		return x.finish(roll.Follow(c.Context, x.env, r, x.progress))
+		return x.finish(roll.Await(c.Context, x.env, r, x.progress))
 	case c.Bool("abort"):
-		return x.abort()
+		r, err := call(c, x.connection, roll.Abort, rpc.None{})
+		if err != nil {
+			return err
+		}
+		return x.result(c, r, rollText(r)+"\nThe roll is aborted.\n")
+	case c.Bool("dry-run"):
+		plan, err := call(c, x.connection, roll.Preview, x.request())
+		if err != nil {
+			return err
+		}
+		return x.result(c, plan, plan.String()+"\n")
 	}
-	plan, err := x.prepare()
-	if err != nil {
-		return err
-	}
-	text := "The roll:\n  " + strings.Join(plan.Steps, "\n  ")
-	if c.Bool("dry-run") {
-		return x.result(c, plan, text+"\n")
-	}
-	x.progress(text)
-	err = x.confirm(c, "Each service that moves is interrupted for a moment. Go on?")
-	if err != nil {
-		return err
-	}
-	return x.begin(plan)
+	_ = os.Chdir("/") // The present folder may be on a disk that has to move.
+	return x.finish(attend(c, x.connection, x.start))
 }
 
 // checkUsage refuses options that contradict each other. It insists on "--", because otherwise the -y of
@@ -125,19 +120,10 @@ func (x rollCommand) checkUsage() error {
 	return nil
 }
 
-// by names the person and the node.
-func (x rollCommand) by() string {
-	node, err := x.daemons().NodeName(x.c.Context)
-	if err != nil {
-		return x.requester()
-	}
-	return x.requester() + " on " + node
-}
-
-func (x rollCommand) prepare() (roll.Plan, error) {
+func (x rollCommand) request() roll.StartRequest {
 	c := x.c
-	q := api.RollRequest{
-		Command: c.Args().Slice(), Reboot: c.Bool("reboot") || c.Bool("resume"), By: x.by(),
+	q := roll.Request{
+		Command: c.Args().Slice(), Reboot: c.Bool("reboot"), Adaptive: !c.IsSet("settle"),
 		TimeoutSeconds: int(c.Duration("timeout") / time.Second), SettleSeconds: int(c.Duration("settle").Seconds()),
 	}
 	if c.IsSet("nodes") {
@@ -146,105 +132,42 @@ func (x rollCommand) prepare() (roll.Plan, error) {
 	if c.IsSet("url") {
 		q.URLs = []string{c.String("url")}
 	}
-	err := roll.Check(q)
-	if err != nil {
-		return roll.Plan{}, usage(c, "%w", err)
-	}
-	if !c.Bool("resume") {
-		return roll.Prepare(c.Context, x.env, q)
-	}
-	plan, err := roll.PrepareResume(c.Context, x.env, q.By)
-	if err == nil && c.IsSet("timeout") {
-		plan.Roll.TimeoutSeconds = q.TimeoutSeconds
-	}
-	if err == nil && c.IsSet("settle") {
-		plan.Roll.SettleSeconds = q.SettleSeconds
-	}
-	return plan, err
+	return roll.StartRequest{Request: q, Resume: c.Bool("resume"), KeepTimeout: !c.IsSet("timeout")}
 }
 
-// begin starts the roll and follows it. The first Ctrl-C stops the roll after its node, and the second one only ends
-// this command. So do SIGHUP and SIGTERM, which come when this node reboots.
-func (x rollCommand) begin(plan roll.Plan) error {
-	_ = os.Chdir("/") // The present folder may be on a disk that has to move.
-	interrupts := make(chan os.Signal, 2)
-	signal.Notify(interrupts, os.Interrupt)
-	defer signal.Stop(interrupts)
-	r, err := roll.Begin(x.c.Context, x.env, plan)
-	if err != nil {
-		return err
+// start starts the roll and follows it. If the roll's command restarts this node's worker, it follows the record.
+func (x rollCommand) start(ctx context.Context, to rpc.Endpoint, d rpc.Dialog) (roll.Result, error) {
+	r, err := roll.Start.Run(ctx, to, x.request(), d)
+	o, _, _ := roll.Kind.Last(x.env) // Without a record, it has not begun.
+	if o.Call == d.Call && (r.ID == "" || r.State == api.OperationRunning) {
+		return roll.Await(ctx, x.env, o, x.progress)
 	}
-	r, err = roll.Follow(x.c.Context, x.env, r, x.progress)
-	if x.c.Context.Err() == nil || r.State != api.RollRunning {
-		return x.finish(r, err)
-	}
-	signal.Stop(interrupts) // When it returns, the signal that has ended the context has arrived.
-	if len(interrupts) == 0 {
-		return x.finish(r, err)
-	}
-	ctx := context.WithoutCancel(x.c.Context)
-	ctx, cancel := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	defer cancel()
-	err = roll.Halt(ctx, x.env, api.RollHaltAfterNode)
-	if err != nil {
-		return fmt.Errorf("stop the roll: %w; %w", err, roll.Outcome(r))
-	}
-	x.progress(`Interrupted. The roll stops after this node; "haobox roll --abort" would stop it at once.`)
-	return x.finish(roll.Follow(ctx, x.env, r, x.progress))
+	return r, err
 }
 
-// abort stops the roll if it runs, and gives it up.
-func (x rollCommand) abort() error {
-	ctx, env := x.c.Context, x.env
-	r, err := roll.Last(ctx, env)
-	if err != nil || !r.Unfinished() {
-		return cmp.Or(err, roll.ErrNoRoll)
-	}
-	question := "The remaining nodes stay as they are."
-	for _, n := range r.Nodes {
-		if n.Standby {
-			question += fmt.Sprintf(" %s, which is in the step %s, may run services again.", n.Name, n.Step)
-		}
-	}
-	err = x.confirm(x.c, question+" Give the roll up?")
-	if err == nil {
-		err = roll.Halt(ctx, env, api.RollHaltNow)
-	}
-	if err == nil {
-		_, err = roll.Follow(ctx, env, r, x.progress)
-	}
-	if err == nil {
-		r, err = roll.Abort(ctx, env, x.by())
-	}
-	if err != nil {
-		return err
-	}
-	return x.result(x.c, r, rollText(r)+"\nThe roll is aborted.\n")
-}
-
-// finish prints the result of a roll that was followed. Only a roll that is done gives the exit status 0.
-func (x rollCommand) finish(r *api.Roll, lost error) error {
-	if lost != nil && !errors.Is(lost, context.Canceled) && x.c.Context.Err() == nil {
-		return fmt.Errorf("follow the roll: %w; %w", lost, roll.Outcome(r))
+// finish prints the result of a roll that was followed, and returns its outcome.
+func (x rollCommand) finish(r roll.Result, outcome error) error {
+	if r.ID == "" {
+		return outcome
 	}
 	text := ""
-	if r.State != api.RollRunning {
+	if r.State != api.OperationRunning {
 		text = rollText(r)
 	}
-	if r.State == api.RollDone {
+	if r.State == api.OperationDone {
 		text += "\nThe roll is done.\n"
 	}
 	if err := x.result(x.c, r, text); err != nil {
 		return err
 	}
-	return roll.Outcome(r)
+	return outcome
 }
 
 // rollText says how far the nodes have come, and what the clients saw.
-func rollText(r *api.Roll) string {
+func rollText(r roll.Result) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	if r.State != api.RollDone {
+	if r.State != api.OperationDone {
 		fmt.Fprintln(w, "\nNODE\tSTEP")
 		for _, n := range r.Nodes {
 			fmt.Fprintf(w, "%s\t%s\n", n.Name, n.Step)

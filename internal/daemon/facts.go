@@ -56,8 +56,10 @@ func GatherFacts(
 	if f.Fenced == nil {
 		f.Proofs, _ = client.Proofs(ctx) // without an answer, nothing is proven
 		f.Drills, _ = client.Drills(ctx)
-		f.Roll, _ = client.Roll(ctx)
 		f.Reports = AskReports(ctx, env, limit)
+	}
+	if f.Status != nil {
+		f.Operations, _ = api.ReadOperations(env.FS, f.Status.Cluster) // Only root can.
 	}
 	return f, err
 }

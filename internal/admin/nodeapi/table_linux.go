@@ -5,6 +5,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/qdevice"
+	"github.com/haobox/haobox/internal/admin/roll"
 	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/cluster/peer"
@@ -81,6 +82,10 @@ func Table(node operate.Local) rpc.Table {
 		runner.Cancel.Handle(Runner(node).Cancel),
 		runner.Interrupt.Handle(Runner(node).Interrupt),
 		runner.Exchange.Handle(Runner(node).Exchange),
+		roll.Preview.Handle(roll.Handlers{Node: node}.Preview),
+		roll.Start.Handle(roll.Handlers{Node: node}.Start),
+		roll.Abort.Handle(roll.Handlers{Node: node}.Abort),
+		roll.Instruct.Handle(roll.Handlers{Node: node}.Instruct),
 
 		// Drills and PostgreSQL
 
@@ -95,6 +100,7 @@ func Table(node operate.Local) rpc.Table {
 func Runner(node operate.Local) runner.Member {
 	return runner.Member{Node: node, Kinds: []runner.AnyKind{
 		// The roll
+		roll.Kind,
 
 		// Nodes and the key
 

@@ -65,7 +65,7 @@ func (s snapshot) healthy() error {
 
 // allRun checks that the services that ran when the roll began are running, and that all serve. One that a person has
 // stopped or removed does not count.
-func (s snapshot) allRun(r *api.Roll) error {
+func (s snapshot) allRun(r *Roll) error {
 	if !s.st.Quorate || !s.page.Complete {
 		return errors.New("the cluster has no quorum, or rgmanager does not say what runs")
 	}
@@ -123,7 +123,7 @@ func (s snapshot) canSpare(node string, standby api.Plan) bool {
 }
 
 // drained checks that a node may go: it runs nothing and gets nothing, and the others run all services.
-func (s snapshot) drained(r *api.Roll, node string) error {
+func (s snapshot) drained(r *Roll, node string) error {
 	n := s.st.Node(node)
 	if n == nil || !n.Standby {
 		return fmt.Errorf("%s is not on standby", node)

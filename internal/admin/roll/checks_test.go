@@ -13,7 +13,7 @@ import (
 )
 
 // wellCluster has db on n1, which is this node, web on n2, and n3 on standby.
-func wellCluster() (snapshot, *api.Roll) {
+func wellCluster() (snapshot, *Roll) {
 	st := &api.Status{Quorate: true, Local: 1, Nodes: []api.Node{
 		{ID: 1, Name: "n1", Online: true, RGManager: true, Local: true},
 		{ID: 2, Name: "n2", Online: true, RGManager: true},
@@ -28,8 +28,8 @@ func wellCluster() (snapshot, *api.Roll) {
 	page := &health.Page{Complete: true, CanLose: []string{"n1", "n2", "n3"}, Problems: []api.Problem{
 		{Level: api.LevelBad, Kind: health.KindProgramReplaced}, {Level: api.LevelGood, Kind: health.KindLinkDown},
 	}}
-	return snapshot{st, page}, &api.Roll{
-		Services: []api.RollService{{Name: "service:db"}, {Name: "service:web"}, {}}, Copies: []string{"service:pg"},
+	return snapshot{st, page}, &Roll{
+		Services: []Service{{Name: "service:db"}, {Name: "service:web"}, {}}, Copies: []string{"service:pg"},
 	}
 }
 
@@ -145,7 +145,7 @@ func TestOrder(t *testing.T) {
 		if err != nil {
 			return []string{err.Error()}
 		}
-		for r.Nodes = nodes; r.Current() != nil; r.Current().Step = api.RollFinished {
+		for r.Nodes = nodes; r.Current() != nil; r.Current().Step = StepDone {
 			all = append(all, fmt.Sprint(r.Current().Name, "/", chooseLeader(r, s.st), destinations(r, s.st)))
 		}
 		return all
@@ -157,32 +157,6 @@ func TestOrder(t *testing.T) {
 	} {
 		if !strings.HasPrefix(got, want) {
 			t.Errorf("got %s, want %s", got, want)
-		}
-	}
-}
-
-func TestMerge(t *testing.T) {
-	t.Parallel()
-	running := &api.Roll{ID: "a", Attempt: 1, Term: 1, Serial: 9, Leader: "n1", State: api.RollRunning}
-	halted := clone(running)
-	halted.Serial, halted.Halt = 3, api.RollHaltAfterNode
-	passedOn := successor(running, "n2")
-	resumed := successor(stopped(halted, "why"), "n1")
-	resumed.Attempt, resumed.Halt = 2, 0
-	for _, c := range []struct {
-		a, b *api.Roll
-		want string
-	}{
-		{running, halted, "1 9 n1 1"},
-		{halted, passedOn, "2 0 n2 1"},
-		{halted, resumed, "3 0 n1 0"},
-		{passedOn, successor(running, "n3"), "2 0 n3 0"},
-	} {
-		for _, r := range []*api.Roll{merge(c.a, c.b), merge(c.b, c.a)} {
-			got := fmt.Sprint(r.Term, " ", r.Serial, " ", r.Leader, " ", r.Halt)
-			if got != c.want {
-				t.Errorf("got %s, want %s", got, c.want)
-			}
 		}
 	}
 }

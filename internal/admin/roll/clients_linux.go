@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/drill"
-	"github.com/haobox/haobox/internal/api"
 )
 
 const (
@@ -17,13 +16,13 @@ const (
 	maxClients = 16
 )
 
-// clients has a client for each index of api.Roll.Services that has a URL.
+// clients has a client for each index of Roll.Services that has a URL.
 type clients map[int]*drill.Client
 
 // unserved returns the errors of the clients that have not been served without a fault for servedFor. It leaves out
 // the services that are no longer wanted.
 func (l *leader) unserved(s snapshot) map[int]error {
-	all, rows := map[int]error{}, l.get().Services
+	all, rows := map[int]error{}, l.roll.Services
 	for i, c := range l.clients {
 		err := c.ServedSince(l.env.Clock.Now().Add(-servedFor))
 		if err != nil && (rows[i].Name == "" || !unwanted(s.st.Service(rows[i].Name))) {
@@ -42,7 +41,7 @@ func (l *leader) served(s snapshot) error {
 }
 
 // target returns what the client of a row asks, or nil. A service may have got another check since the roll began.
-func (l *leader) target(row api.RollService) *drill.Target {
+func (l *leader) target(row Service) *drill.Target {
 	if row.Name == "" {
 		t, _ := drill.ParseURL(row.URL) // Check has passed.
 		return t
@@ -64,7 +63,7 @@ func (l *leader) target(row api.RollService) *drill.Target {
 func (l *leader) watch(ctx context.Context, pause time.Duration) {
 	old := l.clients
 	l.clients = clients{}
-	for i, g := range l.get().Services {
+	for i, g := range l.roll.Services {
 		if g.Client == nil || pause == 0 {
 			continue
 		}
@@ -74,11 +73,18 @@ func (l *leader) watch(ctx context.Context, pause time.Duration) {
 	}
 	for i, c := range old {
 		seen := c.Stop()
-		_ = l.update(ctx, func(r *api.Roll) { // It goes out with the next change.
-			sum := r.Services[i].Client
-			seen.Requests, seen.Lost = seen.Requests+sum.Requests, seen.Lost+sum.Lost
-			seen.OutageMS += sum.OutageMS
-			r.Services[i].Client = seen
-		})
+		sum := l.roll.Services[i].Client
+		seen.Requests, seen.Lost = seen.Requests+sum.Requests, seen.Lost+sum.Lost
+		seen.OutageMS += sum.OutageMS
+		l.roll.Services[i].Client = seen
 	}
+}
+
+// verdicts returns for each service with a client whether that has been served for servedFor.
+func (l *leader) verdicts() map[string]error {
+	all := map[string]error{}
+	for i, c := range l.clients {
+		all[l.roll.Services[i].Name] = c.ServedSince(l.env.Clock.Now().Add(-servedFor))
+	}
+	return all
 }

@@ -3,60 +3,210 @@ package roll
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/admin/drill"
-	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
 // ErrNoRoll means that there is no roll to resume, to abort or to wait for.
 var ErrNoRoll = errors.New(`no roll is under way; "haobox roll --reboot -- COMMAND" begins one`)
 
+// These are the operations of a roll. They run any command as root, so no console gets them.
+var (
+	Preview = rpc.Operation[StartRequest, Plan]{
+		Name: "roll.preview", Summary: "Check a rolling update on all its nodes, and say what it would do.",
+		Permission: access.Root, ReadOnly: true, Limit: rpc.WaitLimit,
+	}
+	Start = rpc.Operation[StartRequest, Result]{
+		Name: "roll.start", Summary: "Start or resume a rolling update, and wait for its result.",
+		Permission: access.Root, Limit: rpc.WaitLimit,
+	}
+	Abort = rpc.Operation[rpc.None, Result]{
+		Name: "roll.abort", Summary: "Give up a rolling update, and take its nodes off standby.",
+		Permission: access.Root, Limit: rpc.WaitLimit,
+	}
+	Instruct = rpc.Operation[Order, Report]{
+		Name: "roll.instruct", Summary: "Carry out an order of the leader of a rolling update on this node.",
+		Permission: access.Root,
+	}
+)
+
+// StartRequest is the input of Preview and Start.
+type StartRequest struct {
+	Request
+	// Resume continues the roll that has stopped. Only the two times of the request count then: SettleSeconds unless
+	// Adaptive is set, and TimeoutSeconds unless KeepTimeout is.
+	Resume      bool `json:"resume,omitempty"`
+	KeepTimeout bool `json:"keep_timeout,omitempty"`
+}
+
+// Target implements rpc.Targeted.
+func (q StartRequest) Target() string { return strings.Join(q.Only, ",") }
+
+func (q StartRequest) check() error {
+	q.Reboot = q.Reboot || q.Resume
+	if err := Check(q.Request); err != nil {
+		return rpc.Errorf(rpc.Invalid, "%v", err)
+	}
+	return nil
+}
+
 // Plan is a roll that has passed its preflight, and has not begun yet.
 type Plan struct {
-	// Roll is the record with which it begins. Its Term is still that of the last record.
-	Roll *api.Roll `json:"roll"`
+	Roll *Roll `json:"roll"`
 	// Steps say in sentences what it will do.
 	Steps []string `json:"steps"`
 }
 
-// Last returns the record of the last roll, or ErrNoRoll. Only root can ask.
-func Last(ctx context.Context, env platform.Env) (*api.Roll, error) {
-	r, err := api.NewClient(env.FS).Roll(ctx)
-	if err == nil && r == nil {
-		err = ErrNoRoll
-	}
-	return r, err
-}
+func (p Plan) String() string { return "The roll:\n  " + strings.Join(p.Steps, "\n  ") }
 
-// Prepare checks a new roll on all its nodes, and changes nothing.
-func Prepare(ctx context.Context, env platform.Env, q api.RollRequest) (Plan, error) {
-	last, err := Last(ctx, env)
-	if err != nil && !errors.Is(err, ErrNoRoll) {
+// Handlers carries out the operations of a roll on a node.
+type Handlers struct{ Node operate.Local }
+
+// Preview is the handler of the operation Preview.
+func (h Handlers) Preview(ctx context.Context, q StartRequest) (Plan, error) {
+	r, err := new(Roll), q.check()
+	switch {
+	case err != nil:
+		return Plan{}, err
+	case q.Resume:
+		if _, r, err = unfinished(ctx, h.Node.Env); err == nil {
+			err = prepareResume(ctx, h.Node, r)
+		}
+	default:
+		err = Kind.Available(h.Node.Env)
+	}
+	if err != nil {
 		return Plan{}, err
 	}
-	if last.Unfinished() {
-		return Plan{}, inTheWay(last)
+	return h.plan(ctx, q, r)
+}
+
+// plan applies a request to a new roll, or to the one that is resumed.
+func (h Handlers) plan(ctx context.Context, q StartRequest, r *Roll) (Plan, error) {
+	if !q.Resume {
+		return prepare(ctx, h.Node.Env, q.Request, r)
 	}
+	if !q.KeepTimeout {
+		r.TimeoutSeconds = q.TimeoutSeconds
+	}
+	if !q.Adaptive {
+		r.SettleSeconds, r.Adaptive = q.SettleSeconds, false
+	}
+	s, err := look(ctx, h.Node.Env)
+	if err != nil {
+		return Plan{}, err
+	}
+	return Plan{r, Describe(r, s.st)}, nil
+}
+
+// Start is the handler of the operation Start. The result has no ID if the roll was refused.
+func (h Handlers) Start(ctx context.Context, q StartRequest) (Result, error) {
+	err := q.check()
+	if err == nil && q.Resume {
+		_, _, err = unfinished(ctx, h.Node.Env)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	var before *api.Operation
+	confirm := func(ctx context.Context, r *Roll) error {
+		p, err := h.plan(ctx, q, r)
+		if err != nil {
+			return err
+		}
+		last, _, _ := Kind.Last(h.Node.Env) // There may be none.
+		before = &last
+		return rpc.Confirm(ctx, rpc.Question{
+			Plan: strings.Split(p.String(), "\n"), Text: "Each service that moves is interrupted for a moment. Go on?",
+		})
+	}
+	if q.Resume {
+		_, err = Kind.Resume(ctx, h.Node, confirm)
+	} else {
+		_, err = Kind.Start(ctx, h.Node, "the roll", confirm)
+	}
+	o, r, _ := Kind.Last(h.Node.Env) // Without a record, it has not begun.
+	if before == nil || o.ID == before.ID && o.Attempt == before.Attempt {
+		return Result{}, err
+	}
+	return resultOf(o, r), runner.Outcome(o.OperationSummary)
+}
+
+// Abort is the handler of the operation Abort.
+func (h Handlers) Abort(ctx context.Context, _ rpc.None) (Result, error) {
+	o, r, err := unfinished(ctx, h.Node.Env)
+	if err != nil {
+		return Result{}, err
+	}
+	question := "The remaining nodes stay as they are."
+	for _, n := range r.Nodes {
+		if n.Standby {
+			question += fmt.Sprintf(" %s, which is in the step %s, may run services again.", n.Name, n.Step)
+		}
+	}
+	err = rpc.Confirm(ctx, rpc.Question{ID: "abort-" + o.ID, Text: question + " Give the roll up?"})
+	if err == nil {
+		_, err = runner.Member{Node: h.Node, Kinds: []runner.AnyKind{Kind}}.Abort(ctx, o, false)
+	}
+	if err == nil {
+		o, r, err = Kind.Last(h.Node.Env)
+	}
+	return resultOf(o, r), err
+}
+
+// Last returns the last roll that any member knows of, or ErrNoRoll. Only root can ask.
+func Last(ctx context.Context, env platform.Env) (api.Operation, error) {
+	o, err := runner.Find(ctx, env, runner.Selection{ID: Kind.Name})
+	if errors.Is(err, runner.ErrNone) {
+		err = ErrNoRoll
+	}
+	return o, err
+}
+
+func unfinished(ctx context.Context, env platform.Env) (api.Operation, *Roll, error) {
+	if o, err := Last(ctx, env); err != nil || !o.Unfinished() {
+		return o, nil, cmp.Or(err, ErrNoRoll)
+	}
+	return Kind.Last(env)
+}
+
+// Await is runner.Await with the result of Start.
+func Await(ctx context.Context, env platform.Env, from api.Operation, each func(line string)) (Result, error) {
+	if _, err := runner.Await(ctx, env, from, each); err != nil && ctx.Err() == nil {
+		return Result{}, err
+	}
+	o, r, err := Kind.Last(env)
+	return resultOf(o, r), cmp.Or(err, runner.Outcome(o.OperationSummary))
+}
+
+func resultOf(o api.Operation, r *Roll) Result {
+	words := map[api.OperationState]api.OperationState{
+		api.OperationInterrupted: "stopped", api.OperationCancelled: "aborted",
+	}
+	o.State = cmp.Or(words[o.State], o.State)
+	return Result{o.OperationSummary, *r, o.Cluster, o.Attempt, append([]string{}, o.Log...), o.Dropped}
+}
+
+// prepare checks a new roll on all its nodes, and fills in r.
+func prepare(ctx context.Context, env platform.Env, q Request, r *Roll) (Plan, error) {
 	s, err := awaitHealthy(ctx, env)
 	if err != nil {
 		return Plan{}, err
 	}
-	r := &api.Roll{
-		Cluster: s.st.Cluster, ID: rand.Text()[:8], RollRequest: q, Began: env.Clock.Now(), Log: []string{},
-		Services: []api.RollService{}, Failures: s.lastFailures(),
-	}
-	if last != nil {
-		r.Term = last.Term
-	}
+	*r = Roll{Request: q, Services: []Service{}, Failures: s.lastFailures()}
 	r.Nodes, err = order(s.st, q.Only)
 	if err != nil {
 		return Plan{}, err
@@ -66,7 +216,7 @@ func Prepare(ctx context.Context, env platform.Env, q api.RollRequest) (Plan, er
 		if err != nil {
 			return Plan{}, fmt.Errorf("%w; repair that, or leave %s out with --nodes", err, n.Name)
 		}
-		answer, err := ask(ctx, env, n.Name, newRequest(r, verbCheck))
+		answer, err := ask(ctx, env, n.Name, Order{Verb: verbCheck, Reboot: r.Reboot, job: job{Command: r.Command}})
 		if err == nil && answer.Running {
 			err = fmt.Errorf(`the command of an earlier roll is still running on %s: wait for its end, or run `+
 				`"systemctl stop %s" there`, n.Name, commandUnit)
@@ -77,13 +227,6 @@ func Prepare(ctx context.Context, env platform.Env, q api.RollRequest) (Plan, er
 	}
 	err = addServices(ctx, env, r, s.st)
 	return Plan{r, Describe(r, s.st)}, err
-}
-
-func inTheWay(r *api.Roll) error {
-	if r.State == api.RollRunning {
-		return fmt.Errorf(`%s has begun a roll that is under way; "haobox roll --wait" shows its progress`, r.By)
-	}
-	return fmt.Errorf("the last roll has stopped: %s; %s", r.Fault, health.RollRemedy)
 }
 
 // awaitHealthy waits only for problems that pass by themselves.
@@ -113,13 +256,13 @@ func loadServices(ctx context.Context, env platform.Env) (*resource.Set, error) 
 }
 
 // addServices notes which services run, and finds out where clients can ask them.
-func addServices(ctx context.Context, env platform.Env, r *api.Roll, st *api.Status) error {
+func addServices(ctx context.Context, env platform.Env, r *Roll, st *api.Status) error {
 	set, err := loadServices(ctx, env)
 	if err != nil {
 		return err
 	}
 	watched := 0
-	add := func(row api.RollService, t *drill.Target) {
+	add := func(row Service, t *drill.Target) {
 		if t != nil {
 			watched++
 			row.URL, row.Client = cmp.Or(row.URL, t.String()), &api.DrillClient{URL: t.String()}
@@ -140,162 +283,38 @@ func addServices(ctx context.Context, env platform.Env, r *api.Roll, st *api.Sta
 		if err != nil {
 			return err
 		}
-		add(api.RollService{Name: g.Name, Owner: g.OwnerName}, t)
+		add(Service{Name: g.Name, Owner: g.OwnerName}, t)
 	}
 	for _, text := range r.URLs {
 		t, err := drill.TryURL(ctx, text)
 		if err != nil {
 			return err
 		}
-		add(api.RollService{URL: t.URL}, t)
+		add(Service{URL: t.URL}, t)
 	}
 	return nil
 }
 
-// PrepareResume is Prepare for the roll that has stopped. by names the person. The leader checks the rest, because
-// the node whose turn it is may still be on its way back.
-func PrepareResume(ctx context.Context, env platform.Env, by string) (Plan, error) {
-	r, err := Last(ctx, env)
-	switch {
-	case err != nil:
-		return Plan{}, err
-	case !r.Unfinished():
-		return Plan{}, ErrNoRoll
-	case r.State == api.RollRunning:
-		return Plan{}, inTheWay(r)
-	}
-	s, err := look(ctx, env)
+// prepareResume checks the roll that has stopped. The leader checks the rest, because the node whose turn it is may
+// still be on its way back.
+func prepareResume(ctx context.Context, node operate.Local, r *Roll) error {
+	s, err := look(ctx, node.Env)
 	if err != nil {
-		return Plan{}, err
+		return err
 	}
-	r.By, r.Failures, r.Failed = by, s.lastFailures(), nil
-	r.Nodes = slices.DeleteFunc(r.Nodes, func(n api.RollNode) bool { return s.st.Node(n.Name) == nil })
+	r.Failures, r.Failed = s.lastFailures(), nil
+	r.Nodes = slices.DeleteFunc(r.Nodes, func(n Node) bool { return s.st.Node(n.Name) == nil })
 	if r.Current() == nil {
-		return Plan{}, errors.New(`no node of the roll is left to do; "haobox roll --abort" ends it`)
+		return errors.New(`no node of the roll is left to do; "haobox roll --abort" ends it`)
 	}
 	err = s.othersOnline(r.Current().Name)
 	if err != nil {
-		return Plan{}, fmt.Errorf("%w; bring it back first", err)
+		return fmt.Errorf("%w; bring it back first", err)
 	}
 	for _, g := range s.st.Services {
 		if g.Health.State == api.HealthFailing {
-			return Plan{}, fmt.Errorf("%w; fix that first", drill.Serves(&g))
+			return fmt.Errorf("%w; fix that first", drill.Serves(&g))
 		}
 	}
-	return Plan{r, Describe(r, s.st)}, nil
-}
-
-// Begin starts the leader of a plan, and returns the record as it was just before. From then on the roll no longer
-// depends on this process. It refuses if another roll has begun since the plan was made.
-func Begin(ctx context.Context, env platform.Env, p Plan) (*api.Roll, error) {
-	release, err := lock(ctx, env)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	last, err := Last(ctx, env)
-	if err == nil && last.Term != p.Roll.Term {
-		return nil, errors.New("somebody else has begun or ended a roll meanwhile; try again")
-	}
-	if err != nil && !errors.Is(err, ErrNoRoll) {
-		return nil, err
-	}
-	r := clone(p.Roll)
-	r.State, r.Attempt, r.Fault, r.Halt, r.Takeovers = api.RollRunning, r.Attempt+1, "", 0, 0
-	return r, handOver(context.WithoutCancel(ctx), env, r)
-}
-
-// Halt asks a running roll to stop. It does not wait for that.
-func Halt(ctx context.Context, env platform.Env, how api.RollHalt) error {
-	r, err := Last(ctx, env)
-	if err != nil || r.State != api.RollRunning {
-		return err
-	}
-	r.Halt = how
-	_, err = api.NewClient(env.FS).PutRoll(ctx, r)
-	return err
-}
-
-// Follow calls each with the lines of progress that come after those of from, until the roll no longer runs. It
-// returns the last record that it has seen. It waits for a fenced that restarts.
-func Follow(ctx context.Context, env platform.Env, from *api.Roll, each func(line string)) (*api.Roll, error) {
-	r, said := from, from.Dropped+len(from.Log)
-	for {
-		err := retry(ctx, env.Clock, briefLimit, func() error {
-			now, err := Last(ctx, env)
-			if err == nil && now.ID != from.ID {
-				return fatal{errors.New("another roll has begun meanwhile")}
-			}
-			if err == nil {
-				r = now
-			}
-			return err
-		})
-		if err != nil {
-			return r, err
-		}
-		for said = max(said, r.Dropped); said < r.Dropped+len(r.Log); said++ {
-			each(r.Log[said-r.Dropped])
-		}
-		if r.State != api.RollRunning {
-			return r, nil
-		}
-		err = env.Clock.Sleep(ctx, lookEvery)
-		if err != nil {
-			return r, err
-		}
-	}
-}
-
-// Abort gives up a roll that has stopped, and ends the standby that it has begun. It refuses while the command runs,
-// because the node would get services in the middle of it.
-func Abort(ctx context.Context, env platform.Env, by string) (*api.Roll, error) {
-	r, err := Last(ctx, env)
-	switch {
-	case err != nil:
-		return nil, err
-	case !r.Unfinished():
-		return nil, ErrNoRoll
-	case r.State == api.RollRunning:
-		return nil, inTheWay(r)
-	}
-	st, err := api.NewClient(env.FS).Status(ctx)
-	if err != nil {
-		return nil, err
-	}
-	next := successor(r, "")
-	next.State, next.By = api.RollAborted, by
-	for i := range slices.Backward(next.Nodes) { // Only the last one on standby can be running the command.
-		n := &next.Nodes[i]
-		if !n.Standby || st.Node(n.Name) == nil {
-			continue
-		}
-		answer, err := ask(ctx, env, n.Name, newRequest(r, verbLook))
-		if answer.Running {
-			err = fmt.Errorf(`the command is still running on %s: wait for its end, or run "systemctl stop %s" there`,
-				n.Name, commandUnit)
-		}
-		if err == nil || !st.Node(n.Name).Online {
-			_, err = maintenance.EndStandby(ctx, env, st.Node(n.Name))
-		}
-		if err != nil {
-			return nil, err
-		}
-		n.Standby = false
-	}
-	return next, put(ctx, env, next)
-}
-
-// Outcome returns nil for a roll that is done. Otherwise it says why not, and how to go on.
-func Outcome(r *api.Roll) error {
-	node := cmp.Or(r.Current(), &api.RollNode{Name: "its end"}).Name
-	switch r.State {
-	case api.RollDone:
-		return nil
-	case api.RollAborted:
-		return fmt.Errorf("%s has aborted the roll at %s", r.By, node)
-	case api.RollStopped:
-		return fmt.Errorf("the roll has stopped at %s: %s; %s", node, r.Fault, health.RollRemedy)
-	}
-	return fmt.Errorf(`the roll goes on, and is at %s; "haobox roll --wait" on any node shows its progress`, node)
+	return nil
 }

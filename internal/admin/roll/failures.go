@@ -64,7 +64,7 @@ func graceHint(service string) string {
 }
 
 // failing takes one look. unserved has the errors of the clients, by their index in r.Services.
-func (m *monitor) failing(now time.Time, s snapshot, r *api.Roll, unserved map[int]error) (all []failure) {
+func (m *monitor) failing(now time.Time, s snapshot, r *Roll, unserved map[int]error) (all []failure) {
 	m.before, m.current, m.now = m.current, map[string]time.Time{}, now
 	for i := range s.st.Services {
 		g := &s.st.Services[i]
@@ -81,7 +81,7 @@ func (m *monitor) failing(now time.Time, s snapshot, r *api.Roll, unserved map[i
 	return all
 }
 
-func (m *monitor) judgeHealth(r *api.Roll, g *api.Service) error {
+func (m *monitor) judgeHealth(r *Roll, g *api.Service) error {
 	state, _ := g.Health.Verdict()
 	if n := r.Current(); n.Standby && updated(r, n.Name) {
 		state = g.Health.State // A node in the middle of its update may reach nothing. The clients still ask.
@@ -101,7 +101,7 @@ func (m *monitor) judgeHealth(r *api.Roll, g *api.Service) error {
 }
 
 // judgeClient judges a client that is not served. Its time counts only while the cluster sees nothing wrong.
-func (m *monitor) judgeClient(s snapshot, r *api.Roll, row api.RollService, fault error) []failure {
+func (m *monitor) judgeClient(s snapshot, r *Roll, row Service, fault error) []failure {
 	limit, where := defaultPatience, row.Name+" "+row.URL
 	var services []string
 	for _, g := range m.behind(s, r, row) {
@@ -122,12 +122,12 @@ func (m *monitor) judgeClient(s snapshot, r *api.Roll, row api.RollService, faul
 
 // behind returns the services that may be answering a client. For a URL at which no service has its address, these
 // are all that have moved, and the copies on a node that has just rejoined.
-func (m *monitor) behind(s snapshot, r *api.Roll, row api.RollService) (all []*api.Service) {
+func (m *monitor) behind(s snapshot, r *Roll, row Service) (all []*api.Service) {
 	name := cmp.Or(row.Name, m.serviceAt(row.URL))
 	for i := range s.st.Services {
 		g, n := &s.st.Services[i], r.Current()
 		moved := g.CopyOf == "" && (mustLeave(r, g) || g.State != api.ServiceStarted)
-		rejoined := g.CopyOn == n.Name && n.Step == api.RollRejoin && g.State.Running()
+		rejoined := g.CopyOn == n.Name && n.Step == StepRejoin && g.State.Running()
 		if g.Name == name || name == "" && !unwanted(g) && (moved || rejoined) {
 			all = append(all, g)
 		}
@@ -152,7 +152,7 @@ func (m *monitor) serviceAt(url string) string {
 }
 
 // suspects returns a failing service. If its node is not to blame, it adds the services that it depends on.
-func (m *monitor) suspects(r *api.Roll, g *api.Service) []string {
+func (m *monitor) suspects(r *Roll, g *api.Service) []string {
 	top := m.set.ByID(g.ConfiguredName())
 	if top == nil || mustLeave(r, g) {
 		return []string{g.Name}
@@ -160,7 +160,7 @@ func (m *monitor) suspects(r *api.Roll, g *api.Service) []string {
 	return append([]string{g.Name}, m.set.Relations(top).Depend...)
 }
 
-// lastFailures returns the value for api.Roll.Failures.
+// lastFailures returns the value for Roll.Failures.
 func (s snapshot) lastFailures() map[string]time.Time {
 	all := map[string]time.Time{}
 	for _, g := range s.st.Services {
@@ -172,7 +172,7 @@ func (s snapshot) lastFailures() map[string]time.Time {
 }
 
 // counted returns the failures that rgmanager has counted in this attempt. The services may have recovered since.
-func (s snapshot) counted(r *api.Roll) (all []failure) {
+func (s snapshot) counted(r *Roll) (all []failure) {
 	for _, g := range s.st.Services {
 		if !g.Failures.Last.IsZero() && !g.Failures.Last.Equal(r.Failures[g.Name]) {
 			err := fmt.Errorf(`%s has failed meanwhile ("haobox why %[1]s" tells more)`, status.Short(g.Name))
@@ -183,21 +183,21 @@ func (s snapshot) counted(r *api.Roll) (all []failure) {
 }
 
 // updated reports whether the command or the reboot has begun on a node.
-func updated(r *api.Roll, node string) bool {
+func updated(r *Roll, node string) bool {
 	n := r.Node(node)
-	return n != nil && n.Step != api.RollPending && n.Step != api.RollDrain
+	return n != nil && n.Step != StepPending && n.Step != StepDrain
 }
 
 // mustLeave reports whether a service should leave its node if it has failed: that node is updated, or the service has
 // just come from one that is not.
-func mustLeave(r *api.Roll, g *api.Service) bool {
+func mustLeave(r *Roll, g *api.Service) bool {
 	home := r.Service(g.Name).Home
 	return g.Owner != 0 && (updated(r, g.OwnerName) || home != "" && home != g.OwnerName && !updated(r, home))
 }
 
 // fallbacks returns the nodes to which a service that must leave could go: they are not updated, and no person has put
 // them on standby. The one that it has come from is the first.
-func (m *monitor) fallbacks(s snapshot, r *api.Roll, g *api.Service) (all []string) {
+func (m *monitor) fallbacks(s snapshot, r *Roll, g *api.Service) (all []string) {
 	top, home := m.set.ByID(g.ConfiguredName()), r.Service(g.Name).Home
 	for _, n := range s.st.Nodes {
 		draining := n.Name == r.Current().Name && r.Current().Standby
@@ -215,7 +215,7 @@ func (m *monitor) fallbacks(s snapshot, r *api.Roll, g *api.Service) (all []stri
 }
 
 // attractor returns the updated node on which rgmanager would start a service again by itself, or "".
-func attractor(r *api.Roll, g *api.Service) string {
+func attractor(r *Roll, g *api.Service) string {
 	node := cmp.Or(g.CopyOn, r.Service(g.Name).Prefers)
 	if !updated(r, node) {
 		return ""

@@ -14,7 +14,7 @@ import (
 )
 
 // midRoll is wellCluster after n1 and n2 were updated, and web has come from n3, which is being drained.
-func midRoll(t *testing.T, check string) (snapshot, *api.Roll, *monitor) {
+func midRoll(t *testing.T, check string) (snapshot, *Roll, *monitor) {
 	t.Helper()
 	doc, err := config.Parse("cluster.conf", []byte(`<cluster><rm><service name="db"/>
 		<service name="web" depend="service:db"><ip address="192.0.2.9"/><healthcheck `+check+`/></service>
@@ -23,9 +23,9 @@ func midRoll(t *testing.T, check string) (snapshot, *api.Roll, *monitor) {
 		t.Fatal(err)
 	}
 	s, r := wellCluster()
-	r.Nodes = []api.RollNode{
-		{Name: "n1", Step: api.RollFinished}, {Name: "n2", Step: api.RollFinished},
-		{Name: "n3", Step: api.RollDrain, Standby: true},
+	r.Nodes = []Node{
+		{Name: "n1", Step: StepDone}, {Name: "n2", Step: StepDone},
+		{Name: "n3", Step: StepDrain, Standby: true},
 	}
 	r.Services[1].Home = "n3"
 	return s, r, &monitor{set: resource.Load(resource.Builtin(), doc.Root)}
@@ -39,7 +39,7 @@ func TestMonitor(t *testing.T) {
 		check  string
 		health api.ServiceHealth
 		client map[int]error
-		change func(*api.Roll)
+		change func(*Roll)
 		want   string // the first second with a failure, and its services
 	}{
 		"failing":      {health: api.ServiceHealth{State: api.HealthFailing}, want: "0 [service:web]"},
@@ -52,17 +52,17 @@ func TestMonitor(t *testing.T) {
 			want:   "25 [service:web]",
 		},
 		"unreachable":           {health: unreachable, want: "0 [service:web]"},
-		"peer is being updated": {health: unreachable, change: func(r *api.Roll) { r.Nodes[2].Step = api.RollReboot }},
+		"peer is being updated": {health: unreachable, change: func(r *Roll) { r.Nodes[2].Step = StepReboot }},
 		"dependency": {
 			health: rejected, want: "10 [service:web service:db]",
-			change: func(r *api.Roll) { r.Nodes[1].Step, r.Services[1].Home = api.RollPending, "n2" },
+			change: func(r *Roll) { r.Nodes[1].Step, r.Services[1].Home = StepPending, "n2" },
 		},
 		"silent client": {client: map[int]error{1: errBroken}, want: "61 [service:web]"},
 		"cannot ask":    {client: map[int]error{1: platform.NoAnswer(errBroken)}},
 		"foreign URL":   {client: map[int]error{2: drill.Rejection("503")}, want: "10 [service:db service:web]"},
 		"URL of web": {
 			client: map[int]error{2: drill.Rejection("503")}, want: "10 [service:web]",
-			change: func(r *api.Roll) { r.Services[2].URL = "http://192.0.2.9/" },
+			change: func(r *Roll) { r.Services[2].URL = "http://192.0.2.9/" },
 		},
 	} {
 		s, r, m := midRoll(t, c.check)
@@ -87,15 +87,15 @@ var errBroken = errors.New("connection refused")
 func TestFallbacks(t *testing.T) {
 	t.Parallel()
 	for i, c := range []struct {
-		change func(*api.Roll)
+		change func(*Roll)
 		want   string
 	}{
-		{func(*api.Roll) {}, "true [n3]"},
-		{func(r *api.Roll) { r.Nodes = r.Nodes[1:] }, "true [n3 n1]"},
-		{func(r *api.Roll) { r.Nodes = r.Nodes[2:] }, "true [n3]"},
-		{func(r *api.Roll) { r.Nodes[2].Standby = false }, "true []"},
-		{func(r *api.Roll) { r.Nodes[2].Step = api.RollCommand }, "true []"},
-		{func(r *api.Roll) { r.Nodes = []api.RollNode{{Name: "n3", Step: api.RollCommand}} }, "false []"},
+		{func(*Roll) {}, "true [n3]"},
+		{func(r *Roll) { r.Nodes = r.Nodes[1:] }, "true [n3 n1]"},
+		{func(r *Roll) { r.Nodes = r.Nodes[2:] }, "true [n3]"},
+		{func(r *Roll) { r.Nodes[2].Standby = false }, "true []"},
+		{func(r *Roll) { r.Nodes[2].Step = StepCommand }, "true []"},
+		{func(r *Roll) { r.Nodes = []Node{{Name: "n3", Step: StepCommand}} }, "false []"},
 	} {
 		s, r, m := midRoll(t, "")
 		c.change(r)

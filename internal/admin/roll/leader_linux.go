@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/channel"
-	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -26,14 +25,12 @@ const (
 	// remindEvery is when a wait first says what it waits for. The pauses then grow up to remindAtLeast. Our choice.
 	remindEvery   = 15 * time.Second
 	remindAtLeast = 5 * time.Minute
-	// briefLimit bounds the waits for what takes seconds: the record, the lock, and problems that pass. Our choice.
+	// briefLimit bounds the waits for what takes seconds: a standby, and problems that pass. Our choice.
 	briefLimit = time.Minute
 )
 
 var (
-	// errSuperseded ends a leader whose record another process has taken over.
-	errSuperseded = errors.New("another process has taken the roll over")
-	errHalted     = errors.New("a person has stopped it")
+	errHalted = errors.New("a person has stopped it")
 	// errBusy is the refusal of a request that may be repeated.
 	errBusy = errors.New("the service is busy with another request")
 )
@@ -46,228 +43,115 @@ type fatal struct{ error }
 
 func (f fatal) Unwrap() error { return f.error }
 
-// progress is the leader's hold on the record. Any goroutine may use it.
-type progress struct {
+// Kind is the roll as a long operation. A leader that takes over from a lost one only brings the roll to a stop.
+var Kind = runner.Kind[Roll]{
+	Policy: runner.Policy{Name: api.RollKind, Permission: access.Root, OnLoss: runner.Fail, Graceful: true},
+	Plan:   newPlan, BeforeResume: prepareResume,
+}
+
+// leader takes the nodes through their turns, until it is its own node's.
+type leader struct {
+	run     *runner.Run
+	roll    *Roll
 	env     platform.Env
 	daemons api.Client
-	// supersede is called when another process has taken the record over.
-	supersede func()
-
-	mu     sync.Mutex
-	record *api.Roll
-}
-
-// get returns a copy of the record.
-func (p *progress) get() *api.Roll {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return clone(p.record)
-}
-
-// update changes the record, and gives it to the cluster. After an error the change stays, and goes out with the next.
-func (p *progress) update(ctx context.Context, change func(*api.Roll)) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	change(p.record)
-	p.record.Serial++
-	held, err := p.daemons.PutRoll(ctx, p.record)
-	if err != nil {
-		return fmt.Errorf("record the progress: %w", err)
-	}
-	if held == nil || compare(held, p.record) != 0 {
-		p.supersede()
-		return errSuperseded
-	}
-	p.record.Halt = held.Halt
-	return nil
-}
-
-// say adds a line to the progress.
-func (p *progress) say(ctx context.Context, format string, args ...any) {
-	_ = p.update(ctx, func(r *api.Roll) { note(r, format, args...) }) // Nothing depends on a line.
-}
-
-// halt returns what a person has asked for.
-func (p *progress) halt(ctx context.Context) api.RollHalt {
-	own := p.get()
-	held, err := p.daemons.Roll(ctx)
-	if err != nil || held == nil {
-		return own.Halt
-	}
-	return merge(own, held).Halt
-}
-
-// leader takes the nodes through their steps, until it is its own node's turn.
-type leader struct {
-	*progress
-	local string
 	// limit bounds each wait.
 	limit time.Duration
 	// seen is the last look at which rgmanager has answered, and failing what monitor has found in it.
-	seen    snapshot
-	failing []failure
-	monitor monitor
-	clients clients
+	seen     snapshot
+	failing  []failure
+	monitor  monitor
+	clients  clients
+	evidence evidence
 	// lastMove is when a service was last seen to arrive on another node.
 	lastMove time.Time
 	// stopping is nil until the roll winds down. From then on a doubt no longer ends a wait.
 	stopping *fallback
 }
 
-// Lead is the process of a leader's unit. It carries out the roll for one term. When ctx ends, it leaves the rest to
-// another node. The outcome of the roll is in the record; the error only says that it could not be put there.
-func Lead(ctx context.Context, env platform.Env, term uint64) error {
-	working, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	l := &leader{progress: &progress{
-		env: env, daemons: api.NewClient(env.FS).WithLimit(lookLimit), supersede: func() { cancel(errSuperseded) },
-	}, seen: snapshot{st: new(api.Status)}}
-	err := l.open(working, term)
-	if err != nil {
-		return err
+func newPlan(run *runner.Run, r *Roll) runner.Plan {
+	env := run.Node.Env
+	l := &leader{
+		run: run, roll: r, env: env, daemons: api.NewClient(env.FS).WithLimit(lookLimit),
+		limit: time.Duration(r.TimeoutSeconds) * time.Second, seen: snapshot{st: new(api.Status)}, evidence: evidence{},
 	}
-	var heartbeat sync.WaitGroup
-	beating, stopBeating := context.WithCancel(working)
-	heartbeat.Go(func() {
-		for env.Clock.Sleep(beating, beatEvery) == nil {
-			_ = l.update(beating, func(*api.Roll) {}) // The next one tries again.
-		}
-	})
-	fault := l.work(working)
-	l.watch(working, 0)
-	stopBeating()
-	heartbeat.Wait()
-	if errors.Is(context.Cause(working), errSuperseded) {
-		return errSuperseded
+	what := "a reboot"
+	if len(r.Command) > 0 {
+		what = r.Command[0] // Viewers read the log. The journal of the command's unit has the arguments.
 	}
-	return l.end(context.WithoutCancel(ctx), fault, ctx.Err() != nil)
+	plan := runner.Plan{Suspend: l.windDown, Audit: "rolls " + what + " through the cluster"}
+	for _, n := range r.Nodes {
+		plan.Steps = append(plan.Steps, runner.Step{
+			Name: n.Name,
+			Do:   func(ctx context.Context) error { return l.turn(ctx, n.Name) },
+			Undo: func(ctx context.Context) error { return l.release(ctx, n.Name) },
+		})
+	}
+	return plan
 }
 
-// open waits until this node's fenced has the record of the term.
-func (l *leader) open(ctx context.Context, term uint64) error {
-	err := retry(ctx, l.env.Clock, briefLimit, func() error {
-		r, err := l.daemons.Roll(ctx)
-		switch {
-		case err != nil:
-			return err
-		case r == nil || r.Term < term:
-			return errors.New("fenced does not know of the roll")
-		case r.Term > term || r.State != api.RollRunning:
-			return fatal{errSuperseded}
-		}
-		l.record, l.local, l.limit = r, r.Leader, time.Duration(r.TimeoutSeconds)*time.Second
+// turn is the step of one node.
+func (l *leader) turn(ctx context.Context, node string) error {
+	switch step := l.roll.Node(node).Step; {
+	case step == StepDone:
 		return nil
-	})
+	case step == StepPending && l.run.Interrupted():
+		return errHalted
+	}
+	s, err := look(ctx, l.env)
 	if err != nil {
 		return err
 	}
-	conf, err := localnode.RunningConfig(l.env)
-	if err != nil {
-		return err
+	switch best := chooseLeader(l.roll, s.st); {
+	case best == "":
+		return errors.New("no other node is online")
+	case best != l.run.Operation().Leader:
+		return runner.HandOver{To: best}
 	}
-	local, err := localnode.LocalName(ctx, l.env, conf)
-	if err == nil && local != l.local {
-		return errSuperseded
+	if len(l.evidence) == 0 && l.roll.Node(node).Step == StepPending { // In mid-turn, they may have just moved.
+		l.evidence.trust(s.st)
 	}
-	return err
-}
-
-// work returns nil if all nodes are done, or if it is this node's turn. After a fault it has wound the roll down.
-func (l *leader) work(ctx context.Context) error {
-	inherited := l.get().Fault
-	if inherited != "" {
-		return l.windDown(ctx, errors.New(inherited))
-	}
-	var release func()
-	err := retry(ctx, l.env.Clock, briefLimit, func() (err error) {
-		release, err = lock(ctx, l.env)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	defer release()
-	for _, n := range l.get().Nodes {
-		if n.Step == api.RollFinished { // The last attempt may have put it back on standby.
+	for _, n := range l.roll.Nodes {
+		if n.Step == StepDone { // The last attempt may have put it back on standby.
 			err = cmp.Or(err, l.endStandby(ctx, n.Name))
 		}
 	}
 	if err != nil {
 		return err
 	}
-	for n := l.get().Current(); n != nil && n.Name != l.local; n = l.get().Current() {
-		if n.Step == api.RollPending && l.halt(ctx) != 0 {
-			return errHalted
-		}
-		err = l.rollNode(ctx, n.Name)
-		if err != nil {
-			return l.windDown(ctx, err)
-		}
-	}
-	return nil
+	l.monitor.set = nil // The next look starts the clients.
+	return l.rollNode(ctx, node)
 }
 
-// lock keeps out drills, removals of nodes and other rolls.
-func lock(ctx context.Context, env platform.Env) (release func(), err error) {
-	conf, err := localnode.RunningConfig(env)
-	if err != nil {
-		return nil, err
+// release ends the standby that the roll has begun; an update cannot be undone. It refuses while the command runs,
+// because the node would get services in the middle of it.
+func (l *leader) release(ctx context.Context, node string) error {
+	l.watch(ctx, 0)
+	if !l.roll.Node(node).Standby {
+		return nil
 	}
-	if !localnode.HasSecret(env, conf) {
-		return nil, localnode.ErrNoSecret
-	}
-	return channel.Exclusive(ctx, env, conf, "a roll")
-}
-
-// end records the outcome of the term, or passes the roll on.
-func (l *leader) end(ctx context.Context, fault error, interrupted bool) error {
-	r := l.get()
-	switch {
-	case interrupted:
-		next := successor(r, "") // The other nodes take over at once.
-		next.Fault = cmp.Or(r.Fault, "its leader on "+l.local+" was stopped")
-		return put(ctx, l.env, next)
-	case fault != nil:
-		return put(ctx, l.env, stopped(r, fault.Error()))
-	case r.Current() != nil:
-		return handOver(ctx, l.env, r)
-	}
-	done := successor(r, "")
-	done.State = api.RollDone
-	return put(ctx, l.env, done)
-}
-
-// put gives the cluster the record of a new term. It waits for a fenced that is restarting.
-func put(ctx context.Context, env platform.Env, r *api.Roll) error {
-	return retry(ctx, env.Clock, briefLimit, func() error {
-		held, err := api.NewClient(env.FS).PutRoll(ctx, r)
-		if err == nil && (held == nil || compare(held, r) != 0) {
-			return fatal{errSuperseded}
-		}
-		return err
-	})
-}
-
-// handOver starts the next term on a node whose turn it is not. If that fails, the roll is stopped.
-func handOver(ctx context.Context, env platform.Env, r *api.Roll) error {
-	s, err := look(ctx, env)
-	node := ""
-	if err == nil {
-		node = chooseLeader(r, s.st)
-	}
-	if node == "" {
-		return put(ctx, env, stopped(r, cmp.Or(err, errors.New("no other node is online")).Error()))
-	}
-	next := successor(r, node)
-	err = put(ctx, env, next)
-	if err != nil {
+	st, err := l.daemons.Status(ctx)
+	if err != nil || st.Node(node) == nil {
 		return err
 	}
-	_, err = ask(ctx, env, node, newRequest(next, verbLead))
-	if err != nil {
-		return put(ctx, env, stopped(next, "start its leader: "+err.Error()))
+	answer, err := ask(ctx, l.env, node, l.order(verbLook))
+	if answer.Running {
+		return fmt.Errorf(`the command is still running on %s: wait for its end, or run "systemctl stop %s" there`,
+			node, commandUnit)
 	}
-	return nil
+	if err != nil && st.Node(node).Online {
+		return err
+	}
+	return l.endStandby(ctx, node)
+}
+
+// order returns an order that belongs to this term of the roll.
+func (l *leader) order(v verb) Order {
+	o := l.run.Operation()
+	return Order{
+		Verb: v, Reboot: l.roll.Reboot, Token: runner.TokenOf(o),
+		job: job{ID: o.ID, Attempt: o.Attempt, Command: l.roll.Command, By: o.By},
+	}
 }
 
 // look asks this node's daemons for the state of the cluster.
@@ -306,7 +190,7 @@ func (l *leader) await(ctx context.Context, limit time.Duration, check func(snap
 			err = check(s)
 		}
 		if err != nil && !errors.As(err, new(fatal)) && l.env.Clock.Now().Sub(began) > reminder {
-			l.say(ctx, "  Still waiting after %v: %s.", reminder, strings.TrimSuffix(err.Error(), "."))
+			l.run.Sayf("  Still waiting after %v: %s.", reminder, strings.TrimSuffix(err.Error(), "."))
 			reminder += min(reminder, remindAtLeast)
 		}
 		return err
@@ -337,24 +221,25 @@ func (l *leader) whileLooking(ctx context.Context, request func(context.Context)
 // observe looks at the cluster, and returns a fatal error if there is a reason to stop. If the roll is stopping
 // already, it moves the services back that have failed.
 func (l *leader) observe(ctx context.Context) (snapshot, error) {
-	if l.halt(ctx) == api.RollHaltNow {
-		return snapshot{}, fatal{errHalted}
+	if ctx.Err() != nil {
+		return snapshot{}, fatal{context.Cause(ctx)}
 	}
 	s, err := look(ctx, l.env)
 	if err != nil {
 		return s, err
 	}
-	doubt := s.othersOnline(l.get().Current().Name)
+	doubt := s.othersOnline(l.roll.Current().Name)
 	if s.page.Complete {
 		err = l.follow(ctx, s)
 		if err != nil {
 			return s, err
 		}
-		r := l.get()
+		r := l.roll
+		l.evidence.see(l.env.Clock.Now(), s.st, l.monitor.set, l.verdicts())
 		l.failing = l.monitor.failing(l.env.Clock.Now(), s, r, l.unserved(s))
 		for _, f := range slices.Concat(l.failing, s.counted(r)) {
 			doubt = cmp.Or(doubt, f.error)
-			l.blame(ctx, f.services...)
+			l.blame(f.services...)
 		}
 	}
 	if l.stopping != nil {
@@ -380,33 +265,36 @@ func (l *leader) follow(ctx context.Context, s snapshot) error {
 		l.stopping == nil {
 		l.lastMove = l.env.Clock.Now() // A slow start must not use up the time for which a service is watched.
 	}
-	r := l.get()
+	r := l.roll
 	n := r.Current()
 	for i, was := range r.Services {
 		g := s.st.Service(was.Name)
 		if g == nil || g.OwnerName == was.Owner {
 			continue
 		}
-		// These changes go out with the next line at the latest.
-		if n.Step == api.RollRejoin && g.OwnerName == n.Name && was.Prefers != n.Name {
-			_ = l.update(ctx, func(r *api.Roll) { r.Services[i].Prefers = n.Name })
+		if n.Step == StepRejoin && g.OwnerName == n.Name && was.Prefers != n.Name {
+			r.Services[i].Prefers = n.Name
+			l.run.Update()
 		}
 		if g.State == api.ServiceStarted || g.Wait.For == api.WaitForHealth {
 			l.lastMove = l.env.Clock.Now()
-			_ = l.update(ctx, func(r *api.Roll) {
-				r.Services[i].Owner, r.Services[i].Moves = g.OwnerName, was.Moves+1
-			})
-			l.say(ctx, "  %s has moved from %s to %s.", status.Short(g.Name), was.Owner, g.OwnerName)
+			r.Services[i].Owner, r.Services[i].Moves = g.OwnerName, was.Moves+1
+			l.run.Update()
+			l.run.Sayf("  %s has moved from %s to %s.", status.Short(g.Name), was.Owner, g.OwnerName)
 		}
 	}
 	return nil
 }
 
 // commit changes the record of the node whose turn it is. What is about to be done to a node is recorded first.
-func (l *leader) commit(ctx context.Context, change func(*api.RollNode)) error {
-	err := l.update(ctx, func(r *api.Roll) { change(r.Current()) })
-	if err == nil {
-		return nil
-	}
-	return retry(ctx, l.env.Clock, briefLimit, func() error { return l.update(ctx, func(*api.Roll) {}) })
+func (l *leader) commit(ctx context.Context, change func(*Node)) error {
+	n := l.roll.Current()
+	change(n)
+	l.run.SetDetail(activities[n.Step] + " " + n.Name)
+	return l.run.Save(ctx)
+}
+
+// activities say in "haobox status" what is being done to a node.
+var activities = map[Step]string{
+	StepDrain: "draining", StepCommand: "running the command on", StepReboot: "rebooting", StepRejoin: "checking",
 }

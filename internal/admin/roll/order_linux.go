@@ -12,19 +12,18 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/channel"
+	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
 const (
-	// topic carries a request over the members' channel.
-	topic = "roll"
 	// commandUnit is the transient unit that runs the command. It outlives our daemons, which an update restarts, and
 	// systemd starts no second one.
 	commandUnit = "haobox-roll-command"
@@ -33,7 +32,7 @@ const (
 	// searchPath is where the program of a command is looked for. It is systemd's own.
 	searchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-	// callLimit bounds a call of systemd that waits for no job. Our choice: it is below channel.Limit.
+	// callLimit bounds a call of systemd that waits for no job. Our choice: it is below rpc.DefaultLimit.
 	callLimit = 20 * time.Second
 	// stopGrace is how long a command gets to end when a person stops its unit. Our choice.
 	stopGrace = 30 * time.Second
@@ -53,18 +52,20 @@ const (
 	verbRun verb = "run"
 	// verbReboot reboots the node if it still has the request's BootID.
 	verbReboot verb = "reboot"
-	// verbLead starts a leader for the request's Term.
-	verbLead verb = "lead"
 )
 
-// request is what the leader or a person's command asks of one node. Each can be repeated without harm.
-type request struct {
+// Order is what the leader or a person's command asks of one node. Each can be repeated without harm.
+type Order struct {
 	Verb verb `json:"verb"`
 	job
 	Reboot bool   `json:"reboot,omitempty"`
 	BootID string `json:"boot_id,omitempty"`
-	Term   uint64 `json:"term,omitempty"`
+	// Token lets the node refuse a leader that has been replaced.
+	Token runner.Token `json:"token"`
 }
+
+// Target implements rpc.Targeted.
+func (q Order) Target() string { return string(q.Verb) }
 
 // job is the command of one attempt of a roll. With its Result, it is the content of CommandFile.
 type job struct {
@@ -83,8 +84,8 @@ type result struct {
 	Output  string `json:"output,omitempty"`
 }
 
-// report is a node's answer to each request.
-type report struct {
+// Report is a node's answer to each request.
+type Report struct {
 	// Refusal says why the node has not done what was asked.
 	Refusal string `json:"refusal,omitempty"`
 	// BootID is when systemd has started, in microseconds after the kernel. It outlives an update of systemd. The
@@ -101,30 +102,16 @@ type report struct {
 // refusal is the error of a request that has reached its node, and has failed there.
 type refusal struct{ error }
 
-// newRequest returns a request that belongs to a roll.
-func newRequest(r *api.Roll, v verb) request {
-	return request{
-		Verb: v, Reboot: r.Reboot, Term: r.Term, job: job{ID: r.ID, Attempt: r.Attempt, Command: r.Command, By: r.By},
-	}
-}
-
 // ask has any node carry out a request. After an error that is no refusal, the node may have done so.
-func ask(ctx context.Context, env platform.Env, node string, q request) (answer report, err error) {
+func ask(ctx context.Context, env platform.Env, node string, q Order) (answer Report, err error) {
 	conf, err := localnode.RunningConfig(env)
 	if err != nil {
 		return answer, err
 	}
-	local, err := localnode.LocalName(ctx, env, conf)
-	switch {
-	case err != nil:
-		return answer, err
-	case node == local:
-		answer, err = machine{env}.serve(ctx, q)
-	default:
-		err = channel.AskMember(ctx, env, conf, node, topic, q, &answer)
-	}
+	reply := peer.CallMembers(ctx, peer.Client{Env: env, Conf: conf}, []string{node}, Instruct, q)[0]
+	answer, err = reply.Out, reply.Err
 	if err != nil {
-		return report{}, fmt.Errorf("ask %s: %w", node, err)
+		return Report{}, fmt.Errorf("ask %s: %w", node, err)
 	}
 	if answer.Refusal != "" {
 		return answer, refusal{errors.New(node + " " + answer.Refusal)}
@@ -132,11 +119,27 @@ func ask(ctx context.Context, env platform.Env, node string, q request) (answer 
 	return answer, nil
 }
 
+// oneOrder keeps an order that is repeated from overtaking the first one.
+var oneOrder sync.Mutex
+
+// Instruct is the handler of the operation Instruct.
+func (h Handlers) Instruct(ctx context.Context, q Order) (Report, error) {
+	oneOrder.Lock()
+	defer oneOrder.Unlock()
+	if (q.Verb == verbRun || q.Verb == verbReboot) && q.Token.Outdated(h.Node.Env) {
+		return Report{Refusal: "knows of a later leader of the roll"}, nil
+	}
+	if ctx.Err() != nil {
+		return Report{}, ctx.Err()
+	}
+	return machine{h.Node.Env}.serve(context.WithoutCancel(ctx), q) // A command that is recorded must also start.
+}
+
 // machine carries out requests on this node. Its env must run programs without a sandbox.
 type machine struct{ env platform.Env }
 
 // serve returns an error only if it cannot find out the state of the machine. It has done nothing then.
-func (m machine) serve(ctx context.Context, q request) (report, error) {
+func (m machine) serve(ctx context.Context, q Order) (Report, error) {
 	answer, last, err := m.look(ctx, q.ID)
 	if err != nil {
 		return answer, err
@@ -156,8 +159,6 @@ func (m machine) serve(ctx context.Context, q request) (report, error) {
 		if answer.BootID == q.BootID && !answer.ShuttingDown {
 			err = m.reboot(ctx, q)
 		}
-	case verbLead:
-		err = m.spawn(ctx, fmt.Sprint("haobox-roll-leader-", q.Term), "Leader of a roll", "--lead", fmt.Sprint(q.Term))
 	default:
 		err = fmt.Errorf("does not know the request %q: update haobox there", q.Verb)
 	}
@@ -169,7 +170,7 @@ func (m machine) serve(ctx context.Context, q request) (report, error) {
 
 // look returns the state of the machine, and its last job. It asks for the unit before it reads the result, because
 // the unit ends after it has written that.
-func (m machine) look(ctx context.Context, id string) (answer report, last job, err error) {
+func (m machine) look(ctx context.Context, id string) (answer Report, last job, err error) {
 	system, err := m.ctl().Show(ctx, "", "SystemState", "UserspaceTimestampMonotonic")
 	answer.BootID, answer.ShuttingDown = system["UserspaceTimestampMonotonic"], system["SystemState"] == "stopping"
 	if answer.BootID == "" {
@@ -229,7 +230,7 @@ func (m machine) ctl() systemd.Ctl { return systemd.Ctl{Runner: m.env.Runner, Li
 func isRefusal(err error) bool { return errors.As(err, new(*systemd.ExitError)) }
 
 // check finds out before the first service moves what would make a later step fail.
-func (m machine) check(ctx context.Context, q request) error {
+func (m machine) check(ctx context.Context, q Order) error {
 	if len(q.Command) > 0 && m.findProgram(q.Command[0]) == "" {
 		hint := "install it there"
 		if strings.ContainsAny(q.Command[0], " \t") {
@@ -266,35 +267,30 @@ func (m machine) findProgram(name string) string {
 	return ""
 }
 
-// start has the command run in its unit. A job that cannot be recorded is not started.
+// start has the command run in its unit. A job that cannot be recorded is not started. What a command leaves running,
+// such as a daemon that a package has started, outlives the unit.
 func (m machine) start(ctx context.Context, j job) error {
 	j.Result = nil
 	err := save(m.env.FS, CommandFile, j)
 	if err != nil {
 		return fmt.Errorf("could not record the command, and has not run it: %w", err)
 	}
-	return m.spawn(ctx, commandUnit, "Command of a roll", "--run")
-}
-
-// spawn starts "haobox roll ARGS" in a transient unit. What a command leaves running, such as a daemon that a package
-// has started, outlives the unit.
-func (m machine) spawn(ctx context.Context, unit, description string, args ...string) error {
 	program, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("could not find the file of haobox: %w", err)
 	}
-	out, ok, err := m.run(ctx, append([]string{"systemd-run", "--quiet", "--collect", "--unit=" + unit,
-		"--description=" + description + " (haobox)", "--property=KillMode=process",
-		"--property=SyslogIdentifier=haobox-roll", program, "roll"}, args...)...)
+	out, ok, err := m.run(ctx, "systemd-run", "--quiet", "--collect", "--unit="+commandUnit,
+		"--description=Command of a roll (haobox)", "--property=KillMode=process",
+		"--property=SyslogIdentifier=haobox-roll", program, "roll", "--run")
 	if !ok {
-		return fmt.Errorf("could not start the unit %s: %w", unit, cmp.Or(err, errors.New(out)))
+		return fmt.Errorf("could not start the unit %s: %w", commandUnit, cmp.Or(err, errors.New(out)))
 	}
 	return nil
 }
 
 // reboot checks again that the node will come back, because the command may have changed that. The shutdown may end
 // systemctl before it has returned, so its failure counts only if the machine is known to stay up.
-func (m machine) reboot(ctx context.Context, q request) error {
+func (m machine) reboot(ctx context.Context, q Order) error {
 	q.Command = nil
 	err := m.check(ctx, q)
 	if err != nil {

@@ -19,13 +19,13 @@ import (
 const (
 	// DefaultTimeout bounds the command and each other wait. Our choice: enough for the updates of a quarter.
 	DefaultTimeout = 30 * time.Minute
-	// DefaultSettle is how long services that have moved must run well. It is the time after which rgmanager counts a
-	// start as having held.
+	// DefaultSettle is how long a service without a health check must run well. It is the time after which rgmanager
+	// counts a start as having held.
 	DefaultSettle = 20 * time.Second
 )
 
 // Check returns what is wrong with a request, whatever the cluster.
-func Check(r api.RollRequest) error {
+func Check(r Request) error {
 	switch {
 	case len(r.Command) == 0 && !r.Reboot:
 		return errors.New("give a command after --, or --reboot, or both")
@@ -75,7 +75,7 @@ func movable(st *api.Status, node string) (all []api.Service) {
 // order returns the nodes in the order of their turns. A service that moves to a node that is done moves only once,
 // so idle nodes come first. Primaries come last: their standbys are updated before them, and one switchover is enough.
 // Among equals this node is the last, so that the person sees as much as possible before it reboots.
-func order(st *api.Status, only []string) ([]api.RollNode, error) {
+func order(st *api.Status, only []string) ([]Node, error) {
 	names := machines(st)
 	if len(names) < 2 {
 		return nil, errors.New("the cluster has one node, so its services have nowhere to go")
@@ -101,22 +101,22 @@ func order(st *api.Status, only []string) ([]api.RollNode, error) {
 	if len(only) > 0 {
 		names = only
 	}
-	var nodes []api.RollNode
+	var nodes []Node
 	for _, name := range names {
-		nodes = append(nodes, api.RollNode{Name: name, Step: api.RollPending})
+		nodes = append(nodes, Node{Name: name, Step: StepPending})
 	}
 	return nodes, nil
 }
 
 // awaitsTurn reports whether the roll has yet to finish a node.
-func awaitsTurn(r *api.Roll, node string) bool {
-	return slices.ContainsFunc(r.Nodes, func(n api.RollNode) bool {
-		return n.Name == node && n.Step != api.RollFinished
+func awaitsTurn(r *Roll, node string) bool {
+	return slices.ContainsFunc(r.Nodes, func(n Node) bool {
+		return n.Name == node && n.Step != StepDone
 	})
 }
 
 // destinations returns the nodes that a service will not have to leave again, those with the fewest services first.
-func destinations(r *api.Roll, st *api.Status) []string {
+func destinations(r *Roll, st *api.Status) []string {
 	names := slices.DeleteFunc(machines(st), func(name string) bool { return awaitsTurn(r, name) })
 	slices.SortStableFunc(names, func(a, b string) int { return len(movable(st, a)) - len(movable(st, b)) })
 	return names
@@ -145,7 +145,7 @@ func movesCleanly(p api.Plan, service, from, to string) bool {
 
 // chooseLeader returns a member other than the node whose turn it is, or "". The last node of the roll is the best,
 // because it can lead until its own turn.
-func chooseLeader(r *api.Roll, st *api.Status) string {
+func chooseLeader(r *Roll, st *api.Status) string {
 	var names []string
 	for _, n := range slices.Backward(r.Nodes) {
 		names = append(names, n.Name)
@@ -160,20 +160,20 @@ func chooseLeader(r *api.Roll, st *api.Status) string {
 }
 
 // Describe says in sentences what a roll has yet to do, if the services stay where st has them until then.
-func Describe(r *api.Roll, st *api.Status) (lines []string) {
+func Describe(r *Roll, st *api.Status) (lines []string) {
 	for _, n := range r.Nodes {
-		if n.Step == api.RollFinished {
+		if n.Step == StepDone {
 			continue
 		}
 		var steps []string
 		services := movable(st, n.Name)
-		if len(services) > 0 && n.Step != api.RollRejoin {
+		if len(services) > 0 && n.Step != StepRejoin {
 			steps = append(steps, "move "+names(services)+" away")
 		}
-		if len(r.Command) > 0 && n.Step != api.RollReboot && n.Step != api.RollRejoin {
+		if len(r.Command) > 0 && n.Step != StepReboot && n.Step != StepRejoin {
 			steps = append(steps, "run "+shell.Join(r.Command))
 		}
-		if r.Reboot && n.Step != api.RollRejoin {
+		if r.Reboot && n.Step != StepRejoin {
 			steps = append(steps, "reboot")
 		}
 		lines = append(lines, n.Name+": "+strings.Join(append(steps, "wait until the cluster is healthy"), ", ")+".")

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
@@ -104,7 +105,7 @@ func (n node) awaitRequests(count int) {
 }
 
 // roll runs "haobox roll", calls each with its lines of progress, and checks the exit status and the last line.
-func (n node) roll(each func(string, *exec.Cmd), status int, text string, args ...string) (r api.Roll) {
+func (n node) roll(each func(string, *exec.Cmd), status int, text string, args ...string) (r Result) {
 	n.t.Helper()
 	cmd := n.Command(append([]string{"haobox", "roll", "--json"}, args...)...)
 	var out bytes.Buffer
@@ -176,14 +177,14 @@ func TestRoll(t *testing.T) {
 	n1.roll(nil, 1, "n2| no space left", "--yes", "--reboot", "--settle", "0s", "--", "patch-me", "--json")
 	n1.story("n3 runs --json, n3 reboots, n2 runs --json")
 	n3.Await("! the roll has stopped at n2: the command has ended with status 3", "haobox", "status")
-	n3.roll(nil, 1, "the last roll has stopped", "--yes", "--reboot")
+	n3.roll(nil, 1, "the roll has stopped at n2", "--yes", "--reboot")
 	n2.remove("fail")
 	r := n3.roll(nil, 0, "n1 is done", "--yes", "--resume")
 	n1.story("n2 runs --json, n2 reboots, n1 runs --json, n1 reboots")
-	if r.State != api.RollDone || r.Services[0].Moves != 1 || r.Services[1].Moves != 1 {
+	if r.State != api.OperationDone || r.Services[0].Moves != 1 || r.Services[1].Moves != 1 {
 		t.Errorf("the roll is %s, after these moves: %+v", r.State, r.Services)
 	}
-	n2.AwaitLog("fenced", "on n1 rolls patch-me")
+	n2.AwaitLog("ricci", "on n1 rolls patch-me")
 	n2.roll(nil, 0, "n3 (1 of 3)", "--wait")
 }
 
@@ -212,9 +213,10 @@ func TestRoll_Interruptions(t *testing.T) {
 	n1.story("n1 runs")
 	n1.Await("n1 is on standby", "haobox", "status")
 
-	t.Log("another node takes over from a leader that ends, and only stops the roll")
-	stopLeader := running(n2, func(*exec.Cmd) { n3.stopUnits("haobox-roll-leader-*") })
-	n1.roll(stopLeader, 1, "its leader on n3 was stopped", "--yes", "--resume")
+	t.Log("another node takes over from a leader that is killed, and only stops the roll")
+	stopLeader := running(n2, func(*exec.Cmd) { n3.Worker().Signal(syscall.SIGKILL) })
+	n1.roll(stopLeader, 1, "n3, which led it, has failed", "--yes", "--resume")
+	n3.Worker()
 	n1.roll(nil, 1, "the command is still running on n2", "--yes", "--abort")
 	n1.roll(func(line string, _ *exec.Cmd) { // The command of the last attempt ends, and is not started again.
 		if strings.Contains(line, "Running patch-me") {
@@ -227,6 +229,62 @@ func TestRoll_Interruptions(t *testing.T) {
 	page := n1.Must("haobox", "status")
 	if strings.Contains(page, "n2 is on standby") || strings.Contains(page, "roll") {
 		t.Errorf("the roll has left something behind:\n%s", page)
+	}
+}
+
+// TestRoll_Operation covers what the runner does for every kind of operation.
+func TestRoll_Operation(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, threeNodes)
+	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
+
+	t.Log("of three at once, one runs, and it survives its caller")
+	n1.Write("hang", "")
+	refusals := make(chan string, len(nodes))
+	var callers []*exec.Cmd
+	for _, n := range nodes {
+		said := new(strings.Builder)
+		cmd := n.Command("haobox", "roll", "--yes", "--settle", "0s", "--nodes", "n1,n2", "--", "patch-me", "hush")
+		cmd.Stderr = said
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		callers = append(callers, cmd)
+		go func() { _ = cmd.Wait(); refusals <- said.String() }()
+	}
+	n3.Await("the roll is in progress: running the command on n1", "haobox", "status")
+	for range 2 {
+		if said := <-refusals; !strings.Contains(said, "is under way on n") {
+			t.Fatalf("a caller has ended with %q", said)
+		}
+	}
+	for _, cmd := range callers {
+		_ = cmd.Process.Kill() // Two have ended.
+	}
+	<-refusals
+	n2.Write("fail", "")
+	n1.remove("hang")
+	n3.Await("roll interrupted", "haobox", "operation", "list")
+	n1.story("n1 runs hush, n2 runs hush")
+	if shown := n3.Must("haobox", "operation", "list", "--json") + n3.Log("ricci"); strings.Contains(shown, "hush") {
+		t.Errorf("a viewer sees the arguments:\n%s", shown)
+	}
+
+	t.Log("any node resumes and follows it")
+	n2.remove("fail")
+	n3.Must("haobox", "operation", "resume", "--yes")
+	n1.Must("haobox", "operation", "follow", "roll")
+	n1.story("n2 runs hush")
+
+	t.Log("another node cancels it while it runs")
+	r := n1.roll(func(line string, _ *exec.Cmd) {
+		if strings.Contains(line, "Watching for") {
+			n3.Must("haobox", "operation", "cancel", "--yes")
+		}
+	}, 1, "the roll was cancelled", "--yes", "--settle", "1h", "--nodes", "n2,n1", "--", "patch-me")
+	n1.story("n2 runs")
+	if r.State != "aborted" {
+		t.Errorf("the roll is %s", r.State)
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
@@ -22,6 +21,8 @@ import (
 const (
 	// servedFor is how long all clients must have been served before the roll goes on. Our choice.
 	servedFor = time.Second
+	// quietFor is how long a failback or a copy gets to begin after a standby has ended. Our choice.
+	quietFor = 2 * time.Second
 	// shownLines is how much of the output of a command that has failed is shown. Our choice.
 	shownLines = 10
 )
@@ -29,9 +30,9 @@ const (
 // rollNode takes a node through the steps that it has not completed. The record only says where to begin: each step
 // looks at the node and the cluster before it acts.
 func (l *leader) rollNode(ctx context.Context, node string) error {
-	r := l.get()
-	turn := slices.IndexFunc(r.Nodes, func(n api.RollNode) bool { return n.Name == node })
-	l.say(ctx, "%s (%d of %d)", node, turn+1, len(r.Nodes))
+	r := l.roll
+	turn := slices.IndexFunc(r.Nodes, func(n Node) bool { return n.Name == node })
+	l.run.Sayf("%s (%d of %d)", node, turn+1, len(r.Nodes))
 	steps := []func(context.Context, string) error{l.findProgress, l.drain, l.runCommand, l.reboot, l.rejoin}
 	for _, step := range steps {
 		err := step(ctx, node)
@@ -39,22 +40,23 @@ func (l *leader) rollNode(ctx context.Context, node string) error {
 			return err
 		}
 	}
-	l.say(ctx, "  %s is done.", node)
-	return l.commit(ctx, func(n *api.RollNode) { n.Step = api.RollFinished })
+	l.run.Sayf("  %s is done.", node)
+	l.watch(ctx, 0)
+	r.Nodes[turn].Step = StepDone
+	return nil
 }
 
 // past reports whether the node whose turn it is has completed a step.
-func (l *leader) past(step api.RollStep) bool {
-	steps := []api.RollStep{api.RollPending, api.RollDrain, api.RollCommand, api.RollReboot, api.RollRejoin}
-	return slices.Index(steps, l.get().Current().Step) > slices.Index(steps, step)
+func (l *leader) past(step Step) bool {
+	steps := []Step{StepPending, StepDrain, StepCommand, StepReboot, StepRejoin}
+	return slices.Index(steps, l.roll.Current().Step) > slices.Index(steps, step)
 }
 
 // ask sends a node a request of this roll. A refusal is fatal, and any other error may pass.
-func (l *leader) ask(ctx context.Context, node string, v verb) (report, error) {
-	r := l.get()
-	q := newRequest(r, v)
-	q.BootID = r.Current().BootID
-	var answer report
+func (l *leader) ask(ctx context.Context, node string, v verb) (Report, error) {
+	q := l.order(v)
+	q.BootID = l.roll.Current().BootID
+	var answer Report
 	err := l.whileLooking(ctx, func(ctx context.Context) (err error) {
 		answer, err = ask(ctx, l.env, node, q)
 		return err
@@ -67,8 +69,8 @@ func (l *leader) ask(ctx context.Context, node string, v verb) (report, error) {
 
 // findProgress finds out whether a node that was told to reboot in an earlier attempt has done so.
 func (l *leader) findProgress(ctx context.Context, node string) error {
-	before := l.get().Current()
-	if before.Step != api.RollReboot || before.BootID == "" {
+	before := l.roll.Current()
+	if before.Step != StepReboot || before.BootID == "" {
 		return nil
 	}
 	err := l.awaitReboot(ctx, node)
@@ -78,7 +80,7 @@ func (l *leader) findProgress(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	return l.commit(ctx, func(n *api.RollNode) { n.Step = api.RollRejoin })
+	return l.commit(ctx, func(n *Node) { n.Step = StepRejoin })
 }
 
 // awaitReboot waits for a node that may be rebooting. The error is a stillUp if it turns out not to be.
@@ -93,15 +95,12 @@ func (l *leader) awaitReboot(ctx context.Context, node string) error {
 }
 
 // lookAtMember returns the report of a node that is a member, and is not shutting down.
-func (l *leader) lookAtMember(ctx context.Context, s snapshot, node string) (report, error) {
+func (l *leader) lookAtMember(ctx context.Context, s snapshot, node string) (Report, error) {
 	n := s.st.Node(node)
 	if n == nil || !n.Online {
-		return report{}, fmt.Errorf("%s has not come back", node)
+		return Report{}, fmt.Errorf("%s has not come back", node)
 	}
 	now, err := l.ask(ctx, node, verbLook)
-	if errors.Is(err, channel.ErrNoAnswer) {
-		return now, fmt.Errorf("%s is a member, but its fenced is not running", node)
-	}
 	if err == nil && now.ShuttingDown {
 		err = fmt.Errorf("%s is still shutting down", node)
 	}
@@ -123,7 +122,7 @@ func mayDrain(ctx context.Context, env platform.Env, s snapshot, node string) er
 
 // drain checks that the cluster can lose the node, moves its services, and waits until they have held.
 func (l *leader) drain(ctx context.Context, node string) error {
-	if l.past(api.RollReboot) {
+	if l.past(StepReboot) {
 		return nil
 	}
 	var member api.Node
@@ -133,7 +132,7 @@ func (l *leader) drain(ctx context.Context, node string) error {
 			return err
 		}
 		member = *s.st.Node(node)
-		if member.Standby && l.get().Current().Standby { // Its copies are stopped, which is a problem.
+		if member.Standby && l.roll.Current().Standby { // Its copies are stopped, which is a problem.
 			return nil
 		}
 		return s.healthy()
@@ -141,21 +140,19 @@ func (l *leader) drain(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	_ = l.update(ctx, func(r *api.Roll) { // It goes out with the next change.
-		for i, g := range r.Services {
-			r.Services[i].Home = g.Owner
-		}
-	})
-	err = l.commit(ctx, func(n *api.RollNode) {
+	for i, g := range l.roll.Services {
+		l.roll.Services[i].Home = g.Owner
+	}
+	err = l.commit(ctx, func(n *Node) {
 		n.Standby = n.Standby || !member.Standby
-		if n.Step == api.RollPending {
-			n.Step = api.RollDrain
+		if n.Step == StepPending {
+			n.Step = StepDrain
 		}
 	})
 	if err != nil {
 		return err
 	}
-	l.say(ctx, "  The cluster can lose %s. Putting it on standby.", node)
+	l.run.Sayf("  The cluster can lose %s. Putting it on standby.", node)
 	l.watch(ctx, drill.RequestEvery)
 	err = l.steer(ctx, node)
 	if err != nil {
@@ -165,7 +162,7 @@ func (l *leader) drain(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	return l.settle(ctx, func(s snapshot) error { return s.drained(l.get(), node) })
+	return l.settle(ctx, func(s snapshot) error { return s.drained(l.roll, node) })
 }
 
 // steer moves those services to a node that is done which the standby would send to one that is not. It leaves a
@@ -174,7 +171,7 @@ func (l *leader) steer(ctx context.Context, node string) error {
 	tried := map[string]bool{}
 	for {
 		var s snapshot
-		err := l.await(ctx, l.limit, func(now snapshot) error { s = now; return now.allRun(l.get()) })
+		err := l.await(ctx, l.limit, func(now snapshot) error { s = now; return now.allRun(l.roll) })
 		if err != nil {
 			return err
 		}
@@ -213,7 +210,7 @@ func (l *leader) requestMove(ctx context.Context, action, service string, to *ap
 func (l *leader) nextMove(
 	ctx context.Context, st *api.Status, node string, tried map[string]bool,
 ) (service, to string, err error) {
-	r := l.get()
+	r := l.roll
 	standby, err := l.daemons.Plan(ctx, "standby "+node)
 	if err != nil {
 		return "", "", fmt.Errorf("ask rgmanager what would move: %w", err)
@@ -260,33 +257,41 @@ func (l *leader) settle(ctx context.Context, check func(snapshot) error) (err er
 	if err != nil {
 		return err
 	}
-	hold := time.Duration(l.get().SettleSeconds) * time.Second
-	if l.env.Clock.Now().Sub(l.lastMove) >= hold {
-		return nil
-	}
-	l.say(ctx, "  Watching for %v whether the services keep running.", hold)
-	return l.await(ctx, l.limit+hold, func(s snapshot) error {
-		if l.env.Clock.Now().Sub(l.lastMove) < hold {
+	hold := time.Duration(l.roll.SettleSeconds) * time.Second
+	held := func(s snapshot) error {
+		switch quiet := l.env.Clock.Now().Sub(l.lastMove); {
+		case l.roll.Adaptive && quiet >= quietFor:
+			return l.evidence.missing(s.st)
+		case quiet < hold:
 			return errors.New("the services have not run for long enough")
 		}
-		return well(s)
-	})
+		return nil
+	}
+	switch missing := l.evidence.missing(l.seen.st); {
+	case held(l.seen) == nil:
+		return nil
+	case !l.roll.Adaptive:
+		l.run.Sayf("  Watching for %v whether the services keep running.", hold)
+	case missing != nil:
+		l.run.Sayf("  Watching the services: %v.", missing)
+	}
+	return l.await(ctx, l.limit+hold, func(s snapshot) error { return cmp.Or(held(s), well(s)) })
 }
 
 // runCommand has the node run the command, and waits for the result. It never ends the command: a package manager
 // that is killed leaves more damage than one that hangs.
 func (l *leader) runCommand(ctx context.Context, node string) error {
-	r := l.get()
-	if len(r.Command) == 0 || l.past(api.RollCommand) {
+	r := l.roll
+	if len(r.Command) == 0 || l.past(StepCommand) {
 		return nil
 	}
-	err := l.commit(ctx, func(n *api.RollNode) { n.Step = api.RollCommand })
+	err := l.commit(ctx, func(n *Node) { n.Step = StepCommand })
 	if err != nil {
 		return err
 	}
-	l.say(ctx, "  Running %s.", shell.Join(r.Command))
+	l.run.Sayf("  Running %s.", shell.Join(r.Command))
 	journal := fmt.Sprintf(`"journalctl -u %s" on %s`, commandUnit, node)
-	var now report
+	var now Report
 	next := verbRun
 	err = l.await(ctx, l.limit, func(snapshot) (err error) {
 		now, err = l.ask(ctx, node, next)
@@ -307,7 +312,7 @@ func (l *leader) runCommand(ctx context.Context, node string) error {
 	case now.Result.Failure != "":
 		lines := strings.FieldsFunc(now.Result.Output, func(c rune) bool { return c == '\n' || c == '\r' })
 		for _, line := range lines[max(0, len(lines)-shownLines):] {
-			l.say(ctx, "  %s| %s", node, strings.ToValidUTF8(line, "?"))
+			l.run.Sayf("  %s| %s", node, strings.ToValidUTF8(line, "?"))
 		}
 		return fmt.Errorf("the command %s on %s (see %s)", now.Result.Failure, node, journal)
 	}
@@ -317,31 +322,31 @@ func (l *leader) runCommand(ctx context.Context, node string) error {
 // reboot checks once more that the node may go, because the command may have run for a long time. It then waits until
 // the node answers with another boot ID.
 func (l *leader) reboot(ctx context.Context, node string) error {
-	if !l.get().Reboot || l.past(api.RollReboot) {
+	if !l.roll.Reboot || l.past(StepReboot) {
 		return nil
 	}
-	err := l.commit(ctx, func(n *api.RollNode) { n.Step, n.BootID = api.RollReboot, "" })
+	err := l.commit(ctx, func(n *Node) { n.Step, n.BootID = StepReboot, "" })
 	if err != nil {
 		return err
 	}
-	var before report
+	var before Report
 	err = l.await(ctx, l.limit, func(s snapshot) (err error) {
 		before, err = l.lookAtMember(ctx, s, node)
 		if err != nil {
 			return err
 		}
-		return s.drained(l.get(), node)
+		return s.drained(l.roll, node)
 	})
 	if err == nil {
-		err = l.commit(ctx, func(n *api.RollNode) { n.BootID = before.BootID })
+		err = l.commit(ctx, func(n *Node) { n.BootID = before.BootID })
 	}
 	if err != nil {
 		return err
 	}
-	l.say(ctx, "  Rebooting %s.", node)
+	l.run.Sayf("  Rebooting %s.", node)
 	acknowledged := false
 	return l.await(ctx, l.limit, func(s snapshot) error {
-		if !acknowledged && s.drained(l.get(), node) == nil {
+		if !acknowledged && s.drained(l.roll, node) == nil {
 			_, err := l.ask(ctx, node, verbReboot)
 			if errors.As(err, new(fatal)) { // Any other error may be the shutdown itself.
 				return err
@@ -355,7 +360,7 @@ func (l *leader) reboot(ctx context.Context, node string) error {
 // rebooted checks that the node whose turn it is has come back from the reboot that is recorded.
 func (l *leader) rebooted(ctx context.Context, s snapshot, node string) error {
 	now, err := l.lookAtMember(ctx, s, node)
-	if err == nil && now.BootID == l.get().Current().BootID {
+	if err == nil && now.BootID == l.roll.Current().BootID {
 		return stillUp{fmt.Errorf("%s has not rebooted", node)}
 	}
 	return err
@@ -366,7 +371,7 @@ type stillUp struct{ error }
 
 // rejoin gives the node services again once it works and can be fenced, and waits until the cluster is healthy.
 func (l *leader) rejoin(ctx context.Context, node string) error {
-	err := l.commit(ctx, func(n *api.RollNode) { n.Step = api.RollRejoin })
+	err := l.commit(ctx, func(n *Node) { n.Step = StepRejoin })
 	if err != nil {
 		return err
 	}
@@ -383,7 +388,7 @@ func (l *leader) rejoin(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	l.say(ctx, "  %s is a member, and its fencing is proven. Waiting until the cluster is healthy.", node)
+	l.run.Sayf("  %s is a member, and its fencing is proven. Waiting until the cluster is healthy.", node)
 	l.watch(ctx, drill.RequestEvery)
 	err = l.endStandby(ctx, node)
 	if err != nil {
@@ -391,7 +396,7 @@ func (l *leader) rejoin(ctx context.Context, node string) error {
 	}
 	l.lastMove = l.env.Clock.Now() // Its copies start, and a service may fail back without notice.
 	return l.settle(ctx, func(s snapshot) error {
-		if err := s.allRun(l.get()); err != nil {
+		if err := s.allRun(l.roll); err != nil {
 			return err
 		}
 		if err := s.healthy(); err != nil {
@@ -429,7 +434,7 @@ func (l *leader) beginStandby(ctx context.Context, n *api.Node) error {
 
 // endStandby ends the standby of a node, unless that is a person's.
 func (l *leader) endStandby(ctx context.Context, node string) error {
-	if !l.get().Node(node).Standby {
+	if !l.roll.Node(node).Standby {
 		return nil
 	}
 	err := retry(ctx, l.env.Clock, briefLimit, func() error {
@@ -442,7 +447,6 @@ func (l *leader) endStandby(ctx context.Context, node string) error {
 	if err != nil {
 		return fmt.Errorf("end the standby of %s: %w", node, err)
 	}
-	return retry(ctx, l.env.Clock, briefLimit, func() error {
-		return l.update(ctx, func(r *api.Roll) { r.Node(node).Standby = false })
-	})
+	l.roll.Node(node).Standby = false
+	return l.run.Save(ctx)
 }

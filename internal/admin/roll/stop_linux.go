@@ -28,29 +28,29 @@ type fallback struct {
 	unfinished error
 }
 
-// windDown leaves the cluster with all services serving, as far as it can, and returns the fault. It runs no command
+// windDown leaves the cluster with all services serving, as far as it can. It runs no command
 // and reboots nothing. Each of its looks calls fallBack. The node comes off standby if the roll has not touched it, if
 // it has come back from its reboot, or if a service can run nowhere else. Otherwise nobody knows in what state it is.
-func (l *leader) windDown(ctx context.Context, fault error) error {
-	n := l.get().Current()
+func (l *leader) windDown(ctx context.Context, fault error) {
+	defer l.watch(ctx, 0)
+	n := l.roll.Current()
 	if n == nil || ctx.Err() != nil || errors.Is(fault, errHalted) {
-		return fault
+		return
 	}
 	l.stopping = &fallback{underWay: map[move]chan error{}, excluded: map[string]bool{}}
-	_ = l.update(ctx, func(r *api.Roll) { r.Fault = fault.Error() }) // It goes out with the next line.
-	l.say(ctx, "Stopping: %v.", fault)
+	l.run.Sayf("Stopping: %v.", fault)
 	late := errors.As(fault, new(timeout))
 	if late {
-		l.blameUnserved(ctx)
+		l.blameUnserved()
 	}
-	back := n.Step == api.RollRejoin && !late
-	if n.Step == api.RollReboot && n.BootID != "" && !late {
+	back := n.Step == StepRejoin && !late
+	if n.Step == StepReboot && n.BootID != "" && !late {
 		back = l.awaitReboot(ctx, n.Name) == nil
 	}
-	release := n.Step == api.RollDrain ||
+	release := n.Step == StepDrain ||
 		back && l.await(ctx, briefLimit, func(s snapshot) error { return s.joined(n.Name) }) == nil
 	err := l.await(ctx, max(briefLimit, min(l.limit, maintenance.DefaultMoveLimit)), func(s snapshot) error {
-		for _, x := range l.get().Nodes {
+		for _, x := range l.roll.Nodes {
 			free := release && x.Name == n.Name && !l.stopping.excluded[x.Name]
 			if x.Standby && s.st.Quorate && (free || s.needs(x.Name)) {
 				return cmp.Or(l.endStandby(ctx, x.Name), fmt.Errorf("%s has just come off standby", x.Name))
@@ -59,19 +59,18 @@ func (l *leader) windDown(ctx context.Context, fault error) error {
 		if l.stopping.unfinished != nil {
 			return l.stopping.unfinished
 		}
-		err := cmp.Or(s.allRun(l.get()), l.served(s))
+		err := cmp.Or(s.allRun(l.roll), l.served(s))
 		if err != nil && l.beyondHelp(s) {
 			return fatal{err}
 		}
 		return err
 	})
 	l.sayOutcome(ctx, err)
-	return fault
 }
 
 // beyondHelp reports whether a service is still failing some time after the last move, and no other one is starting.
 func (l *leader) beyondHelp(s snapshot) bool {
-	failed := l.get().Failed
+	failed := l.roll.Failed
 	undecided := func(g api.Service) bool {
 		return g.Owner != 0 && drill.Serves(&g) != nil && !slices.Contains(failed, g.Name)
 	}
@@ -81,42 +80,43 @@ func (l *leader) beyondHelp(s snapshot) bool {
 
 // sayOutcome says in what state windDown leaves the cluster. err is the end of its wait.
 func (l *leader) sayOutcome(ctx context.Context, err error) {
-	if ctx.Err() != nil || errors.Is(err, errHalted) {
+	if ctx.Err() != nil {
 		return
 	}
-	r := l.get()
+	r := l.roll
 	for _, g := range l.failed(l.seen) {
 		if err != nil && g.CopyOf == "" && mustLeave(r, g) {
-			l.say(ctx, "%s stays on %s: no node without the update can take it.", status.Short(g.Name), g.OwnerName)
+			l.run.Sayf("%s stays on %s: no node without the update can take it.", status.Short(g.Name), g.OwnerName)
 		}
 	}
 	if err != nil {
-		l.say(ctx, `The services need your attention: %v. "haobox status" says what to do.`, err)
+		l.run.Sayf(`The services need your attention: %v. "haobox status" says what to do.`, err)
 	} else {
-		l.say(ctx, "All services run.")
+		l.run.Sayf("All services run.")
 	}
 	for _, n := range r.Nodes {
 		if n.Standby {
-			l.say(ctx, "%s stays on standby.", n.Name)
+			l.run.Sayf("%s stays on standby.", n.Name)
 		}
 	}
 }
 
 // blame records that services have failed.
-func (l *leader) blame(ctx context.Context, services ...string) {
+func (l *leader) blame(services ...string) {
 	for _, name := range services {
-		if !slices.Contains(l.get().Failed, name) {
-			_ = l.update(ctx, func(r *api.Roll) { r.Failed = append(r.Failed, name) }) // Or with the next line.
+		if !slices.Contains(l.roll.Failed, name) {
+			l.roll.Failed = append(l.roll.Failed, name)
+			l.run.Update()
 		}
 	}
 }
 
 // blameUnserved counts the services as failed that did not serve when the time limit ended.
-func (l *leader) blameUnserved(ctx context.Context) {
-	r := l.get()
+func (l *leader) blameUnserved() {
+	r := l.roll
 	for _, g := range l.seen.st.Services {
 		if g.State.Running() && drill.Serves(&g) != nil {
-			l.blame(ctx, g.Name)
+			l.blame(g.Name)
 		}
 	}
 	for i, err := range l.unserved(l.seen) {
@@ -124,14 +124,14 @@ func (l *leader) blameUnserved(ctx context.Context) {
 			continue
 		}
 		for _, g := range l.monitor.behind(l.seen, r, r.Services[i]) {
-			l.blame(ctx, g.Name)
+			l.blame(g.Name)
 		}
 	}
 }
 
 // failed returns the services that have failed in this attempt, and are still wanted.
 func (l *leader) failed(s snapshot) (all []*api.Service) {
-	for _, name := range l.get().Failed {
+	for _, name := range l.roll.Failed {
 		if g := s.st.Service(name); !unwanted(g) {
 			all = append(all, g)
 		}
@@ -155,7 +155,7 @@ func (l *leader) fallBack(ctx context.Context, s snapshot) (unfinished error) {
 			if errors.Is(err, errBusy) {
 				delete(l.stopping.underWay, m)
 			} else if err != nil {
-				l.say(ctx, "  Could not %v.", err)
+				l.run.Sayf("  Could not %v.", err)
 			}
 		default:
 		}
@@ -176,7 +176,7 @@ func (l *leader) fallBack(ctx context.Context, s snapshot) (unfinished error) {
 // moveBack requests the move of a failed service, or of the one that it has to run with. It forces nothing, so a
 // database moves only to a replica that has caught up. It returns nil if no move is needed, or none is left to try.
 func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service, moving map[string]bool) (left error) {
-	r := l.get()
+	r := l.roll
 	if g.CopyOf != "" || !mustLeave(r, g) {
 		return nil
 	}
@@ -202,7 +202,7 @@ func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service, movin
 			if err != nil || !arrives(plan, g.Name, to) {
 				continue
 			}
-			l.say(ctx, "  Moving %s back to %s, which this roll has not updated.", status.Short(x.Name), to)
+			l.run.Sayf("  Moving %s back to %s, which this roll has not updated.", status.Short(x.Name), to)
 			done := make(chan error, 1)
 			l.stopping.underWay[m], moving[x.Name] = done, true
 			go func() { done <- l.requestMove(ctx, action, m.service, s.st.Node(to)) }()
@@ -215,7 +215,7 @@ func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service, movin
 // exclude puts an updated node back on standby if a failed service would otherwise return to it, or if that is a copy,
 // which cannot move. That also moves the node's other services, so it is not done for every failure.
 func (l *leader) exclude(ctx context.Context, s snapshot, g *api.Service) error {
-	r := l.get()
+	r := l.roll
 	n := s.st.Node(attractor(r, g))
 	if n != nil && n.Standby {
 		l.stopping.excluded[n.Name] = true
@@ -231,9 +231,10 @@ func (l *leader) exclude(ctx context.Context, s snapshot, g *api.Service) error 
 	if !s.canSpare(n.Name, plan) {
 		return nil
 	}
-	l.say(ctx, "  Putting %s back on standby, so that %s stays away from it.", n.Name,
+	l.run.Sayf("  Putting %s back on standby, so that %s stays away from it.", n.Name,
 		status.Short(g.ConfiguredName()))
-	err = l.update(ctx, func(r *api.Roll) { r.Node(n.Name).Standby = true })
+	r.Node(n.Name).Standby = true
+	err = l.run.Save(ctx)
 	if err == nil {
 		err = l.beginStandby(ctx, n)
 	}

@@ -132,8 +132,8 @@ func (r *Run) LeaveCluster(ctx context.Context) {
 func (r *Run) publish(ctx context.Context) error {
 	here, o := locate(ctx, r.Node.Env), r.Operation()
 	to := here.others()
-	if o.State != api.OperationRunning && len(here.members) == 0 { // They are waiting for the result.
-		to = r.replicaNames()
+	if o.State != api.OperationRunning && r.policy.Offline { // The nodes that it has stopped need the result, too.
+		to = slices.Compact(slices.Sorted(slices.Values(append(to, r.replicaNames()...))))
 	}
 	known, answers, err := here.share(ctx, to, Offer{record{o}, o.Kind})
 	r.mu.Lock()
@@ -148,6 +148,8 @@ func (r *Run) publish(ctx context.Context) error {
 		return errNoQuorum
 	case !r.policy.Pinned && len(answers) == 0 && slices.ContainsFunc(r.replicaNames(), here.member):
 		return errors.New(`no other member has stored it; see "systemctl status haobox-ricci.socket" there`)
+	case o.Fault != "" && len(answers) > 0: // The full disk that made a step fail must not prevent the undo.
+		return nil
 	}
 	return err
 }

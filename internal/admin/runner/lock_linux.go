@@ -18,6 +18,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/util/idle"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -37,7 +38,7 @@ const (
 
 // lock is the hold of this process on the lock. Both parts end with the process, so it is never left behind.
 type lock struct {
-	unlockNode, leaveGroup func()
+	unlockNode, leaveGroup, allowExit func()
 	// clustered says that it holds the group, too.
 	clustered atomic.Bool
 }
@@ -45,6 +46,7 @@ type lock struct {
 func (l *lock) release() {
 	l.leaveGroup()
 	l.unlockNode()
+	l.allowExit()
 }
 
 // acquire takes the lock without waiting for its holder. title is for those who are refused.
@@ -60,7 +62,7 @@ func acquire(ctx context.Context, env platform.Env, title string) (*lock, site, 
 	}
 	_ = f.Truncate(0)
 	_, _ = f.WriteString(title) // A full disk must not keep the holder from its work.
-	l := &lock{unlockNode: unlock, leaveGroup: func() {}}
+	l := &lock{unlockNode: unlock, leaveGroup: func() {}, allowExit: idle.Hold()}
 	if here.member(here.local) {
 		if err := l.enter(ctx, here, title); err != nil {
 			l.release()

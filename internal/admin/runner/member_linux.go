@@ -125,7 +125,7 @@ func (m Member) choose(ctx context.Context, in Selection) (o api.Operation, owne
 	case rootOnly(o) && rpc.OriginOf(ctx).Console != "":
 		return o, nil, rpc.Errorf(rpc.Forbidden, "only root on a node may resume or cancel %s", o.Title)
 	case o.Leader != here.local && (m.policy(o).Pinned || o.Unlocked):
-		return o, nil, errors.New("run this on " + o.Leader) //PEER
+		return o, here.peers().Node(o.Leader), nil
 	}
 	return o, nil, nil
 }

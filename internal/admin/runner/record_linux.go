@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
@@ -74,6 +75,8 @@ func (s site) cluster() string {
 	return s.conf.Name
 }
 
+func (s site) peers() peer.Client { return peer.Client{Env: s.env, Conf: s.conf} }
+
 func (s site) member(node string) bool { return slices.Contains(s.members, node) }
 
 func (s site) others() []string {
@@ -117,7 +120,12 @@ func (s site) share(ctx context.Context, nodes []string, in Offer) (record, map[
 	ctx, cancel := context.WithTimeout(ctx, exchangeLimit)
 	defer cancel()
 	answers := map[string]Holding{}
-	_ = ctx //PEER
+	for _, reply := range peer.CallAll(ctx, s.peers(), nodes, Exchange, in) {
+		if reply.Err == nil {
+			answers[reply.Node] = reply.Out
+			known, _ = known.merge(reply.Out.Operations...)
+		}
+	}
 	known, err = s.store(known...)
 	return known, answers, err
 }
@@ -148,6 +156,23 @@ func (s site) answer(in Offer) (Holding, error) {
 		}
 	}
 	return out, err
+}
+
+// Token is a fencing token. A leader sends it with an order that must not be carried out once it has been replaced.
+type Token struct {
+	Kind       string `json:"kind"`
+	Generation int64  `json:"generation"`
+	Term       uint64 `json:"term"`
+}
+
+// TokenOf returns the token of an operation's present leader.
+func TokenOf(o api.Operation) Token { return Token{o.Kind, o.Generation, o.Term} }
+
+// Outdated reports whether this node knows of a later leader, or cannot tell.
+func (t Token) Outdated(env platform.Env) bool {
+	known, err := open(env).read()
+	o := known.of(t.Kind)
+	return err != nil || o.Generation > t.Generation || o.Generation == t.Generation && o.Term > t.Term
 }
 
 // reader is for those who read the record several times a second. It parses the files only when the record is new.

@@ -10,20 +10,15 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/idle"
 	"github.com/haobox/haobox/platform"
 )
 
 // remindEvery is how often an interrupted operation is offered to the members, for those that have joined. Our choice.
 const remindEvery = 10 * time.Second
 
-// Active reports whether this node's worker must stay awake, because an operation is unfinished.
-func Active(env platform.Env) bool {
-	known, _ := open(env).read() // A record that cannot be read cannot be supervised.
-	return lockedHere(env) || slices.ContainsFunc(known, api.Operation.Unfinished)
-}
-
 // Supervise watches the leaders of running operations until ctx ends, and takes over from those that are lost. It calls
-// log for each start, step and end. An operation that it has taken over ends with the process, like any other.
+// log for each start, step and end. It keeps the worker from exiting while an operation is unfinished.
 func (m Member) Supervise(ctx context.Context, log func(line string)) {
 	env := m.Node.Env
 	var logger sync.WaitGroup
@@ -31,10 +26,15 @@ func (m Member) Supervise(ctx context.Context, log func(line string)) {
 	logger.Go(func() { audit(ctx, env, log) })
 	var due, confirmed time.Duration
 	var watched api.Operation
+	awake := func() {}
 	file := reader{env: env}
 	for now := range platform.Poll(ctx, env.Clock, readEvery, platform.NoLimit) {
 		known, _ := file.read() // The next round tries again.
 		o := known.current()
+		awake()
+		if o.Unfinished() {
+			awake = idle.Hold()
+		}
 		if o.ID != watched.ID || o.Term != watched.Term || o.Serial != watched.Serial {
 			watched, confirmed, due = o, now, min(due, now+shareEvery)
 		}

@@ -155,6 +155,9 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindRolling:     logs,
 		health.KindRollStopped: logs,
 
+		health.KindOperationRunning:     logs,
+		health.KindOperationInterrupted: logs,
+
 		kindSilent:       f.openNode,
 		kindNotConnected: func(x f) []button { return x.offer("Connect", "connect", "name", x.object) },
 		kindDrifted:      all(f.activate, history),

@@ -45,8 +45,8 @@ type Facts struct {
 	Proofs []api.ProofStatus
 	// Drills are the last results of drills. It is empty if fenced does not say.
 	Drills []api.DrillResult
-	// Roll is the last roll. It is nil if there was none, or if fenced does not say.
-	Roll *api.Roll
+	// Operations are the latest long operation of each kind. Only root gets them.
+	Operations []api.Operation
 	// Rivals is what the nodes found that starts resources outside the cluster.
 	Rivals []api.Finding
 	// RivalsFresh is true if they were asked for that just now, so that their older reports on it do not count.
@@ -139,7 +139,7 @@ func Judge(f Facts) *Page {
 	p.judgeReports(f)
 	p.explainJoining()
 	p.judgeDrills(f)
-	p.judgeRoll(f.Roll)
+	p.judgeOperations(f.Operations)
 	return p.finish(f)
 }
 

@@ -66,6 +66,7 @@ func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) 
 				d.Debugf("the listener's connection ended: %v", err)
 			}
 		})
+		go nodeapi.Runner(operate.Local{Node: o.Rollout}).Supervise(ctx, func(line string) { d.Infof("%s", line) })
 		if len(held) > 0 {
 			go whenIdle(ctx, func() { d.Stop(nil) })
 		}

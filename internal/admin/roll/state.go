@@ -1,0 +1,122 @@
+package roll
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// Roll is the recorded state of a roll. Nodes of different releases exchange it as JSON, so a field keeps its name and
+// its meaning. It has the command line, so only root gets to see it.
+type Roll struct {
+	Request
+	// Nodes are in the order of their turns.
+	Nodes []Node `json:"nodes"`
+	// Services are those that ran at the beginning, without copies, and then the URLs of the request.
+	Services []Service `json:"services"`
+	// Copies are the full names of the services with copies that ran at the beginning.
+	Copies []string `json:"copies,omitempty"`
+	// Failures has the time of each service's last failure before this attempt, by its full name.
+	Failures map[string]time.Time `json:"failures,omitempty"`
+	// Failed are the full names of the services and copies that have failed in this attempt.
+	Failed []string `json:"failed,omitempty"`
+}
+
+// Request is what a person has asked for.
+type Request struct {
+	// Command is the program and its arguments. It is empty if the nodes only reboot.
+	Command []string `json:"command,omitempty"`
+	Reboot  bool     `json:"reboot,omitempty"`
+	// Only names the nodes in their order. If it is empty, the roll takes all, and chooses the order.
+	Only []string `json:"only,omitempty"`
+	// URLs are what clients ask, besides the addresses of the services.
+	URLs []string `json:"urls,omitempty"`
+	// TimeoutSeconds bounds the command, and each other wait.
+	TimeoutSeconds int `json:"timeout_seconds"`
+	// SettleSeconds is how long services that have moved must run well before the roll goes on.
+	SettleSeconds int `json:"settle_seconds"`
+	// Adaptive says that evidence replaces SettleSeconds: only the services that have started are watched, and those with
+	// a health check only until that has shown that they work.
+	Adaptive bool `json:"adaptive,omitempty"`
+}
+
+// Result is a roll as the command shows it. In State, "stopped" stands for interrupted, and "aborted" for cancelled.
+type Result struct {
+	api.OperationSummary
+	Roll
+	Cluster string `json:"cluster"`
+	Attempt int    `json:"attempt"`
+	// Log has the last lines of the progress, and Dropped counts those before them.
+	Log     []string `json:"log"`
+	Dropped int      `json:"dropped,omitempty"`
+}
+
+// Step is how far a node has come.
+type Step string
+
+// The steps of a node, in their order.
+const (
+	StepPending Step = "pending"
+	StepDrain   Step = "drain"
+	StepCommand Step = "command"
+	StepReboot  Step = "reboot"
+	StepRejoin  Step = "rejoin"
+	StepDone    Step = "done"
+)
+
+// Node is one node of a roll.
+type Node struct {
+	Name string `json:"name"`
+	// Step is the one that has begun.
+	Step Step `json:"step"`
+	// Standby says that the roll has put the node on standby, or is about to. It ends no standby of a person.
+	Standby bool `json:"standby,omitempty"`
+	// BootID is that of the node when it was told to reboot.
+	BootID string `json:"boot_id,omitempty"`
+}
+
+// Service is what has happened to a service during a roll.
+type Service struct {
+	// Name is the full name. It is "" in the row of a URL of the request.
+	Name string `json:"name,omitempty"`
+	// Owner is the node on which it was last seen to run.
+	Owner string `json:"owner,omitempty"`
+	Moves int    `json:"moves"`
+	// Home is the node on which it served when the present turn began.
+	Home string `json:"home,omitempty"`
+	// Prefers is the last node to which it has failed back, or "".
+	Prefers string `json:"prefers,omitempty"`
+	// URL is what a client asks, or "". Client has the sums of all steps.
+	URL    string           `json:"url,omitempty"`
+	Client *api.DrillClient `json:"client,omitempty"`
+}
+
+// Current returns the first node that is not done, or nil.
+func (r *Roll) Current() *Node {
+	for i := range r.Nodes {
+		if r.Nodes[i].Step != StepDone {
+			return &r.Nodes[i]
+		}
+	}
+	return nil
+}
+
+// Node returns a node by its name, or nil if the roll leaves it out.
+func (r *Roll) Node(name string) *Node {
+	for i := range r.Nodes {
+		if r.Nodes[i].Name == name {
+			return &r.Nodes[i]
+		}
+	}
+	return nil
+}
+
+// Service returns the row of a service by its full name. It is empty if the service has none.
+func (r *Roll) Service(name string) Service {
+	for _, row := range r.Services {
+		if row.Name == name {
+			return row
+		}
+	}
+	return Service{}
+}
