@@ -18,6 +18,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/edit"
@@ -25,6 +28,7 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/testskip"
@@ -81,6 +85,12 @@ func (v visit) check(err error) {
 	if err != nil {
 		v.Fatal(err)
 	}
+}
+
+func call[In, Out any](v visit, n *watched, op rpc.Operation[In, Out], in In) {
+	v.Helper()
+	_, err := op.Call(v.ctx, n.Client, in)
+	v.check(err)
 }
 
 func (v visit) until(what string, holds func() bool) {
@@ -167,13 +177,16 @@ func (v visit) maintenance() {
 		s.Votes != 2 || s.Node != "BILLING1" {
 		v.Errorf("the status: %+v", s)
 	}
-	v.check(n.Run(v.ctx, client.Standby("BILLING2", false, 0), client.FreezeService("reports", false)))
+	reports := service.Request{Service: "reports"}
+	call(v, n, maintenance.Standby, maintenance.StandbyRequest{Node: "BILLING2", Off: true})
+	call(v, n, service.Thaw, reports)
 	v.until("the maintenance is over", n.good)
-	v.check(n.Run(v.ctx, client.RestartService("reports"), client.DisableService("reports"),
-		client.StartService("reports", "BILLING2")))
+	call(v, n, service.Restart, reports)
+	call(v, n, service.Stop, reports)
+	call(v, n, service.Start, service.Placement{Request: reports, Node: "BILLING2"})
 	v.until("the service has moved", n.runs("reports", "BILLING2"))
-	all, err := client.CallProve.On(v.ctx, n.Client, client.ProofOrder{})
-	if proofs := client.DeviceProofs(all); len(proofs) != 2 || !proofs[1].OK || proofs[1].Node != "BILLING2" ||
+	call(v, n, operate.CheckFencing, operate.FenceCheck{})
+	if proofs, err := n.FenceProofs(v.ctx); len(proofs) != 2 || !proofs[1].OK || proofs[1].Node != "BILLING2" ||
 		proofs[1].Device != "ZVMPOWER" {
 		v.Errorf("the proofs: %+v, %v", proofs, err)
 	}
@@ -201,8 +214,8 @@ func (v visit) repair() {
 	v.check(err)
 	doc.Root.SetAttr("config_version", "2")
 	doc.Root.Child("fencedevices").Child("fencedevice").SetAttr("login", "CMANAGER")
-	apply := client.CallApply.Step("applying", client.Application{Text: doc.Bytes()})
-	v.check(n.Run(v.ctx, apply))
+	apply := operate.Application{XML: operate.XMLOf(doc)}
+	call(v, n, operate.ApplyConfig, apply)
 	// ARCHIVE2 comes back with the old z/VM user, so it could not fence ARCHIVE1. luci offers "Activate Version 2".
 	v.until("ARCHIVE2 is back", func() bool {
 		conn, err := net.Dial("tcp", fmt.Sprintf("%s32:%d", v.network, ricci.Port))
@@ -211,7 +224,7 @@ func (v visit) repair() {
 				return x.Name == "ARCHIVE2" && x.Fencing == "member"
 			})
 	})
-	v.check(n.Run(v.ctx, apply))
+	call(v, n, operate.ApplyConfig, apply)
 	v.until("ARCHIVE has recovered", func() bool { return n.good() && n.status.Load().RunningVersion == 2 })
 }
 

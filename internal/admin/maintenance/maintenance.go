@@ -291,31 +291,3 @@ func (e evacuation) waitWhileAny(
 	}
 	return st, nil
 }
-
-// AssumeIdle tells rgmanager that a member without rgmanager runs no services, on the word of the person by. It calls
-// confirm first, and sends nothing if that fails. awaited reports whether any service was waiting for the node.
-func AssumeIdle(
-	ctx context.Context, env platform.Env, n *api.Node, by string, confirm func() error,
-) (awaited bool, err error) {
-	switch {
-	case n.RGManager:
-		return false, fmt.Errorf("rgmanager runs on %s and knows what it runs; to move its services away: "+
-			"stop rgmanager there, or use haobox service move", n.Name)
-	case !n.Online:
-		return false,
-			fmt.Errorf("%s is not a member of the cluster; if it is off, tell fenced: haobox fence confirm %[1]s",
-				n.Name)
-	}
-	err = confirm()
-	if err != nil {
-		return false, err
-	}
-	a, err := api.NewClient(env.FS).AssumeIdle(ctx, api.Idle{Node: n.ID, By: by})
-	if err != nil {
-		return false, fmt.Errorf("tell rgmanager: %w", err)
-	}
-	if a.Code != api.ResultOK && a.Code != api.ResultInvalid {
-		return false, fmt.Errorf("%s: %s", n.Name, a.Code)
-	}
-	return a.Code == api.ResultOK, nil
-}

@@ -270,10 +270,8 @@ func unhealthy(s *api.Service, reason string) error {
 	if !strings.Contains(reason, s.Unhealthy()) {
 		reason = shortName(s.Name) + " " + s.Unhealthy()
 	}
-	if s.Health.Output != "" {
-		reason += fmt.Sprintf("; it answers %q", s.Health.Output)
-	}
-	return fmt.Errorf(`%s; see "haobox why %s"`, reason, shortName(s.Name))
+	reason = fmt.Sprintf(`%s; see "haobox why %s"`, reason, shortName(s.Name))
+	return errors.New(api.WithAnswer(reason, s.Health.Output))
 }
 
 // settle waits until a service is at rest, and returns its state. It does not wait for a health check, which would

@@ -72,20 +72,19 @@ func TestActions(t *testing.T) {
 		}
 	}
 
-	// A start of a running service would be a relocation.
-	before := nodes[0].Asked() + nodes[1].Asked()
+	// A start leaves a running service where it is.
 	b.click("Service Groups").fill("Select web", "on").click("Start").sees("already running on n2")
-	if after := nodes[0].Asked() + nodes[1].Asked(); after != before {
-		t.Errorf("a node was asked to start what is running:\n%s", after)
+	if starts := nodes[0].Starts("web") + nodes[1].Starts("web"); starts != 6 {
+		t.Errorf("web was started again, and has %d starts", starts)
 	}
 
 	// A service that cannot be stopped has failed. A start needs a second look.
 	nodes[1].Jam("web")
-	b.click("web", "Restart", "Restart")
+	b.click("web", "Restart", "Restart").awaitsFailure("script:web")
 	// The task can end while luci still has "stopping" from a node, and that offers a start as well.
 	c.settle("c", func(s *status.Status) bool { return len(s.Services) == 1 && s.Services[0].State == "failed" })
-	b.awaits("Failed while restarting web", "Start on n1", "script:web")
-	b.click("Start on n1").sees("can destroy data")
+	b.open("/cluster/c/" + web).awaits("Start on n1")
+	b.click("Start on n1").sees("can destroy its data")
 	if nodes[0].Runs("web") {
 		t.Error("the failed service was started on a second node")
 	}
@@ -95,11 +94,20 @@ func TestActions(t *testing.T) {
 func TestActions_NameOthers(t *testing.T) {
 	c := newConsole(t)
 	const dependent = `<service name="app" require="service:web"/></rm>`
-	c.manage(strings.Replace(sample("c", "n1", "n2"), "</rm>", dependent, 1), "n1", "n2")
+	nodes := c.manage(strings.Replace(sample("c", "n1", "n2"), "</rm>", dependent, 1), "n1", "n2")
 	b := c.as(root)
 	b.open("/cluster/c/services/app").awaits("Running on n1")
 	b.open("/cluster/c/services/web").awaits("Move to n2").click("Move to n2").sees("app moves from n1 to n2")
-	b.click("Cancel", "Stop").sees("app stops on n1")
+	b.click("Cancel", "Stop").sees("stays stopped").click("Stop").sees("app stops on n1").click("Cancel")
+
+	// What was done before a question is not done again after it.
+	b.post("/cluster/c/service-action?do=restart&name=app&name=web&again=patiently", nil).click("Restart").
+		sees("Go on?").click("Restart")
+	c.finished()
+	if asked := nodes[0].Asked() + nodes[1].Asked(); strings.Count(asked, `service.restart "app"`) != 1 ||
+		nodes[0].Starts("web") != 2 {
+		t.Errorf("app and web were not restarted once each:\n%s", asked)
+	}
 }
 
 // TestRelocate_StartsNoProcess: between the click and rgmanager, which runs the agents, nobody starts a process.
@@ -118,7 +126,7 @@ func TestRelocate_StartsNoProcess(t *testing.T) {
 		t.Errorf("before the relocation:\n%s\nafter it:\n%s", before, after)
 	}
 	asked := nodes[0].Asked() + nodes[1].Asked()
-	if !strings.Contains(asked, `haobox/cluster_request name="relocate web on node 2"`) {
+	if !strings.Contains(asked, `service.move "web"`) {
 		t.Errorf("no node was asked to relocate:\n%s", asked)
 	}
 

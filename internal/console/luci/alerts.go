@@ -5,9 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -97,7 +96,6 @@ func (r configPages) testAlerts() error {
 	if err := r.record(); err != nil {
 		return err
 	}
-	results := make([][]client.Delivery, len(nodes))
 	errs := parallel.Run(len(nodes), func(i int) (err error) {
 		p := r.scope.state.peer(nodes[i])
 		if p == nil {
@@ -105,26 +103,17 @@ func (r configPages) testAlerts() error {
 		}
 		err = p.reachable()
 		if err == nil {
-			results[i], err = p.client.TestAlerts(r.Context(), name)
+			_, err = operate.TestAlerts.Call(r.Context(), p.client, operate.AlertTest{Name: name})
 		}
 		return err
 	})
 	var delivered []string
 	for i, node := range nodes {
-		var faults []string
-		for _, d := range results[i] {
-			if d.Error != "" {
-				faults = append(faults, d.Alert+": "+d.Error)
-			}
-		}
-		if errs[i] != nil {
-			faults = append(faults, errs[i].Error())
-		}
-		if faults == nil {
+		if errs[i] == nil {
 			delivered = append(delivered, node)
 			continue
 		}
-		text := r.scope.redact("the test from " + node + " has failed: " + strings.Join(faults, "; "))
+		text := r.scope.redact("the test from " + node + " has failed: " + errs[i].Error())
 		r.failure = errors.New(quoted(text, maxOutcome))
 		r.notify(bad, "%s", sentence(r.failure))
 	}

@@ -6,21 +6,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
-	"github.com/haobox/haobox/internal/admin/why"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/webapi"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/parallel"
 	release "github.com/haobox/haobox/internal/util/version"
@@ -105,48 +100,6 @@ func (r clusterAnswers) listClusters(in webapi.Search) (all []webapi.ClusterSumm
 	return all, nil
 }
 
-// callContact has the node with the best view carry out a call. It does not use what luci has seen earlier: a
-// program asks right after its change.
-func callContact[In, Out any](r *clusterScope, call client.Call[In, Out], in In) (out Out, err error) {
-	if err := r.state.contact.reachable(); err != nil {
-		return out, err
-	}
-	out, err = call.On(r.Context(), r.state.contact.client, in)
-	r.withhold(out)
-	return out, err
-}
-
-// changeContact is callContact for a call that changes something. It records the action first.
-func changeContact[In, Out any](
-	r *clusterScope, action string, call client.Call[In, Out], in In,
-) (out Out, err error) {
-	r.action = action
-	if err := r.record(); err != nil {
-		return out, err
-	}
-	out, err = callContact(r, call, in)
-	if err != nil && r.redact(err.Error()) != err.Error() { // It may quote an agent.
-		err = errors.New(r.redact(err.Error()))
-	}
-	return out, err
-}
-
-func (r clusterAnswers) getHealth(none) (*health.Page, error) {
-	return callContact(r.scope, client.CallPage, none{})
-}
-
-func (r clusterAnswers) getStatus(none) (*api.Status, error) {
-	return callContact(r.scope, client.CallStatus, none{})
-}
-
-func (r clusterAnswers) getWhy(in webapi.Subject) (why.Explanation, error) {
-	return callContact(r.scope, client.CallWhy, in.Subject)
-}
-
-func (r clusterAnswers) getPlan(in api.PlanRequest) (api.Plan, error) {
-	return callContact(r.scope, client.CallPlan, in.Event)
-}
-
 func (r clusterAnswers) getTimeline(none) ([]status.Mark, error) { return r.scope.marks() }
 
 func (r clusterAnswers) getLogs(in webapi.LogQuery) (out webapi.Logs, err error) {
@@ -190,29 +143,6 @@ func (r clusterAnswers) listTasks(none) (all []webapi.Task, err error) {
 	return all, nil
 }
 
-func (r clusterAnswers) serviceRequest(in api.Request) (api.Answer, error) {
-	exists := func(name string) bool {
-		return findService(r.scope.state.conf.Doc, groupOf(r.scope.state.conf, status.Short(name))) != nil
-	}
-	in.Service = config.FullName(in.Service, exists)
-	action := quoted(capital(in.Action)+" "+status.Short(in.Service), maxQuoted)
-	if in.Target != 0 {
-		action += fmt.Sprint(" → node ", in.Target)
-	}
-	// "service:vm:guest" is not the virtual machine, and no permission for a single service can name it.
-	_, name, _ := strings.Cut(in.Service, ":")
-	if !r.may(access.RunServices) && (strings.Contains(name, ":") ||
-		!r.scope.mayRunService(status.Short(in.Service))) {
-		r.action = action
-		return api.Answer{}, errForbidden
-	}
-	a, err := changeContact(r.scope, action, client.CallRequest, in)
-	if err == nil && a.Code != api.ResultOK {
-		r.action += ": " + a.Text
-	}
-	return a, err
-}
-
 func (r clusterAnswers) listContacts(none) (all []webapi.Contact, err error) {
 	for _, p := range r.scope.state.peers {
 		c := webapi.Contact{Name: p.Name, Host: p.Host, Port: p.Port, Fingerprint: p.Fingerprint}
@@ -241,84 +171,6 @@ func (r clusterAnswers) listDaemons(none) (all []webapi.Daemon, err error) {
 
 func (r clusterAnswers) listFenceHistory(none) ([]api.FenceOp, error) {
 	return ask(r, r.scope.state.contact, (*client.Client).FenceHistory)
-}
-
-// parseAnswer reads a cluster.conf that a node has sent.
-func parseAnswer(text []byte, err error) (*xmldoc.Document, error) {
-	if err != nil {
-		return nil, err
-	}
-	doc, err := config.Parse("cluster.conf", text)
-	if err != nil {
-		return nil, err
-	}
-	return doc, checkSize(doc)
-}
-
-func (r clusterAnswers) getConfig(none) (webapi.Config, error) {
-	b, err := r.scope.c.basis(r.Context())
-	if err != nil {
-		return webapi.Config{}, err
-	}
-	return webapi.Config{Version: config.VersionOf(b.doc), XML: r.masks.maskedText(b.doc)}, nil
-}
-
-func (r clusterAnswers) listRevisions(none) ([]api.Revision, error) { return r.scope.history() }
-
-func (r clusterAnswers) getRevision(none) (webapi.Config, error) {
-	n, doc, err := r.scope.namedRevision()
-	if _, missing := errors.AsType[client.Refusal](err); missing {
-		err = &webapi.Error{Kind: webapi.NotFound, Text: r.scope.redact(err.Error())}
-	}
-	if err != nil {
-		return webapi.Config{}, err
-	}
-	return webapi.Config{Version: n, XML: r.masks.maskedText(doc)}, nil
-}
-
-// applyConfig has a member do what "haobox apply" does there.
-func (r clusterAnswers) applyConfig(in webapi.Application) (api.Change, error) {
-	b, err := r.scope.c.basis(r.Context())
-	if err != nil {
-		return api.Change{}, err
-	}
-	if b.stopped {
-		return api.Change{}, errors.New("the cluster is not running on any node that luci reaches; " +
-			"start it, or change its file in luci with Review and Apply")
-	}
-	base := b.doc
-	if in.Base != 0 && in.Base != config.VersionOf(base) {
-		return api.Change{}, operate.ErrOutdated
-	}
-	doc, err := r.masks.unmask(base, in.XML)
-	if err != nil {
-		return api.Change{}, invalid(err)
-	}
-	if !slices.Equal(nodeNames(base), nodeNames(doc)) && !r.may(access.ChangeNodes) {
-		return api.Change{}, fmt.Errorf("change the list of nodes: %w", errForbidden)
-	}
-	in.By, in.Reason = r.user.Name, quoted(cmp.Or(in.Reason, "luci's API"), maxQuoted)
-	r.action = "Check a configuration: " + in.Reason
-	var details []string
-	if !in.Check {
-		r.action, details = "Apply a configuration"+withForce(in.Force)+": "+in.Reason, diffLines(base, doc)
-	}
-	if err := r.record(details...); err != nil {
-		return api.Change{}, err
-	}
-	var change api.Change
-	if in.Check {
-		change, err = b.check(r.Context(), doc, in.ApplyOptions)
-		err = withoutSecretsOf(err, base, doc)
-	} else {
-		change, err = r.changes.submit(submission{basis: b, next: doc, options: in.ApplyOptions})
-	}
-	if err != nil && change.Changed {
-		shown, _ := r.forAPI().withoutSecrets(change) // If that fails, the error goes without the change.
-		refused, _ := shown.(*api.Change)
-		return change, &webapi.Error{Kind: kindOf(err), Text: r.scope.redact(err.Error()), Change: refused}
-	}
-	return change, err
 }
 
 func diffLines(base, doc *xmldoc.Document) (lines []string) {

@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/internal/util/access"
 )
@@ -22,55 +20,6 @@ func (r *clusterScope) checkNode(name string) error {
 		return invalid(fmt.Errorf("the cluster has no node %.80q", name))
 	}
 	return nil
-}
-
-// maxStandbyWait lets the node say which services have not moved before actionLimit is over.
-const maxStandbyWait = actionLimit - 20*time.Second
-
-func (r clusterAnswers) setStandby(in webapi.StandbyRequest) (out webapi.Outcome, err error) {
-	if err := r.scope.checkNode(in.Node); err != nil {
-		return out, err
-	}
-	order, action := client.StandbyOrder{Node: in.Node, On: in.On, Limit: maxStandbyWait}, "End Standby: "
-	if in.WaitSeconds != nil {
-		order.Limit = time.Duration(min(max(*in.WaitSeconds, 0), int(maxStandbyWait.Seconds()))) * time.Second
-	}
-	if in.On {
-		action = "Standby: "
-	}
-	unsaved, err := changeContact(r.scope, action+in.Node, client.CallStandby, order)
-	if unsaved != "" {
-		err = errors.Join(err, errors.New(unsaved))
-	}
-	return out, err
-}
-
-func (r clusterAnswers) listFenceProofs(none) ([]api.ProofStatus, error) {
-	return callContact(r.scope, client.CallProofs, none{})
-}
-
-func (r clusterAnswers) proveFencing(in webapi.FenceCheck) ([]api.ProofStatus, error) {
-	if err := r.scope.checkNode(in.Node); err != nil {
-		return nil, err
-	}
-	action := fmt.Sprintf("Check the fence devices; node=%s; also with refused passwords: %t", in.Node, in.Insist)
-	return changeContact(r.scope, action, client.CallProve, client.ProofOrder(in))
-}
-
-func (r clusterAnswers) disarmFor(in webapi.Disarming) (out webapi.Outcome, err error) {
-	d := api.Disarm{Seconds: in.Seconds, By: r.requester()}
-	if in.Reason != "" {
-		d.By += ": " + in.Reason
-	}
-	err = d.Check()
-	if err == nil && d.Seconds == 0 { // That would arm it.
-		err = errors.New("seconds must be 1 at least")
-	}
-	if err != nil {
-		return out, invalid(err)
-	}
-	action := fmt.Sprintf("Disarm for %v (%s)", time.Duration(d.Seconds)*time.Second, r.scope.redact(d.By))
-	return out, r.scope.runOn(r.scope.state.contact, action, "The cluster is disarmed.", client.Disarm(d))
 }
 
 // admitDrill makes the checks of drillPage, and returns the node that is to lead the drill.

@@ -11,9 +11,12 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
+	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -50,6 +53,8 @@ type nodeCall struct {
 	in any
 	// on is the node that the options name, or nil.
 	on *peer
+	// secrets has those of the cluster, and those of a cluster.conf in the input.
+	secrets *config.Redactor
 }
 
 func (r *nodeCall) serve(to route) error {
@@ -63,13 +68,17 @@ func (r *nodeCall) serve(to route) error {
 	if !r.scope.permits(r.row.Spec, r.in) {
 		return errForbidden
 	}
+	diff, err := r.unmaskInput()
+	if err != nil {
+		return err
+	}
 	if r.action != "" {
-		if err := r.record(switchesOf(r.in)...); err != nil {
+		if err := r.record(append(switchesOf(r.in), diff...)...); err != nil {
 			return err
 		}
 	}
 	call := rpc.Request{Operation: r.row.Name, Input: must(json.Marshal(r.in)),
-		Origin: rpc.Origin{User: r.user.Name}, Answers: r.options.Answers}
+		Origin: rpc.Origin{User: r.user.Name, Call: r.options.Call}, Answers: r.options.Answers}
 	if r.Header.Get("Accept") == webapi.Stream {
 		r.api.streamed = true
 		rpc.Respond(r.Context(), r.w, r, call)
@@ -109,6 +118,40 @@ func (r *nodeCall) decode() (err error) {
 		return fmt.Errorf("luci is not connected to a node %.80q", r.options.On)
 	}
 	return nil
+}
+
+// fileIn returns the cluster.conf in the input or output that v points to, or nil if there is none.
+func fileIn(v any) *operate.XML {
+	if s := reflect.Indirect(reflect.ValueOf(v).Elem()); s.Kind() == reflect.Struct {
+		for f, value := range s.Fields() {
+			if f.Type == reflect.TypeFor[operate.XML]() && !value.IsZero() {
+				return value.Addr().Interface().(*operate.XML)
+			}
+		}
+	}
+	return nil
+}
+
+// unmaskInput puts the secrets back into a cluster.conf in the input, and returns the lines that it changes.
+func (r *nodeCall) unmaskInput() (diff []string, err error) {
+	r.secrets = r.scope.state.conf.Redactor()
+	file := fileIn(r.in)
+	if file == nil {
+		return nil, nil
+	}
+	b, err := r.scope.c.basis(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	doc, err := as[masker](r.request).unmask(b.doc, string(*file))
+	if err != nil {
+		return nil, invalid(err)
+	}
+	if !slices.Equal(nodeNames(b.doc), nodeNames(doc)) && !r.may(access.ChangeNodes) {
+		return nil, fmt.Errorf("change the list of nodes: %w", errForbidden)
+	}
+	*file, r.secrets = operate.XMLOf(doc), config.RedactorOf(b.doc, doc)
+	return diffLines(b.doc, doc), nil
 }
 
 // readQuery reads the parameters of an address into the structs that into points to. It refuses an unknown one.
@@ -193,7 +236,11 @@ func (r *nodeCall) change(_ context.Context, call rpc.Request, progress func(str
 	j, err := r.scope.c.startJob(t, func(ctx context.Context, j *job) error {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		reply, lost = to.Call(ctx, call, j.progress)
+		reply, lost = to.Call(ctx, call, func(line string) { j.progress(r.secrets.Text(line)) })
+		if reply.Error != nil {
+			// This is only for changes. A viewer chooses a part of the text, and could test guesses with it.
+			tidy(reflect.ValueOf(reply.Error), r.secrets.Text)
+		}
 		return failureOf(reply, lost)
 	})
 	if err != nil {
@@ -219,13 +266,7 @@ func (r *nodeCall) change(_ context.Context, call rpc.Request, progress func(str
 
 // masked returns a reply without secrets, and without the output of applications that the user may not see.
 func (r *nodeCall) masked(reply rpc.Reply) (rpc.Reply, error) {
-	if e := reply.Error; e != nil {
-		hide := r.scope.c.forAllUsers
-		if r.row.ReadOnly { // A viewer chooses a part of this text, and could test guesses against the secrets.
-			hide = api.WithoutAnswers
-		}
-		tidy(reflect.ValueOf(e), hide)
-	}
+	tidy(reflect.ValueOf(reply.Error), api.WithoutAnswers)
 	out := reflect.New(r.row.Out)
 	if reply.Output != nil {
 		if err := json.Unmarshal(reply.Output, out.Interface()); err != nil {
@@ -236,7 +277,14 @@ func (r *nodeCall) masked(reply rpc.Reply) (rpc.Reply, error) {
 		return rpc.Reply{Error: reply.Error}, nil
 	}
 	r.scope.withhold(out.Interface())
-	tidy(out, r.scope.redact)
+	tidy(out, r.secrets.Text)
+	if file := fileIn(out.Interface()); file != nil {
+		doc, err := parseAnswer([]byte(*file), nil)
+		if err != nil {
+			return rpc.Reply{}, err
+		}
+		*file = operate.XML(as[masker](r.request).maskedText(doc))
+	}
 	output, err := json.Marshal(out.Interface())
 	return rpc.Reply{Output: output, Error: reply.Error}, err
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/admin/nodeapi"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/webapi"
@@ -137,16 +138,16 @@ func TestAPI_Access(t *testing.T) {
 	}
 
 	// A limit takes rights away, and gives none.
-	const stop = `{"action":"stop","services":["web"]}`
-	c.tokenOf("admin", "viewer").gets(200, "GET c/config", "").gets(403, "GET /users", "").
-		gets(403, "POST c/services/action", stop).gets(403, "POST c/tasks/dismiss", `{"id":"x"}`).
+	const stop, web = "POST c/service.stop", `{"service":"web"}`
+	c.tokenOf("admin", "viewer").gets(200, "GET c/config.get", "").gets(200, "POST c/config.get", "").
+		gets(403, "GET /users", "").gets(403, stop, web).gets(403, "POST c/tasks/dismiss", `{"id":"x"}`).
 		gets(403, "POST /tokens", `{"name":"more"}`).gets(200, "GET /tokens", "", `!"user":"owner"`)
-	c.tokenOf("admin", "operator").gets(428, "POST c/services/action", stop).gets(403, "GET c/pending", "")
-	c.tokenOf("view", "owner").gets(403, "POST c/services/action", stop)
-	single := c.tokenOf("single", "operator", access.RunService("web"))
-	single.gets(428, "POST c/services/action", stop)
-	for _, service := range []string{"db", "vm:web", "service:service:web"} {
-		single.gets(403, "POST c/services/request", `{"action":"disable","service":"`+service+`"}`)
+	c.tokenOf("admin", "operator").gets(409, stop, web, "rgmanager").gets(403, "GET c/pending", "").
+		gets(400, "GET c/service.stop?service=web", "", "as a POST")
+	c.tokenOf("view", "owner").gets(403, stop, web)
+	single := c.tokenOf("single", "operator", access.RunService("web")).gets(409, stop, web, "rgmanager")
+	for _, service := range []string{"", "db", "vm:web", "service:service:web"} {
+		single.gets(403, stop, `{"service":"`+service+`"}`)
 	}
 
 	// A cookie does not open the API, and a token opens no page.
@@ -278,9 +279,7 @@ func TestAPI_Operates(t *testing.T) {
 
 	// Each question has an answer, also for a viewer, and none has a password.
 	viewer := c.tokenOf("viewer", "", access.View)
-	gaps := strings.NewReplacer("{cluster}", "c", "nodes/{name}", "nodes/n1", "versions/{name}", "versions/1",
-		"agents/{name}", "agents/fence_zvmip", "revisions/{name}", "revisions/1",
-		"/why", "/why?subject=web", "/plan", "/plan?event=kill+n1")
+	gaps := strings.NewReplacer("{cluster}", "c", "nodes/{name}", "nodes/n1", "agents/{name}", "agents/fence_zvmip")
 	for _, o := range operations() {
 		asker := p
 		if o.page().needs == access.View {
@@ -291,58 +290,70 @@ func TestAPI_Operates(t *testing.T) {
 		}
 	}
 
+	inputs := map[string]string{
+		"cluster.why": "subject=web", "cluster.plan": "event=kill+n1", "service.show": "service=web",
+		"fence.show": "device=zvm",
+	}
+	for _, row := range nodeapi.Operations() {
+		if row.ReadOnly && row.Permission == access.View {
+			// Some are about things that this cluster lacks. TestDoors has their refusals.
+			if got := viewer.call("GET c/"+row.Name+"?"+inputs[row.Name], ""); got != 200 &&
+				!slices.Contains([]string{"attribute.get", "operation.follow"}, row.Name) {
+				t.Errorf("%s: status %d: %s", row.Name, got, viewer.text)
+			}
+		}
+	}
+
 	// An action answers when it is done, and asks where its page asks.
-	p.gets(200, "POST c/services/action", `{"action":"move","services":["web"],"node":"n2"}`)
+	p.gets(200, "POST c/service.move", `{"service":"web","node":"n2"}`)
 	if !nodes[1].Runs("web") {
 		t.Error("web does not run on n2")
 	}
 	c.settle("c", func(s *status.Status) bool {
 		return len(s.Services) == 1 && s.Services[0].State == "started" && s.Services[0].Node == "n2"
 	})
-	p.gets(200, "POST c/services/action", `{"action":"move","services":["web"],"node":"n2"}`, "already running")
+	p.gets(200, "POST c/service.move", `{"service":"web","node":"n2"}`, `"changed":false`)
 	p.gets(200, "GET c/incidents", "")
 	p.gets(428, "POST c/nodes/action", `{"action":"stop","nodes":["n2"]}`, "stays out of the cluster")
-	p.gets(428, "POST c/services/action", `{"action":"stop","services":["web"]}`, "stays stopped")
-	p.gets(400, "POST c/services/action", `{"action":"stop","services":["web"],"confirmed":true}`, "unknown field")
-	p.gets(400, "POST c/services/action", `{"action":"melt","services":["web"]}`, "must be one of")
+	p.gets(400, "POST c/service.stop?confirm=true", `{"service":"web"}`, "no parameter")
+	p.gets(404, "POST c/service.melt", `{"service":"web"}`, "no operation")
 	p.gets(400, "POST c/secrets", `{"name":"a"}`, "value is missing")
 	p.gets(404, "POST /nowhere", `{"a":1}`)
 
 	// A file with masks keeps its secrets, also where they have moved. A mask without a tag is refused.
-	file := p.gets(200, "GET c/config", "").field("xml")
-	p.gets(200, "POST c/config", withXML(file, ""), `"changed":false`)
+	file := p.gets(200, "GET c/config.get", "").field("xml")
+	p.gets(200, "POST c/config.apply", withXML(file, ""), `"changed":false`)
 	for text, refusal := range map[string]string{
-		viewer.gets(200, "GET c/config", "", "!***#").field("xml"): "cannot replace",
-		strings.Replace(file, "ro,password", "rw,password", 1):     "options of <netfs>",
-		strings.Replace(file, " passwd=", " shown=", 1):            "shown of <fencedevice>",
+		viewer.gets(200, "GET c/config.get", "", "!***#").field("xml"): "cannot replace",
+		strings.Replace(file, "ro,password", "rw,password", 1):         "options of <netfs>",
+		strings.Replace(file, " passwd=", " shown=", 1):                "shown of <fencedevice>",
 	} {
-		p.gets(400, "POST c/config", withXML(text, ""), refusal)
+		p.gets(400, "POST c/config.apply", withXML(text, ""), refusal)
 	}
 	renamed := strings.ReplaceAll(file, `name="zvm"`, `name="host"`)
-	p.gets(200, "POST c/config", withXML(renamed, `,"check":true`), `"changed":true`)
-	p.gets(412, "POST c/config", withXML(renamed, `,"base":7`))
-	c.tokenOf("editor", "", access.Configure).gets(403, "POST c/config",
+	p.gets(200, "POST c/config.apply", withXML(renamed, `,"check":true`), `"changed":true`)
+	p.gets(412, "POST c/config.apply", withXML(renamed, `,"base":7`))
+	c.tokenOf("editor", "", access.Configure).gets(403, "POST c/config.apply",
 		withXML(strings.Replace(file, "</clusternodes>", `<clusternode name="n3" nodeid="3"/></clusternodes>`, 1), ""))
 	nodes[0].has(t, `config_version="1"`)
-	p.gets(200, "POST c/config", withXML(renamed, `,"base":1,"reason":"rename"`), `"version":2`)
+	p.gets(200, "POST c/config.apply", withXML(renamed, `,"base":1,"reason":"rename"`), `"version":2`)
 	for _, m := range nodes {
 		if text := m.Read(config.RunningPath); !holds(text, []string{`name="host"`, "fence-hush", "odd-hush",
 			"mount-hush", "<!-- the password was old-hush -->", "!***"}) {
 			t.Errorf("%s runs with\n%s", m.Name, text)
 		}
 	}
-	p.gets(200, "GET c/revisions", "", `"by":"admin"`, `"command":"rename"`)
+	p.gets(200, "GET c/config.history", "", `"by":"admin"`, `"command":"rename"`)
 
 	// The pending changes are those of the pages.
 	p.gets(200, "POST c/pending", withXML(file, ""), `+<fencedevice name=\"zvm\"`)
 	p.gets(200, "POST c/pending/apply", `{"reviewed":"`+p.field("reviewed")+`"}`, "Version 3 is applied")
 	nodes[1].has(t, `name="zvm"`, "fence-hush", "!***")
 
-	// A task that fails is an error.
+	// An operation that fails is an error.
 	nodes[1].Jam("web")
-	p.gets(409, "POST c/services/action", `{"action":"stop","services":["web"],"confirm":true}`, "Stop web")
-	p.gets(200, "GET c/tasks", "", `"error":`)
-	p.gets(200, "GET /audit?words=rename", "", `"user":"admin"`, "with token", "+<fencedevice")
+	p.gets(409, "POST c/service.stop", `{"service":"web"}`, "could not be stopped")
+	p.gets(200, "GET /audit?words=config.apply", "", `"user":"admin"`, "with token", "+<fencedevice")
 }
 
 // notAsked are left to the tests of their pages: one takes seconds, and the other has the passwords.

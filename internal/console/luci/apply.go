@@ -9,14 +9,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -205,7 +204,7 @@ func (r configChanges) review(changes []change) *review {
 		v.effects = []notice{{idle, "The cluster is stopped, so it cannot check the change. " +
 			"The nodes keep the file, and use it when they start."}}
 	default:
-		v.take(b.check(r.Context(), v.doc, api.ApplyOptions{By: r.user.Name}))
+		v.take(b.check(r.Context(), v.doc))
 		if !v.refused() {
 			v.forcible = slices.ContainsFunc(changes, func(c change) bool { return c.Failed })
 		}
@@ -223,14 +222,13 @@ func (r configChanges) review(changes []change) *review {
 func (v *review) take(change api.Change, err error) {
 	hide := config.RedactorOf(v.base, v.doc)
 	say := func(l level, text string) notice { return notice{l, sentence(errors.New(hide.Text(text)))} }
-	_, refused := errors.AsType[client.Refusal](err)
 	switch {
 	case len(change.Problems) > 0:
 		v.forcible = true
 		for _, text := range change.Problems {
 			v.verdict = append(v.verdict, say(bad, text))
 		}
-	case refused, errors.Is(err, operate.ErrOutdated), errors.Is(err, client.ErrUnsupported):
+	case rpc.CodeOf(err) != "":
 		v.verdict = []notice{say(bad, err.Error())}
 	case err != nil:
 		v.effects = []notice{say(unknown, "the cluster could not check the change: "+err.Error())}

@@ -4,20 +4,24 @@ package luci
 
 import (
 	"bufio"
+	"context"
 	"io"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
+	"time"
 
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/nodetest"
-	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -103,50 +107,48 @@ func TestApply_ThroughTheCluster(t *testing.T) {
 // TestApply_OutlivesLuci stops luci while the cluster works on a change.
 func TestApply_OutlivesLuci(t *testing.T) {
 	c := newConsole(t)
-	nodes := run(install(t, sample("c", "n1"), "n1"))
-	var hiding, stopping atomic.Bool
-	stopped := make(chan struct{})
-	nodes[0].Tamper(func(request *xmldoc.Element) {
-		if request.Get("function") == string(ricci.BatchReport) && hiding.Load() {
-			request.SetAttr("function", "none")
-			if stopping.Swap(false) {
-				<-stopped
-			}
-		}
-	}, func(*xmldoc.Element) {})
-	c.add(nodes)
-	hiding.Store(true)
-	b := c.as(root).editWeb(restarts, "3").click("Submit", "Review and Apply")
-	go b.client.PostForm(b.address(b.target("Apply")), nil)
-	c.as(root).open("/cluster/c/review").awaits("still applying your changes")
-	// A node reports the end of a batch only once, so no request of the old luci may arrive later. luci has one
-	// request under way at a time, and is stopped while that one is held back.
-	stopping.Store(true)
-	nodetest.Eventually(t, func() string { return "the next request" }, func() bool { return !stopping.Load() })
+	n := c.manage(sample("c", "n1"), "n1")[0]
+	release := n.hold(t, "web")
+	c.beginApply(n)
 	c.stop()
-	close(stopped)
-	hiding.Store(false)
+	release()
 	c.start(c.Options)
-	c.finished()
-	c.as(root).open("/cluster/c/review").sees("no pending changes")
-	nodes[0].uses(t, 2)
+	c.as(root).open("/cluster/c/review").awaits("no pending changes", "luci was restarted")
+	nodetest.Eventually(t, func() string { return "the new script" }, func() bool { return n.Runs("db") })
 }
 
-// TestApply_LosesItsNode: a user is not kept waiting for a node that has left in the middle of a change.
-func TestApply_LosesItsNode(t *testing.T) {
+// beginApply applies a change that stops the script web, and returns while the cluster is at it.
+func (c *console) beginApply(n machine) {
+	next := strings.Replace(n.file(), "/etc/init.d/web", "/etc/init.d/db", 1)
+	check(c.t, c.cluster("c").store(func(r *record) { r.Pending[root] = []change{{ID: "1", Restore: next}} }))
+	b := c.as(root).open("/cluster/c/review")
+	go b.client.PostForm(b.address(b.target("Apply")), nil)
+	c.as(root).open("/cluster/c/review").awaits("still applying your changes")
+	n.uses(c.t, 2)
+}
+
+// TestForward_LosesItsNode: a change whose answer is lost is not sent to another node, but the next one is.
+func TestForward_LosesItsNode(t *testing.T) {
 	c := newConsole(t)
-	nodes := install(t, sample("c", "n1", "n2"), "n1", "n2")
-	run(nodes[:1])
-	c.add(nodes)
-	nodes[1].StopListener()
-	k := c.cluster("c")
-	p := k.progress(task{Node: "n2", Began: c.now(), Transaction: &transaction{}})
-	if !p.Done || p.Err == nil {
-		t.Errorf("a change: %+v", p)
+	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")
+	c.settle("c", func(s *status.Status) bool { return s.Votes == 2 })
+	k, web := c.cluster("c"), service.Request{Service: "web"}
+	to := k.endpoint(rpc.Spec(service.Stop), nil, operate.NodeName{Node: "n1"}) // n2 comes first.
+	release := nodes[0].hold(t, "web")
+	once := sync.OnceFunc(func() { nodes[1].StopListener(); release() })
+	_, err := service.Stop.Run(t.Context(), to, web, rpc.Dialog{Progress: func(string) { once() }})
+	if asked := nodes[0].Asked(); err == nil || strings.Contains(asked, service.Stop.Name) {
+		t.Errorf("got %v, and n1 was asked:\n%s", err, asked)
 	}
-	if p := k.progress(task{Node: "n2", Began: c.now()}); p.Done {
-		t.Errorf("a task that may reboot its node: %+v", p)
-	}
+	_, err = service.Stop.Call(t.Context(), to, web)
+	check(t, err)
+
+	// A connection that stays open does not keep the user waiting either.
+	nodes[1].Crash()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	k.awaitLoss(ctx, "n2")
+	check(t, ctx.Err())
 }
 
 // TestApply_Stopped: where no daemon runs, each node that answers takes the file.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -346,27 +347,15 @@ func (r nodePages) fencePage() error {
 
 // checkFencing asks all fence devices. No node can prove its own fencing, so "node" names one that should not ask.
 func (r nodePages) checkFencing() error {
-	by, insist := cmp.Or(r.scope.state.otherMember(r.FormValue("node")), r.scope.state.contact),
-		r.FormValue("insist") != ""
-	if by == nil {
-		return errNoNode
-	}
+	insist := r.FormValue("insist") != ""
 	if insist && !r.confirmed("") {
 		return r.confirm(&page{Title: "Check the fencing again?", Tab: "fences",
 			Form: &form{Button: "Check Again", Back: r.scope.back("fences"),
 				Intro: "Nothing is switched off. Each device gets its password again, even if it has refused it. " +
 					"After a few wrong ones, z/VM may lock the account."}}, "")
 	}
-	r.action = "Check the fence devices"
-	if insist {
-		r.action += ", also with refused passwords"
-	}
-	if err := r.record(); err != nil {
-		return err
-	}
-	if _, err := client.CallProve.On(r.Context(), by.client, client.ProofOrder{Insist: insist}); err != nil {
-		return err
-	}
-	r.notify(idle, "%s has asked the fence devices.", by.Name)
-	return r.redirect(r.scope.back("fences"))
+	return press(r.scope, operate.CheckFencing, order[operate.FenceList]{
+		title: "Check the fence devices", doing: "checking", tab: "fences", patient: true,
+		done: func(operate.FenceList) { r.notify(good, "The fence devices work.") },
+	}, operate.FenceCheck{Node: r.FormValue("node"), Insist: insist})
 }

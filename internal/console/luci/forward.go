@@ -140,11 +140,8 @@ func (f forwarder) callNode(ctx context.Context, p *peer, r rpc.Request, progres
 	if f.c.snapshot().member(p.Name) {
 		go func() { f.c.awaitLoss(call, p.Name); cancel() }()
 	}
-	reply, err := any(p.client).(rpc.Endpoint).Call(call, r, progress)
-	switch {
-	case err == nil:
-		return p.client.Fit(r.Operation, reply)
-	case call.Err() != nil && ctx.Err() == nil:
+	reply, err := p.client.Call(call, r, progress)
+	if err != nil && call.Err() != nil && ctx.Err() == nil {
 		err = fmt.Errorf("the result is unknown: node %s has failed before it answered; see History and Logs", p.Name)
 	}
 	return reply, err

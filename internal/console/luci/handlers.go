@@ -90,11 +90,10 @@ type servicePages struct {
 	buttons buttonMaker
 	dialogs dialogMaker
 	changes configChanges
-	tasks   taskList
 }
 
 func (servicePages) of(r *request) servicePages {
-	return servicePages{r, as[buttonMaker](r), as[dialogMaker](r), as[configChanges](r), as[taskList](r)}
+	return servicePages{r, as[buttonMaker](r), as[dialogMaker](r), as[configChanges](r)}
 }
 
 // configPages are the tab Configure, the history, and the way from a form to Apply.

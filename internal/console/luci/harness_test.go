@@ -77,6 +77,12 @@ func (m machine) uses(t *testing.T, version int) {
 	})
 }
 
+// hold makes the stop of a script wait until release is called.
+func (m machine) hold(t *testing.T, script string) (release func()) {
+	m.Write("/run/"+script+".held", "")
+	return func() { check(t, os.Remove(m.Root+"/run/"+script+".held")) }
+}
+
 // reinstall gives the node a new certificate, and returns its fingerprint.
 func (m machine) reinstall(t *testing.T) string {
 	const file = truststore.CertDir + "/cacert.pem"
@@ -496,6 +502,15 @@ func (b *browser) awaits(texts ...string) *browser {
 	nodetest.Eventually(b.t, func() string { return fmt.Sprintf("%q in\n%s", texts, textOf(b.doc)) },
 		func() bool { return holds(textOf(b.open("").doc), texts) })
 	return b
+}
+
+// awaitsFailure is sees for the error of a button. On a slow machine, that comes later as a task.
+func (b *browser) awaitsFailure(texts ...string) *browser {
+	b.t.Helper()
+	if b.status == http.StatusOK {
+		b.awaits("Failed while")
+	}
+	return b.sees(texts...)
 }
 
 func (b *browser) apply() *browser {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
 )
@@ -165,7 +166,7 @@ func distinguish(all []button) []button {
 }
 
 func (r clusterAnswers) listIncidents(none) ([]health.Incident, error) {
-	page, err := r.getHealth(none{})
+	page, err := query(r.scope, nil, operate.GetHealth, operate.HealthQuery{})
 	if err != nil {
 		return nil, err
 	}

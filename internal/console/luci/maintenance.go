@@ -10,8 +10,10 @@ import (
 	"mime"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -73,22 +75,15 @@ func (r maintenancePages) disarmPage() error {
 		Form: &form{Sections: []*section{s}, Button: "Disarm", Danger: true, Back: r.scope.url(""),
 			Intro: "Services keep running as they are, even without quorum. The cluster does not check, start or " +
 				"stop them, and no node is fenced. A node that is still missing at the end is fenced then."}}
-	return r.serveForm(p, func() (string, error) {
-		minutes, _ := strconv.Atoi(s.get("minutes").Value)
-		if minutes < 1 || minutes > longest { // 0 would arm it
-			return "", fmt.Errorf("disarm the cluster for 1 to %d minutes", longest)
-		}
-		d := api.Disarm{Seconds: minutes * 60, By: r.requester()}
-		if reason := s.get("reason"); reason.on() {
-			d.By += ": " + r.scope.redact(reason.Value)
-		}
-		if err := d.Check(); err != nil {
-			return "", err
-		}
-		length := phrase.Count(minutes, "minute")
-		return r.scope.url(""), r.scope.runOn(r.scope.state.contact, "Disarm for "+length+" ("+d.By+")",
-			"The cluster is disarmed for "+length+".", client.Disarm(d))
-	})
+	if !r.read(p.Form) {
+		return r.show(p)
+	}
+	minutes, _ := strconv.Atoi(s.get("minutes").Value)
+	length, reason := phrase.Count(minutes, "minute"), r.scope.redact(s.get("reason").Value)
+	return press(r.scope, maintenance.Disarm, order[maintenance.Arming]{
+		title: strings.TrimSuffix("Disarm for "+length+": "+quoted(reason, maxQuoted), ": "), doing: "disarming",
+		done: func(maintenance.Arming) { r.notify(good, "The cluster is disarmed for %s.", length) },
+	}, maintenance.DisarmRequest{Seconds: minutes * 60, Reason: reason})
 }
 
 // arm asks first if that will get a node fenced.
@@ -100,13 +95,15 @@ func (r maintenancePages) arm() error {
 		return r.confirm(&page{Title: "Arm the cluster?", Form: &form{Button: "Arm", Back: r.scope.back(""),
 			Intro: "The cluster will fence " + list(missing) + " at once."}}, "")
 	}
-	return r.runAndReturn(r.scope.state.contact, "Arm",
-		"The cluster is armed: it fences failed nodes and checks services.",
-		client.Disarm(api.Disarm{By: r.requester()}))
+	return press(r.scope, maintenance.Arm, order[maintenance.Arming]{title: "Arm", doing: "arming the cluster",
+		done: func(maintenance.Arming) {
+			r.notify(good, "The cluster is armed: it fences failed nodes and checks services.")
+		}}, none{})
 }
 
 func (r maintenancePages) unlockServices() error {
-	return r.runAndReturn(r.scope.state.contact, "Unlock the services", "Services may start again.", client.Unlock())
+	return press(r.scope, maintenance.Unlock, order[none]{title: "Unlock the services", doing: "unlocking",
+		done: func(none) { r.notify(good, "Services may start again.") }}, none{})
 }
 
 func (r maintenancePages) newKey() error {

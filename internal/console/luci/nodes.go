@@ -10,10 +10,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/parallel"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -103,6 +106,20 @@ func (r nodePages) nodeAction() error {
 		}
 		return r.confirm(p, word)
 	}
+	switch v.name {
+	case "standby", "standby-off":
+		return pressOnNodes(r.scope, maintenance.Standby, v, "changing the standby of", names,
+			func(n string) maintenance.StandbyRequest {
+				return maintenance.StandbyRequest{Node: n, Off: v.name == "standby-off"}
+			})
+	case "confirm":
+		r.PostForm.Del(askedField) // The user has typed the answer to the node's question.
+		return pressOnNodes(r.scope, operate.ConfirmOff, v, "confirming", names,
+			func(n string) operate.NodeName { return operate.NodeName{Node: n} })
+	case "idle":
+		return pressOnNodes(r.scope, maintenance.Idle, v, "confirming", names,
+			func(n string) maintenance.IdleRequest { return maintenance.IdleRequest{Node: n, Checked: true} })
+	}
 	r.action = v.label + ": " + strings.Join(names, ", ")
 	if err := r.record(); err != nil {
 		return err
@@ -114,6 +131,20 @@ func (r nodePages) nodeAction() error {
 	return r.redirect(r.scope.back("nodes"))
 }
 
+// pressOnNodes is press with an input for each of some nodes.
+func pressOnNodes[In, Out any](
+	r *clusterScope, op rpc.Operation[In, Out], v nodeVerb, doing string, names []string, input func(node string) In,
+) error {
+	var inputs []In
+	how := &again{Path: "node-action", Query: []string{"do", v.name}}
+	for _, name := range names {
+		inputs, how.Query = append(inputs, input(name)), append(how.Query, "name", name)
+	}
+	return press(r, op, order[Out]{
+		title: v.label + ": " + strings.Join(names, ", "), doing: doing, button: v.label, tab: "nodes", again: how,
+	}, inputs...)
+}
+
 // signsOfLife asks nodes that are said to be off. It refuses one on which the cluster runs, and warns of one that
 // answers: it may have booted since somebody switched it off.
 func (r nodePages) signsOfLife(names []string) (warnings []notice, err error) {
@@ -123,10 +154,7 @@ func (r nodePages) signsOfLife(names []string) (warnings []notice, err error) {
 	alive := make([]bool, len(names))
 	err = errors.Join(parallel.Run(len(names), func(i int) error {
 		name, p := names[i], r.scope.state.peer(names[i])
-		if !r.scope.state.unfenced(name) {
-			return fmt.Errorf("no fencing of %s is pending, so there is nothing to confirm", name)
-		}
-		if p == nil {
+		if p == nil || r.scope.state.member(name) { // The node refuses a member in its own words.
 			return nil
 		}
 		_, _, silent := p.client.Greet(ctx)
@@ -163,18 +191,11 @@ func (r nodePages) startNodeTask(v nodeVerb, name string) error {
 		steps = []client.Step{client.StopNodeUntilBoot(), client.Reboot()}
 	case "stop":
 		steps[0] = client.StopNode()
-	case "standby", "standby-off":
-		on = r.scope.state.contact
-		steps[0] = client.Standby(name, v.name == "standby", r.scope.state.conf.Outline().GraceAllowance())
 	case "fence":
 		on, steps[0] = r.scope.state.otherMember(name), client.FenceNode(name)
 		if on == nil {
 			return fmt.Errorf("cannot fence %s: no other member answers", name)
 		}
-	case "confirm":
-		on, steps[0] = r.scope.state.contact, client.ConfirmOff(name)
-	case "idle":
-		on, steps[0] = r.scope.state.contact, client.AssumeIdle(name, r.requester())
 	case "start-rgmanager":
 		steps[0] = client.StartDaemon("rgmanager")
 	case "start-fenced":

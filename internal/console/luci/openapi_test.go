@@ -32,6 +32,16 @@ var onlyForBrowsers = []string{
 	"GET /events", // it tells a page to look again
 }
 
+// forwarded has the routes of a cluster for which an operation of the node API stands.
+var forwarded = map[string]string{
+	"GET services": "service.list", "GET services/{name}": "cluster.why", "GET fences": "fence.proofs",
+	"GET versions": "config.history", "GET versions/{name}": "config.get", "GET failovers": "config.get",
+	"GET resources": "config.get", "GET alerts": "config.get", "GET cluster.conf": "config.get",
+	"POST service-action": "service.move", "POST promote": "service.promote", "POST fence-check": "fence.check",
+	"disarm": "cluster.disarm", "POST arm": "cluster.arm", "POST unlock": "cluster.unlock",
+	"POST test-alerts": "alert.test",
+}
+
 func TestAPI_HasEachPage(t *testing.T) {
 	t.Parallel()
 	pages, ids := map[string]route{}, map[string]bool{}
@@ -58,10 +68,16 @@ func TestAPI_HasEachPage(t *testing.T) {
 			t.Errorf("%s acts with the permission of a page that only shows", o.id)
 		}
 	}
-	for pattern := range pages {
+	for pattern, to := range pages {
+		if name := forwarded[strings.Replace(pattern, "/cluster/{cluster}/", "", 1)]; name != "" {
+			if row, err := nodeapi.Operations().Find(name); err != nil || row.Permission != to.needs {
+				t.Errorf("%s needs %q, but %s needs %q (%v)", pattern, to.needs, name, row.Permission, err)
+			}
+			continue
+		}
 		covered := acts[pattern] || looks[pattern] && strings.HasPrefix(pattern, "GET ")
 		if covered == slices.Contains(onlyForBrowsers, pattern) {
-			t.Errorf("all that a page can do, the API can do: name the route %s in a row of operations.go", pattern)
+			t.Errorf("all that a page can do, the API can do: name the route %s in operations.go, or above", pattern)
 		}
 	}
 }
@@ -265,7 +281,7 @@ func (d *describer) fitsQuery(in reflect.Type) bool {
 func (d *describer) nodeOperation(row rpc.Row) object {
 	parameters := []any{object{"name": "cluster", "in": "path", "required": true, "schema": object{"type": "string"}}}
 	inQuery := func(name string, optional bool, schema object) {
-		if name != "yes" && name != "confirmed" || !row.ReadOnly {
+		if !slices.Contains([]string{"yes", "confirmed", "call"}, name) || !row.ReadOnly {
 			parameters = append(parameters,
 				object{"name": name, "in": "query", "required": !optional, "schema": schema})
 		}

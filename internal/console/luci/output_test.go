@@ -57,13 +57,17 @@ func TestOutput_WhoGetsIt(t *testing.T) {
 		name := fmt.Sprint("user", i)
 		p := c.tokenOf(name, "", user.may)
 		for _, path := range []string{"status", "why?subject=web", "plan?event=disable+web"} {
-			p.gets(200, "GET c/"+path, "", "503", user.want)
+			p.gets(200, "GET c/cluster."+path, "", "503", user.want)
 		}
-		for _, path := range []string{"health", "logs", "timeline"} {
+		for _, path := range []string{"cluster.health", "logs", "timeline"} {
 			p.gets(200, "GET c/"+path, "", "!"+private)
 		}
+		p.gets(200, "GET c/service.list", "", user.want).gets(200, "GET c/service.show?service=web", "", user.want)
 		c.as(name, user.may).open("/cluster/c/services/web").awaits("Not serving", "Last output", user.want)
 	}
+
+	// The error of a button may become a task, which all users see.
+	c.as(root).post("/cluster/c/service-action?do=start&name=web", nil).awaitsFailure("503", "!"+private)
 
 	// Alerts arrive in order, so one for the failed start would come between those for the two stops.
 	clusvcadm := func(option string) { _ = nodes[0].Command(t.Context(), "clusvcadm", option, "web").Run() }

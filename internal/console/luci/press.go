@@ -28,6 +28,8 @@ type order[Out any] struct {
 	on *peer
 	// again lets the user repeat a task that has failed. It may be nil.
 	again *again
+	// word is what the user must type for a question, even if the node would take a yes.
+	word string
 	// explain adds to the page of a question. It may be nil.
 	explain func(*page)
 	// patient has the browser wait up to pageWait for the result, and not only briefWait.
@@ -69,7 +71,7 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 	if err := r.record(switchesOf(inputs[0])...); err != nil {
 		return err
 	}
-	c, answers, results := r.c, r.formAnswers(), []Out(nil)
+	c, answers, results := r.c, r.formAnswers(o.word), []Out(nil)
 	j, err := c.startJob(t, func(ctx context.Context, j *job) error {
 		for i := t.Step; i < len(inputs); i++ {
 			j.begin(i)
@@ -170,17 +172,21 @@ type formAnswers struct {
 	rpc.Answers
 	// asked is the ID of the question for which the user has typed word.
 	asked, word string
+	// required is order.word.
+	required string
 	// open is the question that the form does not answer, or nil.
 	open *rpc.Question
 }
 
-func (r *request) formAnswers() *formAnswers {
+func (r *request) formAnswers(required string) *formAnswers {
 	if !r.PostForm.Has("confirmed") {
-		return new(formAnswers)
+		return &formAnswers{required: required}
 	}
 	return &formAnswers{
-		Answers: rpc.Answers{Yes: !r.PostForm.Has(askedField), Confirmed: slices.Clone(r.PostForm[agreedField])},
-		asked:   r.PostForm.Get(askedField), word: strings.TrimSpace(r.PostForm.Get("word")),
+		Answers: rpc.Answers{
+			Yes: !r.PostForm.Has(askedField) && required == "", Confirmed: slices.Clone(r.PostForm[agreedField]),
+		},
+		asked: r.PostForm.Get(askedField), word: strings.TrimSpace(r.PostForm.Get("word")), required: required,
 	}
 }
 
@@ -189,7 +195,8 @@ const maxQuestions = 100
 
 // ask is rpc.Dialog.Ask.
 func (a *formAnswers) ask(q rpc.Question) error {
-	if q.Word != "" && q.Word == a.word && (a.Yes || q.ID == a.asked) && len(a.Confirmed) < maxQuestions {
+	q.Word = cmp.Or(q.Word, a.required)
+	if q.Word != "" && q.Word == a.word && q.ID == cmp.Or(a.asked, q.ID) && len(a.Confirmed) < maxQuestions {
 		a.Confirmed = append(a.Confirmed, q.ID)
 		return nil
 	}

@@ -109,10 +109,13 @@ func TestRemedies(t *testing.T) {
 	}
 
 	n.Jam("web")
-	b.open("/cluster/c/services/web").awaits("Restart").click("Restart", "Restart").awaits("Failed while restarting")
+	release := n.hold(t, "web")
+	b.open("/cluster/c/services/web").awaits("Restart").click("Restart", "Restart").sees("restarting web on n1")
+	release()
+	b.awaits("Failed while restarting")
 	viewer.open("").sees("Failed while restarting", "!Try Again", "!Dismiss")
 	n.Unjam("web")
-	b.open("/cluster/c/").awaits("Clear and Start").click("Clear and Start").sees("can destroy data").click("Start")
+	b.open("/cluster/c/").awaits("Clear and Start").click("Clear and Start").sees("can destroy its data").click("Start")
 	b.awaits("!and may still be running on", "1 of 1", "!Start web")
 	starts := n.Starts("web")
 	b.click("Try Again", "Restart")

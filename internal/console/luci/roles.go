@@ -4,11 +4,10 @@ package luci
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
@@ -184,77 +183,33 @@ func (r servicePages) promoteButton(name, node string) []button {
 		Post: r.scope.url("promote", "name", name, "node", node, "back", r.buttons.here())}}
 }
 
-// promote sends rgmanager a person's word, if the user may run that service group.
-func (r clusterAnswers) promote(in api.Promote) (api.Answer, error) {
-	name := status.Short(in.Service)
-	action := quoted(fmt.Sprintf("Promote %s on %s", name, in.Node), maxQuoted)
-	if in.AcceptLoss {
-		action += ", accepting the loss of data"
-	}
-	e := findService(r.scope.state.conf.Doc, groupOf(r.scope.state.conf, name))
-	if e == nil || e.Name != "service" {
-		return api.Answer{}, errNotFound
-	}
-	if !r.scope.mayRunService(name) {
-		r.action = action
-		return api.Answer{}, errForbidden
-	}
-	if err := r.scope.checkNode(in.Node); err != nil {
-		return api.Answer{}, err
-	}
-	in.Service, in.By = "service:"+name, r.user.Name+" in luci"
-	a, err := changeContact(r.scope, action, client.CallPromote, in)
-	if err == nil && a.Code != api.ResultOK {
-		r.action += ": " + a.Text
-	}
-	return a, err
-}
-
-// promoteAction shows what is known of the data, and promotes when the user has confirmed that.
+// promoteAction shows what is known of the data. If some may be lost, the node asks once more.
 func (r servicePages) promoteAction() error {
 	name, node := r.FormValue("name"), r.FormValue("node")
-	if !r.scope.mayRunService(name) {
-		r.action = quoted("Promote "+name, maxQuoted)
-		return errForbidden
+	title := quoted("Promote "+name+" on "+node, maxQuoted)
+	if !r.PostForm.Has("confirmed") {
+		return r.confirm(&page{Title: title + "?", Tab: "services", Cards: []*card{r.knownDataCard(name)},
+			Form: &form{Intro: "Choose the node that has the data: the others follow it.", Button: "Promote",
+				Back: r.scope.back("services")}}, "")
 	}
-	if r.scope.state.conf.Node(node) == nil {
-		return fmt.Errorf("the cluster has no node %.80q", node)
-	}
-	st, err := callContact(r.scope, client.CallStatus, none{})
+	return press(r.scope, service.Promote, order[service.Result]{
+		title: title, doing: "promoting", button: "Promote", tab: "services", word: node, patient: true,
+		explain: func(p *page) { p.Cards = append(p.Cards, r.knownDataCard(name)) },
+		done:    func(service.Result) { r.notify(good, "%s is promoted on %s.", name, node) },
+	}, service.Promotion{Request: service.Request{Service: "service:" + name}, Node: node, AcceptLoss: true})
+}
+
+func (r servicePages) knownDataCard(name string) *card {
+	c := &card{Title: "What Is Known"}
+	st, err := query(r.scope, nil, operate.GetStatus, none{})
 	if err != nil {
-		return err
-	}
-	s := st.Service("service:" + name)
-	if s == nil || s.Replication == nil {
-		return fmt.Errorf("%.80s promotes nothing", name)
-	}
-	// The user types the node's name for a loss, so an answer to the harmless question never accepts one.
-	warning, word := service.LossWarning(name, node), node
-	first := s.Replication.Synchronous && s.Replication.Primary == ""
-	if first {
-		warning, word = node+" becomes the first primary. Choose the node that has the data: the others follow it.", ""
-	}
-	if !r.confirmed(word) {
-		known := &card{Title: "What Is Known"}
+		c.Notices = []notice{{unknown, sentence(err)}}
+	} else if s := cmp.Or(st, new(api.Status)).Service("service:" + name); s != nil && s.Replication != nil {
 		for _, text := range service.KnownData(st, s) {
-			known.Lines = append(known.Lines, line{Text: r.chargePage(r.scope.redact(text))})
+			c.Lines = append(c.Lines, line{Text: r.chargePage(r.scope.redact(text))})
 		}
-		return r.confirm(&page{Title: "Promote " + name + " on " + node + "?", Tab: "services", Cards: []*card{known},
-			Form: &form{Intro: warning, Button: "Promote", Back: r.scope.back("services")}}, word)
 	}
-	a, err := as[clusterAnswers](r.request).promote(api.Promote{Service: name, Node: node, AcceptLoss: !first})
-	if err == nil {
-		err = service.PromoteError(a, name, node)
-	}
-	if err != nil {
-		return errors.New(r.scope.redact(err.Error()))
-	}
-	if first {
-		r.notify(good, "%s is promoted on %s.", name, node)
-	} else {
-		r.notify(busy, "%s is promoted on %s. Data that only another copy had may be lost.", name, node)
-	}
-	return r.redirect(r.scope.back("services"))
+	return c
 }
 
 // addDatabaseDialog adds the copies of a PostgreSQL and their role in one change: neither is valid alone.

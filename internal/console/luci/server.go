@@ -9,6 +9,8 @@
 //	login.go user.go admin.go      logins, users, and the pages that manage them
 //	account.go group.go oidc.go    who a user is, and for how long
 //	operations.go api.go tokens.go the API: its addresses, the way of a request, and who may send one
+//	forward.go job.go              how an operation of the node API gets to a node
+//	press.go api_nodes.go          how a button and the API call one
 //	audit.go auditfile.go          who did what
 //	strangers.go browsers.go       limits for strangers, and reverse proxies
 //	cluster.go snapshot.go task.go what luci knows of a cluster, and what it waits for

@@ -48,7 +48,7 @@ func TestServiceGrants_OnlyTheNamedOnes(t *testing.T) {
 	if diff := cmp.Diff(before, c.state(n1)); diff != "" {
 		t.Fatalf("a refused request had an effect (-before +after):\n%s", diff)
 	}
-	if !slices.Contains(c.audited(), "ann: Act on vm:web: move!") {
+	if !slices.Contains(c.audited(), "ann: Move vm:web → n1!") {
 		t.Errorf("the audit log lacks a refusal: %q", c.audited())
 	}
 

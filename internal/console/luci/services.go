@@ -3,11 +3,11 @@ package luci
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -57,88 +57,10 @@ func (s *snapshot) repeatsStop(verb, name string) bool {
 	return slices.Contains([]string{"start", "move", "stop"}, verb) && s.row(name).State == "failed"
 }
 
-// requestOf returns what rgmanager calls a verb. As in "haobox service", a virtual machine that is moved to a named
-// node migrates, and the start of a service that runs in part starts the rest. An unknown verb gives "".
-func (s *snapshot) requestOf(verb, name, node string) string {
-	v := s.row(name)
-	running := v.State == "started" && v.Copies == nil
-	switch {
-	case verb == "move" && running && node != "" && strings.HasPrefix(name, "vm:"):
-		return "migrate"
-	case verb == "start" && running && slices.Contains(v.Flags, "partial") && cmp.Or(node, v.Node) == v.Node:
-		return "convalesce"
-	}
-	return map[string]string{
-		"start": "start", "stop": "disable", "restart": "restart", "move": "relocate",
-		"freeze": "freeze", "thaw": "unfreeze",
-	}[verb]
-}
-
-// serviceStep returns what a node has to do for a button. node is where the service group should run, or "".
-func (s *snapshot) serviceStep(verb, name, node string) (step client.Step, err error) {
-	// Copies never move.
-	running := s.services[name].State == "started" && s.services[name].Copies == nil
-	verb, name = s.requestOf(verb, name, node), exactName(s.conf.Doc, name)
-	switch verb {
-	case "start", "relocate":
-		if running && !s.status.Limited {
-			to := 0
-			if n := s.conf.Node(node); n != nil {
-				to = n.ID
-			}
-			return client.RelocateService(name, to), nil
-		}
-		return client.StartService(name, node), nil
-	case "migrate":
-		return client.MigrateService(name, node), nil
-	case "restart":
-		return client.RestartService(name), nil
-	case "disable":
-		return client.DisableService(name), nil
-	case "convalesce":
-		return client.ConvalesceService(name), nil
-	case "freeze", "unfreeze":
-		return client.FreezeService(name, verb == "freeze"), nil
-	}
-	return step, errNotFound
-}
-
-// serviceWarning is what the user has to confirm, or "".
-func (r servicePages) serviceWarning(verb string, names []string) string {
-	for _, name := range names {
-		if r.scope.state.repeatsStop(verb, name) {
-			return name + " has failed, and parts of it may still be running. Make sure that they are not: " +
-				"running it twice can destroy data."
-		}
-	}
-	switch verb {
-	case "stop":
-		return "The service group stops, and stays stopped until somebody starts it."
-	case "restart":
-		return "The service group stops and starts again. Its clients are interrupted."
-	}
-	return ""
-}
-
-// othersWarning names the other services that a button interrupts, in sentences with a blank in front of each.
-func (r servicePages) othersWarning(verb, node string, names []string) (text string) {
-	if r.confirmed("") || r.scope.state.status.Limited { // RHEL 6 has no plans.
-		return ""
-	}
-	for _, name := range names {
-		word := r.scope.state.requestOf(verb, name, node)
-		switch v := r.scope.state.row(name); {
-		case v.State != "started" || verb == "start" && v.Copies != nil || word == "convalesce":
-			continue
-		case verb == "start":
-			word = "relocate"
-		}
-		plan, err := callContact(r.scope, client.CallPlan, word+" "+exactName(r.scope.state.conf.Doc, name)+" "+node)
-		if warning := api.WarningOf(plan, err); warning != "" {
-			text += " " + capital(r.scope.redact(warning)) + "."
-		}
-	}
-	return text
+// serviceWarnings guard against a stray click, which a command need not fear.
+var serviceWarnings = map[string]string{
+	"stop":    "The service group stops, and stays stopped until somebody starts it.",
+	"restart": "The service group stops and starts again. Its clients are interrupted.",
 }
 
 func (r servicePages) serviceAction() error {
@@ -149,48 +71,41 @@ func (r servicePages) serviceAction() error {
 		return err
 	}
 	verb, node := r.FormValue("do"), r.FormValue("node")
-	if node != "" && r.scope.state.conf.Node(node) == nil {
-		return fmt.Errorf("the cluster has no node %.80q", node)
-	}
-	var steps []client.Step
-	how := again{Path: "service-action", Query: []string{"do", verb, "node", node}}
-	for _, name := range names {
-		if !r.scope.mayRunService(name) {
-			r.action = fmt.Sprintf("Act on %s: %.20s", name, verb)
-			return errForbidden
-		}
-		step, err := r.scope.state.serviceStep(verb, name, node)
-		if err != nil {
-			return err
-		}
-		// A start of a running service would move it.
-		v := r.scope.state.row(name)
-		inPlace := v.State == "started" && v.Copies == nil && cmp.Or(node, v.Node) == v.Node
-		if inPlace && (r.scope.state.requestOf(verb, name, node) == "start" || verb == "move" && node != "") {
-			if v.Health.InDoubt() {
-				return fmt.Errorf("%s is already running on %s, but %s", name, v.Node, r.scope.redact(v.Health.Text))
-			}
-			r.notify(idle, "%s is already running on %s.", name, v.Node)
-		} else {
-			steps, how.Services = append(steps, step), append(how.Services, name)
-		}
-	}
-	title := strings.TrimSuffix(capital(verb)+" "+strings.Join(names, ", ")+" → "+node, " → ")
-	warning := strings.TrimSpace(r.serviceWarning(verb, names) + r.othersWarning(verb, node, how.Services))
-	if warning != "" && !r.confirmed("") {
+	title := strings.TrimSuffix(capital(verb)+" "+strings.Join(names, ", ")+" → "+quoted(node, maxQuoted), " → ")
+	if warning := serviceWarnings[verb]; warning != "" && !r.confirmed("") {
 		return r.confirm(&page{Title: title + "?", Tab: "services",
 			Form: &form{Intro: warning, Button: capital(verb), Back: r.scope.back("services")}}, "")
 	}
-	if len(steps) > 0 {
-		r.action = title
-		if err := r.record(); err != nil {
-			return err
-		}
-		if err := r.tasks.startTask(title, r.scope.state.contact, how, steps...); err != nil {
-			return err
-		}
+	var requests []service.Request
+	var placements []service.Placement
+	for _, name := range names {
+		in := service.Request{Service: exactName(r.scope.state.conf.Doc, name)}
+		requests, placements = append(requests, in), append(placements, service.Placement{Request: in, Node: node})
 	}
-	return r.redirect(r.scope.back("services"))
+	shown := func(doing string) order[service.Result] {
+		return order[service.Result]{title: title, doing: doing, button: capital(verb), tab: "services",
+			again: &again{Path: "service-action", Query: []string{"do", verb, "node", node}, Services: names},
+			done: func(v service.Result) {
+				if !v.Changed && v.Node != "" && (verb == "start" || verb == "move") {
+					r.notify(idle, "%.255s is already running on %.255s.", v.Name, v.Node)
+				}
+			}}
+	}
+	switch verb {
+	case "start":
+		return press(r.scope, service.Start, shown("starting"), placements...)
+	case "move":
+		return press(r.scope, service.Move, shown("moving"), placements...)
+	case "stop":
+		return press(r.scope, service.Stop, shown("stopping"), requests...)
+	case "restart":
+		return press(r.scope, service.Restart, shown("restarting"), requests...)
+	case "freeze":
+		return press(r.scope, service.Freeze, shown("freezing"), requests...)
+	case "thaw":
+		return press(r.scope, service.Thaw, shown("thawing"), requests...)
+	}
+	return errNotFound
 }
 
 // draftState is serviceState for a group that may exist only in the user's changes.

@@ -118,7 +118,7 @@ func (c *cluster) launch(ctx context.Context, t task, p *peer, steps []client.St
 // follow returns when the task has ended, or luci no longer follows it. The result has an Error unless it has worked.
 func (c *cluster) follow(t task) task {
 	if t.Batch == 0 && t.Error == "" {
-		c.finishTask(t, errRestarted)
+		c.abandon(t)
 		return t
 	}
 	for pause := firstPoll; t.Error == ""; pause = min(pause*5/4, retryPause) {

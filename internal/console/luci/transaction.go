@@ -1,7 +1,6 @@
 package luci
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -17,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/parallel"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -39,10 +39,8 @@ func (c *cluster) basis(ctx context.Context) (b basis, err error) {
 		b.doc, err = c.fileOf(ctx, b.node)
 		return b, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
-	defer cancel()
 	b.node = state.contact
-	b.doc, err = parseAnswer(client.CallConfig.On(ctx, b.node.client, none{}))
+	b.doc, err = b.node.config(ctx, 0)
 	if err != nil {
 		err = fmt.Errorf("ask %s for the active configuration: %w", b.node.Name, err)
 	}
@@ -53,11 +51,12 @@ func (c *cluster) basis(ctx context.Context) (b basis, err error) {
 const checkLimit = 2 * time.Minute
 
 // check returns what the running cluster would do with doc, or its refusal. It changes nothing.
-func (b basis) check(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptions) (api.Change, error) {
+func (b basis) check(ctx context.Context, doc *xmldoc.Document) (api.Change, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkLimit)
 	defer cancel()
-	o.Base, o.Check = config.VersionOf(b.doc), true
-	return client.CallApply.On(ctx, b.node.client, client.Application{Text: doc.Bytes(), Options: o})
+	return operate.ApplyConfig.Call(ctx, b.node.client, operate.Application{
+		XML: operate.XMLOf(doc), Base: config.VersionOf(b.doc), ChangeOptions: operate.ChangeOptions{Check: true},
+	})
 }
 
 // transaction is what luci has to note when a task has changed the configuration. It is kept with the task, so
@@ -97,6 +96,21 @@ func (c *cluster) conclude(t task, end client.Progress) {
 		rec.forget(removed)
 		rec.settle(t.User, t.Transaction.Changes, applied)
 	}))
+}
+
+// abandon ends the task of a job that an earlier luci has left. The cluster finishes a change by itself, so luci gives
+// it the time of a preflight to become active.
+func (c *cluster) abandon(t task) {
+	ctx, cancel := context.WithTimeout(c.ctx, checkLimit)
+	defer cancel()
+	for t.Transaction != nil {
+		_, change := c.changes.peek()
+		if contentSum(c.snapshot().conf.Doc) == t.Transaction.Sum || !c.s.await(ctx, change, checkLimit) {
+			break
+		}
+	}
+	c.conclude(t, client.Progress{Err: errRestarted})
+	c.finishTask(t, errRestarted)
 }
 
 // forget removes nodes from luci.
@@ -178,19 +192,28 @@ func (r configChanges) submit(s submission) (api.Change, error) {
 	if s.stopped {
 		return r.storeOnNodes(s)
 	}
-	o := s.options
-	o.Base, o.By, o.Reason = config.VersionOf(s.doc), r.user.Name, quoted(o.Reason, maxQuoted)
-	step := client.CallApply.Step("applying the change", client.Application{Text: s.next.Bytes(), Options: o})
-	what := transaction{Changes: s.changes, Sum: contentSum(s.next)}
-	results, err := r.transact("Apply: "+strings.TrimPrefix(o.Reason, "luci: "), s.node, what, s.wait, step)
-	if len(results) == 0 {
-		return api.Change{}, cmp.Or(err, fmt.Errorf("node %s has reported no result; see History", s.node.Name))
+	in := operate.Application{XML: operate.XMLOf(s.next), Base: config.VersionOf(s.doc),
+		ChangeOptions: operate.ChangeOptions{Force: s.options.Force, Reason: quoted(s.options.Reason, maxQuoted)}}
+	t := task{Title: "Apply: " + strings.TrimPrefix(in.Reason, "luci: "), User: r.user.Name, Node: s.node.Name,
+		Steps: []string{"applying the change"}, Transaction: &transaction{Changes: s.changes, Sum: contentSum(s.next)}}
+	var change api.Change
+	c, hide := r.scope.c, config.RedactorOf(s.doc, s.next)
+	j, err := c.startJob(t, func(ctx context.Context, j *job) (err error) {
+		change, err = operate.ApplyConfig.Run(ctx, c.endpoint(rpc.Spec(operate.ApplyConfig), s.node, in), in,
+			rpc.Dialog{User: t.User, Progress: func(line string) { j.progress(hide.Text(line)) }})
+		c.conclude(t, client.Progress{Err: err})
+		return withoutSecretsOf(err, s.doc, s.next)
+	})
+	if err != nil {
+		return api.Change{}, err
 	}
-	change, refusal := client.CallApply.Result(results[0])
-	if errors.Is(refusal, operate.ErrOutdated) {
-		return change, refusal
+	if !r.scope.awaitJob(j, true) {
+		return api.Change{}, errStillRunning
 	}
-	return change, withoutSecretsOf(err, s.doc, s.next)
+	if err := j.collect(); err != nil {
+		return change, errors.New(c.forAllUsers(err.Error()))
+	}
+	return change, nil
 }
 
 // withoutSecretsOf takes the secrets of some configurations out of an error, which may quote an agent.
@@ -278,7 +301,6 @@ func (r configChanges) unlessStillRunning(err error) error {
 	if !errors.Is(err, errStillRunning) {
 		return err
 	}
-	r.action += "; still running"
 	r.notify(busy, "%s", sentence(err))
 	return nil
 }

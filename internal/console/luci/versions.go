@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -74,18 +75,39 @@ func (c *cluster) forgetSeen(keep string) (err error) {
 	return err
 }
 
+// parseAnswer reads a cluster.conf that a node has sent.
+func parseAnswer(text []byte, err error) (*xmldoc.Document, error) {
+	if err != nil {
+		return nil, err
+	}
+	doc, err := config.Parse("cluster.conf", text)
+	if err != nil {
+		return nil, err
+	}
+	return doc, checkSize(doc)
+}
+
+// config returns a version of the node's history, or for 0 the active one. p may be nil.
+func (p *peer) config(ctx context.Context, version int) (*xmldoc.Document, error) {
+	if err := p.reachable(); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	file, err := operate.GetConfig.Call(ctx, p.client, operate.ConfigQuery{Version: version})
+	return parseAnswer([]byte(file.XML), err)
+}
+
 // history returns the versions that have been active, the newest first.
 func (r *clusterScope) history() ([]api.Revision, error) {
 	return ask(r, r.state.contact, func(c *client.Client, ctx context.Context) ([]api.Revision, error) {
-		return client.CallHistory.On(ctx, c, none{})
+		return operate.GetHistory.Call(ctx, c, none{})
 	})
 }
 
 // revision returns a version of the history. If the node lacks the one that pages show, it returns that.
 func (r *clusterScope) revision(n int) (*xmldoc.Document, error) {
-	doc, err := parseAnswer(ask(r, r.state.contact, func(c *client.Client, ctx context.Context) ([]byte, error) {
-		return client.CallRevision.On(ctx, c, n)
-	}))
+	doc, err := r.state.contact.config(r.Context(), n)
 	if err != nil && n > 0 && n == r.state.conf.Version {
 		return r.state.conf.Doc, nil
 	}

@@ -52,7 +52,8 @@ const script = `#!/bin/sh
 state=$HAOBOX_ROOT/run/${0##*/}
 case $1 in
 start) echo "$1" >>"$state.calls"; : >"$state.on" ;;
-stop) echo "$1" >>"$state.calls"; [ ! -e "$state.stuck" ] || exit 1; rm -f "$state.on" ;;
+stop) echo "$1" >>"$state.calls"; while [ -e "$state.held" ]; do sleep 0.1; done
+	[ ! -e "$state.stuck" ] || exit 1; rm -f "$state.on" ;;
 *) [ -e "$state.on" ] || exit 3 ;;
 esac
 `

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -20,38 +19,6 @@ var confirmed = webapi.Confirmation{Confirm: true}
 func (c *Cluster) act(ctx context.Context, path string, in any) error {
 	_, err := post[webapi.Outcome](ctx, c, path, in)
 	return err
-}
-
-// Standby implements operate.Cluster. A decision that is not saved is an error.
-func (c *Cluster) Standby(ctx context.Context, node string, on bool, limit time.Duration) (string, error) {
-	return "", c.act(ctx, "/nodes/standby",
-		webapi.StandbyRequest{Node: node, On: on, WaitSeconds: new(int(limit.Seconds()))})
-}
-
-// Proofs implements operate.Cluster.
-func (c *Cluster) Proofs(ctx context.Context) ([]api.ProofStatus, error) {
-	return get[[]api.ProofStatus](ctx, c, "/fencing/proofs")
-}
-
-// ProveFencing implements operate.Cluster.
-func (c *Cluster) ProveFencing(ctx context.Context, node string, insist bool) ([]api.ProofStatus, error) {
-	return post[[]api.ProofStatus](ctx, c, "/fencing/check", webapi.FenceCheck{Node: node, Insist: insist})
-}
-
-// ConfirmOff implements operate.Cluster.
-func (c *Cluster) ConfirmOff(ctx context.Context, node string) error {
-	return c.act(ctx, "/nodes/action",
-		webapi.NodeAction{Action: "confirm", Nodes: []string{node}, Confirmation: confirmed})
-}
-
-// Disarm implements operate.Cluster. luci names the user itself, so only the reason in d.By counts. A decision that
-// is not saved is an error.
-func (c *Cluster) Disarm(ctx context.Context, d api.Disarm) ([]string, error) {
-	if d.Seconds == 0 {
-		return nil, c.act(ctx, "/arm", confirmed)
-	}
-	_, reason, _ := strings.Cut(d.By, ": ")
-	return nil, c.act(ctx, "/disarm", webapi.Disarming{Seconds: d.Seconds, Reason: reason})
 }
 
 // PrepareDrill returns what RunDrill would do now. It changes nothing.

@@ -51,7 +51,7 @@ type Options struct {
 	Cluster string
 }
 
-// Cluster is an operate.Cluster behind luci.
+// Cluster is the rpc.Endpoint of a cluster behind luci.
 type Cluster struct {
 	// Name is the cluster's name, and User the one to whom the token belongs. Open sets them.
 	Name, User string
@@ -186,8 +186,8 @@ func call[Out any](ctx context.Context, c *Cluster, method, path string, in any)
 
 // Call implements rpc.Endpoint. luci names the user itself.
 func (c *Cluster) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
-	answers := url.Values{"yes": {strconv.FormatBool(r.Yes)}, "confirmed": r.Confirmed}
-	path := "/clusters/" + url.PathEscape(c.Name) + "/" + url.PathEscape(r.Operation) + "?" + answers.Encode()
+	options := url.Values{"yes": {strconv.FormatBool(r.Yes)}, "confirmed": r.Confirmed, "call": {r.Call}}
+	path := "/clusters/" + url.PathEscape(c.Name) + "/" + url.PathEscape(r.Operation) + "?" + options.Encode()
 	res, err := c.send(ctx, http.MethodPost, path, webapi.Stream, r.Input)
 	if refusal, ok := errors.AsType[*webapi.Error](err); ok {
 		return rpc.Reply{Error: &rpc.Error{Code: refusal.Kind, Text: refusal.Text}}, nil

@@ -42,6 +42,8 @@ const (
 type CallOptions struct {
 	// On is the node that is to carry out the operation. Without it, luci chooses one.
 	On string `json:"on,omitempty"`
+	// Call is a random word of the client, by which operation.interrupt can refer to this request.
+	Call string `json:"call,omitempty"`
 	rpc.Answers
 }
 
@@ -58,8 +60,6 @@ type Error struct {
 	Question *rpc.Question `json:"question,omitempty"`
 	// Output is what an operation has returned although it has failed.
 	Output json.RawMessage `json:"output,omitempty"`
-	// Change is what a cluster.conf that was refused would have changed.
-	Change *api.Change `json:"change,omitempty"`
 }
 
 func (e *Error) Error() string { return e.Text }
@@ -284,17 +284,6 @@ type NodeAction struct {
 	Confirmation
 }
 
-// ServiceAction does something with services.
-type ServiceAction struct {
-	// Action is a verb of "haobox service".
-	Action string `json:"action" form:"do" enum:"start,stop,restart,move,freeze,thaw"`
-	// Services are names such as "web" or "vm:guest".
-	Services []string `json:"services" form:"name"`
-	// Node is where they should run.
-	Node string `json:"node,omitempty" form:"node"`
-	Confirmation
-}
-
 // Task is something that a node works on, or has failed at. One that has succeeded is no longer listed.
 type Task struct {
 	ID    string    `json:"id"`
@@ -311,12 +300,6 @@ type Task struct {
 type TaskID struct {
 	ID string `json:"id" form:"task"`
 	Confirmation
-}
-
-// Subject asks why.
-type Subject struct {
-	// Subject is a service or a node. "node:NAME" always means the node.
-	Subject string `json:"subject"`
 }
 
 // LogQuery selects lines of the nodes' logs.
@@ -356,21 +339,6 @@ type Trusts struct {
 	Trusts []trust.Trust `json:"trusts"`
 	// Notices name the nodes that have not answered.
 	Notices []Notice `json:"notices,omitempty"`
-}
-
-// Config is a cluster.conf.
-type Config struct {
-	Version int `json:"version"`
-	// XML is the file. Passwords and comments are masked with ***. Whoever may configure gets masks with a tag,
-	// which luci turns back into the secrets when the file is applied.
-	XML string `json:"xml"`
-}
-
-// Application is a new cluster.conf.
-type Application struct {
-	// XML is the whole file. Its config_version does not matter.
-	XML string `json:"xml"`
-	api.ApplyOptions
 }
 
 // Sync names the version that all nodes are to have. It must be the newest.
@@ -461,37 +429,6 @@ type SetupRetry struct {
 	Reboot        *bool  `json:"reboot,omitempty" form:"reboot_nodes"`
 	OpenFirewall  *bool  `json:"open_firewall,omitempty" form:"open_firewall"`
 	SharedStorage *bool  `json:"shared_storage,omitempty" form:"shared_storage"`
-}
-
-// StandbyRequest takes a node out of service, or brings it back.
-type StandbyRequest struct {
-	Node string `json:"node"`
-	On   bool   `json:"on"`
-	// WaitSeconds is how long to wait until its services have moved. It is 280 at most, and if it is missing.
-	WaitSeconds *int `json:"wait_seconds,omitempty"`
-}
-
-// FenceCheck asks the fence devices now. Nothing is switched off.
-type FenceCheck struct {
-	// Node is the node to ask about. Without it, all are meant.
-	Node string `json:"node,omitempty"`
-	// Insist sends a password even if the device has refused it. That may lock the account.
-	Insist bool `json:"insist,omitempty"`
-}
-
-// Disarming suspends fencing and recovery.
-type Disarming struct {
-	// Seconds is how long, from 1 to a week.
-	Seconds int    `json:"seconds"`
-	Reason  string `json:"reason,omitempty"`
-}
-
-// AlertTest sends a test event.
-type AlertTest struct {
-	// Alert is the name of one alert. Without it, all get the event.
-	Alert string `json:"alert,omitempty" form:"name"`
-	// Node is the one that sends. Without it, all do.
-	Node string `json:"node,omitempty" form:"node"`
 }
 
 // DrillStart starts a drill. A drill that fences must name the node: take the victim of planDrill.

@@ -1,16 +1,12 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
-	"time"
 
 	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/why"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -28,24 +24,8 @@ type Call[In, Out any] struct {
 
 // These are the calls. "get_" makes the node log who has asked.
 var (
-	CallStatus   = Call[struct{}, *api.Status]{Name: "cluster_status"}
-	CallPage     = Call[struct{}, *health.Page]{Name: "cluster_page"}
-	CallWhy      = Call[string, why.Explanation]{Name: "cluster_why"}
-	CallPlan     = Call[string, api.Plan]{Name: "cluster_plan"}
-	CallConfig   = Call[struct{}, []byte]{Name: "get_cluster_config"}
-	CallHistory  = Call[struct{}, []api.Revision]{Name: "cluster_history"}
-	CallRevision = Call[int, []byte]{Name: "get_cluster_revision"}
+	CallPage = Call[struct{}, *health.Page]{Name: "cluster_page"}
 
-	CallRequest = Call[api.Request, api.Answer]{"cluster_request", func(r api.Request) string {
-		return strings.TrimSuffix(fmt.Sprintf("%s %s on node %d", r.Action, r.Service, r.Target), " on node 0")
-	}}
-	CallPromote = Call[api.Promote, api.Answer]{"cluster_promote", func(p api.Promote) string {
-		return fmt.Sprintf("%s on %s, accept loss: %t", p.Service, p.Node, p.AcceptLoss)
-	}}
-	CallApply = Call[Application, api.Change]{"cluster_apply", func(a Application) string {
-		return fmt.Sprintf("after version %d, check only: %t, force: %t",
-			a.Options.Base, a.Options.Check, a.Options.Force)
-	}}
 	CallStore = Call[StoreOrder, struct{}]{"cluster_store",
 		func(o StoreOrder) string { return fmt.Sprint("after version ", o.Replaces) }}
 	CallRemove = Call[RemovalOrder, Removal]{"cluster_remove", func(o RemovalOrder) string {
@@ -56,30 +36,7 @@ var (
 		func(o operate.LifecycleOrder) string {
 			return fmt.Sprintf("%s %s, check only: %t, force: %t, off: %v", o.Action, o.Node, o.Check, o.Force, o.Off)
 		}}
-	CallProofs  = Call[struct{}, []api.ProofStatus]{Name: "cluster_proofs"}
-	CallProve   = Call[ProofOrder, []api.ProofStatus]{"cluster_prove", func(o ProofOrder) string { return o.Node }}
-	CallStandby = Call[StandbyOrder, string]{"cluster_standby",
-		func(o StandbyOrder) string { return fmt.Sprintf("%s, on: %t", o.Node, o.On) }}
 )
-
-// ProofOrder is the argument of CallProve.
-type ProofOrder struct {
-	Node   string `json:"node"`
-	Insist bool   `json:"insist"`
-}
-
-// StandbyOrder is the argument of CallStandby.
-type StandbyOrder struct {
-	Node  string        `json:"node"`
-	On    bool          `json:"on"`
-	Limit time.Duration `json:"limit"`
-}
-
-// Application is the argument of CallApply.
-type Application struct {
-	Text    []byte           `json:"text"`
-	Options api.ApplyOptions `json:"options"`
-}
 
 // StoreOrder is the argument of CallStore, which replaces the cluster.conf of a node where the cluster is stopped.
 type StoreOrder struct {
@@ -155,8 +112,7 @@ const OrFail = "or_fail"
 
 // Step returns the call as a step of a batch, which outlives the connection. text says what it does.
 func (f Call[In, Out]) Step(text string, in In) Step {
-	// A change that is refused still says what it would have done.
-	return step(text, Module, f.Name, append(f.arguments(in), ricci.Bool(OrFail, f.Name != CallApply.Name))...)
+	return step(text, Module, f.Name, append(f.arguments(in), ricci.Bool(OrFail, true))...)
 }
 
 // Result reads what a node has answered to the call.
@@ -181,32 +137,12 @@ func (f Call[In, Out]) Result(vars ricci.Vars) (out Out, err error) {
 // Failure returns why a step has not worked although its function has a result, or nil. Only a Call can fail so.
 func Failure(function string, result ricci.Vars) (err error) {
 	switch function {
-	case CallApply.Name:
-		_, err = CallApply.Result(result)
 	case CallRemove.Name:
 		_, err = CallRemove.Result(result)
 	case CallLifecycle.Name:
 		_, err = CallLifecycle.Result(result)
-	case CallStandby.Name:
-		err = unlessSaved(CallStandby.Result(result))
-	case CallRequest.Name:
-		err = refusalOf(CallRequest.Result(result))
 	}
 	return err
-}
-
-func unlessSaved(unsaved string, err error) error {
-	if unsaved != "" {
-		return errors.New(shorten(unsaved))
-	}
-	return err
-}
-
-func refusalOf(a api.Answer, err error) error {
-	if err == nil && a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning {
-		err = errors.New(shorten(cmp.Or(a.Reason, a.Code.String())))
-	}
-	return unlessSaved(a.Unsaved, err)
 }
 
 // Store replaces the cluster.conf of a node where the cluster is stopped. replaces is as in StoreOrder.

@@ -8,7 +8,7 @@
 //
 //	c := &client.Client{Address: "cnode1:11111", Certificate: &own, Fingerprint: pinned, Dial: dial, Clock: clock}
 //	err := c.Watch(ctx, func(s *client.Status) { show(s) })
-//	err = c.Run(ctx, client.RelocateService("web", 2))
+//	result, err := service.Stop.Call(ctx, c, service.Request{Service: "web"})
 //
 // Everything that a node answers is untrusted text. Service names have no
 // "service:" prefix; virtual machines keep their "vm:". See docs/adr/0044.

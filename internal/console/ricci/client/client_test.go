@@ -112,7 +112,7 @@ func TestClient_AbandonedQuestions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := c.Run(t.Context(), StartService("web", "")); err != nil {
+	if err := c.Run(t.Context(), StartDaemon("rgmanager")); err != nil {
 		t.Errorf("the operator: %v", err)
 	}
 	if _, err := c.Daemons(t.Context()); err != nil {

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -61,19 +61,25 @@ type budget struct {
 var plainBudget = budget{perNode: 1 << 20}
 
 var budgets = map[string]budget{
-	"status":          {2 << 20, 48 << 20, true},
-	"log":             {4 << 20, 24 << 20, true},
-	"doctor":          {1 << 20, 8 << 20, true},
-	CheckConf:         {1 << 20, 4 << 20, true},
-	CallPlan.Name:     {4 << 20, 0, true},
-	"drill_progress":  {256 << 10, 0, true},
-	"timeline":        {1 << 20, 0, true},
-	CallWhy.Name:      {1 << 20, 0, true},
-	"fence_history":   {1 << 20, 0, true},
-	CallProofs.Name:   {1 << 20, 0, true},
-	CallHistory.Name:  {1 << 20, 0, true},
-	"fence_agent":     {256 << 10, 0, true},
-	"resource_agents": {4 << 20, 0, false},
+	"status":                {2 << 20, 48 << 20, true},
+	"log":                   {4 << 20, 24 << 20, true},
+	"doctor":                {1 << 20, 8 << 20, true},
+	CheckConf:               {1 << 20, 4 << 20, true},
+	operate.GetPlan.Name:    {4 << 20, 0, true},
+	"drill_progress":        {256 << 10, 0, true},
+	"timeline":              {1 << 20, 0, true},
+	operate.GetWhy.Name:     {1 << 20, 0, true},
+	"fence_history":         {1 << 20, 0, true},
+	operate.GetProofs.Name:  {1 << 20, 0, true},
+	operate.GetHistory.Name: {1 << 20, 0, true},
+	"fence_agent":           {256 << 10, 0, true},
+	"resource_agents":       {4 << 20, 0, false},
+
+	operate.GetConfig.Name:   {maxAnswer, 0, false},
+	operate.ApplyConfig.Name: {maxAnswer, 0, false},
+	operate.GetStatus.Name:   {maxAnswer, 0, false},
+	operate.GetHealth.Name:   {maxAnswer, 0, false},
+	"service.list":           {maxAnswer, 0, false},
 }
 
 // budget returns that of a function on this node.
@@ -103,26 +109,6 @@ func (b budget) decode(vars ricci.Vars, out any) error {
 		return fmt.Errorf("read the answer: %w", shortenError(err))
 	}
 	return nil
-}
-
-// maxPlan bounds the lines of a question.
-const maxPlan = 1000
-
-// Fit cuts the long texts in the node's reply to an operation, and refuses one that would take too much memory.
-func (c *Client) Fit(operation string, reply rpc.Reply) (rpc.Reply, error) {
-	b := budget{perNode: maxAnswer}
-	if _, named := budgets[operation]; named {
-		b = c.budget(operation)
-	}
-	output, weight := b.measure(string(reply.Output))
-	e := reply.Error
-	if weight > b.perNode || e != nil && e.Question != nil && len(e.Question.Plan) > maxPlan {
-		return rpc.Reply{}, c.withAddress(tooLarge(b.perNode))
-	}
-	if e != nil {
-		e.Text = shorten(e.Text)
-	}
-	return rpc.Reply{Output: output, Error: e}, nil
 }
 
 // measure returns a JSON text as it is to be read, and about the memory that this takes. It

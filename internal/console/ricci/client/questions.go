@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
@@ -72,7 +73,7 @@ func (c *Client) Timeline(ctx context.Context) (events []status.Mark, err error)
 
 // Why returns the decisions that brought a service where it is.
 func (c *Client) Why(ctx context.Context, service string) (*api.Why, error) {
-	e, err := CallWhy.On(ctx, c, service)
+	e, err := operate.GetWhy.Call(ctx, c, operate.WhyQuery{Subject: service})
 	if err == nil && e.Service == nil {
 		err = fmt.Errorf("rgmanager knows no service %s", service)
 	}
@@ -94,7 +95,7 @@ type Move struct{ Service, From, To, State, Why string }
 // Plan asks rgmanager about an event in the words of "haobox plan", such as
 // "kill CNODE1". Nothing is done.
 func (c *Client) Plan(ctx context.Context, event string) (*Plan, error) {
-	p, err := CallPlan.On(ctx, c, event)
+	p, err := operate.GetPlan.Call(ctx, c, api.PlanRequest{Event: event})
 	if err != nil {
 		return nil, err
 	}
@@ -133,12 +134,12 @@ func (c *Client) FenceHistory(ctx context.Context) (ops []api.FenceOp, err error
 
 // FenceProofs returns what the devices have answered last, with the configuration that runs now.
 func (c *Client) FenceProofs(ctx context.Context) ([]api.DeviceProof, error) {
-	all, err := CallProofs.On(ctx, c, struct{}{})
-	return DeviceProofs(all), err
+	all, err := operate.GetProofs.Call(ctx, c, struct{}{})
+	return deviceProofs(all), err
 }
 
-// DeviceProofs returns those answers of fence devices that count.
-func DeviceProofs(all []api.ProofStatus) (proofs []api.DeviceProof) {
+// deviceProofs returns those answers of fence devices that count.
+func deviceProofs(all []api.ProofStatus) (proofs []api.DeviceProof) {
 	for _, s := range all {
 		if s.Proof == nil || s.ConfigChanged {
 			continue

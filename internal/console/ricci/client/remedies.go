@@ -6,38 +6,10 @@ import (
 	"errors"
 	"io"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
-
-// Disarm suspends fencing and recovery in the whole cluster. With 0 seconds, it arms the cluster.
-func Disarm(d api.Disarm) Step {
-	text := "disarming the cluster"
-	if d.Seconds == 0 {
-		text = "arming the cluster"
-	}
-	return step(text, Module, "disarm", ricci.Int("seconds", d.Seconds), ricci.String("by", d.By))
-}
-
-// ConfirmOff passes on a person's word that a node is off. It fails unless the node waits to be fenced.
-func ConfirmOff(name string) Step {
-	return step("confirming that "+name+" is off", Module, "confirm_off", node(name))
-}
-
-// AssumeIdle passes on the word of the person by that a member without rgmanager runs no services.
-func AssumeIdle(name, by string) Step {
-	return step("confirming that "+name+" runs no services", Module, "assume_idle", node(name), ricci.String("by", by))
-}
-
-// Unlock lets services start again after "clusvcadm -l".
-func Unlock() Step { return step("unlocking the services", Module, "unlock") }
-
-// ConvalesceService starts the stopped resources of a service that runs without them.
-func ConvalesceService(name string) Step {
-	return CallRequest.Step("repairing "+name, api.Request{Action: "convalesce", Service: name})
-}
 
 func daemonNamed(name string) ricci.Var {
 	return ricci.Elements("services", xmldoc.NewElement("service", "name", name))
@@ -64,21 +36,6 @@ func RestoreConfig() Step { return step("restoring cluster.conf", Module, "resto
 
 // ChangeKey has a running cluster switch to a new key.
 func ChangeKey() Step { return step("changing the key", Module, "new_key") }
-
-// Delivery is the result of a test of an alert. Error is empty if the receiver has taken the event.
-type Delivery struct {
-	Alert string `json:"alert"`
-	Error string `json:"error,omitempty"`
-}
-
-// TestAlerts has the node send a test event to one alert, or with "" to all.
-func (c *Client) TestAlerts(ctx context.Context, name string) (all []Delivery, err error) {
-	vars, err := c.call(ctx, runLimit, ricci.Run(Module, "test_alerts", ricci.String("name", name)))
-	if err == nil {
-		err = c.withAddress(decode(vars, &all))
-	}
-	return all, err
-}
 
 // ResourceDefaults returns where the node's distribution keeps the files of servers.
 func (c *Client) ResourceDefaults(ctx context.Context) (d resource.Defaults, err error) {

@@ -5,11 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"slices"
-	"time"
 
-	"github.com/haobox/haobox/internal/admin/maintenance"
-	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -122,40 +118,6 @@ func SetConfig(doc *xmldoc.Document, replaces int) Step {
 func service(name string) ricci.Var { return ricci.String("servicename", name) }
 func node(name string) ricci.Var    { return ricci.String("nodename", name) }
 
-// StartService starts a service. on may be "". It relocates one that runs, which is the only way on RHEL 6.
-func StartService(name, on string) Step {
-	return step("starting "+name, "cluster", "start_service", service(name), node(on))
-}
-
-// RelocateService stops a service that runs, and starts it on another node. to is the id of that node, or 0.
-func RelocateService(name string, to int) Step {
-	request := api.Request{Action: "relocate", Service: name, Target: cluster.NodeID(to)}
-	return CallRequest.Step("moving "+name, request)
-}
-
-// MigrateService moves a virtual machine while it runs.
-func MigrateService(name, to string) Step {
-	return step("migrating "+name, "cluster", "migrate_service", service(name), node(to))
-}
-
-// RestartService restarts a service where it is.
-func RestartService(name string) Step {
-	return step("restarting "+name, "cluster", "restart_service", service(name))
-}
-
-// DisableService stops a service and keeps it stopped.
-func DisableService(name string) Step {
-	return step("stopping "+name, "cluster", "stop_service", service(name))
-}
-
-// FreezeService makes rgmanager leave a service alone, or ends that.
-func FreezeService(name string, on bool) Step {
-	if on {
-		return CallRequest.Step("freezing "+name, api.Request{Action: "freeze", Service: name})
-	}
-	return CallRequest.Step("thawing "+name, api.Request{Action: "unfreeze", Service: name})
-}
-
 // StartNode joins the cluster, now and at each boot.
 func StartNode() Step { return step("joining the cluster", "cluster", "start_node") }
 
@@ -177,16 +139,6 @@ func Reboot() Step { return step("rebooting", "reboot", "reboot_now") }
 
 // FenceNode fences another node.
 func FenceNode(name string) Step { return step("fencing "+name, "cluster", "fence_node", node(name)) }
-
-// Standby moves all services away from a node, or lets it run services again.
-// extra is how much longer than by default the services may take.
-func Standby(name string, on bool, extra time.Duration) Step {
-	text := "moving services away from "
-	if !on {
-		text = "ending the standby of "
-	}
-	return CallStandby.Step(text+name, StandbyOrder{Node: name, On: on, Limit: maintenance.DefaultMoveLimit + extra})
-}
 
 // NewConfig returns version 1 of a cluster with one vote for each node.
 func NewConfig(cluster string, nodes []string) *xmldoc.Document {

@@ -9,14 +9,12 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // typedCall is a client.Call as this node offers it.
@@ -29,33 +27,7 @@ type typedCall struct {
 func typedCalls() []typedCall {
 	type local = operate.Local
 	return []typedCall{
-		offer(client.CallStatus, withoutArgument(local.Status)),
 		offer(client.CallPage, withoutArgument(local.Page)),
-		offer(client.CallWhy, local.Why),
-		offer(client.CallPlan, local.Predict),
-		offer(client.CallRequest, local.Request),
-		offer(client.CallPromote, local.Promote),
-		offer(client.CallConfig, func(l local, ctx context.Context, _ struct{}) ([]byte, error) {
-			return asText(l.Config(ctx))
-		}),
-		offer(client.CallProofs, withoutArgument(local.Proofs)),
-		offer(client.CallProve, func(l local, ctx context.Context, o client.ProofOrder) ([]api.ProofStatus, error) {
-			return l.ProveFencing(ctx, o.Node, o.Insist)
-		}),
-		offer(client.CallStandby, func(l local, ctx context.Context, o client.StandbyOrder) (string, error) {
-			return maintenance.SetStandby(ctx, l.Env, o.Node, o.On, o.Limit)
-		}),
-		offer(client.CallHistory, withoutArgument(local.History)),
-		offer(client.CallRevision, func(l local, ctx context.Context, version int) ([]byte, error) {
-			return asText(l.Revision(ctx, version))
-		}),
-		offer(client.CallApply, func(l local, ctx context.Context, in client.Application) (api.Change, error) {
-			doc, err := config.Parse("cluster.conf", in.Text)
-			if err != nil {
-				return api.Change{}, err
-			}
-			return l.Apply(ctx, doc, in.Options)
-		}),
 		offerOwn(client.CallStore, (*Worker).storeStopped),
 		offerOwn(client.CallRemove, (*Worker).removeNode),
 		offerOwn(client.CallLifecycle, (*Worker).lifecycle),
@@ -110,13 +82,6 @@ func (w *Worker) storeStopped(ctx context.Context, o client.StoreOrder) (none st
 		options.Replaces = &o.Replaces
 	}
 	return none, w.Rollout.Store(ctx, doc, options)
-}
-
-func asText(doc *xmldoc.Document, err error) ([]byte, error) {
-	if err != nil {
-		return nil, err
-	}
-	return doc.Bytes(), nil
 }
 
 func withoutArgument[Out any](

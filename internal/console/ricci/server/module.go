@@ -43,8 +43,6 @@ type Node interface {
 	Lifecycle(ctx context.Context, o operate.LifecycleOrder) (operate.LifecycleResult, error)
 	// NewKey has the running cluster switch to a new key.
 	NewKey(ctx context.Context) (rollout.KeyChange, error)
-	// TestAlert sends a test event to an alert of conf.
-	TestAlert(ctx context.Context, conf *config.Config, to config.Alert) error
 	// PrepareDrill and RunDrill are Prepare and Run of package drill.
 	PrepareDrill(ctx context.Context, r api.DrillRequest) (api.Drill, error)
 	RunDrill(ctx context.Context, r api.DrillRequest, progress func(api.Drill)) (api.Drill, error)

@@ -3,7 +3,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -11,20 +10,15 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
 	"path"
-	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/report"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // slowLimit bounds a function that waits for other machines, or for many programs. Our choice.
@@ -35,69 +29,14 @@ const slowLimit = 10 * time.Minute
 func remedyFunctions() []function {
 	const m = client.Module
 	return append(drillFunctions(), []function{
-		{m, "disarm", atMostOnce, shortLimit, (*Worker).disarm},
-		{m, "confirm_off", atMostOnce, shortLimit, (*Worker).confirmOff},
-		{m, "assume_idle", atMostOnce, shortLimit, (*Worker).assumeIdle},
-		{m, "unlock", idempotent, shortLimit, (*Worker).unlock},
 		{m, "join_fence_domain", idempotent, shortLimit, (*Worker).joinFenceDomain},
 		{m, "restart_daemons", atMostOnce, shortLimit, (*Worker).restartDaemons},
 		{m, "restore_conf", idempotent, shortLimit, (*Worker).restoreConf},
 		{m, "new_key", atMostOnce, slowLimit, (*Worker).newKey},
-		{m, "test_alerts", atMostOnce, slowLimit, (*Worker).testAlerts},
 		{m, "resource_defaults", readOnly, shortLimit, (*Worker).resourceDefaults},
 		{m, "get_report", readOnly, slowLimit, (*Worker).makeReport},
 		{m, "report_part", readOnly, shortLimit, (*Worker).reportPart},
 	}...)
-}
-
-func (w *Worker) disarm(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	seconds, has := in.Int("seconds")
-	if !has {
-		return nil, missingError("seconds")
-	}
-	d := api.Disarm{Seconds: seconds, By: in.String("by")}
-	if err := d.Check(); err != nil {
-		return nil, err
-	}
-	unsaved, err := w.daemons(rgmanagerLimit).Disarm(ctx, d)
-	if err == nil && len(unsaved) > 0 {
-		err = errors.New(strings.Join(unsaved, "; "))
-	}
-	return nil, err
-}
-
-func (w *Worker) confirmOff(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	node, err := name(in, "nodename")
-	if err != nil {
-		return nil, err
-	}
-	err = w.daemons(rgmanagerLimit).AckFenced(ctx, node)
-	if e, is := errors.AsType[*unixhttp.Error](err); is && e.Status == http.StatusNotFound {
-		return nil, fmt.Errorf("no fencing of %s is pending, so nothing was confirmed", node)
-	}
-	return nil, err
-}
-
-func (w *Worker) assumeIdle(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	node, err := name(in, "nodename")
-	if err != nil {
-		return nil, err
-	}
-	n, err := maintenance.FindNode(ctx, w.Env, node)
-	if err != nil {
-		return nil, err
-	}
-	confirmed := func() error { return nil } // the client has asked its user
-	_, err = maintenance.AssumeIdle(ctx, w.Env, n, in.String("by"), confirmed)
-	return nil, err
-}
-
-func (w *Worker) unlock(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
-	locked, err := w.daemons(rgmanagerLimit).Lock(ctx, api.Lock{Lock: new(false)})
-	if err == nil && locked {
-		err = errors.New("the services are still locked")
-	}
-	return nil, err
 }
 
 // joinFenceDomain starts fenced if it does not run, and has it join.
@@ -133,29 +72,6 @@ func (w *Worker) newKey(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
 		err = errors.New(change.Report())
 	}
 	return nil, asCommand("haobox key", err)
-}
-
-// testAlerts sends a test event to the alert "name", or to all. One that fails is a result, not an error.
-func (w *Worker) testAlerts(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	conf, err := w.conf()
-	if err != nil {
-		return nil, err
-	}
-	var all []client.Delivery
-	for _, to := range conf.Alerts() {
-		if to.Name != cmp.Or(in.String("name"), to.Name) {
-			continue
-		}
-		d := client.Delivery{Alert: to.Name}
-		if err := w.Node.TestAlert(ctx, conf, to); err != nil {
-			d.Error = err.Error()
-		}
-		all = append(all, d)
-	}
-	if len(all) == 0 {
-		return nil, errors.New("the cluster.conf of this node has no such alert")
-	}
-	return asJSON(all)
 }
 
 func (w *Worker) resourceDefaults(context.Context, ricci.Vars) (ricci.Vars, error) {
