@@ -47,7 +47,7 @@ type tool struct {
 }
 
 // setupCommands create a cluster on this machine, or add the machine to one.
-type setupCommands struct{ terminal }
+type setupCommands struct{ connection }
 
 // Run runs "haobox ARGS" over the table all.
 func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []string) error {
@@ -121,11 +121,11 @@ func (t tool) commands() []*cli.Command {
 		conn.remote(fenceCommands{conn}.fence()),
 		conn.remote(maintenanceCommands{conn}.idle()),
 		importCommand{term}.importCIB(),
-		setupCommands{term}.initCluster(),
+		setupCommands{conn}.initCluster(),
 		install.Command(env, all),
-		setupCommands{term}.invitations(),
-		setupCommands{term}.invite(),
-		setupCommands{term}.join(),
+		setupCommands{conn}.invitations(),
+		conn.remote(setupCommands{conn}.invite()),
+		setupCommands{conn}.join(),
 		securityCommands{conn}.key(),
 		conn.remote(logsCommand{conn}.command()),
 		luciCommands{term}.command(),

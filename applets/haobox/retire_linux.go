@@ -90,7 +90,7 @@ func (rc retireCommands) replaceNode(c *cli.Context) error {
 		return rc.printRetirement(c, retirement{Result: r}, "The old "+node+" has left, but is still trusted. "+
 			"Fix that, and repeat this command.")
 	}
-	ticket, err := invitation.Invite(c.Context, rc.env, invitation.Terms{Node: node})
+	ticket, err := invitation.NewInviter(rc.local()).Invite(c.Context, invitation.Terms{Node: node})
 	if err != nil {
 		return failed(c, fmt.Errorf(`invite the new machine: %w; then run "haobox invite %s"`, err, node))
 	}

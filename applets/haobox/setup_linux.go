@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/hypervisor"
@@ -43,14 +44,11 @@ func machineFlags() []cli.Flag {
 // machine returns this machine, and what the command line says about it. words are KEY=VALUE.
 func (sc setupCommands) machine(c *cli.Context, words []string) (setup.Machine, setup.Options, error) {
 	m := setup.Machine{Node: assemble.Rollout(sc.env), Progress: sc.progress, MayOpen: sc.mayOpen(c)}
-	args, err := config.ParseArgs(words)
-	if err != nil { // Its text has the word, which may be a password or a token.
-		return m, setup.Options{}, usage(c, "the options of a fence agent have the form KEY=VALUE")
+	args, err := setup.ParseFenceArgs(words)
+	if err != nil {
+		return m, setup.Options{}, usage(c, "%w", err)
 	}
 	for _, a := range args {
-		if a.Name == "name" || a.Name == "agent" || a.Name == "action" {
-			return m, setup.Options{}, usage(c, "the cluster sets %s itself: leave it out", a.Name)
-		}
 		if config.Password("device", a.Name) && a.Value != "" {
 			argv.Hide(a.Value)
 			sc.progress(fmt.Sprintf("warning: others can see a command line; %s= without a value asks for it", a.Name))
@@ -191,6 +189,9 @@ func (sc setupCommands) runInit(c *cli.Context) error {
 	if err := chooseFencing(c, &p); err != nil {
 		return err
 	}
+	if err := setup.CheckCaller(); err != nil && !p.NoStart {
+		return failed(c, err)
+	}
 	var out struct {
 		setup.Result
 		*invitation.Ticket
@@ -202,9 +203,10 @@ func (sc setupCommands) runInit(c *cli.Context) error {
 	if !out.Started {
 		return sc.result(c, out, notStarted)
 	}
-	ticket, err := invitation.Invite(c.Context, sc.env, invitation.Terms{})
+	ticket, err := call(c, sc.connection, invitation.Invite, invitation.Terms{})
 	if err != nil {
-		return failed(c, fmt.Errorf(`the cluster runs, but "haobox invite" fails: %w`, err))
+		sc.progress(`The cluster is running, but "haobox invite" has failed.`)
+		return err
 	}
 	out.Ticket = &ticket
 	fencing := ", and its fencing is proven. "
@@ -234,17 +236,17 @@ func (sc setupCommands) invite() *cli.Command {
 			if c.Duration("valid") <= 0 {
 				return usage(c, "--valid must be a time such as 30m")
 			}
-			ticket, err := invitation.Invite(c.Context, sc.env, invitation.Terms{Node: c.Args().First(),
-				From: c.String("from"), Valid: c.Duration("valid"), Secret: c.Bool("secret")})
+			ticket, err := call(c, sc.connection, invitation.Invite, invitation.Terms{Node: c.Args().First(),
+				From: c.String("from"), ValidSeconds: c.Duration("valid").Seconds(), Secret: c.Bool("secret")})
 			if err != nil {
-				return failed(c, err)
+				return err
 			}
 			if !ticket.Served {
 				sc.progress(`No systemd runs for this node: run "haobox invitations" here until the other has joined.`)
 			}
 			if ticket.Blocked != "" {
 				sc.progress(fmt.Sprintf(`Warning: the firewall blocks %s; run "firewall-cmd --add-port=%d/tcp".`,
-					ticket.Blocked, invitation.Port))
+					ticket.Blocked, peer.Port))
 			}
 			until := "It works once, until " + ticket.Until.Format(time.DateTime) + ".\n"
 			if c.Bool("secret") {
@@ -257,26 +259,17 @@ func (sc setupCommands) invite() *cli.Command {
 	}
 }
 
-// invitations is "haobox invitations", which haobox-invitations.service runs.
+// invitations is "haobox invitations".
 func (sc setupCommands) invitations() *cli.Command {
 	return &cli.Command{
 		Name:  "invitations",
-		Usage: "let invited nodes in, until no invitation is open; haobox-invitations.service calls this",
-		Flags: []cli.Flag{&cli.IntFlag{Name: "port", Usage: "the TCP port", Value: invitation.Port},
-			&cli.BoolFlag{Name: "listener", Usage: "be only the part without rights, which talks to the network"},
-			&cli.BoolFlag{Name: "worker", Usage: "be only the part that runs as root"}},
+		Usage: "on a node without systemd: let invited nodes in, until no invitation is open",
+		Flags: []cli.Flag{&cli.IntFlag{Name: "port", Usage: "the TCP port", Value: invitation.SparePort}},
 		Action: func(c *cli.Context) error {
 			if err := operands(c, 0, 0); err != nil {
 				return err
 			}
-			s := invitation.Server{Env: sc.env, Cluster: sc.local(), Log: sc.progress}
-			switch {
-			case c.Bool("listener"):
-				return failed(c, invitation.Listen(c.Context, sc.env, c.Int("port")))
-			case c.Bool("worker"):
-				return failed(c, s.Work(c.Context))
-			}
-			return failed(c, s.Run(c.Context, c.Int("port")))
+			return failed(c, invitation.Serve(c.Context, sc.env, c.Int("port")))
 		},
 	}
 }
@@ -292,7 +285,7 @@ func (sc setupCommands) join() *cli.Command {
 			"After a failure, run it again.",
 		Flags: append(machineFlags(),
 			&cli.StringSliceFlag{Name: "altname", Usage: "this machine's `NAME` on a further ring"},
-			&cli.IntFlag{Name: "port", Usage: "the TCP port on HOST", Value: invitation.Port}),
+			&cli.IntFlag{Name: "port", Usage: "the TCP port on HOST", DefaultText: "11111, or else 11112"}),
 		Action: sc.runJoin,
 	}
 }
@@ -323,6 +316,9 @@ func (sc setupCommands) runJoin(c *cli.Context) (err error) {
 	j.Machine, j.Options, err = sc.machine(c, words)
 	if err != nil {
 		return err
+	}
+	if err := setup.CheckCaller(); err != nil && !j.NoStart {
+		return failed(c, err)
 	}
 	j.AltNames = c.StringSlice("altname")
 	j.FenceArgs, err = setup.AskPasswords(j.FenceArgs, sc.askSecret(c))

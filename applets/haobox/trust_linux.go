@@ -1,7 +1,6 @@
 package haobox
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"text/tabwriter"
@@ -13,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/clustertrust"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -35,11 +35,15 @@ func (sc securityCommands) trust() *cli.Command {
 	}, {
 		Name: "sync", Usage: "exchange revocations with the other members, as fenced does when one joins",
 		Flags: []cli.Flag{jsonFlag()}, Action: sc.trustAction(0, 0, sc.syncTrust),
-	}, {
+	}}
+	for _, command := range all {
+		sc.remote(command)
+	}
+	all = append(all, &cli.Command{
 		Name: "wipe", Usage: "on a node that was removed: delete its copies of the cluster's secrets",
 		ArgsUsage: "CLUSTER",
 		Flags:     []cli.Flag{jsonFlag()}, Action: sc.trustAction(1, 1, sc.wipeHere),
-	}}
+	})
 	return &cli.Command{Name: "trust",
 		Usage:       "list and revoke trusted clients, authorities, invitations and removed nodes",
 		Subcommands: all}
@@ -49,14 +53,12 @@ func (sc securityCommands) trust() *cli.Command {
 func (sc securityCommands) trustAction(least, most int, do func(*cli.Context) (trust.Report, error)) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		name := "haobox trust " + c.Command.Name
-		r, err := trust.Report{}, error(clustertrust.UsageError("wrong number of arguments"))
-		if c.NArg() >= least && (most < 0 || c.NArg() <= most) {
-			r, err = do(c)
+		if err := operands(c, least, most); err != nil {
+			return err
 		}
-		if errors.As(err, new(clustertrust.UsageError)) {
-			return exit.Errorf(cmdline.ExitUsage, "%s: %v; see '%[1]s --help'", name, err)
-		} else if err != nil {
-			return cmdline.Fail("%s: %v", name, err)
+		r, err := do(c)
+		if err != nil {
+			return err
 		}
 		listing := c.Command.Name == "list"
 		if err := sc.result(c, r, trustText(r, listing)); err != nil {
@@ -124,19 +126,22 @@ func clusterTrust(env platform.Env) clustertrust.Cluster {
 }
 
 func (sc securityCommands) listTrust(c *cli.Context) (trust.Report, error) {
-	return clusterTrust(sc.env).List(c.Context)
+	return call(c, sc.connection, clustertrust.List, rpc.None{})
 }
 
 func (sc securityCommands) syncTrust(c *cli.Context) (trust.Report, error) {
-	return clusterTrust(sc.env).Sync(c.Context)
+	return call(c, sc.connection, clustertrust.Sync, rpc.None{})
 }
 
 func (sc securityCommands) wipeHere(c *cli.Context) (trust.Report, error) {
-	return clusterTrust(sc.env).WipeThisMachine(c.Context, c.Args().First())
+	r, err := call(c, sc.connection, clustertrust.Wipe,
+		clustertrust.WipeRequest{Cluster: c.Args().First(), Home: sc.env.Getenv("HOME")})
+	r.Trusts = nil // They are this machine's certificates, which only the members can revoke.
+	return r, err
 }
 
 func (sc securityCommands) revokeTrust(c *cli.Context) (trust.Report, error) {
-	return clusterTrust(sc.env).Revoke(c.Context, trust.RevocationRequest{
+	return call(c, sc.connection, clustertrust.Revoke, trust.RevocationRequest{
 		IDs: c.Args().Slice(), Nodes: c.StringSlice("node"), After: c.Duration("after"),
 		Keep: c.String("keep"), Wipe: !c.Bool("no-wipe"),
 	})

@@ -10,7 +10,7 @@ func (u *user) failToCreate() {
 	u.click("Manage Clusters", "Create")
 	u.fill("Cluster Name", "SPARE", "Node 1 > Node Name", "CNODE3", "Node 1 > Password", u.password)
 	u.click("Create Cluster", "Trust and Continue")
-	u.see("Failed while writing the configuration.*Try Again")
+	u.see("Failed while joining the cluster.*Try Again")
 	u.examine("Nodes after a failed Create")
 	u.click("Change the Inputs", "Change Names or Nodes")
 	u.shell("CNODE3", "rmdir /etc/cluster/cluster.conf")

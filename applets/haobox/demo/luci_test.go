@@ -18,9 +18,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/invitation"
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/edit"
@@ -229,17 +231,21 @@ func (v visit) repair() {
 }
 
 func (v visit) create() {
-	doc, key := client.NewConfig("ZCLUSTER", []string{"CNODE1", "CNODE2"}), client.NewKey()
 	one, two := v.node(1), v.node(2)
-	batch, err := two.Start(v.ctx,
-		client.Setup(doc, client.SetupOptions{NewCluster: true, Key: key, Reboot: true, SharedStorage: true})...)
+	batch, err := two.Start(v.ctx, client.Preparation{Reboot: true, SharedStorage: true}.Steps()...)
 	v.check(err)
-	v.check(one.Run(v.ctx, client.Setup(doc, client.SetupOptions{NewCluster: true, Key: key})...))
+	_, err = setup.Init.Call(v.ctx, one, setup.InitRequest{NewNode: setup.NewNode{Node: "CNODE1"}, Cluster: "ZCLUSTER"})
+	v.check(err)
 	v.until("the batch has ended", func() bool {
 		p, _ := two.Progress(v.ctx, batch) // it does not answer while it reboots
 		v.check(p.Err)
 		return p.Done
 	})
+	ticket, err := invitation.Invite.Call(v.ctx, one, invitation.Terms{Secret: true})
+	v.check(err)
+	_, err = invitation.Join.Call(v.ctx, two, invitation.JoinRequest{
+		NewNode: setup.NewNode{Node: "CNODE2"}, Host: ticket.Host, RicciHost: v.network + "1", Token: ticket.Token})
+	v.check(err)
 	v.until("both nodes are members of the fence domain", func() bool {
 		s := one.status.Load()
 		other := slices.ContainsFunc(s.Problems, func(p api.Problem) bool {
@@ -248,9 +254,6 @@ func (v visit) create() {
 		return !other && len(s.Nodes) == 2 &&
 			!slices.ContainsFunc(s.Nodes, func(n health.Node) bool { return n.Fencing != "member" })
 	})
-	if got, err := two.Key(v.ctx); !slices.Equal(got, key) {
-		v.Errorf("CNODE2 has another key: %v", err)
-	}
 	v.check(two.Run(v.ctx, client.DeleteNode()))
 	v.until("CNODE2 has left cleanly", func() bool {
 		events, _ := one.Timeline(v.ctx)

@@ -56,7 +56,7 @@ show() {
 }
 
 systemctl() {
-	[ "$1" = --no-ask-password ] && shift
+	case $1 in --no-ask-password | --quiet) shift ;; esac
 	if [ "$1" = show ]; then show "$4"; return; fi
 	if [ -e "$node/scripted" ]; then
 		echo 'this demo starts and stops its nodes itself; try "haobox demo luci"' >&2

@@ -7,27 +7,22 @@ package clustertrust
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-const (
-	// admitTopic is a topic of the members' channel. The request is a client's certificate, and the reply the
-	// fingerprint of the node's ricci.
-	admitTopic = "admit"
-	// unitLimit bounds the start or stop of a unit. It leaves a member the time to answer within channel.Limit.
-	unitLimit = channel.Limit - 5*time.Second
-)
+// unitLimit bounds the start or stop of a unit. It leaves a member the time to answer within the limit of Grant.
+const unitLimit = rpc.DefaultLimit - 5*time.Second
 
 // Admission is the answer of one node to Admit.
 type Admission struct {
@@ -59,44 +54,30 @@ func (c Cluster) Admit(ctx context.Context, certificate []byte) ([]Admission, er
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	for _, n := range conf.Nodes {
-		names = append(names, n.Name)
-	}
-	own := channel.Reply{Node: local}
-	own.Data, own.Err = admit(ctx, c.Env, certificate)
-	replies := append([]channel.Reply{own}, channel.TellIfMember(ctx, c.Env, conf, names, admitTopic, certificate)...)
-	all := make([]Admission, len(conf.Nodes))
-	for i, n := range conf.Nodes {
-		all[i] = Admission{Node: n, Local: n.Name == local, Err: channel.ErrNotMember}
-		if at := slices.IndexFunc(replies, func(r channel.Reply) bool { return r.Node == n.Name }); at >= 0 {
-			all[i].Fingerprint, all[i].Err = string(replies[at].Data), replies[at].Err
-		}
+	members := peer.Client{Env: c.Env, Conf: conf, Local: rpc.Table{Grant.Handle(c.Grant)}}
+	var all []Admission
+	for i, r := range peer.CallMembers(ctx, members, rollout.NodeNames(conf), Grant, Console{certificate}) {
+		all = append(all, Admission{Node: conf.Nodes[i], Local: r.Node == local, Fingerprint: r.Out, Err: r.Err})
 	}
 	return all, nil
 }
 
-// admitHandler answers admitTopic. Root of a member is root on all of them already, so this gives it no new power.
-func admitHandler(d *daemon.Daemon) channel.Handler {
-	return func(ctx context.Context, from string, certificate []byte) ([]byte, error) {
-		d.Warnf("node %s has this node start ricci, and trust the client %s", from, trust.Short(trust.ID(certificate)))
-		return admit(ctx, daemon.Unconfined(d), certificate)
+// Grant is Admit on this node. Root of a member is root on all of them already, so this gives it no new power.
+func (c Cluster) Grant(ctx context.Context, in Console) (fingerprint string, err error) {
+	if from := rpc.OriginOf(ctx).Node; from != "" {
+		c.Env.Log.Warn(fmt.Sprintf("node %s has this node start ricci, and trust the client %s",
+			from, trust.Short(in.Target())))
 	}
-}
-
-// admit does Admit on this node, and returns the fingerprint of its ricci.
-func admit(ctx context.Context, env platform.Env, certificate []byte) ([]byte, error) {
-	if err := Systemctl(ctx, env, "enable", "--now", "haobox-ricci.service"); err != nil {
-		return nil, err
+	if err := Systemctl(ctx, c.Env, "enable", "--now", "haobox-ricci.service"); err != nil {
+		return "", err
 	}
-	print, err := identity.NodeFingerprint(env.FS)
-	if err != nil {
-		return nil, err
+	if fingerprint, err = identity.NodeFingerprint(c.Env.FS); err != nil {
+		return "", err
 	}
-	if err := (&truststore.Clients{FS: env.FS}).Grant(certificate, env.Clock.Now()); err != nil {
-		return nil, fmt.Errorf("have ricci trust luci: %w", err)
+	if err := (&truststore.Clients{FS: c.Env.FS}).Grant(in.Certificate, c.Env.Clock.Now()); err != nil {
+		return "", fmt.Errorf("have ricci trust luci: %w", err)
 	}
-	return []byte(print), nil
+	return fingerprint, nil
 }
 
 // Systemctl enables or disables a unit of the console.

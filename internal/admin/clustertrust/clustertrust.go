@@ -1,8 +1,5 @@
 //go:build linux
 
-// Package clustertrust lists and revokes trusted clients on all nodes of a cluster, and locks removed nodes out. It
-// implements "haobox trust" and luci's page Trust. Each node's ricci keeps its own records, and running members
-// exchange them through their channel. See docs/adr/0070.
 package clustertrust
 
 import (
@@ -16,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -26,13 +24,8 @@ type Cluster struct {
 	Rollout *rollout.Node
 }
 
-// UsageError is a request that makes no sense. Its text names the options of "haobox trust".
-type UsageError string
-
-func (e UsageError) Error() string { return string(e) }
-
 // List returns what the nodes trust, and which of them did not answer.
-func (c Cluster) List(ctx context.Context) (trust.Report, error) {
+func (c Cluster) List(ctx context.Context, _ rpc.None) (trust.Report, error) {
 	s, err := c.inventory(ctx)
 	if err != nil {
 		return trust.Report{}, err
@@ -41,8 +34,12 @@ func (c Cluster) List(ctx context.Context) (trust.Report, error) {
 }
 
 // Sync exchanges revocations with the other members.
-func (c Cluster) Sync(ctx context.Context) (trust.Report, error) {
-	return exchangeEnds(ctx, c.Env, c.runningConfig)
+func (c Cluster) Sync(ctx context.Context, _ rpc.None) (trust.Report, error) {
+	s, err := c.inventory(ctx)
+	if err != nil {
+		return trust.Report{}, err
+	}
+	return trust.Report{Missed: s.Missed}, s.clients.Revoke(s.conf, c.Env.Clock.Now(), s.Revocations...)
 }
 
 // Revoke ends trusts on all members. The report says what is left for a person to do. An error means that the
@@ -50,11 +47,11 @@ func (c Cluster) Sync(ctx context.Context) (trust.Report, error) {
 func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r trust.Report, err error) {
 	switch {
 	case len(what.Nodes) == 0 && len(what.IDs) == 0:
-		return r, UsageError(`give an ID of "haobox trust list", or --node`)
-	case slices.Contains(what.Nodes, ""):
-		return r, UsageError("--node needs the name of a node")
+		return r, rpc.Errorf(rpc.Invalid, `give an ID of "haobox trust list", or --node`)
+	case slices.ContainsFunc(what.Nodes, func(name string) bool { return name == "" || name[0] == '-' }):
+		return r, rpc.Errorf(rpc.Invalid, "--node needs the name of a node")
 	case what.After < 0, what.After > 0 && len(what.Nodes) > 0:
-		return r, UsageError("--after takes a time that is not negative, and does not go with --node")
+		return r, rpc.Errorf(rpc.Invalid, "--after takes a time that is not negative, and does not go with --node")
 	case len(what.Nodes) > 0:
 		return c.revokeNodes(ctx, what)
 	}
@@ -72,7 +69,7 @@ func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r tr
 		case !slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind == trust.Key }):
 			ends = append(ends, trust.Revocation{ID: id})
 		case what.After > 0:
-			return r, UsageError("the key has no end: revoke it without --after to change it now")
+			return r, rpc.Errorf(rpc.Invalid, "the key has no end: revoke it without --after to change it now")
 		default:
 			newKey = true
 		}
@@ -117,10 +114,6 @@ func (c Cluster) end(
 		r.Missed = s.Missed
 	}
 	return r, err
-}
-
-func (c Cluster) inventory(ctx context.Context) (*inventory, error) {
-	return takeInventory(ctx, c.Env, c.runningConfig)
 }
 
 // runningConfig returns the configuration of the cluster that runs on this node.

@@ -4,22 +4,20 @@ package clustertrust
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
@@ -39,7 +37,7 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 		}
 	}
 	if i := slices.IndexFunc(what.IDs, func(id string) bool { return !trust.IsID(id) }); i >= 0 {
-		return r, UsageError(fmt.Sprintf("%q is not a whole ID: revoke it without --node", what.IDs[i]))
+		return r, rpc.Errorf(rpc.Invalid, "%q is not a whole ID: revoke it without --node", what.IDs[i])
 	}
 	var ends []trust.Revocation
 	for _, node := range what.Nodes {
@@ -54,7 +52,7 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 	var steps trust.Report
 	if what.Wipe { // first: the old key may be how that machine knows this one
 		for _, node := range what.Nodes {
-			what.IDs = append(what.IDs, c.wipeNode(ctx, s.conf.Name, node, &steps)...)
+			what.IDs = append(what.IDs, c.wipeNode(ctx, s.conf, node, &steps)...)
 		}
 	}
 	for _, id := range what.IDs {
@@ -65,7 +63,7 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 		}
 	}
 	c.changeKey(ctx, &steps, what.Nodes...)
-	if s, err = c.inventory(ctx); err != nil { // a cluster that had no secret has a channel now
+	if s, err = c.inventory(ctx); err != nil { // In a cluster that had no secret, the members answer now.
 		return r, err
 	}
 	if r, err = c.end(ctx, s, ends, 0); err != nil {
@@ -133,24 +131,14 @@ func (c Cluster) checkRemoved(ctx context.Context, file *config.Config, node str
 }
 
 // wipeNode has ricci on a removed node delete its copies, and returns the IDs of that machine's certificates.
-func (c Cluster) wipeNode(ctx context.Context, cluster, node string, r *trust.Report) (ids []string) {
+func (c Cluster) wipeNode(ctx context.Context, conf *config.Config, node string, r *trust.Report) (ids []string) {
 	const maxCertificates = 3 // its own, and those of root's ccs
-	var theirs trust.Report
-	var own string
-	dialer := &client.Dialer{Env: c.Env, Cluster: cluster}
-	err := dialer.With(ctx, node, func(s *client.Session) error {
-		own = s.ID()
-		vars, err := s.CallLast(client.Module, "wipe",
-			ricci.String("nodename", node), ricci.String("cluster", cluster), ricci.String("keep", own))
-		if err != nil {
-			return err
-		}
-		return json.Unmarshal([]byte(vars.String(client.Result)), &theirs)
-	})
+	removed := peer.Client{Env: c.Env, Conf: conf}.Node(node)
+	theirs, err := Wipe.Run(ctx, removed, WipeRequest{Cluster: conf.Name, Node: node}, rpc.Relay(ctx))
 	if err != nil {
 		r.Left = append(r.Left,
 			fmt.Sprintf("node %s was not wiped; do not start the cluster there, but run \"haobox trust wipe %s\": %v",
-				node, cluster, err))
+				node, conf.Name, err))
 		return nil
 	}
 	for _, line := range theirs.Left {
@@ -160,7 +148,7 @@ func (c Cluster) wipeNode(ctx context.Context, cluster, node string, r *trust.Re
 		r.Done = append(r.Done, "node "+node+" no longer has a copy of the cluster's secrets")
 	}
 	for _, x := range theirs.Trusts[:min(len(theirs.Trusts), maxCertificates)] {
-		if trust.IsID(x.ID) && x.ID != own {
+		if trust.IsID(x.ID) {
 			ids = append(ids, x.ID)
 		}
 	}
@@ -189,22 +177,31 @@ func (c Cluster) changeKey(ctx context.Context, r *trust.Report, gone ...string)
 	r.Done = append(r.Done, strings.TrimSpace(change.Report()))
 }
 
-// stopLimit bounds systemctl when it stops a cluster whose daemons have ended already. Our choice.
-const stopLimit = 5 * time.Minute
-
-// WipeThisMachine deletes what this machine has of a cluster from which it was removed. The error is
-// truststore.ErrRunning while the cluster runs here.
-func (c Cluster) WipeThisMachine(ctx context.Context, cluster string) (trust.Report, error) {
+// Wipe deletes what this machine has of a cluster from which it was removed. It refuses if the cluster is running here,
+// or if the machine has another name in it: a slip must not cost a member. The report has the certificates with which
+// this machine was a client.
+func (c Cluster) Wipe(ctx context.Context, in WipeRequest) (trust.Report, error) {
+	if rpc.OriginOf(ctx).Console != "" {
+		in.Home = ""
+		if in.Node == "" {
+			return trust.Report{}, rpc.Errorf(rpc.Invalid, "name the node that is to be wiped")
+		}
+	}
+	if conf, err := config.Load(c.Env.FS, config.Path); err == nil && in.Node != "" {
+		if own, err := localnode.LocalName(ctx, c.Env, conf); err == nil && own != in.Node {
+			return trust.Report{}, fmt.Errorf("this machine is node %s, not %s", own, in.Node)
+		}
+	}
 	if c.isRunning("fenced") || c.isRunning("rgmanager") {
 		return trust.Report{}, truststore.ErrRunning
 	}
-	done := "this machine has no cluster.conf of " + cluster
-	r, err := truststore.Wipe(c.Env, cluster, "", func() error {
+	done := "this machine has no cluster.conf of " + in.Cluster
+	r, err := truststore.Wipe(c.Env, in.Cluster, in.Keep, in.Home, func() error {
 		done = "removed this machine's copies of the configuration, the key and the secrets, and its clients"
 		// Without cluster.conf nothing starts at boot, so a failure does no harm.
-		_ = systemd.Ctl{Runner: c.Env.Runner, Limit: stopLimit}.Run(ctx, "disable", "--now", "haobox-cluster.target")
+		_ = systemd.Ctl{Runner: c.Env.Runner}.Run(ctx, "disable", "--now", "haobox-cluster.target")
 		return nil
 	})
-	r.Trusts, r.Done = nil, []string{done}
+	r.Done = []string{done}
 	return r, err
 }

@@ -3,6 +3,7 @@
 package invitation
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -15,11 +16,14 @@ import (
 	"path"
 	"strconv"
 	"syscall"
+	"time"
 
 	"github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -28,7 +32,12 @@ const (
 	claimFile = "/var/lib/haobox/join.key"
 	// lowestPort is the lowest source port to try. NFS has the same: see sunrpc.min_resvport in nfs(5).
 	lowestPort = 665
+	// greetLimit bounds a connection, and its handshake. Our choice.
+	greetLimit = 10 * time.Second
 )
+
+// errNoInvitation follows the name of a host.
+var errNoInvitation = errors.New(`has no open invitation: check the name, or run "haobox invite" there`)
 
 // Claim makes the invitation this machine's, so that its token is of no use to whoever has seen it. Call it before
 // anything that can fail or wait. If it fails, Join says why.
@@ -38,9 +47,7 @@ func (j Joiner) Claim(ctx context.Context, env platform.Env) {
 	if j.hasJoined(ctx, own) {
 		return
 	}
-	if w, _, err := j.greet(ctx, request{OnlyClaim: true}); err == nil {
-		w.Close()
-	}
+	_, _, _ = j.greet(ctx)
 }
 
 // claim returns what shows that a later attempt comes from this machine. Each token gets another one.
@@ -59,47 +66,79 @@ func (j Joiner) claim() (string, error) {
 	return trust.ID(append(key, j.Invitation.String()...)), err
 }
 
-// greet shows the token in a request, and returns the answer.
-func (j Joiner) greet(ctx context.Context, r request) (w wire, a answer, refusal error) {
-	r.Secret = j.Invitation.Secret
-	r.Claim, refusal = j.claim()
-	if refusal != nil {
-		return w, a, refusal
-	}
-	w, a, refusal = j.greetFrom(ctx, netip.Addr{}, r)
-	if refusal == nil {
-		return w, a, nil
-	}
-	// The route to the host may begin at another address than the node's.
-	for _, expected := range a.From {
-		from, err := netip.ParseAddr(expected)
-		if err != nil {
-			continue
-		}
-		if w, a, err := j.greetFrom(ctx, from, r); err == nil {
-			return w, a, nil
-		}
-	}
-	return w, a, refusal
+// route is the way to the inviting node.
+type route struct {
+	host  string
+	port  int
+	token truststore.Token
+	// from is the source address, or zero for any. reached is the address of host.
+	from, reached netip.Addr
 }
 
-// isServed reports whether a Server answers at the host. It shows no token.
-func (j Joiner) isServed(ctx context.Context) bool {
-	_, a, _ := j.greetFrom(ctx, netip.Addr{}, request{})
-	return a.Error != ""
+// greet claims the token. It returns the way on which that has worked, and what authenticates further calls.
+func (j Joiner) greet(ctx context.Context) (r route, v Visit, err error) {
+	r = route{host: j.Host, port: cmp.Or(j.Port, peer.Port), token: j.Invitation}
+	v = Visit{Secret: j.Invitation.Secret, Attempt: rand.Text()}
+	if v.Claim, err = j.claim(); err != nil {
+		return r, v, err
+	}
+	first := rpc.Dialer(func(ctx context.Context) (net.Conn, error) {
+		conn, err := r.connect(ctx)
+		if err == nil {
+			r.reached = conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
+		}
+		return conn, err
+	})
+	claimed, refusal := Claim.Call(ctx, first, v)
+	if errors.Is(refusal, errNoInvitation) && j.Port == 0 {
+		r.port = SparePort
+		if spare, err := Claim.Call(ctx, first, v); !errors.Is(err, rpc.ErrUnreachable) {
+			claimed, refusal = spare, err
+		}
+	}
+	if refusal == nil {
+		return r, v, nil
+	}
+	// The route to the host may begin at another address than the node's.
+	for _, expected := range claimed.From {
+		r.from, _ = netip.ParseAddr(expected) // With zero, the first attempt is repeated.
+		if _, err := Claim.Call(ctx, first, v); err == nil {
+			return r, v, nil
+		}
+	}
+	return r, v, r.explain(refusal)
+}
+
+// ask calls an operation of the inviting node. progress may be nil.
+func ask[Out any](
+	ctx context.Context, r route, op rpc.Operation[Visit, Out], v Visit, progress func(string),
+) (Out, error) {
+	out, err := op.Run(ctx, rpc.Dialer(r.connect), v, rpc.Dialog{Progress: progress})
+	return out, r.explain(err)
+}
+
+// explain says where the error of a call comes from.
+func (r route) explain(err error) error {
+	switch {
+	case err == nil, errors.Is(err, rpc.ErrUnreachable):
+		return err
+	case rpc.CodeOf(err) != "":
+		return fmt.Errorf("%s says: %s", r.host, err.Error())
+	}
+	return fmt.Errorf("talk to %s: %w; the same command can be run again", r.host, err)
 }
 
 // dial connects to a host. The address or the port of from may be zero.
-func (j Joiner) dial(ctx context.Context, to string, from netip.AddrPort) (net.Conn, error) {
+func (r route) dial(ctx context.Context, to string, from netip.AddrPort) (net.Conn, error) {
 	// Two attempts at a time, for IPv6 and IPv4, could not share the port.
 	dialer := net.Dialer{Timeout: greetLimit, FallbackDelay: -1, LocalAddr: net.TCPAddrFromAddrPort(from)}
-	return dialer.DialContext(ctx, "tcp", net.JoinHostPort(to, strconv.Itoa(j.Port)))
+	return dialer.DialContext(ctx, "tcp", net.JoinHostPort(to, strconv.Itoa(r.port)))
 }
 
 // dialAsRoot connects to the host from a privileged port, or from another if it cannot have one.
-func (j Joiner) dialAsRoot(ctx context.Context, from netip.Addr) (net.Conn, error) {
+func (r route) dialAsRoot(ctx context.Context) (net.Conn, error) {
 	for _, i := range mathrand.Perm(truststore.FirstUserPort - lowestPort) { // A firewall may still know the last one.
-		conn, err := j.dial(ctx, j.Host, netip.AddrPortFrom(from, uint16(lowestPort+i)))
+		conn, err := r.dial(ctx, r.host, netip.AddrPortFrom(r.from, uint16(lowestPort+i)))
 		if errors.Is(err, syscall.EACCES) {
 			break
 		}
@@ -107,26 +146,27 @@ func (j Joiner) dialAsRoot(ctx context.Context, from netip.Addr) (net.Conn, erro
 			return conn, err
 		}
 	}
-	return j.dial(ctx, j.Host, netip.AddrPortFrom(from, 0))
+	return r.dial(ctx, r.host, netip.AddrPortFrom(r.from, 0))
 }
 
-func (j Joiner) greetFrom(ctx context.Context, from netip.Addr, r request) (w wire, a answer, err error) {
-	raw, err := j.dialAsRoot(ctx, from)
+// connect returns a connection to the host that has made the token.
+func (r route) connect(ctx context.Context) (net.Conn, error) {
+	raw, err := r.dialAsRoot(ctx)
 	switch {
 	case errors.As(err, new(*net.DNSError)):
-		return w, a, fmt.Errorf("found no address of %s: correct the name, or give that node's address", j.Host)
+		return nil, fmt.Errorf("found no address of %s: correct the name, or give that node's address", r.host)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return w, a, fmt.Errorf(`%s has no open invitation: check the name, or run "haobox invite" there`, j.Host)
+		return nil, fmt.Errorf("%s %w", r.host, errNoInvitation)
 	case err != nil:
-		return w, a, fmt.Errorf("connect to %s: %w; check the name, and that its firewall lets TCP port %d through",
-			j.Host, err, j.Port)
+		return nil, fmt.Errorf("connect to %s: %w; check the name, and that its firewall lets TCP port %d through",
+			r.host, err, r.port)
 	}
 	conn := tls.Client(raw, &tls.Config{
-		MinVersion: tls.VersionTLS13,
+		MinVersion: tls.VersionTLS13, NextProtos: []string{Protocol},
 		// VerifyConnection takes the place of the check that this turns off.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
-			if !j.Invitation.From(s.PeerCertificates[0].Raw) {
+			if !r.token.From(s.PeerCertificates[0].Raw) {
 				return errors.New("it is not the host that gave this token: copy the whole line again")
 			}
 			return nil
@@ -135,15 +175,12 @@ func (j Joiner) greetFrom(ctx context.Context, from netip.Addr, r request) (w wi
 	greeting, cancel := context.WithTimeout(ctx, greetLimit)
 	defer cancel()
 	err = conn.HandshakeContext(greeting)
-	if err != nil {
-		raw.Close()
-		return w, a, fmt.Errorf("connect to %s: %w", j.Host, err)
+	if err == nil {
+		return conn, nil
 	}
-	w = newWire(conn, maxAnswer)
-	defer context.AfterFunc(ctx, func() { raw.Close() })()
-	a, err = j.ask(w, r)
-	if err != nil {
-		w.Close()
+	raw.Close()
+	if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "remote error" { // It has sent a TLS alert.
+		return nil, fmt.Errorf("%s %w", r.host, errNoInvitation)
 	}
-	return w, a, err
+	return nil, fmt.Errorf("connect to %s: %w", r.host, err)
 }

@@ -1,25 +1,33 @@
-package invitation
+package invitation_test
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
+	"fmt"
+	"log/slog"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
-	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/invitation"
+	"github.com/haobox/haobox/internal/admin/nodeapi"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/quorumdisk/device"
+	"github.com/haobox/haobox/internal/console/nodetest"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/host"
@@ -35,69 +43,56 @@ const testConf = `<cluster name="c" config_version="1"><clusternodes>
 // machine returns a machine of that name, on which no cluster runs.
 func machine(t *testing.T, name string) platform.Env {
 	env, engine := host.Env(), "local:"+platformtest.ShortDir(t)
-	env.FS = host.NewFS(t.TempDir())
+	env.FS, env.Log = host.NewFS(t.TempDir()), slog.New(slog.DiscardHandler)
 	env.Hostname = func() (string, error) { return name, nil }
 	env.Getenv = func(key string) string { return map[string]string{localnode.EngineVariable: engine}[key] }
 	return env
 }
 
-// inviter is node n1 with a Server.
+// inviter is node n1.
 type inviter struct {
-	t       *testing.T
-	env     platform.Env
-	address *net.TCPAddr
-	// token is that of n2. ended is closed when the Server has ended.
+	t   *testing.T
+	env platform.Env
+	// table has its handlers in this process. host is the address of its ricci, if that is running.
+	table rpc.Table
+	host  string
+	// token is that of the machine n2.
 	token truststore.Token
-	ended chan struct{}
-	// control is the listener's connection to the Server. n2 is the machine for the token.
-	control *net.UnixConn
-	n2      platform.Env
+	n2    platform.Env
 }
 
-func newInviter(t *testing.T) *inviter {
-	n := &inviter{t: t, env: machine(t, "n1"), n2: machine(t, "n2"), ended: make(chan struct{})}
+func newInviter(t *testing.T, withRicci bool) *inviter {
+	n := &inviter{t: t, env: machine(t, "n1"), n2: machine(t, "n2")}
+	if withRicci {
+		node := nodetest.New(t).Add("n1", "")
+		n.env.FS, n.host = host.NewFS(node.Root), node.Host
+	}
 	files := setup.Files{Conf: []byte(testConf), Key: []byte("key"),
 		Secrets:      secrets.All{"fence": {Value: "hush", Time: 1}},
 		Certificates: map[string][]byte{config.FenceCAFile: []byte("certificate")}}
 	if err := files.Write(n.env); err != nil {
 		t.Fatal(err)
 	}
+	n.table = nodeapi.Table(operate.Local{Node: &rollout.Node{Env: n.env}})
 	n.token = n.invite("n2", "")
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.address = l.Addr().(*net.TCPAddr)
-	ctx, cancel := context.WithCancel(t.Context())
-	control, theirs, err := socketPair()
-	if err == nil {
-		n.control, err = connOf(theirs)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &Server{Env: n.env, Cluster: operate.Local{Node: &rollout.Node{Env: n.env}}, Log: func(string) {}}
-	served := make(chan error, 1)
-	go func() { served <- s.serve(ctx, control) }()
-	go func() {
-		defer close(n.ended)
-		err := errors.Join((&listener{clock: n.env.Clock, control: n.control}).serve(ctx, l), <-served)
-		if err != nil {
-			t.Error(err)
-		}
-	}()
-	t.Cleanup(func() { cancel(); <-n.ended })
 	return n
+}
+
+// joins fails unless n2 gets its files.
+func (n *inviter) joins() {
+	if _, err := n.joiner(n.n2, n.token).Join(n.t.Context()); err != nil {
+		n.t.Error(err)
+	}
 }
 
 // invite returns a secret token, which also works where the test cannot have a privileged port.
 func (n *inviter) invite(node, from string) truststore.Token {
-	return n.inviteWith(Terms{Node: node, From: from, Secret: true})
+	return n.inviteWith(invitation.Terms{Node: node, From: from, Secret: true})
 }
 
-func (n *inviter) inviteWith(terms Terms) truststore.Token {
+func (n *inviter) inviteWith(terms invitation.Terms) truststore.Token {
 	n.t.Helper()
-	ticket, err := Invite(n.t.Context(), n.env, terms)
+	ticket, err := invitation.Invite.Call(n.t.Context(), n.table, terms)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -108,27 +103,15 @@ func (n *inviter) inviteWith(terms Terms) truststore.Token {
 	return i
 }
 
-func (n *inviter) joiner(env platform.Env, i truststore.Token) Joiner {
-	return Joiner{Machine: setup.Machine{Node: &rollout.Node{Env: env}, Progress: func(string) {}},
-		Options: setup.Options{NoStart: true}, Host: "127.0.0.1", Port: n.address.Port, Invitation: i}
+func (n *inviter) joiner(env platform.Env, i truststore.Token) invitation.Joiner {
+	return invitation.Joiner{Machine: setup.Machine{Node: &rollout.Node{Env: env}, Progress: func(string) {}},
+		Options: setup.Options{NoStart: true}, Host: n.host, Invitation: i}
 }
 
-// offers fails unless n2 gets an offer, without the key.
-func (n *inviter) offers() {
-	w, offer, err := n.joiner(n.n2, n.token).greet(n.t.Context(), request{})
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	w.Close()
-	if offer.Files.Key != nil {
-		n.t.Error("the offer has the key")
-	}
-}
-
-// TestJoin: the invited machine gets the files of a node, once. No other gets any. The port closes at the end.
+// TestJoin: the invited machine gets the files of a node, once. No other gets any. Then guests get no handshake.
 func TestJoin(t *testing.T) {
 	t.Parallel()
-	n := newInviter(t)
+	n := newInviter(t, true)
 	elsewhere, foreign := n.invite("n3", ""), truststore.NewToken([]byte("another host"), n.token.Secret)
 	mistyped := n.token
 	mistyped.Secret += "X"
@@ -136,7 +119,7 @@ func TestJoin(t *testing.T) {
 		t.Helper()
 		env := machine(t, name)
 		_ = env.FS.MkdirAll("/var/lib/haobox", 0o755)
-		_ = env.FS.WriteFile(claimFile, []byte("the same machine each time"), 0o600)
+		_ = env.FS.WriteFile("/var/lib/haobox/join.key", []byte("the same machine each time"), 0o600)
 		if conf != "" {
 			_ = env.FS.MkdirAll("/etc/cluster", 0o755)
 			_ = env.FS.WriteFile(config.Path, []byte(conf), 0o640)
@@ -170,29 +153,30 @@ func TestJoin(t *testing.T) {
 	if err := truststore.EndInvitation(n.env.FS, elsewhere.Secret); err != nil {
 		t.Fatal(err)
 	}
-	<-n.ended
+	join("without an invitation", "n2", "", n.token, "has no open invitation")
 }
 
-// arrive speaks to the Server as its listener does.
-func (n *inviter) arrive(v truststore.Visitor) (w wire, a answer) {
-	n.t.Helper()
-	conn, err := handOver(n.control)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	n.t.Cleanup(func() { conn.Close() })
-	w = newWire(conn, maxAnswer)
-	if err := errors.Join(w.send(arrival{Visitor: v}, talkLimit), w.receive(&a, talkLimit)); err != nil {
-		n.t.Fatal(err)
-	}
-	return w, a
+// from returns the endpoint of a guest at an address, behind the code of the listener but without TLS.
+func (n *inviter) from(address string) rpc.Endpoint {
+	at, _ := netip.ParseAddrPort(address)
+	handler := invitation.NewGuests(n.table).Handler(at, func() {})
+	return rpc.Dialer(func(context.Context) (net.Conn, error) {
+		ours, theirs := platformtest.Pipe()
+		go peer.Serve(n.t.Context(), theirs, handler)
+		return ours, nil
+	})
+}
+
+// says reports whether err has a text, or is nil for "".
+func says(err error, want string) bool {
+	return (err == nil) == (want == "") && strings.Contains(fmt.Sprint(err), want)
 }
 
 // TestToken_IsWorthNothingToOthers: a user of the new machine has seen the command line.
 func TestToken_IsWorthNothingToOthers(t *testing.T) {
 	t.Parallel()
-	n := newInviter(t)
-	token := n.inviteWith(Terms{Node: "n2", From: "any"}).Secret
+	n := newInviter(t, false)
+	token := n.inviteWith(invitation.Terms{Node: "n2", From: "any"}).Secret
 	for _, step := range []struct{ what, from, claim, want string }{
 		{"the user, before root", "192.0.2.2:1024", "user", "only from a privileged port"},
 		{"root without a claim", "192.0.2.2:1023", "", "only from a privileged port"},
@@ -201,9 +185,10 @@ func TestToken_IsWorthNothingToOthers(t *testing.T) {
 		{"the user, as root of another machine", "192.0.2.66:700", "user", "belongs to another machine, at 192.0.2.2"},
 		{"root again", "192.0.2.2:700", "root", ""},
 	} {
-		_, a := n.arrive(truststore.Visitor{Token: token, Claim: step.claim, From: netip.MustParseAddrPort(step.from)})
-		if !strings.Contains(a.Error, step.want) || (a.Files != nil) != (step.want == "") {
-			t.Errorf("%s: got %+v, want %q", step.what, a, step.want)
+		offer, err := invitation.Offer.Call(t.Context(), n.from(step.from),
+			invitation.Visit{Secret: token, Claim: step.claim})
+		if !says(err, step.want) || (offer.Files.Conf != nil) != (step.want == "") || offer.Files.Key != nil {
+			t.Errorf("%s: got %+v and %v, want %q, and never the key", step.what, offer, err, step.want)
 		}
 	}
 }
@@ -211,19 +196,19 @@ func TestToken_IsWorthNothingToOthers(t *testing.T) {
 // TestClaim: a machine that has claimed a token keeps it, although its join has not begun.
 func TestClaim(t *testing.T) {
 	t.Parallel()
-	n := newInviter(t)
-	Joiner{Host: "127.0.0.1", Port: n.address.Port, Invitation: n.token}.Claim(t.Context(), n.n2)
+	n := newInviter(t, true)
+	invitation.Joiner{Host: n.host, Invitation: n.token}.Claim(t.Context(), n.n2)
 	_, err := n.joiner(machine(t, "n2"), n.token).Join(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "belongs to another machine") {
 		t.Errorf("another machine gets %v", err)
 	}
-	n.offers()
+	n.joins()
 }
 
 // TestToken_NoFilesOfAMember: neither a token for a member, nor one for anybody, yields that member's files.
 func TestToken_NoFilesOfAMember(t *testing.T) {
 	t.Parallel()
-	n := newInviter(t)
+	n := newInviter(t, false)
 	conf, _ := setup.OwnConfig(n.env)
 	for _, name := range []string{"n1", "n2"} {
 		env := n.env
@@ -234,96 +219,113 @@ func TestToken_NoFilesOfAMember(t *testing.T) {
 		}
 		defer e.Close()
 	}
-	from := netip.MustParseAddrPort("127.0.0.1:700")
-	if _, a := n.arrive(truststore.Visitor{Token: n.token.Secret, From: from}); a.Files != nil ||
-		!strings.Contains(a.Error, "n2 is a member already") {
-		t.Errorf("the token of n2 gets %+v", a)
+	guest := n.from("127.0.0.1:700")
+	offer, err := invitation.Offer.Call(t.Context(), guest, invitation.Visit{Secret: n.token.Secret})
+	if offer.Files.Conf != nil || !says(err, "n2 is a member already") {
+		t.Errorf("the token of n2 gets %+v and %v", offer, err)
 	}
-	anybody, err := truststore.Invite(n.env, conf, truststore.Guest{New: true, Secret: true}, Lifetime)
+	anybody, err := truststore.Invite(n.env, conf, truststore.Guest{New: true, Secret: true}, invitation.Lifetime)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, step := range [][2]string{{"n1", "a member already"}, {"n2", "a member already"}, {"n3", ""}} {
-		w, _ := n.arrive(truststore.Visitor{Token: anybody.Secret, From: from})
-		a, _ := n.joiner(n.n2, anybody).ask(w,
-			request{Entry: &setup.Entry{Name: step[0]}, Known: true, NoStart: step[1] != ""})
-		if !strings.Contains(a.Error, step[1]) || (a.Files != nil) != (step[1] == "") {
-			t.Errorf("as %s: got %+v", step[0], a)
+	for _, name := range []string{"n1", "n2"} {
+		f, err := invitation.Enter.Call(t.Context(), guest,
+			invitation.Visit{Secret: anybody.Secret, Entry: setup.Entry{Name: name}, Known: true, NoStart: true})
+		if !says(err, "a member already") || f.Key != nil {
+			t.Errorf("as %s: got %+v and %v", name, f, err)
 		}
-	}
-	if _, a := n.arrive(truststore.Visitor{Token: anybody.Secret, From: from}); a.Node != "n3" {
-		t.Errorf("after n3 has got its files, the token is for %q", a.Node)
 	}
 }
 
-// TestWork_OnlyItsOwner: other users cannot tell the Server where they come from.
-func TestWork_OnlyItsOwner(t *testing.T) {
+// TestEnter_BelongsToOneAttempt: nobody else fetches the files of a node that is entering. Its token stays valid after
+// it has given up, but only for that node.
+func TestEnter_BelongsToOneAttempt(t *testing.T) {
 	t.Parallel()
-	env := machine(t, "n1")
-	env.FS = host.NewFS(platformtest.ShortDir(t))
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- (&Server{Env: env}).Work(ctx) }()
-	defer func() { cancel(); <-ended }()
-	for len(ended) == 0 {
-		if info, err := os.Stat(env.FS.Path(workerSocket)); err == nil && info.Mode().Perm() == 0o600 {
-			return
-		}
-		time.Sleep(time.Millisecond)
+	n := newInviter(t, false)
+	conf, _ := setup.OwnConfig(n.env)
+	anybody, err := truststore.Invite(n.env, conf, truststore.Guest{New: true, Secret: true}, invitation.Lifetime)
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Error("there was no socket with the mode 0600")
+	guest, entered := n.from("127.0.0.1:700"), make(chan error, 1)
+	v := invitation.Visit{Secret: anybody.Secret, Attempt: "1", Entry: setup.Entry{Name: "n3"}, Known: true}
+	go func() { _, err := invitation.Enter.Call(t.Context(), guest, v); entered <- err }()
+	if f, err := invitation.Fetch.Call(t.Context(), guest, v); string(f.Key) != "key" {
+		t.Fatalf("n3 gets %+v and %v", f, err)
+	}
+	for what, other := range map[string]invitation.Visit{
+		"another token": {Secret: n.token.Secret, Attempt: "1"}, "another attempt": {Secret: v.Secret, Attempt: "2"},
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // It waits for its own Enter.
+		if f, _ := invitation.Fetch.Call(ctx, guest, other); f.Key != nil {
+			t.Errorf("%s gets the files of n3", what)
+		}
+		cancel()
+	}
+	_, err = invitation.Report.Call(t.Context(), guest, invitation.Visit{Secret: v.Secret, Attempt: "1", GaveUp: true})
+	if err := errors.Join(err, <-entered); err != nil {
+		t.Error(err)
+	}
+	v.Entry.Name, v.NoStart = "n2", true
+	if _, err := invitation.Enter.Call(t.Context(), guest, v); !says(err, "the token is for node n3") {
+		t.Errorf("as another node: got %v", err)
+	}
 }
 
-// FuzzInvitationWorker lets a listener that was broken into send anything.
-func FuzzInvitationWorker(f *testing.F) {
-	f.Add([]byte(`{"token":"X","claim":"X","from":"127.0.0.1:1"}` + "\n" + `{"entry":{"name":"n2"}}` + "\n"))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		n := newInviter(t)
-		conn, err := handOver(n.control)
-		if err != nil {
-			t.Fatal(err)
+// TestGuests_ReachOnlyTheirOperations tries the whole table, with handlers that only note the call.
+func TestGuests_ReachOnlyTheirOperations(t *testing.T) {
+	t.Parallel()
+	n := newInviter(t, false)
+	for i, row := range n.table {
+		if row.Name != invitation.Claim.Name {
+			n.table[i] = rpc.Operation[invitation.Visit, bool](row.Spec).Handle(
+				func(context.Context, invitation.Visit) (bool, error) { return true, nil })
 		}
-		_, _ = n.control.Write([]byte("no descriptor"))
-		if got := platformtest.Feed(t, conn, data); strings.Contains(string(got), `"files"`) {
-			t.Errorf("it got %s", got)
+	}
+	for _, c := range []struct {
+		from, secret string
+		want         []string
+	}{
+		{"127.0.0.1:700", "WRONG", nil},
+		{"no address", n.token.Secret, nil},
+		{"127.0.0.1:700", n.token.Secret, []string{"join.offer", "join.enter", "join.fetch", "join.report"}},
+	} {
+		var reached []string
+		for _, row := range n.table {
+			op := rpc.Operation[invitation.Visit, bool](row.Spec)
+			if ran, _ := op.Call(t.Context(), n.from(c.from), invitation.Visit{Secret: c.secret}); ran {
+				reached = append(reached, row.Name)
+			}
 		}
-		n.offers()
+		if !slices.Equal(reached, c.want) {
+			t.Errorf("%s from %s reaches %v, want %v", c.secret, c.from, reached, c.want)
+		}
+	}
+}
+
+func TestJoin_AmongStrangers(t *testing.T) {
+	t.Parallel()
+	n := newInviter(t, true)
+	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
+	dial := func() (net.Conn, error) { return d.Dial("tcp", net.JoinHostPort(n.host, strconv.Itoa(peer.Port))) }
+	platformtest.Strangers(t, dial, []string{"", "\x16\x03\x01"}, func() {
+		n.token = n.invite("n2", "")
+		n.joins()
 	})
 }
 
-func TestInvitationPort_Strangers(t *testing.T) {
-	t.Parallel()
-	n := newInviter(t)
-	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
-	dial := func() (net.Conn, error) { return d.Dial("tcp", n.address.String()) }
-	platformtest.Strangers(t, dial, []string{"", "\x16\x03\x01"}, n.offers)
-}
-
-// FuzzInvitationPort lets a stranger send anything, inside TLS and instead of it.
-func FuzzInvitationPort(f *testing.F) {
-	f.Add([]byte(`{"secret":"X"}`+"\n"+`{"entry":{"name":"n2"},"known":true,"no_start":true}`+"\n"), true)
-	f.Add([]byte("\x16\x03\x01\x00\x04\x01\xff\xff\xff"), false)
-	f.Fuzz(func(t *testing.T, data []byte, inside bool) {
-		n := newInviter(t)
-		conn := platformtest.Dial(t, "tcp", n.address.String())
-		if inside {
-			conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true})
-		}
-		if got := platformtest.Feed(t, conn, data); strings.Contains(string(got), `"files"`) {
+// FuzzGuests lets a user who has seen a token send anything. TOKEN stands for that.
+func FuzzGuests(f *testing.F) {
+	f.Add(`{"operation":"join.offer","guest":"127.0.0.1:1","input":{"secret":"TOKEN","claim":"x"}}`)
+	f.Add(`{"operation":"join.certificate","input":{}}`)
+	f.Fuzz(func(t *testing.T, body string) {
+		n := newInviter(t, false)
+		body = strings.ReplaceAll(body, "TOKEN", n.inviteWith(invitation.Terms{Node: "n2"}).Secret)
+		w := httptest.NewRecorder()
+		invitation.NewGuests(n.table).Handler(netip.MustParseAddrPort("127.0.0.1:1024"), func() { t.Error("admitted") }).
+			ServeHTTP(w, httptest.NewRequest(http.MethodPost, rpc.Path, strings.NewReader(body)))
+		if got := w.Body.String(); !strings.Contains(got, `"error"`) || strings.Contains(got, "hush") {
 			t.Errorf("a stranger got %s", got)
 		}
-		n.offers()
 	})
-}
-
-// TestJoin_NoQuorumDisk: a machine that cannot see the quorum disk is refused before anything changes.
-func TestJoin_NoQuorumDisk(t *testing.T) {
-	t.Parallel()
-	env := machine(t, "n2")
-	j := Joiner{Machine: setup.Machine{Node: &rollout.Node{Env: env, QuorumDisk: device.Checker{FS: env.FS}}}}
-	conf := strings.Replace(testConf, "<fencedevices>", `<quorumd label="q"/><fencedevices>`, 1)
-	_, err := j.check(t.Context(), wire{}, answer{Inviter: "n1", Files: &setup.Files{Conf: []byte(conf)}}, nil)
-	if err == nil || !strings.Contains(err.Error(), "no disk has the label q: attach the disk") {
-		t.Errorf("got %v", err)
-	}
 }

@@ -12,52 +12,24 @@ import (
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-const (
-	// Lifetime is how long an invitation is valid, unless a person says otherwise. Our choice.
-	Lifetime = time.Hour
-	// unit runs Listen, and requires the unit of the Server.
-	unit = "haobox-invitations.service"
-	// unitLimit bounds its start, and unitPause is between two attempts. Our choice.
-	unitLimit, unitPause = 30 * time.Second, 200 * time.Millisecond
-	// unitFailures is how often its start may fail, as it does while the last Server ends. Our choice.
-	unitFailures = 3
-)
+// socketUnit starts ricci for the first client. It is active while the cluster is running.
+const socketUnit = "haobox-ricci.socket"
 
-// Ticket is what a person takes to the new node.
-type Ticket struct {
-	// Join is the command to run there. It has Host, and Token unless that is secret.
-	Join  string    `json:"join"`
-	Host  string    `json:"host"`
-	Token string    `json:"token"`
-	Until time.Time `json:"until"`
-	// Served is false on a machine without systemd, where somebody must run "haobox invitations".
-	Served bool `json:"served"`
-	// Blocked names the port and the zone if this node's firewalld keeps the new node out.
-	Blocked string `json:"blocked,omitempty"`
-}
-
-// Terms say who is invited.
-type Terms struct {
-	// Node is "" for any new one. A node that is in cluster.conf keeps its entry.
-	Node string
-	// From is the address or name from which it will come: "" means its own addresses, and "any" means anywhere.
-	From string
-	// Valid is Lifetime if it is 0.
-	Valid time.Duration
-	// Secret asks for a token that is not for a command line. See truststore.Guest.
-	Secret bool
-}
-
-// Invite invites a node, and has this node listen for it.
-func Invite(ctx context.Context, env platform.Env, terms Terms) (Ticket, error) {
-	valid := cmp.Or(terms.Valid, Lifetime)
+// Invite is the handler of the operation Invite.
+func (s *Inviter) Invite(ctx context.Context, terms Terms) (Ticket, error) {
+	env, valid := s.node.Env, cmp.Or(time.Duration(terms.ValidSeconds*float64(time.Second)), Lifetime)
+	if valid < 0 {
+		return Ticket{}, rpc.Errorf(rpc.Invalid, "the time for which a token is valid must not be negative")
+	}
 	conf, err := setup.OwnConfig(env)
 	if err != nil {
 		return Ticket{}, err
@@ -70,9 +42,9 @@ func Invite(ctx context.Context, env platform.Env, terms Terms) (Ticket, error) 
 		return Ticket{}, err
 	}
 	guest := truststore.Guest{Node: terms.Node, New: conf.Node(terms.Node) == nil, Secret: terms.Secret,
-		By: cmp.Or(env.Getenv("SUDO_USER"), identity.Account())}
+		Force: terms.Force, By: cmp.Or(rpc.OriginOf(ctx).User, identity.Account())}
 	if guest.New {
-		if s, err := localnode.Status(ctx, env); err != nil || !s.Quorate {
+		if status, err := localnode.Status(ctx, env); err != nil || !status.Quorate {
 			return Ticket{}, errors.New(`only a node with quorum can add another; "haobox status" says what is wrong`)
 		}
 	}
@@ -80,11 +52,15 @@ func Invite(ctx context.Context, env platform.Env, terms Terms) (Ticket, error) 
 	if err != nil {
 		return Ticket{}, err
 	}
+	served, err := listen(ctx, env)
+	if err != nil {
+		return Ticket{}, err
+	}
 	i, err := truststore.Invite(env, conf, guest, valid)
 	if err != nil {
 		return Ticket{}, err
 	}
-	t := Ticket{Host: local.Host(), Token: i.String(), Until: env.Clock.Now().Add(valid), Served: systemd.Running()}
+	t := Ticket{Host: local.Host(), Token: i.String(), Until: env.Clock.Now().Add(valid), Served: served}
 	address, _ := netip.ParseAddr(local.Address)
 	if local.Address != "" && slices.Contains(setup.Resolve(ctx, env, local.Name), address) {
 		t.Host = local.Name
@@ -94,19 +70,22 @@ func Invite(ctx context.Context, env platform.Env, terms Terms) (Ticket, error) 
 		t.Join += " " + t.Token
 	}
 	names := append(local.Names(), guest.From...)
-	missing, _ := firewall.Check(ctx, env, names, []string{fmt.Sprint(Port, "/tcp")}) // Unknown is not blocked.
+	missing, _ := firewall.Check(ctx, env, names, []string{fmt.Sprint(peer.Port, "/tcp")}) // Unknown is not blocked.
 	if missing != nil {
 		t.Blocked = firewall.Describe(missing)
 	}
-	// The unit does not see the files of a node that lives in a folder.
-	t.Served = t.Served && env.FS.Path("/") == "/"
-	if t.Served {
-		err = startUnit(ctx, env.Clock, i)
+	return t, nil
+}
+
+// listen has systemd open ricci's port. It reports whether ricci answers there.
+func listen(ctx context.Context, env platform.Env) (served bool, err error) {
+	if !systemd.Running() || env.FS.Path("/") != "/" { // No unit sees the files of a node that lives in a folder.
+		return workerIsRunning(ctx, env), nil
 	}
-	if err != nil {
-		_ = truststore.EndInvitation(env.FS, i.Secret) // Nobody has got its token.
+	if err := (systemd.Manager{}).Start(ctx, socketUnit); err != nil {
+		return false, fmt.Errorf(`listen on TCP port %d: %w; "journalctl -u %s" says why`, peer.Port, err, socketUnit)
 	}
-	return t, err
+	return true, nil
 }
 
 // addresses returns those from which the node may come, or none for any.
@@ -135,22 +114,4 @@ func localNode(ctx context.Context, env platform.Env, conf *config.Config) (*con
 		return nil, fmt.Errorf("this machine is not a node of cluster %s: invite on one that is", conf.Name)
 	}
 	return n, nil
-}
-
-// startUnit returns when a Server answers that knows the invitation. One that is just ending does not.
-func startUnit(ctx context.Context, clock platform.Clock, i truststore.Token) error {
-	ctx, cancel := context.WithTimeout(ctx, unitLimit)
-	defer cancel()
-	for failures := 0; ; {
-		err := systemd.Manager{}.Start(ctx, unit)
-		if err != nil {
-			failures++
-		} else if (Joiner{Host: "127.0.0.1", Port: Port, Invitation: i}).isServed(ctx) {
-			return nil
-		}
-		if failures == unitFailures || clock.Sleep(ctx, unitPause) != nil {
-			return fmt.Errorf(`listen on TCP port %d: %w; "journalctl -u 'haobox-invitations*'" says why`, Port,
-				cmp.Or(err, ctx.Err()))
-		}
-	}
 }

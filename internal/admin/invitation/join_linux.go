@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/host"
 )
 
@@ -21,10 +21,31 @@ import (
 type Joiner struct {
 	setup.Machine
 	setup.Options
-	// Host has made the invitation, and listens on Port.
+	// Host has made the invitation, and listens on Port. 0 means ricci's port, or else SparePort.
 	Host       string
 	Port       int
 	Invitation truststore.Token
+}
+
+// JoinOn returns the handler of Join.
+func JoinOn(node *rollout.Node) func(context.Context, JoinRequest) (setup.Result, error) {
+	return func(ctx context.Context, in JoinRequest) (none setup.Result, err error) {
+		j := Joiner{Host: in.Host,
+			Options: setup.Options{NodeName: in.Node, Guest: in.Guest, AltNames: in.AltNames}}
+		if j.Invitation, err = truststore.ParseToken(in.Token); err != nil {
+			return none, rpc.Errorf(rpc.Invalid, "%v", err)
+		}
+		if j.FenceArgs, err = setup.ParseFenceArgs(in.FenceOptions); err != nil {
+			return none, err
+		}
+		if in.RicciHost != "" && setup.Resolve(ctx, node.Env, in.Host) == nil {
+			j.Host = in.RicciHost
+		}
+		return in.Make(ctx, node, func(m setup.Machine) (setup.Result, error) {
+			j.Machine = m
+			return j.Join(ctx)
+		})
+	}
 }
 
 // Join makes the machine a member of the cluster, and proves that it can fence the others and be fenced. Nothing
@@ -34,7 +55,7 @@ func (j Joiner) Join(ctx context.Context) (setup.Result, error) {
 	var none setup.Result
 	own, err := setup.OwnConfig(j.Env)
 	if err == nil && !j.NoStart {
-		err = j.CanStart(ctx)
+		err = j.CheckInstalled(ctx)
 	}
 	if err == nil && own == nil && !j.NoStart {
 		err = j.CheckVacant(ctx)
@@ -49,32 +70,96 @@ func (j Joiner) Join(ctx context.Context) (setup.Result, error) {
 		j.AskFirewall(ctx, j.Host)
 	}
 	j.Sayf("asking %s for the cluster", j.Host)
-	w, offer, err := j.greet(ctx, request{})
+	way, v, err := j.greet(ctx)
 	if err != nil {
 		return none, err
 	}
-	defer w.Close()
-	// Until this node has files, an interruption need not be told.
-	keepOpen := context.AfterFunc(ctx, func() { w.Close() })
-	defer keepOpen()
-	r, err := j.check(ctx, w, offer, own)
+	offer, err := ask(ctx, way, Offer, v, nil)
+	if err == nil {
+		v, err = j.check(ctx, way, v, offer, own)
+	}
 	if err != nil {
 		return none, err
 	}
-	if own != nil && !j.NoStart { // It may be waiting for quorum with the files of an earlier attempt.
-		err = j.Stop(ctx)
-		if err != nil {
+	if j.NoStart {
+		return j.copyFiles(ctx, way, v)
+	}
+	if own != nil { // It may be waiting for quorum with the files of an earlier attempt.
+		if err := j.Stop(ctx); err != nil {
 			return none, err
 		}
 	}
-	a, err := j.ask(w, r)
+	e := j.enter(ctx, way, v)
+	defer e.leave()
+	return j.start(ctx, e, offer.Inviter, own != nil && v.Known)
+}
+
+// copyFiles gets and writes the files of a node that is in cluster.conf.
+func (j Joiner) copyFiles(ctx context.Context, way route, v Visit) (setup.Result, error) {
+	f, err := ask(ctx, way, Enter, v, j.Progress)
 	if err != nil {
-		return none, err
+		return setup.Result{}, err
 	}
-	if a.Files == nil || !keepOpen() {
-		return none, cmp.Or(ctx.Err(), fmt.Errorf("%s has sent no files: update haobox there", j.Host))
+	conf, err := j.configWith(f, v.Entry.Name)
+	if err != nil {
+		return setup.Result{}, err
 	}
-	return j.start(ctx, w, *a.Files, r.Entry.Name, offer.Inviter, own != nil && r.Known)
+	return setup.ResultOf(conf, v.Entry.Name, false), f.Write(j.Env)
+}
+
+// configWith returns the configuration of f, which must have a node.
+func (j Joiner) configWith(f setup.Files, node string) (*config.Config, error) {
+	conf, err := f.Config()
+	if err != nil || conf.Node(node) == nil {
+		return nil, fmt.Errorf("%s has sent a cluster.conf without node %s", j.Host, node)
+	}
+	return conf, nil
+}
+
+// entering is a call of Enter in the background.
+type entering struct {
+	way   route
+	visit Visit
+	// ended is done when the call has returned err.
+	ended context.Context
+	err   error
+	// leave ends the call.
+	leave func()
+}
+
+// enter calls Enter. The call outlasts ctx, so that an interrupted node can still have its entry withdrawn.
+func (j Joiner) enter(ctx context.Context, way route, v Visit) *entering {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	ended, end := context.WithCancel(context.Background())
+	e := &entering{way: way, visit: v, ended: ended, leave: func() { cancel(); <-ended.Done() }}
+	go func() {
+		defer end()
+		_, e.err = ask(ctx, way, Enter, v, j.Progress)
+	}()
+	return e
+}
+
+// fetch waits for the node's files, or for the refusal of its entry.
+func (e *entering) fetch(ctx context.Context) (setup.Files, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(e.ended, cancel)()
+	f, err := ask(ctx, e.way, Fetch, e.visit, nil)
+	if e.ended.Err() != nil {
+		err = cmp.Or(e.err, err)
+	}
+	return f, err
+}
+
+// report says what has become of the start, and returns the result of Enter.
+func (e *entering) report(ctx context.Context, gaveUp bool) error {
+	e.visit.GaveUp = gaveUp
+	if _, err := ask(ctx, e.way, Report, e.visit, nil); err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, e.leave)()
+	<-e.ended.Done()
+	return e.err
 }
 
 // hasJoined reports whether this machine has quorum in the cluster of own, and so does not use the token.
@@ -88,18 +173,17 @@ func (j Joiner) hasJoined(ctx context.Context, own *config.Config) bool {
 
 // start writes the files, starts the node, and tells the inviting node what has become of that. A machine that
 // was a node before keeps its files after a failure.
-func (j Joiner) start(
-	ctx context.Context, w wire, f setup.Files, name, inviter string, wasNode bool,
-) (setup.Result, error) {
-	var none setup.Result
-	conf, err := f.Config()
-	if err != nil || conf.Node(name) == nil {
-		return none, fmt.Errorf("%s has sent a cluster.conf without node %s", j.Host, name)
+func (j Joiner) start(ctx context.Context, e *entering, inviter string, wasNode bool) (none setup.Result, err error) {
+	name := e.visit.Entry.Name
+	f, err := e.fetch(ctx)
+	if err != nil {
+		return none, err
+	}
+	conf, err := j.configWith(f, name)
+	if err != nil {
+		return none, err
 	}
 	err = f.Write(j.Env)
-	if j.NoStart {
-		return setup.ResultOf(conf, name, false), err
-	}
 	if err == nil {
 		err = j.Start(ctx)
 	}
@@ -109,20 +193,17 @@ func (j Joiner) start(
 	if err != nil {
 		done, fault := j.Retreat(ctx, f)
 		if done {
-			_, untold := j.ask(w, request{GaveUp: true})
-			fault = cmp.Or(untold, fault)
+			fault = cmp.Or(e.report(context.WithoutCancel(ctx), true), fault)
 		}
 		if fault != nil {
 			j.Sayf("could not roll everything back: %v", fault)
 		}
 		return none, fmt.Errorf("%w; the same command can be run again", err)
 	}
-	defer context.AfterFunc(ctx, func() { w.Close() })()
 	if len(conf.Node(name).Methods) > 0 {
 		j.Sayf("proving that %s and %s can fence each other", name, inviter)
 	}
-	_, err = j.ask(w, request{Started: true})
-	return j.prove(ctx, conf, name, err)
+	return j.prove(ctx, conf, name, e.report(ctx, false))
 }
 
 // prove proves the fencing of all nodes from this one, unless there is an earlier fault.
@@ -162,34 +243,12 @@ func (j Joiner) resume(ctx context.Context, own *config.Config) (setup.Result, e
 	return j.prove(ctx, own, local.Name, nil)
 }
 
-// ask sends a request and returns its answer.
-func (j Joiner) ask(w wire, r request) (a answer, err error) {
-	err = w.send(r, talkLimit)
-	for err == nil {
-		a = answer{}
-		err = w.receive(&a, talkLimit)
-		switch {
-		case err != nil:
-			continue
-		case a.Error != "":
-			return a, fmt.Errorf("%s says: %s", j.Host, a.Error)
-		case a.Progress == "":
-			return a, nil
-		}
-		j.Progress(a.Progress)
-	}
-	return a, fmt.Errorf("talk to %s: %w; the same command can be run again", j.Host, err)
-}
-
-// check finds all that would keep this machine out of the offered cluster, and returns its request to join.
-func (j Joiner) check(ctx context.Context, w wire, offer answer, own *config.Config) (r request, err error) {
-	if offer.Files == nil {
-		return r, fmt.Errorf("%s has sent no cluster.conf: update haobox there", j.Host)
-	}
-	f := *offer.Files
-	conf, err := f.Config()
-	if err != nil || conf.Node(offer.Inviter) == nil {
-		return r, fmt.Errorf("%s has sent a cluster.conf that it is not in", j.Host)
+// check finds all that would keep this machine out of the offered cluster, and adds its entry to r.
+func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, own *config.Config) (Visit, error) {
+	f := offer.Files
+	conf, err := j.configWith(f, offer.Inviter)
+	if err != nil {
+		return r, err
 	}
 	if own != nil && own.Name != conf.Name {
 		return r, setup.Taken(j.Env, own)
@@ -205,9 +264,9 @@ func (j Joiner) check(ctx context.Context, w wire, offer answer, own *config.Con
 	if err != nil {
 		return r, err
 	}
-	r = request{Entry: &setup.Entry{Name: name}, Known: name != "", NoStart: j.NoStart}
+	r.Entry.Name, r.Known, r.NoStart = name, name != "", j.NoStart
 	if !r.Known {
-		*r.Entry, err = j.newEntry(ctx, w, conf.Node(offer.Inviter))
+		r.Entry, err = j.newEntry(ctx, way, conf.Node(offer.Inviter))
 	}
 	switch {
 	case offer.Node != "" && (r.Known || err == nil) && !sameHost(offer.Node, r.Entry.Name):
@@ -220,7 +279,7 @@ func (j Joiner) check(ctx context.Context, w wire, offer answer, own *config.Con
 	case !r.Known && j.NoStart:
 		return r, errors.New("the cluster would miss the vote of a new node that does not start: leave out --no-start")
 	case !r.Known:
-		err = j.addTo(ctx, &f, conf, r.Entry, offer.Inviter)
+		err = j.addTo(ctx, &f, conf, &r.Entry, offer.Inviter)
 		if err != nil {
 			return r, err
 		}
@@ -233,7 +292,8 @@ func (j Joiner) check(ctx context.Context, w wire, offer answer, own *config.Con
 		err = setup.Try(ctx, j.Env, f, offer.Inviter)
 	}
 	if err == nil && !r.Known {
-		j.Sayf("adding node %s with the address %s to cluster %s", r.Entry.Name, r.Entry.Address, conf.Name)
+		j.Sayf("adding node %s with the address %s to cluster %s",
+			r.Entry.Name, cmp.Or(r.Entry.Address, r.Entry.Name), conf.Name)
 	}
 	return r, err
 }
@@ -265,7 +325,7 @@ func (j Joiner) knownAs(ctx context.Context, conf *config.Config) (string, error
 	if err != nil {
 		return "", fmt.Errorf("ask for the host name: %w", err)
 	}
-	machine := localnode.Names{Host: hostname, Local: host.Local(),
+	machine := localnode.Names{Host: cmp.Or(j.NodeName, hostname), Local: host.Local(),
 		Reverse: func(a netip.Addr) []string { return host.Names(ctx, a) },
 		Lookup:  func(name string) []netip.Addr { return setup.Resolve(ctx, j.Env, conf.Node(name).Host()) }}
 	name, found := localnode.FindLocal(rollout.NodeNames(conf), machine)
@@ -273,7 +333,7 @@ func (j Joiner) knownAs(ctx context.Context, conf *config.Config) (string, error
 		return "", nil
 	}
 	n := conf.Node(name)
-	if !j.NoStart && !localnode.Resolves(name, machine) {
+	if !j.NoStart && localnode.OnCorosync(j.Env) && !localnode.Resolves(name, machine) {
 		return "", fmt.Errorf("cluster %s has a node %s already, at %s, which is not an address of this machine: "+
 			`give this machine another host name, or run "haobox node remove %[2]s" on a member`,
 			conf.Name, name, n.Host())
@@ -282,17 +342,16 @@ func (j Joiner) knownAs(ctx context.Context, conf *config.Config) (string, error
 }
 
 // newEntry returns the entry of a new node, whose address reaches that of the inviting node.
-func (j Joiner) newEntry(ctx context.Context, w wire, inviter *config.Node) (setup.Entry, error) {
-	reached := w.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
-	peer := reached
-	if all := setup.Resolve(ctx, j.Env, inviter.Host()); len(all) > 0 && !slices.Contains(all, reached) {
+func (j Joiner) newEntry(ctx context.Context, way route, inviter *config.Node) (setup.Entry, error) {
+	peer := way.reached
+	if all := setup.Resolve(ctx, j.Env, inviter.Host()); len(all) > 0 && !slices.Contains(all, peer) {
 		peer = all[0]
 	}
 	e, err := j.Entry(ctx, j.Options, peer)
-	if err != nil {
+	if err != nil || e.Address == "" {
 		return e, err
 	}
-	conn, err := j.dial(ctx, peer.String(), netip.AddrPortFrom(netip.MustParseAddr(e.Address), 0))
+	conn, err := way.dial(ctx, peer.String(), netip.AddrPortFrom(netip.MustParseAddr(e.Address), 0))
 	if err != nil {
 		return e, fmt.Errorf("the address %s does not reach node %s at %v: give another with --address",
 			e.Address, inviter.Name, peer)

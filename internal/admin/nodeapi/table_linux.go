@@ -1,14 +1,18 @@
 package nodeapi
 
 import (
+	"github.com/haobox/haobox/internal/admin/clustertrust"
 	"github.com/haobox/haobox/internal/admin/fencedevice"
+	"github.com/haobox/haobox/internal/admin/invitation"
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/qdevice"
 	"github.com/haobox/haobox/internal/admin/roll"
 	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -16,6 +20,8 @@ import (
 func Table(node operate.Local) rpc.Table {
 	general, services := operate.Handlers{Node: node}, service.Handlers{Node: node}
 	upkeep, devices := maintenance.Handlers{Node: node}, fencedevice.Handlers{Node: node}
+	inviter := invitation.NewInviter(node)
+	trusts, records := clustertrust.Cluster{Env: node.Env, Rollout: node.Node}, truststore.Host{Env: node.Env}
 	return rpc.Table{
 		// The state of the cluster
 		operate.GetHealth.Handle(general.GetHealth),
@@ -74,6 +80,23 @@ func Table(node operate.Local) rpc.Table {
 		// Starting, stopping and removing nodes, and the key
 
 		// Creating a cluster, adding nodes, and trust
+		setup.Init.Handle(setup.InitOn(node.Node)),
+		invitation.Invite.Handle(inviter.Invite),
+		invitation.Join.Handle(invitation.JoinOn(node.Node)),
+		invitation.GetCertificate.Handle(inviter.Certificate),
+		invitation.Claim.Handle(inviter.Claim),
+		invitation.Offer.Handle(inviter.Offer),
+		invitation.Enter.Handle(inviter.Enter),
+		invitation.Fetch.Handle(inviter.Fetch),
+		invitation.Report.Handle(inviter.Report),
+		clustertrust.List.Handle(trusts.List),
+		clustertrust.Revoke.Handle(trusts.Revoke),
+		clustertrust.Sync.Handle(trusts.Sync),
+		clustertrust.Wipe.Handle(trusts.Wipe),
+		clustertrust.Grant.Handle(trusts.Grant),
+		truststore.GetRecords.Handle(records.Records),
+		truststore.Exchange.Handle(records.Exchange),
+		truststore.GetFingerprint.Handle(records.Fingerprint),
 
 		// Long operations, and the roll
 		runner.List.Handle(Runner(node).List),

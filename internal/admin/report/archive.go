@@ -94,7 +94,7 @@ func Sources(subjects []string) []Source {
 	// Each also has a file of its own, so that no unit pushes out the lines of another. The
 	// servers of all services log in the unit of rgmanager.
 	for _, unit := range []string{"corosync", "haobox-fenced", "haobox-qdiskd", "haobox-rgmanager", "haobox-ricci",
-		"haobox-ricci-worker", "haobox-invitations", "haobox-invitations-worker"} {
+		"haobox-ricci-worker"} {
 		own := program("log/journal-"+unit+".txt", "journalctl", "--no-pager", "-o", "short-precise", "-n",
 			"5000", "-u", unit)
 		if unit == "haobox-rgmanager" {

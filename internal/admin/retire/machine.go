@@ -214,8 +214,7 @@ func stopAndWipe(ctx context.Context, env platform.Env) (left []string, err erro
 	if stopErr == nil {
 		atBoot := slices.Concat(daemonUnits, []string{"haobox-cluster.target", "haobox-cman.service"})
 		err = errors.Join(systemctl(ctx, env, callLimit, "disable", atBoot...),
-			systemctl(ctx, env, callLimit, "stop", "haobox-agents.service", "haobox-invitations.service",
-				"haobox-invitations-worker.service"))
+			systemctl(ctx, env, callLimit, "stop", "haobox-agents.service"))
 		if err != nil {
 			return nil, err
 		}

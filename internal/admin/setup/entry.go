@@ -26,7 +26,8 @@ const (
 
 // Entry is what cluster.conf says about a new node.
 type Entry struct {
-	Name    string `json:"name"`
+	Name string `json:"name"`
+	// Address may be "" on the embedded engine.
 	Address string `json:"address"`
 	// AltNames are its names on further rings.
 	AltNames []string `json:"alt_names,omitempty"`
@@ -80,8 +81,11 @@ func (p Passwords) set(e *xmldoc.Element, a config.Arg, secret string) {
 
 // addTo adds the node of an entry, without fencing.
 func (e Entry) addTo(doc *xmldoc.Document, id int) (*xmldoc.Element, error) {
-	return edit.AddNode(doc, e.Name, config.Arg{Name: "nodeid", Value: strconv.Itoa(id)},
-		config.Arg{Name: "address", Value: e.Address})
+	args := []config.Arg{{Name: "nodeid", Value: strconv.Itoa(id)}}
+	if e.Address != "" {
+		args = append(args, config.Arg{Name: "address", Value: e.Address})
+	}
+	return edit.AddNode(doc, e.Name, args...)
 }
 
 // firstConf returns the cluster.conf of a cluster with one node. e.FenceArgs are the options of its fence device.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/secrets"
@@ -34,12 +35,21 @@ type Plan struct {
 	Trust func(driver.Credential) error
 }
 
+// InitOn returns the handler of Init.
+func InitOn(node *rollout.Node) func(context.Context, InitRequest) (Result, error) {
+	return func(ctx context.Context, in InitRequest) (Result, error) {
+		return in.Make(ctx, node, func(m Machine) (Result, error) {
+			return m.Init(ctx, Plan{Options: Options{NodeName: in.Node}, Name: in.Cluster})
+		})
+	}
+}
+
 // Init makes this machine a cluster of one node, whose fencing is proven if it has any. It makes no cluster before
 // the fence device has answered. On a node of that cluster it does only what is left to do.
 func (m Machine) Init(ctx context.Context, p Plan) (Result, error) {
 	own, err := OwnConfig(m.Env)
 	if err == nil && !p.NoStart {
-		err = m.CanStart(ctx)
+		err = m.CheckInstalled(ctx)
 	}
 	if err != nil {
 		return Result{}, err
@@ -62,7 +72,7 @@ func (m Machine) Init(ctx context.Context, p Plan) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	m.Sayf("writing the key and cluster.conf: node %s has the address %s", name, conf.Node(name).Address)
+	m.Sayf("writing the key and cluster.conf: node %s has the address %s", name, conf.Node(name).Host())
 	_, err = m.NewKey(ctx, true)
 	if err == nil {
 		err = f.Write(m.Env)

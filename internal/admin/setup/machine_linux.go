@@ -11,6 +11,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -20,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/host"
@@ -47,31 +49,29 @@ type Machine struct {
 	MayOpen func(ports string) bool
 }
 
+// making is held during Make. A console that repeats a lost call must not overtake the rollback of the first one.
+var making sync.Mutex
+
+// Make runs the work of an operation that makes this machine a node.
+func (n NewNode) Make(ctx context.Context, node *rollout.Node, work func(Machine) (Result, error)) (Result, error) {
+	if !making.TryLock() {
+		return Result{}, errors.New("an earlier setup of this machine is still running; try again in a minute")
+	}
+	defer making.Unlock()
+	return work(Machine{Node: node, Progress: func(line string) { rpc.Progress(ctx, line) },
+		MayOpen: func(string) bool { return n.OpenFirewall }})
+}
+
 // Options are what a person says about the machine. What is missing is found out.
 type Options struct {
+	// NodeName takes the place of the host name in cluster.conf.
+	NodeName       string
 	Address, Guest string
 	AltNames       []string
 	// FenceArgs are options for the fence agent.
 	FenceArgs []config.Arg
 	// NoStart only writes the files.
 	NoStart bool
-}
-
-// Result describes the node that a machine has become.
-type Result struct {
-	Cluster string `json:"cluster"`
-	Node    string `json:"node"`
-	Address string `json:"address"`
-	// Guest is the node's name at its fence device, if that takes one.
-	Guest string `json:"guest,omitempty"`
-	// Nodes are all nodes of the cluster.
-	Nodes []string `json:"nodes"`
-	// Started says that the node is a member.
-	Started bool `json:"started"`
-	// Proven says that the node has fence devices, and that they know it as a machine that runs.
-	Proven bool `json:"fencing_proven"`
-	// Lacks is what a node that has joined lacks for the services that it may have to take.
-	Lacks []api.Shortfall `json:"lacks,omitempty"`
 }
 
 // ResultOf describes a node of conf. If it has started, its fencing must have been proven.
@@ -84,28 +84,39 @@ func ResultOf(conf *config.Config, name string, started bool) Result {
 // Sayf reports a step.
 func (m Machine) Sayf(format string, args ...any) { m.Progress(fmt.Sprintf(format, args...)) }
 
-// CanStart returns why this machine could not start a cluster, or nil.
-func (m Machine) CanStart(ctx context.Context) error {
+// CheckCaller returns why the user of a command could not start a cluster, or nil.
+func CheckCaller() error {
 	if !systemd.Running() {
 		return errors.New("systemd does not run here: give --no-start, and start the cluster in your own way")
 	}
 	if os.Geteuid() != 0 {
 		return errors.New("only root can start a cluster: use sudo")
 	}
-	units, err := systemd.Manager{}.Describe(ctx, "corosync.service", clusterUnit)
-	switch {
-	case err != nil:
-		return fmt.Errorf("ask systemd for the units of the cluster: %w", err)
-	case units[0].Load != "loaded":
-		return fmt.Errorf("corosync.service is %s: install the package corosync, or unmask it", units[0].Load)
-	case units[1].Load != "loaded":
-		return fmt.Errorf("%s is %s: install haobox from its package", clusterUnit, units[1].Load)
+	return nil
+}
+
+// CheckInstalled returns an error if a unit of the cluster is missing or masked.
+func (m Machine) CheckInstalled(ctx context.Context) error {
+	for _, u := range []struct{ name, remedy string }{
+		{"corosync.service", "install the package corosync, or unmask it"},
+		{clusterUnit, "install haobox from its package"},
+	} {
+		unit, err := systemd.Ctl{Runner: m.Env.Runner, Limit: StopLimit}.Show(ctx, u.name, "LoadState")
+		if err != nil {
+			return fmt.Errorf("ask systemd for the units of the cluster: %w", err)
+		}
+		if state, known := unit["LoadState"]; known && state != "loaded" {
+			return fmt.Errorf("%s is %s: %s", u.name, state, u.remedy)
+		}
 	}
 	return nil
 }
 
 // CheckVacant returns an error if the corosync of a machine without cluster.conf belongs to somebody's cluster.
 func (m Machine) CheckVacant(ctx context.Context) error {
+	if !localnode.OnCorosync(m.Env) {
+		return nil
+	}
 	text, _ := m.Env.FS.ReadFile(corosyncconf.Path) // Most distributions bring none.
 	if corosyncconf.Foreign(text) {
 		return fmt.Errorf("%s describes the cluster %q: stop that on this machine, and move the file away",
@@ -132,15 +143,19 @@ func (m Machine) Entry(ctx context.Context, o Options, peer netip.Addr) (e Entry
 	if err != nil {
 		return e, fmt.Errorf("ask for the host name: %w", err)
 	}
-	e.Name, _, _ = strings.Cut(hostname, ".")
+	short, _, _ := strings.Cut(hostname, ".")
+	e.Name = cmp.Or(o.NodeName, short)
 	if e.Name == "" || e.Name == "localhost" {
 		return e, errors.New(`this machine has no name of its own: give it one with "hostnamectl set-hostname NAME"`)
 	}
 	e.AltNames = o.AltNames
 	e.FenceArgs = slices.DeleteFunc(slices.Clone(o.FenceArgs),
 		func(a config.Arg) bool { return canonical(a.Name) == "plug" })
-	e.Guest = cmp.Or(o.givenGuest(), m.zvmGuest(), e.Name)
-	address, err := m.address(ctx, o.Address, hostname, peer)
+	e.Guest = cmp.Or(o.givenGuest(), m.zvmGuest(), short)
+	if o.NodeName != "" && !localnode.OnCorosync(m.Env) { // The embedded engine needs no address.
+		return e, nil
+	}
+	address, err := m.address(ctx, o, hostname, peer)
 	e.Address = address.String()
 	return e, err
 }
@@ -170,10 +185,14 @@ func Resolve(ctx context.Context, env platform.Env, name string) (all []netip.Ad
 
 // address returns this machine's address in the cluster: the given one, or the one on the way to peer. The first
 // node takes that of its name, or its only one, or the one of its default route.
-func (m Machine) address(ctx context.Context, given, hostname string, peer netip.Addr) (netip.Addr, error) {
+func (m Machine) address(ctx context.Context, o Options, hostname string, peer netip.Addr) (netip.Addr, error) {
 	local := slices.DeleteFunc(host.Local(), func(a netip.Addr) bool { return !a.IsGlobalUnicast() })
 	var candidates []netip.Addr
-	switch {
+	if o.NodeName != "" { // A person who names a node by one of its interfaces has chosen the cluster's network.
+		candidates = slices.DeleteFunc(Resolve(ctx, m.Env, o.NodeName),
+			func(a netip.Addr) bool { return peer.IsValid() && a.Is4() != peer.Is4() })
+	}
+	switch given := o.Address; {
 	case given != "":
 		a, _ := netip.ParseAddr(given)
 		// A cluster that lives on one machine has addresses of the loopback interface.
@@ -185,7 +204,7 @@ func (m Machine) address(ctx context.Context, given, hostname string, peer netip
 	case peer.IsValid():
 		candidates = append(candidates, sourceOf(peer))
 	default:
-		candidates = Resolve(ctx, m.Env, hostname)
+		candidates = append(candidates, Resolve(ctx, m.Env, hostname)...)
 		if v4 := slices.DeleteFunc(slices.Clone(local), netip.Addr.Is6); len(v4) == 1 {
 			candidates = append(candidates, v4[0])
 		}
@@ -229,21 +248,9 @@ func (m Machine) Start(ctx context.Context) error {
 	// systemd reads all its units again for this, while the sample cluster takes its time to end.
 	enabled := make(chan error, 1)
 	go func() { enabled <- m.systemctl(context.WithoutCancel(ctx), "enable", clusterUnit) }()
-	// The target does this too, but only the journal would say what has failed.
-	var findings []string
-	err := m.PrepareJoin(ctx, rollout.Options{Progress: func(n rollout.Notice) {
-		if n.Kind == rollout.Finding {
-			findings = append(findings, n.Text)
-		} else {
-			m.Progress(n.Text)
-		}
-	}})
-	notEnabled := <-enabled
-	if err != nil && !errors.Is(err, rollout.ErrAlreadyActive) {
-		return errors.New(strings.Join(append([]string{err.Error()}, findings...), "; "))
-	}
-	if notEnabled != nil {
-		return notEnabled
+	err := cmp.Or(m.prepareCorosync(ctx), <-enabled)
+	if err != nil {
+		return err
 	}
 	err = m.systemctl(ctx, "start", clusterUnit)
 	if err != nil {
@@ -273,6 +280,25 @@ func (m Machine) Start(ctx context.Context) error {
 		}
 		return fmt.Errorf("gave up after %v of waiting for %s", StartLimit, awaited)
 	}
+}
+
+// prepareCorosync writes corosync.conf. The target does this too, but only the journal would say what has failed.
+func (m Machine) prepareCorosync(ctx context.Context) error {
+	if !localnode.OnCorosync(m.Env) {
+		return nil
+	}
+	var findings []string
+	err := m.PrepareJoin(ctx, rollout.Options{Progress: func(n rollout.Notice) {
+		if n.Kind == rollout.Finding {
+			findings = append(findings, n.Text)
+		} else {
+			m.Progress(n.Text)
+		}
+	}})
+	if err == nil || errors.Is(err, rollout.ErrAlreadyActive) {
+		return nil
+	}
+	return errors.New(strings.Join(append([]string{err.Error()}, findings...), "; "))
 }
 
 // missing says what this node lacks to be a full member, or returns "".

@@ -113,7 +113,7 @@ func Ports(conf *config.Config) (ports []string) {
 	for _, p := range append([]int{rings[0] - 1}, rings...) {
 		ports = append(ports, fmt.Sprintf("%d/udp", p))
 	}
-	return append(ports, "11111/tcp", "11112/tcp", "21064/tcp")
+	return append(ports, "11111/tcp", "21064/tcp")
 }
 
 // Missing returns the rules without which other nodes cannot reach some ports, now or after a boot. Without known

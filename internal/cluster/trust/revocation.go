@@ -93,9 +93,6 @@ type Records struct {
 	Revocations []Revocation `json:"ends,omitempty"`
 }
 
-// Topic is the request of the members' channel that takes and returns Records.
-const Topic = "trust"
-
 // Missed is a node that could not be asked or told.
 type Missed struct {
 	Node string `json:"node"`
@@ -147,15 +144,19 @@ func RemovalHint(old, now *xmldoc.Document) string {
 // RevocationRequest is a request to end trusts on all nodes.
 type RevocationRequest struct {
 	// IDs name the trusts. Without Nodes, the beginning of an ID is enough.
-	IDs []string
-	// After is how long they still last. It is 0 with Nodes.
-	After time.Duration
+	IDs []string `json:"ids,omitempty"`
+	// After is how long they still last, in nanoseconds. It is 0 with Nodes.
+	After time.Duration `json:"after_ns,omitempty"`
 	// Nodes have left cluster.conf. All trust in them ends, and the cluster gets a new key.
-	Nodes []string
+	Nodes []string `json:"nodes,omitempty"`
 	// Replaced says that Nodes stay in cluster.conf, for other machines. They must not be members.
-	Replaced bool
+	// Only the replacement of a node sets it, after it has made sure of that.
+	Replaced bool `json:"-"`
 	// Keep is the ID of a client on one of Nodes that stays trusted, or "".
-	Keep string
+	Keep string `json:"keep,omitempty"`
 	// Wipe has ricci on each of Nodes delete its copies of the cluster's secrets.
-	Wipe bool
+	Wipe bool `json:"wipe,omitempty"`
 }
+
+// Target returns the nodes and the IDs, for a log.
+func (r RevocationRequest) Target() string { return strings.Join(slices.Concat(r.Nodes, r.IDs), " ") }

@@ -1,5 +1,5 @@
 // Package trust has the types for the clients and nodes that a cluster trusts, and for revoking that trust. It does no
-// I/O, because ricci's server keeps the records of a node. See docs/adr/0070.
+// I/O, because package truststore keeps the records of a node. See docs/adr/0070.
 package trust
 
 import (

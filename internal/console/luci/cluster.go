@@ -42,6 +42,9 @@ type record struct {
 	// Nodes are the only addresses that luci contacts for this cluster. A name in
 	// cluster.conf is never one: whoever edits that file could name any machine.
 	Nodes []Node `json:"nodes"`
+	// Founder is the node on which luci has begun to create the cluster. No other node may create it, because the
+	// first attempt may have worked although luci has not heard so.
+	Founder string `json:"founder,omitempty"`
 	// Pending are the changes of each user that wait for Apply.
 	Pending map[string][]change `json:"pending,omitempty"`
 	// Stored is the last version that luci has given to the nodes while the cluster was stopped.

@@ -216,7 +216,7 @@ func (r memberPages) enrolDetails(f *form, all []*candidate) (details []string) 
 	}
 	for _, s := range f.Sections {
 		for _, x := range s.Fields {
-			if !s.Row && x.Kind != secret && x.on() {
+			if !s.Row && x.Kind != secret && x.Name != fenceOptionsField && x.on() {
 				details = append(details, x.Name+"="+x.Value)
 			}
 		}
@@ -365,29 +365,19 @@ func (r memberPages) createPage() error {
 		if err := belongTo("", all); err != nil {
 			return "", err
 		}
-		o, names := setup{NewCluster: true, Key: client.NewKey()}, []string{}
+		var names []string
 		for _, n := range all {
-			current, err := r.s.client(n.Node, "").HasModule(r.Context())
-			if err != nil {
-				return "", err
-			}
 			names = append(names, n.Name)
-			if !current {
-				o.Key = nil
-				r.notify(busy, "Node %s runs an older release that cannot take a key from luci, "+
-					"so the cluster gets no secret key.", n.Name)
-			}
 		}
 		c, err := r.s.register(name, all)
 		if err != nil {
 			return "", err
 		}
-		doc := client.NewConfig(name, names)
-		if err := r.takeOwnership(c, doc); err != nil {
+		// Pages show this configuration until the first node has one.
+		if err := r.takeOwnership(c, client.NewConfig(name, names)); err != nil {
 			return "", err
 		}
-		r.enrollment.setUp(c, doc, all, o.with(choices))
-		return clusterURL(name) + "nodes", nil
+		return clusterURL(name) + "nodes", r.enrollment.setUp(c, all, setup{NewCluster: true}.with(choices))
 	})
 }
 

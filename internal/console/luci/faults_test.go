@@ -301,10 +301,20 @@ func TestAddAndDeleteNodes(t *testing.T) {
 	c := newConsole(t)
 	n1 := c.manage(sample("c", "n1"), "n1")[0]
 	n2 := machine{Node: n1.network.Add("n2", "")}
-	b := c.as(root).click("c", "Nodes", "Add").enter(1, n2, ricciPassword).click("Add Nodes", "Trust and Continue").
-		awaits("!Creating node")
-	b.click("Overview").sees("no fencing for n2").click("Nodes")
-	n2.has(t, `name="n2" nodeid="2"`, `two_node="1"`)
+	add := func(fields ...string) *browser {
+		return c.as(root).click("c", "Nodes", "Add").enter(1, n2, ricciPassword).fill(fields...).
+			click("Add Nodes", "Trust and Continue")
+	}
+	add("Fence Options", "password=typed").sees("luci keeps no passwords")
+	add("Guest Name", "G1").awaits("Guest G1 is node n1").click("Give Up").sees("!Creating node")
+	if c.cluster("c").snapshot().peer("n2") != nil || n2.trusts(c.client(Node{}, "").ID()) {
+		t.Error("luci keeps a machine that was given up")
+	}
+	b := add("Guest Name", "NOBODY").awaits("Guest NOBODY is off or does not exist")
+	n1.has(t, "!n2")
+	n1.zvm.Logon("SPARE")
+	b.click("Change the Inputs").fill("Guest Name", "SPARE").click("Continue").awaits("!Creating node")
+	n2.has(t, `name="n2" nodeid="2"`, `two_node="1"`, `port="SPARE"`)
 	c.settle("c", func(s *status.Status) bool { return s.Member && s.Votes == 2 })
 	b.fill("Select n1", "on", "Select n2", "on").click("Remove").sees("must be stopped")
 	b.click("Nodes").fill("Select n1", "on", "Select n2", "on").click("Stop", "Stop").

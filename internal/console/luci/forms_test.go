@@ -41,8 +41,8 @@ func TestManual(t *testing.T) {
 	b.click("Review and Apply").sees("--addfencedev ZVMPOWER agent=fence_zvmip ipaddr=vm login=CMANAGER passwd='***'")
 	n1.has(t, "!ZVMPOWER")
 	b.sees("CNODE1 cannot be fenced").force() // There is no z/VM.
-	n1.uses(t, 2)
-	n2.uses(t, 2)
+	n1.uses(t, 3)
+	n2.uses(t, 3)
 
 	// The real agents would mount and start things on this machine. tools/browser lets them.
 	b.click("Nodes").fill("Select CNODE1", "on", "Select CNODE2", "on").click("Stop", "Stop").
@@ -69,22 +69,23 @@ func TestManual(t *testing.T) {
 	n1.has(t, "!WEB")
 	b.apply()
 
-	const want = `<cluster name="c" config_version="3">
+	const want = `<cluster name="c" config_version="4">
 <quorumd label="QDISK"><heuristic program="ping -c1 gw"/></quorumd>
 <cman expected_votes="3"/>
+<totem knet_ping_interval="200"/>
 <clusternodes>
-<clusternode name="CNODE1" votes="1" nodeid="1">
+<clusternode name="CNODE1" nodeid="1">
 <fence><method name="ZVMFENCE"><device name="ZVMPOWER" port="CNODE1"/></method></fence></clusternode>
-<clusternode name="CNODE2" votes="1" nodeid="2">
+<clusternode name="CNODE2" nodeid="2">
 <fence><method name="ZVMFENCE"><device name="ZVMPOWER" port="CNODE2"/></method></fence></clusternode>
 </clusternodes>
 <fencedevices>
 <fencedevice name="ZVMPOWER" agent="fence_zvmip" ipaddr="vm" login="CMANAGER" passwd="vm-hush"/></fencedevices>
-<rm><failoverdomains><failoverdomain name="ZHA_FAILOVER" restricted="0" ordered="0" nofailback="1">
-<failoverdomainnode name="CNODE1"/><failoverdomainnode name="CNODE2"/></failoverdomain></failoverdomains>
-<resources><apache name="ZHA-WEB"/>
+<rm><resources><apache name="ZHA-WEB"/>
 <clusterfs name="ZHA-GFS" mountpoint="/var/www/html" device="/dev/ha" fstype="gfs2" fsid="37908"/>
 <ip address="172.17.16.3/24"/></resources>
+<failoverdomains><failoverdomain name="ZHA_FAILOVER" restricted="0" ordered="0" nofailback="1">
+<failoverdomainnode name="CNODE1"/><failoverdomainnode name="CNODE2"/></failoverdomain></failoverdomains>
 <service name="WEB" domain="ZHA_FAILOVER" recovery="relocate">
 <apache ref="ZHA-WEB"/><clusterfs ref="ZHA-GFS"/><ip ref="172.17.16.3/24"/></service>
 </rm></cluster>`
@@ -94,7 +95,7 @@ func TestManual(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", n.Name, diff)
 		}
 	}
-	b.click("Admin", "Audit Log").sees("Create New Cluster", "Apply version 3", "--addservice WEB")
+	b.click("Admin", "Audit Log").sees("Create New Cluster", "Apply version 4", "--addservice WEB")
 }
 
 // TestForms edits what exists. The steps build on each other.

@@ -229,7 +229,7 @@ func install(t *testing.T, conf string, names ...string) (all []machine) {
 	}
 	var zvm *nodetest.ZVM
 	if len(guests) > 0 {
-		zvm = w.StartZVM("me:fence-hush", guests...)
+		zvm = w.StartZVM("me:fence-hush", append(guests, "SPARE")...)
 		conf = strings.Replace(conf, `ipport="9"`, fmt.Sprintf("ipport=%q", zvm.Port), 1)
 	}
 	for _, name := range names {

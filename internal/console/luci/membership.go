@@ -1,6 +1,7 @@
 package luci
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,57 +19,28 @@ import (
 // This file adds and deletes nodes, with the edits and the checks of "haobox join" and "haobox node remove".
 
 func (r memberPages) addNodesPage() error {
-	choices := setupSection(setup{})
-	choices.Fields = append(choices.Fields, r.dialogs.forceField()...)
+	choices, particulars := setupSection(setup{}), r.particularsSection(setup{})
 	p := &page{Title: "Add Nodes to Cluster", Tab: "nodes",
-		Lead: "This takes effect at once. Give each new node a fence method afterwards.",
-		Form: &form{Sections: []*section{{}, choices}, Button: "Add Nodes", Back: r.scope.url("nodes")}}
+		Lead: "This takes effect at once. A new node is fenced in the same way as the others, which is tested first.",
+		Form: &form{Sections: []*section{{}, choices, particulars}, Button: "Add Nodes", Back: r.scope.url("nodes")}}
 	return r.enroll(p, make([]Node, 1), func(all []*candidate) (string, error) {
-		if err := belongTo("", all); err != nil {
+		o, err := r.withParticulars(setup{}.with(choices), particulars)
+		if err := cmp.Or(err, belongTo("", all)); err != nil {
 			return "", err
 		}
-		return r.scope.url("nodes"), r.addNodes(all, choices)
+		if len(all) > 1 && len(o.Guest)+len(o.AltNames)+len(o.FenceOptions) > 0 {
+			return "", errors.New("a guest name, names on rings and fence options are for one node; add one at a time")
+		}
+		for _, n := range all {
+			if r.scope.state.member(n.Name) { // luci would lose its way to the real one.
+				return "", fmt.Errorf("the cluster already has a member named %s", n.Name)
+			}
+		}
+		if err := r.scope.c.store(func(rec *record) { rec.connect(all) }); err != nil {
+			return "", err
+		}
+		return r.scope.url("nodes"), r.enrollment.setUp(r.scope.c, all, o)
 	})
-}
-
-func (r memberPages) addNodes(all []*candidate, choices *section) error {
-	b, err := r.scope.c.basis(r.Context())
-	if err != nil {
-		return err
-	}
-	key, err := b.node.client.Key(r.Context())
-	if err != nil && !errors.Is(err, client.ErrUnsupported) {
-		return err
-	}
-	doc := b.doc.Clone()
-	for _, n := range all {
-		if r.scope.state.member(n.Name) {
-			return fmt.Errorf("the cluster already has a member named %s", n.Name)
-		}
-		if slices.Contains(nodeNames(b.doc), n.Name) { // It was reinstalled.
-			continue
-		}
-		if _, err := edit.AddNode(doc, n.Name); err != nil {
-			return err
-		}
-		edit.FitVotes(doc)
-	}
-	if len(nodeNames(doc)) > len(nodeNames(b.doc)) {
-		if err := r.submitNodes(b, doc); errors.Is(err, errStillRunning) {
-			return fmt.Errorf("%w; then add the nodes again", err)
-		} else if err != nil {
-			return err
-		}
-		doc, err = r.scope.c.fileOf(r.Context(), b.node) // The cluster has chosen the version.
-		if err != nil {
-			return fmt.Errorf("read the new configuration: %w; add the nodes again", err)
-		}
-	}
-	if err := r.scope.c.store(func(rec *record) { rec.connect(all) }); err != nil {
-		return err
-	}
-	r.enrollment.setUp(r.scope.c, doc, all, setup{Key: key}.with(choices))
-	return nil
 }
 
 // submitNodes applies a changed list of nodes.

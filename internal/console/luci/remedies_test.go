@@ -188,6 +188,12 @@ func TestSetup_Unfinished(t *testing.T) {
 	nodes[0].Unjam("dnf")
 	b = c.as(root).click("c", "Try Again: n1").awaits("!Creating node n1", "Creating node n2")
 
+	// n2 joins by hand.
+	two := strings.NewReplacer(`config_version="1"`, `config_version="2"`,
+		"</clusternodes>", `<clusternode name="n2" nodeid="2"/></clusternodes><cman two_node="1" expected_votes="1"/>`)
+	nodes[0].Write("/two.conf", two.Replace(nodes[0].file()))
+	nodes[0].Run("haobox", "apply", "--force", "/two.conf")
+	nodes[1].Write(corosyncconf.KeyPath, nodes[0].Read(corosyncconf.KeyPath))
 	nodes[1].Write(config.Path, nodes[0].file())
 	nodes[1].Join()
 	b.awaits("!Creating node n2")
@@ -196,6 +202,20 @@ func TestSetup_Unfinished(t *testing.T) {
 	if key := nodes[0].Read(corosyncconf.KeyPath); key == "" || key != nodes[2].Read(corosyncconf.KeyPath) {
 		t.Error("n1 and n3 do not have the same key")
 	}
+}
+
+// TestSetup_OneFounder: after a failure on the first node, the second one does not create a cluster of the same name.
+func TestSetup_OneFounder(t *testing.T) {
+	c := newConsole(t)
+	nodes := install(t, "", "n1", "n2")
+	nodes[0].Write(config.Path, "<damaged")
+	b := c.as(root).open("/create").fill("Cluster Name", "c").
+		enter(1, nodes[0], ricciPassword).enter(2, nodes[1], ricciPassword).
+		click("Create Cluster", "Trust and Continue").awaits("n1 cannot invite it")
+	nodes[1].has(t, "!cluster")
+	check(t, os.Remove(nodes[0].Root+config.Path))
+	b.click("Change the Inputs", "Continue").awaits("!Creating")
+	nodes[1].has(t, `name="n1" nodeid="1"`, `name="n2" nodeid="2"`)
 }
 
 // TestAlerts_AddAndTest also shows that the address of a webhook is a secret: the browser fails if a page has it.

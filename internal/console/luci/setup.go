@@ -1,20 +1,23 @@
-// This file finishes or undoes the setup of nodes that has failed. The failed task is the mark: it cannot be
-// dismissed, and goes when its node is a member, or no longer a node.
+// This file has the forms of a node's setup, and finishes or undoes one that has failed. The failed task is the mark:
+// it goes when its node is a member, or is given up.
 
 package luci
 
 import (
 	"cmp"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
+	"strings"
 
+	"github.com/haobox/haobox/internal/admin/invitation"
+	nodesetup "github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
-	"github.com/haobox/haobox/internal/util/parallel"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // setup has the choices of the forms Create and Add Nodes.
@@ -24,8 +27,8 @@ type setup struct {
 	SharedStorage bool `json:"shared_storage,omitempty"`
 	OpenFirewall  bool `json:"open_firewall,omitempty"`
 	NewCluster    bool `json:"new_cluster,omitempty"`
-	// Key is corosync's. The nodes of a new cluster need the same one, also if they come to it at different times.
-	Key []byte `json:"key,omitempty"`
+	Force         bool `json:"force,omitempty"`
+	invitation.Particulars
 }
 
 func setupSection(o setup) *section {
@@ -50,26 +53,85 @@ func (o setup) with(s *section) setup {
 	return o
 }
 
-// setUp starts the task that makes each node a member.
-func (r nodeEnrollment) setUp(c *cluster, doc *xmldoc.Document, all []*candidate, o setup) {
-	r.failure = forEach(all, func(n *candidate) error { return r.setUpNode(c, doc, n.Name, o, "") })
+// particularsSection has the options of "haobox join", for a node that is added.
+func (r memberPages) particularsSection(o setup) *section {
+	s := &section{Title: "Fencing and Network", Fields: []field{
+		{Name: "guest", Label: "Guest Name", Value: o.Guest, Default: "what the hypervisor says, or the host name",
+			Help: "The node's name at the fence device (--guest)."},
+		{Name: "altnames", Label: "Names on Further Rings", Value: strings.Join(o.AltNames, " "),
+			Help: "One for each further ring of the cluster, with spaces between them (--altname)."},
+	}}
+	if r.may(access.Configure) { // Such an option can name a program.
+		s.Fields = append(s.Fields, field{Name: fenceOptionsField, Label: "Fence Options",
+			Value: strings.Join(o.FenceOptions, " "),
+			Help:  "Those that differ from the other nodes, such as ip=ADDRESS password=secret:NAME."})
+	}
+	s.Fields = append(s.Fields, r.dialogs.forceField()...)
+	return s
 }
 
-// setUpNode begins at the step with the text from, or else at the first one. If the node does not take the task, that
-// leaves a failed one.
-func (r nodeEnrollment) setUpNode(c *cluster, doc *xmldoc.Document, name string, o setup, from string) error {
-	steps := client.Setup(doc, client.SetupOptions(o))
-	steps = steps[max(0, slices.IndexFunc(steps, func(s client.Step) bool { return s.Text == from })):]
-	t := c.newTask(r.user.Name, fmt.Sprintf("Creating node %s for cluster %s", name, c.name), steps)
-	t.Node, t.Setup = name, &o
-	end, err := c.launch(r.Context(), t, c.snapshot().peer(name), steps)
-	if err == nil {
-		r.api.noteTask(t.ID, end)
-	} else {
-		t.Error = sentence(err)
-		c.s.warn("keep a task", c.store(func(rec *record) { rec.addTask(t) }))
+const fenceOptionsField = "fence_options"
+
+// withParticulars returns the setup with the choices of a particularsSection.
+func (r memberPages) withParticulars(o setup, s *section) (_ setup, err error) {
+	o.Guest, o.AltNames = s.get("guest").Value, strings.Fields(s.get("altnames").Value)
+	if r.may(access.Configure) {
+		o.FenceOptions = strings.Fields(s.get(fenceOptionsField).Value)
 	}
-	return err
+	args, err := nodesetup.ParseFenceArgs(o.FenceOptions)
+	if err != nil {
+		return o, err
+	}
+	for _, a := range args {
+		if _, named := secrets.Named(a.Value); config.Password("device", a.Name) && !named {
+			return o, fmt.Errorf("luci keeps no passwords; set a named secret first, and give %s=secret:NAME", a.Name)
+		}
+	}
+	o.Force, err = r.changes.forced()
+	return o, err
+}
+
+// preparation returns the choices that take effect before the machine becomes a node.
+func (o setup) preparation() client.Preparation {
+	return client.Preparation{Download: o.Download, Reboot: o.Reboot, SharedStorage: o.SharedStorage}
+}
+
+// setUp starts a task for each node.
+func (r nodeEnrollment) setUp(c *cluster, all []*candidate, o setup) error {
+	for _, n := range all {
+		if err := r.setUpNode(c, n.Name, o, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// setUpNode starts the task that makes a machine a member, unless one is running.
+func (r nodeEnrollment) setUpNode(c *cluster, name string, o setup, prepared bool) error {
+	t := task{ID: rand.Text(), Title: fmt.Sprintf("Creating node %s for cluster %s", name, c.name), User: r.user.Name,
+		Began: c.s.now(), Node: name, Setup: &o}
+	for _, s := range o.preparation().Steps() {
+		t.Steps = append(t.Steps, s.Text)
+	}
+	if prepared {
+		t.Step = len(t.Steps)
+	}
+	t.Steps = append(t.Steps, "joining the cluster")
+	var refused error
+	end := make(chan task, 1)
+	err := c.store(func(rec *record) {
+		switch {
+		case slices.ContainsFunc(rec.Tasks, func(old task) bool { return old.isRunningSetup() && old.Node == name }):
+			refused = fmt.Errorf("node %s is already being set up; wait until that task has ended", name)
+		case len(rec.Tasks) >= maxTasks:
+			refused = errTooManyTasks
+		default:
+			rec.addTask(t)
+			r.api.noteTask(t.ID, end)
+			c.s.workers.Go(func() { end <- c.runSetup(t) })
+		}
+	})
+	return cmp.Or(err, refused)
 }
 
 func (t task) unfinished() bool { return t.Setup != nil && t.Error != "" }
@@ -99,16 +161,23 @@ func (c *cluster) dropFinishedSetups() {
 
 // setupButtons are the ways out of a failed setup.
 func (r buttonMaker) setupButtons(t task) []button {
+	var only []string
+	if !t.Setup.NewCluster {
+		only = []string{"name", t.Node}
+	}
 	return slices.Concat(
 		r.ifPermitted(access.ChangeNodes,
 			button{Label: "Try Again", Of: t.Node, Style: "primary", Post: r.scope.url("setup", "name", t.Node)}),
-		r.offer("Change the Inputs", "setup"), r.giveUpButton(t))
+		r.offer("Change the Inputs", "setup", only...), r.giveUpButton(t))
 }
 
 // giveUpButton deletes a cluster that has never run. Of one that runs, it deletes the node.
 func (r buttonMaker) giveUpButton(t task) []button {
 	if r.scope.state.Joined == 0 && r.scope.state.canBeGivenUp() && r.may(access.ChangeNodes) {
 		return r.offer("Give Up", "give-up")
+	}
+	if r.scope.state.conf.Node(t.Node) == nil && r.may(access.ChangeNodes) {
+		return of(t.Node, r.offer("Give Up", "dismiss", "task", t.ID))
 	}
 	return of(t.Node, r.offer("Give Up", "delete-nodes", "name", t.Node))
 }
@@ -118,8 +187,8 @@ func (s *snapshot) canBeGivenUp() bool {
 	return s.Services == 0 && slices.ContainsFunc(s.unfinished(), func(t task) bool { return t.Setup.NewCluster })
 }
 
-// setupPage tries the failed setups again, or only that of the node "name". With the same choices, each goes on at
-// the step that has failed.
+// setupPage tries the failed setups again, or only that of the node "name". With the same choices, a machine that
+// has been prepared is not prepared again.
 func (r memberPages) setupPage() error {
 	only := r.URL.Query().Get("name")
 	failed := slices.DeleteFunc(r.scope.state.unfinished(), func(t task) bool {
@@ -130,8 +199,13 @@ func (r memberPages) setupPage() error {
 		return r.show(p)
 	}
 	s := setupSection(*failed[0].Setup)
-	p.Lead = "With other choices, each node that has failed begins again at the first step."
+	p.Lead = "With other choices for packages, reboot or storage, a node begins again at the first step."
 	p.Form = &form{Sections: []*section{s}, Button: "Continue", Back: r.scope.url("nodes")}
+	var particulars *section
+	if len(failed) == 1 && !failed[0].Setup.NewCluster {
+		particulars = r.particularsSection(*failed[0].Setup)
+		p.Form.Sections = append(p.Form.Sections, particulars)
+	}
 	if r.scope.state.canBeGivenUp() && r.may(access.RemoveCluster) {
 		p.Lead += " Other names or nodes need a clean start."
 		p.Buttons = r.buttons.offer("Change Names or Nodes", "give-up")
@@ -145,35 +219,45 @@ func (r memberPages) setupPage() error {
 		if err := r.record(r.enrolDetails(p.Form, nil)...); err != nil {
 			return "", err
 		}
-		key, err := r.enrollment.keyInUse()
-		if err != nil {
-			return "", err
+		for _, t := range failed {
+			o, err := t.Setup.with(s), error(nil)
+			if particulars != nil {
+				o, err = r.withParticulars(o, particulars)
+			}
+			if err == nil {
+				prepared := t.isPrepared() && o.preparation() == t.Setup.preparation()
+				err = r.enrollment.setUpNode(r.scope.c, t.Node, o, prepared)
+			}
+			if err != nil {
+				return "", err
+			}
 		}
-		r.failure = errors.Join(parallel.Run(len(failed), func(i int) error {
-			t := failed[i]
-			o, from := t.Setup.with(s), t.Steps[t.Step]
-			if !reflect.DeepEqual(o, *t.Setup) {
-				from = ""
-			}
-			if key != nil && !slices.Equal(key, o.Key) {
-				o.Key, from = key, ""
-			}
-			return r.enrollment.setUpNode(r.scope.c, r.scope.state.conf.Doc, t.Node, o, from)
-		})...)
 		return r.scope.url("nodes"), nil
 	})
 }
 
-// keyInUse returns the key of the members, or nil. Somebody may have changed it since a setup has failed.
-func (r nodeEnrollment) keyInUse() ([]byte, error) {
-	if !r.scope.state.status.Member {
-		return nil, nil
+// abandon forgets a machine whose setup has failed before it got into cluster.conf.
+func (r *clusterScope) abandon(t task) error {
+	if !r.may(access.ChangeNodes) {
+		return errForbidden
 	}
-	key, err := r.scope.state.contact.client.Key(r.Context())
-	if errors.Is(err, client.ErrUnsupported) {
-		return nil, nil
+	if r.state.conf.Node(t.Node) != nil {
+		return errors.New("this goes when the node is a member; try again, or give up")
 	}
-	return key, err
+	r.action = "Give up node " + t.Node
+	if err := r.record(); err != nil {
+		return err
+	}
+	if p := r.state.peer(t.Node); p != nil {
+		r.endTrustOn(p, false)
+	}
+	if err := r.c.store(func(rec *record) { rec.forget([]string{t.Node}) }); err != nil {
+		return err
+	}
+	if err := r.c.dropTask(t.ID); err != nil {
+		return err
+	}
+	return r.redirect(r.back("nodes"))
 }
 
 // createInputs is what somebody has typed into the form Create, but for the passwords.
@@ -205,6 +289,11 @@ func (r memberPages) giveUp() error {
 		return errors.New("a node is still at work; wait until its task has ended")
 	}
 	names, word := nodeNames(r.scope.state.conf.Doc), ""
+	for _, t := range r.scope.state.unfinished() {
+		if !slices.Contains(names, t.Node) {
+			names = append(names, t.Node)
+		}
+	}
 	if r.scope.state.Joined > 0 {
 		word = r.scope.c.name
 	}
@@ -219,7 +308,6 @@ func (r memberPages) giveUp() error {
 		return err
 	}
 	in := createInputs{Name: r.scope.c.name, Setup: *r.scope.state.unfinished()[0].Setup}
-	in.Setup.Key = nil
 	for _, p := range r.scope.state.peers {
 		in.Nodes = append(in.Nodes, Node{Name: p.Name, Host: p.Host, Port: p.Port})
 	}

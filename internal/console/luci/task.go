@@ -117,6 +117,9 @@ func (c *cluster) launch(ctx context.Context, t task, p *peer, steps []client.St
 
 // follow returns when the task has ended, or luci no longer follows it. The result has an Error unless it has worked.
 func (c *cluster) follow(t task) task {
+	if t.isRunningSetup() {
+		return c.runSetup(t)
+	}
 	if t.Batch == 0 && t.Error == "" {
 		c.abandon(t)
 		return t
@@ -226,11 +229,11 @@ func (r taskList) dismissTask() error {
 			continue
 		}
 		r.action = "Dismiss: " + t.Title
+		if t.Setup != nil {
+			return r.scope.abandon(t)
+		}
 		if !r.mayDismiss(t) {
 			return errForbidden
-		}
-		if t.Setup != nil {
-			return errors.New("this goes when the node is a member; try again, or give up")
 		}
 		if err := r.record(); err != nil {
 			return err

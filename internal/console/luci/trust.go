@@ -8,7 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/clustertrust"
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/parallel"
 )
@@ -92,7 +94,7 @@ func (r memberPages) revokeTrust() error {
 }
 
 // revoke has one of the nodes named in by do it for all, and tells the user the result.
-// luci itself informs the nodes that the members' channel does not reach.
+// luci itself informs the nodes that are not members.
 func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
 	state := r.scope.c.snapshot()
 	var first *peer
@@ -105,7 +107,8 @@ func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
 	if first == nil {
 		return errNoNode
 	}
-	report, err := first.client.Revoke(r.Context(), ids, nodes)
+	report, err := clustertrust.Revoke.Call(context.WithoutCancel(r.Context()), first.client,
+		trust.RevocationRequest{IDs: ids, Nodes: nodes, Keep: r.ownID()})
 	if err != nil {
 		return err
 	}
@@ -115,7 +118,7 @@ func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
 			continue
 		}
 		_, err := ask(r, state.peer(name), func(c *client.Client, ctx context.Context) (any, error) {
-			return nil, c.PassRevocations(ctx, report.Revocations)
+			return truststore.Exchange.Call(ctx, c, truststore.Delivery{Revocations: report.Revocations})
 		})
 		if err != nil {
 			whole, r.failure = false, fmt.Errorf("node %s was not reached", name)
@@ -148,10 +151,8 @@ func (r nodeEnrollment) wipe(name string) (ids []string) {
 		ids = []string{p.Fingerprint}
 		err = p.client.Run(r.Context(), client.StopNode())
 		if err == nil {
-			report, err = p.client.Wipe(r.Context(), name)
-		}
-		if errors.Is(err, client.ErrUnsupported) {
-			err = cmp.Or(p.client.Run(r.Context(), client.DeleteNode()), err)
+			report, err = clustertrust.Wipe.Call(r.Context(), p.client,
+				clustertrust.WipeRequest{Cluster: r.scope.c.name, Node: name, Keep: r.ownID()})
 		}
 		if err == nil || p.reachable() == nil {
 			trustErr := p.client.EndOwnTrust(r.Context(), false)
@@ -195,14 +196,15 @@ func (r nodeEnrollment) revokeDeletedNodes(names []string) {
 func (r nodeEnrollment) endOwnTrust() {
 	peers := r.scope.state.peers
 	away := slices.ContainsFunc(peers, func(p *peer) bool { return p.status == nil })
-	for i, err := range parallel.Run(len(peers), func(i int) error {
-		ctx, cancel := context.WithTimeout(r.Context(), askLimit)
-		defer cancel()
-		return peers[i].client.EndOwnTrust(ctx, away)
-	}) {
-		if err != nil {
-			r.notify(busy, `Node %s may still trust this luci. Run "ricci --revoke %s" there. %s`,
-				peers[i].Name, trust.Short(r.ownID()), sentence(err))
-		}
+	parallel.Run(len(peers), func(i int) error { r.scope.endTrustOn(peers[i], away); return nil })
+}
+
+// endTrustOn ends a node's trust in luci, or tells the user. With everywhere, the node passes that on to the others.
+func (r *clusterScope) endTrustOn(p *peer, everywhere bool) {
+	ctx, cancel := context.WithTimeout(r.Context(), askLimit)
+	defer cancel()
+	if err := p.client.EndOwnTrust(ctx, everywhere); err != nil {
+		r.notify(busy, `Node %s may still trust this luci. Run "ricci --revoke %s" there. %s`,
+			p.Name, trust.Short(p.client.ID()), sentence(err))
 	}
 }

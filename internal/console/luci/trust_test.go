@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/admin/clustertrust"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/console/nodetest"
@@ -50,6 +51,15 @@ func TestTrust_Everywhere(t *testing.T) {
 	b.post("/cluster/c/revoke?id="+c.client(Node{}, "").ID(), nil).sees("luci's own certificate")
 	b.post("/cluster/c/revoke?id="+bob, nil).click("Revoke").sees("has ended on all nodes", "!"+trust.Short(bob))
 
+	wipe := func(node string) error {
+		_, err := clustertrust.Wipe.Call(t.Context(), c.cluster("c").snapshot().peer("n2").client,
+			clustertrust.WipeRequest{Cluster: "c", Node: node})
+		return err
+	}
+	if wipe("n1") == nil || wipe("") == nil || n2.file() == "" {
+		t.Fatal("n2 was wiped although it was not named")
+	}
+
 	n2.zvm.Logon("G2")
 	n2.Join()
 	nodetest.Eventually(t, func() string { return "the revocation on n2" }, func() bool {
@@ -69,7 +79,7 @@ func TestTrust_Everywhere(t *testing.T) {
 	if err == nil || !strings.Contains(string(out), "is still a node") {
 		t.Errorf("a member was dismissed: %v\n%s", err, out)
 	}
-	if _, err := c.cluster("c").snapshot().peer("n2").client.Wipe(t.Context(), "n2"); err == nil || n2.file() == "" {
+	if err := wipe("n2"); err == nil || n2.file() == "" {
 		t.Errorf("a member was wiped: %v", err)
 	}
 

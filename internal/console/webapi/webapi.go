@@ -386,6 +386,17 @@ type Forcing struct {
 // NewNodes adds nodes to a cluster.
 type NewNodes struct {
 	Setup
+	NodeOptions
+}
+
+// NodeOptions are those of "haobox join". They are for a single node that is added.
+type NodeOptions struct {
+	// Guest is the node's name at the fence device.
+	Guest string `json:"guest,omitempty" form:"guest"`
+	// AltNames are its names on further rings, with spaces between them.
+	AltNames string `json:"altnames,omitempty" form:"altnames"`
+	// FenceOptions are those that differ from the other nodes, as KEY=VALUE with spaces between them.
+	FenceOptions string `json:"fence_options,omitempty" form:"fence_options"`
 	Forcing
 }
 
@@ -429,6 +440,7 @@ type SetupRetry struct {
 	Reboot        *bool  `json:"reboot,omitempty" form:"reboot_nodes"`
 	OpenFirewall  *bool  `json:"open_firewall,omitempty" form:"open_firewall"`
 	SharedStorage *bool  `json:"shared_storage,omitempty" form:"shared_storage"`
+	NodeOptions
 }
 
 // DrillStart starts a drill. A drill that fences must name the node: take the victim of planDrill.

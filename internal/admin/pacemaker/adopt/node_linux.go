@@ -78,7 +78,7 @@ func begin(ctx context.Context, m setup.Machine) (r *run, end func(), err error)
 		return nil, nil, errors.New("systemd does not run here: run this on a node of the cluster")
 	}
 	r = &run{Machine: m}
-	err = m.CanStart(ctx)
+	err = cmp.Or(setup.CheckCaller(), m.CheckInstalled(ctx))
 	if err == nil {
 		err = m.Env.FS.MkdirAll(path.Dir(lockFile), 0o755)
 	}

@@ -37,6 +37,8 @@ type Guest struct {
 	// Secret is true if the token is not for a command line, so that knowing it is proof enough. Any other token
 	// counts only from a privileged port.
 	Secret bool `json:"secret,omitempty"`
+	// Force adds its entry whatever the checks of a change find.
+	Force bool `json:"force,omitempty"`
 }
 
 // FirstUserPort is the lowest port that a user other than root can bind (ip(7)).
@@ -45,10 +47,10 @@ const FirstUserPort = 1024
 // Visitor is a machine that shows a token.
 type Visitor struct {
 	// Token is the part of it that names the invitation.
-	Token string `json:"token"`
+	Token string
 	// Claim is a secret that the machine has made.
-	Claim string         `json:"claim"`
-	From  netip.AddrPort `json:"from"`
+	Claim string
+	From  netip.AddrPort
 }
 
 // Address returns its address, in the form of Addresses.

@@ -5,7 +5,6 @@ package truststore
 import (
 	"cmp"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -168,24 +167,17 @@ func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation)
 	return save(c.FS, revocationPrefix+e.ID, e, 0o644) // root writes it, and the listener reads it
 }
 
-// Exchange takes the revocations that another member has sent, and returns this node's Records as JSON.
-func (c *Clients) Exchange(conf *config.Config, now time.Time, request []byte) ([]byte, error) {
-	var in trust.Records
-	if err := json.Unmarshal(request, &in); err != nil {
-		return nil, fmt.Errorf("read the revocations: %w", err)
+// Exchange takes the revocations that another node or a console has sent, and returns this node's Records.
+func (c *Clients) Exchange(conf *config.Config, now time.Time, ends []trust.Revocation) (trust.Records, error) {
+	for _, e := range ends {
+		if conf == nil || e.Cluster != conf.Name {
+			return trust.Records{}, fmt.Errorf("this node does not belong to cluster %.40q", e.Cluster)
+		}
 	}
-	if i := slices.IndexFunc(in.Revocations,
-		func(e trust.Revocation) bool { return conf == nil || e.Cluster != conf.Name }); i >= 0 {
-		return nil, fmt.Errorf("this node does not belong to cluster %.40q", in.Revocations[i].Cluster)
+	if err := c.Revoke(conf, now, ends...); err != nil {
+		return trust.Records{}, err
 	}
-	if err := c.Revoke(conf, now, in.Revocations...); err != nil {
-		return nil, err
-	}
-	out, err := c.Records(conf, now)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(out)
+	return c.Records(conf, now)
 }
 
 // minID is how much of an ID says which one is meant.

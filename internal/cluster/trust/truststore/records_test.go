@@ -93,16 +93,16 @@ func TestWipe(t *testing.T) {
 		n.write("/root/.ccs/cacert.pem", string(asPEM(stranger)))
 		n.invite()
 		before := n.state()
-		if _, err := Wipe(n.env.Env, "other", "", nil); err == nil || !cmp.Equal(before, n.state()) {
+		if _, err := Wipe(n.env.Env, "other", "", "", nil); err == nil || !cmp.Equal(before, n.state()) {
 			t.Errorf("the wipe of another cluster got %v, or has changed something", err)
 		}
 		broken, stop := n.env.Env, func() error { return nil }
 		broken.FS = faulty{broken.FS, "remove", "authkey"}
-		if _, err := Wipe(broken, "c", "", stop); err == nil {
+		if _, err := Wipe(broken, "c", "", "", stop); err == nil {
 			t.Error("the key is left, but the wipe reports success")
 		}
-		r := must(Wipe(n.env.Env, "c", "", stop))
-		if again := must(Wipe(n.env.Env, "c", "", stop)); again.Left != nil {
+		r := must(Wipe(n.env.Env, "c", "", "", stop))
+		if again := must(Wipe(n.env.Env, "c", "", "", stop)); again.Left != nil {
 			t.Errorf("a second wipe leaves to do: %q", again.Left)
 		}
 		want := []string{"etc/cluster/script", "programs", "root/.ccs/backup/other-1.conf",

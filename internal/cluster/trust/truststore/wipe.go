@@ -107,23 +107,24 @@ func findCopies(env platform.Env, cluster string, homes []string) (c copies, err
 // Wipe removes what this machine has of a cluster that it has left, and all its clients but
 // the one with the ID keep. It calls stop before it removes anything. The report has the
 // certificates with which this machine was a client. A machine of another cluster is refused.
-func Wipe(env platform.Env, cluster, keep string, stop func() error) (r trust.Report, err error) {
+// home is the home directory of the user who asks, or "" for that of this process.
+func Wipe(env platform.Env, cluster, keep, home string, stop func() error) (r trust.Report, err error) {
 	if conf := confOfFile(env.FS, config.Path); conf != nil && conf.Name != cluster {
 		return r, fmt.Errorf("this machine belongs to cluster %s, not to %.40q", conf.Name, cluster)
 	}
-	return wipe(env, cluster, keep, stop, false)
+	return wipe(env, cluster, keep, home, stop, false)
 }
 
 // WipeOwn is Wipe for root on this machine, when the daemons have ended. cluster is "" if no configuration can be
 // read. left is what a person still has to do.
 func WipeOwn(env platform.Env, cluster string) (left []string, err error) {
-	r, err := wipe(env, cluster, "", func() error { return nil }, true)
+	r, err := wipe(env, cluster, "", "", func() error { return nil }, true)
 	return r.Left, err
 }
 
 // wipe does the work of Wipe. With sure, it needs no readable configuration as proof of whose the files are.
-func wipe(env platform.Env, cluster, keep string, stop func() error, sure bool) (r trust.Report, err error) {
-	homes := slices.Compact([]string{"/root", cmp.Or(env.Getenv("HOME"), "/root")})
+func wipe(env platform.Env, cluster, keep, home string, stop func() error, sure bool) (r trust.Report, err error) {
+	homes := slices.Compact([]string{"/root", cmp.Or(home, env.Getenv("HOME"), "/root")})
 	for _, dir := range []string{CertDir, homes[0] + "/.ccs", homes[len(homes)-1] + "/.ccs"} {
 		text, _ := env.FS.ReadFile(dir + "/cacert.pem")
 		if block, _ := pem.Decode(text); block != nil {

@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/console/luci"
 	"github.com/haobox/haobox/internal/console/luci/statedir"
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/firewalld"
 )
 
@@ -192,7 +193,7 @@ func (o OnNode) Disable(ctx context.Context) (trust.Report, error) {
 		return trust.Report{}, err
 	}
 	id := trust.ID(own)
-	known, err := o.List(ctx)
+	known, err := o.List(ctx, rpc.None{})
 	trusted := slices.ContainsFunc(known.Trusts, func(t trust.Trust) bool { return t.ID == id })
 	if err != nil || !trusted && known.Missed == nil {
 		return trust.Report{}, err

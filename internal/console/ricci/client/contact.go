@@ -17,8 +17,10 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/prompt"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -140,9 +142,21 @@ func (s *Session) firstContact(ctx context.Context) error {
 		}
 	} else if print != s.conn.fingerprint {
 		return errors.New("what listens at its port is not its ricci: " +
-			"the node says that it has no such certificate; nothing was sent")
+			"the node does not confirm this certificate; nothing was sent")
 	}
 	return s.checkKnownHost(s.address, s.conn.fingerprint, true)
+}
+
+// memberFingerprint asks a running member for the fingerprint of its ricci. That is "" if whatever answers at the
+// member's port lacks the cluster's secret.
+func memberFingerprint(ctx context.Context, env platform.Env, host string) (print string, answered bool) {
+	conf, err := localnode.ReadConfig(env, config.RunningPath, localnode.Running) // Only root can.
+	if err != nil {
+		return "", false
+	}
+	members := peer.Client{Env: env, Conf: conf}
+	r := peer.CallMembers(ctx, members, []string{host}, truststore.GetFingerprint, rpc.None{})[0]
+	return r.Out, r.Err == nil || errors.Is(r.Err, peer.ErrOtherSecret)
 }
 
 // checked ends a line of known_hosts. Earlier releases wrote lines without asking anybody: those can only refuse a

@@ -260,10 +260,3 @@ func (c *Client) FenceAgent(ctx context.Context, name string) (*edit.Agent, erro
 	}
 	return &a, nil
 }
-
-// Key returns corosync's key for a node that is to be added, or nil if the cluster
-// has none.
-func (c *Client) Key(ctx context.Context) (key []byte, err error) {
-	err = c.askJSON(ctx, &key, "get_key")
-	return key, err
-}

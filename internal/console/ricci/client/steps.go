@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"slices"
 
 	"github.com/haobox/haobox/internal/config/edit"
@@ -149,27 +147,14 @@ func NewConfig(cluster string, nodes []string) *xmldoc.Document {
 	return doc
 }
 
-// NewKey returns a key for corosync, as long as those of corosync-keygen(8).
-func NewKey() []byte {
-	key := make([]byte, 256)
-	rand.Read(key) // never fails
-	return key
-}
-
-// SetupOptions are the choices of the forms "Create New Cluster" and "Add Nodes".
-type SetupOptions struct {
+// Preparation says what a machine needs before it becomes a node.
+type Preparation struct {
 	// Download updates installed packages, too. Missing ones are always installed.
 	Download, Reboot, SharedStorage bool
-	// OpenFirewall opens the cluster's ports in a running firewalld.
-	OpenFirewall bool
-	// NewCluster is false for a node that joins a running cluster.
-	NewCluster bool
-	// Key is corosync's key; nil leaves the node's as it is.
-	Key []byte
 }
 
-// Setup returns the steps that make a machine a node of the cluster of doc.
-func Setup(doc *xmldoc.Document, o SetupOptions) []Step {
+// Steps returns the batch that prepares a machine.
+func (o Preparation) Steps() []Step {
 	set := func(name string) *xmldoc.Element { return xmldoc.NewElement("set", "name", name) }
 	sets := []*xmldoc.Element{set("Cluster Base"), set("Cluster Service Manager")}
 	if o.SharedStorage {
@@ -182,20 +167,11 @@ func Setup(doc *xmldoc.Document, o SetupOptions) []Step {
 		step("enabling ricci at boot", "service", "enable",
 			ricci.Elements("services", xmldoc.NewElement("service", "name", "ricci"))),
 	}
-	if o.Reboot {
-		steps = append(steps, Reboot())
-	}
-	steps = append(steps, SetConfig(doc, 0))
-	if o.Key != nil {
-		steps = append(steps,
-			step("writing the key", Module, "set_key", ricci.String("key", base64.StdEncoding.EncodeToString(o.Key))))
-	}
 	if o.SharedStorage {
 		steps = append(steps, step("enabling shared storage", "storage", "enable_clustered_lvm"))
 	}
-	how := ricci.Vars{ricci.Bool("cluster_startup", o.NewCluster)}
-	if o.OpenFirewall {
-		how = append(how, ricci.Bool("open_firewall", true))
+	if o.Reboot {
+		steps = append(steps, Reboot())
 	}
-	return append(steps, step("starting the cluster", "cluster", "start_node", how...))
+	return steps
 }

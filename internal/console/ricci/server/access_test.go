@@ -397,8 +397,8 @@ func TestAccess_EachFunction(t *testing.T) {
 		"storage": "enable_clustered_lvm disable_clustered_lvm",
 		"reboot":  "reboot_now",
 		"haobox": "status timeline check_conf doctor fence_history fence_agents " +
-			"fence_agent resource_agents get_key set_key set_secret " +
-			"list_trust end_trust revoke wipe disarm confirm_off assume_idle unlock " +
+			"fence_agent resource_agents set_secret " +
+			"disarm confirm_off assume_idle unlock " +
 			"join_fence_domain restart_daemons restore_conf new_key test_alerts resource_defaults " +
 			"get_report report_part prepare_drill drill drill_progress stop_drill forget_drills " +
 			"cluster_status cluster_page cluster_why cluster_plan cluster_request get_cluster_config " +

@@ -8,8 +8,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
+	"net/netip"
 	"slices"
 
+	"github.com/haobox/haobox/internal/admin/invitation"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust"
@@ -22,8 +24,11 @@ import (
 var errNotTrusted = errors.New("the node does not trust this client")
 
 // chooseTLS returns the configuration for a client. The server name chooses the key: a member gets the cluster's,
-// and everybody else the node's own.
+// and everybody else the node's own. A guest gets the one that its token names.
 func (s *session) chooseTLS(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if slices.Contains(hello.SupportedProtos, invitation.Protocol) {
+		return s.l.Guests.TLS(hello.Context())
+	}
 	settings, err := s.l.Keyring.Lookup(hello.Context(), hello.ServerName)
 	if err != nil {
 		s.l.Log.Warnf("no answer from the part of ricci that runs as root: %v", err)
@@ -58,6 +63,12 @@ func (s *session) serveAPI(ctx context.Context) {
 			unixhttp.Fail(w, http.StatusUnauthorized, errNotTrusted)
 		}))
 	}
+}
+
+// serveGuest answers one call of a machine that wants to join. It is a stranger until it has shown a valid token.
+func (s *session) serveGuest(ctx context.Context) {
+	from, _ := netip.ParseAddrPort(s.conn.RemoteAddr().String()) // A guest without an address is refused.
+	peer.Serve(ctx, s.conn, s.l.Guests.Handler(from, func() { s.place.Known("guest " + s.from.String()) }))
 }
 
 // fromConsole is the endpoint of a client whose certificate is trusted.

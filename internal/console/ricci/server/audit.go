@@ -99,10 +99,6 @@ func describeArguments(in ricci.Vars) string {
 			add(v.Name, fold.Short(v.Value, maxName))
 		case v.Value != "" && slices.Contains([]string{"servicename", "nodename", "name", "fingerprint"}, v.Name):
 			add(v.Name, quote(v.Value))
-		case v.Name == "ids", v.Name == "nodes":
-			for _, name := range in.Strings(v.Name) {
-				add(v.Name, quote(name))
-			}
 		}
 		for _, e := range v.Elements {
 			add(v.Name, quote(e.Get("name")))

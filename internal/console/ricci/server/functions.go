@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
@@ -91,7 +90,7 @@ func functions() []function {
 		{"storage", "enable_clustered_lvm", idempotent, shortLimit, lvmlockd(true)},
 		{"storage", "disable_clustered_lvm", idempotent, shortLimit, lvmlockd(false)},
 		{"reboot", "reboot_now", reboots, rebootLimit, nil},
-	}, slices.Concat(consoleFunctions(), trustFunctions(), callFunctions(), remedyFunctions())...)
+	}, slices.Concat(consoleFunctions(), callFunctions(), remedyFunctions())...)
 }
 
 func find(module, name string) *function {
@@ -317,11 +316,7 @@ func (w *Worker) clusterStatus(ctx context.Context, _ ricci.Vars) (ricci.Vars, e
 // startNode starts all of the cluster on this node. It answers when corosync runs:
 // the daemons that need corosync wait for the other nodes.
 func (w *Worker) startNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	conf, err := w.conf()
-	if open, _ := in.Bool("open_firewall"); open && err == nil {
-		err = firewall.Open(ctx, w.Env, conf)
-	}
-	if err != nil {
+	if _, err := w.conf(); err != nil {
 		return nil, err
 	}
 	if err := w.stopSample(ctx); err != nil {

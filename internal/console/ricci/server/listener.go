@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/invitation"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
@@ -51,6 +52,8 @@ type Listener struct {
 	Operations rpc.Table
 	// Keyring recognizes the members of the cluster.
 	Keyring *peer.Keyring
+	// Guests serves the machines that want to join.
+	Guests *invitation.Guests
 	// Announce tells everybody which node of which cluster this is.
 	Announce bool
 	// Room says which client gives way when there are too many.
@@ -82,7 +85,11 @@ func (l *Listener) Serve(ctx context.Context, raw net.Conn) {
 		return
 	}
 	s.conn, s.certs = conn, conn.ConnectionState().PeerCertificates
-	if conn.ConnectionState().NegotiatedProtocol == peer.Protocol {
+	switch conn.ConnectionState().NegotiatedProtocol {
+	case invitation.Protocol:
+		s.serveGuest(ctx)
+		return
+	case peer.Protocol:
 		s.serveAPI(ctx)
 		return
 	}

@@ -3,13 +3,11 @@ package server
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
-	"path"
 	"slices"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
@@ -17,9 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
-	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -46,8 +42,6 @@ type Node interface {
 	// PrepareDrill and RunDrill are Prepare and Run of package drill.
 	PrepareDrill(ctx context.Context, r api.DrillRequest) (api.Drill, error)
 	RunDrill(ctx context.Context, r api.DrillRequest, progress func(api.Drill)) (api.Drill, error)
-	// Revoke ends trusts on all members.
-	Revoke(ctx context.Context, what trust.RevocationRequest) (trust.Report, error)
 }
 
 // consoleFunctions are what luci needs beyond the original's functions.
@@ -63,8 +57,6 @@ func consoleFunctions() []function {
 		{m, "fence_agent", readOnly, shortLimit, (*Worker).fenceAgent},
 		{m, "resource_agents", readOnly, shortLimit, (*Worker).resourceAgents},
 		{m, "set_secret", idempotent, shortLimit, (*Worker).setSecret},
-		{m, "get_key", readOnly, shortLimit, (*Worker).getKey},
-		{m, "set_key", idempotent, shortLimit, (*Worker).setKey},
 	}
 }
 
@@ -165,31 +157,4 @@ func (w *Worker) resourceAgents(ctx context.Context, _ ricci.Vars) (ricci.Vars, 
 		}
 	}
 	return asJSON(metadata)
-}
-
-// getKey and setKey use corosync's default file only. Following "keyfile" of
-// cluster.conf would let a client read and write any file.
-func (w *Worker) getKey(context.Context, ricci.Vars) (ricci.Vars, error) {
-	key, err := w.Env.FS.ReadFile(corosyncconf.KeyPath)
-	if err == nil {
-		w.Log.Infof("a client fetched corosync's key")
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	return asJSON(key)
-}
-
-func (w *Worker) setKey(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	const shortest, longest = 128, 4096 // bytes, corosync-keygen(8)
-	key, err := base64.StdEncoding.DecodeString(in.String("key"))
-	if err != nil || len(key) < shortest || len(key) > longest {
-		return nil, missingError("key")
-	}
-	if w.Node.Facts(ctx).Fenced == nil {
-		return nil, errors.New("the cluster is running on this node; change its key with \"haobox key\"")
-	}
-	if err := w.Env.FS.MkdirAll(path.Dir(corosyncconf.KeyPath), 0o755); err != nil {
-		return nil, err
-	}
-	return nil, w.Env.FS.WriteFile(corosyncconf.KeyPath, key, 0o400)
 }

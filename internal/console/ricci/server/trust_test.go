@@ -130,8 +130,8 @@ func TestRevoke_KeyChangesDuringABatch(t *testing.T) {
 func TestRevoke_ComesLate(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
 		exchange := func(cluster string, e trust.Revocation) error {
-			_, err := d.Clients.Exchange(must(d.worker.conf()), time.Now(),
-				fmt.Appendf(nil, `{"ends":[{"id":%q,"cluster":%q,"at":%s}]}`, e.ID, cluster, must(e.At.MarshalJSON())))
+			e.Cluster = cluster
+			_, err := d.Clients.Exchange(must(d.worker.conf()), time.Now(), []trust.Revocation{e})
 			return err
 		}
 		e := trust.Revocation{ID: trust.ID(luci.Leaf.Raw), At: time.Now().Add(-time.Second)}

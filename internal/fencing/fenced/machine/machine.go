@@ -61,6 +61,8 @@ type machine struct {
 	attempts attempts
 	secrets  *secretSync
 	restarts restartPoll
+
+	revocations revocationSync
 	// overridePipe is the pipe of fence_ack_manual. It is nil while it is closed.
 	overridePipe *proc.FIFO
 	// endsSilently keeps the engine from being closed in order, so that the others see a failure.
@@ -107,6 +109,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	m := &machine{
 		d: d, ctx: ctx, opts: o, agentEnv: daemon.Unconfined(d), attempts: attempts{}, secrets: newSecretSync(),
 		subscribers: map[*subscriber]bool{}, turns: map[int]chan<- fencing.MayLogin{},
+		revocations:  make(revocationSync, 1),
 		domainToSave: make(chan []cluster.NodeID, 1), domainSaved: make(chan struct{}),
 		decisionWrites: writeQueue{next: newWrite()}, proofWrites: writeQueue{next: newWrite()},
 		refusalWrites: writeQueue{next: newWrite()}, certificates: certificateWatch{due: make(chan struct{}, 1)},
@@ -152,6 +155,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	m.loadDecision()
 	m.loadProofs()
 	m.loadRefusals()
+	go m.shareRevocations()
 	go m.saveDomains()
 	m.shareSecrets()
 	m.watchHypervisors(d.Conf())
@@ -187,6 +191,7 @@ func (m *machine) Engine() cluster.Engine {
 	return cluster.Via{Engine: m.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		m.d.Loop.Post(func() {
 			m.secrets.observe(ev)
+			m.revocations.observe(ev)
 			m.finder.engineEvent(ev, deliver)
 		})
 	}}

@@ -43,6 +43,9 @@ func (n nodeAPI) Call(ctx context.Context, r rpc.Request, progress func(string))
 	if row, err := n.table.Find(r.Operation); err != nil || row.ReadOnly || r.Node != "" && r.User == "" {
 		return n.table.Call(ctx, r, progress)
 	}
+	if r.Guest.IsValid() { // A stranger could fill the log. The handlers log what an invited machine does.
+		return n.table.Call(ctx, r, progress)
+	}
 	what := server.Describe(n.table, r)
 	who := fmt.Sprintf("user %.255q from %.255q", r.User, cmp.Or(r.Console, r.Node, "this node"))
 	n.log.Infof("%s: begins; %s", what, who)

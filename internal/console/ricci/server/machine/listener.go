@@ -16,6 +16,7 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
+	"github.com/haobox/haobox/internal/admin/invitation"
 	"github.com/haobox/haobox/internal/admin/nodeapi"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/peer"
@@ -68,7 +69,8 @@ func RunListener(ctx context.Context, env platform.Env, args []string, o Options
 	})
 	srv := &server.Listener{
 		API: worker, Operations: nodeapi.Operations(), Keyring: peer.NewKeyring(worker),
-		Clock: env.Clock, Log: folded, TLS: config,
+		Guests: invitation.NewGuests(worker),
+		Clock:  env.Clock, Log: folded, TLS: config,
 		Clients: &truststore.Clients{FS: env.FS}, Announce: o.Announce,
 		Worker: (&transport.Dialer{
 			Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(workerSocket)}, Clock: env.Clock,

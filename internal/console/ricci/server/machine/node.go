@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/haobox/haobox/internal/admin/clustertrust"
 	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/admin/lifecycle"
 	"github.com/haobox/haobox/internal/admin/maintenance"
@@ -22,7 +21,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
-	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/modclusterd"
@@ -82,11 +80,6 @@ func (m *machine) endExamination(questions *sync.WaitGroup) {
 	questions.Wait()
 	<-m.examinations
 	debug.FreeOSMemory() // The worker is at rest for most of its life.
-}
-
-// Revoke ends trusts on all members.
-func (m *machine) Revoke(ctx context.Context, what trust.RevocationRequest) (trust.Report, error) {
-	return clustertrust.Cluster{Env: m.env, Rollout: m.rollout}.Revoke(ctx, what)
 }
 
 // RemoveNode does what "haobox node remove" does. The client has asked its user, or only wants the plan.

@@ -1,0 +1,95 @@
+// This file is the part of a join that runs in ricci's listener, which has no privileges.
+
+package invitation
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"net/http"
+	"net/netip"
+
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+const (
+	// Protocol is the ALPN name with which a guest connects to ricci's port.
+	Protocol = "haobox-join"
+	// maxRequest bounds a guest's request in bytes. Our choice: an entry has a few hundred.
+	maxRequest = 32 << 10
+)
+
+// Guests passes the calls of guests on to the worker. It is safe for concurrent use.
+type Guests struct {
+	worker rpc.Endpoint
+	// turn is held for each call on behalf of a stranger, so all of them together take one connection of the worker.
+	turn lock
+}
+
+// NewGuests returns the Guests of a worker.
+func NewGuests(worker rpc.Endpoint) *Guests { return &Guests{worker: worker, turn: make(lock, 1)} }
+
+// TLS returns the configuration for one handshake with Protocol. It fails unless an invitation is open.
+func (g *Guests) TLS(ctx context.Context) (*tls.Config, error) {
+	if err := g.turn.take(ctx); err != nil {
+		return nil, err
+	}
+	defer g.turn.release()
+	pair, err := GetCertificate.Call(ctx, g.worker, rpc.None{})
+	if err != nil {
+		return nil, err
+	}
+	key, err := x509.ParsePKCS8PrivateKey(pair.Key)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{Protocol}, SessionTicketsDisabled: true,
+		Certificates: []tls.Certificate{{Certificate: [][]byte{pair.Certificate}, PrivateKey: key}}}, nil
+}
+
+// Handler serves the guest at an address. It calls admitted when that has shown a valid token.
+func (g *Guests) Handler(from netip.AddrPort, admitted func()) http.Handler {
+	return http.MaxBytesHandler(rpc.Handler(guest{g, from, admitted}), maxRequest)
+}
+
+// guest is the rpc.Endpoint of one connection.
+type guest struct {
+	*Guests
+	from     netip.AddrPort
+	admitted func()
+}
+
+// Call implements rpc.Endpoint. Until the token has proved valid, the worker gets nothing but the token and the claim.
+func (g guest) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
+	var v Visit
+	if json.Unmarshal(r.Input, &v) != nil || !g.from.IsValid() { // Without an address it would pass for root.
+		return rpc.Refuse(rpc.Errorf(rpc.Invalid, "this is not the request of an invited machine")), nil
+	}
+	origin := rpc.Origin{Guest: g.from}
+	proof, _ := json.Marshal(Visit{Secret: v.Secret, Claim: v.Claim}) // It has only texts.
+	if err := g.turn.take(ctx); err != nil {
+		return rpc.Reply{}, err
+	}
+	reply, err := g.worker.Call(ctx, rpc.Request{Operation: Claim.Name, Input: proof, Origin: origin}, progress)
+	g.turn.release()
+	if err != nil || reply.Error != nil || r.Operation == Claim.Name {
+		return reply, err
+	}
+	g.admitted()
+	return g.worker.Call(ctx, rpc.Request{Operation: r.Operation, Input: r.Input, Origin: origin}, progress)
+}
+
+// lock is a mutex for which a caller can stop waiting. Its capacity is 1.
+type lock chan struct{}
+
+func (l lock) take(ctx context.Context) error {
+	select {
+	case l <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (l lock) release() { <-l }

@@ -1,0 +1,69 @@
+package setup
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// Limit bounds the making of a node. Our choice: it runs fence agents, starts the cluster, and may wait for others.
+const Limit = 15 * time.Minute
+
+// Init is "haobox init --no-fencing" for a console. The command itself calls Machine.Init in its own process, because
+// it asks for passwords and reads the user's files.
+var Init = rpc.Operation[InitRequest, Result]{
+	Name: "cluster.init", Summary: "Make a machine the first node of a new cluster, which has no fence device yet.",
+	Permission: access.Administer, Limit: Limit,
+}
+
+// NewNode is what a console says about a machine that becomes a node.
+type NewNode struct {
+	// Node is its name in cluster.conf.
+	Node string `json:"node"`
+	// OpenFirewall opens the cluster's ports in a running firewalld.
+	OpenFirewall bool `json:"open_firewall,omitempty"`
+}
+
+// Target implements rpc.Targeted.
+func (n NewNode) Target() string { return n.Node }
+
+// InitRequest is the input of Init.
+type InitRequest struct {
+	NewNode
+	// Cluster is the name of the new cluster.
+	Cluster string `json:"cluster"`
+}
+
+// Result describes the node that a machine has become.
+type Result struct {
+	Cluster string `json:"cluster"`
+	Node    string `json:"node"`
+	Address string `json:"address"`
+	// Guest is the node's name at its fence device, if that takes one.
+	Guest string `json:"guest,omitempty"`
+	// Nodes are all nodes of the cluster.
+	Nodes []string `json:"nodes"`
+	// Started says that the node is a member.
+	Started bool `json:"started"`
+	// Proven says that the node has fence devices, and that they know it as a machine that runs.
+	Proven bool `json:"fencing_proven"`
+	// Lacks is what a node that has joined lacks for the services that it may have to take.
+	Lacks []api.Shortfall `json:"lacks,omitempty"`
+}
+
+// ParseFenceArgs reads the options of a fence agent from words of the form KEY=VALUE. Its errors have no value.
+func ParseFenceArgs(words []string) ([]config.Arg, error) {
+	args, err := config.ParseArgs(words)
+	if err != nil { // Its text has the word, which may be a password or a token.
+		return nil, rpc.Errorf(rpc.Invalid, "the options of a fence agent have the form KEY=VALUE")
+	}
+	for _, a := range args {
+		if a.Name == "name" || a.Name == "agent" || a.Name == "action" {
+			return nil, rpc.Errorf(rpc.Invalid, "the cluster sets %s itself: leave it out", a.Name)
+		}
+	}
+	return args, nil
+}

@@ -1,0 +1,69 @@
+package truststore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"strings"
+
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/identity"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
+)
+
+// These operations are about the records of one node. Package clustertrust has those for a whole cluster.
+var (
+	GetRecords = rpc.Operation[rpc.None, trust.Records]{
+		Name: "trust.records", Summary: "List whom one node trusts.", Permission: access.ChangeNodes, ReadOnly: true,
+	}
+	Exchange = rpc.Operation[Delivery, trust.Records]{
+		Name: "trust.exchange", Summary: "Give revocations to one node.", Permission: access.Administer,
+	}
+	// GetFingerprint returns that of the node's ricci, or "" if that has never run.
+	GetFingerprint = rpc.Operation[rpc.None, string]{Name: "trust.fingerprint", Permission: access.Root, ReadOnly: true}
+)
+
+// Delivery is the input of Exchange.
+type Delivery struct {
+	// Revocations are carried out, unless the node has later ones.
+	Revocations []trust.Revocation `json:"ends,omitempty"`
+}
+
+// Target implements rpc.Targeted.
+func (d Delivery) Target() string {
+	var all []string
+	for _, e := range d.Revocations {
+		all = append(all, cmp.Or(e.Node, trust.Short(e.ID)))
+	}
+	return strings.Join(all, " ")
+}
+
+// Host is the node that answers.
+type Host struct{ Env platform.Env }
+
+// Records is the handler of GetRecords.
+func (h Host) Records(ctx context.Context, _ rpc.None) (trust.Records, error) {
+	return h.Exchange(ctx, Delivery{})
+}
+
+// Exchange is the handler of the operation Exchange.
+func (h Host) Exchange(_ context.Context, in Delivery) (trust.Records, error) {
+	conf, _ := config.Load(h.Env.FS, config.File(h.Env.Getenv)) // A node without one has clients, too.
+	if conf == nil {
+		conf, _ = config.Load(h.Env.FS, config.RunningPath)
+	}
+	return (&Clients{FS: h.Env.FS}).Exchange(conf, h.Env.Clock.Now(), in.Revocations)
+}
+
+// Fingerprint is the handler of GetFingerprint.
+func (h Host) Fingerprint(context.Context, rpc.None) (string, error) {
+	print, err := identity.NodeFingerprint(h.Env.FS)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return print, err
+}

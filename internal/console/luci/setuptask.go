@@ -1,0 +1,146 @@
+// This file makes a machine a node. ricci installs the packages and reboots it. The rest is what "haobox init" does on
+// the first node, and "haobox invite" and "haobox join" do for each further one.
+
+package luci
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"github.com/haobox/haobox/internal/admin/invitation"
+	nodesetup "github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"slices"
+)
+
+func (t task) isRunningSetup() bool { return t.Setup != nil && t.Error == "" }
+
+// isPrepared reports whether a setup has reached its last step, which is not a part of the batch.
+func (t task) isPrepared() bool { return t.Step == len(t.Steps)-1 }
+
+// runSetup does what is left of a setup, also after a restart of luci. It returns the task as it has ended.
+func (c *cluster) runSetup(t task) task {
+	j := &job{c: c, id: t.ID, task: t}
+	err := j.setUp(client.WithUser(c.ctx, t.User))
+	c.finishTask(j.task, err)
+	if err != nil {
+		j.task.Error = c.forAllUsers(sentence(err))
+	}
+	return j.task
+}
+
+func (j *job) setUp(ctx context.Context) error {
+	p := j.c.snapshot().peer(j.task.Node)
+	if p == nil {
+		return errNotConnected
+	}
+	if !j.task.isPrepared() {
+		if err := j.prepare(ctx, p); err != nil {
+			return err
+		}
+		j.begin(len(j.task.Steps) - 1)
+	}
+	if err := j.awaitTurn(ctx); err != nil {
+		return err
+	}
+	if err := j.makeMember(ctx, p); err != nil {
+		return err
+	}
+	j.c.reload(p.Name)
+	return nil
+}
+
+// prepare runs the batch of a setup, or waits for the one that is running.
+func (j *job) prepare(ctx context.Context, p *peer) (err error) {
+	if j.task.Batch == 0 {
+		if j.task.Batch, err = p.client.Start(ctx, j.task.Setup.preparation().Steps()...); err != nil {
+			return err
+		}
+		j.c.s.warn("keep a task", j.c.store(func(rec *record) { rec.replaceTask(j.task) }))
+	}
+	for pause := firstPoll; j.c.s.await(ctx, nil, pause); pause = min(pause*5/4, retryPause) {
+		progress, err := p.client.Progress(ctx, j.task.Batch)
+		if errors.Is(err, ricci.BatchUnknown) || !progress.Done && j.c.s.now().Sub(j.task.Began) > taskLimit {
+			return fmt.Errorf("the result is unknown: node %s has not reported it; see its log", p.Name)
+		}
+		if err != nil {
+			continue // The node may be rebooting.
+		}
+		j.begin(max(0, min(progress.Step, len(j.task.Steps)-2)))
+		if progress.Done {
+			return progress.Err
+		}
+	}
+	return ctx.Err()
+}
+
+// awaitTurn waits until all earlier setups have ended, so the nodes get their numbers in the order of the form. Each of
+// those has its limits.
+func (j *job) awaitTurn(ctx context.Context) error {
+	for awaited := ""; ; {
+		_, change := j.c.changes.peek()
+		tasks := j.c.snapshot().tasks
+		first := slices.IndexFunc(tasks, task.isRunningSetup)
+		if first < 0 || tasks[first].ID == j.id {
+			return nil
+		}
+		if awaited != tasks[first].Node {
+			awaited = tasks[first].Node
+			j.progress("waiting until " + awaited + " has joined")
+		}
+		if !j.c.s.await(ctx, change, maintenanceInterval) {
+			return ctx.Err()
+		}
+	}
+}
+
+// makeMember creates the cluster on a node, or has that node join it.
+func (j *job) makeMember(ctx context.Context, p *peer) error {
+	o, dialog := j.task.Setup, rpc.Dialog{User: j.task.User, Progress: j.progress}
+	node := nodesetup.NewNode{Node: p.Name, OpenFirewall: o.OpenFirewall}
+	by, err := j.inviter()
+	if err != nil {
+		return err
+	}
+	if by.Name == p.Name {
+		_, err := nodesetup.Init.Run(ctx, p.client, nodesetup.InitRequest{NewNode: node, Cluster: j.c.name}, dialog)
+		return err
+	}
+	ticket, err := invitation.Invite.Run(ctx, by.client, invitation.Terms{
+		Node: p.Name, From: "any", Secret: true, ValidSeconds: nodesetup.Limit.Seconds(), Force: o.Force}, dialog)
+	if err != nil {
+		return fmt.Errorf("node %s cannot invite it: %w", by.Name, err)
+	}
+	_, err = invitation.Join.Run(ctx, p.client, invitation.JoinRequest{
+		NewNode: node, Particulars: o.Particulars, Host: ticket.Host, RicciHost: by.Host, Token: ticket.Token}, dialog)
+	return err
+}
+
+// inviter returns the node that lets the task's node in. That is the node itself if it creates the cluster.
+func (j *job) inviter() (*peer, error) {
+	state := j.c.snapshot()
+	for _, p := range state.peers {
+		if p.Name != j.task.Node && p.status != nil && p.status.Member && p.status.Quorate {
+			return p, nil
+		}
+	}
+	var founder string
+	err := j.c.store(func(rec *record) {
+		if j.task.Setup.NewCluster {
+			rec.Founder = cmp.Or(rec.Founder, j.task.Node)
+			founder = rec.Founder
+		}
+	})
+	if p := state.peer(founder); p != nil {
+		return p, err
+	}
+	for _, p := range state.peers { // A node that is already in cluster.conf can be invited without quorum.
+		if p.Name != j.task.Node && p.status != nil && p.status.ConfigVersion > 0 {
+			return p, nil
+		}
+	}
+	return nil, errNoNode
+}
