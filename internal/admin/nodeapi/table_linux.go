@@ -52,6 +52,7 @@ func Table(node operate.Local) rpc.Table {
 		operate.GetConfig.Handle(general.GetConfig),
 		operate.GetHistory.Handle(general.GetHistory),
 		operate.ApplyConfig.Handle(general.ApplyConfig),
+		operate.StoreConfig.Handle(general.StoreConfig),
 		operate.ChangeNode.Handle(general.ChangeNode),
 		operate.ListAttributes.Handle(general.ListAttributes),
 		operate.GetAttribute.Handle(general.GetAttribute),

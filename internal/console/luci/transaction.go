@@ -247,7 +247,12 @@ func (r configChanges) storeOnNodes(s submission) (api.Change, error) {
 		config.SetVersion(doc, r.scope.c.nextVersion(s.basis, doc))
 	}
 	change := api.Change{Changed: true, Version: config.VersionOf(doc)}
-	if err := s.node.client.Store(r.Context(), doc, config.VersionOf(s.doc)); err != nil {
+	file := operate.XMLOf(doc)
+	store := func(p *peer, replaces int) error {
+		_, err := operate.StoreConfig.Call(r.Context(), p.client, operate.StoreRequest{XML: file, Replaces: replaces})
+		return err
+	}
+	if err := store(s.node, config.VersionOf(s.doc)); err != nil {
 		return api.Change{}, withoutSecretsOf(err, s.doc, doc)
 	}
 	others := slices.DeleteFunc(nodeNames(s.doc), func(name string) bool {
@@ -261,7 +266,7 @@ func (r configChanges) storeOnNodes(s submission) (api.Change, error) {
 		if err := p.reachable(); err != nil {
 			return err
 		}
-		return p.client.Store(r.Context(), doc, 0)
+		return store(p, 0)
 	}) {
 		if err != nil {
 			r.action += "; missed by " + others[i]

@@ -3,14 +3,12 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Call is the one typed way to administer a cluster through ricci: a method of operate.Cluster, or the work of
@@ -141,15 +139,6 @@ func Failure(function string, result ricci.Vars) (err error) {
 		_, err = CallRemove.Result(result)
 	case CallLifecycle.Name:
 		_, err = CallLifecycle.Result(result)
-	}
-	return err
-}
-
-// Store replaces the cluster.conf of a node where the cluster is stopped. replaces is as in StoreOrder.
-func (c *Client) Store(ctx context.Context, doc *xmldoc.Document, replaces int) error {
-	_, err := CallStore.On(ctx, c, StoreOrder{Text: doc.Bytes(), Replaces: replaces})
-	if errors.Is(err, ErrUnsupported) { // It is the ricci of RHEL 6.
-		return c.Run(ctx, SetConfig(doc, replaces))
 	}
 	return err
 }
