@@ -141,7 +141,7 @@ func (t tool) commands() []*cli.Command {
 		backupCommands{conn}.restore(),
 		retireCommands{conn}.retire(),
 		rollCommand{connection: conn, args: t.args}.command(),
-		securityCommands{conn}.secret(),
+		conn.remote(securityCommands{conn}.secret()),
 		conn.remote(serviceCommands{conn}.service()),
 		simulate.Command(env),
 		conn.remote(maintenanceCommands{conn}.standby()),

@@ -3,6 +3,7 @@
 package haobox
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -117,9 +118,12 @@ func (l logsCommand) show(c *cli.Context, q logs.Query) error {
 	if name := c.String("service"); name != "" { // One that was removed has lines, too.
 		q.Service = config.FullName(name, func(id string) bool { return conf.Outline().ByID(id) != nil })
 	}
-	source := logs.FromMembers(l.env)
-	if l.server.cluster != nil {
-		source = l.server.cluster.Logs(l.env.Clock)
+	to, err := l.endpoint(c)
+	if err != nil {
+		return err
+	}
+	source := func(ctx context.Context, nodes []string, q logs.Query) (logs.Report, error) {
+		return logs.Get.Call(ctx, to, logs.Request{Query: q, Nodes: nodes})
 	}
 	if c.Bool("follow") {
 		return l.follow(c, logs.NewFollower(source, l.env.Clock, nodes, q), nodes)

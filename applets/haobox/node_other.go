@@ -11,8 +11,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 )
 
-func (securityCommands) secret() *cli.Command { return linuxOnly("secret") }
-func (hostCommands) storage() *cli.Command    { return linuxOnly("storage") }
+func (hostCommands) storage() *cli.Command { return linuxOnly("storage") }
 
 func (backupCommands) restore() *cli.Command { return linuxOnly("restore") }
 

@@ -95,3 +95,8 @@ func (c Client) NodeReports(ctx context.Context) ([]NodeReport, error) {
 func (c Client) ChangeSecret(ctx context.Context, change secrets.Change) (secrets.Inventory, error) {
 	return post[secrets.Inventory](ctx, c, Fenced, "/v2/secrets", change)
 }
+
+// MergeSecrets gives fenced the named secrets of another member. It keeps the newer ones, and returns all that it has.
+func (c Client) MergeSecrets(ctx context.Context, theirs secrets.All) (secrets.All, error) {
+	return post[secrets.All](ctx, c, Fenced, "/v2/secrets/merge", theirs)
+}

@@ -46,3 +46,14 @@ const preflightLimit = 15 * time.Minute
 func (c Client) Preflight(ctx context.Context, t PreflightRequest) (PreflightResult, error) {
 	return post[PreflightResult](ctx, c.WithLimit(preflightLimit), RGManager, "/v1/trial", t)
 }
+
+// HealthTrials is the body of POST /v1/trial/health.
+type HealthTrials struct {
+	// Checks are the health checks as another rgmanager has encoded them.
+	Checks []byte `json:"checks"`
+}
+
+// TryHealthChecks has this node try the health checks of a new configuration.
+func (c Client) TryHealthChecks(ctx context.Context, t HealthTrials) ([]Finding, error) {
+	return post[[]Finding](ctx, c.WithLimit(preflightLimit), RGManager, "/v1/trial/health", t)
+}

@@ -23,7 +23,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -109,11 +108,6 @@ func (d *Daemon) ServeChanges() {
 	if d.Env.Getenv(confinedVariable) == "" {
 		d.HandleFunc("POST /v1/rollout/lead", serveLead(d.Env, d.rolloutIn))
 	}
-}
-
-// ChangeSecret is rollout.Node.ChangeSecret. The fence agents run outside the sandbox.
-func (d *Daemon) ChangeSecret(ctx context.Context, c secrets.Change, commit func() error) error {
-	return d.rolloutIn(Unconfined(d)).ChangeSecret(ctx, c, commit)
 }
 
 // rolloutIn returns this node's part in a rollout, with other surroundings.

@@ -8,8 +8,11 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -27,12 +30,26 @@ func UsedSecrets(env platform.Env) (names []string) {
 	return names
 }
 
-// ChangeSecret has fenced make a change on all members; the zero change only asks. Without
+// MergeSecrets gives a member's fenced the named secrets of this node, and returns those that it has then.
+var MergeSecrets = rpc.Operation[secrets.All, secrets.All]{
+	Name: "member.secrets", Summary: "Exchange the named secrets.", Permission: access.Root,
+}
+
+// ChangeSecret checks a change, and has fenced make it on all members; the zero change only asks. Without
 // fenced it acts on this node, and alone is true.
 func ChangeSecret(
-	ctx context.Context, env platform.Env, c secrets.Change,
+	ctx context.Context, node *rollout.Node, c secrets.Change,
 ) (s secrets.Inventory, alone bool, err error) {
-	s, err = api.NewClient(env.FS).WithLimit(secretLimit).ChangeSecret(ctx, c)
+	env := node.Env
+	fenced := api.NewClient(env.FS).WithLimit(secretLimit)
+	s, err = fenced.ChangeSecret(ctx, secrets.Change{})
+	if err == nil && c != (secrets.Change{}) {
+		err = node.ChangeSecret(ctx, c, func() (err error) {
+			s, err = fenced.ChangeSecret(ctx, c)
+			return err
+		})
+		return s, false, err
+	}
 	if !api.IsNotRunning(err) {
 		return s, false, err
 	}

@@ -192,7 +192,7 @@ func (a *Archive) disabledBeyond(present *config.Config) (names []string) {
 
 func (r *Restore) apply(ctx context.Context) error {
 	for _, name := range r.missing {
-		_, _, err := daemon.ChangeSecret(ctx, r.local.Env,
+		_, _, err := daemon.ChangeSecret(ctx, r.local.Node,
 			secrets.Change{Name: name, Value: r.archive.secrets()[name].Value})
 		if err != nil {
 			return fmt.Errorf("restore the secret %s: %w", name, err)

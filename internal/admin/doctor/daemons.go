@@ -26,6 +26,9 @@ func (r *report) problems(v severity.Level, all []api.Problem) {
 // runs.
 func checkDaemons(f *Facts, r *report) string {
 	r.problems(severity.Warning, selfcheck.Replaced(here, f.Replaced))
+	for _, fault := range f.Unreachable {
+		r.add(severity.Warning, fault, "repair that before you change the cluster; fencing and failover do not need it")
+	}
 	self := ""
 	if i := slices.IndexFunc(f.Reports,
 		func(x api.NodeReport) bool { return f.Status != nil && x.ID == f.Status.Local }); i >= 0 {

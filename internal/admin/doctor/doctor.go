@@ -96,6 +96,8 @@ type Facts struct {
 	QnetdFault string
 	// Replaced lists the daemons of this machine whose program was replaced.
 	Replaced []string
+	// Unreachable has a sentence for each member whose node API does not answer.
+	Unreachable []string
 
 	// Names holds the addresses of the nodes' names.
 	Names map[string][]netip.Addr

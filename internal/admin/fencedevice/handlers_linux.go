@@ -12,13 +12,13 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/util/rpc"
-	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -26,7 +26,7 @@ import (
 type Handlers struct{ Node operate.Local }
 
 func (h Handlers) operator(ctx context.Context, o operate.ChangeOptions) Operator {
-	return Operator{Cluster: h.Node, Secrets: memberSecrets{h.Node.Env}, Options: o.Options(ctx)}
+	return Operator{Cluster: h.Node, Secrets: memberSecrets{h.Node.Node}, Options: o.Options(ctx)}
 }
 
 // Show calls Describe.
@@ -243,15 +243,15 @@ func (h Handlers) successor(ctx context.Context, conf *config.Config, in DeviceT
 }
 
 // memberSecrets are the Secrets of the cluster of which this machine is a member.
-type memberSecrets struct{ env platform.Env }
+type memberSecrets struct{ node *rollout.Node }
 
 func (s memberSecrets) Value(name string) string {
-	value, _ := secrets.Read(s.env.FS, name) // Change fails too if the folder cannot be read.
+	value, _ := secrets.Read(s.node.Env.FS, name) // Change fails too if the folder cannot be read.
 	return value
 }
 
 func (s memberSecrets) Change(ctx context.Context, c secrets.Change) error {
-	inventory, alone, err := daemon.ChangeSecret(ctx, s.env, c)
+	inventory, alone, err := daemon.ChangeSecret(ctx, s.node, c)
 	switch {
 	case err != nil:
 		return err

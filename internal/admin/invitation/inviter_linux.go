@@ -328,7 +328,7 @@ func (v *visit) add(ctx context.Context, e setup.Entry) (withdraw func() error, 
 		err = setup.Try(ctx, v.Env, f, e.Name)
 		for name, value := range passwords {
 			if err == nil {
-				_, _, err = daemon.ChangeSecret(ctx, v.Env, secrets.Change{Name: name, Value: value})
+				_, _, err = daemon.ChangeSecret(ctx, v.Node, secrets.Change{Name: name, Value: value})
 			}
 		}
 		if err == nil {

@@ -2,7 +2,6 @@ package logs
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,17 +10,23 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
-// topic carries a Query over the members' channel. The reply is an answer.
-const topic = "logs"
+// GetOwn is how one node asks another for its lines.
+var GetOwn = rpc.Operation[Query, Answer]{
+	Name: "member.logs", Summary: "Get the log lines of this node.", Permission: access.Root, ReadOnly: true,
+}
 
-// answer is what one node has found.
-type answer struct {
+// consoleAge is how far back a console may read: the day of luci's page, and a margin for its clock.
+const consoleAge = 24*time.Hour + time.Minute
+
+// Answer is what one node has found.
+type Answer struct {
 	Lines []Line    `json:"lines"`
 	CutAt time.Time `json:"cut_at,omitzero"`
 	// Unread is that of Log.
@@ -32,89 +37,72 @@ type answer struct {
 	Now time.Time `json:"now"`
 }
 
-// Member answers the questions of other nodes for this node's lines. fenced runs it.
-type Member struct{}
+// Handlers has the handlers of this package's operations.
+type Handlers struct{ Env platform.Env }
 
-// Topics returns its handler.
-func (Member) Topics(d *daemon.Daemon) map[string]channel.Handler {
-	return map[string]channel.Handler{topic: func(ctx context.Context, _ string, text []byte) ([]byte, error) {
-		var q Query
-		if err := json.Unmarshal(text, &q); err != nil {
-			return nil, err
-		}
-		return json.Marshal(answerHere(ctx, d.Env, q))
-	}}
-}
-
-// Serving has nothing to do.
-func (Member) Serving(*daemon.Daemon, cluster.Engine) {}
-
-// answerHere returns the newest MaxLines lines of this node, because the answer goes through corosync.
-func answerHere(ctx context.Context, env platform.Env, q Query) answer {
-	log, err := Read(ctx, env, q)
+// GetOwn is the handler of GetOwn. It returns the newest MaxLines lines.
+func (h Handlers) GetOwn(ctx context.Context, q Query) (Answer, error) {
+	log, err := Read(ctx, h.Env, q)
 	r := Report{Lines: log.Lines, CutAt: log.Complete}
 	r.Trim(MaxLines)
-	a := answer{Lines: r.Lines, CutAt: r.CutAt, Unread: log.Unread, Now: env.Clock.Now()}
+	a := Answer{Lines: r.Lines, CutAt: r.CutAt, Unread: log.Unread, Now: h.Env.Clock.Now()}
 	// A node without systemd has no journal, so its files have all that there is.
-	if _, absent := env.FS.Stat("/run/systemd/system"); !errors.Is(absent, fs.ErrNotExist) {
+	if _, absent := h.Env.FS.Stat("/run/systemd/system"); !errors.Is(absent, fs.ErrNotExist) {
 		err = errors.Join(err, log.JournalError)
 	}
 	if err != nil {
 		a.Error = err.Error()
 	}
-	return a
+	return a, nil
 }
 
-// FromMembers returns the Source on a node. It reads this node's lines itself, also while the cluster is stopped.
-func FromMembers(env platform.Env) Source {
-	return func(ctx context.Context, nodes []string, q Query) (r Report, err error) {
-		conf, err := localnode.RunningConfig(env)
-		if err != nil {
-			return r, err
-		}
-		local, err := localnode.LocalName(ctx, env, conf)
-		if err != nil {
-			return r, err
-		}
-		began := env.Clock.Now()
-		request, _ := json.Marshal(q) // It has only texts and times.
-		var replies []channel.Reply
-		if !slices.Equal(nodes, []string{local}) {
-			replies = channel.TellIfMember(ctx, env, conf, nodes, topic, request)
-		}
-		for _, node := range nodes {
-			var a answer
-			if node == local {
-				a = answerHere(ctx, env, q)
-			} else {
-				a = answerOf(node, replies)
-			}
-			r.add(a.report(node, began, env.Clock.Now()))
-		}
-		return r, ctx.Err()
-	}
-}
-
-// answerOf returns what another node has replied.
-func answerOf(node string, replies []channel.Reply) (a answer) {
-	i := slices.IndexFunc(replies, func(r channel.Reply) bool { return r.Node == node })
-	err := errors.New("the cluster is not running on this node")
-	switch {
-	case i >= 0 && errors.Is(replies[i].Err, channel.ErrNotMember):
-		err = errors.New("it is not a member")
-	case i >= 0 && replies[i].Err != nil:
-		err = replies[i].Err
-	case i >= 0:
-		err = json.Unmarshal(replies[i].Data, &a)
-	}
+// Get is the handler of Get. It reads this node's lines itself, also while the cluster is stopped.
+func (h Handlers) Get(ctx context.Context, in Request) (r Report, err error) {
+	conf, err := localnode.RunningConfig(h.Env)
 	if err != nil {
-		return answer{Error: fmt.Sprintf(`%v; run "haobox logs --node %s" there`, err, node)}
+		return r, err
 	}
-	return a
+	local, err := localnode.LocalName(ctx, h.Env, conf)
+	if err != nil {
+		return r, err
+	}
+	began, q, ask := h.Env.Clock.Now(), in.Query, peer.CallMembers[Query, Answer]
+	// A console's user may see only the cluster's daemons, and cannot go to a stopped node to read its lines there.
+	console := rpc.OriginOf(ctx).Console != ""
+	if console {
+		if began.Sub(q.Since) > consoleAge {
+			return r, errors.New("luci has only the lines of the last 24 hours; run this on a node for older ones")
+		}
+		q.Tags, ask = []string{"cluster"}, peer.CallAll[Query, Answer]
+	}
+	var others []string
+	for _, n := range conf.Nodes {
+		wanted := len(in.Nodes) == 0 || slices.Contains(in.Nodes, n.Name)
+		if wanted && n.Name == local {
+			own, _ := h.GetOwn(ctx, q) // It never fails.
+			r.add(own.report(local, began, h.Env.Clock.Now()))
+		} else if wanted {
+			others = append(others, n.Name)
+		}
+	}
+	for _, x := range ask(ctx, peer.Client{Env: h.Env, Conf: conf}, others, GetOwn, q) {
+		if errors.Is(x.Err, cluster.ErrNotMember) {
+			x.Err = errors.New("it is not a member, or this node is not")
+		}
+		if x.Err != nil {
+			x.Out = Answer{Error: fmt.Sprintf(`%v; run "haobox logs --node %s" there`, x.Err, x.Node)}
+		}
+		r.add(x.Out.report(x.Node, began, h.Env.Clock.Now()))
+	}
+	if console {
+		r.Select(Query{Tags: in.Tags})
+		r.Trim(MaxLines)
+	}
+	return r, ctx.Err()
 }
 
 // report returns the answer of a node that was asked between two times of this node's clock.
-func (a answer) report(node string, began, ended time.Time) Report {
+func (a Answer) report(node string, began, ended time.Time) Report {
 	r := Report{Lines: a.Lines, CutAt: a.CutAt}
 	for i := range r.Lines {
 		r.Lines[i].Node = node

@@ -4,6 +4,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/clustertrust"
 	"github.com/haobox/haobox/internal/admin/fencedevice"
 	"github.com/haobox/haobox/internal/admin/invitation"
+	"github.com/haobox/haobox/internal/admin/logs"
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/qdevice"
@@ -11,8 +12,11 @@ import (
 	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/services/preflight"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -27,6 +31,7 @@ func Table(node operate.Local) rpc.Table {
 		operate.GetHealth.Handle(general.GetHealth),
 		operate.GetStatus.Handle(general.GetStatus),
 		operate.GetWhy.Handle(general.GetWhy),
+		logs.Get.Handle(logs.Handlers{Env: node.Env}.Get),
 		operate.GetPlan.Handle(general.GetPlan),
 		operate.GetNodes.Handle(general.GetNodes),
 
@@ -54,6 +59,9 @@ func Table(node operate.Local) rpc.Table {
 		operate.ApplyConfig.Handle(general.ApplyConfig),
 		operate.StoreConfig.Handle(general.StoreConfig),
 		operate.ChangeNode.Handle(general.ChangeNode),
+		operate.ListSecrets.Handle(general.ListSecrets),
+		operate.SetSecret.Handle(general.SetSecret),
+		operate.RemoveSecret.Handle(general.RemoveSecret),
 		operate.ListAttributes.Handle(general.ListAttributes),
 		operate.GetAttribute.Handle(general.GetAttribute),
 		operate.SetAttribute.Handle(general.SetAttribute),
@@ -117,6 +125,11 @@ func Table(node operate.Local) rpc.Table {
 
 		// Other questions between members
 		peer.GetCredentials.Handle(peer.Host{Env: node.Env}.Credentials),
+		peer.Ping.Handle(peer.Host{}.Ping),
+		logs.GetOwn.Handle(logs.Handlers{Env: node.Env}.GetOwn),
+		operate.ProveForMember.Handle(general.ProveForMember),
+		daemon.MergeSecrets.Handle(api.NewClient(node.Env.FS).MergeSecrets),
+		preflight.TryHealthChecks.Handle(api.NewClient(node.Env.FS).TryHealthChecks),
 	}
 }
 

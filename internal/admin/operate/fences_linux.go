@@ -2,14 +2,15 @@ package operate
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -42,9 +43,9 @@ func ProveFencing(ctx context.Context, env platform.Env, node string, insist boo
 	}
 	other := slices.IndexFunc(proofs, func(s api.ProofStatus) bool { return s.Member && s.Name != local })
 	if other >= 0 && slices.Contains(request.Nodes, local) {
-		order, _ := json.Marshal(ondemand.ProofOrder{Nodes: []string{local}, Insist: insist}) // It has only texts.
-		replies := channel.TellIfMember(ctx, env, conf, []string{proofs[other].Name}, ondemand.ProofTopic, order)
-		if len(replies) == 1 && replies[0].Err == nil { // Otherwise this node asks about itself.
+		order := ondemand.ProofOrder{Nodes: []string{local}, Insist: insist}
+		_, err := ProveForMember.Call(ctx, peer.Client{Env: env, Conf: conf}.Node(proofs[other].Name), order)
+		if err == nil { // Otherwise this node asks about itself.
 			request.Nodes = slices.DeleteFunc(request.Nodes, func(name string) bool { return name == local })
 		}
 	}
@@ -53,4 +54,18 @@ func ProveFencing(ctx context.Context, env platform.Env, node string, insist boo
 		return nil, err
 	}
 	return askProofs(ctx, env)
+}
+
+// ProveForMember is how a member has its own fencing proven.
+var ProveForMember = rpc.Operation[ondemand.ProofOrder, rpc.None]{
+	Name: "member.prove", Summary: "Prove that this node could fence others.", Permission: access.Root,
+}
+
+// ProveForMember is the handler of ProveForMember.
+func (h Handlers) ProveForMember(ctx context.Context, order ondemand.ProofOrder) (none rpc.None, err error) {
+	conf, err := localnode.RunningConfig(h.Node.Env)
+	if err != nil {
+		return none, err
+	}
+	return none, ondemand.Prove(ctx, h.Node.Env, conf, hypervisor.Drivers(), order)
 }

@@ -126,7 +126,7 @@ func newCertificate(
 
 func changeSecret(ctx context.Context, c operate.Local, change secrets.Change, by string) error {
 	change.By = by
-	inventory, _, err := daemon.ChangeSecret(ctx, c.Env, change)
+	inventory, _, err := daemon.ChangeSecret(ctx, c.Node, change)
 	if err == nil && inventory.Faults() != nil {
 		err = errors.New(strings.Join(inventory.Faults(), "; "))
 	}

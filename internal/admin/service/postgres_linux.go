@@ -233,7 +233,8 @@ func (a *adoption) prepareLogin(ctx context.Context) error {
 	password, err := secrets.Read(a.env.FS, a.secret())
 	if err != nil {
 		password = rand.Text()
-		inventory, _, err := daemon.ChangeSecret(ctx, a.env, secrets.Change{Name: a.secret(), Value: password})
+		inventory, _, err := daemon.ChangeSecret(ctx, a.Cluster.Node,
+			secrets.Change{Name: a.secret(), Value: password})
 		if err == nil && inventory.Faults() != nil {
 			err = errors.New(strings.Join(inventory.Faults(), "; "))
 		}

@@ -1,24 +1,16 @@
 package localnode
 
 import (
-	"crypto/sha256"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
 )
 
-const (
-	// StagedKeyPath has the next key during a change of the key.
-	StagedKeyPath = corosyncconf.KeyPath + ".new"
-	// FormerSecretPath has the last result of Secret until all members have the new key.
-	FormerSecretPath = "/run/haobox/former-secret"
-	// formerSecretLife ends that secret even if the change does not. Our choice: far longer than a change takes.
-	formerSecretLife = 10 * time.Minute
-)
+// StagedKeyPath has the next key during a change of the key.
+const StagedKeyPath = corosyncconf.KeyPath + ".new"
 
 // ErrNoSecret means that members have nothing to prove themselves with.
 var ErrNoSecret = errors.New(`the cluster has neither a secret key nor a password in cluster.conf: ` +
@@ -80,10 +72,5 @@ func Secrets(env platform.Env, conf *config.Config) (all [][]byte) {
 		}
 	}
 	addKey(secretKeyIn(env, conf, StagedKeyPath))
-	info, err := env.FS.Stat(FormerSecretPath)
-	if err == nil && env.Clock.Now().Sub(info.ModTime()).Abs() < formerSecretLife {
-		former, _ := env.FS.ReadFile(FormerSecretPath) // The change may have just ended.
-		all = append(all, former)
-	}
-	return slices.DeleteFunc(all, func(secret []byte) bool { return len(secret) < sha256.Size })
+	return slices.DeleteFunc(all, func(secret []byte) bool { return secret == nil })
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -78,6 +79,11 @@ func (n node) Call(ctx context.Context, r rpc.Request, progress func(string)) (r
 	if err != nil {
 		return rpc.Reply{}, rpc.Unreachable(err)
 	}
+	return callWhileAlive(ctx, conn, r, progress)
+}
+
+// callWhileAlive makes a call on conn, and closes that. It gives up when the heartbeats end.
+func callWhileAlive(ctx context.Context, conn net.Conn, r rpc.Request, progress func(string)) (rpc.Reply, error) {
 	defer conn.Close()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -135,6 +141,9 @@ func CallAll[In, Out any](
 func CallMembers[In, Out any](
 	ctx context.Context, c Client, nodes []string, op rpc.Operation[In, Out], in In,
 ) []Result[Out] {
+	if len(nodes) == 0 {
+		return nil
+	}
 	status, err := engineStatus(ctx, c.Env)
 	c.status = &status
 	members := status.Members()

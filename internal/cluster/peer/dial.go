@@ -74,6 +74,22 @@ func (n node) links(ctx context.Context) []string {
 	return listed.Names()
 }
 
+// allAddresses returns those of all nodes' links. It leaves out names that cannot be resolved.
+func (c Client) allAddresses(ctx context.Context) (all []netip.Addr) {
+	c.status = c.addressBook(ctx)
+	var links []string
+	for _, n := range c.Conf.Nodes {
+		links = append(links, node{c, n.Name}.links(ctx)...)
+	}
+	resolve := func(link string) ([]netip.Addr, error) { return host.Addresses(ctx, c.Env.Runner, link) }
+	for _, r := range each(links, resolve) {
+		for _, a := range r.Out {
+			all = append(all, a.Unmap().WithZone(""))
+		}
+	}
+	return all
+}
+
 // connect returns a connection on which the node has proved who it is. own is the name of this one.
 func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
 	keys := slices.Concat(Keys(n.Env, n.Conf), n.Keys)
@@ -82,9 +98,9 @@ func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
 	}
 	ctx, cancel := platform.WithLimit(ctx, connectLimit)
 	defer cancel()
-	open := func(ctx context.Context, network, address string) (conn net.Conn, err error) {
+	open := func(ctx context.Context, from, to net.Addr) (conn net.Conn, err error) {
 		for _, key := range keys {
-			conn, err = n.handshake(ctx, network, address, key, own)
+			conn, err = n.handshake(ctx, from, to, key, own)
 			if !errors.Is(err, ErrOtherSecret) {
 				break
 			}
@@ -92,36 +108,48 @@ func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
 		return conn, err
 	}
 	if socket := EmbeddedSocket(n.Env.Getenv, n.name); socket != "" {
-		return open(ctx, "unix", socket)
+		return open(ctx, nil, &net.UnixAddr{Net: "unix", Name: socket})
 	}
-	return race(ctx, n.links(ctx), func(ctx context.Context, link string) (net.Conn, error) {
+	n.status = n.addressBook(ctx)
+	links := n.links(ctx)
+	var sources []string // A corosync that does not know the node may be that of another cluster.
+	if slices.ContainsFunc(n.status.Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name }) {
+		self, _ := n.status.Node(n.status.Local)
+		sources = self.Addresses
+	}
+	return race(ctx, links, func(ctx context.Context, link string) (net.Conn, error) {
 		addresses, err := host.Addresses(ctx, n.Env.Runner, link)
 		if len(addresses) == 0 {
 			return nil, fmt.Errorf("look up %s: %w; add it to /etc/hosts", link, cmp.Or(err, errors.New("no such host")))
 		}
 		return race(ctx, addresses, func(ctx context.Context, a netip.Addr) (net.Conn, error) {
-			return open(ctx, "tcp", netip.AddrPortFrom(a.Unmap(), Port).String())
+			// The kernel might choose the address of a service, which can move, and which the other node does not know.
+			var from net.Addr
+			if i := slices.Index(links, link); i < len(sources) {
+				from = &net.TCPAddr{IP: net.ParseIP(sources[i])}
+			}
+			return open(ctx, from, net.TCPAddrFromAddrPort(netip.AddrPortFrom(a.Unmap(), Port)))
 		})
 	})
 }
 
-// handshake tries one key at one address.
-func (n node) handshake(ctx context.Context, network, address string, key Key, own string) (net.Conn, error) {
+// handshake tries one key at one address. from may be nil.
+func (n node) handshake(ctx context.Context, from, to net.Addr, key Key, own string) (net.Conn, error) {
 	settings, err := key.TLS(own)
 	if err != nil {
 		return nil, err
 	}
-	raw, err := (&net.Dialer{Timeout: dialLimit}).DialContext(ctx, network, address)
+	raw, err := (&net.Dialer{Timeout: dialLimit, LocalAddr: from}).DialContext(ctx, to.Network(), to.String())
 	if err != nil {
 		return nil, explainDial(err)
 	}
 	conn := tls.Client(raw, settings)
 	err = conn.HandshakeContext(ctx)
 	if err != nil && !errors.Is(err, ErrOtherSecret) {
-		err = fmt.Errorf(`no answer from its ricci at %s: %w; see "journalctl -u 'haobox-ricci*'" there`, address, err)
+		err = fmt.Errorf(`no answer from its ricci at %s: %w; see "journalctl -u 'haobox-ricci*'" there`, to, err)
 	} else if err == nil && !n.answersTo(NameOf(conn)) {
 		err = fmt.Errorf("the node at %s calls itself %.80q; check its address, its host name and its cluster.conf",
-			address, NameOf(conn))
+			to, NameOf(conn))
 	}
 	if err != nil {
 		raw.Close()

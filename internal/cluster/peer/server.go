@@ -9,6 +9,8 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +18,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
@@ -41,6 +44,10 @@ type Credentials struct {
 	Node string `json:"node"`
 	// Keys are those that members may use now.
 	Keys []Key `json:"keys"`
+	// Anywhere is false in a cluster without a key. Its passwords are known to more people, so they count only from
+	// Sources, which are the addresses of the nodes.
+	Anywhere bool         `json:"anywhere"`
+	Sources  []netip.Addr `json:"sources,omitempty"`
 }
 
 // GetCredentials is how ricci's listener gets the Credentials from the worker.
@@ -49,21 +56,35 @@ var GetCredentials = rpc.Operation[rpc.None, Credentials]{
 	Permission: access.Root, ReadOnly: true,
 }
 
+// Ping does nothing, and so shows that a node can be reached.
+var Ping = rpc.Operation[rpc.None, rpc.None]{
+	Name: "member.ping", Summary: "Check that the node API answers.", Permission: access.Root, ReadOnly: true,
+}
+
 // Host is the node that answers.
 type Host struct{ Env platform.Env }
+
+// Ping is the handler of Ping.
+func (Host) Ping(_ context.Context, in rpc.None) (rpc.None, error) { return in, nil }
 
 // Credentials is the handler of GetCredentials.
 func (h Host) Credentials(ctx context.Context, _ rpc.None) (Credentials, error) {
 	conf, _ := localnode.RunningConfig(h.Env) // The key may come before cluster.conf.
-	c := Credentials{Keys: Keys(h.Env, conf)}
+	c := Credentials{Keys: Keys(h.Env, conf), Anywhere: localnode.SecretKey(h.Env, conf) != nil}
 	if conf != nil {
 		c.Node, _ = localnode.LocalName(ctx, h.Env, conf)
+	}
+	if conf != nil && !c.Anywhere && localnode.OnCorosync(h.Env) {
+		c.Sources = Client{Env: h.Env, Conf: conf}.allAddresses(ctx)
 	}
 	return c, nil
 }
 
-// find returns the key that has a server name, or nil.
-func (c Credentials) find(serverName string) Key {
+// find returns the key that has a server name, or nil if there is none for a client at this address.
+func (c Credentials) find(serverName string, from net.Addr) Key {
+	if from.Network() != "unix" && !c.Anywhere && !slices.Contains(c.Sources, gate.Address(from.String())) {
+		return nil
+	}
 	for _, k := range c.Keys {
 		if subtle.ConstantTimeCompare([]byte(k.ServerName()), []byte(serverName)) == 1 {
 			return k
@@ -100,12 +121,12 @@ func NewKeyring(worker rpc.Endpoint) *Keyring {
 
 // Lookup returns the TLS configuration for a client that has sent a server name. It returns nil if that is not the
 // name of a valid key.
-func (k *Keyring) Lookup(ctx context.Context, serverName string) (*tls.Config, error) {
+func (k *Keyring) Lookup(ctx context.Context, serverName string, from net.Addr) (*tls.Config, error) {
 	if !strings.HasSuffix(serverName, nameSuffix) {
 		return nil, nil
 	}
 	asked := time.Now()
-	if k.latest.Load().find(serverName) == nil {
+	if k.latest.Load().find(serverName, from) == nil {
 		select {
 		case <-time.After(time.Until(k.nextTurn(asked))):
 		case <-ctx.Done():
@@ -113,7 +134,7 @@ func (k *Keyring) Lookup(ctx context.Context, serverName string) (*tls.Config, e
 		}
 	}
 	c, err := k.fetch(ctx, asked)
-	if key := c.find(serverName); err == nil && key != nil {
+	if key := c.find(serverName, from); err == nil && key != nil {
 		return key.TLS(c.Node)
 	}
 	return nil, err

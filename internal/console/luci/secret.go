@@ -1,6 +1,10 @@
 package luci
 
-import "github.com/haobox/haobox/internal/config/secrets"
+import (
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
 
 // secretPage sets a named secret. luci keeps no copy, and no node hands one out to it.
 func (r configPages) secretPage() error {
@@ -28,7 +32,10 @@ func (r configPages) secretPage() error {
 		if err := r.record(); err != nil {
 			return "", err
 		}
-		if err := r.scope.state.contact.client.SetSecret(r.Context(), name, s.get("value").Value, force); err != nil {
+		op := operate.SetSecret
+		in := operate.SecretValue{SecretName: operate.SecretName{Name: name}, Value: s.get("value").Value, Force: force}
+		_, err := op.Run(r.Context(), r.scope.c.endpoint(rpc.Spec(op), nil, in), in, rpc.Dialog{User: r.user.Name})
+		if err != nil {
 			return "", err
 		}
 		r.notify(good, "The secret %s is set. Nodes that are down get it when they join.", name)

@@ -12,9 +12,6 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// ProofTopic is the request of the members' channel that takes a ProofOrder.
-const ProofTopic = "prove"
-
 // ProofOrder asks a node to prove now that it could fence others.
 type ProofOrder struct {
 	Nodes []string `json:"nodes"`

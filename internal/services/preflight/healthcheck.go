@@ -4,7 +4,6 @@ package preflight
 
 import (
 	"context"
-	"crypto/cipher"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +17,8 @@ import (
 	"github.com/haobox/haobox/internal/services/catalog"
 	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/healthcheck/prober"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 )
@@ -31,9 +32,12 @@ const (
 	trialLimit = checkLimit - 5*time.Second
 )
 
-// Cipher returns what seals Question.HealthChecks. They may hold secrets, and their commands run as root, while
-// corosync's key may be public.
-type Cipher func() (cipher.AEAD, error)
+// TryHealthChecks carries Question.HealthChecks to another member. They may hold secrets, and their commands run as
+// root, so they do not go through corosync, whose key may be public.
+var TryHealthChecks = rpc.Operation[api.HealthTrials, []api.Finding]{
+	Name: "member.healthchecks", Summary: "Try the health checks of a new configuration on this node.",
+	Permission: access.Root, Limit: checkLimit + rpc.ReplyMargin,
+}
 
 // trial is the health check of a service in the new file.
 type trial struct {
@@ -139,14 +143,8 @@ func sameResources(a, b *resource.Node) bool {
 // tryHealthChecks puts the trials to all members, and adds their answers to r.
 func (c Change) tryHealthChecks(ctx context.Context, trials []trial, ask Ask, r *report) error {
 	for batch := range slices.Chunk(trials, batchSize) {
-		sealer, err := c.Cipher()
-		if err != nil {
-			r.findings = append(r.findings,
-				api.Finding{Verdict: severity.Unknown, Text: "cannot try the health checks: " + err.Error()})
-			return nil
-		}
 		text, _ := json.Marshal(batch) // It has only texts and numbers.
-		answers, err := ask(ctx, Question{HealthChecks: sealer.Seal(nil, nil, text, nil)})
+		answers, err := ask(ctx, Question{HealthChecks: text})
 		if err != nil {
 			return err
 		}
@@ -162,21 +160,15 @@ func (c Change) tryHealthChecks(ctx context.Context, trials []trial, ask Ask, r 
 	return nil
 }
 
-func (n Node) answerHealthChecks(ctx context.Context, sealed []byte) (found []api.Finding) {
-	opener, err := n.Cipher()
-	if err != nil {
-		return n.unknown(err)
-	}
+func (n Node) answerHealthChecks(ctx context.Context, text []byte) (found []api.Finding) {
 	var trials []trial
-	text, err := opener.Open(nil, nil, sealed, nil)
-	if err != nil || json.Unmarshal(text, &trials) != nil {
-		return n.unknown(errors.New(`its key or its version of cluster.conf is different; see "haobox status"`))
+	if json.Unmarshal(text, &trials) != nil {
+		return n.unknown(errors.New("it cannot read the health checks; update haobox on all nodes"))
 	}
-	authentic := n.Authentic(sealed)
 	results := make([]chan []api.Finding, len(trials))
 	for i, t := range trials {
 		results[i] = make(chan []api.Finding, 1)
-		go func() { results[i] <- n.tryHealthCheck(ctx, t, authentic) }()
+		go func() { results[i] <- n.tryHealthCheck(ctx, t) }()
 	}
 	for _, result := range results {
 		select {
@@ -190,7 +182,7 @@ func (n Node) answerHealthChecks(ctx context.Context, sealed []byte) (found []ap
 }
 
 // tryHealthCheck runs no command and quotes no answer unless the question is authentic.
-func (n Node) tryHealthCheck(ctx context.Context, t trial, authentic bool) []api.Finding {
+func (n Node) tryHealthCheck(ctx context.Context, t trial) []api.Finding {
 	if why := n.missingFile(t); why != "" && slices.Contains(t.Nodes, n.Name) {
 		return []api.Finding{{
 			Verdict: severity.Problem, Fix: "install it there, or correct the check",
@@ -200,7 +192,7 @@ func (n Node) tryHealthCheck(ctx context.Context, t trial, authentic bool) []api
 	if !t.Live || !n.Started[t.Service] {
 		return nil
 	}
-	if t.Check.Command != "" && !authentic {
+	if t.Check.Command != "" && !n.Authentic {
 		return []api.Finding{{
 			Verdict: severity.Warning, Fix: `make a key with "haobox key"`,
 			Text: fmt.Sprintf("the health check of %s is not tried in advance on %s, "+
@@ -229,7 +221,7 @@ func (n Node) tryHealthCheck(ctx context.Context, t trial, authentic bool) []api
 		Text:    fmt.Sprintf("the health check of %s fails on %s: %s", t.Service, n.Name, result.Text),
 		Fix:     "correct or remove the check, or use --force if the service itself is at fault",
 	}
-	if authentic {
+	if n.Authentic {
 		f.Fix = api.WithAnswer(f.Fix, n.Mask(result.Output))
 	}
 	return []api.Finding{f}

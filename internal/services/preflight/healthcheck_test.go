@@ -2,45 +2,22 @@ package preflight
 
 import (
 	"context"
-	"crypto/cipher"
-	"errors"
 	"os"
-	"path"
 	"strings"
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/channel"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform/host"
-	"github.com/haobox/haobox/platform/platformtest"
 )
 
-func cipherWithKey(t *testing.T, letter string) Cipher {
-	env := platformtest.NewEnv(t).Env
-	if err := errors.Join(env.FS.MkdirAll(path.Dir(corosyncconf.KeyPath), 0o700),
-		env.FS.WriteFile(corosyncconf.KeyPath, []byte(strings.Repeat(letter, 256)), 0o400)); err != nil {
-		t.Fatal(err)
-	}
-	return func() (cipher.AEAD, error) { return channel.Cipher(env, confWith(t, ""), "preflight") }
-}
-
-// tryChange returns the problems of a change to a service that runs on n2. The nodes have the key "a". With the key
-// "", nobody has one.
-func tryChange(t *testing.T, old, now, askersKey string) string {
+// tryChange returns the problems of a change to a service that runs on n2.
+func tryChange(t *testing.T, old, now string, authentic bool) string {
 	ask := func(ctx context.Context, q Question) (map[string][]api.Finding, error) {
 		answers := map[string][]api.Finding{"n1": nil, "n2": nil}
-		if strings.Contains(string(q.HealthChecks), "service:s") {
-			t.Error("the checks travel in the clear")
-		}
 		for name := range answers {
 			n := watchedNode(t, "", machine{})
-			n.Name, n.Env.Runner, n.Cipher = name, host.Env().Runner, cipherWithKey(t, "a")
-			if askersKey == "" {
-				n.Cipher = cipherWithKey(t, "")
-			}
-			n.Authentic = func([]byte) bool { return askersKey != "" }
+			n.Name, n.Env.Runner, n.Authentic = name, host.Env().Runner, authentic
 			n.Mask = strings.NewReplacer("sesame", "***").Replace
 			n.Started = map[string]bool{"service:s": name == "n2"}
 			if q.HealthChecks != nil {
@@ -51,7 +28,7 @@ func tryChange(t *testing.T, old, now, askersKey string) string {
 	}
 	got, err := Change{
 		Old: confWith(t, `<service name="s">`+old+`</service>`), Rules: resource.Builtin(),
-		New: confWith(t, `<service name="s">`+now+`</service>`), Cipher: cipherWithKey(t, askersKey),
+		New: confWith(t, `<service name="s">`+now+`</service>`),
 	}.Run(t.Context(), api.PreflightRequest{}, ask)
 	if err != nil {
 		t.Fatal(err)
@@ -76,26 +53,17 @@ func TestChange_HealthCheck(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if got := tryChange(t, c.old, c.now, "a"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			if got := tryChange(t, c.old, c.now, true); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
 	}
 }
 
-func TestChange_HealthCheckOfAStranger(t *testing.T) {
-	t.Parallel()
-	file := t.TempDir() + "/ran"
-	got := tryChange(t, "", `<healthcheck command="touch `+file+`"/>`, "b")
-	if _, err := os.Stat(file); err == nil || !strings.Contains(got, "its key") {
-		t.Errorf("the command has run, or the answer is wrong: %q", got)
-	}
-}
-
 func TestChange_HealthCheckWithoutAKey(t *testing.T) {
 	t.Parallel()
 	file := t.TempDir() + "/ran"
-	got := tryChange(t, "", `<healthcheck command="touch `+file+`"/>`, "")
+	got := tryChange(t, "", `<healthcheck command="touch `+file+`"/>`, false)
 	if _, err := os.Stat(file); err == nil || got != "" {
 		t.Errorf("the command has run, or the change is refused: %q", got)
 	}
@@ -103,7 +71,7 @@ func TestChange_HealthCheckWithoutAKey(t *testing.T) {
 
 func TestChange_HealthCheckAnswer(t *testing.T) {
 	t.Parallel()
-	got := tryChange(t, "", `<healthcheck command="echo open sesame; false"/>`, "a")
+	got := tryChange(t, "", `<healthcheck command="echo open sesame; false"/>`, true)
 	if !strings.HasSuffix(got, `"open ***"`) || !strings.HasSuffix(api.WithoutAnswers(got+"\nx"), "at fault\nx") {
 		t.Errorf("got %q, want a masked answer that can be withheld", got)
 	}

@@ -56,10 +56,9 @@ type Node struct {
 	// Validate runs validate-all of a resource. It returns why the agent objects, or "".
 	Validate func(ctx context.Context, call executor.RunAgent) string
 	// Room returns how many bytes can still be written into a folder.
-	Room   func(folder string) (uint64, error)
-	Cipher Cipher
-	// Authentic reports whether a question that Cipher has opened can be neither a forgery nor a replay.
-	Authentic func(sealed []byte) bool
+	Room func(folder string) (uint64, error)
+	// Authentic says that the question can be neither a forgery nor a replay.
+	Authentic bool
 	// Mask returns an application's answer without the known secrets.
 	Mask func(answer string) string
 	// Started has the full names of the services that are started on this node. A copy has that of its clone.

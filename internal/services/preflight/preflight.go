@@ -40,7 +40,7 @@ type Question struct {
 	GiveBack bool `json:"give_back,omitempty"`
 	// Version is the config_version that the steps are for.
 	Version int `json:"version,omitempty"`
-	// HealthChecks are sealed by a Cipher. A question with them asks for nothing else.
+	// HealthChecks are trials as JSON. A question with them asks for nothing else.
 	HealthChecks []byte `json:"health_checks,omitempty"`
 }
 
@@ -61,7 +61,6 @@ type Ask func(ctx context.Context, q Question) (map[string][]api.Finding, error)
 type Change struct {
 	Old, New *config.Config
 	Rules    resource.Rules
-	Cipher   Cipher
 }
 
 // Run tries the services that the change adds or alters. It does not read t.Config.

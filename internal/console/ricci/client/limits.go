@@ -62,6 +62,7 @@ var plainBudget = budget{perNode: 1 << 20}
 
 var budgets = map[string]budget{
 	"status":                {2 << 20, 48 << 20, true},
+	"logs.get":              {4 << 20, 0, true},
 	"log":                   {4 << 20, 24 << 20, true},
 	"doctor":                {1 << 20, 8 << 20, true},
 	CheckConf:               {1 << 20, 4 << 20, true},

@@ -397,7 +397,7 @@ func TestAccess_EachFunction(t *testing.T) {
 		"storage": "enable_clustered_lvm disable_clustered_lvm",
 		"reboot":  "reboot_now",
 		"haobox": "status timeline check_conf doctor fence_history fence_agents " +
-			"fence_agent resource_agents set_secret " +
+			"fence_agent resource_agents " +
 			"disarm confirm_off assume_idle unlock " +
 			"join_fence_domain restart_daemons restore_conf new_key test_alerts resource_defaults " +
 			"get_report report_part prepare_drill drill drill_progress stop_drill forget_drills " +

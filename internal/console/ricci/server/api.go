@@ -29,7 +29,7 @@ func (s *session) chooseTLS(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if slices.Contains(hello.SupportedProtos, invitation.Protocol) {
 		return s.l.Guests.TLS(hello.Context())
 	}
-	settings, err := s.l.Keyring.Lookup(hello.Context(), hello.ServerName)
+	settings, err := s.l.Keyring.Lookup(hello.Context(), hello.ServerName, hello.Conn.RemoteAddr())
 	if err != nil {
 		s.l.Log.Warnf("no answer from the part of ricci that runs as root: %v", err)
 		return nil, err
@@ -42,7 +42,7 @@ func (s *session) chooseTLS(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	}
 	settings = s.l.TLS.Clone()
 	if slices.Contains(hello.SupportedProtos, peer.Protocol) {
-		settings.NextProtos = []string{peer.Protocol}
+		settings.NextProtos, settings.MinVersion = []string{peer.Protocol}, tls.VersionTLS13
 	}
 	return settings, nil
 }
@@ -80,7 +80,7 @@ func (s fromConsole) Call(ctx context.Context, r rpc.Request, progress func(stri
 		return rpc.Reply{}, rpc.Unreachable(errNotTrusted)
 	}
 	id, name := trust.ID(s.certs[0].Raw), fold.Short(s.certs[0].Subject.CommonName, maxName)
-	r.Origin = rpc.Origin{User: fold.Short(r.User, maxName), Console: cmp.Or(name, id)}
+	r.Origin = rpc.Origin{User: fold.Short(r.User, maxName), Console: cmp.Or(name, id), Call: r.Call}
 	// What a viewer may read has no secrets. A newer worker may have operations that this process does not know.
 	if row, _ := s.l.Operations.Find(r.Operation); !row.ReadOnly || row.Permission != access.View {
 		s.l.Log.Infof("%v: %s; certificate %s, name %s, user %s",

@@ -11,12 +11,14 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 var (
@@ -33,9 +35,11 @@ func (d *door) setKey(t *testing.T, letter string) peer.Key {
 // offerAPI gives the node two operations that run work, and return who has asked.
 func (d *door) offerAPI(work func(context.Context) error) {
 	handler := func(ctx context.Context, _ rpc.None) (rpc.Origin, error) { return rpc.OriginOf(ctx), work(ctx) }
+	env := d.worker.Env
+	env.Getenv = func(key string) string { return map[string]string{localnode.NodeVariable: "n1"}[key] }
 	d.Operations = rpc.Table{
 		forConsoles.Handle(handler), forRoot.Handle(handler),
-		peer.GetCredentials.Handle(peer.Host{Env: d.worker.Env}.Credentials),
+		peer.GetCredentials.Handle(peer.Host{Env: env}.Credentials),
 	}
 	d.API, d.Keyring = d.Operations, peer.NewKeyring(d.Operations)
 }
@@ -131,3 +135,5 @@ func TestAPI_Withholds(t *testing.T) {
 		}
 	})
 }
+
+func TestFIPS(t *testing.T) { platformtest.InFIPSMode(t, "TestAPI_Keys") }

@@ -56,7 +56,6 @@ func consoleFunctions() []function {
 		{m, "fence_agents", readOnly, shortLimit, (*Worker).fenceAgents},
 		{m, "fence_agent", readOnly, shortLimit, (*Worker).fenceAgent},
 		{m, "resource_agents", readOnly, shortLimit, (*Worker).resourceAgents},
-		{m, "set_secret", idempotent, shortLimit, (*Worker).setSecret},
 	}
 }
 

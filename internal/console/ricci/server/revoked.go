@@ -26,7 +26,7 @@ func (s *session) recheckTrust(ctx context.Context) bool {
 	if !s.member {
 		return s.stillTrusted()
 	}
-	valid, _ := s.l.Keyring.Lookup(ctx, s.conn.ConnectionState().ServerName)
+	valid, _ := s.l.Keyring.Lookup(ctx, s.conn.ConnectionState().ServerName, s.conn.RemoteAddr())
 	return valid != nil
 }
 

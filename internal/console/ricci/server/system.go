@@ -53,7 +53,7 @@ func allUnits() []unit {
 		{"cman", base, target}, {"rgmanager", manager, "haobox-rgmanager.service"},
 		{"clvmd", storage, lockd}, {"gfs2", storage, "haobox-gfs2.service"}, {"scsi_reserve", storage, ""},
 		{"corosync", "", corosync}, {"fenced", "", "haobox-fenced.service"}, {"qdiskd", "", "haobox-qdiskd.service"},
-		{"ricci", "", "haobox-ricci.socket"}, {"modclusterd", "", "haobox-modclusterd.service"},
+		{"ricci", "", "haobox-ricci.service"}, {"modclusterd", "", "haobox-modclusterd.service"},
 	}
 }
 

@@ -6,7 +6,6 @@ package machine
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -17,19 +16,17 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/unixhttp"
-	"github.com/haobox/haobox/platform/corosync"
 )
 
 const (
-	secretsTopic = "secrets"
 	// firstSyncLimit is how long agents wait after a start for the members' secrets. Ours: an exchange takes
 	// milliseconds.
 	firstSyncLimit = 5 * time.Second
@@ -86,6 +83,7 @@ func (m *machine) shareSecrets() {
 		m.After(firstSyncLimit, fresh)
 	}
 	m.d.HandleFunc("POST /v2/secrets", unixhttp.Take(m.changeSecret))
+	m.d.HandleFunc("POST /v2/secrets/merge", unixhttp.Take(m.takeSecrets))
 	m.d.OnReload(func(*config.Config) { m.secrets.request() })
 	m.secrets.request()
 	go func() {
@@ -145,36 +143,28 @@ func (m *machine) exchangeSecrets(ctx context.Context) (s secrets.Inventory, err
 	m.secrets.exchanging.Lock()
 	defer m.secrets.exchanging.Unlock()
 	conf := m.Conf()
-	e, err := localnode.OpenEngine(ctx, m.d.Env, conf, corosync.Config{}) // The daemon's own is in the group already.
-	if err != nil {
-		return s, err
+	if !localnode.HasSecret(m.d.Env, conf) {
+		return s, localnode.ErrNoSecret
 	}
-	defer e.Close()
+	members := peer.Client{Env: m.d.Env, Conf: conf}
 	own, err := m.mergeSecrets(nil)
 	if err != nil {
 		return s, err
 	}
 	// The second round passes on what one member had and another lacks.
 	for range 2 {
-		sent, _ := json.Marshal(own) // Strings and numbers cannot fail.
-		replies, err := channel.Tell(ctx, m.d.Env, e, conf, secretsTopic, sent)
-		if err != nil {
-			return s, err
-		}
-		before, theirs := own, make([]secrets.All, len(replies))
-		for i, r := range replies {
-			if r.Err == nil && json.Unmarshal(r.Data, &theirs[i]) != nil {
-				replies[i].Err = errSecretsFormat
-			} else if own, err = m.mergeSecrets(theirs[i]); err != nil {
+		before, replies := own, peer.CallMembers(ctx, members, members.Others(ctx), daemon.MergeSecrets, own)
+		for _, r := range replies {
+			if own, err = m.mergeSecrets(r.Out); err != nil {
 				return s, err
 			}
 		}
 		s = secrets.Inventory{
-			Used: conf.NamedSecrets(), Holders: []secrets.Holder{secrets.Compare(e.Local().Name, own, own)},
+			Used: conf.NamedSecrets(), Holders: []secrets.Holder{secrets.Compare(m.engine.Local().Name, own, own)},
 		}
-		for i, r := range replies {
-			h := secrets.Compare(r.Node, own, theirs[i])
-			h.Down = errors.Is(r.Err, channel.ErrNotMember)
+		for _, r := range replies {
+			h := secrets.Compare(r.Node, own, r.Out)
+			h.Down = errors.Is(r.Err, cluster.ErrNotMember)
 			if r.Err != nil && !h.Down {
 				h.Error = r.Err.Error()
 			}
@@ -186,9 +176,6 @@ func (m *machine) exchangeSecrets(ctx context.Context) (s secrets.Inventory, err
 	}
 	return s, nil
 }
-
-// errSecretsFormat stands for the decoder's error, which may quote a value.
-var errSecretsFormat = errors.New("the list of secrets cannot be read: update haobox on all nodes")
 
 // mergeSecrets takes what is newer, and returns all that this node has then.
 func (m *machine) mergeSecrets(theirs secrets.All) (secrets.All, error) {
@@ -216,28 +203,17 @@ func (m *machine) secretChanged(name, how string) {
 }
 
 // takeSecrets is the other side of exchangeSecrets.
-func (m *machine) takeSecrets(_ context.Context, _ string, payload []byte) ([]byte, error) {
-	var theirs secrets.All
-	if json.Unmarshal(payload, &theirs) != nil {
-		return nil, errSecretsFormat
-	}
-	own, err := m.mergeSecrets(theirs)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(own)
+func (m *machine) takeSecrets(_ context.Context, theirs *secrets.All) (any, error) {
+	return m.mergeSecrets(*theirs)
 }
 
-// changeSecret serves "haobox secret" and ricci. Without a change, it only says who has what.
+// changeSecret commits a change that its caller has checked. Without a change, it only says who has what.
 func (m *machine) changeSecret(ctx context.Context, c *secrets.Change) (any, error) {
 	s, err := m.exchangeSecrets(ctx) // The change must be newer than all that the members have.
 	if err != nil || *c == (secrets.Change{}) {
 		return s, unixhttp.Refuse(http.StatusConflict, err)
 	}
-	err = m.d.ChangeSecret(ctx, *c, func() (err error) {
-		s, err = m.commitSecret(context.WithoutCancel(ctx), *c)
-		return err
-	})
+	s, err = m.commitSecret(context.WithoutCancel(ctx), *c)
 	return s, unixhttp.Refuse(http.StatusConflict, err)
 }
 

@@ -3,15 +3,12 @@
 package machine
 
 import (
-	"context"
-	"encoding/json"
 	"maps"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/fencing/ondemand"
 )
 
 // ChannelUser is a higher subject that uses the members' channel, which fenced serves for the whole node.
@@ -29,8 +26,6 @@ func (m *machine) serveMembers() {
 		rollout.CheckTopic:   m.d.FileHandler(rollout.CheckTopic),
 		rollout.StoreTopic:   m.d.FileHandler(rollout.StoreTopic),
 		rollout.ProposeTopic: m.d.FileHandler(rollout.ProposeTopic),
-		ondemand.ProofTopic:  m.proveOnOrder,
-		secretsTopic:         m.takeSecrets,
 	}
 	for _, user := range m.opts.ChannelUsers {
 		maps.Copy(topics, user.Topics(m.d))
@@ -44,14 +39,4 @@ func (m *machine) serveMembers() {
 	for _, user := range m.opts.ChannelUsers {
 		user.Serving(m.d, m.engine)
 	}
-}
-
-// proveOnOrder proves the fencing of a member that asks for that: its own proof would not count.
-func (m *machine) proveOnOrder(ctx context.Context, _ string, payload []byte) ([]byte, error) {
-	var order ondemand.ProofOrder
-	err := json.Unmarshal(payload, &order)
-	if err != nil {
-		return nil, err
-	}
-	return nil, ondemand.Prove(ctx, daemon.Unconfined(m.d), m.Conf(), m.opts.Drivers, order)
 }

@@ -69,7 +69,6 @@ type machine struct {
 
 	readiness readinessWatch
 	checks    *healthcheck.Monitor
-	answered  questions
 
 	// resetDue is what the core was last told about the watchdog.
 	resetDue bool

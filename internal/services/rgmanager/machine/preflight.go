@@ -5,16 +5,13 @@ package machine
 import (
 	"cmp"
 	"context"
-	"crypto/cipher"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"sync"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
@@ -22,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/internal/services/runner"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
@@ -37,33 +35,65 @@ func (m *machine) servePreflight(ctx context.Context, in *api.PreflightRequest) 
 	if err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
-	change := preflight.Change{Old: m.d.Conf(), New: config.Decode(doc), Rules: m.rules, Cipher: m.preflightCipher}
+	change := preflight.Change{Old: m.d.Conf(), New: config.Decode(doc), Rules: m.rules}
 	return change.Run(ctx, *in, m.askPreflight)
 }
 
-// preflightCipher implements preflight.Cipher.
-func (m *machine) preflightCipher() (cipher.AEAD, error) {
-	return channel.Cipher(m.d.Env, m.d.Conf(), "preflight")
+// askHealthChecks is askPreflight over the node API.
+func (m *machine) askHealthChecks(ctx context.Context, q preflight.Question) (map[string][]api.Finding, error) {
+	var nodes []string
+	err := m.whenManaging(ctx, func() error {
+		for _, id := range m.Core().QueryTargets() {
+			nodes = append(nodes, m.nodeName(id))
+		}
+		return nil
+	})
+	op, out := preflight.TryHealthChecks, map[string][]api.Finding{}
+	members := peer.Client{
+		Env: m.d.Env, Conf: m.d.Conf(), Local: rpc.Table{op.Handle(api.NewClient(m.d.Env.FS).TryHealthChecks)},
+	}
+	for _, r := range peer.CallAll(ctx, members, nodes, op, api.HealthTrials{Checks: q.HealthChecks}) {
+		out[r.Node] = r.Out
+		if r.Err != nil {
+			out[r.Node] = []api.Finding{{
+				Verdict: severity.Unknown, Text: fmt.Sprintf("cannot try the health checks on %s: %v", r.Node, r.Err),
+			}}
+		}
+	}
+	return out, err
 }
 
-// questions has the digests of the preflights of health checks that this process has answered. It is safe for
-// concurrent use.
-type questions struct{ digests sync.Map }
+// serveHealthChecks is the other side of askHealthChecks.
+func (m *machine) serveHealthChecks(ctx context.Context, in *api.HealthTrials) (any, error) {
+	var name string
+	if err := m.whenManaging(ctx, func() error { name = m.Name(); return nil }); err != nil {
+		return nil, err
+	}
+	return m.answerQuestion(ctx, m.d.Conf(), name, preflight.Question{HealthChecks: in.Checks}, true), nil
+}
 
-// authentic implements preflight.Node.Authentic. The embedded engine has no network on which to forge anything.
-func (q *questions) authentic(env platform.Env, conf *config.Config, sealed []byte) bool {
-	if !localnode.OnCorosync(env) {
-		return true
+// trustInGroup says what health checks are worth that come through the engine. Only a cluster without a secret sends
+// them that way. The embedded engine has no network on which to forge anything.
+func trustInGroup(env platform.Env, conf *config.Config) (accepted, authentic bool) {
+	return !localnode.HasSecret(env, conf), !localnode.OnCorosync(env)
+}
+
+// answerQuestion answers a question on this node, outside the loop.
+func (m *machine) answerQuestion(
+	ctx context.Context, conf *config.Config, name string, q preflight.Question, authentic bool,
+) []api.Finding {
+	node := m.preflightNode(conf, name, &m.runs.runner)
+	if q.HealthChecks != nil {
+		node.Authentic, node.Started, node.Mask = authentic, m.startedHere(), m.maskAnswer
 	}
-	if !localnode.HasSecret(env, conf) {
-		return false
-	}
-	_, replayed := q.digests.LoadOrStore(sha256.Sum256(sealed), true)
-	return !replayed
+	return node.Answer(ctx, q)
 }
 
 // askPreflight implements preflight.Ask.
 func (m *machine) askPreflight(ctx context.Context, q preflight.Question) (map[string][]api.Finding, error) {
+	if q.HealthChecks != nil && localnode.HasSecret(m.d.Env, m.d.Conf()) {
+		return m.askHealthChecks(ctx, q)
+	}
 	text, _ := json.Marshal(q) // It has only strings and booleans.
 	if len(text) > state.MaxPreflight {
 		return nil, fmt.Errorf("too much changes at once to be checked: %d bytes; change fewer services", len(text))
@@ -88,16 +118,15 @@ func (m *machine) askPreflight(ctx context.Context, q preflight.Question) (map[s
 func (m *machine) answerPreflight(s executor.Query) {
 	conf, name := m.d.Conf(), m.Name()
 	go func() {
-		node := m.preflightNode(conf, name, &m.runs.runner)
 		var q preflight.Question
 		if err := json.Unmarshal(s.Preflight, &q); err != nil {
 			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " cannot read the question"}}
+		} else if q.HealthChecks == nil {
+			s.Findings = m.answerQuestion(m.ctx, conf, name, q, false)
+		} else if accepted, authentic := trustInGroup(m.d.Env, conf); accepted {
+			s.Findings = m.answerQuestion(m.ctx, conf, name, q, authentic)
 		} else {
-			if q.HealthChecks != nil {
-				node.Cipher, node.Started, node.Mask = m.preflightCipher, m.startedHere(), m.maskAnswer
-				node.Authentic = func(sealed []byte) bool { return m.answered.authentic(m.d.Env, conf, sealed) }
-			}
-			s.Findings = node.Answer(m.ctx, q)
+			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " has a key that the asking node lacks"}}
 		}
 		m.d.Loop.Post(func() {
 			if q.TakeOver || q.GiveBack {

@@ -11,14 +11,14 @@ import (
 )
 
 // A question can have a command run as root, so it counts only if nobody can have forged or replayed it.
-func TestQuestions_Authentic(t *testing.T) {
+func TestTrustInGroup(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name, engine, password string
-		first, again           bool
+		accepted, authentic    bool
 	}{
-		{"no secret", "corosync", "", false, false},
-		{"a password", "corosync", "SECRET", true, false},
+		{"no secret", "corosync", "", true, false},
+		{"a password", "corosync", "SECRET", false, false},
 		{"no network", "local:/bus", "", true, true},
 	} {
 		doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><fencedevices>`+
@@ -28,11 +28,9 @@ func TestQuestions_Authentic(t *testing.T) {
 		}
 		env := platformtest.NewEnv(t).Env
 		env.Getenv = func(key string) string { return map[string]string{localnode.EngineVariable: tc.engine}[key] }
-		var seen questions
-		ask := func(sealed string) bool { return seen.authentic(env, config.Decode(doc), []byte(sealed)) }
-		first, again, other := ask("a"), ask("a"), ask("b")
-		if first != tc.first || again != tc.again || other != first {
-			t.Errorf("%s: a question is authentic: %t, its replay: %t, the next one: %t", tc.name, first, again, other)
+		accepted, authentic := trustInGroup(env, config.Decode(doc))
+		if accepted != tc.accepted || authentic != tc.authentic {
+			t.Errorf("%s: a question is accepted: %t, and authentic: %t", tc.name, accepted, authentic)
 		}
 	}
 }

@@ -48,6 +48,7 @@ func (m *machine) registerRoutes() {
 	m.d.HandleFunc("GET /v1/history", unixhttp.Answer(m.history))
 	m.d.HandleFunc("GET /v1/rivals", unixhttp.Answer(m.rivals))
 	m.d.HandleFunc("POST /v1/trial", unixhttp.Take(m.servePreflight))
+	m.d.HandleFunc("POST /v1/trial/health", unixhttp.Take(m.serveHealthChecks))
 	m.d.HandleFunc("GET /v1/weight", m.weight)
 	m.d.HandleFunc("GET /v1/changes", m.changes)
 	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)

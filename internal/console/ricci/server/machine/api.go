@@ -72,7 +72,7 @@ func (m *machine) serveEmbedded(ctx context.Context, d *daemon.Daemon, operation
 	}
 	keyring := peer.NewKeyring(operations)
 	settings.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		return keyring.Lookup(ctx, hello.ServerName)
+		return keyring.Lookup(ctx, hello.ServerName, hello.Conn.RemoteAddr())
 	}
 	if err := os.MkdirAll(path.Dir(socket), 0o700); err != nil {
 		return err

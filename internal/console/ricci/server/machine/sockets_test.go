@@ -13,12 +13,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
@@ -48,6 +51,7 @@ func TestWorker_NodeInfo(t *testing.T) {
 	}
 	platformtest.Private(t, n.Root+modclusterd.NodeInfoSocket)
 	platformtest.Private(t, n.Root+workerSocket)
+	platformtest.Private(t, n.Root+api.NodeAPI.Socket())
 	n.Write(corosyncconf.KeyPath, corosyncconf.PublicKey("c"))
 	if ask().Seed != nil {
 		t.Error("the public key counts as a secret")
@@ -58,6 +62,26 @@ func TestWorker_NodeInfo(t *testing.T) {
 	if first == nil || bytes.Contains(first, []byte("aaaa")) || bytes.Equal(first, ask().Seed) {
 		t.Errorf("the secret is %q", first)
 	}
+}
+
+// FuzzNodeAPI sends anything to the socket of the node API.
+func FuzzNodeAPI(f *testing.F) {
+	f.Add([]byte("POST /v1/call HTTP/1.1\r\nHost: n\r\nContent-Length: 27\r\n\r\n" + `{"operation":"member.ping"}`))
+	f.Add([]byte("POST /v1/call HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\nffffffff\r\n"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		socket := platformtest.ShortDir(t) + "/node.sock"
+		l, err := net.Listen("unix", socket)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		go func() {
+			if conn, err := l.Accept(); err == nil {
+				peer.Serve(t.Context(), conn, rpc.Handler(rpc.Table{peer.Ping.Handle(peer.Host{}.Ping)}))
+			}
+		}()
+		platformtest.Feed(t, platformtest.Dial(t, "unix", socket), data)
+	})
 }
 
 // FuzzWorkerSockets sends anything to both sockets of a worker. It has no programs to run.

@@ -8,8 +8,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // secret is "haobox secret".
@@ -39,20 +40,23 @@ func (sc securityCommands) changeSecret(c *cli.Context) (err error) {
 	if c.NArg() != 1 { // a value here would be in the list of processes
 		return cmdline.UsageError(c, errors.New(verb+" takes one name, and never a value"), true)
 	}
-	change, done := secrets.Change{Name: c.Args().First(), Remove: verb == "remove"}, "removed"
-	change.By, change.Force = sc.requester(), c.Bool("force")
-	if err := secrets.CheckName(change.Name); err != nil {
+	name, done := operate.SecretName{Name: c.Args().First()}, "removed"
+	if err := secrets.CheckName(name.Name); err != nil { // Nobody should type a value in vain.
 		return cmdline.UsageError(c, err, true)
 	}
-	if !change.Remove {
-		done = "set"
-		if change.Value, err = sc.prompter.Secret(c.Context, sc.env, "value of "+change.Name); err != nil {
+	var s operate.Secrets
+	if verb == "remove" {
+		s, err = call(c, sc.connection, operate.RemoveSecret, name)
+	} else {
+		in := operate.SecretValue{SecretName: name, Force: c.Bool("force")}
+		if in.Value, err = sc.prompter.Secret(c.Context, sc.env, "value of "+name.Name); err != nil {
 			return cmdline.Fail("haobox secret set: read the value: %v", err)
 		}
+		done = "set"
+		s, err = call(c, sc.connection, operate.SetSecret, in)
 	}
-	s, alone, err := daemon.ChangeSecret(c.Context, sc.env, change)
-	if err != nil {
-		return cmdline.Fail("haobox secret %s: %v", verb, err)
+	if s.Holders == nil {
+		return err
 	}
 	var reached []string
 	text := ""
@@ -63,45 +67,37 @@ func (sc securityCommands) changeSecret(c *cli.Context) (err error) {
 			reached = append(reached, h.Node)
 		}
 	}
-	if alone {
+	if s.Alone {
 		reached = []string{"this node only"}
 		text = "fenced is not running here; the other nodes follow when it runs on both sides\n"
 	}
-	if !change.Remove {
-		text += fmt.Sprintf("cluster.conf names it like this: passwd=\"%s%s\"\n", secrets.Prefix, change.Name)
+	if verb == "set" {
+		text += fmt.Sprintf("cluster.conf names it like this: passwd=\"%s%s\"\n", secrets.Prefix, name.Name)
 	}
-	text = fmt.Sprintf("%s is %s on %s\n%s", change.Name, done, strings.Join(reached, ", "), text)
-	if err := sc.result(c, s, text); err != nil {
+	text = fmt.Sprintf("%s is %s on %s\n%s", name.Name, done, strings.Join(reached, ", "), text)
+	if err := sc.result(c, s.Inventory, text); err != nil {
 		return err
 	}
-	return unreached(verb, s)
+	return err
 }
 
 func (sc securityCommands) listSecrets(c *cli.Context) error {
 	if c.Args().Present() {
 		return cmdline.UsageError(c, errors.New("list takes no arguments"), true)
 	}
-	s, alone, err := daemon.ChangeSecret(c.Context, sc.env, secrets.Change{})
-	if err != nil {
-		return cmdline.Fail("haobox secret list: %v", err)
+	s, err := call(c, sc.connection, operate.ListSecrets, rpc.None{})
+	if s.Holders == nil {
+		return err
 	}
 	text, agreed := s.Table()
-	if alone {
+	if s.Alone {
 		text += "fenced is not running here, so the other nodes were not asked\n"
 	}
-	if err := sc.result(c, s, text); err != nil {
+	if err := sc.result(c, s.Inventory, text); err != nil {
 		return err
 	}
 	if !agreed {
 		return cmdline.Fail("haobox secret list: a secret is missing or differs; %s", secrets.Remedy("NAME"))
 	}
-	return unreached("list", s)
-}
-
-// unreached is the error for members that have not answered, or nil.
-func unreached(verb string, s secrets.Inventory) error {
-	if faults := s.Faults(); faults != nil {
-		return cmdline.Fail("haobox secret %s: %s", verb, strings.Join(faults, "; "))
-	}
-	return nil
+	return err
 }

@@ -1,0 +1,45 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// ListSecrets is the handler of ListSecrets.
+func (h Handlers) ListSecrets(ctx context.Context, _ rpc.None) (Secrets, error) {
+	return h.exchangeSecrets(ctx, secrets.Change{})
+}
+
+// SetSecret is the handler of SetSecret.
+func (h Handlers) SetSecret(ctx context.Context, in SecretValue) (Secrets, error) {
+	return h.changeSecret(ctx, secrets.Change{Name: in.Name, Value: in.Value, Force: in.Force})
+}
+
+// RemoveSecret is the handler of RemoveSecret.
+func (h Handlers) RemoveSecret(ctx context.Context, in SecretName) (Secrets, error) {
+	return h.changeSecret(ctx, secrets.Change{Name: in.Name, Remove: true})
+}
+
+func (h Handlers) changeSecret(ctx context.Context, c secrets.Change) (Secrets, error) {
+	if err := secrets.CheckName(c.Name); err != nil {
+		return Secrets{}, rpc.Errorf(rpc.Invalid, "%v", err)
+	}
+	c.By = rpc.OriginOf(ctx).User
+	return h.exchangeSecrets(ctx, c)
+}
+
+func (h Handlers) exchangeSecrets(ctx context.Context, c secrets.Change) (s Secrets, err error) {
+	s.Inventory, s.Alone, err = daemon.ChangeSecret(ctx, h.Node.Node, c)
+	if err != nil {
+		return Secrets{}, err
+	}
+	if faults := s.Faults(); faults != nil {
+		return s, errors.New("not all members have answered; " + strings.Join(faults, "; "))
+	}
+	return s, nil
+}
