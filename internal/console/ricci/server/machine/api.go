@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -40,7 +41,8 @@ func (n nodeAPI) Call(ctx context.Context, r rpc.Request, progress func(string))
 			return rpc.Refuse(peer.ErrOtherCluster), nil
 		}
 	}
-	if row, err := n.table.Find(r.Operation); err != nil || row.ReadOnly || r.Node != "" && r.User == "" {
+	row, err := n.table.Find(r.Operation)
+	if err != nil || row.ReadOnly || r.Node != "" && r.User == "" {
 		return n.table.Call(ctx, r, progress)
 	}
 	if r.Guest.IsValid() { // A stranger could fill the log. The handlers log what an invited machine does.
@@ -50,10 +52,13 @@ func (n nodeAPI) Call(ctx context.Context, r rpc.Request, progress func(string))
 	who := fmt.Sprintf("user %.255q from %.255q", r.User, cmp.Or(r.Console, r.Node, "this node"))
 	n.log.Infof("%s: begins; %s", what, who)
 	reply, err := n.table.Call(ctx, r, progress)
-	if reply.Error != nil {
-		n.log.Infof("%s: not done: %.1000q; %s", what, api.WithoutAnswers(reply.Error.Text), who)
-	} else {
+	switch {
+	case reply.Error == nil:
 		n.log.Infof("%s: done; %s", what, who)
+	case row.RootOnly() || row.Permission == access.Administer: // Viewers read this log.
+		n.log.Infof("%s: not done: %s; %s", what, reply.Error.Code, who)
+	default:
+		n.log.Infof("%s: not done: %.1000q; %s", what, api.WithoutAnswers(reply.Error.Text), who)
 	}
 	return reply, err
 }

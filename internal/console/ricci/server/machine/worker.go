@@ -68,7 +68,7 @@ func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) 
 		})
 		go nodeapi.Runner(operate.Local{Node: o.Rollout}).Supervise(ctx, func(line string) { d.Infof("%s", line) })
 		if len(held) > 0 {
-			go whenIdle(ctx, func() { d.Stop(nil) })
+			go whenIdle(ctx, func() { stopAfterActivation(ctx, d) })
 		}
 		d.OnSignal(func(os.Signal) { go stopAfterActivation(ctx, d) })
 		m.briefModclusterd(ctx, d)
