@@ -90,7 +90,7 @@ func CheckCaller() error {
 		return errors.New("systemd does not run here: give --no-start, and start the cluster in your own way")
 	}
 	if os.Geteuid() != 0 {
-		return errors.New("only root can start a cluster: use sudo")
+		return errors.New("only root can start a cluster: run this as root")
 	}
 	return nil
 }
