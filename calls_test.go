@@ -14,7 +14,6 @@ import (
 var hostNameReaders = map[string]string{
 	"platform":                                      "it knows no nodes",
 	"applets/haobox/config.go":                      "the history says on which machine a file is",
-	"applets/haobox/retire_linux.go":                "the machine is no longer a node",
 	"applets/haobox-crm":                            "OCF agents call their node by its host name",
 	"applets/ksystools":                             "the nodes are those of PowerHA",
 	"applets/mkqdisk":                               "the disk's header has the host name",

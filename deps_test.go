@@ -403,7 +403,6 @@ var selfStarters = map[string]string{
 	"internal/admin/roll":                 "the unit of the command, which must outlive an update of the daemons",
 	"internal/admin/storage":              "nothing: it names the binary in a file",
 	"internal/admin/invitation":           "ricci, where no systemd starts it",
-	"internal/admin/retire":               "the unit that stops this node's daemons, and so must outlive them",
 	"internal/daemon":                     "nothing: it notices that the binary was replaced",
 	"internal/fencing/runner":             "fence agents",
 	"internal/services/agents":            "a part of an agent that may hang",

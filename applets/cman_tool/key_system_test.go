@@ -7,15 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"sync/atomic"
 	"testing"
 
-	"github.com/haobox/haobox/internal/cluster/channel"
-	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -77,52 +72,22 @@ func TestKey(t *testing.T) {
 				return line
 			}
 			first := generation()
-			var changes atomic.Int32
-			var forged atomic.Bool
-			env := platformtest.NewEnv(t).Env
-			secret := func() []byte {
-				text, _ := os.ReadFile(l.Nodes[1].Dir + "/cluster.conf")
-				doc, err := config.Parse("", text)
-				key, none := sh(2, "cat "+corosyncconf.KeyPath, "")
-				if err == nil && none == nil {
-					err = errors.Join(env.FS.MkdirAll("/etc/corosync", 0o755),
-						env.FS.WriteFile(corosyncconf.KeyPath, []byte(key), 0o400))
-				}
-				if err != nil {
-					t.Error(err)
-				}
-				if err != nil || forged.Load() {
-					return []byte("a secret that the sender lacks")
-				}
-				return localnode.Secret(env, config.Decode(doc))
+			for _, n := range l.Nodes {
+				l.serveAPI(n)
 			}
-			// What fenced does on the other node.
-			err = l.Nodes[1].In(func() error {
-				e, err := engine.OpenCorosync(t.Context(), corosync.Config{})
-				if err != nil {
-					return err
+			// Without any secret, the nodes cannot tell each other from strangers until they have the same staged key.
+			for _, id := range []int{1, 1, 2, 1} {
+				if out, err := sh(id, l.bin+" haobox key", ""); err == nil || !strings.Contains(out, "authkey.new") {
+					t.Fatalf("a member without the cluster's secret has set a key: %v, %s", err, out)
 				}
-				stop, err := channel.ListenForKeys(e, secret, func(key []byte) error {
-					_, err := sh(2, "umask 377; cat >/etc/corosync/authkey.new", string(key))
-					return err
-				}, func() error {
-					_, err := sh(2, "mv /etc/corosync/authkey.new /etc/corosync/authkey; "+l.bin+
-						" cman_tool version step | grep -x {}",
-						`{"step": "write corosync.conf", "limit": 30000000000}`)
-					return err
-				}, func() { changes.Add(1) })
-				t.Cleanup(func() { stop(); e.Close() })
-				return err
-			})
+			}
+			staged, err := sh(1, "cat "+localnode.StagedKeyPath, "")
+			if err == nil {
+				_, err = sh(2, "cat >"+localnode.StagedKeyPath, staged)
+			}
 			if err != nil {
 				t.Fatal(err)
 			}
-			forged.Store(true)
-			if out, err := sh(1, l.bin+" haobox key",
-				""); err == nil || !strings.Contains(out, "does not have the sender's secret") {
-				t.Fatalf("a member without the cluster's secret has set a key: %v, %s", err, out)
-			}
-			forged.Store(false)
 			for range 2 { // the second time, one secret key follows another
 				if out, err := sh(1, l.bin+" haobox key",
 					""); err != nil || !strings.Contains(out, "2 nodes use a new key now\n") {
@@ -138,9 +103,6 @@ func TestKey(t *testing.T) {
 					}
 				}
 			}
-			if n := changes.Load(); n != 2 {
-				t.Errorf("fenced was told of %d changes, want 2", n)
-			}
 			// Three tokens later, a node that does not understand the other is alone.
 			sh(1, "sleep 4", "")
 			if got := generation(); got != first {
@@ -152,5 +114,28 @@ func TestKey(t *testing.T) {
 			l.run(2, "join -w -t 60")
 			l.Nodes[0].WaitMembers(2)
 		})
+	}
+}
+
+// serveAPI runs both halves of ricci on a node, and waits until they listen.
+func (l *lab) serveAPI(n *corotest.Node) {
+	l.t.Helper()
+	if err := n.Command("sh", "-ec", "mkdir -p /var/lib/ricci; mount -t tmpfs -o mode=755 tmpfs /var/lib/ricci").
+		Run(); err != nil {
+		l.t.Fatal(err)
+	}
+	for _, args := range []string{"ricci -f -u 0 --worker", "ricci -f -u 0"} {
+		cmd := n.Command(l.bin, strings.Fields(args)...)
+		cmd.Env = append(os.Environ(), "COROSYNC_CLUSTER_CONFIG_FILE="+n.Dir+"/cluster.conf")
+		cmd.Stderr = l.t.Output()
+		if err := cmd.Start(); err != nil {
+			l.t.Fatal(err)
+		}
+		l.t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
+	}
+	if !platformtest.Within(cmdtest.Patience, func() bool {
+		return n.Command("bash", "-c", "test -S /run/haobox/ricci-worker.sock </dev/tcp/127.0.0.1/11111").Run() == nil
+	}) {
+		l.t.Fatal("ricci does not listen")
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/drill"
-	"github.com/haobox/haobox/internal/admin/retire"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
@@ -68,7 +67,7 @@ func serve(ctx context.Context, env platform.Env, args []string, o options) erro
 	o.foreground = o.foreground || o.AfterStop
 	o.Version, o.Drivers = cmdline.SuiteVersion, hypervisor.Drivers()
 	o.ChannelUsers = []machine.ChannelUser{
-		drill.Member{}, retire.Member{},
+		drill.Member{},
 	}
 	if o.AfterStop && !machine.StopUnfinished(ctx) {
 		return nil

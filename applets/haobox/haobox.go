@@ -139,7 +139,6 @@ func (t tool) commands() []*cli.Command {
 		quorumCommands{term}.qdisk(),
 		report.Command(env),
 		backupCommands{conn}.restore(),
-		retireCommands{conn}.retire(),
 		rollCommand{connection: conn, args: t.args}.command(),
 		conn.remote(securityCommands{conn}.secret()),
 		conn.remote(serviceCommands{conn}.service()),

@@ -6,6 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/rekey"
 )
 
 // securityCommands manage the key of the cluster, its secrets, and the clients that it trusts.
@@ -13,11 +14,11 @@ type securityCommands struct{ connection }
 
 // key is "haobox key": a secret key for corosync on all nodes.
 func (sc securityCommands) key() *cli.Command {
-	return &cli.Command{
+	return sc.remote(&cli.Command{
 		Name:      "key",
 		Usage:     "make a secret key for corosync and give it to all members, without a pause",
 		UsageText: "haobox key [--force]",
-		Description: "In a running cluster, all members get the key through fenced and switch to it together.\n" +
+		Description: "In a running cluster, all members get the key over TLS and switch to it together.\n" +
 			"Before the first start it is made on this node; copy it to the others.",
 		Flags: []cli.Flag{&cli.BoolFlag{
 			Name: "force", Usage: "continue without nodes that are down, or replace the key of a stopped cluster",
@@ -26,7 +27,11 @@ func (sc securityCommands) key() *cli.Command {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errors.New("key takes no arguments"), true)
 			}
-			return sc.runKey(c)
+			change, err := callLong(c, sc.connection, rekey.Change, rekey.Request{Force: c.Bool("force")})
+			if err != nil {
+				return err
+			}
+			return sc.result(c, change, change.Report())
 		},
-	}
+	})
 }

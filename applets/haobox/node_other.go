@@ -45,10 +45,6 @@ func (hostCommands) runAgents(context.Context) error {
 	return errors.New("fenced runs on Linux only")
 }
 
-func (securityCommands) runKey(*cli.Context) error {
-	return cmdline.Fail("haobox key: corosync runs on Linux only")
-}
-
 func (importCommand) runAdoption(*cli.Context) error {
 	return cmdline.Fail("haobox import: --adopt and --undo run on Linux only")
 }

@@ -212,9 +212,6 @@ func (d *Daemon) OpenEngine(ctx context.Context, limit time.Duration) (cluster.E
 	if err == nil && localnode.OnCorosync(d.Env) {
 		d.serveOrders(e)
 		d.serveStartingNodes(e)
-		if d.cfg.Name == "fenced" {
-			d.serveKeys(e)
-		}
 	}
 	return e, err
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file serves other nodes outside an activation: those that start, and one that changes the key.
+// This file serves the nodes that start.
 
 package daemon
 
@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/channel"
-	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -103,24 +101,4 @@ func (d *Daemon) peerState(name string, quorate *atomic.Bool) func() rollout.Pee
 		}
 		return state
 	}
-}
-
-// serveKeys lets "haobox key" of a member change the key of this node.
-func (d *Daemon) serveKeys(e cluster.Engine) {
-	ctx, cancel := context.WithCancel(context.Background())
-	secret := func() []byte { return localnode.Secret(d.Env, d.Conf()) }
-	use := func() error { return d.cfg.Rollout.UseKey(ctx) }
-	follow := func() {
-		ctx, cancel := context.WithTimeout(ctx, rollout.KeySwitchLimit(d.Conf()))
-		defer cancel()
-		d.Log.Infof("corosync changes its key")
-		d.cfg.Rollout.FollowKey(ctx, e)
-	}
-	stop, err := channel.ListenForKeys(e, secret, d.cfg.Rollout.StageKey, use, func() { go follow() })
-	if err != nil {
-		cancel()
-		d.Log.Warnf("\"haobox key\" of other members cannot reach this node: %v", err)
-		return
-	}
-	d.OnStop(func() { cancel(); stop() })
 }

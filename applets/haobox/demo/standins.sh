@@ -34,10 +34,14 @@ start_cluster() {
 	start rgmanager -f
 }
 
-stop_cluster() {
+stop_daemons() {
 	stop rgmanager
 	stop fenced
 	stop qdiskd
+}
+
+stop_cluster() {
+	stop_daemons
 	if on_corosync && member; then cman_tool leave; fi
 }
 
@@ -65,6 +69,8 @@ systemctl() {
 	case $* in
 	enable*haobox-cluster.target*) : >"$node/enabled" ;;
 	disable*haobox-cluster.target*) rm -f "$node/enabled" ;;
+	start*haobox-ricci*) ;;
+	stop*haobox-rgmanager*haobox-fenced*) stop_daemons ;;
 	start*haobox-*) start_cluster ;;
 	stop*haobox-cluster.target*) stop_cluster ;;
 	default) if [ -e "$node/enabled" ]; then start_cluster; fi ;;

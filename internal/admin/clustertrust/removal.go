@@ -9,9 +9,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/rekey"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
@@ -158,10 +159,10 @@ func (c Cluster) wipeNode(ctx context.Context, conf *config.Config, node string,
 // changeKey gives the cluster a new key if that is safe. Otherwise it notes in the report why not. The nodes
 // gone are meant to be left without it.
 func (c Cluster) changeKey(ctx context.Context, r *trust.Report, gone ...string) {
-	var change rollout.KeyChange
+	var change rekey.KeyChange
 	conf, err := c.runningConfig()
 	if err == nil && localnode.OnCorosync(c.Env) {
-		change, err = c.Rollout.NewKey(ctx, false, gone...)
+		change, err = rekey.Handlers{Node: operate.Local{Node: c.Rollout}}.Change(ctx, rekey.Request{Gone: gone})
 	} else if err == nil {
 		file, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 		if _, err := c.Env.FS.Stat(file); err != nil {

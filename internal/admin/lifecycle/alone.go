@@ -14,13 +14,14 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/retire"
+	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // signLimit bounds the question to a missing node whether it is running. Our choice: mostly it is off.
@@ -35,91 +36,104 @@ const (
 	confirmed
 )
 
-// startAlone starts this node, makes sure that the missing nodes are off, and goes on without them.
-func (s *starter) startAlone(ctx context.Context) (r operate.LifecycleResult, err error) {
-	missing, err := s.confirmAlone(ctx)
-	if err != nil || s.order.Check {
-		return r, err
-	}
-	r.Changed = missing != nil
-	engine, err := s.joinWhoever(ctx)
+// StartAlone starts this node, makes sure that the missing nodes are off, and goes on without them.
+func (h Handlers) StartAlone(ctx context.Context, in AloneRequest) (r Result, err error) {
+	j, err := h.newJob(ctx, in.Waiting)
 	if err != nil {
 		return r, err
 	}
-	awaited := s.awaited(ctx, engine)
-	if slices.ContainsFunc(awaited, func(name string) bool { return !slices.Contains(missing, name) }) {
-		return r, errChanged
+	var missing []string
+	prepare := func(ctx context.Context) (err error) {
+		missing, err = j.confirmAlone(ctx, in, &r)
+		return err
 	}
-	off := map[string]evidence{}
-	for _, name := range awaited {
-		off[name], err = s.ensureOff(ctx, name)
-		if err != nil {
-			return r, err
-		}
-	}
-	lowered, err := s.claimQuorum(ctx, engine)
-	if err == nil {
-		err = s.await(ctx, s.limit, func() (string, error) { return s.passOn(ctx, engine.Ring.Seq, off) })
-	}
-	if err == nil {
-		err = s.awaitServices(ctx, &r)
-	}
+	err = j.lead(ctx, Starting, "the start without the missing nodes", prepare, func(*runner.Run) []runner.Step {
+		r.Changed = missing != nil
+		return j.aloneSteps(in, missing, &r)
+	})
 	r.Text = "The cluster and its services are running."
-	if lowered {
-		r.Notes = append(r.Notes, "A missing node joins as usual when it starts. If this node boots before that, "+
-			`repeat this command. "haobox node remove" takes a node out for good.`)
-	}
 	return r, err
+}
+
+// aloneSteps may fence only the nodes that the question has named as missing.
+func (j job) aloneSteps(in AloneRequest, missing []string, r *Result) []runner.Step {
+	var engine cluster.Status
+	off := map[string]evidence{}
+	return []runner.Step{{Name: "the start of this node", Do: func(ctx context.Context) (err error) {
+		engine, err = j.joinWhoever(ctx)
+		return err
+	}}, {Name: "the fencing of the missing nodes", Do: func(ctx context.Context) (err error) {
+		awaited := j.awaited(ctx, engine)
+		if slices.ContainsFunc(awaited, func(name string) bool { return !slices.Contains(missing, name) }) {
+			return errChanged
+		}
+		for _, name := range awaited {
+			if off[name], err = j.ensureOff(ctx, name, in); err != nil {
+				return err
+			}
+		}
+		return nil
+	}}, {Name: "the change of the expected votes", Do: func(ctx context.Context) error {
+		lowered, err := j.claimQuorum(ctx, engine)
+		if lowered {
+			r.Notes = append(r.Notes, "A missing node joins as usual when it starts. If this node boots before that, "+
+				`repeat this command. "haobox node remove" takes a node out for good.`)
+		}
+		return err
+	}, Check: func(ctx context.Context) error {
+		return j.await(ctx, j.limit, func() (string, error) { return j.passOn(ctx, engine.Ring.Seq, off) })
+	}}, {
+		Name: "the start of the services", Do: func(ctx context.Context) error { return j.awaitServices(ctx, r) },
+	}}
 }
 
 var errChanged = errors.New(`the members have changed meanwhile: see "haobox status", and repeat this command`)
 
 // confirmAlone returns the nodes that may have to be fenced, after the person has agreed to that.
-func (s *starter) confirmAlone(ctx context.Context) (missing []string, err error) {
-	for _, name := range s.order.Off {
-		_, err = operate.FindNode(s.conf, name)
+func (j job) confirmAlone(ctx context.Context, in AloneRequest, r *Result) (missing []string, err error) {
+	for _, name := range in.Off {
+		_, err = operate.FindNode(j.conf, name)
 		if err != nil {
 			return nil, err
 		}
 	}
-	engine, member := retire.Membership(ctx, s.Env)
+	engine, member := membership(ctx, j.Env)
 	if !member {
 		engine = cluster.Status{}
 	}
-	missing = s.awaited(ctx, engine)
+	missing = j.awaited(ctx, engine)
 	if missing == nil {
 		return nil, nil
 	}
 	for _, name := range missing {
-		if s.hasQuorum(ctx, name) {
+		if j.hasQuorum(ctx, name) {
 			return nil, fmt.Errorf(`%s is running the cluster, with quorum: run "haobox node start" to join it, `+
 				"and check the network if that fails", name)
 		}
 	}
 	names := strings.Join(missing, ", ")
-	return missing, s.Confirm([]string{
-		"The cluster goes on without " + names + ", and starts all services here.",
-		"Each of those nodes is fenced first, unless it is off. If only the network has failed, " +
-			"that ends the services which are running there.",
-	})
+	return missing, r.confirm(ctx,
+		"The cluster goes on without "+names+", and starts all services here.",
+		"Each of those nodes is fenced first, unless it is off. If only the network has failed, "+
+			"that ends the services which are running there.")
 }
 
 // hasQuorum reports whether a missing node says that it has quorum. Silence proves nothing.
-func (s *starter) hasQuorum(ctx context.Context, name string) bool {
+func (j job) hasQuorum(ctx context.Context, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, signLimit)
 	defer cancel()
-	page, err := s.pageOf(ctx, name)
+	page, err := j.pageOf(ctx, name)
 	return err == nil && page.Quorate
 }
 
 // awaited returns the other nodes that must be off. Without quorum these are all that are missing: one that has left
 // in order may have started since.
-func (s *starter) awaited(ctx context.Context, engine cluster.Status) (names []string) {
-	domain, _ := s.daemons().FenceDomain(ctx) // Without fenced, it is not established.
-	for _, n := range s.conf.Nodes {
+func (j job) awaited(ctx context.Context, engine cluster.Status) (names []string) {
+	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced, it is not established.
+	for _, n := range j.conf.Nodes {
 		id := cluster.NodeID(n.ID)
 		known := engine.Quorate && domain.Established && !slices.Contains(domain.Victims, id)
-		if !known && !slices.Contains(engine.Members(), id) && !s.isHere(ctx, n.Name) {
+		if !known && !slices.Contains(engine.Members(), id) && !j.isHere(ctx, n.Name) {
 			names = append(names, n.Name)
 		}
 	}
@@ -127,14 +141,14 @@ func (s *starter) awaited(ctx context.Context, engine cluster.Status) (names []s
 }
 
 // joinWhoever starts the cluster on this node. A node that was stopped gives the others some time to join it.
-func (s *starter) joinWhoever(ctx context.Context) (engine cluster.Status, err error) {
-	_, member := retire.Membership(ctx, s.Env)
-	err = s.launchHere(ctx)
+func (j job) joinWhoever(ctx context.Context) (engine cluster.Status, err error) {
+	_, member := membership(ctx, j.Env)
+	err = j.launch(ctx, here)
 	if err == nil && !member {
-		s.Progress(fmt.Sprintf("The cluster is starting on this node. The others get %v to join.", joinLimit))
-		err = s.await(ctx, joinLimit, func() (string, error) {
-			engine, _ = retire.Membership(ctx, s.Env)
-			if len(engine.Members()) < len(s.conf.Nodes) {
+		rpc.Progress(ctx, fmt.Sprintf("The cluster is starting on this node. The others get %v to join.", joinLimit))
+		err = j.await(ctx, joinLimit, func() (string, error) {
+			engine, _ = membership(ctx, j.Env)
+			if len(engine.Members()) < len(j.conf.Nodes) {
 				return "not all nodes are members", nil
 			}
 			return "", nil
@@ -143,7 +157,7 @@ func (s *starter) joinWhoever(ctx context.Context) (engine cluster.Status, err e
 	if err != nil && !errors.Is(err, errLate) {
 		return engine, err
 	}
-	engine, member = retire.Membership(ctx, s.Env)
+	engine, member = membership(ctx, j.Env)
 	if !member {
 		return engine, errors.New(`corosync has not started: "haobox doctor" tells why`)
 	}
@@ -151,32 +165,47 @@ func (s *starter) joinWhoever(ctx context.Context) (engine cluster.Status, err e
 }
 
 // ensureOff makes sure that a node is off. One that is off already is not fenced, which might switch it on.
-func (s *starter) ensureOff(ctx context.Context, name string) (evidence, error) {
-	s.Progress("Asking the fence devices whether " + name + " is off.")
+func (j job) ensureOff(ctx context.Context, name string, in AloneRequest) (evidence, error) {
+	rpc.Progress(ctx, "Asking the fence devices whether "+name+" is off.")
 	ask := ondemand.NodeRequest{Node: name, Mode: method.ModeStatus, Drivers: hypervisor.Drivers()}
-	answer, err := ondemand.RunNode(ctx, s.Env, ask)
+	answer, err := ondemand.RunNode(ctx, j.Env, ask)
 	if err == nil && answer.Result.OK && answer.Off {
-		s.Progress(name + " is off.")
+		rpc.Progress(ctx, name+" is off.")
 		return foundOff, nil
 	}
-	s.Progress("Fencing " + name + ".")
-	err = retire.RunFence(ctx, s.Env, name)
+	rpc.Progress(ctx, "Fencing "+name+".")
+	err = runFence(ctx, j.Env, name)
 	if err == nil || ctx.Err() != nil {
 		return fenced, err
 	}
-	s.Progress("Warning: " + err.Error())
-	if !slices.Contains(s.order.Off, name) && s.ConfirmOff(name) != nil {
-		return 0, fmt.Errorf("%w, so it may still be running, and nothing was started; "+
-			"switch it off yourself, and only then repeat this with --confirm-off %s", err, name)
+	rpc.Progress(ctx, "Warning: "+err.Error())
+	if err := confirmOff(ctx, name, in, err); err != nil {
+		return 0, err
 	}
-	s.Env.Log.Warn("a person confirms that " + name + " is off")
+	j.Env.Log.Warn("a person confirms that " + name + " is off")
 	return confirmed, nil
+}
+
+// confirmOff returns nil if a person says that a node is off whose fencing has failed. After the answer, the operation
+// starts over, so the evidence about the other nodes is gathered again.
+func confirmOff(ctx context.Context, name string, in AloneRequest, failure error) error {
+	switch {
+	case slices.Contains(in.Off, name):
+		return nil
+	case !in.AskOff:
+		return fmt.Errorf("%w, so it may still be running, and nothing was started; "+
+			"switch it off yourself, and only then repeat this with --confirm-off %s", failure, name)
+	}
+	return rpc.Confirm(ctx, rpc.Question{Plan: []string{
+		"If " + name + " is still running, its services will run twice and destroy their data.",
+		"A node that does not answer may still be running.",
+	}, Text: "If you have seen that " + name + " is off, type its name:", Word: name})
 }
 
 // claimQuorum lowers the expected votes to those of the members, unless they have quorum. before is the cluster at
 // the time when the missing nodes were chosen.
-func (s *starter) claimQuorum(ctx context.Context, before cluster.Status) (lowered bool, err error) {
-	e, err := localnode.Connect(ctx, s.Env)
+func (j job) claimQuorum(ctx context.Context, before cluster.Status) (lowered bool, err error) {
+	e, err := localnode.Connect(ctx, j.Env)
 	if err != nil {
 		return false, err
 	}
@@ -193,31 +222,31 @@ func (s *starter) claimQuorum(ctx context.Context, before cluster.Status) (lower
 	if err != nil {
 		return false, fmt.Errorf("set the expected votes to %d: %w", votes, err)
 	}
-	s.Env.Log.Warn(fmt.Sprintf("expected votes set to %d by hand, to go on without the missing nodes", votes))
+	j.Env.Log.Warn(fmt.Sprintf("expected votes set to %d by hand, to go on without the missing nodes", votes))
 	return true, nil
 }
 
 // passOn tells fenced about its victims what was known of them in a ring. It returns what this node still lacks.
 // fenced sees for itself that a node was found to be off.
-func (s *starter) passOn(ctx context.Context, ring uint64, off map[string]evidence) (what string, err error) {
-	domain, _ := s.daemons().FenceDomain(ctx) // Without fenced, this node lacks something.
-	engine, _ := retire.Membership(ctx, s.Env)
+func (j job) passOn(ctx context.Context, ring uint64, off map[string]evidence) (what string, err error) {
+	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced, this node lacks something.
+	engine, _ := membership(ctx, j.Env)
 	for name, how := range off {
 		// A node that has been a member since then may have started services.
-		if !slices.Contains(domain.Victims, s.idOf(name)) || engine.Ring.Seq != ring {
+		if !slices.Contains(domain.Victims, j.idOf(name)) || engine.Ring.Seq != ring {
 			continue
 		}
 		what = "fenced waits for " + name
 		switch how { // If fenced does not take it, the next look repeats it.
 		case fenced:
-			_ = s.daemons().ReportFenced(ctx, api.ExternalFence{Node: s.idOf(name), Ring: ring})
+			_ = j.daemons().ReportFenced(ctx, api.ExternalFence{Node: j.idOf(name), Ring: ring})
 		case confirmed:
-			_ = s.daemons().AckFenced(ctx, name)
+			_ = j.daemons().AckFenced(ctx, name)
 		}
 	}
 	if what != "" {
 		return what, nil
 	}
-	page, _ := s.localPage(ctx) // lack takes nil.
-	return s.lack(page, here), nil
+	page, _ := j.localPage(ctx) // lack takes nil.
+	return j.lack(page, here), nil
 }

@@ -1,21 +1,28 @@
 //go:build linux
 
-// Package lifecycle starts and stops nodes and the whole cluster, for the command line and for ricci. Starting is
-// implemented here. Stopping and fencing take a node out of the cluster, so this package passes them on to package
-// retire. See docs/adr/0127.
+// This file has what all operations of the package share.
+
 package lifecycle
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/retire"
+	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -23,77 +30,174 @@ import (
 const (
 	// joinLimit is how long nodes that are running get to find each other. They need a second or two.
 	joinLimit = 15 * time.Second
+	// goneLimit bounds the wait until the members have noticed that a node has left.
+	goneLimit = 2 * time.Minute
 	// lookPause is the time between two looks at the cluster, and tellPause between two lines about a wait.
 	lookPause, tellPause = 200 * time.Millisecond, 3 * time.Second
 )
 
-// Cluster is the cluster of this node, for one order.
-type Cluster struct {
+// here stands for this node. Its name may change while it starts, when it takes the members' cluster.conf.
+const here = ""
+
+// Handlers carries out the operations on a node.
+type Handlers struct{ Node operate.Local }
+
+// job is one call of a handler.
+type job struct {
 	operate.Local
-	// Confirm gets the sentences that say what will happen, after all checks. If it fails, nothing is changed.
-	Confirm func(plan []string) error
-	// ConfirmOff returns nil if a person says that a node is off which could not be fenced.
-	ConfirmOff func(node string) error
-	// Progress gets a line for each step that begins, and for what is being waited for.
-	Progress func(line string)
+	// conf is the configuration that this node is running, or else the one that it would start with.
+	conf *config.Config
+	// limit bounds each wait for nodes and services.
+	limit time.Duration
 }
 
-// errChecked ends an order that only wants the plan.
-var errChecked = errors.New("only checked")
+func (h Handlers) newJob(ctx context.Context, w operate.Waiting) (j job, err error) {
+	j = job{Local: h.Node, limit: w.Limit(ctx, h.Node, service.DefaultWait)}
+	_, member := membership(ctx, j.Env)
+	j.conf, err = localnode.ReadConfig(j.Env, localnode.File(j.Env), localnode.Running)
+	if member || err != nil {
+		j.conf, err = localnode.RunningConfig(j.Env)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = errors.New("this machine belongs to no cluster: run this on a member")
+	}
+	return j, err
+}
 
-// Do carries out an order. Without an error, its result has been seen.
-func (c Cluster) Do(ctx context.Context, o operate.LifecycleOrder) (r operate.LifecycleResult, err error) {
-	var plan []string
-	ask := c.Confirm
-	c.Confirm = func(lines []string) error {
-		plan = lines
-		if o.Check {
-			return errChecked
+// sequence is the state of a start, a stop or the end of a cluster. It has nothing to record, because no other leader
+// continues it: after the loss of a node, its checks and its question no longer hold. It then counts as failed.
+type sequence struct {
+	steps func(*runner.Run) []runner.Step
+}
+
+// These are the kinds of long operations that are a sequence.
+var (
+	Starting   = sequenceKind("start", access.RunNodes)
+	Stopping   = sequenceKind("stop", access.RunNodes)
+	Destroying = sequenceKind("destroy", access.RemoveCluster)
+)
+
+func sequenceKind(name string, p access.Permission) runner.Kind[sequence] {
+	return runner.Kind[sequence]{
+		Policy: runner.Policy{Name: name, Permission: p, OnLoss: runner.Wait, Repeatable: true, Offline: true},
+		Plan: func(run *runner.Run, s *sequence) (plan runner.Plan) {
+			if s.steps == nil { // Somebody has resumed it before the loss of its leader was noticed.
+				return runner.Plan{Steps: []runner.Step{{Name: "its continuation", Do: func(context.Context) error {
+					return errors.New("it cannot be resumed; repeat the command")
+				}}}}
+			}
+			return runner.Plan{Steps: s.steps(run)}
+		},
+	}
+}
+
+// lead takes the cluster's lock, calls prepare unless it is nil, and runs the steps.
+func (j job) lead(
+	ctx context.Context, kind runner.Kind[sequence], title string,
+	prepare func(context.Context) error, steps func(*runner.Run) []runner.Step,
+) error {
+	_, err := kind.Start(ctx, j.Local, title, func(ctx context.Context, s *sequence) error {
+		s.steps = steps
+		if prepare == nil {
+			return nil
 		}
-		return ask(lines)
+		return prepare(ctx)
+	})
+	return err
+}
+
+func (j job) daemons() api.Client { return api.NewClient(j.Env.FS) }
+
+func (j job) peers() peer.Client { return peer.Client{Env: j.Env, Conf: j.conf} }
+
+// machine returns the way to a node, or to this machine, which needs neither a name nor a key.
+func (j job) machine(ctx context.Context, name string) rpc.Endpoint {
+	if !j.isHere(ctx, name) {
+		return j.peers().Node(name)
 	}
-	r, err = c.dispatch(ctx, o)
-	if o.Check && (err == nil || errors.Is(err, errChecked)) {
-		return operate.LifecycleResult{Plan: plan}, nil
+	h := Handlers{j.Local}
+	return rpc.Table{Launch.Handle(h.Launch), Leave.Handle(h.Leave), Reboot.Handle(h.Reboot)}
+}
+
+// isHere reports whether a name means this node.
+func (j job) isHere(ctx context.Context, name string) bool {
+	host, _ := j.Env.Hostname() // Without it, only cluster.conf counts.
+	return name == here || name == j.ownName(ctx) || j.conf.Node(name) == nil && name == host
+}
+
+func (j job) ownName(ctx context.Context) string { return localnode.DisplayName(ctx, j.Env, j.conf) }
+
+// resolve returns the name of the node that an input means. A console must name it, because it may reach any node.
+func (j job) resolve(ctx context.Context, name string) (string, error) {
+	switch {
+	case name == here && rpc.OriginOf(ctx).Console != "":
+		return "", rpc.Errorf(rpc.Invalid, "the name of the node is missing")
+	case j.isHere(ctx, name):
+		return j.ownName(ctx), nil
 	}
+	_, err := operate.FindNode(j.conf, name)
+	return name, err
+}
+
+// idOf returns the id of a node of cluster.conf.
+func (j job) idOf(name string) cluster.NodeID { return cluster.NodeID(j.conf.Node(name).ID) }
+
+// membership returns the cluster as this node's engine sees it, and whether this node is a member.
+func membership(ctx context.Context, env platform.Env) (s cluster.Status, member bool) {
+	s, err := localnode.Status(ctx, env)
+	if err != nil || !slices.Contains(s.Members(), s.Local) {
+		return s, false
+	}
+	conf, err := localnode.RunningConfig(env)
+	return s, err == nil && (s.Cluster == "" || s.Cluster == conf.Name)
+}
+
+// status returns what rgmanager knows.
+func (j job) status(ctx context.Context) (*api.Status, error) {
+	st, err := j.Status(ctx)
+	if err == nil {
+		return st, nil
+	}
+	// At its start, rgmanager waits until the nodes that have never come are fenced.
+	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced there are none.
+	for _, n := range domain.Nodes {
+		if n.Victim {
+			return nil, notFenced(n.Name)
+		}
+	}
+	return nil, fmt.Errorf("ask rgmanager: %w; run this on a node on which the cluster runs", err)
+}
+
+func notFenced(node string) error {
+	return fmt.Errorf(`%s has not been fenced and may still run services: wait for that, `+
+		`or switch it off and run "haobox fence confirm %[1]s"`, node)
+}
+
+func sayf(ctx context.Context, format string, args ...any) {
+	rpc.Progress(ctx, fmt.Sprintf(format, args...))
+}
+
+// confirm asks whether to carry out a plan.
+func (r *Result) confirm(ctx context.Context, plan ...string) error {
 	r.Plan = plan
-	return r, err
+	return rpc.Confirm(ctx, rpc.Question{Plan: plan, Text: "Go on?"})
 }
 
-func (c Cluster) dispatch(ctx context.Context, o operate.LifecycleOrder) (r operate.LifecycleResult, err error) {
-	conf, err := c.config(ctx)
-	if err != nil {
-		return r, err
+// incomplete returns ErrIncomplete with what is left to do, or nil.
+func (r *Retirement) incomplete() error {
+	if len(r.Left) == 0 {
+		return nil
 	}
-	limit := cmp.Or(o.Wait, service.DefaultWait+conf.Outline().GraceAllowance())
-	out := retire.Cluster{Local: c.Local, Confirm: c.Confirm, Progress: c.Progress, MoveLimit: limit, Check: o.Check}
-	s := &starter{Cluster: c, conf: conf, order: o, limit: limit}
-	switch o.Action {
-	case operate.StopNode:
-		return out.StopNode(ctx, o.Node, o.Force)
-	case operate.StopAll:
-		return out.Stop(ctx)
-	case operate.FenceNode:
-		return out.Fence(ctx, o.Node, o.Force)
-	case operate.StartNode:
-		return s.startNode(ctx)
-	case operate.StartAll:
-		return s.startAll(ctx)
-	case operate.StartAlone:
-		return s.startAlone(ctx)
-	}
-	return r, fmt.Errorf("this release does not know the action %.40q", o.Action)
+	return rpc.Errorf(ErrIncomplete.Code, "%s", strings.Join(r.Left, "; "))
 }
-
-func (c Cluster) daemons() api.Client { return api.NewClient(c.Env.FS) }
 
 // errLate means that a wait has reached its limit.
 var errLate = errors.New("gave up")
 
 // await waits up to limit until look returns "", or fails. The text of look says what is being waited for.
-func (c Cluster) await(ctx context.Context, limit time.Duration, look func() (string, error)) error {
+func (j job) await(ctx context.Context, limit time.Duration, look func() (string, error)) error {
 	told, toldAt := "", time.Duration(0)
-	for waited := range platform.Poll(ctx, c.Env.Clock, lookPause, limit) {
+	for waited := range platform.Poll(ctx, j.Env.Clock, lookPause, limit) {
 		what, err := look()
 		switch {
 		case err != nil || what == "":
@@ -102,8 +206,8 @@ func (c Cluster) await(ctx context.Context, limit time.Duration, look func() (st
 			return fmt.Errorf("%w after %v: %s", errLate, limit, what)
 		case what != told && waited-toldAt >= tellPause:
 			told, toldAt = what, waited
-			c.Progress("Waiting: " + what + ".")
+			sayf(ctx, "Waiting: %s.", what)
 		}
 	}
-	return errors.New(`interrupted; what has been started goes on: see "haobox status"`)
+	return errors.New(`the wait was interrupted; what has been started goes on: see "haobox status"`)
 }

@@ -11,67 +11,59 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/retire"
-	"github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/parallel"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// here stands for this node. Its name may change while it starts, when it takes the members' cluster.conf.
-const here = ""
-
-// starter carries out one order that starts something.
-type starter struct {
-	Cluster
-	conf  *config.Config
-	order operate.LifecycleOrder
-	limit time.Duration
-}
-
-// isHere reports whether a name means this node.
-func (s *starter) isHere(ctx context.Context, name string) bool {
-	host, _ := s.Env.Hostname() // Without it, only cluster.conf counts.
-	return name == here || name == localnode.DisplayName(ctx, s.Env, s.conf) ||
-		s.conf.Node(name) == nil && name == host
-}
-
-// startNode starts the cluster on one node, and waits until that is a member that fences and takes services.
-func (s *starter) startNode(ctx context.Context) (r operate.LifecycleResult, err error) {
-	name, look := s.order.Node, s.localPage
-	if s.isHere(ctx, name) {
-		name = here
-	} else {
-		_, err = operate.FindNode(s.conf, name)
+// StartNode starts the cluster on one node, and waits until that is a member that fences and takes services.
+func (h Handlers) StartNode(ctx context.Context, in NodeStart) (r Result, err error) {
+	j, err := h.newJob(ctx, in.Waiting)
+	if err == nil {
+		in.Node, err = j.resolve(ctx, in.Node)
 	}
-	if err != nil || s.order.Check {
-		return r, err
-	}
-	_, member := retire.Membership(ctx, s.Env)
-	if name != here && !member {
-		look = func(ctx context.Context) (*health.Page, error) { return s.pageOf(ctx, name) }
-	}
-	r.Text = "The cluster is running on " + nameOf(name) + "."
-	page, err := look(ctx)
-	if err == nil && s.lack(page, name) == "" && name != here {
-		return r, nil
-	}
-	r.Changed = err != nil || s.lack(page, name) != ""
-	s.Progress("Starting the cluster on " + nameOf(name) + ", now and at each boot.")
-	err = s.launch(ctx, name)
 	if err != nil {
 		return r, err
 	}
-	err = s.await(ctx, joinLimit+s.conf.Totem.Token, func() (string, error) {
+	name, look := in.Node, j.localPage
+	if j.isHere(ctx, name) {
+		name = here
+	} else if _, member := membership(ctx, j.Env); !member {
+		look = func(ctx context.Context) (*health.Page, error) { return j.pageOf(ctx, name) }
+	}
+	r.Text = "The cluster is running on " + nameOf(name) + "."
+	if page, _ := look(ctx); j.lack(page, name) == "" { // lack takes nil.
+		if name == here {
+			err = j.launch(ctx, here) // It may not be enabled at boot.
+		}
+		return r, err
+	}
+	step := runner.Step{
+		Name: "the start of the daemons",
+		Do: func(ctx context.Context) error {
+			r.Changed = true
+			sayf(ctx, "Starting the cluster on %s, now and at each boot.", nameOf(name))
+			return j.launch(ctx, name)
+		},
+		Check: func(ctx context.Context) error { return j.awaitNode(ctx, look, name) },
+	}
+	if in.NoWait {
+		step.Check, r.Text = nil, "The cluster is starting on "+nameOf(name)+"."
+	}
+	err = j.lead(ctx, Starting, "the start of "+in.Node, nil, func(*runner.Run) []runner.Step {
+		return []runner.Step{step}
+	})
+	return r, err
+}
+
+// awaitNode waits briefly until a node that was started has quorum, and then until it fences and takes services.
+func (j job) awaitNode(ctx context.Context, look func(context.Context) (*health.Page, error), name string) error {
+	err := j.await(ctx, joinLimit+j.conf.Totem.Token, func() (string, error) {
 		page, err := look(ctx)
 		if err != nil {
 			return err.Error(), nil //nolint:nilerr // It may be starting.
@@ -79,12 +71,12 @@ func (s *starter) startNode(ctx context.Context) (r operate.LifecycleResult, err
 		return absence(page, name), nil
 	})
 	if err == nil {
-		err = s.awaitNodes(ctx, look, name)
+		err = j.awaitNodes(ctx, look, name)
 	}
 	if err != nil {
-		return r, fmt.Errorf("the cluster was started on %s, but %w", nameOf(name), err)
+		return fmt.Errorf("the cluster was started on %s, but %w", nameOf(name), err)
 	}
-	return r, nil
+	return nil
 }
 
 func nameOf(node string) string {
@@ -94,43 +86,57 @@ func nameOf(node string) string {
 	return node
 }
 
-// startAll starts the cluster on all nodes, and waits until the services are running.
-func (s *starter) startAll(ctx context.Context) (r operate.LifecycleResult, err error) {
-	if s.order.Check {
-		return r, nil
+// Start starts the cluster on all nodes, and waits until the services are running.
+func (h Handlers) Start(ctx context.Context, in ClusterRequest) (r Result, err error) {
+	j, err := h.newJob(ctx, in.Waiting)
+	if err != nil {
+		return r, err
 	}
-	page, _ := s.localPage(ctx) // Without it, no node is known to be running.
+	var left []error // The services start even if some nodes do not.
+	err = j.lead(ctx, Starting, "the start of the cluster", nil, func(*runner.Run) []runner.Step {
+		return []runner.Step{{Name: "the start of the nodes", Do: func(ctx context.Context) (err error) {
+			if left, err = j.startNodes(ctx, &r); err != nil {
+				return errors.Join(append(left, err)...)
+			}
+			return nil
+		}}, {Name: "the start of the services", Do: func(ctx context.Context) error {
+			return errors.Join(append(left, j.awaitServices(ctx, &r))...)
+		}}}
+	})
+	r.Text = "The cluster and its services are running."
+	return r, err
+}
+
+// startNodes starts all nodes that lack something, and says why some have not joined. It fails without quorum.
+func (j job) startNodes(ctx context.Context, r *Result) (left []error, err error) {
+	page, _ := j.localPage(ctx) // Without it, no node is known to be running.
 	names := []string{here}
-	for _, n := range s.conf.Nodes {
-		if !s.isHere(ctx, n.Name) && s.lack(page, n.Name) != "" {
+	for _, n := range j.conf.Nodes {
+		if !j.isHere(ctx, n.Name) && j.lack(page, n.Name) != "" {
 			names = append(names, n.Name)
 		}
 	}
-	r.Changed = len(names) > 1 || s.lack(page, here) != ""
-	s.Progress("Starting the cluster on all nodes, now and at each boot.")
-	errs := parallel.Run(len(names), func(i int) error { return s.launch(ctx, names[i]) })
+	r.Changed = len(names) > 1 || j.lack(page, here) != ""
+	rpc.Progress(ctx, "Starting the cluster on all nodes, now and at each boot.")
+	errs := parallel.Run(len(names), func(i int) error { return j.launch(ctx, names[i]) })
 	if errs[0] != nil {
-		return r, errors.Join(errs...)
+		return nil, errors.Join(errs...)
 	}
-	joined, left, err := s.awaitMembers(ctx, names, errs)
+	joined, left, err := j.awaitMembers(ctx, names, errs)
 	if err == nil {
-		err = s.awaitNodes(ctx, s.localPage, joined...)
+		err = j.awaitNodes(ctx, j.localPage, joined...)
 	}
-	if err == nil {
-		err = s.awaitServices(ctx, &r)
-	}
-	r.Text = "The cluster and its services are running."
-	return r, errors.Join(append(left, err)...)
+	return left, err
 }
 
 // awaitMembers returns those of some nodes that have joined, and why the others have not. errs are the errors of
 // their starts: somebody else may have started such a node. It fails without quorum.
-func (s *starter) awaitMembers(
+func (j job) awaitMembers(
 	ctx context.Context, names []string, errs []error,
 ) (joined []string, left []error, err error) {
 	var page *health.Page
-	err = s.await(ctx, joinLimit+s.conf.Totem.Token, func() (what string, err error) {
-		page, err = s.localPage(ctx)
+	err = j.await(ctx, joinLimit+j.conf.Totem.Token, func() (what string, err error) {
+		page, err = j.localPage(ctx)
 		for i := 0; err == nil && what == "" && i < len(names); i++ {
 			what = absence(page, names[i])
 		}
@@ -155,56 +161,26 @@ func (s *starter) awaitMembers(
 	return joined, left, nil
 }
 
-// launch has systemd start the cluster on a node, now and at each boot. Another node is asked through its ricci.
-func (s *starter) launch(ctx context.Context, name string) error {
-	if name == here {
-		return s.launchHere(ctx)
-	}
-	err := s.withRicci(ctx, name, func(session *client.Session) error {
-		_, err := session.Call("start_node", ricci.Bool("enable_services", true))
-		return err
-	})
-	if err != nil {
+// launch has systemd start the cluster on a node, now and at each boot.
+func (j job) launch(ctx context.Context, name string) error {
+	_, err := Launch.Call(ctx, j.machine(ctx, name), rpc.None{})
+	if err != nil && name != here {
 		return fmt.Errorf(`start %s from here: %w; if it is up, run "haobox node start" on it`, name, err)
 	}
-	return nil
+	return err
 }
 
-func (s *starter) launchHere(ctx context.Context) error {
-	domain, noDomain := s.daemons().FenceDomain(ctx)
-	err := setup.Machine{Node: s.Node}.Launch(ctx)
-	if err != nil {
-		return fmt.Errorf(`%w; "haobox doctor" and "journalctl -u haobox-config -u corosync" tell why`, err)
-	}
-	if noDomain == nil && !domain.Joined { // fenced was running already, and may have been told to leave.
-		_ = s.daemons().JoinFenceDomain(ctx) // The wait for this node decides.
-	}
-	return nil
-}
-
-func (s *starter) withRicci(ctx context.Context, name string, f func(*client.Session) error) error {
-	session, err := (&client.Dialer{Env: s.Env, Cluster: s.conf.Name}).OpenNode(ctx, s.conf.Node(name))
-	if err != nil {
-		return err
-	}
-	defer session.Close()
-	return f(session)
-}
-
-func (s *starter) localPage(ctx context.Context) (*health.Page, error) {
-	return status.Page(ctx, s.Env, false)
+func (j job) localPage(ctx context.Context) (*health.Page, error) {
+	return status.Page(ctx, j.Env, false)
 }
 
 // pageOf returns the cluster as another node sees it.
-func (s *starter) pageOf(ctx context.Context, name string) (page *health.Page, err error) {
-	err = s.withRicci(ctx, name, func(session *client.Session) error {
-		page, err = client.CallPage.Over(session, struct{}{})
-		return err
-	})
-	if err == nil && page == nil {
-		err = errors.New(name + " sends no status")
+func (j job) pageOf(ctx context.Context, name string) (*health.Page, error) {
+	page, err := operate.GetHealth.Call(ctx, j.peers().Node(name), operate.HealthQuery{Quick: true})
+	if err != nil {
+		return nil, err
 	}
-	return page, err
+	return &page, nil
 }
 
 // rowOf returns a node of a page, or the zero value.
@@ -242,7 +218,7 @@ func problemOf(page *health.Page, kinds ...api.ProblemKind) string {
 }
 
 // lack says why a node is not a member that fences and takes services, or returns "". page may be nil.
-func (s *starter) lack(page *health.Page, name string) string {
+func (j job) lack(page *health.Page, name string) string {
 	if page == nil {
 		return "the state of the cluster is unknown"
 	}
@@ -254,20 +230,20 @@ func (s *starter) lack(page *health.Page, name string) string {
 	noRGManager := !page.Complete || slices.ContainsFunc(page.Problems, func(p api.Problem) bool {
 		return p.Kind == health.KindRGManagerDown && p.Object == row.Name
 	})
-	if row.Fencing != string(api.NodeMember) || noRGManager && !s.conf.RM.Disabled {
+	if row.Fencing != string(api.NodeMember) || noRGManager && !j.conf.RM.Disabled {
 		return problemOf(page, health.KindNodeUnfenced, health.KindFencedDown, health.KindRGManagerDown)
 	}
 	return ""
 }
 
 // awaitNodes waits until nodes fence and take services.
-func (s *starter) awaitNodes(
+func (j job) awaitNodes(
 	ctx context.Context, look func(context.Context) (*health.Page, error), names ...string,
 ) error {
-	return s.await(ctx, s.limit, func() (what string, _ error) {
+	return j.await(ctx, j.limit, func() (what string, _ error) {
 		page, _ := look(ctx) // lack takes nil.
 		for i := 0; what == "" && i < len(names); i++ {
-			what = s.lack(page, names[i])
+			what = j.lack(page, names[i])
 		}
 		return what, nil
 	})
@@ -275,20 +251,20 @@ func (s *starter) awaitNodes(
 
 // awaitServices waits until all services are running that nobody has stopped on purpose. It ends a lock, which an
 // interrupted "haobox stop" leaves behind.
-func (s *starter) awaitServices(ctx context.Context, r *operate.LifecycleResult) error {
-	if s.conf.RM.Disabled {
+func (j job) awaitServices(ctx context.Context, r *Result) error {
+	if j.conf.RM.Disabled {
 		return nil
 	}
 	var st *api.Status
-	err := s.await(ctx, s.limit, func() (what string, err error) {
-		st, err = s.Status(ctx)
+	err := j.await(ctx, j.limit, func() (what string, err error) {
+		st, err = j.Status(ctx)
 		switch {
 		case err != nil || st.Error != "" || !st.Quorate:
 			return `rgmanager is not ready; see "haobox status"`, nil //nolint:nilerr // It may be starting.
 		case st.Locked:
 			r.Changed = true
-			s.Progress("Unlocking the services.")
-			_, err = s.daemons().Lock(ctx, api.Lock{Lock: new(false)})
+			rpc.Progress(ctx, "Unlocking the services.")
+			_, err = j.daemons().Lock(ctx, api.Lock{Lock: new(false)})
 			return "the services are locked", err
 		}
 		return awaitedService(st)
@@ -352,6 +328,3 @@ func isGivenUp(st *api.Status, x api.Service) bool {
 	}
 	return x.State == api.ServiceFailed || x.Failures.Disabled || x.Flags&api.FlagPartial != 0
 }
-
-// idOf returns the id of a node of cluster.conf.
-func (s *starter) idOf(name string) cluster.NodeID { return cluster.NodeID(s.conf.Node(name).ID) }

@@ -4,10 +4,12 @@ import (
 	"github.com/haobox/haobox/internal/admin/clustertrust"
 	"github.com/haobox/haobox/internal/admin/fencedevice"
 	"github.com/haobox/haobox/internal/admin/invitation"
+	"github.com/haobox/haobox/internal/admin/lifecycle"
 	"github.com/haobox/haobox/internal/admin/logs"
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/qdevice"
+	"github.com/haobox/haobox/internal/admin/rekey"
 	"github.com/haobox/haobox/internal/admin/roll"
 	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/service"
@@ -26,6 +28,7 @@ func Table(node operate.Local) rpc.Table {
 	upkeep, devices := maintenance.Handlers{Node: node}, fencedevice.Handlers{Node: node}
 	inviter := invitation.NewInviter(node)
 	trusts, records := clustertrust.Cluster{Env: node.Env, Rollout: node.Node}, truststore.Host{Env: node.Env}
+	nodes, key := lifecycle.Handlers{Node: node}, rekey.Handlers{Node: node}
 	return rpc.Table{
 		// The state of the cluster
 		operate.GetHealth.Handle(general.GetHealth),
@@ -87,6 +90,27 @@ func Table(node operate.Local) rpc.Table {
 		maintenance.Unlock.Handle(upkeep.Unlock),
 
 		// Starting, stopping and removing nodes, and the key
+		lifecycle.StartNode.Handle(nodes.StartNode),
+		lifecycle.StopNode.Handle(nodes.StopNode),
+		lifecycle.RebootNode.Handle(nodes.RebootNode),
+		lifecycle.FenceNode.Handle(nodes.FenceNode),
+		lifecycle.RemoveNode.Handle(nodes.RemoveNode),
+		lifecycle.ReplaceNode.Handle(nodes.ReplaceNode),
+		lifecycle.Start.Handle(nodes.Start),
+		lifecycle.StartAlone.Handle(nodes.StartAlone),
+		lifecycle.Stop.Handle(nodes.Stop),
+		lifecycle.Destroy.Handle(nodes.Destroy),
+		lifecycle.DestroyLocal.Handle(nodes.DestroyLocal),
+		lifecycle.ApplyStopped.Handle(nodes.ApplyStopped),
+		lifecycle.Launch.Handle(nodes.Launch),
+		lifecycle.CheckLeave.Handle(nodes.CheckLeave),
+		lifecycle.Leave.Handle(nodes.Leave),
+		lifecycle.Reboot.Handle(nodes.Reboot),
+		rekey.Change.Handle(key.Change),
+		rekey.Stage.Handle(key.Stage),
+		rekey.Discard.Handle(key.Discard),
+		rekey.Install.Handle(key.Install),
+		rekey.Await.Handle(key.Await),
 
 		// Creating a cluster, adding nodes, and trust
 		setup.Init.Handle(setup.InitOn(node.Node)),
@@ -140,6 +164,8 @@ func Runner(node operate.Local) runner.Member {
 		roll.Kind,
 
 		// Nodes and the key
+		lifecycle.Starting, lifecycle.Stopping, lifecycle.Destroying, lifecycle.Removing, lifecycle.Replacing,
+		rekey.Changing,
 
 		// Drills and PostgreSQL
 	}}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/rekey"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
@@ -73,7 +74,7 @@ func (m Machine) Init(ctx context.Context, p Plan) (Result, error) {
 		return Result{}, err
 	}
 	m.Sayf("writing the key and cluster.conf: node %s has the address %s", name, conf.Node(name).Host())
-	_, err = m.NewKey(ctx, true)
+	err = rekey.WriteFirst(m.Env, true)
 	if err == nil {
 		err = f.Write(m.Env)
 	}

@@ -4,6 +4,7 @@ package luci
 
 import (
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"syscall"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/console/nodetest"
+	"github.com/haobox/haobox/internal/console/ricci/client"
 )
 
 // finished waits until luci has seen the end of all tasks. None may have failed.
@@ -137,6 +139,34 @@ func TestRelocate_StartsNoProcess(t *testing.T) {
 	}
 }
 
+// TestNodeButtons_AsTheCommands: no button, and no tool of RHEL 6, leaves a frozen service outside the cluster.
+func TestNodeButtons_AsTheCommands(t *testing.T) {
+	c := newConsole(t)
+	n1 := c.manage(sample("c", "n1", "n2"), "n1", "n2")[0]
+	n1.Run("haobox", "service", "move", "web", "n1")
+	n1.Run("haobox", "service", "freeze", "web")
+	b := c.as(root)
+	for _, button := range []string{
+		"node-action?do=stop&", "node-action?do=stop&name=n2&", "node-action?do=reboot&", "delete-nodes?",
+	} {
+		b.post("/cluster/c/"+button+"name=n1", url.Values{"confirmed": {"1"}}).sees("haobox service thaw web")
+	}
+	for _, step := range []client.Step{client.StopNode(), client.Reboot()} {
+		err := c.cluster("c").snapshot().peer("n1").client.Run(t.Context(), step)
+		if err == nil || !strings.Contains(err.Error(), "web is frozen on n1") {
+			t.Fatalf("%s: %v", step.Text, err)
+		}
+	}
+	n1.Run("haobox", "service", "thaw", "web")
+	b.open("/cluster/c/nodes/n1").click("Stop").sees("web to n2").click("Stop")
+	c.finished()
+	if n1.Runs("web") {
+		t.Error("web is still running on n1")
+	}
+	b.post("/cluster/c/node-action?do=start&name=n1", nil)
+	c.settle("c", func(s *status.Status) bool { return s.Member && s.Votes == 2 })
+}
+
 // TestFence fences a node twice. The second time, z/VM hangs and then breaks the connection.
 func TestFence(t *testing.T) {
 	c := newConsole(t)
@@ -153,7 +183,7 @@ func TestFence(t *testing.T) {
 	}
 
 	check(t, zvm.Signal(syscall.SIGSTOP))
-	b.click("Fence").fill("Type n2 to confirm", "n2").click("Fence").sees("fencing n2")
+	b.click("Fence").fill("Type n2 to confirm", "n2").click("Fence").sees("Fencing n2")
 	c.stop()
 	check(t, zvm.Kill())
 	c.start(c.Options)

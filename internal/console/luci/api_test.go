@@ -314,7 +314,7 @@ func TestAPI_Operates(t *testing.T) {
 	})
 	p.gets(200, "POST c/service.move", `{"service":"web","node":"n2"}`, `"changed":false`)
 	p.gets(200, "GET c/incidents", "")
-	p.gets(428, "POST c/nodes/action", `{"action":"stop","nodes":["n2"]}`, "stays out of the cluster")
+	p.gets(428, "POST c/nodes/action", `{"action":"stop","nodes":["n2"]}`, "stays out after a boot")
 	p.gets(400, "POST c/service.stop?confirm=true", `{"service":"web"}`, "no parameter")
 	p.gets(404, "POST c/service.melt", `{"service":"web"}`, "no operation")
 	p.gets(400, "POST c/secrets", `{"name":"a"}`, "value is missing")

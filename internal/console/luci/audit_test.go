@@ -279,8 +279,8 @@ func TestAudit_NamesEverything(t *testing.T) {
 	if !holds(log.String(), want) {
 		t.Errorf("want %q in:\n%s", want, &log)
 	}
-	b.open("/cluster/c/logs?q=stop_node").awaits("stop_node: begins", `user "ann"`, "!set_cluster.conf").
-		click(nodes[0]).sees("The lines of "+nodes[0], "stop_node: begins", "!set_cluster.conf")
+	b.open("/cluster/c/logs?q=node.stop").awaits("node.stop", `user "ann"`, "!config.store").
+		click(nodes[0]).sees("The lines of "+nodes[0], "node.stop", "!config.store")
 }
 
 // TestAudit_CountsComeByThemselves: a flood is in the file although nobody looks, and luci does not end.

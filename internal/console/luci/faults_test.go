@@ -318,7 +318,7 @@ func TestAddAndDeleteNodes(t *testing.T) {
 	c.settle("c", func(s *status.Status) bool { return s.Member && s.Votes == 2 })
 	b.fill("Select n1", "on", "Select n2", "on").click("Remove").sees("must be stopped")
 	b.click("Nodes").fill("Select n1", "on", "Select n2", "on").click("Stop", "Stop").
-		awaits("!leaving")
+		awaits("!stopping")
 	c.settle("c", func(s *status.Status) bool { return !s.Member })
 	b.fill("Select n2", "on").click("Remove", "Remove").
 		sees("Change the passwords", "fencedevice zvm: passwd", "!still has secrets")

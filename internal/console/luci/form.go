@@ -303,7 +303,7 @@ func (r *request) confirm(p *page, word string) error {
 		if r.PostForm.Has("confirmed") {
 			f.Error = "That is not the name."
 		}
-		p.Form.Sections = []*section{{Fields: []field{f}}}
+		p.Form.Sections = append(p.Form.Sections, &section{Fields: []field{f}})
 	}
 	r.PostForm.Del("word")
 	r.PostForm.Set("confirmed", "1")

@@ -46,7 +46,7 @@ func TestManual(t *testing.T) {
 
 	// The real agents would mount and start things on this machine. tools/browser lets them.
 	b.click("Nodes").fill("Select CNODE1", "on", "Select CNODE2", "on").click("Stop", "Stop").
-		awaits("!leaving")
+		awaits("!stopping")
 	c.settle("c", func(s *status.Status) bool { return !s.Member })
 	for _, r := range [][]string{
 		{"Apache", "Name", "ZHA-WEB"},

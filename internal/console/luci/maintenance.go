@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/rekey"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -111,7 +112,10 @@ func (r maintenancePages) newKey() error {
 		return r.confirm(&page{Title: "Make a new key?", Form: &form{Button: "Make a Key", Back: r.scope.back(""),
 			Intro: "All nodes switch to a new secret key, without a pause. Each of them must be a member."}}, "")
 	}
-	return r.runAndReturn(r.scope.state.contact, "Make a new key", "All nodes use a new key.", client.ChangeKey())
+	return press(r.scope, rekey.Change, order[rekey.KeyChange]{
+		title: "Make a new key", doing: "changing", patient: true,
+		done: func(c rekey.KeyChange) { r.notify(good, "%s", sentence(errors.New(strings.TrimSpace(c.Report())))) },
+	}, rekey.Request{})
 }
 
 // connectedNode returns the node that the parameter "name" names.

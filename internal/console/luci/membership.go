@@ -2,12 +2,12 @@ package luci
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/lifecycle"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config/edit"
@@ -85,40 +85,14 @@ func (r memberPages) checkStopped(names []string) error {
 }
 
 // confirmRemoval asks before nodes are deleted. plan says in sentences what will happen.
-func (r memberPages) confirmRemoval(names, plan []string, more []field) error {
+func (r memberPages) confirmRemoval(names, plan []string) error {
 	c := &card{Title: "What Will Happen"}
 	for _, text := range plan {
 		c.Notices = append(c.Notices, notice{busy, r.scope.redact(text)})
 	}
 	p := &page{Title: "Remove " + list(names) + "?", Tab: "nodes", Cards: []*card{c},
 		Form: &form{Button: "Remove", Back: r.scope.url("nodes")}}
-	if more != nil {
-		p.Form.Sections = []*section{{Fields: more}}
-	}
 	return r.confirm(p, "")
-}
-
-// planRemoval has a member that stays check the removal of each node, and returns that member and its plan.
-func (r memberPages) planRemoval(names []string) (by *peer, plan []string, err error) {
-	for _, by := range r.scope.state.peers {
-		if by.status != nil && by.status.Member && !slices.Contains(names, by.Name) {
-			plan, err = planRemovalOn(r.Context(), by, names)
-			return by, plan, withoutSecretsOf(err, r.scope.state.conf.Doc)
-		}
-	}
-	return nil, nil, errors.New("no member that stays answers; start one, or stop the cluster on all nodes")
-}
-
-func planRemovalOn(ctx context.Context, by *peer, names []string) (plan []string, err error) {
-	for _, name := range names {
-		order := client.RemovalOrder{Node: name, Options: api.ApplyOptions{Check: true}}
-		removal, err := client.CallRemove.On(ctx, by.client, order)
-		if err != nil {
-			return nil, fmt.Errorf("cannot remove %s: %w", name, err)
-		}
-		plan = append(plan, removal.Plan...)
-	}
-	return plan, nil
 }
 
 // removeNodes has a member of the running cluster do "haobox node remove" for one node after the other.
@@ -127,42 +101,52 @@ func (r memberPages) removeNodes(names []string) error {
 	if err != nil {
 		return err
 	}
-	by, plan, err := r.planRemoval(names)
-	if err != nil {
-		return err
+	c, peers := r.scope.c, r.scope.state.peers
+	i := slices.IndexFunc(peers, func(p *peer) bool {
+		return p.status != nil && p.status.Member && !slices.Contains(names, p.Name)
+	})
+	if i < 0 {
+		return errors.New("no member that stays answers; start one, or stop the cluster on all nodes")
 	}
-	if !r.confirmed("") {
-		return r.confirmRemoval(names, plan, r.dialogs.forceField())
-	}
-	r.action = "Remove nodes " + strings.Join(names, ", ") + withForce(force)
-	if err := r.record(plan...); err != nil {
-		return err
-	}
-	var steps []client.Step
+	var inputs []lifecycle.RemovalRequest
 	for _, name := range names {
-		o := api.ApplyOptions{Force: force, By: r.user.Name, Reason: "luci: Remove node " + name}
-		steps = append(steps, client.CallRemove.Step("removing "+name, client.RemovalOrder{Node: name, Options: o}))
+		inputs = append(inputs, lifecycle.RemovalRequest{Node: name, Force: force, Reason: "luci: Remove node " + name})
 	}
-	results, failure := r.changes.transact(r.action, by, transaction{Nodes: names}, longWait, steps...)
-	for i, result := range results[:min(len(results), len(names))] {
-		if removal, err := client.CallRemove.Result(result); err == nil {
-			r.finishRemoval(names[i], by, removal)
+	finish := func(out lifecycle.Retirement) {
+		if slices.Contains(names, out.Node) {
+			r.finishRemoval(out.Node, peers[i], out)
 		}
 	}
-	if err := r.changes.unlessStillRunning(failure); err != nil {
-		return err
+	incomplete := make(chan lifecycle.Retirement, 1) // press ends at the first failure.
+	err = press(r.scope, lifecycle.RemoveNode, order[lifecycle.Retirement]{
+		title: "Remove nodes " + strings.Join(names, ", ") + withForce(force), doing: "removing", button: "Remove",
+		tab: "nodes", on: peers[i], lasting: true, done: finish,
+		explain: func(p *page) { p.Form.Sections = []*section{{Fields: r.dialogs.forceField()}} },
+		ended: func(out lifecycle.Retirement, err error) {
+			c.reload(peers[i].Name)
+			if errors.Is(err, lifecycle.ErrIncomplete) {
+				incomplete <- out
+			}
+			if (err == nil || out.Left != nil) && slices.Contains(names, out.Node) {
+				c.s.warn("forget a node", c.store(func(rec *record) { rec.forget([]string{out.Node}) }))
+			}
+		},
+	}, inputs...)
+	if err != nil && len(incomplete) > 0 {
+		finish(<-incomplete)
+		return r.redirect(r.scope.url("nodes"))
 	}
-	return r.redirect(r.scope.url("nodes"))
+	return err
 }
 
 // finishRemoval tells the user the result of a removal.
-func (r memberPages) finishRemoval(name string, by *peer, removal client.Removal) {
+func (r memberPages) finishRemoval(name string, by *peer, removal lifecycle.Retirement) {
 	r.notify(good, "Node %s is removed.", name)
 	for _, note := range removal.Notes {
 		r.notify(busy, "%s", r.scope.redact(sentence(errors.New(note))))
 	}
 	if p := r.scope.state.peer(name); p != nil {
-		r.dismissMachine(p, by, removal.Wiped)
+		r.dismissMachine(p, by, len(removal.Wiped) > 0)
 	}
 	if r.failure == nil && len(removal.Left) == 0 {
 		r.notify(good, "The trust in %s has ended on all nodes that are members.", name)
@@ -218,7 +202,7 @@ func (r memberPages) removeStopped(names []string) error {
 	if !r.confirmed("") {
 		return r.confirmRemoval(names, []string{
 			"The nodes are removed from cluster.conf, with their fence entries and their places in failover domains.",
-			"They lose their copies of the cluster's secrets and all trust, and the cluster gets a new key."}, nil)
+			"They lose their copies of the cluster's secrets and all trust, and the cluster gets a new key."})
 	}
 	r.action = "Remove nodes " + strings.Join(names, ", ")
 	if err := r.submitNodes(b, doc); err != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/lifecycle"
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/config"
@@ -23,16 +24,16 @@ import (
 // nodeVerb is something that can be done to a node. It has the name that the command line has for it.
 type nodeVerb struct {
 	name, label string
-	// warning is shown before it is done; without one it is done at once.
+	// warning is shown before it is done; without one only the node may ask.
 	warning string
 	// event is its word in a plan, if it has one.
 	event string
 }
 
 var nodeVerbs = []nodeVerb{
-	{"reboot", "Reboot", "The node stops its services, leaves the cluster and reboots.", "leave"},
+	{"reboot", "Reboot", "", ""},
 	{"start", "Start", "", ""},
-	{"stop", "Stop", "The node stops its services and stays out of the cluster, also after a reboot.", "leave"},
+	{"stop", "Stop", "", ""},
 	{"standby", "Standby", "The node keeps its vote, but hands its services to other nodes.", "standby"},
 	{"standby-off", "End Standby", "", ""},
 	{"fence", "Fence", "The node is cut off at once. Data that it has not written is lost.", "kill"},
@@ -104,9 +105,15 @@ func (r nodePages) nodeAction() error {
 			plan, _ := r.buttons.planCard("What Will Happen", v.event+" "+names[0])
 			p.Cards = []*card{plan}
 		}
+		if v.name == "fence" {
+			p.Form.Sections = []*section{{Fields: []field{{Name: "force", Label: "Force", Kind: checkbox,
+				Help: "Fence even during a drill, a rolling update or the removal of a node."}}}}
+		}
 		return r.confirm(p, word)
 	}
 	switch v.name {
+	case "start", "stop", "reboot", "fence":
+		return r.startOrStop(v, names)
 	case "standby", "standby-off":
 		return pressOnNodes(r.scope, maintenance.Standby, v, "changing the standby of", names,
 			func(n string) maintenance.StandbyRequest {
@@ -131,6 +138,29 @@ func (r nodePages) nodeAction() error {
 	return r.redirect(r.scope.back("nodes"))
 }
 
+// startOrStop starts, stops, reboots or fences nodes, one after the other.
+func (r nodePages) startOrStop(v nodeVerb, names []string) error {
+	each := func(n string) lifecycle.NodeRequest {
+		return lifecycle.NodeRequest{Node: n, Force: r.FormValue("force") != ""}
+	}
+	switch state := r.scope.state; {
+	case v.name == "start": // The first nodes may have no quorum until the last has started.
+		return pressOnNodes(r.scope, lifecycle.StartNode, v, "starting", names, func(n string) lifecycle.NodeStart {
+			return lifecycle.NodeStart{Node: n, NoWait: n != names[len(names)-1]}
+		})
+	case v.name == "reboot":
+		return pressOnNodes(r.scope, lifecycle.RebootNode, v, "rebooting", names, each)
+	case v.name == "fence":
+		r.PostForm.Del(askedField) // The user has seen the plan, and has typed the names.
+		return pressOnNodes(r.scope, lifecycle.FenceNode, v, "fencing", names, each)
+	case len(names) == len(state.conf.Nodes) && state.status.Member:
+		return press(r.scope, lifecycle.Stop, order[lifecycle.Result]{
+			title: v.label + ": " + strings.Join(names, ", "), doing: "stopping", button: v.label, tab: "nodes",
+		}, lifecycle.ClusterRequest{})
+	}
+	return pressOnNodes(r.scope, lifecycle.StopNode, v, "stopping", names, each)
+}
+
 // pressOnNodes is press with an input for each of some nodes.
 func pressOnNodes[In, Out any](
 	r *clusterScope, op rpc.Operation[In, Out], v nodeVerb, doing string, names []string, input func(node string) In,
@@ -142,6 +172,7 @@ func pressOnNodes[In, Out any](
 	}
 	return press(r, op, order[Out]{
 		title: v.label + ": " + strings.Join(names, ", "), doing: doing, button: v.label, tab: "nodes", again: how,
+		onTarget: slices.Contains([]string{"start", "stop", "reboot"}, v.name),
 	}, inputs...)
 }
 
@@ -185,17 +216,8 @@ func (s *snapshot) otherMember(name string) *peer {
 }
 
 func (r nodePages) startNodeTask(v nodeVerb, name string) error {
-	on, steps := r.scope.state.peer(name), []client.Step{client.StartNode()}
+	on, steps := r.scope.state.peer(name), make([]client.Step, 1)
 	switch v.name {
-	case "reboot":
-		steps = []client.Step{client.StopNodeUntilBoot(), client.Reboot()}
-	case "stop":
-		steps[0] = client.StopNode()
-	case "fence":
-		on, steps[0] = r.scope.state.otherMember(name), client.FenceNode(name)
-		if on == nil {
-			return fmt.Errorf("cannot fence %s: no other member answers", name)
-		}
 	case "start-rgmanager":
 		steps[0] = client.StartDaemon("rgmanager")
 	case "start-fenced":

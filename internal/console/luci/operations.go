@@ -110,6 +110,5 @@ func operations() []operation {
 		typed("listTrusts", get+"/trusts", "List who has power over the nodes.",
 			clusterAnswers.listTrusts, shown+"trust"),
 		action[webapi.ByID]("revokeTrust", post+"/trusts/revoke", "End a trust on all nodes.", sent+"revoke"),
-		action[webapi.Confirmation]("newKey", post+"/key", "Have all nodes switch to a new key.", sent+"new-key"),
 	}
 }

@@ -26,6 +26,8 @@ type order[Out any] struct {
 	button, tab string
 	// on is the node that is to do it. If it is nil, luci chooses one.
 	on *peer
+	// onTarget prefers the node that each input names, which needs neither a key nor another member.
+	onTarget bool
 	// again lets the user repeat a task that has failed. It may be nil.
 	again *again
 	// word is what the user must type for a question, even if the node would take a yes.
@@ -34,6 +36,8 @@ type order[Out any] struct {
 	explain func(*page)
 	// patient has the browser wait up to pageWait for the result, and not only briefWait.
 	patient bool
+	// lasting has the request wait up to longWait even if the browser leaves, because done has work to do.
+	lasting bool
 	// done tells the user of each success, if the browser has waited for it. It may be nil.
 	done func(Out)
 	// ended gets each result, also if the browser has left. It must not use the request, and may be nil.
@@ -75,7 +79,11 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 	j, err := c.startJob(t, func(ctx context.Context, j *job) error {
 		for i := t.Step; i < len(inputs); i++ {
 			j.begin(i)
-			out, err := op.Run(ctx, c.endpoint(rpc.Spec(op), o.on, inputs[i]), inputs[i],
+			on := o.on
+			if p := c.snapshot().peer(targetOf(inputs[i])); o.onTarget && p != nil && p.reachable() == nil {
+				on = p
+			}
+			out, err := op.Run(ctx, c.endpoint(rpc.Spec(op), on, inputs[i]), inputs[i],
 				rpc.Dialog{User: t.User, Answers: answers.Answers, Progress: j.progress, Ask: answers.ask})
 			if o.ended != nil && answers.open == nil {
 				o.ended(out, err)
@@ -89,6 +97,10 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 	})
 	if err != nil {
 		return err
+	}
+	if o.lasting {
+		r.leaveTurn()
+		r.s.await(r.Context(), j.ended, longWait-pageWait)
 	}
 	// A second try is patient, because the first may have ended with a question that came too late.
 	if !r.awaitJob(j, o.patient || r.FormValue("again") != "") {

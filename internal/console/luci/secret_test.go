@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/admin/status"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -35,10 +34,8 @@ var planted = strings.NewReplacer(`<logging to_syslog="no"/>`, `<logging to_sysl
 func blab(answer *xmldoc.Element) {
 	const said = "refused fence-hush and mysql-hush; curl -u a:other-hush"
 	results := map[string]any{
-		"doctor":   []map[string]string{{"verdict": "problem", "text": said, "fix": said}},
-		"timeline": []status.Mark{{Text: said, Why: said}},
-		"cluster_proofs": client.Reply[[]api.ProofStatus]{Value: []api.ProofStatus{{Name: "n1", Proof: &api.Proof{
-			Answers: []api.DeviceAnswer{{Device: "zvm", Outcome: api.OutcomeFailed, Detail: said}}}}}},
+		"doctor":        []map[string]string{{"verdict": "problem", "text": said, "fix": said}},
+		"timeline":      []status.Mark{{Text: said, Why: said}},
 		"fence_history": []map[string]string{{"detail": said}},
 		"status": json.RawMessage(
 			`{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"config_version":1,

@@ -23,7 +23,7 @@ func TestNodesOfAnotherCluster(t *testing.T) {
 	before := theirs.file() + theirs.Asked()
 	b := c.as("eve", access.OfRole("owner")...).click("c").sees("n2 is not connected")
 	b.editWeb(restarts, "3").click("Submit").apply()
-	b.click("Nodes", "n2", "Reboot", "Reboot").sees("not connected")
+	b.click("Nodes", "n2", "Reboot").sees("cannot be reached")
 	b.click("Nodes", "n2", "Connect").enter(1, theirs, ricciPassword).click("Connect", "Trust and Continue").
 		sees("already knows this machine")
 	b.post(address("/cluster/c/delete", "at", `/cluster/clusternodes/clusternode[@name="n2"]`), nil).sees("Not Found")

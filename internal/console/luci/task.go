@@ -35,8 +35,6 @@ type task struct {
 	Transaction *transaction `json:"transaction,omitempty"`
 	// private keeps the words of the node off the pages, which all users of the cluster see.
 	private bool
-	// results are the answers of the steps when the task has ended. They are not kept.
-	results []ricci.Vars
 }
 
 // again is the request that has begun a task. To try again is to send it again, so the same permission, question and
@@ -132,7 +130,6 @@ func (c *cluster) follow(t task) task {
 		p := c.progress(t)
 		step, note := max(0, min(p.Step, len(t.Steps)-1)), c.drillNote(t)
 		if p.Done {
-			t.results = p.Results
 			c.conclude(t, p)
 			c.s.audit(auditEntry{User: t.User, Cluster: c.name, Action: "Finished: " + t.Title}, p.Err)
 			if p.Err == nil {
@@ -147,7 +144,6 @@ func (c *cluster) follow(t task) task {
 		c.s.warn("keep a task", c.store(func(r *record) {
 			if i := slices.IndexFunc(r.Tasks, func(o task) bool { return o.ID == t.ID }); i >= 0 {
 				r.Tasks[i] = t
-				r.Tasks[i].results = nil
 			}
 		}))
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/parallel"
@@ -66,8 +65,6 @@ type transaction struct {
 	Changes []string `json:"changes,omitempty"`
 	// Sum is the contentSum of the new configuration.
 	Sum string `json:"sum,omitempty"`
-	// Nodes has the node that each step removes.
-	Nodes []string `json:"nodes,omitempty"`
 }
 
 // contentSum stands for what a configuration says, whatever its version.
@@ -88,12 +85,7 @@ func (c *cluster) conclude(t task, end client.Progress) {
 	}
 	c.reload(t.Node)
 	applied := end.Err == nil || contentSum(c.snapshot().conf.Doc) == t.Transaction.Sum
-	removed := t.Transaction.Nodes
-	if end.Err != nil {
-		removed = removed[:max(0, min(end.Step, len(removed)))]
-	}
 	c.s.warn("note the end of a change", c.store(func(rec *record) {
-		rec.forget(removed)
 		rec.settle(t.User, t.Transaction.Changes, applied)
 	}))
 }
@@ -144,38 +136,6 @@ const (
 	errStillRunning = refusal("the cluster is still working on it, and the result is not known yet; " +
 		"luci shows it as a task until it has ended, and the history has the result")
 )
-
-// transact has a member carry out steps, and waits for their end. It returns the answers that there are.
-// A failure stays on all pages as a task, unless the user is still there to be told.
-func (r configChanges) transact(
-	title string, on *peer, what transaction, wait time.Duration, steps ...client.Step,
-) ([]ricci.Vars, error) {
-	t := r.scope.c.newTask(r.user.Name, title, steps)
-	t.Transaction = &what
-	end, err := r.scope.c.launch(r.Context(), t, on, steps)
-	if err != nil {
-		return nil, err
-	}
-	r.scope.leaveTurn()
-	if r.api != nil {
-		wait = longWait
-	}
-	over, stop := r.s.Env.Clock.After(wait)
-	defer stop()
-	select {
-	case t = <-end:
-	case <-over:
-		r.api.noteTask(t.ID, end)
-		return nil, errStillRunning
-	}
-	if t.Error == "" {
-		return t.results, nil
-	}
-	if r.connection.Err() == nil {
-		r.s.warn("forget a task", r.scope.c.dropTask(t.ID))
-	}
-	return t.results, errors.New(strings.TrimSuffix(t.Error, "."))
-}
 
 // submission is a new configuration on its way to the cluster.
 type submission struct {

@@ -45,14 +45,7 @@ systemctl() {
 	return 0
 }
 
-transient() {
-	[ "$1" = --version ] && return
-	while [ "${1#--}" != "$1" ]; do shift; done
-	setsid -f "$@" >>"$HAOBOX_ROOT/transient.err" 2>&1 </dev/null
-}
-
 case ${0##*/} in
-systemd-run) transient "$@" ;;
 systemctl) systemctl "$@" ;;
 unix_chkpwd) [ "$2" = chkexpiry ] || [ "$(tr -d '\0')" = "$RICCI_PASSWORD" ] || exit 7 ;;
 rpm) echo 1 ;;

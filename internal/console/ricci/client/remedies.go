@@ -34,9 +34,6 @@ func RestartDaemons() Step { return step("restarting the daemons", Module, "rest
 // RestoreConfig replaces the node's cluster.conf by the one that it runs with.
 func RestoreConfig() Step { return step("restoring cluster.conf", Module, "restore_conf") }
 
-// ChangeKey has a running cluster switch to a new key.
-func ChangeKey() Step { return step("changing the key", Module, "new_key") }
-
 // ResourceDefaults returns where the node's distribution keeps the files of servers.
 func (c *Client) ResourceDefaults(ctx context.Context) (d resource.Defaults, err error) {
 	err = c.askJSON(ctx, &d, "resource_defaults")

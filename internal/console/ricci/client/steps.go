@@ -34,7 +34,7 @@ func (c *Client) Run(ctx context.Context, steps ...Step) error {
 		return err
 	}
 	var p Progress
-	p.end(a.Batch)
+	_, p.Err = results(a.Batch)
 	return p.Err
 }
 
@@ -56,25 +56,6 @@ type Progress struct {
 	Step, Steps int
 	Done        bool
 	Err         error
-	// Results has the answers of the steps of a batch that is Done. Call.Result reads them.
-	Results []ricci.Vars
-}
-
-// end takes the results of a batch that has ended.
-func (p *Progress) end(b *ricci.Batch) {
-	_, p.Err = results(b)
-	if b == nil {
-		return
-	}
-	for i, m := range b.Modules {
-		for _, r := range m.Responses {
-			p.Results = append(p.Results, r.Vars)
-			if p.Err == nil {
-				p.Err = Failure(r.Function, r.Vars)
-				p.Step = i
-			}
-		}
-	}
 }
 
 // Progress asks about a batch of Start. A node reports the end only once; after
@@ -97,7 +78,7 @@ func (c *Client) Progress(ctx context.Context, id int) (Progress, error) {
 		p.Step-- // a reboot is marked as done before it begins
 	}
 	if p.Done {
-		p.end(a.Batch)
+		_, p.Err = results(a.Batch)
 	}
 	return p, nil
 }
@@ -122,11 +103,6 @@ func StartNode() Step { return step("joining the cluster", "cluster", "start_nod
 // StopNode leaves the cluster, and stays out of it after a boot.
 func StopNode() Step { return step("leaving the cluster", "cluster", "stop_node") }
 
-// StopNodeUntilBoot leaves the cluster without changing what happens at boot.
-func StopNodeUntilBoot() Step {
-	return step("leaving the cluster", "cluster", "stop_node", ricci.Bool("disable_services", false))
-}
-
 // DeleteNode is StopNode, and removes the node's cluster.conf.
 func DeleteNode() Step {
 	return step("removing the configuration", "cluster", "stop_node", ricci.Bool("purge_conf", true))
@@ -134,9 +110,6 @@ func DeleteNode() Step {
 
 // Reboot reboots the node. Use it with Start: Run would lose its connection.
 func Reboot() Step { return step("rebooting", "reboot", "reboot_now") }
-
-// FenceNode fences another node.
-func FenceNode(name string) Step { return step("fencing "+name, "cluster", "fence_node", node(name)) }
 
 // NewConfig returns version 1 of a cluster with one vote for each node.
 func NewConfig(cluster string, nodes []string) *xmldoc.Document {

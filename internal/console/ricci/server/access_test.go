@@ -374,17 +374,6 @@ func (d *door) visit(cert tls.Certificate, is trustLevel, password secret) {
 	}
 }
 
-// TestDescribeCall: the log has what a typed call does, whatever its client calls it.
-func TestDescribeCall(t *testing.T) {
-	t.Parallel()
-	call := ricci.Call{Function: "cluster_request", Vars: ricci.Vars{
-		ricci.String("json", `{"action":"disable","service":"db"}`), ricci.String("name", "freeze web"),
-	}}
-	if got := describeCall(call); got != ` name="disable db"` {
-		t.Errorf("the log has %s", got)
-	}
-}
-
 // TestAccess_EachFunction asks for each function of ricci(8) without being trusted.
 func TestAccess_EachFunction(t *testing.T) {
 	t.Parallel()

@@ -72,7 +72,7 @@ func (s *session) record(r *ricci.Request) {
 	for _, m := range r.Batch.Modules {
 		for _, c := range m.Requests {
 			if f := find(m.Name, c.Function); f != nil && (f.kind != readOnly || strings.HasPrefix(f.name, "get_")) {
-				s.l.Log.Infof("%v: %s/%s%s; %s", s.from, m.Name, c.Function, describeCall(c), who)
+				s.l.Log.Infof("%v: %s/%s%s; %s", s.from, m.Name, c.Function, describeArguments(c.Vars), who)
 			}
 		}
 	}

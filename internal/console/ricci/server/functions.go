@@ -90,7 +90,7 @@ func functions() []function {
 		{"storage", "enable_clustered_lvm", idempotent, shortLimit, lvmlockd(true)},
 		{"storage", "disable_clustered_lvm", idempotent, shortLimit, lvmlockd(false)},
 		{"reboot", "reboot_now", reboots, rebootLimit, nil},
-	}, slices.Concat(consoleFunctions(), callFunctions(), remedyFunctions())...)
+	}, slices.Concat(consoleFunctions(), remedyFunctions())...)
 }
 
 func find(module, name string) *function {
@@ -343,7 +343,17 @@ func (w *Worker) stopSample(ctx context.Context) error {
 	return w.systemctl(ctx, "disable", "--now", corosync)
 }
 
+func (w *Worker) checkStop(ctx context.Context) error {
+	if w.CheckStop == nil {
+		return nil
+	}
+	return w.CheckStop(ctx)
+}
+
 func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	if err := w.checkStop(ctx); err != nil {
+		return nil, err
+	}
 	if all, _ := in.Bool("cluster_shutdown"); all {
 		// The lock keeps services from moving to the nodes that stop last, and ends with the cluster.
 		// The original disables them, which here would outlast the next start (docs/adr/0058).

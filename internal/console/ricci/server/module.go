@@ -11,10 +11,8 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
-	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -33,12 +31,6 @@ type Node interface {
 	Facts(ctx context.Context) health.Facts
 	// Doctor returns what "haobox doctor" finds.
 	Doctor(ctx context.Context) ([]doctor.Finding, error)
-	// RemoveNode does what "haobox node remove" does.
-	RemoveNode(ctx context.Context, o client.RemovalOrder) (client.Removal, error)
-	// Lifecycle starts, stops or fences, as the commands of haobox do.
-	Lifecycle(ctx context.Context, o operate.LifecycleOrder) (operate.LifecycleResult, error)
-	// NewKey has the running cluster switch to a new key.
-	NewKey(ctx context.Context) (rollout.KeyChange, error)
 	// PrepareDrill and RunDrill are Prepare and Run of package drill.
 	PrepareDrill(ctx context.Context, r api.DrillRequest) (api.Drill, error)
 	RunDrill(ctx context.Context, r api.DrillRequest, progress func(api.Drill)) (api.Drill, error)

@@ -32,7 +32,6 @@ func remedyFunctions() []function {
 		{m, "join_fence_domain", idempotent, shortLimit, (*Worker).joinFenceDomain},
 		{m, "restart_daemons", atMostOnce, shortLimit, (*Worker).restartDaemons},
 		{m, "restore_conf", idempotent, shortLimit, (*Worker).restoreConf},
-		{m, "new_key", atMostOnce, slowLimit, (*Worker).newKey},
 		{m, "resource_defaults", readOnly, shortLimit, (*Worker).resourceDefaults},
 		{m, "get_report", readOnly, slowLimit, (*Worker).makeReport},
 		{m, "report_part", readOnly, shortLimit, (*Worker).reportPart},
@@ -64,14 +63,6 @@ func (w *Worker) restoreConf(ctx context.Context, _ ricci.Vars) (ricci.Vars, err
 		return nil, fmt.Errorf("read the active configuration: %w", err)
 	}
 	return nil, w.Rollout.Store(ctx, running.Doc, rollout.StoreOptions{})
-}
-
-func (w *Worker) newKey(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
-	change, err := w.Node.NewKey(ctx)
-	if err == nil && (change.Switched == 0 || len(change.Absent) > 0) {
-		err = errors.New(change.Report())
-	}
-	return nil, asCommand("haobox key", err)
 }
 
 func (w *Worker) resourceDefaults(context.Context, ricci.Vars) (ricci.Vars, error) {

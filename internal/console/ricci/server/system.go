@@ -106,6 +106,11 @@ func units(verb string) handler {
 		if len(todo) == 0 {
 			return nil, nil
 		}
+		if verb == "stop" && (slices.Contains(todo, target) || slices.Contains(todo, corosync)) {
+			if err := w.checkStop(ctx); err != nil {
+				return nil, err
+			}
+		}
 		return nil, w.systemctl(ctx, append([]string{verb}, todo...)...)
 	}
 }

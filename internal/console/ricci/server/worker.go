@@ -64,6 +64,8 @@ type Worker struct {
 	Dir string
 	// Fence fences another node. It returns nil only if that node is off.
 	Fence func(ctx context.Context, node string) error
+	// CheckStop fails if this node would leave services running when its cluster stops. It may be nil.
+	CheckStop func(ctx context.Context) error
 	// Hello says what this node is.
 	Hello func() ricci.Hello
 	// Status is the answer to cluster/status.
@@ -360,7 +362,7 @@ func (w *Worker) run(ctx context.Context, j *job) {
 		for _, c := range m.Requests {
 			f := find(m.Name, c.Function)
 			var a ricci.Response
-			what := describeCall(c)
+			what := describeArguments(c.Vars)
 			if f != nil && f.kind != readOnly {
 				w.Log.Infof("batch %d: %s: %s%s: begins; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
 			}
@@ -412,6 +414,9 @@ func (w *Worker) run(ctx context.Context, j *job) {
 // reboot writes down that the machine has rebooted, and then has it do so: the
 // batch goes on after the boot, and no batch reboots a machine again and again.
 func (w *Worker) reboot(ctx context.Context, j *job, at int, c ricci.Call) ricci.Response {
+	if err := w.checkStop(ctx); err != nil {
+		return failure(c, err)
+	}
 	done := ricci.Response{Sequence: c.Sequence, Function: c.Function, Vars: ricci.Vars{ricci.Bool("success", true)}}
 	w.mu.Lock()
 	m := &j.batch.Modules[at]

@@ -14,9 +14,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/admin/lifecycle"
-	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/retire"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -25,7 +23,6 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -54,6 +51,7 @@ func (m *machine) worker(log server.Log) *server.Worker {
 	return &server.Worker{
 		Env: m.env, Log: log, Dir: truststore.QueueDir, Rollout: m.rollout, Embedded: !localnode.OnCorosync(m.env),
 		Node: m, Fence: m.fence, Hello: m.hello, Status: m.status, LockConfig: m.lockConfig,
+		CheckStop: lifecycle.Handlers{Node: operate.Local{Node: m.rollout}}.CheckStop,
 	}
 }
 
@@ -80,37 +78,6 @@ func (m *machine) endExamination(questions *sync.WaitGroup) {
 	questions.Wait()
 	<-m.examinations
 	debug.FreeOSMemory() // The worker is at rest for most of its life.
-}
-
-// RemoveNode does what "haobox node remove" does. The client has asked its user, or only wants the plan.
-func (m *machine) RemoveNode(ctx context.Context, o client.RemovalOrder) (out client.Removal, err error) {
-	errChecked := errors.New("only checked")
-	c := retire.Cluster{
-		Local: operate.Local{Node: m.rollout}, Progress: func(string) {}, MoveLimit: maintenance.DefaultMoveLimit,
-		Confirm: func(plan []string) error {
-			out.Plan = plan
-			if o.Options.Check {
-				return errChecked
-			}
-			return nil
-		},
-	}
-	r, err := c.Remove(ctx, o.Node, o.Options)
-	if errors.Is(err, errChecked) {
-		return out, nil
-	}
-	out.Wiped, out.Passwords = len(r.Wiped) > 0, r.Passwords
-	out.Done, out.Notes, out.Left = r.Done, r.Notes, r.Left
-	return out, err
-}
-
-// Lifecycle starts, stops or fences. The client has asked its user, and the order has that person's word.
-func (m *machine) Lifecycle(ctx context.Context, o operate.LifecycleOrder) (operate.LifecycleResult, error) {
-	return lifecycle.Cluster{
-		Local: operate.Local{Node: m.rollout}, Progress: func(string) {},
-		Confirm:    func([]string) error { return nil },
-		ConfirmOff: func(string) error { return errors.New("nobody has confirmed it") },
-	}.Do(ctx, o)
 }
 
 // Name returns this node's name in conf, or "".

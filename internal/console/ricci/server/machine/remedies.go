@@ -7,13 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 )
-
-// NewKey has all nodes switch to a new key. It refuses while one of them is down.
-func (m *machine) NewKey(ctx context.Context) (rollout.KeyChange, error) {
-	return m.rollout.NewKey(ctx, false)
-}
 
 // PrepareDrill returns what RunDrill would do now.
 func (m *machine) PrepareDrill(ctx context.Context, r api.DrillRequest) (api.Drill, error) {

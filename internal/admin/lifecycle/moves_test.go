@@ -1,6 +1,6 @@
 //go:build linux
 
-package retire
+package lifecycle
 
 import (
 	"strings"
@@ -39,10 +39,10 @@ func TestPlanMoves_FailedOnOfflineNode(t *testing.T) {
 		Nodes:    []api.Node{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
 		Services: []api.Service{{Name: "service:web", State: api.ServiceFailed, LastOwner: 2}},
 	}
-	if _, err := (Cluster{}).planMoves(t.Context(), st, st.Node("n1")); err != nil {
+	if _, err := (job{}).planMoves(t.Context(), st, st.Node("n1")); err != nil {
 		t.Errorf("another node: %v", err)
 	}
-	_, err := Cluster{}.planMoves(t.Context(), st, st.Node("n2"))
+	_, err := job{}.planMoves(t.Context(), st, st.Node("n2"))
 	if err == nil || !strings.Contains(err.Error(), "web has failed on n2") {
 		t.Errorf("the node of the failure: %v", err)
 	}

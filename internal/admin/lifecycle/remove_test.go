@@ -1,6 +1,6 @@
 //go:build linux
 
-package retire_test
+package lifecycle_test
 
 import (
 	"context"
@@ -51,7 +51,6 @@ func start(t *testing.T, text string, count int) (nodes []*nodetest.Node) {
 	for k := 1; k <= count; k++ {
 		n := network.Add(fmt.Sprint("n", k), text)
 		n.StopListener()
-		n.Write("/run/systemd/system/.exists", "")
 		n.Write("/usr/sbin/fence_test", agent)
 		// Without a key, each exchange makes a secret of the password, which costs time on purpose.
 		n.Write(corosyncconf.KeyPath, strings.Repeat("k", 256))
@@ -100,7 +99,7 @@ func expectWiped(t *testing.T, n *nodetest.Node) {
 	t.Helper()
 	state, _ := filepath.Glob(n.Root + "/var/lib/haobox/*.*") // The pattern is right.
 	if n.Read(config.Path)+n.Read(config.RunningPath) != "" || state != nil || n.Runs("web") || n.Runs("db") {
-		t.Errorf("%s is not wiped: %v\n%s", n.Name, state, n.Read("/transient.err"))
+		t.Errorf("%s is not wiped: %v", n.Name, state)
 	}
 }
 
@@ -125,7 +124,6 @@ func TestRemove_RunningNode(t *testing.T) {
 		t.Error("a refusal has touched web")
 	}
 
-	expect(t, n1, "retire 3", `^2: `)
 	// The embedded engine cannot change a key, which is a failure until it is mended.
 	expect(t, n1, "node remove n3 --yes", `^1: .*n3 is removed, but .*the cluster keeps its key.*haobox key`)
 	expectWiped(t, n3)
@@ -133,11 +131,12 @@ func TestRemove_RunningNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expect(t, n1, "node remove n3 --yes", `^0: .*n3 is removed, and no longer trusted.* fencedevice pdu: passwd`)
+	// The record tells any member what is left to do.
+	expect(t, n2, "node remove n3 --yes", `^0: .*n3 is removed, and no longer trusted.* fencedevice pdu: passwd`)
 	if text := n2.Read(config.RunningPath); strings.Contains(text, `"n3"`) || !strings.Contains(text, `two_node="1"`) {
 		t.Errorf("n2 runs with %s", text)
 	}
-	expect(t, n2, "node remove n3 --yes --json", `^0: \{ "changed": false`)
+	expect(t, n1, "node remove n3 --yes --json", `^0: \{ "changed": false`)
 }
 
 func TestRemove_LastButOne(t *testing.T) {

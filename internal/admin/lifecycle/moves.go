@@ -2,36 +2,35 @@
 
 // This file predicts what happens to the services when a node goes, and waits until it has happened.
 
-package retire
+package lifecycle
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // moves are the services that must run again after a node has gone.
 type moves struct {
-	From     string   `json:"from"`
-	Services []string `json:"services"`
+	From     string
+	Services []string
 	// lines describe all that happens to services, for a person.
 	lines []string
 }
 
 // predict asks rgmanager what follows from an event of "haobox plan" on a node.
-func (c Cluster) predict(ctx context.Context, st *api.Status, event, node string) (m moves, err error) {
+func (j job) predict(ctx context.Context, st *api.Status, event, node string) (m moves, err error) {
 	m.From = node
 	if n := st.Node(node); n == nil || !n.RGManager || !st.Quorate {
 		return m, nil
 	}
-	plan, err := c.Predict(ctx, event+" "+node)
+	plan, err := j.daemons().Plan(ctx, event+" "+node)
 	if err != nil {
 		return m, fmt.Errorf("ask rgmanager what would move: %w", err)
 	}
@@ -71,59 +70,43 @@ func movesOf(st *api.Status, plan api.Plan, node string) moves {
 	return m
 }
 
-// pending returns those of the services that are not running on another node yet.
-func (m moves) pending(ctx context.Context, daemons api.Client) ([]string, error) {
-	st, err := daemons.Status(ctx)
-	if err != nil {
-		return nil, err
+// statusOf returns what rgmanager knows on the first of some other nodes that answers, or without any on this one.
+func (j job) statusOf(ctx context.Context, nodes []string) (st *api.Status, err error) {
+	if nodes == nil {
+		return j.Status(ctx)
 	}
-	return slices.DeleteFunc(slices.Clone(m.Services), func(name string) bool {
-		s := st.Service(name)
-		return s != nil && s.State == api.ServiceStarted && s.Awaited() == "" && s.OwnerName != m.From
-	}), nil
-}
-
-// askPending is pending for a node whose own rgmanager has ended. It asks the other members.
-func (w *memberGroup) askPending(ctx context.Context, others []string, m moves) (pending []string, err error) {
-	replies, err := w.send(ctx, order{Check: true, Moves: &m}, others)
-	if err != nil {
-		return nil, err
-	}
-	for _, reply := range replies {
-		if reply.Err == nil && json.Unmarshal(reply.Data, &pending) == nil {
-			return pending, nil
+	for _, name := range nodes {
+		st, err = operate.GetStatus.Call(ctx, j.peers().Node(name), rpc.None{})
+		if err == nil {
+			break
 		}
 	}
-	return nil, errors.New("no other member answers")
+	return st, err
 }
 
-// awaitMoves waits until each service has been seen running on another node.
-func (c Cluster) awaitMoves(ctx context.Context, m moves, pending func(moves) ([]string, error)) error {
+// awaitMoves waits until each service has been seen running on another node. A node that has stopped itself names the
+// members to ask.
+func (j job) awaitMoves(ctx context.Context, m moves, ask ...string) error {
 	if len(m.Services) == 0 {
 		return nil
 	}
-	err := c.await(ctx, c.MoveLimit, func() string {
-		left, err := pending(m)
-		switch {
-		case err != nil:
-			return fmt.Sprintf("it is unknown whether its services run elsewhere: %v", err)
-		case len(left) == 0:
-			return ""
+	err := j.await(ctx, j.limit, func() (string, error) {
+		st, err := j.statusOf(ctx, ask)
+		if err != nil {
+			return fmt.Sprintf("it is unknown whether its services run elsewhere: %v", err), nil
 		}
-		m.Services = left
-		return fmt.Sprintf(`%s is not running: "haobox why %[1]s" on a member tells more`, status.Short(left[0]))
+		m.Services = slices.DeleteFunc(m.Services, func(name string) bool {
+			s := st.Service(name)
+			return s != nil && s.State == api.ServiceStarted && s.Awaited() == "" && s.OwnerName != m.From
+		})
+		if len(m.Services) == 0 {
+			return "", nil
+		}
+		name := status.Short(m.Services[0])
+		return fmt.Sprintf(`%s is not running: "haobox why %[1]s" on a member tells more`, name), nil
 	})
 	if err != nil {
 		return fmt.Errorf("%s is out of the cluster, but %w", m.From, err)
 	}
 	return nil
-}
-
-// answerPending is the other side of askPending.
-func answerPending(ctx context.Context, env platform.Env, m moves) ([]byte, error) {
-	pending, err := m.pending(ctx, api.NewClient(env.FS))
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(pending)
 }

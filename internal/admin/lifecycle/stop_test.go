@@ -1,6 +1,6 @@
 //go:build linux
 
-package retire_test
+package lifecycle_test
 
 import (
 	"strings"
@@ -37,6 +37,7 @@ func TestStop(t *testing.T) {
 	if n1.Runs("web") || n2.Runs("web") || n2.Runs("db") || starts() != before {
 		t.Error("a service is running, or has moved")
 	}
+	expect(t, n3, "start", `^0: .*its services are running`)
 }
 
 // An interrupted stop leaves the services locked and stopped.
@@ -63,4 +64,11 @@ func TestStartAlone_NeedsEvidence(t *testing.T) {
 	expect(t, n1, "start --alone", `^1: .*goes on without n2, n3.*nothing was done`)
 	expect(t, n1, "start --alone --yes", `^1: .*n2 could not be fenced.*--confirm-off n2$`)
 	expect(t, n1, "start --alone --yes --confirm-off n2", `^1: .*--confirm-off n3$`)
+	cmd := n1.Command(t.Context(), "haobox", "start", "--alone")
+	cmd.Stdin = strings.NewReader("y\nn2\nyes\n")
+	out, err := cmd.CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "If n3 is still running") ||
+		!strings.Contains(string(out), "nobody has confirmed") {
+		t.Errorf("only its name may confirm that a node is off: %v, %s", err, out)
+	}
 }

@@ -1,0 +1,104 @@
+// This file has the commands that remove or replace a node, and that destroy the cluster.
+
+package haobox
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/admin/lifecycle"
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// retireCommands makes those commands.
+type retireCommands struct{ connection }
+
+// destroy is "haobox destroy": the end of a cluster.
+func (rc retireCommands) destroy() *cli.Command {
+	return rc.remote(&cli.Command{
+		Name: "destroy", Usage: "stop all services and remove the cluster from all nodes",
+		Description: "Asks first, and keeps a backup on this machine. The data of the services stays.\n" +
+			"Afterwards each machine is ready for \"haobox init\", \"haobox join\" or \"haobox restore\".",
+		Flags: []cli.Flag{
+			jsonFlag(), yesFlag(), moveLimitFlag("how long to wait until a service has stopped"),
+			&cli.BoolFlag{Name: "local", Usage: "only on this machine, such as one that was off when it was removed"},
+		},
+		Action: action(0, 0, rc.destroyCluster),
+	})
+}
+
+// printRetirement prints a result, even one that has left something to do. done is its first line.
+func (rc retireCommands) printRetirement(c *cli.Context, r lifecycle.Retirement, failure error, done string) error {
+	if failure != nil && r.Left == nil {
+		return failure
+	}
+	r.Node, r.Done = "", nil // These are for luci.
+	lines := append([]string{done}, r.Notes...)
+	if r.Passwords != nil {
+		lines = append(lines,
+			"Change these passwords, which that machine has known:\n  "+strings.Join(r.Passwords, "\n  "))
+	}
+	if r.Backup != "" {
+		lines = append(lines, fmt.Sprintf(`"haobox restore %s" brings it back. That file has its secrets.`, r.Backup))
+	}
+	if r.Join != "" {
+		lines = append(lines, "On the new machine, run:", r.Join)
+	}
+	return cmp.Or(rc.result(c, r, strings.Join(lines, "\n")+"\n"), failure)
+}
+
+// moveWait returns the value of moveLimitFlag, which may be its default.
+func moveWait(c *cli.Context) operate.Waiting {
+	return operate.Waiting{WaitSeconds: new(c.Duration("wait").Seconds())}
+}
+
+func removalRequest(c *cli.Context) lifecycle.RemovalRequest {
+	return lifecycle.RemovalRequest{Node: c.Args().First(), Waiting: moveWait(c)}
+}
+
+func (rc retireCommands) removeNode(c *cli.Context) error {
+	in := removalRequest(c)
+	r, err := callLong(c, rc.connection, lifecycle.RemoveNode, in)
+	done := in.Node + " is removed, and no longer trusted."
+	switch {
+	case !r.Changed:
+		done = in.Node + " was removed before."
+	case r.Left != nil:
+		done = in.Node + " is removed, but not all trust in it has ended."
+	}
+	return rc.printRetirement(c, r, err, done)
+}
+
+func (rc retireCommands) replaceNode(c *cli.Context) error {
+	in := removalRequest(c)
+	r, err := callLong(c, rc.connection, lifecycle.ReplaceNode, in)
+	done := " is out. The new machine needs its name and address, and must answer to its fence entry."
+	if r.Left != nil {
+		done = " has left, but is still trusted. Fix that, and repeat this command."
+	}
+	return rc.printRetirement(c, r, err, "The old "+in.Node+done)
+}
+
+func (rc retireCommands) destroyCluster(c *cli.Context) (err error) {
+	var r lifecycle.Retirement
+	wiped := "this machine"
+	if c.Bool("local") {
+		r, err = call(c, rc.connection, lifecycle.DestroyLocal, rpc.None{})
+	} else {
+		in := lifecycle.Destruction{ClusterRequest: lifecycle.ClusterRequest{Waiting: moveWait(c)}}
+		r, err = callLong(c, rc.connection, lifecycle.Destroy, in)
+		wiped = strings.Join(r.Wiped, ", ")
+	}
+	done := "The cluster is gone from " + wiped + "."
+	switch {
+	case !r.Changed:
+		done = "This machine belongs to no cluster."
+	case wiped == "":
+		done = "The services are stopped, but no node is wiped."
+	}
+	return rc.printRetirement(c, r, err, done)
+}

@@ -1,0 +1,164 @@
+// This file is the part of each member.
+
+package rekey
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+// These are the operations that the leader calls on each member. All may be repeated.
+var (
+	Stage = rpc.Operation[Secret, rpc.None]{
+		Name: "key.stage", Permission: access.Root, Summary: "Keep a new key beside the one in use.",
+	}
+	Discard = rpc.Operation[Staged, rpc.None]{
+		Name: "key.discard", Permission: access.Root, Summary: "Remove the staged key.",
+	}
+	Install = rpc.Operation[Staged, rpc.None]{
+		Name: "key.install", Permission: access.Root, Summary: "Install the staged key for corosync's next reload.",
+	}
+	Await = rpc.Operation[Ring, rpc.None]{
+		Name: "key.await", Permission: access.Root, Limit: rpc.WaitLimit,
+		Summary: "Wait until corosync talks to all members with the new key.",
+	}
+)
+
+// Secret is the input of Stage.
+type Secret struct {
+	Key []byte `json:"key"`
+}
+
+// Target implements rpc.Targeted.
+func (in Secret) Target() string { return idOf(in.Key) }
+
+// Staged is the input of Discard and Install.
+type Staged struct {
+	// ID identifies the key, so that a late call cannot act on that of another change.
+	ID string `json:"id"`
+}
+
+// Target implements rpc.Targeted.
+func (in Staged) Target() string { return in.ID }
+
+// Ring is the input of Await.
+type Ring struct {
+	// Nodes have all installed the key.
+	Nodes []string `json:"nodes"`
+}
+
+// Target implements rpc.Targeted.
+func (in Ring) Target() string { return strings.Join(in.Nodes, ", ") }
+
+// idOf returns a name for a key that reveals nothing about it.
+func idOf(key []byte) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256(append([]byte("haobox key ID "), key...)))
+}
+
+func (h Handlers) holds(file, id string) bool {
+	key, err := h.Node.Env.FS.ReadFile(file)
+	return err == nil && idOf(key) == id
+}
+
+func write(env platform.Env, file string, key []byte) error {
+	if err := env.FS.MkdirAll(path.Dir(file), 0o755); err != nil {
+		return err
+	}
+	return env.FS.WriteFile(file, key, 0o400)
+}
+
+// Stage keeps a key beside the one in use. From now on this node accepts both from its peers.
+func (h Handlers) Stage(_ context.Context, in Secret) (none rpc.None, err error) {
+	if len(in.Key) != keySize {
+		return none, fmt.Errorf("the new key has %d bytes instead of %d", len(in.Key), keySize)
+	}
+	return none, write(h.Node.Env, localnode.StagedKeyPath, in.Key)
+}
+
+// Discard removes the staged key.
+func (h Handlers) Discard(_ context.Context, in Staged) (none rpc.None, err error) {
+	if h.holds(localnode.StagedKeyPath, in.ID) {
+		err = h.Node.Env.FS.Remove(localnode.StagedKeyPath)
+	}
+	return none, err
+}
+
+// Install replaces the key file, and writes a matching corosync.conf. corosync keeps the old key until it reloads.
+func (h Handlers) Install(ctx context.Context, in Staged) (none rpc.None, err error) {
+	if h.holds(localnode.StagedKeyPath, in.ID) {
+		err = h.Node.Env.FS.Rename(localnode.StagedKeyPath, corosyncconf.KeyPath)
+	} else if !h.holds(corosyncconf.KeyPath, in.ID) {
+		err = fmt.Errorf("it does not have the new key: copy %s there from a node that has it", corosyncconf.KeyPath)
+	}
+	if err != nil {
+		return none, err
+	}
+	return none, h.Node.RewriteCorosync(ctx)
+}
+
+// Await waits after the reload until the token passes through all nodes. A corosync that has missed the reload could
+// never read the others again, so Await reloads it in each ring that lacks one of them, even if the leader is lost.
+func (h Handlers) Await(ctx context.Context, in Ring) (none rpc.None, err error) {
+	limit, err := switchLimit(h.Node.Env)
+	if err != nil {
+		return none, err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	defer cancel()
+	var reloaded cluster.RingID
+	for range platform.Poll(ctx, h.Node.Env.Clock, retryPause, platform.NoLimit) {
+		ring, err := workingRing(ctx)
+		if err != nil || containsAll(namesIn(ring), in.Nodes) {
+			return none, err
+		}
+		if ring.Ring != reloaded && h.Node.ReloadCorosync(ctx) == nil {
+			reloaded = ring.Ring
+		}
+	}
+	return none, fmt.Errorf("its ring still lacks a node after %v", limit)
+}
+
+// workingRing returns this node's ring after the token has gone round several times. corosync reports the old members
+// until the token is lost, so only a message that comes back shows that the ring works.
+func workingRing(ctx context.Context) (ring cluster.Status, err error) {
+	// corosync's switch takes three turns of the token, and each message waits for at least one.
+	const rounds = 5
+	e, err := engine.OpenCorosync(ctx, corosync.Config{})
+	if err != nil {
+		return ring, err
+	}
+	defer e.Close()
+	back := make(chan struct{}, rounds)
+	g, err := e.Join("haobox:echo:"+rand.Text()[:8], func(ev cluster.Event) {
+		if _, is := ev.(cluster.Message); is && len(back) < rounds {
+			back <- struct{}{}
+		}
+	})
+	if err != nil {
+		return ring, err
+	}
+	for range rounds {
+		if err := g.Send([]byte("echo")); err != nil {
+			return ring, err
+		}
+		select {
+		case <-back:
+		case <-ctx.Done():
+			return ring, fmt.Errorf("wait for corosync's token: %w", ctx.Err())
+		}
+	}
+	return e.Status(ctx)
+}
