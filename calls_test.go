@@ -24,7 +24,7 @@ var hostNameReaders = map[string]string{
 	"internal/admin/setup":                          "a new node is named after its host",
 	"internal/cluster/localnode":                    "LocalName",
 	"internal/cluster/rollout/names.go":             "the search by which a node gets its name when it starts",
-	"internal/console/luci/drill.go":                "luci's machine need not be a node",
+	"internal/console/luci/forward.go":              "luci's machine need not be a node",
 	"internal/console/luci/hostcert":                "the name in a certificate",
 	"internal/console/luci/machine":                 "luci's URL",
 	"internal/console/ricci/identity":               "the name in a certificate",

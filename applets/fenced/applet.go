@@ -15,7 +15,6 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
@@ -66,9 +65,6 @@ func serve(ctx context.Context, env platform.Env, args []string, o options) erro
 	o.debug = o.debug || env.Getenv("FENCED_DEBUG") != ""
 	o.foreground = o.foreground || o.AfterStop
 	o.Version, o.Drivers = cmdline.SuiteVersion, hypervisor.Drivers()
-	o.ChannelUsers = []machine.ChannelUser{
-		drill.Member{},
-	}
 	if o.AfterStop && !machine.StopUnfinished(ctx) {
 		return nil
 	}

@@ -1,11 +1,9 @@
 package haobox
 
 import (
+	"cmp"
 	"fmt"
-	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"text/tabwriter"
 	"time"
 
@@ -39,9 +37,9 @@ func (dc drillCommand) drill() *cli.Command {
 }
 
 // drillRequest reads the command line.
-func (dc drillCommand) drillRequest(c *cli.Context) (api.DrillRequest, error) {
-	r := api.DrillRequest{
-		Service: c.Args().First(), Node: c.String("node"), URL: c.String("url"), By: dc.requester(),
+func (dc drillCommand) drillRequest(c *cli.Context) (drill.Request, error) {
+	r := drill.Request{
+		Service: c.Args().First(), Node: c.String("node"), URL: c.String("url"),
 		TimeoutSeconds: int(c.Duration("timeout") / time.Second),
 	}
 	if c.IsSet("steps") {
@@ -49,7 +47,7 @@ func (dc drillCommand) drillRequest(c *cli.Context) (api.DrillRequest, error) {
 			r.Steps = append(r.Steps, api.DrillStep(strings.TrimSpace(step)))
 		}
 	}
-	switch err := drill.Check(r); {
+	switch err := r.Check(); {
 	case r.TimeoutSeconds < 1:
 		return r, usage(c, "--timeout must be at least 1s")
 	case err != nil:
@@ -65,42 +63,24 @@ func (dc drillCommand) runDrill(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	leader, err := dc.drillLeader(c)
-	if err != nil {
-		return err
-	}
 	if c.Bool("forget") {
-		if err := leader.ForgetDrills(c.Context, r.Service); err != nil {
-			return failed(c, err)
+		if _, err := call(c, dc.connection, drill.Forget, drill.Selection{Service: r.Service}); err != nil {
+			return err
 		}
 		return dc.result(c, map[string]string{"forgotten": r.Service}, "The drills of "+r.Service+" are forgotten.\n")
 	}
-	plan, err := leader.PrepareDrill(c.Context, r)
-	if err != nil {
-		return failed(c, err)
-	}
-	text := "The drill of " + plan.Service + ":\n  " + strings.Join(plan.Plan, "\n  ")
 	if c.Bool("check") {
-		return dc.result(c, plan, text+"\n")
-	}
-	dc.progress(text)
-	if err := dc.confirm(c, "This interrupts "+plan.Service+". Go on?"); err != nil {
-		return err
-	}
-	_ = os.Chdir("/") // The present folder may be on a disk that has to move.
-	// Ctrl-C also ends the reader of a pipe, and the drill must outlive that.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	r.Service, r.Node = plan.Service, plan.Victim
-	said := 0
-	result, err := leader.RunDrill(c.Context, dc.env.Clock, r, func(d api.Drill) {
-		for ; said < len(d.Log); said++ {
-			dc.progress(d.Log[said])
+		plan, err := call(c, dc.connection, drill.Plan, r)
+		if err != nil {
+			return err
 		}
-	})
-	if err := dc.result(c, result, drillText(result)); err != nil {
+		return dc.result(c, plan, strings.Join(drill.Lines(plan), "\n")+"\n")
+	}
+	result, err := callLong(c, dc.connection, drill.Run, r)
+	if !result.Done {
 		return err
 	}
-	return failed(c, err)
+	return cmp.Or(dc.result(c, result, drillText(result)), err)
 }
 
 // drillText is the table of what the client saw.

@@ -5,7 +5,6 @@ package haobox
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -14,13 +13,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/console/remote"
 	"github.com/haobox/haobox/internal/util/rpc"
-	"github.com/haobox/haobox/platform"
 )
 
 // machineFreeCommands have nothing to do with a real cluster, so HAOBOX_SERVER does not hinder them.
@@ -143,36 +140,6 @@ func (cn connection) readOption(file string) ([]byte, error) {
 	}
 	text, err := cn.env.FS.ReadFile(file)
 	return append([]byte{}, text...), err
-}
-
-// drillLeader leads drills: this node, or one that luci chooses.
-type drillLeader interface {
-	PrepareDrill(ctx context.Context, r api.DrillRequest) (api.Drill, error)
-	RunDrill(ctx context.Context, clock platform.Clock, r api.DrillRequest, news func(api.Drill)) (api.Drill, error)
-	ForgetDrills(ctx context.Context, service string) error
-}
-
-func (cn connection) drillLeader(c *cli.Context) (drillLeader, error) {
-	if cn.server.cluster == nil {
-		return localLeader{cn.daemons(), cn.env}, nil
-	}
-	_, err := cn.endpoint(c)
-	return cn.server.cluster, err
-}
-
-type localLeader struct {
-	api.Client
-	env platform.Env
-}
-
-func (l localLeader) PrepareDrill(ctx context.Context, r api.DrillRequest) (api.Drill, error) {
-	return drill.Prepare(ctx, l.env, r)
-}
-
-func (l localLeader) RunDrill(
-	ctx context.Context, _ platform.Clock, r api.DrillRequest, news func(api.Drill),
-) (api.Drill, error) {
-	return drill.Run(ctx, l.env, r, news)
 }
 
 // withOperator returns an action that has between least and most operands, and works on this node's services.

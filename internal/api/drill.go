@@ -23,22 +23,6 @@ const (
 // DrillSteps returns all steps, in the order in which a drill takes them.
 func DrillSteps() []DrillStep { return []DrillStep{DrillMove, DrillKill, DrillFence} }
 
-// DrillRequest asks for a drill.
-type DrillRequest struct {
-	// Service may be "" if only one service runs.
-	Service string `json:"service,omitempty"`
-	// Steps are those to take. Without any, the drill takes all that fit the service.
-	Steps []DrillStep `json:"steps,omitempty"`
-	// Node is the node to fence. With "" the drill chooses one.
-	Node string `json:"node,omitempty"`
-	// URL is what the client asks: http://, https://, tcp://HOST:PORT or ping://HOST. With "" the drill finds out.
-	URL string `json:"url,omitempty"`
-	// TimeoutSeconds bounds each wait. 0 means ten minutes.
-	TimeoutSeconds int `json:"timeout_seconds,omitempty"`
-	// By names the person, for the logs and the proof.
-	By string `json:"by,omitempty"`
-}
-
 // Drill is a drill that is planned, under way or over.
 type Drill struct {
 	// Service is the name without "service:".

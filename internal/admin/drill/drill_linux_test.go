@@ -66,7 +66,7 @@ type machine struct {
 }
 
 func (m *machine) boot() {
-	m.daemons = []*cmdtest.Daemon{m.Start("fenced", "-D", "--join"), m.Start("rgmanager", "-f")}
+	m.daemons = []*cmdtest.Daemon{m.Start("fenced", "-D", "--join"), m.Start("rgmanager", "-f"), m.Worker()}
 }
 
 // serverPID returns the process of the service, or 0.
@@ -138,6 +138,27 @@ func (m *machine) drill(t *testing.T, each func(string, *exec.Cmd), args ...stri
 		t.Fatalf("the drill has ended with %v, and printed %q", err, &out)
 	}
 	return d
+}
+
+// breakDrill starts a drill, and causes a fault when a line of its progress begins with a text.
+func (m *machine) breakDrill(t *testing.T, at string, fault func(*exec.Cmd)) {
+	t.Helper()
+	cmd := m.Command("haobox", "drill", "--yes", "--steps", "move,kill")
+	progress, err := cmd.StderrPipe()
+	if err = errors.Join(err, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	reached := false
+	for lines := bufio.NewScanner(progress); lines.Scan(); {
+		t.Log(lines.Text())
+		if strings.HasPrefix(lines.Text(), at) {
+			reached = true
+			fault(cmd)
+		}
+	}
+	if err := cmd.Wait(); err == nil || !reached {
+		t.Fatalf("the command has ended with %v; it has printed %q: %v", err, at, reached)
+	}
 }
 
 func (m *machine) refuses(t *testing.T, status int, text string, args ...string) {
@@ -223,4 +244,16 @@ func TestRun(t *testing.T) {
 	n2.Await("ago: move passed (outage", "haobox", "status")
 	n2.Must("haobox", "drill", "--forget", "web")
 	n1.proofs(t, "")
+
+	t.Log("a drill survives its caller")
+	n1.breakDrill(t, "Moving web", func(cmd *exec.Cmd) { _ = cmd.Process.Kill() })
+	n2.Must("haobox", "operation", "follow")
+	n2.proofs(t, "move=true kill=true")
+
+	t.Log("after the loss of its leader, another member puts the service back")
+	n1.breakDrill(t, "Killing web", func(*exec.Cmd) { n1.Worker().Signal(syscall.SIGKILL) })
+	out, err := n2.Command("haobox", "operation", "follow").CombinedOutput()
+	if err == nil || n1.serverPID() == 0 {
+		t.Errorf("the drill has ended with %v, and the process on n1 is %d:\n%s", err, n1.serverPID(), out)
+	}
 }

@@ -8,16 +8,18 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/suggest"
 	"github.com/haobox/haobox/platform"
 )
@@ -28,66 +30,76 @@ const (
 	settleLimit = 30 * time.Second
 )
 
-// drill is one drill, on the node that leads it.
+// drill is the state of a drill. The runner records the exported fields, with which a later leader can put the service
+// back. The request and the client stay with the first leader, because a URL may contain a secret.
 type drill struct {
-	// Drill is what the caller gets to see. mu guards Log.
 	api.Drill
-	mu       sync.Mutex
-	progress func(api.Drill)
+	// FullName is that of the service, and Home is the node on which it ran at first.
+	FullName string `json:"full_name"`
+	Home     string `json:"home"`
+	// Faults are the steps to take.
+	Faults []api.DrillStep `json:"faults"`
+	// Limit bounds each wait.
+	Limit time.Duration `json:"limit"`
+	// Began and By go into each result.
+	Began time.Time `json:"began"`
+	By    string    `json:"by"`
 
 	env     platform.Env
-	conf    *config.Config
 	daemons api.Client
-	request api.DrillRequest
-	limit   time.Duration
-	began   time.Time
+	// run is nil while the drill is only planned.
+	run *runner.Run
+	// returned says that this leader has tried to put the service back.
+	returned bool
 
-	// service is the full name.
-	service string
-	// local is this node, home is where the service ran at first, and away is where the first step moves it.
-	local, home, away string
-	steps             []api.DrillStep
+	conf    *config.Config
+	request Request
+	// local is this node, and away is where the first step moves the service.
+	local, away string
 	// target is nil if there is no client.
 	target *Target
 }
 
-// Prepare returns what Run would do now, or why it would refuse. It changes nothing.
-func Prepare(ctx context.Context, env platform.Env, r api.DrillRequest) (api.Drill, error) {
-	d, release, err := open(ctx, env, r)
-	if err != nil {
-		return api.Drill{}, err
-	}
-	release() // Nobody is kept out while a person thinks.
-	err = d.plan(ctx)
-	return d.Drill, err
-}
-
-// open takes the cluster's lock.
-func open(ctx context.Context, env platform.Env, r api.DrillRequest) (d *drill, release func(), err error) {
-	if err := Check(r); err != nil {
-		return nil, nil, err
-	}
-	d = &drill{
+// open finds the service of a request.
+func open(ctx context.Context, env platform.Env, r Request) (drill, error) {
+	d := drill{
 		Drill: api.Drill{Plan: []string{}, Log: []string{}, Steps: []api.DrillResult{}},
-		env:   env, daemons: api.NewClient(env.FS), request: r, began: env.Clock.Now(),
-		limit: cmp.Or(time.Duration(r.TimeoutSeconds)*time.Second, DefaultLimit),
+		env:   env, daemons: api.NewClient(env.FS), request: r, Began: env.Clock.Now(),
+		Limit: cmp.Or(time.Duration(r.TimeoutSeconds)*time.Second, DefaultLimit),
+	}
+	if err := r.Check(); err != nil {
+		return d, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
 	st, err := d.daemons.Status(ctx)
 	if err != nil {
-		return nil, nil, err
+		return d, err
 	}
-	if d.service, err = chooseService(st, r.Service); err != nil {
-		return nil, nil, err
+	if d.FullName, err = chooseService(st, r.Service); err != nil {
+		return d, err
 	}
-	d.Service, d.local = status.Short(d.service), st.NodeName(st.Local)
+	d.Service, d.local = status.Short(d.FullName), st.NodeName(st.Local)
+	d.By = cmp.Or(operate.Requester(ctx), "somebody") + " on " + d.local
 	if d.conf, err = localnode.RunningConfig(env); err != nil {
-		return nil, nil, err
+		return d, err
 	}
 	if localnode.Secret(env, d.conf) == nil { // Without it, no other node can be asked for its processes.
-		return nil, nil, localnode.ErrNoSecret
+		return d, localnode.ErrNoSecret
 	}
-	release, err = channel.Exclusive(ctx, env, d.conf, "a drill of "+d.Service)
-	return d, release, err
+	return d, nil
+}
+
+// requestKill asks a node what it has of the service, and may have that killed.
+func (d *drill) requestKill(ctx context.Context, node string, kill bool) (t api.KillTargets, err error) {
+	r := api.KillRequest{Service: d.FullName, Kill: kill}
+	if node == d.local {
+		t, err = d.daemons.KillService(ctx, r)
+	} else {
+		t, err = Kill.Call(ctx, peer.Client{Env: d.env, Conf: d.conf}.Node(node), KillRequest(r))
+	}
+	if err != nil {
+		return t, fmt.Errorf("ask %s for the processes of %s: %w", node, d.Service, err)
+	}
+	return t, nil
 }
 
 // chooseService returns the full name of the service that is meant.
@@ -133,7 +145,7 @@ func obstacle(p *health.Page) *api.Problem {
 // healthy returns the page of a cluster that has no problem. It waits only for problems that pass by themselves.
 func (d *drill) healthy(ctx context.Context) (p *health.Page, err error) {
 	wanted := []api.ProblemKind{health.KindNodeStandby, health.KindServiceFrozen, health.KindLocked}
-	err = d.await(ctx, min(settleLimit, d.limit), func() (bool, error) {
+	err = d.await(ctx, min(settleLimit, d.Limit), func() (bool, error) {
 		if p, err = status.Page(ctx, d.env, true); err != nil {
 			return true, err
 		}
@@ -161,24 +173,24 @@ func (d *drill) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.home = g.OwnerName
+	d.Home = g.OwnerName
 	places, err := d.places(ctx, st)
 	if err != nil {
 		return err
 	}
 	if len(places) < 2 {
-		return fmt.Errorf("only %s may run %s: add a node to its failover domain", d.home, d.Service)
+		return fmt.Errorf("only %s may run %s: add a node to its failover domain", d.Home, d.Service)
 	}
 	if d.asked(api.DrillFence) {
 		if d.Victim, err = d.chooseVictim(st, page, places); err != nil {
 			return err
 		}
 	}
-	d.away = cmp.Or(d.Victim, d.home)
-	if d.away == d.home {
-		d.away = places[slices.IndexFunc(places, func(n string) bool { return n != d.home })]
+	d.away = cmp.Or(d.Victim, d.Home)
+	if d.away == d.Home {
+		d.away = places[slices.IndexFunc(places, func(n string) bool { return n != d.Home })]
 	}
-	targets, err := d.requestKill(ctx, d.home, false)
+	targets, err := d.requestKill(ctx, d.Home, false)
 	if err != nil {
 		return err
 	}
@@ -198,7 +210,7 @@ func (d *drill) look(ctx context.Context) (*api.Status, *api.Service, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	g := st.Service(d.service)
+	g := st.Service(d.FullName)
 	if g == nil {
 		return nil, nil, errors.New(cmp.Or(st.Error, "the service "+d.Service+" has been removed"))
 	}
@@ -208,7 +220,7 @@ func (d *drill) look(ctx context.Context) (*api.Status, *api.Service, error) {
 // forecast returns what an event would make of the service. It is nil if the service would stay as it is.
 func (d *drill) forecast(ctx context.Context, event string) (*api.Service, error) {
 	p, err := d.daemons.Plan(ctx, event)
-	return (&api.Status{Services: p.After}).Service(d.service), err
+	return (&api.Status{Services: p.After}).Service(d.FullName), err
 }
 
 // places returns the nodes that can take the service. Those with the fewest other services come first, and among
@@ -218,11 +230,11 @@ func (d *drill) places(ctx context.Context, st *api.Status) (all []string, err e
 		if n.QDisk || !n.Online {
 			continue
 		}
-		after, err := d.forecast(ctx, "relocate "+d.service+" "+n.Name)
+		after, err := d.forecast(ctx, "relocate "+d.FullName+" "+n.Name)
 		if err != nil {
 			return nil, err
 		}
-		if n.Name == d.home || after != nil && after.OwnerName == n.Name {
+		if n.Name == d.Home || after != nil && after.OwnerName == n.Name {
 			all = append(all, n.Name)
 		}
 	}
@@ -239,7 +251,7 @@ func (d *drill) places(ctx context.Context, st *api.Status) (all []string, err e
 // bystanders returns the other services of a node.
 func (d *drill) bystanders(st *api.Status, node string) (names []string) {
 	for _, g := range st.Services {
-		if g.Name != d.service && g.OwnerName == node && g.State.Running() {
+		if g.Name != d.FullName && g.OwnerName == node && g.State.Running() {
 			names = append(names, status.Short(g.Name))
 		}
 	}
@@ -285,7 +297,7 @@ func (d *drill) chooseTarget(ctx context.Context, g *api.Service) (err error) {
 		d.target, err = TryURL(ctx, d.request.URL)
 	} else {
 		set := d.conf.Set(localnode.Rules(ctx, d.env, d.conf.Doc, nil))
-		d.target, err = ChooseTarget(ctx, Targets(set.ByID(d.service), g.Health))
+		d.target, err = ChooseTarget(ctx, Targets(set.ByID(d.FullName), g.Health))
 	}
 	if d.target != nil {
 		d.URL = d.target.String()
@@ -304,7 +316,7 @@ func (d *drill) refusePing(g *api.Service) error {
 
 // awaitVerdict waits while the health of the service is pending. It refuses a service that does not serve.
 func (d *drill) awaitVerdict(ctx context.Context) (st *api.Status, g *api.Service, err error) {
-	err = d.await(ctx, min(settleLimit, d.limit), func() (bool, error) {
+	err = d.await(ctx, min(settleLimit, d.Limit), func() (bool, error) {
 		st, g, err = d.look(ctx)
 		if err != nil {
 			return true, err
@@ -321,13 +333,13 @@ func (d *drill) awaitVerdict(ctx context.Context) (st *api.Status, g *api.Servic
 // chooseSteps leaves out the kill where it does not fit, unless a person has asked for it by name.
 func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.KillTargets) error {
 	take := func(step api.DrillStep, format string, args ...any) {
-		d.steps, d.Plan = append(d.steps, step), append(d.Plan, fmt.Sprintf(format, args...))
+		d.Faults, d.Plan = append(d.Faults, step), append(d.Plan, fmt.Sprintf(format, args...))
 	}
 	if d.asked(api.DrillMove) {
-		take(api.DrillMove, "Move %s from %s to %s.", d.Service, d.home, d.away)
+		take(api.DrillMove, "Move %s from %s to %s.", d.Service, d.Home, d.away)
 	}
 	if d.asked(api.DrillKill) {
-		after, err := d.forecast(ctx, "fail "+d.service)
+		after, err := d.forecast(ctx, "fail "+d.FullName)
 		if err != nil {
 			return err
 		}
@@ -355,9 +367,9 @@ func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.KillTarge
 			d.Plan[len(d.Plan)-1] += " That interrupts " + phrase.Names(others) + " too."
 		}
 		d.Plan = append(d.Plan, fmt.Sprintf("Wait up to %v until %s is back. If fencing leaves it off, switch it on.",
-			d.limit, d.Victim))
+			d.Limit, d.Victim))
 	}
-	d.Plan = append(d.Plan, fmt.Sprintf("Put %s back on %s.", d.Service, d.home))
+	d.Plan = append(d.Plan, fmt.Sprintf("Put %s back on %s.", d.Service, d.Home))
 	if d.target == nil {
 		d.Plan = append(d.Plan, "No client watches, as the service answers at no known address. A URL would give one.")
 	} else {

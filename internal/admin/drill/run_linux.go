@@ -9,11 +9,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -25,7 +27,7 @@ const (
 	steadyTime = time.Second
 	// remindEvery is how often a long wait says what it waits for. Our choice.
 	remindEvery = 15 * time.Second
-	// interruptLimit is how long a drill that is interrupted goes on to end its step and put the service back.
+	// interruptLimit bounds each wait of a cancelled drill, which ends its step and puts the service back.
 	// Our choice. The cluster does the rest by itself.
 	interruptLimit = time.Minute
 	// goneMargin is how much longer than corosync's timeouts a node that was fenced may seem a member. Our choice.
@@ -37,86 +39,70 @@ const (
 // failure is an error that the cluster is to blame for. After any other one, the outcome of a step is unknown.
 type failure struct{ error }
 
-// Run checks as Prepare does, and then does the drill. It asks nobody. It calls progress, which may be nil, for each
-// new line of the log and at the end; the calls do not overlap. When ctx ends, it completes the step that has begun
-// and puts the service back. The error is nil only if all steps have passed. The Drill is valid in any case.
-func Run(ctx context.Context, env platform.Env, r api.DrillRequest, progress func(api.Drill)) (api.Drill, error) {
-	result := api.Drill{Service: r.Service, Plan: []string{}, Log: []string{}, Steps: []api.DrillResult{}}
-	d, release, err := open(ctx, env, r)
-	if err == nil {
-		d.progress = progress
-		err = d.plan(ctx)
-		if err == nil {
-			err = d.run(ctx)
+// Kind is the drill as a long operation. If its leader is lost, another member only puts the service back.
+var Kind = runner.Kind[drill]{
+	Policy: runner.Policy{Name: "drill", Permission: Run.Permission, OnLoss: runner.Fail, Repeatable: true},
+	Plan: func(run *runner.Run, d *drill) runner.Plan {
+		d.run, d.env, d.daemons = run, run.Node.Env, api.NewClient(run.Node.Env.FS)
+		var steps []runner.Step
+		for _, fault := range d.Faults {
+			steps = append(steps, runner.Step{
+				Name: "the step " + string(fault), Undo: d.undo,
+				Do: func(ctx context.Context) error { return d.take(ctx, fault) },
+			})
 		}
-		release()
-		result = d.Drill
-	}
-	result.Done = true
-	if err != nil {
-		result.Error = err.Error()
-	}
-	if progress != nil {
-		progress(result)
-	}
-	return result, err
+		return runner.Plan{Steps: append(steps, runner.Step{Name: "the return to " + d.Home, Do: d.finish})}
+	},
 }
 
-// say adds a line to the log.
-func (d *drill) say(format string, args ...any) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.Log = append(d.Log, fmt.Sprintf(format, args...))
-	if d.progress != nil {
-		now := d.Drill
-		now.Log, now.Steps = slices.Clone(d.Log), slices.Clone(d.Steps)
-		d.progress(now)
-	}
+func sayf(ctx context.Context, format string, args ...any) {
+	rpc.Progress(ctx, fmt.Sprintf(format, args...))
 }
 
-// by names the person and the node.
-func (d *drill) by() string { return cmp.Or(d.request.By, "somebody") + " on " + d.local }
-
-// run takes the steps until one fails, and puts the service back.
-func (d *drill) run(ctx context.Context) (err error) {
-	// What has begun uses the context lingering, which ends interruptLimit after ctx.
+// linger returns the context for work that has begun. If the drill is cancelled, it ends interruptLimit after ctx.
+func (d *drill) linger(ctx context.Context) (lingering context.Context, release func()) {
 	lingering, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	ended := make(chan struct{})
-	defer func() { cancel(); <-ended }()
-	go func() {
-		defer close(ended)
-		defer cancel()
-		select {
-		case <-ctx.Done():
-			d.say("Interrupted. Ending this step and putting %s back, for at most %v.", d.Service, interruptLimit)
-			_ = d.env.Clock.Sleep(lingering, interruptLimit) // It ends early with the drill.
-		case <-lingering.Done():
+	stop := context.AfterFunc(ctx, func() {
+		if errors.Is(context.Cause(ctx), runner.ErrCancelled) {
+			_ = d.env.Clock.Sleep(lingering, interruptLimit) // It ends early with the work.
 		}
-	}()
-	for i, step := range d.steps {
-		if i > 0 {
-			_, err = d.healthy(ctx)
-		}
-		err = cmp.Or(ctx.Err(), err)
-		if err == nil {
-			err = d.take(ctx, lingering, step)
-		}
-		if err != nil {
-			break
-		}
+		cancel()
+	})
+	return lingering, func() { stop(); cancel() }
+}
+
+// finish puts the service back after all steps have passed.
+func (d *drill) finish(ctx context.Context) error {
+	lingering, release := d.linger(ctx)
+	defer release()
+	return d.putBack(lingering)
+}
+
+// undo puts the service back after a failure. The cluster may still be repairing the last fault.
+func (d *drill) undo(ctx context.Context) error {
+	if d.returned {
+		return nil
 	}
-	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		err = errors.New("interrupted: only the steps that have ended count")
+	if d.run.Interrupted() {
+		d.Limit = min(d.Limit, interruptLimit)
 	}
-	back := d.putBack(lingering)
-	if back != nil && err != nil {
-		return fmt.Errorf("%w; %w", err, back)
-	}
-	return cmp.Or(err, back)
+	_ = d.await(ctx, min(d.Limit, interruptLimit), func() (bool, error) { // putBack says what is still wrong.
+		_, g, err := d.look(ctx)
+		if err == nil && g.Busy() != "" && g.Wait.For != api.WaitForHealth {
+			err = errors.New(Describe(g))
+		}
+		return err == nil, err
+	})
+	return d.putBack(ctx)
 }
 
 // take does one step while the client watches, and records its result.
-func (d *drill) take(ctx, lingering context.Context, step api.DrillStep) error {
+func (d *drill) take(ctx context.Context, step api.DrillStep) error {
+	if _, err := d.healthy(ctx); err != nil {
+		return err
+	}
+	lingering, release := d.linger(ctx)
+	defer release()
 	do := d.move
 	switch step {
 	case api.DrillKill:
@@ -138,7 +124,7 @@ func (d *drill) take(ctx, lingering context.Context, step api.DrillStep) error {
 		r.Client = c.Stop()
 	}
 	if err == nil {
-		d.say("%s.%s", r.Detail, clientText(r.Client))
+		sayf(ctx, "%s.%s", r.Detail, clientText(r.Client))
 	}
 	if err == nil && step == api.DrillFence {
 		r.Victim, err = d.Victim, d.awaitReturn(ctx)
@@ -158,14 +144,12 @@ func (d *drill) record(ctx context.Context, r api.DrillResult, outcome error) er
 	if outcome != nil && !errors.As(outcome, new(failure)) {
 		return outcome
 	}
-	r.Service, r.Time, r.By, r.Passed = d.Service, d.began, d.by(), outcome == nil
+	r.Service, r.Time, r.By, r.Passed = d.Service, d.Began, d.By, outcome == nil
 	if outcome != nil {
 		r.Detail = outcome.Error()
 		outcome = fmt.Errorf("the step %s has failed: %w", r.Step, outcome)
 	}
-	d.mu.Lock()
 	d.Steps = append(d.Steps, r)
-	d.mu.Unlock()
 	if err := d.daemons.RecordDrill(context.WithoutCancel(ctx), r); err != nil {
 		return cmp.Or(outcome, fmt.Errorf("keep the result of the step %s: %w", r.Step, err))
 	}
@@ -187,7 +171,7 @@ func (d *drill) await(ctx context.Context, limit time.Duration, check func() (do
 		case waited > limit && err != nil:
 			return fmt.Errorf("after %v, %w", limit, err)
 		case waited > reminder && err != nil:
-			d.say("Still waiting after %v: %v.", reminder, err)
+			sayf(ctx, "Still waiting after %v: %v.", reminder, err)
 			reminder += min(reminder, 4*remindEvery)
 		}
 	}
@@ -206,7 +190,7 @@ func givenUp(g *api.Service) bool {
 // lacks says what else is missing while it runs there. c may be nil.
 func (d *drill) awaitWell(ctx context.Context, c *Client, lacks func(owner string) error) (owner string, err error) {
 	var since time.Time
-	err = d.await(ctx, d.limit, func() (bool, error) {
+	err = d.await(ctx, d.Limit, func() (bool, error) {
 		now := d.env.Clock.Now()
 		st, g, err := d.look(ctx)
 		switch {
@@ -256,11 +240,11 @@ func (d *drill) relocate(ctx context.Context, node string) error {
 	if target == nil {
 		return fmt.Errorf("the node %s has been removed", node)
 	}
-	a, err := d.daemons.WithLimit(d.limit).
-		Request(ctx, api.Request{Service: d.service, Action: "relocate", Target: target.ID})
+	a, err := d.daemons.WithLimit(d.Limit).
+		Request(ctx, api.Request{Service: d.FullName, Action: "relocate", Target: target.ID})
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return failed("after %v, %s has not moved to %s", d.limit, d.Service, node)
+		return failed("after %v, %s has not moved to %s", d.Limit, d.Service, node)
 	case err != nil:
 		return fmt.Errorf("move %s to %s: %w", d.Service, node, err)
 	case a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning:
@@ -273,7 +257,7 @@ func (d *drill) relocate(ctx context.Context, node string) error {
 }
 
 func (d *drill) move(ctx context.Context, c *Client) (string, error) {
-	d.say("Moving %s from %s to %s.", d.Service, d.home, d.away)
+	sayf(ctx, "Moving %s from %s to %s.", d.Service, d.Home, d.away)
 	if err := d.relocate(ctx, d.away); err != nil {
 		return "", err
 	}
@@ -281,7 +265,7 @@ func (d *drill) move(ctx context.Context, c *Client) (string, error) {
 	if err == nil && owner != d.away {
 		err = failed(`%s did not stay on %s; "haobox why %[1]s" tells more`, d.Service, d.away)
 	}
-	return fmt.Sprintf("%s moved from %s to %s", d.Service, d.home, owner), err
+	return fmt.Sprintf("%s moved from %s to %s", d.Service, d.Home, owner), err
 }
 
 func (d *drill) kill(ctx context.Context, c *Client) (string, error) {
@@ -289,7 +273,7 @@ func (d *drill) kill(ctx context.Context, c *Client) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	d.say("Killing %s on %s.", d.Service, g.OwnerName)
+	sayf(ctx, "Killing %s on %s.", d.Service, g.OwnerName)
 	killed, err := d.requestKill(ctx, g.OwnerName, true)
 	if err != nil {
 		return "", err
@@ -327,7 +311,7 @@ func (d *drill) aim(ctx, lingering context.Context) error {
 		return err
 	}
 	if g.OwnerName != d.Victim {
-		d.say("Moving %s from %s to %s, which is to be fenced.", d.Service, g.OwnerName, d.Victim)
+		sayf(ctx, "Moving %s from %s to %s, which is to be fenced.", d.Service, g.OwnerName, d.Victim)
 		if err := d.relocate(lingering, d.Victim); err != nil {
 			return d.record(lingering, api.DrillResult{Step: api.DrillMove}, err)
 		}
@@ -356,8 +340,11 @@ func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	d.say("Fencing %s.", d.Victim)
-	line := fmt.Sprintf("%s fences %s in a drill of %s", d.by(), d.Victim, d.Service)
+	if err := d.run.Save(ctx); err != nil { // Only a leader that still has quorum and the lock may fence.
+		return "", err
+	}
+	sayf(ctx, "Fencing %s.", d.Victim)
+	line := fmt.Sprintf("%s fences %s in a drill of %s", d.By, d.Victim, d.Service)
 	_ = d.daemons.Log(ctx, api.Fenced, api.LogLine{Severity: notice, Text: line}) // The drill does not depend on it.
 	// Nothing interrupts an agent, which could leave the node off. It has a limit of its own.
 	r, err := ondemand.RunNode(context.WithoutCancel(ctx), d.env,
@@ -372,7 +359,7 @@ func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
 		}
 		return "", failed("%s could not be fenced: %s", d.Victim, why)
 	}
-	limit := min(d.limit, d.conf.Totem.Token+d.conf.Totem.Consensus+goneMargin)
+	limit := min(d.Limit, d.conf.Totem.Token+d.conf.Totem.Consensus+goneMargin)
 	err = d.await(ctx, limit, func() (bool, error) {
 		_, g, err := d.look(ctx)
 		if err == nil && g.State == before.State && g.Owner == before.Owner && g.Transition.Equal(before.Transition) {
@@ -390,8 +377,8 @@ func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
 
 // awaitReturn waits until the victim is a working member, and the cluster is as healthy as it was.
 func (d *drill) awaitReturn(ctx context.Context) error {
-	d.say("Waiting until %s is back, for at most %v.", d.Victim, d.limit)
-	return d.await(ctx, d.limit, func() (bool, error) {
+	sayf(ctx, "Waiting until %s is back, for at most %v.", d.Victim, d.Limit)
+	return d.await(ctx, d.Limit, func() (bool, error) {
 		page, err := status.Page(ctx, d.env, false)
 		if err != nil {
 			return false, err
@@ -405,22 +392,23 @@ func (d *drill) awaitReturn(ctx context.Context) error {
 
 // putBack brings the service to where it was. What fails here has failed as a move.
 func (d *drill) putBack(ctx context.Context) error {
+	d.returned = true
 	st, g, err := d.look(ctx)
 	if err != nil {
-		return fmt.Errorf("put %s back on %s: %w", d.Service, d.home, err)
+		return fmt.Errorf("put %s back on %s: %w", d.Service, d.Home, err)
 	}
-	switch home := st.Node(d.home); {
+	switch home := st.Node(d.Home); {
 	case g.State != api.ServiceStarted && g.Wait.For != api.WaitForHealth:
 		return fmt.Errorf(`%s: "haobox status" says what it needs`, Describe(g))
-	case g.OwnerName == d.home:
+	case g.OwnerName == d.Home:
 		return nil
 	case home == nil || !home.Online || !home.RGManager:
 		return fmt.Errorf(`%s stays on %s: once %s is back, run "haobox service move %[1]s %[3]s"`,
-			d.Service, g.OwnerName, d.home)
+			d.Service, g.OwnerName, d.Home)
 	}
-	d.say("Putting %s back on %s.", d.Service, d.home)
+	sayf(ctx, "Putting %s back on %s.", d.Service, d.Home)
 	var c *Client
-	err = d.relocate(ctx, d.home)
+	err = d.relocate(ctx, d.Home)
 	if err == nil && d.target != nil {
 		c = StartClient(ctx, d.env.Clock, d.target, RequestEvery)
 		defer c.Stop()

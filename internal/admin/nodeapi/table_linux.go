@@ -2,6 +2,7 @@ package nodeapi
 
 import (
 	"github.com/haobox/haobox/internal/admin/clustertrust"
+	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/fencedevice"
 	"github.com/haobox/haobox/internal/admin/invitation"
 	"github.com/haobox/haobox/internal/admin/lifecycle"
@@ -29,6 +30,7 @@ func Table(node operate.Local) rpc.Table {
 	inviter := invitation.NewInviter(node)
 	trusts, records := clustertrust.Cluster{Env: node.Env, Rollout: node.Node}, truststore.Host{Env: node.Env}
 	nodes, key := lifecycle.Handlers{Node: node}, rekey.Handlers{Node: node}
+	drills := drill.Handlers{Runner: Runner(node)}
 	return rpc.Table{
 		// The state of the cluster
 		operate.GetHealth.Handle(general.GetHealth),
@@ -144,6 +146,12 @@ func Table(node operate.Local) rpc.Table {
 		roll.Instruct.Handle(roll.Handlers{Node: node}.Instruct),
 
 		// Drills and PostgreSQL
+		drill.Plan.Handle(drills.Plan),
+		drill.Run.Handle(drills.Run),
+		drill.Last.Handle(drills.Last),
+		drill.Stop.Handle(drills.Stop),
+		drill.Forget.Handle(drills.Forget),
+		drill.Kill.Handle(drills.Kill),
 
 		// A member's part in a change of the configuration
 
@@ -168,5 +176,6 @@ func Runner(node operate.Local) runner.Member {
 		rekey.Changing,
 
 		// Drills and PostgreSQL
+		drill.Kind,
 	}}
 }

@@ -109,12 +109,11 @@ func TestAPI_Access(t *testing.T) {
 	}
 	who["POST /cluster/{cluster}/dismiss"] = viewers // The page's row is for somebody else's task.
 	// The second permission of these is checked after the request is read.
-	who["/cluster/{cluster}/drill"] += " nodes"
 	who["POST /cluster/{cluster}/give-up"] += " remove"
 	before := c.state(n1)
 	programs["remove"].gets(403, "POST c/give-up", `{"confirm":true}`)
-	programs["nodes"].gets(403, "POST c/drill", `{"confirm":true}`)
-	programs["operator"].gets(403, "POST c/drill/plan", `{"url":"http://inside/"}`)
+	programs["nodes"].gets(403, "POST c/drill.run", `{}`)
+	programs["operator"].gets(403, "POST c/drill.run", `{"url":"http://inside/"}`)
 	for _, o := range operations() {
 		// The parameter makes the request invalid for those who get through.
 		request := strings.NewReplacer("{cluster}", "c", "{name}", "n1").Replace(o.pattern) + "?odd=1"

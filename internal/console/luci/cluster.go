@@ -50,8 +50,6 @@ type record struct {
 	// Stored is the last version that luci has given to the nodes while the cluster was stopped.
 	Stored int    `json:"stored,omitempty"`
 	Tasks  []task `json:"tasks,omitempty"`
-	// DrillLeader is the node that has led the newest drill.
-	DrillLeader string `json:"drill_leader,omitempty"`
 }
 
 // peer is a node that luci watches. status is nil while it does not answer; err says why.

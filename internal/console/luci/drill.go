@@ -4,15 +4,14 @@ package luci
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // drillSteps has the labels of the steps.
@@ -31,36 +30,12 @@ func (s *snapshot) runningDrill() *task {
 	return nil
 }
 
-// drillNote returns what a drill is doing. Silence is no news.
-func (c *cluster) drillNote(t task) string {
-	state := c.snapshot()
-	p := state.peer(t.Node)
-	if !t.isDrill() || p == nil {
-		return t.Note
-	}
-	ctx, cancel := context.WithTimeout(c.ctx, askLimit)
-	defer cancel()
-	if d, err := p.client.DrillProgress(ctx); err == nil && d != nil && !d.Done && len(d.Log) > 0 {
-		return quoted(state.conf.Redactor().Text(d.Log[len(d.Log)-1]), maxOutcome)
-	}
-	return t.Note
-}
-
 // drillButton leads to the form for a drill, which needs the permissions for nodes and for services.
 func (r buttonMaker) drillButton(label string, query ...string) []button {
 	if !r.may(access.RunServices) || r.scope.state.runningDrill() != nil {
 		return nil
 	}
 	return r.offer(label, "drill", query...)
-}
-
-// lastDrill returns the newest drill that this luci has started, or nil if its node does not have it any longer.
-func (r *clusterScope) lastDrill() *api.Drill {
-	r.c.mu.Lock()
-	leader := r.c.record.DrillLeader
-	r.c.mu.Unlock()
-	d, _ := ask(r, r.state.peer(leader), (*client.Client).DrillProgress) // the results do not depend on it
-	return d
 }
 
 func (r maintenancePages) drillsPage() error {
@@ -87,7 +62,7 @@ func (r maintenancePages) drillsPage() error {
 			cell{Text: r.ago(x.Time), Note: x.By}, more)
 	}
 	p.Cards = []*card{results}
-	if d := r.scope.lastDrill(); d != nil {
+	if d, err := query(r.scope, nil, drill.Last, rpc.None{}); err == nil { // The results do not depend on it.
 		p.Cards = []*card{results, r.drillCard(d)}
 		if !d.Done {
 			slices.Reverse(p.Cards)
@@ -96,7 +71,7 @@ func (r maintenancePages) drillsPage() error {
 	return r.show(p)
 }
 
-func (r maintenancePages) drillCard(d *api.Drill) *card {
+func (r maintenancePages) drillCard(d api.Drill) *card {
 	c := &card{Title: "Last Drill: " + d.Service, Notices: []notice{{good, "It has passed."}}}
 	switch {
 	case !d.Done:
@@ -140,10 +115,8 @@ func (r maintenancePages) drillSection() *section {
 }
 
 // drillRequest reads a drillSection. With all steps, the drill leaves out one that does not fit the service.
-func (r maintenancePages) drillRequest(s *section) (api.DrillRequest, error) {
-	q := api.DrillRequest{
-		Service: s.get("service").Value, Node: s.get("node").Value, URL: s.get("url").Value, By: r.requester(),
-	}
+func (r maintenancePages) drillRequest(s *section) (drill.Request, error) {
+	q := drill.Request{Service: s.get("service").Value, Node: s.get("node").Value, URL: s.get("url").Value}
 	for _, step := range api.DrillSteps() {
 		if s.get(string(step)).on() {
 			q.Steps = append(q.Steps, step)
@@ -160,20 +133,6 @@ func (r maintenancePages) drillRequest(s *section) (api.DrillRequest, error) {
 	return q, nil
 }
 
-// drillLeader returns a member that is not the victim. A leader is never fenced, so luci's own machine comes first.
-func (r *clusterScope) drillLeader(victim string) *peer {
-	short := func(name string) string { name, _, _ = strings.Cut(strings.ToLower(name), "."); return name }
-	if host, err := r.s.Env.Hostname(); err == nil {
-		for _, p := range r.state.peers {
-			own := short(p.Name) == short(host) || short(p.Host) == short(host) || p.Host == "localhost"
-			if own && p.Name != victim && p.status != nil && r.state.member(p.Name) {
-				return p
-			}
-		}
-	}
-	return r.state.otherMember(victim)
-}
-
 // drillPage shows the form, then the plan that a node has made of it, and starts the drill when that is confirmed.
 func (r maintenancePages) drillPage() error {
 	if !r.may(access.RunServices) {
@@ -186,74 +145,42 @@ func (r maintenancePages) drillPage() error {
 		return r.show(p)
 	}
 	q, err := r.drillRequest(s)
-	leader := r.scope.drillLeader(q.Node)
-	var plan api.Drill
-	if err == nil && leader == nil {
-		err = errors.New("a drill needs a member that answers, and that is not the node to fence")
-	}
-	if err == nil && !r.confirmed(q.Node) {
-		plan, err = leader.client.PrepareDrill(r.Context(), q)
-		if err == nil {
-			return r.confirmDrill(plan)
-		}
-	}
-	if err == nil {
-		err = r.tasks.startDrill(leader, q)
-	}
 	if errors.Is(err, errForbidden) {
 		return err
+	}
+	if err == nil && q.Node == "" { // The user has to type the name of the victim, and no other node is fenced.
+		var plan api.Drill
+		plan, err = query(r.scope, nil, drill.Plan, q)
+		q.Node = plan.Victim
 	}
 	if err != nil {
 		r.reject(p.Form, errors.New(r.scope.redact(err.Error())))
 		return r.show(p)
 	}
-	return r.redirect(r.scope.url("drills"))
+	r.PostForm.Set("node", q.Node)
+	return r.startDrill(q)
 }
 
-// confirmDrill puts the victim into the form, so the drill fences no other node than the one that the user has typed.
-func (r maintenancePages) confirmDrill(plan api.Drill) error {
-	r.PostForm.Set("node", plan.Victim)
-	steps := &card{Title: "What Will Happen"}
-	for _, text := range plan.Plan {
-		steps.Notices = append(steps.Notices, notice{idle, r.scope.redact(text)})
-	}
-	intro := "Clients of " + plan.Service + " are interrupted."
-	if plan.Victim != "" {
-		intro += " " + plan.Victim + " is cut off at once. Data that it has not written is lost."
-	}
-	return r.confirm(&page{Title: "Drill " + plan.Service + "?", Cards: []*card{steps},
-		Form: &form{Intro: intro, Button: "Run the Drill", Back: r.scope.url("drills")}}, plan.Victim)
-}
-
-func (r taskList) startDrill(leader *peer, q api.DrillRequest) error {
-	if t := r.scope.state.runningDrill(); t != nil {
-		return fmt.Errorf("%s has started a drill that is still under way; wait for its end", t.User)
-	}
-	how := again{Path: "drill", Query: []string{"service", q.Service}}
+func (r maintenancePages) startDrill(q drill.Request) error {
+	how := &again{Path: "drill", Query: []string{"service", q.Service}}
 	for _, step := range q.Steps {
 		how.Query = append(how.Query, "step", string(step))
 	}
-	r.action = "Drill " + q.Service
-	steps := q.Steps
-	if steps == nil {
-		steps = api.DrillSteps()
+	o := order[api.Drill]{
+		title: "Drill " + q.Service, doing: "testing", button: "Run the Drill", tab: "drills", again: how, word: q.Node,
 	}
-	if err := r.record(fmt.Sprintf("steps %v, led by %s, node to fence %q", steps, leader.Name, q.Node)); err != nil {
-		return err
+	if q.Node != "" {
+		o.title += ", and fence " + q.Node
+		o.explain = func(p *page) {
+			p.Form.Intro = q.Node + " is cut off at once. Data that it has not written is lost."
+		}
 	}
-	if err := r.startTask(r.action, leader, how, client.Drill(q)); err != nil {
-		return err
-	}
-	return r.scope.c.store(func(rec *record) { rec.DrillLeader = leader.Name })
+	return press(r.scope, drill.Run, o, q)
 }
 
 func (r maintenancePages) stopDrill() error {
-	t := r.scope.state.runningDrill()
-	if t == nil {
-		return errors.New("no drill that luci has started is under way")
-	}
-	return r.runAndReturn(r.scope.state.peer(t.Node), "Stop: "+t.Title,
-		"The drill ends its step, and puts the service back.", client.StopDrill())
+	return press(r.scope, drill.Stop,
+		order[rpc.None]{title: "Stop the drill", doing: "putting the service back", tab: "drills"}, rpc.None{})
 }
 
 func (r maintenancePages) forgetDrills() error {
@@ -266,8 +193,10 @@ func (r maintenancePages) forgetDrills() error {
 			Form: &form{Button: "Forget", Back: r.scope.back("drills"),
 				Intro: "All its results go, also those that have passed. That repairs nothing."}}, "")
 	}
-	return r.runAndReturn(r.scope.state.contact, "Forget the drills of "+name, "The drills of "+name+" are forgotten.",
-		client.ForgetDrills(name))
+	return press(r.scope, drill.Forget, order[rpc.None]{
+		title: "Forget the drills of " + name, doing: "forgetting", tab: "drills",
+		done: func(rpc.None) { r.notify(good, "The drills of "+name+" are forgotten.") },
+	}, drill.Selection{Service: name})
 }
 
 // drillAgain offers the steps that have failed.

@@ -107,6 +107,8 @@ func (c *cluster) endpoint(op rpc.Spec, on *peer, in any) forwarder {
 		switch {
 		case p.Name == targetOf(in):
 			return 2
+		case op.Permission == access.RunNodes && c.s.runsOn(p): // A node never fences itself, so luci is spared.
+			return -1
 		case p != state.contact:
 			return 1
 		}
@@ -114,6 +116,13 @@ func (c *cluster) endpoint(op rpc.Spec, on *peer, in any) forwarder {
 	}
 	slices.SortStableFunc(nodes, func(a, b *peer) int { return cmp.Compare(rank(a), rank(b)) })
 	return forwarder{c, nodes, op.ReadOnly}
+}
+
+// runsOn reports whether a node is the machine of this luci.
+func (s *fleet) runsOn(p *peer) bool {
+	short := func(name string) string { name, _, _ = strings.Cut(strings.ToLower(name), "."); return name }
+	host, err := s.Env.Hostname()
+	return err == nil && (short(p.Name) == short(host) || short(p.Host) == short(host) || p.Host == "localhost")
 }
 
 // maxAttempts bounds how many nodes get one request, so that it cannot cost luci the answers of all. Our choice.

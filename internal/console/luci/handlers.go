@@ -126,11 +126,10 @@ func (memberPages) of(r *request) memberPages {
 type maintenancePages struct {
 	*request
 	buttons buttonMaker
-	tasks   taskList
 }
 
 func (maintenancePages) of(r *request) maintenancePages {
-	return maintenancePages{r, as[buttonMaker](r), as[taskList](r)}
+	return maintenancePages{r, as[buttonMaker](r)}
 }
 
 // clusterAnswers are those operations of the API for a cluster that do not post the form of a page.

@@ -32,9 +32,6 @@ func (r buttonMaker) clusterButtons() []button {
 	return slices.Concat(all, r.offer("Drills", "drills"), r.offer("Support Report", "report"))
 }
 
-// requester names the user in the logs of the nodes.
-func (r *request) requester() string { return r.user.Name + " in luci" }
-
 // runOn records an action, has a node do it, and tells the user when it is done.
 func (r *clusterScope) runOn(p *peer, action, done string, step client.Step) error {
 	if err := p.reachable(); err != nil {

@@ -205,16 +205,6 @@ func (r nodePages) signsOfLife(names []string) (warnings []notice, err error) {
 	return warnings, err
 }
 
-// otherMember returns a member that answers and is not the node of this name, or nil.
-func (s *snapshot) otherMember(name string) *peer {
-	for _, p := range append([]*peer{s.contact}, s.peers...) {
-		if p != nil && p.Name != name && p.status != nil && s.member(p.Name) {
-			return p
-		}
-	}
-	return nil
-}
-
 func (r nodePages) startNodeTask(v nodeVerb, name string) error {
 	on, steps := r.scope.state.peer(name), make([]client.Step, 1)
 	switch v.name {

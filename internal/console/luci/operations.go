@@ -78,14 +78,6 @@ func operations() []operation {
 
 		download[webapi.NodeName]("getReport", get+"/report.tar.gz", "Get the support report of a node.",
 			shown+"report.tar.gz", shown+"report"),
-		typed("planDrill", post+"/drill/plan", "Say what a drill would do.", clusterAnswers.planDrill, c+"drill"),
-		typed("startDrill", post+"/drill", "Start a drill. The answer has its task, and does not wait for it.",
-			clusterAnswers.beginDrill, c+"drill"),
-		typed("getDrill", get+"/drill", "Say how far the newest drill is. getHealth has the results of all.",
-			clusterAnswers.getDrill, shown+"drills"),
-		action[none]("stopDrill", post+"/drill/stop", "Have the drill put its service back.", sent+"stop-drill"),
-		action[webapi.ServiceName]("forgetDrills", post+"/drill/forget", "Drop the results of a service's drills.",
-			sent+"forget-drills"),
 
 		download[none]("getConfigWithPasswords", get+"/cluster-with-passwords.conf",
 			"Get cluster.conf as it is. The audit log notes that.", shown+"cluster-with-passwords.conf"),

@@ -128,7 +128,7 @@ func (c *cluster) follow(t task) task {
 			return t
 		}
 		p := c.progress(t)
-		step, note := max(0, min(p.Step, len(t.Steps)-1)), c.drillNote(t)
+		step := max(0, min(p.Step, len(t.Steps)-1))
 		if p.Done {
 			c.conclude(t, p)
 			c.s.audit(auditEntry{User: t.User, Cluster: c.name, Action: "Finished: " + t.Title}, p.Err)
@@ -137,10 +137,10 @@ func (c *cluster) follow(t task) task {
 				return t
 			}
 			t.Error = c.snapshot().conf.Redactor().Text(sentence(p.Err))
-		} else if step == t.Step && note == t.Note {
+		} else if step == t.Step {
 			continue
 		}
-		t.Step, t.Note = step, note
+		t.Step = step
 		c.s.warn("keep a task", c.store(func(r *record) {
 			if i := slices.IndexFunc(r.Tasks, func(o task) bool { return o.ID == t.ID }); i >= 0 {
 				r.Tasks[i] = t

@@ -253,7 +253,3 @@ func (c *Cluster) explain(method string, err error) error {
 func get[Out any](ctx context.Context, c *Cluster, path string) (Out, error) {
 	return call[Out](ctx, c, http.MethodGet, "/clusters/"+url.PathEscape(c.Name)+path, nil)
 }
-
-func post[Out any](ctx context.Context, c *Cluster, path string, in any) (Out, error) {
-	return call[Out](ctx, c, http.MethodPost, "/clusters/"+url.PathEscape(c.Name)+path, in)
-}

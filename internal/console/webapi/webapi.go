@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -441,24 +440,4 @@ type SetupRetry struct {
 	OpenFirewall  *bool  `json:"open_firewall,omitempty" form:"open_firewall"`
 	SharedStorage *bool  `json:"shared_storage,omitempty" form:"shared_storage"`
 	NodeOptions
-}
-
-// DrillStart starts a drill. A drill that fences must name the node: take the victim of planDrill.
-type DrillStart struct {
-	api.DrillRequest
-	Confirmation
-}
-
-// DrillState is the newest drill that luci has started.
-type DrillState struct {
-	// Running is true until its task has ended.
-	Running bool `json:"running"`
-	// Drill is missing if its node does not answer, or no longer has it.
-	Drill *api.Drill `json:"drill,omitempty"`
-}
-
-// ServiceName names a service.
-type ServiceName struct {
-	Service string `json:"service" form:"name"`
-	Confirmation
 }

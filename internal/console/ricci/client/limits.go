@@ -67,7 +67,7 @@ var budgets = map[string]budget{
 	"doctor":                {1 << 20, 8 << 20, true},
 	CheckConf:               {1 << 20, 4 << 20, true},
 	operate.GetPlan.Name:    {4 << 20, 0, true},
-	"drill_progress":        {256 << 10, 0, true},
+	"drill.last":            {256 << 10, 0, true},
 	"timeline":              {1 << 20, 0, true},
 	operate.GetWhy.Name:     {1 << 20, 0, true},
 	"fence_history":         {1 << 20, 0, true},

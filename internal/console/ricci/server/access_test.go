@@ -389,7 +389,7 @@ func TestAccess_EachFunction(t *testing.T) {
 			"fence_agent resource_agents " +
 			"disarm confirm_off assume_idle unlock " +
 			"join_fence_domain restart_daemons restore_conf new_key test_alerts resource_defaults " +
-			"get_report report_part prepare_drill drill drill_progress stop_drill forget_drills " +
+			"get_report report_part " +
 			"cluster_status cluster_page cluster_why cluster_plan cluster_request get_cluster_config " +
 			"cluster_proofs cluster_prove cluster_standby cluster_history get_cluster_revision cluster_apply " +
 			"cluster_promote cluster_store cluster_remove cluster_lifecycle",

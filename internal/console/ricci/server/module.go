@@ -31,9 +31,6 @@ type Node interface {
 	Facts(ctx context.Context) health.Facts
 	// Doctor returns what "haobox doctor" finds.
 	Doctor(ctx context.Context) ([]doctor.Finding, error)
-	// PrepareDrill and RunDrill are Prepare and Run of package drill.
-	PrepareDrill(ctx context.Context, r api.DrillRequest) (api.Drill, error)
-	RunDrill(ctx context.Context, r api.DrillRequest, progress func(api.Drill)) (api.Drill, error)
 }
 
 // consoleFunctions are what luci needs beyond the original's functions.

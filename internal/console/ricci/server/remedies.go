@@ -24,18 +24,18 @@ import (
 // slowLimit bounds a function that waits for other machines, or for many programs. Our choice.
 const slowLimit = 10 * time.Minute
 
-// remedyFunctions are those of this file and of drill.go. A person's word holds for the moment in which it was given,
+// remedyFunctions are those of this file. A person's word holds for the moment in which it was given,
 // so a function that passes it on is not run again after a restart.
 func remedyFunctions() []function {
 	const m = client.Module
-	return append(drillFunctions(), []function{
+	return []function{
 		{m, "join_fence_domain", idempotent, shortLimit, (*Worker).joinFenceDomain},
 		{m, "restart_daemons", atMostOnce, shortLimit, (*Worker).restartDaemons},
 		{m, "restore_conf", idempotent, shortLimit, (*Worker).restoreConf},
 		{m, "resource_defaults", readOnly, shortLimit, (*Worker).resourceDefaults},
 		{m, "get_report", readOnly, slowLimit, (*Worker).makeReport},
 		{m, "report_part", readOnly, shortLimit, (*Worker).reportPart},
-	}...)
+	}
 }
 
 // joinFenceDomain starts fenced if it does not run, and has it join.

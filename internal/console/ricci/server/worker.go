@@ -87,7 +87,6 @@ type Worker struct {
 	// reporting is held while the support report is made or read. It guards reportID, which is "" without a report.
 	reporting sync.Mutex
 	reportID  string
-	drill     lastDrill
 }
 
 // job is a batch and what becomes of it. Worker.mu guards all of it.

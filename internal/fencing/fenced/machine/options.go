@@ -20,8 +20,6 @@ type Options struct {
 	Version string
 	// Drivers are the kinds of hypervisor that the daemon watches.
 	Drivers guestwatch.Set
-	// ChannelUsers answer what other members ask about higher subjects.
-	ChannelUsers []ChannelUser
 	// Join makes the daemon join the fence domain at once.
 	Join bool
 	// AfterStop makes the daemon leave the fence domain and end: see [StopUnfinished].

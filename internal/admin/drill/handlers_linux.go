@@ -1,0 +1,81 @@
+package drill
+
+import (
+	"context"
+	"errors"
+	"os"
+
+	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// Handlers carries out the operations of this package on a node.
+type Handlers struct{ Runner runner.Member }
+
+// Plan returns what Run would do now, or why it would refuse.
+func (h Handlers) Plan(ctx context.Context, in Request) (api.Drill, error) {
+	d, err := open(ctx, h.Runner.Node.Env, in)
+	if err == nil {
+		err = Kind.Available(d.env)
+	}
+	if err == nil {
+		err = d.plan(ctx)
+	}
+	return d.Drill, err
+}
+
+// Run asks, and leads a drill. The error is nil only if all steps have passed. A drill that has begun has a result.
+func (h Handlers) Run(ctx context.Context, in Request) (api.Drill, error) {
+	opened, err := open(ctx, h.Runner.Node.Env, in)
+	if err != nil {
+		return opened.Drill, err
+	}
+	d, err := Kind.Start(ctx, h.Runner.Node, "a drill of "+opened.Service, func(ctx context.Context, d *drill) error {
+		*d = opened
+		if err := d.plan(ctx); err != nil {
+			return err
+		}
+		_ = os.Chdir("/") // Without a worker this is the command, whose folder may be on a disk that has to move.
+		return rpc.Confirm(ctx, rpc.Question{Plan: Lines(d.Drill), Text: "This interrupts " + d.Service + ". Go on?"})
+	})
+	if d.run == nil {
+		return opened.Drill, err
+	}
+	return d.report(d.run.Operation()), err
+}
+
+// report adds what the runner has recorded.
+func (d *drill) report(o api.Operation) api.Drill {
+	r := d.Drill
+	r.Log, r.Done, r.Error = append([]string{}, o.Log...), !o.Unfinished(), o.Fault
+	return r
+}
+
+// Last returns the cluster's latest drill.
+func (h Handlers) Last(context.Context, rpc.None) (api.Drill, error) {
+	o, d, err := Kind.Last(h.Runner.Node.Env)
+	return d.report(o), err
+}
+
+// Stop cancels the drill, and returns when its service is back.
+func (h Handlers) Stop(ctx context.Context, _ rpc.None) (out rpc.None, err error) {
+	o, _, err := Kind.Last(h.Runner.Node.Env)
+	if errors.Is(err, runner.ErrNone) || err == nil && !o.Unfinished() {
+		return out, errors.New("no drill is under way")
+	}
+	if err == nil {
+		_, err = h.Runner.Abort(ctx, o, false)
+	}
+	return out, err
+}
+
+// Forget has all nodes drop the results of a service.
+func (h Handlers) Forget(ctx context.Context, in Selection) (rpc.None, error) {
+	return rpc.None{}, api.NewClient(h.Runner.Node.Env.FS).ForgetDrills(ctx, in.Service)
+}
+
+// Kill passes the request of a drill's leader on to this node's rgmanager.
+func (h Handlers) Kill(ctx context.Context, in KillRequest) (api.KillTargets, error) {
+	return api.NewClient(h.Runner.Node.Env.FS).KillService(ctx, api.KillRequest(in))
+}
