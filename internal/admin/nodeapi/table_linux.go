@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/lifecycle"
 	"github.com/haobox/haobox/internal/admin/logs"
 	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/qdevice"
 	"github.com/haobox/haobox/internal/admin/rekey"
@@ -31,6 +32,7 @@ func Table(node operate.Local) rpc.Table {
 	trusts, records := clustertrust.Cluster{Env: node.Env, Rollout: node.Node}, truststore.Host{Env: node.Env}
 	nodes, key := lifecycle.Handlers{Node: node}, rekey.Handlers{Node: node}
 	drills := drill.Handlers{Runner: Runner(node)}
+	observer := observe.NewHandlers(node.Env)
 	return rpc.Table{
 		// The state of the cluster
 		operate.GetHealth.Handle(general.GetHealth),
@@ -39,6 +41,18 @@ func Table(node operate.Local) rpc.Table {
 		logs.Get.Handle(logs.Handlers{Env: node.Env}.Get),
 		operate.GetPlan.Handle(general.GetPlan),
 		operate.GetNodes.Handle(general.GetNodes),
+
+		// What a console reads from one node
+		observe.Watch.Handle(observer.Watch),
+		observe.Timeline.Handle(observer.Timeline),
+		observe.FenceHistory.Handle(observer.FenceHistory),
+		observe.Doctor.Handle(observer.Doctor),
+		observe.FenceAgents.Handle(observer.FenceAgents),
+		observe.FenceAgent.Handle(observer.FenceAgent),
+		observe.ResourceAgents.Handle(observer.ResourceAgents),
+		observe.ResourceDefaults.Handle(observer.ResourceDefaults),
+		observe.MakeReport.Handle(observer.MakeReport),
+		observe.ReadReport.Handle(observer.ReadReport),
 
 		// Services
 		service.List.Handle(services.List),
@@ -61,6 +75,7 @@ func Table(node operate.Local) rpc.Table {
 		// The configuration
 		operate.GetConfig.Handle(general.GetConfig),
 		operate.GetHistory.Handle(general.GetHistory),
+		operate.PlanConfig.Handle(general.PlanConfig),
 		operate.ApplyConfig.Handle(general.ApplyConfig),
 		operate.StoreConfig.Handle(general.StoreConfig),
 		operate.ChangeNode.Handle(general.ChangeNode),
@@ -90,6 +105,9 @@ func Table(node operate.Local) rpc.Table {
 		maintenance.Disarm.Handle(upkeep.Disarm),
 		maintenance.Arm.Handle(upkeep.Arm),
 		maintenance.Unlock.Handle(upkeep.Unlock),
+		maintenance.JoinFenceDomain.Handle(upkeep.JoinFenceDomain),
+		maintenance.RestartDaemons.Handle(upkeep.RestartDaemons),
+		maintenance.RestoreFile.Handle(upkeep.RestoreFile),
 
 		// Starting, stopping and removing nodes, and the key
 		lifecycle.StartNode.Handle(nodes.StartNode),

@@ -29,6 +29,10 @@ var (
 		Name: "config.history", Permission: access.View, ReadOnly: true, Limit: ReadLimit,
 		Summary: "List the versions that have been active, the newest first.",
 	}
+	PlanConfig = rpc.Operation[Proposal, confchange.Plan]{
+		Name: "config.plan", Permission: access.Configure, Limit: ReadLimit,
+		Summary: "Say what one node's running cluster makes of a cluster.conf, as ccs and cman_tool ask it.",
+	}
 	ApplyConfig = rpc.Operation[Application, api.Change]{
 		Name: "config.apply", Permission: access.Configure, Limit: rpc.WaitLimit,
 		Summary: "Make a cluster.conf the configuration of the running cluster, or check it.",
@@ -73,7 +77,7 @@ type Configuration struct {
 func (h Handlers) GetConfig(ctx context.Context, in ConfigQuery) (Configuration, error) {
 	doc, err := h.Node.Config(ctx)
 	if err == nil && in.Previous {
-		in.Version, err = Previous(ctx, h.Node, config.VersionOf(doc))
+		in.Version, err = previous(ctx, h.Node, config.VersionOf(doc))
 	}
 	if err == nil && in.Version != 0 && in.Version != config.VersionOf(doc) {
 		doc, err = h.Node.Revision(ctx, in.Version)
@@ -88,6 +92,29 @@ func (h Handlers) GetConfig(ctx context.Context, in ConfigQuery) (Configuration,
 func (h Handlers) GetHistory(ctx context.Context, _ rpc.None) ([]api.Revision, error) {
 	all, err := h.Node.History(ctx)
 	return append([]api.Revision{}, all...), err
+}
+
+// Proposal is the input of PlanConfig.
+type Proposal struct {
+	XML XML `json:"xml"`
+	// Preflight also tries the resources and the fence devices that change.
+	Preflight bool `json:"preflight,omitempty"`
+}
+
+// Target implements rpc.Targeted.
+func (Proposal) Target() string { return "cluster.conf" }
+
+// PlanConfig changes nothing. The plan is empty if no cluster is running on this node.
+func (h Handlers) PlanConfig(ctx context.Context, in Proposal) (plan confchange.Plan, err error) {
+	doc, err := config.Parse("cluster.conf", []byte(in.XML))
+	if err != nil {
+		return plan, rpc.Errorf(rpc.Invalid, "%v", err)
+	}
+	plan, err = h.Node.Plan(ctx, doc)
+	if err == nil && in.Preflight && len(plan.Differences) > 0 {
+		plan.Problems = h.Node.Preflight(ctx, config.Decode(doc)).Problems
+	}
+	return plan, err
 }
 
 // Application is the input of ApplyConfig.
@@ -121,7 +148,7 @@ func (h Handlers) ApplyConfig(ctx context.Context, in Application) (change api.C
 		o.Base = in.Base
 		change, err = h.Node.Apply(ctx, doc, o)
 	} else {
-		change, err = ApplyFile(ctx, h.Node, doc, o, in.Overwrite)
+		change, err = applyFile(ctx, h.Node, doc, o, in.Overwrite)
 	}
 	if err != nil || change.NotStarted == nil || in.Force {
 		return change, err
@@ -131,11 +158,11 @@ func (h Handlers) ApplyConfig(ctx context.Context, in Application) (change api.C
 		change.NotStarted[0])
 }
 
-// ApplyFile makes a whole file the configuration. The config_version of the file says from which version it was
+// applyFile makes a whole file the configuration. The config_version of the file says from which version it was
 // made. If somebody else has changed the configuration since, the error wraps ErrOutdated, and the Change has what
 // the file would do. A file without a version replaces whatever is in force, and so does any file with force.
 // o.Reason names the file as HOST:PATH, if it has a name.
-func ApplyFile(
+func applyFile(
 	ctx context.Context, c Local, file *xmldoc.Document, o api.ApplyOptions, force bool,
 ) (api.Change, error) {
 	from := config.VersionOf(file)
@@ -192,8 +219,8 @@ func madeBy(r api.Revision) string {
 	return " (" + words + ")"
 }
 
-// Previous returns the version that was in force before the last change.
-func Previous(ctx context.Context, c Local, inForce int) (int, error) {
+// previous returns the version that was in force before the last change.
+func previous(ctx context.Context, c Local, inForce int) (int, error) {
 	all, err := c.History(ctx)
 	if err != nil {
 		return 0, err

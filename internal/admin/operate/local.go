@@ -18,7 +18,6 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -32,9 +31,6 @@ func (l Local) daemons() api.Client { return api.NewClient(l.Env.FS) }
 
 // Status returns the nodes and services as rgmanager knows them.
 func (l Local) Status(ctx context.Context) (*api.Status, error) { return l.daemons().Status(ctx) }
-
-// Page returns the judged state of the whole cluster, which "haobox status" shows.
-func (l Local) Page(ctx context.Context) (*health.Page, error) { return status.Page(ctx, l.Env, true) }
 
 // requestLimit bounds a request whose caller has no shorter limit. Our choice: longer than any agent may run.
 const requestLimit = 12 * time.Hour

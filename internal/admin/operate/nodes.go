@@ -61,7 +61,16 @@ func (NodeChange) Permissions() []access.Permission { return []access.Permission
 // ChangeNode edits the node's entry in cluster.conf.
 func (h Handlers) ChangeNode(ctx context.Context, in NodeChange) (api.Change, error) {
 	to := edit.Identity{Name: in.Name, Address: in.Address, AltNames: in.AltNames}
-	return SetNode(ctx, h.Node, in.Node, to, in.Options(ctx))
+	return Change(ctx, h.Node, in.Options(ctx), func(doc *xmldoc.Document) error {
+		_, err := FindNode(config.Decode(doc), in.Node)
+		if err != nil {
+			return err
+		}
+		if to.Name+to.Address == "" && to.AltNames == nil {
+			config.Bump(doc) // Each new version makes corosync look the names up.
+		}
+		return edit.SetIdentity(doc, in.Node, to)
+	})
 }
 
 // NodeList is the output of GetNodes.
@@ -72,8 +81,34 @@ type NodeList struct {
 
 // GetNodes joins the configuration with the answers of the daemons.
 func (h Handlers) GetNodes(ctx context.Context, _ rpc.None) (NodeList, error) {
-	rows, err := ListNodes(ctx, h.Node)
-	return NodeList{rows}, err
+	doc, err := h.Node.Config(ctx)
+	if err != nil {
+		return NodeList{}, err
+	}
+	page, err := h.GetHealth(ctx, HealthQuery{Quick: true})
+	if err != nil {
+		return NodeList{}, err
+	}
+	st, noStatus := h.Node.Status(ctx)
+	rows := []NodeRow{}
+	for _, n := range config.Decode(doc).Nodes {
+		row := NodeRow{Name: n.Name, ID: n.ID, Votes: n.Votes, State: "unknown", Fencing: "unknown"}
+		i := slices.IndexFunc(page.Nodes, func(x health.Node) bool { return x.Name == n.Name })
+		if i >= 0 {
+			judged := page.Nodes[i]
+			row.State, row.Fencing, row.FencingProven = judged.State, judged.Fencing, judged.Proven
+		}
+		if noStatus == nil && st.Error == "" && st.Node(n.Name) != nil {
+			row.Standby, row.Services = st.Node(n.Name).Standby, []string{}
+			for _, s := range st.Services {
+				if int(s.Owner) == n.ID {
+					row.Services = append(row.Services, status.Short(s.Name))
+				}
+			}
+		}
+		rows = append(rows, row)
+	}
+	return NodeList{rows}, nil
 }
 
 // FindNode returns a node of conf. The error suggests a similar name.
@@ -93,20 +128,6 @@ func FindNode(conf *config.Config, name string) (*config.Node, error) {
 	return nil, fmt.Errorf("'%s' is not a node of the cluster%s", name, hint)
 }
 
-// SetNode gives a node another name or other addresses. With a zero to, the members look its names up again.
-func SetNode(ctx context.Context, c Local, node string, to edit.Identity, o api.ApplyOptions) (api.Change, error) {
-	return Change(ctx, c, o, func(doc *xmldoc.Document) error {
-		_, err := FindNode(config.Decode(doc), node)
-		if err != nil {
-			return err
-		}
-		if to.Name+to.Address == "" && to.AltNames == nil {
-			config.Bump(doc) // Each new version makes corosync look the names up.
-		}
-		return edit.SetIdentity(doc, node, to)
-	})
-}
-
 // NodeRow is a node as "haobox node list" shows it.
 type NodeRow struct {
 	Name  string `json:"name"`
@@ -121,41 +142,6 @@ type NodeRow struct {
 	// Services are those that the node owns. It is nil if rgmanager does not say.
 	Services []string `json:"services"`
 }
-
-// ListNodes returns all nodes, in the order of the configuration.
-func ListNodes(ctx context.Context, c Local) ([]NodeRow, error) {
-	doc, err := c.Config(ctx)
-	if err != nil {
-		return nil, err
-	}
-	page, err := c.Page(ctx)
-	if err != nil {
-		return nil, err
-	}
-	st, noStatus := c.Status(ctx)
-	rows := []NodeRow{}
-	for _, n := range config.Decode(doc).Nodes {
-		row := NodeRow{Name: n.Name, ID: n.ID, Votes: n.Votes, State: "unknown", Fencing: "unknown"}
-		i := slices.IndexFunc(page.Nodes, func(x health.Node) bool { return x.Name == n.Name })
-		if i >= 0 {
-			judged := page.Nodes[i]
-			row.State, row.Fencing, row.FencingProven = judged.State, judged.Fencing, judged.Proven
-		}
-		if noStatus == nil && st.Error == "" && st.Node(n.Name) != nil {
-			row.Standby, row.Services = st.Node(n.Name).Standby, []string{}
-			for _, s := range st.Services {
-				if int(s.Owner) == n.ID {
-					row.Services = append(row.Services, status.Short(s.Name))
-				}
-			}
-		}
-		rows = append(rows, row)
-	}
-	return rows, nil
-}
-
-// Proofs returns for each node how far it is proven that it can be fenced.
-func (l Local) Proofs(ctx context.Context) ([]api.ProofStatus, error) { return askProofs(ctx, l.Env) }
 
 func askProofs(ctx context.Context, env platform.Env) ([]api.ProofStatus, error) {
 	proofs, err := api.NewClient(env.FS).Proofs(ctx)

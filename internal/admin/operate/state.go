@@ -6,11 +6,14 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/admin/why"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -62,11 +65,19 @@ type WhyQuery struct {
 }
 
 // GetWhy asks the daemons, or reads their history files.
-func (h Handlers) GetWhy(ctx context.Context, in WhyQuery) (why.Explanation, error) {
+func (h Handlers) GetWhy(ctx context.Context, in WhyQuery) (e why.Explanation, err error) {
 	if strings.TrimPrefix(in.Subject, "node:") == "" {
-		return why.Explanation{}, rpc.Errorf(rpc.Invalid, "the name of one service or node is needed")
+		return e, rpc.Errorf(rpc.Invalid, "the name of one service or node is needed")
 	}
-	return h.Node.Why(ctx, in.Subject)
+	env := h.Node.Env
+	var hint strings.Builder
+	asker := why.Asker{Env: env, Conf: sync.OnceValue(func() *config.Config { return status.Conf(env) })}
+	asker.Env.Stderr = &hint
+	answer, err := asker.Explain(ctx, in.Subject)
+	e.Service, _ = answer.(*api.Why)
+	e.Node, _ = answer.(*history.Story)
+	e.Hint = strings.TrimSpace(hint.String())
+	return e, err
 }
 
 // GetPlan asks rgmanager.
@@ -79,4 +90,9 @@ func (h Handlers) GetPlan(ctx context.Context, in api.PlanRequest) (api.Plan, er
 		return plan, fmt.Errorf("ask rgmanager: %w", err)
 	}
 	return plan, nil
+}
+
+// Predict returns what would happen after an event, such as "kill n1". It changes nothing.
+func (l Local) Predict(ctx context.Context, event string) (api.Plan, error) {
+	return l.daemons().Plan(ctx, event)
 }

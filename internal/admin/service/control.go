@@ -43,6 +43,8 @@ type Operator struct {
 	Confirm func(question string, plan ...string) error
 	// NoFirewall says not to offer to open ports.
 	NoFirewall bool
+	// NoMigration has Move stop and start a virtual machine.
+	NoMigration bool
 }
 
 // NewOperator returns the Operator for the call of ctx. Outside a call it reports no progress, and refuses whatever
@@ -537,7 +539,7 @@ func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
 	if r.Target, err = nodeID(st, node); err != nil {
 		return Result{}, err
 	}
-	if strings.HasPrefix(s.Name, "vm:") && r.Target != 0 {
+	if strings.HasPrefix(s.Name, "vm:") && r.Target != 0 && !o.NoMigration {
 		r.Action = "migrate"
 	}
 	err = o.ConfirmOthers(ctx, r.Action, s.Name, node)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/platform"
@@ -80,6 +81,18 @@ func compareBool(a, b bool) int {
 		return 1
 	}
 	return -1
+}
+
+// Votes returns how many votes are present, with those of a quorum disk. st may be nil.
+func Votes(conf *config.Config, st *api.Status) (votes int) {
+	for _, n := range cmp.Or(st, new(api.Status)).Nodes {
+		if n.Online && n.QDisk {
+			votes += conf.DeviceVotes()
+		} else if configured := conf.Node(n.Name); n.Online && configured != nil {
+			votes += configured.Votes
+		}
+	}
+	return votes
 }
 
 // Short returns the name of a service without "service:".

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/status"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/webapi"
@@ -169,10 +168,6 @@ func (r clusterAnswers) listDaemons(none) (all []webapi.Daemon, err error) {
 	return all, err
 }
 
-func (r clusterAnswers) listFenceHistory(none) ([]api.FenceOp, error) {
-	return ask(r, r.scope.state.contact, (*client.Client).FenceHistory)
-}
-
 func diffLines(base, doc *xmldoc.Document) (lines []string) {
 	for _, l := range difference(base, doc) {
 		if l.Mark != "" {
@@ -184,16 +179,6 @@ func diffLines(base, doc *xmldoc.Document) (lines []string) {
 
 func (r clusterAnswers) listResourceTypes(none) ([]edit.Agent, error) {
 	return edit.Resources(r.scope.rules()), nil
-}
-
-func (r clusterAnswers) listFenceAgents(none) ([]string, error) {
-	return ask(r, r.scope.state.contact, (*client.Client).FenceAgentNames)
-}
-
-func (r clusterAnswers) getFenceAgent(none) (*edit.Agent, error) {
-	return ask(r, r.scope.state.contact, func(c *client.Client, ctx context.Context) (*edit.Agent, error) {
-		return c.FenceAgent(ctx, r.PathValue("name"))
-	})
 }
 
 func (r clusterAnswers) reviewPending(none) (out webapi.Review, err error) {

@@ -19,11 +19,14 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/haobox/haobox/internal/admin/observe"
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -70,50 +73,35 @@ func TestCheckSize(t *testing.T) {
 	}
 }
 
-// hostile makes luci manage the cluster "c", whose nodes send conf and the results of functions.
+// hostile makes luci manage the cluster "c", whose nodes send conf and the outputs of operations.
 func (c *console) hostile(nodes int, conf *atomic.Pointer[xmldoc.Document], results map[string]string) {
 	config := newTLS()
-	l := must(tls.Listen("tcp", "127.0.0.1:0", config))
-	c.t.Cleanup(func() { l.Close() })
-	answer := func(call ricci.Call) ricci.Vars {
-		switch version := conf.Load().Root.Get("config_version"); call.Function {
+	batch := func(r *ricci.Request) ricci.Module {
+		vars := ricci.Vars{ricci.Bool("success", true)}
+		switch r.Batch.Modules[0].Requests[0].Function {
 		case "get_cluster.conf":
-			return ricci.Vars{ricci.XML("cluster.conf", conf.Load().Root)}
+			vars = append(vars, ricci.XML("cluster.conf", conf.Load().Root))
 		case "get":
 			line := xmldoc.NewElement("logentry", "msg", strings.Repeat("<", 50_000))
-			return ricci.Vars{ricci.Elements("log_entries", line, line)}
-		case "status":
-			if call.Vars.String("known") == version {
-				return nil
-			}
-			text := `{"cluster":"c","member":true,"quorate":true,"config_version":` + version + results["status"] + "}"
-			return ricci.Vars{ricci.String("tag", version), ricci.String(client.Result, text)}
+			vars = append(vars, ricci.Elements("log_entries", line, line))
 		}
-		return ricci.Vars{ricci.String(client.Result, results[call.Function])}
+		return ricci.Module{Responses: []ricci.Response{{Vars: vars}}}
 	}
-	serve := func(raw net.Conn) {
-		defer raw.Close()
-		conn := ricci.NewConn(raw)
-		a := ricci.Answer{Hello: ricci.Hello{Authenticated: true, Hostname: "n", Cluster: "c"}}
-		for conn.Send(a.Element()) == nil {
-			e, err := conn.Receive(ricci.MaxMessage)
-			if err != nil {
-				return
-			}
-			r, _ := ricci.ParseRequest(e)
-			vars := append(answer(r.Batch.Modules[0].Requests[0]), ricci.Bool("success", true))
-			a.Batch = &ricci.Batch{ID: 1, Modules: []ricci.Module{{Responses: []ricci.Response{{Vars: vars}}}}}
+	address := nodetest.Attacker(c.t, config, "c", batch, func(r rpc.Request) *rpc.Reply {
+		switch version := conf.Load().Root.Get("config_version"); {
+		case r.Operation != observe.Watch.Name:
+			return nodetest.Output(results[r.Operation])
+		case string(r.Input) == `{"known":"`+version+`"}`:
+			return nodetest.Output("{}")
+		default:
+			return nodetest.Output(`{"tag":"` + version + `","status":{"cluster":"c","member":true,"quorate":true,` +
+				`"config_version":` + version + results[r.Operation] + "}}")
 		}
-	}
-	go func() {
-		for raw, err := l.Accept(); err == nil; raw, err = l.Accept() {
-			go serve(raw)
-		}
-	}()
+	})
 	rec := record{Name: "c"}
 	for i := range nodes {
 		rec.Nodes = append(rec.Nodes,
-			Node{Name: fmt.Sprint("n", i), Host: "127.0.0.1", Port: l.Addr().(*net.TCPAddr).Port,
+			Node{Name: fmt.Sprint("n", i), Host: "127.0.0.1", Port: address.(*net.TCPAddr).Port,
 				Fingerprint: trust.ID(config.Certificates[0].Certificate[0])})
 	}
 	check(c.t, c.save("clusters", "c", rec))
@@ -130,20 +118,20 @@ func multiplying() (*xmldoc.Document, map[string]string) {
 		times(2, `</script>`) + `</service>` + times(100, `<service name="#`+name+`"/>`)
 	parameters := times(1500, `<parameter name='p#'><content default='x'/></parameter>`)
 	return confOf(1, maxNodes, rm), map[string]string{
-		"status": `,"services":[{"name":"web","reason":"` + long + `"}],"problems":[` + times(2000, "{},") +
+		observe.Watch.Name: `,"services":[{"name":"web","reason":"` + long + `"}],"problems":[` + times(2000, "{},") +
 			`{}],"nodes":[` +
 			times(maxNodes-1, `{"name":"n#","state":"online"},`) + `{}]`,
-		"timeline": "[" + times(500, `{"node":"x#","kind":"#"},`) + `{"text":"` + long + `"}]`,
-		"cluster_why": `{"value":{"service":{"decisions":[{"candidates":[` + times(5000, "{},") +
-			`{"node":"` + long + `"}]}]}}}`,
-		"cluster_plan":    `{"value":{"decisions":[` + strings.Repeat("null,", 100_000) + `{}]}}`,
-		"cluster_history": `{"value":[` + times(3000, `{"version":#},`) + `{"command":"` + long + `"}]}`,
-		"doctor":          "[" + times(3000, `{"text":"#"},`) + "{}]",
-		"fence_history":   "[" + times(3000, "{},") + "{}]",
-		"cluster_proofs": `{"value":[` + times(maxNodes, `{"name":"n#"},`) +
-			`{"name":"n0","proof":{"answers":[{"device":"d","outcome":"failed","detail":"` + long + `"}]}}]}`,
-		"fence_agent": `{"params":[` + times(5000, "{},") + "{}]}",
-		"resource_agents": `{"x":"<resource-agent name='x'><parameters>` + parameters +
+		observe.Timeline.Name: "[" + times(500, `{"node":"x#","kind":"#"},`) + `{"text":"` + long + `"}]`,
+		operate.GetWhy.Name: `{"service":{"decisions":[{"candidates":[` + times(5000, "{},") +
+			`{"node":"` + long + `"}]}]}}`,
+		operate.GetPlan.Name:      `{"decisions":[` + strings.Repeat("null,", 100_000) + `{}]}`,
+		operate.GetHistory.Name:   `[` + times(3000, `{"version":#},`) + `{"command":"` + long + `"}]`,
+		observe.Doctor.Name:       "[" + times(3000, `{"text":"#"},`) + "{}]",
+		observe.FenceHistory.Name: "[" + times(3000, "{},") + "{}]",
+		operate.GetProofs.Name: `[` + times(maxNodes, `{"name":"n#"},`) +
+			`{"name":"n0","proof":{"answers":[{"device":"d","outcome":"failed","detail":"` + long + `"}]}}]`,
+		observe.FenceAgent.Name: `{"params":[` + times(5000, "{},") + "{}]}",
+		observe.ResourceAgents.Name: `{"x":"<resource-agent name='x'><parameters>` + parameters +
 			`</parameters></resource-agent>"}`,
 	}
 }

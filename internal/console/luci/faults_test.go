@@ -5,6 +5,7 @@ package luci
 import (
 	"bufio"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -14,15 +15,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/nodetest"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 const (
@@ -252,27 +252,23 @@ func (b *browser) crawl() {
 }
 
 // lie puts markup and a password into the answers of a node.
-func lie(answer *xmldoc.Element) {
-	answer.Walk(func(v *xmldoc.Element) {
-		if v.Name != "var" || v.Get("name") != client.Result {
-			return
-		}
-		switch v.Parent.Get("function_name") {
-		case "doctor":
-			v.SetAttr("value", `[{"verdict":"<blink>","check":"<blink>","text":"<blink>","fix":"<blink>"}]`)
-		case "status":
-			const why = `"<blink>mount -o password=log-hush"`
-			v.SetAttr("value",
-				`{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"config_version":1,
-				"problems":[{"level":"bad","text":`+why+`}],"release":"<blink>",
-				"nodes":[{"name":"n1","state":"online"},
-				{"name":"\"'><blink>/?#","state":"online","fencing":"<blink>"}],
-				"services":[{"name":"\"'><blink>/?#","state":"failed","level":"bad","reason":`+why+`}]}`)
-		case "timeline", "cluster_why", "cluster_plan", "cluster_history", "fence_history":
-			v.Parent.Parent.Append(xmldoc.NewElement("API_error", "description", "<blink>no daemon"))
-			v.Parent.Rename("nothing")
-		}
-	})
+func lie(r rpc.Request) *rpc.Reply {
+	switch r.Operation {
+	case observe.Doctor.Name:
+		return nodetest.Output(`[{"verdict":"<blink>","check":"<blink>","text":"<blink>","fix":"<blink>"}]`)
+	case observe.Watch.Name:
+		const why = `"<blink>mount -o password=log-hush"`
+		return nodetest.Output(`{"status":
+			{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"config_version":1,
+			"problems":[{"level":"bad","text":` + why + `}],"release":"<blink>",
+			"nodes":[{"name":"n1","state":"online"},
+			{"name":"\"'><blink>/?#","state":"online","fencing":"<blink>"}],
+			"services":[{"name":"\"'><blink>/?#","state":"failed","level":"bad","reason":` + why + `}]}}`)
+	case observe.Timeline.Name, operate.GetWhy.Name, operate.GetPlan.Name, operate.GetHistory.Name,
+		observe.FenceHistory.Name:
+		return new(rpc.Refuse(errors.New("<blink>no daemon")))
+	}
+	return nil
 }
 
 func TestHostileNode(t *testing.T) {
@@ -280,7 +276,7 @@ func TestHostileNode(t *testing.T) {
 	const evil = `"&quot;'>&lt;blink>/?#"`
 	names := strings.NewReplacer(`"web"`, evil, `"dom"`, evil, `"zvm"`, evil, `"n2"`, evil, `"m"`, evil, `"me"`, evil)
 	nodes := install(t, names.Replace(sample("c", "n1", "n2")), "n1")
-	nodes[0].Tamper(func(*xmldoc.Element) {}, lie)
+	nodes[0].Tell(lie)
 	c.add(nodes)
 	c.as(root).click("c").awaits("<blink>mount").crawl()
 	c.as("guest", access.View).crawl()

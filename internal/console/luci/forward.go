@@ -21,6 +21,9 @@ import (
 // privileged is an input for which a user needs more than the permission of its operation.
 type privileged interface{ Permissions() []access.Permission }
 
+// addressed is an input that only one node can act on.
+type addressed interface{ Recipient() string }
+
 // targetOf returns what an input acts on, or "".
 func targetOf(in any) string {
 	if t, ok := in.(rpc.Targeted); ok {
@@ -100,6 +103,9 @@ func (c *cluster) endpoint(op rpc.Spec, on *peer, in any) forwarder {
 		return forwarder{c, []*peer{on}, op.ReadOnly}
 	}
 	state := c.snapshot()
+	if a, ok := in.(addressed); ok {
+		return forwarder{c, []*peer{state.peer(a.Recipient())}, op.ReadOnly}
+	}
 	nodes := slices.DeleteFunc(slices.Clone(state.peers), func(p *peer) bool {
 		return p.status == nil || p != state.contact && state.status.Member && !state.member(p.Name)
 	})

@@ -16,9 +16,9 @@ import (
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/rekey"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 func (s *snapshot) disarmed() bool { return s.countProblems(health.KindDisarmed) > 0 }
@@ -30,30 +30,6 @@ func (r buttonMaker) clusterButtons() []button {
 		all = r.offer("Disarm", "disarm")
 	}
 	return slices.Concat(all, r.offer("Drills", "drills"), r.offer("Support Report", "report"))
-}
-
-// runOn records an action, has a node do it, and tells the user when it is done.
-func (r *clusterScope) runOn(p *peer, action, done string, step client.Step) error {
-	if err := p.reachable(); err != nil {
-		return err
-	}
-	r.action = action
-	if err := r.record(); err != nil {
-		return err
-	}
-	if err := p.client.Run(r.Context(), step); err != nil {
-		return errors.New(r.redact(err.Error()))
-	}
-	r.notify(good, "%s", done)
-	return nil
-}
-
-// runAndReturn is runOn for a button.
-func (r maintenancePages) runAndReturn(p *peer, action, done string, step client.Step) error {
-	if err := r.scope.runOn(p, action, done, step); err != nil {
-		return err
-	}
-	return r.redirect(r.scope.back(""))
 }
 
 func (r maintenancePages) disarmPage() error {
@@ -129,14 +105,10 @@ func (r maintenancePages) restoreFile() error {
 	if err != nil {
 		return err
 	}
-	if !r.confirmed("") {
-		return r.confirm(&page{Title: "Restore cluster.conf on " + p.Name + "?",
-			Form: &form{Button: "Restore", Back: r.scope.back(""),
-				Intro: "The file gets the configuration that the node runs with. What somebody has changed in it " +
-					"is kept beside it, as cluster.conf.old."}}, "")
-	}
-	return r.runAndReturn(p, "Restore cluster.conf on "+p.Name, p.Name+" has the cluster.conf that it runs with.",
-		client.RestoreConfig())
+	return press(r.scope, maintenance.RestoreFile, order[rpc.None]{
+		title: "Restore cluster.conf on " + p.Name, doing: "restoring cluster.conf on", button: "Restore",
+		done: func(rpc.None) { r.notify(good, "%s has the cluster.conf that it runs with.", p.Name) },
+	}, repairOf(p.Name))
 }
 
 func (r maintenancePages) reportPage() error {

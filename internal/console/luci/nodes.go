@@ -123,6 +123,10 @@ func (r nodePages) nodeAction() error {
 		r.PostForm.Del(askedField) // The user has typed the answer to the node's question.
 		return pressOnNodes(r.scope, operate.ConfirmOff, v, "confirming", names,
 			func(n string) operate.NodeName { return operate.NodeName{Node: n} })
+	case "start-fenced":
+		return pressOnNodes(r.scope, maintenance.JoinFenceDomain, v, "starting fenced on", names, repairOf)
+	case "restart-daemons":
+		return pressOnNodes(r.scope, maintenance.RestartDaemons, v, "restarting the daemons on", names, repairOf)
 	case "idle":
 		return pressOnNodes(r.scope, maintenance.Idle, v, "confirming", names,
 			func(n string) maintenance.IdleRequest { return maintenance.IdleRequest{Node: n, Checked: true} })
@@ -160,6 +164,8 @@ func (r nodePages) startOrStop(v nodeVerb, names []string) error {
 	}
 	return pressOnNodes(r.scope, lifecycle.StopNode, v, "stopping", names, each)
 }
+
+func repairOf(node string) maintenance.Repair { return maintenance.Repair{Node: node} }
 
 // pressOnNodes is press with an input for each of some nodes.
 func pressOnNodes[In, Out any](
@@ -210,12 +216,8 @@ func (r nodePages) startNodeTask(v nodeVerb, name string) error {
 	switch v.name {
 	case "start-rgmanager":
 		steps[0] = client.StartDaemon("rgmanager")
-	case "start-fenced":
-		steps[0] = client.JoinFenceDomain()
 	case "restart-fenced", "restart-qdiskd":
 		steps[0] = client.RestartDaemon(strings.TrimPrefix(v.name, "restart-"))
-	case "restart-daemons":
-		steps[0] = client.RestartDaemons()
 	}
 	if on == nil && r.scope.state.contact != nil {
 		return fmt.Errorf("%s: %w", name, errNotConnected)

@@ -35,8 +35,9 @@ var onlyForBrowsers = []string{
 // forwarded has the routes of a cluster for which an operation of the node API stands.
 var forwarded = map[string]string{
 	"GET drills": "drill.last", "drill": "drill.run", "POST stop-drill": "drill.stop",
-	"POST forget-drills": "drill.forget",
-	"GET services":       "service.list", "GET services/{name}": "cluster.why", "GET fences": "fence.proofs",
+	"POST forget-drills": "drill.forget", "GET fences/{name}": "fence.history",
+	"POST restore-file": "node.restore-file",
+	"GET services":      "service.list", "GET services/{name}": "cluster.why", "GET fences": "fence.proofs",
 	"GET versions": "config.history", "GET versions/{name}": "config.get", "GET failovers": "config.get",
 	"GET resources": "config.get", "GET alerts": "config.get", "GET cluster.conf": "config.get",
 	"POST service-action": "service.move", "POST promote": "service.promote", "POST fence-check": "fence.check",

@@ -4,17 +4,17 @@ package luci
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/admin/observe"
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
-	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // planted has passwords wherever people put them. fence-hush also stands where no word tells it.
@@ -31,32 +31,23 @@ var planted = strings.NewReplacer(`<logging to_syslog="no"/>`, `<logging to_sysl
  options="--password 'two words-hush'" check="redis-cli -a redis-hush ping" mine="fence-hush"/>`)
 
 // blab has a node repeat passwords in all that it tells.
-func blab(answer *xmldoc.Element) {
+func blab(r rpc.Request) *rpc.Reply {
 	const said = "refused fence-hush and mysql-hush; curl -u a:other-hush"
 	results := map[string]any{
-		"doctor":        []map[string]string{{"verdict": "problem", "text": said, "fix": said}},
-		"timeline":      []status.Mark{{Text: said, Why: said}},
-		"fence_history": []map[string]string{{"detail": said}},
-		"status": json.RawMessage(
-			`{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"config_version":1,
+		observe.Doctor.Name:   []map[string]string{{"verdict": "problem", "text": said, "fix": said}},
+		observe.Timeline.Name: []status.Mark{{Text: said, Why: said}},
+		operate.GetProofs.Name: []api.ProofStatus{{Name: "n1", Proof: &api.Proof{
+			Answers: []api.DeviceAnswer{{Device: "zvm", Outcome: api.OutcomeFailed, Detail: said}}}}},
+		observe.FenceHistory.Name: []map[string]string{{"detail": said}},
+		observe.Watch.Name: json.RawMessage(`{"status":
+			{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"config_version":1,
 			"problems":[{"level":"bad","text":"` + said + `"}],"nodes":[{"name":"n1","state":"online"}],
-			"services":[{"name":"web","state":"failed","level":"bad","reason":"` + said + `"}]}`),
+			"services":[{"name":"web","state":"failed","level":"bad","reason":"` + said + `"}]}}`),
 	}
-	answer.Walk(func(e *xmldoc.Element) {
-		if result := results[e.Get("function_name")]; result != nil {
-			for above := e; above != nil; above = above.Parent {
-				if above.Get("status") != "" { // it has failed for lack of daemons
-					above.SetAttr("status", fmt.Sprintf("%d", ricci.Done))
-				}
-			}
-			for _, v := range e.Elements() {
-				e.Remove(v)
-			}
-			e.Append(xmldoc.NewElement("var", "name", "success", "type", "boolean", "value", "true"))
-			e.Append(xmldoc.NewElement("var", "name", client.Result, "type", "string", "value",
-				string(must(json.Marshal(result)))))
-		}
-	})
+	if result := results[r.Operation]; result != nil {
+		return &rpc.Reply{Output: must(json.Marshal(result))}
+	}
+	return nil
 }
 
 // TestNobodySeesPasswords relies on browser.load, which fails for a page with one.
@@ -64,7 +55,7 @@ func TestNobodySeesPasswords(t *testing.T) {
 	c := newConsole(t)
 	nodes := install(t, planted.Replace(sample("c", "n1", "n2")), "n1")
 	n := nodes[0]
-	n.Tamper(func(*xmldoc.Element) {}, blab)
+	n.Tell(blab)
 	c.add(nodes)
 	viewer := c.as("guest", access.View).click("c").awaits("refused ***")
 	viewer.crawl()

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -99,7 +100,6 @@ func View(f Facts) *Cluster {
 		x := Node{Name: n.Name, ID: n.ID, Votes: n.Votes}
 		if s := st.Node(n.Name); s != nil && s.Online {
 			x.Member = true
-			c.Votes += n.Votes
 		}
 		x.Online = x.Member || n.Name == f.Local
 		if n.Name == f.Local {
@@ -107,11 +107,7 @@ func View(f Facts) *Cluster {
 		}
 		c.Nodes = append(c.Nodes, x)
 	}
-	for _, n := range st.Nodes {
-		if n.QDisk && n.Online {
-			c.Votes += f.Conf.DeviceVotes()
-		}
-	}
+	c.Votes = status.Votes(f.Conf, st)
 	c.Quorum = f.Conf.Quorum(c.Votes)
 	for _, n := range f.Conf.Outline().Tree {
 		c.Services = append(c.Services, service(f.Now, st, n))

@@ -376,19 +376,3 @@ func (n *Node) Tamper(request, answer func(*xmldoc.Element)) {
 		}
 	})
 }
-
-// Age makes the node one of a release without ricci's module "haobox". There is no
-// build of such a release, so the module gets a name that ricci does not know.
-func (n *Node) Age() {
-	n.t.Helper()
-	rename := func(from, to string) func(*xmldoc.Element) {
-		return func(message *xmldoc.Element) {
-			message.Walk(func(e *xmldoc.Element) {
-				if e.Name == "module" && e.Get("name") == from {
-					e.SetAttr("name", to)
-				}
-			})
-		}
-	}
-	n.Tamper(rename("haobox", "future"), rename("future", "haobox"))
-}

@@ -425,12 +425,6 @@ type NodeName struct {
 	Node string `json:"node" form:"name"`
 }
 
-// NodeFile names the node whose cluster.conf is meant.
-type NodeFile struct {
-	NodeName
-	Confirmation
-}
-
 // SetupRetry goes on with setups that have failed. With other choices, they begin again.
 type SetupRetry struct {
 	// Node is one node. Without it, all are meant.

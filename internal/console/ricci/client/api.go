@@ -29,18 +29,37 @@ func (c *Client) Call(ctx context.Context, r rpc.Request, progress func(string))
 		if errors.Is(e, peer.ErrOtherCluster) {
 			return rpc.Reply{}, c.withAddress(rpc.Unreachable(ErrOtherCluster))
 		}
-		e.Text = shorten(e.Text)
+		if e.Code == rpc.Unsupported {
+			return rpc.Reply{}, c.withAddress(rpc.Unreachable(ErrUnsupported))
+		}
 	}
-	b := c.budget(r.Operation)
+	reply, err = c.budget(r.Operation).fitReply(reply)
+	return reply, c.withAddress(err)
+}
+
+// fitReply cuts the long texts of a reply, and refuses one that weighs too much.
+func (b budget) fitReply(reply rpc.Reply) (rpc.Reply, error) {
+	if reply.Error != nil {
+		reply.Error.Text = shorten(reply.Error.Text)
+	}
 	output, weight := b.measure(string(reply.Output))
 	if reply.Error != nil && reply.Error.Question != nil {
 		weight += itemSize * len(reply.Error.Question.Plan)
 	}
 	if weight > b.perNode {
-		return rpc.Reply{}, c.withAddress(tooLarge(b.perNode))
+		return rpc.Reply{}, tooLarge(b.perNode)
 	}
 	reply.Output = output
 	return reply, nil
+}
+
+// question calls an operation that changes nothing, when one of the slots for questions is free.
+func question[In, Out any](ctx context.Context, c *Client, op rpc.Operation[In, Out], in In) (Out, error) {
+	c.once.Do(c.makeSlots)
+	out, err := inSlot(ctx, c, c.questions, askLimit, func(ctx context.Context) (Out, error) {
+		return op.Call(ctx, c, in)
+	})
+	return out, shortenError(err)
 }
 
 // API returns the endpoint of the session's node. Each call has a connection of its own.
@@ -57,7 +76,11 @@ func (a sessionAPI) Call(ctx context.Context, r rpc.Request, progress func(strin
 			return rpc.Reply{}, rpc.Unreachable(err)
 		}
 	}
-	return a.s.conn.pinned.call(ctx, r, rpc.MaxRequest, progress)
+	reply, err := a.s.conn.pinned.call(ctx, r, rpc.MaxRequest, progress)
+	if b, named := budgets[r.Operation]; named && err == nil {
+		return b.fitReply(reply)
+	}
+	return reply, err
 }
 
 // call makes one call on a new connection. Each line of the response may have size bytes.
@@ -86,6 +109,9 @@ func (e endpoint) call(ctx context.Context, r rpc.Request, size int, progress fu
 	})
 	if refusal, ok := errors.AsType[*unixhttp.Error](err); ok && refusal.Status == http.StatusUnauthorized {
 		return reply, rpc.Unreachable(ErrNotTrusted)
+	}
+	if err != nil && conn.raw.exceeded.Load() { // The error is about the half line that has arrived.
+		return reply, tooLarge(size)
 	}
 	if err != nil && ctx.Err() != nil {
 		return reply, waitError(ctx)

@@ -30,13 +30,6 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-const (
-	// Module is the module of ricci that only haobox has.
-	Module = "haobox"
-	// Result names the string variable in which its functions return JSON.
-	Result = "json"
-)
-
 // These limits of a Client are ours. An earlier deadline of the context wins.
 const (
 	// askLimit bounds a question, and runLimit a request that changes something.
@@ -219,26 +212,35 @@ func (c *Client) takeSlot(ctx context.Context, slots chan struct{}) (release fun
 	}
 }
 
-// queue sends a request when a slot is free. If the caller gives up, a question
-// keeps its slot until the node answers or limit is over: the node is still busy.
+// queue sends a request of ricci's XML when a slot is free.
 func (c *Client) queue(
 	ctx context.Context, slots chan struct{}, limit time.Duration, r *ricci.Request,
 ) (*ricci.Answer, error) {
+	return inSlot(ctx, c, slots, limit, func(ctx context.Context) (*ricci.Answer, error) {
+		return c.send(ctx, limit, r)
+	})
+}
+
+// inSlot calls send when a slot is free. If the caller gives up, a question
+// keeps its slot until the node answers or limit is over: the node is still busy.
+func inSlot[T any](
+	ctx context.Context, c *Client, slots chan struct{}, limit time.Duration, send func(context.Context) (T, error),
+) (none T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	release, err := c.takeSlot(ctx, slots)
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	life := ctx
 	if slots != c.calls || isViewer(ctx) {
 		life = context.WithoutCancel(ctx)
 	}
-	var a *ricci.Answer
+	var a T
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		a, err = c.send(life, limit, r)
+		a, err = send(life)
 		release()
 		done <- err
 	}()
@@ -246,7 +248,7 @@ func (c *Client) queue(
 	case err := <-done:
 		return a, err
 	case <-ctx.Done():
-		return nil, c.withAddress(waitError(ctx))
+		return none, c.withAddress(waitError(ctx))
 	}
 }
 
@@ -279,15 +281,6 @@ func (c *Client) call(ctx context.Context, limit time.Duration, r *ricci.Request
 	return results(a.Batch)
 }
 
-// askJSON calls a function of Module and decodes its result.
-func (c *Client) askJSON(ctx context.Context, out any, function string, in ...ricci.Var) error {
-	vars, err := c.ask(ctx, Module, function, in...)
-	if err != nil {
-		return err
-	}
-	return c.withAddress(c.budget(function).decode(vars, out))
-}
-
 // failure is a function that failed, in the node's own words.
 type failure struct{ cause *ricci.FunctionError }
 
@@ -300,14 +293,6 @@ func results(b *ricci.Batch) (ricci.Vars, error) {
 	if err == nil {
 		return r.Vars, nil
 	}
-	if b == nil {
-		return nil, err
-	}
-	for _, m := range b.Modules {
-		if m.Name == Module && m.Status == ricci.Broken {
-			return nil, ErrUnsupported
-		}
-	}
 	if r != nil && strings.HasPrefix(r.APIError, ricci.NoFunction) {
 		return nil, ErrUnsupported
 	}
@@ -316,5 +301,3 @@ func results(b *ricci.Batch) (ricci.Vars, error) {
 	}
 	return nil, err
 }
-
-func decode(vars ricci.Vars, out any) error { return plainBudget.decode(vars, out) }

@@ -1,8 +1,9 @@
+//go:build linux
+
 package client
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -10,48 +11,33 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
 
 // Real nodes are tested by TestDemoLuci. Here are the hostile ones, and those that hang.
 
-// scripted returns a client of a node of cluster "z" that answers as f says.
-func scripted(t *testing.T, f func(*ricci.Request) ricci.Module) *Client {
+// scripted returns a client of a node of cluster "z" that answers XML as f says, and the API as lie does.
+func scripted(t *testing.T, f func(*ricci.Request) ricci.Module, lie nodetest.Lie) *Client {
 	t.Helper()
 	config, _, err := transport.ServerTLS{}.Config(transport.Endpoint{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := tls.Listen("tcp", "127.0.0.1:0", config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	serve := func(raw net.Conn) {
-		defer raw.Close()
-		c, a := ricci.NewConn(raw), ricci.Answer{Hello: ricci.Hello{Authenticated: true, Hostname: "n1", Cluster: "z"}}
-		for c.Send(a.Element()) == nil {
-			e, err := c.Receive(ricci.MaxMessage)
-			if err != nil {
-				return
-			}
-			r, _ := ricci.ParseRequest(e)
-			a.Batch = &ricci.Batch{ID: 1, Modules: []ricci.Module{f(r)}}
-		}
-	}
-	go func() {
-		for raw, err := l.Accept(); err == nil; raw, err = l.Accept() {
-			go serve(raw)
-		}
-	}()
-	c := &Client{Address: l.Addr().String(), Certificate: &config.Certificates[0], Cluster: "z",
+	address := nodetest.Attacker(t, config, "z", f, lie)
+	c := &Client{Address: address.String(), Certificate: &config.Certificates[0], Cluster: "z",
 		Dial: new(net.Dialer).DialContext, Clock: platform.SystemClock{}}
 	if _, c.Fingerprint, err = c.Greet(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return c
+}
+
+func hasStatus(text string) nodetest.Lie {
+	return func(rpc.Request) *rpc.Reply { return nodetest.Output(`{"status":` + text + "}") }
 }
 
 func returns(v ricci.Var) ricci.Module {
@@ -71,7 +57,7 @@ func TestClient_SendsNoPasswordToStrangers(t *testing.T) {
 		c := scripted(t, func(r *ricci.Request) ricci.Module {
 			t.Errorf("%s: the node got %+v", name, r)
 			return ricci.Module{}
-		})
+		}, nil)
 		tc.change(c)
 		if _, err := c.Authenticate(t.Context(), "secret"); !errors.Is(err, tc.want) {
 			t.Errorf("%s: %v, want %v", name, err, tc.want)
@@ -87,7 +73,7 @@ func TestClient_HostileNode(t *testing.T) {
 		"cannot unmarshal": `{"level":7}`,
 		"another cluster":  `{"cluster":"y"}`,
 	} {
-		c := scripted(t, func(*ricci.Request) ricci.Module { return returns(ricci.String(Result, text)) })
+		c := scripted(t, nil, hasStatus(text))
 		if _, err := c.Status(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
@@ -98,12 +84,10 @@ func TestClient_HostileNode(t *testing.T) {
 func TestClient_AbandonedQuestions(t *testing.T) {
 	t.Parallel()
 	giveUp := make(chan context.CancelFunc, 1)
-	c := scripted(t, func(r *ricci.Request) ricci.Module {
-		if r.Batch.Modules[0].Name == Module {
-			(<-giveUp)()
-			<-t.Context().Done()
-		}
-		return ricci.Module{}
+	c := scripted(t, func(*ricci.Request) ricci.Module { return ricci.Module{} }, func(rpc.Request) *rpc.Reply {
+		(<-giveUp)()
+		<-t.Context().Done()
+		return nil
 	})
 	for range maxCalls {
 		ctx, cancel := context.WithCancel(AsViewer(t.Context()))

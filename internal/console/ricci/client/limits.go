@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -10,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -61,20 +61,20 @@ type budget struct {
 var plainBudget = budget{perNode: 1 << 20}
 
 var budgets = map[string]budget{
-	"status":                {2 << 20, 48 << 20, true},
-	"logs.get":              {4 << 20, 0, true},
-	"log":                   {4 << 20, 24 << 20, true},
-	"doctor":                {1 << 20, 8 << 20, true},
-	CheckConf:               {1 << 20, 4 << 20, true},
-	operate.GetPlan.Name:    {4 << 20, 0, true},
-	"drill.last":            {256 << 10, 0, true},
-	"timeline":              {1 << 20, 0, true},
-	operate.GetWhy.Name:     {1 << 20, 0, true},
-	"fence_history":         {1 << 20, 0, true},
-	operate.GetProofs.Name:  {1 << 20, 0, true},
-	operate.GetHistory.Name: {1 << 20, 0, true},
-	"fence_agent":           {256 << 10, 0, true},
-	"resource_agents":       {4 << 20, 0, false},
+	observe.Watch.Name:          {2 << 20, 48 << 20, true},
+	"logs.get":                  {4 << 20, 0, true},
+	"log":                       {4 << 20, 24 << 20, true},
+	observe.Doctor.Name:         {1 << 20, 8 << 20, true},
+	operate.PlanConfig.Name:     {1 << 20, 4 << 20, true},
+	operate.GetPlan.Name:        {4 << 20, 0, true},
+	"drill.last":                {256 << 10, 0, true},
+	observe.Timeline.Name:       {1 << 20, 0, true},
+	operate.GetWhy.Name:         {1 << 20, 0, true},
+	observe.FenceHistory.Name:   {1 << 20, 0, true},
+	operate.GetProofs.Name:      {1 << 20, 0, true},
+	operate.GetHistory.Name:     {1 << 20, 0, true},
+	observe.FenceAgent.Name:     {256 << 10, 0, true},
+	observe.ResourceAgents.Name: {4 << 20, 0, false},
 
 	operate.GetConfig.Name:   {maxAnswer, 0, false},
 	operate.ApplyConfig.Name: {maxAnswer, 0, false},
@@ -98,18 +98,6 @@ func (c *Client) budget(function string) budget {
 func tooLarge(limit int) error {
 	return fmt.Errorf("%w: it would take more than %d KiB; ask for less, or look on the node itself",
 		ricci.ErrLimit, limit>>10)
-}
-
-// decode reads the JSON in a result, unless that would weigh too much.
-func (b budget) decode(vars ricci.Vars, out any) error {
-	text, weight := b.measure(vars.String(Result))
-	if weight > b.perNode {
-		return tooLarge(b.perNode)
-	}
-	if err := json.Unmarshal(text, out); err != nil {
-		return fmt.Errorf("read the answer: %w", shortenError(err))
-	}
-	return nil
 }
 
 // measure returns a JSON text as it is to be read, and about the memory that this takes. It
@@ -216,6 +204,8 @@ type meter struct {
 	ctx         context.Context
 	read, limit int
 	hasTurn     bool
+	// exceeded is set once an answer has been cut off at the limit.
+	exceeded atomic.Bool
 }
 
 // begin counts one answer of at most limit bytes, until end is called.
@@ -231,6 +221,7 @@ func (m *meter) begin(ctx context.Context, limit int) (end func()) {
 
 func (m *meter) Read(p []byte) (int, error) {
 	if m.read >= m.limit {
+		m.exceeded.Store(true)
 		return 0, tooLarge(m.limit)
 	}
 	if m.read >= smallAnswer && !m.hasTurn && m.turns != nil {

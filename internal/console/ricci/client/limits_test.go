@@ -1,7 +1,10 @@
+//go:build linux
+
 package client
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"net"
@@ -10,11 +13,13 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-func TestBudget_Decode(t *testing.T) {
+func TestBudget_FitReply(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", maxText-1)
 	for text, want := range map[string]string{
@@ -25,15 +30,15 @@ func TestBudget_Decode(t *testing.T) {
 		`"` + long + strings.Repeat(long, 99) + `"`: long + "x…",
 	} {
 		var got struct{ A, B string }
-		err := budget{perNode: 3 * maxText,
-			cutTexts: true}.decode(ricci.Vars{ricci.String(Result, `{"A":`+text+`,"B":"b"}`)},
-			&got)
+		b := budget{perNode: 3 * maxText, cutTexts: true}
+		reply, err := b.fitReply(*nodetest.Output(`{"A":` + text + `,"B":"b"}`))
+		err = errors.Join(err, json.Unmarshal(reply.Output, &got))
 		if err != nil || got.A != want || got.B != "b" {
 			t.Errorf("%.20s: got %d bytes, %q, %v", text, len(got.A), got.B, err)
 		}
 	}
-	var key string
-	if err := decode(ricci.Vars{ricci.String(Result, `"`+long+long+`"`)}, &key); err != nil || key != long+long {
+	key := `"` + long + long + `"`
+	if reply, err := plainBudget.fitReply(*nodetest.Output(key)); err != nil || string(reply.Output) != key {
 		t.Errorf("what is no prose was cut: %v", err)
 	}
 }
@@ -52,20 +57,16 @@ func TestClient_TooLarge(t *testing.T) {
 	for name, tc := range map[string]struct {
 		answer ricci.Module
 		ask    func(*Client) error
+		lie    nodetest.Lie
 	}{
-		"bytes":      {holding(strings.Repeat(" ", maxAnswer+smallAnswer)), config},
-		"attributes": {holding("<a" + strings.Repeat(` a=""`, 250_000)), config},
-		"lines":      {holding(strings.Repeat("\n", 250_000)), config},
-		"a share": {returns(ricci.String(Result, `{"services":[`+strings.Repeat("{},", 2000)+`{}]}`)),
-			status},
-		"the old document": {returns(ricci.XML("status", old)), status},
+		"bytes":            {holding(strings.Repeat(" ", maxAnswer+smallAnswer)), config, nil},
+		"attributes":       {holding("<a" + strings.Repeat(` a=""`, 250_000)), config, nil},
+		"lines":            {holding(strings.Repeat("\n", 250_000)), config, nil},
+		"a share":          {ask: status, lie: hasStatus(`{"services":[` + strings.Repeat("{},", 2000) + `{}]}`)},
+		"a reply":          {ask: status, lie: hasStatus(`{"node":"` + strings.Repeat("x", 2*maxAnswer) + `"}`)},
+		"the old document": {returns(ricci.XML("status", old)), status, nil},
 	} {
-		c := scripted(t, func(r *ricci.Request) ricci.Module {
-			if name == "the old document" && r.Batch.Modules[0].Name == Module {
-				return ricci.Module{Name: Module, Status: ricci.Broken}
-			}
-			return tc.answer
-		})
+		c := scripted(t, func(*ricci.Request) ricci.Module { return tc.answer }, tc.lie)
 		c.Allowance = NewAllowance()
 		c.Allowance.Share(maxNodes)
 		if err := tc.ask(c); !errors.Is(err, ricci.ErrLimit) {
@@ -77,19 +78,20 @@ func TestClient_TooLarge(t *testing.T) {
 func TestClient_ShortErrors(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 10*maxText)
-	for name, r := range map[string]ricci.Response{
-		"a failure": {Function: long,
-			Vars: ricci.Vars{ricci.Bool("success", false), ricci.String("error_description", long)}},
-		"of the API": {APIError: long},
-		"in JSON": {
-			Vars: ricci.Vars{ricci.Bool("success", true),
-				ricci.String(Result, `{"ring":1`+strings.Repeat("0", len(long))+"}")},
-		},
-		"in XML": {Vars: ricci.Vars{ricci.XML("y", xmldoc.NewElement("a "+long+`="" `+long+`=""`))}},
-	} {
-		c := scripted(t, func(*ricci.Request) ricci.Module {
+	inXML := func(r ricci.Response) *Client {
+		return scripted(t, func(*ricci.Request) ricci.Module {
 			return ricci.Module{Name: long, Responses: []ricci.Response{r}}
-		})
+		}, nil)
+	}
+	for name, c := range map[string]*Client{
+		"a failure": inXML(ricci.Response{Function: long,
+			Vars: ricci.Vars{ricci.Bool("success", false), ricci.String("error_description", long)}}),
+		"of the API": inXML(ricci.Response{APIError: long}),
+		"in XML": inXML(ricci.Response{
+			Vars: ricci.Vars{ricci.XML("y", xmldoc.NewElement("a "+long+`="" `+long+`=""`))}}),
+		"in JSON":   scripted(t, nil, hasStatus(`{"ring":1`+strings.Repeat("0", len(long))+"}")),
+		"a refusal": scripted(t, nil, func(rpc.Request) *rpc.Reply { return new(rpc.Refuse(errors.New(long))) }),
+	} {
 		if _, err := c.Status(t.Context()); err == nil || len(err.Error()) > 4*maxText {
 			t.Errorf("%s: %.100v", name, err)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
+	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
@@ -16,18 +17,9 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/fold"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
-
-// HasModule reports whether the node has Module. The ricci of RHEL 6 answers most questions
-// with ErrUnsupported.
-func (c *Client) HasModule(ctx context.Context) (bool, error) {
-	_, err := c.ask(ctx, Module, "APIs")
-	if errors.Is(err, ErrUnsupported) {
-		return false, nil
-	}
-	return err == nil, err
-}
 
 // Config returns the node's cluster.conf, or nil if it has none.
 func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
@@ -67,7 +59,7 @@ func parseConfig(name string, root *xmldoc.Element) (*xmldoc.Document, error) {
 
 // Timeline returns the latest events, oldest first.
 func (c *Client) Timeline(ctx context.Context) (events []status.Mark, err error) {
-	err = c.askJSON(ctx, &events, "timeline")
+	events, err = question(ctx, c, observe.Timeline, rpc.None{})
 	return status.Newest(events), err
 }
 
@@ -128,8 +120,7 @@ func (c *Client) Plan(ctx context.Context, event string) (*Plan, error) {
 
 // FenceHistory returns the operations of the fence domain, oldest first.
 func (c *Client) FenceHistory(ctx context.Context) (ops []api.FenceOp, err error) {
-	err = c.askJSON(ctx, &ops, "fence_history")
-	return ops, err
+	return question(ctx, c, observe.FenceHistory, rpc.None{})
 }
 
 // FenceProofs returns what the devices have answered last, with the configuration that runs now.
@@ -205,8 +196,7 @@ func (c *Client) Log(ctx context.Context, age time.Duration, words string) (log 
 
 // Doctor returns what "haobox doctor" finds on the node.
 func (c *Client) Doctor(ctx context.Context) (findings []doctor.Finding, err error) {
-	err = c.askJSON(ctx, &findings, "doctor")
-	return findings, err
+	return question(ctx, c, observe.Doctor, rpc.None{})
 }
 
 // Daemon is an installed daemon, by the name of its old init script. Enabled means
@@ -229,8 +219,8 @@ func (c *Client) Daemons(ctx context.Context) (all []Daemon, err error) {
 
 // Rules returns our resource types, and those that are installed on the node.
 func (c *Client) Rules(ctx context.Context) (resource.Rules, error) {
-	var metadata map[string]string // by the name of the program
-	if err := c.askJSON(ctx, &metadata, "resource_agents"); err != nil && !errors.Is(err, ErrUnsupported) {
+	metadata, err := question(ctx, c, observe.ResourceAgents, rpc.None{})
+	if err != nil && !errors.Is(err, ErrUnsupported) {
 		return nil, err
 	}
 	rules := resource.Builtin()
@@ -248,14 +238,13 @@ func (c *Client) Rules(ctx context.Context) (resource.Rules, error) {
 
 // FenceAgentNames lists the fence agents that are installed on the node, sorted.
 func (c *Client) FenceAgentNames(ctx context.Context) (names []string, err error) {
-	err = c.askJSON(ctx, &names, "fence_agents")
-	return names, err
+	return question(ctx, c, observe.FenceAgents, rpc.None{})
 }
 
 // FenceAgent returns the parameters of an installed fence agent.
 func (c *Client) FenceAgent(ctx context.Context, name string) (*edit.Agent, error) {
-	var a edit.Agent
-	if err := c.askJSON(ctx, &a, "fence_agent", ricci.String("agent", name)); err != nil {
+	a, err := question(ctx, c, observe.FenceAgent, observe.AgentName{Agent: name})
+	if err != nil {
 		return nil, err
 	}
 	return &a, nil

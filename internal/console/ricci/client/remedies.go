@@ -2,12 +2,13 @@ package client
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"io"
 
+	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -25,19 +26,9 @@ func RestartDaemon(name string) Step {
 	return step("restarting "+name, "service", "restart", daemonNamed(name))
 }
 
-// JoinFenceDomain starts fenced if it does not run, and has it join the fence domain.
-func JoinFenceDomain() Step { return step("joining the fence domain", Module, "join_fence_domain") }
-
-// RestartDaemons begins the restart of all daemons after an update. Services keep running.
-func RestartDaemons() Step { return step("restarting the daemons", Module, "restart_daemons") }
-
-// RestoreConfig replaces the node's cluster.conf by the one that it runs with.
-func RestoreConfig() Step { return step("restoring cluster.conf", Module, "restore_conf") }
-
 // ResourceDefaults returns where the node's distribution keeps the files of servers.
 func (c *Client) ResourceDefaults(ctx context.Context) (d resource.Defaults, err error) {
-	err = c.askJSON(ctx, &d, "resource_defaults")
-	return d, err
+	return question(ctx, c, observe.ResourceDefaults, rpc.None{})
 }
 
 // maxReport bounds a support report, in bytes. Ours: a report has up to 8 MiB of each log before it is packed.
@@ -46,28 +37,26 @@ const maxReport = 256 << 20
 // Report has the node make the archive of "haobox report". When that is ready, it calls open with the size, and
 // copies the archive to the writer that it gets.
 func (c *Client) Report(ctx context.Context, open func(size int) io.Writer) error {
-	made, err := c.call(ctx, runLimit, ricci.Run(Module, "get_report"))
+	made, err := observe.MakeReport.Call(ctx, c, rpc.None{})
 	if err != nil {
 		return err
 	}
-	size, _ := made.Int("size")
+	size := made.Size
 	if size < 1 || size > maxReport {
 		return c.withAddress(tooLarge(maxReport))
 	}
 	for to, offset := open(size), 0; offset < size; {
-		vars, err := c.ask(ctx, Module, "report_part",
-			ricci.String("id", made.String("id")), ricci.Int("offset", offset))
+		part, err := question(ctx, c, observe.ReadReport, observe.ReportQuery{ID: made.ID, Offset: offset})
 		if err != nil {
 			return err
 		}
-		part, err := base64.StdEncoding.DecodeString(vars.String("part"))
-		if err != nil || len(part) == 0 || len(part) > size-offset {
+		if len(part.Data) == 0 || len(part.Data) > size-offset {
 			return c.withAddress(errors.New("it has sent a damaged part of the report"))
 		}
-		if _, err := to.Write(part); err != nil {
+		if _, err := to.Write(part.Data); err != nil {
 			return err
 		}
-		offset += len(part)
+		offset += len(part.Data)
 	}
 	return nil
 }

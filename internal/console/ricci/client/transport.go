@@ -2,9 +2,11 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
@@ -14,24 +16,22 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Check returns what the cluster that runs on the node makes of a file. It changes nothing.
-func (s *Session) Check(doc *xmldoc.Document, more ...ricci.Var) (p confchange.Plan, err error) {
-	a, err := s.do(callLimit, ricci.Run(Module, CheckConf, append(more, ricci.XML("cluster.conf", doc.Root))...))
-	if err == nil {
-		p, err = budgets[CheckConf].plan(a.Batch)
-	}
-	if err != nil {
+// Everywhere is true in the answer to set_cluster_version if all members have activated the file.
+const Everywhere = "everywhere"
+
+// plan returns what the cluster that runs on the node makes of a file. The plan is empty if no cluster runs there, or
+// if the node has the ricci of RHEL 6.
+func (s *Session) plan(doc *xmldoc.Document, preflight bool) (confchange.Plan, error) {
+	p, err := operate.PlanConfig.Call(s.ctx, s.API(), operate.Proposal{XML: operate.XMLOf(doc), Preflight: preflight})
+	if err != nil && !errors.Is(err, ErrUnsupported) {
 		return p, fmt.Errorf("ask ricci on %s to check the file: %w", s.Host, err)
 	}
 	return p, nil
 }
 
-// WithPreflight is a boolean of CheckConf that asks for confchange.Plan.Problems.
-const WithPreflight = "preflight"
-
 // Preflight returns why the services or the fence devices of a file would not work in the running cluster.
 func (s *Session) Preflight(doc *xmldoc.Document) (problems []string, err error) {
-	plan, err := s.Check(doc, ricci.Bool(WithPreflight, true))
+	plan, err := s.plan(doc, true)
 	return plan.Problems, err
 }
 
@@ -51,7 +51,7 @@ func NodeTransport(env platform.Env, certs string, port int, fingerprints Finger
 // Plan returns what the cluster that runs on a host makes of a file. It is a part of rollout.Transport.
 func (d *Dialer) Plan(ctx context.Context, host string, doc *xmldoc.Document) (plan confchange.Plan, err error) {
 	err = d.With(ctx, host, func(s *Session) (err error) {
-		plan, err = s.Check(doc)
+		plan, err = s.plan(doc, false)
 		return err
 	})
 	return plan, err

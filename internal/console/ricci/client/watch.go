@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -19,10 +20,8 @@ import (
 
 // These times of Watch are ours.
 const (
-	// WatchWait is how long a node holds back an answer without news.
-	WatchWait = 10 * time.Second
 	// watchLimit is when a node counts as silent.
-	watchLimit = WatchWait + 5*time.Second
+	watchLimit = observe.WatchWait + 5*time.Second
 	// watchPause keeps a node that always has news from using up the console.
 	watchPause = 50 * time.Millisecond
 	// pollPause is the time between two questions to the ricci of RHEL 6.
@@ -44,12 +43,8 @@ func (c *Client) Status(ctx context.Context) (s *status.Status, err error) {
 // ends or the connection fails. It never returns nil. A node that says nothing for
 // 15 s has failed.
 func (c *Client) Watch(ctx context.Context, each func(*status.Status)) error {
-	conn, err := c.open(ctx, true)
-	if err != nil {
-		return c.withAddress(err)
-	}
-	defer conn.close()
-	w := watcher{conn: conn, client: c}
+	w := watcher{client: c}
+	defer w.close()
 	next, pause := w.awaitChange, watchPause
 	for first := true; ; first = false {
 		s, err := next(ctx)
@@ -58,10 +53,10 @@ func (c *Client) Watch(ctx context.Context, each func(*status.Status)) error {
 			continue
 		}
 		if s != nil {
-			err = c.checkCluster(s.Cluster, len(s.Nodes))
+			err = c.withAddress(c.checkCluster(s.Cluster, len(s.Nodes)))
 		}
 		if err != nil {
-			return c.withAddress(err)
+			return err
 		}
 		if s != nil {
 			each(s)
@@ -74,13 +69,25 @@ func (c *Client) Watch(ctx context.Context, each func(*status.Status)) error {
 
 // watcher has two ways to get the next status. Both return nil if nothing changed.
 type watcher struct {
+	// conn is nil unless poll has been called.
 	conn   *connection
 	client *Client
 	tag    string
 	last   *modclusterd.Cluster
 }
 
-func (w *watcher) call(ctx context.Context, r *ricci.Request) (ricci.Vars, error) {
+func (w *watcher) close() {
+	if w.conn != nil {
+		w.conn.close()
+	}
+}
+
+func (w *watcher) call(ctx context.Context, r *ricci.Request) (_ ricci.Vars, err error) {
+	if w.conn == nil {
+		if w.conn, err = w.client.open(ctx, true); err != nil {
+			return nil, err
+		}
+	}
 	a, err := w.client.exchange(ctx, w.conn, watchLimit, *r)
 	if err != nil {
 		return nil, err
@@ -89,20 +96,19 @@ func (w *watcher) call(ctx context.Context, r *ricci.Request) (ricci.Vars, error
 }
 
 func (w *watcher) awaitChange(ctx context.Context) (*status.Status, error) {
-	vars, err := w.call(ctx, ricci.Run(Module, "status", ricci.String("known", w.tag)))
-	if err != nil || vars.String(Result) == "" {
-		return nil, err
+	ctx, cancel := context.WithTimeout(ctx, watchLimit)
+	defer cancel()
+	news, err := observe.Watch.Call(ctx, w.client, observe.WatchQuery{Known: w.tag})
+	if err != nil || news.Status == nil {
+		return nil, shortenError(err)
 	}
-	var s status.Status
-	if err := w.client.budget("status").decode(vars, &s); err != nil {
-		return nil, err
-	}
-	sensitive.Learn(vars.Strings("sensitive")) // This machine may lack the agents.
-	w.tag = shorten(vars.String("tag"))
-	return &s, nil
+	sensitive.Learn(news.Sensitive)
+	w.tag = news.Tag
+	return news.Status, nil
 }
 
-func (w *watcher) poll(ctx context.Context) (*status.Status, error) {
+func (w *watcher) poll(ctx context.Context) (_ *status.Status, err error) {
+	defer func() { err = w.client.withAddress(err) }()
 	vars, err := w.call(ctx, ricci.Run("cluster", "status"))
 	if err != nil {
 		return nil, err
@@ -111,7 +117,7 @@ func (w *watcher) poll(ctx context.Context) (*status.Status, error) {
 	if e == nil {
 		return nil, errors.New("its answer has no status")
 	}
-	b := w.client.budget("status")
+	b := w.client.budget(observe.Watch.Name)
 	b.perNode /= 2 // the document is kept beside the status
 	if err := b.fit(append(e.Elements(), e)); err != nil {
 		return nil, err

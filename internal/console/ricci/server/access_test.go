@@ -385,14 +385,6 @@ func TestAccess_EachFunction(t *testing.T) {
 		"log":     "get",
 		"storage": "enable_clustered_lvm disable_clustered_lvm",
 		"reboot":  "reboot_now",
-		"haobox": "status timeline check_conf doctor fence_history fence_agents " +
-			"fence_agent resource_agents " +
-			"disarm confirm_off assume_idle unlock " +
-			"join_fence_domain restart_daemons restore_conf new_key test_alerts resource_defaults " +
-			"get_report report_part " +
-			"cluster_status cluster_page cluster_why cluster_plan cluster_request get_cluster_config " +
-			"cluster_proofs cluster_prove cluster_standby cluster_history get_cluster_revision cluster_apply " +
-			"cluster_promote cluster_store cluster_remove cluster_lifecycle",
 	}
 	for _, f := range functions() {
 		if !slices.Contains(strings.Fields(documented[f.module]), f.name) {

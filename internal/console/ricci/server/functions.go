@@ -63,7 +63,7 @@ const (
 
 // functions returns all that the listener can ask root to do.
 func functions() []function {
-	return append([]function{
+	return []function{
 		{"cluster", "get_cluster.conf", readOnly, shortLimit, (*Worker).getConf},
 		{"cluster", "set_cluster.conf", idempotent, serviceLimit, (*Worker).setConf},
 		{"cluster", "set_cluster_version", idempotent, serviceLimit, (*Worker).setVersion},
@@ -71,10 +71,10 @@ func functions() []function {
 		{"cluster", "start_node", idempotent, serviceLimit, (*Worker).startNode},
 		{"cluster", "stop_node", idempotent, serviceLimit, (*Worker).stopNode},
 		{"cluster", "fence_node", atMostOnce, 10 * time.Minute, (*Worker).fenceNode},
-		{"cluster", "start_service", idempotent, serviceLimit, (*Worker).startService},
-		{"cluster", "stop_service", idempotent, serviceLimit, serviceAction("disable")},
-		{"cluster", "restart_service", atMostOnce, serviceLimit, serviceAction("restart")},
-		{"cluster", "migrate_service", idempotent, serviceLimit, (*Worker).migrateService},
+		{"cluster", "start_service", idempotent, serviceLimit, onService(startService)},
+		{"cluster", "stop_service", idempotent, serviceLimit, onService(stopService)},
+		{"cluster", "restart_service", atMostOnce, serviceLimit, onService(restartService)},
+		{"cluster", "migrate_service", idempotent, serviceLimit, onService(migrateService)},
 		{"rpm", "list", readOnly, shortLimit, (*Worker).listPackages},
 		{"rpm", "query", readOnly, shortLimit, (*Worker).listPackages},
 		{"rpm", "install", idempotent, installLimit, (*Worker).install},
@@ -90,7 +90,7 @@ func functions() []function {
 		{"storage", "enable_clustered_lvm", idempotent, shortLimit, lvmlockd(true)},
 		{"storage", "disable_clustered_lvm", idempotent, shortLimit, lvmlockd(false)},
 		{"reboot", "reboot_now", reboots, rebootLimit, nil},
-	}, slices.Concat(consoleFunctions(), remedyFunctions())...)
+	}
 }
 
 func find(module, name string) *function {

@@ -29,7 +29,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/idle"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -74,19 +73,13 @@ type Worker struct {
 	LockConfig func(ctx context.Context) (release func(), err error)
 	// Rollout checks, stores and activates a cluster.conf.
 	Rollout *rollout.Node
-	// Node is for the functions of client.Module. Without it the worker has none.
-	Node Node
 	// Embedded says that the node runs on the embedded engine, where each node
-	// activates a configuration for itself. It needs Node.
+	// activates a configuration for itself.
 	Embedded bool
 
-	monitor   monitor
 	mu        sync.Mutex
 	jobs      map[int]*job
 	passwords chan struct{} // one element for each check under way
-	// reporting is held while the support report is made or read. It guards reportID, which is "" without a report.
-	reporting sync.Mutex
-	reportID  string
 }
 
 // job is a batch and what becomes of it. Worker.mu guards all of it.
@@ -113,9 +106,6 @@ func (w *Worker) Load(ctx context.Context) error {
 	files, err := w.Env.FS.ReadDir(w.Dir)
 	if err != nil {
 		return fmt.Errorf("read the queue: %w", err)
-	}
-	if w.Node != nil {
-		w.startMonitor(ctx)
 	}
 	for _, f := range files {
 		id, err := strconv.ParseInt(f.Name(), 10, 32)
@@ -443,7 +433,7 @@ func (w *Worker) call(ctx context.Context, f *function, module string, c ricci.C
 	if c.API != "" && c.API != ricci.Version {
 		return ricci.Response{Sequence: c.Sequence, Function: c.Function, APIError: "unsupported API version"}
 	}
-	if f == nil || module == client.Module && w.Node == nil {
+	if f == nil {
 		if !isModule(module) {
 			return failure(c, fmt.Errorf("there is no module %.40q", module))
 		}
@@ -454,9 +444,6 @@ func (w *Worker) call(ctx context.Context, f *function, module string, c ricci.C
 	ctx, cancel := context.WithTimeout(ctx, f.limit)
 	defer cancel()
 	out, err := w.runHandler(ctx, f, c.Vars)
-	if f.kind != readOnly {
-		w.resample()
-	}
 	var missing missingError
 	switch {
 	case errors.As(err, &missing):

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -132,7 +133,7 @@ func TestWorker_Interrupted(t *testing.T) {
 	}
 }
 
-// TestWorker_ServiceErrors: a client gets the words that clusvcadm ends with.
+// TestWorker_ServiceErrors: a client gets the words that the command ends with.
 func TestWorker_ServiceErrors(t *testing.T) {
 	t.Parallel()
 	n := member(t)
@@ -142,14 +143,14 @@ func TestWorker_ServiceErrors(t *testing.T) {
 	compare := func(run handler, in ricci.Vars, args ...string) {
 		t.Helper()
 		out, _ := n.Command(t.Context(), args...).CombinedOutput() // It is meant to fail.
-		want := args[0] + ": " + strings.TrimPrefix(lastLine(string(out)), args[0]+": ")
+		want := regexp.MustCompile("^"+args[0]+"[a-z ]*: ").ReplaceAllString(lastLine(string(out)), "")
 		if _, err := run(w, t.Context(), in); err == nil || err.Error() != want {
 			t.Errorf("%q: got %v, want %s", args, err, want)
 		}
 	}
-	compare(serviceAction("disable"), ricci.Vars{service("ghost")}, "clusvcadm", "-d", "ghost")
-	compare((*Worker).startService, ricci.Vars{service("web")}, "clusvcadm", "-r", "web")
-	compare((*Worker).startService, ricci.Vars{service("web"), node}, "clusvcadm", "-r", "web", "-m", "zz")
+	compare(onService(stopService), ricci.Vars{service("ghost")}, "haobox", "service", "stop", "ghost")
+	compare(onService(startService), ricci.Vars{service("web")}, "haobox", "service", "move", "web")
+	compare(onService(startService), ricci.Vars{service("web"), node}, "clusvcadm", "-r", "web", "-m", "zz")
 	n.Run("clusvcadm", "-l")
-	compare(serviceAction("restart"), ricci.Vars{service("web")}, "clusvcadm", "-R", "web")
+	compare(onService(restartService), ricci.Vars{service("web")}, "haobox", "service", "restart", "web")
 }

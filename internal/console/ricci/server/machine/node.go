@@ -3,16 +3,9 @@
 package machine
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"runtime/debug"
 	"strings"
-	"sync"
 
-	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/admin/lifecycle"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
@@ -24,73 +17,28 @@ import (
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/server"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// maxExaminations is how many runs of the doctor may be under way, with those that a hanging disk keeps from
-// ending. Our choice: each luci asks for one at a time.
-const maxExaminations = 3
-
 // machine is what the worker needs of this one. It is safe for concurrent use.
 type machine struct {
 	env     platform.Env
 	rollout *rollout.Node
-	// examinations has an element for each run of the doctor that has not ended.
-	examinations chan struct{}
 }
 
 func newMachine(env platform.Env, node *rollout.Node) *machine {
-	return &machine{env: env, rollout: node, examinations: make(chan struct{}, maxExaminations)}
+	return &machine{env: env, rollout: node}
 }
 
 // worker returns a worker for this machine that has not been loaded.
 func (m *machine) worker(log server.Log) *server.Worker {
 	return &server.Worker{
 		Env: m.env, Log: log, Dir: truststore.QueueDir, Rollout: m.rollout, Embedded: !localnode.OnCorosync(m.env),
-		Node: m, Fence: m.fence, Hello: m.hello, Status: m.status, LockConfig: m.lockConfig,
+		Fence: m.fence, Hello: m.hello, Status: m.status, LockConfig: m.lockConfig,
 		CheckStop: lifecycle.Handlers{Node: operate.Local{Node: m.rollout}}.CheckStop,
 	}
-}
-
-// Doctor returns what "haobox doctor" finds.
-func (m *machine) Doctor(ctx context.Context) ([]doctor.Finding, error) {
-	select {
-	case m.examinations <- struct{}{}:
-	case <-ctx.Done():
-		return nil, errors.New(`earlier checks of this node have not ended; run "haobox doctor" there`)
-	}
-	var questions sync.WaitGroup
-	defer func() { go m.endExamination(&questions) }()
-	env := m.env
-	env.Stderr = io.Discard // Nobody watches what takes so long.
-	facts, err := doctor.Gather(ctx, env, &questions)
-	if err != nil {
-		return nil, fmt.Errorf("haobox doctor: %w", err)
-	}
-	return doctor.Judge(facts), nil
-}
-
-// endExamination waits for the last question of a run of the doctor, and then frees its place and its memory.
-func (m *machine) endExamination(questions *sync.WaitGroup) {
-	questions.Wait()
-	<-m.examinations
-	debug.FreeOSMemory() // The worker is at rest for most of its life.
-}
-
-// Name returns this node's name in conf, or "".
-func (m *machine) Name(conf *config.Config) string {
-	name, _ := localnode.LocalName(context.Background(), m.env, conf)
-	return name
-}
-
-// Facts asks the daemons of this node.
-func (m *machine) Facts(ctx context.Context) health.Facts {
-	f, err := status.Facts(ctx, m.env, server.QuestionLimit)
-	f.Engine = cmp.Or(err, f.Engine)
-	return f
 }
 
 // compatOS is what the original luci has to read to know the cluster suite of this

@@ -58,7 +58,7 @@ func (m *machine) writeNodeInfo(ctx context.Context, conn net.Conn) {
 	}
 	b := modclusterd.NodeInfo{View: *view}
 	if conf := status.Conf(m.env); conf != nil {
-		b.Local = m.Name(conf)
+		b.Local, _ = localnode.LocalName(ctx, m.env, conf) // It stays "" if conf lacks this node.
 		if key := localnode.SecretKey(m.env, conf); key != nil {
 			b.Seed = peer.DeriveKey(key, "modclusterd "+conf.Name)
 		}

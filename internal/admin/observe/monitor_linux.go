@@ -1,24 +1,22 @@
-package server
+package observe
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/sensitive"
-	"github.com/haobox/haobox/internal/console/modclusterd"
-	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
@@ -38,6 +36,8 @@ const (
 // monitor keeps the status of this node for any number of clients. It asks the
 // daemons when one of them announces a change.
 type monitor struct {
+	env     platform.Env
+	started sync.Once
 	// wake has an element if a new sample is wanted.
 	wake chan struct{}
 	// changeCount counts the changes that the daemons have announced.
@@ -53,12 +53,12 @@ type monitor struct {
 
 // sample is the node at a moment. It is never changed.
 type sample struct {
-	status    *status.Status
-	json, tag string
-	conf      *config.Config // the one in use, or nil
-	events    []status.Mark
-	beganAt   time.Time
-	replaced  chan struct{}
+	status   *status.Status
+	tag      string
+	conf     *config.Config // the one in use, or nil
+	events   []status.Mark
+	beganAt  time.Time
+	replaced chan struct{}
 }
 
 // confCache parses a configuration only when it has changed.
@@ -84,58 +84,56 @@ func (c *confCache) read(fsys platform.FS, name string) {
 	}
 }
 
-// startMonitor starts goroutines that end with ctx.
-func (w *Worker) startMonitor(ctx context.Context) {
-	m := &w.monitor
-	m.wake, m.latest = make(chan struct{}, 1), &sample{replaced: make(chan struct{})}
-	if text, err := w.Env.FS.ReadFile("/proc/uptime"); err == nil {
-		if up, err := modclusterd.Uptime(text); err == nil {
-			m.bootedAt = w.Env.Clock.Now().Add(-up).Round(time.Second)
+func newMonitor(env platform.Env) *monitor {
+	return &monitor{env: env, wake: make(chan struct{}, 1), latest: &sample{replaced: make(chan struct{})}}
+}
+
+// start starts goroutines that end with the process. The worker exits when nobody has asked for a while.
+func (m *monitor) start() {
+	ctx := context.Background()
+	if text, err := m.env.FS.ReadFile("/proc/uptime"); err == nil {
+		seconds, _, _ := strings.Cut(string(text), " ")
+		if up, err := time.ParseDuration(seconds + "s"); err == nil {
+			m.bootedAt = m.env.Clock.Now().Add(-up).Round(time.Second)
 		}
 	}
-	w.resample()
-	daemons := w.daemons(QuestionLimit)
-	go w.follow(ctx, func(news func()) error { return daemons.WatchStatus(ctx, news) })
-	go w.follow(ctx, func(news func()) error {
+	daemons := api.NewClient(m.env.FS).WithLimit(questionLimit)
+	go m.follow(ctx, func(news func()) error { return daemons.WatchStatus(ctx, news) })
+	go m.follow(ctx, func(news func()) error {
 		return daemons.WatchFenceNodes(ctx, func(api.FenceNode) error { news(); return nil })
 	})
-	go w.follow(ctx, func(news func()) error {
+	go m.follow(ctx, func(news func()) error {
 		return daemons.WatchFenceHistory(ctx, func(api.FenceOp) error { news(); return nil })
 	})
 	go func() {
-		for {
-			select {
-			case <-m.wake:
-				w.takeSample(ctx)
-				_ = w.Env.Clock.Sleep(ctx, samplePause)
-			case <-ctx.Done():
-				return
-			}
+		for range m.wake {
+			m.takeSample(ctx)
+			_ = m.env.Clock.Sleep(ctx, samplePause)
 		}
 	}()
 }
 
 // resample asks for a new sample, and does not wait.
-func (w *Worker) resample() {
+func (m *monitor) resample() {
 	select {
-	case w.monitor.wake <- struct{}{}:
+	case m.wake <- struct{}{}:
 	default:
 	}
 }
 
 // follow takes each line of a daemon's stream, and its end, as news.
-func (w *Worker) follow(ctx context.Context, watch func(news func()) error) {
+func (m *monitor) follow(ctx context.Context, watch func(news func()) error) {
 	for ctx.Err() == nil {
 		announced := false
 		_ = watch(func() { // the sample reports what is wrong
 			announced = true
-			w.monitor.changeCount.Add(1)
-			w.resample()
+			m.changeCount.Add(1)
+			m.resample()
 		})
 		if announced {
-			w.resample()
+			m.resample()
 		}
-		_ = w.Env.Clock.Sleep(ctx, redialPause)
+		_ = m.env.Clock.Sleep(ctx, redialPause)
 	}
 }
 
@@ -145,14 +143,13 @@ func (m *monitor) current() *sample {
 	return m.latest
 }
 
-func (w *Worker) takeSample(ctx context.Context) {
-	m := &w.monitor
+func (m *monitor) takeSample(ctx context.Context) {
 	old := m.current()
-	s := &sample{beganAt: w.Env.Clock.Now(), replaced: make(chan struct{})}
-	s.status, s.conf = w.readStatus(ctx)
-	s.events = status.Observe(slices.Clip(old.events), w.Env.Clock.Now(), old.status, s.status, s.conf)
+	s := &sample{beganAt: m.env.Clock.Now(), replaced: make(chan struct{})}
+	s.status, s.conf = m.readStatus(ctx)
+	s.events = status.Observe(slices.Clip(old.events), m.env.Clock.Now(), old.status, s.status, s.conf)
 	text, _ := json.Marshal(s.status) // it has nothing that cannot be encoded
-	s.json, s.tag = string(text), checksum(text)
+	s.tag = checksum(text)
 	m.mu.Lock()
 	m.latest = s
 	m.mu.Unlock()
@@ -160,20 +157,20 @@ func (w *Worker) takeSample(ctx context.Context) {
 }
 
 // readStatus asks the daemons. It also returns the configuration that they use.
-func (w *Worker) readStatus(ctx context.Context) (*status.Status, *config.Config) {
-	m := &w.monitor
-	m.file.read(w.Env.FS, config.Path)
-	m.running.read(w.Env.FS, config.RunningPath)
+func (m *monitor) readStatus(ctx context.Context) (*status.Status, *config.Config) {
+	m.file.read(m.env.FS, config.Path)
+	m.running.read(m.env.FS, config.RunningPath)
 	s := &status.Status{
 		Release: version.String(), Booted: m.bootedAt, ConfigSum: m.file.sum, Events: m.changeCount.Load(),
 	}
 	conf := m.file.conf
-	facts := w.Node.Facts(ctx)
+	facts, err := status.Facts(ctx, m.env, questionLimit)
+	facts.Engine = cmp.Or(err, facts.Engine)
 	if conf != nil {
 		s.ConfigVersion = conf.Version
 	}
 	// The embedded engine also answers a node that has left.
-	if st := facts.Status; w.Embedded && st != nil &&
+	if st := facts.Status; !localnode.OnCorosync(m.env) && st != nil &&
 		!slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.ID == st.Local && n.Online }) {
 		facts.Status, facts.Engine = nil, errors.New("this node is not a member of the cluster")
 	}
@@ -181,14 +178,14 @@ func (w *Worker) readStatus(ctx context.Context) (*status.Status, *config.Config
 		conf, s.RunningVersion = m.running.conf, m.running.conf.Version
 	}
 	if conf == nil {
-		s.Page = *health.Judge(health.Facts{Engine: fmt.Errorf("%w that can be read", ricci.ErrNoConfig)})
+		s.Page = *health.Judge(health.Facts{Engine: errNoConfig})
 		return s, nil
 	}
-	view := modclusterd.View(modclusterd.Facts{Conf: conf, Status: facts.Status})
 	s.Page = *health.Judge(facts)
-	s.Cluster, s.Node = conf.Name, w.Node.Name(conf)
-	s.Votes, s.Quorum, s.Expected = view.Votes, view.Quorum, conf.NodeVotes()+conf.DeviceVotes()
+	s.Cluster, s.Votes = conf.Name, status.Votes(conf, facts.Status)
+	s.Quorum, s.Expected = conf.Quorum(s.Votes), conf.NodeVotes()+conf.DeviceVotes()
 	if facts.Status == nil {
+		s.Node, _ = localnode.LocalName(ctx, m.env, conf) // It stays "" if conf lacks this node.
 		return s, conf
 	}
 	s.Member, s.Ring, s.Node = true, facts.Status.Generation, facts.Status.NodeName(facts.Status.Local)
@@ -202,27 +199,26 @@ func (w *Worker) readStatus(ctx context.Context) (*status.Status, *config.Config
 	return s, conf
 }
 
-// liveStatus answers as soon as the status differs from the one with the tag
-// "known". After client.WatchWait without a change, the answer is empty.
-func (w *Worker) liveStatus(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	known, asked := in.String("known"), w.Env.Clock.Now()
-	over, stop := w.Env.Clock.After(client.WatchWait)
+// next returns a sample whose tag is not known, or nil after WatchWait without one.
+func (m *monitor) next(ctx context.Context, known string) (*sample, error) {
+	asked := m.env.Clock.Now()
+	m.started.Do(m.start)
+	over, stop := m.env.Clock.After(WatchWait)
 	defer stop()
-	if known == "" { // nobody may have watched for a long time
-		w.resample()
+	if known == "" || m.current().status == nil { // nobody may have watched for a long time
+		m.resample()
 	}
 	for {
-		s := w.monitor.current()
+		s := m.current()
 		if s.status != nil && s.tag != known && (known != "" || !s.beganAt.Before(asked)) {
-			return ricci.Vars{ricci.String("tag", s.tag), ricci.String(client.Result, s.json),
-				ricci.Strings("sensitive", sensitive.Known()...)}, nil
+			return s, nil
 		}
-		recheck, stop := w.Env.Clock.After(recheckPause)
+		recheck, stop := m.env.Clock.After(recheckPause)
 		select {
 		case <-s.replaced:
 			stop()
 		case <-recheck:
-			w.resample()
+			m.resample()
 		case <-over:
 			stop()
 			return nil, nil
