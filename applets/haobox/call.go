@@ -11,6 +11,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/nodeapi"
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -18,6 +19,9 @@ import (
 
 // call carries out an operation. It prints the progress and asks the questions. Its error has an exit status.
 func call[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out], in In) (out Out, err error) {
+	if cn.server.cluster != nil && op.Permission == access.Root { // An option may choose such an operation.
+		return out, usage(c, "%w", errNotRemote)
+	}
 	to, err := cn.endpoint(c)
 	if err != nil {
 		return out, failed(c, err)

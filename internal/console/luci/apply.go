@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/severity"
@@ -228,7 +229,7 @@ func (v *review) take(change api.Change, err error) {
 		for _, text := range change.Problems {
 			v.verdict = append(v.verdict, say(bad, text))
 		}
-	case rpc.CodeOf(err) != "":
+	case rpc.CodeOf(err) != "", errors.Is(err, client.ErrUnsupported):
 		v.verdict = []notice{say(bad, err.Error())}
 	case err != nil:
 		v.effects = []notice{say(unknown, "the cluster could not check the change: "+err.Error())}

@@ -46,7 +46,10 @@ func TestLaptop(t *testing.T) {
 	l.runs(1, "--server "+c.url+" status", "no token was sent")
 	l.env = append(l.env, "HAOBOX_SERVER="+c.url,
 		"HAOBOX_FINGERPRINT="+regexp.MustCompile(`[0-9a-f]{64}`).FindString(l.out))
-	for _, command := range []string{"doctor", "node remove n2 --yes", "destroy --yes", "secret list", "backup"} {
+	for _, command := range []string{
+		"doctor", "backup", "trust wipe c", "qdevice add host", "destroy --local --yes",
+		"service add db --postgres /db",
+	} {
 		l.runs(2, command, "run it on a node")
 	}
 	l.runs(0, "version")

@@ -20,11 +20,13 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // TestRemedies_EachKind: no kind of problem is forgotten, each button leads somewhere, and a viewer can only look.
@@ -309,4 +311,18 @@ func TestForms_DefaultsOfTheNode(t *testing.T) {
 	b := c.as(root).click("c", "Resources", "Add").fill("Resource", "Apache").click("Continue").sees("SLES 15")
 	b.fill("Name", "www").click("Submit").apply()
 	n.has(t, `<apache name="www" server_root="/etc/apache2" config_file="httpd.conf"/>`)
+}
+
+// A repair goes to the node that it names, and any other node refuses it.
+func TestRepair_OnlyOnItsNode(t *testing.T) {
+	c := newConsole(t)
+	c.manage(sample("c", "n1", "n2"), "n1", "n2")
+	managed, op, in := c.cluster("c"), maintenance.RestoreFile, repairOf("n2")
+	if _, err := op.Call(t.Context(), managed.endpoint(rpc.Spec(op), nil, in), in); rpc.CodeOf(err) != rpc.Unconfirmed {
+		t.Errorf("n2 does not ask: %v", err)
+	}
+	_, err := op.Call(t.Context(), managed.snapshot().peer("n1").client, in)
+	if !strings.Contains(fmt.Sprint(err), "send it to n2") {
+		t.Errorf("n1 does not refuse: %v", err)
+	}
 }
