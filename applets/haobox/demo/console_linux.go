@@ -112,9 +112,13 @@ func (t tool) ricciPrograms(self string, relocated bool) []sandbox.Program {
 		env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, config.PathVariable+"=") })
 		env = append(env, "HAOBOX_ROOT="+own, "HAOBOX_RUN="+own+"/r")
 	}
+	address := t.env.Getenv(ricciVariable)
+	if t.env.Getenv(engineVariable) == corosyncEngine {
+		address = "0.0.0.0" // The node has its own network namespace, and the others call it at corosync's address.
+	}
 	return []sandbox.Program{
 		{Path: self, Args: []string{"ricci", "-f", "-u", user, "--worker"}, Env: env, Output: own + "/ricci.err"},
-		{Path: self, Args: []string{"ricci", "-f", "-u", user, "--listen", t.env.Getenv(ricciVariable)}, Env: env,
+		{Path: self, Args: []string{"ricci", "-f", "-u", user, "--listen", address}, Env: env,
 			Output: own + "/ricci.err"},
 	}
 }
