@@ -54,12 +54,6 @@ func newCertificate(program string) (pair tls.Certificate, text []byte, err erro
 	return pair, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), err
 }
 
-// Temporary returns a certificate that is stored nowhere, for a client that proves itself in another way.
-func Temporary(program string) (tls.Certificate, error) {
-	pair, _, err := newCertificate(program)
-	return pair, err
-}
-
 // CertFile and keyFile are the names of the original.
 const CertFile, keyFile = "cacert.pem", "privkey.pem"
 

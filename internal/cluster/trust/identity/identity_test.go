@@ -52,7 +52,7 @@ func TestCertificate(t *testing.T) {
 // TestCertificate_NamesItsOwner: that is how an administrator tells the clients of a node apart.
 func TestCertificate_NamesItsOwner(t *testing.T) {
 	t.Parallel()
-	pair, err := Temporary("ccs")
+	pair, _, err := newCertificate("ccs")
 	if err != nil {
 		t.Fatal(err)
 	}

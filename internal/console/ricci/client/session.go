@@ -109,35 +109,6 @@ func (d *Dialer) Open(ctx context.Context, host string) (*Session, error) {
 	return s, err
 }
 
-// OpenNode connects to another node of this machine's cluster. Both sides prove themselves by the cluster's key, so
-// it asks nobody and stores nothing. The Dialer is for no other use.
-func (d *Dialer) OpenNode(ctx context.Context, n *config.Node) (s *Session, err error) {
-	if d.clusterKey() == nil {
-		return nil, errors.New("the cluster has no key with which its nodes know each other, or you cannot read it")
-	}
-	own, err := identity.Temporary("haobox")
-	if err != nil {
-		return nil, err
-	}
-	d.certificate = &own
-	for _, address := range n.Names() {
-		s, err = d.connect(ctx, n.Name, address)
-		if err == nil {
-			break
-		}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("its ricci does not answer at TCP port %d: %w", ricci.Port,
-			cmp.Or(errors.Unwrap(err), err))
-	}
-	s.inOwnCluster = s.provedByKey()
-	if !s.inOwnCluster {
-		s.Close()
-		return nil, errors.New("what answers there has another key or another name")
-	}
-	return s, nil
-}
-
 func (d *Dialer) open(ctx context.Context, host, address string) (*Session, error) {
 	s, err := d.connect(ctx, host, address)
 	if err != nil {

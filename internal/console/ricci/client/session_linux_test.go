@@ -16,7 +16,6 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -170,35 +169,6 @@ type countedConn struct {
 }
 
 func (c countedConn) Close() error { c.closed(); return c.Conn.Close() }
-
-// TestDialer_OpenNode: only the cluster's key counts, at any address of the node, and no home folder is needed.
-func TestDialer_OpenNode(t *testing.T) {
-	t.Parallel()
-	name, dead := nodetest.Address(), nodetest.Address()
-	nodetest.New(t).Add(name, confOf("c", "1", name)).Write(corosyncconf.KeyPath, testKey)
-	for _, tc := range []struct{ key, name, other, want string }{
-		{testKey, name, dead, ""},
-		{testKey, dead, name, "another key or another name"},
-		{testKey, dead, dead, "does not answer"},
-		{strings.Repeat("x", 256), name, dead, "another key or another name"},
-		{"", name, dead, "has no key"},
-	} {
-		var board switchboard
-		env := desk(t, corosyncconf.KeyPath, tc.key)
-		env.Vars["HOME"] = ""
-		d := &Dialer{Env: env.Env, dial: board.dial}
-		s, err := d.OpenNode(t.Context(), &config.Node{Name: tc.name, AltNames: []string{tc.other}})
-		if tc.want == "" {
-			check(t, err)
-			s.Close()
-		} else {
-			wantError(t, err, tc.want)
-		}
-		if board.open.Load() != 0 {
-			t.Errorf("%q: a connection stays open", tc.want)
-		}
-	}
-}
 
 // onOutput is a terminal that calls a function for all that is printed.
 type onOutput func()
