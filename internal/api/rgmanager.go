@@ -14,6 +14,8 @@ type Changeover struct {
 	Version int `json:"version"`
 	// Services have yet to change over to it on this node.
 	Services []string `json:"services,omitempty"`
+	// StaleDisks are the services, also frozen ones, that may be using a disk here which it no longer gives them.
+	StaleDisks []string `json:"stale_disks,omitempty"`
 }
 
 // Rivals is one node's part of the answer to GET /v1/rivals: what starts resources there

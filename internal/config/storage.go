@@ -1,8 +1,10 @@
 package config
 
 import (
+	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -31,4 +33,38 @@ func (c *Config) PauseTolerance() time.Duration {
 func decodeStorage(root *xmldoc.Element) Storage {
 	pause := reader{root.Child("storage")}.sec("max_pause", 0)
 	return Storage{MaxPause: min(max(pause, 0), longestStoragePause*time.Second)}
+}
+
+// LosesDisk reports whether a service has storage in the tree was that it lacks in now. Either may be nil. Storage
+// that is made for several nodes, such as a clusterfs, does not count.
+func LosesDisk(was, now *resource.Node) bool {
+	kept := exclusiveDisks(now)
+	return slices.ContainsFunc(exclusiveDisks(was), func(disk string) bool { return !slices.Contains(kept, disk) })
+}
+
+// diskParameters say which storage a resource uses: those of fs, lvm and drbd, and those of the agents in ocfLike.
+var diskParameters = []string{
+	"device", "vg_name", "lv_name", "resource",
+	"volgrpname", "vgname", "lvname", "drbd_resource", "raiddev", "md_dev", "target", "encrypted_dev", "pool",
+}
+
+func exclusiveDisks(top *resource.Node) (disks []string) {
+	if top == nil {
+		return nil
+	}
+	top.All(func(x *resource.Node) {
+		kind := x.Resource.Rule.Type
+		if kind == "ocf" {
+			agent, _ := resource.ParseOCFAgent(x.Resource.Value("agent")) // A bad one never starts.
+			kind = ocfLike[agent.Type]
+		}
+		if kind != "fs" && kind != "lvm" && kind != "drbd" {
+			return
+		}
+		for _, name := range diskParameters {
+			kind += " " + x.Resource.Value(name)
+		}
+		disks = append(disks, kind)
+	})
+	return disks
 }

@@ -13,6 +13,7 @@ import (
 	"io"
 	"net/http"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -166,6 +167,53 @@ func owners(services []api.Service) (ids []cluster.NodeID) {
 		}
 	}
 	return ids
+}
+
+// ActiveServices returns the services that may be active on some node, and the version that rgmanager goes by.
+func (c RolloutClient) ActiveServices(ctx context.Context) (version int, active []confchange.Service, err error) {
+	st, err := c.client.Status(ctx)
+	if unixhttp.IsStarting(err) || err == nil && (!st.Quorate || st.Error != "") {
+		return 0, nil, nil
+	}
+	if err != nil {
+		return 0, nil, rolloutError(err)
+	}
+	changeover, err := c.client.Changeover(ctx)
+	return st.ConfigVersion, activeServices(st, changeover.StaleDisks), rolloutError(err)
+}
+
+func activeServices(st *api.Status, staleDisks []string) (active []confchange.Service) {
+	unseen := []api.Obstacle{
+		api.WaitForOwner, api.WaitForNode, api.WaitForLease, api.WaitForRefresh, api.WaitForCleanup,
+	}
+	byHand := []api.Obstacle{api.WaitForThaw, api.WaitForArming} // A person may have started it.
+	for _, s := range st.Services {
+		if s.Owner == 0 && !s.StopFailed() && !slices.Contains(unseen, s.Wait.For) &&
+			!slices.Contains(byHand, s.Wait.For) {
+			continue
+		}
+		a := confchange.Service{
+			ID: s.ConfiguredName(), Running: s.Owner != 0, StaleDisk: slices.Contains(staleDisks, s.Name),
+		}
+		name := strings.TrimPrefix(a.ID, "service:")
+		switch {
+		case !st.DisarmedUntil.IsZero():
+			a.Hold = `the cluster is in maintenance mode; run "haobox arm" first`
+		case s.Flags&api.FlagFrozen != 0, s.Wait.For == api.WaitForThaw:
+			a.Hold = fmt.Sprintf(`it is frozen; run "haobox service thaw %s" first`, name)
+		case s.StopFailed():
+			a.Hold = fmt.Sprintf(`its stop has failed; run "haobox service stop %s" first`, name)
+		case st.Locked:
+			a.Hold = `services are locked; run "clusvcadm -u" first`
+		case slices.Contains(unseen, s.Wait.For):
+			a.Hold = fmt.Sprintf(`its state is unknown (%s); resolve that first`, s.Wait.Text)
+			if owner := st.Node(s.OwnerName); owner != nil && owner.Joining {
+				a.Running = false // The preflight waits for an rgmanager that is starting.
+			}
+		}
+		active = append(active, a)
+	}
+	return active
 }
 
 // Victims returns the nodes that fenced has to fence, and whether this node has ever worked in the domain.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,4 +58,26 @@ func TestWithFullRights(t *testing.T) {
 
 	serve(t, env)
 	check("remote")
+}
+
+func TestActiveServices(t *testing.T) {
+	t.Parallel()
+	started := api.Service{State: api.ServiceStarted, Owner: 1}
+	for hold, tc := range map[string]struct {
+		cluster api.Status
+		service api.Service
+	}{
+		"":                 {api.Status{}, started},
+		"maintenance mode": {api.Status{DisarmedUntil: time.Unix(1, 0)}, started},
+		"locked":           {api.Status{Locked: true}, started},
+		"frozen":           {api.Status{}, api.Service{Owner: 1, Flags: api.FlagFrozen}},
+		"stop has failed":  {api.Status{}, api.Service{State: api.ServiceDisabled, StopFailedOn: 1}},
+		"state is unknown": {api.Status{}, api.Service{Owner: 1, Wait: api.Wait{For: api.WaitForOwner}}},
+	} {
+		tc.cluster.Services = []api.Service{tc.service, {State: api.ServiceDisabled}}
+		got := activeServices(&tc.cluster, nil)
+		if len(got) != 1 || !strings.Contains(got[0].Hold, hold) || hold == "" && got[0].Hold != "" {
+			t.Errorf("got %+v, want one service with the hold %q", got, hold)
+		}
+	}
 }

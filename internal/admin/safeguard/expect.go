@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
@@ -24,7 +25,7 @@ var storageTypes = []string{"lvm", "fs", "clusterfs", "netfs"}
 type effect struct {
 	// changed says that a resource stops, starts or gets other parameters.
 	changed bool
-	// needsStop says that storage comes or goes while a server would go on running.
+	// needsStop says that storage comes or goes while a server would go on running, or goes to another service.
 	needsStop bool
 	// startsProcesses says that a resource starts which may run processes, and startsUnit that it is a unit.
 	startsProcesses, startsUnit bool
@@ -80,7 +81,7 @@ func addedWithChecks(old, next *config.Config) (added []rollout.Expectation) {
 func effects(old, next *config.Config) map[string]effect {
 	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
 	resource.Delta(before, after)
-	all := map[string]effect{}
+	all, donors := map[string]effect{}, confchange.Donors(before, after)
 	for _, was := range before.Tree {
 		now := after.TopLevel(was.Resource.Rule.Type, was.Resource.Name())
 		if now == nil {
@@ -103,7 +104,7 @@ func effects(old, next *config.Config) map[string]effect {
 		oldCheck, check := was.HealthCheck(), now.HealthCheck()
 		oldCheck.Address = check.Address
 		e := effect{
-			changed: changed, needsStop: storage && server,
+			changed: changed, needsStop: storage && server || slices.Contains(donors, was.ID()),
 			checkChanged: check.Configured() && check != oldCheck, grace: max(check.Grace, oldCheck.Grace),
 		}
 		if check.Port() != oldCheck.Port() {
@@ -149,8 +150,10 @@ func (Checks) Expect(
 	case err != nil || !st.Quorate || st.Error != "" || !st.DisarmedUntil.IsZero():
 		return nil, nil
 	}
+	donors := confchange.Donors(old.Set(resource.Builtin()), next.Set(resource.Builtin()))
 	for _, s := range st.Services {
 		e, stays := byService[s.ConfiguredName()]
+		e.needsStop = e.needsStop || slices.Contains(donors, s.ConfiguredName())
 		if s.State == api.ServiceDisabled && !stays { // rgmanager forgets that with the service.
 			all = append(all, rollout.Expectation{Service: s.Name, Disabled: true})
 		}

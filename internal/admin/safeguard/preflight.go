@@ -3,7 +3,6 @@
 package safeguard
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -12,10 +11,10 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/internal/util/unixhttp"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -67,16 +66,7 @@ func awaitRace(ctx context.Context, env platform.Env) (problems []string) {
 
 // touchesServices reports whether two files differ in anything that decides what runs where.
 func touchesServices(old, next *config.Config) bool {
-	text := func(conf *config.Config, name string) []byte {
-		e := conf.Doc.Root.Child(name)
-		if e == nil {
-			return nil
-		}
-		return config.Dump(xmldoc.New("", e.Clone()))
-	}
-	return slices.ContainsFunc([]string{"rm", "clusternodes"}, func(name string) bool {
-		return !bytes.Equal(text(old, name), text(next, name))
-	})
+	return !confchange.SameElement(old, next, "rm") || !confchange.SameElement(old, next, "clusternodes")
 }
 
 // tryResources has all nodes check the resources that are new or changed.
@@ -103,6 +93,10 @@ func tryResources(ctx context.Context, env platform.Env, c rollout.Candidate) ro
 		return rollout.Findings{Problems: []string{"check the new resources: " + err.Error()}}
 	}
 	problems := append(result.Problems, unmetDependencies(st, c.Old, c.New)...)
+	if result.Steps != nil && st != nil && (st.Locked || !st.DisarmedUntil.IsZero()) {
+		problems = append(problems, "the cluster would take units over while it starts no services; "+
+			`run "haobox arm" or "clusvcadm -u" first`)
+	}
 	return rollout.Findings{Problems: problems, Warnings: result.Warnings, Steps: result.Steps}
 }
 

@@ -183,8 +183,14 @@ func TestWatch(t *testing.T) {
 		"its stop has failed": {
 			changed, true, api.Service{State: api.ServiceFailed, Reason: "x"}, "down down down",
 		},
-		"frozen": {
-			changed, false, api.Service{State: stopped, Flags: api.FlagFrozen}, "runs runs runs",
+		"frozen before it was verified": {
+			changed, false, api.Service{State: started, Flags: api.FlagFrozen}, "down down down",
+		},
+		"frozen during the rollback": {
+			changed, true, api.Service{State: stopped, Flags: api.FlagFrozen}, "runs runs runs",
+		},
+		"another is frozen": {
+			rollout.Expectation{}, false, api.Service{State: stopped, Flags: api.FlagFrozen}, "runs runs runs",
 		},
 		"newly partial": {
 			changed, false, api.Service{State: started, Flags: api.FlagPartial}, "waits waits down",

@@ -44,6 +44,9 @@ func (Checks) Stop(ctx context.Context, env platform.Env, v rollout.Verification
 		if !e.NeedsStop {
 			continue
 		}
+		if st, err := daemons.Status(ctx); err == nil && isDown(st.Service(e.Service)) {
+			continue
+		}
 		v.Progress("stopping " + short(e.Service) + ", because its storage changes")
 		a, err := daemons.Request(ctx, api.Request{Service: e.Service, Action: "stop"})
 		if err == nil && a.Code != api.ResultOK {
@@ -54,6 +57,12 @@ func (Checks) Stop(ctx context.Context, env platform.Env, v rollout.Verification
 		}
 	}
 	return nil
+}
+
+// isDown reports whether a service is known not to be running, and waits for nothing. s may be nil.
+func isDown(s *api.Service) bool {
+	return s != nil && (s.State == api.ServiceStopped || s.State == api.ServiceDisabled) && !s.StopFailed() &&
+		s.Wait.For == ""
 }
 
 // Verify implements rollout.Safeguards.
@@ -145,6 +154,10 @@ func (w *watch) look(now time.Time, st *api.Status) (l look) {
 			return look{verdict: rollout.Verdict{Unknown: fmt.Errorf(
 				`%s has failed, and parts of it may still run: %s; repair that, then run "haobox service start %[1]s"`,
 				short(s.Name), verdictOn(s).Reason)}}
+		case s != nil && w.altered(e) && !e.MayWait && !w.Forced && inMaintenance(st, s):
+			return look{verdict: rollout.Verdict{
+				Down: short(s.Name), Held: true, Reason: "it was frozen or the cluster was disarmed meanwhile",
+			}}
 		case s == nil || e.Disabled || leftAlone(st, s), e.New && w.Restore && s.Busy() == "":
 			continue
 		case w.hasBroken(e, s):
@@ -298,7 +311,12 @@ func serviceFor(st *api.Status, name string) *api.Service {
 // leftAlone reports whether a person, or the new file, has decided that a service need not run.
 func leftAlone(st *api.Status, s *api.Service) bool {
 	byHand := s.State == api.ServiceDisabled && s.Reason == "" && !s.Failures.Disabled
-	return byHand || s.Flags&api.FlagFrozen != 0 || !st.DisarmedUntil.IsZero() || st.Unneeded(s)
+	return byHand || inMaintenance(st, s) || st.Unneeded(s)
+}
+
+// inMaintenance reports whether the cluster neither checks a service nor gives it a new configuration.
+func inMaintenance(st *api.Status, s *api.Service) bool {
+	return s.Flags&api.FlagFrozen != 0 || !st.DisarmedUntil.IsZero()
 }
 
 func verdictOn(s *api.Service) rollout.Verdict {

@@ -94,7 +94,14 @@ func (n *Node) PlanAlone(ctx context.Context, old, next *config.Config) (confcha
 		return confchange.Plan{}, err
 	}
 	live.Alone = true
-	return confchange.Compare(old, next, live), nil
+	plan := confchange.Compare(old, next, live)
+	if plan.Err() != nil {
+		return plan, nil
+	}
+	if err := n.checkServicesAlone(ctx, old, next); err != nil {
+		plan.Refuse("the services cannot change now", err.Error())
+	}
+	return plan, nil
 }
 
 // liveCluster returns what confchange.Compare needs to know. The result has no members if no cluster runs here.

@@ -45,6 +45,9 @@ type Daemons interface {
 	Changeover(ctx context.Context) (version int, pending []string, err error)
 	// ServiceOwners returns the nodes that own a service according to rgmanager, whatever the service's state is.
 	ServiceOwners(ctx context.Context) ([]cluster.NodeID, error)
+	// ActiveServices returns the services that may be active on some node, and the version that the cluster manages
+	// them by. That is 0 if rgmanager is not a working member.
+	ActiveServices(ctx context.Context) (version int, active []confchange.Service, err error)
 	// Victims returns the nodes that fenced has to fence, and whether this node has ever worked in the domain.
 	Victims(ctx context.Context) (victims []cluster.NodeID, joined bool, err error)
 	// Disarm suspends fencing and recovery for at most length, and arm ends that. Both leave a person's decision

@@ -74,6 +74,11 @@ func (n *Node) agree(
 		services, err := n.Safeguards.Expect(ctx, n.Env, old, next)
 		p.Services, p.Incomplete = services, err != nil // The leader names the others: see expectServices.
 	}
+	// This comes second, so a service that is frozen in between is either refused here or expected above.
+	err := n.checkServices(ctx, old, next, by.Forced)
+	if err != nil {
+		return err
+	}
 	return n.savePending(p)
 }
 

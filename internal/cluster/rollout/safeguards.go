@@ -98,6 +98,8 @@ type Verification struct {
 type Verdict struct {
 	// Down is the short name of a service that does not run, or "". Reason says why.
 	Down, Reason string
+	// Held says that Down may be running, but the cluster has been told to leave it alone.
+	Held bool
 	// Unknown is why there is no verdict, or nil. It wraps ErrDaemonNotRunning if this node has no rgmanager.
 	Unknown error
 	// Nodes has the node of each service that runs, by its short name.

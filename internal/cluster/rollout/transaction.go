@@ -100,6 +100,11 @@ func (t *transaction) preflight(ctx context.Context, old, next *config.Config) e
 	if t.Safeguards == nil || old == nil {
 		return nil
 	}
+	err := t.checkServices(ctx, old, next, t.request.Origin.Forced)
+	if err != nil {
+		t.outcome.Problems = []string{err.Error()}
+		return err
+	}
 	f := t.Safeguards.Preflight(ctx, t.Env, Candidate{
 		Old: old, New: next, Force: t.request.Origin.Forced, Progress: func(line string) { t.notify(Stage, line) },
 	})
@@ -153,10 +158,13 @@ func (t *transaction) prepare(ctx context.Context, a *activation, old *config.Co
 			return err
 		}
 	}
-	if t.pending.Services == nil {
-		return nil
+	if t.pending.Services != nil {
+		err := t.Safeguards.Stop(ctx, t.Env, t.verification(false))
+		if err != nil {
+			return err
+		}
 	}
-	return t.Safeguards.Stop(ctx, t.Env, t.verification(false))
+	return t.stopDonors(ctx, a)
 }
 
 // expectServices completes the records of the services that have to run after the change. The members agree to a
@@ -244,8 +252,12 @@ func (t *transaction) conclude(ctx context.Context, a *activation, incomplete er
 
 // rollBack brings the old file into force as the next version, and waits until the services run with it.
 func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, err error) {
-	t.infof("%s does not start, so the change is rolled back", v.Down)
-	cause := fmt.Sprintf("%s does not start with the change: %s", v.Down, v.Reason)
+	what := v.Down + " does not start"
+	if v.Held {
+		what = v.Down + " cannot be verified"
+	}
+	t.infof("%s, so the change is rolled back", what)
+	cause := fmt.Sprintf("%s with the change: %s", what, v.Reason)
 	err = t.activateOld(ctx, v.Down)
 	_, incomplete := errors.AsType[*IncompleteError](err)
 	if err != nil && !incomplete {
@@ -256,6 +268,9 @@ func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, e
 	back, err := t.verifyRollback(ctx, err)
 	if err != nil {
 		return "rolled back: " + cause, fmt.Errorf("%s; the change is rolled back, but %w", cause, err)
+	}
+	if v.Held {
+		return "rolled back: " + cause, errors.New(cause + "; the change is rolled back, so repeat it afterwards")
 	}
 	isNew := func(e Expectation) bool { return e.New && strings.TrimPrefix(e.Service, "service:") == v.Down }
 	if slices.ContainsFunc(t.pending.Services, isNew) {
@@ -282,6 +297,10 @@ func (t *transaction) activateOld(ctx context.Context, down string) error {
 	a.conf, a.rollback = withVersion(doc, t.pending.Version+1), true
 	a.origin.By, a.origin.Command = t.pending.Origin.By, strings.TrimSpace(t.pending.Origin.Command+" (rolled back)")
 	a.prepare = func() error {
+		err := t.stopDonors(ctx, a)
+		if err != nil {
+			return err
+		}
 		for _, e := range t.pending.Services {
 			v := t.verification(true)
 			v.Services = []Expectation{e}
@@ -366,6 +385,10 @@ func (n *Node) Preflight(ctx context.Context, next *config.Config) Findings {
 	}
 	if errors.Is(err, ErrDaemonNotRunning) {
 		return Findings{} // The running copy outlives a cluster.
+	}
+	err = n.checkServices(ctx, old, next, false)
+	if err != nil {
+		return Findings{Problems: []string{err.Error()}}
 	}
 	return n.Safeguards.Preflight(ctx, n.Env, Candidate{Old: old, New: next})
 }

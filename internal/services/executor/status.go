@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
 )
@@ -273,6 +274,16 @@ func (rr *reporter) ConfigProgress() (version int, services []string) {
 		}
 	}
 	return int(me.ConfigVersion), services
+}
+
+// StaleDisks returns the services that may be using a disk on this node which the configuration no longer gives them.
+func (rr *reporter) StaleDisks() (services []string) {
+	for _, l := range rr.services.all() {
+		if now := rr.conf.tree[l.Name()]; l.PossiblyRunning() && l.Tree() != now && config.LosesDisk(l.Tree(), now) {
+			services = append(services, l.Name())
+		}
+	}
+	return services
 }
 
 // sameTree reports whether two trees, which may be nil, have the same resources with the same parameters.

@@ -107,6 +107,7 @@ func (m *machine) changeover(r *http.Request) (any, error) {
 	err := m.d.Loop.Do(r.Context(), func() {
 		if m.Core() != nil {
 			c.Version, c.Services = m.Core().ConfigProgress()
+			c.StaleDisks = m.Core().StaleDisks()
 		}
 	})
 	if err != nil {

@@ -1,0 +1,71 @@
+//go:build linux
+
+// This file keeps a change from escaping its verification; see docs/adr/0159.
+
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// checkServices refuses a change whose effect on a service would have to wait. Each member does that, so one whose
+// rgmanager cannot say leaves it to the others.
+func (n *Node) checkServices(ctx context.Context, old, next *config.Config, forced bool) error {
+	if confchange.SameElement(old, next, "rm") {
+		return nil
+	}
+	_, active, _ := n.Daemons.ActiveServices(ctx) // The leader refuses what it cannot verify: see expectServices.
+	if !slices.ContainsFunc(active, func(s confchange.Service) bool { return s.Hold != "" || s.StaleDisk }) {
+		return nil
+	}
+	return n.compareServices(ctx, old, next).Check(active, forced)
+}
+
+// checkServicesAlone is checkServices for a daemon that takes a file by itself.
+func (n *Node) checkServicesAlone(ctx context.Context, old, next *config.Config) error {
+	if confchange.SameElement(old, next, "rm") {
+		return nil
+	}
+	version, active, err := n.Daemons.ActiveServices(ctx)
+	switch {
+	case err != nil && !errors.Is(err, ErrDaemonNotRunning):
+		return fmt.Errorf("find out which services are running: %w", err)
+	case version >= next.Version:
+		return nil // Another node has made the change, and this one has to follow.
+	case version == 0:
+		for _, top := range old.Outline().Tree { // Services outlive rgmanager.
+			active = append(active, confchange.Service{ID: top.ID()})
+		}
+	}
+	return n.compareServices(ctx, old, next).CheckAlone(active)
+}
+
+func (n *Node) compareServices(ctx context.Context, old, next *config.Config) confchange.ServiceChange {
+	rules := localnode.Rules(ctx, n.Env, next.Doc, nil)
+	if len(config.UnknownTypes(old.Doc, rules)) > 0 { // The change removes the last resource of a type.
+		rules = localnode.Rules(ctx, n.Env, old.Doc, nil)
+	}
+	return confchange.CompareServices(old, next, rules)
+}
+
+// stopDonors stops the services whose disk the activation may give to another service. Force does not skip that.
+func (t *transaction) stopDonors(ctx context.Context, a *activation) error {
+	if a.old == nil || t.Safeguards == nil || confchange.SameElement(a.old, a.conf, "rm") {
+		return nil
+	}
+	v := t.verification(false)
+	v.Services, v.Limit = nil, cmp.Or(v.Limit, DefaultWait)
+	for _, id := range confchange.Donors(a.old.Set(resource.Builtin()), a.conf.Set(resource.Builtin())) {
+		v.Services = append(v.Services, Expectation{Service: id, NeedsStop: true})
+	}
+	return t.Safeguards.Stop(ctx, t.Env, v)
+}

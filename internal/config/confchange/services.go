@@ -1,0 +1,123 @@
+// This file refuses a change whose effect on a service would have to wait; see docs/adr/0159.
+
+package confchange
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Service is a service, or a copy of one, that may be active on some node.
+type Service struct {
+	// ID is its full name in cluster.conf.
+	ID string
+	// Running says that it is started, so that a change of it has to be verified.
+	Running bool
+	// Hold says why the cluster cannot stop and start it now, and what to do about that. It is "" if the cluster can.
+	Hold string
+	// StaleDisk says that it still uses a disk which an earlier change has taken from it.
+	StaleDisk bool
+}
+
+// ServiceChange is the resources before and after a change.
+type ServiceChange struct{ old, next *resource.Set }
+
+// CompareServices returns what a change does to the services.
+func CompareServices(old, next *config.Config, rules resource.Rules) ServiceChange {
+	c := ServiceChange{old.Set(rules.Clone()), next.Set(rules.Clone())}
+	resource.Delta(c.old, c.next)
+	return c
+}
+
+// SameElement reports whether two files say the same in a child of <cluster>.
+func SameElement(old, next *config.Config, name string) bool {
+	a, b := old.Doc.Root.Child(name), next.Doc.Root.Child(name)
+	if a == nil || b == nil {
+		return a == b
+	}
+	return Same(xmldoc.New("", a.Clone()), xmldoc.New("", b.Clone()))
+}
+
+// Donors returns the full names of the services that lose a disk while another service gets one. They have to stop
+// before the change, because nodes change over independently. A disk has many names, so any two may be the same.
+func Donors(old, next *resource.Set) []string {
+	recipients := losers(next, old)
+	return slices.DeleteFunc(losers(old, next), func(id string) bool { return !hasOther(recipients, id) })
+}
+
+// losers returns the services that have a disk in one set, and lack it in the other.
+func losers(from, to *resource.Set) (ids []string) {
+	trees := treesByID(to)
+	for _, top := range from.Tree {
+		if config.LosesDisk(top, trees[top.ID()]) {
+			ids = append(ids, top.ID())
+		}
+	}
+	return ids
+}
+
+func treesByID(set *resource.Set) map[string]*resource.Node {
+	trees := make(map[string]*resource.Node, len(set.Tree))
+	for _, top := range set.Tree {
+		trees[top.ID()] = top
+	}
+	return trees
+}
+
+func hasOther(ids []string, id string) bool {
+	return slices.ContainsFunc(ids, func(other string) bool { return other != id })
+}
+
+// Check returns why the change must not be made now, or nil. A forced change need not be verified, so it may wait for
+// a service. But no change may take a disk from a service that cannot stop.
+func (c ServiceChange) Check(active []Service, forced bool) error {
+	recipients, before, after := losers(c.next, c.old), treesByID(c.old), treesByID(c.next)
+	adds := slices.ContainsFunc(c.next.Tree, func(top *resource.Node) bool { return before[top.ID()] == nil })
+	var unverifiable error
+	for _, s := range active {
+		was, now, name := before[s.ID], after[s.ID], strings.TrimPrefix(s.ID, "service:")
+		mayBeRenamed := now == nil && adds
+		switch {
+		case s.StaleDisk && hasOther(recipients, s.ID):
+			return fmt.Errorf("%s still uses a disk of an earlier configuration, so no other service can get one: %s",
+				name, cmp.Or(s.Hold, "try again when it has changed over"))
+		case s.Hold == "" || was == nil:
+			continue
+		case config.LosesDisk(was, now):
+			return fmt.Errorf("%s may still be using a disk that the change takes from it: %s", name, s.Hold)
+		case !forced && (mayBeRenamed || s.Running && alters(was, now)):
+			unverifiable = fmt.Errorf("the change to %s cannot take effect and be verified now: %s, "+
+				"or force the change", name, s.Hold)
+		}
+	}
+	return unverifiable
+}
+
+// CheckAlone is Check for a daemon that takes the file by itself, and so cannot stop the Donors first.
+func (c ServiceChange) CheckAlone(active []Service) error {
+	for _, id := range Donors(c.old, c.next) {
+		if slices.ContainsFunc(active, func(s Service) bool { return s.ID == id }) {
+			return fmt.Errorf(`%s has to stop before another service gets its disk: use "haobox apply" or `+
+				`"cman_tool version -r"`, strings.TrimPrefix(id, "service:"))
+		}
+	}
+	return c.Check(active, false)
+}
+
+// alters reports whether a running service could fail or stop because of its new tree, which is nil if it is removed.
+func alters(was, now *resource.Node) (altered bool) {
+	if now == nil {
+		return true
+	}
+	was.All(func(x *resource.Node) { altered = altered || x.NeedStop })
+	now.All(func(x *resource.Node) { altered = altered || x.NeedStart && x != now })
+	placement := append(resource.ConstraintNames(), resource.AttrDomain, resource.AttrDepend, resource.AttrDependMode)
+	return altered || now.HealthCheck().Configured() && now.HealthCheck() != was.HealthCheck() ||
+		slices.ContainsFunc(placement, func(attr string) bool { return was.Get(attr) != now.Get(attr) })
+}

@@ -1,0 +1,57 @@
+package confchange
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+func TestServiceChange(t *testing.T) {
+	t.Parallel()
+	const (
+		disk   = `<fs name="f" device="/dev/a" mountpoint="/a"/>`
+		alias  = `<ocf name="g" agent="ocf:heartbeat:Filesystem" device="LABEL=a" directory="/b"/>`
+		script = `<script name="t" file="/t"/>`
+		before = `<rm><service name="a">` + disk + `<script name="s" file="/s"/></service>` +
+			`<service name="b">` + script + `</service></rm>`
+	)
+	running := Service{ID: "service:a", Running: true}
+	frozen := Service{ID: "service:a", Running: true, Hold: "it is frozen"}
+	failed := Service{ID: "service:a", Hold: "its stop has failed"}
+	stale := Service{ID: "service:gone", StaleDisk: true}
+	const never, unforced, always = "", "plain alone", "plain forced alone"
+	for name, tc := range map[string]struct {
+		service Service
+		edit    []string
+		refused string
+	}{
+		"a disk moves":                     {running, []string{disk, "", script, disk}, "alone"},
+		"a disk moves under another name":  {running, []string{disk, "", script, alias}, "alone"},
+		"a service gets another disk":      {running, []string{"/dev/a", "/dev/b"}, never},
+		"a disk leaves a frozen service":   {frozen, []string{disk, ""}, always},
+		"a disk leaves a failed service":   {failed, []string{disk, ""}, always},
+		"a frozen service is renamed":      {frozen, []string{`name="a"`, `name="c"`}, always},
+		"a frozen service gets a script":   {frozen, []string{`"/s"`, `"/u"`}, unforced},
+		"a frozen service gets a rule":     {frozen, []string{`name="a"`, `name="a" require="site=x"`}, unforced},
+		"only its recovery changes":        {frozen, []string{`name="a"`, `name="a" recovery="relocate"`}, never},
+		"another service changes":          {frozen, []string{script, alias}, never},
+		"a failed service is repaired":     {failed, []string{`"/s"`, `"/u"`}, never},
+		"a new disk beside a stale one":    {stale, []string{script, alias}, always},
+		"a new script beside a stale disk": {stale, []string{`"/s"`, `"/u"`}, never},
+		"a failed service is renamed": {
+			Service{ID: "service:b", Hold: "its stop has failed"}, []string{`name="b"`, `name="c"`}, unforced,
+		},
+	} {
+		after := strings.NewReplacer(tc.edit...).Replace(before)
+		c := CompareServices(file(t, 1, before, "n 1"), file(t, 2, after, "n 1"), resource.Builtin())
+		active := []Service{tc.service}
+		for way, err := range map[string]error{
+			"plain": c.Check(active, false), "forced": c.Check(active, true), "alone": c.CheckAlone(active),
+		} {
+			if want := strings.Contains(tc.refused, way); (err != nil) != want {
+				t.Errorf("%s, %s: %v, want a refusal: %v", name, way, err, want)
+			}
+		}
+	}
+}
