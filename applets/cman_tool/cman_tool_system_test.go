@@ -17,7 +17,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/corosync"
@@ -286,7 +285,7 @@ func (l *lab) listen(id int) (stop func()) {
 		if err != nil {
 			return err
 		}
-		over, err := rollout.ServeOrders(e, func(o confchange.Order) (a confchange.Answer) {
+		over, err := rollout.ServeOrders(e, func(o rollout.Order) (a rollout.Answer) {
 			n := l.Nodes[id-1]
 			cmd := n.Command(l.bin, "cman_tool", "version", "step")
 			in, _ := json.Marshal(o)

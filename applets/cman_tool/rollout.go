@@ -77,12 +77,13 @@ func (t *tool) version() error {
 
 // step is "version step": it carries out one order of an activation, which it reads as JSON.
 func (t *tool) step() error {
-	var order confchange.Order
+	var order rollout.StepRequest
 	err := json.NewDecoder(t.env.Stdin).Decode(&order)
 	if err != nil {
 		return t.die("read the order: %v", err)
 	}
-	return json.NewEncoder(t.env.Stdout).Encode(assemble.Rollout(t.env).Step(t.ctx, order))
+	answer, _ := assemble.Rollout(t.env).Step(t.ctx, order) // The answer has the error.
+	return json.NewEncoder(t.env.Stdout).Encode(answer)
 }
 
 func (t *tool) timeout() time.Duration { return time.Duration(t.numbers["t"]) * time.Second }

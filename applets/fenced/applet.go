@@ -13,13 +13,13 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced/machine"
 	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -68,10 +68,12 @@ func serve(ctx context.Context, env platform.Env, args []string, o options) erro
 	if o.AfterStop && !machine.StopUnfinished(ctx) {
 		return nil
 	}
+	node := daemon.NewRollout(env) // The safeguards of a change are the worker's job.
+	node.QuorumDisk = device.Checker{FS: env.FS}
 	return daemon.Run(ctx, env,
 		daemon.Config{
 			Name: machine.Name, Args: args, Foreground: o.foreground, Debug: o.debug, DumpMax: dumpMax,
-			OneProcessor: true, Rollout: assemble.Rollout(env),
+			OneProcessor: true, Rollout: node,
 		},
 		func(ctx context.Context, d *daemon.Daemon) error {
 			go wakeWorker(ctx, env, d.Conf().Name)

@@ -117,6 +117,10 @@ func (cc configCommands) applyFile(c *cli.Context) error {
 		return cmdline.Fail(`%w; "haobox config diff %d" shows their changes: add those to the file and give it `+
 			"version %d, or drop them with --overwrite", err, config.VersionOf(doc), change.Version)
 	}
+	unanswered := err != nil && rpc.CodeOf(err) == "" && !errors.Is(err, rpc.ErrUnreachable)
+	if unanswered && !in.Check && cc.server.cluster == nil {
+		return cmdline.Fail(`%w; "haobox config history" shows whether the change has stayed`, err)
+	}
 	return cc.changeResult(c, change, changeText(change)+outcomeText(change, in.Check), err)
 }
 

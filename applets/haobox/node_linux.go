@@ -3,10 +3,9 @@ package haobox
 import (
 	"context"
 
-	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/internal/daemon"
 )
 
 func (hc hostCommands) runAgents(ctx context.Context) error {
-	return daemon.ServeUnconfined(ctx, hc.env, assemble.Rollout)
+	return daemon.ServeUnconfined(ctx, hc.env)
 }

@@ -8,9 +8,7 @@ package ricci
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -19,8 +17,6 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/cluster/channel"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
@@ -54,8 +50,6 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		switch {
 		case c.Bool("fingerprint"):
 			return failed(args[0], fingerprint(env))
-		case c.IsSet("for-member"):
-			return failed(args[0], forMember(ctx, env, c.String("for-member")))
 		case c.Bool("list-clients"):
 			return failed(args[0], clients(env))
 		case c.String("revoke") != "":
@@ -64,6 +58,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			return failed(args[0], server.Unlock(env.FS, c.String("unlock")))
 		case c.Bool("worker"):
 			o.Rollout = assemble.Rollout(env)
+			o.Rollout.Worker = nil // That is this process.
 			return machine.RunWorker(ctx, env, args, o)
 		}
 		return machine.RunListener(ctx, env, args, o)
@@ -96,9 +91,6 @@ func flags(o *machine.Options) []cli.Flag {
 		&cli.BoolFlag{Name: "worker", Usage: "be the part that runs as root"},
 		&cli.BoolFlag{
 			Name: "fingerprint", Usage: "print the SHA-256 of this node's certificate, which clients ask about",
-		},
-		&cli.StringFlag{
-			Name: "for-member", Usage: "`TOPIC` check or write the cluster.conf of a member, as fenced does",
 		},
 		&cli.BoolFlag{Name: "list-clients", Usage: "print the certificates of the clients that are trusted"},
 		&cli.StringFlag{Name: "revoke", Usage: "`FINGERPRINT` on this node, no longer trust the one that begins so"},
@@ -158,16 +150,4 @@ func failed(called string, err error) error {
 		return nil
 	}
 	return exit.Errorf(1, "%s: %w", called, err)
-}
-
-// forMember is --for-member: it checks or writes the cluster.conf on standard input, and prints the result as JSON.
-func forMember(ctx context.Context, env platform.Env, topic string) error {
-	if topic != rollout.CheckTopic && topic != rollout.StoreTopic {
-		return fmt.Errorf("--for-member is %q: it must be %s or %s", topic, rollout.CheckTopic, rollout.StoreTopic)
-	}
-	text, err := io.ReadAll(io.LimitReader(env.Stdin, channel.MaxPayload))
-	if err != nil {
-		return fmt.Errorf("read cluster.conf from standard input: %w", err)
-	}
-	return json.NewEncoder(env.Stdout).Encode(assemble.Rollout(env).Receive(ctx, topic, text))
 }

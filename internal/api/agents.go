@@ -4,7 +4,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -30,35 +29,4 @@ type RunResult struct {
 	Errno syscall.Errno `json:"errno"`
 	// Error says why the program did not run. It is "" if it did, however it ended.
 	Error string `json:"error"`
-}
-
-// StepRequest asks "haobox agents" to do this node's part in one step of an activation.
-type StepRequest struct {
-	// Env is the environment of the daemon that asks, as KEY=value.
-	Env   []string         `json:"env"`
-	Order confchange.Order `json:"order"`
-}
-
-// LeadRequest asks "haobox agents" or fenced to carry out a change of the configuration.
-type LeadRequest struct {
-	// Env is the environment of the process that asks, as KEY=value.
-	Env     []string           `json:"env"`
-	Request confchange.Request `json:"request"`
-}
-
-// LeadNews is a line of the answer to a LeadRequest. The last one has the Outcome, and the others a Text.
-type LeadNews struct {
-	// Kind is a rollout.NoticeKind.
-	Kind    int                 `json:"kind,omitempty"`
-	Text    string              `json:"text,omitempty"`
-	Outcome *confchange.Outcome `json:"outcome,omitempty"`
-}
-
-// FileRequest asks "haobox agents" to check or to store the cluster.conf that a member has sent.
-type FileRequest struct {
-	// Env is the environment of the daemon that asks, as KEY=value.
-	Env []string `json:"env"`
-	// Topic is one of those of rollout.Node.Receive.
-	Topic string `json:"topic"`
-	File  []byte `json:"file"`
 }

@@ -3,8 +3,6 @@
 package daemon
 
 import (
-	"context"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -12,7 +10,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // A node that may still run a service must not leave cluster.conf, also if fenced has no victim.
@@ -24,40 +21,6 @@ func TestOwners(t *testing.T) {
 	if !slices.Equal(got, []cluster.NodeID{1, 2}) {
 		t.Errorf("got %v, want nodes 1 and 2", got)
 	}
-}
-
-// A daemon in a sandbox leaves the work to "haobox agents". It does it itself only while that is not running, and
-// does not wait for work that hangs.
-func TestWithFullRights(t *testing.T) {
-	t.Parallel()
-	env := platformtest.NewEnv(t)
-	d := &Daemon{Env: withEnviron(env.Env, []string{confinedVariable + "=1"})}
-	d.Log = NewLog(d.Env, Config{Name: "fenced"})
-	defer d.Log.Close()
-	local := func(context.Context) string { return "local" }
-	remote := func(context.Context, api.Client) (string, error) { return "remote", nil }
-	check := func(want string) {
-		t.Helper()
-		got, err := withFullRights(t.Context(), d, time.Minute, local, remote)
-		if got != want || err != nil {
-			t.Errorf("got %q, %v, want %q", got, err, want)
-		}
-	}
-	check("local")
-
-	ctx, cancel := context.WithCancel(t.Context())
-	hang := func(context.Context) string {
-		cancel()
-		<-t.Context().Done()
-		return ""
-	}
-	_, err := withFullRights(ctx, d, time.Minute, hang, remote)
-	if !errors.Is(err, context.Canceled) {
-		t.Errorf("work that hangs: %v", err)
-	}
-
-	serve(t, env)
-	check("remote")
 }
 
 func TestActiveServices(t *testing.T) {

@@ -209,11 +209,14 @@ func (d *Daemon) OpenEngine(ctx context.Context, limit time.Duration) (cluster.E
 			return localnode.OpenEngine(ctx, d.Env, d.Conf(), corosync.Config{})
 		})
 	})
-	if err == nil && localnode.OnCorosync(d.Env) {
-		d.serveOrders(e)
+	if err != nil {
+		return nil, err
+	}
+	d.serveOrders(e)
+	if localnode.OnCorosync(d.Env) {
 		d.serveStartingNodes(e)
 	}
-	return e, err
+	return e, nil
 }
 
 // hasSeenRunning reports whether the file of the running configuration is known to be the one that was read last.

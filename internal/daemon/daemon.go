@@ -163,7 +163,7 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 		proc.Reserve()
 	}
 	cfg.EndLimit = cmp.Or(cfg.EndLimit, EndLimit)
-	cfg.Rollout = cmp.Or(cfg.Rollout, &rollout.Node{Env: env, Daemons: NewRolloutClient(env)})
+	cfg.Rollout = cmp.Or(cfg.Rollout, NewRollout(env))
 	d := &Daemon{Env: env, cfg: cfg, Loop: newLoop(env.Clock), mux: http.NewServeMux(), releaseStarter: ready}
 	d.changeDue, d.Watchdog = make(chan struct{}, 1), systemd.OpenWatchdog(env.Getenv)
 	d.systemdQueue.Write = func(state string) { _, _ = sd.SdNotify(false, state) }

@@ -10,8 +10,6 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/rollout"
-	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -61,10 +59,6 @@ func TestRoute_WhileStarting(t *testing.T) {
 	add := <-addLate
 	expect("after the start function", "/v1/early", http.StatusOK)
 	expect("while it is deferred", "/v1/late", http.StatusServiceUnavailable)
-	_, err := NewRolloutClient(env.Env).Lead(ctx, confchange.Request{}, nil)
-	if !errors.Is(err, rollout.ErrDaemonNotRunning) {
-		t.Errorf("a daemon that is starting seems to have begun a change: %v", err)
-	}
 	add()
 	expect("after it was added", "/v1/late", http.StatusOK)
 	platformtest.Eventually(t, "the status 404 for a route that does not exist", func() error {

@@ -5,7 +5,7 @@
 // program may need anything. "haobox agents" starts them instead, in a unit without
 // a sandbox:
 //
-//	ServeUnconfined(ctx, env, newNode)  // haobox agents
+//	ServeUnconfined(ctx, env)           // haobox agents
 //	Unconfined(d).Runner.Run(ctx, cmd)  // fenced, qdiskd
 //
 // When nobody answers there, the daemon starts the program itself: a fence agent in
@@ -28,7 +28,6 @@ import (
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -52,8 +51,8 @@ const (
 )
 
 // ServeUnconfined runs programs for the daemons of this node until ctx is done. It ends those
-// whose daemon goes away. It also does their part in a rollout, with the node that newNode returns.
-func ServeUnconfined(ctx context.Context, env platform.Env, newNode func(platform.Env) *rollout.Node) error {
+// whose daemon goes away.
+func ServeUnconfined(ctx context.Context, env platform.Env) error {
 	proc.Reserve()
 	if err := env.FS.MkdirAll(RunDir, 0o755); err != nil {
 		return fmt.Errorf("make the folder %s: %w", RunDir, err)
@@ -73,11 +72,6 @@ func ServeUnconfined(ctx context.Context, env platform.Env, newNode func(platfor
 		unixhttp.Reply(w, runUnconfined(r.Context(), env.Runner, q))
 	})
 	mux.HandleFunc("GET /v1/goroutines", serveGoroutines)
-	handleRollout(mux, env, newNode)
-	// A change that this process led before it was restarted may be pending on no other node.
-	if _, pending := rollout.ReadPending(env); pending {
-		go newNode(env).Supervise(ctx, func(line string) { fmt.Fprintln(env.Stderr, line) })
-	}
 	ownProgram()
 	mux.HandleFunc("GET /v1/replaced", func(w http.ResponseWriter, _ *http.Request) {
 		unixhttp.Reply(w, Replaced(env))

@@ -40,7 +40,7 @@ func serve(t *testing.T, env *platformtest.Env) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan error, 1)
-	go func() { served <- ServeUnconfined(ctx, env.Env, nil) }()
+	go func() { served <- ServeUnconfined(ctx, env.Env) }()
 	t.Cleanup(func() {
 		cancel()
 		if err := <-served; err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/preflight"
@@ -172,6 +173,10 @@ func Table(node operate.Local) rpc.Table {
 		drill.Kill.Handle(drills.Kill),
 
 		// A member's part in a change of the configuration
+		rollout.LeadChange.Handle(node.Lead),
+		rollout.DoStep.Handle(node.Step),
+		rollout.PlanFile.Handle(node.PlanFile),
+		rollout.StoreFile.Handle(node.StoreFile),
 
 		// Other questions between members
 		peer.GetCredentials.Handle(peer.Host{Env: node.Env}.Credentials),

@@ -43,8 +43,8 @@ type Client struct {
 	// Keys are tried after those that this node accepts itself, for nodes that are ahead or behind during a change.
 	Keys []Key
 
-	// status is the engine's view, if it has already been asked.
-	status *cluster.Status
+	// Status is the view of the engine. If it is nil, the client asks for it.
+	Status *cluster.Status
 }
 
 // Node returns the endpoint of a node. The cluster need not be running there, or here. A name that Conf does not list,
@@ -132,7 +132,7 @@ type Result[Out any] struct {
 func CallAll[In, Out any](
 	ctx context.Context, c Client, nodes []string, op rpc.Operation[In, Out], in In,
 ) []Result[Out] {
-	c.status = c.addressBook(ctx)
+	c.Status = c.addressBook(ctx)
 	return each(nodes, func(name string) (Out, error) { return op.Call(ctx, c.Node(name), in) })
 }
 
@@ -145,7 +145,7 @@ func CallMembers[In, Out any](
 		return nil
 	}
 	status, err := engineStatus(ctx, c.Env)
-	c.status = &status
+	c.Status = &status
 	members := status.Members()
 	return each(nodes, func(name string) (out Out, _ error) {
 		if err != nil && !errors.Is(err, cluster.ErrNotRunning) {

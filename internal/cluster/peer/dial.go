@@ -53,8 +53,8 @@ func Over(conn net.Conn) rpc.Endpoint {
 
 // addressBook returns the engine's view. It is empty if the engine does not answer, or has no addresses.
 func (c Client) addressBook(ctx context.Context) *cluster.Status {
-	if c.status != nil || !localnode.OnCorosync(c.Env) {
-		return cmp.Or(c.status, new(cluster.Status))
+	if c.Status != nil || !localnode.OnCorosync(c.Env) {
+		return cmp.Or(c.Status, new(cluster.Status))
 	}
 	ctx, cancel := context.WithTimeout(ctx, addressLimit)
 	defer cancel()
@@ -76,7 +76,7 @@ func (n node) links(ctx context.Context) []string {
 
 // allAddresses returns those of all nodes' links. It leaves out names that cannot be resolved.
 func (c Client) allAddresses(ctx context.Context) (all []netip.Addr) {
-	c.status = c.addressBook(ctx)
+	c.Status = c.addressBook(ctx)
 	var links []string
 	for _, n := range c.Conf.Nodes {
 		links = append(links, node{c, n.Name}.links(ctx)...)
@@ -110,11 +110,11 @@ func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
 	if socket := EmbeddedSocket(n.Env.Getenv, n.name); socket != "" {
 		return open(ctx, nil, &net.UnixAddr{Net: "unix", Name: socket})
 	}
-	n.status = n.addressBook(ctx)
+	n.Status = n.addressBook(ctx)
 	links := n.links(ctx)
 	var sources []string // A corosync that does not know the node may be that of another cluster.
-	if slices.ContainsFunc(n.status.Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name }) {
-		self, _ := n.status.Node(n.status.Local)
+	if slices.ContainsFunc(n.Status.Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name }) {
+		self, _ := n.Status.Node(n.Status.Local)
 		sources = self.Addresses
 	}
 	return race(ctx, links, func(ctx context.Context, link string) (net.Conn, error) {

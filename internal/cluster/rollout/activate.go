@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -121,15 +120,15 @@ type activation struct {
 	rollback bool
 	// proposed says that the members have checked and kept the file before the first order.
 	proposed bool
-	// verified says that a member has services that must run afterwards.
-	verified bool
 	// slow says that nothing has failed but the wait for the daemons and the services.
 	slow bool
 	// prepare, unless it is nil, is called when all members have agreed. Its error is a refusal.
 	prepare func() error
 
-	// order has what all orders of this activation share.
-	order   confchange.Order
+	// agreed has the answers of the members that have checked and kept the file.
+	agreed map[cluster.NodeID]Answer
+
+	// members is nil before the first order.
 	members *members
 	// nodes are the members that take orders, this one included.
 	nodes []cluster.NodeID
@@ -218,33 +217,52 @@ func (a *activation) send(ctx context.Context, transport TransportFactory) error
 	return nil
 }
 
-// lead has all members check the file, and then do the steps.
-func (a *activation) lead(ctx context.Context) error {
-	e, err := localnode.Connect(ctx, a.Env)
+// callMembers finds out which members take orders now.
+func (a *activation) callMembers(ctx context.Context) (err error) {
+	if a.orders == nil {
+		a.orders, err = joinGroup(context.WithoutCancel(ctx), a.engine, group) // Some steps outlast ctx.
+		if err != nil {
+			return fmt.Errorf("call the other members: %w", err)
+		}
+	}
+	a.members, err = callMembers(ctx, a.orders)
 	if err != nil {
 		return err
 	}
-	defer e.Close()
-	a.members, err = callMembers(ctx, e)
-	if err != nil {
-		return notReloading(err)
-	}
-	defer a.members.close()
-	var silent []string
+	a.nodes = nil
 	for _, n := range a.before.Nodes {
 		if n.ID == a.before.Local || a.members.listens(n.ID) {
 			a.nodes = append(a.nodes, n.ID)
-		} else if n.State == cluster.NodeMember {
+		}
+	}
+	return nil
+}
+
+// order returns the order for a step of this activation.
+func (a *activation) order(step confchange.Step) Order {
+	return Order{
+		Step: step, Version: a.conf.Version, Limit: stepLimit + 2*a.conf.Totem.Token, Origin: a.origin, From: a.from,
+		Terms: a.terms, Unchecked: a.Validation != RefuseFaults, Rollback: a.rollback,
+	}
+}
+
+// lead has all members check the file, and then do the steps.
+func (a *activation) lead(ctx context.Context) error {
+	err := a.callMembers(ctx)
+	if err != nil {
+		return notReloading(err)
+	}
+	var silent []string
+	for _, n := range a.before.Nodes {
+		if n.State == cluster.NodeMember && !slices.Contains(a.nodes, n.ID) {
 			silent = append(silent, n.Name)
 		}
 	}
+	// The commands of RHEL 6 let a person activate a stored file on one node after the other.
 	needsSteps := func(d confchange.Difference) bool { return d.Class == confchange.Steps }
-	if silent != nil && slices.ContainsFunc(a.plan.Differences, needsSteps) {
+	if silent != nil && (a.proposed && a.terms != nil || slices.ContainsFunc(a.plan.Differences, needsSteps)) {
 		return a.refuse(fmt.Errorf("the change needs steps on all members, and no daemon answers on %s: "+
 			"start haobox-fenced there", strings.Join(silent, ", ")))
-	}
-	a.order = confchange.Order{
-		Version: a.conf.Version, Limit: stepLimit + 2*a.conf.Totem.Token, Unchecked: a.Validation != RefuseFaults,
 	}
 	// Up to Write nothing is in force, so a failure can be undone.
 	reversible := slices.Index(a.plan.Steps, confchange.Write) + 1
@@ -265,11 +283,11 @@ func (a *activation) lead(ctx context.Context) error {
 // makeReady has the other members check the file, and does the steps that can be undone.
 func (a *activation) makeReady(ctx context.Context, steps []confchange.Step) (err error) {
 	if !a.proposed {
-		a.order.Sum, a.order.Origin, a.order.Terms = a.sum(a.conf), a.origin, a.terms
-		a.order.Plan = &confchange.Plan{Steps: a.plan.Steps, Absent: a.plan.Absent}
-		saveErr := a.keepStored(ctx, a.conf, a.plan, a.order)
-		checkErr := a.do(ctx, confchange.Check, a.withoutLocal(a.nodes)...)
-		err = cmp.Or(saveErr, checkErr)
+		check := a.order(confchange.Check)
+		check.Sum, check.Plan = a.sum(a.conf), &confchange.Plan{Steps: a.plan.Steps, Absent: a.plan.Absent}
+		saveErr := a.keepStored(ctx, a.conf, a.plan, check)
+		a.agreed = a.ask(ctx, check, a.withoutLocal(a.nodes)...)
+		err = cmp.Or(saveErr, a.failures(confchange.Check, a.agreed))
 	}
 	if err == nil && a.prepare != nil {
 		err = a.prepare()
@@ -308,7 +326,7 @@ func (a *activation) commit(ctx context.Context, steps []confchange.Step) (err e
 		a.slow = step == confchange.Settle && err == nil && stepErr != nil
 		err = cmp.Or(err, stepErr) // The first failure is reported.
 	}
-	after, statusErr := localnode.Status(ctx, a.Env)
+	after, statusErr := a.status(ctx)
 	behind := a.behind(ctx, after)
 	if err == nil && len(behind) > 0 {
 		err = fmt.Errorf(`no daemon could be told on %s: run "cman_tool version -r -S" there`,
@@ -323,16 +341,34 @@ func (a *activation) withoutLocal(nodes []cluster.NodeID) []cluster.NodeID {
 
 // do has nodes do a step at the same time. The error names those where it has failed.
 func (a *activation) do(ctx context.Context, step confchange.Step, nodes ...cluster.NodeID) error {
-	order := a.order
-	order.Step = step
-	var own confchange.Answer
-	var working sync.WaitGroup
-	if slices.Contains(nodes, a.before.Local) {
-		working.Go(func() { own = a.step(ctx, order, a.Overrides) })
+	return a.failures(step, a.ask(ctx, a.order(step), nodes...))
+}
+
+// tell gives all members an order that they can do without: one that misses it finds out by itself, in Supervise.
+func (a *activation) tell(ctx context.Context, order Order) {
+	ctx, order.Limit = context.WithoutCancel(ctx), callLimit
+	if a.members == nil && a.callMembers(ctx) != nil {
+		a.step(ctx, StepRequest{Order: order}, a.Overrides)
+		return
 	}
+	a.ask(ctx, order, a.nodes...)
+}
+
+// ask gives an order to nodes at the same time, and returns the answer of each.
+func (a *activation) ask(ctx context.Context, order Order, nodes ...cluster.NodeID) map[cluster.NodeID]Answer {
+	if !slices.Contains(nodes, a.before.Local) {
+		return a.members.ask(ctx, order, nodes)
+	}
+	local, _ := a.before.Node(a.before.Local)
+	own := make(chan Answer)
+	go func() { own <- a.step(ctx, StepRequest{Order: order, Local: local.Name}, a.Overrides) }()
 	answers := a.members.ask(ctx, order, a.withoutLocal(nodes))
-	working.Wait()
-	answers[a.before.Local] = own
+	answers[local.ID] = <-own
+	return answers
+}
+
+// failures returns an error that names the nodes where a step has failed, or nil.
+func (a *activation) failures(step confchange.Step, answers map[cluster.NodeID]Answer) error {
 	var faults []string
 	for _, n := range a.before.Nodes {
 		if answers[n.ID].Error != "" {
@@ -361,7 +397,7 @@ func (a *activation) restartDisk(ctx context.Context) error {
 func (a *activation) reloadCorosync(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, loadLimit)
 	defer cancel()
-	if localnode.KeepsCorosyncConf(a.Env) {
+	if !a.managesCorosync() {
 		return nil
 	}
 	err := a.reload(ctx, cmp.Or(a.old, a.conf), a.conf, a.plan.Steps)
@@ -383,7 +419,7 @@ func (a *activation) reloadCorosync(ctx context.Context) error {
 
 // behind returns the members of s whose corosync is not known to have the new version.
 func (a *activation) behind(ctx context.Context, s cluster.Status) (names []string) {
-	if localnode.KeepsCorosyncConf(a.Env) {
+	if !a.managesCorosync() {
 		return nil // Its versions are not those of cluster.conf.
 	}
 	cmap, err := corosync.DialCMap(ctx, corosync.Config{Limit: localnode.CallLimit})

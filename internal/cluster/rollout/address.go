@@ -26,7 +26,7 @@ import (
 func (op *operation) findMoves(
 	ctx context.Context, old, next *config.Config, members []int,
 ) (moves []confchange.Move, absent []string, err error) {
-	if !localnode.OnCorosync(op.Env) || localnode.KeepsCorosyncConf(op.Env) {
+	if !op.managesCorosync() {
 		return nil, nil, nil
 	}
 	c, err := localnode.DialCorosync(ctx)
@@ -80,15 +80,17 @@ func (r resolution) has(used netip.Addr, ring int) bool {
 }
 
 // addressStep does confchange.Detach or confchange.AwaitAddresses.
-func (op *operation) addressStep(
-	ctx context.Context, step confchange.Step, conf *config.Config, s cluster.Status,
-) error {
+func (op *operation) addressStep(ctx context.Context, step confchange.Step, conf *config.Config) error {
 	if step == confchange.AwaitAddresses {
 		ctx, cancel := context.WithTimeout(ctx, loadLimit)
 		defer cancel()
 		return await(ctx, op.Env.Clock, func() string { return op.oldAddress(ctx, conf) })
 	}
 	moves, _, err := op.findMoves(ctx, conf, conf, nil)
+	if err != nil {
+		return err
+	}
+	s, err := op.status(ctx)
 	if err != nil {
 		return err
 	}

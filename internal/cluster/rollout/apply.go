@@ -8,59 +8,21 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
-
-// ProposeTopic is the topic of the members' channel for Apply. The request is a proposal as one line of JSON, which
-// the file follows. The reply is a confchange.Receipt as JSON.
-const ProposeTopic = "propose-conf"
-
-// action is what a member is asked to do with a proposed file.
-type action string
-
-const (
-	// actCheck changes nothing. actKeep also keeps the file for the steps of the activation, until actDrop.
-	actCheck action = "check"
-	actKeep  action = "keep"
-	actDrop  action = "drop"
-	// actTake activates the file on the embedded engine, whose daemons take no orders.
-	actTake action = "take"
-	// actSettle waits until the daemons and the services use the running configuration.
-	actSettle action = "settle"
-	// actEnd ends the change that has led to a version, with its result.
-	actEnd action = "end"
-	// actTakeOver announces that units are about to be taken over.
-	actTakeOver action = "take-over"
-	// actExpect names the services that have to run after the change, for members that could not ask their rgmanager.
-	actExpect action = "expect"
-	// actSecret adds the change of a secret to the history.
-	actSecret action = "secret"
-)
-
-type proposal struct {
-	Action action `json:"action"`
-	confchange.Revision
-	Terms *confchange.Terms `json:"terms,omitempty"`
-	// Rollback lets the file replace an edit that is not in force. That stays as cluster.conf.old.
-	Rollback bool `json:"rollback,omitempty"`
-	// Added is Findings.Added, for actTakeOver.
-	Added []Expectation `json:"added,omitempty"`
-	// Services is Pending.Services, for actExpect.
-	Services []Expectation `json:"services,omitempty"`
-}
 
 // Apply gives doc the next version, and has the cluster change to it. No cluster.conf is written before all members
 // have agreed, so a refusal leaves nothing behind. A doc that says what is in force changes nothing, but completes an
@@ -103,7 +65,7 @@ func (t *transaction) apply(ctx context.Context) error {
 	case err != nil:
 		return err
 	case t.request.Check:
-		t.outcome.Plan, err = a.propose(ctx, a.proposal(actCheck))
+		t.outcome.Plan, err = a.propose(ctx, confchange.Try)
 		if err != nil {
 			return err
 		}
@@ -111,7 +73,7 @@ func (t *transaction) apply(ctx context.Context) error {
 	}
 	err = a.keepAndThen(ctx, func() error {
 		_, _, err := t.Daemons.Changeover(ctx)
-		if errors.Is(err, ErrDaemonNotRunning) && a.verified && !a.origin.Forced {
+		if errors.Is(err, ErrDaemonNotRunning) && a.verified() && !a.origin.Forced {
 			return fmt.Errorf("rgmanager does not run on %s, so it cannot see whether the services run with the "+
 				`change: use another node, or run "haobox node start" there`, a.origin.Node)
 		}
@@ -134,13 +96,13 @@ func (t *transaction) terms() *confchange.Terms {
 // confirm makes sure that all members use the running configuration.
 func (t *transaction) confirm(ctx context.Context, a *activation, running *config.Config) (err error) {
 	a.conf = running
-	a.plan, err = a.propose(ctx, a.proposal(actCheck))
+	a.plan, err = a.propose(ctx, confchange.Try)
 	t.outcome.Plan = a.plan
 	switch {
 	case err != nil || t.request.Check:
 		return err
-	case len(a.plan.Differences) == 0 && (!localnode.OnCorosync(a.Env) || a.behind(ctx, a.before) == nil):
-		return a.settle(ctx, nil) // An earlier activation may have given up waiting.
+	case len(a.plan.Differences) == 0 && a.behind(ctx, a.before) == nil:
+		return a.settle(ctx) // An earlier activation may have given up waiting.
 	}
 	a.infof("version %d is not active on all members yet; completing that", running.Version)
 	return a.complete(context.WithoutCancel(ctx), running, nil)
@@ -155,7 +117,7 @@ func (a *activation) complete(ctx context.Context, running *config.Config, steps
 		if steps != nil {
 			a.plan.Steps = steps
 		}
-		return a.bringIntoForce(ctx)
+		return a.lead(ctx)
 	})
 }
 
@@ -178,44 +140,37 @@ func inPlainWords(err error) error {
 	return err
 }
 
-func (a *activation) proposal(do action) proposal {
-	r := confchange.Revision{Version: a.conf.Version, From: a.from, Origin: a.origin}
-	return proposal{Action: do, Revision: r, Terms: a.terms, Rollback: a.rollback}
-}
-
 // keepAndThen has all members check and keep the file, and then calls next. They drop the file after a failure.
 func (a *activation) keepAndThen(ctx context.Context, next func() error) (err error) {
 	a.proposed = true
-	a.plan, err = a.propose(ctx, a.proposal(actKeep))
+	a.plan, err = a.propose(ctx, confchange.Keep)
 	if err == nil {
 		err = next()
 	}
 	if err != nil {
-		_, _ = a.propose(context.WithoutCancel(ctx), a.proposal(actDrop)) // What stays is in /run, and expires.
+		a.tell(ctx, a.order(confchange.Drop))
 	}
 	return err
 }
 
-// bringIntoForce takes the members through the steps.
-func (a *activation) bringIntoForce(ctx context.Context) error {
-	if localnode.OnCorosync(a.Env) || !a.proposed {
-		return a.lead(ctx)
-	}
-	if a.prepare != nil {
-		err := a.prepare()
-		if err != nil {
-			return err
+// verified reports whether a member that has kept the file has services that must run with it, or may have.
+func (a *activation) verified() bool {
+	for _, answer := range a.agreed {
+		if answer.Expects > 0 || answer.Incomplete {
+			return true
 		}
 	}
-	_, err := a.propose(ctx, a.proposal(actTake))
-	return a.settle(ctx, err)
+	return false
 }
 
-// settle waits until all members use their running configuration. earlier is the error of the step before, or nil.
-func (a *activation) settle(ctx context.Context, earlier error) error {
-	_, err := a.propose(ctx, a.proposal(actSettle))
-	a.slow = earlier == nil && err != nil
-	err = cmp.Or(earlier, err)
+// settle waits until all members use the file, after an activation that may have given up waiting for that.
+func (a *activation) settle(ctx context.Context) error {
+	err := a.callMembers(ctx)
+	if err == nil {
+		order := a.order(confchange.Settle)
+		order.Limit = callLimit
+		err = a.failures(order.Step, a.ask(ctx, order, a.nodes...))
+	}
 	if err != nil {
 		return &IncompleteError{Version: a.conf.Version, Reason: err}
 	}
@@ -238,95 +193,93 @@ func (n *Node) firstFault(ctx context.Context, doc *xmldoc.Document) error {
 	return fmt.Errorf("%w: %s", ErrInvalid, text)
 }
 
-// propose has all members act, this one included. It returns this node's plan, or one that has more steps, or
-// differences where this one has none.
-func (a *activation) propose(ctx context.Context, p proposal) (plan confchange.Plan, err error) {
-	request, err := json.Marshal(p)
-	if err != nil {
-		return plan, err
+// propose has all members try or keep the file, this one included. It returns this node's plan, or one that has more
+// steps, or differences where this one has none.
+func (a *activation) propose(ctx context.Context, step confchange.Step) (plan confchange.Plan, err error) {
+	order := a.order(step)
+	order.Limit = callLimit
+	a.agreed = map[cluster.NodeID]Answer{}
+	// A rollback or a completion must not depend on the node API: the change may have replaced the passwords from which
+	// its key is derived. Most members still have that file.
+	if a.terms == nil && a.callMembers(ctx) == nil {
+		order.Sum = a.sum(a.conf)
+		a.agreed = a.ask(ctx, order, a.nodes...)
+		maps.DeleteFunc(a.agreed, func(_ cluster.NodeID, x Answer) bool { return x.Code == codeOf(errUnknownFile) })
 	}
-	request = append(request, '\n')
-	if p.Action == actCheck || p.Action == actKeep {
-		request = append(request, a.conf.Doc.Bytes()...)
-	}
-	local, _ := a.before.Node(a.before.Local)
-	hosts := []string{local.Name}
-	for _, n := range a.before.Nodes {
-		if n.State == cluster.NodeMember && n.ID != local.ID {
-			hosts = append(hosts, n.Name)
-		}
-	}
-	replies := a.tellMembers(ctx, hosts, ProposeTopic, request)
-	checked := CheckResults{Hosts: hosts}
-	for _, host := range hosts {
-		receipt, fault := receiptOf(host, replies)
-		checked.Plans, err = append(checked.Plans, receipt.Plan), cmp.Or(err, fault)
-		a.verified = a.verified || receipt.Plan.Verifies
-		longer := len(receipt.Plan.Steps) > len(plan.Steps)
-		if longer || len(plan.Differences) == 0 && len(receipt.Plan.Differences) > 0 {
-			plan = receipt.Plan
+	ids := append([]cluster.NodeID{a.before.Local}, a.withoutLocal(a.before.Members())...)
+	a.handOver(ctx, order, ids)
+	var checked CheckResults
+	for _, id := range ids {
+		node, _ := a.before.Node(id)
+		answer := a.agreed[id]
+		checked.Hosts, checked.Plans = append(checked.Hosts, node.Name), append(checked.Plans, answer.Plan)
+		err = cmp.Or(err, answer.refusal(node.Name))
+		if len(answer.Plan.Steps) > len(plan.Steps) || len(plan.Differences) == 0 && len(answer.Plan.Differences) > 0 {
+			plan = answer.Plan
 		}
 	}
 	return plan, cmp.Or(checked.Refusal(), err)
 }
 
-func receiptOf(host string, replies map[string]channel.Reply) (r confchange.Receipt, err error) {
-	reply, asked := replies[host]
-	switch {
-	case !asked:
-		return r, fmt.Errorf("node %s could not be asked: see \"haobox status\", and try again", host)
-	case reply.Err != nil:
-		return r, fmt.Errorf("node %s: %w", host, reply.Err)
-	}
-	err = json.Unmarshal(reply.Data, &r)
-	switch {
-	case err != nil:
-		return r, fmt.Errorf("read the answer of node %s: %w", host, err)
-	case errors.Is(codes[r.Code], ErrPendingEdit):
-		return r, fmt.Errorf(`node %s %w: there, run "haobox apply %s" to activate it, or "cp %s %[3]s" to drop it`,
-			host, ErrPendingEdit, config.Path, config.RunningPath)
-	case r.Error != "":
-		return r, fmt.Errorf("node %s: %s", host, r.Error)
-	}
-	return r, nil
-}
-
-// receiveProposal is a member's part in Apply.
-func (n *Node) receiveProposal(ctx context.Context, request []byte) (plan confchange.Plan, err error) {
-	var p proposal
-	line, file, _ := bytes.Cut(request, []byte("\n"))
-	err = json.Unmarshal(line, &p)
-	if err != nil {
-		return plan, fmt.Errorf("read the request: %w", err)
-	}
-	switch p.Action {
-	case actCheck, actKeep:
-		return n.checkProposal(ctx, p, file)
-	case actDrop:
-		n.withdraw(p.Version)
-		return plan, nil
-	case actEnd:
-		n.record(p.Revision)
-		return plan, nil
-	case actTakeOver:
-		return plan, n.amendPending(p.Version, func(own *Pending) { own.addTakeover(p.Added) })
-	case actExpect:
-		return plan, n.amendPending(p.Version, func(own *Pending) { own.expect(p.Services) })
-	case actSecret:
-		return plan, revision.Amend(n.Env.FS, p.Version, func(r *confchange.Revision) {
-			r.Secrets = append(r.Secrets[max(0, len(r.Secrets)+1-revision.Most):], p.Origin)
-		})
-	case actTake, actSettle:
-		if p.Action == actSettle || !localnode.OnCorosync(n.Env) {
-			return plan, n.stepAlone(ctx, p)
+// handOver gives the order together with the file to those members that have not answered it yet.
+func (a *activation) handOver(ctx context.Context, order Order, members []cluster.NodeID) {
+	ctx, cancel := context.WithTimeout(ctx, order.Limit+answerMargin)
+	defer cancel()
+	var ids []cluster.NodeID
+	var names []string
+	for _, id := range members {
+		if _, answered := a.agreed[id]; !answered {
+			node, _ := a.before.Node(id)
+			ids, names = append(ids, id), append(names, node.Name)
 		}
 	}
-	return plan, fmt.Errorf("its release of haobox does not know the action %q: update it", p.Action)
+	request := StepRequest{Order: order, File: a.conf.Doc.Bytes()}
+	for i, r := range peer.CallAll(ctx, a.peerClient(cmp.Or(a.old, a.conf), a.before), names, DoStep, request) {
+		if r.Err != nil {
+			r.Out.Error = r.Err.Error()
+		}
+		a.agreed[ids[i]] = r.Out
+	}
+}
+
+// refusal returns the error in a node's answer to a proposal, or nil.
+func (a Answer) refusal(node string) error {
+	switch {
+	case a.Code == codeOf(ErrPendingEdit):
+		return fmt.Errorf(`node %s %w: there, run "haobox apply %s" to activate it, or "cp %s %[3]s" to drop it`,
+			node, ErrPendingEdit, config.Path, config.RunningPath)
+	case a.Error != "":
+		return fmt.Errorf("node %s: %s", node, a.Error)
+	}
+	return nil
+}
+
+// proposedFile returns the file that has come with an order, or else the one of this node that has its checksum.
+func (n *Node) proposedFile(r StepRequest) (*xmldoc.Document, error) {
+	if r.File != nil {
+		return config.Parse("cluster.conf", r.File)
+	}
+	var known []*config.Config
+	pending, _ := ReadPending(n.Env)
+	if old, err := config.Parse("cluster.conf", pending.Old); err == nil && r.Rollback {
+		known = append(known, withVersion(old, r.Version))
+	}
+	for _, name := range []string{config.RunningPath, NextPath, n.file()} {
+		if conf, err := n.load(name, "configuration"); err == nil {
+			known = append(known, conf)
+		}
+	}
+	for _, conf := range known {
+		if conf.Version == r.Version && bytes.Equal(n.sum(conf), r.Sum) {
+			return conf.Doc, nil
+		}
+	}
+	return nil, errUnknownFile
 }
 
 // checkProposal returns what the running cluster makes of a file, and keeps the file if that is wanted.
-func (n *Node) checkProposal(ctx context.Context, p proposal, file []byte) (plan confchange.Plan, err error) {
-	doc, err := config.Parse("cluster.conf", file)
+func (n *Node) checkProposal(ctx context.Context, p StepRequest) (plan confchange.Plan, err error) {
+	doc, err := n.proposedFile(p)
 	if err != nil {
 		return plan, err
 	}
@@ -334,7 +287,7 @@ func (n *Node) checkProposal(ctx context.Context, p proposal, file []byte) (plan
 	if err != nil {
 		return plan, err
 	}
-	if p.Action == actCheck && confchange.Same(running.Doc, doc) {
+	if p.Step == confchange.Try && confchange.Same(running.Doc, doc) {
 		return plan, nil
 	}
 	if !p.Rollback { // The cluster has run with the faults of that file.
@@ -360,18 +313,16 @@ func (n *Node) checkProposal(ctx context.Context, p proposal, file []byte) (plan
 	if !p.Rollback && n.hasPendingEdit(running, doc) {
 		return plan, ErrPendingEdit
 	}
-	if p.Action == actCheck {
+	if p.Step == confchange.Try {
 		return plan, nil
 	}
 	next := config.Decode(doc)
-	err = n.saveNext(next, revision.Announcement{Revision: p.Revision, Proposed: true})
+	r := confchange.Revision{Version: p.Version, From: p.From, Origin: p.Origin}
+	err = n.saveNext(next, revision.Announcement{Revision: r, Proposed: true})
 	if err != nil {
 		return plan, err
 	}
-	err = n.agree(ctx, next, plan.Steps, p.Origin, p.Terms)
-	own, _ := ReadPending(n.Env)
-	plan.Verifies = own.Version == next.Version && (own.Services != nil || own.Incomplete)
-	return plan, err
+	return plan, n.agree(ctx, next, plan.Steps, p.Origin, p.Terms)
 }
 
 // hasPendingEdit reports whether next would replace something in cluster.conf that was never in force.
@@ -383,24 +334,6 @@ func (n *Node) hasPendingEdit(running *config.Config, next *xmldoc.Document) boo
 	// Some tools keep no comments, so those are no edit.
 	return stored.Version >= running.Version && confchange.SaysMore(running.Doc, stored.Doc) &&
 		confchange.SaysMore(next, stored.Doc)
-}
-
-// stepAlone does a step that no order has asked for.
-func (n *Node) stepAlone(ctx context.Context, p proposal) error {
-	running, err := n.loadRunning()
-	if err != nil {
-		return err
-	}
-	if p.Action == actSettle {
-		return n.awaitSettled(ctx, running)
-	}
-	next, err := n.load(NextPath, "checked configuration")
-	if err != nil {
-		return err
-	}
-	err = n.handToDaemons(ctx, running, next)
-	n.unsettled(ctx, next) // That makes the daemons look.
-	return err
 }
 
 // storeProposed makes next this node's cluster.conf, if Apply has brought it.

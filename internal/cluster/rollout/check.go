@@ -106,10 +106,7 @@ func (n *Node) PlanAlone(ctx context.Context, old, next *config.Config) (confcha
 
 // liveCluster returns what confchange.Compare needs to know. The result has no members if no cluster runs here.
 func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live confchange.Cluster, err error) {
-	dial := corosync.Config{Limit: AskLimit}
-	status, err := engine.Ask(ctx, AskLimit, func(ctx context.Context) (cluster.Engine, error) {
-		return localnode.Observe(ctx, n.Env, old, dial)
-	})
+	status, err := n.observe(ctx, old)
 	live = votesOf(status, old)
 	live.Kept = localnode.KeepsCorosyncConf(n.Env)
 	if next.Quorumd != nil {
@@ -124,7 +121,7 @@ func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live 
 	if err != nil {
 		return live, fmt.Errorf("ask for the members of the cluster: %w", err)
 	}
-	match, err := localnode.Match(ctx, n.Env, next, dial)
+	match, err := localnode.Match(ctx, n.Env, next, corosync.Config{Limit: AskLimit})
 	if err != nil {
 		return live, err
 	}
@@ -139,6 +136,18 @@ func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live 
 	}
 	live.CutOff = !status.Quorate && n.hasLostMembers(ctx)
 	return live, err
+}
+
+// observe is status within AskLimit, for a node whose running configuration is conf.
+func (n *Node) observe(ctx context.Context, conf *config.Config) (cluster.Status, error) {
+	if n.engine != nil {
+		ctx, cancel := context.WithTimeout(ctx, AskLimit)
+		defer cancel()
+		return n.status(ctx)
+	}
+	return engine.Ask(ctx, AskLimit, func(ctx context.Context) (cluster.Engine, error) {
+		return localnode.Observe(ctx, n.Env, conf, corosync.Config{Limit: AskLimit})
+	})
 }
 
 // keyChanges reports whether corosync would encrypt in another way with next.

@@ -27,6 +27,11 @@ const (
 	maxNodeName = 65
 )
 
+// managesCorosync reports whether the engine is a corosync whose file is made from cluster.conf.
+func (n *Node) managesCorosync() bool {
+	return localnode.OnCorosync(n.Env) && !localnode.KeepsCorosyncConf(n.Env)
+}
+
 // writeCorosync writes corosync.conf for the node named local, unless the administrator maintains it.
 func (op *operation) writeCorosync(
 	ctx context.Context, conf *config.Config, local string, crypto corosyncconf.Crypto,
@@ -43,6 +48,9 @@ func (op *operation) writeCorosync(
 
 // rewriteCorosync is writeCorosync for a running node, which keeps its ciphers.
 func (op *operation) rewriteCorosync(ctx context.Context, conf *config.Config, local string) error {
+	if !op.managesCorosync() {
+		return nil
+	}
 	return op.writeCorosync(ctx, conf, local, localnode.Crypto(op.Env))
 }
 

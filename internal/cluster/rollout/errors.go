@@ -40,16 +40,18 @@ var (
 	ErrPendingEdit = errors.New("has an edit of cluster.conf that is not in force")
 	// ErrInterrupted means that the caller has stopped waiting.
 	ErrInterrupted = errors.New("interrupted; " + goesOn)
+
+	errUnknownFile = errors.New("it does not have that file")
 )
 
 const goesOn = `the cluster finishes a change that it has begun, and rolls it back if a service does not start: ` +
 	`"haobox config history" has the result, and "haobox config undo" rolls back one that has worked`
 
-// codes are the errors that keep their identity on the way from a daemon, by the Code of a confchange.Outcome
-// or Receipt.
+// codes are the errors that keep their identity on the way from the worker, by the Code of a confchange.Outcome
+// or Answer.
 var codes = map[string]error{
 	"outdated": ErrOutdated, "in force": ErrAlreadyInForce, "pending edit": ErrPendingEdit, "invalid": ErrInvalid,
-	"not running": cluster.ErrNotRunning,
+	"not running": cluster.ErrNotRunning, "unknown file": errUnknownFile,
 }
 
 func codeOf(err error) string {

@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -15,10 +16,12 @@ import (
 // applets/internal/assemble fills them in. Its methods keep no state, and are safe for concurrent use.
 //
 // The methods have the rights of the calling process. Plan, Store and Step look at disks, run agents and start
-// units, which a daemon in a sandbox must leave to "haobox agents".
+// units, which a daemon in a sandbox must leave to the worker.
 type Node struct {
 	Env     platform.Env
 	Daemons Daemons
+	// Worker is this node's API, and nil in the worker itself. Without a worker, it fails with ErrDaemonNotRunning.
+	Worker rpc.Endpoint
 	// QuorumDisk may be nil. A running cluster then takes no file that has a quorum disk.
 	QuorumDisk QuorumDisk
 	// Safeguards may be nil. A change is then neither tried nor verified.
@@ -27,6 +30,9 @@ type Node struct {
 	Interruptions func(old, next *config.Config) []string
 	// OnStored is called when Store has written conf. previous is the time of the replaced file. It may be nil.
 	OnStored func(conf *config.Config, previous time.Time)
+
+	// engine is set only in the copy of an operation that has the turn. Each connection to corosync costs milliseconds.
+	engine cluster.Engine
 }
 
 // DefaultWait bounds the wait for the services after a change. Our choice: enough for most databases.
@@ -37,9 +43,8 @@ var ErrDaemonNotRunning = errors.New("the daemon is not running")
 
 // Daemons asks the daemons of this node. Each call has a limit of its own.
 type Daemons interface {
-	// Lead has a daemon call Node.Lead, and waits as long as that takes.
-	Lead(ctx context.Context, r confchange.Request, progress func(NoticeKind, string)) (confchange.Outcome, error)
-	// Refresh makes a daemon look for a new running configuration, and returns the version that it uses then.
+	// Refresh makes a daemon look for a new running configuration and for a Pending change. It returns the version
+	// that the daemon uses then.
 	Refresh(ctx context.Context, daemon string) (version int, err error)
 	// Changeover returns the version that rgmanager uses, or 0, and the services that have not changed over to it.
 	Changeover(ctx context.Context) (version int, pending []string, err error)
@@ -114,8 +119,8 @@ type Overrides struct {
 
 // Notice is a message for the person who waits for an operation.
 type Notice struct {
-	Kind NoticeKind
-	Text string
+	Kind NoticeKind `json:"kind,omitempty"`
+	Text string     `json:"text"`
 }
 
 // NoticeKind says what a Notice is about.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 )
@@ -21,6 +22,8 @@ type operation struct {
 	resolved sync.Map
 	// detached is corosyncconf.Options.Detached.
 	detached []int
+	// orders is the group in which this operation gives orders. It is nil before the first one.
+	orders *groupCaller
 }
 
 func (n *Node) begin(o Options) *operation { return &operation{Node: n, Options: o} }
@@ -50,4 +53,14 @@ func (op *operation) validate(
 		op.notify(Finding, issue.String())
 	}
 	return op.Validation == ReportFaults || acceptable(report)
+}
+
+// status returns the state of the cluster as it is now.
+func (n *Node) status(ctx context.Context) (cluster.Status, error) {
+	if n.engine != nil {
+		if s, err := n.engine.Status(ctx); err == nil {
+			return s, nil
+		}
+	}
+	return localnode.Status(ctx, n.Env) // The engine may have restarted.
 }

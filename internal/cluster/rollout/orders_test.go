@@ -32,9 +32,9 @@ func TestMembers(t *testing.T) {
 	done := make(chan string, 10)
 	listen := func(id cluster.NodeID, fault string) (stop func()) {
 		t.Helper()
-		stop, err := ServeOrders(open(id), func(o confchange.Order) confchange.Answer {
+		stop, err := ServeOrders(open(id), func(o Order) Answer {
 			done <- fmt.Sprintf("node %d version %d", id, o.Version)
-			return confchange.Answer{Error: fault}
+			return Answer{Error: fault}
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -47,24 +47,28 @@ func TestMembers(t *testing.T) {
 	listen(2, "")
 	stop := listen(3, "bad file")
 	open(4)
-	m, err := callMembers(t.Context(), open(1))
+	caller, err := joinGroup(t.Context(), open(1), group)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer m.close()
+	defer caller.Close()
+	m, err := callMembers(t.Context(), caller)
+	if err != nil {
+		t.Fatal(err)
+	}
 	if m.listens(1) || !m.listens(2) || !m.listens(3) || m.listens(4) {
 		t.Errorf("these listen: %v", m.daemons)
 	}
-	order := confchange.Order{Step: confchange.Check, Version: 7, Limit: callLimit}
-	if s := fmt.Sprint(m.ask(t.Context(), order, []cluster.NodeID{2, 3})); s != "map[2:{} 3:{bad file}]" {
-		t.Errorf("answers %s", s)
+	order := Order{Step: confchange.Check, Version: 7, Limit: callLimit}
+	answers := m.ask(t.Context(), order, []cluster.NodeID{2, 3})
+	if len(answers) != 2 || answers[2].Error != "" || answers[3].Error != "bad file" {
+		t.Errorf("answers %+v", answers)
 	}
 	if seen := []string{<-done, <-done}; seen[0] == seen[1] || len(done) > 0 {
 		t.Errorf("done: %q and %d more", seen, len(done))
 	}
 	stop()
-	if s := fmt.Sprint(
-		m.ask(t.Context(), order, []cluster.NodeID{3})); s != "map[3:{its daemon has left the cluster}]" {
+	if s := m.ask(t.Context(), order, []cluster.NodeID{3})[3].Error; s != "its daemon has left the cluster" {
 		t.Errorf("after a daemon has ended: %s", s)
 	}
 }
@@ -72,8 +76,8 @@ func TestMembers(t *testing.T) {
 // FuzzDecode: what others send into the group.
 func FuzzDecode(f *testing.F) {
 	f.Add(message{Round: 3, To: []cluster.Member{{Node: 2}},
-		Order: confchange.Order{Step: confchange.Check, Sum: []byte("sum")}}.bytes())
-	f.Add(message{Round: 3, Answer: &confchange.Answer{Error: "bad file"}}.bytes())
+		Order: Order{Step: confchange.Check, Sum: []byte("sum")}}.bytes())
+	f.Add(message{Round: 3, Answer: &Answer{Error: "bad file"}}.bytes())
 	f.Add([]byte(`{"format":2,"round":3}`))
 	f.Add([]byte(`{"format":1,"round":-3}`))
 	f.Add([]byte("garbage"))

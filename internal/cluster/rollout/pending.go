@@ -76,10 +76,17 @@ func (n *Node) agree(
 	}
 	// This comes second, so a service that is frozen in between is either refused here or expected above.
 	err := n.checkServices(ctx, old, next, by.Forced)
+	if err == nil {
+		err = n.savePending(p)
+	}
 	if err != nil {
 		return err
 	}
-	return n.savePending(p)
+	// The daemons supervise the change from now on. One that misses this begins with the first order.
+	for _, name := range []string{"fenced", "rgmanager"} {
+		go func() { _, _ = n.Daemons.Refresh(context.WithoutCancel(ctx), name) }()
+	}
+	return nil
 }
 
 // amendPending changes the record of the change that leads to a version, if this node has one.
@@ -130,11 +137,11 @@ func (n *Node) endPending(version int) {
 }
 
 // record ends a change, and puts its result into the history unless that is a plain success.
-func (n *Node) record(end confchange.Revision) {
+func (n *Node) record(end Order) {
 	n.endPending(end.Version)
 	if end.Result != "" {
 		_ = revision.Amend(n.Env.FS, end.Version, func(r *confchange.Revision) { // It is only for people.
-			r.Result, r.RolledBack = end.Result, end.RolledBack
+			r.Result, r.RolledBack = end.Result, end.Rollback
 		})
 	}
 }

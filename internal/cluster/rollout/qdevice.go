@@ -116,7 +116,7 @@ func (n *Node) undoQdevice(ctx context.Context, running, next *config.Config) er
 }
 
 func (n *Node) managesQdevice() bool {
-	return localnode.OnCorosync(n.Env) && !localnode.KeepsCorosyncConf(n.Env) && systemd.Running()
+	return n.managesCorosync() && systemd.Running()
 }
 
 // followQdevice has corosync-qdevice follow a file that a node without quorum has taken from the others. before is the

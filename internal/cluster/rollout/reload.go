@@ -54,7 +54,7 @@ func (n *Node) reload(ctx context.Context, old, next *config.Config, steps []con
 }
 
 func (n *Node) checkReload(ctx context.Context, old, next *config.Config, steps []confchange.Step) error {
-	status, err := localnode.Status(ctx, n.Env)
+	status, err := n.status(ctx)
 	if err != nil {
 		return err
 	}

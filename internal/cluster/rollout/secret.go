@@ -44,8 +44,7 @@ func (n *Node) ChangeSecret(ctx context.Context, c secrets.Change, commit func()
 	ctx = context.WithoutCancel(ctx)
 	a, err := (&transaction{operation: op, request: confchange.Request{Origin: by}}).newActivation(ctx)
 	if err == nil { // A gap in the history is no failure of the change.
-		r := confchange.Revision{Version: running.Version, Origin: a.origin}
-		_, _ = a.propose(ctx, proposal{Action: actSecret, Revision: r})
+		a.tell(ctx, Order{Step: confchange.RecordSecret, Version: running.Version, Origin: a.origin})
 	}
 	return nil
 }

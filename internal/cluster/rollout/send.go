@@ -1,32 +1,25 @@
 //go:build linux
 
-// This file has both ends of how a node gives its cluster.conf to the others; see docs/adr/0069.
+// This file is how a node gives its cluster.conf to the others; see docs/adr/0069.
 
 package rollout
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 
-	"github.com/haobox/haobox/internal/cluster/channel"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
-)
-
-// The topics of the members' channel that carry a cluster.conf. The reply is a confchange.Receipt as JSON.
-const (
-	// CheckTopic asks for Node.Plan.
-	CheckTopic = "check-conf"
-	// StoreTopic asks for Node.Store.
-	StoreTopic = "set-conf"
 )
 
 // SendOptions are the options of Send.
@@ -39,7 +32,7 @@ type SendOptions struct {
 	Strict bool
 	// RequireAll sends nothing unless all hosts answer.
 	RequireAll bool
-	// Transport reaches the hosts that the members' channel does not.
+	// Transport reaches the hosts that are no members, or whose node API does not answer.
 	Transport TransportFactory
 	// Warn, unless it is nil, gets each problem of the preflight.
 	Warn func(line string)
@@ -78,8 +71,8 @@ func (n *Node) Send(ctx context.Context, o SendOptions) (Sent, error) {
 		}
 		hosts = slices.DeleteFunc(NodeNames(conf), func(name string) bool { return name == local })
 	}
-	fallback := o.Transport(config.NameOf(doc))
-	checked := CheckOn(ctx, channelFirst{n.tellMembers(ctx, hosts, CheckTopic, text), fallback}, hosts, doc)
+	transport := n.membersFirst(ctx, o.Transport(config.NameOf(doc)))
+	checked := CheckOn(ctx, transport, hosts, doc)
 	err = checked.Refusal()
 	if err != nil {
 		return Sent{}, fmt.Errorf("nothing was sent, because %w", err)
@@ -94,98 +87,63 @@ func (n *Node) Send(ctx context.Context, o SendOptions) (Sent, error) {
 		}
 	}
 	hosts = checked.Reached()
-	stored, errs := StoreOn(ctx, channelFirst{n.tellMembers(ctx, hosts, StoreTopic, text), fallback}, hosts, doc)
+	stored, errs := StoreOn(ctx, transport, hosts, doc)
 	return Sent{strconv.Itoa(config.VersionOf(doc)), stored}, errors.Join(append(checked.Errors, errs...)...)
 }
 
-// tellMembers gives a file to those hosts that are running members, this node included, and returns their
-// replies by name.
-func (n *Node) tellMembers(ctx context.Context, hosts []string, topic string, file []byte) map[string]channel.Reply {
-	running, err := localnode.ReadConfig(n.Env, config.RunningPath, localnode.Running) // Only root can.
-	if err != nil || len(hosts) == 0 {
-		return nil
-	}
-	replies := map[string]channel.Reply{}
-	for _, reply := range channel.TellIfMember(ctx, n.Env, running, hosts, topic, file) {
-		replies[reply.Node] = reply
-	}
-	local, _ := localnode.LocalName(ctx, n.Env, running)
-	if slices.Contains(hosts, local) {
-		data, err := json.Marshal(n.Receive(ctx, topic, file))
-		replies[local] = channel.Reply{Data: data, Err: err}
-	}
-	return replies
-}
-
-// channelFirst is the Transport of one stage. It answers with what members have replied on their channel, and
-// asks the other hosts through fallback.
-type channelFirst struct {
-	replies  map[string]channel.Reply
+// memberTransport is the Transport that reaches this node and its fellow members over the node API, which needs no
+// password.
+type memberTransport struct {
+	client   peer.Client
+	members  []string
 	fallback Transport
 }
 
-func (c channelFirst) Plan(ctx context.Context, host string, doc *xmldoc.Document) (confchange.Plan, error) {
-	return c.result(host, func() (confchange.Plan, error) { return c.fallback.Plan(ctx, host, doc) })
+// membersFirst returns the Transport that uses fallback only where the node API does not do.
+func (n *Node) membersFirst(ctx context.Context, fallback Transport) Transport {
+	running, err := n.loadRunning()
+	if err != nil {
+		return fallback // Only root can read it.
+	}
+	status, _ := n.status(ctx) // A stopped node has no fellow members.
+	local, _ := localnode.LocalName(ctx, n.Env, running)
+	t := memberTransport{client: n.peerClient(running, status), members: []string{local}, fallback: fallback}
+	for _, node := range status.Nodes {
+		if node.State == cluster.NodeMember && slices.Contains(status.Members(), status.Local) {
+			t.members = append(t.members, node.Name)
+		}
+	}
+	return t
 }
 
-func (c channelFirst) Store(ctx context.Context, host string, doc *xmldoc.Document) error {
-	_, err := c.result(host, func() (confchange.Plan, error) {
-		return confchange.Plan{}, c.fallback.Store(ctx, host, doc)
-	})
+func (t memberTransport) Plan(ctx context.Context, host string, doc *xmldoc.Document) (confchange.Plan, error) {
+	fallback := func() (confchange.Plan, error) { return t.fallback.Plan(ctx, host, doc) }
+	return sendFile(ctx, t, PlanFile, host, doc, fallback)
+}
+
+func (t memberTransport) Store(ctx context.Context, host string, doc *xmldoc.Document) error {
+	fallback := func() (rpc.None, error) { return rpc.None{}, t.fallback.Store(ctx, host, doc) }
+	_, err := sendFile(ctx, t, StoreFile, host, doc, fallback)
 	return err
 }
 
-func (c channelFirst) result(host string, fallback func() (confchange.Plan, error)) (confchange.Plan, error) {
-	reply, asked := c.replies[host]
-	if !asked || reply.Err != nil {
-		plan, err := fallback()
-		if err != nil && asked && !errors.Is(reply.Err, channel.ErrNotMember) {
-			err = fmt.Errorf("%w; and without ricci: %w", err, reply.Err)
-		}
-		return plan, err
+func sendFile[Out any](
+	ctx context.Context, t memberTransport, op rpc.Operation[FileRequest, Out], host string, doc *xmldoc.Document,
+	fallback func() (Out, error),
+) (Out, error) {
+	if !slices.Contains(t.members, host) {
+		return fallback()
 	}
-	var receipt confchange.Receipt
-	err := json.Unmarshal(reply.Data, &receipt)
+	out, asMember := op.Call(ctx, t.client.Node(host), FileRequest{File: doc.Bytes()})
+	if asMember == nil {
+		return out, nil
+	}
+	if rpc.CodeOf(asMember) != "" {
+		return out, fmt.Errorf("node %s: %w", host, asMember)
+	}
+	out, err := fallback()
 	if err != nil {
-		return receipt.Plan, fmt.Errorf("read the answer of node %s: %w", host, err)
+		return out, fmt.Errorf("%w; and as a member: %w", err, asMember)
 	}
-	if receipt.Error != "" {
-		return receipt.Plan, fmt.Errorf("node %s: %s", host, receipt.Error)
-	}
-	return receipt.Plan, nil
-}
-
-// Receive answers what a member has sent with CheckTopic, StoreTopic or ProposeTopic, within channel.Limit.
-func (n *Node) Receive(ctx context.Context, topic string, file []byte) (r confchange.Receipt) {
-	ctx, cancel := context.WithTimeout(ctx, channel.Limit)
-	defer cancel()
-	plan, err := n.receive(ctx, topic, file)
-	if err != nil {
-		r.Error, r.Code = err.Error(), codeOf(err)
-	}
-	r.Plan = plan
-	return r
-}
-
-func (n *Node) receive(ctx context.Context, topic string, file []byte) (plan confchange.Plan, err error) {
-	if topic == ProposeTopic {
-		return n.receiveProposal(ctx, file)
-	}
-	doc, err := config.Parse("cluster.conf", file)
-	if err != nil {
-		return plan, err
-	}
-	if topic == StoreTopic {
-		return plan, n.lockAndStore(ctx, doc)
-	}
-	return n.Plan(ctx, doc)
-}
-
-func (n *Node) lockAndStore(ctx context.Context, doc *xmldoc.Document) error {
-	release, err := Lock(ctx, n.Env, config.Path)
-	if err != nil {
-		return err
-	}
-	defer release()
-	return n.Store(ctx, doc, StoreOptions{KeepNewer: true})
+	return out, nil
 }

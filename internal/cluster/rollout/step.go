@@ -27,38 +27,55 @@ import (
 
 const (
 	diskUnit = "haobox-qdiskd.service"
-	// pollEvery is the pause between two looks at what a step waits for.
-	pollEvery = 100 * time.Millisecond
+	// The pause between two looks at what a step waits for grows from firstPause to pollEvery. Our choice: most
+	// waits are for one rotation of the token.
+	firstPause = 5 * time.Millisecond
+	pollEvery  = 100 * time.Millisecond
 )
 
-// Step carries out the order of the member that leads an activation. It may take as long as order.Limit.
-func (n *Node) Step(ctx context.Context, order confchange.Order) confchange.Answer {
-	return n.step(ctx, order, Overrides{})
-}
-
-func (n *Node) step(ctx context.Context, order confchange.Order, overrides Overrides) confchange.Answer {
-	ctx, cancel := context.WithTimeout(ctx, order.Limit)
+// step carries out an order in this process.
+func (n *Node) step(ctx context.Context, r StepRequest, overrides Overrides) (answer Answer) {
+	ctx, cancel := context.WithTimeout(ctx, r.Limit)
 	defer cancel()
 	op := n.begin(Options{Overrides: overrides})
-	if order.Unchecked {
+	if r.Unchecked {
 		op.Validation = IgnoreFaults
 	}
-	do := op.advance
-	if order.Step == confchange.Check {
-		do = op.checkOwn
+	var err error
+	switch r.Step {
+	case confchange.Check:
+		err = op.checkOwn(ctx, r.Order)
+	case confchange.Try, confchange.Keep:
+		answer.Plan, err = n.checkProposal(ctx, r)
+	case confchange.Drop:
+		n.withdraw(r.Version)
+	case confchange.Expect:
+		err = n.amendPending(r.Version, func(own *Pending) { own.expect(r.Services) })
+	case confchange.TakeOver:
+		err = n.amendPending(r.Version, func(own *Pending) { own.addTakeover(r.Services) })
+	case confchange.End:
+		n.record(r.Order)
+	case confchange.RecordSecret:
+		err = revision.Amend(n.Env.FS, r.Version, func(v *confchange.Revision) {
+			v.Secrets = append(v.Secrets[max(0, len(v.Secrets)+1-revision.Most):], r.Origin)
+		})
+	default:
+		err = op.advance(ctx, r.Order, r.Local)
 	}
-	err := do(ctx, order)
 	if err != nil {
-		return confchange.Answer{Error: err.Error()}
+		answer.Error, answer.Code = err.Error(), codeOf(err)
 	}
-	return confchange.Answer{}
+	if p, _ := ReadPending(n.Env); p.Version == r.Version {
+		answer.Expects, answer.Incomplete = len(p.Services), p.Incomplete
+	}
+	return answer
 }
 
 // sum identifies a file, and tells nothing about its passwords.
 func (n *Node) sum(conf *config.Config) []byte { return KeysOf(n.Env, conf).Sum(config.Dump(conf.Doc)) }
 
 // checkOwn checks that this node has the file of the order, and can take it.
-func (op *operation) checkOwn(ctx context.Context, order confchange.Order) error {
+func (op *operation) checkOwn(ctx context.Context, order Order) error {
 	const remedy = `copy the file there, or leave out -S`
 	conf, err := op.loadOwn()
 	if err != nil {
@@ -83,7 +100,7 @@ func (op *operation) checkOwn(ctx context.Context, order confchange.Order) error
 }
 
 // keepStored keeps this node's cluster.conf for the steps that follow the check.
-func (n *Node) keepStored(ctx context.Context, conf *config.Config, plan confchange.Plan, o confchange.Order) error {
+func (n *Node) keepStored(ctx context.Context, conf *config.Config, plan confchange.Plan, o Order) error {
 	r := confchange.Revision{Version: o.Version, Origin: o.Origin}
 	err := n.saveNext(conf, revision.Announcement{Revision: r})
 	if err != nil {
@@ -109,17 +126,16 @@ func (op *operation) check(ctx context.Context, conf *config.Config, invalid err
 	return plan, nil
 }
 
-// advance does a step after the check.
-func (op *operation) advance(ctx context.Context, order confchange.Order) error {
-	if order.Step == confchange.End {
-		op.endPending(order.Version)
-		return nil
+// advance does a step after the check. local is StepRequest.Local.
+func (op *operation) advance(ctx context.Context, order Order, local string) error {
+	if local == "" {
+		status, err := op.status(ctx)
+		if err != nil {
+			return err
+		}
+		node, _ := status.Node(status.Local)
+		local = node.Name
 	}
-	status, err := localnode.Status(ctx, op.Env)
-	if err != nil {
-		return err
-	}
-	local, _ := status.Node(status.Local)
 	running, _ := op.loadRunning() // It is nil if no daemon has run yet.
 	conf, err := op.load(NextPath, "checked configuration")
 	if err != nil || conf.Version != order.Version || order.Step == confchange.Settle {
@@ -127,20 +143,20 @@ func (op *operation) advance(ctx context.Context, order confchange.Order) error 
 	}
 	if order.Step == confchange.Undo {
 		defer op.withdraw(order.Version)
-		return op.undo(ctx, local.Name, running, conf)
+		return op.undo(ctx, local, running, conf)
 	}
 	if conf == nil || conf.Version < order.Version {
 		return fmt.Errorf(`it has not taken version %d: run "cman_tool version -r -S" there`, order.Version)
 	}
 	switch order.Step {
 	case confchange.Write:
-		return op.rewriteCorosync(ctx, conf, local.Name)
+		return op.rewriteCorosync(ctx, conf, local)
 	case confchange.Detach, confchange.AwaitAddresses:
-		return op.addressStep(ctx, order.Step, conf, status)
+		return op.addressStep(ctx, order.Step, conf)
 	case confchange.Take:
 		return op.handToDaemons(ctx, running, conf)
 	case confchange.StartDisk, confchange.AwaitDisk, confchange.RestartDisk:
-		return op.diskStep(ctx, order.Step, conf, status)
+		return op.diskStep(ctx, order.Step, conf)
 	case confchange.StopQdevice, confchange.InstallCertificate, confchange.StartQdevice:
 		return op.qdeviceStep(ctx, order.Step, conf)
 	case confchange.Settle:
@@ -192,7 +208,11 @@ func (n *Node) handToDaemons(ctx context.Context, old, next *config.Config) erro
 }
 
 // diskStep starts qdiskd, waits until it works with those of the other members, or does both after a stop.
-func (n *Node) diskStep(ctx context.Context, step confchange.Step, conf *config.Config, s cluster.Status) (err error) {
+func (n *Node) diskStep(ctx context.Context, step confchange.Step, conf *config.Config) error {
+	s, err := n.status(ctx)
+	if err != nil {
+		return err
+	}
 	if step == confchange.RestartDisk {
 		err = systemd.Manager{}.Stop(ctx, diskUnit)
 	}
@@ -271,7 +291,8 @@ func (n *Node) unsettled(ctx context.Context, conf *config.Config) string {
 // await waits until missing returns "", or ctx ends.
 func await(ctx context.Context, clock platform.Clock, missing func() string) error {
 	last := "no answer"
-	for range platform.Poll(ctx, clock, pollEvery, platform.NoLimit) {
+	pause := func(waited time.Duration) time.Duration { return min(max(waited/4, firstPause), pollEvery) }
+	for range platform.PollPaced(ctx, clock, pause, platform.NoLimit) {
 		what := missing()
 		if what == "" {
 			return nil

@@ -12,15 +12,16 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 )
 
 // takeOver stops and disables the units that the preflight has found. The members hear of it first, so that each of
 // them can undo it.
 func (t *transaction) takeOver(ctx context.Context, a *activation, old *config.Config) error {
 	t.infof("taking the units of the new resources over on all nodes")
-	p := a.proposal(actTakeOver)
-	p.Added = t.added
-	_, _ = a.propose(ctx, p) // A member that misses this only cannot finish that part in place of this node.
+	order := a.order(confchange.TakeOver)
+	order.Services = t.added
+	a.tell(ctx, order) // A member that misses this only cannot finish that part in place of this node.
 	t.pending.Version = a.conf.Version
 	t.pending.addTakeover(t.added)
 	done, err := t.Safeguards.TakeOver(ctx, t.Env, Candidate{Old: old, New: a.conf, Force: t.request.Origin.Forced})

@@ -10,10 +10,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 )
@@ -31,38 +31,10 @@ type transaction struct {
 	added []Expectation
 }
 
-// submit has a daemon of this node carry out a request, and waits for the outcome. Only without a daemon does this
-// process do it. Either way, the members finish a change that has begun, whatever becomes of its leader.
-func (n *Node) submit(ctx context.Context, r confchange.Request, o Options) (confchange.Outcome, error) {
-	if r.Check || o.Overrides != (Overrides{}) {
-		return n.begin(o).transact(ctx, r)
-	}
-	outcome, err := n.Daemons.Lead(ctx, r, n.begin(o).notify)
-	switch {
-	case errors.Is(err, ErrDaemonNotRunning):
-		return n.begin(o).transact(ctx, r)
-	case err != nil && ctx.Err() != nil:
-		return outcome, ErrInterrupted
-	case err != nil:
-		return outcome, fmt.Errorf("%w; %s", err, goesOn)
-	}
-	return outcome, errorOf(outcome)
-}
-
-// Lead carries out a request in this process, which is a daemon. The end of ctx stops it only up to the preflight.
-func (n *Node) Lead(ctx context.Context, r confchange.Request, progress func(Notice)) confchange.Outcome {
-	o := Options{Progress: progress}
-	if r.Unchecked {
-		o.Validation = IgnoreFaults
-	}
-	outcome, err := n.begin(o).transact(ctx, r)
-	if err != nil {
-		outcome.Error, outcome.Code = err.Error(), codeOf(err)
-	}
-	return outcome
-}
-
 func (op *operation) transact(ctx context.Context, r confchange.Request) (confchange.Outcome, error) {
+	if p, _ := ReadPending(op.Env); r.Resume && op.Safeguards == nil && (p.Services != nil || p.TakesOver) {
+		return confchange.Outcome{}, nil // Where no worker runs, rgmanager verifies the services.
+	}
 	endTurn, err := op.takeTurn(ctx, !r.Resume)
 	if errors.Is(err, errTurnTaken) {
 		return confchange.Outcome{}, nil // The change has a leader.
@@ -88,7 +60,7 @@ func (op *operation) transact(ctx context.Context, r confchange.Request) (confch
 func (t *transaction) newActivation(ctx context.Context) (a *activation, err error) {
 	a = &activation{operation: t.operation}
 	a.old, _ = t.loadRunning()
-	a.before, err = localnode.Status(ctx, t.Env)
+	a.before, err = t.status(ctx)
 	local, _ := a.before.Node(a.before.Local)
 	a.origin = t.request.Origin
 	a.origin.Time, a.origin.Node = t.Env.Clock.Now().UTC(), local.Name
@@ -133,7 +105,7 @@ func (t *transaction) note(prefix string, lines ...string) {
 func (t *transaction) carryOut(ctx context.Context, a *activation, old *config.Config) error {
 	ctx = context.WithoutCancel(ctx)
 	a.prepare = func() error { return t.prepare(ctx, a, old) }
-	err := a.bringIntoForce(ctx)
+	err := a.lead(ctx)
 	_, incomplete := errors.AsType[*IncompleteError](err)
 	if err != nil && !incomplete {
 		return errors.Join(err, t.restore(ctx), t.giveBack(ctx))
@@ -181,10 +153,11 @@ func (t *transaction) expectServices(ctx context.Context, a *activation, old *co
 		}
 		t.pending.expect(services)
 	}
-	if t.pending.Services != nil && (a.proposed || t.pending.Incomplete) {
-		p := a.proposal(actExpect)
-		p.Services = t.pending.Services
-		_, _ = a.propose(ctx, p) // A member that misses this has only what it knew itself.
+	knowsFewer := func(x Answer) bool { return x.Expects < len(t.pending.Services) }
+	if t.pending.Incomplete || slices.ContainsFunc(slices.Collect(maps.Values(a.agreed)), knowsFewer) {
+		order := a.order(confchange.Expect)
+		order.Services = t.pending.Services
+		a.tell(ctx, order) // A member that misses this has only what it knew itself.
 	}
 	return nil
 }
@@ -243,7 +216,7 @@ func (t *transaction) conclude(ctx context.Context, a *activation, incomplete er
 		err, result = incomplete, v.Down+" does not run: "+v.Reason
 	case v.Down != "":
 		result, err = t.rollBack(ctx, v)
-	case !a.slow || a.settle(ctx, nil) != nil: // The services may take longer than a step.
+	case !a.slow || a.settle(ctx) != nil: // The services may take longer than a step.
 		err = incomplete
 	}
 	t.end(ctx, result)
@@ -310,25 +283,13 @@ func (t *transaction) activateOld(ctx context.Context, down string) error {
 		}
 		return nil
 	}
-	return a.keepAndThen(ctx, func() error { return a.bringIntoForce(ctx) })
+	return a.keepAndThen(ctx, func() error { return a.lead(ctx) })
 }
 
 // end tells all members that the change is over. One that misses this verifies the change once more.
 func (t *transaction) end(ctx context.Context, result string) {
-	r := confchange.Revision{Version: t.pending.Version, Result: result, RolledBack: t.outcome.RolledBack}
-	a, err := t.newActivation(ctx)
-	if err != nil {
-		t.record(r)
-		return
-	}
-	a.conf, _ = t.loadRunning()
-	if result == "" && localnode.OnCorosync(t.Env) && a.conf != nil && a.conf.Version == r.Version {
-		a.plan.Steps = []confchange.Step{confchange.End} // An order needs no keys, which cost time on purpose.
-		_ = a.lead(ctx)
-		t.endPending(r.Version)
-		return
-	}
-	_, _ = a.propose(ctx, proposal{Action: actEnd, Revision: r})
+	a, _ := t.newActivation(ctx) // Without the engine, only this node is told.
+	a.tell(ctx, Order{Step: confchange.End, Version: t.pending.Version, Result: result, Rollback: t.outcome.RolledBack})
 }
 
 // resume finishes a change that has no result although nobody leads it. The caller has the turn.

@@ -16,8 +16,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Transport reaches a node by its name, and has it call a method of its Node. ricci is one, and the members'
-// channel is another. The methods are called for several hosts at the same time.
+// Transport reaches a node by its name, and has it call a method of its Node. ricci is one, and the node
+// API is another. The methods are called for several hosts at the same time.
 type Transport interface {
 	// Plan calls Node.Plan.
 	Plan(ctx context.Context, host string, doc *xmldoc.Document) (confchange.Plan, error)

@@ -12,7 +12,6 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/channel"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -26,8 +25,8 @@ var errTurnTaken = errors.New("another change is under way")
 // leading holds a value while this process has the turn, or asks for it.
 var leading = make(chan struct{}, 1)
 
-// AwaitActivation waits until this process leads no change, or ctx ends. A daemon calls it before it ends, so that the
-// other members need not finish the change.
+// AwaitActivation waits until this process leads no change, or ctx ends. The worker calls it before it ends, so that
+// the other members need not finish the change.
 func AwaitActivation(ctx context.Context) error {
 	select {
 	case leading <- struct{}{}:
@@ -74,7 +73,7 @@ func (op *operation) joinAlone(ctx context.Context, wait bool) (leave func(), er
 	began, told := op.Env.Clock.Now(), false
 	for {
 		// The turn lasts until release, also if ctx ends while the last steps run.
-		caller, err := channel.JoinGroup(context.WithoutCancel(ctx), e, turnGroup)
+		caller, err := joinGroup(context.WithoutCancel(ctx), e, turnGroup)
 		if err != nil {
 			e.Close()
 			return nil, fmt.Errorf("ask whether somebody else changes the configuration: %w", err)
@@ -84,7 +83,15 @@ func (op *operation) joinAlone(ctx context.Context, wait bool) (leave func(), er
 		other := slices.IndexFunc(caller.Members, func(m cluster.Member) bool { return m != caller.Self() })
 		if err == nil && other < 0 {
 			leave := caller.Stay()
-			return func() { leave(); e.Close() }, nil
+			connected := *op.Node
+			connected.engine, op.Node = e, &connected
+			return func() {
+				if op.orders != nil {
+					op.orders.Abandon()
+				}
+				leave()
+				e.Close()
+			}, nil
 		}
 		if err == nil && !wait {
 			err = errTurnTaken

@@ -78,8 +78,24 @@ const (
 	StartQdevice Step = "start corosync-qdevice"
 	// Settle waits until the daemons and the services use the file.
 	Settle Step = "wait for the daemons"
-	// End says that the services run with the file. It is in no plan.
+)
+
+// These steps surround an activation, and are in no plan.
+const (
+	// Try checks a proposed file, and changes nothing.
+	Try Step = "try the file"
+	// Keep also keeps that file for the activation.
+	Keep Step = "keep the file"
+	// Drop undoes Keep.
+	Drop Step = "drop the file"
+	// Expect names the services that have to run after the change.
+	Expect Step = "expect the services"
+	// TakeOver announces that units are about to be taken over.
+	TakeOver Step = "announce the takeover"
+	// End ends the change, and records its result.
 	End Step = "end the change"
+	// RecordSecret adds the change of a secret to the history.
+	RecordSecret Step = "record the secret"
 )
 
 // Plan is the result of Compare. It has no differences if the file is the running one.
@@ -89,8 +105,6 @@ type Plan struct {
 	Steps []Step `json:"steps,omitempty"`
 	// Problems are those of the preflight. They are filled in only for a client of ricci that asks for them.
 	Problems []string `json:"problems,omitempty"`
-	// Verifies says that the member has agreed to the file, and has services that must run with it, or may have.
-	Verifies bool `json:"verifies,omitempty"`
 	// Absent is Cluster.Absent.
 	Absent []string `json:"absent,omitempty"`
 }

@@ -2,7 +2,7 @@ package confchange
 
 import "time"
 
-// Request asks a daemon to carry out a change of the configuration; see docs/adr/0115.
+// Request asks a node to carry out a change of the configuration; see docs/adr/0115.
 type Request struct {
 	// File is the new cluster.conf, and Name what messages call it.
 	File []byte `json:"file,omitempty"`

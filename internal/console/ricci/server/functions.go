@@ -274,8 +274,8 @@ func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document, in ricci.Va
 	return true, asCommand("cman_tool", err)
 }
 
-// activateEmbedded is activate for the embedded engine, whose daemons take no orders. If its members cannot talk to
-// each other, as without a key or without fenced, each node reloads by itself.
+// activateEmbedded is activate for the embedded engine. If its members cannot hand the file to each other, as without
+// a key, each node reloads by itself.
 func (w *Worker) activateEmbedded(
 	ctx context.Context, doc *xmldoc.Document, origin confchange.Origin,
 ) (everywhere bool, err error) {

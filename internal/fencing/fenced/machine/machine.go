@@ -146,7 +146,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	m.startEvents(slices.Contains(before, m.engine.Local().ID))
 	m.refresh()
 	history.Share(m.engine)
-	m.serveMembers()
+	d.KeepDrills(m.engine)
 	m.openRestartPoll()
 	m.Daemon = fenced.New(m, o.apply)
 	if err := m.Start(before); err != nil {

@@ -15,7 +15,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/peer"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/nodetest"
@@ -95,7 +94,7 @@ func FuzzWorkerSockets(f *testing.F) {
 		env.Vars["HAOBOX_ENGINE"] = "local:" + env.Root
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		m := newMachine(env.Env, &rollout.Node{Env: env.Env, Daemons: daemon.NewRolloutClient(env.Env)})
+		m := newMachine(env.Env, daemon.NewRollout(env.Env))
 		w := m.worker(log{Logger: env.Env.Log})
 		if err := errors.Join(env.FS.MkdirAll(daemon.RunDir, 0o755), w.Load(ctx)); err != nil {
 			t.Fatal(err)

@@ -1,4 +1,8 @@
-package channel
+//go:build linux
+
+// This file has requests and answers in a group of the engine.
+
+package rollout
 
 import (
 	"context"
@@ -10,19 +14,19 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// leaveLimit bounds the wait for the engine to confirm that a Caller has left its group. Our choice.
+// leaveLimit bounds the wait for the engine to confirm that a groupCaller has left its group. Our choice.
 const leaveLimit = 10 * time.Second
 
-// ErrTimeUp means that an exchange ended, by its limit or its context, while answers were missing.
-var ErrTimeUp = errors.New("not all members have answered in time")
+// errUnanswered means that an exchange ended, by its limit or its context, while answers were missing.
+var errUnanswered = errors.New("not all members have answered in time")
 
-// Job carries out one request, and sends the answer to the group.
-type Job func(cluster.Group)
+// groupJob carries out one request, and sends the answer to the group.
+type groupJob func(cluster.Group)
 
-// ServeGroup joins a group and passes each message to accept, which returns a Job or nil. It runs the jobs that
-// other nodes have asked for, one at a time, until stop is called or the engine is gone. stop waits for a running job.
-func ServeGroup(e cluster.Engine, group string, accept func(cluster.Message) Job) (stop func(), err error) {
-	jobs, ended := make(chan Job, 16), make(chan struct{})
+// serveGroup joins a group and passes each message to accept, which returns a groupJob or nil. It runs the jobs
+// of other nodes one at a time, until stop is called or the engine is gone. stop waits for a running job.
+func serveGroup(e cluster.Engine, group string, accept func(cluster.Message) groupJob) (stop func(), err error) {
+	jobs, ended := make(chan groupJob, 16), make(chan struct{})
 	end := sync.OnceFunc(func() { close(ended) })
 	g, err := e.Join(group, func(ev cluster.Event) {
 		switch ev := ev.(type) {
@@ -60,20 +64,22 @@ func ServeGroup(e cluster.Engine, group string, accept func(cluster.Message) Job
 	}, nil
 }
 
-// Caller is a process that has joined a group in order to send requests. It is not safe for concurrent use.
-type Caller struct {
+// groupCaller is a process that has joined a group in order to send requests. It is not safe for concurrent use.
+type groupCaller struct {
 	cluster.Group
 	// Members are the processes in the group that have got the last request and have not left since.
 	Members []cluster.Member
 
+	// view is the group as of the last event that was read.
+	view   cluster.View
 	events <-chan cluster.Event
 	// done is closed when events are no longer delivered, which cancel causes.
 	done   <-chan struct{}
 	cancel func()
 }
 
-// JoinGroup joins a group. The Caller works until ctx ends or Close is called.
-func JoinGroup(ctx context.Context, e cluster.Engine, group string) (*Caller, error) {
+// joinGroup joins a group. The groupCaller works until ctx ends or Close is called.
+func joinGroup(ctx context.Context, e cluster.Engine, group string) (*groupCaller, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	events := make(chan cluster.Event, 64)
 	g, err := e.Join(group, func(ev cluster.Event) {
@@ -86,13 +92,13 @@ func JoinGroup(ctx context.Context, e cluster.Engine, group string) (*Caller, er
 		cancel()
 		return nil, err
 	}
-	return &Caller{Group: g, events: events, done: ctx.Done(), cancel: cancel}, nil
+	return &groupCaller{Group: g, events: events, done: ctx.Done(), cancel: cancel}, nil
 }
 
 // Exchange sends a request, and passes all messages of the group to receive, which reports whether a message is
 // the request itself. Exchange returns when the request has come back and done returns true. The error is
-// ErrTimeUp after limit, or that of the engine.
-func (c *Caller) Exchange(
+// errUnanswered after limit, or that of the engine.
+func (c *groupCaller) Exchange(
 	ctx context.Context, limit time.Duration, request []byte,
 	receive func(cluster.Message) (isRequest bool), done func() bool,
 ) error {
@@ -107,20 +113,18 @@ func (c *Caller) Exchange(
 	for !delivered || !done() {
 		select {
 		case <-ctx.Done():
-			return ErrTimeUp
+			return errUnanswered
 		case ev := <-c.events:
 			switch ev := ev.(type) {
 			case cluster.Lost:
 				return ev.Err
 			case cluster.View:
-				if delivered {
-					c.Members = slices.DeleteFunc(c.Members, func(m cluster.Member) bool { return !ev.Has(m) })
-				} else {
-					c.Members = slices.Clone(ev.Members)
-				}
+				c.view = ev
+				c.Members = slices.DeleteFunc(c.Members, func(m cluster.Member) bool { return !ev.Has(m) })
 			case cluster.Message:
-				isRequest := receive(ev)
-				delivered = delivered || isRequest
+				if receive(ev) {
+					delivered, c.Members = true, slices.Clone(c.view.Members)
+				}
 			}
 		}
 	}
@@ -128,7 +132,7 @@ func (c *Caller) Exchange(
 }
 
 // Stay drops all events until leave is called, which then does Close.
-func (c *Caller) Stay() (leave func()) {
+func (c *groupCaller) Stay() (leave func()) {
 	stop := make(chan struct{})
 	var dropping sync.WaitGroup
 	dropping.Go(func() {
@@ -147,8 +151,14 @@ func (c *Caller) Stay() (leave func()) {
 	}
 }
 
+// Abandon leaves the group, and does not wait until that is done.
+func (c *groupCaller) Abandon() {
+	c.cancel()
+	_ = c.Leave() // It fails only with the engine.
+}
+
 // Close leaves the group and waits until that is done, so that this process can join it again.
-func (c *Caller) Close() {
+func (c *groupCaller) Close() {
 	defer c.cancel()
 	limit := time.NewTimer(leaveLimit)
 	defer limit.Stop()
