@@ -208,20 +208,18 @@ func TestTransaction_WhileRGManagersStart(t *testing.T) {
 	}
 }
 
-// The leader knows of the service all along, but its owner learns only from the leader that the change is about it.
+// A change waits for the owner's rgmanager if that is starting. Only one that is not running has it refused.
 func TestTransaction_WhileTheOwnerStarts(t *testing.T) {
 	t.Parallel()
 	c := startThree(t)
-	c.killManagers(c.n2, c.n3)
-	c.n3.Write("/hold", "") // This makes the preflight wait.
-	c.n3.Start("rgmanager", "-f")
-	awaitFile(t, c.n3, "/held")
+	c.killManagers(c.n2)
+	c.n2.Write("/hold", "") // This makes the preflight wait.
+	c.n2.Start("rgmanager", "-f")
+	awaitFile(t, c.n2, "/held")
 
 	_, wait := c.beginApply(t, "/dies")
 	awaitFile(t, c.n2, "/run/haobox/change.json")
-	c.n2.Start("rgmanager", "-f")
-	c.n1.Await("n2 2 Online, rgmanager", "clustat")
-	c.n3.release()
+	c.n2.release()
 	if out := wait(); !strings.Contains(out, "its status check fails") {
 		t.Errorf("apply says:\n%s", out)
 	}
@@ -309,6 +307,7 @@ func TestTransaction_OutlivesItsLeader(t *testing.T) {
 	t.Parallel()
 	c := startThree(t)
 	_, wait := c.applyLate(t)
+	c.n1.Worker().Signal(syscall.SIGKILL)
 	c.fenced["n1"].Signal(syscall.SIGKILL)
 	c.rgmanager["n1"].Signal(syscall.SIGKILL)
 	if out := wait(); !strings.Contains(out, "haobox config history") {
