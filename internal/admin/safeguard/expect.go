@@ -157,7 +157,10 @@ func (Checks) Expect(
 		if s.State == api.ServiceDisabled && !stays { // rgmanager forgets that with the service.
 			all = append(all, rollout.Expectation{Service: s.Name, Disabled: true})
 		}
-		if s.Up() && s.Flags&api.FlagFrozen == 0 {
+		// Nobody can see a service whose owner has no rgmanager. It must not hold up a change that is not about it.
+		owner := st.Node(s.OwnerName)
+		unseen := owner != nil && !owner.RGManager && !isJoining(*owner) && !e.changed && !e.checkChanged
+		if s.Up() && s.Flags&api.FlagFrozen == 0 && !unseen {
 			all = append(all, e.expectation(&s))
 		}
 	}
