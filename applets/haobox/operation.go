@@ -45,7 +45,10 @@ func (x operationCommands) command() *cli.Command {
 		Name: "operation", Usage: "list, follow, resume and cancel long operations, such as a roll or a drill",
 		Action: x.list, Flags: []cli.Flag{jsonFlag()},
 		Subcommands: []*cli.Command{
-			{Name: "list", Usage: "list the latest operation of each kind", Flags: []cli.Flag{jsonFlag()}, Action: x.list},
+			{
+				Name: "list", Usage: "list the latest operation of each kind",
+				Flags: []cli.Flag{jsonFlag()}, Action: x.list,
+			},
 			sub("follow", "show the progress of an operation, and wait for its result", x.follow),
 			sub("resume", "continue an interrupted operation", x.resume, yesFlag()),
 			sub("cancel", "stop an operation, and undo its steps", x.cancel, yesFlag(),

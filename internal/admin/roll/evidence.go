@@ -25,7 +25,7 @@ type evidence map[string]arrival
 // proofTime returns for how long a service has to serve without a fault. asked says that a client of the roll asks it.
 func proofTime(check resource.HealthCheck, asked bool) time.Duration {
 	switch {
-	case check.URL != "" && asked: // As many attempts pass as would make it fail, and the client sees any fault between.
+	case check.URL != "" && asked: // Threshold attempts pass, and the client sees any fault between them.
 		return check.Interval * time.Duration(max(1, check.Threshold-1))
 	case check.URL != "" || check.Command != "": // The owner reports only a whole series of failed attempts.
 		return check.Interval*time.Duration(check.Threshold) + check.Timeout

@@ -73,7 +73,8 @@ func newPlan(run *runner.Run, r *Roll) runner.Plan {
 	env := run.Node.Env
 	l := &leader{
 		run: run, roll: r, env: env, daemons: api.NewClient(env.FS).WithLimit(lookLimit),
-		limit: time.Duration(r.TimeoutSeconds) * time.Second, seen: snapshot{st: new(api.Status)}, evidence: evidence{},
+		limit: time.Duration(r.TimeoutSeconds) * time.Second, seen: snapshot{st: new(api.Status)},
+		evidence: evidence{},
 	}
 	what := "a reboot"
 	if len(r.Command) > 0 {

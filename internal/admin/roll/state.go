@@ -35,8 +35,8 @@ type Request struct {
 	TimeoutSeconds int `json:"timeout_seconds"`
 	// SettleSeconds is how long services that have moved must run well before the roll goes on.
 	SettleSeconds int `json:"settle_seconds"`
-	// Adaptive says that evidence replaces SettleSeconds: only the services that have started are watched, and those with
-	// a health check only until that has shown that they work.
+	// Adaptive says that evidence replaces SettleSeconds: only the services that have started are watched, and those
+	// with a health check only until that has shown that they work.
 	Adaptive bool `json:"adaptive,omitempty"`
 }
 

@@ -25,6 +25,7 @@ func running(edits ...edit) api.Operation {
 
 func halted(o *api.Operation)      { o.Halt = api.HaltCancel }
 func unlocked(o *api.Operation)    { o.Unlocked = true }
+func failed(o *api.Operation)      { o.State = api.OperationFailed }
 func offered(o *api.Operation)     { o.Offered = true }
 func committed(o *api.Operation)   { o.Committed = true }
 func interrupted(o *api.Operation) { o.State = api.OperationInterrupted }
@@ -71,9 +72,10 @@ func TestAdmit(t *testing.T) {
 		"a roll beside a start":              {running(unlocked), false, true, true},
 		"a restore after a broken upgrade":   {running(interrupted), false, true, true},
 		"a removal after a roll has stopped": {running(interrupted), true, true, false},
-		"after a failure":                    {running(func(o *api.Operation) { o.State = api.OperationFailed }), false, true, false},
+		"after a failure":                    {running(failed), false, true, false},
 	} {
-		if err := (record{c.o}).admit(Policy{Repeatable: c.repeatable}, c.quorate); errors.Is(err, ErrBusy) != c.refused {
+		err := record{c.o}.admit(Policy{Repeatable: c.repeatable}, c.quorate)
+		if errors.Is(err, ErrBusy) != c.refused {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
@@ -94,9 +96,11 @@ func TestMayTakeOver(t *testing.T) {
 		"its own node, stopped":      {absence{local: "n1"}, running(unlocked), true},
 		"its worker may restart":     {absence{quorate: true, member: true}, running(), false},
 		"its worker stays away":      {absence{quorate: true, member: true, lasted: restartGrace}, running(), true},
-		"a handover":                 {absence{quorate: true, member: true, lasted: restartGrace}, running(offered), false},
-		"it has left on purpose":     {absence{quorate: true, lasted: restartGrace}, running(unlocked), false},
-		"and is silent":              {absence{quorate: true, lasted: silenceLimit}, running(unlocked), true},
+		"a handover": {
+			absence{quorate: true, member: true, lasted: restartGrace}, running(offered), false,
+		},
+		"it has left on purpose": {absence{quorate: true, lasted: restartGrace}, running(unlocked), false},
+		"and is silent":          {absence{quorate: true, lasted: silenceLimit}, running(unlocked), true},
 	} {
 		if got := c.a.mayTakeOver(c.o); got != c.want {
 			t.Errorf("%s: got %v", name, got)

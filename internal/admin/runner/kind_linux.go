@@ -65,7 +65,7 @@ type AnyKind interface {
 
 var errNoQuorum = errors.New(`the cluster has no quorum or is not running on this node; see "haobox status"`)
 
-// lockKey has the *lock in the context of its hnewer.
+// lockKey has the *lock in the context of its holder.
 type lockKey struct{}
 
 // Lock takes the lock for work that has no steps, such as fencing a node. title completes "... is under way on n1".
@@ -82,19 +82,19 @@ func Lock(ctx context.Context, env platform.Env, title string) (locked context.C
 	return context.WithValue(ctx, lockKey{}, t.lock), t.release, nil
 }
 
-// turn is the lock, together with the record as the members had it when it was taken.
-type turn struct {
-	site
+// lockedView is the lock, together with the record as the members had it when it was taken.
+type lockedView struct {
+	nodeView
 	lock  *lock
 	known record
 	// nested says that the lock belongs to the caller.
 	nested bool
 }
 
-func take(ctx context.Context, env platform.Env, title string) (t turn, err error) {
+func take(ctx context.Context, env platform.Env, title string) (t lockedView, err error) {
 	if t.lock, t.nested = ctx.Value(lockKey{}).(*lock); t.nested {
-		t.site = locate(ctx, env)
-	} else if t.lock, t.site, err = acquire(ctx, env, title); err != nil {
+		t.nodeView = locate(ctx, env)
+	} else if t.lock, t.nodeView, err = acquire(ctx, env, title); err != nil {
 		return t, err
 	}
 	if t.known, err = t.refresh(ctx); err != nil {
@@ -103,13 +103,13 @@ func take(ctx context.Context, env platform.Env, title string) (t turn, err erro
 	return t, err
 }
 
-func (t turn) release() {
+func (t lockedView) release() {
 	if !t.nested {
 		t.lock.release()
 	}
 }
 
-func (t turn) admit(p Policy) error {
+func (t lockedView) admit(p Policy) error {
 	if t.nested {
 		return nil
 	}
@@ -117,7 +117,7 @@ func (t turn) admit(p Policy) error {
 }
 
 // attempt returns the term that the person behind ctx begins.
-func (t turn) attempt(ctx context.Context, o api.Operation) api.Operation {
+func (t lockedView) attempt(ctx context.Context, o api.Operation) api.Operation {
 	origin := rpc.OriginOf(ctx)
 	o = nextTerm(o, t.local)
 	o.By = cmp.Or(origin.User, "somebody") + " on " + cmp.Or(origin.Node, t.local, "this machine")
@@ -191,14 +191,14 @@ func (k Kind[S]) Resume(
 }
 
 // reclaim returns the latest version of an operation, if a person may resume or cancel it now.
-func (t turn) reclaim(ctx context.Context, p Policy, wanted api.Operation) (api.Operation, error) {
+func (t lockedView) reclaim(ctx context.Context, p Policy, wanted api.Operation) (api.Operation, error) {
 	o := t.known.of(wanted.Kind)
 	switch {
 	case o.ID != wanted.ID || !o.Unfinished():
 		return o, errEnded(wanted)
 	case !t.quorate && !p.Offline:
 		return o, errNoQuorum
-	case o.State == api.OperationRunning && o.Leader != t.local && unfenced(ctx, t.site, o.Leader):
+	case o.State == api.OperationRunning && o.Leader != t.local && unfenced(ctx, t.nodeView, o.Leader):
 		return o, fmt.Errorf(`%s, which led %s, has not been fenced yet; see "haobox status"`, o.Leader, o.Title)
 	}
 	newer := slices.DeleteFunc(slices.Clone(t.known), func(x api.Operation) bool { return compare(x, o) <= 0 })
@@ -211,7 +211,7 @@ func errEnded(o api.Operation) error {
 
 // begin leads a new attempt. After a HandOver it follows the next leader for as long as the client is there.
 func (k Kind[S]) begin(
-	ctx context.Context, node operate.Local, t turn, state *S, o api.Operation,
+	ctx context.Context, node operate.Local, t lockedView, state *S, o api.Operation,
 ) (api.Operation, error) {
 	if !t.quorate && !k.Offline {
 		return o, errNoQuorum
@@ -228,7 +228,6 @@ func (k Kind[S]) begin(
 	if !o.Offered {
 		return o, fmt.Errorf(`%w; "haobox operation follow" on a member shows what becomes of it`, err)
 	}
-	t.release()
 	if o, err = Await(ctx, node.Env, o, func(line string) { rpc.Progress(ctx, line) }); err != nil {
 		return o, err
 	}

@@ -44,7 +44,7 @@ type Run struct {
 	// Node is the node on which the steps run.
 	Node operate.Local
 
-	turn   turn
+	held   lockedView
 	policy Policy
 	state  any
 	plan   Plan
@@ -60,9 +60,9 @@ type Run struct {
 	replicas map[string]Holding
 }
 
-func newRun(node operate.Local, t turn, p Policy, o api.Operation) *Run {
+func newRun(node operate.Local, t lockedView, p Policy, o api.Operation) *Run {
 	o.Unlocked = p.Offline && !t.lock.clustered.Load()
-	return &Run{Node: node, turn: t, policy: p, op: o, replicas: map[string]Holding{}}
+	return &Run{Node: node, held: t, policy: p, op: o, replicas: map[string]Holding{}}
 }
 
 // Operation returns the operation as it is now.
@@ -125,7 +125,7 @@ func (r *Run) Save(ctx context.Context) (err error) {
 func (r *Run) LeaveCluster(ctx context.Context) {
 	r.change(func(o *api.Operation) { o.Unlocked = true })
 	_ = r.publish(ctx) // It does not fail for such an operation.
-	r.turn.lock.leaveGroup()
+	r.held.lock.leaveGroup()
 }
 
 // publish stores the operation here and on the members, and checks that this process may go on.
@@ -169,7 +169,7 @@ func (r *Run) heed(known record) (leading bool) {
 	if compare(latest, r.op) == 0 {
 		r.op.Halt = latest.Halt
 	}
-	if !r.op.Unlocked && (compare(latest, r.op) > 0 || !r.turn.lock.clustered.Load()) {
+	if !r.op.Unlocked && (compare(latest, r.op) > 0 || !r.held.lock.clustered.Load()) {
 		r.depose(errDeposed)
 		return false
 	}
@@ -184,7 +184,7 @@ func (r *Run) replicate(ctx context.Context) {
 	var shared time.Duration
 	serial := r.Operation().Serial
 	for now := range platform.Poll(ctx, r.Node.Env.Clock, readEvery, platform.NoLimit) {
-		known, _ := r.turn.read() // Save reports what is wrong.
+		known, _ := r.held.read() // Save reports what is wrong.
 		r.heed(known)
 		if o := r.Operation(); now > 0 && o.Serial != serial || now-shared >= shareEvery {
 			serial, shared = o.Serial, now
@@ -196,14 +196,14 @@ func (r *Run) replicate(ctx context.Context) {
 // lead carries out the term. If the operation that it returns is still running, another leader has it or will take it.
 func (r *Run) lead(caller context.Context) (api.Operation, error) {
 	r.tell = func(line string) { rpc.Progress(caller, line) }
-	ctx := context.WithValue(context.WithoutCancel(caller), lockKey{}, r.turn.lock)
+	ctx := context.WithValue(context.WithoutCancel(caller), lockKey{}, r.held.lock)
 	ctx = rpc.WithProgress(ctx, func(line string) { r.Sayf("%s", line) })
 	leading, depose := context.WithCancelCause(ctx)
 	defer depose(nil)
 	forward, cancel := context.WithCancelCause(leading)
 	defer cancel(nil)
 	r.depose, r.cancel = depose, cancel
-	if r.turn.nested {
+	if r.held.nested {
 		defer context.AfterFunc(caller, func() { r.change(func(o *api.Operation) { o.Halt = api.HaltCancel }) })()
 	}
 	r.change(func(o *api.Operation) { o.Audit = r.plan.Audit })
@@ -243,10 +243,12 @@ func (r *Run) work(leading, forward context.Context) (api.OperationState, error)
 	if r.Operation().Committed || r.plan.Suspend != nil && !cancelled {
 		return r.policy.stuck(), fault
 	}
-	if err := r.undo(leading); err != nil {
+	switch err := r.undo(leading); {
+	case err != nil && cancelled:
+		return r.policy.stuck(), fmt.Errorf("the cancellation is incomplete: %w", err)
+	case err != nil:
 		return r.policy.stuck(), fmt.Errorf("%w; %w", fault, err)
-	}
-	if cancelled {
+	case cancelled:
 		return api.OperationCancelled, fault
 	}
 	return api.OperationFailed, fault
@@ -255,13 +257,14 @@ func (r *Run) work(leading, forward context.Context) (api.OperationState, error)
 // advance runs the steps that are not completed, unless an earlier leader has left a fault.
 func (r *Run) advance(ctx context.Context) error {
 	if fault := r.Operation().Fault; fault != "" {
+		_ = r.publish(ctx) // The old leader is outdated from now on, and this takeover counts.
 		return errors.New(fault)
 	}
 	for _, step := range r.plan.Steps {
 		if slices.Contains(r.Operation().Completed, step.Name) {
 			continue
 		}
-		known, _ := r.turn.read() // Save reports what is wrong.
+		known, _ := r.held.read() // Save reports what is wrong.
 		r.heed(known)
 		r.change(func(o *api.Operation) {
 			if ctx.Err() == nil { // heed cancels under the same mutex, so it cannot come after the point of no return.
@@ -288,7 +291,7 @@ func (r *Run) undo(ctx context.Context) error {
 		}
 		r.change(func(o *api.Operation) {
 			o.Step, o.Detail = step.Name, ""
-			o.Completed = slices.DeleteFunc(slices.Clone(o.Completed), func(name string) bool { return name == o.Step })
+			o.Completed = slices.DeleteFunc(slices.Clone(o.Completed), func(s string) bool { return s == o.Step })
 		})
 		if step.Undo == nil {
 			continue
@@ -314,7 +317,8 @@ func each(ctx context.Context, functions ...func(context.Context) error) error {
 	return nil
 }
 
-// end records how the term has ended. A member that misses this asks for it.
+// end records how the term has ended. It releases the lock before it tells the members, so that whoever sees the end
+// can start the next operation at once. A member that has not been told asks.
 func (r *Run) end(ctx context.Context, state api.OperationState, fault error) (api.Operation, error) {
 	r.change(func(o *api.Operation) {
 		o.State = state
@@ -325,8 +329,10 @@ func (r *Run) end(ctx context.Context, state api.OperationState, fault error) (a
 			o.Fault = fault.Error()
 		}
 	})
-	_ = r.publish(ctx)
 	o := r.Operation()
+	_, _ = open(r.Node.Env).store(o) // publish tries again.
+	r.held.release()
+	_ = r.publish(ctx)
 	if state == api.OperationInterrupted {
 		fault = fmt.Errorf("%w; %s", fault, o.Remedy())
 	}

@@ -50,7 +50,7 @@ func (l *lock) release() {
 }
 
 // acquire takes the lock without waiting for its holder. title is for those who are refused.
-func acquire(ctx context.Context, env platform.Env, title string) (*lock, site, error) {
+func acquire(ctx context.Context, env platform.Env, title string) (*lock, nodeView, error) {
 	here := locate(ctx, env)
 	f, unlock, err := lockPath(env, lockFile, unix.F_OFD_SETLK)
 	if errors.Is(err, unix.EAGAIN) {
@@ -59,6 +59,10 @@ func acquire(ctx context.Context, env platform.Env, title string) (*lock, site, 
 	}
 	if err != nil {
 		return nil, here, err
+	}
+	if here.unknown != nil {
+		unlock()
+		return nil, here, fmt.Errorf(`take the cluster's lock: %w; see "systemctl status corosync"`, here.unknown)
 	}
 	_ = f.Truncate(0)
 	_, _ = f.WriteString(title) // A full disk must not keep the holder from its work.
@@ -102,7 +106,7 @@ func lockedHere(env platform.Env) bool {
 }
 
 // enter joins the group, and returns nil once this process holds it. The caller calls leaveGroup in any case.
-func (l *lock) enter(ctx context.Context, here site, title string) error {
+func (l *lock) enter(ctx context.Context, here nodeView, title string) error {
 	e, err := localnode.OpenEngine(context.WithoutCancel(ctx), here.env, here.conf, corosync.Config{})
 	if err != nil {
 		return err
@@ -162,7 +166,7 @@ func (l *lock) hold(ctx context.Context, g cluster.Group, events <-chan cluster.
 
 // awaitTurn returns nil once all who were in the group before this process have left. Those who have joined later wait
 // for this one, so one of several that come at once gets the lock.
-func awaitTurn(ctx context.Context, here site, self cluster.Member, events <-chan cluster.Event) error {
+func awaitTurn(ctx context.Context, here nodeView, self cluster.Member, events <-chan cluster.Event) error {
 	late, stop := here.env.Clock.After(entryLimit)
 	defer func() { stop() }()
 	var q queue

@@ -45,7 +45,7 @@ func (m Member) policy(o api.Operation) Policy {
 	return Policy{}
 }
 
-func (s site) find(which Selection) (api.Operation, error) {
+func (s nodeView) find(which Selection) (api.Operation, error) {
 	known, err := s.read()
 	known = slices.DeleteFunc(known, func(o api.Operation) bool {
 		return !slices.Contains([]string{"", o.ID, o.Kind}, which.ID)

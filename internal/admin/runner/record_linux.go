@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -22,8 +23,8 @@ import (
 // recordLock orders the writers of api.OperationsFile.
 const recordLock = "/run/haobox/operations-file.lock"
 
-// site is this node and its cluster at one moment.
-type site struct {
+// nodeView is this node and its cluster at one moment.
+type nodeView struct {
 	env platform.Env
 	// conf is nil on a machine without a readable configuration, which keeps no record.
 	conf *config.Config
@@ -31,24 +32,29 @@ type site struct {
 	local   string
 	members []string
 	quorate bool
+	// unknown says why the engine has not answered, although it may be running.
+	unknown error
 }
 
-// open returns a site that is good enough to read and write this node's record.
-func open(env platform.Env) site {
+// open returns a nodeView that is good enough to read and write this node's record.
+func open(env platform.Env) nodeView {
 	conf, err := localnode.RunningConfig(env)
 	if err != nil {
-		return site{env: env}
+		return nodeView{env: env}
 	}
-	return site{env: env, conf: conf}
+	return nodeView{env: env, conf: conf}
 }
 
 // locate also asks the engine.
-func locate(ctx context.Context, env platform.Env) site {
+func locate(ctx context.Context, env platform.Env) nodeView {
 	s := open(env)
 	if s.conf == nil {
 		return s
 	}
 	engine, err := localnode.Status(ctx, env)
+	if !errors.Is(err, cluster.ErrNotRunning) {
+		s.unknown = err
+	}
 	if err != nil || !slices.Contains(engine.Members(), engine.Local) ||
 		engine.Cluster != "" && engine.Cluster != s.conf.Name {
 		s.local, _ = localnode.LocalName(ctx, env, s.conf) // A machine that is no node has no name.
@@ -61,33 +67,33 @@ func locate(ctx context.Context, env platform.Env) site {
 	return s
 }
 
-func (s site) name(id cluster.NodeID) string {
+func (s nodeView) name(id cluster.NodeID) string {
 	if n := s.conf.NodeByID(int(id)); n != nil {
 		return n.Name
 	}
 	return fmt.Sprint("node ", id)
 }
 
-func (s site) cluster() string {
+func (s nodeView) cluster() string {
 	if s.conf == nil {
 		return ""
 	}
 	return s.conf.Name
 }
 
-func (s site) peers() peer.Client { return peer.Client{Env: s.env, Conf: s.conf} }
+func (s nodeView) peers() peer.Client { return peer.Client{Env: s.env, Conf: s.conf} }
 
-func (s site) member(node string) bool { return slices.Contains(s.members, node) }
+func (s nodeView) member(node string) bool { return slices.Contains(s.members, node) }
 
-func (s site) others() []string {
+func (s nodeView) others() []string {
 	return slices.DeleteFunc(slices.Clone(s.members), func(node string) bool { return node == s.local })
 }
 
 // read returns this node's record.
-func (s site) read() (record, error) { return api.ReadOperations(s.env.FS, s.cluster()) }
+func (s nodeView) read() (record, error) { return api.ReadOperations(s.env.FS, s.cluster()) }
 
 // store merges operations into this node's record. It returns the result even if it could not write it.
-func (s site) store(offered ...api.Operation) (record, error) {
+func (s nodeView) store(offered ...api.Operation) (record, error) {
 	offered = slices.DeleteFunc(slices.Clone(offered), func(o api.Operation) bool { return o.Cluster != s.cluster() })
 	if s.conf == nil {
 		return offered, nil
@@ -112,7 +118,7 @@ func (s site) store(offered ...api.Operation) (record, error) {
 
 // share makes an offer to some nodes, and stores it together with what they know better. It returns this node's record
 // and the answers that have come. The error is that of store.
-func (s site) share(ctx context.Context, nodes []string, in Offer) (record, map[string]Holding, error) {
+func (s nodeView) share(ctx context.Context, nodes []string, in Offer) (record, map[string]Holding, error) {
 	known, err := s.store(in.Operations...)
 	if len(nodes) == 0 {
 		return known, nil, err
@@ -131,7 +137,7 @@ func (s site) share(ctx context.Context, nodes []string, in Offer) (record, map[
 }
 
 // refresh exchanges the whole record with all members.
-func (s site) refresh(ctx context.Context) (record, error) {
+func (s nodeView) refresh(ctx context.Context) (record, error) {
 	own, err := s.read()
 	if err != nil {
 		return nil, err
@@ -141,13 +147,13 @@ func (s site) refresh(ctx context.Context) (record, error) {
 }
 
 // announce gives one operation to all members.
-func (s site) announce(ctx context.Context, o api.Operation) error {
+func (s nodeView) announce(ctx context.Context, o api.Operation) error {
 	_, _, err := s.share(ctx, s.others(), Offer{record{o}, o.Kind})
 	return err
 }
 
 // answer is the other side of share.
-func (s site) answer(in Offer) (Holding, error) {
+func (s nodeView) answer(in Offer) (Holding, error) {
 	out := Holding{Busy: lockedHere(s.env)} // This comes first, because a leader writes before it unlocks.
 	own, err := s.store(in.Operations...)
 	for _, o := range own {

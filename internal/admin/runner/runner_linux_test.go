@@ -112,7 +112,9 @@ func TestSteps(t *testing.T) {
 		"no return": {
 			broken: []string{"b"}, noReturn: "b", want: "interrupted: a, b", resumed: "done: a, b, b, check b, c",
 		},
-		"repeatable":       {policy: Policy{Repeatable: true}, broken: []string{"b"}, noReturn: "b", want: "failed: a, b"},
+		"repeatable": {
+			policy: Policy{Repeatable: true}, broken: []string{"b"}, noReturn: "b", want: "failed: a, b",
+		},
 		"a cancel in time": {cancelled: "a", noReturn: "b", want: "cancelled: a, undo a"},
 		"a late cancel":    {cancelled: "b", noReturn: "b", want: "done: a, b, check b, c"},
 	} {
@@ -164,6 +166,18 @@ func TestQuorum(t *testing.T) {
 	}
 }
 
+func TestLock_UnknownIsNotOffline(t *testing.T) {
+	t.Parallel()
+	for engine, runs := range map[string]bool{"local:" + platformtest.ShortDir(t): true, "unusable": false} {
+		b := newBench(t, Policy{Offline: true}, "", "")
+		vars := map[string]string{localnode.NodeVariable: "n1", localnode.EngineVariable: engine}
+		b.Node.Env.Getenv = func(key string) string { return vars[key] }
+		if story, err := b.start(t.Context()); (story != "") != runs {
+			t.Errorf("with the engine %s it did %q, and ended with %v", engine, story, err)
+		}
+	}
+}
+
 func TestLock_IsSharedOnlyWithSteps(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, Policy{}, "", "")
@@ -207,9 +221,10 @@ func TestConsolesAndRootOperations(t *testing.T) {
 	b := newBench(t, Policy{}, "b", "")
 	b.hooks["b"] = fail
 	_, _ = b.start(t.Context())
+	yes := rpc.Answers{Yes: true}
 	table := rpc.Table{Follow.Handle(b.Follow), Resume.Handle(b.Resume), Cancel.Handle(b.Cancel)}
 	for _, row := range table {
-		q := rpc.Request{Operation: row.Name, Origin: rpc.Origin{Console: "luci"}, Answers: rpc.Answers{Yes: true}}
+		q := rpc.Request{Operation: row.Name, Origin: rpc.Origin{Console: "luci"}, Answers: yes}
 		reply, _ := table.Call(t.Context(), q, func(line string) { t.Errorf("%s shows %q", row.Name, line) })
 		if !row.ReadOnly && (reply.Error == nil || reply.Error.Code != rpc.Forbidden) {
 			t.Errorf("%s is not forbidden: %v", row.Name, reply.Error)
@@ -217,7 +232,7 @@ func TestConsolesAndRootOperations(t *testing.T) {
 	}
 	for _, force := range []bool{false, true} {
 		b.expect(t, "interrupted: a, b")
-		_, err := Cancel.Run(t.Context(), table, CancelRequest{Force: force}, rpc.Dialog{Answers: rpc.Answers{Yes: true}})
+		_, err := Cancel.Run(t.Context(), table, CancelRequest{Force: force}, rpc.Dialog{Answers: yes})
 		if (err == nil) != force {
 			t.Errorf("a cancel after the point of no return, with force %v: %v", force, err)
 		}

@@ -17,8 +17,8 @@ import (
 // remindEvery is how often an interrupted operation is offered to the members, for those that have joined. Our choice.
 const remindEvery = 10 * time.Second
 
-// Supervise watches the leaders of running operations until ctx ends, and takes over from those that are lost. It calls
-// log for each start, step and end. It keeps the worker from exiting while an operation is unfinished.
+// Supervise watches the leaders of running operations until ctx ends, and takes over from those that are lost. It
+// calls log for each start, step and end. It keeps the worker from exiting while an operation is unfinished.
 func (m Member) Supervise(ctx context.Context, log func(line string)) {
 	env := m.Node.Env
 	var logger sync.WaitGroup
@@ -83,7 +83,7 @@ func (m Member) watch(ctx context.Context, o api.Operation, absent time.Duration
 }
 
 // lead carries out a term with the recorded state. If the operation is not running, it only records that.
-func (m Member) lead(ctx context.Context, t turn, o api.Operation) (api.Operation, error) {
+func (m Member) lead(ctx context.Context, t lockedView, o api.Operation) (api.Operation, error) {
 	if o.State != api.OperationRunning {
 		return o, t.announce(ctx, o)
 	}
@@ -100,7 +100,7 @@ func (m Member) lead(ctx context.Context, t turn, o api.Operation) (api.Operatio
 }
 
 // unfenced reports whether a node that has left may still be at work. In a cluster of two, it even has quorum.
-func unfenced(ctx context.Context, here site, node string) bool {
+func unfenced(ctx context.Context, here nodeView, node string) bool {
 	if here.member(node) {
 		return false
 	}
@@ -117,7 +117,7 @@ func unfenced(ctx context.Context, here site, node string) bool {
 func audit(ctx context.Context, env platform.Env, log func(string)) {
 	file := reader{env: env}
 	before, _ := file.read()
-	before = slices.DeleteFunc(slices.Clone(before), api.Operation.Unfinished) // Its start may have woken this process.
+	before = slices.DeleteFunc(slices.Clone(before), api.Operation.Unfinished) // One may have woken this process.
 	for range platform.Poll(ctx, env.Clock, readEvery, platform.NoLimit) {
 		known, _ := file.read() // The next round tries again.
 		for _, o := range known {
@@ -132,7 +132,7 @@ func audit(ctx context.Context, env platform.Env, log func(string)) {
 			case o.Describe() == old.Describe():
 				continue
 			}
-			log(fmt.Sprintf("operation %s: %s", o.ID, o.Describe()))
+			log(fmt.Sprintf("operation %s: %s", o.ID, api.WithoutAnswers(o.Describe())))
 		}
 		before, _ = before.merge(known...)
 	}
