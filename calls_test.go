@@ -27,7 +27,7 @@ var hostNameReaders = map[string]string{
 	"internal/console/luci/forward.go":              "luci's machine need not be a node",
 	"internal/console/luci/hostcert":                "the name in a certificate",
 	"internal/console/luci/machine":                 "luci's URL",
-	"internal/console/ricci/identity":               "the name in a certificate",
+	"internal/cluster/trust/identity":               "the name in a certificate",
 	"internal/console/ricci/server/machine/node.go": "ricci's greeting has the host name",
 	"internal/ksys":                                 "the nodes are those of PowerHA",
 	"internal/services/agents/proof.go":             "an agent that runs without a cluster manager",
