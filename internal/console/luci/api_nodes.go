@@ -68,6 +68,11 @@ func (r *nodeCall) serve(to route) error {
 	if !r.scope.permits(r.row.Spec, r.in) {
 		return errForbidden
 	}
+	if r.row.Name == operate.ConfirmOff.Name { // luci may still reach a node that the members have lost.
+		if _, err := as[nodePages](r.request).signsOfLife([]string{targetOf(r.in)}); err != nil {
+			return err
+		}
+	}
 	diff, err := r.unmaskInput()
 	if err != nil {
 		return err

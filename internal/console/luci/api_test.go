@@ -297,7 +297,7 @@ func TestAPI_Operates(t *testing.T) {
 		if row.ReadOnly && row.Permission == access.View {
 			// Some are about things that this cluster lacks. TestDoors has their refusals.
 			if got := viewer.call("GET c/"+row.Name+"?"+inputs[row.Name], ""); got != 200 &&
-				!slices.Contains([]string{"attribute.get", "operation.follow"}, row.Name) {
+				!slices.Contains([]string{"attribute.get", "operation.follow", "qdevice.status"}, row.Name) {
 				t.Errorf("%s: status %d: %s", row.Name, got, viewer.text)
 			}
 		}

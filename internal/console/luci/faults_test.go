@@ -161,6 +161,7 @@ func TestApply_Stopped(t *testing.T) {
 	nodes[0].has(t, `config_version="2"`, `max_restarts="3"`)
 	nodes[1].has(t, `config_version="2"`, `max_restarts="3"`)
 	nodes[2].StartListener()
+	c.settle("c", func(*status.Status) bool { return true }) // An old status of n2 would show the button, too.
 	b.open("/cluster/c/").awaits("Activate Version 2").click("Activate Version 2")
 	nodes[2].has(t, `config_version="2"`, `max_restarts="3"`)
 }

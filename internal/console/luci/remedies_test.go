@@ -144,6 +144,8 @@ func TestConfirmOff_RunningNode(t *testing.T) {
 	c.add(nodes)
 	c.settle("c", func(s *status.Status) bool { return strings.Contains(fmt.Sprint(s.Problems), "node-unfenced") })
 	c.as(root).click("c", "Confirm It Is Off").sees("is not off")
+	lost := map[string]string{"n1": "n2", "n2": "n1"}[c.cluster("c").snapshot().contact.Name]
+	c.tokenOf(root, "").gets(409, "POST c/fence.confirm?yes=true", `{"node":"`+lost+`"}`, "is not off")
 }
 
 // TestDrill takes the one step that these nodes can: their guests are not their processes.
