@@ -122,8 +122,8 @@ func (d doors) inForce() *config.Config {
 
 func (d doors) starts() int { return d.nodes[0].Starts("web") + d.nodes[1].Starts("web") }
 
-// TestDoors sends each refusal through each door, and expects the same verdict.
-func TestDoors(t *testing.T) {
+// TestDoors_Configuration sends each refused change through each door, and expects the same verdict.
+func TestDoors_Configuration(t *testing.T) {
 	d := openDoors(t)
 	first := d.inForce()
 	ways := map[string]func() (string, bool){

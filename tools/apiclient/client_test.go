@@ -122,27 +122,25 @@ func TestGeneratedClient(t *testing.T) {
 	})
 	nodes[1].AwaitProofs()
 
-	stop := ServiceAction{Action: "stop", Services: []string{"web"}}
-	asked, err := c.ActOnServicesWithResponse(ctx, "c", stop)
+	asked, err := c.NodeStopWithResponse(ctx, "c", nil, NodeStopJSONRequestBody{Node: "n1"})
 	check(t, err)
-	if got := same(t, asked.JSONDefault, asked.Body); got.Kind != "unconfirmed" || !nodes[0].Runs("web") {
+	if got := same(t, asked.JSONDefault, asked.Body); got.Question == nil || !nodes[0].Runs("web") {
 		t.Errorf("without a confirmation: %+v", got)
 	}
-	moved, err := c.ActOnServicesWithResponse(ctx, "c",
-		ServiceAction{Action: "move", Services: []string{"web"}, Node: new("n2")})
+	moved, err := c.ServiceMoveWithResponse(ctx, "c", nil, ServicePlacement{Service: "web", Node: new("n2")})
 	check(t, err)
 	same(t, moved.JSON200, moved.Body)
 	if !nodes[1].Runs("web") {
 		t.Error("web does not run on n2")
 	}
 
-	config, err := c.GetConfigWithResponse(ctx, "c")
+	config, err := c.ConfigGetWithResponse(ctx, "c", nil)
 	check(t, err)
 	file := same(t, config.JSON200, config.Body)
 	db := `<service name="db"><script name="db" file="/etc/init.d/db"/></service></rm>`
 	for i, changes := range []bool{true, false} {
-		applied, err := c.ApplyConfigWithResponse(ctx, "c",
-			Application{Xml: strings.Replace(file.Xml, "</rm>", db, 1), Base: new(file.Version + i)})
+		applied, err := c.ConfigApplyWithResponse(ctx, "c", nil,
+			OperateApplication{Xml: strings.Replace(file.Xml, "</rm>", db, 1), Base: new(file.Version + i)})
 		check(t, err)
 		if got := same(t, applied.JSON200, applied.Body); got.Changed != changes || got.Version != 2 {
 			t.Errorf("attempt %d: %s", i, applied.Body)
@@ -150,26 +148,26 @@ func TestGeneratedClient(t *testing.T) {
 	}
 	nodes[0].Run("haobox", "status", "--wait-for", "db=started")
 
-	health, err := c.GetHealthWithResponse(ctx, "c")
+	health, err := c.ClusterHealthWithResponse(ctx, "c", nil)
 	check(t, err)
 	if got := same(t, health.JSON200, health.Body); !got.Quorate || len(got.Services) != 2 {
 		t.Errorf("the health is %s", health.Body)
 	}
-	status, err := c.GetStatusWithResponse(ctx, "c")
+	status, err := c.ClusterStatusWithResponse(ctx, "c", nil)
 	check(t, err)
 	same(t, status.JSON200, status.Body)
 	for _, subject := range []string{"web", "node:n2"} {
-		why, err := c.GetWhyWithResponse(ctx, "c", &GetWhyParams{Subject: subject})
+		why, err := c.ClusterWhyWithResponse(ctx, "c", &ClusterWhyParams{Subject: subject})
 		check(t, err)
 		same(t, why.JSON200, why.Body)
 	}
-	plan, err := c.GetPlanWithResponse(ctx, "c", &GetPlanParams{Event: "kill n2"})
+	plan, err := c.ClusterPlanWithResponse(ctx, "c", &ClusterPlanParams{Event: "kill n2"})
 	check(t, err)
 	same(t, plan.JSON200, plan.Body)
-	timeline, err := c.GetTimelineWithResponse(ctx, "c")
+	timeline, err := c.NodeTimelineWithResponse(ctx, "c", nil)
 	check(t, err)
 	same(t, timeline.JSON200, timeline.Body)
-	audit, err := c.SearchAuditWithResponse(ctx, &SearchAuditParams{Words: new("Move web")})
+	audit, err := c.SearchAuditWithResponse(ctx, &SearchAuditParams{Words: new("service.move web")})
 	check(t, err)
 	if len(same(t, audit.JSON200, audit.Body)) == 0 {
 		t.Error("the audit log does not have the move")

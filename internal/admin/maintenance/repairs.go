@@ -15,6 +15,9 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
+// unitLimit bounds the start of a daemon, which may wait for quorum and for fencing. Our choice.
+const unitLimit = 30 * time.Minute
+
 // These operations must be sent to the node that they name.
 var (
 	JoinFenceDomain = rpc.Operation[Repair, rpc.None]{
@@ -24,6 +27,18 @@ var (
 	RestartDaemons = rpc.Operation[Repair, rpc.None]{
 		Name: "node.restart-daemons", Permission: access.RunNodes, Limit: time.Minute,
 		Summary: "Begin to restart the daemons of a node. Its services keep running.",
+	}
+	StartRGManager = rpc.Operation[Repair, rpc.None]{
+		Name: "node.start-rgmanager", Permission: access.RunNodes, Limit: unitLimit,
+		Summary: "Start rgmanager on a node.",
+	}
+	RestartFenced = rpc.Operation[Repair, rpc.None]{
+		Name: "node.restart-fenced", Permission: access.RunNodes, Limit: unitLimit,
+		Summary: "Restart fenced on a node. If it does not come back, the node is fenced.",
+	}
+	RestartQdiskd = rpc.Operation[Repair, rpc.None]{
+		Name: "node.restart-qdiskd", Permission: access.RunNodes, Limit: unitLimit,
+		Summary: "Restart qdiskd on a node. The quorum disk does not vote there meanwhile.",
 	}
 	RestoreFile = rpc.Operation[Repair, rpc.None]{
 		Name: "node.restore-file", Permission: access.Configure, Limit: time.Minute,
@@ -55,17 +70,17 @@ func (h Handlers) checkLocal(ctx context.Context, name string) error {
 	return err
 }
 
-// startUnit starts a unit of systemd on a node, which must be this one.
-func (h Handlers) startUnit(ctx context.Context, node string, args ...string) error {
+// systemctl runs that command on a node, which must be this one.
+func (h Handlers) systemctl(ctx context.Context, node string, args ...string) error {
 	if err := h.checkLocal(ctx, node); err != nil {
 		return err
 	}
-	return systemd.Ctl{Runner: h.Node.Env.Runner}.Run(ctx, append([]string{"--no-ask-password", "start"}, args...)...)
+	return systemd.Ctl{Runner: h.Node.Env.Runner}.Run(ctx, append([]string{"--no-ask-password"}, args...)...)
 }
 
 // JoinFenceDomain does nothing if fenced has joined already.
 func (h Handlers) JoinFenceDomain(ctx context.Context, in Repair) (none rpc.None, err error) {
-	if err := h.startUnit(ctx, in.Node, "haobox-fenced.service"); err != nil {
+	if err := h.systemctl(ctx, in.Node, "start", "haobox-fenced.service"); err != nil {
 		return none, err
 	}
 	return none, h.daemons().WithLimit(JoinFenceDomain.Limit).JoinFenceDomain(ctx)
@@ -73,7 +88,15 @@ func (h Handlers) JoinFenceDomain(ctx context.Context, in Repair) (none rpc.None
 
 // RestartDaemons does not wait, because the unit also restarts this process.
 func (h Handlers) RestartDaemons(ctx context.Context, in Repair) (rpc.None, error) {
-	return rpc.None{}, h.startUnit(ctx, in.Node, "--no-block", "haobox-restart.service")
+	return rpc.None{}, h.systemctl(ctx, in.Node, "start", "--no-block", "haobox-restart.service")
+}
+
+// Daemon returns the handler that has systemd start or restart a daemon, and waits for that.
+func (h Handlers) Daemon(verb, name string) func(context.Context, Repair) (rpc.None, error) {
+	return func(ctx context.Context, in Repair) (rpc.None, error) {
+		rpc.Progress(ctx, "Waiting for "+name+" to "+verb+".")
+		return rpc.None{}, h.systemctl(ctx, in.Node, verb, "haobox-"+name+".service")
+	}
 }
 
 // RestoreFile asks first, and keeps the old file.

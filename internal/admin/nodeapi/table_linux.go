@@ -108,6 +108,9 @@ func Table(node operate.Local) rpc.Table {
 		maintenance.Unlock.Handle(upkeep.Unlock),
 		maintenance.JoinFenceDomain.Handle(upkeep.JoinFenceDomain),
 		maintenance.RestartDaemons.Handle(upkeep.RestartDaemons),
+		maintenance.StartRGManager.Handle(upkeep.Daemon("start", "rgmanager")),
+		maintenance.RestartFenced.Handle(upkeep.Daemon("restart", "fenced")),
+		maintenance.RestartQdiskd.Handle(upkeep.Daemon("restart", "qdiskd")),
 		maintenance.RestoreFile.Handle(upkeep.RestoreFile),
 
 		// Starting, stopping and removing nodes, and the key

@@ -45,8 +45,6 @@ type Status struct {
 	Disk *Disk `json:"disk,omitempty"`
 	// Events changes whenever the timeline may have news.
 	Events uint64 `json:"events"`
-	// Limited marks the status of a node with the ricci of RHEL 6, which gives no reasons.
-	Limited bool `json:"-"`
 }
 
 // Disk is the quorum disk. Online means that it votes for the node that answered.

@@ -4,19 +4,16 @@ package luci
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/internal/util/access"
-	"github.com/haobox/haobox/internal/util/parallel"
 	release "github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -100,37 +97,6 @@ func (r clusterAnswers) listClusters(in webapi.Search) (all []webapi.ClusterSumm
 }
 
 func (r clusterAnswers) getTimeline(none) ([]status.Mark, error) { return r.scope.marks() }
-
-func (r clusterAnswers) getLogs(in webapi.LogQuery) (out webapi.Logs, err error) {
-	if in.Minutes < 0 || in.Minutes > 24*60 {
-		return out, invalid(errors.New("minutes must be from 1 to 1440"))
-	}
-	lines, missing := r.scope.logLines(time.Duration(cmp.Or(in.Minutes, 60))*time.Minute, in.Words, in.Node)
-	for _, l := range slices.Backward(lines) {
-		out.Lines = append(out.Lines, webapi.LogLine{Time: l.Time, Node: l.Node, Program: l.Program, Text: l.Text})
-	}
-	out.Notices = apiNotices(missing)
-	return out, nil
-}
-
-func (r clusterAnswers) getDoctor(none) ([]webapi.Examination, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), doctorLimit)
-	defer cancel()
-	all := make([]webapi.Examination, len(r.scope.state.peers))
-	parallel.Run(len(all), func(i int) error {
-		p := r.scope.state.peers[i]
-		err := p.reachable()
-		if err == nil {
-			all[i].Findings, err = p.client.Doctor(ctx)
-		}
-		all[i].Node = p.Name
-		if err != nil {
-			all[i].Error = sentence(err)
-		}
-		return nil
-	})
-	return all, nil
-}
 
 func (r clusterAnswers) listTasks(none) (all []webapi.Task, err error) {
 	for _, t := range r.scope.state.tasks {

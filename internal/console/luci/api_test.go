@@ -313,10 +313,10 @@ func TestAPI_Operates(t *testing.T) {
 	})
 	p.gets(200, "POST c/service.move", `{"service":"web","node":"n2"}`, `"changed":false`)
 	p.gets(200, "GET c/incidents", "")
-	p.gets(428, "POST c/nodes/action", `{"action":"stop","nodes":["n2"]}`, "stays out after a boot")
+	p.gets(428, "POST c/node.stop", `{"node":"n2"}`, "stays out after a boot")
 	p.gets(400, "POST c/service.stop?confirm=true", `{"service":"web"}`, "no parameter")
 	p.gets(404, "POST c/service.melt", `{"service":"web"}`, "no operation")
-	p.gets(400, "POST c/secrets", `{"name":"a"}`, "value is missing")
+	p.gets(400, "POST c/pending", `{}`, "xml is missing")
 	p.gets(404, "POST /nowhere", `{"a":1}`)
 
 	// A file with masks keeps its secrets, also where they have moved. A mask without a tag is refused.

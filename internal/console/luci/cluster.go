@@ -150,7 +150,7 @@ func (s *fleet) open(name string) *cluster {
 		c.update(func() {
 			c.watchNodes()
 			for _, t := range c.record.Tasks {
-				s.workers.Go(func() { c.follow(t) })
+				s.workers.Go(func() { c.resume(t) })
 			}
 		})
 		s.workers.Go(c.maintainConfig)

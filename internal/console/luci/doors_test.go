@@ -89,6 +89,7 @@ var situations = []struct {
 		{"secret.set", `{"name":"a/b","value":"x"}`, "", "", ""},
 		{"secret.remove", `{"name":"a/b"}`, "secret remove a/b", "", ""},
 		{"qdevice.remove", "", "qdevice remove", "", ""},
+		{"drill.stop", "", "", "stop-drill", ""},
 		{"operation.resume", "", "operation resume", "", "operation"},
 		{"operation.cancel", "", "operation cancel", "", "operation"},
 	}},
@@ -118,7 +119,7 @@ var whileStopped = []refused{
 }
 
 // neverRefuse are the changing operations that a healthy node takes in any state.
-var neverRefuse = []string{"operation.interrupt", "trust.sync", "cluster.start"}
+var neverRefuse = []string{"operation.interrupt", "trust.sync", "cluster.start", "report.make"}
 
 // unknownTarget returns a request for a service or a node that does not exist, if the operation acts on one.
 func unknownTarget(row rpc.Row) []refused {

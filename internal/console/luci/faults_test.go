@@ -213,15 +213,11 @@ func TestNoNodeAnswers(t *testing.T) {
 		sees("cannot contact any node", "Your changes are kept")
 }
 
+// TestOlderRelease: luci says why it cannot use a node that lacks the node API.
 func TestOlderRelease(t *testing.T) {
 	c := newConsole(t)
-	nodes := run(install(t, sample("c", "old1"), "old1"))
-	nodes[0].Age()
-	n := c.add(nodes)[0]
-	b := c.as(root).click("c", "Nodes").sees("Cluster Member", "older release")
-	b.editWeb(restarts, "3").click("Submit", "Review and Apply").
-		sees("needs a newer release", "cannot be applied").crawl()
-	n.has(t, "!max_restarts")
+	c.manageStopped(sample("c", "old1"), "old1")[0].Age()
+	c.as(root).open("/cluster/c/nodes/old1").awaits("needs a newer release")
 }
 
 // crawl opens every page that links lead to. load looks for secrets and markup.

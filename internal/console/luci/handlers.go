@@ -50,7 +50,7 @@ type buttonMaker struct{ *request }
 
 func (buttonMaker) of(r *request) buttonMaker { return buttonMaker{r} }
 
-// taskList starts, shows and dismisses the tasks of a cluster.
+// taskList shows and dismisses the tasks of a cluster.
 type taskList struct {
 	*request
 	buttons buttonMaker
@@ -77,11 +77,10 @@ type nodePages struct {
 	buttons buttonMaker
 	dialogs dialogMaker
 	changes configChanges
-	tasks   taskList
 }
 
 func (nodePages) of(r *request) nodePages {
-	return nodePages{r, as[buttonMaker](r), as[dialogMaker](r), as[configChanges](r), as[taskList](r)}
+	return nodePages{r, as[buttonMaker](r), as[dialogMaker](r), as[configChanges](r)}
 }
 
 // servicePages are the tabs Service Groups, Resources and Failover Domains.
@@ -136,13 +135,11 @@ func (maintenancePages) of(r *request) maintenancePages {
 type clusterAnswers struct {
 	*request
 	changes    configChanges
-	masks      masker
-	tasks      taskList
 	enrollment nodeEnrollment
 }
 
 func (clusterAnswers) of(r *request) clusterAnswers {
-	return clusterAnswers{r, as[configChanges](r), as[masker](r), as[taskList](r), as[nodeEnrollment](r)}
+	return clusterAnswers{r, as[configChanges](r), as[nodeEnrollment](r)}
 }
 
 // handler is a type H whose methods serve requests.

@@ -125,21 +125,19 @@ func (r nodePages) nodeAction() error {
 			func(n string) operate.NodeName { return operate.NodeName{Node: n} })
 	case "start-fenced":
 		return pressOnNodes(r.scope, maintenance.JoinFenceDomain, v, "starting fenced on", names, repairOf)
+	case "start-rgmanager":
+		return pressOnNodes(r.scope, maintenance.StartRGManager, v, "starting rgmanager on", names, repairOf)
+	case "restart-fenced":
+		return pressOnNodes(r.scope, maintenance.RestartFenced, v, "restarting fenced on", names, repairOf)
+	case "restart-qdiskd":
+		return pressOnNodes(r.scope, maintenance.RestartQdiskd, v, "restarting qdiskd on", names, repairOf)
 	case "restart-daemons":
 		return pressOnNodes(r.scope, maintenance.RestartDaemons, v, "restarting the daemons on", names, repairOf)
 	case "idle":
 		return pressOnNodes(r.scope, maintenance.Idle, v, "confirming", names,
 			func(n string) maintenance.IdleRequest { return maintenance.IdleRequest{Node: n, Checked: true} })
 	}
-	r.action = v.label + ": " + strings.Join(names, ", ")
-	if err := r.record(); err != nil {
-		return err
-	}
-	if err := errors.Join(
-		parallel.Run(len(names), func(i int) error { return r.startNodeTask(v, names[i]) })...); err != nil {
-		return err
-	}
-	return r.redirect(r.scope.back("nodes"))
+	return errNotFound
 }
 
 // startOrStop starts, stops, reboots or fences nodes, one after the other.
@@ -211,21 +209,6 @@ func (r nodePages) signsOfLife(names []string) (warnings []notice, err error) {
 	return warnings, err
 }
 
-func (r nodePages) startNodeTask(v nodeVerb, name string) error {
-	on, steps := r.scope.state.peer(name), make([]client.Step, 1)
-	switch v.name {
-	case "start-rgmanager":
-		steps[0] = client.StartDaemon("rgmanager")
-	case "restart-fenced", "restart-qdiskd":
-		steps[0] = client.RestartDaemon(strings.TrimPrefix(v.name, "restart-"))
-	}
-	if on == nil && r.scope.state.contact != nil {
-		return fmt.Errorf("%s: %w", name, errNotConnected)
-	}
-	return r.tasks.startTask(v.label+": "+name, on,
-		again{Path: "node-action", Query: []string{"do", v.name, "name", name}}, steps...)
-}
-
 // uptimeAndHost returns a node's uptime, as DD:HH:MM:SS, and its host.
 func (r nodePages) uptimeAndHost(name string) (uptime, host cell) {
 	p := r.scope.state.peer(name)
@@ -238,7 +221,7 @@ func (r nodePages) uptimeAndHost(name string) (uptime, host cell) {
 		s := max(0, int(r.s.now().Sub(p.status.Booted).Seconds()))
 		uptime.Text = fmt.Sprintf("%02d:%02d:%02d:%02d", s/86400, s/3600%24, s/60%60, s%60)
 	}
-	return uptime, cell{Text: p.Host, Note: "haobox " + cmp.Or(p.status.Release, "of an older release")}
+	return uptime, cell{Text: p.Host, Note: "haobox " + p.status.Release}
 }
 
 func (r nodePages) nodesPage() error {

@@ -42,7 +42,9 @@ var forwarded = map[string]string{
 	"GET resources": "config.get", "GET alerts": "config.get", "GET cluster.conf": "config.get",
 	"POST service-action": "service.move", "POST promote": "service.promote", "POST fence-check": "fence.check",
 	"disarm": "cluster.disarm", "POST arm": "cluster.arm", "POST unlock": "cluster.unlock",
-	"POST test-alerts": "alert.test", "POST new-key": "key.change",
+	"POST test-alerts": "alert.test",
+	"GET logs":         "logs.get", "GET doctor": "node.doctor", "secret": "secret.set",
+	"POST node-action": "node.stop", "POST new-key": "key.change",
 }
 
 func TestAPI_HasEachPage(t *testing.T) {

@@ -59,7 +59,7 @@ func TestOutput_WhoGetsIt(t *testing.T) {
 		for _, path := range []string{"status", "why?subject=web", "plan?event=disable+web"} {
 			p.gets(200, "GET c/cluster."+path, "", "503", user.want)
 		}
-		for _, path := range []string{"cluster.health", "logs", "timeline"} {
+		for _, path := range []string{"cluster.health", "logs.get", "logs.get?service=service:web", "node.timeline"} {
 			p.gets(200, "GET c/"+path, "", "!"+private)
 		}
 		p.gets(200, "GET c/service.list", "", user.want).gets(200, "GET c/service.show?service=web", "", user.want)

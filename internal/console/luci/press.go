@@ -103,7 +103,7 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 		r.s.await(r.Context(), j.ended, longWait-pageWait)
 	}
 	// A second try is patient, because the first may have ended with a question that came too late.
-	if !r.awaitJob(j, o.patient || r.FormValue("again") != "") {
+	if !r.awaitJob(j, pageWait, o.patient || r.FormValue("again") != "") {
 		return r.leavePage(o.again, o.tab)
 	}
 	err = j.collect()
@@ -143,9 +143,9 @@ func (r *clusterScope) leavePage(how *again, tab string) error {
 
 // awaitJob reports whether a job has ended while the user was waiting. Otherwise it detaches the job. Until the node
 // reports progress, it may still ask or refuse, so the brief wait begins only then.
-func (r *clusterScope) awaitJob(j *job, patient bool) bool {
+func (r *clusterScope) awaitJob(j *job, limit time.Duration, patient bool) bool {
 	r.leaveTurn()
-	limit, begun := pageWait, j.lines
+	begun := j.lines
 	if r.api != nil {
 		limit = longWait
 	}

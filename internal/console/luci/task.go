@@ -2,20 +2,16 @@ package luci
 
 import (
 	"cmp"
-	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
 )
 
-// task is a batch that a node works on. It survives a restart of luci and a reboot of
-// the node. One that has failed stays on the screen until somebody dismisses it, or tries again.
+// task is what pages show of a job, or of the setup of a node. One that has failed stays on the screen until somebody
+// dismisses it, or tries again.
 type task struct {
 	ID    string    `json:"id"`
 	Title string    `json:"title"`
@@ -55,32 +51,6 @@ const (
 	maxTasks  = 100
 )
 
-func (c *cluster) newTask(user, title string, steps []client.Step) task {
-	t := task{ID: rand.Text(), Title: title, User: user, Began: c.s.now()}
-	for _, s := range steps {
-		t.Steps = append(t.Steps, s.Text)
-	}
-	return t
-}
-
-// startTask hands steps to a node. The new task takes the place of the failed one that the user is trying again.
-func (r taskList) startTask(title string, p *peer, how again, steps ...client.Step) error {
-	t := r.scope.c.newTask(r.user.Name, title, steps)
-	t.Again = &how
-	end, err := r.scope.c.launch(r.Context(), t, p, steps)
-	if err != nil {
-		return err
-	}
-	r.api.noteTask(t.ID, end)
-	for _, old := range r.scope.state.tasks {
-		if old.ID == r.FormValue("again") && old.Error != "" && old.Again != nil && old.Again.Path == how.Path &&
-			r.tryAgainButton(old) != nil {
-			return r.scope.c.dropTask(old.ID)
-		}
-	}
-	return nil
-}
-
 // addTask drops the failed setup of a node if t is a new one.
 func (rec *record) addTask(t task) {
 	rec.Tasks = append(slices.DeleteFunc(rec.Tasks, func(old task) bool {
@@ -88,91 +58,13 @@ func (rec *record) addTask(t task) {
 	}), t)
 }
 
-// launch hands the steps of a task to a node, and follows them in the background. The channel gets the result of
-// follow.
-func (c *cluster) launch(ctx context.Context, t task, p *peer, steps []client.Step) (<-chan task, error) {
-	if p == nil {
-		return nil, errNoNode
-	}
-	if len(c.snapshot().tasks) >= maxTasks {
-		return nil, errTooManyTasks
-	}
-	batch, err := p.client.Start(ctx, steps...)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", t.Title, err)
-	}
-	t.Node, t.Batch = p.Name, batch
-	end := make(chan task, 1)
-	err = c.store(func(r *record) {
-		r.addTask(t)
-		c.s.workers.Go(func() { end <- c.follow(t) })
-	})
-	if err != nil {
-		err = fmt.Errorf("node %s is working on it, but luci cannot note that: %w; see the node's log", p.Name, err)
-	}
-	return end, err
-}
-
-// follow returns when the task has ended, or luci no longer follows it. The result has an Error unless it has worked.
-func (c *cluster) follow(t task) task {
+// resume takes over a task that an earlier luci has left.
+func (c *cluster) resume(t task) {
 	if t.isRunningSetup() {
-		return c.runSetup(t)
-	}
-	if t.Batch == 0 && t.Error == "" {
+		c.runSetup(t)
+	} else if t.Error == "" {
 		c.abandon(t)
-		return t
 	}
-	for pause := firstPoll; t.Error == ""; pause = min(pause*5/4, retryPause) {
-		if !c.s.await(c.ctx, nil, pause) {
-			t.Error = "The result is unknown: luci no longer follows the task."
-			return t
-		}
-		p := c.progress(t)
-		step := max(0, min(p.Step, len(t.Steps)-1))
-		if p.Done {
-			c.conclude(t, p)
-			c.s.audit(auditEntry{User: t.User, Cluster: c.name, Action: "Finished: " + t.Title}, p.Err)
-			if p.Err == nil {
-				c.s.warn("forget a task", c.dropTask(t.ID))
-				return t
-			}
-			t.Error = c.snapshot().conf.Redactor().Text(sentence(p.Err))
-		} else if step == t.Step {
-			continue
-		}
-		t.Step = step
-		c.s.warn("keep a task", c.store(func(r *record) {
-			if i := slices.IndexFunc(r.Tasks, func(o task) bool { return o.ID == t.ID }); i >= 0 {
-				r.Tasks[i] = t
-			}
-		}))
-	}
-	return t
-}
-
-// progress takes silence for "no news": the node may be rebooting.
-func (c *cluster) progress(t task) client.Progress {
-	lost := client.Progress{
-		Step: t.Step, Done: true,
-		Err: fmt.Errorf("the result is unknown: node %s has not reported it; see History and Logs", t.Node),
-	}
-	state := c.snapshot()
-	node := state.peer(t.Node)
-	if node == nil {
-		return lost
-	}
-	ctx, cancel := context.WithTimeout(c.ctx, askLimit)
-	defer cancel()
-	p, err := node.client.Progress(ctx, t.Batch)
-	switch {
-	case errors.Is(err, ricci.BatchUnknown), !p.Done && c.s.now().Sub(t.Began) > taskLimit:
-		return lost
-	case err != nil && t.Transaction != nil && state.status.Member && !state.member(t.Node):
-		return lost // The other members finish the change, and their history has the result.
-	case err != nil:
-		return client.Progress{Step: t.Step}
-	}
-	return p
 }
 
 func (c *cluster) dropTask(id string) error {

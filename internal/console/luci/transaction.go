@@ -12,7 +12,6 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -76,7 +75,7 @@ func contentSum(doc *xmldoc.Document) string {
 
 // conclude notes the end of a task. A change may be active although its task has failed: a new service has not
 // started, or the answer is lost. Its user must not be asked to apply it again.
-func (c *cluster) conclude(t task, end client.Progress) {
+func (c *cluster) conclude(t task, result error) {
 	if t.Transaction == nil {
 		return
 	}
@@ -84,7 +83,7 @@ func (c *cluster) conclude(t task, end client.Progress) {
 		t.Node = state.contact.Name
 	}
 	c.reload(t.Node)
-	applied := end.Err == nil || contentSum(c.snapshot().conf.Doc) == t.Transaction.Sum
+	applied := result == nil || contentSum(c.snapshot().conf.Doc) == t.Transaction.Sum
 	c.s.warn("note the end of a change", c.store(func(rec *record) {
 		rec.settle(t.User, t.Transaction.Changes, applied)
 	}))
@@ -101,7 +100,7 @@ func (c *cluster) abandon(t task) {
 			break
 		}
 	}
-	c.conclude(t, client.Progress{Err: errRestarted})
+	c.conclude(t, errRestarted)
 	c.finishTask(t, errRestarted)
 }
 
@@ -161,13 +160,13 @@ func (r configChanges) submit(s submission) (api.Change, error) {
 	j, err := c.startJob(t, func(ctx context.Context, j *job) (err error) {
 		change, err = operate.ApplyConfig.Run(ctx, c.endpoint(rpc.Spec(operate.ApplyConfig), s.node, in), in,
 			rpc.Dialog{User: t.User, Progress: func(line string) { j.progress(hide.Text(line)) }})
-		c.conclude(t, client.Progress{Err: err})
+		c.conclude(t, err)
 		return withoutSecretsOf(err, s.doc, s.next)
 	})
 	if err != nil {
 		return api.Change{}, err
 	}
-	if !r.scope.awaitJob(j, true) {
+	if !r.scope.awaitJob(j, s.wait, true) {
 		return api.Change{}, errStillRunning
 	}
 	if err := j.collect(); err != nil {

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -274,15 +273,6 @@ type Daemon struct {
 	Enabled bool `json:"enabled"`
 }
 
-// NodeAction does something with nodes.
-type NodeAction struct {
-	// Action is a verb of "haobox node". confirm gives your word that a node is off, and idle that it runs no
-	// services. A wrong word can destroy data.
-	Action string   `json:"action" form:"do" enum:"start,stop,reboot,standby,standby-off,fence,confirm,idle,start-rgmanager,start-fenced,restart-fenced,restart-qdiskd,restart-daemons"` //nolint:lll // A tag is one line.
-	Nodes  []string `json:"nodes" form:"name"`
-	Confirmation
-}
-
 // Task is something that a node works on, or has failed at. One that has succeeded is no longer listed.
 type Task struct {
 	ID    string    `json:"id"`
@@ -299,38 +289,6 @@ type Task struct {
 type TaskID struct {
 	ID string `json:"id" form:"task"`
 	Confirmation
-}
-
-// LogQuery selects lines of the nodes' logs.
-type LogQuery struct {
-	Search
-	// Node selects the lines of one node.
-	Node string `json:"node,omitempty"`
-	// Minutes is the age of the oldest line: 60 if it is missing, and a day at most.
-	Minutes int `json:"minutes,omitempty"`
-}
-
-// Logs are the lines of all nodes, oldest first.
-type Logs struct {
-	Lines []LogLine `json:"lines"`
-	// Notices say what is missing.
-	Notices []Notice `json:"notices,omitempty"`
-}
-
-// LogLine is a line that a cluster daemon has logged.
-type LogLine struct {
-	Time    time.Time `json:"time"`
-	Node    string    `json:"node"`
-	Program string    `json:"program"`
-	Text    string    `json:"text"`
-}
-
-// Examination is what "haobox doctor" finds on one node.
-type Examination struct {
-	Node     string           `json:"node"`
-	Findings []doctor.Finding `json:"findings,omitempty"`
-	// Error says why the node could not be examined.
-	Error string `json:"error,omitempty"`
 }
 
 // Trusts are all who have power over the nodes.
@@ -411,13 +369,6 @@ type Discard struct {
 	// ID is one change. Without it, all are dropped.
 	ID string `json:"id,omitempty" form:"change"`
 	Confirmation
-}
-
-// Secret is a named secret. No operation returns one.
-type Secret struct {
-	Name  string `json:"name" form:"name"`
-	Value string `json:"value" form:"value"`
-	Forcing
 }
 
 // NodeName names a node.

@@ -96,7 +96,7 @@ func TestClient_AbandonedQuestions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := c.Run(t.Context(), StartDaemon("rgmanager")); err != nil {
+	if err := c.Run(t.Context(), StopNode()); err != nil {
 		t.Errorf("the operator: %v", err)
 	}
 	if _, err := c.Daemons(t.Context()); err != nil {

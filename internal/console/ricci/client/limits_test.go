@@ -52,19 +52,16 @@ func TestClient_TooLarge(t *testing.T) {
 	}
 	config := func(c *Client) error { _, err := c.Config(t.Context()); return err }
 	status := func(c *Client) error { _, err := c.Status(t.Context()); return err }
-	old := xmldoc.NewElement("cluster")
-	old.Nodes = []xmldoc.Node{{Kind: xmldoc.KindOther, Raw: strings.Repeat("<service/>", 2000)}}
 	for name, tc := range map[string]struct {
 		answer ricci.Module
 		ask    func(*Client) error
 		lie    nodetest.Lie
 	}{
-		"bytes":            {holding(strings.Repeat(" ", maxAnswer+smallAnswer)), config, nil},
-		"attributes":       {holding("<a" + strings.Repeat(` a=""`, 250_000)), config, nil},
-		"lines":            {holding(strings.Repeat("\n", 250_000)), config, nil},
-		"a share":          {ask: status, lie: hasStatus(`{"services":[` + strings.Repeat("{},", 2000) + `{}]}`)},
-		"a reply":          {ask: status, lie: hasStatus(`{"node":"` + strings.Repeat("x", 2*maxAnswer) + `"}`)},
-		"the old document": {returns(ricci.XML("status", old)), status, nil},
+		"bytes":      {holding(strings.Repeat(" ", maxAnswer+smallAnswer)), config, nil},
+		"attributes": {holding("<a" + strings.Repeat(` a=""`, 250_000)), config, nil},
+		"lines":      {holding(strings.Repeat("\n", 250_000)), config, nil},
+		"a share":    {ask: status, lie: hasStatus(`{"services":[` + strings.Repeat("{},", 2000) + `{}]}`)},
+		"a reply":    {ask: status, lie: hasStatus(`{"node":"` + strings.Repeat("x", 2*maxAnswer) + `"}`)},
 	} {
 		c := scripted(t, func(*ricci.Request) ricci.Module { return tc.answer }, tc.lie)
 		c.Allowance = NewAllowance()
@@ -92,7 +89,11 @@ func TestClient_ShortErrors(t *testing.T) {
 		"in JSON":   scripted(t, nil, hasStatus(`{"ring":1`+strings.Repeat("0", len(long))+"}")),
 		"a refusal": scripted(t, nil, func(rpc.Request) *rpc.Reply { return new(rpc.Refuse(errors.New(long))) }),
 	} {
-		if _, err := c.Status(t.Context()); err == nil || len(err.Error()) > 4*maxText {
+		_, err := c.Status(t.Context())
+		if errors.Is(err, ErrUnsupported) { // It only speaks XML.
+			_, err = c.Daemons(t.Context())
+		}
+		if err == nil || len(err.Error()) > 4*maxText {
 			t.Errorf("%s: %.100v", name, err)
 		}
 	}

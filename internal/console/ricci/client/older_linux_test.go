@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/platform"
@@ -22,8 +21,6 @@ func TestClient_OlderNode(t *testing.T) {
 </clusternodes><fencedevices><fencedevice name="zvm" agent="fence_zvmip" ipaddr="127.0.0.1" disable_ssl="1"
  ipport="`+w.StartZVM("me:secret", "G2").Port+`" login="me" passwd="secret"/></fencedevices>
 <rm><service name="web"/></rm></cluster>`)
-	n.Join()
-	n.Run("haobox", "status", "--wait-for", "web=started")
 	n.Age()
 	own, _, err := transport.ServerTLS{}.Config(transport.Endpoint{})
 	if err != nil {
@@ -40,13 +37,8 @@ func TestClient_OlderNode(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	s, err := c.Status(t.Context())
-	if err != nil || !s.Limited || s.ConfigVersion != 4 || s.Services[0].Node != "n1" ||
-		s.Level != api.LevelBad || s.Problems[0].Text != "n2 is offline" {
-		t.Errorf("status: %+v, %v", s, err)
-	}
-	if _, err := c.Timeline(t.Context()); !errors.Is(err, ErrUnsupported) {
-		t.Errorf("timeline: %v", err)
+	if _, err := c.Status(t.Context()); !errors.Is(err, ErrUnsupported) {
+		t.Errorf("status: %v", err)
 	}
 	if rules, err := c.Rules(t.Context()); rules.Find("ip") == nil {
 		t.Errorf("no resource types: %v", err)

@@ -7,24 +7,8 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/rpc"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 )
-
-func daemonNamed(name string) ricci.Var {
-	return ricci.Elements("services", xmldoc.NewElement("service", "name", name))
-}
-
-// StartDaemon starts one of Client.Daemons.
-func StartDaemon(name string) Step {
-	return step("starting "+name, "service", "start", daemonNamed(name))
-}
-
-// RestartDaemon restarts one of Client.Daemons, or starts it.
-func RestartDaemon(name string) Step {
-	return step("restarting "+name, "service", "restart", daemonNamed(name))
-}
 
 // ResourceDefaults returns where the node's distribution keeps the files of servers.
 func (c *Client) ResourceDefaults(ctx context.Context) (d resource.Defaults, err error) {
