@@ -70,6 +70,9 @@ func (h Handlers) Get(ctx context.Context, in Request) (r Report, err error) {
 	// A console's user may see only the cluster's daemons, and cannot go to a stopped node to read its lines there.
 	console := rpc.OriginOf(ctx).Console != ""
 	if console {
+		if q.Since.IsZero() {
+			q.Since = began.Add(-time.Hour)
+		}
 		if began.Sub(q.Since) > consoleAge {
 			return r, errors.New("luci has only the lines of the last 24 hours; run this on a node for older ones")
 		}

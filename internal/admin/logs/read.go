@@ -123,8 +123,8 @@ type Line struct {
 
 // Query selects lines.
 type Query struct {
-	// Since and Until bound their times. Until is zero for no limit.
-	Since time.Time `json:"since"`
+	// Since and Until bound their times. Zero is no limit, but through luci Since is then an hour ago.
+	Since time.Time `json:"since,omitzero"`
 	Until time.Time `json:"until,omitzero"`
 	// Tags are programs, or the groups "cluster", "storage" and "cluster service manager". None means all.
 	Tags []string `json:"tags,omitempty"`

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/webapi"
@@ -95,8 +94,6 @@ func (r clusterAnswers) listClusters(in webapi.Search) (all []webapi.ClusterSumm
 	}
 	return all, nil
 }
-
-func (r clusterAnswers) getTimeline(none) ([]status.Mark, error) { return r.scope.marks() }
 
 func (r clusterAnswers) listTasks(none) (all []webapi.Task, err error) {
 	for _, t := range r.scope.state.tasks {

@@ -72,24 +72,22 @@ var situations = []struct {
 		{"fence.set", `{"name":"nosuch","unset":["a"]}`, "", "", "nosuch"},
 		{"fence.trust", noSuch, "fence trust nosuch", "", "nosuch"},
 		{"fence.remove", noSuch, "fence remove nosuch", "", "nosuch"},
-		{"node.idle", onN1, "node idle n1", pressN1 + "idle", "knows what it runs"},
+		{"node.idle", onN1, "idle n1", pressN1 + "idle", "knows what it runs"},
 		{"cluster.disarm", `{"seconds":0}`, "", "", "at least"},
-		{"node.stop", onN1, "node stop n1", pressN1 + "stop", ""},
-		{"node.fence", onN1, "node fence n1", "", ""},
+		{"node.stop", onN1, "node stop n1", pressN1 + "stop", "no other node can run"},
+		{"node.fence", onN1, "node fence n1", "", "is this machine"},
 		{"node.remove", `{"node":"n2"}`, "node remove n2", "delete-nodes?name=n2", "n2 is removed"},
-		{"cluster.stop", "", "stop", "", ""},
-		{"cluster.start_alone", `{"off":["n9"]}`, "", "", ""},
-		{"cluster.destroy", "", "destroy", "", ""},
-		{"cluster.init", `{"cluster":"other"}`, "", "", ""},
-		{"node.join", `{"host":"n9"}`, "", "", ""},
-		{"node.invite", `{"valid_seconds":-1}`, "", "", ""},
-		{"key.change", "", "key", "new-key", ""},
-		{"trust.wipe", `{"cluster":"other"}`, "", "", ""},
-		{"trust.revoke", `{"ids":["?"]}`, "", "", ""},
-		{"secret.set", `{"name":"a/b","value":"x"}`, "", "", ""},
-		{"secret.remove", `{"name":"a/b"}`, "secret remove a/b", "", ""},
-		{"qdevice.remove", "", "qdevice remove", "", ""},
-		{"drill.stop", "", "", "stop-drill", ""},
+		{"cluster.stop", "", "stop", "", "services stop"},
+		{"cluster.start_alone", `{"off":["n9"]}`, "", "", "not a node"},
+		{"cluster.destroy", "", "destroy", "", "Destroy the cluster?"},
+		{"cluster.init", `{"cluster":"other"}`, "", "", "belongs to cluster c"},
+		{"node.join", `{"host":"n9"}`, "", "", "not a token"},
+		{"node.invite", `{"valid_seconds":-1}`, "", "", "negative"},
+		{"trust.wipe", `{"cluster":"c","node":"n1"}`, "", "", "is running"},
+		{"trust.revoke", `{"ids":["?"]}`, "", "", "too short"},
+		{"secret.set", `{"name":"a/b","value":"x"}`, "", "", "name of a secret"},
+		{"secret.remove", `{"name":"a/b"}`, "secret remove a/b", "", "name of a secret"},
+		{"drill.stop", "", "", "stop-drill", "no drill"},
 		{"operation.resume", "", "operation resume", "", "operation"},
 		{"operation.cancel", "", "operation cancel", "", "operation"},
 	}},
@@ -118,22 +116,30 @@ var whileStopped = []refused{
 	{"service.refresh-all", "", "service refresh", "", "running"},
 }
 
-// neverRefuse are the changing operations that a healthy node takes in any state.
-var neverRefuse = []string{"operation.interrupt", "trust.sync", "cluster.start", "report.make"}
+// withoutRefusal says why a changing operation has no refusal here.
+var withoutRefusal = map[string]string{
+	"operation.interrupt": "it does nothing if the call has ended",
+	"cluster.start":       "it starts what it can",
+	"qdevice.remove":      "it does nothing without a quorum device",
+	"trust.sync":          "it only merges records",
+	"trust.exchange":      "it only merges records",
+	"report.make":         "it refuses only during another report",
+	"key.change":          "without corosync, only root may use it",
+}
 
 // unknownTarget returns a request for a service or a node that does not exist, if the operation acts on one.
 func unknownTarget(row rpc.Row) []refused {
 	for _, key := range []string{"service", "node"} {
 		input := `{"` + key + `":"nosuch"}`
-		if !row.RootOnly() && row.Target([]byte(input)) == "nosuch" && !slices.Contains(takeNewNames, row.Name) {
+		if !row.RootOnly() && row.Target([]byte(input)) == "nosuch" && !slices.Contains(takeAnyName, row.Name) {
 			return []refused{{operation: row.Name, input: input}}
 		}
 	}
 	return nil
 }
 
-// takeNewNames are the operations whose target need not exist.
-var takeNewNames = []string{"service.add", "node.invite", "node.join", "trust.wipe"}
+// takeAnyName are the operations whose target need not exist.
+var takeAnyName = []string{"service.add", "node.invite", "node.join", "trust.wipe", "service.propose-check"}
 
 func TestDoors_HasEachOperation(t *testing.T) {
 	t.Parallel()
@@ -149,7 +155,7 @@ func TestDoors_HasEachOperation(t *testing.T) {
 			t.Errorf("a viewer may call %s, which changes something", row.Name)
 		}
 		listed := slices.ContainsFunc(all, func(x refused) bool { return x.operation == row.Name })
-		if !listed && unknownTarget(row) == nil && !slices.Contains(neverRefuse, row.Name) {
+		if !listed && unknownTarget(row) == nil && withoutRefusal[row.Name] == "" {
 			t.Errorf("%s has no refusal; add one to situations", row.Name)
 		}
 	}
@@ -217,7 +223,6 @@ func (d doors) verdict(door rpc.Endpoint, operation, input string) rpc.Error {
 // try sends a request through each door, and compares the verdicts with that of the node's socket.
 func (d doors) try(situation string, x refused) {
 	want := d.verdict(d.socket, x.operation, x.input)
-	d.t.Logf("TMP %s %s: %s", x.operation, x.input, want.Text)
 	fail := func(door string, got any) {
 		d.t.Errorf("%s, %s %s: %s says\n%+v\nwant\n%+v", situation, x.operation, x.input, door, got, want)
 	}
@@ -226,7 +231,11 @@ func (d doors) try(situation string, x refused) {
 		return
 	}
 	compare := func(name string, door rpc.Endpoint) {
-		if got := d.verdict(door, x.operation, x.input); !reflect.DeepEqual(got, want) {
+		got := d.verdict(door, x.operation, x.input)
+		if got.Text == config.WithoutPasswords(want.Text) { // luci masks the word after "secret.set:".
+			got.Text = want.Text
+		}
+		if !reflect.DeepEqual(got, want) {
 			fail(name, got)
 		}
 	}
@@ -234,7 +243,7 @@ func (d doors) try(situation string, x refused) {
 	for name, door := range d.consoles {
 		compare(name, door)
 	}
-	texts := []string{want.Text}
+	texts := strings.Split(want.Text, "\n")
 	if q := want.Question; q != nil {
 		texts = append(slices.Clone(q.Plan), q.Text)
 	}

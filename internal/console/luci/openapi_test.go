@@ -44,7 +44,7 @@ var forwarded = map[string]string{
 	"disarm": "cluster.disarm", "POST arm": "cluster.arm", "POST unlock": "cluster.unlock",
 	"POST test-alerts": "alert.test",
 	"GET logs":         "logs.get", "GET doctor": "node.doctor", "secret": "secret.set",
-	"POST node-action": "node.stop", "POST new-key": "key.change",
+	"POST node-action": "node.stop", "GET timeline": "node.timeline", "POST new-key": "key.change",
 }
 
 func TestAPI_HasEachPage(t *testing.T) {

@@ -47,8 +47,6 @@ func operations() []operation {
 
 		typed("listIncidents", get+"/incidents", "List the problems grouped by their causes, the worst first.",
 			clusterAnswers.listIncidents, shown+"{$}"),
-		typed("getTimeline", get+"/timeline", "List the latest events, oldest first.",
-			clusterAnswers.getTimeline, shown+"timeline"),
 		typed("listTasks", get+"/tasks", "List the tasks that run or have failed.",
 			clusterAnswers.listTasks, shown+"{$}"),
 		action[webapi.TaskID]("dismissTask", post+"/tasks/dismiss", "Dismiss a task that has failed.", sent+"dismiss"),
