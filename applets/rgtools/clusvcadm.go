@@ -175,7 +175,7 @@ func (t *clusvcadmCmd) request() error {
 	st, err := t.client(statusLimit).Status(t.ctx)
 	if err != nil {
 		r.Service = new(api.Status).FullName(r.Service)
-		fmt.Fprintln(t.out, r.Attempt()+"Could not connect to resource group manager")
+		fmt.Fprintln(t.out, attempt(r)+"Could not connect to resource group manager")
 		return t.failWithCause(err)
 	}
 	in, err := r.Resolve(st)
@@ -190,7 +190,7 @@ func (t *clusvcadmCmd) request() error {
 		return exit.With(clusvcadmExitError)
 	}
 	t.warnOfOthers(in, r.Node)
-	io.WriteString(t.out, r.Attempt())
+	io.WriteString(t.out, attempt(r))
 	in.ByDomain, in.Force, in.Lenient = t.byDomain, t.force, true
 	a, err := t.client(requestLimit).Request(t.ctx, in)
 	if err != nil {
@@ -219,9 +219,9 @@ func (t *clusvcadmCmd) warnOfOthers(in api.Request, node string) {
 // report prints rgmanager's answer and turns it into an exit status.
 func (t *clusvcadmCmd) report(st *api.Status, in api.Request, a api.Answer) error {
 	fmt.Fprintln(t.out, a.Code)
-	reason := operate.Reason(a, st)
-	if operate.RefusedByLock(a, st) {
-		reason = "clusvcadm: " + reason
+	reason := a.Reason
+	if a.Code == api.ResultAgain && st.Locked {
+		reason = "clusvcadm: services are locked; clusvcadm -u unlocks them"
 	}
 	if reason != "" {
 		fmt.Fprintln(t.env.Stderr, reason) // scripts read the other lines
@@ -240,4 +240,22 @@ func (t *clusvcadmCmd) report(st *api.Status, in api.Request, a api.Answer) erro
 		fmt.Fprintf(t.out, "%s%s is now running on %s\n", warning, in.Service, st.NodeName(a.Owner))
 	}
 	return nil
+}
+
+// attempt says what is being tried. The result can follow on the same line.
+func attempt(r operate.ServiceRequest) string {
+	moves := r.Action == "relocate" || r.Action == "migrate"
+	doing := map[string]string{
+		"enable": "trying to enable", "disable": "disabling", "stop": "stopping", "restart": "trying to restart",
+		"freeze": "freezing", "unfreeze": "unfreezing", "convalesce": "convalescing",
+	}[r.Action]
+	switch {
+	case moves && r.Node != "":
+		return fmt.Sprintf("Trying to %s %s to %s...", r.Action, r.Service, r.Node)
+	case moves:
+		return fmt.Sprintf("Trying to %s %s...", r.Action, r.Service)
+	case r.Node != "":
+		return fmt.Sprintf("Member %s %s %s...", r.Node, doing, r.Service)
+	}
+	return fmt.Sprintf("Local machine %s %s...", doing, r.Service)
 }

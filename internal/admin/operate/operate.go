@@ -1,5 +1,5 @@
-// Package operate carries out operations on a running cluster. It implements the everyday commands of haobox, and the
-// requests of clusvcadm and luci.
+// Package operate has the general operations of the node API: the state of the cluster, its configuration, and the
+// proofs of fencing. Its type Local is the cluster on which the handlers of all other packages work.
 package operate
 
 import (
@@ -43,35 +43,4 @@ func (r *ServiceRequest) Resolve(status *api.Status) (api.Request, error) {
 	}
 	request.Target = node.ID
 	return request, nil
-}
-
-// Attempt says in the words of clusvcadm what is being tried. The result can follow on the same line.
-func (r ServiceRequest) Attempt() string {
-	moves := r.Action == "relocate" || r.Action == "migrate"
-	doing := map[string]string{
-		"enable": "trying to enable", "disable": "disabling", "stop": "stopping", "restart": "trying to restart",
-		"freeze": "freezing", "unfreeze": "unfreezing", "convalesce": "convalescing",
-	}[r.Action]
-	switch {
-	case moves && r.Node != "":
-		return fmt.Sprintf("Trying to %s %s to %s...", r.Action, r.Service, r.Node)
-	case moves:
-		return fmt.Sprintf("Trying to %s %s...", r.Action, r.Service)
-	case r.Node != "":
-		return fmt.Sprintf("Member %s %s %s...", r.Node, doing, r.Service)
-	}
-	return fmt.Sprintf("Local machine %s %s...", doing, r.Service)
-}
-
-// RefusedByLock reports whether a request has failed because the services are locked.
-func RefusedByLock(a api.Answer, before *api.Status) bool {
-	return a.Code == api.ResultAgain && before.Locked
-}
-
-// Reason explains an answer beyond its code, or returns "". before is the status from before the request.
-func Reason(a api.Answer, before *api.Status) string {
-	if RefusedByLock(a, before) {
-		return "services are locked; clusvcadm -u unlocks them"
-	}
-	return a.Reason
 }

@@ -94,12 +94,6 @@ func SetConfig(doc *xmldoc.Document, replaces int) Step {
 	return step("writing the configuration", "cluster", "set_cluster.conf", in...)
 }
 
-func service(name string) ricci.Var { return ricci.String("servicename", name) }
-func node(name string) ricci.Var    { return ricci.String("nodename", name) }
-
-// StartNode joins the cluster, now and at each boot.
-func StartNode() Step { return step("joining the cluster", "cluster", "start_node") }
-
 // StopNode leaves the cluster, and stays out of it after a boot.
 func StopNode() Step { return step("leaving the cluster", "cluster", "stop_node") }
 
