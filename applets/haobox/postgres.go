@@ -11,10 +11,10 @@ func (pc postgresCommands) postgres() *cli.Command {
 		Name: "postgres", Usage: "configure, rebuild, restore and upgrade a replicated PostgreSQL",
 		Subcommands: []*cli.Command{
 			// Sorted by name.
-			pc.postgresHBA(),
-			pc.postgresRebuild(),
+			pc.remote(pc.postgresHBA()),
+			pc.remote(pc.postgresRebuild()),
 			pc.postgresRestore(),
-			pc.postgresSet(),
+			pc.remote(pc.postgresSet()),
 			pc.postgresUpgrade(),
 		},
 	}

@@ -1,8 +1,6 @@
 package haobox
 
 import (
-	"path"
-
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/internal/admin/service"
@@ -14,7 +12,7 @@ func (pc postgresCommands) postgresRestore() *cli.Command {
 		Name: "restore", Usage: "put the database back to an earlier state, from a backup", ArgsUsage: "SERVICE",
 		Description: "It recovers the backup on this node, beside the running database. Then it shows what is\n" +
 			"lost, asks, and makes the recovered data the primary. The present data are kept.\n" +
-			"After a failure, run it again.",
+			`If it stops halfway, "haobox operation resume" continues it.`,
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "to", Usage: "the `TARGET`: a time, an LSN, the name of a restore point, or latest"},
 			&cli.StringFlag{Name: "command", DefaultText: "clone_command",
@@ -23,23 +21,14 @@ func (pc postgresCommands) postgresRestore() *cli.Command {
 			&cli.Uint64Flag{Name: "timeline", DefaultText: "that of the present data",
 				Usage: "the `NUMBER` of the timeline that has the target"},
 		}, serviceFlags("")...),
-		Action: pc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
-			q := service.RestoreRequest{
-				To: c.String("to"), Timeline: c.Uint64("timeline"), Command: c.String("command"),
-			}
-			switch {
-			case pc.server.cluster != nil:
-				return usage(c, "a restore works only on a node")
-			case q.To == "":
-				return usage(c, "--to needs a time, an LSN, the name of a restore point, or latest")
-			case c.IsSet("from") && c.IsSet("command"):
-				return usage(c, "give either --from or --command")
-			case c.IsSet("from") && !path.IsAbs(c.String("from")):
+		Action: action(1, 1, func(c *cli.Context) error {
+			if c.IsSet("from") && c.String("from") == "" {
 				return usage(c, "--from needs a folder that begins with /")
-			case c.IsSet("from"):
-				q.Folder = path.Clean(c.String("from"))
 			}
-			return pc.serviceResult(c)(o.RestorePostgres(c.Context, pc.env, c.Args().First(), q))
+			return pc.serviceResult(c)(callLong(c, pc.connection, service.PostgresRestore, service.RestoreRequest{
+				Name: serviceName(c), To: c.String("to"), Timeline: c.Uint64("timeline"), Folder: c.String("from"),
+				Command: c.String("command"), Waiting: waiting(c),
+			}))
 		}),
 	}
 }

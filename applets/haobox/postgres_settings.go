@@ -14,7 +14,7 @@ import (
 // sharedFlags returns the options of a command that changes what the copies of a database share.
 func sharedFlags(more ...cli.Flag) []cli.Flag {
 	return append(more, checkFlag(), jsonFlag(),
-		&cli.DurationFlag{Name: "wait", Value: service.DefaultWait, Usage: "how long the copies may take"},
+		serviceWait(service.DefaultWait, "the copies"),
 		&cli.BoolFlag{Name: "force", Usage: "change cluster.conf although a node finds a problem"})
 }
 
@@ -26,11 +26,14 @@ func (pc postgresCommands) postgresSet() *cli.Command {
 			"SETTING= removes one, so that postgresql.conf counts again. All nodes try the values first.\n" +
 			"Nothing is restarted; it says where a restart is pending.",
 		Flags: sharedFlags(),
-		Action: pc.withOperator(1, -1, func(c *cli.Context, o service.Operator) error {
+		Action: action(1, -1, func(c *cli.Context) error {
 			if c.NArg() > 1 {
-				return pc.sharedResult(c)(o.SetShared(c.Context, c.Args().First(), c.Args().Tail()))
+				return pc.sharedResult(c)(call(c, pc.connection, service.PostgresSet, service.SettingsChange{
+					Name: serviceName(c), Settings: c.Args().Tail(),
+					ChangeOptions: changeOptions(c), Waiting: waiting(c),
+				}))
 			}
-			list, err := o.ListShared(c.Context, c.Args().First())
+			list, err := call(c, pc.connection, service.PostgresShow, serviceName(c))
 			if err != nil {
 				return err
 			}
@@ -55,11 +58,14 @@ func (pc postgresCommands) postgresHBA() *cli.Command {
 		Description: "Example: haobox postgres hba db --add 'host shop shop 10.0.0.0/24 scram-sha-256'\n\n" +
 			"The lines come after each node's own, and the first line that matches counts. All nodes try them first.",
 		Flags: sharedFlags(collect("add", "append this line", &add), collect("remove", "remove this line", &remove)),
-		Action: pc.withOperator(1, 1, func(c *cli.Context, o service.Operator) error {
+		Action: action(1, 1, func(c *cli.Context) error {
 			if len(add)+len(remove) > 0 {
-				return pc.sharedResult(c)(o.ChangeRules(c.Context, c.Args().First(), add, remove))
+				return pc.sharedResult(c)(call(c, pc.connection, service.PostgresHBA, service.RulesChange{
+					Name: serviceName(c), Add: add, Remove: remove,
+					ChangeOptions: changeOptions(c), Waiting: waiting(c),
+				}))
 			}
-			list, err := o.ListShared(c.Context, c.Args().First())
+			list, err := call(c, pc.connection, service.PostgresShow, serviceName(c))
 			if err != nil {
 				return err
 			}

@@ -13,11 +13,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/console/remote"
-	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // machineFreeCommands have nothing to do with a real cluster, so HAOBOX_SERVER does not hinder them.
@@ -140,16 +138,6 @@ func (cn connection) readOption(file string) ([]byte, error) {
 	}
 	text, err := cn.env.FS.ReadFile(file)
 	return append([]byte{}, text...), err
-}
-
-// withOperator returns an action that has between least and most operands, and works on this node's services.
-func (cn connection) withOperator(least, most int, do func(*cli.Context, service.Operator) error) cli.ActionFunc {
-	return action(least, most, func(c *cli.Context) error {
-		o := service.NewOperator(c.Context, cn.local(), changeOptions(c), waiting(c))
-		o.Options.By, o.Options.Progress, o.Progress = cn.requester(), cn.progress, cn.progress
-		o.Confirm = func(text string, plan ...string) error { return cn.ask(c, rpc.Question{Text: text, Plan: plan}) }
-		return do(c, o)
-	})
 }
 
 // applyOptions say who changes the configuration with this command.

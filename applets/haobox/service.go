@@ -48,8 +48,10 @@ func (sc serviceCommands) service() *cli.Command {
 			},
 			{
 				Name: "restart", Usage: "stop a service, and start it again", ArgsUsage: "NAME",
-				Flags:  serviceFlags("stop it without checking that it can start again"),
-				Action: sc.act(service.Restart),
+				Flags: serviceFlags("stop it without checking that it can start again"),
+				Action: action(1, 1, func(c *cli.Context) error { // That of a database's copies is a long operation.
+					return sc.serviceResult(c)(callLong(c, sc.connection, service.Restart, serviceRequest(c)))
+				}),
 			},
 			{
 				Name: "move", Usage: "move a service to a node, or to the best other one", ArgsUsage: "NAME [NODE]",
@@ -93,18 +95,20 @@ func (sc serviceCommands) place(op rpc.Operation[service.Placement, service.Resu
 	})
 }
 
+// serviceWait returns --wait. what completes "how long ... may take".
+func serviceWait(preset time.Duration, what string) cli.Flag {
+	return &cli.DurationFlag{Name: "wait", Value: preset, Usage: "how long " + what + " may take",
+		Action: func(c *cli.Context, limit time.Duration) error {
+			if limit <= 0 {
+				return usage(c, "--wait needs a time, such as 90s")
+			}
+			return nil
+		}}
+}
+
 // serviceFlags returns the options of a command that acts on a service. force describes --force, if it has that.
 func serviceFlags(force string) []cli.Flag {
-	flags := []cli.Flag{
-		&cli.DurationFlag{Name: "wait", Value: service.DefaultWait, Usage: "how long a start or a stop may take",
-			Action: func(c *cli.Context, limit time.Duration) error {
-				if limit <= 0 {
-					return usage(c, "--wait needs a time, such as 90s")
-				}
-				return nil
-			}},
-		yesFlag(), jsonFlag(),
-	}
+	flags := []cli.Flag{serviceWait(service.DefaultWait, "a start or a stop"), yesFlag(), jsonFlag()}
 	if force != "" {
 		flags = append(flags, &cli.BoolFlag{Name: "force", Usage: force})
 	}

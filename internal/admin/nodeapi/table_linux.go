@@ -174,6 +174,12 @@ func Table(node operate.Local) rpc.Table {
 		drill.Stop.Handle(drills.Stop),
 		drill.Forget.Handle(drills.Forget),
 		drill.Kill.Handle(drills.Kill),
+		service.PostgresShow.Handle(services.PostgresShow),
+		service.PostgresSet.Handle(services.PostgresSet),
+		service.PostgresHBA.Handle(services.PostgresHBA),
+		service.PostgresRebuild.Handle(services.PostgresRebuild),
+		service.PostgresRestore.Handle(services.PostgresRestore),
+		service.PostgresUpgrade.Handle(services.PostgresUpgrade),
 
 		// A member's part in a change of the configuration
 		rollout.LeadChange.Handle(node.Lead),
@@ -202,6 +208,6 @@ func Runner(node operate.Local) runner.Member {
 		rekey.Changing,
 
 		// Drills and PostgreSQL
-		drill.Kind,
+		drill.Kind, service.RestoreKind, service.UpgradeKind, service.RestartKind,
 	}}
 }

@@ -515,6 +515,11 @@ func (o Operator) restartNow(ctx context.Context, name string) (Result, error) {
 	if st.Copies(s.Name) != nil {
 		return o.restartCopies(ctx, st, s.Name)
 	}
+	return o.restartOne(ctx, s)
+}
+
+// restartOne restarts a service without copies, or one copy.
+func (o Operator) restartOne(ctx context.Context, s *api.Service) (Result, error) {
 	o.Progress(fmt.Sprintf("restarting %s on %s", shortName(s.Name), s.OwnerName))
 	if err := o.request(ctx, api.Request{Service: s.Name, Action: "restart", Force: o.Options.Force}); err != nil {
 		return Result{}, err

@@ -56,7 +56,7 @@ func (o Operator) startCopies(ctx context.Context, st *api.Status, id, node stri
 // restartCopies restarts one copy after the other, and the promoted ones last.
 func (o Operator) restartCopies(ctx context.Context, st *api.Status, id string) (Result, error) {
 	if role := primaryService(st, id); role != nil && role.Up() {
-		if err := (rollingRestart{o, id, role.Name}).run(ctx); err != nil {
+		if err := o.restartRolling(ctx, id, role.Name); err != nil {
 			return Result{}, err
 		}
 		return o.proveRunning(ctx, id, 0, true)

@@ -13,3 +13,5 @@ import (
 func (Operator) AddPostgres(context.Context, platform.Env, string, string, *Spec) (Result, error) {
 	return Result{}, errors.New("--postgres works only on the node that runs the server")
 }
+
+func (Operator) restartRolling(context.Context, string, string) error { return errors.ErrUnsupported }

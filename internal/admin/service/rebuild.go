@@ -25,12 +25,6 @@ const (
 	takeBackLimit = 10 * time.Second
 )
 
-// Attributes reads and sets node attributes, as api.Client does.
-type Attributes interface {
-	Attributes(ctx context.Context) ([]api.Attribute, error)
-	SetAttribute(ctx context.Context, s api.SetAttribute) (api.Answer, error)
-}
-
 // replicated is a service that promotes a resource of the type postgres.
 type replicated struct {
 	// role and copies are the full names of the two services.
@@ -63,22 +57,24 @@ func (o Operator) findReplicated(ctx context.Context, name string) (replicated, 
 type rebuilding struct {
 	Operator
 	replicated
-	attributes Attributes
+	attributes api.Client
 	node       string
 }
 
 func (r rebuilding) id() string { return resource.CopyName(r.copies, r.node) }
 
-// RebuildPostgres asks, and has the data of a standby replaced. It returns when that streams from the primary.
-func (o Operator) RebuildPostgres(ctx context.Context, attributes Attributes, name, node string) (Result, error) {
-	db, err := o.findReplicated(ctx, name)
+// PostgresRebuild asks, and has the data of a standby replaced. It returns when that streams from the primary.
+func (h Handlers) PostgresRebuild(ctx context.Context, in RebuildRequest) (Result, error) {
+	o := h.operator(ctx, Request{})
+	o.Wait = in.Limit(ctx, h.Node, RebuildWait)
+	db, err := o.findReplicated(ctx, in.Service)
 	if err != nil {
 		return Result{}, err
 	}
-	r := rebuilding{o, db, attributes, node}
+	r := rebuilding{o, db, api.NewClient(h.Node.Env.FS), in.Node}
 	st, role, err := r.examine(ctx)
 	if err == nil {
-		err = o.checkHost(ctx, st, db.copies, node)
+		err = o.checkHost(ctx, st, db.copies, in.Node)
 	}
 	if err == nil {
 		err = o.Confirm(r.question(st, role))
@@ -145,7 +141,7 @@ func streams(role *api.Service, node string) bool {
 
 // run makes the request, and leaves none behind.
 func (r rebuilding) run(ctx context.Context) error {
-	_, _, err := r.examine(ctx) // The question may have been open for long.
+	_, _, err := r.examine(ctx)
 	if err != nil {
 		return err
 	}

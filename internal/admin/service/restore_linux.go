@@ -3,203 +3,251 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"slices"
-	"syscall"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/postgres"
-	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/proc"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// restoration is one call of RestorePostgres.
+// restoration is the recorded state of a restore.
 type restoration struct {
-	Operator
-	*postgres.Restore
-	// role is the service with <promote>, and copies the one with the servers. node is this node.
-	role, copies, node string
+	downtime
+	Files postgres.RestoreState `json:"files"`
+	// Agreed says that the person accepts the loss. Without it, the operation ends after the recovery.
+	Agreed bool `json:"agreed,omitempty"`
+	// Primary is the node that was promoted last before the stop, and Stopped is the time of that stop.
+	Primary string    `json:"primary,omitempty"`
+	Stopped time.Time `json:"stopped,omitzero"`
+
+	// request is not recorded, because its command may contain a password. It is nil for a later leader, and if the
+	// person has agreed to what an earlier operation has recovered.
+	request *postgres.RestoreRequest
+	// question is what the recovery leads to.
+	question rpc.Question
 }
 
-// RestorePostgres recovers a backup on this node while the service goes on. Then it asks, and makes that the primary.
-// It returns when the standbys follow and the archive works. After a failure, the same call goes on.
-func (o Operator) RestorePostgres(
-	ctx context.Context, env platform.Env, name string, q RestoreRequest,
-) (Result, error) {
-	r, err := o.newRestoration(ctx, env, name, q)
-	if err != nil {
-		return Result{}, err
-	}
-	unlock, err := lockRestore(env.FS, r.LockFile())
-	if err != nil {
-		return Result{}, err
-	}
-	defer unlock()
-	got, err := r.Recover(ctx)
-	if err != nil {
-		return Result{}, fmt.Errorf("%w; %s is as it was", err, shortName(r.role))
-	}
-	if got.Promoted {
-		o.Progress("an earlier call has restored " + shortName(r.role) + " to " + got.Fork + "; going on from there")
-		_, err = o.Start(ctx, r.role, "")
-	} else {
-		err = r.confirm(ctx, got)
-		if err == nil {
-			err = r.replace(ctx)
+// RestoreKind is the restore as a long operation. Until the data are exchanged, a failure starts the old ones again.
+var RestoreKind = runner.Kind[restoration]{
+	Policy: runner.Policy{
+		Name: "postgres-restore", Permission: PostgresRestore.Permission, OnLoss: runner.Fail, Pinned: true,
+	},
+	BeforeResume: func(ctx context.Context, node operate.Local, r *restoration) error { return r.askAgain(ctx, node) },
+	Plan: func(run *runner.Run, r *restoration) runner.Plan {
+		r.run = run
+		steps := []runner.Step{
+			{Name: "the recovery of the backup", Do: r.with(r.recover), Undo: r.with(abandon)},
+			r.stopStep(r.ownCopy(), r.with(r.noteStop)),
+			{Name: "the exchange of the data", NoReturn: true, Do: r.with(r.install)},
+			{Name: "the start of the recovered data", Do: r.with(r.promote)},
+			{Name: "the return of the standbys", Do: r.awaitStandbys, Check: r.with(r.finish)},
 		}
-	}
-	if err == nil {
-		err = r.awaitFollowers(ctx)
-	}
-	if err != nil {
-		return Result{}, err
-	}
-	result, err := o.proveRunning(ctx, r.role, 0, true)
-	if err == nil && result.Node == r.node {
-		err = r.AwaitArchive(ctx, o.Wait)
-	}
-	if err != nil {
-		return Result{}, err
-	}
-	o.Progress("take a new backup now")
-	return result, r.Finish()
+		if !r.Agreed {
+			steps = steps[:1]
+		}
+		return runner.Plan{Steps: steps}
+	},
 }
 
-func (o Operator) newRestoration(
-	ctx context.Context, env platform.Env, name string, q RestoreRequest,
-) (*restoration, error) {
-	target, err := postgres.ParseTarget(q.To, time.Local)
-	if err != nil {
-		return nil, err
+// PostgresRestore recovers a backup on this node while the service goes on. Then it asks, and makes that the primary.
+// Only the recovery can tell what is lost. So without an answer in advance, it is an operation of its own, and nobody
+// holds the lock while the person thinks.
+func (h Handlers) PostgresRestore(ctx context.Context, in RestoreRequest) (Result, error) {
+	target, err := postgres.ParseTarget(in.To, time.Local)
+	if err := cmp.Or(in.Check(), err); err != nil {
+		return Result{}, err
 	}
-	st, s, err := o.lookToAct(ctx, name, true)
+	q := postgres.RestoreRequest{Target: target, Timeline: in.Timeline, Command: in.Command}
+	if in.Folder != "" {
+		q.Folder = path.Clean(in.Folder)
+	}
+	answers, title := rpc.Relay(ctx).Answers, "the recovery of a backup of "
+	agreed := answers.Yes || len(answers.Confirmed) > 0
+	if agreed {
+		title = "the restore of "
+	}
+	r, err := RestoreKind.Start(ctx, h.Node, title+shortName(in.Service),
+		func(ctx context.Context, r *restoration) error {
+			if err := r.prepare(ctx, h, in); err != nil {
+				return err
+			}
+			r.Agreed = agreed
+			if len(answers.Confirmed) == 0 {
+				r.request = &q
+			} else if !slices.Contains(answers.Confirmed, r.Files.ID()) {
+				return errors.New("another restore has replaced the recovered data meanwhile; repeat this command")
+			}
+			return nil
+		})
+	if err == nil && !agreed {
+		err = rpc.Confirm(ctx, r.question)
+	}
+	return r.result, err
+}
+
+// prepare has the checks, and finds what the last restore has recovered on this node.
+func (r *restoration) prepare(ctx context.Context, h Handlers, in RestoreRequest) error {
+	o := h.operator(ctx, Request{Waiting: in.Waiting})
+	st, s, err := o.lookToAct(ctx, in.Service, true)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if s.Replication == nil {
-		return nil, notARole(st, s)
+		return notARole(st, s)
 	}
-	r := &restoration{Operator: o, role: s.Name}
-	if r.node, err = api.NewClient(env.FS).NodeName(ctx); err != nil {
-		return nil, err
-	}
-	conf, err := config.Load(env.FS, config.Path)
+	_, copies, err := findServer(ctx, h.Node, s.Name, s.Replication.Copies...)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var servers []*resource.Node
-	for _, top := range conf.Set(resource.Builtin().Clone()).Tree {
-		id := top.Resource.Rule.Type + ":" + top.Resource.Name()
+	r.procedure, r.Node = o.newProcedure(s.Name, copies), st.NodeName(st.Local)
+	if st.Service(r.ownCopy()) == nil {
+		return fmt.Errorf("%s has no copy on %s; run this on another node", shortName(copies), r.Node)
+	}
+	if _, last, err := RestoreKind.Last(h.Node.Env); err == nil && last.ownCopy() == r.ownCopy() {
+		r.Files = last.Files
+	}
+	return o.checkHost(ctx, st, s.ConfiguredName(), r.Node)
+}
+
+// findServer returns the one resource of the type postgres in the services that a role promotes, and its service.
+func findServer(
+	ctx context.Context, node operate.Local, role string, promoted ...string,
+) (server *resource.Resource, copies string, err error) {
+	doc, err := node.Config(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	count := 0
+	for _, top := range config.Decode(doc).Set(resource.Builtin().Clone()).Tree {
 		top.All(func(n *resource.Node) {
-			if n.Resource.Rule.Type == "postgres" && slices.Contains(s.Replication.Copies, id) {
-				servers, r.copies = append(servers, n), id
+			if n.Resource.Rule.Type == "postgres" && slices.Contains(promoted, top.ID()) {
+				server, copies, count = n.Resource, top.ID(), count+1
 			}
 		})
 	}
-	if len(servers) != 1 {
-		return nil, fmt.Errorf("%s promotes %d resources of the type postgres; a restore needs exactly one",
-			shortName(s.Name), len(servers))
+	if count != 1 {
+		err = fmt.Errorf("%s promotes %d resources of the type postgres; a restore needs exactly one",
+			shortName(role), count)
 	}
-	if err := o.checkHost(ctx, st, s.ConfiguredName(), r.node); err != nil {
+	return server, copies, err
+}
+
+func (r *restoration) open(ctx context.Context, node operate.Local) (*postgres.Restore, error) {
+	server, _, err := findServer(ctx, node, r.Role, r.Copies)
+	if err != nil {
 		return nil, err
 	}
-	if st.Service(resource.CopyName(r.copies, r.node)) == nil {
-		return nil, fmt.Errorf("%s has no copy on %s; run this on another node", shortName(r.copies), r.node)
-	}
-	server := servers[0].Resource
-	var params []agents.Param
-	for _, name := range []string{"data", "user", "password", "bindir", "config_file", "clone_command"} {
-		if v := server.Value(name); v != "" {
-			params = append(params, agents.Param{Name: name, Value: v})
+	params := paramsOf(server.Value, "data", "user", "password", "bindir", "config_file", "clone_command")
+	return postgres.NewRestore(node.Env, thisMachine(), server.Name(), params, postgres.RestoreRecord{
+		State: &r.Files, Save: func() error { return r.run.Save(ctx) },
+		Say: func(line string) { rpc.Progress(ctx, line) },
+	})
+}
+
+// with gives a step the files of this node.
+func (r *restoration) with(step func(context.Context, *postgres.Restore) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		files, err := r.open(ctx, r.run.Node)
+		if err != nil {
+			return err
 		}
+		return step(ctx, files)
 	}
-	m := agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: os.Geteuid() == 0}
-	r.Restore, err = postgres.NewRestore(env, m, server.Name(), params, postgres.RestoreRequest{
-		Target: target, Timeline: q.Timeline, Folder: q.Folder, Command: q.Command,
-	}, o.Progress)
-	return r, err
 }
 
-// lockRestore keeps a second command from the folder of the first.
-func lockRestore(files platform.FS, name string) (unlock func(), err error) {
-	if err := files.MkdirAll(path.Dir(name), 0o755); err != nil {
-		return nil, err
+func (r *restoration) recover(ctx context.Context, files *postgres.Restore) error {
+	if r.request == nil {
+		return files.CheckRecovered()
 	}
-	f, err := os.OpenFile(files.Path(name), os.O_WRONLY|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil, err
+	if err := files.Recover(ctx, *r.request); err != nil {
+		return cmp.Or(ctx.Err(), fmt.Errorf("%s; %s is as it was", config.WithoutPasswords(err.Error()), r.name()))
 	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return nil, errors.Join(errors.New("another restore is under way on this node; wait for its end"), f.Close())
-	}
-	return func() { _ = f.Close() }, nil // nothing was written
-}
-
-// confirm shows what is lost, and asks.
-func (r *restoration) confirm(ctx context.Context, got postgres.Restored) error {
 	last := "It has replayed no commit since the backup."
-	if !got.LastCommit.IsZero() {
-		last = "Its last commit is from " + got.LastCommit.Local().Format("2006-01-02 15:04:05.000 -0700") + "."
+	if !r.Files.LastCommit.IsZero() {
+		last = "Its last commit is from " + r.Files.LastCommit.Local().Format("2006-01-02 15:04:05.000 -0700") + "."
 	}
-	r.Progress(fmt.Sprintf("The recovery has reached its target, at %s. %s", got.Fork, last))
-	if !got.Installed {
-		r.Progress(r.Loss(ctx))
-	}
-	err := r.Confirm(fmt.Sprintf("Warning: every later commit of %s is lost to its clients, on all nodes. The "+
-		"present data of %s are kept under another name.\nStop %[1]s, and start it with the recovered data?",
-		shortName(r.role), r.node))
-	if err != nil && !got.Installed {
-		r.Progress("the recovered data stay in " + r.Folder() + " for the next call; remove them if there is none")
-	}
-	return err
-}
-
-// replace stops the service and this node's copy, and starts both with the recovered data.
-func (r *restoration) replace(ctx context.Context) error {
-	own := resource.CopyName(r.copies, r.node)
-	_, err := r.stop(ctx, r.role)
-	if err == nil {
-		_, err = r.stop(ctx, own)
-	}
-	if err == nil {
-		err = r.Install(ctx)
-	}
-	if err == nil {
-		r.Progress("starting the recovered data on " + r.node)
-		_, err = r.bringUp(ctx, own)
-	}
-	if err == nil {
-		err = r.promoteRestored(ctx)
-	}
-	if err != nil {
-		return fmt.Errorf("%w; %s may be stopped, and the same command goes on from here", err, shortName(r.role))
+	r.run.Sayf("The recovery has reached its target, at %s. %s", r.Files.Fork, last)
+	r.run.Sayf("%s", files.Loss(ctx))
+	r.question = rpc.Question{
+		ID: r.Files.ID(), Text: "Stop " + r.name() + ", and start it with the recovered data?",
+		Plan: []string{
+			"If you say no, the recovered data stay in " + files.Folder() + " until you use or remove them.",
+			fmt.Sprintf("Warning: every later commit of %s is lost to its clients, on all nodes. The present data "+
+				"of %s are kept under another name.", r.name(), r.Node),
+		},
 	}
 	return nil
 }
 
-// promoteRestored repeats the request while the cluster waits for the copies to say what they hold.
-func (r *restoration) promoteRestored(ctx context.Context) error {
-	for waited := range r.poll(ctx) {
-		a, err := r.promote(ctx, api.Promote{Service: r.role, Node: r.node, AcceptLoss: true, By: r.Options.By})
-		if err != nil {
-			return err
-		}
-		if a.Code != api.ResultAgain || waited >= r.Wait {
-			return PromoteError(a, shortName(r.role), r.node)
-		}
+func abandon(ctx context.Context, files *postgres.Restore) error { return files.Abandon(ctx) }
+
+// noteStop has the last checks before the point of no return.
+func (r *restoration) noteStop(ctx context.Context, files *postgres.Restore) error {
+	_, role, err := r.lookAtRole(ctx)
+	if err != nil {
+		return err
 	}
-	return ctx.Err()
+	r.Primary, r.Stopped = role.Replication.Primary, role.Transition
+	return files.CheckInstall()
 }
 
-func (r *restoration) awaitFollowers(ctx context.Context) error {
-	a := &adoption{Operator: r.Operator, name: shortName(r.role), copiesID: r.copies}
-	return a.awaitStandbys(ctx)
+// askAgain asks before a resume would drop commits that were made after the person had agreed.
+func (r *restoration) askAgain(ctx context.Context, node operate.Local) error {
+	files, err := r.open(ctx, node)
+	if err != nil || !r.Agreed || files.Promoted() {
+		return err
+	}
+	_, role, err := Operator{Cluster: node}.look(ctx, r.Role)
+	if err != nil || role.State == api.ServiceDisabled && role.Transition.Equal(r.Stopped) {
+		return err
+	}
+	return rpc.Confirm(ctx, rpc.Question{Word: r.name(), Text: fmt.Sprintf("Warning: %s may have run since the "+
+		"restore was interrupted, and those commits are lost too. Type %[1]s to go on:", r.name())})
+}
+
+func (r *restoration) install(ctx context.Context, files *postgres.Restore) error {
+	if err := r.checkPrimary(ctx, r.Primary); err != nil {
+		return fmt.Errorf("%w; %s", err, giveUp)
+	}
+	return files.Install(ctx)
+}
+
+// promote accepts the loss only once: afterwards, another copy may be ahead of this one.
+func (r *restoration) promote(ctx context.Context, files *postgres.Restore) error {
+	if !files.Installed() {
+		return fmt.Errorf("%s no longer has the recovered data; %s", r.Node, giveUp)
+	}
+	if files.Promoted() {
+		_, err := r.operator(ctx).bringUp(ctx, r.Role)
+		return err
+	}
+	r.run.Sayf("starting the recovered data on %s", r.Node)
+	return r.promoteOwn(ctx, r.Primary)
+}
+
+func (r *restoration) awaitStandbys(ctx context.Context) error {
+	return (&adoption{Operator: r.operator(ctx), name: r.name(), copiesID: r.Copies}).awaitStandbys(ctx)
+}
+
+// finish returns when the database serves and its archive works.
+func (r *restoration) finish(ctx context.Context, files *postgres.Restore) error {
+	err := r.proveRole(ctx)
+	if err == nil && r.result.Node == r.Node {
+		err = files.AwaitArchive(ctx, r.Wait)
+	}
+	if err != nil {
+		return err
+	}
+	r.run.Sayf("take a new backup now")
+	return files.Finish()
 }

@@ -63,8 +63,8 @@ func sharedServer(doc *xmldoc.Document, name string) (definition, *xmldoc.Elemen
 	return d, nil, fmt.Errorf(`%s is no replicated PostgreSQL; "haobox service add --postgres" makes one`, d.name())
 }
 
-// ListShared returns the shared settings and rules of a database, without secrets.
-func (o Operator) ListShared(ctx context.Context, name string) (Shared, error) {
+// listShared returns the shared settings and rules of a database, without secrets.
+func (o Operator) listShared(ctx context.Context, name string) (Shared, error) {
 	doc, err := o.Cluster.Config(ctx)
 	if err != nil {
 		return Shared{}, err
@@ -83,11 +83,6 @@ func (o Operator) ListShared(ctx context.Context, name string) (Shared, error) {
 		list.Rules = append(list.Rules, redactor.Text(line))
 	}
 	return list, cmp.Or(err1, err2)
-}
-
-// SetShared takes words NAME=VALUE, and gives all copies of a database those settings. NAME= removes one.
-func (o Operator) SetShared(ctx context.Context, name string, words []string) (SharedResult, error) {
-	return o.changeShared(ctx, name, "settings", func(old string) (string, error) { return editSettings(old, words) })
 }
 
 func editSettings(old string, words []string) (string, error) {
@@ -117,11 +112,6 @@ func editSettings(old string, words []string) (string, error) {
 		}
 	}
 	return postgres.FormatSettings(all), nil
-}
-
-// ChangeRules removes lines from the shared part of pg_hba.conf on all copies of a database, and appends others.
-func (o Operator) ChangeRules(ctx context.Context, name string, add, remove []string) (SharedResult, error) {
-	return o.changeShared(ctx, name, "hba", func(old string) (string, error) { return editRules(old, add, remove) })
 }
 
 func editRules(old string, add, remove []string) (string, error) {

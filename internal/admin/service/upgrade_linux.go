@@ -5,169 +5,255 @@ package service
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"os"
 
+	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/postgres"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/proc"
 )
 
-// upgrading is one call of UpgradePostgres.
+// upgrading is the recorded state of an upgrade. A person may start either version by hand while it is interrupted.
+// So the new data are promoted only if the old ones are unchanged, and removed only if they are unchanged themselves.
 type upgrading struct {
-	Operator
-	replicated
-	*postgres.Upgrade
-	// node is this node, and before the state of the cluster at the beginning.
-	node   string
-	before *api.Status
+	downtime
+	Version string `json:"version"`
+	// Old has the name and the upgradeParams of the resource, as they were before.
+	Old map[string]string `json:"old"`
+	// Standbys are the nodes to rebuild.
+	Standbys []string `json:"standbys,omitempty"`
+	// Converted is how the conversion has left the data. It is zero unless the new data are complete.
+	Converted postgres.Checkpoints `json:"converted,omitzero"`
 }
 
-// UpgradePostgres asks, stops a database whose primary is on this node, and starts it with a copy of its data for
-// another major version. Then it rebuilds the standbys. If that copy cannot be made, the old version runs again.
-func (o Operator) UpgradePostgres(ctx context.Context, env platform.Env, name, version string) (Result, error) {
-	u, err := o.newUpgrading(ctx, env, name, version)
-	if err != nil {
-		return Result{}, err
-	}
-	name = shortName(u.role)
-	err = o.Confirm(fmt.Sprintf("This stops %s on all nodes while pg_upgradecluster copies %s to %s. "+
-		"Then it starts %[1]s with PostgreSQL %[4]s, and rebuilds the standbys. The old data are kept.\nUpgrade it?",
-		name, u.server.Get("data"), u.Data, version))
-	if err != nil {
-		return Result{}, err
-	}
-	err = u.convert(ctx)
-	steady := context.WithoutCancel(ctx) // From here on, an interruption would leave the database stopped.
-	if err == nil {
-		forced := o // What a standby lacks must not keep the primary down. Its rebuild reports that.
-		forced.Options.Force = true
-		_, err = forced.change(steady, new(Spec), false, u.edit)
-	}
-	if err != nil {
-		return Result{}, u.goBack(steady, err)
-	}
-	if err := u.promoteNew(steady); err != nil {
-		return Result{}, fmt.Errorf(`%w; then run "haobox promote %s %s --accept-loss", and rebuild the standbys`,
-			err, name, u.node)
-	}
-	o.Progress(fmt.Sprintf("%s runs with PostgreSQL %s", name, version))
-	if err := u.rebuildStandbys(ctx, api.NewClient(env.FS)); err != nil {
-		return Result{}, err
-	}
-	return o.proveRunning(ctx, u.role, 0, true)
+var upgradeParams = []string{"data", "user", "port", "bindir", "config_file"}
+
+// UpgradeKind is the upgrade as a long operation. Until the promotion, a failure starts the old version again.
+var UpgradeKind = runner.Kind[upgrading]{
+	Policy: runner.Policy{
+		Name: "postgres-upgrade", Permission: PostgresUpgrade.Permission, OnLoss: runner.Fail, Pinned: true,
+	},
+	Plan: func(run *runner.Run, u *upgrading) runner.Plan {
+		u.run = run
+		return runner.Plan{Steps: []runner.Step{
+			u.stopStep(u.Copies, nil),
+			{Name: "the conversion of the data", Do: u.with(u.convert), Undo: u.with(u.discard)},
+			{
+				Name: "the change of cluster.conf",
+				Do:   u.with(u.configureNew), Check: u.with(u.checkCurrent), Undo: u.with(u.configureOld),
+			},
+			{Name: "the start of the new version", NoReturn: true, Do: u.with(u.promote)},
+			{Name: "the rebuild of the standbys", Do: u.rebuildStandbys, Check: u.proveRole},
+		}}
+	},
 }
 
-func (o Operator) newUpgrading(ctx context.Context, env platform.Env, name, version string) (*upgrading, error) {
-	db, err := o.findReplicated(ctx, name)
-	if err != nil {
-		return nil, err
+// PostgresUpgrade asks, and upgrades a database whose primary is on this node.
+func (h Handlers) PostgresUpgrade(ctx context.Context, in UpgradeRequest) (Result, error) {
+	o := h.operator(ctx, Request{Waiting: in.Waiting})
+	u, err := UpgradeKind.Start(ctx, h.Node, "the upgrade of "+shortName(in.Service),
+		func(ctx context.Context, u *upgrading) error { return u.prepare(ctx, o, h.Node.Env, in) })
+	if err != nil && u.run != nil && !u.run.Operation().Unfinished() {
+		err = fmt.Errorf("upgrade %s: %w; it runs with the old version again", u.name(), err)
 	}
-	u := &upgrading{Operator: o, replicated: db}
-	if u.node, err = api.NewClient(env.FS).NodeName(ctx); err != nil {
-		return nil, err
+	return u.result, err
+}
+
+func (u *upgrading) prepare(ctx context.Context, o Operator, env platform.Env, in UpgradeRequest) error {
+	db, err := o.findReplicated(ctx, in.Service)
+	if err != nil {
+		return err
 	}
 	st, role, err := o.lookRunning(ctx, db.role)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if role.OwnerName != u.node {
-		return nil, fmt.Errorf("the primary of %s is on %s; run this there", shortName(db.role), role.OwnerName)
+	u.procedure, u.Node, u.Version = o.newProcedure(db.role, db.copies), st.NodeName(st.Local), in.Version
+	if role.OwnerName != u.Node {
+		return fmt.Errorf("the primary of %s is on %s; run this there", u.name(), role.OwnerName)
 	}
 	for _, c := range st.Copies(db.copies) {
 		if err := hindrance(st, &c, true); err != nil {
-			return nil, err
-		}
-	}
-	var params []agents.Param
-	for _, name := range []string{"data", "user", "port", "bindir", "config_file"} {
-		if v := db.server.Get(name); v != "" {
-			params = append(params, agents.Param{Name: name, Value: v})
-		}
-	}
-	m := agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: os.Geteuid() == 0}
-	u.before = st
-	u.Upgrade, err = postgres.NewUpgrade(env, m, db.server.Get("name"), params, version)
-	return u, err
-}
-
-// convert stops all servers, and makes the data of the new version.
-func (u *upgrading) convert(ctx context.Context) error {
-	for _, id := range []string{u.role, u.copies} {
-		if _, err := u.stop(ctx, id); err != nil {
 			return err
 		}
-	}
-	_, role, err := u.look(ctx, u.role)
-	if err != nil {
-		return err
-	}
-	if role.Replication == nil || role.Replication.Primary != u.node {
-		return errors.New("another node has become the primary meanwhile")
-	}
-	u.Progress("running pg_upgradecluster")
-	return u.Run(ctx, u.Progress)
-}
-
-// goBack starts again what ran before.
-func (u *upgrading) goBack(ctx context.Context, why error) error {
-	name := shortName(u.role)
-	u.Progress("starting " + name + " again with the old version")
-	var err error
-	for _, c := range u.before.Copies(u.copies) {
-		if c.Up() {
-			err = errors.Join(err, u.enable(ctx, c.Name, 0))
+		if c.CopyOn != u.Node && (!st.Unneeded(&c) || !st.Node(c.CopyOn).RGManager) {
+			u.Standbys = append(u.Standbys, c.CopyOn)
 		}
 	}
-	// The former primary is only preferred. If the cluster refuses it, bringUp takes any node that has all data.
-	_ = u.enable(ctx, u.role, u.before.Node(u.node).ID)
-	if _, down := u.bringUp(ctx, u.role); down != nil {
-		return fmt.Errorf("upgrade %s: %w; and with the old version: %w", name, why, cmp.Or(err, down))
+	u.Old = map[string]string{"name": db.server.Get("name")}
+	for _, name := range upgradeParams {
+		u.Old[name] = db.server.Get(name)
 	}
-	return fmt.Errorf("upgrade %s: %w; it runs with the old version again", name, why)
-}
-
-// edit makes the resource name the new data.
-func (u *upgrading) edit(doc *xmldoc.Document) error {
-	copies, err := find(doc, u.copies)
+	files, err := u.open(env)
+	if err == nil {
+		err = files.Check()
+	}
 	if err != nil {
 		return err
 	}
-	for _, use := range copies.uses("postgres") {
-		server := copies.resolve(use)
-		server.SetAttr("data", u.Data)
-		server.SetAttr("config_file", u.Config)
-		server.RemoveAttr("bindir") // Debian's programs are found by the version of the data.
+	return o.Confirm(fmt.Sprintf("This stops %s on all nodes while pg_upgradecluster copies %s to %s. "+
+		"Then it starts %[1]s with PostgreSQL %[4]s, and rebuilds the standbys. The old data are kept.\nUpgrade it?",
+		u.name(), u.Old["data"], files.Data, u.Version))
+}
+
+func (u *upgrading) open(env platform.Env) (*postgres.Upgrade, error) {
+	params := paramsOf(func(name string) string { return u.Old[name] }, upgradeParams...)
+	return postgres.NewUpgrade(env, thisMachine(), u.Old["name"], params, u.Version)
+}
+
+// with gives a step the files of this node.
+func (u *upgrading) with(step func(context.Context, *postgres.Upgrade) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		files, err := u.open(u.run.Node.Env)
+		if err != nil {
+			return err
+		}
+		return step(ctx, files)
 	}
+}
+
+// lookStopped returns this node's copy, if that is still disabled and has all commits.
+func (u *upgrading) lookStopped(ctx context.Context) (*api.Service, error) {
+	_, own, err := u.operator(ctx).look(ctx, u.ownCopy())
+	if err == nil && own.State != api.ServiceDisabled {
+		err = fmt.Errorf("%s was started meanwhile", shortName(own.Name))
+	}
+	return own, cmp.Or(u.checkPrimary(ctx, u.Node), err)
+}
+
+// convert makes the data of the new version. It does not trust what an earlier leader has left.
+func (u *upgrading) convert(ctx context.Context, files *postgres.Upgrade) error {
+	before, err := u.lookStopped(ctx)
+	if err == nil {
+		err = u.discard(ctx, files)
+	}
+	if err != nil {
+		return err
+	}
+	say := u.operator(ctx).Progress
+	say("running pg_upgradecluster")
+	if err := files.Run(ctx, say); err != nil {
+		return err
+	}
+	if u.Converted, err = files.Checkpoints(ctx); err != nil {
+		return err
+	}
+	after, err := u.lookStopped(ctx)
+	if err == nil && !after.Transition.Equal(before.Transition) {
+		err = fmt.Errorf("%s was started meanwhile", shortName(after.Name))
+	}
+	return err
+}
+
+// checkCurrent fails if the old version may have commits that the new data lack.
+func (u *upgrading) checkCurrent(ctx context.Context, files *postgres.Upgrade) error {
+	now, err := files.Checkpoints(ctx)
+	if err == nil && now.Old != u.Converted.Old {
+		err = fmt.Errorf("a server has run in %s since the conversion, and its commits would be lost", u.Old["data"])
+	}
+	return cmp.Or(err, u.checkPrimary(ctx, u.Node))
+}
+
+// checkUnused fails if the new data may have commits that the old ones lack.
+func (u *upgrading) checkUnused(ctx context.Context, files *postgres.Upgrade) error {
+	if u.Converted.New == "" {
+		return nil
+	}
+	now, err := files.Checkpoints(ctx)
+	if err == nil && now.New != u.Converted.New {
+		err = fmt.Errorf("a server has run in %s, and its commits would be lost; %s", files.Data, giveUp)
+	}
+	return err
+}
+
+// discard undoes convert.
+func (u *upgrading) discard(ctx context.Context, files *postgres.Upgrade) error {
+	o := u.operator(ctx)
+	db, err := o.findReplicated(ctx, u.Role)
+	if err == nil && db.server.Get("data") != u.Old["data"] {
+		err = fmt.Errorf("cluster.conf names %s, so nothing is removed; %s", db.server.Get("data"), giveUp)
+	}
+	if err := cmp.Or(err, u.checkUnused(ctx, files)); err != nil {
+		return err
+	}
+	u.Converted = postgres.Checkpoints{}
+	if err := u.run.Save(ctx); err != nil {
+		return err
+	}
+	return files.Discard(ctx, o.Progress)
+}
+
+// configureNew leaves bindir out, because Debian's programs are found by the version of the data.
+func (u *upgrading) configureNew(ctx context.Context, files *postgres.Upgrade) error {
+	if err := u.checkCurrent(ctx, files); err != nil {
+		return err
+	}
+	return u.configure(ctx, map[string]string{"data": files.Data, "config_file": files.Config})
+}
+
+func (u *upgrading) configureOld(ctx context.Context, files *postgres.Upgrade) error {
+	if err := u.checkUnused(ctx, files); err != nil {
+		return err
+	}
+	return u.configure(ctx, u.Old)
+}
+
+// configure makes the resource name the files of one version.
+func (u *upgrading) configure(ctx context.Context, values map[string]string) error {
+	o := u.operator(ctx)
+	o.Options.Force = true // What a standby lacks must not keep the primary down. Its rebuild reports that.
+	_, err := o.change(ctx, new(Spec), false, func(doc *xmldoc.Document) error {
+		copies, use, err := sharedServer(doc, u.Copies)
+		if err != nil {
+			return err
+		}
+		for _, name := range []string{"data", "config_file", "bindir"} {
+			if values[name] == "" {
+				copies.resolve(use).RemoveAttr(name)
+			} else {
+				copies.resolve(use).SetAttr(name, values[name])
+			}
+		}
+		return nil
+	})
+	return err
+}
+
+// promote makes the new data the primary. They have a new system identifier, which takes a person's word.
+func (u *upgrading) promote(ctx context.Context, files *postgres.Upgrade) error {
+	if err := u.checkCurrent(ctx, files); err != nil {
+		return fmt.Errorf("%w; %s", err, giveUp)
+	}
+	if err := u.promoteOwn(ctx, u.Node); err != nil {
+		return err
+	}
+	u.run.Sayf("%s runs with PostgreSQL %s", u.name(), u.Version)
 	return nil
 }
 
-// promoteNew makes the new data the primary. They have a new system identifier, which takes a person's word.
-func (u *upgrading) promoteNew(ctx context.Context) error {
-	if _, err := u.bringUp(ctx, resource.CopyName(u.copies, u.node)); err != nil {
+// rebuildStandbys rebuilds those that do not follow the new primary yet, and goes on after a failure.
+func (u *upgrading) rebuildStandbys(ctx context.Context) (first error) {
+	o := u.operator(ctx)
+	db, err := o.findReplicated(ctx, u.Role)
+	if err != nil {
 		return err
 	}
-	return (&restoration{Operator: u.Operator, role: u.role, node: u.node}).promoteRestored(ctx)
-}
-
-// rebuildStandbys rebuilds one standby after the other, and goes on after a failure.
-func (u *upgrading) rebuildStandbys(ctx context.Context, attributes Attributes) (first error) {
-	patient := u.Operator
-	patient.Wait = max(u.Wait, RebuildWait)
-	for _, c := range u.before.Copies(u.copies) {
-		if c.CopyOn == u.node || u.before.Unneeded(&c) && u.before.Node(c.CopyOn).RGManager {
+	o.Wait = max(o.Wait, RebuildWait)
+	for _, node := range u.Standbys {
+		st, role, err := u.lookAtRole(ctx)
+		if err != nil {
+			return err
+		}
+		c := st.Service(resource.CopyName(u.Copies, node))
+		if c == nil || c.Up() && (node == role.OwnerName || streams(role, node)) {
 			continue
 		}
-		if err := (rebuilding{patient, u.replicated, attributes, c.CopyOn}).run(ctx); err != nil {
-			err = fmt.Errorf(`%w; %s is upgraded; repair that, and run "haobox postgres rebuild %[2]s %s"`, err,
-				shortName(u.role), c.CopyOn)
+		if err := (rebuilding{o, db, api.NewClient(u.run.Node.Env.FS), node}).run(ctx); err != nil {
+			err = fmt.Errorf("%s is upgraded, but its standby on %s is not: %w", u.name(), node, err)
 			if first != nil {
-				u.Progress(err.Error())
+				o.Progress(err.Error())
 			}
 			first = cmp.Or(first, err)
 		}

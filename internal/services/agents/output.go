@@ -91,11 +91,7 @@ func StartInBackground(
 	}
 	defer f.Close()
 	cmd.Stdout, cmd.Stderr = f, f
-	cmd.Env = append(cmd.Env, InstanceVariable+c.Instance())
-	if !c.inOwnCgroup() {
-		cmd.Group, cmd.StartInGroup = c.cgroupName(), true
-	}
-	p, err = c.Env.Runner.Start(context.WithoutCancel(ctx), cmd)
+	p, err = c.Env.Runner.Start(context.WithoutCancel(ctx), c.InGroup(cmd))
 	if err != nil {
 		return nil, nil, "", &Error{Code: NotInstalled, Err: err}
 	}
@@ -103,6 +99,15 @@ func StartInBackground(
 	// It ends with the program, or with this process.
 	go func() { _, _ = p.Wait(); ended.Store(true) }()
 	return p, ended.Load, log, nil
+}
+
+// InGroup returns a command whose processes ResourceProcesses finds, even after this process has died.
+func (c *Call) InGroup(cmd platform.Cmd) platform.Cmd {
+	cmd.Env = append(cmd.Env, InstanceVariable+c.Instance())
+	if !c.inOwnCgroup() {
+		cmd.Group, cmd.StartInGroup = c.cgroupName(), true
+	}
+	return cmd
 }
 
 // LastLogged is the last line of a file that is not blank, for messages.

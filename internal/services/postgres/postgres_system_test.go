@@ -36,6 +36,8 @@ type testNode struct {
 	// log and report are those of the last action.
 	log    *platformtest.Buffer
 	report resource.Report
+	// restored is what a restore has saved last.
+	restored RestoreState
 }
 
 func testProgram(t *testing.T, name string) string {

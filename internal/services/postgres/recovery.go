@@ -60,7 +60,8 @@ func newRecovery(owner session, dir string, live *action) *recovery {
 // restore runs a command of the backup tool. replace has pairs of a placeholder and its value, besides %p.
 func (r *recovery) restore(ctx context.Context, command string, replace ...string) error {
 	replace = append(replace, "%%", "%", "%p", shell.Quote(r.call.Env.FS.Path(r.data)))
-	o, err := r.call.Run(ctx, r.shell(strings.NewReplacer(replace...).Replace(command), "/", copyLimit))
+	cmd := r.shell(strings.NewReplacer(replace...).Replace(command), "/", copyLimit)
+	o, err := r.call.Run(ctx, r.call.InGroup(cmd))
 	if err == nil && !o.OK() {
 		why := o.Summary()
 		for _, line := range o.Lines() {

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -26,7 +25,7 @@ import (
 )
 
 const (
-	// resumeLimit is how long the same request goes on with an unfinished restore. Our choice.
+	// resumeLimit is how long the same request reuses a recovered backup. Our choice.
 	resumeLimit = 24 * time.Hour
 	// gapSearch is how many segments behind the end of a recovery are looked for in the archive. Our choice.
 	gapSearch = 16
@@ -75,18 +74,6 @@ type RestoreRequest struct {
 	Folder, Command string
 }
 
-// Restored describes a recovered backup.
-type Restored struct {
-	// Fork is where its recovery has ended, and Timeline is the new one that begins there.
-	Fork     string `json:"fork"`
-	Timeline uint64 `json:"timeline"`
-	// LastCommit is the time of the last transaction that it has replayed, or the zero value.
-	LastCommit time.Time `json:"last_commit"`
-	// Installed says that it is in the data folder already, and Promoted that it has been the primary since.
-	Installed bool `json:"installed"`
-	Promoted  bool `json:"promoted"`
-}
-
 // These are the phases of a restore.
 const (
 	phaseRecovered = "recovered"
@@ -94,30 +81,50 @@ const (
 	phaseInstalled = "installed"
 )
 
-// restoreState is what a repeated command needs to know.
-type restoreState struct {
-	Restored
-	// Request is a digest, because a command may have a password.
-	Request string    `json:"request"`
-	Phase   string    `json:"phase"`
-	Time    time.Time `json:"time"`
+// RestoreState says how far a restore has come.
+type RestoreState struct {
+	// Request is a digest, because a command may have a password. Folder is that of the request.
+	Request string `json:"request"`
+	Folder  string `json:"folder,omitempty"`
+	// Phase is "" until the recovery has ended, at Time.
+	Phase string    `json:"phase"`
+	Time  time.Time `json:"time"`
+	// Fork is where the recovery has ended, and Timeline is the new one that begins there.
+	Fork     string `json:"fork"`
+	Timeline uint64 `json:"timeline"`
+	// LastCommit is the time of the last transaction that it has replayed, or the zero value.
+	LastCommit time.Time `json:"last_commit"`
 	// Present is the timeline that the present data had.
 	Present uint64 `json:"present"`
 	// Links has where each tablespace belongs.
 	Links map[string]string `json:"links"`
 }
 
-// Restore is a point-in-time recovery of the copy on this node. Only one may be at work for a resource.
-type Restore struct {
-	live    instance
-	backup  *recovery
-	request RestoreRequest
-	state   restoreState
+// ID tells one recovery from all others.
+func (s RestoreState) ID() string { return fmt.Sprint(s.Fork, "-", s.Time.UnixNano()) }
+
+// RestoreRecord is where the caller keeps the progress of a restore.
+type RestoreRecord struct {
+	State *RestoreState
+	// Save returns nil when State would survive a crash.
+	Save func() error
+	// Say gets a line for each step.
+	Say func(string)
 }
 
-// NewRestore returns the recovery for the resource of that name. say gets a line for each step.
+// Restore is a point-in-time recovery of the copy on this node. Only one may be at work for a resource.
+type Restore struct {
+	// tools owns the processes of the recovery.
+	live, tools instance
+	backup      *recovery
+	request     RestoreRequest
+	state       *RestoreState
+	persist     func() error
+}
+
+// NewRestore returns the recovery for the resource of that name.
 func NewRestore(
-	env platform.Env, m agents.Machine, name string, params []agents.Param, q RestoreRequest, say func(string),
+	env platform.Env, m agents.Machine, name string, params []agents.Param, record RestoreRecord,
 ) (*Restore, error) {
 	var both [2]instance
 	// Under a name of its own, the server of the recovery is not a process of the resource.
@@ -128,43 +135,48 @@ func NewRestore(
 		}
 		c.Log = func(level slog.Level, text string) {
 			if level > slog.LevelInfo {
-				say(text)
+				record.Say(text)
 			}
 		}
 		both[i] = newInstance(newSession(newAction(m, c)))
 	}
-	r := &Restore{live: both[0], request: q}
-	r.backup = newRecovery(both[1].sql, cmp.Or(q.Folder, r.folder()+"/data"), r.live.action)
+	r := &Restore{live: both[0], tools: both[1], state: record.State, persist: record.Save}
+	r.use(r.state.Folder)
+	return r, nil
+}
+
+// use chooses the folder of the backup. "" is our own.
+func (r *Restore) use(folder string) {
+	r.backup = newRecovery(r.tools.sql, cmp.Or(folder, r.folder()+"/data"), r.live.action)
+}
+
+// accept checks a request, and makes it the present one.
+func (r *Restore) accept(q RestoreRequest) error {
+	r.request = q
+	r.use(q.Folder)
 	if q.Folder == "" {
 		r.request.Command = cmp.Or(q.Command, r.live.call.Param("clone_command"))
 	}
 	present, restored := r.live.dir.sibling("")+"/", r.live.call.ResolveMountPoint(r.backup.data, nil)+"/"
 	switch {
 	case q.Folder == "" && r.request.Command == "":
-		return nil, errors.New("there is no backup to restore; give --command or --from, or set clone_command")
+		return errors.New("there is no backup to restore; give --command or --from, or set clone_command")
 	case strings.HasPrefix(restored, present) || strings.HasPrefix(present, restored),
 		q.Folder != "" && strings.HasPrefix(restored, r.folder()+"/"):
-		return nil, fmt.Errorf("%s is not apart from the present data in %s; restore the backup to another folder",
+		return fmt.Errorf("%s is not apart from the present data in %s; restore the backup to another folder",
 			r.backup.data, r.live.data)
 	}
-	return r, nil
+	return nil
 }
 
-func (r *Restore) folder() string    { return r.live.dir.sibling(".restore") }
-func (r *Restore) stateFile() string { return r.folder() + "/state" }
-
-// LockFile returns the file, in a folder of root, that a caller should lock while it works.
-func (r *Restore) LockFile() string { return r.backup.run + ".lock" }
+func (r *Restore) folder() string { return r.live.dir.sibling(".restore") }
 
 // Folder returns where the backup is recovered.
 func (r *Restore) Folder() string { return r.backup.data }
 
 func (r *Restore) save(phase string) error {
 	r.state.Phase = phase
-	text, err := json.Marshal(r.state)
-	return cmp.Or(err, r.live.asOwner(func() error {
-		return r.live.call.Env.FS.WriteFile(r.stateFile(), text, 0o600)
-	}))
+	return r.persist()
 }
 
 // presentTimeline returns the last timeline that the data folder knows.
@@ -173,45 +185,74 @@ func (r *Restore) presentTimeline() uint64 {
 	return own[len(own)-1].id
 }
 
-// resume reports whether an earlier command with the same request has left something to go on with.
-func (r *Restore) resume(request string) bool {
-	var s restoreState
-	err := r.live.asOwner(func() error {
-		text, err := agents.ReadLimited(r.live.call, r.stateFile(), maxConf)
-		return cmp.Or(err, json.Unmarshal(text, &s))
-	})
-	if err != nil || s.Request != request {
-		return false
+// CheckRecovered fails unless a recovered backup is waiting for Install.
+func (r *Restore) CheckRecovered() error {
+	if r.state.Phase != phaseRecovered || r.backup.dir.readData("global/pg_control") == "" {
+		return fmt.Errorf(`%s has no recovered backup; run "haobox postgres restore" again`, r.backup.data)
 	}
-	young, own := r.live.call.Env.Clock.Now().Sub(s.Time) < resumeLimit, r.live.wal.ownHistory()
-	waiting := r.backup.dir.readData("global/pg_control") != ""
-	r.state = s
-	if r.live.dir.readData("global/pg_control") == "" && (s.Phase == phaseAside || s.Phase == phaseRecovered) {
-		return waiting
-	}
-	if s.Phase == phaseRecovered { // the end of the WAL may have moved on
-		return waiting && young && s.Present == r.presentTimeline() &&
-			(r.request.Target.Kind != "" || r.request.Folder != "")
-	}
-	r.state.Installed, r.state.Promoted = true, r.presentTimeline() != s.Timeline
-	return young && slices.Contains(own, timeline{s.Timeline, parseLSN(s.Fork)})
+	return nil
 }
 
-// Recover restores the backup beside the present data, and recovers it to the target. It changes nothing else.
-func (r *Restore) Recover(ctx context.Context) (Restored, error) {
+// reusable reports whether an earlier recovery has the result of the request. The end of the WAL may have moved on.
+func (r *Restore) reusable(request string) bool {
+	s := r.state
+	return s.Request == request && r.CheckRecovered() == nil && r.live.call.Env.Clock.Now().Sub(s.Time) < resumeLimit &&
+		s.Present == r.presentTimeline() && (r.request.Target.Kind != "" || r.request.Folder != "")
+}
+
+// Installed reports whether the recovered data are in the data folder.
+func (r *Restore) Installed() bool {
+	s := r.state
+	return (s.Phase == phaseAside || s.Phase == phaseInstalled) && r.live.dir.readData("global/pg_control") != "" &&
+		slices.Contains(r.live.wal.ownHistory(), timeline{s.Timeline, parseLSN(s.Fork)})
+}
+
+// Promoted reports whether the recovered data have been the primary.
+func (r *Restore) Promoted() bool { return r.Installed() && r.presentTimeline() != r.state.Timeline }
+
+// Abandon ends and removes what an unfinished Recover has left, even in a process that was killed. It may have filled
+// the disk of the running server. A complete recovery stays for the next attempt.
+func (r *Restore) Abandon(ctx context.Context) error {
+	b := r.backup
+	if r.state.Phase != "" {
+		return nil
+	}
+	if b.procs.postmaster() != 0 {
+		b.call.Warn(b.stop(ctx))
+	}
+	if !b.poll(ctx, killLimit, func() bool {
+		left := b.call.ResourceProcesses()
+		for _, pid := range left {
+			_ = b.m.Kill(pid, agents.SIGKILL) // What counts is whether it ends.
+		}
+		return len(left) == 0
+	}) {
+		return fmt.Errorf("the programs that restore a backup do not end; look at the disk of %s", b.data)
+	}
+	return r.Finish()
+}
+
+// Recover restores the backup beside the present data, and recovers it to the target. It changes nothing else. After
+// a failure, call Abandon.
+func (r *Restore) Recover(ctx context.Context, q RestoreRequest) error {
 	defer r.live.sql.close()
+	if err := r.accept(q); err != nil {
+		return err
+	}
 	q, b := r.request, r.backup
 	request := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, q.Target.Value, 0, q.Timeline, q.Folder, 0, q.Command)))
-	if r.resume(request) {
-		return r.state.Restored, nil
+	if r.reusable(request) {
+		return nil
 	}
-	r.state = restoreState{Request: request, Present: r.presentTimeline()}
 	if b.procs.postmaster() == 0 && len(b.procs.list().InData()) > 0 {
-		return Restored{}, fmt.Errorf("a server runs in %s; stop it", b.data)
+		return fmt.Errorf("a server runs in %s; stop it", b.data)
 	}
-	b.call.Warn(b.stop(ctx)) // of a command that was killed
-	if err := cmp.Or(r.Finish(), b.dir.makeFolder(r.folder())); err != nil {
-		return Restored{}, fmt.Errorf("make %s: %w", r.folder(), err)
+	*r.state = RestoreState{Request: request, Folder: q.Folder, Present: r.presentTimeline()}
+	if err := r.persist(); err != nil {
+		return err
+	}
+	if err := cmp.Or(r.Abandon(ctx), b.dir.makeFolder(r.folder())); err != nil {
+		return fmt.Errorf("make %s: %w", r.folder(), err)
 	}
 	var err error
 	if q.Folder == "" {
@@ -223,11 +264,10 @@ func (r *Restore) Recover(ctx context.Context) (Restored, error) {
 		err = r.recover(ctx)
 	}
 	if err != nil {
-		b.call.Warn(r.Finish()) // it may have filled the disk of the running server
-		return Restored{}, err
+		return err
 	}
 	r.state.Time = b.call.Env.Clock.Now()
-	return r.state.Restored, r.save(phaseRecovered)
+	return r.save(phaseRecovered)
 }
 
 func (r *Restore) recover(ctx context.Context) error {
@@ -425,19 +465,32 @@ func (r *Restore) Loss(ctx context.Context) string {
 		own.position(), own.end.since(fork))
 }
 
+// CheckInstall returns why Install would refuse.
+func (r *Restore) CheckInstall() error {
+	p := r.live
+	switch whole := p.dir.readData("global/pg_control") != ""; {
+	case len(p.procs.list().InData()) > 0:
+		return fmt.Errorf("a server still runs in %s; stop it", p.data)
+	case r.backup.dir.readData("global/pg_control") == "":
+		return fmt.Errorf("the recovered data in %s are gone; restore the backup again", r.backup.data)
+	case whole && r.state.Phase != phaseRecovered:
+		return fmt.Errorf("%s has been filled with other data meanwhile; restore the backup again", p.data)
+	case whole && r.presentTimeline() >= r.state.Timeline && r.presentTimeline() != r.state.Present:
+		return fmt.Errorf("a promotion has taken timeline %d meanwhile; restore the backup again", r.state.Timeline)
+	}
+	return nil
+}
+
 // Install exchanges the present data, which it keeps, for the recovered ones. The copy must be stopped. The end of ctx
 // does not interrupt it.
 func (r *Restore) Install(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
 	p, fresh := r.live, r.backup.data
-	switch {
-	case r.state.Installed:
+	if r.Installed() {
 		return nil
-	case len(p.procs.list().InData()) > 0:
-		return fmt.Errorf("a server still runs in %s; stop it, and repeat this command", p.data)
-	case r.state.Phase == phaseRecovered && p.dir.readData("global/pg_control") != "" &&
-		r.presentTimeline() >= r.state.Timeline && r.presentTimeline() != r.state.Present:
-		return fmt.Errorf("a promotion has taken timeline %d meanwhile; repeat this command", r.state.Timeline)
+	}
+	if err := r.CheckInstall(); err != nil {
+		return err
 	}
 	var locations []location
 	if dir := p.dir.linkTarget(walFolder); dir != "" {
@@ -464,7 +517,7 @@ func (r *Restore) Install(ctx context.Context) error {
 		err = p.swap.install(ctx, fresh, locations)
 	}
 	if err != nil {
-		return fmt.Errorf("put the recovered data into %s: %w; repair that, and repeat this command", p.data, err)
+		return fmt.Errorf("put the recovered data into %s: %w; repair that", p.data, err)
 	}
 	return r.save(phaseInstalled)
 }
@@ -496,10 +549,7 @@ func (r *Restore) AwaitArchive(ctx context.Context, limit time.Duration) error {
 // Finish removes what the restore has kept beside the data for its own use.
 func (r *Restore) Finish() error {
 	p := r.live
-	err := p.asOwner(func() error {
-		return errors.Join(os.RemoveAll(p.call.Env.FS.Path(r.stateFile())),
-			os.RemoveAll(p.call.Env.FS.Path(r.folder()+"/data")))
-	})
+	err := p.asOwner(func() error { return os.RemoveAll(p.call.Env.FS.Path(r.folder() + "/data")) })
 	_ = p.call.Env.FS.Remove(r.folder()) // it may not be there
 	return err
 }

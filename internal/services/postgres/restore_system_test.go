@@ -103,16 +103,23 @@ func TestReal_PostgresStandbyFromBackup(t *testing.T) {
 // lastBackup restores that, and adds a line to a file.
 var lastBackup = RestoreRequest{Command: "echo >>" + testArchive + "/runs; " + backRest + " --pg1-path=%p restore"}
 
+// openRestore returns the restore as a new leader would find it.
+func (n *testNode) openRestore() *Restore {
+	state := n.restored
+	r, err := NewRestore(host.Env(), agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: true}, n.name, n.params,
+		RestoreRecord{&state, func() error { n.restored = state; return nil }, func(line string) { n.t.Log(line) }})
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return r
+}
+
 // restore recovers a backup, as a new command would.
 func (n *testNode) restore(to string, q RestoreRequest) (r *Restore, err error) {
 	if q.Target, err = ParseTarget(to, time.UTC); err == nil {
-		r, err = NewRestore(host.Env(), agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: true},
-			n.name, n.params, q, func(line string) { n.t.Log(line) })
+		err = n.openRestore().Recover(n.t.Context(), q)
 	}
-	if err == nil {
-		_, err = r.Recover(n.t.Context())
-	}
-	return r, err
+	return n.openRestore(), err
 }
 
 func (n *testNode) refusesRestore(to string, q RestoreRequest, why string) {
@@ -199,7 +206,7 @@ func TestReal_PostgresRestore(t *testing.T) {
 	}
 	b.want(agents.OK, "start", resource.Copy{})
 	b.want(agents.OK, "promote", resource.Copy{})
-	if r, err = b.restore(before, lastBackup); err != nil || !r.state.Promoted {
+	if err := b.openRestore().Install(t.Context()); err != nil || !b.openRestore().Promoted() {
 		t.Fatalf("a repetition finds %+v, %v", r.state, err)
 	}
 	b.has("1 2 3 4")

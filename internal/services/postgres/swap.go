@@ -180,6 +180,9 @@ func (sw dataSwap) relink(kept string, parts []*transfer) error {
 func (sw dataSwap) install(ctx context.Context, fresh string, locations []location) error {
 	for _, at := range locations {
 		link := fresh + "/" + at.link
+		if at.link == walFolder && !sw.call.Exists(link) || !sw.call.Exists(path.Dir(link)) {
+			continue // An exchange that was interrupted has moved it.
+		}
 		if err := sw.moveAll(ctx, link, at.dir); err != nil {
 			return err
 		}

@@ -29,11 +29,11 @@ type Upgrade struct {
 	from, to, cluster string
 }
 
-// NewUpgrade returns the upgrade of a resource to a major version, or why it would fail. It changes nothing.
+// NewUpgrade returns the upgrade of a resource to a major version. It changes nothing.
 func NewUpgrade(
 	env platform.Env, m agents.Machine, name string, params []agents.Param, version string,
 ) (*Upgrade, error) {
-	open := func(params []agents.Param) (instance, error) {
+	open := func(name string, params []agents.Param) (instance, error) {
 		c, err := Agent(m).NewCallFor(env, "status", 0, name, params)
 		if err != nil {
 			return instance{}, err
@@ -41,7 +41,7 @@ func NewUpgrade(
 		c.Log = func(slog.Level, string) {}
 		return newInstance(newSession(newAction(m, c))), nil
 	}
-	p, err := open(params)
+	p, err := open(name, params)
 	if err != nil {
 		return nil, err
 	}
@@ -51,14 +51,17 @@ func NewUpgrade(
 	if at := strings.LastIndex(p.data, "/"+u.from+"/"); at >= 0 {
 		u.Data = p.data[:at] + "/" + version + p.data[at+len("/"+u.from):]
 	}
-	u.next, err = open([]agents.Param{{Name: "data", Value: u.Data}, {Name: "user", Value: p.call.Param("user")}})
-	if err != nil {
-		return nil, err
+	// Debian's tools run under a name of their own, so that Discard finds them, and spares the cluster's server.
+	u.next, err = open(name+"-upgrade",
+		[]agents.Param{{Name: "data", Value: u.Data}, {Name: "user", Value: p.call.Param("user")}})
+	if u.from == "" {
+		err = fmt.Errorf("%s has no database; check that its disk is mounted", p.data)
 	}
-	return u, u.check()
+	return u, err
 }
 
-func (u *Upgrade) check() error {
+// Check returns why the upgrade would fail. If it returns nil, all that Discard can remove later comes from Run.
+func (u *Upgrade) Check() error {
 	p := u.old
 	from, _ := strconv.Atoi(u.from) // Data without a version are not Debian's.
 	to, err := strconv.Atoi(u.to)
@@ -93,18 +96,47 @@ func (u *Upgrade) Run(ctx context.Context, say func(line string)) error {
 	}
 	err := u.debian(ctx, say, "pg_upgradecluster", "--method=upgrade", "-v", u.to, u.from, u.cluster,
 		p.call.Env.FS.Path(u.Data))
-	if ctx.Err() != nil {
-		err = errors.New("interrupted")
-	}
+	err = cmp.Or(ctx.Err(), err)
 	// It starts the new server for its hooks, and the old one after a failure.
 	ctx = context.WithoutCancel(ctx)
-	err = cmp.Or(err, p.server.halt(ctx), u.next.server.halt(ctx), p.dir.markStandby())
-	if err != nil && p.call.Exists(u.Config) { // Nobody must take it for whole.
-		if left := u.debian(ctx, say, "pg_dropcluster", u.to, u.cluster); left != nil {
-			say(left.Error())
-		}
+	return cmp.Or(err, p.server.halt(ctx), u.next.server.halt(ctx), p.dir.markStandby())
+}
+
+// Checkpoints identify the state of the old and the new data. Each changes when a server runs there.
+type Checkpoints struct {
+	Old string `json:"old"`
+	New string `json:"new"`
+}
+
+// Checkpoints reads both control files.
+func (u *Upgrade) Checkpoints(ctx context.Context) (Checkpoints, error) {
+	mark := func(c map[string]string) string {
+		return c["Database cluster state"] + " at " + c["Latest checkpoint location"]
 	}
-	return err
+	old, err1 := u.old.dir.control(ctx)
+	next, err2 := u.next.dir.control(ctx)
+	if err := cmp.Or(err1, err2); err != nil {
+		return Checkpoints{}, err
+	}
+	return Checkpoints{mark(old), mark(next)}, nil
+}
+
+// Discard ends and removes whatever Run has left, even in a process that was killed.
+func (u *Upgrade) Discard(ctx context.Context, say func(line string)) error {
+	p := u.old
+	err := u.next.server.halt(ctx)
+	if err == nil && p.procs.postmaster() == 0 { // Otherwise the cluster is running the old version again.
+		err = cmp.Or(p.server.halt(ctx), p.dir.markStandby())
+	}
+	if err == nil && p.call.Exists(path.Dir(u.Config)) {
+		// pg_upgradecluster ends by giving the old version another port, where psql would look for it.
+		p.call.Warn(u.debian(ctx, say, "pg_conftool", u.from, u.cluster, "set", "port", p.call.Param("port")))
+		err = u.debian(ctx, say, "pg_dropcluster", u.to, u.cluster)
+	}
+	if err != nil || !p.call.Exists(u.Data) || u.next.dir.isBare() {
+		return err
+	}
+	return u.next.swap.clearStages(u.Data, nil)
 }
 
 // debian runs one of Debian's tools as the server's user, who controls the files that it reads.
@@ -124,8 +156,8 @@ func (u *Upgrade) debian(ctx context.Context, say func(string), args ...string) 
 			why = cmp.Or(why, rest)
 		}
 	}}
-	cmd := p.call.Command(program)
-	cmd.Args, cmd.Stdout, cmd.Stderr, cmd.Limit, cmd.StartInGroup = args, output, output, copyLimit, false
+	cmd := u.next.call.InGroup(p.call.Command(program))
+	cmd.Args, cmd.Stdout, cmd.Stderr, cmd.Limit = args, output, output, copyLimit
 	result, err := p.call.Env.Runner.Run(ctx, cmd)
 	output.Close()
 	if err == nil && !result.OK() {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/postgres"
@@ -19,12 +20,48 @@ type rollingRestart struct {
 	id, role string
 }
 
-// run restarts the standbys, and then the primary. A standby cannot have a lower limit than its primary, so it holds
-// on to the old one. Then the primary restarts in place, and the standbys restart once more.
-func (r rollingRestart) run(ctx context.Context) error {
-	if err := r.restartStandbys(ctx, false); err != nil {
-		return err
-	}
+// RestartKind is the rolling restart as a long operation. A standby cannot have a lower limit than its primary, so it
+// holds on to the old one, and restarts once more after the primary. Nothing has to be undone: each restart is one
+// request, which rgmanager completes by itself.
+var RestartKind = runner.Kind[procedure]{
+	Policy: runner.Policy{
+		Name: "rolling-restart", Permission: Restart.Permission, OnLoss: runner.Fail, Repeatable: true,
+	},
+	Plan: func(run *runner.Run, p *procedure) runner.Plan {
+		p.run = run
+		with := func(step func(rollingRestart, context.Context) error) func(context.Context) error {
+			return func(ctx context.Context) error {
+				return step(rollingRestart{p.operator(ctx), p.Copies, p.Role}, ctx)
+			}
+		}
+		return runner.Plan{Steps: []runner.Step{
+			{Name: "the restart of the standbys", Do: with(rollingRestart.restartAll)},
+			{Name: "the restart of the primary", Do: with(rollingRestart.restartPrimary)},
+			{
+				Name: "the second restart of the standbys",
+				Do:   with(rollingRestart.restartPending), Check: with(rollingRestart.proveNothingPending),
+			},
+		}}
+	},
+}
+
+// restartRolling restarts the copies that a role promotes.
+func (o Operator) restartRolling(ctx context.Context, copies, role string) error {
+	_, err := RestartKind.Start(ctx, o.Cluster, "the rolling restart of "+shortName(copies),
+		func(_ context.Context, p *procedure) error {
+			*p = o.newProcedure(role, copies)
+			return nil
+		})
+	return err
+}
+
+func (r rollingRestart) restartAll(ctx context.Context) error { return r.restartStandbys(ctx, false) }
+func (r rollingRestart) restartPending(ctx context.Context) error {
+	return r.restartStandbys(ctx, true)
+}
+
+// restartPrimary uses a switchover. To lower a limit, it restarts the primary in place.
+func (r rollingRestart) restartPrimary(ctx context.Context) error {
 	st, err := r.awaitStandby(ctx)
 	if err != nil {
 		return err
@@ -47,14 +84,9 @@ func (r rollingRestart) run(ctx context.Context) error {
 		}
 	}
 	if lowers || pending(st, st.Service(resource.CopyName(r.id, st.Service(r.role).OwnerName))) {
-		if _, err := r.restart(ctx, r.role); err != nil {
-			return err
-		}
+		_, err = r.restart(ctx, r.role)
 	}
-	if err := r.restartStandbys(ctx, true); err != nil {
-		return err
-	}
-	return r.proveNothingPending(ctx)
+	return err
 }
 
 func pending(st *api.Status, c *api.Service) bool {
@@ -99,7 +131,11 @@ const replayedLag = 16 << 20
 
 // restart restarts a copy or the role, and returns when a failover is possible again.
 func (r rollingRestart) restart(ctx context.Context, id string) (*api.Status, error) {
-	if _, err := r.restartNow(ctx, id); err != nil {
+	_, s, err := r.lookRunning(ctx, id)
+	if err == nil {
+		_, err = r.restartOne(ctx, s)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return r.awaitStandby(ctx)

@@ -1,0 +1,123 @@
+// This file has the operations of the node API on a replicated PostgreSQL.
+
+package service
+
+import (
+	"context"
+	"path"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// copyLimit bounds a call that copies a database, possibly once for each node. Our choice.
+const copyLimit = 7 * RebuildWait
+
+// These operations are "haobox postgres".
+var (
+	PostgresShow = rpc.Operation[Name, Shared]{
+		Name: "postgres.show", Permission: access.View, ReadOnly: true,
+		Summary: "List the settings and the lines of pg_hba.conf that all copies of a database share.",
+	}
+	PostgresSet = rpc.Operation[SettingsChange, SharedResult]{
+		Name: "postgres.set", Permission: access.Configure, Limit: rpc.WaitLimit,
+		Summary: "Change settings on all copies of a database.",
+	}
+	PostgresHBA = rpc.Operation[RulesChange, SharedResult]{
+		Name: "postgres.hba", Permission: access.Configure, Limit: rpc.WaitLimit,
+		Summary: "Change lines of pg_hba.conf on all copies of a database.",
+	}
+	PostgresRebuild = rpc.Operation[RebuildRequest, Result]{
+		Name: "postgres.rebuild", Permission: access.Administer, Limit: copyLimit,
+		Summary: "Replace the data of a standby with the primary's, and keep its old data.",
+	}
+	PostgresRestore = rpc.Operation[RestoreRequest, Result]{
+		Name: "postgres.restore", Permission: access.Root, Limit: copyLimit,
+		Summary: "Recover a backup on this node, and make it the primary.",
+	}
+	PostgresUpgrade = rpc.Operation[UpgradeRequest, Result]{
+		Name: "postgres.upgrade", Permission: access.Root, Limit: copyLimit,
+		Summary: "Upgrade the primary on this node to a new major version, and rebuild the standbys.",
+	}
+)
+
+// SettingsChange is the input of PostgresSet.
+type SettingsChange struct {
+	Name
+	// Settings have the form NAME=VALUE. NAME= removes one.
+	Settings []string `json:"settings"`
+	operate.ChangeOptions
+	operate.Waiting
+}
+
+// RulesChange is the input of PostgresHBA.
+type RulesChange struct {
+	Name
+	// Add has the lines to append.
+	Add []string `json:"add,omitempty"`
+	// Remove has the lines to remove.
+	Remove []string `json:"remove,omitempty"`
+	operate.ChangeOptions
+	operate.Waiting
+}
+
+// RebuildRequest is the input of PostgresRebuild.
+type RebuildRequest struct {
+	Name
+	// Node has the standby.
+	Node string `json:"node"`
+	operate.Waiting
+}
+
+// RestoreRequest is the input of PostgresRestore.
+type RestoreRequest struct {
+	Name
+	// To is a time, an LSN, the name of a restore point, or "latest".
+	To string `json:"to"`
+	// Timeline is the one that leads there, or 0 for that of the present data.
+	Timeline uint64 `json:"timeline,omitempty"`
+	// Folder has a backup that a person has restored.
+	Folder string `json:"folder,omitempty"`
+	// Command restores a backup if there is no Folder. The default is clone_command.
+	Command string `json:"command,omitempty"`
+	operate.Waiting
+}
+
+// Check returns what is wrong with the request, whatever the cluster.
+func (in RestoreRequest) Check() error {
+	switch {
+	case in.To == "":
+		return rpc.Errorf(rpc.Invalid, "--to needs a time, an LSN, the name of a restore point, or latest")
+	case in.Folder != "" && in.Command != "":
+		return rpc.Errorf(rpc.Invalid, "give either --from or --command")
+	case in.Folder != "" && !path.IsAbs(in.Folder):
+		return rpc.Errorf(rpc.Invalid, "--from needs a folder that begins with /")
+	}
+	return nil
+}
+
+// UpgradeRequest is the input of PostgresUpgrade.
+type UpgradeRequest struct {
+	Name
+	// Version is the new major version.
+	Version string `json:"version"`
+	operate.Waiting
+}
+
+// PostgresShow returns the shared settings and rules of a database, without secrets.
+func (h Handlers) PostgresShow(ctx context.Context, in Name) (Shared, error) {
+	return Operator{Cluster: h.Node}.listShared(ctx, in.Service)
+}
+
+// PostgresSet gives all copies of a database some settings, and waits until the running ones have taken them.
+func (h Handlers) PostgresSet(ctx context.Context, in SettingsChange) (SharedResult, error) {
+	return NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting).changeShared(ctx, in.Service, "settings",
+		func(old string) (string, error) { return editSettings(old, in.Settings) })
+}
+
+// PostgresHBA is PostgresSet for the shared part of pg_hba.conf.
+func (h Handlers) PostgresHBA(ctx context.Context, in RulesChange) (SharedResult, error) {
+	return NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting).changeShared(ctx, in.Service, "hba",
+		func(old string) (string, error) { return editRules(old, in.Add, in.Remove) })
+}

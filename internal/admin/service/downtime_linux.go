@@ -1,0 +1,145 @@
+// This file has what a restore and an upgrade share. Both stop a database, and promote other data on one node.
+
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform/proc"
+)
+
+// giveUp is the advice for an operation that can go neither on nor back without losing data.
+const giveUp = `"haobox operation cancel --force" leaves everything as it is`
+
+// downtime is the recorded state of an operation that stops a database.
+type downtime struct {
+	procedure
+	// Node leads the operation, and has its files.
+	Node string `json:"node"`
+	// Running are the copies that ran before the stop, and Owner is where the role ran, or "".
+	Running []string `json:"running,omitempty"`
+	Owner   string   `json:"owner,omitempty"`
+}
+
+func thisMachine() agents.Machine {
+	return agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: os.Geteuid() == 0}
+}
+
+// paramsOf returns those of some parameters that have a value.
+func paramsOf(value func(name string) string, names ...string) (params []agents.Param) {
+	for _, name := range names {
+		if value(name) != "" {
+			params = append(params, agents.Param{Name: name, Value: value(name)})
+		}
+	}
+	return params
+}
+
+func (d *downtime) ownCopy() string { return resource.CopyName(d.Copies, d.Node) }
+
+// stopStep stops the role, and then one copy or all.
+func (d *downtime) stopStep(copies string, check func(context.Context) error) runner.Step {
+	return runner.Step{
+		Name: "the stop of the database", Check: check, Undo: d.startAgain,
+		Do: func(ctx context.Context) error {
+			err := d.noteRunning(ctx)
+			for _, id := range []string{d.Role, copies} {
+				if err == nil {
+					_, err = d.operator(ctx).stop(ctx, id)
+				}
+			}
+			return err
+		},
+	}
+}
+
+// noteRunning records what startAgain has to start, unless an earlier leader has.
+func (d *downtime) noteRunning(ctx context.Context) error {
+	st, role, err := d.lookAtRole(ctx)
+	if err != nil || d.Running != nil {
+		return err
+	}
+	d.Owner = role.OwnerName
+	for _, c := range st.Copies(d.Copies) {
+		if c.Up() {
+			d.Running = append(d.Running, c.Name)
+		}
+	}
+	return d.run.Save(ctx)
+}
+
+// startAgain starts what ran before. It accepts no loss, so the cluster promotes only a copy that has all data.
+func (d *downtime) startAgain(ctx context.Context) error {
+	o := d.operator(ctx)
+	st, err := o.status(ctx)
+	if err != nil {
+		return err
+	}
+	for _, id := range d.Running {
+		err = errors.Join(err, o.enable(ctx, id, 0))
+	}
+	if d.Owner == "" {
+		return err
+	}
+	o.Progress("starting " + d.name() + " again with its old data")
+	if n := st.Node(d.Owner); n != nil {
+		_ = o.enable(ctx, d.Role, n.ID) // It is only preferred.
+	}
+	if _, down := o.bringUp(ctx, d.Role); down != nil {
+		return fmt.Errorf("start %s with its old data: %w", d.name(), cmp.Or(err, down))
+	}
+	return nil
+}
+
+// checkPrimary fails if a node other than this one runs the role, or was promoted after the node former. Its commits
+// would be lost with the promotion of this node.
+func (d *downtime) checkPrimary(ctx context.Context, former string) error {
+	_, role, err := d.lookAtRole(ctx)
+	if err != nil {
+		return err
+	}
+	if other := rivalOf(role, d.Node, former); other != "" {
+		return fmt.Errorf("%s has become the primary of %s meanwhile, and its commits would be lost", other, d.name())
+	}
+	return nil
+}
+
+func rivalOf(role *api.Service, own, former string) string {
+	switch last := role.Replication.Primary; {
+	case role.OwnerName != "" && role.OwnerName != own:
+		return role.OwnerName
+	case last != own && last != former:
+		return last
+	}
+	return ""
+}
+
+// promoteOwn starts this node's copy, and makes it the primary whatever the others hold. former is the node that was
+// the primary before the stop. It repeats the request while the cluster waits for the copies to say what they hold.
+func (d *downtime) promoteOwn(ctx context.Context, former string) error {
+	o := d.operator(ctx)
+	if err := d.checkPrimary(ctx, former); err != nil {
+		return fmt.Errorf("%w; %s", err, giveUp)
+	}
+	if _, err := o.bringUp(ctx, d.ownCopy()); err != nil {
+		return err
+	}
+	for waited := range o.poll(ctx) {
+		a, err := o.promote(ctx, api.Promote{Service: d.Role, Node: d.Node, AcceptLoss: true, By: d.By})
+		if err != nil {
+			return err
+		}
+		if a.Code != api.ResultAgain || waited >= o.Wait {
+			return PromoteError(a, d.name(), d.Node)
+		}
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,54 @@
+package service
+
+import (
+	"context"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/api"
+)
+
+// procedure is what the runner records for every long operation on a database.
+type procedure struct {
+	// Role is the service with <promote>, and Copies the one with the servers.
+	Role   string `json:"role"`
+	Copies string `json:"copies"`
+	// By, Wait and Force are those of the Operator that has started it.
+	By    string        `json:"by"`
+	Wait  time.Duration `json:"wait"`
+	Force bool          `json:"force,omitempty"`
+
+	run *runner.Run
+	// result is set by the last step.
+	result Result
+}
+
+func (o Operator) newProcedure(role, copies string) procedure {
+	return procedure{Role: role, Copies: copies, By: o.Options.By, Wait: o.Wait, Force: o.Options.Force}
+}
+
+func (p *procedure) name() string { return shortName(p.Role) }
+
+// operator returns the Operator for a step. Its progress goes into the record.
+func (p *procedure) operator(ctx context.Context) Operator {
+	change := operate.ChangeOptions{Force: p.Force, Reason: p.run.Operation().Title}
+	o := NewOperator(ctx, p.run.Node, change, operate.Waiting{WaitSeconds: new(p.Wait.Seconds())})
+	o.Options.By = p.By
+	return o
+}
+
+// lookAtRole returns a role that has a Replication.
+func (p *procedure) lookAtRole(ctx context.Context) (*api.Status, *api.Service, error) {
+	st, role, err := p.operator(ctx).look(ctx, p.Role)
+	if err == nil && role.Replication == nil {
+		err = notARole(st, role)
+	}
+	return st, role, err
+}
+
+// proveRole is the check that the role runs and serves.
+func (p *procedure) proveRole(ctx context.Context) (err error) {
+	p.result, err = p.operator(ctx).proveRunning(ctx, p.Role, 0, true)
+	return err
+}
