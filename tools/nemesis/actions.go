@@ -39,6 +39,14 @@ const (
 	needsPerson
 	// hidesData: the node comes back with other data than it had.
 	hidesData
+	// calls: it calls an operation of the node API, see operations.go.
+	calls
+	// edits: the operation may change cluster.conf.
+	edits
+	// fences: the operation may fence its node.
+	fences
+	// needsScripts: the operation cannot be called in a cluster with a database.
+	needsScripts
 	// optional: it is drawn only if an option names it.
 	optional
 )
@@ -64,7 +72,7 @@ func find(name string) *action {
 }
 
 var actions = slices.Concat(machineActions, daemonActions, operatorActions, serviceActions, configActions,
-	applicationActions, databaseActions, storageActions, grayActions)
+	applicationActions, databaseActions, storageActions, grayActions, operationActions, callFaults)
 
 // suits says whether an action can happen to a kind of cluster.
 func (a *action) suits(cluster shape) bool {
@@ -74,7 +82,7 @@ func (a *action) suits(cluster shape) bool {
 	if !cluster.database {
 		return !a.is(needsDatabase)
 	}
-	return a.inject != nil && !a.is(gray) &&
+	return a.inject != nil && !a.is(gray|needsScripts) &&
 		!slices.Contains(slices.Concat(serviceActions, configActions, applicationActions), a)
 }
 
@@ -204,15 +212,18 @@ var operatorActions = []*action{
 // its arguments.
 func typed(command, undo string) func(*round, step) {
 	return func(r *round, s step) {
-		command, undo := command, undo
-		for i, arg := range s.args {
-			place := fmt.Sprint("$", i+1)
-			command, undo = strings.ReplaceAll(command, place, arg), strings.ReplaceAll(undo, place, arg)
-		}
-		if r.operator(command); undo != "" {
-			r.undo = append(r.undo, undo)
+		if r.operator(s.expand(command)); undo != "" {
+			r.undo = append(r.undo, s.expand(undo))
 		}
 	}
+}
+
+// expand puts the arguments of the step in the place of $1, $2 and so on.
+func (s step) expand(command string) string {
+	for i, arg := range s.args {
+		command = strings.ReplaceAll(command, fmt.Sprint("$", i+1), arg)
+	}
+	return command
 }
 
 var serviceActions = []*action{

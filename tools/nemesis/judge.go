@@ -149,7 +149,7 @@ func toolsAgree(text string, count int, owners map[string]string) error {
 // A page is what "haobox status --json" prints.
 type page struct {
 	Level    string
-	Problems []struct{ Kind, Text string }
+	Problems []struct{ Kind, Text, Remedy string }
 	Services []struct{ Name, State string }
 	CanLose  []string `json:"can_lose"`
 	// text and exitsZero are the output and the exit status of the command.

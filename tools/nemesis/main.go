@@ -44,7 +44,10 @@ func parseOptions(args []string) (o options, err error) {
 		return func(text string) error { *to = strings.Split(text, ","); return nil }
 	}
 	actionList := func(to *[]string) func(string) error {
-		return func(text string) error { *to = withGrayActions(strings.Split(text, ",")); return nil }
+		return func(text string) error {
+			*to = withOperations(withGrayActions(strings.Split(text, ",")))
+			return nil
+		}
 	}
 	shapes := []string{"3"}
 	f.IntVar(&o.seed, "s", 1, "the `seed` of the first lab; the next lab has the next one")
@@ -56,7 +59,8 @@ func parseOptions(args []string) (o options, err error) {
 	f.StringVar(&o.keep, "k", "",
 		"leave this `node` alone, and check that the memory, descriptors and goroutines of its daemons stay flat")
 	f.StringVar(&o.out, "o", "bin/nemesis", "the `folder` for logs and journals; a file \"end\" there ends the run")
-	f.Func("only", "draw only these `actions`; \"gray\" stands for all gray faults", actionList(&o.only))
+	f.Func("only", "draw only these `actions`; \"gray\" and \"operations\" stand for all of their kind",
+		actionList(&o.only))
 	f.Func("with", "also draw these optional `actions`", actionList(&o.with))
 	f.BoolVar(&o.oracle, "oracle", true, "crash nodes of which haobox status says that they can be lost")
 	f.BoolVar(&o.noEvents, "no-events", false,

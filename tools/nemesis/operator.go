@@ -18,6 +18,8 @@ type operator struct {
 	changed time.Time
 	// unwell is when the database was first seen to need a person, or zero.
 	unwell time.Time
+	// advised counts how often an operation was resumed or canceled.
+	advised int
 }
 
 // attend does what is due, and says what is not yet well.
@@ -49,6 +51,12 @@ func (o *operator) attend() error {
 		o.activateAgain()
 		o.repairDatabase()
 		o.tried = time.Now()
+	}
+	if err := o.endOperations(); err != nil {
+		return err
+	}
+	if err := o.undoEdits(); err != nil {
+		return err
 	}
 	if len(o.undo) > 0 {
 		return fmt.Errorf("%q fails", o.undo[0])

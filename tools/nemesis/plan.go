@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -149,6 +150,7 @@ const (
 	aNode    = 'N' // something happens to this node
 	aPeer    = 'P' // another node, which has a part in it
 	aTarget  = 'T' // where a service is to go
+	aCaller  = 'A' // where an operation is called
 	aService = 'S'
 	aChange  = 'C' // one of badChanges
 	aRank    = 'R' // which of the nodes that the judge names, counted round and round
@@ -188,12 +190,17 @@ type planner struct {
 	// keep is a node to which nothing happens, or empty.
 	keep string
 	// bag has each action as often as its weight says.
-	bag    []*action
-	oracle bool
+	bag []*action
+	// operations are those of operationActions that are drawn.
+	operations []*action
+	oracle     bool
 }
 
 // How often a round has a second action, and how often the oracle is asked where that is fair, in percent.
 const secondAction, askOracle = 65, 40
+
+// operationEvery says that every fifth round is one of operations.
+const operationEvery = 5
 
 // newPlanner takes the actions of only, or else all but the optional ones, and those of with.
 func newPlanner(cluster shape, o options) (planner, error) {
@@ -207,12 +214,17 @@ func newPlanner(cluster shape, o options) (planner, error) {
 		chosen := slices.Contains(o.only, a.name) || slices.Contains(o.with, a.name) ||
 			o.only == nil && !a.is(optional)
 		// Of two nodes, a link has the one that is kept at one end. And it may lose any fence race.
-		hitsAll := a.name == "link" && cluster.count == 2 || a.is(severs) || a.name == "no-dns"
-		if chosen && a.suits(cluster) && (o.keep == "" || !hitsAll) {
+		hitsAll := a.name == "link" && cluster.count == 2 || a.is(severs|calls) || a.name == "no-dns"
+		if !chosen || !a.suits(cluster) || o.keep != "" && hitsAll {
+			continue
+		}
+		if a.is(calls) {
+			p.operations = append(p.operations, a)
+		} else {
 			p.bag = append(p.bag, slices.Repeat([]*action{a}, a.weight)...)
 		}
 	}
-	if len(p.bag) == 0 {
+	if len(p.bag)+len(p.operations) == 0 {
 		return p, fmt.Errorf("none of these actions can be drawn for the cluster %s", cluster)
 	}
 	return p, nil
@@ -221,6 +233,9 @@ func newPlanner(cluster shape, o options) (planner, error) {
 // plan draws a round. The same seed and number always give the same one.
 func (p planner) plan(seed, number int) plan {
 	random := rand.New(rand.NewPCG(uint64(seed), uint64(number)))
+	if len(p.bag) == 0 || len(p.operations) > 0 && number%operationEvery == 0 {
+		return p.operationRound(random)
+	}
 	draw := func() step { return p.step(p.bag[random.IntN(len(p.bag))], random) }
 	steps := []step{draw()}
 	if second := draw(); random.IntN(100) < secondAction && !senseless(steps[0], second) &&
@@ -271,6 +286,9 @@ func senseless(a, b step) bool {
 	return a.name == "remove-service" && b.is(lasts) && a.service() == b.service()
 }
 
+// checksum makes a choice that is the same whenever the round is played.
+func (p plan) checksum() int { return int(crc32.ChecksumIEEE([]byte(p.String())) >> 1) }
+
 func (p plan) has(t trait) bool {
 	return slices.ContainsFunc(p.steps, func(s step) bool { return s.is(t) })
 }
@@ -293,7 +311,7 @@ func (p plan) touched(node string) bool { return slices.Contains(p.named(aNode, 
 // bystanders are the services that must not be interrupted: those that a single action has nothing to do with, on
 // nodes that must keep their power.
 func (p plan) bystanders(doomed func(node string) bool) (all []string) {
-	if len(p.steps) > 1 || p.steps[0].name == "switch" {
+	if len(p.steps) > 1 || p.steps[0].name == "switch" || p.has(calls) {
 		return nil
 	}
 	for i, s := range p.shape.services() {

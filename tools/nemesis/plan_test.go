@@ -63,7 +63,7 @@ func TestPlan_Actions(t *testing.T) {
 			return !a.is(needsDisk|needsDatabase|optional) && a.name != "lose"
 		}},
 		{"a database", shape{2, true, true}, options{oracle: true}, func(a *action) bool {
-			return a.name != "lose" && !a.is(spoils|gray) && !slices.Contains(serviceActions, a) &&
+			return a.name != "lose" && !a.is(spoils|gray|needsScripts) && !slices.Contains(serviceActions, a) &&
 				!slices.Contains(configActions, a)
 		}},
 		{"only one", shape{2, false, false}, options{only: []string{"hang"}}, func(a *action) bool {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"strings"
 	"sync"
@@ -67,6 +66,10 @@ type round struct {
 	away             []string
 	stalled          []step
 	mustHeal, typo   bool
+	// edited says that an operation may have changed cluster.conf.
+	edited bool
+	// undoAgain is typed once more when all operations have ended, because one may outlive its command.
+	undoAgain []string
 	// mayFail are the services whose stop was made to fail; undo has the commands that the operator has still to type.
 	mayFail map[string]bool
 	undo    []string
@@ -254,7 +257,7 @@ func (r *round) recover() error {
 	}
 	op := operator{round: r, helped: time.Now()}
 	limit := r.limit
-	if r.spoiled != nil { // these faults have not ended yet
+	if r.spoiled != nil || r.has(calls) { // these have not ended yet
 		limit *= 2
 	}
 	if err := r.until(limit, op.attend); err != nil || r.conf.set("config_version", 1) == r.first {
@@ -323,7 +326,7 @@ func (r *round) toolsWell(node string) error {
 // moveOne moves a service, which the round's line chooses.
 func (r *round) moveOne() error {
 	r.moved = len(r.lab.read("watch.log"))
-	sum := int(crc32.ChecksumIEEE([]byte(r.plan.String())) >> 1)
+	sum := r.checksum()
 	s := r.shape.services()[sum%r.shape.count]
 	owner := r.lab.clients()[s]
 	others := slices.DeleteFunc(r.shape.nodes(), func(n string) bool { return n == owner })

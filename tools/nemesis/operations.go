@@ -1,0 +1,167 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/nodeapi"
+	"github.com/haobox/haobox/internal/admin/runner"
+)
+
+// A round of operations calls two rows of the node API's table at once, from different nodes, and has a fault in the
+// middle. Either call may be refused or fail. Afterwards, the advice of haobox status must lead to a good cluster.
+
+// A recipe says how an operator calls an operation.
+type recipe struct {
+	// takes has the kinds of its arguments, which are $1 and $2 in the commands.
+	takes  string
+	traits trait
+	// undo is typed after the repair until it succeeds. It may be empty.
+	command, undo string
+}
+
+// operationActions has an action for each operation with a recipe. Its last argument is the node of the caller.
+var operationActions = func() (all []*action) {
+	for _, row := range nodeapi.Operations() {
+		if how, found := recipes[row.Name]; found {
+			all = append(all, &action{row.Name, how.takes + string(aCaller), 1, how.traits | calls | hidden, how.call})
+		}
+	}
+	return all
+}()
+
+// callerFile has the process ID of the command, on its node.
+const callerFile = "/run/nemesis-caller"
+
+func (how recipe) call(r *round, s step) {
+	if s.is(fences) {
+		r.doom(s.node())
+	}
+	r.edited = r.edited || s.is(edits)
+	r.start(s.arg(aCaller), "echo $$ >"+callerFile+"; exec "+s.expand(how.command))
+	if how.undo != "" {
+		r.undo, r.undoAgain = append(r.undo, s.expand(how.undo)), append(r.undoAgain, s.expand(how.undo))
+	}
+}
+
+// callFaults hit the processes of an operation. They are drawn only in a round of operations.
+var callFaults = []*action{
+	{"interrupt-caller", "N", 0, 0, func(r *round, s step) { r.on(s.node(), "pkill -INT -F "+callerFile) }},
+	{"kill-caller", "N", 0, 0, func(r *round, s step) { r.on(s.node(), "pkill -KILL -F "+callerFile) }},
+	{"kill-ricci", "N", 0, 0, kill},
+	{"kill-ricci-worker", "N", 0, 0, kill},
+}
+
+// otherFaults are the other actions that happen in the middle of operations.
+var otherFaults = []string{"logoff", "reset", "pause", "cable", "kill-fenced", "kill-rgmanager"}
+
+// withOperations replaces the word "operations" in a list of actions.
+func withOperations(names []string) []string {
+	i := slices.Index(names, "operations")
+	if i < 0 {
+		return names
+	}
+	for _, a := range operationActions {
+		names = append(names, a.name)
+	}
+	return slices.Delete(names, i, i+1)
+}
+
+// operationRound draws two operations and a fault. The fault hits the first caller more often than the other nodes.
+func (p planner) operationRound(random *rand.Rand) plan {
+	draw := func(bag []*action) step { return p.step(bag[random.IntN(len(bag))], random) }
+	first, second := draw(p.operations), draw(p.operations)
+	for second.arg(aCaller) == first.arg(aCaller) {
+		second = draw(p.operations)
+	}
+	faults := slices.Clone(callFaults)
+	for _, name := range otherFaults {
+		faults = append(faults, find(name))
+	}
+	fault := draw(faults)
+	if random.IntN(2) == 0 {
+		fault.args[0] = first.arg(aCaller)
+	}
+	first.pause = time.Duration(random.IntN(3)) * 100 * time.Millisecond
+	second.pause = 50 * time.Millisecond << random.IntN(8) // Operations take from 0.1 s to a minute.
+	fault.pause = time.Duration(random.IntN(5)) * time.Second
+	return plan{shape: p.shape, steps: []step{first, second, fault}}
+}
+
+var operationAdvice = regexp.MustCompile(`"(haobox (?:operation resume|operation cancel|roll --resume|roll --abort))"`)
+
+// advice returns the commands that a page recommends for an operation that has not finished.
+func (p page) advice() (commands []string) {
+	for _, x := range p.Problems {
+		for _, m := range operationAdvice.FindAllStringSubmatch(x.Remedy, -1) {
+			commands = append(commands, m[1]+" --yes")
+		}
+	}
+	return commands
+}
+
+// noneUnfinished judges the output of "haobox operation list --json".
+func noneUnfinished(text string) error {
+	var list runner.Listing
+	if json.Unmarshal([]byte(text), &list) != nil {
+		return fmt.Errorf(`"haobox operation list --json" printed %.100q`, text)
+	}
+	for _, o := range list.Operations {
+		if o.Unfinished() {
+			return errors.New(o.Describe())
+		}
+	}
+	return nil
+}
+
+// endOperations follows the advice of haobox status, and returns an error while a node lists an unfinished operation.
+// If status offers a choice, the round's line makes the first one.
+func (o *operator) endOperations() error {
+	if !o.has(calls) {
+		return nil
+	}
+	o.sleep(again)
+	for _, n := range o.shape.nodes() {
+		text, err := o.lab.ask(n, toolLimit, "haobox operation list --json")
+		if err == nil {
+			err = noneUnfinished(text)
+		}
+		if err == nil {
+			continue
+		}
+		p, _ := o.page(n) // A node that does not answer gives no advice.
+		if advice := p.advice(); advice != nil {
+			o.start(n, advice[(o.checksum()+o.advised)%len(advice)])
+			o.advised++
+		}
+		return fmt.Errorf("on %s: %w", n, err)
+	}
+	o.undo, o.undoAgain = append(o.undo, o.undoAgain...), nil
+	return nil
+}
+
+// undoEdits activates the round's configuration again, once all nodes agree on the version that operations have made.
+func (o *operator) undoEdits() error {
+	if !o.edited {
+		return nil
+	}
+	var versions []int
+	for _, n := range o.shape.nodes() {
+		s, err := o.lab.status(n)
+		if err != nil {
+			return fmt.Errorf("on %s: %w", n, err)
+		}
+		versions = append(versions, s.ConfigVersion)
+	}
+	if slices.Min(versions) != slices.Max(versions) {
+		return fmt.Errorf("the nodes have the configurations %v", versions)
+	}
+	o.edited, o.version = false, max(o.version, versions[0])
+	o.configure(o.conf)
+	return nil
+}
