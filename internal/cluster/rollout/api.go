@@ -90,7 +90,12 @@ func (n *Node) submit(ctx context.Context, r confchange.Request, o Options) (con
 			op.notify(notice.Kind, notice.Text)
 		}
 	}}
-	outcome, err := LeadChange.Run(ctx, n.Worker, LeadRequest{r, n.variables()}, dialog)
+	worker := n.Worker
+	if r.Resume {
+		pending, _ := ReadPending(n.Env)
+		worker = onBehalf{worker, pending.Origin.Node}
+	}
+	outcome, err := LeadChange.Run(ctx, worker, LeadRequest{r, n.variables()}, dialog)
 	switch {
 	case errors.Is(err, ErrDaemonNotRunning):
 		return op.transact(ctx, r)
@@ -100,6 +105,17 @@ func (n *Node) submit(ctx context.Context, r confchange.Request, o Options) (con
 		return outcome, fmt.Errorf("wait for the result from ricci's worker: %w; %s", err, goesOn)
 	}
 	return outcome, errorOf(outcome)
+}
+
+// onBehalf marks calls as parts of a change that a node has begun and logged, so the worker does not log each of them.
+type onBehalf struct {
+	worker rpc.Endpoint
+	node   string
+}
+
+func (o onBehalf) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
+	r.Node = o.node
+	return o.worker.Call(ctx, r, progress)
 }
 
 // Lead is the handler of LeadChange. The end of ctx stops it only up to the preflight.
@@ -125,7 +141,7 @@ func (n *Node) Obey(ctx context.Context, local string, order Order) Answer {
 	ctx, cancel := context.WithTimeout(ctx, order.Limit+answerMargin)
 	defer cancel()
 	r := StepRequest{Order: order, Local: local, Variables: n.variables()}
-	answer, err := DoStep.Call(ctx, n.Worker, r)
+	answer, err := DoStep.Call(ctx, onBehalf{n.Worker, cmp.Or(order.Origin.Node, local)}, r)
 	if errors.Is(err, ErrDaemonNotRunning) {
 		done := make(chan Answer, 1)
 		go func() { done <- n.step(ctx, r, Overrides{}) }()

@@ -134,7 +134,8 @@ func sendFile[Out any](
 	if !slices.Contains(t.members, host) {
 		return fallback()
 	}
-	out, asMember := op.Call(ctx, t.client.Node(host), FileRequest{File: doc.Bytes()})
+	by := rpc.Dialog{User: localnode.Person(t.client.Env)}
+	out, asMember := op.Run(ctx, t.client.Node(host), FileRequest{File: doc.Bytes()}, by)
 	if asMember == nil {
 		return out, nil
 	}
