@@ -120,7 +120,8 @@ func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
 	return race(ctx, links, func(ctx context.Context, link string) (net.Conn, error) {
 		addresses, err := host.Addresses(ctx, n.Env.Runner, link)
 		if len(addresses) == 0 {
-			return nil, fmt.Errorf("look up %s: %w; add it to /etc/hosts", link, cmp.Or(err, errors.New("no such host")))
+			err = cmp.Or(err, errors.New("no such host"))
+			return nil, fmt.Errorf("look up %s: %w; add it to /etc/hosts", link, err)
 		}
 		return race(ctx, addresses, func(ctx context.Context, a netip.Addr) (net.Conn, error) {
 			// The kernel might choose the address of a service, which can move, and which the other node does not know.
@@ -169,7 +170,7 @@ func explainDial(err error) error {
 		return fmt.Errorf(`its ricci does not answer at TCP port %d (%w); `+
 			`run "systemctl start haobox-ricci.socket" there, and check its firewall`, Port, err)
 	}
-	return fmt.Errorf("its ricci does not answer at TCP port %d (%w); if the node is up, open that port in its firewall",
+	return fmt.Errorf("its ricci does not answer at TCP port %d (%w); if it is up, open that port in its firewall",
 		Port, err)
 }
 

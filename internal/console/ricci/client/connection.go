@@ -71,7 +71,8 @@ func (e endpoint) handshake(ctx context.Context, protocols ...string) (*connecti
 	if err == nil {
 		settings.NextProtos = protocols
 		c.tls = tls.Client(c.raw, settings)
-		_, err = c.receive(ctx, greetLimit, maxGreeting, func() (*ricci.Answer, error) { return nil, c.tls.Handshake() })
+		handshake := func() (*ricci.Answer, error) { return nil, c.tls.Handshake() }
+		_, err = c.receive(ctx, greetLimit, maxGreeting, handshake)
 	}
 	if err != nil {
 		c.close()

@@ -126,7 +126,7 @@ func (m *machine) answerPreflight(s executor.Query) {
 		} else if accepted, authentic := trustInGroup(m.d.Env, conf); accepted {
 			s.Findings = m.answerQuestion(m.ctx, conf, name, q, authentic)
 		} else {
-			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " has a key that the asking node lacks"}}
+			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " has a key that this node lacks"}}
 		}
 		m.d.Loop.Post(func() {
 			if q.TakeOver || q.GiveBack {
