@@ -57,6 +57,9 @@ func (u *user) apply() {
 
 const bothMembers = `CNODE1 1 1 Cluster Member \d\d:\d\d:\d\d:\d\d.*CNODE2 2 1 Cluster Member \d\d:`
 
+// createdConf is a copy of cluster.conf as Create has left it.
+const createdConf = "/etc/cluster/created"
+
 func (u *user) createCluster() {
 	u.open(u.luci)
 	u.logIn("admin", u.password)
@@ -70,6 +73,7 @@ func (u *user) createCluster() {
 	u.click("ZCLUSTER", "Nodes")
 	u.see(bothMembers)
 	u.do("idle")
+	u.shell("CNODE1", "cp /etc/cluster/cluster.conf "+createdConf)
 	// The reboot has killed ricci in the middle of its batch.
 	if log := u.shell("CNODE1", "cat /var/log/cluster/ricci.log"); strings.Count(log, "goes on") != 1 {
 		u.Errorf("the batch did not continue exactly once:\n%s", log)
@@ -192,12 +196,8 @@ func (u *user) addQuorumDisk() {
 	u.see("3 votes, 2 needed, with the quorum disk")
 }
 
-// sameByCCS has the steps so far, for ccs.
-const sameByCCS = `--createcluster ZCLUSTER
---addnode CNODE1 --votes 1
---addnode CNODE2 --votes 1
---setcman two_node=1 expected_votes=1
---addfencedev ZVMPOWER agent=fence_zvmip ipaddr=172.17.16.254 login=CMANAGER passwd=SECRET
+// sameByCCS has the steps since Create, for ccs.
+const sameByCCS = `--addfencedev ZVMPOWER agent=fence_zvmip ipaddr=172.17.16.254 login=CMANAGER passwd=SECRET
 --addmethod ZVMFENCE CNODE1
 --addmethod ZVMFENCE CNODE2
 --addfenceinst ZVMPOWER CNODE1 ZVMFENCE port=CNODE1
@@ -218,7 +218,8 @@ const sameByCCS = `--createcluster ZCLUSTER
 
 // compareWithCCS builds the file again, through ricci of a node that is not used.
 func (u *user) compareWithCCS() {
-	script := ""
+	created := strings.TrimSpace(u.shell("CNODE1", "cat "+createdConf))
+	script := "cat >/etc/cluster/cluster.conf <<'END'\n" + created + "\nEND\n"
 	for line := range strings.Lines(sameByCCS) {
 		script += fmt.Sprintf("ccs -h CNODE3 -p %s %s", u.password, line)
 	}

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/clustertrust"
 	"github.com/haobox/haobox/internal/admin/invitation"
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
@@ -254,7 +255,10 @@ func (v visit) create() {
 		return !other && len(s.Nodes) == 2 &&
 			!slices.ContainsFunc(s.Nodes, func(n health.Node) bool { return n.Fencing != "member" })
 	})
-	v.check(two.Run(v.ctx, client.DeleteNode()))
+	v.check(two.Run(v.ctx, client.StopNode()))
+	_, err = clustertrust.Wipe.Call(v.ctx, two,
+		clustertrust.WipeRequest{Cluster: "ZCLUSTER", Node: "CNODE2", Keep: two.ID()})
+	v.check(err)
 	v.until("CNODE2 has left cleanly", func() bool {
 		events, _ := one.Timeline(v.ctx)
 		return slices.ContainsFunc(events, func(e status.Mark) bool {

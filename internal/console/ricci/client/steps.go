@@ -97,11 +97,6 @@ func SetConfig(doc *xmldoc.Document, replaces int) Step {
 // StopNode leaves the cluster, and stays out of it after a boot.
 func StopNode() Step { return step("leaving the cluster", "cluster", "stop_node") }
 
-// DeleteNode is StopNode, and removes the node's cluster.conf.
-func DeleteNode() Step {
-	return step("removing the configuration", "cluster", "stop_node", ricci.Bool("purge_conf", true))
-}
-
 // Reboot reboots the node. Use it with Start: Run would lose its connection.
 func Reboot() Step { return step("rebooting", "reboot", "reboot_now") }
 
