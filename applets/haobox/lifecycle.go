@@ -95,7 +95,8 @@ func (l lifecycleCommands) ofNode() []*cli.Command {
 func onAllNodes(run func(*cli.Context, lifecycle.ClusterRequest) error) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		if c.Args().Present() {
-			return usage(c, "this is for the whole cluster; did you mean 'haobox node %[1]s' or 'haobox service %[1]s'?",
+			return usage(c,
+				"this is for the whole cluster; did you mean 'haobox node %[1]s' or 'haobox service %[1]s'?",
 				c.Command.Name+" "+c.Args().First())
 		}
 		return run(c, lifecycle.ClusterRequest{Waiting: waiting(c)})

@@ -155,3 +155,17 @@ func ReadOperations(files platform.FS, cluster string) (all []Operation, err err
 	}
 	return slices.DeleteFunc(all, func(o Operation) bool { return o.Cluster != cluster }), nil
 }
+
+// KeyOperation is the kind of operation that changes the cluster's key.
+const KeyOperation = "key"
+
+// CheckKeys fails while the members may have different key files. A corosync that read its file now would be cut off.
+func CheckKeys(files platform.FS, cluster string) error {
+	all, _ := ReadOperations(files, cluster) // Whoever cannot read the record cannot reload corosync either.
+	for _, o := range all {
+		if o.Kind == KeyOperation && o.Committed && o.Unfinished() {
+			return fmt.Errorf("the nodes may have different keys, because %s; %s", o.Describe(), o.Remedy())
+		}
+	}
+	return nil
+}

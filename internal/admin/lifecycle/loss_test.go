@@ -3,10 +3,12 @@
 package lifecycle_test
 
 import (
+	"encoding/json"
 	"os"
 	"os/exec"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/nodetest"
 )
 
@@ -53,4 +55,16 @@ func TestRemove_LosesItsLeaderEarly(t *testing.T) {
 	release()
 	await(t, nodes[1], "operation list --json", `"state": "failed"`)
 	await(t, nodes[1], "node list --json", `"name": "n3", [^}]*"state": "online", "standby": false`)
+}
+
+// Each change of cluster.conf reloads corosync, which would split nodes that have different key files.
+func TestInterruptedKeyChange_KeepsChangesOut(t *testing.T) {
+	t.Parallel()
+	n1 := start(t, conf(1, "n1"), 1)[0]
+	await(t, n1, "status", `started.*started`)
+	var o api.Operation
+	o.Kind, o.Cluster, o.State, o.Committed = api.KeyOperation, "c", api.OperationInterrupted, true
+	text, _ := json.Marshal([]api.Operation{o})
+	n1.Write(api.OperationsFile, string(text))
+	expect(t, n1, "service remove db --yes", `^1: .*may have different keys`)
 }

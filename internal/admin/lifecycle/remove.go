@@ -131,7 +131,8 @@ func (s *removal) planRemoval(ctx context.Context, j job) ([]string, error) {
 		return []string{s.Node + " has left the configuration. All trust in it ends, and the key changes."}, nil
 	}
 	ends, _ := (&truststore.Clients{FS: j.Env.FS}).Revocations(j.conf.Name) // Without the folder there are none.
-	if j.conf.Node(s.Node) == nil && slices.ContainsFunc(ends, func(e trust.Revocation) bool { return e.Node == s.Node }) {
+	revoked := slices.ContainsFunc(ends, func(e trust.Revocation) bool { return e.Node == s.Node })
+	if revoked && j.conf.Node(s.Node) == nil {
 		return nil, errRemoved
 	}
 	d, err := j.examine(ctx, s.Node)

@@ -43,22 +43,19 @@ func (h Handlers) StartNode(ctx context.Context, in NodeStart) (r Result, err er
 		}
 		return r, err
 	}
-	step := runner.Step{
-		Name: "the start of the daemons",
-		Do: func(ctx context.Context) error {
+	err = j.lead(ctx, Starting, "the start of "+in.Node, nil, func(*runner.Run) []runner.Step {
+		return []runner.Step{{Name: "the start of the daemons", Do: func(ctx context.Context) error {
 			r.Changed = true
 			sayf(ctx, "Starting the cluster on %s, now and at each boot.", nameOf(name))
 			return j.launch(ctx, name)
-		},
-		Check: func(ctx context.Context) error { return j.awaitNode(ctx, look, name) },
-	}
-	if in.NoWait {
-		step.Check, r.Text = nil, "The cluster is starting on "+nameOf(name)+"."
-	}
-	err = j.lead(ctx, Starting, "the start of "+in.Node, nil, func(*runner.Run) []runner.Step {
-		return []runner.Step{step}
+		}}}
 	})
-	return r, err
+	if err != nil || in.NoWait {
+		r.Text = "The cluster is starting on " + nameOf(name) + "."
+		return r, err
+	}
+	// The wait must not hold the lock, because it may end only when another node is started or fenced.
+	return r, j.awaitNode(ctx, look, name)
 }
 
 // awaitNode waits briefly until a node that was started has quorum, and then until it fences and takes services.

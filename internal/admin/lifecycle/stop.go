@@ -53,6 +53,9 @@ func (h Handlers) RebootNode(ctx context.Context, in NodeRequest) (r Result, err
 	if err == nil {
 		in.Node, err = j.resolve(ctx, in.Node)
 	}
+	if err == nil {
+		err = api.CheckKeys(j.Env.FS, j.conf.Name)
+	}
 	if err != nil {
 		return r, err
 	}
@@ -60,6 +63,9 @@ func (h Handlers) RebootNode(ctx context.Context, in NodeRequest) (r Result, err
 	switch {
 	case member && j.conf.Node(in.Node) != nil && slices.Contains(engine.Members(), j.idOf(in.Node)):
 		r, err = j.stopMember(ctx, in, untilBoot, "the reboot of "+in.Node, in.Node+" leaves the cluster and reboots.")
+	case j.isHere(ctx, in.Node) && runningDaemon(j.Env) != "": // A reboot may be the only cure for that.
+		err = cmp.Or(h.CheckStop(ctx), r.confirm(ctx, in.Node+" reboots. Warning: its daemons are running, but "+
+			"corosync does not say that it is a member, so the effect on services and quorum is unknown."))
 	case j.isHere(ctx, in.Node):
 		err = r.confirm(ctx, in.Node+" reboots. The cluster is not running there.")
 	default: // Only that node knows what is running there.
@@ -97,9 +103,12 @@ func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, 
 		if m, err = j.planStop(ctx, d, in.Force); err != nil {
 			return err
 		}
-		if !self {
+		if self {
+			ask = j.answering(ctx)
+		} else {
 			_, err = j.rollCall(ctx, how, in.Node)
-		} else if ask = j.answering(ctx); ask == nil && m.Services != nil {
+		}
+		if self && ask == nil && m.Services != nil {
 			m.Services, r.Notes = nil, []string{`No other member answers this node, so it could not watch the ` +
 				`services move: see "haobox status" on a member.`}
 		}

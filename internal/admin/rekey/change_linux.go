@@ -15,6 +15,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -56,9 +57,10 @@ type rotation struct {
 }
 
 // Changing is the kind of long operation. If it fails or loses its leader before the first node has installed the key,
-// it is undone. After that it only goes forward, and until it has ended it keeps out whatever restarts nodes.
+// it is undone. After that it only goes forward, and keeps out rolls, reboots and changes of cluster.conf until it has
+// ended. Nodes can still be stopped and started, which may be the repair.
 var Changing = runner.Kind[rotation]{
-	Policy: runner.Policy{Name: "key", Permission: access.ChangeNodes, OnLoss: runner.Fail, Offline: true},
+	Policy: runner.Policy{Name: api.KeyOperation, Permission: access.ChangeNodes, OnLoss: runner.Fail, Offline: true},
 	Plan: func(run *runner.Run, s *rotation) runner.Plan {
 		s.run = run
 		return runner.Plan{Steps: []runner.Step{
@@ -171,7 +173,8 @@ func (s *rotation) chooseNodes(ctx context.Context, env platform.Env, conf *conf
 		}
 	}
 	if s.Result.Absent != nil && !in.Force {
-		return fmt.Errorf("%s cannot get the key now: start it first, or use --force and copy %s there before it starts",
+		return fmt.Errorf(
+			"%s cannot get the key now: start it first, or use --force and copy %s there before it starts",
 			strings.Join(s.Result.Absent, ", "), corosyncconf.KeyPath)
 	}
 	return nil
@@ -200,7 +203,9 @@ func callAll[In any](
 	if err != nil {
 		return s.Nodes, err
 	}
-	self := rpc.Table{Stage.Handle(h.Stage), Discard.Handle(h.Discard), Install.Handle(h.Install), Await.Handle(h.Await)}
+	self := rpc.Table{
+		Stage.Handle(h.Stage), Discard.Handle(h.Discard), Install.Handle(h.Install), Await.Handle(h.Await),
+	}
 	for _, r := range peer.CallAll(ctx, peer.Client{Env: h.Node.Env, Conf: conf, Local: self}, s.Nodes, op, in) {
 		if r.Err != nil {
 			failed, err = append(failed, r.Node), cmp.Or(err, fmt.Errorf("node %s: %w", r.Node, r.Err))
@@ -229,13 +234,13 @@ func (s *rotation) discard(ctx context.Context) error {
 }
 
 // switchLimit bounds the time from a new key file until all members talk with that key. A node that has dropped out
-// needs two new memberships. Our choice: twice that.
+// needs two new memberships. Our choice: twice that, after all attempts to install the key.
 func switchLimit(env platform.Env) (time.Duration, error) {
 	conf, err := localnode.RunningConfig(env)
 	if err != nil {
 		return 0, err
 	}
-	return 4*(conf.Totem.Token+conf.Totem.Consensus) + margin, nil
+	return 4*(conf.Totem.Token+conf.Totem.Consensus) + 2*margin, nil
 }
 
 // pause keeps changes of cluster.conf away, which would reload corosync while the key files differ. It also disarms the
@@ -306,30 +311,29 @@ func (s *rotation) switchAll(ctx context.Context) (err error) {
 	return nil
 }
 
-// installAll tries until all members have installed the key. It goes on without a node that has left and fails.
-func (s *rotation) installAll(ctx context.Context) (err error) {
+// installAll tries for a while until all nodes have installed the key. Then it goes on without those that have left.
+func (s *rotation) installAll(ctx context.Context) error {
+	var failed []string
+	var failure error
 	for range platform.Poll(ctx, s.run.Node.Env.Clock, retryPause, margin) {
-		var failed []string
-		failed, err = callAll(ctx, s, Install, Staged{s.ID})
-		now, unknown := members(ctx, s.run.Node.Env)
-		if err = cmp.Or(err, unknown); unknown != nil || overlap(failed, now) {
-			continue
+		failed, failure = callAll(ctx, s, Install, Staged{s.ID})
+		if failure == nil {
+			break
 		}
-		for _, name := range failed {
-			s.run.Sayf("%s has left during the switch. Copy %s to it before it starts.", name, corosyncconf.KeyPath)
-		}
-		s.Nodes = slices.DeleteFunc(s.Nodes, func(name string) bool { return slices.Contains(failed, name) })
-		s.Result.Absent = append(s.Result.Absent, failed...)
-		if !containsAll(s.Nodes, now) {
-			return errors.New("a node has joined with the old key; stop the cluster on it")
-		}
-		return nil
 	}
-	return cmp.Or(err, ctx.Err())
-}
-
-func overlap(a, b []string) bool {
-	return slices.ContainsFunc(a, func(name string) bool { return slices.Contains(b, name) })
+	now, err := members(ctx, s.run.Node.Env)
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return cmp.Or(failure, err)
+	}
+	installed := slices.DeleteFunc(slices.Clone(s.Nodes), func(n string) bool { return slices.Contains(failed, n) })
+	if !containsAll(installed, now) {
+		return cmp.Or(failure, errors.New("a node has joined with the old key; stop the cluster on it"))
+	}
+	for _, name := range failed {
+		s.run.Sayf("%s has left during the switch. Copy %s to it before it starts.", name, corosyncconf.KeyPath)
+	}
+	s.Nodes, s.Result.Absent = installed, append(s.Result.Absent, failed...)
+	return nil
 }
 
 func containsAll(all, some []string) bool {

@@ -22,7 +22,7 @@ func TestMember_ActsOnlyOnTheNamedKey(t *testing.T) {
 	if _, err := h.Stage(t.Context(), Secret{key}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := h.Install(t.Context(), earlier); err == nil || !strings.Contains(err.Error(), "does not have the new") {
+	if _, err := h.Install(t.Context(), earlier); err == nil || !strings.Contains(err.Error(), "does not have") {
 		t.Errorf("Install of another key: %v", err)
 	}
 	if _, err := h.Discard(t.Context(), earlier); err != nil || !h.holds(localnode.StagedKeyPath, idOf(key)) {

@@ -30,6 +30,9 @@ func (Checks) Preflight(ctx context.Context, env platform.Env, c rollout.Candida
 			f.Added = addedWithUnits(c.Old, c.New)
 		}
 	}
+	if err := api.CheckKeys(env.FS, c.New.Name); err != nil {
+		f.Problems = append(f.Problems, err.Error())
+	}
 	if f.Problems == nil || c.Force {
 		problems, warnings := tryFenceDevices(ctx, env, c)
 		f.Problems, f.Warnings = append(f.Problems, problems...), append(f.Warnings, warnings...)

@@ -146,9 +146,9 @@ func (r nodePages) startOrStop(v nodeVerb, names []string) error {
 		return lifecycle.NodeRequest{Node: n, Force: r.FormValue("force") != ""}
 	}
 	switch state := r.scope.state; {
-	case v.name == "start": // The first nodes may have no quorum until the last has started.
+	case v.name == "start": // The pages show what a node is waiting for, which may be the next one, with the remedy.
 		return pressOnNodes(r.scope, lifecycle.StartNode, v, "starting", names, func(n string) lifecycle.NodeStart {
-			return lifecycle.NodeStart{Node: n, NoWait: n != names[len(names)-1]}
+			return lifecycle.NodeStart{Node: n, NoWait: true}
 		})
 	case v.name == "reboot":
 		return pressOnNodes(r.scope, lifecycle.RebootNode, v, "rebooting", names, each)
