@@ -10,8 +10,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/internal/quorumdisk/qdiskd/machine"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
@@ -30,6 +31,8 @@ const (
 )
 
 func run(ctx context.Context, env platform.Env, args []string) error {
+	node := daemon.NewRollout(env) // The safeguards of a change are the worker's job.
+	node.QuorumDisk = device.Checker{FS: env.FS}
 	app := &cli.App{
 		Name: name, Usage: summary, UsageText: name + " [options]",
 		Flags: []cli.Flag{
@@ -53,7 +56,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			}
 			o := machine.Options{
 				Foreground: c.Bool("foreground"), Debug: c.Bool("debug"), NoReboot: c.Bool("no-reboot"),
-				Watchdog: c.String("watchdog"), Rollout: assemble.Rollout(env),
+				Watchdog: c.String("watchdog"), Rollout: node,
 			}
 			return machine.Serve(ctx, env, args, o)
 		},
