@@ -227,6 +227,13 @@ func (v visit) repair() {
 				return x.Name == "ARCHIVE2" && x.Fencing == "member"
 			})
 	})
+	// Without systemd, nothing holds a call until the worker has started.
+	v.until("the worker of ARCHIVE2 answers", func() bool {
+		trial := apply
+		trial.Check = true
+		_, err := operate.ApplyConfig.Call(v.ctx, n.Client, trial)
+		return err == nil
+	})
 	call(v, n, operate.ApplyConfig, apply)
 	v.until("ARCHIVE has recovered", func() bool { return n.good() && n.status.Load().RunningVersion == 2 })
 }
