@@ -81,10 +81,8 @@ func sequenceKind(name string, p access.Permission) runner.Kind[sequence] {
 	return runner.Kind[sequence]{
 		Policy: runner.Policy{Name: name, Permission: p, OnLoss: runner.Wait, Repeatable: true, Offline: true},
 		Plan: func(run *runner.Run, s *sequence) (plan runner.Plan) {
-			if s.steps == nil { // Somebody has resumed it before the loss of its leader was noticed.
-				return runner.Plan{Steps: []runner.Step{{Name: "its continuation", Do: func(context.Context) error {
-					return errors.New("it cannot be resumed; repeat the command")
-				}}}}
+			if s.steps == nil { // Somebody cancels it after the loss of its leader.
+				return plan
 			}
 			return runner.Plan{Steps: s.steps(run)}
 		},

@@ -176,6 +176,9 @@ func (k Kind[S]) Resume(
 	if o, err = t.reclaim(ctx, k.Policy, o); err != nil {
 		return o, err
 	}
+	if k.Repeatable { // Its leader is lost, and no member has noticed that yet.
+		return o, fmt.Errorf("%s cannot be resumed; cancel it, and repeat its command", o.Title)
+	}
 	state := new(S)
 	err = k.decode(o, state)
 	if err == nil && k.BeforeResume != nil {

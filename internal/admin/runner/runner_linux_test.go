@@ -155,6 +155,21 @@ func TestDeposedLeaderStops(t *testing.T) {
 	}
 }
 
+func TestRepeatableIsNotResumed(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, Policy{Repeatable: true}, "", "")
+	b.hooks["b"] = foreign(func(o *api.Operation) { *o = nextTerm(*o, "n1") })
+	_, _ = b.start(t.Context()) // It leaves the operation without a leader.
+	clear(b.hooks)
+	if _, err := b.kind.resume(t.Context(), b.Node); err == nil {
+		t.Error("it was resumed")
+	}
+	if _, err := b.Abort(t.Context(), b.expect(t, "running: a"), false); err != nil {
+		t.Error(err)
+	}
+	b.expect(t, "cancelled: a, undo b, undo a")
+}
+
 func TestQuorum(t *testing.T) {
 	t.Parallel()
 	for offline, want := range map[bool]error{false: errNoQuorum, true: nil} {
