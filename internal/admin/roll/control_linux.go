@@ -82,7 +82,8 @@ func (h Handlers) Preview(ctx context.Context, q StartRequest) (Plan, error) {
 	case err != nil:
 		return Plan{}, err
 	case q.Resume:
-		if _, r, err = unfinished(ctx, h.Node.Env); err == nil {
+		_, r, err = unfinished(ctx, h.Node.Env)
+		if err == nil {
 			err = prepareResume(ctx, h.Node, r)
 		}
 	default:

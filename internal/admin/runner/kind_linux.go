@@ -92,7 +92,8 @@ type lockedView struct {
 }
 
 func take(ctx context.Context, env platform.Env, title string) (t lockedView, err error) {
-	if t.lock, t.nested = ctx.Value(lockKey{}).(*lock); t.nested {
+	t.lock, t.nested = ctx.Value(lockKey{}).(*lock)
+	if t.nested {
 		t.nodeView = locate(ctx, env)
 	} else if t.lock, t.nodeView, err = acquire(ctx, env, title); err != nil {
 		return t, err

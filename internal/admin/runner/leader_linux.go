@@ -110,7 +110,8 @@ func (r *Run) Update() {
 func (r *Run) Save(ctx context.Context) (err error) {
 	r.Update()
 	for range platform.Poll(ctx, r.Node.Env.Clock, readEvery, saveLimit) {
-		if err = r.publish(ctx); err == nil {
+		err = r.publish(ctx)
+		if err == nil {
 			return context.Cause(ctx)
 		}
 		if errors.Is(err, errDeposed) {

@@ -175,7 +175,8 @@ func (m Member) Cancel(ctx context.Context, in CancelRequest) (api.OperationSumm
 	case owner != nil:
 		return forward(ctx, Cancel, owner, CancelRequest{Selection: Selection{o.ID}}, o)
 	}
-	if err = rpc.Confirm(ctx, q); err == nil {
+	err = rpc.Confirm(ctx, q)
+	if err == nil {
 		o, err = m.Abort(ctx, o, in.Force)
 	}
 	return o.OperationSummary, err
@@ -211,7 +212,8 @@ func (m Member) Abort(ctx context.Context, o api.Operation, force bool) (api.Ope
 	if o.Committed {
 		return o, errCommitted(o)
 	}
-	if o, err = m.lead(ctx, t, next); o.State != api.OperationCancelled {
+	o, err = m.lead(ctx, t, next)
+	if o.State != api.OperationCancelled {
 		return o, err
 	}
 	return o, nil
