@@ -289,15 +289,16 @@ func TestAPI_Operates(t *testing.T) {
 		}
 	}
 
+	// These ask for things that this cluster does not have.
+	lacking := []string{"attribute.get", "operation.follow", "qdevice.status", "postgres.show", "drill.last"}
 	inputs := map[string]string{
 		"cluster.why": "subject=web", "cluster.plan": "event=kill+n1", "service.show": "service=web",
 		"fence.show": "name=zvm",
 	}
 	for _, row := range nodeapi.Operations() {
 		if row.ReadOnly && row.Permission == access.View {
-			// Some are about things that this cluster lacks. TestDoors has their refusals.
 			if got := viewer.call("GET c/"+row.Name+"?"+inputs[row.Name], ""); got != 200 &&
-				!slices.Contains([]string{"attribute.get", "operation.follow", "qdevice.status"}, row.Name) {
+				!slices.Contains(lacking, row.Name) {
 				t.Errorf("%s: status %d: %s", row.Name, got, viewer.text)
 			}
 		}

@@ -8,12 +8,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+
 	"github.com/haobox/haobox/internal/admin/invitation"
 	nodesetup "github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/rpc"
-	"slices"
 )
 
 func (t task) isRunningSetup() bool { return t.Setup != nil && t.Error == "" }
