@@ -123,6 +123,7 @@ var withoutRefusal = map[string]string{
 	"qdevice.remove":      "it does nothing without a quorum device",
 	"trust.sync":          "it only merges records",
 	"trust.exchange":      "it only merges records",
+	"config.plan":         "its objections are its output",
 	"report.make":         "it refuses only during another report",
 	"key.change":          "without corosync, only root may use it",
 }

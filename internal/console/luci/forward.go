@@ -103,7 +103,7 @@ func (c *cluster) endpoint(op rpc.Spec, on *peer, in any) forwarder {
 		return forwarder{c, []*peer{on}, op.ReadOnly}
 	}
 	state := c.snapshot()
-	if a, ok := in.(addressed); ok {
+	if a, ok := in.(addressed); ok && state.peer(a.Recipient()) != nil { // Any other node says what is wrong.
 		return forwarder{c, []*peer{state.peer(a.Recipient())}, op.ReadOnly}
 	}
 	nodes := slices.DeleteFunc(slices.Clone(state.peers), func(p *peer) bool {

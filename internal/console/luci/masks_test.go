@@ -20,8 +20,8 @@ func TestMasks_CommentsStayWellFormed(t *testing.T) {
 	c := newConsole(t)
 	c.manage(strings.Replace(sample("c", "n1", "n2"), "<rm>", comments.String()+"<rm>", 1), "n1", "n2")
 	p := c.tokenOf("ann", "", access.OfRole("owner")...)
-	file := p.gets(200, "GET c/config", "").field("xml")
+	file := p.gets(200, "GET c/config.get", "").field("xml")
 	_, err := config.Parse("cluster.conf", []byte(file))
 	check(t, err)
-	p.gets(200, "POST c/config", withXML(file, ""), `"changed":false`)
+	p.gets(200, "POST c/config.apply", withXML(file, ""), `"changed":false`)
 }

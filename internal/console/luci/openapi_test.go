@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/nodeapi"
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -142,6 +143,8 @@ func readComments(dir string) map[string]string {
 // schemaName is the name of a type. Outside api and webapi it begins with the package.
 func schemaName(t reflect.Type) string {
 	switch pkg := path.Base(t.PkgPath()); {
+	case t == reflect.TypeFor[status.Status](): // api.Status has the plain name.
+		return "StatusOfNode"
 	case pkg == "api", pkg == "webapi", pkg == "luci", strings.HasPrefix(strings.ToLower(t.Name()), pkg):
 		return capital(t.Name())
 	default:
@@ -194,7 +197,7 @@ func (d *describer) schema(t reflect.Type) object {
 		d.types[name] = t
 		d.schemas[name] = d.object(t)
 	} else if other != t {
-		d.t.Fatalf("%v and %v would both be %s; rename one", t, other, name)
+		d.t.Errorf("%v and %v would both be %s; rename one", t, other, name)
 	}
 	return object{"$ref": "#/components/schemas/" + name}
 }
