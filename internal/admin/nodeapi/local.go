@@ -3,18 +3,25 @@ package nodeapi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"time"
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
 )
+
+// pingLimit is how long the worker gets to start and to answer a ping. Our choice.
+const pingLimit = 10 * time.Second
 
 // Operations returns the table for a client that needs only names, types and permissions. Its handlers must not run.
 func Operations() rpc.Table { return Table(operate.Local{Node: new(rollout.Node)}) }
 
-// Local is the rpc.Endpoint of the node on which a command runs. Where no worker is listening, as on a machine without
+// Local is the rpc.Endpoint of the node on which a command runs. Where no worker answers, as on a machine without
 // systemd, the same handlers run in the command's own process. So do those that only read, because the status must
 // be available whatever else is broken.
 type Local struct{ Node operate.Local }
@@ -28,9 +35,23 @@ func (l Local) Call(ctx context.Context, r rpc.Request, progress func(string)) (
 	worker := rpc.Dialer(func(ctx context.Context) (net.Conn, error) {
 		return api.NewClient(l.Node.Env.FS).Dial(ctx, api.NodeAPI)
 	})
+	if silent(ctx, worker) {
+		progress(fmt.Sprintf(`warning: ricci's worker has not answered in %v, so this command does the work itself `+
+			`and must keep running; see "systemctl status haobox-ricci-worker"`, pingLimit))
+		return table.Call(ctx, r, progress)
+	}
 	reply, err := worker.Call(ctx, r, progress)
 	if errors.Is(err, rpc.ErrUnreachable) && api.IsNotRunning(err) {
 		return table.Call(ctx, r, progress)
 	}
 	return reply, err
+}
+
+// silent reports whether the worker hangs or fails to start. Its socket accepts connections even then, and a request
+// that was sent could be carried out at any later time.
+func silent(ctx context.Context, worker rpc.Endpoint) bool {
+	limited, cancel := platform.WithLimit(ctx, pingLimit)
+	defer cancel()
+	_, err := peer.Ping.Call(limited, worker, rpc.None{})
+	return err != nil && limited.Err() != nil && ctx.Err() == nil
 }

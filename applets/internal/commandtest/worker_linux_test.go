@@ -1,0 +1,15 @@
+package commandtest
+
+import (
+	"syscall"
+	"testing"
+)
+
+// An administrator can stop a service while ricci's worker hangs.
+func TestWorkerHangs(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	c.n1.Worker().Signal(syscall.SIGSTOP)
+	c.n1.run(0, "", "service stop web", "ricci's worker has not answered")
+	c.n2.Await("disabled", "clustat", "-s", "web")
+}
