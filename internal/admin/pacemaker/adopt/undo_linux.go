@@ -85,7 +85,8 @@ func (r *run) stopDaemons(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, r.systemctl(ctx, "start --no-block "+rgmanagerUnit))
 	}
-	err = r.systemctl(ctx, "disable "+clusterUnit, "stop "+fencedUnit+" haobox-agents.service")
+	err = r.systemctl(ctx, "disable "+clusterUnit, "stop "+fencedUnit+" haobox-agents.service",
+		"stop haobox-ricci.socket") // Otherwise, corosync's key would keep giving access to the node API.
 	if err != nil {
 		return err
 	}
