@@ -13,7 +13,7 @@ import (
 )
 
 // TestDaemonTakesFile: fenced of a node that waits for quorum takes the newer file of a node that starts. Then it
-// does the steps of an activation itself, because "haobox agents" is not running.
+// does the steps of an activation itself, because ricci's worker is not running.
 func TestDaemonTakesFile(t *testing.T) {
 	l := newLab(t, corotest.Options{})
 	n1, n2 := l.Nodes[0], l.Nodes[1]

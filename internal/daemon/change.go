@@ -208,7 +208,11 @@ func (d *Daemon) serveOrders(e cluster.Engine) {
 	ctx, cancel := context.WithCancel(context.Background())
 	stop, err := rollout.ServeOrders(e, func(order rollout.Order) rollout.Answer {
 		defer d.superviseChange()
-		return d.cfg.Rollout.Obey(ctx, e.Local().Name, order)
+		return d.cfg.Rollout.Obey(ctx, e.Local().Name, order, func() {
+			if d.Env.Getenv(confinedVariable) != "" {
+				d.Log.Warnf("programs run with the few rights of this daemon: ricci's worker is not listening")
+			}
+		})
 	})
 	if err != nil {
 		cancel()

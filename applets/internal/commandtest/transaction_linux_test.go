@@ -1,6 +1,7 @@
 package commandtest
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -313,6 +314,15 @@ func TestTransaction_OutlivesItsLeader(t *testing.T) {
 	if out := wait(); !strings.Contains(out, "haobox config history") {
 		t.Errorf("apply says:\n%s", out)
 	}
+	// The new leader must wait for the start, although only the owner can see that it is still under way.
+	cmdtest.Eventually(t, func() error {
+		for _, daemon := range []string{"fenced", "rgmanager", "ricci"} {
+			if strings.Contains(c.n2.Log(daemon)+c.n3.Log(daemon), "finishing the change") {
+				return nil
+			}
+		}
+		return errors.New("no member has taken the change over")
+	})
 	c.awaitRollback(t)
 }
 

@@ -74,6 +74,10 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v rollout.Verificati
 	limited, cancel := context.WithTimeout(ctx, healthLimit)
 	defer cancel()
 	daemons, w := api.NewClient(env.FS), newWatch(v)
+	if slices.ContainsFunc(v.Services, w.altered) {
+		// This question goes through the agreed order, so the status then has the failures that owners have reported.
+		_, _ = daemons.WithLimit(requestLimit).Lock(ctx, api.Lock{}) // The loop below handles a failure.
+	}
 	answered, told := env.Clock.Now(), ""
 	for {
 		st, err := daemons.Status(ctx)

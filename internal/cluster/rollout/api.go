@@ -135,14 +135,15 @@ func (n *Node) Lead(ctx context.Context, r LeadRequest) (confchange.Outcome, err
 }
 
 // Obey has the worker carry out an order that a daemon has received: steps look at disks and start units, which the
-// daemon's sandbox forbids. Only without a worker does this process do it. local is the name of this node. Obey
-// returns soon after the order's limit, also if the step hangs in a system call.
-func (n *Node) Obey(ctx context.Context, local string, order Order) Answer {
+// daemon's sandbox forbids. If none is listening, Obey calls withoutWorker and does the step itself. local is the name
+// of this node. Obey returns soon after the order's limit, also if the step hangs in a system call.
+func (n *Node) Obey(ctx context.Context, local string, order Order, withoutWorker func()) Answer {
 	ctx, cancel := context.WithTimeout(ctx, order.Limit+answerMargin)
 	defer cancel()
 	r := StepRequest{Order: order, Local: local, Variables: n.variables()}
 	answer, err := DoStep.Call(ctx, onBehalf{n.Worker, cmp.Or(order.Origin.Node, local)}, r)
 	if errors.Is(err, ErrDaemonNotRunning) {
+		withoutWorker()
 		done := make(chan Answer, 1)
 		go func() { done <- n.step(ctx, r, Overrides{}) }()
 		select {

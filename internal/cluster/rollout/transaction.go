@@ -319,6 +319,14 @@ func (op *operation) resume(ctx context.Context) {
 		if p.Steps != nil {
 			err = a.complete(ctx, running, p.Steps)
 		}
+		if p.Steps == nil || err != nil && !a.slow {
+			// Only its owner sees that a service is still changing over. Until then it looks healthy from here.
+			waiting := &activation{operation: op, conf: running, before: a.before, origin: a.origin}
+			waiting.plan.Steps = []confchange.Step{confchange.Settle}
+			if slow := waiting.lead(ctx); slow != nil {
+				op.notify(Info, reasonOf(slow).Error())
+			}
+		}
 		err = t.conclude(ctx, a, err)
 	case running.Version == p.Version+1 && err == nil && !confchange.SaysMore(old, running.Doc):
 		op.infof("finishing the rollback of version %d", p.Version)
