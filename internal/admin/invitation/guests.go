@@ -23,20 +23,18 @@ const (
 // Guests passes the calls of guests on to the worker. It is safe for concurrent use.
 type Guests struct {
 	worker rpc.Endpoint
-	// turn is held for each call on behalf of a stranger, so all of them together take one connection of the worker.
-	turn lock
+	// strangers gets each call on behalf of a stranger, so all of them together take one connection of the worker.
+	strangers oneAtATime
 }
 
 // NewGuests returns the Guests of a worker.
-func NewGuests(worker rpc.Endpoint) *Guests { return &Guests{worker: worker, turn: make(lock, 1)} }
+func NewGuests(worker rpc.Endpoint) *Guests {
+	return &Guests{worker: worker, strangers: oneAtATime{worker, make(lock, 1)}}
+}
 
 // TLS returns the configuration for one handshake with Protocol. It fails unless an invitation is open.
 func (g *Guests) TLS(ctx context.Context) (*tls.Config, error) {
-	if err := g.turn.take(ctx); err != nil {
-		return nil, err
-	}
-	defer g.turn.release()
-	pair, err := GetCertificate.Call(ctx, g.worker, rpc.None{})
+	pair, err := GetCertificate.Call(ctx, g.strangers, rpc.None{})
 	if err != nil {
 		return nil, err
 	}
@@ -68,16 +66,29 @@ func (g guest) Call(ctx context.Context, r rpc.Request, progress func(string)) (
 	}
 	origin := rpc.Origin{Guest: g.from}
 	proof, _ := json.Marshal(Visit{Secret: v.Secret, Claim: v.Claim}) // It has only texts.
-	if err := g.turn.take(ctx); err != nil {
-		return rpc.Reply{}, err
-	}
-	reply, err := g.worker.Call(ctx, rpc.Request{Operation: Claim.Name, Input: proof, Origin: origin}, progress)
-	g.turn.release()
+	reply, err := g.strangers.Call(ctx, rpc.Request{Operation: Claim.Name, Input: proof, Origin: origin}, progress)
 	if err != nil || reply.Error != nil || r.Operation == Claim.Name {
 		return reply, err
 	}
 	g.admitted()
 	return g.worker.Call(ctx, rpc.Request{Operation: r.Operation, Input: r.Input, Origin: origin}, progress)
+}
+
+// oneAtATime is an rpc.Endpoint that passes short calls on in turn.
+type oneAtATime struct {
+	worker rpc.Endpoint
+	turn   lock
+}
+
+// Call implements rpc.Endpoint. A client that hangs up keeps its turn, because the worker is still busy with its call.
+func (o oneAtATime) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
+	if err := o.turn.take(ctx); err != nil {
+		return rpc.Reply{}, err
+	}
+	defer o.turn.release()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rpc.DefaultLimit)
+	defer cancel()
+	return o.worker.Call(ctx, r, progress)
 }
 
 // lock is a mutex for which a caller can stop waiting. Its capacity is 1.
