@@ -3,6 +3,7 @@ package observe
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -54,7 +55,8 @@ type monitor struct {
 // sample is the node at a moment. It is never changed.
 type sample struct {
 	status   *status.Status
-	tag      string
+	sum      string         // of status
+	tag      string         // random, because viewers see it and sum depends on the passwords
 	conf     *config.Config // the one in use, or nil
 	events   []status.Mark
 	beganAt  time.Time
@@ -149,7 +151,10 @@ func (m *monitor) takeSample(ctx context.Context) {
 	s.status, s.conf = m.readStatus(ctx)
 	s.events = status.Observe(slices.Clip(old.events), m.env.Clock.Now(), old.status, s.status, s.conf)
 	text, _ := json.Marshal(s.status) // it has nothing that cannot be encoded
-	s.tag = checksum(text)
+	s.sum, s.tag = checksum(text), old.tag
+	if s.sum != old.sum {
+		s.tag = rand.Text()
+	}
 	m.mu.Lock()
 	m.latest = s
 	m.mu.Unlock()

@@ -43,9 +43,15 @@ type FenceList struct {
 	Devices []FenceRow `json:"devices"`
 }
 
-// GetProofs asks fenced.
+// GetProofs asks fenced. It leaves out the checksums, with which a viewer could rule out guessed passwords.
 func (h Handlers) GetProofs(ctx context.Context, _ rpc.None) ([]api.ProofStatus, error) {
-	return askProofs(ctx, h.Node.Env)
+	all, err := askProofs(ctx, h.Node.Env)
+	for _, s := range all {
+		if s.Proof != nil {
+			s.Proof.Sum = 0
+		}
+	}
+	return all, err
 }
 
 // GetFences joins the configuration with the proofs.

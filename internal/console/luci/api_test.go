@@ -356,6 +356,16 @@ func TestAPI_Operates(t *testing.T) {
 	p.gets(200, "GET /audit?words=config.apply", "", `"user":"admin"`, "with token", "+<fencedevice")
 }
 
+// With the masked cluster.conf and a checksum of the real one, a viewer could guess its passwords offline.
+func TestAPI_ViewersGetNoChecksum(t *testing.T) {
+	c := newConsole(t)
+	c.manage(sample("c", "n1", "n2"), "n1", "n2")
+	viewer := c.tokenOf("viewer", "", access.View)
+	viewer.gets(200, "GET c/node.watch", "", `"config_sum":""`)
+	c.tokenOf("operator", "", access.RunNodes).call("POST c/fence.check", "{}") // A failure is a proof too.
+	viewer.gets(200, "GET c/fence.proofs", "", `"sum":0`)
+}
+
 // notAsked are left to the tests of their pages: one takes seconds, and the other has the passwords.
 var notAsked = []string{"getReport", "getConfigWithPasswords"}
 
