@@ -64,6 +64,10 @@ func await(parent context.Context, env platform.Env, o WaitOptions, grace time.D
 	hint := quorumAdvice{env: env, print: o.Hint}
 	for waited := range platform.Poll(ctx, env.Clock, pollEvery, platform.NoLimit) {
 		e, err := localnode.Connect(ctx, env)
+		final := err != nil && waited >= grace && !localnode.CorosyncStarting(ctx)
+		if final { // Its start may have ended between the two questions.
+			e, err = localnode.Connect(ctx, env)
+		}
 		if err == nil {
 			status, err := e.Status(ctx)
 			e.Close()
@@ -73,7 +77,7 @@ func await(parent context.Context, env platform.Env, o WaitOptions, grace time.D
 			if err == nil && waited >= hintAfter {
 				hint.explain(ctx, status)
 			}
-		} else if waited >= grace && ctx.Err() == nil && !localnode.CorosyncStarting(ctx) {
+		} else if final && ctx.Err() == nil {
 			return err
 		}
 	}
