@@ -39,8 +39,8 @@ const (
 )
 
 // ErrOtherSecret means that the other end has not proved that it has the key.
-var ErrOtherSecret = errors.New(
-	"it has another key than this node, or without a key other passwords in its running cluster.conf")
+var ErrOtherSecret = errors.New("it has another key than this node; " +
+	`without a key, cluster.conf needs the same passwords and mode 0640 on both, until you run "haobox key"`)
 
 // Key is the seed of an Ed25519 key pair that both ends of a connection have.
 type Key []byte

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -45,7 +46,7 @@ type Credentials struct {
 	// Keys are those that members may use now.
 	Keys []Key `json:"keys"`
 	// Anywhere is false in a cluster without a key. Its passwords are known to more people, so they count only from
-	// Sources, which are the addresses of the nodes.
+	// Sources, which are the addresses of the nodes. There are none while all users can read the passwords.
 	Anywhere bool         `json:"anywhere"`
 	Sources  []netip.Addr `json:"sources,omitempty"`
 }
@@ -74,10 +75,20 @@ func (h Host) Credentials(ctx context.Context, _ rpc.None) (Credentials, error) 
 	if conf != nil {
 		c.Node, _ = localnode.LocalName(ctx, h.Env, conf)
 	}
-	if conf != nil && !c.Anywhere && localnode.OnCorosync(h.Env) {
+	if conf != nil && !c.Anywhere && localnode.OnCorosync(h.Env) && !h.exposesPasswords(conf) {
 		c.Sources = Client{Env: h.Env, Conf: conf}.allAddresses(ctx)
 	}
 	return c, nil
+}
+
+// exposesPasswords reports whether any user could make the secret of a cluster without a key, and so become root.
+func (h Host) exposesPasswords(running *config.Config) bool {
+	file := localnode.File(h.Env)
+	if info, err := h.Env.FS.Stat(file); err == nil && info.Mode()&0o004 == 0 {
+		return false
+	}
+	stored, err := localnode.ReadConfig(h.Env, file, localnode.Running)
+	return err != nil || localnode.HasSecret(h.Env, stored) || localnode.HasSecret(h.Env, running)
 }
 
 // find returns the key that has a server name, or nil if there is none for a client at this address.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 var (
@@ -94,5 +96,25 @@ func TestRace_FirstLinkIsDead(t *testing.T) {
 	})
 	if got != want {
 		t.Errorf("the second link is not used: %v", err)
+	}
+}
+
+// Whoever has the passwords of a cluster without a key is root on it, so they must not count if all users have them.
+func TestCredentials_ReadablePasswords(t *testing.T) {
+	t.Parallel()
+	const conf = `<cluster name="c" config_version="1">
+<clusternodes><clusternode name="192.0.2.1" nodeid="1"/></clusternodes>
+<fencedevices><fencedevice name="d" agent="fence_zvmip" passwd="secret"/></fencedevices></cluster>`
+	for mode, want := range map[os.FileMode]bool{0o640: true, 0o644: false} {
+		env := platformtest.NewEnv(t).Env
+		err := errors.Join(env.FS.MkdirAll("/etc/cluster", 0o755),
+			env.FS.WriteFile("/etc/cluster/cluster.conf", []byte(conf), mode))
+		c, _ := Host{env}.Credentials(t.Context(), rpc.None{})
+		if err != nil || len(c.Keys) != 1 {
+			t.Fatalf("%d keys: %v", len(c.Keys), err)
+		}
+		if got := c.find(c.Keys[0].ServerName(), nodeAddr) != nil; got != want {
+			t.Errorf("with mode %o, the passwords count: %t", mode, got)
+		}
 	}
 }
