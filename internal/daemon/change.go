@@ -44,13 +44,6 @@ func NewRollout(env platform.Env) *rollout.Node {
 	}
 }
 
-// rolloutIn returns this node's part in a rollout, with other surroundings.
-func (d *Daemon) rolloutIn(env platform.Env) *rollout.Node {
-	node := *d.cfg.Rollout
-	node.Env = env
-	return &node
-}
-
 // superviseChange sees to it that a change that is pending on this node gets finished. It does not wait.
 func (d *Daemon) superviseChange() {
 	select {

@@ -249,7 +249,3 @@ func (c *Cluster) explain(method string, err error) error {
 	return fmt.Errorf(`the result is unknown, because luci at %s has not answered: %w; see "haobox status"`,
 		c.base, err)
 }
-
-func get[Out any](ctx context.Context, c *Cluster, path string) (Out, error) {
-	return call[Out](ctx, c, http.MethodGet, "/clusters/"+url.PathEscape(c.Name)+path, nil)
-}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/peer"
-	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -215,18 +214,6 @@ func (s *Session) debug(direction string, e *xmldoc.Element) {
 // Call calls a function of ricci's module cluster.
 func (s *Session) Call(function string, vars ...ricci.Var) (ricci.Vars, error) {
 	return s.call("cluster", function, vars...)
-}
-
-// ID returns the ID under which the node trusts this client.
-func (s *Session) ID() string { return trust.ID(s.certificate.Certificate[0]) }
-
-// CallLast calls a function of any module, and if that works, gives up the node's trust.
-func (s *Session) CallLast(module, function string, vars ...ricci.Var) (ricci.Vars, error) {
-	out, err := s.call(module, function, vars...)
-	if err == nil {
-		_, err = s.do(callLimit, &ricci.Request{Function: ricci.Unauthenticate})
-	}
-	return out, err
 }
 
 func (s *Session) call(module, function string, vars ...ricci.Var) (ricci.Vars, error) {

@@ -188,7 +188,10 @@ func TestDialer_OneNodeAsksAtATime(t *testing.T) {
 			t.Fatalf("others may ask as well, or %d connections wait for the answer", board.open.Load())
 		}
 	})
-	leave := func(s *Session) error { _, err := s.CallLast("cluster", "APIs"); return err }
+	leave := func(s *Session) error {
+		_, err := s.do(callLimit, &ricci.Request{Function: ricci.Unauthenticate})
+		return err
+	}
 	check(t, d.With(t.Context(), node.Host, leave))
 	d.Password, connections = "", 1
 	check(t, d.With(t.Context(), node.Host, leave))
@@ -263,24 +266,5 @@ func TestSession_StaysWithItsCluster(t *testing.T) {
 	node.Write(config.Path, confOf("d", "1", "n1"))
 	if _, err := s.Config(); !errors.Is(err, ricci.OtherCluster) {
 		t.Errorf("after the node has moved to another cluster: %v", err)
-	}
-}
-
-func TestSession_CallLast(t *testing.T) {
-	t.Parallel()
-	node, env := nodetest.New(t).Add("n1", confOf("c", "1", "n1")), desk(t)
-	env.Vars["SUDO_USER"] = "ann"
-	s, err := (&Dialer{Env: env.WithStdin("yes\n"), Password: nodetest.Password}).Open(t.Context(), node.Host)
-	check(t, err)
-	defer s.Close()
-	_, err = s.CallLast("cluster", "nothing")
-	wantError(t, err, "ricci on")
-	_, err = s.CallLast("cluster", "get_cluster.conf")
-	check(t, err)
-	if _, err := s.Config(); !errors.Is(err, ricci.AuthenticationRequired) {
-		t.Errorf("after the last call: %v", err)
-	}
-	if log := node.Asked(); !strings.Contains(log, "ann as ") {
-		t.Errorf("the node's log does not name the user: %s", log)
 	}
 }

@@ -83,17 +83,6 @@ func (c *Client) Progress(ctx context.Context, id int) (Progress, error) {
 	return p, nil
 }
 
-// SetConfig writes cluster.conf, unless the node has a newer one. If replaces is
-// above 0, the node must have exactly that version.
-func SetConfig(doc *xmldoc.Document, replaces int) Step {
-	in := []ricci.Var{ricci.XML("cluster.conf", doc.Root), ricci.Bool("propagate", false),
-		ricci.Bool(ricci.KeepNewer, true)}
-	if replaces > 0 {
-		in = append(in, ricci.Int(ricci.Replaces, replaces))
-	}
-	return step("writing the configuration", "cluster", "set_cluster.conf", in...)
-}
-
 // StopNode leaves the cluster, and stays out of it after a boot.
 func StopNode() Step { return step("leaving the cluster", "cluster", "stop_node") }
 
