@@ -35,10 +35,9 @@ type Recovery int
 const (
 	// Wait runs nothing more. The operation is interrupted.
 	Wait Recovery = iota
-	// Fail has a new leader treat the loss as a failure of the step. After the point of no return it is Continue.
+	// Fail has a new leader treat the loss as a failure of the step. After the point of no return, it repeats the
+	// step and goes on.
 	Fail
-	// Continue has a new leader repeat the step and go on.
-	Continue
 )
 
 // Policy describes a kind of operation, apart from its steps.
@@ -190,7 +189,7 @@ func takeOver(o api.Operation, p Policy, local string) api.Operation {
 	switch {
 	case !known || p.OnLoss == Wait || p.Pinned && o.Leader != local || o.Unlocked || next.Takeovers > maxTakeovers:
 		next.State, next.Leader, next.Fault = p.stuck(), o.Leader, cmp.Or(o.Fault, lost)
-	case p.OnLoss == Fail && !o.Committed:
+	case !o.Committed:
 		next.Fault = cmp.Or(o.Fault, lost)
 	}
 	return next

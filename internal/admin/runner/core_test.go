@@ -120,15 +120,14 @@ func TestTakeOver(t *testing.T) {
 		"repeatable":           {Policy{Repeatable: true}, running(), "n2", "failed on n1, with a fault"},
 		"fail":                 {Policy{OnLoss: Fail}, running(), "n2", "running on n2, with a fault"},
 		"no return":            {Policy{OnLoss: Fail}, running(committed), "n2", "running on n2"},
-		"continue":             {Policy{OnLoss: Continue}, running(), "n2", "running on n2"},
-		"pinned elsewhere":     {Policy{OnLoss: Continue, Pinned: true}, running(), "n2", stuck},
-		"pinned here":          {Policy{OnLoss: Continue, Pinned: true}, running(), "n1", "running on n1"},
-		"a stop, after a boot": {Policy{OnLoss: Continue}, running(unlocked), "n1", stuck},
-		"another release":      {Policy{OnLoss: Continue, Version: 1}, running(offered), "n1", stuck},
+		"pinned elsewhere":     {Policy{OnLoss: Fail, Pinned: true}, running(), "n2", stuck},
+		"pinned here":          {Policy{OnLoss: Fail, Pinned: true}, running(committed), "n1", "running on n1"},
+		"a stop, after a boot": {Policy{OnLoss: Fail}, running(unlocked), "n1", stuck},
+		"another release":      {Policy{OnLoss: Fail, Version: 1}, running(offered), "n1", stuck},
 		"a handover":           {Policy{OnLoss: Fail}, running(offered), "n1", "running on n1"},
 		"a lost handover":      {Policy{OnLoss: Fail}, running(offered), "n2", "running on n2, with a fault"},
 		"it kills each leader": {
-			Policy{OnLoss: Continue}, running(func(o *api.Operation) { o.Takeovers = maxTakeovers }), "n2", stuck,
+			Policy{OnLoss: Fail}, running(func(o *api.Operation) { o.Takeovers = maxTakeovers }), "n2", stuck,
 		},
 	} {
 		c.p.Name = c.o.Kind
