@@ -43,7 +43,8 @@ var recipes = map[string]recipe{
 	"operation.resume": {"", 0, "haobox operation resume --yes", ""},
 	"operation.cancel": {"", 0, "haobox operation cancel --yes", ""},
 	// The fault may fail the drill, and nothing has to be repaired then.
-	"drill.run":    {"SN", fences, "haobox drill $1 --node $2 --timeout 40s --yes", "haobox drill --forget $1 || true"},
+	"drill.run": {"SN", fences, "haobox drill $1 --node $2 --timeout 40s --yes",
+		"haobox drill --forget $1 || true"},
 	"drill.forget": {"S", 0, "haobox drill --forget $1", ""},
 
 	"postgres.set":     {"", needsDatabase | edits, "haobox postgres set db work_mem=5MB", ""},

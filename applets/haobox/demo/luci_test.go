@@ -242,7 +242,9 @@ func (v visit) create() {
 	one, two := v.node(1), v.node(2)
 	batch, err := two.Start(v.ctx, client.Preparation{Reboot: true, SharedStorage: true}.Steps()...)
 	v.check(err)
-	_, err = setup.Init.Call(v.ctx, one, setup.InitRequest{NewNode: setup.NewNode{Node: "CNODE1"}, Cluster: "ZCLUSTER"})
+	_, err = setup.Init.Call(v.ctx, one, setup.InitRequest{
+		NewNode: setup.NewNode{Node: "CNODE1"}, Cluster: "ZCLUSTER",
+	})
 	v.check(err)
 	v.until("the batch has ended", func() bool {
 		p, _ := two.Progress(v.ctx, batch) // it does not answer while it reboots

@@ -178,9 +178,9 @@ func (c Cluster) changeKey(ctx context.Context, r *trust.Report, gone ...string)
 	r.Done = append(r.Done, strings.TrimSpace(change.Report()))
 }
 
-// Wipe deletes what this machine has of a cluster from which it was removed. It refuses if the cluster is running here,
-// or if the machine has another name in it: a slip must not cost a member. The report has the certificates with which
-// this machine was a client.
+// Wipe deletes what this machine has of a cluster from which it was removed. It refuses if the cluster is running
+// here, or if the machine has another name in it: a slip must not cost a member. The report has the certificates with
+// which this machine was a client.
 func (c Cluster) Wipe(ctx context.Context, in WipeRequest) (trust.Report, error) {
 	if rpc.OriginOf(ctx).Console != "" {
 		in.Home = ""

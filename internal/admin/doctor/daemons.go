@@ -27,7 +27,8 @@ func (r *report) problems(v severity.Level, all []api.Problem) {
 func checkDaemons(f *Facts, r *report) string {
 	r.problems(severity.Warning, selfcheck.Replaced(here, f.Replaced))
 	for _, fault := range f.Unreachable {
-		r.add(severity.Warning, fault, "repair that before you change the cluster; fencing and failover do not need it")
+		r.add(severity.Warning, fault,
+			"repair that before you change the cluster; fencing and failover do not need it")
 	}
 	self := ""
 	if i := slices.IndexFunc(f.Reports,

@@ -229,7 +229,9 @@ func (in DeviceTrust) fingerprints() ([]transport.Fingerprint, error) {
 }
 
 // successor checks the certificate of the input, and returns its fingerprint.
-func (h Handlers) successor(ctx context.Context, conf *config.Config, in DeviceTrust) ([]transport.Fingerprint, error) {
+func (h Handlers) successor(
+	ctx context.Context, conf *config.Config, in DeviceTrust,
+) ([]transport.Fingerprint, error) {
 	next, err := Successor(in.Certificate, h.Node.Env.Clock.Now())
 	if err == nil {
 		err = CheckNames(conf, in.Name, next)

@@ -32,8 +32,8 @@ var (
 		Name: "node.invite", Summary: "Make a token with which one machine joins the cluster.",
 		Permission: access.Administer,
 	}
-	// Join is "haobox join" for a console. The command itself calls Joiner.Join in its own process, so that it can wait
-	// for the rollback after Ctrl-C.
+	// Join is "haobox join" for a console. The command itself calls Joiner.Join in its own process, so that it can
+	// wait for the rollback after Ctrl-C.
 	Join = rpc.Operation[JoinRequest, setup.Result]{
 		Name: "node.join", Summary: "Make a machine a node of the cluster that has invited it.",
 		Permission: access.Administer, Limit: setup.Limit,
@@ -54,7 +54,9 @@ var (
 )
 
 // GetCertificate gives ricci's listener the certificate that tokens name. It fails if no invitation is open.
-var GetCertificate = rpc.Operation[rpc.None, KeyPair]{Name: "join.certificate", Permission: access.Root, ReadOnly: true}
+var GetCertificate = rpc.Operation[rpc.None, KeyPair]{
+	Name: "join.certificate", Permission: access.Root, ReadOnly: true,
+}
 
 // Terms say who is invited.
 type Terms struct {

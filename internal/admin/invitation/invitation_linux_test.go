@@ -342,7 +342,8 @@ func FuzzGuests(f *testing.F) {
 		n := newInviter(t, false)
 		body = strings.ReplaceAll(body, "TOKEN", n.inviteWith(invitation.Terms{Node: "n2"}).Secret)
 		w := httptest.NewRecorder()
-		invitation.NewGuests(n.table).Handler(netip.MustParseAddrPort("127.0.0.1:1024"), func() { t.Error("admitted") }).
+		invitation.NewGuests(n.table).
+			Handler(netip.MustParseAddrPort("127.0.0.1:1024"), func() { t.Error("admitted") }).
 			ServeHTTP(w, httptest.NewRequest(http.MethodPost, rpc.Path, strings.NewReader(body)))
 		if got := w.Body.String(); !strings.Contains(got, `"error"`) || strings.Contains(got, "hush") {
 			t.Errorf("a stranger got %s", got)

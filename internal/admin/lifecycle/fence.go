@@ -37,7 +37,8 @@ func (h Handlers) FenceNode(ctx context.Context, in NodeRequest) (r Result, err 
 		return r, err
 	}
 	m := j.planFence(ctx, d)
-	err = r.confirm(ctx, append(m.lines, in.Node+" is cut off at once, and loses the data that it has not written.")...)
+	err = r.confirm(ctx,
+		append(m.lines, in.Node+" is cut off at once, and loses the data that it has not written.")...)
 	if err != nil {
 		return r, err
 	}

@@ -112,8 +112,8 @@ func (h Handlers) CheckLeave(_ context.Context, in Departure) (Presence, error) 
 	return p, nil
 }
 
-// Leave stops the cluster on this machine. It finishes even if the leader is lost, because the other members would wait
-// for a node that runs only corosync. It removes nothing while a daemon is running.
+// Leave stops the cluster on this machine. It finishes even if the leader is lost, because the other members would
+// wait for a node that runs only corosync. It removes nothing while a daemon is running.
 func (h Handlers) Leave(ctx context.Context, in Departure) (r Result, err error) {
 	ctx, env := context.WithoutCancel(ctx), h.Node.Env
 	_, err = h.CheckLeave(ctx, in)

@@ -171,7 +171,9 @@ func (s *removal) steps(run *runner.Run) []runner.Step {
 		// The standby must not wait for the next machine of that name or id.
 		{Name: "the end of its standby", Do: step(s.endStandby)},
 		{Name: "the change of the configuration", Do: step(s.dropNode)},
-		{Name: "the revocation of the trust", Do: func(ctx context.Context) error { return s.endTrust(ctx, run.Node) }},
+		{Name: "the revocation of the trust", Do: func(ctx context.Context) error {
+			return s.endTrust(ctx, run.Node)
+		}},
 	}
 }
 

@@ -80,8 +80,8 @@ type News struct {
 	Sensitive []string `json:"sensitive,omitempty"`
 }
 
-// Withhold implements api.OutputHolder. It removes the checksum of cluster.conf: a reader who has the masked file could
-// test guessed passwords against it.
+// Withhold implements api.OutputHolder. It removes the checksum of cluster.conf: a reader who has the masked file
+// could test guessed passwords against it.
 func (n News) Withhold(api.Reader) {
 	if n.Status != nil {
 		n.Status.ConfigSum = ""

@@ -23,7 +23,9 @@ func (h Handlers) TestAlerts(ctx context.Context, in AlertTest) (all []Delivery,
 		return nil, fmt.Errorf("%s has no alerts; see 'alert' in cluster.conf(5)", file)
 	}
 	host := localnode.DisplayName(ctx, env, conf)
-	e := daemon.StampAlert(env, conf, alert.Notification{Kind: "test", Node: host, Text: "this is a test from " + host})
+	e := daemon.StampAlert(env, conf, alert.Notification{
+		Kind: "test", Node: host, Text: "this is a test from " + host,
+	})
 	for _, to := range conf.Alerts() {
 		if to.Name != cmp.Or(in.Name, to.Name) {
 			continue

@@ -243,9 +243,9 @@ func switchLimit(env platform.Env) (time.Duration, error) {
 	return 4*(conf.Totem.Token+conf.Totem.Consensus) + 2*margin, nil
 }
 
-// pause keeps changes of cluster.conf away, which would reload corosync while the key files differ. It also disarms the
-// cluster: each corosync begins to send with the new key, and drops the old one, without waiting for the others. One
-// lost packet then cuts a node off until the token is lost.
+// pause keeps changes of cluster.conf away, which would reload corosync while the key files differ. It also disarms
+// the cluster: each corosync begins to send with the new key, and drops the old one, without waiting for the others.
+// One lost packet then cuts a node off until the token is lost.
 func (s *rotation) pause(ctx context.Context) error {
 	limit, err := switchLimit(s.run.Node.Env)
 	if err != nil || s.resume != nil {
@@ -289,7 +289,8 @@ func (s *rotation) checkMembers(ctx context.Context) error {
 	return nil
 }
 
-// switchAll has all nodes install the key, and corosync load it. It is one step, because the ring may break in between.
+// switchAll has all nodes install the key, and corosync load it. It is one step, because the ring may break
+// in between.
 func (s *rotation) switchAll(ctx context.Context) (err error) {
 	limit, err := switchLimit(s.run.Node.Env)
 	if err := cmp.Or(err, s.pause(ctx)); err != nil { // A new leader needs a pause of its own.

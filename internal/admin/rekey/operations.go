@@ -1,5 +1,5 @@
-// Package rekey changes corosync's key on all members. The key travels over package peer, whose TLS is derived from it,
-// so all members first stage the new key and accept both. Only then does any of them drop the old one.
+// Package rekey changes corosync's key on all members. The key travels over package peer, whose TLS is derived from
+// it, so all members first stage the new key and accept both. Only then does any of them drop the old one.
 package rekey
 
 import (

@@ -124,7 +124,8 @@ func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
 			return nil, fmt.Errorf("look up %s: %w; add it to /etc/hosts", link, err)
 		}
 		return race(ctx, addresses, func(ctx context.Context, a netip.Addr) (net.Conn, error) {
-			// The kernel might choose the address of a service, which can move, and which the other node does not know.
+			// The kernel might choose the address of a service, which can move, and which the other node
+			// does not know.
 			var from net.Addr
 			if i := slices.Index(links, link); i < len(sources) {
 				from = &net.TCPAddr{IP: net.ParseIP(sources[i])}

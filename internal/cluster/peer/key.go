@@ -5,8 +5,8 @@
 //	results := peer.CallMembers(ctx, c, c.Others(ctx), Operation, in)
 //
 // All nodes derive the same key pair from the cluster's secret, and accept no other. So there is no authority, and
-// nothing expires. Each node puts its name into its certificate. That protects against a wrong address, but not against
-// a member that lies: root on one node is root on all.
+// nothing expires. Each node puts its name into its certificate. That protects against a wrong address, but not
+// against a member that lies: root on one node is root on all.
 package peer
 
 import (

@@ -49,7 +49,8 @@ func TestClient(t *testing.T) {
 	}
 	ask("by the passwords", "n2", nil)
 	ask("without a worker", "n3", rpc.ErrUnreachable)
-	if err := os.Symlink(peer.EmbeddedSocket(c.Env.Getenv, "n2"), peer.EmbeddedSocket(c.Env.Getenv, "n3")); err != nil {
+	second, third := peer.EmbeddedSocket(c.Env.Getenv, "n2"), peer.EmbeddedSocket(c.Env.Getenv, "n3")
+	if err := os.Symlink(second, third); err != nil {
 		t.Fatal(err)
 	}
 	ask("another node at the address", "n3", rpc.ErrUnreachable)

@@ -31,7 +31,8 @@ const (
 	requestLimit = 30 * time.Second
 	// maxHeader bounds the header of a request, in bytes.
 	maxHeader = 4 << 10
-	// Unknown server names make a Keyring fetch the credentials fetchBurst times at once, and then once per fetchPause.
+	// Unknown server names make a Keyring fetch the credentials fetchBurst times at once, and then once per
+	// fetchPause.
 	fetchBurst = 20
 	fetchPause = time.Second
 )

@@ -199,8 +199,8 @@ func (a *activation) propose(ctx context.Context, step confchange.Step) (plan co
 	order := a.order(step)
 	order.Limit = callLimit
 	a.agreed = map[cluster.NodeID]Answer{}
-	// A rollback or a completion must not depend on the node API: the change may have replaced the passwords from which
-	// its key is derived. Most members still have that file.
+	// A rollback or a completion must not depend on the node API: the change may have replaced the passwords from
+	// which its key is derived. Most members still have that file.
 	if a.terms == nil && a.callMembers(ctx) == nil {
 		order.Sum = a.sum(a.conf)
 		a.agreed = a.ask(ctx, order, a.nodes...)

@@ -31,7 +31,8 @@ type Node struct {
 	// OnStored is called when Store has written conf. previous is the time of the replaced file. It may be nil.
 	OnStored func(conf *config.Config, previous time.Time)
 
-	// engine is set only in the copy of an operation that has the turn. Each connection to corosync costs milliseconds.
+	// engine is set only in the copy of an operation that has the turn. Each connection to corosync costs
+	// milliseconds.
 	engine cluster.Engine
 }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 )
 
-// TakeTurn waits until no change of the configuration is under way, and keeps new ones waiting until release is called.
+// TakeTurn waits until no change of the configuration is under way, and keeps new ones waiting until
+// release is called.
 func (n *Node) TakeTurn(ctx context.Context) (release func(), err error) {
 	return n.begin(Options{}).takeTurn(ctx, true)
 }

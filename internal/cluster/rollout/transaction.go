@@ -289,7 +289,9 @@ func (t *transaction) activateOld(ctx context.Context, down string) error {
 // end tells all members that the change is over. One that misses this verifies the change once more.
 func (t *transaction) end(ctx context.Context, result string) {
 	a, _ := t.newActivation(ctx) // Without the engine, only this node is told.
-	a.tell(ctx, Order{Step: confchange.End, Version: t.pending.Version, Result: result, Rollback: t.outcome.RolledBack})
+	a.tell(ctx, Order{
+		Step: confchange.End, Version: t.pending.Version, Result: result, Rollback: t.outcome.RolledBack,
+	})
 }
 
 // resume finishes a change that has no result although nobody leads it. The caller has the turn.

@@ -250,7 +250,9 @@ func (d doors) try(situation string, x refused) {
 	}
 	plain := func(text string) string { return strings.ToLower(strings.Join(strings.Fields(text), " ")) }
 	lacks := func(shown string) bool {
-		return slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(plain(shown), plain(text)) })
+		return slices.ContainsFunc(texts, func(text string) bool {
+			return !strings.Contains(plain(shown), plain(text))
+		})
 	}
 	if x.command != "" {
 		for _, command := range []string{"haobox " + x.command, "haobox " + d.server + x.command} {

@@ -167,7 +167,8 @@ func (r maintenancePages) startDrill(q drill.Request) error {
 		how.Query = append(how.Query, "step", string(step))
 	}
 	o := order[api.Drill]{
-		title: "Drill " + q.Service, doing: "testing", button: "Run the Drill", tab: "drills", again: how, word: q.Node,
+		title: "Drill " + q.Service, doing: "testing", button: "Run the Drill", tab: "drills", again: how,
+		word: q.Node,
 	}
 	if q.Node != "" {
 		o.title += ", and fence " + q.Node
@@ -195,7 +196,7 @@ func (r maintenancePages) forgetDrills() error {
 	}
 	return press(r.scope, drill.Forget, order[rpc.None]{
 		title: "Forget the drills of " + name, doing: "forgetting", tab: "drills",
-		done: func(rpc.None) { r.notify(good, "The drills of "+name+" are forgotten.") },
+		done: func(rpc.None) { r.notify(good, "The drills of %s are forgotten.", name) },
 	}, drill.Selection{Service: name})
 }
 

@@ -1,5 +1,6 @@
-// This file is what luci adds to an operation of the node API: the user's permissions, a line in the audit log, and the
-// choice of a node. The node has all other checks. press.go is the way of a button, and api_nodes.go that of a program.
+// This file is what luci adds to an operation of the node API: the user's permissions, a line in the audit log, and
+// the choice of a node. The node has all other checks. press.go is the way of a button, and api_nodes.go
+// that of a program.
 
 package luci
 

@@ -110,7 +110,9 @@ func (r memberPages) removeNodes(names []string) error {
 	}
 	var inputs []lifecycle.RemovalRequest
 	for _, name := range names {
-		inputs = append(inputs, lifecycle.RemovalRequest{Node: name, Force: force, Reason: "luci: Remove node " + name})
+		inputs = append(inputs, lifecycle.RemovalRequest{
+			Node: name, Force: force, Reason: "luci: Remove node " + name,
+		})
 	}
 	finish := func(out lifecycle.Retirement) {
 		if slices.Contains(names, out.Node) {

@@ -57,8 +57,8 @@ const (
 	doneField = "done"
 )
 
-// press carries out an operation for each input in turn, and ends at the first failure. It shows the node's question as
-// a page, its refusal as the error, and work that takes long as a task.
+// press carries out an operation for each input in turn, and ends at the first failure. It shows the node's question
+// as a page, its refusal as the error, and work that takes long as a task.
 func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out], inputs ...In) error {
 	r.action = o.title
 	t := task{Title: o.title, User: r.user.Name, Again: o.again, private: op.Permission == access.Administer}

@@ -117,7 +117,8 @@ func TestRemedies(t *testing.T) {
 	b.awaits("Failed while restarting")
 	viewer.open("").sees("Failed while restarting", "!Try Again", "!Dismiss")
 	n.Unjam("web")
-	b.open("/cluster/c/").awaits("Clear and Start").click("Clear and Start").sees("can destroy its data").click("Start")
+	b.open("/cluster/c/").awaits("Clear and Start").click("Clear and Start").sees("can destroy its data").
+		click("Start")
 	b.awaits("!and may still be running on", "1 of 1", "!Start web")
 	starts := n.Starts("web")
 	b.click("Try Again", "Restart")
@@ -320,7 +321,8 @@ func TestRepair_OnlyOnItsNode(t *testing.T) {
 	c := newConsole(t)
 	c.manage(sample("c", "n1", "n2"), "n1", "n2")
 	managed, op, in := c.cluster("c"), maintenance.RestoreFile, repairOf("n2")
-	if _, err := op.Call(t.Context(), managed.endpoint(rpc.Spec(op), nil, in), in); rpc.CodeOf(err) != rpc.Unconfirmed {
+	node := managed.endpoint(rpc.Spec(op), nil, in)
+	if _, err := op.Call(t.Context(), node, in); rpc.CodeOf(err) != rpc.Unconfirmed {
 		t.Errorf("n2 does not ask: %v", err)
 	}
 	_, err := op.Call(t.Context(), managed.snapshot().peer("n1").client, in)

@@ -33,7 +33,9 @@ func (r configPages) secretPage() error {
 			return "", err
 		}
 		op := operate.SetSecret
-		in := operate.SecretValue{SecretName: operate.SecretName{Name: name}, Value: s.get("value").Value, Force: force}
+		in := operate.SecretValue{
+			SecretName: operate.SecretName{Name: name}, Value: s.get("value").Value, Force: force,
+		}
 		_, err := op.Run(r.Context(), r.scope.c.endpoint(rpc.Spec(op), nil, in), in, rpc.Dialog{User: r.user.Name})
 		if err != nil {
 			return "", err

@@ -78,8 +78,8 @@ func (j *job) prepare(ctx context.Context, p *peer) (err error) {
 	return ctx.Err()
 }
 
-// awaitTurn waits until all earlier setups have ended, so the nodes get their numbers in the order of the form. Each of
-// those has its limits.
+// awaitTurn waits until all earlier setups have ended, so the nodes get their numbers in the order of the form. Each
+// of those has its limits.
 func (j *job) awaitTurn(ctx context.Context) error {
 	for awaited := ""; ; {
 		_, change := j.c.changes.peek()

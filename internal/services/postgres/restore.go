@@ -196,7 +196,8 @@ func (r *Restore) CheckRecovered() error {
 // reusable reports whether an earlier recovery has the result of the request. The end of the WAL may have moved on.
 func (r *Restore) reusable(request string) bool {
 	s := r.state
-	return s.Request == request && r.CheckRecovered() == nil && r.live.call.Env.Clock.Now().Sub(s.Time) < resumeLimit &&
+	return s.Request == request && r.CheckRecovered() == nil &&
+		r.live.call.Env.Clock.Now().Sub(s.Time) < resumeLimit &&
 		s.Present == r.presentTimeline() && (r.request.Target.Kind != "" || r.request.Folder != "")
 }
 

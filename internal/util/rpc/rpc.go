@@ -26,7 +26,7 @@ const (
 	// DefaultLimit bounds an operation that has no Limit. Our choice: enough to read and write some small files on a
 	// busy machine.
 	DefaultLimit = 30 * time.Second
-	// WaitLimit is the Limit of an operation whose input says how long to wait. Our choice: longer than any agent runs.
+	// WaitLimit is for an operation whose input says how long to wait. Our choice: longer than any agent runs.
 	WaitLimit = 12 * time.Hour
 	// ReplyMargin is how much longer than an operation's limit a client waits for the reply. Our choice.
 	ReplyMargin = 10 * time.Second
@@ -77,7 +77,7 @@ type Origin struct {
 	User string `json:"user,omitempty"`
 	// Node is the member that asks, by its own word. It is "" for other clients.
 	Node string `json:"node,omitempty"`
-	// Console names a client that is not root on a node of the cluster. The listener sets it, whatever the client says.
+	// Console names a client that is not root on a cluster node. The listener sets it, whatever the client says.
 	Console string `json:"console,omitempty"`
 	// Call is a random word of the client, by which a later request can refer to this one. It may be empty.
 	Call string `json:"call,omitempty"`

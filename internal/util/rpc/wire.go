@@ -120,7 +120,7 @@ func ReadReply(progress func(string), lines func(each func([]byte) error) error)
 	case reply != nil:
 		return *reply, nil
 	case err == nil || errors.Is(err, io.ErrUnexpectedEOF):
-		return Reply{}, errors.New(`the connection ended before the reply, so the outcome is unknown; see "haobox status"`)
+		return Reply{}, errors.New(`the connection was lost, so the outcome is unknown; see "haobox status"`)
 	}
 	return Reply{}, err
 }

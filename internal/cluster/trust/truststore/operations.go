@@ -24,7 +24,9 @@ var (
 		Name: "trust.exchange", Summary: "Give revocations to one node.", Permission: access.Administer,
 	}
 	// GetFingerprint returns that of the node's ricci, or "" if that has never run.
-	GetFingerprint = rpc.Operation[rpc.None, string]{Name: "trust.fingerprint", Permission: access.Root, ReadOnly: true}
+	GetFingerprint = rpc.Operation[rpc.None, string]{
+		Name: "trust.fingerprint", Permission: access.Root, ReadOnly: true,
+	}
 )
 
 // Delivery is the input of Exchange.

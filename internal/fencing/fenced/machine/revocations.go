@@ -14,8 +14,8 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 )
 
-// The pause before each attempt doubles from passOnFirst up to passOnLast. The first one lets nodes that start together
-// share an attempt. Our choice.
+// The pause before each attempt doubles from passOnFirst up to passOnLast. The first one lets nodes that start
+// together share an attempt. Our choice.
 const passOnFirst, passOnLast = time.Second, time.Minute
 
 // revocationSync holds the request to pass the revocations on. Its capacity is 1.
