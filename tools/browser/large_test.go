@@ -3,7 +3,7 @@
 package browser
 
 import (
-	"encoding/json"
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -13,11 +13,13 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -138,15 +140,19 @@ func (l *large) loseQuorum(s *status.Status) {
 	}
 }
 
-func (l *large) answer(call ricci.Call) ricci.Vars {
-	result := func(v any) ricci.Var {
-		text, _ := json.Marshal(v) // these types cannot fail
-		return ricci.String(client.Result, string(text))
+func (l *large) watch(_ context.Context, q observe.WatchQuery) (observe.News, error) {
+	for end := time.Now().Add(observe.WatchWait); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+		if s := l.now.Load(); fmt.Sprint(s.Events) != q.Known {
+			return observe.News{Tag: fmt.Sprint(s.Events), Status: s}, nil
+		}
 	}
-	switch call.Function {
-	case "timeline":
-		return ricci.Vars{result(l.marks)}
-	case "get":
+	return observe.News{}, nil
+}
+
+func (l *large) timeline(context.Context, rpc.None) ([]status.Mark, error) { return l.marks, nil }
+
+func (l *large) answer(call ricci.Call) ricci.Vars {
+	if call.Function == "get" {
 		var lines []*xmldoc.Element
 		for _, m := range l.marks[len(l.marks)-3:] {
 			at := m.Time.Add(time.Duration(time.Now().Nanosecond()) * 1000 % time.Second)
@@ -154,13 +160,6 @@ func (l *large) answer(call ricci.Call) ricci.Vars {
 				"haobox_time", at.Format(time.RFC3339Nano)))
 		}
 		return ricci.Vars{ricci.Elements("log_entries", lines...)}
-	case "status":
-		for end := time.Now().Add(client.WatchWait); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-			if s := l.now.Load(); fmt.Sprint(s.Events) != call.Vars.String("known") {
-				return ricci.Vars{ricci.String("tag", fmt.Sprint(s.Events)), result(s)}
-			}
-		}
-		return nil
 	}
 	return ricci.Vars{ricci.XML("cluster.conf", l.conf)}
 }
@@ -171,7 +170,8 @@ func BenchmarkLarge(b *testing.B) {
 	clusters := map[string]*large{"MEDIUM": newLarge("MEDIUM", 16, 200), "LARGE": newLarge("LARGE", 32, 1000)}
 	records := map[string][]byte{}
 	for name, l := range clusters {
-		records[name] = playNodes(b, name, l.nodes, l.answer)
+		table := rpc.Table{observe.Watch.Handle(l.watch), observe.Timeline.Handle(l.timeline)}
+		records[name] = playNodes(b, name, l.nodes, table, l.answer)
 	}
 	luci, _ := startLuci(b, records)
 	u := newUser(b, demo{luci: luci})

@@ -3,6 +3,7 @@
 package browser
 
 import (
+	"context"
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/json"
@@ -22,10 +23,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -189,33 +193,33 @@ func playCluster(b *testing.B, name string) []byte {
 		e.Append(xmldoc.NewElement("ip", "address", fmt.Sprint("192.0.2.", i+1)))
 		e.Append(xmldoc.NewElement("script", "name", s.Name, "file", "/etc/init.d/"+s.Name))
 	}
-	text, err := json.Marshal(state)
-	check(b, err)
-	return playNodes(b, name, names, func(call ricci.Call) ricci.Vars {
-		if call.Function != "status" {
-			return ricci.Vars{ricci.XML("cluster.conf", conf)}
-		}
-		if call.Vars.String("known") != "" {
-			time.Sleep(client.WatchWait)
+	watch := observe.Watch.Handle(func(_ context.Context, q observe.WatchQuery) (observe.News, error) {
+		if q.Known != "" {
+			time.Sleep(observe.WatchWait)
 			if rand.IntN(10) > 0 {
-				return nil // no news
+				return observe.News{}, nil
 			}
 		}
-		return ricci.Vars{ricci.String("tag", "t"), ricci.String(client.Result, string(text))}
+		return observe.News{Tag: "t", Status: &state}, nil
+	})
+	return playNodes(b, name, names, rpc.Table{watch}, func(ricci.Call) ricci.Vars {
+		return ricci.Vars{ricci.XML("cluster.conf", conf)}
 	})
 }
 
 // playNodes answers the calls to the nodes of a cluster, and returns luci's record of it.
-func playNodes(b *testing.B, cluster string, names []string, answer func(ricci.Call) ricci.Vars) []byte {
+func playNodes(
+	b *testing.B, cluster string, names []string, table rpc.Table, answer func(ricci.Call) ricci.Vars,
+) []byte {
 	config, _, err := transport.ServerTLS{Names: []string{cluster}}.Config(transport.Endpoint{})
 	check(b, err)
-	config.ClientAuth = tls.RequireAnyClientCert
+	config.ClientAuth, config.NextProtos = tls.RequireAnyClientCert, []string{peer.Protocol}
 	l, err := tls.Listen("tcp", "127.0.0.1:0", config)
 	check(b, err)
 	b.Cleanup(func() { l.Close() })
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			go playNode(conn, cluster, answer)
+			go playNode(conn.(*tls.Conn), cluster, table, answer)
 		}
 	}()
 	var nodes []map[string]any
@@ -228,8 +232,12 @@ func playNodes(b *testing.B, cluster string, names []string, answer func(ricci.C
 	return record
 }
 
-func playNode(conn net.Conn, cluster string, answer func(ricci.Call) ricci.Vars) {
+func playNode(conn *tls.Conn, cluster string, table rpc.Table, answer func(ricci.Call) ricci.Vars) {
 	defer conn.Close()
+	if conn.Handshake() == nil && conn.ConnectionState().NegotiatedProtocol == peer.Protocol {
+		peer.Serve(context.Background(), conn, rpc.Handler(table))
+		return
+	}
 	c, a := ricci.NewConn(conn), ricci.Answer{Hello: ricci.Hello{Authenticated: true, Cluster: cluster}}
 	for c.Send(a.Element()) == nil {
 		e, err := c.Receive(ricci.MaxMessage)
