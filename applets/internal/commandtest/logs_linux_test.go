@@ -36,6 +36,7 @@ func TestLogs(t *testing.T) {
 	}
 	c.n3.run(1, "", "logs --node n4", "not a node")
 	c.n3.run(2, "", "logs --since soon", "not a time")
+	c.n1.Worker().Signal(syscall.SIGKILL)
 	c.fenced["n1"].Signal(syscall.SIGKILL)
 	c.rgmanager["n1"].Signal(syscall.SIGKILL)
 	c.n2.run(1, "", "logs --program qdiskd", "qdiskd: four", "lines of n1 are missing", "not complete without n1")
