@@ -64,7 +64,8 @@ func pair(t *testing.T, services string) ([]*cmdtest.Node, []*cmdtest.Daemon) {
 	t.Helper()
 	nodes := cmdtest.Nodes(t, fmt.Sprintf(pictureConf, services), "CNODE1", "CNODE2", "CNODE3")
 	for _, n := range nodes {
-		n.Write("db", "#!/bin/sh\n! [ -e $0.broken ]\n")
+		// Only the stop fails. A status check can come at any time, and would count as one more failure.
+		n.Write("db", "#!/bin/sh\n[ $1 != stop ] || ! [ -e $0.broken ]\n")
 	}
 	return nodes[:2], startPair(nodes)
 }
