@@ -38,7 +38,7 @@ func (l *laptop) runs(status int, command string, texts ...string) {
 func TestLaptop(t *testing.T) {
 	c := newConsole(t)
 	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")
-	l := &laptop{t: t, binary: cmdtest.BuildReduced(t), root: t.TempDir()}
+	l := &laptop{t: t, binary: cmdtest.Build(t), root: t.TempDir()}
 	l.runs(2, "--server "+c.url+" status", "needs a token")
 	l.runs(2, "--server= status", "is empty")
 	l.runs(2, "--cluster c status", "need --server")
