@@ -105,7 +105,11 @@ func (pr primary) leaveRecovery(ctx context.Context, own walExtent) error {
 			return err
 		}
 		if o, err := pr.call.Run(ctx, cmd); err != nil || !o.OK() {
-			return errors.Join(err, fmt.Errorf("promote the server in %s: %s", pr.data, o.Summary()))
+			why := o.Summary()
+			if pr.procs.postmaster() == 0 { // pg_ctl does not know why it has ended.
+				why = "it has ended: " + pr.procs.exitReason("FATAL:")
+			}
+			return errors.Join(err, fmt.Errorf("promote the server in %s: %s", pr.data, why))
 		}
 	}
 	if err := pr.replay.awaitReplay(ctx, own.end, true); err != nil {
