@@ -25,30 +25,39 @@ func (h Handlers) FenceNode(ctx context.Context, in NodeRequest) (r Result, err 
 	if err != nil {
 		return r, err
 	}
+	m, err := j.fence(ctx, in, &r)
+	if err != nil {
+		return r, err
+	}
+	r.Changed, r.Text = true, in.Node+" is fenced."
+	return r, j.awaitMoves(ctx, m)
+}
+
+// fence checks, asks and fences while it holds the cluster's lock. It returns the moves that follow.
+func (j job) fence(ctx context.Context, in NodeRequest, r *Result) (m moves, err error) {
 	if !in.Force {
 		_, release, err := runner.Lock(ctx, j.Env, "the fencing of "+in.Node)
 		if err != nil {
-			return r, fmt.Errorf("%w, or give --force", err)
+			return m, fmt.Errorf("%w, or give --force", err)
 		}
 		defer release()
 	}
 	d, err := j.examineVictim(ctx, in.Node)
 	if err != nil {
-		return r, err
+		return m, err
 	}
-	m := j.planFence(ctx, d)
+	m = j.planFence(ctx, d)
 	err = r.confirm(ctx,
 		append(m.lines, in.Node+" is cut off at once, and loses the data that it has not written.")...)
 	if err != nil {
-		return r, err
+		return m, err
 	}
 	sayf(ctx, "Fencing %s.", in.Node)
 	err = runFence(context.WithoutCancel(ctx), j.Env, in.Node) // A node must not be left half fenced.
 	if err != nil {
-		return r, fmt.Errorf(`%w; "haobox fence check %s" tests its devices`, err, in.Node)
+		return m, fmt.Errorf(`%w; "haobox fence check %s" tests its devices`, err, in.Node)
 	}
-	r.Changed, r.Text = true, in.Node+" is fenced."
-	return r, j.awaitMoves(ctx, m)
+	return m, nil
 }
 
 // examineVictim fails if this node must not fence another one now.

@@ -20,6 +20,8 @@ import (
 type moves struct {
 	From     string
 	Services []string
+	// before is the status from which they were predicted.
+	before *api.Status
 	// lines describe all that happens to services, for a person.
 	lines []string
 }
@@ -40,7 +42,7 @@ func (j job) predict(ctx context.Context, st *api.Status, event, node string) (m
 // movesOf returns the moves of a plan for the loss of a node. A service that is down after a failure is not among
 // those that must run, although the plan may start it.
 func movesOf(st *api.Status, plan api.Plan, node string) moves {
-	m := moves{From: node}
+	m := moves{From: node, before: st}
 	var moving, stranded []string
 	for _, after := range plan.After {
 		before, name := st.Service(after.Name), status.Short(after.Name)
@@ -70,6 +72,17 @@ func movesOf(st *api.Status, plan api.Plan, node string) moves {
 	return m
 }
 
+// runsAgain reports whether a service is running on another node, or was started anew because its node has come back.
+// s may be nil.
+func (m moves) runsAgain(s *api.Service) bool {
+	if s == nil || s.State != api.ServiceStarted || s.Awaited() != "" {
+		return false
+	}
+	was := m.before.Service(s.Name)
+	restarted := was != nil && was.State == api.ServiceStarted && !was.Transition.Equal(s.Transition)
+	return s.OwnerName != m.From || restarted
+}
+
 // statusOf returns what rgmanager knows on the first of some other nodes that answers, or without any on this one.
 func (j job) statusOf(ctx context.Context, nodes []string) (st *api.Status, err error) {
 	if nodes == nil {
@@ -84,8 +97,8 @@ func (j job) statusOf(ctx context.Context, nodes []string) (st *api.Status, err 
 	return st, err
 }
 
-// awaitMoves waits until each service has been seen running on another node. A node that has stopped itself names the
-// members to ask.
+// awaitMoves waits until each service has been seen running again. A node that has stopped itself names the members to
+// ask. The caller must not hold the cluster's lock, because the remedy may be to start the node again.
 func (j job) awaitMoves(ctx context.Context, m moves, ask ...string) error {
 	if len(m.Services) == 0 {
 		return nil
@@ -95,10 +108,7 @@ func (j job) awaitMoves(ctx context.Context, m moves, ask ...string) error {
 		if err != nil {
 			return fmt.Sprintf("it is unknown whether its services run elsewhere: %v", err), nil
 		}
-		m.Services = slices.DeleteFunc(m.Services, func(name string) bool {
-			s := st.Service(name)
-			return s != nil && s.State == api.ServiceStarted && s.Awaited() == "" && s.OwnerName != m.From
-		})
+		m.Services = slices.DeleteFunc(m.Services, func(name string) bool { return m.runsAgain(st.Service(name)) })
 		if len(m.Services) == 0 {
 			return "", nil
 		}

@@ -125,13 +125,13 @@ func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, 
 				return j.leaveSelf(ctx, run, how, &r.Notes)
 			}
 			return j.leaveAndAwait(ctx, how, &r.Notes, in.Node)
-		}}, {
-			Name:  "the move of its services",
-			Check: func(ctx context.Context) error { return j.awaitMoves(ctx, m, ask...) },
-		}}
+		}}}
 	})
+	if err != nil {
+		return r, err
+	}
 	r.Text = "The cluster is stopped on " + in.Node + "."
-	return r, err
+	return r, j.awaitMoves(ctx, m, ask...)
 }
 
 // leave has nodes leave at the same time, and adds their notes. It returns an error or nil for each. A cancel does not
