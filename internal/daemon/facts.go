@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/platform"
 )
@@ -44,6 +45,7 @@ func GatherFacts(
 	a, err := ask()
 	f.Status, f.RGManager, f.Engine = a.Status, a.RGManager, a.Engine
 	f.Now, f.Disk = env.Clock.Now(), askDisk(ctx, env, limit, a.Status)
+	f.StaysOut = stayout.Current(env.FS)
 	client := api.NewClient(env.FS).WithLimit(limit)
 	f.Domain, f.Fenced = client.FenceDomain(ctx)
 	f.Domain.DisarmedUntil = f.Domain.DisarmedUntil.Local()

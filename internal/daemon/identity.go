@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
@@ -55,6 +56,9 @@ func (d *Daemon) Admit(
 func (d *Daemon) accept(ctx context.Context) error {
 	if !localnode.OnCorosync(d.Env) {
 		return nil
+	}
+	if reason := stayout.Current(d.Env.FS); reason != nil {
+		return reason
 	}
 	running := d.Conf()
 	conf, m, err := localnode.Fit(ctx, d.Env, running, corosync.Config{})

@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -74,6 +75,8 @@ type Facts struct {
 	// RunningSum is the checksum of Running.
 	RunningSum []byte
 
+	// StaysOut says why this node must not join its cluster, or is nil.
+	StaysOut *stayout.Reason
 	// Status is nil where corosync is not running.
 	Status *cluster.Status
 	// Match compares that corosync with cluster.conf. Where none runs, it compares a

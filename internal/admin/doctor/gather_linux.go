@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -173,7 +174,7 @@ func gather(
 
 // readConfig reads cluster.conf and what the daemons run with.
 func (e examiner) readConfig(ctx context.Context, f *Facts) {
-	f.File = localnode.File(e.env)
+	f.File, f.StaysOut = localnode.File(e.env), stayout.Current(e.env.FS)
 	text, err := e.env.FS.ReadFile(f.File)
 	switch {
 	case errors.Is(err, fs.ErrPermission):

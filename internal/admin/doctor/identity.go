@@ -11,6 +11,9 @@ import (
 // members and quorum are not those of this cluster.
 func otherCluster(f *Facts, r *report) bool {
 	switch m := f.Match; {
+	case f.StaysOut != nil:
+		r.add(severity.Problem, f.StaysOut.Problem(), f.StaysOut.Remedy)
+		return true
 	case m.Sample:
 		r.add(severity.Warning, "this node is in no cluster yet: corosync runs the sample cluster of its package",
 			corosyncconf.ReplaceSample)

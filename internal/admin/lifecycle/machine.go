@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -94,6 +95,9 @@ func (h Handlers) Launch(ctx context.Context, none rpc.None) (rpc.None, error) {
 	fenced := api.NewClient(h.Node.Env.FS)
 	domain, noDomain := fenced.FenceDomain(ctx)
 	err := setup.Machine{Node: h.Node.Node}.Launch(ctx)
+	if reason := stayout.Current(h.Node.Env.FS); reason != nil {
+		return none, reason
+	}
 	if err != nil {
 		return none, fmt.Errorf(`%w; "haobox doctor" and "journalctl -u haobox-config -u corosync" tell why`, err)
 	}

@@ -199,7 +199,7 @@ func absence(page *health.Page, name string) string {
 	case !online && page.Cluster != "":
 		return nameOf(name) + ` has not joined; "haobox doctor" there tells why`
 	}
-	return problemOf(page, health.KindEngineDown, health.KindNoQuorum)
+	return problemOf(page, health.KindStaysOut, health.KindEngineDown, health.KindNoQuorum)
 }
 
 // problemOf returns the first problem that has one of the kinds, with its remedy.

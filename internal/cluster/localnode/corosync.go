@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
@@ -50,7 +51,10 @@ func ForCorosync(ctx context.Context, env platform.Env, cfg *config.Config, o *c
 // Crypto returns the encryption settings in this machine's corosync.conf. Without
 // one, or with one that was not made from cluster.conf, it is the zero value.
 func Crypto(env platform.Env) corosyncconf.Crypto {
-	conf, _ := env.FS.ReadFile(corosyncconf.Path)
+	conf, err := env.FS.ReadFile(corosyncconf.Path)
+	if err != nil {
+		conf, _ = env.FS.ReadFile(stayout.CorosyncPath)
+	}
 	return corosyncconf.CryptoOf(conf)
 }
 

@@ -73,6 +73,16 @@ type DiskStatus struct {
 	Visible []int
 }
 
+// Sign shows that another node is running.
+type Sign struct {
+	// Node is its name, or "node ID" if cluster.conf lacks it.
+	Node string
+	// Text is a sentence, such as "n2 writes to the quorum disk".
+	Text string
+	// Quorate is true if it says that it has quorum.
+	Quorate bool
+}
+
 // QuorumDisk checks the <quorumd> of a configuration.
 type QuorumDisk interface {
 	// CheckSettings returns why qdiskd would not start with conf, or nil.

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -52,11 +53,11 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 	old, err := n.Env.FS.ReadFile(corosyncconf.Path)
 	if err == nil && corosyncconf.Foreign(old) && !localnode.KeepsCorosyncConf(n.Env) {
 		p.infof(`%s was not made from cluster.conf and is left alone; "cman_tool join" replaces it`, corosyncconf.Path)
-		return nil
+		return stayout.End(n.Env.FS)
 	}
 	c, err := localnode.DialCorosync(ctx)
 	if errors.Is(err, corosync.ErrNotRunning) {
-		return p.configure(ctx)
+		return p.run(ctx)
 	}
 	if err != nil {
 		return localnode.CannotConnect(n.Env, err)
@@ -66,12 +67,12 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 		return p.replaceSample(ctx)
 	}
 	status, err := localnode.Status(ctx, n.Env)
-	if err != nil || status.Quorate {
+	if err != nil || status.Quorate && stayout.Current(n.Env.FS) == nil {
 		return err
 	}
 	p.reloading = true
 	before, _ := n.loadRunning() // It is nil if no daemon has run yet.
-	err = p.configure(ctx)
+	err = p.run(ctx)
 	if err != nil {
 		return err
 	}
@@ -88,7 +89,7 @@ func (n *Node) PrepareJoin(ctx context.Context, o Options) error {
 	p := &preparation{operation: n.begin(o), patience: joinPatience}
 	c, err := localnode.DialCorosync(ctx)
 	if errors.Is(err, corosync.ErrNotRunning) {
-		return p.configure(ctx)
+		return p.run(ctx)
 	}
 	if err != nil {
 		return localnode.CannotConnect(n.Env, err)
@@ -110,7 +111,7 @@ func (n *Node) runsSample(ctx context.Context) bool {
 // replaceSample writes corosync.conf and then ends the sample cluster. At a boot, systemd starts corosync again,
 // together with the units that need it.
 func (p *preparation) replaceSample(ctx context.Context) error {
-	err := p.configure(ctx)
+	err := p.run(ctx)
 	if err != nil {
 		return err
 	}
@@ -120,6 +121,32 @@ func (p *preparation) replaceSample(ctx context.Context) error {
 		return fmt.Errorf("end the sample cluster: %v; stop corosync and try again", err)
 	}
 	return nil
+}
+
+// run configures the node, and keeps it out of the cluster if a check returns a *stayout.Reason.
+func (p *preparation) run(ctx context.Context) error {
+	err := p.configure(ctx)
+	if err == nil {
+		return stayout.End(p.Env.FS)
+	}
+	return p.stayOut(ctx, err)
+}
+
+// stayOut acts on the *stayout.Reason in err, if it has one. It returns err.
+func (p *preparation) stayOut(ctx context.Context, err error) error {
+	var reason *stayout.Reason
+	if !errors.As(err, &reason) {
+		return err
+	}
+	wasIn := stayout.Current(p.Env.FS) == nil
+	failed := stayout.Begin(p.Env.FS, reason)
+	if p.reloading && wasIn { // The restart stops the daemons in order, and gets no further than the preparation.
+		failed = errors.Join(failed, localnode.EndCorosync(ctx, p.Env, true))
+	}
+	if failed != nil {
+		p.infof("warning: keep this node out of the cluster: %v", failed)
+	}
+	return err
 }
 
 // configure finds the cluster's configuration, and makes corosync.conf and the running configuration of it.
@@ -202,6 +229,7 @@ func (n *Node) Forget(o Options) { n.begin(o).forgetCluster() }
 // forgetCluster removes the copies with which a node that was removed would start its old cluster:
 // systemd may start corosync although the preparation fails. Two such nodes could fence a real one.
 func (op *operation) forgetCluster() {
+	_ = stayout.End(op.Env.FS) // The next preparation does that too.
 	files := []string{config.RunningPath, lastPath}
 	old, err := op.Env.FS.ReadFile(corosyncconf.Path)
 	if err == nil && corosyncconf.Ours(old) {

@@ -78,6 +78,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 	logs, history, alerts := page("Logs", "logs"), page("History", "versions"), page("Alerts", "alerts")
 	fences, nodes := page("Fence Devices", "fences"), page("Nodes", "nodes")
 	return map[api.ProblemKind]remedy{
+		health.KindStaysOut:      f.doctor,
 		health.KindEngineDown:    all(f.startMissing, f.doctor),
 		health.KindNoQuorum:      all(f.startMissing, nodes),
 		health.KindDiskNotVoting: all(onNode("restart-qdiskd"), form("Edit Quorum Disk", "qdisk"), f.doctor),

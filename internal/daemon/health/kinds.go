@@ -5,6 +5,7 @@ import "github.com/haobox/haobox/internal/api"
 // The kinds of problems with nodes and services. docs/problems.md explains every kind.
 const (
 	KindEngineDown     api.ProblemKind = "engine-down"
+	KindStaysOut       api.ProblemKind = "stays-out"
 	KindNoQuorum       api.ProblemKind = "no-quorum"
 	KindDiskNotVoting  api.ProblemKind = "disk-not-voting"
 	KindDisarmed       api.ProblemKind = "disarmed"

@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
@@ -27,6 +28,8 @@ type Facts struct {
 	sketch bool
 	// NoCluster says that this machine has neither a cluster.conf nor daemons.
 	NoCluster bool
+	// StaysOut says why this node must not join its cluster. It is nil if nothing is known against that.
+	StaysOut *stayout.Reason
 	// Status is rgmanager's answer, or else the engine's. It is nil if neither answers.
 	Status *api.Status
 	// RGManager says why rgmanager did not answer, and is nil if it did.
@@ -128,8 +131,8 @@ type Page struct {
 
 // Judge returns the page for the facts.
 func Judge(f Facts) *Page {
-	if f.NoCluster {
-		f.Status = nil // It would be that of another program's corosync.
+	if f.NoCluster || f.StaysOut != nil {
+		f.Status = nil // It would not be that of the cluster.
 		return f.begin().finish(f)
 	}
 	p := f.begin()
@@ -158,6 +161,10 @@ func (f Facts) begin() *Page {
 		p.NoCluster = true
 		p.addProblem(api.LevelBad, KindEngineDown, "", "it has no cluster.conf",
 			`"haobox init" creates a cluster, "haobox join" joins one, and "haobox restore" restores a backup`)
+		return p
+	}
+	if f.StaysOut != nil {
+		p.addProblem(api.LevelBad, KindStaysOut, "", f.StaysOut.Problem(), f.StaysOut.Remedy)
 		return p
 	}
 	if st == nil {

@@ -1,0 +1,78 @@
+// Package stayout keeps a node out of its cluster, for a reason that has a remedy; see docs/adr/0162.
+//
+// A check in the preparation of corosync returns a *Reason, and the preparation calls Begin. From then on corosync has
+// no configuration and the daemons refuse to work, also after a reboot. haobox-retry.service repeats the preparation,
+// and the first one that passes calls End.
+package stayout
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"path"
+
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// reasonPath holds the Reason. haobox-retry.service knows this name.
+	reasonPath = "/var/lib/haobox/stays-out.json"
+	// CorosyncPath holds corosync.conf meanwhile, because only that file says which ciphers the cluster uses.
+	CorosyncPath = "/var/lib/haobox/corosync.conf"
+)
+
+// Reason says why this node must not join. Every user can read it, so it has no secrets.
+type Reason struct {
+	// Text names what differs.
+	Text string `json:"text"`
+	// Remedy names the command that leads on.
+	Remedy string `json:"remedy"`
+}
+
+// Problem returns the reason as a sentence, without the remedy.
+func (r *Reason) Problem() string { return "this node stays out of the cluster: " + r.Text }
+
+func (r *Reason) Error() string { return r.Problem() + "; " + r.Remedy }
+
+// Current returns why this node stays out, or nil if it does not.
+func Current(files platform.FS) *Reason {
+	text, err := files.ReadFile(reasonPath)
+	if err != nil {
+		return nil
+	}
+	var r Reason
+	if json.Unmarshal(text, &r) != nil || r.Text == "" {
+		return &Reason{Text: reasonPath + " is damaged", Remedy: `"haobox node start" checks the node again`}
+	}
+	return &r
+}
+
+// Begin records the reason, and sets corosync.conf aside unless a person maintains it: systemd may start corosync
+// although the preparation has failed. On a full disk, corosync still loses its file.
+func Begin(files platform.FS, r *Reason) error {
+	err := files.MkdirAll(path.Dir(reasonPath), 0o755)
+	if old := Current(files); old == nil || *old != *r {
+		text, _ := json.Marshal(r) // It has only strings.
+		err = errors.Join(err, files.WriteFile(reasonPath, text, 0o644))
+	}
+	conf, _ := files.ReadFile(corosyncconf.Path) // It is gone after the first call.
+	if !corosyncconf.Ours(conf) {
+		return err
+	}
+	return errors.Join(err, files.WriteFile(CorosyncPath, conf, 0o644), files.Remove(corosyncconf.Path))
+}
+
+// End lets the node in again. The caller has made a new corosync.conf.
+func End(files platform.FS) error {
+	for _, name := range []string{reasonPath, CorosyncPath} {
+		_, err := files.Lstat(name) // On a read-only file system, even the removal of a missing file fails.
+		if err == nil {
+			err = files.Remove(name)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
