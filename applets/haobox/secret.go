@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
 )
 
 // secret is "haobox secret".
@@ -41,15 +42,16 @@ func (sc securityCommands) changeSecret(c *cli.Context) (err error) {
 		return cmdline.UsageError(c, errors.New(verb+" takes one name, and never a value"), true)
 	}
 	name, done := operate.SecretName{Name: c.Args().First()}, "removed"
-	if err := secrets.CheckName(name.Name); err != nil { // Nobody should type a value in vain.
-		return cmdline.UsageError(c, err, true)
+	id := secrets.Change{Name: name.Name}.ID()
+	if !id.Valid() { // Nobody should type a value in vain.
+		return cmdline.UsageError(c, secrets.ErrName, true)
 	}
 	var s operate.Secrets
 	if verb == "remove" {
 		s, err = call(c, sc.connection, operate.RemoveSecret, name)
 	} else {
 		in := operate.SecretValue{SecretName: name, Force: c.Bool("force")}
-		if in.Value, err = sc.prompter.Secret(c.Context, sc.env, "value of "+name.Name); err != nil {
+		if in.Value, err = sc.readValue(c, id); err != nil {
 			return cmdline.Fail("haobox secret set: read the value: %v", err)
 		}
 		done = "set"
@@ -71,7 +73,7 @@ func (sc securityCommands) changeSecret(c *cli.Context) (err error) {
 		reached = []string{"this node only"}
 		text = "fenced is not running here; the other nodes follow when it runs on both sides\n"
 	}
-	if verb == "set" {
+	if verb == "set" && id.Kind == secrets.Secret {
 		text += fmt.Sprintf("cluster.conf names it like this: passwd=\"%s%s\"\n", secrets.Prefix, name.Name)
 	}
 	text = fmt.Sprintf("%s is %s on %s\n%s", name.Name, done, strings.Join(reached, ", "), text)
@@ -79,6 +81,15 @@ func (sc securityCommands) changeSecret(c *cli.Context) (err error) {
 		return err
 	}
 	return err
+}
+
+// readValue asks for a secret. A file is all of standard input.
+func (sc securityCommands) readValue(c *cli.Context, id secrets.ID) (string, error) {
+	if id.Kind == secrets.Secret {
+		return sc.prompter.Secret(c.Context, sc.env, "value of "+id.Name)
+	}
+	text, err := platform.ReadAtMost(sc.env.Stdin, secrets.MaxFile)
+	return string(text), err
 }
 
 func (sc securityCommands) listSecrets(c *cli.Context) error {
@@ -90,6 +101,9 @@ func (sc securityCommands) listSecrets(c *cli.Context) error {
 		return err
 	}
 	text, agreed := s.Table()
+	if s.Record != nil {
+		text += "\n" + s.RecordTable()
+	}
 	if s.Alone {
 		text += "fenced is not running here, so the other nodes were not asked\n"
 	}

@@ -2,8 +2,6 @@ package api
 
 import (
 	"context"
-
-	"github.com/haobox/haobox/internal/config/secrets"
 )
 
 // FenceDomain returns the state of the fence domain as this node knows it.
@@ -90,13 +88,8 @@ func (c Client) NodeReports(ctx context.Context) ([]NodeReport, error) {
 	return get[[]NodeReport](ctx, c, Fenced, "/v1/reports")
 }
 
-// ChangeSecret sets or removes a named secret on all members, and returns who has which secrets
-// then. The zero change only asks.
-func (c Client) ChangeSecret(ctx context.Context, change secrets.Change) (secrets.Inventory, error) {
-	return post[secrets.Inventory](ctx, c, Fenced, "/v2/secrets", change)
-}
-
-// MergeSecrets gives fenced the named secrets of another member. It keeps the newer ones, and returns all that it has.
-func (c Client) MergeSecrets(ctx context.Context, theirs secrets.All) (secrets.All, error) {
-	return post[secrets.All](ctx, c, Fenced, "/v2/secrets/merge", theirs)
+// RefreshSecrets tells fenced that the record of keys and secrets may have changed.
+func (c Client) RefreshSecrets(ctx context.Context) error {
+	_, err := post[struct{}](ctx, c, Fenced, "/v2/secrets/refresh", struct{}{})
+	return err
 }

@@ -1,13 +1,15 @@
 package config
 
+import "github.com/haobox/haobox/internal/config/secrets"
+
 // The files that "haobox init" makes for the first fence device. Each node has the same ones.
 const (
 	// FenceCAFile has the certificates by which the nodes know the hypervisor.
-	FenceCAFile = "/etc/cluster/fence-ca.pem"
+	FenceCAFile = secrets.FenceCAPath
 	// FenceHostsFile has its ssh host keys.
-	FenceHostsFile = "/etc/cluster/fence-known-hosts"
+	FenceHostsFile = secrets.FenceHostsPath
 	// FenceKeyFile is the private key with which the nodes log in there.
-	FenceKeyFile = "/etc/cluster/fence-key"
+	FenceKeyFile = secrets.FenceKeyPath
 	// FencePublicKeyFile is for ssh-copy-id. Only the first node has it.
 	FencePublicKeyFile = FenceKeyFile + ".pub"
 )

@@ -37,6 +37,29 @@ func (c *Config) NamedSecrets() (names []string) {
 	return slices.Compact(names)
 }
 
+// UsersOf describes the parts of the configuration that need an entry of the record, sorted. c may be nil.
+func (c *Config) UsersOf(id secrets.ID) (users []string) {
+	switch {
+	case c == nil:
+		return nil
+	case id.Kind == secrets.Key:
+		return []string{"corosync", "node API"}
+	case id.Kind == secrets.Secret && c.Qdevice != nil &&
+		slices.Contains(CertificateSecrets(c.Qdevice.Certificate), id.Name):
+		users = append(users, "qdevice")
+	}
+	c.Doc.Root.Walk(func(e *xmldoc.Element) {
+		for _, a := range e.Attrs {
+			named := id.Kind == secrets.Secret && a.Value == secrets.Prefix+id.Name && takesNamed(e.Name, a.Name)
+			if named || a.Value != "" && a.Value == id.Path() {
+				users = append(users, strings.TrimSpace(e.Name+" "+e.Get("name")))
+			}
+		}
+	})
+	slices.Sort(users)
+	return slices.Compact(users)
+}
+
 // namedSecrets warns of a value that looks like the name of a secret, and is used as it stands.
 func (v *validator) namedSecrets(c *Config) {
 	c.Doc.Root.Walk(func(e *xmldoc.Element) {

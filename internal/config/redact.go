@@ -467,9 +467,9 @@ func LoadRedactor(files platform.FS) (*Redactor, error) {
 			r.LearnFile(string(text))
 		}
 	}
-	named, err := secrets.Load(files)
-	for _, e := range named {
-		r.Learn(e.Value)
+	named, err := secrets.Values(files)
+	for _, value := range named {
+		r.Learn(value)
 	}
 	return r, err
 }

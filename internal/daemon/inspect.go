@@ -106,8 +106,8 @@ type inspector struct {
 	links   linkWatch
 	// loop is the main loop of this daemon.
 	loop *Loop
-	// joining returns what keeps nodes out of the fence domain.
-	joining func() []api.Problem
+	// own returns the problems that this daemon has found itself.
+	own func() []api.Problem
 
 	conf               *config.Config
 	sum                string
@@ -139,7 +139,7 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 	r.Problems = slices.Concat(in.watchFile(now, changed), old, in.checkDisk(ctx), in.checkAlerts(),
 		selfcheck.SecretsMissing(node, secrets.Missing(files, in.secrets)),
 		selfcheck.Devices(node, devices), selfcheck.Rivals(node, notedRivals(files)),
-		sbdProblems(files, conf, node), in.joining(), in.checkLoops(ctx))
+		sbdProblems(files, conf, node), in.own(), in.checkLoops(ctx))
 	if localnode.OnCorosync(in.env) {
 		seen := [...]any{conf, fileStampOf(files, corosyncconf.Path)}
 		found := in.corosync.problems(now, seen, func() ([]api.Problem, error) { return in.checkCorosync(ctx) })

@@ -48,13 +48,13 @@ type reporter struct {
 }
 
 // ReportOnNode starts the reports of this node, and serves those of all nodes. devices returns
-// what the daemon knows of z/VM, and joining what keeps nodes out of the fence domain. Any goroutine may call them.
-func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Device, joining func() []api.Problem) {
+// what the daemon knows of z/VM, and own the problems that it has found itself. Any goroutine may call them.
+func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Device, own func() []api.Problem) {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &reporter{d: d, engine: e, ctx: ctx, loop: StartLoop(ctx, d.Env.Clock), stopTimer: func() {}}
 	r.board.Node = e.Local().ID
 	r.inspector = inspector{
-		env: d.Env, node: e.Local(), devices: devices, joining: joining, loop: d.Loop,
+		env: d.Env, node: e.Local(), devices: devices, own: own, loop: d.Loop,
 		links: linkWatch{stats: engine.NewLinks(corosync.Config{Limit: inspectLimit})},
 	}
 	r.loop.Post(r.report)

@@ -14,8 +14,8 @@ import (
 
 	webhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
+	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -43,7 +43,8 @@ func TestSendAlert_Signed(t *testing.T) {
 	env := platformtest.NewEnv(t).Env
 	env.Clock = platform.SystemClock{} // the library reads the time of day
 	set := func(name, value string) {
-		if err := secrets.Apply(env.FS, time.Now(), secrets.Change{Name: name, Value: value}, nil); err != nil {
+		err := keystore.Store{Env: env}.Place(t.Context(), map[string]string{name: value})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

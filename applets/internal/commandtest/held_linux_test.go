@@ -2,10 +2,11 @@ package commandtest
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/haobox/haobox/internal/cluster/keystore/keystoretest"
 )
 
 // diskAgent stands for a file system that all nodes share. It is slow to unmount, and notes a second mount.
@@ -96,9 +97,7 @@ func TestTransaction_RollsBackWithoutASecret(t *testing.T) {
 	c := startThree(t, "secret:fence", "right")
 	for _, n := range []changeable{c.n1, c.n2, c.n3} {
 		n.Write("/usr/sbin/fence_test", "#!/bin/sh\n")
-		if err := os.Remove(n.Root + "/etc/corosync/authkey"); err != nil {
-			t.Fatal(err)
-		}
+		keystoretest.RemoveKey(t, n.Root)
 	}
 	c.n1.run(1, strings.NewReplacer(` passwd="right"`, "", "/good", "/fails").Replace(c.conf),
 		"apply -", "runs on n2 again")

@@ -112,18 +112,18 @@ func collect(env platform.Env) (*Archive, error) {
 	}
 	now := env.Clock.Now().UTC().Truncate(time.Second)
 	a := &Archive{Conf: conf, files: map[string]file{config.Path: {conf.Doc.Bytes(), 0o640, now}}}
-	all, err := secrets.Load(env.FS)
+	all, err := secrets.Values(env.FS)
 	if err != nil {
 		return nil, fmt.Errorf("read the secrets: %w", err)
 	}
 	for _, name := range conf.NamedSecrets() {
-		if all[name].Value == "" {
+		if all[name] == "" {
 			return nil, fmt.Errorf("the secret %s is missing on this node, and the backup would not work: %s", name,
 				secrets.Remedy(name))
 		}
 	}
-	for _, name := range all.Names() {
-		a.files[path.Join(secrets.Dir, name)] = file{[]byte(all[name].Value), 0o600, time.Unix(all[name].Time, 0)}
+	for name, value := range all {
+		a.files[path.Join(secrets.Dir, name)] = file{[]byte(value), 0o600, now}
 	}
 	for _, name := range slices.Concat([]string{keyPath(conf)}, decisionFiles(), namedFiles(conf)) {
 		info, err := env.FS.Stat(name)
@@ -139,11 +139,30 @@ func collect(env platform.Env) (*Archive, error) {
 		}
 		a.files[name] = file{data, info.Mode().Perm(), info.ModTime()}
 	}
+	if err := a.addRecord(env.FS, now); err != nil {
+		return nil, err
+	}
 	a.Summary = Summary{
 		Format: format, Cluster: conf.Name, Version: conf.Version, Nodes: nodeNames(conf), Time: now,
 		Files: slices.Sorted(maps.Keys(a.files)),
 	}
 	return a, nil
+}
+
+// addRecord adds the generations of the keys and secrets, and replaces their files, which may be damaged.
+func (a *Archive) addRecord(files platform.FS, now time.Time) error {
+	r, err := secrets.Load(files)
+	r = secrets.Record{Entries: r.Of(secrets.Key, secrets.Secret, secrets.File)}
+	for _, e := range r.Entries {
+		if e.Lost() {
+			return fmt.Errorf("%v %w, and the backup would not work: %s", e.ID, secrets.ErrLost, e.Remedy())
+		}
+		a.files[e.Path()] = file{e.Value, e.Mode(), now}
+	}
+	if len(r.Entries) > 0 {
+		a.files[secrets.RecordPath] = file{r.Encode(secrets.RecordPath), 0o600, now}
+	}
+	return err
 }
 
 func keyPath(conf *config.Config) string {
@@ -271,11 +290,11 @@ func read(f io.Reader) (*Archive, error) {
 }
 
 // secrets returns the named secrets of the backup.
-func (a *Archive) secrets() secrets.All {
-	all := secrets.All{}
+func (a *Archive) secrets() map[string]string {
+	all := map[string]string{}
 	for name, f := range a.files {
-		if path.Dir(name) == secrets.Dir {
-			all[path.Base(name)] = secrets.Entry{Value: string(f.data), Time: f.time.Unix()}
+		if path.Dir(name) == secrets.Dir && name != secrets.RecordPath {
+			all[path.Base(name)] = string(f.data)
 		}
 	}
 	return all

@@ -134,11 +134,11 @@ func (r *Restore) prepareApply(ctx context.Context, status cluster.Status) error
 	for _, name := range next.NamedSecrets() {
 		value, err := secrets.Read(files, name)
 		switch {
-		case saved[name].Value == "":
+		case saved[name] == "":
 			continue // The members say if it is missing.
 		case err != nil:
 			r.missing, notes = append(r.missing, name), append(notes, "the secret "+name+" comes back")
-		case value != saved[name].Value:
+		case value != saved[name]:
 			notes = append(notes, "the secret "+name+" has changed since the backup, and keeps its present value")
 		}
 	}
@@ -193,7 +193,7 @@ func (a *Archive) disabledBeyond(present *config.Config) (names []string) {
 func (r *Restore) apply(ctx context.Context) error {
 	for _, name := range r.missing {
 		_, _, err := daemon.ChangeSecret(ctx, r.local.Node,
-			secrets.Change{Name: name, Value: r.archive.secrets()[name].Value})
+			secrets.Change{Name: name, Value: r.archive.secrets()[name]})
 		if err != nil {
 			return fmt.Errorf("restore the secret %s: %w", name, err)
 		}

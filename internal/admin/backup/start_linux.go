@@ -7,10 +7,13 @@
 package backup
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -19,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -157,14 +161,39 @@ func (r *Restore) start(ctx context.Context) error {
 	return nil
 }
 
+// placeSecrets gives this node the secrets of the backup. A newer generation stays, here and on the other nodes.
+func (r *Restore) placeSecrets(ctx context.Context, conf *config.Config) error {
+	env := r.local.Env
+	store := keystore.Store{Env: env}
+	err := store.Update(ctx, func(record *secrets.Record) error {
+		if r.key != nil && !bytes.Equal(r.key, record.Get(secrets.KeyID).Value) {
+			record.Forget(secrets.Key)
+		}
+		if r.Mode == Rebuild {
+			record.Merge(secrets.Decode(r.archive.files[secrets.RecordPath].data), conf.NamedSecrets(), r.key)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	record, err := secrets.Load(env.FS)
+	saved := r.archive.secrets()
+	maps.DeleteFunc(saved, func(name, _ string) bool {
+		id := secrets.ID{Kind: secrets.Secret, Name: name}
+		_, missing := secrets.Read(env.FS, name)
+		return missing == nil || record.Get(id).Removed && conf.UsersOf(id) == nil
+	})
+	return cmp.Or(err, store.Place(ctx, saved))
+}
+
 // placeFiles writes cluster.conf last, because that lets the cluster start.
 func (r *Restore) placeFiles(ctx context.Context) error {
 	env, conf := r.local.Env, config.Decode(r.doc)
 	write := func(name string, f file) error {
 		return errors.Join(env.FS.MkdirAll(path.Dir(name), 0o755), env.FS.WriteFile(name, f.data, f.mode))
 	}
-	_, err := secrets.Merge(env.FS, r.archive.secrets(), conf.NamedSecrets()) // A newer one stays.
-	err = errors.Join(err, env.FS.MkdirAll(path.Dir(config.Path), 0o750))
+	err := r.placeSecrets(ctx, conf)
 	if r.key != nil {
 		err = errors.Join(err, write(keyPath(conf), file{data: r.key, mode: 0o400}))
 	}

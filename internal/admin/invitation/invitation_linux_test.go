@@ -68,9 +68,9 @@ func newInviter(t *testing.T, withRicci bool) *inviter {
 		n.env.FS, n.host = host.NewFS(node.Root), node.Host
 	}
 	files := setup.Files{Conf: []byte(testConf), Key: []byte("key"),
-		Secrets:      secrets.All{"fence": {Value: "hush", Time: 1}},
+		Secrets:      map[string]string{"fence": "hush"},
 		Certificates: map[string][]byte{config.FenceCAFile: []byte("certificate")}}
-	if err := files.Write(n.env); err != nil {
+	if err := files.Write(t.Context(), n.env); err != nil {
 		t.Fatal(err)
 	}
 	n.table = nodeapi.Table(operate.Local{Node: &rollout.Node{Env: n.env}})

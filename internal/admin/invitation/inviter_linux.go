@@ -324,7 +324,7 @@ func (v *visit) add(ctx context.Context, e setup.Entry) (withdraw func() error, 
 		if err != nil {
 			return err
 		}
-		f.Keep(passwords, v.Env.Clock.Now())
+		f.Keep(passwords)
 		err = setup.Try(ctx, v.Env, f, e.Name)
 		for name, value := range passwords {
 			if err == nil {

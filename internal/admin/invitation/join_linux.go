@@ -104,7 +104,7 @@ func (j Joiner) copyFiles(ctx context.Context, way route, v Visit) (setup.Result
 	if err != nil {
 		return setup.Result{}, err
 	}
-	return setup.ResultOf(conf, v.Entry.Name, false), f.Write(j.Env)
+	return setup.ResultOf(conf, v.Entry.Name, false), f.Write(ctx, j.Env)
 }
 
 // configWith returns the configuration of f, which must have a node.
@@ -183,7 +183,7 @@ func (j Joiner) start(ctx context.Context, e *entering, inviter string, wasNode 
 	if err != nil {
 		return none, err
 	}
-	err = f.Write(j.Env)
+	err = f.Write(ctx, j.Env)
 	if err == nil {
 		err = j.Start(ctx)
 	}
@@ -314,7 +314,7 @@ func (j Joiner) addTo(ctx context.Context, f *setup.Files, conf *config.Config, 
 		return err
 	}
 	f.Conf = conf.Doc.Bytes()
-	f.Keep(passwords, j.Env.Clock.Now())
+	f.Keep(passwords)
 	return nil
 }
 

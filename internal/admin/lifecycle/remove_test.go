@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/cluster/keystore/keystoretest"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/console/nodetest"
@@ -127,10 +128,8 @@ func TestRemove_RunningNode(t *testing.T) {
 	// The embedded engine cannot change a key, which is a failure until it is mended.
 	expect(t, n1, "node remove n3 --yes", `^1: .*n3 is removed, but .*the cluster keeps its key.*haobox key`)
 	expectWiped(t, n3)
-	err := errors.Join(os.Remove(n1.Root+corosyncconf.KeyPath), os.Remove(n2.Root+corosyncconf.KeyPath))
-	if err != nil {
-		t.Fatal(err)
-	}
+	keystoretest.RemoveKey(t, n1.Root)
+	keystoretest.RemoveKey(t, n2.Root)
 	// The record tells any member what is left to do.
 	expect(t, n2, "node remove n3 --yes", `^0: .*n3 is removed, and no longer trusted.* fencedevice pdu: passwd`)
 	if text := n2.Read(config.RunningPath); strings.Contains(text, `"n3"`) || !strings.Contains(text, `two_node="1"`) {

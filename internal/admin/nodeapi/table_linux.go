@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
@@ -192,7 +193,7 @@ func Table(node operate.Local) rpc.Table {
 		peer.Ping.Handle(peer.Host{}.Ping),
 		logs.GetOwn.Handle(logs.Handlers{Env: node.Env}.GetOwn),
 		operate.ProveForMember.Handle(general.ProveForMember),
-		daemon.MergeSecrets.Handle(api.NewClient(node.Env.FS).MergeSecrets),
+		keystore.Share.Handle(daemon.ShareSecrets(node.Env)),
 		preflight.TryHealthChecks.Handle(api.NewClient(node.Env.FS).TryHealthChecks),
 	}
 }

@@ -30,7 +30,7 @@ var (
 
 // SecretName names a secret.
 type SecretName struct {
-	// Name is what follows "secret:" in cluster.conf.
+	// Name is what follows "secret:" in cluster.conf, or the path of a fence file that "haobox init" has made.
 	Name string `json:"name"`
 }
 
@@ -49,6 +49,6 @@ type SecretValue struct {
 // Secrets says which nodes have which secret. It comes together with an error if a member has not answered.
 type Secrets struct {
 	secrets.Inventory
-	// Alone says that no other node was asked, because fenced is not running on this one.
+	// Alone says that no other node was asked, because the cluster is not running on this one.
 	Alone bool `json:"alone,omitempty"`
 }

@@ -26,7 +26,7 @@ func (h Handlers) RemoveSecret(ctx context.Context, in SecretName) (Secrets, err
 }
 
 func (h Handlers) changeSecret(ctx context.Context, c secrets.Change) (Secrets, error) {
-	if err := secrets.CheckName(c.Name); err != nil {
+	if err := c.Check(); err != nil {
 		return Secrets{}, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
 	c.By = rpc.OriginOf(ctx).User

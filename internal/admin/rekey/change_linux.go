@@ -18,10 +18,12 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
@@ -81,7 +83,7 @@ func (h Handlers) Change(ctx context.Context, in Request) (KeyChange, error) {
 		return KeyChange{}, errors.New(`through luci, the key can change only while corosync is running on all ` +
 			`nodes; otherwise run "haobox key" on a node`)
 	case conf == nil:
-		return KeyChange{}, WriteFirst(h.Node.Env, in.Force)
+		return KeyChange{}, WriteFirst(ctx, h.Node.Env, in.Force)
 	}
 	s, err := Changing.Start(ctx, h.Node, "a change of the key", func(ctx context.Context, s *rotation) error {
 		if err := h.Node.CheckReload(ctx); err != nil {
@@ -94,7 +96,7 @@ func (h Handlers) Change(ctx context.Context, in Request) (KeyChange, error) {
 		if s.Copied {
 			s.key, err = h.copiedKey(ctx, s.key)
 		}
-		s.ID = idOf(s.key)
+		s.ID = localnode.KeyID(s.key)
 		return err
 	})
 	return s.Result, cmp.Or(err, s.endPause(ctx)) // A leader that is deposed runs no undo.
@@ -140,13 +142,28 @@ func newKey() []byte {
 }
 
 // WriteFirst makes the key of a cluster that is not running.
-func WriteFirst(env platform.Env, force bool) error {
-	_, err := env.FS.Stat(corosyncconf.KeyPath)
+func WriteFirst(ctx context.Context, env platform.Env, force bool) error {
+	_, err := secrets.ReadFile(env.FS, corosyncconf.KeyPath)
+	if errors.Is(err, secrets.ErrLost) && !force {
+		return fmt.Errorf("%w; if no node has it, --force makes a new one", err)
+	}
 	if !errors.Is(err, fs.ErrNotExist) && !force {
 		return fmt.Errorf("there is a key %s, and the cluster is not running; --force replaces it",
 			corosyncconf.KeyPath)
 	}
-	return write(env, corosyncconf.KeyPath, newKey())
+	r, err := secrets.Load(env.FS)
+	if err != nil {
+		return err
+	}
+	if !r.Get(secrets.KeyID).Exists() { // Until the first start, a person may still copy another key here.
+		return write(env, corosyncconf.KeyPath, newKey())
+	}
+	store, by := keystore.Store{Env: env}, rpc.OriginOf(ctx).User
+	err = store.SetKey(ctx, newKey(), store.Origin(ctx, by))
+	if err == nil {
+		store.Log(ctx, by, "haobox key --force")
+	}
+	return err
 }
 
 // copiedKey returns the key that a person has copied to all members, because they have no secret with which to tell
@@ -308,6 +325,7 @@ func (s *rotation) switchAll(ctx context.Context) (err error) {
 	if _, err := callAll(ctx, s, Await, Ring{s.Nodes}); err != nil {
 		return fmt.Errorf("all nodes have the new key, but not all are back: %w", err)
 	}
+	keystore.Store{Env: s.run.Node.Env}.Log(ctx, rpc.OriginOf(ctx).User, "haobox key")
 	s.Result.Switched = len(s.Nodes)
 	return nil
 }

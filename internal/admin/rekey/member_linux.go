@@ -3,15 +3,16 @@
 package rekey
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
 	"fmt"
 	"path"
 	"strings"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/util/access"
@@ -43,7 +44,7 @@ type Secret struct {
 }
 
 // Target implements rpc.Targeted.
-func (in Secret) Target() string { return idOf(in.Key) }
+func (in Secret) Target() string { return localnode.KeyID(in.Key) }
 
 // Staged is the input of Discard and Install.
 type Staged struct {
@@ -63,14 +64,9 @@ type Ring struct {
 // Target implements rpc.Targeted.
 func (in Ring) Target() string { return strings.Join(in.Nodes, ", ") }
 
-// idOf returns a name for a key that reveals nothing about it.
-func idOf(key []byte) string {
-	return fmt.Sprintf("%.8x", sha256.Sum256(append([]byte("haobox key ID "), key...)))
-}
-
 func (h Handlers) holds(file, id string) bool {
 	key, err := h.Node.Env.FS.ReadFile(file)
-	return err == nil && idOf(key) == id
+	return err == nil && localnode.KeyID(key) == id
 }
 
 func write(env platform.Env, file string, key []byte) error {
@@ -80,28 +76,38 @@ func write(env platform.Env, file string, key []byte) error {
 	return env.FS.WriteFile(file, key, 0o400)
 }
 
-// Stage keeps a key beside the one in use. From now on this node accepts both from its peers.
+// Stage keeps a key beside the one in use. Until the change ends, this node accepts both from its peers.
 func (h Handlers) Stage(_ context.Context, in Secret) (none rpc.None, err error) {
 	if len(in.Key) != keySize {
 		return none, fmt.Errorf("the new key has %d bytes instead of %d", len(in.Key), keySize)
 	}
-	return none, write(h.Node.Env, localnode.StagedKeyPath, in.Key)
+	return none, cmp.Or(write(h.Node.Env, localnode.StagedKeyPath, in.Key),
+		write(h.Node.Env, localnode.StagedIDPath, []byte(localnode.KeyID(in.Key))))
 }
 
 // Discard removes the staged key.
 func (h Handlers) Discard(_ context.Context, in Staged) (none rpc.None, err error) {
 	if h.holds(localnode.StagedKeyPath, in.ID) {
+		_ = h.Node.Env.FS.Remove(localnode.StagedIDPath) // It may have expired.
 		err = h.Node.Env.FS.Remove(localnode.StagedKeyPath)
 	}
 	return none, err
 }
 
-// Install replaces the key file, and writes a matching corosync.conf. corosync keeps the old key until it reloads.
+// Install records the key, and writes a matching corosync.conf. corosync keeps the old key until it reloads.
 func (h Handlers) Install(ctx context.Context, in Staged) (none rpc.None, err error) {
-	if h.holds(localnode.StagedKeyPath, in.ID) {
-		err = h.Node.Env.FS.Rename(localnode.StagedKeyPath, corosyncconf.KeyPath)
-	} else if !h.holds(corosyncconf.KeyPath, in.ID) {
-		err = fmt.Errorf("it does not have the new key: copy %s there from a node that has it", corosyncconf.KeyPath)
+	store := keystore.Store{Env: h.Node.Env}
+	key, _ := h.Node.Env.FS.ReadFile(localnode.StagedKeyPath) // It is gone if the call is repeated.
+	if localnode.KeyID(key) != in.ID {
+		key = localnode.SecretKey(h.Node.Env, nil)
+	}
+	if localnode.KeyID(key) != in.ID {
+		return none, fmt.Errorf("it does not have the new key: stop the cluster on it, and copy %s there from a node "+
+			"that has it", corosyncconf.KeyPath)
+	}
+	err = store.SetKey(ctx, key, store.Origin(ctx, ""))
+	if err == nil {
+		_, err = h.Discard(ctx, in)
 	}
 	if err != nil {
 		return none, err

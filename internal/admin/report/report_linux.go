@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -134,20 +135,27 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 	if err != nil {
 		return nil, err
 	}
-	var secrets config.SecretSources
+	var sources config.SecretSources
 	// The others are where systemd has secrets for services (systemd-creds(1)).
 	for _, dir := range append([]string{"/etc/haobox", "/etc/credstore"}, units...) {
 		found, err := c.listFolder(dir)
 		if err != nil {
 			return nil, err
 		}
-		secrets.Files = append(secrets.Files, found...)
+		sources.Files = append(sources.Files, found...)
 	}
 	named, err := c.listFolder(clusterDir + "/secrets")
 	if err != nil {
 		return nil, err
 	}
+	recorded, _ := secrets.Values(c.env.FS) // If the folder cannot be read, its files say so.
+	for _, value := range recorded {
+		k.redactor.Learn(value)
+	}
 	for _, file := range named {
+		if strings.HasPrefix(path.Base(file), ".") {
+			continue
+		}
 		text, err := c.readSecret(file)
 		if err := unreadableSecrets(file, err); err != nil {
 			return nil, err
@@ -164,13 +172,13 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 		}
 		doc, err := config.Parse(file, text)
 		if err != nil {
-			k.redactor.LearnBroken(string(text), &secrets)
+			k.redactor.LearnBroken(string(text), &sources)
 			if i < 2 {
 				k.files[file] = "left out, because the passwords in it cannot be identified: " + err.Error() + "\n"
 			}
 			continue
 		}
-		k.redactor.LearnConfig(doc, &secrets)
+		k.redactor.LearnConfig(doc, &sources)
 		if i < 2 {
 			k.files[file] = config.WithoutSecrets(doc)
 		}
@@ -178,7 +186,7 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 			c.addSubjects(ctx, k, doc)
 		}
 	}
-	if err := c.learnSecrets(ctx, k, secrets); err != nil {
+	if err := c.learnSecrets(ctx, k, sources); err != nil {
 		return nil, err
 	}
 	return k, nil
@@ -205,14 +213,14 @@ func (c collector) configFiles(main string) ([]string, error) {
 }
 
 // learnSecrets reads the secrets that password scripts and files hold.
-func (c collector) learnSecrets(ctx context.Context, k *knownConf, secrets config.SecretSources) error {
-	for _, script := range secrets.Scripts {
+func (c collector) learnSecrets(ctx context.Context, k *knownConf, sources config.SecretSources) error {
+	for _, script := range sources.Scripts {
 		out := platform.Tail{Limit: maxGathered}
 		_, _ = c.env.Runner.Run(ctx,
 			platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Limit: scriptLimit})
 		k.redactor.LearnFile(lastLines(&out))
 	}
-	for _, file := range secrets.Files {
+	for _, file := range sources.Files {
 		text, err := c.readSecret(file)
 		if err := unreadableSecrets(file, err); err != nil {
 			return err

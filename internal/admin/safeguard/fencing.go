@@ -22,6 +22,14 @@ import (
 // first that fails, so that a wrong password is sent only once. The failure is a warning if the node is not a member:
 // its guest may not exist now.
 func tryFenceDevices(ctx context.Context, env platform.Env, c rollout.Candidate) (problems, warnings []string) {
+	if c.Secret.ID().Kind == secrets.File {
+		const trial = secrets.Dir + "/.trial.file" // Only one change at a time has the turn.
+		if err := env.FS.WriteFile(trial, []byte(c.Secret.Value), 0o600); err != nil {
+			return []string{err.Error()}, nil
+		}
+		defer env.FS.Remove(trial)
+		c.Secret.Value = trial
+	}
 	conf := changedMethods(c)
 	nodes := slices.DeleteFunc(slices.Clone(conf.Nodes), func(n config.Node) bool { return n.Methods == nil })
 	if len(nodes) == 0 || !conf.FenceDaemon.Prove {
@@ -71,7 +79,7 @@ func changedMethods(c rollout.Candidate) *config.Config {
 	if c.Secret.Name != "" {
 		conf.Doc.Root.Walk(func(e *xmldoc.Element) {
 			for _, a := range e.Attrs {
-				if a.Value == secrets.Prefix+c.Secret.Name {
+				if a.Value == c.Secret.ID().Reference() {
 					e.SetAttr(a.Name, c.Secret.Value)
 				}
 			}

@@ -1,12 +1,14 @@
 package setup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
 	"slices"
 
+	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
@@ -20,8 +22,8 @@ var trustOptions = []string{"ssl_ca", "known_hosts"}
 type Files struct {
 	Conf []byte `json:"conf"`
 	// Key is that of corosync. It is nil in a cluster without one.
-	Key     []byte      `json:"key,omitempty"`
-	Secrets secrets.All `json:"secrets,omitempty"`
+	Key     []byte            `json:"key,omitempty"`
+	Secrets map[string]string `json:"secrets,omitempty"`
 	// Certificates are the files that fence devices name with trustOptions, by their paths.
 	Certificates map[string][]byte `json:"certificates,omitempty"`
 	// FenceKey is the content of [config.FenceKeyFile], if a fence device names that. No other private key is sent.
@@ -32,7 +34,7 @@ type Files struct {
 func ReadFiles(files platform.FS, conf *config.Config) (f Files, err error) {
 	keyFile, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 	f.Conf, f.Certificates = conf.Doc.Bytes(), map[string][]byte{}
-	f.Key, err = files.ReadFile(keyFile)
+	f.Key, err = secrets.ReadFile(files, keyFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}
@@ -40,15 +42,15 @@ func ReadFiles(files platform.FS, conf *config.Config) (f Files, err error) {
 		// If a file is missing, the check of the device says so.
 		for _, option := range trustOptions {
 			name := valueOf(d.Args, option)
-			if text, err := files.ReadFile(name); err == nil {
+			if text, err := secrets.ReadFile(files, name); err == nil {
 				f.Certificates[name] = text
 			}
 		}
 		if valueOf(d.Args, "identity_file") == config.FenceKeyFile {
-			f.FenceKey, _ = files.ReadFile(config.FenceKeyFile)
+			f.FenceKey, _ = secrets.ReadFile(files, config.FenceKeyFile)
 		}
 	}
-	f.Secrets, err = secrets.Load(files)
+	f.Secrets, err = secrets.Values(files)
 	return f, err
 }
 
@@ -70,8 +72,13 @@ func writeFile(files platform.FS, name string, text []byte, mode fs.FileMode) er
 }
 
 // Write writes the files. cluster.conf comes last, because it lets the cluster start.
-func (f Files) Write(env platform.Env) error {
+func (f Files) Write(ctx context.Context, env platform.Env) error {
 	conf, err := f.Config()
+	if err != nil {
+		return err
+	}
+	store := keystore.Store{Env: env}
+	err = store.Reset(ctx) // What an earlier cluster has left must not count as newer.
 	if err != nil {
 		return err
 	}
@@ -97,13 +104,7 @@ func (f Files) Write(env platform.Env) error {
 			return err
 		}
 	}
-	for name := range f.Secrets {
-		if secrets.CheckName(name) == nil { // One that an earlier cluster has left must not count as newer.
-			_ = env.FS.Remove(path.Join(secrets.Dir, name))
-			_ = env.FS.Remove(path.Join(secrets.Dir, "."+name))
-		}
-	}
-	_, err = secrets.Merge(env.FS, f.Secrets, nil)
+	err = store.Place(ctx, f.Secrets)
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ func TestFiles_Keys(t *testing.T) {
 			t.Fatal(err)
 		}
 		f, err := ReadFiles(from.FS, config.Decode(doc))
-		if err := errors.Join(err, f.Write(to)); err != nil {
+		if err := errors.Join(err, f.Write(t.Context(), to)); err != nil {
 			t.Fatal(err)
 		}
 		if hosts, _ := to.FS.ReadFile(config.FenceHostsFile); string(hosts) != "hosts" {

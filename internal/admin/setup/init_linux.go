@@ -8,14 +8,12 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/haobox/haobox/internal/admin/rekey"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
@@ -74,9 +72,9 @@ func (m Machine) Init(ctx context.Context, p Plan) (Result, error) {
 		return Result{}, err
 	}
 	m.Sayf("writing the key and cluster.conf: node %s has the address %s", name, conf.Node(name).Host())
-	err = rekey.WriteFirst(m.Env, true)
+	err = rekey.WriteFirst(ctx, m.Env, true)
 	if err == nil {
-		err = f.Write(m.Env)
+		err = f.Write(ctx, m.Env)
 	}
 	if err == nil {
 		m.announceCertificates(ctx, conf)
@@ -157,7 +155,7 @@ func (m Machine) firstFiles(ctx context.Context, p Plan) (f Files, node string, 
 		return f, "", err
 	}
 	f.Conf = doc.Bytes()
-	f.Keep(passwords, m.Env.Clock.Now())
+	f.Keep(passwords)
 	if p.givenGuest() != "" {
 		return f, e.Name, nil
 	}
@@ -204,12 +202,10 @@ func (m Machine) settleDevice(ctx context.Context, p Plan, e *Entry) (f Files, e
 }
 
 // Keep adds passwords to the secrets.
-func (f *Files) Keep(passwords Passwords, now time.Time) {
-	all := secrets.All{}
+func (f *Files) Keep(passwords Passwords) {
+	all := map[string]string{}
 	maps.Copy(all, f.Secrets)
-	for name, value := range passwords {
-		all[name] = secrets.Entry{Value: value, Time: now.Unix()}
-	}
+	maps.Copy(all, passwords)
 	f.Secrets = all
 }
 

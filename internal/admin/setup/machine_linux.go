@@ -16,6 +16,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/firewall"
+	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
@@ -383,7 +384,8 @@ func (m Machine) Retreat(ctx context.Context, f Files) (done bool, err error) {
 	if notMadeHere == nil { // The person has brought this key to the hypervisor, and the next init needs it.
 		names = slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, config.FenceKeyFile) })
 	}
-	for _, name := range f.Secrets.Names() {
+	err = keystore.Store{Env: m.Env}.Reset(ctx)
+	for name := range f.Secrets {
 		names = append(names, path.Join(secrets.Dir, path.Base(name)))
 	}
 	for _, name := range names {

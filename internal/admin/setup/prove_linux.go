@@ -92,8 +92,8 @@ func (f Files) stage() (conf *config.Config, remove func(), err error) {
 	remove = func() { _ = os.RemoveAll(dir) }
 	conf.Doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
-			if name, named := secrets.Named(a.Value); named && f.Secrets[name].Value != "" {
-				e.SetAttr(a.Name, f.Secrets[name].Value)
+			if name, named := secrets.Named(a.Value); named && f.Secrets[name] != "" {
+				e.SetAttr(a.Name, f.Secrets[name])
 			} else if text := f.namedBy(a); text != nil {
 				file := fmt.Sprintf("%s/%d-%s", dir, e.Offset(), path.Base(a.Value))
 				if err == nil {

@@ -22,6 +22,10 @@ const versionLimit = 10 * time.Second
 // what its corosync takes.
 func ForCorosync(ctx context.Context, env platform.Env, cfg *config.Config, o *corosyncconf.Options) error {
 	key, _ := corosyncconf.KeyFile(cfg, *o)
+	e := recordedKey(env, cfg)
+	if damage := e.Damage(env.FS); damage != "" && key == e.Path() {
+		return fmt.Errorf("%v is %s on this node; %s", e.ID, damage, e.Remedy())
+	}
 	switch info, err := env.FS.Stat(key); {
 	case err == nil:
 		if err := corosyncconf.CheckKey(key, info); err != nil {

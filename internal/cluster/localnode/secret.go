@@ -1,16 +1,48 @@
 package localnode
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform"
 )
 
-// StagedKeyPath has the next key during a change of the key.
-const StagedKeyPath = corosyncconf.KeyPath + ".new"
+const (
+	// StagedKeyPath has the next key during a change of the key.
+	StagedKeyPath = corosyncconf.KeyPath + ".new"
+	// StagedIDPath has the KeyID of that key for as long as the change is under way. A key that is left over, or that
+	// comes back from a backup, is worth nothing without it.
+	StagedIDPath = "/run/haobox/staged-key"
+)
+
+// KeyID returns a name for a key that reveals nothing about it.
+func KeyID(key []byte) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256(append([]byte("haobox key ID "), key...)))
+}
+
+// ManagesKey reports whether "haobox key" is in charge of corosync's key. Only then is it recorded. conf may be nil.
+func ManagesKey(env platform.Env, conf *config.Config) bool {
+	if conf != nil {
+		if _, named := corosyncconf.KeyFile(conf, corosyncconf.Options{}); named || !conf.Totem.SecAuth {
+			return false
+		}
+	}
+	return !KeepsCorosyncConf(env)
+}
+
+// recordedKey returns the entry of corosync's key. It does not exist unless the cluster is known to have a key.
+func recordedKey(env platform.Env, conf *config.Config) secrets.Entry {
+	if !ManagesKey(env, conf) {
+		return secrets.Entry{}
+	}
+	r, _ := secrets.Load(env.FS) // Without a record, the file is all that is known.
+	return r.Get(secrets.KeyID)
+}
 
 // ErrNoSecret means that members have nothing to prove themselves with.
 var ErrNoSecret = errors.New(`the cluster has neither a secret key nor a password in cluster.conf: ` +
@@ -19,6 +51,9 @@ var ErrNoSecret = errors.New(`the cluster has neither a secret key nor a passwor
 // SecretKey returns corosync's key, or nil if this node has none that is secret. A key is
 // no secret if other users can read it, or if it is made from the cluster's name. conf may be nil.
 func SecretKey(env platform.Env, conf *config.Config) []byte {
+	if e := recordedKey(env, conf); e.Exists() {
+		return e.Value
+	}
 	name := corosyncconf.KeyPath
 	if conf != nil {
 		name, _ = corosyncconf.KeyFile(conf, corosyncconf.Options{})
@@ -41,11 +76,14 @@ func secretKeyIn(env platform.Env, conf *config.Config, name string) []byte {
 func HasSecret(env platform.Env, conf *config.Config) bool { return Secret(env, conf) != nil }
 
 // Secret returns the cluster's secret. It is made from corosync's key, or else from all passwords of conf. It is nil
-// if there are none.
+// if there are none, or if this node has lost the key.
 func Secret(env platform.Env, conf *config.Config) (all []byte) {
 	if key := SecretKey(env, conf); key != nil {
 		derived := DeriveKey(key)
 		return derived[:]
+	}
+	if recordedKey(env, conf).Exists() {
+		return nil
 	}
 	for _, k := range PasswordKeys(DeriveKey([]byte(corosyncconf.PublicKey(conf.Name))), conf) {
 		all = append(all, k[:]...)
@@ -71,6 +109,14 @@ func Secrets(env platform.Env, conf *config.Config) (all [][]byte) {
 			}
 		}
 	}
-	addKey(secretKeyIn(env, conf, StagedKeyPath))
-	return slices.DeleteFunc(all, func(secret []byte) bool { return secret == nil })
+	all = slices.DeleteFunc(all, func(secret []byte) bool { return secret == nil })
+	if staged := secretKeyIn(env, conf, StagedKeyPath); staged != nil {
+		id, _ := env.FS.ReadFile(StagedIDPath)
+		// Members that have never had a secret get their first key from a person, who copies it.
+		first := !recordedKey(env, conf).Exists() && (len(all) == 0 || conf != nil && !HasSecret(env, conf))
+		if first || string(id) == KeyID(staged) {
+			addKey(staged)
+		}
+	}
+	return all
 }

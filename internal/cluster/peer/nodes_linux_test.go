@@ -59,6 +59,8 @@ func TestClient(t *testing.T) {
 	n1.Write(corosyncconf.KeyPath, strings.Repeat("b", 256))
 	ask("another key", "n2", peer.ErrOtherSecret)
 	n1.Write(localnode.StagedKeyPath, strings.Repeat("a", 256))
+	ask("a staged key that is left over", "n2", peer.ErrOtherSecret)
+	n1.Write(localnode.StagedIDPath, localnode.KeyID([]byte(strings.Repeat("a", 256))))
 	ask("a node that is ahead in a change of the key", "n2", nil)
 	c.Conf.Name = "other"
 	ask("another cluster with the same key", "n2", peer.ErrOtherCluster)

@@ -5,6 +5,7 @@ package qnetd
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,7 +23,7 @@ const (
 	Database = "/etc/corosync/qdevice/net/nssdb"
 	// backup keeps a database that somebody else has made, for as long as ours is in its place.
 	backup = Database + ".before-haobox"
-	// marker is the file in our databases that has the certificate's name.
+	// marker is the file in our databases that has the certificate's name, and the checksums of the other files.
 	marker = "/haobox"
 	// toolLimit bounds a tool of NSS, which takes a fraction of a second. Our choice.
 	toolLimit = 30 * time.Second
@@ -30,15 +31,37 @@ const (
 
 // Installed returns the name of the certificate in this node's database, or "" if Install has not made that.
 func Installed(files platform.FS) string {
-	name, _ := files.ReadFile(Database + marker)
-	return strings.TrimSpace(string(name))
+	text, _ := files.ReadFile(Database + marker)
+	name, _, _ := strings.Cut(string(text), "\n")
+	return name
+}
+
+// Matches reports whether the database is exactly as Install has made it for conf. If conf names no certificate, that
+// is any database but ours.
+func Matches(files platform.FS, conf *config.Config) bool {
+	name := CertificateOf(conf)
+	if name == "" {
+		return Installed(files) == ""
+	}
+	text, _ := files.ReadFile(Database + marker)
+	return string(text) == describe(files, Database, name)
+}
+
+// describe returns the marker for the files in dir. corosync-qdevice only reads them.
+func describe(files platform.FS, dir, name string) string {
+	lines := []string{name}
+	for _, file := range []string{"cert9.db", "key4.db", "pkcs11.txt"} {
+		text, _ := files.ReadFile(dir + "/" + file) // One that cannot be read has another checksum.
+		lines = append(lines, fmt.Sprintf("%x  %s", sha256.Sum256(text), file))
+	}
+	return strings.Join(lines, "\n") + "\n"
 }
 
 // Install makes the database have the certificate of conf. If conf names none, the node gets back the database that it
 // had before, if any. corosync-qdevice reads it only at its start.
 func Install(ctx context.Context, env platform.Env, conf *config.Config) error {
 	files, name := env.FS, CertificateOf(conf)
-	if Installed(files) == name {
+	if Matches(files, conf) {
 		return nil
 	}
 	next := backup
@@ -51,7 +74,7 @@ func Install(ctx context.Context, env platform.Env, conf *config.Config) error {
 		}
 	}
 	var err error
-	if Installed(files) == "" && name != "" && !exists(files, backup) {
+	if !exists(files, Database+marker) && name != "" && !exists(files, backup) {
 		err = ignoreMissing(files.Rename(Database, backup))
 	} else {
 		err = removeFolder(files, Database)
@@ -99,7 +122,7 @@ func create(ctx context.Context, env platform.Env, dir, name string) error {
 	if err != nil {
 		return err
 	}
-	return env.FS.WriteFile(dir+marker, []byte(name+"\n"), 0o600)
+	return env.FS.WriteFile(dir+marker, []byte(describe(env.FS, dir, name)), 0o600)
 }
 
 func run(ctx context.Context, env platform.Env, args []string) error {

@@ -8,7 +8,6 @@ import (
 	"encoding/base64"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
@@ -61,7 +60,8 @@ func TestAccept(t *testing.T) {
 		if err == nil {
 			t.Errorf("the certificate was loaded without %s", change.Name)
 		}
-		must(0, secrets.Apply(files, time.Unix(1, 0), change, nil))
+		must(0, files.MkdirAll(secrets.Dir, 0o700))
+		must(0, files.WriteFile(change.ID().Path(), []byte(change.Value), 0o600))
 	}
 	if again := must(load(files, c.Name())); again.Name() != c.Name() || !again.key.Equal(c.key) {
 		t.Error("the secrets have another certificate")
@@ -93,7 +93,14 @@ func TestInstall_KeepsWhatItCannotReplace(t *testing.T) {
 
 	must(0, env.FS.Rename(Database, backup))
 	write(Database, "/key4.db", "ours")
-	write(Database, marker, "c\n")
+	write(Database, marker, describe(env.FS, Database, "c"))
+	for _, text := range []string{"ours", "", "ourz"} {
+		write(Database, "/key4.db", text)
+		got := Matches(env.FS, &config.Config{Qdevice: &config.Qdevice{Certificate: "c"}})
+		if got != (text == "ours") {
+			t.Errorf("a database with %q matches: %v", text, got)
+		}
+	}
 	must(0, Install(t.Context(), env, &config.Config{}))
 	want("after the removal", "theirs")
 }

@@ -230,7 +230,7 @@ func Get(files platform.FS, version int) confchange.Revision {
 	return r
 }
 
-// List returns the revisions of a cluster, the newest first.
+// List returns the revisions of a cluster, the newest first, with the history of its keys and secrets.
 func List(files platform.FS, cluster string) (list []confchange.Revision, err error) {
 	all, err := allVersions(files)
 	if err != nil {
@@ -240,6 +240,14 @@ func List(files platform.FS, cluster string) (list []confchange.Revision, err er
 		h := readHead(files, version)
 		if h.Cluster == cluster {
 			list = append(list, h.Revision)
+		}
+	}
+	record, _ := secrets.Load(files) // The revisions are of use without it.
+	for _, n := range record.History {
+		i := slices.IndexFunc(list, func(r confchange.Revision) bool { return r.Version <= n.Version })
+		if i >= 0 {
+			list[i].Secrets = append(list[i].Secrets,
+				confchange.Origin{Time: n.Time, By: n.By, Node: n.Node, Command: n.Text, Forced: n.Forced})
 		}
 	}
 	return list, nil

@@ -243,7 +243,7 @@ func checkKept(plan *confchange.Plan, old, next *config.Config, live confchange.
 func (n *Node) checkCorosync(ctx context.Context, plan *confchange.Plan, old, next *config.Config) {
 	const what = "corosync cannot run with this file"
 	o := corosyncconf.Options{Crypto: localnode.Crypto(n.Env)}
-	err := localnode.ForCorosync(ctx, n.Env, next, &o)
+	err := n.forCorosync(ctx, next, &o)
 	if err != nil {
 		plan.Refuse(what, err.Error())
 	}

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -63,7 +64,7 @@ func (op *operation) translate(
 	if err != nil {
 		return nil, err
 	}
-	err = localnode.ForCorosync(ctx, op.Env, conf, &o)
+	err = op.forCorosync(ctx, conf, &o)
 	if err != nil {
 		return nil, err
 	}
@@ -79,6 +80,14 @@ func (op *operation) translate(
 		return nil, errCorosyncRefuses
 	}
 	return text, nil
+}
+
+// forCorosync is localnode.ForCorosync after a repair of the key, which corosync reads again at each reload.
+func (n *Node) forCorosync(ctx context.Context, conf *config.Config, o *corosyncconf.Options) error {
+	if localnode.ManagesKey(n.Env, conf) {
+		_ = keystore.Store{Env: n.Env, KeyConfirmed: true}.Repair(ctx) // The key is checked next.
+	}
+	return localnode.ForCorosync(ctx, n.Env, conf, o)
 }
 
 // applyOverrides adds the overrides to o. It refuses those with which no daemon would work.

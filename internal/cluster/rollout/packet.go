@@ -7,6 +7,7 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hmac"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
@@ -94,6 +95,9 @@ type Keys struct {
 	// their place. Anybody could make Files then, so the file is neither given nor taken.
 	noTransfer bool
 }
+
+// unknownKey returns a key that nobody has. A node that has lost its own must not fall back to the public one.
+func unknownKey() []byte { return []byte(rand.Text()) }
 
 // NewKeys makes the keys of a node. secret says that corosync's key is one.
 func NewKeys(corosync []byte, secret bool, conf *config.Config) Keys {

@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -45,7 +46,11 @@ func PeerPort(cfg *config.Config) int {
 // KeysOf makes the keys of this node for a configuration.
 func KeysOf(env platform.Env, cfg *config.Config) Keys {
 	name, _ := corosyncconf.KeyFile(cfg, corosyncconf.Options{})
-	if key, err := env.FS.ReadFile(name); err == nil {
+	key, err := secrets.ReadFile(env.FS, name)
+	if errors.Is(err, secrets.ErrLost) {
+		return NewKeys(unknownKey(), true, cfg)
+	}
+	if err == nil {
 		return NewKeys(key, true, cfg)
 	}
 	return NewKeys([]byte(corosyncconf.PublicKey(cfg.Name)), false, cfg)

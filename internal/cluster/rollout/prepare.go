@@ -152,6 +152,9 @@ func (p *preparation) stayOut(ctx context.Context, err error) error {
 // configure finds the cluster's configuration, and makes corosync.conf and the running configuration of it.
 func (p *preparation) configure(ctx context.Context) error {
 	own, fromFile, err := p.initialConfig(ctx)
+	if err == nil {
+		err = p.checkKey(ctx, own)
+	}
 	if err != nil {
 		return err
 	}

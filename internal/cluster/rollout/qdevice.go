@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/config"
@@ -133,22 +134,36 @@ func (n *Node) followQdevice(ctx context.Context, before *config.Config) error {
 }
 
 // CatchUpOnCertificate installs the certificate that the running configuration names, unless this node has it, and
-// then restarts corosync-qdevice. It is for a node that is new, or was down during a change. Call it when the secrets
-// have come.
+// then restarts corosync-qdevice. It is for a node that is new, was down during a change, or has a damaged store.
+// Call it when the secrets have come.
 func (n *Node) CatchUpOnCertificate(ctx context.Context) error {
 	_, noChange := n.Env.FS.Stat(NextPath)
 	if noChange == nil || !localnode.OnCorosync(n.Env) {
 		return nil // The steps of the change see to it.
 	}
 	conf, err := n.loadRunning()
-	if err != nil || qnetd.Installed(n.Env.FS) == qnetd.CertificateOf(conf) {
+	if err != nil || qnetd.Matches(n.Env.FS, conf) {
 		return nil
 	}
+	had := qnetd.Installed(n.Env.FS)
 	err = qnetd.Install(ctx, n.Env, conf)
+	if err == nil && had == qnetd.CertificateOf(conf) {
+		keystore.Store{Env: n.Env}.Log(ctx, "haobox", "repaired the certificate store "+qnetd.Database)
+	}
 	if err != nil || conf.Qdevice == nil || !systemd.Running() {
 		return err
 	}
+	if n.dependsOnQdevice(ctx) {
+		return nil // The restart would cost quorum. It has its vote, and reads the new files at its next start.
+	}
 	return n.restartQdevice(ctx)
+}
+
+// dependsOnQdevice reports whether the quorum device votes while a node is missing.
+func (n *Node) dependsOnQdevice(ctx context.Context) bool {
+	status, _ := localnode.Status(ctx, n.Env) // Without corosync, there is no vote to lose.
+	local, _ := status.Node(status.Local)
+	return local.DeviceVote && len(status.Members()) < len(status.Nodes)
 }
 
 // rollBackQdevice brings the old votes back after a step has failed. Otherwise the cluster would count on a device

@@ -1,50 +1,129 @@
 //go:build linux
 
+// This file has the transaction for the record of keys and secrets; see docs/adr/0163.
+
 package rollout
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"slices"
 
-	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/keystore"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 )
 
-// ChangeSecret is the transaction for a named secret. It waits for its turn, has the fence devices that use the secret
-// try the new value, and then calls commit, which gives it to the members. The history gets the name, and no value.
-func (n *Node) ChangeSecret(ctx context.Context, c secrets.Change, commit func() error) error {
-	op := n.begin(Options{})
+// RecordChange is a change of the record of keys and secrets.
+type RecordChange struct {
+	// By, Command and Forced go into the history.
+	By, Command string
+	Forced      bool
+	// Preflight may refuse the change. It gets the running configuration, and may be nil.
+	Preflight func(running *config.Config) error
+	// Commit makes the change.
+	Commit func(*secrets.Record, secrets.Origin) error
+}
+
+// ChangeRecord waits for its turn, catches up with the members, runs the preflight, makes the change, and gives it to
+// the members. It needs neither quorum nor fencing, because a new password may be what these are waiting for.
+// On a node that is not a member, it only commits, and the survey is nil. The others follow when that node joins.
+func (n *Node) ChangeRecord(ctx context.Context, c RecordChange) (keystore.Survey, error) {
+	running, err := n.MemberConfig(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if running == nil {
+		return nil, n.commitRecord(ctx, c, false)
+	}
+	op, store := n.begin(Options{}), keystore.Store{Env: n.Env}
 	endTurn, err := op.takeTurn(ctx, true)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer endTurn()
-	running, err := n.loadRunning()
+	running, err = n.loadRunning() // It may have changed during the wait.
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if n.Safeguards != nil && !c.Remove {
-		f := n.Safeguards.Preflight(ctx, n.Env, Candidate{Old: running, New: running, Secret: c, Force: c.Force})
-		if f.Problems != nil {
-			return fmt.Errorf(`the secret %s keeps its value, because %w; `+
-				`or "haobox secret set --force" sets it anyway`, c.Name, f.err())
-		}
+	_, err = store.Exchange(ctx, running)
+	if err == nil && c.Preflight != nil {
+		err = c.Preflight(running)
 	}
-	err = ctx.Err()
-	if err == nil {
-		err = commit()
-	}
-	if err != nil {
-		return err
-	}
-	by := confchange.Origin{By: c.By, Forced: c.Force, Command: "haobox secret set " + c.Name}
-	if c.Remove {
-		by.Command = "haobox secret remove " + c.Name
+	status, _ := op.status(ctx) // Quorum only breaks ties.
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return nil, err
 	}
 	ctx = context.WithoutCancel(ctx)
-	a, err := (&transaction{operation: op, request: confchange.Request{Origin: by}}).newActivation(ctx)
-	if err == nil { // A gap in the history is no failure of the change.
-		a.tell(ctx, Order{Step: confchange.RecordSecret, Version: running.Version, Origin: a.origin})
+	if err := n.commitRecord(ctx, c, status.Quorate); err != nil {
+		return nil, err
+	}
+	survey, err := store.Exchange(ctx, running)
+	if err != nil {
+		return nil, fmt.Errorf("only this node has the change so far: %w", err)
+	}
+	return survey, nil
+}
+
+func (n *Node) commitRecord(ctx context.Context, c RecordChange, quorate bool) error {
+	store := keystore.Store{Env: n.Env}
+	by := store.Origin(ctx, c.By)
+	by.Quorate, by.Forced = quorate, c.Forced
+	return store.Update(ctx, func(r *secrets.Record) error {
+		store.Note(r, by, c.Command)
+		return c.Commit(r, by)
+	})
+}
+
+// MemberConfig returns the running configuration, or nil if this node is not a member of its cluster.
+func (n *Node) MemberConfig(ctx context.Context) (*config.Config, error) {
+	if _, err := n.Env.FS.Stat(config.RunningPath); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	status, err := localnode.Status(ctx, n.Env)
+	switch {
+	case errors.Is(err, cluster.ErrNotRunning), err == nil && !slices.Contains(status.Members(), status.Local):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	return n.loadRunning()
+}
+
+// ChangeSecret is ChangeRecord for a named secret or a fence file. The fence devices that use it try the new value.
+func (n *Node) ChangeSecret(ctx context.Context, c secrets.Change) (keystore.Survey, error) {
+	if err := c.Check(); err != nil {
+		return nil, err
+	}
+	return n.ChangeRecord(ctx, RecordChange{
+		By: c.By, Command: c.Command(), Forced: c.Force,
+		Preflight: func(running *config.Config) error { return n.trySecret(ctx, running, c) },
+		Commit:    func(r *secrets.Record, by secrets.Origin) error { return c.Apply(n.Env.FS, r, by, n.uses(c.ID())) },
+	})
+}
+
+func (n *Node) trySecret(ctx context.Context, running *config.Config, c secrets.Change) error {
+	if n.Safeguards == nil || c.Remove {
+		return nil
+	}
+	f := n.Safeguards.Preflight(ctx, n.Env, Candidate{Old: running, New: running, Secret: c, Force: c.Force})
+	if f.Problems != nil {
+		return fmt.Errorf(`%v keeps its value, because %w; or "haobox secret set --force" sets it anyway`,
+			c.ID(), f.err())
 	}
 	return nil
+}
+
+// uses reports whether this node's cluster.conf or its running configuration needs an entry.
+func (n *Node) uses(id secrets.ID) bool {
+	return slices.ContainsFunc([]string{n.file(), config.RunningPath}, func(file string) bool {
+		text, _ := config.Read(n.Env.FS, file) // A file that cannot be used needs nothing.
+		doc, err := config.Parse(file, text)
+		return err == nil && config.Decode(doc).UsersOf(id) != nil
+	})
 }

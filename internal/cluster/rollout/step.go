@@ -55,10 +55,6 @@ func (n *Node) step(ctx context.Context, r StepRequest, overrides Overrides) (an
 		err = n.amendPending(r.Version, func(own *Pending) { own.addTakeover(r.Services) })
 	case confchange.End:
 		n.record(r.Order)
-	case confchange.RecordSecret:
-		err = revision.Amend(n.Env.FS, r.Version, func(v *confchange.Revision) {
-			v.Secrets = append(v.Secrets[max(0, len(v.Secrets)+1-revision.Most):], r.Origin)
-		})
 	default:
 		err = op.advance(ctx, r.Order, r.Local)
 	}

@@ -94,8 +94,6 @@ const (
 	TakeOver Step = "announce the takeover"
 	// End ends the change, and records its result.
 	End Step = "end the change"
-	// RecordSecret adds the change of a secret to the history.
-	RecordSecret Step = "record the secret"
 )
 
 // Plan is the result of Compare. It has no differences if the file is the running one.

@@ -26,6 +26,6 @@ type Revision struct {
 	Result string `json:"result,omitempty"`
 	// RolledBack says that the next version has taken this one back.
 	RolledBack bool `json:"rolled_back,omitempty"`
-	// Secrets are the changes of named secrets while this version was in force, the oldest first.
+	// Secrets are the changes and repairs of keys and secrets while this version was in force, the oldest first.
 	Secrets []Origin `json:"secrets,omitempty"`
 }

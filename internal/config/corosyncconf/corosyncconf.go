@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -26,7 +27,7 @@ const (
 	// Path is corosync's configuration.
 	Path = "/etc/corosync/corosync.conf"
 	// KeyPath is corosync's default key (corosync.conf(5), "keyfile").
-	KeyPath = "/etc/corosync/authkey"
+	KeyPath = secrets.KeyPath
 	// KeepPath is a file that says that the administrator maintains corosync.conf. haobox then never writes that.
 	KeepPath = "/etc/cluster/keep-corosync-conf"
 	// Marker is the first line of a file made by this package.

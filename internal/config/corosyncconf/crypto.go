@@ -57,6 +57,19 @@ func CryptoOf(conf []byte) (c Crypto) {
 	return c
 }
 
+// NeedsKey reports whether a corosync.conf was made for a cluster of this name, and for the key in KeyPath.
+func NeedsKey(conf []byte, cluster string) bool {
+	values := map[string]string{}
+	for line := range strings.Lines(string(conf)) {
+		k, v, _ := strings.Cut(strings.TrimSpace(line), ": ")
+		values[k] = v
+	}
+	_, whole := values["nodelist {"] // A file that is cut short may have lost the line with the public key.
+	return Ours(conf) && whole && values["cluster_name"] == cluster &&
+		strings.HasPrefix(values["crypto_cipher"], "aes") && values["keyfile"] == "" &&
+		values["key"] == "" && !bytes.Contains(conf, []byte(PublicKey(cluster)))
+}
+
 // PublicKey returns the key of a cluster without a key file. As in cman, it is
 // derived from the cluster's name: it keeps clusters apart but is not secret.
 func PublicKey(cluster string) string {
@@ -70,6 +83,9 @@ func KeyFile(c *config.Config, o Options) (name string, named bool) {
 	return cmp.Or(name, KeyPath), name != ""
 }
 
+// KeyFits reports whether corosync takes a key of this many bytes.
+func KeyFits(size int64) bool { return minKey <= size && size <= maxKey }
+
 // CheckKey checks a key file's size, and that only its owner can read it.
 func CheckKey(name string, info fs.FileInfo) error {
 	switch {
@@ -78,7 +94,7 @@ func CheckKey(name string, info fs.FileInfo) error {
 	case info.Mode().Perm()&0o077 != 0:
 		return fmt.Errorf("key %s can be read or changed by others (mode %04o); run chmod 0400 %s",
 			name, info.Mode().Perm(), name)
-	case info.Size() < minKey || info.Size() > maxKey:
+	case !KeyFits(info.Size()):
 		return fmt.Errorf("key %s has %d bytes, corosync takes %d to %d; make one with corosync-keygen",
 			name, info.Size(), minKey, maxKey)
 	}

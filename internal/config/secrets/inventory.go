@@ -1,10 +1,13 @@
 package secrets
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
+	"time"
 )
 
 // Holder is what is known of the secrets of a node. It has no values.
@@ -17,13 +20,23 @@ type Holder struct {
 	Has map[string]bool `json:"has,omitempty"`
 }
 
-// Compare returns the holder of theirs, as the node with own sees it.
-func Compare(node string, own, theirs All) Holder {
-	h := Holder{Node: node, Has: map[string]bool{}}
-	for _, name := range theirs.Names() {
-		h.Has[name] = theirs[name].Value == own[name].Value
-	}
-	return h
+// Item describes an entry of the record. It has nothing against which a guess of the value could be tested.
+type Item struct {
+	// Kind is "key", "secret", "file" or another kind of the record.
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	// Generation counts the changes. It is 0 for a file that is not recorded yet.
+	Generation int `json:"generation"`
+	// Checksum tells generations apart. It is made with a salt that is never shown.
+	Checksum string `json:"checksum,omitempty"`
+	// Changed is when this generation was made, and By is who has made it.
+	Changed time.Time `json:"changed,omitzero"`
+	By      string    `json:"by,omitempty"`
+	// Conflict says that nodes have been given different values, so a person has to set it again.
+	Conflict bool `json:"conflict,omitempty"`
+	// HeldBy are the members that have an intact copy, and UsedBy the parts of cluster.conf that need it.
+	HeldBy []string `json:"held_by,omitempty"`
+	UsedBy []string `json:"used_by,omitempty"`
 }
 
 // Inventory says who has which secret. The first holder is the node that has asked.
@@ -31,6 +44,8 @@ type Inventory struct {
 	Holders []Holder `json:"holders"`
 	// Used are the names in cluster.conf.
 	Used []string `json:"used,omitempty"`
+	// Record has all that the nodes share, including the key.
+	Record []Item `json:"record,omitempty"`
 }
 
 // Faults returns a sentence for each member that could not be asked.
@@ -81,4 +96,24 @@ func (s Inventory) Table() (text string, agreed bool) {
 	}
 	_ = w.Flush() // to memory
 	return b.String(), agreed
+}
+
+// RecordTable has a row for each item of the record.
+func (s Inventory) RecordTable() string {
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "KIND\tNAME\tGENERATION\tCHECKSUM\tHELD BY\tUSED BY")
+	for _, x := range s.Record {
+		generation := strconv.Itoa(x.Generation)
+		if x.Generation == 0 {
+			generation = "not recorded"
+		}
+		if x.Conflict {
+			generation += " (CONFLICT)"
+		}
+		fmt.Fprintf(w, "%s\t%.64s\t%s\t%s\t%s\t%s\n", x.Kind, x.Name, generation, cmp.Or(x.Checksum, "-"),
+			cmp.Or(strings.Join(x.HeldBy, ", "), "-"), cmp.Or(strings.Join(x.UsedBy, ", "), "-"))
+	}
+	_ = w.Flush() // It writes to memory.
+	return b.String()
 }

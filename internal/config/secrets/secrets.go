@@ -1,19 +1,16 @@
-// Package secrets keeps the named secrets of a node: passwords that cluster.conf only
-// names, as passwd="secret:NAME" (docs/adr/0071).
+// Package secrets has the record of what all nodes share and cluster.conf must not hold: corosync's key, the files of
+// the fence devices, and the passwords that cluster.conf only names, as passwd="secret:NAME". See docs/adr/0163.
 //
-// A secret is a file with nothing but its value. The time of the file is its version, so
-// one that a person puts there counts as well. An empty file ".NAME" stands for a removal.
+// The Record decides, and the files are copies of it. A file counts by itself only until it is recorded. This package
+// reads and decides, and package keystore writes.
 package secrets
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"slices"
 	"strings"
-	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -73,15 +70,18 @@ func Read(files platform.FS, name string) (string, error) {
 	if err := CheckName(name); err != nil {
 		return "", err
 	}
-	text, err := files.ReadFile(Dir + "/" + name)
-	if errors.Is(err, fs.ErrNotExist) {
+	id := ID{Secret, name}
+	value, err := read(files, id)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return "", fmt.Errorf("the secret %s is missing on this node; %s", name, Remedy(name))
+	case err != nil:
+		return "", err
 	}
-	value := strings.TrimRight(string(text), "\r\n") // an editor adds that
-	if bad := checkValue(value); err == nil && bad != nil {
-		return "", fmt.Errorf("the secret %s is damaged on this node (%w); %s", name, bad, Remedy(name))
+	if err := id.check(value); err != nil {
+		return "", fmt.Errorf("the secret %s is damaged on this node (%w); %s", name, err, Remedy(name))
 	}
-	return value, err
+	return string(value), nil
 }
 
 // Resolve returns a value of cluster.conf as it is, or the secret that it names.
@@ -100,54 +100,24 @@ func Missing(files platform.FS, names []string) []string {
 	})
 }
 
-// Entry is a version of a secret.
-type Entry struct {
-	// Value is empty for a secret that was removed.
-	Value string `json:"value,omitempty"`
-	// Time is in seconds since 1970, which every file system can keep.
-	Time int64 `json:"time"`
-}
-
-// String has no value, so that none gets into a log by mistake.
-func (e Entry) String() string { return fmt.Sprint("(a secret of ", e.Time, ")") }
-
-// newer orders all versions, so that all nodes choose the same.
-func (e Entry) newer(o Entry) bool { return e.Time > o.Time || e.Time == o.Time && e.Value > o.Value }
-
-// All are the secrets of a node, and its removals, by name.
-type All map[string]Entry
-
-// Names returns the names of those that are not removed, sorted.
-func (all All) Names() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool { return all[name].Value == "" })
-}
-
-// Load reads the folder. It leaves out files that are no secrets, so a damaged one gets replaced.
-func Load(files platform.FS) (All, error) {
-	list, err := files.ReadDir(Dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+// Values returns all named secrets that Read would return, by name.
+func Values(files platform.FS) (map[string]string, error) {
+	r, err := Load(files)
+	if err != nil {
 		return nil, err
 	}
-	all := All{}
-	for _, file := range list {
-		name, removed := strings.CutPrefix(file.Name(), ".")
-		info, err := files.Stat(Dir + "/" + file.Name())
-		if err != nil || !info.Mode().IsRegular() || CheckName(name) != nil {
-			continue
-		}
-		e := Entry{Time: info.ModTime().Unix()}
-		if !removed {
-			e.Value, err = Read(files, name)
-		}
-		if old, has := all[name]; err == nil && (!has || e.newer(old)) {
-			all[name] = e
+	values := map[string]string{}
+	for _, e := range append(r.Of(Secret), Unrecorded(files, r)...) {
+		if e.Kind == Secret && !e.Lost() {
+			values[e.Name] = string(e.Value)
 		}
 	}
-	return all, nil
+	return values, nil
 }
 
 // Change sets a secret, or removes it.
 type Change struct {
+	// Name is that of a secret, or the path of a fence file.
 	Name   string `json:"name,omitempty"`
 	Value  string `json:"value,omitempty"`
 	Remove bool   `json:"remove,omitempty"`
@@ -157,87 +127,49 @@ type Change struct {
 	Force bool `json:"force,omitempty"`
 }
 
-// Apply makes a change on this node. It wins over all that the node has, whatever the clock
-// says. used are the names in cluster.conf.
-func Apply(files platform.FS, now time.Time, c Change, used []string) error {
-	all, err := Load(files)
-	if err = errors.Join(CheckName(c.Name), err); err != nil {
+// ID returns what the change is about.
+func (c Change) ID() ID {
+	if slices.Contains(fenceFiles, c.Name) {
+		return ID{File, c.Name}
+	}
+	return ID{Secret, c.Name}
+}
+
+// Check returns why no cluster can make the change, or nil.
+func (c Change) Check() error {
+	if !c.ID().Valid() {
+		return ErrName
+	}
+	if c.Remove {
+		return nil
+	}
+	return c.ID().check([]byte(c.Value))
+}
+
+// Command returns the line for the history, which has no value.
+func (c Change) Command() string {
+	if c.Remove {
+		return "haobox secret remove " + c.Name
+	}
+	return "haobox secret set " + c.Name
+}
+
+// Apply makes a change in the record of the node that has these files. used says that cluster.conf names the secret.
+func (c Change) Apply(files platform.FS, r *Record, by Origin, used bool) error {
+	if err := c.Check(); err != nil {
 		return err
 	}
+	id := c.ID()
+	_, noFile := files.Stat(id.Path())
 	switch {
 	case !c.Remove:
-		err = checkValue(c.Value)
-	case slices.Contains(used, c.Name):
-		err = fmt.Errorf("cluster.conf uses the secret %s; take it out there and activate that first", c.Name)
-	case all[c.Name].Value == "":
-		err = fmt.Errorf(`there is no secret %s; "haobox secret list" has the names`, c.Name)
+		r.Set(id, []byte(c.Value), by)
+	case used:
+		return fmt.Errorf("cluster.conf uses %v; take it out there and activate that first", id)
+	case noFile != nil && !r.Get(id).Exists():
+		return fmt.Errorf(`there is no secret %s; "haobox secret list" has the names`, c.Name)
 	default:
-		c.Value = ""
+		r.Remove(id, by)
 	}
-	if err != nil {
-		return err
-	}
-	return write(files, c.Name, Entry{c.Value, max(now.Unix(), all[c.Name].Time+1)})
-}
-
-// Merge takes what is newer in theirs, and returns the names whose value has changed. A
-// removal of a secret in use is outdone: it comes from a node that had an older cluster.conf.
-func Merge(files platform.FS, theirs All, used []string) (changed []string, err error) {
-	own, err := Load(files)
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range slices.Sorted(maps.Keys(theirs)) {
-		e, old := theirs[name], own[name]
-		if CheckName(name) != nil || e.Value != "" && checkValue(e.Value) != nil || !e.newer(old) {
-			continue
-		}
-		if e.Value == "" && old.Value != "" && slices.Contains(used, name) {
-			e = Entry{old.Value, e.Time + 1}
-		}
-		if err := write(files, name, e); err != nil {
-			return changed, err
-		}
-		if e.Value != old.Value {
-			changed = append(changed, name)
-		}
-	}
-	return changed, nil
-}
-
-// write replaces the value and its time in one step.
-func write(files platform.FS, name string, e Entry) error {
-	if err := errors.Join(files.MkdirAll("/etc/cluster", 0o750), files.MkdirAll(Dir, 0o700)); err != nil {
-		return err
-	}
-	dir, err := files.OpenRoot(Dir)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	if err := dir.Chmod(".", 0o700); err != nil { // a person may have made it
-		return err
-	}
-	file, other, next := name, "."+name, "new."+rand.Text()
-	if e.Value == "" {
-		file, other = other, file
-	}
-	defer dir.Remove(next) // only after a failure is it still there
-	if err := files.WriteFile(Dir+"/"+next, []byte(e.Value), 0o600); err != nil {
-		return err
-	}
-	if err := dir.Chtimes(next, time.Time{}, time.Unix(e.Time, 0)); err != nil {
-		return err
-	}
-	if err := dir.Rename(next, file); err != nil {
-		return err
-	}
-	if err := dir.Remove(other); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	folder, err := dir.Open(".")
-	if err != nil {
-		return err
-	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return nil
 }

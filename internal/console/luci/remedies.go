@@ -123,6 +123,8 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindNoSecretKey:      page("Make a Key", "new-key"),
 		health.KindProgramReplaced:  onNode("restart-daemons"),
 		health.KindSecretMissing:    page("Set the Secret", "secret"),
+		health.KindSecretDamaged:    f.openNode,
+		health.KindSecretConflict:   page("Set the Secret", "secret"),
 		health.KindAlertMissing:     alerts,
 		health.KindAlertUndelivered: all(f.testAlerts, alerts),
 		health.KindNoReport:         f.openNode,

@@ -18,6 +18,8 @@ const (
 	KindAlertMissing     api.ProblemKind = "alert-not-installed"
 	KindAlertUndelivered api.ProblemKind = "alert-not-delivered"
 	KindSecretMissing    api.ProblemKind = "secret-missing"
+	KindSecretDamaged    api.ProblemKind = "secret-damaged"
+	KindSecretConflict   api.ProblemKind = "secret-conflict"
 	KindProgramReplaced  api.ProblemKind = "program-replaced"
 	KindLinkDown         api.ProblemKind = "link-down"
 	KindLinkLossy        api.ProblemKind = "link-loses-frames"

@@ -143,6 +143,19 @@ func SecretsMissing(node string, names []string) []api.Problem {
 		secrets.Remedy(names[0]))
 }
 
+// SecretDamaged takes what is wrong with a key, a secret or their record after an attempt to repair it.
+func SecretDamaged(node, fault, remedy string) []api.Problem {
+	return problem(health.KindSecretDamaged, node,
+		fmt.Sprintf("%s on %s, and cannot be repaired", fault, node), remedy)
+}
+
+// SecretConflict takes a secret for which nobody knows which of several values is right.
+func SecretConflict(node string, id secrets.ID) []api.Problem {
+	return problem(health.KindSecretConflict, node,
+		fmt.Sprintf("%v was given different values on different nodes, so %s may have the wrong one", id, node),
+		id.Remedy())
+}
+
 // Failure is the error of the last attempt to use an alert or a fence device, with what helps.
 type Failure struct{ Name, Error, Advice string }
 

@@ -14,9 +14,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/admin/logs"
+	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/platform"
@@ -142,7 +142,7 @@ func TestLog_SearchTellsNoPassword(t *testing.T) {
 	check(t, n.env.FS.WriteFile("/pw", []byte("file-cadabra\n"), 0o600))
 	check(t, n.env.FS.WriteFile(config.Path, []byte(conf), 0o600))
 	n.write("0", "haobox-fenced.service", "fenced", "the agent says open-sesame file-cadabra x&broken-cadabra")
-	_, err := secrets.Merge(n.env.FS, secrets.All{"zvm": {Time: 1, Value: "abra-cadabra"}}, nil)
+	err := keystore.Store{Env: n.env.Env}.Place(t.Context(), map[string]string{"zvm": "abra-cadabra"})
 	check(t, err)
 	n.write("0", "haobox-fenced.service", "fenced", "the agent says abra-cadabra")
 	for words, want := range map[string]int{"agent": 2, "open-s": 0, "abra-c": 0} {

@@ -51,7 +51,7 @@ func (h watcherHost) Vote(v fencing.Vote) { h.m.d.Loop.Post(func() { h.m.Vote(v)
 
 func (h watcherHost) ProveAgain() { h.m.d.Loop.Post(func() { h.m.Step(fencing.ProveAgain{}) }) }
 
-func (h watcherHost) AwaitSecrets(ctx context.Context) { h.m.secrets.awaitFirst(ctx) }
+func (h watcherHost) AwaitSecrets(ctx context.Context) { h.m.awaitSecrets(ctx) }
 
 func (h watcherHost) Login(
 	ctx context.Context, passwordID string, urge api.LoginUrge, login func() api.LoginVerdict,

@@ -161,7 +161,9 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	m.watchHypervisors(d.Conf())
 	m.watchHeartbeats()
 	go m.inspectDevices()
-	d.ReportOnNode(m.engine, m.watchedDevices, m.joinProblems)
+	d.ReportOnNode(m.engine, m.watchedDevices, func() []api.Problem {
+		return slices.Concat(m.joinProblems(), m.checkSecrets())
+	})
 	d.OnReload(func(c *config.Config) {
 		m.Reload()
 		m.watchHypervisors(c)
@@ -218,7 +220,7 @@ func (m *machine) Run(agent method.Start, ended func(method.Ended)) (kill func()
 	}
 	go func() {
 		defer cancel()
-		m.secrets.awaitFirst(ctx)
+		m.awaitSecrets(ctx)
 		run := agents.Run
 		if agent.Probe {
 			run = agents.AskStatus

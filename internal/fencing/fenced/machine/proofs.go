@@ -34,7 +34,7 @@ func (m *machine) AskStatus(agent method.Start, ended func(method.Ended)) (kill 
 	}
 	go func() {
 		defer cancel()
-		m.secrets.awaitFirst(ctx)
+		m.awaitSecrets(ctx)
 		e := agents.AskStatus(ctx, agent)
 		m.d.Loop.Post(func() { ended(e) })
 	}()

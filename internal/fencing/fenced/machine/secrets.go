@@ -1,27 +1,31 @@
 //go:build linux
 
-// This file keeps the named secrets the same on all members: docs/adr/0071.
+// This file keeps the keys and secrets intact, and the same on all members: docs/adr/0163.
 
 package machine
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
@@ -30,21 +34,30 @@ const (
 	// firstSyncLimit is how long agents wait after a start for the members' secrets. Ours: an exchange takes
 	// milliseconds.
 	firstSyncLimit = 5 * time.Second
-	// The pause after an exchange that has failed doubles from shareFirst. It is given up beyond shareMax. Ours.
+	// The pause after an exchange that has failed doubles from shareFirst up to shareMax. Ours.
 	shareFirst = time.Second
 	shareMax   = 2 * time.Minute
+	// stagedGrace is how long a staged key counts without an operation. Ours: the record of that may come late.
+	stagedGrace = 30 * time.Second
 )
 
 // secretSync is the state of the exchange of secrets. Any goroutine may use it.
 type secretSync struct {
-	// files is held while the folder is changed.
-	files sync.Mutex
-	// exchanging is held during an exchange.
-	exchanging sync.Mutex
 	// due holds the request for the next exchange.
 	due chan struct{}
 	// firstDone is closed when the first exchange is over.
 	firstDone chan struct{}
+	// quorate says that this node has quorum, so the key that it runs with is that of the cluster.
+	quorate atomic.Bool
+
+	mu sync.Mutex
+	// seen is the result of secretsDigest after the last exchange, and problems is what that could not repair.
+	seen     string
+	problems []api.Problem
+	// values has a hash of each value that this daemon has last seen. It is nil at first.
+	values map[secrets.ID][sha256.Size]byte
+	// logged is the time of this node's last line in the history that is also in the log.
+	logged time.Time
 }
 
 func newSecretSync() *secretSync {
@@ -61,16 +74,28 @@ func (s *secretSync) request() {
 
 // observe orders an exchange when a fenced has come, from a start or from the other side of a split.
 func (s *secretSync) observe(ev cluster.Event) {
+	if q, is := ev.(cluster.Quorum); is {
+		s.quorate.Store(q.Quorate)
+	}
 	if v, is := ev.(cluster.View); is && len(v.Joined) > 0 {
 		s.request()
 	}
 }
 
-// awaitFirst keeps a node that was down from sending an old password, or from failing for lack of a new one.
-func (s *secretSync) awaitFirst(ctx context.Context) {
+func (m *machine) keystore() keystore.Store { return keystore.Store{Env: m.d.Env} }
+
+// awaitSecrets comes before each use of a fence device. It keeps a node that was down from sending an old password,
+// and repairs the files that agents read themselves.
+func (m *machine) awaitSecrets(ctx context.Context) {
 	select {
-	case <-s.firstDone:
+	case <-m.secrets.firstDone:
 	case <-ctx.Done():
+	}
+	r, _ := secrets.Load(m.d.Env.FS) // Fencing is tried with whatever there is.
+	if slices.ContainsFunc(r.Of(secrets.File), func(e secrets.Entry) bool { return e.Damage(m.d.Env.FS) != "" }) {
+		ctx, cancel := context.WithTimeout(ctx, firstSyncLimit)
+		defer cancel()
+		_ = m.keystore().Repair(ctx)
 	}
 }
 
@@ -82,23 +107,24 @@ func (m *machine) shareSecrets() {
 	} else {
 		m.After(firstSyncLimit, fresh)
 	}
-	m.d.HandleFunc("POST /v2/secrets", unixhttp.Take(m.changeSecret))
-	m.d.HandleFunc("POST /v2/secrets/merge", unixhttp.Take(m.takeSecrets))
+	m.secrets.logged = m.Now()
+	m.noticeSecrets()
+	m.d.HandleFunc("POST /v2/secrets/refresh", unixhttp.Answer(func(*http.Request) (any, error) {
+		m.noticeSecrets()
+		m.checkSecrets()
+		return struct{}{}, nil
+	}))
 	m.d.OnReload(func(*config.Config) { m.secrets.request() })
 	m.secrets.request()
 	go func() {
 		for m.awaitDue(nil) {
-			for pause := shareFirst; ; pause *= 2 {
-				err := m.shareOnce()
-				fresh()
-				m.installCertificate()
-				if err == nil || m.ctx.Err() != nil {
+			for pause := shareFirst; m.ctx.Err() == nil; pause = min(2*pause, shareMax) {
+				err := m.shareOnce(fresh)
+				if err == nil {
 					break
 				}
-				if pause > shareMax {
-					m.d.Warnf(`the nodes may have different secrets, which "haobox secret list" shows and repairs: %v`,
-						err)
-					break
+				if pause < shareMax && 2*pause >= shareMax {
+					m.d.Warnf(`the nodes may have different secrets, which "haobox secret list" shows: %v`, err)
 				}
 				again, stop := m.d.Env.Clock.After(pause)
 				m.awaitDue(again)
@@ -106,14 +132,6 @@ func (m *machine) shareSecrets() {
 			}
 		}
 	}()
-}
-
-// installCertificate catches up on a change of the quorum device that this node has missed, or that it is new to.
-func (m *machine) installCertificate() {
-	err := (&rollout.Node{Env: m.d.Env}).CatchUpOnCertificate(m.ctx)
-	if err != nil && m.ctx.Err() == nil {
-		m.d.Warnf("give corosync-qdevice its certificate: %v", err)
-	}
 }
 
 // awaitDue returns false when the daemon ends.
@@ -126,112 +144,114 @@ func (m *machine) awaitDue(again <-chan time.Time) bool {
 	return m.ctx.Err() == nil
 }
 
-func (m *machine) shareOnce() error {
-	own, err := secrets.Load(m.d.Env.FS)
-	if err != nil || len(own) == 0 && len(m.d.Conf().NamedSecrets()) == 0 {
-		return err
+// shareOnce repairs this node's files, exchanges the record, calls exchanged, and then repairs what is made from the
+// secrets. An error means that it should be tried again.
+func (m *machine) shareOnce(exchanged func()) error {
+	store, conf := m.keystore(), m.Conf()
+	store.KeyConfirmed = m.secrets.quorate.Load()
+	unrepaired := cmp.Or(store.ReleaseKey(m.ctx, conf), store.Repair(m.ctx))
+	seen := m.secretsDigest() // What changes from here on leads to another exchange.
+	own, err := store.State(conf)
+	survey := keystore.Survey{{Out: own}}
+	needed := own.Record.Entries != nil || len(own.Found) > 0 || conf.NamedSecrets() != nil
+	if err == nil && needed && localnode.HasSecret(m.d.Env, conf) {
+		survey, err = store.Exchange(m.ctx, conf)
 	}
-	s, err := m.exchangeSecrets(m.ctx)
-	if faults := s.Faults(); err == nil && faults != nil {
+	m.noticeSecrets()
+	exchanged()
+	inventory := survey.Inventory(conf)
+	if faults := inventory.Faults(); faults != nil {
 		err = errors.New(strings.Join(faults, "; "))
 	}
-	return err
+	problems, damage := m.secretProblems(inventory)
+	m.secrets.mu.Lock()
+	m.secrets.seen, m.secrets.problems = seen, problems
+	m.secrets.mu.Unlock()
+	noCertificate := (&rollout.Node{Env: m.d.Env}).CatchUpOnCertificate(m.ctx)
+	if noCertificate != nil && m.ctx.Err() == nil {
+		m.d.Warnf("give corosync-qdevice its certificate: %v", noCertificate)
+	}
+	return cmp.Or(err, unrepaired, damage, noCertificate)
 }
 
-// exchangeSecrets gives the members what this node has, and takes what they have.
-func (m *machine) exchangeSecrets(ctx context.Context) (s secrets.Inventory, err error) {
-	m.secrets.exchanging.Lock()
-	defer m.secrets.exchanging.Unlock()
-	conf := m.Conf()
-	if !localnode.HasSecret(m.d.Env, conf) {
-		return s, localnode.ErrNoSecret
+// secretProblems returns what is wrong after an exchange. damage is set if another attempt may help.
+func (m *machine) secretProblems(inventory secrets.Inventory) (problems []api.Problem, damage error) {
+	node := m.engine.Local().Name
+	if faults := m.keystore().LastingFaults(m.ctx); faults != nil {
+		problems, damage = selfcheck.SecretDamaged(node, faults[0].Text, faults[0].Remedy), errors.New(faults[0].Text)
 	}
-	members := peer.Client{Env: m.d.Env, Conf: conf}
-	own, err := m.mergeSecrets(nil)
-	if err != nil {
-		return s, err
-	}
-	// The second round passes on what one member had and another lacks.
-	for range 2 {
-		before, replies := own, peer.CallMembers(ctx, members, members.Others(ctx), daemon.MergeSecrets, own)
-		for _, r := range replies {
-			if own, err = m.mergeSecrets(r.Out); err != nil {
-				return s, err
-			}
-		}
-		s = secrets.Inventory{
-			Used: conf.NamedSecrets(), Holders: []secrets.Holder{secrets.Compare(m.engine.Local().Name, own, own)},
-		}
-		for _, r := range replies {
-			h := secrets.Compare(r.Node, own, r.Out)
-			h.Down = errors.Is(r.Err, cluster.ErrNotMember)
-			if r.Err != nil && !h.Down {
-				h.Error = r.Err.Error()
-			}
-			s.Holders = append(s.Holders, h)
-		}
-		if maps.Equal(before, own) {
-			break
+	for _, x := range inventory.Record {
+		if x.Conflict && x.UsedBy != nil {
+			id := secrets.ID{Kind: secrets.Kind(x.Kind), Name: x.Name}
+			return append(problems, selfcheck.SecretConflict(node, id)...), damage
 		}
 	}
-	return s, nil
+	return problems, damage
 }
 
-// mergeSecrets takes what is newer, and returns all that this node has then.
-func (m *machine) mergeSecrets(theirs secrets.All) (secrets.All, error) {
-	m.secrets.files.Lock()
-	defer m.secrets.files.Unlock()
-	changed, err := secrets.Merge(m.d.Env.FS, theirs, m.d.Conf().NamedSecrets())
-	for _, name := range changed {
-		m.secretChanged(name, "by another node")
-	}
-	if err != nil {
-		return nil, err
-	}
-	return secrets.Load(m.d.Env.FS)
+// secretsDigest changes whenever the record, a file or the certificate store does.
+func (m *machine) secretsDigest() string {
+	return fmt.Sprint(secrets.Digest(m.d.Env.FS), qnetd.Matches(m.d.Env.FS, m.d.Conf()))
 }
 
-// secretChanged has the fence devices tried again, because their proofs were of the old value.
-func (m *machine) secretChanged(name, how string) {
-	m.d.Infof("the secret %s was set or removed %s", name, how)
-	m.d.Loop.Post(func() {
-		if conf := m.d.Conf(); slices.Contains(conf.NamedSecrets(), name) {
-			m.watchHypervisors(conf)
-			m.Step(fencing.PasswordChanged{})
-		}
-	})
-}
-
-// takeSecrets is the other side of exchangeSecrets.
-func (m *machine) takeSecrets(_ context.Context, theirs *secrets.All) (any, error) {
-	return m.mergeSecrets(*theirs)
-}
-
-// changeSecret commits a change that its caller has checked. Without a change, it only says who has what.
-func (m *machine) changeSecret(ctx context.Context, c *secrets.Change) (any, error) {
-	s, err := m.exchangeSecrets(ctx) // The change must be newer than all that the members have.
-	if err != nil || *c == (secrets.Change{}) {
-		return s, unixhttp.Refuse(http.StatusConflict, err)
-	}
-	s, err = m.commitSecret(context.WithoutCancel(ctx), *c)
-	return s, unixhttp.Refuse(http.StatusConflict, err)
-}
-
-// commitSecret makes a change on this node, and gives it to the members.
-func (m *machine) commitSecret(ctx context.Context, c secrets.Change) (s secrets.Inventory, err error) {
-	m.secrets.files.Lock()
-	err = secrets.Apply(m.d.Env.FS, m.Now(), c, daemon.UsedSecrets(m.d.Env))
-	m.secrets.files.Unlock()
-	if err != nil {
-		return s, err
-	}
-	m.secretChanged(c.Name, "on this node")
-	s, err = m.exchangeSecrets(ctx)
-	if err != nil || s.Faults() != nil {
+// checkSecrets is part of each look at this node. It orders an exchange if something has changed since the last one,
+// and otherwise returns what that could not repair.
+func (m *machine) checkSecrets() []api.Problem {
+	m.expireStagedKey()
+	now := m.secretsDigest()
+	m.secrets.mu.Lock()
+	defer m.secrets.mu.Unlock()
+	if now != m.secrets.seen {
 		m.secrets.request()
+		return nil
 	}
+	return m.secrets.problems
+}
+
+// expireStagedKey stops accepting the key of a change whose end this node has missed.
+func (m *machine) expireStagedKey() {
+	files := m.d.Env.FS
+	info, err := files.Stat(localnode.StagedIDPath)
+	if err != nil || m.Now().Sub(info.ModTime()).Abs() < stagedGrace {
+		return
+	}
+	operations, err := api.ReadOperations(files, m.d.Conf().Name)
+	if err == nil && !slices.ContainsFunc(operations, api.Operation.Unfinished) {
+		_ = files.Remove(localnode.StagedIDPath) // The next look tries again.
+	}
+}
+
+// noticeSecrets logs changes and repairs. After a change, it has the fence devices tried again, because their proofs
+// were of the old value.
+func (m *machine) noticeSecrets() {
+	s, conf := m.secrets, m.d.Conf()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own, err := m.keystore().State(conf)
 	if err != nil {
-		return s, fmt.Errorf("only this node has the change so far: %w", err)
+		return // The exchange reports that.
 	}
-	return s, nil
+	since := s.logged
+	for _, n := range own.Record.History {
+		if n.Node == m.engine.Local().Name && n.Time.After(since) {
+			m.d.Infof("keys and secrets: %s", n.Text)
+			s.logged = n.Time
+		}
+	}
+	before, used := s.values, false
+	s.values = map[secrets.ID][sha256.Size]byte{}
+	for _, e := range own.Entries() {
+		// Setting the same password again also counts: the hypervisor may accept it now.
+		s.values[e.ID] = sha256.Sum256(fmt.Append(nil, max(e.Generation, 1), e.Value))
+		if before != nil && before[e.ID] != s.values[e.ID] && (e.Kind == secrets.Secret || e.Kind == secrets.File) {
+			m.d.Infof("%v has changed", e.ID)
+			used = used || conf.UsersOf(e.ID) != nil
+		}
+	}
+	if used {
+		m.d.Loop.Post(func() {
+			m.watchHypervisors(m.d.Conf())
+			m.Step(fencing.PasswordChanged{})
+		})
+	}
 }

@@ -107,6 +107,14 @@ func TestNamedSecrets(t *testing.T) {
 	has(n2, "pin", "new-hush")
 	has(n2, "spare", "")
 
+	// n2 has no intact copy left, so the repair comes from n1.
+	n2.Write(secrets.RecordPath, "")
+	n2.Write(secrets.Dir+"/pin", "new")
+	says(n1, "", "haobox secret list", true, "n1, n2 fencedevice cloud")
+	has(n1, "pin", "new-hush")
+	has(n2, "pin", "new-hush")
+	awaits(n1, "haobox config history", "n2 repaired the secret pin, which was altered")
+
 	for _, n := range []*nodetest.Node{n1, n2} {
 		filepath.WalkDir(n.Root, func(file string, d fs.DirEntry, err error) error {
 			name := strings.TrimPrefix(file, n.Root)

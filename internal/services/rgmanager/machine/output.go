@@ -104,13 +104,13 @@ func (m *machine) maskAnswer(answer string) string {
 	if answer == "" {
 		return ""
 	}
-	named, err := secrets.Load(m.d.Env.FS)
+	named, err := secrets.Values(m.d.Env.FS)
 	if err != nil {
 		return ""
 	}
 	known := config.NewRedactor()
-	for _, e := range named {
-		known.Learn(e.Value)
+	for _, value := range named {
+		known.Learn(value)
 	}
 	return known.Text(m.Conf().Redactor().Text(answer))
 }

@@ -1,0 +1,166 @@
+// This file keeps the record the same on all members.
+
+package keystore
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// Share gives a member the record of this node, and returns what that member has then.
+var Share = rpc.Operation[secrets.Record, State]{
+	Name: "member.secrets", Summary: "Exchange the record of keys and secrets.", Permission: access.Root,
+}
+
+// State is what a node has.
+type State struct {
+	Record secrets.Record `json:"record"`
+	// Found are its files that are not recorded yet.
+	Found []secrets.Entry `json:"found,omitempty"`
+	// Damaged are the entries whose files do not match.
+	Damaged []secrets.ID `json:"damaged,omitempty"`
+}
+
+// Entries returns all that the node has or should have, recorded or not.
+func (s State) Entries() []secrets.Entry { return append(s.Record.Of(), s.Found...) }
+
+// State reads what this node has. conf may be nil.
+func (s Store) State(conf *config.Config) (state State, err error) {
+	state.Record, err = secrets.Load(s.Env.FS)
+	state.Found = slices.DeleteFunc(secrets.Unrecorded(s.Env.FS, state.Record), func(e secrets.Entry) bool {
+		return e.Kind == secrets.Key && s.key(conf) == nil
+	})
+	for _, e := range state.Record.Of() {
+		if e.Damage(s.Env.FS) != "" {
+			state.Damaged = append(state.Damaged, e.ID)
+		}
+	}
+	return state, err
+}
+
+// key returns corosync's key if it belongs in the record, and otherwise nil.
+func (s Store) key(conf *config.Config) []byte {
+	if !localnode.ManagesKey(s.Env, conf) {
+		return nil
+	}
+	return localnode.SecretKey(s.Env, conf)
+}
+
+// Share is the handler of Share.
+func (s Store) Share(ctx context.Context, theirs secrets.Record) (State, error) {
+	conf, err := localnode.RunningConfig(s.Env)
+	if err != nil {
+		return State{}, err
+	}
+	return s.merge(ctx, conf, []State{{Record: theirs}}, false)
+}
+
+// merge takes what other nodes have. With adopt, they are all that have answered, and have listed their files.
+func (s Store) merge(ctx context.Context, conf *config.Config, others []State, adopt bool) (State, error) {
+	err := s.Update(ctx, func(r *secrets.Record) error {
+		own, err := s.State(conf)
+		found, used, key := [][]secrets.Entry{own.Found}, conf.NamedSecrets(), s.key(conf)
+		for _, o := range others {
+			r.Merge(o.Record, used, key)
+			found = append(found, o.Found)
+		}
+		if adopt {
+			r.Adopt(found, len(conf.Nodes), s.Env.Clock.Now())
+		}
+		return err
+	})
+	if err != nil {
+		return State{}, err
+	}
+	return s.State(conf)
+}
+
+// Exchange gives the members what this node has, and takes what they have. A member that fails is no error.
+func (s Store) Exchange(ctx context.Context, conf *config.Config) (Survey, error) {
+	_, err := secrets.ReadFile(s.Env.FS, secrets.KeyPath)
+	if errors.Is(err, secrets.ErrLost) {
+		return nil, err
+	}
+	if !localnode.HasSecret(s.Env, conf) {
+		return nil, localnode.ErrNoSecret
+	}
+	local, err := localnode.LocalName(ctx, s.Env, conf)
+	if err != nil {
+		return nil, err
+	}
+	own, err := s.State(conf)
+	if err != nil {
+		return nil, err
+	}
+	members := peer.Client{Env: s.Env, Conf: conf}
+	var replies Survey
+	for range 2 { // The second round passes on what one member had and another lacks.
+		sent := own.Record.Encode(secrets.RecordPath)
+		replies = peer.CallMembers(ctx, members, members.Others(ctx), Share, own.Record)
+		// A member that has not answered may have the record.
+		own, err = s.merge(ctx, conf, replies.answers(), replies.Inventory(nil).Faults() == nil)
+		if err != nil {
+			return nil, err
+		}
+		if bytes.Equal(sent, own.Record.Encode(secrets.RecordPath)) {
+			break
+		}
+	}
+	return append(Survey{{Node: local, Out: own}}, replies...), nil
+}
+
+// Survey is what each node has, this one first. The error of a node that is down is cluster.ErrNotMember.
+type Survey []peer.Result[State]
+
+func (s Survey) answers() (states []State) {
+	for _, r := range s {
+		if r.Err == nil {
+			states = append(states, r.Out)
+		}
+	}
+	return states
+}
+
+// Inventory returns the survey without values. conf may be nil.
+func (s Survey) Inventory(conf *config.Config) secrets.Inventory {
+	inventory := secrets.Inventory{Used: conf.NamedSecrets()}
+	var first []secrets.Entry // It has the entry behind each item.
+	for _, r := range s {
+		h := secrets.Holder{Node: r.Node, Down: errors.Is(r.Err, cluster.ErrNotMember), Has: map[string]bool{}}
+		if r.Err != nil && !h.Down {
+			h.Error = r.Err.Error()
+		}
+		for _, e := range r.Out.Entries() {
+			i := slices.IndexFunc(first, func(o secrets.Entry) bool { return o.ID == e.ID })
+			if i < 0 {
+				i, first = len(first), append(first, e)
+				inventory.Record = append(inventory.Record, secrets.Item{
+					Kind: string(e.Kind), Name: e.Name, Generation: e.Generation, Checksum: fmt.Sprintf("%.8s", e.Sum),
+					Changed: e.Time, By: e.By, Conflict: e.Conflict, UsedBy: conf.UsersOf(e.ID),
+				})
+			}
+			item := &inventory.Record[i]
+			same := bytes.Equal(e.Value, first[i].Value) && !slices.Contains(r.Out.Damaged, e.ID)
+			if same {
+				item.HeldBy = append(item.HeldBy, r.Node)
+			}
+			if e.Kind == secrets.Secret {
+				h.Has[e.Name] = same
+				item.Conflict = item.Conflict || !same && item.Generation == 0
+			}
+		}
+		inventory.Holders = append(inventory.Holders, h)
+	}
+	return inventory
+}

@@ -1,0 +1,58 @@
+// This file has what is special about corosync's key. No exchange can bring it, because that needs the key.
+
+package keystore
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+)
+
+// SetKey records corosync's key on this node, and writes its file. A repeated call makes no new generation.
+func (s Store) SetKey(ctx context.Context, key []byte, by secrets.Origin) error {
+	return s.Update(ctx, func(r *secrets.Record) error {
+		if bytes.Equal(r.Get(secrets.KeyID).Value, key) {
+			return s.write(secrets.KeyPath, key, secrets.KeyID.Mode())
+		}
+		r.Set(secrets.KeyID, key, by)
+		return nil
+	})
+}
+
+// ReleaseKey takes the key out of the record if the administrator has taken charge of it.
+func (s Store) ReleaseKey(ctx context.Context, conf *config.Config) error {
+	r, err := secrets.Load(s.Env.FS)
+	if !r.Get(secrets.KeyID).Exists() || localnode.ManagesKey(s.Env, conf) {
+		return err
+	}
+	return s.Update(ctx, func(r *secrets.Record) error {
+		r.Forget(secrets.Key)
+		return nil
+	})
+}
+
+// OtherKey returns the content of the key file if that is neither the key of e nor a damaged copy of it, and otherwise
+// nil. A person may have put it there, because this node has missed a change of the key.
+func (s Store) OtherKey(e secrets.Entry) []byte {
+	if e.ID != secrets.KeyID || !e.Exists() {
+		return nil
+	}
+	key, err := e.OnDisk(s.Env.FS)
+	if err != nil || !corosyncconf.KeyFits(int64(len(key))) {
+		return nil
+	}
+	same := 0
+	for i := range min(len(key), len(e.Value)) {
+		if key[i] == e.Value[i] {
+			same++
+		}
+	}
+	if 4*same > len(e.Value) { // Two random keys agree in one byte of 256, or in one of 16 if they are hexadecimal.
+		return nil
+	}
+	return key
+}

@@ -1,0 +1,254 @@
+// Package keystore writes the record of a node's keys and secrets, repairs their files, and exchanges the record with
+// the other members. Package secrets has the rules, and docs/adr/0163 the reasons.
+package keystore
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc"
+)
+
+const (
+	// lockLimit bounds the wait for other writers. Our choice: each writes a few small files.
+	lockLimit = 30 * time.Second
+	lockEvery = 10 * time.Millisecond
+)
+
+// copies are the files of the record, in the order in which they are written.
+var copies = []string{secrets.RecordPath, secrets.IndexPath}
+
+// Store is the record of this node. Any process of root may use it at any time, and it needs no daemon.
+type Store struct {
+	Env platform.Env
+	// KeyConfirmed says that the cluster is known to use the recorded key. Only then does a repair replace OtherKey.
+	KeyConfirmed bool
+}
+
+// Update changes the record of this node, and makes the files match it. The record is written first, so the next call
+// finishes one that was interrupted. It fails for a file only if that belongs to the change; Faults has the others.
+func (s Store) Update(ctx context.Context, change func(*secrets.Record) error) error {
+	unlock, err := s.lock(ctx)
+	if err != nil {
+		return fmt.Errorf("lock the record of keys and secrets: %w", err)
+	}
+	defer unlock()
+	before, err := secrets.Load(s.Env.FS)
+	if err != nil {
+		return fmt.Errorf("read the record of keys and secrets: %w", err)
+	}
+	r, stale := before, s.staleCopies(before)
+	if err := change(&r); err != nil {
+		return err
+	}
+	if err := s.save(r); err != nil {
+		return err
+	}
+	repairs, err := s.writeFiles(before, r)
+	for _, file := range stale {
+		if !slices.Contains(s.staleCopies(r), file) {
+			repairs = append(repairs, "repaired the record "+file+", which was missing, damaged or old")
+		}
+	}
+	if repairs == nil {
+		return err
+	}
+	by := s.Origin(ctx, "haobox")
+	for _, text := range repairs {
+		s.Note(&r, by, text)
+	}
+	return cmp.Or(err, s.save(r))
+}
+
+// Repair restores what is damaged from the intact copies on this node. It writes nothing if all is well.
+func (s Store) Repair(ctx context.Context) error {
+	r, err := secrets.Load(s.Env.FS)
+	if err != nil || s.Faults(r) == nil {
+		return err
+	}
+	return s.Update(ctx, func(*secrets.Record) error { return nil })
+}
+
+// Reset forgets the keys and secrets of the cluster to which this machine has belonged, and leaves their files.
+func (s Store) Reset(ctx context.Context) error {
+	return s.Update(ctx, func(r *secrets.Record) error {
+		r.Forget(secrets.Key, secrets.Secret, secrets.File)
+		r.History = nil
+		return nil
+	})
+}
+
+// Origin returns that of a change that somebody makes now, on this node.
+func (s Store) Origin(ctx context.Context, by string) secrets.Origin {
+	o := secrets.Origin{Time: s.Env.Clock.Now().UTC(), By: by}
+	if conf, err := localnode.RunningConfig(s.Env); err == nil {
+		o.Node, _ = localnode.LocalName(ctx, s.Env, conf) // A machine that is no node has no name.
+	}
+	return o
+}
+
+// Note adds a line to the history in r. "haobox config history" shows it on all nodes.
+func (s Store) Note(r *secrets.Record, by secrets.Origin, text string) {
+	n := secrets.Note{Origin: by, Text: text}
+	if conf, err := localnode.RunningConfig(s.Env); err == nil {
+		n.Version = conf.Version
+	}
+	r.Log(n)
+}
+
+// Log is Note for something that has already happened, so a gap in the history is no failure.
+func (s Store) Log(ctx context.Context, by, text string) {
+	origin := s.Origin(ctx, by)
+	_ = s.Update(ctx, func(r *secrets.Record) error {
+		s.Note(r, origin, text)
+		return nil
+	})
+}
+
+// Fault is a file of this node that does not match the record.
+type Fault struct{ Text, Remedy string }
+
+// Faults compares the files of this node with r.
+func (s Store) Faults(r secrets.Record) (faults []Fault) {
+	const unwritable = "check that its file system is writable and not full; the repair follows automatically"
+	for _, file := range s.staleCopies(r) {
+		faults = append(faults, Fault{"the record " + file + " is missing, damaged or old", unwritable})
+	}
+	for _, e := range r.Entries {
+		damage, remedy := e.Damage(s.Env.FS), unwritable
+		if e.Lost() {
+			remedy = e.Remedy()
+		} else if s.OtherKey(e) != nil {
+			remedy = `run "haobox node stop" and "haobox node start" there, which asks the other nodes about the key`
+		}
+		if damage != "" {
+			faults = append(faults, Fault{fmt.Sprintf("%v is %s", e.ID, damage), remedy})
+		}
+	}
+	return faults
+}
+
+// LastingFaults is like Faults, but does not mistake a change that another process is writing for damage.
+func (s Store) LastingFaults(ctx context.Context) []Fault {
+	r, _ := secrets.Load(s.Env.FS) // Nothing differs from a record that cannot be read.
+	if s.Faults(r) == nil {
+		return nil
+	}
+	if unlock, err := s.lock(ctx); err == nil {
+		defer unlock()
+		r, _ = secrets.Load(s.Env.FS)
+	}
+	return s.Faults(r)
+}
+
+func (s Store) lock(ctx context.Context) (unlock func(), err error) {
+	files := s.Env.FS
+	err = cmp.Or(files.MkdirAll(path.Dir(secrets.Dir), 0o750), files.MkdirAll(secrets.Dir, 0o700))
+	if err != nil {
+		return nil, err
+	}
+	if info, err := files.Stat(secrets.Dir); err == nil && info.Mode().Perm() != 0o700 { // A person has made it.
+		if err := os.Chmod(files.Path(secrets.Dir), 0o700); err != nil {
+			return nil, err
+		}
+	}
+	for range platform.Poll(ctx, s.Env.Clock, lockEvery, lockLimit) {
+		unlock, err = proc.Hold(files.Path(secrets.Dir))
+		if !errors.Is(err, proc.ErrLocked) {
+			break
+		}
+	}
+	return unlock, err
+}
+
+// content returns what a copy of the record must have. An empty record has no files.
+func content(r secrets.Record, file string) []byte {
+	if len(r.Entries) == 0 && len(r.History) == 0 {
+		return nil
+	}
+	return r.Encode(file)
+}
+
+func (s Store) staleCopies(r secrets.Record) []string {
+	return slices.DeleteFunc(slices.Clone(copies), func(file string) bool {
+		text, _ := s.Env.FS.ReadFile(file) // One that cannot be read differs.
+		return bytes.Equal(text, content(r, file))
+	})
+}
+
+func (s Store) save(r secrets.Record) error {
+	for _, file := range s.staleCopies(r) {
+		err := s.write(file, content(r, file), 0o600)
+		if err != nil && file == secrets.RecordPath { // A full /var must not stop the change of a password.
+			return fmt.Errorf("write the record of keys and secrets: %w", err)
+		}
+	}
+	return nil
+}
+
+// write replaces a file, or removes it if text is empty.
+func (s Store) write(file string, text []byte, mode fs.FileMode) error {
+	files := s.Env.FS
+	if len(text) > 0 {
+		return cmp.Or(files.MkdirAll(path.Dir(file), 0o755), files.WriteFile(file, text, mode))
+	}
+	if err := files.Remove(file); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// writeFiles makes the files match r, and returns a line for each repair. What a repair replaces is kept until the
+// next change, because a person may have put it there.
+func (s Store) writeFiles(before, r secrets.Record) (repairs []string, failure error) {
+	for _, e := range r.Entries {
+		damage := e.Damage(s.Env.FS)
+		if damage == "" || e.Lost() {
+			continue
+		}
+		old, aside := before.Get(e.ID), fmt.Sprintf("%s/.rejected.%s.%s", secrets.Dir, e.Kind, path.Base(e.Name))
+		found, _ := e.OnDisk(s.Env.FS) // There may be nothing to keep.
+		outvoted := old.Generation == 0 && e.Adopted && found != nil
+		if old.Sum != e.Sum && !outvoted {
+			failure = cmp.Or(failure, s.write(e.Path(), e.Value, e.Mode()), s.write(aside, nil, 0))
+			continue
+		}
+		if !s.KeyConfirmed && s.OtherKey(e) != nil {
+			continue
+		}
+		text := fmt.Sprintf("repaired %v, which was %s", e.ID, damage)
+		if len(found) > 0 && !bytes.Equal(found, e.Value) && s.write(aside, found, 0o600) == nil {
+			text += "; that content is kept in " + aside
+		}
+		if s.write(e.Path(), e.Value, e.Mode()) == nil {
+			repairs = append(repairs, text)
+		}
+	}
+	return repairs, failure
+}
+
+// Place writes named secrets as a person would, without recording them. The record of the cluster wins over them.
+func (s Store) Place(ctx context.Context, values map[string]string) error {
+	return s.Update(ctx, func(r *secrets.Record) (err error) {
+		for name, value := range values {
+			id := secrets.ID{Kind: secrets.Secret, Name: name}
+			if e := r.Get(id); e.Removed {
+				r.Set(id, []byte(value), secrets.Origin{Time: s.Env.Clock.Now(), Adopted: true})
+			} else if id.Valid() && len(e.Value) == 0 {
+				err = cmp.Or(err, s.write(id.Path(), []byte(value), id.Mode()))
+			}
+		}
+		return err
+	})
+}

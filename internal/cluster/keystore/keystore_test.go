@@ -1,0 +1,142 @@
+package keystore
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+var (
+	zvm    = secrets.ID{Kind: secrets.Secret, Name: "zvm"}
+	sshKey = secrets.ID{Kind: secrets.File, Name: secrets.FenceKeyPath}
+	ids    = []secrets.ID{zvm, sshKey, secrets.KeyID}
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func valueOf(letter string) []byte { return bytes.Repeat([]byte(letter), 256) }
+
+func setAll(t *testing.T, s Store, letter string) {
+	t.Helper()
+	must(0, s.Update(t.Context(), func(r *secrets.Record) error {
+		for _, id := range ids {
+			r.Set(id, valueOf(letter), secrets.Origin{})
+		}
+		return nil
+	}))
+}
+
+func confWithPassword() *config.Config {
+	return config.Decode(must(config.Parse("cluster.conf",
+		[]byte(`<cluster name="c"><fencedevices><fencedevice name="d" passwd="x"/></fencedevices></cluster>`))))
+}
+
+func TestRepair_AnyOneFile(t *testing.T) {
+	t.Parallel()
+	s := Store{Env: platformtest.NewEnv(t).Env, KeyConfirmed: true}
+	files, old := s.Env.FS, map[string][]byte{}
+	setAll(t, s, "o")
+	for _, file := range []string{zvm.Path(), sshKey.Path(), secrets.KeyPath, secrets.RecordPath, secrets.IndexPath} {
+		old[file] = must(files.ReadFile(file))
+	}
+	setAll(t, s, "n")
+	for file := range old {
+		good := must(files.ReadFile(file))
+		altered := []byte(strings.NewReplacer("nn", "nx", `"generation":2`, `"generation":3`).Replace(string(good)))
+		for how, text := range map[string][]byte{
+			"deleted": nil, "emptied": {}, "cut": good[:len(good)/2], "altered": altered, "old": old[file],
+		} {
+			must(0, s.Update(t.Context(), func(r *secrets.Record) error { r.History = nil; return nil }))
+			must(0, files.Remove(file))
+			if text != nil {
+				must(0, os.WriteFile(files.Path(file), text, 0o600))
+			}
+			if must(secrets.Read(files, "zvm")) != string(valueOf("n")) ||
+				!bytes.Equal(localnode.SecretKey(s.Env, nil), valueOf("n")) {
+				t.Errorf("%s, %s: the damage is used", file, how)
+			}
+			must(0, s.Repair(t.Context()))
+			r := must(secrets.Load(files))
+			for _, id := range ids {
+				if !bytes.Equal(must(id.OnDisk(files)), valueOf("n")) || r.Get(id).Generation != 2 {
+					t.Errorf("%s, %s: %v is wrong after the repair", file, how, id)
+				}
+			}
+			if len(r.History) != 1 || !strings.Contains(r.History[0].Text, path.Base(file)) || s.Faults(r) != nil {
+				t.Errorf("%s, %s: the history has %v, and the faults are %v", file, how, r.History, s.Faults(r))
+			}
+		}
+	}
+}
+
+func TestRepair_LeavesACopiedKey(t *testing.T) {
+	t.Parallel()
+	s := Store{Env: platformtest.NewEnv(t).Env}
+	setAll(t, s, "n")
+	must(0, s.Env.FS.WriteFile(secrets.KeyPath, valueOf("c"), 0o400))
+	must(0, s.Repair(t.Context()))
+	if !bytes.Equal(must(s.Env.FS.ReadFile(secrets.KeyPath)), valueOf("c")) {
+		t.Error("the key was replaced before any other node was asked")
+	}
+}
+
+func TestLost_NothingTakesItsPlace(t *testing.T) {
+	t.Parallel()
+	s, conf := Store{Env: platformtest.NewEnv(t).Env}, confWithPassword()
+	setAll(t, s, "n")
+	files, theirs := s.Env.FS, must(s.State(conf))
+	must(0, errors.Join(files.Remove(secrets.RecordPath), files.Remove(secrets.KeyPath),
+		files.WriteFile(zvm.Path(), []byte("n"), 0o600), files.WriteFile(localnode.StagedKeyPath, valueOf("s"), 0o400),
+		s.Repair(t.Context())))
+	if len(localnode.Secrets(s.Env, conf)) > 0 {
+		t.Error("the passwords or a leftover key stand in for the key")
+	}
+	if _, err := secrets.Read(files, "zvm"); !errors.Is(err, secrets.ErrLost) {
+		t.Errorf("the damaged secret gives %v", err)
+	}
+	if faults := s.LastingFaults(t.Context()); len(faults) != 2 {
+		t.Errorf("the faults are %v", faults)
+	}
+	if own := must(s.merge(t.Context(), conf, []State{theirs}, true)); slices.Contains(own.Damaged, zvm) {
+		t.Error("the secret was not repaired from the other node")
+	}
+}
+
+// TestOnlyRootReads: a secret is closed to others, also in a folder that a person has left open.
+func TestOnlyRootReads(t *testing.T) {
+	t.Parallel()
+	s := Store{Env: platformtest.NewEnv(t).Env}
+	files := s.Env.FS
+	must(0, files.MkdirAll(secrets.Dir, 0o755))
+	setAll(t, s, "n")
+	for _, name := range []string{secrets.Dir, zvm.Path(), sshKey.Path(), secrets.RecordPath, secrets.IndexPath} {
+		if mode := must(files.Stat(name)).Mode(); mode&0o077 != 0 {
+			t.Errorf("%s has the mode %v", name, mode)
+		}
+	}
+	own := must(s.State(nil))
+	e := own.Record.Get(zvm)
+	shown := fmt.Sprintf("%v %s", e, must(json.Marshal(Survey{{Out: own}}.Inventory(nil))))
+	if strings.Contains(shown, e.Salt) || strings.Contains(shown, "nnn") {
+		t.Errorf("a guess can be tested against %s", shown)
+	}
+	if bytes.Contains(must(files.ReadFile(secrets.IndexPath)), []byte(`"value"`)) {
+		t.Error("the index has a value")
+	}
+}

@@ -1,0 +1,274 @@
+// This file reads the record from a node's disk, and compares the files with it.
+
+package secrets
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// The record is stored twice, in different trees, so that the loss or an old version of either one shows.
+const (
+	// RecordPath has the whole record.
+	RecordPath = Dir + "/.record.json"
+	// IndexPath has it without the values of keys and secrets.
+	IndexPath = "/var/lib/haobox/secrets.json"
+)
+
+// These files outside of Dir are recorded. Packages config and corosyncconf describe them.
+const (
+	KeyPath        = "/etc/corosync/authkey"
+	FenceCAPath    = "/etc/cluster/fence-ca.pem"
+	FenceHostsPath = "/etc/cluster/fence-known-hosts"
+	FenceKeyPath   = "/etc/cluster/fence-key"
+)
+
+var fenceFiles = []string{FenceCAPath, FenceHostsPath, FenceKeyPath}
+
+// MaxFile is the size of the largest file that is recorded, in bytes. Our choice: it holds dozens of certificates.
+const MaxFile = 64 << 10
+
+// ErrLost means that neither a file nor the record has the value that belongs there.
+var ErrLost = errors.New("is missing or damaged on this node")
+
+// Valid reports whether the name fits the kind. So no entry leads to a file that is not ours.
+func (id ID) Valid() bool {
+	switch id.Kind {
+	case Secret:
+		return CheckName(id.Name) == nil
+	case Key:
+		return id == KeyID
+	case File:
+		return slices.Contains(fenceFiles, id.Name)
+	}
+	return id.Kind != "" && id.Name != ""
+}
+
+// Path returns the file of an entry, or "" if it has none.
+func (id ID) Path() string {
+	switch {
+	case !id.Valid():
+		return ""
+	case id.Kind == Secret:
+		return Dir + "/" + id.Name
+	case id.Kind == Key, id.Kind == File:
+		return id.Name
+	}
+	return ""
+}
+
+// Reference returns the value with which cluster.conf names a secret or a file.
+func (id ID) Reference() string {
+	if id.Kind == Secret {
+		return Prefix + id.Name
+	}
+	return id.Name
+}
+
+// Mode returns the permissions of the file.
+func (id ID) Mode() fs.FileMode {
+	switch {
+	case id.Kind == Key:
+		return 0o400
+	case id.Kind == File && id.Name != FenceKeyPath:
+		return 0o644
+	}
+	return 0o600
+}
+
+// Remedy says how a node gets a value that it cannot repair.
+func (id ID) Remedy() string {
+	switch id.Kind {
+	case Key:
+		return "copy " + KeyPath + " from another node, mode 0400"
+	case File:
+		return Remedy(id.Name) + " with the right file as its input"
+	}
+	return Remedy(id.Name)
+}
+
+func (id ID) check(value []byte) error {
+	switch {
+	case id.Kind == Secret:
+		return checkValue(string(value))
+	case id.Path() != "" && (len(value) == 0 || len(value) > MaxFile):
+		return fmt.Errorf("%v must have 1 to %d bytes", id, MaxFile)
+	}
+	return nil
+}
+
+// OnDisk returns what the file has, whatever the record says.
+func (id ID) OnDisk(files platform.FS) ([]byte, error) {
+	info, err := files.Stat(id.Path())
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() { // A pipe would never end.
+		return nil, fmt.Errorf("%s is not a regular file", id.Path())
+	}
+	text, err := files.ReadFile(id.Path())
+	if id.Kind == Secret {
+		text = bytes.TrimRight(text, "\r\n") // An editor adds that.
+	}
+	return text, err
+}
+
+// Damage says how the file differs from the entry, such as "missing". It is "" if the file is right.
+func (e Entry) Damage(files platform.FS) string {
+	if e.Path() == "" || e.Generation == 0 {
+		return ""
+	}
+	text, err := e.OnDisk(files)
+	switch {
+	case e.Removed && errors.Is(err, fs.ErrNotExist):
+		return ""
+	case e.Removed:
+		return "present despite its removal"
+	case errors.Is(err, fs.ErrNotExist):
+		return "missing"
+	case err != nil:
+		return "unreadable"
+	case e.Lost() || !bytes.Equal(text, e.Value):
+		return "altered"
+	}
+	info, err := files.Stat(e.Path())
+	if err == nil && e.Kind != Secret && info.Mode()&0o077&^e.Mode() != 0 { // Dir protects the secrets.
+		return "open to other users"
+	}
+	return ""
+}
+
+// sealed is the content of RecordPath and IndexPath.
+type sealed struct {
+	Sum    string          `json:"sha256"`
+	Record json.RawMessage `json:"record"`
+}
+
+// Encode returns the content of RecordPath or IndexPath.
+func (r *Record) Encode(file string) []byte {
+	stored := Record{slices.Clone(r.Entries), r.History}
+	for i, e := range stored.Entries {
+		if file == IndexPath && e.Path() != "" {
+			stored.Entries[i].Value = nil
+		}
+	}
+	text, _ := json.Marshal(stored) // It has only plain values.
+	return fmt.Appendf(nil, `{"sha256":"%x","record":%s}`+"\n", sha256.Sum256(text), text)
+}
+
+// Decode reverses Encode. A damaged text gives the empty record.
+func Decode(text []byte) (r Record) {
+	var s sealed
+	if json.Unmarshal(text, &s) != nil || s.Sum != fmt.Sprintf("%x", sha256.Sum256(s.Record)) ||
+		json.Unmarshal(s.Record, &r) != nil {
+		return Record{}
+	}
+	return r
+}
+
+// Load returns this node's record. It takes the newest generation of each entry from the two copies, and the value
+// from wherever it matches the checksum. It fails only if a copy cannot be read and the other one has nothing.
+func Load(files platform.FS) (r Record, err error) {
+	for _, file := range []string{IndexPath, RecordPath} { // A writer takes the opposite order, so this needs no lock.
+		text, unreadable := files.ReadFile(file)
+		if !errors.Is(unreadable, fs.ErrNotExist) {
+			err = cmp.Or(unreadable, err)
+		}
+		stored := Decode(text)
+		r.Log(stored.History...)
+		for _, e := range stored.Entries {
+			if !r.Get(e.ID).newer(e) {
+				r.put(e)
+			}
+		}
+	}
+	if r.Entries == nil {
+		return r, err
+	}
+	for i, e := range r.Entries {
+		if !e.Lost() {
+			continue
+		}
+		if text, err := e.OnDisk(files); err == nil && len(text) > 0 && e.Sum == e.sumOf(text) {
+			r.Entries[i].Value = text
+		}
+	}
+	return r, nil
+}
+
+// candidates returns all that may have a file on this node.
+func candidates(files platform.FS) []ID {
+	ids := []ID{KeyID}
+	for _, name := range fenceFiles {
+		ids = append(ids, ID{File, name})
+	}
+	list, _ := files.ReadDir(Dir) // Many clusters have none.
+	for _, file := range list {
+		if CheckName(file.Name()) == nil {
+			ids = append(ids, ID{Secret, file.Name()})
+		}
+	}
+	return ids
+}
+
+// Digest changes whenever the record or one of the files does. It is much cheaper than Load.
+func Digest(files platform.FS) string {
+	names, h := []string{RecordPath, IndexPath}, sha256.New()
+	for _, id := range candidates(files) {
+		names = append(names, id.Path())
+	}
+	for _, name := range names {
+		if info, err := files.Stat(name); err == nil && info.Mode().IsRegular() {
+			text, _ := files.ReadFile(name) // One that cannot be read counts as empty.
+			fmt.Fprintln(h, name, info.Mode(), len(text))
+			h.Write(text)
+		}
+	}
+	return string(h.Sum(nil))
+}
+
+// Unrecorded returns the usable files of this node that r does not know, as entries of generation 0.
+func Unrecorded(files platform.FS, r Record) (found []Entry) {
+	for _, id := range candidates(files) {
+		if r.Get(id).Generation > 0 {
+			continue
+		}
+		if value, err := id.OnDisk(files); err == nil && id.check(value) == nil {
+			found = append(found, Entry{ID: id, Value: value})
+		}
+	}
+	return found
+}
+
+// ReadFile is like files.ReadFile, but returns what the record has for the key and for a fence file. The error wraps
+// ErrLost, and not fs.ErrNotExist, if the node should have the file and has no intact copy.
+func ReadFile(files platform.FS, name string) ([]byte, error) {
+	for _, id := range []ID{{Key, name}, {File, name}} {
+		if id.Valid() {
+			return read(files, id)
+		}
+	}
+	return files.ReadFile(name)
+}
+
+func read(files platform.FS, id ID) ([]byte, error) {
+	r, _ := Load(files) // Without a record, the file is all that is known.
+	e := r.Get(id)
+	switch {
+	case e.Generation == 0:
+		return id.OnDisk(files)
+	case e.Removed:
+		return nil, &fs.PathError{Op: "open", Path: id.Path(), Err: fs.ErrNotExist}
+	case e.Lost():
+		return nil, fmt.Errorf("%v %w; %s", id, ErrLost, id.Remedy())
+	}
+	return e.Value, nil
+}
