@@ -219,8 +219,8 @@ func (s Store) writeFiles(before, r secrets.Record) (repairs []string, failure e
 		}
 		old, aside := before.Get(e.ID), fmt.Sprintf("%s/.rejected.%s.%s", secrets.Dir, e.Kind, path.Base(e.Name))
 		found, _ := e.OnDisk(s.Env.FS) // There may be nothing to keep.
-		outvoted := old.Generation == 0 && e.Adopted && found != nil
-		if old.Sum != e.Sum && !outvoted {
+		unrecorded := old.Generation == 0 && found != nil && e.Exists() && e.Kind != secrets.Key
+		if old.Sum != e.Sum && !unrecorded { // This is a change, and no repair.
 			failure = cmp.Or(failure, s.write(e.Path(), e.Value, e.Mode()), s.write(aside, nil, 0))
 			continue
 		}
