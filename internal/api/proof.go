@@ -132,16 +132,5 @@ type ProofRequest struct {
 	Wait bool `json:"wait"`
 }
 
-// DeviceProof says whether a fence device answered for a node. Method and Device are
-// names in cluster.conf; Detail is the answer, or what went wrong.
-type DeviceProof struct {
-	Time   time.Time `json:"time"`
-	Node   string    `json:"node"`
-	Method string    `json:"method"`
-	Device string    `json:"device"`
-	OK     bool      `json:"ok"`
-	Detail string    `json:"detail"`
-}
-
 // ProofMaxAge is how long a proof that worked counts. Our choice: proofs are repeated daily, and one may be missed.
 const ProofMaxAge = 48 * time.Hour

@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/clustertrust"
 	"github.com/haobox/haobox/internal/admin/invitation"
 	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/admin/setup"
@@ -117,9 +118,9 @@ func (v visit) node(host int) *watched {
 	v.check(err)
 	_, err = n.Authenticate(v.ctx, v.password)
 	v.check(err)
-	first, err := n.Status(v.ctx)
+	first, err := observe.Watch.Call(v.ctx, n, observe.WatchQuery{})
 	v.check(err)
-	n.status.Store(first)
+	n.status.Store(first.Status)
 	go n.Watch(v.Context(), n.status.Store)
 	return n
 }
@@ -137,13 +138,13 @@ func (n *watched) good() bool { return n.status.Load().Level == api.LevelGood }
 func (v visit) crash() {
 	n := v.node(11)
 	v.until("SHOP3 is back", func() bool {
-		ops, _ := n.FenceHistory(v.ctx)
+		ops, _ := observe.FenceHistory.Call(v.ctx, n, rpc.None{})
 		return len(ops) > 0 && n.good() && n.runs("payments", "SHOP3")()
 	})
-	plan, err := n.Plan(v.ctx, "kill SHOP2")
+	plan, err := operate.GetPlan.Call(v.ctx, n, api.PlanRequest{Event: "kill SHOP2"})
 	v.check(err)
-	if m := plan.Moves; len(m) != 2 || m[0].Service != "database" || m[0].From != "SHOP2" || m[0].To != "SHOP3" ||
-		m[0].Why == "" {
+	if m := plan.After; len(m) != 2 || m[0].Name != "service:database" || plan.Before[0].OwnerName != "SHOP2" ||
+		m[0].OwnerName != "SHOP3" || len(plan.Decisions) == 0 {
 		v.Errorf("the plan: %+v", plan)
 	}
 	answer, err := http.PostForm(v.room, url.Values{"SHOP2": {"Crash"}})
@@ -154,7 +155,7 @@ func (v visit) crash() {
 	var story strings.Builder
 	defer func() { v.Log(story.String()) }()
 	v.until("the timeline has the crash", func() bool {
-		events, err := n.Timeline(v.ctx)
+		events, err := observe.Timeline.Call(v.ctx, n, rpc.None{})
 		v.check(err)
 		story.Reset()
 		for _, e := range events {
@@ -162,7 +163,8 @@ func (v visit) crash() {
 		}
 		return want.MatchString(story.String())
 	})
-	if why, err := n.Why(v.ctx, "database"); err != nil || len(why.Decisions) == 0 {
+	why, err := operate.GetWhy.Call(v.ctx, n, operate.WhyQuery{Subject: "database"})
+	if err != nil || len(why.Service.Decisions) == 0 {
 		v.Errorf("why: %+v, %v", why, err)
 	}
 	log, err := n.Log(v.ctx, time.Hour, "")
@@ -189,21 +191,22 @@ func (v visit) maintenance() {
 	call(v, n, service.Start, service.Placement{Request: reports, Node: "BILLING2"})
 	v.until("the service has moved", n.runs("reports", "BILLING2"))
 	call(v, n, operate.CheckFencing, operate.FenceCheck{})
-	if proofs, err := n.FenceProofs(v.ctx); len(proofs) != 2 || !proofs[1].OK || proofs[1].Node != "BILLING2" ||
-		proofs[1].Device != "ZVMPOWER" {
+	fences, err := operate.GetFences.Call(v.ctx, n, rpc.None{})
+	if proofs := fences.Devices; len(proofs) != 2 || proofs[1].State != operate.FenceProven ||
+		proofs[1].Node != "BILLING2" || proofs[1].Device != "ZVMPOWER" {
 		v.Errorf("the proofs: %+v, %v", proofs, err)
 	}
-	agent, err := n.FenceAgent(v.ctx, "fence_zvmip")
+	agent, err := observe.FenceAgent.Call(v.ctx, n, observe.AgentName{Agent: "fence_zvmip"})
 	v.check(err)
 	if !slices.ContainsFunc(agent.Params, func(p edit.Param) bool {
 		return p.Name == "ipport" && p.Default == "44444"
 	}) {
 		v.Errorf("the agent: %+v", agent)
 	}
-	if _, err := n.FenceAgent(v.ctx, "/usr/sbin/fence_zvmip"); err == nil {
+	if _, err := observe.FenceAgent.Call(v.ctx, n, observe.AgentName{Agent: "/usr/sbin/fence_zvmip"}); err == nil {
 		v.Error("ricci ran a program that the client named by its path")
 	}
-	if findings, err := n.Doctor(v.ctx); len(findings) == 0 {
+	if findings, err := observe.Doctor.Call(v.ctx, n, rpc.None{}); len(findings) == 0 {
 		v.Errorf("doctor found nothing: %v", err)
 	}
 }
@@ -269,7 +272,7 @@ func (v visit) create() {
 		clustertrust.WipeRequest{Cluster: "ZCLUSTER", Node: "CNODE2", Keep: two.ID()})
 	v.check(err)
 	v.until("CNODE2 has left cleanly", func() bool {
-		events, _ := one.Timeline(v.ctx)
+		events, _ := observe.Timeline.Call(v.ctx, one, rpc.None{})
 		return slices.ContainsFunc(events, func(e status.Mark) bool {
 			return e.Kind == status.Left && e.Node == "CNODE2"
 		})

@@ -128,8 +128,8 @@ func multiplying() (*xmldoc.Document, map[string]string) {
 		operate.GetHistory.Name:   `[` + times(3000, `{"version":#},`) + `{"command":"` + long + `"}]`,
 		observe.Doctor.Name:       "[" + times(3000, `{"text":"#"},`) + "{}]",
 		observe.FenceHistory.Name: "[" + times(3000, "{},") + "{}]",
-		operate.GetProofs.Name: `[` + times(maxNodes, `{"name":"n#"},`) +
-			`{"name":"n0","proof":{"answers":[{"device":"d","outcome":"failed","detail":"` + long + `"}]}}]`,
+		operate.GetFences.Name: `{"devices":[` + times(maxNodes, `{"node":"n#"},`) +
+			`{"node":"n0","device":"d","state":"failed","detail":"` + long + `"}]}`,
 		observe.FenceAgent.Name: `{"params":[` + times(5000, "{},") + "{}]}",
 		observe.ResourceAgents.Name: `{"x":"<resource-agent name='x'><parameters>` + parameters +
 			`</parameters></resource-agent>"}`,

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -321,6 +322,15 @@ func ask[T any](
 	ctx, cancel := context.WithTimeout(r.Context(), askLimit)
 	defer cancel()
 	return question(p.client, ctx)
+}
+
+// askContact is ask for an operation, and for the node with the best view. The answer has only what the user may see.
+func askContact[In, Out any](r *clusterScope, op rpc.Operation[In, Out], in In) (Out, error) {
+	out, err := ask(r, r.state.contact, func(c *client.Client, ctx context.Context) (Out, error) {
+		return client.Ask(ctx, c, op, in)
+	})
+	r.withhold(&out)
+	return out, err
 }
 
 func (p *peer) reachable() error {

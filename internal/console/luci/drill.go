@@ -62,7 +62,7 @@ func (r maintenancePages) drillsPage() error {
 			cell{Text: r.ago(x.Time), Note: x.By}, more)
 	}
 	p.Cards = []*card{results}
-	if d, err := query(r.scope, nil, drill.Last, rpc.None{}); err == nil { // The results do not depend on it.
+	if d, err := query(r.scope, drill.Last, rpc.None{}); err == nil { // The results do not depend on it.
 		p.Cards = []*card{results, r.drillCard(d)}
 		if !d.Done {
 			slices.Reverse(p.Cards)
@@ -150,7 +150,7 @@ func (r maintenancePages) drillPage() error {
 	}
 	if err == nil && q.Node == "" { // The user has to type the name of the victim, and no other node is fenced.
 		var plan api.Drill
-		plan, err = query(r.scope, nil, drill.Plan, q)
+		plan, err = query(r.scope, drill.Plan, q)
 		q.Node = plan.Victim
 	}
 	if err != nil {

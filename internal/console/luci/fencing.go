@@ -2,15 +2,13 @@ package luci
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/edit"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/phrase"
@@ -107,11 +105,9 @@ func (r nodePages) fenceFields(agent string, e *xmldoc.Element) []field {
 		}
 		fields[i].Required = f.Required && e.Parent == nil // an old one may get it from elsewhere
 	}
-	meta, err := ask(r, r.scope.state.contact, func(c *client.Client, ctx context.Context) (*edit.Agent, error) {
-		return c.FenceAgent(ctx, agent)
-	})
-	if err != nil { // an older node: offer what nearly all agents have
-		meta = &edit.Agent{
+	meta, err := askContact(r.scope, observe.FenceAgent, observe.AgentName{Agent: agent})
+	if err != nil { // offer what nearly all agents have
+		meta = edit.Agent{
 			Params: []edit.Param{{Name: "ipaddr"}, {Name: "ipport"}, {Name: "login"}, {Name: "passwd"},
 				{Name: "passwd_script"}, {Name: "port"}, {Name: "action"}, {Name: "delay"}},
 		}
@@ -141,7 +137,7 @@ func (r nodePages) addDeviceDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	agent := r.dialogs.chosen()
 	if agent == "" {
 		types := fenceTypes
-		if names, err := ask(r, r.scope.state.contact, (*client.Client).FenceAgentNames); err == nil {
+		if names, err := askContact(r.scope, observe.FenceAgents, none{}); err == nil {
 			types = ownFenceTypes()
 			for _, name := range names {
 				if labelOf(types, name) == "" {
@@ -258,26 +254,28 @@ func (r nodePages) methodsCard(node *xmldoc.Element) *card {
 	return c
 }
 
-// proofs returns what the fence devices have answered. All members know the same.
-func (r *clusterScope) proofs() []api.DeviceProof {
-	proofs, _ := ask(r, r.state.contact, (*client.Client).FenceProofs) // a node that does not answer proves nothing
-	return proofs
+// proofs returns those rows of "haobox fence list" that have an answer which counts. All members know the same.
+func (r *clusterScope) proofs() []operate.FenceRow {
+	all, _ := askContact(r, operate.GetFences, none{}) // a node that does not answer proves nothing
+	return slices.DeleteFunc(all.Devices, func(row operate.FenceRow) bool {
+		return row.State != operate.FenceProven && row.State != operate.FenceFailed
+	})
 }
 
 // proofCell is good only if the device has been proven for each of the nodes.
-func (r nodePages) proofCell(proofs []api.DeviceProof, device string, nodes ...string) cell {
+func (r nodePages) proofCell(proofs []operate.FenceRow, device string, nodes ...string) cell {
 	c, open := cell{Level: idle, Text: "Not used"}, slices.Clone(nodes)
 	for _, p := range proofs {
 		if p.Device != device || !slices.Contains(nodes, p.Node) {
 			continue
 		}
-		if !p.OK {
+		if p.State == operate.FenceFailed {
 			return cell{
-				Level: bad, Text: "Failed " + r.ago(p.Time),
+				Level: bad, Text: "Failed " + r.ago(p.CheckedAt),
 				Note: r.chargePage(p.Node + ": " + r.scope.redact(p.Detail)),
 			}
 		}
-		c = cell{Level: good, Text: "Worked " + r.ago(p.Time)}
+		c = cell{Level: good, Text: "Worked " + r.ago(p.CheckedAt)}
 		open = slices.DeleteFunc(open, func(n string) bool { return n == p.Node })
 	}
 	if len(open) > 0 {
@@ -304,7 +302,7 @@ func (r nodePages) fencesPage() error {
 }
 
 func (r nodePages) fenceHistory() *card {
-	ops, err := ask(r, r.scope.state.contact, (*client.Client).FenceHistory)
+	ops, err := askContact(r.scope, observe.FenceHistory, none{})
 	if err != nil {
 		return &card{Title: "Fence History", Notices: []notice{{unknown, sentence(err)}}}
 	}

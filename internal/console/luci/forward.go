@@ -81,11 +81,12 @@ func (r *clusterScope) withhold(answer any) {
 	}
 }
 
-// query calls an operation that changes nothing, for a page that the user may see. on may be nil.
-func query[In, Out any](r *clusterScope, on *peer, op rpc.Operation[In, Out], in In) (Out, error) {
+// query calls an operation that changes nothing, for a page that the user may see. Unlike askContact, it has
+// the whole limit of the operation, and tries further nodes.
+func query[In, Out any](r *clusterScope, op rpc.Operation[In, Out], in In) (Out, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(op.Limit, askLimit))
 	defer cancel()
-	out, err := op.Run(ctx, r.c.endpoint(rpc.Spec(op), on, in), in, rpc.Dialog{User: r.user.Name})
+	out, err := op.Run(ctx, r.c.endpoint(rpc.Spec(op), nil, in), in, rpc.Dialog{User: r.user.Name})
 	r.withhold(&out)
 	return out, err
 }

@@ -166,7 +166,7 @@ func distinguish(all []button) []button {
 }
 
 func (r clusterAnswers) listIncidents(none) ([]health.Incident, error) {
-	page, err := query(r.scope, nil, operate.GetHealth, operate.HealthQuery{})
+	page, err := query(r.scope, operate.GetHealth, operate.HealthQuery{})
 	if err != nil {
 		return nil, err
 	}

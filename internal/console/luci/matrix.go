@@ -10,7 +10,6 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
@@ -97,7 +96,7 @@ func (r overviewPages) matrix() *explain.Matrix {
 }
 
 // matrixView returns one page of the matrix. moves are those of a what-if.
-func (r overviewPages) matrixView(p *page, moves map[string]client.Move) *matrixView {
+func (r overviewPages) matrixView(p *page, moves map[string]plannedMove) *matrixView {
 	m := r.matrix()
 	form := r.FormValue("form")
 	if form != "roomy" && form != "compact" {
@@ -195,7 +194,7 @@ func (r overviewPages) matchingRows(m *explain.Matrix) []explain.Row {
 }
 
 // sortRows sorts as the user has chosen. By urgency, a service that only starts or stops keeps its place.
-func (r overviewPages) sortRows(m *explain.Matrix, rows []explain.Row, moves map[string]client.Move) {
+func (r overviewPages) sortRows(m *explain.Matrix, rows []explain.Row, moves map[string]plannedMove) {
 	rank, order := make(map[string]int, len(rows)), r.FormValue("sort")
 	for _, row := range rows {
 		_, moving := moves[row.Name]
@@ -236,7 +235,7 @@ func ordinal(n int) string {
 	return strconv.Itoa(n) + []string{"th", "st", "nd", "rd"}[n%10]
 }
 
-func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[string]client.Move) matrixRow {
+func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[string]plannedMove) matrixRow {
 	v, state, move := r.scope.state.services[row.Name], r.scope.state.serviceState(row.Name), moves[row.Name]
 	out := matrixRow{
 		ID: elementID(row.Name), Name: row.Name, Href: r.whatIf("fail", row.Name, ""),

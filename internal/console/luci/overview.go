@@ -2,13 +2,14 @@ package luci
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/phrase"
@@ -166,7 +167,7 @@ var buttonVerbs = map[string]string{
 }
 
 // whatIfCard answers the question in the address; it is nil without one.
-func (r overviewPages) whatIfCard() (*card, map[string]client.Move) {
+func (r overviewPages) whatIfCard() (*card, map[string]plannedMove) {
 	verb, service, node := r.FormValue("if"), r.FormValue("service"), r.FormValue("node")
 	if labelOf(questions, verb) == "" {
 		return nil, nil
@@ -228,12 +229,38 @@ func (s *snapshot) planWarnings(event string) (out []notice) {
 	return out
 }
 
+// plannedMove is a service that would change. From and To are nodes, "" for none; State is the one it would end in.
+type plannedMove struct{ Service, From, To, State, Why string }
+
+func movesOf(p api.Plan) (moves []plannedMove) {
+	owner := func(g api.Service) string {
+		if g.Owner == 0 {
+			return ""
+		}
+		return g.OwnerName
+	}
+	from, why := map[string]string{}, map[string]string{}
+	for _, g := range p.Before {
+		from[g.Name] = owner(g)
+	}
+	for _, d := range p.Decisions {
+		// The choice of a node says more than the start that follows it.
+		if why[d.Service] == "" || len(d.Candidates) > 0 {
+			why[d.Service] = status.Reason(d)
+		}
+	}
+	for _, g := range p.After {
+		moves = append(moves, plannedMove{
+			Service: status.Short(g.Name), From: from[g.Name], To: owner(g), State: g.State.String(), Why: why[g.Name],
+		})
+	}
+	return moves
+}
+
 // planCard asks rgmanager what it would do. The moves are by service.
-func (r buttonMaker) planCard(title, event string) (*card, map[string]client.Move) {
-	c, moves := &card{Title: title, Help: "Nothing has been changed."}, map[string]client.Move{}
-	plan, err := ask(r, r.scope.state.contact, func(c *client.Client, ctx context.Context) (*client.Plan, error) {
-		return c.Plan(ctx, event)
-	})
+func (r buttonMaker) planCard(title, event string) (*card, map[string]plannedMove) {
+	c, moves := &card{Title: title, Help: "Nothing has been changed."}, map[string]plannedMove{}
+	plan, err := askContact(r.scope, operate.GetPlan, api.PlanRequest{Event: event})
 	if err != nil {
 		c.Notices = []notice{{unknown, sentence(err)}}
 		return c, nil
@@ -242,13 +269,13 @@ func (r buttonMaker) planCard(title, event string) (*card, map[string]client.Mov
 	if plan.Assumed != "" {
 		c.Help += " Assumed: " + strings.TrimSuffix(plan.Assumed, ".") + "."
 	}
-	if len(plan.Moves) == 0 {
+	if len(plan.After) == 0 {
 		c.Notices = append(c.Notices, notice{idle, strings.TrimSpace("No service would move. " + plan.Result)})
 		return c, nil
 	}
 	const most = 10 // the matrix shows them all
 	c.Head = []string{"Service", "From", "To", "Why"}
-	for _, m := range plan.Moves {
+	for _, m := range movesOf(plan) {
 		to := cell{Text: m.To}
 		moves[m.Service] = m
 		if m.To == "" && groupOf(r.scope.state.conf, m.Service) != m.Service {

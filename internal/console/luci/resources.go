@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -246,8 +246,8 @@ func (r servicePages) addResourceDialog(root, parent *xmldoc.Element) (*dialog, 
 // fillInDefaults enters the paths that a node's distribution has in place of those of the metadata. They go into
 // cluster.conf, so the review shows what the agent will use.
 func (r servicePages) fillInDefaults(kind string, s *section) {
-	// An older node leaves the form as it is.
-	found, _ := ask(r, r.scope.state.contact, (*client.Client).ResourceDefaults)
+	// A node that does not answer leaves the form as it is.
+	found, _ := askContact(r.scope, observe.ResourceDefaults, none{})
 	for attr, value := range found.Values[kind] {
 		s.get(attr).Value = value
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -201,7 +200,7 @@ func (r servicePages) promoteAction() error {
 
 func (r servicePages) knownDataCard(name string) *card {
 	c := &card{Title: "What Is Known"}
-	st, err := query(r.scope, nil, operate.GetStatus, none{})
+	st, err := query(r.scope, operate.GetStatus, none{})
 	if err != nil {
 		c.Notices = []notice{{unknown, sentence(err)}}
 	} else if s := cmp.Or(st, new(api.Status)).Service("service:" + name); s != nil && s.Replication != nil {
@@ -288,7 +287,7 @@ func (r nodePages) attributeDialog(_, at *xmldoc.Element) (*dialog, error) {
 }
 
 // fillCopyCell shows the copy of a service group in a cell of the matrix.
-func (r overviewPages) fillCopyCell(c *matrixCell, x health.Copy, moves map[string]client.Move, href string) {
+func (r overviewPages) fillCopyCell(c *matrixCell, x health.Copy, moves map[string]plannedMove, href string) {
 	state := r.scope.state.copyState(x)
 	switch move, moving := moves[x.Name]; {
 	case moving && move.To == "":

@@ -36,6 +36,8 @@ func blab(r rpc.Request) *rpc.Reply {
 	results := map[string]any{
 		observe.Doctor.Name:   []map[string]string{{"verdict": "problem", "text": said, "fix": said}},
 		observe.Timeline.Name: []status.Mark{{Text: said, Why: said}},
+		operate.GetFences.Name: operate.FenceList{Devices: []operate.FenceRow{
+			{Node: "n1", Device: "zvm", State: operate.FenceFailed, Detail: said}}},
 		operate.GetProofs.Name: []api.ProofStatus{{Name: "n1", Proof: &api.Proof{
 			Answers: []api.DeviceAnswer{{Device: "zvm", Outcome: api.OutcomeFailed, Detail: said}}}}},
 		observe.FenceHistory.Name: []map[string]string{{"detail": said}},

@@ -2,16 +2,16 @@ package luci
 
 import (
 	"cmp"
-	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -214,15 +214,15 @@ func (r servicePages) controlCard(name string) *card {
 
 func (r servicePages) whyCard(name string) *card {
 	c := &card{Title: "Why"}
-	why, err := ask(r, r.scope.state.contact, func(c *client.Client, ctx context.Context) (*api.Why, error) {
-		return c.Why(ctx, name)
-	})
+	why, err := askContact(r.scope, operate.GetWhy, operate.WhyQuery{Subject: name})
+	if err == nil && why.Service == nil {
+		err = fmt.Errorf("rgmanager knows no service %s", name)
+	}
 	if err != nil {
 		c.Notices = []notice{{unknown, sentence(err)}}
 		return c
 	}
-	r.scope.withhold(why)
-	for text := range strings.Lines(why.Text(time.Local)) {
+	for text := range strings.Lines(why.Service.Text(time.Local)) {
 		c.Lines = append(c.Lines, line{Text: r.chargePage(r.scope.redact(strings.TrimRight(text, "\n")))})
 	}
 	return c

@@ -8,13 +8,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/admin/status"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 )
 
 // marks returns the cluster's events without its secrets, oldest first. They come from the histories of the nodes.
 func (r *clusterScope) marks() ([]status.Mark, error) {
-	marks, err := ask(r, r.state.contact, (*client.Client).Timeline)
+	marks, err := askContact(r, observe.Timeline, none{})
+	marks = status.Newest(marks)
 	for i, e := range marks {
 		marks[i].Text, marks[i].Why = r.redact(e.Text), r.redact(e.Why)
 	}

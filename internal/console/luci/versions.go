@@ -13,7 +13,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -100,9 +99,7 @@ func (p *peer) config(ctx context.Context, version int) (*xmldoc.Document, error
 
 // history returns the versions that have been active, the newest first.
 func (r *clusterScope) history() ([]api.Revision, error) {
-	return ask(r, r.state.contact, func(c *client.Client, ctx context.Context) ([]api.Revision, error) {
-		return operate.GetHistory.Call(ctx, c, none{})
-	})
+	return askContact(r, operate.GetHistory, none{})
 }
 
 // revision returns a version of the history. If the node lacks the one that pages show, it returns that.

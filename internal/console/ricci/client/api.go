@@ -53,8 +53,8 @@ func (b budget) fitReply(reply rpc.Reply) (rpc.Reply, error) {
 	return reply, nil
 }
 
-// question calls an operation that changes nothing, when one of the slots for questions is free.
-func question[In, Out any](ctx context.Context, c *Client, op rpc.Operation[In, Out], in In) (Out, error) {
+// Ask calls an operation that changes nothing, when one of the slots for questions is free.
+func Ask[In, Out any](ctx context.Context, c *Client, op rpc.Operation[In, Out], in In) (Out, error) {
 	c.once.Do(c.makeSlots)
 	out, err := inSlot(ctx, c, c.questions, askLimit, func(ctx context.Context) (Out, error) {
 		return op.Call(ctx, c, in)

@@ -1,13 +1,13 @@
 // Package client is the one client of ricci. All its connections are made in connection.go. It has two ways to
 // find out who answers, before anything secret is sent:
 //
-//   - A Client is for a console. It has pinned the certificate of one node, and has a typed method for each question.
+//   - A Client is for a console. It has pinned the certificate of one node, and is an endpoint of its API.
 //   - A Dialer is for a command that a person runs. It goes by the cluster's key, by ~/.ccs/known_hosts, or asks.
 //
 // A console uses it like this:
 //
 //	c := &client.Client{Address: "cnode1:11111", Certificate: &own, Fingerprint: pinned, Dial: dial, Clock: clock}
-//	err := c.Watch(ctx, func(s *client.Status) { show(s) })
+//	err := c.Watch(ctx, func(s *status.Status) { show(s) })
 //	result, err := service.Stop.Call(ctx, c, service.Request{Service: "web"})
 //
 // Everything that a node answers is untrusted text. Service names have no
@@ -128,18 +128,6 @@ func (c *Client) open(ctx context.Context, pinned bool) (*connection, error) {
 	return conn, nil
 }
 
-// exchange sends a request in the name of the client's cluster, and of the user in ctx.
-func (c *Client) exchange(
-	ctx context.Context, conn *connection, limit time.Duration, r ricci.Request,
-) (*ricci.Answer, error) {
-	r.Cluster, r.User = cmp.Or(c.Cluster, conn.hello.Cluster), userOf(ctx)
-	a, err := conn.do(ctx, limit, maxAnswer, &r)
-	if a != nil && a.Batch != nil {
-		shortenReasons(a.Batch)
-	}
-	return a, explain(ctx, err)
-}
-
 func (c *Client) sameCluster(name string) error {
 	if c.Cluster != "" && name != "" && name != c.Cluster {
 		return ErrOtherCluster
@@ -184,11 +172,6 @@ func (c *Client) Authenticate(ctx context.Context, password string) (ricci.Hello
 	return a.Hello, c.withAddress(c.sameCluster(a.Cluster))
 }
 
-// Do sends one request on a new connection.
-func (c *Client) Do(ctx context.Context, r *ricci.Request) (*ricci.Answer, error) {
-	return c.do(ctx, runLimit, r)
-}
-
 func (c *Client) makeSlots() {
 	c.viewing = make(chan struct{}, maxCalls)
 	c.questions, c.calls = make(chan struct{}, maxCalls), make(chan struct{}, maxCalls)
@@ -212,12 +195,22 @@ func (c *Client) takeSlot(ctx context.Context, slots chan struct{}) (release fun
 	}
 }
 
-// queue sends a request of ricci's XML when a slot is free.
+// queue sends a request of ricci's XML when a slot is free, in the name of the client's cluster and the user in ctx.
 func (c *Client) queue(
 	ctx context.Context, slots chan struct{}, limit time.Duration, r *ricci.Request,
 ) (*ricci.Answer, error) {
 	return inSlot(ctx, c, slots, limit, func(ctx context.Context) (*ricci.Answer, error) {
-		return c.send(ctx, limit, r)
+		conn, err := c.open(ctx, true)
+		if err != nil {
+			return nil, c.withAddress(err)
+		}
+		defer conn.close()
+		r.Cluster, r.User = cmp.Or(c.Cluster, conn.hello.Cluster), userOf(ctx)
+		a, err := conn.do(ctx, limit, maxAnswer, r)
+		if a != nil && a.Batch != nil {
+			shortenReasons(a.Batch)
+		}
+		return a, c.withAddress(explain(ctx, err))
 	})
 }
 
@@ -250,16 +243,6 @@ func inSlot[T any](
 	case <-ctx.Done():
 		return none, c.withAddress(waitError(ctx))
 	}
-}
-
-func (c *Client) send(ctx context.Context, limit time.Duration, r *ricci.Request) (*ricci.Answer, error) {
-	conn, err := c.open(ctx, true)
-	if err != nil {
-		return nil, c.withAddress(err)
-	}
-	defer conn.close()
-	a, err := c.exchange(ctx, conn, limit, *r)
-	return a, c.withAddress(err)
 }
 
 // ask calls a function that changes nothing.

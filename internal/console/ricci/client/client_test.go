@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/observe"
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -65,6 +67,17 @@ func TestClient_SendsNoPasswordToStrangers(t *testing.T) {
 	}
 }
 
+// watchOnce returns nil if Watch accepts the node's first status.
+func watchOnce(t *testing.T, c *Client) error {
+	ctx, done := context.WithCancel(t.Context())
+	defer done()
+	err := c.Watch(ctx, func(*status.Status) { done() })
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
 func TestClient_HostileNode(t *testing.T) {
 	t.Parallel()
 	for want, text := range map[string]string{
@@ -74,7 +87,7 @@ func TestClient_HostileNode(t *testing.T) {
 		"another cluster":  `{"cluster":"y"}`,
 	} {
 		c := scripted(t, nil, hasStatus(text))
-		if _, err := c.Status(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+		if err := watchOnce(t, c); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
@@ -92,7 +105,7 @@ func TestClient_AbandonedQuestions(t *testing.T) {
 	for range maxCalls {
 		ctx, cancel := context.WithCancel(AsViewer(t.Context()))
 		giveUp <- cancel
-		if _, err := c.Doctor(ctx); !errors.Is(err, context.Canceled) {
+		if _, err := Ask(ctx, c, observe.Doctor, rpc.None{}); !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
 		}
 	}
@@ -104,7 +117,7 @@ func TestClient_AbandonedQuestions(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(AsViewer(t.Context()), 100*time.Millisecond)
 	defer cancel()
-	if _, err := c.Doctor(ctx); !strings.Contains(fmt.Sprint(err), "earlier requests") {
+	if _, err := Ask(ctx, c, observe.Doctor, rpc.None{}); !strings.Contains(fmt.Sprint(err), "earlier requests") {
 		t.Errorf("one more question: %v", err)
 	}
 }

@@ -71,6 +71,7 @@ var budgets = map[string]budget{
 	observe.Timeline.Name:       {1 << 20, 0, true},
 	operate.GetWhy.Name:         {1 << 20, 0, true},
 	observe.FenceHistory.Name:   {1 << 20, 0, true},
+	operate.GetFences.Name:      {1 << 20, 0, true},
 	operate.GetProofs.Name:      {1 << 20, 0, true},
 	operate.GetHistory.Name:     {1 << 20, 0, true},
 	observe.FenceAgent.Name:     {256 << 10, 0, true},

@@ -51,7 +51,7 @@ func TestClient_TooLarge(t *testing.T) {
 		return returns(ricci.XML("cluster.conf", e))
 	}
 	config := func(c *Client) error { _, err := c.Config(t.Context()); return err }
-	status := func(c *Client) error { _, err := c.Status(t.Context()); return err }
+	status := func(c *Client) error { return watchOnce(t, c) }
 	for name, tc := range map[string]struct {
 		answer ricci.Module
 		ask    func(*Client) error
@@ -89,7 +89,7 @@ func TestClient_ShortErrors(t *testing.T) {
 		"in JSON":   scripted(t, nil, hasStatus(`{"ring":1`+strings.Repeat("0", len(long))+"}")),
 		"a refusal": scripted(t, nil, func(rpc.Request) *rpc.Reply { return new(rpc.Refuse(errors.New(long))) }),
 	} {
-		_, err := c.Status(t.Context())
+		err := watchOnce(t, c)
 		if errors.Is(err, ErrUnsupported) { // It only speaks XML.
 			_, err = c.Daemons(t.Context())
 		}

@@ -37,7 +37,7 @@ func TestClient_OlderNode(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := c.Status(t.Context()); !errors.Is(err, ErrUnsupported) {
+	if err := watchOnce(t, c); !errors.Is(err, ErrUnsupported) {
 		t.Errorf("status: %v", err)
 	}
 	if rules, err := c.Rules(t.Context()); rules.Find("ip") == nil {

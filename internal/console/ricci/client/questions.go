@@ -3,17 +3,11 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/status"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/fold"
@@ -24,7 +18,7 @@ import (
 // Config returns the node's cluster.conf, or nil if it has none.
 func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
 	vars, err := c.call(ctx, askLimit, ricci.Run("cluster", "get_cluster.conf")) // an edit waits for this
-	if hasNoConfig(err) {
+	if hasCode(err, ricci.CodeNoConfig) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
@@ -43,9 +37,6 @@ func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
 	return parseConfig("cluster.conf", e)
 }
 
-// hasNoConfig reports whether err is the answer of a node without a cluster.conf.
-func hasNoConfig(err error) bool { return hasCode(err, ricci.CodeNoConfig) }
-
 // hasCode reports whether err is the failure of a function with that code.
 func hasCode(err error, code ricci.ErrorCode) bool {
 	failed, ok := errors.AsType[*ricci.FunctionError](err)
@@ -55,96 +46,6 @@ func hasCode(err error, code ricci.ErrorCode) bool {
 // parseConfig reads the cluster.conf of an answer as a file with this name, so that its elements have line numbers.
 func parseConfig(name string, root *xmldoc.Element) (*xmldoc.Document, error) {
 	return config.Parse(name, xmldoc.New("", root.Clone()).Bytes())
-}
-
-// Timeline returns the latest events, oldest first.
-func (c *Client) Timeline(ctx context.Context) (events []status.Mark, err error) {
-	events, err = question(ctx, c, observe.Timeline, rpc.None{})
-	return status.Newest(events), err
-}
-
-// Why returns the decisions that brought a service where it is.
-func (c *Client) Why(ctx context.Context, service string) (*api.Why, error) {
-	e, err := operate.GetWhy.Call(ctx, c, operate.WhyQuery{Subject: service})
-	if err == nil && e.Service == nil {
-		err = fmt.Errorf("rgmanager knows no service %s", service)
-	}
-	return e.Service, err
-}
-
-// Plan is what would happen after an event.
-type Plan struct {
-	// Event repeats the event in words, Assumed names the conditions, and Result is
-	// the answer that a request would get.
-	Event, Assumed, Result string
-	Moves                  []Move
-}
-
-// Move is a service that would change. From and To are nodes, "" for none; State
-// is the one it would end in.
-type Move struct{ Service, From, To, State, Why string }
-
-// Plan asks rgmanager about an event in the words of "haobox plan", such as
-// "kill CNODE1". Nothing is done.
-func (c *Client) Plan(ctx context.Context, event string) (*Plan, error) {
-	p, err := operate.GetPlan.Call(ctx, c, api.PlanRequest{Event: event})
-	if err != nil {
-		return nil, err
-	}
-	owner := func(g api.Service) string {
-		if g.Owner == 0 {
-			return ""
-		}
-		return g.OwnerName
-	}
-	from, why := map[string]string{}, map[string]string{}
-	for _, g := range p.Before {
-		from[g.Name] = owner(g)
-	}
-	for _, d := range p.Decisions {
-		// The choice of a node says more than the start that follows it.
-		if why[d.Service] == "" || len(d.Candidates) > 0 {
-			why[d.Service] = status.Reason(d)
-		}
-	}
-	out := &Plan{Event: p.Event, Assumed: p.Assumed, Result: p.Result}
-	for _, g := range p.After {
-		out.Moves = append(out.Moves,
-			Move{
-				Service: status.Short(g.Name), From: from[g.Name], To: owner(g), State: g.State.String(),
-				Why: why[g.Name],
-			})
-	}
-	return out, nil
-}
-
-// FenceHistory returns the operations of the fence domain, oldest first.
-func (c *Client) FenceHistory(ctx context.Context) (ops []api.FenceOp, err error) {
-	return question(ctx, c, observe.FenceHistory, rpc.None{})
-}
-
-// FenceProofs returns what the devices have answered last, with the configuration that runs now.
-func (c *Client) FenceProofs(ctx context.Context) ([]api.DeviceProof, error) {
-	all, err := operate.GetProofs.Call(ctx, c, struct{}{})
-	return deviceProofs(all), err
-}
-
-// deviceProofs returns those answers of fence devices that count.
-func deviceProofs(all []api.ProofStatus) (proofs []api.DeviceProof) {
-	for _, s := range all {
-		if s.Proof == nil || s.ConfigChanged {
-			continue
-		}
-		for _, a := range s.Proof.Answers {
-			if a.Failed() || a.Outcome == api.OutcomeWorks && !s.Expired && !s.SelfChecked {
-				proofs = append(proofs, api.DeviceProof{
-					Time: s.Proof.Time, Node: s.Name, Method: a.Method, Device: a.Device,
-					OK: !a.Failed(), Detail: a.Detail,
-				})
-			}
-		}
-	}
-	return proofs
 }
 
 // LogLine is a line that a cluster daemon logged.
@@ -194,11 +95,6 @@ func (c *Client) Log(ctx context.Context, age time.Duration, words string) (log 
 	return log, err
 }
 
-// Doctor returns what "haobox doctor" finds on the node.
-func (c *Client) Doctor(ctx context.Context) (findings []doctor.Finding, err error) {
-	return question(ctx, c, observe.Doctor, rpc.None{})
-}
-
 // Daemon is an installed daemon, by the name of its old init script. Enabled means
 // that it starts at boot.
 type Daemon struct {
@@ -219,7 +115,7 @@ func (c *Client) Daemons(ctx context.Context) (all []Daemon, err error) {
 
 // Rules returns our resource types, and those that are installed on the node.
 func (c *Client) Rules(ctx context.Context) (resource.Rules, error) {
-	metadata, err := question(ctx, c, observe.ResourceAgents, rpc.None{})
+	metadata, err := Ask(ctx, c, observe.ResourceAgents, rpc.None{})
 	if err != nil && !errors.Is(err, ErrUnsupported) {
 		return nil, err
 	}
@@ -234,18 +130,4 @@ func (c *Client) Rules(ctx context.Context) (resource.Rules, error) {
 		}
 	}
 	return rules, nil
-}
-
-// FenceAgentNames lists the fence agents that are installed on the node, sorted.
-func (c *Client) FenceAgentNames(ctx context.Context) (names []string, err error) {
-	return question(ctx, c, observe.FenceAgents, rpc.None{})
-}
-
-// FenceAgent returns the parameters of an installed fence agent.
-func (c *Client) FenceAgent(ctx context.Context, name string) (*edit.Agent, error) {
-	a, err := question(ctx, c, observe.FenceAgent, observe.AgentName{Agent: name})
-	if err != nil {
-		return nil, err
-	}
-	return &a, nil
 }

@@ -231,7 +231,7 @@ func (s *Session) call(module, function string, vars ...ricci.Var) (ricci.Vars, 
 // Config returns the cluster.conf of the node, nil if it has none.
 func (s *Session) Config() (*xmldoc.Document, error) {
 	vars, err := s.Call("get_cluster.conf")
-	if hasNoConfig(err) {
+	if hasCode(err, ricci.CodeNoConfig) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err

@@ -29,13 +29,8 @@ func batch(steps []Step, async bool) *ricci.Request {
 
 // Run has the node do the steps in order, and waits. The first failure ends it.
 func (c *Client) Run(ctx context.Context, steps ...Step) error {
-	a, err := c.do(ctx, runLimit, batch(steps, false))
-	if err != nil {
-		return err
-	}
-	var p Progress
-	_, p.Err = results(a.Batch)
-	return p.Err
+	_, err := c.call(ctx, runLimit, batch(steps, false))
+	return err
 }
 
 // Start is Run without the wait. The node continues after a reboot.

@@ -17,17 +17,6 @@ const (
 	watchPause = 50 * time.Millisecond
 )
 
-// Status asks once.
-func (c *Client) Status(ctx context.Context) (s *status.Status, err error) {
-	ctx, done := context.WithCancel(ctx)
-	defer done()
-	err = c.Watch(ctx, func(first *status.Status) { s = first; done() })
-	if s != nil {
-		return s, nil
-	}
-	return nil, err
-}
-
 // Watch calls each with the present status and then with every change, until ctx
 // ends or the connection fails. It never returns nil. A node that says nothing for
 // 15 s has failed.

@@ -6,14 +6,8 @@ import (
 	"io"
 
 	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
-
-// ResourceDefaults returns where the node's distribution keeps the files of servers.
-func (c *Client) ResourceDefaults(ctx context.Context) (d resource.Defaults, err error) {
-	return question(ctx, c, observe.ResourceDefaults, rpc.None{})
-}
 
 // maxReport bounds a support report, in bytes. Ours: a report has up to 8 MiB of each log before it is packed.
 const maxReport = 256 << 20
@@ -30,7 +24,7 @@ func (c *Client) Report(ctx context.Context, open func(size int) io.Writer) erro
 		return c.withAddress(tooLarge(maxReport))
 	}
 	for to, offset := open(size), 0; offset < size; {
-		part, err := question(ctx, c, observe.ReadReport, observe.ReportQuery{ID: made.ID, Offset: offset})
+		part, err := Ask(ctx, c, observe.ReadReport, observe.ReportQuery{ID: made.ID, Offset: offset})
 		if err != nil {
 			return err
 		}
