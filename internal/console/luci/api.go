@@ -16,7 +16,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/haobox/haobox/conf"
 	"github.com/haobox/haobox/internal/admin/nodeapi"
@@ -84,20 +83,8 @@ type apiCall struct {
 	streamed bool
 	// running has the IDs of the jobs that go on after the request.
 	running []string
-
-	mu sync.Mutex
-	// tasks are those that the request has started. Each channel gets its task when that has ended.
-	tasks map[string]<-chan task
-}
-
-// noteTask tells a request to the API of a task that it has started. end gets the task when that has ended.
-func (call *apiCall) noteTask(id string, end <-chan task) {
-	if call == nil {
-		return
-	}
-	call.mu.Lock()
-	defer call.mu.Unlock()
-	call.tasks[id] = end
+	// setups are the jobs for new nodes that the request has started.
+	setups []*job
 }
 
 // withAPI serves the API, and leaves all other addresses to pages.
@@ -110,7 +97,7 @@ func (s *Server) withAPI(pages http.Handler) http.Handler {
 	handle := func(pattern string, routeOf func(apiRequest) route) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, req *http.Request) {
 			r := s.newRequest(w, req).forAPI()
-			r.api = &apiCall{tasks: map[string]<-chan task{}}
+			r.api = new(apiCall)
 			r.handleCall(routeOf(r))
 		})
 	}
@@ -312,14 +299,14 @@ func (r apiRequest) awaitTasks() (err error) {
 	if out.Running != nil {
 		r.status = http.StatusAccepted
 	}
-	for id, end := range r.api.tasks {
+	for _, j := range r.api.setups {
 		select {
-		case t := <-end:
-			if t.Error != "" {
-				err = errors.Join(err, fmt.Errorf("%s: %s", t.Title, t.Error))
+		case <-j.ended:
+			if j.err != nil {
+				err = errors.Join(err, fmt.Errorf("%s: %s", j.task.Title, j.c.forAllUsers(sentence(j.err))))
 			}
 		case <-r.Context().Done():
-			r.status, out.Running = http.StatusAccepted, append(out.Running, id)
+			r.status, out.Running = http.StatusAccepted, append(out.Running, j.id)
 		}
 	}
 	r.api.answer = out

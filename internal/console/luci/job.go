@@ -35,23 +35,24 @@ const (
 )
 
 // startJob runs work, which must not use a request. t needs its Title, its User and at least one of its Steps. The
-// caller then calls either collect or detach.
+// caller then calls either collect or detach, unless work itself calls finishTask.
 func (c *cluster) startJob(t task, work func(context.Context, *job) error) (*job, error) {
 	t.ID, t.Began = rand.Text(), c.s.now()
 	var j *job
+	var refused error
 	err := c.store(func(rec *record) {
-		if len(rec.Tasks) >= maxTasks {
+		refused = rec.addTask(t)
+		if refused != nil {
 			return
 		}
 		j = &job{c: c, id: t.ID, task: t, lines: make(chan string, maxBacklog), ended: make(chan struct{})}
-		rec.addTask(t)
 		c.s.workers.Go(func() {
 			defer close(j.ended)
 			j.err = work(client.WithUser(c.ctx, t.User), j)
 		})
 	})
 	if j == nil {
-		return nil, cmp.Or(err, error(errTooManyTasks))
+		return nil, cmp.Or(err, refused)
 	}
 	c.s.warn("keep a task", err)
 	return j, nil

@@ -5,7 +5,6 @@ package luci
 
 import (
 	"cmp"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -108,8 +107,8 @@ func (r nodeEnrollment) setUp(c *cluster, all []*candidate, o setup) error {
 
 // setUpNode starts the task that makes a machine a member, unless one is running.
 func (r nodeEnrollment) setUpNode(c *cluster, name string, o setup, prepared bool) error {
-	t := task{ID: rand.Text(), Title: fmt.Sprintf("Creating node %s for cluster %s", name, c.name), User: r.user.Name,
-		Began: c.s.now(), Node: name, Setup: &o}
+	t := task{Title: fmt.Sprintf("Creating node %s for cluster %s", name, c.name), User: r.user.Name,
+		Node: name, Setup: &o}
 	for _, s := range o.preparation().Steps() {
 		t.Steps = append(t.Steps, s.Text)
 	}
@@ -117,21 +116,11 @@ func (r nodeEnrollment) setUpNode(c *cluster, name string, o setup, prepared boo
 		t.Step = len(t.Steps)
 	}
 	t.Steps = append(t.Steps, "joining the cluster")
-	var refused error
-	end := make(chan task, 1)
-	err := c.store(func(rec *record) {
-		switch {
-		case slices.ContainsFunc(rec.Tasks, func(old task) bool { return old.isRunningSetup() && old.Node == name }):
-			refused = fmt.Errorf("node %s is already being set up; wait until that task has ended", name)
-		case len(rec.Tasks) >= maxTasks:
-			refused = errTooManyTasks
-		default:
-			rec.addTask(t)
-			r.api.noteTask(t.ID, end)
-			c.s.workers.Go(func() { end <- c.runSetup(t) })
-		}
-	})
-	return cmp.Or(err, refused)
+	j, err := c.startJob(t, runSetup)
+	if err == nil && r.api != nil {
+		r.api.setups = append(r.api.setups, j)
+	}
+	return err
 }
 
 func (t task) unfinished() bool { return t.Setup != nil && t.Error != "" }

@@ -13,7 +13,6 @@ import (
 	"github.com/haobox/haobox/internal/admin/invitation"
 	nodesetup "github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -22,15 +21,11 @@ func (t task) isRunningSetup() bool { return t.Setup != nil && t.Error == "" }
 // isPrepared reports whether a setup has reached its last step, which is not a part of the batch.
 func (t task) isPrepared() bool { return t.Step == len(t.Steps)-1 }
 
-// runSetup does what is left of a setup, also after a restart of luci. It returns the task as it has ended.
-func (c *cluster) runSetup(t task) task {
-	j := &job{c: c, id: t.ID, task: t}
-	err := j.setUp(client.WithUser(c.ctx, t.User))
-	c.finishTask(j.task, err)
-	if err != nil {
-		j.task.Error = c.forAllUsers(sentence(err))
-	}
-	return j.task
+// runSetup does what is left of a setup, also after a restart of luci. A failure stays on the pages.
+func runSetup(ctx context.Context, j *job) error {
+	err := j.setUp(ctx)
+	j.c.finishTask(j.task, err)
+	return err
 }
 
 func (j *job) setUp(ctx context.Context) error {

@@ -7,11 +7,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
 )
 
-// task is what pages show of a job, or of the setup of a node. One that has failed stays on the screen until somebody
-// dismisses it, or tries again.
+// task is what pages show of a job. One that has failed stays on the screen until somebody dismisses it, or tries
+// again.
 type task struct {
 	ID    string    `json:"id"`
 	Title string    `json:"title"`
@@ -51,17 +52,23 @@ const (
 	maxTasks  = 100
 )
 
-// addTask drops the failed setup of a node if t is a new one.
-func (rec *record) addTask(t task) {
-	rec.Tasks = append(slices.DeleteFunc(rec.Tasks, func(old task) bool {
-		return t.Setup != nil && old.unfinished() && old.Node == t.Node
-	}), t)
+// addTask drops the failed setup of a node if t is a new one. It refuses a second one that would run.
+func (rec *record) addTask(t task) error {
+	sameSetup := func(old task) bool { return t.Setup != nil && old.Setup != nil && old.Node == t.Node }
+	switch {
+	case slices.ContainsFunc(rec.Tasks, func(old task) bool { return sameSetup(old) && old.isRunningSetup() }):
+		return fmt.Errorf("node %s is already being set up; wait until that task has ended", t.Node)
+	case len(rec.Tasks) >= maxTasks:
+		return errTooManyTasks
+	}
+	rec.Tasks = append(slices.DeleteFunc(rec.Tasks, sameSetup), t)
+	return nil
 }
 
 // resume takes over a task that an earlier luci has left.
 func (c *cluster) resume(t task) {
 	if t.isRunningSetup() {
-		c.runSetup(t)
+		_ = runSetup(client.WithUser(c.ctx, t.User), &job{c: c, id: t.ID, task: t}) // The task keeps the error.
 	} else if t.Error == "" {
 		c.abandon(t)
 	}
