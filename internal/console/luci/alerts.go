@@ -8,7 +8,6 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -96,15 +95,8 @@ func (r configPages) testAlerts() error {
 	if err := r.record(); err != nil {
 		return err
 	}
-	errs := parallel.Run(len(nodes), func(i int) (err error) {
-		p := r.scope.state.peer(nodes[i])
-		if p == nil {
-			return errNotConnected
-		}
-		err = p.reachable()
-		if err == nil {
-			_, err = operate.TestAlerts.Call(r.Context(), p.client, operate.AlertTest{Name: name})
-		}
+	errs := r.scope.state.onEach(nodes, func(_ int, p *peer) error {
+		_, err := operate.TestAlerts.Call(r.Context(), p.client, operate.AlertTest{Name: name})
 		return err
 	})
 	var delivered []string

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/webapi"
@@ -132,7 +133,7 @@ func (r clusterAnswers) listDaemons(none) (all []webapi.Daemon, err error) {
 }
 
 func diffLines(base, doc *xmldoc.Document) (lines []string) {
-	for _, l := range difference(base, doc) {
+	for _, l := range confchange.Diff(base, doc) {
 		if l.Mark != "" {
 			lines = append(lines, l.Mark+strings.TrimSpace(l.Text))
 		}

@@ -169,7 +169,7 @@ func firstBad(all []notice) error {
 // restoredLines returns the changed lines if an old version comes back, which no command describes.
 func restoredLines(base, doc *xmldoc.Document, changes []change) (lines []string) {
 	if slices.ContainsFunc(changes, func(c change) bool { return c.Restore != "" }) {
-		for _, l := range difference(base, doc) {
+		for _, l := range confchange.Diff(base, doc) {
 			lines = append(lines, l.Mark+strings.TrimSpace(l.Text))
 		}
 	}
@@ -303,7 +303,7 @@ func (r configPages) reviewPage() error {
 	}
 	p.Cards = []*card{{Title: "Checks", Notices: v.findings, Half: true},
 		{Title: "What Will Happen", Notices: v.effects, Half: true},
-		steps, {Title: "Difference in cluster.conf", Lines: difference(v.base, v.doc)}, commands}
+		steps, {Title: "Difference in cluster.conf", Lines: confchange.Diff(v.base, v.doc)}, commands}
 	if len(v.verdict) > 0 {
 		p.Cards = slices.Insert(p.Cards, 2, &card{Title: "In the Running Cluster", Notices: v.verdict})
 	}

@@ -90,9 +90,7 @@ func (s *accountStore) knownBrowser(name, token string) (client, group string) {
 }
 
 func (r signIn) setBrowserCookie(name, token string) {
-	http.SetCookie(r.w,
-		&http.Cookie{Name: browserCookie(name), Value: token, MaxAge: int(browserTokenLifetime.Seconds()),
-			Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
+	r.setCookie(browserCookie(name), token, int(browserTokenLifetime.Seconds()), http.SameSiteStrictMode)
 }
 
 // rememberBrowser follows a login with the right password for name.

@@ -76,12 +76,11 @@ func (r signIn) identify() bool {
 	return true
 }
 
-func (r signIn) setCookie(value string, maxAge int) {
-	http.SetCookie(r.w,
-		&http.Cookie{
-			Name: cookieName, Value: value, MaxAge: maxAge, Path: "/", Secure: true, HttpOnly: true,
-			SameSite: http.SameSiteStrictMode,
-		})
+// setCookie sets a cookie that no script can read, and that only goes over HTTPS.
+func (r signIn) setCookie(name, value string, maxAge int, site http.SameSite) {
+	http.SetCookie(r.w, &http.Cookie{
+		Name: name, Value: value, MaxAge: maxAge, Path: "/", Secure: true, HttpOnly: true, SameSite: site,
+	})
 }
 
 func (r signIn) beginLogin(u *user) {
@@ -94,7 +93,7 @@ func (r signIn) beginLogin(u *user) {
 	delete(r.s.logins, r.loginKey())
 	maps.DeleteFunc(r.s.logins, func(_ [sha256.Size]byte, l *login) bool { return r.s.expired(l) })
 	r.s.logins[sha256.Sum256([]byte(token))] = r.login
-	r.setCookie(token, 0)
+	r.setCookie(cookieName, token, 0, http.SameSiteStrictMode)
 }
 
 func (r signIn) logout() error {
@@ -104,7 +103,7 @@ func (r signIn) logout() error {
 	r.s.mu.Lock()
 	delete(r.s.logins, r.loginKey())
 	r.s.mu.Unlock()
-	r.setCookie("", -1)
+	r.setCookie(cookieName, "", -1, http.SameSiteStrictMode)
 	return r.redirect("/login")
 }
 

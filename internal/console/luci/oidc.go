@@ -133,8 +133,7 @@ type flow struct {
 
 // setFlow sets a cookie that is not strict, because the browser comes back from another site.
 func (r signIn) setFlow(value string, maxAge int) {
-	http.SetCookie(r.w, &http.Cookie{Name: flowCookie, Value: value, MaxAge: maxAge, Path: "/",
-		Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode})
+	r.setCookie(flowCookie, value, maxAge, http.SameSiteLaxMode)
 }
 
 // oidcLink begins a login. It has the host of the way back, which must get the cookie.

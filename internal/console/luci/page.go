@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -110,6 +111,9 @@ type card struct {
 	// Half cards stand side by side where there is room.
 	Half bool
 }
+
+// line is a line of a card, such as one of cluster.conf.
+type line = confchange.Line
 
 // add adds a row. show refuses a table that has more than maxTableRows.
 func (c *card) add(cells ...cell) {

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
@@ -224,6 +225,21 @@ func (s *snapshot) peer(name string) *peer {
 		}
 	}
 	return nil
+}
+
+// onEach calls f for some nodes at the same time, and returns an error or nil for each. A node that is not connected,
+// or is known to be silent, only gets its error.
+func (s *snapshot) onEach(names []string, f func(i int, p *peer) error) []error {
+	return parallel.Run(len(names), func(i int) error {
+		p := s.peer(names[i])
+		if p == nil {
+			return errNotConnected
+		}
+		if err := p.reachable(); err != nil {
+			return err
+		}
+		return f(i, p)
+	})
 }
 
 // source is the answering node with the newest cluster.conf, or nil.

@@ -13,7 +13,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/access"
-	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -217,16 +216,7 @@ func (r configChanges) storeOnNodes(s submission) (api.Change, error) {
 	others := slices.DeleteFunc(nodeNames(s.doc), func(name string) bool {
 		return name == s.node.Name || !slices.Contains(nodeNames(doc), name)
 	})
-	for i, err := range parallel.Run(len(others), func(i int) error {
-		p := r.scope.state.peer(others[i])
-		if p == nil {
-			return errNotConnected
-		}
-		if err := p.reachable(); err != nil {
-			return err
-		}
-		return store(p, 0)
-	}) {
+	for i, err := range r.scope.state.onEach(others, func(_ int, p *peer) error { return store(p, 0) }) {
 		if err != nil {
 			r.action += "; missed by " + others[i]
 			change.Notes = append(change.Notes, fmt.Sprintf("node %s does not have version %d, so start %s first: %v",

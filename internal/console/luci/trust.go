@@ -19,11 +19,7 @@ import (
 func (r nodeEnrollment) trusts() (all []trust.Trust, silent []notice) {
 	names := nodeNames(r.scope.state.conf.Doc)
 	lists := make([][]trust.Trust, len(names))
-	errs := parallel.Run(len(names), func(i int) (err error) {
-		p := r.scope.state.peer(names[i])
-		if p == nil {
-			return errNotConnected
-		}
+	errs := r.scope.state.onEach(names, func(i int, p *peer) (err error) {
 		lists[i], err = ask(r, p, (*client.Client).Trusts)
 		return err
 	})

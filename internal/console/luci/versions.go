@@ -183,7 +183,7 @@ func (r configPages) versionPage() error {
 	if i := slices.IndexFunc(all, func(v api.Revision) bool { return v.Version < n }); i >= 0 {
 		if old, err := r.scope.revision(all[i].Version); err == nil {
 			title := fmt.Sprint("Changes Since Version ", all[i].Version)
-			p.Cards = []*card{{Title: title, Lines: difference(old, doc)}}
+			p.Cards = []*card{{Title: title, Lines: confchange.Diff(old, doc)}}
 		}
 	}
 	lines := confchange.Listing(config.RedactorOf(doc, r.scope.state.conf.Doc), doc.Root, "")

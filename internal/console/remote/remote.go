@@ -133,12 +133,12 @@ func tlsConfig(o Options) (*tls.Config, error) {
 
 // Open finds out whose the token is, and which cluster is meant.
 func (c *Cluster) Open(ctx context.Context) error {
-	about, err := call[webapi.About](ctx, c, http.MethodGet, "/about", nil)
+	about, err := get[webapi.About](ctx, c, "/about")
 	if err != nil {
 		return err
 	}
 	c.User = about.Token.User
-	all, err := call[[]webapi.ClusterSummary](ctx, c, http.MethodGet, "/clusters?words="+url.QueryEscape(c.Name), nil)
+	all, err := get[[]webapi.ClusterSummary](ctx, c, "/clusters?words="+url.QueryEscape(c.Name))
 	if err != nil {
 		return err
 	}
@@ -163,23 +163,17 @@ func (c *Cluster) Open(ctx context.Context) error {
 // Close ends the connections to luci.
 func (c *Cluster) Close() { c.web.CloseIdleConnections() }
 
-// call makes one request. A refusal is a *webapi.Error.
-func call[Out any](ctx context.Context, c *Cluster, method, path string, in any) (out Out, err error) {
+// get makes one request. A refusal is a *webapi.Error.
+func get[Out any](ctx context.Context, c *Cluster, path string) (out Out, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	var body []byte
-	if in != nil {
-		if body, err = json.Marshal(in); err != nil {
-			return out, err
-		}
-	}
-	res, err := c.send(ctx, method, path, "application/json", body)
+	res, err := c.send(ctx, http.MethodGet, path, "application/json", nil)
 	if err != nil {
 		return out, err
 	}
 	defer res.Body.Close()
 	if err := json.NewDecoder(io.LimitReader(res.Body, maxAnswer)).Decode(&out); err != nil {
-		return out, c.explain(method, err)
+		return out, c.explain(http.MethodGet, err)
 	}
 	return out, nil
 }
