@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/fold"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -32,21 +33,13 @@ func (l Local) daemons() api.Client { return api.NewClient(l.Env.FS) }
 // Status returns the nodes and services as rgmanager knows them.
 func (l Local) Status(ctx context.Context) (*api.Status, error) { return l.daemons().Status(ctx) }
 
-// requestLimit bounds a request whose caller has no shorter limit. Our choice: longer than any agent may run.
-const requestLimit = 12 * time.Hour
-
 // Request has rgmanager act on a service, and waits for its answer. A start succeeds only if the service serves.
 func (l Local) Request(ctx context.Context, r api.Request) (api.Answer, error) {
 	st, err := l.Status(ctx)
 	if err != nil {
 		return api.Answer{}, err
 	}
-	return l.daemons().WithLimit(requestLimit).Request(ctx, r.Verified(st))
-}
-
-// Promote makes a node eligible for a service with <promote>, starts the service there, and waits for the answer.
-func (l Local) Promote(ctx context.Context, p api.Promote) (api.Answer, error) {
-	return l.daemons().WithLimit(requestLimit).Promote(ctx, p)
+	return l.daemons().WithLimit(rpc.WaitLimit).Request(ctx, r.Verified(st))
 }
 
 // Config returns the cluster.conf that is in force. The caller may edit it.

@@ -85,14 +85,9 @@ func (h Handlers) GetPlan(ctx context.Context, in api.PlanRequest) (api.Plan, er
 	if in.Event == "" {
 		return api.Plan{}, rpc.Errorf(rpc.Invalid, "an event is needed, like 'kill CNODE1'")
 	}
-	plan, err := h.Node.Predict(ctx, in.Event)
+	plan, err := h.Node.daemons().Plan(ctx, in.Event)
 	if err != nil {
 		return plan, fmt.Errorf("ask rgmanager: %w", err)
 	}
 	return plan, nil
-}
-
-// Predict returns what would happen after an event, such as "kill n1". It changes nothing.
-func (l Local) Predict(ctx context.Context, event string) (api.Plan, error) {
-	return l.daemons().Plan(ctx, event)
 }

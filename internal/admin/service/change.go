@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -39,8 +40,16 @@ func (o Operator) change(
 	return change, spec.explainTypes(err)
 }
 
-// Add defines a service, and waits until it runs. A service that is as spec says stays as it is.
-func (o Operator) Add(ctx context.Context, name string, spec *Spec) (Result, error) {
+// Add defines a service, and waits until it runs. A service that is as the input says stays as it is.
+func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
+	spec, err := in.newSpec()
+	if err != nil {
+		return Result{}, err
+	}
+	if !spec.HasResources() {
+		return Result{}, rpc.Errorf(rpc.Invalid, "say what it is made of, such as --ip 10.0.0.5/24 --unit nginx")
+	}
+	o, name := h.editor(ctx, in), in.Service
 	st, err := o.status(ctx)
 	if err == nil && !o.Options.Check {
 		err = hindrance(st, nil, true)
@@ -133,8 +142,17 @@ func (r *revision) edit(doc *xmldoc.Document) error {
 
 // Set changes a service. If that interrupts it, Set asks first. A service that ran runs afterwards, with its old
 // settings if it does not start with the new ones. One that was stopped stays so.
-func (o Operator) Set(ctx context.Context, name string, spec *Spec) (Result, error) {
-	st, s, err := o.look(ctx, name)
+func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
+	spec, err := parseSpec(in.Settings)
+	if err != nil {
+		return Result{}, err
+	}
+	if spec.IsEmpty() {
+		return Result{}, rpc.Errorf(rpc.Invalid,
+			"say what is to change, such as --ip 10.0.0.6/24; see 'haobox service set --help'")
+	}
+	o := h.editor(ctx, in)
+	st, s, err := o.look(ctx, in.Service)
 	if err == nil {
 		s, err = o.settle(ctx, s.Name)
 	}
@@ -213,7 +231,8 @@ func (r *revision) carryOut(ctx context.Context, mayRepair bool) (result Result,
 }
 
 // Remove asks, stops a service, and takes it out of the configuration. A service that cannot be stopped stays in it.
-func (o Operator) Remove(ctx context.Context, name string) (Result, error) {
+func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
+	o, name := NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting), in.Service
 	st, err := o.status(ctx)
 	if err != nil {
 		return Result{}, err

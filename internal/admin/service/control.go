@@ -100,6 +100,8 @@ func resultOf(s *api.Service, changed bool) Result {
 	}
 }
 
+func (o Operator) daemons() api.Client { return api.NewClient(o.Cluster.Env.FS) }
+
 // status returns the state of a cluster that can act.
 func (o Operator) status(ctx context.Context) (*api.Status, error) {
 	st, err := o.Cluster.Status(ctx)
@@ -437,7 +439,7 @@ func (o Operator) disable(ctx context.Context, id string, force bool) error {
 // ConfirmOthers asks the person if an event of "haobox plan" interrupts other services than those that it is about,
 // or if the cluster cannot tell.
 func (o Operator) ConfirmOthers(ctx context.Context, event ...string) error {
-	warning := api.WarningOf(o.Cluster.Predict(ctx, strings.Join(event, " ")))
+	warning := api.WarningOf(o.daemons().Plan(ctx, strings.Join(event, " ")))
 	if warning == "" {
 		return nil
 	}

@@ -10,9 +10,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // startCopies starts all copies of a service, or the one on a node. A copy that runs is not touched.
@@ -103,9 +105,13 @@ func refuseMove(st *api.Status, s *api.Service) error {
 	return fmt.Errorf(`a copy never moves; "haobox service stop %s@NODE" stops one`, shortName(id))
 }
 
-// Promote starts a service with <promote> on a node whose copy is not known to have all data. Without acceptLoss that
+// Promote starts a service with <promote> on a node whose copy is not known to have all data. Without AcceptLoss that
 // copy must hold all that is known to exist. It shows what is known, and asks before data may be lost.
-func (o Operator) Promote(ctx context.Context, name, node string, acceptLoss bool) (Result, error) {
+func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
+	o, name, node := h.operator(ctx, in.Request), in.Service, in.Node
+	if node == "" {
+		return Result{}, rpc.Errorf(rpc.Invalid, "name the node whose copy is to be the primary")
+	}
 	st, s, err := o.lookToAct(ctx, name, true)
 	if err != nil {
 		return Result{}, err
@@ -133,9 +139,9 @@ func (o Operator) Promote(ctx context.Context, name, node string, acceptLoss boo
 		o.Progress(line)
 	}
 	// The word is given only where it is needed, so that no alert reports a loss that cannot be.
-	request := api.Promote{Service: s.Name, Node: node, By: o.Options.By}
+	request := api.Promote{Service: s.Name, Node: node, By: operate.Requester(ctx)}
 	a, err := o.promote(ctx, request)
-	if err == nil && a.Code == api.ResultNo && acceptLoss {
+	if err == nil && a.Code == api.ResultNo && in.AcceptLoss {
 		if err := o.Confirm("Warning: " + LossWarning(name, node) + "\nPromote it?"); err != nil {
 			return Result{}, err
 		}
@@ -154,7 +160,7 @@ func (o Operator) Promote(ctx context.Context, name, node string, acceptLoss boo
 func (o Operator) promote(ctx context.Context, p api.Promote) (api.Answer, error) {
 	limited, cancel := context.WithTimeout(ctx, o.Wait)
 	defer cancel()
-	a, err := o.Cluster.Promote(limited, p)
+	a, err := o.daemons().WithLimit(rpc.WaitLimit).Promote(limited, p)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		err = o.timedOut(p.Service, "is not promoted yet")
 	}

@@ -105,11 +105,6 @@ type UpgradeRequest struct {
 	operate.Waiting
 }
 
-// PostgresShow returns the shared settings and rules of a database, without secrets.
-func (h Handlers) PostgresShow(ctx context.Context, in Name) (Shared, error) {
-	return Operator{Cluster: h.Node}.listShared(ctx, in.Service)
-}
-
 // PostgresSet gives all copies of a database some settings, and waits until the running ones have taken them.
 func (h Handlers) PostgresSet(ctx context.Context, in SettingsChange) (SharedResult, error) {
 	return NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting).changeShared(ctx, in.Service, "settings",

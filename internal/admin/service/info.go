@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -127,18 +128,18 @@ func (d definition) infoWith(set *resource.Set, st *api.Status) Info {
 }
 
 // read returns the configuration and the state of the cluster, also without quorum.
-func (o Operator) read(ctx context.Context) (*xmldoc.Document, *api.Status, error) {
-	st, err := o.Cluster.Status(ctx)
+func (h Handlers) read(ctx context.Context) (*xmldoc.Document, *api.Status, error) {
+	st, err := h.Node.Status(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	doc, err := o.Cluster.Config(ctx)
+	doc, err := h.Node.Config(ctx)
 	return doc, st, err
 }
 
 // List describes all services, in the order of the configuration.
-func (o Operator) List(ctx context.Context) ([]Info, error) {
-	doc, st, err := o.read(ctx)
+func (h Handlers) List(ctx context.Context, _ rpc.None) (Infos, error) {
+	doc, st, err := h.read(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -150,15 +151,15 @@ func (o Operator) List(ctx context.Context) ([]Info, error) {
 }
 
 // Show describes one service.
-func (o Operator) Show(ctx context.Context, name string) (Info, error) {
-	doc, st, err := o.read(ctx)
+func (h Handlers) Show(ctx context.Context, in Name) (Info, error) {
+	doc, st, err := h.read(ctx)
 	if err != nil {
 		return Info{}, err
 	}
-	if c := st.Service(st.FullName(name)); c != nil {
-		name = c.ConfiguredName()
+	if c := st.Service(st.FullName(in.Service)); c != nil {
+		in.Service = c.ConfiguredName()
 	}
-	d, err := find(doc, name)
+	d, err := find(doc, in.Service)
 	if err != nil {
 		return Info{}, err
 	}

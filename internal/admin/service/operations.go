@@ -153,16 +153,6 @@ func (h Handlers) editor(ctx context.Context, in Edit) Operator {
 	return o
 }
 
-// List calls Operator.List.
-func (h Handlers) List(ctx context.Context, _ rpc.None) (Infos, error) {
-	return Operator{Cluster: h.Node}.List(ctx)
-}
-
-// Show calls Operator.Show.
-func (h Handlers) Show(ctx context.Context, in Name) (Info, error) {
-	return Operator{Cluster: h.Node}.Show(ctx, in.Service)
-}
-
 // Start calls Operator.Start.
 func (h Handlers) Start(ctx context.Context, in Placement) (Result, error) {
 	return h.operator(ctx, in.Request).Start(ctx, in.Service, in.Node)
@@ -183,79 +173,10 @@ func (h Handlers) Move(ctx context.Context, in Placement) (Result, error) {
 	return h.operator(ctx, in.Request).Move(ctx, in.Service, in.Node)
 }
 
-// Freeze calls Operator.Freeze.
-func (h Handlers) Freeze(ctx context.Context, in Request) (Result, error) {
-	return h.operator(ctx, in).Freeze(ctx, in.Service)
-}
-
-// Thaw calls Operator.Thaw.
-func (h Handlers) Thaw(ctx context.Context, in Request) (Result, error) {
-	return h.operator(ctx, in).Thaw(ctx, in.Service)
-}
-
-// Refresh calls Operator.Refresh.
-func (h Handlers) Refresh(ctx context.Context, in Request) (Result, error) {
-	return h.operator(ctx, in).Refresh(ctx, in.Service)
-}
-
-// RefreshAll calls Operator.RefreshAll.
-func (h Handlers) RefreshAll(ctx context.Context, in operate.Waiting) ([]Result, error) {
-	return h.operator(ctx, Request{Waiting: in}).RefreshAll(ctx)
-}
-
-// Promote calls Operator.Promote.
-func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
-	if in.Node == "" {
-		return Result{}, rpc.Errorf(rpc.Invalid, "name the node whose copy is to be the primary")
-	}
-	o := h.operator(ctx, in.Request)
-	o.Options.By = operate.Requester(ctx)
-	return o.Promote(ctx, in.Service, in.Node, in.AcceptLoss)
-}
-
 // newSpec returns what an input says about a new service.
 func (in Edit) newSpec() (*Spec, error) {
 	if err := CheckName(in.Service); err != nil {
 		return nil, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
 	return parseSpec(in.Settings)
-}
-
-// Add calls Operator.Add.
-func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
-	spec, err := in.newSpec()
-	if err != nil {
-		return Result{}, err
-	}
-	if !spec.HasResources() {
-		return Result{}, rpc.Errorf(rpc.Invalid, "say what it is made of, such as --ip 10.0.0.5/24 --unit nginx")
-	}
-	return h.editor(ctx, in).Add(ctx, in.Service, spec)
-}
-
-// AddPostgres calls Operator.AddPostgres.
-func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result, error) {
-	spec, err := in.newSpec()
-	if err != nil {
-		return Result{}, err
-	}
-	return h.editor(ctx, in.Edit).AddPostgres(ctx, h.Node.Env, in.Service, in.Data, spec)
-}
-
-// Set calls Operator.Set.
-func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
-	spec, err := parseSpec(in.Settings)
-	if err != nil {
-		return Result{}, err
-	}
-	if spec.IsEmpty() {
-		return Result{}, rpc.Errorf(rpc.Invalid,
-			"say what is to change, such as --ip 10.0.0.6/24; see 'haobox service set --help'")
-	}
-	return h.editor(ctx, in).Set(ctx, in.Service, spec)
-}
-
-// Remove calls Operator.Remove.
-func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
-	return NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting).Remove(ctx, in.Service)
 }

@@ -8,7 +8,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -20,11 +19,9 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/postgres"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/proc"
 )
 
 const (
@@ -57,10 +54,15 @@ func (a *adoption) id() string     { return "service:" + a.name }
 func (a *adoption) copies() string { return cmp.Or(a.copiesID, a.id()+copiesSuffix) }
 func (a *adoption) secret() string { return "postgres-" + strings.ReplaceAll(a.name, ".", "-") }
 
-// AddPostgres replicates the server that runs in a data folder of this node. The service name is its primary, with
-// the resources of spec. It returns when all standbys stream, and one of them can take over. After a failure, the
+// AddPostgres replicates the server that runs in a data folder of this node. The service is its primary, with
+// the given resources. It returns when all standbys stream, and one of them can take over. After a failure, the
 // same call goes on where that one has ended.
-func (o Operator) AddPostgres(ctx context.Context, env platform.Env, name, data string, spec *Spec) (Result, error) {
+func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result, error) {
+	spec, err := in.newSpec()
+	if err != nil {
+		return Result{}, err
+	}
+	o, env, name, data := h.editor(ctx, in.Edit), h.Node.Env, in.Service, in.Data
 	a := &adoption{Operator: o, env: env, spec: spec, name: name, data: path.Clean(data)}
 	if !path.IsAbs(data) {
 		return Result{}, fmt.Errorf("'%s' does not begin with /; give the data folder of the server", data)
@@ -76,7 +78,7 @@ func (o Operator) AddPostgres(ctx context.Context, env platform.Env, name, data 
 		}
 	}
 	if err == nil {
-		a.node, err = api.NewClient(env.FS).NodeName(ctx)
+		a.node, err = o.daemons().NodeName(ctx)
 	}
 	if err != nil {
 		return Result{}, err
@@ -163,8 +165,7 @@ func (a *adoption) findServer(ctx context.Context, exists bool) (err error) {
 			return err
 		}
 	}
-	m := agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: os.Geteuid() == 0}
-	if a.server, err = postgres.FindServer(ctx, a.env, m, a.data); err != nil {
+	if a.server, err = postgres.FindServer(ctx, a.env, thisMachine(), a.data); err != nil {
 		return err
 	}
 	switch s := a.server; {
@@ -270,7 +271,7 @@ func (a *adoption) promoteFirst(ctx context.Context) error {
 	a.acted = true
 	a.Progress("promoting the server of " + a.node)
 	for waited := range a.poll(ctx) {
-		answer, err := api.NewClient(a.env.FS).WithLimit(a.Wait).Promote(ctx,
+		answer, err := a.daemons().WithLimit(a.Wait).Promote(ctx,
 			api.Promote{Service: a.id(), Node: a.node, By: "haobox service add"})
 		switch {
 		case err != nil || answer.Code == api.ResultOK:
@@ -346,9 +347,8 @@ func (a *adoption) missingStandbys(
 	for i := range st.Services {
 		c := &st.Services[i]
 		n := st.Node(c.CopyOn)
-		streams := func(f resource.Follower) bool { return f.Node == c.CopyOn }
 		if c.CopyOf != a.copies() || c.CopyOn == role.OwnerName || n == nil || !n.RGManager || n.Standby ||
-			slices.ContainsFunc(role.Replication.Followers, streams) {
+			streams(role, c.CopyOn) {
 			continue
 		}
 		missing = append(missing, c.CopyOn)

@@ -105,7 +105,7 @@ type ProposedCheck struct {
 // ProposeCheck tries the ports of a service without a health check, and proposes one. It changes nothing.
 func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck, err error) {
 	o := h.operator(ctx, Request{})
-	doc, st, err := o.read(ctx)
+	doc, st, err := h.read(ctx)
 	if err != nil {
 		return out, err
 	}

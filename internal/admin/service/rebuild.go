@@ -57,8 +57,7 @@ func (o Operator) findReplicated(ctx context.Context, name string) (replicated, 
 type rebuilding struct {
 	Operator
 	replicated
-	attributes api.Client
-	node       string
+	node string
 }
 
 func (r rebuilding) id() string { return resource.CopyName(r.copies, r.node) }
@@ -71,7 +70,7 @@ func (h Handlers) PostgresRebuild(ctx context.Context, in RebuildRequest) (Resul
 	if err != nil {
 		return Result{}, err
 	}
-	r := rebuilding{o, db, api.NewClient(h.Node.Env.FS), in.Node}
+	r := rebuilding{o, db, in.Node}
 	st, role, err := r.examine(ctx)
 	if err == nil {
 		err = o.checkHost(ctx, st, db.copies, in.Node)
@@ -165,7 +164,7 @@ func (r rebuilding) run(ctx context.Context) error {
 }
 
 func (r rebuilding) setRequest(ctx context.Context, on bool) error {
-	a, err := r.attributes.SetAttribute(ctx, api.SetAttribute{Delete: !on, Attribute: api.Attribute{
+	a, err := r.daemons().SetAttribute(ctx, api.SetAttribute{Delete: !on, Attribute: api.Attribute{
 		Node: r.node, Name: resource.RebuildAttribute(r.copies), Value: "1", Lifetime: api.UntilReboot,
 	}})
 	if err == nil && a.Code != api.ResultOK {
@@ -176,7 +175,7 @@ func (r rebuilding) setRequest(ctx context.Context, on bool) error {
 
 // requested reports whether the request is still there. rgmanager removes it when the data are replaced.
 func (r rebuilding) requested(ctx context.Context) (bool, error) {
-	all, err := r.attributes.Attributes(ctx)
+	all, err := r.daemons().Attributes(ctx)
 	return slices.ContainsFunc(all, func(a api.Attribute) bool {
 		return a.Node == r.node && a.Name == resource.RebuildAttribute(r.copies)
 	}), err

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 )
 
@@ -26,13 +27,13 @@ func withCopies(st *api.Status, s *api.Service) (all []api.Service) {
 }
 
 // Freeze makes the cluster leave a service as it is. A role takes its copies along.
-func (o Operator) Freeze(ctx context.Context, name string) (Result, error) {
-	return o.setFrozen(ctx, name, true)
+func (h Handlers) Freeze(ctx context.Context, in Request) (Result, error) {
+	return h.operator(ctx, in).setFrozen(ctx, in.Service, true)
 }
 
 // Thaw ends a Freeze, and waits until the cluster has taken over what it finds.
-func (o Operator) Thaw(ctx context.Context, name string) (Result, error) {
-	return o.setFrozen(ctx, name, false)
+func (h Handlers) Thaw(ctx context.Context, in Request) (Result, error) {
+	return h.operator(ctx, in).setFrozen(ctx, in.Service, false)
 }
 
 func (o Operator) setFrozen(ctx context.Context, name string, freeze bool) (Result, error) {
@@ -68,7 +69,11 @@ func (o Operator) setFrozen(ctx context.Context, name string, freeze bool) (Resu
 }
 
 // Refresh has all nodes probe for a service, and waits until the cluster has taken over what they find.
-func (o Operator) Refresh(ctx context.Context, name string) (Result, error) {
+func (h Handlers) Refresh(ctx context.Context, in Request) (Result, error) {
+	return h.operator(ctx, in).refresh(ctx, in.Service)
+}
+
+func (o Operator) refresh(ctx context.Context, name string) (Result, error) {
 	_, s, err := o.look(ctx, name)
 	switch {
 	case err != nil:
@@ -87,7 +92,8 @@ func (o Operator) Refresh(ctx context.Context, name string) (Result, error) {
 }
 
 // RefreshAll is Refresh for all services that the cluster looks after.
-func (o Operator) RefreshAll(ctx context.Context) (results []Result, err error) {
+func (h Handlers) RefreshAll(ctx context.Context, in operate.Waiting) (results []Result, err error) {
+	o := h.operator(ctx, Request{Waiting: in})
 	st, err := o.status(ctx)
 	if err != nil {
 		return nil, err
@@ -97,7 +103,7 @@ func (o Operator) RefreshAll(ctx context.Context) (results []Result, err error) 
 		if s.State == api.ServiceDisabled || s.State == api.ServiceFailed || st.Unneeded(&s) {
 			continue
 		}
-		result, err := o.Refresh(ctx, s.Name)
+		result, err := o.refresh(ctx, s.Name)
 		if err != nil {
 			errs = append(errs, err)
 			continue

@@ -170,8 +170,7 @@ func (r rollingRestart) ready(st *api.Status) bool {
 	}
 	node := role.Replication.SyncStandby
 	if node != "" {
-		return slices.ContainsFunc(role.Replication.Followers,
-			func(f resource.Follower) bool { return f.Node == node })
+		return streams(role, node)
 	}
 	return !slices.ContainsFunc(st.Copies(r.id), func(c api.Service) bool {
 		return c.State.Running() && c.CopyOn != role.OwnerName && !role.Replication.On(c.CopyOn).Remote

@@ -63,13 +63,13 @@ func sharedServer(doc *xmldoc.Document, name string) (definition, *xmldoc.Elemen
 	return d, nil, fmt.Errorf(`%s is no replicated PostgreSQL; "haobox service add --postgres" makes one`, d.name())
 }
 
-// listShared returns the shared settings and rules of a database, without secrets.
-func (o Operator) listShared(ctx context.Context, name string) (Shared, error) {
-	doc, err := o.Cluster.Config(ctx)
+// PostgresShow returns the shared settings and rules of a database, without secrets.
+func (h Handlers) PostgresShow(ctx context.Context, in Name) (Shared, error) {
+	doc, err := h.Node.Config(ctx)
 	if err != nil {
 		return Shared{}, err
 	}
-	d, use, err := sharedServer(doc, name)
+	d, use, err := sharedServer(doc, in.Service)
 	if err != nil {
 		return Shared{}, err
 	}
