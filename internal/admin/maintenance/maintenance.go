@@ -44,7 +44,12 @@ func askStatus(ctx context.Context, env platform.Env) (*api.Status, error) {
 	return st, nil
 }
 
-// SetStandby is BeginStandby or EndStandby for the node of a name.
+// SetStandby puts a node on standby, and waits up to limit until its services run elsewhere. It fails if a service
+// is left on the node or fails on its way; the node is then on standby all the same. It does not wait for services
+// that were already down. If rgmanager could not save the decision, unsaved says so, with or without an error.
+//
+// If a service that served on the node does not serve on its new one, the standby ends, and that service moves back.
+// With on false, SetStandby only lets the node run services again.
 func SetStandby(
 	ctx context.Context, env platform.Env, name string, on bool, limit time.Duration,
 ) (unsaved string, err error) {
@@ -52,20 +57,9 @@ func SetStandby(
 	if err != nil {
 		return "", err
 	}
-	if on {
-		return BeginStandby(ctx, env, n, limit)
+	if !on {
+		return setStandby(ctx, env, n, false)
 	}
-	return EndStandby(ctx, env, n)
-}
-
-// BeginStandby puts a node on standby, and waits up to limit until its services run elsewhere. It fails if a service
-// is left on the node or fails on its way; the node is then on standby all the same. It does not wait for services
-// that were already down. If rgmanager could not save the decision, unsaved says so, with or without an error.
-//
-// If a service that served on the node does not serve on its new one, the standby ends, and that service moves back.
-func BeginStandby(
-	ctx context.Context, env platform.Env, n *api.Node, limit time.Duration,
-) (unsaved string, err error) {
 	var plan api.Plan
 	if n.RGManager {
 		plan, err = api.NewClient(env.FS).Plan(ctx, "standby "+n.Name)
@@ -80,11 +74,6 @@ func BeginStandby(
 	e := evacuation{node: n, before: api.Status{Services: plan.Before}, after: api.Status{Services: plan.After}}
 	e.unserved = map[string]string{}
 	return unsaved, e.await(ctx, env, limit)
-}
-
-// EndStandby lets a node run services again. unsaved is as for BeginStandby.
-func EndStandby(ctx context.Context, env platform.Env, n *api.Node) (unsaved string, err error) {
-	return setStandby(ctx, env, n, false)
 }
 
 func setStandby(ctx context.Context, env platform.Env, n *api.Node, on bool) (unsaved string, err error) {
@@ -219,7 +208,7 @@ func (e evacuation) toMoveBack(st *api.Status) (all []api.Service) {
 // undo ends the standby, and moves services back. It always returns an error, which says why and what came of it.
 func (e evacuation) undo(ctx context.Context, env platform.Env, services []api.Service, limit time.Duration) error {
 	var outcomes []string
-	unsaved, err := EndStandby(ctx, env, e.node)
+	unsaved, err := setStandby(ctx, env, e.node, false)
 	for _, s := range services {
 		outcome := strings.TrimPrefix(s.Name, "service:") + " " + e.unserved[s.Name]
 		if err != nil {

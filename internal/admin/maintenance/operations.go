@@ -82,31 +82,21 @@ func (h Handlers) Standby(ctx context.Context, in StandbyRequest) (out StandbyRe
 	if _, err := h.Node.ConfigWith(ctx, in.Node); err != nil {
 		return out, err
 	}
-	n, err := FindNode(ctx, h.Node.Env, in.Node)
+	st, err := askStatus(ctx, h.Node.Env)
 	if err != nil {
 		return out, err
 	}
-	var unsaved string
-	if in.Off {
-		unsaved, err = EndStandby(ctx, h.Node.Env, n)
-	} else {
-		unsaved, err = h.beginStandby(ctx, n, h.operator(ctx, in.Waiting))
+	o := h.operator(ctx, in.Waiting)
+	if n := st.Node(in.Node); !in.Off && st.Quorate && n != nil && n.RGManager { // Otherwise nothing moves.
+		if err := o.ConfirmOthers(ctx, "standby", n.Name); err != nil {
+			return out, err
+		}
 	}
+	unsaved, err := SetStandby(ctx, h.Node.Env, in.Node, !in.Off, o.Wait)
 	if err == nil {
 		out = StandbyResult{Node: in.Node, Standby: !in.Off}
 	}
 	return out, withUnsaved(err, unsaved)
-}
-
-func (h Handlers) beginStandby(ctx context.Context, n *api.Node, o service.Operator) (unsaved string, err error) {
-	st, err := askStatus(ctx, h.Node.Env)
-	if err == nil && st.Quorate && n.RGManager { // Otherwise nothing moves.
-		err = o.ConfirmOthers(ctx, "standby", n.Name)
-	}
-	if err != nil {
-		return "", err
-	}
-	return BeginStandby(ctx, h.Node.Env, n, o.Wait)
 }
 
 // IdleRequest is the input of Idle.

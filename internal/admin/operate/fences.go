@@ -3,12 +3,10 @@
 package operate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -74,37 +72,6 @@ type FenceCheck struct {
 
 // Target implements rpc.Targeted.
 func (in FenceCheck) Target() string { return in.Node }
-
-// CheckFencing fails unless all devices work. It then still returns their answers.
-func (h Handlers) CheckFencing(ctx context.Context, in FenceCheck) (FenceList, error) {
-	conf, err := h.Node.ConfigWith(ctx, in.Node)
-	if err != nil {
-		return FenceList{}, err
-	}
-	rpc.Progress(ctx, "Asking the fence devices about "+cmp.Or(in.Node, "all nodes")+". No node is switched off.")
-	proofs, err := h.Node.ProveFencing(ctx, in.Node, in.Insist)
-	if err != nil {
-		return FenceList{}, err
-	}
-	var faulty []string
-	rows, remedy := FenceRows(conf, proofs, in.Node), ""
-	for i, row := range rows {
-		why, known := api.Diagnose(row.Device, row.Detail)
-		rows[i].Detail, remedy = why, cmp.Or(remedy, known)
-		works := slices.ContainsFunc(proofs, func(s api.ProofStatus) bool {
-			s.SelfChecked = false // No other member runs that could ask.
-			return s.Name == row.Node && s.Proven()
-		})
-		if !works || row.State == FenceFailed {
-			faulty = append(faulty, row.Node)
-		}
-	}
-	if faulty != nil {
-		err = fmt.Errorf("the fencing of %s is not in order: %s", strings.Join(slices.Compact(faulty), ", "),
-			cmp.Or(remedy, `fix the device, or its entry with "haobox fence set"`))
-	}
-	return FenceList{rows}, err
-}
 
 // NodeName is an input that only names a node.
 type NodeName struct {

@@ -1,8 +1,11 @@
 package operate
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -11,18 +14,43 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
-	"github.com/haobox/haobox/platform"
 )
 
-// ProveFencing asks the fence devices now about a node, or with "" about all, and returns Proofs. insist sends a
-// password however often it was refused.
-func (l Local) ProveFencing(ctx context.Context, node string, insist bool) ([]api.ProofStatus, error) {
-	return ProveFencing(ctx, l.Env, node, insist)
+// CheckFencing fails unless all devices work. It then still returns their answers.
+func (h Handlers) CheckFencing(ctx context.Context, in FenceCheck) (FenceList, error) {
+	conf, err := h.Node.ConfigWith(ctx, in.Node)
+	if err != nil {
+		return FenceList{}, err
+	}
+	rpc.Progress(ctx, "Asking the fence devices about "+cmp.Or(in.Node, "all nodes")+". No node is switched off.")
+	proofs, err := h.Node.ProveFencing(ctx, in.Node, in.Insist)
+	if err != nil {
+		return FenceList{}, err
+	}
+	var faulty []string
+	rows, remedy := FenceRows(conf, proofs, in.Node), ""
+	for i, row := range rows {
+		why, known := api.Diagnose(row.Device, row.Detail)
+		rows[i].Detail, remedy = why, cmp.Or(remedy, known)
+		works := slices.ContainsFunc(proofs, func(s api.ProofStatus) bool {
+			s.SelfChecked = false // No other member runs that could ask.
+			return s.Name == row.Node && s.Proven()
+		})
+		if !works || row.State == FenceFailed {
+			faulty = append(faulty, row.Node)
+		}
+	}
+	if faulty != nil {
+		err = fmt.Errorf("the fencing of %s is not in order: %s", strings.Join(slices.Compact(faulty), ", "),
+			cmp.Or(remedy, `fix the device, or its entry with "haobox fence set"`))
+	}
+	return FenceList{rows}, err
 }
 
-// ProveFencing is Local.ProveFencing on a member. Another member proves the fencing of this node, because that one
-// would do it.
-func ProveFencing(ctx context.Context, env platform.Env, node string, insist bool) ([]api.ProofStatus, error) {
+// ProveFencing asks the fence devices now about a node, or with "" about all, and returns the proofs. Another member
+// proves the fencing of this node, because that one would do it. insist sends a password however often it was refused.
+func (l Local) ProveFencing(ctx context.Context, node string, insist bool) ([]api.ProofStatus, error) {
+	env := l.Env
 	conf, err := localnode.RunningConfig(env)
 	if err != nil {
 		return nil, err

@@ -11,7 +11,6 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/maintenance"
-	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/shell"
@@ -410,7 +409,7 @@ func (l *leader) rejoin(ctx context.Context, node string) error {
 func (l *leader) proveFencing(ctx context.Context, node string) error {
 	return l.await(ctx, min(l.limit, briefLimit), func(snapshot) error {
 		err := l.whileLooking(ctx, func(ctx context.Context) error {
-			_, err := operate.ProveFencing(ctx, l.env, node, false)
+			_, err := l.run.Node.ProveFencing(ctx, node, false)
 			return err
 		})
 		if err != nil {
@@ -438,10 +437,7 @@ func (l *leader) endStandby(ctx context.Context, node string) error {
 		return nil
 	}
 	err := retry(ctx, l.env.Clock, briefLimit, func() error {
-		n, err := maintenance.FindNode(ctx, l.env, node)
-		if err == nil {
-			_, err = maintenance.EndStandby(ctx, l.env, n)
-		}
+		_, err := maintenance.SetStandby(ctx, l.env, node, false, 0)
 		return err
 	})
 	if err != nil {
