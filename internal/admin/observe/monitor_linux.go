@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -93,11 +92,8 @@ func newMonitor(env platform.Env) *monitor {
 // start starts goroutines that end with the process. The worker exits when nobody has asked for a while.
 func (m *monitor) start() {
 	ctx := context.Background()
-	if text, err := m.env.FS.ReadFile("/proc/uptime"); err == nil {
-		seconds, _, _ := strings.Cut(string(text), " ")
-		if up, err := time.ParseDuration(seconds + "s"); err == nil {
-			m.bootedAt = m.env.Clock.Now().Add(-up).Round(time.Second)
-		}
+	if up, err := status.Uptime(m.env.FS); err == nil {
+		m.bootedAt = m.env.Clock.Now().Add(-up).Round(time.Second)
 	}
 	daemons := api.NewClient(m.env.FS).WithLimit(questionLimit)
 	go m.follow(ctx, func(news func()) error { return daemons.WatchStatus(ctx, news) })

@@ -108,3 +108,13 @@ func Conf(env platform.Env) *config.Config {
 	}
 	return config.Decode(doc)
 }
+
+// Uptime returns for how long the machine has been running, according to proc(5).
+func Uptime(files platform.FS) (time.Duration, error) {
+	text, err := files.ReadFile("/proc/uptime")
+	if err != nil {
+		return 0, err
+	}
+	seconds, _, _ := strings.Cut(string(text), " ")
+	return time.ParseDuration(seconds + "s")
+}

@@ -16,9 +16,7 @@ func LocalView(ctx context.Context, env platform.Env, limit time.Duration) (*Clu
 		return View(f), nil
 	}
 	f.Local, _ = localnode.LocalName(ctx, env, f.Conf)
-	if text, err := env.FS.ReadFile("/proc/uptime"); err == nil {
-		f.Uptime, _ = Uptime(text)
-	}
+	f.Uptime, _ = status.Uptime(env.FS) // 0 stands for unknown.
 	a, err := status.Ask(ctx, env, limit)
 	if err != nil {
 		return nil, err

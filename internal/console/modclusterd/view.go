@@ -8,7 +8,6 @@ import (
 	"bytes"
 	"errors"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/status"
@@ -173,31 +172,20 @@ func seconds(d time.Duration) string { return strconv.Itoa(int(d / time.Second))
 
 // Element is the document for luci.
 func (c *Cluster) Element() *xmldoc.Element {
-	e := xmldoc.NewElement("cluster")
 	if c.Name == "" {
-		e.SetAttr("cluster_version", generation)
-		return e
+		return xmldoc.NewElement("cluster", "cluster_version", generation)
 	}
-	set := func(e *xmldoc.Element, pairs ...string) {
-		for i := 0; i < len(pairs); i += 2 {
-			e.SetAttr(pairs[i], pairs[i+1])
-		}
-	}
-	set(e, "name", c.Name, "alias", c.Alias, "cluster_version", generation, "config_version", strconv.Itoa(c.Version),
+	e := xmldoc.NewElement("cluster", "name", c.Name, "alias", c.Alias, "cluster_version", generation,
+		"config_version", strconv.Itoa(c.Version),
 		"votes", strconv.Itoa(c.Votes), "minQuorum", strconv.Itoa(c.Quorum), "quorate", strconv.FormatBool(c.Quorate))
 	for _, n := range c.Nodes {
-		x := e.Append(xmldoc.NewElement("node"))
-		set(x, "name", n.Name, "nodeid", strconv.Itoa(n.ID), "votes", strconv.Itoa(n.Votes),
-			"online", strconv.FormatBool(n.Online), "clustered", strconv.FormatBool(n.Member), "uptime",
-			seconds(n.Uptime))
+		e.Append(xmldoc.NewElement("node", "name", n.Name, "nodeid", strconv.Itoa(n.ID),
+			"votes", strconv.Itoa(n.Votes), "online", strconv.FormatBool(n.Online),
+			"clustered", strconv.FormatBool(n.Member), "uptime", seconds(n.Uptime)))
 	}
 	for _, s := range c.Services {
-		x := e.Append(xmldoc.NewElement("service"))
-		set(x, "name", s.Name, "running", strconv.FormatBool(s.Running))
-		if s.Node != "" {
-			x.SetAttr("nodename", s.Node)
-		}
-		set(x, "failed", strconv.FormatBool(s.Failed), "autostart", strconv.FormatBool(s.Autostart),
+		x := e.Append(xmldoc.NewElement("service", "name", s.Name, "running", strconv.FormatBool(s.Running)))
+		x.Set("nodename", s.Node, "failed", strconv.FormatBool(s.Failed), "autostart", strconv.FormatBool(s.Autostart),
 			"time_since_transition", seconds(s.Since))
 		if s.VM {
 			x.SetAttr("vm", "true")
@@ -247,10 +235,4 @@ func ParseMessage(e *xmldoc.Element) (from string, view *Cluster, err error) {
 		return "", nil, errors.New("it is not a clusterupdate")
 	}
 	return e.Get("from"), Parse(c), nil
-}
-
-// Uptime reads /proc/uptime, see proc(5).
-func Uptime(text []byte) (time.Duration, error) {
-	first, _, _ := strings.Cut(string(text), " ")
-	return time.ParseDuration(first + "s")
 }

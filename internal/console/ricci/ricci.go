@@ -158,16 +158,7 @@ func Run(module, function string, vars ...Var) *Request {
 // Element is the request's document.
 func (r *Request) Element() *xmldoc.Element {
 	e := xmldoc.NewElement("ricci", "version", Version, "function", r.Function)
-	if r.Password != "" {
-		e.SetAttr("password", r.Password)
-	}
-	setAttrs(e, "haobox_origin", r.Origin)
-	if r.Cluster != "" {
-		e.SetAttr("haobox_cluster", r.Cluster)
-	}
-	if r.User != "" {
-		e.SetAttr("haobox_user", r.User)
-	}
+	e.Set("password", r.Password, "haobox_origin", r.Origin, "haobox_cluster", r.Cluster, "haobox_user", r.User)
 	if r.BatchID != 0 {
 		e.SetAttr("batch_id", strconv.Itoa(r.BatchID))
 	}
@@ -178,15 +169,6 @@ func (r *Request) Element() *xmldoc.Element {
 		e.Append(r.Batch.Element())
 	}
 	return e
-}
-
-// setAttrs takes names and values in turn, and sets those that have a value.
-func setAttrs(e *xmldoc.Element, pairs ...string) {
-	for i := 0; i < len(pairs); i += 2 {
-		if pairs[i+1] != "" {
-			e.SetAttr(pairs[i], pairs[i+1])
-		}
-	}
 }
 
 // ParseRequest reads a request, whose element is named "ricci". It does not

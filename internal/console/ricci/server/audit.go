@@ -48,7 +48,7 @@ func originOf(ctx context.Context) confchange.Origin {
 	return origin
 }
 
-// originOfBatch returns who has given a batch. One that release 0.1.0 has queued does not say.
+// originOfBatch returns who has given a batch. A client's certificate may have no name.
 func originOfBatch(b *ricci.Batch) confchange.Origin {
 	if b.ClientName == "" {
 		return confchange.Origin{By: b.User}

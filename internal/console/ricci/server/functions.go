@@ -135,10 +135,9 @@ func (w *Worker) daemons(limit time.Duration) api.Client {
 
 // command runs a program and returns its output. The error of one that fails is
 // the last line that it printed.
-func (w *Worker) command(ctx context.Context, stdin string, args ...string) (string, error) {
+func (w *Worker) command(ctx context.Context, args ...string) (string, error) {
 	var out, fault bytes.Buffer
-	res, err := w.Env.Runner.Run(ctx,
-		platform.Cmd{Path: args[0], Args: args, Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &fault})
+	res, err := w.Env.Runner.Run(ctx, platform.Cmd{Path: args[0], Args: args, Stdout: &out, Stderr: &fault})
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("run %s: %w", args[0], err)
@@ -297,12 +296,8 @@ func (w *Worker) activateEmbedded(
 
 // runs reports whether doc is the running configuration of this node.
 func (w *Worker) runs(doc *xmldoc.Document) bool {
-	text, err := w.Env.FS.ReadFile(config.RunningPath)
-	if err != nil {
-		return false
-	}
-	running, err := config.Parse(config.RunningPath, text)
-	return err == nil && confchange.Same(running, doc)
+	running, err := config.Load(w.Env.FS, config.RunningPath)
+	return err == nil && confchange.Same(running.Doc, doc)
 }
 
 func (w *Worker) clusterStatus(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {

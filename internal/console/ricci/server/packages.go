@@ -93,7 +93,7 @@ func (w *Worker) installed(ctx context.Context, m manager, p product) string {
 	if m.packageOf(p) == "" {
 		return "haobox"
 	}
-	out, err := w.command(ctx, "", append(slices.Clone(m.version), m.packageOf(p))...)
+	out, err := w.command(ctx, append(slices.Clone(m.version), m.packageOf(p))...)
 	if err != nil {
 		return ""
 	}
@@ -219,7 +219,7 @@ func (w *Worker) repositories(ctx context.Context, _ ricci.Vars) (ricci.Vars, er
 	if err != nil {
 		return nil, err
 	}
-	out, err := w.command(ctx, "", m.repos...)
+	out, err := w.command(ctx, m.repos...)
 	if err != nil {
 		return nil, err
 	}

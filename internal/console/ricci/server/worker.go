@@ -24,10 +24,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/rollout"
-	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/idle"
@@ -142,9 +142,7 @@ func (w *Worker) read(name string) (*ricci.Batch, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := w.Env.FS.ReadFile("/proc/uptime")
-	if up, uerr := modclusterd.Uptime(text); err == nil && uerr == nil &&
-		info.ModTime().Before(w.Env.Clock.Now().Add(-up-staleAfter)) {
+	if up, err := status.Uptime(w.Env.FS); err == nil && info.ModTime().Before(w.Env.Clock.Now().Add(-up-staleAfter)) {
 		return nil, fmt.Errorf("it is from %v, long before the boot", info.ModTime().Format(time.DateTime))
 	}
 	f, err := w.Env.FS.Open(name)
