@@ -3,6 +3,7 @@
 package report
 
 import (
+	"archive/tar"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -148,40 +149,14 @@ func Index(host string, at time.Time, entries []Entry, others []string) string {
 	return b.String()
 }
 
-// The parts of a header of tar(5), ustar. A library for it is larger than what is
-// needed here.
-const (
-	block    = 512
-	maxName  = 100
-	checksum = 148
-)
-
-// Tar writes archives.
-type Tar struct{ W io.Writer }
-
-// Add adds a file that only root can read. Names are cut to 100 bytes.
-func (t Tar) Add(name, text string, at time.Time) error {
-	h := make([]byte, block)
-	copy(h, name[:min(len(name), maxName)])
-	copy(h[100:],
-		fmt.Sprintf("%07o\x00%07o\x00%07o\x00%011o\x00%011o\x00        0", 0o600, 0, 0, len(text), at.Unix()))
-	copy(h[257:], "ustar\x0000")
-	sum := 0
-	for _, c := range h {
-		sum += int(c)
+// addFile adds a file that only root can read.
+func addFile(archive *tar.Writer, name, text string, at time.Time) error {
+	// The writer would round up, and tar warns of a time in the future.
+	at = at.Truncate(time.Second)
+	err := archive.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(text)), ModTime: at})
+	if err != nil {
+		return err
 	}
-	copy(h[checksum:], fmt.Sprintf("%06o\x00 ", sum))
-	padding := make([]byte, (block-len(text)%block)%block)
-	for _, part := range [][]byte{h, []byte(text), padding} {
-		if _, err := t.W.Write(part); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// End ends the archive.
-func (t Tar) End() error {
-	_, err := t.W.Write(make([]byte, 2*block))
+	_, err = io.WriteString(archive, text)
 	return err
 }

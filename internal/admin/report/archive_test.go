@@ -10,18 +10,19 @@ import (
 	"time"
 )
 
-// TestTar: the standard library reads what Tar writes, whatever the length.
-func TestTar(t *testing.T) {
+// TestAddFile: names and texts of any length arrive whole.
+func TestAddFile(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
-	w, at := Tar{&b}, time.Unix(1700000000, 0)
+	const block = 512
+	w, at := tar.NewWriter(&b), time.Unix(1700000000, 0)
 	texts := []string{"", "a", strings.Repeat("b", block), strings.Repeat("c", 3*block+1)}
 	for i, text := range texts {
-		if err := w.Add(strings.Repeat("n", 60*i+1), text, at); err != nil {
+		if err := addFile(w, strings.Repeat("n", 60*i+1), text, at); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := w.End(); err != nil {
+	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
 	r := tar.NewReader(&b)
@@ -32,7 +33,7 @@ func TestTar(t *testing.T) {
 		}
 		got, err := io.ReadAll(r)
 		if err != nil || string(got) != want || h.Mode != 0o600 || !h.ModTime.Equal(at) ||
-			len(h.Name) != min(60*i+1, maxName) {
+			len(h.Name) != 60*i+1 {
 			t.Errorf("file %d: %+v, %d bytes, %v", i, h, len(got), err)
 		}
 	}

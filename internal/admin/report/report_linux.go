@@ -1,6 +1,7 @@
 package report
 
 import (
+	"archive/tar"
 	"cmp"
 	"compress/gzip"
 	"context"
@@ -87,7 +88,7 @@ func Write(ctx context.Context, env platform.Env, to string) (err error) {
 	}
 	r, w := io.Pipe()
 	var packing sync.WaitGroup
-	packing.Go(func() { w.CloseWithError(c.pack(ctx, Tar{W: w}, folder, host, now, k)) })
+	packing.Go(func() { w.CloseWithError(c.pack(ctx, w, folder, host, now, k)) })
 	var fault strings.Builder
 	res, err := c.env.Runner.Run(ctx,
 		platform.Cmd{Path: "gzip", Args: []string{"gzip", "-c"}, Stdin: r, Stdout: out, Stderr: &fault})
@@ -278,7 +279,8 @@ type gathered struct {
 }
 
 // pack writes the archive. What cannot be had is said in its README.
-func (c collector) pack(ctx context.Context, tar Tar, folder, host string, now time.Time, k *knownConf) error {
+func (c collector) pack(ctx context.Context, w io.Writer, folder, host string, now time.Time, k *knownConf) error {
+	archive := tar.NewWriter(w)
 	var index []Entry
 	add := func(name, text string, err error) error {
 		e := Entry{Name: name, Size: len(text)}
@@ -289,7 +291,7 @@ func (c collector) pack(ctx context.Context, tar Tar, folder, host string, now t
 		if err != nil && text == "" {
 			return nil
 		}
-		return tar.Add(folder+"/"+name, text, now)
+		return addFile(archive, folder+"/"+name, text, now)
 	}
 	for _, file := range slices.Sorted(maps.Keys(k.files)) {
 		name := "config/" + strings.TrimPrefix(strings.TrimPrefix(file, clusterDir), "/")
@@ -331,10 +333,10 @@ func (c collector) pack(ctx context.Context, tar Tar, folder, host string, now t
 			return err
 		}
 	}
-	if err := tar.Add(folder+"/README", k.redactor.Text(Index(host, now, index, k.others)), now); err != nil {
+	if err := addFile(archive, folder+"/README", k.redactor.Text(Index(host, now, index, k.others)), now); err != nil {
 		return err
 	}
-	return tar.End()
+	return archive.Close()
 }
 
 // gatherSource gets one source, or as much of it as there is within its limit.
