@@ -308,7 +308,7 @@ func (e examiner) names(ctx context.Context, f *Facts) (answer, error) {
 	found, back, silent := map[string][]netip.Addr{}, map[netip.Addr][]string{}, []string{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
-	for _, name := range allNames(f.Conf) {
+	for _, name := range firewall.Hosts(f.Conf) {
 		all.Go(func() {
 			addresses, err := host.Addresses(ctx, e.env.Runner, name)
 			reverse := map[netip.Addr][]string{}
@@ -376,7 +376,7 @@ func (e examiner) firewall(ctx context.Context, f *Facts) (answer, error) {
 	var closed []Zone
 	running := false
 	err := firewall.With(ctx, e.env, func(c *firewalld.Conn) {
-		nodes := firewall.Resolve(ctx, e.env, allNames(f.Conf)...)
+		nodes := firewall.Resolve(ctx, e.env, firewall.Hosts(f.Conf)...)
 		running = nodes.Own != nil
 		if nodes.Missing(c, ports) == nil {
 			return

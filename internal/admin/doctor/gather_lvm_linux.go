@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/storage"
 	"github.com/haobox/haobox/internal/services/runner"
@@ -19,10 +20,7 @@ func (e examiner) volumes(ctx context.Context, f *Facts) (answer, error) {
 	if os.Geteuid() != 0 {
 		return nil, errRoot
 	}
-	var nodes []string
-	for _, n := range f.Conf.Nodes {
-		nodes = append(nodes, n.Name)
-	}
+	nodes := rollout.NodeNames(f.Conf)
 	m, done := runner.AgentMachine(false)
 	defer done()
 	var all []Volume

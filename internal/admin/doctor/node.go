@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
@@ -151,11 +152,7 @@ func (f *Facts) local() (string, bool) {
 	if f.Conf == nil {
 		return "", false
 	}
-	var all []string
-	for _, n := range f.Conf.Nodes {
-		all = append(all, n.Name)
-	}
-	return localnode.FindLocal(all, localnode.Names{Host: f.Host, Local: f.Local,
+	return localnode.FindLocal(rollout.NodeNames(f.Conf), localnode.Names{Host: f.Host, Local: f.Local,
 		Reverse: func(a netip.Addr) []string { return f.Reverse[a] },
 		Lookup:  func(name string) []netip.Addr { return f.Names[name] }})
 }
@@ -169,12 +166,12 @@ func checkNames(f *Facts, r *report) string {
 	if !found {
 		r.add(severity.Problem,
 			fmt.Sprintf("this machine is not a node of the cluster: none of %s matches its host name, %s, "+
-				"or its addresses", list(nodeNames(f.Conf)), f.Host),
+				"or its addresses", list(rollout.NodeNames(f.Conf)), f.Host),
 			"correct the host name, /etc/hosts or the names in cluster.conf")
 	}
 	const hosts = "correct /etc/hosts, the same on every node"
 	owner, missing := map[netip.Addr]string{}, []string{}
-	for _, name := range allNames(f.Conf) {
+	for _, name := range firewall.Hosts(f.Conf) {
 		if slices.Contains(f.Unresolved, name) {
 			continue
 		}
@@ -345,21 +342,6 @@ func checkClock(f *Facts, r *report) string {
 
 // confPort is the port for questions about the configuration: one below corosync's.
 func confPort(c *config.Config) int { return corosyncconf.Ports(c)[0] - 1 }
-
-func nodeNames(c *config.Config) (out []string) {
-	for _, n := range c.Nodes {
-		out = append(out, n.Name)
-	}
-	return out
-}
-
-// allNames are the names of all nodes on all links.
-func allNames(c *config.Config) (out []string) {
-	for _, n := range c.Nodes {
-		out = append(out, n.Names()...)
-	}
-	return out
-}
 
 // list is "a, b and c".
 func list(words []string) string {

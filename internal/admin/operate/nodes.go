@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -117,11 +118,7 @@ func FindNode(conf *config.Config, name string) (*config.Node, error) {
 	if node != nil {
 		return node, nil
 	}
-	var names []string
-	for _, n := range conf.Nodes {
-		names = append(names, n.Name)
-	}
-	hint := suggest.Hint(name, names)
+	hint := suggest.Hint(name, rollout.NodeNames(conf))
 	if hint == "" {
 		hint = `; "haobox node list" shows them`
 	}

@@ -98,15 +98,8 @@ func Short(service string) string { return strings.TrimPrefix(service, "service:
 
 // Conf returns this node's cluster.conf, or nil if it has none that can be read. It does not validate the file.
 func Conf(env platform.Env) *config.Config {
-	text, err := config.Read(env.FS, config.File(env.Getenv))
-	if err != nil {
-		return nil
-	}
-	doc, err := config.Parse(config.Path, text)
-	if err != nil {
-		return nil
-	}
-	return config.Decode(doc)
+	conf, _ := config.Load(env.FS, config.File(env.Getenv))
+	return conf
 }
 
 // Uptime returns for how long the machine has been running, according to proc(5).
