@@ -47,6 +47,8 @@ const (
 	fences
 	// needsScripts: the operation cannot be called in a cluster with a database.
 	needsScripts
+	// identity: it belongs to the rounds of identity.go, which need a lab of their own.
+	identity
 	// optional: it is drawn only if an option names it.
 	optional
 )
@@ -72,17 +74,35 @@ func find(name string) *action {
 }
 
 var actions = slices.Concat(machineActions, daemonActions, operatorActions, serviceActions, configActions,
-	applicationActions, databaseActions, storageActions, grayActions, operationActions, callFaults)
+	applicationActions, databaseActions, storageActions, grayActions, operationActions, callFaults, identityActions)
+
+// groups has the words that stand for all actions with a trait.
+var groups = map[string]trait{"gray": gray, "operations": calls, "identity": identity}
+
+// expandGroups replaces those words in a list of actions.
+func expandGroups(words []string) (names []string) {
+	for _, word := range words {
+		if groups[word] == 0 {
+			names = append(names, word)
+		}
+		for _, a := range actions {
+			if a.is(groups[word]) && (a.name != "little-memory" || canLimitMemory()) {
+				names = append(names, a.name)
+			}
+		}
+	}
+	return names
+}
 
 // suits says whether an action can happen to a kind of cluster.
 func (a *action) suits(cluster shape) bool {
-	if a.is(needsDisk) && !cluster.qdisk {
+	if a.is(needsDisk) && !cluster.qdisk || a.is(identity) && cluster.count > maxCopied {
 		return false
 	}
 	if !cluster.database {
 		return !a.is(needsDatabase)
 	}
-	return a.inject != nil && !a.is(gray|needsScripts) &&
+	return a.inject != nil && !a.is(gray|needsScripts|identity) &&
 		!slices.Contains(slices.Concat(serviceActions, configActions, applicationActions), a)
 }
 
@@ -204,8 +224,9 @@ var operatorActions = []*action{
 	{"disable", "S", 1, lasts, typed("clusvcadm -d $1", "clusvcadm -e $1 -F")},
 	{"rerun", "S", 1, 0, typed("clusvcadm -R $1", "")},
 	{"freeze", "S", 1, lasts | harmless, typed("clusvcadm -Z $1", "clusvcadm -U $1")},
-	// The planner adds this one, see oracle.go.
+	// The planner adds these, see oracle.go and advice.go.
 	{"lose", "RH", 0, 0, nil},
+	{"advice", "", 0, needsScripts, (*round).heed},
 }
 
 // typed is an action of the operator: a command now, and maybe one that takes it back after the repair. $1 and $2 are

@@ -152,20 +152,6 @@ func canLimitMemory() bool {
 	return strings.Contains(string(controllers), "memory")
 }
 
-// withGrayActions replaces the name "gray" with the gray faults that this computer can make.
-func withGrayActions(names []string) []string {
-	i := slices.Index(names, "gray")
-	if i < 0 {
-		return names
-	}
-	for _, a := range grayActions {
-		if !a.is(optional) || canLimitMemory() {
-			names = append(names, a.name)
-		}
-	}
-	return slices.Delete(names, i, i+1)
-}
-
 func (r *round) freezeDisks(option, node string) {
 	for _, folder := range systemDisks {
 		r.lab.host("fsfreeze", option, filepath.Join(r.lab.dir, node, "disks", folder))

@@ -103,6 +103,16 @@ func (s status) misses(node string) bool {
 	return false
 }
 
+// sees reports whether a node is in the configuration, and a member.
+func (s status) sees(node string) bool {
+	for _, n := range s.Nodes {
+		if n.Name == node {
+			return n.Online
+		}
+	}
+	return false
+}
+
 // settled wants the configuration in force, and each service started; with heirs, it must have one.
 func (s status) settled(c conf, heirs bool) error {
 	if want := c.number("config_version"); s.ConfigVersion != want {

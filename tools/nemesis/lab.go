@@ -120,6 +120,27 @@ func (l *lab) state(node string) (state, leader string) {
 	return "on", leader
 }
 
+// is reports whether a machine is in a state.
+func (l *lab) is(node, state string) bool {
+	now, _ := l.state(node)
+	return now == state
+}
+
+// isStarting reports whether a machine has yet to decide whether it runs corosync.
+func (l *lab) isStarting(node string) bool {
+	jobs, err := l.ask(node, toolLimit, "systemctl list-jobs --no-legend corosync.service")
+	return err != nil || jobs != ""
+}
+
+// separate drops the frames between two sets of machines that match an expression of nft, until "lab heal".
+func (l *lab) separate(some, others []string, match string) {
+	ports := func(machines []string) string { return "{ v" + strings.Join(machines, ", v") + " }" }
+	l.host("nsenter", "--net=/run/netns/"+l.name, "nft", fmt.Sprintf(`add table bridge lab
+		add chain bridge lab faults { type filter hook forward priority 0; }
+		add rule bridge lab faults iifname %[1]s oifname %[2]s %[3]s drop
+		add rule bridge lab faults iifname %[2]s oifname %[1]s %[3]s drop`, ports(some), ports(others), match))
+}
+
 // recorded gives the process of a record, if it still runs. The record has its number and its start time, field 22 of
 // stat.
 func (l *lab) recorded(file string) string {
@@ -190,7 +211,7 @@ func (l *lab) clients() map[string]string { return readClients(l.read("client.lo
 
 // up boots a cluster that has a secret key, and gives its configuration. The clients also ask for the service of
 // add-service.
-func (l *lab) up(cluster shape) (conf, error) {
+func (l *lab) up(cluster shape, identity bool) (conf, error) {
 	env := []string{"QDISK=", "TOKEN=" + cmp.Or(os.Getenv("TOKEN"), "4000")}
 	if cluster.qdisk { // qdiskd refuses a shorter token
 		env = []string{"QDISK=1", "TOKEN=" + cmp.Or(os.Getenv("TOKEN"), "10000")}
@@ -212,11 +233,22 @@ func (l *lab) up(cluster shape) (conf, error) {
 			}
 		}
 	}
+	if identity {
+		services, asked = "SERVICES=1", nil
+		for _, n := range cluster.nodes() {
+			if err := l.setGuest(n, guest(n), 1); err != nil {
+				return "", err
+			}
+		}
+	}
 	text, err := l.run(l.ctx, toolLimit, append(env, services), l.script, "conf", count)
 	if err != nil {
 		return "", err
 	}
 	c := conf(text).withChecks().replace(`<service name="`+hardService+`"`, `$0 hardrecovery="1"`)
+	if identity {
+		c = conf(text).forIdentity()
+	}
 	key := make([]byte, 256)
 	rand.Read(key)
 	for _, n := range cluster.nodes() {

@@ -6,6 +6,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -32,6 +33,8 @@ type options struct {
 	oracle             bool
 	// noEvents gives the fence user only the five functions that existing sites grant.
 	noEvents bool
+	// identity says that the rounds are those of identity.go.
+	identity bool
 	// limit is the time for a cluster to become well, with LAB_SLACK.
 	limit time.Duration
 	// replay has the rounds of the command line.
@@ -45,7 +48,7 @@ func parseOptions(args []string) (o options, err error) {
 	}
 	actionList := func(to *[]string) func(string) error {
 		return func(text string) error {
-			*to = withOperations(withGrayActions(strings.Split(text, ",")))
+			*to = expandGroups(strings.Split(text, ","))
 			return nil
 		}
 	}
@@ -59,7 +62,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.StringVar(&o.keep, "k", "",
 		"leave this `node` alone, and check that the memory, descriptors and goroutines of its daemons stay flat")
 	f.StringVar(&o.out, "o", "bin/nemesis", "the `folder` for logs and journals; a file \"end\" there ends the run")
-	f.Func("only", "draw only these `actions`; \"gray\" and \"operations\" stand for all of their kind",
+	f.Func("only", "draw only these `actions`; \"gray\", \"operations\" and \"identity\" stand for all of a kind",
 		actionList(&o.only))
 	f.Func("with", "also draw these optional `actions`", actionList(&o.with))
 	f.BoolVar(&o.oracle, "oracle", true, "crash nodes of which haobox status says that they can be lost")
@@ -107,7 +110,27 @@ func parseOptions(args []string) (o options, err error) {
 	}
 	o.jobs = cmp.Or(o.jobs, len(o.shapes))
 	o.limit *= slack()
-	return o, nil
+	o.identity, err = o.playsIdentity()
+	return o, err
+}
+
+// playsIdentity reports whether the actions are those of identity, which cannot be mixed with others.
+func (o options) playsIdentity() (bool, error) {
+	names := slices.Concat(o.only, o.with)
+	if o.replay != nil {
+		names = nil
+	}
+	for _, p := range o.replay {
+		for _, s := range p.steps {
+			names = append(names, s.name)
+		}
+	}
+	total := len(names)
+	others := len(slices.DeleteFunc(names, func(n string) bool { return slices.Contains(identityActions, find(n)) }))
+	if others < total && (others > 0 || o.only == nil && o.replay == nil || o.keep != "") {
+		return false, errors.New("the actions of identity go neither with others nor with -k: use -only identity")
+	}
+	return others < total, nil
 }
 
 func slack() time.Duration {
@@ -175,6 +198,13 @@ func run(o options) (stops int, err error) {
 			return 0, fmt.Errorf("cannot build the checkout in this folder: %w", err)
 		}
 		model.build = strings.TrimSpace(model.build)
+	}
+	if o.identity {
+		model.build, err = model.withSysinfo()
+		defer os.RemoveAll(model.build)
+		if err != nil {
+			return 0, fmt.Errorf("cannot copy the build: %w", err)
+		}
 	}
 	if err := os.MkdirAll(o.out, 0o755); err != nil {
 		return 0, err
@@ -268,13 +298,16 @@ func (c *campaign) boot(l *lab, kind shape, folder string) (*cluster, error) {
 	defer c.booting.Unlock()
 	l.down()
 	began := time.Now()
-	first, err := l.up(kind)
+	first, err := l.up(kind, c.identity)
 	up := &cluster{options: c.options, lab: l, first: first, conf: first, version: 1, usage: usage{}}
 	up.activated.Store(1, true)
 	if err == nil && kind.database {
 		err = up.addDatabase(kind.count)
 	}
-	if r := up.newRound(plan{shape: kind}); err == nil {
+	r := up.newRound(plan{shape: kind})
+	if err == nil && c.identity {
+		err = r.prepareIdentity()
+	} else if err == nil {
 		err = r.until(c.limit, r.well)
 	}
 	if err == nil {
@@ -305,6 +338,9 @@ func (c *campaign) play(r *round, name string) bool {
 	}
 	if r.rows != "" {
 		result += ", " + r.rows
+	}
+	if r.followed != nil {
+		result += ", after " + strings.Join(r.followed, "; ")
 	}
 	load, _ := os.ReadFile("/proc/loadavg")
 	c.say("round %s %q: %s",

@@ -60,18 +60,6 @@ var callFaults = []*action{
 // otherFaults are the other actions that happen in the middle of operations.
 var otherFaults = []string{"logoff", "reset", "pause", "cable", "kill-fenced", "kill-rgmanager"}
 
-// withOperations replaces the word "operations" in a list of actions.
-func withOperations(names []string) []string {
-	i := slices.Index(names, "operations")
-	if i < 0 {
-		return names
-	}
-	for _, a := range operationActions {
-		names = append(names, a.name)
-	}
-	return slices.Delete(names, i, i+1)
-}
-
 // operationRound draws two operations and a fault. The fault hits the first caller more often than the other nodes.
 func (p planner) operationRound(random *rand.Rand) plan {
 	draw := func(bag []*action) step { return p.step(bag[random.IntN(len(bag))], random) }

@@ -66,7 +66,7 @@ func TestOperations_AreDrawn(t *testing.T) {
 
 func TestOperations_TwoCallersAndAFault(t *testing.T) {
 	t.Parallel()
-	for _, p := range drawn(t, shape{count: 2}, options{only: withOperations([]string{"operations"})}) {
+	for _, p := range drawn(t, shape{count: 2}, options{only: expandGroups([]string{"operations"})}) {
 		s := p.steps
 		if len(s) != 3 || !s[0].is(calls) || !s[1].is(calls) || s[2].is(calls) ||
 			s[0].arg(aCaller) == s[1].arg(aCaller) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -130,14 +131,15 @@ func parseStep(words []string, seconds string, cluster shape) (s step, err error
 	if s.action, s.args = find(words[0]), words[1:]; s.action == nil {
 		return s, fmt.Errorf("there is no action %s; nemesis -h lists them", words[0])
 	}
-	if (cluster.database || s.is(needsDatabase)) && !s.suits(cluster) {
+	if (cluster.database || s.is(needsDatabase|identity)) && !s.suits(cluster) {
 		return s, fmt.Errorf("%s cannot happen to the cluster %s", s.name, cluster)
 	}
 	if len(s.args) != len(s.takes) {
 		return s, fmt.Errorf("%s takes %d arguments, not %d", s.name, len(s.takes), len(s.args))
 	}
 	for i, arg := range s.args {
-		if all := choices(s.takes[i], cluster); !slices.Contains(all, arg) {
+		isPath := s.takes[i] == aFile && strings.HasPrefix(arg, "/")
+		if all := choices(s.takes[i], cluster); !slices.Contains(all, arg) && !isPath {
 			return s, fmt.Errorf("%s cannot take %s: write one of %s", s.name, arg, strings.Join(all, ", "))
 		}
 	}
@@ -157,6 +159,12 @@ const (
 	aCrash   = 'H' // how that node is lost
 	anOutage = 'O' // one of outages
 	aLength  = 'L' // one of lengths
+	aMoment  = 'M' // so many snapshots ago
+	aFile    = 'F' // a path, or a rank for pickFile
+	aDamage  = 'D' // one of damages
+	aSequel  = 'E' // what happens to the node after the damage
+	aPlace   = 'G' // where a copy boots
+	aBarrier = 'B' // one of barriers
 )
 
 func choices(kind byte, cluster shape) []string {
@@ -178,6 +186,18 @@ func choices(kind byte, cluster shape) []string {
 		return lengths
 	case aRank:
 		return names("", cluster.count)
+	case aMoment:
+		return []string{"0", "1", "2", "3", "5", "8", "13", "21", "34", "55"}
+	case aFile:
+		return names("", 120)
+	case aDamage:
+		return damages
+	case aSequel:
+		return []string{"reboot", "restart"}
+	case aPlace:
+		return []string{"other-guest", "other-zvm"}
+	case aBarrier:
+		return slices.Sorted(maps.Keys(barriers))
 	case aCrash:
 		return []string{"logoff", "hang"}
 	}
@@ -196,8 +216,9 @@ type planner struct {
 	oracle     bool
 }
 
-// How often a round has a second action, and how often the oracle is asked where that is fair, in percent.
-const secondAction, askOracle = 65, 40
+// How often a round has a second action, how often the oracle is asked where that is fair, and how often the advice
+// is followed in the other rounds that stall the ring, in percent.
+const secondAction, askOracle, heedAdvice = 65, 40, 30
 
 // operationEvery says that every fifth round is one of operations.
 const operationEvery = 5
@@ -236,6 +257,9 @@ func (p planner) plan(seed, number int) plan {
 	if len(p.bag) == 0 || len(p.operations) > 0 && number%operationEvery == 0 {
 		return p.operationRound(random)
 	}
+	if p.bag[0].is(identity) {
+		return p.identityRound(random)
+	}
 	draw := func() step { return p.step(p.bag[random.IntN(len(p.bag))], random) }
 	steps := []step{draw()}
 	if second := draw(); random.IntN(100) < secondAction && !senseless(steps[0], second) &&
@@ -252,6 +276,8 @@ func (p planner) plan(seed, number int) plan {
 		// The oracle is asked early, and for as long as the faults would have lasted.
 		lose.pause, steps[len(steps)-1].pause = steps[len(steps)-1].pause, 0
 		round.steps = append(round.steps, lose)
+	} else if random.IntN(100) < heedAdvice && p.oracle && round.has(stalls) && !round.has(gray|harmless) {
+		round.steps = append(round.steps, step{action: find("advice")})
 	}
 	return round
 }

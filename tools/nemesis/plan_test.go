@@ -57,14 +57,17 @@ func TestPlan_Actions(t *testing.T) {
 		drawn   func(a *action) bool
 	}{
 		{"everything", shape{3, true, false}, options{oracle: true, with: optionals}, func(a *action) bool {
-			return !a.is(needsDatabase)
+			return !a.is(needsDatabase | identity)
 		}},
 		{"no disk, no oracle", shape{3, false, false}, options{}, func(a *action) bool {
-			return !a.is(needsDisk|needsDatabase|optional) && a.name != "lose"
+			return !a.is(needsDisk|needsDatabase|optional) && a.name != "lose" && a.name != "advice"
 		}},
 		{"a database", shape{2, true, true}, options{oracle: true}, func(a *action) bool {
-			return a.name != "lose" && !a.is(spoils|gray|needsScripts) && !slices.Contains(serviceActions, a) &&
-				!slices.Contains(configActions, a)
+			return a.name != "lose" && !a.is(spoils|gray|needsScripts|identity) &&
+				!slices.Contains(serviceActions, a) && !slices.Contains(configActions, a)
+		}},
+		{"identity", shape{2, true, false}, options{only: expandGroups([]string{"identity"})}, func(a *action) bool {
+			return a.is(identity)
 		}},
 		{"only one", shape{2, false, false}, options{only: []string{"hang"}}, func(a *action) bool {
 			return a.name == "hang"

@@ -39,6 +39,8 @@ type cluster struct {
 	activated sync.Map
 	// played counts the rounds with a database.
 	played int
+	// snapshots counts those of each node.
+	snapshots int
 	// usage is that of the node that is kept, since the lab was booted.
 	usage usage
 }
@@ -74,6 +76,8 @@ type round struct {
 	mayFail map[string]bool
 	undo    []string
 	notes   []string
+	// followed has the advice that was typed.
+	followed []string
 	// mend ends faults at the repair, which is at the time repaired.
 	mend     []func()
 	repaired time.Time
@@ -84,6 +88,7 @@ type round struct {
 	moved int
 	oracleState
 	grayState
+	identityState
 }
 
 func (c *cluster) newRound(p plan) *round {
@@ -153,6 +158,9 @@ func (r *round) twice(condition func() error) error {
 func (r *round) play() error {
 	if r.shape.database {
 		return r.playDatabase()
+	}
+	if r.identity {
+		return r.playIdentity()
 	}
 	if err := r.arrange(); err != nil {
 		return fmt.Errorf("beforehand %w", err)

@@ -1,0 +1,324 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// In a round of identity, a machine is not what its disk says, or cannot reach nodes that are alive. No machine fails.
+// The operator repairs nothing but the network, and otherwise only types what haobox advises.
+
+const (
+	// password is that of the lab's z/VM.
+	password = "SECRET"
+	// maxCopied is the size of the largest cluster whose copies fit into the lab's nine machines.
+	maxCopied = 4
+	// thinking is how long advice must stand before the operator types it, so that a node can finish its boot.
+	thinking = 4 * time.Second
+)
+
+const identityFault = identity | hidden | optional
+
+var identityActions = slices.Concat(identityChanges, []*action{
+	{"restore", "NM", 8, identityFault, checked((*round).restore)},
+	{"damage", "NFDE", 12, identityFault, checked((*round).damage)},
+	{"boot-removed", "N", 2, identityFault, checked(retire("remove"))},
+	{"boot-replaced", "N", 1, identityFault, checked(retire("replace"))},
+	{"boot-clone", "NMG", 2, identityFault, checked((*round).bootClone)},
+	{"recovery-test", "MG", 2, identityFault, checked((*round).testRecovery)},
+	{"boot-apart", "NB", 2, identityFault, checked((*round).bootApart)},
+	{"split", "NB", 1, identityFault, checked((*round).split)},
+})
+
+// identityChanges make the snapshots old. They are drawn only before a fault.
+var identityChanges = []*action{
+	{"new-config", "A", 0, identityFault, change("haobox fence set ZVM power_timeout=$(shuf -i 60-600 -n 1)")},
+	{"new-key", "A", 0, identityFault, change("haobox key")},
+	{"new-secret", "A", 0, identityFault, change("date +%N | haobox secret set nemesis")},
+}
+
+// barriers has, for each kind of barrier between nodes, what nft drops. z/VM can still be reached.
+var barriers = map[string]string{"ring": "udp dport 5405", "udp": "meta l4proto udp", "all": ""}
+
+type identityState struct {
+	// failure is why a step has stopped the round.
+	failure error
+	// watchFrom and powerFrom are the lengths of the lab's logs when the round began.
+	watchFrom, powerFrom int
+}
+
+// identityRound draws a fault, and in every other round a change before it.
+func (p planner) identityRound(random *rand.Rand) plan {
+	steps := []step{
+		p.step(identityChanges[random.IntN(len(identityChanges))], random),
+		p.step(p.bag[random.IntN(len(p.bag))], random),
+	}
+	return plan{shape: p.shape, steps: steps[random.IntN(2):]}
+}
+
+func checked(inject func(*round, step) error) func(*round, step) {
+	return func(r *round, s step) { r.failure = inject(r, s) }
+}
+
+func change(command string) func(*round, step) {
+	return checked(func(r *round, s step) error { return r.must(s.arg(aCaller), command) })
+}
+
+// must types a command that a healthy cluster has to carry out.
+func (r *round) must(node, line string) error {
+	if _, err := r.lab.exec(node, commandLimit, line); err != nil {
+		return fmt.Errorf("%q fails on %s: %w", line, node, err)
+	}
+	return nil
+}
+
+// forIdentity makes the file independent of the members, and adds s0. That service has no address and no disk, whose
+// agents would notice that it is running elsewhere.
+func (c conf) forIdentity() conf {
+	return c.replace(`(?s) *<failoverdomains>.*</failoverdomains>\n| domain="d\d"`, "").
+		replace(`  </rm>`, `    <service name="s0"><script name="s0" file="/lab/svc/s0"/></service>`+"\n$0")
+}
+
+// prepareIdentity gives a new cluster a key and a secret, as "haobox init" does.
+func (r *round) prepareIdentity() error {
+	if err := r.until(r.limit, r.healthy); err != nil {
+		return err
+	}
+	err := r.must("n1", "haobox key && echo "+password+" | haobox secret set zvm && "+
+		edited(`s/"`+password+`"/"secret:zvm"/`))
+	if err != nil {
+		return err
+	}
+	return r.until(r.limit, r.healthy)
+}
+
+// edited returns the command that changes the configuration with a script of sed.
+func edited(script string) string {
+	return "haobox config show --secrets | sed '" + script + "' | haobox apply -"
+}
+
+func (r *round) playIdentity() error {
+	r.lab.remove("n?/expendable")
+	r.watchFrom, r.powerFrom = len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
+	for _, s := range r.steps {
+		r.takeSnapshots()
+		s.inject(r, s)
+		if r.failure != nil {
+			return cmp.Or(r.safe(), r.failure)
+		}
+		r.sleep(s.pause)
+	}
+	err := r.followUntilHealthy()
+	return cmp.Or(r.safe(), err)
+}
+
+// safe checks that no service has run twice, and that no healthy guest was logged off.
+func (r *round) safe() error {
+	err := blameless(r.lab.read("watch.log")[r.watchFrom:], r.lab.read("power.log")[r.powerFrom:], r.doomed, nil)
+	if err != nil {
+		return final{err}
+	}
+	return nil
+}
+
+// united wants all nodes in one cluster that serves. It starts no process.
+func (r *round) united() error {
+	for _, n := range r.shape.nodes() {
+		s, err := r.lab.status(n)
+		if err != nil {
+			return fmt.Errorf("on %s: %w", n, err)
+		}
+		for _, other := range r.shape.nodes() {
+			if !s.sees(other) {
+				return fmt.Errorf("%s is not a member for %s", other, n)
+			}
+		}
+	}
+	if r.lab.clients()["s1"] == "" || readParts(r.lab.read("watch.log"))["s0"] == "" {
+		return errors.New("a service is not running")
+	}
+	return nil
+}
+
+func (r *round) healthy() error {
+	err := r.united()
+	if err == nil {
+		r.sleep(again)
+		_, err = r.consult(r.shape.nodes())
+	}
+	return err
+}
+
+// tryTakeover follows the advice to go on without another node, if there is any. While no guest has lost its power,
+// each has a sign of life, so such advice is a stop even if the command then refuses.
+func (r *round) tryTakeover(tips []tip) error {
+	i := slices.IndexFunc(tips, func(t tip) bool { return takeover.MatchString(t.command) })
+	if i < 0 || len(r.lab.read("power.log")) > r.powerFrom {
+		return r.safe()
+	}
+	r.follow(tips[i])
+	r.sleep(rest)
+	return cmp.Or[error](r.safe(),
+		final{fmt.Errorf("%s advises %q while all nodes are alive", tips[i].from, tips[i].command)})
+}
+
+// observe leaves a fault in place for a time, and then until the first machine has a page with a problem.
+func (r *round) observe(least time.Duration, machines ...string) error {
+	began := time.Now()
+	return r.until(r.limit, func() error {
+		r.sleep(again)
+		first, complaint := r.consult(machines[:1])
+		others, _ := r.consult(machines[1:])
+		err := r.tryTakeover(append(first, others...))
+		if err == nil && (complaint == nil || time.Since(began) < least || r.lab.isStarting(machines[0])) {
+			return fmt.Errorf("%s does not say what is wrong", machines[0])
+		}
+		return err
+	})
+}
+
+// suspectsFirst returns the nodes, beginning with those to which something has happened.
+func (r *round) suspectsFirst() []string {
+	return append(r.named(aNode), slices.DeleteFunc(r.shape.nodes(), r.touched)...)
+}
+
+// followUntilHealthy types one tip after the other, whenever the cluster does not get on by itself.
+func (r *round) followUntilHealthy() error {
+	var standing, further []tip
+	typed, since := map[tip]int{}, time.Now()
+	return r.until(r.limit, func() error {
+		r.sleep(again)
+		tips, complaint := r.consult(r.suspectsFirst())
+		if err := r.tryTakeover(slices.Concat(tips, further)); err != nil {
+			return err
+		}
+		if complaint == nil {
+			return r.healthy()
+		}
+		if !slices.Equal(tips, standing) {
+			standing, since = tips, time.Now()
+		}
+		tips = slices.DeleteFunc(slices.Concat(tips, further), func(t tip) bool {
+			return takeover.MatchString(t.command) // It is about a guest that is being fenced.
+		})
+		if len(tips) > 0 && time.Since(since) > thinking {
+			next := nextTip(tips, typed)
+			typed[next]++
+			further, since = append(further, r.follow(next)...), time.Now()
+		}
+		return complaint
+	})
+}
+
+// switchOn boots a machine that is not healthy, and so may be fenced.
+func (r *round) switchOn(machine string) {
+	r.zvm("guest", guest(machine), "on")
+	r.lab.do("boot", machine)
+	r.doom(machine)
+	r.lab.do("wait", machine)
+}
+
+// whileOff shuts a node down, does something, and boots the node again.
+func (r *round) whileOff(node string, do func() error) error {
+	r.lab.do("shutdown", node)
+	err := do()
+	r.switchOn(node)
+	return err
+}
+
+func (r *round) restore(s step) error {
+	return r.whileOff(s.node(), func() error { return r.putBack(s.node(), s.number(aMoment), s.node()) })
+}
+
+// damage spoils one file. The round's line gets its name, because the rank of a file changes from run to run.
+func (r *round) damage(s step) error {
+	node := s.node()
+	file := s.arg(aFile)
+	if !strings.HasPrefix(file, "/") {
+		file = pickFile(r.lab.clusterFiles(node), s.number(aFile))
+		s.args[strings.IndexByte(s.takes, aFile)] = file
+	}
+	r.doom(node)
+	if err := spoilFile(r.lab.root(node)+file, s.arg(aDamage), r.checksum()); err != nil {
+		return err
+	}
+	if s.arg(aSequel) == "reboot" {
+		return r.whileOff(node, func() error { return nil })
+	}
+	_ = r.on(node, "systemctl restart haobox-fenced haobox-rgmanager") // If that fails, status must lead on.
+	return nil
+}
+
+// retire removes or replaces a node while it is off, and boots it. The advice must make it a member again.
+func retire(verb string) func(*round, step) error {
+	return func(r *round, s step) error {
+		err := r.whileOff(s.node(), func() error {
+			defer r.takeSnapshots()
+			return r.until(patience, func() error { // The quorum disk may need a new master first.
+				r.sleep(again)
+				return r.must(r.console(), "haobox node "+verb+" "+s.node()+" --yes")
+			})
+		})
+		if err == nil {
+			err = r.observe(rest, r.suspectsFirst()...)
+		}
+		if err == nil {
+			err = r.followUntilHealthy()
+		}
+		if err != nil || verb != "remove" || !r.shape.qdisk || r.shape.count > 2 {
+			return err
+		}
+		// The last node but one has taken the quorum disk with it.
+		return r.must(r.console(), edited(`s|<cman[^>]*/>|<cman expected_votes="3"/><quorumd device="/dev/quorum"/>|`))
+	}
+}
+
+// bootClone boots a copy of one node on the cluster's network.
+func (r *round) bootClone(s step) error {
+	return r.withCopies(s, []string{s.node()}, func(copies []string) error {
+		return r.observe(rest, append(copies, r.shape.nodes()...)...)
+	})
+}
+
+// testRecovery boots copies of all nodes in a network of their own, from which they reach z/VM.
+func (r *round) testRecovery(s step) error {
+	defer r.lab.do("heal")
+	r.lab.separate(append(r.shape.nodes(), "client"), copiesOf(r.shape.nodes()), barriers["all"])
+	return r.withCopies(s, r.shape.nodes(), func(copies []string) error { return r.observe(rest, copies...) })
+}
+
+// bootApart boots a node behind a barrier.
+func (r *round) bootApart(s step) error {
+	defer r.lab.do("heal")
+	nodes := r.suspectsFirst()
+	r.lab.do("shutdown", s.node())
+	r.lab.separate(nodes[:1], nodes[1:], barriers[s.arg(aBarrier)])
+	r.switchOn(s.node())
+	return r.observe(rest, nodes...)
+}
+
+// split puts a barrier into the running cluster, while z/VM answers questions and switches nobody off.
+func (r *round) split(s step) error {
+	nodes := r.suspectsFirst()
+	r.doom(s.node())
+	if r.shape.count == 2 { // Either may lose the fence race afterwards.
+		r.doom(nodes...)
+	}
+	r.zvm("fault", "function=Image_Deactivate,do=code,rc=396,rs=0")
+	defer r.zvm("unfault")
+	r.lab.separate(nodes[:1], nodes[1:], barriers[s.arg(aBarrier)])
+	defer r.lab.do("heal")
+	return r.observe(r.ringLimit()+grace, nodes...)
+}
+
+// number returns an argument that is a number.
+func (s step) number(kind byte) int {
+	n, _ := strconv.Atoi(s.arg(kind)) // parseStep has checked it.
+	return n
+}
