@@ -93,7 +93,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.node }} is gone and not known to be off: its services wait"
-          description: "fence_tool ls and fenced.log say why; haobox fence confirm tells the cluster that it is off."
+          description: "fence_tool ls and fenced.log say why; haobox status says how to end the wait."
       - alert: NoQuorum
         expr: haobox_quorate == 0
         for: 30s

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/haobox/haobox/applets/internal/layout"
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -32,6 +33,7 @@ func (t *tool) admin() error {
 	do := e.(cluster.Admin)
 	switch t.command {
 	case "expected":
+		t.warnOfSigns()
 		if err := do.SetExpected(t.ctx, t.numbers["e"]); err != nil {
 			return t.die("can't set expected votes: %s", errnoText(err))
 		}
@@ -50,6 +52,15 @@ func (t *tool) admin() error {
 		}
 	}
 	return nil
+}
+
+// warnOfSigns says if a node is alive that the cluster waits for.
+func (t *tool) warnOfSigns() {
+	facts, _ := status.Facts(t.ctx, t.env, localnode.CallLimit) // After an error, no node is awaited.
+	nodes := facts.Awaited()
+	if sign := status.SignsOf(t.ctx, t.env, nodes...).Strongest(nodes...); sign.Liveness != 0 {
+		fmt.Fprintf(t.env.Stderr, "cman_tool: warning: %s, so services may be running there\n", sign.Text)
+	}
 }
 
 // setVotes changes the votes of the named node, or of this one.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
@@ -74,6 +75,9 @@ func confirmAndAcknowledge(ctx context.Context, env platform.Env, node string) e
 			fmt.Fprintf(env.Stderr, "fence_ack_manual: warning: no clusternode of %s has the name %s: "+
 				"fenced will ignore it\n", conf.Name, node)
 		}
+	}
+	if sign := status.SignsOf(ctx, env, node).Strongest(node); sign.Liveness != 0 {
+		fmt.Fprintf(env.Stderr, "fence_ack_manual: warning: %s, so services may be running there\n", sign.Text)
 	}
 	fmt.Fprintf(env.Stdout, "About to override fencing for %s.\n"+
 		"If %s is not off, file systems that both use will be destroyed.\n\n", node, node)

@@ -40,7 +40,7 @@ func TestIdle(t *testing.T) {
 		{name: "nothing was typed", args: "n2", fault: "nobody has confirmed"},
 		{name: "an endless answer", args: "n2", typed: strings.Repeat("n2", 3000), fault: "nobody has confirmed"},
 		{name: "its rgmanager runs", args: "-y n1", fault: "rgmanager runs on n1"},
-		{name: "it is off", args: "-y n3", fault: "haobox fence confirm n3"},
+		{name: "it is off", args: "-y n3", fault: "how to go on without it"},
 		{name: "no node of that name", args: "-y n9", fault: "'n9' is not a node"},
 		{name: "two nodes", args: "n2 n4", fault: "one node is needed"},
 		{name: "the name was typed", args: "n2", typed: "n2\n", out: "as you confirmed",

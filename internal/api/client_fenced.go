@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"net/url"
 )
 
 // FenceDomain returns the state of the fence domain as this node knows it.
@@ -65,6 +66,12 @@ func (c Client) DisarmFencing(ctx context.Context, d Disarm) (Answer, error) {
 // Proofs returns for each node whether it is proven that it can be fenced.
 func (c Client) Proofs(ctx context.Context) ([]ProofStatus, error) {
 	return get[[]ProofStatus](ctx, c, Fenced, "/v1/proofs")
+}
+
+// Power returns what the fence devices say about a node that is not in the fence domain. It does not wait for a slow
+// device.
+func (c Client) Power(ctx context.Context, node string) (Power, error) {
+	return get[Power](ctx, c, Fenced, "/v1/power?node="+url.QueryEscape(node))
 }
 
 // SubmitProof gives all nodes a proof that a command of this node has made.

@@ -134,3 +134,14 @@ type ProofRequest struct {
 
 // ProofMaxAge is how long a proof that worked counts. Our choice: proofs are repeated daily, and one may be missed.
 const ProofMaxAge = 48 * time.Hour
+
+// Power is what the fence devices have lately said about a node. It is never evidence that the node is off.
+type Power string
+
+// PowerUnknown means that no device can tell, and PowerPending that they are still being asked.
+const (
+	PowerOn      Power = "on"
+	PowerOff     Power = "off"
+	PowerUnknown Power = "unknown"
+	PowerPending Power = "pending"
+)

@@ -157,7 +157,11 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a node that does not answer", plant(func(f *Facts) { f.Members = nil }),
 			`^unknown members cnode2 did not say .* -> .*UDP port 5404`},
 		{"no quorum", plant(func(f *Facts) { f.Status.Quorate, f.Status.Nodes[1].State = false, cluster.NodeDead }),
-			`^problem cluster .* has no quorum.* -> .*without cnode2, run "haobox start --alone"$`},
+			`^problem cluster .* has no quorum.* -> .*"haobox status" tells whether .* without cnode2$`},
+		{"no quorum, and the daemons have advice", plant(func(f *Facts) {
+			f.Status.Quorate, f.Status.Nodes[1].State = false, cluster.NodeDead
+			f.Problems = []api.Problem{{Kind: "no-quorum", Text: "it has no quorum", Remedy: "their advice"}}
+		}), `^problem cluster it has no quorum -> their advice$`},
 		{"a node that is away", plant(func(f *Facts) { f.Status.Nodes[1].State = cluster.NodeDead }),
 			`^warning cluster cnode2 is offline -> `},
 		{"no corosync", plant(func(f *Facts) { f.Corosync = "" }),

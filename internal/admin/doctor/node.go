@@ -115,6 +115,9 @@ func checkCluster(f *Facts, r *report) string {
 		verdict := severity.Warning // the cluster works without that node
 		if x.Kind == health.KindNoQuorum {
 			verdict = severity.Problem
+			if i := slices.IndexFunc(f.Problems, func(o api.Problem) bool { return o.Kind == x.Kind }); i >= 0 {
+				x = f.Problems[i] // Its remedy follows from a search for signs of life.
+			}
 		}
 		r.add(verdict, x.Text, x.Remedy)
 	}

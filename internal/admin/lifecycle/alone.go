@@ -6,6 +6,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,12 +16,16 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -67,6 +72,9 @@ func (j job) aloneSteps(in AloneRequest, missing []string, r *Result) []runner.S
 		if slices.ContainsFunc(awaited, func(name string) bool { return !slices.Contains(missing, name) }) {
 			return errChanged
 		}
+		if err := j.refuseActive(ctx, awaited, status.SignsOf(ctx, j.Env, awaited...)); err != nil {
+			return err
+		}
 		for _, name := range awaited {
 			if off[name], err = j.ensureOff(ctx, name, in); err != nil {
 				return err
@@ -105,11 +113,9 @@ func (j job) confirmAlone(ctx context.Context, in AloneRequest, r *Result) (miss
 	if missing == nil {
 		return nil, nil
 	}
-	for _, name := range missing {
-		if j.hasQuorum(ctx, name) {
-			return nil, fmt.Errorf(`%s is running the cluster, with quorum: run "haobox node start" to join it, `+
-				"and check the network if that fails", name)
-		}
+	// The other signs count only after the start, because a node may just be waiting for this one.
+	if err := j.refuseActive(ctx, missing, health.Signs{}); err != nil {
+		return nil, err
 	}
 	names := strings.Join(missing, ", ")
 	return missing, r.confirm(ctx,
@@ -118,12 +124,27 @@ func (j job) confirmAlone(ctx context.Context, in AloneRequest, r *Result) (miss
 			"that ends the services which are running there.")
 }
 
-// hasQuorum reports whether a missing node says that it has quorum. Silence proves nothing.
-func (j job) hasQuorum(ctx context.Context, name string) bool {
+// refuseActive fails if the cluster may be at work on one of the missing nodes. A node that says itself that it has no
+// quorum may be fenced, and so may one that only has power. Silence proves nothing.
+func (j job) refuseActive(ctx context.Context, missing []string, signs health.Signs) error {
 	ctx, cancel := context.WithTimeout(ctx, signLimit)
 	defer cancel()
-	page, err := j.pageOf(ctx, name)
-	return err == nil && page.Quorate
+	return cmp.Or(parallel.Run(len(missing), func(i int) error {
+		name := missing[i]
+		page, err := j.pageOf(ctx, name)
+		sign := signs.Strongest(name)
+		if errors.Is(err, peer.ErrOtherSecret) && sign.Liveness == health.Answering {
+			sign = health.Sign{Node: name, Liveness: health.Active, Text: name + " answers with another key"}
+		}
+		switch {
+		case err == nil && page.Quorate:
+			return fmt.Errorf(`%s is running the cluster, with quorum: run "haobox node start" to join it, `+
+				"and check the network if that fails", name)
+		case err != nil && sign.Liveness == health.Active:
+			return errors.New("no node was fenced: " + sign.Advice(strings.Join(missing, ", ")))
+		}
+		return nil
+	})...)
 }
 
 // awaited returns the other nodes that must be off. Without quorum these are all that are missing: one that has left
@@ -170,6 +191,9 @@ func (j job) ensureOff(ctx context.Context, name string, in AloneRequest) (evide
 	ask := ondemand.NodeRequest{Node: name, Mode: method.ModeStatus, Drivers: hypervisor.Drivers()}
 	answer, err := ondemand.RunNode(ctx, j.Env, ask)
 	if err == nil && answer.Result.OK && answer.Off {
+		if err := j.refuteOff(ctx, name); err != nil {
+			return 0, fmt.Errorf("the fence device says that %s is off, but %w", name, err)
+		}
 		rpc.Progress(ctx, name+" is off.")
 		return foundOff, nil
 	}
@@ -179,11 +203,22 @@ func (j job) ensureOff(ctx context.Context, name string, in AloneRequest) (evide
 		return fenced, err
 	}
 	rpc.Progress(ctx, "Warning: "+err.Error())
+	if err := j.refuteOff(ctx, name); err != nil {
+		return 0, fmt.Errorf("nothing was started: %w", err)
+	}
 	if err := confirmOff(ctx, name, in, err); err != nil {
 		return 0, err
 	}
 	j.Env.Log.Warn("a person confirms that " + name + " is off")
 	return confirmed, nil
+}
+
+// refuteOff fails if a node answers that is said to be off.
+func (j job) refuteOff(ctx context.Context, name string) error {
+	if sign := status.SignsOf(ctx, j.Env, name).Strongest(name); sign.Liveness >= health.Answering && sign.Node != "" {
+		return errors.New(sign.Advice(name))
+	}
+	return nil
 }
 
 // confirmOff returns nil if a person says that a node is off whose fencing has failed. After the answer, the operation

@@ -74,7 +74,7 @@ func (j job) examineVictim(ctx context.Context, name string) (d departure, err e
 		return d, fmt.Errorf("%s is this machine: run the command on another node", name)
 	case !engine.Quorate:
 		return d, errors.New(`this node has no quorum, so the services may be running on the missing nodes: ` +
-			`"haobox start --alone" fences those and goes on without them`)
+			`"haobox status" tells whether it can go on without them`)
 	}
 	d.conf, d.engine, d.node.ID, d.node.Name = j.conf, engine, cluster.NodeID(node.ID), name
 	return d, nil

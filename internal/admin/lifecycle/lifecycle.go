@@ -168,7 +168,7 @@ func (j job) status(ctx context.Context) (*api.Status, error) {
 
 func notFenced(node string) error {
 	return fmt.Errorf(`%s has not been fenced and may still run services: wait for that, `+
-		`or switch it off and run "haobox fence confirm %[1]s"`, node)
+		`or see "haobox status" for how to end the wait`, node)
 }
 
 func sayf(ctx context.Context, format string, args ...any) {

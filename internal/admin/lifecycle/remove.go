@@ -349,7 +349,7 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 		return d, fmt.Errorf("%s is this machine: run the command on a node that stays", name)
 	case !st.Quorate:
 		return d, errors.New(`the cluster has no quorum: start the other nodes, ` +
-			`or go on without them with "haobox start --alone"`)
+			`or see "haobox status" for how to go on without them`)
 	case !st.DisarmedUntil.IsZero():
 		return d, errors.New(`the cluster is disarmed, so it neither moves services nor fences: run "haobox arm"`)
 	}

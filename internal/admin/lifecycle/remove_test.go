@@ -156,7 +156,7 @@ func TestRemove_NodeThatNeverStarted(t *testing.T) {
 	nodes := start(t, conf(3, "n1", "n3"), 2)
 	n1 := nodes[0]
 	await(t, n1, "node list", `^0: .* n2 2 1 online .* n3 3 1 offline, to be fenced`)
-	expect(t, n1, "node remove n3 --yes", `^1: .*has not been fenced.*haobox fence confirm n3`)
+	expect(t, n1, "node remove n3 --yes", `^1: .*has not been fenced.*haobox status`)
 	expect(t, n1, "fence confirm n3", `^1: .*destroy their data.*nothing was done`)
 	await(t, n1, "fence confirm n3 --yes", `^0: .*n3 counts as off`)
 	await(t, n1, "node remove n3 --yes", `^1: .*n3 is not running, so it was not wiped`)

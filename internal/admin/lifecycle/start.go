@@ -153,6 +153,9 @@ func (j job) awaitMembers(
 		}
 	}
 	if !page.Quorate {
+		if thorough, err := status.Page(ctx, j.Env, true); err == nil && !thorough.Quorate {
+			page = thorough // It knows whether the missing nodes are alive.
+		}
 		return nil, left, errors.New(absence(page, here))
 	}
 	return joined, left, nil

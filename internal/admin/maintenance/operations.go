@@ -119,8 +119,7 @@ func (h Handlers) Idle(ctx context.Context, in IdleRequest) (out operate.Confirm
 		err = fmt.Errorf("rgmanager runs on %s and knows what it runs; to move its services away: "+
 			"stop rgmanager there, or use haobox service move", n.Name)
 	case !n.Online:
-		err = fmt.Errorf("%s is not a member of the cluster; if it is off, tell fenced: haobox fence confirm %[1]s",
-			n.Name)
+		err = fmt.Errorf(`%s is not a member of the cluster; "haobox status" tells how to go on without it`, n.Name)
 	case !in.Checked:
 		err = rpc.Confirm(ctx, rpc.Question{
 			Plan: []string{"If part of a service runs on " + n.Name + ", it will run twice and may destroy its data."},

@@ -182,6 +182,7 @@ func (m *monitor) readStatus(ctx context.Context) (*status.Status, *config.Confi
 		s.Page = *health.Judge(health.Facts{Engine: errNoConfig})
 		return s, nil
 	}
+	status.AddSigns(ctx, m.env, &facts)
 	s.Page = *health.Judge(facts)
 	s.Cluster, s.Votes = conf.Name, status.Votes(conf, facts.Status)
 	s.Quorum, s.Expected = conf.Quorum(s.Votes), conf.NodeVotes()+conf.DeviceVotes()

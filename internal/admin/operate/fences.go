@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -110,7 +111,10 @@ func (h Handlers) ConfirmOff(ctx context.Context, in NodeName) (Confirmation, er
 			`"haobox status" says what the cluster waits for`, in.Node)
 	case !page.Quorate:
 		return out, errors.New(`without quorum no confirmation counts: start the other nodes, ` +
-			`or go on without them with "haobox start --alone"`)
+			`or see "haobox status" for how to go on without them`)
+	}
+	if sign := status.SignsOf(ctx, h.Node.Env, in.Node).Strongest(in.Node); sign.Liveness >= health.Answering {
+		return out, fmt.Errorf("%s is not off: %s", in.Node, sign.Advice(in.Node))
 	}
 	err = rpc.Confirm(ctx, rpc.Question{
 		Plan: []string{

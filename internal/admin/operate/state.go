@@ -40,7 +40,8 @@ var (
 
 // HealthQuery is the input of GetHealth.
 type HealthQuery struct {
-	// Quick does not ask all nodes again what starts their resources outside the cluster.
+	// Quick does not ask all nodes again what starts their resources outside the cluster, and does not search
+	// for signs that missing nodes are alive.
 	Quick bool `json:"quick,omitempty"`
 }
 

@@ -61,9 +61,9 @@ func Facts(ctx context.Context, env platform.Env, limit time.Duration) (health.F
 // pageLimit bounds each question that Page asks a daemon. Our choice.
 const pageLimit = 5 * time.Second
 
-// Page asks the daemons of this node and judges their answers. With rivals, rgmanager also asks all nodes what starts
-// resources outside the cluster, which takes longer.
-func Page(ctx context.Context, env platform.Env, rivals bool) (*health.Page, error) {
+// Page asks the daemons of this node and judges their answers. A thorough page takes longer: rgmanager asks all nodes
+// what starts resources outside the cluster, and missing nodes are searched for signs of life.
+func Page(ctx context.Context, env platform.Env, thorough bool) (*health.Page, error) {
 	f, err := Facts(ctx, env, pageLimit)
 	if api.IsNotRunning(f.RGManager) && api.IsNotRunning(f.Fenced) {
 		_, noConf := localnode.RunningConfig(env)
@@ -72,7 +72,10 @@ func Page(ctx context.Context, env platform.Env, rivals bool) (*health.Page, err
 	if err != nil && !f.NoCluster {
 		return nil, err
 	}
-	if rivals && f.RGManager == nil {
+	if thorough {
+		AddSigns(ctx, env, &f)
+	}
+	if thorough && f.RGManager == nil {
 		f.Rivals, f.RivalsFresh = daemon.AskRivals(ctx, env, true), true
 	}
 	return health.Judge(f), nil

@@ -14,3 +14,6 @@ import (
 func Page(context.Context, platform.Env, bool) (*health.Page, error) {
 	return nil, errors.New("the cluster's daemons run on Linux only")
 }
+
+// SignsOf searches for nothing, for the same reason.
+func SignsOf(context.Context, platform.Env, ...string) health.Signs { return health.Signs{} }

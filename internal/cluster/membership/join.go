@@ -150,8 +150,7 @@ func waitsFor(s cluster.Status, strange []string) string {
 		text += fmt.Sprintf(". %s can be reached, but corosync there does not join this one: "+
 			"is its byte order, version or configuration another one?", strings.Join(strange, ", "))
 	case s.TwoNode && len(missing) == 1:
-		text += fmt.Sprintf(`. To start without %s, run "haobox start --alone"`,
-			missing[0])
+		text += `. "haobox status" tells whether this node can start without ` + missing[0]
 	}
 	return text
 }

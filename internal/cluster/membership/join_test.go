@@ -26,7 +26,7 @@ func TestWaitsFor(t *testing.T) {
 		want   string
 	}{
 		{"two nodes", two, []cluster.NodeID{1}, `waiting for quorum: all nodes must be there at the first start; ` +
-			`missing: n2. To start without n2, run "haobox start --alone"`},
+			`missing: n2. "haobox status" tells whether this node can start without n2`},
 		{"a stranger", two, []cluster.NodeID{1, 2},
 			`waiting for quorum: all nodes must be there at the first start; missing: n2. n2 can be reached, ` +
 				`but corosync there does not join this one: is its byte order, version or configuration another one?`},

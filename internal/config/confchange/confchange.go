@@ -312,7 +312,7 @@ func (c *comparison) removed(was config.Node, now *config.Node) {
 			`run "haobox node stop `+was.Name+`" first, which moves its services`)
 	case slices.Contains(c.live.Unfenced, was.ID):
 		c.Refuse(what+", but it has not been fenced",
-			`wait for that, or switch it off and run "haobox fence confirm `+was.Name+`"`)
+			`wait for that, or see "haobox status" for how to end the wait`)
 	case !c.live.Quorate:
 		c.Refuse(what+", but it may run in a part of the cluster that has quorum", regainQuorum)
 	case now != nil: // What the daemons know of a node goes by its id.

@@ -92,7 +92,7 @@ func TestCompare(t *testing.T) {
 		{"a stopped node is renamed", "", three, "", "a 1,b 2,x 3", members(1, 2), Live, "c is renamed to x"},
 		{"a stopped node gets an id", "", three, "", "a 1,b 2,c 4", members(1, 2), Refused, inTwoChanges},
 		{"a victim is renamed", "", three, "", "a 1,b 2,x 3",
-			func(c *Cluster) { c.Members, c.Unfenced = []int{1, 2}, []int{3} }, Refused, "haobox fence confirm c"},
+			func(c *Cluster) { c.Members, c.Unfenced = []int{1, 2}, []int{3} }, Refused, "how to end the wait"},
 		{"a minority renames a node", "", three, "", "a 1,b 2,x 3", minority, Refused, "may run in a part"},
 		{"a stopped node gets an address", "", three, "", three, moves(3, 0, 1, 2), Steps,
 			"daemons detach the old addresses reload corosync write corosync.conf reload corosync wait for the new"},
@@ -103,7 +103,7 @@ func TestCompare(t *testing.T) {
 		{"a victim is removed", "", three, pair, two, func(c *Cluster) {
 			c.Members, c.Unfenced = []int{1, 2}, []int{3}
 		},
-			Refused, "haobox fence confirm c"},
+			Refused, "how to end the wait"},
 		{"a minority removes the others", "", three, "", "a 1", minority, Refused, "may run in a part"},
 		{"a minority raises its votes", "", three, "", `a 1 votes="5",b 2,c 3`, minority, Refused,
 			"would give quorum"},

@@ -7,7 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-const regainQuorum = `start the other nodes, or go on without them with "haobox start --alone"`
+const regainQuorum = `start the other nodes, or see "haobox status" for how to go on without them`
 
 // disk compares the quorum disks, with the values that follow from the token and the nodes.
 func (c *comparison) disk() {

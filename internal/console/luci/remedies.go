@@ -267,8 +267,11 @@ func (x remedyFinder) endMaintenance() []button {
 	return append(x.arm(), x.offer("Unlock", "unlock")...)
 }
 
+// confirmOff is offered only for a node that answers neither the cluster nor luci.
 func (x remedyFinder) confirmOff() []button {
-	if !x.scope.state.unfenced(x.object) {
+	state := x.scope.state
+	p := state.peer(x.object)
+	if !state.unfenced(x.object) || !state.node(x.object).Silent || p != nil && p.status != nil {
 		return nil
 	}
 	return x.nodeRemedy("confirm")

@@ -144,8 +144,9 @@ func TestConfirmOff_RunningNode(t *testing.T) {
 	}
 	c.add(nodes)
 	c.settle("c", func(s *status.Status) bool { return strings.Contains(fmt.Sprint(s.Problems), "node-unfenced") })
-	c.as(root).click("c", "Confirm It Is Off").sees("is not off")
 	lost := map[string]string{"n1": "n2", "n2": "n1"}[c.cluster("c").snapshot().contact.Name]
+	c.as(root).click("c").awaits("!Confirm It Is Off").
+		post("/cluster/c/node-action?do=confirm&name="+lost, url.Values{}).sees("is not off")
 	c.tokenOf(root, "").gets(409, "POST c/fence.confirm?yes=true", `{"node":"`+lost+`"}`, "is not off")
 }
 

@@ -166,7 +166,11 @@ func TestWaits(t *testing.T) {
 		remedy string
 	}{
 		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Nodes[1].State = api.NodeVictim },
-			api.LevelBad, KindWaitFencing, "haobox fence confirm CNODE2"},
+			api.LevelBad, KindWaitFencing, "haobox why CNODE2"},
+		{api.WaitForOwner, "CNODE2", func(f *Facts) {
+			f.Nodes[1].State, f.History = api.NodeVictim, []api.FenceOp{{Node: 2}}
+			f.Signs.Searched = f.Awaited()
+		}, api.LevelBad, KindWaitFencing, "haobox fence confirm CNODE2"},
 		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].Online = false }, api.LevelBad, KindWaitNode,
 			"node start CNODE2"},
 		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false },

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -56,6 +55,8 @@ type Facts struct {
 	RivalsFresh bool
 	// Reports is what the nodes say about themselves. It is nil if fenced could not be asked.
 	Reports []api.NodeReport
+	// Signs are those of the nodes that Awaited returns. Only a search lets the page advise going on without them.
+	Signs Signs
 }
 
 // Node is a row of the nodes.
@@ -75,6 +76,8 @@ type Node struct {
 	FenceFault *FenceFault `json:"fence_fault,omitempty"`
 	// CannotLose says why the cluster would not survive the loss of this member.
 	CannotLose string `json:"cannot_lose,omitempty"`
+	// Silent says that the cluster waits for the node, and that a search has found no sign of its life.
+	Silent bool `json:"silent,omitempty"`
 	// Lacks is what the node lacks for the services that it may have to take.
 	Lacks []api.Shortfall `json:"lacks,omitempty"`
 }
@@ -216,24 +219,7 @@ func startCluster(node string) string { return `run "haobox node start ` + node 
 // startDaemons is for a member, which may not take orders from other nodes.
 func startDaemons(node string) string { return `run "haobox node start" on ` + node }
 
-func confirmOff(node string) string {
-	return `if it is off, say so with "haobox fence confirm ` + node + `"`
-}
 func joinHint(node string) string { return "rgmanager.log on " + node + " says what it is doing" }
-
-func (f Facts) quorumRemedy() string {
-	var missing []string
-	for _, n := range f.Status.Nodes {
-		if !n.Online && !n.QDisk {
-			missing = append(missing, n.Name)
-		}
-	}
-	if len(missing) == 0 {
-		return `"haobox node list" shows the votes, and "haobox config edit" corrects them`
-	}
-	return `check the network, or run "haobox start"; to go on without ` + strings.Join(missing, ", ") +
-		`, run "haobox start --alone"`
-}
 
 // localName is the name of this node, or "".
 func (f Facts) localName() string {
@@ -276,7 +262,6 @@ func (p *Page) judgeFencing(f Facts) {
 		if n.State != api.NodeVictim || f.Fenced != nil {
 			continue
 		}
-		starting := f.RGManager != nil || !p.Complete // A cluster that starts fences no node that it has never seen.
 		switch last, tried := f.lastAttempt(n); {
 		case !p.Quorate:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
@@ -287,17 +272,17 @@ func (p *Page) judgeFencing(f Facts) {
 		case n.Moving && !tried:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
 				n.Name+" is moving to another host, and fencing waits up to a minute for its arrival", "")
-		case tried && last.Code == api.CodeNoMethod, !starting && f.lacksFenceMethod(n.Name):
+		case tried && last.Code == api.CodeNoMethod, !f.starting() && f.lacksFenceMethod(n.Name):
 			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name,
-				n.Name+" is missing and has no fencing, so no service of it starts elsewhere", confirmOff(n.Name))
+				n.Name+" is missing and has no fencing, so no service of it starts elsewhere", f.confirmOff(n.Name))
 		case tried && !last.OK:
 			why, _ := api.Diagnose("", last.Detail) // The problems of the device have the remedy.
 			text := fmt.Sprintf("%s could not be fenced: %s (attempts: %d)",
 				n.Name, cmp.Or(why, last.Code.String()), max(last.Attempts, 1))
-			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name, text, confirmOff(n.Name))
-		case starting:
+			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name, text, f.confirmOff(n.Name))
+		case f.starting():
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is not known to be off",
-				`if it stays away, `+startCluster(n.Name)+`, or go on without it with "haobox start --alone"`)
+				`if it stays away, `+startCluster(n.Name)+"; "+f.startAlone())
 		default:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is being fenced", "")
 		}
@@ -363,7 +348,7 @@ func (p *Page) judgeNodes(f Facts) {
 		}
 		row := Node{
 			Name: n.Name, Local: n.Local, State: "offline", Fencing: string(f.fenceState(n.Name)),
-			Level: p.judgeNode(f, n), Lacks: n.Lacks, FenceFault: f.fenceFault(n.Name),
+			Level: p.judgeNode(f, n), Lacks: n.Lacks, FenceFault: f.fenceFault(n.Name), Silent: f.Signs.silent(n.Name),
 		}
 		if n.Online {
 			row.State = "online"

@@ -114,6 +114,7 @@ func TestJudge(t *testing.T) {
 	} {
 		f := well()
 		tc.change(&f)
+		f.Signs.Searched = f.Awaited()
 		p := Judge(f)
 		if p.Level != tc.level {
 			t.Errorf("%s: level %d, want %d", tc.name, p.Level, tc.level)

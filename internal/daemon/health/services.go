@@ -245,9 +245,9 @@ func (j *serviceJudge) ofAbsent(w api.Wait) api.Problem {
 	x := api.Problem{Level: api.LevelBad, Kind: KindWaitNode, Object: w.On}
 	switch n := j.f.Status.Node(w.On); {
 	case j.f.fenceState(w.On) == api.NodeVictim:
-		x.Kind, x.Remedy = KindWaitFencing, confirmOff(w.On)
+		x.Kind, x.Remedy = KindWaitFencing, j.f.confirmOff(w.On)
 	case n == nil || !n.Online:
-		x.Remedy = startCluster(w.On) + "; " + confirmOff(w.On)
+		x.Remedy = startCluster(w.On) + `; if it cannot return, fence it with "haobox node fence ` + w.On + `"`
 	case n.RGManager: // it was proven off a moment ago
 		x.Kind = KindWaitFencing
 	case n.Joining:

@@ -143,13 +143,25 @@ func (r Runner) input(ctx context.Context, s method.Start) (in []byte) {
 
 // RunAll runs the agents of a run, one after the other, until it is done.
 func (r Runner) RunAll(ctx context.Context, run *method.Run, actions []method.Action) method.Done {
+	return r.runEach(ctx, run, actions, r.Run)
+}
+
+// AskAll is RunAll for a question about the status that no person has ordered. It runs each agent with AskStatus.
+func (r Runner) AskAll(ctx context.Context, run *method.Run, actions []method.Action) method.Done {
+	return r.runEach(ctx, run, actions, r.AskStatus)
+}
+
+func (r Runner) runEach(
+	ctx context.Context, run *method.Run, actions []method.Action,
+	start func(context.Context, method.Start) method.Ended,
+) method.Done {
 	for {
 		for _, a := range actions {
 			switch a := a.(type) {
 			case method.Done:
 				return a
 			case method.Start:
-				ev := r.Run(ctx, a)
+				ev := start(ctx, a)
 				actions = run.Step(r.Env.Clock.Now(), ev)
 			}
 		}

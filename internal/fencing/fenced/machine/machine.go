@@ -61,6 +61,7 @@ type machine struct {
 	attempts attempts
 	secrets  *secretSync
 	restarts restartPoll
+	power    powerCache
 
 	revocations revocationSync
 	// overridePipe is the pipe of fence_ack_manual. It is nil while it is closed.
@@ -113,6 +114,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 		domainToSave: make(chan []cluster.NodeID, 1), domainSaved: make(chan struct{}),
 		decisionWrites: writeQueue{next: newWrite()}, proofWrites: writeQueue{next: newWrite()},
 		refusalWrites: writeQueue{next: newWrite()}, certificates: certificateWatch{due: make(chan struct{}, 1)},
+		power: powerCache{nodes: map[string]powerEntry{}},
 	}
 	d.Infof("fenced %s started", o.Version)
 	history := d.OpenHistory()

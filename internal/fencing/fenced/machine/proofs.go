@@ -25,17 +25,21 @@ const (
 
 var _ fenced.Prover = (*machine)(nil)
 
-// AskStatus runs an agent for a proof. It makes the machine a [fenced.Prover].
-func (m *machine) AskStatus(agent method.Start, ended func(method.Ended)) (kill func()) {
-	ctx, cancel := context.WithCancel(m.ctx)
-	agents := runner.Runner{
+// routineAgents runs agents for questions that no person has ordered, within the budget of logins.
+func (m *machine) routineAgents() runner.Runner {
+	return runner.Runner{
 		Env:       m.agentEnv,
 		Passwords: &runner.Passwords{Fenced: api.NewClient(m.d.Env.FS), Drivers: m.opts.Drivers, Routine: true},
 	}
+}
+
+// AskStatus runs an agent for a proof. It makes the machine a [fenced.Prover].
+func (m *machine) AskStatus(agent method.Start, ended func(method.Ended)) (kill func()) {
+	ctx, cancel := context.WithCancel(m.ctx)
 	go func() {
 		defer cancel()
 		m.awaitSecrets(ctx)
-		e := agents.AskStatus(ctx, agent)
+		e := m.routineAgents().AskStatus(ctx, agent)
 		m.d.Loop.Post(func() { ended(e) })
 	}()
 	return cancel

@@ -22,6 +22,7 @@ func (m *machine) serve() {
 	m.d.HandleFunc("GET /v1/domain", m.reply(func() any { return m.Core().Info() }))
 	m.d.HandleFunc("GET /v1/proofs", m.reply(func() any { return m.Core().ProofStatuses(m.Now()) }))
 	m.d.HandleFunc("POST /v1/proofs", unixhttp.Take(m.takeProof))
+	m.d.HandleFunc("GET /v1/power", unixhttp.Answer(m.servePower))
 	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)
 	m.d.HandleFunc("GET /v1/events", m.streamNodes)
 	m.d.HandleFunc("GET /v1/history", m.serveHistory)

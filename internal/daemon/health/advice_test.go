@@ -1,0 +1,58 @@
+package health
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// TestAdvice: a page advises going on without a node only after a whole search that has found nothing.
+func TestAdvice(t *testing.T) {
+	t.Parallel()
+	goOn, searched := regexp.MustCompile(`start --alone|fence confirm`), []string{"CNODE2"}
+	for situation, change := range map[string]func(*Facts){
+		"no quorum":       func(f *Facts) { f.Status.Quorate = false },
+		"a start":         func(f *Facts) { f.Status.ConfigVersion = 0 },
+		"no fence method": func(f *Facts) { f.Proofs[1] = api.ProofStatus{Name: "CNODE2"} },
+		"fencing fails":   func(f *Facts) { f.History = []api.FenceOp{{Node: 2}} },
+	} {
+		for _, tc := range []struct {
+			signs Signs
+			// instead is "" if the page may advise it.
+			instead string
+		}{
+			{Signs{Searched: searched}, ""},
+			{Signs{Searched: searched, Found: []Sign{{"CNODE3", Active, "another"}}}, ""},
+			{Signs{}, `"haobox status" tells whether`},
+			{Signs{Gap: "it is being asked"}, "it is being asked"},
+			{Signs{Searched: searched, Found: []Sign{{"CNODE2", Indirect, "it has power"}}}, "it has power"},
+			{Signs{Searched: searched, Found: []Sign{{"CNODE2", Indirect, "weak"}, {"", Active, "strong"}}}, "strong"},
+		} {
+			f := well()
+			f.Status.Nodes[1].Online, f.Nodes[1].State, f.Signs = false, api.NodeVictim, tc.signs
+			f.Status.Services[1].State = api.ServiceRecovering
+			f.Status.Services[1].Wait = api.Wait{For: api.WaitForOwner, On: "CNODE2"}
+			change(&f)
+			p := Judge(f)
+			text, want := fmt.Sprint(p.Problems, p.Services), tc.instead == ""
+			if goOn.MatchString(text) != want || p.Nodes[1].Silent != want || !strings.Contains(text, tc.instead) {
+				t.Errorf("safety rule: %s, with %+v: %s", situation, tc.signs, text)
+			}
+		}
+	}
+}
+
+// Neither a healthy cluster nor a failover that is under way pays for a search.
+func TestAwaited_Nobody(t *testing.T) {
+	t.Parallel()
+	for _, state := range []api.FenceState{api.NodeMember, api.NodeVictim, api.NodeOff} {
+		f := well()
+		f.Status.Nodes[1].Online, f.Nodes[1].State = state == api.NodeMember, state
+		if got := f.Awaited(); got != nil {
+			t.Errorf("%s: %v are searched for", state, got)
+		}
+	}
+}
