@@ -70,8 +70,12 @@ func (l lifecycleCommands) ofNode() []*cli.Command {
 		Name: "start", Usage: "start the cluster on a node, now and at each boot", ArgsUsage: "[NODE]",
 		Description: "Without NODE it is this one. Another node must be listening on TCP port 11111 (ricci),\n" +
 			"as it is after \"haobox node stop\".",
-		Flags: l.flags(), Action: onOneNode(0, func(c *cli.Context, in lifecycle.NodeRequest) error {
-			return carryOut(c, l, lifecycle.StartNode, lifecycle.NodeStart{Node: in.Node, Waiting: in.Waiting})
+		Flags: l.flags(&cli.StringFlag{
+			Name: "config-from", Usage: "on a node that stays out, use the cluster.conf of `NODE`",
+		}),
+		Action: onOneNode(0, func(c *cli.Context, in lifecycle.NodeRequest) error {
+			return carryOut(c, l, lifecycle.StartNode,
+				lifecycle.NodeStart{Node: in.Node, ConfigFrom: c.String("config-from"), Waiting: in.Waiting})
 		}),
 	}, {
 		Name: "stop", Usage: "move the services of a node away, and stop the cluster on it", ArgsUsage: "[NODE]",

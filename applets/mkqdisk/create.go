@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -62,7 +63,10 @@ func (c command) create(ctx context.Context) error {
 	d := &progressDisk{blockdev.Limit(dev, writeLimit), c}
 	_, before := quorumdisk.Probe(d)
 	if before == nil && !c.force {
-		ids := device.ActiveWriters(ctx, c.env.Clock, d)
+		var ids []string
+		for _, id := range device.ActiveWriters(ctx, c.env.Clock, d) {
+			ids = append(ids, strconv.Itoa(id))
+		}
 		if len(ids) > 0 {
 			return failed("%s is the quorum disk of a running cluster, node %s writes to it: "+
 				"stop qdiskd there, or use --force", c.device, strings.Join(ids, ", "))

@@ -117,6 +117,7 @@ type Daemon struct {
 	systemdQueue   syslog.Queue[string]
 	status         atomic.Value // the newest, a string
 	stop           context.CancelFunc
+	responder      atomic.Pointer[rollout.Responder] // nil unless this daemon has the port
 	changeDue      chan struct{}
 	busy           int // see Busy; it belongs to the loop
 

@@ -124,7 +124,7 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 	files, now, node := in.env.FS, in.env.Clock.Now(), in.node.Name
 	changed := conf != in.conf
 	if changed {
-		in.conf, in.sum, in.secrets = conf, selfcheck.Sum(conf), conf.NamedSecrets()
+		in.conf, in.sum, in.secrets = conf, confchange.Sum(conf), conf.NamedSecrets()
 	}
 	old := in.programs.problems(now, fileStampOf(host.NewFS(""), ownProgram()), func() ([]api.Problem, error) {
 		ctx, cancel := context.WithTimeout(ctx, inspectLimit)

@@ -72,6 +72,7 @@ func (r *reporter) report() {
 	r.stopTimer()
 	r.join()
 	report := r.inspector.inspect(r.ctx, r.d.Conf())
+	report.Problems = append(report.Problems, r.d.outsiders()...)
 	r.ages.Date(r.d.Env.Clock.Now(), &report)
 	r.mu.Lock()
 	r.send(r.board.Offer(r.d.Env.Clock.Now(), report))

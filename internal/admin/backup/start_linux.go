@@ -217,7 +217,11 @@ func (r *Restore) placeFiles(ctx context.Context) error {
 	if r.Mode == Rejoin {
 		origin = confchange.Origin{} // Somebody else has made that version.
 	}
-	return r.local.Install(ctx, r.doc, origin)
+	err = r.local.Install(ctx, r.doc, origin)
+	if err != nil || r.Mode == Rejoin {
+		return err
+	}
+	return r.local.Choose(r.node) // The quorum disk may know of a later version than the backup.
 }
 
 // notStarted says what has not started yet, or returns "".

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -36,6 +37,12 @@ func (h Handlers) StartNode(ctx context.Context, in NodeStart) (r Result, err er
 	} else if _, member := membership(ctx, j.Env); !member {
 		look = func(ctx context.Context) (*health.Page, error) { return j.pageOf(ctx, name) }
 	}
+	if in.ConfigFrom != "" {
+		err = j.confirmChoice(ctx, in, &r)
+		if err != nil {
+			return r, err
+		}
+	}
 	r.Text = "The cluster is running on " + nameOf(name) + "."
 	if page, _ := look(ctx); j.lack(page, name) == "" { // lack takes nil.
 		if name == here {
@@ -47,6 +54,9 @@ func (h Handlers) StartNode(ctx context.Context, in NodeStart) (r Result, err er
 		return []runner.Step{{Name: "the start of the daemons", Do: func(ctx context.Context) error {
 			r.Changed = true
 			sayf(ctx, "Starting the cluster on %s, now and at each boot.", nameOf(name))
+			if in.ConfigFrom != "" {
+				return j.launchWith(ctx, in.ConfigFrom)
+			}
 			return j.launch(ctx, name)
 		}}}
 	})
@@ -56,6 +66,33 @@ func (h Handlers) StartNode(ctx context.Context, in NodeStart) (r Result, err er
 	}
 	// The wait must not hold the lock, because it may end only when another node is started or fenced.
 	return r, j.awaitNode(ctx, look, name)
+}
+
+// confirmChoice checks NodeStart.ConfigFrom, and asks the person.
+func (j job) confirmChoice(ctx context.Context, in NodeStart, r *Result) error {
+	switch {
+	case !j.isHere(ctx, in.Node):
+		return fmt.Errorf("only %s itself can choose its configuration: run this command there", in.Node)
+	case stayout.Current(j.Env.FS) == nil:
+		return errors.New(`nothing keeps this node out, so there is nothing to choose: run "haobox node start"`)
+	case in.ConfigFrom == in.Node:
+		return r.confirm(ctx, "This node goes on with its own cluster.conf and key, although they are out of date.",
+			"If the other nodes are running or start later, services can run twice and destroy their data.")
+	}
+	return nil // Nothing is lost, and the node may be one that this node's file lacks.
+}
+
+// launchWith starts this node with the configuration of a node. The choice ends if that fails.
+func (j job) launchWith(ctx context.Context, source string) error {
+	// An attempt that is under way may end before it has heard that node.
+	err := cmp.Or(systemctl(ctx, j.Env, callLimit, "stop", "haobox-config.service"), j.Choose(source))
+	if err == nil {
+		err = j.launch(ctx, here)
+	}
+	if err != nil {
+		return errors.Join(err, j.Choose(""))
+	}
+	return nil
 }
 
 // awaitNode waits briefly until a node that was started has quorum, and then until it fences and takes services.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/keystore"
+	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/stayout"
@@ -148,8 +149,7 @@ func (p *preparation) askAboutKeys(
 	facts := keyFacts{retired: key.Replaces(other), single: len(conf.Nodes) == 1}
 	local, _ := p.localName(ctx, conf) // The steps that follow deal with a machine that has another name.
 	recorded := NewPeerState(p.Env, local, conf)
-	copied := recorded
-	copied.Keys = NewKeys(other, true, conf)
+	copied := describe(local, conf, NewKeys(other, true, conf), lineage.Record{})
 	copied.File = nil // It is not known yet who has that key.
 	withRecord, err := OpenPeers(0, func() PeerState { return recorded }, nil)
 	if err != nil {

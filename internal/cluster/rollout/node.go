@@ -89,6 +89,10 @@ type QuorumDisk interface {
 	CheckSettings(conf *config.Config) error
 	// Find returns nil if this machine has the disk, and otherwise a sentence about what is missing.
 	Find(q *config.Quorumd) error
+	// ReadMark returns the encoded lineage.Mark on the disk, or nil.
+	ReadMark(q *config.Quorumd) []byte
+	// Writers returns the ids of the nodes whose heartbeat on the disk goes on. It takes up to three seconds.
+	Writers(ctx context.Context, clock platform.Clock, q *config.Quorumd) []int
 }
 
 // Options change how a node reads its configuration. The zero value is that of the daemons.

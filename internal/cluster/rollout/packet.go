@@ -1,5 +1,5 @@
-// This file has the packets with which a node that starts finds out which cluster.conf the cluster uses, and the
-// choice among the answers. All packets have one size, and are encrypted with a key made from corosync's.
+// This file has the packets with which a node that starts finds out which cluster.conf the cluster uses.
+// All packets have one size, and are encrypted with a key made from corosync's.
 
 package rollout
 
@@ -11,9 +11,10 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
-	"maps"
 	"slices"
+	"sync"
 
+	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -60,13 +61,30 @@ type Packet struct {
 	Crypto corosyncconf.Crypto `json:"c"`
 	// Sum tells files of one version apart; see Keys.Sum. Only answers without a part of the file have it.
 	Sum []byte `json:"h,omitempty"`
+	// NodeID is the sender's id, or 0 if it does not know that.
+	NodeID int `json:"i,omitempty"`
+	// Mark has the history of its configuration. An answer with a part of the file has none.
+	Mark lineage.Mark `json:"m,omitzero"`
+	// Outdated says that the sender knows that the cluster has gone on without it.
+	Outdated bool `json:"x,omitempty"`
+	// Call invites the receiver of a question to ask the sender in turn.
+	Call bool `json:"k,omitempty"`
+	// Unlisted says in an answer that the sender's configuration lacks the node that has asked.
+	Unlisted bool `json:"u,omitempty"`
+	// Voucher shows that the sender of an answer knows a secret of the cluster.
+	Voucher []byte `json:"w,omitempty"`
 
+	// Lineage asks for the lineage.Record in place of cluster.conf.
+	Lineage bool `json:"r,omitempty"`
 	// Proof asks for the file from Offset on; see Keys.
 	Proof  []byte `json:"p,omitempty"`
 	Offset int    `json:"o,omitempty"`
 	// Size is that of the whole file, Data a part of it, encrypted.
 	Size int    `json:"l,omitempty"`
 	Data []byte `json:"d,omitempty"`
+
+	// otherKey says that the packet did not come with the receiver's key, and retiredKey that it came with a former one.
+	otherKey, retiredKey bool
 }
 
 // Key encrypts packets or files.
@@ -94,10 +112,15 @@ type Keys struct {
 	// noTransfer says that the file's passwords have become named secrets, and that no key has taken
 	// their place. Anybody could make Files then, so the file is neither given nor taken.
 	noTransfer bool
+	// private says that a stranger cannot make Files.
+	private bool
 }
 
 // unknownKey returns a key that nobody has. A node that has lost its own must not fall back to the public one.
-func unknownKey() []byte { return []byte(rand.Text()) }
+var unknownKey = sync.OnceValue(func() []byte { return []byte(rand.Text()) })
+
+// isLost reports whether k was made from unknownKey. It is then not the key that corosync is running with.
+func (k Key) isLost() bool { return k == localnode.DeriveKey(unknownKey()) }
 
 // NewKeys makes the keys of a node. secret says that corosync's key is one.
 func NewKeys(corosync []byte, secret bool, conf *config.Config) Keys {
@@ -107,6 +130,7 @@ func NewKeys(corosync []byte, secret bool, conf *config.Config) Keys {
 			k.Files = append(k.Files, p)
 		}
 	}
+	k.private = secret || len(k.Files) > 0
 	if len(k.Files) == 0 {
 		k.Files = []Key{k.Packet}
 		k.noTransfer = !secret && len(conf.NamedSecrets()) > 0
@@ -115,11 +139,25 @@ func NewKeys(corosync []byte, secret bool, conf *config.Config) Keys {
 }
 
 // prove shows that who asks has the key k, without showing k.
-func (k Key) prove(id uint64) []byte {
+func (k Key) prove(id uint64) []byte { return k.sign("may read", id) }
+
+// vouch shows the same of who answers.
+func (k Key) vouch(id uint64) []byte { return k.sign("has answered", id) }
+
+func (k Key) sign(claim string, id uint64) []byte {
 	mac := hmac.New(sha256.New, k[:])
-	mac.Write(binary.BigEndian.AppendUint64([]byte("may read"), id))
+	mac.Write(binary.BigEndian.AppendUint64([]byte(claim), id))
 	return mac.Sum(nil)[:16]
 }
+
+// vouchFor reports whether an answer comes from a machine that shares a secret with this one.
+func (k Keys) vouchFor(m Packet) bool {
+	return k.private && !m.otherKey &&
+		slices.ContainsFunc(k.Files, func(f Key) bool { return hmac.Equal(f.vouch(m.ID), m.Voucher) })
+}
+
+// recorded returns what a lineage.Record keeps of the keys.
+func (k Keys) recorded() lineage.Key { return lineage.Key{Packet: k.Packet, Proof: k.Files[0]} }
 
 // Sum is a checksum of a file. Who does not know the keys learns nothing from it,
 // and cannot try passwords with it faster than with a packet.
@@ -157,6 +195,7 @@ func decodePacket(b []byte) (m Packet, ok bool) {
 		m.Size > MaxFile || len(m.Node) > 255 {
 		return Packet{}, false
 	}
+	m.Mark.File.Version = uint32(m.Version) // Release 0.2.0 sends no mark.
 	return m, true
 }
 
@@ -170,7 +209,7 @@ func (k Keys) Ask(m Packet, i, offset int) Packet {
 func (k Keys) Reply(q, own Packet, file []byte) Packet {
 	own.Answer, own.ID = true, q.ID
 	if q.Proof == nil {
-		own.Sum = k.Sum(file)
+		own.Sum, own.Voucher = k.Sum(file), k.Files[0].vouch(q.ID)
 	}
 	if q.Proof == nil || k.noTransfer || q.Offset > len(file) || len(file) > MaxFile {
 		return own
@@ -178,6 +217,7 @@ func (k Keys) Reply(q, own Packet, file []byte) Packet {
 	for _, f := range k.Files {
 		if hmac.Equal(f.prove(q.ID), q.Proof) {
 			part := file[q.Offset:min(len(file), q.Offset+chunkSize)]
+			own.Mark = lineage.Mark{}
 			own.Offset, own.Size, own.Data = q.Offset, len(file), f.aead().Seal(nil, nil, part, nil)
 			break
 		}
@@ -189,22 +229,4 @@ func (k Keys) Reply(q, own Packet, file []byte) Packet {
 func (k Keys) Part(m Packet, i int) (part []byte, ok bool) {
 	part, err := k.Files[i].aead().Open(nil, nil, m.Data, nil)
 	return part, err == nil && !k.noTransfer && m.Offset+len(part) <= m.Size
-}
-
-// Choose returns the answer whose configuration this node should adopt, if any. A
-// quorate member wins even over a newer local file, which was never activated.
-// Otherwise the highest version wins. final reports that all nodes agree or that
-// the running cluster has answered.
-func Choose(own Packet, peers int, answers map[string]Packet) (m Packet, other, final bool) {
-	same := len(answers) >= peers
-	for _, name := range slices.Sorted(maps.Keys(answers)) {
-		a := answers[name]
-		same = same && a.Version == own.Version
-		switch {
-		case a.State == Quorate && (m.State != Quorate || a.Version > m.Version),
-			m.State != Quorate && a.Version > max(own.Version, m.Version):
-			m = a
-		}
-	}
-	return m, m.Node != "" && m.Version != own.Version, m.State == Quorate || same
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"testing"
 
+	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -88,45 +89,13 @@ func TestSeal_Size(t *testing.T) {
 		ID: 1<<64 - 1, Node: "a-node-with-a-rather-long-name.example.com", Version: 1 << 31, State: Quorate,
 		BigEndian: true, Crypto: corosyncconf.Crypto{Cipher: "aes256", Hash: "sha512"},
 	}
+	long.Mark = lineage.Mark{Retired: make([]lineage.KeyID, 16), History: make([]lineage.File, 48)}
+	if n := len(k.Seal(k.Reply(long, long, nil))); n != PacketSize {
+		t.Errorf("an answer with the longest history has %d bytes", n)
+	}
 	r := k.Reply(k.Ask(long, 0, 0), long, make([]byte, MaxFile))
 	if a, q := len(k.Seal(r)), len(k.Seal(Packet{})); a != PacketSize || q != PacketSize {
 		t.Errorf("answer %d bytes, question %d, want %d", a, q, PacketSize)
-	}
-}
-
-func TestChoose(t *testing.T) {
-	t.Parallel()
-	m := func(node string, version int, s JoinState) Packet {
-		return Packet{Node: node, Version: version, State: s}
-	}
-	for _, tc := range []struct {
-		name    string
-		own     int
-		answers []Packet
-		from    string
-		final   bool
-	}{
-		{"nobody yet", 1, nil, "", false},
-		{"all agree", 1, []Packet{m("a", 1, Starting), m("b", 1, Waiting)}, "", true},
-		{"one is missing", 1, []Packet{m("a", 1, Waiting)}, "", false},
-		{"the cluster has a newer one", 1, []Packet{m("a", 3, Quorate)}, "a", true},
-		{"the cluster has an older one", 4, []Packet{m("a", 3, Quorate)}, "a", true},
-		{"the cluster has the same", 3, []Packet{m("a", 3, Quorate)}, "", true},
-		{"the cluster counts, not who starts", 1, []Packet{m("a", 9, Starting), m("b", 2, Quorate)}, "b", true},
-		{"the highest of those that start", 1, []Packet{m("a", 2, Starting), m("b", 3, Waiting)}, "b", false},
-		{"others have an older one", 3, []Packet{m("a", 2, Starting), m("b", 3, Waiting)}, "", false},
-	} {
-		answers := map[string]Packet{}
-		for _, a := range tc.answers {
-			answers[a.Node] = a
-		}
-		best, other, final := Choose(Packet{Version: tc.own}, 2, answers)
-		if !other {
-			best.Node = ""
-		}
-		if best.Node != tc.from || final != tc.final {
-			t.Errorf("%s: from %q, final %v; want %q, %v", tc.name, best.Node, final, tc.from, tc.final)
-		}
 	}
 }
 

@@ -5,9 +5,7 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -16,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
@@ -45,33 +42,20 @@ func PeerPort(cfg *config.Config) int {
 
 // KeysOf makes the keys of this node for a configuration.
 func KeysOf(env platform.Env, cfg *config.Config) Keys {
+	key, secret := corosyncKeyOf(env, cfg)
+	return NewKeys(key, secret, cfg)
+}
+
+func corosyncKeyOf(env platform.Env, cfg *config.Config) (key []byte, secret bool) {
 	name, _ := corosyncconf.KeyFile(cfg, corosyncconf.Options{})
 	key, err := secrets.ReadFile(env.FS, name)
 	if errors.Is(err, secrets.ErrLost) {
-		return NewKeys(unknownKey(), true, cfg)
+		return unknownKey(), true
 	}
 	if err == nil {
-		return NewKeys(key, true, cfg)
+		return key, true
 	}
-	return NewKeys([]byte(corosyncconf.PublicKey(cfg.Name)), false, cfg)
-}
-
-// NewPeerState describes the node of that name before its corosync is running.
-func NewPeerState(env platform.Env, name string, conf *config.Config) PeerState {
-	own := Packet{
-		Node: name, Version: conf.Version, Crypto: localnode.Crypto(env),
-		BigEndian: binary.NativeEndian.Uint16([]byte{0, 1}) == 1,
-	}
-	return PeerState{Keys: KeysOf(env, conf), Own: own, File: conf.Doc.Bytes()}
-}
-
-// PeerState is what a node shares with its peers.
-type PeerState struct {
-	Keys Keys
-	// Own describes the node. It is the beginning of each of its packets.
-	Own Packet
-	// File is the text of the configuration that Own describes.
-	File []byte
+	return []byte(corosyncconf.PublicKey(cfg.Name)), false
 }
 
 // Peers talks with the other nodes about configurations.
@@ -80,7 +64,9 @@ type Peers struct {
 	state      func() PeerState
 	onQuestion func(Packet)
 	answers    chan Packet
-	receiver   sync.WaitGroup
+	// callers has the senders of questions with Packet.Call.
+	callers  chan netip.AddrPort
+	receiver sync.WaitGroup
 }
 
 // OpenPeers answers questions on port until Close. state is called for each
@@ -91,6 +77,7 @@ func OpenPeers(port int, state func() PeerState, onQuestion func(Packet)) (*Peer
 		return nil, fmt.Errorf("answer questions for the configuration: %w", err)
 	}
 	p := &Peers{conn: conn, state: state, onQuestion: onQuestion, answers: make(chan Packet, 64)}
+	p.callers = make(chan netip.AddrPort, maxCallers)
 	p.receiver.Go(p.receive)
 	return p, nil
 }
@@ -103,7 +90,7 @@ func (p *Peers) Close() {
 
 func (p *Peers) receive() {
 	b := make([]byte, PacketSize+1)
-	var k PeerState
+	k := p.state()
 	var refreshedAt time.Time
 	for {
 		n, from, err := p.conn.ReadFromUDPAddrPort(b)
@@ -113,13 +100,11 @@ func (p *Peers) receive() {
 		if err != nil {
 			continue // an ICMP error of an earlier packet
 		}
-		if time.Since(refreshedAt) < strangerPause {
-			if _, ok := k.Keys.Open(b[:n]); !ok {
-				continue
-			}
+		m, key, ok := k.open(b[:n])
+		if ok && !m.otherKey || time.Since(refreshedAt) >= strangerPause {
+			k, refreshedAt = p.state(), time.Now()
+			m, key, ok = k.open(b[:n])
 		}
-		k, refreshedAt = p.state(), time.Now()
-		m, ok := k.Keys.Open(b[:n])
 		if !ok {
 			continue
 		}
@@ -130,16 +115,16 @@ func (p *Peers) receive() {
 			}
 			continue
 		}
-		_, _ = p.conn.WriteToUDPAddrPort(k.Keys.Seal(k.Keys.Reply(m, k.Own, k.File)), from)
+		if answer := k.answer(m, key); answer != nil {
+			_, _ = p.conn.WriteToUDPAddrPort(answer, from)
+		}
+		if m.Call && len(p.callers) < cap(p.callers) {
+			p.callers <- netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
+		}
 		if p.onQuestion != nil {
 			p.onQuestion(m)
 		}
 	}
-}
-
-// send sends a question to a node; one that is lost is repeated.
-func (p *Peers) send(k PeerState, q Packet, to netip.AddrPort) {
-	_, _ = p.conn.WriteToUDPAddrPort(k.Keys.Seal(q), to)
 }
 
 // round passes answers to done until it returns true or it is time to ask again.
@@ -165,99 +150,6 @@ func (p *Peers) round(
 	}
 }
 
-// Agree asks nodes, given as addresses by name, until all have the same version, a quorate member says what the
-// cluster uses, or patience is over. It calls onFile with each better configuration, which must change what state
-// returns. It calls onMember with the answers of nodes whose corosync is running.
-// A node of another byte order is an error: corosync would not join it.
-func (p *Peers) Agree(
-	ctx context.Context, clock platform.Clock, patience time.Duration, nodes map[string]netip.AddrPort,
-	onFile func(file []byte, from Packet) error, onMember func(Packet),
-) error {
-	answers := map[string]Packet{}
-	deadline, stop := clock.After(patience)
-	defer stop()
-	id := rand.Uint64()
-	for {
-		k := p.state()
-		q := k.Own
-		q.ID = id
-		for _, to := range nodes {
-			p.send(k, q, to)
-		}
-		var best Packet
-		var differs, final bool
-		var byteOrderErr error
-		err := p.round(ctx, clock, deadline, func(m Packet) bool {
-			if _, listed := nodes[m.Node]; !listed || m.ID != id {
-				return false
-			}
-			if m.BigEndian != k.Own.BigEndian && (m.State != Starting || m.Node < k.Own.Node) {
-				byteOrderErr = fmt.Errorf("node %s has another byte order than this one, "+
-					"and corosync cannot have both in one cluster; see docs/mixed.md for what works", m.Node)
-				return true
-			}
-			answers[m.Node] = m
-			if m.State != Starting {
-				onMember(m)
-			}
-			best, differs, final = Choose(k.Own, len(nodes), answers)
-			return differs || final
-		})
-		err = cmp.Or(err, byteOrderErr)
-		switch {
-		case errors.Is(err, errTimeUp), final && !differs:
-			return nil
-		case err != nil:
-			return err
-		case !differs:
-			continue
-		}
-		file, err := p.fetch(ctx, clock, k, nodes[best.Node])
-		if err == nil {
-			err = onFile(file, best)
-		}
-		switch {
-		case errors.Is(err, errTimeUp) && best.State != Quorate:
-			delete(answers, best.Node) // it starts as well, and is back soon
-		case err != nil:
-			return fmt.Errorf("node %s has version %d of cluster.conf, this node %d: %w",
-				best.Node, best.Version, k.Own.Version, err)
-		case best.State == Quorate:
-			return nil
-		}
-	}
-}
-
-// QueryVersions asks the nodes which configuration they use, until all have answered or
-// patience has passed. It changes nothing: state must report version 0, which no
-// node adopts.
-func (p *Peers) QueryVersions(
-	ctx context.Context, clock platform.Clock, patience time.Duration, nodes map[string]netip.AddrPort,
-) map[string]Packet {
-	answers := map[string]Packet{}
-	deadline, stop := clock.After(patience)
-	defer stop()
-	k := p.state()
-	k.Own.ID = rand.Uint64()
-	for len(answers) < len(nodes) {
-		for name, to := range nodes {
-			if _, has := answers[name]; !has {
-				p.send(k, k.Own, to)
-			}
-		}
-		err := p.round(ctx, clock, deadline, func(m Packet) bool {
-			if _, listed := nodes[m.Node]; listed && m.ID == k.Own.ID {
-				answers[m.Node] = m
-			}
-			return len(answers) == len(nodes)
-		})
-		if err != nil {
-			break
-		}
-	}
-	return answers
-}
-
 // The reasons why fetch gets no file.
 var (
 	errTimeUp     = fmt.Errorf("it did not arrive within %v: copy it by hand", fetchLimit)
@@ -265,16 +157,17 @@ var (
 		"password of a fence device in common: copy it by hand")
 )
 
-// fetch gets the file of a node, part by part.
-func (p *Peers) fetch(ctx context.Context, clock platform.Clock, k PeerState, from netip.AddrPort) ([]byte, error) {
+// fetch gets the cluster.conf of a node, or its lineage.Record, part by part.
+func (p *Peers) fetch(ctx context.Context, clock platform.Clock, from netip.AddrPort, record bool) ([]byte, error) {
+	k := p.state()
 	deadline, stop := clock.After(fetchLimit)
 	defer stop()
 	var file []byte
 	for i := 0; i < len(k.Keys.Files); {
 		q := k.Own
-		q.ID = rand.Uint64()
+		q.ID, q.Lineage = rand.Uint64(), record
 		q = k.Keys.Ask(q, i, len(file))
-		p.send(k, q, from)
+		_, _ = p.conn.WriteToUDPAddrPort(k.Keys.Seal(q), from) // One that is lost is repeated.
 		var m Packet
 		answered := false
 		err := p.round(ctx, clock, deadline, func(a Packet) bool {

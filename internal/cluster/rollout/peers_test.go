@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
@@ -73,13 +74,17 @@ func TestAgree(t *testing.T) {
 							others[name] = a
 						}
 					}
-					err := n.p.Agree(t.Context(), platform.SystemClock{}, time.Minute, others,
-						func(file []byte, from Packet) error {
+					s := n.p.survey(platform.SystemClock{}, others)
+					judge := func() verdict {
+						return situation{own: n.known().Own, peers: len(others), replies: s.all()}.judge()
+					}
+					_, err := s.agree(t.Context(), 0, time.Minute, judge,
+						func(file []byte, from reply) error {
 							n.mu.Lock()
 							defer n.mu.Unlock()
-							n.k.Own.Version, n.k.File = from.Version, file
+							n.k.Own.Version, n.k.Own.Mark, n.k.File = from.Version, from.Mark, file
 							return nil
-						}, func(Packet) {})
+						})
 					if (err == nil) != (tc.err == "") || err != nil && !strings.Contains(err.Error(), tc.err) {
 						t.Errorf("node %s: %v, want %q", n.k.Own.Node, err, tc.err)
 					}
@@ -106,8 +111,5 @@ func known(t *testing.T, name string, version int) PeerState {
 		t.Fatal(err)
 	}
 	cfg := config.Decode(doc)
-	return PeerState{
-		Keys: NewKeys([]byte("key"), true, cfg), Own: Packet{Node: name, Version: version},
-		File: []byte(text),
-	}
+	return describe(name, cfg, NewKeys([]byte("key"), true, cfg), lineage.Record{})
 }

@@ -5,7 +5,6 @@
 package rollout
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -14,9 +13,9 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"sync/atomic"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/config"
@@ -40,6 +39,8 @@ type preparation struct {
 	patience   time.Duration
 	// reloading is true if corosync is running, and will load the new corosync.conf.
 	reloading bool
+	// keepsCorosync is true if somebody else has written corosync.conf.
+	keepsCorosync bool
 }
 
 // PrepareBoot fetches the cluster's configuration from the other nodes, and makes corosync.conf of it. It runs
@@ -53,7 +54,10 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 	old, err := n.Env.FS.ReadFile(corosyncconf.Path)
 	if err == nil && corosyncconf.Foreign(old) && !localnode.KeepsCorosyncConf(n.Env) {
 		p.infof(`%s was not made from cluster.conf and is left alone; "cman_tool join" replaces it`, corosyncconf.Path)
-		return stayout.End(n.Env.FS)
+		p.keepsCorosync = true
+		if stayout.Current(n.Env.FS) == nil {
+			return nil
+		}
 	}
 	c, err := localnode.DialCorosync(ctx)
 	if errors.Is(err, corosync.ErrNotRunning) {
@@ -168,10 +172,7 @@ func (p *preparation) configure(ctx context.Context) error {
 		local, err = p.findAgain(ctx, own.Node(local), conf)
 	}
 	if err != nil {
-		if !p.reloading {
-			p.forgetCluster()
-		}
-		return err
+		return &stayout.Reason{Text: err.Error(), Remedy: wipeRemedy}
 	}
 	err = p.refuseWrongLPAR(conf, local)
 	if err != nil {
@@ -183,7 +184,9 @@ func (p *preparation) configure(ctx context.Context) error {
 			return notReloading(err)
 		}
 	}
-	err = p.writeCorosync(ctx, conf, local, crypto)
+	if !p.keepsCorosync {
+		err = p.writeCorosync(ctx, conf, local, crypto)
+	}
 	if err != nil {
 		return err
 	}
@@ -233,7 +236,7 @@ func (n *Node) Forget(o Options) { n.begin(o).forgetCluster() }
 // systemd may start corosync although the preparation fails. Two such nodes could fence a real one.
 func (op *operation) forgetCluster() {
 	_ = stayout.End(op.Env.FS) // The next preparation does that too.
-	files := []string{config.RunningPath, lastPath}
+	files := []string{config.RunningPath, lastPath, lineage.Path}
 	old, err := op.Env.FS.ReadFile(corosyncconf.Path)
 	if err == nil && corosyncconf.Ours(old) {
 		files = append(files, corosyncconf.Path)
@@ -298,80 +301,4 @@ func (op *operation) quoratePeers(ctx context.Context, conf *config.Config, loca
 		}
 	}
 	return quorate
-}
-
-// agree asks the other nodes which configuration and which ciphers the cluster uses. Both win over this node's.
-func (p *preparation) agree(
-	ctx context.Context, conf *config.Config, local string, fromFile bool,
-) (*config.Config, corosyncconf.Crypto, error) {
-	crypto := localnode.Crypto(p.Env)
-	nodes := p.peerAddresses(ctx, conf, local)
-	if len(nodes) == 0 {
-		return conf, crypto, nil
-	}
-	var state atomic.Pointer[PeerState]
-	state.Store(new(NewPeerState(p.Env, local, conf)))
-	current := func() PeerState { return *state.Load() }
-	peers, err := OpenPeers(PeerPort(conf), current, nil)
-	if err != nil { // A daemon answers on that port already.
-		peers, err = OpenPeers(0, current, nil)
-	}
-	if err != nil {
-		return nil, crypto, err
-	}
-	defer peers.Close()
-	onFile := func(file []byte, from Packet) error {
-		next, err := p.adopt(conf, file, from, fromFile)
-		if err == nil {
-			conf = next
-			state.Store(new(NewPeerState(p.Env, local, conf)))
-		}
-		return err
-	}
-	err = peers.Agree(ctx, p.Env.Clock, p.patience, nodes, onFile, func(member Packet) { crypto = member.Crypto })
-	return conf, crypto, err
-}
-
-// adopt takes the file of another node in place of conf. A newer one replaces cluster.conf, unless that is not
-// in use: somebody may be editing it.
-func (p *preparation) adopt(conf *config.Config, file []byte, from Packet, fromFile bool) (*config.Config, error) {
-	doc, err := config.Parse("cluster.conf of "+from.Node, file)
-	if err != nil {
-		return nil, err
-	}
-	next := config.Decode(doc)
-	switch {
-	case next.Name != conf.Name || next.Version != from.Version:
-		return nil, fmt.Errorf("it belongs to cluster %s, version %d", next.Name, next.Version)
-	case !fromFile:
-		p.infof("using cluster.conf of node %s, version %d; %s stays as it is", from.Node, next.Version, p.file())
-	case next.Version < conf.Version:
-		p.infof("the cluster uses version %d of cluster.conf, and so does this node; "+
-			`to activate version %d of %s, run "cman_tool version -r"`, next.Version, conf.Version, p.file())
-	default:
-		err = p.replaceOwn(file)
-		if err != nil {
-			return nil, err
-		}
-		p.infof("%s had version %d; took version %d from node %s", p.file(), conf.Version, next.Version, from.Node)
-	}
-	return next, nil
-}
-
-// replaceOwn writes cluster.conf and keeps the old one, as ccs_tool does.
-func (n *Node) replaceOwn(text []byte) error {
-	old, err := n.Env.FS.ReadFile(n.file())
-	if err != nil || bytes.Equal(old, text) {
-		return err
-	}
-	mode := fs.FileMode(0o640)
-	info, err := n.Env.FS.Stat(n.file())
-	if err == nil {
-		mode = info.Mode().Perm()
-	}
-	err = n.Env.FS.WriteFile(n.file()+".old", old, mode)
-	if err != nil {
-		return err
-	}
-	return n.Env.FS.WriteFile(n.file(), text, mode)
 }

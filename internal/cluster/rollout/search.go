@@ -5,12 +5,9 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
@@ -96,8 +93,7 @@ func (n *Node) searchEmbedded(ctx context.Context, conf *config.Config) error {
 
 // searchAnswer is the answer of a node.
 type searchAnswer struct {
-	Packet
-	from  netip.AddrPort
+	reply
 	tried KnownConfig
 	peers *Peers
 }
@@ -111,7 +107,7 @@ func (op *operation) search(
 	waiting, enough := context.WithCancel(ctx)
 	defer enough()
 	for _, tried := range configs {
-		state := PeerState{Keys: tried.keys()}
+		state := PeerState{Keys: tried.keys(), conf: tried.Conf}
 		peers, err := OpenPeers(0, func() PeerState { return state }, nil)
 		if err != nil {
 			enough()
@@ -119,22 +115,24 @@ func (op *operation) search(
 			return Found{}, err
 		}
 		defer peers.Close()
-		known := op.peerAddresses(ctx, tried.Conf, "")
+		s := peers.survey(op.Env.Clock, op.peerAddresses(ctx, tried.Conf, ""))
+		hasQuorum := func() bool {
+			return slices.ContainsFunc(s.all(), func(r reply) bool { return r.State == Quorate && !r.foreign })
+		}
 		asking.Go(func() {
-			op.askAll(waiting, peers, patience, func() []netip.AddrPort {
-				all := slices.Collect(maps.Values(known))
-				for _, a := range callers.all() {
-					all = append(all, netip.AddrPortFrom(a, uint16(PeerPort(tried.Conf))))
+			s.run(waiting, patience, func() []netip.AddrPort { return callers.at(PeerPort(tried.Conf)) }, hasQuorum)
+			if hasQuorum() {
+				enough()
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			for _, r := range s.all() {
+				// A node that stays out answers too, and that may be this machine.
+				staysOut := r.State == Starting && (r.Outdated || slices.Contains(host.Local(), r.from.Addr()))
+				if !r.foreign && !staysOut {
+					answers = append(answers, searchAnswer{r, tried, peers})
 				}
-				return all
-			}, func(from netip.AddrPort, m Packet) {
-				mu.Lock()
-				defer mu.Unlock()
-				answers = append(answers, searchAnswer{m, from, tried, peers})
-				if m.State == Quorate {
-					enough()
-				}
-			})
+			}
 		})
 	}
 	asking.Wait()
@@ -144,38 +142,13 @@ func (op *operation) search(
 	return op.conclude(ctx, answers, callers.all())
 }
 
-// askAll asks addresses again and again, until patience is over or ctx ends.
-func (op *operation) askAll(
-	ctx context.Context, p *Peers, patience time.Duration, addresses func() []netip.AddrPort,
-	onAnswer func(netip.AddrPort, Packet),
-) {
-	deadline, stop := op.Env.Clock.After(patience)
-	defer stop()
-	asked := map[uint64]netip.AddrPort{}
-	for err := error(nil); err == nil; {
-		for _, to := range addresses() {
-			id := rand.Uint64()
-			asked[id] = to
-			p.send(p.state(), Packet{ID: id}, to)
-		}
-		err = p.round(ctx, op.Env.Clock, deadline, func(m Packet) bool {
-			if from, ours := asked[m.ID]; ours {
-				onAnswer(from, m)
-			}
-			return false
-		})
-	}
-}
-
 // conclude fetches the configuration of the best answer: one with quorum, or else the newest.
 func (op *operation) conclude(
 	ctx context.Context, answers []searchAnswer, callers []netip.Addr,
 ) (found Found, err error) {
 	var best searchAnswer
 	if answers != nil {
-		best = slices.MaxFunc(answers, func(a, b searchAnswer) int {
-			return cmp.Or(cmp.Compare(a.State/Quorate, b.State/Quorate), cmp.Compare(a.Version, b.Version))
-		})
+		best = slices.MinFunc(answers, func(a, b searchAnswer) int { return compareReplies(a.reply, b.reply) })
 	}
 	for _, caller := range callers {
 		answered := slices.ContainsFunc(answers, func(s searchAnswer) bool { return s.from.Addr() == caller })
@@ -188,7 +161,7 @@ func (op *operation) conclude(
 	if answers == nil {
 		return found, nil
 	}
-	file, err := best.peers.fetch(ctx, op.Env.Clock, best.peers.state(), best.from)
+	file, err := best.peers.fetch(ctx, op.Env.Clock, best.from, false)
 	var doc *xmldoc.Document
 	if err == nil {
 		doc, err = config.Parse("cluster.conf of "+best.Node, file)
@@ -258,6 +231,14 @@ func (c *callers) all() []netip.Addr {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.heard)
+}
+
+// at returns a port of each caller.
+func (c *callers) at(port int) (all []netip.AddrPort) {
+	for _, a := range c.all() {
+		all = append(all, netip.AddrPortFrom(a, uint16(port)))
+	}
+	return all
 }
 
 func (c *callers) close() {

@@ -7,7 +7,6 @@ package rollout
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -51,15 +50,20 @@ func (op *operation) signsOnNetwork(
 			delete(nodes, name)
 		}
 	}
-	state := PeerState{Keys: KeysOf(op.Env, conf)}
+	state := PeerState{Keys: KeysOf(op.Env, conf), conf: conf}
 	peers, err := OpenPeers(0, func() PeerState { return state }, nil)
 	if err != nil {
 		return nil // That is as if no node answered.
 	}
 	defer peers.Close()
-	answers := peers.QueryVersions(ctx, op.Env.Clock, signPatience, nodes)
-	for _, name := range slices.Sorted(maps.Keys(answers)) {
-		signs = append(signs, Sign{name, name + " answers on the network", answers[name].State == Quorate})
+	s := peers.survey(op.Env.Clock, nodes)
+	s.run(ctx, signPatience, nil, s.complete)
+	for _, r := range s.all() {
+		sign := Sign{Node: r.name, Text: r.name + " answers on the network", Quorate: r.State == Quorate}
+		if r.foreign && state.Keys.private { // Only root can read the key.
+			sign.Text += ", with another key"
+		}
+		signs = append(signs, sign)
 	}
 	return signs
 }
@@ -69,6 +73,9 @@ func (n *Node) diskWriters(ctx context.Context, conf *config.Config) []int {
 	if conf.Quorumd == nil {
 		return nil
 	}
-	disk, _ := n.Daemons.Disk(ctx)
+	disk, err := n.Daemons.Disk(ctx)
+	if err != nil && n.QuorumDisk != nil {
+		return n.QuorumDisk.Writers(ctx, n.Env.Clock, conf.Quorumd)
+	}
 	return disk.Visible
 }

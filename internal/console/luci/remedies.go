@@ -127,6 +127,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindSecretConflict:   page("Set the Secret", "secret"),
 		health.KindAlertMissing:     alerts,
 		health.KindAlertUndelivered: all(f.testAlerts, alerts),
+		health.KindOutsider:         f.doctor,
 		health.KindNoReport:         f.openNode,
 		health.KindRival:            f.doctor,
 		health.KindNotReady:         all(f.openNode, logs),

@@ -27,6 +27,7 @@ const (
 	KindEventsOff        api.ProblemKind = "events-off"
 	KindNoSecretKey      api.ProblemKind = "no-secret-key"
 	KindSSIMemberAway    api.ProblemKind = "ssi-member-away"
+	KindOutsider         api.ProblemKind = "outsider"
 	KindNoReport         api.ProblemKind = "no-report"
 )
 

@@ -85,6 +85,22 @@ func NoKey(conf *config.Config, file string) []api.Problem {
 			" in use: others on the network can read and forge what the nodes send"}}
 }
 
+// Outsider describes a machine that takes itself for a node, and cannot join. It is only a note while that stays out.
+func Outsider(node string, removed, quorate bool) api.Problem {
+	x := api.Problem{Level: api.LevelGood, Kind: health.KindOutsider, Object: node,
+		Text:   node + " is running with an old key or a diverged cluster.conf",
+		Remedy: `"haobox status" on ` + node + " says how it can join"}
+	if removed {
+		x.Text = node + " was removed from the cluster, but that machine is running with its old configuration"
+		x.Remedy = `run "haobox destroy --local" on ` + node
+	}
+	if quorate {
+		x.Level, x.Text = api.LevelBad, x.Text+", and has a quorum of its own: services may run twice"
+		x.Remedy = `run "haobox node stop --force" on ` + node
+	}
+	return x
+}
+
 // Qdiskd is what qdiskd has answered on a node.
 type Qdiskd struct {
 	api.DiskStatus

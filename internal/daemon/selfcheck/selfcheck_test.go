@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/daemon/health"
 )
 
@@ -117,14 +118,14 @@ func TestAges(t *testing.T) {
 
 func TestSum(t *testing.T) {
 	t.Parallel()
-	own := Sum(edited(t))
-	if got := Sum(edited(t, "\n", "<!-- x -->", `name="a" nodeid="1"`, `nodeid='1'  name="a"`)); got != own {
+	own := confchange.Sum(edited(t))
+	if got := confchange.Sum(edited(t, "\n", "<!-- x -->", `name="a" nodeid="1"`, `nodeid='1'  name="a"`)); got != own {
 		t.Errorf("the layout changes the sum: %s, %s", own, got)
 	}
-	if got := Sum(edited(t, `name="a"`, `name="b"`)); got == own {
+	if got := confchange.Sum(edited(t, `name="a"`, `name="b"`)); got == own {
 		t.Error("another node gives the same sum")
 	}
-	if got := Sum(edited(t, "ONE", "TWO")); got == own || got[:len(got)-4] != own[:len(own)-4] {
+	if got := confchange.Sum(edited(t, "ONE", "TWO")); got == own || got[:len(got)-4] != own[:len(own)-4] {
 		t.Errorf("a password must change the last 16 bits and no others: %s, %s", own, got)
 	}
 }

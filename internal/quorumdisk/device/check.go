@@ -3,6 +3,7 @@
 package device
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -23,16 +24,47 @@ func (Checker) CheckSettings(conf *config.Config) error {
 
 // Find returns nil if this machine has the disk.
 func (c Checker) Find(q *config.Quorumd) error {
+	_, err := c.find(q)
+	return err
+}
+
+func (c Checker) find(q *config.Quorumd) (path string, err error) {
 	if q.Label == "" {
-		_, err := ProbeDisk(c.FS.Path(q.Device))
+		found, err := ProbeDisk(c.FS.Path(q.Device))
 		if err != nil {
-			return fmt.Errorf("%s is not a quorum disk: %w", q.Device, err)
+			return "", fmt.Errorf("%s is not a quorum disk: %w", q.Device, err)
 		}
-		return nil
+		return found.Path(), nil
 	}
 	found, _ := LabelledDisk(blockdev.SystemRoots(c.FS.Path), q.Label, func(string, error) {})
 	if len(found) == 0 {
-		return errors.New("no disk has the label " + q.Label)
+		return "", errors.New("no disk has the label " + q.Label)
 	}
-	return nil
+	return found[0].Path(), nil
+}
+
+// read calls look with the disk, if that can be opened.
+func (c Checker) read(q *config.Quorumd, look func(quorumdisk.Disk)) {
+	path, err := c.find(q)
+	if err != nil {
+		return
+	}
+	disk, release, err := OpenReadOnly(path)
+	if err != nil {
+		return
+	}
+	defer release()
+	look(disk)
+}
+
+// ReadMark returns the mark of the cluster's configuration, or nil.
+func (c Checker) ReadMark(q *config.Quorumd) (mark []byte) {
+	c.read(q, func(d quorumdisk.Disk) { mark = quorumdisk.ReadMark(d) })
+	return mark
+}
+
+// Writers returns the ActiveWriters of the disk.
+func (c Checker) Writers(ctx context.Context, clock platform.Clock, q *config.Quorumd) (ids []int) {
+	c.read(q, func(d quorumdisk.Disk) { ids = ActiveWriters(ctx, clock, d) })
+	return ids
 }

@@ -2,7 +2,6 @@ package device
 
 import (
 	"context"
-	"strconv"
 	"time"
 
 	"github.com/haobox/haobox/internal/quorumdisk"
@@ -16,9 +15,9 @@ const (
 	heartbeatPause  = 500 * time.Millisecond
 )
 
-// ActiveWriters returns the ids, in decimal, of the nodes whose heartbeat on d changes. It
+// ActiveWriters returns the ids of the nodes whose heartbeat on d changes. It
 // takes up to three seconds, and does not wait if no node is marked as running.
-func ActiveWriters(ctx context.Context, clock platform.Clock, d quorumdisk.Disk) (ids []string) {
+func ActiveWriters(ctx context.Context, clock platform.Clock, d quorumdisk.Disk) (ids []int) {
 	isRunning := func(b *quorumdisk.Block) bool {
 		return b.Err == nil && b.Status.State >= quorumdisk.StateInitializing
 	}
@@ -35,7 +34,7 @@ func ActiveWriters(ctx context.Context, clock platform.Clock, d quorumdisk.Disk)
 		for id := 1; id <= quorumdisk.MaxNodes; id++ {
 			old, now := before.Node(id), after.Node(id)
 			if isRunning(old) && isRunning(now) && now.Status.Timestamp != old.Status.Timestamp {
-				ids = append(ids, strconv.Itoa(id))
+				ids = append(ids, id)
 			}
 		}
 	}

@@ -94,6 +94,8 @@ type boot struct {
 	routesAdded func()
 	// corosyncPID is the process id of corosync, or 0 if that is not known.
 	corosyncPID int
+	// diskPath is the device that openDisk has found.
+	diskPath string
 }
 
 func (b *boot) run(ctx context.Context) {
@@ -141,6 +143,9 @@ func (b *boot) begin(ctx context.Context) error {
 		return err
 	}
 	closing = false
+	if !local {
+		go b.keepMark(ctx, e)
+	}
 	b.d.Loop.Post(func() {
 		if path := b.watchdogPath(&setup, local); path != "" {
 			// Not before: a daemon that was stopped meanwhile never comes here, and
@@ -252,6 +257,7 @@ func (b *boot) openDisk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, e
 		// All nodes are on this machine, so a file is as good as a disk.
 		o.File = 512
 	}
+	b.diskPath = path
 	d, err := blockdev.Open(path, o)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,151 @@
+// Package lineage identifies a configuration by its history; see docs/adr/0162.
+//
+// Each node keeps a Record of the files, keys and nodes with which its cluster has had quorum. A Mark is the summary
+// that nodes send to each other and write to the quorum disk. Whatever is missing from either means unknown.
+package lineage
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"slices"
+)
+
+// With these limits, a Mark fits into a sector of 512 bytes, and into one packet.
+const (
+	maxHistory = 48
+	maxRetired = 16
+)
+
+// File identifies a cluster.conf.
+type File struct {
+	Version uint32 `json:"version"`
+	// Sum is a checksum of its meaning. It is 0 if that is unknown.
+	Sum uint32 `json:"sum"`
+}
+
+// KeyID identifies a key of the cluster, and is no secret. It is 0 if the key is unknown.
+type KeyID uint32
+
+// Mark says where in the history of its cluster a node is.
+type Mark struct {
+	// File and Key are what the node uses now.
+	File File
+	Key  KeyID
+	// Retired are the keys that the cluster has replaced.
+	Retired []KeyID
+	// History has the last files that were active with quorum, the oldest first.
+	History []File
+}
+
+// Relation says how the file of one node is related to that of another.
+type Relation int
+
+// These are the relations. Diverged means that each side has a change which the other lacks.
+const (
+	Same Relation = iota
+	Behind
+	Ahead
+	Diverged
+)
+
+// Had reports whether a file is known to have been active with quorum.
+func (m Mark) Had(f File) bool { return slices.Contains(m.History, f) }
+
+// Compare returns how m is related to other. Where the histories say nothing, as for a file that a person has edited
+// while the cluster was stopped, the version decides.
+func (m Mark) Compare(other Mark) Relation {
+	a, b := m.File, other.File
+	switch {
+	case a == b, a.Version == b.Version && (a.Sum == 0 || b.Sum == 0):
+		return Same
+	case m.lacksLastOf(other) && other.lacksLastOf(m):
+		return Diverged
+	case a.Version < b.Version:
+		return Behind
+	case a.Version > b.Version:
+		return Ahead
+	case other.outranks(m):
+		return Behind
+	case m.outranks(other):
+		return Ahead
+	}
+	return Diverged
+}
+
+// lacksLastOf reports whether m is known not to descend from the last file with which other had quorum.
+func (m Mark) lacksLastOf(other Mark) bool {
+	if len(m.History) == 0 || len(other.History) == 0 {
+		return false
+	}
+	last := other.History[len(other.History)-1]
+	return last != m.File && !m.Had(last) && m.History[0].Version <= last.Version
+}
+
+// outranks decides between two files of one version. That of m wins if it has been active, and the other one either
+// never was or has been replaced by it.
+func (m Mark) outranks(other Mark) bool {
+	return m.Had(m.File) && (!other.Had(other.File) || m.Had(other.File) && !other.Had(m.File))
+}
+
+// ReplacedKeyOf reports whether the cluster of m has replaced the key that other uses.
+func (m Mark) ReplacedKeyOf(other Mark) bool {
+	return slices.Contains(m.Retired, other.Key) && !slices.Contains(other.Retired, m.Key)
+}
+
+// Supersedes reports whether m shows that the cluster has gone on without a node that is at old.
+func (m Mark) Supersedes(old Mark) bool {
+	relation := old.Compare(m)
+	return m.ReplacedKeyOf(old) || relation == Diverged || relation == Behind && m.Had(m.File) && !old.Had(m.File)
+}
+
+// ErrMalformed means that some bytes are not a Mark.
+var ErrMalformed = errors.New("malformed history of the configuration")
+
+// markHead begins an encoded Mark. The retired keys and the history follow. All integers are big-endian.
+type markHead struct {
+	File             File
+	Key              KeyID
+	Retired, History uint8
+}
+
+// Encode returns at most 462 bytes.
+func (m Mark) Encode() (b []byte) {
+	head := markHead{m.File, m.Key, uint8(len(m.Retired)), uint8(len(m.History))}
+	for _, part := range []any{head, m.Retired, m.History} {
+		b, _ = binary.Append(b, binary.BigEndian, part) // All parts have a fixed size.
+	}
+	return b
+}
+
+// Decode reads what Encode has written, and ignores any bytes after that.
+func Decode(b []byte) (Mark, error) {
+	var head markHead
+	n, err := binary.Decode(b, binary.BigEndian, &head)
+	if err != nil || head.Retired > maxRetired || head.History > maxHistory {
+		return Mark{}, ErrMalformed
+	}
+	m := Mark{head.File, head.Key, make([]KeyID, head.Retired), make([]File, head.History)}
+	for _, part := range []any{m.Retired, m.History} {
+		b = b[n:]
+		n, err = binary.Decode(b, binary.BigEndian, part)
+		if err != nil {
+			return Mark{}, ErrMalformed
+		}
+	}
+	return m, nil
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (m Mark) MarshalText() ([]byte, error) {
+	return base64.StdEncoding.AppendEncode(nil, m.Encode()), nil
+}
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (m *Mark) UnmarshalText(text []byte) error {
+	b, err := base64.StdEncoding.AppendDecode(nil, text)
+	if err == nil {
+		*m, err = Decode(b)
+	}
+	return err
+}

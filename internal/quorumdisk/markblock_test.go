@@ -1,0 +1,21 @@
+package quorumdisk
+
+import (
+	"bytes"
+	"cmp"
+	"testing"
+)
+
+// The mark fits on the smallest disk, leaves the other blocks alone, and ends with mkqdisk.
+func TestMark(t *testing.T) {
+	t.Parallel()
+	d, mark := &memory{sector: 512, b: make([]byte, MinSize(512))}, bytes.Repeat([]byte{7}, 462)
+	err := cmp.Or(Format(d, Header{}, 1, nil), WriteMark(d, mark), ReadAll(d, nil).Node(MaxNodes).Err)
+	if err != nil || !bytes.HasPrefix(ReadMark(d), mark) {
+		t.Errorf("read %x, %v", ReadMark(d), err)
+	}
+	err = Format(d, Header{}, 2, nil)
+	if err != nil || ReadMark(d) != nil {
+		t.Errorf("a new disk has the mark %x, %v", ReadMark(d), err)
+	}
+}
