@@ -13,10 +13,10 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/iucv"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -165,12 +165,7 @@ func (t *tool) self(e transport.Endpoint) string {
 	if e.Name != "" {
 		return e.Name
 	}
-	sysinfo, err := t.env.FS.ReadFile("/proc/sysinfo")
-	if err != nil {
-		return "" // no Linux on IBM Z
-	}
-	guest, _ := iucv.Identity(string(sysinfo))
-	return guest
+	return machineid.Read(t.env.FS).ZVMGuest()
 }
 
 // parseLimit reads seconds or a duration.

@@ -55,7 +55,14 @@ type Proof struct {
 	Authoritative bool `json:"final,omitempty" cbor:"6,keyasint,omitempty"`
 	// Answers end for each method at the first device that does not work.
 	Answers []DeviceAnswer `json:"answers" cbor:"7,keyasint,omitempty"`
+	// CalledOff are the targets that were called off although the node counted as running.
+	CalledOff []TargetID `json:"called_off,omitempty" cbor:"8,keyasint,omitempty"`
+	// CalledOn are the targets that were called on then.
+	CalledOn []TargetID `json:"called_on,omitempty" cbor:"9,keyasint,omitempty"`
 }
+
+// TargetID is a checksum of the options that say which machine a fence device controls.
+type TargetID string
 
 // Works reports whether all devices of some method work.
 func (p Proof) Works() bool {

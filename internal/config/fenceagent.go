@@ -48,6 +48,8 @@ type FenceAgent struct {
 	// HostOption is the option that names the hosts that may run the guest. It is set if the agent needs these
 	// hosts themselves, so that it proves nothing about the guests of one that is gone.
 	HostOption string
+	// OwnHostOnly says that it reaches only the hypervisor that the calling machine runs on.
+	OwnHostOnly bool
 	// Synonyms are names of options that only this agent has, with the usual ones.
 	Synonyms map[string]string
 	// UpperCase says that the hypervisor writes the names of guests in capitals.
@@ -92,7 +94,7 @@ var fenceAgentTable = []struct {
 	{AgentZVMIP, FenceAgent{Hypervisor: ZVM, Builtin: true, HostOption: "ip", Synonyms: zvmSynonyms, UpperCase: true,
 		UnknownIsOff: true, NeedsPassword: true}},
 	{AgentZVMIUCV, FenceAgent{Hypervisor: ZVM, Builtin: true, HostOption: "ip", Synonyms: zvmSynonyms, UpperCase: true,
-		UnknownIsOff: true, Module: "af_iucv"}},
+		UnknownIsOff: true, Module: "af_iucv", OwnHostOnly: true}},
 	{AgentLPAR, FenceAgent{Hypervisor: HMC, Builtin: true, NeedsPassword: true}},
 	{AgentHostLPAR, FenceAgent{Hypervisor: HMC, Builtin: true, AsksHost: true, NeedsPassword: true}},
 	{AgentLibvirt, FenceAgent{Hypervisor: Libvirt, Builtin: true, HostOption: "uri"}},

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -50,44 +49,4 @@ func (v *validator) fenceIBMZ(c *Config) {
 			}
 		}
 	}
-}
-
-// HostLPAR is the partition that the z/VM system of a guest runs in. The zero value is for a machine that is not a
-// z/VM guest.
-type HostLPAR struct {
-	// Name has up to 8 capitals and digits. With DPM, the HMC calls it the short name.
-	Name string
-	// LongName is the name of a DPM partition. It is "" in classic mode, and if the machine does not tell it.
-	LongName string
-}
-
-// mayBe reports whether the HMC may have that name for the partition.
-func (l HostLPAR) mayBe(name string) bool {
-	const maxShortName = 8
-	if l.LongName != "" {
-		return name == l.LongName
-	}
-	return name == l.Name || len(name) > maxShortName || name != strings.ToUpper(name)
-}
-
-// HostLPARFault says how the HMC devices of a node do not fit the place where it runs, or returns "". With the wrong
-// partition, the others would call the node off while it runs. A guest cannot learn the name of its CPC.
-func (c *Config) HostLPARFault(node string, l HostLPAR) (fault, remedy string) {
-	n := c.Node(node)
-	if n == nil || l.Name == "" {
-		return "", ""
-	}
-	if power := c.devicesWith(*n, AgentLPAR); power != nil {
-		return fmt.Sprintf("%s is a z/VM guest, and fence device %s %s", node, power[0].Name, killsAllGuests),
-			"use the agent " + AgentHostLPAR
-	}
-	for _, d := range c.devicesWith(*n, AgentHostLPAR) {
-		if !slices.ContainsFunc(c.partitions(d), l.mayBe) {
-			return fmt.Sprintf("the z/VM system of %s runs in the partition %s, but fence device %s asks the HMC "+
-					"about %s, so the node could count as off while it runs",
-					node, cmp.Or(l.LongName, l.Name), d.Name, c.FenceOptions(d).Plug()),
-				"correct the port of that device in cluster.conf"
-		}
-	}
-	return "", ""
 }

@@ -63,6 +63,14 @@ func (o FenceOptions) Get(name string) (value string) {
 	return value
 }
 
+// Input returns the options as an agent reads them.
+func (o FenceOptions) Input() (text []byte) {
+	for _, a := range o {
+		text = append(text, a.Name+"="+a.Value+"\n"...)
+	}
+	return text
+}
+
 // word is Get for an option whose case and surrounding blanks do not matter.
 func (o FenceOptions) word(name string) string {
 	return strings.ToLower(strings.TrimSpace(o.Get(name)))

@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -31,7 +32,6 @@ import (
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/host"
-	"github.com/haobox/haobox/platform/iucv"
 )
 
 const (
@@ -156,9 +156,10 @@ func (in *inspector) lpar(conf *config.Config) string {
 	if n == nil || len(conf.ZVMAddresses(*n)) < 2 {
 		return ""
 	}
-	sysinfo, _ := in.env.FS.ReadFile("/proc/sysinfo") // Only Linux on IBM Z has it.
-	_, lpar := iucv.Identity(string(sysinfo))
-	return lpar
+	if m := machineid.Read(in.env.FS); m.ZVMGuest() != "" {
+		return m.Partition
+	}
+	return ""
 }
 
 // watchFile returns the problems of cluster.conf. changed says that the running configuration is a new one.

@@ -54,6 +54,7 @@ type Core struct {
 	disarmer    *disarmer
 	logins      *loginGate
 	prover      *prover
+	identifier  *identifier
 	relocations *relocationTracker
 	early       *earlyFencer
 	race        *raceInput
@@ -77,6 +78,7 @@ func New(cfg Config, self cluster.Member) *Core {
 	c.disarmer = &disarmer{link: lk}
 	c.logins = &loginGate{link: lk}
 	c.prover = &prover{link: lk, attempts: map[cluster.NodeID]proofAttempt{}}
+	c.identifier = &identifier{link: lk, prover: c.prover}
 	c.relocations = &relocationTracker{link: lk, prover: c.prover}
 	c.early = &earlyFencer{link: lk, prover: c.prover, relocations: c.relocations}
 	c.race = &raceInput{link: lk}
@@ -188,6 +190,10 @@ func (c *Core) handleEvent(ev Event) {
 		c.prover.sendProof(ev.Proof)
 	case Proofs:
 		c.prover.loadProofs(ev)
+	case Identities:
+		c.identifier.load(ev)
+	case Identified:
+		c.identifier.machine, c.joiner.held = ev.Machine, ev.HoldJoin
 	case CheckRunning:
 		c.fencer.checkPID = ev.PID
 	case Reconfigured:
@@ -222,6 +228,7 @@ func (c *Core) decide() {
 		return
 	}
 	c.disarmer.shareDecision()
+	c.identifier.advance() // What is on the disk reaches the state before this node can become the master.
 	c.joiner.advance()
 	c.manual.sendExternalFences()
 	c.change.advance()

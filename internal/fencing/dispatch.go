@@ -46,6 +46,7 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 	if cmd.Kind == kindProof && !cmd.FromDisk {
 		c.prover.proofReceived(from, cmd.Proof)
 	}
+	c.identifier.received(from, cmd)
 	c.rollCall.received(from, cmd)
 	if cmd.Kind != kindPresent { // Its effects show in visibleStatus.
 		c.revision++
@@ -124,6 +125,7 @@ func (m *stateMachine) Agreed(a cluster.Agreement) {
 	// All members forget what the older version cannot encode.
 	c.sent.savedDisarm, c.sent.logins = false, 0
 	c.sent.savedProofs, c.sent.proofs = false, 0
+	c.sent.savedIdentities, c.sent.identity = false, false
 	c.sent.savedRefusals, c.sent.verdicts = false, 0
 	st, err := decodeState(c.state.encode())
 	if err == nil {

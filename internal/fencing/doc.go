@@ -33,6 +33,7 @@
 //	disarmer           disarm.go      no fencing in maintenance mode, also after a restart
 //	loginGate          login.go       the one budget for wrong passwords that all logins share
 //	prover             prove.go       the proof that fencing would work, before it is needed
+//	identifier         identity.go    what each node says that it is, and which devices have wrongly called it off
 //	relocationTracker  relocation.go  which nodes their hypervisor is moving
 //	earlyFencer        early.go       acts on a hypervisor's report before corosync sees a failure; silence.go asks
 //	                                  the hypervisor about a member that misses heartbeats

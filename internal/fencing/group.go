@@ -71,6 +71,9 @@ type inFlight struct {
 	present     bool // kindPresent was sent, and has not come back yet.
 	savedProofs bool // The proofs on this node's disk were offered.
 
+	savedIdentities bool // The identities on this node's disk were offered.
+	identity        bool // kindIdentity was sent, and has not come back yet.
+
 	start    uint64 // kindStart was last sent for this change.
 	complete uint64 // kindComplete was last sent for this change.
 	idle     uint64 // kindIdle was last sent for this ring.

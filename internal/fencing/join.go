@@ -23,6 +23,8 @@ type joiner struct {
 
 	// joinWanted says that Join was asked for, and Leave has not taken it back.
 	joinWanted bool
+	// held is Identified.HoldJoin.
+	held bool
 	// leaveWanted says that Leave was asked for, and this node is still a member.
 	leaveWanted bool
 	// leave is the last such request.
@@ -125,6 +127,10 @@ func (jn *joiner) askToJoin() {
 		jn.send(command{Kind: kindNewDaemon, Ordered: jn.orderedVictims()})
 	}
 	if !jn.joinWanted || jn.sent.join || len(jn.engine.members.Members) == 0 {
+		return
+	}
+	// After a restart of fenced alone, services may be running here, and the others must go on watching this node.
+	if jn.held && !slices.Contains(jn.previousDomain, jn.self.Node) {
 		return
 	}
 	if jn.cfg.Unfence && jn.unfence != unfenceDone {

@@ -48,6 +48,8 @@ type state struct {
 	Refusals Refusals `cbor:"10,keyasint,omitempty"`
 	// Proofs hold the newest proof of each node, for at most maxProofs nodes. The time of a node's proof only rises.
 	Proofs Proofs `cbor:"11,keyasint,omitempty"`
+	// Identities hold the newest identity of each node, for at most maxProofs nodes. The time of each only rises.
+	Identities Identities `cbor:"70,keyasint,omitempty"`
 
 	// transitions are what has happened to the state since the core last logged it. They are not replicated.
 	transitions []transition `cbor:"-"`
@@ -338,6 +340,8 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 		s.applyLogin(from, c)
 	case c.Kind == kindProof:
 		s.applyProof(c)
+	case c.Kind == kindIdentity:
+		s.applyIdentities(c)
 	case c.Kind == kindSavedDisarm:
 		if c.DecidedAt.After(s.Disarm.At) {
 			s.Disarm = DisarmDecision{c.DisarmUntil, c.DisarmedBy, c.DecidedAt}

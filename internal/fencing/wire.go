@@ -57,6 +57,7 @@ const (
 	kindReadmit                       // The master accepts such an offer.
 	kindPresent                       // The sender's daemon is working, and perhaps another member's is not.
 	kindIdle                          // The sender's rgmanager has ended, and has stopped all services.
+	kindIdentity                      // The sender says what its machine is, or offers the identities on its disk.
 )
 
 // command is a message: uint8 version @0, then CBOR. The sender sets only the fields of its kind.
@@ -117,7 +118,9 @@ type command struct {
 
 	// Proof is the content of kindProof.
 	Proof api.Proof `cbor:"21,keyasint,omitempty"`
-	// FromDisk says that this proof or verdict is not new: an earlier daemon has saved it.
+	// Identities are the content of kindIdentity.
+	Identities Identities `cbor:"70,keyasint,omitempty"`
+	// FromDisk says that this proof, identity or verdict is not new: an earlier daemon has saved it.
 	FromDisk bool `cbor:"22,keyasint,omitempty"`
 
 	// Unresponsive is the daemon that kindPresent marks. It is zero for none.
@@ -139,7 +142,7 @@ const (
 
 var wireCodec = sync.OnceValue(func() *codec.Codec {
 	return codec.New(codec.Options{MaxText: maxText, MaxList: maxOps, Rules: []codec.Rule{
-		codec.Range(kindNewDaemon, kindIdle),
+		codec.Range(kindNewDaemon, kindIdentity), codec.MaxLen[Identities](maxProofs),
 		codec.MaxLen[[]namedNode](maxNodes), codec.MaxLen[[]member](maxNodes), codec.MaxLen[[]victim](maxNodes),
 		codec.MaxLen[[]nodeRecord](maxNodes), codec.MaxLen[Refusals](maxPasswords), codec.MaxLen[Proofs](maxProofs),
 		codec.MaxLen[[]api.DeviceAnswer](maxAnswers), codec.MaxLen[[]cluster.Member](maxNodes),

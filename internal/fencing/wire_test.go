@@ -69,7 +69,7 @@ func TestCommand_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
 		c := command{version: version,
-			Kind:   kind(rapid.IntRange(int(kindNewDaemon), int(kindIdle)).Draw(t, "kind")),
+			Kind:   kind(rapid.IntRange(int(kindNewDaemon), int(kindIdentity)).Draw(t, "kind")),
 			SentAt: drawTime(t, "time")}
 		switch c.Kind {
 		case kindJoin:
@@ -222,7 +222,7 @@ func TestWire_Refusals(t *testing.T) {
 		{[]byte{version + 1, 1}, ErrVersion},
 		{[]byte{oldest - 1, 1}, ErrVersion},
 		{nil, ErrBadMessage},
-		{command{Kind: kindIdle + 1, Node: 2}.encode(), ErrBadMessage},
+		{command{Kind: kindIdentity + 1, Node: 2}.encode(), ErrBadMessage},
 	} {
 		if _, err := decodeCommand(tc.message); !errors.Is(err, tc.want) {
 			t.Errorf("the command %x gives %v", tc.message, err)
@@ -235,7 +235,7 @@ func TestWire_Refusals(t *testing.T) {
 
 // FuzzCommand: no message makes the decoder panic or a state machine fall over.
 func FuzzCommand(f *testing.F) {
-	for k := kindNewDaemon; k <= kindIdle; k++ {
+	for k := kindNewDaemon; k <= kindIdentity; k++ {
 		f.Add(command{Kind: k, Node: 2, StartupVictims: []namedNode{{2, "CNODE2"}},
 			Op: api.FenceOp{Name: "CNODE2"}}.encode())
 	}

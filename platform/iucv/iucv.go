@@ -70,36 +70,3 @@ func padded(what, name string) (string, error) {
 	}
 	return name + strings.Repeat(" ", NameLength-len(name)), nil
 }
-
-// Identity finds the name of this z/VM guest and of its system in the text of
-// /proc/sysinfo. Both are "" where Linux does not run directly on z/VM.
-func Identity(sysinfo string) (guest, system string) {
-	var name, program string
-	for line := range strings.Lines(sysinfo) {
-		key, value, ok := strings.Cut(line, ":")
-		if !ok {
-			continue
-		}
-		value = strings.TrimSpace(value)
-		switch strings.Join(strings.Fields(key), " ") {
-		case "VM00 Name":
-			name = value
-		case "VM00 Control Program":
-			program = value
-		case "LPAR Name":
-			system = value
-		}
-	}
-	if !strings.HasPrefix(program, "z/VM") {
-		return "", ""
-	}
-	return name, system
-}
-
-// LongPartitionName finds the name that Dynamic Partition Manager has for the partition in the text of /proc/sysinfo.
-// It is "" in classic mode.
-func LongPartitionName(sysinfo string) string {
-	_, rest, _ := strings.Cut(sysinfo, "LPAR Extended Name:")
-	name, _, _ := strings.Cut(rest, "\n")
-	return strings.TrimSpace(name)
-}

@@ -74,7 +74,7 @@ func healthy(t *testing.T) *Facts {
 		},
 		Loaded: map[string]bool{"af_iucv": true}, Installed: map[string]bool{"xfs": true}, Guest: "GUEST1",
 		FromDrivers: map[string]driver.Findings{
-			"zvm": fine, "ssi": fine, "directory": fine, "libvirt": fine, "tls": fine,
+			"zvm": fine, "ssi": fine, "directory": fine, "libvirt": fine, "tls": fine, "machine": fine,
 		},
 		Fencing: []ondemand.MethodResult{{Node: "cnode1", Method: 1}, {Node: "cnode2", Method: 1}},
 		Agents:  map[string]string{},

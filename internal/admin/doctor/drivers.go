@@ -1,8 +1,10 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -15,10 +17,36 @@ import (
 
 // driverChecks returns the checks of all kinds of hypervisor.
 func driverChecks() (all []driver.Check) {
+	all = []driver.Check{{Name: "machine", Run: examineMachine}}
 	for _, d := range hypervisor.All() {
 		all = append(all, d.Checks()...)
 	}
 	return append(all, driver.Check{Name: "tls", Run: examineCertificates})
+}
+
+// examineMachine checks that this machine is the one that the other nodes would switch off.
+func examineMachine(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, _ error) {
+	if n.Conf == nil || n.Conf.Node(n.Name).Devices() == nil {
+		return nil, nil
+	}
+	// The check "fencing" reports a hypervisor that does not answer.
+	v, _ := hypervisor.Drivers().CheckMachine(ctx, env, n.Conf, n.Name)
+	text := "this machine does not say which guest or partition it is"
+	if name := cmp.Or(v.Machine.Guest, v.Machine.Name()); name != "" {
+		text = "this machine is " + name
+	}
+	if v.Unchecked != nil {
+		text += "; unchecked: " + strings.Join(v.Unchecked, ", and ")
+	}
+	switch {
+	case v.Err() != nil:
+		f.Add(severity.Problem, v.Fault, v.Remedy)
+	case v.Pending:
+		f.Add(severity.Warning, text, "make the SMAPI server of this guest's z/VM system reachable")
+	default:
+		f.Add(severity.OK, text, "")
+	}
+	return f, nil
 }
 
 // examineCertificates checks the certificates that the fence devices need.

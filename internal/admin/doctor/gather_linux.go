@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/stayout"
@@ -41,7 +42,6 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/firewalld"
 	"github.com/haobox/haobox/platform/host"
-	"github.com/haobox/haobox/platform/iucv"
 	netprobe "github.com/haobox/haobox/platform/probe"
 )
 
@@ -87,8 +87,7 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 		Program: "/usr/sbin/haobox", FromDrivers: map[string]driver.Findings{},
 	}
 	e.readConfig(ctx, base)
-	sysinfo, _ := e.env.FS.ReadFile("/proc/sysinfo") // only Linux on IBM Z has it
-	base.Guest, _ = iucv.Identity(string(sysinfo))
+	base.Guest = machineid.Read(e.env.FS).ZVMGuest()
 	tell := func(checks []string) {
 		fmt.Fprintf(e.env.Stderr, "waiting for an answer about %s\n", strings.Join(checks, ", "))
 	}

@@ -26,7 +26,7 @@ import (
 type Handlers struct{ Node operate.Local }
 
 func (h Handlers) operator(ctx context.Context, o operate.ChangeOptions) Operator {
-	return Operator{Cluster: h.Node, Secrets: memberSecrets{h.Node.Node}, Options: o.Options(ctx)}
+	return Operator{Cluster: h.Node, Secrets: memberSecrets{node: h.Node.Node}, Options: o.Options(ctx)}
 }
 
 // Show calls Describe.
@@ -101,7 +101,7 @@ func (h Handlers) edit(ctx context.Context, in DeviceEdit, add bool) (out Device
 	for _, key := range in.Unset {
 		spec.Options = append(spec.Options, config.Arg{Name: key})
 	}
-	return (&change{Operator: h.operator(ctx, in.ChangeOptions), spec: spec, add: add}).runAndProve(ctx)
+	return (&change{Operator: h.operator(ctx, in.ChangeOptions), spec: spec, add: add}).runAnywhere(ctx)
 }
 
 // consultAgent refuses options that the agent would ignore, and notes in spec what else it needs.
@@ -245,7 +245,11 @@ func (h Handlers) successor(
 }
 
 // memberSecrets are the Secrets of the cluster of which this machine is a member.
-type memberSecrets struct{ node *rollout.Node }
+type memberSecrets struct {
+	node *rollout.Node
+	// mayBeAlone accepts a change that only this node has.
+	mayBeAlone bool
+}
 
 func (s memberSecrets) Value(name string) string {
 	value, _ := secrets.Read(s.node.Env.FS, name) // Change fails too if the folder cannot be read.
@@ -257,7 +261,7 @@ func (s memberSecrets) Change(ctx context.Context, c secrets.Change) error {
 	switch {
 	case err != nil:
 		return err
-	case alone:
+	case alone && !s.mayBeAlone:
 		return errors.New("only this node has it, because fenced is not running here; use another node")
 	case inventory.Faults() != nil:
 		return errors.New(strings.Join(inventory.Faults(), "; "))

@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
@@ -190,6 +191,9 @@ func (j job) ensureOff(ctx context.Context, name string, in AloneRequest) (evide
 	rpc.Progress(ctx, "Asking the fence devices whether "+name+" is off.")
 	ask := ondemand.NodeRequest{Node: name, Mode: method.ModeStatus, Drivers: hypervisor.Drivers()}
 	answer, err := ondemand.RunNode(ctx, j.Env, ask)
+	if errors.As(err, new(*stayout.Reason)) {
+		return 0, err // No confirmation makes this machine the node.
+	}
 	if err == nil && answer.Result.OK && answer.Off {
 		if err := j.refuteOff(ctx, name); err != nil {
 			return 0, fmt.Errorf("the fence device says that %s is off, but %w", name, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -32,12 +33,16 @@ func tryFenceDevices(ctx context.Context, env platform.Env, c rollout.Candidate)
 	}
 	conf := changedMethods(c)
 	nodes := slices.DeleteFunc(slices.Clone(conf.Nodes), func(n config.Node) bool { return n.Methods == nil })
-	if len(nodes) == 0 || !conf.FenceDaemon.Prove {
+	if len(nodes) == 0 {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, ondemand.CheckLimit)
 	defer cancel()
 	domain, _ := api.NewClient(env.FS).FenceDomain(ctx) // Without fenced, no node is known to be a member.
+	problems, warnings = compareAbsent(conf, domain.Nodes, ondemand.LoadIdentities(env.FS, conf.Name))
+	if problems != nil || !conf.FenceDaemon.Prove {
+		return problems, warnings
+	}
 	checker := ondemand.NewChecker(env, conf, ondemand.CheckOptions{NoRecord: true, Drivers: hypervisor.Drivers()})
 	for _, member := range []bool{true, false} {
 		for _, node := range nodes {
@@ -48,13 +53,37 @@ func tryFenceDevices(ctx context.Context, env platform.Env, c rollout.Candidate)
 			fault := tryNode(ctx, checker, conf, &node)
 			switch {
 			case fault != "" && member:
-				return []string{fault}, nil
+				return []string{fault}, warnings
 			case fault != "":
-				return nil, []string{fault}
+				return nil, append(warnings, fault)
 			}
 		}
 	}
-	return nil, nil
+	return nil, warnings
+}
+
+// compareAbsent compares the fence devices of the nodes that are no members with what those nodes last were. One that
+// is off may be moving to another guest. One that is still to be fenced may be running in its old one.
+func compareAbsent(
+	conf *config.Config, nodes []api.DomainNode, last fencing.Identities,
+) (problems, warnings []string) {
+	for _, n := range conf.Nodes {
+		var state api.DomainNode
+		if i := slices.IndexFunc(nodes, func(x api.DomainNode) bool { return x.Name == n.Name }); i >= 0 {
+			state = nodes[i]
+		}
+		x := conf.CompareNode(&n, last.Of(n.Name).Machine, n.Name)
+		switch {
+		case x.Match != config.MatchDiffers || state.Member:
+			continue
+		case state.Victim:
+			problems = append(problems, x.Fault+"; correct the port, or wait until "+n.Name+" is fenced")
+		default:
+			warnings = append(warnings, fmt.Sprintf("as far as is known, %s; the device is not used for %s until it "+
+				"has joined from that machine", x.Fault, n.Name))
+		}
+	}
+	return problems, warnings
 }
 
 // tryNode returns why a method of a node would not fence it, or "". An agent that has no status is no fault.

@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -26,7 +27,6 @@ import (
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/host"
-	"github.com/haobox/haobox/platform/iucv"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
@@ -152,7 +152,7 @@ func (m Machine) Entry(ctx context.Context, o Options, peer netip.Addr) (e Entry
 	e.AltNames = o.AltNames
 	e.FenceArgs = slices.DeleteFunc(slices.Clone(o.FenceArgs),
 		func(a config.Arg) bool { return canonical(a.Name) == "plug" })
-	e.Guest = cmp.Or(o.givenGuest(), m.zvmGuest(), short)
+	e.Guest = cmp.Or(o.givenGuest(), machineid.Read(m.Env.FS).ZVMGuest(), short)
 	if o.NodeName != "" && !localnode.OnCorosync(m.Env) { // The embedded engine needs no address.
 		return e, nil
 	}
@@ -165,13 +165,6 @@ func (m Machine) Entry(ctx context.Context, o Options, peer netip.Addr) (e Entry
 func (o Options) NamesGuest() bool { return o.givenGuest() != "" }
 
 func (o Options) givenGuest() string { return cmp.Or(o.Guest, valueOf(o.FenceArgs, "plug")) }
-
-// zvmGuest returns the user id under which z/VM runs this machine, or "".
-func (m Machine) zvmGuest() string {
-	sysinfo, _ := m.Env.FS.ReadFile("/proc/sysinfo") // Only Linux on IBM Z has it.
-	guest, _ := iucv.Identity(string(sysinfo))
-	return guest
-}
 
 // Resolve returns the addresses of a name at which other machines could reach it.
 func Resolve(ctx context.Context, env platform.Env, name string) (all []netip.Addr) {

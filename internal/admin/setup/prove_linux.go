@@ -13,7 +13,6 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor"
-	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -33,22 +32,16 @@ func (m Machine) FindGuest(ctx context.Context, f Files, like string, e *Entry) 
 				options = options.With(a.Name, a.Value)
 			}
 		}
-		guest, err := m.identify(ctx, options.With("plug", e.Guest))
+		if options.SendsPassword(conf.Agent(d)) {
+			continue // Such a hypervisor knows only the name that the machine has told already.
+		}
+		guest, err := hypervisor.Drivers().Identify(ctx, m.Env, options.With("plug", e.Guest))
 		if err != nil || guest.Name != "" {
 			e.Guest = guest.Name
 			return err
 		}
 	}
 	return nil
-}
-
-// identify asks the driver of a fence device which guest this machine is. The result is zero if it cannot tell.
-func (m Machine) identify(ctx context.Context, options config.FenceOptions) (driver.Guest, error) {
-	d, _ := hypervisor.Find(options.Get("agent"))
-	if d == nil {
-		return driver.Guest{}, nil
-	}
-	return d.Identify(ctx, m.Env, options)
 }
 
 // TryOwn is Try for this machine, which would be the node of that name. It also holds the node's guest against
@@ -59,16 +52,12 @@ func (m Machine) TryOwn(ctx context.Context, f Files, name string) error {
 		return err
 	}
 	defer remove()
-	for _, d := range conf.Node(name).Devices() {
-		options := conf.FenceOptions(d)
-		actual, err := m.identify(ctx, options)
-		if err != nil {
-			return err
-		}
-		if actual.Name != "" && !actual.Is(options.Plug()) {
-			return fmt.Errorf("%s runs this machine as guest %s, not as %s: leave out --guest",
-				conf.FenceAgent(d).Hypervisor, actual.Name, options.Plug())
-		}
+	verdict, err := hypervisor.Drivers().CheckMachine(ctx, m.Env, conf, name)
+	switch {
+	case err != nil:
+		return err
+	case verdict.Err() != nil && !verdict.Moved: // Its start refuses a move, and the remedy then has the files.
+		return fmt.Errorf("%s: correct the device, or leave out --guest", verdict.Fault)
 	}
 	if guest := GuestOf(conf, conf.Node(name)); guest != "" {
 		m.Sayf("asking the fence device for guest %s", guest)

@@ -64,10 +64,10 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 		return plan, err
 	}
 	plan = confchange.Compare(old, next, live)
+	n.checkMachine(ctx, &plan, old, next)
 	if plan.Err() == nil && len(plan.Differences) > 0 && localnode.OnCorosync(n.Env) {
 		n.checkAddresses(ctx, &plan, old, next)
 		n.checkDisk(&plan, old, next)
-		n.checkHostLPAR(ctx, &plan, old, next)
 		n.checkQdevice(ctx, &plan, old, next)
 		if localnode.KeepsCorosyncConf(n.Env) {
 			checkKept(&plan, old, next, live)
@@ -76,14 +76,6 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 		}
 	}
 	return plan, nil
-}
-
-// checkHostLPAR refuses a file whose HMC devices do not fit the partition that this node runs in.
-func (n *Node) checkHostLPAR(ctx context.Context, plan *confchange.Plan, old, next *config.Config) {
-	local, _ := localnode.LocalName(ctx, n.Env, old) // Without a name there is nothing to compare.
-	if fault, remedy := next.HostLPARFault(local, localnode.HostLPAR(n.Env)); fault != "" {
-		plan.Refuse(fault, remedy)
-	}
 }
 
 // PlanAlone is Plan for a daemon that takes next by itself, without the other members and without corosync.
@@ -95,6 +87,7 @@ func (n *Node) PlanAlone(ctx context.Context, old, next *config.Config) (confcha
 	}
 	live.Alone = true
 	plan := confchange.Compare(old, next, live)
+	n.checkMachine(ctx, &plan, old, next)
 	if plan.Err() != nil {
 		return plan, nil
 	}

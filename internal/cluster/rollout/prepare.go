@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -174,7 +175,7 @@ func (p *preparation) configure(ctx context.Context) error {
 	if err != nil {
 		return &stayout.Reason{Text: err.Error(), Remedy: wipeRemedy}
 	}
-	err = p.refuseWrongLPAR(conf, local)
+	err = machineid.Check(p.Env.FS, conf, local).Err()
 	if err != nil {
 		return err
 	}
@@ -215,18 +216,6 @@ func (p *preparation) findAgain(ctx context.Context, was *config.Node, conf *con
 			"if that is this machine, give it that host name and the address %s", was.Name, now.Name, now.Host())
 	}
 	return local, nil
-}
-
-// refuseWrongLPAR keeps a guest out of the cluster if the others would ask the HMC about another partition.
-func (p *preparation) refuseWrongLPAR(conf *config.Config, local string) error {
-	fault, remedy := conf.HostLPARFault(local, localnode.HostLPAR(p.Env))
-	if fault == "" {
-		return nil
-	}
-	if !p.reloading {
-		p.forgetCluster() // Otherwise systemd would start corosync with the files of the last boot.
-	}
-	return fmt.Errorf("%s; %s", fault, remedy)
 }
 
 // Forget removes what this node has made of its cluster.conf, as a node does that was removed.

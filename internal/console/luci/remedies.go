@@ -112,6 +112,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindCorosyncDiffers:  all(form("Raise the Version", "general"), f.openNode),
 		health.KindQdiskdNotInForce: all(onNode("restart-qdiskd"), f.doctor),
 		health.KindIncompatible:     all(f.doctor, f.openNode),
+		health.KindWrongMachine:     all(f.doctor, f.openNode),
 		health.KindUnfencing:        all(f.doctor, f.openNode),
 		health.KindUnguarded:        all(f.doctor, f.openNode),
 		health.KindQdeviceNotVoting: all(f.doctor, nodes),

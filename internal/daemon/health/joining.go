@@ -34,9 +34,23 @@ func Unfencing(node, fault string) []api.Problem {
 		Remedy: "make the disks of its <unfence> devices available on " + node + "; it then joins by itself"}}
 }
 
+// KindWrongMachine is the problem of a node whose fence devices control another machine (docs/adr/0161).
+const KindWrongMachine api.ProblemKind = "wrong-machine"
+
+// WrongMachine returns the problem of a node whose fenced has found such a fault, or nil if that is "".
+func WrongMachine(node, fault, remedy string) []api.Problem {
+	if fault == "" {
+		return nil
+	}
+	return []api.Problem{{Level: api.LevelBad, Kind: KindWrongMachine, Object: node,
+		Text: node + " neither joins nor fences: " + fault, Remedy: "on " + node + ": " + remedy}}
+}
+
 // explainJoining removes what only follows from the problems above. Those remedies would not help.
 func (p *Page) explainJoining() {
-	keepsOut := func(x api.Problem) bool { return x.Kind == KindUnfencing || x.Kind == KindIncompatible }
+	keepsOut := func(x api.Problem) bool {
+		return x.Kind == KindUnfencing || x.Kind == KindIncompatible || x.Kind == KindWrongMachine
+	}
 	waits := map[string]bool{}
 	for _, x := range p.Problems {
 		waits[x.Object] = waits[x.Object] || keepsOut(x)

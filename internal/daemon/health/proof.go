@@ -24,7 +24,13 @@ const (
 )
 
 // proven reports whether the others could fence a node, as far as a proof shows it.
-func (f Facts) proven(node string) bool { return f.proofOf(node).Proven() && f.outOfReach(node) == "" }
+func (f Facts) proven(node string) bool {
+	wrong := slices.ContainsFunc(f.Reports, func(r api.NodeReport) bool {
+		return r.Node == node &&
+			slices.ContainsFunc(r.Problems, func(x api.Problem) bool { return x.Kind == KindWrongMachine })
+	})
+	return f.proofOf(node).Proven() && f.outOfReach(node) == "" && !wrong
+}
 
 // outOfReach says why a proof that has worked no longer counts, or returns "": the node that has made it now gets no
 // connection to a device of each method that worked. A new proof has to wait for the limits of such a device.

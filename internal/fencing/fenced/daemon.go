@@ -295,6 +295,7 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 	conf := d.world.Conf()
 	opt := method.Options{
 		Local: d.self.Name, Seen: d.seenGuests(conf, a), IsBuiltin: d.world.IsBuiltin, Patience: d.patience,
+		Identity: d.core.IdentityOf(a.Name),
 	}
 	run, actions, err := method.Attempt(d.world.Now(), conf, a, opt)
 	if err != nil {

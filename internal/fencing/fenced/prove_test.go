@@ -24,6 +24,7 @@ type prover struct {
 	hangs          bool
 	asked          int
 	disk           fencing.Proofs
+	identities     fencing.Identities
 }
 
 func (p *prover) AskStatus(_ method.Start, ended func(method.Ended)) (kill func()) {
@@ -39,6 +40,9 @@ func (p *prover) Run(s method.Start, ended func(method.Ended)) (kill func()) {
 }
 
 func (p *prover) Do(a fencing.Action) {
+	if saved, is := a.(fencing.Identities); is {
+		p.identities = saved
+	}
 	if saved, is := a.(fencing.Proofs); is {
 		p.disk = saved
 	}

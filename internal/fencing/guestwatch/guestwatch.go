@@ -11,6 +11,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/fencing"
@@ -27,6 +28,9 @@ type Driver interface {
 	// addresses known for a time without a name server. It returns the certificates that the agent needs, and nil for
 	// an agent of another kind.
 	Inspect(ctx context.Context, env platform.Env, agent string, options []byte) []Certificate
+	// Identify asks the hosts of a fence device which of their guests this machine is. It logs in at most once. The
+	// reply is zero if the driver cannot tell, and for an agent of another kind.
+	Identify(ctx context.Context, env platform.Env, device config.FenceOptions) (machineid.Reply, error)
 	// Watch begins to watch the fence devices of this kind in conf, until ctx ends. It does not wait. If subscribe
 	// is false, the watcher receives no events and only follows the health of the devices.
 	Watch(ctx context.Context, host Host, conf *config.Config, subscribe bool) Watcher

@@ -113,6 +113,8 @@ type Options struct {
 	Seen []Guest
 	// Running says of ModeStatus that the node is known to run: the run is a test of its devices.
 	Running bool
+	// Identity is what the node has said about itself. A method that contradicts it fails without being run.
+	Identity fencing.Identity
 	// Patience gives slow devices longer limits. It may be nil.
 	Patience Patience
 }
@@ -216,8 +218,9 @@ type step struct {
 	action string
 	// expect says what an exit status means.
 	expect expectation
-	// code is why it cannot be run.
-	code api.FenceCode
+	// code is why it cannot be run, and detail may say more.
+	code   api.FenceCode
+	detail string
 }
 
 type expectation uint8
@@ -368,7 +371,7 @@ func (r *Run) plan(n *config.Node) {
 		}
 		devices := methodNamed(methods, methods[m].Name).Devices
 		devices = devices[:min(len(devices), MaxDevices)]
-		switch {
+		switch refusal := r.refusal(m, devices); {
 		case (r.opt.Early || r.opt.Probe) && slices.ContainsFunc(devices, r.cutsOff):
 			if r.mode == ModeFence && !r.opt.SwitchOn {
 				return
@@ -377,6 +380,8 @@ func (r *Run) plan(n *config.Node) {
 			continue // An early proof needs the answer of z/VM, so the partition is on. The HMC would only cost time.
 		case len(devices) == 0:
 			r.methods = append(r.methods, fault(m, api.CodeNoDevice))
+		case refusal != nil:
+			r.methods = append(r.methods, refusal)
 		case r.mode == ModeStatus:
 			r.methods = append(r.methods, r.statusSteps(m, devices))
 		default:
@@ -750,7 +755,7 @@ func (r *Run) builtinDefaults(o step) Secret {
 
 // skipUnusable records a step that cannot be run, and fails its method.
 func (r *Run) skipUnusable(now time.Time, o step) []Action {
-	e := fencing.DeviceResult{Method: o.method, Device: o.device, Code: o.code, Start: now, End: now}
+	e := fencing.DeviceResult{Method: o.method, Device: o.device, Code: o.code, Start: now, End: now, Detail: o.detail}
 	if fd := r.conf.FenceDevice(o.dev.Name); fd != nil && o.dev.Name != "" {
 		e.Agent = fd.Agent
 	}

@@ -24,7 +24,7 @@ func wrongMachine(conf *config.Config, d config.Device) string {
 // ProofOfStatus is what the entries of ModeStatus prove, with one answer for each.
 // runs says that the node is known to run.
 func ProofOfStatus(conf *config.Config, n *config.Node, entries []fencing.DeviceResult, runs bool) api.Proof {
-	return proofOf(conf, n, entries, func(e fencing.DeviceResult, a *api.DeviceAnswer) {
+	p := proofOf(conf, n, entries, func(e fencing.DeviceResult, a *api.DeviceAnswer) {
 		switch {
 		case e.Code == api.CodeStatusOff && runs:
 			a.Detail = wrongMachine(conf, methodNamed(n.Methods, a.Method).Devices[e.Device])
@@ -34,6 +34,10 @@ func ProofOfStatus(conf *config.Config, n *config.Node, entries []fencing.Device
 			a.Outcome = api.OutcomeUnknown
 		}
 	})
+	if runs {
+		p.CalledOff, p.CalledOn = sortTargets(conf, n, entries)
+	}
+	return p
 }
 
 // ProofOfFencing is what the result of ModeFence proves.

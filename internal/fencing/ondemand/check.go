@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing/guestwatch"
@@ -104,12 +106,14 @@ func (c *Checker) CheckNode(ctx context.Context, n *config.Node, report func(Met
 			report(MethodResult{Node: n.Name, Method: i + 1, Skipped: true})
 			continue
 		}
-		result, answers := c.checkMethod(ctx, n, i+1)
+		result, part := c.checkMethod(ctx, n, i+1)
 		report(result)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		proof.Answers = append(proof.Answers, answers...)
+		proof.Answers = append(proof.Answers, part.Answers...)
+		proof.CalledOff = append(proof.CalledOff, part.CalledOff...)
+		proof.CalledOn = append(proof.CalledOn, part.CalledOn...)
 	}
 	c.record(ctx, proof)
 	return nil
@@ -119,12 +123,21 @@ func (c *Checker) CheckNode(ctx context.Context, n *config.Node, report func(Met
 func (c *Checker) RecordErr() error { return c.recordErr }
 
 // checkMethod asks the devices of one method, which counts from 1.
-func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (MethodResult, []api.DeviceAnswer) {
+func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (MethodResult, api.Proof) {
 	wasMember := c.isMember(ctx, n)
+	identity := LoadIdentities(c.env.FS, c.conf.Name).Of(n.Name)
+	if !wasMember || slices.Contains(c.opt.Running, n.Name) {
+		identity.Machine = config.Machine{} // It may come back in another guest, and then checks that itself.
+	}
+	agents := runner.Runner{Env: c.env, Passwords: &c.passwords}
+	if facts := machineid.Load(c.env.FS); !c.opt.NoRecord && facts.Machine != (config.Machine{}) {
+		local, _ := localnode.LocalName(ctx, c.env, c.conf) // Without a name there is nothing to compare.
+		agents.CheckAgent = facts.Judge(c.conf, local).CheckAgent
+	}
 	// New refuses only to fence.
 	run, actions, _ := method.New(c.env.Clock.Now(), method.ModeStatus, c.conf, n.Name,
-		method.Options{Method: number, Running: wasMember})
-	entries := runner.Runner{Env: c.env, Passwords: &c.passwords}.RunAll(ctx, run, actions).Result.Entries
+		method.Options{Method: number, Running: wasMember, Identity: identity})
+	entries := agents.RunAll(ctx, run, actions).Result.Entries
 	proof := method.ProofOfStatus(c.conf, n, entries, wasMember && c.isMember(ctx, n))
 	result := MethodResult{Node: n.Name, Method: number, Failed: !proof.Works(), Refused: proof.Failure() != nil}
 	for i, e := range entries {
@@ -136,7 +149,7 @@ func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (
 		}
 		result.Faults = append(result.Faults, DeviceFault{DeviceResult: e, Args: run.ArgsOf(e)})
 	}
-	return result, proof.Answers
+	return result, proof
 }
 
 // isMember reports whether fenced has a node as a member, which shows that the node runs.

@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/fencing/method"
@@ -89,12 +90,19 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 		}
 		req.Node = local
 	}
+	own := machineid.Check(env.FS, conf, local)
+	if own.Err() != nil {
+		return NodeResult{}, own.Err()
+	}
 	opt := method.Options{Local: local, Method: req.Method}
+	if n := method.FindNode(conf, req.Node); n != nil {
+		opt.Identity = LoadIdentities(env.FS, conf.Name).Of(n.Name)
+	}
 	run, actions, err := method.New(env.Clock.Now(), req.Mode, conf, req.Node, opt)
 	if err != nil {
 		return NodeResult{}, err
 	}
-	agents := runner.Runner{Env: env}
+	agents := runner.Runner{Env: env, CheckAgent: own.CheckAgent}
 	if req.Mode == method.ModeStatus {
 		agents.Passwords = &runner.Passwords{Fenced: api.NewClient(env.FS), Drivers: req.Drivers}
 	} else {

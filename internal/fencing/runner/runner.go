@@ -42,6 +42,8 @@ type Runner struct {
 	// Passwords is set for a check, and Urgent for a fencing or a probe.
 	Passwords *Passwords
 	Urgent    *Urgent
+	// CheckAgent, unless it is nil, returns why this machine must not run an agent now.
+	CheckAgent func(agent string) error
 }
 
 // ResolveSecrets puts the values of named secrets into the input of an agent, so that any agent can have them.
@@ -68,6 +70,9 @@ func ResolveSecrets(files platform.FS, s method.Start) (method.Start, error) {
 // ctx ends it.
 func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 	s, err := ResolveSecrets(r.Env.FS, s)
+	if err == nil && r.CheckAgent != nil {
+		err = r.CheckAgent(s.Agent)
+	}
 	if err != nil {
 		return notRun(s, err.Error())
 	}
@@ -133,12 +138,9 @@ func (r Runner) start(ctx context.Context, s method.Start) method.Ended {
 }
 
 // input returns what an agent reads: Stdin without the false values that it might take as true.
-func (r Runner) input(ctx context.Context, s method.Start) (in []byte) {
+func (r Runner) input(ctx context.Context, s method.Start) []byte {
 	lookUp := func() config.FenceSwitches { return Switches(ctx, r.Env, s.Agent, switchesLimit) }
-	for _, a := range optionsOf(s).WithoutFalseSwitches(lookUp) {
-		in = append(in, a.Name+"="+a.Value+"\n"...)
-	}
-	return in
+	return optionsOf(s).WithoutFalseSwitches(lookUp).Input()
 }
 
 // RunAll runs the agents of a run, one after the other, until it is done.

@@ -20,23 +20,8 @@ type Driver interface {
 	guestwatch.Driver
 	// Agents describes its fence agents.
 	Agents() []Agent
-	// Identify asks which guest this machine is. options are those of a fence device, and their plug is the best
-	// guess. The result is the zero value if the driver cannot tell.
-	Identify(ctx context.Context, env platform.Env, options config.FenceOptions) (Guest, error)
 	// Checks are its rows in "haobox doctor".
 	Checks() []Check
-}
-
-// Guest is a virtual machine or a partition.
-type Guest struct {
-	// Name is what cluster.conf should call it. UUID is another name that the agent takes, or "".
-	Name, UUID string
-}
-
-// Is reports whether the plug of a fence device means this guest.
-func (g Guest) Is(plug string) bool {
-	digits := func(uuid string) string { return strings.ReplaceAll(uuid, "-", "") }
-	return strings.EqualFold(plug, g.Name) || g.UUID != "" && strings.EqualFold(digits(plug), digits(g.UUID))
 }
 
 // Agent describes a fence agent of this binary.

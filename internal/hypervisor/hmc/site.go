@@ -3,6 +3,7 @@ package hmc
 import (
 	"context"
 
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/platform"
@@ -13,9 +14,9 @@ func (Driver) Agents() []driver.Agent {
 	return []driver.Agent{{Name: Power, Options: Options(Power)}, {Name: Host, Options: Options(Host)}}
 }
 
-// Identify cannot tell: a partition does not learn the name of its CPC.
-func (Driver) Identify(context.Context, platform.Env, config.FenceOptions) (driver.Guest, error) {
-	return driver.Guest{}, nil
+// Identify has nothing to add to what a partition says about itself.
+func (Driver) Identify(context.Context, platform.Env, config.FenceOptions) (machineid.Reply, error) {
+	return machineid.Reply{}, nil
 }
 
 // Checks returns none.

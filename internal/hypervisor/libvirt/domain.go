@@ -9,8 +9,8 @@ import (
 
 	rpc "github.com/digitalocean/go-libvirt"
 
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -33,7 +33,10 @@ type domain struct {
 	active, persistent, autostart, saved bool
 }
 
-func (d domain) guest() driver.Guest { return driver.Guest{Name: d.Name, UUID: d.UUID} }
+// isNamed reports whether the plug of a fence device means this guest.
+func (d domain) isNamed(plug string) bool {
+	return plug == d.Name || config.Machine{UUID: d.UUID}.HasUUID(plug)
+}
 
 // listDomains returns the guests of all hosts of a fence device. One that several hosts know is there for each.
 func listDomains(ctx context.Context, env platform.Env, device config.FenceOptions) ([]domain, error) {
@@ -95,16 +98,10 @@ type marks struct {
 // marksOf reads the marks of this machine.
 func marksOf(files platform.FS) (m marks) {
 	read := func(name string) string {
-		text, _ := files.ReadFile(name) // Each kind of machine has only some of the files.
+		text, _ := files.ReadFile(name) // A card may have no address.
 		return strings.ToLower(strings.Trim(string(text), " \n\x00"))
 	}
-	// x86 and ARM have the first in SMBIOS, and POWER has the second.
-	m.uuid = read("/sys/class/dmi/id/product_uuid") + read("/proc/device-tree/vm,uuid")
-	for line := range strings.Lines(read("/proc/sysinfo")) {
-		if uuid, is := strings.CutPrefix(line, "vm00 uuid:"); is { // On IBM Z, VM00 is the innermost guest.
-			m.uuid = strings.TrimSpace(uuid)
-		}
-	}
+	m.uuid = machineid.Read(files).UUID
 	cards, _ := files.ReadDir("/sys/class/net")
 	for _, card := range cards {
 		m.macs = append(m.macs, read("/sys/class/net/"+card.Name()+"/address"))

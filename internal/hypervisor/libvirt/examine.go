@@ -51,12 +51,10 @@ func hasPanicDriver(files platform.FS) bool {
 func judgeGuest(domains []domain, own marks, plug string, panicDriver bool) (f driver.Findings) {
 	const correct = "correct port of the device below this node in cluster.conf"
 	actual := own.find(domains)
-	if actual != nil && !actual.guest().Is(plug) {
-		f.Add(severity.Problem, fmt.Sprintf("this machine is guest %s, but fencing would switch %s off, "+
-			"and the cluster would take this node for off", actual.Name, plug), correct)
-		return f
+	if actual != nil && !actual.isNamed(plug) {
+		return nil // The check "machine" says that this is another guest.
 	}
-	copies := slices.DeleteFunc(slices.Clone(domains), func(d domain) bool { return !d.guest().Is(plug) })
+	copies := slices.DeleteFunc(slices.Clone(domains), func(d domain) bool { return !d.isNamed(plug) })
 	i := slices.IndexFunc(copies, func(d domain) bool { return d.active })
 	if i < 0 {
 		return nil // The check "fencing" says that the guest is off or does not exist.

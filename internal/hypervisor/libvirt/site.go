@@ -6,9 +6,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
@@ -40,11 +42,7 @@ func (Driver) Agents() []driver.Agent {
 
 // hostsOfDevice returns the hosts that a fence device names.
 func hostsOfDevice(device config.FenceOptions) ([]Host, error) {
-	var text strings.Builder
-	for _, a := range device {
-		fmt.Fprintf(&text, "%s=%s\n", a.Name, a.Value)
-	}
-	values, err := agentproto.FromText(options, []byte(text.String()))
+	values, err := agentproto.FromText(options, device.Input())
 	var hosts []Host
 	if err == nil {
 		hosts, err = Hosts(values)
@@ -57,22 +55,25 @@ func hostsOfDevice(device config.FenceOptions) ([]Host, error) {
 
 // Identify finds this machine among the guests of the device's hosts. If it finds none, the plug must at least name
 // a guest.
-func (Driver) Identify(ctx context.Context, env platform.Env, device config.FenceOptions) (driver.Guest, error) {
+func (Driver) Identify(ctx context.Context, env platform.Env, device config.FenceOptions) (machineid.Reply, error) {
+	if path.Base(device.Get("agent")) != AgentName {
+		return machineid.Reply{}, nil
+	}
 	all, err := listDomains(ctx, env, device)
 	if err != nil {
-		return driver.Guest{}, err
+		return machineid.Reply{}, err
 	}
 	return identify(all, marksOf(env.FS), device.Plug())
 }
 
-func identify(all []domain, own marks, plug string) (driver.Guest, error) {
+func identify(all []domain, own marks, plug string) (machineid.Reply, error) {
 	if d := own.find(all); d != nil {
-		return d.guest(), nil
+		return machineid.Reply{Name: d.Name, UUID: d.UUID}, nil
 	}
 	var running []string
 	for _, d := range all {
-		if d.guest().Is(plug) {
-			return driver.Guest{}, nil
+		if d.isNamed(plug) {
+			return machineid.Reply{Absent: own.uuid != "" && !config.Machine{UUID: own.uuid}.HasUUID(d.UUID)}, nil
 		}
 		if d.active {
 			running = append(running, d.Name)
@@ -82,7 +83,7 @@ func identify(all []domain, own marks, plug string) (driver.Guest, error) {
 	if len(running) > maxListed {
 		running = append(running[:maxListed], "...")
 	}
-	return driver.Guest{}, fmt.Errorf("libvirt has no guest %s, and none with this machine's UUID or MAC address "+
+	return machineid.Reply{}, fmt.Errorf("libvirt has no guest %s, and none with this machine's UUID or MAC address "+
 		"(running: %s): correct the URI, or give the guest with --guest", plug,
 		cmp.Or(strings.Join(running, ", "), "none"))
 }

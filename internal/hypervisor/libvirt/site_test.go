@@ -50,7 +50,7 @@ func TestIdentify(t *testing.T) {
 		{"/proc/sysinfo", "VM00 UUID:    c-id\nVM01 UUID:    a-id\n", "a", "c"},
 		{"/sys/class/net/eth0/address", "m1\n", "b", "a"},
 		{"/sys/class/net/eth0/address", "m2\n", "a", ""}, // Two guests have it.
-		{"/sys/class/dmi/id/product_uuid", "off-id\n", "a", ""},
+		{"/sys/class/dmi/id/product_uuid", "off-id\n", "a", "absent"},
 		{"/none", "", "x",
 			"libvirt has no guest x, and none with this machine's UUID or MAC address (running: a, b, c)"},
 	} {
@@ -59,6 +59,9 @@ func TestIdentify(t *testing.T) {
 		guest, err := identify(all, marksOf(files), tc.plug)
 		if err != nil {
 			guest.Name, _, _ = strings.Cut(err.Error(), ": correct")
+		}
+		if guest.Absent {
+			guest.Name = "absent"
 		}
 		if guest.Name != tc.want {
 			t.Errorf("%s with %q: got %q, want %q", tc.file, tc.text, guest.Name, tc.want)
@@ -73,7 +76,6 @@ func TestJudgeGuest(t *testing.T) {
 	for want, change := range map[string]func(a, b *domain){
 		"ok guest a at A":                     func(_, _ *domain) {},
 		"ok guest a at A, which":              func(a, b *domain) { elsewhere(a, b); a.autostart = false },
-		"problem this machine is guest b":     func(a, b *domain) { a.UUID, b.UUID = b.UUID, a.UUID },
 		"warning guest a has neither":         func(a, _ *domain) { a.UUID = "other" },
 		"warning guest a has no panic device": func(a, _ *domain) { a.Panic = nil },
 		"warning guest a has on_crash":        func(a, _ *domain) { a.OnCrash = "restart" },

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
@@ -28,7 +28,7 @@ func (Driver) Checks() []driver.Check {
 
 // examineGuest checks z/VM around this guest.
 func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, _ error) {
-	guest := ownGuest(env)
+	guest := machineid.Read(env.FS).ZVMGuest()
 	if guest == "" {
 		needsIUCV := func(d config.FenceDevice) bool { return path.Base(d.Agent) == IUCV }
 		if n.Conf != nil && slices.ContainsFunc(n.Conf.FenceDevices, needsIUCV) {
@@ -45,8 +45,6 @@ func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f drive
 			f.Add(severity.Warning, "z/VM's SMAPI server cannot be reached over IUCV, as fence_zvm would: "+
 				err.Error(), "")
 		}
-	} else if fault, remedy := n.Conf.HostLPARFault(n.Name, localnode.HostLPAR(env)); fault != "" {
-		f.Add(severity.Problem, fault, remedy)
 	}
 	if _, err := env.FS.Stat("/dev/vmcp"); err != nil {
 		f = append(f, driver.Finding{Verdict: severity.Warning, Safe: true,

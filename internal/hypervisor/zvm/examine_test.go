@@ -35,7 +35,6 @@ func TestExamineGuest(t *testing.T) {
 		{IP, guest, `^warning there is no /dev/vmcp.* -> modprobe vmcp`},
 		{IP, guest + stop, `^warning after a kernel panic .* ON_PANIC=vmcmd`},
 		{IP, guest + stop + ";/sys/kernel/kexec_crash_loaded=1\n", `^ok guest N`},
-		{config.AgentHostLPAR, guest + ";/dev/vmcp=", `^problem .* runs in the partition L1`},
 	} {
 		env := platformtest.NewEnv(t)
 		for file := range strings.SplitSeq(tc.files, ";") {

@@ -11,15 +11,17 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"path"
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/iucv"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -61,16 +63,21 @@ func (Driver) Agents() []driver.Agent {
 	}}
 }
 
-// Identify returns the user ID that z/VM has told the kernel.
-func (Driver) Identify(_ context.Context, env platform.Env, _ config.FenceOptions) (driver.Guest, error) {
-	return driver.Guest{Name: ownGuest(env)}, nil
-}
-
-// ownGuest returns the user ID under which z/VM runs this machine, or "".
-func ownGuest(env platform.Env) string {
-	sysinfo, _ := env.FS.ReadFile("/proc/sysinfo") // Only Linux on IBM Z has it.
-	guest, _ := iucv.Identity(string(sysinfo))
-	return guest
+// Identify asks the first system of a device whether a guest with this machine's user ID is logged on there.
+func (Driver) Identify(ctx context.Context, env platform.Env, device config.FenceOptions) (machineid.Reply, error) {
+	guest := machineid.Read(env.FS).ZVMGuest()
+	if path.Base(device.Get("agent")) != IP || guest == "" {
+		return machineid.Reply{}, nil
+	}
+	clients, _, err := (&Agent{Name: IP, Dial: Dial}).Clients(ctx, env, device.Input())
+	if err != nil {
+		return machineid.Reply{}, err
+	}
+	power, err := clients[0].ImageStatus(ctx, guest)
+	if power == smapi.PowerOn {
+		return machineid.Reply{Name: guest}, nil
+	}
+	return machineid.Reply{Absent: err == nil}, err
 }
 
 // prepareAccess connects to each z/VM system, and collects the certificates that the nodes must trust beside those

@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -82,6 +83,8 @@ type machine struct {
 	decisionWrites writeQueue
 	// proofWrites orders the writes of proofFile.
 	proofWrites writeQueue
+	// identityWrites orders the writes of ondemand.IdentityFile.
+	identityWrites writeQueue
 	// refusalWrites orders the writes of refusalFile.
 	refusalWrites writeQueue
 
@@ -91,6 +94,7 @@ type machine struct {
 	stopWatchers context.CancelFunc
 
 	certificates certificateWatch
+	identity     *identityWatch
 
 	// heartbeats says whose heartbeats are watched. Any goroutine may read it. It is nil before the first change.
 	heartbeats atomic.Pointer[heartbeatPlan]
@@ -114,7 +118,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 		domainToSave: make(chan []cluster.NodeID, 1), domainSaved: make(chan struct{}),
 		decisionWrites: writeQueue{next: newWrite()}, proofWrites: writeQueue{next: newWrite()},
 		refusalWrites: writeQueue{next: newWrite()}, certificates: certificateWatch{due: make(chan struct{}, 1)},
-		power: powerCache{nodes: map[string]powerEntry{}},
+		power: powerCache{nodes: map[string]powerEntry{}}, identityWrites: writeQueue{next: newWrite()},
 	}
 	d.Infof("fenced %s started", o.Version)
 	history := d.OpenHistory()
@@ -150,6 +154,10 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	history.Share(m.engine)
 	d.KeepDrills(m.engine)
 	m.openRestartPoll()
+	m.identity = &identityWatch{
+		host: watcherHost{m}, drivers: o.Drivers, conf: d.Conf, nodeID: int(m.engine.Local().ID),
+		due: make(chan struct{}, 1),
+	}
 	m.Daemon = fenced.New(m, o.apply)
 	if err := m.Start(before); err != nil {
 		return err
@@ -157,11 +165,13 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	m.loadDecision()
 	m.loadProofs()
 	m.loadRefusals()
+	m.Step(ondemand.LoadIdentities(d.Env.FS, d.Conf().Name))
 	go m.shareRevocations()
 	go m.saveDomains()
 	m.shareSecrets()
 	m.watchHypervisors(d.Conf())
 	m.watchHeartbeats()
+	m.watchIdentity()
 	go m.inspectDevices()
 	d.ReportOnNode(m.engine, m.watchedDevices, func() []api.Problem {
 		return slices.Concat(m.joinProblems(), m.checkSecrets())
@@ -169,6 +179,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	d.OnReload(func(c *config.Config) {
 		m.Reload()
 		m.watchHypervisors(c)
+		m.identity.request()
 		m.certificates.request()
 	})
 	d.OnSignal(func(os.Signal) { m.Terminate() })
@@ -217,7 +228,7 @@ func (m *machine) Checker() int { return daemon.LockHolder(m.d.Env, ondemand.Che
 func (m *machine) Run(agent method.Start, ended func(method.Ended)) (kill func()) {
 	ctx, cancel := context.WithCancel(m.ctx)
 	agents := runner.Runner{
-		Env: m.agentEnv, Debugf: m.d.Debugf,
+		Env: m.agentEnv, Debugf: m.d.Debugf, CheckAgent: m.identity.checkAgent,
 		Urgent: &runner.Urgent{Budget: loginBudget{m}, Drivers: m.opts.Drivers, AnyRefused: m.Core().AnyRefused()},
 	}
 	go func() {
@@ -268,6 +279,10 @@ func (m *machine) Do(a fencing.Action) {
 		if m.certificates.all() != nil { // The proof may have met a new certificate.
 			m.certificates.request()
 		}
+	case fencing.Identities:
+		own := machineid.Read(m.d.Env.FS).Name()
+		saved := ondemand.SavedIdentities{Cluster: m.d.Conf().Name, Machine: own, Nodes: a}
+		m.saveJSON(&m.identityWrites, ondemand.IdentityFile, 0o644, saved, "which machines the nodes are")
 	case fencing.Refusals:
 		m.saveJSON(&m.refusalWrites, refusalFile, 0o600, a, "which passwords were refused")
 	case fencing.NodeEvent:
@@ -314,7 +329,8 @@ func (m *machine) Changed() {
 // joinProblems returns what keeps nodes out of the fence domain, and the problems of certificates. Any goroutine may
 // call it.
 func (m *machine) joinProblems() []api.Problem {
-	return slices.Concat(*cmp.Or(m.obstacles.Load(), new([]api.Problem)), m.certificateProblems())
+	return slices.Concat(*cmp.Or(m.obstacles.Load(), new([]api.Problem)), m.identity.problems(),
+		m.certificateProblems())
 }
 
 // signalBus sends the D-Bus signal of fenced(8), for failures too.

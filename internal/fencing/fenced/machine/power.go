@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
@@ -112,7 +113,7 @@ func (m *machine) askPower(node string) api.Power {
 	defer cancel()
 	m.awaitSecrets(ctx)
 	conf := m.d.Conf()
-	var options method.Options
+	options := method.Options{Identity: ondemand.LoadIdentities(m.d.Env.FS, conf.Name).Of(node)}
 	if local := conf.NodeByID(int(m.engine.Local().ID)); local != nil {
 		options.Local = local.Name
 	}

@@ -28,7 +28,7 @@ var _ fenced.Prover = (*machine)(nil)
 // routineAgents runs agents for questions that no person has ordered, within the budget of logins.
 func (m *machine) routineAgents() runner.Runner {
 	return runner.Runner{
-		Env:       m.agentEnv,
+		Env: m.agentEnv, CheckAgent: m.identity.checkAgent,
 		Passwords: &runner.Passwords{Fenced: api.NewClient(m.d.Env.FS), Drivers: m.opts.Drivers, Routine: true},
 	}
 }
@@ -59,7 +59,10 @@ func (m *machine) loadProofs() {
 // takeProof serves fence_check and fence_node. For a check it answers when all nodes have
 // the proof, or after saveLimit. After fence_node the ring stands still, so nobody waits.
 func (m *machine) takeProof(ctx context.Context, in *api.ProofRequest) (any, error) {
-	var refused error
+	refused := m.identity.check().Err()
+	if refused != nil {
+		return nil, unixhttp.Refuse(http.StatusConflict, refused)
+	}
 	err := m.inLoop(ctx, func() {
 		refused = m.Core().CheckProof()
 		m.Step(fencing.Proved{Proof: in.Proof})

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -16,9 +17,11 @@ import (
 // TestWrongLPAR checks that a guest neither joins with nor takes a file in which the HMC is asked about another place.
 func TestWrongLPAR(t *testing.T) {
 	t.Parallel()
-	const file = `<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"><fence>
+	const file = `<cluster name="c" config_version="1"><clusternodes>
+		<clusternode name="n1" nodeid="1"><fence>
 		<method name="host"><device name="HMC" port="CPC1/ZVM1"/></method></fence></clusternode></clusternodes>
-		<fencedevices><fencedevice name="HMC" agent="fence_ibmz_host" ipaddr="hmc"/></fencedevices></cluster>`
+		<fencedevices><fencedevice name="HMC" agent="fence_ibmz_host" ipaddr="hmc" login="u" passwd="p"/>
+		</fencedevices></cluster>`
 	doc, err := config.Parse("cluster.conf", []byte(file))
 	if err != nil {
 		t.Fatal(err)
@@ -29,8 +32,8 @@ func TestWrongLPAR(t *testing.T) {
 		env := platformtest.NewEnv(t)
 		env.Vars["HAOBOX_NODE"] = "n1"
 		for name, text := range map[string]string{
-			config.RunningPath: file,
-			"/proc/sysinfo":    lpar + "VM00 Name: CNODE1\nVM00 Control Program: z/VM 7.3.0\n",
+			config.Path:     file,
+			"/proc/sysinfo": lpar + "VM00 Name: CNODE1\nVM00 Control Program: z/VM 7.3.0\n",
 		} {
 			err := env.FS.MkdirAll(filepath.Dir(name), 0o755)
 			if err == nil {
@@ -42,15 +45,17 @@ func TestWrongLPAR(t *testing.T) {
 		}
 		n := &Node{Env: env.Env}
 		var plan confchange.Plan
-		n.checkHostLPAR(t.Context(), &plan, config.Decode(doc), config.Decode(doc))
-		joining := &preparation{operation: n.begin(Options{})}
-		for _, err := range []error{plan.Err(), joining.refuseWrongLPAR(config.Decode(doc), "n1")} {
+		next, old := config.Decode(doc), config.Decode(doc)
+		n.checkMachine(t.Context(), &plan, old, next)
+		if plan.Err() != nil {
+			t.Errorf("with %q, a fault that is not new: %v", lpar, plan.Err())
+		}
+		old.Nodes[0].Methods = nil
+		n.checkMachine(t.Context(), &plan, old, next)
+		for _, err := range []error{plan.Err(), machineid.Check(env.FS, next, "n1").Err()} {
 			if strings.Contains(fmt.Sprint(err), "asks the HMC about CPC1/ZVM1") != wrong {
 				t.Errorf("with %q: %v", lpar, err)
 			}
-		}
-		if _, err := env.FS.Stat(config.RunningPath); (err != nil) != wrong {
-			t.Errorf("with %q, the file of the last boot: %v", lpar, err)
 		}
 	}
 }

@@ -1,0 +1,127 @@
+// This file lets "haobox fence set" work on a machine that is not taken for its node (docs/adr/0161).
+
+package fencedevice
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// recovery is a change on a machine that differs from its node. No cluster need be running.
+type recovery struct {
+	*change
+	node *rollout.Node
+	// old is this machine's cluster.conf, and local the node that it claims to be.
+	old   *config.Config
+	local string
+}
+
+// runAnywhere makes the change in the cluster, or only on this machine if that is what keeps it from starting.
+func (c *change) runAnywhere(ctx context.Context) (DeviceResult, error) {
+	env := c.Cluster.Env
+	old, err := localnode.ReadConfig(env, config.Path, localnode.Running)
+	if err != nil {
+		return c.runAndProve(ctx)
+	}
+	local, _ := localnode.LocalName(ctx, env, old) // Without a name there is nothing to compare.
+	verdict := machineid.Check(env.FS, old, local)
+	if verdict.Err() == nil {
+		return c.runAndProve(ctx)
+	}
+	doc := old.Doc.Clone()
+	passwords, err := c.edit(doc)
+	if err != nil {
+		return DeviceResult{}, err
+	}
+	r := recovery{c, c.Cluster.Node, old, local}
+	if verdict.Moved && c.Options.Force && !confchange.Differs(old.Doc, doc) {
+		return r.confirmMove(verdict.Machine)
+	}
+	if _, err := localnode.Status(ctx, env); err == nil {
+		return c.runAndProve(ctx)
+	}
+	config.Bump(doc)
+	return r.editFile(ctx, config.Decode(doc), passwords)
+}
+
+// confirmMove takes the person's word that the device, as it is, controls this machine.
+func (r recovery) confirmMove(m config.Machine) (DeviceResult, error) {
+	out := DeviceResult{Change: api.Change{Version: r.old.Version}}
+	if r.Options.Check {
+		return out, nil
+	}
+	if err := machineid.ConfirmMove(r.node.Env.FS); err != nil {
+		return out, err
+	}
+	r.node.Env.Log.Warn(fmt.Sprintf("%s confirms that %s has moved to %v", r.Options.By, r.local,
+		machineid.LocationOf(m)))
+	out.Note = fmt.Sprintf(`%s now belongs in %v. Repeat this on each node that has moved, and run "haobox start".`,
+		r.local, machineid.LocationOf(m))
+	return out, nil
+}
+
+// editFile makes next this machine's cluster.conf. The other nodes fetch it when this one has started.
+func (r recovery) editFile(ctx context.Context, next *config.Config, fresh []password) (DeviceResult, error) {
+	if err := r.check(ctx, next); err != nil {
+		return DeviceResult{}, err
+	}
+	out := DeviceResult{Change: api.Change{
+		Changed: true, Version: next.Version, Diff: operate.Diff(r.old.Doc, next.Doc),
+	}}
+	if r.Options.Check {
+		return out, nil
+	}
+	r.Secrets = memberSecrets{node: r.node, mayBeAlone: true}
+	if err := r.store(ctx, next.Doc, fresh); err != nil {
+		return DeviceResult{}, err
+	}
+	release, err := rollout.Lock(ctx, r.node.Env, config.Path)
+	if err != nil {
+		return DeviceResult{}, err
+	}
+	defer release()
+	if err := r.node.Store(ctx, next.Doc, rollout.StoreOptions{Replaces: &r.old.Version}); err != nil {
+		return DeviceResult{}, err
+	}
+	if v := machineid.Check(r.node.Env.FS, next, r.local); v.Err() != nil {
+		rpc.Progress(ctx, "Warning: "+v.Err().Error())
+	}
+	out.Note = fmt.Sprintf(`No cluster is running, so only this node has version %d. Run "haobox start": `+
+		"the other nodes then fetch it, and fencing is proven.", next.Version)
+	return out, nil
+}
+
+// check returns why next must not become this machine's cluster.conf, or nil.
+func (r recovery) check(ctx context.Context, next *config.Config) error {
+	if !confchange.Differs(r.old.Doc, next.Doc) {
+		return fmt.Errorf("that changes nothing, and %w", machineid.Check(r.node.Env.FS, next, r.local).Err())
+	}
+	for _, sign := range r.node.SignsOfLife(ctx, r.old) {
+		if sign.Quorate {
+			return errors.New(sign.Text + ", and has quorum: make the change there, and this node fetches it")
+		}
+	}
+	// With only its own guest corrected, a copy would start, and fence the other nodes of the original.
+	named := func(node string) bool {
+		return slices.ContainsFunc(r.spec.Nodes, func(u Use) bool { return u.Node == node })
+	}
+	for _, n := range next.Nodes {
+		uses := slices.ContainsFunc(n.Devices(), func(d config.Device) bool { return d.Name == r.spec.Name })
+		if uses && named(r.local) && !named(n.Name) {
+			return fmt.Errorf("this machine may be a copy, which would still fence the original of %s: "+
+				"also give --node %[1]s=GUEST, even if that guest stays the same", n.Name)
+		}
+	}
+	return nil
+}

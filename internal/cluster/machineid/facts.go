@@ -1,0 +1,157 @@
+// Package machineid answers the question "is this machine that node?". It compares what the machine says about
+// itself with what the node's fence devices would switch off (docs/adr/0161).
+//
+// Package config compares the names. A copy of a disk may keep its guest's name, though, and cluster.conf does not
+// say which system is behind an address. So fenced records the location at which it has run with each device, and
+// that record is copied along with the disk. [Load] gathers the facts without the network, and [Facts.Judge] decides.
+package machineid
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// recordPath holds Facts.seen.
+	recordPath = "/var/lib/haobox/machine.json"
+	// bootPath holds Facts.boot. It is in memory, so no copy of the disk has it.
+	bootPath = "/run/haobox/machine.json"
+)
+
+// Location tells a machine from a copy that has the same name. It is zero if the machine cannot tell.
+type Location struct {
+	UUID      string `json:"uuid,omitempty"`
+	Outer     string `json:"outer,omitempty"`
+	Partition string `json:"partition,omitempty"`
+	Serial    string `json:"serial,omitempty"`
+}
+
+// LocationOf returns the location of a machine. That of a KVM guest is its UUID, which a migration keeps.
+func LocationOf(m config.Machine) Location {
+	if m.UUID != "" || m.Hypervisor == config.Libvirt {
+		return Location{UUID: m.UUID}
+	}
+	return Location{Outer: m.Outer, Partition: m.Partition, Serial: m.Serial}
+}
+
+// String completes "runs in".
+func (l Location) String() string {
+	if l.UUID != "" {
+		return "the domain with the UUID " + l.UUID
+	}
+	text := "partition " + cmp.Or(l.Partition, "(unknown)")
+	if l.Outer != "" {
+		text = "the second-level system " + l.Outer + " in " + text
+	}
+	if l.Serial != "" {
+		text += " of CPC " + l.Serial
+	}
+	return text
+}
+
+// Reply is a hypervisor's answer to the question which of its guests this machine is. The zero value says nothing.
+type Reply struct {
+	// Name and UUID are those of the active guest that fits this machine. z/VM has no UUID.
+	Name string `json:"name,omitempty"`
+	UUID string `json:"uuid,omitempty"`
+	// Absent says that this machine is certainly not running there.
+	Absent bool `json:"absent,omitempty"`
+}
+
+// sighting says that the node has run at a location, as one of some targets.
+type sighting struct {
+	// Targets has more than one ID while it is not known on which of several z/VM systems the guest was.
+	Targets  []string `json:"targets"`
+	Location Location `json:"location"`
+}
+
+// bootState is what has been found out since the machine booted.
+type bootState struct {
+	// Accepted is the last location at which the machine was taken for the node.
+	Accepted Location `json:"accepted"`
+	// Replies are by the ID of their target. They were given while the machine was at AskedAt.
+	Replies map[string]Reply `json:"replies,omitempty"`
+	AskedAt Location         `json:"asked_at"`
+}
+
+// Facts are all that is known about this machine.
+type Facts struct {
+	Machine config.Machine
+	seen    []sighting
+	boot    bootState
+}
+
+// Load returns the facts. A record that is missing or damaged says nothing.
+func Load(files platform.FS) Facts {
+	return Facts{Read(files), load[[]sighting](files, recordPath), load[bootState](files, bootPath)}
+}
+
+func load[T any](files platform.FS, name string) (value T) {
+	text, err := files.ReadFile(name)
+	if err != nil || json.Unmarshal(text, &value) != nil {
+		var unknown T
+		return unknown
+	}
+	return value
+}
+
+// Check says whether this machine is a node of conf. It needs no network, and changes nothing.
+func Check(files platform.FS, conf *config.Config, node string) Verdict {
+	return Load(files).Judge(conf, node)
+}
+
+// Note adds the reply about a target.
+func (f *Facts) Note(t Target, r Reply) {
+	if here := LocationOf(f.Machine); f.boot.AskedAt != here || f.boot.Replies == nil {
+		f.boot.AskedAt, f.boot.Replies = here, map[string]Reply{}
+	}
+	r.Name = cleanName(r.Name)
+	f.boot.Replies[t.id] = r
+}
+
+// reply returns the reply about a target, unless the machine has moved since.
+func (f Facts) reply(t Target) (r Reply, given bool) {
+	if f.boot.AskedAt == LocationOf(f.Machine) {
+		r, given = f.boot.Replies[t.id]
+	}
+	return r, given
+}
+
+// Save writes what has changed. Only fenced calls it.
+func (f Facts) Save(files platform.FS) error {
+	if f.seen == nil && f.boot.Replies == nil {
+		return nil
+	}
+	// If the first write fails, the old Accepted still shows that a new location came from a live relocation.
+	if err := save(files, recordPath, f.seen); err != nil {
+		return err
+	}
+	return save(files, bootPath, f.boot)
+}
+
+func save(files platform.FS, name string, value any) error {
+	text, err := json.Marshal(value)
+	old, _ := files.ReadFile(name) // A file that cannot be read is replaced.
+	if err != nil || bytes.Equal(old, text) {
+		return err
+	}
+	_ = files.MkdirAll(path.Dir(name), 0o755) // The write says what is wrong.
+	return files.WriteFile(name, text, 0o644)
+}
+
+// ConfirmMove takes a person's word that the node itself has moved. It forgets where the node has run.
+func ConfirmMove(files platform.FS) error {
+	err := files.Remove(recordPath)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("forget the old location of this node: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,234 @@
+package machineid
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/config"
+)
+
+// maxSightings bounds the record. Our choice: an SSI cluster has up to 8 members.
+const maxSightings = 64
+
+// Target is the node at one z/VM system, at an HMC, or at the hosts of a libvirt device.
+type Target struct {
+	// Options are those of the fence device, with only the address of this target.
+	Options config.FenceOptions
+
+	id, device string
+	hypervisor config.Hypervisor
+	// option is the one that has the addresses, and addresses is its whole value.
+	option, addresses string
+}
+
+// targetsOf returns the targets of a node that may be this machine, and that a copy elsewhere could reach too.
+func targetsOf(conf *config.Config, n *config.Node, m config.Machine) (all []Target) {
+	for _, d := range n.Devices() {
+		agent, options := conf.FenceAgent(d), conf.FenceOptions(d)
+		t := Target{device: d.Name, hypervisor: agent.Hypervisor, option: cmp.Or(agent.HostOption, "ip")}
+		t.addresses = options.Get(t.option)
+		addresses := []string{t.addresses}
+		switch {
+		case agent.Hypervisor == "", agent.AsksHost, agent.OwnHostOnly, agent.Hypervisor == config.HMC && m.CPC != "",
+			conf.CompareDevice(n.Name, d, m, "").Match == config.MatchDiffers:
+			continue
+		case agent.Hypervisor == config.ZVM:
+			addresses = strings.Fields(strings.ReplaceAll(t.addresses, ",", " "))
+		}
+		plug := strings.Join(conf.Plugs(n.Name, d), ",")
+		for _, address := range addresses {
+			t.Options = options.With(t.option, address).With("plug", plug)
+			t.id = strings.ToLower(strings.TrimSuffix(plug+"@"+address+":"+options.Get("ipport"), ":"))
+			if !slices.ContainsFunc(all, func(o Target) bool { return o.id == t.id }) {
+				all = append(all, t)
+			}
+		}
+	}
+	return all
+}
+
+// Verdict says whether this machine is a node. Its Remedy is a whole piece of advice.
+type Verdict struct {
+	config.Comparison
+	// Machine is that of the facts, with the name that libvirt has for it.
+	Machine config.Machine
+	// Moved says that only the location differs, so that [ConfirmMove] would resolve it.
+	Moved bool
+	// Recorded says that the node has run at this location before.
+	Recorded bool
+	// Pending says that the guest has booted at a new location, which may be one of its declared systems.
+	Pending bool
+	// Ask are the targets whose reply would tell more.
+	Ask []Target
+	// Unchecked says what could not be compared.
+	Unchecked []string
+}
+
+// Err returns a *stayout.Reason if the machine differs, and otherwise nil.
+func (v Verdict) Err() error {
+	if v.Match != config.MatchDiffers {
+		return nil
+	}
+	return &stayout.Reason{Text: v.Fault, Remedy: v.Remedy}
+}
+
+// CheckAgent returns why this machine must not run a fence agent now, or nil.
+func (v Verdict) CheckAgent(agent string) error {
+	if v.Pending && config.IsZVM(agent) {
+		return fmt.Errorf("this machine has booted in %v for the first time, and z/VM has not confirmed yet that "+
+			"this is one of its systems; fenced keeps asking", LocationOf(v.Machine))
+	}
+	return v.Err()
+}
+
+// Judge says whether the machine is a node of conf.
+func (f Facts) Judge(conf *config.Config, node string) Verdict {
+	v, n := Verdict{Machine: f.Machine}, conf.Node(node)
+	if n == nil {
+		return v
+	}
+	targets := targetsOf(conf, n, f.Machine)
+	for _, t := range targets {
+		r, given := f.reply(t)
+		switch {
+		case t.hypervisor != config.Libvirt:
+			continue
+		case !given:
+			v.Ask = append(v.Ask, t)
+		case r.Absent:
+			v.differ(fmt.Sprintf("this machine has the UUID %s, but guest %s of fence device %s has another one",
+				f.Machine.UUID, t.Options.Plug(), t.device),
+				fmt.Sprintf(`name its host and its guest with "haobox fence set %s uri=URI --node %s=GUEST"`,
+					t.device, node))
+			return v
+		case r.Name != "":
+			v.Machine.Hypervisor, v.Machine.Guest = config.Libvirt, r.Name
+			v.Machine.UUID = cmp.Or(f.Machine.UUID, r.UUID)
+		}
+	}
+	v.Comparison = conf.CompareNode(n, v.Machine, "this machine")
+	if v.Match == config.MatchDiffers {
+		v.differ(v.Fault, fmt.Sprintf(`if this machine is to be %s, run "%s" on a member, or here if no node is `+
+			"running; a copy of the cluster needs a --node for each of its nodes", node, v.Remedy))
+		return v
+	}
+	for _, d := range n.Devices() {
+		text := "whether fence device " + d.Name + " controls this machine"
+		unknown := conf.CompareDevice(node, d, v.Machine, "").Match == config.MatchUnknown
+		if unknown && !conf.FenceAgent(d).CutsOff && !slices.Contains(v.Unchecked, text) {
+			v.Unchecked = append(v.Unchecked, text)
+		}
+	}
+	if targets != nil {
+		f.judgeLocation(&v, conf, n, targets)
+	}
+	return v
+}
+
+func (v *Verdict) differ(fault, remedy string) {
+	v.Comparison, v.Ask = config.Comparison{Match: config.MatchDiffers, Fault: fault, Remedy: remedy}, nil
+}
+
+// judgeLocation compares the machine's location with those at which the node has run with these targets.
+func (f Facts) judgeLocation(v *Verdict, conf *config.Config, n *config.Node, targets []Target) {
+	here, known, systems := LocationOf(f.Machine), f.locations(targets...), f.systems(targets)
+	v.Recorded = slices.Contains(known, here)
+	located := slices.ContainsFunc(systems, func(t Target) bool { return slices.Contains(f.locations(t), here) })
+	var active, silent []Target
+	for _, t := range systems {
+		if r, given := f.reply(t); !given {
+			silent = append(silent, t)
+		} else if !r.Absent {
+			active = append(active, t)
+		}
+	}
+	if !located && active == nil {
+		v.Ask = append(v.Ask, silent...)
+	}
+	// A system has one location, so a new location can only be that of a system on which the node has never run.
+	isNew := func(t Target) bool { return f.locations(t) == nil }
+	switch {
+	case here == Location{} || known == nil:
+		if v.Match == config.MatchSame && here.UUID == "" {
+			v.Unchecked = append(v.Unchecked, "whether it is a copy with the same name on another system")
+		}
+		return
+	case v.Recorded, f.hmcDeclares(conf, n, known), slices.ContainsFunc(active, isNew),
+		f.Machine.Hypervisor == config.ZVM && slices.Contains(known, f.boot.Accepted): // A live relocation.
+		return
+	case active == nil && slices.ContainsFunc(silent, isNew):
+		v.Match, v.Pending = config.MatchUnknown, true
+		v.Unchecked = append(v.Unchecked, fmt.Sprintf("whether %v is one of its z/VM systems", here))
+		return
+	}
+	t := targets[0]
+	v.Moved = true
+	v.differ(fmt.Sprintf("this machine runs in %v, but the %s that fence device %s switches off was in %v",
+		here, t.Options.Plug(), t.device, known[len(known)-1]),
+		fmt.Sprintf(`give a copy its own hypervisor with "haobox fence set %s %s=ADDRESS"; if this is the original, `+
+			`and the device still controls it, run "haobox fence set %[1]s %[2]s=%s --force" here`,
+			t.device, t.option, t.addresses))
+}
+
+// systems returns the z/VM systems between which the guest may move, or nil if there is only one.
+func (f Facts) systems(targets []Target) []Target {
+	all := slices.DeleteFunc(slices.Clone(targets), func(t Target) bool { return t.hypervisor != config.ZVM })
+	if len(all) < 2 || f.Machine.Hypervisor != config.ZVM {
+		return nil
+	}
+	return all
+}
+
+// locations returns where the node has run as one of the targets, the oldest first.
+func (f Facts) locations(targets ...Target) (all []Location) {
+	isOther := func(id string) bool { return !slices.ContainsFunc(targets, func(t Target) bool { return t.id == id }) }
+	for _, s := range f.seen {
+		if s.Targets != nil && !slices.ContainsFunc(s.Targets, isOther) && !slices.Contains(all, s.Location) {
+			all = append(all, s.Location)
+		}
+	}
+	return all
+}
+
+// hmcDeclares reports whether an HMC device of the node lists this machine's partition beside the known ones.
+func (f Facts) hmcDeclares(conf *config.Config, n *config.Node, known []Location) bool {
+	namesakes := slices.DeleteFunc(slices.Clone(known), func(l Location) bool {
+		return l.Partition != f.Machine.Partition
+	})
+	return f.Machine.UUID == "" && slices.ContainsFunc(n.Devices(), func(d config.Device) bool {
+		plugs := conf.Plugs(n.Name, d)
+		listed := slices.DeleteFunc(slices.Clone(plugs), func(plug string) bool {
+			return f.Machine.MatchPartition(plug) != config.MatchSame
+		})
+		return conf.FenceAgent(d).Hypervisor == config.HMC && len(plugs) > len(known) && len(listed) > len(namesakes)
+	})
+}
+
+// Learn records the machine's location if the machine is the node.
+func (f *Facts) Learn(conf *config.Config, node string) {
+	here := LocationOf(f.Machine)
+	if here == (Location{}) || f.Judge(conf, node).Match != config.MatchSame {
+		return
+	}
+	add := func(ids ...string) {
+		same := func(s sighting) bool { return s.Location == here && slices.Equal(s.Targets, ids) }
+		if ids != nil && !slices.ContainsFunc(f.seen, same) {
+			f.seen = append(f.seen[max(0, len(f.seen)+1-maxSightings):], sighting{ids, here})
+		}
+	}
+	targets := targetsOf(conf, conf.Node(node), f.Machine)
+	var anyOf []string
+	for _, t := range f.systems(targets) {
+		anyOf = append(anyOf, t.id)
+	}
+	add(anyOf...)
+	for _, t := range targets {
+		if r, _ := f.reply(t); anyOf == nil || r.Name != "" {
+			add(t.id)
+		}
+	}
+	f.boot.Accepted = here
+}

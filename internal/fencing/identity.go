@@ -1,0 +1,137 @@
+package fencing
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+)
+
+// Identity is what a node has said about itself as a member. It outlives the node, so that a device which does not
+// control that machine is not believed when the node has failed (docs/adr/0161).
+type Identity struct {
+	// Node is the name of the node.
+	Node string `json:"node" cbor:"1,keyasint,omitempty"`
+	// Time is later than that of the identity which it replaces.
+	Time    time.Time      `json:"time" cbor:"2,keyasint,omitzero"`
+	Machine config.Machine `json:"machine" cbor:"3,keyasint,omitempty"`
+	// CalledOff are the targets that a device has called off while the node was running, and not on since.
+	CalledOff []api.TargetID `json:"called_off,omitempty" cbor:"4,keyasint,omitempty"`
+}
+
+// Identities has at most one entry for a node. As an action, the daemon saves them on disk; as an event, they are
+// what was saved.
+type Identities []Identity
+
+// Identified is the event that says what this machine is.
+type Identified struct {
+	Machine config.Machine
+	// HoldJoin keeps this node from joining the domain, because the machine may be another one.
+	HoldJoin bool
+}
+
+func (Identified) event()  {}
+func (Identities) event()  {}
+func (Identities) action() {}
+
+// Of returns the identity of a node. It has only the name if nothing is known.
+func (all Identities) Of(node string) Identity {
+	if i := slices.IndexFunc(all, func(x Identity) bool { return x.Node == node }); i >= 0 {
+		return all[i]
+	}
+	return Identity{Node: node}
+}
+
+func (all Identities) lacks(x Identity) bool { return x.Time.After(all.Of(x.Node).Time) }
+
+// put keeps an identity unless a later one of its node is known.
+func (all *Identities) put(x Identity) {
+	if all.lacks(x) {
+		*all = append(slices.DeleteFunc(*all, func(o Identity) bool { return o.Node == x.Node }), x)
+		*all = (*all)[max(0, len(*all)-maxProofs):]
+	}
+}
+
+// applyIdentities takes what a node says about itself, or what an earlier daemon has saved.
+func (s *state) applyIdentities(cmd command) {
+	for _, x := range cmd.Identities {
+		if old := s.Identities.Of(x.Node); !cmd.FromDisk && !old.Time.IsZero() {
+			x.Time = later(x.Time, old.Time.Add(1))
+		}
+		s.Identities.put(x)
+	}
+}
+
+// IdentityOf returns what a node has last said about itself.
+func (lk *link) IdentityOf(node string) Identity { return lk.state.Identities.Of(node) }
+
+// identifier tells the group what this node is, and keeps the identities of all nodes on this node's disk.
+//
+// Only a node itself says that a device has wrongly called it off, and only after it has received that proof. So the
+// true answer about a node that has just failed, and still counts as a member, never discredits a device.
+type identifier struct {
+	*link
+	prover *prover
+
+	machine config.Machine
+	saved   Identities
+	// heard are the proofs about this node that its identity in the state may not reflect yet.
+	heard []api.Proof
+}
+
+// load takes the identities that an earlier daemon has saved.
+func (id *identifier) load(saved Identities) {
+	id.saved, id.sent.savedIdentities = slices.Clone(saved), false
+}
+
+// received sees each command before the state takes it.
+func (id *identifier) received(from cluster.Member, cmd command) {
+	switch p := cmd.Proof; {
+	case cmd.Kind == kindIdentity:
+		id.sent.identity = id.sent.identity && from != id.self
+		for _, n := range id.cfg.Nodes {
+			x := cmd.Identities.Of(n.Name)
+			if !x.Time.IsZero() && !cmd.FromDisk && x.Machine != id.IdentityOf(n.Name).Machine {
+				id.prover.proveAgain(n.ID)
+			}
+		}
+	case cmd.Kind == kindProof && !cmd.FromDisk && p.Node == id.self.Node && id.localMember() != nil &&
+		!id.prover.isSelfProof(p): // The same options may reach another system from here, as they do over IUCV.
+		id.heard = append(id.heard, p)
+	}
+}
+
+// advance saves what is new, offers what the others lack, and then corrects this node's own identity.
+func (id *identifier) advance() {
+	if slices.ContainsFunc(id.state.Identities, id.saved.lacks) {
+		for _, x := range id.state.Identities {
+			id.saved.put(x)
+		}
+		id.do(slices.Clone(id.saved))
+	}
+	if !id.sent.savedIdentities && slices.ContainsFunc(id.saved, id.state.Identities.lacks) {
+		id.sent.identity = true
+		id.send(command{Kind: kindIdentity, FromDisk: true, Identities: id.saved})
+	}
+	id.sent.savedIdentities = true
+	if id.sent.identity || id.localMember() == nil {
+		return
+	}
+	old := id.IdentityOf(id.nodeName(id.self.Node))
+	calledOff := slices.Clone(old.CalledOff)
+	for _, p := range id.heard {
+		calledOff = slices.DeleteFunc(calledOff, func(t api.TargetID) bool {
+			return slices.Contains(p.CalledOn, t) || slices.Contains(p.CalledOff, t)
+		})
+		calledOff = append(calledOff, p.CalledOff...)
+	}
+	calledOff = calledOff[max(0, len(calledOff)-maxAnswers):]
+	if old.Machine == id.machine && slices.Equal(old.CalledOff, calledOff) {
+		id.heard = nil
+		return
+	}
+	id.sent.identity = true
+	id.send(command{Kind: kindIdentity, Identities: Identities{{old.Node, id.now, id.machine, calledOff}}})
+}

@@ -1,0 +1,88 @@
+package method
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing"
+)
+
+// A method that is known to control another machine is not run: it would switch a stranger off, and its success
+// would start the services beside a running node (docs/adr/0161).
+
+// targetOf identifies the machine that a device controls. A secret counts with 16 bits, as in fencing.Fingerprint.
+func targetOf(conf *config.Config, d config.Device) api.TargetID {
+	sum := sha256.New()
+	for _, a := range conf.FenceOptions(d).Addressing() {
+		if a.Secret() {
+			short := sha256.Sum256([]byte(a.Value))
+			a.Value = string(short[:2])
+		}
+		fmt.Fprintf(sum, "%s=%q ", a.Name, a.Value)
+	}
+	return api.TargetID(fmt.Sprintf("%x", sum.Sum(nil)[:8]))
+}
+
+// refusal returns the step that fails a method which does not control the node, or nil. number counts from 0.
+func (r *Run) refusal(number int, devices []config.Device) []step {
+	known := r.opt.Identity
+	whole := r.conf.CompareMethod(r.victim, config.Method{Devices: devices}, known.Machine, r.victim)
+	for i, d := range devices {
+		o := step{method: number, device: i, dev: d, code: api.CodeConfigDevice}
+		switch {
+		case whole.Match == config.MatchDiffers && r.conf.CompareDevice(r.victim, d, known.Machine, r.victim) == whole:
+			o.detail = fmt.Sprintf(`%s; run "%s"`, whole.Fault, whole.Remedy)
+		case !r.opt.Running && known.CalledOff != nil && slices.Contains(known.CalledOff, targetOf(r.conf, d)):
+			o.detail = fmt.Sprintf(`fence device %s has called %s off while it was running, so it proves nothing; `+
+				`correct it with "haobox fence set %[1]s --node %[2]s=PORT"`, d.Name, r.victim)
+		default:
+			continue
+		}
+		return []step{o}
+	}
+	return nil
+}
+
+// sortTargets returns the targets that the entries of ModeStatus discredit, and those that they clear, given that the
+// node is running.
+func sortTargets(conf *config.Config, n *config.Node, entries []fencing.DeviceResult) (off, on []api.TargetID) {
+	for _, e := range entries {
+		if e.Method >= len(n.Methods) || e.Code != api.CodeStatusOn && e.Code != api.CodeStatusOff {
+			continue
+		}
+		devices := methodNamed(n.Methods, n.Methods[e.Method].Name).Devices
+		d := devices[e.Device]
+		if agent := conf.FenceAgent(d); agent.Reserves || agent.CutsOff && agent.Builtin {
+			continue // These have no port, and rightly say "off" of a node that is not unfenced yet.
+		}
+		allOff, someOn := true, false
+		for i, other := range devices {
+			said := func(code api.FenceCode) bool {
+				return slices.ContainsFunc(entries, func(o fencing.DeviceResult) bool {
+					return o.Method == e.Method && o.Device == i && o.Code == code
+				})
+			}
+			if i == e.Device || areAlternatives(conf, d, other) {
+				allOff, someOn = allOff && said(api.CodeStatusOff), someOn || said(api.CodeStatusOn)
+			}
+		}
+		if allOff {
+			off = append(off, targetOf(conf, d))
+		} else if someOn {
+			on = append(on, targetOf(conf, d))
+		}
+	}
+	return off, on
+}
+
+// areAlternatives reports whether two devices of a method stand for hosts of which only one runs the guest at a time.
+// A number is an outlet, and a node needs each of those switched off.
+func areAlternatives(conf *config.Config, a, b config.Device) bool {
+	plug := GuestOf(conf, a).Plug
+	sameGuest := plug == GuestOf(conf, b).Plug && strings.Trim(plug, "0123456789") != ""
+	return conf.Agent(a) == conf.Agent(b) && (sameGuest || conf.FenceAgent(a).Hypervisor != "")
+}
