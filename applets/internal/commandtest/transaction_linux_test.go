@@ -328,7 +328,8 @@ func TestTransaction_OutlivesItsLeader(t *testing.T) {
 
 func TestTransaction_TriesSecrets(t *testing.T) {
 	t.Parallel()
-	c := startThree(t)
+	const ca = "/etc/cluster/fence-ca.pem"
+	c := startThree(t, `"secret:fence"`, `"secret:fence" ssl_ca="`+ca+`"`)
 	c.n1.run(1, "S3CRET\n", "secret set fence", "keeps its value", "cannot be fenced", "wrong password", "--force")
 	if got := c.n1.read("/etc/cluster/secrets/fence") + c.n2.read("/etc/cluster/secrets/fence"); got != "rightright" {
 		t.Errorf("the nodes have %q", got)
@@ -340,4 +341,11 @@ func TestTransaction_TriesSecrets(t *testing.T) {
 	c.n1.run(0, strings.Replace(c.conf, `port="n1"`, `port="n1" delay="5"`, 1), "apply -", "changed: version 2")
 	c.n2.run(0, "right\n", "secret set fence")
 	c.n3.run(0, "", "config history", "fred  n2  haobox secret set fence\n2 ", "haobox secret set fence (forced)")
+
+	c.n1.Write("/usr/sbin/fence_test", "#!/bin/sh\ngrep -q right "+c.n1.Root+"$(sed -n s/^ssl_ca=//p)\n")
+	c.n1.run(1, "a\nwrong one\n", "secret set "+ca, "keeps its value")
+	c.n1.run(0, "the\nright one\n", "secret set "+ca)
+	if got := c.n3.read(ca); got != "the\nright one\n" {
+		t.Errorf("n3 has the file %q", got)
+	}
 }

@@ -16,6 +16,7 @@ func TestMember_ActsOnlyOnTheNamedKey(t *testing.T) {
 	t.Parallel()
 	h := Handlers{operate.Local{Node: &rollout.Node{Env: platformtest.NewEnv(t).Env}}}
 	key, earlier := bytes.Repeat([]byte("a"), keySize), Staged{localnode.KeyID(bytes.Repeat([]byte("b"), keySize))}
+	id := localnode.KeyID(key)
 	if _, err := h.Stage(t.Context(), Secret{key[:16]}); err == nil {
 		t.Error("a short key was staged")
 	}
@@ -25,10 +26,10 @@ func TestMember_ActsOnlyOnTheNamedKey(t *testing.T) {
 	if _, err := h.Install(t.Context(), earlier); err == nil || !strings.Contains(err.Error(), "does not have") {
 		t.Errorf("Install of another key: %v", err)
 	}
-	if _, err := h.Discard(t.Context(), earlier); err != nil || !h.holds(localnode.StagedKeyPath, localnode.KeyID(key)) {
+	if _, err := h.Discard(t.Context(), earlier); err != nil || !h.holds(localnode.StagedKeyPath, id) {
 		t.Errorf("a call for another key has touched the staged one: %v", err)
 	}
-	if _, err := h.Discard(t.Context(), Staged{localnode.KeyID(key)}); err != nil || h.holds(localnode.StagedKeyPath, localnode.KeyID(key)) {
+	if _, err := h.Discard(t.Context(), Staged{id}); err != nil || h.holds(localnode.StagedKeyPath, id) {
 		t.Errorf("the key is still staged: %v", err)
 	}
 }

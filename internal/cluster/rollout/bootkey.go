@@ -88,7 +88,7 @@ func (p *preparation) checkKey(ctx context.Context, conf *config.Config) error {
 		return nil
 	}
 	return &stayout.Reason{
-		Text:   fmt.Sprintf("the cluster has a key, but %s is %s here and cannot be repaired", secrets.KeyPath, damage),
+		Text:   fmt.Sprintf("the cluster has a key, but %s is %s and cannot be repaired", secrets.KeyPath, damage),
 		Remedy: p.howToGetKey(ctx, conf),
 	}
 }

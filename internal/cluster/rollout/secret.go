@@ -103,7 +103,9 @@ func (n *Node) ChangeSecret(ctx context.Context, c secrets.Change) (keystore.Sur
 	return n.ChangeRecord(ctx, RecordChange{
 		By: c.By, Command: c.Command(), Forced: c.Force,
 		Preflight: func(running *config.Config) error { return n.trySecret(ctx, running, c) },
-		Commit:    func(r *secrets.Record, by secrets.Origin) error { return c.Apply(n.Env.FS, r, by, n.uses(c.ID())) },
+		Commit: func(r *secrets.Record, by secrets.Origin) error {
+			return c.Apply(n.Env.FS, r, by, n.uses(c.ID()))
+		},
 	})
 }
 

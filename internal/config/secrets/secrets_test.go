@@ -59,15 +59,15 @@ func TestMerge(t *testing.T) {
 		want     string
 		conflict bool
 	}{
-		"a node without a record":       {a: base, want: "a"},
-		"a clock that is behind":        {a: base, b: next(early, "b", "c"), want: "c"},
-		"a node that was down for long": {a: base, b: next(late, slices.Repeat([]string{"b"}, 20)...), want: "b"},
-		"a removal":                     {a: base, b: next(late, "")},
-		"the removal of one in use":     {a: base, b: next(late, ""), used: []string{"zvm"}, want: "a"},
-		"a split":                       {a: next(early, "b"), b: next(late, "c"), want: "c", conflict: true},
-		"a split with quorum":           {a: next(Origin{Quorate: true}, "b"), b: next(late, "c"), want: "b", conflict: true},
-		"a split with more changes":     {a: next(early, "x", "b"), b: next(late, "c"), want: "b", conflict: true},
-		"a split with one value":        {a: next(early, "b"), b: next(late, "b"), want: "b"},
+		"a node without a record":   {a: base, want: "a"},
+		"a clock that is behind":    {a: base, b: next(early, "b", "c"), want: "c"},
+		"a long absence":            {a: base, b: next(late, slices.Repeat([]string{"b"}, 20)...), want: "b"},
+		"a removal":                 {a: base, b: next(late, "")},
+		"the removal of one in use": {a: base, b: next(late, ""), used: []string{"zvm"}, want: "a"},
+		"a split":                   {a: next(early, "b"), b: next(late, "c"), want: "c", conflict: true},
+		"a split with quorum":       {a: next(Origin{Quorate: true}, "b"), b: next(late, "c"), want: "b", conflict: true},
+		"a split with more changes": {a: next(early, "x", "b"), b: next(late, "c"), want: "b", conflict: true},
+		"a split with one value":    {a: next(early, "b"), b: next(late, "b"), want: "b"},
 	} {
 		for _, pair := range [][2]Record{{c.a, c.b}, {c.b, c.a}} {
 			own, other := pair[0], pair[1]
