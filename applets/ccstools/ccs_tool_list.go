@@ -51,7 +51,7 @@ func (l listing) properties(e *xmldoc.Element, but ...string) {
 		if slices.Contains(but, a.Name) {
 			continue
 		}
-		b.WriteString(" " + a.Name + "=" + l.Redactor().Value(e.Name, a.Name, a.Value))
+		b.WriteString(" " + a.Name + "=" + l.Redactor().OnlyPasswords().Value(e.Name, a.Name, a.Value))
 	}
 	fmt.Fprintf(l.out, "  Properties: %s\n", b.String())
 }

@@ -21,7 +21,9 @@ import (
 //
 // Never give it text that a stranger chooses and then sees: what it hides there was a right guess.
 type Redactor struct {
-	known []knownSecret // sorted
+	known, commands []knownSecret // sorted
+	// showsCommands says that only the passwords in a command are hidden.
+	showsCommands bool
 }
 
 // knownSecret is a secret with its lower-case form.
@@ -57,7 +59,7 @@ var nameHints = []string{"pass", "pw", "secret", "community", "key", "token", "c
 // patterns are made when they are needed: most runs of the program show no secret.
 var patterns = sync.OnceValue(func() []pattern {
 	const (
-		quoted = `"(?:[^"\\]|\\.)*"|'[^']*'|\\"(?:[^"\\]|\\[^"])*\\"|`
+		quoted = `"(?:[^"\\]|\\.)*"|''[^'\s][^']*''|'(?:[^']|'')*'|\\"(?:[^"\\]|\\[^"])*\\"|`
 		// A quote within a word, or one that is never closed, belongs to the secret.
 		value = `(` + quoted + `(?:[^\s,;"']|["']\w)+)`
 		word  = `(` + quoted + `(?:[^\s"']|["']\w)+)`
@@ -163,8 +165,17 @@ func isReference(value string) bool {
 // NewRedactor returns a Redactor that knows no secret yet.
 func NewRedactor() *Redactor { return &Redactor{} }
 
-// WithoutPasswords is Redactor.Text for a caller that has no configuration at hand.
-func WithoutPasswords(text string) string { return NewRedactor().Text(text) }
+// OnlyPasswords returns a Redactor that shows commands, without the passwords that it recognizes in them. It is for
+// those who may change the commands, and never for a viewer or a report.
+func (r *Redactor) OnlyPasswords() *Redactor { return &Redactor{known: r.known, showsCommands: true} }
+
+// WithoutPasswords is Redactor.Text of OnlyPasswords, for a caller that has no configuration at hand.
+func WithoutPasswords(text string) string { return NewRedactor().OnlyPasswords().Text(text) }
+
+// EditableValue is Redactor.Value of OnlyPasswords, for a caller that has no configuration at hand.
+func EditableValue(element, attr, value string) string {
+	return NewRedactor().OnlyPasswords().Value(element, attr, value)
+}
 
 // RedactValue is Redactor.Value for a caller that has no configuration at hand.
 func RedactValue(element, attr, value string) string {
@@ -195,12 +206,16 @@ func (r *Redactor) Value(element, attr, value string) string {
 		return value
 	case Sensitive(element, attr):
 		return hidden
+	case !r.showsCommands && isCommand(attr, value):
+		value = hideCommand(element, value)
 	case element == resource.HealthCheckElement:
 		value = redactHealthCheck(attr, value)
 	case strings.HasSuffix(attr, "_script"): // it may only echo the password
 		if text, ok := strings.CutPrefix(r.Text(attr+"="+value), attr+"="); ok {
 			return text
 		}
+	case strings.Contains(value, "\n") && !strings.Contains(value, "PRIVATE KEY"): // Quotes may span its lines.
+		value = r.line(value)
 	}
 	return r.Text(value)
 }
@@ -232,9 +247,11 @@ func (r *Redactor) LearnConfig(doc *xmldoc.Document, to *SecretSources) {
 
 // LearnValue learns the secrets in the value of an attribute.
 func (r *Redactor) LearnValue(element, attr, value string) {
-	switch {
-	case isReference(value):
+	if isReference(value) {
 		return
+	}
+	r.learnCommands(attr, value)
+	switch {
 	case Sensitive(element, attr):
 		r.learn(value, Password(element, attr))
 		if value != "" && len(value) <= shortSecret && !Secret(element, attr) { // No pattern knows this name.
@@ -301,22 +318,28 @@ func (r *Redactor) LearnFile(text string) {
 	}
 }
 
-// learn adds a secret in all forms in which programs write it.
+// learn adds a secret. One that is not sure counts only if it is long.
 func (r *Redactor) learn(secret string, sure bool) {
 	if secret == "" || secret == hidden || isReference(secret) || !sure && len(secret) <= shortSecret {
 		return
 	}
+	r.known = withForms(r.known, secret)
+}
+
+// withForms adds a secret to a sorted list, in all forms in which programs write it.
+func withForms(list []knownSecret, secret string) []knownSecret {
 	quoted, _ := json.Marshal(secret) // a string always marshals
 	for _, form := range []string{secret, xmldoc.Escape(secret), string(quoted[1 : len(quoted)-1]),
 		url.QueryEscape(secret), url.PathEscape(secret)} {
 		k := knownSecret{lowerASCII(form), len(secret) <= shortSecret}
-		i, has := slices.BinarySearchFunc(r.known, k, func(a, b knownSecret) int {
+		i, has := slices.BinarySearchFunc(list, k, func(a, b knownSecret) int {
 			return strings.Compare(a.lower, b.lower)
 		})
 		if !has {
-			r.known = slices.Insert(r.known, i, k)
+			list = slices.Insert(list, i, k)
 		}
 	}
+	return list
 }
 
 // Text returns a text without the secrets in it.
@@ -355,6 +378,12 @@ func (r *Redactor) line(line string) string {
 	}
 	for _, p := range patterns() {
 		p.each(line, lower, mark)
+	}
+	if !r.showsCommands {
+		eachCommand(line, lower, mark)
+		for _, k := range r.commands {
+			k.each(lower, mark)
+		}
 	}
 	if marked == nil {
 		return line

@@ -61,7 +61,8 @@ func Times(c *config.Config) []Time {
 				from(e, "watchdog_timeout", "token + consensus + 3 x interval, at least 15 s"))
 		}
 		for _, h := range q.Heuristics {
-			add("heuristic fails: "+c.Redactor().Text(h.Program), h.Interval*time.Duration(h.TKO),
+			add("heuristic fails: "+c.Redactor().Value("heuristic", "program", h.Program),
+				h.Interval*time.Duration(h.TKO),
 				fmt.Sprintf("line %d: its interval x tko", h.Elem.Pos().Line))
 		}
 	}

@@ -328,7 +328,8 @@ func disk(c *config.Config) *Disk {
 	for _, h := range q.Heuristics {
 		d.MaxScore += h.Score
 		d.Heuristics = append(d.Heuristics,
-			fmt.Sprintf("%s: every %s, down after %s in a row, score %d", c.Redactor().Text(h.Program),
+			fmt.Sprintf("%s: every %s, down after %s in a row, score %d",
+				c.Redactor().Value("heuristic", "program", h.Program),
 				durationText(h.Interval), phrase.Count(h.TKO, "failure"), h.Score))
 	}
 	d.MaxScore = max(d.MaxScore, 1)

@@ -348,7 +348,7 @@ func base(agent string) string { return agent[strings.LastIndex(agent, "/")+1:] 
 func (x *exporter) hide(device string, params []config.Arg) []config.Arg {
 	out := slices.Clone(params)
 	for i, a := range out {
-		if a.Value == "" || !a.Secret() && config.RedactValue("fencedevice", a.Name, a.Value) == a.Value {
+		if a.Value == "" || !a.Secret() && config.EditableValue("fencedevice", a.Name, a.Value) == a.Value {
 			continue
 		}
 		name, named := secrets.Named(a.Value)

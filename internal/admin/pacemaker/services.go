@@ -426,7 +426,7 @@ func nativeParams(n *resource.Node, id string) (all args) {
 // hideParams replaces the secrets of a primitive.
 func (t *translation) hideParams(n *resource.Node, p *primitive) {
 	for i, a := range p.params {
-		if t.conf.Redactor().Value(n.Resource.Rule.Type, a.Name, a.Value) == a.Value {
+		if t.conf.Redactor().OnlyPasswords().Value(n.Resource.Rule.Type, a.Name, a.Value) == a.Value {
 			continue
 		}
 		if t.Secrets {

@@ -77,7 +77,8 @@ func (h Handlers) PostgresShow(ctx context.Context, in Name) (Shared, error) {
 	rules, err2 := postgres.ParseRules(d.resolve(use).Get("hba"))
 	list, redactor := Shared{d.name(), []postgres.Setting{}, []string{}}, config.RedactorOf(doc)
 	for _, s := range settings {
-		list.Settings = append(list.Settings, postgres.Setting{Name: s.Name, Value: redactor.Text(s.Value)})
+		s.Value = redactor.Value("postgres", s.Name, s.Value)
+		list.Settings = append(list.Settings, s)
 	}
 	for _, line := range rules {
 		list.Rules = append(list.Rules, redactor.Text(line))
@@ -155,7 +156,7 @@ func (o Operator) changeShared(
 		server := d.resolve(use)
 		id, sum = d.id(), postgres.SharedSum(server.Get("settings"), server.Get("hba"))
 		hasSecret = slices.ContainsFunc(server.Attrs, func(a xmldoc.Attr) bool {
-			return config.RedactValue(server.Name, a.Name, a.Value) != a.Value
+			return config.EditableValue(server.Name, a.Name, a.Value) != a.Value
 		})
 		return err
 	})

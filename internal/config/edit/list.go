@@ -17,7 +17,7 @@ func (c *Command) Show(doc *xmldoc.Document, args []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	p, root := printer{hide: config.RedactorOf(doc)}, doc.Root
+	p, root := printer{hide: config.RedactorOf(doc).OnlyPasswords()}, doc.Root
 	switch c.Name {
 	case "getconf":
 		return strings.TrimSuffix(string(doc.Bytes()), "\n") + "\n", nil

@@ -36,7 +36,7 @@ func (c command) String() string {
 	words := []string{"--" + c.Name}
 	for _, w := range c.Args {
 		if name, value, ok := strings.Cut(w, "="); ok && !strings.HasPrefix(w, "/") {
-			words = append(words, name+"="+shell.Word(redactedValue(element, name, value)))
+			words = append(words, name+"="+shell.Word(config.EditableValue(element, name, value)))
 		} else {
 			words = append(words, shell.Word(w))
 		}
@@ -65,10 +65,10 @@ func (c command) overwrites(doc *xmldoc.Document) (notes []string) {
 		if err != nil {
 			break
 		}
-		if redactedValue(e.Name, was.Name, e.Get(was.Name)) == was.Value {
+		if config.EditableValue(e.Name, was.Name, e.Get(was.Name)) == was.Value {
 			continue
 		}
-		if now := config.RedactorOf(doc).Value(e.Name, was.Name, e.Get(was.Name)); now != was.Value {
+		if now := config.RedactorOf(doc).OnlyPasswords().Value(e.Name, was.Name, e.Get(was.Name)); now != was.Value {
 			notes = append(notes,
 				fmt.Sprintf("Somebody else has changed %s of %s from %q to %q. Your change replaces that value.",
 					was.Name, describe(e), was.Value, now))
@@ -225,7 +225,7 @@ func descendants(e *xmldoc.Element) (all []*xmldoc.Element) {
 // identity returns the attribute that names an element, and its value.
 func identity(e *xmldoc.Element) (attr, value string) {
 	for _, attr := range []string{"ref", "subsys", "name", "address", "InstanceName", "SID", "program", "service"} {
-		if v := e.Get(attr); v != "" && v == redactedValue(e.Name, attr, v) {
+		if v := e.Get(attr); v != "" && v == config.EditableValue(e.Name, attr, v) {
 			return attr, v
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
@@ -185,7 +184,7 @@ func (r configPages) heuristicRows(disk *xmldoc.Element) (rows []*section) {
 		row.Row, rows = true, append(rows, row)
 	}
 	for _, e := range disk.Elements() {
-		add(fmt.Sprintf("h%x.", crc32.ChecksumIEEE([]byte(placeOf(e)))), e)
+		add(fmt.Sprintf("h%.8s.", r.s.sign("", "heuristic "+placeOf(e))), e) // A checksum would confirm a guess.
 	}
 	more := r.PostForm.Has("more")
 	for i := 0; len(rows) < maxHeuristics; i++ {

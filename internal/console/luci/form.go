@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -68,6 +69,8 @@ type field struct {
 	Sealed, Error string
 	// check, if set, returns what is wrong with a changed value.
 	check func(*field) string
+	// forViewers is the value without its commands, or "" if it has none.
+	forViewers string
 }
 
 func (f *field) changed() bool { return f.Value != f.Was }
@@ -91,11 +94,6 @@ func (f *field) attribute() string {
 	return cmp.Or(f.Value, "0")
 }
 
-// redactedValue is an attribute's value for somebody who may configure.
-func redactedValue(element, attr, value string) string {
-	return config.RedactValue(element, attr, value)
-}
-
 // section is a group of fields. With Row they stand side by side.
 type section struct {
 	Title, Help string
@@ -114,7 +112,10 @@ func bind(title, prefix string, e *xmldoc.Element, fields ...field) *section {
 		if f.Attr == "" {
 			continue
 		}
-		f.Name, f.Value = prefix+f.Attr, redactedValue(e.Name, f.Attr, e.Get(f.Attr))
+		f.Name, f.Value = prefix+f.Attr, config.EditableValue(e.Name, f.Attr, e.Get(f.Attr))
+		if shown := config.RedactValue(e.Name, f.Attr, e.Get(f.Attr)); shown != f.Value {
+			f.forViewers = shown
+		}
 		f.Label = cmp.Or(f.Label, f.Attr)
 		f.Advanced = f.Advanced && f.Value == ""
 		switch name, named := secrets.Named(f.Value); {
@@ -180,11 +181,7 @@ func (r *request) read(f *form) bool {
 	for _, s := range f.Sections {
 		for i := range s.Fields {
 			x := &s.Fields[i]
-			if x.Attr != "" && x.Attr != "name" && x.Kind == "" && x.Options == nil && !x.Fixed &&
-				r.scope.state != nil {
-				// a password of the cluster may stand in it; unchanged fields are never written
-				x.Value = r.scope.redact(x.Value)
-			}
+			r.hideSecrets(x)
 			x.Was = x.Value
 			if !r.posted() || x.Fixed {
 				continue
@@ -277,7 +274,7 @@ func (r *request) typedValues() []*card {
 				strings.HasPrefix(r.PostForm.Get("was."+name), secrets.Prefix) {
 				value = masked
 			}
-			c.add(cell{Text: name}, cell{Text: redactedValue("", name, value)})
+			c.add(cell{Text: name}, cell{Text: config.EditableValue("", name, value)})
 		}
 	}
 	if c.Rows == nil {
@@ -309,4 +306,18 @@ func (r *request) confirm(p *page, word string) error {
 	r.PostForm.Set("confirmed", "1")
 	r.PostForm.Set(askedField, r.PostForm.Get(askedField)) // The answer is to this page, and to no later question.
 	return r.show(p)
+}
+
+// hideSecrets takes the cluster's passwords out of a field, and its commands unless the user may change them. Nothing
+// is lost, because unchanged fields are never written.
+func (r *request) hideSecrets(x *field) {
+	if x.Attr == "" || r.scope.state == nil {
+		return
+	}
+	if x.forViewers != "" && !r.may(access.Configure) {
+		x.Value = x.forViewers
+	}
+	if x.Attr != "name" && x.Kind == "" && x.Options == nil && !x.Fixed {
+		x.Value = r.scope.state.conf.Redactor().OnlyPasswords().Text(x.Value)
+	}
 }

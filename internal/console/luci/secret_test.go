@@ -66,7 +66,7 @@ func TestNobodySeesPasswords(t *testing.T) {
 			viewer.send(method, address, "")
 		}
 	}
-	viewer.open("/cluster/c/versions/1").sees("-p*** ping", "mine ***", `apikey="secret:cloud"`)
+	viewer.open("/cluster/c/versions/1").sees("mysqladmin ***", "mine ***", `apikey="secret:cloud"`)
 	for _, page := range []string{"timeline", "doctor", "fences", "services"} {
 		viewer.open("/cluster/c/" + page).sees("refused ***")
 	}
@@ -97,4 +97,17 @@ func TestNobodySeesPasswords(t *testing.T) {
 			t.Errorf("%s shows a password, or nothing:\n%s", command, out)
 		}
 	}
+}
+
+// TestViewersSeeNoCommands has secrets that only their place in a command gives away.
+func TestViewersSeeNoCommands(t *testing.T) {
+	c := newConsole(t)
+	c.add(install(t, strings.NewReplacer(
+		`<logging to_syslog="no"/>`, `<logging to_syslog="no"/>
+<quorumd label="q"><heuristic program="check bare-hush"/></quorumd>`,
+		`</rm>`, `<service name="db" copies="all"><postgres name="db" data="/srv/pg" clone_command="get clone-hush"
+ settings="archive_command='A=''a-hush'' push b-hush %p'"/></service></rm>`).Replace(sample("c", "n1", "n2")), "n1"))
+	viewer := c.as("guest", access.View).click("c")
+	viewer.open("/cluster/c/versions/1").sees("archive_command=&apos;***&apos;", "check ***")
+	viewer.crawl()
 }

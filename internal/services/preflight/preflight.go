@@ -140,9 +140,9 @@ func describe(conf *config.Config, set *resource.Set, top *resource.Node) (s Ser
 	flatten = func(n *resource.Node) *xmldoc.Element {
 		e := xmldoc.NewElement(n.Resource.Rule.Type)
 		for _, a := range n.Resource.Elem.Attrs {
-			value := config.RedactValue(e.Name, a.Name, a.Value)
-			e.SetAttr(a.Name, value)
-			if value != a.Value {
+			e.SetAttr(a.Name, a.Value)
+			if config.EditableValue(e.Name, a.Name, a.Value) != a.Value {
+				e.SetAttr(a.Name, config.RedactValue(e.Name, a.Name, a.Value))
 				s.Masked = append(s.Masked, n.ID())
 			}
 		}

@@ -1,0 +1,106 @@
+// This file hides commands and connection strings. No rule could tell which of their words are secrets, so they are
+// hidden whole (docs/adr/0164).
+
+package config
+
+import (
+	"regexp"
+	"strings"
+	"sync"
+
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// commandNames are the names of attributes and settings that hold a command or a connection string.
+const commandNames = `[\w.]*(?:[_.](?:command|cmd|script|program|hook)|conninfo|dsn|conn(?:ect|ection)?_?str(?:ing)?)`
+
+// commandSyntax finds commands.
+type commandSyntax struct {
+	// attribute matches the name of an attribute that holds one.
+	attribute *regexp.Regexp
+	// plain matches one that has no room for a secret: a program without arguments, or a built-in heuristic.
+	plain *regexp.Regexp
+	// inText has the command as the first group that matches. Where its end is unclear, it takes the rest of the line.
+	inText *regexp.Regexp
+	// placeholder matches what PostgreSQL replaces before it runs one, and variable an assignment of the shell.
+	placeholder, variable *regexp.Regexp
+}
+
+// commandHints are in lower case. One of them is in each line that commandSyntax.inText matches.
+var commandHints = []string{"command", "cmd", "script", "program", "hook", "conn", "dsn"}
+
+var commands = sync.OnceValue(func() commandSyntax {
+	const end = `(?:\s|$|"(?:[\s/>,}]|$))`
+	return commandSyntax{
+		attribute: regexp.MustCompile(`(?i)^(?:` + commandNames + `|command|cmd|program|cmdline(?:_options)?)$`),
+		plain:     regexp.MustCompile(`^(?:[\w./+-]*|(?:ping|tcp|link|file):[\w.:/%\[\],-]*)$`),
+		inText: regexp.MustCompile(`(?i)\b` + commandNames + `(?:=| = )(?:'((?:[^']|'')*)'` + end +
+			`|&(?:apos|quot);(\*\*\*)&|"((?:[^"\\]|\\.)*)"(?:[\s/>,]|$)|([\w./+*-]+)(?:\s*$|"|\s+[\w.]+=)|(.+))` +
+			// These are messages of PostgreSQL.
+			`|\bcommand was: (.+)|\b` + commandNames + `(?:" changed to)? "(.+)"`),
+		placeholder: regexp.MustCompile(`%[a-z]`),
+		variable:    regexp.MustCompile(`\b[A-Z_][A-Z0-9_]*=(?:'[^']*'|"[^"]*"|\S+)`),
+	}
+})
+
+// isCommand reports whether the value of an attribute is a command or a connection string that may have a secret.
+func isCommand(attr, value string) bool {
+	return firstHint(lowerASCII(attr), commandHints) >= 0 && commands().attribute.MatchString(attr) &&
+		!commands().plain.MatchString(value)
+}
+
+// hideCommand returns what is shown of a command. A heuristic and a health check keep their program, because they
+// have no other name.
+func hideCommand(element, command string) string {
+	program, _, _ := strings.Cut(command, " ")
+	if (element == "heuristic" || element == resource.HealthCheckElement) && commands().plain.MatchString(program) {
+		return program + " " + hidden
+	}
+	return hidden
+}
+
+// eachCommand calls found with the place of each command that follows its name in a line.
+func eachCommand(line, lower string, found func(from, to int)) {
+	if firstHint(lower, commandHints) < 0 {
+		return
+	}
+	for at := 0; ; {
+		groups := commands().inText.FindStringSubmatchIndex(line[at:])
+		if groups == nil {
+			return
+		}
+		groups = groups[2:]
+		for groups[0] < 0 {
+			groups = groups[2:]
+		}
+		from, to := at+groups[0], at+groups[1]
+		if !commands().plain.MatchString(line[from:to]) {
+			found(from, to)
+		}
+		at = to
+	}
+}
+
+// learnCommands learns the commands in the value of an attribute.
+func (r *Redactor) learnCommands(attr, value string) {
+	if isCommand(attr, value) {
+		r.learnCommand(value)
+		return
+	}
+	eachCommand(value, lowerASCII(value), func(from, to int) {
+		r.learnCommand(value[from:to])
+		r.learnCommand(strings.ReplaceAll(value[from:to], "''", "'"))
+	})
+}
+
+// learnCommand learns the forms in which a command gets into logs. A single word of it is none, because that may as
+// well be the name of a node or a folder.
+func (r *Redactor) learnCommand(command string) {
+	forms := append(commands().placeholder.Split(command, -1), command, WithoutPasswords(command))
+	for _, form := range append(forms, commands().variable.FindAllString(command, -1)...) {
+		form = strings.TrimSpace(form)
+		if len(form) > shortSecret && strings.ContainsAny(form, " =@") {
+			r.commands = withForms(r.commands, form)
+		}
+	}
+}
