@@ -32,13 +32,7 @@ func (e examiner) resources(ctx context.Context, f *Facts) (answer, error) {
 func (e examiner) databases(ctx context.Context, f *Facts) (found []api.Finding) {
 	m := agents.Machine{AsUser: proc.As, IsRoot: os.Geteuid() == 0}
 	for _, res := range f.resourcesOf("postgres") {
-		var params []agents.Param
-		for _, name := range []string{"data", "user", "password"} {
-			if v := res.Value(name); v != "" {
-				params = append(params, agents.Param{Name: name, Value: v})
-			}
-		}
-		faults, err := postgres.Examine(ctx, e.env, m, res.Name(), params)
+		faults, err := postgres.Examine(ctx, e.env, m, res.Name(), postgres.LoginParams(res))
 		if err != nil {
 			found = append(found, api.Finding{Verdict: severity.Unknown,
 				Text: fmt.Sprintf("cannot check postgres:%s: %v", res.Name(), err)})

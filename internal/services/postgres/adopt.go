@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
@@ -31,12 +32,11 @@ type Server struct {
 
 // FindServer asks the server in a data folder about itself. The caller must call Close.
 func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data string) (*Server, error) {
-	c, err := Agent(m).NewCallFor(env, "status", 0, "new", []agents.Param{{Name: "data", Value: data}})
+	own, err := openInstance(env, m, "new", []agents.Param{{Name: "data", Value: data}})
 	if err != nil {
 		return nil, err
 	}
-	c.Log = func(slog.Level, string) {}
-	s := &Server{own: newInstance(newSession(newAction(m, c)))}
+	s, c := &Server{own: own}, own.call
 	main := s.own.procs.list().Main()
 	if main == 0 {
 		return nil, fmt.Errorf("no PostgreSQL server runs in %s; start it, or run this on the node that has the "+
@@ -117,22 +117,40 @@ func (s *Server) SetLogin(ctx context.Context, password string) error {
 // Close ends the session with the server.
 func (s *Server) Close() { s.own.sql.close() }
 
+// LoginParams returns the parameters of a resource that Examine and ApplyPassword need.
+func LoginParams(r *resource.Resource) (params []agents.Param) {
+	for _, name := range []string{"data", "user", "password"} {
+		if v := r.Value(name); v != "" {
+			params = append(params, agents.Param{Name: name, Value: v})
+		}
+	}
+	return params
+}
+
+// openInstance returns a copy for a command of an administrator. The caller must close its session.
+func openInstance(env platform.Env, m agents.Machine, name string, params []agents.Param) (instance, error) {
+	c, err := Agent(m).NewCallFor(env, "status", 0, name, params)
+	if err != nil {
+		return instance{}, err
+	}
+	c.Log = func(slog.Level, string) {}
+	return newInstance(newSession(newAction(m, c))), nil
+}
+
 // Examine returns what would keep a standby or an old primary from following the server of a resource. It
 // finds nothing if the cluster runs no server of it on this node.
 func Examine(
 	ctx context.Context, env platform.Env, m agents.Machine, name string, params []agents.Param,
 ) ([]string, error) {
-	c, err := Agent(m).NewCallFor(env, "status", 0, name, params)
+	p, err := openInstance(env, m, name, params)
 	if err != nil {
 		return nil, err
 	}
-	c.Log = func(slog.Level, string) {}
-	p := newInstance(newSession(newAction(m, c)))
 	defer p.sql.close()
 	if p.procs.postmaster() == 0 {
 		return nil, nil
 	}
-	password, err := secrets.Resolve(env.FS, c.Param("password"))
+	password, err := secrets.Resolve(env.FS, p.call.Param("password"))
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@
 //  1. action: the call, the folders and the server's user. Every part embeds it.
 //  2. dataDir, processes and session: the files of the copy, its processes, and SQL on the local server.
 //  3. walDir, dataSwap, primaryClient, monitor, nodeAccess and settings: one subject each.
-//  4. server (start and stop), archive, replay and replication (the synchronous standby).
+//  4. server (start and stop), archive, replay, passwordKeeper and replication (the synchronous standby).
 //  5. standby (follow, rewind, rebuild), primary (promote, demote) and checker (status).
 //
 // Two things are kept in memory between actions. sessionState ends with the SQL session, and livenessState lasts as

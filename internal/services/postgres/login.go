@@ -15,11 +15,13 @@ import (
 const rewindFunctions = "pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), " +
 	"pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean)"
 
+// scramRounds is the default of PostgreSQL's scram_iterations.
+const scramRounds = 4096
+
 // LoginSQL returns the statements that make Login, or give it a new password. They have only the
 // verifier of the password, because a server may log them. The password must be ASCII.
 func LoginSQL(password string) (string, error) {
-	const rounds = 4096 // PostgreSQL's scram_iterations
-	verifier, err := scramVerifier(password, []byte(rand.Text()), rounds)
+	verifier, err := scramVerifier(password, []byte(rand.Text()), scramRounds)
 	return fmt.Sprintf(`SET LOCAL synchronous_commit = local;
 		DO 'BEGIN CREATE ROLE %[1]s; EXCEPTION WHEN duplicate_object THEN END';
 		ALTER ROLE %[1]s LOGIN REPLICATION PASSWORD '%s';

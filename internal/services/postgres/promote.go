@@ -88,7 +88,7 @@ func (pr primary) promote(ctx context.Context) error {
 	pr.call.Noticef("The server in %s is the primary", pr.data)
 	pr.call.Warn(pr.conf.configure(set)) // a primary ignores primary_conninfo, so this needs no reload
 	pr.archive.startCheck(ctx)
-	go pr.afterPromotion(context.WithoutCancel(ctx))
+	go pr.afterPromotion(context.WithoutCancel(ctx), pr.sql.fork(pr.detached())) // The next action uses pr.sql.
 	return nil
 }
 
@@ -140,11 +140,11 @@ func (pr primary) prepareForPromotion(ctx context.Context, set runSettings) erro
 // afterPromotion does in the background what clients should not wait for. It creates slots that keep WAL for absent
 // nodes, and writes the checkpoint on the new timeline that pg_rewind needs. Errors are ignored: a standby creates its
 // own slot, and the server writes a checkpoint later anyway.
-func (pr primary) afterPromotion(ctx context.Context) {
+func (pr primary) afterPromotion(ctx context.Context, sql session) {
 	ctx, cancel := platform.WithLimit(ctx, agents.ActionLimit)
 	defer cancel()
-	sql := pr.sql.fork(pr.action) // The next action uses the other session.
 	defer sql.close()
+	_, _ = newPasswordKeeper(sql).apply(ctx) // It may have changed while there was no primary. Each check tries again.
 	for node := range strings.FieldsSeq(pr.meta("nodes")) {
 		if node != pr.meta("on_node") {
 			_, _ = sql.query(ctx, makeSlot(slotName(node)))

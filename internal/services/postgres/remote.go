@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pgsql"
 )
 
@@ -61,9 +63,16 @@ func (pc primaryClient) queryWith(ctx context.Context, to *upstream, kind, sql s
 	if err != nil {
 		return nil, err
 	}
-	cmd.Stdin = strings.NewReader(sql)
-	o, err := pc.call.Run(ctx, cmd)
-	if err != nil {
+	var o agents.Output
+	for range platform.Poll(ctx, pc.call.Env.Clock, time.Second, passwordGrace) {
+		cmd.Stdin = strings.NewReader(sql)
+		o, err = pc.call.Run(ctx, cmd)
+		// The password may be changing, and either node may get it first.
+		if err != nil || !strings.Contains(o.Text, "password authentication failed") || pc.writePassword() != nil {
+			break
+		}
+	}
+	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
 	if o.OK() {

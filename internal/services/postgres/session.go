@@ -20,10 +20,11 @@ import (
 type sessionState struct {
 	// conn is the open connection, or nil.
 	conn *pgsql.Conn
-	// Each of these belongs to one part: replication, nodeAccess and checker.
+	// Each of these belongs to one part: replication, nodeAccess, checker and passwordKeeper.
 	replicationState replicationState
 	accessState      accessState
 	slotState        slotState
+	passwordState    passwordState
 }
 
 // session is the connection to the local server. It is opened by the first query, and kept between actions. Only one

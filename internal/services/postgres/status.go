@@ -46,6 +46,7 @@ type checker struct {
 	access  nodeAccess
 	conf    settings
 	archive archive
+	login   passwordKeeper
 }
 
 func newChecker(sql session) checker {
@@ -53,7 +54,7 @@ func newChecker(sql session) checker {
 	return checker{
 		action: a, slotState: &sql.cache.slotState, watch: sql.watch, wal: newWALDir(a), procs: processes{a},
 		sql: sql, monitor: newMonitor(sql), access: newNodeAccess(sql),
-		conf: newSettings(sql), archive: newArchive(sql),
+		conf: newSettings(sql), archive: newArchive(sql), login: newPasswordKeeper(sql),
 	}
 }
 

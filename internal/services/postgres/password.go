@@ -1,0 +1,111 @@
+// This file makes a new password of Login take effect (docs/adr/0164).
+
+package postgres
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+// passwordGrace is how long a standby and its primary may have different passwords. Our choice: a node
+// that boots gets a secret within 5 s, and the primary's next check takes it 3 s later.
+const passwordGrace = 15 * time.Second
+
+// CheckPassword refuses a password that PostgreSQL would normalize (RFC 4013), because its verifier would not match.
+func CheckPassword(password string) error {
+	if password == "" || strings.ContainsFunc(password, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return errors.New("the password of a replicated database must consist of printable ASCII characters")
+	}
+	return nil
+}
+
+// passwordState is what passwordKeeper remembers between actions.
+type passwordState struct {
+	// applied is the password that the server was last found to have.
+	applied string
+}
+
+// passwordKeeper gives the parameter password to the role Login of a primary, and to the password file of a standby.
+// It ends no connection, so the replication goes on.
+type passwordKeeper struct {
+	*action
+	sql    session
+	remote primaryClient
+}
+
+func newPasswordKeeper(sql session) passwordKeeper {
+	return passwordKeeper{action: sql.action, sql: sql, remote: newPrimaryClient(sql.action)}
+}
+
+// apply reports whether the server has the password now. A standby gets it by replication. A role without a password
+// logs in by other means, and stays as it is.
+func (pk passwordKeeper) apply(ctx context.Context) (current bool, err error) {
+	password, err := secrets.Resolve(pk.call.Env.FS, pk.call.Param("password"))
+	if err != nil || password == pk.sql.cache.passwordState.applied {
+		return err == nil, err
+	}
+	row, err := pk.sql.row(ctx, 2,
+		"SELECT pg_is_in_recovery(), (SELECT rolpassword FROM pg_authid WHERE rolname = '"+Login+"')")
+	if err != nil {
+		return false, err
+	}
+	current = row[1] == "" || CheckPassword(password) != nil || verifies(row[1], password)
+	if row[0] == "t" {
+		err = pk.remote.writePassword()
+	} else if !current {
+		current, err = true, pk.alterRole(ctx, password)
+	}
+	if err != nil || !current {
+		pk.sql.cache.passwordState.applied = ""
+		return false, err
+	}
+	pk.sql.cache.passwordState.applied = password
+	return true, nil
+}
+
+// alterRole waits for no standby, because that may need the password to connect.
+func (pk passwordKeeper) alterRole(ctx context.Context, password string) error {
+	verifier, err := scramVerifier(password, []byte(rand.Text()), scramRounds)
+	if err == nil {
+		_, err = pk.sql.query(ctx, "SET LOCAL synchronous_commit = local; SET LOCAL lock_timeout = '200ms'; "+
+			"ALTER ROLE "+Login+" PASSWORD '"+verifier+"'")
+	}
+	if err != nil {
+		return fmt.Errorf("give the role %s its new password: %w", Login, err)
+	}
+	return nil
+}
+
+// inspectPassword is the inspection that follows a new password, also one that was set while this node was off.
+func (pk passwordKeeper) inspectPassword(ctx context.Context, _ bool, found *resource.Health) {
+	if _, err := pk.apply(ctx); err != nil && pk.sql.isOpen() {
+		found.Problems = append(found.Problems, resource.Problem{Kind: "password-not-applied", Minor: true,
+			Text: err.Error(), Remedy: "correct that, or a standby may be refused; each check tries again"})
+	}
+}
+
+// ApplyPassword makes the password of a resource take effect on this node without a status check, which a frozen
+// service does not get. running is false if the cluster runs no server of it here.
+func ApplyPassword(
+	ctx context.Context, env platform.Env, m agents.Machine, name string, params []agents.Param,
+) (running bool, err error) {
+	p, err := openInstance(env, m, name, params)
+	if err != nil || p.procs.postmaster() == 0 {
+		return false, err
+	}
+	defer p.sql.close()
+	current, err := newPasswordKeeper(p.sql).apply(ctx)
+	if err == nil && !current {
+		err = errors.New("this standby has not received the new password from a primary")
+	}
+	return true, err
+}
