@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/fencedevice"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/argv"
 )
 
@@ -45,6 +46,9 @@ func (d *deviceCommands) commands() []*cli.Command {
 		}),
 		Action: d.change(false),
 	}, d.trustCommand(), {
+		Name: "rekey", Usage: "replace the ssh key for the libvirt hosts, there and on all nodes",
+		Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, d.rekey),
+	}, {
 		Name: "remove", Usage: "remove a fence device, or take it from some nodes", ArgsUsage: "DEVICE [NODE...]",
 		Flags: []cli.Flag{checkFlag(), yesFlag(), jsonFlag(),
 			&cli.BoolFlag{Name: "force", Usage: "remove it although nothing else can fence a node"}},
@@ -139,6 +143,14 @@ func (d *deviceCommands) report(c *cli.Context, out fencedevice.DeviceResult, er
 	}
 	text += "The fence device " + c.Args().First() + " is active on all members.\n"
 	return cmp.Or(d.result(c, out.Change, text), err)
+}
+
+func (d *deviceCommands) rekey(c *cli.Context) error {
+	out, err := call(c, d.connection, fencedevice.Rekey, rpc.None{})
+	if err != nil {
+		return err
+	}
+	return d.result(c, out, "All nodes use the new ssh key, and the hosts refuse the old one.\n")
 }
 
 func deviceName(c *cli.Context) fencedevice.DeviceName {

@@ -26,7 +26,7 @@ var notDrawn = map[string][]string{
 		"cluster.destroy", "cluster.init", "join.*", "node.destroy", "node.invite", "node.join", "node.remove",
 		"node.replace", "node.set",
 	},
-	"the lab has one fence device, and the judge needs it": {"fence.add", "fence.remove", "fence.trust"},
+	"the lab has one fence device, and the judge needs it": {"fence.add", "fence.re*", "fence.trust"},
 	"it is a person's word, and a false one breaks the safety rules": {
 		"cluster.start_alone", "fence.confirm", "node.idle",
 	},

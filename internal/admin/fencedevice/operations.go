@@ -34,6 +34,12 @@ var (
 	}
 )
 
+// Rekey is only for root, because an unfinished replacement must be repeated on the same node.
+var Rekey = rpc.Operation[rpc.None, rpc.None]{
+	Name: "fence.rekey", Permission: access.Root, Limit: rpc.WaitLimit,
+	Summary: "Replace the ssh key with which the nodes log in to the libvirt hosts.",
+}
+
 // DeviceName names a fence device.
 type DeviceName struct {
 	Name string `json:"name"`

@@ -35,6 +35,18 @@ type Agent struct {
 	DeviceForm, InstanceForm []Field
 	// Setup is nil if "haobox init" takes the agent only with --fence.
 	Setup *Setup
+	// ReplaceKey replaces [config.FenceKeyFile]. It is nil for an agent that does not use that.
+	ReplaceKey func(ctx context.Context, env platform.Env, r KeyReplacement) error
+}
+
+// KeyReplacement is what [Agent.ReplaceKey] gets.
+type KeyReplacement struct {
+	// Devices are the options of all fence devices that use the key.
+	Devices []config.FenceOptions
+	// Progress gets a line for each step.
+	Progress func(string)
+	// Share returns nil when all nodes have the new private key.
+	Share func(key []byte) error
 }
 
 // Field is a field of a form in luci.

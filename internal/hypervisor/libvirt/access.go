@@ -76,18 +76,35 @@ func prepareAccess(ctx context.Context, env platform.Env, r driver.Request) (a d
 
 // handshake logs in with ssh, and ends the connection.
 func (h Host) handshake(ctx context.Context, client *ssh.ClientConfig) error {
+	return h.logIn(ctx, client, "")
+}
+
+// logIn is like handshake, and runs a script in between unless that is "".
+func (h Host) logIn(ctx context.Context, client *ssh.ClientConfig, script string) error {
 	ctx, cancel := h.limitLogin(ctx)
 	defer cancel()
 	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", h.address)
 	if err == nil {
 		defer tcp.Close()
 		defer context.AfterFunc(ctx, func() { tcp.Close() })()
-		_, _, _, err = ssh.NewClientConn(tcp, h.address, client)
+		err = h.runOver(tcp, client, script)
 	}
 	if err != nil {
 		return fmt.Errorf("connect to %s: %w", h.URI, cmp.Or(context.Cause(ctx), err))
 	}
 	return nil
+}
+
+func (h Host) runOver(tcp net.Conn, client *ssh.ClientConfig, script string) error {
+	conn, channels, requests, err := ssh.NewClientConn(tcp, h.address, client)
+	if err != nil || script == "" {
+		return err
+	}
+	shell, err := ssh.NewClient(conn, channels, requests).NewSession()
+	if err != nil {
+		return err
+	}
+	return shell.Run(script)
 }
 
 // confirmHostKey returns the host's key, if this machine knows it already or the person confirms it.
@@ -133,7 +150,7 @@ func (h Host) acceptedKey(ctx context.Context, env platform.Env, file string, ho
 	otherwise := ""
 	if file == "" {
 		file, otherwise = config.FenceKeyFile, ", or give a key that it accepts as identity_file=FILE"
-		if err := makeKey(env.FS); err != nil {
+		if err := makeKey(env.FS, file); err != nil {
 			return nil, fmt.Errorf("make the cluster's key for ssh: %w", err)
 		}
 	}
@@ -176,8 +193,8 @@ func newKey() (crypto.Signer, error) {
 
 // makeKey makes the cluster's key, unless it is there. It outlives an init that fails, because the person has to
 // bring it to the host first.
-func makeKey(files platform.FS) error {
-	_, err := files.Stat(config.FenceKeyFile)
+func makeKey(files platform.FS, name string) error {
+	_, err := files.Stat(name)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -191,14 +208,14 @@ func makeKey(files platform.FS) error {
 	}
 	public, err := ssh.NewPublicKey(private.Public())
 	if err == nil {
-		err = files.MkdirAll(path.Dir(config.FenceKeyFile), 0o755)
+		err = files.MkdirAll(path.Dir(name), 0o755)
 	}
 	if err == nil {
 		line := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(public))) + " " + keyComment + "\n"
-		err = files.WriteFile(config.FencePublicKeyFile, []byte(line), 0o644)
+		err = files.WriteFile(name+".pub", []byte(line), 0o644)
 	}
 	if err != nil {
 		return err
 	}
-	return files.WriteFile(config.FenceKeyFile, pem.EncodeToMemory(block), 0o600)
+	return files.WriteFile(name, pem.EncodeToMemory(block), 0o600)
 }

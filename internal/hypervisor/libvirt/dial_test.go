@@ -176,7 +176,7 @@ func TestFIPS(t *testing.T) {
 		return
 	}
 	files := platformtest.NewEnv(t).Env.FS
-	if err := makeKey(files); err != nil {
+	if err := makeKey(files, config.FenceKeyFile); err != nil {
 		t.Fatal(err)
 	}
 	key := must(ssh.ParsePrivateKey(must(files.ReadFile(config.FenceKeyFile))))

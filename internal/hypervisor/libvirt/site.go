@@ -23,7 +23,7 @@ const maxListed = 8
 // Agents implements [driver.Driver].
 func (Driver) Agents() []driver.Agent {
 	return []driver.Agent{{
-		Name: AgentName, Options: Options(), Title: "KVM – libvirt",
+		Name: AgentName, Options: Options(), Title: "KVM – libvirt", ReplaceKey: replaceKey,
 		DeviceForm: []driver.Field{
 			{Option: "uri", Label: "libvirt URI", Required: true,
 				Help: "Such as qemu+ssh://USER@HOST/system. If the guests migrate, name all hosts, with commas."},

@@ -1,0 +1,157 @@
+// This file replaces the key with which the nodes log in to the hosts (docs/adr/0164).
+
+package libvirt
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/platform"
+)
+
+// These files exist while a replacement is unfinished, so that a repeated command goes on with the same keys.
+const nextKeyFile, oldKeyFile = config.FenceKeyFile + ".new", config.FenceKeyFile + ".old"
+
+// These scripts edit authorized_keys. The new key gets the options of the old one. A line without our comment stays,
+// because a person may log in with that key too.
+const (
+	authorizeScript = `f=.ssh/authorized_keys; new=$(sed -n 's|%s.*|%s ` + keyComment + `|p' $f) && ` +
+		`test -n "$new" && printf '\n%%s\n' "$new" >>$f`
+	withdrawScript = `sed -i --follow-symlinks '\|%s ` + keyComment + `$|d' .ssh/authorized_keys`
+)
+
+var errKeyRefused = errors.New("the host does not accept the key")
+
+// keyFile is a private key on this node.
+type keyFile struct {
+	name string
+	text []byte
+	// public is the type and the public key, as in authorized_keys.
+	public string
+}
+
+func readKey(files platform.FS, name string) (k keyFile, err error) {
+	text, err := files.ReadFile(name)
+	if err != nil {
+		return k, err
+	}
+	signer, err := ssh.ParsePrivateKey(text)
+	if err != nil {
+		return k, fmt.Errorf("%s is not a private key without a passphrase", name)
+	}
+	public := signer.PublicKey()
+	return keyFile{name, text, public.Type() + " " + base64.StdEncoding.EncodeToString(public.Marshal())}, nil
+}
+
+// replaceKey has all hosts accept a new key, gives that to the nodes, and only then withdraws the old one. So fencing
+// works wherever it is interrupted. Only a login counts as proof of what a host accepts.
+func replaceKey(ctx context.Context, env platform.Env, r driver.KeyReplacement) error {
+	hosts, err := hostsOfKey(r.Devices)
+	if err != nil {
+		return err
+	}
+	old, next, err := stageKeys(env.FS)
+	if err != nil {
+		return fmt.Errorf("make a new key for ssh: %w", err)
+	}
+	for _, h := range hosts {
+		r.Progress("Adding the new key on " + h.URI + ".")
+		if err := h.authorize(ctx, env, old, next); err != nil {
+			return err
+		}
+	}
+	if err := r.Share(next.text); err != nil {
+		return err
+	}
+	for _, h := range hosts {
+		r.Progress("Removing the old key on " + h.URI + ".")
+		err = cmp.Or(err, h.withdraw(ctx, env, old, next))
+	}
+	if err != nil {
+		return fmt.Errorf("all nodes use the new key, but %w", err)
+	}
+	return cmp.Or(env.FS.WriteFile(config.FencePublicKeyFile, []byte(next.public+" "+keyComment+"\n"), 0o644),
+		env.FS.Remove(nextKeyFile+".pub"), env.FS.Remove(nextKeyFile), env.FS.Remove(oldKeyFile))
+}
+
+// hostsOfKey returns each account that the devices log in to with the cluster's key.
+func hostsOfKey(devices []config.FenceOptions) (all []Host, err error) {
+	for _, device := range devices {
+		hosts, err := hostsOfDevice(device)
+		if err != nil {
+			return nil, err
+		}
+		for _, h := range hosts {
+			same := func(o Host) bool { return o.address == h.address && o.user == h.user }
+			if h.transport == "ssh" && h.keyFile == config.FenceKeyFile && !slices.ContainsFunc(all, same) {
+				all = append(all, h)
+			}
+		}
+	}
+	return all, nil
+}
+
+// stageKeys returns the keys of the unfinished replacement, or begins one.
+func stageKeys(files platform.FS) (old, next keyFile, err error) {
+	current, err := readKey(files, config.FenceKeyFile)
+	if err == nil {
+		err = makeKey(files, nextKeyFile)
+	}
+	if err == nil {
+		next, err = readKey(files, nextKeyFile)
+	}
+	if err == nil && !bytes.Equal(current.text, next.text) {
+		err = files.WriteFile(oldKeyFile, current.text, 0o600)
+	}
+	if err == nil {
+		old, err = readKey(files, oldKeyFile)
+	}
+	return old, next, err
+}
+
+func (h Host) authorize(ctx context.Context, env platform.Env, old, next keyFile) error {
+	err := h.runWith(ctx, env, next, "")
+	if errors.Is(err, errKeyRefused) {
+		_ = h.runWith(ctx, env, old, fmt.Sprintf(authorizeScript, old.public, next.public)) // It may get no shell.
+		err = h.runWith(ctx, env, next, "")
+	}
+	if errors.Is(err, errKeyRefused) {
+		return fmt.Errorf("%s does not let the cluster add a key: add %s.pub to authorized_keys there, "+
+			"and repeat this command on this node", h.URI, next.name)
+	}
+	return err
+}
+
+func (h Host) withdraw(ctx context.Context, env platform.Env, old, next keyFile) error {
+	_ = h.runWith(ctx, env, next, fmt.Sprintf(withdrawScript, old.public)) // It may get no shell.
+	err := h.runWith(ctx, env, old, "")
+	if errors.Is(err, errKeyRefused) {
+		return nil
+	}
+	return cmp.Or(err, fmt.Errorf("%s still accepts the old one: remove %s from authorized_keys there, "+
+		"and repeat this command on this node", h.URI, old.public))
+}
+
+// runWith logs in with a key, and runs a script unless that is "".
+func (h Host) runWith(ctx context.Context, env platform.Env, key keyFile, script string) error {
+	h.keyFile = key.name
+	client, err := h.sshConfig(env.FS, &net.TCPAddr{})
+	if err == nil {
+		err = h.logIn(ctx, client, script)
+	}
+	if err != nil && strings.Contains(err.Error(), "unable to authenticate") {
+		return errKeyRefused
+	}
+	return err
+}
