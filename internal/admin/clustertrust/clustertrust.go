@@ -3,10 +3,10 @@
 package clustertrust
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -33,13 +33,14 @@ func (c Cluster) List(ctx context.Context, _ rpc.None) (trust.Report, error) {
 	return trust.Report{Records: trust.Records{Trusts: s.Trusts}, Missed: s.Missed}, nil
 }
 
-// Sync exchanges revocations with the other members.
+// Sync exchanges revocations with the other members, and records which clients they hold.
 func (c Cluster) Sync(ctx context.Context, _ rpc.None) (trust.Report, error) {
 	s, err := c.inventory(ctx)
 	if err != nil {
 		return trust.Report{}, err
 	}
-	return trust.Report{Missed: s.Missed}, s.clients.Revoke(s.conf, c.Env.Clock.Now(), s.Revocations...)
+	missed, err := c.shareRevocations(ctx, s, nil)
+	return trust.Report{Missed: missed}, cmp.Or(err, c.RecordHolders(ctx))
 }
 
 // Revoke ends trusts on all members. The report says what is left for a person to do. An error means that the
@@ -75,7 +76,7 @@ func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r tr
 		}
 	}
 	if len(ends) > 0 {
-		if r, err = c.end(ctx, s, ends, what.After); err != nil {
+		if r, err = c.end(ctx, s, ends, what); err != nil {
 			return r, err
 		}
 	}
@@ -87,13 +88,13 @@ func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r tr
 
 // end carries out ends on this node and on the other members, at once or after a time.
 func (c Cluster) end(
-	ctx context.Context, s *inventory, ends []trust.Revocation, after time.Duration,
+	ctx context.Context, s *inventory, ends []trust.Revocation, what trust.RevocationRequest,
 ) (r trust.Report, err error) {
 	now := c.Env.Clock.Now()
 	for _, e := range ends {
 		e.At = trust.After(now, s.Trusts, s.Revocations)
-		if after > 0 {
-			e.Until = now.Add(after)
+		if what.After > 0 {
+			e.Until = now.Add(what.After)
 		}
 		if s.conf != nil {
 			e.Cluster = s.conf.Name
@@ -109,10 +110,7 @@ func (c Cluster) end(
 	if err := s.clients.Revoke(s.conf, now, r.Revocations...); err != nil {
 		return r, err
 	}
-	s, err = c.inventory(ctx) // It passes the ends on.
-	if err == nil {
-		r.Missed = s.Missed
-	}
+	r.Missed, err = c.shareRevocations(ctx, s, what.Nodes)
 	return r, err
 }
 

@@ -1,6 +1,6 @@
 // Package clustertrust lists and revokes trusted clients on all nodes of a cluster, and locks removed nodes out. It
-// implements "haobox trust" and luci's page Trust. Each node keeps its own records (package truststore), and running
-// members exchange them. See docs/adr/0070.
+// implements "haobox trust" and luci's page Trust. Each node keeps its own clients (package truststore). Their holders
+// and the revocations are in the record of keys and secrets. See docs/adr/0070 and docs/adr/0164.
 package clustertrust
 
 import (
@@ -41,6 +41,8 @@ var (
 		Name: "trust.wipe", Summary: "Delete the cluster's secrets on a stopped node that was removed.",
 		Permission: access.Administer, Limit: wipeLimit,
 	}
+	// WipeLuci takes the cluster out of the luci that a member serves, and returns what it has done.
+	WipeLuci = rpc.Operation[rpc.None, []string]{Name: "trust.wipe_luci", Permission: access.Root, Limit: wipeLimit}
 	// Grant has a node trust a console, and returns the fingerprint of its ricci.
 	Grant = rpc.Operation[Console, string]{Name: "trust.grant", Permission: access.Root}
 )

@@ -11,13 +11,14 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/rekey"
+	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -48,12 +49,13 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 				return r, err
 			}
 		}
-		ends = append(ends, trust.OfNode(node, addresses, what.Keep))
+		ends = append(ends, trust.OfNode(node, append(addresses, c.formerAddresses(ctx, s.conf, node)...), what.Keep))
 	}
+	what.IDs = append(what.IDs, s.heldBy(what.Nodes)...)
 	var steps trust.Report
 	if what.Wipe { // first: the old key may be how that machine knows this one
 		for _, node := range what.Nodes {
-			what.IDs = append(what.IDs, c.wipeNode(ctx, s.conf, node, &steps)...)
+			what.IDs = append(what.IDs, c.wipeNode(ctx, c.lastConfigWith(s.conf, node), node, &steps)...)
 		}
 	}
 	for _, id := range what.IDs {
@@ -67,12 +69,13 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 	if s, err = c.inventory(ctx); err != nil { // In a cluster that had no secret, the members answer now.
 		return r, err
 	}
-	if r, err = c.end(ctx, s, ends, 0); err != nil {
+	if r, err = c.end(ctx, s, ends, what); err != nil {
 		return r, err
 	}
 	r.Done, r.Left = steps.Done, steps.Left
 	noteRemainingClients(&r, s.Trusts, what.Keep)
-	r.Change = c.exposedPasswords(s.conf)
+	state, _ := keystore.Store{Env: c.Env}.State(s.conf) // Without a record, it has the files.
+	r.Change = exposed(s.conf, state.Entries())
 	return r, nil
 }
 
@@ -97,16 +100,32 @@ func noteRemainingClients(r *trust.Report, all []trust.Trust, keep string) {
 	}
 }
 
-// exposedPasswords names the passwords that every node of the cluster has known.
-func (c Cluster) exposedPasswords(conf *config.Config) []string {
-	all := trust.Passwords(conf.Doc)
-	named, _ := c.Env.FS.ReadDir(secrets.Dir) // Most clusters have none.
-	for _, f := range named {
-		if !strings.HasPrefix(f.Name(), ".") {
-			all = append(all, "secret "+f.Name())
+// lastConfigWith returns the latest configuration that has a node, or conf if the history has none.
+func (c Cluster) lastConfigWith(conf *config.Config, node string) *config.Config {
+	history, _ := revision.List(c.Env.FS, conf.Name) // Without one, the node's name is all that is known.
+	for _, r := range history {
+		if doc, err := revision.Read(c.Env.FS, r.Version); err == nil && config.Decode(doc).Node(node) != nil {
+			return config.Decode(doc)
 		}
 	}
-	return append(all, "user ricci on the nodes, if that password was typed or used there")
+	return conf
+}
+
+// formerAddresses returns the addresses that a node has had in cluster.conf, unless another node has them now. They
+// find the clients whose holder is not recorded.
+func (c Cluster) formerAddresses(ctx context.Context, conf *config.Config, node string) []string {
+	former := c.lastConfigWith(conf, node).Node(node)
+	if former == nil {
+		return nil
+	}
+	var taken []string
+	for _, n := range conf.Nodes {
+		if n.Name != node {
+			taken = append(taken, truststore.Addresses(ctx, c.Env.Runner, n.Names()...)...)
+		}
+	}
+	return slices.DeleteFunc(truststore.Addresses(ctx, c.Env.Runner, former.Names()...),
+		func(a string) bool { return slices.Contains(taken, a) })
 }
 
 // checkRemoved refuses a machine that is still a node, also under another of its names.
@@ -121,7 +140,7 @@ func (c Cluster) checkRemoved(ctx context.Context, file *config.Config, node str
 	}
 	for _, n := range nodes {
 		for _, name := range n.Names() {
-			if trust.SameMachine(name, node) || hasOneOfTheAddresses(name) {
+			if n.Name == node || trust.SameMachine(name, node) || hasOneOfTheAddresses(name) {
 				return fmt.Errorf(
 					"%s is still a node of cluster %s: run \"haobox node remove %s\" instead",
 					node, file.Name, n.Name)
@@ -133,7 +152,6 @@ func (c Cluster) checkRemoved(ctx context.Context, file *config.Config, node str
 
 // wipeNode has ricci on a removed node delete its copies, and returns the IDs of that machine's certificates.
 func (c Cluster) wipeNode(ctx context.Context, conf *config.Config, node string, r *trust.Report) (ids []string) {
-	const maxCertificates = 3 // its own, and those of root's ccs
 	removed := peer.Client{Env: c.Env, Conf: conf}.Node(node)
 	theirs, err := Wipe.Run(ctx, removed, WipeRequest{Cluster: conf.Name, Node: node}, rpc.Relay(ctx))
 	if err != nil {
@@ -148,7 +166,7 @@ func (c Cluster) wipeNode(ctx context.Context, conf *config.Config, node string,
 	if len(theirs.Left) == 0 {
 		r.Done = append(r.Done, "node "+node+" no longer has a copy of the cluster's secrets")
 	}
-	for _, x := range theirs.Trusts[:min(len(theirs.Trusts), maxCertificates)] {
+	for _, x := range theirs.Trusts[:min(len(theirs.Trusts), truststore.MaxHeld)] {
 		if trust.IsID(x.ID) {
 			ids = append(ids, x.ID)
 		}
@@ -203,6 +221,22 @@ func (c Cluster) Wipe(ctx context.Context, in WipeRequest) (trust.Report, error)
 		_ = systemd.Ctl{Runner: c.Env.Runner}.Run(ctx, "disable", "--now", "haobox-cluster.target")
 		return nil
 	})
-	r.Done = []string{done}
-	return r, err
+	if err != nil {
+		return r, err
+	}
+	inLuci, err := truststore.WipeLuci(ctx, c.Env, in.Cluster, in.Keep)
+	if err != nil {
+		r.Left = append(r.Left, err.Error())
+	}
+	r.Done = append([]string{done}, inLuci...)
+	return r, nil
+}
+
+// WipeLuci is the handler of WipeLuci.
+func (c Cluster) WipeLuci(ctx context.Context, _ rpc.None) ([]string, error) {
+	conf, err := localnode.RunningConfig(c.Env)
+	if err != nil {
+		return nil, err
+	}
+	return truststore.WipeLuci(ctx, c.Env, conf.Name, "")
 }

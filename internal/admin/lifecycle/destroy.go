@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
@@ -144,12 +145,17 @@ func (h Handlers) DestroyLocal(ctx context.Context, _ rpc.None) (Retirement, err
 			r.Notes = append(r.Notes, "A copy of cluster.conf is in "+file+".")
 		}
 	}
+	name := clusterName(env)
 	left, err := h.Leave(ctx, Departure{forGood})
 	if err != nil {
 		return r, err
 	}
+	inLuci, err := truststore.WipeLuci(ctx, env, name, "")
+	if err != nil {
+		return r, fmt.Errorf(`%w; then run "haobox trust wipe %s"`, err, name)
+	}
 	host, _ := env.Hostname() // The name is only for the report.
-	r.Changed, r.Wiped, r.Notes = true, []string{host}, append(r.Notes, left.Notes...)
+	r.Changed, r.Wiped, r.Notes = true, []string{host}, slices.Concat(r.Notes, left.Notes, inLuci)
 	return r, nil
 }
 

@@ -163,6 +163,16 @@ func hasCluster(env platform.Env) bool {
 // cluster.conf is broken.
 var configurations = []string{config.Path, config.RunningPath, "/var/lib/haobox/cluster.conf"}
 
+// clusterName returns the name in the first of the configurations that can be read, or "".
+func clusterName(env platform.Env) string {
+	for _, file := range configurations {
+		if conf, err := localnode.ReadConfig(env, file, localnode.Running); err == nil {
+			return conf.Name
+		}
+	}
+	return ""
+}
+
 // checkOwnCorosync refuses a machine whose corosync and key belong to other software.
 func checkOwnCorosync(env platform.Env) error {
 	text, err := env.FS.ReadFile(corosyncconf.Path)
@@ -175,13 +185,7 @@ func checkOwnCorosync(env platform.Env) error {
 
 // wipe disables the cluster, stops corosync and removes the cluster's files. left is what a person still has to do.
 func wipe(ctx context.Context, env platform.Env) (left []string, err error) {
-	name := ""
-	for _, file := range configurations {
-		conf, err := localnode.ReadConfig(env, file, localnode.Running)
-		if err == nil {
-			name = cmp.Or(name, conf.Name)
-		}
-	}
+	name := clusterName(env)
 	atBoot := slices.Concat(daemonUnits, []string{"haobox-cluster.target", "haobox-cman.service"})
 	err = errors.Join(systemctl(ctx, env, callLimit, "disable", atBoot...), stopCorosync(ctx, env),
 		systemctl(ctx, env, callLimit, "stop", "haobox-agents.service"))

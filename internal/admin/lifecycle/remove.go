@@ -215,6 +215,17 @@ func (s *removal) depart(ctx context.Context, j job) error {
 			`run "haobox destroy --local" there.`, s.Node))
 		return nil
 	}
+	if err := (clustertrust.Cluster{Env: j.Env}).RecordHolders(ctx); err != nil {
+		return fmt.Errorf("record the clients of %s: %w", s.Node, err)
+	}
+	inLuci, err := clustertrust.WipeLuci.Call(ctx, j.peers().Node(s.Node), rpc.None{})
+	if err != nil {
+		inLuci = []string{fmt.Sprintf(`luci may keep a copy of cluster.conf (%v); run "haobox trust wipe %s" there`,
+			err, j.conf.Name)}
+	}
+	for _, line := range inLuci {
+		r.Notes = append(r.Notes, "On "+s.Node+", "+line+".")
+	}
 	sayf(ctx, "Stopping the cluster on %s, and wiping it (at most %v).", s.Node, leaveLimit)
 	err = j.leaveAndAwait(ctx, forGood, &r.Notes, s.Node)
 	if err == nil {

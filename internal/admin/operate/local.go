@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/edit"
@@ -109,6 +110,9 @@ func (l Local) describe(o confchange.Outcome) (change api.Change, added []string
 		change.Notes = append(change.Notes, next.Redactor().Text(w.String()))
 	}
 	change.Notes = append(change.Notes, o.Notes...)
+	if hint := trust.RemovalHint(oldDoc, doc); hint != "" && !o.RolledBack {
+		change.Notes = append(change.Notes, hint)
+	}
 	if l.Interruptions != nil {
 		change.Interruptions = l.Interruptions(old, next)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/access"
@@ -75,6 +76,8 @@ func (s Store) merge(ctx context.Context, conf *config.Config, others []State, a
 			r.Merge(o.Record, used, key)
 			found = append(found, o.Found)
 		}
+		// A fault in ricci's folder must not hold up a password. "haobox trust" reports it.
+		_ = (&truststore.Clients{FS: s.Env.FS}).Sync(r, conf, secrets.Origin{Time: s.Env.Clock.Now()})
 		if adopt {
 			r.Adopt(found, len(conf.Nodes), s.Env.Clock.Now())
 		}

@@ -48,6 +48,11 @@ func (e Revocation) Concerns(t Trust) bool {
 		slices.ContainsFunc(t.From, func(a string) bool { return slices.Contains(e.Addresses, a) })
 }
 
+// CoveredBy reports whether other is this revocation, or replaces it.
+func (e Revocation) CoveredBy(other Revocation) bool {
+	return other.ID == e.ID && !e.At.After(other.At)
+}
+
 // Limit returns t with the term that the revocation leaves it, and whether it still counts.
 func (e Revocation) Limit(t Trust, now time.Time) (_ Trust, counts bool) {
 	if e.Concerns(t) {
@@ -91,6 +96,8 @@ func SameMachine(a, b string) bool {
 type Records struct {
 	Trusts      []Trust      `json:"trusts,omitempty"`
 	Revocations []Revocation `json:"ends,omitempty"`
+	// Held are the IDs of the certificates whose private keys the machine has.
+	Held []string `json:"held,omitempty"`
 }
 
 // Missed is a node that could not be asked or told.
@@ -111,19 +118,34 @@ type Report struct {
 	Change []string `json:"change,omitempty"`
 }
 
-// Passwords names the places of a configuration that hold a secret, or say where one is.
+// Passwords names the places of a configuration that hold a secret, or say where one is. It leaves out the files of
+// config.FenceFiles, which the record of keys and secrets has.
 func Passwords(doc *xmldoc.Document) (places []string) {
 	doc.Root.Walk(func(e *xmldoc.Element) {
+		place := strings.TrimSpace(e.Name+" "+e.Get("name")) + ": "
 		for _, a := range e.Attrs {
-			base := strings.TrimSuffix(strings.TrimSuffix(a.Name, "_file"), "_script")
-			hidden := config.Sensitive(e.Name, a.Name) || config.Password(e.Name, base) ||
-				config.WithoutPasswords(a.Value) != a.Value
-			if hidden && a.Value != "" {
-				places = append(places, strings.TrimSpace(e.Name+" "+e.Get("name"))+": "+a.Name)
+			if a.Value != "" && !slices.Contains(config.FenceFiles(), a.Value) && leadsToSecret(e.Name, a) {
+				places = append(places, place+a.Name)
 			}
+		}
+		if e.Name == "fencedevice" && e.Has("uri") && !e.Has("identity_file") { // It has a default place.
+			places = append(places, place+"the key for uri")
 		}
 	})
 	return union(places)
+}
+
+func leadsToSecret(element string, a xmldoc.Attr) bool {
+	base := strings.TrimSuffix(strings.TrimSuffix(a.Name, "_file"), "_script")
+	switch {
+	case a.Name == "known_hosts":
+		return false
+	case a.Name == "identity_file", a.Name == "sslkey",
+		element == "postgres" && config.RedactValue(element, a.Name, a.Value) != a.Value:
+		return true
+	}
+	return config.Sensitive(element, a.Name) || config.Password(element, base) ||
+		config.WithoutPasswords(a.Value) != a.Value
 }
 
 // RemovalHint says what to do after a change that takes nodes out of a configuration; "" if it takes none.

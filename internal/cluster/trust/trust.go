@@ -50,6 +50,8 @@ type Trust struct {
 	// Until is zero if there is no end. With Renews, each use puts it off.
 	Until  time.Time `json:"until,omitzero"`
 	Renews bool      `json:"renews,omitempty"`
+	// HeldBy are the nodes that have its private key.
+	HeldBy []string `json:"held_by,omitempty"`
 	// Nodes are those that have this trust. Merge sets them.
 	Nodes []string `json:"nodes,omitempty"`
 }

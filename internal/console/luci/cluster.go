@@ -287,8 +287,25 @@ func (c *cluster) setConfig(doc *xmldoc.Document, key string) {
 	doc.Name = "cluster.conf"
 	conf := config.Decode(doc)
 	c.endServiceGrants(doc)
+	c.forgetRemoved(conf)
 	c.s.warn("keep the cluster.conf of "+c.name, c.saveLastSeen(doc))
 	c.update(func() { c.conf, c.confKey, c.refused, c.extraPlaces = conf, key, refusedConf{}, extraPlaces(doc) })
+}
+
+// forgetRemoved stops watching the nodes that a running cluster has removed, by whatever means. A node that luci is
+// still setting up stays, because its join may be tried again.
+func (c *cluster) forgetRemoved(next *config.Config) {
+	s := c.snapshot()
+	gone := slices.DeleteFunc(nodeNames(s.conf.Doc), func(name string) bool { return next.Node(name) != nil })
+	if len(gone) == 0 || !s.status.Member || next.Version <= s.conf.Version {
+		return
+	}
+	c.s.warn("forget a node", c.store(func(rec *record) {
+		rec.forget(slices.DeleteFunc(gone, func(name string) bool {
+			return s.member(name) ||
+				slices.ContainsFunc(rec.Tasks, func(t task) bool { return t.Setup != nil && t.Node == name })
+		}))
+	}))
 }
 
 // rules returns the resource types of the cluster's nodes, or else luci's own.

@@ -140,7 +140,6 @@ func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
 
 // wipe removes all that a deleted node has of the cluster, and returns the IDs of its certificates.
 func (r nodeEnrollment) wipe(name string) (ids []string) {
-	const most = 3 // its own, and those of root's ccs
 	var report trust.Report
 	p, err := r.scope.state.peer(name), error(errNotConnected)
 	if p != nil {
@@ -163,7 +162,7 @@ func (r nodeEnrollment) wipe(name string) (ids []string) {
 	for _, text := range report.Left {
 		r.notify(busy, "Left to do on %s: %s.", name, text)
 	}
-	for _, t := range report.Trusts[:min(len(report.Trusts), most)] {
+	for _, t := range report.Trusts[:min(len(report.Trusts), truststore.MaxHeld)] {
 		if trust.IsID(t.ID) {
 			ids = append(ids, t.ID)
 		}

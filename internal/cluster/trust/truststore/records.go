@@ -82,6 +82,7 @@ func (c *Clients) key(conf *config.Config) trust.Trust {
 // Records returns what this node trusts, and the revocations that it passes on in the cluster of conf.
 // conf may be nil.
 func (c *Clients) Records(conf *config.Config, now time.Time) (r trust.Records, err error) {
+	r.Held = heldCertificates(c.FS, "/root")
 	r.Trusts, err = c.List(conf, now)
 	if err != nil || conf == nil {
 		return r, err
@@ -167,7 +168,7 @@ func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation)
 	return save(c.FS, revocationPrefix+e.ID, e, 0o644) // root writes it, and the listener reads it
 }
 
-// Exchange takes the revocations that another node or a console has sent, and returns this node's Records.
+// Exchange takes the revocations that a console has sent, and returns this node's Records.
 func (c *Clients) Exchange(conf *config.Config, now time.Time, ends []trust.Revocation) (trust.Records, error) {
 	for _, e := range ends {
 		if conf == nil || e.Cluster != conf.Name {

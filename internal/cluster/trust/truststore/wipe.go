@@ -3,7 +3,6 @@ package truststore
 import (
 	"cmp"
 	"context"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -90,7 +89,8 @@ func findCopies(env platform.Env, cluster string, homes []string) (c copies, err
 			continue // It belongs to another cluster.
 		case strings.HasPrefix(name, state+"/"), strings.HasPrefix(name, secrets.Dir+"/"),
 			strings.HasPrefix(name, run+"/") && path.Ext(name) != ".lock" && dir != reserve.Folder+"/",
-			slices.Contains(config.FenceFiles(), name), name == corosyncconf.KeepPath,
+			slices.Contains(config.FenceFiles(), name), strings.HasPrefix(name, config.FenceKeyFile+"."),
+			name == corosyncconf.KeepPath,
 			dir == qnetd.Database+"/" && qnetd.Installed(env.FS) != "",
 			strings.Contains(base, "cluster.conf"), // a damaged copy, or an editor's
 			dir == "/etc/corosync/" && strings.Contains(base, "authkey"):
@@ -125,11 +125,8 @@ func WipeOwn(env platform.Env, cluster string) (left []string, err error) {
 // wipe does the work of Wipe. With sure, it needs no readable configuration as proof of whose the files are.
 func wipe(env platform.Env, cluster, keep, home string, stop func() error, sure bool) (r trust.Report, err error) {
 	homes := slices.Compact([]string{"/root", cmp.Or(home, env.Getenv("HOME"), "/root")})
-	for _, dir := range []string{CertDir, homes[0] + "/.ccs", homes[len(homes)-1] + "/.ccs"} {
-		text, _ := env.FS.ReadFile(dir + "/cacert.pem")
-		if block, _ := pem.Decode(text); block != nil {
-			r.Trusts = append(r.Trusts, trust.Trust{ID: trust.ID(block.Bytes)})
-		}
+	for _, id := range heldCertificates(env.FS, homes...) {
+		r.Trusts = append(r.Trusts, trust.Trust{ID: id})
 	}
 	c, err := findCopies(env, cluster, homes)
 	if err != nil {
@@ -158,7 +155,8 @@ func wipe(env platform.Env, cluster, keep, home string, stop func() error, sure 
 		}
 	}
 	err = (&Clients{FS: env.FS}).removeIf(func(f clientFile) bool { return trust.ID(f.der) != keep })
-	for _, list := range [][]string{c.others, c.confs} {
+	// The record goes first, because the other files would be repaired from it.
+	for _, list := range [][]string{{secrets.RecordPath, secrets.IndexPath}, c.others, c.confs} {
 		if err != nil {
 			break
 		}

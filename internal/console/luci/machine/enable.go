@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/console/luci"
 	"github.com/haobox/haobox/internal/console/luci/statedir"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -34,9 +34,6 @@ const (
 	// Administrator is the user that Enable adds.
 	Administrator = "admin"
 
-	unit = "haobox-luci.service"
-	// optionsFile has the options of that unit.
-	optionsFile = "/etc/sysconfig/luci"
 	// firewallService is in packaging/haobox-luci.xml.
 	firewallService = "haobox-luci"
 	// firewallLimit bounds the questions to firewalld and the name service. Our choice.
@@ -72,10 +69,10 @@ func (o OnNode) Enable(ctx context.Context) (out Enabled, err error) {
 		return out, fmt.Errorf(`%w; run this as root on a member, or see luci(8) for any other machine`, err)
 	}
 	o.Progress("starting luci, now and at each boot")
-	if err := clustertrust.Systemctl(ctx, o.Env, "enable", "--now", unit); err != nil {
+	if err := clustertrust.Systemctl(ctx, o.Env, "enable", "--now", truststore.LuciUnit); err != nil {
 		return out, err
 	}
-	dir := o.option("state", statedir.Default)
+	dir := truststore.LuciDir(o.Env.FS)
 	own, err := o.certificate(dir + "/certs/" + identity.CertFile)
 	if err != nil {
 		return out, err
@@ -98,16 +95,6 @@ func (o OnNode) Enable(ctx context.Context) (out Enabled, err error) {
 	// This comes last, so that nothing can fail between a new password and its only display.
 	err = statedir.AsOwner(o.Env.FS, dir, func() error { return o.connect(ctx, dir, admissions, &out) })
 	return out, err
-}
-
-// option returns the value that luci's unit gives to an option.
-func (o OnNode) option(name, otherwise string) string {
-	text, _ := o.Env.FS.ReadFile(optionsFile) // Most machines have none.
-	m := regexp.MustCompile(`(?m)^\s*LUCIOPTS=.*--` + name + `[= ]+([^\s"']+)`).FindSubmatch(text)
-	if m == nil {
-		return otherwise
-	}
-	return string(m[1])
 }
 
 // certificate returns the first certificate in a file.
@@ -159,7 +146,8 @@ func (o OnNode) connect(ctx context.Context, dir string, all []clustertrust.Admi
 
 // publish finds luci's address on a node, and lets browsers through firewalld there.
 func (o OnNode) publish(ctx context.Context, node string, out *Enabled) {
-	name, port, _ := net.SplitHostPort(o.option("listen", DefaultListen)) // luci has started with it.
+	listen := truststore.LuciOption(o.Env.FS, "listen", DefaultListen)
+	name, port, _ := net.SplitHostPort(listen) // luci has started with it.
 	if name == "" || net.ParseIP(name).IsUnspecified() {
 		name = node
 	}
@@ -183,10 +171,10 @@ func (o OnNode) openFirewall(ctx context.Context, name, port string) error {
 // Disable stops luci on this node, also after a boot, and ends the members' trust in it. luci keeps its users and its
 // audit log, and ricci keeps running. The report names the nodes that were not reached.
 func (o OnNode) Disable(ctx context.Context) (trust.Report, error) {
-	if err := clustertrust.Systemctl(ctx, o.Env, "disable", "--now", unit); err != nil {
+	if err := clustertrust.Systemctl(ctx, o.Env, "disable", "--now", truststore.LuciUnit); err != nil {
 		return trust.Report{}, err
 	}
-	own, err := o.certificate(o.option("state", statedir.Default) + "/certs/" + identity.CertFile)
+	own, err := o.certificate(truststore.LuciDir(o.Env.FS) + "/certs/" + identity.CertFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return trust.Report{}, nil // It has never run here.
 	} else if err != nil {

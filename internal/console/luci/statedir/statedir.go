@@ -15,12 +15,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 )
 
 // Default is the state folder without --state.
-const Default = "/var/lib/luci"
+const Default = truststore.LuciDefaultDir
 
 // enterState makes the state folder. Root then becomes the folder's owner: the service
 // must be able to read what root's commands write.

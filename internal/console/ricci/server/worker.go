@@ -65,6 +65,8 @@ type Worker struct {
 	Fence func(ctx context.Context, node string) error
 	// CheckStop fails if this node would leave services running when its cluster stops. It may be nil.
 	CheckStop func(ctx context.Context) error
+	// Authenticated is called when a client has given the right password. It must not wait, and may be nil.
+	Authenticated func()
 	// Hello says what this node is.
 	Hello func() ricci.Hello
 	// Status is the answer to cluster/status.
@@ -196,6 +198,8 @@ func (w *Worker) answer(ctx context.Context, r *ricci.Request) *ricci.Answer {
 			return &ricci.Answer{Code: ricci.InternalError}
 		case !right:
 			return &ricci.Answer{Code: ricci.AuthenticationFailed}
+		case w.Authenticated != nil:
+			w.Authenticated()
 		}
 		return &ricci.Answer{}
 	case ricci.ListModules:

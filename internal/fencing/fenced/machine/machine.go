@@ -64,7 +64,6 @@ type machine struct {
 	restarts restartPoll
 	power    powerCache
 
-	revocations revocationSync
 	// overridePipe is the pipe of fence_ack_manual. It is nil while it is closed.
 	overridePipe *proc.FIFO
 	// endsSilently keeps the engine from being closed in order, so that the others see a failure.
@@ -114,7 +113,6 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	m := &machine{
 		d: d, ctx: ctx, opts: o, agentEnv: daemon.Unconfined(d), attempts: attempts{}, secrets: newSecretSync(),
 		subscribers: map[*subscriber]bool{}, turns: map[int]chan<- fencing.MayLogin{},
-		revocations:  make(revocationSync, 1),
 		domainToSave: make(chan []cluster.NodeID, 1), domainSaved: make(chan struct{}),
 		decisionWrites: writeQueue{next: newWrite()}, proofWrites: writeQueue{next: newWrite()},
 		refusalWrites: writeQueue{next: newWrite()}, certificates: certificateWatch{due: make(chan struct{}, 1)},
@@ -166,7 +164,6 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	m.loadProofs()
 	m.loadRefusals()
 	m.Step(ondemand.LoadIdentities(d.Env.FS, d.Conf().Name))
-	go m.shareRevocations()
 	go m.saveDomains()
 	m.shareSecrets()
 	m.watchHypervisors(d.Conf())
@@ -206,7 +203,6 @@ func (m *machine) Engine() cluster.Engine {
 	return cluster.Via{Engine: m.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		m.d.Loop.Post(func() {
 			m.secrets.observe(ev)
-			m.revocations.observe(ev)
 			m.finder.engineEvent(ev, deliver)
 		})
 	}}

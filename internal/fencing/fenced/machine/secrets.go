@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
@@ -153,7 +154,8 @@ func (m *machine) shareOnce(exchanged func()) error {
 	seen := m.secretsDigest() // What changes from here on leads to another exchange.
 	own, err := store.State(conf)
 	survey := keystore.Survey{{Out: own}}
-	needed := own.Record.Entries != nil || len(own.Found) > 0 || conf.NamedSecrets() != nil
+	revoked, _ := (&truststore.Clients{FS: m.d.Env.FS}).Revocations(conf.Name) // Most nodes have no such folder.
+	needed := revoked != nil || own.Record.Entries != nil || len(own.Found) > 0 || conf.NamedSecrets() != nil
 	if err == nil && needed && localnode.HasSecret(m.d.Env, conf) {
 		survey, err = store.Exchange(m.ctx, conf)
 	}

@@ -5,7 +5,9 @@ package machine
 import (
 	"context"
 	"strings"
+	"time"
 
+	"github.com/haobox/haobox/internal/admin/clustertrust"
 	"github.com/haobox/haobox/internal/admin/lifecycle"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
@@ -17,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/server"
+	"github.com/haobox/haobox/internal/util/idle"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
@@ -37,8 +40,21 @@ func (m *machine) worker(log server.Log) *server.Worker {
 	return &server.Worker{
 		Env: m.env, Log: log, Dir: truststore.QueueDir, Rollout: m.rollout, Embedded: !localnode.OnCorosync(m.env),
 		Fence: m.fence, Hello: m.hello, Status: m.status, LockConfig: m.lockConfig,
-		CheckStop: lifecycle.Handlers{Node: operate.Local{Node: m.rollout}}.CheckStop,
+		Authenticated: func() { m.recordHolders(log) },
+		CheckStop:     lifecycle.Handlers{Node: operate.Local{Node: m.rollout}}.CheckStop,
 	}
+}
+
+// recordHolders finds out in the background whether a new client belongs to a node.
+func (m *machine) recordHolders(log server.Log) {
+	const delay = time.Second // Our choice: the listener stores the certificate when it has the worker's answer.
+	release := idle.Hold()
+	time.AfterFunc(delay, func() {
+		defer release()
+		if err := (clustertrust.Cluster{Env: m.env}).RecordHolders(context.Background()); err != nil {
+			log.Warnf(`cannot record which node holds a client; "haobox trust sync" tries again: %v`, err)
+		}
+	})
 }
 
 // compatOS is what the original luci has to read to know the cluster suite of this

@@ -1,0 +1,75 @@
+// This file finds the luci that this machine serves, and takes a cluster out of it.
+
+package truststore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"regexp"
+	"slices"
+
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+const (
+	// LuciUnit runs luci.
+	LuciUnit = "haobox-luci.service"
+	// LuciDefaultDir is its state folder without --state.
+	LuciDefaultDir = "/var/lib/luci"
+	// luciOptions has the options of the unit.
+	luciOptions = "/etc/sysconfig/luci"
+)
+
+// LuciOption returns the value that luci's unit gives to an option.
+func LuciOption(files platform.FS, name, otherwise string) string {
+	text, _ := files.ReadFile(luciOptions) // Most machines have none.
+	m := regexp.MustCompile(`(?m)^\s*LUCIOPTS=.*--` + name + `[= ]+([^\s"']+)`).FindSubmatch(text)
+	if m == nil {
+		return otherwise
+	}
+	return string(m[1])
+}
+
+// LuciDir returns the state folder of luci's unit.
+func LuciDir(files platform.FS) string { return LuciOption(files, "state", LuciDefaultDir) }
+
+// WipeLuci removes a cluster from this machine's luci, with its copy of cluster.conf and its pending changes, unless
+// luci's certificate has the ID keep. luci keeps running only if it has other clusters. It returns what it has done.
+func WipeLuci(ctx context.Context, env platform.Env, cluster, keep string) (done []string, err error) {
+	dir, name := LuciDir(env.FS), url.PathEscape(cluster)
+	if keep != "" && keep == certificateID(env.FS, dir+"/certs") {
+		return nil, nil
+	}
+	root, err := env.FS.OpenRoot(dir) // The user luci could put a link there.
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("open luci's folder: %w", err)
+	}
+	defer root.Close()
+	parts := []string{"versions/" + name + ".d", "handover/" + name + ".json", "clusters/" + name + ".json"}
+	if !slices.ContainsFunc(parts, func(part string) bool { _, err := root.Lstat(part); return err == nil }) {
+		return nil, nil
+	}
+	ctl, ctx := systemd.Ctl{Runner: env.Runner}, context.WithoutCancel(ctx) // The caller may be this luci.
+	active := ctl.Run(ctx, "--quiet", "is-active", LuciUnit) == nil
+	if active {
+		err = ctl.Run(ctx, "stop", LuciUnit)
+	}
+	for _, part := range parts {
+		err = errors.Join(err, root.RemoveAll(part))
+	}
+	if others, _ := fs.Glob(root.FS(), "clusters/*.json"); len(others) == 0 {
+		_ = ctl.Run(ctx, "disable", LuciUnit) // Without a cluster it does no harm.
+	} else if active {
+		err = errors.Join(err, ctl.Run(ctx, "start", LuciUnit))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("remove cluster %s from luci's folder %s: %w", cluster, dir, err)
+	}
+	return []string{fmt.Sprintf("luci no longer serves %s; its users and its audit log stay in %s", cluster, dir)}, nil
+}

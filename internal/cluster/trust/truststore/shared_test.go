@@ -1,0 +1,74 @@
+package truststore
+
+import (
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+func TestSync_ClientsOfRemovedNodes(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change  func(*node, *Holding)
+		trusted bool
+	}{
+		"the node has left":        {func(*node, *Holding) {}, false},
+		"it is still there":        {func(n *node, h *Holding) { h.Node = n.conf().Nodes[0].Name }, true},
+		"it has a new name":        {func(n *node, h *Holding) { h.NodeID = n.conf().Nodes[0].ID }, true},
+		"our file is older":        {func(_ *node, h *Holding) { h.Version = 1000 }, true},
+		"it is in another cluster": {func(_ *node, h *Holding) { h.Cluster = "other" }, true},
+		"its removal keeps the client": {func(n *node, h *Holding) {
+			e := trust.OfNode(h.Node, nil, h.ID)
+			e.Cluster = h.Cluster
+			n.end(e)
+		}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onNode(t, func(t *testing.T, n *node) {
+				var r secrets.Record
+				by := secrets.Origin{Time: time.Now()}
+				h := Holding{ID: trust.ID(luci.Leaf.Raw), Cluster: n.conf().Name, Node: "gone", NodeID: 99}
+				tt.change(n, &h)
+				h.Record(&r, by)
+				check(t, n.Clients.Sync(&r, n.conf(), by))
+				n.knows("after the change", luci, tt.trusted)
+
+				other := &Clients{FS: platformtest.NewEnv(t).Env.FS}
+				check(t, other.Sync(&r, n.conf(), by))
+				if _, err := other.FS.Stat(revocationPrefix + h.ID); (err != nil) != tt.trusted {
+					t.Errorf("the revocation on a node that gets the record: %v", err)
+				}
+
+				check(t, n.Clients.Grant(luci.Leaf.Raw, time.Now()))
+				check(t, n.Clients.Sync(&r, n.conf(), by))
+				n.knows("trusted again", luci, true)
+			})
+		})
+	}
+}
+
+func TestWipeLuci_KeepsTheRest(t *testing.T) {
+	t.Parallel()
+	env := platformtest.NewEnv(t)
+	stays := map[string]bool{
+		"clusters/c.json": false, "versions/c.d/1.json": false,
+		"clusters/other.json": true, "versions/other.d/1.json": true, "users/ann.json": true,
+	}
+	for _, dir := range []string{"/etc/sysconfig", "/srv/clusters", "/srv/versions/c.d", "/srv/versions/other.d",
+		"/srv/users"} {
+		check(t, env.FS.MkdirAll(dir, 0o700))
+	}
+	check(t, env.FS.WriteFile(luciOptions, []byte(`LUCIOPTS="--state /srv"`), 0o600))
+	for file := range stays {
+		check(t, env.FS.WriteFile("/srv/"+file, nil, 0o600))
+	}
+	_, err := WipeLuci(t.Context(), env.Env, "c", "")
+	check(t, err)
+	for file, want := range stays {
+		if _, err := env.FS.Stat("/srv/" + file); (err == nil) != want {
+			t.Errorf("%s: %v", file, err)
+		}
+	}
+}
