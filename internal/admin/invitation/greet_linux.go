@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	mathrand "math/rand/v2"
 	"net"
 	"net/netip"
 	"path"
@@ -30,8 +29,6 @@ import (
 const (
 	// claimFile has the random text from which this machine makes its claims.
 	claimFile = "/var/lib/haobox/join.key"
-	// lowestPort is the lowest source port to try. NFS has the same: see sunrpc.min_resvport in nfs(5).
-	lowestPort = 665
 	// greetLimit bounds a connection, and its handshake. Our choice.
 	greetLimit = 10 * time.Second
 )
@@ -128,30 +125,20 @@ func (r route) explain(err error) error {
 	return fmt.Errorf("talk to %s: %w; the same command can be run again", r.host, err)
 }
 
-// dial connects to a host. The address or the port of from may be zero.
-func (r route) dial(ctx context.Context, to string, from netip.AddrPort) (net.Conn, error) {
+// dialer returns one for connections from an address, which may be zero.
+func dialer(from netip.Addr) *net.Dialer {
 	// Two attempts at a time, for IPv6 and IPv4, could not share the port.
-	dialer := net.Dialer{Timeout: greetLimit, FallbackDelay: -1, LocalAddr: net.TCPAddrFromAddrPort(from)}
-	return dialer.DialContext(ctx, "tcp", net.JoinHostPort(to, strconv.Itoa(r.port)))
+	return &net.Dialer{
+		Timeout: greetLimit, FallbackDelay: -1, LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0)),
+	}
 }
 
-// dialAsRoot connects to the host from a privileged port, or from another if it cannot have one.
-func (r route) dialAsRoot(ctx context.Context) (net.Conn, error) {
-	for _, i := range mathrand.Perm(truststore.FirstUserPort - lowestPort) { // A firewall may still know the last one.
-		conn, err := r.dial(ctx, r.host, netip.AddrPortFrom(r.from, uint16(lowestPort+i)))
-		if errors.Is(err, syscall.EACCES) {
-			break
-		}
-		if !errors.Is(err, syscall.EADDRINUSE) {
-			return conn, err
-		}
-	}
-	return r.dial(ctx, r.host, netip.AddrPortFrom(r.from, 0))
-}
+// at returns the route's port at a host.
+func (r route) at(host string) string { return net.JoinHostPort(host, strconv.Itoa(r.port)) }
 
 // connect returns a connection to the host that has made the token.
 func (r route) connect(ctx context.Context) (net.Conn, error) {
-	raw, err := r.dialAsRoot(ctx)
+	raw, err := peer.DialAsRoot(ctx, *dialer(r.from), r.at(r.host))
 	switch {
 	case errors.As(err, new(*net.DNSError)):
 		return nil, fmt.Errorf("found no address of %s: correct the name, or give that node's address", r.host)

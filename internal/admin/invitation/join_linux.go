@@ -351,7 +351,7 @@ func (j Joiner) newEntry(ctx context.Context, way route, inviter *config.Node) (
 	if err != nil || e.Address == "" {
 		return e, err
 	}
-	conn, err := way.dial(ctx, peer.String(), netip.AddrPortFrom(netip.MustParseAddr(e.Address), 0))
+	conn, err := dialer(netip.MustParseAddr(e.Address)).DialContext(ctx, "tcp", way.at(peer.String()))
 	if err != nil {
 		return e, fmt.Errorf("the address %s does not reach node %s at %v: give another with --address",
 			e.Address, inviter.Name, peer)

@@ -141,7 +141,13 @@ func (n node) handshake(ctx context.Context, from, to net.Addr, key Key, own str
 	if err != nil {
 		return nil, err
 	}
-	raw, err := (&net.Dialer{Timeout: dialLimit, LocalAddr: from}).DialContext(ctx, to.Network(), to.String())
+	var raw net.Conn
+	dialer := net.Dialer{Timeout: dialLimit, LocalAddr: from}
+	if to.Network() == "tcp" && len(weakKeys(n.Env, n.Conf, []Key{key})) > 0 {
+		raw, err = DialAsRoot(ctx, dialer, to.String())
+	} else {
+		raw, err = dialer.DialContext(ctx, to.Network(), to.String())
+	}
 	if err != nil {
 		return nil, explainDial(err)
 	}

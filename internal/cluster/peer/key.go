@@ -40,7 +40,7 @@ const (
 
 // ErrOtherSecret means that the other end has not proved that it has the key.
 var ErrOtherSecret = errors.New("it has another key than this node; " +
-	`without a key, cluster.conf needs the same passwords and mode 0640 on both, until you run "haobox key"`)
+	`without a key, cluster.conf needs the same passwords on both, until you run "haobox key"`)
 
 // Key is the seed of an Ed25519 key pair that both ends of a connection have.
 type Key []byte
@@ -61,11 +61,24 @@ func MemberKey(secret []byte) Key { return DeriveKey(secret, "node API") }
 func Keys(env platform.Env, conf *config.Config) (keys []Key) {
 	for _, secret := range localnode.Secrets(env, conf) {
 		key := MemberKey(secret)
-		if !slices.ContainsFunc(keys, func(k Key) bool { return bytes.Equal(k, key) }) {
+		if !key.in(keys) {
 			keys = append(keys, key)
 		}
 	}
 	return keys
+}
+
+// weakKeys returns those of some keys that do not come from a key file of this node. conf may be nil.
+func weakKeys(env platform.Env, conf *config.Config, keys []Key) []Key {
+	if localnode.SecretKey(env, conf) == nil {
+		conf = nil // This leaves its passwords out.
+	}
+	strong := Keys(env, conf)
+	return slices.DeleteFunc(slices.Clone(keys), func(k Key) bool { return k.in(strong) })
+}
+
+func (k Key) in(keys []Key) bool {
+	return slices.ContainsFunc(keys, func(other Key) bool { return bytes.Equal(k, other) })
 }
 
 // ServerName returns the name (SNI) by which a client asks for this key. A server shows the public key to nobody

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -46,10 +45,10 @@ type Credentials struct {
 	Node string `json:"node"`
 	// Keys are those that members may use now.
 	Keys []Key `json:"keys"`
-	// Anywhere is false in a cluster without a key. Its passwords are known to more people, so they count only from
-	// Sources, which are the addresses of the nodes. There are none while all users can read the passwords.
-	Anywhere bool         `json:"anywhere"`
-	Sources  []netip.Addr `json:"sources,omitempty"`
+	// Weak are those of Keys that are made from the passwords in cluster.conf. Other users may know these, so they
+	// count only from a privileged port at one of Sources, which are the addresses of the nodes.
+	Weak    []Key        `json:"weak,omitempty"`
+	Sources []netip.Addr `json:"sources,omitempty"`
 }
 
 // GetCredentials is how ricci's listener gets the Credentials from the worker.
@@ -72,33 +71,25 @@ func (Host) Ping(_ context.Context, in rpc.None) (rpc.None, error) { return in, 
 // Credentials is the handler of GetCredentials.
 func (h Host) Credentials(ctx context.Context, _ rpc.None) (Credentials, error) {
 	conf, _ := localnode.RunningConfig(h.Env) // The key may come before cluster.conf.
-	c := Credentials{Keys: Keys(h.Env, conf), Anywhere: localnode.SecretKey(h.Env, conf) != nil}
+	c := Credentials{Keys: Keys(h.Env, conf)}
+	c.Weak = weakKeys(h.Env, conf, c.Keys)
 	if conf != nil {
 		c.Node, _ = localnode.LocalName(ctx, h.Env, conf)
 	}
-	if conf != nil && !c.Anywhere && localnode.OnCorosync(h.Env) && !h.exposesPasswords(conf) {
+	if conf != nil && len(c.Weak) > 0 && localnode.OnCorosync(h.Env) {
 		c.Sources = Client{Env: h.Env, Conf: conf}.allAddresses(ctx)
 	}
 	return c, nil
 }
 
-// exposesPasswords reports whether any user could make the secret of a cluster without a key, and so become root.
-func (h Host) exposesPasswords(running *config.Config) bool {
-	file := localnode.File(h.Env)
-	if info, err := h.Env.FS.Stat(file); err == nil && info.Mode()&0o004 == 0 {
-		return false
-	}
-	stored, err := localnode.ReadConfig(h.Env, file, localnode.Running)
-	return err != nil || localnode.HasSecret(h.Env, stored) || localnode.HasSecret(h.Env, running)
-}
-
 // find returns the key that has a server name, or nil if there is none for a client at this address.
 func (c Credentials) find(serverName string, from net.Addr) Key {
-	if from.Network() != "unix" && !c.Anywhere && !slices.Contains(c.Sources, gate.Address(from.String())) {
-		return nil
-	}
+	source, _ := from.(*net.TCPAddr)
+	rootOnNode := from.Network() == "unix" ||
+		source != nil && source.Port < FirstUserPort && slices.Contains(c.Sources, gate.Address(from.String()))
 	for _, k := range c.Keys {
-		if subtle.ConstantTimeCompare([]byte(k.ServerName()), []byte(serverName)) == 1 {
+		named := subtle.ConstantTimeCompare([]byte(k.ServerName()), []byte(serverName)) == 1
+		if named && (rootOnNode || !k.in(c.Weak)) {
 			return k
 		}
 	}

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -32,20 +32,10 @@ func keyringOf(c *Credentials) (*Keyring, *atomic.Int32) {
 	})}), &fetches
 }
 
-func TestKeyring_PasswordsCountOnlyFromNodes(t *testing.T) {
-	t.Parallel()
-	k, _ := keyringOf(&Credentials{Keys: []Key{testKey}, Sources: []netip.Addr{netip.MustParseAddr("192.0.2.1")}})
-	for from, want := range map[*net.TCPAddr]bool{nodeAddr: true, {IP: net.ParseIP("192.0.2.9")}: false} {
-		if got, err := k.Lookup(t.Context(), testKey.ServerName(), from); (got != nil) != want {
-			t.Errorf("from %v, the key counts: %t (%v)", from, got != nil, err)
-		}
-	}
-}
-
 func TestKeyring_Strangers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		k, fetches := keyringOf(&Credentials{Keys: []Key{testKey}, Anywhere: true})
+		k, fetches := keyringOf(&Credentials{Keys: []Key{testKey}})
 		_, _ = k.Lookup(t.Context(), "n1.example", nodeAddr)
 		if fetches.Load() > 0 {
 			t.Error("an ordinary client starts the worker")
@@ -99,22 +89,28 @@ func TestRace_FirstLinkIsDead(t *testing.T) {
 	}
 }
 
-// Whoever has the passwords of a cluster without a key is root on it, so they must not count if all users have them.
-func TestCredentials_ReadablePasswords(t *testing.T) {
+// Any user of a node may know the passwords of a cluster without a key. Only root knows the key that is staged.
+func TestCredentials_PasswordsCountOnlyFromRoot(t *testing.T) {
 	t.Parallel()
 	const conf = `<cluster name="c" config_version="1">
 <clusternodes><clusternode name="192.0.2.1" nodeid="1"/></clusternodes>
 <fencedevices><fencedevice name="d" agent="fence_zvmip" passwd="secret"/></fencedevices></cluster>`
-	for mode, want := range map[os.FileMode]bool{0o640: true, 0o644: false} {
-		env := platformtest.NewEnv(t).Env
-		err := errors.Join(env.FS.MkdirAll("/etc/cluster", 0o755),
-			env.FS.WriteFile("/etc/cluster/cluster.conf", []byte(conf), mode))
-		c, _ := Host{env}.Credentials(t.Context(), rpc.None{})
-		if err != nil || len(c.Keys) != 1 {
-			t.Fatalf("%d keys: %v", len(c.Keys), err)
+	env := platformtest.NewEnv(t).Env
+	err := errors.Join(env.FS.MkdirAll("/etc/cluster", 0o755), env.FS.MkdirAll("/etc/corosync", 0o755),
+		env.FS.WriteFile("/etc/cluster/cluster.conf", []byte(conf), 0o644),
+		env.FS.WriteFile(localnode.StagedKeyPath, make([]byte, 256), 0o400))
+	c, _ := Host{env}.Credentials(t.Context(), rpc.None{})
+	if err != nil || len(c.Keys) != 2 {
+		t.Fatalf("%d keys: %v", len(c.Keys), err)
+	}
+	k, _ := keyringOf(&c)
+	for at, want := range map[string]bool{"192.0.2.1:1023": true, "192.0.2.1:1024": false, "192.0.2.9:1023": false} {
+		from := net.TCPAddrFromAddrPort(netip.MustParseAddrPort(at))
+		if got, err := k.Lookup(t.Context(), c.Keys[0].ServerName(), from); (got != nil) != want {
+			t.Errorf("from %v, the passwords count: %t (%v)", from, got != nil, err)
 		}
-		if got := c.find(c.Keys[0].ServerName(), nodeAddr) != nil; got != want {
-			t.Errorf("with mode %o, the passwords count: %t", mode, got)
+		if got, err := k.Lookup(t.Context(), c.Keys[1].ServerName(), from); got == nil {
+			t.Errorf("from %v, the staged key does not count: %v", from, err)
 		}
 	}
 }

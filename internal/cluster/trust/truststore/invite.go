@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/config"
@@ -40,9 +41,6 @@ type Guest struct {
 	// Force adds its entry whatever the checks of a change find.
 	Force bool `json:"force,omitempty"`
 }
-
-// FirstUserPort is the lowest port that a user other than root can bind (ip(7)).
-const FirstUserPort = 1024
 
 // Visitor is a machine that shows a token.
 type Visitor struct {
@@ -199,7 +197,7 @@ func ShowInvitation(env platform.Env, conf *config.Config, v Visitor) (Guest, er
 		return Guest{}, fmt.Errorf("read the invitations: %w", err)
 	case !found:
 		return Guest{}, ErrNotInvited
-	case !i.Secret && (v.From.Port() >= FirstUserPort || v.Claim == ""):
+	case !i.Secret && (v.From.Port() >= peer.FirstUserPort || v.Claim == ""):
 		return Guest{}, ErrNotRoot
 	case i.Claim != "" && i.Claim != claim:
 		return i.Guest, ErrClaimed

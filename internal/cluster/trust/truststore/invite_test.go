@@ -180,7 +180,7 @@ func TestInvitation_EndsWithItsNode(t *testing.T) {
 // show shows the secret of an invitation from an address.
 func (n *node) show(secret, from string) error {
 	_, err := ShowInvitation(n.env.Env, n.conf(),
-		Visitor{Token: secret, Claim: "claim", From: netip.AddrPortFrom(netip.MustParseAddr(from), FirstUserPort-1)})
+		Visitor{Token: secret, Claim: "claim", From: netip.AddrPortFrom(netip.MustParseAddr(from), 1023)})
 	return err
 }
 

@@ -4,6 +4,7 @@ package peer
 
 import (
 	"context"
+	"syscall"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/platform"
@@ -12,3 +13,5 @@ import (
 func engineStatus(context.Context, platform.Env) (cluster.Status, error) {
 	return cluster.Status{}, cluster.ErrNotRunning
 }
+
+func sharePort(_, _ string, _ syscall.RawConn) error { return nil }
