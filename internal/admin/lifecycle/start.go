@@ -126,25 +126,36 @@ func (h Handlers) Start(ctx context.Context, in ClusterRequest) (r Result, err e
 	if err != nil {
 		return r, err
 	}
-	var left []error // The services start even if some nodes do not.
+	var names []string
+	var errs []error
 	err = j.lead(ctx, Starting, "the start of the cluster", nil, func(*runner.Run) []runner.Step {
-		return []runner.Step{{Name: "the start of the nodes", Do: func(ctx context.Context) (err error) {
-			if left, err = j.startNodes(ctx, &r); err != nil {
-				return errors.Join(append(left, err)...)
+		return []runner.Step{{Name: "the start of the nodes", Do: func(ctx context.Context) error {
+			names, errs = j.launchAll(ctx, &r)
+			if errs[0] != nil {
+				return errors.Join(errs...)
 			}
 			return nil
-		}}, {Name: "the start of the services", Do: func(ctx context.Context) error {
-			return errors.Join(append(left, j.awaitServices(ctx, &r))...)
 		}}}
 	})
+	if err != nil {
+		return r, err
+	}
+	// As in StartNode, the waits must not hold the lock. The services start even if some nodes do not.
+	joined, left, err := j.awaitMembers(ctx, names, errs)
+	if err == nil {
+		err = j.awaitNodes(ctx, j.localPage, joined...)
+	}
+	if err == nil {
+		err = j.awaitServices(ctx, &r)
+	}
 	r.Text = "The cluster and its services are running."
-	return r, err
+	return r, errors.Join(append(left, err)...)
 }
 
-// startNodes starts all nodes that lack something, and says why some have not joined. It fails without quorum.
-func (j job) startNodes(ctx context.Context, r *Result) (left []error, err error) {
+// launchAll starts all nodes that lack something, and returns them with their errors. This node comes first.
+func (j job) launchAll(ctx context.Context, r *Result) (names []string, errs []error) {
 	page, _ := j.localPage(ctx) // Without it, no node is known to be running.
-	names := []string{here}
+	names = []string{here}
 	for _, n := range j.conf.Nodes {
 		if !j.isHere(ctx, n.Name) && j.lack(page, n.Name) != "" {
 			names = append(names, n.Name)
@@ -152,15 +163,7 @@ func (j job) startNodes(ctx context.Context, r *Result) (left []error, err error
 	}
 	r.Changed = len(names) > 1 || j.lack(page, here) != ""
 	rpc.Progress(ctx, "Starting the cluster on all nodes, now and at each boot.")
-	errs := parallel.Run(len(names), func(i int) error { return j.launch(ctx, names[i]) })
-	if errs[0] != nil {
-		return nil, errors.Join(errs...)
-	}
-	joined, left, err := j.awaitMembers(ctx, names, errs)
-	if err == nil {
-		err = j.awaitNodes(ctx, j.localPage, joined...)
-	}
-	return left, err
+	return names, parallel.Run(len(names), func(i int) error { return j.launch(ctx, names[i]) })
 }
 
 // awaitMembers returns those of some nodes that have joined, and why the others have not. errs are the errors of
@@ -300,9 +303,7 @@ func (j job) awaitServices(ctx context.Context, r *Result) error {
 			return `rgmanager is not ready; see "haobox status"`, nil //nolint:nilerr // It may be starting.
 		case st.Locked:
 			r.Changed = true
-			rpc.Progress(ctx, "Unlocking the services.")
-			_, err = j.daemons().Lock(ctx, api.Lock{Lock: new(false)})
-			return "the services are locked", err
+			return "the services are locked", j.unlockServices(ctx)
 		}
 		return awaitedService(st)
 	})
@@ -316,6 +317,18 @@ func (j job) awaitServices(ctx context.Context, r *Result) error {
 		}
 	}
 	return nil
+}
+
+// unlockServices fails during another operation, because that may be a stop which has just locked them.
+func (j job) unlockServices(ctx context.Context) error {
+	_, release, err := runner.Lock(ctx, j.Env, "the start of the services")
+	if err != nil {
+		return err
+	}
+	defer release()
+	rpc.Progress(ctx, "Unlocking the services.")
+	_, err = j.daemons().Lock(ctx, api.Lock{Lock: new(false)})
+	return err
 }
 
 // awaitedService describes a service that should be running and is not, or returns "". That is an error instead if
