@@ -361,6 +361,17 @@ func (h Handlers) Stop(ctx context.Context, in ClusterRequest) (r Result, err er
 
 // stopFromOutside is Stop on a node that is not a member.
 func (j job) stopFromOutside(ctx context.Context) (r Result, err error) {
+	if _, err := localnode.Status(ctx, j.Env); err != nil && !errors.Is(err, cluster.ErrNotRunning) {
+		// Such a corosync gives neither the lock nor the members, and it holds the ports that the search needs.
+		err = cmp.Or(Handlers{j.Local}.CheckStop(ctx), r.confirm(ctx, "Warning: corosync does not answer, so the "+
+			"cluster stops only on this node. Other nodes may fence it and take its services over."))
+		if err == nil {
+			r, err = j.stopOutsider(ctx)
+		}
+		if err != nil {
+			return r, err
+		}
+	}
 	sayf(ctx, "The cluster is not running on this node. Looking for nodes on which it is.")
 	found, err := j.Search(ctx, []rollout.KnownConfig{{Conf: j.conf, Key: localnode.SecretKey(j.Env, j.conf)}})
 	if err == nil && found.Nodes != nil {
@@ -369,7 +380,9 @@ func (j job) stopFromOutside(ctx context.Context) (r Result, err error) {
 	if err != nil {
 		return r, fmt.Errorf("%w; run this on a member", err)
 	}
-	r, err = j.stopOutsider(ctx)
+	if !r.Changed {
+		r, err = j.stopOutsider(ctx)
+	}
 	r.Text = "The cluster is stopped on this node, and no other node answers."
 	return r, err
 }
