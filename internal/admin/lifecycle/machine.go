@@ -22,7 +22,6 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/access"
-	"github.com/haobox/haobox/internal/util/idle"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
@@ -137,18 +136,16 @@ func (h Handlers) Leave(ctx context.Context, in Departure) (r Result, err error)
 	return r, cmp.Or(stopCorosync(ctx, env), err)
 }
 
-// Reboot has systemd reboot this machine in a moment, because that would cut the reply off.
+// Reboot returns when systemd has begun to reboot this machine.
 func (h Handlers) Reboot(ctx context.Context, none rpc.None) (rpc.None, error) {
-	const delay = 2 * time.Second // Our choice: the reply passes through two processes.
-	release, env := idle.Hold(), h.Node.Env
-	time.AfterFunc(delay, func() {
-		defer release()
-		err := systemd.Ctl{Runner: env.Runner, Limit: callLimit}.Run(context.WithoutCancel(ctx), "reboot")
-		if err != nil {
-			env.Log.Warn("this node does not reboot: " + err.Error())
-		}
-	})
-	return none, nil
+	// Units stop in reverse order, so this one gives the reply two seconds to get out. Without it, the client may
+	// only learn that the outcome is unknown.
+	_, _ = h.Node.Env.Runner.Run(ctx, platform.Cmd{Path: "systemd-run", Limit: callLimit, Args: []string{
+		"systemd-run", "--collect", "--description=Reply to a request for a reboot (haobox)",
+		"--property=After=haobox-ricci-worker.service haobox-ricci.service haobox-luci.service",
+		"--property=ExecStop=/bin/sleep 2", "/bin/sleep", fmt.Sprint(callLimit.Seconds()),
+	}})
+	return none, systemd.Ctl{Runner: h.Node.Env.Runner, Limit: callLimit}.Run(ctx, "reboot")
 }
 
 // hasCluster reports whether this machine has a configuration, even one that cannot be read.

@@ -84,7 +84,7 @@ func (h Handlers) RebootNode(ctx context.Context, in NodeRequest) (r Result, err
 	ctx = context.WithoutCancel(ctx)
 	_, err = Reboot.Call(ctx, j.machine(ctx, in.Node), rpc.None{})
 	if err != nil {
-		return r, fmt.Errorf("the cluster is stopped on %s, but it does not reboot: %w", in.Node, err)
+		return r, fmt.Errorf("the cluster is stopped on %s, but its reboot is not confirmed: %w", in.Node, err)
 	}
 	r.Changed, r.Text = true, in.Node+" is rebooting."
 	return r, nil

@@ -4,7 +4,7 @@
 // which the real binary runs: both halves of ricci, and fenced and rgmanager on the
 // embedded engine. It needs Linux, but no privileges.
 //
-// Only systemctl, journalctl, unix_chkpwd and the package manager are stand-ins.
+// Only systemctl, systemd-run, journalctl, unix_chkpwd and the package manager are stand-ins.
 // Resource agents are real and act on this machine, so a cluster that runs must have
 // no resources but the scripts /etc/init.d/web and /etc/init.d/db.
 package nodetest
@@ -87,7 +87,7 @@ func New(t testing.TB) *Network {
 	check(t, errors.Join(os.Mkdir(w.dir+"/bin", 0o755), os.WriteFile(w.dir+"/.story", nil, 0o600),
 		platformtest.WriteFile(w.dir+"/standins", standIns, 0o755),
 		platformtest.WriteFile(w.dir+"/script", script, 0o755)))
-	for name := range strings.FieldsSeq("systemctl journalctl unix_chkpwd rpm dnf") {
+	for name := range strings.FieldsSeq("systemctl systemd-run journalctl unix_chkpwd rpm dnf") {
 		check(t, os.Symlink(w.dir+"/standins", w.dir+"/bin/"+name))
 	}
 	for name := range strings.FieldsSeq("fenced rgmanager fence_zvmip") {

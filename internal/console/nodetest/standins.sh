@@ -50,5 +50,5 @@ systemctl) systemctl "$@" ;;
 unix_chkpwd) [ "$2" = chkexpiry ] || [ "$(tr -d '\0')" = "$RICCI_PASSWORD" ] || exit 7 ;;
 rpm) echo 1 ;;
 dnf) [ ! -e "$run/dnf.stuck" ] || { echo "Error: no repository answers" >&2; exit 1; } ;;
-journalctl) ;;
+journalctl | systemd-run) ;;
 esac
