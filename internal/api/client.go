@@ -25,6 +25,8 @@ const (
 	Qdiskd    Daemon = "qdiskd"
 	// Agents is "haobox agents", which runs programs for the daemons that have a sandbox.
 	Agents Daemon = "agents"
+	// Worker is ricci's worker. A call of this socket neither starts it nor keeps it running.
+	Worker Daemon = "ricci"
 	// NodeAPI is the socket at which ricci's worker serves the operations of package admin/nodeapi.
 	NodeAPI Daemon = "node"
 )

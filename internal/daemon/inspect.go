@@ -117,6 +117,7 @@ type inspector struct {
 	corosync, programs costlyCheck
 	waitForAll         bool
 	fenced, rgmanager  loopWatch
+	worker             loopWatch
 }
 
 // inspect returns the report on a node that runs with conf, without its times.
@@ -290,7 +291,7 @@ func (w *loopWatch) hangs(ctx context.Context, ask func(context.Context) error) 
 	return w.silent.Load()
 }
 
-// checkLoops returns a problem if fenced or rgmanager hangs. checkDisk covers qdiskd.
+// checkLoops returns a problem if fenced, rgmanager or ricci's worker hangs. checkDisk covers qdiskd.
 func (in *inspector) checkLoops(ctx context.Context) (found []api.Problem) {
 	if in.fenced.hangs(ctx, func(ctx context.Context) error { return in.loop.Do(ctx, func() {}) }) {
 		found = append(found, health.Hangs(api.Fenced, in.node.Name))
@@ -298,6 +299,9 @@ func (in *inspector) checkLoops(ctx context.Context) (found []api.Problem) {
 	client := api.NewClient(in.env.FS).WithLimit(2 * answerLimit)
 	if in.rgmanager.hangs(ctx, func(ctx context.Context) error { return client.Ping(ctx, api.RGManager) }) {
 		found = append(found, health.Hangs(api.RGManager, in.node.Name))
+	}
+	if in.worker.hangs(ctx, func(ctx context.Context) error { return client.Ping(ctx, api.Worker) }) {
+		found = append(found, health.WorkerHangs(in.node.Name))
 	}
 	return found
 }

@@ -120,6 +120,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindLinkLossy:        f.doctor,
 		health.KindLinkMTU:          f.doctor,
 		health.KindRingStalled:      all(f.doctor, logs),
+		health.KindWorkerHangs:      all(f.openNode, logs),
 		health.KindDaemonHangs:      all(f.openNode, logs),
 		health.KindNoSecretKey:      page("Make a Key", "new-key"),
 		health.KindProgramReplaced:  onNode("restart-daemons"),

@@ -10,6 +10,16 @@ const (
 	KindRollStopped          api.ProblemKind = "roll-stopped"
 )
 
+// KindWorkerHangs differs from KindDaemonHangs, because no failover needs the worker.
+const KindWorkerHangs api.ProblemKind = "worker-hangs"
+
+// WorkerHangs is the problem of a node on which ricci's worker is running and does not answer.
+func WorkerHangs(node string) api.Problem {
+	return api.Problem{Level: api.LevelBad, Kind: KindWorkerHangs, Object: node,
+		Text:   "ricci's worker on " + node + " does not answer, so changes fail; fencing and failover still work",
+		Remedy: restartRemedy("ricci-worker", node)}
+}
+
 // judgeOperations shows the operations that have not ended. One that is running is only a note, because its own steps
 // wait for a healthy cluster.
 func (p *Page) judgeOperations(all []api.Operation) {
