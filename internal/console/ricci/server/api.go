@@ -57,7 +57,7 @@ func (s *session) serveAPI(ctx context.Context) {
 		s.setTrusted(true)
 		ctx, stop := s.untilRevoked(ctx)
 		defer stop()
-		peer.Serve(ctx, s.conn, rpc.Handler(fromConsole{s}))
+		peer.Serve(ctx, s.conn, rpc.Handler(fromConsole{s, ctx}))
 	default:
 		peer.Serve(ctx, s.conn, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			unixhttp.Fail(w, http.StatusUnauthorized, errNotTrusted)
@@ -72,9 +72,13 @@ func (s *session) serveGuest(ctx context.Context) {
 }
 
 // fromConsole is the endpoint of a client whose certificate is trusted.
-type fromConsole struct{ *session }
+type fromConsole struct {
+	*session
+	// trusted ends when the trust does, or the listener stops.
+	trusted context.Context
+}
 
-// Call implements rpc.Endpoint.
+// Call implements rpc.Endpoint. A change goes on without its client: a restart of luci is nobody's wish to cancel it.
 func (s fromConsole) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
 	if !s.stillTrusted() {
 		return rpc.Reply{}, rpc.Unreachable(errNotTrusted)
@@ -82,9 +86,13 @@ func (s fromConsole) Call(ctx context.Context, r rpc.Request, progress func(stri
 	id, name := trust.ID(s.certs[0].Raw), fold.Short(s.certs[0].Subject.CommonName, maxName)
 	r.Origin = rpc.Origin{User: fold.Short(r.User, maxName), Console: cmp.Or(name, id), Call: r.Call}
 	// What a viewer may read has no secrets. A newer worker may have operations that this process does not know.
-	if row, _ := s.l.Operations.Find(r.Operation); !row.ReadOnly || row.Permission != access.View {
+	row, _ := s.l.Operations.Find(r.Operation)
+	if !row.ReadOnly || row.Permission != access.View {
 		s.l.Log.Infof("%v: %s; certificate %s, name %s, user %s",
 			s.from, Describe(s.l.Operations, r), id, quote(name), quote(r.User))
+	}
+	if !row.ReadOnly {
+		ctx = s.trusted
 	}
 	// luci shows a task to all of its users.
 	reply, err := s.l.API.Call(ctx, r, func(line string) { progress(api.WithoutAnswers(line)) })

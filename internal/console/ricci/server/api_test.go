@@ -136,4 +136,26 @@ func TestAPI_Withholds(t *testing.T) {
 	})
 }
 
+func TestAPI_ChangeOutlivesItsConsole(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		for _, revoked := range []bool{false, true} {
+			settings, raw, ended := as(luci), d.dial(desk.String()), make(chan error, 1)
+			settings.NextProtos = []string{peer.Protocol}
+			d.offerAPI(func(ctx context.Context) error {
+				raw.Close()
+				if revoked {
+					_ = d.Clients.Remove(luci.Leaf.Raw)
+				}
+				ended <- d.Clock.Sleep(ctx, 2*revokeLimit)
+				return nil
+			})
+			_, _ = forConsoles.Call(t.Context(), peer.Over(tls.Client(raw, settings)), rpc.None{})
+			if err := <-ended; (err != nil) != revoked {
+				t.Errorf("revoked %v: the change has ended with %v", revoked, err)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
 func TestFIPS(t *testing.T) { platformtest.InFIPSMode(t, "TestAPI_Keys") }
