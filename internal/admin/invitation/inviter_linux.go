@@ -19,10 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/rpc"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -133,27 +130,39 @@ func (s *Inviter) Enter(ctx context.Context, in Visit) (none setup.Files, err er
 	if in.Known && in.NoStart {
 		return v.handOver(ctx, name, true)
 	}
-	withdraw := func() error { return nil }
-	if !in.Known {
-		withdraw, err = v.add(ctx, in.Entry)
+	arrive := func(step context.Context) error { return s.awaitArrival(ctx, step, v, in) }
+	if in.Known {
+		err = arrive(context.WithoutCancel(ctx))
+	} else {
+		err = v.add(ctx, in.Entry, arrive)
 	}
-	a := &attempt{secret: in.Secret, id: in.Attempt, gaveUp: make(chan bool, 1)}
-	if err == nil {
-		a.files, err = v.handOver(ctx, name, false)
-	}
-	if err == nil {
-		if s.awaitReport(ctx, a) {
-			return none, withdraw()
-		}
-		err = v.awaitMember(context.WithoutCancel(ctx), name)
-	}
-	if err == nil {
+	switch {
+	case err == nil:
 		return none, v.complete(ctx, name)
-	}
-	if fault := withdraw(); fault != nil {
-		return none, fmt.Errorf("%w; %w", err, fault)
+	case errors.Is(err, errGaveUp) && !errors.Is(err, errStays):
+		return none, nil
 	}
 	return none, err
+}
+
+// errGaveUp means that the guest could not start, and has removed its files.
+var errGaveUp = errors.New("the new node has given up")
+
+// awaitArrival hands a node its files, and returns nil when it is a member. call ends when the guest has gone, and
+// step when the join is cancelled.
+func (s *Inviter) awaitArrival(call, step context.Context, v *visit, in Visit) (err error) {
+	call, cancel := context.WithCancel(call)
+	defer cancel()
+	defer context.AfterFunc(step, cancel)()
+	a := &attempt{secret: in.Secret, id: in.Attempt, gaveUp: make(chan bool, 1)}
+	a.files, err = v.handOver(call, in.Entry.Name, false)
+	if err != nil {
+		return err
+	}
+	if s.awaitReport(call, a) {
+		return errGaveUp
+	}
+	return awaitMember(context.WithoutCancel(call), v.Env, in.Entry.Name)
 }
 
 // awaitReport lets a node fetch its files, and reports whether it has given up. One that is silent may have started.
@@ -286,58 +295,6 @@ func sameHost(a, b string) bool {
 	return strings.EqualFold(a, b)
 }
 
-// add brings an entry into force. withdraw takes it out again, and is of use after an error, too.
-func (v *visit) add(ctx context.Context, e setup.Entry) (withdraw func() error, err error) {
-	var before *config.Config
-	change := func(reason string, edit func(*xmldoc.Document) error) error {
-		// An activation that is cut off would leave the members with different files.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeLimit)
-		defer cancel()
-		options := api.ApplyOptions{By: v.guest.By, Reason: reason, Force: v.guest.Force}
-		_, err := operate.Change(ctx, v.Local, options, edit)
-		return err
-	}
-	withdraw = func() error {
-		if before == nil {
-			return nil
-		}
-		err := change("haobox join: "+e.Name+" has not come", func(doc *xmldoc.Document) error {
-			return setup.Withdraw(doc, e, before)
-		})
-		if err != nil {
-			return fmt.Errorf(`%s stays in cluster.conf: %w; join again, or run "haobox node remove %[1]s"`,
-				e.Name, err)
-		}
-		return nil
-	}
-	if !v.guest.New {
-		return withdraw, fmt.Errorf("the token is for node %s as cluster.conf has it", v.guest.Node)
-	}
-	return withdraw, change("haobox join "+trust.Clean(e.Name), func(doc *xmldoc.Document) error {
-		old := config.Decode(doc.Clone())
-		before = nil
-		passwords, err := setup.AddNode(doc, e, v.inviter)
-		if err != nil {
-			return err
-		}
-		f, err := setup.ReadFiles(v.Env.FS, config.Decode(doc))
-		if err != nil {
-			return err
-		}
-		f.Keep(passwords)
-		err = setup.Try(ctx, v.Env, f, e.Name)
-		for name, value := range passwords {
-			if err == nil {
-				_, _, err = daemon.ChangeSecret(ctx, v.Node, secrets.Change{Name: name, Value: value})
-			}
-		}
-		if err == nil {
-			before = old
-		}
-		return err
-	})
-}
-
 // handOver returns all files of a node. With final, that ends the invitation; otherwise it stays for that node.
 func (v *visit) handOver(ctx context.Context, node string, final bool) (none setup.Files, err error) {
 	f, err := v.files(ctx)
@@ -369,7 +326,7 @@ func (v *visit) handOver(ctx context.Context, node string, final bool) (none set
 
 // checkAbsent fails for this node, and for one that is or may be a member: whoever asks for its files is not it.
 func (v *visit) checkAbsent(ctx context.Context, node string) error {
-	member, err := v.isMember(ctx, node)
+	member, err := isMember(ctx, v.Env, node)
 	switch {
 	case member || node == v.inviter:
 		return fmt.Errorf("node %s is a member already: give this machine another host name, or stop that node", node)
@@ -379,19 +336,19 @@ func (v *visit) checkAbsent(ctx context.Context, node string) error {
 	return nil
 }
 
-func (v *visit) isMember(ctx context.Context, node string) (bool, error) {
-	s, err := localnode.Status(ctx, v.Env)
+func isMember(ctx context.Context, env platform.Env, node string) (bool, error) {
+	s, err := localnode.Status(ctx, env)
 	return err == nil && slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool {
 		return n.Name == node && n.State == cluster.NodeMember
 	}), err
 }
 
 // awaitMember fails unless a node becomes a member within silenceLimit.
-func (v *visit) awaitMember(ctx context.Context, node string) error {
+func awaitMember(ctx context.Context, env platform.Env, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, silenceLimit)
 	defer cancel()
-	for range platform.Poll(ctx, v.Env.Clock, memberPause, platform.NoLimit) {
-		if member, _ := v.isMember(ctx, node); member { // After an error it asks again.
+	for range platform.Poll(ctx, env.Clock, memberPause, platform.NoLimit) {
+		if member, _ := isMember(ctx, env, node); member { // After an error it asks again.
 			return nil
 		}
 	}

@@ -209,7 +209,7 @@ func Runner(node operate.Local) runner.Member {
 
 		// Nodes and the key
 		lifecycle.Starting, lifecycle.Stopping, lifecycle.Destroying, lifecycle.Removing, lifecycle.Replacing,
-		rekey.Changing,
+		invitation.Adding, rekey.Changing,
 
 		// Drills and PostgreSQL
 		drill.Kind, service.RestoreKind, service.UpgradeKind, service.RestartKind,

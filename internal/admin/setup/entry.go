@@ -244,16 +244,24 @@ func checkOwnFencing(conf *config.Config, name string) error {
 	return nil
 }
 
-// Withdraw undoes AddNode, if doc has that node. before is the configuration that it was added to.
-func Withdraw(doc *xmldoc.Document, e Entry, before *config.Config) error {
+// OwnVotes returns the votes that Withdraw could not work out again, or nil: two nodes may do without two_node on
+// purpose.
+func OwnVotes(conf *config.Config) *edit.Votes {
+	if len(conf.Nodes) != 2 || conf.Cman.TwoNode {
+		return nil
+	}
+	return new(edit.VotesOf(conf))
+}
+
+// Withdraw undoes AddNode, if doc has that node. before is OwnVotes of the configuration that it was added to.
+func Withdraw(doc *xmldoc.Document, e Entry, before *edit.Votes) error {
 	node := config.Decode(doc).Node(e.Name)
 	if node == nil || node.Address != e.Address {
 		return nil
 	}
 	err := edit.RemoveNode(doc, e.Name)
-	// Two nodes may have done without two_node on purpose.
-	if err == nil && config.Decode(doc).Cman.TwoNode && len(before.Nodes) == 2 && !before.Cman.TwoNode {
-		edit.SetVotes(doc, edit.VotesOf(before))
+	if err == nil && config.Decode(doc).Cman.TwoNode && before != nil {
+		edit.SetVotes(doc, *before)
 	}
 	return err
 }

@@ -80,7 +80,7 @@ func TestAddNode(t *testing.T) {
 			if !conf.Cman.TwoNode || node.ID != 2 || !config.Validate(doc, config.Options{}).Valid() {
 				t.Errorf("this is no cluster of two nodes:\n%s", doc.Bytes())
 			}
-			if err := Withdraw(doc, e, config.Decode(before)); err != nil {
+			if err := Withdraw(doc, e, OwnVotes(config.Decode(before))); err != nil {
 				t.Fatal(err)
 			}
 			if diff := cmp.Diff(string(config.Dump(before)), string(config.Dump(doc))); diff != "" {
@@ -124,7 +124,7 @@ func TestGrowth(t *testing.T) {
 		}
 		check("the addition", doc, next)
 		back := next.Clone()
-		if err := Withdraw(back, e, config.Decode(doc)); err != nil {
+		if err := Withdraw(back, e, OwnVotes(config.Decode(doc))); err != nil {
 			t.Fatal(err)
 		}
 		check("the withdrawal", next, back)
