@@ -71,6 +71,7 @@ var Changing = runner.Kind[rotation]{
 			{Name: "the switch to the new key", NoReturn: true, Do: s.switchAll},
 		}}
 	},
+	Unblock: endLostPause,
 }
 
 // Change makes a key for corosync. A running cluster switches to it without a pause.
@@ -274,7 +275,7 @@ func (s *rotation) pause(ctx context.Context) error {
 	}
 	arm := func() error { return nil }
 	if len(s.Nodes) > 1 {
-		arm, err = s.run.Node.Daemons.Disarm(context.WithoutCancel(ctx), limit+margin, "the key changes")
+		arm, err = s.run.Node.Daemons.Disarm(context.WithoutCancel(ctx), limit+margin, pauseReason)
 	}
 	if err != nil {
 		release()
@@ -284,7 +285,7 @@ func (s *rotation) pause(ctx context.Context) error {
 	return nil
 }
 
-// endPause ends this leader's pause. The maintenance mode of a lost leader expires by itself.
+// endPause ends this leader's pause.
 func (s *rotation) endPause(context.Context) error {
 	resume := s.resume
 	if resume == nil {

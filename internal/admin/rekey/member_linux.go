@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -132,6 +133,9 @@ func (h Handlers) Await(ctx context.Context, in Ring) (none rpc.None, err error)
 		}
 		if ring.Ring != reloaded && h.Node.ReloadCorosync(ctx) == nil {
 			reloaded = ring.Ring
+		}
+		if !mayReturn(ctx, h.Node.Env, namesIn(ring), in.Nodes...) {
+			return none, errors.New("a node has left its ring, and does not answer")
 		}
 	}
 	return none, fmt.Errorf("its ring still lacks a node after %v", limit)

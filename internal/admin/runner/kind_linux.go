@@ -53,6 +53,9 @@ type Kind[S any] struct {
 	Plan func(run *Run, state *S) Plan
 	// BeforeResume, if set, runs under the lock. It may refuse, ask, and change the state.
 	BeforeResume func(ctx context.Context, node operate.Local, state *S) error
+	// Unblock, if set, ends what keeps a lost leader from being fenced. Members with quorum call it again and again,
+	// without the lock, while their takeover waits for that fencing.
+	Unblock func(ctx context.Context, node operate.Local, leader string)
 }
 
 // AnyKind is a Kind with any state.
@@ -61,6 +64,7 @@ type AnyKind interface {
 	// load gives a new leader its state and its plan.
 	load(r *Run) error
 	resume(ctx context.Context, node operate.Local) (api.Operation, error)
+	unblock(ctx context.Context, node operate.Local, leader string)
 }
 
 var errNoQuorum = errors.New(`the cluster has no quorum or is not running on this node; see "haobox status"`)
@@ -280,4 +284,10 @@ func (k Kind[S]) load(r *Run) error {
 
 func (k Kind[S]) resume(ctx context.Context, node operate.Local) (api.Operation, error) {
 	return k.Resume(ctx, node, func(context.Context, *S) error { return nil })
+}
+
+func (k Kind[S]) unblock(ctx context.Context, node operate.Local, leader string) {
+	if k.Unblock != nil {
+		k.Unblock(ctx, node, leader)
+	}
 }

@@ -63,6 +63,9 @@ func (m Member) watch(ctx context.Context, o api.Operation, absent time.Duration
 		}
 	}
 	a := absence{here.local, here.quorate, here.member(o.Leader), unfenced(ctx, here, o.Leader), absent}
+	if kind, err := m.kind(o); err == nil && a.quorate && a.unfenced {
+		kind.unblock(ctx, m.Node, o.Leader)
+	}
 	if !a.mayTakeOver(o) {
 		return false
 	}
