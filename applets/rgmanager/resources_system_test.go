@@ -17,7 +17,9 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform/corosync/corotest"
+	"github.com/haobox/haobox/platform/host"
 )
 
 // storm is how many services start at once.
@@ -204,8 +206,14 @@ func TestResources(t *testing.T) {
 	reload := func(version int, rm string) {
 		t.Helper()
 		l.configure(version, cman, rm)
-		for _, m := range l.nodes {
-			m.kill(syscall.SIGHUP)
+		for _, m := range l.nodes { // This is the last step of an activation. SIGHUP would refuse these changes.
+			text, err := os.ReadFile(m.root + config.Path)
+			if err == nil {
+				err = host.NewFS(m.root).WriteFile(config.RunningPath, text, 0o600)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
 		for _, m := range l.nodes {
 			l.eventually(fmt.Sprintf("%s has version %d", m.name, version), func() error {

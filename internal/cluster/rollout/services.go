@@ -46,7 +46,11 @@ func (n *Node) checkServicesAlone(ctx context.Context, old, next *config.Config)
 			active = append(active, confchange.Service{ID: top.ID()})
 		}
 	}
-	return n.compareServices(ctx, old, next).CheckAlone(active)
+	change := n.compareServices(ctx, old, next)
+	if !localnode.OnCorosync(n.Env) { // There, a reload stands in for "cman_tool version -r".
+		return change.CheckAlone(active)
+	}
+	return cmp.Or(change.CheckAlone(active), change.CheckUnverified(active))
 }
 
 func (n *Node) compareServices(ctx context.Context, old, next *config.Config) confchange.ServiceChange {
