@@ -39,7 +39,7 @@ func (sb standby) rebuild(ctx context.Context, to *upstream) error {
 		err = sb.remote.baseBackup(ctx, to, fresh, locations...)
 	}
 	if err == nil {
-		err = sb.swap.moveAside(ctx, fresh, locations)
+		err = sb.swap.moveAside(ctx, fresh, sb.dir.keptName("old"), locations)
 	}
 	if err != nil {
 		sb.call.Warn(sb.swap.clearStages(fresh, locations))

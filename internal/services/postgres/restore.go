@@ -98,6 +98,8 @@ type RestoreState struct {
 	Present uint64 `json:"present"`
 	// Links has where each tablespace belongs.
 	Links map[string]string `json:"links"`
+	// Kept is the folder to which the present data go.
+	Kept string `json:"kept,omitempty"`
 }
 
 // ID tells one recovery from all others.
@@ -506,10 +508,7 @@ func (r *Restore) Install(ctx context.Context) error {
 	}
 	err := p.dir.claimFolder(p.data)
 	if err == nil && r.state.Phase == phaseRecovered {
-		err = p.swap.moveAside(ctx, fresh, locations)
-		if err == nil {
-			err = r.save(phaseAside)
-		}
+		err = r.moveAside(ctx, locations)
 	}
 	if work := path.Dir(p.dir.rewindMark()); err == nil && p.call.Exists(work) {
 		err = p.dir.move(work, p.dir.keptName("diverged"))
@@ -521,6 +520,22 @@ func (r *Restore) Install(ctx context.Context) error {
 		return fmt.Errorf("put the recovered data into %s: %w; repair that", p.data, err)
 	}
 	return r.save(phaseInstalled)
+}
+
+// moveAside moves the present data to one folder, however often it is interrupted.
+func (r *Restore) moveAside(ctx context.Context, locations []location) error {
+	p := r.live
+	// While they have their control file, none has moved, and a server may have changed them since an earlier copy.
+	if r.state.Kept == "" || p.dir.readData("global/pg_control") != "" {
+		r.state.Kept = p.dir.keptName("old")
+	}
+	if err := r.persist(); err != nil {
+		return err
+	}
+	if err := p.swap.moveAside(ctx, r.backup.data, r.state.Kept, locations); err != nil {
+		return err
+	}
+	return r.save(phaseAside)
 }
 
 // AwaitArchive returns when the primary on this node has archived all of its WAL, or at once if it archives none.

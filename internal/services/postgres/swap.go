@@ -91,8 +91,9 @@ func (sw dataSwap) clearStages(fresh string, locations []location) error {
 
 // moveAside moves the old data out of the way. What cannot be renamed is copied first, so that a disk without room
 // leaves them as they are. They never stay inside a folder of the server, where pg_rewind would delete them.
-func (sw dataSwap) moveAside(ctx context.Context, fresh string, locations []location) error {
-	kept := sw.dir.keptName("old")
+// If kept exists, moveAside continues a move to it that was interrupted.
+func (sw dataSwap) moveAside(ctx context.Context, fresh, kept string, locations []location) error {
+	resumed := sw.call.Exists(kept)
 	all, err := sw.oldData(fresh, kept, locations)
 	if err != nil || !slices.ContainsFunc(all, func(t *transfer) bool { return t.names != nil }) {
 		return err
@@ -105,7 +106,9 @@ func (sw dataSwap) moveAside(ctx context.Context, fresh string, locations []loca
 	}
 	if err != nil {
 		for _, t := range slices.Backward(all) {
-			sw.call.Warn(sw.dropTransfer(t))
+			if !resumed { // Otherwise it may be the only complete copy.
+				sw.call.Warn(sw.dropTransfer(t))
+			}
 		}
 		_ = sw.call.Env.FS.Remove(kept) // root may have made it
 		return fmt.Errorf("keep the old data of %s in %s: %w; make room, or move them away yourself",
@@ -148,7 +151,7 @@ func (sw dataSwap) oldData(fresh, kept string, locations []location) ([]*transfe
 			if t.names == nil {
 				continue
 			}
-			if sw.dir.onDifferentMounts(at.dir, path.Dir(t.to)) || os.Mkdir(sw.call.Env.FS.Path(t.to), 0o700) != nil {
+			if sw.dir.onDifferentMounts(at.dir, path.Dir(t.to)) || os.MkdirAll(sw.call.Env.FS.Path(t.to), 0o700) != nil {
 				t.to = kept + "/" + strings.ReplaceAll(at.link, "/", ".")
 			}
 			all = append(all, t)
@@ -162,7 +165,7 @@ func (sw dataSwap) relink(kept string, parts []*transfer) error {
 	links, _ := sw.dir.entries(kept + "/pg_tblspc") // Damaged data may have none.
 	var err error
 	for _, t := range parts {
-		if link := kept + "/" + walFolder; t.link == walFolder && t.to != link {
+		if link := kept + "/" + walFolder; t.link == walFolder && t.to != link && !sw.call.Exists(link) {
 			err = errors.Join(err, sw.call.Env.FS.Symlink(sw.call.Env.FS.Path(t.to), link))
 		}
 		for _, name := range links {
