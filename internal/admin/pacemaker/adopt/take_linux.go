@@ -6,13 +6,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -216,7 +219,28 @@ func (r *run) checkPlan(ctx context.Context) error {
 	if err := r.checkSBD(ctx, conf); err != nil {
 		return err
 	}
+	for _, warning := range r.checkPorts(ctx, conf) {
+		r.Sayf("warning: %s", warning)
+	}
 	return r.checkSBDDisks(ctx)
+}
+
+// checkPorts says why the other nodes could not administer this one. That is no reason to refuse an adoption, because
+// fencing and failover need only corosync.
+func (r *run) checkPorts(ctx context.Context, conf *config.Config) (warnings []string) {
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", fmt.Sprint(":", peer.Port))
+	if err == nil {
+		l.Close()
+	} else if own, _ := r.ctl().Show(ctx, "haobox-ricci.socket", "ActiveState"); own["ActiveState"] != "active" {
+		warnings = append(warnings, fmt.Sprintf(`each change of the cluster needs TCP port %d, which is in use; `+
+			`"ss -tlnp" shows the program`, peer.Port))
+	}
+	missing, _ := firewall.Check(ctx, r.Env, firewall.Hosts(conf), firewall.Ports(conf)) // The doctor checks again.
+	if missing != nil {
+		warnings = append(warnings, fmt.Sprintf(`the firewall blocks %s; after the adoption, "haobox doctor --fix" `+
+			"lets the other nodes in", firewall.Describe(missing)))
+	}
+	return warnings
 }
 
 // commit opens the adoption for all nodes, unless the cluster has changed during the wait.
