@@ -270,10 +270,6 @@ func (t *transaction) activateOld(ctx context.Context, down string) error {
 	a.conf, a.rollback = withVersion(doc, t.pending.Version+1), true
 	a.origin.By, a.origin.Command = t.pending.Origin.By, strings.TrimSpace(t.pending.Origin.Command+" (rolled back)")
 	a.prepare = func() error {
-		err := t.stopDonors(ctx, a)
-		if err != nil {
-			return err
-		}
 		for _, e := range t.pending.Services {
 			v := t.verification(true)
 			v.Services = []Expectation{e}
@@ -281,7 +277,7 @@ func (t *transaction) activateOld(ctx context.Context, down string) error {
 				_ = t.Safeguards.Stop(ctx, t.Env, v) // The others need the rollback all the same.
 			}
 		}
-		return nil
+		return t.stopDonors(ctx, a) // This comes last, because one may have started again meanwhile.
 	}
 	return a.keepAndThen(ctx, func() error { return a.lead(ctx) })
 }
