@@ -15,11 +15,13 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/admin/nodeapi"
+	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	member "github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/remote"
 	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/internal/util/access"
@@ -28,105 +30,6 @@ import (
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )
-
-// refused is a request that a node refuses, or asks about.
-type refused struct {
-	// In input, FILE stands for the node's cluster.conf.
-	operation, input string
-	// command follows "haobox", and button follows the address of the cluster. Each is "" if there is none.
-	command, button string
-	// says is a part of the verdict.
-	says string
-}
-
-const (
-	onWeb    = `{"service":"web"}`
-	webToN2  = `{"service":"web","node":"n2"}`
-	onN1     = `{"node":"n1"}`
-	pressWeb = "service-action?name=web&do="
-	pressN1  = "node-action?name=n1&do="
-	noSuch   = `{"name":"nosuch"}`
-)
-
-// situations build on each other. At first n1 runs web, and app which needs it. n2 has never started.
-var situations = []struct {
-	name     string
-	cause    func(machine)
-	refusals []refused
-}{
-	{"running", func(machine) {}, []refused{
-		{"service.stop", onWeb, "service stop web", pressWeb + "stop", "app stops on n1"},
-		{"service.restart", onWeb, "service restart web", pressWeb + "restart", "Go on?"},
-		{"service.move", webToN2, "service move web n2", pressWeb + "move&node=n2", "n2"},
-		{"service.start", webToN2, "service start web n2", pressWeb + "start&node=n2", "to move it"},
-		{"service.promote", webToN2, "promote web n2", "promote?name=web&node=n2", "promote"},
-		{"service.add", `{"service":"new"}`, "service add new", "", "made of"},
-		{"service.set", onWeb, "service set web", "", "what is to change"},
-		{"config.apply", `{"xml":FILE,"base":7}`, "", "", "changed"},
-		{"config.store", `{"xml":FILE}`, "", "", "not stopped"},
-		{"attribute.set", `{"name":"a","node":"n9","value":"1"}`, "attribute set --node n9 a 1", "", "no node n9"},
-		{"attribute.delete", `{"name":"a","node":"n9"}`, "attribute delete --node n9 a", "", "no node n9"},
-		{"alert.test", "", "test-alert", "test-alerts?node=n1", "has no alerts"},
-		{"fence.confirm", onN1, "fence confirm n1", pressN1 + "confirm", "nothing to confirm"},
-		{"fence.add", noSuch, "", "", "agent"},
-		{"fence.set", `{"name":"nosuch","unset":["a"]}`, "", "", "nosuch"},
-		{"fence.trust", noSuch, "fence trust nosuch", "", "nosuch"},
-		{"fence.remove", noSuch, "fence remove nosuch", "", "nosuch"},
-		{"node.idle", onN1, "idle n1", pressN1 + "idle", "knows what it runs"},
-		{"cluster.disarm", `{"seconds":0}`, "", "", "at least"},
-		{"node.stop", onN1, "node stop n1", pressN1 + "stop", "no other node can run"},
-		{"node.fence", onN1, "node fence n1", "", "is this machine"},
-		{"node.remove", `{"node":"n2"}`, "node remove n2", "delete-nodes?name=n2", "n2 is removed"},
-		{"cluster.stop", "", "stop", "", "services stop"},
-		{"cluster.start_alone", `{"off":["n9"]}`, "", "", "not a node"},
-		{"cluster.destroy", "", "destroy", "", "Destroy the cluster?"},
-		{"cluster.init", `{"cluster":"other"}`, "", "", "belongs to cluster c"},
-		{"node.join", `{"host":"n9"}`, "", "", "not a token"},
-		{"node.invite", `{"valid_seconds":-1}`, "", "", "negative"},
-		{"trust.wipe", `{"cluster":"c","node":"n1"}`, "", "", "is running"},
-		{"trust.revoke", `{"ids":["?"]}`, "", "", "too short"},
-		{"secret.set", `{"name":"a/b","value":"x"}`, "", "", "name of a secret"},
-		{"secret.remove", `{"name":"a/b"}`, "secret remove a/b", "", "name of a secret"},
-		{"drill.stop", "", "", "stop-drill", "no drill"},
-		{"operation.resume", "", "operation resume", "", "operation"},
-		{"operation.cancel", "", "operation cancel", "", "operation"},
-	}},
-	{"frozen", func(n machine) { n.Run("clusvcadm", "-Z", "web") }, []refused{
-		{"service.stop", onWeb, "service stop web", pressWeb + "stop", "is frozen"},
-		{"service.move", onWeb, "service move web", pressWeb + "move", "is frozen"},
-		{"node.stop", onN1, "node stop n1", pressN1 + "stop", "frozen"},
-	}},
-	{"failed", func(n machine) {
-		n.Run("clusvcadm", "-U", "web")
-		n.Jam("web")
-		_ = n.Command(context.Background(), "clusvcadm", "-R", "web").Run() // It is meant to fail.
-		n.Run("haobox", "status", "--wait-for", "web=failed")
-	}, []refused{
-		{"service.start", onWeb, "service start web", pressWeb + "start", "can destroy its data"},
-	}},
-	{"disarmed", func(n machine) { n.Run("haobox", "disarm", "--for", "1h") }, []refused{
-		{"service.start", onWeb, "service start web", pressWeb + "start", "is disarmed"},
-	}},
-}
-
-// whileStopped are refused before the cluster has been started.
-var whileStopped = []refused{
-	{"cluster.arm", "", "arm", "arm", "running"},
-	{"cluster.unlock", "", "", "unlock", "running"},
-	{"service.refresh-all", "", "service refresh", "", "running"},
-}
-
-// withoutRefusal says why a changing operation has no refusal here.
-var withoutRefusal = map[string]string{
-	"operation.interrupt": "it does nothing if the call has ended",
-	"cluster.start":       "it starts what it can",
-	"qdevice.remove":      "it does nothing without a quorum device",
-	"trust.sync":          "it only merges records",
-	"trust.exchange":      "it only merges records",
-	"config.plan":         "its objections are its output",
-	"report.make":         "it refuses only during another report",
-	"key.change":          "without corosync, only root may use it",
-}
 
 // unknownTarget returns a request for a service or a node that does not exist, if the operation acts on one.
 func unknownTarget(row rpc.Row) []refused {
@@ -144,7 +47,7 @@ var takeAnyName = []string{"service.add", "node.invite", "node.join", "trust.wip
 
 func TestDoors_HasEachOperation(t *testing.T) {
 	t.Parallel()
-	all := slices.Clone(whileStopped)
+	all := slices.Concat(whileStopped, whileBusy, forConsoles)
 	for _, s := range situations {
 		all = append(all, s.refusals...)
 	}
@@ -176,6 +79,7 @@ func (p *program) Call(_ context.Context, r rpc.Request, _ func(string)) (rpc.Re
 type doors struct {
 	t    *testing.T
 	node machine
+	env  platform.Env
 	// socket and member are root's ways. All others are in consoles.
 	socket, member rpc.Endpoint
 	consoles       map[string]rpc.Endpoint
@@ -197,7 +101,7 @@ func (c *console) doorsTo(n machine) doors {
 	c.t.Cleanup(stream.Close)
 	n.Write("/token", p.token)
 	return doors{
-		t: c.t, node: n, browser: b,
+		t: c.t, node: n, env: env.Env, browser: b,
 		server: fmt.Sprintf("--server %s --fingerprint %s --token-file /token ", c.url, fingerprint),
 		socket: rpc.Dialer(func(ctx context.Context) (net.Conn, error) {
 			return api.NewClient(env.FS).Dial(ctx, api.NodeAPI)
@@ -277,8 +181,7 @@ func (d doors) try(situation string, x refused) {
 // TestDoors sends each refusal of each operation through every door, and expects the same verdict.
 func TestDoors(t *testing.T) {
 	c := newConsole(t)
-	const dependent = `<service name="app" require="service:web"/></rm>`
-	nodes := c.manageStopped(strings.Replace(sample("c", "n1", "n2"), "</rm>", dependent, 1), "n1")
+	nodes := c.manageStopped(strings.Replace(sample("c", "n1", "n2"), "</rm>", moreServices+"</rm>", 1), "n1")
 	d := c.doorsTo(nodes[0])
 	for _, x := range whileStopped {
 		d.try("stopped", x)
@@ -303,6 +206,19 @@ func TestDoors(t *testing.T) {
 			d.try("running", x)
 		}
 	}
+	for _, x := range forConsoles {
+		for name, door := range d.consoles {
+			if got := d.verdict(door, x.operation, x.input); !strings.Contains(got.Text, x.says) {
+				t.Errorf("%s %s: %s says %+v, want %q", x.operation, x.input, name, got, x.says)
+			}
+		}
+	}
+	_, release, err := runner.Lock(t.Context(), d.env, "a test")
+	check(t, err)
+	for _, x := range whileBusy {
+		d.try("busy", x)
+	}
+	release()
 	for _, s := range situations {
 		s.cause(d.node)
 		for _, x := range s.refusals {
@@ -311,5 +227,29 @@ func TestDoors(t *testing.T) {
 	}
 	if d.node.file() != file || d.node.Starts("web") != 1 || !d.node.Runs("web") {
 		t.Errorf("a refused request has changed cluster.conf or touched web:\n%s", d.node.Asked())
+	}
+}
+
+// Two of three nodes run, so that n1 has a member to lose, and then loses its quorum with it.
+func TestDoors_Quorum(t *testing.T) {
+	c := newConsole(t)
+	nodes := c.manageStopped(sample("c", "n1", "n2", "n3"), "n1", "n2")
+	nodes[1].StopListener() // A verdict may name the node that gives it, so luci has to ask n1.
+	for i, n := range nodes {
+		n.zvm.Logon(fmt.Sprint("G", i+1))
+		n.Join()
+	}
+	d := c.doorsTo(nodes[0])
+	d.node.Run("haobox", "status", "--wait-for", "web=started")
+	for _, x := range withLastVote {
+		d.try("two of three", x)
+	}
+	nodes[1].KillWorker()
+	nodes[1].Crash()
+	nodetest.Eventually(t, func() string { return "the loss of quorum" }, func() bool {
+		return strings.Contains(d.verdict(d.socket, "service.thaw", `{"service":"nosuch"}`).Text, "no quorum")
+	})
+	for _, x := range withoutQuorum {
+		d.try("one of three", x)
 	}
 }
