@@ -72,8 +72,8 @@ type NodeStart struct {
 	Node string `json:"node"`
 	// NoWait does not wait until the node is a member with quorum. Use it if more nodes have to start for that.
 	NoWait bool `json:"no_wait,omitempty"`
-	// ConfigFrom names the node whose cluster.conf counts, for a node that stays out because of its own. Only that node
-	// itself takes it. Its own name declares that the nodes with a newer file or key are gone for good.
+	// ConfigFrom names the node whose cluster.conf counts, for a node that stays out because of its own. Only that
+	// node takes it. Its own name declares that the nodes with a newer file or key are gone for good.
 	ConfigFrom string `json:"config_from,omitempty"`
 	operate.Waiting
 }

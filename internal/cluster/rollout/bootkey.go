@@ -151,6 +151,10 @@ func (p *preparation) askAboutKeys(
 	recorded := NewPeerState(p.Env, local, conf)
 	copied := describe(local, conf, NewKeys(other, true, conf), lineage.Record{})
 	copied.File = nil // It is not known yet who has that key.
+	if e := recorded.record.Evidence; e != nil && e.Mark.Key == copied.Own.Mark.Key {
+		facts.file = answered // The cluster has named that key, and this node's file may lack all who have it.
+		return facts, nil
+	}
 	withRecord, err := OpenPeers(0, func() PeerState { return recorded }, nil)
 	if err != nil {
 		return facts, err

@@ -83,7 +83,7 @@ type Packet struct {
 	Size int    `json:"l,omitempty"`
 	Data []byte `json:"d,omitempty"`
 
-	// otherKey says that the packet did not come with the receiver's key, and retiredKey that it came with a former one.
+	// otherKey says that the packet did not come with the receiver's key, and retiredKey that it had a former one.
 	otherKey, retiredKey bool
 }
 

@@ -1,7 +1,7 @@
 //go:build linux
 
 // This file decides what a node tells whom. A machine with another key only learns that this node is running, whether
-// it has quorum, and whether that machine is still one of the nodes.
+// it has quorum, and whether that machine is still one of the nodes. With a former key, it also learns the version.
 
 package rollout
 
@@ -107,9 +107,12 @@ func (s PeerState) answer(q Packet, key lineage.Key) []byte {
 	if q.retiredKey {
 		mark.Retired = []lineage.KeyID{key.ID()}
 	}
+	if file := s.Own.Mark.File; q.retiredKey && s.Own.Mark.Had(file) { // The new key alone may not be enough.
+		mark.File, mark.History = file, []lineage.File{file}
+	}
 	return Keys{Packet: key.Packet}.Seal(Packet{
 		ID: q.ID, Answer: true, State: s.Own.State, Mark: mark, Unlisted: s.lacks(q), Outdated: s.Own.Outdated,
-		Voucher: Key(key.Proof).vouch(q.ID),
+		Version: int(mark.File.Version), Voucher: Key(key.Proof).vouch(q.ID),
 	})
 }
 

@@ -218,12 +218,9 @@ func (p *preparation) findAgain(ctx context.Context, was *config.Node, conf *con
 	return local, nil
 }
 
-// Forget removes what this node has made of its cluster.conf, as a node does that was removed.
-func (n *Node) Forget(o Options) { n.begin(o).forgetCluster() }
-
-// forgetCluster removes the copies with which a node that was removed would start its old cluster:
-// systemd may start corosync although the preparation fails. Two such nodes could fence a real one.
-func (op *operation) forgetCluster() {
+// Forget removes what this node has made of its cluster.conf, so that nothing starts that cluster again.
+func (n *Node) Forget(o Options) {
+	op := n.begin(o)
 	_ = stayout.End(op.Env.FS) // The next preparation does that too.
 	files := []string{config.RunningPath, lastPath, lineage.Path}
 	old, err := op.Env.FS.ReadFile(corosyncconf.Path)

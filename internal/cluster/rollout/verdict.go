@@ -139,8 +139,8 @@ func (s situation) removed(r reply) *lineage.Evidence {
 }
 
 func (s situation) keyRemedy() string {
-	return `copy corosync's key (/etc/corosync/authkey) from a member, or run "haobox node replace ` + s.own.Node +
-		`" on a member`
+	return `copy corosync's key (/etc/corosync/authkey) from a running member, or run "haobox node replace ` +
+		s.own.Node + `" on a member`
 }
 
 func (s situation) oldKey(r reply) *lineage.Evidence {

@@ -119,6 +119,16 @@ func TestJudge_RemovedMajority(t *testing.T) {
 	}
 }
 
+// TestJudge_OnlyTheKeyIsCopied: a node from before a join does not start alone once it has the new key.
+func TestJudge_OnlyTheKeyIsCopied(t *testing.T) {
+	t.Parallel()
+	s := hear(machine(t, "a", Starting, "a/l"))
+	s.evidence = hear(machine(t, "a", Starting, "a/k"), machine(t, "b", Quorate, "a/k ab/l")).judge().refusal
+	if s.judge().refusal == nil {
+		t.Error("it forms a cluster of one")
+	}
+}
+
 // TestHeeds: when node a, which has quorum alone, gives that up.
 func TestHeeds(t *testing.T) {
 	t.Parallel()
