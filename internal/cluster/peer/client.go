@@ -40,8 +40,6 @@ type Client struct {
 	Conf *config.Config
 	// Local gets the calls to this node itself. If it is nil, they take the same way as all others.
 	Local rpc.Endpoint
-	// Keys are tried after those that this node accepts itself, for nodes that are ahead or behind during a change.
-	Keys []Key
 
 	// Status is the view of the engine. If it is nil, the client asks for it.
 	Status *cluster.Status

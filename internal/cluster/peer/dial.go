@@ -92,7 +92,7 @@ func (c Client) allAddresses(ctx context.Context) (all []netip.Addr) {
 
 // connect returns a connection on which the node has proved who it is. own is the name of this one.
 func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
-	keys := slices.Concat(Keys(n.Env, n.Conf), n.Keys)
+	keys := Keys(n.Env, n.Conf)
 	if len(keys) == 0 {
 		return nil, localnode.ErrNoSecret
 	}
