@@ -32,7 +32,9 @@ func TestRead(t *testing.T) {
 	t.Parallel()
 	const kvm = "VM00 Name: linux-on\nVM00 Control Program: KVM/Linux\nVM00 Extended Name: linux-one\nVM00 UUID: A\n"
 	for given, want := range map[string]config.Machine{
-		"/proc/sysinfo=" + inLPAR + onZVM:                             {Hypervisor: config.ZVM, Guest: "N1", Partition: "LP1", Serial: "ABCDE"},
+		"/proc/sysinfo=" + inLPAR + onZVM: {
+			Hypervisor: config.ZVM, Guest: "N1", Partition: "LP1", Serial: "ABCDE",
+		},
 		"/proc/sysinfo=" + inLPAR + ";/sys/firmware/ocf/cpc_name=C\n": {Partition: "LP1", Serial: "ABCDE", CPC: "C"},
 		"/proc/sysinfo=" + kvm + strings.ReplaceAll(onZVM, "VM00", "VM01"): {
 			Hypervisor: config.Libvirt, Guest: "linux-one", UUID: "a", Outer: "N1",
