@@ -84,8 +84,7 @@ func (j job) confirmChoice(ctx context.Context, in NodeStart, r *Result) error {
 
 // launchWith starts this node with the configuration of a node. The choice ends if that fails.
 func (j job) launchWith(ctx context.Context, source string) error {
-	// An attempt that is under way may end before it has heard that node.
-	err := cmp.Or(systemctl(ctx, j.Env, callLimit, "stop", "haobox-config.service"), j.Choose(source))
+	err := j.Choose(source)
 	if err == nil {
 		err = j.launch(ctx, here)
 	}
