@@ -26,6 +26,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -138,6 +139,7 @@ func (r *Restore) start(ctx context.Context) error {
 		return fmt.Errorf("put the files in place: %w", err)
 	}
 	r.options.Progress("the files are in place; starting the cluster on " + r.node)
+	wasIn := stayout.Current(r.local.Env.FS) == nil // An older reason may be what this restore resolves.
 	err = r.options.Start(ctx)
 	if err != nil {
 		return fmt.Errorf("the files are in place, but the cluster has not started: %w", err)
@@ -148,6 +150,9 @@ func (r *Restore) start(ctx context.Context) error {
 		missing := r.notStarted(ctx)
 		if missing == "" {
 			break
+		}
+		if reason := stayout.Current(r.local.Env.FS); reason != nil && wasIn {
+			return fmt.Errorf("the files are in place, but %w", reason)
 		}
 		if missing != told && ctx.Err() == nil {
 			told = missing

@@ -162,6 +162,10 @@ func (op *operation) conclude(
 		return found, nil
 	}
 	file, err := best.peers.fetch(ctx, op.Env.Clock, best.from, false)
+	hasStarted := func(s searchAnswer) bool { return s.State != Starting }
+	if err != nil && ctx.Err() == nil && len(callers) == 0 && !slices.ContainsFunc(answers, hasStarted) {
+		return found, nil // A node that stays out is silent between its attempts.
+	}
 	var doc *xmldoc.Document
 	if err == nil {
 		doc, err = config.Parse("cluster.conf of "+best.Node, file)
