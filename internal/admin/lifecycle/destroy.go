@@ -130,6 +130,7 @@ func (h Handlers) DestroyLocal(ctx context.Context, _ rpc.None) (Retirement, err
 		"This machine stops the cluster, and loses its configuration, key, secrets and history.",
 		"Its services move if another member can run them, and stop otherwise.",
 		`The other nodes keep it in their configuration until "haobox node remove" has run on one of them.`,
+		"If this machine is only a clone of a node, do not run that: it would remove the original.",
 	}})
 	if err != nil {
 		return r, err

@@ -112,7 +112,8 @@ func (f Facts) Judge(conf *config.Config, node string) Verdict {
 	v.Comparison = conf.CompareNode(n, v.Machine, "this machine")
 	if v.Match == config.MatchDiffers {
 		v.differ(v.Fault, fmt.Sprintf(`if this machine is to be %s, run "%s" on a member, or here if no node is `+
-			"running; a copy of the cluster needs a --node for each of its nodes", node, v.Remedy))
+			"running; a copy of the cluster needs a --node for each of its nodes; "+
+			`only if it is a clone for another use, run "haobox destroy --local"`, node, v.Remedy))
 		return v
 	}
 	for _, d := range n.Devices() {

@@ -3,6 +3,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -25,4 +26,14 @@ func (n *Node) checkMachine(ctx context.Context, plan *confchange.Plan, old, nex
 		plan.Refuse(v.Fault, `correct the device; to move the node to another machine, run "haobox node stop `+
 			local+`" first`)
 	}
+}
+
+// explainMisfit returns misfit, which may be nil, or else the reason to stay out that lies behind it. A clone with its
+// original's host name lacks that node's address, and must not be told to take it.
+func (n *Node) explainMisfit(ctx context.Context, conf *config.Config, misfit error) error {
+	if misfit == nil {
+		return nil
+	}
+	claimed, _ := localnode.LocalName(ctx, n.Env, conf) // Without a name there is nothing to compare.
+	return cmp.Or(machineid.Check(n.Env.FS, conf, claimed).Err(), misfit)
 }

@@ -52,7 +52,8 @@ func TestWrongLPAR(t *testing.T) {
 		}
 		old.Nodes[0].Methods = nil
 		n.checkMachine(t.Context(), &plan, old, next)
-		for _, err := range []error{plan.Err(), machineid.Check(env.FS, next, "n1").Err()} {
+		misfit := n.explainMisfit(t.Context(), next, errNodeNotFound)
+		for _, err := range []error{plan.Err(), misfit, machineid.Check(env.FS, next, "n1").Err()} {
 			if strings.Contains(fmt.Sprint(err), "asks the HMC about CPC1/ZVM1") != wrong {
 				t.Errorf("with %q: %v", lpar, err)
 			}

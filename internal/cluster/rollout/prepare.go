@@ -167,7 +167,7 @@ func (p *preparation) configure(ctx context.Context) error {
 	local, misfit := p.localName(ctx, own)
 	conf, crypto, err := p.agree(ctx, own, local, fromFile)
 	if err != nil || conf == own && misfit != nil {
-		return cmp.Or(misfit, err)
+		return cmp.Or(p.explainMisfit(ctx, own, misfit), err)
 	}
 	if conf != own {
 		local, err = p.findAgain(ctx, own.Node(local), conf)
