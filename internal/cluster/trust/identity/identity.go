@@ -80,11 +80,19 @@ func Load(fsys platform.FS, dir, program string) (pair tls.Certificate, err erro
 		return pair, err
 	}
 	key, err := fsys.ReadFile(keyFile)
-	if err != nil {
+	if err == nil {
+		pair, err = tls.X509KeyPair(cert, key)
+	} else if !errors.Is(err, fs.ErrNotExist) {
 		return pair, err
 	}
-	return tls.X509KeyPair(cert, key)
+	if err != nil {
+		return pair, fmt.Errorf("%w in %s: %w", ErrDamaged, dir, err)
+	}
+	return pair, nil
 }
+
+// ErrDamaged means that a certificate cannot be decoded, or lacks its key.
+var ErrDamaged = errors.New("the certificate or its key is damaged")
 
 // NodeDir is where ricci has the certificate of this node.
 const NodeDir = "/var/lib/ricci/certs"

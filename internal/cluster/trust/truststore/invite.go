@@ -133,6 +133,7 @@ func FollowInvitations(files platform.FS, conf *config.Config, before time.Time)
 }
 
 // InviterCertificate returns the certificate that the tokens of this node name. The first call makes it.
+// A damaged one is replaced: only open invitations depend on it, and those can no longer be used.
 func InviterCertificate(files platform.FS) (tls.Certificate, error) {
 	err := files.MkdirAll(path.Dir(QueueDir), 0o755)
 	if err == nil {
@@ -141,7 +142,11 @@ func InviterCertificate(files platform.FS) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	return identity.Load(files, inviteDir, "invitations")
+	pair, err := identity.Load(files, inviteDir, "invitations")
+	if errors.Is(err, identity.ErrDamaged) && files.Remove(path.Join(inviteDir, identity.CertFile)) == nil {
+		return identity.Load(files, inviteDir, "invitations")
+	}
+	return pair, err
 }
 
 // Invite makes an invitation to the cluster of conf, valid for a time.

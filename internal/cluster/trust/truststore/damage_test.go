@@ -1,0 +1,24 @@
+package truststore
+
+import (
+	"testing"
+
+	"github.com/haobox/haobox/platform/host"
+)
+
+func TestInviterCertificate_IsReplacedAfterDamage(t *testing.T) {
+	t.Parallel()
+	files := host.NewFS(t.TempDir())
+	for i, damage := range []func() error{
+		func() error { return nil },
+		func() error { return files.Remove(inviteDir + "/privkey.pem") },
+		func() error { return files.WriteFile(inviteDir+"/cacert.pem", nil, 0o644) },
+	} {
+		if err := damage(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := InviterCertificate(files); err != nil {
+			t.Fatalf("after damage %d: %v", i, err)
+		}
+	}
+}
