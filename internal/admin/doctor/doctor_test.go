@@ -143,9 +143,9 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a newer file that is not used", func(t *testing.T, f *Facts) {
 			f.Conf = parse(t, strings.Replace(conf, `"4"`, `"5"`, 1))
 		},
-			`^warning config the cluster uses version 4.* -> run "haobox apply `},
+			`^warning config the cluster uses version 4.* -> .*otherwise run "haobox apply `},
 		{"an edit without a new version", func(t *testing.T, f *Facts) { f.Conf = parse(t, conf+"<!-- -->") },
-			`^warning config .*was changed and still has version 4.* -> run "haobox apply `},
+			`^warning config .*was changed and still has version 4.* -> .*otherwise run "haobox apply `},
 		{"another version on a node", plant(func(f *Facts) { f.Members["cnode2"] = rollout.Packet{Version: 3} }),
 			`^problem members not all nodes .*: this node has version 4, cnode2 has version 3 -> set`},
 		{"a cluster with a newer version",

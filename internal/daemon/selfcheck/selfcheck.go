@@ -34,19 +34,21 @@ type File struct {
 func (f File) Check(node string, running *config.Config) []api.Problem {
 	activate := fmt.Sprintf(`run "haobox apply %s" there`, f.Name)
 	restore := fmt.Sprintf("run \"cp %s %s\" there", config.RunningPath, f.Name)
+	// Damage can look like an edit, and must not be spread to the other nodes.
+	unlessEdited := "if nobody has edited it, " + restore + "; otherwise "
 	var state, remedy string
 	switch {
 	case f.Missing:
 		state, remedy = "is missing, so that node does not join after a boot", restore
 	case f.Conf == nil:
-		state, remedy = "is not valid", `correct it; "ccs_config_validate" there prints the faults`
+		state, remedy = "is not valid", unlessEdited+`correct it; "ccs_config_validate" there prints the faults`
 	case f.Conf.Version > running.Version:
-		state, remedy = fmt.Sprintf("has version %d, which is not active", f.Conf.Version), activate
+		state, remedy = fmt.Sprintf("has version %d, which is not active", f.Conf.Version), unlessEdited+activate
 	case f.Conf.Version < running.Version:
 		state, remedy = fmt.Sprintf("is older, version %d", f.Conf.Version), restore
 	case !bytes.Equal(f.Conf.Doc.Bytes(), running.Doc.Bytes()):
 		state = fmt.Sprintf("was changed and still has version %d, so the change is not active", running.Version)
-		remedy = activate
+		remedy = unlessEdited + activate
 	default:
 		return nil
 	}
