@@ -24,7 +24,7 @@ const aMember = "a member"
 
 var (
 	quotedCommand = regexp.MustCompile(
-		`"((?:haobox|systemctl|cman_tool|fence_ack_manual) [^"]+)"(?: on (n\d|a member|a node|another|one of))?`)
+		`"((?:haobox|systemctl|cman_tool|fence_ack_manual|cp|rm) [^"]+)"(?: on (n\d|a member|a node|another))?`)
 	// takeover matches the commands that go on without another node. Its group is the node that is said to be off.
 	takeover = regexp.MustCompile(`start --alone|cman_tool expected|(?:fence confirm|fence_ack_manual) (\S+)`)
 	// untypable matches the commands that only show something, or that need more than the advice says.
@@ -52,10 +52,14 @@ func readTips(node, text string) (tips []tip) {
 	return tips
 }
 
-// tips returns all that the page of a node advises.
+// tips returns all that the page of a node advises. "There" is the first node that a problem names.
 func (p page) tips(node string) (tips []tip) {
 	for _, x := range p.Problems {
-		tips = append(tips, readTips(node, x.Text+"; "+x.Remedy)...)
+		where := node
+		if strings.Contains(x.Remedy, `" there`) {
+			where = cmp.Or(nodeName.FindString(x.Text), node)
+		}
+		tips = append(tips, readTips(where, x.Text+"; "+x.Remedy)...)
 	}
 	return tips
 }
