@@ -62,6 +62,7 @@ func newLab(t *testing.T, o corotest.Options) *lab {
 			{"mount", "--bind", n.Dir + "/hosts", "/etc/hosts"},
 			{"mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/etc/corosync"},
 			{"mkdir", "-p", "/var/lib/haobox"}, {"mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/var/lib/haobox"},
+			{"mkdir", "-p", "/etc/cluster"}, {"mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/etc/cluster"},
 			{"cp", "-p", n.Dir + "/authkey", "/etc/corosync/authkey"},
 		} {
 			if out, err := n.Command(c[0], c[1:]...).CombinedOutput(); err != nil {

@@ -41,7 +41,12 @@ func TestKey(t *testing.T) {
 					tc.before); err != nil {
 					t.Fatal(err)
 				}
-				go func() { l.run(id, "join -w -q -t 60"); joined <- struct{}{} }()
+				go func() {
+					if _, errs, code := l.run(id, "join -w -q -t 60"); code != 0 {
+						t.Errorf("node %d does not join: %s", id, errs)
+					}
+					joined <- struct{}{}
+				}()
 			}
 			<-joined
 			<-joined
