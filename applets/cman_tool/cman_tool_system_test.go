@@ -4,7 +4,6 @@ package cmantool
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -28,8 +27,6 @@ type lab struct {
 	*corotest.Cluster
 	t   *testing.T
 	bin string
-	// logs is the folder of the log in cluster.conf; "" is that of each node.
-	logs string
 }
 
 const clusterConf = `<cluster name="lab" config_version="%d">
@@ -47,7 +44,7 @@ func newLab(t *testing.T, o corotest.Options) *lab {
 	t.Helper()
 	corotest.Need(t)
 	o.Nodes, o.Idle = 2, true
-	l := &lab{corotest.Start(t, o), t, cmdtest.Build(t), ""}
+	l := &lab{corotest.Start(t, o), t, cmdtest.Build(t)}
 	key := strings.Repeat("k", 256)
 	for _, n := range l.Nodes {
 		l.write(n, 1, 1000)
@@ -80,7 +77,7 @@ func newLab(t *testing.T, o corotest.Options) *lab {
 // write writes a cluster.conf with a version and a token.
 func (l *lab) write(n *corotest.Node, version, token int) {
 	l.t.Helper()
-	text := fmt.Sprintf(clusterConf, version, token, cmp.Or(l.logs, n.Dir))
+	text := fmt.Sprintf(clusterConf, version, token, l.Nodes[0].Dir) // Files of one version must be equal.
 	if err := os.WriteFile(filepath.Join(n.Dir, "cluster.conf"), []byte(text), 0o600); err != nil {
 		l.t.Fatal(err)
 	}
@@ -220,7 +217,6 @@ func TestCluster(t *testing.T) {
 		t.Errorf("the same version: exit %d, %q", code, errs)
 	}
 	stop := l.listen(2)
-	l.logs = l.Nodes[0].Dir // the files must be equal
 	for _, n := range l.Nodes {
 		l.write(n, 3, 2000)
 	}

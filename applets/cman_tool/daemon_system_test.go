@@ -47,7 +47,6 @@ func TestDaemonTakesFile(t *testing.T) {
 	l.ok(2, "join -w -q -t 60")
 	logs("new configuration, version 2")
 
-	l.logs = n2.Dir
 	l.write(n1, 3, 1000)
 	l.write(n2, 3, 1000)
 	l.ok(2, "version -r -S")
