@@ -55,7 +55,7 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 	var steps trust.Report
 	if what.Wipe { // first: the old key may be how that machine knows this one
 		for _, node := range what.Nodes {
-			what.IDs = append(what.IDs, c.wipeNode(ctx, c.lastConfigWith(s.conf, node), node, &steps)...)
+			what.IDs = append(what.IDs, c.wipeNode(ctx, c.lastConfigWith(s.conf, node), node, what.Keep, &steps)...)
 		}
 	}
 	for _, id := range what.IDs {
@@ -151,9 +151,9 @@ func (c Cluster) checkRemoved(ctx context.Context, file *config.Config, node str
 }
 
 // wipeNode has ricci on a removed node delete its copies, and returns the IDs of that machine's certificates.
-func (c Cluster) wipeNode(ctx context.Context, conf *config.Config, node string, r *trust.Report) (ids []string) {
+func (c Cluster) wipeNode(ctx context.Context, conf *config.Config, node, keep string, r *trust.Report) []string {
 	removed := peer.Client{Env: c.Env, Conf: conf}.Node(node)
-	theirs, err := Wipe.Run(ctx, removed, WipeRequest{Cluster: conf.Name, Node: node}, rpc.Relay(ctx))
+	theirs, err := Wipe.Run(ctx, removed, WipeRequest{Cluster: conf.Name, Node: node, Keep: keep}, rpc.Relay(ctx))
 	if err != nil {
 		r.Left = append(r.Left,
 			fmt.Sprintf("node %s was not wiped; do not start the cluster there, but run \"haobox trust wipe %s\": %v",
@@ -166,6 +166,7 @@ func (c Cluster) wipeNode(ctx context.Context, conf *config.Config, node string,
 	if len(theirs.Left) == 0 {
 		r.Done = append(r.Done, "node "+node+" no longer has a copy of the cluster's secrets")
 	}
+	var ids []string
 	for _, x := range theirs.Trusts[:min(len(theirs.Trusts), truststore.MaxHeld)] {
 		if trust.IsID(x.ID) {
 			ids = append(ids, x.ID)
