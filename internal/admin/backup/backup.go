@@ -21,9 +21,11 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -141,6 +143,12 @@ func collect(env platform.Env) (*Archive, error) {
 	}
 	if err := a.addRecord(env.FS, now); err != nil {
 		return nil, err
+	}
+	// With this, a restore under the same guest names on another z/VM is known to be a copy (docs/adr/0161).
+	nodes := ondemand.LoadIdentities(env.FS, conf.Name)
+	locations := machineid.Load(env.FS).Export(conf, func(n string) config.Machine { return nodes.Of(n).Machine })
+	if locations != nil {
+		a.files[machineid.RecordPath] = file{locations, 0o644, now}
 	}
 	a.Summary = Summary{
 		Format: format, Cluster: conf.Name, Version: conf.Version, Nodes: nodeNames(conf), Time: now,

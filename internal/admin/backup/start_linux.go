@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/stayout"
@@ -202,7 +203,7 @@ func (r *Restore) placeFiles(ctx context.Context) error {
 	if r.key != nil {
 		err = errors.Join(err, write(keyPath(conf), file{data: r.key, mode: 0o400}))
 	}
-	names := namedFiles(r.archive.Conf)
+	names := append(namedFiles(r.archive.Conf), machineid.RecordPath)
 	if r.Mode == Rebuild { // Otherwise the cluster knows better what is disabled.
 		names = append(names, decisionFiles()...)
 	}

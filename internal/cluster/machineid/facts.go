@@ -14,14 +14,15 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
 
 const (
-	// recordPath holds Facts.seen.
-	recordPath = "/var/lib/haobox/machine.json"
+	// RecordPath has the locations where the node has run.
+	RecordPath = "/var/lib/haobox/machine.json"
 	// bootPath holds Facts.boot. It is in memory, so no copy of the disk has it.
 	bootPath = "/run/haobox/machine.json"
 )
@@ -91,7 +92,7 @@ type Facts struct {
 
 // Load returns the facts. A record that is missing or damaged says nothing.
 func Load(files platform.FS) Facts {
-	return Facts{Read(files), load[[]sighting](files, recordPath), load[bootState](files, bootPath)}
+	return Facts{Read(files), load[[]sighting](files, RecordPath), load[bootState](files, bootPath)}
 }
 
 func load[T any](files platform.FS, name string) (value T) {
@@ -131,7 +132,7 @@ func (f Facts) Save(files platform.FS) error {
 		return nil
 	}
 	// If the first write fails, the old Accepted still shows that a new location came from a live relocation.
-	if err := save(files, recordPath, f.seen); err != nil {
+	if err := save(files, RecordPath, f.seen); err != nil {
 		return err
 	}
 	return save(files, bootPath, f.boot)
@@ -147,9 +148,25 @@ func save(files platform.FS, name string, value any) error {
 	return files.WriteFile(name, text, 0o644)
 }
 
+// Export returns a file for [RecordPath] that any node of conf may get, or nil if no location is known. machineOf
+// returns what a node has last said about itself.
+func (f Facts) Export(conf *config.Config, machineOf func(node string) config.Machine) []byte {
+	all := slices.Clone(f.seen)
+	for _, n := range conf.Nodes {
+		other := Facts{Machine: machineOf(n.Name), seen: all}
+		other.Learn(conf, n.Name)
+		all = other.seen
+	}
+	if all == nil {
+		return nil
+	}
+	text, _ := json.Marshal(all) // It has only strings.
+	return text
+}
+
 // ConfirmMove takes a person's word that the node itself has moved. It forgets where the node has run.
 func ConfirmMove(files platform.FS) error {
-	err := files.Remove(recordPath)
+	err := files.Remove(RecordPath)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("forget the old location of this node: %w", err)
 	}

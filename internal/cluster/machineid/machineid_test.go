@@ -90,6 +90,7 @@ func TestJudge_Stories(t *testing.T) {
 		"a copy at second level":      {one, "boot LP1 same; boot LP1//TEST moved"},
 		"a copy with its own z/VM":    {one, "boot LP1 same; boot DR moved; ip c same; ip a moved"},
 		"a real recovery":             {one, "boot LP1 same; boot DR moved; confirm - same; boot LP1 moved"},
+		"a backup of another node":    {one, "restore LP1 unknown; boot DR moved; boot LP1 same"},
 		"a damaged record":            {one, "boot LP1 same; boot DR moved; damage - same"},
 		"IUCV stays on its system":    {`name="iucv"`, "boot LP1 same; boot DR same"},
 		"a standby partition": {one + `/><device name="host" port="C/LP1,D/LP2"`,
@@ -137,8 +138,11 @@ func play(t *testing.T, files platform.FS, conf *config.Config, verb, arg string
 		put(t, files, "/proc/sysinfo", onZVM+"LPAR Name: "+at[0]+"\nSequence Code: "+at[1]+"\nVM01 Name: "+at[2])
 	case "uuid":
 		put(t, files, dmi, arg)
+	case "restore":
+		was := config.Machine{Hypervisor: config.ZVM, Guest: "N1", Partition: arg}
+		put(t, files, RecordPath, string(Facts{}.Export(conf, func(string) config.Machine { return was })))
 	case "damage":
-		put(t, files, recordPath, "[{")
+		put(t, files, RecordPath, "[{")
 	case "confirm":
 		err = ConfirmMove(files)
 	}
