@@ -262,7 +262,7 @@ func retire(verb string) func(*round, step) error {
 			defer r.takeSnapshots()
 			return r.until(patience, func() error { // The quorum disk may need a new master first.
 				r.sleep(again)
-				return r.must(r.console(), "haobox node "+verb+" "+s.node()+" --yes")
+				return r.must(r.member(s.node()), "haobox node "+verb+" "+s.node()+" --yes")
 			})
 		})
 		if err == nil {
