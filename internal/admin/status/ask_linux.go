@@ -9,6 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/platform"
@@ -54,6 +55,13 @@ func Facts(ctx context.Context, env platform.Env, limit time.Duration) (health.F
 	f, err := daemon.GatherFacts(ctx, env, limit, func() (daemon.NodeStatus, error) { return Ask(ctx, env, limit) })
 	if f.RGManager == nil { // otherwise nobody keeps the file up to date
 		f.Memory = daemon.ReadProblems(env)
+	}
+	if api.IsNotRunning(f.Fenced) { // Otherwise its report has that problem.
+		_, missing := env.FS.Stat(localnode.File(env))
+		_, noSpare := env.FS.Stat(rollout.LastPath)
+		if errors.Is(missing, fs.ErrNotExist) && noSpare == nil {
+			f.SpareConfig = rollout.LastPath
+		}
 	}
 	return f, err
 }

@@ -101,7 +101,7 @@ func (c *catchUp) current() PeerState { return *c.state.Load() }
 // isNew reports whether a person is starting this node for the first time, so that it cannot come from a snapshot.
 func (c *catchUp) isNew() bool {
 	_, notPrepared := c.Env.FS.Stat(config.RunningPath)
-	_, neverPrepared := c.Env.FS.Stat(lastPath)
+	_, neverPrepared := c.Env.FS.Stat(LastPath)
 	record := c.current().record
 	return len(record.History) == 0 && record.Evidence == nil && stayout.Current(c.Env.FS) == nil &&
 		(notPrepared == nil || neverPrepared != nil && !c.unattended)

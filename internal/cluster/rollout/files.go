@@ -16,8 +16,8 @@ import (
 const (
 	// NextPath holds the file that this node has checked, while an activation is under way.
 	NextPath = "/run/haobox/cluster.conf.next"
-	// lastPath holds the configuration that this node used last. The node boots with it if cluster.conf is broken.
-	lastPath = "/var/lib/haobox/cluster.conf"
+	// LastPath holds the configuration that this node used last. The node boots with it if cluster.conf is broken.
+	LastPath = "/var/lib/haobox/cluster.conf"
 )
 
 // load reads a cluster.conf without validating it. what names the file in the error.
@@ -35,7 +35,7 @@ func (n *Node) load(file, what string) (*config.Config, error) {
 
 func (n *Node) loadOwn() (*config.Config, error) { return n.load(n.file(), "configuration") }
 
-func (n *Node) loadLast() (*config.Config, error) { return n.load(lastPath, "last configuration") }
+func (n *Node) loadLast() (*config.Config, error) { return n.load(LastPath, "last configuration") }
 
 func (n *Node) loadRunning() (*config.Config, error) {
 	return n.load(config.RunningPath, "running configuration")
@@ -59,7 +59,7 @@ func (n *Node) dropNext() {
 // one that it replaces in a running cluster, or nil.
 func (n *Node) saveRunning(old, conf *config.Config) error {
 	_ = revision.Record(n.Env.FS, n.Env.Clock.Now(), old, conf) // A gap in the history must stop no activation.
-	for _, name := range []string{config.RunningPath, lastPath} {
+	for _, name := range []string{config.RunningPath, LastPath} {
 		err := n.write(name, conf.Doc.Bytes(), 0o600)
 		if err != nil {
 			return fmt.Errorf("keep the running configuration: %w", err)

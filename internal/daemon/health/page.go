@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
@@ -27,6 +28,9 @@ type Facts struct {
 	sketch bool
 	// NoCluster says that this machine has neither a cluster.conf nor daemons.
 	NoCluster bool
+	// SpareConfig names a copy of the configuration that this node used last, if fenced is down and cluster.conf is
+	// missing. Otherwise it is "".
+	SpareConfig string
 	// StaysOut says why this node must not join its cluster. It is nil if nothing is known against that.
 	StaysOut *stayout.Reason
 	// Status is rgmanager's answer, or else the engine's. It is nil if neither answers.
@@ -160,6 +164,11 @@ func Sketch(st *api.Status) *Page {
 func (f Facts) begin() *Page {
 	p := &Page{Problems: []api.Problem{}, CanLose: []string{}, Nodes: []Node{}, Services: []ServiceRow{}}
 	st := f.Status
+	if f.SpareConfig != "" {
+		p.addProblem(api.LevelBad, KindConfigNotInForce, f.localName(),
+			config.Path+" is missing, so the cluster cannot start on this node",
+			`run "cp `+f.SpareConfig+" "+config.Path+`", and then "haobox node start"`)
+	}
 	if f.NoCluster {
 		p.NoCluster = true
 		p.addProblem(api.LevelBad, KindEngineDown, "", "it has no cluster.conf",

@@ -17,6 +17,9 @@ func TestRemedies(t *testing.T) {
 	for want, change := range map[string]func(*Facts){
 		"rgmanager on CNODE1 does not answer; systemd restarts it": func(f *Facts) { f.RGManager = late },
 		"fenced on CNODE1 does not answer; systemd restarts it":    func(f *Facts) { f.Fenced = late },
+		`run "cp /spare /etc/cluster/cluster.conf"`: func(f *Facts) {
+			f.SpareConfig = "/spare"
+		},
 		`run "haobox fence trust z"`: func(f *Facts) {
 			f.Proofs[0].Proof = &api.Proof{Answers: []api.DeviceAnswer{
 				{Method: "1", Device: "z", Outcome: api.OutcomeFailed, Detail: transport.ErrUntrusted.Error()},
