@@ -247,7 +247,7 @@ func MarkOf(env platform.Env, conf *config.Config, quorate bool) lineage.Mark {
 	corosyncKey, _ := corosyncKeyOf(env, conf)
 	record, key := lineage.Load(env.FS, conf.Name), lineage.Key{Packet: localnode.DeriveKey(corosyncKey)}
 	if quorate {
-		noteQuorum(&record, conf, key)
+		noteQuorum(&record, conf, key, keyIsVerified(env, conf))
 	}
 	return record.Mark(lineage.FileOf(conf), key)
 }

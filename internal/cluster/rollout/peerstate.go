@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -123,11 +124,19 @@ func (s PeerState) lacks(q Packet) bool {
 		(s.conf.NodeByID(q.NodeID) == nil || slices.Contains(s.members, cluster.NodeID(q.NodeID)))
 }
 
-// noteQuorum adds to a record what this node has quorum with.
-func noteQuorum(record *lineage.Record, conf *config.Config, key lineage.Key) {
+// noteQuorum adds to a record what this node has quorum with. verified says that the key comes from the record of keys
+// and secrets. Any other may have been damaged since corosync read it, so it never retires that of the healthy nodes.
+func noteQuorum(record *lineage.Record, conf *config.Config, key lineage.Key, verified bool) {
 	known := record.Keys
+	retires := len(known) > 0 && known[len(known)-1].Packet != key.Packet
 	record.Add(conf, key, PeerPort(conf))
-	if Key(key.Packet).isLost() { // It must not replace the key of the healthy nodes.
+	if Key(key.Packet).isLost() || retires && !verified {
 		record.Keys = known
 	}
+}
+
+// keyIsVerified reports whether KeysOf takes corosync's key from the record of keys and secrets.
+func keyIsVerified(env platform.Env, conf *config.Config) bool {
+	record, _ := secrets.Load(env.FS) // One that cannot be read verifies nothing.
+	return record.Get(secrets.KeyID).Exists() && localnode.ManagesKey(env, conf)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
 )
 
 const (
@@ -74,6 +75,7 @@ type Responder struct {
 type responderInputs struct {
 	conf                 *config.Config
 	keySize, keyModified int64
+	secretsModified      int64
 	quorate              bool
 }
 
@@ -180,11 +182,14 @@ func (r *Responder) state() PeerState {
 	if info, err := env.FS.Stat(keyFile); err == nil {
 		inputs.keySize, inputs.keyModified = info.Size(), info.ModTime().UnixNano()
 	}
+	if info, err := env.FS.Stat(secrets.RecordPath); err == nil { // A key that was placed by hand is recorded later.
+		inputs.secretsModified = info.ModTime().UnixNano()
+	}
 	if inputs != r.cache.inputs {
 		keys, progress := KeysOf(env, conf), Waiting
 		record := r.node.begin(r.options).updateLineage(conf, func(record *lineage.Record) {
 			if inputs.quorate {
-				noteQuorum(record, conf, keys.recorded())
+				noteQuorum(record, conf, keys.recorded(), keyIsVerified(env, conf))
 			}
 		})
 		if inputs.quorate {

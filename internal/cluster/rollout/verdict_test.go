@@ -30,7 +30,7 @@ func machine(t *testing.T, name string, progress JoinState, past string) (s Peer
 		}
 		conf := config.Decode(doc)
 		keys := NewKeys([]byte(parts[1]), true, conf)
-		noteQuorum(&record, conf, keys.recorded())
+		noteQuorum(&record, conf, keys.recorded(), parts[1] != "damaged")
 		s = describe(name, conf, keys, record)
 	}
 	s.Own.State = progress
@@ -80,6 +80,7 @@ func TestJudge(t *testing.T) {
 		{"it has changed its file", "ab/k a/k", b(Waiting, "ab/k ab/k ab/k"), "", "joins", false},
 		{"it has quorum", "ab/k a/k", b(Quorate, "ab/k"), "", "quorum and another cluster.conf", false},
 		{"b has lost its key file", "ab/k", b(Quorate, "ab/k ab/"+string(unknownKey())), "", "joins", false},
+		{"b has a damaged keyfile", "ab/k", b(Starting, "ab/k ab/damaged"), "", "joins", false},
 		{"a stranger has quorum", "a/k", b(Quorate, "ab/z"), "", "quorum and another key", false},
 		{"a person overrules it", "a/k", b(Quorate, "ab/z"), "a", "joins", false},
 		{"diverged", "ab/k ab/k/x", b(Quorate, "ab/k ab/k/y"), "", "changed independently", true},
