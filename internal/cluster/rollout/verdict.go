@@ -89,10 +89,11 @@ func (s situation) follows(r reply) bool {
 // withoutLeader decides when there is no node to follow. A node that knows itself to be out of date keeps no other
 // out, and nobody without evidence keeps out a majority.
 func (s situation) withoutLeader() verdict {
-	agree := 0
+	agree, doubted := 0, false
 	for _, r := range s.replies {
 		if r.listed && !r.foreign && s.relation(r) == lineage.Same {
 			agree++
+			doubted = doubted || r.Outdated // What it has seen on the quorum disk applies to this node too.
 		}
 	}
 	majority := agree > 0 && 2*(agree+1) > s.peers+1
@@ -100,7 +101,7 @@ func (s situation) withoutLeader() verdict {
 		return verdict{refusal: s.evidence}
 	}
 	if majority {
-		return verdict{unanimous: agree >= s.peers}
+		return verdict{unanimous: agree >= s.peers && !doubted}
 	}
 	for _, r := range s.replies {
 		switch {

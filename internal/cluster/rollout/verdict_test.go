@@ -120,6 +120,18 @@ func TestJudge_RemovedMajority(t *testing.T) {
 	}
 }
 
+// TestJudge_OutdatedPeer: a node that is out of date does not spare another one the look at the quorum disk.
+func TestJudge_OutdatedPeer(t *testing.T) {
+	t.Parallel()
+	a, b := machine(t, "a", Starting, "ab/k"), machine(t, "b", Starting, "ab/k")
+	for _, outdated := range []bool{false, true} {
+		b.Own.Outdated = outdated
+		if v := hear(a, b).judge(); v.unanimous == outdated {
+			t.Errorf("outdated: %v; verdict: %+v", outdated, v)
+		}
+	}
+}
+
 // TestJudge_OnlyTheKeyIsCopied: a node from before a join does not start alone once it has the new key.
 func TestJudge_OnlyTheKeyIsCopied(t *testing.T) {
 	t.Parallel()
