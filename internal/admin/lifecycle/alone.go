@@ -195,7 +195,10 @@ func (j job) ensureOff(ctx context.Context, name string, in AloneRequest) (evide
 		return 0, err // No confirmation makes this machine the node.
 	}
 	if err == nil && answer.Result.OK && answer.Off {
-		if err := j.refuteOff(ctx, name); err != nil {
+		if answer.PoweredOff() {
+			err = j.refuteOff(ctx, name)
+		}
+		if err != nil {
 			return 0, fmt.Errorf("the fence device says that %s is off, but %w", name, err)
 		}
 		rpc.Progress(ctx, name+" is off.")

@@ -5,6 +5,7 @@ package ondemand
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -12,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/runner"
@@ -69,6 +71,14 @@ func (r NodeResult) Summary() string {
 		text = "failed -1"
 	}
 	return r.Run.Mode().String() + " " + r.Node + " " + text
+}
+
+// PoweredOff reports whether a device says that the node has no power. One that is only cut off from its disks is
+// "off" too, but may still answer on the network.
+func (r NodeResult) PoweredOff() bool {
+	return r.Off && slices.ContainsFunc(r.Result.Entries, func(e fencing.DeviceResult) bool {
+		return e.Code == api.CodeStatusOff && !config.FenceAgentNamed(e.Agent).CutsOff
+	})
 }
 
 // RunNode runs the fence agents of a node with the running configuration, and writes the result to the system log.
