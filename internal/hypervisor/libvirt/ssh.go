@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -164,8 +165,11 @@ func (h Host) hostKeys(fs platform.FS, folder string, remote net.Addr) (ssh.Host
 	}
 	refusal, is := errors.AsType[*knownhosts.KeyError](check(h.address, remote, nobodys))
 	if !is || len(refusal.Want) == 0 {
-		return nil, nil, fmt.Errorf("%s has no key of the host; log in once with ssh, or add it with ssh-keyscan",
-			files[0])
+		remedy := "log in once with ssh, or add it with ssh-keyscan"
+		if files[0] == config.FenceHostsFile { // The cluster undoes an edit of that file.
+			remedy = `add it to a copy with ssh-keyscan, and run "haobox secret set ` + files[0] + ` <COPY"`
+		}
+		return nil, nil, fmt.Errorf("%s has no key of the host; %s", files[0], remedy)
 	}
 	var algorithms []string
 	for _, known := range refusal.Want {
