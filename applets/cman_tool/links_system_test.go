@@ -36,7 +36,7 @@ func TestJoin_EightLinks(t *testing.T) {
 	conf.WriteString("</clusternodes>\n</cluster>\n")
 	for _, n := range l.Nodes {
 		text := strings.Replace(conf.String(), "<clusternodes>",
-			fmt.Sprintf("<logging to_syslog=\"no\" logfile=\"%s/log\"/>\n<clusternodes>", n.Dir), 1)
+			fmt.Sprintf("<logging to_syslog=\"no\" logfile=\"%s/log\"/>\n<clusternodes>", l.Nodes[0].Dir), 1)
 		if err := os.WriteFile(filepath.Join(n.Dir, "cluster.conf"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
