@@ -82,7 +82,8 @@ func TestIncident_NoRiskyButton(t *testing.T) {
 	r.SetPathValue("cluster", "c")
 	check(t, r.authorize(access.View))
 	page, state := as[buttonMaker](r), *r.scope.state
-	state.status = &status.Status{Page: health.Page{Nodes: []health.Node{{Name: "n2", Fencing: "victim"}}}}
+	victim := health.Node{Name: "n2", Fencing: "victim", Silent: true}
+	state.status = &status.Status{Page: health.Page{Nodes: []health.Node{victim}}}
 	state.services = map[string]health.ServiceRow{"web": {State: "failed"}}
 	r.scope.state = &state
 	offered, risky := "", regexp.MustCompile(`do=(confirm|fence|idle)&|do=(start|stop|move)&name=web`)
