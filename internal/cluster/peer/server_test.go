@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"path"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -98,6 +99,8 @@ func TestCredentials_PasswordsCountOnlyFromRoot(t *testing.T) {
 	env := platformtest.NewEnv(t).Env
 	err := errors.Join(env.FS.MkdirAll("/etc/cluster", 0o755), env.FS.MkdirAll("/etc/corosync", 0o755),
 		env.FS.WriteFile("/etc/cluster/cluster.conf", []byte(conf), 0o644),
+		env.FS.MkdirAll(path.Dir(localnode.StagedIDPath), 0o755),
+		env.FS.WriteFile(localnode.StagedIDPath, []byte(localnode.KeyID(make([]byte, 256))), 0o600),
 		env.FS.WriteFile(localnode.StagedKeyPath, make([]byte, 256), 0o400))
 	c, _ := Host{env}.Credentials(t.Context(), rpc.None{})
 	if err != nil || len(c.Keys) != 2 {
