@@ -151,7 +151,8 @@ func (sw dataSwap) oldData(fresh, kept string, locations []location) ([]*transfe
 			if t.names == nil {
 				continue
 			}
-			if sw.dir.onDifferentMounts(at.dir, path.Dir(t.to)) || os.MkdirAll(sw.call.Env.FS.Path(t.to), 0o700) != nil {
+			if sw.dir.onDifferentMounts(at.dir, path.Dir(t.to)) ||
+				os.MkdirAll(sw.call.Env.FS.Path(t.to), 0o700) != nil {
 				t.to = kept + "/" + strings.ReplaceAll(at.link, "/", ".")
 			}
 			all = append(all, t)
