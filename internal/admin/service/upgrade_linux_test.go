@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"path"
 	"strings"
 	"testing"
@@ -14,32 +13,24 @@ import (
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/postgres"
-	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/platformtest"
 )
-
-// controlData stands in for pg_controldata. It prints the file "control" of the data folder.
-type controlData struct{ platform.Runner }
-
-func (controlData) Run(_ context.Context, cmd platform.Cmd) (r platform.Result, err error) {
-	text, err := os.ReadFile(cmd.Args[1] + "/control")
-	_, _ = cmd.Stdout.Write(text)
-	return r, err
-}
 
 // Somebody starts a server by hand while the upgrade is interrupted. No step may give its commits up.
 func TestUpgrade_NoticesAServer(t *testing.T) {
 	t.Parallel()
 	env := host.Env()
-	env.FS, env.Runner = host.NewFS(t.TempDir()), controlData{}
+	env.FS = host.NewFS(t.TempDir())
 	write := func(file, text string) {
-		err := cmp.Or(env.FS.MkdirAll(path.Dir(file), 0o700), env.FS.WriteFile(file, []byte(text), 0o700))
+		err := cmp.Or(env.FS.MkdirAll(path.Dir(file), 0o700), platformtest.WriteFile(env.FS.Path(file), text, 0o700))
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	const control = "Database cluster state: shut down\nLatest checkpoint location: 0/1\n"
 	write("/usr/bin/pg_ctl", "")
+	write("/usr/bin/pg_controldata", "#!/bin/sh\ncat \"$1/control\"\n")
 	for _, version := range []string{"15", "17"} {
 		write("/"+version+"/main/PG_VERSION", version)
 		write("/"+version+"/main/control", control)
