@@ -10,8 +10,8 @@ import (
 // Votes are the attributes two_node and expected_votes of <cman>. The zero value leaves both out, so that the cluster
 // expects the votes of all nodes and of a quorum device.
 type Votes struct {
-	TwoNode  bool
-	Expected int
+	TwoNode  bool `json:"two_node"`
+	Expected int  `json:"expected"`
 }
 
 // VotesOf returns the Votes that a configuration has.

@@ -142,7 +142,7 @@ var situations = []struct {
 		{"drill.run", `{"steps":["odd"]}`, "", "", "no step"},
 		{"drill.run", `{"steps":["move"],"node":"n2"}`, "", "", "not among the steps"},
 		{"drill.run", `{"timeout_seconds":-1}`, "", "", "positive"},
-		{"drill.run", `{"url":"odd://"}`, "", "", "odd"},
+		{"drill.run", `{"url":"odd://"}`, "", "", "must look like"},
 		{"drill.run", `{"service":"clone"}`, "", "", "has no drill"},
 		{"drill.run", "", "", "", "name the service"},
 		{"qdevice.status", "", "", "", "no quorum device"},
