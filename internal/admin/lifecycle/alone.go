@@ -126,7 +126,8 @@ func (j job) confirmAlone(ctx context.Context, in AloneRequest, r *Result) (miss
 }
 
 // refuseActive fails if the cluster may be at work on one of the missing nodes. A node that says itself that it has no
-// quorum may be fenced, and so may one that only has power. Silence proves nothing.
+// quorum may be fenced, and so may one that only has power, unless it says that its fence devices control another
+// machine. Silence proves nothing.
 func (j job) refuseActive(ctx context.Context, missing []string, signs health.Signs) error {
 	ctx, cancel := context.WithTimeout(ctx, signLimit)
 	defer cancel()
@@ -141,6 +142,9 @@ func (j job) refuseActive(ctx context.Context, missing []string, signs health.Si
 		case err == nil && page.Quorate:
 			return fmt.Errorf(`%s is running the cluster, with quorum: run "haobox node start" to join it, `+
 				"and check the network if that fails", name)
+		case err == nil && problemOf(page, health.KindWrongMachine) != "":
+			return fmt.Errorf("no node was fenced, because %s reports: %s", name,
+				problemOf(page, health.KindStaysOut, health.KindWrongMachine))
 		case err != nil && sign.Liveness == health.Active:
 			return errors.New("no node was fenced: " + sign.Advice(strings.Join(missing, ", ")))
 		}

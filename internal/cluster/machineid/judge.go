@@ -72,7 +72,7 @@ func (v Verdict) Err() error {
 	if v.Match != config.MatchDiffers {
 		return nil
 	}
-	return &stayout.Reason{Text: v.Fault, Remedy: v.Remedy}
+	return &stayout.Reason{Text: v.Fault, Remedy: v.Remedy, WrongMachine: true}
 }
 
 // CheckAgent returns why this machine must not run a fence agent now, or nil.

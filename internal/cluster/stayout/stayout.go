@@ -28,6 +28,8 @@ type Reason struct {
 	Text string `json:"text"`
 	// Remedy names the command that leads on.
 	Remedy string `json:"remedy"`
+	// WrongMachine says that the node's fence devices control another machine, so that nobody must use them.
+	WrongMachine bool `json:"wrong_machine,omitempty"`
 }
 
 // Problem returns the reason as a sentence, without the remedy.

@@ -12,7 +12,7 @@ import (
 func TestBegin(t *testing.T) {
 	t.Parallel()
 	for text, place := range map[string]string{corosyncconf.Marker: CorosyncPath, "totem {}": corosyncconf.Path} {
-		files, reason := platformtest.NewEnv(t).FS, &Reason{"it is old", "replace it"}
+		files, reason := platformtest.NewEnv(t).FS, &Reason{Text: "it is old", Remedy: "replace it"}
 		err := cmp.Or(files.MkdirAll("/etc/corosync", 0o755), files.WriteFile(corosyncconf.Path, []byte(text), 0o644),
 			Begin(files, reason), Begin(files, reason))
 		if got := Current(files); err != nil || got == nil || *got != *reason {

@@ -177,6 +177,9 @@ func (f Facts) begin() *Page {
 	}
 	if f.StaysOut != nil {
 		p.addProblem(api.LevelBad, KindStaysOut, "", f.StaysOut.Problem(), f.StaysOut.Remedy)
+		if f.StaysOut.WrongMachine {
+			p.addProblem(api.LevelBad, KindWrongMachine, "", "fencing this node would switch another machine off", "")
+		}
 		return p
 	}
 	if st == nil {
