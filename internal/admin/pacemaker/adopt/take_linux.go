@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
@@ -228,10 +227,9 @@ func (r *run) checkPlan(ctx context.Context) error {
 // checkPorts says why the other nodes could not administer this one. That is no reason to refuse an adoption, because
 // fencing and failover need only corosync.
 func (r *run) checkPorts(ctx context.Context, conf *config.Config) (warnings []string) {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", fmt.Sprint(":", peer.Port))
-	if err == nil {
-		l.Close()
-	} else if own, _ := r.ctl().Show(ctx, "haobox-ricci.socket", "ActiveState"); own["ActiveState"] != "active" {
+	own, _ := r.ctl().Show(ctx, "haobox-ricci.socket", "ActiveState")
+	listeners, _ := r.output(ctx, "ss", "-Htln", fmt.Sprint("sport = ", peer.Port)) // Unknown is not in use.
+	if len(listeners) > 0 && own["ActiveState"] != "active" {
 		warnings = append(warnings, fmt.Sprintf(`each change of the cluster needs TCP port %d, which is in use; `+
 			`"ss -tlnp" shows the program`, peer.Port))
 	}
