@@ -275,7 +275,8 @@ check: ## as root: golangci-lint, other lints, the builds for all targets, packa
 
 # Two at a time: with three, the machines starve the scripts of the cases.
 # z/VM answers at once, but for the cases that are about its latency.
-lab: tools ## as root: boot clusters of real machines and let some things happen to them
+lab: ## as root: boot clusters of real machines and let some things happen to them
+	@go build -C tools -o $(CURDIR)/bin/tools/ ./labtool ./vm
 	SMAPID_INSTANT=1 tools/lab/run -2 -j 2 $(LAB)
 
 lab-cases: tools ## as root: all cases of docs/faults.md once; takes hours
