@@ -29,6 +29,14 @@ func (d *Daemon) serveStartingNodes(e cluster.Engine) {
 	d.OnStop(responder.Close)
 }
 
+// OnWrongMachine is that method of rollout.Responder, and calls f in the loop. It does nothing unless this daemon has
+// connected to corosync, and has the port.
+func (d *Daemon) OnWrongMachine(f func(node string, m config.Machine)) {
+	if responder := d.responder.Load(); responder != nil {
+		responder.OnWrongMachine(func(node string, m config.Machine) { d.Loop.Post(func() { f(node, m) }) })
+	}
+}
+
 // outsiders returns a problem for each old or removed machine that is running.
 func (d *Daemon) outsiders() (problems []api.Problem) {
 	responder := d.responder.Load()

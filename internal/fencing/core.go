@@ -192,6 +192,8 @@ func (c *Core) handleEvent(ev Event) {
 		c.prover.loadProofs(ev)
 	case Identities:
 		c.identifier.load(ev)
+	case StaysOut:
+		c.identifier.staysOut(ev)
 	case Identified:
 		c.identifier.machine, c.joiner.held = ev.Machine, ev.HoldJoin
 	case CheckRunning:

@@ -32,6 +32,13 @@ type Identified struct {
 	HoldJoin bool
 }
 
+// StaysOut is the event that a node does not join, because its fence methods do not fit its machine.
+type StaysOut struct {
+	Node    string
+	Machine config.Machine
+}
+
+func (StaysOut) event()    {}
 func (Identified) event()  {}
 func (Identities) event()  {}
 func (Identities) action() {}
@@ -84,6 +91,16 @@ type identifier struct {
 // load takes the identities that an earlier daemon has saved.
 func (id *identifier) load(saved Identities) {
 	id.saved, id.sent.savedIdentities = slices.Clone(saved), false
+}
+
+// staysOut takes the word of a node that has never said what it is as a member. Otherwise its absence would get a
+// stranger fenced. The entry is older than any other, so that a clone cannot speak for its original.
+func (id *identifier) staysOut(ev StaysOut) {
+	if x := (Identity{Node: ev.Node, Time: time.Unix(1, 0).UTC(), Machine: ev.Machine}); id.saved.lacks(x) {
+		id.saved.put(x)
+		id.sent.savedIdentities = false
+		id.do(slices.Clone(id.saved))
+	}
 }
 
 // received sees each command before the state takes it.

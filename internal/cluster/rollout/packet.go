@@ -67,6 +67,8 @@ type Packet struct {
 	Mark lineage.Mark `json:"m,omitzero"`
 	// Outdated says that the sender knows that the cluster has gone on without it.
 	Outdated bool `json:"x,omitempty"`
+	// Machine is what the sender of a question runs on. It is set only if that is not the machine of its node.
+	Machine config.Machine `json:"g,omitzero"`
 	// Call invites the receiver of a question to ask the sender in turn.
 	Call bool `json:"k,omitempty"`
 	// Unlisted says in an answer that the sender's configuration lacks the node that has asked.

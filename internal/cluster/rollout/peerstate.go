@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
@@ -30,12 +31,17 @@ type PeerState struct {
 	conf    *config.Config
 	record  lineage.Record
 	members []cluster.NodeID
+	// wrongMachine is Packet.Machine.
+	wrongMachine config.Machine
 }
 
 // NewPeerState describes the node of that name before its corosync is running.
 func NewPeerState(env platform.Env, name string, conf *config.Config) PeerState {
 	state := describe(name, conf, KeysOf(env, conf), lineage.Load(env.FS, conf.Name))
 	state.Own.Crypto = localnode.Crypto(env)
+	if v := machineid.Check(env.FS, conf, name); v.Err() != nil {
+		state.wrongMachine = v.Machine
+	}
 	return state
 }
 
@@ -63,7 +69,7 @@ func (s PeerState) publicKey() Key {
 func (s PeerState) questions(id uint64, call bool) [][]byte {
 	q, public := s.Own, Keys{Packet: s.publicKey()}
 	call = call && q.Version > 0 // Nobody needs to ask an observer.
-	q.ID = id
+	q.ID, q.Machine = id, s.wrongMachine
 	if public.Packet == s.Keys.Packet {
 		q.Call = call
 		return [][]byte{s.Keys.Seal(q)}

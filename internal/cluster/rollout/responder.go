@@ -63,6 +63,8 @@ type Responder struct {
 	// met has all nodes that have been members since this daemon started.
 	met       map[cluster.NodeID]bool
 	outsiders map[Outsider]time.Time
+	// wrongMachine may be nil.
+	wrongMachine func(node string, m config.Machine)
 
 	cache struct {
 		sync.Mutex
@@ -114,6 +116,14 @@ func (r *Responder) Refresh() {
 	wake(r.callDue)
 }
 
+// OnWrongMachine has f called whenever a node says that it stays out because of the machine that it runs on. f must
+// not block.
+func (r *Responder) OnWrongMachine(f func(node string, m config.Machine)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.wrongMachine = f
+}
+
 func wake(due chan<- struct{}) {
 	select {
 	case due <- struct{}{}:
@@ -145,6 +155,9 @@ func (r *Responder) onQuestion(q Packet) {
 	outsider, is := state.outsider(q)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.wrongMachine != nil && !q.otherKey && q.Machine != (config.Machine{}) && state.conf.Node(q.Node) != nil {
+		r.wrongMachine(q.Node, q.Machine)
+	}
 	maps.DeleteFunc(r.outsiders, func(o Outsider, _ time.Time) bool { return is && o.Node == q.Node })
 	if is && len(r.outsiders) < maxCallers {
 		r.outsiders[outsider] = r.node.Env.Clock.Now()

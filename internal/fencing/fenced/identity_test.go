@@ -90,6 +90,25 @@ func TestIdentity_PortOfAStranger(t *testing.T) {
 	}
 }
 
+// A machine that stays out is believed only if the node itself has never said what it is.
+func TestIdentity_StaysOut(t *testing.T) {
+	t.Parallel()
+	for _, isClone := range []bool{false, true} {
+		a, b := provers(t, func(p *prover) {
+			p.conf = configure(t, oneDevice, strings.Replace(oneDevice, `"d"`, `"d" port="N5"`, 1))
+			p.conf.FenceDevices[0].Agent = config.AgentZVMIP
+		})
+		if isClone {
+			b.Step(fencing.Identified{Machine: config.Machine{Hypervisor: config.ZVM, Guest: "N5"}})
+			a.sim.Run(5 * time.Second)
+		}
+		b.Close()
+		a.Step(fencing.StaysOut{Node: "n2", Machine: config.Machine{Hypervisor: config.ZVM, Guest: "N2"}})
+		a.sim.Run(time.Second)
+		fencesAfterCrash(t, a, b, isClone)
+	}
+}
+
 func TestIdentity_HoldsTheJoin(t *testing.T) {
 	t.Parallel()
 	sim := newSim()

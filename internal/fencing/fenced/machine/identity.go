@@ -69,6 +69,7 @@ func (m *machine) watchIdentity() {
 		m.d.Infof("waiting up to %v for the hypervisor to confirm that this machine is the node", limit)
 		m.After(limit, func() { waiting = false; tell() })
 	}
+	m.d.OnWrongMachine(func(node string, is config.Machine) { m.Step(fencing.StaysOut{Node: node, Machine: is}) })
 	go w.run(m.ctx, func() { m.d.Loop.Post(tell) })
 }
 
