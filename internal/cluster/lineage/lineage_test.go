@@ -36,6 +36,7 @@ func TestCompare(t *testing.T) {
 		{"one version, two changes", "1a 2a > 2a", "1a 2b > 2b", Diverged, true},
 		{"two versions, two changes", "1a 2a > 2a", "1a 2b 3b > 3b", Diverged, true},
 		{"a higher number does not hide that", "1a 2a > 9a", "1a 2b > 2b", Diverged, true},
+		{"an old file, edited past the new one", "1a > 3b", "1a 2a > 2a", Diverged, true},
 		{"settled by a copy of the file", "1a 2a > 3b", "1a 2b 3b > 3b", Same, false},
 		{"edited while stopped", "1a > 1a", "1a > 2a", Behind, false},
 		{"edited without a new version", "1a > 1b", "1a > 1a", Behind, false},

@@ -59,7 +59,8 @@ func (m Mark) Compare(other Mark) Relation {
 	switch {
 	case a == b, a.Version == b.Version && (a.Sum == 0 || b.Sum == 0):
 		return Same
-	case m.lacksLastOf(other) && other.lacksLastOf(m):
+	case m.lacksLastOf(other) && (other.lacksLastOf(m) || a.Version > b.Version),
+		other.lacksLastOf(m) && b.Version > a.Version:
 		return Diverged
 	case a.Version < b.Version:
 		return Behind

@@ -116,7 +116,7 @@ func (c *catchUp) agreesWith(r reply) bool {
 	return r.trusted && !r.foreign && c.current().Own.Mark.Compare(r.Mark) == lineage.Same
 }
 
-// decide asks the network, and then the quorum disk if some nodes are missing. It returns nil if the node may join.
+// decide asks the network, and then the quorum disk if no cluster answers. It returns nil if the node may join.
 func (c *catchUp) decide(ctx context.Context, listen, patience time.Duration) error {
 	v, err := c.survey.agree(ctx, listen, patience, func() verdict { return c.situation().judge() }, c.adopt)
 	s, conf := c.situation(), c.current().conf
@@ -128,7 +128,7 @@ func (c *catchUp) decide(ctx context.Context, listen, patience time.Duration) er
 		}
 	case err != nil:
 		return err
-	case v.refusal == nil && !v.final && (!v.unanimous || c.others == 0):
+	case v.refusal == nil && !v.final:
 		s.evidence = s.superseded("the quorum disk", c.diskMark(conf))
 		// A node without a history may belong to a new cluster on the disk of an old one.
 		if len(s.own.Mark.History) > 0 && s.outdated() {
