@@ -177,6 +177,8 @@ func (p *preparation) configure(ctx context.Context) error {
 	}
 	err = machineid.Check(p.Env.FS, conf, local).Err()
 	if err != nil {
+		// A copy that gets new addresses must not call the original's nodes as its own former ones.
+		p.updateLineage(conf, func(r *lineage.Record) { r.Endpoints = nil })
 		return err
 	}
 	if p.reloading {
