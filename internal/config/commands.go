@@ -34,7 +34,7 @@ var commands = sync.OnceValue(func() commandSyntax {
 	return commandSyntax{
 		attribute: regexp.MustCompile(`(?i)^(?:` + commandNames + `|command|cmd|program|cmdline(?:_options)?)$`),
 		plain:     regexp.MustCompile(`^(?:[\w./+-]*|(?:ping|tcp|link|file):[\w.:/%\[\],-]*)$`),
-		inText: regexp.MustCompile(`(?i)\b` + commandNames + `(?:=| = )(?:'((?:[^']|'')*)'` + end +
+		inText: regexp.MustCompile(`(?i)\b` + commandNames + `(?:=| += *)(?:'((?:[^']|'')*)'` + end +
 			`|&(?:apos|quot);(\*\*\*)&|"((?:[^"\\]|\\.)*)"(?:[\s/>,]|$)|([\w./+*-]+)(?:\s*$|"|\s+[\w.]+=)|(.+))` +
 			// These are messages of PostgreSQL.
 			`|\bcommand was: (.+)|\b` + commandNames + `(?:" changed to)? "(.+)"`),

@@ -72,7 +72,7 @@ func movesOf(st *api.Status, plan api.Plan, node string) moves {
 	return m
 }
 
-// runsAgain reports whether a service is running on another node, or was started anew because its node has come back.
+// runsAgain reports whether a service is running on another node, or was restarted because its node has come back.
 // s may be nil.
 func (m moves) runsAgain(s *api.Service) bool {
 	if s == nil || s.State != api.ServiceStarted || s.Awaited() != "" {
