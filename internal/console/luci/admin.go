@@ -176,6 +176,9 @@ func (r accountPages) userPage() error {
 			}
 			for _, s := range p.Form.Sections[2:] {
 				u.Clusters[s.Title] = r.grant(s, u.Clusters[s.Title])
+				if len(u.Clusters[s.Title]) == 0 {
+					delete(u.Clusters, s.Title)
+				}
 			}
 			passwordErr := u.takePassword(account.get("password"))
 			auditErr := r.record() // the user is saved after this

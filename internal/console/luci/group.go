@@ -176,6 +176,9 @@ func (s *accountStore) grantWord(u *user, word string, give bool) error {
 		return fmt.Errorf("the cluster %s has no service group %q", cluster, service)
 	default:
 		u.Clusters[cluster] = access.With(u.Clusters[cluster], access.Permission(p), give)
+		if len(u.Clusters[cluster]) == 0 {
+			delete(u.Clusters, cluster)
+		}
 	}
 	return nil
 }

@@ -78,7 +78,10 @@ func (r accountPages) grantServices(f field, has []access.Permission) []access.P
 		if on == slices.Contains(was, name) {
 			continue
 		}
-		has = access.With(has, access.RunService(name), on)
+		has = slices.DeleteFunc(has, func(p access.Permission) bool { return p == access.RunService(name) })
+		if on {
+			has = append(has, access.RunService(name))
+		}
 		r.action += fmt.Sprintf("; %s.%s=%t", f.Name, name, on)
 	}
 	return has
@@ -111,6 +114,9 @@ func (s *accountStore) endGrants(cluster, why string, ends func(access.Permissio
 		ended := slices.DeleteFunc(u.Clusters[cluster], func(p access.Permission) bool { return !ends(p) })
 		failed := s.updateUser(name, false, func(u *user) error {
 			u.Clusters[cluster] = slices.DeleteFunc(u.Clusters[cluster], ends)
+			if len(u.Clusters[cluster]) == 0 {
+				delete(u.Clusters, cluster)
+			}
 			return nil
 		})
 		s.audit(auditEntry{Cluster: cluster, Action: fmt.Sprintf("Take %v from user %s: %s", ended, name, why)},

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"strings"
 
 	"golang.org/x/crypto/scrypt"
@@ -166,7 +165,6 @@ func (s *accountStore) updateUser(name string, create bool, change func(*user) e
 	if err := change(u); err != nil {
 		return err
 	}
-	maps.DeleteFunc(u.Clusters, func(_ string, has []access.Permission) bool { return len(has) == 0 })
 	return s.save("users", name, u)
 }
 
