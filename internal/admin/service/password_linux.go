@@ -54,7 +54,7 @@ func checkUsers(conf *config.Config, in operate.SecretValue) error {
 	return nil
 }
 
-// SetSecret is the handler of operate.SetSecret. It succeeds when no running server has the old value any more.
+// SetSecret is the handler of operate.SetSecret. It succeeds once no running server has the old value.
 func (h Handlers) SetSecret(ctx context.Context, in operate.SecretValue) (operate.Secrets, error) {
 	general := operate.Handlers{Node: h.Node}
 	conf, err := localnode.RunningConfig(h.Node.Env)
