@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 // StopNode has a node hand over its services, leave in order, and stay out after a boot.
@@ -363,8 +364,11 @@ func (h Handlers) Stop(ctx context.Context, in ClusterRequest) (r Result, err er
 func (j job) stopFromOutside(ctx context.Context) (r Result, err error) {
 	if _, err := localnode.Status(ctx, j.Env); err != nil && !errors.Is(err, cluster.ErrNotRunning) {
 		// Such a corosync gives neither the lock nor the members, and it holds the ports that the search needs.
-		err = cmp.Or(Handlers{j.Local}.CheckStop(ctx), r.confirm(ctx, "Warning: corosync does not answer, so the "+
-			"cluster stops only on this node. Other nodes may fence it and take its services over."))
+		err = cmp.Or(Handlers{j.Local}.CheckStop(ctx), r.confirm(ctx, "Warning: corosync does not answer, so it "+
+			"is killed, and only this node stops. Other nodes may fence it and take its services over."))
+		if err == nil && runningDaemon(j.Env) != "" { // rgmanager would wait for it before it stops a service.
+			err = systemd.Ctl{Runner: j.Env.Runner, Limit: callLimit}.Run(ctx, "kill", "-s", "KILL", "corosync")
+		}
 		if err == nil {
 			r, err = j.stopOutsider(ctx)
 		}

@@ -63,7 +63,7 @@ func acquire(ctx context.Context, env platform.Env, title string) (*lock, nodeVi
 	if here.unknown != nil {
 		unlock()
 		return nil, here, fmt.Errorf(`take the cluster's lock: %w; run this on another node, `+
-			`or end this node's corosync with "haobox node stop"`, here.unknown)
+			`or see "systemctl status corosync"`, here.unknown)
 	}
 	_ = f.Truncate(0)
 	_, _ = f.WriteString(title) // A full disk must not keep the holder from its work.
