@@ -64,6 +64,8 @@ type FenceAgent struct {
 	// AsksHost says that it only knows the machine that holds the node's hypervisor. Its "off" is a proof, but its
 	// "on" says nothing about the node.
 	AsksHost bool
+	// ForGuests is the agent that a z/VM guest needs instead, because this one would switch its whole z/VM off.
+	ForGuests string
 	// CutsOff says that it switches off when no action is given. All others reboot: the agents' API says so, and
 	// the metadata of Debian's fence-agents 4.12 and the manual pages of RHEL 6.
 	CutsOff bool
@@ -95,7 +97,7 @@ var fenceAgentTable = []struct {
 		UnknownIsOff: true, NeedsPassword: true}},
 	{AgentZVMIUCV, FenceAgent{Hypervisor: ZVM, Builtin: true, HostOption: "ip", Synonyms: zvmSynonyms, UpperCase: true,
 		UnknownIsOff: true, Module: "af_iucv", OwnHostOnly: true}},
-	{AgentLPAR, FenceAgent{Hypervisor: HMC, Builtin: true, NeedsPassword: true}},
+	{AgentLPAR, FenceAgent{Hypervisor: HMC, Builtin: true, NeedsPassword: true, ForGuests: AgentHostLPAR}},
 	{AgentHostLPAR, FenceAgent{Hypervisor: HMC, Builtin: true, AsksHost: true, NeedsPassword: true}},
 	{AgentLibvirt, FenceAgent{Hypervisor: Libvirt, Builtin: true, HostOption: "uri"}},
 	{AgentQdisk + " " + AgentSBD, FenceAgent{Builtin: true, CutsOff: true}}, // They cannot switch on.

@@ -121,7 +121,8 @@ func (c *Config) Plugs(node string, d Device) (plugs []string) {
 		text, _, _ = strings.Cut(cmp.Or(options.Get("nodename"), node), ".")
 	}
 	for plug := range strings.SplitSeq(text, cmp.Or(options.Get("plug_separator"), ",")) {
-		if plug = strings.TrimSpace(plug); plug != "" {
+		plug = strings.TrimSpace(plug)
+		if plug != "" {
 			plugs = append(plugs, plug)
 		}
 	}
@@ -138,9 +139,9 @@ type Comparison struct {
 // CompareDevice says whether a device of a node controls a machine. subject is what the fault calls the machine.
 func (c *Config) CompareDevice(node string, d Device, m Machine, subject string) Comparison {
 	agent, plugs := c.FenceAgent(d), c.Plugs(node, d)
-	if c.Agent(d) == AgentLPAR && m.Hypervisor == ZVM {
+	if agent.ForGuests != "" && m.Hypervisor == ZVM {
 		fault := fmt.Sprintf("%s is a z/VM guest, and fence device %s %s", subject, d.Name, killsAllGuests)
-		return Comparison{MatchDiffers, fault, fmt.Sprintf("haobox fence set %s agent=%s", d.Name, AgentHostLPAR)}
+		return Comparison{MatchDiffers, fault, fmt.Sprintf("haobox fence set %s agent=%s", d.Name, agent.ForGuests)}
 	}
 	for _, match := range []Match{MatchSame, MatchUnknown} {
 		if slices.ContainsFunc(plugs, func(plug string) bool { return m.matchPlug(agent, plug) == match }) {
