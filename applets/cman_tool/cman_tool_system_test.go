@@ -151,7 +151,9 @@ func TestCluster(t *testing.T) {
 		t.Errorf("before it has seen the other node:\n%s", out)
 	}
 	l.fails(1, "wait -q -t 2", 2, "cman_tool: Timed-out waiting for cluster")
-	l.ok(1, "expected -e 1")
+	if _, errs, code := l.run(1, "expected -e 1"); code != 0 || !strings.Contains(errs, "warning: n2 answers") {
+		t.Errorf("cman_tool expected, while the other machine is up: exit %d: %s", code, errs)
+	}
 	l.ok(1, "wait -q -t 60")
 	if out := l.ok(1, "status"); !strings.Contains(out, "Nodes: 1\n") || !strings.Contains(out, "Flags: 2node \n") ||
 		!strings.Contains(out, "Quorum: 1  \n") {
