@@ -298,7 +298,7 @@ type ConfchangeRevision struct {
 	// RolledBack RolledBack says that the next version has taken this one back.
 	RolledBack *bool `json:"rolled_back,omitempty"`
 
-	// Secrets Secrets are the changes of named secrets while this version was in force, the oldest first.
+	// Secrets Secrets are the changes and repairs of keys and secrets while this version was in force, the oldest first.
 	Secrets *[]ConfchangeOrigin `json:"secrets,omitempty"`
 	Time    *time.Time          `json:"time,omitempty"`
 	Version int                 `json:"version"`
@@ -880,6 +880,9 @@ type HealthNode struct {
 	Name     string       `json:"name"`
 	Services *int         `json:"services"`
 
+	// Silent Silent says that the cluster waits for the node, and that a search has found no sign of its life.
+	Silent *bool `json:"silent,omitempty"`
+
 	// State State is "online" or "offline".
 	State string `json:"state"`
 }
@@ -1155,6 +1158,9 @@ type LifecycleNodeRequest struct {
 
 // LifecycleNodeStart NodeStart is the input of StartNode.
 type LifecycleNodeStart struct {
+	// ConfigFrom ConfigFrom names the node whose cluster.conf counts, for a node that stays out because of its own. Only that node takes it. Its own name declares that the nodes with a newer file or key are gone for good.
+	ConfigFrom *string `json:"config_from,omitempty"`
+
 	// NoWait NoWait does not wait until the node is a member with quorum. Use it if more nodes have to start for that.
 	NoWait *bool `json:"no_wait,omitempty"`
 
@@ -1668,7 +1674,7 @@ type OperateProposal struct {
 
 // OperateSecretName SecretName names a secret.
 type OperateSecretName struct {
-	// Name Name is what follows "secret:" in cluster.conf.
+	// Name Name is what follows "secret:" in cluster.conf, or the path of a fence file that "haobox init" has made.
 	Name string `json:"name"`
 }
 
@@ -1677,7 +1683,7 @@ type OperateSecretValue struct {
 	// Force Force keeps a value that a fence device refuses.
 	Force *bool `json:"force,omitempty"`
 
-	// Name Name is what follows "secret:" in cluster.conf.
+	// Name Name is what follows "secret:" in cluster.conf, or the path of a fence file that "haobox init" has made.
 	Name string `json:"name"`
 
 	// Value Value is the secret itself.
@@ -1686,9 +1692,12 @@ type OperateSecretValue struct {
 
 // OperateSecrets Secrets says which nodes have which secret. It comes together with an error if a member has not answered.
 type OperateSecrets struct {
-	// Alone Alone says that no other node was asked, because fenced is not running on this one.
+	// Alone Alone says that no other node was asked, because the cluster is not running on this one.
 	Alone   *bool           `json:"alone,omitempty"`
 	Holders []SecretsHolder `json:"holders"`
+
+	// Record Record has all that the nodes share, including the key.
+	Record *[]SecretsItem `json:"record,omitempty"`
 
 	// Used Used are the names in cluster.conf.
 	Used *[]string `json:"used,omitempty"`
@@ -1824,6 +1833,12 @@ type Proof struct {
 
 	// By By is the node that has asked.
 	By int64 `json:"by"`
+
+	// CalledOff CalledOff are the targets that were called off although the node counted as running.
+	CalledOff *[]string `json:"called_off,omitempty"`
+
+	// CalledOn CalledOn are the targets that were called on then.
+	CalledOn *[]string `json:"called_on,omitempty"`
 
 	// Final Authoritative marks a real fencing, or the check of a person who insists. Only such a proof counts for a victim, or replaces OutcomeDenied.
 	Final *bool `json:"final,omitempty"`
@@ -2096,6 +2111,31 @@ type SecretsHolder struct {
 	// Has Has is true for a secret with the value that the asking node has, and false for one with another.
 	Has  *map[string]bool `json:"has,omitempty"`
 	Node string           `json:"node"`
+}
+
+// SecretsItem Item describes an entry of the record. It has nothing against which a guess of the value could be tested.
+type SecretsItem struct {
+	By *string `json:"by,omitempty"`
+
+	// Changed Changed is when this generation was made, and By is who has made it.
+	Changed *time.Time `json:"changed,omitempty"`
+
+	// Checksum Checksum tells generations apart. It is made with a salt that is never shown.
+	Checksum *string `json:"checksum,omitempty"`
+
+	// Conflict Conflict says that nodes have been given different values, so a person has to set it again.
+	Conflict *bool `json:"conflict,omitempty"`
+
+	// Generation Generation counts the changes. It is 0 for a file that is not recorded yet.
+	Generation int `json:"generation"`
+
+	// HeldBy HeldBy are the members that have an intact copy, and UsedBy the parts of cluster.conf that need it.
+	HeldBy *[]string `json:"held_by,omitempty"`
+
+	// Kind Kind is "key", "secret", "file" or another kind of the record.
+	Kind   string    `json:"kind"`
+	Name   string    `json:"name"`
+	UsedBy *[]string `json:"used_by,omitempty"`
 }
 
 // Service Service is the status of a service or virtual machine. It is the only such struct: other forms, such as clustat's, are made from it.
@@ -2768,6 +2808,9 @@ type Trust struct {
 	// From From are the addresses from which it came, or for an invitation may come.
 	From *[]string `json:"from,omitempty"`
 
+	// HeldBy HeldBy are the nodes that have its private key.
+	HeldBy *[]string `json:"held_by,omitempty"`
+
 	// Id ID is a SHA-256 in hexadecimal. For Client and Authority it is that of the certificate.
 	Id      string  `json:"id"`
 	Kind    string  `json:"kind"`
@@ -2794,8 +2837,11 @@ type TrustMissed struct {
 
 // TrustRecords Records are what a node knows, and what members send each other.
 type TrustRecords struct {
-	Ends   *[]TrustRevocation `json:"ends,omitempty"`
-	Trusts *[]Trust           `json:"trusts,omitempty"`
+	Ends *[]TrustRevocation `json:"ends,omitempty"`
+
+	// Held Held are the IDs of the certificates whose private keys the machine has.
+	Held   *[]string `json:"held,omitempty"`
+	Trusts *[]Trust  `json:"trusts,omitempty"`
 }
 
 // TrustReport Report is the result of a list, a revocation or a wipe.
@@ -2804,11 +2850,14 @@ type TrustReport struct {
 	Change *[]string `json:"change,omitempty"`
 
 	// Done Done says what else was done, and Left what a person still has to do.
-	Done   *[]string          `json:"done,omitempty"`
-	Ends   *[]TrustRevocation `json:"ends,omitempty"`
-	Left   *[]string          `json:"left,omitempty"`
-	Missed *[]TrustMissed     `json:"missed,omitempty"`
-	Trusts *[]Trust           `json:"trusts,omitempty"`
+	Done *[]string          `json:"done,omitempty"`
+	Ends *[]TrustRevocation `json:"ends,omitempty"`
+
+	// Held Held are the IDs of the certificates whose private keys the machine has.
+	Held   *[]string      `json:"held,omitempty"`
+	Left   *[]string      `json:"left,omitempty"`
+	Missed *[]TrustMissed `json:"missed,omitempty"`
+	Trusts *[]Trust       `json:"trusts,omitempty"`
 }
 
 // TrustRevocation Revocation ends a trust. Nodes keep it and pass it on, so one that was down learns of it. Of two with the same ID, the later one counts.
