@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -67,9 +68,21 @@ func awaitRace(ctx context.Context, env platform.Env) (problems []string) {
 		"wait until it is fenced"}
 }
 
-// touchesServices reports whether two files differ in anything that decides what runs where.
+// touchesServices reports whether two files differ in anything that decides what runs where. Fence methods do not, and
+// their repair must not wait for an rgmanager that is itself waiting for fencing.
 func touchesServices(old, next *config.Config) bool {
-	return !confchange.SameElement(old, next, "rm") || !confchange.SameElement(old, next, "clusternodes")
+	return !confchange.SameElement(old, next, "rm") || !slices.EqualFunc(old.Nodes, next.Nodes, sameButForFencing)
+}
+
+func sameButForFencing(a, b config.Node) bool {
+	rest := func(n config.Node) *xmldoc.Document {
+		e := n.Elem.Clone()
+		for _, child := range slices.Concat(e.ChildrenNamed("fence"), e.ChildrenNamed("unfence")) {
+			e.Remove(child)
+		}
+		return xmldoc.New("", e)
+	}
+	return confchange.Same(rest(a), rest(b))
 }
 
 // tryResources has all nodes check the resources that are new or changed.
