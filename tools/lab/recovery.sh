@@ -1,4 +1,5 @@
 # shellcheck shell=bash
+# shellcheck disable=SC2153 # case.sh sets LAB_DIR
 # For the cases that type docs/disaster-recovery.md. Source it after case.sh and copies.sh.
 export LAB_UNWATCHED=1 LAB_DISK=16 # The disk "quorum" has that size, and can take a copy of the data.
 URL=http://$NET.150/

@@ -65,7 +65,9 @@ func TestMerge(t *testing.T) {
 		"a removal":                 {a: base, b: next(late, "")},
 		"the removal of one in use": {a: base, b: next(late, ""), used: []string{"zvm"}, want: "a"},
 		"a split":                   {a: next(early, "b"), b: next(late, "c"), want: "c", conflict: true},
-		"a split with quorum":       {a: next(Origin{Quorate: true}, "b"), b: next(late, "c"), want: "b", conflict: true},
+		"a split with quorum": {
+			a: next(Origin{Quorate: true}, "b"), b: next(late, "c"), want: "b", conflict: true,
+		},
 		"a split with more changes": {a: next(early, "x", "b"), b: next(late, "c"), want: "b", conflict: true},
 		"a split with one value":    {a: next(early, "b"), b: next(late, "b"), want: "b"},
 	} {

@@ -119,7 +119,8 @@ func TestAges(t *testing.T) {
 func TestSum(t *testing.T) {
 	t.Parallel()
 	own := confchange.Sum(edited(t))
-	if got := confchange.Sum(edited(t, "\n", "<!-- x -->", `name="a" nodeid="1"`, `nodeid='1'  name="a"`)); got != own {
+	other := edited(t, "\n", "<!-- x -->", `name="a" nodeid="1"`, `nodeid='1'  name="a"`)
+	if got := confchange.Sum(other); got != own {
 		t.Errorf("the layout changes the sum: %s, %s", own, got)
 	}
 	if got := confchange.Sum(edited(t, `name="a"`, `name="b"`)); got == own {
