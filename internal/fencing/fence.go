@@ -68,7 +68,7 @@ type job struct {
 	run int
 	// startedAt is when the newest attempt began.
 	startedAt time.Time
-	// permitAt is when that attempt may get the permit that it has asked for. It is zero otherwise.
+	// permitAt is when that attempt may get the first permit, which it has asked for. It is zero otherwise.
 	permitAt time.Time
 	// ordered says that it has had a permit.
 	ordered bool

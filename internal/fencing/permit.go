@@ -57,10 +57,6 @@ func (fc *fencer) orderDue(ev OrderDue) {
 			j.permitAt = j.mergedBy
 		}
 	case v != nil && v.FailureID == j.failureID && !fc.isBack(v) && !fc.now.Before(fc.pausedUntil):
-		if inTurn, _ := fc.nextTurn(j, v, j.releasedAt); ev.Reached && !inTurn && fc.cfg.isRace(v) {
-			j.permitAt = fc.now // The other side may be repeating its order too.
-			return
-		}
 		fc.do(Permit{Run: j.run})
 	case ev.Reached:
 		fc.do(Permit{Run: j.run, Withheld: true})
@@ -74,7 +70,7 @@ func (fc *fencer) isBack(v *victim) bool {
 	return fc.awaitsReturn(v) || v.FenceIssued && fc.hasReturned(v) && fc.hasRestarted(v)
 }
 
-// reviewOrder calls off an attempt that waits for a permit, if it would not begin now.
+// reviewOrder calls off an attempt that waits for its first permit, if it would not begin now.
 func (fc *fencer) reviewOrder(j *job, v *victim) {
 	switch {
 	case j.permitAt.IsZero():
@@ -88,7 +84,7 @@ func (fc *fencer) reviewOrder(j *job, v *victim) {
 	}
 }
 
-// grantPermit gives a waiting attempt its permit when that is due. The group is told first. In a fence race, an
+// grantPermit gives an attempt its first permit when that is due. The group is told first. In a fence race, an
 // attempt that has outlasted its turn waits for the next one. base is the end of the victim's delays.
 func (fc *fencer) grantPermit(j *job, v *victim, base time.Time) {
 	inTurn, nextTurn := fc.nextTurn(j, v, base)
@@ -99,7 +95,7 @@ func (fc *fencer) grantPermit(j *job, v *victim, base time.Time) {
 		}
 	case fc.now.Before(j.permitAt):
 		fc.wakeAt(j.permitAt)
-	case !inTurn && fc.now.Sub(j.startedAt) > fc.cfg.Turn()/2 && (j.ordered || !fc.engine.has(j.node)):
+	case !inTurn && fc.now.Sub(j.startedAt) > fc.cfg.Turn()/2 && !fc.engine.has(j.node):
 		fc.wakeAt(nextTurn)
 	default:
 		j.permitAt, j.ordered = time.Time{}, true

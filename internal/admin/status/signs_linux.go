@@ -138,7 +138,7 @@ func withheldVote(conf *config.Config, st *api.Status) health.Liveness {
 	case conf.Qdevice == nil || slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.DeviceVote }):
 		return 0
 	case conf.Qdevice.Algorithm == config.QdeviceLMS:
-		return health.Indirect // It may be history: findings/qdevice-last-man-standing-gets-no-vote.sh.
+		return health.Indirect // The reason may lie in the past.
 	case 2*countMembers(st) == len(conf.Nodes):
 		return health.Active
 	}
