@@ -233,7 +233,15 @@ func TestResources(t *testing.T) {
 		settled()
 		again(before) // the rest of it was not restarted
 		holder := hold()
-		if a := n2.ask("relocate", "service:data", 2); a.Code != 0 || a.Owner != 2 {
+		var a api.Answer
+		l.eventually("n1 knows that n2 has the configuration", func() error {
+			a = n2.ask("relocate", "service:data", 2)
+			if strings.Contains(a.Reason, "configuration") {
+				return fmt.Errorf("relocate: %+v", a)
+			}
+			return nil
+		})
+		if a.Code != 0 || a.Owner != 2 {
 			t.Errorf("relocate: %+v", a)
 		}
 		late := time.AfterFunc(patience, func() { _ = holder.Process.Kill() })
