@@ -1,20 +1,51 @@
 # shellcheck shell=bash
 # What the cases of a replicated PostgreSQL share. The service is db, and its address is $NET.120.
+# LAB_LAYOUT is that of the packages: debian (the default), rhel for the RPMs of postgresql.org, or appstream for RHEL's own.
 export LAB_PACKAGES=postgresql
 
-# admit_client NODE lets the writer in.
-admit_client() { on "$1" sh -c "echo 'host all postgres $NET.200/32 trust' | tee -a /etc/postgresql/*/main/pg_hba.conf" >/dev/null; }
+# lay_out [DATA] gives the machines that layout, with a database on n1 at least. DATA is not for Debian's. It sets V (the major
+# version), DATA, BIN, CONF (the folder of postgresql.conf), PGHOME (the home of postgres) and UNIT (the package's).
+# shellcheck disable=SC2034 # for the cases
+lay_out() {
+	local n option=
+	LAYOUT=${LAB_LAYOUT:-debian} V=$(on n1 ls /usr/lib/postgresql) PGHOME=/var/lib/pgsql
+	case $LAYOUT in
+	debian)
+		PGHOME=/var/lib/postgresql
+		DATA=$PGHOME/$V/main BIN=/usr/lib/postgresql/$V/bin CONF=/etc/postgresql/$V/main UNIT=postgresql@$V-main
+		return
+		;;
+	rhel) DATA=${1:-$PGHOME/$V/data} BIN=/usr/pgsql-$V/bin UNIT=postgresql-$V ;;
+	appstream) DATA=${1:-$PGHOME/data} BIN=/usr/bin UNIT=postgresql option=-a ;;
+	*) wrong "there is no layout $LAYOUT" ;;
+	esac
+	CONF=$DATA
+	must n1 "/lab/rhel-layout $option -i $DATA"
+	for n in ${NODES#* n1}; do must "$n" "/lab/rhel-layout $option $DATA"; done
+}
+is_debian() { [ "$LAYOUT" = debian ]; }
 
-# replicated N: a cluster of N nodes, in which "haobox service add" has replicated the database of n1.
+# append NODE FILE adds its input to postgresql.conf or pg_hba.conf there.
+append() { on "$1" sh -c "tee -a ${CONF:-/etc/postgresql/*/main}/$2" >/dev/null; }
+
+# admit_client NODE lets the writer in.
+admit_client() { append "$1" pg_hba.conf <<<"host all postgres $NET.200/32 trust"; }
+
+# replicated N [DATA]: a cluster of N nodes, in which "haobox service add" has replicated the database of n1.
+# SETTINGS has lines for postgresql.conf.
 replicated() {
 	local n
 	"$LAB" conf "$1" | sed '/<rm>/,/<\/rm>/d' >"$TMP/cluster.conf"
 	machines "$1" "$TMP/cluster.conf"
 	within 60 eval "on n1 clustat 2>/dev/null | grep -c 'Online' | grep -qx $1" || wrong "the cluster did not start"
-	for n in $NODES; do admit_client "$n"; done
-	for n in ${NODES#* n1}; do on "$n" sh -c 'systemctl stop "postgresql*"; rm -r /var/lib/postgresql/*/main'; done
-	on n1 systemctl restart postgresql
-	DATA=$(on n1 sh -c 'echo /var/lib/postgresql/*/main')
+	lay_out "${2:-}"
+	for n in $NODES; do
+		admit_client "$n"
+		append "$n" postgresql.conf <<<"${SETTINGS:-}"
+		is_debian || break # The others get these files with the data.
+		[ "$n" = n1 ] || must "$n" "systemctl stop 'postgresql*'; rm -r $DATA"
+	done
+	must n1 "systemctl restart $UNIT"
 	within 60 on n1 haobox service list >/dev/null
 	add() { T=90 on n1 haobox service add db --yes --postgres "$DATA" --ip "$NET.120/24"; }
 	add 2>&1 | grep 'haobox key' || wrong "haobox service add does not ask for a key"
@@ -81,7 +112,7 @@ use_own_disks() {
 	for n in n1 n2; do
 		other=n$((3 - ${n#n}))
 		T=90 on "$n" haobox service stop "db-data@$n" --yes
-		on "$n" sh -c 'cp -a /var/lib/postgresql /srv/pg && mount --bind /srv/pg /var/lib/postgresql' || wrong "$n has no disk"
+		on "$n" sh -c "cp -a $PGHOME /srv/pg && mount --bind /srv/pg $PGHOME" || wrong "$n has no disk"
 		T=90 on "$n" haobox service start "db-data@$n"
 		pair "$other" "$n" "the move to the disk"
 	done
@@ -90,3 +121,51 @@ use_own_disks() {
 
 # freeze_disk -f|-u NODE freezes or thaws that disk.
 freeze_disk() { fsfreeze "$1" "$LAB_DIR/$2/disks/srv" || wrong "fsfreeze $1 has failed for $2"; }
+
+# at NODE TEXT runs SQL on that node's own server.
+at() { on "$1" runuser -u postgres -- env -C / psql -XqAt -c "$2" 2>&1; }
+client() { "$LAB" client "$@"; }
+takes_writes() { sql 'create table if not exists beats (at timestamptz); insert into beats values (now())' >/dev/null; }
+
+# promises NODE: the status ends with 0, and says that a failover loses nothing.
+promises() { on "$1" haobox status >"$TMP/status" && grep -q 'would lose no commit' "$TMP/status"; }
+
+# for_real SECONDS COMMAND...: "within", for a limit that a slow computer does not stretch.
+for_real() { slack=1 within "$@"; }
+
+# stays_away NODE: whoever boots it, it does not come back into the cluster.
+stays_away() { on "$1" systemctl mask -q corosync haobox-fenced haobox-rgmanager; }
+power_on() { [ "$("$LAB" status "$1")" != off ] || { "$LAB" zvm guest "${1^^}" on >/dev/null && "$LAB" boot "$1"; }; }
+
+# blackout: all nodes lose their power in the same moment.
+blackout() {
+	local n pids=()
+	for n in $NODES; do "$LAB" freeze "$n" & pids+=($!); done
+	wait "${pids[@]}"
+	for n in $NODES; do "$LAB" crash "$n"; done
+}
+
+# narrow FROM TO RATE: the WAL from one node to another gets only so much of the network. Nothing else is slowed.
+narrow() {
+	must "$1" "tc qdisc add dev eth0 root handle 1: htb; tc class add dev eth0 parent 1: classid 1:1 htb rate $3
+		ip link set eth0 gso_max_segs 1
+		nft 'add table ip narrow; add chain ip narrow out { type filter hook postrouting priority 0; };
+			add rule ip narrow out ip daddr $NET.1${2#n} tcp sport 5432 meta priority set 1:1'"
+}
+
+# slow_fsync NODE MILLISECONDS: each fsync of a table's file takes so long there, in servers that start from now on.
+slow_fsync() {
+	gcc -shared -fPIC -O -o "$LAB_DIR/shared/slow.so" -x c - <<-END || skip "no C compiler"
+		#include <stdio.h>
+		#include <string.h>
+		#include <sys/syscall.h>
+		#include <unistd.h>
+		int fsync(int fd) {
+			char link[40], name[512] = "";
+			sprintf(link, "/proc/self/fd/%d", fd);
+			if (readlink(link, name, sizeof name - 1) > 0 && strstr(name, "/base/")) usleep($2 * 1000);
+			return syscall(SYS_fsync, fd);
+		}
+	END
+	must "$1" 'cp /lab/slow.so /usr/lib/slow.so; echo /usr/lib/slow.so >/etc/ld.so.preload'
+}
