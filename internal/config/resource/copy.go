@@ -171,6 +171,8 @@ type Report struct {
 	Health *Health `json:"health,omitempty"`
 	// Rebuilt says that ActionFollow has replaced the data.
 	Rebuilt bool `json:"rebuilt,omitempty"`
+	// Output has the last lines that a failed server has logged, if only its agent knows where.
+	Output []string `json:"-"`
 }
 
 // These bound a Health. rgmanager drops what is beyond them. Our choice.

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -410,17 +409,17 @@ func (ar archive) evaluateArchiver(ctx context.Context, w *archiveWatch, server 
 	note := func(kind, text, remedy string) {
 		found = append(found, resource.Problem{Kind: kind, Text: text, Remedy: remedy})
 	}
-	log := agents.OutputFile(ar.call.Type, ar.call.Name)
+	log := serverLog{ar.action}
 	switch {
 	case failed != "" && failed == w.conflict:
 		note("archive-conflict", "cannot archive "+failed+", because the archive has another file of that name",
 			"move that file out of the archive; it is incomplete, or from another server")
 	case failed != "" && w.reconciled == server:
 		note("archive-failing", "cannot archive its WAL, so backups grow old and pg_wal fills up",
-			"repair the archive or archive_command; the server's log has the reason, see "+log)
+			"repair the archive or archive_command; the server's log has the reason, see "+log.place())
 	case oldest != "" && now.Sub(w.since) >= archiveStall:
 		note("archive-stuck", fmt.Sprintf("has WAL to archive, and has archived none for %v", archiveStall),
-			"see whether archive_command is set, and whether it hangs; see also "+log)
+			"see whether archive_command is set, and whether it hangs; see also "+log.place())
 	}
 	if gap := strings.Fields(ar.dir.readData(gapFile)); len(gap) > 0 && w.reconciled == server {
 		note("archive-gap", fmt.Sprintf("may have a gap in its WAL archive from %.24s to %.24s, which no older "+

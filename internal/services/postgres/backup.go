@@ -9,11 +9,14 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
+	"time"
 )
 
 // catchUpBatch is how much WAL one follow takes from the archive, in bytes: PostgreSQL's default of max_wal_size.
 const catchUpBatch = 1 << 30
+
+// gapWait is how long a recovery stays at one segment before the agent looks whether anybody has it. Our choice.
+const gapWait = 2 * time.Second
 
 // clone fills the empty folder dir with clone_command. If it reports false, the folder is empty again.
 func (sb standby) clone(ctx context.Context, to *upstream, dir string, locations []location) bool {
@@ -59,7 +62,7 @@ func (r *recovery) becomeStandby(ctx context.Context, to *upstream) error {
 		_, err = r.remote.query(ctx, to, "SET synchronous_commit = local;\n"+emptyCommit)
 	}
 	if err == nil {
-		err = r.await(ctx, func() (bool, error) { return r.hasJoined(to) })
+		err = r.awaitStreaming(ctx, to, reader)
 	}
 	if err = cmp.Or(err, r.stop(ctx)); err != nil {
 		return err
@@ -75,13 +78,36 @@ func (r *recovery) becomeStandby(ctx context.Context, to *upstream) error {
 		r.dir.writeData(archivedFile, present[archivedFile]), r.dir.writeData(gapFile, present[gapFile]))
 }
 
-// hasJoined reports whether the server has come to the end of the archive, and gets WAL from the primary.
-func (r *recovery) hasJoined(to *upstream) (bool, error) {
-	if why := r.procs.exitReason("FATAL:"); strings.Contains(why, "already been removed") ||
-		strings.Contains(why, "could not start WAL streaming") {
-		return false, fmt.Errorf("the backup and the archive do not lead up to the WAL of %s: %s", to.node, why)
-	}
-	return r.procs.isReceiving(), nil
+// awaitStreaming returns when the server has come to the end of the archive, and gets WAL from the primary. It fails
+// if the server stays at a segment that neither of them has.
+func (r *recovery) awaitStreaming(ctx context.Context, to *upstream, reader string) error {
+	var at lsn
+	var since time.Time
+	return r.await(ctx, func() (bool, error) {
+		if r.procs.isReceiving() {
+			return true, nil
+		}
+		name, now := segmentInTitle().FindString(r.procs.startupTitle()), r.call.Env.Clock.Now()
+		if name == "" {
+			return false, nil
+		}
+		if start := segmentBegin(name, to.segment); start != at {
+			at, since = start, now
+		}
+		if now.Sub(since) < gapWait || at >= to.end {
+			return false, nil
+		}
+		name, since = to.history.walFile(at, to.segment), now
+		row, err := r.remote.query(ctx, to, "SELECT pg_read_binary_file('pg_wal/"+name+"', 0, 1, true) IS NULL")
+		if err != nil || row[0] != "t" {
+			return false, nil //nolint:nilerr // The server waits for the primary too, up to recoveryStall.
+		}
+		if archived, _ := r.wal.fetchWith(ctx, reader, name, nil); archived {
+			return false, nil
+		}
+		return false, fmt.Errorf("the backup and the archive do not lead up to the WAL of %s: %s is missing",
+			to.node, name)
+	})
 }
 
 // catchUp puts WAL from the archive into pg_wal, for data that lead to the primary's and end at a position from which

@@ -150,34 +150,8 @@ func (sb standby) rewind(ctx context.Context, to *upstream, end, fork lsn) error
 	if err := sb.wal.saveWAL(ctx, work, to.history.walFile(fork, to.segment)); err != nil {
 		return fmt.Errorf("save the WAL of %s before its rewind: %w; make room beside it", sb.data, err)
 	}
-	cmd, err := sb.dir.command(sb.dir.version(), "pg_rewind", "--progress", "--no-ensure-shutdown",
-		"--target-pgdata", sb.call.Env.FS.Path(sb.data), "--source-server",
-		sb.remote.conninfo(to.host)+" dbname=postgres")
-	if err != nil {
+	if err := sb.runRewind(ctx, to, fork); err != nil {
 		return err
-	}
-	if err := sb.asOwner(func() error {
-		return sb.call.Env.FS.WriteFile(sb.dir.rewindMark(), nil, 0o600)
-	}); err != nil {
-		return err
-	}
-	cmd.Limit = copyLimit
-	o, err := sb.call.Run(ctx, cmd)
-	// It says how much it needs to copy before it changes anything.
-	if untouched := o.ExitCode > 0 && !strings.Contains(o.Text, "need to copy"); o.OK() || untouched {
-		err = errors.Join(err, sb.asOwner(func() error {
-			return sb.call.Env.FS.Remove(sb.dir.rewindMark())
-		}), sb.dir.syncFolder(work))
-	}
-	switch {
-	case err != nil || ctx.Err() != nil:
-		return cmp.Or(err, ctx.Err())
-	case o.ExitCode > 0 && strings.Contains(o.Text, "connection to server"):
-		return retryLater("pg_rewind: %s", o.OneLine())
-	case !o.OK():
-		return needsRebuild("pg_rewind has failed: %s", o.Summary())
-	case strings.Contains(o.Text, "no rewind required"):
-		return needsRebuild("pg_rewind does not see that it has WAL behind %v", fork)
 	}
 	kept := sb.dir.keptName("diverged")
 	sb.call.Noticef("Rewound %s; the WAL that %s never got is in %s", sb.data, to.node, kept)

@@ -26,8 +26,6 @@ const (
 	noStandby = "no standby"
 	// pollPause is the shortest pause of poll. Our choice.
 	pollPause = 2 * time.Millisecond
-	// logTail is how much of the server's log is searched for the reason of a failure, in bytes. Our choice.
-	logTail = 16 << 10
 	// pollInterval is the longest pause of poll. Our choice.
 	pollInterval = 100 * time.Millisecond
 	// maxConf is the largest file of settings that is read, in bytes. Our choice.

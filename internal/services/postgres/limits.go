@@ -39,7 +39,13 @@ func (cf settings) limitsTooLow(ctx context.Context, have func(name string) stri
 // file, where its own are lower. A server that is started to be promoted keeps its own: it takes no connections until
 // then, and so is not checked. They are options because those override ALTER SYSTEM.
 func (cf settings) launchOptions(ctx context.Context) string {
-	raised, _ := cf.limitsTooLow(ctx, cf.dir.configured) // the server says what is wrong with the control file
+	var own []string
+	raised, _ := cf.limitsTooLow(ctx, func(name string) string { // the server says what is wrong with the control file
+		value := cf.dir.configured(name)
+		own = append(own, name+"="+value)
+		return value
+	})
+	cf.call.Warn(cf.call.WriteText(cf.limitsFile(), strings.Join(append(own, raised...), "\n"), 0o644))
 	switch {
 	case raised == nil:
 		return ""
@@ -47,6 +53,24 @@ func (cf settings) launchOptions(ctx context.Context) string {
 		return " --hot_standby=off"
 	}
 	return " --" + strings.Join(raised, " --")
+}
+
+// limitsFile has lines NAME=VALUE with the limits up to which the last server could replay. The last of a name counts.
+func (cf settings) limitsFile() string { return cf.run + "/limits" }
+
+// lackedLimits reports whether the standby has met WAL with higher limits than it was started with. It writes those
+// into its control file before it pauses or ends.
+func (cf settings) lackedLimits(ctx context.Context) bool {
+	low, _ := cf.limitsTooLow(ctx, func(name string) string {
+		value := cf.dir.configured(name) // An older release may have started it.
+		for line := range strings.FieldsSeq(cf.call.ReadText(cf.limitsFile())) {
+			if started, found := strings.CutPrefix(line, name+"="); found {
+				value = started
+			}
+		}
+		return value
+	})
+	return low != nil && cf.call.Exists(cf.data+"/standby.signal")
 }
 
 // hasRaisedLimits reports whether a standby runs with higher limits than its own, and has followed nobody since its

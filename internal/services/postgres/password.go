@@ -17,8 +17,8 @@ import (
 )
 
 // passwordGrace is how long a standby and its primary may have different passwords. Our choice: a node
-// that boots gets a secret within 5 s, and the primary's next check takes it 3 s later.
-const passwordGrace = 15 * time.Second
+// that boots gets a secret within 5 s, and the primary's next check takes it 3 s later. Tests shorten it.
+var passwordGrace = 15 * time.Second
 
 // CheckPassword refuses a password that PostgreSQL would normalize (RFC 4013), because its verifier would not match.
 func CheckPassword(password string) error {

@@ -1,9 +1,8 @@
-// This file finds the processes of a server, and reads what /proc and the server's log say about them.
+// This file finds the processes of a server, and reads what /proc says about them.
 
 package postgres
 
 import (
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,40 +25,6 @@ func (ps processes) list() servers.PostgresProcesses {
 
 // postmaster returns the main process of the server that we have started, or 0.
 func (ps processes) postmaster() int { return ps.list().Postmaster() }
-
-// exitReason returns why the server has exited, according to its log. more lists additional strings that mark the line
-// with the reason.
-func (ps processes) exitReason(more ...string) string {
-	file := agents.OutputFile(ps.call.Type, ps.call.Name)
-	tail := make([]byte, logTail)
-	n := 0
-	if f, err := ps.call.Env.FS.Open(file); err == nil {
-		defer f.Close()
-		info, err := f.Stat()
-		if r, ok := f.(io.ReaderAt); ok && err == nil {
-			n, _ = r.ReadAt(tail, max(0, info.Size()-logTail))
-		}
-	}
-	text := string(tail[:n])
-	// pg_ctl begins each start with these words.
-	text = text[max(0, strings.LastIndex(text, "waiting for server to start")):]
-	lines := strings.Split(text, "\n")
-	for _, mark := range slices.Concat([]string{"PANIC:", "unrecognized configuration"}, more,
-		[]string{"terminated by signal"}) {
-		for i, line := range slices.Backward(lines) {
-			at := strings.Index(line, mark)
-			if at < 0 || strings.Contains(line, "the database system") || strings.Contains(line, "terminating") {
-				continue // the last two only follow from the reason
-			}
-			why := line[at:]
-			if _, detail, ok := strings.Cut(lines[min(i+1, len(lines)-1)], "DETAIL:"); ok && mark == "FATAL:" {
-				why += ";" + detail
-			}
-			return strings.Join(strings.Fields(why), " ") + "; see " + file
-		}
-	}
-	return "see " + file + " and its own log"
-}
 
 // activity is what /proc says about a process.
 type activity struct {

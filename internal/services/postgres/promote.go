@@ -269,9 +269,7 @@ func (pr primary) promoteWithLimits(ctx context.Context) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	// The second words are those of version 13.
-	if why := pr.procs.exitReason("FATAL:"); !strings.Contains(why, "insufficient parameter") &&
-		!strings.Contains(why, "is a lower setting") {
+	if !pr.conf.lackedLimits(ctx) {
 		return err
 	}
 	pr.call.Noticef("Restarting the server in %s, because the last primary had higher limits", pr.data)

@@ -24,6 +24,7 @@ func (sb standby) rebuild(ctx context.Context, to *upstream) error {
 	if err := sb.server.stopTemporarily(ctx); err != nil {
 		return err
 	}
+	own := sb.dir.saveLocalFiles(ctx, to)
 	locations, err := sb.locations(ctx, to)
 	if err != nil {
 		return err
@@ -37,6 +38,9 @@ func (sb standby) rebuild(ctx context.Context, to *upstream) error {
 	}
 	if !sb.clone(ctx, to, fresh, locations) {
 		err = sb.remote.baseBackup(ctx, to, fresh, locations...)
+	}
+	if err == nil {
+		err = sb.dir.writeLocalFiles(fresh, own)
 	}
 	if err == nil {
 		err = sb.swap.moveAside(ctx, fresh, sb.dir.keptName("old"), locations)
@@ -54,7 +58,8 @@ func (sb standby) rebuild(ctx context.Context, to *upstream) error {
 		return fmt.Errorf("put the new data into %s: %w", sb.data, err)
 	}
 	sb.call.Report.Rebuilt = true
-	return sb.conf.validate(ctx)
+	defer sb.dir.dropSavedFiles()
+	return cmp.Or(sb.dir.restoreLocalFiles(own), sb.conf.validate(ctx))
 }
 
 // locations returns where the WAL and the primary's tablespaces belong on this node. A link of the old data wins.

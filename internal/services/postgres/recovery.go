@@ -184,6 +184,7 @@ func (r *recovery) start(ctx context.Context, signal, settings string) error {
 	if err = cmp.Or(err, r.dir.writeData("standby.signal", ""), r.dir.writeData(signal, "\n")); err != nil {
 		return fmt.Errorf("prepare the recovery in %s: %w", r.data, err)
 	}
+	r.call.Warn(serverLog{r.action}.forget())
 	cmd, err := r.dir.command(r.dir.version(), "pg_ctl", "start", "-D", r.call.Env.FS.Path(r.data), "-t", "1",
 		"-o", "-c config_file="+shell.Quote(r.call.Env.FS.Path(private+"/postgresql.conf")))
 	if err != nil {

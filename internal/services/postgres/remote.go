@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/pgsql"
 )
 
@@ -44,9 +45,9 @@ func newPrimaryClient(a *action) primaryClient {
 }
 
 // conninfo returns how this node logs in to the primary.
-func (pc primaryClient) conninfo(host string) string {
+func (pc primaryClient) conninfo(name string) string {
 	quote := strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace
-	return fmt.Sprintf("%s port=%s user=%s passfile='%s' connect_timeout=%d", pc.endpoint(host), pc.call.Param("port"),
+	return fmt.Sprintf("%s port=%s user=%s passfile='%s' connect_timeout=%d", pc.endpoint(name), pc.call.Param("port"),
 		Login, quote(pc.call.Env.FS.Path(pc.passFile())), int(connectLimit.Seconds()))
 }
 
@@ -56,37 +57,56 @@ func (pc primaryClient) query(ctx context.Context, to *upstream, sql string) ([]
 	return pc.queryWith(ctx, to, "replication=database", sql)
 }
 
+// ordinaryConnection is the kind of connection that pg_rewind needs. It has the same rights as that of query.
+const ordinaryConnection = ""
+
 // queryWith is like query, for any kind of connection.
 func (pc primaryClient) queryWith(ctx context.Context, to *upstream, kind, sql string) ([]string, error) {
-	cmd, err := pc.dir.command(pc.dir.version(), "psql", "-XAtqw", "-v", "ON_ERROR_STOP=1", "-d",
-		pc.conninfo(to.host)+" dbname=postgres options='-c search_path=pg_catalog' "+kind)
+	cmd, err := pc.dir.command(pc.dir.version(), "psql", "-XAtqw", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose",
+		"-d", pc.conninfo(to.host)+" dbname=postgres options='-c search_path=pg_catalog' "+kind)
 	if err != nil {
 		return nil, err
 	}
+	const noConnection, noPrivilege = 2, " 42501: " // the exit status of psql(1), and an SQLSTATE
 	var o agents.Output
+	refused := false
 	for range platform.Poll(ctx, pc.call.Env.Clock, time.Second, passwordGrace) {
 		cmd.Stdin = strings.NewReader(sql)
+		began := pc.call.Env.Clock.Now()
 		o, err = pc.call.Run(ctx, cmd)
+		// A login that times out is not refused. libpq counts that limit in whole seconds.
+		refused = err == nil && o.ExitCode == noConnection && kind != ordinaryConnection &&
+			pc.call.Env.Clock.Now().Sub(began) < connectLimit-time.Second && pc.takesLogins(ctx, to)
 		// The password may be changing, and either node may get it first.
-		if err != nil || !strings.Contains(o.Text, "password authentication failed") || pc.writePassword() != nil {
+		if !refused || pc.writePassword() != nil {
 			break
 		}
 	}
-	if err := cmp.Or(err, ctx.Err()); err != nil {
-		return nil, err
-	}
-	if o.OK() {
+	switch {
+	case err != nil || ctx.Err() != nil:
+		return nil, cmp.Or(err, ctx.Err())
+	case o.OK():
 		out := strings.TrimSuffix(o.Stdout, "\n")
 		return strings.Split(out[strings.LastIndex(out, "\n")+1:], "|"), nil
 	}
-	for _, refusal := range []string{"authentication failed", "pg_hba.conf", "permission denied", "no password",
-		"must be superuser", "certificate", "does not support SSL"} {
-		if strings.Contains(o.Text, refusal) {
-			return nil, fmt.Errorf("%s refuses the login %s: %s; postgres.sh(8) shows what it needs", to.node,
-				Login, o.Lines()[0])
-		}
+	why := append(o.Lines(), o.ExitText())[0]
+	if refused || strings.Contains(o.Text, noPrivilege) {
+		return nil, fmt.Errorf("%s refuses the login %s: %s; postgres.sh(8) shows what it needs", to.node, Login, why)
 	}
-	return nil, retryLater("ask %s: %s", to.node, cmp.Or(o.OneLine(), o.ExitText()))
+	return nil, retryLater("ask %s: %s", to.node, why)
+}
+
+// takesLogins reports whether the primary is ready for a standby, so that a failed login is a refusal. psql has one
+// exit status for all failed connections, and the server's words for them depend on its language.
+func (pc primaryClient) takesLogins(ctx context.Context, to *upstream) bool {
+	ctx, cancel := platform.WithLimit(ctx, connectLimit)
+	defer cancel()
+	port, _ := strconv.ParseUint(pc.call.Param("port"), 10, 16)      // validate has checked it.
+	addresses, _ := host.Addresses(ctx, pc.call.Env.Runner, to.host) // Without one, nobody has refused anything.
+	return slices.ContainsFunc(addresses, func(a netip.Addr) bool {
+		return pgsql.Authenticates(ctx, netip.AddrPortFrom(a.Unmap(), uint16(port)),
+			map[string]string{"user": Login, "database": "postgres", "replication": "database"})
+	})
 }
 
 // identify asks the primary for its system identifier, version, timeline history and WAL position, and stores them in
@@ -218,7 +238,7 @@ func (pc primaryClient) awaitSource(ctx context.Context, to *upstream) (err erro
 	}
 	// It cannot work on a connection for replication, but a base backup can.
 	pc.call.Poll(ctx, time.Second, sessionWait, func() bool {
-		_, err = pc.queryWith(ctx, to, "", sql)
+		_, err = pc.queryWith(ctx, to, ordinaryConnection, sql)
 		return !errors.As(err, &retryError{})
 	})
 	if !errors.As(err, &retryError{}) || !pc.call.Bool("rebuild") {
@@ -300,7 +320,7 @@ func (pc primaryClient) baseBackup(ctx context.Context, to *upstream, dir string
 	if i := slices.IndexFunc(o.Lines(), func(l string) bool { return strings.Contains(l, "error:") }); i >= 0 {
 		why = o.Lines()[i]
 	}
-	if pc.call.Shortage() != nil || strings.Contains(why, "connection to server") {
+	if _, gone := pc.query(ctx, to, "SELECT 1"); errors.As(gone, &retryError{}) || pc.call.Shortage() != nil {
 		return retryLater("copy the data of %s: %s", to.node, why)
 	}
 	return fmt.Errorf("copy the data of %s to %s: %s; it is tried again when the copy starts", to.node, dir, why)

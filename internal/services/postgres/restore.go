@@ -448,7 +448,7 @@ func (r *Restore) finishBackup(related bool) error {
 		}
 	}
 	return cmp.Or(b.wal.addPlaceholders(2, last.id), b.finish(r.live.dir.readData),
-		b.dir.writeData(archivedFile, record.String()),
+		b.dir.restoreLocalFiles(r.live.dir.readLocalFiles()), b.dir.writeData(archivedFile, record.String()),
 		b.dir.writeData(gapFile, ""))
 }
 

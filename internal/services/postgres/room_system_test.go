@@ -24,6 +24,7 @@ var (
 
 func TestMain(m *testing.M) {
 	platformtest.Contain()
+	passwordGrace /= 5
 	os.Exit(m.Run())
 }
 

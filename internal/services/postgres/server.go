@@ -112,6 +112,7 @@ func (sv server) prepareStart(set runSettings) error {
 		sv.call.Warn(sv.dir.makeFolder(socketFolder))
 		sv.call.Warn(sv.asOwner(func() error { return os.Chmod(sv.call.Env.FS.Path(socketFolder), 0o755) }))
 	}
+	sv.call.Warn(serverLog{sv.action}.forget())
 	sv.call.Warn(sv.access.admitNodes(context.Background(), false))
 	if err := sv.asOwner(func() error { return sv.procs.list().RemoveStaleLocks() }); err != nil {
 		return err

@@ -108,7 +108,8 @@ func (cf settings) checkPrerequisites(s Setting) error {
 }
 
 // dryRun starts a server in a folder that has nothing but a copy of the control file. It reads its settings, loads
-// libraries and certificates, gets its memory and reads the rules. Then it ends, because it finds no WAL.
+// libraries and certificates, gets its memory and reads the rules. Only then does it begin a recovery, which makes
+// pg_wal/archive_status, and ends at recovery.conf, a file that no version since 12 accepts.
 func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []string, options ...string) error {
 	if err := cf.dir.makeFolder(path.Dir(cf.sharedFile())); err != nil {
 		return platform.NoAnswer(err)
@@ -118,16 +119,17 @@ func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []strin
 	files := map[string]string{
 		"PG_VERSION": cf.dir.readData("PG_VERSION"), "global/pg_control": cf.dir.readData("global/pg_control"),
 		"pg_hba.conf": strings.Join(rules, "\n") + "\nlocal all all reject\n", "pg_ident.conf": "",
-		"postgresql.auto.conf": "",
+		"postgresql.auto.conf": "", "recovery.conf": "",
 		// Only the last value of a setting is checked, so ours come after those of ALTER SYSTEM.
 		"postgresql.conf": "include " + confQuote(cf.call.Env.FS.Path(cf.dir.config())) + "\n" +
 			cf.dir.readData("postgresql.auto.conf") + "\n" + settingLines(settings),
 	}
+	named := cf.dir.inside(cf.dir.namedFiles())
 	err := cf.asOwner(func() (err error) {
 		if dir, err = os.MkdirTemp(cf.call.Env.FS.Path(path.Dir(cf.sharedFile())), "try"); err != nil {
 			return err
 		}
-		return cf.populate(dir, files)
+		return cf.populate(dir, files, named)
 	})
 	if err != nil {
 		return platform.NoAnswer(fmt.Errorf("try the settings of %s: %w", cf.call.Instance(), err))
@@ -144,8 +146,9 @@ func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []strin
 	}
 	cmd.StartInGroup, cmd.Limit = false, dryRunLimit // a check must not take it for a rest of the resource
 	o, err := cf.call.Run(ctx, cmd)
+	unaccepted := cf.asOwner(func() error { _, err := os.Stat(dir + "/" + statusFolder); return err })
 	switch {
-	case err == nil && strings.Contains(o.Text, "required WAL directory"):
+	case err == nil && unaccepted == nil:
 		return nil
 	case err != nil || o.ExitCode <= 0 || ctx.Err() != nil:
 		return platform.NoAnswer(fmt.Errorf("try the settings of %s: %w", cf.call.Instance(),
@@ -155,8 +158,8 @@ func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []strin
 }
 
 // populate fills the folder of dryRun. Certificates may be named relative to the data folder.
-func (cf settings) populate(dir string, files map[string]string) (err error) {
-	for _, name := range []string{"base", "global", "pg_notify", "pg_dynshmem", "pg_tblspc", "pg_stat_tmp"} {
+func (cf settings) populate(dir string, files map[string]string, named []string) (err error) {
+	for _, name := range []string{"base", "global", "pg_notify", "pg_dynshmem", "pg_tblspc", "pg_stat_tmp", walFolder} {
 		err = cmp.Or(err, os.Mkdir(dir+"/"+name, 0o700))
 	}
 	for name, text := range files {
@@ -164,7 +167,9 @@ func (cf settings) populate(dir string, files map[string]string) (err error) {
 	}
 	entries, unread := cf.call.Env.FS.ReadDir(cf.data)
 	for _, e := range entries {
-		if slices.Contains([]string{".crt", ".key", ".pem", ".crl"}, path.Ext(e.Name())) {
+		_, made := files[e.Name()]
+		if !made && (slices.Contains([]string{".crt", ".key", ".pem", ".crl"}, path.Ext(e.Name())) ||
+			slices.ContainsFunc(named, func(name string) bool { return strings.HasPrefix(name+"/", e.Name()+"/") })) {
 			err = cmp.Or(err, os.Symlink(cf.call.Env.FS.Path(cf.data+"/"+e.Name()), dir+"/"+e.Name()))
 		}
 	}

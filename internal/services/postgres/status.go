@@ -190,6 +190,7 @@ func (ck checker) inspectInTime(ctx context.Context, standby bool) {
 }
 
 func (ck checker) statusWithoutServer(ctx context.Context, state string) error {
+	ck.procs.awaitCollector()
 	left := slices.DeleteFunc(ck.procs.list().All(), ck.procs.isDying)
 	const stray = "process %d works in %s, but not in a server that the cluster runs"
 	switch {

@@ -99,11 +99,31 @@ func dataDirectory(c *agents.Call, file string, nesting int, files *int) string 
 
 // postgresValue is the last value of a setting in a configuration file and those that it includes, or "".
 func postgresValue(c *agents.Call, setting, file string, nesting int, files *int) (last string) {
-	*files--
-	if nesting < 0 || *files < 0 {
-		return ""
+	postgresReader{c, files, func(string) {}, func(name, value string) {
+		if name == setting {
+			last = value
+		}
+	}}.read(file, nesting)
+	return last
+}
+
+// postgresReader goes through a configuration in the order of the server.
+type postgresReader struct {
+	c *agents.Call
+	// left is how many files it may still read.
+	left *int
+	// onFile gets each file, even a missing one. onSetting gets each other line, with the name in lower case.
+	onFile    func(file string)
+	onSetting func(name, value string)
+}
+
+func (r postgresReader) read(file string, nesting int) {
+	*r.left--
+	if nesting < 0 || *r.left < 0 {
+		return
 	}
-	text, _ := agents.ReadLimited(c, file, agents.MaxConfigSize) // the server says what is wrong with it
+	r.onFile(file)
+	text, _ := agents.ReadLimited(r.c, file, agents.MaxConfigSize) // the server says what is wrong with it
 	for line := range strings.Lines(string(text)) {
 		m := postgresSetting().FindStringSubmatch(line)
 		if m == nil {
@@ -114,19 +134,27 @@ func postgresValue(c *agents.Call, setting, file string, nesting int, files *int
 		if !path.IsAbs(name) {
 			name = path.Join(path.Dir(file), name)
 		}
-		switch strings.ToLower(m[1]) {
-		case setting:
-			last = value
+		switch setting := strings.ToLower(m[1]); setting {
 		case "include", "include_if_exists":
-			last = cmp.Or(postgresValue(c, setting, name, nesting-1, files), last)
+			r.read(name, nesting-1)
 		case "include_dir":
-			entries, _ := c.Env.FS.ReadDir(name)
+			r.onFile(name)
+			entries, _ := r.c.Env.FS.ReadDir(name)
 			for _, e := range entries {
 				if strings.HasSuffix(e.Name(), ".conf") && e.Name()[0] != '.' {
-					last = cmp.Or(postgresValue(c, setting, path.Join(name, e.Name()), nesting-1, files), last)
+					r.read(path.Join(name, e.Name()), nesting-1)
 				}
 			}
+		default:
+			r.onSetting(setting, value)
 		}
 	}
-	return last
+}
+
+// PostgresFiles returns a configuration file, and the files and folders that it includes. They may be missing.
+func PostgresFiles(c *agents.Call, file string) (all []string) {
+	files := postgresFiles
+	r := postgresReader{c, &files, func(file string) { all = append(all, file) }, func(_, _ string) {}}
+	r.read(file, postgresNesting)
+	return all
 }

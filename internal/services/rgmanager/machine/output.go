@@ -68,11 +68,18 @@ func (r *outputReader) queue(f failure) {
 
 // explainAgent takes the result of an agent. If an application has failed, it has its output read.
 func (m *machine) explainAgent(a executor.RunAgent, j runner.Job, res runner.Result) {
-	if res.Reason == "" || res.Unknown || res.Canceled || j.ExpectFailure || !a.Call.Node.IsApplication() ||
-		j.Action != "start" && j.Action != "status" {
+	if res.Reason == "" || res.Unknown || res.Canceled || j.ExpectFailure {
 		return
 	}
 	f := m.newFailure(a.Service, res.Reason)
+	if res.Report.Output != nil {
+		f.Output = res.Report.Output
+		m.output.queue(f)
+		return
+	}
+	if !a.Call.Node.IsApplication() || j.Action != "start" && j.Action != "status" {
+		return
+	}
 	f.add(a.Call.Node)
 	if f.units == nil { // The agent of a unit only repeats the reason.
 		f.Output = res.Lines

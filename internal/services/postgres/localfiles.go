@@ -1,0 +1,190 @@
+// This file keeps the settings of a node that are inside its data folder (docs/adr/0171).
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/servers"
+)
+
+// fileSettings are the settings that name a file, with their defaults.
+var fileSettings = [][2]string{
+	{"hba_file", "pg_hba.conf"}, {"ident_file", "pg_ident.conf"}, {"ssl_cert_file", "server.crt"},
+	{"ssl_key_file", "server.key"}, {"ssl_ca_file"}, {"ssl_crl_file"}, {"ssl_dh_params_file"}, {"krb_server_keyfile"},
+}
+
+// localFile is a file, a folder, or a symbolic link to Link. Name is relative to the data folder.
+type localFile struct {
+	Name    string      `json:"name"`
+	Content []byte      `json:"content,omitempty"`
+	Mode    fs.FileMode `json:"mode"`
+	Link    string      `json:"link,omitempty"`
+}
+
+// leadsTo reports whether f is a link to a folder with that file, which is then not really in the data folder.
+func (f localFile) leadsTo(name string) bool {
+	return f.Link != "" && strings.HasPrefix(name, f.Name+"/")
+}
+
+// localFiles are the files in a data folder that belong to the node and not to the database: its settings, its rules
+// and its certificates. pg_rewind and pg_basebackup replace them with the primary's.
+type localFiles struct {
+	// Version and System identify the database for which they were written. System is "" if it is not known.
+	Version string      `json:"version"`
+	System  string      `json:"system"`
+	Files   []localFile `json:"files"`
+}
+
+// fit reports whether the files are meant for the database of a primary.
+func (l localFiles) fit(to *upstream) bool {
+	return l.Version == to.version && cmp.Or(l.System, to.system) == to.system
+}
+
+// inside returns those of some files that are in the data folder, relative to it. The agent's own are left out.
+func (d dataDir) inside(files []string) (names []string) {
+	for _, file := range files {
+		if !path.IsAbs(file) {
+			file = d.data + "/" + file
+		}
+		name, found := strings.CutPrefix(path.Clean(file), d.data+"/")
+		if found && !strings.HasPrefix(name, "pgsql_tmp") && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// includedFiles returns the administrator's postgresql.conf, and all files that it includes.
+func (d dataDir) includedFiles() (files []string) {
+	config := d.config()
+	_ = d.asOwner(func() error { files = servers.PostgresFiles(d.call, config); return nil })
+	return files
+}
+
+// namedFiles returns the files that fileSettings name.
+func (d dataDir) namedFiles() (files []string) {
+	for _, s := range fileSettings {
+		files = append(files, cmp.Or(d.configured(s[0]), s[1]))
+	}
+	return files
+}
+
+// readLocalFiles leaves out what cannot be read: the data may be damaged.
+func (d dataDir) readLocalFiles() (files []localFile) {
+	names := d.inside(slices.Concat(d.includedFiles(), d.namedFiles()))
+	if !ownSettings().MatchString(d.readData(autoConf)) { // No server would start with it.
+		names = append(names, autoConf)
+	}
+	for _, name := range names {
+		if slices.ContainsFunc(files, func(f localFile) bool { return f.leadsTo(name) }) {
+			continue
+		}
+		_ = d.asOwner(func() error {
+			info, err := d.call.Env.FS.Lstat(d.data + "/" + name)
+			if err != nil {
+				return err
+			}
+			f := localFile{Name: name, Mode: info.Mode()}
+			if info.Mode()&fs.ModeSymlink != 0 {
+				f.Link, err = d.call.Env.FS.Readlink(d.data + "/" + name)
+			} else if !info.IsDir() {
+				f.Content, err = agents.ReadLimited(d.call, d.data+"/"+name, maxConf)
+			}
+			if strings.Contains(string(f.Content), "PRIVATE KEY") {
+				f.Mode = 0o600 // The server allows more only for a key that belongs to root.
+			}
+			if err == nil {
+				files = append(files, f)
+			}
+			return err
+		})
+	}
+	return files
+}
+
+// writeLocalFiles puts files into a folder of the server's user.
+func (d dataDir) writeLocalFiles(dir string, files []localFile) error {
+	for _, f := range files {
+		file := dir + "/" + f.Name
+		err := d.asOwner(func() error {
+			if err := d.call.Env.FS.MkdirAll(path.Dir(file), 0o700); err != nil {
+				return err
+			}
+			switch {
+			case f.Mode.IsDir():
+				return d.call.Env.FS.MkdirAll(file, f.Mode.Perm())
+			case f.Link == "":
+				return d.call.Env.FS.WriteFile(file, f.Content, f.Mode.Perm())
+			}
+			return cmp.Or(os.RemoveAll(d.call.Env.FS.Path(file)), d.call.Env.FS.Symlink(f.Link, file))
+		})
+		if err != nil {
+			return fmt.Errorf("write this node's %s to %s: %w", f.Name, dir, err)
+		}
+	}
+	return nil
+}
+
+// savedFiles has the localFiles while a rewind or a rebuild is unfinished.
+func (d dataDir) savedFiles() string { return d.sibling(".settings/files.json") }
+
+// saveLocalFiles returns the files that restoreLocalFiles must put back after a rewind or a rebuild. If an earlier one
+// was interrupted, they are those that it has saved. Those of another database or version are not kept.
+func (d dataDir) saveLocalFiles(ctx context.Context, to *upstream) []localFile {
+	var own localFiles
+	if d.unusable() != nil {
+		_ = d.asOwner(func() error { // A new standby has none.
+			text, err := agents.ReadLimited(d.call, d.savedFiles(), 16*maxConf)
+			return cmp.Or(err, json.Unmarshal(text, &own))
+		})
+	} else {
+		control, _ := d.control(ctx) // It may be damaged.
+		own = localFiles{d.version(), control["Database system identifier"], d.readLocalFiles()}
+		text, err := json.Marshal(own)
+		// Only an interruption needs this copy, so a full disk must not prevent the repair.
+		d.call.Warn(cmp.Or(err, d.makeFolder(path.Dir(d.savedFiles())),
+			d.asOwner(func() error { return d.call.Env.FS.WriteFile(d.savedFiles(), text, 0o600) })))
+	}
+	if !own.fit(to) {
+		return nil
+	}
+	return own.Files
+}
+
+// restoreLocalFiles puts the files back, and removes those of the primary that they would include.
+func (d dataDir) restoreLocalFiles(files []localFile) error {
+	if err := d.writeLocalFiles(d.data, files); err != nil {
+		return err
+	}
+	isOwn := func(name string) bool {
+		return slices.ContainsFunc(files, func(f localFile) bool { return f.Name == name || f.leadsTo(name) })
+	}
+	if isOwn(strings.TrimPrefix(d.config(), d.data+"/")) {
+		for _, name := range without(d.inside(d.includedFiles()), isOwn) {
+			if err := d.writeData(name, ""); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// dropSavedFiles ends what saveLocalFiles has begun.
+func (d dataDir) dropSavedFiles() {
+	for _, name := range []string{d.savedFiles(), path.Dir(d.savedFiles())} {
+		if err := d.call.Env.FS.Remove(name); !errors.Is(err, os.ErrNotExist) {
+			d.call.Warn(err)
+		}
+	}
+}

@@ -1,0 +1,96 @@
+// This file runs pg_rewind, and judges it by what it has done to the files.
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+
+	"github.com/haobox/haobox/internal/services/agents"
+)
+
+// rewindAttempts is how often pg_rewind may fail without changing anything, while the primary takes connections. A
+// client may have been faster at the last free one. Our choice.
+const rewindAttempts = 3
+
+// runRewind rewinds the data of the stopped server, and keeps the node's own settings. It leaves the rewindMark if the
+// data may be half changed.
+func (sb standby) runRewind(ctx context.Context, to *upstream, fork lsn) error {
+	own, before := sb.dir.saveLocalFiles(ctx, to), sb.dir.fingerprint()
+	for attempt := 1; ; attempt++ {
+		o, err := sb.attemptRewind(ctx, to)
+		switch {
+		case err != nil || ctx.Err() != nil && !o.OK():
+			return cmp.Or(err, ctx.Err())
+		case o.OK() && sb.call.Exists(sb.data+"/backup_label"): // A rewind ends by writing that file.
+			if err := sb.dir.restoreLocalFiles(own); err != nil {
+				return err
+			}
+			return sb.endRewind()
+		case o.OK():
+			return cmp.Or(sb.endRewind(), needsRebuild("pg_rewind does not see that it has WAL behind %v", fork))
+		}
+		failed := needsRebuild("pg_rewind has failed: %s", o.Summary())
+		if o.ExitCode <= 0 || before == "" || sb.dir.fingerprint() != before {
+			return failed
+		}
+		_, err = sb.remote.queryWith(ctx, to, ordinaryConnection, "SELECT 1")
+		if err != nil || attempt == rewindAttempts {
+			return cmp.Or(sb.endRewind(), err, failed)
+		}
+	}
+}
+
+func (sb standby) attemptRewind(ctx context.Context, to *upstream) (agents.Output, error) {
+	cmd, err := sb.dir.command(sb.dir.version(), "pg_rewind", "--no-ensure-shutdown",
+		"--target-pgdata", sb.call.Env.FS.Path(sb.data), "--source-server",
+		sb.remote.conninfo(to.host)+" dbname=postgres")
+	if err == nil {
+		err = sb.asOwner(func() error { return sb.call.Env.FS.WriteFile(sb.dir.rewindMark(), nil, 0o600) })
+	}
+	if err != nil {
+		return agents.Output{}, err
+	}
+	cmd.Limit = copyLimit
+	return sb.call.Run(ctx, cmd)
+}
+
+// endRewind records that the data are whole.
+func (sb standby) endRewind() error {
+	err := errors.Join(sb.asOwner(func() error { return sb.call.Env.FS.Remove(sb.dir.rewindMark()) }),
+		sb.dir.syncFolder(path.Dir(sb.dir.rewindMark())))
+	if err == nil {
+		sb.dir.dropSavedFiles()
+	}
+	return err
+}
+
+// fingerprint returns a digest that changes when a file of the database is made, written or removed, or "" if that
+// cannot be told.
+func (d dataDir) fingerprint() string {
+	sum := sha256.New()
+	add := func(file string, _ fs.DirEntry, err error) error {
+		if errors.Is(err, os.ErrPermission) { // pg_rewind cannot enter a lost+found either.
+			return nil
+		}
+		info, unknown := os.Lstat(file)
+		if unknown == nil && !info.IsDir() { // The check of the disks changes the time of folders.
+			fmt.Fprintln(sum, info.Size(), info.ModTime().UnixNano())
+		}
+		fmt.Fprintln(sum, file)
+		return cmp.Or(err, unknown)
+	}
+	for _, dir := range append(d.tablespaceLinks(), walFolder, ".") {
+		if d.asOwner(func() error { return filepath.WalkDir(d.call.Env.FS.Path(d.data+"/"+dir)+"/", add) }) != nil {
+			return ""
+		}
+	}
+	return string(sum.Sum(nil))
+}

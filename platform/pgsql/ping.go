@@ -1,0 +1,29 @@
+package pgsql
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+)
+
+// Authenticates reports whether a server gets as far as the authentication of a session with these settings, whatever
+// its result. One that is starting, ending or out of connections does not. It sends no password.
+func Authenticates(ctx context.Context, server netip.AddrPort, settings map[string]string) bool {
+	s, err := (&net.Dialer{}).DialContext(ctx, "tcp", server.String())
+	if err != nil {
+		return false
+	}
+	defer s.Close()
+	c := &Conn{socket: s, wire: pgproto3.NewFrontend(s, s)}
+	c.wire.SetMaxBodyLen(maxMessage)
+	_, err = c.exchange(ctx, &pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30,
+		Parameters: settings})
+	if refusal, refused := errors.AsType[*Error](err); refused {
+		return strings.HasPrefix(refusal.Code, "28") // The class is "invalid authorization specification".
+	}
+	return err == nil || errors.Is(err, ErrPassword)
+}
