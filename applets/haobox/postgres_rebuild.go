@@ -26,7 +26,7 @@ func (pc postgresCommands) postgresRebuild() *cli.Command {
 func (pc postgresCommands) postgresUpgrade() *cli.Command {
 	return &cli.Command{
 		Name: "upgrade", Usage: "take the database to a new major version", ArgsUsage: "SERVICE VERSION",
-		Description: "Run it on the primary. It asks, stops the database, runs Debian's pg_upgradecluster, starts\n" +
+		Description: "Run it on the primary. It asks, stops the database, copies it with pg_upgrade, starts\n" +
 			"the new version, and rebuilds the standbys. The old data are kept, and run again if the upgrade fails.",
 		Flags: serviceFlags(""),
 		Action: action(2, 2, func(c *cli.Context) error {

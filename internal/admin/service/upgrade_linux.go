@@ -22,6 +22,8 @@ type upgrading struct {
 	Version string `json:"version"`
 	// Old has the name and the upgradeParams of the resource, as they were before.
 	Old map[string]string `json:"old"`
+	// Options are what the conversion needs to know of the running server.
+	Options []string `json:"options,omitempty"`
 	// Standbys are the nodes to rebuild.
 	Standbys []string `json:"standbys,omitempty"`
 	// Converted is how the conversion has left the data. It is zero unless the new data are complete.
@@ -88,12 +90,12 @@ func (u *upgrading) prepare(ctx context.Context, o Operator, env platform.Env, i
 	}
 	files, err := u.open(env)
 	if err == nil {
-		err = files.Check()
+		u.Options, err = files.Check(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	return o.Confirm(fmt.Sprintf("This stops %s on all nodes while pg_upgradecluster copies %s to %s. "+
+	return o.Confirm(fmt.Sprintf("This stops %s on all nodes while pg_upgrade copies %s to %s. "+
 		"Then it starts %[1]s with PostgreSQL %[4]s, and rebuilds the standbys. The old data are kept.\nUpgrade it?",
 		u.name(), u.Old["data"], files.Data, u.Version))
 }
@@ -133,8 +135,8 @@ func (u *upgrading) convert(ctx context.Context, files *postgres.Upgrade) error 
 		return err
 	}
 	say := u.operator(ctx).Progress
-	say("running pg_upgradecluster")
-	if err := files.Run(ctx, say); err != nil {
+	say("converting the data")
+	if err := files.Run(ctx, u.Options, say); err != nil {
 		return err
 	}
 	if u.Converted, err = files.Checkpoints(ctx); err != nil {
@@ -185,12 +187,11 @@ func (u *upgrading) discard(ctx context.Context, files *postgres.Upgrade) error 
 	return files.Discard(ctx, o.Progress)
 }
 
-// configureNew leaves bindir out, because Debian's programs are found by the version of the data.
 func (u *upgrading) configureNew(ctx context.Context, files *postgres.Upgrade) error {
 	if err := u.checkCurrent(ctx, files); err != nil {
 		return err
 	}
-	return u.configure(ctx, map[string]string{"data": files.Data, "config_file": files.Config})
+	return u.configure(ctx, map[string]string{"data": files.Data, "config_file": files.Config, "bindir": files.Bin})
 }
 
 func (u *upgrading) configureOld(ctx context.Context, files *postgres.Upgrade) error {

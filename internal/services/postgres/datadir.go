@@ -55,7 +55,8 @@ func (d dataDir) binFolder(version string) (string, error) {
 			choices = append(choices, "/usr/lib/postgresql/"+v+"/bin", "/usr/pgsql-"+v+"/bin",
 				"/usr/lib/postgresql"+v+"/bin")
 		}
-		choices = append(choices, "/usr/local/pgsql/bin", "/usr/bin")
+		// RHEL's own packages have one version in /usr/bin. postgresql-upgrade adds the server of the previous one.
+		choices = append(choices, "/usr/lib64/pgsql/postgresql-"+version+"/bin", "/usr/local/pgsql/bin", "/usr/bin")
 	}
 	for _, dir := range choices {
 		if d.call.Exists(dir + "/pg_ctl") {
@@ -80,7 +81,8 @@ func (d dataDir) version() string {
 // the resource, so that a stop finds it even after a crash of rgmanager.
 func (d dataDir) command(version, program string, args ...string) (platform.Cmd, error) {
 	dir, err := d.binFolder(version)
-	if err != nil && program == "psql" { // Any will do, and the data may be of a version that is gone.
+	// Any psql will do, and the data may be of a version that is gone.
+	if program == "psql" && (err != nil || !d.call.Exists(dir+"/psql")) {
 		dir, err = d.binFolder("")
 	}
 	cmd := d.call.Command(dir+"/"+program, args...)
