@@ -69,6 +69,8 @@ type Call struct {
 	Terse bool
 	// Scanner is shared by the calls of a daemon. It may be nil.
 	Scanner *ProcessScanner
+	// OnProgress is what NoteProgress calls, from any goroutine. It may be nil.
+	OnProgress func()
 	// Report is set by some actions. It reaches rgmanager only from an action that runs in its process.
 	Report resource.Report
 
@@ -82,6 +84,14 @@ const ToleranceVariable = "HAOBOX_PAUSE_TOLERANCE"
 
 // Instance is "type:name", the form of rgmanager's logs and file names.
 func (c *Call) Instance() string { return c.Type + ":" + c.Name }
+
+// NoteProgress says that the work which the action waits for is advancing. If the action runs in rgmanager's process,
+// its time limit begins again.
+func (c *Call) NoteProgress() {
+	if c.OnProgress != nil {
+		c.OnProgress()
+	}
+}
 
 // SelfProgram is this program, for the parts of an action that run in a process of their own.
 const SelfProgram = "/proc/self/exe"

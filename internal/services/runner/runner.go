@@ -81,6 +81,8 @@ type Job struct {
 	Unmounted []string
 	// OfCopy says that the resource belongs to a service with copies, so that a check may find it promoted.
 	OfCopy bool
+	// OnProgress is called after agents.Call.NoteProgress. It may be nil.
+	OnProgress func()
 
 	failure *failureReason
 }
@@ -435,7 +437,6 @@ func (r *Runner) call(a *agents.Agent, j Job) (*agents.Call, error) {
 // context is left behind after the limit; one that panics is a failure, not
 // the end of the manager.
 func (r *Runner) runInProcess(ctx context.Context, a *agents.Agent, c *agents.Call, j Job) Result {
-	limit := j.Limit()
 	if j.isReadOnly() {
 		log, caller := c.Log, ctx
 		c.Log = func(level slog.Level, text string) {
@@ -447,8 +448,7 @@ func (r *Runner) runInProcess(ctx context.Context, a *agents.Agent, c *agents.Ca
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	expired, stop := platform.AfterLimit(r.Env.Clock, limit)
-	defer stop()
+	expired := r.afterLastProgress(ctx, c, j)
 	done := make(chan int, 1)
 	go func() {
 		code := agents.Generic
@@ -483,6 +483,37 @@ func (r *Runner) runInProcess(ctx context.Context, a *agents.Agent, c *agents.Ca
 		out.Stuck = true
 	}
 	return out
+}
+
+// afterLastProgress returns a channel that is closed when a call has noted no progress for the limit of its job.
+func (r *Runner) afterLastProgress(ctx context.Context, c *agents.Call, j Job) <-chan struct{} {
+	progress, expired := make(chan struct{}), make(chan struct{})
+	c.OnProgress = func() {
+		select {
+		case progress <- struct{}{}:
+			if j.OnProgress != nil {
+				j.OnProgress()
+			}
+		case <-ctx.Done():
+		}
+	}
+	over, stop := platform.AfterLimit(r.Env.Clock, j.Limit())
+	go func() {
+		defer func() { stop() }()
+		for {
+			select {
+			case <-progress:
+				stop()
+				over, stop = platform.AfterLimit(r.Env.Clock, j.Limit())
+			case <-over:
+				close(expired)
+				return
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return expired
 }
 
 // timeoutText is the log line for a job whose limit is over.

@@ -317,6 +317,16 @@ func TestRun_InProcess(t *testing.T) {
 			Result{Exit: 1, InProcess: true},
 			"ERROR [script] status of script:x: the agent broke off: oops\n" +
 				"INFO+2 status on script \"x\" returned 1 (generic error)"},
+		{"progress restarts the limit", func(ctx context.Context, c *agents.Call) error {
+			for range 3 {
+				_ = c.Sleep(ctx, 9*time.Second)
+				c.NoteProgress()
+			}
+			<-ctx.Done()
+			return nil
+		}, Result{Exit: 1, InProcess: true, TimedOut: true, Elapsed: 37 * time.Second},
+			"ERROR status on script:x timed out after 10 seconds\n" +
+				"INFO+2 status on script \"x\" returned 1 (generic error)"},
 		{"one that heeds its context ends in time", func(ctx context.Context, _ *agents.Call) error {
 			<-ctx.Done()
 			return ctx.Err()

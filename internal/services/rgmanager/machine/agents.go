@@ -74,6 +74,9 @@ func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 			if j.Action == "stop" {
 				go m.reportProgress(ctx, subject)
 			}
+			if j.Action == "stop" || j.Action == resource.ActionDemote {
+				j.OnProgress = func() { m.d.Loop.Post(func() { m.Step(executor.StopProgressed{}) }) }
+			}
 			res := m.runAgent(ctx, a.Service, j, status)
 			m.d.Loop.Post(func() {
 				done()
