@@ -56,6 +56,8 @@ type Copy struct {
 	Nodes []string
 	// Hosts has the address of each of Nodes, or a name that resolves.
 	Hosts []string
+	// Addresses are those at which clients expect a synchronous resource while it is promoted.
+	Addresses []string
 	// Max is how many copies run at most. PromotedMax is how many are promoted at most, 0 without a <promote>.
 	Max, PromotedMax int
 	// Probe says that nobody expects the resource to be running.
@@ -118,6 +120,7 @@ func (c *Copy) Params(resourceName string) (all []Resolved) {
 		add(c.Primary, "primary")
 		add(c.PrimaryHost, "primary_host")
 		add(strings.Join(c.Hosts, " "), "hosts")
+		add(strings.Join(c.Addresses, " "), "addresses")
 		add(c.SyncStandby, "sync_standby")
 		add(c.Position.Text(), "position")
 		add(TimelinesText(c.Abandoned), "abandoned")
@@ -189,7 +192,8 @@ const StallLimit = 6 * time.Second
 type Health struct {
 	// Stalled says why writes to the resource's disk do not end, or is "". That alone is no failure, because the
 	// storage of all nodes may have paused. rgmanager fails a stalled primary over once the synchronous standby has
-	// written since, and the primary is still stalled after that.
+	// written since, and the primary is still stalled after that. Any other fault of a primary that only a failover
+	// would cure is a stall too. One of Problems then has the same text.
 	Stalled string `json:"stalled,omitempty" cbor:"1,keyasint,omitempty"`
 	// Unfit says why a promotion of this standby would fail now, or is "".
 	Unfit string `json:"unfit,omitempty" cbor:"2,keyasint,omitempty"`
@@ -217,6 +221,9 @@ type Problem struct {
 	// Minor says that it is only a warning, which leaves the exit status of "haobox status" at 0.
 	Minor bool `json:"minor,omitempty" cbor:"4,keyasint,omitempty"`
 }
+
+// ClientsDigest names the digest of the rules that admit clients. If it differs, a failover may lock some of them out.
+const ClientsDigest = "the rules for clients"
 
 // Digest stands for the value of a setting, which may be a secret.
 type Digest struct {

@@ -81,6 +81,14 @@ func TestCopies(t *testing.T) {
 		{"the settings differ", seen(settings(same, resource.Digest{Name: "b", Sum: 1}),
 			settings(resource.Digest{Name: "a"}, same, resource.Digest{Name: "b", Sum: 2})),
 			"1 settings-differ pg@CNODE2", "differs from the primary in a, b;"},
+		{"they admit other clients", seen(settings(resource.Digest{Name: resource.ClientsDigest}),
+			settings(resource.Digest{Name: resource.ClientsDigest, Sum: 1})),
+			"2 client-rules-differ pg@CNODE2", "may refuse clients"},
+		{"an older release does not say whom it admits",
+			seen(settings(same), settings(same, resource.Digest{Name: resource.ClientsDigest})), "", "lose no commit"},
+		{"the agent names the kind of a stall", seen(sick(resource.Health{Stalled: "full",
+			Problems: []resource.Problem{{Kind: "disk-full", Text: "full", Remedy: "free"}}}), none),
+			"2 disk-full pg@CNODE1", "pg@CNODE1: full"},
 		{"one has not reported its settings", seen(settings(same), none), "", "lose no commit"},
 	} {
 		f, old := well(), now.Add(-time.Hour)

@@ -16,6 +16,7 @@ const (
 	KindStandbyUnfit   api.ProblemKind = "standby-unfit"
 	KindStandbyStale   api.ProblemKind = "standby-stale"
 	KindSettingsDiffer api.ProblemKind = "settings-differ"
+	KindClientsDiffer  api.ProblemKind = "client-rules-differ"
 )
 
 // unfit returns why the promotion of a copy would fail now, or "".
@@ -35,8 +36,11 @@ func (j *serviceJudge) judgeData(g api.Service, c *Copy) (worst api.Level) {
 		worst = max(worst, level)
 	}
 	d := role.Replication.On(g.CopyOn)
+	named := slices.ContainsFunc(d.Health.Problems, func(p resource.Problem) bool {
+		return p.Text == d.Health.Stalled
+	})
 	switch {
-	case d.Health.Stalled != "":
+	case d.Health.Stalled != "" && !named:
 		add(api.LevelBad, KindDiskStalled, " is stalled: "+d.Health.Stalled, "look at the storage of "+d.Node)
 	case d.Health.Unfit != "":
 		add(api.LevelBad, KindStandbyUnfit, " could not be promoted: "+d.Health.Unfit, "repair that on "+d.Node)
@@ -50,11 +54,25 @@ func (j *serviceJudge) judgeData(g api.Service, c *Copy) (worst api.Level) {
 		}
 		add(level, api.ProblemKind(p.Kind), ": "+p.Text, p.Remedy)
 	}
-	if names := drift(d.Health.Digests, role.Replication.On(role.OwnerName).Health.Digests); names != nil {
+	primary := role.Replication.On(role.OwnerName).Health.Digests
+	if clientsDiffer(d.Health.Digests, primary) && !d.Remote {
+		add(api.LevelBad, KindClientsDiffer,
+			" and the primary have different lines for clients in pg_hba.conf, so one of them may refuse clients",
+			`make those lines the same; "haobox postgres hba" changes all copies`)
+	}
+	if names := drift(d.Health.Digests, primary); names != nil {
 		add(api.LevelBusy, KindSettingsDiffer, " differs from the primary in "+strings.Join(names, ", "),
 			`"haobox postgres set" and "haobox postgres hba" change all copies`)
 	}
 	return worst
+}
+
+func isForClients(d resource.Digest) bool { return d.Name == resource.ClientsDigest }
+
+// clientsDiffer reports whether two copies are known to admit different clients.
+func clientsDiffer(a, b []resource.Digest) bool {
+	i, k := slices.IndexFunc(a, isForClients), slices.IndexFunc(b, isForClients)
+	return i >= 0 && k >= 0 && a[i] != b[k]
 }
 
 // drift returns the sorted names of the settings in which two copies differ. It is nil if either has reported none.
@@ -63,7 +81,7 @@ func drift(a, b []resource.Digest) (names []string) {
 		return nil
 	}
 	for _, d := range slices.Concat(a, b) {
-		if !slices.Contains(a, d) || !slices.Contains(b, d) {
+		if !isForClients(d) && (!slices.Contains(a, d) || !slices.Contains(b, d)) {
 			names = append(names, d.Name)
 		}
 	}

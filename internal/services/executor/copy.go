@@ -107,6 +107,9 @@ func (tb *serviceTable) describeCopy(l *localService) *resource.Copy {
 			x.Nodes, x.Hosts, copies = append(x.Nodes, node), append(x.Hosts, host), p.Copies
 		}
 		promotes := slices.ContainsFunc(p.Roles, func(r state.Role) bool { return r.Of == l.clone })
+		if promotes && p.Synchronous() == l.clone {
+			x.Addresses = append(x.Addresses, clientAddresses(tb.conf.tree[p.Name])...)
+		}
 		if promotes && (p.Copies <= 0 || x.PromotedMax < p.Copies) {
 			x.PromotedMax++
 		}
@@ -125,6 +128,18 @@ func (tb *serviceTable) describeCopy(l *localService) *resource.Copy {
 		}
 	}
 	return x
+}
+
+// clientAddresses returns the addresses of a service with <promote>, unless something else than the promoted copy may
+// be meant to answer there, such as a connection pool. role may be nil.
+func clientAddresses(role *resource.Node) (all []string) {
+	if role == nil || role.HasApplication() || !role.HealthCheck().Sockets {
+		return nil
+	}
+	for _, a := range role.Addresses() {
+		all = append(all, a.String())
+	}
+	return all
 }
 
 // roleOf returns the local service whose <promote> names a copy, and that may be running, or nil.

@@ -347,7 +347,7 @@ func (rp *replicator) confirmStall(l *localService, r *state.Record) {
 		r := rp.st.Records[service] // the state may have been replaced
 		stalled := end.Report.Health != nil && end.Report.Health.Stalled != ""
 		if stalled && rp.owns(r) && rp.st.Pairs.Stall(r) == stall && rp.st.Pairs.SyncStandbyWrites(r) {
-			rp.reports.failCopy(l, end.Report.Health.Stalled+", while the disk of "+rp.disk.pair(l.clone).SyncStandby+
+			rp.reports.failCopy(l, end.Report.Health.Stalled+", while the copy on "+rp.disk.pair(l.clone).SyncStandby+
 				" works", 0)
 		}
 	})

@@ -32,6 +32,7 @@ func Agent(m agents.Machine) *agents.Agent {
 				return err
 			}
 			sql := newSession(newAction(m, c))
+			sql.avoidsLocks = true
 			key := c.Env.FS.Path(sql.run) + "\n" + sql.data
 			watched, _ := watches.LoadOrStore(key, sql.watch)
 			sql.watch, _ = watched.(*livenessState)
@@ -39,6 +40,7 @@ func Agent(m agents.Machine) *agents.Agent {
 				sql.cache, _ = kept.(*sessionState)
 			}
 			defer func() {
+				sql.closeSpare()
 				if _, other := idle.LoadOrStore(key, sql.cache); other {
 					sql.close()
 				}
@@ -61,6 +63,7 @@ func Agent(m agents.Machine) *agents.Agent {
 		Reload:   with(func(ctx context.Context, p instance) error { return p.conf.reload(ctx) }),
 		More: []agents.NamedAction{
 			named(resource.ActionPromote, func(ctx context.Context, p instance) error {
+				defer p.procs.watchProgress(ctx).stop() // It may wait for a checkpoint, too.
 				return p.primary.promoteWithLimits(ctx)
 			}),
 			named(resource.ActionDemote, func(ctx context.Context, p instance) error { return p.primary.demote(ctx) }),

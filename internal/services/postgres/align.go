@@ -112,7 +112,8 @@ func (sb standby) replayOwn(ctx context.Context, end lsn) error {
 	if err := sb.server.replicate(ctx, ""); err != nil {
 		return err
 	}
-	title, done := sb.procs.startupTitle(), false
+	progress, done := sb.procs.watchProgress(ctx), false
+	defer progress.stop()
 	sb.poll(ctx, followWait, func() bool {
 		done, err = sb.sql.isTrue(ctx, fmt.Sprintf("pg_last_wal_replay_lsn() >= '%v'", end))
 		if err == nil && !done {
@@ -127,7 +128,7 @@ func (sb standby) replayOwn(ctx context.Context, end lsn) error {
 		return cmp.Or(sb.server.stopTemporarily(ctx),
 			retryLater("the server in %s is started again, because %v", sb.data, err))
 	case errors.Is(err, errNotReady) && control["Database cluster state"] == "in archive recovery" &&
-		sb.procs.startupTitle() == title:
+		progress.quiet() > idleLimit:
 		return nil // some servers need more WAL before they take connections
 	}
 	return retryLater("the server in %s still replays its own WAL", sb.data)

@@ -23,16 +23,21 @@ func mayDiffer(name string) bool {
 }
 
 // digestsSQL lists the settings that are not defaults, and the rules besides those for the standbys. Where our session
-// or the agent has a value of its own, that of the files counts.
-const digestsSQL = `WITH f AS MATERIALIZED (SELECT * FROM pg_file_settings)
+// or the agent has a value of its own, that of the files counts. The last row leaves out the rules for the nodes.
+const digestsSQL = `WITH f AS MATERIALIZED (SELECT * FROM pg_file_settings),
+	h AS MATERIALIZED (SELECT *, (type, database, user_name, address, netmask, auth_method, options)::text AS line
+		FROM pg_hba_file_rules() WITH ORDINALITY)
 	SELECT lower(name), value FROM (SELECT name, boot_val, CASE
 		WHEN source IN ('configuration file', 'command line') AND name <> 'restore_command' THEN reset_val
 		WHEN source NOT IN ('default', 'override', 'environment variable') THEN
 			(SELECT f.setting FROM f WHERE lower(f.name) = lower(s.name) ORDER BY seqno DESC LIMIT 1)
 		END AS value FROM pg_settings s) x WHERE value <> coalesce(boot_val, '')
-	UNION ALL SELECT 'pg_hba.conf', string_agg((type, database, user_name, address, netmask, auth_method,
-		options)::text, '' ORDER BY ordinality) FROM pg_hba_file_rules() WITH ORDINALITY
-		WHERE user_name <> '{` + Login + `}'`
+	UNION ALL SELECT 'pg_hba.conf', string_agg(line, '' ORDER BY ordinality) FROM h
+		WHERE user_name <> '{` + Login + `}'
+	UNION ALL SELECT '` + resource.ClientsDigest + `', string_agg(line, '' ORDER BY ordinality) FROM h
+		WHERE type <> 'local' AND database <> '{replication}' AND user_name <> '{` + Login + `}'
+		AND address NOT IN ('127.0.0.1', '::1', 'localhost', 'samehost') AND NOT EXISTS (SELECT FROM h node
+			WHERE node.user_name = '{` + Login + `}' AND (node.address, node.netmask) = (h.address, h.netmask))`
 
 // inspectDigests reports the settings that should be the same on all copies.
 func (cf settings) inspectDigests(ctx context.Context, _ bool, found *resource.Health) {

@@ -15,11 +15,11 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// These limits are our choice. Together they are below the timeout of stop.
+// These limits are our choice. Together they are below the timeout of stop, which progress restarts.
 const (
 	// checkpointLimit is how long a stop waits for the checkpoint that it asks for first.
 	checkpointLimit = 10 * time.Second
-	// shutdownLimit is the time limit for a fast shutdown.
+	// shutdownLimit is how long a fast shutdown may make no progress.
 	shutdownLimit = 60 * time.Second
 	// failedLimit is the time limit for the shutdown of a server that has failed its check. Clients are waiting.
 	failedLimit = 2 * time.Second
@@ -94,13 +94,9 @@ func (sv server) terminate(ctx context.Context) (gone bool, err error) {
 func (sv server) shutDown(ctx context.Context, main int, promoted bool) {
 	alive, stop := sv.monitor.whileAlive(ctx, main)
 	defer stop()
-	limit := shutdownLimit
-	sv.watch.with(func() {
-		if sv.watch.failed {
-			limit = failedLimit
-		}
-	})
-	if promoted && limit == shutdownLimit {
+	var failed bool
+	sv.watch.with(func() { failed = sv.watch.failed })
+	if promoted && !failed {
 		sv.prepareShutdown(alive)
 	}
 	sv.sql.close()
@@ -108,7 +104,7 @@ func (sv server) shutDown(ctx context.Context, main int, promoted bool) {
 	gone := func() bool { return !agents.Alive(sv.call, main) }
 	_ = sv.m.Kill(main, agents.SIGINT) // what counts is whether it ends
 	_ = sv.m.Kill(main, int(syscall.SIGCONT))
-	if sv.awaitShutdown(alive, limit, main, gone) || ctx.Err() != nil || sv.monitor.diskStall() != "" {
+	if sv.awaitShutdown(alive, failed, main, gone) || ctx.Err() != nil || sv.monitor.diskStall() != "" {
 		return
 	}
 	sv.call.Warnf("The server in %s has not finished its shutdown; aborting it", sv.data)
@@ -116,10 +112,14 @@ func (sv server) shutDown(ctx context.Context, main int, promoted bool) {
 	sv.poll(ctx, abortLimit, gone)
 }
 
-// awaitShutdown reports whether a fast shutdown ends within the limit. It does not wait long for the archiver.
-func (sv server) awaitShutdown(ctx context.Context, limit time.Duration, main int, gone func() bool) bool {
-	ctx, cancel := platform.WithLimit(ctx, limit)
+// awaitShutdown reports whether a fast shutdown ends in time. It does not wait long for the archiver.
+func (sv server) awaitShutdown(ctx context.Context, failed bool, main int, gone func() bool) bool {
+	ctx, cancel := sv.procs.whileAdvancing(ctx, shutdownLimit)
 	defer cancel()
+	if failed {
+		ctx, cancel = platform.WithLimit(ctx, failedLimit)
+		defer cancel()
+	}
 	for archiver := 0; !sv.poll(ctx, archiverWait, gone); archiver = sv.lastArchiver(ctx, main) {
 		if ctx.Err() != nil {
 			return false

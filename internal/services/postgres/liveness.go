@@ -37,12 +37,14 @@ const (
 // livenessState is what this process knows about the liveness of a resource. Unlike sessionState, it survives the end
 // of a session. Its tasks are the accesses that can hang on a frozen disk.
 type livenessState struct {
-	probe      task[diskProbe]
-	login      task[loginResult]
-	lock       task[lockFile]
-	mark       task[error]
-	control    task[string]
-	inspection task[inspected]
+	probe       task[diskProbe]
+	login       task[loginResult]
+	lock        task[lockFile]
+	mark        task[error]
+	control     task[string]
+	inspection  task[inspected]
+	logins      [databases]task[pendingLogin]
+	controlFile task[uint32]
 	// socket is where the server has last listened, or nil.
 	socket atomic.Pointer[string]
 
@@ -61,6 +63,13 @@ type observations struct {
 	health resource.Health
 	// flush and replay say since when the WAL has been waiting at a position.
 	flush, replay standstill
+	// commit says the same of the oldest commit that waits for a standby, slots of a lack of connections, and locked
+	// of a lock that keeps logins out of mainDatabase.
+	commit, slots, locked standstill
+	// idleAt is where the WAL has ended when idle began to count.
+	idleAt lsn
+	// served has the addresses of the service, once the server has been seen to listen on all of them.
+	served []string
 	// failed says that the last check found the server hung, stalled or shutting down.
 	failed bool
 	// halted is true from a stop of the server until the first check after it.
@@ -80,6 +89,7 @@ type diskProbe struct {
 	at atomic.Pointer[probeTarget]
 	// broken is why a file system refuses all writes, or nil.
 	broken error
+	disks  []freeSpace
 	// quiet is how long it has waited since the last sign of progress, and waited how long in all.
 	quiet, waited time.Duration
 }
@@ -112,6 +122,9 @@ func (mo monitor) startDiskProbe() *attempt[diskProbe] {
 				if done[device] {
 					return
 				}
+				if room, err := volume.Room(mo.call.Env.FS.Path(dir)); err == nil {
+					x.disks = append(x.disks, freeSpace{dir, room, dir == mo.data+"/pg_wal"})
+				}
 				err := volume.Touch(mo.call.Env.FS.Path(dir))
 				done[device] = err == nil
 				if volume.Broken(err) && x.broken == nil { // any other error is an answer of the disk
@@ -119,11 +132,11 @@ func (mo monitor) startDiskProbe() *attempt[diskProbe] {
 				}
 			}
 			touch(mo.data)
-			touch(mo.data + "/pg_wal")
 			tablespaces, _ := mo.call.Env.FS.ReadDir(mo.data + "/pg_tblspc")
 			for _, e := range tablespaces {
 				touch(mo.data + "/pg_tblspc/" + e.Name())
 			}
+			touch(mo.data + "/pg_wal")
 			return nil
 		})
 	})
@@ -246,12 +259,23 @@ type loginResult struct {
 	// flushed is the end of the WAL on its disk, and flushAwaited says that a process waits for a write of WAL.
 	flushed      lsn
 	flushAwaited bool
+	// waitingCommit is the oldest transaction that waits for standbys, which is synchronous_standby_names. It is "0"
+	// if the next one would wait, and otherwise "".
+	waitingCommit, standbys string
+	// usedUp says that no connection is free for a client. locked says that a lock keeps them out of mainDatabase.
+	usedUp, locked bool
 }
 
 const loginProbeSQL = `SELECT r, CASE WHEN r THEN pg_is_wal_replay_paused() END,
-	CASE WHEN r THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_flush_lsn() END,
-	EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE wait_event_type IN ('LWLock', 'IO')
-		AND wait_event ~* '^wal(write|sync|insert|buf|init)') FROM pg_is_in_recovery() r`
+	CASE WHEN r THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_flush_lsn() END, flushing,
+	CASE WHEN names <> '' AND NOT EXISTS (SELECT FROM pg_stat_get_wal_senders() WHERE sync_priority > 0) THEN 0
+		ELSE waiting END, names,
+	clients > current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
+		- coalesce(current_setting('reserved_connections', true)::int, 0)
+	FROM pg_is_in_recovery() r, current_setting('synchronous_standby_names') names, (SELECT
+		bool_or(wait_event_type IN ('LWLock', 'IO') AND wait_event ~* '^wal(write|sync|insert|buf|init)') AS flushing,
+		min(backend_xid::text::int8) FILTER (WHERE wait_event = 'SyncRep') AS waiting,
+		count(*) FILTER (WHERE backend_type = 'client backend') AS clients FROM pg_stat_get_activity(NULL)) a`
 
 // liveness is what a check has found out about the liveness of a server.
 type liveness struct {
@@ -260,25 +284,30 @@ type liveness struct {
 	answered bool
 	// stalled is why commits cannot end, hung why no client can connect, and broken why the disk refuses writes.
 	stalled, hung, broken string
+	disks                 []freeSpace
 }
 
-// startLogin starts a login probe. It may outlive the check, because a connection that we abandoned would still use up
-// one of the server's connection slots.
+// startLogin starts a login probe. It may outlive the check, and does not end while all logins are blocked.
 func (mo monitor) startLogin(ctx context.Context, main int) *attempt[loginResult] {
-	mo.sql = mo.sql.fork(mo.action)
+	mo.sql = mo.sql.fork(mo.detached())
 	return mo.watch.login.start(func(v *loginResult) {
 		ctx, cancel := platform.WithLimit(context.WithoutCancel(ctx), agents.ActionLimit)
 		defer cancel()
 		defer mo.sql.close()
-		row, err := mo.sql.row(ctx, 4, loginProbeSQL)
+		row, err := mo.sql.row(ctx, 7, loginProbeSQL)
 		// The first try may have failed only because an administrator was terminating all sessions.
 		for again := err != nil; again && agents.Alive(mo.call, main); {
-			row, err = mo.sql.row(ctx, 4, loginProbeSQL)
-			again = queueIsFull(err) && mo.call.Sleep(ctx, pollInterval) == nil
+			row, err = mo.sql.row(ctx, 7, loginProbeSQL)
+			allBlocked := errors.Is(err, errBlocked) && mo.watch.logins[spareDatabase].running() != nil
+			again = (queueIsFull(err) || allBlocked) && mo.call.Sleep(ctx, pollInterval) == nil
 		}
 		*v = loginResult{err: err, known: err == nil, standby: row[0] == "t", paused: row[1] == "t",
-			flushed: parseLSN(row[2]), flushAwaited: row[3] == "t"}
-		if errors.Is(err, errNotReady) {
+			flushed: parseLSN(row[2]), flushAwaited: row[3] == "t", waitingCommit: row[4], standbys: row[5],
+			usedUp: row[6] == "t" || isFull(err), locked: mo.sql.cache.spare != nil || errors.Is(err, errBlocked)}
+		if errors.Is(err, errBlocked) {
+			p := mo.sql.phase(ctx)
+			v.known, v.standby = p.isPrimary() || p.control == inArchiveRecovery, !p.isPrimary()
+		} else if errors.Is(err, errNotReady) {
 			lock, _ := mo.sql.readLock(ctx)
 			v.stopping = len(lock) > lockState && strings.TrimSpace(lock[lockState]) == "stopping"
 		} else if err != nil { // a promotion removes this file before the first write
@@ -299,6 +328,9 @@ func (mo monitor) examine(ctx context.Context, main int) (v liveness) {
 		}
 		probe, answered := mo.runRound(ctx, main)
 		v.answered = v.answered || answered
+		if probe.ended() && probe.state.broken == nil {
+			v.disks = probe.state.disks
+		}
 		if probe.ended() && probe.state.broken != nil {
 			v.broken = probe.state.broken.Error()
 		}
@@ -311,7 +343,7 @@ func (mo monitor) examine(ctx context.Context, main int) (v liveness) {
 		progress := mo.evaluateDisk(probe, before)
 		if !answered {
 			var silent bool
-			silent, v.hung = mo.evaluateLogin(main, before, probe.ended())
+			silent, v.hung = mo.evaluateLogin(ctx, main, before, probe.ended())
 			progress = progress && !silent
 		}
 		v.stalled = mo.diskStall()
@@ -340,23 +372,38 @@ func (mo monitor) runRound(ctx context.Context, main int) (probe *attempt[diskPr
 	return probe, true
 }
 
-// evaluateLogin ends a round in which a login probe has not ended.
-func (mo monitor) evaluateLogin(main int, before sample, diskAnswers bool) (silent bool, hung string) {
+// evaluateLogin ends a round in which a login probe has not ended. It reports whether the postmaster was silent, and
+// why the server counts as hung.
+func (mo monitor) evaluateLogin(ctx context.Context, main int, before sample, diskAnswers bool) (bool, string) {
 	silent, tooLong := mo.evaluatePostmaster(main, before, diskAnswers)
 	if tooLong {
 		return true, fmt.Sprintf("its main process %d hangs", main)
 	}
-	idle := diskAnswers && !mo.procs.isBusy()
+	mo.watch.with(func() { mo.watch.waited += round })
+	// A standby has its locks from the WAL, so it would have them again after a restart.
+	replayedLock := mo.state() != statePromoted && mo.procs.loginWaitsForLock(mainDatabase)
+	if diskAnswers && !replayedLock && !mo.procs.isBusy() && mo.staysIdle(ctx) {
+		return silent, "logins do not end, although it is idle"
+	}
+	return silent, ""
+}
+
+// staysIdle counts a round in which no process has been seen to work. It reports whether that has lasted for
+// loginLimit, and no WAL was written meanwhile. Short transactions are rarely seen at work.
+func (mo monitor) staysIdle(ctx context.Context) (long bool) {
+	var idle time.Duration
+	mo.watch.with(func() { mo.watch.idle += round; idle = mo.watch.idle })
+	if idle > round && idle < loginLimit {
+		return false
+	}
+	own, err := newWALDir(mo.action).readExtent(ctx, 0, noLimit)
 	mo.watch.with(func() {
-		mo.watch.waited += round
-		if idle {
-			mo.watch.idle += round
-		}
-		if idle && mo.watch.idle >= loginLimit {
-			hung = "logins do not end, although it is idle"
+		long = err == nil && idle >= loginLimit && own.end == mo.watch.idleAt
+		if !long {
+			mo.watch.idle, mo.watch.idleAt = round, own.end
 		}
 	})
-	return silent, hung
+	return long
 }
 
 // stuckFlush returns why the commits of a primary do not end although its disk answers, or "".
@@ -369,13 +416,18 @@ func (mo monitor) stuckFlush(v liveness) (why string) {
 }
 
 // isStuck reports whether all checks for stuckLimit have found work waiting at the same position.
-func (mo monitor) isStuck(last *standstill, at lsn, waiting bool) (long bool) {
+func (mo monitor) isStuck(last *standstill, at lsn, waiting bool) bool {
+	return mo.standsFor(stuckLimit, last, at, waiting)
+}
+
+// standsFor is isStuck with another limit.
+func (mo monitor) standsFor(limit time.Duration, last *standstill, at lsn, waiting bool) (long bool) {
 	mo.watch.with(func() {
 		if !waiting {
 			*last = standstill{}
 			return
 		}
-		*last = last.waitingAt(at, mo.call.Env.Clock, stuckLimit)
+		*last = last.waitingAt(at, mo.call.Env.Clock, limit)
 		long = last.tooLong()
 	})
 	return long

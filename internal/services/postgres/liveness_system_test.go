@@ -105,7 +105,7 @@ func TestReal_PostgresIsOnlyBusy(t *testing.T) {
 	})
 	a.health(resource.ExitPromoted)
 
-	// A lock holds all logins up. The checks share one connection, and leave no goroutines.
+	// A lock holds all logins up. The checks share one connection for each of the two databases.
 	holder := a.connect()
 	defer holder.Close()
 	ask := func(sql string) string {
@@ -119,7 +119,7 @@ func TestReal_PostgresIsOnlyBusy(t *testing.T) {
 	until(t, "the check names the problem", func() bool {
 		return strings.Contains(fmt.Sprint(a.health(resource.ExitPromoted)), problemSlowLogin)
 	})
-	if waiting := ask("SELECT count(*) FROM pg_locks WHERE NOT granted"); waiting != "[[1]]" {
+	if waiting := ask("SELECT count(*) FROM pg_locks WHERE NOT granted"); waiting != "[[2]]" {
 		t.Errorf("%s logins wait", waiting)
 	}
 	ask("COMMIT")

@@ -168,10 +168,14 @@ func (n *testNode) follows(primary *testNode) {
 	until(n.t, n.name+" streams", func() bool { return primary.lists(n) })
 }
 
+func (n *testNode) action() *action {
+	c, _ := n.agent.NewCallFor(host.Env(), "status", 0, n.name, n.params)
+	return newAction(agents.Machine{AsUser: proc.As, IsRoot: true}, c)
+}
+
 func (n *testNode) connect() (conn *pgsql.Conn) {
 	n.t.Helper()
-	c, _ := n.agent.NewCallFor(host.Env(), "status", 0, n.name, n.params)
-	conn, err := newSession(newAction(agents.Machine{AsUser: proc.As, IsRoot: true}, c)).dial(n.t.Context())
+	conn, err := newSession(n.action()).dial(n.t.Context())
 	if err == nil {
 		_, err = conn.Query(n.t.Context(), "SET search_path = public")
 	}

@@ -93,7 +93,7 @@ func (ps processes) isBusy() bool {
 // startupTitle returns what ps shows for the process that replays. It names the file that is being replayed.
 func (ps processes) startupTitle() string {
 	for _, pid := range ps.list().InData() {
-		if title := ps.call.ReadText(agents.ProcFile(pid, "cmdline")); strings.Contains(title, " startup ") {
+		if title := ps.call.ReadText(agents.ProcFile(pid, "cmdline")); strings.Contains(title, ": startup ") {
 			return title
 		}
 	}

@@ -20,7 +20,7 @@ const (
 	stallLimit = 450 * time.Millisecond
 	// syncLimit is the time limit for each step of sync, and for reach.
 	syncLimit = 2 * time.Second
-	// promoteStall is how long a promotion may go on without replaying anything.
+	// promoteStall is how long a promotion may go on without progress.
 	promoteStall = 60 * time.Second
 	// reportInterval is the time between two lines in the log about something that takes long.
 	reportInterval = 10 * time.Second
@@ -69,7 +69,7 @@ func (pr primary) promote(ctx context.Context) error {
 		}
 	}
 	standby, err := pr.sql.isTrue(ctx, "pg_is_in_recovery()")
-	if err == nil && !standby {
+	if err == nil && !standby || errors.Is(err, errBlocked) && pr.sql.phase(ctx).isPrimary() {
 		return pr.setState(statePromoted)
 	}
 	if err != nil && !errors.Is(err, errNotReady) && !platform.Unknown(err) {
@@ -80,7 +80,7 @@ func (pr primary) promote(ctx context.Context) error {
 		err = pr.leaveRecovery(ctx, own)
 	}
 	if err == nil && held {
-		err = pr.conf.reconfigure(ctx, set)
+		err = pr.releaseCommits(ctx, set)
 	}
 	if err != nil {
 		return err
@@ -89,6 +89,14 @@ func (pr primary) promote(ctx context.Context) error {
 	pr.call.Warn(pr.conf.configure(set)) // a primary ignores primary_conninfo, so this needs no reload
 	pr.archive.startCheck(ctx)
 	go pr.afterPromotion(context.WithoutCancel(ctx), pr.sql.fork(pr.detached())) // The next action uses pr.sql.
+	return nil
+}
+
+// releaseCommits undoes holdCommits. That needs no confirmation, because commits wait until it has taken effect.
+func (pr primary) releaseCommits(ctx context.Context, set runSettings) error {
+	if err := pr.conf.reconfigure(ctx, set); !errors.Is(err, errBlocked) {
+		return err
+	}
 	return nil
 }
 
@@ -205,10 +213,10 @@ func (pr primary) readyForPromotion(ctx context.Context, set runSettings) (own w
 	}
 	if why == nil {
 		why = pr.replay.awaitReplay(ctx, own.end, false)
-		if !errors.Is(why, errTarget) && !errors.Is(why, errDelay) {
-			if why == nil {
-				why = pr.prepareForPromotion(ctx, set)
-			}
+		if why == nil {
+			why = pr.prepareForPromotion(ctx, set)
+		}
+		if !errors.Is(why, errTarget) && !errors.Is(why, errDelay) && !errors.Is(why, errBlocked) {
 			return own, false, why
 		}
 	}

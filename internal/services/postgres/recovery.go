@@ -205,8 +205,9 @@ var segmentInTitle = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCo
 func (r *recovery) await(ctx context.Context, done func() (bool, error)) error {
 	watch := platform.StartStopwatch(r.call.Env.Clock, recoveryStall)
 	defer watch.Stop()
-	advanced := watch.Now()
-	for at, told := "", advanced; ; {
+	progress := r.procs.watchProgress(ctx)
+	defer progress.stop()
+	for at, told := "", watch.Now(); ; {
 		if !agents.Alive(r.call, r.main) {
 			return fmt.Errorf("the recovery in %s has failed: %s", r.data, r.procs.exitReason("FATAL:"))
 		}
@@ -214,10 +215,8 @@ func (r *recovery) await(ctx context.Context, done func() (bool, error)) error {
 			return err
 		}
 		now := watch.Now()
-		if segment := segmentInTitle().FindString(r.procs.startupTitle()); segment != "" && segment != at {
-			at, advanced = segment, now
-		}
-		if now.Sub(advanced) > recoveryStall {
+		at = cmp.Or(segmentInTitle().FindString(r.procs.startupTitle()), at)
+		if progress.quiet() > recoveryStall {
 			return fmt.Errorf("the recovery in %s has not advanced for %v; see %s", r.data, recoveryStall,
 				agents.OutputFile(r.call.Type, r.call.Name))
 		}
@@ -238,7 +237,9 @@ func (r *recovery) stop(ctx context.Context) error {
 	gone := func() bool { return len(r.procs.list().InData()) == 0 }
 	if main := r.procs.postmaster(); main != 0 && !gone() {
 		_ = r.m.Kill(main, agents.SIGINT) // what counts is whether it ends
-		r.poll(ctx, shutdownLimit, gone)
+		advancing, cancel := r.procs.whileAdvancing(ctx, shutdownLimit)
+		defer cancel()
+		r.poll(advancing, progressLimit, gone)
 	}
 	if gone() {
 		return nil

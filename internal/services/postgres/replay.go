@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -133,6 +134,8 @@ type replayWatch struct {
 	began, advanced, busy, reported, woken time.Time
 	// clock gives those times.
 	clock *platform.Stopwatch
+	// work sees the progress that no position shows, such as that of the checkpoint at the end of a recovery.
+	work *progressWatch
 }
 
 // awaitReplay waits until the standby has replayed up to end, or has ended its promotion, as long as it advances.
@@ -140,9 +143,11 @@ func (rp replay) awaitReplay(ctx context.Context, end lsn, promoting bool) (err 
 	clock := platform.StartStopwatch(rp.call.Env.Clock, promoteStall)
 	defer clock.Stop()
 	now := clock.Now()
-	w := replayWatch{rp.procs.postmaster(), end, promoting, "", now, now, now, now, now, clock}
+	w := replayWatch{rp.procs.postmaster(), end, promoting, "", now, now, now, now, now, clock,
+		rp.procs.watchProgress(ctx)}
+	defer w.work.stop()
 	for done := false; !done; {
-		if ctx.Err() != nil || clock.Elapsed() > agents.LongLimit {
+		if ctx.Err() != nil || clock.Elapsed() > progressLimit {
 			return fmt.Errorf("the server in %s has not ended its recovery in time", rp.data)
 		}
 		// A short poll stays quick, for a replay that meets one query after another.
@@ -158,21 +163,23 @@ func (rp replay) awaitReplay(ctx context.Context, end lsn, promoting bool) (err 
 func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, err error) {
 	ctx, cancel := platform.WithLimit(ctx, reportInterval)
 	defer cancel()
-	row, _ := rp.sql.row(ctx, 3, "SELECT pg_is_in_recovery(), pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn()")
+	row, why := rp.sql.row(ctx, 3, "SELECT pg_is_in_recovery(), pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn()")
 	replayed, now := parseLSN(row[1]), w.clock.Now()
-	if row[0] == "" && agents.Alive(rp.call, w.main) {
-		row[1] = rp.procs.startupTitle()
-	}
 	switch {
 	case row[0] == "f" || !w.promoting && replayed >= w.end:
 		return true, nil
 	case !agents.Alive(rp.call, w.main):
 		return false, fmt.Errorf("the server in %s has ended in its promotion: %s", rp.data,
 			rp.procs.exitReason("FATAL:"))
+	case errors.Is(why, errBlocked) && !w.promoting:
+		return false, why
+	case errors.Is(why, errBlocked) && rp.sql.phase(ctx).isPrimary(): // A prepared transaction keeps its locks.
+		return true, nil
 	case row[1] != w.progress:
+		rp.call.NoteProgress()
 		w.progress, w.advanced, w.busy = row[1], now, now
-	case now.Sub(w.advanced) > promoteStall:
-		return false, fmt.Errorf("the promotion of the server in %s hangs: it has replayed nothing for %v; "+
+	case min(now.Sub(w.advanced), w.work.quiet()) > promoteStall:
+		return false, fmt.Errorf("the promotion of the server in %s hangs: it has made no progress for %v; "+
 			"look at its disk and at %s", rp.data, promoteStall, agents.OutputFile(rp.call.Type, rp.call.Name))
 	case now.Sub(w.advanced) < time.Second && now.Sub(w.woken) > wakeInterval:
 		// It may have gone to sleep for wal_retrieve_retry_interval.
@@ -201,22 +208,23 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 	return false, err
 }
 
-// awaitStandby returns nil if the server answers. It waits for a recovery from a crash as long as that advances,
-// because pg_ctl refuses to promote before that has read all of pg_wal.
+// awaitStandby returns nil if the server answers. It waits for a recovery as long as that advances, because pg_ctl
+// refuses to promote a server that has crashed before it has read all of pg_wal.
 func (rp replay) awaitStandby(ctx context.Context) (err error) {
-	clock := platform.StartStopwatch(rp.call.Env.Clock, promoteStall)
-	defer clock.Stop()
-	title, advanced := "", clock.Now()
-	rp.call.Poll(ctx, pollInterval, agents.LongLimit, func() bool {
+	progress := rp.procs.watchProgress(ctx)
+	defer progress.stop()
+	over := func() bool {
 		_, err = rp.sql.isTrue(ctx, "true")
-		if !errors.Is(err, errNotReady) || rp.procs.postmaster() == 0 {
+		if !errors.Is(err, errNotReady) || errors.Is(err, errBlocked) || rp.procs.postmaster() == 0 {
 			return true
 		}
-		if now := rp.procs.startupTitle(); now != title {
-			title, advanced = now, clock.Now()
-		}
-		control, _ := rp.dir.control(ctx)
-		return control["Database cluster state"] == "in archive recovery" || clock.Now().Sub(advanced) > promoteStall
-	})
-	return err
+		// Without hot_standby, or without more WAL, a standby may never take connections.
+		p, quiet := rp.sql.phase(ctx), progress.quiet()
+		return p.control == inArchiveRecovery && (p.postmaster == "standby" || quiet > idleLimit) ||
+			quiet > promoteStall
+	}
+	for !rp.call.Poll(ctx, pollInterval, reportInterval, over) && ctx.Err() == nil {
+		rp.call.Noticef("The promotion of the server in %s is waiting for its recovery", rp.data)
+	}
+	return cmp.Or(ctx.Err(), err)
 }

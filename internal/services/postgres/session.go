@@ -20,6 +20,8 @@ import (
 type sessionState struct {
 	// conn is the open connection, or nil.
 	conn *pgsql.Conn
+	// spare is a connection to spareDatabase that stands in for conn until the end of the action, or nil.
+	spare *pgsql.Conn
 	// Each of these belongs to one part: replication, nodeAccess, checker and passwordKeeper.
 	replicationState replicationState
 	accessState      accessState
@@ -34,6 +36,8 @@ type session struct {
 	cache *sessionState
 	// watch learns from the session where the server listens. It also bounds the reads of postmaster.pid.
 	watch *livenessState
+	// avoidsLocks is set for the actions of rgmanager. Their statements must work in any database.
+	avoidsLocks bool
 }
 
 // newSession returns a session that has no past, for a command of an administrator.
@@ -43,52 +47,37 @@ func newSession(a *action) session {
 
 // fork returns another session with the same server, which is not open yet. The caller must close it.
 func (se session) fork(a *action) session {
-	return session{action: a, cache: &sessionState{}, watch: se.watch}
+	return session{action: a, cache: &sessionState{}, watch: se.watch, avoidsLocks: se.avoidsLocks}
 }
 
 func (se session) isOpen() bool { return se.cache.conn != nil }
 
-// dial opens a session on the socket that the server names itself.
-func (se session) dial(ctx context.Context) (conn *pgsql.Conn, err error) {
-	lock, err := se.readLock(ctx)
-	if err != nil {
-		return nil, err
+// query runs SQL in the session, and opens one if necessary. It retries once if an old connection has broken or a
+// catalog is locked, so the statements must be safe to repeat.
+func (se session) query(ctx context.Context, sql string) (rows [][]string, err error) {
+	if se.cache.spare == nil {
+		rows, err = se.queryMain(ctx, sql)
+		if !se.avoidsLocks || !errors.Is(err, errBlocked) && !isLockTimeout(err) {
+			return rows, err
+		}
+		if se.cache.spare, err = se.dialSpare(ctx); err != nil {
+			return nil, err
+		}
 	}
-	if len(lock) <= lockState || strings.TrimSpace(lock[lockState]) == "starting" {
-		return nil, errNotReady // a question would only fill its log
+	rows, err = se.cache.spare.Query(ctx, sql)
+	if !pgsql.Usable(err) {
+		se.closeSpare()
 	}
-	if lock[lockSockets] == "" {
-		return nil, fmt.Errorf("the server in %s has no socket; set unix_socket_directories", se.data)
+	if isLockTimeout(err) {
+		return nil, errBlocked
 	}
-	socket := lock[lockSockets] + "/.s.PGSQL." + strings.TrimSpace(lock[lockPort])
-	se.watch.socket.Store(&socket)
-	err = se.asOwner(func() error {
-		conn, err = pgsql.Dial(ctx, socket, map[string]string{
-			"user": se.call.Param("user"), "database": "postgres", "application_name": "haobox agent",
-			"search_path": "pg_catalog", "statement_timeout": "0", "default_transaction_read_only": "off",
-			"default_transaction_isolation": "read committed", "log_statement": "none", "jit": "off",
-		})
-		return err
-	})
-	var refusal *pgsql.Error
-	switch refused := errors.As(err, &refusal); {
-	case refused && refusal.Code == "57P03": // cannot_connect_now
-		return nil, errNotReady
-	case refused && strings.HasPrefix(refusal.Code, "28"), errors.Is(err, pgsql.ErrPassword):
-		return nil, platform.NoAnswer(fmt.Errorf(`log in to the server in %s: %w; pg_hba.conf needs "local postgres `+
-			`%s peer"`, se.data, err, se.call.Param("user")))
-	case refused:
-		return nil, platform.NoAnswer(fmt.Errorf("log in to the server in %s: %w", se.data, err))
-	}
-	return conn, err
+	return rows, err
 }
 
-// query runs SQL in the session, and opens one if necessary. It retries once if an old connection has broken, so the
-// statements must be safe to repeat.
-func (se session) query(ctx context.Context, sql string) (rows [][]string, err error) {
+func (se session) queryMain(ctx context.Context, sql string) (rows [][]string, err error) {
 	for old := se.cache.conn != nil; ; old = false {
 		if se.cache.conn == nil {
-			if se.cache.conn, err = se.dial(ctx); err != nil {
+			if se.cache.conn, err = se.dialDatabase(ctx, mainDatabase); err != nil {
 				return nil, err
 			}
 		}
@@ -133,10 +122,16 @@ func (se session) close() {
 	if se.cache.conn != nil {
 		se.cache.conn.Close()
 	}
+	se.closeSpare()
 	*se.cache = sessionState{}
 }
 
-var errNotReady = errors.New("the server takes no connections yet")
+func (se session) closeSpare() {
+	if se.cache.spare != nil {
+		se.cache.spare.Close()
+		se.cache.spare = nil
+	}
+}
 
 // lockFile has the lines of postmaster.pid.
 type lockFile struct {

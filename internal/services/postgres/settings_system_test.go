@@ -96,7 +96,7 @@ func TestReal_PostgresSettings(t *testing.T) {
 	a.reconfig("settings", good)
 	a.want(agents.OK, "validate-all", resource.Copy{})
 	a.shows("work_mem", "64MB")
-	differ("jit, log_line_prefix, pg_hba.conf, " + SharedDigest + ", work_mem")
+	differ("jit, log_line_prefix, pg_hba.conf, " + resource.ClientsDigest + ", " + SharedDigest + ", work_mem")
 	if !a.lists(b) || a.sql("SHOW synchronous_standby_names") == "" {
 		t.Fatal("safety rule: the change has ended the wait for the standby")
 	}

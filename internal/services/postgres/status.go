@@ -100,7 +100,7 @@ func (ck checker) failure(v liveness, state string) error {
 	switch {
 	case v.hung != "":
 		why = v.hung
-	case !v.answered:
+	case !v.answered, errors.Is(v.err, errBlocked):
 		return nil // it is slow
 	case v.stopping:
 		why = "somebody has begun to shut it down"
@@ -125,8 +125,7 @@ func (ck checker) failure(v liveness, state string) error {
 // reportHealth sets Report.Health. If the server is too slow to be inspected, it reports the results of the last
 // inspection.
 func (ck checker) reportHealth(ctx context.Context, v liveness, standby bool) {
-	var refusal *pgsql.Error
-	full := errors.As(v.err, &refusal) && refusal.Code == "53300" // too_many_connections
+	full, locked := isFull(v.err), ck.monitor.isStuck(&ck.watch.locked, 0, v.locked)
 	lockedOut := v.answered && v.err != nil && !errors.Is(v.err, errNotReady) && !(full && ck.sql.isOpen())
 	if v.answered && v.stalled == "" && (v.err == nil || ck.sql.isOpen()) {
 		ck.inspectInTime(ctx, standby)
@@ -150,8 +149,19 @@ func (ck checker) reportHealth(ctx context.Context, v liveness, standby bool) {
 	case waited >= stuckLimit && v.stalled == "":
 		found.Problems = append(found.Problems, resource.Problem{Kind: problemSlowLogin,
 			Text: "keeps new connections waiting", Remedy: "look at the load of the node, and at pg_locks"})
+	case locked:
+		found.Problems = append(found.Problems, resource.Problem{Kind: problemSlowLogin,
+			Text:   "a locked system catalog keeps new connections to the database postgres waiting",
+			Remedy: "connect to another database of the primary, and look at pg_locks"})
 	}
+	ck.reportClientView(v, standby, &found)
 	ck.call.Report.Health = &found
+}
+
+// isFull reports whether the server has refused a login because all of its connections are in use.
+func isFull(err error) bool {
+	refusal, refused := errors.AsType[*pgsql.Error](err)
+	return refused && refusal.Code == "53300" // too_many_connections
 }
 
 // inspected is the result of the inspections.

@@ -22,7 +22,7 @@ func (s *server) awaitListening(ctx context.Context, c *agents.Call, want []neti
 	if c.Poll(ctx, agents.PollInterval, agents.SignalWait, func() bool {
 		missing = nil
 		for _, at := range want {
-			if !hasListener(c, pid, at) {
+			if !HasListener(c, pid, at) {
 				missing = append(missing, at)
 			}
 		}
@@ -34,9 +34,9 @@ func (s *server) awaitListening(ctx context.Context, c *agents.Call, want []neti
 		s.programs[0], pid, missing)
 }
 
-// hasListener reports whether a process listens for TCP connections at an
+// HasListener reports whether a process listens for TCP connections at an
 // address; port 0 is any.
-func hasListener(c *agents.Call, pid int, at netip.AddrPort) bool {
+func HasListener(c *agents.Call, pid int, at netip.AddrPort) bool {
 	table := "net/tcp"
 	if at.Addr().Is6() {
 		table = "net/tcp6"

@@ -1,0 +1,208 @@
+// This file logs in to the local server, and notices when a lock holds the login up (docs/adr/0169).
+
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pgsql"
+)
+
+// These limits are our choice.
+const (
+	// lockWait is how long the agent waits for a lock, in a statement or in a login.
+	lockWait = 200 * time.Millisecond
+	// idleLoginLimit is how long a login may wait in an idle server before it counts as blocked, although no process
+	// title says so. The titles can be turned off.
+	idleLoginLimit = 10 * time.Second
+)
+
+// A database is one that the agent logs in to.
+type database int
+
+const (
+	mainDatabase database = iota
+	// spareDatabase is used while the catalogs of mainDatabase are locked. No session stays there between actions,
+	// because it would hold up CREATE DATABASE.
+	spareDatabase
+	databases
+)
+
+func (db database) String() string { return [databases]string{"postgres", "template1"}[db] }
+
+var (
+	errNotReady = errors.New("the server takes no connections yet")
+	// errBlocked is a kind of errNotReady. A standby keeps the locks of the primary's open transactions until its
+	// promotion, so that wait may never end by itself.
+	errBlocked = fmt.Errorf("%w, because a system catalog is locked", errNotReady)
+)
+
+// pendingLogin is the state of a login that is under way.
+type pendingLogin struct {
+	blocked atomic.Bool
+	// idle is for how long it has been seen to wait in an idle server, in nanoseconds.
+	idle atomic.Int64
+}
+
+// dial opens a connection of its own for the caller.
+func (se session) dial(ctx context.Context) (*pgsql.Conn, error) {
+	conn, err := se.dialDatabase(ctx, mainDatabase)
+	if errors.Is(err, errBlocked) {
+		return se.dialSpare(ctx)
+	}
+	return conn, err
+}
+
+// dialSpare logs in to spareDatabase. If that fails for any reason, the agent is still blocked.
+func (se session) dialSpare(ctx context.Context) (*pgsql.Conn, error) {
+	conn, err := se.dialDatabase(ctx, spareDatabase)
+	if err != nil {
+		return nil, errBlocked
+	}
+	return conn, nil
+}
+
+// dialDatabase logs in on the socket that the server names itself.
+func (se session) dialDatabase(ctx context.Context, db database) (*pgsql.Conn, error) {
+	lock, err := se.readLock(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(lock) <= lockState || strings.TrimSpace(lock[lockState]) == "starting" {
+		return nil, errNotReady // a question would only fill its log
+	}
+	if lock[lockSockets] == "" {
+		return nil, fmt.Errorf("the server in %s has no socket; set unix_socket_directories", se.data)
+	}
+	socket := lock[lockSockets] + "/.s.PGSQL." + strings.TrimSpace(lock[lockPort])
+	se.watch.socket.Store(&socket)
+	if !se.avoidsLocks {
+		return se.logIn(ctx, socket, db)
+	}
+	return se.logInUnlessBlocked(ctx, socket, db)
+}
+
+// logInUnlessBlocked is logIn, but returns errBlocked instead of waiting for a lock. lock_timeout does not apply yet
+// when a login reads the catalogs, and the server does not notice that we have hung up. Abandoned logins would thus
+// use up the clients' connections, so only one for each database is under way at a time.
+func (se session) logInUnlessBlocked(ctx context.Context, socket string, db database) (*pgsql.Conn, error) {
+	var conn *pgsql.Conn
+	ended, left, background := make(chan error), make(chan struct{}), se.fork(se.detached())
+	defer close(left)
+	logIn := func(*pendingLogin) {
+		ctx, cancel := platform.WithLimit(context.WithoutCancel(ctx), agents.ActionLimit)
+		defer cancel()
+		var err error
+		conn, err = background.logIn(ctx, socket, db)
+		select {
+		case ended <- err:
+			return
+		case <-left:
+			if err == nil {
+				conn.Close()
+			}
+		}
+	}
+	looks := time.NewTicker(lockWait)
+	defer looks.Stop()
+	for {
+		a := se.watch.logins[db].start(logIn)
+		if a.state.blocked.Load() {
+			return nil, errBlocked
+		}
+		select {
+		case err := <-ended:
+			return conn, err
+		case <-ctx.Done():
+			return nil, fmt.Errorf("log in to the server in %s: %w", se.data, ctx.Err())
+		case <-a.done: // It was another caller's.
+			a.wait(ctx)
+		case <-looks.C:
+			procs := processes{se.action}
+			a.state.blocked.Store(procs.loginWaitsForLock(db) ||
+				!procs.isBusy() && a.state.idle.Add(int64(lockWait)) >= int64(idleLoginLimit))
+		}
+	}
+}
+
+func (se session) logIn(ctx context.Context, socket string, db database) (conn *pgsql.Conn, err error) {
+	set := map[string]string{
+		"user": se.call.Param("user"), "database": db.String(), "application_name": "haobox agent",
+		"search_path": "pg_catalog", "statement_timeout": "0", "default_transaction_read_only": "off",
+		"default_transaction_isolation": "read committed", "log_statement": "none", "jit": "off",
+	}
+	if se.avoidsLocks {
+		set["lock_timeout"] = lockWait.String()
+	}
+	err = se.asOwner(func() error {
+		conn, err = pgsql.Dial(ctx, socket, set)
+		return err
+	})
+	var refusal *pgsql.Error
+	switch refused := errors.As(err, &refusal); {
+	case refused && refusal.Code == "57P03": // cannot_connect_now
+		return nil, errNotReady
+	case se.avoidsLocks && isLockTimeout(err):
+		return nil, errBlocked
+	case refused && strings.HasPrefix(refusal.Code, "28"), errors.Is(err, pgsql.ErrPassword):
+		return nil, platform.NoAnswer(fmt.Errorf(`log in to the server in %s: %w; pg_hba.conf needs "local postgres `+
+			`%s peer"`, se.data, err, se.call.Param("user")))
+	case refused:
+		return nil, platform.NoAnswer(fmt.Errorf("log in to the server in %s: %w", se.data, err))
+	}
+	return conn, err
+}
+
+func isLockTimeout(err error) bool {
+	refusal, refused := errors.AsType[*pgsql.Error](err)
+	return refused && refusal.Code == "55P03" // lock_not_available
+}
+
+// loginWaitsForLock reports whether the title of a process shows that a login like ours waits for a lock.
+func (ps processes) loginWaitsForLock(db database) bool {
+	ours := fmt.Sprintf(" %s %v [local] ", ps.call.Param("user"), db)
+	for _, pid := range ps.list().InData() {
+		title := ps.call.ReadText(agents.ProcFile(pid, "cmdline"))
+		if strings.Contains(title, ours+"startup waiting") || strings.Contains(title, ours+"authentication waiting") {
+			return true
+		}
+	}
+	return false
+}
+
+// These are the offset of the state in pg_control, and two of its values (DBState in PostgreSQL's pg_control.h).
+const controlState, inArchiveRecovery, inProduction = 16, 5, 6
+
+// phase is what the files of a running server say about it. No lock can hide that.
+type phase struct {
+	// postmaster is "starting", "standby", "ready" or "stopping", and control is the state in pg_control. Each is
+	// zero if it is not known.
+	postmaster string
+	control    uint32
+}
+
+// isPrimary needs both files, because pg_control still says "in production" at the beginning of a crash recovery.
+func (p phase) isPrimary() bool { return p.postmaster == "ready" && p.control == inProduction }
+
+func (se session) phase(ctx context.Context) (p phase) {
+	if lock, _ := se.readLock(ctx); len(lock) > lockState {
+		p.postmaster = strings.TrimSpace(lock[lockState])
+	}
+	a := se.watch.controlFile.start(func(state *uint32) {
+		file := []byte(dataDir{se.action}.readData("global/pg_control"))
+		if _, err := parseControl(file[:min(len(file), controlSize)]); err == nil {
+			*state = native.Uint32(file[controlState:])
+		}
+	})
+	if a.wait(ctx) {
+		p.control = a.state
+	}
+	return p
+}

@@ -1,0 +1,147 @@
+// This file has the part of the check that asks what a client would meet: do commits end, at the address of the
+// service (docs/adr/0169)?
+
+package postgres
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents/servers"
+)
+
+// These limits are our choice.
+const (
+	// commitWaitLimit is how long one commit may wait for a standby before status says so. rgmanager gives up a
+	// standby in less time.
+	commitWaitLimit = 2 * time.Second
+	// A disk with fewer bytes free than fullBelow is full: PostgreSQL extends a table by up to half as much at a time.
+	// A standby needs standbyRoom, so that there is no failover between two disks that fill up together.
+	fullBelow   = 1 << 20
+	standbyRoom = 16 << 20
+)
+
+// These are kinds of resource.Problem.
+const (
+	problemAddress     = "address-not-served"
+	problemCommitsWait = "commits-wait"
+	problemDiskFull    = "disk-full"
+	problemNoSlots     = "connections-used-up"
+)
+
+// freeSpace is the room on the disk of a folder, in bytes.
+type freeSpace struct {
+	dir   string
+	bytes uint64
+	// onlyWAL says that the disk has no tables. The server reuses its WAL files, so it may go on without any room.
+	onlyWAL bool
+}
+
+// clientView is what keeps clients from committing in a server that runs.
+type clientView struct {
+	// addresses are those of the service, and unserved those among them on which the server does not listen.
+	addresses, unserved []string
+	disks               []freeSpace
+	// waitsFor is the synchronous_standby_names of a primary whose commits have been waiting, or "".
+	waitsFor string
+	// usedUp says that only superusers can connect.
+	usedUp bool
+}
+
+// judgeStandby says why clients would not be served after a promotion.
+func (c clientView) judgeStandby(found *resource.Health) {
+	if len(c.unserved) > 0 {
+		found.Unfit = cmp.Or(found.Unfit, c.addressFault()+"; it needs listen_addresses = '*' and a restart")
+	}
+	for _, d := range c.disks {
+		if d.bytes < standbyRoom {
+			found.Unfit = cmp.Or(found.Unfit,
+				fmt.Sprintf("the disk of %s has less than %d MB free", d.dir, standbyRoom>>20))
+		}
+	}
+}
+
+// judgePrimary says why clients are not served. What only a failover would cure is also a stall.
+func (c clientView) judgePrimary(found *resource.Health) {
+	add := func(stalls bool, p resource.Problem) {
+		found.Problems = append(found.Problems, p)
+		if stalls {
+			found.Stalled = cmp.Or(found.Stalled, p.Text)
+		}
+	}
+	if len(c.unserved) > 0 {
+		add(len(c.unserved) == len(c.addresses), resource.Problem{Kind: problemAddress, Text: c.addressFault(),
+			Remedy: "set listen_addresses = '*' on that node, and restart its copy"})
+	}
+	for _, d := range c.disks {
+		if d.bytes < fullBelow {
+			add(!d.onlyWAL, resource.Problem{Kind: problemDiskFull, Text: "the disk of " + d.dir + " is full",
+				Remedy: "free up space or enlarge the disk, but never remove files in pg_wal"})
+		}
+	}
+	if name := strings.Trim(c.waitsFor, `"`); name == noStandby {
+		add(false, resource.Problem{Kind: problemCommitsWait, Text: "commits are waiting, because there is no standby",
+			Remedy: "bring a standby back, or set min_copies to 1"})
+	} else if name != "" {
+		add(false, resource.Problem{Kind: problemCommitsWait, Text: "commits are waiting for the synchronous standby",
+			Remedy: "if its node has failed, they continue once it is fenced; otherwise check its disk and network"})
+	}
+	if c.usedUp {
+		add(false, resource.Problem{Kind: problemNoSlots, Minor: true,
+			Text:   "all connections are in use, so new clients are refused",
+			Remedy: "close idle sessions, or raise max_connections"})
+	}
+}
+
+func (c clientView) addressFault() string {
+	return "the server does not listen on " + strings.Join(c.unserved, ", ")
+}
+
+// reportClientView adds what a client would meet to the result of a check.
+func (ck checker) reportClientView(v liveness, standby bool, found *resource.Health) {
+	c := clientView{addresses: strings.Fields(ck.meta("addresses")), disks: v.disks}
+	if v.answered && v.known { // Otherwise it may not have opened its sockets yet.
+		c.unserved = ck.unserved(c.addresses)
+	}
+	if standby {
+		c.judgeStandby(found)
+		return
+	}
+	oldest, _ := strconv.ParseUint(v.waitingCommit, 10, 64)
+	if ck.monitor.standsFor(commitWaitLimit, &ck.watch.commit, lsn(oldest), v.answered && v.waitingCommit != "") {
+		c.waitsFor = v.standbys
+	}
+	c.usedUp = ck.monitor.isStuck(&ck.watch.slots, 0, v.usedUp)
+	c.judgePrimary(found)
+}
+
+// unserved returns the addresses for which the postmaster has no socket. The settings would not tell: a server starts
+// although it cannot bind one of its listen_addresses, and the address of the service is rarely there at that time.
+func (ck checker) unserved(addresses []string) (missing []string) {
+	var served []string
+	ck.watch.with(func() { served = ck.watch.served })
+	if slices.Equal(served, addresses) {
+		return nil // A postmaster keeps its sockets, and the kernel's table of them is slow to read.
+	}
+	main := ck.procs.postmaster()
+	port, _ := strconv.ParseUint(ck.call.Param("port"), 10, 16) // validate has checked it.
+	for _, text := range addresses {
+		address, _ := netip.ParseAddr(text) // rgmanager has parsed it.
+		if at := netip.AddrPortFrom(address, uint16(port)); !servers.HasListener(ck.call, main, at) {
+			missing = append(missing, at.String())
+		}
+	}
+	if ck.call.Shortage() != nil || ck.procs.postmaster() == 0 {
+		return nil
+	}
+	if missing == nil {
+		ck.watch.with(func() { ck.watch.served = addresses })
+	}
+	return missing
+}

@@ -1,0 +1,108 @@
+//go:build linux && system
+
+package postgres
+
+import (
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+)
+
+// lockCatalog locks a catalog in an open transaction, and returns when the standby has replayed that.
+func (n *testNode) lockCatalog(catalog string, standby *testNode) {
+	holder, observer := n.connect(), standby.connect()
+	n.t.Cleanup(holder.Close)
+	defer observer.Close()
+	replayed := func() bool {
+		rows, _ := observer.Query(n.t.Context(), "SELECT FROM pg_lock_status() WHERE mode = 'AccessExclusiveLock'")
+		return len(rows) > 0
+	}
+	replayed() // It needs no catalog from now on.
+	if _, err := holder.Query(n.t.Context(), "BEGIN; LOCK "+catalog+"; SELECT pg_switch_wal()"); err != nil {
+		n.t.Fatal(err)
+	}
+	until(n.t, "the standby has the lock", replayed)
+}
+
+func TestReal_PostgresCatalogIsLocked(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	a, b := newPair(t)
+	a.sql("INSERT INTO t VALUES (1)")
+	b.has("1")
+
+	// With a lock in one database, all actions work, also without an old session.
+	a.lockCatalog("pg_class", b)
+	a.restartManager()
+	a.health(resource.ExitPromoted)
+	a.want(agents.OK, "sync", resource.Copy{})
+	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	if !a.lists(b) {
+		t.Error("the primary does not list its standby")
+	}
+	a.crash()
+	a.want(agents.OK, "start", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Copy{SyncStandby: b.name})
+	a.sql("SET synchronous_commit = local; CREATE DATABASE shop") // No session is left in template1.
+	b.follows(a)
+	a.sql("INSERT INTO t VALUES (2)")
+	b.has("1 2")
+
+	// A lock on a shared catalog keeps everybody out.
+	a.lockCatalog("pg_authid", b)
+	a.crash()
+	b.restartManager()
+	b.want(agents.OK, "follow", resource.Copy{})
+	b.want(agents.OK, "promote", resource.Copy{})
+	b.sql("INSERT INTO t VALUES (3)")
+	b.has("1 2 3")
+	a.want(agents.OK, "start", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Copy{SyncStandby: b.name})
+	a.has("1 2")
+	a.blocked("INSERT INTO t VALUES (4)")
+}
+
+func TestReal_PostgresClientView(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	a, b := newPair(t)
+	service := resource.Copy{Addresses: []string{a.host}}
+	a.want(resource.ExitPromoted, "status", service)
+	b.want(agents.OK, "status", service)
+	if a.report.Health.Stalled != "" || !strings.Contains(b.report.Health.Unfit, "listen on 127.0.0.1:5432") {
+		t.Errorf("the primary has %+v, and the standby %+v", a.report.Health, b.report.Health)
+	}
+
+	appendTo(t, b.data+"/pg_hba.conf", "host all all 127.0.0.2/32 md5\nhost replication backup 10.0.0.1/32 md5\n")
+	if got := differences(a, b); got != "pg_hba.conf" {
+		t.Errorf("with lines for a node and for backups, the copies differ in %q", got)
+	}
+
+	waits := func() bool { return strings.Contains(fmt.Sprint(a.health(resource.ExitPromoted)), problemCommitsWait) }
+	b.signal("walreceiver", syscall.SIGSTOP)
+	commit := a.blocked("INSERT INTO t VALUES (1)")
+	until(t, "the check says that commits wait", waits)
+	b.signal("walreceiver", syscall.SIGCONT)
+	if err := <-commit; err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the problem is gone", func() bool { return !waits() })
+
+	// A standby that only waits for WAL makes no progress.
+	b.want(agents.OK, "follow", resource.Copy{})
+	progress := processes{b.action()}.watchProgress(t.Context())
+	defer progress.stop()
+	until(t, "the standby is quiet", func() bool { return progress.quiet() > idleLimit })
+	a.want(agents.OK, "sync", resource.Copy{})
+	b.follows(a)
+	until(t, "its replay is progress", func() bool {
+		a.sql("INSERT INTO t SELECT generate_series(1, 1000)")
+		return progress.quiet() == 0
+	})
+}
