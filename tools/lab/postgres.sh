@@ -130,6 +130,12 @@ takes_writes() { sql 'create table if not exists beats (at timestamptz); insert 
 # promises NODE: the status ends with 0, and says that a failover loses nothing.
 promises() { on "$1" haobox status >"$TMP/status" && grep -q 'would lose no commit' "$TMP/status"; }
 
+# complains NODE PATTERN waits until the status fails with such a line.
+complains() {
+	within 40 eval "! on $1 haobox status >'$TMP/status' && grep '$2' '$TMP/status'" ||
+		wrong "expected a problem with \"$2\", seen $(cat "$TMP/status")"
+}
+
 # for_real SECONDS COMMAND...: "within", for a limit that a slow computer does not stretch.
 for_real() { slack=1 within "$@"; }
 
