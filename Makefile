@@ -42,6 +42,10 @@ BENCH                 ?= commands
 LAB                   ?= change-a-running-cluster fencing-is-proven tutorial update-by-node event-panic \
 	change-loses-its-leader relocate-during-failover orderly-shutdown restart-fenced first-start-2s \
 	boot-after-new-configuration restart-during-change
+# make lab-postgres: the layouts of tools/lab/postgres.sh. lab-cases has that of Debian.
+LAYOUTS               ?= rhel
+# make lab-postgres test-postgres: another Debian, for its PostgreSQL. bullseye has 13, and testing the newest.
+SUITE                 ?=
 # Options of tools/nemesis: make nemesis NEMESIS='-n 2q,5 -m 60'.
 NEMESIS               ?= -n 2,2q,3,4,5 -r 100
 # make endurance: how long it runs.
@@ -174,7 +178,7 @@ clean: ## remove bin and dist
 
 # The targets below need root and Debian packages. They run in tools/cleanroom, which has them.
 IN_CLEANROOM := nightly test-system test-long test-tools test-host test-race test-kernel test-guest test-browser test-gfs2 test-ocf \
-	check lab lab-cases lab-all nemesis endurance oracle vmlab mainframe mainframe-packages bench
+	test-postgres check lab lab-cases lab-postgres lab-all nemesis endurance oracle vmlab mainframe mainframe-packages bench
 .PHONY: $(IN_CLEANROOM)
 
 ifndef HAOBOX_CLEANROOM
@@ -206,7 +210,7 @@ test-long: tools ## as root: what takes too long for CI; run it before you finis
 	go test -count=1 -timeout 0 ./internal/sim -long
 	go test -count=1 -timeout 0 ./internal/sim/clustersim ./internal/sim/phasim -seeds 400
 	go test -count=1 -timeout 0 -tags system -run TestVendors ./internal/admin/pacemaker/adopt -all
-	$(MAKE) lab-cases
+	$(MAKE) lab-cases lab-postgres
 	$(MAKE) nemesis
 	$(MAKE) oracle
 	tools/vmlab/run
@@ -283,6 +287,16 @@ lab-cases: tools ## as root: all cases of docs/faults.md once; takes hours
 	bash -c '. tools/lab/agents.sh && tools/lab/lab base' # beforehand: it would use up the time limit of a case
 	bash -c '. tools/lab/adopt.sh && tools/lab/lab base'
 	tools/lab/run -2 -j 2 -o bin/lab $(notdir $(wildcard tools/lab/cases/*))
+
+lab-postgres: export LAB_SUITE = $(SUITE)
+lab-postgres: tools ## as root: the cases of PostgreSQL in each of LAYOUTS, with the version that the Debian SUITE has
+	bash -c '. tools/lab/postgres.sh && tools/lab/lab base && LAB_PACKAGES+=,pgbackrest tools/lab/lab base'
+	status=0; for layout in $(LAYOUTS); do \
+		LAB_LAYOUT=$$layout tools/lab/run -2 -j 2 -o bin/lab/$$layout $(notdir $(wildcard tools/lab/cases/postgres-*)) || status=1; \
+	done; exit $$status
+
+test-postgres: ## as root: the system tests of the agent postgres, with the version that the Debian SUITE has
+	tools/with-postgres '$(SUITE)' go test -count=1 -tags system -vet=off -timeout $(TEST_TIMEOUT) ./internal/services/postgres
 
 lab-all: tools ## as root: all cases of docs/faults.md three times, and all pairs of faults; takes hours
 	tools/lab/run -j 2 -n 3 -o bin/lab

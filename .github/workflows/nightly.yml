@@ -45,7 +45,20 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test-system, check CHECKS=commit, nightly, lab-cases, vmlab, nemesis, endurance]
+        target:
+          - test-system
+          - check CHECKS=commit
+          - nightly
+          - lab-cases
+          - vmlab
+          - nemesis
+          - endurance
+          - lab-postgres
+          # PostgreSQL 13 in the layout of RHEL 9, whose default it is, and the newest version.
+          - test-postgres SUITE=bullseye
+          - lab-postgres SUITE=bullseye LAYOUTS=appstream
+          - test-postgres SUITE=testing
+          - lab-postgres SUITE=testing
     uses: ./.github/workflows/cleanroom.yml
     with:
       target: ${{ matrix.target }}

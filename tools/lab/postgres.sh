@@ -23,7 +23,7 @@ lay_out() {
 	must n1 "/lab/rhel-layout $option -i $DATA"
 	for n in ${NODES#* n1}; do must "$n" "/lab/rhel-layout $option $DATA"; done
 }
-is_debian() { [ "$LAYOUT" = debian ]; }
+is_debian() { [ "${LAYOUT:-debian}" = debian ]; }
 
 # append NODE FILE adds its input to postgresql.conf or pg_hba.conf there.
 append() { on "$1" sh -c "tee -a ${CONF:-/etc/postgresql/*/main}/$2" >/dev/null; }
@@ -89,10 +89,21 @@ complete() {
 sql() { PGCONNECT_TIMEOUT=$((3 * slack)) timeout $((10 * slack)) "$LAB" client psql -XqAt -h "$NET.120" -U postgres -c "$1" 2>&1; }
 is_primary() { [ "$(sql "select pg_is_in_recovery()")" = f ]; }
 
-# page_commands HEADING prints "NODE COMMAND" for each command in that section of docs/postgres.md, with the lab's addresses and version.
+# as_laid_out adapts its input, which has commands of docs/postgres.md, to the lab's addresses, version and layout.
+as_laid_out() {
+	sed "s/10\.0\.0\./$NET./g; s|/var/lib/postgresql/15/main|$DATA|g; s|/var/lib/postgresql/15/|${DATA%/*}/|g" |
+		if is_debian; then cat; else
+			sed -E "/pg_createcluster|pg_conftool/d; s|pg_dropcluster.*|rm -r $DATA|; s|apt-get install .* postgresql-([0-9]+)|/lab/rhel-layout -p \1|"
+		fi
+}
+
+# install_postgres NODE VERSION installs or updates it, after offer_packages.
+install_postgres() { T=300 must "$1" "$(as_laid_out <<<"apt-get install -qq postgresql-$2")"; }
+
+# page_commands HEADING prints "NODE COMMAND" for each command in that section of docs/postgres.md.
 page_commands() {
 	awk -v heading="$1" '/^#+ / {on = substr($0, index($0, " ") + 1) == heading} on' "$SOURCE/docs/postgres.md" |
-		sed -nE 's/^    (n[0-9])# /\1 /p' | sed "s/10\.0\.0\./$NET./g; s|/15/|/$(basename "${DATA%/*}")/|g"
+		sed -nE 's/^    (n[0-9])# /\1 /p' | as_laid_out
 }
 
 # follow_page HEADING types these commands. Questions get a yes.
@@ -121,6 +132,9 @@ use_own_disks() {
 
 # freeze_disk -f|-u NODE freezes or thaws that disk.
 freeze_disk() { fsfreeze "$1" "$LAB_DIR/$2/disks/srv" || wrong "fsfreeze $1 has failed for $2"; }
+
+# as_postgres NODE TEXT runs shell commands as postgres, in its home, with the server's programs in PATH and with CONF.
+as_postgres() { on "$1" runuser -u postgres -- env -C "$PGHOME" PATH="$BIN:/usr/bin:/bin" CONF="$CONF" sh -ec "$2"; }
 
 # at NODE TEXT runs SQL on that node's own server.
 at() { on "$1" runuser -u postgres -- env -C / psql -XqAt -c "$2" 2>&1; }

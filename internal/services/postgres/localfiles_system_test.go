@@ -1,0 +1,92 @@
+//go:build linux && system
+
+package postgres
+
+import (
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+)
+
+// divergeFrom lets a standby take over from this primary, which has more WAL.
+func (n *testNode) divergeFrom(standby *testNode) {
+	n.t.Helper()
+	position := standby.position("follow")
+	n.sql("SET synchronous_commit = local; INSERT INTO t VALUES (-1)")
+	n.want(agents.OK, "demote", resource.Copy{})
+	standby.takeOver(n, position)
+}
+
+func TestReal_PostgresKeepsLocalFiles(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	a, b := newPair(t)
+	for i, n := range []*testNode{a, b} {
+		asPostgres(t, `cd "$0"; mkdir conf.d; echo "work_mem = $1MB" >conf.d/$1.conf; touch pg_ident.conf.$1
+			printf '%s\n' "include_dir 'conf.d'" "temp_buffers = $1MB" "ident_file = '$0/pg_ident.conf.$1'" \
+				>>postgresql.conf`, n.data, fmt.Sprint(i+1))
+		n.sql(fmt.Sprint("ALTER SYSTEM SET effective_cache_size = '", i+1, "MB'"))
+	}
+	hasOwn := func() {
+		t.Helper()
+		a.follows(b)
+		for _, name := range []string{"work_mem", "temp_buffers", "effective_cache_size"} {
+			a.shows(name, "1MB")
+		}
+		wantFiles(t, 1, a.data+"/pg_ident.conf.1")
+		wantFiles(t, 0, a.data+".settings")
+	}
+	a.divergeFrom(b)
+	hasOwn()
+	wantFiles(t, 0, a.data+".old-*")
+	a.rebuilds(b)
+	hasOwn()
+
+	// pg_rewind fails before it changes anything, and then halfway.
+	b.switchTo(a)
+	b.follows(a)
+	a.divergeFrom(b)
+	a.set("rebuild", "0")
+	fails := func(marks int) {
+		t.Helper()
+		until(t, "the rewind fails", func() bool { return a.do(t.Context(), "follow", b.asPrimary()) != agents.OK })
+		a.says("pg_rewind has failed")
+		wantFiles(t, marks, a.data+".rewind/begun")
+	}
+	sh(t, "mkdir", "-m", "700", b.data+"/unreadable")
+	fails(0)
+	sh(t, "sh", "-c", `rmdir "$0"; echo >"$0"; chmod 600 "$0"`, b.data+"/unreadable")
+	fails(1)
+	sh(t, "rm", b.data+"/unreadable")
+	a.set("rebuild", "1")
+	hasOwn()
+}
+
+func TestReal_PostgresLoggingCollector(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	n := startPrimary(t, func(*testNode) {})
+	formats := []string{"stderr", "csvlog"}
+	if n.sql("SELECT current_setting('server_version_num')::int >= 150000") == "t" {
+		formats = append(formats, "jsonlog")
+	}
+	for _, format := range formats {
+		appendTo(t, n.dir+"/node.conf", "logging_collector = on\nlog_destination = "+format+"\n")
+		n.restartCopy()
+		n.signal("checkpointer", syscall.SIGKILL)
+		until(t, "it ends", func() bool { return n.do(t.Context(), "status", resource.Copy{}) == agents.NotRunning })
+		n.says("terminated by signal 9: Killed; see " + n.data + "/log/")
+		if !strings.Contains(fmt.Sprint(n.report.Output), "signal 9") {
+			t.Errorf("with %s, the output is %q", format, n.report.Output)
+		}
+	}
+	appendTo(t, n.dir+"/node.conf", "nonsense = 1\n")
+	n.want(agents.Generic, "start", resource.Copy{})
+	n.says("nonsense")
+}
