@@ -86,7 +86,21 @@ func TestReal_PostgresLoggingCollector(t *testing.T) {
 			t.Errorf("with %s, the output is %q", format, n.report.Output)
 		}
 	}
-	appendTo(t, n.dir+"/node.conf", "nonsense = 1\n")
+
+	// Any locale of that name selects the German messages.
+	sh(t, "cp", "-r", "/usr/lib/locale/C.utf8", "/tmp/room/de_DE.utf8")
+	private(t, "/usr/lib/locale")
+	sh(t, "mv", "/tmp/room/de_DE.utf8", "/usr/lib/locale")
+	appendTo(t, n.dir+"/node.conf", "lc_messages = 'de_DE.utf8'\n")
+	n.restartCopy()
+	stranger := newNode(t, 2)
+	stranger.set("password", "wrong")
+	stranger.want(agents.OK, "start", resource.Copy{})
+	stranger.want(agents.Generic, "follow", n.asPrimary())
+	stranger.says("refuses the login")
+
+	n.want(agents.OK, "stop", resource.Copy{})
+	appendTo(t, n.dir+"/node.conf", "lc_messages = C\nnonsense = 1\n")
 	n.want(agents.Generic, "start", resource.Copy{})
 	n.says("nonsense")
 }

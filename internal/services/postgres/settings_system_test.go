@@ -145,6 +145,7 @@ func TestReal_PostgresLimits(t *testing.T) {
 	a, b := newPair(t)
 	const low = "max_connections=50 max_worker_processes=4 max_wal_senders=5 max_locks_per_transaction=32"
 	for _, n := range []*testNode{b, a} {
+		appendTo(t, n.dir+"/node.conf", "logging_collector = on\n") // Nothing may depend on the server's output.
 		n.reconfig("settings", low)
 		n.restartCopy()
 		n.shows("max_connections", "100")
