@@ -257,7 +257,7 @@ func (pr primary) checkPromotion(ctx context.Context, before walExtent) error {
 	if err == nil && !after.position().Contains(before.position()) {
 		err = fmt.Errorf("the recovery of the server in %s has ended at %v, but it had WAL up to %v; "+
 			"promote another copy, and see %s", pr.data, after.history[len(after.history)-1].begin, before.position(),
-			agents.OutputFile(pr.call.Type, pr.call.Name))
+			serverLog{pr.action}.place())
 	}
 	if main := pr.procs.postmaster(); err != nil && main != 0 {
 		_ = pr.m.Kill(main, agents.SIGQUIT) // the demote that follows proves the end

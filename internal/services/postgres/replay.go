@@ -180,7 +180,7 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 		w.progress, w.advanced, w.busy = row[1], now, now
 	case min(now.Sub(w.advanced), w.work.quiet()) > promoteStall:
 		return false, fmt.Errorf("the promotion of the server in %s hangs: it has made no progress for %v; "+
-			"look at its disk and at %s", rp.data, promoteStall, agents.OutputFile(rp.call.Type, rp.call.Name))
+			"look at its disk and at %s", rp.data, promoteStall, serverLog{rp.action}.place())
 	case now.Sub(w.advanced) < time.Second && now.Sub(w.woken) > wakeInterval:
 		// It may have gone to sleep for wal_retrieve_retry_interval.
 		w.woken = now
@@ -203,7 +203,7 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 	}
 	if now.Sub(w.busy) > idleLimit {
 		return false, fmt.Errorf("the server in %s has WAL up to %v, but cannot replay it beyond %v; promote "+
-			"another copy, and see %s", rp.data, w.end, replayed, agents.OutputFile(rp.call.Type, rp.call.Name))
+			"another copy, and see %s", rp.data, w.end, replayed, serverLog{rp.action}.place())
 	}
 	return false, err
 }
