@@ -55,7 +55,7 @@ func (p Position) Tip() Position {
 	return Position{p.System, []Timeline{p.Timeline()}, p.End}
 }
 
-// Contains reports whether a copy at p has every commit of a copy at other.
+// Contains reports whether a copy at p is known to have every commit of a copy at other. See also TooFarFrom.
 func (p Position) Contains(other Position) bool {
 	switch {
 	case other.Empty():
@@ -65,12 +65,19 @@ func (p Position) Contains(other Position) bool {
 	}
 	i := slices.Index(p.History, other.Timeline())
 	switch {
-	case i < 0: // it may be in the part of the history that was cut off
-		return other.Timeline().ID < p.History[0].ID && other.End <= p.History[0].Begin
+	case i < 0:
+		return false
 	case i+1 < len(p.History):
 		return other.End <= p.History[i+1].Begin
 	}
 	return other.End <= p.End
+}
+
+// TooFarFrom reports whether other ends before the history that p keeps. Whether p contains it is then unknown: it may
+// be on an ancestor, on a branch, or past the end of its timeline.
+func (p Position) TooFarFrom(other Position) bool {
+	return !p.Empty() && !other.Empty() && p.System == other.System &&
+		other.Timeline().ID < p.History[0].ID && other.End <= p.History[0].Begin
 }
 
 // Equal reports whether two copies hold the same data.

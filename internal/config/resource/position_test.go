@@ -26,7 +26,7 @@ func TestPosition_Contains(t *testing.T) {
 		{"itself", own, own, true},
 		{"no data", own, "", true},
 		{"no data lack everything", "", "7 1 1:0", false},
-		{"up to the first fork", "7 500 1:0 2:100", "7 100 1:0", true},
+		{"up to the first fork", "7 500 1:0 2:100", "7 100 1:0", false},
 		{"another database", own, "8 500 5:300", false},
 		{"one byte more", own, "7 501 5:300", false},
 		{"up to a fork", own, "7 300 3:200", true},
@@ -40,6 +40,10 @@ func TestPosition_Contains(t *testing.T) {
 	} {
 		if got := position(t, tc.own).Contains(position(t, tc.other)); got != tc.want {
 			t.Errorf("%s: %q contains %q: %v", tc.name, tc.own, tc.other, got)
+		}
+		unknown := position(t, tc.own).TooFarFrom(position(t, tc.other))
+		if unknown != (tc.name == "in the part that was cut off") {
+			t.Errorf("%s: unknown is %v", tc.name, unknown)
 		}
 	}
 }

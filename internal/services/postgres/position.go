@@ -314,6 +314,9 @@ func (rp replay) reach(ctx context.Context) (err error) {
 	case has.System != wanted.System:
 		return fmt.Errorf("%s holds another database (system identifier %s, not %s); mount the right disk, or "+
 			"promote another copy", rp.data, has.System, wanted.System)
+	case has.TooFarFrom(wanted):
+		return fmt.Errorf("it is unknown whether %s has the commits up to %v, which is more than %d promotions ago; "+
+			`check its data, and run "haobox promote --accept-loss"`, rp.data, wanted, resource.MaxTimelines)
 	default:
 		return fmt.Errorf("%s holds WAL up to %v, and lacks commits up to %v; promote a copy that has them",
 			rp.data, has, wanted)
