@@ -72,19 +72,22 @@ func (sb standby) freezeWAL(ctx context.Context, to *upstream) (walExtent, error
 
 // reconcile is the part of align that follows once the data are known to be of the same database as the primary's.
 func (sb standby) reconcile(ctx context.Context, to *upstream, own walExtent) error {
-	has, theirs := own.position(), to.history.position(to.system, to.end)
 	fork, ambiguous := own.history.fork(to.history)
 	same, complete, err := sb.remote.compareWAL(ctx, to, own, min(fork, own.end, to.end))
 	if err != nil {
 		return err
 	}
 	contained := same && own.end <= min(fork, to.end)
-	abandoned, _ := resource.ParseTimelines(sb.meta("abandoned")) // no list allows nothing
+	if !contained {
+		if err := sb.checkAbandoned(to, own); err != nil {
+			return err
+		}
+		if err := sb.checkTail(ctx, to, own, fork, same); err != nil {
+			return err
+		}
+	}
 	heading := sb.wal.ownHistory()
 	switch {
-	case !contained && !slices.Contains(abandoned, has.Timeline()):
-		return sb.refuse("%s may hold acknowledged commits that the primary lacks: it has WAL up to %v, and %s has "+
-			"other WAL up to %v", sb.data, has, to.node, theirs)
 	case !same:
 		return needsRebuild("its WAL is not that of %s, although the timeline is", to.node)
 	case !contained && (ambiguous || min(fork, own.end) > to.end):
@@ -98,6 +101,17 @@ func (sb standby) reconcile(ctx context.Context, to *upstream, own walExtent) er
 	case !slices.Contains(to.history, heading[len(heading)-1]):
 		// A standby always heads for the newest timeline that it knows, even if it has no WAL of that timeline yet.
 		return needsRebuild("it has begun to follow a timeline that %s does not have", to.node)
+	}
+	return nil
+}
+
+// checkAbandoned refuses to give up WAL of a timeline that rgmanager has not abandoned.
+func (sb standby) checkAbandoned(to *upstream, own walExtent) error {
+	has, theirs := own.position(), to.history.position(to.system, to.end)
+	abandoned, _ := resource.ParseTimelines(sb.meta("abandoned")) // no list allows nothing
+	if !slices.Contains(abandoned, has.Timeline()) {
+		return sb.refuse("%s may hold acknowledged commits that the primary lacks: it has WAL up to %v, and %s has "+
+			"other WAL up to %v", sb.data, has, to.node, theirs)
 	}
 	return nil
 }

@@ -28,7 +28,9 @@ type upstream struct {
 	node, host string
 	// system is the system identifier, and version the major version.
 	system, version string
-	history         history
+	// history is parsed from historyFile.
+	history     history
+	historyFile string
 	// end is how far its WAL is flushed, and segment the size of a file of it.
 	end, segment lsn
 }
@@ -131,7 +133,7 @@ func (pc primaryClient) identify(ctx context.Context, to *upstream) error {
 		return fmt.Errorf("%s has given an answer that is not PostgreSQL's", to.node)
 	}
 	to.system, to.version, to.end, to.segment = row[0], row[1], parseLSN(row[2]), lsn(segment)
-	to.history = parseHistory(id, string(file))
+	to.history, to.historyFile = parseHistory(id, string(file)), string(file)
 	return nil
 }
 

@@ -43,6 +43,9 @@ const recordLength, recordPrevious, recordInfo, recordManager, recordSum = 0, 8,
 // A record of walManager with the kind walSwitch uses up the rest of its segment.
 const walManager, walSwitch, kindMask = 0, 0x40, 0xF0
 
+// A record of walManager with the kind walShutdown is a shutdown checkpoint. transactionManager writes the commits.
+const walShutdown, transactionManager = 0, 1
+
 // noLimit is behind all WAL.
 const noLimit = lsn(math.MaxUint64)
 
@@ -167,8 +170,10 @@ func (r *walReader) rest() lsn {
 type record struct {
 	// start is its first byte, stop is behind its last one, and end is where the server says that it ends.
 	start, stop, end lsn
-	manager          byte
+	manager, kind    byte
 }
+
+func (r record) isShutdown() bool { return r.manager == walManager && r.kind == walShutdown }
 
 // read returns the record at a position, or behind the page header there. follows judges its link to the record
 // before, which tells it from what a reused file had in that place.
@@ -209,7 +214,8 @@ func (r *walReader) read(at lsn, follows func(start, previous lsn) bool) (rec re
 		}
 	}
 	rec.stop, rec.end, rec.manager = r.at, roundUp(r.at, recordAlignment), header[recordManager]
-	if rec.manager == walManager && header[recordInfo]&kindMask == walSwitch {
+	rec.kind = header[recordInfo] & kindMask
+	if rec.manager == walManager && rec.kind == walSwitch {
 		rec.end = roundUp(rec.end, r.segment)
 	}
 	return rec, crc32.Update(sum, castagnoli(), header[:recordSum]) == native.Uint32(header[recordSum:])

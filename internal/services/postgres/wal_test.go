@@ -62,12 +62,14 @@ func (w *testWAL) beginPage(at lsn, rest int) lsn {
 	return at + longPageHeader
 }
 
-// add writes a record.
-func (w *testWAL) add(length int, kind byte) *testWAL {
+// add writes a record of walManager.
+func (w *testWAL) add(length int, kind byte) *testWAL { return w.addOf(walManager, length, kind) }
+
+func (w *testWAL) addOf(manager byte, length int, kind byte) *testWAL {
 	rec, at := append(make([]byte, recordHeader), bytes.Repeat([]byte{'x'}, length-recordHeader)...), w.end()
 	native.PutUint32(rec[recordLength:], uint32(length))
 	native.PutUint64(rec[recordPrevious:], uint64(w.previous))
-	rec[recordInfo] = kind
+	rec[recordInfo], rec[recordManager] = kind, manager
 	native.PutUint32(rec[recordSum:],
 		crc32.Update(crc32.Checksum(rec[recordHeader:], castagnoli()), castagnoli(), rec[:recordSum]))
 	if at%smallPage == 0 {
