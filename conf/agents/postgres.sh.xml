@@ -80,6 +80,11 @@
       <shortdesc lang="en">Folder of PostgreSQL's programs</shortdesc>
       <content type="string"/>
     </parameter>
+    <parameter name="systemd_unit" reconfig="1">
+      <longdesc lang="en">The systemd unit that would start this server outside the cluster. The default is the unit of the package, for data in the usual place.</longdesc>
+      <shortdesc lang="en">Unit that must not start the server</shortdesc>
+      <content type="string" default=""/>
+    </parameter>
     <parameter name="settings" reconfig="1">
       <longdesc lang="en">Settings of PostgreSQL for all copies, such as work_mem=64MB log_line_prefix='%m %u '. They override postgresql.conf. A change restarts nothing.</longdesc>
       <shortdesc lang="en">Settings for all copies</shortdesc>

@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/postgres"
+	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -200,6 +201,10 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 	server := xmldoc.NewElement("postgres", "name", copies.freeName("postgres", a.name), "data", a.data)
 	for _, p := range a.server.Params {
 		server.SetAttr(p.Name, p.Value)
+	}
+	usual := rivals.UsualPostgresUnit(cmp.Or(server.Get("config_file"), a.data+"/postgresql.conf"))
+	if unit := cmp.Or(a.server.Unit, usual); unit != usual {
+		server.SetAttr("systemd_unit", unit)
 	}
 	if len(secrets.Missing(a.env.FS, []string{a.secret()})) == 0 { // The check comes before the secret.
 		server.SetAttr("password", secrets.Prefix+a.secret())

@@ -532,6 +532,7 @@ var builtinRules = [...]Rule{
 		{Name: "remote", Reconfig: true, HasDefault: true, ContentType: "string", Short: "Nodes with a remote copy", Long: "Nodes whose copies are never synchronous, and are promoted only by a person. Blanks separate the names."},
 		{Name: "config_file", ContentType: "string", Short: "Configuration file", Long: "The postgresql.conf of the server. The default is the one in the data folder, or else that of Debian's cluster with these data."},
 		{Name: "bindir", ContentType: "string", Short: "Folder of PostgreSQL's programs", Long: "The folder with pg_ctl and the other programs, if they are not where packages put them."},
+		{Name: "systemd_unit", Reconfig: true, HasDefault: true, ContentType: "string", Short: "Unit that must not start the server", Long: "The systemd unit that would start this server outside the cluster. The default is the unit of the package, for data in the usual place."},
 		{Name: "settings", Reconfig: true, HasDefault: true, ContentType: "string", Short: "Settings for all copies", Long: "Settings of PostgreSQL for all copies, such as work_mem=64MB log_line_prefix='%m %u '. They override postgresql.conf. A change restarts nothing."},
 		{Name: "hba", Reconfig: true, HasDefault: true, ContentType: "string", Short: "Lines of pg_hba.conf for all copies", Long: "Lines for the end of pg_hba.conf on all copies, with semicolons between them. A change restarts nothing."},
 	}, Actions: []Action{

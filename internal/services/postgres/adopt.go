@@ -9,12 +9,14 @@ import (
 	accounts "os/user"
 	"path"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 // Server is a server that runs on this node, whoever has started it.
@@ -23,6 +25,8 @@ type Server struct {
 	Params []agents.Param
 	// Standby says that it takes no writes, and HasLogin that it has the role Login.
 	Standby, HasLogin bool
+	// Unit is the service of systemd that has started it, or "".
+	Unit string
 	// Obstacles say why it should not be replicated as it is, and what to do.
 	Obstacles []string
 
@@ -42,6 +46,7 @@ func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data st
 		return nil, fmt.Errorf("no PostgreSQL server runs in %s; start it, or run this on the node that has the "+
 			`database ("SHOW data_directory" names the folder)`, data)
 	}
+	s.Unit = unitOf(ctx, c, main)
 	uid, _, _ := strings.Cut(c.ProcStatus(main, "Uid"), " ")
 	if u, err := accounts.LookupId(uid); err == nil && m.IsRoot && u.Username != c.Param("user") {
 		s.Params = []agents.Param{{Name: "user", Value: u.Username}}
@@ -68,6 +73,31 @@ func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data st
 	}
 	s.findObstacles(row[4] == "t", row[5] == "t", row[6] == "t")
 	return s, nil
+}
+
+// unitOf returns the unit of a postmaster, or "". The control group alone does not tell, because a server that was
+// started by hand may be in that of sshd or cron. A unit without a main process, as for an init script, counts if the
+// server is all that runs in it.
+func unitOf(ctx context.Context, c *agents.Call, main int) string {
+	group := agents.SystemService.FindString(c.ReadText(agents.ProcFile(main, "cgroup")))
+	unit := path.Base(group)
+	if group == "" || strings.HasPrefix(unit, "haobox") || unit == "rc-local.service" {
+		return ""
+	}
+	o, err := c.Run(ctx, c.Command(systemd.Program, "show", "--property=MainPID", "--", unit))
+	switch pid := strings.TrimPrefix(strings.TrimSpace(o.Stdout), "MainPID="); {
+	case err == nil && pid == strconv.Itoa(main):
+		return unit
+	case err != nil || pid != "0":
+		return ""
+	}
+	for _, p := range agents.Processes(c) {
+		inUnit := agents.SystemService.FindString(c.ReadText(agents.ProcFile(p.PID, "cgroup"))) == group
+		if inUnit && p.PID != main && c.ProcStatus(p.PID, "PPid") != strconv.Itoa(main) {
+			return ""
+		}
+	}
+	return unit
 }
 
 func (s *Server) findObstacles(sends, waits, listens bool) {

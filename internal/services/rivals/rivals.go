@@ -58,9 +58,12 @@ var serverUnits = map[string][]string{
 // debianInstance matches the files of a PostgreSQL instance in Debian's layout, and finds its version and name.
 var debianInstance = regexp.MustCompile(`^/etc/postgresql/([\d.]+)/(\w+)/`)
 
-// postgresUnit returns the unit for the files of one PostgreSQL instance, in the layout of
-// Debian or of the project's own RPMs. It returns "" for other places.
-func postgresUnit(config string) string {
+// UsualPostgresUnit returns the unit for the postgresql.conf of one PostgreSQL instance, in the layout of
+// Debian, of RHEL or of the project's own RPMs. It returns "" for other places.
+func UsualPostgresUnit(config string) string {
+	if strings.HasPrefix(config, "/var/lib/pgsql/data/") {
+		return "postgresql.service"
+	}
 	if m := debianInstance.FindStringSubmatch(config); m != nil {
 		return "postgresql@" + m[1] + "-" + m[2] + ".service"
 	}
@@ -108,16 +111,14 @@ func claim(n *resource.Node) Claim {
 			c.Units, c.Own = []string{strings.TrimSuffix(name, ".sh") + ".service"}, true
 		}
 	case "postgres-8":
-		if unit := postgresUnit(value("config_file")); unit != "" {
+		if unit := UsualPostgresUnit(value("config_file")); unit != "" {
 			c.Units = []string{unit}
 		}
 	case "postgres":
 		config := cmp.Or(value("config_file"), value("data")+"/postgresql.conf")
 		c.EndsAutostart = debianInstance.MatchString(config) // It writes the start.conf of pg_createcluster(1).
-		if unit := postgresUnit(config); unit != "" {
-			c.Units = []string{unit}
-		} else if strings.HasPrefix(config, "/var/lib/pgsql/data/") {
-			c.Units = serverUnits["postgres-8"]
+		if unit := cmp.Or(value("systemd_unit"), UsualPostgresUnit(config)); unit != "" {
+			c.Units = []string{initsys.UnitName(unit)}
 		}
 	case "fs":
 		c.Point, c.Device = value("mountpoint"), value("device")
