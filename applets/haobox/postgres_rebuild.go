@@ -10,14 +10,16 @@ import (
 func (pc postgresCommands) postgresRebuild() *cli.Command {
 	return &cli.Command{
 		Name: "rebuild", Usage: "replace the data of a standby with the primary's", ArgsUsage: "SERVICE NODE",
-		Description: "It asks first, and returns when the standby streams. Its old data are kept, whatever they are.",
+		Description: "It asks first, and returns when the standby streams. By default, its old data are kept.",
 		Flags: []cli.Flag{
 			serviceWait(service.RebuildWait, "the copy"),
+			&cli.BoolFlag{Name: "delete-old", Usage: "delete the old data first, if the disk has no room for both"},
 			yesFlag(), jsonFlag(),
 		},
 		Action: action(2, 2, func(c *cli.Context) error {
 			return pc.serviceResult(c)(call(c, pc.connection, service.PostgresRebuild,
-				service.RebuildRequest{Name: serviceName(c), Node: c.Args().Get(1), Waiting: waiting(c)}))
+				service.RebuildRequest{Name: serviceName(c), Node: c.Args().Get(1), Waiting: waiting(c),
+					DeleteOld: c.Bool("delete-old")}))
 		}),
 	}
 }

@@ -67,6 +67,8 @@ type RebuildRequest struct {
 	Name
 	// Node has the standby.
 	Node string `json:"node"`
+	// DeleteOld deletes its tables and its WAL first, for a disk that has no room for a second copy.
+	DeleteOld bool `json:"delete_old,omitempty"`
 	operate.Waiting
 }
 

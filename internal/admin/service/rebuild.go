@@ -58,6 +58,8 @@ type rebuilding struct {
 	Operator
 	replicated
 	node string
+	// deleteOld is RebuildRequest.DeleteOld.
+	deleteOld bool
 }
 
 func (r rebuilding) id() string { return resource.CopyName(r.copies, r.node) }
@@ -70,7 +72,7 @@ func (h Handlers) PostgresRebuild(ctx context.Context, in RebuildRequest) (Resul
 	if err != nil {
 		return Result{}, err
 	}
-	r := rebuilding{o, db, in.Node}
+	r := rebuilding{o, db, in.Node, in.DeleteOld}
 	st, role, err := r.examine(ctx)
 	if err == nil {
 		err = o.checkHost(ctx, st, db.copies, in.Node)
@@ -120,8 +122,12 @@ func (r rebuilding) question(st *api.Status, role *api.Service) string {
 	case own.State != api.ServiceStarted && own.Reason != "":
 		now += ": " + own.Reason
 	}
-	text := fmt.Sprintf("%s %s.\nThis replaces %s on %s with a copy of the data of %s. The old data are kept in "+
-		"%[3]s.old-TIME.\n", shortName(r.id()), now, data, r.node, role.OwnerName)
+	kept := "The old data"
+	if r.deleteOld {
+		kept = "The old tables and WAL are deleted first, which cannot be undone. Only settings and logs"
+	}
+	text := fmt.Sprintf("%s %s.\nThis replaces %s on %s with a copy of the data of %s. %s are kept in "+
+		"%[3]s.old-TIME.\n", shortName(r.id()), now, data, r.node, role.OwnerName, kept)
 	takesOver := func(f resource.Follower) bool { return f.Node != r.node && !role.Replication.On(f.Node).Remote }
 	if role.Replication.SyncStandby == r.node && !slices.ContainsFunc(role.Replication.Followers, takesOver) {
 		effect := "cannot fail over"
@@ -160,12 +166,19 @@ func (r rebuilding) run(ctx context.Context) error {
 		return fmt.Errorf("rebuild %s: %w; the request holds until %s boots: %w",
 			shortName(r.id()), err, r.node, stays)
 	}
+	if r.deleteOld {
+		return fmt.Errorf("rebuild %s: %w; the request is withdrawn, but the old data may be gone", shortName(r.id()), err)
+	}
 	return fmt.Errorf("rebuild %s: %w; the request is withdrawn, and no data are deleted", shortName(r.id()), err)
 }
 
 func (r rebuilding) setRequest(ctx context.Context, on bool) error {
+	value := "1"
+	if r.deleteOld {
+		value = resource.RebuildDeletingOld
+	}
 	a, err := r.daemons().SetAttribute(ctx, api.SetAttribute{Delete: !on, Attribute: api.Attribute{
-		Node: r.node, Name: resource.RebuildAttribute(r.copies), Value: "1", Lifetime: api.UntilReboot,
+		Node: r.node, Name: resource.RebuildAttribute(r.copies), Value: value, Lifetime: api.UntilReboot,
 	}})
 	if err == nil && a.Code != api.ResultOK {
 		err = fmt.Errorf("rgmanager answers: %s", cmp.Or(a.Reason, a.Text))

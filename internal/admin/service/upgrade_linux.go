@@ -251,7 +251,7 @@ func (u *upgrading) rebuildStandbys(ctx context.Context) (first error) {
 		if c == nil || c.Up() && (node == role.OwnerName || streams(role, node)) {
 			continue
 		}
-		if err := (rebuilding{o, db, node}).run(ctx); err != nil {
+		if err := (rebuilding{Operator: o, replicated: db, node: node}).run(ctx); err != nil {
 			err = fmt.Errorf("%s is upgraded, but its standby on %s is not: %w", u.name(), node, err)
 			if first != nil {
 				o.Progress(err.Error())

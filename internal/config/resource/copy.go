@@ -74,6 +74,8 @@ type Copy struct {
 	// Rebuild says that a person has asked to replace the data of this copy, whatever they are. A start then succeeds
 	// without looking at them.
 	Rebuild bool
+	// DeleteOld says that this person wants the old data deleted first, to make room. It counts only with Rebuild.
+	DeleteOld bool
 	// Notice is the change that is under way, or nil.
 	Notice *Notice
 }
@@ -126,6 +128,9 @@ func (c *Copy) Params(resourceName string) (all []Resolved) {
 		add(TimelinesText(c.Abandoned), "abandoned")
 		add(strconv.FormatBool(c.Rebuild), "rebuild")
 	}
+	if c.DeleteOld {
+		add("true", "delete_old")
+	}
 	n := c.Notice
 	if n == nil {
 		return all
@@ -160,6 +165,9 @@ func (c *Copy) Params(resourceName string) (all []Resolved) {
 func RebuildAttribute(service string) string {
 	return "rebuild-" + strings.TrimPrefix(service, "service:")
 }
+
+// RebuildDeletingOld is the value of RebuildAttribute that also sets Copy.DeleteOld.
+const RebuildDeletingOld = "delete-old"
 
 // Report is what an agent says besides its exit status. All fields but Fault are for synchronous resources, whose
 // actions say which ones they set.

@@ -95,6 +95,7 @@ func (tb *serviceTable) describeCopy(l *localService) *resource.Copy {
 	x := &resource.Copy{Node: l.Name()[len(l.clone)+1:], Probe: !l.PossiblyRunning()}
 	x.Service = strings.TrimPrefix(l.clone, "service:")
 	x.Rebuild = tb.st.Pairs.RebuildWanted(l.clone, x.Node)
+	x.DeleteOld = tb.st.Pairs.RebuildDeletesOld(l.clone, x.Node)
 	copies := resource.AllCopies
 	for i := range tb.conf.policy.Services {
 		p := &tb.conf.policy.Services[i]

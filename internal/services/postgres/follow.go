@@ -150,7 +150,10 @@ func (sb standby) rewind(ctx context.Context, to *upstream, end, fork lsn) error
 	if err := sb.wal.saveWAL(ctx, work, to.history.walFile(fork, to.segment)); err != nil {
 		return fmt.Errorf("save the WAL of %s before its rewind: %w; make room beside it", sb.data, err)
 	}
-	if err := sb.runRewind(ctx, to, fork); err != nil {
+	putLogBack := sb.swap.setLogAside(ctx, work)
+	err := sb.runRewind(ctx, to, fork)
+	putLogBack()
+	if err != nil {
 		return err
 	}
 	kept := sb.dir.keptName("diverged")

@@ -19,7 +19,8 @@ const (
 	walFolder     = "pg_wal"
 )
 
-// rebuild takes a base backup, and then exchanges the old data for it. They are not touched before it is complete.
+// rebuild takes a base backup, and then exchanges the old data for it. They are not touched before it is complete,
+// unless an administrator has asked to delete them.
 func (sb standby) rebuild(ctx context.Context, to *upstream) error {
 	if err := sb.server.stopTemporarily(ctx); err != nil {
 		return err
@@ -36,8 +37,14 @@ func (sb standby) rebuild(ctx context.Context, to *upstream) error {
 	if err := sb.remote.ensureSlot(ctx, to); err != nil {
 		return err
 	}
+	if err := sb.makeRoom(ctx, to, fresh, locations); err != nil {
+		return err
+	}
 	if !sb.clone(ctx, to, fresh, locations) {
 		err = sb.remote.baseBackup(ctx, to, fresh, locations...)
+	}
+	if err == nil { // A backup has no guard, and this node may fail before it starts the server.
+		err = sb.asOwner(func() error { return sb.call.Env.FS.WriteFile(fresh+"/standby.signal", nil, 0o600) })
 	}
 	if err == nil {
 		err = sb.dir.writeLocalFiles(fresh, own)

@@ -30,8 +30,8 @@ type location struct {
 func (at location) stage() string { return at.dir + "/" + stageName }
 
 // dataSwap replaces the contents of the data folder with a complete new copy, for a rebuild or a restore. No server
-// may be running. It never deletes old data. The control file leaves first and arrives last, so no server can start in
-// a folder whose exchange was interrupted.
+// may be running. Only deleteOld deletes data. The control file leaves first and arrives last, so no server can start
+// in a folder whose exchange was interrupted.
 type dataSwap struct {
 	*action
 	dir dataDir

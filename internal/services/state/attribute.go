@@ -163,3 +163,11 @@ func (t Settings) count(what SettingKind) (n int) {
 func (at *Attributes) isSetUntilReboot(node, name string) bool {
 	return at.transient.Get(SettingAttribute, attributeKey(node, name)).On
 }
+
+// valueUntilReboot returns the value of an attribute that lasts until its node boots, or "".
+func (at *Attributes) valueUntilReboot(node, name string) string {
+	if c := at.transient.Get(SettingAttribute, attributeKey(node, name)); c.On {
+		return c.Value
+	}
+	return ""
+}

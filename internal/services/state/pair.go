@@ -145,6 +145,11 @@ func (ps *Pairs) RebuildWanted(service, node string) bool {
 	return ps.attributes.isSetUntilReboot(node, resource.RebuildAttribute(service))
 }
 
+// RebuildDeletesOld reports whether the request of RebuildWanted allows deleting the old data.
+func (ps *Pairs) RebuildDeletesOld(service, node string) bool {
+	return ps.attributes.valueUntilReboot(node, resource.RebuildAttribute(service)) == resource.RebuildDeletingOld
+}
+
 // Follows reports whether the owner of a service has reported a node as its follower.
 func (ps *Pairs) Follows(r *Record, id cluster.NodeID) bool {
 	name := ps.NodeName(id)
