@@ -216,10 +216,12 @@ func (c Cluster) Wipe(ctx context.Context, in WipeRequest) (trust.Report, error)
 		return trust.Report{}, truststore.ErrRunning
 	}
 	done := "this machine has no cluster.conf of " + in.Cluster
+	var databases []string
 	r, err := truststore.Wipe(c.Env, in.Cluster, in.Keep, in.Home, func() error {
 		done = "removed this machine's copies of the configuration, the key and the secrets, and its clients"
 		// Without cluster.conf nothing starts at boot, so a failure does no harm.
 		_ = systemd.Ctl{Runner: c.Env.Runner}.Run(ctx, "disable", "--now", "haobox-cluster.target")
+		databases = ReleaseDatabases(c.Env)
 		return nil
 	})
 	if err != nil {
@@ -229,7 +231,7 @@ func (c Cluster) Wipe(ctx context.Context, in WipeRequest) (trust.Report, error)
 	if err != nil {
 		r.Left = append(r.Left, err.Error())
 	}
-	r.Done = append([]string{done}, inLuci...)
+	r.Done = slices.Concat([]string{done}, databases, inLuci)
 	return r, nil
 }
 

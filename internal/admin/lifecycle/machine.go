@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/clustertrust"
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -195,7 +196,9 @@ func wipe(ctx context.Context, env platform.Env) (left []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return truststore.WipeOwn(env, name)
+	notes := clustertrust.ReleaseDatabases(env)
+	left, err = truststore.WipeOwn(env, name)
+	return append(notes, left...), err
 }
 
 // runningDaemon returns the name of a daemon that is running on this machine, or "".

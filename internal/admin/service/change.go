@@ -281,6 +281,26 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 			err = errors.Join(err, failure)
 		}
 	}
+	if err == nil {
+		o.awaitRelease(ctx, st.Service(name), change.Version)
+	}
 	result.State = "removed"
 	return result, err
+}
+
+// awaitRelease returns when the members have given back the data of a replicated database that a version of the
+// configuration has removed. They also do that unasked, so a failure is only a warning. role may be nil.
+func (o Operator) awaitRelease(ctx context.Context, role *api.Service, version int) {
+	if role == nil || role.Replication == nil {
+		return
+	}
+	answer, err := o.daemons().Preflight(ctx, api.PreflightRequest{GiveBack: version})
+	if err == nil {
+		err = answer.Err()
+	}
+	if err != nil {
+		o.Progress("warning: " + err.Error())
+	} else if primary := role.Replication.Primary; primary != "" {
+		o.Progress("you can start the servers by hand again: " + primary + " has the primary, the others stay standbys")
+	}
 }

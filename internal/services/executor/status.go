@@ -276,6 +276,9 @@ func (rr *reporter) ConfigProgress() (version int, services []string) {
 	return int(me.ConfigVersion), services
 }
 
+// LastPrimary returns the node whose copy of a service was promoted last, or "". The service may have been removed.
+func (rr *reporter) LastPrimary(service string) string { return rr.st.Settings.Pair(service).Primary }
+
 // StaleDisks returns the services that may be using a disk on this node which the configuration no longer gives them.
 func (rr *reporter) StaleDisks() (services []string) {
 	for _, l := range rr.services.all() {

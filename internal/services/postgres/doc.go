@@ -13,7 +13,7 @@
 //
 //  1. action: the call, the folders and the server's user. Every part embeds it.
 //  2. dataDir, processes, serverLog and session: the copy's files, processes and log, and SQL on the local server.
-//  3. walDir, dataSwap, primaryClient, monitor, nodeAccess and settings: one subject each.
+//  3. walDir, dataSwap, primaryClient, monitor, nodeAccess, guard and settings: one subject each.
 //  4. server (start and stop), archive, replay, passwordKeeper and replication (the synchronous standby).
 //  5. standby (follow, rewind, rebuild), primary (promote, demote) and checker (status).
 //

@@ -84,7 +84,7 @@ func (sv server) terminate(ctx context.Context) (gone bool, err error) {
 	}
 	_ = sv.call.Env.FS.Remove(sv.pidFile()) // a server that ends in order removes it
 	sv.watch.with(func() { sv.watch.observations = observations{halted: true} })
-	if main != 0 {
+	if main != 0 || sv.state() == statePromoted { // "pg_ctl restart" uses our settings, and so passes the guard.
 		sv.markStandbyInTime(ctx)
 	}
 	return gone, nil

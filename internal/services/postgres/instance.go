@@ -126,6 +126,7 @@ func (p instance) stop(ctx context.Context) error {
 	if err := p.call.Env.FS.Remove(p.run + "/state"); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	_ = p.call.Env.FS.Remove(p.passFile()) // only follow makes one
+	_ = p.call.Env.FS.Remove(newGuard(p.action).claimFile()) // only the start of a server makes one
+	_ = p.call.Env.FS.Remove(p.passFile())                   // only follow makes one
 	return nil
 }

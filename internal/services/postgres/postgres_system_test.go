@@ -501,7 +501,7 @@ func TestReal_PostgresRefusals(t *testing.T) {
 	c.want(agents.OK, "stop", resource.Copy{})
 
 	// The server is one that somebody else has started, as a primary.
-	sh(t, "rm", c.data+"/standby.signal")
+	sh(t, "rm", c.data+"/standby.signal", c.data+"/"+guardName)
 	sh(t, "runuser", "-u", "postgres", "--", testProgram(t, "pg_ctl"), "start", "-D", c.data, "-l", "/dev/null")
 	c.want(resource.ExitFailedPromoted, "status", resource.Copy{})
 	c.want(agents.OK, "start", resource.Copy{})

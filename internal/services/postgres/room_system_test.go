@@ -36,7 +36,7 @@ func inside(t *testing.T) bool {
 // room makes empty run-time folders, and the loopback addresses of the nodes.
 func room(t *testing.T) {
 	t.Helper()
-	private(t, "/etc/cluster", "/run/cluster", "/var/log/cluster", "/tmp/room")
+	private(t, "/etc/cluster", "/run/cluster", "/var/log/cluster", "/tmp/room", "/var/lib/haobox")
 	sh(t, "chmod", "750", "/etc/cluster") // as the package makes it
 	sh(t, "ip", "link", "set", "lo", "up")
 }

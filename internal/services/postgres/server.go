@@ -117,7 +117,7 @@ func (sv server) prepareStart(set runSettings) error {
 	if err := sv.asOwner(func() error { return sv.procs.list().RemoveStaleLocks() }); err != nil {
 		return err
 	}
-	return sv.dir.markStandby()
+	return cmp.Or(newGuard(sv.action).claim(), sv.dir.markStandby())
 }
 
 // replicate makes the server run with a primary_conninfo, if it has data to run on.

@@ -121,7 +121,7 @@ func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []strin
 		"pg_hba.conf": strings.Join(rules, "\n") + "\nlocal all all reject\n", "pg_ident.conf": "",
 		"postgresql.auto.conf": "", "recovery.conf": "",
 		// Only the last value of a setting is checked, so ours come after those of ALTER SYSTEM.
-		"postgresql.conf": "include " + confQuote(cf.call.Env.FS.Path(cf.dir.config())) + "\n" +
+		"postgresql.conf": "include " + confQuote(cf.call.Env.FS.Path(cf.dir.config())) + "\n" + targetsOff +
 			cf.dir.readData("postgresql.auto.conf") + "\n" + settingLines(settings),
 	}
 	named := cf.dir.inside(cf.dir.namedFiles())

@@ -108,6 +108,9 @@ func (u *Upgrade) Run(ctx context.Context, options []string, say func(line strin
 	if err := u.next.dir.makeFolder(u.Data); err != nil {
 		return err
 	}
+	if err := newGuard(p.action).lift(); err != nil {
+		return err
+	}
 	// pg_upgrade refuses a standby.
 	if err := p.call.Env.FS.Remove(p.data + "/standby.signal"); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -116,7 +119,7 @@ func (u *Upgrade) Run(ctx context.Context, options []string, say func(line strin
 	err = cmp.Or(ctx.Err(), err)
 	// The tools start both servers, and may leave one running.
 	ctx = context.WithoutCancel(ctx)
-	return cmp.Or(err, p.server.halt(ctx), u.next.server.halt(ctx), p.dir.markStandby())
+	return cmp.Or(err, p.server.halt(ctx), u.next.server.halt(ctx), p.dir.markStandby(), newGuard(p.action).install())
 }
 
 // Checkpoints identify the state of the old and the new data. Each changes when a server runs there.
@@ -144,6 +147,7 @@ func (u *Upgrade) Discard(ctx context.Context, say func(line string)) error {
 	err := u.next.server.halt(ctx)
 	if err == nil && p.procs.postmaster() == 0 { // Otherwise the cluster is running the old version again.
 		err = cmp.Or(p.server.halt(ctx), p.dir.markStandby())
+		p.call.Warn(newGuard(p.action).install())
 	}
 	if err == nil {
 		err = u.method.discard(ctx, say)

@@ -364,6 +364,9 @@ func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error
 		}
 	}
 	if purge, _ := in.Bool("purge_conf"); purge {
+		if w.ReleaseDatabases != nil {
+			w.ReleaseDatabases(w.Env) // The answer has no place for notes.
+		}
 		if err := w.Env.FS.Remove(config.Target(w.Env.FS, config.Path)); err != nil &&
 			!errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("remove cluster.conf: %w", err)

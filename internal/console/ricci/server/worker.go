@@ -65,6 +65,8 @@ type Worker struct {
 	Fence func(ctx context.Context, node string) error
 	// CheckStop fails if this node would leave services running when its cluster stops. It may be nil.
 	CheckStop func(ctx context.Context) error
+	// ReleaseDatabases lets the administrator start the databases of a node that leaves for good. It may be nil.
+	ReleaseDatabases func(env platform.Env) (notes []string)
 	// Authenticated is called when a client has given the right password. It must not wait, and may be nil.
 	Authenticated func()
 	// Hello says what this node is.

@@ -172,7 +172,8 @@ func (m *machine) join(e cluster.Engine) error {
 	if err := m.Start(saved); err != nil {
 		return err
 	}
-	m.d.OnReload(func(*config.Config) { m.Reload(); m.scheduleInspection() })
+	checkGuards := m.startGuardWatch()
+	m.d.OnReload(func(*config.Config) { m.Reload(); m.scheduleInspection(); checkGuards() })
 	m.d.StayResident()
 	m.scheduleInspection()
 	go m.readOutputs()

@@ -86,6 +86,9 @@ func (m *machine) answerQuestion(
 	if q.HealthChecks != nil {
 		node.Authentic, node.Started, node.Mask = authentic, m.startedHere(), m.maskAnswer
 	}
+	if q.GiveBack { // A unit cannot start a server that is still guarded.
+		return append(m.releaseGuards(ctx), node.Answer(ctx, q)...)
+	}
 	return node.Answer(ctx, q)
 }
 

@@ -42,6 +42,8 @@ func (m *machine) worker(log server.Log) *server.Worker {
 		Fence: m.fence, Hello: m.hello, Status: m.status, LockConfig: m.lockConfig,
 		Authenticated: func() { m.recordHolders(log) },
 		CheckStop:     lifecycle.Handlers{Node: operate.Local{Node: m.rollout}}.CheckStop,
+
+		ReleaseDatabases: clustertrust.ReleaseDatabases,
 	}
 }
 
