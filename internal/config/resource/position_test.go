@@ -26,7 +26,7 @@ func TestPosition_Contains(t *testing.T) {
 		{"itself", own, own, true},
 		{"no data", own, "", true},
 		{"no data lack everything", "", "7 1 1:0", false},
-		{"up to the first fork", "7 500 1:0 2:100", "7 100 1:0", false},
+		{"up to the first fork", "7 500 1:0 2:100", "7 100 1:0", true},
 		{"another database", own, "8 500 5:300", false},
 		{"one byte more", own, "7 501 5:300", false},
 		{"up to a fork", own, "7 300 3:200", true},
@@ -34,7 +34,7 @@ func TestPosition_Contains(t *testing.T) {
 		{"a sibling", own, "7 310 3:200 4:300", false},
 		{"a twin", own, "7 310 5:290", false},
 		{"a child", own, "7 510 5:300 6:500", false},
-		{"in the part that was cut off", own, "7 100 1:0", true},
+		{"in the part that was cut off", own, "7 100 1:0", false},
 		{"beyond the part that was cut off", own, "7 101 1:0", false},
 		{"an early branch with a later number", own, "7 90 2:50", false},
 	} {
