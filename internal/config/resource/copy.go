@@ -58,6 +58,8 @@ type Copy struct {
 	Hosts []string
 	// Addresses are those at which clients expect a synchronous resource while it is promoted.
 	Addresses []string
+	// Sources has "NODE=ADDRESS" for each copy that has reported a Health.Source.
+	Sources []string
 	// Max is how many copies run at most. PromotedMax is how many are promoted at most, 0 without a <promote>.
 	Max, PromotedMax int
 	// Probe says that nobody expects the resource to be running.
@@ -123,6 +125,7 @@ func (c *Copy) Params(resourceName string) (all []Resolved) {
 		add(c.PrimaryHost, "primary_host")
 		add(strings.Join(c.Hosts, " "), "hosts")
 		add(strings.Join(c.Addresses, " "), "addresses")
+		add(strings.Join(c.Sources, " "), "sources")
 		add(c.SyncStandby, "sync_standby")
 		add(c.Position.Text(), "position")
 		add(TimelinesText(c.Abandoned), "abandoned")
@@ -178,6 +181,8 @@ type Report struct {
 	Position *Position `json:"position,omitempty"`
 	// Followers are the standbys that receive the data and keep up, sorted by name.
 	Followers []Follower `json:"followers,omitempty"`
+	// Bypassed says that ActionFollowers has found that commits can be acknowledged without Copy.SyncStandby.
+	Bypassed bool `json:"bypassed,omitempty"`
 	// Health is set by a check that ends with 0 or ExitPromoted.
 	Health *Health `json:"health,omitempty"`
 	// Rebuilt says that ActionFollow has replaced the data.
@@ -190,6 +195,7 @@ type Report struct {
 const (
 	MaxProblems = 16
 	MaxDigests  = 256
+	MaxSlots    = 256
 )
 
 // StallLimit is how long a disk has completed no write when a check first reports Health.Stalled. Our choice.
@@ -211,12 +217,17 @@ type Health struct {
 	Problems []Problem `json:"problems,omitempty" cbor:"4,keyasint,omitempty"`
 	// Digests are of the settings that should be the same on all copies, sorted by name.
 	Digests []Digest `json:"digests,omitempty" cbor:"5,keyasint,omitempty"`
+	// Slots are the logical replication slots that a primary's standbys should have, or that a standby has.
+	Slots []string `json:"slots,omitempty" cbor:"6,keyasint,omitempty"`
+	// Source is the address from which a standby connects, as its primary sees it, or is "".
+	Source string `json:"source,omitempty" cbor:"7,keyasint,omitempty"`
 }
 
 // Equal reports whether two checks have seen the same.
 func (h Health) Equal(other Health) bool {
 	return h.Stalled == other.Stalled && h.Unfit == other.Unfit && h.NotReplaying == other.NotReplaying &&
-		slices.Equal(h.Problems, other.Problems) && slices.Equal(h.Digests, other.Digests)
+		slices.Equal(h.Problems, other.Problems) && slices.Equal(h.Digests, other.Digests) &&
+		slices.Equal(h.Slots, other.Slots) && h.Source == other.Source
 }
 
 // Problem is something about a running resource that status and alerts show.
@@ -228,10 +239,22 @@ type Problem struct {
 	Remedy string `json:"remedy,omitempty" cbor:"3,keyasint,omitempty"`
 	// Minor says that it is only a warning, which leaves the exit status of "haobox status" at 0.
 	Minor bool `json:"minor,omitempty" cbor:"4,keyasint,omitempty"`
+	// AtRisk says what a failover may lose because of it, such as "commits of role batch", or is "".
+	AtRisk string `json:"at_risk,omitempty" cbor:"5,keyasint,omitempty"`
 }
 
 // ClientsDigest names the digest of the rules that admit clients. If it differs, a failover may lock some of them out.
 const ClientsDigest = "the rules for clients"
+
+// These kinds of Problem have a meaning outside the agent too.
+const (
+	// ProblemBypassed says why commits cannot be made to wait for a standby. The primary does not list that standby.
+	ProblemBypassed = "standby-bypassed"
+	// ProblemUnchecked says that it is unknown whether a failover would lose commits.
+	ProblemUnchecked = "failover-unchecked"
+	// ProblemSlot is about a logical replication slot that would not work after a failover.
+	ProblemSlot = "logical-slot"
+)
 
 // Digest stands for the value of a setting, which may be a secret.
 type Digest struct {

@@ -87,7 +87,8 @@ func (s *snapshot) roleOver(group string) health.ServiceRow {
 // canSwitchOver reports whether a role could move to the node of a copy now.
 func (s *snapshot) canSwitchOver(role health.ServiceRow, to health.Copy) bool {
 	// With synchronous replication, any standby that is fit can catch up. Otherwise the agent names the nodes.
-	if f := role.Failover; f == nil || !f.Lossless && !slices.Contains(f.To, to.Node) {
+	f := role.Failover
+	if f == nil || len(f.To) == 0 || to.Follower == nil && !f.Lossless && !slices.Contains(f.To, to.Node) {
 		return false
 	}
 	unfit := func(kind api.ProblemKind) bool { return s.hasProblem(kind, to.Name) }

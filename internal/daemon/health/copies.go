@@ -46,7 +46,7 @@ type Copy struct {
 type Failover struct {
 	// To are the nodes that could be promoted.
 	To []string `json:"to"`
-	// Lossless says that they have every acknowledged commit. Otherwise only the OCF agent knows what they have.
+	// Lossless says that they have every acknowledged commit. Otherwise Text says what is known.
 	Lossless bool `json:"lossless"`
 	// Text is the same in words.
 	Text string `json:"text"`
@@ -173,8 +173,7 @@ func FailoverOf(st *api.Status, g *api.Service) *Failover {
 	case data.Synchronous && data.SyncStandby != "" && (unready || unfit(data.On(data.SyncStandby)) != ""):
 		return &Failover{[]string{}, false, "a failover to " + data.SyncStandby + " would fail now"}
 	case data.Synchronous && data.SyncStandby != "":
-		return &Failover{[]string{data.SyncStandby}, true,
-			"a failover to " + data.SyncStandby + " would lose no commit"}
+		return promise(data, g.OwnerName)
 	case data.Synchronous:
 		return &Failover{[]string{}, false, "a failover is not possible now"}
 	case len(data.Eligible) == 0: // Some agents give scores only once the promoted copy is gone.
@@ -241,6 +240,10 @@ func (j *serviceJudge) judgeStream(g api.Service, c *Copy) api.Level {
 	if role == nil || !role.Replication.Synchronous || role.Wait.For != "" {
 		return api.LevelGood
 	}
+	if reports(role.Replication.On(role.OwnerName), resource.ProblemBypassed) {
+		c.Why = "it cannot become the synchronous standby"
+		return api.LevelBusy // The primary's problem has the cause.
+	}
 	x := api.Problem{Level: j.settling(g.Transition, role.Transition), Kind: KindNotStreaming, Object: c.Name,
 		Text: c.Name + " does not receive the data of " + role.OwnerName + ", or does not keep up"}
 	if x.Level == api.LevelBad {
@@ -274,7 +277,7 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 			}
 		}
 	}
-	if x.Level != api.LevelBad {
+	if x.Level != api.LevelBad || reports(g.Replication.On(g.OwnerName), resource.ProblemBypassed) {
 		x.Remedy = ""
 	}
 	row.Level = max(row.Level, x.Level)

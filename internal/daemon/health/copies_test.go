@@ -28,6 +28,9 @@ func TestCopies(t *testing.T) {
 	}
 	sick := func(h resource.Health) api.CopyData { return api.CopyData{Health: h} }
 	settings := func(all ...resource.Digest) api.CopyData { return sick(resource.Health{Digests: all}) }
+	finds := func(kind, atRisk string) api.CopyData {
+		return sick(resource.Health{Problems: []resource.Problem{{Kind: kind, AtRisk: atRisk, Minor: true}}})
+	}
 	same, none := resource.Digest{Name: "fsync", Sum: 1}, api.CopyData{}
 	for _, tc := range []struct {
 		name           string
@@ -78,6 +81,15 @@ func TestCopies(t *testing.T) {
 		{"the agent has problems", seen(sick(resource.Health{Problems: []resource.Problem{
 			{Kind: "archive", Text: "it fails", Remedy: "repair"}, {Kind: "slot", Text: "one", Minor: true},
 		}}), none), "2 archive pg@CNODE1, 1 slot pg@CNODE1", "pg@CNODE1: it fails"},
+		{"some commits do not wait", seen(finds("async", "commits of role a"), none), "1 async pg@CNODE1",
+			"a failover to CNODE2 may lose commits of role a"},
+		{"the standby does not flush", seen(none, finds("fsync", "some")), "1 fsync pg@CNODE2", "may lose some"},
+		{"the primary could not be asked", seen(finds(resource.ProblemUnchecked, ""), none),
+			"1 failover-unchecked pg@CNODE1", "it is unknown whether"},
+		{"the standby is bypassed", func(p parts) { alone(p); seen(finds(resource.ProblemBypassed, ""), none)(p) },
+			"2 no-failover db, 1 standby-bypassed pg@CNODE1", "a failover is not possible now"},
+		{"the standby lacks a slot", seen(sick(resource.Health{Slots: []string{"a", "b"}}),
+			sick(resource.Health{Slots: []string{"a", "c"}})), "1 logical-slot pg@CNODE2", "may lose them: b;"},
 		{"the settings differ", seen(settings(same, resource.Digest{Name: "b", Sum: 1}),
 			settings(resource.Digest{Name: "a"}, same, resource.Digest{Name: "b", Sum: 2})),
 			"1 settings-differ pg@CNODE2", "differs from the primary in a, b;"},

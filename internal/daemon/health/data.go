@@ -22,6 +22,38 @@ const (
 // unfit returns why the promotion of a copy would fail now, or "".
 func unfit(d api.CopyData) string { return cmp.Or(d.Health.Stalled, d.Health.Unfit) }
 
+// reports says whether the last check of a copy has found a problem of a kind.
+func reports(d api.CopyData, kind string) bool {
+	return slices.ContainsFunc(d.Health.Problems, func(p resource.Problem) bool { return p.Kind == kind })
+}
+
+// promise says what a failover to the synchronous standby would lose, by the last checks of both servers.
+func promise(data *api.Replication, primary string) *Failover {
+	var risks []string
+	for _, p := range slices.Concat(data.On(primary).Health.Problems, data.On(data.SyncStandby).Health.Problems) {
+		if p.AtRisk != "" && !slices.Contains(risks, p.AtRisk) {
+			risks = append(risks, p.AtRisk)
+		}
+	}
+	f := &Failover{To: []string{data.SyncStandby}, Text: "a failover to " + data.SyncStandby}
+	switch {
+	case risks != nil:
+		f.Text += " may lose " + strings.Join(risks, " and ")
+	case reports(data.On(primary), resource.ProblemUnchecked):
+		f.Text += " is possible, but it is unknown whether all commits wait for that node"
+	default:
+		f.Lossless, f.Text = true, f.Text+" would lose no commit"
+	}
+	return f
+}
+
+// missingSlots returns the logical slots of a primary that a standby lacks.
+func missingSlots(standby, primary resource.Health) []string {
+	return slices.DeleteFunc(slices.Clone(primary.Slots), func(name string) bool {
+		return slices.Contains(standby.Slots, name)
+	})
+}
+
 // judgeData adds the problems that the checks of a synchronous copy have seen, and returns the worst level.
 func (j *serviceJudge) judgeData(g api.Service, c *Copy) (worst api.Level) {
 	i := slices.IndexFunc(j.f.Status.Services, func(role api.Service) bool {
@@ -59,6 +91,11 @@ func (j *serviceJudge) judgeData(g api.Service, c *Copy) (worst api.Level) {
 		add(api.LevelBad, KindClientsDiffer,
 			" and the primary have different lines for clients in pg_hba.conf, so one of them may refuse clients",
 			`make those lines the same; "haobox postgres hba" changes all copies`)
+	}
+	if names := missingSlots(d.Health, role.Replication.On(role.OwnerName).Health); len(names) > 0 {
+		add(api.LevelBusy, resource.ProblemSlot, " has no current copy of these logical slots, so a failover to it "+
+			"may lose them: "+strings.Join(names, ", "),
+			"wait until their subscribers have read on; if this lasts, the server's log has the reason")
 	}
 	if names := drift(d.Health.Digests, primary); names != nil {
 		add(api.LevelBusy, KindSettingsDiffer, " differs from the primary in "+strings.Join(names, ", "),

@@ -122,6 +122,7 @@ func (tb *serviceTable) describeCopy(l *localService) *resource.Copy {
 	if l.Promoted() {
 		x.PromotedMax = max(x.PromotedMax, 1) // its <promote> may have left the configuration
 	}
+	x.Sources = tb.sources(l.clone, x.Nodes)
 	for _, r := range tb.st.Promoters(l.clone) {
 		n := tb.conf.current.Config.NodeByID(int(r.Owner))
 		if n != nil && r.Owner != tb.self.Node && r.State == api.ServiceStarted && !tb.st.OwnerLost(r) {
@@ -177,3 +178,13 @@ func (tb *serviceTable) aboutToStop(l *localService) bool {
 
 // hasInterlocks reports whether the job of one service may have to wait for that of another.
 func (tb *serviceTable) hasInterlocks() bool { return len(tb.formerHolders)+len(tb.dependents) > 0 }
+
+// sources returns resource.Copy.Sources.
+func (tb *serviceTable) sources(clone string, nodes []string) (all []string) {
+	for _, node := range nodes {
+		if r := tb.st.Records[resource.CopyName(clone, node)]; r != nil && r.Health.Source != "" {
+			all = append(all, node+"="+r.Health.Source)
+		}
+	}
+	return all
+}

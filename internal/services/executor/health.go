@@ -52,7 +52,9 @@ func (hm *healthMonitor) note(l *localService, end AgentEnded) {
 	for i := range h.Problems {
 		p := &h.Problems[i]
 		p.Kind, p.Text, p.Remedy = state.OneLine(p.Kind), state.Paragraph(p.Text), state.Paragraph(p.Remedy)
+		p.AtRisk = state.OneLine(p.AtRisk)
 	}
+	h.Slots, h.Source = slices.Clone(h.Slots[:min(len(h.Slots), resource.MaxSlots)]), state.OneLine(h.Source)
 	h.Digests = slices.Clone(h.Digests[:min(len(h.Digests), resource.MaxDigests)])
 	for i := range h.Digests {
 		h.Digests[i].Name = state.OneLine(h.Digests[i].Name)

@@ -59,6 +59,9 @@ type primary struct {
 	followers []resource.Follower
 	observed  bool // followers has been set
 	misses    int  // the answers in a row that have lacked the standby of the pair
+	// bypassed is the counter of the last pair whose standby may have missed an acknowledged commit. That standby
+	// must catch up again (rule 1), even if the cause has gone.
+	bypassed int64
 	// behindSince has the nodes that are cut off or far behind.
 	behindSince map[string]time.Time
 	observeAt   time.Time // when to ask for the followers next
@@ -188,6 +191,9 @@ func (rp *replicator) savedInTime(l *localService, r *state.Record) bool {
 // wantedSyncStandby returns the node that commits should wait for, or nil.
 func (rp *replicator) wantedSyncStandby(l *localService, r *state.Record) *state.Node {
 	present := rp.disk.pair(l.clone).SyncStandby
+	if present != "" && l.bypassed == rp.disk.pair(l.clone).Counter {
+		return nil
+	}
 	fit := slices.DeleteFunc(slices.Clone(l.followers), func(f resource.Follower) bool {
 		n := rp.st.NodeNamed(f.Node)
 		return n == nil || rp.provenOff(n.ID) || f.Lag > syncLag
@@ -246,7 +252,8 @@ func (rp *replicator) chooseSyncStandby(l *localService, r *state.Record, standb
 func (rp *replicator) observeFollowers(l *localService, r *state.Record) {
 	service := r.Name
 	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
-		standby := rp.disk.pair(l.clone).SyncStandby
+		pair := rp.disk.pair(l.clone)
+		standby := pair.SyncStandby
 		end := seq.call(l.synchronous(), resource.ActionFollowers, func(x *resource.Copy) { x.SyncStandby = standby })
 		l.observeAt = rp.now.Add(observeEvery)
 		if end.Exit != 0 {
@@ -255,6 +262,11 @@ func (rp *replicator) observeFollowers(l *localService, r *state.Record) {
 				rp.services.check(Check{Service: l.Name()})
 			}
 			return
+		}
+		if end.Report.Bypassed && l.bypassed != pair.Counter {
+			l.bypassed = pair.Counter
+			rp.log(platform.LevelErr, service, `%s can commit without its synchronous standby %s; see "haobox status"`,
+				service, standby)
 		}
 		l.followers, l.observed = end.Report.Followers, true
 		l.misses++

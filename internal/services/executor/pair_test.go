@@ -179,6 +179,20 @@ func TestPair_Primary(t *testing.T) {
 	const observes = "followers n2, send observe"
 	playBench(t, 1, 2, []benchCase{
 		{"it observes", "followers n2", due(func(*bench) {})},
+		{"a standby that was bypassed once is revoked, although it follows", "send revoke", func(b *bench) any {
+			for _, bypassed := range []bool{true, false} {
+				b.results[resource.ActionFollowers] = []AgentEnded{{Report: resource.Report{Bypassed: bypassed,
+					Followers: []resource.Follower{{Node: "n2"}}}}}
+				b.pairs.observeFollowers(b.l, b.r)
+				b.run()
+			}
+			clear(b.inFlight)
+			return b.keep()
+		}},
+		{"the agent learns from where a standby connects", "[n2=192.0.2.2]", func(b *bench) any {
+			b.hear(2, state.HealthMsg{Service: pgClone, Health: resource.Health{Source: "192.0.2.2"}})
+			return b.services.sources(pgClone, []string{"n1", "n2"})
+		}},
 		{"not during a job", "", due(func(b *bench) { b.l.job = &job{purpose: forUpdate} })},
 		{"not with a copy that is not started", "", due(func(b *bench) { b.l.Degrade() })},
 		{"or is another process's", "", due(func(b *bench) { b.own.OwnerInstance++ })},

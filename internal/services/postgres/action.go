@@ -109,7 +109,7 @@ func (a *action) poll(ctx context.Context, limit time.Duration, done func() bool
 func (a *action) waitingFor(node string) string {
 	switch {
 	case node != "":
-		return `"` + standbyName(node) + `"`
+		return `"` + slotName(node) + `"`
 	case a.call.Param("min_copies") == "2":
 		return `"` + noStandby + `"`
 	}
@@ -130,9 +130,6 @@ func (a *action) sharedFile() string { return a.run + "/private/shared.conf" }
 
 // appliedFile has the sum of the parameters that were taken last, and then why a part of them is not active.
 func (a *action) appliedFile() string { return a.run + "/taken" }
-
-// logicalMark exists if the server was started so that it can have logical slots, and copy them.
-func (a *action) logicalMark() string { return a.run + "/logical" }
 
 // shell returns the command for a line of the administrator, as the server's user. The line may have a password, so it
 // is not among the arguments.

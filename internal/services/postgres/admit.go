@@ -49,11 +49,14 @@ type nodeAccess struct {
 	*accessState
 	dir   dataDir
 	procs processes
+	watch *livenessState
 }
 
 func newNodeAccess(sql session) nodeAccess {
 	a := sql.action
-	return nodeAccess{action: a, accessState: &sql.cache.accessState, dir: dataDir{a}, procs: processes{a}}
+	return nodeAccess{
+		action: a, accessState: &sql.cache.accessState, dir: dataDir{a}, procs: processes{a}, watch: sql.watch,
+	}
 }
 
 // accessState is what nodeAccess remembers between actions.
@@ -106,6 +109,7 @@ func (na nodeAccess) admitNodes(ctx context.Context, refresh bool) error {
 	}
 	_, known := splitHBA(string(text))
 	sources, unknown := na.findSources(ctx, hosts, known, refresh)
+	na.watch.admitted.Store(&sources)
 	tls := isOn(na.dir.configured("ssl")) ||
 		slices.Contains(sslModes[1:], na.call.Param("sslmode"))
 	changed := false
@@ -172,10 +176,10 @@ func (na nodeAccess) findSources(ctx context.Context, hosts []string, known []so
 	}
 	// Linux connects to any address of 127.0.0.0/8 from the first one.
 	if slices.ContainsFunc(all, func(s source) bool { return s.address.Unmap().Is4() && s.address.IsLoopback() }) {
-		add(netip.AddrFrom4([4]byte{127, 0, 0, 1}), "(loopback)")
+		add(netip.AddrFrom4([4]byte{127, 0, 0, 1}), ofLoopback)
 	}
 	for _, a := range na.serviceSources(all) {
-		add(a, "(service)")
+		add(a, ofService)
 	}
 	return all, unknown
 }

@@ -184,9 +184,8 @@ func Examine(
 	if err != nil {
 		return nil, err
 	}
-	row, err := p.sql.row(ctx, 5, `SELECT 'on' IN (current_setting('wal_log_hints'), current_setting('data_checksums'))
+	row, err := p.sql.row(ctx, 4, `SELECT 'on' IN (current_setting('wal_log_hints'), current_setting('data_checksums'))
 		AND current_setting('full_page_writes') = 'on',
-		current_setting('synchronous_commit') IN ('on', 'remote_apply'),
 		rolcanlogin AND rolreplication AND coalesce(rolvaliduntil > now(), true), rolpassword,
 		(SELECT bool_and(has_function_privilege(a.oid, f::regprocedure, 'EXECUTE'))
 			FROM regexp_split_to_table('`+rewindFunctions+`', '(?<=[)]), ') f)
@@ -201,11 +200,10 @@ func Examine(
 		}
 	}
 	note(row[0] == "t", "pg_rewind needs full_page_writes, and data checksums or wal_log_hints")
-	note(row[1] == "t", "synchronous_commit is lower than on, so no standby can take over")
-	note(row[2] == "t", "the role "+Login+" is missing, or may not log in for replication")
-	if row[2] == "t" {
-		note(verifies(row[3], password), "the role "+Login+" has another password than the cluster")
-		note(row[4] == "t", "the role "+Login+" may not call the functions that pg_rewind needs")
+	note(row[1] == "t", "the role "+Login+" is missing, or may not log in for replication")
+	if row[1] == "t" {
+		note(verifies(row[2], password), "the role "+Login+" has another password than the cluster")
+		note(row[3] == "t", "the role "+Login+" may not call the functions that pg_rewind needs")
 	}
 	return found, nil
 }

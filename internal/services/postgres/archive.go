@@ -252,7 +252,8 @@ func (ar archive) check(ctx context.Context, w *archiveWatch) error {
 // copyArchiveState makes a standby learn how far its primary has archived.
 func (ar archive) copyArchiveState(ctx context.Context) error {
 	server, node := ar.procs.postmaster(), ar.meta("primary")
-	if streams, err := ar.sql.isTrue(ctx, "EXISTS (SELECT FROM pg_stat_wal_receiver)"); !streams || node == "" {
+	const streaming = "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
+	if streams, err := ar.sql.isTrue(ctx, streaming); !streams || node == "" {
 		return cmp.Or(err, ar.keepWAL(ctx, 0))
 	}
 	asking, cancel := platform.WithLimit(ctx, connectLimit)

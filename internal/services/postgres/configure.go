@@ -146,6 +146,9 @@ func (cf settings) configure(set runSettings) error {
 	if set.conninfo != "" {
 		slot = slotName(cf.meta("on_node"))
 	}
+	if err := cf.call.WriteText(cf.run+"/"+slotSyncFile, slotSyncLines(set), 0o644); err != nil {
+		return err
+	}
 	return cf.call.WriteText(cf.confFile(), fmt.Sprintf(`# Written by haobox for %s; see postgres.sh(8).
 # The included file may change these:
 listen_addresses = '*'
@@ -167,9 +170,10 @@ recovery_min_apply_delay = 0
 `+targetsOff+`recovery_target_timeline = 'latest'
 primary_conninfo = %s
 primary_slot_name = '%s'
+include_if_exists 'logical'
 %s`, cf.call.Instance(), confQuote(cf.call.Env.FS.Path(cf.dir.config())), confQuote(cf.call.Env.FS.Path(cf.data)),
 		confQuote(cf.call.Env.FS.Path(cf.pidFile())), confQuote(cf.call.Param("port")), confQuote(set.conninfo), slot,
-		cf.logicalLines(set)+standbysLine(set.standbys)), 0o644)
+		standbysLine(set.standbys)), 0o644)
 }
 
 // reconfigure is configure for a running server. It returns when our own session has the settings.

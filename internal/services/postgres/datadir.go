@@ -216,6 +216,12 @@ func (d dataDir) configured(name string) (value string) {
 	return value
 }
 
+// isAtLeast reports whether the data are of a major version, or of a later one.
+func (d dataDir) isAtLeast(major int) bool {
+	version, _ := strconv.Atoi(d.version()) // Without data it is 0.
+	return version >= major
+}
+
 // tablespaceLinks returns the links that lead to tablespaces, relative to the data folder.
 func (d dataDir) tablespaceLinks() (links []string) {
 	entries, _ := d.call.Env.FS.ReadDir(d.data + "/pg_tblspc") // without data there are none

@@ -97,12 +97,13 @@ func (sb standby) join(ctx context.Context, to *upstream) error {
 	if err := sb.remote.writePassword(); err != nil {
 		return err
 	}
-	conninfo := sb.remote.conninfo(to.host) + " dbname=postgres application_name=" + standbyName(sb.meta("on_node"))
+	conninfo := sb.remote.conninfo(to.host) + " dbname=postgres application_name=" + slotName(sb.meta("on_node"))
 	named := strings.Contains(sb.call.ReadText(sb.confFile()), "\nprimary_conninfo = "+confQuote(conninfo)+"\n")
 	if named && sb.procs.postmaster() != 0 && !sb.rebuildAsked() {
 		streams, err := sb.sql.isTrue(ctx, "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')")
 		if streams || errors.Is(err, errNotReady) && sb.procs.isReceiving() {
-			return nil // wal_receiver_timeout ends a link that has stalled
+			_ = sb.remote.identify(ctx, to) // The primary may not list us because we connect from a new address.
+			return nil                      // wal_receiver_timeout ends a link that has stalled
 		}
 	}
 	if err := sb.remote.identify(ctx, to); err != nil {

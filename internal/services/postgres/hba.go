@@ -19,6 +19,9 @@ const (
 	wideLine    = "host replication,postgres " + Login + " all scram-sha-256\n"
 )
 
+// These stand in source.of for addresses from which any node may connect.
+const ofLoopback, ofService = "(loopback)", "(service)"
+
 // source is an address from which a node connects, and the host that it belongs to.
 type source struct {
 	address netip.Addr

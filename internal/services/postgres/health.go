@@ -13,6 +13,7 @@ type inspection func(ctx context.Context, standby bool, found *resource.Health)
 // inspections returns those that run in each check, in their order.
 func (ck checker) inspections() []inspection {
 	return []inspection{
+		ck.replication.inspectPromise,
 		ck.archive.inspectArchive,
 		ck.inspectPromotable,
 		ck.access.inspectAdmission,
@@ -20,7 +21,7 @@ func (ck checker) inspections() []inspection {
 		ck.login.inspectPassword,
 		ck.conf.inspectDigests,
 		ck.conf.inspectSettings,
-		ck.inspectSlots,
+		ck.conf.inspectSlots,
 	}
 }
 

@@ -50,7 +50,8 @@ const (
 	statePromoted = "promoted"
 )
 
-// slotName returns the replication slot of a node.
+// slotName returns the replication slot of a node, which is also the application_name of its standby. The bare name
+// of the node would be a likely choice for other receivers too.
 func slotName(node string) string {
 	plain := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
@@ -63,14 +64,6 @@ func slotName(node string) string {
 		plain = fmt.Sprintf("%.*s_%08x", room, plain, crc32.ChecksumIEEE([]byte(node)))
 	}
 	return slotPrefix + plain
-}
-
-// standbyName returns the application_name of a node. PostgreSQL cuts such names short and ignores their case.
-func standbyName(node string) string {
-	if len(node) > maxName || strings.Trim(node, "abcdefghijklmnopqrstuvwxyz0123456789-_.:") != "" {
-		return slotName(node)
-	}
-	return node
 }
 
 // instance has the parts of the agent for one action on one copy; the package comment shows their layers. The parts

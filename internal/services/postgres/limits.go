@@ -23,11 +23,17 @@ var limits = []struct{ name, label, preset string }{
 	{"max_locks_per_transaction", "max_locks_per_xact", "64"},
 }
 
+// moreLocksVersion has doubled the default of max_locks_per_transaction.
+const moreLocksVersion = 19
+
 // limitsTooLow returns "NAME=VALUE" for the limits of the control file that are higher than what have returns.
 func (cf settings) limitsTooLow(ctx context.Context, have func(name string) string) (all []string, err error) {
 	control, err := cf.dir.control(ctx)
 	for _, limit := range limits {
 		need, _ := strconv.ParseInt(control[limit.label+" setting"], 10, 32)
+		if limit.name == "max_locks_per_transaction" && cf.dir.isAtLeast(moreLocksVersion) {
+			limit.preset = "128"
+		}
 		if has, _ := strconv.ParseInt(cmp.Or(have(limit.name), limit.preset), 0, 32); has < need {
 			all = append(all, fmt.Sprint(limit.name, "=", need))
 		}

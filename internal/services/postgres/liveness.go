@@ -47,6 +47,8 @@ type livenessState struct {
 	controlFile task[uint32]
 	// socket is where the server has last listened, or nil.
 	socket atomic.Pointer[string]
+	// admitted has the addresses of the nodes as they were last looked up, or is nil.
+	admitted atomic.Pointer[[]source]
 
 	// mu guards the rest, and the counters of a probe.
 	mu sync.Mutex
@@ -59,8 +61,9 @@ type observations struct {
 	// that did nothing. waited is how long it has waited in all.
 	silent, idle, waited time.Duration
 	// seen is the result of the last login probe, and health that of the last inspections.
-	seen   loginResult
-	health resource.Health
+	seen    loginResult
+	health  resource.Health
+	promise promiseState
 	// flush and replay say since when the WAL has been waiting at a position.
 	flush, replay standstill
 	// commit says the same of the oldest commit that waits for a standby, slots of a lack of connections, and locked

@@ -6,85 +6,70 @@ package postgres
 import (
 	"context"
 	"os"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform/pgsql"
 )
 
-// slotSyncVersion is the first version whose standbys copy logical slots.
-const slotSyncVersion = 17
+const (
+	// slotSyncVersion is the first version whose standbys copy logical slots.
+	slotSyncVersion = 17
+	// decodeOnDemandVersion is the first version in which a logical slot turns decoding on, whatever wal_level says.
+	decodeOnDemandVersion = 19
+	// slotSyncFile is the file in the run-time folder that has slotSyncLines.
+	slotSyncFile = "slot-sync.conf"
+)
 
-// slotAtRisk is the kind of problem of a logical slot that a failover would lose.
-const slotAtRisk = "logical-slot"
-
-// noteLogical sets or removes logicalMark for the next start.
-func (cf settings) noteLogical() error {
-	version, _ := strconv.Atoi(cf.dir.version())
-	if version >= slotSyncVersion && strings.EqualFold(cf.dir.configured("wal_level"), "logical") {
-		return cf.call.WriteText(cf.logicalMark(), "", 0o644)
-	}
-	return os.RemoveAll(cf.call.Env.FS.Path(cf.logicalMark()))
-}
-
-// logicalLines returns the lines for configure. Subscribers wait for the same standby as commits do, so none is ahead
-// of a node that can take over. Without such a node they wait for nobody.
-func (cf settings) logicalLines(set runSettings) string {
-	if !cf.call.Exists(cf.logicalMark()) {
-		return ""
-	}
-	slot := ""
-	for node := range strings.FieldsSeq(cf.meta("nodes")) {
-		if cf.waitingFor(node) == set.standbys {
-			slot = slotName(node)
-		}
-	}
+// slotSyncLines returns the settings with which standbys copy slots. Subscribers wait for the same standby as commits
+// do, so none is ahead of a node that can take over. Without such a node they wait for nobody.
+func slotSyncLines(set runSettings) string {
 	return "hot_standby_feedback = on\nsync_replication_slots = " + strconv.FormatBool(set.conninfo != "") +
-		"\nsynchronized_standby_slots = " + confQuote(slot) + "\n"
+		"\nsynchronized_standby_slots = " + confQuote(awaitedSlot(set.standbys)) + "\n"
 }
 
-// slotState is what checker remembers between actions.
-type slotState struct {
-	// slots is what a standby knows of the primary's logical slots, or nil.
-	slots *slotQuery
-}
-
-// slotQuery asks for failoverSlots in the background.
-type slotQuery struct {
-	task task[[]string]
-	// run is the last one that was begun, and names the result of the last one that has ended.
-	run   *attempt[[]string]
-	names []string
-}
-
-// wantedSlots returns failoverSlots as they were at an earlier check. So no check waits for the primary.
-func (ck checker) wantedSlots(ctx context.Context) []string {
-	if ck.slots == nil {
-		ck.slots = &slotQuery{}
+// awaitedSlot returns the slot of the node in a result of waitingFor, or "".
+func awaitedSlot(standbys string) string {
+	if slot := strings.Trim(standbys, `"`); strings.HasPrefix(slot, slotPrefix) {
+		return slot
 	}
-	s, remote := ck.slots, newPrimaryClient(ck.detached())
-	if s.run != nil && s.run.ended() && s.run.wait(ctx) {
-		s.names = s.run.state
+	return ""
+}
+
+// useSlotSync says whether the server is to read slotSyncFile. That has a file of its own, because an inspection may
+// outlive its action, and so must never write the file that names the synchronous standby.
+func (cf settings) useSlotSync(on bool) (changed bool, err error) {
+	file, text := cf.run+"/logical", "# The server has no logical slots to synchronize.\n"
+	if on {
+		text = "include '" + slotSyncFile + "'\n"
 	}
-	s.run = s.task.start(func(names *[]string) {
-		ctx, cancel := platform.WithLimit(context.WithoutCancel(ctx), followWait)
-		defer cancel()
-		*names, _ = remote.failoverSlots(ctx,
-			&upstream{node: remote.meta("primary"), host: remote.meta("primary_host")})
-	})
-	return slices.Clone(s.names)
+	if cf.call.ReadText(file) == text {
+		return false, nil
+	}
+	return true, cf.call.WriteText(file, text, 0o644)
+}
+
+// noteLogical calls useSlotSync for a start, by what the files say. Each check then asks the server.
+func (cf settings) noteLogical() error {
+	_, err := cf.useSlotSync(cf.dir.isAtLeast(decodeOnDemandVersion) && cf.dir.hasOtherSlots() ||
+		cf.dir.isAtLeast(slotSyncVersion) && strings.EqualFold(cf.dir.configured("wal_level"), "logical"))
+	return err
+}
+
+// hasOtherSlots reports whether the data have slots besides the cluster's. A rewind and a rebuild leave none.
+func (d dataDir) hasOtherSlots() bool {
+	slots, _ := d.call.Env.FS.ReadDir(d.data + "/pg_replslot") // Without data there are none.
+	return slices.ContainsFunc(slots, func(e os.DirEntry) bool { return !strings.HasPrefix(e.Name(), slotPrefix) })
 }
 
 // dropStaleSlots drops the slots that an old primary still has under the names of the new one's. Each of them would
 // keep it from copying any slot, and hold its WAL and the primary's dead rows.
 func (sb standby) dropStaleSlots(ctx context.Context, to *upstream) {
-	slots, _ := sb.call.Env.FS.ReadDir(sb.data + "/pg_replslot") // a rewind and a rebuild leave none
-	foreign := func(e os.DirEntry) bool { return !strings.HasPrefix(e.Name(), slotPrefix) }
-	if !sb.call.Exists(sb.logicalMark()) || !slices.ContainsFunc(slots, foreign) ||
-		sb.server.replicate(ctx, "") != nil {
+	if !sb.dir.isAtLeast(slotSyncVersion) || !sb.dir.hasOtherSlots() || sb.server.replicate(ctx, "") != nil {
 		return
 	}
 	const stale = " FROM pg_replication_slots WHERE failover AND NOT synced AND NOT active"
@@ -99,40 +84,118 @@ func (sb standby) dropStaleSlots(ctx context.Context, to *upstream) {
 	sb.call.Warn(err)
 }
 
-// slotsSQL sorts the logical slots into kinds. Versions before 17 lack the columns, and a standby can have slots of
-// its own from version 16 on.
-const slotsSQL = `SELECT slot_name, CASE
+// slotsSQL returns a row of settings, and then the logical slots with their kinds. Versions before 17 lack the
+// columns, and a standby can have slots of its own from version 16 on.
+const slotsSQL = `SELECT current_setting('server_version_num')::int >= 170000 AND 'logical' IN
+			(current_setting('wal_level'), current_setting('effective_wal_level', true)),
+		current_setting('synchronous_standby_names'), current_setting('synchronized_standby_slots', true);
+	SELECT slot_name, CASE
+		WHEN wal_status = 'lost' OR j->>'conflicting' = 'true' OR j->>'invalidation_reason' IS NOT NULL THEN
+			CASE WHEN j->>'synced' = 'true' AND pg_is_in_recovery() THEN 'copied again soon' ELSE 'invalid' END
 		WHEN NOT pg_is_in_recovery() THEN coalesce('failover ' || (j->>'failover'), 'too old')
-		WHEN j->>'synced' = 'true' AND j->>'invalidation_reason' IS NULL THEN 'copied'
-		WHEN j->>'synced' = 'false' AND j->>'failover' = 'true' THEN 'stale'
-		WHEN current_setting('server_version_num')::int < 160000 THEN 'stale' END
-	FROM pg_replication_slots s, to_jsonb(s) j WHERE slot_type = 'logical' AND NOT temporary ORDER BY 1`
+		WHEN j->>'synced' = 'true' THEN CASE WHEN current_setting('primary_conninfo') = '' OR 'off' NOT IN
+			(current_setting('sync_replication_slots', true), current_setting('hot_standby_feedback'))
+			THEN 'copied' END
+		WHEN j->>'failover' = 'true' OR current_setting('server_version_num')::int < 160000 THEN 'stale'
+		WHEN current_setting('wal_level') <> 'logical' THEN 'dependent' END, plugin
+	FROM pg_get_replication_slots() s, to_jsonb(s) j WHERE slot_type = 'logical' AND NOT temporary ORDER BY 1`
 
-// inspectSlots warns of the logical slots that a failover would lose, and of those that an old primary has kept.
-func (ck checker) inspectSlots(ctx context.Context, standby bool, found *resource.Health) {
-	rows, err := ck.sql.query(ctx, slotsSQL)
+// slotWarnings has the text and the remedy for each kind of slot that needs a person.
+var slotWarnings = []struct{ kind, text, remedy string }{
+	{"too old", "has logical slots that a failover or switchover loses", "PostgreSQL 17 and later can keep them"},
+	{"failover false", "has logical slots that a failover or switchover loses",
+		"make them with failover = true, or set that with ALTER SUBSCRIPTION"},
+	{"stale", "keeps WAL for logical slots from its time as the primary",
+		"drop them there with pg_drop_replication_slot"},
+	{"invalid", "has logical slots that are no longer valid",
+		"drop them there with pg_drop_replication_slot, and set their subscribers up again"},
+	{"dependent", "has logical slots that become invalid when the primary drops its last one",
+		`set wal_level=logical with "haobox postgres set"`},
+	{"ahead", "lets the subscribers of these logical slots get ahead of the standby",
+		`run "ALTER SYSTEM RESET synchronized_standby_slots" and "SELECT pg_reload_conf()" on that node`},
+	{"forbidden", "could not serve these logical slots after a failover, because it does not allow their plugins",
+		`add them to output_plugin_libraries with "haobox postgres set"`},
+	{"missing", "could not serve these logical slots after a failover, because it lacks their plugins",
+		"install the plugins on that node"},
+}
+
+// inspectSlots sets Health.Slots, and warns of the logical slots that would not work after a failover. It also turns
+// their synchronization on when the server begins to decode.
+func (cf settings) inspectSlots(ctx context.Context, _ bool, found *resource.Health) {
+	rows, err := cf.sql.query(ctx, slotsSQL)
 	if err != nil {
 		return
 	}
-	byKind := map[string][]string{}
-	for _, row := range rows {
+	server, slots := rows[0], rows[1:]
+	changed, err := cf.useSlotSync(server[0] == "t")
+	if main := cf.procs.postmaster(); changed && err == nil && main != 0 {
+		err = cf.m.Kill(main, agents.SIGHUP)
+	}
+	cf.call.Warn(err)
+	byKind := cf.unservedSlots(ctx, slots)
+	for _, row := range slots {
 		byKind[row[1]] = append(byKind[row[1]], row[0])
 	}
-	warn := func(names []string, text, remedy string) {
-		if len(names) > 0 {
-			found.Problems = append(found.Problems, resource.Problem{Kind: slotAtRisk, Minor: true,
-				Text: text + ": " + strings.Join(names, ", "), Remedy: remedy})
+	if slot := awaitedSlot(server[1]); slot != "" && !changed && !slices.Contains(splitList(server[2]), slot) {
+		byKind["ahead"] = byKind["failover true"]
+	}
+	found.Slots = slices.Concat(byKind["failover true"], byKind["copied"])
+	for _, w := range slotWarnings {
+		if names := byKind[w.kind]; names != nil {
+			found.Problems = append(found.Problems, resource.Problem{Kind: resource.ProblemSlot, Minor: true,
+				Text: w.text + ": " + strings.Join(names, ", "), Remedy: w.remedy})
 		}
 	}
-	const lost = "has logical slots that a failover or switchover loses"
-	warn(byKind["too old"], lost, "PostgreSQL 17 and later can keep them")
-	warn(byKind["failover false"], lost, "make them with failover = true, or set that with ALTER SUBSCRIPTION")
-	warn(byKind["stale"], "keeps WAL for logical slots from its time as the primary",
-		"drop them there with pg_drop_replication_slot")
-	if standby && ck.meta("primary") != "" && ck.call.Exists(ck.logicalMark()) {
-		copied := func(name string) bool { return slices.Contains(byKind["copied"], name) }
-		warn(slices.DeleteFunc(ck.wantedSlots(ctx), copied),
-			"has not copied these logical slots yet, so a failover to it would lose them",
-			"wait until their subscribers have read on; the server's log has the reason")
+}
+
+// pluginsSQL asks whether the server limits the output plugins (from 18.6 on), which ones it allows to anybody, and
+// where it looks for them.
+const pluginsSQL = `SET LOCAL lock_timeout = '100ms'; SELECT allowed IS NOT NULL, concat_ws(',', allowed,
+		(SELECT string_agg(split_part(c, '=', 2), ',') FROM pg_db_role_setting, unnest(setconfig) c
+			WHERE starts_with(c, 'output_plugin_libraries='))),
+		current_setting('dynamic_library_path'), (SELECT setting FROM pg_config() WHERE name = 'PKGLIBDIR')
+	FROM current_setting('output_plugin_libraries', true) allowed`
+
+// unservedSlots returns, by kind, the copied slots whose plugins the server would not load. PostgreSQL shows such a
+// slot as ready.
+func (cf settings) unservedSlots(ctx context.Context, slots [][]string) map[string][]string {
+	byKind := map[string][]string{}
+	copied := slices.DeleteFunc(slices.Clone(slots), func(row []string) bool { return row[1] != "copied" })
+	if len(copied) == 0 {
+		return byKind
 	}
+	server, err := cf.sql.row(ctx, 4, pluginsSQL)
+	if err != nil {
+		return byKind
+	}
+	for _, row := range copied {
+		plugin, label := row[2], row[0]+" ("+row[2]+")"
+		if server[0] == "t" && !slices.Contains(splitList(server[1]), plugin) {
+			byKind["forbidden"] = append(byKind["forbidden"], label)
+		}
+		if !slices.ContainsFunc(libraryFiles(plugin, server[2], server[3]), cf.call.Exists) {
+			byKind["missing"] = append(byKind["missing"], label)
+		}
+	}
+	return byKind
+}
+
+// libraryFiles returns the files in which a server looks for a library (PostgreSQL documentation, "Dynamic Loading").
+func libraryFiles(name, searchPath, libdir string) (files []string) {
+	if strings.Contains(name, "/") {
+		searchPath = ""
+	}
+	for dir := range strings.SplitSeq(searchPath, ":") {
+		file := strings.Replace(path.Join(dir, name), "$libdir", libdir, 1)
+		files = append(files, file, file+".so")
+	}
+	return files
+}
+
+// splitList returns the items of a setting that is a list.
+func splitList(value string) (items []string) {
+	for item := range strings.SplitSeq(value, ",") {
+		items = append(items, strings.Trim(item, `" `))
+	}
+	return items
 }

@@ -3,7 +3,7 @@
 package postgres
 
 import (
-	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,22 +18,23 @@ func TestReal_PostgresLogicalSlots(t *testing.T) {
 	}
 	a, b := newPair(t)
 	for _, n := range []*testNode{b, a} {
-		n.set("settings", "wal_level=logical")
+		if n.sql("SELECT current_setting('effective_wal_level', true)") == "" { // Otherwise the first slot is enough.
+			n.set("settings", "wal_level=logical")
+		}
 		n.restartCopy()
 	}
 	a.want(agents.OK, "promote", resource.Copy{})
 	b.follows(a)
 	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
 	a.sql("SELECT pg_create_logical_replication_slot('plain', 'pgoutput')")
-	a.complains(slotAtRisk, "loses: plain")
+	a.complains(resource.ProblemSlot, "loses: plain")
 	if a.sql("SELECT current_setting('server_version_num')::int < 170000") == "t" {
-		a.complains(slotAtRisk, "17 and later")
+		a.complains(resource.ProblemSlot, "17 and later")
 		a.switchTo(b)
 		a.follows(b)
-		a.complains(slotAtRisk, "from its time as the primary: plain")
+		a.complains(resource.ProblemSlot, "from its time as the primary: plain")
 		return
 	}
-	a.sql("SELECT pg_drop_replication_slot('plain')")
 	const read = "SELECT string_agg(right(data, 1), ' ') FILTER (WHERE data LIKE 'table%') " +
 		"FROM pg_logical_slot_get_changes('kept', NULL, NULL)"
 	reads := func(n *testNode, want string) {
@@ -43,8 +44,7 @@ func TestReal_PostgresLogicalSlots(t *testing.T) {
 		}
 	}
 	lacks := func(standby, primary *testNode) bool {
-		standby.want(agents.OK, "status", primary.asPrimary())
-		return strings.Contains(fmt.Sprint(standby.report.Health.Problems), "kept")
+		return !slices.Equal(standby.checked().Slots, primary.checked().Slots)
 	}
 	copies := func(standby, primary *testNode) {
 		t.Helper()
@@ -56,11 +56,13 @@ func TestReal_PostgresLogicalSlots(t *testing.T) {
 		})
 	}
 	until(t, "it copies slots", func() bool {
+		b.checked()
 		return b.sql("SELECT count(datid) FROM pg_stat_activity WHERE backend_type = 'slotsync worker'") == "1"
 	})
 	b.signal("slotsync worker", syscall.SIGSTOP)
 	a.sql("SELECT pg_create_logical_replication_slot('kept', 'test_decoding', failover => true)")
-	a.complains(slotAtRisk, "")
+	a.sql("SELECT pg_drop_replication_slot('plain')")
+	a.complains(resource.ProblemSlot, "")
 	until(t, "a warning of the slot that is not copied", func() bool { return lacks(b, a) })
 	b.signal("slotsync worker", syscall.SIGCONT)
 	copies(b, a)
@@ -68,6 +70,7 @@ func TestReal_PostgresLogicalSlots(t *testing.T) {
 		t.Errorf("the copies differ in %s", got)
 	}
 	a.shows("synchronized_standby_slots", slotName(b.name))
+	checkSlotSettings(a, b)
 	a.sql("INSERT INTO t VALUES (1)")
 	a.switchTo(b)
 	reads(b, "1") // without a standby, it waits for nobody
@@ -85,4 +88,18 @@ func TestReal_PostgresLogicalSlots(t *testing.T) {
 	a.want(agents.OK, "promote", resource.Copy{})
 	b.crash()
 	reads(a, "2")
+}
+
+// checkSlotSettings tries the settings with which the slot "kept" is copied, but would not work after a failover.
+func checkSlotSettings(primary, standby *testNode) {
+	primary.alterSystem("SET synchronized_standby_slots = ''")
+	primary.mends(primary.awaitProblem(resource.ProblemSlot, "ahead of the standby: kept"))
+	for setting, text := range map[string]string{"dynamic_library_path": "lacks", "output_plugin_libraries": "allow"} {
+		if standby.sql("SELECT current_setting('"+setting+"', true)") != "" {
+			standby.alterSystem("SET " + setting + " = '/nowhere'")
+			standby.awaitProblem(resource.ProblemSlot, text+" their plugins: kept (test_decoding)")
+			standby.alterSystem("RESET " + setting)
+			standby.awaitProblem(resource.ProblemSlot, "")
+		}
+	}
 }

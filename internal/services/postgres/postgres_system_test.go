@@ -358,17 +358,6 @@ func TestReal_PostgresSync(t *testing.T) {
 	b.has("1 2")
 	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
 
-	// What the administrator does to the settings ends the promise, and not only the waiting.
-	for _, setting := range []string{"synchronous_standby_names = ''", "synchronous_commit = local"} {
-		a.sql("ALTER SYSTEM SET " + setting)
-		a.sql("SELECT pg_reload_conf()")
-		until(t, "no follower with "+setting, func() bool { return !a.lists(b) })
-		a.says(strings.Fields(setting)[0])
-		a.sql("ALTER SYSTEM RESET ALL")
-		a.sql("SELECT pg_reload_conf()")
-		until(t, "a follower again", func() bool { return a.lists(b) })
-	}
-
 	// A standby with a lower limit streams on, but could not be promoted.
 	a.want(agents.OK, "demote", resource.Copy{})
 	appendTo(t, a.dir+"/node.conf", "max_connections = 150\n")

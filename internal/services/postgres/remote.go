@@ -112,14 +112,14 @@ func (pc primaryClient) takesLogins(ctx context.Context, to *upstream) bool {
 }
 
 // identify asks the primary for its system identifier, version, timeline history and WAL position, and stores them in
-// to.
+// to. It notes from which address the primary sees this node connect.
 func (pc primaryClient) identify(ctx context.Context, to *upstream) error {
 	// The control file names the old timeline for a while. pg_walfile_name fails on a server that is not promoted.
-	const fields = 6
+	const fields = 7
 	row, err := pc.query(ctx, to, `SELECT (pg_control_system()).system_identifier,
 		current_setting('server_version_num')::int / 10000, pg_current_wal_flush_lsn(),
 		(pg_control_init()).bytes_per_wal_segment, t,
-		encode(pg_read_binary_file('pg_wal/' || t || '.history', 0, 1000000, true), 'hex')
+		encode(pg_read_binary_file('pg_wal/' || t || '.history', 0, 1000000, true), 'hex'), host(inet_client_addr())
 		FROM left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) t`)
 	if err != nil {
 		return err
@@ -134,6 +134,7 @@ func (pc primaryClient) identify(ctx context.Context, to *upstream) error {
 	}
 	to.system, to.version, to.end, to.segment = row[0], row[1], parseLSN(row[2]), lsn(segment)
 	to.history, to.historyFile = parseHistory(id, string(file)), string(file)
+	pc.call.Warn(pc.call.WriteText(pc.sourceFile(), plainAddress(row[6]), 0o644))
 	return nil
 }
 

@@ -49,42 +49,38 @@ type replicationState struct {
 	waits bool
 	// behind has the standbys that lack WAL.
 	behind map[string]progress
-	// overridden is true once a wrong setting has been logged, so that it is not logged at each check.
-	overridden bool
+	// receivers has the clients of the WAL senders by process id, and loaded the settings as of the last reload.
+	receivers map[string]receiver
+	loaded    commitSettings
 	// confirmed has the last position that the primary has reported.
 	confirmed confirmed
 }
 
 // reportFollowers is the action followers. It reports the standbys that are streaming and making progress, and how far
-// the WAL is flushed on both the primary and its synchronous standby.
+// the WAL is flushed on both the primary and its synchronous standby. It leaves out those that cannot become
+// synchronous, and the status check says why.
 func (rl replication) reportFollowers(ctx context.Context) error {
 	rl.access.admitInBackground(ctx) // A new node must not wait for the next check.
-	// The views would also read the state of every session. A base backup streams too, but replays nothing.
-	rows, err := rl.sql.query(ctx, "SELECT s.slot_name, w.flush_lsn, w.replay_lsn, own, "+
-		"current_setting('synchronous_standby_names'), current_setting('synchronous_commit') "+
-		"FROM pg_current_wal_flush_lsn() own LEFT JOIN ("+sendersSQL+
-		") ON w.state = 'streaming' AND w.flush_lsn IS NOT NULL AND w.replay_lsn IS NOT NULL")
-	if flushed := flushedOnBoth(rows, rl.meta("sync_standby")); flushed != 0 {
-		rl.reportFlushed(ctx, flushed)
-	}
-	if err != nil || len(rows) == 0 || rows[0][0] == "" {
+	s, err := rl.survey(ctx)
+	if err != nil {
 		rl.behind = nil
 		return err
 	}
-	if why := rl.checkSyncSettings(rows[0][4], rows[0][5]); why != nil {
-		if !rl.overridden {
-			rl.call.Errorf("%v", why)
-		}
-		rl.overridden, rl.waits = true, false
-		return nil // so no standby is taken for complete
+	chosen := rl.meta("sync_standby")
+	if chosen == "" {
+		rl.reportFlushed(ctx, s.end)
+	} else if w, streams := s.standby(chosen); streams {
+		rl.reportFlushed(ctx, min(w.flushed, s.end))
 	}
+	rl.call.Report.Bypassed = chosen != "" && s.bypasses(chosen)
+	rl.waits = rl.waits && s.standbys != "" && !s.altered
 	now, behind := rl.call.Env.Clock.Now(), map[string]progress{}
 	for _, node := range slices.Sorted(strings.FieldsSeq(rl.meta("nodes"))) {
-		i := slices.IndexFunc(rows, func(row []string) bool { return row[0] == slotName(node) })
-		if i < 0 {
+		w, streams := s.standby(node)
+		if !streams || s.obstacles(node) != nil {
 			continue
 		}
-		flushed, replayed, end := parseLSN(rows[i][1]), parseLSN(rows[i][2]), parseLSN(rows[i][3])
+		flushed, replayed, end := w.flushed, w.replayed, s.end
 		if flushed < end {
 			behind[node] = progress{flushed, now}
 			if before, ok := rl.behind[node]; ok && before.flushed == flushed {
@@ -97,35 +93,7 @@ func (rl replication) reportFollowers(ctx context.Context) error {
 		rl.call.Report.Followers = append(rl.call.Report.Followers,
 			resource.Follower{Node: node, Lag: end.since(flushed), Backlog: flushed.since(replayed)})
 	}
-	rl.behind, rl.overridden = behind, false
-	return nil
-}
-
-// flushedOnBoth returns how far the rows of followers show the WAL to be on the disks of the primary and of its
-// synchronous standby, if it has one. It returns 0 if that standby does not stream.
-func flushedOnBoth(rows [][]string, standby string) lsn {
-	for _, row := range rows {
-		if standby == "" {
-			return parseLSN(row[3])
-		}
-		if row[0] == slotName(standby) {
-			return min(parseLSN(row[1]), parseLSN(row[3]))
-		}
-	}
-	return 0
-}
-
-// checkSyncSettings returns an error if the administrator's settings keep commits from waiting for the standby that we
-// have named.
-func (rl replication) checkSyncSettings(standbys, commit string) error {
-	if commit != "on" && commit != "remote_apply" {
-		return fmt.Errorf("the server in %s has synchronous_commit = %s, so no standby is sure to have all commits; "+
-			"set it to on", rl.data, commit)
-	}
-	if !strings.HasSuffix(rl.call.ReadText(rl.confFile()), standbysLine(standbys)) {
-		return fmt.Errorf("the server in %s has a synchronous_standby_names that is not the cluster's; "+
-			"end it with ALTER SYSTEM RESET, and reload", rl.data)
-	}
+	rl.behind = behind
 	return nil
 }
 
@@ -133,7 +101,11 @@ func (rl replication) checkSyncSettings(standbys, commit string) error {
 func (rl replication) sync(ctx context.Context) error {
 	node := rl.meta("sync_standby")
 	set := runSettings{standbys: rl.waitingFor(node)}
-	if standby, err := rl.sql.isTrue(ctx, "pg_is_in_recovery()"); err != nil || standby {
+	standby, err := rl.sql.isTrue(ctx, "pg_is_in_recovery()")
+	if node == "" && errors.Is(err, errNotReady) && rl.state() == statePromoted {
+		return rl.release(ctx, set) // What keeps us out may be a lock of a commit that waits.
+	}
+	if err != nil || standby {
 		return errors.Join(err, fmt.Errorf("the server in %s is not a primary that answers", rl.data))
 	}
 	if node == "" {
@@ -146,6 +118,11 @@ func (rl replication) sync(ctx context.Context) error {
 	if err := errors.Join(rl.conf.reconfigure(ctx, set), unproven); err != nil {
 		return err
 	}
+	return rl.catchUp(ctx, node)
+}
+
+// catchUp returns once only a node confirms commits, and it has all earlier ones.
+func (rl replication) catchUp(ctx context.Context, node string) error {
 	// Each WAL sender reloads the setting on its own. One that still has the old value could release commits.
 	ours := "w.state = 'streaming' AND s.slot_name = '" + slotName(node) + "'"
 	chosen := "(SELECT count(*) = 1 FROM pg_stat_get_wal_senders() WHERE sync_priority > 0) AND " +
@@ -158,16 +135,15 @@ func (rl replication) sync(ctx context.Context) error {
 	if _, err := rl.sql.query(ctx, "SET LOCAL synchronous_commit = local; "+emptyCommit); err != nil {
 		return err
 	}
-	row, err := rl.sql.row(ctx, 3, "SELECT pg_current_wal_flush_lsn(), current_setting('synchronous_standby_names'), "+
-		"current_setting('synchronous_commit')")
+	s, err := rl.survey(ctx)
 	if err != nil {
 		return err
 	}
-	if err := rl.checkSyncSettings(row[1], row[2]); err != nil {
-		return err
+	if why := s.obstacles(node); why != nil {
+		return fmt.Errorf("the server in %s %s; %s", rl.data, why[0].Text, why[0].Remedy)
 	}
 	ok, err := rl.sql.await(ctx, syncLimit, fmt.Sprintf("EXISTS (SELECT FROM %s WHERE %s AND w.flush_lsn >= %s)",
-		sendersSQL, ours, pgsql.Literal(row[0])))
+		sendersSQL, ours, pgsql.Literal(s.end.String())))
 	if !ok {
 		return errors.Join(err, fmt.Errorf("%s has not caught up with the server in %s yet", node, rl.data))
 	}

@@ -22,10 +22,9 @@ type sessionState struct {
 	conn *pgsql.Conn
 	// spare is a connection to spareDatabase that stands in for conn until the end of the action, or nil.
 	spare *pgsql.Conn
-	// Each of these belongs to one part: replication, nodeAccess, checker and passwordKeeper.
+	// Each of these belongs to one part: replication, nodeAccess and passwordKeeper.
 	replicationState replicationState
 	accessState      accessState
-	slotState        slotState
 	passwordState    passwordState
 }
 

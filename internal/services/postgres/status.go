@@ -37,7 +37,6 @@ const (
 // the inspections in Report.Health. It never starts, stops or promotes the server.
 type checker struct {
 	*action
-	*slotState
 	watch   *livenessState
 	wal     walDir
 	procs   processes
@@ -47,14 +46,17 @@ type checker struct {
 	conf    settings
 	archive archive
 	login   passwordKeeper
+
+	replication replication
 }
 
 func newChecker(sql session) checker {
 	a := sql.action
 	return checker{
-		action: a, slotState: &sql.cache.slotState, watch: sql.watch, wal: newWALDir(a), procs: processes{a},
+		action: a, watch: sql.watch, wal: newWALDir(a), procs: processes{a},
 		sql: sql, monitor: newMonitor(sql), access: newNodeAccess(sql),
 		conf: newSettings(sql), archive: newArchive(sql), login: newPasswordKeeper(sql),
+		replication: newReplication(sql),
 	}
 }
 
@@ -155,6 +157,7 @@ func (ck checker) reportHealth(ctx context.Context, v liveness, standby bool) {
 			Remedy: "connect to another database of the primary, and look at pg_locks"})
 	}
 	ck.reportClientView(v, standby, &found)
+	ck.replication.reportPromise(standby, &found)
 	ck.call.Report.Health = &found
 }
 

@@ -57,11 +57,10 @@ func TestPostgres_Names(t *testing.T) {
 	t.Parallel()
 	long, seen := strings.Repeat("n", 70), map[string]bool{}
 	for _, node := range []string{"n1", "N1", "n-1", "n.1", "n_1", `n"1`, long + "1", long + "2"} {
-		for _, name := range []string{"slot " + slotName(node), "name " + strings.ToLower(standbyName(node))} {
-			if seen[name] || len(name[5:]) > maxName || strings.Contains(name, `"`) {
-				t.Errorf("%s gets the %s", node, name)
-			}
-			seen[name] = true
+		name := strings.ToLower(slotName(node))
+		if seen[name] || len(name) > maxName || strings.Contains(name, `"`) {
+			t.Errorf("%s gets the name %s", node, name)
 		}
+		seen[name] = true
 	}
 }

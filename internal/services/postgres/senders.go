@@ -1,0 +1,226 @@
+// This file finds out who confirms the commits of a primary (docs/adr/0168).
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// receiver is the client of a WAL sender.
+type receiver struct {
+	// name is its application_name. slot is "" if it uses none, and address is "" on a local socket.
+	name, slot, address string
+}
+
+// sender is a WAL sender of the primary.
+type sender struct {
+	receiver
+	// confirms says that synchronous_standby_names matches it. Even if PostgreSQL calls it "potential", it releases
+	// commits from the moment in which another one disconnects.
+	confirms, streaming bool
+	flushed, replayed   lsn
+}
+
+// commitSettings are the settings of a server that decide what a commit waits for.
+type commitSettings struct {
+	// loadedAt is when the server has read them.
+	loadedAt string
+	// standbys is synchronous_standby_names, and altered says that it comes from ALTER SYSTEM.
+	standbys string
+	altered  bool
+	// level is the synchronous_commit of a session whose role and database have none of their own.
+	level string
+	fsync bool
+}
+
+// survey is one look at the replication of a primary. Its methods are pure.
+type survey struct {
+	commitSettings
+	// end is how far the primary has flushed its WAL.
+	end     lsn
+	senders []sender
+	// nodes has the addresses from which each node may connect. They are nil as long as they are not known.
+	nodes map[string][]string
+}
+
+// waitsForFlush reports whether a value of synchronous_commit makes a commit wait for the standby's disk.
+func waitsForFlush(level string) bool { return isOn(level) || strings.EqualFold(level, "remote_apply") }
+
+// isStandby reports whether a sender feeds the server that the cluster runs on a node. Anybody can choose a name, and
+// a copy of that machine can take the slot while the node is away. pg_receivewal flushes, but replays nothing.
+func (s survey) isStandby(w sender, node string) bool {
+	return w.name == slotName(node) && w.slot == w.name && (w.flushed == 0 || w.replayed != 0) &&
+		(s.nodes[node] == nil || slices.Contains(s.nodes[node], w.address))
+}
+
+// standby returns the sender of a node, if it streams.
+func (s survey) standby(node string) (sender, bool) {
+	for _, w := range s.senders {
+		if s.isStandby(w, node) && w.streaming && w.flushed != 0 {
+			return w, true
+		}
+	}
+	return sender{}, false
+}
+
+// bypasses reports whether a commit can be acknowledged without a node.
+func (s survey) bypasses(node string) bool {
+	other := func(w sender) bool { return w.confirms && !s.isStandby(w, node) }
+	return s.standbys == "" || s.faults() != nil || slices.ContainsFunc(s.senders, other)
+}
+
+// obstacles returns why commits cannot be made to wait for a node alone.
+func (s survey) obstacles(node string) []resource.Problem {
+	return append(s.faults(), s.namesakes(node)...)
+}
+
+// namesakes returns a problem if another receiver has the name of a node's standby.
+func (s survey) namesakes(node string) []resource.Problem {
+	for _, w := range s.senders {
+		if !strings.EqualFold(w.name, slotName(node)) || s.isStandby(w, node) {
+			continue
+		}
+		return []resource.Problem{{Kind: resource.ProblemBypassed,
+			// It may be the standby on a second network, whose next check reports that address.
+			Minor: w.slot == w.name && !w.confirms,
+			Text: fmt.Sprintf("sends WAL to a receiver at %s that calls itself %s, but is not known to be the "+
+				"standby on %s; it could confirm commits that %[3]s lacks",
+				cmp.Or(w.address, "the local socket"), w.name, node),
+			Remedy: "stop that receiver, or give it its own application_name and slot; pg_stat_replication lists it"}}
+	}
+	return nil
+}
+
+// faults returns the settings with which no standby is sure to have all commits.
+func (c commitSettings) faults() (all []resource.Problem) {
+	if c.altered {
+		all = append(all, resource.Problem{Kind: resource.ProblemBypassed,
+			Text: "has a synchronous_standby_names from ALTER SYSTEM, so the cluster cannot choose its " +
+				"synchronous standby",
+			Remedy: `run "ALTER SYSTEM RESET synchronous_standby_names" and "SELECT pg_reload_conf()" on that node`})
+	}
+	if !waitsForFlush(c.level) {
+		all = append(all, resource.Problem{Kind: resource.ProblemBypassed,
+			Text:   "has synchronous_commit = " + c.level + ", so its commits do not wait for a standby's disk",
+			Remedy: turnOn("synchronous_commit")})
+	}
+	return all
+}
+
+// turnOn returns a remedy that works wherever the present value of a setting comes from.
+func turnOn(setting string) string {
+	return `run "ALTER SYSTEM SET ` + setting + ` = on" and "SELECT pg_reload_conf()" on that node`
+}
+
+// These queries run up to twice a second. They call only functions: the views would lock catalogs, and read the
+// state of every session.
+const (
+	surveySQL = `SELECT pg_conf_load_time(), own, w.pid, w.sync_priority > 0, w.state = 'streaming', w.flush_lsn,
+		w.replay_lsn FROM pg_current_wal_flush_lsn() own
+		LEFT JOIN pg_stat_get_wal_senders() w ON w.state NOT IN ('startup', 'backup')`
+	receiverSQL = `SELECT a.application_name, s.slot_name, host(a.client_addr) FROM pg_stat_get_activity(%s) a
+		JOIN pg_stat_get_wal_senders() w ON w.pid = a.pid AND w.state NOT IN ('startup', 'backup')
+		LEFT JOIN pg_get_replication_slots() s ON s.active_pid = a.pid`
+	// Where the role or the database of our own session hides the server's value, that of the files counts.
+	commitSettingsSQL = `WITH s AS MATERIALIZED (SELECT name, reset_val, source, sourcefile
+			FROM pg_show_all_settings() WHERE name IN ('synchronous_commit', 'synchronous_standby_names'))
+		SELECT pg_conf_load_time(), n.reset_val, n.sourcefile LIKE '%/postgresql.auto.conf',
+			CASE WHEN c.source IN ('default', 'configuration file', 'command line') THEN c.reset_val
+			ELSE coalesce((SELECT f.setting FROM pg_show_all_file_settings() f WHERE lower(f.name) = c.name
+				ORDER BY seqno DESC LIMIT 1), 'on') END, current_setting('fsync')
+		FROM s n, s c WHERE n.name = 'synchronous_standby_names' AND c.name = 'synchronous_commit'`
+)
+
+// survey asks a primary. That takes one query, unless it has a new sender or has reloaded its settings.
+func (rl replication) survey(ctx context.Context) (survey, error) {
+	rows, err := rl.sql.query(ctx, surveySQL)
+	if err != nil {
+		return survey{}, err
+	}
+	s := survey{end: parseLSN(rows[0][1]), nodes: rl.nodeAddresses()} // An outer join always has a row.
+	s.commitSettings, err = rl.settingsAt(ctx, rows[0][0])
+	if err != nil {
+		return survey{}, err
+	}
+	known := map[string]receiver{}
+	for _, row := range rows {
+		client, exists, err := rl.receiverOf(ctx, row[2])
+		if err != nil {
+			return survey{}, err
+		}
+		if !exists {
+			continue
+		}
+		s.senders = append(s.senders, sender{client, row[3] == "t", row[4] == "t", parseLSN(row[5]), parseLSN(row[6])})
+		if client.slot != "" || !strings.HasPrefix(client.name, slotPrefix) { // A suspect is looked up each time.
+			known[row[2]] = client
+		}
+	}
+	rl.receivers = known
+	return s, nil
+}
+
+// receiverOf returns the client of a sender. A sender that ends gives up its slot first, so the slot is remembered.
+func (rl replication) receiverOf(ctx context.Context, pid string) (client receiver, exists bool, err error) {
+	if client, exists = rl.receivers[pid]; exists || pid == "" {
+		return client, exists, nil
+	}
+	rows, err := rl.sql.query(ctx, fmt.Sprintf(receiverSQL, pid))
+	if err != nil || len(rows) == 0 {
+		return receiver{}, false, err
+	}
+	return receiver{rows[0][0], rows[0][1], plainAddress(rows[0][2])}, true, nil
+}
+
+// settingsAt returns the settings of a server whose pg_conf_load_time is loadedAt.
+func (rl replication) settingsAt(ctx context.Context, loadedAt string) (commitSettings, error) {
+	if loadedAt != rl.loaded.loadedAt {
+		row, err := rl.sql.row(ctx, 5, commitSettingsSQL)
+		if err != nil {
+			return commitSettings{}, err
+		}
+		rl.loaded = commitSettings{row[0], row[1], row[2] == "t", row[3], isOn(row[4])}
+	}
+	return rl.loaded, nil
+}
+
+// nodeAddresses returns survey.nodes: what pg_hba.conf admits for each node, and what that node has reported itself.
+func (rl replication) nodeAddresses() map[string][]string {
+	admitted, hosts := rl.sql.watch.admitted.Load(), strings.Fields(rl.meta("hosts"))
+	if admitted == nil {
+		return nil
+	}
+	all := map[string][]string{}
+	for i, node := range strings.Fields(rl.meta("nodes")) {
+		all[node] = []string{}
+		for _, s := range *admitted {
+			if s.of == ofLoopback || s.of == ofService || i < len(hosts) && s.of == hosts[i] {
+				all[node] = append(all[node], s.address.String())
+			}
+		}
+	}
+	for word := range strings.FieldsSeq(rl.meta("sources")) {
+		node, address, _ := strings.Cut(word, "=")
+		all[node] = append(all[node], address)
+	}
+	return all
+}
+
+// plainAddress returns an IP address in the form in which they are compared, and "" for anything else.
+func plainAddress(text string) string {
+	a, err := netip.ParseAddr(text)
+	if err != nil {
+		return ""
+	}
+	return a.Unmap().WithZone("").String()
+}
+
+// sourceFile has resource.Health.Source.
+func (a *action) sourceFile() string { return a.run + "/source" }
