@@ -58,7 +58,7 @@ func checkDaemons(f *Facts, r *report) string {
 		if x.Kind == health.KindNotReady && x.Object == self {
 			verdict = severity.Problem
 		}
-		if x.Level == api.LevelBad && !f.foundElsewhere(x) {
+		if (x.Level == api.LevelBad || health.WarnsOfLoss(x.Kind)) && !f.foundElsewhere(x) {
 			r.add(verdict, x.Text, x.Remedy)
 		}
 	}

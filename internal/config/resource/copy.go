@@ -250,6 +250,8 @@ const ClientsDigest = "the rules for clients"
 const (
 	// ProblemBypassed says why commits cannot be made to wait for a standby. The primary does not list that standby.
 	ProblemBypassed = "standby-bypassed"
+	// ProblemAsynchronous names those who have chosen not to wait for the standby.
+	ProblemAsynchronous = "asynchronous-commits"
 	// ProblemUnchecked says that it is unknown whether a failover would lose commits.
 	ProblemUnchecked = "failover-unchecked"
 	// ProblemSlot is about a logical replication slot that would not work after a failover.

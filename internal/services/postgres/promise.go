@@ -15,7 +15,6 @@ import (
 // These are kinds of resource.Problem.
 const (
 	problemSubscription = "asynchronous-subscription"
-	problemAsynchronous = "asynchronous-commits"
 	problemFsync        = "fsync-off"
 )
 
@@ -137,10 +136,12 @@ func (p promiseState) problems(standby bool) []resource.Problem {
 		all = append(all, x)
 	}
 	if logins != nil {
-		all = append(all, exempted(problemAsynchronous, logins, "commits without waiting for the standby's disk"))
+		all = append(all, exempted(resource.ProblemAsynchronous, logins,
+			"commits without waiting for the standby's disk"))
 	}
 	if ended != nil {
-		x := exempted(problemAsynchronous, ended, "still has sessions or unsent commits from an earlier setting")
+		x := exempted(resource.ProblemAsynchronous, ended,
+			"still has sessions or unsent commits from an earlier setting")
 		x.Remedy = "reconnect those sessions, and let the standby catch up"
 		all = append(all, x)
 	}

@@ -66,13 +66,13 @@ func checkExemptions(t *testing.T, a, b *testNode) {
 	t.Helper()
 	a.sql("CREATE ROLE batch LOGIN; CREATE ROLE crew; ALTER ROLE crew SET synchronous_commit = off; " +
 		"ALTER DATABASE template1 SET synchronous_commit = 'TRUE'")
-	a.complains(problemAsynchronous, "")
+	a.complains(resource.ProblemAsynchronous, "")
 	for target, name := range map[string]string{
 		"ROLE batch": "role batch", "DATABASE template1": "database template1", "ROLE ALL": "all roles",
 		"ROLE batch IN DATABASE template1": "role batch in database template1",
 	} {
 		a.sql("ALTER " + target + " SET synchronous_commit = remote_write")
-		p := a.awaitProblem(problemAsynchronous, name)
+		p := a.awaitProblem(resource.ProblemAsynchronous, name)
 		if p.AtRisk != "commits of "+name {
 			t.Errorf("%s: at risk are %q", target, p.AtRisk)
 		}
@@ -85,18 +85,18 @@ func checkExemptions(t *testing.T, a, b *testNode) {
 	if _, err := old.Query(t.Context(), "SET application_name = shop"); err != nil {
 		t.Fatal(err)
 	}
-	a.complains(problemAsynchronous, "role postgres")
+	a.complains(resource.ProblemAsynchronous, "role postgres")
 	a.sql("ALTER ROLE postgres RESET ALL; INSERT INTO t VALUES (1); SET synchronous_commit = on")
-	a.complains(problemAsynchronous, "earlier setting")
+	a.complains(resource.ProblemAsynchronous, "earlier setting")
 	b.signal("walreceiver", syscall.SIGSTOP)
 	if _, err := old.Query(t.Context(), "INSERT INTO t VALUES (2)"); err != nil {
 		t.Fatal(err)
 	}
 	old.Close()
 	until(t, "the session has ended", func() bool { return !alive(old.PID) })
-	a.complains(problemAsynchronous, "earlier setting")
+	a.complains(resource.ProblemAsynchronous, "earlier setting")
 	b.signal("walreceiver", syscall.SIGCONT)
-	a.awaitProblem(problemAsynchronous, "")
+	a.awaitProblem(resource.ProblemAsynchronous, "")
 
 	a.sql("CREATE SUBSCRIPTION feed CONNECTION 'port=1' PUBLICATION p WITH (connect = false)")
 	a.complains(problemSubscription, "disabled")
