@@ -150,7 +150,7 @@ func (cf settings) inspectSlots(ctx context.Context, _ bool, found *resource.Hea
 
 // pluginsSQL asks whether the server limits the output plugins (from 18.6 on), which ones it allows to anybody, and
 // where it looks for them.
-const pluginsSQL = `SET LOCAL lock_timeout = '100ms'; SELECT allowed IS NOT NULL, concat_ws(',', allowed,
+const pluginsSQL = `SELECT allowed IS NOT NULL, concat_ws(',', allowed,
 		(SELECT string_agg(split_part(c, '=', 2), ',') FROM pg_db_role_setting, unnest(setconfig) c
 			WHERE starts_with(c, 'output_plugin_libraries='))),
 		current_setting('dynamic_library_path'), (SELECT setting FROM pg_config() WHERE name = 'PKGLIBDIR')

@@ -173,7 +173,7 @@ func exempted(kind string, all []exemption, text string) resource.Problem {
 
 // exemptionsSQL returns two times, and then each synchronous_commit of the catalogs. All databases share these
 // catalogs. The settings of a role apply only when it logs in itself.
-const exemptionsSQL = `SET LOCAL lock_timeout = '100ms'; SELECT extract(epoch FROM now()), pg_conf_load_time();
+const exemptionsSQL = `SELECT extract(epoch FROM now()), pg_conf_load_time();
 	SELECT quote_ident(subname), NULL, quote_ident(datname), subsynccommit, NOT subenabled
 		FROM pg_subscription JOIN pg_database d ON d.oid = subdbid
 	UNION ALL SELECT NULL, quote_ident(rolname), quote_ident(datname), split_part(c, '=', 2), false
@@ -236,7 +236,7 @@ func (rl replication) serverFaults(ctx context.Context, standby bool, loadedAt s
 
 // effectSQL asks whether a session has begun while an exemption existed, where the WAL ends, and how much of it the
 // synchronous standby has. A subscription takes a new level at once.
-const effectSQL = `SET LOCAL lock_timeout = '100ms'; SELECT %t AND EXISTS (SELECT FROM pg_stat_activity
+const effectSQL = `SELECT %t AND EXISTS (SELECT FROM pg_stat_activity
 		WHERE backend_type = 'client backend' AND application_name <> 'haobox agent'
 		AND %s IN ('', quote_ident(usename)) AND %s IN ('', quote_ident(datname))
 		AND extract(epoch FROM backend_start) BETWEEN 0%s AND %s),

@@ -166,7 +166,7 @@ mend_paf() { copy "$address" "$1" && join_paf "$1"; }
 # whole: a primary has two standbys, and the stack is ready. It sets "primary", and "standby" to a synchronous one.
 whole() {
 	for primary in $NODES; do
-		standby=$(sql "$(ip_of "$primary")" "select min(application_name) filter (where sync_state in ('sync', 'quorum'))
+		standby=$(sql "$(ip_of "$primary")" "select min(replace(application_name, 'haobox_', '')) filter (where sync_state in ('sync', 'quorum'))
 			from pg_stat_replication where state = 'streaming' and not pg_is_in_recovery() having count(*) = 2")
 		if [ -n "$standby" ]; then
 			"ready_${who%-*}"
