@@ -176,7 +176,7 @@ func (na nodeAccess) findSources(ctx context.Context, hosts []string, known []so
 	}
 	// Linux connects to any address of 127.0.0.0/8 from the first one.
 	if slices.ContainsFunc(all, func(s source) bool { return s.address.Unmap().Is4() && s.address.IsLoopback() }) {
-		add(netip.AddrFrom4([4]byte{127, 0, 0, 1}), ofLoopback)
+		add(netip.AddrFrom4([4]byte{127, 0, 0, 1}), "(loopback)")
 	}
 	for _, a := range na.serviceSources(all) {
 		add(a, ofService)

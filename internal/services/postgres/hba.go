@@ -19,8 +19,8 @@ const (
 	wideLine    = "host replication,postgres " + Login + " all scram-sha-256\n"
 )
 
-// These stand in source.of for addresses from which any node may connect.
-const ofLoopback, ofService = "(loopback)", "(service)"
+// ofService is source.of for the address of a service, from which any node may connect.
+const ofService = "(service)"
 
 // source is an address from which a node connects, and the host that it belongs to.
 type source struct {

@@ -201,8 +201,12 @@ func (rl replication) nodeAddresses() map[string][]string {
 	for i, node := range strings.Fields(rl.meta("nodes")) {
 		all[node] = []string{}
 		for _, s := range *admitted {
-			if s.of == ofLoopback || s.of == ofService || i < len(hosts) && s.of == hosts[i] {
+			own := i < len(hosts) && s.of == hosts[i]
+			if own || s.of == ofService {
 				all[node] = append(all[node], s.address.String())
+			}
+			if own && s.address.IsLoopback() {
+				all[node] = append(all[node], "127.0.0.1") // See findSources.
 			}
 		}
 	}
