@@ -162,7 +162,7 @@ func checkReceivers(t *testing.T, a, b *testNode) {
 
 	// The slot is used from an address that no node has. Only the standby can tell whether that is a clone.
 	const stranger = "127.0.0.9"
-	sh(t, "sed", "-i", `/reject/d; $ahost replication,postgres haobox all scram-sha-256`, a.data+"/pg_hba.conf")
+	sh(t, "sed", "-i", `/reject/chost replication,postgres haobox all scram-sha-256`, a.data+"/pg_hba.conf")
 	a.sql("SELECT pg_reload_conf()")
 	sh(t, "ip", "address", "add", stranger+"/32", "dev", "lo")
 	sh(t, "ip", "route", "replace", "local", a.host, "dev", "lo", "table", "local", "src", stranger)
