@@ -248,7 +248,7 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 		if now < h.startFailsUntil[a.Service] {
 			exit = 1
 		}
-	case resource.CheckParallel:
+	case resource.CheckParallel, resource.PrepareStart:
 		d = time.Millisecond
 	case resource.ActionNotify:
 		d = w.upTo(100 * time.Millisecond)

@@ -84,6 +84,8 @@ type Shell struct {
 	NoStatus func() bool
 	// Target is the node to migrate to.
 	Target string
+	// Database is the synchronous service that this one promotes, if its start or stop is a handover, or "".
+	Database string
 	// LeaveOut lets a start go on without the independent subtrees that fail; see Node.Lack.
 	LeaveOut bool
 	// Tolerance is how long a Transient fault may last before it is a failure.
@@ -162,6 +164,7 @@ func BeginNode(op Op, n *Node, sh Shell) *Operation {
 			}
 			return steps
 		}
+		w.runAll = w.withHandover(op, n)
 		w.sh.Run = func(c Call) int { return w.runAll([]Call{c})[0].Exit }
 		o.result = w.group(n, op)
 		o.recovery, o.findings = w.recovery, w.findings

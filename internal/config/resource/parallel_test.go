@@ -17,7 +17,7 @@ func mounts(points ...string) (xml string) {
 // batches runs an operation, in which the call fail fails. It joins the names of
 // resources that run together with "+".
 func batches(op Op, n *Node, fail string) string {
-	o := BeginNode(op, n, Shell{})
+	o := BeginNode(op, n, Shell{Database: "service:pg"})
 	defer o.Close()
 	var out []string
 	for steps, ok := o.Next(); ok; steps, ok = o.Next() {

@@ -45,6 +45,8 @@ type Agent struct {
 	Recover Action
 	// Reload applies changed parameters without a restart. nil means that there is nothing to do.
 	Reload Action
+	// PrepareStart is the action resource.PrepareStart, or nil.
+	PrepareStart Action
 	// More has additional actions, such as "migrate", "verify-all" and callbacks.
 	More []NamedAction
 	// StoppedCode is the status of rgmanager's "status" for a resource that is
@@ -158,6 +160,8 @@ func (a *Agent) action(word string) Action {
 		return a.validateAll
 	case resource.CheckParallel:
 		return a.checkParallel
+	case resource.PrepareStart:
+		return a.PrepareStart
 	case "restart":
 		return a.restart
 	case "recover":

@@ -140,7 +140,7 @@ func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t recor
 		jr.endOutage(l)
 	}
 	sh := resource.Shell{Now: func() time.Time { return jr.now }, Target: target,
-		LeaveOut: true, Tolerance: jr.tolerance(j),
+		LeaveOut: true, Tolerance: jr.tolerance(j), Database: jr.database(j),
 		Stranded: func(n *resource.Node) bool { return jr.stranded(j, n) },
 		MayRepair: func(n *resource.Node, afterOutage bool) resource.RepairPermit {
 			return jr.mayRepair(j, n, afterOutage)
@@ -157,6 +157,16 @@ func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t recor
 	}
 	j.operation = resource.BeginNode(op, l.Tree(), sh)
 	jr.advance(j)
+}
+
+// database returns resource.Shell.Database. A node that has lost its quorum or the service removes its addresses
+// first, because another node may need them before a demotion has ended.
+func (jr *jobRunner) database(j *job) string {
+	r := jr.st.Records[j.service.Name()]
+	if r == nil || j.op != resource.Start && j.purpose != forTask {
+		return ""
+	}
+	return jr.st.PolicyOf(r).Synchronous()
 }
 
 // statusRunning returns how many agents are running for status checks.
@@ -204,7 +214,7 @@ func (jr *jobRunner) issue(j *job) {
 			}
 			call.Copy = jr.services.describeCopy(j.service)
 			call.Probe = call.Probe || j.purpose == forAdopt && call.Copy == nil && jr.leftAlone(j.service)
-			silent := j.purpose == forInit || call.Action == resource.CheckParallel ||
+			silent := j.purpose == forInit || resource.IsOptional(call.Action) ||
 				call.Action == "status" && (call.Node.State != resource.Started || call.Node.InOutage())
 			a := RunAgent{ID: r.id, Service: j.service.Name(), Call: call, FailureExpected: silent}
 			a.Adopting = j.purpose == forAdopt && j.service.Started()
@@ -244,7 +254,7 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 		return
 	}
 	delete(jr.running, ev.ID)
-	j, parallelQuery := r.job, r.step.Action == resource.CheckParallel
+	j, optional := r.job, resource.IsOptional(r.step.Action)
 	if j.service.clone != "" && r.step.Action == "status" && !ev.Unknown && !j.abandoned {
 		jr.health.note(j.service, ev)
 		ev.Exit = jr.roles.checkedCopy(j, r.step.Node, ev.Exit)
@@ -253,7 +263,7 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 	if r.step.Action == "stop" && ev.Exit == 0 {
 		jr.noteProgress()
 	}
-	if ev.Exit != 0 && !ev.Unknown && !parallelQuery {
+	if ev.Exit != 0 && !ev.Unknown && !optional {
 		j.culprit, j.reason = r.step.Node.ID(), state.OneLine(ev.Reason)
 	}
 	if j.abandoned {
@@ -265,11 +275,11 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 		r.step.Fault = ev.Report.Fault
 		jr.noteOutage(j, r.step)
 	}
-	if !parallelQuery && !ev.Unknown {
+	if !optional && !ev.Unknown {
 		j.spentRetries = retries{}
 		jr.checked(j.service, r.step.Node.ID())
 	}
-	if !parallelQuery && ev.Unknown { // An agent that does not answer that query is not run in parallel.
+	if !optional && ev.Unknown { // The job goes on without an optional action.
 		repeated := jr.repeat(r)
 		if repeated {
 			return

@@ -420,3 +420,21 @@ func TestJobs_WaitForNoProbe(t *testing.T) {
 	}
 	p.Close()
 }
+
+func TestJobs_Handover(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, 1, 2)
+	for name, tc := range map[string]struct {
+		job  job
+		want string
+	}{
+		"a stop in order":   {job{service: b.role, op: resource.Stop, purpose: forTask}, pgClone},
+		"a takeover":        {job{service: b.role, op: resource.Start, purpose: forTakeover}, pgClone},
+		"an emergency stop": {job{service: b.role, op: resource.Stop, purpose: forDisowned}, ""},
+		"the copy":          {job{service: b.l, op: resource.Stop, purpose: forTask}, ""},
+	} {
+		if got := b.jobs.database(&tc.job); got != tc.want {
+			t.Errorf("%s: %q, want %q", name, got, tc.want)
+		}
+	}
+}

@@ -191,7 +191,7 @@ func (j Job) Limit() time.Duration {
 func (j Job) isReadOnly() bool {
 	switch j.Action {
 	case "status", "monitor", "validate-all", "verify-all", "meta-data", resource.CheckParallel,
-		resource.ActionFollowers, resource.ActionReach:
+		resource.PrepareStart, resource.ActionFollowers, resource.ActionReach:
 		return true
 	}
 	return false
@@ -333,7 +333,7 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 		r.log(j, slog.LevelError, "%s of %s:%s: %v", j.Action, j.Type, j.Name, err)
 		return Result{Exit: agents.Generic}
 	}
-	if j.Action == resource.CheckParallel || ours.InProcess != nil && ours.InProcess(c) {
+	if resource.IsOptional(j.Action) || ours.InProcess != nil && ours.InProcess(c) {
 		return r.runInProcess(ctx, ours, c, j)
 	}
 	env := append(append([]string{}, j.Environ...), agents.LogVariable+"=parent",
@@ -349,7 +349,7 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 
 // runForeign runs an agent of the agent directory that is not ours.
 func (r *Runner) runForeign(ctx context.Context, j Job, file string) Result {
-	if j.Action == resource.CheckParallel {
+	if resource.IsOptional(j.Action) {
 		return Result{Exit: agents.Unimplemented} // only our agents know this action
 	}
 	if !r.exists(file) {

@@ -172,7 +172,7 @@ func (r *simulation) carryOut(c *core, action executor.Action) {
 func (r *simulation) agent(call resource.Call, node string) int {
 	s, action := instance{r.ids[call.Node.ID()], node}, call.Action
 	switch action {
-	case resource.CheckParallel:
+	case resource.CheckParallel, resource.PrepareStart:
 		return 1
 	case "status":
 		action = "monitor"

@@ -14,7 +14,8 @@ import (
 type Network struct {
 	Current platform.Network
 	Asked   int
-	DeadNet bool // nothing can be removed
+	Owner   string // who answers a probe
+	DeadNet bool   // nothing can be removed
 }
 
 // State implements agents.Net.
@@ -49,7 +50,7 @@ func (w *Network) ReleaseSource(netip.Addr) error { return nil }
 // Probe implements agents.Net.
 func (w *Network) Probe(context.Context, *platform.Link, netip.Addr) (string, error) {
 	w.Asked++
-	return "", nil
+	return w.Owner, nil
 }
 
 // Claimed implements agents.Net.

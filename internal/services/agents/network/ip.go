@@ -24,9 +24,9 @@ const (
 	// announceLimit bounds all of them together. Our choice: it is far more than they need, because
 	// they include the late check for a duplicate address, which a pause of the machine must not cancel.
 	announceLimit = time.Minute
-	// recentRemovalLimit is how long after its removal an address can be added again without a probe. If another
+	// vacancyLimit is how long after its removal or a probe an address can be added without a new probe. If another
 	// machine has taken it in that short time, the check after the start finds out.
-	recentRemovalLimit = time.Second
+	vacancyLimit = time.Second
 	// addressWait is how long a start waits for the interface or for its own address,
 	// which networkd, NetworkManager or DHCP may be setting up again, and linkWait for
 	// its link: about what two switches need to agree after a cable was plugged in.
@@ -50,7 +50,7 @@ func IP(open func() (agents.Net, error), kill agents.Kill) *agents.Agent {
 		Start: a.start, Stop: a.stop, Status: a.status, Recover: a.repair, Validate: a.validate, Parallel: a.parallel,
 		More: []agents.NamedAction{{Name: announceAction, Do: a.announce}, {Name: "verify-all", Do: a.validate}},
 		// All its waits and programs have time limits.
-		InProcess: agents.Always,
+		InProcess: agents.Always, PrepareStart: a.prepareStart,
 	}
 }
 
@@ -59,23 +59,24 @@ type ipAgent struct {
 	kill agents.Kill
 	// virtual has the netip.Addr of each resource on this node as a key.
 	virtual sync.Map
-	// removed maps a netip.Addr to its last removal. Only a manager that runs the agent in
-	// its own process finds one here, when it restarts a service in place.
-	removed sync.Map
+	// vacant maps a netip.Addr to its last vacancy. Only a manager that runs the agent in
+	// its own process finds one here, when it restarts a service in place or has prepared the start.
+	vacant sync.Map
 	// reordering is held while addresses are removed and added again, so that no check takes them for lost.
 	reordering sync.RWMutex
 }
 
-type removal struct {
+// vacancy is a moment at which no machine on a link had an address.
+type vacancy struct {
 	link int
 	at   time.Time
 }
 
-// justRemoved reports, once, whether the address was on this interface a moment ago.
-func (ip *ipAgent) justRemoved(a netip.Addr, link int, now time.Time) bool {
-	v, _ := ip.removed.LoadAndDelete(a)
-	r, ok := v.(removal)
-	return ok && r.link == link && now.Sub(r.at) <= recentRemovalLimit
+// wasVacant reports, once, whether the address was free on this interface a moment ago.
+func (ip *ipAgent) wasVacant(a netip.Addr, link int, now time.Time) bool {
+	v, _ := ip.vacant.LoadAndDelete(a)
+	r, ok := v.(vacancy)
+	return ok && r.link == link && now.Sub(r.at) <= vacancyLimit
 }
 
 // address is the parameter "address" taken apart, with "prefer_interface".
@@ -181,6 +182,30 @@ func (ip *ipAgent) start(ctx context.Context, c *agents.Call) error {
 	return ip.add(ctx, c, net, state, l, a, p)
 }
 
+// prepareStart checks for a duplicate while another resource is starting. If it finds one, or cannot check, the start
+// checks again and reports that.
+func (ip *ipAgent) prepareStart(ctx context.Context, c *agents.Call) error {
+	a, err := parseAddress(c)
+	if err != nil || !checkDuplicate(c) {
+		return err
+	}
+	ip.vacant.Delete(a.Addr)
+	net, have, state, err := ip.locate(c, a)
+	if err != nil || have != nil {
+		return err
+	}
+	l, _, err := chooseLink(state, a, true) // Nobody can answer without a link.
+	if err != nil {
+		return agents.Quiet(agents.Generic)
+	}
+	began := c.Env.Clock.Now()
+	if owner, err := net.Probe(ctx, l, a.Addr); err != nil || owner != "" {
+		return agents.Quiet(agents.Generic)
+	}
+	ip.vacant.Store(a.Addr, vacancy{l.Index, began})
+	return nil
+}
+
 // repair adds a lost address again. It does not wait for the interface, and leaves an address alone that is there.
 func (ip *ipAgent) repair(ctx context.Context, c *agents.Call) error {
 	a, err := parseAddress(c)
@@ -214,7 +239,7 @@ func (ip *ipAgent) add(
 	p netip.Prefix,
 ) error {
 	c.Infof("Adding %s address %v to %s", a.family(), p, l.Name)
-	if checkDuplicate(c) && !ip.justRemoved(a.Addr, l.Index, c.Env.Clock.Now()) {
+	if checkDuplicate(c) && !ip.wasVacant(a.Addr, l.Index, c.Env.Clock.Now()) {
 		c.Debugf("Ping addr %v from dev %s", a.Addr, l.Name)
 		owner, err := net.Probe(ctx, l, a.Addr)
 		if err != nil {
@@ -438,7 +463,7 @@ func (ip *ipAgent) remove(c *agents.Call, net agents.Net, l *platform.Link, a ad
 	case removeErr != nil:
 		c.Warnf("%v", removeErr)
 	case !have.Failed:
-		ip.removed.Store(a.Addr, removal{have.Link, c.Env.Clock.Now()})
+		ip.vacant.Store(a.Addr, vacancy{have.Link, c.Env.Clock.Now()})
 	}
 	return nil
 }

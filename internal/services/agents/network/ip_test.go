@@ -45,8 +45,8 @@ func TestIP_RestartInPlace(t *testing.T) {
 	}{
 		{"the first start", 1, func() { run(ip.Start) }},
 		{"a restart", 0, func() { run(ip.Stop); run(ip.Start) }},
-		{"as late as is allowed", 0, func() { run(ip.Stop); env.Clock.Advance(recentRemovalLimit); run(ip.Start) }},
-		{"later", 1, func() { run(ip.Stop); env.Clock.Advance(recentRemovalLimit + 1); run(ip.Start) }},
+		{"as late as is allowed", 0, func() { run(ip.Stop); env.Clock.Advance(vacancyLimit); run(ip.Start) }},
+		{"later", 1, func() { run(ip.Stop); env.Clock.Advance(vacancyLimit + 1); run(ip.Start) }},
 		{"somebody else removed it", 1, func() { w.Current.Addrs = w.Current.Addrs[:1]; run(ip.Stop); run(ip.Start) }},
 		{"to another interface", 1, func() {
 			run(ip.Stop)
@@ -77,6 +77,37 @@ func TestIP_RestartInPlace(t *testing.T) {
 		tc.do()
 		if w.Asked != tc.asked || len(w.Current.Addrs) != 2 {
 			t.Errorf("%s: asked %d times, want %d; %v", tc.name, w.Asked, tc.asked, w.Current.Addrs)
+		}
+	}
+}
+
+func TestIP_PrepareStart(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name, owner string
+		carrier     bool
+		wait        time.Duration
+		asked, code int
+	}{
+		{"the address is free", "", true, vacancyLimit, 0, agents.OK},
+		{"the answer is too old", "", true, vacancyLimit + 1, 1, agents.OK},
+		{"there was no link", "", false, 0, 1, agents.OK},
+		{"another machine has it", "02:00:00:00:00:01", true, 0, 1, agents.Generic},
+	} {
+		env := platformtest.NewEnv(t)
+		w := &agentstest.Network{Owner: tc.owner, Current: platform.Network{
+			Links: []platform.Link{{Index: 2, Name: "eth0", Up: true, Carrier: tc.carrier}},
+			Addrs: []platform.LinkAddr{{Link: 2, Prefix: netip.MustParsePrefix("192.0.2.1/24")}},
+		}}
+		ip := IP(onNetwork(w), nil)
+		faultOf(t, env, ip, resource.PrepareStart, "address=192.0.2.50/24")
+		if len(w.Current.Addrs) != 1 {
+			t.Errorf("%s: the addresses before the start are %v", tc.name, w)
+		}
+		env.Clock.Advance(tc.wait)
+		w.Asked, w.Current.Links[0].Carrier = 0, true
+		if code, _ := faultOf(t, env, ip, "start", "address=192.0.2.50/24"); code != tc.code || w.Asked != tc.asked {
+			t.Errorf("%s: status %d after %d probes, want %d after %d", tc.name, code, w.Asked, tc.code, tc.asked)
 		}
 	}
 }

@@ -115,7 +115,7 @@ func (m *metrics) observeAgent(typ, action string, r runner.Result) {
 		m.agents[key] = h
 	}
 	h.add(r.Elapsed)
-	if r.Canceled || action == resource.CheckParallel {
+	if r.Canceled || resource.IsOptional(action) {
 		return
 	}
 	switch {

@@ -1,0 +1,83 @@
+package resource
+
+import (
+	"slices"
+	"time"
+)
+
+// PrepareStart is the action that lets an agent do the checks of its start ahead of time. It changes nothing, and its
+// result is ignored: the start repeats whatever is missing or too old.
+const PrepareStart = "prepare-start"
+
+// prepareStartLimit bounds PrepareStart, which takes 60 ms for an address. Our choice.
+const prepareStartLimit = 2 * time.Second
+
+// IsOptional reports whether an action only saves time. Only our own agents know these, and no result is a failure.
+func IsOptional(action string) bool { return action == CheckParallel || action == PrepareStart }
+
+// handover reorders the agent calls of a service that promotes a database, so that its clients wait less
+// (docs/adr/0172).
+//
+//   - A start checks for duplicates of the addresses during the promotion. It adds them afterwards, as ever.
+//   - A stop demotes as soon as only addresses are left. So clients are served during the last checkpoint, and hear
+//     that their sessions have ended.
+type handover struct {
+	// role is the <promote>.
+	role      *Node
+	addresses []*Node
+	// users are the other resources that have yet to be stopped. They may need the database.
+	users []*Node
+	// demotion is the result of the stop of role, or nil before that.
+	demotion []Step
+	walk     *walk
+	runAll   func([]Call) []Step
+}
+
+// withHandover returns what runs the agents of an operation on the service top, in the place of w.runAll.
+func (w *walk) withHandover(op Op, top *Node) func([]Call) []Step {
+	if w.sh.Database == "" {
+		return w.runAll
+	}
+	h := &handover{walk: w, runAll: w.runAll}
+	top.All(func(n *Node) {
+		switch {
+		case n.Promotes() == w.sh.Database && n.hasAction("stop"):
+			h.role = n
+		case n.Resource.Rule.Type == "ip":
+			h.addresses = append(h.addresses, n)
+		case n != top && n.hasAction("stop"):
+			h.users = append(h.users, n)
+		}
+	})
+	switch {
+	case h.role != nil && op == Start:
+		return h.start
+	case h.role != nil && op == Stop:
+		return h.stop
+	}
+	return w.runAll
+}
+
+func (h *handover) start(calls []Call) []Step {
+	asked := len(calls)
+	if calls[0].Node == h.role && calls[0].Action == "start" {
+		for _, n := range h.addresses {
+			calls = append(calls, Call{Node: n, Action: PrepareStart, Timeout: prepareStartLimit, Enforced: true})
+		}
+	}
+	return h.runAll(calls)[:asked]
+}
+
+func (h *handover) stop(calls []Call) []Step {
+	next := calls[0].Node
+	if h.demotion == nil && (next == h.role || len(h.users) == 0) {
+		h.demotion = h.runAll([]Call{h.walk.call(h.role, findAction(h.role.Actions, "stop", 0), "stop", 0)})
+	}
+	if next == h.role {
+		return h.demotion
+	}
+	h.users = slices.DeleteFunc(h.users, func(n *Node) bool {
+		return slices.ContainsFunc(calls, func(c Call) bool { return c.Node == n && c.Action == "stop" })
+	})
+	return h.runAll(calls)
+}
