@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -135,7 +134,7 @@ func rows(file, addr string, rest []string) error {
 	if err != nil {
 		return err
 	}
-	s, err := connect(context.Background(), addr)
+	s, err := connect(addr, answerLimit)
 	if err != nil {
 		return fmt.Errorf("cannot read the rows: %w", err)
 	}

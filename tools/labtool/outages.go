@@ -12,7 +12,11 @@ import (
 	"time"
 )
 
-const fetchPace = 10 * time.Millisecond
+const (
+	fetchPace = 10 * time.Millisecond
+	// requestLimit is the time after which a request counts as lost, even if it is answered later.
+	requestLimit = 250 * time.Millisecond
+)
 
 // fetch asks for a page over a new connection each time, until the process is ended. Its file has the format of write.
 func fetch(file, url string) error {
@@ -21,9 +25,9 @@ func fetch(file, url string) error {
 		return err
 	}
 	// A dial outlives its request. Without a limit of their own, thousands would arrive together after an outage.
-	dialer := net.Dialer{Timeout: writeLimit}
+	dialer := net.Dialer{Timeout: requestLimit}
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: dialer.DialContext}
-	client := http.Client{Timeout: writeLimit, Transport: transport}
+	client := http.Client{Timeout: requestLimit, Transport: transport}
 	get := func(request int) {
 		r, err := client.Get(url)
 		if err != nil {
@@ -60,7 +64,8 @@ func (h history) outages(since int64) (all []outage) {
 			lost = last != 0
 			continue
 		}
-		if lost && s.answer > max(last, since) {
+		late := last != 0 && s.answer-s.called > requestLimit.Microseconds()
+		if (lost || late) && s.answer > max(last, since) {
 			all = append(all, outage{last, s.answer})
 		}
 		last, lost = max(last, s.answer), false

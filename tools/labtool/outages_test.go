@@ -16,6 +16,7 @@ func TestOutages(t *testing.T) {
 		{"each one counts", twice, 0, []outage{{11, 41}, {41, 61}}},
 		{"but not before the start", twice, 45, []outage{{41, 61}}},
 		{"a slow answer is none", "call 1 10;ok 1 11 x;call 2 20;ok 2 90 x;", 0, nil},
+		{"unless it is late", "call 1 10;ok 1 11 x;call 2 20;ok 2 300000 x;", 0, []outage{{11, 300000}}},
 		{"nor the first and the last request", "call 1 10;call 2 20;ok 2 21 x;call 3 30;", 0, nil},
 		{"nor answers out of order", "call 1 10;call 2 20;call 3 30;ok 3 31 x;ok 1 35 x;", 0, nil},
 	} {

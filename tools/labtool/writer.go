@@ -7,20 +7,33 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
-// The limits of the writer are short, so that a pause is that of the database and not that of its client.
+// The writer leaves a silent machine quickly, so that a pause is that of the database and not that of its client. But
+// it waits for a slow server. Each login that it abandoned would still cost that server a process, and a stream of
+// them keeps a busy server from ever catching up.
 const (
-	// usualPace is the time between two writes to one address, and between two attempts to connect, which overlap.
-	usualPace  = 20 * time.Millisecond
-	writeLimit = 250 * time.Millisecond // then the fate of a write is unknown, and its connection is given up
-	dialLimit  = time.Second
-	// lockLimit is below writeLimit. So only one server process is left behind while commits wait for a standby.
+	// usualPace is the time between two writes of one client, and between two attempts to connect.
+	usualPace = 20 * time.Millisecond
+	// silenceLimit is how long a machine may leave a TCP segment unacknowledged. Linux delays that by up to 200 ms.
+	silenceLimit = 250 * time.Millisecond
+	dialLimit    = time.Second
+	// answerLimit is for a login or a write on a machine that is not silent. After it, a write's fate is unknown.
+	answerLimit = 30 * time.Second
+	// hostLimit is libpq's connect_timeout: after it, a client with several hosts tries the next one.
+	hostLimit = 2 * time.Second
+	// sessionLife is how long such a client uses a session before it chooses a host again.
+	sessionLife = time.Second
+	// lockLimit keeps server processes from piling up behind a commit that waits for a standby.
 	lockLimit = "150ms"
 )
 
@@ -35,8 +48,10 @@ const (
 // A session is a connection of the user postgres, whom the server must trust. It speaks the protocol itself, because
 // a driver cancels a statement at its limit. That would end the wait for the standby, which the writer is to see.
 type session struct {
-	net.Conn
+	*net.TCPConn
 	in *bufio.Reader
+	// deadline is that of the current exchange.
+	deadline time.Time
 }
 
 // A refusal is an error of the server after which the session goes on.
@@ -44,19 +59,55 @@ type refusal string
 
 func (r refusal) Error() string { return string(r) }
 
-func connect(ctx context.Context, addr string) (*session, error) {
-	c, err := (&net.Dialer{Timeout: dialLimit}).DialContext(ctx, "tcp", addr)
+func connect(addr string, limit time.Duration) (*session, error) {
+	c, err := net.DialTimeout("tcp", addr, limit)
 	if err != nil {
 		return nil, err
 	}
-	s := &session{c, bufio.NewReader(c)}
+	return login(c, limit)
+}
+
+// login closes the connection if it fails.
+func login(c net.Conn, limit time.Duration) (*session, error) {
+	s := &session{TCPConn: c.(*net.TCPConn)}
+	s.in = bufio.NewReader(s)
 	// Protocol 3.0. A standby would log each write that it refuses.
 	hello := "\x00\x03\x00\x00user\x00postgres\x00lock_timeout\x00" + lockLimit + "\x00log_min_messages\x00fatal\x00"
-	if _, err = s.exchange("", hello, dialLimit); err != nil {
+	if _, err := s.exchange("", hello, limit); err != nil {
 		c.Close()
 		return nil, err
 	}
 	return s, nil
+}
+
+// Read waits for the server as long as its machine acknowledges TCP segments. It tests that with Flush messages, which
+// have no effect. A machine that has taken the address over answers them with a reset.
+func (s *session) Read(p []byte) (int, error) {
+	for sent := time.Now(); ; {
+		_ = s.SetReadDeadline(time.Now().Add(usualPace))
+		n, err := s.TCPConn.Read(p)
+		now := time.Now()
+		switch {
+		case !errors.Is(err, os.ErrDeadlineExceeded) || now.After(s.deadline):
+			return n, err
+		case s.delivered():
+			_, _ = s.Write([]byte("H\x00\x00\x00\x04")) // If this fails, so does the next read.
+			sent = time.Now()
+		case now.Sub(sent) > silenceLimit:
+			return 0, errors.New("the server's machine is silent")
+		}
+	}
+}
+
+// delivered reports whether the server's machine has acknowledged all that was sent.
+func (s *session) delivered() (all bool) {
+	if raw, err := s.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			queued, err := unix.IoctlGetInt(int(fd), unix.TIOCOUTQ)
+			all = err == nil && queued == 0
+		})
+	}
+	return all
 }
 
 // query returns the values of a statement with one column. Without an error, the server has acknowledged the commit.
@@ -65,7 +116,8 @@ func (s *session) query(text string, limit time.Duration) ([]string, error) {
 }
 
 func (s *session) exchange(kind, body string, limit time.Duration) (values []string, failed error) {
-	_ = s.SetDeadline(time.Now().Add(limit))
+	s.deadline = time.Now().Add(limit)
+	_ = s.SetWriteDeadline(s.deadline)
 	message := binary.BigEndian.AppendUint32([]byte(kind), uint32(len(body)+5))
 	if _, err := s.Write(append(message, body+"\x00"...)); err != nil {
 		return nil, err
@@ -95,35 +147,105 @@ func (s *session) exchange(kind, body string, limit time.Duration) (values []str
 	}
 }
 
-// reconnect returns the first session that it gets. An attempt that nobody hears must not hold up the next one.
-func reconnect(addr string, pace time.Duration) *session {
-	ctx, cancel := context.WithCancel(context.Background())
+// dial returns the first connection that it gets. An attempt that nobody hears must not hold up the next one.
+func dial(ctx context.Context, addr string, pace time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	made := make(chan *session)
+	made := make(chan net.Conn)
 	attempt := func() {
-		s, err := connect(ctx, addr)
+		c, err := (&net.Dialer{Timeout: dialLimit}).DialContext(ctx, "tcp", addr)
 		if err != nil {
 			return
 		}
 		select {
-		case made <- s:
+		case made <- c:
 		case <-ctx.Done():
-			s.Close()
+			c.Close()
 		}
 	}
-	for tick := time.Tick(pace); ; {
+	for tick := time.Tick(pace); ctx.Err() == nil; {
 		go attempt()
 		select {
-		case s := <-made:
-			return s
+		case c := <-made:
+			return c, nil
 		case <-tick:
 			continue
 		}
 	}
+	return nil, ctx.Err()
 }
 
-// write runs one writer for each address until the process is ended. It appends "call ROW TIME" to the file before
-// each write, and "ok ROW TIME PREVIOUS" after one that was acknowledged. Times are microseconds since 1970.
+// findWritable chooses a host as libpq does with target_session_attrs=read-write and load_balance_hosts=random.
+func findWritable(hosts []string) (*session, error) {
+	for _, i := range rand.Perm(len(hosts)) {
+		s, err := connect(hosts[i], hostLimit)
+		if err != nil {
+			continue
+		}
+		if values, _ := s.query("show transaction_read_only", hostLimit); slices.Contains(values, "off") {
+			return s, nil
+		}
+		s.Close()
+	}
+	return nil, errors.New("no host takes writes")
+}
+
+// A writer is a client with one session at a time.
+type writer struct {
+	number int
+	hosts  []string
+	pace   time.Duration
+	// lastRow and note are shared by all writers. note adds a line to the history.
+	lastRow *atomic.Int64
+	note    func(words ...any)
+}
+
+func (w writer) run(ctx context.Context) {
+	for tick := time.Tick(w.pace); ctx.Err() == nil; <-tick {
+		s, err := w.open(ctx)
+		if err != nil {
+			continue
+		}
+		opened := time.Now()
+		for ctx.Err() == nil && w.writeOne(s) && (len(w.hosts) == 1 || time.Since(opened) < sessionLife) {
+			<-tick
+		}
+		s.Close()
+	}
+}
+
+func (w writer) open(ctx context.Context) (*session, error) {
+	if len(w.hosts) > 1 {
+		s, err := findWritable(w.hosts)
+		if err != nil {
+			time.Sleep(silenceLimit) // Each search costs every standby a process.
+		}
+		return s, err
+	}
+	c, err := dial(ctx, w.hosts[0], w.pace)
+	if err != nil {
+		return nil, err
+	}
+	return login(c, answerLimit)
+}
+
+// writeOne reports whether the session can go on.
+func (w writer) writeOne(s *session) bool {
+	row := w.lastRow.Add(1)
+	w.note("call", row, time.Now().UnixMicro())
+	values, err := s.query(fmt.Sprintf(writeRow, row), answerLimit)
+	if err == nil && len(values) == 1 {
+		w.note("ok", row, time.Now().UnixMicro(), values[0], w.number)
+	}
+	if err != nil && strings.Contains(err.Error(), undefinedTable) {
+		_, err = s.query(createTables, answerLimit)
+	}
+	return err == nil || errors.As(err, new(refusal))
+}
+
+// write runs one writer for each address, or list of them with commas, until the process is ended. It appends
+// "call ROW TIME" to the file before each write, and "ok ROW TIME PREVIOUS WRITER" after one that was acknowledged.
+// Times are microseconds since 1970, and the writers are numbered from 1.
 func write(file string, addrs []string) error {
 	pace := usualPace
 	if d, err := time.ParseDuration(addrs[0]); err == nil {
@@ -135,35 +257,16 @@ func write(file string, addrs []string) error {
 	}
 	var last atomic.Int64
 	last.Store(time.Now().UnixMicro()) // above the rows of an earlier writer
-	failed := make(chan error)
+	ctx, fail := context.WithCancelCause(context.Background())
+	defer fail(nil)
 	note := func(words ...any) {
 		if _, err := fmt.Fprintln(log, words...); err != nil {
-			failed <- err
+			fail(err)
 		}
 	}
-	// one says whether the session can go on.
-	one := func(s *session) bool {
-		row := last.Add(1)
-		note("call", row, time.Now().UnixMicro())
-		values, err := s.query(fmt.Sprintf(writeRow, row), writeLimit)
-		if err == nil && len(values) == 1 {
-			note("ok", row, time.Now().UnixMicro(), values[0])
-		}
-		if err != nil && strings.Contains(err.Error(), undefinedTable) {
-			_, err = s.query(createTables, dialLimit)
-		}
-		return err == nil || errors.As(err, new(refusal))
+	for i, hosts := range addrs {
+		go writer{number: i + 1, hosts: strings.Split(hosts, ","), pace: pace, lastRow: &last, note: note}.run(ctx)
 	}
-	for _, addr := range addrs {
-		go func() {
-			for tick := time.Tick(pace); ; <-tick {
-				s := reconnect(addr, pace)
-				for one(s) {
-					<-tick
-				}
-				s.Close()
-			}
-		}()
-	}
-	return <-failed
+	<-ctx.Done()
+	return context.Cause(ctx)
 }
