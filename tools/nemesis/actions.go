@@ -35,6 +35,7 @@ const (
 	severs
 	needsDisk
 	needsDatabase
+	needsThree
 	// needsPerson: the manual has a step for a person after it, see repairDatabase.
 	needsPerson
 	// hidesData: the node comes back with other data than it had.
@@ -74,10 +75,11 @@ func find(name string) *action {
 }
 
 var actions = slices.Concat(machineActions, daemonActions, operatorActions, serviceActions, configActions,
-	applicationActions, databaseActions, storageActions, grayActions, operationActions, callFaults, identityActions)
+	applicationActions, databaseActions, dbaActions, storageActions, grayActions, operationActions, callFaults,
+	identityActions)
 
-// groups has the words that stand for all actions with a trait.
-var groups = map[string]trait{"gray": gray, "operations": calls, "identity": identity}
+// groups has the words that stand for all actions with a trait. Operations are only in their own group.
+var groups = map[string]trait{"gray": gray, "operations": calls, "identity": identity, "database": needsDatabase}
 
 // expandGroups replaces those words in a list of actions.
 func expandGroups(words []string) (names []string) {
@@ -86,7 +88,8 @@ func expandGroups(words []string) (names []string) {
 			names = append(names, word)
 		}
 		for _, a := range actions {
-			if a.is(groups[word]) && (a.name != "little-memory" || canLimitMemory()) {
+			if a.is(groups[word]) && a.is(calls) == (groups[word] == calls) &&
+				(a.name != "little-memory" || canLimitMemory()) {
 				names = append(names, a.name)
 			}
 		}
@@ -96,7 +99,8 @@ func expandGroups(words []string) (names []string) {
 
 // suits says whether an action can happen to a kind of cluster.
 func (a *action) suits(cluster shape) bool {
-	if a.is(needsDisk) && !cluster.qdisk || a.is(identity) && cluster.count > maxCopied {
+	if a.is(needsDisk) && !cluster.qdisk || a.is(identity) && cluster.count > maxCopied ||
+		a.is(needsThree) && cluster.count < 3 {
 		return false
 	}
 	if !cluster.database {
@@ -292,6 +296,11 @@ func (r *round) logoff(node string) {
 	if r.zvm("logoff", guest(node)) == nil {
 		r.busy.Go(func() { r.zvm("wait", guest(node), "OFF") })
 	}
+}
+
+// keepOff lets no fence agent log a node on until the repair.
+func (r *round) keepOff(node string) {
+	r.zvm("fault", "function=Image_Activate,target="+guest(node)+",do=not-executed")
 }
 
 func (r *round) hang(node string) {

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// A cluster with a "d" runs one replicated PostgreSQL in the place of the scripts. Clients write to its address, and
-// to each node, so that they would also find a primary that the cluster does not know of.
+// A cluster with a "d" or an "r" runs one replicated PostgreSQL in the place of the scripts. One client writes to its
+// address, one names all hosts, and one writes to each node. So they find a primary that the cluster does not know of.
 
 const (
 	database     = "db"
@@ -21,9 +21,10 @@ const (
 	databasePackages = "postgresql"
 	// writePace is slower than in the benchmark, because the history of a whole run is read after each round.
 	writePace = "50ms"
-	// smallSegments makes files of 1 MB for the WAL. Each promotion leaves one, and the disks are in memory.
-	smallSegments = " --wal-segsize=1"
 )
+
+// These are numbers of writers in the history.
+const anyWriter, atAddress, allHosts = "", "1", "2"
 
 // roles stand for nodes in the line of a round with a database. A node has its role when the round begins.
 var roles = []string{"primary", "standby", "spare"}
@@ -40,6 +41,12 @@ type databaseState struct {
 	// help has what the operator has done for the database, and rows what its clients have seen.
 	help []string
 	rows string
+	// newRows counts the rows that were acknowledged since the last round.
+	newRows int
+	// enabled are the nodes on which the package's unit starts at boot.
+	enabled []string
+	// broken is a rule that the cluster has broken while the faults lasted.
+	broken error
 }
 
 var databaseActions = []*action{
@@ -56,12 +63,15 @@ var databaseActions = []*action{
 			"add rule ip stall out oifname eth0 tcp dport 5432 drop'")
 		r.mend = append(r.mend, func() { r.on(s.node(), "nft delete table ip stall") })
 	}},
-	{"blackout", "", 1, needsDatabase | stalls, func(r *round, _ step) { r.cutPower(r.shape.nodes()...) }},
+	{"blackout", "", 6, needsDatabase | stalls, func(r *round, _ step) { r.cutPower(r.shape.nodes()...) }},
 }
 
-// cutPower switches nodes off until the repair. z/VM reports nothing.
+// cutPower switches nodes off in the same moment, until the repair. z/VM reports nothing.
 func (r *round) cutPower(nodes ...string) {
 	r.doom(nodes...)
+	for _, n := range nodes {
+		_ = os.WriteFile(r.lab.group(n)+"/cgroup.freeze", []byte("1"), 0o644) // A node that is off has no group.
+	}
 	for _, n := range nodes {
 		r.lab.do("crash", n)
 		r.away = append(r.away, n)
@@ -79,19 +89,35 @@ func (r *round) ail(node, signal string) {
 	}
 }
 
-// addDatabase makes the first primary, and starts the writer.
-func (c *cluster) addDatabase(nodes int) error {
-	l := c.lab
-	address := l.network + databaseHost
-	if _, err := l.exec("n1", labLimit,
-		"/lab/database foreign"+smallSegments+" && /lab/database promote"+smallSegments); err != nil {
+// addDatabase hands a database over to the cluster as docs/postgres.md says, and starts the writers.
+func (c *cluster) addDatabase(kind shape) error {
+	l, layout := c.lab, "debian"
+	if kind.rhel {
+		layout = "rhel"
+	}
+	for _, n := range kind.nodes() {
+		if _, err := l.exec(n, labLimit, "/lab/dba lay-out "+layout); err != nil {
+			return fmt.Errorf("cannot give %s the layout %s: %w", n, layout, err)
+		}
+	}
+	_, err := l.exec("n1", labLimit, "/lab/dba create && until haobox status >/dev/null; do sleep 1; done && "+
+		"haobox service add "+database+" --yes --postgres "+dataFolder+" --ip "+l.network+databaseHost+"/24")
+	if err != nil {
 		return fmt.Errorf("cannot make the database: %w", err)
 	}
-	args := []string{"--net=/run/netns/" + l.name + "-client", l.dir + "/shared/labtool", "write", l.dir + "/rows",
-		writePace, address + ":5432"}
-	for k := range nodes {
-		args = append(args, fmt.Sprintf("%s.%d:5432", l.network, 11+k))
+	c.conf = conf(l.read("n1/upper/etc/cluster/cluster.conf"))
+	c.first, c.version = c.conf.set("config_version", 1), c.conf.number("config_version")
+	c.activated.Store(c.version, true)
+	return l.startWriters(kind.nodes())
+}
+
+func (l *lab) startWriters(nodes []string) error {
+	var hosts []string
+	for _, n := range nodes {
+		hosts = append(hosts, l.address(n)+":5432")
 	}
+	args := append([]string{"--net=/run/netns/" + l.name + "-client", l.dir + "/shared/labtool", "write",
+		l.dir + "/rows", writePace, l.network + databaseHost + ":5432", strings.Join(hosts, ",")}, hosts...)
 	writer := exec.Command("nsenter", args...)
 	if err := writer.Start(); err != nil {
 		return fmt.Errorf("cannot start the writer: %w", err)
@@ -147,18 +173,27 @@ func (r *round) playDatabase() error {
 	watch, power := len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
 	err := r.injectFaults()
 	r.repair()
-	err = errors.Join(err, r.recover())
+	err = cmp.Or(err, r.broken, r.recover())
+	return cmp.Or(blameless(r.lab.read("watch.log")[watch:], r.lab.read("power.log")[power:], r.doomed, nil),
+		err, r.checkRows(began))
+}
+
+// checkRows wants every row that was ever acknowledged, and a linearizable history since a time.
+func (r *round) checkRows(began time.Time) error {
 	out, wrong := r.lab.run(r.lab.ctx, commandLimit, nil, r.lab.script, "client", r.lab.dir+"/shared/labtool", "rows",
 		r.lab.dir+"/rows", r.lab.network+databaseHost+":5432", fmt.Sprint(began.Unix()))
 	r.rows = fmt.Sprintf("primary %s, standby %s, %s", r.primary, r.standby, strings.Join(strings.Fields(out), " "))
 	if r.help != nil {
 		r.rows += ", the operator: " + strings.Join(r.help, "; ")
 	}
-	if wrong != nil {
-		wrong = errors.New("the rows are not right")
+	var lost, all int
+	if _, err := fmt.Sscanf(out, "%d of %d", &lost, &all); err == nil {
+		r.newRows, r.acknowledged = all-r.acknowledged, all
 	}
-	return cmp.Or(blameless(r.lab.read("watch.log")[watch:], r.lab.read("power.log")[power:], r.doomed, nil),
-		err, wrong)
+	if wrong != nil {
+		return errors.New("the rows are not right")
+	}
+	return nil
 }
 
 // replicates is quiet for a database. All nodes name the same primary, which has the address, a standby on each other
@@ -182,8 +217,17 @@ func (r *round) replicates() error {
 			return fmt.Errorf("on %s: %w", n, err)
 		}
 	}
-	if !strings.Contains(r.lab.tail("rows"), "\nok ") {
-		return errors.New("no write is acknowledged")
+	return r.writable(r.repaired)
+}
+
+// writable wants a recent write, which began after a time, from both kinds of client that applications use.
+func (r *round) writable(since time.Time) error {
+	history := r.lab.tail("rows")
+	if err := acknowledgedSince(history, atAddress, since); err != nil {
+		return fmt.Errorf("%w at the address", err)
+	}
+	if err := acknowledgedSince(history, allHosts, since); err != nil {
+		return fmt.Errorf("%w to the client that names all hosts", err)
 	}
 	return nil
 }

@@ -225,9 +225,11 @@ func TestJudge_NeedlessStarts(t *testing.T) {
 // An answer that was on its way proves nothing about the data that a server has now.
 func TestJudge_AcknowledgedSince(t *testing.T) {
 	t.Parallel()
-	const history = "ll 6 90\nok 6 95 5\ncall 7 99\ncall 8 101\nok 7 102 6\n"
-	wantError(t, "an earlier write", acknowledgedSince(history, time.UnixMicro(100)), "no write")
-	wantError(t, "a later one", acknowledgedSince(history+"ok 8 103 7\n", time.UnixMicro(100)), "")
+	const history = "ll 6 90\nok 6 95 5 1\ncall 7 99\ncall 8 101\nok 7 102 6 1\n"
+	wantError(t, "an earlier write", acknowledgedSince(history, anyWriter, time.UnixMicro(100)), "no write")
+	wantError(t, "a later one", acknowledgedSince(history+"ok 8 103 7 1\n", atAddress, time.UnixMicro(100)), "")
+	wantError(t, "of another writer",
+		acknowledgedSince(history+"ok 8 103 7 1\n", allHosts, time.UnixMicro(100)), "no write")
 }
 
 func TestJudge_Newest(t *testing.T) {

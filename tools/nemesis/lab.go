@@ -101,6 +101,8 @@ func (l *lab) exec(node string, limit time.Duration, line string) (string, error
 	return out, err
 }
 
+func (l *lab) address(node string) string { return l.network + ".1" + node[1:] }
+
 func (l *lab) group(node string) string { return filepath.Join(cgroups, l.name, node) }
 
 // state is that of "lab status", with the machine's systemd if it has one.
@@ -220,18 +222,8 @@ func (l *lab) up(cluster shape, identity bool) (conf, error) {
 	asked := []string{fmt.Sprint("SERVICES=", cluster.count+1), "LAB_HTTP=1",
 		"LAB_OWN_DISKS=" + strings.Join(systemDisks, " ")}
 	if cluster.database {
-		env, services, asked = append(env, "DATABASE=1"), "SERVICES=0", []string{"LAB_PACKAGES=" + databasePackages}
+		services, asked = "SERVICES=0", []string{"LAB_PACKAGES=" + databasePackages}
 		asked = append(asked, "LAB_OWN_DISKS="+dataDisk+" "+recordDisk)
-		for _, n := range cluster.nodes() { // Debian's own server would take the port
-			units := filepath.Join(l.dir, n, "upper/etc/systemd/system")
-			err := os.MkdirAll(units, 0o755)
-			if err == nil {
-				err = os.Symlink(os.DevNull, units+"/postgresql.service")
-			}
-			if err != nil {
-				return "", err
-			}
-		}
 	}
 	if identity {
 		services, asked = "SERVICES=1", nil
@@ -289,7 +281,7 @@ func (l *lab) save(folder string, nodes []string, since time.Time) {
 		files[n+".status"], _ = l.ask(n, toolLimit,
 			"exec 2>&1; haobox status; haobox status --json; fence_tool ls; systemctl list-jobs; "+
 				"cat "+recordFile+"; "+
-				"tail -n 200 /var/log/cluster/postgres/*")
+				"tail -n 200 /var/log/cluster/postgres/* /var/log/postgresql/* /tmp/by-hand.log "+dataFolder+"/log/*")
 	}
 	for name, text := range files {
 		if err := errors.Join(os.MkdirAll(folder, 0o755),

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -31,6 +30,8 @@ type options struct {
 	keep, out          string
 	only, with         []string
 	oracle             bool
+	// quota is the number of faults after which a lab ends.
+	quota int
 	// noEvents gives the fence user only the five functions that existing sites grant.
 	noEvents bool
 	// identity says that the rounds are those of identity.go.
@@ -54,15 +55,16 @@ func parseOptions(args []string) (o options, err error) {
 	}
 	shapes := []string{"3"}
 	f.IntVar(&o.seed, "s", 1, "the `seed` of the first lab; the next lab has the next one")
-	f.Func("n", "the `clusters`, such as 2,2q,3d: so many nodes, q for a quorum disk, d for a database; "+
-		"the labs take them in turn (default 3)", list(&shapes))
+	f.Func("n", "the `clusters`, such as 2,2q,3d: so many nodes, q for a quorum disk, d for a database, "+
+		"r for one in RHEL's layout; the labs take them in turn (default 3)", list(&shapes))
 	f.IntVar(&o.jobs, "j", 0, "so many `labs` run side by side (default: one for each cluster)")
 	f.IntVar(&o.rounds, "r", 100000, "end after so many `rounds` of all labs together")
+	f.IntVar(&o.quota, "f", 100000, "each lab ends after so many `faults`; commands and missed faults do not count")
 	f.Float64Var(&o.minutes, "m", 30, "begin no round after so many `minutes`")
 	f.StringVar(&o.keep, "k", "",
 		"leave this `node` alone, and check that the memory, descriptors and goroutines of its daemons stay flat")
 	f.StringVar(&o.out, "o", "bin/nemesis", "the `folder` for logs and journals; a file \"end\" there ends the run")
-	f.Func("only", "draw only these `actions`; \"gray\", \"operations\" and \"identity\" stand for all of a kind",
+	f.Func("only", "draw only these `actions`; gray, operations, identity and database stand for all of a kind",
 		actionList(&o.only))
 	f.Func("with", "also draw these optional `actions`", actionList(&o.with))
 	f.BoolVar(&o.oracle, "oracle", true, "crash nodes of which haobox status says that they can be lost")
@@ -211,7 +213,7 @@ func run(o options) (stops int, err error) {
 	}
 	_ = os.Remove(filepath.Join(o.out, "end"))
 	end := time.Now().Add(time.Duration(o.minutes * float64(time.Minute)))
-	c := &campaign{options: o, end: end, tally: tally{actions: map[string]int{}}}
+	c := &campaign{options: o, end: end, tally: newTally()}
 	errs := make([]error, o.jobs)
 	var labs sync.WaitGroup
 	for i := range o.jobs {
@@ -268,7 +270,7 @@ func (c *campaign) work(l *lab, seed int, kind shape) error {
 	defer l.down()
 	var up *cluster
 	var last *round
-	for number := 1; l.ctx.Err() == nil; number++ {
+	for number, faults := 1, 0; l.ctx.Err() == nil && faults < c.quota; number++ {
 		p, ok := c.next(draw.plan(seed, number))
 		if !ok {
 			break
@@ -286,6 +288,7 @@ func (c *campaign) work(l *lab, seed int, kind shape) error {
 				return fmt.Errorf("cannot measure the daemons of %s: %w", c.keep, err)
 			}
 		}
+		faults += len(last.faults())
 	}
 	if up != nil && c.keep != "" {
 		c.reportUsage(seed, up.usage)
@@ -302,7 +305,7 @@ func (c *campaign) boot(l *lab, kind shape, folder string) (*cluster, error) {
 	up := &cluster{options: c.options, lab: l, first: first, conf: first, version: 1, usage: usage{}}
 	up.activated.Store(1, true)
 	if err == nil && kind.database {
-		err = up.addDatabase(kind.count)
+		err = up.addDatabase(kind)
 	}
 	r := up.newRound(plan{shape: kind})
 	if err == nil && c.identity {
@@ -336,6 +339,9 @@ func (c *campaign) play(r *round, name string) bool {
 	if r.lost != "" {
 		result += ", " + r.lost + " was lost"
 	}
+	if r.missed != nil {
+		result += ", missed " + strings.Join(r.missed, " and ")
+	}
 	if r.rows != "" {
 		result += ", " + r.rows
 	}
@@ -350,7 +356,7 @@ func (c *campaign) play(r *round, name string) bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.tally.add(r.plan, took, r.lost != "", err != nil)
+	c.tally.add(r, took, err != nil)
 	return err == nil
 }
 
@@ -383,37 +389,4 @@ func (c *campaign) reportUsage(seed int, u usage) {
 		defer c.mu.Unlock()
 		c.tally.stops++
 	}
-}
-
-// A tally counts what was played.
-type tally struct {
-	rounds, stops, lost int
-	took                time.Duration
-	actions             map[string]int
-}
-
-func (t *tally) add(p plan, took time.Duration, lost, stop bool) {
-	t.rounds++
-	t.took += took
-	for _, s := range p.steps {
-		t.actions[s.name]++
-	}
-	if lost {
-		t.lost++
-	}
-	if stop {
-		t.stops++
-	}
-}
-
-func (t tally) String() string {
-	var counts []string
-	sum := 0
-	for _, name := range slices.Sorted(maps.Keys(t.actions)) {
-		counts = append(counts, fmt.Sprint(name, " ", t.actions[name]))
-		sum += t.actions[name]
-	}
-	return fmt.Sprintf("%d actions: %s\n"+
-		"nemesis: %d rounds, %d stops, %d nodes lost on the judge's word, %.0f s a round\n",
-		sum, strings.Join(counts, ", "), t.rounds, t.stops, t.lost, t.took.Seconds()/float64(max(t.rounds, 1)))
 }

@@ -49,6 +49,7 @@ func (o *operator) attend() error {
 		o.cleanUp()
 		o.undo = slices.DeleteFunc(o.undo, func(line string) bool { return o.on(o.console(), line) == nil })
 		o.activateAgain()
+		o.disableUnits()
 		o.repairDatabase()
 		o.tried = time.Now()
 	}
@@ -60,6 +61,9 @@ func (o *operator) attend() error {
 	}
 	if len(o.undo) > 0 {
 		return fmt.Errorf("%q fails", o.undo[0])
+	}
+	if len(o.enabled) > 0 {
+		return fmt.Errorf("the unit of PostgreSQL cannot be disabled on %s", o.enabled[0])
 	}
 	// A token that was lost on the network is missed only later, and a fencing may follow.
 	if o.mustHeal && time.Since(o.repaired) < o.ringLimit() {

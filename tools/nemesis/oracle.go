@@ -85,7 +85,7 @@ func (r *round) lose(s step) error {
 		return onlyFinal(err)
 	}
 	r.lost = p.victim(rank, r.keep)
-	r.zvm("fault", "function=Image_Activate,target="+guest(r.lost)+",do=not-executed")
+	r.keepOff(r.lost)
 	if r.away = append(r.away, r.lost); s.arg(aCrash) == "hang" {
 		r.hang(r.lost)
 	} else {

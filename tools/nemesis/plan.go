@@ -14,13 +14,16 @@ import (
 )
 
 // A shape is a kind of cluster: "3" has three nodes, "2q" two and a quorum disk, "3d" three and a database.
+// That has the layout of Debian's packages; in "3r" it has RHEL's.
 type shape struct {
-	count           int
-	qdisk, database bool
+	count                 int
+	qdisk, database, rhel bool
 }
 
 func parseShape(text string) (shape, error) {
-	digits, database := strings.CutSuffix(text, "d")
+	digits, rhel := strings.CutSuffix(text, "r")
+	digits, database := strings.CutSuffix(digits, "d")
+	database = database || rhel
 	digits, qdisk := strings.CutSuffix(digits, "q")
 	n, err := strconv.Atoi(digits)
 	if err != nil || n < 2 || n > 8 { // the lab has nine services, and one is kept for add-service
@@ -29,7 +32,7 @@ func parseShape(text string) (shape, error) {
 	if database && n > len(roles) {
 		return shape{}, fmt.Errorf("%q is not a cluster: one with a database has two or three nodes", text)
 	}
-	return shape{n, qdisk, database}, nil
+	return shape{n, qdisk, database, rhel}, nil
 }
 
 func (s shape) String() string {
@@ -37,7 +40,9 @@ func (s shape) String() string {
 	if s.qdisk {
 		text += "q"
 	}
-	if s.database {
+	if s.rhel {
+		text += "r"
+	} else if s.database {
 		text += "d"
 	}
 	return text
@@ -165,17 +170,13 @@ const (
 	aSequel  = 'E' // what happens to the node after the damage
 	aPlace   = 'G' // where a copy boots
 	aBarrier = 'B' // one of barriers
+	aStarter = 'W' // one of starters
+	aTable   = 'K' // one of tables
 )
 
 func choices(kind byte, cluster shape) []string {
-	if cluster.database && kind == aService {
-		return []string{database}
-	}
-	if kind == anOutage {
-		return outages
-	}
 	if cluster.database {
-		return roles[:cluster.count]
+		return databaseChoices(kind, cluster)
 	}
 	switch kind {
 	case aService:
@@ -202,6 +203,20 @@ func choices(kind byte, cluster shape) []string {
 		return []string{"logoff", "hang"}
 	}
 	return cluster.nodes()
+}
+
+func databaseChoices(kind byte, cluster shape) []string {
+	switch kind {
+	case aService:
+		return []string{database}
+	case anOutage:
+		return outages
+	case aStarter:
+		return starters
+	case aTable:
+		return tables
+	}
+	return roles[:cluster.count]
 }
 
 // A planner draws rounds.
@@ -302,7 +317,7 @@ func senseless(a, b step) bool {
 		// it is right to remove a node that has gone, and it does not come back
 		return b.node() != "" || b.name == "bad-stop"
 	}
-	if a.is(hidesData) && b.arg(anOutage) != "" {
+	if a.is(hidesData) && (b.arg(anOutage) != "" || b.arg(aStarter) != "") {
 		return true // together they can remove every trace of a commit
 	}
 	if a.is(spoils) && b.is(spoils) && a.service() == b.service() {

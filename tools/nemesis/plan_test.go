@@ -30,8 +30,8 @@ func mustParse(t *testing.T, line string) plan {
 func TestPlan_LineIsTheRound(t *testing.T) {
 	t.Parallel()
 	o := options{oracle: true, with: []string{"change"}}
-	again := drawn(t, shape{5, true, false}, o)
-	for i, p := range drawn(t, shape{5, true, false}, o) {
+	again := drawn(t, shape{5, true, false, false}, o)
+	for i, p := range drawn(t, shape{5, true, false, false}, o) {
 		if p.String() != again[i].String() {
 			t.Fatalf("round %d is %q, and then %q", i, p, again[i])
 		}
@@ -56,26 +56,27 @@ func TestPlan_Actions(t *testing.T) {
 		options options
 		drawn   func(a *action) bool
 	}{
-		{"everything", shape{3, true, false}, options{oracle: true, with: optionals}, func(a *action) bool {
+		{"everything", shape{count: 3, qdisk: true}, options{oracle: true, with: optionals}, func(a *action) bool {
 			return !a.is(needsDatabase | identity)
 		}},
-		{"no disk, no oracle", shape{3, false, false}, options{}, func(a *action) bool {
+		{"no disk, no oracle", shape{3, false, false, false}, options{}, func(a *action) bool {
 			return !a.is(needsDisk|needsDatabase|optional) && a.name != "lose" && a.name != "advice"
 		}},
-		{"a database", shape{2, true, true}, options{oracle: true}, func(a *action) bool {
+		{"a database", shape{3, true, true, false}, options{oracle: true}, func(a *action) bool {
 			return a.name != "lose" && !a.is(spoils|gray|needsScripts|identity) &&
 				!slices.Contains(serviceActions, a) && !slices.Contains(configActions, a)
 		}},
-		{"identity", shape{2, true, false}, options{only: expandGroups([]string{"identity"})}, func(a *action) bool {
-			return a.is(identity)
-		}},
-		{"only one", shape{2, false, false}, options{only: []string{"hang"}}, func(a *action) bool {
+		{"identity", shape{count: 2, qdisk: true}, options{only: expandGroups([]string{"identity"})},
+			func(a *action) bool { return a.is(identity) }},
+		{"only a database", shape{count: 2, database: true}, options{only: expandGroups([]string{"database"})},
+			func(a *action) bool { return a.is(needsDatabase) && !a.is(calls|needsThree) }},
+		{"only one", shape{2, false, false, false}, options{only: []string{"hang"}}, func(a *action) bool {
 			return a.name == "hang"
 		}},
 	} {
-		count := tally{actions: map[string]int{}}
+		count := newTally()
 		for _, p := range drawn(t, c.cluster, c.options) {
-			count.add(p, 0, false, false)
+			count.add(&round{plan: p}, 0, false)
 		}
 		for _, a := range actions {
 			if got := count.actions[a.name] > 0; got != c.drawn(a) {
@@ -92,7 +93,7 @@ func TestPlan_Actions(t *testing.T) {
 
 func TestPlan_IsFair(t *testing.T) {
 	t.Parallel()
-	for _, cluster := range []shape{{2, true, false}, {3, false, false}, {2, false, true}} {
+	for _, cluster := range []shape{{2, true, false, false}, {3, false, false, false}, {2, false, true, false}} {
 		for _, p := range drawn(t, cluster, options{oracle: true, keep: "n1", with: []string{"change"}}) {
 			for i, s := range p.steps {
 				switch {
@@ -147,10 +148,21 @@ func TestPlan_Bystanders(t *testing.T) {
 
 func TestPlan_RolesBecomeNodes(t *testing.T) {
 	t.Parallel()
-	const line = "3d: link primary spare +1 move db standby +2"
+	const line = "3r: link primary spare +1 move db standby +2"
 	p := mustParse(t, line)
 	cast := plan{shape: p.shape, steps: p.cast("n3", "n1")}
-	if want := "3d: link n3 n2 +1 move db n1 +2"; cast.String() != want || p.String() != line {
+	if want := "3r: link n3 n2 +1 move db n1 +2"; cast.String() != want || p.String() != line {
 		t.Errorf("%q is played as %q, want %q", p, cast, want)
+	}
+}
+
+func TestTally_CountsOnlyFaultsThatWereMade(t *testing.T) {
+	t.Parallel()
+	count := newTally()
+	p := mustParse(t, "2r: lock-table head +1 move db standby +1 blackout +1 lock-table pg_class +1")
+	count.add(&round{plan: p, missed: []string{"lock-table"}}, 0, false)
+	const want = "2 faults: blackout 1, lock-table 1\n2 faults by cluster: 2r 2\n"
+	if !strings.Contains(count.String(), want) {
+		t.Errorf("the tally is %q, and lacks %q", count, want)
 	}
 }

@@ -37,8 +37,8 @@ type cluster struct {
 	// version is the highest that any file has had. activated has those that reached all nodes and were accepted.
 	version   int
 	activated sync.Map
-	// played counts the rounds with a database.
-	played int
+	// played counts the rounds with a database, and acknowledged its rows.
+	played, acknowledged int
 	// snapshots counts those of each node.
 	snapshots int
 	// usage is that of the node that is kept, since the lab was booted.
@@ -76,6 +76,8 @@ type round struct {
 	mayFail map[string]bool
 	undo    []string
 	notes   []string
+	// missed has the actions that could not be made.
+	missed []string
 	// followed has the advice that was typed.
 	followed []string
 	// mend ends faults at the repair, which is at the time repaired.
@@ -227,7 +229,11 @@ func (r *round) injectFaults() error {
 			}
 			continue
 		}
+		missed, off := len(r.missed), s.node() != "" && s.arg(anOutage) == "" && r.lab.is(s.node(), "off")
 		s.inject(r, s)
+		if off && len(r.missed) == missed {
+			r.missed = append(r.missed, s.name)
+		}
 		r.injectedAt = time.Now()
 		r.sleep(s.pause)
 	}

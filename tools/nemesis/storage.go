@@ -117,17 +117,22 @@ func (r *round) whileDown(s step, change func()) {
 		r.lab.do("crash", s.node())
 		defer r.bootIfLoggedOn(s.node())
 	case "cascade": // the first primary does not know that another node has taken commits since
-		r.zvm("fault", "function=Image_Activate,target="+guest(r.primary)+",do=not-executed")
-		r.doom(r.primary)
-		if r.zvm("logoff", guest(r.primary)) == nil && r.zvm("wait", guest(r.primary), "OFF") == nil {
-			off := time.Now()
-			_ = r.until(r.ringLimit(), func() error { return acknowledgedSince(r.lab.tail("rows"), off) })
-		}
+		r.failOver(r.primary)
 		fallthrough
 	case "blackout":
 		r.cutPower(r.shape.nodes()...)
 	}
 	change()
+}
+
+// failOver logs a node off, and gives the others time to acknowledge a write without it.
+func (r *round) failOver(node string) {
+	r.keepOff(node)
+	r.doom(node)
+	if r.zvm("logoff", guest(node)) == nil && r.zvm("wait", guest(node), "OFF") == nil {
+		off := time.Now()
+		_ = r.until(r.ringLimit(), func() error { return acknowledgedSince(r.lab.tail("rows"), anyWriter, off) })
+	}
 }
 
 // bootIfLoggedOn ends the reset of a node. A guest that z/VM has logged off cannot run, so it is left to the operator.
@@ -140,15 +145,15 @@ func (r *round) bootIfLoggedOn(node string) {
 	r.doom(node) // a boot makes the watcher forget
 }
 
-// acknowledgedSince wants the writer's history to have a write that began after a time, and was acknowledged.
-func acknowledgedSince(history string, since time.Time) error {
+// acknowledgedSince wants the history to have a write of a writer that began after a time, and was acknowledged.
+func acknowledgedSince(history, writer string, since time.Time) error {
 	later := map[string]bool{}
 	for line := range strings.Lines(history) {
 		switch f := strings.Fields(line); {
 		case len(f) == 3 && f[0] == "call":
 			at, _ := strconv.ParseInt(f[2], 10, 64)
 			later[f[1]] = at > since.UnixMicro()
-		case len(f) == 4 && f[0] == "ok" && later[f[1]]:
+		case len(f) == 5 && f[0] == "ok" && later[f[1]] && (writer == anyWriter || writer == f[4]):
 			return nil
 		}
 	}
@@ -208,7 +213,7 @@ func (o *operator) promote(known *replication) {
 
 // showData brings hidden data back, unless a primary has acknowledged a write without them. It says whether it did.
 func (o *operator) showData() bool {
-	if o.hidden == "" || acknowledgedSince(o.lab.read("rows"), o.hiddenAt) == nil {
+	if o.hidden == "" || acknowledgedSince(o.lab.read("rows"), anyWriter, o.hiddenAt) == nil {
 		o.hidden = ""
 		return false
 	}

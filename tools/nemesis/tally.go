@@ -1,0 +1,82 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// counts has a number for each name.
+type counts map[string]int
+
+// describe returns a line such as "3 faults: hang 1, logoff 2", or nothing if nothing was counted.
+func (c counts) describe(what string) string {
+	var each []string
+	sum := 0
+	for _, name := range slices.Sorted(maps.Keys(c)) {
+		each = append(each, fmt.Sprint(name, " ", c[name]))
+		sum += c[name]
+	}
+	if sum == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d %s: %s\n", sum, what, strings.Join(each, ", "))
+}
+
+// A tally counts what was played.
+type tally struct {
+	rounds, stops, lost int
+	took                time.Duration
+	// actions, missed and faults count by action. clusters counts the faults, and rows the acknowledged rows, by shape.
+	actions, missed, faults, clusters, rows counts
+}
+
+func newTally() tally {
+	return tally{actions: counts{}, missed: counts{}, faults: counts{}, clusters: counts{}, rows: counts{}}
+}
+
+// faults lists the actions of a round that are no commands, and were not missed.
+func (r *round) faults() (names []string) {
+	for _, s := range r.steps {
+		if !slices.Contains(slices.Concat(operatorActions, configActions, operationActions), s.action) {
+			names = append(names, s.name)
+		}
+	}
+	for _, name := range r.missed {
+		if i := slices.Index(names, name); i >= 0 {
+			names = slices.Delete(names, i, i+1)
+		}
+	}
+	return names
+}
+
+func (t *tally) add(r *round, took time.Duration, stop bool) {
+	t.rounds++
+	t.took += took
+	t.rows[r.shape.String()] += r.newRows
+	for _, s := range r.steps {
+		t.actions[s.name]++
+	}
+	for _, name := range r.missed {
+		t.missed[name]++
+	}
+	for _, name := range r.faults() {
+		t.faults[name]++
+		t.clusters[r.shape.String()]++
+	}
+	if r.lost != "" {
+		t.lost++
+	}
+	if stop {
+		t.stops++
+	}
+}
+
+func (t tally) String() string {
+	return t.actions.describe("actions") + t.missed.describe("missed") + t.faults.describe("faults") +
+		t.clusters.describe("faults by cluster") + t.rows.describe("acknowledged rows") +
+		fmt.Sprintf("nemesis: %d rounds, %d stops, %d nodes lost on the judge's word, %.0f s a round\n",
+			t.rounds, t.stops, t.lost, t.took.Seconds()/float64(max(t.rounds, 1)))
+}
