@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"slices"
@@ -175,10 +174,10 @@ func dial(ctx context.Context, addr string, pace time.Duration) (net.Conn, error
 	return nil, ctx.Err()
 }
 
-// findWritable chooses a host as libpq does with target_session_attrs=read-write and load_balance_hosts=random.
+// findWritable chooses a host as libpq does with target_session_attrs=read-write.
 func findWritable(hosts []string) (*session, error) {
-	for _, i := range rand.Perm(len(hosts)) {
-		s, err := connect(hosts[i], hostLimit)
+	for _, host := range hosts {
+		s, err := connect(host, hostLimit)
 		if err != nil {
 			continue
 		}
@@ -203,6 +202,7 @@ type writer struct {
 func (w writer) run(ctx context.Context) {
 	for tick := time.Tick(w.pace); ctx.Err() == nil; <-tick {
 		s, err := w.open(ctx)
+		w.hosts = slices.Concat(w.hosts[1:], w.hosts[:1]) // Each host is the first in turn.
 		if err != nil {
 			continue
 		}
