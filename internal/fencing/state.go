@@ -282,6 +282,8 @@ func (s *state) applyView(v cluster.View) {
 			s.withdrawAnswer(c.Member) // It is an earlier daemon of a member, or that of a victim.
 		case s.record(c.Node).Departure == departureRefused:
 			continue
+		case s.record(c.Node).Departure == departureOff:
+			continue // A node that has lost a merge can be off before the ring has noticed.
 		case c.Reason == cluster.Left:
 			if r := s.record(c.Node); r.Departure == departureUnknown {
 				r.Departure = departureLeft
