@@ -5,7 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"time"
 )
 
 // ErrBadFrame means that a group message did not come from a Replica.
@@ -44,7 +46,9 @@ type Fresh interface {
 // split that cannot be taken back. Such a state counts before one that was quorate later, so this
 // is only for parts that can have quorum at the same time.
 type Committed interface {
-	Committed(against View) bool
+	// Committed also returns how long ago the machine has last done so. Of two such states, the one
+	// that has acted later counts.
+	Committed(against View) (ago time.Duration, committed bool)
 }
 
 // Replica keeps a Machine the same on all members of a group. It is a core:
@@ -120,7 +124,7 @@ type hello struct {
 	tag  uint64
 	rank rank
 	// quorate is the sequence number of the last ring before that view in which the member had quorum, or 0.
-	// Its highest bit is set if the machine is Committed.
+	// If the machine is Committed, it is the highest number less the nanoseconds since it has acted.
 	quorate uint64
 	// last is the newest era of the member's history, and zero if it has none.
 	last era
@@ -273,8 +277,10 @@ func (r *Replica) hello() hello {
 			h.quorate = seq
 		}
 	}
-	if c, is := r.m.(Committed); is && c.Committed(r.view) {
-		h.quorate |= 1 << 63 // That counts as a very late ring.
+	if c, is := r.m.(Committed); is {
+		if ago, committed := c.Committed(r.view); committed {
+			h.quorate = math.MaxUint64 - uint64(max(ago, 0)) // That counts as a very late ring.
+		}
 	}
 	return h
 }

@@ -63,8 +63,7 @@ func (fc *fencer) awaitDelay() {
 	}
 	for _, j := range fc.jobs {
 		if !j.released {
-			j.released = true
-			j.releasedAt, j.graceUntil = fc.releaseTimes(j, end)
+			fc.release(j, end)
 			fc.log(slog.LevelDebug, "%s not a cluster member after %d sec %s",
 				fc.nodeName(j.node), seconds(d.length), d.setting)
 		}
@@ -101,20 +100,21 @@ func (fc *fencer) beginDelay(held int) {
 		d.setting, seconds(d.length), phrase.Bit(fc.engine.justGainedQuorum))
 }
 
-// releaseTimes returns job.releasedAt and job.graceUntil for a delay that ends at end. An unsettled side of a race
-// waits for the longer of the two configured delays, because the other side may have chosen that one.
-func (fc *fencer) releaseTimes(j *job, end time.Time) (base, grace time.Time) {
-	v := fc.state.victim(j.node)
-	if fc.cfg.Race != RaceNone && !v.RaceSettled {
-		end = later(end, fc.delay.startedAt.Add(max(fc.cfg.PostJoinDelay, fc.cfg.PostFailDelay)))
+// release sets the times of a job whose delay ends at end. An unsettled side of a race waits for the longer of the two
+// configured delays, because the other side may have chosen that one.
+func (fc *fencer) release(j *job, end time.Time) {
+	longer := later(end, fc.delay.startedAt.Add(max(fc.cfg.PostJoinDelay, fc.cfg.PostFailDelay)))
+	if fc.cfg.Race != RaceNone && !fc.state.victim(j.node).RaceSettled {
+		end = longer
 	}
-	grace = later(end, j.seenAt.Add(processGrace))
+	j.released, j.lead = true, longer.Sub(end)
+	grace := later(end, j.seenAt.Add(processGrace))
 	for _, n := range fc.cfg.Nodes {
 		if n.ID == j.node {
 			end, grace = end.Add(n.Delay), grace.Add(n.Delay)
 		}
 	}
-	return end, grace
+	j.releasedAt, j.graceUntil = end, grace
 }
 
 // awaitRelease waits for a victim's delays, for news after a pause, and for fencing to be

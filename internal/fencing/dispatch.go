@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"log/slog"
 	"slices"
+	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
 )
@@ -173,13 +174,15 @@ func (m *stateMachine) Fresh() bool { return !m.group.reliedOn }
 
 // Committed reports whether this side of a two-node cluster has begun to fence a node of the view. That node may lose
 // its power at any moment. If its state won the merge, this node would become stale, and the cluster would be left
-// without a working node.
-func (m *stateMachine) Committed(against cluster.View) bool {
-	return m.cfg.TwoNode && slices.ContainsFunc(against.Members, func(x cluster.Member) bool {
+// without a working node. If both sides have begun, only the newer order can still be under way, because they have
+// taken turns.
+func (m *stateMachine) Committed(against cluster.View) (ago time.Duration, committed bool) {
+	committed = m.cfg.TwoNode && slices.ContainsFunc(against.Members, func(x cluster.Member) bool {
 		v := m.state.victim(x.Node)
 		// The kindFenceIssued of a permit may still be on its way.
 		return v != nil && (v.FenceIssued || slices.Contains(m.ordered, v.daemon())) && x.Node != m.self.Node
 	})
+	return m.now.Sub(m.lastOrderAt), committed
 }
 
 // engineEvent takes an event of the cluster engine. If corosync has ended or stays

@@ -92,8 +92,8 @@
 // failed: "services" by the sum of the weights of the services they run, as
 // rgmanager says; "qdisk" by where the master of the quorum disk is; "lowest" by
 // the lowest node id, which also decides all that is a tie or not known. A failed
-// attempt is repeated in the first half of the own turns only, which alternate
-// with those of the other side.
+// attempt or order is repeated in the first half of the own turns only, which
+// alternate with those of the other side by node id.
 //
 // What decides was replicated before the split. As a change of it can have
 // reached one side only, every member confirms it: while confirmations are

@@ -387,7 +387,7 @@ func (ef *earlyFencer) actOnReport(s *suspect) {
 		ef.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", ef.nodeName(s.node))
 		ef.reportEarly(api.EventSwitchedOff, s.node, ef.nodeName(ef.self.Node), "")
 		s.offTried, s.offRun = true, ef.startEarlyRun(s, false)
-		ef.leftOff = append(ef.leftOff, s.node)
+		ef.leftOff, ef.lastOrderAt = append(ef.leftOff, s.node), ef.now
 		if m := ef.state.member(s.node); m != nil {
 			ef.noteOrder(cluster.Member{Node: m.Node, Instance: m.Instance})
 		}

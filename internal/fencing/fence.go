@@ -50,12 +50,14 @@ type job struct {
 	// seenAt is when this node learned of the victim.
 	seenAt time.Time
 
-	// released says that post_fail_delay or post_join_delay is over. The next two fields are zero until then.
+	// released says that post_fail_delay or post_join_delay is over. The next three fields are zero until then.
 	released bool
 	// releasedAt is when the victim may be fenced, apart from a fence race.
 	releasedAt time.Time
 	// graceUntil takes the place of releasedAt while the node is in the cluster without its old daemon.
 	graceUntil time.Time
+	// lead is how much later an unsettled side of a fence race is released. The later turns of both count from then.
+	lead time.Duration
 
 	// probes ask whether the victim is off, while the next attempt waits for a fence race.
 	probes probeSeries
@@ -68,8 +70,12 @@ type job struct {
 	run int
 	// startedAt is when the newest attempt began.
 	startedAt time.Time
-	// permitAt is when that attempt may get the first permit, which it has asked for. It is zero otherwise.
+	// permitAt is when that attempt may get the permit that it has asked for. It is zero otherwise.
 	permitAt time.Time
+	// reached is OrderDue.Reached of its last request.
+	reached bool
+	// raceOver says that it need not take turns, because the victim was found off, or has lost a merge.
+	raceOver bool
 	// ordered says that it has had a permit.
 	ordered bool
 	// deviceWasSilent says that an attempt or a probe has not got through to the fence devices.
@@ -113,14 +119,14 @@ func (fc *fencer) dropFinishedJobs() {
 	var remaining []*job
 	for _, j := range fc.jobs {
 		v := fc.state.victim(j.node)
-		switch {
-		case v != nil && v.FailureID == j.failureID:
+		if v != nil && v.FailureID == j.failureID {
 			remaining = append(remaining, j)
-		case j.running:
-			fc.detachOrCancel(j)
-		default:
-			fc.cancelRun(&j.probes.run)
+			continue
 		}
+		if j.running {
+			fc.detachOrCancel(j)
+		}
+		fc.dropProbes(j)
 	}
 	fc.jobs = remaining
 }
@@ -128,7 +134,7 @@ func (fc *fencer) dropFinishedJobs() {
 // detachOrCancel deals with the running agent of a victim that has ended: see fencer.detached.
 func (fc *fencer) detachOrCancel(j *job) {
 	r := fc.findRecord(j.node)
-	if j.ordered && r != nil && r.How == api.HowMember {
+	if j.ordered && j.permitAt.IsZero() && r != nil && r.How == api.HowMember {
 		fc.detached = append(fc.detached, j)
 	} else {
 		fc.do(Cancel{j.run})
@@ -213,6 +219,7 @@ func (fc *fencer) advanceJob(j *job) {
 		return
 	}
 	killed := fc.killEngine(v)
+	j.raceOver = j.raceOver && j.running || killed || j.victimIsOff()
 	if j.running {
 		fc.grantPermit(j, v, base)
 		return

@@ -260,7 +260,7 @@ func TestRace_Unsettled(t *testing.T) {
 	r.wantLog(1, "by node id (lowest was just changing)")
 	r.wait(turn)
 	r.end("1: fence 2", false)
-	r.after(3*turn, "1: fence 2")
+	r.after(turn, "1: fence 2")
 }
 
 func TestRace_InputIsSentOnce(t *testing.T) {

@@ -27,6 +27,8 @@ type link struct {
 	// ordered are the daemons whose nodes this daemon's side may have switched off, or has called off, at most one
 	// for a node. It outlives the state.
 	ordered []cluster.Member
+	// lastOrderAt is when this daemon last let an agent send an order, or zero.
+	lastOrderAt time.Time
 	// restarts holds what each node has last said about a restart of its fence daemon.
 	restarts map[cluster.NodeID]restartProgress
 	// idleRing is the ring of the newest Idle event, or 0.

@@ -157,12 +157,12 @@ func TestReplica_Committed(t *testing.T) {
 	}{{2, 2, true}, {2, 1, false}, {3, 2, false}} {
 		c := newRig(t, tc.nodes).core(1)
 		c.state.Victims = []victim{{Node: tc.victim, FenceIssued: true}}
-		if got := (*stateMachine)(c).Committed(c.replica.View()); got != tc.want {
+		if _, got := (*stateMachine)(c).Committed(c.replica.View()); got != tc.want {
 			t.Errorf("%+v: committed is %v", tc, got)
 		}
 		c.state.Victims[0].FenceIssued = false
 		c.noteOrder(c.state.Victims[0].daemon())
-		if got := (*stateMachine)(c).Committed(c.replica.View()); got != tc.want {
+		if _, got := (*stateMachine)(c).Committed(c.replica.View()); got != tc.want {
 			t.Errorf("%+v: right after the permit, committed is %v", tc, got)
 		}
 	}

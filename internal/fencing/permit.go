@@ -37,9 +37,9 @@ type Permit struct {
 func (OrderDue) event() {}
 func (Permit) action()  {}
 
-// orderDue takes a request for a permit. The first of an attempt waits for advanceJob, which needs quorum. An attempt
-// that has sent an order goes on in any case, but sends none that could hit another boot, nor after a pause, in which
-// another master may have taken over.
+// orderDue takes a request for a permit. The first of an attempt waits for advanceJob, which needs quorum, and in a
+// fence race each later one does too. Otherwise an attempt that has sent an order goes on in any case. But it sends
+// none that could hit another boot, nor after a pause, in which another master may have taken over.
 func (fc *fencer) orderDue(ev OrderDue) {
 	i := slices.IndexFunc(fc.jobs, func(j *job) bool { return j.running && j.run == ev.Run })
 	if i < 0 {
@@ -48,6 +48,7 @@ func (fc *fencer) orderDue(ev OrderDue) {
 		return
 	}
 	j, v := fc.jobs[i], fc.state.victim(fc.jobs[i].node)
+	j.reached = ev.Reached
 	switch {
 	case !j.ordered:
 		j.permitAt = fc.now
@@ -56,12 +57,12 @@ func (fc *fencer) orderDue(ev OrderDue) {
 			j.mergedBy = cmp.Or(j.mergedBy, fc.now.Add(mergeTime))
 			j.permitAt = j.mergedBy
 		}
-	case v != nil && v.FailureID == j.failureID && !fc.isBack(v) && !fc.now.Before(fc.pausedUntil):
-		fc.do(Permit{Run: j.run})
-	case ev.Reached:
-		fc.do(Permit{Run: j.run, Withheld: true})
+	case v == nil || v.FailureID != j.failureID || fc.isBack(v) || fc.now.Before(fc.pausedUntil):
+		fc.denyPermit(j, "it may be back")
+	case fc.cfg.isRace(v):
+		j.permitAt = fc.now
 	default:
-		fc.callOff(j, "it may be back")
+		fc.permit(j)
 	}
 }
 
@@ -70,22 +71,22 @@ func (fc *fencer) isBack(v *victim) bool {
 	return fc.awaitsReturn(v) || v.FenceIssued && fc.hasReturned(v) && fc.hasRestarted(v)
 }
 
-// reviewOrder calls off an attempt that waits for its first permit, if it would not begin now.
+// reviewOrder denies the permit that an attempt waits for, if the attempt would not begin now.
 func (fc *fencer) reviewOrder(j *job, v *victim) {
 	switch {
 	case j.permitAt.IsZero():
 		return
 	case fc.isBack(v), v.FenceIssued && fc.hasRestarted(v):
-		fc.callOff(j, "it is back")
+		fc.denyPermit(j, "it is back")
 	case fc.disarmed():
-		fc.callOff(j, "the cluster is disarmed")
+		fc.denyPermit(j, "the cluster is disarmed")
 	case fc.relocations.moving.has(j.node) && fc.now.Before(j.seenAt.Add(RelocationLimit)):
-		fc.callOff(j, "it is moving to another host")
+		fc.denyPermit(j, "it is moving to another host")
 	}
 }
 
-// grantPermit gives an attempt its first permit when that is due. The group is told first. In a fence race, an
-// attempt that has outlasted its turn waits for the next one. base is the end of the victim's delays.
+// grantPermit gives an attempt the permit that it waits for when that is due. The group is told first. In a fence
+// race, the attempt waits for a turn of this side. base is the end of the victim's delays.
 func (fc *fencer) grantPermit(j *job, v *victim, base time.Time) {
 	inTurn, nextTurn := fc.nextTurn(j, v, base)
 	switch {
@@ -95,20 +96,32 @@ func (fc *fencer) grantPermit(j *job, v *victim, base time.Time) {
 		}
 	case fc.now.Before(j.permitAt):
 		fc.wakeAt(j.permitAt)
-	case !inTurn && fc.now.Sub(j.startedAt) > fc.cfg.Turn()/2 && !fc.engine.has(j.node):
+	case !inTurn && !j.raceOver && !fc.engine.has(j.node):
 		fc.wakeAt(nextTurn)
 	default:
-		j.permitAt, j.ordered = time.Time{}, true
 		fc.noteOrder(v.daemon())
 		if !v.FenceIssued {
 			fc.sendFenceIssued(j, true)
 		}
-		fc.do(Permit{Run: j.run})
+		fc.permit(j)
 	}
 }
 
-// callOff ends an attempt in place of giving it a permit. That is not a failure of the fence device.
-func (fc *fencer) callOff(j *job, why string) {
+// permit lets an attempt send an order.
+func (fc *fencer) permit(j *job) {
+	j.permitAt, j.ordered, fc.lastOrderAt = time.Time{}, true, fc.now
+	fc.dropProbes(j)
+	fc.do(Permit{Run: j.run})
+}
+
+// denyPermit ends an attempt in place of giving it a permit. That is not a failure of the fence device. An agent that
+// is watching the effect of an earlier order goes on.
+func (fc *fencer) denyPermit(j *job, why string) {
+	if j.ordered && j.reached {
+		j.permitAt = time.Time{}
+		fc.do(Permit{Run: j.run, Withheld: true})
+		return
+	}
 	fc.log(slog.LevelInfo, "not fencing %s now: %s", fc.nodeName(j.node), why)
 	fc.do(Cancel{j.run})
 	fc.revision++

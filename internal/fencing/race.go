@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // winsEveryRace is the victim.RaceWins of survivors that win under every policy.
@@ -66,21 +67,24 @@ func (s *state) diskMaster() (disk cluster.NodeID) {
 const (
 	defaultToken   = 10 * time.Second // cman's token
 	defaultOffTime = 5 * time.Second  // ours: agent, SMAPI and a forced logoff take one or two
-	// raceTurns is how many turns a round of a race has: one for each rank.
-	raceTurns = 4
 )
 
 // Turn returns how long the turn of one side of a race lasts. The configuration must have its defaults.
 func (c *Config) Turn() time.Duration {
-	d := c.RaceDelay
-	if d <= 0 {
-		d = c.Token + c.OffTime
-	}
 	longest := time.Duration(0)
 	for _, n := range c.Nodes {
 		longest = max(longest, n.Delay)
 	}
-	return d + longest
+	return c.headStart() + longest
+}
+
+// headStart returns the least time from the start of one side's turn to that of the other's, whatever the delays of
+// the two nodes.
+func (c *Config) headStart() time.Duration {
+	if c.RaceDelay > 0 {
+		return c.RaceDelay
+	}
+	return c.Token + c.OffTime
 }
 
 // rank is the place of this side in the race against a victim: how many turns
@@ -97,41 +101,35 @@ func (c *Config) rank(v *victim) int {
 	if !c.isRace(v) {
 		return 0
 	}
-	policy, first := c.Race, 0
 	if !v.RaceSettled {
-		policy, first = RaceLowest, 2
+		return v.laterRank()
 	}
-	if v.RaceWins&(1<<policy) != 0 {
-		return first
-	}
-	return first + 1
+	return phrase.Bit(v.RaceWins&(1<<c.Race) == 0)
 }
+
+// laterRank is the first of the turns that this side has after those of the two settled ranks. These alternate by the
+// lowest node, which both sides agree on even if only one of them is settled.
+func (x *victim) laterRank() int { return 2 + phrase.Bit(x.RaceWins&(1<<RaceLowest) == 0) }
 
 // isRace reports whether the fencing of a victim takes turns with the other side of a split.
 func (c *Config) isRace(v *victim) bool { return c.Race != RaceNone && v.Reason != api.ReasonProcess }
 
-// mayStart reports whether an attempt against a victim may begin now. It may in the first half of each turn of this
-// side. base is when the victim's delays have ended. If the answer is no, the time says when to ask again.
-func (c *Config) mayStart(v *victim, base, now time.Time) (bool, time.Time) {
+// mayStart reports whether an attempt against a victim may begin now, or send an order. It may for half the head start
+// in each turn of this side, which leaves the other half for the order to take effect. base is when the victim's
+// delays have ended, and lead is job.lead. If the answer is no, the time says when to ask again.
+func (c *Config) mayStart(v *victim, base time.Time, lead time.Duration, now time.Time) (bool, time.Time) {
 	if !c.isRace(v) {
 		return !now.Before(base), base
 	}
-	turn := c.Turn()
-	first := base.Add(time.Duration(c.rank(v)) * turn)
-	if now.Before(first) {
-		return false, first
+	turn, open := c.Turn(), c.headStart()/2
+	start := base.Add(time.Duration(c.rank(v)) * turn)
+	if now.Sub(start) > open {
+		round := 2 * turn
+		start = base.Add(round + (lead+time.Duration(v.laterRank())*turn)%round)
+		late := max(now.Sub(start)-open, 0)
+		start = start.Add((late + round - 1).Truncate(round))
 	}
-	// Two settled sides have every other turn; with four, retries of a side
-	// whose other side is gone would wait for nobody most of the time.
-	round := 2 * turn
-	if !v.RaceSettled {
-		round = raceTurns * turn
-	}
-	in := now.Sub(first) % round
-	if in <= turn/2 {
-		return true, now
-	}
-	return false, now.Add(round - in)
+	return !now.Before(start), later(start, now)
 }
 
 // raceInput is what this node contributes to deciding a fence race. The fields are the newest values that the daemon
@@ -161,7 +159,7 @@ func (ri *raceInput) share(mine *member) {
 // nextTurn reports whether this side has its turn in a fence race, and the pause between attempts is over.
 // If not, at is when to ask again.
 func (fc *fencer) nextTurn(j *job, v *victim, base time.Time) (due bool, at time.Time) {
-	due, at = fc.cfg.mayStart(v, base, fc.now)
+	due, at = fc.cfg.mayStart(v, base, j.lead, fc.now)
 	if j.victimIsOff() {
 		due, at = true, fc.now
 	}
@@ -179,16 +177,16 @@ func (fc *fencer) racing() bool {
 	})
 }
 
-// probeVictim asks whether a victim is off, while only a fence race or the victim's delay holds the next attempt
-// back. There is no race with a node that is off.
+// probeVictim asks whether a victim is off, while only a fence race or the victim's delay holds the next attempt or
+// order back. There is no race with a node that is off.
 func (fc *fencer) probeVictim(j *job, v *victim) {
 	if fc.engine.has(j.node) || fc.disarmed() {
 		fc.dropProbes(j)
 		return
 	}
-	due, _ := fc.cfg.mayStart(v, j.releasedAt, fc.now)
+	due, _ := fc.cfg.mayStart(v, j.releasedAt, j.lead, fc.now)
 	switch {
-	case due || j.running || !fc.statusIsProven(j.node):
+	case due || j.running && (j.permitAt.IsZero() || j.raceOver) || !fc.statusIsProven(j.node):
 		return
 	case fc.now.Before(j.retryAt):
 		fc.wakeAt(j.retryAt)

@@ -184,6 +184,13 @@ func TestPermit_InTurn(t *testing.T) {
 	r.wait(turn)
 	r.tell(1, OrderDue{Run: r.runs["1: fence 2"], Reached: true})
 	r.after(turn, "1: permit")
+
+	// The device refuses the order, and the agent repeats it.
+	r.tell(1, OrderDue{Run: r.runs["1: fence 2"], Reached: true})
+	r.want("1: permit")
+	r.wait(turn)
+	r.tell(1, OrderDue{Run: r.runs["1: fence 2"], Reached: true})
+	r.after(turn, "1: permit")
 }
 
 // TestRejoin_AfterAnEarlyOrder: an early order bars its node, but only if an agent has run.

@@ -411,9 +411,38 @@ func TestTurn(t *testing.T) {
 		{"there is no race with a dead daemon", victim{Reason: api.ReasonProcess}, 0, true, 0},
 		{"so its retries wait for no turn", victim{Reason: api.ReasonProcess}, 7 * time.Second, true, 0},
 	} {
-		ok, next := cfg.mayStart(&tc.v, base, base.Add(tc.at))
+		ok, next := cfg.mayStart(&tc.v, base, 0, base.Add(tc.at))
 		if ok != tc.want || next.Sub(base) != tc.next {
 			t.Errorf("%s: %v at %v, want %v at %v", tc.name, ok, next.Sub(base), tc.want, tc.next)
+		}
+	}
+}
+
+// TestRace_TurnsNeverMeet: the two sides may never send orders at the same time, whichever of them is settled, and
+// whatever their delays are.
+func TestRace_TurnsNeverMeet(t *testing.T) {
+	t.Parallel()
+	const delay, lead = 20 * time.Second, 13 * time.Second
+	cfg := Config{Race: RaceServices, Token: time.Second, Nodes: []Node{{ID: 1, Delay: delay}}}.withDefaults()
+	split := time.Unix(100, 0)
+	mayOrder := func(v victim, at time.Duration) bool {
+		base, left := split, lead
+		if !v.RaceSettled {
+			base, left = split.Add(lead), 0
+		}
+		ok, _ := cfg.mayStart(&v, base, left, split.Add(at))
+		return ok
+	}
+	for bits := range 8 {
+		low := victim{Reason: api.ReasonNode, RaceSettled: bits&1 != 0, RaceWins: 1 << RaceLowest}
+		high := victim{Reason: api.ReasonNode, RaceSettled: bits&2 != 0}
+		[]*victim{&low, &high}[bits/4].RaceWins |= 1 << RaceServices
+		for at := time.Duration(0); at < 5*time.Minute; at += time.Second {
+			for apart := -delay; apart <= delay; apart += time.Second {
+				if mayOrder(low, at) && mayOrder(high, at+apart) {
+					t.Fatalf("%+v may order at %v, and %+v at %v", low, at, high, at+apart)
+				}
+			}
 		}
 	}
 }

@@ -151,7 +151,7 @@ func (s *story) roughOutage() {
 	w.note("the network goes down; z/VM is cut off: %v", hv.Unreachable)
 	s.splitsAtPermit = w.chance(30)
 	if w.chance(50) {
-		hv.Do(zvmsim.AddFault{Fault: lostOrders()})
+		hv.Do(faultOfOrders("not-executed")) // So their targets live to come back.
 	}
 	away := s.shuffledHosts()
 	for i := range away {
@@ -177,13 +177,33 @@ func (s *story) roughOutage() {
 	s.advance(w.upTo(time.Minute))
 }
 
-// lostOrders makes z/VM take orders without carrying them out, so that their targets live to come back.
-func lostOrders() zvmsim.Fault {
-	fault, err := zvmsim.ParseFault("function=Image_Deactivate,do=not-executed")
+// faultOfOrders makes z/VM do something else than carry out an order.
+func faultOfOrders(do string) zvmsim.AddFault {
+	fault, err := zvmsim.ParseFault("function=Image_Deactivate,do=" + do)
 	if err != nil {
 		panic(err)
 	}
-	return fault
+	return zvmsim.AddFault{Fault: fault}
+}
+
+// refuseOrders lasts until both sides of a split may have tried. Often the link comes back as z/VM recovers.
+func (s *story) refuseOrders() {
+	w, hv := s.w, s.w.fences.hv
+	hv.Do(faultOfOrders("code,rc=396,rs=0"))
+	s.await("an order", 2*time.Minute, func() string {
+		if len(w.fences.orders) == 0 {
+			return "neither side has sent an order"
+		}
+		return ""
+	})
+	s.advance(w.upTo(time.Minute))
+	if w.chance(70) {
+		w.count("merges after refused orders")
+		w.sim.After(w.upTo(4*time.Second), w.heal)
+	}
+	s.advance(time.Second)
+	w.note("z/VM accepts orders again")
+	hv.Do(zvmsim.RemoveFault{})
 }
 
 func (s *story) shuffledHosts() (all []*host) {

@@ -28,3 +28,12 @@ func TestOutages_Rough(t *testing.T) {
 		"outages with z/VM", "outages without z/VM", "rejoins", "orders", "fenced", "overrides", "masters",
 		"splits at a permit", "reboots in an outage")
 }
+
+// TestOutages_RefusedOrders: one node of a split pair survives, and knows that the other is off, whenever z/VM and the
+// link recover.
+func TestOutages_RefusedOrders(t *testing.T) {
+	t.Parallel()
+	storiesWith(t, 20_000, 100, func(seed uint64) Story {
+		return Story{Seed: seed, Split: true, Refusals: true, Nodes: 2, Off: true, Race: fencing.RaceServices}
+	}, "races", "merges after refused orders")
+}

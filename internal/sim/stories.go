@@ -42,6 +42,8 @@ type Story struct {
 	Upkeep bool
 	// Outages makes it a story of outages of the whole network.
 	Outages Outages
+	// Refusals makes z/VM refuse all orders for a while after a Split. The link may come back meanwhile.
+	Refusals bool
 }
 
 // StoryOf returns the story of a seed.
@@ -374,10 +376,16 @@ func (s *story) split() {
 	w.note("split")
 	split, lives := w.sim.Now(), w.hosts[0].bootCount+w.hosts[1].bootCount
 	w.sim.Partition([]cluster.NodeID{1})
+	if s.Refusals {
+		s.refuseOrders()
+	}
 	s.advance(3 * time.Minute)
 	alive := slices.DeleteFunc(slices.Clone(w.hosts), func(h *host) bool { return !h.poweredOn })
 	if s.w.violated() || len(alive) == 2 && w.hosts[0].bootCount+w.hosts[1].bootCount != lives {
 		return // one lost the disk as well and rebooted: it waits for the other, or for a person
+	}
+	if s.Refusals && s.fencingProblem() == "" {
+		return // The loser of the merge was back with new daemons before the next order.
 	}
 	if len(alive) != 1 {
 		w.violation("fence race", "%d of 2 nodes survived the split", len(alive))

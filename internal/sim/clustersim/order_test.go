@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -447,7 +448,7 @@ func TestReplica_BadSnapshots(t *testing.T) {
 // committer is a list whose commands cannot be taken back.
 type committer struct{ list }
 
-func (c *committer) Committed(cluster.View) bool { return len(c.all) > 0 }
+func (c *committer) Committed(cluster.View) (time.Duration, bool) { return 0, len(c.all) > 0 }
 
 // A part that has acted counts before one that was quorate later.
 func TestReplica_Committed(t *testing.T) {
