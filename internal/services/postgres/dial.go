@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pgsql"
+	"github.com/haobox/haobox/platform/volume"
 )
 
 // These limits are our choice.
@@ -154,10 +155,17 @@ func (se session) logIn(ctx context.Context, socket string, db database) (conn *
 	case refused && strings.HasPrefix(refusal.Code, "28"), errors.Is(err, pgsql.ErrPassword):
 		return nil, platform.NoAnswer(fmt.Errorf(`log in to the server in %s: %w; pg_hba.conf needs "local postgres `+
 			`%s peer"`, se.data, err, se.call.Param("user")))
+	case refused && se.diskIsFull(): // Some versions only say "could not write init file".
+		return nil, platform.NoAnswer(fmt.Errorf("log in to the server in %s: %w; its disk is full", se.data, err))
 	case refused:
 		return nil, platform.NoAnswer(fmt.Errorf("log in to the server in %s: %w", se.data, err))
 	}
 	return conn, err
+}
+
+func (se session) diskIsFull() bool {
+	room, err := volume.Room(se.call.Env.FS.Path(se.data))
+	return err == nil && room < fullBelow
 }
 
 func isLockTimeout(err error) bool {

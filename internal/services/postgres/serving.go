@@ -43,6 +43,8 @@ type freeSpace struct {
 	onlyWAL bool
 }
 
+func (d freeSpace) stopsTables() bool { return d.bytes < fullBelow && !d.onlyWAL }
+
 // clientView is what keeps clients from committing in a server that runs.
 type clientView struct {
 	// addresses are those of the service, and unserved those among them on which the server does not listen.
@@ -81,7 +83,7 @@ func (c clientView) judgePrimary(found *resource.Health) {
 	}
 	for _, d := range c.disks {
 		if d.bytes < fullBelow {
-			add(!d.onlyWAL, resource.Problem{Kind: problemDiskFull, Text: "the disk of " + d.dir + " is full",
+			add(d.stopsTables(), resource.Problem{Kind: problemDiskFull, Text: "the disk of " + d.dir + " is full",
 				Remedy: "free up space or enlarge the disk, but never remove files in pg_wal"})
 		}
 	}

@@ -94,6 +94,14 @@ func TestReal_PostgresClientView(t *testing.T) {
 	}
 	until(t, "the problem is gone", func() bool { return !waits() })
 
+	// On a full disk, a login fails if it has to write the cache of the catalogs.
+	sh(t, "sh", "-c", `mount -o remount,size=100m "$0"; rm "$0"/data/global/pg_internal.init
+		! cat /dev/zero >"$0/fill"`, a.dir)
+	if stalled := a.health(resource.ExitPromoted).Stalled; !strings.Contains(stalled, "is full") {
+		t.Errorf("with a full disk: %q", stalled)
+	}
+	sh(t, "rm", a.dir+"/fill")
+
 	// A standby that only waits for WAL makes no progress.
 	b.want(agents.OK, "follow", resource.Copy{})
 	progress := processes{b.action()}.watchProgress(t.Context())

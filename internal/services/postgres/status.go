@@ -110,6 +110,8 @@ func (ck checker) failure(v liveness, state string) error {
 		return nil // a standby in its recovery
 	case errors.Is(v.err, errNotReady), errors.Is(v.err, syscall.ECONNREFUSED):
 		why = v.err.Error()
+	case refused && v.known && slices.ContainsFunc(v.disks, freeSpace.stopsTables):
+		return nil // A login may have to write a file. That is a stall, because the standby's disk may be full too.
 	case refused && (strings.HasPrefix(refusal.Code, "58") || strings.HasPrefix(refusal.Code, "XX")):
 		why = refusal.Message // "system error" and "internal error" meet every client
 	case !refused && platform.Unknown(v.err) && !errors.Is(v.err, pgsql.ErrPassword):
