@@ -48,8 +48,8 @@ func TestReal_PostgresCatalogIsLocked(t *testing.T) {
 	a.crash()
 	a.want(agents.OK, "start", resource.Copy{})
 	a.want(agents.OK, "promote", resource.Copy{SyncStandby: b.name})
-	a.sql("SET synchronous_commit = local; CREATE DATABASE shop") // No session is left in template1.
 	b.follows(a)
+	a.sql("CREATE DATABASE shop") // No session is left in template1.
 	a.sql("INSERT INTO t VALUES (2)")
 	b.has("1 2")
 
@@ -65,6 +65,35 @@ func TestReal_PostgresCatalogIsLocked(t *testing.T) {
 	a.want(agents.OK, "promote", resource.Copy{SyncStandby: b.name})
 	a.has("1 2")
 	a.blocked("INSERT INTO t VALUES (4)")
+}
+
+func TestReal_PostgresLockOutlastsPromotion(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	a := startPrimary(t, func(n *testNode) { appendTo(t, n.dir+"/node.conf", "max_prepared_transactions = 1\n") })
+	holder := a.connect()
+	defer holder.Close()
+	ask := func(sql string) {
+		if _, err := holder.Query(t.Context(), sql); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	// A server is idle only if it writes no WAL.
+	mo := newMonitor(newSession(a.action()))
+	isIdle := func() bool { mo.watch.idle = loginLimit; return mo.staysIdle(t.Context()) }
+	until(t, "it is idle", isIdle)
+	ask("INSERT INTO t VALUES (1)")
+	if isIdle() {
+		t.Error("a server that commits counts as idle")
+	}
+
+	ask("BEGIN; LOCK pg_authid; PREPARE TRANSACTION 'x'")
+	a.crash()
+	a.want(agents.OK, "start", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Copy{})
 }
 
 func TestReal_PostgresClientView(t *testing.T) {
