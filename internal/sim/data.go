@@ -66,6 +66,8 @@ type replica struct {
 	// log and source are on the disk. source is whom it follows, or nil.
 	log    position
 	source *replica
+	// flushed is how much of the log it has confirmed to a primary. A power loss may take the rest.
+	flushed int
 
 	promoted bool
 	waitsFor *replica // nil if commits wait for nobody
@@ -183,6 +185,7 @@ func (r *replica) send() {
 		if s.streams(r) {
 			s.log, s.hidden = r.log, nil
 			if s == r.waitsFor {
+				s.flushed = s.log.commits
 				r.acknowledge()
 			}
 		}

@@ -225,5 +225,5 @@ func (p *rgmanagerProcess) saveSettings(all []state.Setting) {
 }
 
 func isOfData(c state.Setting) bool {
-	return c.What == state.SettingPair || c.What == state.SettingPosition
+	return c.What == state.SettingPair || c.What == state.SettingPosition || c.What == state.SettingReceipt
 }

@@ -54,6 +54,7 @@ type host struct {
 	reportedFailed        bool   // z/VM has reported a failure condition of it, at any time
 	fencedOff             bool   // switched off by fencing, and not on since
 	halted                bool   // it stays off, and its daemons too, until somebody boots it
+	unplugged             bool   // nothing can boot it
 	systemLost            bool   // its z/VM system has failed for good
 	lparOff               bool   // the HMC shows the LPAR of that system as deactivated
 	usesDLM               bool   // it has lock spaces
@@ -74,7 +75,7 @@ func (h *host) boot() {
 }
 
 func (h *host) powerOn() {
-	if h.poweredOn {
+	if h.poweredOn || h.unplugged {
 		return
 	}
 	h.fencedOff, h.halted = false, false

@@ -103,9 +103,9 @@ func TestRoles_StartBesideTakeover(t *testing.T) {
 	}
 }
 
-// TestRoles_FourRules has a seed for each rule of state/pair.go that loses a commit without it. tools/four-rules
+// TestRoles_PairRules has a seed for each rule of state/pair.go that loses a commit without it. tools/pair-rules
 // shows that.
-func TestRoles_FourRules(t *testing.T) {
+func TestRoles_PairRules(t *testing.T) {
 	t.Parallel()
 	run := roleSeeds(t, synchronousServices, restartingServices)
 	for rule, seed := range map[string]uint64{

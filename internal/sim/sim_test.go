@@ -195,7 +195,7 @@ func TestRecover(t *testing.T) {
 // withFences adds a way of fencing to a configuration: z/VM systems as one cluster,
 // one each, and others.
 func withFences(text string, kind uint64) string {
-	for i, name := range []string{"a", "b", "c", "d"} {
+	for i, name := range []string{"a", "b", "c", "d", "e"} {
 		device := `<device name="zvm" port="GUEST` + name + `"/>`
 		switch {
 		case kind%3 == 1 && i%2 == 1:

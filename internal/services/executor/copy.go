@@ -28,6 +28,7 @@ type localCopy struct {
 	// answerAt is the earliest time for the next check that a stall asks for.
 	answerAt time.Time
 	health   healthState // health.go
+	tenure   tenure      // witness.go
 }
 
 // resetReplication forgets the replication, because the copy changes its role.

@@ -72,8 +72,11 @@ func (hm *healthMonitor) note(l *localService, end AgentEnded) {
 // of returns what the others are told of a copy.
 func (hm *healthMonitor) of(l *localService) resource.Health {
 	h := l.health.seen
-	switch {
-	case hm.savesWork(&l.health):
+	switch saves := hm.savesWork(&l.health); {
+	case saves && !l.withdrawnAt.IsZero() && hm.now.Sub(l.withdrawnAt) >= hm.saveLimit() &&
+		hm.st.Settings.Pair(l.clone).Witnesses.Withdrawn:
+		h.Problems = append(slices.Clone(h.Problems), unsavedWithdrawal(hm.st.Settings.Pair(l.clone).Witnesses))
+	case saves:
 		return h
 	case l.Promoted():
 		h.Problems = append(slices.Clone(h.Problems), resource.Problem{Kind: "state-unwritable",

@@ -117,7 +117,7 @@ func (jn *joiner) initAndJoin() {
 	m := state.JoinMsg{
 		Serial: jn.join.serial, Leaving: jn.shutdown.requested, ConfigVersion: jn.conf.policy.Version,
 		ConfigSum: jn.conf.policy.Sum,
-		Settings:  jn.disk.settings, Boot: jn.opt.Boot,
+		Settings:  jn.disk.shared(), Boot: jn.opt.Boot,
 	}
 	for _, l := range jn.services.all() {
 		if !l.PossiblyRunning() && len(jn.jobs.running) >= initWindow {

@@ -35,7 +35,7 @@ const (
 // replicator keeps the replication of each synchronous copy going. On the primary it chooses the synchronous standby
 // and reports the followers. On a standby it makes the copy follow the primary; data.go has that half.
 //
-// It keeps the four rules at the top of state/pair.go, which its methods cite by number. All its agent calls are
+// It keeps the rules at the top of state/pair.go, which its methods cite by number. All its agent calls are
 // routine sequences, which give way to a promotion and to a stop. Its state is localCopy.replication.
 type replicator struct {
 	*node
@@ -70,10 +70,15 @@ type primary struct {
 	releaseAt   time.Time // a release that has failed is not repeated before
 	appointing  *state.PairMsg
 	unsavedAt   time.Time // when to say that the pair is not on the disk
+	// withdrawnAt is when it gave up its standby, for as long as the witnesses have not saved that.
+	withdrawnAt time.Time
 }
 
 // advance takes the next step for each synchronous copy.
 func (rp *replicator) advance() {
+	for _, r := range rp.st.Pairs.Roles() {
+		rp.sendReceipt(r)
+	}
 	for _, l := range rp.services.copies {
 		roles := rp.st.Promoters(l.clone)
 		if len(roles) == 0 || rp.st.PolicyOf(roles[0]).Synchronous() != l.clone || rp.shutdown.left {
@@ -85,8 +90,9 @@ func (rp *replicator) advance() {
 			rp.rollBack(l, r)
 		}
 		l.owesFollow = r.Finishing || l.owesFollow && !l.Promoted()
+		rp.yieldToFallback(l, r)
 		rp.sendPair(l, r)
-		rp.resign(r)
+		rp.resign(l, r)
 		if l.Started() && rp.owns(own) && own.State == api.ServiceStarted {
 			rp.sendPosition(l, r, own)
 			rp.health.send(l, own)
@@ -125,19 +131,18 @@ func (rp *replicator) sendPair(l *localService, r *state.Record) {
 // resign confirms that this node is no longer the synchronous standby, once the state has revoked that (rule 2). The
 // primary may stop waiting for this node only after the confirmation, because until then this node might still promote
 // itself as an heir.
-func (rp *replicator) resign(r *state.Record) {
+func (rp *replicator) resign(l *localService, r *state.Record) {
 	pair := rp.st.Pairs.PairOf(r)
-	if pair.SyncStandby == rp.st.NodeName(rp.self.Node) && rp.st.Pairs.SyncState(r) == record.Unsynced &&
+	if pair.SyncStandby == rp.st.NodeName(rp.self.Node) && rp.st.Pairs.SyncState(r) == record.Revoked &&
 		!rp.disk.pairUnsent(r) {
+		l.tenure.resigned = pair.Counter
 		rp.broadcast(state.PairMsg{Op: state.PairResign, Pair: pair})
 	}
 }
 
-// drivePrimary takes the next step of a primary. First it brings the pair up to date. Then, unless an agent is
-// running, it begins the most urgent of these: it confirms a stall, makes commits wait for a new synchronous standby,
-// releases the old one, or asks for the followers.
-func (rp *replicator) drivePrimary(l *localService, r *state.Record) {
-	pair, want := rp.disk.pair(l.clone), rp.wantedSyncStandby(l, r)
+// updatePair takes the next step toward a pair with the standby that a primary wants, which may be nil.
+func (rp *replicator) updatePair(l *localService, r *state.Record, want *state.Node) {
+	pair, sync := rp.disk.pair(l.clone), rp.st.Pairs.SyncState(r)
 	standby := rp.st.NodeNamed(pair.SyncStandby)
 	off := standby != nil && rp.provenOff(standby.ID) // rule 3, while the ring stands still
 	agreed := !rp.disk.pairUnsent(r) && rp.owns(r)
@@ -146,18 +151,34 @@ func (rp *replicator) drivePrimary(l *localService, r *state.Record) {
 		// It was found running, or a person has promoted it against what an absent node knew.
 		rp.disk.savePair(rp.disk.nextPair(l, ""))
 	case pair.SyncStandby != "" && (off || agreed && rp.st.Pairs.SyncStandbyReleased(r)):
-		rp.disk.savePair(rp.disk.nextPair(l, ""))
-	case agreed && want != standby && l.observed && rp.st.Pairs.SyncState(r) == record.Synced:
+		rp.disk.savePair(pair.WithoutStandby(rp.now.Unix()))
+	case !agreed:
+		return
+	case standby != nil && sync == record.Unsynced, want != standby && l.observed && sync == record.Synced:
 		rp.broadcast(state.PairMsg{Op: state.PairRevoke, Pair: pair})
+	default:
+		rp.updateWitnesses(l, r)
 	}
+}
+
+// drivePrimary takes the next step of a primary. First it brings the pair up to date. Then, unless an agent is
+// running, it begins the most urgent of these: it confirms a stall, makes commits wait for the fallback or for a new
+// synchronous standby, releases the old one, or asks for the followers.
+func (rp *replicator) drivePrimary(l *localService, r *state.Record) {
+	want := rp.wantedSyncStandby(l, r)
+	rp.updatePair(l, r, want)
+	rp.noteWithdrawal(l)
 	rp.sendPair(l, r)
-	alone := rp.savedInTime(l, r) && rp.disk.pair(l.clone).SyncStandby == ""
+	saved := rp.savedInTime(l, r)
+	alone := saved && rp.disk.pair(l.clone).Claimant() == ""
 	if rp.sequences.has(l) {
 		return
 	}
 	switch {
 	case rp.st.Pairs.SyncStandbyWrites(r) && rp.health.stallOutlastsPause(l) && rp.reached(l.answerAt):
 		rp.confirmStall(l, r)
+	case saved && rp.fallbackDue(l):
+		rp.useFallback(l, r.Name)
 	case alone && want != nil && rp.owns(r) && !rp.disk.pairUnsent(r) && !rp.now.Before(l.syncAt):
 		rp.chooseSyncStandby(l, r, want)
 	case alone && (!l.waitKnown || l.waitsFor != "") && !rp.now.Before(l.releaseAt):
@@ -273,6 +294,9 @@ func (rp *replicator) observeFollowers(l *localService, r *state.Record) {
 		if slices.ContainsFunc(l.followers, func(f resource.Follower) bool { return f.Node == standby }) {
 			l.misses = 0
 		}
+		if standby != pair.Claimant() { // That standby may still take over, without what only this copy has.
+			end.Report.Position = nil
+		}
 		if r := rp.st.Records[service]; rp.owns(r) {
 			rp.sendObservation(l, r, *cmp.Or(end.Report.Position, &resource.Position{}))
 		}
@@ -316,7 +340,7 @@ func (rp *replicator) lagging(l *localService, r *state.Record) (nodes []string)
 }
 
 // awaitsSyncStandby reports whether the stop of a switchover waits for the next node. After CatchUpLimit the service
-// stays.
+// stays, unless this node is shutting down.
 func (rp *replicator) awaitsSyncStandby(l *localService, r *state.Record) bool {
 	if !l.Started() || !rp.st.Pairs.AwaitsSyncStandby(r) {
 		return false
@@ -324,6 +348,9 @@ func (rp *replicator) awaitsSyncStandby(l *localService, r *state.Record) bool {
 	if by := l.catchUp.setOnce(r.Epoch, rp.now.Add(CatchUpLimit)); !rp.reached(by) {
 		rp.agenda.dueBy(by)
 		return true
+	}
+	if r.AfterStop != record.AfterStopRelocate {
+		return false
 	}
 	l.Acknowledge(r.Epoch)
 	l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch, Code: state.CodeStays,

@@ -49,7 +49,13 @@ func newBench(t *testing.T, primary, standby cluster.NodeID) *bench {
 	b.hear(primary, state.PairMsg{Op: state.PairAppoint,
 		Incarnation: b.st.Pairs.IncarnationOf(pgClone, b.st.Node(standby)),
 		Pair:        b.st.Pairs.PairOf(b.r).Next(1, b.st.NodeName(primary), b.st.NodeName(standby))})
-	b.disk.settings, b.disk.onDisk = slices.Clone(b.st.Settings), slices.Clone(b.st.Settings)
+	b.disk.settings = nil
+	b.disk.save()
+	b.disk.onDisk, b.out = b.disk.settings, nil
+	if primary != 1 {
+		b.r.NoteReceipt(record.Receipt{Node: 1, Counter: b.disk.pair(pgClone).Counter, Retained: standby == 1})
+		b.l.tenure.retained = b.disk.pair(pgClone).Counter
+	}
 	b.l.replication, b.l.health = replication{}, healthState{probedAt: b.now, saves: -1}
 	b.role.setTree(b.conf.tree[b.role.Name()])
 	if name := b.st.NodeName(standby); primary == 1 {
@@ -106,7 +112,7 @@ func (b *bench) run() string {
 	}
 	for _, key := range slices.Sorted(maps.Keys(b.inFlight)) {
 		key = strings.NewReplacer("pair 0", "saved", "pair 1", "appoint", "pair 2", "revoke", "pair 3", "resign",
-			"pair 4", "observe", pgClone, "").Replace(key)
+			"pair 4", "observe", "pair 5", "receipt", pgClone, "").Replace(key)
 		did = append(did, "send "+strings.Fields(key)[0])
 	}
 	return strings.Join(did, ", ")
@@ -204,6 +210,12 @@ func TestPair_Primary(t *testing.T) {
 		{"so can none", "followers n2", sees(at(5), nil)},
 		{"a new timeline cannot", observes,
 			sees(at(5), &resource.Position{System: "1", History: []resource.Timeline{{ID: 2, Begin: 5}}, End: 6})},
+		{"none is reported before the witnesses know that it is alone", "followers, send saved", func(b *bench) any {
+			pair := b.disk.pair(pgClone).Amend(1, state.Witnesses{Standby: "n2", Nodes: "n3", Need: 1})
+			b.disk.savePair(pair.WithoutStandby(1))
+			b.disk.onDisk, b.out = b.disk.settings, nil
+			return sees(&resource.Position{}, at(5))(b)
+		}},
 		{"an observation that is broken off asks for no check", "false", func(b *bench) any {
 			b.during[resource.ActionFollowers] = b.cancel
 			b.l.BeginCheck(time.Time{})

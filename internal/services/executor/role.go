@@ -67,7 +67,7 @@ func (rm *roleManager) promote(seq *sequence, role *localService) AgentEnded {
 		if end := rm.becomePrimary(seq, r); end.Exit != 0 {
 			return end
 		}
-		standby = rm.disk.pair(l.clone).SyncStandby
+		standby = rm.disk.pair(l.clone).Claimant()
 	}
 	byHand := l.Promoted()
 	l.BeginPromotion()
@@ -171,6 +171,9 @@ func (rm *roleManager) demoteOrStop(seq *sequence) AgentEnded {
 func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded {
 	l := seq.copy
 	position, switchover := rm.st.PositionToReach(r)
+	if end := rm.awaitYield(seq); end.Exit != 0 {
+		return end
+	}
 	saves := rm.disk.saves
 	if switchover { // With a new pair that is not on the disk, it could not go back. So the disk is tried first.
 		rm.disk.rewrite(false)

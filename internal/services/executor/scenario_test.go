@@ -432,7 +432,7 @@ func (p *play) start(name string) {
 	a.Daemon = rgmanager.New(a, executor.Options{})
 	a.RestoreSettings(slices.DeleteFunc(slices.Clone(p.copies.settings[name]), func(s state.Setting) bool {
 		// the scenarios about other settings have the rig
-		return s.Value == "" && s.What != state.SettingPair && p.found == nil
+		return s.Value == "" && s.What != state.SettingPair && s.What != state.SettingReceipt && p.found == nil
 	}))
 	if p.found != nil {
 		a.SetAttributes(p.found.attributes)

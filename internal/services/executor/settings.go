@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -39,7 +40,12 @@ func (ss *settingsStore) save() {
 		all.Merge(ss.settings...)
 	}
 	for _, x := range ss.settings {
-		if x.What == state.SettingPair { // it is saved before the others hear of it
+		if x.What == state.SettingPair || isReceipt(x) { // a pair is saved before the others hear of it
+			all.Merge(x)
+		}
+	}
+	for _, r := range ss.st.Pairs.Roles() {
+		if x, due := ss.receipt(r); due {
 			all.Merge(x)
 		}
 	}
@@ -47,6 +53,22 @@ func (ss *settingsStore) save() {
 		ss.do(SaveSettings{Settings: all, Background: slices.EqualFunc(all, ss.settings, sameButForPosition)})
 		ss.settings = all
 	}
+}
+
+// receipt returns this node's receipt for the pair below a service, and whether it should be saved. A pair that is
+// only known from another node's disk gets none: this node may have saved a later one, and lost it.
+func (ss *settingsStore) receipt(r *state.Record) (x state.Setting, due bool) {
+	pair, self := ss.st.Pairs.PairOf(r), ss.st.NodeName(ss.self.Node)
+	x = state.Setting{What: state.SettingReceipt, Name: resource.CopyName(pair.Service, self), On: true,
+		MadeAt: pair.Counter, Revision: pair.Revision}
+	return x, pair.Claimant() != "" && pair.Primary != self && ss.Ready() && ss.st.Pairs.FirstHand(r)
+}
+
+func isReceipt(x state.Setting) bool { return x.What == state.SettingReceipt }
+
+// shared returns the settings that this node brings along when it joins.
+func (ss *settingsStore) shared() state.Settings {
+	return slices.DeleteFunc(slices.Clone(ss.settings), isReceipt)
 }
 
 // noteSaved records which settings have reached the disk.

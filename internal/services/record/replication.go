@@ -1,6 +1,8 @@
 package record
 
 import (
+	"slices"
+
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 )
@@ -8,7 +10,7 @@ import (
 // SyncState says what the standby of a pair may do.
 type SyncState uint8
 
-// The states of a standby. It goes through them in the order Synced, Unsynced, Resigned, and may skip the first.
+// The states of a standby. It goes through them in the order Synced, Unsynced, Revoked, Resigned, and may skip some.
 const (
 	// Unsynced has no right, but may not know that yet.
 	Unsynced SyncState = iota
@@ -16,6 +18,8 @@ const (
 	Synced
 	// Resigned has said that it knows that it has no right.
 	Resigned
+	// Revoked has no right, and was asked to resign.
+	Revoked
 )
 
 // ReplicationState is what the record of a service that promotes a synchronous resource knows besides the Pair.
@@ -36,6 +40,39 @@ type ReplicationState struct {
 	Lagging []string `cbor:"7,keyasint,omitempty"`
 	// Stalls counts how often the disk of any copy has begun to stall.
 	Stalls uint64 `cbor:"8,keyasint,omitempty"`
+	// Receipts has the last receipt of each node that has sent one since it joined.
+	Receipts []Receipt `cbor:"9,keyasint,omitempty"`
+}
+
+// Receipt says that a node has saved a revision of a pair while its primary was present, and still has that record.
+type Receipt struct {
+	Node     cluster.NodeID `cbor:"1,keyasint,omitempty"`
+	Counter  int64          `cbor:"2,keyasint,omitempty"`
+	Revision int64          `cbor:"3,keyasint,omitempty"`
+	// Retained says that the node is the standby of that pair, and that the primary cannot have given it up.
+	Retained bool `cbor:"4,keyasint,omitempty"`
+}
+
+// ReceiptOf returns the receipt of a node, or the zero value.
+func (r *Record) ReceiptOf(id cluster.NodeID) Receipt {
+	if i := slices.IndexFunc(r.Receipts, func(x Receipt) bool { return x.Node == id }); i >= 0 {
+		return r.Receipts[i]
+	}
+	return Receipt{}
+}
+
+// NoteReceipt replaces the receipt of a node. One without a counter only removes it.
+func (r *Record) NoteReceipt(x Receipt) {
+	var all []Receipt
+	for _, old := range r.Receipts {
+		if old.Node != x.Node {
+			all = append(all, old)
+		}
+	}
+	if x.Counter != 0 {
+		all = append(all, x)
+	}
+	r.Receipts = all
 }
 
 // PositionReport is what the node of a copy has read from its data while there is no primary.

@@ -130,8 +130,7 @@ func (ps *Pairs) checkPrimary(r *Record, id cluster.NodeID) api.Wait {
 	case unchanged:
 		return api.Wait{}
 	case unread != "":
-		return api.Wait{For: api.WaitForAgent, On: unread,
-			Text: "waits until " + unread + " has read where its data end"}
+		return waitForPosition(unread)
 	case own == nil:
 		return waitForCopy(pair.Primary, "which was promoted last and may alone have the newest data")
 	case confirmed:
@@ -145,17 +144,23 @@ func (ps *Pairs) checkPrimary(r *Record, id cluster.NodeID) api.Wait {
 // promoted.
 func (ps *Pairs) checkSavedPair(r *Record, own resource.Position) api.Wait {
 	pair := ps.PairOf(r)
-	standby, last := ps.positionOn(r, pair.SyncStandby), ps.Settings.LastKnown(pair.Service)
-	switch {
-	case pair.SyncStandby != "" && standby == nil:
-		return waitForCopy(pair.SyncStandby, "which was the synchronous standby and may have been promoted since")
+	standby, last := ps.positionOn(r, pair.Claimant()), ps.Settings.LastKnown(pair.Service)
+	switch fallback := pair.Witnesses.Fallback; {
+	case pair.Claimant() != "" && standby == nil:
+		return waitForCopy(pair.Claimant(), "which was the synchronous standby and may have been promoted since")
 	case pair.SyncStandby != "" && !ps.agrees(r, standby):
 		return ps.disagreement(r)
+	case fallback != "" && ps.positionOn(r, fallback) == nil && ps.receiptOf(r, pair.Claimant()).Node == 0:
+		return waitForCopy(fallback, "which may have been promoted: "+pair.Claimant()+" has lost its record")
 	case own.Timeline() != last.Timeline() && ps.unseen(r) != "":
 		return waitForCopy(ps.unseen(r),
 			"which may have been promoted: the record is older than the data on "+pair.Primary)
 	}
 	return api.Wait{}
+}
+
+func waitForPosition(node string) api.Wait {
+	return api.Wait{For: api.WaitForAgent, On: node, Text: "waits until " + node + " has read where its data end"}
 }
 
 func waitForCopy(node, why string) api.Wait {
@@ -243,9 +248,16 @@ func (ps *Pairs) applyPosition(m PositionMsg) {
 		return
 	}
 	ps.cause = ps.NodeName(x.Owner) + " has read where its data end"
+	ps.withEvidence(r, func() { x.NotePosition(m.PositionReport) })
+}
+
+// withEvidence calls note, and marks the service if that has made a node promotable. Any other news is no reason to
+// repeat a promotion that has just failed.
+func (ps *Pairs) withEvidence(r *Record, note func()) {
 	was := ps.PrimaryPromotable(r)
-	x.NotePosition(m.PositionReport)
-	if !was && ps.PrimaryPromotable(r) { // any other answer is no reason to repeat a promotion that has just failed
+	before, _ := ps.Successor(r)
+	note()
+	if next, _ := ps.Successor(r); !was && ps.PrimaryPromotable(r) || next != "" && next != before {
 		ps.markDirty(changed, r)
 	}
 }

@@ -132,7 +132,7 @@ func TestData_Primary(t *testing.T) {
 		}},
 		{"an old pair that the owner tells confirms nothing", "1", func(d database) any {
 			lend(d)
-			d.from(nodeB, PairMsg{Op: PairSaved, Pair: Pair{pg, 1, "b", "", ""}})
+			d.from(nodeB, PairMsg{Op: PairSaved, Pair: Pair{Service: pg, Counter: 1, Primary: "b"}})
 			return d.r.Confirmed
 		}},
 		{"or a further node has got the service", "0", func(d database) any {

@@ -10,14 +10,16 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// No acknowledged commit of a synchronous resource is lost, because of four rules. This file is their replicated part,
-// executor/pair.go is what the nodes do, and docs/adr/0101 says why they are enough.
+// No acknowledged commit of a synchronous resource is lost, because of five rules. This file is their replicated part,
+// executor/pair.go is what the nodes do, and docs/adr/0101 and 0170 say why they are enough.
 //
 //  1. Catch up first. A standby gets its right only when commits wait for it, and it has all earlier ones.
 //  2. Resign first. Commits stop waiting for it only when it has resigned, or can no longer use its right.
 //  3. The right ends with the life of the copy. A node that joins has none, and neither has a copy that starts.
 //  4. Both must answer. A pair is on the primary's disk before it acts on it. A primary that has lost its state is
 //     promoted again only when the data of its standby show that there is no newer pair; see data.go.
+//  5. Tell the witnesses. A primary that has named witnesses goes on alone only when they have saved that. So they can
+//     give a standby its right back, and so can its own process if that has never resigned; see witness.go.
 
 // Pairs tracks the primary and the synchronous standby of each replicated database, and knows which copies have every
 // acknowledged commit. It alone writes the settings of the kinds SettingPair and SettingPosition, and the
@@ -40,38 +42,43 @@ type Pair struct {
 	SyncStandby string `cbor:"4,keyasint,omitempty"`
 	// AbandonedText is the result of Abandoned, as resource.TimelinesText writes it.
 	AbandonedText string `cbor:"5,keyasint,omitempty"`
+	// Revision orders the pairs with one counter. Only the primary makes them, with Amend.
+	Revision int64 `cbor:"6,keyasint,omitempty"`
+	// Witnesses is zero in the first revision.
+	Witnesses Witnesses `cbor:"7,keyasint,omitempty"`
 }
 
 // Pair returns the pair of a service with copies.
 func (t Settings) Pair(service string) Pair {
 	c := t.Get(SettingPair, service)
 	primary, standby, _ := strings.Cut(c.Value, " ")
-	return Pair{service, c.MadeAt, primary, standby, c.Abandoned}
+	return Pair{service, c.MadeAt, primary, standby, c.Abandoned, c.Revision, c.Witnesses}
 }
 
 // Setting returns the pair in the form in which it is saved.
 func (p Pair) Setting() Setting {
 	value := strings.TrimSpace(p.Primary + " " + p.SyncStandby)
 	return Setting{Name: p.Service, What: SettingPair, On: value != "", MadeAt: p.Counter, Value: value,
-		Abandoned: p.AbandonedText}
+		Abandoned: p.AbandonedText, Revision: p.Revision, Witnesses: p.Witnesses}
 }
 
 // Next returns the pair that follows p. now is in Unix seconds. It matters only after "haobox promote", whose pair
 // should win against those that an absent node knows.
 func (p Pair) Next(now int64, primary, standby string) Pair {
-	return Pair{p.Service, max(now, p.Counter+1), primary, standby, p.AbandonedText}
+	return Pair{p.Service, max(now, p.Counter+1), primary, standby, p.AbandonedText, 0, Witnesses{}}
 }
 
 // PairOp is what a PairMsg says.
 type PairOp uint8
 
-// The operations. All but PairSaved and PairResign come from the owner.
+// The operations. All but PairSaved, PairResign and PairReceipt come from the owner.
 const (
 	PairSaved   PairOp = iota // the sender has this pair on its disk
 	PairAppoint               // the same, and its standby has caught up
 	PairRevoke                // the standby of this pair is to resign
 	PairResign                // the sender is the standby of this pair, and will not be promoted
 	PairObserve               // Observation is set
+	PairReceipt               // Receipt is set, and of the pair only its service
 	pairOpCount
 )
 
@@ -82,6 +89,7 @@ type PairMsg struct {
 	// Incarnation says, for PairAppoint, which life of the standby has caught up.
 	Incarnation Incarnation `cbor:"3,keyasint,omitempty"`
 	Observation `cbor:"4,keyasint,omitempty"`
+	Receipt     record.Receipt `cbor:"5,keyasint,omitempty"`
 }
 
 // Incarnation identifies one run of a copy, under one membership of its node. Epoch is that of the copy's record.
@@ -116,7 +124,7 @@ func (ps *Pairs) PairOf(r *Record) Pair { return ps.Settings.Pair(ps.PolicyOf(r)
 
 // SyncState returns the state of the standby in PairOf.
 func (ps *Pairs) SyncState(r *Record) record.SyncState {
-	if r.SyncCounter != ps.PairOf(r).Counter {
+	if pair := ps.PairOf(r); r.SyncCounter != pair.Counter || pair.SyncStandby == "" {
 		return record.Unsynced
 	}
 	return r.Sync
@@ -126,7 +134,9 @@ func (ps *Pairs) SyncState(r *Record) record.SyncState {
 func (ps *Pairs) hasAllData(r *Record, id cluster.NodeID) bool {
 	switch pair := ps.PairOf(r); ps.NodeName(id) {
 	case pair.SyncStandby:
-		return ps.SyncState(r) == record.Synced && !ps.isRemote(r, pair.SyncStandby)
+		return ps.SyncState(r) == record.Synced && !ps.isRemote(r, pair.SyncStandby) || ps.IsSuccessor(r, id)
+	case pair.Witnesses.Fallback:
+		return ps.IsSuccessor(r, id)
 	case pair.Primary:
 		return ps.checkPrimary(r, id).For == ""
 	}
@@ -183,12 +193,18 @@ func (ps *Pairs) syncCandidates(r *Record, followers []resource.Follower) (all [
 	return all
 }
 
-// AwaitsSyncStandby reports whether the owner must put off the stop of a relocation, because the next node has not
-// caught up yet.
+// AwaitsSyncStandby reports whether the owner must put off the stop of a relocation or of its own shutdown,
+// because the next node has not caught up yet.
 func (ps *Pairs) AwaitsSyncStandby(r *Record) bool {
-	if r.Task != record.TaskStop || r.State != api.ServiceStopping || r.AfterStop != record.AfterStopRelocate ||
-		ps.PolicyOf(r).Synchronous() == "" {
+	if r.Task != record.TaskStop || r.State != api.ServiceStopping || ps.PolicyOf(r).Synchronous() == "" {
 		return false
+	}
+	if r.AfterStop != record.AfterStopRelocate {
+		stays := func(x *Record) bool {
+			return ps.reachable(x) && !ps.Node(x.Owner).Leaving && !ps.isRemote(r, ps.NodeName(x.Owner))
+		}
+		return r.AfterStop == record.AfterStopEvaluate && ps.Node(r.Owner).Leaving &&
+			ps.SyncState(r) != record.Synced && slices.ContainsFunc(ps.copiesOf(r), stays)
 	}
 	return ps.SyncState(r) != record.Synced || r.Target != 0 && ps.PairOf(r).SyncStandby != ps.NodeName(r.Target)
 }
@@ -220,6 +236,8 @@ func (ps *Pairs) applyPair(m PairMsg) {
 		switch {
 		case m.Op == PairResign && current && standby != nil && standby == ps.sender():
 			set(record.Resigned)
+		case m.Op == PairReceipt:
+			ps.takeReceipt(r, m.Receipt)
 		case !fromOwner:
 			continue
 		case m.Op == PairSaved && current && m.Pair.Primary == ps.NodeName(r.Owner):
@@ -227,8 +245,8 @@ func (ps *Pairs) applyPair(m PairMsg) {
 		case m.Op == PairAppoint && newer && m.Incarnation != (Incarnation{}) &&
 			m.Incarnation == ps.IncarnationOf(m.Pair.Service, standby):
 			set(record.Synced)
-		case m.Op == PairRevoke && current && ps.SyncState(r) == record.Synced:
-			set(record.Unsynced)
+		case m.Op == PairRevoke && current && ps.SyncState(r) != record.Resigned:
+			set(record.Revoked)
 		case m.Op == PairObserve:
 			ps.takeObservation(r, m.Observation)
 		}
@@ -261,6 +279,7 @@ func (ps *Pairs) forgetIncarnation(r *Record, n *Node) {
 		ps.forgetCopy(r)
 	}
 	r.DoubtPrimary(n.ID)
+	r.NoteReceipt(record.Receipt{Node: n.ID})
 }
 
 // forgetCopy forgets what was known of a copy, because it may have other data from now on (rule 3). Of any other

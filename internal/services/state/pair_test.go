@@ -15,7 +15,7 @@ import (
 // TestPair_Right: only the messages of the right node, about the present pair, give or take the right of a standby.
 func TestPair_Right(t *testing.T) {
 	t.Parallel()
-	const unsynced, synced, resigned = "0", "1", "2"
+	const unsynced, synced, resigned, asked = "0", "1", "2", "3"
 	after := func(do func(database)) func(database) any {
 		return func(d database) any { do(d); return d.st.Pairs.SyncState(d.r) }
 	}
@@ -33,7 +33,7 @@ func TestPair_Right(t *testing.T) {
 		return func(d database) { m := d.appointment(nodeC); meanwhile(d); d.from(nodeA, m) }
 	}
 	playCases(t, []databaseCase{
-		{"a revocation", unsynced, after(says(nodeA, PairRevoke, 0))},
+		{"a revocation", asked, after(says(nodeA, PairRevoke, 0))},
 		{"of an old pair", synced, after(says(nodeA, PairRevoke, 1))},
 		{"of a pair that nobody has saved", synced, after(says(nodeA, PairRevoke, -1))},
 		{"from another node", synced, after(says(nodeC, PairRevoke, 0))},
@@ -54,7 +54,7 @@ func TestPair_Right(t *testing.T) {
 		{"another message of the standby", synced, after(says(nodeB, PairSaved, 0))},
 		{"another message of the owner", synced, after(says(nodeA, PairSaved, 0))},
 		{"a new pair", unsynced, after(says(nodeA, PairSaved, -1))},
-		{"an appointment that comes again", unsynced, after(revoked(says(nodeA, PairAppoint, 0)))},
+		{"an appointment that comes again", asked, after(revoked(says(nodeA, PairAppoint, 0)))},
 		{"an appointment from another node", unsynced, after(says(nodeC, PairAppoint, -1))},
 		{"an appointment", synced, after(appointsAfter(func(database) {}))},
 		{"of a node that has joined since", unsynced, after(appointsAfter(func(d database) { d.rejoin(nodeC) }))},

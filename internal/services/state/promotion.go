@@ -154,7 +154,8 @@ func (pr *Promotion) waitForPromotable(r *Record) api.Wait {
 	case primary.Alive() && !pr.pairs.hasAllData(r, primary.ID):
 		return pr.pairs.checkPrimary(r, primary.ID)
 	default:
-		return waitForCopy(pair.Primary, "which was promoted last and may alone have the newest data")
+		node, missing := pr.pairs.Successor(r)
+		return cmp.Or(missing, waitForCopy(node, "which has the newest data"))
 	}
 	return w
 }

@@ -30,6 +30,9 @@ const (
 	SettingAttribute SettingKind = "attribute"
 	SettingPair      SettingKind = "pair"
 	SettingPosition  SettingKind = "position"
+	// SettingReceipt is a record.Receipt on the disk of its node. It never leaves that node, so that one which has lost
+	// its record cannot get it back from the others.
+	SettingReceipt SettingKind = "receipt"
 )
 
 // Setting is the last decision about whether a service is disabled or frozen, a node is on standby,
@@ -52,6 +55,9 @@ type Setting struct {
 	Value string `json:"value,omitempty" cbor:"7,keyasint,omitempty"`
 	// Abandoned has the timelines of Pair.Abandoned. It is "" unless What is SettingPair.
 	Abandoned string `json:"abandoned,omitempty" cbor:"8,keyasint,omitempty"`
+	// Revision and Witnesses are those of a Pair. A receipt has only the first.
+	Revision  int64     `json:"revision,omitempty" cbor:"9,keyasint,omitempty"`
+	Witnesses Witnesses `json:"witnesses,omitzero" cbor:"10,keyasint,omitempty"`
 }
 
 // Settings is a table of settings, sorted by name and kind. Only Merge adds to it.
@@ -85,7 +91,8 @@ func (c Setting) supersedes(old Setting) bool {
 		return c.On
 	}
 	return cmp.Or(cmp.Compare(c.MadeAt, old.MadeAt), cmp.Compare(c.Until, old.Until), cmp.Compare(c.By, old.By),
-		cmp.Compare(c.Value, old.Value), cmp.Compare(c.Abandoned, old.Abandoned)) > 0
+		cmp.Compare(c.Revision, old.Revision), cmp.Compare(c.Value, old.Value),
+		cmp.Compare(c.Abandoned, old.Abandoned)) > 0
 }
 
 // Merge adds settings, and replaces those that are older. The result does not depend on their order.

@@ -86,7 +86,7 @@ func TestSnapshot_Invalid(t *testing.T) {
 		"a state is too high":  func(_ *State, r *Record) { r.State = api.ServiceMigrating + 1 },
 		"an unknown task":      func(_ *State, r *Record) { r.Task = record.TaskProbe + 1 },
 		"an unknown next step": func(_ *State, r *Record) { r.AfterStop = record.AfterStopRemove + 1 },
-		"an unknown sync":      func(_ *State, r *Record) { r.Sync = record.Resigned + 1 },
+		"an unknown sync":      func(_ *State, r *Record) { r.Sync = record.Revoked + 1 },
 		"a service twice":      func(s *State, r *Record) { s.order, s.Records["x"] = []*Record{r, r}, r },
 		"node 0":               func(s *State, _ *Record) { s.Nodes[0].ID = 0 },
 		"a node twice":         func(s *State, _ *Record) { s.Nodes[0].ID = 2 },

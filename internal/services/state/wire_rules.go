@@ -36,7 +36,7 @@ func wireRules() []codec.Rule {
 		codec.MaxLen[[]scheduler.Candidate](maxNodes), codec.MaxLen[[]resource.Follower](maxNodes),
 		codec.MaxLen[[]record.NodeFailures](maxNodes), codec.MaxLen[[]record.Fencing](maxNodes),
 		codec.MaxLen[[]record.NodeResult](maxNodes), codec.MaxLen[[]record.PeerReport](maxNodes),
-		codec.MaxLen[[]uint16](healthcheck.MaxPorts),
+		codec.MaxLen[[]uint16](healthcheck.MaxPorts), codec.MaxLen[[]record.Receipt](maxNodes),
 
 		codec.MaxLen[[]string](maxServices), codec.MaxLen[[]*Record](maxServices),
 		codec.MaxLen[[]ServicePolicy](maxServices), codec.MaxLen[[]api.Shortfall](maxServices),
@@ -48,7 +48,7 @@ func wireRules() []codec.Rule {
 		codec.MaxLen[[]resource.Problem](resource.MaxProblems), codec.MaxLen[[]resource.Digest](resource.MaxDigests),
 		codec.MaxLen[[]api.Finding](maxFindings), codec.MaxLen[[]byte](MaxPreflight),
 
-		codec.Range(0, record.TaskProbe), codec.Range(0, record.AfterStopRemove), codec.Range(0, record.Resigned),
+		codec.Range(0, record.TaskProbe), codec.Range(0, record.AfterStopRemove), codec.Range(0, record.Revoked),
 		codec.Range(0, record.RefreshUndecided), codec.Range(0, opCount-1), codec.Range(0, pairOpCount-1),
 		codec.Range(ReportDone, reportCount-1), codec.Range(0, recoverFence),
 

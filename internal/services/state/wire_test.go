@@ -66,11 +66,12 @@ func rolesMessages(at Stamp) [][]byte {
 				false, true}}}}
 	attribute := api.Attribute{Node: "lnxa", Name: "n", Value: "o", Lifetime: "reboot"}
 	end := resource.Position{System: "7", History: []resource.Timeline{{ID: 2, Begin: 3}}, End: 8}
-	pair := Pair{"service:pg", 2, "a", "b", "1:0"}
+	pair := Pair{"service:pg", 2, "a", "b", "1:0", 3, Witnesses{"b", "c d", 1, "c", true}}
 	return [][]byte{
 		ConfigMsg{p}.Encode(at), JoinMsg{Settings: Settings{pair.Setting()}, Boot: 3}.Encode(at),
 		PairMsg{PairAppoint, pair.Abandon(end), Incarnation{4, 5, 6},
-			Observation{[]resource.Follower{{Node: "b", Lag: 6, Backlog: 7}}, []string{"c"}, end}}.Encode(at),
+			Observation{[]resource.Follower{{Node: "b", Lag: 6, Backlog: 7}}, []string{"c"}, end},
+			record.Receipt{Node: 2, Counter: 2, Revision: 3, Retained: true}}.Encode(at),
 		PositionMsg{"service:pg", record.PositionReport{Read: true, Position: &end}}.Encode(at),
 		HealthMsg{"service:pg", resource.Health{Stalled: "s", Unfit: "u", NotReplaying: true,
 			Problems: []resource.Problem{{Kind: "k", Text: "t", Remedy: "r", Minor: true}},

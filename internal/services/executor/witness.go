@@ -1,0 +1,156 @@
+package executor
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
+)
+
+// This file is replicator's work for rule 5 of state/pair.go. Every node takes part, also one without a copy.
+
+// fallbackAfter is how long a primary waits for the receipts of a withdrawal before it turns to the fallback. Ours:
+// many times what a message and a save take.
+const fallbackAfter = 500 * time.Millisecond
+
+// tenure is what this process remembers of its time as the synchronous standby. It is never saved: a primary gives up
+// a standby only when it has resigned or its process has ended, so this memory is a proof as long as it exists.
+type tenure struct {
+	// retained and resigned are the counters of the last pairs in which that has happened to this node.
+	retained, resigned int64
+}
+
+// sendReceipt tells the others which pair this node has saved at first hand.
+func (rp *replicator) sendReceipt(r *state.Record) {
+	pair := rp.st.Pairs.PairOf(r)
+	if !rp.Ready() || rp.shutdown.left || pair.Claimant() == "" {
+		return
+	}
+	mark, due := rp.disk.receipt(r)
+	if due && rp.disk.settings.Get(mark.What, mark.Name) != mark {
+		rp.disk.save()
+	}
+	saved := rp.disk.onDisk.Get(mark.What, mark.Name)
+	x := record.Receipt{Node: rp.self.Node, Counter: saved.MadeAt, Revision: saved.Revision}
+	if l := rp.services.copyOf(pair.Service); l != nil && pair.SyncStandby == rp.st.NodeName(rp.self.Node) {
+		if rp.st.Pairs.StandbyRetained(r) {
+			l.tenure.retained = pair.Counter
+		}
+		x.Retained = l.tenure.retained == pair.Counter && l.tenure.resigned < pair.Counter
+	}
+	if x.Counter == pair.Counter && x != r.ReceiptOf(x.Node) {
+		rp.broadcast(state.PairMsg{Op: state.PairReceipt, Pair: state.Pair{Service: pair.Service}, Receipt: x})
+	}
+}
+
+// updateWitnesses takes the next step toward the witnesses that a primary should have. The state must know its pair.
+func (rp *replicator) updateWitnesses(l *localService, r *state.Record) {
+	pair, now := rp.disk.pair(l.clone), rp.now.Unix()
+	free := pair.Witnesses.None() || rp.st.Pairs.WithdrawalSaved(r)
+	if free && pair.SyncStandby != pair.Claimant() {
+		rp.disk.savePair(rp.disk.nextPair(l, ""))
+	}
+	if rp.st.Pairs.SyncState(r) != record.Synced || r.State != api.ServiceStarted {
+		return
+	}
+	switch want := rp.st.Placer.PlanWitnesses(r, votesOf(rp.conf.current.Config)); {
+	case want == pair.Witnesses:
+		return
+	case free:
+		rp.disk.savePair(pair.Amend(now, want))
+	case !pair.Witnesses.Withdrawn:
+		rp.disk.savePair(pair.Withdraw(now))
+	}
+}
+
+func votesOf(c *config.Config) state.Votes {
+	total := c.NodeVotes() + c.DeviceVotes()
+	return state.Votes{Spare: total - c.Quorum(total), Of: func(id cluster.NodeID) int {
+		if n := c.NodeByID(int(id)); n != nil {
+			return n.Votes
+		}
+		return 0
+	}}
+}
+
+// noteWithdrawal keeps primary.withdrawnAt.
+func (rp *replicator) noteWithdrawal(l *localService) {
+	l.withdrawnAt = cmp.Or(l.withdrawnAt, rp.now)
+	if pair := rp.disk.pair(l.clone); pair.SyncStandby == pair.Claimant() {
+		l.withdrawnAt = time.Time{}
+	}
+}
+
+// fallbackDue reports whether commits should begin to wait for the fallback. No receipt can arrive while the ring
+// stands still because the standby is off.
+func (rp *replicator) fallbackDue(l *localService) bool {
+	w := rp.disk.pair(l.clone).Witnesses
+	if l.withdrawnAt.IsZero() || w.Fallback == "" || l.waitKnown && l.waitsFor == w.Fallback ||
+		rp.now.Before(l.releaseAt) {
+		return false
+	}
+	standby := rp.st.NodeNamed(w.Standby)
+	return standby != nil && rp.provenOff(standby.ID) || rp.reached(l.withdrawnAt.Add(fallbackAfter))
+}
+
+// useFallback makes commits wait for the fallback. That appoints nobody.
+func (rp *replicator) useFallback(l *localService, service string) {
+	w := rp.disk.pair(l.clone).Witnesses
+	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
+		l.waitKnown = false
+		end := seq.call(l.synchronous(), resource.ActionSync, func(x *resource.Copy) { x.SyncStandby = w.Fallback })
+		if seq.canceled || end.Exit != 0 {
+			l.releaseAt = rp.now.Add(observeEvery)
+			return
+		}
+		l.waitsFor, l.waitKnown = w.Fallback, true
+		rp.log(platform.LevelNotice, service, "%s confirms the commits of %s in place of %s",
+			w.Fallback, service, w.Standby)
+	})
+}
+
+// unsavedWithdrawal is the problem of a primary whose witnesses do not answer.
+func unsavedWithdrawal(w state.Witnesses) resource.Problem {
+	return resource.Problem{Kind: "witness-missing",
+		Text: "cannot replace its synchronous standby " + w.Standby +
+			" until other nodes have saved that, so commits may wait",
+		Remedy: "check that rgmanager runs and can write " + api.SettingsFile + " on " + w.Standby + ", or on " +
+			strings.ReplaceAll(w.Nodes, " ", ", ")}
+}
+
+// yieldToFallback makes the fallback the primary of the pair once it has been given the service. The standby does
+// that, because a primary that returns asks only the standby whether there is a newer pair (rule 4).
+func (rp *replicator) yieldToFallback(l *localService, r *state.Record) {
+	if r.State != api.ServiceStarting || r.Owner == rp.self.Node || !rp.MayAct() || rp.disk.pairUnsent(r) {
+		return
+	}
+	pair, owner := rp.disk.pair(l.clone), rp.st.NodeName(r.Owner)
+	if pair.SyncStandby == rp.st.NodeName(rp.self.Node) && rp.st.Pairs.IsSuccessor(r, r.Owner) {
+		rp.log(platform.LevelNotice, r.Name, "%s takes over %s, because it has more data than the synchronous standby",
+			owner, r.Name)
+		rp.disk.savePair(pair.Next(rp.now.Unix(), owner, "").Abandon(rp.st.Settings.LastKnown(l.clone)))
+	}
+}
+
+// awaitYield lets a fallback wait for yieldToFallback, but at most for saveLimit. Other nodes do not wait.
+func (rm *roleManager) awaitYield(seq *sequence) AgentEnded {
+	l, self := seq.copy, rm.st.NodeName(rm.self.Node)
+	old := rm.disk.pair(l.clone)
+	if old.Witnesses.Fallback != self {
+		return AgentEnded{}
+	}
+	yielded := func() bool { return rm.disk.pair(l.clone).Primary == self }
+	if rm.awaitDisk(seq, yielded).Exit != 0 {
+		return failure("%s has not saved in %s within %v that this node is the primary; free or repair that disk",
+			old.Claimant(), api.SettingsFile, rm.saveLimit())
+	}
+	l.claimPair(old)
+	return AgentEnded{}
+}

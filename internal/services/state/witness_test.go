@@ -1,0 +1,134 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
+)
+
+// saved lets nodes send their receipts for the pair.
+func (d database) saved(ids ...cluster.NodeID) {
+	for _, id := range ids {
+		d.from(id, PairMsg{Op: PairReceipt, Pair: d.pair(),
+			Receipt: record.Receipt{Node: id, Counter: d.pair().Counter, Revision: d.pair().Revision}})
+	}
+}
+
+// witnessed makes c the witness and the fallback.
+func (d database) witnessed() database {
+	d.from(nodeA, PairMsg{Pair: d.pair().Amend(d.now, Witnesses{Standby: "b", Nodes: "c", Need: 1, Fallback: "c"})})
+	d.saved(nodeB, nodeC)
+	return d
+}
+
+func TestWitness_Successor(t *testing.T) {
+	t.Parallel()
+	with := func(b, c string, change func(database)) func(database) any {
+		return func(d database) any {
+			d.witnessed().stop().restartCopy(nodeB)
+			a := d.st.Node(nodeA)
+			a.Member, a.Joined, a.Quorate, d.r.Confirmed = false, false, false, 0
+			change(d)
+			d.hold("-", b, c)
+			return d.eligible()
+		}
+	}
+	after := func(change func(database)) func(database) any { return with(atRecord, atRecord, change) }
+	same := func(database) {}
+	amend := func(d database, w Witnesses) { d.st.Pairs.mergePair(d.pair().Amend(d.now, w)) }
+	plain := Witnesses{Standby: "b", Nodes: "c", Need: 1}
+	noFallback := func(d database) { amend(d, plain); d.saved(nodeB, nodeC) }
+	retained := func(d database) {
+		amend(d, Witnesses{})
+		d.r.NoteReceipt(record.Receipt{Node: nodeB, Counter: d.pair().Counter, Retained: true})
+	}
+	playCases(t, []databaseCase{
+		{"both confirm the pair", "b", after(same)},
+		{"the fallback is behind", "b", with(atRecord, atOld, same)},
+		{"it is ahead", "c", with(atRecord, atNew, same)},
+		{"and remote", "", with(atRecord, atNew, func(d database) { d.role().Remote = []string{"c"} })},
+		{"it is unreadable", "", with(atRecord, "?", same)},
+		{"it has no data", "", with(atRecord, atNothing, same)},
+		{"another copy may be ahead", "b", with(atRecord, atNew, noFallback)},
+		{"or unreadable", "b", with(atRecord, "?", noFallback)},
+		{"but must have answered", "", with(atRecord, "-", noFallback)},
+		{"and not have been promoted", "", with(atRecord, atChild, noFallback)},
+		{"the standby is unreadable", "", with("?", atRecord, same)},
+		{"it has old data", "", with(atOld, atRecord, same)},
+		{"its data are newer than the record", "", with(atChild, atRecord, same)},
+		{"it has no receipt", "", after(func(d database) { d.rejoin(nodeB) })},
+		{"the witness has none", "", after(func(d database) { d.rejoin(nodeC) })},
+		{"or an old one", "", after(func(d database) { amend(d, plain); d.saved(nodeB) })},
+		{"or is gone", "", after(func(d database) { noFallback(d); d.st.Node(nodeC).Joined = false })},
+		{"the promise is withdrawn", "", after(func(d database) {
+			d.st.Pairs.mergePair(d.pair().Withdraw(d.now))
+			d.saved(nodeB, nodeC)
+		})},
+		{"the primary is joining", "", after(func(d database) { d.st.Node(nodeA).Member = true })},
+		{"a retained standby needs no witness", "b", after(retained)},
+		{"unless it was revoked", "",
+			after(func(d database) { retained(d); d.r.NoteSync(record.Revoked, d.pair().Counter) })},
+	})
+}
+
+func TestWitness_Primary(t *testing.T) {
+	t.Parallel()
+	release := func(d database) { d.from(nodeA, PairMsg{Pair: d.witnessed().pair().WithoutStandby(d.now)}) }
+	free := func(ids ...cluster.NodeID) func(database) any {
+		return func(d database) any { release(d); d.saved(ids...); return d.st.Pairs.WithdrawalSaved(d.r) }
+	}
+	boots := func(b, c string, before func(database)) func(database) any {
+		return func(d database) any {
+			before(d)
+			d.stop().rejoin(nodeA)
+			d.hold(atRecord, b, c)
+			return d.st.Pairs.PrimaryPromotable(d.r)
+		}
+	}
+	retained := func(before func(database)) func(database) any {
+		return func(d database) any { before(d); d.rejoin(nodeB); return d.st.Pairs.StandbyRetained(d.r) }
+	}
+	playCases(t, []databaseCase{
+		{"nobody has saved the withdrawal", "false", free()},
+		{"the standby has", "true", free(nodeB)},
+		{"the witness has", "true", free(nodeC)},
+		{"until then, the old standby must be seen after a boot", "false", boots("?", atRecord, release)},
+		{"it may be behind", "true", boots(atOld, atRecord, release)},
+		{"the fallback need not be seen", "true", boots(atRecord, "?", func(d database) { d.witnessed() })},
+		{"unless the standby has lost its record", "false",
+			boots(atRecord, "?", func(d database) { d.witnessed().rejoin(nodeB) })},
+		{"a stopped primary retains its standby", "true", retained(func(d database) { d.stop() })},
+		{"a running one may not", "false", retained(func(database) {})},
+		{"nor one that was away", "false", retained(func(d database) { d.stop().rejoin(nodeA) })},
+	})
+}
+
+func TestWitness_Plan(t *testing.T) {
+	t.Parallel()
+	// plan has a cluster in which the first nodes are present.
+	plan := func(nodes, present cluster.NodeID, spare int) func(database) any {
+		return func(d database) any {
+			for id := nodeC + 1; id <= nodes; id++ {
+				n := d.st.ensureNode(id)
+				n.Name, n.Member, n.Joined, n.Quorate = fmt.Sprint(id), true, true, true
+				d.st.Policy.Nodes = append(d.st.Policy.Nodes, policyNode{ID: id, Name: n.Name})
+			}
+			for id := nodeB; id <= present; id++ {
+				d.r.NoteReceipt(record.Receipt{Node: id, Counter: d.pair().Counter})
+			}
+			w := d.st.Placer.PlanWitnesses(d.r, Votes{Spare: spare, Of: func(cluster.NodeID) int { return 1 }})
+			return fmt.Sprintf("%d/%s/%s", w.Need, w.Nodes, w.Fallback)
+		}
+	}
+	playCases(t, []databaseCase{
+		{"three nodes", "1/c/c", plan(3, 3, 1)},
+		{"one is absent", "0//", plan(3, 2, 1)},
+		{"a quorum disk lets one node work alone", "0//", plan(3, 3, 2)},
+		{"four nodes", "1/c 4/c", plan(4, 4, 1)},
+		{"with a quorum device", "1/c 4/c", plan(4, 4, 2)},
+		{"five nodes", "2/c 4 5/", plan(5, 5, 2)},
+		{"one is absent", "1/c 4/c", plan(5, 4, 2)},
+	})
+}
