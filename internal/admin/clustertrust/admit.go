@@ -59,7 +59,7 @@ func (c Cluster) Admit(ctx context.Context, certificate []byte) ([]Admission, er
 	for i, r := range peer.CallMembers(ctx, members, rollout.NodeNames(conf), Grant, Console{certificate}) {
 		all = append(all, Admission{Node: conf.Nodes[i], Local: r.Node == local, Fingerprint: r.Out, Err: r.Err})
 	}
-	return all, c.RecordHolders(ctx)
+	return all, c.RecordClients(ctx)
 }
 
 // Grant is Admit on this node. Root of a member is root on all of them already, so this gives it no new power.

@@ -39,8 +39,8 @@ func (c Cluster) Sync(ctx context.Context, _ rpc.None) (trust.Report, error) {
 	if err != nil {
 		return trust.Report{}, err
 	}
-	missed, err := c.shareRevocations(ctx, s, nil)
-	return trust.Report{Missed: missed}, cmp.Or(err, c.RecordHolders(ctx))
+	missed, err := c.revoke(ctx, s, nil, nil)
+	return trust.Report{Missed: missed}, cmp.Or(err, c.RecordClients(ctx))
 }
 
 // Revoke ends trusts on all members. The report says what is left for a person to do. An error means that the
@@ -107,10 +107,7 @@ func (c Cluster) end(
 			r.Trusts = append(r.Trusts, x)
 		}
 	}
-	if err := s.clients.Revoke(s.conf, now, r.Revocations...); err != nil {
-		return r, err
-	}
-	r.Missed, err = c.shareRevocations(ctx, s, what.Nodes)
+	r.Missed, err = c.revoke(ctx, s, r.Revocations, what.Nodes)
 	return r, err
 }
 

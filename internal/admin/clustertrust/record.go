@@ -5,13 +5,15 @@
 package clustertrust
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/cluster/keystore"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/qnetd"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
@@ -19,28 +21,34 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// record changes the record, and exchanges it with the members. It does not wait for a turn, because a client that is
-// to be revoked may hold that.
-func (c Cluster) record(ctx context.Context, change func(*secrets.Record, secrets.Origin) error) error {
-	store := keystore.Store{Env: c.Env}
-	by := store.Origin(ctx, rpc.OriginOf(ctx).User)
-	if err := store.Update(ctx, func(r *secrets.Record) error { return change(r, by) }); err != nil {
+// record runs the transaction for a change of trust. change gets the running configuration.
+func (c Cluster) record(
+	ctx context.Context, change func(*secrets.Record, *config.Config, secrets.Origin) error,
+) error {
+	conf, err := localnode.RunningConfig(c.Env)
+	if err != nil {
 		return err
 	}
-	if conf, err := c.runningConfig(); err == nil {
-		_, _ = store.Exchange(ctx, conf) // fenced tries again, and an inventory shows who lacks a revocation.
-	}
-	return nil
+	_, err = (&rollout.Node{Env: c.Env}).ChangeRecord(ctx, rollout.RecordChange{
+		By: cmp.Or(rpc.OriginOf(ctx).User, "haobox"), Urgent: true,
+		Commit: func(r *secrets.Record, by secrets.Origin) error { return change(r, conf, by) },
+	})
+	return err
 }
 
-// RecordHolders asks the members which of the trusted clients they hold, and records that. Call it when a client has
-// become trusted: a node may be off by the time that it is removed.
-func (c Cluster) RecordHolders(ctx context.Context) error {
+// RecordClients asks the members which clients they trust and which they hold, and records that. Call it when a client
+// has become trusted: a node may be off by the time that it is removed.
+func (c Cluster) RecordClients(ctx context.Context) error {
 	s, err := c.inventory(ctx)
-	if err != nil || len(s.unrecorded) == 0 {
+	if err != nil || s.conf == nil {
 		return err
 	}
-	return c.record(ctx, func(r *secrets.Record, by secrets.Origin) error {
+	trial, _ := secrets.Load(c.Env.FS) // The transaction reports that.
+	if !truststore.RecordClients(&trial, s.conf, s.Report, secrets.Origin{}) && len(s.unrecorded) == 0 {
+		return nil
+	}
+	return c.record(ctx, func(r *secrets.Record, conf *config.Config, by secrets.Origin) error {
+		truststore.RecordClients(r, conf, s.Report, by)
 		for _, h := range s.unrecorded {
 			h.Record(r, by)
 		}
@@ -48,27 +56,36 @@ func (c Cluster) RecordHolders(ctx context.Context) error {
 	})
 }
 
-// shareRevocations brings this node's revocations into the record, and returns the nodes that lack one afterwards.
-// The nodes gone no longer count as holders.
-func (c Cluster) shareRevocations(ctx context.Context, s *inventory, gone []string) ([]trust.Missed, error) {
+// Deliver is the handler of truststore.Exchange.
+func (c Cluster) Deliver(ctx context.Context, in truststore.Delivery) (trust.Records, error) {
+	own, err := truststore.Host{Env: c.Env}.Exchange(ctx, in)
+	if err != nil || len(in.Revocations) == 0 {
+		return own, err
+	}
+	return own, c.record(ctx, (&truststore.Clients{FS: c.Env.FS}).Sync)
+}
+
+// revoke carries out revocations on all members, and returns the nodes that lack one afterwards. The nodes gone no
+// longer count as holders.
+func (c Cluster) revoke(
+	ctx context.Context, s *inventory, ends []trust.Revocation, gone []string,
+) ([]trust.Missed, error) {
+	lockOut := func() error { return s.clients.Revoke(s.conf, c.Env.Clock.Now(), ends...) }
 	if s.conf == nil {
-		return nil, nil
+		return nil, lockOut()
 	}
-	conf, err := c.runningConfig()
-	if err != nil {
-		conf = s.conf
-	}
-	err = c.record(ctx, func(r *secrets.Record, by secrets.Origin) error {
+	err := c.record(ctx, func(r *secrets.Record, conf *config.Config, by secrets.Origin) error {
 		for _, h := range truststore.Holdings(*r, conf.Name) {
 			if slices.Contains(gone, h.Node) {
 				r.Remove(h.Entry(), by)
 			}
 		}
-		return s.clients.Sync(r, conf, by)
+		return cmp.Or(lockOut(), s.clients.Sync(r, conf, by))
 	})
-	if err == nil {
-		s, err = c.inventory(ctx)
+	if err != nil { // A record that cannot be written must not keep a client trusted here.
+		return nil, cmp.Or(lockOut(), err)
 	}
+	s, err = c.inventory(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -215,7 +215,7 @@ func (s *removal) depart(ctx context.Context, j job) error {
 			`run "haobox destroy --local" there.`, s.Node))
 		return nil
 	}
-	if err := (clustertrust.Cluster{Env: j.Env}).RecordHolders(ctx); err != nil {
+	if err := (clustertrust.Cluster{Env: j.Env}).RecordClients(ctx); err != nil {
 		return fmt.Errorf("record the clients of %s: %w", s.Node, err)
 	}
 	inLuci, err := clustertrust.WipeLuci.Call(ctx, j.peers().Node(s.Node), rpc.None{})

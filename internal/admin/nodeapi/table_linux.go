@@ -155,7 +155,7 @@ func Table(node operate.Local) rpc.Table {
 		clustertrust.WipeLuci.Handle(trusts.WipeLuci),
 		clustertrust.Grant.Handle(trusts.Grant),
 		truststore.GetRecords.Handle(records.Records),
-		truststore.Exchange.Handle(records.Exchange),
+		truststore.Exchange.Handle(trusts.Deliver),
 		truststore.GetFingerprint.Handle(records.Fingerprint),
 
 		// Long operations, and the roll

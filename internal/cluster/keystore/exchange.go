@@ -69,6 +69,7 @@ func (s Store) Share(ctx context.Context, theirs secrets.Record) (State, error) 
 
 // merge takes what other nodes have. With adopt, they are all that have answered, and have listed their files.
 func (s Store) merge(ctx context.Context, conf *config.Config, others []State, adopt bool) (State, error) {
+	by := s.Origin(ctx, "haobox")
 	err := s.Update(ctx, func(r *secrets.Record) error {
 		own, err := s.State(conf)
 		found, used, key := [][]secrets.Entry{own.Found}, conf.NamedSecrets(), s.key(conf)
@@ -77,7 +78,7 @@ func (s Store) merge(ctx context.Context, conf *config.Config, others []State, a
 			found = append(found, o.Found)
 		}
 		// A fault in ricci's folder must not hold up a password. "haobox trust" reports it.
-		_ = (&truststore.Clients{FS: s.Env.FS}).Sync(r, conf, secrets.Origin{Time: s.Env.Clock.Now()})
+		_ = (&truststore.Clients{FS: s.Env.FS}).Sync(r, conf, by)
 		if adopt {
 			r.Adopt(found, len(conf.Nodes), s.Env.Clock.Now())
 		}

@@ -21,9 +21,12 @@ import (
 
 // RecordChange is a change of the record of keys and secrets.
 type RecordChange struct {
-	// By, Command and Forced go into the history.
+	// By, Command and Forced go into the history. Without Command, Commit writes the lines itself.
 	By, Command string
 	Forced      bool
+	// Urgent commits before it asks anybody, and has no preflight. It is for trust: the client that is revoked may hold
+	// the turn, and the order of such changes does not matter. fenced passes the change on to members that miss it.
+	Urgent bool
 	// Preflight may refuse the change. It gets the running configuration, and may be nil.
 	Preflight func(running *config.Config) error
 	// Commit makes the change.
@@ -34,6 +37,9 @@ type RecordChange struct {
 // the members. It needs neither quorum nor fencing, because a new password may be what these are waiting for.
 // On a node that is not a member, it only commits, and the survey is nil. The others follow when that node joins.
 func (n *Node) ChangeRecord(ctx context.Context, c RecordChange) (keystore.Survey, error) {
+	if c.Urgent {
+		return n.changeAtOnce(context.WithoutCancel(ctx), c)
+	}
 	running, err := n.MemberConfig(ctx)
 	if err != nil {
 		return nil, err
@@ -70,12 +76,25 @@ func (n *Node) ChangeRecord(ctx context.Context, c RecordChange) (keystore.Surve
 	return survey, nil
 }
 
+// changeAtOnce fails only if this node does not have the change.
+func (n *Node) changeAtOnce(ctx context.Context, c RecordChange) (survey keystore.Survey, err error) {
+	if err := n.commitRecord(ctx, c, false); err != nil {
+		return nil, err
+	}
+	if running, _ := n.MemberConfig(ctx); running != nil {
+		survey, _ = keystore.Store{Env: n.Env}.Exchange(ctx, running)
+	}
+	return survey, nil
+}
+
 func (n *Node) commitRecord(ctx context.Context, c RecordChange, quorate bool) error {
 	store := keystore.Store{Env: n.Env}
 	by := store.Origin(ctx, c.By)
 	by.Quorate, by.Forced = quorate, c.Forced
 	return store.Update(ctx, func(r *secrets.Record) error {
-		store.Note(r, by, c.Command)
+		if c.Command != "" {
+			store.Note(r, by, c.Command)
+		}
 		return c.Commit(r, by)
 	})
 }

@@ -52,7 +52,7 @@ func (h Host) Records(ctx context.Context, _ rpc.None) (trust.Records, error) {
 	return h.Exchange(ctx, Delivery{})
 }
 
-// Exchange is the handler of the operation Exchange.
+// Exchange carries out a delivery in the files of this node.
 func (h Host) Exchange(_ context.Context, in Delivery) (trust.Records, error) {
 	conf, _ := config.Load(h.Env.FS, config.File(h.Env.Getenv)) // A node without one has clients, too.
 	if conf == nil {

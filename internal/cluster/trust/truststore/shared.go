@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"encoding/pem"
+	"fmt"
 	"slices"
 	"time"
 
@@ -17,11 +18,57 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// These are our kinds of entries. The value of the first is a Holding, and that of the second a trust.Revocation.
+// These are our kinds of entries. None of them grants trust.
 const (
-	clientKind     secrets.Kind = "client"
+	// trustKind has the ID of a client that at least one node trusts.
+	trustKind secrets.Kind = "trust"
+	// clientKind has a Holding.
+	clientKind secrets.Kind = "client"
+	// revocationKind has a trust.Revocation.
 	revocationKind secrets.Kind = "revocation"
 )
+
+// RecordClients makes r list the clients that the nodes trust, and reports whether that has changed it. It drops a
+// client only if the survey has missed no node.
+func RecordClients(r *secrets.Record, conf *config.Config, survey trust.Report, by secrets.Origin) (changed bool) {
+	for _, t := range survey.Trusts {
+		id := secrets.ID{Kind: trustKind, Name: t.ID}
+		if t.Kind == trust.Client && !r.Get(id).Exists() {
+			r.Set(id, nil, by)
+			logf(r, conf, by, "trusted the client %s (%.80q) through %s", trust.Short(t.ID), t.Who(), t.By)
+			changed = true
+		}
+	}
+	for _, e := range r.Of(trustKind) {
+		trusted := slices.ContainsFunc(survey.Trusts, func(t trust.Trust) bool { return t.ID == e.Name })
+		if !trusted && len(survey.Missed) == 0 {
+			r.Remove(e.ID, by)
+			logf(r, conf, by, "no node trusts the client %s any longer", trust.Short(e.Name))
+			changed = true
+		}
+	}
+	return changed
+}
+
+func recordRevocation(r *secrets.Record, conf *config.Config, e trust.Revocation, by secrets.Origin) {
+	put(r, secrets.ID{Kind: revocationKind, Name: e.ID}, e, by)
+	switch client := r.Get(secrets.ID{Kind: trustKind, Name: e.ID}); {
+	case e.Node != "":
+		logf(r, conf, by, "revoked all trust in node %.80q", e.Node)
+	case !e.Until.IsZero():
+		logf(r, conf, by, "revoked %s as of %s", trust.Short(e.ID), e.Until.UTC().Format(time.RFC3339))
+	default:
+		logf(r, conf, by, "revoked %s", trust.Short(e.ID))
+		if client.Exists() {
+			r.Remove(client.ID, by)
+		}
+	}
+}
+
+// logf adds a line to the history.
+func logf(r *secrets.Record, conf *config.Config, by secrets.Origin, format string, args ...any) {
+	r.Log(secrets.Note{Origin: by, Version: conf.Version, Text: fmt.Sprintf(format, args...)})
+}
 
 // Holding says that a node has the private key of a trusted client.
 type Holding struct {
@@ -89,7 +136,7 @@ func (c *Clients) Sync(r *secrets.Record, conf *config.Config, by secrets.Origin
 	own, err := c.Revocations(conf.Name)
 	for _, e := range own {
 		if !slices.ContainsFunc(recorded, e.CoveredBy) {
-			put(r, secrets.ID{Kind: revocationKind, Name: e.ID}, e, by)
+			recordRevocation(r, conf, e, by)
 		}
 	}
 	return cmp.Or(failure, err)

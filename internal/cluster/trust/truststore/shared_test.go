@@ -1,6 +1,7 @@
 package truststore
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -71,4 +72,32 @@ func TestWipeLuci_KeepsTheRest(t *testing.T) {
 			t.Errorf("%s: %v", file, err)
 		}
 	}
+}
+
+// TestRecordClients: each change of trust has one line in the history.
+func TestRecordClients(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		var r secrets.Record
+		id, conf := trust.ID(luci.Leaf.Raw), n.conf()
+		check(t, n.env.FS.Remove(authorityFile)) // With an authority, a client has a second ID.
+		after := func(survey trust.Report, want string) {
+			t.Helper()
+			r.History = nil
+			by := secrets.Origin{Time: time.Now()}
+			check(t, n.Clients.Sync(&r, conf, by))
+			RecordClients(&r, conf, survey, by)
+			if len(r.History) != min(len(want), 1) || want != "" && !strings.HasPrefix(r.History[0].Text, want) {
+				t.Errorf("the history has %v, want %q", r.History, want)
+			}
+		}
+		trusted := trust.Report{Records: trust.Records{Trusts: []trust.Trust{{ID: id, Kind: trust.Client}}}}
+		after(trusted, "trusted the client "+trust.Short(id))
+		after(trusted, "")
+		after(trust.Report{Missed: []trust.Missed{{Node: "n2"}}}, "")
+		after(trust.Report{}, "no node trusts")
+		after(trusted, "trusted the client")
+		n.end(trust.Revocation{ID: id, Cluster: conf.Name})
+		after(trust.Report{}, "revoked "+trust.Short(id))
+		after(trust.Report{}, "")
+	})
 }

@@ -40,21 +40,21 @@ func (m *machine) worker(log server.Log) *server.Worker {
 	return &server.Worker{
 		Env: m.env, Log: log, Dir: truststore.QueueDir, Rollout: m.rollout, Embedded: !localnode.OnCorosync(m.env),
 		Fence: m.fence, Hello: m.hello, Status: m.status, LockConfig: m.lockConfig,
-		Authenticated: func() { m.recordHolders(log) },
+		Authenticated: func() { m.recordClients(log) },
 		CheckStop:     lifecycle.Handlers{Node: operate.Local{Node: m.rollout}}.CheckStop,
 
 		ReleaseDatabases: clustertrust.ReleaseDatabases,
 	}
 }
 
-// recordHolders finds out in the background whether a new client belongs to a node.
-func (m *machine) recordHolders(log server.Log) {
+// recordClients records a new client in the background, and whether it belongs to a node.
+func (m *machine) recordClients(log server.Log) {
 	const delay = time.Second // Our choice: the listener stores the certificate when it has the worker's answer.
 	release := idle.Hold()
 	time.AfterFunc(delay, func() {
 		defer release()
-		if err := (clustertrust.Cluster{Env: m.env}).RecordHolders(context.Background()); err != nil {
-			log.Warnf(`cannot record which node holds a client; "haobox trust sync" tries again: %v`, err)
+		if err := (clustertrust.Cluster{Env: m.env}).RecordClients(context.Background()); err != nil {
+			log.Warnf(`cannot record a new client; "haobox trust sync" tries again: %v`, err)
 		}
 	})
 }
