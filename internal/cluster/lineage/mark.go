@@ -100,6 +100,14 @@ func (m Mark) Supersedes(old Mark) bool {
 	return m.ReplacedKeyOf(old) || relation == Diverged || relation == Behind && m.Had(m.File) && !old.Had(m.File)
 }
 
+// Concerns reports whether a mark on the quorum disk applies to a node. One without a history may have lost it, or may
+// belong to a new cluster on the disk of an old one, so the mark must know its key. All clusters of one name have the
+// key public, so with that, the mark must know its file too.
+func (m Mark) Concerns(node Mark, public KeyID) bool {
+	knowsKey := m.Key == node.Key || slices.Contains(m.Retired, node.Key)
+	return len(node.History) > 0 || knowsKey && (node.Key != public || m.Had(node.File))
+}
+
 // ErrMalformed means that some bytes are not a Mark.
 var ErrMalformed = errors.New("malformed history of the configuration")
 

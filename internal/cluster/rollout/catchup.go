@@ -130,8 +130,7 @@ func (c *catchUp) decide(ctx context.Context, listen, patience time.Duration) er
 		return err
 	case v.refusal == nil && !v.final:
 		s.evidence = s.superseded("the quorum disk", c.diskMark(conf))
-		// A node without a history may belong to a new cluster on the disk of an old one.
-		if len(s.own.Mark.History) > 0 && s.outdated() {
+		if DiskSupersedes(conf, s.evidence.Mark, s.own.Mark) && !s.overruled() {
 			v.refusal = s.evidence
 		}
 	}
@@ -139,6 +138,12 @@ func (c *catchUp) decide(ctx context.Context, listen, patience time.Duration) er
 		return nil
 	}
 	return c.refuse(c.current(), v.refusal)
+}
+
+// DiskSupersedes reports whether the mark on the quorum disk shows that a node of conf is out of date.
+func DiskSupersedes(conf *config.Config, disk, own lineage.Mark) bool {
+	public := lineage.Key{Packet: PeerState{conf: conf}.publicKey()}
+	return disk.Concerns(own, public.ID()) && disk.Supersedes(own)
 }
 
 // diskMark returns what the last node with quorum has written to the quorum disk, or the zero value.

@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
 // machine returns a node that has had quorum with each step of a past, such as "ab/k ab/l/x". A step has the nodes,
@@ -30,6 +31,9 @@ func machine(t *testing.T, name string, progress JoinState, past string) (s Peer
 		}
 		conf := config.Decode(doc)
 		keys := NewKeys([]byte(parts[1]), true, conf)
+		if parts[1] == "public" {
+			keys = NewKeys([]byte(corosyncconf.PublicKey("c")), false, conf)
+		}
 		noteQuorum(&record, conf, keys.recorded(), parts[1] != "damaged")
 		s = describe(name, conf, keys, record)
 	}
@@ -82,6 +86,8 @@ func TestJudge(t *testing.T) {
 		{"b has lost its key file", "ab/k", b(Quorate, "ab/k ab/"+string(unknownKey())), "", "joins", false},
 		{"b has a damaged keyfile", "ab/k", b(Starting, "ab/k ab/damaged"), "", "joins", false},
 		{"a stranger has quorum", "a/k", b(Quorate, "ab/z"), "", "quorum and another key", false},
+		{"a majority ignores it", "ac/k", append(b(Quorate, "ab/z"), machine(t, "c", Starting, "ac/k")), "",
+			"joins", false},
 		{"a person overrules it", "a/k", b(Quorate, "ab/z"), "a", "joins", false},
 		{"diverged", "ab/k ab/k/x", b(Quorate, "ab/k ab/k/y"), "", "changed independently", true},
 		{"diverged further", "ab/k ab/k/x", b(Waiting, "ab/k ab/k/y ab/k"), "", "changed independently", true},
@@ -139,6 +145,29 @@ func TestJudge_OnlyTheKeyIsCopied(t *testing.T) {
 	s.evidence = hear(machine(t, "a", Starting, "a/k"), machine(t, "b", Quorate, "a/k ab/l")).judge().refusal
 	if s.judge().refusal == nil {
 		t.Error("it forms a cluster of one")
+	}
+}
+
+// TestDiskSupersedes_WithoutHistory: the disk keeps out a node that has lost its record, but no new cluster.
+func TestDiskSupersedes_WithoutHistory(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name, own, disk string
+		want            bool
+	}{
+		{"up to date", "ab/k ab/l", "ab/k ab/l", false},
+		{"an old file", "ab/k", "ab/k ab/k", true},
+		{"another file", "ab/k ab/k/x", "ab/k ab/k/y", true},
+		{"removed", "ab/k", "ab/k b/l", true},
+		{"an old file without a key", "ab/public", "ab/public ab/public", true},
+		{"a new cluster", "ab/z", "ab/k ab/k", false},
+		{"a new cluster without a key", "ab/public/x", "ab/public ab/k", false},
+	} {
+		a, disk := machine(t, "a", Starting, tc.own), machine(t, "b", Quorate, tc.disk).Own.Mark
+		a = describe("a", a.conf, a.Keys, lineage.Record{})
+		if got := DiskSupersedes(a.conf, disk, a.Own.Mark); got != tc.want {
+			t.Errorf("%s: %v", tc.name, got)
+		}
 	}
 }
 

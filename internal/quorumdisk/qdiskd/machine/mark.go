@@ -111,7 +111,7 @@ func (m *marker) check(ctx context.Context) {
 	}
 	m.last = text
 	own := rollout.MarkOf(m.d.Env, m.d.Conf(), false)
-	if len(own.History) == 0 || !mark.Supersedes(own) {
+	if !rollout.DiskSupersedes(m.d.Conf(), mark, own) {
 		return
 	}
 	err = m.node.PrepareBoot(ctx, rollout.Options{})
