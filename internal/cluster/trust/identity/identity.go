@@ -3,6 +3,7 @@
 package identity
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/rand"
 	"crypto/tls"
@@ -89,6 +90,23 @@ func Load(fsys platform.FS, dir, program string) (pair tls.Certificate, err erro
 		return pair, fmt.Errorf("%w in %s: %w", ErrDamaged, dir, err)
 	}
 	return pair, nil
+}
+
+// Remove deletes the certificate and the key in a subfolder of home, so that the next Load makes new ones. It follows
+// no link out of home, which may belong to another user.
+func Remove(fsys platform.FS, home, dir string) error {
+	root, err := fsys.OpenRoot(home)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		defer root.Close()
+		err = cmp.Or(root.RemoveAll(path.Join(dir, CertFile)), root.RemoveAll(path.Join(dir, keyFile)))
+	}
+	if err != nil {
+		return fmt.Errorf("remove the private key in %s: %w", path.Join(home, dir), err)
+	}
+	return nil
 }
 
 // ErrDamaged means that a certificate cannot be decoded, or lacks its key.

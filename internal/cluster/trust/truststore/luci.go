@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -38,7 +39,8 @@ func LuciOption(files platform.FS, name, otherwise string) string {
 func LuciDir(files platform.FS) string { return LuciOption(files, "state", LuciDefaultDir) }
 
 // WipeLuci removes a cluster from this machine's luci, with its copy of cluster.conf and its pending changes, unless
-// luci's certificate has the ID keep. luci keeps running only if it has other clusters. It returns what it has done.
+// luci's certificate has the ID keep. luci keeps running, and keeps its key, only if it has other clusters. It returns
+// what it has done.
 func WipeLuci(ctx context.Context, env platform.Env, cluster, keep string) (done []string, err error) {
 	dir, name := LuciDir(env.FS), url.PathEscape(cluster)
 	if keep != "" && keep == certificateID(env.FS, dir+"/certs") {
@@ -65,6 +67,7 @@ func WipeLuci(ctx context.Context, env platform.Env, cluster, keep string) (done
 	}
 	if others, _ := fs.Glob(root.FS(), "clusters/*.json"); len(others) == 0 {
 		_ = ctl.Run(ctx, "disable", LuciUnit) // Without a cluster it does no harm.
+		err = errors.Join(err, identity.Remove(env.FS, dir, "certs"))
 	} else if active {
 		err = errors.Join(err, ctl.Run(ctx, "start", LuciUnit))
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -118,6 +119,38 @@ func TestWipe(t *testing.T) {
 			t.Errorf("the report is %+v", r)
 		}
 	})
+}
+
+func TestWipe_PrivateKeys(t *testing.T) {
+	const ccs, console = "/root/.ccs", LuciDefaultDir + "/certs"
+	for name, tt := range map[string]struct {
+		keep  string
+		clone bool
+		stay  []string
+	}{
+		"a removed node": {stay: []string{CertDir}},
+		"a kept client":  {keep: trust.ID(stranger.Leaf.Raw), stay: []string{CertDir, ccs, console}},
+		"a clone":        {clone: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onNode(t, func(t *testing.T, n *node) {
+				env, dirs := n.env.Env, []string{CertDir, ccs, console}
+				for _, dir := range dirs {
+					n.write(dir+"/cacert.pem", string(asPEM(stranger)))
+					n.write(dir+"/privkey.pem", "hush")
+				}
+				n.write(LuciDefaultDir+"/clusters/c.json", "{}")
+				check(t, stayout.Begin(env.FS, &stayout.Reason{Text: name, WrongMachine: tt.clone}))
+				must(Wipe(env, "c", tt.keep, "", func() error { return nil }))
+				must(WipeLuci(t.Context(), env, "c", tt.keep))
+				for _, dir := range dirs {
+					if _, err := env.FS.Stat(dir + "/privkey.pem"); (err == nil) != slices.Contains(tt.stay, dir) {
+						t.Errorf("the key in %s: %v", dir, err)
+					}
+				}
+			})
+		})
+	}
 }
 
 func TestClients_Files(t *testing.T) {

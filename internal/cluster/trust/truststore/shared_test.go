@@ -56,9 +56,10 @@ func TestWipeLuci_KeepsTheRest(t *testing.T) {
 	stays := map[string]bool{
 		"clusters/c.json": false, "versions/c.d/1.json": false,
 		"clusters/other.json": true, "versions/other.d/1.json": true, "users/ann.json": true,
+		"certs/privkey.pem": true,
 	}
 	for _, dir := range []string{"/etc/sysconfig", "/srv/clusters", "/srv/versions/c.d", "/srv/versions/other.d",
-		"/srv/users"} {
+		"/srv/users", "/srv/certs"} {
 		check(t, env.FS.MkdirAll(dir, 0o700))
 	}
 	check(t, env.FS.WriteFile(luciOptions, []byte(`LUCIOPTS="--state /srv"`), 0o600))

@@ -12,12 +12,15 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/qnetd"
+	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/reserve"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 // ErrRunning is why a node is not wiped.
@@ -154,6 +157,7 @@ func wipe(env platform.Env, cluster, keep, home string, stop func() error, sure 
 			r.Left = append(r.Left, fmt.Sprintf("remove the secret %s unless other nodes share that file", name))
 		}
 	}
+	r.Left = append(r.Left, removeKeys(env, cluster, keep, homes)...)
 	err = (&Clients{FS: env.FS}).removeIf(func(f clientFile) bool { return trust.ID(f.der) != keep })
 	// The record goes first, because the other files would be repaired from it.
 	for _, list := range [][]string{{secrets.RecordPath, secrets.IndexPath}, c.others, c.confs} {
@@ -168,4 +172,37 @@ func wipe(env platform.Env, cluster, keep, home string, stop func() error, sure 
 		return r, fmt.Errorf("remove the copies: %w", err)
 	}
 	return r, nil
+}
+
+// removeKeys deletes the private keys that have served only this cluster, and returns what a person still has to do.
+// Consoles know the machine by ricci's key, so that goes only on a clone, where it is the original's.
+func removeKeys(env platform.Env, cluster, keep string, homes []string) (left []string) {
+	report := func(err error) {
+		if err != nil {
+			left = append(left, err.Error())
+		}
+	}
+	reason := stayout.Current(env.FS)
+	clone := reason != nil && reason.WrongMachine
+	for _, home := range homes {
+		id := certificateID(env.FS, home+"/.ccs")
+		if id != "" && id != keep && (clone || !managesOthers(env.FS, home, cluster)) {
+			report(identity.Remove(env.FS, home, ".ccs"))
+		}
+	}
+	if clone {
+		report(identity.Remove(env.FS, StateDir, path.Base(CertDir)))
+		report(systemd.Ctl{Runner: env.Runner}.Run(context.Background(),
+			"--no-block", "try-restart", "haobox-ricci.service"))
+	}
+	return left
+}
+
+// managesOthers reports whether the ccs of a home directory has changed another cluster.
+func managesOthers(files platform.FS, home, cluster string) bool {
+	backups, _ := filesBelow(files, home+"/.ccs/backup") // findCopies has read them.
+	return slices.ContainsFunc(backups, func(name string) bool {
+		conf := confOfFile(files, name)
+		return conf != nil && conf.Name != cluster
+	})
 }
