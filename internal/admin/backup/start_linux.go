@@ -140,7 +140,6 @@ func (r *Restore) start(ctx context.Context) error {
 		return fmt.Errorf("put the files in place: %w", err)
 	}
 	r.options.Progress("the files are in place; starting the cluster on " + r.node)
-	wasIn := stayout.Current(r.local.Env.FS) == nil // An older reason may be what this restore resolves.
 	err = r.options.Start(ctx)
 	if err != nil {
 		return fmt.Errorf("the files are in place, but the cluster has not started: %w", err)
@@ -152,7 +151,7 @@ func (r *Restore) start(ctx context.Context) error {
 		if missing == "" {
 			break
 		}
-		if reason := stayout.Current(r.local.Env.FS); reason != nil && wasIn {
+		if reason := stayout.Current(r.local.Env.FS); reason != nil {
 			return fmt.Errorf("the files are in place, but %w", reason)
 		}
 		if missing != told && ctx.Err() == nil {

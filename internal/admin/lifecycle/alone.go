@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -46,6 +47,10 @@ const (
 func (h Handlers) StartAlone(ctx context.Context, in AloneRequest) (r Result, err error) {
 	j, err := h.newJob(ctx, in.Waiting)
 	if err != nil {
+		return r, err
+	}
+	// This comes first, because all other advice is meant for the node, and not for a copy of it.
+	if err := machineid.Check(j.Env.FS, j.conf, j.ownName(ctx)).Err(); err != nil {
 		return r, err
 	}
 	var missing []string

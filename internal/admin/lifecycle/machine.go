@@ -94,15 +94,9 @@ type Presence struct {
 func (h Handlers) Launch(ctx context.Context, none rpc.None) (rpc.None, error) {
 	fenced := api.NewClient(h.Node.Env.FS)
 	domain, noDomain := fenced.FenceDomain(ctx)
-	if stayout.Current(h.Node.Env.FS) != nil {
-		// systemd would only wait for the attempt that is under way, which may have begun before the remedy.
-		if err := systemctl(ctx, h.Node.Env, callLimit, "stop", "haobox-config.service"); err != nil {
-			return none, err
-		}
-	}
 	err := setup.Machine{Node: h.Node.Node}.Launch(ctx)
-	if reason := stayout.Current(h.Node.Env.FS); reason != nil {
-		return none, reason
+	if errors.As(err, new(*stayout.Reason)) {
+		return none, err
 	}
 	if err != nil {
 		return none, fmt.Errorf(`%w; "haobox doctor" and "journalctl -u haobox-config -u corosync" tell why`, err)

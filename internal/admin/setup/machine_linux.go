@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
@@ -333,18 +334,29 @@ func failedUnit(ctx context.Context) string {
 }
 
 // Enable has systemd start the cluster on this node, now and at each boot. It does not wait for the daemons.
+// On a node that stays out, it waits for a new verdict.
 func (m Machine) Enable(ctx context.Context) error {
 	m.openFirewall(ctx)
+	if stayout.Current(m.Env.FS) != nil {
+		return m.Launch(ctx)
+	}
 	return m.systemctl(ctx, "enable", "--now", clusterUnit)
 }
 
-// Launch is Enable, and waits until corosync is running.
+// Launch is Enable, and waits until corosync is running. The error is a *stayout.Reason if the node stays out.
 func (m Machine) Launch(ctx context.Context) error {
 	err := m.systemctl(ctx, "enable", clusterUnit)
-	if err != nil {
-		return err
+	if err == nil && stayout.Current(m.Env.FS) != nil {
+		// systemd would only wait for the attempt that is under way, which may have begun before the remedy.
+		err = m.systemctl(ctx, "stop", "haobox-config.service")
 	}
-	return m.systemctl(ctx, "start", clusterUnit, "corosync.service")
+	if err == nil {
+		err = m.systemctl(ctx, "start", clusterUnit, "corosync.service")
+	}
+	if reason := stayout.Current(m.Env.FS); reason != nil {
+		return reason
+	}
+	return err
 }
 
 // Stop stops the cluster on this node.
