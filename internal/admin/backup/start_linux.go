@@ -170,6 +170,9 @@ func (r *Restore) start(ctx context.Context) error {
 func (r *Restore) placeSecrets(ctx context.Context, conf *config.Config) error {
 	env := r.local.Env
 	store := keystore.Store{Env: env}
+	if err := store.Enter(ctx, conf.Name); err != nil {
+		return err
+	}
 	err := store.Update(ctx, func(record *secrets.Record) error {
 		if r.key != nil && !bytes.Equal(r.key, record.Get(secrets.KeyID).Value) {
 			record.Forget(secrets.Key)

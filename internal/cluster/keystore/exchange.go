@@ -61,6 +61,9 @@ func (s Store) key(conf *config.Config) []byte {
 // Share is the handler of Share.
 func (s Store) Share(ctx context.Context, theirs secrets.Record) (State, error) {
 	conf, err := localnode.RunningConfig(s.Env)
+	if err == nil {
+		err = s.Enter(ctx, conf.Name)
+	}
 	if err != nil {
 		return State{}, err
 	}
@@ -71,6 +74,7 @@ func (s Store) Share(ctx context.Context, theirs secrets.Record) (State, error) 
 func (s Store) merge(ctx context.Context, conf *config.Config, others []State, adopt bool) (State, error) {
 	by := s.Origin(ctx, "haobox")
 	err := s.Update(ctx, func(r *secrets.Record) error {
+		r.Cluster = conf.Name
 		own, err := s.State(conf)
 		found, used, key := [][]secrets.Entry{own.Found}, conf.NamedSecrets(), s.key(conf)
 		for _, o := range others {
@@ -100,6 +104,9 @@ func (s Store) Exchange(ctx context.Context, conf *config.Config) (Survey, error
 		return nil, localnode.ErrNoSecret
 	}
 	local, err := localnode.LocalName(ctx, s.Env, conf)
+	if err == nil {
+		err = s.Enter(ctx, conf.Name)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -84,7 +84,28 @@ func (s Store) Repair(ctx context.Context) error {
 func (s Store) Reset(ctx context.Context) error {
 	return s.Update(ctx, func(r *secrets.Record) error {
 		r.Forget(secrets.Key, secrets.Secret, secrets.File)
-		r.History = nil
+		r.Cluster, r.History = "", nil
+		return nil
+	})
+}
+
+// Enter makes sure that the record is not that of another cluster, whose generations would win over this one's. The
+// cluster may only have been renamed, so the files stay, as if a person had placed them. So does the entry of the key,
+// which each boot checks.
+func (s Store) Enter(ctx context.Context, cluster string) error {
+	old, err := secrets.Load(s.Env.FS)
+	if !old.Foreign(cluster) {
+		return err
+	}
+	if err := s.Repair(ctx); err != nil {
+		return err
+	}
+	by := s.Origin(ctx, "haobox")
+	return s.Update(ctx, func(r *secrets.Record) error {
+		if r.Foreign(cluster) {
+			*r = secrets.Record{Cluster: cluster, Entries: r.Of(secrets.Key)}
+			s.Note(r, by, "dropped the record of cluster "+old.Cluster+", and kept its files")
+		}
 		return nil
 	})
 }

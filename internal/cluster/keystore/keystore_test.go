@@ -118,6 +118,29 @@ func TestLost_NothingTakesItsPlace(t *testing.T) {
 	}
 }
 
+// TestShare_RecordOfAnotherCluster: a machine that was moved by hand takes the secrets of its new cluster, although
+// its own have a higher generation. After a rename, it keeps its own.
+func TestShare_RecordOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	var moved secrets.Record
+	moved.Set(zvm, valueOf("t"), secrets.Origin{})
+	for want, theirs := range map[string]secrets.Record{"t": moved, "n": {}} {
+		s := Store{Env: platformtest.NewEnv(t).Env}
+		files := s.Env.FS
+		setAll(t, s, "o")
+		setAll(t, s, "n")
+		must(s.merge(t.Context(), confWithPassword(), nil, false))
+		oldIndex := must(files.ReadFile(secrets.IndexPath))
+		must(0, files.WriteFile(config.Path, []byte(`<cluster name="new" config_version="1"><clusternodes>`+
+			`<clusternode name="n1" nodeid="1"/></clusternodes></cluster>`), 0o600))
+		must(s.Share(t.Context(), theirs))
+		must(0, files.WriteFile(secrets.IndexPath, oldIndex, 0o600))
+		if got, err := secrets.Read(files, "zvm"); got != string(valueOf(want)) {
+			t.Errorf("the secret is %.1q, %v; want %q", got, err, want)
+		}
+	}
+}
+
 // TestOnlyRootReads: a secret is closed to others, also in a folder that a person has left open.
 func TestOnlyRootReads(t *testing.T) {
 	t.Parallel()

@@ -89,6 +89,11 @@ func (n *Node) changeAtOnce(ctx context.Context, c RecordChange) (survey keystor
 
 func (n *Node) commitRecord(ctx context.Context, c RecordChange, quorate bool) error {
 	store := keystore.Store{Env: n.Env}
+	if conf, err := localnode.RunningConfig(n.Env); err == nil { // Secrets may come before cluster.conf.
+		if err := store.Enter(ctx, conf.Name); err != nil {
+			return err
+		}
+	}
 	by := store.Origin(ctx, c.By)
 	by.Quorate, by.Forced = quorate, c.Forced
 	return store.Update(ctx, func(r *secrets.Record) error {

@@ -154,7 +154,7 @@ type sealed struct {
 
 // Encode returns the content of RecordPath or IndexPath.
 func (r *Record) Encode(file string) []byte {
-	stored := Record{slices.Clone(r.Entries), r.History}
+	stored := Record{r.Cluster, slices.Clone(r.Entries), r.History}
 	for i, e := range stored.Entries {
 		if file == IndexPath && e.Path() != "" {
 			stored.Entries[i].Value = nil
@@ -183,6 +183,10 @@ func Load(files platform.FS) (r Record, err error) {
 			err = cmp.Or(unreadable, err)
 		}
 		stored := Decode(text)
+		if stored.Cluster != "" && r.Foreign(stored.Cluster) {
+			r = Record{} // The generations of two clusters cannot be compared.
+		}
+		r.Cluster = cmp.Or(stored.Cluster, r.Cluster)
 		r.Log(stored.History...)
 		for _, e := range stored.Entries {
 			if !r.Get(e.ID).newer(e) {

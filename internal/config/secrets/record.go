@@ -134,6 +134,8 @@ func (n Note) compare(o Note) int {
 // Record is what a node knows of the cluster's keys and secrets. The zero value knows nothing. A change of a copy
 // leaves the original as it is.
 type Record struct {
+	// Cluster is the name of the cluster in which the generations were counted, or "" if that is not known yet.
+	Cluster string `json:"cluster,omitempty"`
 	// Entries are sorted by ID.
 	Entries []Entry `json:"entries,omitempty"`
 	// History has the latest changes and repairs of all nodes, the oldest first.
@@ -190,6 +192,9 @@ func (r *Record) Forget(kinds ...Kind) {
 	forgotten := func(e Entry) bool { return slices.Contains(kinds, e.Kind) }
 	r.Entries = slices.DeleteFunc(slices.Clone(r.Entries), forgotten)
 }
+
+// Foreign reports whether the record comes from a cluster of another name.
+func (r *Record) Foreign(cluster string) bool { return r.Cluster != "" && r.Cluster != cluster }
 
 // Log adds lines to the history, unless it has them.
 func (r *Record) Log(notes ...Note) {
