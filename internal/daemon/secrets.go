@@ -4,6 +4,9 @@ package daemon
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -51,6 +54,21 @@ func ChangeSecret(
 	}
 	own, err := keystore.Store{Env: node.Env}.State(conf)
 	return keystore.Survey{{Node: "THIS NODE", Out: own}}.Inventory(conf), true, err
+}
+
+// DistributeSecret is ChangeSecret for a step that cannot go on unless all members have the change.
+func DistributeSecret(ctx context.Context, node *rollout.Node, c secrets.Change) error {
+	inventory, alone, err := ChangeSecret(ctx, node, c)
+	if err == nil && alone {
+		err = errors.New(`the cluster is not running on this node; run "haobox node start", and try again`)
+	}
+	if err == nil && inventory.Faults() != nil {
+		err = errors.New(strings.Join(inventory.Faults(), "; "))
+	}
+	if err != nil {
+		return fmt.Errorf("give all nodes the secret %s: %w", c.Name, err)
+	}
+	return nil
 }
 
 // surveyMembers returns nil on a node that is not a member.

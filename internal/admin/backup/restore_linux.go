@@ -192,10 +192,9 @@ func (a *Archive) disabledBeyond(present *config.Config) (names []string) {
 
 func (r *Restore) apply(ctx context.Context) error {
 	for _, name := range r.missing {
-		_, _, err := daemon.ChangeSecret(ctx, r.local.Node,
-			secrets.Change{Name: name, Value: r.archive.secrets()[name]})
+		err := daemon.DistributeSecret(ctx, r.local.Node, secrets.Change{Name: name, Value: r.archive.secrets()[name]})
 		if err != nil {
-			return fmt.Errorf("restore the secret %s: %w", name, err)
+			return err
 		}
 	}
 	change, err := r.local.Apply(ctx, r.doc, r.options.ApplyOptions)

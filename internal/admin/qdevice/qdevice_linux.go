@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
@@ -126,14 +125,7 @@ func newCertificate(
 
 func changeSecret(ctx context.Context, c operate.Local, change secrets.Change, by string) error {
 	change.By = by
-	inventory, _, err := daemon.ChangeSecret(ctx, c.Node, change)
-	if err == nil && inventory.Faults() != nil {
-		err = errors.New(strings.Join(inventory.Faults(), "; "))
-	}
-	if err != nil {
-		return fmt.Errorf("give all nodes the secret %s: %w", change.Name, err)
-	}
-	return nil
+	return daemon.DistributeSecret(ctx, c.Node, change)
 }
 
 // dropUnused removes the secrets of a certificate whose change has failed. After an interruption they stay, because

@@ -239,13 +239,9 @@ func (a *adoption) prepareLogin(ctx context.Context) error {
 	password, err := secrets.Read(a.env.FS, a.secret())
 	if err != nil {
 		password = rand.Text()
-		inventory, _, err := daemon.ChangeSecret(ctx, a.Cluster.Node,
-			secrets.Change{Name: a.secret(), Value: password})
-		if err == nil && inventory.Faults() != nil {
-			err = errors.New(strings.Join(inventory.Faults(), "; "))
-		}
+		err = daemon.DistributeSecret(ctx, a.Cluster.Node, secrets.Change{Name: a.secret(), Value: password})
 		if err != nil {
-			return fmt.Errorf("give all nodes the secret %s: %w", a.secret(), err)
+			return err
 		}
 	}
 	a.Progress(fmt.Sprintf("standbys log in as %s, with the secret %s", postgres.Login, a.secret()))
