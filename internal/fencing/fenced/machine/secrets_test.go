@@ -100,12 +100,37 @@ func TestNamedSecrets(t *testing.T) {
 	says(n2, "", "haobox secret remove pin", false, "cluster.conf uses the secret pin")
 
 	stop()
+	says(n2, "own-hush\n", "haobox secret set pin", true, "set on this node only")
 	says(n1, "new-hush\n", "haobox secret set pin", true, "n2 is down")
 	says(n1, "", "fence_node -S n2", true, "")
 	says(n1, "", "haobox secret remove spare", true, "removed on n1")
 	defer start(n2)()
 	has(n2, "pin", "new-hush")
 	has(n2, "spare", "")
+
+	// Both sides have set the pin. The one with quorum has won, and status says so until it is set again.
+	reports := func(kind string, want bool) {
+		t.Helper()
+		out := ""
+		nodetest.Eventually(t, func() string { return fmt.Sprintf("%s to be %v in %s", kind, want, out) }, func() bool {
+			out, _ = try(n1, "", "haobox status --json")
+			return strings.Contains(out, `"`+kind+`"`) == want
+		})
+	}
+	reports("secret-conflict", true)
+	says(n1, "new-hush\n", "haobox secret set pin", true, "pin is set on n1, n2")
+	reports("secret-conflict", false)
+
+	// No repair can replace a folder.
+	blocked := n2.Root + secrets.Dir + "/zvm"
+	nodetest.Eventually(t, func() string { return "a folder in place of the secret" },
+		func() bool { return os.Remove(blocked) == nil && os.Mkdir(blocked, 0o700) == nil })
+	reports("secret-damaged", true)
+	if err := os.Remove(blocked); err != nil {
+		t.Fatal(err)
+	}
+	has(n2, "zvm", "zvm-hush")
+	reports("secret-damaged", false)
 
 	// n2 has no intact copy left, so the repair comes from n1.
 	n2.Write(secrets.RecordPath, "")
