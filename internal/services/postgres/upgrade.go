@@ -108,9 +108,6 @@ func (u *Upgrade) Run(ctx context.Context, options []string, say func(line strin
 	if err := u.next.dir.makeFolder(u.Data); err != nil {
 		return err
 	}
-	if err := newGuard(p.action).lift(); err != nil {
-		return err
-	}
 	// pg_upgrade refuses a standby.
 	if err := p.call.Env.FS.Remove(p.data + "/standby.signal"); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

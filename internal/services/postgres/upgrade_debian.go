@@ -27,6 +27,9 @@ func (u debianUpgrade) check(context.Context) ([]string, error) {
 }
 
 func (u debianUpgrade) convert(ctx context.Context, _ []string, say func(string)) error {
+	if err := newGuard(u.old.action).lift(); err != nil { // The tool starts the server with its plain settings.
+		return err
+	}
 	return u.runTool(ctx, say, "/", "pg_upgradecluster", "--method=upgrade", "-v", u.to, u.from, u.cluster,
 		u.old.call.Env.FS.Path(u.Data))
 }

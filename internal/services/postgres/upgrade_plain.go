@@ -124,7 +124,7 @@ func (u plainUpgrade) carrySettings() error {
 }
 
 // serverOptions returns the options for a server that pg_upgrade starts. It has the libraries and limits of the
-// service, admits only pg_upgrade, and keeps what the standbys need if the old version has to run again.
+// service, passes the guard, admits only pg_upgrade, and keeps what the standbys need after a rollback.
 func (u plainUpgrade) serverOptions(p instance, name string, more ...string) (string, error) {
 	onDisk := p.call.Env.FS.Path
 	text := fmt.Sprintf("wal_keep_size = '512MB'\ninclude %s\ninclude_if_exists %s\n%s",
