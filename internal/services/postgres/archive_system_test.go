@@ -168,8 +168,11 @@ func TestReal_PostgresArchiveLibrary(t *testing.T) {
 	if !inside(t) {
 		return
 	}
-	a, b := newArchivingPair(t,
-		"archive_library = basic_archive\nbasic_archive.archive_directory = '"+testArchive+"'\n")
+	settings := "archive_library = basic_archive\nbasic_archive.archive_directory = '" + testArchive + "'\n"
+	if testVersion(t) < 15 { // It has no such libraries. The agent cannot read the archive of this command either.
+		settings = "archive_command = 'cp -t " + testArchive + " %p'\n"
+	}
+	a, b := newArchivingPair(t, settings)
 	a.archives(a.fill(1))
 	sh(t, "chmod", "0", testArchive)
 	late := a.fill(2)

@@ -73,7 +73,7 @@ func TestReal_PostgresLoggingCollector(t *testing.T) {
 	}
 	n := startPrimary(t, func(*testNode) {})
 	formats := []string{"stderr", "csvlog"}
-	if n.sql("SELECT current_setting('server_version_num')::int >= 150000") == "t" {
+	if testVersion(t) >= 15 {
 		formats = append(formats, "jsonlog")
 	}
 	for _, format := range formats {

@@ -291,6 +291,8 @@ func TestReal_PromotionFails(t *testing.T) {
 	// write leaves the standby with WAL that it has not replayed, and returns a position in it.
 	write := func(then string) lsn {
 		b.sql("SELECT pg_wal_replay_pause()")
+		// Version 13 pauses only when it has read the next record, and its page.
+		a.sql(emptyCommit + "; SELECT pg_logical_emit_message(true, 'x', repeat('x', 20000))")
 		at := parseLSN(a.sql("SELECT pg_logical_emit_message(true, 'x', repeat('x', 100))")) - 50
 		a.sql(then)
 		a.sql("SELECT pg_logical_emit_message(true, 'x', repeat('x', 20000))")

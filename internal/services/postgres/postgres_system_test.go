@@ -49,6 +49,16 @@ func testProgram(t *testing.T, name string) string {
 	return found[len(found)-1]
 }
 
+// testVersion returns the major version of those programs.
+func testVersion(t *testing.T) (major int) {
+	t.Helper()
+	out, err := exec.Command(testProgram(t, "postgres"), "--version").Output()
+	if _, unread := fmt.Sscanf(string(out), "postgres (PostgreSQL) %d", &major); cmp.Or(err, unread) != nil {
+		t.Fatal(err, unread)
+	}
+	return major
+}
+
 // newPair returns a primary with the table t, and its synchronous standby.
 func newPair(t *testing.T) (a, b *testNode) {
 	t.Helper()

@@ -180,11 +180,13 @@ func (ps processes) exitReason(more ...string) string {
 	return strings.TrimPrefix(e.cause(more...)+"; see "+e.place, "; ")
 }
 
-// awaitCollector waits a moment if only the logging collector is left of a server. It ends after the postmaster, when
-// it has written the last messages.
+// awaitCollector waits a moment if only the logging collector is left of a server, and perhaps a postmaster that has
+// removed its pid file. The collector ends last, when it has written all messages.
 func (ps processes) awaitCollector() {
-	if left := ps.list().InData(); len(left) == 1 &&
-		strings.Contains(ps.call.ReadText(agents.ProcFile(left[0], "cmdline")), ": logger") {
-		ps.poll(context.Background(), logLimit, func() bool { return !agents.Alive(ps.call, left[0]) })
+	left := ps.list().InData()
+	for _, pid := range left {
+		if len(left) <= 2 && strings.Contains(ps.call.ReadText(agents.ProcFile(pid, "cmdline")), ": logger") {
+			ps.poll(context.Background(), logLimit, func() bool { return !agents.Alive(ps.call, pid) })
+		}
 	}
 }

@@ -171,13 +171,16 @@ func TestReal_PostgresLimits(t *testing.T) {
 	// The old primary meets WAL with the higher limits.
 	a.want(agents.OK, "follow", b.asPrimary())
 	until(t, "the standby fails", func() bool { return a.do(t.Context(), "status", resource.Copy{}) != agents.OK })
-	a.says("max_connections=100")
+	a.says("max_connections")
 	a.restartCopy()
 	a.follows(b)
 	b.want(agents.OK, "sync", resource.Copy{SyncStandby: a.name})
 	b.sql("INSERT INTO t VALUES (2)")
 	a.has("1 2")
 
+	if testVersion(t) < 14 {
+		return // Its standby never pauses for a limit. It exits, as it has done above.
+	}
 	// A limit is raised on the primary first, which dies while the standby pauses its replay.
 	b.want(agents.OK, "demote", resource.Copy{})
 	b.reconfig("settings", "max_prepared_transactions=5")
