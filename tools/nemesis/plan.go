@@ -320,6 +320,9 @@ func senseless(a, b step) bool {
 	if a.is(hidesData) && (b.arg(anOutage) != "" || b.arg(aStarter) != "") {
 		return true // together they can remove every trace of a commit
 	}
+	if strings.HasPrefix(a.name, "old-") && b.name == "blackout-no-primary" {
+		return true // only the primary may know that they are old (ADR 170)
+	}
 	if a.is(spoils) && b.is(spoils) && a.service() == b.service() {
 		return true // an application obeys one order at a time
 	}
