@@ -59,9 +59,9 @@ type primary struct {
 	followers []resource.Follower
 	observed  bool // followers has been set
 	misses    int  // the answers in a row that have lacked the standby of the pair
-	// bypassed is the counter of the last pair whose standby may have missed an acknowledged commit. That standby
-	// must catch up again (rule 1), even if the cause has gone.
-	bypassed int64
+	// bypassed says that the standby of the pair may have missed an acknowledged commit. It must catch up again
+	// (rule 1), even if the cause has gone.
+	bypassed bool
 	// behindSince has the nodes that are cut off or far behind.
 	behindSince map[string]time.Time
 	observeAt   time.Time // when to ask for the followers next
@@ -212,7 +212,7 @@ func (rp *replicator) savedInTime(l *localService, r *state.Record) bool {
 // wantedSyncStandby returns the node that commits should wait for, or nil.
 func (rp *replicator) wantedSyncStandby(l *localService, r *state.Record) *state.Node {
 	present := rp.disk.pair(l.clone).SyncStandby
-	if present != "" && l.bypassed == rp.disk.pair(l.clone).Counter {
+	if present != "" && l.bypassed {
 		return nil
 	}
 	fit := slices.DeleteFunc(slices.Clone(l.followers), func(f resource.Follower) bool {
@@ -261,7 +261,7 @@ func (rp *replicator) chooseSyncStandby(l *localService, r *state.Record, standb
 					service)
 			}
 		default:
-			l.waitsFor, l.waitKnown, l.misses = n.Name, true, 0
+			l.waitsFor, l.waitKnown, l.misses, l.bypassed = n.Name, true, 0, false
 			l.appointing = &state.PairMsg{Op: state.PairAppoint, Pair: rp.disk.savePair(rp.disk.nextPair(l, n.Name)),
 				Incarnation: incarnation}
 			rp.log(platform.LevelNotice, service, "%s is the synchronous standby of %s", n.Name, service)
@@ -284,8 +284,8 @@ func (rp *replicator) observeFollowers(l *localService, r *state.Record) {
 			}
 			return
 		}
-		if end.Report.Bypassed && l.bypassed != pair.Counter {
-			l.bypassed = pair.Counter
+		if end.Report.Bypassed && !l.bypassed {
+			l.bypassed = true
 			rp.log(platform.LevelErr, service, `%s can commit without its synchronous standby %s; see "haobox status"`,
 				service, standby)
 		}

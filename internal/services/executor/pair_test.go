@@ -195,6 +195,12 @@ func TestPair_Primary(t *testing.T) {
 			clear(b.inFlight)
 			return b.keep()
 		}},
+		{"it counts again when it has caught up", "false", func(b *bench) any {
+			alone(b)
+			b.l.bypassed = true
+			b.keep()
+			return b.l.bypassed
+		}},
 		{"the agent learns from where a standby connects", "[n2=192.0.2.2]", func(b *bench) any {
 			b.hear(2, state.HealthMsg{Service: pgClone, Health: resource.Health{Source: "192.0.2.2"}})
 			return b.services.sources(pgClone, []string{"n1", "n2"})
