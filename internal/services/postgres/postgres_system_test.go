@@ -294,7 +294,7 @@ func TestReal_PostgresSwitchoverAndFailover(t *testing.T) {
 		t.Fatal("a commit was acknowledged that the standby does not have")
 	}
 	a.want(agents.OK, "follow", resource.Copy{})
-	want := a.sql("SELECT pg_last_wal_replay_lsn()") + " on timeline 3"
+	want := parseLSN(a.sql("SELECT pg_last_wal_replay_lsn()")).String() + " on timeline 3"
 	if got := fmt.Sprint(a.report.Position); got != want {
 		t.Fatalf("the standby reports %s, want %s", got, want)
 	}

@@ -91,12 +91,14 @@ func TestReal_PostgresSettings(t *testing.T) {
 		a.set(wrong[0], "")
 	}
 
-	const good, rule = "work_mem=64MB log_line_prefix='it''s %m ' jit=off", "host shop shop 10.0.0.0/24 scram-sha-256"
+	const good = "work_mem=64MB log_line_prefix='it''s %m ' log_statement=ddl"
+	const rule = "host shop shop 10.0.0.0/24 scram-sha-256"
 	a.set("hba", rule)
 	a.reconfig("settings", good)
 	a.want(agents.OK, "validate-all", resource.Copy{})
 	a.shows("work_mem", "64MB")
-	differ("jit, log_line_prefix, pg_hba.conf, " + resource.ClientsDigest + ", " + SharedDigest + ", work_mem")
+	differ("log_line_prefix, log_statement, pg_hba.conf, " + resource.ClientsDigest + ", " +
+		SharedDigest + ", work_mem")
 	if !a.lists(b) || a.sql("SHOW synchronous_standby_names") == "" {
 		t.Fatal("safety rule: the change has ended the wait for the standby")
 	}
