@@ -25,7 +25,9 @@ func (n *testNode) byHand(verb string) error {
 func (n *testNode) isGuarded() {
 	n.t.Helper()
 	sh(n.t, "rm", "-f", n.data+"/hand.log", n.data+"/standby.signal") // A power loss leaves none.
-	if n.byHand("start") == nil && n.byHand("status") == nil {        // Newer versions succeed for a standby that has died.
+
+	// In newer versions, a start succeeds for a standby that has died.
+	if n.byHand("start") == nil && n.byHand("status") == nil {
 		n.t.Fatalf("the server of %s starts outside the cluster", n.name)
 	}
 	sh(n.t, "grep", "only the haobox cluster may start", n.data+"/hand.log")
