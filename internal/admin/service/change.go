@@ -301,6 +301,6 @@ func (o Operator) awaitRelease(ctx context.Context, role *api.Service, version i
 	if err != nil {
 		o.Progress("warning: " + err.Error())
 	} else if primary := role.Replication.Primary; primary != "" {
-		o.Progress("you can start the servers by hand again: " + primary + " has the primary, the others stay standbys")
+		o.Progress("you can start the servers by hand again: " + primary + " as the primary, the others as standbys")
 	}
 }

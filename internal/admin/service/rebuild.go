@@ -167,7 +167,8 @@ func (r rebuilding) run(ctx context.Context) error {
 			shortName(r.id()), err, r.node, stays)
 	}
 	if r.deleteOld {
-		return fmt.Errorf("rebuild %s: %w; the request is withdrawn, but the old data may be gone", shortName(r.id()), err)
+		return fmt.Errorf("rebuild %s: %w; the request is withdrawn, but the old data may be gone",
+			shortName(r.id()), err)
 	}
 	return fmt.Errorf("rebuild %s: %w; the request is withdrawn, and no data are deleted", shortName(r.id()), err)
 }

@@ -48,7 +48,8 @@ func (g guard) lines(config string) string {
 	if g.call.ResolveMountPoint(path.Dir(config), nil) != g.call.ResolveMountPoint(g.data, nil) {
 		file = g.call.Env.FS.Path(g.data + "/" + guardName)
 	}
-	return "\n# Added by haobox, so that only the cluster starts this server.\ninclude_if_exists " + confQuote(file) + "\n"
+	return "\n# Added by haobox, so that only the cluster starts this server.\n" +
+		"include_if_exists " + confQuote(file) + "\n"
 }
 
 // works reports whether a server that reads config ends up with the guard's value.

@@ -14,7 +14,8 @@ import (
 // logFiles returns the files of the logging collector, if they are inside the data folder. Where they share a folder
 // with the data, only their names tell them apart.
 func (d dataDir) logFiles(dir string) (names []string) {
-	below, inside := strings.CutPrefix(d.call.ResolveMountPoint(dir, nil)+"/", d.call.ResolveMountPoint(d.data, nil)+"/")
+	data := d.call.ResolveMountPoint(d.data, nil)
+	below, inside := strings.CutPrefix(d.call.ResolveMountPoint(dir, nil)+"/", data+"/")
 	if !inside {
 		return nil
 	}
