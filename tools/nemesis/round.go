@@ -229,7 +229,7 @@ func (r *round) injectFaults() error {
 			}
 			continue
 		}
-		missed, off := len(r.missed), s.node() != "" && s.arg(anOutage) == "" && r.lab.is(s.node(), "off")
+		missed, off := len(r.missed), r.hitsNothing(s)
 		s.inject(r, s)
 		if off && len(r.missed) == missed {
 			r.missed = append(r.missed, s.name)
@@ -238,6 +238,13 @@ func (r *round) injectFaults() error {
 		r.sleep(s.pause)
 	}
 	return nil
+}
+
+// hitsNothing reports whether the node of a step is off, or all nodes are. A disk can be changed even then.
+func (r *round) hitsNothing(s step) bool {
+	return s.arg(anOutage) == "" && !slices.ContainsFunc(r.shape.nodes(), func(n string) bool {
+		return (s.node() == "" || s.node() == n) && !r.lab.is(n, "off")
+	})
 }
 
 // repair ends all faults.

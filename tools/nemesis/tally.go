@@ -29,8 +29,10 @@ func (c counts) describe(what string) string {
 type tally struct {
 	rounds, stops, lost int
 	took                time.Duration
-	// actions, missed and faults count by action. clusters counts the faults, and rows the acknowledged rows, by shape.
-	actions, missed, faults, clusters, rows counts
+	// These count by action.
+	actions, missed, faults counts
+	// These count the faults and the acknowledged rows by shape.
+	clusters, rows counts
 }
 
 func newTally() tally {
