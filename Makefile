@@ -296,7 +296,8 @@ lab-postgres: tools ## as root: the cases of PostgreSQL in each of LAYOUTS, with
 	done; exit $$status
 
 test-postgres: ## as root: the system tests of the agent postgres, with the version that the Debian SUITE has
-	tools/with-postgres '$(SUITE)' go test -count=1 -tags system -vet=off -timeout $(TEST_TIMEOUT) ./internal/services/postgres
+	go test -c -tags system -vet=off -o bin/postgres.test ./internal/services/postgres
+	tools/with-postgres '$(SUITE)' bin/postgres.test -test.timeout $(TEST_TIMEOUT)
 
 lab-all: tools ## as root: all cases of docs/faults.md three times, and all pairs of faults; takes hours
 	tools/lab/run -j 2 -n 3 -o bin/lab

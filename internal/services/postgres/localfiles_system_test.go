@@ -88,7 +88,7 @@ func TestReal_PostgresLoggingCollector(t *testing.T) {
 	}
 
 	// Any locale of that name selects the German messages.
-	sh(t, "cp", "-r", "/usr/lib/locale/C.utf8", "/tmp/room/de_DE.utf8")
+	sh(t, "sh", "-c", "cp -r /usr/lib/locale/C.* /tmp/room/de_DE.utf8")
 	private(t, "/usr/lib/locale")
 	sh(t, "mv", "/tmp/room/de_DE.utf8", "/usr/lib/locale")
 	appendTo(t, n.dir+"/node.conf", "lc_messages = 'de_DE.utf8'\n")
@@ -96,8 +96,7 @@ func TestReal_PostgresLoggingCollector(t *testing.T) {
 	stranger := newNode(t, 2)
 	stranger.set("password", "wrong")
 	stranger.want(agents.OK, "start", resource.Copy{})
-	stranger.want(agents.Generic, "follow", n.asPrimary())
-	stranger.says("refuses the login")
+	stranger.isRefusedBy(n)
 
 	n.want(agents.OK, "stop", resource.Copy{})
 	appendTo(t, n.dir+"/node.conf", "lc_messages = C\nnonsense = 1\n")

@@ -183,6 +183,13 @@ func (n *testNode) action() *action {
 	return newAction(agents.Machine{AsUser: proc.As, IsRoot: true}, c)
 }
 
+// isRefusedBy calls follow until it fails. A login that is slow does not count as refused.
+func (n *testNode) isRefusedBy(primary *testNode) {
+	n.t.Helper()
+	until(n.t, "follow fails", func() bool { return n.do(n.t.Context(), "follow", primary.asPrimary()) != agents.OK })
+	n.says("refuses the login")
+}
+
 func (n *testNode) connect() (conn *pgsql.Conn) {
 	n.t.Helper()
 	conn, err := newSession(n.action()).dial(n.t.Context())
@@ -485,8 +492,7 @@ func TestReal_PostgresRefusals(t *testing.T) {
 	c.want(agents.OK, "follow", resource.Copy{Primary: "gone", PrimaryHost: "127.0.0.9"})
 	c.says("does not follow yet")
 	c.set("password", "wrong")
-	c.want(agents.Generic, "follow", a.asPrimary())
-	c.says("refuses the login")
+	c.isRefusedBy(a)
 	c.set("password", "secret:pg")
 	sh(t, "mount", "-o", "remount,size=2m", c.dir)
 	c.want(agents.Generic, "follow", a.asPrimary())

@@ -280,7 +280,7 @@ func TestReal_PostgresVerifyFull(t *testing.T) {
 	refuses := func(why string) {
 		t.Helper()
 		b.want(agents.OK, "follow", resource.Copy{})
-		b.want(agents.Generic, "follow", a.asPrimary())
+		b.isRefusedBy(a)
 		b.says(why)
 	}
 	refuses("client certificate")
