@@ -379,10 +379,7 @@ func TestReal_PostgresSync(t *testing.T) {
 	a.want(agents.OK, "demote", resource.Copy{})
 	appendTo(t, a.dir+"/node.conf", "max_connections = 150\n")
 	a.want(agents.OK, "promote", resource.Copy{})
-	b.want(agents.OK, "follow", a.asPrimary())
-	until(t, "the standby fails", func() bool { return b.do(t.Context(), "status", resource.Copy{}) != agents.OK })
-	b.says("max_connections")
-	b.restartCopy()
+	b.meetsLimit(a, "max_connections=150")
 	b.follows(a)
 	b.shows("max_connections", "150")
 }

@@ -140,6 +140,23 @@ func TestReal_PostgresSettings(t *testing.T) {
 	}
 }
 
+// meetsLimit lets a standby replay WAL with a higher limit than its own, and restarts it.
+func (n *testNode) meetsLimit(primary *testNode, limit string) {
+	n.t.Helper()
+	if testVersion(n.t) < 14 { // It exits, and the next follow starts it with that limit.
+		until(n.t, "the standby has "+limit, func() bool {
+			n.do(n.t.Context(), "follow", primary.asPrimary())
+			options, _ := os.ReadFile(n.data + "/postmaster.opts")
+			return strings.Contains(string(options), limit)
+		})
+		return
+	}
+	n.want(agents.OK, "follow", primary.asPrimary())
+	until(n.t, "the standby fails", func() bool { return n.do(n.t.Context(), "status", resource.Copy{}) != agents.OK })
+	n.says(limit)
+	n.restartCopy()
+}
+
 func TestReal_PostgresLimits(t *testing.T) {
 	if !inside(t) {
 		return
@@ -171,10 +188,7 @@ func TestReal_PostgresLimits(t *testing.T) {
 	b.shows("max_connections", "50")
 
 	// The old primary meets WAL with the higher limits.
-	a.want(agents.OK, "follow", b.asPrimary())
-	until(t, "the standby fails", func() bool { return a.do(t.Context(), "status", resource.Copy{}) != agents.OK })
-	a.says("max_connections")
-	a.restartCopy()
+	a.meetsLimit(b, "max_connections=100")
 	a.follows(b)
 	b.want(agents.OK, "sync", resource.Copy{SyncStandby: a.name})
 	b.sql("INSERT INTO t VALUES (2)")
