@@ -159,7 +159,8 @@ func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []strin
 
 // populate fills the folder of dryRun. Certificates may be named relative to the data folder.
 func (cf settings) populate(dir string, files map[string]string, named []string) (err error) {
-	for _, name := range []string{"base", "global", "pg_notify", "pg_dynshmem", "pg_tblspc", "pg_stat_tmp", walFolder} {
+	for _, name := range []string{"base", "global", "pg_notify", "pg_dynshmem", "pg_tblspc", "pg_stat_tmp",
+		walFolder} {
 		err = cmp.Or(err, os.Mkdir(dir+"/"+name, 0o700))
 	}
 	for name, text := range files {
