@@ -138,7 +138,12 @@ func (b *blackout) cutPower() {
 
 // damage takes the record of one node, or the data of the standby. It reports whether it has.
 func (b *blackout) damage() bool {
-	switch h := b.anyHost(); b.rng.IntN(8) {
+	h, kind := b.anyHost(), b.rng.IntN(8)
+	knows := func(h *host) bool { return state.Settings(h.savedSettings).Pair(b.d.clone).SyncStandby == "" }
+	if knows(b.standby.h) && len(b.others) > 0 && !slices.ContainsFunc(b.others, knows) {
+		h, kind = b.standby.h, 0 // no other record would be missed as much
+	}
+	switch kind {
 	case 0, 1:
 		h.savedSettings = slices.DeleteFunc(slices.Clone(h.savedSettings), isOfData)
 	case 2:

@@ -107,16 +107,22 @@ func TestRoles_StartBesideTakeover(t *testing.T) {
 // shows that.
 func TestRoles_PairRules(t *testing.T) {
 	t.Parallel()
-	run := roleSeeds(t, synchronousServices, restartingServices)
-	for rule, seed := range map[string]uint64{
-		"catch-up-first": 93, "resign-first": 22, "right-ends": 95, "both-answer": 173, "save-first": 122,
-	} {
-		t.Run(rule, func(t *testing.T) {
-			if wrong := run(seed, false).wrong(); len(wrong) > 0 {
-				t.Errorf("seed %d of TestRoles_Data:\n%s", seed, strings.Join(wrong, "\n"))
-			}
-		})
+	pin := func(test string, run func(uint64, bool) *Result, seeds map[string]uint64) {
+		for rule, seed := range seeds {
+			t.Run(rule, func(t *testing.T) {
+				if wrong := run(seed, false).wrong(); len(wrong) > 0 {
+					t.Errorf("seed %d of %s:\n%s", seed, test, strings.Join(wrong, "\n"))
+				}
+			})
+		}
 	}
+	pin("TestRoles_Data", roleSeeds(t, synchronousServices, restartingServices), map[string]uint64{
+		"catch-up-first": 93, "resign-first": 22, "right-ends": 95, "both-answer": 173, "save-first": 122,
+	})
+	pin("TestRoles_Blackout", blackoutSeeds(t), map[string]uint64{
+		"tell-witnesses": 12, "receipt-on-disk": 9, "first-hand": 270, "promise-exists": 31, "standby-confirms": 51,
+		"witnesses-confirm": 270, "fallback-counts": 24, "same-process": 24,
+	})
 }
 
 // TestRoles_Data runs random faults against clusters with synchronous data.

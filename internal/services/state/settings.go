@@ -30,8 +30,8 @@ const (
 	SettingAttribute SettingKind = "attribute"
 	SettingPair      SettingKind = "pair"
 	SettingPosition  SettingKind = "position"
-	// SettingReceipt is a record.Receipt on the disk of its node. It never leaves that node, so that one which has lost
-	// its record cannot get it back from the others.
+	// SettingReceipt is a record.Receipt on the disk of its node. It never leaves that node, so that one which has
+	// lost its record cannot get it back from the others.
 	SettingReceipt SettingKind = "receipt"
 )
 
