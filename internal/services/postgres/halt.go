@@ -15,10 +15,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// These limits are our choice. Together they are below the timeout of stop, which progress restarts.
+// These limits are our choice. Without progress, which restarts the timeout of stop, they are together below it.
 const (
-	// checkpointLimit is how long a stop waits for the checkpoint that it asks for first.
-	checkpointLimit = 10 * time.Second
+	// checkpointLimit is how long the checkpoint that a stop asks for first may make no progress, and
+	// longCheckpointLimit how long it may take in all. The primary cannot replace its standby meanwhile.
+	checkpointLimit     = 10 * time.Second
+	longCheckpointLimit = 5 * time.Minute
 	// shutdownLimit is how long a fast shutdown may make no progress.
 	shutdownLimit = 60 * time.Second
 	// failedLimit is the time limit for the shutdown of a server that has failed its check. Clients are waiting.
@@ -168,8 +170,10 @@ func (sv server) lastArchiver(ctx context.Context, main int) (archiver int) {
 // connected standby, even one that does not respond. So we write the checkpoint while clients are still served, and
 // disconnect the standbys that lag behind.
 func (sv server) prepareShutdown(ctx context.Context) {
-	ctx, cancel := platform.WithLimit(ctx, checkpointLimit)
+	ctx, cancel := platform.WithLimit(ctx, longCheckpointLimit)
 	defer cancel()
+	ctx, stop := sv.procs.whileAdvancing(ctx, checkpointLimit)
+	defer stop()
 	row, err := sv.sql.row(ctx, 1, "CHECKPOINT; SELECT pg_current_wal_flush_lsn()")
 	if err != nil {
 		return // the shutdown will have to do
