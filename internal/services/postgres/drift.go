@@ -23,7 +23,8 @@ func mayDiffer(name string) bool {
 }
 
 // digestsSQL lists the settings that are not defaults, and the rules besides those for the standbys. Where our session
-// or the agent has a value of its own, that of the files counts. The last row leaves out the rules for the nodes.
+// or the agent has a value of its own, that of the files counts. The last row leaves out the rules for the nodes,
+// and ignores repetitions and the order among neighbors with the same method.
 const digestsSQL = `WITH f AS MATERIALIZED (SELECT * FROM pg_file_settings),
 	h AS MATERIALIZED (SELECT *, (type, database, user_name, address, netmask, auth_method, options)::text AS line
 		FROM pg_hba_file_rules() WITH ORDINALITY)
@@ -34,10 +35,14 @@ const digestsSQL = `WITH f AS MATERIALIZED (SELECT * FROM pg_file_settings),
 		END AS value FROM pg_settings s) x WHERE value <> coalesce(boot_val, '')
 	UNION ALL SELECT 'pg_hba.conf', string_agg(line, '' ORDER BY ordinality) FROM h
 		WHERE user_name <> '{` + Login + `}'
-	UNION ALL SELECT '` + resource.ClientsDigest + `', string_agg(line, '' ORDER BY ordinality) FROM h
+	UNION ALL SELECT '` + resource.ClientsDigest + `', string_agg(line, '' ORDER BY run, line COLLATE "C")
+		FROM (SELECT DISTINCT line, count(*) FILTER (WHERE begins) OVER (ORDER BY ordinality) AS run
+		FROM (SELECT *, method <> lag(method) OVER (ORDER BY ordinality) AS begins
+		FROM h, concat(auth_method, options) method
 		WHERE type <> 'local' AND database <> '{replication}' AND user_name <> '{` + Login + `}'
 		AND address NOT IN ('127.0.0.1', '::1', 'localhost', 'samehost') AND NOT EXISTS (SELECT FROM h node
-			WHERE node.user_name = '{` + Login + `}' AND (node.address, node.netmask) = (h.address, h.netmask))`
+			WHERE node.user_name = '{` + Login + `}' AND (node.address, node.netmask) = (h.address, h.netmask))
+		) clients) runs`
 
 // inspectDigests reports the settings that should be the same on all copies.
 func (cf settings) inspectDigests(ctx context.Context, _ bool, found *resource.Health) {
