@@ -106,20 +106,7 @@ func (sb standby) join(ctx context.Context, to *upstream) error {
 			return nil                      // wal_receiver_timeout ends a link that has stalled
 		}
 	}
-	if err := sb.remote.identify(ctx, to); err != nil {
-		return err
-	}
-	err := sb.align(ctx, to)
-	if errors.As(err, &rebuildError{}) {
-		if !sb.call.Bool("rebuild") && !sb.rebuildAsked() {
-			return sb.refuse(`%s cannot follow %s: %w; set rebuild="1" to have that repaired unasked`,
-				sb.data, to.node, err)
-		}
-		sb.call.Noticef("Copying the data of %s, because %v", to.node, err)
-		err = sb.rebuild(ctx, to)
-		sb.call.Report.Rebuilt = err == nil
-	}
-	if err != nil {
+	if err := sb.prepareData(ctx, to); err != nil {
 		return err
 	}
 	sb.dropStaleSlots(ctx, to)
@@ -133,6 +120,31 @@ func (sb standby) join(ctx context.Context, to *upstream) error {
 	sb.archive.startCheck(ctx)
 	sb.call.Noticef("The server in %s follows %s", sb.data, to.node)
 	return nil
+}
+
+// prepareData returns nil when the data are a part of the primary's history.
+func (sb standby) prepareData(ctx context.Context, to *upstream) error {
+	err := sb.remote.identify(ctx, to)
+	if retry, _ := errors.AsType[retryError](err); errors.Is(retry.error, errPrimaryWaits) {
+		if why := sb.alignWithoutSQL(ctx, to); why != nil {
+			return retryLater("%v; without SQL: %v", err, why)
+		}
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	err = sb.align(ctx, to)
+	if errors.As(err, &rebuildError{}) {
+		if !sb.call.Bool("rebuild") && !sb.rebuildAsked() {
+			return sb.refuse(`%s cannot follow %s: %w; set rebuild="1" to have that repaired unasked`,
+				sb.data, to.node, err)
+		}
+		sb.call.Noticef("Copying the data of %s, because %v", to.node, err)
+		err = sb.rebuild(ctx, to)
+		sb.call.Report.Rebuilt = err == nil
+	}
+	return err
 }
 
 // rewind saves the WAL between the fork and its end, and then undoes it.

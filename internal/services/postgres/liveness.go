@@ -71,6 +71,10 @@ type observations struct {
 	commit, slots, locked standstill
 	// idleAt is where the WAL has ended when idle began to count.
 	idleAt lsn
+	// silentAt is where it has ended when the postmaster was last silent.
+	silentAt lsn
+	// blockedSenders has the logins of standbys that wait for a lock, by process ID.
+	blockedSenders map[int]standstill
 	// served has the addresses of the service, once the server has been seen to listen on all of them.
 	served []string
 	// failed says that the last check found the server hung, stalled or shutting down.
@@ -379,6 +383,9 @@ func (mo monitor) runRound(ctx context.Context, main int) (probe *attempt[diskPr
 // why the server counts as hung.
 func (mo monitor) evaluateLogin(ctx context.Context, main int, before sample, diskAnswers bool) (bool, string) {
 	silent, tooLong := mo.evaluatePostmaster(main, before, diskAnswers)
+	if silent && mo.stillCommits(ctx, main) {
+		silent, tooLong = false, false
+	}
 	if tooLong {
 		return true, fmt.Sprintf("its main process %d hangs", main)
 	}
@@ -389,6 +396,24 @@ func (mo monitor) evaluateLogin(ctx context.Context, main int, before sample, di
 		return silent, "logins do not end, although it is idle"
 	}
 	return silent, ""
+}
+
+// stillCommits reports whether a primary with a silent postmaster has written WAL since the last look, and then begins
+// to count again. That does not excuse a postmaster that a signal has stopped, because it never continues by itself.
+func (mo monitor) stillCommits(ctx context.Context, main int) bool {
+	if mo.state() != statePromoted || mo.procs.activityOf(main).stopped() {
+		return false
+	}
+	ctx, cancel := platform.WithLimit(ctx, slowLimit)
+	defer cancel()
+	var from lsn
+	mo.watch.with(func() { from = max(mo.watch.silentAt, mo.watch.seen.flushed) })
+	own, err := newWALDir(mo.action).readExtent(ctx, 0, noLimit)
+	if err != nil || own.end <= from {
+		return false
+	}
+	mo.watch.with(func() { mo.watch.silent, mo.watch.silentAt = 0, own.end })
+	return true
 }
 
 // staysIdle counts a round in which no process has been seen to work. It reports whether that has lasted for

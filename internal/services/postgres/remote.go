@@ -64,21 +64,34 @@ const ordinaryConnection = ""
 
 // queryWith is like query, for any kind of connection.
 func (pc primaryClient) queryWith(ctx context.Context, to *upstream, kind, sql string) ([]string, error) {
-	cmd, err := pc.dir.command(pc.dir.version(), "psql", "-XAtqw", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose",
-		"-d", pc.conninfo(to.host)+" dbname=postgres options='-c search_path=pg_catalog' "+kind)
+	out, err := pc.run(ctx, to, kind, sql)
 	if err != nil {
 		return nil, err
 	}
-	const noConnection, noPrivilege = 2, " 42501: " // the exit status of psql(1), and an SQLSTATE
+	return strings.Split(out[strings.LastIndex(out, "\n")+1:], "|"), nil
+}
+
+// run returns all that psql prints for some statements.
+func (pc primaryClient) run(ctx context.Context, to *upstream, kind, sql string) (string, error) {
+	cmd, err := pc.dir.command(pc.dir.version(), "psql", "-XAtqw", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose",
+		"-d", pc.conninfo(to.host)+" dbname=postgres options='-c search_path=pg_catalog' "+kind)
+	if err != nil {
+		return "", err
+	}
+	if kind != physicalConnection { // As an option of the login, it would look like a refusal.
+		sql = "SET lock_timeout = '" + connectLimit.String() + "';\n" + sql
+	}
+	const noConnection, noPrivilege, noLock = 2, " 42501: ", " 55P03: " // the exit status of psql(1), and SQLSTATEs
 	var o agents.Output
-	refused := false
+	refused, slow := false, false
 	for range platform.Poll(ctx, pc.call.Env.Clock, time.Second, passwordGrace) {
 		cmd.Stdin = strings.NewReader(sql)
 		began := pc.call.Env.Clock.Now()
 		o, err = pc.call.Run(ctx, cmd)
 		// A login that times out is not refused. libpq counts that limit in whole seconds.
-		refused = err == nil && o.ExitCode == noConnection && kind != ordinaryConnection &&
-			pc.call.Env.Clock.Now().Sub(began) < connectLimit-time.Second && pc.takesLogins(ctx, to)
+		slow = pc.call.Env.Clock.Now().Sub(began) >= connectLimit-time.Second
+		refused = err == nil && o.ExitCode == noConnection && kind != ordinaryConnection && !slow &&
+			pc.takesLogins(ctx, to)
 		// The password may be changing, and either node may get it first.
 		if !refused || pc.writePassword() != nil {
 			break
@@ -86,16 +99,18 @@ func (pc primaryClient) queryWith(ctx context.Context, to *upstream, kind, sql s
 	}
 	switch {
 	case err != nil || ctx.Err() != nil:
-		return nil, cmp.Or(err, ctx.Err())
+		return "", cmp.Or(err, ctx.Err())
 	case o.OK():
-		out := strings.TrimSuffix(o.Stdout, "\n")
-		return strings.Split(out[strings.LastIndex(out, "\n")+1:], "|"), nil
+		return strings.TrimSuffix(o.Stdout, "\n"), nil
 	}
 	why := append(o.Lines(), o.ExitText())[0]
 	if refused || strings.Contains(o.Text, noPrivilege) {
-		return nil, fmt.Errorf("%s refuses the login %s: %s; postgres.sh(8) shows what it needs", to.node, Login, why)
+		return "", fmt.Errorf("%s refuses the login %s: %s; postgres.sh(8) shows what it needs", to.node, Login, why)
 	}
-	return nil, retryLater("ask %s: %s", to.node, why)
+	if slow && o.ExitCode == noConnection || strings.Contains(o.Text, noLock) {
+		return "", retryLater("ask %s: %w: %s", to.node, errPrimaryWaits, why)
+	}
+	return "", retryLater("ask %s: %s", to.node, why)
 }
 
 // takesLogins reports whether the primary is ready for a standby, so that a failed login is a refusal. psql has one
@@ -176,17 +191,23 @@ func (pc primaryClient) compareWAL(
 	if len(row) != 2 {
 		return false, false, fmt.Errorf("%s has given an answer that is not PostgreSQL's", to.node)
 	}
-	local := make([]byte, size)
-	err = pc.asOwner(func() error {
-		f, err := os.Open(pc.call.Env.FS.Path(pc.data + "/pg_wal/" + own.history.until(at).walFile(at-1, to.segment)))
+	file := pc.data + "/pg_wal/" + own.history.until(at).walFile(at-1, to.segment)
+	local, err := pc.readSample(pc.call.Env.FS.Path(file), offset)
+	return err != nil || row[0] == "" || row[0] == hex.EncodeToString(local), row[1] == "t", nil
+}
+
+// readSample returns up to walSample bytes in front of an offset in a file of WAL.
+func (pc primaryClient) readSample(file string, end lsn) ([]byte, error) {
+	found := make([]byte, min(end, walSample))
+	return found, pc.asOwner(func() error {
+		f, err := os.Open(file)
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		_, err = f.ReadAt(local, int64(offset-size))
+		_, err = f.ReadAt(found, int64(end)-int64(len(found)))
 		return err
 	})
-	return err != nil || row[0] == "" || row[0] == hex.EncodeToString(local), row[1] == "t", nil
 }
 
 // endpoint returns the part of a conninfo that says which server to reach, and how to check it. A certificate is

@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"syscall"
@@ -28,6 +29,36 @@ func (n *testNode) lockCatalog(catalog string, standby *testNode) {
 	until(n.t, "the standby has the lock", replayed)
 }
 
+func (n *testNode) blockedSenders() int {
+	mo := newMonitor(newSession(n.action()))
+	mo.endAbandonedLogins() // The first look only counts.
+	return len(mo.watch.blockedSenders)
+}
+
+func TestReal_PostgresAlignsWithoutSQL(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	a, b := newPair(t)
+	align := func() error {
+		return newStandby(newSession(a.action())).alignWithoutSQL(t.Context(), &upstream{node: b.name, host: b.host})
+	}
+	a.sql("INSERT INTO t VALUES (1)")
+	a.switchTo(b)
+	b.sql("INSERT INTO t VALUES (2); SELECT pg_switch_wal()")
+	if err := cmp.Or(newPrimaryClient(a.action()).writePassword(), align()); err != nil {
+		t.Fatalf("after a switchover: %v", err)
+	}
+	own, err := newWALDir(a.action()).readExtent(t.Context(), 0, noLimit)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.overwrite(uint32(own.history[len(own.history)-1].id)+1, own.stop-64)
+	if err := align(); !strings.Contains(fmt.Sprint(err), "may need a rewind") {
+		t.Errorf("with other WAL on the same timeline: %v", err)
+	}
+}
+
 func TestReal_PostgresCatalogIsLocked(t *testing.T) {
 	if !inside(t) {
 		return
@@ -44,6 +75,15 @@ func TestReal_PostgresCatalogIsLocked(t *testing.T) {
 	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
 	if !a.lists(b) {
 		t.Error("the primary does not list its standby")
+	}
+	b.crash()
+	b.want(agents.OK, "start", resource.Copy{})
+	b.follows(a)
+	for _, count := range []int{1, 0} {
+		until(t, "the standby's abandoned login is seen, and then ended", func() bool {
+			a.health(resource.ExitPromoted)
+			return min(a.blockedSenders(), 1) == count
+		})
 	}
 	a.crash()
 	a.want(agents.OK, "start", resource.Copy{})
@@ -89,6 +129,19 @@ func TestReal_PostgresLockOutlastsPromotion(t *testing.T) {
 		t.Error("a server that commits counts as idle")
 	}
 
+	// The same holds for a postmaster that does not react to a connection.
+	hangs := func() bool {
+		mo.watch.silent, mo.watch.idle = hangLimit, 0
+		before := sample{postmaster: mo.procs.activityOf(a.postmaster()), connected: true}
+		_, why := mo.evaluateLogin(t.Context(), a.postmaster(), before, true)
+		return why != ""
+	}
+	until(t, "it hangs", hangs)
+	ask("INSERT INTO t VALUES (2)")
+	if hangs() {
+		t.Error("a server that commits counts as hung")
+	}
+
 	ask("BEGIN; LOCK pg_authid; PREPARE TRANSACTION 'x'")
 	a.crash()
 	a.want(agents.OK, "start", resource.Copy{})
@@ -111,6 +164,15 @@ func TestReal_PostgresClientView(t *testing.T) {
 	appendTo(t, b.data+"/pg_hba.conf", "host all all 127.0.0.2/32 md5\nhost replication backup 10.0.0.1/32 md5\n")
 	if got := differences(a, b); got != "pg_hba.conf" {
 		t.Errorf("with lines for a node and for backups, the copies differ in %q", got)
+	}
+
+	for _, method := range []string{"md5", "reject"} {
+		first, second := "host all all 10.1.0.0/16 md5\n", "host all all 10.1.1.0/24 "+method+"\n"
+		appendTo(t, a.data+"/pg_hba.conf", first+second)
+		appendTo(t, b.data+"/pg_hba.conf", second+first+first)
+		if got := differences(a, b); strings.Contains(got, resource.ClientsDigest) != (method == "reject") {
+			t.Errorf("with md5 and %s in another order, the copies differ in %q", method, got)
+		}
 	}
 
 	waits := func() bool { return strings.Contains(fmt.Sprint(a.health(resource.ExitPromoted)), problemCommitsWait) }

@@ -72,6 +72,9 @@ func (ck checker) status(ctx context.Context) error {
 	case ck.procs.postmaster() == 0:
 		return ck.statusWithoutServer(ctx, state)
 	}
+	if v.locked {
+		ck.monitor.endAbandonedLogins()
+	}
 	v.stalled = cmp.Or(v.stalled, v.broken, ck.monitor.stuckFlush(v))
 	failure := ck.failure(v, state)
 	ck.watch.with(func() { ck.watch.failed = v.stalled != "" || failure != nil && !platform.Unknown(failure) })

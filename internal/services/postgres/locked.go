@@ -1,0 +1,125 @@
+// This file lets a standby follow a primary whose system catalogs are locked (docs/adr/0169). The lock may belong to
+// a commit that waits for this very standby.
+
+package postgres
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+)
+
+const (
+	// physicalConnection belongs to no database, so it reads only the shared catalogs. It takes no SQL.
+	physicalConnection = "replication=true"
+	// segmentLimit is the time limit for receiving one file of WAL. Our choice.
+	segmentLimit = time.Minute
+	// abandonedAfter is when a standby has surely given up a login.
+	abandonedAfter = connectLimit + time.Second
+)
+
+// errPrimaryWaits means that a login or a statement on the primary has timed out.
+var errPrimaryWaits = errors.New("no answer in time")
+
+// alignWithoutSQL is align for data that need neither a rewind nor a rebuild. The proof is the same.
+func (sb standby) alignWithoutSQL(ctx context.Context, to *upstream) error {
+	errNeedsSQL := errors.New("the data may need a rewind or a rebuild")
+	if sb.rebuildAsked() || sb.dir.unusable() != nil {
+		return errNeedsSQL
+	}
+	if err := sb.remote.identifyWithoutSQL(ctx, to); err != nil {
+		return err
+	}
+	own, err := sb.freezeWAL(ctx, to)
+	if err != nil {
+		return err
+	}
+	fork, _ := own.history.fork(to.history)
+	heading := sb.wal.ownHistory()
+	if own.position().System != to.system || own.segment == 0 || own.end > min(fork, to.end) ||
+		!slices.Contains(to.history, heading[len(heading)-1]) {
+		return errNeedsSQL
+	}
+	// This fails if the slot exists, as it usually does.
+	_, _ = sb.remote.run(ctx, to, physicalConnection,
+		"CREATE_REPLICATION_SLOT "+slotName(sb.meta("on_node"))+" PHYSICAL RESERVE_WAL")
+	same, err := sb.remote.streamsSameWAL(ctx, to, own)
+	if !same {
+		return cmp.Or(err, errNeedsSQL)
+	}
+	return nil
+}
+
+// identifyWithoutSQL sets the system identifier, the history and the WAL position of to.
+func (pc primaryClient) identifyWithoutSQL(ctx context.Context, to *upstream) error {
+	row, err := pc.queryWith(ctx, to, physicalConnection, "IDENTIFY_SYSTEM")
+	if err != nil {
+		return err
+	}
+	row = append(row, "", "")
+	id, err := strconv.ParseUint(row[1], 10, 32)
+	answer := ""
+	if err == nil && id > 1 {
+		answer, err = pc.run(ctx, to, physicalConnection, "TIMELINE_HISTORY "+row[1])
+	}
+	_, file, _ := strings.Cut(answer, "|")
+	to.system, to.end, to.history = row[0], parseLSN(row[2]), parseHistory(id, file)
+	return err
+}
+
+// streamsSameWAL is like compareWAL, but gets the primary's bytes from pg_receivewal.
+func (pc primaryClient) streamsSameWAL(ctx context.Context, to *upstream, own walExtent) (same bool, err error) {
+	last, dir := own.stop-1, pc.call.Env.FS.Path(path.Dir(pc.passFile())+"/sample")
+	name := "/" + own.history.until(own.stop).walFile(last, own.segment)
+	partial := dir + name + ".partial" // pg_receivewal begins with that segment.
+	cmd, err := pc.dir.command(pc.dir.version(), "pg_receivewal", "--no-password", "--no-loop", "--no-sync",
+		"--directory", dir, "--endpos", last.String(), "--dbname", pc.conninfo(to.host))
+	defer func() { _ = pc.asOwner(func() error { return os.RemoveAll(dir) }) }() // A boot removes it too.
+	err = cmp.Or(err, pc.asOwner(func() error {
+		return cmp.Or(os.RemoveAll(dir), os.Mkdir(dir, 0o700), os.WriteFile(partial, nil, 0o600))
+	}))
+	if err != nil {
+		return false, err
+	}
+	cmd.Limit = segmentLimit
+	if o, err := pc.call.Run(ctx, cmd); err != nil || !o.OK() {
+		return false, cmp.Or(err, fmt.Errorf("receive WAL from %s: %s", to.node, o.Summary()))
+	}
+	end := last%own.segment + 1
+	theirs, err := pc.readSample(partial, end)
+	if errors.Is(err, os.ErrNotExist) {
+		theirs, err = pc.readSample(dir+name, end)
+	}
+	ours, unread := pc.readSample(pc.call.Env.FS.Path(pc.data+"/"+walFolder+name), end)
+	err = cmp.Or(err, unread)
+	return err == nil && bytes.Equal(ours, theirs), err
+}
+
+// endAbandonedLogins ends the logins of standbys that a lock has held up for too long. The server does not notice that
+// their clients have gone, so they would use up max_wal_senders, and keep all standbys and backups out.
+func (mo monitor) endAbandonedLogins() {
+	var before map[int]standstill
+	mo.watch.with(func() { before = mo.watch.blockedSenders })
+	now := map[int]standstill{}
+	for _, pid := range mo.procs.list().InData() {
+		title := mo.call.ReadText(agents.ProcFile(pid, "cmdline"))
+		if !strings.Contains(title, ": walsender "+Login+" ") || !strings.Contains(title, " startup waiting") {
+			continue
+		}
+		now[pid] = before[pid].waitingAt(0, mo.call.Env.Clock, abandonedAfter)
+		if now[pid].tooLong() {
+			_ = mo.m.Kill(pid, agents.SIGTERM) // The next check tries again.
+		}
+	}
+	mo.watch.with(func() { mo.watch.blockedSenders = now })
+}
