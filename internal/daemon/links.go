@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
@@ -43,7 +44,7 @@ type watchedLink struct {
 
 // faults returns what is wrong with the links of the node self. If corosync does not answer, the last result stands.
 func (w *linkWatch) faults(ctx context.Context, now time.Time, conf *config.Config, self int) []api.LinkFault {
-	if now.Sub(w.readAt) < reportPause { // The meters need readings at regular times.
+	if now.Sub(w.readAt) < cluster.UntilBeat(w.readAt) { // The meters need readings at regular times.
 		return w.found
 	}
 	var found []api.LinkFault

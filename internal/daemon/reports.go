@@ -23,9 +23,8 @@ import (
 
 const (
 	reportGroup = "haobox:reports"
-	// reportPause is the pause between two looks at rest, and reportPauseWithProblems that while something is
-	// wrong, so that a repair shows soon. Our choice.
-	reportPause             = selfcheck.RepeatPause
+	// reportPauseWithProblems is the pause between two looks while something is wrong, so that a repair shows soon.
+	// Our choice.
 	reportPauseWithProblems = time.Second
 )
 
@@ -77,10 +76,10 @@ func (r *reporter) report() {
 	r.mu.Lock()
 	r.send(r.board.Offer(r.d.Env.Clock.Now(), report))
 	r.mu.Unlock()
-	pause := reportPause
+	pause := cluster.UntilBeat(r.d.Env.Clock.Now())
 	if len(report.Links) > 0 ||
 		slices.ContainsFunc(report.Problems, func(x api.Problem) bool { return x.Level != api.LevelGood }) {
-		pause = reportPauseWithProblems
+		pause = min(pause, reportPauseWithProblems)
 		r.d.Loop.Post(r.d.Refresh) // the repair may be a new configuration
 	}
 	r.stopTimer = r.loop.After(pause, r.report)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -129,7 +130,7 @@ func TestCostly(t *testing.T) {
 	now, runs := time.Unix(0, 0), 0
 	pass := func(d time.Duration, seen any) int {
 		runs = 0
-		for end := now.Add(d); now.Before(end); now = now.Add(reportPause) {
+		for end := now.Add(d); now.Before(end); now = now.Add(cluster.Beat) {
 			c.problems(now, seen, func() ([]api.Problem, error) { runs++; return nil, nil })
 		}
 		return runs
@@ -137,7 +138,7 @@ func TestCostly(t *testing.T) {
 	if first := pass(time.Minute, 1); first != 1 {
 		t.Errorf("%d runs in the first minute", first)
 	}
-	if rest, change := pass(time.Hour, 1), pass(3*reportPause, 2); rest != 60 || change != 3 {
+	if rest, change := pass(time.Hour, 1), pass(3*cluster.Beat, 2); rest != 60 || change != 3 {
 		t.Errorf("%d runs in an hour at rest, and %d in three looks after a change", rest, change)
 	}
 }

@@ -15,8 +15,8 @@ import (
 const (
 	// maxReport bounds a report, in bytes. Our choice: one with every problem has a tenth of that.
 	maxReport = 64 << 10
-	// RepeatPause is the pause before a node repeats a report that has not changed. Our choice.
-	RepeatPause = 3 * time.Second
+	// RepeatPause is the longest pause before a node repeats a report that has not changed.
+	RepeatPause = cluster.Beat
 	// A report is old after oldAfter, if this node's own have gone round the ring missedRounds times meanwhile. So a
 	// ring that stands still, or a pause of this node, is not held against the others. Both are our choice.
 	oldAfter     = 10 * time.Second
@@ -51,7 +51,7 @@ type posting struct {
 // Offer takes a new report of this node. It returns the message to send, or nil if that is not necessary yet.
 func (b *Board) Offer(now time.Time, r api.NodeReport) []byte {
 	text, _ := json.Marshal(r) // strings, numbers and times of day
-	if bytes.Equal(text, b.sent) && (b.inFlight || now.Sub(b.sentAt) < RepeatPause) {
+	if bytes.Equal(text, b.sent) && (b.inFlight || now.Sub(b.sentAt) < cluster.UntilBeat(b.sentAt)) {
 		return nil
 	}
 	b.own, b.sent, b.sentAt, b.inFlight = r, text, now, true

@@ -16,8 +16,8 @@ import (
 
 const (
 	// heartbeatEvery is how often heirs and appointers send a heartbeat. Ours: a lease is renewed
-	// after two heartbeats at the latest, which leaves 7 s to prove that a node is off.
-	heartbeatEvery = 4 * time.Second
+	// after two heartbeats at the latest, which leaves 9 s to prove that a node is off.
+	heartbeatEvery = cluster.Beat
 )
 
 // leases are those that this process holds as an heir, and those that it has granted as an appointer.
@@ -63,7 +63,7 @@ func (ls *leases) sendHeartbeat() {
 	if !ls.sending {
 		return
 	}
-	ls.nextAt = ls.now.Add(heartbeatEvery)
+	ls.nextAt = ls.now.Add(cluster.UntilBeat(ls.now))
 	ls.sentAt = append(slices.DeleteFunc(ls.sentAt, func(t time.Time) bool {
 		return ls.now.Sub(t) >= state.HeirLease
 	}),
