@@ -168,7 +168,6 @@ whole() {
 	for primary in $NODES; do
 		standby=$(sql "$(ip_of "$primary")" "select min(replace(application_name, 'haobox_', '')) filter (where sync_state in ('sync', 'quorum'))
 			from pg_stat_replication where state = 'streaming' and not pg_is_in_recovery() having count(*) = 2")
-		standby=${standby#haobox_}
 		if [ -n "$standby" ]; then
 			"ready_${who%-*}"
 			return
