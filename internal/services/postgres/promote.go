@@ -24,6 +24,8 @@ const (
 	promoteStall = 60 * time.Second
 	// reportInterval is the time between two lines in the log about something that takes long.
 	reportInterval = 10 * time.Second
+	// reconnectWait is the head start that the logins of clients get after a promotion, before our own work there.
+	reconnectWait = 150 * time.Millisecond
 	// wakeInterval is the time between two signals that wake a server which is to promote.
 	wakeInterval = 100 * time.Millisecond
 )
@@ -36,21 +38,20 @@ const emptyCommit = "SELECT pg_logical_emit_message(true, 'haobox', ''::text)"
 // copy can acknowledge a commit.
 type primary struct {
 	*action
-	dir     dataDir
-	wal     walDir
-	procs   processes
-	sql     session
-	conf    settings
-	server  server
-	archive archive
-	replay  replay
+	dir    dataDir
+	wal    walDir
+	procs  processes
+	sql    session
+	conf   settings
+	server server
+	replay replay
 }
 
 func newPrimary(sql session) primary {
 	a := sql.action
 	return primary{
 		action: a, dir: dataDir{a}, wal: newWALDir(a), procs: processes{a}, sql: sql, conf: newSettings(sql),
-		server: newServer(sql), archive: newArchive(sql), replay: newReplay(sql),
+		server: newServer(sql), replay: newReplay(sql),
 	}
 }
 
@@ -86,8 +87,7 @@ func (pr primary) promote(ctx context.Context) error {
 		return err
 	}
 	pr.call.Noticef("The server in %s is the primary", pr.data)
-	pr.call.Warn(pr.conf.configure(set)) // a primary ignores primary_conninfo, so this needs no reload
-	pr.archive.startCheck(ctx)
+	pr.call.Warn(pr.conf.configure(set))                                         // a primary ignores primary_conninfo, so this needs no reload
 	go pr.afterPromotion(context.WithoutCancel(ctx), pr.sql.fork(pr.detached())) // The next action uses pr.sql.
 	return nil
 }
@@ -152,6 +152,12 @@ func (pr primary) afterPromotion(ctx context.Context, sql session) {
 	ctx, cancel := platform.WithLimit(ctx, agents.ActionLimit)
 	defer cancel()
 	defer sql.close()
+	procs := processes{sql.action}
+	main := procs.postmaster()
+	if sql.call.Sleep(ctx, reconnectWait) != nil || procs.postmaster() != main {
+		return
+	}
+	newArchive(sql).startCheck(ctx)
 	_, _ = newPasswordKeeper(sql).apply(ctx) // It may have changed while there was no primary. Each check tries again.
 	for node := range strings.FieldsSeq(pr.meta("nodes")) {
 		if node != pr.meta("on_node") {

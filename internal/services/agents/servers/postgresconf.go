@@ -107,6 +107,10 @@ func postgresValue(c *agents.Call, setting, file string, nesting int, files *int
 	return last
 }
 
+var postgresUnquoter = sync.OnceValue(func() *strings.Replacer {
+	return strings.NewReplacer("''", "'", `\'`, "'", `\\`, `\`)
+})
+
 // postgresReader goes through a configuration in the order of the server.
 type postgresReader struct {
 	c *agents.Call
@@ -125,11 +129,15 @@ func (r postgresReader) read(file string, nesting int) {
 	r.onFile(file)
 	text, _ := agents.ReadLimited(r.c, file, agents.MaxConfigSize) // the server says what is wrong with it
 	for line := range strings.Lines(string(text)) {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' { // Most lines are comments, and a promotion waits for this.
+			continue
+		}
 		m := postgresSetting().FindStringSubmatch(line)
 		if m == nil {
 			continue
 		}
-		value := strings.NewReplacer("''", "'", `\'`, "'", `\\`, `\`).Replace(m[2]) + m[3]
+		value := postgresUnquoter().Replace(m[2]) + m[3]
 		name := value
 		if !path.IsAbs(name) {
 			name = path.Join(path.Dir(file), name)
