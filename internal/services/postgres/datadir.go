@@ -81,8 +81,9 @@ func (d dataDir) version() string {
 // the resource, so that a stop finds it even after a crash of rgmanager.
 func (d dataDir) command(version, program string, args ...string) (platform.Cmd, error) {
 	dir, err := d.binFolder(version)
-	// Any psql will do, and the data may be of a version that is gone.
-	if program == "psql" && (err != nil || !d.call.Exists(dir+"/psql")) {
+	// Both also work with older servers. The data may be of a version that is gone, or that has only its server left.
+	if program == "psql" && err != nil ||
+		(program == "psql" || program == "pg_basebackup") && err == nil && !d.call.Exists(dir+"/"+program) {
 		dir, err = d.binFolder("")
 	}
 	cmd := d.call.Command(dir+"/"+program, args...)
