@@ -10,8 +10,8 @@ offer_packages() {
 	for n in "$base"/etc/apt/sources.list "$base"/etc/apt/sources.list.d/*; do
 		if [ -s "$n" ]; then sed "s/\b$LAB_SUITE\b/$1/g" "$n" >"$apt/sources/${n##*/}"; fi
 	done
-	# Cases that run side by side share that folder.
-	apt=(flock "$kept" apt-get -qq -o "Dir::State::status=$base/var/lib/dpkg/status" -o "Dir::State::lists=$kept/lists" -o "Dir::Cache=$kept"
+	# Cases that run side by side share that folder, and the lock of dpkg in the base.
+	apt=(flock "${base%/*}/packages.lock" apt-get -qq -o "Dir::State::status=$base/var/lib/dpkg/status" -o "Dir::State::lists=$kept/lists" -o "Dir::Cache=$kept"
 		-o "Dir::Etc::sourceparts=$apt/sources" -o Dir::Etc::sourcelist=/dev/null -o APT::Sandbox::User=root)
 	"${apt[@]}" update && "${apt[@]}" autoclean && "${apt[@]}" install --download-only --reinstall --no-install-recommends "$2" ||
 		wrong "$2 of $1 cannot be downloaded"
