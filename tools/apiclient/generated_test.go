@@ -821,7 +821,7 @@ type HealthCopy struct {
 
 // HealthFailover Failover says what would become of a started service with <promote> if its node failed now.
 type HealthFailover struct {
-	// Lossless Lossless says that they have every acknowledged commit. Otherwise only the OCF agent knows what they have.
+	// Lossless Lossless says that they have every acknowledged commit. Otherwise Text says what is known.
 	Lossless bool `json:"lossless"`
 
 	// Text Text is the same in words.
@@ -2007,7 +2007,13 @@ type ResourceHealth struct {
 	// Problems Problems need a person, and no restart or failover.
 	Problems *[]ResourceProblem `json:"problems,omitempty"`
 
-	// Stalled Stalled says why writes to the resource's disk do not end, or is "". That alone is no failure, because the storage of all nodes may have paused. rgmanager fails a stalled primary over once the synchronous standby has written since, and the primary is still stalled after that.
+	// Slots Slots are the logical replication slots that a primary's standbys should have, or that a standby has.
+	Slots *[]string `json:"slots,omitempty"`
+
+	// Source Source is the address from which a standby connects, as its primary sees it, or is "".
+	Source *string `json:"source,omitempty"`
+
+	// Stalled Stalled says why writes to the resource's disk do not end, or is "". That alone is no failure, because the storage of all nodes may have paused. rgmanager fails a stalled primary over once the synchronous standby has written since, and the primary is still stalled after that. Any other fault of a primary that only a failover would cure is a stall too. One of Problems then has the same text.
 	Stalled *string `json:"stalled,omitempty"`
 
 	// Unfit Unfit says why a promotion of this standby would fail now, or is "".
@@ -2016,6 +2022,9 @@ type ResourceHealth struct {
 
 // ResourceProblem Problem is something about a running resource that status and alerts show.
 type ResourceProblem struct {
+	// AtRisk AtRisk says what a failover may lose because of it, such as "commits of role batch", or is "".
+	AtRisk *string `json:"at_risk,omitempty"`
+
 	// Kind Kind is a fixed word for programs, such as "archive-failing".
 	Kind string `json:"kind"`
 
@@ -2373,6 +2382,9 @@ type ServiceProposedCheck struct {
 
 // ServiceRebuildRequest RebuildRequest is the input of PostgresRebuild.
 type ServiceRebuildRequest struct {
+	// DeleteOld DeleteOld deletes its tables and its WAL first, for a disk that has no room for a second copy.
+	DeleteOld *bool `json:"delete_old,omitempty"`
+
 	// Node Node has the standby.
 	Node string `json:"node"`
 
