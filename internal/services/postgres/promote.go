@@ -87,8 +87,9 @@ func (pr primary) promote(ctx context.Context) error {
 		return err
 	}
 	pr.call.Noticef("The server in %s is the primary", pr.data)
-	pr.call.Warn(pr.conf.configure(set))                                         // a primary ignores primary_conninfo, so this needs no reload
-	go pr.afterPromotion(context.WithoutCancel(ctx), pr.sql.fork(pr.detached())) // The next action uses pr.sql.
+	pr.call.Warn(pr.conf.configure(set)) // a primary ignores primary_conninfo, so this needs no reload
+	// The next action uses pr.sql.
+	go pr.afterPromotion(context.WithoutCancel(ctx), pr.sql.fork(pr.detached()))
 	return nil
 }
 

@@ -169,7 +169,8 @@ func (rl replication) survey(ctx context.Context) (survey, error) {
 
 // receiverOf returns the client of a sender. A sender that ends gives up its slot first, so the slot is remembered.
 func (rl replication) receiverOf(ctx context.Context, pid string) (client receiver, exists bool, err error) {
-	if client, exists = rl.receivers[pid]; exists || pid == "" {
+	client, exists = rl.receivers[pid]
+	if exists || pid == "" {
 		return client, exists, nil
 	}
 	rows, err := rl.sql.query(ctx, fmt.Sprintf(receiverSQL, pid))
