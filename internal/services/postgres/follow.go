@@ -16,6 +16,8 @@ import (
 const (
 	// connectLimit is the time limit for a connection to the primary.
 	connectLimit = 3 * time.Second
+	// backupConnectLimit takes its place for a base backup, when the primary has just answered.
+	backupConnectLimit = 30 * time.Second
 	// followWait is the time limit for each thing that follow waits for. After it, the next follow goes on.
 	followWait = 5 * time.Second
 	// reactionWait is how long a standby gets to react to a reload or a signal. It is short, because a promotion may

@@ -321,8 +321,10 @@ func (pc primaryClient) failoverSlots(ctx context.Context, to *upstream) ([]stri
 
 // baseBackup fills an empty folder from the primary. Its links lead to the stages of the locations.
 func (pc primaryClient) baseBackup(ctx context.Context, to *upstream, dir string, locations ...location) error {
+	// The last value counts. A login that is only slow must not fail the whole copy.
+	conninfo := fmt.Sprintf("%s connect_timeout=%d", pc.conninfo(to.host), int(backupConnectLimit.Seconds()))
 	args := []string{"--no-password", "--checkpoint=fast", "--wal-method=stream", "--no-manifest", "--no-clean",
-		"--slot", slotName(pc.meta("on_node")), "--pgdata", pc.call.Env.FS.Path(dir), "--dbname", pc.conninfo(to.host)}
+		"--slot", slotName(pc.meta("on_node")), "--pgdata", pc.call.Env.FS.Path(dir), "--dbname", conninfo}
 	escape := strings.NewReplacer("=", `\=`).Replace
 	for _, at := range locations {
 		if stage := pc.call.Env.FS.Path(at.stage()); at.link == walFolder {
