@@ -153,6 +153,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindStandbyUnfit:   logs,
 		health.KindStandbyStale:   logs,
 		health.KindSettingsDiffer: logs,
+		health.KindClientsDiffer:  logs,
 		health.KindNoFailover:     all(f.why, logs),
 		health.KindNotStreaming:   all(f.why, logs),
 		health.KindWaitRetry:      all(onService("Try Again Now", "start"), f.why),
