@@ -38,13 +38,14 @@ func (rp *replicator) sendReceipt(r *state.Record) {
 		rp.disk.save()
 	}
 	saved := rp.disk.onDisk.Get(mark.What, mark.Name)
-	x := record.Receipt{Node: rp.self.Node, Counter: saved.MadeAt, Revision: saved.Revision}
+	retained := false
 	if l := rp.services.copyOf(pair.Service); l != nil && pair.SyncStandby == rp.st.NodeName(rp.self.Node) {
 		if rp.st.Pairs.StandbyRetained(r) {
 			l.tenure.retained = pair.Counter
 		}
-		x.Retained = l.tenure.retained == pair.Counter && l.tenure.resigned < pair.Counter
+		retained = l.tenure.retained == pair.Counter && l.tenure.resigned < pair.Counter
 	}
+	x := record.Receipt{Node: rp.self.Node, Counter: saved.MadeAt, Revision: saved.Revision, Retained: retained}
 	if x.Counter == pair.Counter && x != r.ReceiptOf(x.Node) {
 		rp.broadcast(state.PairMsg{Op: state.PairReceipt, Pair: state.Pair{Service: pair.Service}, Receipt: x})
 	}
