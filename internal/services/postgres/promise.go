@@ -237,7 +237,7 @@ func (rl replication) serverFaults(ctx context.Context, standby bool, loadedAt s
 // effectSQL asks whether a session has begun while an exemption existed, where the WAL ends, and how much of it the
 // synchronous standby has. A subscription takes a new level at once.
 const effectSQL = `SELECT %t AND EXISTS (SELECT FROM pg_stat_activity
-		WHERE backend_type = 'client backend' AND application_name <> 'haobox agent'
+		WHERE backend_type = 'client backend' AND application_name <> current_setting('application_name')
 		AND %s IN ('', quote_ident(usename)) AND %s IN ('', quote_ident(datname))
 		AND extract(epoch FROM backend_start) BETWEEN 0%s AND %s),
 	CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_lsn() END,
