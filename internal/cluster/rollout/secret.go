@@ -24,8 +24,8 @@ type RecordChange struct {
 	// By, Command and Forced go into the history. Without Command, Commit writes the lines itself.
 	By, Command string
 	Forced      bool
-	// Urgent commits before it asks anybody, and has no preflight. It is for trust: the client that is revoked may hold
-	// the turn, and the order of such changes does not matter. fenced passes the change on to members that miss it.
+	// Urgent commits before it asks anybody, and has no preflight. It is for trust: a revoked client may hold the
+	// turn, and the order of such changes does not matter. fenced passes the change on to members that miss it.
 	Urgent bool
 	// Preflight may refuse the change. It gets the running configuration, and may be nil.
 	Preflight func(running *config.Config) error

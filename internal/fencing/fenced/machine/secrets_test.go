@@ -112,7 +112,7 @@ func TestNamedSecrets(t *testing.T) {
 	reports := func(kind string, want bool) {
 		t.Helper()
 		out := ""
-		nodetest.Eventually(t, func() string { return fmt.Sprintf("%s to be %v in %s", kind, want, out) }, func() bool {
+		nodetest.Eventually(t, func() string { return fmt.Sprintf("%s = %v in %s", kind, want, out) }, func() bool {
 			out, _ = try(n1, "", "haobox status --json")
 			return strings.Contains(out, `"`+kind+`"`) == want
 		})
