@@ -205,6 +205,8 @@ type Quorumd struct {
 	AllowKill, UseUptime                  bool
 	MasterWins, MasterWinsSet             bool
 	MaxErrorCycles                        int
+	// Site says where the disk is: in the Site of that name, or else at a third place. It is "" if unknown.
+	Site string
 	// Watchdog is the path of the watchdog, or empty. WatchdogTimeout is set in any case.
 	Watchdog        string
 	WatchdogTimeout time.Duration

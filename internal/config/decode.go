@@ -239,7 +239,7 @@ func decodeQuorumd(c *Config, root *xmldoc.Element) {
 	q.VotesAuto = !r.Has("votes")
 	q.Votes = max(r.num("votes", len(c.Nodes)-1), 0)
 	q.MinScore = max(r.num("min_score", 0), 0)
-	q.Device, q.Label = r.Get("device"), r.Get("label")
+	q.Device, q.Label, q.Site = r.Get("device"), r.Get("label"), r.Get("site")
 	q.CmanLabel, q.StatusFile = r.str("cman_label", q.Device), r.Get("status_file")
 	q.Scheduler, q.Priority = schedulerName(r.Get("scheduler")), r.num("priority", 1)
 	q.Reboot, q.StopCman, q.IOTimeout = r.flag("reboot", true), r.flag("stop_cman", false), r.flag("io_timeout", false)

@@ -201,7 +201,7 @@ func (g *grammar) addCore() {
 			text("device", "label", "cman_label", "status_file"), []attrDef{{name: "scheduler", typ: scheduler}},
 			ints("priority"),
 			flags("reboot", "stop_cman", "io_timeout", "paranoid", "allow_kill"), ints("max_error_cycles"),
-			flags("use_uptime", "master_wins"), text("watchdog"),
+			flags("use_uptime", "master_wins"), text("site", "watchdog"),
 			[]attrDef{{name: "watchdog_timeout", typ: ranged, max: maxWatchdog}}),
 		children: many("heuristic"),
 	})

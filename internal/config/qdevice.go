@@ -35,6 +35,8 @@ type Qdevice struct {
 	// Certificate names the secrets with the cluster's certificate; see CertificateSecrets. If it is "", the
 	// administrator maintains the NSS database of each node.
 	Certificate string
+	// Site says where corosync-qnetd runs: in the Site of that name, or else at a third place. It is "" if unknown.
+	Site string
 	// Votes are as configured, or else QdeviceVotes.
 	Votes int
 	Elem  *xmldoc.Element
@@ -53,7 +55,7 @@ func SameQdevice(a, b *Qdevice) bool {
 		return a == b
 	}
 	x := *a
-	x.Elem, x.Votes = b.Elem, b.Votes
+	x.Elem, x.Votes, x.Site = b.Elem, b.Votes, b.Site
 	return x == *b
 }
 
@@ -73,7 +75,7 @@ func qdeviceDef() *elemDef {
 		{name: "host", typ: nonEmpty, required: true}, {name: "port", typ: ranged, max: 65535},
 		choice("algorithm", QdeviceFFSplit, QdeviceLMS), choice("tls", "on", QdeviceTLSOff, QdeviceTLSRequired),
 		{name: "votes", typ: ranged, max: maxVotes},
-	}, text("tie_breaker"), text("certificate"))}
+	}, text("tie_breaker", "certificate", "site"))}
 }
 
 func decodeQdevice(c *Config, root *xmldoc.Element) {
@@ -85,7 +87,7 @@ func decodeQdevice(c *Config, root *xmldoc.Element) {
 	q := &Qdevice{
 		Host: r.Get("host"), Port: r.num("port", defaultQnetdPort), Algorithm: r.str("algorithm", QdeviceFFSplit),
 		TLS: r.str("tls", "on"), TieBreaker: r.str("tie_breaker", "lowest"),
-		Certificate: r.Get("certificate"), Elem: e,
+		Certificate: r.Get("certificate"), Site: r.Get("site"), Elem: e,
 	}
 	q.Votes = max(r.num("votes", QdeviceVotes(q.Algorithm, len(c.Nodes))), 0)
 	c.Qdevice = q

@@ -58,9 +58,11 @@ var rules = []rule{
 	{"quorumd",
 		"votes label device interval tko tko_up upgrade_wait master_wait master_wins min_score cman_label reboot " +
 			"watchdog watchdog_timeout", byMeaning},
+	{"quorumd", "site", atOnce},
 	{"quorumd", "use_uptime", never},
 	{"quorumd/heuristic", "program score interval tko", byMeaning},
 	{"qdevice", "host port algorithm tls tie_breaker votes certificate", byMeaning},
+	{"qdevice", "site", atOnce},
 
 	{"clusternodes/clusternode", "name nodeid votes address", byMeaning},
 	{"clusternodes/clusternode", "weight", never},

@@ -1,0 +1,68 @@
+package config
+
+import (
+	"slices"
+	"strings"
+)
+
+// SiteAttribute is the node attribute that names a node's site.
+const SiteAttribute = "site"
+
+// Site is a set of nodes that can be lost at once, such as those of one data centre (docs/adr/0173).
+type Site struct {
+	// Name is the value of SiteAttribute, or else the result of Config.Hosts, separated by commas.
+	Name string
+	// Named reports whether Name comes from the attribute.
+	Named bool
+	// Nodes are in the order of cluster.conf.
+	Nodes []Node
+}
+
+// NamedSite returns the value of the node's SiteAttribute, or "".
+func (n Node) NamedSite() string {
+	if i := slices.IndexFunc(n.Attributes, func(a Arg) bool { return a.Name == SiteAttribute }); i >= 0 {
+		return n.Attributes[i].Value
+	}
+	return ""
+}
+
+// Sites returns the sites in the order of their first nodes. A node without the attribute is in the site of the other
+// guests of its z/VM system or host. A node that has neither the attribute nor a hypervisor is in no site.
+func (c *Config) Sites() (all []Site) {
+	hosts := make([]string, len(c.Nodes))
+	named := map[string][]string{} // the sites that the guests of a single host name
+	for i, n := range c.Nodes {
+		_, names := c.Hosts(n)
+		hosts[i] = strings.Join(names, ",")
+		if site := n.NamedSite(); site != "" && len(names) == 1 && !slices.Contains(named[hosts[i]], site) {
+			named[hosts[i]] = append(named[hosts[i]], site)
+		}
+	}
+	for i, n := range c.Nodes {
+		site := Site{Name: hosts[i]}
+		switch {
+		case n.NamedSite() != "":
+			site = Site{Name: n.NamedSite(), Named: true}
+		case len(named[hosts[i]]) == 1:
+			site = Site{Name: named[hosts[i]][0], Named: true}
+		case hosts[i] == "":
+			continue
+		}
+		k := slices.IndexFunc(all, func(s Site) bool { return s.Name == site.Name })
+		if k < 0 {
+			k, all = len(all), append(all, site)
+		}
+		all[k].Nodes = append(all[k].Nodes, n)
+	}
+	return all
+}
+
+// SiteOf returns the name of a node's site, or "" if it is in none.
+func (c *Config) SiteOf(node string) string {
+	for _, s := range c.Sites() {
+		if slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Name == node }) {
+			return s.Name
+		}
+	}
+	return ""
+}
