@@ -1,0 +1,75 @@
+package config
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strconv"
+
+	"github.com/haobox/haobox/internal/config/whatif"
+)
+
+// Layout returns the votes, sites and fence methods, as whatif.Ask needs them.
+func (c *Config) Layout() whatif.Layout {
+	l := whatif.Layout{Quorum: c.Quorum(c.NodeVotes() + c.DeviceVotes()), Arbiter: c.arbiter()}
+	sites := map[string]Site{}
+	for _, s := range c.Sites() {
+		for _, n := range s.Nodes {
+			sites[n.Name] = s
+		}
+	}
+	for _, n := range c.Nodes {
+		kind, hosts := c.Hosts(n)
+		node := whatif.Node{Name: n.Name, ID: n.ID, Votes: n.Votes, Hypervisor: string(kind), Hosts: hosts,
+			Site: sites[n.Name].Name, NamedSite: sites[n.Name].Named}
+		for _, m := range n.Methods {
+			method := whatif.Method{Name: m.Name, Needs: []whatif.Need{}}
+			for _, d := range m.Devices {
+				method.Agent, method.Needs = c.Agent(d), append(method.Needs, c.needOf(d))
+			}
+			node.Methods = append(node.Methods, method)
+		}
+		l.Nodes = append(l.Nodes, node)
+	}
+	return l
+}
+
+func (c *Config) arbiter() whatif.Arbiter {
+	if q := c.Quorumd; q != nil {
+		return whatif.Arbiter{Disk: true, Votes: q.Votes, Site: q.Site, Heuristics: len(q.Heuristics) > 0}
+	}
+	q := c.Qdevice
+	if q == nil {
+		return whatif.Arbiter{}
+	}
+	a := whatif.Arbiter{Votes: q.Votes, Site: q.Site, NeedsHalf: q.Algorithm == QdeviceFFSplit}
+	byID := slices.SortedFunc(slices.Values(c.Nodes), func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
+	for i, n := range byID {
+		if q.TieBreaker == "lowest" && i == 0 || q.TieBreaker == "highest" || q.TieBreaker == strconv.Itoa(n.ID) {
+			a.TieBreaker = n.Name
+		}
+	}
+	return a
+}
+
+// needOf returns what a use of a fence device depends on.
+func (c *Config) needOf(d Device) whatif.Need {
+	switch agent, facts := c.Agent(d), c.FenceAgent(d); {
+	case facts.Hypervisor == ZVM && len(c.smapiAddresses(d)) > 1 &&
+		c.FenceOptions(d).word("ssi_unreachable") != "fail":
+		return whatif.NeedsSSI
+	case facts.HostOption != "":
+		return whatif.NeedsHost
+	case facts.AsksHost:
+		return whatif.NeedsHostOff
+	case facts.Hypervisor == HMC:
+		return whatif.NeedsHMC
+	case path.Base(agent) == AgentQdisk:
+		return whatif.NeedsQuorumDisk
+	case path.Base(agent) == AgentSBD, facts.Reserves:
+		return whatif.NeedsStorage
+	case agent == "", facts.AwaitsDump, facts.Manual:
+		return whatif.NeedsHelp
+	}
+	return whatif.NeedsSite
+}

@@ -1,0 +1,106 @@
+package whatif
+
+import (
+	"fmt"
+	"slices"
+)
+
+// The conditions of the proofs that do not cover every failure (docs/lost-hypervisor.md).
+const (
+	ifSeenDown    = "the other members of the SSI cluster see it go down"
+	ifDeactivated = "the HMC shows its LPAR as deactivated"
+	ifStorage     = "the disks that are used for fencing stay in reach"
+)
+
+// judgeFencing adds to a how the members that are left would fence a victim, or why they could not. Of the proven
+// methods that would be left, it takes the first that depends the least on the way in which the victim has failed.
+func (q question) judgeFencing(a *Answer, victim Node, left group) {
+	state := q.States[victim.Name]
+	if state.Unfenceable != "" {
+		a.lack(OfFencing, state.Unfenceable, "")
+		return
+	}
+	possible := slices.DeleteFunc(slices.Clone(victim.Methods), func(m Method) bool {
+		works, _ := q.methodWorks(m, victim, left)
+		return !works
+	})
+	proven := slices.DeleteFunc(slices.Clone(possible), func(m Method) bool {
+		return slices.Contains(state.Unproven, m.Name)
+	})
+	switch {
+	case len(possible) == 0:
+		text, remedy := q.noMethod(victim, left)
+		a.lack(OfFencing, text, remedy)
+	case len(proven) == 0:
+		a.lack(OfFencing, fmt.Sprintf("the fence method %s of %s is not proven", possible[0].Name, victim.Name), "")
+	default:
+		best := proven[max(0, slices.IndexFunc(proven, func(m Method) bool {
+			_, conditions := q.methodWorks(m, victim, left)
+			return !slices.Contains(conditions, ifSeenDown) && !slices.Contains(conditions, ifDeactivated)
+		}))]
+		_, conditions := q.methodWorks(best, victim, left)
+		a.assume(conditions...)
+		a.Fencings = append(a.Fencings, Fencing{victim.Name, best.Name, best.Agent})
+	}
+}
+
+// methodWorks says whether all devices of a method could succeed after the event, and on what conditions.
+func (q question) methodWorks(m Method, victim Node, left group) (works bool, conditions []string) {
+	for _, need := range m.Needs {
+		met, condition := q.meets(need, victim, left)
+		if !met {
+			return false, nil
+		}
+		conditions = append(conditions, condition)
+	}
+	return len(m.Needs) > 0, conditions
+}
+
+// meets says whether a fence device would have what it needs after the event, and on what condition.
+func (q question) meets(need Need, victim Node, left group) (met bool, condition string) {
+	kind := q.event.Kind
+	switch {
+	case need == NeedsQuorumDisk:
+		met, condition = q.reach(left)
+		return met && q.Arbiter.Disk && q.allUseArbiter(left), condition
+	case kind == NodeLoss || kind == Split:
+		return need != NeedsHostOff && need != NeedsHelp, ""
+	case need == NeedsStorage && kind != HostLoss:
+		return true, ifStorage
+	case kind == LinkLoss: // The victim and its host are running, and its devices are behind the cut.
+		return false, ""
+	case need == NeedsSSI:
+		sameCluster := func(n Node) bool { return slices.Equal(n.Hosts, victim.Hosts) }
+		return kind == HostLoss || slices.ContainsFunc(left, sameCluster), ifSeenDown
+	case need == NeedsHostOff, need == NeedsHMC && kind == SiteLoss:
+		return true, ifDeactivated
+	}
+	return kind == HostLoss && need != NeedsHost && need != NeedsHelp, ""
+}
+
+// noMethod describes the gap of a victim for which no method would be left.
+func (q question) noMethod(victim Node, left group) (text, remedy string) {
+	byDisk := q.Arbiter.Disk &&
+		slices.ContainsFunc(victim.Methods, func(m Method) bool { return slices.Contains(m.Needs, NeedsQuorumDisk) })
+	remedy = addDisk
+	if q.Arbiter.Disk {
+		remedy = "add a fence method with fence_qdisk"
+	} else if q.Arbiter.Votes > 0 {
+		remedy = "replace the quorum device by a quorum disk at a third place, with fence_qdisk"
+	}
+	switch reached, _ := q.reach(left); {
+	case len(victim.Methods) == 0:
+		return victim.Name + " has no fence method", `add a fence device with "haobox fence add"`
+	case byDisk && !reached:
+		return "fencing needs the quorum disk, which is in site " + q.Arbiter.Site, "move it to a third place"
+	case byDisk && !q.allUseArbiter(left):
+		return "fencing needs the quorum disk, and it does not work on every node", ""
+	case q.event.Kind == HostLoss:
+		return "only that system can prove that its nodes are off", remedy
+	case q.event.Kind == SiteLoss:
+		return "only devices in that site can prove that its nodes are off", remedy
+	case q.event.Kind == LinkLoss:
+		return "no fence method works across the cut, so services wait for a person", remedy
+	}
+	return "no fence method of " + victim.Name + " can switch it off", `add a fence device with "haobox fence add"`
+}

@@ -1,0 +1,116 @@
+package whatif
+
+import (
+	"fmt"
+	"slices"
+)
+
+// addDisk is the remedy for most gaps in a layout.
+const addDisk = `add a quorum disk at a third place with "haobox qdisk add"`
+
+// isSite reports whether a name is that of a site with nodes.
+func (q question) isSite(name string) bool { return slices.Contains(group(q.Nodes).sites(), name) }
+
+// reach says whether some members would still reach the place of the Arbiter, and on what condition.
+func (q question) reach(left group) (reached bool, condition string) {
+	e, at := q.event, q.Arbiter.Site
+	switch {
+	case e.Kind != SiteLoss && e.Kind != LinkLoss && (e.Kind != HostLoss || !q.wholeSite()):
+		return e.Kind != HostLoss || at != e.Name, ""
+	case at == "" && q.Arbiter.Disk:
+		return true, "the disk is at a third place"
+	case at == "":
+		return true, "the quorum device is at a third place"
+	case e.Kind == LinkLoss && left[0].Site == e.Name:
+		return at == e.Name || !q.isSite(at), ""
+	}
+	return at != e.Name, ""
+}
+
+// wholeSite reports whether the host of the event stands for a site.
+func (q question) wholeSite() bool {
+	return slices.ContainsFunc(q.Nodes, func(n Node) bool { return n.Site == q.event.Name && len(n.Hosts) == 1 })
+}
+
+// allUseArbiter reports whether each of some members could get its votes. They count only on the node that has them.
+func (q question) allUseArbiter(g group) bool {
+	return !slices.ContainsFunc(g, func(n Node) bool { return q.States[n.Name].NoArbiter })
+}
+
+// judgeQuorum reports whether some members would have quorum, if no others compete for the Arbiter. It adds the gap or
+// the condition to a.
+func (q question) judgeQuorum(a *Answer, left group) bool {
+	arbiter, votes := q.Arbiter, left.votes()
+	if votes >= q.Quorum {
+		return true
+	}
+	if !arbiter.NeedsHalf || 2*len(left) >= len(q.Nodes) {
+		votes += arbiter.Votes
+	}
+	switch reached, condition := q.reach(left); {
+	case votes < q.Quorum:
+		a.lack(OfQuorum, q.tooFew(votes), q.moreVotes())
+	case !reached:
+		a.lack(OfQuorum, "the others need "+arbiter.noun()+", which is in site "+arbiter.Site,
+			"move it to a third place")
+	case !q.allUseArbiter(left) && arbiter.Disk:
+		a.lack(OfQuorum, "the others need the quorum disk, and it does not work on every node", "")
+	case !q.allUseArbiter(left):
+		a.lack(OfQuorum, "the others need the quorum device, and it does not vote on all of them", "")
+	default:
+		a.assume(condition)
+		return true
+	}
+	return false
+}
+
+func (q question) tooFew(votes int) string {
+	if q.event.Kind == LinkLoss || q.event.Kind == Split {
+		return fmt.Sprintf("neither side has the %d votes for quorum", q.Quorum)
+	}
+	return fmt.Sprintf("the others have only %d of the %d votes for quorum", votes, q.Quorum)
+}
+
+// moreVotes returns the remedy for too few votes.
+func (q question) moreVotes() string {
+	switch offline := group(q.Nodes).where(func(n Node) bool { return q.States[n.Name].Offline }); {
+	case len(offline) > 0:
+		return "bring " + list(offline.names()) + " back"
+	case q.Arbiter.Disk:
+		return "give the quorum disk one vote less than all nodes have together"
+	case q.Arbiter.Votes > 0:
+		return "spread the nodes evenly"
+	}
+	return addDisk
+}
+
+// winners returns the sides of a cut that may go on. If neither can, it returns one of them.
+func (q question) winners(x, y group) []group {
+	sides := slices.DeleteFunc([]group{x, y}, func(g group) bool { return len(g) == 0 })
+	if own := slices.DeleteFunc(slices.Clone(sides), func(g group) bool { return g.votes() < q.Quorum }); len(own) > 0 {
+		return own // With two_node these are both, and the fence race decides.
+	}
+	near := slices.DeleteFunc(slices.Clone(sides), func(g group) bool {
+		reached, _ := q.reach(g)
+		return !reached || !slices.ContainsFunc(g, func(n Node) bool { return !q.States[n.Name].NoArbiter })
+	})
+	switch {
+	case len(near) == 0 || q.Arbiter.Votes == 0:
+		return sides[:1]
+	case len(near) == 1:
+		return near
+	case q.favours(x, y):
+		return []group{x}
+	case q.favours(y, x):
+		return []group{y}
+	}
+	return sides
+}
+
+// favours reports whether the Arbiter is sure to vote for one side when both reach it.
+func (q question) favours(side, other group) bool {
+	if q.Arbiter.Disk {
+		return side.has(q.Master) && !q.Arbiter.Heuristics // A cut may make the master's heuristics fail.
+	}
+	return len(side) > len(other) || len(side) == len(other) && side.has(q.Arbiter.TieBreaker)
+}

@@ -1,0 +1,142 @@
+// Package whatif answers one question: what if these nodes are lost, cut off or drained? Every tool that promises
+// something about such an event prints the answer of Ask (docs/adr/0174).
+//
+// The package imports nothing of ours, so that even the validator of cluster.conf can ask. Its facts are handed in:
+// config.Config.Layout has those of cluster.conf, health.Facts.Cluster adds those of a running cluster, and
+// state.State.Depart runs the scheduler.
+package whatif
+
+import "slices"
+
+// Ask says what would follow from an event. Where several outcomes are possible, it describes the worst.
+func Ask(c Cluster, e Event) Answer {
+	hit := c.members().where(func(n Node) bool { return slices.Contains(e.Nodes, n.Name) })
+	q := question{c, e}
+	var a Answer
+	switch {
+	case len(hit) == 0:
+		a.Survivors = c.members().names()
+		a.lack(OfState, "it is not online", "")
+	case e.Kind == LinkLoss || e.Kind == Split:
+		a = q.cut(hit)
+	case e.Kind == HostLoss:
+		a = q.loseHost(hit)
+	default:
+		a = q.lose(hit)
+	}
+	if c.Obstacle != "" {
+		a.Gaps = slices.Insert(a.Gaps, 0, Gap{Topic: OfState, Text: c.Obstacle})
+	}
+	a.Event, a.Subject, a.Survives = e, c.subject(e, hit), len(a.Gaps) == 0
+	if !a.Survives {
+		a.Conditions = nil
+	}
+	return a
+}
+
+// question is one call of Ask.
+type question struct {
+	Cluster
+	event Event
+}
+
+// others returns the members that are not in a group.
+func (q question) others(g group) group {
+	return q.members().where(func(n Node) bool { return !g.has(n.Name) })
+}
+
+// lose judges the outcome in which some members go, and the others try to go on.
+func (q question) lose(gone group) (a Answer) {
+	left := q.others(gone)
+	if q.event.Kind == Standby {
+		left = q.members()
+	}
+	if len(left) == 0 {
+		a.lack(OfSpread, q.nobodyLeft(), "")
+		return a
+	}
+	quorate := q.judgeQuorum(&a, left)
+	departure := Departure{q.event.Kind, gone.names()}
+	if !q.event.Kind.orderly() {
+		departure.Kind = NodeLoss
+		for _, n := range gone {
+			q.judgeFencing(&a, n, left)
+		}
+	}
+	for _, n := range left {
+		if q.event.Kind == SiteLoss && n.Site == "" {
+			a.assume(n.Name + " is at another place")
+		}
+	}
+	if quorate {
+		a.Survivors = left.names()
+	}
+	if quorate && q.Schedule != nil {
+		forecast := q.Schedule(departure)
+		a.Effects, a.Gaps = forecast.Effects, append(a.Gaps, forecast.Gaps...)
+	}
+	return a
+}
+
+func (q question) nobodyLeft() string {
+	switch {
+	case q.event.Kind == HostLoss:
+		return "all nodes run on it"
+	case q.event.Kind == SiteLoss:
+		return "all members are in it"
+	case len(q.members()) == 1:
+		return "it is the only member"
+	}
+	return "no member would be left"
+}
+
+// loseHost is lose for the guests of a host. It allows for guests that can move between hosts.
+func (q question) loseHost(guests group) (a Answer) {
+	for _, n := range q.members() {
+		switch {
+		case n.Hypervisor != guests[0].Hypervisor || !q.roams(n):
+			continue
+		case n.Hypervisor != ZVM:
+			a.lack(OfState, "any of these hosts may run all nodes", "")
+		case q.States[n.Name].HostUnknown:
+			a.lack(OfState, n.Name+" does not say on which member of the SSI cluster it runs", "")
+		}
+	}
+	if a.Gaps != nil {
+		return a
+	}
+	if !q.roams(guests[0]) {
+		return q.lose(guests)
+	}
+	var outcomes []Answer
+	for _, n := range guests {
+		outcomes = append(outcomes, q.lose(group{n}))
+	}
+	a = worst(outcomes)
+	a.Conditions = slices.Insert(a.Conditions, 0, "its nodes run on different members")
+	return a
+}
+
+// cut judges a split between some members and the others. The side that keeps quorum has to fence the other one.
+func (q question) cut(side group) Answer {
+	var outcomes []Answer
+	for _, winner := range q.winners(side, q.others(side)) {
+		outcomes = append(outcomes, q.lose(q.others(winner)))
+	}
+	a := worst(outcomes)
+	a.EitherSide = len(outcomes) > 1
+	return a
+}
+
+// worst returns the first outcome without quorum, or else the first with a gap, or else the first with the conditions
+// of all.
+func worst(outcomes []Answer) Answer {
+	a := outcomes[0]
+	for _, o := range outcomes[1:] {
+		if len(a.Gaps) == 0 && len(o.Gaps) > 0 || a.Survivors != nil && o.Survivors == nil {
+			a = o
+		}
+		a.assume(o.Conditions...)
+	}
+	return a
+}
