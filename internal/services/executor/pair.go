@@ -24,6 +24,9 @@ const (
 	syncLag = 16 << 20
 	// syncPause is the time after an attempt in which a standby did not catch up.
 	syncPause = 5 * time.Second
+	// syncBackoff is how long other standbys then come first. Otherwise a preferred one behind a slow link would keep
+	// the primary without any.
+	syncBackoff = time.Minute
 	// A standby lags when it has been cut off, or more than syncLag behind, for lagLimit. It then loses its readers.
 	lagLimit = 10 * time.Second
 	// SaveLimit is the least time for which a promotion waits until its pair is on the disk.
@@ -70,8 +73,18 @@ type primary struct {
 	releaseAt   time.Time // a release that has failed is not repeated before
 	appointing  *state.PairMsg
 	unsavedAt   time.Time // when to say that the pair is not on the disk
+	// backoffUntil has the standbys that did not catch up.
+	backoffUntil map[string]time.Time
 	// withdrawnAt is when it gave up its standby, for as long as the witnesses have not saved that.
 	withdrawnAt time.Time
+}
+
+// backOff records that a standby did not catch up.
+func (p *primary) backOff(standby string, now time.Time) {
+	if p.backoffUntil == nil {
+		p.backoffUntil = map[string]time.Time{}
+	}
+	p.syncAt, p.backoffUntil[standby] = now.Add(syncPause), now.Add(syncBackoff)
 }
 
 // advance takes the next step for each synchronous copy.
@@ -222,7 +235,14 @@ func (rp *replicator) wantedSyncStandby(l *localService, r *state.Record) *state
 	if l.misses < missesToRevoke { // however far it lags
 		fit = append(fit, resource.Follower{Node: present})
 	}
-	return rp.st.Node(rp.st.Placer.PlanSyncStandby(r, fit))
+	promising := slices.DeleteFunc(slices.Clone(fit), func(f resource.Follower) bool {
+		return rp.now.Before(l.backoffUntil[f.Node]) && f.Node != present && f.Node != rp.st.NodeName(r.Target)
+	})
+	id := rp.st.Placer.PlanSyncStandby(r, promising)
+	if id == 0 && len(promising) < len(fit) {
+		id = rp.st.Placer.PlanSyncStandby(r, fit)
+	}
+	return rp.st.Node(id)
 }
 
 // synchronous returns the synchronous resource of a copy. The validator allows only one.
@@ -253,7 +273,7 @@ func (rp *replicator) chooseSyncStandby(l *localService, r *state.Record, standb
 		case end.Exit != 0 && standby == nil:
 			l.releaseAt = rp.now.Add(observeEvery)
 		case end.Exit != 0:
-			l.syncAt = rp.now.Add(syncPause)
+			l.backOff(n.Name, rp.now)
 		case standby == nil:
 			l.waitsFor, l.waitKnown = "", true
 			if was != "" {

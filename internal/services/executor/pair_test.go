@@ -238,6 +238,17 @@ func TestPair_Primary(t *testing.T) {
 			b.hear(2, state.PairMsg{Op: state.PairSaved, Pair: b.disk.pair(pgClone).Next(1, "n3", "")})
 		})},
 		{"alone, it chooses a standby", "sync n2, save", keeps(alone)},
+		{"one that did not catch up gives way for a while, except in a switchover", "n2 n3 n3", func(b *bench) any {
+			alone(b)
+			b.l.followers = append(b.l.followers, resource.Follower{Node: "n3"})
+			b.fails(resource.ActionSync, 1)
+			b.keep()
+			wanted := func(after time.Duration, target cluster.NodeID) string {
+				b.now, b.r.Target = b.now.Add(after), target
+				return b.pairs.wantedSyncStandby(b.l, b.r).Name
+			}
+			return wanted(syncPause, 0) + " " + wanted(0, 3) + " " + wanted(syncBackoff, 0)
+		}},
 		{"not while the others know an older pair", "send saved",
 			keeps(func(b *bench) { alone(b); b.knows("n1", "") })},
 		{"or another owner", "", keeps(func(b *bench) { alone(b); b.r.OwnerInstance++ })},

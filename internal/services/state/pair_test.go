@@ -139,7 +139,28 @@ func TestPair_PlanStandby(t *testing.T) {
 	}
 	same, unfit := func(database) {}, resource.Health{Unfit: "full"}
 	standby := func(d database) { d.st.Node(nodeB).Standby, d.st.Node(nodeC).Standby = true, true }
+	sites := func(a, b, c string, change func(database)) func(database) {
+		return func(d database) {
+			all := d.st.Policy.Nodes
+			all[0].Site, all[1].Site, all[2].Site = a, b, c
+			change(d)
+		}
+	}
+	far := func(change func(database)) func(database) { return sites("A", "A", "B", change) }
 	playCases(t, []databaseCase{
+		{"another site comes before the present one", "3", plan("b c", far(same))},
+		{"and before the failover domain", "3", plan("b c", far(func(d database) {
+			d.st.PolicyOf(d.r).Domain = "d"
+			d.st.Policy.Domains = []scheduler.Domain{{Name: "d", Ordered: true,
+				Nodes: []scheduler.DomainNode{{ID: nodeA, Priority: 1}, {ID: nodeB, Priority: 2}}}}
+		}))},
+		{"but not before a switchover", "2", plan("b c", far(func(d database) { d.r.Target = nodeB }))},
+		{"nobody follows there", "2", plan("b", far(same))},
+		{"the copy there is unfit", "2", plan("b c", far(func(d database) { d.check(nodeC, unfit) }))},
+		{"or remote", "2", plan("b c", far(func(d database) { d.role().Remote = []string{"c"} }))},
+		{"or could not take over", "2", plan("b c", far(func(d database) { d.st.Node(nodeC).Standby = true }))},
+		{"if none could, the data are safer there", "3", plan("b c", far(standby))},
+		{"an unknown site is not another one", "2", plan("b c", sites("A", "A", "", same))},
 		{"nobody follows", "0", plan("", same)},
 		{"the owner and strangers are none", "0", plan("a x", same)},
 		{"the present one stays", "3", plan("b c", func(d database) { d.from(nodeA, d.appointment(nodeC)) })},

@@ -246,29 +246,44 @@ func (pl *Placer) runsElsewhere(r *Record) bool {
 	})
 }
 
-// PlanSyncStandby returns the one of some followers that commits should wait for, or 0: the target of a switchover, or
-// else the node that would get the service. It keeps the present standby unless another node is better.
+// PlanSyncStandby returns the one of some followers that commits should wait for, or 0. That is the target of a
+// switchover, or else the node that would get the service if the primary's site were lost, or else the one that would
+// get it if only the primary were (docs/adr/0173). It keeps the present standby unless another node is better.
 func (pl *Placer) PlanSyncStandby(r *Record, followers []resource.Follower) cluster.NodeID {
-	candidates := pl.pairs.syncCandidates(r, followers)
 	service := pl.configured(r, assumptions{lost: r.Owner})
 	service.Rate = ignoringData(service.Rate)
 	if n := pl.NodeNamed(pl.pairs.PairOf(r).SyncStandby); n != nil {
 		service.Heir = n.ID
 	}
 	service.Preferred = r.Target
+	all := pl.pairs.syncCandidates(r, followers)
+	best := slices.DeleteFunc(slices.Clone(all),
+		func(id cluster.NodeID) bool { return id != r.Target && !pl.Policy.inOtherSite(id, r.Owner) })
+	if len(best) == 0 {
+		best = all
+	}
+	id := pl.placeAmong(service, best)
+	if id == 0 && len(best) < len(all) {
+		id = pl.placeAmong(service, all)
+	}
+	switch {
+	case id != 0 || len(best) == 0:
+		return id
+	case slices.Contains(best, service.Heir): // it cannot run the service now, but it keeps the data safe
+		return service.Heir
+	}
+	return best[0]
+}
+
+// placeAmong returns the one of some standbys that would get a service, or 0.
+func (pl *Placer) placeAmong(service scheduler.Service, standbys []cluster.NodeID) cluster.NodeID {
 	nodes := slices.DeleteFunc(pl.schedulerNodes(), func(n scheduler.Node) bool {
-		return !slices.Contains(candidates, n.ID)
+		return !slices.Contains(standbys, n.ID)
 	})
 	for i := range nodes {
 		nodes[i].UpToDate = true // a new configuration is no reason to be without a standby
 	}
-	switch best := scheduler.Place(nodes, service, pl.running()).Node; {
-	case best != 0 || len(candidates) == 0:
-		return best
-	case slices.Contains(candidates, service.Heir): // it cannot run the service now, but it keeps the data safe
-		return service.Heir
-	}
-	return candidates[0]
+	return scheduler.Place(nodes, service, pl.running()).Node
 }
 
 // ignoringData returns a scheduler.Service.Rate that refuses no node for its data or its promotion score.

@@ -79,6 +79,8 @@ type policyNode struct {
 	Name       string            `cbor:"2,keyasint,omitempty"`
 	Attributes []config.Arg      `cbor:"3,keyasint,omitempty"`
 	Capacity   []resource.Amount `cbor:"4,keyasint,omitempty"`
+	// Site is the name of its config.Site, or "" if it is in none.
+	Site string `cbor:"5,keyasint,omitempty"`
 }
 
 // node returns a node of the policy, or the zero value.
@@ -89,6 +91,12 @@ func (p *Policy) node(id cluster.NodeID) policyNode {
 		}
 	}
 	return policyNode{}
+}
+
+// inOtherSite reports whether a node is in a site, and that is not the site of a second node.
+func (p *Policy) inOtherSite(id, than cluster.NodeID) bool {
+	site := p.node(id).Site
+	return site != "" && site != p.node(than).Site
 }
 
 // Policy is the part of a cluster.conf on which decisions are made. It is replicated, and replaced only as a whole by
@@ -131,7 +139,8 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 	for _, n := range cfg.Nodes {
 		if n.ID > 0 {
 			capacity, _ := resource.ParseAmounts(n.Capacity) // the validator reports it
-			p.Nodes = append(p.Nodes, policyNode{cluster.NodeID(n.ID), n.Name, n.Attributes, capacity})
+			p.Nodes = append(p.Nodes,
+				policyNode{cluster.NodeID(n.ID), n.Name, n.Attributes, capacity, cfg.SiteOf(n.Name)})
 		}
 	}
 	for _, d := range set.Domains {

@@ -59,7 +59,7 @@ func rolesMessages(at Stamp) [][]byte {
 	uses := []resource.Amount{{Name: "memory", Count: 8}}
 	constraints := resource.Constraints{Require: []resource.Condition{need}, Prefer: []resource.Condition{{}},
 		PreferAtStart: []resource.Condition{need, {}}, After: []string{"g"}, Uses: uses}
-	p := &Policy{Nodes: []policyNode{{1, "a", []config.Arg{{Name: "site", Value: "east"}}, uses}},
+	p := &Policy{Nodes: []policyNode{{1, "a", []config.Arg{{Name: "site", Value: "east"}}, uses, ""}},
 		Services: []ServicePolicy{{Name: "service:d@a", Recovery: recoverFence, Depend: []string{"e", "f"},
 			Relations: Relations{"service:d", 1, -1, constraints,
 				true, false, false, []Role{{"h", true, []string{"i"}, []string{"j"}}},
