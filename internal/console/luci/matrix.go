@@ -17,6 +17,8 @@ import (
 // leads to a what-if.
 type (
 	matrixView struct {
+		// Sites are the headings above the columns. There are none in a cluster with one site.
+		Sites   []siteGroup
 		Columns []matrixColumn
 		Rows    []matrixRow
 		// Compact has small cells without words.
@@ -91,6 +93,7 @@ func (r overviewPages) matrix() *explain.Matrix {
 	if r.scope.c.matrixOf != r.scope.state.conf {
 		r.scope.c.matrix, r.scope.c.matrixOf = explain.NewMatrix(r.scope.state.conf.Doc, resource.Builtin()),
 			r.scope.state.conf
+		sortBySite(r.scope.c.matrix, r.scope.state.conf)
 	}
 	return r.scope.c.matrix
 }
@@ -106,7 +109,7 @@ func (r overviewPages) matrixView(p *page, moves map[string]plannedMove) *matrix
 		}
 	}
 	v := &matrixView{Compact: form == "compact", Query: r.FormValue("q"), Kept: r.URL.Query(),
-		Columns: r.matrixColumns(m), Empty: "No service group to display"}
+		Sites: siteGroups(r.scope.state.conf), Columns: r.matrixColumns(m), Empty: "No service group to display"}
 	v.Kept.Del("q")
 	v.Kept.Del("from")
 	rows := r.matchingRows(m)

@@ -229,10 +229,21 @@ func (r nodePages) nodesPage() error {
 		Buttons: append(r.buttons.nodeButtons("", "start", "stop", "reboot"),
 			r.ifPermitted(access.ChangeNodes,
 				button{Label: "Remove", Style: "danger", Post: r.scope.url("delete-nodes")})...)}
-	for _, n := range r.scope.state.conf.Nodes {
-		uptime, host := r.uptimeAndHost(n.Name)
-		table.add(cell{Tick: n.Name}, r.scope.link("nodes", n.Name), cell{Text: strconv.Itoa(n.ID)},
-			cell{Text: strconv.Itoa(n.Votes)}, r.scope.state.nodeState(n.Name), uptime, host)
+	add := func(nodes []config.Node, site ...cell) {
+		for _, n := range nodes {
+			uptime, host := r.uptimeAndHost(n.Name)
+			table.add(append([]cell{{Tick: n.Name}, r.scope.link("nodes", n.Name), {Text: strconv.Itoa(n.ID)},
+				{Text: strconv.Itoa(n.Votes)}, r.scope.state.nodeState(n.Name), uptime, host}, site...)...)
+		}
+	}
+	sites := siteGroups(r.scope.state.conf)
+	for _, g := range sites {
+		add(g.Nodes, cell{Text: g.Title})
+	}
+	if sites == nil {
+		add(r.scope.state.conf.Nodes)
+	} else {
+		table.Head = append(table.Head, "Location")
 	}
 	return r.show(&page{Title: "Nodes", Tab: "nodes", Live: true, Cards: []*card{table},
 		Buttons: r.ifPermitted(access.ChangeNodes,
