@@ -35,6 +35,8 @@ func machineFlags() []cli.Flag {
 		&cli.StringFlag{Name: "guest",
 			Usage: "this machine's `NAME` at the fence device (default: what the hypervisor says, or the host name)"},
 		&cli.StringFlag{Name: "address", Usage: "this machine's `IP` address in the cluster (default: found out)"},
+		&cli.StringFlag{Name: "site",
+			Usage: "the `NAME` of this machine's data centre (default: its z/VM system or host)"},
 		&cli.BoolFlag{Name: "no-start", Usage: "only write the files"},
 		&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "open the ports in firewalld without asking"},
 		noFirewallFlag(), jsonFlag(),
@@ -56,6 +58,7 @@ func (sc setupCommands) machine(c *cli.Context, words []string) (setup.Machine, 
 	}
 	return m, setup.Options{
 		Address: c.String("address"), Guest: c.String("guest"), FenceArgs: args, NoStart: c.Bool("no-start"),
+		Site: c.String("site"),
 	}, nil
 }
 

@@ -1,8 +1,11 @@
 package config
 
 import (
+	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // SiteAttribute is the node attribute that names a node's site.
@@ -65,4 +68,20 @@ func (c *Config) SiteOf(node string) string {
 		}
 	}
 	return ""
+}
+
+// CheckSiteName returns an error if a name that a person has typed could not be used in "site=NAME", or if it differs
+// from that of a site only by case. Such a slip would make one data centre count as two.
+func (c *Config) CheckSiteName(name string) error {
+	if !resource.IsAttributeName(name) {
+		return fmt.Errorf(`%q cannot be the name of a site: use up to %d letters, digits and "-_."`,
+			clip(name), resource.MaxAttributeName)
+	}
+	for _, s := range c.Sites() {
+		if s.Name != name && strings.EqualFold(s.Name, name) {
+			return fmt.Errorf("site %s differs from site %s only by case: give --site %[2]s, or another name",
+				name, s.Name)
+		}
+	}
+	return nil
 }

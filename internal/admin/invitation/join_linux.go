@@ -274,6 +274,9 @@ func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, ow
 			"machine, or correct the host name; then invite again", offer.Node, r.Entry.Name)
 	case err != nil:
 		return r, err
+	case r.Known && j.Site != "" && j.Site != conf.SiteOf(name):
+		return r, fmt.Errorf(`node %s is in cluster.conf already, and not in site %s: leave out --site, or change `+
+			`its attribute "site" with "haobox config edit" on a member`, name, j.Site)
 	case r.Known && (j.Guest+j.Address != "" || len(j.FenceArgs)+len(j.AltNames) > 0):
 		j.Sayf("node %s is in cluster.conf already, and keeps its address and its fencing", name)
 	case !r.Known && j.NoStart:
@@ -300,12 +303,12 @@ func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, ow
 
 // addTo adds the new node to f, whose configuration is conf. It finds the guest of e, if nobody has named it.
 func (j Joiner) addTo(ctx context.Context, f *setup.Files, conf *config.Config, e *setup.Entry, inviter string) error {
-	if len(conf.Node(inviter).Methods) == 0 && (j.NamesGuest() || len(j.FenceArgs) > 0) {
-		return fmt.Errorf("%s has no fence device, so the new node gets none: leave out --guest and KEY=VALUE",
-			inviter)
+	like := e.FencedLike(conf, inviter)
+	if len(conf.Node(like).Methods) == 0 && (j.NamesGuest() || len(j.FenceArgs) > 0) {
+		return fmt.Errorf("%s has no fence device, so the new node gets none: leave out --guest and KEY=VALUE", like)
 	}
 	if !j.NamesGuest() {
-		if err := j.FindGuest(ctx, *f, inviter, e); err != nil {
+		if err := j.FindGuest(ctx, *f, like, e); err != nil {
 			return err
 		}
 	}

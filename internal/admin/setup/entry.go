@@ -31,6 +31,8 @@ type Entry struct {
 	Address string `json:"address"`
 	// AltNames are its names on further rings.
 	AltNames []string `json:"alt_names,omitempty"`
+	// Site is the value of config.SiteAttribute, or "".
+	Site string `json:"site,omitempty"`
 	// Guest is its name at the fence device, for agents that take one.
 	Guest string `json:"guest"`
 	// FenceArgs are the options in which its fence device differs from that of the other nodes. They may have a
@@ -85,7 +87,23 @@ func (e Entry) addTo(doc *xmldoc.Document, id int) (*xmldoc.Element, error) {
 	if e.Address != "" {
 		args = append(args, config.Arg{Name: "address", Value: e.Address})
 	}
-	return edit.AddNode(doc, e.Name, args...)
+	node, err := edit.AddNode(doc, e.Name, args...)
+	if err != nil || e.Site == "" {
+		return node, err
+	}
+	node.Append(xmldoc.NewElement("attribute", "name", config.SiteAttribute, "value", e.Site))
+	return node, config.Decode(doc).CheckSiteName(e.Site)
+}
+
+// FencedLike returns the name of the node whose fence methods the new node gets. That is the inviting node, unless the
+// new node joins another site that has nodes already.
+func (e Entry) FencedLike(conf *config.Config, inviter string) string {
+	for _, s := range conf.Sites() {
+		if s.Name == e.Site && s.Name != conf.SiteOf(inviter) {
+			return s.Nodes[0].Name
+		}
+	}
+	return inviter
 }
 
 // firstConf returns the cluster.conf of a cluster with one node. e.FenceArgs are the options of its fence device.
@@ -130,10 +148,11 @@ func validate(doc *xmldoc.Document) error {
 	return nil
 }
 
-// AddNode adds a node that is fenced in the same ways as the node named like, and makes the votes fit. It returns
+// AddNode adds a node that is fenced in the same ways as Entry.FencedLike, and makes the votes fit. It returns
 // the passwords of e.FenceArgs, which doc only names. After an error, doc is of no use.
-func AddNode(doc *xmldoc.Document, e Entry, like string) (Passwords, error) {
+func AddNode(doc *xmldoc.Document, e Entry, inviter string) (Passwords, error) {
 	conf := config.Decode(doc)
+	like := e.FencedLike(conf, inviter)
 	id := 1
 	for _, n := range conf.Nodes {
 		id = max(id, n.ID+1)

@@ -131,3 +131,29 @@ func TestGrowth(t *testing.T) {
 		doc = next
 	}
 }
+
+// A node is fenced through the z/VM system of its own site, whoever has invited it.
+func TestAddNode_Site(t *testing.T) {
+	t.Parallel()
+	doc := first(t, "fence_zvmip", "n1", "ip=vm1 username=HAO password=hush")
+	for i, tt := range []struct{ site, options, want string }{
+		{"B", "ip=vm2", "B [vm2]"},
+		{"B", "", "B [vm2]"},
+		{"A", "", "A [vm1]"},
+		{"", "", "A [vm1]"},
+		{"b", "", "site b differs from site B only by case"},
+		{"new york", "", `"new york" cannot be the name of a site`},
+	} {
+		next, e := doc.Clone(), entry(t, i+2, fmt.Sprint("n", i+2), tt.options)
+		e.Site = tt.site
+		_, err := AddNode(next, e, "n1")
+		got := fmt.Sprint(err)
+		if err == nil {
+			conf := config.Decode(next)
+			doc, got = next, fmt.Sprint(conf.SiteOf(e.Name), " ", conf.ZVMAddresses(*conf.Node(e.Name)))
+		}
+		if !strings.HasPrefix(got, tt.want) {
+			t.Errorf("%s in site %q: got %q, want %q", e.Name, tt.site, got, tt.want)
+		}
+	}
+}

@@ -123,7 +123,7 @@ func (m Machine) resume(ctx context.Context, p Plan, own *config.Config) (Result
 	}
 	sameFencing := p.Agent == "" && len(node.Methods) == 0 ||
 		p.Agent != "" && slices.ContainsFunc(node.Devices(), fits)
-	if !sameFencing || p.Address != "" && p.Address != node.Address {
+	if !sameFencing || p.Address != "" && p.Address != node.Address || p.Site != "" && p.Site != node.NamedSite() {
 		return Result{}, fmt.Errorf(`cluster %s exists, with other settings: change them with "haobox config edit", `+
 			`or begin again after "haobox destroy"`, own.Name)
 	}

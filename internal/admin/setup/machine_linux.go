@@ -67,9 +67,9 @@ func (n NewNode) Make(ctx context.Context, node *rollout.Node, work func(Machine
 // Options are what a person says about the machine. What is missing is found out.
 type Options struct {
 	// NodeName takes the place of the host name in cluster.conf.
-	NodeName       string
-	Address, Guest string
-	AltNames       []string
+	NodeName             string
+	Address, Guest, Site string
+	AltNames             []string
 	// FenceArgs are options for the fence agent.
 	FenceArgs []config.Arg
 	// NoStart only writes the files.
@@ -150,7 +150,7 @@ func (m Machine) Entry(ctx context.Context, o Options, peer netip.Addr) (e Entry
 	if e.Name == "" || e.Name == "localhost" {
 		return e, errors.New(`this machine has no name of its own: give it one with "hostnamectl set-hostname NAME"`)
 	}
-	e.AltNames = o.AltNames
+	e.AltNames, e.Site = o.AltNames, o.Site
 	e.FenceArgs = slices.DeleteFunc(slices.Clone(o.FenceArgs),
 		func(a config.Arg) bool { return canonical(a.Name) == "plug" })
 	e.Guest = cmp.Or(o.givenGuest(), machineid.Read(m.Env.FS).ZVMGuest(), short)
