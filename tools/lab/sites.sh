@@ -46,7 +46,7 @@ edit_conf() { sed -i "$1" "$TMP/cluster.conf"; }
 
 start_sites() {
 	watchdogs
-	machines "$COUNT" "$TMP/cluster.conf"
+	LAB_PATHS=1 machines "$COUNT" "$TMP/cluster.conf"
 	if [ "$VOTE" = qdevice ]; then start_arbiter; fi
 	within 90 together && within 60 all_up || wrong "the cluster did not start"
 	mark
@@ -92,4 +92,10 @@ lose_site() {
 	local n
 	cut_link
 	for n in $(nodes_of "$1"); do "$LAB" crash "$n"; done
+}
+
+# disk_path fail|hang|late|ok NODE...: see "lab path".
+disk_path() {
+	local n
+	for n in "${@:2}"; do "$LAB" path "$n" "$1"; done
 }

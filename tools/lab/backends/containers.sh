@@ -7,15 +7,18 @@
 #   lab build CHECKOUT [COMMIT]  without COMMIT, that build is also the default for LAB_BUILD
 #   lab install NODE BUILD       put the files of a build over the old ones, as a package manager does
 #   lab fill|free NODE FOLDER    one of LAB_OWN_DISKS is full; it has room again
+#   lab path NODE fail|hang|late|ok  with LAB_PATHS=1: I/O of NODE on the quorum disk fails; it waits; it fails, but the
+#                                first write still arrives at "ok"; it works
 #
 # LAB_CACHE keeps what is made once. LAB_NET (10.77.0) is the network, and the client is .200. LAB_NAMES are host names
 # for n1, n2, ... LAB_SUITE is the machines' Debian, such as trixie, if it is not this computer's, and LAB_PACKAGES are more
 # packages for them, with commas. LAB_ZVM is a file for smapid that replaces the one z/VM system; its guests are N1, N2, ...
 # LAB_OWN_DISKS are folders, such as "/srv /var/lib/haobox", for which each machine has a disk of its own. They stay
 # mounted below NODE/disks in the lab's folder, also while the machine is off.
+# With LAB_WATCHDOG=1 each machine has a /dev/watchdog, which cannot be opened while the file NODE/no-watchdog exists.
 #
 # Processes are ended by recorded number and start time, or as members of the lab's own control groups, never by name.
-own_commands='install fill free machine container'
+own_commands='install fill free path machine container'
 token=3000
 export LAB_CACHE=${LAB_CACHE:-$caches/lab}
 # In memory if there is room: a busy disk would be a fault of its own.
@@ -144,6 +147,36 @@ fill() {
 
 free() { rm -f "$LAB_DIR/$1/disks$2"/ballast{,.rest}; }
 
+# ---- watchdogs, and paths to the quorum disk -----------------------------------
+
+# devices N
+devices() {
+	local node names=()
+	if [ -n "${LAB_WATCHDOG:-}" ]; then
+		daemon watchdog "$here/devices" "$self" watchdog
+		await_device watchdog
+		echo "$LAB_DIR/watchdog" >"$LAB_DIR/dev/watchdog"
+	fi
+	[ -n "${LAB_PATHS:-}" ] || return 0
+	mapfile -t names < <(seq -f n%g "$1")
+	for node in "${names[@]}"; do mkdir -p "$LAB_DIR/$node/dev"; done
+	daemon paths "$here/devices" "$self" "${names[@]}"
+	for node in "${names[@]}"; do
+		await_device "$node/quorum"
+		losetup --show -f "$LAB_DIR/$node/quorum" >"$LAB_DIR/$node/dev/quorum" || die "no loop device for $node"
+	done
+}
+
+await_device() { until_ms 30000 grep -q " $LAB_DIR/$1 " /proc/mounts || cannot "make devices without FUSE"; }
+no_devices() { ! grep -q "^lab $LAB_DIR/" /proc/mounts; }
+
+path() {
+	[ -e "$LAB_DIR/${1:-}/quorum" ] || die "${1:-} has no path of its own to the quorum disk; see LAB_PATHS"
+	case ${2:-} in fail | hang | late | ok) ;; *) die "a path cannot be \"${2:-}\"" ;; esac
+	echo "$2" >"$LAB_DIR/$1/path.new" && mv "$LAB_DIR/$1/path"{.new,}
+	note "the path of $1 to the quorum disk: $2"
+}
+
 # ---- machines --------------------------------------------------------------
 
 lock() {
@@ -209,6 +242,7 @@ container() {
 	fi
 	mount -t tmpfs tmpfs /run
 	for disk in "$LAB_DIR"/dev/*; do
+		if [ -e "$dir/dev/${disk##*/}" ]; then disk=$dir/dev/${disk##*/}; fi
 		if [ -e "$disk" ]; then disks+=("--bind=$(cat "$disk"):/dev/${disk##*/}"); fi
 	done
 	for disk in $(own_disks); do disks+=("--bind=$dir/disks$disk:$disk"); done
@@ -413,6 +447,7 @@ up() {
 	plug_in client 200 || die "the client has no network"
 	disk data "${LAB_DISK:-32}"
 	disk quorum 16
+	devices "$n"
 	echo "${LAB_OWN_DISKS:-}" >"$LAB_DIR/own-disks"
 	for folder in $(own_disks); do
 		for k in $(seq "$n"); do own_disk "n$k" "$folder"; done
@@ -462,7 +497,7 @@ set_up() {
 
 down() {
 	local dir disk tree
-	stop_daemons watch client zvm
+	stop_daemons watch client zvm watchdog
 	for dir in "$LAB_DIR"/n[1-9]; do
 		[ -d "$dir" ] || continue
 		crash "${dir##*/}"
@@ -471,9 +506,11 @@ down() {
 	done
 	unplug client
 	ip netns del "$LAB_NAME" 2>/dev/null
-	for disk in "$LAB_DIR"/dev/*; do
-		if [ -s "$disk" ]; then losetup -d "$(cat "$disk")"; fi
+	for disk in "$LAB_DIR"/{,n?/}dev/*; do
+		if grep -qs ^/dev/loop "$disk"; then losetup -d "$(cat "$disk")"; fi
 	done
+	stop_daemons paths
+	until_ms 10000 no_devices
 	for tree in "${trees[@]}"; do
 		if [ -d "$tree/$LAB_NAME" ]; then find "$tree/$LAB_NAME" -depth -type d -exec rmdir {} +; fi
 	done
