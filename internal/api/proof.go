@@ -115,16 +115,6 @@ type ProofStatus struct {
 	Hypervisor string `json:"hypervisor,omitempty"`
 	// Hosts may run the node. For z/VM, these are the addresses of its system, or of all members of its SSI cluster.
 	Hosts []string `json:"hosts,omitempty"`
-	// HostProofs are the methods that can succeed when its host is gone, the best first.
-	HostProofs []HostProof `json:"host_proofs,omitempty"`
-}
-
-// HostProof is a fence method that does not need the node's z/VM system.
-type HostProof struct {
-	// Method is its name in cluster.conf.
-	Method string `json:"method"`
-	// Condition completes "it succeeds if". It is empty if the way in which the system fails does not matter.
-	Condition string `json:"condition,omitempty"`
 }
 
 // Proven reports whether the node can be fenced, as far as a proof shows it.

@@ -19,6 +19,8 @@ type Replication struct {
 	Primary string `json:"primary,omitempty"`
 	// SyncStandby is the node that has every acknowledged commit, or "". Without one, no failover is possible.
 	SyncStandby string `json:"standby,omitempty"`
+	// AwaitsFencing names a synchronous standby that has failed. Commits wait until it is known to be off.
+	AwaitsFencing string `json:"awaits_fencing,omitempty"`
 	// Followers are the standbys that receive the data. Their numbers are a few seconds old.
 	Followers []resource.Follower `json:"followers,omitempty"`
 	// LastKnown is a position that the primary has reached with its synchronous standby, or "". It is a few

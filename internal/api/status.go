@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // Status is the answer to GET /v1/status of rgmanager: the cluster as one node sees it.
@@ -36,6 +37,8 @@ type Status struct {
 	ConfigVersion int `json:"config_version,omitempty"`
 	// Nodes include the quorum disk, if there is one.
 	Nodes []Node `json:"nodes"`
+	// Layout has the sites and fence methods of cluster.conf. It is nil without rgmanager, or with an older one.
+	Layout *whatif.Layout `json:"layout,omitempty"`
 	// Services are sorted by name.
 	Services []Service `json:"services,omitempty"`
 	// Error says why there are no services.
@@ -69,7 +72,7 @@ type Node struct {
 	Votes int `json:"votes,omitempty"`
 	// Joining says that the node's rgmanager runs, but is not a working member.
 	Joining bool `json:"joining,omitempty"`
-	// StrandedOnLoss says which service would stay down after the loss of the node. It is "" if none would.
+	// StrandedOnLoss says which service would stay down after the loss of the node. Only older releases set it.
 	StrandedOnLoss string `json:"strands,omitempty"`
 	// Lacks is what the node lacks for the services that it may have to take.
 	Lacks []Shortfall `json:"lacks,omitempty"`

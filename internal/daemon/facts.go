@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/platform"
 )
@@ -63,5 +64,29 @@ func GatherFacts(
 	if f.Status != nil {
 		f.Operations, _ = api.ReadOperations(env.FS, f.Status.Cluster) // Only root can.
 	}
+	if c := f.Cluster(); c.Obstacle == "" { // Otherwise nothing is promised, and a failover may need the processor.
+		f.Schedule = askSchedule(ctx, client, f.Status, whatif.Departures(c, health.PromisedEvents(c)...))
+	}
 	return f, err
+}
+
+// forecastLimit bounds the question of WhatIf. Our choice: 10,000 services need a few seconds.
+const forecastLimit = 30 * time.Second
+
+// WhatIf says what would follow from any event in the running cluster. f is a result of GatherFacts.
+func WhatIf(ctx context.Context, env platform.Env, f health.Facts, e whatif.Event) whatif.Answer {
+	c := f.Cluster()
+	c.Schedule = askSchedule(ctx, api.NewClient(env.FS).WithLimit(forecastLimit), f.Status, whatif.Departures(c, e))
+	return whatif.Ask(c, e)
+}
+
+// askSchedule asks rgmanager about some departures, and returns a whatif.Cluster.Schedule that knows just those.
+func askSchedule(
+	ctx context.Context, client api.Client, st *api.Status, all []whatif.Departure,
+) func(whatif.Departure) whatif.Forecast {
+	var known map[string]whatif.Forecast
+	if len(all) > 0 && st.Layout != nil {
+		known, _ = client.Forecasts(ctx, all) // What is not known is a gap.
+	}
+	return health.Recorded(st, known)
 }

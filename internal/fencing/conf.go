@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 )
@@ -85,7 +84,6 @@ type Node struct {
 	Postponed  bool
 	Hypervisor config.Hypervisor
 	Hosts      []string
-	HostProofs []api.HostProof
 }
 
 // Race is a policy for fence races.
@@ -144,11 +142,6 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 			return c.FenceOptions(d).SendsPassword(c.Agent(d))
 		})
 		node.Hypervisor, node.Hosts = c.Hosts(n)
-		if node.Hosts != nil {
-			for _, p := range c.HostProofs(n) {
-				node.HostProofs = append(node.HostProofs, api.HostProof{Method: p.Method, Condition: p.Condition})
-			}
-		}
 		out.Nodes = append(out.Nodes, node)
 		if n.ID == int(self) {
 			out.Unfence = len(n.Unfence) > 0

@@ -130,8 +130,7 @@ func TestConfigOf_Hosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := ConfigOf(config.Decode(doc), 1).Nodes
-	if n[0].Hypervisor != config.ZVM || !cmp.Equal(n[0].HostProofs, []api.HostProof{{Method: "disk"}}) ||
-		n[1].HostProofs != nil {
+	if n[0].Hypervisor != config.ZVM {
 		t.Errorf("%+v", n)
 	}
 }

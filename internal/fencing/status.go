@@ -229,8 +229,7 @@ func (rr *reporter) ProofInFlight() bool { return rr.sent.proofs > 0 }
 func (rr *reporter) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 	for _, n := range rr.cfg.Nodes {
 		s := api.ProofStatus{Name: n.Name, HasMethods: n.HasMethods, Member: rr.state.member(n.ID) != nil,
-			HostProofs: n.HostProofs, Postponed: n.Postponed, Hypervisor: string(n.Hypervisor),
-			Hosts: n.Hosts}
+			Postponed: n.Postponed, Hypervisor: string(n.Hypervisor), Hosts: n.Hosts}
 		switch err := rr.CheckProof(); {
 		case err != nil:
 			s.WaitReason = err.Error()

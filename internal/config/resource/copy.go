@@ -256,6 +256,8 @@ const (
 	ProblemUnchecked = "failover-unchecked"
 	// ProblemSlot is about a logical replication slot that would not work after a failover.
 	ProblemSlot = "logical-slot"
+	// ProblemCommitsWait means that commits are waiting for a standby.
+	ProblemCommitsWait = "commits-wait"
 )
 
 // Digest stands for the value of a setting, which may be a secret.

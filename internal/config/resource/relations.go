@@ -228,6 +228,12 @@ func (n *Node) Remote() []string {
 	return strings.Fields(nodes)
 }
 
+// NeedsStandby reports whether the commits of a synchronous resource wait while it has no standby.
+func (n *Node) NeedsStandby() bool {
+	copies, _ := n.Value("min_copies")
+	return n.Synchronous() && copies == "2"
+}
+
 // ScoreAttribute returns the node attribute that has the promotion score of a resource. The name is Pacemaker's.
 func (n *Node) ScoreAttribute() string { return "master-" + n.Resource.Name() }
 

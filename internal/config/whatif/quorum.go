@@ -87,7 +87,8 @@ func (q question) moreVotes() string {
 // winners returns the sides of a cut that may go on. If neither can, it returns one of them.
 func (q question) winners(x, y group) []group {
 	sides := slices.DeleteFunc([]group{x, y}, func(g group) bool { return len(g) == 0 })
-	if own := slices.DeleteFunc(slices.Clone(sides), func(g group) bool { return g.votes() < q.Quorum }); len(own) > 0 {
+	own := slices.DeleteFunc(slices.Clone(sides), func(g group) bool { return g.votes() < q.Quorum })
+	if len(own) > 0 {
 		return own // With two_node these are both, and the fence race decides.
 	}
 	near := slices.DeleteFunc(slices.Clone(sides), func(g group) bool {

@@ -34,6 +34,21 @@ func Ask(c Cluster, e Event) Answer {
 	return a
 }
 
+// Departures returns what Ask would give to Cluster.Schedule for some events, each once. A caller can then get all
+// forecasts with one question.
+func Departures(c Cluster, events ...Event) (all []Departure) {
+	c.Schedule = func(d Departure) Forecast {
+		if !slices.ContainsFunc(all, func(o Departure) bool { return o.String() == d.String() }) {
+			all = append(all, d)
+		}
+		return Forecast{}
+	}
+	for _, e := range events {
+		Ask(c, e)
+	}
+	return all
+}
+
 // question is one call of Ask.
 type question struct {
 	Cluster

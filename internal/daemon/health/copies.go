@@ -263,6 +263,12 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 		row.Promotes = append(row.Promotes, shortName(name))
 	}
 	row.Failover = FailoverOf(j.f.Status, &g)
+	if node := g.Replication.AwaitsFencing; node != "" && row.Failover != nil {
+		j.addProblem(api.LevelBad, resource.ProblemCommitsWait, row.Name,
+			"the commits of "+row.Name+" wait until its synchronous standby "+node+" is fenced",
+			`"haobox why `+node+`" says how far that is`)
+		row.Level = api.LevelBad
+	}
 	if row.Failover == nil || !g.Replication.Synchronous || g.Replication.SyncStandby != "" {
 		return // judgeData tells of a standby that is unfit
 	}

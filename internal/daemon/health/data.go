@@ -85,6 +85,9 @@ func (j *serviceJudge) judgeData(g api.Service, c *Copy) (worst api.Level) {
 		add(api.LevelBusy, KindStandbyStale, " is behind with its replay, so it serves no read address", "")
 	}
 	for _, p := range d.Health.Problems {
+		if p.Kind == resource.ProblemCommitsWait && role.Replication.AwaitsFencing != "" {
+			continue // judgeFailover knows more.
+		}
 		level := api.LevelBad
 		if p.Minor {
 			level = api.LevelBusy

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/daemon/alert"
 )
 
@@ -127,8 +128,13 @@ func TestLosses(t *testing.T) {
 		{"a second method", unreachable("z", "hmc"), 2, both},
 		{"an SSI member is shut down", away(api.LevelBusy), 2, both},
 		{"an SSI member has crashed", away(api.LevelBad), 0, "fence device z may fail"},
-		{"a service is tied", func(f *Facts) { f.Status.Nodes[0].StrandedOnLoss = "web is frozen" }, 1,
-			"Cannot lose CNODE1: web is frozen."},
+		{"a service is tied", func(f *Facts) { strands(f, "X") }, 1, "Cannot lose CNODE1: X."},
+		{"an older release says so", func(f *Facts) {
+			f.Status.Nodes[0].StrandedOnLoss, f.Schedule = "X", Recorded(f.Status, nil)
+		}, 1, "Cannot lose CNODE1: X."},
+		{"no forecast has come", func(f *Facts) {
+			f.Status.Layout, f.Schedule = &whatif.Layout{Nodes: f.Cluster().Nodes}, Recorded(f.Status, nil)
+		}, 0, noForecast},
 	} {
 		f := well()
 		tc.change(&f)

@@ -3,137 +3,96 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
-// diskWorks reports whether this node can count on the quorum disk. d may be nil.
-func diskWorks(d *api.DiskStatus) bool { return d != nil && (d.Vote || d.NextInLine) }
+// System says whether the cluster would survive the loss of a z/VM system or another host now, with all its guests.
+type System struct {
+	// Hypervisor is its kind. It is empty for z/VM.
+	Hypervisor string `json:"hypervisor,omitempty"`
+	// Name is the address of its server. A member of an SSI cluster has the name of its LPAR, or all
+	// addresses of the cluster if a node does not say where it runs.
+	Name string `json:"name"`
+	// Nodes are the members of our cluster that run on it.
+	Nodes []string `json:"nodes"`
+	// CannotLose says why the cluster would not survive. It is empty if it would.
+	CannotLose string `json:"cannot_lose,omitempty"`
+	// Condition completes "it survives if". It is empty if the way in which the system fails does not matter.
+	Condition string `json:"condition,omitempty"`
+}
 
-// judgeLosses says of each member whether the cluster would survive its sudden loss: with quorum,
-// and with all its services running again without a person.
+// maxGaps bounds the gaps of a promise on a page. Ours: thousands of services may have the same one.
+const maxGaps = 10
+
+// PromisedEvents returns the events that a page has promises about: the loss of each member, and the disasters.
+func PromisedEvents(c whatif.Cluster) (all []whatif.Event) {
+	for _, name := range slices.Sorted(maps.Keys(c.States)) {
+		if !c.States[name].Offline {
+			all = append(all, whatif.Event{Kind: whatif.NodeLoss, Nodes: []string{name}})
+		}
+	}
+	return append(all, c.Disasters()...)
+}
+
+// judgeLosses adds the promises, and the fields that sum them up.
 func (p *Page) judgeLosses(f Facts) {
-	all := p.cannotLoseAny(f)
+	c, cannotLose := f.Cluster(), map[string]string{}
+	for _, e := range PromisedEvents(c) {
+		a := whatif.Ask(c, e)
+		a.Gaps = a.Gaps[:min(len(a.Gaps), maxGaps)]
+		a.Effects = slices.DeleteFunc(slices.Clone(a.Effects), func(x whatif.Effect) bool { return !x.Indirect })
+		p.Promises = append(p.Promises, a)
+		switch {
+		case e.Kind == whatif.HostLoss:
+			p.addSystem(a, f.layoutOf(*f.Status.Node(e.Nodes[0])).Hypervisor)
+		case e.Kind == whatif.NodeLoss && a.Survives:
+			p.CanLose = append(p.CanLose, e.Nodes[0])
+		case e.Kind == whatif.NodeLoss:
+			cannotLose[e.Nodes[0]] = a.Why()
+		}
+	}
 	for i := range p.Nodes {
 		row := &p.Nodes[i]
-		row.Proven = !f.sketch && f.proven(row.Name) && !f.reported(KindUnguarded, row.Name)
-		if row.State != "online" {
-			continue
-		}
-		row.CannotLose = cmp.Or(all, f.cannotLose(f.Status.Node(row.Name)))
-		if row.CannotLose == "" {
-			p.CanLose = append(p.CanLose, row.Name)
-		}
+		row.Proven, row.CannotLose = !f.sketch && f.unfenceable(row.Name) == "", cannotLose[row.Name]
 	}
 }
 
-// cannotLoseAny returns a reason that holds for all nodes, or "".
-func (p *Page) cannotLoseAny(f Facts) string {
-	st := f.Status
-	switch {
-	case !st.Quorate:
-		return "there is no quorum"
-	case !p.Complete || st.Quorum == 0:
-		return "rgmanager does not say what would happen"
-	case f.Fenced != nil || f.Domain.Stale || !f.Domain.Joined:
-		return "fenced is not working on this node"
-	case !st.DisarmedUntil.IsZero() || !f.Domain.DisarmedUntil.IsZero():
-		return "the cluster is disarmed"
-	case st.Locked:
-		return "services are locked"
+func (p *Page) addSystem(a whatif.Answer, hypervisor string) {
+	s := System{Name: a.Event.Name, Nodes: a.Event.Nodes, CannotLose: a.Why(), Condition: a.Condition()}
+	if hypervisor == whatif.ZVM {
+		p.Systems = append(p.Systems, s)
+		return
 	}
-	for _, x := range p.Problems {
-		if x.Kind == KindSSIMemberAway && x.Level == api.LevelBad { // the last proof does not know of that yet
-			return "fence device " + x.Object + " may fail without a member of its SSI cluster"
-		}
-	}
-	for _, n := range f.Nodes {
-		if n.State == api.NodeVictim {
-			return n.Name + " is not fenced yet"
-		}
-		if n.ProvenOffAt != 0 {
-			return n.Name + " has just failed"
-		}
-	}
-	for _, n := range st.Nodes {
-		if n.QDisk || !n.Online {
-			continue
-		}
-		switch {
-		case !n.RGManager:
-			return "rgmanager is not working on " + n.Name
-		case f.fenceState(n.Name) != api.NodeMember:
-			return n.Name + " is not in the fence domain"
-		}
-	}
-	return p.silence()
+	s.Hypervisor = hypervisor
+	p.Hosts = append(p.Hosts, s)
 }
 
-// cannotLose returns a reason that concerns one member, or "".
-func (f Facts) cannotLose(lost *api.Node) string {
-	switch why := f.quorumWithout([]string{lost.Name}); {
-	case f.othersOf([]string{lost.Name}) == 0:
-		return "it is the only member"
-	case why != "":
-		return why
-	case f.reported(KindUnguarded, lost.Name):
-		return "sbd does not guard it"
-	case f.outOfReach(lost.Name) != "":
-		return f.outOfReach(lost.Name)
-	case !f.proven(lost.Name):
-		return "fencing is not proven"
+// SystemLosses says in sentences whether the cluster survives the loss of each site, host and link. While it cannot
+// even lose a node, that is said only if a person has named sites.
+func (p *Page) SystemLosses() (lines []string) {
+	named := slices.ContainsFunc(p.Promises, func(a whatif.Answer) bool { return a.Event.Kind == whatif.SiteLoss })
+	if len(p.CanLose) == 0 && !named {
+		return nil
 	}
-	for _, g := range f.Status.Services {
-		switch data := g.Replication; {
-		case data == nil || !data.Synchronous || g.Owner != lost.ID:
-			continue
-		case data.SyncStandby == "":
-			return shortName(g.Name) + " has no synchronous standby"
-		case unfit(data.On(data.SyncStandby)) != "":
-			return "the synchronous standby of " + shortName(g.Name) + " could not be promoted"
+	ofNode := func(a whatif.Answer) bool { return a.Event.Kind == whatif.NodeLoss }
+	for _, a := range whatif.Merge(slices.DeleteFunc(slices.Clone(p.Promises), ofNode)) {
+		if name := p.notServing(); name != "" && a.Survives {
+			a.Conditions = append([]string{name + " serves again"}, a.Conditions...)
 		}
+		lines = append(lines, a.Sentence())
 	}
-	return lost.StrandedOnLoss
+	return lines
 }
 
-// othersOf counts the members beside some nodes.
-func (f Facts) othersOf(lost []string) (others int) {
-	for _, n := range f.Status.Nodes {
-		if n.Online && !n.QDisk && !slices.Contains(lost, n.Name) {
-			others++
+// lossRemedy returns what to do about a service that is the reason why a node cannot be lost, or "".
+func (p *Page) lossRemedy(why string) string {
+	for _, a := range p.Promises {
+		if gap := a.Gap(whatif.OfService); gap != nil && gap.Text == why {
+			return gap.Remedy
 		}
-	}
-	return others
-}
-
-// quorumWithout says why the members beside some nodes would have no quorum, or returns "".
-func (f Facts) quorumWithout(lost []string) string {
-	votes, disk, reach := 0, 0, diskWorks(f.Disk)
-	qdevice, allHaveIt := 0, true
-	for _, n := range f.Status.Nodes {
-		if n.Qnetd != "" {
-			qdevice = n.Votes
-			continue
-		}
-		if !n.Online || slices.Contains(lost, n.Name) {
-			continue
-		}
-		if n.QDisk {
-			disk = n.Votes
-		} else {
-			votes += n.Votes
-			allHaveIt = allHaveIt && n.DeviceVote && !f.reported(KindQdeviceNotVoting, n.Name)
-			reach = reach && (n.Local || slices.Contains(f.Disk.Visible, int(n.ID)))
-		}
-	}
-	switch needed := f.Status.Quorum; {
-	case votes+disk+qdevice < needed:
-		return fmt.Sprintf("the others have only %d of the %d votes for quorum", votes+disk+qdevice, needed)
-	case votes < needed && qdevice > 0 && !allHaveIt:
-		return "the others need the quorum device, and it does not vote on all of them"
-	case votes < needed && qdevice == 0 && !reach:
-		return "the others need the quorum disk, and it does not work on every node"
 	}
 	return ""
 }

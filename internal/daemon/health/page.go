@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
@@ -61,6 +62,8 @@ type Facts struct {
 	Reports []api.NodeReport
 	// Signs are those of the nodes that Awaited returns. Only a search lets the page advise going on without them.
 	Signs Signs
+	// Schedule has rgmanager's forecasts for PromisedEvents. If it is nil, the promises leave the services out.
+	Schedule func(whatif.Departure) whatif.Forecast
 }
 
 // Node is a row of the nodes.
@@ -126,6 +129,9 @@ type Page struct {
 	CanLose  []string     `json:"can_lose"`
 	Nodes    []Node       `json:"nodes"`
 	Services []ServiceRow `json:"services"`
+	// Promises say what would follow from the loss of each member, site, host and link. They have only the first gaps,
+	// and only the effects on the services of other nodes.
+	Promises []whatif.Answer `json:"promises,omitempty"`
 	// Systems says for each z/VM system with a member whether the cluster survives its loss.
 	Systems []System `json:"zvm_systems,omitempty"`
 	// Hosts says the same for the hosts of other hypervisors.
@@ -209,7 +215,6 @@ func (p *Page) finish(f Facts) *Page {
 	if f.Status != nil {
 		p.judgeServices(f)
 		p.judgeLosses(f)
-		p.judgeSystems(f)
 	}
 	f.Memory.date(p.Problems)
 	slices.SortStableFunc(p.Problems, func(a, b api.Problem) int { return cmp.Compare(b.Level, a.Level) })

@@ -34,22 +34,35 @@ func (f Facts) proven(node string) bool {
 
 // outOfReach says why a proof that has worked no longer counts, or returns "": the node that has made it now gets no
 // connection to a device of each method that worked. A new proof has to wait for the limits of such a device.
-func (f Facts) outOfReach(node string) (why string) {
-	s := f.proofOf(node)
-	i := slices.IndexFunc(f.Reports, func(r api.NodeReport) bool { return r.Node == s.By })
-	if i < 0 || !s.Proven() {
-		return ""
+func (f Facts) outOfReach(node string) string {
+	if left, why := f.reachableProof(node); !left.Works() {
+		return why
 	}
-	left := api.Proof{Answers: slices.Clone(s.Proof.Answers)}
+	return ""
+}
+
+// reachableProof returns the valid proof of a node, in which such devices have failed. why names one of them.
+func (f Facts) reachableProof(node string) (left api.Proof, why string) {
+	s := f.proofOf(node)
+	if !s.Proven() {
+		return left, ""
+	}
+	i := slices.IndexFunc(f.Reports, func(r api.NodeReport) bool { return r.Node == s.By })
+	left.Answers = slices.Clone(s.Proof.Answers)
 	for k, a := range left.Answers {
-		if slices.Contains(f.Reports[i].Unreachable, a.Device) {
+		if i >= 0 && slices.Contains(f.Reports[i].Unreachable, a.Device) {
 			left.Answers[k].Outcome, why = api.OutcomeFailed, s.By+" cannot connect to fence device "+a.Device
 		}
 	}
-	if left.Works() {
-		return ""
+	return left, why
+}
+
+// proofOf returns fenced's word on the fencing of a node, or the zero value.
+func (f Facts) proofOf(node string) api.ProofStatus {
+	if i := slices.IndexFunc(f.Proofs, func(s api.ProofStatus) bool { return s.Name == node }); i >= 0 {
+		return f.Proofs[i]
 	}
-	return why
+	return api.ProofStatus{}
 }
 
 // lacksFenceMethod reports whether fenced says that a node has no fence method.

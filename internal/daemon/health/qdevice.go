@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // KindQdeviceNotVoting is the problem of a quorum device on the network.
@@ -41,5 +42,9 @@ func QdeviceNotVoting(host, node string) api.Problem {
 // QuorumLostWith says why the members of a cluster with a quorum device on the network would have no quorum without a
 // node, or returns "".
 func QuorumLostWith(st *api.Status, node string) string {
-	return Facts{Status: st}.quorumWithout([]string{node})
+	a := whatif.Ask(Facts{Status: st}.Cluster(), whatif.Event{Kind: whatif.Leave, Nodes: []string{node}})
+	if gap := a.Gap(whatif.OfQuorum); gap != nil {
+		return gap.Text
+	}
+	return ""
 }

@@ -94,7 +94,7 @@ func (p *Page) Losses() (lines []string) {
 		}
 	}
 	for _, why := range reasons {
-		lines = append(lines, "Cannot lose "+p.anyOf(nodes[why])+": "+why+".")
+		lines = append(lines, "Cannot lose "+p.anyOf(nodes[why])+": "+joinPhrases(why, p.lossRemedy(why))+".")
 	}
 	return lines
 }

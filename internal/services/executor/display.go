@@ -14,8 +14,7 @@ import (
 // the service does. This file says what people are shown (docs/adr/0063). It decides nothing.
 
 // Report returns Status as it is shown to people and their programs. A service is started only if it is thought to be
-// running, and one whose node is out of reach is "recovering". Each service says what it waits for, and each node says
-// which service would stay down if it were lost.
+// running, and one whose node is out of reach is "recovering". Each service says what it waits for.
 func (rr *reporter) Report() Status {
 	s, st := rr.st, rr.Status()
 	st.OldestMember = rr.isOldestMember()
@@ -36,7 +35,7 @@ func (rr *reporter) Report() Status {
 		}
 	}
 	for i, n := range s.Nodes {
-		st.Nodes[i].Joining, st.Nodes[i].StrandedOnLoss = n.Member && !n.Joined, s.Placer.StrandedByLossOf(n)
+		st.Nodes[i].Joining = n.Member && !n.Joined
 		if n.Alive() {
 			st.Nodes[i].Readiness = n.Readiness
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -125,7 +126,7 @@ func TestReport_Strands(t *testing.T) {
 	} {
 		r := newRig(t, 3, tc.services)
 		tc.happens(r)
-		got, before := r.proc(2).Report().Nodes[0].StrandedOnLoss, shownWeb(r, 2)
+		got, before := r.proc(2).GapOfLoss("n1"), shownWeb(r, 2)
 		r.fail(1)
 		r.fence(1)
 		after := shownWeb(r, 2)
@@ -140,11 +141,14 @@ func TestReport_MemberShutsDown(t *testing.T) {
 	t.Parallel()
 	core := newRig(t, 3, web).proc(2)
 	core.st.Node(3).Leaving = true
-	nodes := core.Report().Nodes
-	if nodes[1].StrandedOnLoss != "n3 is shutting down" || nodes[2].StrandedOnLoss != "" {
-		t.Errorf("n2 strands %q and n3 %q, want that only n3 may be lost",
-			nodes[1].StrandedOnLoss, nodes[2].StrandedOnLoss)
+	if n2, n3 := core.GapOfLoss("n2"), core.GapOfLoss("n3"); n2 != "n3 is shutting down" || n3 != "" {
+		t.Errorf("n2 strands %q and n3 %q, want that only n3 may be lost", n2, n3)
 	}
+}
+
+// GapOfLoss returns the first gap in the forecast for the loss of some nodes, or "".
+func (rr *reporter) GapOfLoss(nodes ...string) string {
+	return whatif.Answer{Gaps: rr.Depart(whatif.Departure{Kind: whatif.NodeLoss, Nodes: nodes}, rr.now).Gaps}.Why()
 }
 
 func TestReport_OldestMember(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -46,3 +47,11 @@ func (p *Plan) compare(before, after []api.Service) {
 		}
 	}
 }
+
+// Depart says what would become of the services if some nodes went now.
+func (rr *reporter) Depart(d whatif.Departure, now time.Time) whatif.Forecast {
+	return rr.st.Depart(d, now.Unix())
+}
+
+// StateSnapshot returns the replicated state for a state.Forecaster.
+func (rr *reporter) StateSnapshot() []byte { return rr.st.Snapshot() }

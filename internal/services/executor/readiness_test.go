@@ -33,7 +33,7 @@ func (p *play) doReadiness(w []string) bool {
 		for _, n := range p.any().Core().Report().Nodes {
 			if a := p.procs[n.Name]; a != nil {
 				fmt.Fprintf(&p.out, "    %s checks %v; its loss: %q\n", n.Name, a.Core().ServicesToCheck(),
-					n.StrandedOnLoss)
+					p.any().Core().GapOfLoss(n.Name))
 			}
 		}
 	default:

@@ -159,6 +159,37 @@ type Status struct {
 	Services      []api.Service
 }
 
+// Merge returns a result of Report together with the membership of the engine.
+func (st Status) Merge(es cluster.Status, conf *config.Config) *api.Status {
+	out := api.FromCluster(es, conf)
+	out.GroupMember, out.Locked, out.ConfigVersion, out.SendsAlerts = true, st.Locked, st.ConfigVersion,
+		st.OldestMember
+	if st.DisarmedUntil != 0 {
+		out.DisarmedUntil, out.DisarmedBy = time.Unix(st.DisarmedUntil, 0).UTC(), st.Disarmed
+	}
+	for _, n := range st.Nodes {
+		for i := range out.Nodes {
+			if out.Nodes[i].ID == n.ID && !out.Nodes[i].QDisk {
+				out.Nodes[i].RGManager, out.Nodes[i].Standby = n.RGManager, n.Standby
+				out.Nodes[i].Joining = n.Joining
+				out.Nodes[i].Lacks, out.Nodes[i].Checking = n.Readiness.Shortfalls, n.Readiness.Checking
+				out.Nodes[i].Firewall = n.Readiness.Firewall
+				out.Nodes[i].Worker = n.RGManager && conf.RM.CentralProcessing
+			}
+		}
+	}
+	if conf.RM.CentralProcessing {
+		for i := range out.Nodes { // decisions are everybody's; the lowest one speaks for all
+			if out.Nodes[i].RGManager {
+				out.Nodes[i].Master, out.Nodes[i].Worker = true, false
+				break
+			}
+		}
+	}
+	out.Services, out.Layout = st.Services, new(conf.Layout())
+	return out
+}
+
 // NodeStatus is a node as rgmanager sees it.
 type NodeStatus struct {
 	ID   cluster.NodeID
@@ -170,10 +201,8 @@ type NodeStatus struct {
 	Leaving       bool
 	Standby       bool
 	ConfigVersion int
-	// Joining says that its rgmanager runs, but is not a working member. StrandedOnLoss says which
-	// service would stay down after its loss, "" for none. Only Report sets them.
-	Joining        bool
-	StrandedOnLoss string
+	// Joining says that its rgmanager runs, but is not a working member. Only Report sets it.
+	Joining bool
 	// Readiness is what a working member lacks. Only Report sets it.
 	Readiness state.Readiness
 }

@@ -30,7 +30,7 @@ const (
 // These are kinds of resource.Problem.
 const (
 	problemAddress     = "address-not-served"
-	problemCommitsWait = "commits-wait"
+	problemCommitsWait = resource.ProblemCommitsWait
 	problemDiskFull    = "disk-full"
 	problemNoSlots     = "connections-used-up"
 )

@@ -13,6 +13,10 @@ import (
 // other reason. Ours; rgmanager waits for the next change of members.
 const RetryAfter = 60 * time.Second
 
+// HoldTime is how long after a start or a repair the checks must still pass for it to have held. Ours: twice the
+// time after which Nomad takes a task to be healthy.
+const HoldTime = 20 * time.Second
+
 const (
 	// firstPause is how many seconds a service waits after the first round in which it failed on all nodes. Each
 	// round doubles it, up to RetryAfter. Ours.
@@ -35,6 +39,23 @@ type FailureHistory struct {
 	FailedOn []NodeFailures `cbor:"4,keyasint,omitempty"`
 	// Fencings outlive both; see ban.go.
 	Fencings []Fencing `cbor:"5,keyasint,omitempty"`
+	// Suspects are the nodes where it has not started, held or served, and has not run since. Neither time nor a boot
+	// ends that. They decide nothing, but no forecast counts on them.
+	Suspects []cluster.NodeID `cbor:"6,keyasint,omitempty"`
+}
+
+// suspect adds a node to Suspects.
+func (f *FailureHistory) suspect(id cluster.NodeID) {
+	if !slices.Contains(f.Suspects, id) {
+		f.Suspects = append(slices.Clip(f.Suspects), id)
+	}
+}
+
+// Trust takes a node out of Suspects, because the service has run there, or what it has lacked there is back.
+func (f *FailureHistory) Trust(id cluster.NodeID) {
+	if i := slices.Index(f.Suspects, id); i >= 0 {
+		f.Suspects = slices.Concat(f.Suspects[:i], f.Suspects[i+1:])
+	}
 }
 
 // NodeFailures describes the failures of a service on one node.
@@ -148,6 +169,9 @@ func (r *Record) CountFailedStart(ev Event, size uint16) {
 	r.CountFailure(ev)
 	x := r.On(r.Owner)
 	x.Size, x.Broken = size, size > 0
+	if x.Broken {
+		r.suspect(r.Owner)
+	}
 }
 
 // CountFailedCheck counts a failed check of the resource culprit, which concerns so many critical resources. Each
@@ -161,6 +185,9 @@ func (r *Record) CountFailedCheck(ev Event, culprit string, size uint16) {
 	x.Resources = append(x.Resources[max(0, len(x.Resources)+1-maxFailedResources):], culprit)
 	x.Size, x.Streak = size, uint8(r.FailuresOf(r.Owner, culprit))
 	x.Lapsed = x.Lapsed || x.Streak > 1
+	if x.Lapsed || ev.Now-r.StateChangedAt < int64(HoldTime.Seconds()) {
+		r.suspect(r.Owner)
+	}
 }
 
 // MarkHeld takes the owner's word that what runs of a service has held.
@@ -168,6 +195,9 @@ func (r *Record) MarkHeld() {
 	if !r.Lack.Retried {
 		r.ClearFailures()
 		r.forgetFencing(r.Owner)
+		if !r.HealthCheck.Recovery.Active {
+			r.Trust(r.Owner)
+		}
 	} else if x := r.On(r.Owner); x != nil {
 		x.Resources, x.Streak = nil, 0
 	}

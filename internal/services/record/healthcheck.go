@@ -127,6 +127,7 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 	if report.State != api.HealthPassing {
 		return
 	}
+	r.Trust(r.Owner)
 	if h.StartedAt != 0 {
 		h.StartSeconds, h.Recovery.Helped = uint32(max(ev.Now-h.StartedAt, 0)), h.Recovery.Active
 	}
@@ -153,6 +154,7 @@ func (r *Record) NotePeerReport(id cluster.NodeID, report healthcheck.Report) {
 // CountFailedHealthCheck counts a configured check that has begun to fail.
 func (r *Record) CountFailedHealthCheck(ev Event) {
 	r.CountFailure(ev)
+	r.suspect(r.Owner)
 	r.HealthCheck.Recovery.Active, r.HealthCheck.StartedAt = true, 0
 }
 

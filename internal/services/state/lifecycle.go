@@ -121,6 +121,8 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 		if lc.moveForSubtrees(r, lack) {
 			return
 		}
+	case !r.HealthCheck.Recovery.Active:
+		r.Trust(r.Owner)
 	}
 	home := r.BackAtOrigin
 	r.MarkStarted(lc.event())

@@ -174,6 +174,14 @@ func (ps *Pairs) SyncStandbyReleased(r *Record) bool {
 		!n.Member && (n.Safe || n.GoneReason != cluster.Failed)
 }
 
+// unfencedStandby names the standby of the pair if it has failed and commits still have to wait for it, or returns "".
+func (ps *Pairs) unfencedStandby(r *Record) string {
+	if name := ps.PairOf(r).SyncStandby; !ps.SyncStandbyReleased(r) && !ps.NodeNamed(name).Member {
+		return name
+	}
+	return ""
+}
+
 // syncCandidates returns those of some followers that commits may wait for. One that could not be promoted still keeps
 // the data safe, so it is left out only if there is a better one.
 func (ps *Pairs) syncCandidates(r *Record, followers []resource.Follower) (all []cluster.NodeID) {

@@ -145,63 +145,6 @@ func (pl *Placer) words(r *Record, c scheduler.Candidate) scheduler.Words {
 	}
 }
 
-// StrandedByLossOf says which service would stay down if a node failed now and was fenced, or returns "".
-func (pl *Placer) StrandedByLossOf(lost *Node) string {
-	for _, n := range pl.Nodes {
-		if n != lost && n.Alive() && n.Leaving {
-			return n.Name + " is shutting down" // and its votes may go with it
-		}
-	}
-	if pl.running()[lost.ID].Services == 0 {
-		return ""
-	}
-	unknown := pl.UnknownNodes()
-	if len(unknown) > 0 {
-		return "its services would wait for " + pl.NodeNames(unknown)
-	}
-	records, placements := pl.planLoss(lost.ID)
-	for i, r := range records {
-		if r.Owner != lost.ID {
-			continue
-		}
-		switch {
-		case pl.Unmanaged(r):
-			return r.Name + " is frozen"
-		case placements[i].DependencyMissing:
-			return r.Name + " " + pl.constraints.MissingDependency(r)
-		case placements[i].Node == 0:
-			return "no other node may run " + r.Name
-		}
-		if doubt := pl.Node(placements[i].Node).doubtAbout(r); doubt != "" {
-			return doubt
-		}
-	}
-	return ""
-}
-
-// planLoss places the services of a node as if it were lost. The stopped services are among
-// them: they would start too, and may take the place of an exclusive one.
-func (pl *Placer) planLoss(lost cluster.NodeID) (records []*Record, placements []scheduler.Placement) {
-	var services []scheduler.Service
-	for _, r := range pl.OrderedRecords() {
-		if pl.PolicyOf(r).CopyOf != "" {
-			continue
-		}
-		owned := r.Owner == lost && !r.Removed
-		stopped := r.Owner == 0 && r.State == api.ServiceStopped && !pl.Unmanaged(r)
-		if !owned && !stopped {
-			continue
-		}
-		service := pl.configured(r, assumptions{lost: lost})
-		service.Heir = r.Heir
-		if owned {
-			service.Dependency = pl.constraints.dependency(r)
-		}
-		records, services = append(records, r), append(services, service)
-	}
-	return records, scheduler.Plan(pl.schedulerNodesWithout(lost), services, pl.running())
-}
-
 // placeAgain places a stopped service. An ordered one goes back to its last node, unless its conditions or the
 // promotion scores speak for another.
 func (pl *Placer) placeAgain(r *Record) scheduler.Placement {

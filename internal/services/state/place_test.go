@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 func TestPlace_Wait(t *testing.T) {
@@ -53,6 +54,10 @@ func TestPlace_WaitNamesEachNode(t *testing.T) {
 	})
 }
 
+func firstGap(w *world, kind whatif.Kind, nodes ...string) string {
+	return whatif.Answer{Gaps: w.st.Depart(whatif.Departure{Kind: kind, Nodes: nodes}, w.st.now).Gaps}.Why()
+}
+
 // Node 1 is about to be lost.
 func TestPlace_Stranded(t *testing.T) {
 	leaves := func(id cluster.NodeID) step { return func(w *world) { w.st.Node(id).Leaving = true } }
@@ -60,7 +65,7 @@ func TestPlace_Stranded(t *testing.T) {
 	last := story(onStandby(2), another("db", 1, isExclusive))
 	checking := sends(2, Readiness{Checking: true})
 	const noNode = "no other node may run service:db"
-	checkAnswers(t, func(w *world) any { return w.st.Placer.StrandedByLossOf(w.st.Node(1)) }, []rule{
+	checkAnswers(t, func(w *world) any { return firstGap(w, whatif.NodeLoss, "lnx1") }, []rule{
 		{"all is well", story(), ""},
 		{"another node leaves", leaves(2), "lnx2 is shutting down"},
 		{"one that does not work", story(leaves(2), notJoined(2)), ""},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/record"
 )
@@ -23,30 +24,53 @@ const PlanUsage = "kill NODE, leave NODE, standby NODE, fail SERVICE, enable SER
 // planSteps bounds a plan; each service takes a few.
 const planSteps = 100000
 
-// nodeEvent plays "kill", "leave" or "standby" for the node named what.
-func (p *planner) nodeEvent(plan *Forecast, asker *Node, word, what string) error {
-	n := p.st.nodeByName(what)
-	if !n.Alive() {
-		return fmt.Errorf("rgmanager is not running on a node %q: %w", what, ErrPlan)
-	}
-	for _, r := range p.st.OrderedRecords() {
-		if r.Owner == n.ID {
-			p.subjects = append(p.subjects, r)
+// nodeEvent plays "kill", "leave" or "standby" for the nodes in what, which are separated by blanks.
+func (p *planner) nodeEvent(plan *Forecast, word, what string) error {
+	var nodes []*Node
+	var names []string
+	for name := range strings.FieldsSeq(what) {
+		n := p.st.nodeByName(name)
+		if !n.Alive() {
+			return fmt.Errorf("rgmanager is not running on a node %q: %w", name, ErrPlan)
 		}
+		nodes, names = append(nodes, n), append(names, n.Name)
+	}
+	who, kind := names[0], whatif.Kind(word)
+	if len(names) > 1 {
+		who = "each of " + strings.Join(names, ", ")
 	}
 	switch word {
 	case "standby":
-		plan.Event = n.Name + " is put on standby"
-		p.send(asker, RequestMsg{1, Standby{n.ID}}.Encode(p.stamp()))
+		plan.Event = who + " is put on standby"
 	case "leave":
-		plan.Event = n.Name + " shuts down in order"
-		p.send(n, LeavingMsg{}.Encode(p.stamp()))
+		plan.Event = who + " shuts down in order"
 	default:
-		plan.Event = n.Name + " fails"
-		plan.Assumed = "the other nodes stay quorate, " + n.Name + " is fenced, and every start and stop succeeds"
-		p.lose(n)
+		plan.Event, kind = who+" fails", whatif.NodeLoss
+		plan.Assumed = "the other nodes stay quorate, " + who + " is fenced, and every start and stop succeeds"
 	}
+	p.depart(kind, nodes)
 	return nil
+}
+
+// depart plays the beginning of a whatif.Departure.
+func (p *planner) depart(kind whatif.Kind, nodes []*Node) {
+	p.distrustful = true
+	for _, r := range p.st.OrderedRecords() {
+		if slices.Contains(nodes, p.st.Node(r.Owner)) {
+			p.subjects = append(p.subjects, r)
+		}
+	}
+	if kind != whatif.Standby && kind != whatif.Leave {
+		p.lose(nodes...)
+		return
+	}
+	for _, n := range nodes {
+		if kind == whatif.Leave {
+			p.send(n, LeavingMsg{}.Encode(p.stamp()))
+		} else {
+			p.send(n, RequestMsg{1, Standby{n.ID}}.Encode(p.stamp()))
+		}
+	}
 }
 
 // failure plays a failed status check of the service named what.
@@ -111,10 +135,16 @@ type planner struct {
 	err     error
 	// failedStart says why the first start has failed that was played as a failure, or is "".
 	failedStart string
+	// failedStarts has the same for each service.
+	failedStarts map[string]whatif.Gap
+	// distrustful lets a start fail where the service has failed before. That does not suit a request, whose sender
+	// may have repaired it.
+	distrustful bool
 	// before has the records of the real state if its preview counts, and is nil otherwise.
 	before map[string]*Record
 	// subjects are the services that the event is about, and stopped those for which finish has played a stop.
-	subjects, stopped []*Record
+	subjects []*Record
+	stopped  map[*Record]bool
 }
 
 // newPlanner returns a planner for a copy of the state.
@@ -137,7 +167,7 @@ func (s *State) newPlanner(now int64) (*planner, error) {
 func (s *State) others(run *planner, now int64) (all []api.Interrupted) {
 	for _, r := range s.OrderedRecords() {
 		after := run.st.Records[r.Name]
-		if isUp(r.State) && slices.Contains(run.stopped, after) && !slices.Contains(run.subjects, after) {
+		if isUp(r.State) && run.stopped[after] && !slices.Contains(run.subjects, after) {
 			x := api.Interrupted{Service: r.Name, From: s.NodeName(r.Owner)}
 			if after.State == api.ServiceStarted {
 				x.To = s.NodeName(after.Owner)
@@ -155,7 +185,7 @@ func (s *State) others(run *planner, now int64) (all []api.Interrupted) {
 	idle.finish()
 	return slices.DeleteFunc(all, func(x api.Interrupted) bool {
 		r := idle.st.Records[x.Service]
-		return slices.Contains(idle.stopped, r) && r.Owner == run.st.Records[x.Service].Owner
+		return idle.stopped[r] && r.Owner == run.st.Records[x.Service].Owner
 	})
 }
 
@@ -169,30 +199,27 @@ func (p *planner) send(n *Node, b []byte) {
 
 func (p *planner) stamp() Stamp { return Stamp{p.st.Version, p.now} }
 
-// lose makes a node fail and be fenced.
-func (p *planner) lose(n *Node) {
-	gone := n.Process()
-	p.view.Ring.Seq += 4
-	p.view.Members = slices.DeleteFunc(slices.Clone(p.view.Members), func(m cluster.Member) bool { return m == gone })
-	by := p.st.Node(p.st.LowestMember())
-	for _, o := range p.st.Nodes {
-		if o.Alive() && o != n {
-			by = o
-			break
-		}
-	}
-	if by == n || by == nil {
-		p.err = fmt.Errorf("%s is the only node with a rgmanager: %w", n.Name, ErrPlan)
+// lose makes some nodes fail at once, and be fenced.
+func (p *planner) lose(nodes ...*Node) {
+	i := slices.IndexFunc(p.st.Nodes, func(n *Node) bool { return n.Alive() && !slices.Contains(nodes, n) })
+	if i < 0 {
+		p.err = fmt.Errorf("no other node has a rgmanager: %w", ErrPlan)
 		return
 	}
-	p.send(by,
-		ViewMsg{Ring: p.view.Ring.Seq, Quorate: true, Members: p.view.Members,
-			Gone: []cluster.Change{{Member: gone, Reason: cluster.Failed}}}.Encode(p.stamp()))
-	p.send(by, SafeMsg{Node: n.ID, Ring: p.view.Ring.Seq}.Encode(p.stamp()))
+	by := p.st.Nodes[i]
+	p.view.Ring.Seq += 4
+	p.view.Members = slices.DeleteFunc(slices.Clone(p.view.Members), func(m cluster.Member) bool {
+		return slices.Contains(nodes, p.st.Node(m.Node))
+	})
+	p.send(by, ViewMsg{Ring: p.view.Ring.Seq, Quorate: true, Members: p.view.Members}.Encode(p.stamp()))
+	for _, n := range nodes {
+		p.send(by, SafeMsg{Node: n.ID, Ring: p.view.Ring.Seq}.Encode(p.stamp()))
+	}
 }
 
 // finish lets every owner do what it is told, until nothing is left to do.
 func (p *planner) finish() {
+	p.stopped, p.failedStarts = map[*Record]bool{}, map[string]whatif.Gap{}
 	for range planSteps {
 		if moves := p.st.out.Moves; len(moves) > 0 && p.err == nil {
 			p.st.out.Moves = nil
@@ -213,7 +240,7 @@ func (p *planner) finish() {
 		}
 		p.playPair(next)
 		if next.Task == record.TaskStop {
-			p.stopped = append(p.stopped, next)
+			p.stopped[next] = true
 		}
 		if next.Task == record.TaskProbe {
 			p.send(looker, ReportMsg{
@@ -239,14 +266,25 @@ func (p *planner) passHealthChecks() (any bool) {
 }
 
 // outcome returns the report that the owner of a service would send for its task. Only the start on a node that lacks
-// something for the service fails.
+// something for the service fails, and that on a node which the planner distrusts.
 func (p *planner) outcome(r *Record) ReportMsg {
 	report := ReportMsg{Kind: ReportDone, Service: r.Name, Epoch: r.Epoch, OK: true}
 	owner := p.st.Node(r.Owner)
-	if lacks := owner.Readiness.Of(r.Name); len(lacks) > 0 && r.Task == record.TaskStart {
-		report.OK, report.Reason = false, lacks[0].Text
-		p.failedStart = cmp.Or(p.failedStart, lacks[0].On(owner.Name))
+	var gap whatif.Gap
+	switch lacks := owner.Readiness.Of(r.Name); {
+	case r.Task != record.TaskStart:
+		return report
+	case len(lacks) > 0:
+		report.Reason, gap.Text = lacks[0].Text, lacks[0].On(owner.Name)
+	case p.distrustful && slices.Contains(r.Suspects, owner.ID):
+		report.Reason = "it has failed there before"
+		gap.Text = r.ShortName() + " has failed on " + owner.Name + ", and has not run there since"
+		gap.Remedy = `repair it there, and try it with "haobox service move ` + r.ShortName() + " " + owner.Name + `"`
+	default:
+		return report
 	}
+	report.OK = false
+	p.failedStart, p.failedStarts[r.Name] = cmp.Or(p.failedStart, gap.Text), cmp.Or(p.failedStarts[r.Name], gap)
 	return report
 }
 
@@ -368,7 +406,7 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	}
 	switch word {
 	case "kill", "leave", "standby":
-		err = run.nodeEvent(p, asker, word, what)
+		err = run.nodeEvent(p, word, what)
 	case "arm":
 		p.Event, run.before = "somebody arms the cluster", s.Records
 		if slices.ContainsFunc(s.OrderedRecords(), s.refresher.lacksPreview) {

@@ -186,7 +186,7 @@ func (s *State) Replication(r *Record) *api.Replication {
 			x.SyncStandby = pair.SyncStandby
 		}
 		if r.State == api.ServiceStarted {
-			x.Followers = slices.Clone(r.Followers)
+			x.Followers, x.AwaitsFencing = slices.Clone(r.Followers), s.Pairs.unfencedStandby(r)
 		}
 		x.Data = s.Promotion.copyData(r)
 		if last := s.Settings.LastKnown(pair.Service); !last.Empty() {

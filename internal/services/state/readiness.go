@@ -157,6 +157,9 @@ func (s *State) applyReadiness(m Readiness) {
 	s.cause = n.Name + " has become ready"
 	for _, r := range s.OrderedRecords() {
 		repaired := len(before.affecting(r)) > 0 && len(m.affecting(r)) == 0
+		if repaired && len(before.Of(r.Name)) > 0 {
+			r.Trust(n.ID)
+		}
 		switch {
 		case !repaired || r.Task != record.NoTask || s.Unmanaged(r):
 			continue

@@ -43,6 +43,8 @@ type Role struct {
 	Scores      []string `cbor:"3,keyasint,omitempty"`
 	// Remote are the nodes whose copies are never synchronous.
 	Remote []string `cbor:"4,keyasint,omitempty"`
+	// NeedsStandby says that commits wait while there is no standby. Only forecasts use it.
+	NeedsStandby bool `cbor:"5,keyasint,omitempty"`
 }
 
 // related reports whether the service has any relations. A rule that needs only the service and the node is none.
@@ -103,6 +105,7 @@ func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees m
 		if tree := trees[name]; tree != nil {
 			for _, x := range tree.Promotables() {
 				role.Synchronous, role.Remote = role.Synchronous || x.Synchronous(), append(role.Remote, x.Remote()...)
+				role.NeedsStandby = role.NeedsStandby || x.NeedsStandby()
 				if !x.Synchronous() {
 					role.Scores = append(role.Scores, x.ScoreAttribute())
 				}

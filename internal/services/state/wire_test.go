@@ -62,7 +62,7 @@ func rolesMessages(at Stamp) [][]byte {
 	p := &Policy{Nodes: []policyNode{{1, "a", []config.Arg{{Name: "site", Value: "east"}}, uses, ""}},
 		Services: []ServicePolicy{{Name: "service:d@a", Recovery: recoverFence, Depend: []string{"e", "f"},
 			Relations: Relations{"service:d", 1, -1, constraints,
-				true, false, false, []Role{{"h", true, []string{"i"}, []string{"j"}}},
+				true, false, false, []Role{{"h", true, []string{"i"}, []string{"j"}, true}},
 				false, true}}}}
 	attribute := api.Attribute{Node: "lnxa", Name: "n", Value: "o", Lifetime: "reboot"}
 	end := resource.Position{System: "7", History: []resource.Timeline{{ID: 2, Begin: 3}}, End: 8}

@@ -51,21 +51,22 @@ type machine struct {
 	o   Options
 	ctx context.Context
 
-	engine   cluster.Engine
-	rules    resource.Rules
-	runs     agentRuns
-	change   unverifiedChange
-	watch    *resourceWatch
-	queries  queries
-	lvs      lvsBackup
-	settings settingsWriter
-	eventLog *daemon.History
-	output   outputReader
-	moves    moveTracker
-	retries  retryFilter
-	metrics  *metrics
-	alerts   *daemon.Alerts
-	health   *healthWatch
+	engine    cluster.Engine
+	rules     resource.Rules
+	runs      agentRuns
+	change    unverifiedChange
+	watch     *resourceWatch
+	queries   queries
+	forecasts forecasts
+	lvs       lvsBackup
+	settings  settingsWriter
+	eventLog  *daemon.History
+	output    outputReader
+	moves     moveTracker
+	retries   retryFilter
+	metrics   *metrics
+	alerts    *daemon.Alerts
+	health    *healthWatch
 
 	readiness readinessWatch
 	checks    *healthcheck.Monitor

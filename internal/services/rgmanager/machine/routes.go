@@ -42,6 +42,7 @@ func (m *machine) registerRoutes() {
 	m.d.HandleFunc("POST /v1/standby", unixhttp.Take(m.standby))
 	m.d.HandleFunc("POST /v1/disarm", unixhttp.Take(m.disarm))
 	m.d.HandleFunc("POST /v1/plan", unixhttp.Take(m.plan))
+	m.d.HandleFunc("POST /v1/forecast", unixhttp.Take(m.forecast))
 	m.d.HandleFunc("POST /v1/strike", unixhttp.Take(m.serveKill))
 	m.d.HandleFunc("POST /v1/shutdown", unixhttp.Take(m.shutdown))
 	m.d.HandleFunc("GET /v1/why", unixhttp.Answer(m.why))
@@ -136,34 +137,7 @@ func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ask the cluster engine: %w", err)
 	}
-	conf := m.d.Conf()
-	out := api.FromCluster(es, conf)
-	out.GroupMember, out.Locked, out.ConfigVersion, out.SendsAlerts = true, st.Locked, st.ConfigVersion,
-		st.OldestMember
-	if st.DisarmedUntil != 0 {
-		out.DisarmedUntil, out.DisarmedBy = time.Unix(st.DisarmedUntil, 0).UTC(), st.Disarmed
-	}
-	for _, n := range st.Nodes {
-		for i := range out.Nodes {
-			if out.Nodes[i].ID == n.ID && !out.Nodes[i].QDisk {
-				out.Nodes[i].RGManager, out.Nodes[i].Standby = n.RGManager, n.Standby
-				out.Nodes[i].Joining, out.Nodes[i].StrandedOnLoss = n.Joining, n.StrandedOnLoss
-				out.Nodes[i].Lacks, out.Nodes[i].Checking = n.Readiness.Shortfalls, n.Readiness.Checking
-				out.Nodes[i].Firewall = n.Readiness.Firewall
-				out.Nodes[i].Worker = n.RGManager && conf.RM.CentralProcessing
-			}
-		}
-	}
-	if conf.RM.CentralProcessing {
-		for i := range out.Nodes { // decisions are everybody's; the lowest one speaks for all
-			if out.Nodes[i].RGManager {
-				out.Nodes[i].Master, out.Nodes[i].Worker = true, false
-				break
-			}
-		}
-	}
-	out.Services = st.Services
-	return out, nil
+	return st.Merge(es, m.d.Conf()), nil
 }
 
 // maxName bounds the name in a request: resource.RGNameMax with room.

@@ -5,25 +5,32 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 func TestSystemLosses(t *testing.T) {
 	t.Parallel()
-	on := func(f *Facts, first, second string) {
-		f.Proofs[0].Hypervisor, f.Proofs[1].Hypervisor = "z/VM", "z/VM"
-		f.Proofs[0].Hosts, f.Proofs[1].Hosts = strings.Fields(first), strings.Fields(second)
+	on := func(f *Facts, hosts ...string) {
+		f.Status.Layout = &whatif.Layout{}
+		for i, list := range hosts {
+			f.Status.Layout.Nodes = append(f.Status.Layout.Nodes, whatif.Node{
+				Name: f.Proofs[i].Name, Hypervisor: whatif.ZVM, Hosts: strings.Fields(list),
+				Methods: []whatif.Method{{Needs: []whatif.Need{whatif.NeedsHost}}},
+			})
+		}
 	}
-	second := func(f *Facts, node int, condition string, o api.Outcome) {
-		s := &f.Proofs[node]
-		proof := *s.Proof
-		proof.Answers = append([]api.DeviceAnswer{{Method: "second", Outcome: o}}, proof.Answers...)
-		s.Proof, s.HostProofs = &proof, []api.HostProof{{Method: "second", Condition: condition}}
+	second := func(f *Facts, node int, need whatif.Need, o api.Outcome) {
+		s, n := &f.Proofs[node], &f.Status.Layout.Nodes[node]
+		s.Proof = &api.Proof{Answers: append([]api.DeviceAnswer{{Method: "second", Outcome: o}}, s.Proof.Answers...)}
+		n.Methods = append(n.Methods, whatif.Method{Name: "second", Needs: []whatif.Need{need}})
 	}
+	const addDisk = `; add a quorum disk at a third place with "haobox qdisk add".`
+	const seenDown = ", if the other members of the SSI cluster see it go down."
 	ssi := func(lpars ...string) func(*Facts) {
 		return func(f *Facts) {
 			on(f, "x y", "x y")
 			for i, lpar := range lpars {
-				second(f, i, "X", api.OutcomeWorks)
+				second(f, i, whatif.NeedsSSI, api.OutcomeWorks)
 				f.Reports = append(f.Reports,
 					api.NodeReport{ID: f.Status.Nodes[i].ID, Node: f.Proofs[i].Name, LPAR: lpar})
 			}
@@ -31,8 +38,9 @@ func TestSystemLosses(t *testing.T) {
 	}
 	libvirt := func(hosts ...string) func(*Facts) {
 		return func(f *Facts) {
+			on(f, "", "")
 			for i := range f.Proofs {
-				f.Proofs[i].Hypervisor, f.Proofs[i].Hosts = "libvirt", hosts
+				f.Status.Layout.Nodes[i].Hypervisor, f.Status.Layout.Nodes[i].Hosts = "libvirt", hosts
 			}
 		}
 	}
@@ -45,28 +53,28 @@ func TestSystemLosses(t *testing.T) {
 		{"one system", func(f *Facts) { on(f, "a", "a") },
 			"Does not survive the loss of z/VM a: all nodes run on it."},
 		{"two systems", func(f *Facts) { on(f, "a", "b") },
-			"Does not survive the loss of z/VM a or b: only that system can prove that its nodes are off."},
+			"Does not survive the loss of z/VM a or b: only that system can prove that its nodes are off" + addDisk},
 		{"one of two second methods is proven", func(f *Facts) {
 			on(f, "a", "b")
-			second(f, 0, "", api.OutcomeWorks)
-			second(f, 1, "", api.OutcomeUnknown)
+			second(f, 0, whatif.NeedsStorage, api.OutcomeWorks)
+			second(f, 1, whatif.NeedsStorage, api.OutcomeUnknown)
 		}, "Survives the loss of z/VM a. " +
 			"Does not survive the loss of z/VM b: the fence method second of CNODE2 is not proven."},
-		{"SSI", ssi("L1", "L2"), "Survives the loss of z/VM L1 or L2, if X."},
+		{"SSI", ssi("L1", "L2"), "Survives the loss of z/VM L1 or L2" + seenDown},
 		{"both were moved to one member", ssi("L1", "L1"),
 			"Does not survive the loss of z/VM L1: all nodes run on it."},
 		{"one does not say where it is", ssi("L1", ""), "Does not survive the loss of z/VM L1 or x,y: " +
 			"CNODE2 does not say on which member of the SSI cluster it runs."},
-		{"a service is tied", func(f *Facts) { ssi("L1", "L2")(f); f.Status.Nodes[0].StrandedOnLoss = "Y" },
-			"Does not survive the loss of z/VM L1: Y. Survives the loss of z/VM L2, if X."},
+		{"a service is tied", func(f *Facts) { ssi("L1", "L2")(f); strands(f, "Y") },
+			"Does not survive the loss of z/VM L1: Y. Survives the loss of z/VM L2" + seenDown},
 		{"two of three votes", func(f *Facts) {
 			on(f, "a", "a")
-			second(f, 0, "", api.OutcomeWorks)
-			second(f, 1, "", api.OutcomeWorks)
+			second(f, 0, whatif.NeedsStorage, api.OutcomeWorks)
+			second(f, 1, whatif.NeedsStorage, api.OutcomeWorks)
 			f.Status.Quorum = 2
 			f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "C", Online: true, RGManager: true, Votes: 1})
 			f.Nodes = append(f.Nodes, api.FenceNode{Name: "C", State: api.NodeMember})
-		}, "Does not survive the loss of z/VM a: the others have only 1 of the 2 votes for quorum."},
+		}, "Does not survive the loss of z/VM a: the others have only 1 of the 2 votes for quorum" + addDisk},
 		{"one libvirt host", libvirt("kvm1"),
 			"Does not survive the loss of the libvirt host kvm1: all nodes run on it."},
 		{"guests that migrate", libvirt("a", "b"),
@@ -79,4 +87,11 @@ func TestSystemLosses(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
 		}
 	}
+}
+
+// strands gives the forecast for the loss of CNODE1 a gap.
+func strands(f *Facts, why string) {
+	f.Schedule = Recorded(f.Status, map[string]whatif.Forecast{
+		"node CNODE1": {Gaps: []whatif.Gap{{Topic: whatif.OfService, Text: why}}}, "node CNODE2": {},
+	})
 }

@@ -1,0 +1,197 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/services/record"
+)
+
+// Depart plays the departure of some nodes on a copy of the state, at the Unix time now. It is the part of whatif.Ask
+// that is about services. What cannot be played is a gap.
+func (s *State) Depart(d whatif.Departure, now int64) whatif.Forecast {
+	run, err := s.newPlanner(now)
+	if err != nil {
+		return unknownForecast(err)
+	}
+	var nodes []*Node
+	for _, name := range d.Nodes {
+		if n := run.st.NodeNamed(name); n != nil {
+			nodes = append(nodes, n)
+		}
+	}
+	run.depart(d.Kind, nodes)
+	run.finish()
+	if run.err != nil {
+		return unknownForecast(run.err)
+	}
+	j := departureJudge{Departure: d, before: s, after: run.st, run: run, others: s.others(run, now)}
+	return j.forecast()
+}
+
+func unknownForecast(err error) whatif.Forecast {
+	text := "what the services would do is unknown: " + err.Error()
+	return whatif.Forecast{Gaps: []whatif.Gap{{Topic: whatif.OfState, Text: text}}}
+}
+
+// Imagine returns the whatif.Cluster.Schedule of a cluster that has just started with all its nodes. A role is left
+// out there, because it waits for its first primary.
+func Imagine(conf *config.Config, set *resource.Set) func(whatif.Departure) whatif.Forecast {
+	const anyTime = 1 << 30
+	s, err := Simulate(NewPolicy(conf, set), Scenario{}, anyTime)
+	return func(d whatif.Departure) whatif.Forecast {
+		if err != nil {
+			return unknownForecast(err)
+		}
+		return s.Depart(d, anyTime)
+	}
+}
+
+// departureJudge compares the states before and after a departure.
+type departureJudge struct {
+	whatif.Departure
+	before, after *State
+	run           *planner
+	// others are the services on other nodes that the departure interrupts.
+	others []api.Interrupted
+}
+
+// departs reports whether a node is one of those that go.
+func (j *departureJudge) departs(id cluster.NodeID) bool {
+	return id != 0 && slices.Contains(j.Nodes, j.before.NodeName(id))
+}
+
+// hostAfter returns the node that would run a service, or nil.
+func (j *departureJudge) hostAfter(service string) *Node {
+	r := j.after.Records[service]
+	if r == nil || !isUp(r.State) || j.departs(r.Owner) && j.Kind != whatif.Standby {
+		return nil
+	}
+	return j.after.Node(r.Owner)
+}
+
+func (j *departureJudge) forecast() (f whatif.Forecast) {
+	for _, n := range j.before.Nodes {
+		if n.Alive() && n.Leaving && !j.departs(n.ID) { // Its votes may go with it.
+			f.Gaps = append(f.Gaps, whatif.Gap{Topic: whatif.OfState, Text: n.Name + " is shutting down"})
+		}
+	}
+	for _, r := range j.before.OrderedRecords() {
+		var gap whatif.Gap
+		if effect, changes := j.effectOn(r); changes {
+			f.Effects, gap = append(f.Effects, effect), j.gapOf(r, effect)
+		}
+		gap = cmp.Or(gap, j.blockedCommits(r))
+		gap.Topic, gap.Service = whatif.OfService, j.before.PolicyOf(r).BaseName()
+		if gap.Text != "" && (len(f.Gaps) == 0 || f.Gaps[len(f.Gaps)-1] != gap) {
+			f.Gaps = append(f.Gaps, gap)
+		}
+	}
+	return f
+}
+
+// effectOn says what becomes of a service, and whether the departure concerns it at all.
+func (j *departureJudge) effectOn(r *Record) (e whatif.Effect, concerned bool) {
+	e = whatif.Effect{Service: r.Name, Copy: j.before.PolicyOf(r).CopyOf != "", Indirect: !j.departs(r.Owner)}
+	if n := j.hostAfter(r.Name); n != nil {
+		e.To = n.Name
+	}
+	if r.Owner == 0 {
+		return e, e.To != ""
+	}
+	e.From = j.before.NodeName(r.Owner)
+	switch {
+	case r.Removed, r.Task == record.TaskStop && r.StopsForGood():
+		return e, false
+	case e.Indirect:
+		return e, slices.ContainsFunc(j.others, func(x api.Interrupted) bool { return x.Service == r.Name })
+	}
+	e.Stays = e.To == e.From && !j.run.stopped[j.after.Records[r.Name]]
+	return e, true
+}
+
+// gapOf says why a service that runs now could not be relied on after an effect, or returns the zero value.
+func (j *departureJudge) gapOf(r *Record, e whatif.Effect) whatif.Gap {
+	p, host := j.before.PolicyOf(r), j.hostAfter(r.Name)
+	runs := func(x *Record) bool { return j.hostAfter(x.Name) != nil }
+	switch {
+	case e.From == "" || e.Stays, e.Copy && (p.Sensor || slices.ContainsFunc(j.before.RecordsOf(p.CopyOf), runs)):
+		return whatif.Gap{}
+	case e.Copy:
+		return whatif.Gap{Text: "no copy of " + p.CopyOf + " would be left"}
+	case host == nil:
+		return j.whyDown(r, e)
+	case j.departs(host.ID): // It has come back to the node on standby.
+		return j.run.failedStarts[r.Name]
+	case host.ID != r.Owner && j.before.Pairs.unfit(r, host.ID):
+		return whatif.Gap{Text: "the synchronous standby of " + r.ShortName() + " could not be promoted"}
+	}
+	return whatif.Gap{Text: host.doubtAbout(r)}
+}
+
+// whyDown says why a service would run nowhere.
+func (j *departureJudge) whyDown(r *Record, e whatif.Effect) whatif.Gap {
+	unknown, noData := j.after.UnknownNodes(), j.lostData(r)
+	switch next := j.after.Records[r.Name]; {
+	case j.before.Unmanaged(r):
+		return whatif.Gap{Text: r.Name + " is frozen"}
+	case len(unknown) > 0:
+		return whatif.Gap{Text: "its services would wait for " + j.after.NodeNames(unknown)}
+	case j.run.failedStarts[r.Name].Text != "":
+		return j.run.failedStarts[r.Name]
+	case noData.Text != "":
+		return noData
+	case next != nil && !j.after.Constraints.DependencyMet(next):
+		return whatif.Gap{Text: r.Name + " " + j.after.Constraints.MissingDependency(next)}
+	case e.Indirect:
+		return whatif.Gap{Text: r.Name + " would have to stop on " + e.From + ", and no other node may run it"}
+	}
+	return whatif.Gap{Text: "no other node may run " + r.Name}
+}
+
+// lostData says why no node that is left is known to have every commit of a role, or returns the zero value.
+func (j *departureJudge) lostData(r *Record) whatif.Gap {
+	switch data := j.before.Replication(r); {
+	case data == nil || !data.Synchronous || !j.departs(r.Owner):
+		return whatif.Gap{}
+	case data.SyncStandby == "":
+		return whatif.Gap{Text: r.ShortName() + " has no synchronous standby"}
+	case slices.Contains(j.Nodes, data.SyncStandby):
+		return whatif.Gap{
+			Text:   r.ShortName() + " would lose both its primary and its synchronous standby " + data.SyncStandby,
+			Remedy: "it needs a copy in another site that keeps up and is not remote",
+		}
+	}
+	return whatif.Gap{}
+}
+
+// blockedCommits says why a role that would run could not commit, or returns the zero value.
+func (j *departureJudge) blockedCommits(r *Record) whatif.Gap {
+	p, pairs := j.before.PolicyOf(r), j.before.Pairs
+	if p.Synchronous() == "" || r.Owner == 0 || j.hostAfter(r.Name) == nil {
+		return whatif.Gap{}
+	}
+	primary, promise := j.hostAfter(r.Name), pairs.PairOf(r).Witnesses
+	hasStandby := slices.ContainsFunc(pairs.copiesOf(r), func(x *Record) bool {
+		n := j.hostAfter(x.Name)
+		return n != nil && n != primary && !pairs.isRemote(r, n.Name) && (n.ID == r.Owner || pairs.Follows(r, n.ID))
+	})
+	witnesses := slices.DeleteFunc(strings.Fields(promise.Nodes), func(name string) bool {
+		return !j.after.NodeNamed(name).Alive()
+	})
+	wait := "the commits of " + r.ShortName() + " would wait"
+	switch {
+	case !hasStandby && slices.ContainsFunc(p.Roles, func(x Role) bool { return x.NeedsStandby }):
+		return whatif.Gap{Text: wait + " for a standby, because min_copies is 2", Remedy: "add a copy"}
+	case primary.ID == r.Owner && j.Kind == whatif.NodeLoss && slices.Contains(j.Nodes, promise.Standby) &&
+		len(witnesses) < promise.Need:
+		return whatif.Gap{Text: wait + ", because too few nodes would be left to save that its standby is gone"}
+	}
+	return whatif.Gap{}
+}
