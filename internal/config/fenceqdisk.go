@@ -1,6 +1,7 @@
 package config
 
 import (
+	"path"
 	"slices"
 	"time"
 )
@@ -15,6 +16,14 @@ func QdiskFenceWait(watchdog time.Duration) time.Duration { return watchdog * 5 
 
 // QdiskFenceLimit returns when AgentQdisk gives up. Its wait begins again with each new membership. Our choice.
 func QdiskFenceLimit(watchdog time.Duration) time.Duration { return 2 * QdiskFenceWait(watchdog) }
+
+// IsQdisk reports whether the device runs AgentQdisk.
+func (d FenceDevice) IsQdisk() bool { return path.Base(d.Agent) == AgentQdisk }
+
+// RunsQdisk reports whether a device of a method runs AgentQdisk.
+func (c *Config) RunsQdisk(m Method) bool {
+	return slices.ContainsFunc(m.Devices, func(d Device) bool { return c.Agent(d) == AgentQdisk })
+}
 
 // usesQdisk reports whether a method of any node runs AgentQdisk.
 func (c *Config) usesQdisk() bool {

@@ -188,6 +188,11 @@ func (c RolloutClient) Disk(ctx context.Context) (rollout.DiskStatus, error) {
 	return rollout.DiskStatus{Master: disk.Master, Voting: disk.Vote, Visible: disk.Visible}, rolloutError(err)
 }
 
+// CheckFenceByDisk implements rollout.Daemons.
+func (c RolloutClient) CheckFenceByDisk(ctx context.Context, node string) error {
+	return rolloutError(c.client.CheckFenceByDisk(ctx, node))
+}
+
 func rolloutError(err error) error {
 	if api.IsNotRunning(err) {
 		return rollout.ErrDaemonNotRunning

@@ -92,10 +92,7 @@ func InspectWatchdog(files platform.FS, path string) (WatchdogInfo, error) {
 	if err != nil {
 		return WatchdogInfo{}, err
 	}
-	name := filepath.Base(device)
-	if name == "watchdog" {
-		name = "watchdog0"
-	}
+	name := filepath.Base(numbered(device))
 	read := func(file string) string {
 		text, _ := files.ReadFile("/sys/class/watchdog/" + name + "/" + file)
 		return strings.TrimSpace(string(text))
@@ -107,6 +104,34 @@ func InspectWatchdog(files platform.FS, path string) (WatchdogInfo, error) {
 	return WatchdogInfo{Idle: read("state") == "inactive", NoWayOut: read("nowayout") == "1",
 		Software: read("identity") == softdogIdentity,
 		Min:      seconds("min_timeout"), Max: seconds("max_timeout")}, nil
+}
+
+// numbered returns the path by which a watchdog goes among several, because the first one has two.
+func numbered(device string) string {
+	if filepath.Base(device) == "watchdog" {
+		return device + "0"
+	}
+	return device
+}
+
+// WatchdogHolders returns the names of the processes that have a watchdog open for writing.
+func WatchdogHolders(files platform.FS, path string) (programs []string) {
+	device, err := filepath.EvalSymlinks(files.Path(path))
+	if err != nil {
+		return nil
+	}
+	links, _ := filepath.Glob(files.Path("/proc") + "/[0-9]*/fd/*")
+	for _, link := range links {
+		if target, _ := os.Readlink(link); numbered(target) != numbered(device) {
+			continue
+		}
+		// The link's mode is that of the descriptor (proc(5)). Any user can get one with O_PATH.
+		if info, err := os.Lstat(link); err == nil && info.Mode()&0o200 != 0 {
+			name, _ := os.ReadFile(filepath.Join(link, "../../comm"))
+			programs = append(programs, strings.TrimSpace(string(name)))
+		}
+	}
+	return programs
 }
 
 // Timeout returns how long the watchdog waits for a Feed before it resets the

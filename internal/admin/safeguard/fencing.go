@@ -133,13 +133,20 @@ func changedMethods(c rollout.Candidate) *config.Config {
 			}
 			unknown := func(a config.Arg) bool { return a.Value == secrets.Unknown }
 			differs := was.Name != node.Name || slices.ContainsFunc(all, isNew) // Each agent gets the node's name.
-			if differs && !needsUnfencing(node, m) && !slices.ContainsFunc(slices.Concat(all...), unknown) {
+			later := needsUnfencing(node, m) || needsNewQdiskd(c, m)
+			if differs && !later && !slices.ContainsFunc(slices.Concat(all...), unknown) {
 				changed = append(changed, m)
 			}
 		}
 		node.Methods = changed
 	}
 	return conf
+}
+
+// needsNewQdiskd reports whether a method runs fence_qdisk, for which the change has yet to start qdiskd. Each member
+// checks its watchdog instead.
+func needsNewQdiskd(c rollout.Candidate, m config.Method) bool {
+	return (c.Old.Quorumd == nil || !c.Old.Quorumd.Fencing) && c.New.RunsQdisk(m)
 }
 
 // needsUnfencing reports whether a method cuts a node off from its disks. Such a device says "off" until the node has

@@ -39,7 +39,7 @@ func (otherMaster) Disk(context.Context) (DiskStatus, error) { return DiskStatus
 func TestDiskMissing_DiskRemoved(t *testing.T) {
 	t.Parallel()
 	n := &Node{Daemons: otherMaster{}}
-	if n.diskMissing(t.Context(), &config.Config{}, cluster.Status{Local: 1}) == "" {
+	if n.DiskMissing(t.Context(), &config.Config{}, cluster.Status{Local: 1}) == "" {
 		t.Error("a configuration without a disk has its votes")
 	}
 }

@@ -68,6 +68,7 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 	if plan.Err() == nil && len(plan.Differences) > 0 && localnode.OnCorosync(n.Env) {
 		n.checkAddresses(ctx, &plan, old, next)
 		n.checkDisk(&plan, old, next)
+		n.checkWatchdog(&plan, old.Quorumd, next.Quorumd)
 		n.checkQdevice(ctx, &plan, old, next)
 		if localnode.KeepsCorosyncConf(n.Env) {
 			checkKept(&plan, old, next, live)
@@ -214,6 +215,17 @@ func (n *Node) checkDisk(plan *confchange.Plan, old, next *config.Config) {
 	err := n.QuorumDisk.Find(next.Quorumd)
 	if err != nil {
 		plan.Refuse(err.Error(), `attach it to all nodes, and label it with "mkqdisk -c DEVICE -l LABEL"`)
+	}
+}
+
+// checkWatchdog refuses a new use of a watchdog that this machine cannot provide. was and now may be nil.
+func (n *Node) checkWatchdog(plan *confchange.Plan, was, now *config.Quorumd) {
+	if now == nil || was != nil && was.Watchdog == now.Watchdog && (was.Fencing || !now.Fencing) {
+		return
+	}
+	err := n.QuorumDisk.CheckWatchdog(now)
+	if err != nil {
+		plan.Refuse("qdiskd cannot use the watchdog", err.Error())
 	}
 }
 

@@ -61,6 +61,8 @@ type Daemons interface {
 	Disarm(ctx context.Context, length time.Duration, reason string) (arm func() error, err error)
 	// Disk returns what qdiskd sees.
 	Disk(ctx context.Context) (DiskStatus, error)
+	// CheckFenceByDisk returns nil if qdiskd could fence a member now.
+	CheckFenceByDisk(ctx context.Context, node string) error
 }
 
 // DiskStatus is what qdiskd sees on the quorum disk.
@@ -89,6 +91,8 @@ type QuorumDisk interface {
 	CheckSettings(conf *config.Config) error
 	// Find returns nil if this machine has the disk, and otherwise a sentence about what is missing.
 	Find(q *config.Quorumd) error
+	// CheckWatchdog returns why qdiskd could not use the watchdog of q on this machine, with the remedy, or nil.
+	CheckWatchdog(q *config.Quorumd) error
 	// ReadMark returns the encoded lineage.Mark on the disk, or nil.
 	ReadMark(q *config.Quorumd) []byte
 	// Writers returns the ids of the nodes whose heartbeat on the disk goes on. It takes up to three seconds.

@@ -216,7 +216,10 @@ func (n *Node) diskStep(ctx context.Context, step confchange.Step, conf *config.
 		err = systemd.Manager{}.Start(ctx, diskUnit)
 	}
 	if err == nil && step != confchange.StartDisk {
-		err = await(ctx, n.Env.Clock, func() string { return n.diskMissing(ctx, conf, s) })
+		err = await(ctx, n.Env.Clock, func() string { return n.DiskMissing(ctx, conf, s) })
+	}
+	if err == nil && step == confchange.AwaitDisk { // During restarts, the other members may lack fence_qdisk.
+		err = await(ctx, n.Env.Clock, func() string { return n.GuaranteeMissing(ctx, conf, s) })
 	}
 	if err != nil {
 		return fmt.Errorf(`%w; see "journalctl -u haobox-qdiskd"`, err)
@@ -224,8 +227,24 @@ func (n *Node) diskStep(ctx context.Context, step confchange.Step, conf *config.
 	return nil
 }
 
-// diskMissing says why the disk cannot give its votes yet, or returns "".
-func (n *Node) diskMissing(ctx context.Context, conf *config.Config, s cluster.Status) string {
+// GuaranteeMissing names a member that the fence_qdisk of conf could not fence from this node, or returns "".
+func (n *Node) GuaranteeMissing(ctx context.Context, conf *config.Config, s cluster.Status) string {
+	if conf.Quorumd == nil || !conf.Quorumd.Fencing {
+		return ""
+	}
+	for _, node := range conf.Nodes {
+		if !slices.Contains(s.Members(), cluster.NodeID(node.ID)) {
+			continue
+		}
+		if err := n.Daemons.CheckFenceByDisk(ctx, node.Name); err != nil {
+			return fmt.Sprintf("fence_qdisk could not fence %s: %v", node.Name, err)
+		}
+	}
+	return ""
+}
+
+// DiskMissing says why the disk cannot give its votes yet, or returns "".
+func (n *Node) DiskMissing(ctx context.Context, conf *config.Config, s cluster.Status) string {
 	if conf.Quorumd == nil { // A later activation has removed it meanwhile.
 		return "its configuration has no quorum disk"
 	}

@@ -146,6 +146,10 @@ func TestCompare(t *testing.T) {
 		{"a heuristic", plain, two, disk(3, `><heuristic program="true"/>`), two, nil, Steps, "restart qdiskd]"},
 		{"for the last member", plain, two, disk(3, `watchdog="/w">`), two, members(1), Refused,
 			"no quorum without it"},
+		{"a third node with a watchdog", disk(3, `watchdog="/w">`), two, disk(5, `watchdog="/w">`), three, nil, Live,
+			"at its next restart"},
+		{"and with another one", disk(3, `watchdog="/w">`), two, disk(5, `watchdog="/x">`), three, nil, Refused,
+			"no quorum without it"},
 		{"a third node ends master-wins", plain, two, disk(5, ">"), three, nil, Live, "4 of 5 votes"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -33,6 +33,9 @@ func (c *comparison) disk() {
 		c.Refuse(fmt.Sprintf("the timing of the quorum disk changes from %s to %s", timing(was), timing(now)),
 			"all nodes must count alike, and the defaults follow the token; write the old values into <quorumd>, or "+
 				inTwoChanges)
+	case needsRestart(was, now) && c.needsDiskVotes() && onlyDefaultTimeout(was, now):
+		// This is safe, because fence_qdisk waits by the timeout that its victim has announced.
+		c.add(Live, "the default timeout of the watchdog changes", "each qdiskd takes it at its next restart")
 	case needsRestart(was, now):
 		c.restartDisk()
 	case was.Reboot != now.Reboot:
@@ -59,9 +62,22 @@ func needsRestart(was, now *config.Quorumd) bool {
 		was.Watchdog != now.Watchdog || now.Watchdog != "" && was.WatchdogTimeout != now.WatchdogTimeout
 }
 
+// onlyDefaultTimeout reports whether nothing needs a restart but a timeout of the watchdog that the file does not
+// name. That changes when a third node is added, which cannot be a member yet.
+func onlyDefaultTimeout(was, now *config.Quorumd) bool {
+	same := *now
+	same.WatchdogTimeout = was.WatchdogTimeout
+	return !now.Elem.Has("watchdog_timeout") && !needsRestart(was, &same)
+}
+
+// needsDiskVotes reports whether the members would lose quorum without the disk after the change.
+func (c *comparison) needsDiskVotes() bool {
+	return c.live.Quorate && c.memberVotes(c.next) < c.next.Quorum(0)
+}
+
 func (c *comparison) restartDisk() {
 	const what = "settings of the quorum disk change that qdiskd reads at its start"
-	if c.live.Quorate && c.memberVotes(c.next) < c.next.Quorum(0) {
+	if c.needsDiskVotes() {
 		c.Refuse(what+", and the members have no quorum without it", "start the other nodes first")
 		return
 	}
