@@ -157,6 +157,14 @@ func changeText(change api.Change) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
+// printChange ends a command that has changed the configuration, or has failed to.
+func (cn connection) printChange(c *cli.Context, change api.Change, err error) error {
+	if err != nil {
+		return err
+	}
+	return cn.result(c, change, changeText(change)+outcomeText(change, c.Bool("check")))
+}
+
 // outcomeText is the last line of a command that changes the configuration.
 func outcomeText(change api.Change, check bool) string {
 	switch {

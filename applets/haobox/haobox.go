@@ -136,7 +136,7 @@ func (t tool) commands() []*cli.Command {
 		postgresCommands{conn}.postgres(),
 		conn.remote(serviceCommands{conn}.promote()),
 		qdeviceCommand(conn),
-		quorumCommands{term}.qdisk(),
+		quorumCommands{term}.qdisk(conn),
 		report.Command(env),
 		backupCommands{conn}.restore(),
 		rollCommand{connection: conn, args: t.args}.command(),

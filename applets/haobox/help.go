@@ -21,8 +21,8 @@ var tasks = []struct{ title, commands string }{
 	{"Build a cluster", "init join invite drill"},
 	{"Monitoring", "status why logs doctor plan explain report luci"},
 	{"Maintain it", "start stop roll operation disarm arm idle promote backup restore " +
-		"secret key trust test-alert qdisk destroy"},
-	{"Change it", "service postgres node fence qdevice attribute config apply"},
+		"secret key trust test-alert destroy"},
+	{"Change it", "service postgres node fence qdevice qdisk attribute config apply"},
 	{"Prepare, and move in or out", "zvm-setup migrate import export corosync-conf install uninstall"},
 	{"Try it without a cluster", "demo simulate"},
 	{"About haobox", "help version"},

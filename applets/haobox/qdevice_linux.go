@@ -40,6 +40,7 @@ func qdeviceCommand(conn connection) *cli.Command {
 					Destination: &s.Algorithm},
 				&cli.StringFlag{Name: "tie-breaker", Destination: &s.TieBreaker,
 					Usage: "the node `ID` whose side wins an even split: lowest (the default), highest or a number"},
+				&cli.StringFlag{Name: "site", Usage: "the `NAME` of the place where HOST is", Destination: &s.Site},
 				&cli.StringFlag{Name: "ssh", Destination: &q.login,
 					Usage: "log in as `USER@HOST` instead of root@HOST; other users need sudo without a password"},
 				&cli.BoolFlag{Name: "manual", Destination: &q.manual,
@@ -70,19 +71,12 @@ func (q *qdeviceCommands) add(c *cli.Context) error {
 	}
 	o := api.ApplyOptions{By: q.requester(), Reason: changeOptions(c).Reason, Progress: q.progress}
 	change, err := qdevice.Add(c.Context, q.local(), q.settings, sign, o)
-	return q.print(c, change, err)
+	return q.printChange(c, change, err)
 }
 
 func (q *qdeviceCommands) remove(c *cli.Context) error {
 	change, err := call(c, q.connection, qdevice.Remove, changeOptions(c))
-	return q.print(c, change, err)
-}
-
-func (q *qdeviceCommands) print(c *cli.Context, change api.Change, err error) error {
-	if err != nil {
-		return err
-	}
-	return q.result(c, change, changeText(change)+outcomeText(change, c.Bool("check")))
+	return q.printChange(c, change, err)
 }
 
 // signOverSSH lets ssh have the terminal, for its questions about the host key and the password.

@@ -17,12 +17,12 @@ import (
 // watchPause is the pause of "qdisk show --watch": qdiskd's default interval.
 const watchPause = time.Second
 
-// qdisk is "haobox qdisk": a look at quorum disks.
-func (qc quorumCommands) qdisk() *cli.Command {
+// qdisk is "haobox qdisk".
+func (qc quorumCommands) qdisk(conn connection) *cli.Command {
 	return &cli.Command{
 		Name:  "qdisk",
-		Usage: "look at a quorum disk",
-		Subcommands: []*cli.Command{{
+		Usage: "add, show or remove a quorum disk",
+		Subcommands: append(qdiskCommands{conn}.commands(), &cli.Command{
 			Name:      "show",
 			Usage:     "print every block of a quorum disk; only reads",
 			ArgsUsage: "DEVICE",
@@ -32,7 +32,7 @@ func (qc quorumCommands) qdisk() *cli.Command {
 				&cli.BoolFlag{Name: "all", Usage: "also the blocks of nodes in state None"},
 			},
 			Action: qc.qdiskShow,
-		}},
+		}),
 	}
 }
 

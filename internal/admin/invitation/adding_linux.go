@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/qdisk"
 	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/api"
@@ -46,7 +47,7 @@ var Adding = runner.Kind[addition]{
 	Plan: func(run *runner.Run, a *addition) runner.Plan {
 		a.run = run
 		return runner.Plan{Steps: []runner.Step{
-			{Name: "the start of the new node", Do: a.add, Check: a.arrive, Undo: a.withdraw},
+			{Name: "the start of the new node", Do: a.add, Check: a.settle, Undo: a.withdraw},
 		}}
 	},
 }
@@ -92,6 +93,22 @@ func (v *visit) addTo(ctx context.Context, doc *xmldoc.Document, e setup.Entry) 
 		}
 	}
 	return err
+}
+
+// settle waits for the node, and then gives the watchdogs the timeout for the new number of nodes. The node has joined
+// even if that fails, and status names each qdiskd that still needs a restart.
+func (a *addition) settle(ctx context.Context) error {
+	if a.arrive == nil {
+		return nil
+	}
+	if err := a.arrive(ctx); err != nil {
+		return err
+	}
+	err := qdisk.Handlers{Node: a.run.Node}.RestartOutdated(ctx)
+	if err != nil {
+		a.run.Sayf(`warning: %v; see "haobox status"`, err)
+	}
+	return nil
 }
 
 // withdraw takes the entry out again. A later leader first gives the node time, because it may be starting.

@@ -259,6 +259,10 @@ func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, ow
 			return r, fmt.Errorf("cluster %s has a quorum disk, and on this machine %w: attach the disk, and "+
 				"run the command again", conf.Name, err)
 		}
+		err = j.QuorumDisk.CheckWatchdog(conf.Quorumd)
+		if err != nil {
+			return r, fmt.Errorf("cluster %s needs a watchdog, and on this machine %w", conf.Name, err)
+		}
 	}
 	name, err := j.knownAs(ctx, conf)
 	if err != nil {

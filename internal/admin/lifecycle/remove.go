@@ -304,10 +304,7 @@ func lostDevice(conf *config.Config) string {
 }
 
 func removeDevice(doc *xmldoc.Document) error {
-	for _, e := range append(doc.Root.ChildrenNamed("quorumd"), doc.Root.ChildrenNamed("qdevice")...) {
-		doc.Root.Remove(e)
-	}
-	edit.FitVotes(doc)
+	edit.RemoveQuorumDevice(doc)
 	return nil
 }
 

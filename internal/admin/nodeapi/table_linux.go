@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/qdevice"
+	"github.com/haobox/haobox/internal/admin/qdisk"
 	"github.com/haobox/haobox/internal/admin/rekey"
 	"github.com/haobox/haobox/internal/admin/roll"
 	"github.com/haobox/haobox/internal/admin/runner"
@@ -34,6 +35,7 @@ func Table(node operate.Local) rpc.Table {
 	trusts, records := clustertrust.Cluster{Env: node.Env, Rollout: node.Node}, truststore.Host{Env: node.Env}
 	nodes, key := lifecycle.Handlers{Node: node}, rekey.Handlers{Node: node}
 	drills := drill.Handlers{Runner: Runner(node)}
+	disk := qdisk.Handlers{Node: node}
 	observer := observe.NewHandlers(node.Env)
 	return rpc.Table{
 		// The state of the cluster
@@ -91,6 +93,11 @@ func Table(node operate.Local) rpc.Table {
 		operate.TestAlerts.Handle(general.TestAlerts),
 		qdevice.GetStatus.Handle(qdevice.Handlers{Node: node}.GetStatus),
 		qdevice.Remove.Handle(qdevice.Handlers{Node: node}.Remove),
+		qdisk.Add.Handle(disk.Add),
+		qdisk.Remove.Handle(disk.Remove),
+		qdisk.GetStatus.Handle(disk.GetStatus),
+		qdisk.Inspect.Handle(disk.Inspect),
+		qdisk.GetNode.Handle(disk.GetNode),
 
 		// Fencing and maintenance
 		operate.GetFences.Handle(general.GetFences),
@@ -207,9 +214,9 @@ func Runner(node operate.Local) runner.Member {
 		// The roll
 		roll.Kind,
 
-		// Nodes and the key
+		// Nodes, the key and the quorum disk
 		lifecycle.Starting, lifecycle.Stopping, lifecycle.Destroying, lifecycle.Removing, lifecycle.Replacing,
-		invitation.Adding, rekey.Changing,
+		invitation.Adding, rekey.Changing, qdisk.Adding,
 
 		// Drills and PostgreSQL
 		drill.Kind, service.RestoreKind, service.UpgradeKind, service.RestartKind,

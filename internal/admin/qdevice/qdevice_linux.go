@@ -3,14 +3,12 @@ package qdevice
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon"
@@ -21,7 +19,7 @@ import (
 
 // Settings are the attributes of <qdevice>. One that is "" keeps its value, or its default in a new device.
 type Settings struct {
-	Host, Port, Algorithm, TieBreaker string
+	Host, Port, Algorithm, TieBreaker, Site string
 	// NoTLS does without certificates.
 	NoTLS bool
 	// Renew gets a new certificate although the cluster has one that works.
@@ -41,7 +39,10 @@ func Add(ctx context.Context, c operate.Local, s Settings, sign Signer, o api.Ap
 	name := qnetd.CertificateOf(old)
 	s.write(next, name)
 	// Nobody is asked for a password for a change that the file alone rules out.
-	err = refusal(c, old, next)
+	err = c.CheckVoter("a quorum device", doc, next)
+	if err == nil && s.Site != "" {
+		err = old.CheckSiteName(s.Site)
+	}
 	if err != nil {
 		return api.Change{}, err
 	}
@@ -70,7 +71,7 @@ func (s Settings) write(doc *xmldoc.Document, certificate string) {
 	}
 	for _, a := range [][2]string{
 		{"host", s.Host}, {"port", s.Port}, {"algorithm", s.Algorithm}, {"tie_breaker", s.TieBreaker},
-		{"tls", config.QdeviceTLSRequired}, {"certificate", certificate},
+		{"site", s.Site}, {"tls", config.QdeviceTLSRequired}, {"certificate", certificate},
 	} {
 		if a[1] != "" {
 			e.SetAttr(a[0], a[1])
@@ -83,19 +84,6 @@ func (s Settings) write(doc *xmldoc.Document, certificate string) {
 	if isNew {
 		edit.FitVotes(doc)
 	}
-}
-
-// refusal returns why the cluster would not take next, as far as this node can tell without a certificate.
-func refusal(c operate.Local, old *config.Config, next *xmldoc.Document) error {
-	switch {
-	case !localnode.OnCorosync(c.Env):
-		return errors.New("a quorum device needs corosync, and this cluster runs on the embedded engine")
-	case localnode.KeepsCorosyncConf(c.Env):
-		return fmt.Errorf("you maintain %s: remove %s on all nodes to leave it to haobox",
-			corosyncconf.Path, corosyncconf.KeepPath)
-	}
-	_, err := edit.Finish(old.Doc, next.Clone())
-	return err
 }
 
 // newCertificate has a certificate signed, and gives it to all members. It returns the name if any may have it.
@@ -159,10 +147,8 @@ type Handlers struct{ Node operate.Local }
 // can be undone.
 func (h Handlers) Remove(ctx context.Context, in operate.ChangeOptions) (api.Change, error) {
 	return operate.Change(ctx, h.Node, in.Options(ctx), func(doc *xmldoc.Document) error {
-		e := doc.Root.Child("qdevice")
-		if e != nil {
-			doc.Root.Remove(e)
-			edit.FitVotes(doc)
+		if doc.Root.Child("qdevice") != nil {
+			edit.RemoveQuorumDevice(doc)
 		}
 		return nil
 	})

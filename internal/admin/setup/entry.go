@@ -202,6 +202,9 @@ func (e Entry) adapt(conf *config.Config, use *xmldoc.Element, passwords Passwor
 		return
 	}
 	use.RemoveAttr("delay")
+	if shared.IsQdisk() {
+		return // It goes by the node's name, and the options are meant for another device.
+	}
 	args := e.FenceArgs
 	isPlug := func(a xmldoc.Attr) bool { return config.FenceOptionName(shared.Agent, a.Name) == "plug" }
 	if slices.ContainsFunc(use.Attrs, isPlug) || valueOf(shared.Args, "plug") != "" {

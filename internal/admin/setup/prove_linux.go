@@ -117,6 +117,9 @@ func Try(ctx context.Context, env platform.Env, f Files, nodes ...string) error 
 		return err
 	}
 	defer remove()
+	for i, n := range conf.Nodes { // Only a member can give the guarantee that fence_qdisk asks for.
+		conf.Nodes[i].Methods = slices.DeleteFunc(n.Methods, conf.RunsQdisk)
+	}
 	// A node that is cut off from its disks counts as off until its first start has unfenced it.
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return conf.Node(name).Unfence != nil })
 	return check(ctx, env, conf, ondemand.CheckOptions{NoRecord: true, Running: nodes}, nodes)

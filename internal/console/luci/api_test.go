@@ -290,7 +290,9 @@ func TestAPI_Operates(t *testing.T) {
 	}
 
 	// These ask for things that this cluster does not have.
-	lacking := []string{"attribute.get", "operation.follow", "qdevice.status", "postgres.show", "drill.last"}
+	lacking := []string{
+		"attribute.get", "operation.follow", "qdevice.status", "qdisk.status", "postgres.show", "drill.last",
+	}
 	inputs := map[string]string{
 		"cluster.why": "subject=web", "cluster.plan": "event=kill+n1", "service.show": "service=web",
 		"fence.show": "name=zvm",

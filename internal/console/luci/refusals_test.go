@@ -146,6 +146,7 @@ var situations = []struct {
 		{"drill.run", `{"service":"clone"}`, "", "", "has no drill"},
 		{"drill.run", "", "", "", "name the service"},
 		{"qdevice.status", "", "", "", "no quorum device"},
+		{"qdisk.status", "", "", "", "no quorum disk"},
 		{"report.read", `{"id":"odd"}`, "", "", "no longer has"},
 		setting("odd", "", "no such option"),
 		setting("only", "odd", "neither true nor false"),
@@ -254,6 +255,7 @@ var forConsoles = []refused{
 var withoutRefusal = map[string]string{
 	"operation.interrupt": "it does nothing if the call has ended",
 	"qdevice.remove":      "it does nothing without a quorum device",
+	"qdisk.remove":        "it does nothing without a quorum disk",
 	"trust.sync":          "it only merges records",
 	"trust.exchange":      "it only merges records",
 	"config.plan":         "its objections are its output",

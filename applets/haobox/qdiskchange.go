@@ -1,0 +1,85 @@
+package haobox
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/admin/qdisk"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// qdiskCommands are those subcommands of "haobox qdisk" that need a running cluster.
+type qdiskCommands struct{ connection }
+
+func (q qdiskCommands) commands() []*cli.Command {
+	dryRun := func() cli.Flag {
+		return &cli.BoolFlag{Name: "check", Aliases: []string{"dry-run"}, Usage: "only show what would change"}
+	}
+	return []*cli.Command{{
+		Name: "add", ArgsUsage: "DEVICE", Usage: "format a shared disk, and add its votes and watchdog fencing",
+		Description: "DEVICE must be empty, and may have another name on the other nodes. Each node needs a\n" +
+			"hardware watchdog. No service is interrupted. A failure or Ctrl-C rolls the change back.",
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "site", Usage: "the `NAME` of the place where the disk is"},
+			&cli.StringFlag{Name: "watchdog", Usage: "the watchdog's `PATH` on all nodes, if not /dev/watchdog"},
+			dryRun(), yesFlag(), jsonFlag(),
+		},
+		Action: action(1, 1, q.add),
+	}, q.remote(&cli.Command{
+		Name: "status", ArgsUsage: " ", Usage: "show the disk's votes and the watchdog of each node",
+		Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, q.status),
+	}), q.remote(&cli.Command{
+		Name: "remove", ArgsUsage: " ", Usage: "go on without the quorum disk and its fence method",
+		Flags: []cli.Flag{dryRun(), forceFlag(), yesFlag(), jsonFlag()}, Action: action(0, 0, q.remove),
+	})}
+}
+
+func (q qdiskCommands) add(c *cli.Context) error {
+	in := qdisk.Settings{
+		Device: c.Args().First(), Site: c.String("site"), Watchdog: c.String("watchdog"), Check: c.Bool("check"),
+	}
+	change, err := call(c, q.connection, qdisk.Add, in)
+	if err == nil && in.Check && change.Changed { // The members can try the file only when the disk has its label.
+		return q.result(c, change, changeText(change)+"would change: nothing was done\n")
+	}
+	return q.printChange(c, change, eachLineFailed(c, err))
+}
+
+func (q qdiskCommands) remove(c *cli.Context) error {
+	change, err := call(c, q.connection, qdisk.Remove, changeOptions(c))
+	return q.printChange(c, change, err)
+}
+
+func (q qdiskCommands) status(c *cli.Context) error {
+	s, err := call(c, q.connection, qdisk.GetStatus, rpc.None{})
+	if err != nil {
+		return err
+	}
+	fencing := `none; "haobox qdisk add DEVICE" adds it`
+	if s.Fencing {
+		fencing = "fence_qdisk"
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "Label:    %s\nSite:     %s\nVotes:    %d\nFencing:  %s\n\n",
+		cmp.Or(s.Label, "not set"), cmp.Or(s.Site, "not set"), s.Votes, fencing)
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NODE\tDEVICE\tSTATE\tVOTES\tWATCHDOG")
+	for _, n := range s.Nodes {
+		votes, watchdog := "-", "-"
+		if n.Voting {
+			votes = "yes"
+		} else if n.NextInLine {
+			votes = "if the master fails"
+		}
+		if n.WatchdogSeconds > 0 {
+			watchdog = fmt.Sprintf("%.0f s", n.WatchdogSeconds)
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n",
+			n.Name, cmp.Or(n.Device, "-"), cmp.Or(n.State, "unknown"), votes, watchdog)
+	}
+	return cmp.Or(table.Flush(), q.result(c, s, text.String()), s.Err())
+}
