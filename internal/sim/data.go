@@ -47,6 +47,8 @@ type database struct {
 	// score is the attribute that has the promotion score. It is "" for a synchronous resource; only those have data.
 	score    string
 	replicas []*replica
+	// needsStandby says that a primary without a standby acknowledges nothing (min_copies).
+	needsStandby bool
 	// acked is the newest commit that a client was told of.
 	acked position
 	// timelines counts the promotions.
@@ -94,7 +96,7 @@ func (w *world) addDatabase(clone string, n *resource.Node) {
 	if slices.ContainsFunc(w.databases, func(d *database) bool { return d.clone == clone && d.part == n.ID() }) {
 		return
 	}
-	d := &database{w: w, clone: clone, part: n.ID()}
+	d := &database{w: w, clone: clone, part: n.ID(), needsStandby: n.Resource.Value("min_copies") == "2"}
 	if !n.Synchronous() {
 		d.score = n.ScoreAttribute()
 	}
@@ -133,6 +135,7 @@ func (r *replica) runs() bool {
 func (r *replica) connected(p *replica) bool {
 	w := r.h.w
 	cut := w.partitioned && w.linksCut && slices.Contains(w.side, r.h.id) != slices.Contains(w.side, p.h.id)
+	cut = cut || !r.h.site.reaches(p.h.site, dataTraffic)
 	return !cut && r.runs() && !r.promoted && r.source == p && p.promoted && p.runs()
 }
 
@@ -174,7 +177,7 @@ func (r *replica) write() {
 	} else if r.waitsFor == nil {
 		r.log.commits++
 	}
-	if r.waitsFor == nil {
+	if r.waitsFor == nil && !r.db.needsStandby {
 		r.acknowledge()
 	}
 }

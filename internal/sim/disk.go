@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/sim/disksim"
 	"github.com/haobox/haobox/platform"
 )
@@ -32,6 +33,8 @@ type qdiskdProcess struct {
 	core   *disksim.Daemon
 	engine cluster.Engine
 	dead   bool
+	// agents wait for the end of a fencing.
+	agents []*qdiskAgent
 }
 
 // diskSetups is what qdiskd of each node would run with, or why the quorum disk
@@ -195,6 +198,17 @@ func (q *qdiskdProcess) end() {
 	if q != nil && !q.dead {
 		q.dead = true
 		q.h.qdiskd = nil
+		for _, a := range q.agents {
+			a.answer(errNoQdiskd)
+		}
+		q.h.After(time.Second, q.h.checkReset)
+	}
+}
+
+// checkReset tells rgmanager if the watchdog is about to reset the host.
+func (h *host) checkReset() {
+	if h.rgmanager != nil && h.w.disk != nil && h.w.disk.Member(h.id).ResetDue() {
+		h.rgmanager.Step(executor.ResetDue(true))
 	}
 }
 

@@ -64,7 +64,7 @@ func (h *host) sendGuestEvent(verb api.VoteVerb) {
 	h.reportedFailed = h.reportedFailed || verb == api.VoteFailed
 	for _, o := range w.hosts {
 		d := o.fenced
-		if d == nil || now < d.deafUntil {
+		if d == nil || now < d.deafUntil || h.systemLost || !o.site.reaches(h.site, fenceTraffic) {
 			continue
 		}
 		d.After(max(d.lateUntil-now, 0)+w.upTo(20*time.Millisecond), func() {

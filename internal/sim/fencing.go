@@ -143,9 +143,9 @@ func Assumptions(c *config.Config) (out []string) {
 					for _, s := range in.Members {
 						add(&systems, s)
 					}
-				} else if base := path.Base(agent); base == config.AgentQdisk || base == config.AgentHostLPAR {
+				} else if base := path.Base(agent); base == config.AgentHostLPAR {
 					add(&modelled, d.Name+" ("+agent+")")
-				} else {
+				} else if base != config.AgentQdisk {
 					add(&assumed, d.Name+" ("+agent+")")
 				}
 			}
@@ -655,6 +655,10 @@ func (h *host) agent(by *fencedProcess, a method.Start, over func(method.Ended))
 		}
 	}
 	caller := by.caller(a, victim)
+	caller.Reaches = h.reachesSystem
+	if w.disk != nil && path.Base(a.Agent) == config.AgentQdisk {
+		return (&qdiskAgent{h, victim, over}).start(in.Action, caller)
+	}
 	if (isZVM(a.Agent) || w.story != nil) && w.fences.hv != nil && in.Complete() {
 		return w.fences.hv.StartAgent(h, in, caller, func(o zvm.Outcome) {
 			e := method.Ended{}
@@ -668,9 +672,6 @@ func (h *host) agent(by *fencedProcess, a method.Start, over func(method.Ended))
 		})
 	}
 	killed, takes := false, w.between(500*time.Millisecond, 8*time.Second)
-	if q := w.cfg.Conf.Quorumd; q != nil && path.Base(a.Agent) == config.AgentQdisk && in.Action != agentproto.Status {
-		takes = config.QdiskFenceWait(q.WatchdogTimeout) // Package disksim proves that the node is off by then.
-	}
 	finish := func() {
 		if killed {
 			return
@@ -681,6 +682,8 @@ func (h *host) agent(by *fencedProcess, a method.Start, over func(method.Ended))
 			e.Exit, e.Detail = 1, "the device does not answer"
 		case powerless:
 			e = answer
+		case !h.site.reaches(victim.site, fenceTraffic) && !victim.fencedByStorage(a.Agent):
+			e.Exit, e.Detail = 1, "the device is in a site that is out of reach"
 		case in.Action == agentproto.Status:
 			if !victim.poweredOn {
 				e.Exit = 2

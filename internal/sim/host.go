@@ -15,6 +15,7 @@ type host struct {
 	w               *world
 	id              cluster.NodeID
 	name            string
+	site            *site // nil in runs without sites
 	poweredOn       bool
 	bootCount       int
 	engineUp        bool
@@ -239,6 +240,7 @@ func (h *host) freeze() {
 }
 
 func (h *host) thaw() {
+	h.resetIfExpired()
 	if !h.w.sim.Frozen(h.id) {
 		return
 	}

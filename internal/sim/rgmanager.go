@@ -60,6 +60,7 @@ func (h *host) startRgmanager(life int) {
 		if h.w.fences == nil {
 			p.UpdateFenceNode(api.FenceNode{ID: h.id, State: api.NodeMember})
 		}
+		h.checkReset()
 		h.After(time.Millisecond, h.fenced.notifyRgmanager)
 		for _, o := range h.w.hosts {
 			if o.offNow {

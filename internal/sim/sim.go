@@ -147,6 +147,7 @@ type Result struct {
 
 // world is the state of one run.
 type world struct {
+	geography
 	cfg               Config
 	sim               *clustersim.Sim
 	rng               *rand.Rand
@@ -163,6 +164,7 @@ type world struct {
 	noFaultsUntil     time.Duration
 	fences            *fenceWorld      // nil without Config.Fencing
 	disk              *disksim.Cluster // nil without a quorum disk
+	qnetd             *qnetd           // nil without a quorum device, and in runs without sites
 	spread            bool             // the guests of an SSI cluster run on different members
 	partitioned       bool
 	side              []cluster.NodeID // one side of the last split
@@ -235,7 +237,7 @@ func (w *world) build() {
 	c := w.cfg.Conf
 	sc := clustersim.Config{
 		TwoNode: c.Cman.TwoNode && len(c.Nodes) == 2, Seed: w.cfg.Seed, Token: c.Totem.Token,
-		Consensus: c.Totem.Consensus, Silenced: w.noticeSilence,
+		Consensus: c.Totem.Consensus, Silenced: w.noticeSilence, Delay: w.delay,
 	}
 	if w.story != nil {
 		sc.Token, sc.Consensus, sc.LinkUp = w.story.token, 0, w.story.token/2
@@ -246,6 +248,9 @@ func (w *world) build() {
 	}
 	if setups != nil {
 		sc.DeviceVotes, sc.DeviceTimeout = c.DeviceVotes(), c.Cman.QuorumDevPoll
+	}
+	if w.qnetd != nil {
+		sc.DeviceVotes = c.Qdevice.Votes
 	}
 	for _, n := range c.Nodes {
 		sc.Nodes = append(sc.Nodes, clustersim.NodeConfig{ID: cluster.NodeID(n.ID), Name: n.Name, Votes: n.Votes})

@@ -51,7 +51,7 @@ func layoutZVM(c *config.Config, spread bool) (zvmLayout, error) {
 		}
 		guest := vmsim.Guest{Name: inputs[0].Port, Address: inputs[0].Members[0]}
 		if spread {
-			guest.Address = inputs[0].Members[i%len(inputs[0].Members)]
+			guest.Address = inputs[0].Members[placeOf(c, i)%len(inputs[0].Members)]
 		}
 		home := &l.clusters[slices.IndexFunc(l.clusters, func(o vmsim.Cluster) bool {
 			return slices.Contains(o.Addresses, guest.Address)
@@ -73,6 +73,15 @@ func layoutZVM(c *config.Config, spread bool) (zvmLayout, error) {
 		}
 	}
 	return l, nil
+}
+
+// placeOf returns a number for the node with an index. The nodes of a named site get the same one.
+func placeOf(c *config.Config, node int) int {
+	name := c.Nodes[node].NamedSite()
+	if sites := c.Sites(); name != "" && len(sites) > 1 {
+		return slices.IndexFunc(sites, func(s config.Site) bool { return s.Name == name })
+	}
+	return node
 }
 
 // join makes one cluster of some addresses and the clusters that they belong to.

@@ -974,7 +974,7 @@ func (e *engine) Status(context.Context) (cluster.Status, error) {
 			Expected: s.expected,
 		}
 		if slices.Contains(n.ring.members, id) {
-			ns.State = cluster.NodeMember
+			ns.State, ns.DeviceVote = cluster.NodeMember, s.nodes[id].device.counts(n.ring)
 			ns.Incarnation = n.incarnations[id]
 			ns.JoinedAt = time.Unix(0, 0).UTC().Add(n.joined[id])
 		}

@@ -22,6 +22,8 @@ type Process interface {
 	// Exit ends the process abruptly.
 	Exit()
 	Log(quorumdisk.Log)
+	// Fenced takes the result of Member.Fence.
+	Fenced(quorumdisk.Fenced)
 }
 
 // Daemon is one run of qdiskd on a simulated machine, and implements its World.
@@ -216,6 +218,7 @@ func (d *Daemon) Do(a quorumdisk.Action) {
 		d.feed()
 	case quorumdisk.Fenced:
 		d.fenced(a)
+		d.process.Fenced(a)
 	case quorumdisk.Unregister:
 		_ = d.checkEngineError("unregister", d.device().UnregisterDevice(context.Background(), c.name))
 	case quorumdisk.Kill:

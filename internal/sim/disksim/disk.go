@@ -54,14 +54,18 @@ const (
 	PathGood Path = iota
 	PathFails
 	PathHangs
+	// PathSevered is like PathFails, but no write reaches the disk.
+	PathSevered
 )
+
+func (p Path) fails() bool { return p == PathFails || p == PathSevered }
 
 // String describes the state of the path.
 func (p Path) String() string {
 	switch p {
 	case PathGood:
 		return "it is good"
-	case PathFails:
+	case PathFails, PathSevered:
 		return "calls fail"
 	}
 	return "calls hang"
@@ -168,7 +172,7 @@ func (p *Port) read(look func(error) (tell func())) {
 			before, after := d.latency()/2, d.latency()/2
 			d.sim.After(before, func() {
 				var err error
-				if p.path == PathFails {
+				if p.path.fails() {
 					err = errIO
 				}
 				tell := look(err)
@@ -202,11 +206,11 @@ func (p *Port) write(land, tear func(), tell func(error)) {
 			before, after := d.latency()/2, d.latency()/2
 			d.sim.After(before, func() {
 				var err error
-				if p.path == PathFails {
+				if p.path.fails() {
 					err = errIO
 				}
 				// A failed write may have reached the disk anyway.
-				if err == nil || d.rng.IntN(2) == 0 {
+				if err == nil || p.path == PathFails && d.rng.IntN(2) == 0 {
 					if d.rng.Float64() < d.Torn {
 						tear()
 						if err == nil && process.Alive() || d.rng.IntN(2) == 0 {

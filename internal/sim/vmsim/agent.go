@@ -22,6 +22,8 @@ type Caller struct {
 	AskPermit func(answer func(granted bool))
 	// Ordering is told of each order that goes out after a permit.
 	Ordering func()
+	// Reaches reports whether the network carries anything between its machine and the system at an address.
+	Reaches func(address string) bool
 }
 
 // Order stands in for an agent of another hypervisor. It calls next when its order may go out.
@@ -148,7 +150,7 @@ func (a *agentProcess) call(c zvm.Call) {
 		ans := zvm.AnswerOf(c.ID, req, resp, err)
 		a.step(&ans)
 	}
-	hangup := a.hv.Call(a.members[c.Member], req, func(r smapi.Response, err error) {
+	hangup := a.hv.Call(a.members[c.Member], a.caller.Reaches, req, func(r smapi.Response, err error) {
 		a.m.After(time.Millisecond, func() { answer(r, err) })
 	})
 	a.open[c.ID] = hangup

@@ -32,8 +32,10 @@ type Hypervisor struct {
 
 // conn is a call of an agent under way.
 type conn struct {
-	id   zvmsim.ConnID
-	got  []byte
+	id  zvmsim.ConnID
+	got []byte
+	// cut reports whether its packets are lost now.
+	cut  func() bool
 	done func(smapi.Response, error)
 }
 
@@ -107,7 +109,7 @@ func (h *Hypervisor) Do(ev zvmsim.Event) {
 				c.got = append(c.got, a.Bytes()...)
 			}
 		case zvmsim.Close:
-			if c := h.conn(a.Conn); c != nil && a.How != zvmsim.EndSilence && !h.Unreachable {
+			if c := h.conn(a.Conn); c != nil && a.How != zvmsim.EndSilence && !c.cut() {
 				h.end(c, a.Refused)
 			}
 		}
@@ -151,19 +153,22 @@ func (h *Hypervisor) end(c *conn, refused bool) {
 
 // Call sends a request to the member at an address; done is called once with what came back,
 // or never. The way there and back takes a moment. The function that is returned
-// hangs up.
-func (h *Hypervisor) Call(address string, req smapi.Request, done func(smapi.Response, error)) (hangup func()) {
+// hangs up. reaches is Caller.Reaches, and may be nil.
+func (h *Hypervisor) Call(
+	address string, reaches func(string) bool, req smapi.Request, done func(smapi.Response, error),
+) (hangup func()) {
 	member := address // nobody answers there
 	if i := slices.Index(h.addresses, address); i >= 0 {
 		member = h.Members[i]
 	}
 	h.last++
 	c := &conn{id: h.last, done: done}
+	c.cut = func() bool { return h.Unreachable || reaches != nil && !reaches(address) }
 	h.conns = append(h.conns, c)
 	var connect func()
 	pause := time.Second // TCP's first one, which it doubles.
 	connect = func() {
-		if h.Unreachable {
+		if c.cut() {
 			if h.conn(c.id) != nil {
 				h.sim.After(pause, connect)
 				pause *= 2

@@ -1,0 +1,106 @@
+package sim
+
+import (
+	"errors"
+	"time"
+
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/sim/vmsim"
+)
+
+// These are the defaults of fence_qdisk: how long its action status waits for a qdiskd, and how often it asks.
+const qdiskStatusLimit, qdiskStatusPause = 20 * time.Second, 500 * time.Millisecond
+
+var errNoQdiskd = errors.New("qdiskd is not running")
+
+// qdiskAgent is a process of fence_qdisk, which only asks the qdiskd of its host.
+type qdiskAgent struct {
+	h, victim *host
+	// over takes the result. It is nil once the process has ended.
+	over func(method.Ended)
+}
+
+func (a *qdiskAgent) start(action string, caller vmsim.Caller) (kill func()) {
+	a.h.After(5*time.Millisecond, func() {
+		switch {
+		case a.over == nil, action == agentproto.On:
+			a.end(nil)
+		case action == agentproto.Status:
+			a.status(qdiskStatusLimit)
+		default:
+			caller.Order(func() { a.h.After(0, a.fence) })
+		}
+	})
+	return func() { a.over = nil }
+}
+
+func (a *qdiskAgent) status(left time.Duration) {
+	err, q := errNoQdiskd, a.h.qdiskd
+	if q != nil {
+		err = q.core.Core().CheckFence(int(a.victim.id))
+	}
+	if a.over != nil && left > 0 && (q == nil || errors.Is(err, quorumdisk.ErrNotReady)) {
+		a.h.After(qdiskStatusPause, func() { a.status(left - qdiskStatusPause) })
+		return
+	}
+	a.end(err)
+}
+
+func (a *qdiskAgent) fence() {
+	q, disk := a.h.qdiskd, a.h.w.disk
+	if q == nil || a.over == nil {
+		a.end(errNoQdiskd)
+		return
+	}
+	q.agents = append(q.agents, a)
+	disk.Member(a.h.id).Fence(disk.Member(a.victim.id))
+}
+
+// answer takes the reply of qdiskd.
+func (a *qdiskAgent) answer(err error) {
+	a.h.After(time.Millisecond, func() {
+		if err == nil {
+			a.victim.resetIfExpired()
+			for _, s := range a.h.w.services {
+				s.settle(a.victim)
+			}
+		}
+		a.end(err)
+	})
+}
+
+func (a *qdiskAgent) end(err error) {
+	over := a.over
+	a.over = nil
+	switch {
+	case over == nil:
+		return
+	case err != nil:
+		over(method.Ended{Exit: 1, Detail: err.Error()})
+	default:
+		over(method.Ended{})
+	}
+}
+
+// Fenced passes a result of the daemon on to the agents that wait for it.
+func (q *qdiskdProcess) Fenced(result quorumdisk.Fenced) {
+	all := q.agents
+	q.agents = nil
+	for _, a := range all {
+		if int(a.victim.id) == result.Node {
+			a.answer(result.Err)
+		} else {
+			q.agents = append(q.agents, a)
+		}
+	}
+}
+
+// resetIfExpired resets a frozen host whose watchdog has expired meanwhile. fence_qdisk assumes that the watchdog of a
+// paused machine goes on (docs/adr/0094).
+func (h *host) resetIfExpired() {
+	if d := h.w.disk; d != nil && !h.w.diskOnly && h.w.sim.Frozen(h.id) && d.Member(h.id).WatchdogExpired() {
+		diskHost{h}.Reboot("its watchdog expired")
+	}
+}
