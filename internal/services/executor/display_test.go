@@ -146,6 +146,9 @@ func TestReport_MemberShutsDown(t *testing.T) {
 	}
 }
 
+// DepartNow is Depart at the time of the last step.
+func (rr *reporter) DepartNow(d whatif.Departure) whatif.Forecast { return rr.Depart(d, rr.now) }
+
 // GapOfLoss returns the first gap in the forecast for the loss of some nodes, or "".
 func (rr *reporter) GapOfLoss(nodes ...string) string {
 	return whatif.Answer{Gaps: rr.Depart(whatif.Departure{Kind: whatif.NodeLoss, Nodes: nodes}, rr.now).Gaps}.Why()

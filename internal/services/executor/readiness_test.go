@@ -4,6 +4,9 @@ import (
 	"fmt"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/executor"
 )
 
@@ -13,6 +16,8 @@ import (
 //	checking NODE                       its first check is under way
 //	reset NODE due | off                its watchdog is about to reset it, or no longer
 //	losses                              prints what each node would check, and what its loss would strand
+//	whatif node|leave|standby NODE...   prints the forecast for that departure
+//	stalls                              prints for whose fencing commits wait, as status says it
 func (p *play) doReadiness(w []string) bool {
 	switch w[0] {
 	case "checked":
@@ -29,6 +34,16 @@ func (p *play) doReadiness(w []string) bool {
 		p.procs[w[1]].Step(executor.ReadinessChecked{Checking: true})
 	case "reset":
 		p.procs[w[1]].Step(executor.ResetDue(w[2] == "due"))
+	case "whatif":
+		f := p.any().Core().DepartNow(whatif.Departure{Kind: whatif.Kind(w[1]), Nodes: w[2:]})
+		fmt.Fprintf(&p.out, "    %q; gap: %q\n", f.Effects, whatif.Answer{Gaps: f.Gaps}.Why())
+	case "stalls":
+		status := api.Status{Quorate: true, Services: p.any().Core().Report().Services}
+		for _, x := range health.Judge(health.Facts{Status: &status}).Problems {
+			if x.Kind == resource.ProblemCommitsWait {
+				fmt.Fprintf(&p.out, "    %s\n", x.Text)
+			}
+		}
 	case "losses":
 		for _, n := range p.any().Core().Report().Nodes {
 			if a := p.procs[n.Name]; a != nil {

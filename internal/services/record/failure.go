@@ -13,10 +13,6 @@ import (
 // other reason. Ours; rgmanager waits for the next change of members.
 const RetryAfter = 60 * time.Second
 
-// HoldTime is how long after a start or a repair the checks must still pass for it to have held. Ours: twice the
-// time after which Nomad takes a task to be healthy.
-const HoldTime = 20 * time.Second
-
 const (
 	// firstPause is how many seconds a service waits after the first round in which it failed on all nodes. Each
 	// round doubles it, up to RetryAfter. Ours.
@@ -185,7 +181,7 @@ func (r *Record) CountFailedCheck(ev Event, culprit string, size uint16) {
 	x.Resources = append(x.Resources[max(0, len(x.Resources)+1-maxFailedResources):], culprit)
 	x.Size, x.Streak = size, uint8(r.FailuresOf(r.Owner, culprit))
 	x.Lapsed = x.Lapsed || x.Streak > 1
-	if x.Lapsed || ev.Now-r.StateChangedAt < int64(HoldTime.Seconds()) {
+	if x.Lapsed || r.HealthCheck.yetToServe() { // One crash of a service that has worked says nothing about its node.
 		r.suspect(r.Owner)
 	}
 }

@@ -135,6 +135,11 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 	h.StartedAt, h.Changed, h.Relearn, h.Recovery.Active = 0, false, false, false
 }
 
+// yetToServe reports whether a service with a check or with known ports has not served since its start.
+func (h *HealthCheck) yetToServe() bool {
+	return h.Start.Waiting || h.StartedAt != 0 && len(h.Report.Ports) > 0
+}
+
 // PeerReport returns the last report of another node, or the zero value.
 func (h *HealthCheck) PeerReport(id cluster.NodeID) healthcheck.Report {
 	for _, p := range h.Peers {

@@ -13,8 +13,7 @@ func TestDependency(t *testing.T) {
 		{"on a lost node", DependencyUnknown, false, false},
 		{"down", DependencyDown, false, true},
 	} {
-		got := Place(healthy(1), Service{Dependency: tc.dependency}, nil)
-		if (got.Node != 0) != tc.starts || got.DependencyMissing == tc.starts {
+		if got := tc.dependency.AllowsStart(); got != tc.starts {
 			t.Errorf("%s: %+v", tc.name, got)
 		}
 		if tc.dependency.ForcesStop(false) != tc.stops || tc.dependency.ForcesStop(true) {

@@ -17,8 +17,6 @@ type Placement struct {
 	// Candidates has a verdict on each node, in the order of the nodes. The best one has Fits.
 	// Node is another one if it is the heir, or if somebody asked for it.
 	Candidates []Candidate
-	// DependencyMissing says that the service must wait for another one. No node was looked at then.
-	DependencyMissing bool
 }
 
 // Candidate is a node that was looked at for a service. It is kept small: a plan has one for

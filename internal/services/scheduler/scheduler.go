@@ -66,8 +66,6 @@ type Service struct {
 	// Exclusive is 0 for a service that shares its node. Otherwise, the lower the number,
 	// the stronger its claim to a node.
 	Exclusive int
-	// Dependency is the state of the service that this one needs.
-	Dependency Dependency
 	// Owner is the node in whose Load the service is counted, or 0 if it is not running.
 	Owner cluster.NodeID
 	// Tried are the nodes that must not get the service this time.
@@ -171,10 +169,6 @@ func newPlanner(nodes []Node, running Running) *planner {
 // place applies all rules to a service, and counts it on the node that gets it.
 func (p *planner) place(s *Service, out *Placement) {
 	out.Service = s.Name
-	if !s.Dependency.AllowsStart() {
-		out.DependencyMissing = true
-		return
-	}
 	out.Candidates = slices.Clone(p.candidates)
 	p.addLoad(s.Owner, s.load().negated()) // a service is not in its own way
 	for _, rule := range serviceRules {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -15,8 +14,9 @@ import (
 // service that dies right after each start would otherwise be restarted forever. The counts choose the next step of
 // the recovery policy, and the pause before the next attempt. docs/adr/0109 has the reasons.
 
-// HoldTime is how long a start or a repair has to last.
-const HoldTime = record.HoldTime
+// HoldTime is how long after a start or a repair the checks must still pass for it to have held. Ours: twice the
+// time after which Nomad takes a task to be healthy.
+const HoldTime = 20 * time.Second
 
 const (
 	// usualStreak is the failure at which a service leaves a node where nothing holds. Ours: Pacemaker's most common

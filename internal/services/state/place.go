@@ -36,7 +36,6 @@ func (pl *Placer) schedulerNodesWithout(lost cluster.NodeID) []scheduler.Node {
 }
 
 // configured describes a service by its configuration and its barred and unready nodes, as one that runs nowhere.
-// It leaves the dependency out: that says when a service may start, not where.
 func (pl *Placer) configured(r *Record, o assumptions) scheduler.Service {
 	p := pl.PolicyOf(r)
 	service := scheduler.Service{Name: r.Name, Exclusive: p.Exclusive, Barred: r.BarredNodes(pl.now)}

@@ -64,10 +64,14 @@ func (p *planner) depart(kind whatif.Kind, nodes []*Node) {
 		p.lose(nodes...)
 		return
 	}
+	for _, n := range nodes { // Otherwise services would move from the first to the others.
+		n.Standby = n.Standby || kind == whatif.Standby
+	}
 	for _, n := range nodes {
 		if kind == whatif.Leave {
 			p.send(n, LeavingMsg{}.Encode(p.stamp()))
 		} else {
+			n.Standby = false
 			p.send(n, RequestMsg{1, Standby{n.ID}}.Encode(p.stamp()))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -154,6 +155,13 @@ func healthMetrics(page *unixhttp.Metrics, p *health.Page) {
 		"Whether the cluster would survive the loss of a z/VM system now. haobox status says why not.")
 	for _, s := range p.Systems {
 		page.Sample(s.CannotLose == "", "system", s.Name)
+	}
+	page.Family("haobox_survives",
+		"Whether the cluster would survive the loss of a site, or of the link to it, now. haobox status says why not.")
+	for _, a := range p.Promises {
+		if kind := a.Event.Kind; kind == whatif.SiteLoss || kind == whatif.LinkLoss {
+			page.Sample(a.Survives, "loss", string(kind), "site", a.Event.Name)
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/record"
@@ -83,6 +84,7 @@ func page() (string, *metrics) {
 	frozen := api.Problem{Level: api.LevelBusy, Kind: health.KindServiceFrozen, Object: "vm:two", Since: at(0)}
 	healthMetrics(p, &health.Page{Level: api.LevelBad,
 		Problems: []api.Problem{disarmed, disarmed, frozen},
+		Promises: []whatif.Answer{{Event: whatif.Event{Kind: whatif.SiteLoss, Name: "A"}, Survives: true}},
 		Systems:  []health.System{{Name: "vm1"}, {Name: "vm2", CannotLose: "X"}},
 		Nodes: []health.Node{{Name: "n1", State: "online", CannotLose: "it is the only member"},
 			{Name: "n2", State: "offline"}}})
