@@ -50,11 +50,21 @@ func Recorded(st *api.Status, known map[string]whatif.Forecast) func(whatif.Depa
 			return forecast
 		case st.Layout != nil || !st.GroupMember || len(d.Nodes) > 1:
 			forecast.Gaps = []whatif.Gap{{Topic: whatif.OfState, Text: noForecast}}
-		case n.StrandedOnLoss != "":
-			forecast.Gaps = []whatif.Gap{{Topic: whatif.OfService, Text: n.StrandedOnLoss}}
+		case strandedBy(st, n) != "":
+			forecast.Gaps = []whatif.Gap{{Topic: whatif.OfService, Text: strandedBy(st, n)}}
 		}
 		return forecast
 	}
+}
+
+// strandedBy returns what the status of an older release has against the loss of a node, or "".
+func strandedBy(st *api.Status, n *api.Node) string {
+	for _, g := range st.Services {
+		if f := FailoverOf(st, &g); f != nil && g.Owner == n.ID && len(f.To) == 0 {
+			return "for " + shortName(g.Name) + ", " + f.Text
+		}
+	}
+	return n.StrandedOnLoss
 }
 
 // layoutOf returns a node of the layout. Without one, it is in no site, and has the methods that its proof names.

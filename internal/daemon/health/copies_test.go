@@ -38,7 +38,7 @@ func TestCopies(t *testing.T) {
 		problems, text string
 	}{
 		{"all is well", func(parts) {}, "", "CNODE1 promoted; CNODE2 synchronous standby (lag 20 KiB)"},
-		{"it does not stream", alone, "2 no-failover db, 2 not-streaming pg@CNODE2", "Cannot lose CNODE1: db has no"},
+		{"it does not stream", alone, "2 no-failover db, 2 not-streaming pg@CNODE2", "Cannot lose CNODE1: for db, a"},
 		{"it has just started", func(p parts) { alone(p); p.standby.Transition = now },
 			"1 no-failover db, 1 not-streaming pg@CNODE2", "a failover is not possible now"},
 		{"its node is on standby", func(p parts) {
@@ -76,7 +76,7 @@ func TestCopies(t *testing.T) {
 			p.Status.Nodes[1].Lacks = []api.Shortfall{{Service: "service:other"}}
 		}, "2 node-not-ready CNODE2", "lose no commit"},
 		{"the standby is stalled", seen(none, sick(resource.Health{Stalled: "frozen"})), "2 disk-stalled pg@CNODE2",
-			"Cannot lose CNODE1: the synchronous standby of db could not be promoted"},
+			"Cannot lose CNODE1: for db, a failover to CNODE2 would fail now"},
 		{"the standby is stale", seen(none, api.CopyData{Stale: true}), "1 standby-stale pg@CNODE2", "lose no commit"},
 		{"the agent has problems", seen(sick(resource.Health{Problems: []resource.Problem{
 			{Kind: "archive", Text: "it fails", Remedy: "repair"}, {Kind: "slot", Text: "one", Minor: true},
@@ -115,6 +115,7 @@ func TestCopies(t *testing.T) {
 		}
 		all := f.Status.Services
 		tc.change(parts{&f, &all[0], &all[1], &all[2]})
+		f.Schedule = Recorded(f.Status, nil)
 		p := Judge(f)
 		var got []string
 		for _, x := range p.Problems {

@@ -78,13 +78,13 @@ func TestPlace_Stranded(t *testing.T) {
 		{"copies end with their node", hasCopies(resource.AllCopies, 3), ""},
 		{"what is down already does not count", another("db", 0, onlyOn(1)), ""},
 		{"a stopped service takes the last node", story(isStopped, last), noNode},
-		{"even one that waits for it", story(isStopped, last, func(w *world) {
+		{"not one that waits for another", story(isStopped, last, func(w *world) {
 			w.pol().Depend = []string{"service:off"}
-		}, another("off", 0, isDisabled)), noNode},
+		}, another("off", 0, isDisabled)), ""},
 		{"a disabled one does not", story(isDisabled, last), ""},
 		{"nor a frozen one", story(isStopped, isFrozen, last), ""},
 		{"nor one of another node", story(func(w *world) { w.web.Owner = 2 }, last), ""},
-		{"its heir is not ready", story(checking, heirIs(2)),
+		{"the next node is not ready", story(checking, onStandby(3)),
 			"lnx2 is still checking whether it could start the services"},
 		{"another node is not", checking, ""},
 		{"the second service is frozen", another("db", 1, isFrozen), "service:db is frozen"},
