@@ -89,7 +89,7 @@ func TestPlan_EachServiceSeesThoseBeforeIt(t *testing.T) {
 	t.Parallel()
 	services := []Service{
 		{Name: "alone", Exclusive: 1},
-		{Name: "waits", Dependency: DependencyDown},
+		{Name: "waits", Domain: restricted()},
 		{Name: "a"},
 		{Name: "b"},
 		{Name: "c"},
@@ -170,9 +170,8 @@ func drawServices(t *rapid.T) (services []Service) {
 	for i := range rapid.IntRange(1, 12).Draw(t, "services") {
 		services = append(services, Service{
 			Name: fmt.Sprint(i), Domain: rapid.SampledFrom(domains).Draw(t, "domain"),
-			Exclusive:  rapid.SampledFrom([]int{0, 0, 0, 1, 2}).Draw(t, "exclusive"),
-			Dependency: rapid.SampledFrom([]Dependency{0, 0, 0, DependencyUnknown, DependencyDown}).Draw(t, "depend"),
-			Tried:      some.Draw(t, "tried"), Heir: id.Draw(t, "heir"), Preferred: id.Draw(t, "preferred"),
+			Exclusive: rapid.SampledFrom([]int{0, 0, 0, 1, 2}).Draw(t, "exclusive"),
+			Tried:     some.Draw(t, "tried"), Heir: id.Draw(t, "heir"), Preferred: id.Draw(t, "preferred"),
 		})
 	}
 	return services
@@ -184,7 +183,7 @@ func mayRun(n Node, s Service, others []Service) bool {
 		slices.ContainsFunc(s.Domain.Nodes, func(x DomainNode) bool { return x.ID == n.ID })
 	clash := slices.ContainsFunc(others, func(o Service) bool { return o.Exclusive+s.Exclusive > 0 })
 	return n.Member && n.Joined && n.Quorate && !n.Leaving && !n.Standby && n.UpToDate &&
-		inDomain && !clash && !slices.Contains(s.Tried, n.ID) && s.Dependency == DependencyMet
+		inDomain && !clash && !slices.Contains(s.Tried, n.ID)
 }
 
 // A plan breaks no rule, places every service that can run, and explains each node.
