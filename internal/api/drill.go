@@ -18,14 +18,16 @@ const (
 	DrillKill DrillStep = "kill"
 	// DrillFence has the node that runs it fenced.
 	DrillFence DrillStep = "fence"
+	// DrillSite switches off all nodes of a site. It is the only step of such a drill.
+	DrillSite DrillStep = "site"
 )
 
-// DrillSteps returns all steps, in the order in which a drill takes them.
+// DrillSteps returns the steps for a service, in the order in which a drill takes them.
 func DrillSteps() []DrillStep { return []DrillStep{DrillMove, DrillKill, DrillFence} }
 
 // Drill is a drill that is planned, under way or over.
 type Drill struct {
-	// Service is the name without "service:".
+	// Service is the name without "service:", or "site=NAME" for the drill of a site.
 	Service string `json:"service"`
 	// Victim is the node that is fenced, or "".
 	Victim string `json:"victim,omitempty"`
@@ -33,6 +35,8 @@ type Drill struct {
 	URL string `json:"url,omitempty"`
 	// Plan says in sentences what the drill does.
 	Plan []string `json:"plan"`
+	// Untested says what a real loss of the site involves, and the drill does not.
+	Untested []string `json:"untested,omitempty"`
 	// Log says what it has done so far. The last line says what it is doing.
 	Log []string `json:"log"`
 	// Steps are those that have passed or failed.
@@ -46,19 +50,21 @@ type Drill struct {
 // DrillResult is the outcome of one step. The cluster keeps the last one for each service and step. Nodes of
 // different releases exchange it as JSON, so a field keeps its name and its meaning.
 type DrillResult struct {
-	// Service is the name without "service:".
+	// Service is the name without "service:", or "site=NAME" for the drill of a site.
 	Service string    `json:"service"`
 	Step    DrillStep `json:"step"`
 	// Time is when the drill began, by the clock of its node. All its steps have the same.
 	Time time.Time `json:"time"`
 	// Victim is the node that the step has fenced, or "".
 	Victim string `json:"victim,omitempty"`
+	// Victims are the nodes of the site, for the step "site".
+	Victims []string `json:"victims,omitempty"`
 	// By names the person and the node.
 	By     string `json:"by,omitempty"`
 	Passed bool   `json:"passed"`
 	// Detail says what has happened, or why the step has failed.
 	Detail string `json:"detail"`
-	// Client is nil if no client has asked the service.
+	// Client is nil if no client has asked the service. For a site it is the one with the longest outage.
 	Client *DrillClient `json:"client,omitempty"`
 }
 
@@ -119,4 +125,19 @@ func (c Client) ForgetDrills(ctx context.Context, service string) error {
 // itself.
 func (c Client) KillService(ctx context.Context, s KillRequest) (KillTargets, error) {
 	return post[KillTargets](ctx, c, RGManager, "/v1/strike", s)
+}
+
+// RestrictionLease is how long a FenceRestriction lasts unless it is repeated. Our choice: it is the most that a
+// drill which has died can keep fenced from beginning an attempt with all methods.
+const RestrictionLease = 15 * time.Second
+
+// FenceRestriction is the body of POST /v1/restrict on fenced's control socket.
+type FenceRestriction struct {
+	// Methods has the name of the only method with which a node may be fenced, by the name of that node.
+	Methods map[string]string `json:"methods,omitempty"`
+}
+
+// RestrictFencing replaces the restriction of this node's fenced.
+func (c Client) RestrictFencing(ctx context.Context, r FenceRestriction) error {
+	return send(ctx, c, Fenced, "/v1/restrict", r)
 }

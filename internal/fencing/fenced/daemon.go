@@ -45,7 +45,8 @@ type Daemon struct {
 	shutdown shutdownState
 	proving  proofState
 	// patience is what fencing and proofs have learned about slow devices.
-	patience method.Patience
+	patience    method.Patience
+	restriction restriction
 }
 
 // attempt is an attempt to fence a node.
@@ -295,7 +296,7 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 	conf := d.world.Conf()
 	opt := method.Options{
 		Local: d.self.Name, Seen: d.seenGuests(conf, a), IsBuiltin: d.world.IsBuiltin, Patience: d.patience,
-		Identity: d.core.IdentityOf(a.Name),
+		Identity: d.core.IdentityOf(a.Name), Method: d.restriction.method(d.world.Now(), conf.Node(a.Name)),
 	}
 	run, actions, err := method.Attempt(d.world.Now(), conf, a, opt)
 	if err != nil {

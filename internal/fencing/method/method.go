@@ -93,7 +93,7 @@ type Options struct {
 	// AgentLimit bounds runs of agents without an agent_limit; 0 means
 	// DefaultAgentLimit.
 	AgentLimit time.Duration
-	// Method is the only one to ask in ModeStatus, from 1; 0 means all.
+	// Method is the only one to use, from 1; 0 means all.
 	Method int
 	// Early is for a node that corosync still counts as a member. The run leaves
 	// the node off, and uses no method that cuts it off without stopping it. It does
@@ -105,6 +105,8 @@ type Options struct {
 	// IsBuiltin is for Early and Probe. Unless cluster.conf opts in, a method with a third-party agent then switches
 	// nothing off, and its "off" is no proof. Its other answers still count.
 	IsBuiltin IsBuiltin
+	// TrustAll lets an Early run use third-party agents, for a caller that takes its result as no proof.
+	TrustAll bool
 	// SwitchOn only runs what Early left out: it switches the node on again.
 	SwitchOn bool
 	// SkipWaitOn asks our own agents not to wait for the logon after a reboot.

@@ -16,7 +16,7 @@ type IsBuiltin func(agent string) bool
 // distrusts reports whether a step must not decide anything about a node that may be healthy.
 func (r *Run) distrusts(o step) bool {
 	fd := r.conf.FenceDevice(o.dev.Name)
-	if !r.opt.Early && !r.opt.Probe || r.conf.FenceDaemon.TrustAllAgents || fd == nil {
+	if !r.opt.Early && !r.opt.Probe || r.opt.TrustAll || r.conf.FenceDaemon.TrustAllAgents || fd == nil {
 		return false
 	}
 	agent := config.FenceAgentNamed(fd.Agent)
@@ -66,4 +66,14 @@ func OptInHints(conf *config.Config, isBuiltin IsBuiltin) (hints []string) {
 	}
 	slices.Sort(hints)
 	return slices.Compact(hints)
+}
+
+// CanHoldOff reports whether a node has methods that switch it off with Early and TrustAll, and on with SwitchOn.
+func CanHoldOff(conf *config.Config, n *config.Node) bool {
+	works := func(on bool) bool {
+		r := &Run{conf: conf, opt: Options{Early: true, TrustAll: true, SwitchOn: on}}
+		r.plan(n)
+		return slices.ContainsFunc(r.methods, r.provesOff)
+	}
+	return works(false) && works(true)
 }

@@ -40,6 +40,8 @@ type NodeRequest struct {
 	Method int
 	// SkipFenced keeps the result of a fencing from fenced, which then fences the node again.
 	SkipFenced bool
+	// HoldOff leaves the node off, and SwitchOn only switches it on again. Both need method.CanHoldOff.
+	HoldOff, SwitchOn bool
 	// Drivers try each password once before the agents ask for the status, and name the one that a fencing sends.
 	Drivers guestwatch.Set
 }
@@ -104,7 +106,9 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 	if own.Err() != nil {
 		return NodeResult{}, own.Err()
 	}
-	opt := method.Options{Local: local, Method: req.Method}
+	opt := method.Options{
+		Local: local, Method: req.Method, Early: req.HoldOff || req.SwitchOn, SwitchOn: req.SwitchOn, TrustAll: true,
+	}
 	if n := method.FindNode(conf, req.Node); n != nil {
 		opt.Identity = LoadIdentities(env.FS, conf.Name).Of(n.Name)
 	}
@@ -119,7 +123,7 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 		agents.Urgent = runner.ByHand(api.NewClient(env.FS), req.Drivers)
 	}
 	victim := conf.Node(run.Victim())
-	tellFenced := victim != nil && !req.SkipFenced && req.Mode == method.ModeFence
+	tellFenced := victim != nil && !req.SkipFenced && !req.SwitchOn && req.Mode == method.ModeFence
 	var ring uint64
 	if tellFenced {
 		ring = ringOf(ctx, env, cluster.NodeID(victim.ID))
@@ -133,7 +137,7 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 		proof := api.ProofRequest{Proof: method.ProofOfFencing(conf, victim, r.Result)}
 		_ = fencedClient(env).SubmitProof(ctx, proof) // Without fenced, nobody keeps proofs.
 	}
-	if !r.Undefined || req.Mode == method.ModeFence {
+	if !req.SwitchOn && (!r.Undefined || req.Mode == method.ModeFence) {
 		env.Log.With(platform.AppletKey, "fence_node").Error(r.Summary())
 	}
 	return r, nil

@@ -37,6 +37,11 @@ func (m *machine) serve() {
 	m.d.HandleFunc("POST /v1/login-ended", unixhttp.Take(m.loginEnded))
 	m.d.HandleFunc("POST /v1/permit", unixhttp.Take(m.permit))
 	m.d.HandleFunc("POST /v1/ack", unixhttp.Take(m.ack))
+	m.d.HandleFunc("POST /v1/restrict", unixhttp.Take(m.restrict))
+}
+
+func (m *machine) restrict(ctx context.Context, in *api.FenceRestriction) (any, error) {
+	return nil, m.inLoop(ctx, func() { m.Restrict(*in) })
 }
 
 // inLoop runs f in the loop. After an error, f may or may not run.
