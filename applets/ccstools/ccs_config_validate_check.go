@@ -10,7 +10,9 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/fencing/runner"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -38,8 +40,12 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 		t.warnIfWorldReadable(doc)
 	}
 	conf := config.Decode(doc)
-	for _, s := range conf.ZVMSystems() {
-		t.printVerbose(c, "Note: "+conf.ZVMLossText(s))
+	healthy := whatif.Cluster{Layout: conf.Layout()}
+	if report.Valid() && c.Bool("verbose") {
+		healthy.Schedule = state.Imagine(conf, conf.Set(rules))
+	}
+	for _, a := range whatif.Merge(healthy.AskDisasters()) {
+		t.printVerbose(c, "Note: the cluster "+a.Clause())
 	}
 	if !report.Valid() {
 		fmt.Fprintln(t.env.Stdout, "Configuration fails to validate")

@@ -54,11 +54,10 @@ func (sc statusCommands) plan() *cli.Command {
 		Name:      "plan",
 		Usage:     "say what would happen after an event, without doing it",
 		ArgsUsage: "EVENT",
-		Description: "EVENT is one of: kill NODE, leave NODE, fail SERVICE, enable SERVICE [NODE], disable SERVICE, " +
-			"stop SERVICE,\n" +
-			"restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE, arm. " +
-			"Rgmanager of this node answers, from the running\n" +
-			"state and by the code that would decide.",
+		Description: "EVENT is one of: kill NODES, cut NODES, leave NODES, standby NODES, fail SERVICE,\n" +
+			"enable SERVICE [NODE], disable SERVICE, stop SERVICE, restart SERVICE, relocate SERVICE [NODE],\n" +
+			"migrate SERVICE NODE, arm. NODES are one or more names, or site=NAME. \"cut link\" cuts the link\n" +
+			"between two sites. The answer comes from the running state, and from the code that would decide.",
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print JSON"}},
 		Action: func(c *cli.Context) error {
 			in := api.PlanRequest{Event: strings.Join(c.Args().Slice(), " ")}

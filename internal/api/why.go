@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // Why is the answer to GET /v1/why?service=NAME.
@@ -76,6 +78,9 @@ type Plan struct {
 	Decisions []Decision `json:"decisions"`
 	// Others are the running services that the event interrupts besides those that it is about.
 	Others []Interrupted `json:"others,omitempty"`
+	// Promise says whether the cluster would survive an event about nodes. rgmanager leaves it out, because it takes
+	// quorum and fencing for granted.
+	Promise *whatif.Answer `json:"promise,omitempty"`
 }
 
 // Interrupted is a running service that an event stops, restarts or moves.
@@ -237,6 +242,28 @@ func (d *Decision) write(b *strings.Builder) {
 	}
 }
 
+// Verdict returns the Promise in sentences, with all its gaps, or nil if there is none.
+func (p *Plan) Verdict() (lines []string) {
+	a := p.Promise
+	if a == nil {
+		return nil
+	}
+	lines = []string{"The cluster " + a.Clause() + "."}
+	for _, gap := range a.Gaps[min(1, len(a.Gaps)):] {
+		lines = append(lines, "Also, "+strings.TrimSuffix(gap.Text+"; "+gap.Remedy, "; ")+".")
+	}
+	switch {
+	case a.Survivors == nil:
+		return append(lines, "The cluster loses quorum, and all services stop.")
+	case a.Gap(whatif.OfFencing) != nil:
+		return append(lines, "No service moves until the lost nodes are known to be off.")
+	}
+	for _, f := range a.Fencings {
+		lines = append(lines, fmt.Sprintf("%s is fenced by its method %s (%s).", f.Node, f.Method, f.Agent))
+	}
+	return lines
+}
+
 // Text returns the output of "haobox plan".
 func (p *Plan) Text() string {
 	var b strings.Builder
@@ -264,6 +291,9 @@ func (p *Plan) Text() string {
 		if x.From == x.To {
 			fmt.Fprintf(&b, "  %v\n", x)
 		}
+	}
+	if lines := p.Verdict(); lines != nil {
+		fmt.Fprintf(&b, "\n%s\n", strings.Join(lines, "\n"))
 	}
 	if len(p.Decisions) > 0 {
 		b.WriteString("\nThe decisions:\n")

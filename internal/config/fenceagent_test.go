@@ -3,6 +3,8 @@ package config
 import (
 	"slices"
 	"testing"
+
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 func TestHosts(t *testing.T) {
@@ -24,7 +26,7 @@ func TestHosts(t *testing.T) {
 		if got := append([]string{string(kind)}, hosts...); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", device, got, want)
 		}
-		if kind == Libvirt && c.HostProofs(c.Nodes[0]) != nil {
+		if kind == Libvirt && c.needOf(c.Nodes[0].Devices()[0]) != whatif.NeedsHost {
 			t.Errorf("%s counts as a proof for the guests of a host that is gone", device)
 		}
 	}

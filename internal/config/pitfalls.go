@@ -54,7 +54,7 @@ var pitfalls = []pitfall{
 	{"fence-nothing", "fenced(8)", (*pitfallFinder).fenceNothing},
 	{"fence-action", "fenced(8)", (*pitfallFinder).wrongAction},
 	{"zvm-guest", "fence_zvmip(8)", (*pitfallFinder).zvmGuest},
-	{"zvm-lost", "fence_zvmip(8)", (*pitfallFinder).zvmLost},
+	{"site-lost", "cluster.conf(5)", (*pitfallFinder).siteLost},
 	{"ssi-ignored", "fence_zvmip(8)", (*pitfallFinder).ssiIgnored},
 	{"fence-self", "fenced(8)", (*pitfallFinder).fenceSelf},
 	{"race-of-two", "fenced(8)", (*pitfallFinder).raceOfTwo},

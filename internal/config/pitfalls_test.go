@@ -59,7 +59,7 @@ func TestPitfalls(t *testing.T) {
 			devices(`<fencedevice name="z" agent="fence_zvmip" ipaddr="a"/>`),
 			node(method(`<device name="z" port="LNX%d"/>`)) +
 				devices(`<fencedevice name="z" agent="fence_zvmip" ipaddr="a"/>`)},
-		"zvm-lost": {node(method(`<device name="z" port="L" ipaddr="vm%d"/>`)) +
+		"site-lost": {node(method(`<device name="z" port="L" ipaddr="vm%d"/>`)) +
 			devices(`<fencedevice name="z" agent="fence_zvmip"/>`),
 			node(method(`<device name="z" port="L%d" ipaddr="vm"/>`)) +
 				devices(`<fencedevice name="z" agent="fence_zvmip"/>`)},

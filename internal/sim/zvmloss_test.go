@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // TestLoseSystems plays the loss of each z/VM system, and compares what the daemons do with what the validator,
@@ -57,12 +58,15 @@ func TestLoseSystems(t *testing.T) {
 			for _, l := range losses {
 				got += map[bool]string{true: "y", false: "n"}[len(l.Down) == 0 && l.Seconds > 0]
 			}
-			for _, s := range c.ZVMSystems() {
+			for _, a := range c.Disasters() {
 				letters := "nn"
-				if survives, _ := c.ZVMLoss(s); survives {
-					letters = map[bool]string{true: "yy", false: "yn"}[c.HostProofs(s.Nodes[0])[0].Condition == ""]
+				if a.Survives {
+					letters = map[bool]string{true: "yn", false: "yy"}[strings.Contains(a.Condition(), "LPAR") ||
+						strings.Contains(a.Condition(), "go down")]
 				}
-				predicted += strings.Repeat(letters, len(s.Addresses))
+				if a.Event.Kind == whatif.HostLoss {
+					predicted += strings.Repeat(letters, 1+strings.Count(a.Event.Name, ","))
+				}
 			}
 			if got != tc.want || predicted != tc.want {
 				t.Errorf("got %s, predicted %s, want %s: %v", got, predicted, tc.want, losses)

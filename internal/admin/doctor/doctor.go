@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/services/agents/qeth"
@@ -93,6 +94,8 @@ type Facts struct {
 	Reports []api.NodeReport
 	// Problems are those of "haobox status". There are none while the daemons of this node are stopped.
 	Problems []api.Problem
+	// Promises are those of "haobox status", or nil.
+	Promises []whatif.Answer
 	// SBD is nil unless a fence method of this node relies on sbd.
 	SBD *SBD
 	// QnetdFault says why this node cannot get the votes of the quorum device on the network, and what to do.
@@ -220,7 +223,7 @@ var checks = slices.Concat([]check{
 	{"kernel", checkKernel},
 	{"fencing", checkFencing},
 }, driverRows(), []check{
-	{"zvm-loss", checkZVMLoss},
+	{"zvm-loss", checkDisasters},
 	{"agents", checkAgents},
 	{"lvm", checkVolumes},
 	{"resources", checkResources},

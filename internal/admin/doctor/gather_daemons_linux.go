@@ -25,15 +25,16 @@ func (e examiner) daemons(ctx context.Context, _ *Facts) (answer, error) {
 	go func() { silent <- e.silentMembers(ctx) }()
 	replaced := daemon.Replaced(e.env)
 	facts, err := status.Facts(ctx, e.env, daemonLimit)
-	var problems []api.Problem
+	page := new(health.Page)
 	// A node that has yet to start is no fault, and other checks report a configuration that cannot be read.
 	if err == nil && (!api.IsNotRunning(facts.RGManager) || !api.IsNotRunning(facts.Fenced)) {
 		status.AddSigns(ctx, e.env, &facts)
-		problems = health.Judge(facts).Problems
+		page = health.Judge(facts)
 	}
 	unreachable := <-silent
 	return func(f *Facts) {
-		f.Replaced, f.Reports, f.Problems, f.Unreachable = replaced, facts.Reports, problems, unreachable
+		f.Replaced, f.Reports, f.Problems, f.Unreachable = replaced, facts.Reports, page.Problems, unreachable
+		f.Promises = page.Promises
 	}, nil
 }
 

@@ -18,6 +18,8 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -34,7 +36,7 @@ type Page struct {
 	Disk    *Disk     `json:"quorum_disk,omitempty"`
 	Devices []Device  `json:"fence_devices"`
 	Failure Detection `json:"node_failure"`
-	// ZVMLosses has a sentence on the loss of each z/VM system.
+	// ZVMLosses has a sentence on the loss of each site, z/VM system, other host and link.
 	ZVMLosses []string  `json:"zvm_losses,omitempty"`
 	Domains   []Domain  `json:"failover_domains"`
 	Services  []Service `json:"services"`
@@ -192,14 +194,15 @@ func New(doc *xmldoc.Document, rules resource.Rules) *Page {
 		FailDelay: durationText(c.FenceDaemon.PostFailDelay),
 		JoinDelay: durationText(c.FenceDaemon.PostJoinDelay), Override: c.FenceDaemon.OverridePath,
 		OverrideTime: durationText(c.FenceDaemon.OverrideTime)}
-	for _, s := range c.ZVMSystems() {
-		p.ZVMLosses = append(p.ZVMLosses, c.ZVMLossText(s))
+	disasters := whatif.Cluster{Layout: c.Layout(), Schedule: state.Imagine(c, set)}.AskDisasters()
+	for _, a := range whatif.Merge(disasters) {
+		p.ZVMLosses = append(p.ZVMLosses, "the cluster "+a.Clause())
 	}
 	for _, d := range set.Domains {
 		p.Domains = append(p.Domains, domain(d))
 	}
 	for _, n := range set.Tree {
-		p.Services = append(p.Services, service(c, set, n))
+		p.Services = append(p.Services, service(c, set, n, disasters))
 	}
 	for _, i := range config.Validate(doc, config.Options{Rules: rules}).Issues {
 		p.Findings = append(p.Findings, i.String())

@@ -231,9 +231,9 @@ func TestSystemFailures(t *testing.T) {
 	for _, want := range []string{
 		"its z/VM system a fails: noticed after 12 s, fenced by method 2 (fence_ibmz_host) after those before it",
 		"works only if the HMC shows its LPAR as deactivated",
-		"its z/VM system b fails: it waits for a person: only that system can prove that n2 is off",
+		"its z/VM system b fails: it waits for a person: only that system can prove that its nodes are off",
 		"its z/VM system fails: it may run on no other system",
-		"warning: if the z/VM system b fails, services wait for a person",
+		"warning: the cluster does not survive the loss of z/VM b",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in %s", want, got)

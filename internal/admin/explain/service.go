@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
@@ -25,7 +26,7 @@ func settings(n *resource.Node) Service {
 	return s
 }
 
-func service(c *config.Config, set *resource.Set, n *resource.Node) Service {
+func service(c *config.Config, set *resource.Set, n *resource.Node, disasters []whatif.Answer) Service {
 	s := settings(n)
 	d := set.Domain(s.Domain)
 	if d == nil {
@@ -48,7 +49,8 @@ func service(c *config.Config, set *resource.Set, n *resource.Node) Service {
 	if h := n.HealthCheck(); h.Configured() {
 		s.Rules = append(s.Rules, healthCheck(h))
 	}
-	s.Failures = append(outcomes(c, d, n, &s), relationOutcomes(set, n)...)
+	losses := placeFailures(c, s.ID, c.Places(set, n), disasters)
+	s.Failures = append(outcomes(c, d, n, &s, losses), relationOutcomes(set, n)...)
 	return s
 }
 
@@ -180,8 +182,8 @@ func mark(n *resource.Node) string {
 	return ""
 }
 
-// outcomes say what happens on each kind of failure.
-func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service) []Outcome {
+// outcomes say what happens on each kind of failure. losses are those of placeFailures.
+func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service, losses []Outcome) []Outcome {
 	var out []Outcome
 	add := func(when, then string) { out = append(out, Outcome{when, then}) }
 	add("a resource fails its check", resourceFailure(n, s))
@@ -228,7 +230,7 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 			"it is marked failed and is not started again until you run 'haobox service start' or its node is fenced")
 	}
 	add("its node fails", nodeFailure(c, s))
-	out = append(out, systemFailures(c, s)...)
+	out = append(out, losses...)
 	add("its node comes back", failback(d, s))
 	add("the cluster loses quorum", "it is stopped")
 	return out
@@ -287,46 +289,55 @@ func nodeFailure(c *config.Config, s *Service) string {
 	return noticed + ", fenced, and only then started on another node" + candidatesText(s)
 }
 
-// systemFailures say what happens when the z/VM system of the service's node fails: once, or for each system if
-// they differ.
-func systemFailures(c *config.Config, s *Service) (out []Outcome) {
-	mayRun := func(n config.Node) bool { return s.Elsewhere || slices.Contains(s.RunsOn, n.Name) }
-	for _, z := range c.ZVMSystems() {
-		if i := slices.IndexFunc(z.Nodes, mayRun); i >= 0 {
-			elsewhere := z.SSI() && !hasOneNode(s) || slices.ContainsFunc(c.Nodes, func(n config.Node) bool {
-				return mayRun(n) && !slices.Equal(c.ZVMAddresses(n), z.Addresses)
-			})
-			out = append(out,
-				Outcome{"its z/VM system " + z.Name() + " fails", systemFailure(c, z, z.Nodes[i], elsewhere)})
+// placeFailures say what happens when the site or the host of a service fails: once, or for each if they differ.
+// nodes are those that may run it.
+func placeFailures(c *config.Config, service string, nodes []string, disasters []whatif.Answer) (all []Outcome) {
+	for _, kind := range []whatif.Kind{whatif.SiteLoss, whatif.HostLoss} {
+		var out []Outcome
+		place := "its " + string(kind)
+		for _, a := range disasters {
+			i := slices.IndexFunc(nodes, func(n string) bool { return slices.Contains(a.Event.Nodes, n) })
+			if a.Event.Kind != kind || i < 0 {
+				continue
+			}
+			if kind == whatif.HostLoss && c.ZVMAddresses(*c.Node(nodes[i])) != nil {
+				place = "its z/VM system"
+			}
+			out = append(out, Outcome{place + " " + a.Event.Name + " fails", placeFailure(c, service, nodes, a)})
 		}
+		if len(out) > 0 && !slices.ContainsFunc(out, func(o Outcome) bool { return o.Then != out[0].Then }) {
+			out = []Outcome{{place + " fails", out[0].Then}}
+		}
+		all = append(all, out...)
 	}
-	if len(out) > 0 && !slices.ContainsFunc(out, func(o Outcome) bool { return o.Then != out[0].Then }) {
-		return []Outcome{{"its z/VM system fails", out[0].Then}}
-	}
-	return out
+	return all
 }
 
-// systemFailure is about a service on node n of system z. elsewhere says that it may run on another system.
-func systemFailure(c *config.Config, z config.ZVMSystem, n config.Node, elsewhere bool) string {
-	survives, why := c.ZVMLoss(z)
-	switch {
-	case !elsewhere:
+// placeFailure puts the answer about a site or a host into words for one service.
+func placeFailure(c *config.Config, service string, nodes []string, a whatif.Answer) string {
+	left := func(n string) bool { return slices.Contains(a.Survivors, n) }
+	if a.Gap(whatif.OfSpread) != nil || a.Survivors != nil && !slices.ContainsFunc(nodes, left) {
 		return "it may run on no other system, so it waits for this one"
-	case !survives:
-		return "it waits for a person: " + why
 	}
-	proof := c.HostProofs(n)[0]
+	if i := slices.IndexFunc(a.Gaps, func(g whatif.Gap) bool { return g.Service == service }); i >= 0 {
+		return a.Gaps[i].Text
+	}
+	a = whatif.Ask(whatif.Cluster{Layout: c.Layout()}, a.Event) // The gaps of other services do not count here.
+	if !a.Survives {
+		return "it waits for a person: " + a.Why()
+	}
+	proof := a.Fencings[0]
 	text := "noticed after " + durationText(c.Totem.Token+c.Totem.Consensus) + ", fenced by method " + proof.Method +
 		" (" + proof.Agent + ")"
-	if proof.Method != n.Methods[0].Name {
+	if methods := c.Node(proof.Node).Methods; len(methods) > 0 && proof.Method != methods[0].Name {
 		text += " after those before it"
 	}
 	if proof.Agent == config.AgentQdisk && c.Quorumd != nil {
 		text += ", which waits " + durationText(config.QdiskFenceWait(c.Quorumd.WatchdogTimeout).Round(time.Second))
 	}
 	text += ", and then started on another node"
-	if proof.Condition != "" {
-		text += "; that works only if " + proof.Condition + ", and otherwise it waits for a person"
+	if a.Conditions != nil {
+		text += "; that works only if " + a.Condition() + ", and otherwise it waits for a person"
 	}
 	return text
 }

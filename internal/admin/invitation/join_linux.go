@@ -104,6 +104,7 @@ func (j Joiner) copyFiles(ctx context.Context, way route, v Visit) (setup.Result
 	if err != nil {
 		return setup.Result{}, err
 	}
+	j.warnOfLayout(conf)
 	return setup.ResultOf(conf, v.Entry.Name, false), f.Write(ctx, j.Env)
 }
 
@@ -215,7 +216,15 @@ func (j Joiner) prove(ctx context.Context, conf *config.Config, name string, err
 		return setup.Result{}, fmt.Errorf(`%s is a member, but fencing is not proven: %w; see "haobox fence check"`,
 			name, err)
 	}
+	j.warnOfLayout(conf)
 	return setup.ResultOf(conf, name, true), nil
+}
+
+// warnOfLayout says what the cluster still lacks to survive the loss of a site, a host or a link.
+func (j Joiner) warnOfLayout(conf *config.Config) {
+	for _, text := range conf.LayoutWarnings() {
+		j.Sayf("warning: %s", text)
+	}
 }
 
 // resume completes the join of a node that has quorum already.

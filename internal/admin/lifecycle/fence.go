@@ -82,7 +82,7 @@ func (j job) examineVictim(ctx context.Context, name string) (d departure, err e
 
 // planFence says what follows from a fencing. Nothing stands in its way: the node may hang.
 func (j job) planFence(ctx context.Context, d departure) (m moves) {
-	loss := d.quorumLoss()
+	loss := d.quorumLoss(ctx, j.Env)
 	if loss != "" && slices.Contains(d.engine.Members(), d.node.ID) {
 		return moves{lines: []string{"Warning: " + loss + "."}}
 	}

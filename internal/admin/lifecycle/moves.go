@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -26,35 +27,34 @@ type moves struct {
 	lines []string
 }
 
-// predict asks rgmanager what follows from an event of "haobox plan" on a node.
+// predict says what follows from an event of "haobox plan" on a node.
 func (j job) predict(ctx context.Context, st *api.Status, event, node string) (m moves, err error) {
 	m.From = node
 	if n := st.Node(node); n == nil || !n.RGManager || !st.Quorate {
 		return m, nil
 	}
-	plan, err := j.daemons().Plan(ctx, event+" "+node)
+	a, _, err := status.WhatIf(ctx, j.Env, event+" "+node)
 	if err != nil {
-		return m, fmt.Errorf("ask rgmanager what would move: %w", err)
+		return m, err
 	}
-	return movesOf(st, plan, node), nil
+	return movesOf(st, a, node), nil
 }
 
-// movesOf returns the moves of a plan for the loss of a node. A service that is down after a failure is not among
-// those that must run, although the plan may start it.
-func movesOf(st *api.Status, plan api.Plan, node string) moves {
+// movesOf returns the moves of the answer about a node. A service that is down after a failure is not among those
+// that must run, although the answer may start it.
+func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 	m := moves{From: node, before: st}
 	var moving, stranded []string
-	for _, after := range plan.After {
-		before, name := st.Service(after.Name), status.Short(after.Name)
-		runs := after.State == api.ServiceStarted && after.Owner != st.Node(node).ID
-		if runs && (before == nil || !before.DownAfterFailure()) {
-			m.Services = append(m.Services, after.Name)
+	for _, e := range a.Effects {
+		before, name := st.Service(e.Service), status.Short(e.Service)
+		if e.To != "" && (before == nil || !before.DownAfterFailure()) {
+			m.Services = append(m.Services, e.Service)
 		}
 		switch {
-		case before == nil || before.Owner == 0 || before.OwnerName != node || before.CopyOf != "":
-			continue // A copy stops with its node, and plan.Others has the services of other nodes.
-		case runs:
-			moving = append(moving, name+" to "+st.NodeName(after.Owner))
+		case e.Indirect || e.Copy:
+			continue // A copy stops with its node, and the warning has the services of other nodes.
+		case e.To != "":
+			moving = append(moving, name+" to "+e.To)
 		default:
 			stranded = append(stranded, name)
 		}
@@ -66,7 +66,13 @@ func movesOf(st *api.Status, plan api.Plan, node string) moves {
 		m.lines = append(m.lines, "Warning: these services stop, and no other node can run them: "+
 			strings.Join(stranded, ", ")+".")
 	}
-	if warning := api.WarningOf(plan, nil); warning != "" {
+	a.Gaps = slices.DeleteFunc(slices.Clone(a.Gaps), func(g whatif.Gap) bool {
+		return slices.Contains(stranded, status.Short(g.Service))
+	})
+	if gap := a.Gap(whatif.OfState, whatif.OfSpread); gap != nil {
+		m.lines = append(m.lines, "Warning: the services may not go on elsewhere: "+gap.Text+".")
+	}
+	if warning := a.Warning(); warning != "" {
 		m.lines = append(m.lines, "Warning: "+warning+".")
 	}
 	return m

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // The loss of a node makes rgmanager try a failed service again, and the plan assumes that this start succeeds.
@@ -23,9 +24,9 @@ func TestMovesOf_LeavesOutWhatIsDown(t *testing.T) {
 			{Name: "service:web", State: api.ServiceStarted, Owner: 2, OwnerName: "n2"},
 		},
 	}
-	var plan api.Plan
+	var plan whatif.Answer
 	for _, s := range st.Services {
-		plan.After = append(plan.After, api.Service{Name: s.Name, State: api.ServiceStarted, Owner: 1})
+		plan.Effects = append(plan.Effects, whatif.Effect{Service: s.Name, From: s.OwnerName, To: "n1"})
 	}
 	want := []string{"service:spare@n1", "service:web"}
 	if diff := cmp.Diff(want, movesOf(st, plan, "n2").Services); diff != "" {
@@ -63,10 +64,10 @@ func TestPlanMoves_FailedOnOfflineNode(t *testing.T) {
 		Nodes:    []api.Node{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
 		Services: []api.Service{{Name: "service:web", State: api.ServiceFailed, LastOwner: 2}},
 	}
-	if _, err := (job{}).planMoves(t.Context(), st, st.Node("n1")); err != nil {
+	if _, err := planMoves(whatif.Answer{}, st, st.Node("n1")); err != nil {
 		t.Errorf("another node: %v", err)
 	}
-	_, err := job{}.planMoves(t.Context(), st, st.Node("n2"))
+	_, err := planMoves(whatif.Answer{}, st, st.Node("n2"))
 	if err == nil || !strings.Contains(err.Error(), "web has failed on n2") {
 		t.Errorf("the node of the failure: %v", err)
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -316,6 +317,8 @@ type departure struct {
 	engine cluster.Status
 	// moves says for each service where it goes.
 	moves []string
+	// warning says what else happens to services, or is "".
+	warning string
 	// absent are the other nodes that are no members.
 	absent []string
 }
@@ -324,6 +327,9 @@ type departure struct {
 func (d departure) plan(more ...string) (lines []string) {
 	if d.moves != nil {
 		lines = append(lines, "These services stop and move: "+strings.Join(d.moves, ", ")+".")
+	}
+	if d.warning != "" {
+		lines = append(lines, "Warning: "+d.warning+".")
 	}
 	if d.node.Online {
 		lines = append(lines, d.node.Name+" leaves the cluster, and loses its configuration, key and secrets.")
@@ -374,7 +380,7 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 	if slices.Contains(domain.Victims, node.ID) {
 		return d, notFenced(name)
 	}
-	d.moves, err = j.planMoves(ctx, st, node)
+	err = j.planDrain(ctx, st, &d)
 	if err != nil {
 		return d, err
 	}
@@ -382,7 +388,7 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 	if err != nil || !node.Online {
 		return d, err
 	}
-	if loss := d.quorumLoss(); loss != "" {
+	if loss := d.quorumLoss(ctx, j.Env); loss != "" {
 		remedy := "start " + strings.Join(d.absent, ", ") + " first"
 		if d.absent == nil && conf.Qdevice != nil {
 			remedy = `see "haobox qdevice status"`
@@ -417,27 +423,21 @@ func (d departure) deviceVotes() int {
 	return d.engine.DeviceVotes
 }
 
-// remainingVotes returns the votes of the members that stay, with those of a quorum device.
-func (d departure) remainingVotes() int {
-	votes := d.deviceVotes()
-	if d.conf.Quorumd != nil && d.conf.Quorumd.MasterWins && len(d.remaining()) == 1 {
-		votes = d.conf.DeviceVotes() // The last node becomes the disk's master.
+// planDrain fills in what the standby of the node does to the services.
+func (j job) planDrain(ctx context.Context, st *api.Status, d *departure) (err error) {
+	var drain whatif.Answer
+	if d.node.RGManager {
+		drain, _, err = status.WhatIf(ctx, j.Env, "standby "+d.node.Name)
 	}
-	for _, id := range d.remaining() {
-		votes += d.conf.NodeByID(id).Votes
+	if err == nil {
+		d.warning = drain.Warning()
+		d.moves, err = planMoves(drain, st, &d.node)
 	}
-	return votes
+	return err
 }
 
 // planMoves says where the services of a node go. It fails if one has nowhere to go.
-func (j job) planMoves(ctx context.Context, st *api.Status, node *api.Node) (moves []string, err error) {
-	var plan api.Plan
-	if node.RGManager {
-		plan, err = j.daemons().Plan(ctx, "standby "+node.Name)
-		if err != nil {
-			return nil, fmt.Errorf("ask rgmanager what would move: %w", err)
-		}
-	}
+func planMoves(drain whatif.Answer, st *api.Status, node *api.Node) (moves []string, err error) {
 	for _, s := range st.Services {
 		name := status.Short(s.Name)
 		if s.FailedOn(node.ID) {
@@ -447,14 +447,14 @@ func (j job) planMoves(ctx context.Context, st *api.Status, node *api.Node) (mov
 		if s.Owner != node.ID {
 			continue
 		}
-		i := slices.IndexFunc(plan.After, func(after api.Service) bool {
-			return after.Name == s.Name && after.State == api.ServiceStarted && after.Owner != node.ID
+		i := slices.IndexFunc(drain.Effects, func(e whatif.Effect) bool {
+			return e.Service == s.Name && e.To != "" && e.To != node.Name
 		})
 		switch {
 		case s.CopyOf != "" && node.RGManager && s.Flags&api.FlagFrozen == 0:
 			continue // A copy stops with its node.
 		case i >= 0:
-			moves = append(moves, name+" to "+st.NodeName(plan.After[i].Owner))
+			moves = append(moves, name+" to "+drain.Effects[i].To)
 		case !node.RGManager:
 			return nil, fmt.Errorf(`%s may still run on %s, whose rgmanager does not answer; `+
 				`"haobox why %[1]s" says what to do`, name, node.Name)

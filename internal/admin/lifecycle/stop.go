@@ -21,8 +21,10 @@ import (
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
@@ -198,7 +200,7 @@ func (j job) planStop(ctx context.Context, d departure, force bool) (m moves, er
 	case j.mayRunServices(ctx, d.engine) && d.node.ID != d.engine.Local:
 		err = fmt.Errorf("ask rgmanager what runs on %s: %w; or run this there", d.node.Name, noStatus)
 	}
-	switch loss := d.quorumLoss(); {
+	switch loss := d.quorumLoss(ctx, j.Env); {
 	case err != nil:
 		return m, err
 	case loss != "" && !force:
@@ -246,14 +248,25 @@ func checkMovable(st *api.Status, node string) error {
 	return nil
 }
 
-// quorumLoss says how the departure costs other members their quorum, or returns "".
-func (d departure) quorumLoss() string {
-	votes := d.remainingVotes()
-	if !d.engine.Quorate || len(d.remaining()) == 0 || votes >= d.engine.Needed {
+// quorumLoss says how the departure costs other members their quorum, or returns "". It asks with the facts of
+// corosync, which are there while the daemons are broken, and with those of the daemons, which know who has the disk.
+func (d departure) quorumLoss(ctx context.Context, env platform.Env) string {
+	c := whatif.Cluster{Layout: d.conf.Layout(), States: map[string]whatif.State{}}
+	c.Quorum, c.Arbiter.Votes = d.engine.Needed, d.deviceVotes()
+	if d.conf.Quorumd != nil && d.conf.Quorumd.MasterWins && len(d.remaining()) == 1 {
+		c.Arbiter.Votes = d.conf.DeviceVotes() // The last node becomes the disk's master.
+	}
+	for _, n := range c.Nodes {
+		c.States[n.Name] = whatif.State{Offline: !slices.Contains(d.engine.Members(), cluster.NodeID(n.ID))}
+	}
+	gap := whatif.Ask(c, whatif.Event{Kind: whatif.Leave, Nodes: []string{d.node.Name}}).Gap(whatif.OfQuorum)
+	if a, _, err := status.WhatIf(ctx, env, "leave "+d.node.Name); gap == nil && err == nil {
+		gap = a.Gap(whatif.OfQuorum)
+	}
+	if gap == nil || !d.engine.Quorate {
 		return ""
 	}
-	return fmt.Sprintf("without %s the others have %d of the %d votes that make quorum, and all services would stop",
-		d.node.Name, votes, d.engine.Needed)
+	return fmt.Sprintf("without %s %s, and all services would stop", d.node.Name, gap.Text)
 }
 
 // leaveAndAwait has other nodes leave, and waits until they are no longer members.

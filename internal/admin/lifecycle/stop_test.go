@@ -29,7 +29,7 @@ func TestStop(t *testing.T) {
 		t.Error("web has not moved")
 	}
 	expect(t, n1, "node stop n3", `^0: n3 is not a member`)
-	expect(t, n1, "node stop n2 --yes", `^1: .*without n2 the others have 1 of the 2 votes`)
+	expect(t, n1, "node stop n2 --yes", `^1: .*without n2 the others have only 1 of the 2 votes`)
 
 	starts := func() int { return strings.Count(n1.Read("/run/web.calls")+n2.Read("/run/web.calls"), "start") }
 	before := starts()

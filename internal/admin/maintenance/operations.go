@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -77,7 +78,7 @@ type StandbyResult struct {
 	Standby bool   `json:"standby"`
 }
 
-// Standby asks if services on other nodes are interrupted, and waits for the moves.
+// Standby asks if it does more than move the services of the node, and waits for the moves.
 func (h Handlers) Standby(ctx context.Context, in StandbyRequest) (out StandbyResult, err error) {
 	if _, err := h.Node.ConfigWith(ctx, in.Node); err != nil {
 		return out, err
@@ -88,7 +89,7 @@ func (h Handlers) Standby(ctx context.Context, in StandbyRequest) (out StandbyRe
 	}
 	o := h.operator(ctx, in.Waiting)
 	if n := st.Node(in.Node); !in.Off && st.Quorate && n != nil && n.RGManager { // Otherwise nothing moves.
-		if err := o.ConfirmOthers(ctx, "standby", n.Name); err != nil {
+		if err := h.confirmDrain(ctx, o, n.Name); err != nil {
 			return out, err
 		}
 	}
@@ -97,6 +98,18 @@ func (h Handlers) Standby(ctx context.Context, in StandbyRequest) (out StandbyRe
 		out = StandbyResult{Node: in.Node, Standby: !in.Off}
 	}
 	return out, withUnsaved(err, unsaved)
+}
+
+// confirmDrain asks the person if the standby of a node does harm, or if the cluster cannot tell.
+func (h Handlers) confirmDrain(ctx context.Context, o service.Operator, node string) error {
+	drain, _, err := status.WhatIf(ctx, h.Node.Env, "standby "+node)
+	switch {
+	case err == nil && drain.Warning() != "":
+		return o.Confirm("Go on?", "warning: "+drain.Warning())
+	case err == nil && drain.Survives:
+		return nil
+	}
+	return o.ConfirmOthers(ctx, "standby", node) // Nothing is promised now, but rgmanager may know more.
 }
 
 // IdleRequest is the input of Idle.

@@ -4,7 +4,6 @@ package operate
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"sync"
 
@@ -79,16 +78,4 @@ func (h Handlers) GetWhy(ctx context.Context, in WhyQuery) (e why.Explanation, e
 	e.Node, _ = answer.(*history.Story)
 	e.Hint = strings.TrimSpace(hint.String())
 	return e, err
-}
-
-// GetPlan asks rgmanager.
-func (h Handlers) GetPlan(ctx context.Context, in api.PlanRequest) (api.Plan, error) {
-	if in.Event == "" {
-		return api.Plan{}, rpc.Errorf(rpc.Invalid, "an event is needed, like 'kill CNODE1'")
-	}
-	plan, err := h.Node.daemons().Plan(ctx, in.Event)
-	if err != nil {
-		return plan, fmt.Errorf("ask rgmanager: %w", err)
-	}
-	return plan, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/access"
@@ -113,7 +114,7 @@ func TestFailover_LossIsNeverGreen(t *testing.T) {
 		s.summarize("c")
 		state := s.serviceState("web")
 		got := []bool{s.failoverNotices(role)[0].Level == good, state.Note != "", state.Warning == "",
-			s.planWarnings("kill a") == nil}
+			len(s.planNotices(api.Plan{Promise: &whatif.Answer{Survivors: []string{"b"}}})) == 1}
 		if slices.Contains(got, !lossless) {
 			t.Errorf("lossless is %t, and these look harmless: %v", lossless, got)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/phrase"
@@ -205,26 +206,18 @@ func (r overviewPages) whatIfCard() (*card, map[string]plannedMove) {
 	return c, moves
 }
 
-// planWarnings says where the assumptions of a plan do not hold: rgmanager takes quorum and
-// fencing for granted.
-func (s *snapshot) planWarnings(event string) (out []notice) {
-	verb, name, _ := strings.Cut(event, " ")
-	n := s.conf.Node(name)
-	if n == nil || verb != "kill" && verb != "leave" {
+// planNotices says whether the cluster would survive an event about nodes, and what data it could lose.
+func (s *snapshot) planNotices(plan api.Plan) (out []notice) {
+	a := plan.Promise
+	if a == nil {
 		return nil
 	}
-	if why := s.node(name).CannotLose; verb == "kill" && why != "" {
-		out = append(out, notice{bad, "Whatever this plan says, the cluster cannot lose " + name + ": " + why + "."})
-	}
+	out = []notice{{goodIf(a.Survives, bad), s.conf.Redactor().Text(strings.Join(plan.Verdict(), " "))}}
 	for _, v := range s.status.Services {
-		if verb == "kill" && v.Node == name && v.Failover != nil && !v.Failover.Lossless {
+		lost := a.Event.Kind != whatif.Leave && v.Node != "" && !slices.Contains(a.Survivors, v.Node)
+		if lost && v.Failover != nil && !v.Failover.Lossless {
 			out = append(out, notice{busy, s.conf.Redactor().Text(v.Name + ": " + v.Failover.Text + ".")})
 		}
-	}
-	if left := s.status.Votes - n.Votes; verb == "leave" && left < s.status.Quorum {
-		const format = "That leaves %s, and the quorum needs %d. Without a quorum all services stop, " +
-			"whatever this plan says."
-		out = append(out, notice{bad, fmt.Sprintf(format, phrase.Count(left, "vote"), s.status.Quorum)})
 	}
 	return out
 }
@@ -265,7 +258,7 @@ func (r buttonMaker) planCard(title, event string) (*card, map[string]plannedMov
 		c.Notices = []notice{{unknown, sentence(err)}}
 		return c, nil
 	}
-	c.Notices = r.scope.state.planWarnings(event)
+	c.Notices = r.scope.state.planNotices(plan)
 	if plan.Assumed != "" {
 		c.Help += " Assumed: " + strings.TrimSuffix(plan.Assumed, ".") + "."
 	}

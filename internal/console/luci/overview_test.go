@@ -22,7 +22,7 @@ func TestOverview_PromisesNoMoreThanItKnows(t *testing.T) {
 		{"healthy", func(s *snapshot) { s.status.CanLose = []string{"a", "b"} },
 			[]string{"Can lose a or b.", "Running on c", "!bad"}},
 		{"a is not proven", func(s *snapshot) { s.status.Nodes[1].Proven, s.status.Nodes[0].CannotLose = true, "X" },
-			[]string{"Cannot lose a: X.", "Fencing 1 of 3", "cannot lose a: X."}},
+			[]string{"Cannot lose a: X.", "Fencing 1 of 3"}},
 		{"it does not serve", func(s *snapshot) {
 			s.status.Services[0].Health = health.Serving{State: "failing", Text: "status 503"}
 		}, []string{"!Running on", "Not serving on c", "status 503", "Services running 0 of 1"}},
@@ -31,8 +31,7 @@ func TestOverview_PromisesNoMoreThanItKnows(t *testing.T) {
 			s.status.Services[0] = health.ServiceRow{
 				Name: "web", State: "recovering", Node: "c", Waits: "waits", Remedy: "do X",
 			}
-		}, []string{"!Can lose", "c is not fenced yet", "Last seen on c", "waits; do X", "Services running 0 of 1",
-			"That leaves 1 vote"}},
+		}, []string{"!Can lose", "c is not fenced yet", "Last seen on c", "waits; do X", "Services running 0 of 1"}},
 	} {
 		doc := must(config.Parse("", []byte(sample("c", "a", "b", "c"))))
 		s := &snapshot{conf: config.Decode(doc), contact: &peer{},
@@ -43,8 +42,7 @@ func TestOverview_PromisesNoMoreThanItKnows(t *testing.T) {
 					{Name: "c", State: "online"}}}}}
 		tt.change(s)
 		s.summarize("c")
-		if got := fmt.Sprint(s.tiles(), s.serviceState("web"), s.planWarnings("kill a"),
-			s.planWarnings("leave a")); !holds(got, tt.want) {
+		if got := fmt.Sprint(s.tiles(), s.serviceState("web")); !holds(got, tt.want) {
 			t.Errorf("%s: want %q in %s", tt.name, tt.want, got)
 		}
 	}

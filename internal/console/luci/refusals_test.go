@@ -264,10 +264,10 @@ var withoutRefusal = map[string]string{
 
 // withLastVote are refused while quorum needs both n1 and n2.
 var withLastVote = []refused{
-	{"node.stop", onN1, "node stop n1", pressN1 + "stop", "votes that make quorum"},
-	{"node.stop", onN2, "", "", "votes that make quorum"},
+	{"node.stop", onN1, "node stop n1", pressN1 + "stop", "votes for quorum"},
+	{"node.stop", onN2, "", "", "votes for quorum"},
 	{"node.stop", `{"node":"n2","force":true}`, "", "", "all services would stop"},
-	{"node.reboot", onN2, "", "", "votes that make quorum"},
+	{"node.reboot", onN2, "", "", "votes for quorum"},
 	{"node.fence", onN2, "", "", "all services would stop"},
 }
 

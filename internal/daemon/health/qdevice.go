@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // KindQdeviceNotVoting is the problem of a quorum device on the network.
@@ -37,14 +36,4 @@ func QdeviceNotVoting(host, node string) api.Problem {
 		Remedy: `check corosync-qnetd on ` + host + `; on the node, "haobox qdevice status" tries the connection, ` +
 			`and "systemctl restart corosync-qdevice" asks for the vote again`,
 	}
-}
-
-// QuorumLostWith says why the members of a cluster with a quorum device on the network would have no quorum without a
-// node, or returns "".
-func QuorumLostWith(st *api.Status, node string) string {
-	a := whatif.Ask(Facts{Status: st}.Cluster(), whatif.Event{Kind: whatif.Leave, Nodes: []string{node}})
-	if gap := a.Gap(whatif.OfQuorum); gap != nil {
-		return gap.Text
-	}
-	return ""
 }

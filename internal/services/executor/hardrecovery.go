@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
@@ -19,16 +20,15 @@ func (wk *worker) wantsFencing(l *localService) bool {
 // mayBeFenced reports whether the others have a fence method for this node, and quorum without it.
 func (nd *node) mayBeFenced() bool {
 	conf := nd.conf.current.Config
-	if me := conf.NodeByID(int(nd.self.Node)); me == nil || len(me.Methods) == 0 {
+	me := conf.NodeByID(int(nd.self.Node))
+	if me == nil {
 		return false
 	}
-	votes := conf.DeviceVotes()
-	for _, x := range conf.Nodes {
-		if id := cluster.NodeID(x.ID); id != nd.self.Node && slices.Contains(nd.engine.members, id) {
-			votes += x.Votes
-		}
+	now := whatif.Cluster{Layout: conf.Layout(), States: map[string]whatif.State{}}
+	for _, n := range conf.Nodes {
+		now.States[n.Name] = whatif.State{Offline: !slices.Contains(nd.engine.members, cluster.NodeID(n.ID))}
 	}
-	return votes >= conf.Quorum(votes)
+	return whatif.Ask(now, whatif.Event{Kind: whatif.NodeLoss, Nodes: []string{me.Name}}).Survives
 }
 
 // fenceSelf leaves the cluster as a node that has failed, so that fenced fences it.

@@ -384,8 +384,5 @@ func (m *machine) plan(ctx context.Context, in *api.PlanRequest) (any, error) {
 		}
 		return nil
 	})
-	if err == nil {
-		err = m.planQuorum(ctx, in.Event, &out)
-	}
 	return &out, unixhttp.Refuse(http.StatusBadRequest, err)
 }

@@ -1,0 +1,110 @@
+// This file warns of a layout that does not survive what its sites and hosts suggest (docs/adr/0175).
+
+package config
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
+)
+
+// Disasters returns the answers about each site, host and link of the cluster when it is healthy. Of the services it
+// knows only on which nodes they may run, because the scheduler is out of this package's reach.
+func (c *Config) Disasters() []whatif.Answer { return c.disasters(c.Outline()) }
+
+func (c *Config) disasters(set *resource.Set) []whatif.Answer {
+	confined := func(d whatif.Departure) whatif.Forecast { return c.confinedTo(set, d.Nodes) }
+	return whatif.Cluster{Layout: c.Layout(), Schedule: confined}.AskDisasters()
+}
+
+// confinedTo returns a gap for each service that may run only on some of these nodes.
+func (c *Config) confinedTo(set *resource.Set, nodes []string) (f whatif.Forecast) {
+	for _, top := range set.Tree {
+		places := c.Places(set, top)
+		if places != nil && !slices.ContainsFunc(places, func(n string) bool { return !slices.Contains(nodes, n) }) {
+			f.Gaps = append(f.Gaps, whatif.Gap{
+				Topic: whatif.OfService, Service: top.ID(), Remedy: "let it run at another place too",
+				Text: strings.TrimPrefix(top.ID(), "service:") + " may run only on " + strings.Join(places, ", "),
+			})
+		}
+	}
+	return f
+}
+
+// Places returns the nodes that the failover domain of a service and its required attributes allow. An attribute
+// that no node has in cluster.conf rules none out, because it is set while the cluster runs.
+func (c *Config) Places(set *resource.Set, top *resource.Node) (names []string) {
+	transient := func(name string) bool {
+		return !slices.ContainsFunc(c.Nodes, func(n Node) bool { _, set := n.attribute(name); return set })
+	}
+	required := set.Constraints(top, func(resource.ConstraintAttr, error) {}).Require
+	for _, n := range c.Nodes {
+		if set.Allows(top, n.Name) && !slices.ContainsFunc(required, func(x resource.Condition) bool {
+			return x.Service == "" && !x.Holds(n.attribute) && !slices.ContainsFunc(x.Attributes(), transient)
+		}) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+func (n Node) attribute(name string) (value string, set bool) {
+	if name == resource.NodeNameAttribute {
+		return n.Name, true
+	}
+	if i := slices.IndexFunc(n.Attributes, func(a Arg) bool { return a.Name == name }); i >= 0 {
+		return n.Attributes[i].Value, true
+	}
+	return "", false
+}
+
+// LayoutWarnings returns the texts of the pitfall "site-lost".
+func (c *Config) LayoutWarnings() (texts []string) {
+	for _, a := range c.layoutGaps(c.Outline()) {
+		texts = append(texts, "the cluster "+a.Clause())
+	}
+	return texts
+}
+
+// layoutGaps returns an answer for each gap of a cluster whose nodes are spread over sites or hosts. A gap that
+// several events share is given for the first kind of them.
+func (c *Config) layoutGaps(set *resource.Set) []whatif.Answer {
+	var all []whatif.Answer
+	for _, a := range c.disasters(set) {
+		if !c.Spread(a) {
+			continue
+		}
+		for _, gap := range a.Gaps {
+			if !slices.ContainsFunc(all, func(o whatif.Answer) bool {
+				return o.Event.Kind != a.Event.Kind && o.Gaps[0] == gap
+			}) {
+				a.Gaps = []whatif.Gap{gap}
+				all = append(all, a)
+			}
+		}
+	}
+	return whatif.Merge(all)
+}
+
+// Spread reports whether the layout suggests that the cluster survives the event of an answer: some node is known to
+// be at another place, or the nodes can move between the members of an SSI cluster.
+func (c *Config) Spread(a whatif.Answer) bool {
+	return a.Gap(whatif.OfSpread, whatif.OfState) == nil && slices.ContainsFunc(c.Nodes, func(n Node) bool {
+		if slices.Contains(a.Event.Nodes, n.Name) {
+			return a.Event.Kind == whatif.HostLoss && len(c.ZVMAddresses(n)) > 1
+		}
+		return n.NamedSite() != "" || slices.ContainsFunc(n.Devices(), func(d Device) bool { return c.Agent(d) != "" })
+	})
+}
+
+func (p *pitfallFinder) siteLost(warn warnFunc) {
+	for _, a := range p.layoutGaps(p.set) {
+		at := p.Doc.Root.Child("clusternodes")
+		if top := p.set.ByID(a.Gaps[0].Service); top != nil {
+			at = top.Elem
+		}
+		warn(at, "", "the cluster %s", a.Clause())
+	}
+}
