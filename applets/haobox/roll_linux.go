@@ -38,6 +38,9 @@ func (x rollCommand) command() *cli.Command {
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "reboot", Usage: "reboot each node after the command"},
 			&cli.StringFlag{Name: "nodes", Usage: "take only the nodes in `LIST`, in that order"},
+			&cli.StringFlag{
+				Name: "interrupt", Usage: "accept that the services in `LIST` stop or restart when others move",
+			},
 			&cli.DurationFlag{
 				Name: "timeout", Usage: "the limit of the command, and of each wait", Value: roll.DefaultTimeout,
 			},
@@ -102,7 +105,7 @@ func (x rollCommand) checkUsage() error {
 	}
 	allowed := map[string][]string{
 		"wait": {"json"}, "abort": {"json", "yes", "y"},
-		"resume": {"json", "yes", "y", "timeout", "settle", "dry-run", "check"},
+		"resume": {"json", "yes", "y", "timeout", "settle", "interrupt", "dry-run", "check"},
 	}
 	for _, mode := range []string{"wait", "abort", "resume"} {
 		if !c.Bool(mode) {
@@ -128,6 +131,9 @@ func (x rollCommand) request() roll.StartRequest {
 	}
 	if c.IsSet("nodes") {
 		q.Only = strings.Split(c.String("nodes"), ",")
+	}
+	if c.IsSet("interrupt") {
+		q.Interrupt = strings.Split(c.String("interrupt"), ",")
 	}
 	if c.IsSet("url") {
 		q.URLs = []string{c.String("url")}

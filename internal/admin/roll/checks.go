@@ -64,14 +64,14 @@ func (s snapshot) healthy() error {
 }
 
 // allRun checks that the services that ran when the roll began are running, and that all serve. One that a person has
-// stopped or removed does not count.
+// stopped or removed does not count, nor one whose outage they have accepted.
 func (s snapshot) allRun(r *Roll) error {
 	if !s.st.Quorate || !s.page.Complete {
 		return errors.New("the cluster has no quorum, or rgmanager does not say what runs")
 	}
 	for _, wanted := range r.Services {
 		g := s.st.Service(wanted.Name)
-		if !unwanted(g) && g.State != api.ServiceStarted {
+		if !unwanted(g) && !s.excused(r, g.Name) && g.State != api.ServiceStarted {
 			return errors.New(drill.Describe(g))
 		}
 	}
@@ -80,7 +80,7 @@ func (s snapshot) allRun(r *Roll) error {
 		for _, g := range s.st.Copies(name) {
 			started, wanted = started || g.State == api.ServiceStarted, wanted || !unwanted(&g)
 		}
-		if wanted && !started {
+		if wanted && !started && !s.excused(r, name) {
 			return fmt.Errorf("no copy of %s is running", status.Short(name))
 		}
 	}
@@ -92,43 +92,13 @@ func unwanted(g *api.Service) bool {
 	return g == nil || g.State == api.ServiceDisabled && !g.Failures.Disabled
 }
 
-// keepsCopies checks the forecast of a node's standby: each service with copies must keep one.
-func (s snapshot) keepsCopies(node string, standby api.Plan) error {
-	after := &api.Status{Services: standby.After}
-	for _, own := range s.st.Services {
-		if own.CopyOn != node || !own.State.Running() {
-			continue
-		}
-		stays := func(g api.Service) bool {
-			return g.CopyOn != node && cmp.Or(after.Service(g.Name), &g).State == api.ServiceStarted
-		}
-		if !slices.ContainsFunc(s.st.Copies(own.CopyOf), stays) {
-			return fmt.Errorf("the cluster cannot lose %s: no other node would run a copy of %s", node,
-				status.Short(own.CopyOf))
-		}
-	}
-	return nil
-}
-
-// canSpare reports whether, by the forecast of a node's standby, all its services would go on elsewhere.
-func (s snapshot) canSpare(node string, standby api.Plan) bool {
-	after := &api.Status{Services: standby.After}
-	for _, g := range s.st.Services {
-		next := cmp.Or(after.Service(g.Name), &g)
-		if g.CopyOf == "" && g.State.Running() && (!next.State.Running() || next.OwnerName == node) {
-			return false
-		}
-	}
-	return s.keepsCopies(node, standby) == nil
-}
-
 // drained checks that a node may go: it runs nothing and gets nothing, and the others run all services.
 func (s snapshot) drained(r *Roll, node string) error {
 	n := s.st.Node(node)
 	if n == nil || !n.Standby {
 		return fmt.Errorf("%s is not on standby", node)
 	}
-	return cmp.Or(s.empty(n), s.allRun(r), s.page.CheckLoss(node))
+	return cmp.Or(s.empty(n), s.allRun(r), s.canLose(r, node))
 }
 
 // empty checks that a node runs no service and no copy.
@@ -155,10 +125,10 @@ func (s snapshot) joined(node string) error {
 }
 
 // needs reports whether a service is down only because nodes are on standby, and this is one of them.
-func (s snapshot) needs(node string) bool {
+func (s snapshot) needs(r *Roll, node string) bool {
 	n := s.st.Node(node)
 	return n != nil && n.Standby && n.RGManager && slices.ContainsFunc(s.st.Services, func(g api.Service) bool {
-		return g.CopyOf == "" && g.Wait.For == api.WaitForStandby
+		return g.CopyOf == "" && g.Wait.For == api.WaitForStandby && !s.excused(r, g.Name)
 	})
 }
 

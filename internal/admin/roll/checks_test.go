@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/daemon/health"
 )
 
@@ -105,34 +106,81 @@ func TestChecks(t *testing.T) {
 
 func TestNeeds(t *testing.T) {
 	t.Parallel()
-	s, _ := wellCluster()
+	s, r := wellCluster()
 	s.st.Services[2].Wait.For = api.WaitForStandby
-	if s.needs("n3") {
+	if s.needs(r, "n3") {
 		t.Error("a copy takes its node off standby")
 	}
 	s.st.Services[1].Wait.For = api.WaitForStandby
-	if !s.needs("n3") || s.needs("n2") || s.needs("n4") {
+	if !s.needs(r, "n3") || s.needs(r, "n2") || s.needs(r, "n4") {
 		t.Error("a service that waits does not need just the node on standby")
 	}
 	s.st.Nodes[2].RGManager = false
-	if s.needs("n3") {
+	if s.needs(r, "n3") {
 		t.Error("a node without rgmanager is needed")
 	}
 }
 
-func TestKeepsCopies(t *testing.T) {
+func TestMayDrain(t *testing.T) {
 	t.Parallel()
-	s, _ := wellCluster()
-	replaced := api.Plan{After: []api.Service{{Name: "service:pg@n3", State: api.ServiceStarted}}}
-	if s.keepsCopies("n1", api.Plan{}) == nil {
-		t.Error("the only copy may be stopped")
+	web := func(to string) []whatif.Effect {
+		return []whatif.Effect{{Service: "service:web", From: "n2", To: to, Indirect: true}}
 	}
-	if s.keepsCopies("n1", replaced) != nil || s.keepsCopies("n2", api.Plan{}) != nil {
-		t.Error("a node that leaves a copy running may not go")
+	gap := func(service string) []whatif.Gap {
+		return []whatif.Gap{{Topic: whatif.OfService, Service: "service:" + service, Text: "its gap"}}
 	}
-	s.st.Services[3].State = api.ServiceDisabled
-	if s.keepsCopies("n1", api.Plan{}) != nil {
-		t.Error("a copy that does not run keeps its node")
+	lastCopy := []whatif.Effect{{Service: "service:pg@n1", From: "n1", Copy: true}}
+	stays := []whatif.Effect{{Service: "service:db", From: "n1", To: "n1", Stays: true}}
+	for name, c := range map[string]struct {
+		effects []whatif.Effect
+		gaps    []whatif.Gap
+		// accept ends the refusal, unless it is "". down is what the roll then does not wait for.
+		refusal, accept, down string
+	}{
+		"stops":        {web(""), gap("web"), "web stops on n2; to accept that, give --interrupt web", "web", "web"},
+		"restarts":     {web("n2"), nil, "web restarts on n2", "web", ""},
+		"pushed out":   {web("n3"), nil, "web moves from n2 to n3", "service:web", ""},
+		"last copy":    {lastCopy, gap("pg"), "--interrupt pg", "pg", "pg"},
+		"commits wait": {lastCopy, gap("db"), "--interrupt db", "db", ""},
+		"stays":        {stays, nil, "db cannot move", "", ""},
+		"unknown":      {nil, []whatif.Gap{{Topic: whatif.OfState, Text: "unknown"}}, "lose n1: unknown", "", ""},
+	} {
+		s, r := wellCluster()
+		loss := whatif.Event{Kind: whatif.NodeLoss, Nodes: []string{"n1"}}
+		drain := whatif.Answer{Event: loss, Subject: "n1", Effects: c.effects, Gaps: c.gaps}
+		s.page.Promises = []whatif.Answer{drain}
+		if err := s.mayDrain(r, drain); !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("%s: got %v, want %q", name, err, c.refusal)
+		}
+		r.Interrupt = []string{c.accept, "db"}
+		down := strings.Join(s.stopped(r, drain), " ")
+		if err := s.mayDrain(r, drain); (err == nil) != (c.accept != "") || down != c.down {
+			t.Errorf("%s, accepted: got %v, with %q down", name, err, down)
+		}
+		s.page.Promises[0].Gaps = append(gap("db"), whatif.Gap{Topic: whatif.OfFencing})
+		if s.mayDrain(r, drain) == nil {
+			t.Errorf("%s: --interrupt has made up for fencing", name)
+		}
+	}
+}
+
+func TestStalled(t *testing.T) {
+	t.Parallel()
+	s, r := wellCluster()
+	web := s.st.Service("service:web")
+	web.State, web.Owner, web.Wait.For = api.ServiceStopped, 0, api.WaitForCapacity
+	r.Nodes = []Node{{Name: "n3", Step: StepDrain, Standby: true, Stops: []string{"web"}}}
+	if s.stalled(r) != nil || s.drained(r, "n3") != nil {
+		t.Error("the roll waits for a service whose outage is accepted")
+	}
+	r.Nodes[0].Standby = false
+	m, now := monitor{}, time.Unix(1, 0)
+	if m.failing(now, s, r, nil) != nil || m.failing(now.Add(2*stallLimit), s, r, nil) == nil {
+		t.Error("a service without a node does not stop the roll after stallLimit")
+	}
+	s.st.Services[0].State = api.ServiceStarting
+	if s.stalled(r) != nil {
+		t.Error("a slow start of another service stops the roll")
 	}
 }
 

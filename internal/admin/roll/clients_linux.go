@@ -20,12 +20,13 @@ const (
 type clients map[int]*drill.Client
 
 // unserved returns the errors of the clients that have not been served without a fault for servedFor. It leaves out
-// the services that are no longer wanted.
+// the services that are no longer wanted, or are expected to be down.
 func (l *leader) unserved(s snapshot) map[int]error {
 	all, rows := map[int]error{}, l.roll.Services
 	for i, c := range l.clients {
 		err := c.ServedSince(l.env.Clock.Now().Add(-servedFor))
-		if err != nil && (rows[i].Name == "" || !unwanted(s.st.Service(rows[i].Name))) {
+		name := rows[i].Name
+		if err != nil && (name == "" || !unwanted(s.st.Service(name)) && !s.excused(l.roll, name)) {
 			all[i] = err
 		}
 	}

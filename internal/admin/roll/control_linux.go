@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -46,8 +47,8 @@ var (
 // StartRequest is the input of Preview and Start.
 type StartRequest struct {
 	Request
-	// Resume continues the roll that has stopped. Only the two times of the request count then: SettleSeconds unless
-	// Adaptive is set, and TimeoutSeconds unless KeepTimeout is.
+	// Resume continues the roll that has stopped. The two times of the request count then: SettleSeconds unless
+	// Adaptive is set, and TimeoutSeconds unless KeepTimeout is. Interrupt is added to that of the roll.
 	Resume      bool `json:"resume,omitempty"`
 	KeepTimeout bool `json:"keep_timeout,omitempty"`
 }
@@ -110,7 +111,34 @@ func (h Handlers) plan(ctx context.Context, q StartRequest, r *Roll) (Plan, erro
 	if err != nil {
 		return Plan{}, err
 	}
-	return Plan{r, Describe(r, s.st)}, nil
+	r.Interrupt = append(r.Interrupt, q.Interrupt...)
+	drains := map[string]whatif.Answer{}
+	for _, n := range r.Nodes {
+		drains[n.Name], _ = askDrain(ctx, h.Node.Env, n.Name) // The leader asks again, and judges.
+	}
+	return Plan{r, Describe(r, s.st, drains)}, s.checkNames(q.Interrupt)
+}
+
+// checkDrains judges the turn of each node as if it were the first.
+func checkDrains(ctx context.Context, env platform.Env, s snapshot, r *Roll) (map[string]whatif.Answer, error) {
+	if err := s.checkNames(r.Interrupt); err != nil {
+		return nil, err
+	}
+	drains := map[string]whatif.Answer{}
+	for _, n := range r.Nodes {
+		drain, err := askDrain(ctx, env, n.Name)
+		if err != nil {
+			return nil, err
+		}
+		switch err := s.mayDrain(r, drain); {
+		case errors.As(err, new(unaccepted)):
+			return nil, err
+		case err != nil:
+			return nil, fmt.Errorf("%w; repair that, or leave %s out with --nodes", err, n.Name)
+		}
+		drains[n.Name] = drain
+	}
+	return drains, nil
 }
 
 // Start is the handler of the operation Start. The result has no ID if the roll was refused.
@@ -212,11 +240,11 @@ func prepare(ctx context.Context, env platform.Env, q Request, r *Roll) (Plan, e
 	if err != nil {
 		return Plan{}, err
 	}
+	drains, err := checkDrains(ctx, env, s, r)
+	if err != nil {
+		return Plan{}, err
+	}
 	for _, n := range r.Nodes {
-		err = mayDrain(ctx, env, s, n.Name)
-		if err != nil {
-			return Plan{}, fmt.Errorf("%w; repair that, or leave %s out with --nodes", err, n.Name)
-		}
 		answer, err := ask(ctx, env, n.Name, Order{Verb: verbCheck, Reboot: r.Reboot, job: job{Command: r.Command}})
 		if err == nil && answer.Running {
 			err = fmt.Errorf(`the command of an earlier roll is still running on %s: wait for its end, or run `+
@@ -227,7 +255,7 @@ func prepare(ctx context.Context, env platform.Env, q Request, r *Roll) (Plan, e
 		}
 	}
 	err = addServices(ctx, env, r, s.st)
-	return Plan{r, Describe(r, s.st)}, err
+	return Plan{r, Describe(r, s.st, drains)}, err
 }
 
 // awaitHealthy waits only for problems that pass by themselves.

@@ -73,6 +73,9 @@ func (m *monitor) failing(now time.Time, s snapshot, r *Roll, unserved map[int]e
 			all = append(all, failure{err, m.suspects(r, g)})
 		}
 	}
+	if err := s.stalled(r); err != nil && m.lasts("stalled", stallLimit) {
+		all = append(all, failure{error: err})
+	}
 	for i, row := range r.Services {
 		if unserved[i] != nil && !platform.Unknown(unserved[i]) {
 			all = append(all, m.judgeClient(s, r, row, unserved[i])...)

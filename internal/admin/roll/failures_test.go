@@ -106,18 +106,3 @@ func TestFallbacks(t *testing.T) {
 		}
 	}
 }
-
-func TestCanSpare(t *testing.T) {
-	t.Parallel()
-	s, _ := wellCluster()
-	after := func(service string, state api.ServiceState) api.Plan {
-		return api.Plan{After: []api.Service{{Name: service, State: state, OwnerName: "n3"}}}
-	}
-	if !s.canSpare("n2", after("service:web", api.ServiceStarted)) {
-		t.Error("a node whose service would move is needed")
-	}
-	if s.canSpare("n2", api.Plan{}) || s.canSpare("n2", after("service:web", api.ServiceStopped)) ||
-		s.canSpare("n1", after("service:db", api.ServiceStarted)) {
-		t.Error("a node can be spared although a service would stay, stop or lose its last copy")
-	}
-}

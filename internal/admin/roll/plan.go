@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/suggest"
@@ -159,8 +160,9 @@ func chooseLeader(r *Roll, st *api.Status) string {
 	return ""
 }
 
-// Describe says in sentences what a roll has yet to do, if the services stay where st has them until then.
-func Describe(r *Roll, st *api.Status) (lines []string) {
+// Describe says in sentences what a roll has yet to do, if the services stay where st has them until then. drains has
+// the answer about the standby of each node.
+func Describe(r *Roll, st *api.Status, drains map[string]whatif.Answer) (lines []string) {
 	for _, n := range r.Nodes {
 		if n.Step == StepDone {
 			continue
@@ -177,6 +179,9 @@ func Describe(r *Roll, st *api.Status) (lines []string) {
 			steps = append(steps, "reboot")
 		}
 		lines = append(lines, n.Name+": "+strings.Join(append(steps, "wait until the cluster is healthy"), ", ")+".")
+		for _, harm := range drains[n.Name].Harms() {
+			lines = append(lines, "  Warning: "+harm.Text+".")
+		}
 	}
 	for _, g := range r.Services {
 		if g.Client != nil {

@@ -331,3 +331,20 @@ func TestRoll_FallsBack(t *testing.T) {
 		})
 	}
 }
+
+// TestRoll_Interrupts has a service that restarts with another one, which is not running when the roll is planned.
+func TestRoll_Interrupts(t *testing.T) {
+	t.Parallel()
+	n1 := startCluster(t, strings.Replace(threeNodes, `"web" domain`, `"web" depend="service:shop" domain`, 1))[0]
+	n1.Must("clusvcadm", "-e", "shop", "-m", "n2")
+	n1.Write("hang", "")
+	n1.roll(func(line string, _ *exec.Cmd) {
+		if strings.Contains(line, "Running patch-me") {
+			n1.Must("clusvcadm", "-e", "web", "-m", "n3")
+			n1.remove("hang")
+		}
+	}, 1, "give --interrupt web", "--yes", "--settle", "0s", "--nodes", "n1,n2", "--", "patch-me")
+	n1.story("n1 runs")
+	n1.roll(nil, 1, "did you mean 'web'", "--yes", "--resume", "--interrupt", "wbe")
+	n1.roll(nil, 0, "n2 is done", "--yes", "--resume", "--interrupt", "web")
+}

@@ -29,6 +29,8 @@ type Request struct {
 	Reboot  bool     `json:"reboot,omitempty"`
 	// Only names the nodes in their order. If it is empty, the roll takes all, and chooses the order.
 	Only []string `json:"only,omitempty"`
+	// Interrupt names the services that may stop, restart or move because another one has to move.
+	Interrupt []string `json:"interrupt,omitempty"`
 	// URLs are what clients ask, besides the addresses of the services.
 	URLs []string `json:"urls,omitempty"`
 	// TimeoutSeconds bounds the command, and each other wait.
@@ -71,6 +73,8 @@ type Node struct {
 	Step Step `json:"step"`
 	// Standby says that the roll has put the node on standby, or is about to. It ends no standby of a person.
 	Standby bool `json:"standby,omitempty"`
+	// Stops are the services of Request.Interrupt that are down while the node is on standby.
+	Stops []string `json:"stops,omitempty"`
 	// BootID is that of the node when it was told to reboot.
 	BootID string `json:"boot_id,omitempty"`
 }

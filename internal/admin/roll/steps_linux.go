@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
@@ -106,17 +107,40 @@ func (l *leader) lookAtMember(ctx context.Context, s snapshot, node string) (Rep
 	return now, err
 }
 
-// mayDrain checks that all services could go on without a node.
-func mayDrain(ctx context.Context, env platform.Env, s snapshot, node string) error {
-	err := s.page.CheckLoss(node)
-	if err != nil {
+// askDrain says what the standby of a node would do now.
+func askDrain(ctx context.Context, env platform.Env, node string) (whatif.Answer, error) {
+	a, _, err := status.WhatIf(ctx, env, "standby "+node)
+	return a, err
+}
+
+// mayDrain checks that the standby of a node would do no harm that the person has not accepted, and notes the rest.
+func (l *leader) mayDrain(ctx context.Context, s snapshot, node string) error {
+	drain, err := askDrain(ctx, l.env, node)
+	if err == nil {
+		err = s.mayDrain(l.roll, drain)
+	}
+	if errors.As(err, new(unaccepted)) && s.healthy() == nil { // Otherwise it may pass.
+		return fatal{err}
+	}
+	if err == nil && !s.st.Node(node).Standby {
+		l.roll.Current().Stops = s.stopped(l.roll, drain)
+	}
+	return err
+}
+
+// awaitDrained waits until the node may go. It gives up on a service that has lost the place to move to.
+func (l *leader) awaitDrained(ctx context.Context, node string) error {
+	return l.settle(ctx, func(s snapshot) error {
+		err := s.drained(l.roll, node)
+		if err == nil {
+			return nil
+		}
+		drain, _ := askDrain(ctx, l.env, node) // Without an answer the wait goes on.
+		if stays := leavesEmpty(drain); stays != nil && l.monitor.lasts("stays", stallLimit) {
+			return fatal{stays}
+		}
 		return err
-	}
-	standby, err := api.NewClient(env.FS).Plan(ctx, "standby "+node)
-	if err != nil {
-		return fmt.Errorf("ask rgmanager what would move: %w", err)
-	}
-	return s.keepsCopies(node, standby)
+	})
 }
 
 // drain checks that the cluster can lose the node, moves its services, and waits until they have held.
@@ -126,7 +150,7 @@ func (l *leader) drain(ctx context.Context, node string) error {
 	}
 	var member api.Node
 	err := l.await(ctx, min(l.limit, briefLimit), func(s snapshot) error {
-		err := mayDrain(ctx, l.env, s, node)
+		err := l.mayDrain(ctx, s, node)
 		if err != nil {
 			return err
 		}
@@ -154,6 +178,12 @@ func (l *leader) drain(ctx context.Context, node string) error {
 	l.run.Sayf("  The cluster can lose %s. Putting it on standby.", node)
 	l.watch(ctx, drill.RequestEvery)
 	err = l.steer(ctx, node)
+	if err == nil { // Those moves have changed what the standby does.
+		err = l.await(ctx, min(l.limit, briefLimit), func(s snapshot) error { return l.mayDrain(ctx, s, node) })
+	}
+	if err == nil {
+		err = l.run.Save(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -161,7 +191,7 @@ func (l *leader) drain(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	return l.settle(ctx, func(s snapshot) error { return s.drained(l.roll, node) })
+	return l.awaitDrained(ctx, node)
 }
 
 // steer moves those services to a node that is done which the standby would send to one that is not. It leaves a
@@ -401,7 +431,7 @@ func (l *leader) rejoin(ctx context.Context, node string) error {
 		if err := s.healthy(); err != nil {
 			return err
 		}
-		return s.page.CheckLoss(node)
+		return s.canFence(node)
 	})
 }
 
@@ -419,7 +449,7 @@ func (l *leader) proveFencing(ctx context.Context, node string) error {
 		if err != nil {
 			return err
 		}
-		return s.page.CheckLoss(node)
+		return s.canFence(node)
 	})
 }
 

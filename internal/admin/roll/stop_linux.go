@@ -11,6 +11,8 @@ import (
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -52,7 +54,7 @@ func (l *leader) windDown(ctx context.Context, fault error) {
 	err := l.await(ctx, max(briefLimit, min(l.limit, maintenance.DefaultMoveLimit)), func(s snapshot) error {
 		for _, x := range l.roll.Nodes {
 			free := release && x.Name == n.Name && !l.stopping.excluded[x.Name]
-			if x.Standby && s.st.Quorate && (free || s.needs(x.Name)) {
+			if x.Standby && s.st.Quorate && (free || s.needs(l.roll, x.Name)) {
 				return cmp.Or(l.endStandby(ctx, x.Name), fmt.Errorf("%s has just come off standby", x.Name))
 			}
 		}
@@ -89,9 +91,12 @@ func (l *leader) sayOutcome(ctx context.Context, err error) {
 			l.run.Sayf("%s stays on %s: no node without the update can take it.", status.Short(g.Name), g.OwnerName)
 		}
 	}
-	if err != nil {
+	switch n := r.Current(); {
+	case err != nil:
 		l.run.Sayf(`The services need your attention: %v. "haobox status" says what to do.`, err)
-	} else {
+	case n.Standby && n.Stops != nil:
+		l.run.Sayf("The outage of %s lasts until %s comes off standby.", phrase.Names(n.Stops), n.Name)
+	default:
 		l.run.Sayf("All services run.")
 	}
 	for _, n := range r.Nodes {
@@ -224,12 +229,12 @@ func (l *leader) exclude(ctx context.Context, s snapshot, g *api.Service) error 
 	if n == nil || l.stopping.excluded[n.Name] {
 		return nil
 	}
-	plan, err := l.daemons.Plan(ctx, "standby "+n.Name)
-	if err != nil {
-		return fmt.Errorf("ask rgmanager what would move: %w", err)
+	drain, err := askDrain(ctx, l.env, n.Name)
+	if err != nil || drain.Gap(whatif.OfService) != nil || leavesEmpty(drain) != nil {
+		return err
 	}
-	if !s.canSpare(n.Name, plan) {
-		return nil
+	if !drain.Survives {
+		return fmt.Errorf("%s cannot go back on standby: %s", n.Name, drain.Why())
 	}
 	l.run.Sayf("  Putting %s back on standby, so that %s stays away from it.", n.Name,
 		status.Short(g.ConfiguredName()))

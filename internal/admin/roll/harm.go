@@ -1,0 +1,150 @@
+package roll
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/drill"
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/util/suggest"
+)
+
+// stallLimit is how long the roll waits for something that the cluster is not working on. Our choice: rgmanager
+// decides at once, but the attributes and checks of a node that has just come back take some seconds.
+const stallLimit = 15 * time.Second
+
+// configuredName returns the short name that a service or a copy has in cluster.conf.
+func (s snapshot) configuredName(service string) string {
+	if g := s.st.Service(service); g != nil {
+		service = g.ConfiguredName()
+	}
+	return status.Short(service)
+}
+
+// accepted reports whether the person lets the roll interrupt a service or its copies.
+func (s snapshot) accepted(r *Roll, service string) bool {
+	return service != "" && slices.ContainsFunc(r.Interrupt, func(name string) bool {
+		return status.Short(name) == s.configuredName(service)
+	})
+}
+
+// checkNames checks the value of Request.Interrupt.
+func (s snapshot) checkNames(services []string) error {
+	var known []string
+	for _, g := range s.st.Services {
+		known = append(known, s.configuredName(g.Name))
+	}
+	for _, name := range services {
+		if !slices.Contains(known, status.Short(name)) {
+			return fmt.Errorf("--interrupt: there is no service %q%s", name, suggest.Hint(name, known))
+		}
+	}
+	return nil
+}
+
+// canLose checks what status promises for the sudden loss of a node, apart from the services that may be interrupted.
+func (s snapshot) canLose(r *Roll, node string) error {
+	return s.checkLoss(node, func(g whatif.Gap) bool { return !s.accepted(r, g.Service) })
+}
+
+// canFence is canLose apart from all services, for a node that the roll does not drain again.
+func (s snapshot) canFence(node string) error {
+	return s.checkLoss(node, func(g whatif.Gap) bool { return g.Topic != whatif.OfService })
+}
+
+func (s snapshot) checkLoss(node string, counts func(whatif.Gap) bool) error {
+	for _, a := range s.page.Promises {
+		if a.Event.Kind != whatif.NodeLoss || a.Event.Nodes[0] != node {
+			continue
+		}
+		i := slices.IndexFunc(a.Gaps, counts)
+		if i < 0 {
+			return nil
+		}
+		return fmt.Errorf("the cluster cannot lose %s: %s", node, a.Gaps[i].Text)
+	}
+	return s.page.CheckLoss(node)
+}
+
+// unaccepted is the refusal of a drain that the person could allow.
+type unaccepted struct{ error }
+
+// mayDrain judges the answer about the standby of a node.
+func (s snapshot) mayDrain(r *Roll, drain whatif.Answer) error {
+	if gap := drain.Gap(whatif.OfState, whatif.OfSpread, whatif.OfQuorum); gap != nil {
+		return fmt.Errorf("the cluster cannot lose %s: %s", drain.Subject, gap.Text)
+	}
+	if err := leavesEmpty(drain); err != nil {
+		return err
+	}
+	var texts []string
+	names := slices.Clone(r.Interrupt)
+	for _, harm := range drain.Harms() {
+		if !s.accepted(r, harm.Service) {
+			texts, names = append(texts, harm.Text), append(names, s.configuredName(harm.Service))
+		}
+	}
+	if texts != nil {
+		slices.Sort(names)
+		return unaccepted{fmt.Errorf("draining %s does more than move its services: %s; to accept that, give "+
+			"--interrupt %s", drain.Subject, strings.Join(texts, "; "), strings.Join(slices.Compact(names), ","))}
+	}
+	return s.canLose(r, drain.Event.Nodes[0])
+}
+
+// leavesEmpty checks that no service would stay on a node that is drained.
+func leavesEmpty(drain whatif.Answer) error {
+	i := slices.IndexFunc(drain.Effects, func(e whatif.Effect) bool { return !e.Indirect && e.To == e.From })
+	if i >= 0 {
+		return fmt.Errorf(`the cluster cannot lose %s: %s cannot move to another node ("haobox plan standby %[1]s" `+
+			`says why, and "haobox service stop %[2]s" stops it)`,
+			drain.Subject, status.Short(drain.Effects[i].Service))
+	}
+	return nil
+}
+
+// stopped returns the accepted services that are down for as long as a drain lasts.
+func (s snapshot) stopped(r *Roll, drain whatif.Answer) (names []string) {
+	for _, gap := range drain.Gaps {
+		name := s.configuredName(gap.Service)
+		stops := func(e whatif.Effect) bool { return e.To == "" && s.configuredName(e.Service) == name }
+		if s.accepted(r, gap.Service) && slices.ContainsFunc(drain.Effects, stops) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// excused reports whether a service is expected to be down now.
+func (s snapshot) excused(r *Roll, service string) bool {
+	n := r.Current()
+	return n != nil && n.Standby && slices.Contains(n.Stops, s.configuredName(service))
+}
+
+// stalled returns an error about a service that the roll waits for, if no node may run it and nothing is under way
+// that could change that.
+func (s snapshot) stalled(r *Roll) error {
+	atRest := []api.ServiceState{api.ServiceStarted, api.ServiceStopped, api.ServiceDisabled, api.ServiceFailed}
+	nowhere := []api.Obstacle{
+		api.WaitForDependency, api.WaitForDomain, api.WaitForStandby, api.WaitForExclusive, api.WaitForCondition,
+		api.WaitForCapacity, api.WaitForDecision,
+	}
+	var stuck error
+	for _, g := range s.st.Services {
+		if g.Owner != 0 && !slices.Contains(atRest, g.State) || !s.st.Quorate {
+			return nil
+		}
+		lastCopy := slices.Contains(r.Copies, g.CopyOf) &&
+			!slices.ContainsFunc(s.st.Copies(g.CopyOf), func(c api.Service) bool { return c.Owner != 0 })
+		awaited := (r.Service(g.Name).Name != "" || lastCopy) && !s.excused(r, g.Name)
+		if awaited && g.Owner == 0 && slices.Contains(nowhere, g.Wait.For) {
+			stuck = errors.New(drill.Describe(&g))
+		}
+	}
+	return stuck
+}
