@@ -11,6 +11,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // drillCommand is "haobox drill".
@@ -26,6 +27,7 @@ func (dc drillCommand) drill() *cli.Command {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "steps", Usage: "take only the steps in `LIST`, of move,kill,fence"},
 			&cli.StringFlag{Name: "node", Usage: "fence `NODE`, and not the one with the fewest other services"},
+			&cli.StringFlag{Name: "site", Usage: "instead, switch off all nodes of the site `NAME` at once"},
 			&cli.StringFlag{Name: "url", Usage: "the client asks `URL`: http://, https://, tcp:// or ping://"},
 			&cli.DurationFlag{Name: "timeout", Usage: "the limit of each wait", Value: drill.DefaultLimit},
 			&cli.BoolFlag{Name: "check", Usage: "only say what the drill would do"},
@@ -42,12 +44,17 @@ func (dc drillCommand) drillRequest(c *cli.Context) (drill.Request, error) {
 		Service: c.Args().First(), Node: c.String("node"), URL: c.String("url"),
 		TimeoutSeconds: int(c.Duration("timeout") / time.Second),
 	}
+	if c.IsSet("site") {
+		r.Service = whatif.SitePrefix + c.String("site")
+	}
 	if c.IsSet("steps") {
 		for step := range strings.SplitSeq(c.String("steps"), ",") {
 			r.Steps = append(r.Steps, api.DrillStep(strings.TrimSpace(step)))
 		}
 	}
 	switch err := r.Check(); {
+	case c.IsSet("site") && c.Args().Present():
+		return r, usage(c, "--site takes out all services of a site: name no service")
 	case r.TimeoutSeconds < 1:
 		return r, usage(c, "--timeout must be at least 1s")
 	case err != nil:
@@ -102,6 +109,9 @@ func drillText(d api.Drill) string {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", r.Step, outcome, outage, lost, r.Detail)
 	}
 	_ = w.Flush() // A Builder cannot fail.
+	if d.Untested != nil {
+		fmt.Fprintf(&b, "\nNot tested: %s.\n", strings.Join(d.Untested, "; "))
+	}
 	if d.Error == "" {
 		fmt.Fprintf(&b, "\n%s has passed. \"haobox status\" shows these results on every node.\n", d.Service)
 	}

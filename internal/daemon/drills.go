@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -186,6 +187,9 @@ func (k *drillKeeper) dropRemoved(conf *config.Config) {
 	present := map[string]bool{}
 	for _, n := range conf.Outline().Tree {
 		present[strings.TrimPrefix(n.ID(), "service:")] = true
+	}
+	for _, s := range conf.Sites() {
+		present[whatif.SitePrefix+s.Name] = true
 	}
 	if k.latest.forget(func(service string) bool { return !present[service] }) {
 		go k.saveOrWarn()

@@ -12,7 +12,8 @@ import (
 // notDrawn has the reasons why some operations that change a cluster have no recipe, with patterns of their names.
 var notDrawn = map[string][]string{
 	"only another node calls it, as a part of an operation that is drawn": {
-		"change.*", "drill.kill", "key.await", "key.discard", "key.install", "key.stage", "machine.*", "member.*",
+		"change.*", "drill.kill", "drill.restrict",
+		"key.await", "key.discard", "key.install", "key.stage", "machine.*", "member.*",
 		"operation.exchange", "roll.instruct",
 	},
 	"the fault interrupt-caller calls it": {"operation.interrupt"},

@@ -79,3 +79,8 @@ func (h Handlers) Forget(ctx context.Context, in Selection) (rpc.None, error) {
 func (h Handlers) Kill(ctx context.Context, in KillRequest) (api.KillTargets, error) {
 	return api.NewClient(h.Runner.Node.Env.FS).KillService(ctx, api.KillRequest(in))
 }
+
+// Restrict passes the request of a drill's leader on to this node's fenced.
+func (h Handlers) Restrict(ctx context.Context, in Restriction) (rpc.None, error) {
+	return rpc.None{}, api.NewClient(h.Runner.Node.Env.FS).RestrictFencing(ctx, api.FenceRestriction(in))
+}

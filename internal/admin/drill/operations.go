@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -44,6 +47,10 @@ var (
 		Name: "drill.kill", Permission: access.Root,
 		Summary: "List or kill the processes of a service on this node, for the leader of a drill.",
 	}
+	Restrict = rpc.Operation[Restriction, rpc.None]{
+		Name: "drill.restrict", Permission: access.Root,
+		Summary: "Leave this node's fenced only one method for some nodes, for the leader of the drill of a site.",
+	}
 )
 
 // Selection names the service whose drills are meant.
@@ -61,6 +68,12 @@ type KillRequest api.KillRequest
 // Target implements rpc.Targeted.
 func (r KillRequest) Target() string { return r.Service }
 
+// Restriction is the input of Restrict.
+type Restriction api.FenceRestriction
+
+// Target implements rpc.Targeted.
+func (r Restriction) Target() string { return strings.Join(slices.Sorted(maps.Keys(r.Methods)), ",") }
+
 // Lines returns the plan of a drill, under a heading.
 func Lines(d api.Drill) []string {
 	lines := []string{"The drill of " + d.Service + ":"}
@@ -72,7 +85,7 @@ func Lines(d api.Drill) []string {
 
 // Request asks for a drill.
 type Request struct {
-	// Service may be "" if only one service runs.
+	// Service may be "" if only one service runs. "site=NAME" asks for the drill of a whole site.
 	Service string `json:"service,omitempty"`
 	// Steps are those to take. Without any, the drill takes all that fit the service.
 	Steps []api.DrillStep `json:"steps,omitempty"`
@@ -96,8 +109,13 @@ func (r Request) Permissions() []access.Permission {
 	return []access.Permission{access.RunServices}
 }
 
+func (r Request) ofSite() bool { return strings.HasPrefix(r.Service, whatif.SitePrefix) }
+
 // Check returns what is wrong with the request, whatever the cluster.
 func (r Request) Check() error {
+	if r.ofSite() && (len(r.Steps) > 0 || r.Node != "") {
+		return errors.New("the drill of a site has one step, which takes all its nodes: name neither steps nor a node")
+	}
 	for _, step := range r.Steps {
 		if !slices.Contains(api.DrillSteps(), step) {
 			return fmt.Errorf("there is no step %q: the steps are move, kill and fence", step)

@@ -39,6 +39,8 @@ type drill struct {
 	Home     string `json:"home"`
 	// Faults are the steps to take.
 	Faults []api.DrillStep `json:"faults"`
+	// Site is nil unless this is the drill of a site, which uses none of the three fields above.
+	Site *siteLoss `json:"site,omitempty"`
 	// Limit bounds each wait.
 	Limit time.Duration `json:"limit"`
 	// Began and By go into each result.
@@ -58,6 +60,8 @@ type drill struct {
 	local, away string
 	// target is nil if there is no client.
 	target *Target
+	// targets are what the clients ask in the drill of a site.
+	targets []*Target
 }
 
 // open finds the service of a request.
@@ -74,10 +78,13 @@ func open(ctx context.Context, env platform.Env, r Request) (drill, error) {
 	if err != nil {
 		return d, err
 	}
-	if d.FullName, err = chooseService(st, r.Service); err != nil {
+	if !r.ofSite() {
+		d.FullName, err = chooseService(st, r.Service)
+	}
+	if err != nil {
 		return d, err
 	}
-	d.Service, d.local = status.Short(d.FullName), st.NodeName(st.Local)
+	d.Service, d.local = cmp.Or(status.Short(d.FullName), r.Service), st.NodeName(st.Local)
 	d.By = cmp.Or(operate.Requester(ctx), "somebody") + " on " + d.local
 	if d.conf, err = localnode.RunningConfig(env); err != nil {
 		return d, err
@@ -159,8 +166,57 @@ func (d *drill) healthy(ctx context.Context) (p *health.Page, err error) {
 	return p, err
 }
 
-// plan chooses the nodes, the steps and the client, and puts them into words.
+// plan checks the drill, and puts it into words.
 func (d *drill) plan(ctx context.Context) error {
+	if d.request.ofSite() {
+		return siteDrill{d}.plan(ctx)
+	}
+	if err := d.planService(ctx); err != nil {
+		return err
+	}
+	return d.warnOfOthers(ctx)
+}
+
+// warnOfOthers adds what the steps do to other services. It refuses a move that leaves one of them down, because
+// the next step needs a healthy cluster.
+func (d *drill) warnOfOthers(ctx context.Context) error {
+	var texts []string
+	for _, step := range d.Faults {
+		event := "relocate " + d.FullName + " " + d.away
+		if step == api.DrillKill {
+			event = "fail " + d.FullName
+		} else if step == api.DrillFence && d.Victim == d.Home {
+			continue
+		}
+		p, err := d.daemons.Plan(ctx, event)
+		if err != nil {
+			return err
+		}
+		for _, x := range p.Others {
+			if x.To == "" {
+				return fmt.Errorf("in the step %s, %v, and no other node can run it; stop it first", step, x)
+			}
+			texts = append(texts, x.String())
+		}
+	}
+	if d.Victim != "" {
+		a, _, err := status.WhatIf(ctx, d.env, "kill "+d.Victim)
+		if err != nil {
+			return err
+		}
+		for _, harm := range a.Harms() {
+			texts = append(texts, harm.Text)
+		}
+	}
+	slices.Sort(texts)
+	if texts != nil {
+		d.Plan = append(d.Plan, "Other services are interrupted too: "+strings.Join(slices.Compact(texts), ", ")+".")
+	}
+	return nil
+}
+
+// planService chooses the nodes, the steps and the client.
+func (d *drill) planService(ctx context.Context) error {
 	page, err := d.healthy(ctx)
 	if err != nil {
 		return err

@@ -6,15 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
-	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
@@ -44,6 +42,9 @@ var Kind = runner.Kind[drill]{
 	Policy: runner.Policy{Name: "drill", Permission: Run.Permission, OnLoss: runner.Fail, Repeatable: true},
 	Plan: func(run *runner.Run, d *drill) runner.Plan {
 		d.run, d.env, d.daemons = run, run.Node.Env, api.NewClient(run.Node.Env.FS)
+		if d.Site != nil {
+			return runner.Plan{Steps: siteDrill{d}.steps()}
+		}
 		var steps []runner.Step
 		for _, fault := range d.Faults {
 			steps = append(steps, runner.Step{
@@ -127,7 +128,7 @@ func (d *drill) take(ctx context.Context, step api.DrillStep) error {
 		sayf(ctx, "%s.%s", r.Detail, clientText(r.Client))
 	}
 	if err == nil && step == api.DrillFence {
-		r.Victim, err = d.Victim, d.awaitReturn(ctx)
+		r.Victim, err = d.Victim, d.awaitReturn(ctx, d.Victim)
 	}
 	return d.record(lingering, r, err)
 }
@@ -346,18 +347,8 @@ func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
 	sayf(ctx, "Fencing %s.", d.Victim)
 	line := fmt.Sprintf("%s fences %s in a drill of %s", d.By, d.Victim, d.Service)
 	_ = d.daemons.Log(ctx, api.Fenced, api.LogLine{Severity: notice, Text: line}) // The drill does not depend on it.
-	// Nothing interrupts an agent, which could leave the node off. It has a limit of its own.
-	r, err := ondemand.RunNode(context.WithoutCancel(ctx), d.env,
-		ondemand.NodeRequest{Node: d.Victim, Drivers: hypervisor.Drivers()})
-	if err != nil {
-		return "", fmt.Errorf("fence %s: %w", d.Victim, err)
-	}
-	if !r.Result.OK {
-		why := r.Summary()
-		for _, e := range r.Result.Entries {
-			why = cmp.Or(method.AgentMessage(strings.TrimSpace(e.Detail)), why)
-		}
-		return "", failed("%s could not be fenced: %s", d.Victim, why)
+	if err := d.runAgents(ctx, ondemand.NodeRequest{Node: d.Victim}, "fenced"); err != nil {
+		return "", err
 	}
 	limit := min(d.Limit, d.conf.Totem.Token+d.conf.Totem.Consensus+goneMargin)
 	err = d.await(ctx, limit, func() (bool, error) {
@@ -375,9 +366,13 @@ func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
 	return fmt.Sprintf("%s was fenced, and %s came back on %s", d.Victim, d.Service, owner), err
 }
 
-// awaitReturn waits until the victim is a working member, and the cluster is as healthy as it was.
-func (d *drill) awaitReturn(ctx context.Context) error {
-	sayf(ctx, "Waiting until %s is back, for at most %v.", d.Victim, d.Limit)
+// awaitReturn waits until the victims are working members, and the cluster is as healthy as it was.
+func (d *drill) awaitReturn(ctx context.Context, victims ...string) error {
+	verb := "is"
+	if len(victims) > 1 {
+		verb = "are"
+	}
+	sayf(ctx, "Waiting until %s %s back, for at most %v.", phrase.Names(victims), verb, d.Limit)
 	return d.await(ctx, d.Limit, func() (bool, error) {
 		page, err := status.Page(ctx, d.env, false)
 		if err != nil {

@@ -183,6 +183,7 @@ func Table(node operate.Local) rpc.Table {
 		drill.Last.Handle(drills.Last),
 		drill.Stop.Handle(drills.Stop),
 		drill.Forget.Handle(drills.Forget),
+		drill.Restrict.Handle(drills.Restrict),
 		drill.Kill.Handle(drills.Kill),
 		service.ApplyPassword.Handle(services.ApplyPassword),
 		service.PostgresShow.Handle(services.PostgresShow),

@@ -144,7 +144,7 @@ func (a Asker) node(ctx context.Context, name string) (Answer, error) {
 	}
 	drills, _ := fenced.Client.Drills(ctx) // A note says already that fenced does not answer.
 	for _, r := range drills {
-		if r.Victim == story.Node {
+		if r.Victim == story.Node || r.Passed && slices.Contains(r.Victims, story.Node) {
 			story.Notes = append(story.Notes, fmt.Sprintf("A drill of %s has fenced it once, begun at %s by %s.",
 				r.Service, r.Time.Local().Format(time.DateTime), r.By))
 		}

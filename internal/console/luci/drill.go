@@ -58,7 +58,11 @@ func (r maintenancePages) drillsPage() error {
 		if i == 0 || r.scope.state.status.Drills[i-1].Service != x.Service {
 			more.Buttons = of(x.Service, r.buttons.offer("Forget", "forget-drills", "name", x.Service))
 		}
-		results.add(r.scope.link("services", x.Service), cell{Text: capital(string(x.Step))}, result, saw,
+		subject := r.scope.link("services", x.Service)
+		if x.Step == api.DrillSite {
+			subject = cell{Text: x.Service}
+		}
+		results.add(subject, cell{Text: capital(string(x.Step))}, result, saw,
 			cell{Text: r.ago(x.Time), Note: x.By}, more)
 	}
 	p.Cards = []*card{results}
@@ -186,7 +190,8 @@ func (r maintenancePages) stopDrill() error {
 
 func (r maintenancePages) forgetDrills() error {
 	name := r.FormValue("name")
-	if findService(r.scope.state.conf.Doc, name) == nil {
+	drilled := func(x api.DrillResult) bool { return x.Service == name }
+	if findService(r.scope.state.conf.Doc, name) == nil && !slices.ContainsFunc(r.scope.state.status.Drills, drilled) {
 		return fmt.Errorf("the cluster has no service group %.80q", name)
 	}
 	if !r.confirmed("") {
@@ -204,6 +209,9 @@ func (r maintenancePages) forgetDrills() error {
 func (x remedyFinder) drillAgain() []button {
 	query := []string{"service", x.object}
 	for _, result := range x.scope.state.status.Drills {
+		if result.Service == x.object && result.Step == api.DrillSite {
+			return nil // The form has only services.
+		}
 		if result.Service == x.object && !result.Passed {
 			query = append(query, "step", string(result.Step))
 		}

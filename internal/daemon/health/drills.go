@@ -5,15 +5,19 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // KindDrillFailed is a step of a drill that has failed, and has not passed since.
 const KindDrillFailed api.ProblemKind = "drill-failed"
 
-// judgeDrills shows the results of the services that still exist.
+// judgeDrills shows the results of the sites, and of the services that still exist.
 func (p *Page) judgeDrills(f Facts) {
 	for _, r := range f.Drills {
-		if p.Complete && f.Status.Service(f.Status.FullName(r.Service)) == nil {
+		again := fmt.Sprintf("--steps %s %s", r.Step, r.Service)
+		if r.Step == api.DrillSite {
+			again = "--site " + strings.TrimPrefix(r.Service, whatif.SitePrefix)
+		} else if p.Complete && f.Status.Service(f.Status.FullName(r.Service)) == nil {
 			continue
 		}
 		p.Drills = append(p.Drills, r)
@@ -21,7 +25,7 @@ func (p *Page) judgeDrills(f Facts) {
 			p.add(api.Problem{
 				Level: api.LevelBad, Kind: KindDrillFailed, Object: r.Service, Since: r.Time,
 				Text:   fmt.Sprintf("%s has failed the step %s of a drill: %s", r.Service, r.Step, r.Detail),
-				Remedy: fmt.Sprintf(`repair the cause, then run "haobox drill --steps %s %s"`, r.Step, r.Service),
+				Remedy: fmt.Sprintf(`repair the cause, then run "haobox drill %s"`, again),
 			})
 		}
 	}

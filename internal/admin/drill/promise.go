@@ -1,0 +1,165 @@
+package drill
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
+)
+
+// siteLoss is what the drill of a site knows before the fault. Its methods compare the outcome with the promise.
+type siteLoss struct {
+	// Promise is what status says about the loss.
+	Promise whatif.Answer `json:"promise"`
+	// Before has the services and copies that are running.
+	Before []placement `json:"before"`
+	// Only has the one fence method that fenced may use for a node. It lacks a node whose proof cannot be tested.
+	Only map[string]string `json:"only,omitempty"`
+	// Begun says that a fence agent may have run.
+	Begun bool `json:"begun,omitempty"`
+	// Off are the nodes that the drill may have switched off, and has yet to switch on.
+	Off []string `json:"off,omitempty"`
+}
+
+// placement is a running service.
+type placement struct {
+	Service string `json:"service"`
+	Node    string `json:"node"`
+	Copy    bool   `json:"copy,omitempty"`
+	// Since is its last transition in Unix seconds.
+	Since int64 `json:"since"`
+}
+
+// newSiteLoss also returns what the drill cannot test. canHold reports whether the drill can keep a node off.
+func newSiteLoss(
+	a whatif.Answer, st *api.Status, layout whatif.Layout, canHold func(node string) bool,
+) (s *siteLoss, untested []string) {
+	s = &siteLoss{Promise: a, Only: map[string]string{}}
+	for _, g := range st.Services {
+		if g.State == api.ServiceStarted {
+			s.Before = append(s.Before, placement{g.Name, g.OwnerName, g.CopyOf != "", g.Transition.Unix()})
+		}
+	}
+	for _, f := range a.Fencings {
+		switch {
+		case needsLostHost(layout, f):
+			untested = append(untested, fmt.Sprintf("the fence method %s (%s) of %s, which a real loss needs, "+
+				"because its hypervisor stays up", f.Method, f.Agent, f.Node))
+		case !canHold(f.Node):
+			untested = append(untested, fmt.Sprintf("that %s is proven off when it stays silent, because no fence "+
+				"device can keep it off", f.Node))
+		default:
+			s.Only[f.Node] = f.Method
+		}
+	}
+	return s, append(untested, "the loss of the site's hypervisors, network and storage, and the time that fencing "+
+		"waits for them")
+}
+
+// needsLostHost reports whether a method proves something about a lost site only if the hypervisor is down too.
+func needsLostHost(layout whatif.Layout, f whatif.Fencing) bool {
+	for _, n := range layout.Nodes {
+		for _, m := range n.Methods {
+			if n.Name == f.Node && m.Name == f.Method {
+				return slices.Contains(m.Needs, whatif.NeedsHostOff) || slices.Contains(m.Needs, whatif.NeedsSSI)
+			}
+		}
+	}
+	return true
+}
+
+func (s *siteLoss) nodes() []string { return s.Promise.Event.Nodes }
+
+// effect returns what the promise says about a service. It is nil if that is left alone.
+func (s *siteLoss) effect(service string) *whatif.Effect {
+	all := s.Promise.Effects
+	if i := slices.IndexFunc(all, func(e whatif.Effect) bool { return e.Service == service }); i >= 0 {
+		return &all[i]
+	}
+	return nil
+}
+
+// broken returns how the outcome is already worse than the promise, or nil.
+func (s *siteLoss) broken(st *api.Status) error {
+	for _, name := range s.Promise.Survivors {
+		if n := st.Node(name); n != nil && !n.Online {
+			return fmt.Errorf("%s has left the cluster too", name)
+		}
+	}
+	for _, was := range s.Before {
+		switch g := st.Service(was.Service); {
+		case g == nil || !st.Quorate:
+			continue
+		case g.State == api.ServiceFailed || g.State == api.ServiceDisabled:
+			return errors.New(Describe(g))
+		case s.effect(was.Service) == nil && g.State == api.ServiceStarted && !was.unchanged(g):
+			return fmt.Errorf("%s was interrupted, although it ran on %s", status.Short(g.Name), was.Node)
+		}
+	}
+	return nil
+}
+
+func (p placement) unchanged(g *api.Service) bool {
+	return g.OwnerName == p.Node && g.Transition.Unix() == p.Since
+}
+
+// pending returns what the promise still lacks, or nil.
+func (s *siteLoss) pending(st *api.Status) error {
+	if !st.Quorate {
+		return errors.New("the cluster has no quorum")
+	}
+	for _, was := range s.Before {
+		switch g, e := st.Service(was.Service), s.effect(was.Service); {
+		case e != nil && e.To == "":
+			continue
+		case g == nil:
+			return fmt.Errorf("rgmanager does not say where %s is running", status.Short(was.Service))
+		case Serves(g) != nil:
+			return Serves(g)
+		case slices.Contains(s.nodes(), was.Node) && was.unchanged(g):
+			return fmt.Errorf("%s has not left %s", status.Short(g.Name), was.Node)
+		}
+	}
+	return nil
+}
+
+// fenced judges the attempts that fenced has made since the fault. done says that waiting would change nothing.
+func (s *siteLoss) fenced(attempts []api.FenceOp) (done bool, err error) {
+	for _, f := range s.Promise.Fencings {
+		i := slices.IndexFunc(attempts, func(op api.FenceOp) bool { return op.Name == f.Node && op.OK })
+		if i < 0 {
+			return false, fmt.Errorf("%s is not proven off", f.Node)
+		}
+		op := attempts[i]
+		if s.Only[f.Node] != "" && (op.How != api.HowAgent || path.Base(op.Agent) != path.Base(f.Agent)) {
+			return true, fmt.Errorf(`%s was not proven off by %s, so the drill shows nothing about a real loss; `+
+				`"haobox why %[1]s" says what has happened`, f.Node, f.Agent)
+		}
+	}
+	return true, nil
+}
+
+// outcome says in clauses what has happened.
+func (s *siteLoss) outcome(st *api.Status) (clauses []string) {
+	for _, f := range s.Promise.Fencings {
+		if s.Only[f.Node] != "" {
+			clauses = append(clauses, f.Agent+" proved "+f.Node+" off")
+		} else {
+			clauses = append(clauses, f.Node+" was fenced, but not as after a real loss")
+		}
+	}
+	for _, e := range s.Promise.Effects {
+		if g := st.Service(e.Service); g != nil && !e.Copy && e.From != "" {
+			text := status.Short(g.Name) + " came back on " + g.OwnerName
+			if g.OwnerName != e.To {
+				text += " instead of " + e.To
+			}
+			clauses = append(clauses, text)
+		}
+	}
+	return clauses
+}

@@ -1,0 +1,368 @@
+// This file is the drill of a whole site (docs/adr/0175).
+
+package drill
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/util/parallel"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// renewEvery is how often the restriction of fencing is renewed. Our choice: several calls may be lost.
+	renewEvery = api.RestrictionLease / 5
+	// maxClients is how many services are watched. Our choice: 800 requests a second.
+	maxClients = 16
+	// switchOnPause is the time between two attempts to switch a node on. Our choice.
+	switchOnPause = 5 * time.Second
+)
+
+// siteDrill is a drill whose Site is set.
+type siteDrill struct{ *drill }
+
+func (d siteDrill) steps() []runner.Step {
+	return []runner.Step{
+		{Name: "the loss of the site", Do: d.lose, Undo: d.restore},
+		{Name: "the return of the services", Do: d.finish},
+	}
+}
+
+// promise asks what status says about the site now, and refuses unless the cluster survives its loss.
+func (d siteDrill) promise(ctx context.Context) (*api.Status, error) {
+	if _, err := d.healthy(ctx); err != nil {
+		return nil, err
+	}
+	a, st, err := status.WhatIf(ctx, d.env, "kill "+d.Service)
+	switch {
+	case err != nil:
+		return nil, err
+	case !a.Survives:
+		return nil, errors.New("the cluster " + a.Clause())
+	case slices.Contains(a.Event.Nodes, d.local):
+		return nil, fmt.Errorf("a drill never fences its own node: run it on %s", strings.Join(a.Survivors, " or "))
+	case len(a.Fencings) != len(a.Event.Nodes):
+		return nil, fmt.Errorf("not all nodes of %s are online: start them first", a.Subject)
+	}
+	d.Site, d.Untested = newSiteLoss(a, st, d.conf.Layout(), d.canHold)
+	return st, AllServe(st)
+}
+
+func (d siteDrill) canHold(node string) bool { return method.CanHoldOff(d.conf, d.conf.Node(node)) }
+
+// plan chooses the clients, and puts the drill into words.
+func (d siteDrill) plan(ctx context.Context) error {
+	st, err := d.promise(ctx)
+	if err == nil {
+		err = d.chooseTargets(ctx, st)
+	}
+	if err != nil {
+		return err
+	}
+	say := func(format string, args ...any) { d.Plan = append(d.Plan, fmt.Sprintf(format, args...)) }
+	a, nodes := d.Site.Promise, phrase.Names(d.Site.nodes())
+	say("Status promises that the cluster %s.", a.Clause())
+	say("Switch off %s at once. All that runs there ends without warning.", nodes)
+	for _, f := range a.Fencings {
+		if d.Site.Only[f.Node] != "" {
+			say("Leave the cluster only the method %s (%s) to prove that %s is off.", f.Method, f.Agent, f.Node)
+		}
+	}
+	for _, e := range a.Effects {
+		say("Expect that %v.", e)
+	}
+	say("Switch %s on, wait up to %v until the cluster is healthy, and put the services back.", nodes, d.Limit)
+	for _, t := range d.targets {
+		say("A client on %s asks %s every %v.", d.local, t, RequestEvery)
+	}
+	say("Not tested: %s.", strings.Join(d.Untested, "; "))
+	return nil
+}
+
+// chooseTargets finds what the clients ask: the URL of the request, and the services, those of the site first.
+func (d siteDrill) chooseTargets(ctx context.Context, st *api.Status) error {
+	if d.request.URL != "" {
+		t, err := TryURL(ctx, d.request.URL)
+		if err != nil {
+			return err
+		}
+		d.targets = []*Target{t}
+	}
+	set := d.conf.Set(localnode.Rules(ctx, d.env, d.conf.Doc, nil))
+	for _, affected := range []bool{true, false} {
+		for _, p := range d.Site.Before {
+			if p.Copy || affected != (d.Site.effect(p.Service) != nil) || len(d.targets) == maxClients {
+				continue
+			}
+			t, err := ChooseTarget(ctx, Targets(set.ByID(p.Service), st.Service(p.Service).Health))
+			if err != nil {
+				return err
+			}
+			if t != nil {
+				d.targets = append(d.targets, t)
+			}
+		}
+	}
+	return nil
+}
+
+// lose takes the site out and brings it back. It switches the nodes on by itself, whatever happens: an undo needs
+// quorum, which the fault may have cost.
+func (d siteDrill) lose(ctx context.Context) error {
+	agreed := d.Site
+	if _, err := d.promise(ctx); err != nil {
+		return err
+	}
+	if !slices.Equal(agreed.nodes(), d.Site.nodes()) || !maps.Equal(agreed.Only, d.Site.Only) ||
+		!slices.Equal(agreed.Promise.Effects, d.Site.Promise.Effects) {
+		return errors.New("the cluster has changed since the plan was made, so nobody is fenced; repeat the drill")
+	}
+	var clients []*Client
+	for _, t := range d.targets {
+		clients = append(clients, StartClient(ctx, d.env.Clock, t, RequestEvery))
+	}
+	detail, err := d.survive(ctx, clients)
+	r := api.DrillResult{Step: api.DrillSite, Detail: detail, Victims: d.Site.nodes()}
+	for _, c := range clients {
+		if seen := c.Stop(); r.Client == nil || seen.OutageMS > r.Client.OutageMS {
+			r.Client = seen
+		}
+	}
+	if err == nil {
+		sayf(ctx, "The promise has held: %s.%s", detail, clientText(r.Client))
+	}
+	err = cmp.Or(err, d.switchOn(context.WithoutCancel(ctx)))
+	if err == nil {
+		err = d.awaitReturn(ctx, d.Site.nodes()...)
+	}
+	return d.record(ctx, r, err)
+}
+
+// survive switches the site off, and waits until the cluster has kept its promise.
+func (d siteDrill) survive(ctx context.Context, clients []*Client) (detail string, err error) {
+	earlier, err := d.daemons.FenceHistory(ctx)
+	if err != nil {
+		return "", fmt.Errorf("ask fenced: %w", err)
+	}
+	lift, err := d.restrict(ctx)
+	defer lift()
+	if err == nil {
+		err = d.switchOff(ctx)
+	}
+	if err == nil {
+		err = d.awaitProofs(ctx, earlier)
+	}
+	if err != nil {
+		return "", err
+	}
+	err = d.watch(ctx, d.Limit, func(st *api.Status) (bool, error) {
+		err := d.Site.pending(st)
+		for _, c := range clients {
+			err = cmp.Or(err, c.ServedSince(d.env.Clock.Now().Add(-steadyTime)))
+		}
+		detail = strings.Join(d.Site.outcome(st), ", ")
+		return err == nil, err
+	})
+	return detail, err
+}
+
+// watch is await for a check of the promise. What is missing at the limit is a failure.
+func (d siteDrill) watch(ctx context.Context, limit time.Duration, check func(*api.Status) (bool, error)) error {
+	return d.await(ctx, limit, func() (bool, error) {
+		st, err := d.daemons.Status(ctx)
+		if err != nil {
+			return false, err
+		}
+		if err := d.Site.broken(st); err != nil {
+			return true, failure{err}
+		}
+		done, err := check(st)
+		if !done {
+			err = failure{err}
+		}
+		return done, err
+	})
+}
+
+// awaitProofs waits until fenced knows that all nodes are off. Services are down meanwhile, so the limit is what
+// one attempt can take.
+func (d siteDrill) awaitProofs(ctx context.Context, earlier []api.FenceOp) error {
+	limit := d.conf.Totem.Token + d.conf.Totem.Consensus + max(0, d.conf.FenceDaemon.PostFailDelay) + goneMargin
+	wait := method.DefaultAgentLimit
+	if q := d.conf.Quorumd; q != nil && !slices.ContainsFunc(d.Site.Promise.Fencings, func(f whatif.Fencing) bool {
+		return f.Agent != config.AgentQdisk
+	}) {
+		wait = config.QdiskFenceLimit(q.WatchdogTimeout)
+	}
+	return d.watch(ctx, min(d.Limit, limit+wait), func(*api.Status) (bool, error) {
+		attempts, err := d.daemons.FenceHistory(ctx)
+		if err != nil {
+			return false, fmt.Errorf("ask fenced: %w", err)
+		}
+		return d.Site.fenced(slices.DeleteFunc(attempts, func(op api.FenceOp) bool {
+			return slices.ContainsFunc(earlier, func(o api.FenceOp) bool {
+				return o.Node == op.Node && o.End.Equal(op.End)
+			})
+		}))
+	})
+}
+
+// restrict leaves the survivors only the methods of a real loss, until lift is called.
+func (d siteDrill) restrict(ctx context.Context) (lift func(), err error) {
+	members, survivors, only := peer.Client{Env: d.env, Conf: d.conf}, d.Site.Promise.Survivors, d.Site.Only
+	tell := func(ctx context.Context, methods map[string]string) error {
+		ctx, cancel := context.WithTimeout(ctx, 2*renewEvery)
+		defer cancel()
+		return cmp.Or(parallel.Run(len(survivors), func(i int) error {
+			_, err := Restrict.Call(ctx, members.Node(survivors[i]), Restriction{Methods: methods})
+			if err != nil {
+				return fmt.Errorf("prepare %s for the drill: %w", survivors[i], err)
+			}
+			return nil
+		})...)
+	}
+	renewing, stop := context.WithCancel(ctx)
+	var renewer sync.WaitGroup
+	renewer.Go(func() {
+		for d.env.Clock.Sleep(renewing, renewEvery) == nil {
+			_ = tell(renewing, only) // awaitProofs notices if another method was used.
+		}
+		_ = tell(context.WithoutCancel(ctx), nil) // Otherwise it runs out.
+	})
+	return func() { stop(); renewer.Wait() }, tell(ctx, only)
+}
+
+// switchOff takes the power of all nodes at once, and does not tell fenced. A node that cannot be kept off is fenced
+// in the usual way.
+func (d siteDrill) switchOff(ctx context.Context) error {
+	nodes := d.Site.nodes()
+	d.Site.Off = slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return !d.canHold(node) })
+	d.Site.Begun = true
+	if err := cmp.Or(d.run.Save(ctx), ctx.Err()); err != nil { // Only a leader with quorum and the lock may fence.
+		d.Site.Off, d.Site.Begun = nil, false
+		return err
+	}
+	sayf(ctx, "Switching off %s.", phrase.Names(nodes))
+	line := fmt.Sprintf("%s switches off %s in a drill of %s", d.By, strings.Join(nodes, ", "), d.Service)
+	_ = d.daemons.Log(ctx, api.Fenced, api.LogLine{Severity: notice, Text: line}) // The drill does not depend on it.
+	return cmp.Or(parallel.Run(len(nodes), func(i int) error {
+		hold := d.canHold(nodes[i])
+		return d.runAgents(ctx, ondemand.NodeRequest{Node: nodes[i], HoldOff: hold, SkipFenced: hold}, "fenced")
+	})...)
+}
+
+// switchOn switches on the nodes that the drill has left off.
+func (d siteDrill) switchOn(ctx context.Context) error {
+	off := d.Site.Off
+	if len(off) == 0 {
+		return nil
+	}
+	sayf(ctx, "Switching on %s.", phrase.Names(off))
+	err := cmp.Or(parallel.Run(len(off), func(i int) (err error) {
+		q := ondemand.NodeRequest{Node: off[i], SwitchOn: true}
+		for range platform.Poll(ctx, d.env.Clock, switchOnPause, min(d.Limit, interruptLimit)) {
+			err = d.runAgents(ctx, q, "switched on")
+			if err == nil {
+				return nil
+			}
+		}
+		return cmp.Or(err, ctx.Err())
+	})...)
+	if err != nil {
+		sayf(ctx, "Warning: %v. Check that %s has power.", err, phrase.Names(off))
+		return err
+	}
+	d.Site.Off = nil
+	return nil
+}
+
+// finish puts the services back after the step has passed.
+func (d siteDrill) finish(ctx context.Context) error {
+	lingering, release := d.linger(ctx)
+	defer release()
+	d.returned = true
+	return d.putAllBack(lingering)
+}
+
+// restore brings back the nodes and the services after a failure, a cancel or the loss of the leader.
+func (d siteDrill) restore(ctx context.Context) error {
+	if d.returned || !d.Site.Begun {
+		return nil
+	}
+	if err := d.switchOn(ctx); err != nil {
+		return err
+	}
+	if d.run.Interrupted() {
+		d.Limit = min(d.Limit, 2*interruptLimit)
+	}
+	if err := d.awaitReturn(ctx, d.Site.nodes()...); err != nil {
+		return fmt.Errorf("the services stay where they are: %w", err)
+	}
+	return d.putAllBack(ctx)
+}
+
+// putAllBack makes two rounds, because a service may have to wait for another one to move. One that still cannot go
+// back keeps serving where it is.
+func (d siteDrill) putAllBack(ctx context.Context) error {
+	for i, p := range slices.Concat(d.Site.Before, d.Site.Before) {
+		if p.Copy || d.Site.effect(p.Service) == nil {
+			continue
+		}
+		one := *d.drill
+		one.FullName, one.Service, one.Home = p.Service, status.Short(p.Service), p.Node
+		_, g, err := one.look(ctx)
+		if err != nil {
+			return err
+		}
+		if g.OwnerName == p.Node {
+			continue
+		}
+		after, err := one.forecast(ctx, "relocate "+p.Service+" "+p.Node)
+		if err == nil && after != nil && after.OwnerName == p.Node {
+			err = one.putBack(ctx)
+		} else if i >= len(d.Site.Before) {
+			sayf(ctx, `%s stays on %s: "haobox plan relocate %[1]s %[3]s" says why.`, one.Service, g.OwnerName, p.Node)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runAgents runs the fence agents of a node. Nothing interrupts them, which could leave the node off; they have
+// limits of their own. participle completes "could not be".
+func (d *drill) runAgents(ctx context.Context, q ondemand.NodeRequest, participle string) error {
+	q.Drivers = hypervisor.Drivers()
+	r, err := ondemand.RunNode(context.WithoutCancel(ctx), d.env, q)
+	if err != nil {
+		return fmt.Errorf("run the fence agents of %s: %w", q.Node, err)
+	}
+	if r.Result.OK {
+		return nil
+	}
+	why := r.Summary()
+	for _, e := range r.Result.Entries {
+		why = cmp.Or(method.AgentMessage(strings.TrimSpace(e.Detail)), why)
+	}
+	return failed("%s could not be %s: %s", q.Node, participle, why)
+}
