@@ -6,6 +6,16 @@ type DiskStatus struct {
 	Node int `json:"node"`
 	// Master is the id of the disk's master, or 0.
 	Master int `json:"master"`
+	// Successor is the id of the member to which the master's role is moving, or 0.
+	Successor int `json:"successor,omitempty"`
+	// ByID says that a node has an older release, so that the lowest of Visible becomes the next master.
+	ByID bool `json:"by_id,omitempty"`
+	// Remote says that the disk is in another site than some node, so that members are not evicted.
+	Remote bool `json:"remote,omitempty"`
+	// Unreachable says that this node has lost its path to the disk. Master, Visible and Quorate are then old.
+	Unreachable bool `json:"unreachable,omitempty"`
+	// Erased says that the disk has lost its content.
+	Erased bool `json:"erased,omitempty"`
 	// State is this node's state on the disk, such as "Running".
 	State string `json:"state"`
 	// Vote says that the disk votes on this node.

@@ -85,3 +85,16 @@ func (c *Config) CheckSiteName(name string) error {
 	}
 	return nil
 }
+
+// RemoteDisk reports whether some node reaches the quorum disk over a link between sites: it is not in the disk's
+// site, or there are several sites. Several z/VM systems do not count unless cluster.conf names a site.
+func (c *Config) RemoteDisk() bool {
+	if c.Quorumd == nil {
+		return false
+	}
+	if site := c.Quorumd.Site; site != "" {
+		return slices.ContainsFunc(c.Nodes, func(n Node) bool { return c.SiteOf(n.Name) != site })
+	}
+	sites := c.Sites()
+	return len(sites) > 1 && slices.ContainsFunc(sites, func(s Site) bool { return s.Named })
+}

@@ -66,6 +66,7 @@ type Core struct {
 	cycle      cycle
 	io         diskIO
 	election   election
+	handover   handover
 	ballot     ballot
 	withdrawal withdrawal
 	faults     faults
@@ -81,6 +82,8 @@ type Core struct {
 	// nextProbeAt is the earliest time for the next SignalProbe.
 	nextProbeAt time.Duration
 
+	// noticeCyclesLeft counts down the cycles in which another eviction notice confirms the first one.
+	noticeCyclesLeft int
 	// initCyclesLeft counts down the good cycles until this node takes part.
 	initCyclesLeft int
 	// stopping is true while a master that was asked to stop waits for its successor.
@@ -102,6 +105,8 @@ type cycle struct {
 	hangReported bool
 	// failed is true if the disk returned an error in this cycle.
 	failed bool
+	// damaged counts the blocks that were read in this cycle, but are not valid.
+	damaged int
 	// failuresInARow counts the failed cycles since the last good one.
 	failuresInARow int
 }
@@ -110,7 +115,8 @@ type cycle struct {
 func New(cfg Config) *Core {
 	return &Core{
 		cfg: cfg, score: 1, maxScore: 1,
-		own: Status{Updater: uint32(cfg.Node), Node: uint32(cfg.Node), Incarnation: cfg.Incarnation},
+		own: Status{Updater: uint32(cfg.Node), Node: uint32(cfg.Node), Incarnation: cfg.Incarnation,
+			Rank: cfg.firstRank()},
 	}
 }
 
@@ -148,12 +154,8 @@ func (c *Core) Step(now Time, ev Event) []Action {
 		} else {
 			c.stop()
 		}
-	case PeerHung:
-		c.peerHung(ev)
-	case RollCall:
-		c.emit(Answer{})
-	case Answered:
-		c.handleAnswered(ev.Node)
+	case PeerHung, RollCall, Answered, Quorum, Weight:
+		c.handleElectionEvent(ev)
 	case Echo:
 		c.handleEcho(ev)
 	case Counted:
@@ -164,6 +166,22 @@ func (c *Core) Step(now Time, ev Event) []Action {
 	c.advanceFencing()
 	c.checkDiskTimeout()
 	return c.out
+}
+
+// handleElectionEvent takes the events that tell which nodes take part in an election, and with which rank.
+func (c *Core) handleElectionEvent(ev Event) {
+	switch ev := ev.(type) {
+	case PeerHung:
+		c.peerHung(ev)
+	case RollCall:
+		c.handleRollCall()
+	case Answered:
+		c.handleAnswered(ev.Node)
+	case Quorum:
+		c.election.quorate = ev.Quorate
+	case Weight:
+		c.election.weight = ev.Weight
+	}
 }
 
 // handleFenceEvent takes the events of fence_qdisk.
@@ -217,6 +235,7 @@ func (c *Core) handleRegistered() {
 }
 
 func (c *Core) handleTimer() {
+	c.resumeStop()
 	if c.ringAwaitsVote() && c.now.Mono >= c.ballot.holdUntil {
 		c.vote(newRing)
 	}
@@ -243,6 +262,7 @@ func (c *Core) handleRead(all *Blocks) {
 		c.heartbeat()
 		return
 	}
+	c.doubtAfterSilence()
 	if c.observeBlocks(all) {
 		return
 	}
@@ -250,6 +270,9 @@ func (c *Core) handleRead(all *Blocks) {
 		c.io.lastGoodReadAt = c.io.readStartedAt
 	}
 	c.updatePeers()
+	if !c.cycle.failed {
+		c.updateRank()
+	}
 	c.callRoll()
 	switch {
 	case c.phase == phaseInit:
@@ -287,6 +310,13 @@ func isCorrupt(err error) bool {
 // checkOwnBlock ends the daemon if another node has written into this node's block. It reports whether it did.
 func (c *Core) checkOwnBlock(s Status) bool {
 	if s.Updater == 0 || int(s.Updater) == c.cfg.Node {
+		c.noticeCyclesLeft = max(c.noticeCyclesLeft-1, 0)
+		return false
+	}
+	if s.State == StateEvicted && c.cfg.Remote && c.noticeCyclesLeft == 0 {
+		// It may be a write that has arrived late, or come from a snapshot. Whoever means it writes it again.
+		c.logf(Warning, "Found an eviction notice of node %d, which may be old; rebooting if it is repeated", s.Updater)
+		c.noticeCyclesLeft, c.cycle.failed = 2*c.cfg.TKO, true
 		return false
 	}
 	if s.State == StateEvicted {
@@ -425,7 +455,7 @@ func (c *Core) finishCycle() {
 func (c *Core) publish() {
 	r := Report{
 		Node: c.cfg.Node, Wall: c.now.Wall, Score: c.score, Max: c.maxScore, Needed: c.neededScore(),
-		State:   c.own.State,
+		State: c.own.State, Erased: c.cycle.damaged > MaxNodes/2,
 		Visible: MaskOf(c.cfg.Node),
 		Cast:    c.ballot.cast, Errors: c.cycle.failuresInARow, Incarnation: c.cfg.Incarnation,
 		LastRead: c.now.Mono - c.io.lastGoodReadAt, LastWrite: c.now.Mono - c.io.lastGoodWriteAt,
@@ -477,6 +507,7 @@ func (c *Core) reload(n Config) {
 	c.cfg.StopCman, c.cfg.IOTimeout, c.cfg.Paranoid, c.cfg.AllowKill = n.StopCman, n.IOTimeout, n.Paranoid, n.AllowKill
 	c.cfg.MaxErrorCycles, c.cfg.RebootDelay = n.MaxErrorCycles, n.RebootDelay
 	c.cfg.MaxPause, c.cfg.NodeVotes, c.cfg.Quorum = n.MaxPause, n.NodeVotes, n.Quorum
+	c.cfg.Remote, c.cfg.Site = n.Remote, n.Site
 	c.cfg.Reboot = was.Reboot && n.Reboot // it can only be switched off
 	c.cfg.VoteTimeout = max(was.VoteTimeout, n.VoteTimeout)
 	if was.MasterWins && !n.MasterWins {
@@ -487,7 +518,7 @@ func (c *Core) reload(n Config) {
 
 // stop begins an orderly end. A master first waits for its successor.
 func (c *Core) stop() {
-	if c.stopping || c.phase == phaseLeaving {
+	if c.stopping || c.phase == phaseLeaving || c.postponeStop() {
 		return
 	}
 	switch {
@@ -500,7 +531,7 @@ func (c *Core) stop() {
 		(c.cfg.MasterWins || slices.ContainsFunc(c.peers[:], func(p peer) bool { return p.isRunning() })):
 		// In a ring without a master the disk has no votes, and the others may lose quorum.
 		c.stopping, c.own.State = true, StateExiting
-		c.handoverCyclesLeft = 2*c.cfg.TKO + c.cfg.UpgradeWait + c.cfg.MasterWait
+		c.handoverCyclesLeft = c.cfg.handoverCycles()
 	default:
 		c.leaveDisk()
 	}
@@ -540,6 +571,9 @@ func (c *Core) reboot(reason string) {
 // Voting reports whether the disk's votes were given to this node, and not yet
 // taken back.
 func (c *Core) Voting() bool { return c.ballot.cast }
+
+// Unreachable reports whether the disk has been silent for so long that the others count without this node.
+func (c *Core) Unreachable() bool { return c.io.silentFor(c.now.Mono) >= c.cfg.evictionTimeout() }
 
 // Evicted reports whether this node has declared another node dead, and that node
 // has neither left cleanly nor returned.

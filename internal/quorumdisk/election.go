@@ -19,6 +19,9 @@ type election struct {
 	downgraded bool
 	// unfitCycles counts the cycles in a row in which its score was too low, and that of another node was not.
 	unfitCycles int
+	// quorate and weight are those of the last Quorum and Weight events.
+	quorate bool
+	weight  int
 }
 
 // setMessage puts a message on the disk with the next heartbeat.
@@ -70,20 +73,17 @@ func (c *Core) rebootIfUnfit() bool {
 	return true
 }
 
-// findMasters counts the masters, and returns the lowest node that could be one.
-func (c *Core) findMasters() (lowest int) {
+// findMasters counts the masters.
+func (c *Core) findMasters() {
 	c.election.master, c.election.masterCount = 0, 0
 	for id := range c.peers {
 		p := &c.peers[id]
-		runs, master := p.isRunning(), p.block.State == StateMaster && p.countsInElection(c.cfg.TKO)
+		master := p.isMaster(c.cfg.TKO)
 		switch {
 		case id == c.cfg.Node:
-			runs, master = c.own.State == StateRunning || c.own.State == StateMaster, c.own.State == StateMaster
+			master = c.own.State == StateMaster
 		case p.block.State == StateMaster && !master && p.misses <= c.cfg.TKO+1:
 			c.logf(Debug, "Node %d is marked master, but is dead.", id)
-		}
-		if runs && lowest == 0 {
-			lowest = id
 		}
 		if master {
 			c.election.masterCount++
@@ -92,13 +92,12 @@ func (c *Core) findMasters() (lowest int) {
 			}
 		}
 	}
-	return lowest
 }
 
 // elect does this cycle's part of the election.
 func (c *Core) elect() {
-	lowest, me := c.findMasters(), c.cfg.Node
-	late := c.io.silentFor(c.now.Mono) >= c.cfg.evictionTimeout()
+	c.findMasters()
+	me, late := c.cfg.Node, c.Unreachable()
 	switch {
 	case c.own.State == StateMaster && c.election.master != me:
 		c.logf(Warning, "Master conflict: abdicating")
@@ -121,9 +120,10 @@ func (c *Core) elect() {
 			c.setMessage(MessageNone)
 		}
 	case c.own.State == StateRunning && !late:
-		c.runForMaster(lowest)
+		c.runForMaster()
 	}
 	c.noteNewMaster()
+	c.advanceHandover()
 	c.own.MasterMask = 0
 	if c.own.State == StateMaster {
 		c.own.MasterMask = (c.own.Online & c.members).With(me)
@@ -153,13 +153,19 @@ func (c *Core) abdicate() {
 	c.withdraw()
 }
 
-// runForMaster runs a cycle without a master: the lowest node bids, and the others accept.
-func (c *Core) runForMaster(lowest int) {
-	bidder := c.lowestBidder()
+// runForMaster runs a cycle without a master: the node with the best rank bids, and the others accept.
+func (c *Core) runForMaster() {
+	bidder, owner := c.betterBidder(), c.reservedFor()
 	switch {
+	case owner != 0 && bidder == 0:
+		if _, due := c.faults.due(c.now.Mono, faultOfBid, "reserved"); due {
+			c.logf(Notice, "Not bidding for master until node %d, which had quorum last, has been silent for %s",
+				owner, seconds(time.Duration(c.cfg.reservedCycles())*c.cfg.Interval))
+		}
+		c.own.Message, c.own.Argument = MessageNone, 0
 	case c.own.Message == MessageBid && bidder == 0:
 		c.countAcks()
-	case c.own.Message != MessageBid && lowest == c.cfg.Node && c.election.cyclesUntilBid == 0:
+	case c.own.Message != MessageBid && c.best(c.candidates()) == c.cfg.Node && c.election.cyclesUntilBid == 0:
 		c.logf(Debug, "Making bid for master")
 		c.own.Argument, c.election.bidAge = 0, 0
 		c.setMessage(MessageBid)
@@ -175,12 +181,16 @@ func (c *Core) runForMaster(lowest int) {
 	}
 }
 
-// lowestBidder returns the lowest node below this one that wants to be master, or 0.
-func (c *Core) lowestBidder() int {
-	for id := 1; id < c.cfg.Node; id++ {
+// betterBidder returns the best node that wants to be master and comes before this one, or 0.
+func (c *Core) betterBidder() int {
+	nodes := MaskOf(c.cfg.Node)
+	for id := range c.peers {
 		if p := &c.peers[id]; p.state >= StateRunning && p.block.Message == MessageBid && p.misses <= c.cfg.TKO {
-			return id
+			nodes = nodes.With(id)
 		}
+	}
+	if best := c.best(nodes); best != c.cfg.Node {
+		return best
 	}
 	return 0
 }
@@ -191,7 +201,7 @@ func (c *Core) countAcks() {
 	accepted := c.election.bidAge >= c.cfg.MasterWait
 	for id := range c.peers {
 		p := &c.peers[id]
-		if !p.countsInElection(c.cfg.TKO) {
+		if !p.countsInElection(c.cfg.TKO) || c.startsBelow(p) {
 			continue
 		}
 		answer := p.block.Message

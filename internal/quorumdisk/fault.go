@@ -19,7 +19,8 @@ const (
 	faultOfAbsent  = faultOfPeer + MaxNodes // plus its id: a member without qdiskd
 	faultOfFence   = faultOfAbsent + MaxNodes + 1
 	faultOfLease   = faultOfFence + 1 // a lease of another node
-	faultsOf       = faultOfLease + 1
+	faultOfBid     = faultOfLease + 1 // a disk that is reserved for another node
+	faultsOf       = faultOfBid + 1
 )
 
 // faultFirst is when a fault that lasts is in the log again, and how long it has

@@ -44,7 +44,7 @@ const (
 //	4      4    CRC of these 32 bytes with this field zero
 //	8      4    CRC of the payload
 //	12     4    length of the payload
-//	16     8    view, always 0
+//	16     8    view: always 0 in the original; see the status block
 //	24     8    time of the write, Unix seconds
 //
 // The CRC is that of zlib (crc32.IEEE).
@@ -94,6 +94,9 @@ const (
 //	60     4    its argument
 //	64     8    nodes that this one sees: bit id-1
 //	72     8    nodes of the master's part of the cluster
+//
+// The payload has no room for the Rank, so that is in the view of the envelope, which older releases ignore:
+// standing (1), nodes of the site (1), weight of the site (2), weight (2), 0 (2).
 const (
 	statusMagic    = 0x47BACEF8
 	statusMagicOld = 0xF1840DCE
@@ -278,6 +281,8 @@ type Status struct {
 	MasterMask Mask
 	// Lease is zero unless the node needs the disk's votes during a pause of the storage. An eviction notice keeps it.
 	Lease Lease
+	// Rank is zero unless the node has written the block itself, with a release that knows ranks.
+	Rank Rank
 }
 
 // Lease says that a node may keep the disk's votes without further heartbeats. The original left its bytes zero.
@@ -343,6 +348,9 @@ func EncodeStatus(s Status, sector int) ([]byte, error) {
 	// A mask is an array of bytes on the disk, the lowest ids first.
 	binary.LittleEndian.PutUint64(p[64:], uint64(s.Online))
 	binary.LittleEndian.PutUint64(p[72:], uint64(s.MasterMask))
+	b[16], b[17] = byte(s.Rank.Standing), s.Rank.SiteNodes
+	binary.LittleEndian.PutUint16(b[18:], s.Rank.SiteWeight)
+	binary.LittleEndian.PutUint16(b[20:], s.Rank.Weight)
 	return b, seal(b, statusSize, s.Timestamp)
 }
 
@@ -353,14 +361,13 @@ func checkSector(sector int) error {
 	return nil
 }
 
-// seal writes the envelope of a block whose payload is in place.
+// seal writes the envelope of a block whose payload and view are in place.
 func seal(b []byte, length int, now uint64) error {
 	data := crc32.ChecksumIEEE(b[envelopeSize : envelopeSize+length])
 	binary.LittleEndian.PutUint32(b[0:], envelopeMagic)
 	binary.LittleEndian.PutUint32(b[4:], 0)
 	binary.LittleEndian.PutUint32(b[8:], data)
 	binary.LittleEndian.PutUint32(b[12:], uint32(length))
-	binary.LittleEndian.PutUint64(b[16:], 0)
 	binary.LittleEndian.PutUint64(b[24:], now)
 	head := crc32.ChecksumIEEE(b[:envelopeSize])
 	binary.LittleEndian.PutUint32(b[4:], head)
@@ -463,5 +470,7 @@ func DecodeStatus(b []byte) (Status, error) {
 		Argument: binary.BigEndian.Uint32(p[60:]),
 		Online:   Mask(binary.LittleEndian.Uint64(p[64:])), MasterMask: Mask(binary.LittleEndian.Uint64(p[72:])),
 		Lease: Lease{binary.BigEndian.Uint16(p[20:]), Mask(binary.LittleEndian.Uint16(p[22:]))},
+		Rank: Rank{Standing: Standing(b[16]), SiteNodes: b[17], SiteWeight: binary.LittleEndian.Uint16(b[18:]),
+			Weight: binary.LittleEndian.Uint16(b[20:])},
 	}, nil
 }

@@ -30,8 +30,13 @@ type peer struct {
 	paused bool
 	// answered is true if its daemon has answered a roll call since its last heartbeat.
 	answered bool
-	// spared is true while it would be evicted if it were not a member that does not answer.
+	// spared is true while it is silent, but must not be evicted: see Core.spare.
 	spared bool
+	// standing is that of the last heartbeat with which it took part. standingAge counts the reads since.
+	standing    Standing
+	standingAge int
+	// heartbeatsOwed counts down the heartbeats until this node votes on its word again: see doubtAfterSilence.
+	heartbeatsOwed int
 	// leasedUntil is until when a lease may give it votes in a membership without this node.
 	leasedUntil time.Duration
 }
@@ -41,6 +46,14 @@ func (p *peer) isUp() bool { return p.state >= StateInitializing && p.state != S
 
 // isRunning reports whether the node could be master.
 func (p *peer) isRunning() bool { return p.state == StateRunning || p.state == StateMaster }
+
+// isMaster reports whether the node says that it is the master, and is not known to be dead.
+func (p *peer) isMaster(tko int) bool { return p.block.State == StateMaster && p.countsInElection(tko) }
+
+// isStarting reports whether the node is initializing, with a release that knows ranks.
+func (p *peer) isStarting() bool {
+	return p.block.State == StateInitializing && p.block.Rank.Standing != StandingUnknown
+}
 
 // claimsPresence reports whether the node's block says that it is there. The node may be dead all the same.
 func (p *peer) claimsPresence() bool {
@@ -71,6 +84,7 @@ func (p *peer) miss() bool {
 // observe takes the node's block, and reports whether it has a new heartbeat or needs none.
 func (p *peer) observe(now time.Duration, id int, b Status) bool {
 	p.block = b
+	p.standingAge++
 	switch {
 	case !p.everRead:
 		p.everRead, p.lastHeartbeat, p.lastActiveAt = true, b.Timestamp, now
@@ -85,9 +99,13 @@ func (p *peer) observe(now time.Duration, id int, b Status) bool {
 		return false
 	default:
 		p.misses, p.lastHeartbeat, p.paused = 0, b.Timestamp, false
+		// The write in which a former master has hung must not depose its successor.
+		if !p.spared || b.State != StateMaster {
+			p.heartbeatChanges++
+		}
 		p.answered, p.spared = false, false
 		p.heartbeats++
-		p.heartbeatChanges++
+		p.standing, p.standingAge, p.heartbeatsOwed = b.Rank.Standing, 0, max(p.heartbeatsOwed-1, 0)
 		if b.State >= StateRunning {
 			p.lastActiveAt = now
 		}
@@ -204,10 +222,13 @@ func (c *Core) handleUnreadable(id int, err error, none bool) {
 	}
 	// A torn block is neither a heartbeat of that node nor a fault of the path to the
 	// disk. What the disk does not give says nothing of the node.
-	switch {
-	case !isCorrupt(err):
+	if !isCorrupt(err) {
 		c.cycle.failed = true
-	case id != c.cfg.Node:
+		return
+	}
+	c.cycle.damaged++
+	if id != c.cfg.Node {
+		c.peers[id].standingAge++
 		c.countMiss(id)
 	}
 }

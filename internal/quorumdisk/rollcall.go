@@ -6,6 +6,9 @@ package quorumdisk
 // that answers has lost its disk. If it does not, its silence says nothing about the disk, and it is for corosync to
 // decide whether the node has failed. Until then its daemon counts as stopped, and the node is not evicted. Its votes
 // run out by themselves, as they do when an eviction notice does not reach it.
+//
+// The path to a remote disk says nothing about a node's health, so there a member is spared even if it answers
+// (docs/adr/0176).
 
 // callAfter is the number of missed heartbeats with which the calls begin. Our choice: a single miss is normal.
 const callAfter = 2
@@ -34,6 +37,14 @@ func (c *Core) callRoll() {
 	}
 }
 
+// handleRollCall answers a call, which may be the one before a handover.
+func (c *Core) handleRollCall() {
+	if c.Successor() != 0 {
+		c.expectHandover()
+	}
+	c.emit(Answer{})
+}
+
 // handleAnswered takes an answer. A daemon that was spared is running again, and gets the usual time for a heartbeat.
 func (c *Core) handleAnswered(id int) {
 	if id < 1 || id > MaxNodes {
@@ -43,18 +54,31 @@ func (c *Core) handleAnswered(id int) {
 	if p.spared && !p.answered {
 		p.misses = 0
 	}
-	p.answered = true
+	p.answered, c.handover.answers = true, c.handover.answers.With(id)
 }
 
-// spare lets a peer count as stopped that would be declared dead, for as long as it is a member that does not answer.
+// whySpared returns the log line that says why a silent node must not be evicted, with %d for its id, or "".
+func (c *Core) whySpared(id int) string {
+	switch p := &c.peers[id]; {
+	case c.members.Has(id) && !p.answered:
+		return "qdiskd on node %d does not answer; the node is not evicted while it is a member"
+	case c.members.Has(id) && c.cfg.Remote:
+		return "Node %d has lost its path to the remote quorum disk; it is not evicted while it is a member"
+	case p.standing > c.own.Rank.Standing:
+		return "Node %d is silent; this node has not had quorum with it, and does not evict it"
+	}
+	return ""
+}
+
+// spare lets a peer count as stopped that would be declared dead, for as long as there is a reason.
 func (c *Core) spare(id int) {
 	p := &c.peers[id]
-	mayBePaused := c.members.Has(id) && !p.answered
+	why := c.whySpared(id)
 	switch {
-	case mayBePaused && p.isUp() && p.timedOut(c.cfg.TKO):
-		c.logf(Warning, "qdiskd on node %d does not answer; the node is not evicted while it is a member", id)
+	case why != "" && p.isUp() && p.timedOut(c.cfg.TKO):
+		c.logf(Warning, why, id)
 		p.incarnation, p.heartbeats, p.heartbeatChanges, p.state, p.spared = 0, 0, 0, StateNone, true
-	case !mayBePaused && p.spared && p.misses > c.cfg.TKO:
+	case why == "" && p.spared && p.misses > c.cfg.TKO:
 		p.incarnation, p.state, p.spared = p.block.Incarnation, StateEvicted, false
 	}
 }

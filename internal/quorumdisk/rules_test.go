@@ -254,7 +254,7 @@ func TestRules_Bid(t *testing.T) {
 			state: StateRunning, block: Status{State: StateRunning, Message: MessageAck, Argument: 2, Sequence: 9},
 		}
 		tc.change(c, &c.peers[3])
-		c.runForMaster(2)
+		c.runForMaster()
 		if c.own.State != tc.state || c.own.Message != tc.says ||
 			(c.election.master == 2) != (tc.state == StateMaster) {
 			t.Errorf("%s: %+v, %+v", tc.name, c.own, c.election)

@@ -74,6 +74,7 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 		Scheduler: q.Scheduler, Priority: q.Priority,
 	}
 	s.takePause(conf)
+	s.takeSites(conf)
 	s.Heuristics, s.WatchdogPath, s.WatchdogTimeout = heuristicsOf(q), q.Watchdog, q.WatchdogTimeout
 	if q.Watchdog != "" {
 		s.Watchdog = q.WatchdogTimeout
@@ -115,14 +116,25 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 // takePause sets what the daemon needs for a pause of the network or of the storage.
 func (c *Config) takePause(conf *config.Config) {
 	c.RebootDelay = conf.Totem.Token
-	c.MaxPause, c.NodeVotes, c.Quorum = conf.Storage.MaxPause, [MaxNodes + 1]int{}, 0
-	if c.MaxPause == 0 {
-		return
-	}
+	c.MaxPause, c.NodeVotes = conf.Storage.MaxPause, [MaxNodes + 1]int{}
 	c.Quorum = conf.Quorum(conf.NodeVotes() + conf.DeviceVotes())
 	for _, n := range conf.Nodes {
 		if n.ID >= 1 && n.ID <= MaxNodes {
 			c.NodeVotes[n.ID] = n.Votes
+		}
+	}
+}
+
+// takeSites sets where the disk and this node are.
+func (c *Config) takeSites(conf *config.Config) {
+	c.Remote, c.Site = conf.RemoteDisk(), 0
+	for _, site := range conf.Sites() {
+		var nodes Mask
+		for _, n := range site.Nodes {
+			nodes = nodes.With(n.ID)
+		}
+		if nodes.Has(c.Node) {
+			c.Site = nodes
 		}
 	}
 }
@@ -197,6 +209,7 @@ func (s Setup) Reloaded(conf *config.Config) (next Setup, logs []Log, removed bo
 	next.StopCman, next.IOTimeout, next.Paranoid, next.AllowKill = q.StopCman, q.IOTimeout, q.Paranoid, q.AllowKill
 	next.MaxErrorCycles = q.MaxErrorCycles
 	next.takePause(conf)
+	next.takeSites(conf)
 	next.Reboot = s.Reboot && q.Reboot
 	next.VoteTimeout = max(s.VoteTimeout, conf.Cman.QuorumDevPoll)
 	known := true

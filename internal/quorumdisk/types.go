@@ -55,9 +55,15 @@ type Config struct {
 	// MaxPause is config.Storage.MaxPause.
 	MaxPause time.Duration
 	// NodeVotes has the votes of the nodes by id, and Quorum is how many are needed. They only decide whether a node
-	// takes a lease, and no safety depends on that.
+	// takes a lease or hands the master's role over, and no safety depends on that.
 	NodeVotes [MaxNodes + 1]int
 	Quorum    int
+	// Remote is config.Config.RemoteDisk.
+	Remote bool
+	// Site holds the nodes of this node's site, if it has one.
+	Site Mask
+	// LastStanding is that in this node's block before the daemon starts.
+	LastStanding Standing
 	// Incarnation tells this daemon from earlier ones on the node; see Status.Incarnation.
 	Incarnation uint64
 	// Fencing says that the cluster uses fence_qdisk.
@@ -341,6 +347,8 @@ type Report struct {
 	Quorate Mask
 	// Cast is true if this node has the disk's votes.
 	Cast bool
+	// Erased is true if most blocks of the disk are not valid.
+	Erased bool
 	// Errors counts the failed cycles in a row.
 	Errors      int
 	Incarnation uint64

@@ -60,7 +60,7 @@ func (c *Core) computeHold() {
 	for id := range c.peers {
 		p := &c.peers[id]
 		switch {
-		case !p.everRead, c.members.Has(id), p.isUp():
+		case !p.everRead, c.members.Has(id), p.isUp() && !p.isStarting():
 			continue // in the same part, or it has accepted this master
 		case p.block.State == StateNone:
 			continue // it took its vote back before it wrote that
@@ -106,10 +106,28 @@ func (c *Core) voteValue() (cast, keep bool) {
 	switch silent := c.io.silentFor(c.now.Mono); {
 	case c.withdrawal.holding, silent >= c.cfg.evictionTimeout(), keep && c.leasedElsewhere():
 		return false, false
-	case silent > c.cfg.renewWindow() || c.cycle.failed || c.masterIsPaused():
+	case silent > c.cfg.renewWindow() || c.cycle.failed || c.masterIsPaused(),
+		c.peers[c.election.master].heartbeatsOwed > 0:
 		return false, cast || keep
 	}
 	return cast, keep
+}
+
+// provingHeartbeats is how many new heartbeats prove that a master is still in office. The first may be as old as the
+// reader's own silence, and the second may be a write that has hung for as long.
+const provingHeartbeats = 3
+
+// doubtAfterSilence comes before a read is taken. While this node was without the disk, its master may have been so
+// too, and another ring may be electing a new one without asking either.
+func (c *Core) doubtAfterSilence() {
+	if !c.Unreachable() || c.leaseHolds() {
+		return
+	}
+	for id := range c.peers {
+		if p := &c.peers[id]; p.everRead {
+			p.heartbeatsOwed = provingHeartbeats
+		}
+	}
 }
 
 // voteMoment says at which point of a cycle vote is called.
@@ -183,6 +201,6 @@ func (c *Core) poll(cast bool) {
 func (c *Core) NextInLine() bool {
 	fit := c.phase == phaseRun && (c.own.State == StateRunning || c.own.State == StateMaster) &&
 		c.score >= c.neededScore()
-	return c.cfg.MasterWins && !c.ballot.cast && fit && c.cycle.failuresInARow == 0 &&
+	return c.cfg.MasterWins && !c.ballot.cast && fit && c.reservedFor() == 0 && c.cycle.failuresInARow == 0 &&
 		c.io.silentFor(c.now.Mono) <= c.cfg.renewWindow()
 }

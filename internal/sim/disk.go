@@ -166,7 +166,7 @@ func (h diskHost) Reboot(reason string) {
 	h.bootLater()
 }
 
-// Publish tells fenced who is master; it asks about once a second.
+// Publish tells fenced who is master, and qdiskd what the services count. Both ask about once a second.
 func (h diskHost) Publish(r quorumdisk.Report) {
 	if h.w.diskOnly {
 		return
@@ -174,6 +174,14 @@ func (h diskHost) Publish(r quorumdisk.Report) {
 	h.After(time.Duration(h.w.disk.Rand.Int64N(int64(time.Second))), func() {
 		if d := h.fenced; d != nil && !d.dead {
 			d.Step(fencing.QuorumDisk{Master: cluster.NodeID(r.Master)})
+		}
+		if d := h.Daemon(); d != nil {
+			var ev quorumdisk.Weight
+			if p := h.rgmanager; p != nil && !p.dead {
+				cancel := p.AwaitWeight(-1, func(n int, _ error) { ev.Weight = n })
+				cancel()
+			}
+			d.Deliver(ev)
 		}
 	})
 }

@@ -117,6 +117,9 @@ func (x DiskOnly) Run(trace bool) *Result {
 			c.Run(25 * time.Second)
 			c.atRandom(length, c.fence)
 		}
+		if x.Quorumdisk.Remote {
+			c.atRandom(length, c.disturbRanks)
+		}
 		c.atRandom(length, c.fault)
 		c.Run(length)
 		c.recover()
@@ -161,6 +164,25 @@ func (c *DiskCluster) fault() {
 		w.sim.After(2*span, w.sim.Heal)
 	default:
 		c.Fault(n.Member)
+	}
+}
+
+// disturbRanks moves services, changes the release of a node, or gives the disk another content.
+func (c *DiskCluster) disturbRanks() {
+	switch n, k := c.anyNode(), c.w.rng.IntN(10); {
+	case k == 0:
+		c.w.note("the disk is erased")
+		c.Disk.Erase()
+	case k == 1:
+		restore := c.Disk.Snapshot()
+		c.Sim.After(c.w.upTo(time.Minute), func() {
+			c.w.note("the disk returns to a snapshot")
+			restore()
+		})
+	case n.Daemon() == nil:
+		n.Unranked = k == 2
+	case n.Host.Executes():
+		n.Daemon().Deliver(quorumdisk.Weight{Weight: k})
 	}
 }
 

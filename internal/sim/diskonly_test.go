@@ -61,6 +61,16 @@ func TestDiskOnly_Pause(t *testing.T) {
 	})
 }
 
+// TestDiskOnly_Remote is TestDiskOnly for a remote disk, with ranks that change.
+func TestDiskOnly_Remote(t *testing.T) {
+	t.Parallel()
+	play(t, 10_000, 100, func(seed uint64, trace bool) *Result {
+		c := randomDisk(seed)
+		c.Quorumdisk.Remote = true
+		return c.Run(trace)
+	})
+}
+
 // TestDiskOnly_Fence: whatever happens, and whoever fences whom, a node that counts as fenced is off.
 func TestDiskOnly_Fence(t *testing.T) {
 	t.Parallel()

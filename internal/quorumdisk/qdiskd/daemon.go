@@ -129,6 +129,8 @@ func (d *Daemon) handleEngineEvent(ev cluster.Event) {
 		if d.setup.Fencing && len(ev.Joined) > 0 {
 			d.Step(quorumdisk.Joined{Nodes: maskOf(ev.Joined)})
 		}
+	case cluster.Quorum:
+		d.Step(quorumdisk.Quorum{Quorate: ev.Quorate})
 	case cluster.Lost:
 		d.Lost(ev.Err)
 	}

@@ -43,6 +43,8 @@ type Member struct {
 	Clock *Clock
 	// Softdog is true if the node's watchdog is not a proof.
 	Softdog bool
+	// Unranked is true if its daemon neither reads nor writes ranks, like that of an older release.
+	Unranked bool
 
 	c *Cluster
 	// quorateAt is when the node was last seen with quorum.

@@ -48,6 +48,9 @@ func (m *Member) Start(process Process, engine cluster.Engine) (*Daemon, error) 
 	s.Incarnation = quorumdisk.Incarnation(m.Clock.Wall()) // a stuck clock gives the same one again
 	m.c.runs++
 	s.Run, s.Boot, s.HardWatchdog = m.c.runs, m.Host.Boot(), s.Watchdog > 0 && !m.Softdog
+	if last := m.c.Disk.blocks.Node(s.Node); last.Err == nil {
+		s.LastStanding = last.Status.Rank.Standing
+	}
 	m.Port.Open(process)
 	d.Daemon = qdiskd.New(d, s)
 	d.arm()
@@ -128,13 +131,23 @@ func (d *Daemon) Engine() cluster.Engine {
 
 // Read reads all blocks.
 func (d *Daemon) Read(done func(*quorumdisk.Blocks)) {
-	d.m.Port.Read(func(b *quorumdisk.Blocks) { d.run(func() { done(b) }) })
+	d.m.Port.Read(func(b *quorumdisk.Blocks) {
+		if d.m.Unranked {
+			for i := range b {
+				b[i].Status.Rank = quorumdisk.Rank{}
+			}
+		}
+		d.run(func() { done(b) })
+	})
 }
 
 // Write writes a block.
 func (d *Daemon) Write(w quorumdisk.WriteBlock, done func(error)) {
 	if cluster.NodeID(w.Node) != d.m.ID {
 		d.m.c.Stats.Evictions++
+	}
+	if d.m.Unranked {
+		w.Status.Rank = quorumdisk.Rank{}
 	}
 	d.m.Port.Write(w, func(err error) {
 		d.run(func() {

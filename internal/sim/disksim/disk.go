@@ -44,6 +44,20 @@ func NewDisk(sim *clustersim.Sim, rng *rand.Rand) *Disk {
 // EraseFenceBlock overwrites the fence block of a node with zeros.
 func (d *Disk) EraseFenceBlock(node int) { d.fence[node-1] = quorumdisk.FenceBlock{} }
 
+// Erase overwrites the whole disk with zeros.
+func (d *Disk) Erase() {
+	d.fence = quorumdisk.FenceBlocks{}
+	for i := range d.blocks {
+		d.blocks[i] = quorumdisk.Block{Err: quorumdisk.ErrHeaderCRC}
+	}
+}
+
+// Snapshot returns a function that gives the disk its present content again.
+func (d *Disk) Snapshot() (restore func()) {
+	blocks, fence := d.blocks, d.fence
+	return func() { d.blocks, d.fence = blocks, fence }
+}
+
 func (d *Disk) latency() time.Duration { return time.Duration(1 + d.rng.Int64N(int64(d.Slow))) }
 
 // Path is the state of a machine's path to the disk.

@@ -427,6 +427,8 @@ func (s *shell) answer() api.DiskStatus {
 		BadCycles: p.Errors,
 		LastRead:  p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(), Watchdog: setup.Watchdog.Seconds(),
 		Heuristics: s.Scores().Dump(),
+		Successor:  s.Core().Successor(), ByID: s.Core().ElectsByID(),
+		Unreachable: s.Core().Unreachable(), Erased: p.Erased, Remote: setup.Remote,
 		NextInLine: s.Core().NextInLine(), Pending: setup.Pending(s.d.Conf())}
 }
 

@@ -163,6 +163,7 @@ func (b *boot) begin(ctx context.Context) error {
 			return
 		}
 		b.routesAdded()
+		go s.followWeight(ctx)
 		s.debug = b.Debug
 		if now := b.d.Conf(); now != conf {
 			s.Reload(now)
@@ -270,6 +271,8 @@ func (b *boot) openDisk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, e
 		go d.Close()
 		return nil, err
 	}
+	last, _ := quorumdisk.ReadStatus(blockdev.Limit(d, device.ProbeLimit), setup.Node) // Without it, the node is new.
+	setup.LastStanding = last.Rank.Standing
 	if setup.Name == "" {
 		setup.Name = setup.Device
 	}

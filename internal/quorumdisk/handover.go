@@ -1,0 +1,97 @@
+package quorumdisk
+
+import "time"
+
+// This file moves the master's role to the services, before a split makes it matter (docs/adr/0176). The master steps
+// down, and an ordinary election follows. A ring that forms meanwhile would lack the disk's votes. Therefore:
+//
+//   - The members must have quorum without the disk, and all must be running on it.
+//   - All must just have answered a roll call. So corosync reports no failure for a token timeout, which is longer
+//     than an election.
+//   - A daemon that has heard that call does not stop before the new master is known.
+
+// handoverAfter is for how many cycles another node must outrank the master. Our choice: a weight takes up to three to
+// reach the ranks of its whole site.
+const handoverAfter = 4
+
+// handover is what a node remembers of a planned change of the master.
+type handover struct {
+	// dueCycles counts the cycles in a row in which this node, as the master, had a successor.
+	dueCycles int
+	// answers holds the nodes that have answered since its last roll call.
+	answers Mask
+	// busyUntil is until when a handover may be under way.
+	busyUntil time.Duration
+	// stopBy is when a stop that waits for the handover begins at the latest. It is 0 if none waits.
+	stopBy time.Duration
+}
+
+// Successor returns the member to which the master's role is about to move, or 0.
+func (c *Core) Successor() int {
+	fit, master := c.candidates()&c.members, c.election.master
+	if fit != c.members || c.needsDisk() {
+		return 0
+	}
+	best := c.best(fit)
+	if master == 0 && c.now.Mono < c.handover.busyUntil ||
+		fit.Has(master) && c.rankOf(best).compare(c.rankOf(master)) > 0 && !c.ElectsByID() {
+		return best
+	}
+	return 0
+}
+
+// advanceHandover runs once in each cycle.
+func (c *Core) advanceHandover() {
+	h := &c.handover
+	if c.election.master == 0 && c.now.Mono < h.busyUntil {
+		c.expectHandover()
+	}
+	if c.own.State != StateMaster || c.cycle.failed || h.stopBy != 0 || c.Successor() == 0 {
+		h.dueCycles = 0
+		return
+	}
+	h.dueCycles++
+	switch {
+	case h.dueCycles > handoverAfter && h.answers&c.members == c.members && c.membersArePunctual():
+		c.logf(Notice, "Handing the master role over to node %d, whose side should win a split", c.Successor())
+		c.own.State, c.election.master, c.election.masterCount = StateRunning, 0, 0
+		c.expectHandover()
+	case h.dueCycles >= handoverAfter:
+		h.answers = 0
+		c.emit(RollCall{})
+	}
+}
+
+// membersArePunctual reports whether this cycle has found a new heartbeat of each member.
+func (c *Core) membersArePunctual() bool {
+	for id := range c.peers {
+		if c.members.Has(id) && c.peers[id].misses > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *Core) expectHandover() { c.handover.busyUntil = c.now.Mono + (lingerCycles+1)*c.cfg.Interval }
+
+// handoverCycles limits the wait of a daemon that is stopping for a new master.
+func (c Config) handoverCycles() int { return 2*c.TKO + c.UpgradeWait + c.MasterWait }
+
+// postponeStop reports whether a stop has to wait for a handover. resumeStop then repeats it.
+func (c *Core) postponeStop() bool {
+	h := &c.handover
+	if h.stopBy == 0 {
+		h.stopBy = c.now.Mono + time.Duration(c.cfg.handoverCycles())*c.cfg.Interval
+	}
+	if c.now.Mono >= min(h.busyUntil, h.stopBy) {
+		h.stopBy = 0
+	}
+	return h.stopBy != 0
+}
+
+// resumeStop runs with each timer.
+func (c *Core) resumeStop() {
+	if c.handover.stopBy != 0 {
+		c.stop()
+	}
+}

@@ -1,0 +1,157 @@
+package quorumdisk
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// This file decides which node should be the master (docs/adr/0176). Each node writes its rank into its heartbeat, so
+// all nodes compare the same values. A rank only chooses the bidder, who still needs the others to accept its bid.
+
+// Standing says whether a node belongs to the part of the cluster that is at work.
+type Standing uint8
+
+// These are the standings, from the lowest to the highest.
+const (
+	// StandingUnknown is that of an older release, and of a block that its node has not written.
+	StandingUnknown Standing = iota
+	// StandingOutside means that the node is new, or that the cluster has gone on without it.
+	StandingOutside
+	// StandingRestarted means that the node was inside when its last daemon ended.
+	StandingRestarted
+	// StandingInside means that the node has had quorum, or the master in its ring, and has not seen a master go on
+	// without it since.
+	StandingInside
+)
+
+// Rank is a node's claim to be the master. The fields count in their order, and then the lowest id wins.
+type Rank struct {
+	Standing Standing
+	// SiteWeight is the sum of the weights in the node's site, and SiteNodes is how many members run there.
+	SiteWeight uint16
+	SiteNodes  uint8
+	// Weight is that of the node's own services.
+	Weight uint16
+}
+
+func (r Rank) compare(o Rank) int {
+	return cmp.Or(cmp.Compare(r.Standing, o.Standing), cmp.Compare(r.SiteWeight, o.SiteWeight),
+		cmp.Compare(r.SiteNodes, o.SiteNodes), cmp.Compare(r.Weight, o.Weight))
+}
+
+type (
+	// Quorum is the event that says whether this node has quorum.
+	Quorum struct{ Quorate bool }
+	// Weight is the event that says what this node's services count, as in a fence race.
+	Weight struct{ Weight int }
+)
+
+func (Quorum) qdiskEvent() {}
+func (Weight) qdiskEvent() {}
+
+// firstRank returns the rank with which a daemon starts.
+func (c Config) firstRank() Rank {
+	if c.LastStanding >= StandingRestarted {
+		return Rank{Standing: StandingRestarted}
+	}
+	return Rank{Standing: StandingOutside}
+}
+
+// updateRank follows each good read.
+func (c *Core) updateRank() {
+	inside, excluded := c.own.State == StateMaster, false
+	for id := range c.peers {
+		if p := &c.peers[id]; p.isMaster(c.cfg.TKO) && p.misses == 0 {
+			inside = inside || c.members.Has(id)
+			excluded = excluded || !p.block.MasterMask.Has(c.cfg.Node)
+		}
+	}
+	switch {
+	case inside:
+		c.own.Rank = c.rankInside()
+	case c.election.quorate:
+		c.own.Rank.Standing = StandingInside // A change of the weights would restart the election.
+	case excluded:
+		c.own.Rank = Rank{Standing: StandingOutside}
+	}
+}
+
+// rankInside returns the rank of this node as a member of the master's ring.
+func (c *Core) rankInside() Rank {
+	sum, nodes := c.election.weight, uint8(1)
+	for id := range c.peers {
+		if p := &c.peers[id]; (c.cfg.Site & c.members).Has(id) && p.isRunning() {
+			sum += int(p.block.Rank.Weight)
+			nodes++
+		}
+	}
+	return Rank{Standing: StandingInside, SiteWeight: uint16(min(sum, math.MaxUint16)), SiteNodes: nodes,
+		Weight: uint16(min(c.election.weight, math.MaxUint16))}
+}
+
+func (c *Core) rankOf(id int) Rank {
+	if id == c.cfg.Node {
+		return c.own.Rank
+	}
+	return c.peers[id].block.Rank
+}
+
+// ElectsByID reports whether a daemon of an older release takes part. It accepts only bids of lower ids, so no rank
+// counts.
+func (c *Core) ElectsByID() bool {
+	return slices.ContainsFunc(c.peers[:], func(p peer) bool {
+		return p.block.Rank.Standing == StandingUnknown && p.countsInElection(c.cfg.TKO)
+	})
+}
+
+// best returns the node of a set that should be the master, or 0 if the set is empty.
+func (c *Core) best(nodes Mask) (best int) {
+	for id := 1; id <= MaxNodes; id++ {
+		if nodes.Has(id) && (best == 0 || c.rankOf(id).compare(c.rankOf(best)) > 0 && !c.ElectsByID()) {
+			best = id
+		}
+	}
+	return best
+}
+
+// candidates returns the nodes that could be the master.
+func (c *Core) candidates() (nodes Mask) {
+	for id := range c.peers {
+		if c.peers[id].isRunning() {
+			nodes = nodes.With(id)
+		}
+	}
+	if c.own.State == StateRunning || c.own.State == StateMaster {
+		nodes = nodes.With(c.cfg.Node)
+	}
+	return nodes
+}
+
+// reservedCycles is for how long the disk stays reserved for a node that has fallen silent. Our choice: 30 s with the
+// default times, for a restart of its daemon, and twice that for the path to a remote disk.
+func (c Config) reservedCycles() int {
+	cycles := int(3 * c.VoteTimeout / c.Interval)
+	if c.Remote {
+		return 2 * cycles
+	}
+	return cycles
+}
+
+// reservedFor returns a node of another ring that had a higher standing than this one a short time ago, or 0.
+func (c *Core) reservedFor() int {
+	for id := range c.peers {
+		p := &c.peers[id]
+		if p.standing > c.own.Rank.Standing && p.standingAge <= c.cfg.reservedCycles() && !c.members.Has(id) &&
+			!c.ElectsByID() {
+			return id
+		}
+	}
+	return 0
+}
+
+// startsBelow reports whether a node is still initializing, with a lower standing than this one. An election does not
+// wait for it, which could cost quorum: it casts no vote, and will have read this node's bid before it can make one.
+func (c *Core) startsBelow(p *peer) bool {
+	return p.isStarting() && p.block.Rank.Standing < c.own.Rank.Standing
+}
