@@ -30,6 +30,9 @@ func (t *tool) admin() error {
 		return err
 	}
 	defer e.Close()
+	if err := t.refuseDiskMaster(); err != nil {
+		return t.die("can't change the votes: %v", err)
+	}
 	do := e.(cluster.Admin)
 	switch t.command {
 	case "expected":
@@ -52,6 +55,15 @@ func (t *tool) admin() error {
 		}
 	}
 	return nil
+}
+
+// refuseDiskMaster fails if the command could give quorum to this side while another one has the quorum disk.
+func (t *tool) refuseDiskMaster() error {
+	if t.command == "kill" {
+		return nil
+	}
+	facts, _ := status.Facts(t.ctx, t.env, localnode.CallLimit) // After an error, no node is awaited.
+	return status.RefuseDiskMaster(t.ctx, t.env, facts.Awaited()...)
 }
 
 // warnOfSigns says if a node is alive that the cluster waits for.

@@ -89,7 +89,10 @@ func confirmAndAcknowledge(ctx context.Context, env platform.Env, node string) e
 		fmt.Fprintln(env.Stdout, "Aborted.")
 		return exit.With(ackExitError)
 	}
-	err := ondemand.Acknowledge(ctx, env, pipe, node)
+	err := status.RefuseDiskMaster(ctx, env, node)
+	if err == nil {
+		err = ondemand.Acknowledge(ctx, env, pipe, node)
+	}
 	if err != nil {
 		return exit.Errorf(ackExitError, "fence_ack_manual: %w", err)
 	}

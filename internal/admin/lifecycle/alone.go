@@ -88,6 +88,10 @@ func (j job) aloneSteps(in AloneRequest, missing []string, r *Result) []runner.S
 		}
 		return nil
 	}}, {Name: "the change of the expected votes", Do: func(ctx context.Context) error {
+		// A node that was fenced may have booted meanwhile.
+		if err := status.RefuseDiskMaster(ctx, j.Env, j.awaited(ctx, engine)...); err != nil {
+			return fmt.Errorf("nothing was started: %w", err)
+		}
 		lowered, err := j.claimQuorum(ctx, engine)
 		if lowered {
 			r.Notes = append(r.Notes, "A missing node joins as usual when it starts. If this node boots before that, "+
@@ -134,6 +138,9 @@ func (j job) confirmAlone(ctx context.Context, in AloneRequest, r *Result) (miss
 // quorum may be fenced, and so may one that only has power, unless it says that its fence devices control another
 // machine. Silence proves nothing.
 func (j job) refuseActive(ctx context.Context, missing []string, signs health.Signs) error {
+	if err := status.RefuseDiskMaster(ctx, j.Env, missing...); err != nil {
+		return fmt.Errorf("no node was fenced: %w", err)
+	}
 	ctx, cancel := context.WithTimeout(ctx, signLimit)
 	defer cancel()
 	return cmp.Or(parallel.Run(len(missing), func(i int) error {

@@ -150,6 +150,9 @@ func askProofs(ctx context.Context, env platform.Env) ([]api.ProofStatus, error)
 
 // ConfirmOff gives a person's word that a node is off whose fencing the cluster waits for.
 func (l Local) ConfirmOff(ctx context.Context, node string) error {
+	if err := status.RefuseDiskMaster(ctx, l.Env, node); err != nil {
+		return err
+	}
 	err := l.daemons().AckFenced(ctx, node)
 	if err != nil {
 		return fmt.Errorf("tell fenced: %w", err)

@@ -17,3 +17,6 @@ func Page(context.Context, platform.Env, bool) (*health.Page, error) {
 
 // SignsOf searches for nothing, for the same reason.
 func SignsOf(context.Context, platform.Env, ...string) health.Signs { return health.Signs{} }
+
+// RefuseDiskMaster finds no master, for the same reason.
+func RefuseDiskMaster(context.Context, platform.Env, ...string) error { return nil }

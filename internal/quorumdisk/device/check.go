@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/quorumdisk"
@@ -61,6 +62,12 @@ func (c Checker) read(q *config.Quorumd, look func(quorumdisk.Disk)) {
 func (c Checker) ReadMark(q *config.Quorumd) (mark []byte) {
 	c.read(q, func(d quorumdisk.Disk) { mark = quorumdisk.ReadMark(d) })
 	return mark
+}
+
+// Master returns the LivingMaster among some nodes. It waits for a heartbeat for as long as qdiskd does.
+func (c Checker) Master(ctx context.Context, clock platform.Clock, q *config.Quorumd, ids []int) (id int) {
+	c.read(q, func(d quorumdisk.Disk) { id = LivingMaster(ctx, clock, d, ids, q.Interval*time.Duration(q.TKO)) })
+	return id
 }
 
 // Writers returns the ActiveWriters of the disk.

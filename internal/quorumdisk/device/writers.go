@@ -40,3 +40,27 @@ func ActiveWriters(ctx context.Context, clock platform.Clock, d quorumdisk.Disk)
 	}
 	return ids
 }
+
+// LivingMaster returns the one of some nodes that writes heartbeats as the master of d, or 0. It waits for as long
+// as limit, but not at all if none of them is marked as the master.
+func LivingMaster(
+	ctx context.Context, clock platform.Clock, d quorumdisk.Disk, ids []int, limit time.Duration,
+) int {
+	first := map[int]uint64{}
+	for range platform.Poll(ctx, clock, heartbeatPause, limit) {
+		for _, id := range ids {
+			s, err := quorumdisk.ReadStatus(d, id)
+			if err != nil || s.State != quorumdisk.StateMaster {
+				continue
+			}
+			if beat, seen := first[id]; seen && beat != s.Timestamp {
+				return id
+			}
+			first[id] = s.Timestamp
+		}
+		if len(first) == 0 {
+			break
+		}
+	}
+	return 0
+}

@@ -1,0 +1,33 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/quorumdisk/device"
+	"github.com/haobox/haobox/platform"
+)
+
+// RefuseDiskMaster fails if one of the nodes is the living master of the quorum disk. It is for commands that would go
+// on without those nodes. It reads the disk itself, so it needs no daemon. A disk that cannot be read shows no master.
+func RefuseDiskMaster(ctx context.Context, env platform.Env, nodes ...string) error {
+	conf, _ := localnode.RunningConfig(env) // The command itself reports a fault of cluster.conf.
+	if conf == nil || conf.Quorumd == nil || len(nodes) == 0 {
+		return nil
+	}
+	var ids []int
+	for _, n := range conf.Nodes {
+		if slices.ContainsFunc(nodes, func(name string) bool { return strings.EqualFold(name, n.Name) }) {
+			ids = append(ids, n.ID)
+		}
+	}
+	id := device.Checker{FS: env.FS}.Master(ctx, env.Clock, conf.Quorumd, ids)
+	if id == 0 {
+		return ctx.Err()
+	}
+	return fmt.Errorf("%[1]s is running as the master of the quorum disk, so its side may have the services: "+
+		"repair the network to %[1]s, or switch that side off first", conf.NodeByID(id).Name)
+}
