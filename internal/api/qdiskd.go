@@ -10,8 +10,6 @@ type DiskStatus struct {
 	Successor int `json:"successor,omitempty"`
 	// ByID says that a node has an older release, so that the lowest of Visible becomes the next master.
 	ByID bool `json:"by_id,omitempty"`
-	// Remote says that the disk is in another site than some node, so that members are not evicted.
-	Remote bool `json:"remote,omitempty"`
 	// Unreachable says that this node has lost its path to the disk. Master, Visible and Quorate are then old.
 	Unreachable bool `json:"unreachable,omitempty"`
 	// Erased says that the disk has lost its content.

@@ -185,6 +185,9 @@ func (c RolloutClient) Disarm(ctx context.Context, length time.Duration, reason 
 // Disk returns what qdiskd sees.
 func (c RolloutClient) Disk(ctx context.Context) (rollout.DiskStatus, error) {
 	disk, err := c.client.DiskStatus(ctx)
+	if disk.Unreachable { // What it saw last says nothing about the present.
+		disk.Master, disk.Visible = 0, nil
+	}
 	return rollout.DiskStatus{Master: disk.Master, Voting: disk.Vote, Visible: disk.Visible}, rolloutError(err)
 }
 

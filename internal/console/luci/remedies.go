@@ -110,6 +110,8 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindConfigActivating: logs,
 		health.KindConfigsDiffer:    all(f.activate, history),
 		health.KindCorosyncDiffers:  all(form("Raise the Version", "general"), f.openNode),
+		health.KindDiskUnreachable:  all(f.doctor),
+		health.KindDiskErased:       all(f.doctor),
 		health.KindQdiskdNotInForce: all(onNode("restart-qdiskd"), f.doctor),
 		health.KindIncompatible:     all(f.doctor, f.openNode),
 		health.KindWrongMachine:     all(f.doctor, f.openNode),

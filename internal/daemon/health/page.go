@@ -351,7 +351,7 @@ func (p *Page) judgeNodes(f Facts) {
 	}
 	p.Problems = append(p.Problems, Qdevice(st)...)
 	for _, n := range st.Nodes {
-		if n.Qnetd != "" {
+		if n.Qnetd != "" || n.QDisk && f.reported(KindDiskUnreachable, f.localName()) {
 			continue
 		}
 		if n.QDisk {

@@ -14,6 +14,8 @@ const (
 	KindConfigActivating api.ProblemKind = "config-activating"
 	KindConfigsDiffer    api.ProblemKind = "configs-differ"
 	KindCorosyncDiffers  api.ProblemKind = "corosync-differs"
+	KindDiskUnreachable  api.ProblemKind = "disk-unreachable"
+	KindDiskErased       api.ProblemKind = "disk-erased"
 	KindQdiskdNotInForce api.ProblemKind = "qdiskd-not-in-force"
 	KindAlertMissing     api.ProblemKind = "alert-not-installed"
 	KindAlertUndelivered api.ProblemKind = "alert-not-delivered"

@@ -116,12 +116,20 @@ func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []api.Probl
 	const noVote = "the quorum disk does not vote on %s: qdiskd %s"
 	text, remedy := "", `run "systemctl restart haobox-qdiskd" there while all nodes are online`
 	// Where the master wins, it alone casts the votes.
-	follows := q.MasterWins && s.State == "Running" && s.Master != 0 && s.Master != s.Node
+	follows := q.MasterWins && s.State == "Running" && (s.Master != 0 || s.Successor != 0) && s.Master != s.Node
 	switch {
 	case s.NoStatusReason != "":
 		text = fmt.Sprintf(noVote, node, s.NoStatusReason)
 		remedy = `run "systemctl start haobox-qdiskd" there; ` +
 			`if that fails, "haobox doctor" checks the disk and the watchdog`
+	case s.Unreachable:
+		return problem(health.KindDiskUnreachable, node, node+" cannot reach the quorum disk, and lacks its votes",
+			"check the path from "+node+" to "+s.Device+"; stop no node until it is back")
+	case s.Erased:
+		return problem(health.KindDiskErased, node,
+			"the quorum disk has lost its content, so qdiskd cannot start again",
+			fmt.Sprintf(`check that %[1]s on %[2]s is still the right disk, and run "mkqdisk -c %[1]s -l %[3]s" there`,
+				s.Device, node, cmp.Or(s.Label, "QDISK")))
 	case !s.Vote && !follows:
 		text = fmt.Sprintf(noVote, node,
 			fmt.Sprintf("is in state %s, with a score of %d (%d needed)", s.State, s.Score, s.Needed))
