@@ -155,7 +155,7 @@ func TestPause_Setup(t *testing.T) {
 		t.Errorf("%+v, %v", s, err)
 	}
 	conf.Storage.MaxPause = 0
-	if next, _, _ := s.Reloaded(conf); next.MaxPause != 0 || next.Quorum != 0 {
+	if next, _, _ := s.Reloaded(conf); next.MaxPause != 0 {
 		t.Errorf("without max_pause: %+v", next)
 	}
 }

@@ -84,7 +84,6 @@ func (p *peer) miss() bool {
 // observe takes the node's block, and reports whether it has a new heartbeat or needs none.
 func (p *peer) observe(now time.Duration, id int, b Status) bool {
 	p.block = b
-	p.standingAge++
 	switch {
 	case !p.everRead:
 		p.everRead, p.lastHeartbeat, p.lastActiveAt = true, b.Timestamp, now
@@ -201,6 +200,7 @@ func (c *Core) observeBlocks(all *Blocks) bool {
 		case b.Err != nil:
 			c.handleUnreadable(id, b.Err, broken == MaxNodes)
 		case id != c.cfg.Node:
+			c.peers[id].standingAge++
 			c.noteLease(id, b.Status)
 			if !c.peers[id].observe(c.now.Mono, id, b.Status) {
 				c.countMiss(id)

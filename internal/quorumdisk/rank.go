@@ -101,7 +101,7 @@ func (c *Core) rankOf(id int) Rank {
 // counts.
 func (c *Core) ElectsByID() bool {
 	return slices.ContainsFunc(c.peers[:], func(p peer) bool {
-		return p.block.Rank.Standing == StandingUnknown && p.countsInElection(c.cfg.TKO)
+		return p.block.Rank.Standing == StandingUnknown && (p.state >= StateRunning || p.countsInElection(c.cfg.TKO))
 	})
 }
 

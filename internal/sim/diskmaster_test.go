@@ -118,12 +118,14 @@ func TestDiskMaster_Stays(t *testing.T) {
 	}{
 		{"the master dies", []int{2}, func(s stretched, n DiskNode) { s.guardQuorum(s.b[1]); n.Crash() }},
 		{"the master leaves", []int{2}, func(s stretched, n DiskNode) { s.guardQuorum(s.b[1]); s.leave(n) }},
-		{"the master dies as the others boot", []int{2}, func(s stretched, n DiskNode) {
-			s.loseSiteA()
+		{"the master dies as the other daemons start", []int{2}, func(s stretched, n DiskNode) {
+			for i, other := range s.a {
+				other.Daemon().Deliver(quorumdisk.Stop{})
+				other.Launch(time.Duration(24+4*i) * time.Second)
+			}
+			s.wait(19 * time.Second)
 			s.guardQuorum(s.b[1])
 			n.Crash()
-			s.Sim.After(3*time.Second, s.a[0].Boot)
-			s.Sim.After(7*time.Second, s.a[1].Boot)
 		}},
 		{"the master reboots", []int{1, 2}, func(s stretched, n DiskNode) {
 			n.Crash()
