@@ -50,6 +50,16 @@ const (
 	needsScripts
 	// identity: it belongs to the rounds of identity.go, which need a lab of their own.
 	identity
+	// needsSites: it belongs to the stories of a cluster with sites.
+	needsSites
+	// asks: it consults or judges a promise by itself.
+	asks
+	// voids: after it, the outcome is no longer that of the loss which status was asked about.
+	voids
+	// benign: it is a step of a story, but no fault.
+	benign
+	// fatal: its node is lost for good. As the only action of a round, it is judged by the promise about that node.
+	fatal
 	// optional: it is drawn only if an option names it.
 	optional
 )
@@ -76,7 +86,7 @@ func find(name string) *action {
 
 var actions = slices.Concat(machineActions, daemonActions, operatorActions, serviceActions, configActions,
 	applicationActions, databaseActions, dbaActions, storageActions, grayActions, operationActions, callFaults,
-	identityActions)
+	identityActions, siteActions)
 
 // groups has the words that stand for all actions with a trait. Operations are only in their own group.
 var groups = map[string]trait{"gray": gray, "operations": calls, "identity": identity, "database": needsDatabase}
@@ -100,18 +110,18 @@ func expandGroups(words []string) (names []string) {
 // suits says whether an action can happen to a kind of cluster.
 func (a *action) suits(cluster shape) bool {
 	if a.is(needsDisk) && !cluster.qdisk || a.is(identity) && cluster.count > maxCopied ||
-		a.is(needsThree) && cluster.count < 3 {
+		a.is(needsThree) && cluster.count < 3 || a.is(needsSites) && !cluster.hasSites() {
 		return false
 	}
 	if !cluster.database {
 		return !a.is(needsDatabase)
 	}
-	return a.inject != nil && !a.is(gray|needsScripts|identity) &&
+	return !a.is(gray|needsScripts|identity) &&
 		!slices.Contains(slices.Concat(serviceActions, configActions, applicationActions), a)
 }
 
 var machineActions = []*action{
-	{"logoff", "N", 3, stalls, func(r *round, s step) { r.logoff(s.node()) }},
+	{"logoff", "N", 3, stalls | fatal, func(r *round, s step) { r.logoff(s.node()) }},
 	{"bounce", "N", 2, stalls, func(r *round, s step) {
 		r.logoff(s.node())
 		r.busy.Go(func() {
@@ -120,7 +130,7 @@ var machineActions = []*action{
 			}
 		})
 	}},
-	{"panic", "N", 3, stalls, func(r *round, s step) {
+	{"panic", "N", 3, stalls | fatal, func(r *round, s step) {
 		r.hang(s.node())
 		r.panicked[s.node()] = true
 		r.zvm("panic", guest(s.node()))

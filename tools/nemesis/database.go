@@ -21,6 +21,8 @@ const (
 	databasePackages = "postgresql"
 	// writePace is slower than in the benchmark, because the history of a whole run is read after each round.
 	writePace = "50ms"
+	// sitePace is slower still, because those rounds are long, and many labs run side by side.
+	sitePace = "250ms"
 )
 
 // These are numbers of writers in the history.
@@ -102,22 +104,32 @@ func (c *cluster) addDatabase(kind shape) error {
 	}
 	_, err := l.exec("n1", labLimit, "/lab/dba create && until haobox status >/dev/null; do sleep 1; done && "+
 		"haobox service add "+database+" --yes --postgres "+dataFolder+" --ip "+l.network+databaseHost+"/24")
+	if err == nil && kind.hasSites() { // The archive is empty, and hangs after the action lost-archive.
+		_, err = l.exec("n1", labLimit, fmt.Sprintf("haobox postgres set %s restore_command='"+untilRepair+"; false'",
+			database, "archive"))
+	}
+	if err == nil && kind.twoCopies {
+		_, err = l.exec("n1", labLimit, "haobox service set "+database+"-data --yes --resource postgres,min_copies=2")
+	}
 	if err != nil {
 		return fmt.Errorf("cannot make the database: %w", err)
 	}
 	c.conf = conf(l.read("n1/upper/etc/cluster/cluster.conf"))
 	c.first, c.version = c.conf.set("config_version", 1), c.conf.number("config_version")
 	c.activated.Store(c.version, true)
-	return l.startWriters(kind.nodes())
+	if kind.hasSites() {
+		return l.startWriters(kind.nodes(), sitePace)
+	}
+	return l.startWriters(kind.nodes(), writePace)
 }
 
-func (l *lab) startWriters(nodes []string) error {
+func (l *lab) startWriters(nodes []string, pace string) error {
 	var hosts []string
 	for _, n := range nodes {
 		hosts = append(hosts, l.address(n)+":5432")
 	}
 	args := append([]string{"--net=/run/netns/" + l.name + "-client", l.dir + "/shared/labtool", "write",
-		l.dir + "/rows", writePace, l.network + databaseHost + ":5432", strings.Join(hosts, ",")}, hosts...)
+		l.dir + "/rows", pace, l.network + databaseHost + ":5432", strings.Join(hosts, ",")}, hosts...)
 	writer := exec.Command("nsenter", args...)
 	if err := writer.Start(); err != nil {
 		return fmt.Errorf("cannot start the writer: %w", err)
@@ -172,8 +184,10 @@ func (r *round) playDatabase() error {
 	r.lab.remove("n?/expendable")
 	watch, power := len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
 	err := r.injectFaults()
-	r.repair()
-	err = cmp.Or(err, r.broken, r.recover())
+	if err == nil { // Otherwise the state is saved as it is.
+		r.repair()
+		err = cmp.Or(r.broken, r.recover())
+	}
 	return cmp.Or(blameless(r.lab.read("watch.log")[watch:], r.lab.read("power.log")[power:], r.doomed, nil),
 		err, r.checkRows(began))
 }
@@ -188,7 +202,7 @@ func (r *round) checkRows(began time.Time) error {
 	}
 	var lost, all int
 	if _, err := fmt.Sscanf(out, "%d of %d", &lost, &all); err == nil {
-		r.newRows, r.acknowledged = all-r.acknowledged, all
+		r.newRows, r.acknowledged = r.newRows+all-r.acknowledged, all
 	}
 	if wrong != nil {
 		return errors.New("the rows are not right")

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // This file judges texts that others have collected. It runs nothing.
@@ -162,20 +164,20 @@ type page struct {
 	Problems []struct{ Kind, Text, Remedy string }
 	Services []struct{ Name, State string }
 	CanLose  []string `json:"can_lose"`
+	Promises []whatif.Answer
 	// text and exitsZero are the output and the exit status of the command.
 	text      string
 	exitsZero bool
 }
 
-var errNoOracle = errors.New(`"haobox status --json" has no field can_lose; for such a build, say -oracle=false`)
+var errNoOracle = errors.New(`"haobox status --json" has no field promises; for such a build, say -oracle=false`)
 
-// readPage decodes a page. For the oracle it must have can_lose, even if that is empty.
+// readPage decodes a page. For the oracle it must have the promises behind can_lose.
 func readPage(text string, oracle bool) (p page, err error) {
-	var fields map[string]json.RawMessage
-	if err := errors.Join(json.Unmarshal([]byte(text), &fields), json.Unmarshal([]byte(text), &p)); err != nil {
+	if json.Unmarshal([]byte(text), &p) != nil {
 		return p, fmt.Errorf(`"haobox status --json" printed %.100q`, text)
 	}
-	if _, ok := fields["can_lose"]; oracle && !ok {
+	if oracle && (p.CanLose == nil || len(p.Promises) < len(p.CanLose)) {
 		return p, errNoOracle
 	}
 	return p, nil
@@ -227,6 +229,9 @@ func blameless(watch, power string, doomed map[string]bool, bystanders []string)
 		// The watcher forgets at a boot that a node has failed; it may still be fenced for that.
 		if m := wasWell.FindStringSubmatch(line); strings.Contains(line, "VIOLATION") && (m == nil || !doomed[m[1]]) {
 			return errors.New(strings.TrimSpace(line))
+		}
+		if _, n, found := strings.Cut(strings.TrimSpace(line), "the watchdog resets "); found && !doomed[n] {
+			return fmt.Errorf("%s was reset by its watchdog without a reason", n)
 		}
 	}
 	for line := range strings.Lines(power) {

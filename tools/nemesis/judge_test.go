@@ -159,9 +159,9 @@ func TestOracle_Page(t *testing.T) {
 	if wantError(t, "a bad page", p.good(), "is bad: x"); err != nil || p.victim(1, "") != "" || p.conceals("s1") {
 		t.Errorf("%+v, %v", p, err)
 	}
-	without := strings.Replace(text, "can_lose", "other", 1)
+	without := strings.Replace(text, "promises", "other", 1)
 	if _, err := readPage(without, true); !errors.Is(err, errNoOracle) {
-		t.Errorf("without can_lose: %v", err)
+		t.Errorf("without promises: %v", err)
 	}
 	_, err = readPage(without, false)
 	wantError(t, "without the oracle", err, "")

@@ -136,12 +136,21 @@ func (l *lab) isStarting(node string) bool {
 
 // separate drops the frames between two sets of machines that match an expression of nft, until "lab heal".
 func (l *lab) separate(some, others []string, match string) {
-	ports := func(machines []string) string { return "{ v" + strings.Join(machines, ", v") + " }" }
-	l.host("nsenter", "--net=/run/netns/"+l.name, "nft", fmt.Sprintf(`add table bridge lab
-		add chain bridge lab faults { type filter hook forward priority 0; }
-		add rule bridge lab faults iifname %[1]s oifname %[2]s %[3]s drop
-		add rule bridge lab faults iifname %[2]s oifname %[1]s %[3]s drop`, ports(some), ports(others), match))
+	l.drop("forward", between(some, others)+" "+match, between(others, some)+" "+match)
 }
+
+// drop adds rules at a hook of the switch, which is also the machine of z/VM.
+func (l *lab) drop(hook string, matches ...string) {
+	script := fmt.Sprintf("add table bridge lab; add chain bridge lab at_%s { type filter hook %[1]s priority 0; }",
+		hook)
+	for _, match := range matches {
+		script += fmt.Sprintf("; add rule bridge lab at_%s %s drop", hook, match)
+	}
+	l.host("nsenter", "--net=/run/netns/"+l.name, "nft", script)
+}
+
+func ports(machines []string) string   { return "{ v" + strings.Join(machines, ", v") + " }" }
+func between(from, to []string) string { return "iifname " + ports(from) + " oifname " + ports(to) }
 
 // recorded gives the process of a record, if it still runs. The record has its number and its start time, field 22 of
 // stat.
@@ -218,7 +227,7 @@ func (l *lab) up(cluster shape, identity bool) (conf, error) {
 	if cluster.qdisk { // qdiskd refuses a shorter token
 		env = []string{"QDISK=1", "TOKEN=" + cmp.Or(os.Getenv("TOKEN"), "10000")}
 	}
-	count, services := fmt.Sprint(cluster.count), "SERVICES="
+	count, services := fmt.Sprint(cluster.count), fmt.Sprint("SERVICES=", len(cluster.services()))
 	asked := []string{fmt.Sprint("SERVICES=", cluster.count+1), "LAB_HTTP=1",
 		"LAB_OWN_DISKS=" + strings.Join(systemDisks, " ")}
 	if cluster.database {
@@ -241,20 +250,30 @@ func (l *lab) up(cluster shape, identity bool) (conf, error) {
 	if identity {
 		c = conf(text).forIdentity()
 	}
-	key := make([]byte, 256)
-	rand.Read(key)
-	for _, n := range cluster.nodes() {
-		etc := filepath.Join(l.dir, n, "upper/etc/corosync")
-		if err := os.MkdirAll(etc, 0o755); err != nil {
-			return "", err
-		}
-		if err := os.WriteFile(etc+"/authkey", key, 0o400); err != nil {
-			return "", err
-		}
+	if err := l.makeKey(cluster.nodes()); err != nil {
+		return "", err
+	}
+	if cluster.hasSites() {
+		c, asked = conf(text).withSites(cluster), append(asked, l.prepareSites(cluster)...)
 	}
 	l.write("first.conf", string(c))
 	_, err = l.run(l.ctx, labLimit, asked, l.script, "up", count, l.dir+"/first.conf")
 	return c, err
+}
+
+func (l *lab) makeKey(nodes []string) error {
+	key := make([]byte, 256)
+	rand.Read(key)
+	for _, n := range nodes {
+		etc := filepath.Join(l.dir, n, "upper/etc/corosync")
+		if err := os.MkdirAll(etc, 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(etc+"/authkey", key, 0o400); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // down also works after an interrupt.

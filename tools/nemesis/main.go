@@ -55,8 +55,9 @@ func parseOptions(args []string) (o options, err error) {
 	}
 	shapes := []string{"3"}
 	f.IntVar(&o.seed, "s", 1, "the `seed` of the first lab; the next lab has the next one")
-	f.Func("n", "the `clusters`, such as 2,2q,3d: so many nodes, q for a quorum disk, d for a database, "+
-		"r for one in RHEL's layout; the labs take them in turn (default 3)", list(&shapes))
+	f.Func("n", "the `clusters`, such as 2,2q,3d,2+1: so many nodes, q for a quorum disk, d for a database, "+
+		"r for one in RHEL's layout, m for one with min_copies=2, + between two sites; "+
+		"the labs take them in turn (default 3)", list(&shapes))
 	f.IntVar(&o.jobs, "j", 0, "so many `labs` run side by side (default: one for each cluster)")
 	f.IntVar(&o.rounds, "r", 100000, "end after so many `rounds` of all labs together")
 	f.IntVar(&o.quota, "f", 100000, "each lab ends after so many `faults`; commands and missed faults do not count")
@@ -67,7 +68,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.Func("only", "draw only these `actions`; gray, operations, identity and database stand for all of a kind",
 		actionList(&o.only))
 	f.Func("with", "also draw these optional `actions`", actionList(&o.with))
-	f.BoolVar(&o.oracle, "oracle", true, "crash nodes of which haobox status says that they can be lost")
+	f.BoolVar(&o.oracle, "oracle", true, "hold haobox status to its promises; a cluster with sites always does")
 	f.BoolVar(&o.noEvents, "no-events", false,
 		"z/VM grants only the five functions of a fence agent, and is declared as the only system")
 	f.DurationVar(&o.limit, "limit", 2*time.Minute,
@@ -92,8 +93,8 @@ func parseOptions(args []string) (o options, err error) {
 		if err != nil {
 			return o, err
 		}
-		if o.keep != "" && s.database {
-			return o, fmt.Errorf("cannot keep %s: the rounds of the cluster %s name roles, not nodes", o.keep, s)
+		if o.keep != "" && (s.database || s.hasSites()) {
+			return o, fmt.Errorf("cannot keep %s: the rounds of the cluster %s may hit any node", o.keep, s)
 		}
 		if o.keep != "" && !slices.Contains(s.nodes(), o.keep) {
 			return o, fmt.Errorf("cannot keep %s: the cluster %s has no such node", o.keep, s)
@@ -298,10 +299,10 @@ func (c *campaign) work(l *lab, seed int, kind shape) error {
 
 func (c *campaign) boot(l *lab, kind shape, folder string) (*cluster, error) {
 	c.booting.Lock()
-	defer c.booting.Unlock()
 	l.down()
 	began := time.Now()
 	first, err := l.up(kind, c.identity)
+	c.booting.Unlock()
 	up := &cluster{options: c.options, lab: l, first: first, conf: first, version: 1, usage: usage{}}
 	up.activated.Store(1, true)
 	if err == nil && kind.database {
@@ -338,6 +339,9 @@ func (c *campaign) play(r *round, name string) bool {
 	}
 	if r.lost != "" {
 		result += ", " + r.lost + " was lost"
+	}
+	for _, p := range r.promises {
+		result += ", " + p.String()
 	}
 	if r.missed != nil {
 		result += ", missed " + strings.Join(r.missed, " and ")

@@ -1,26 +1,39 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // The judge of haobox status is an oracle: the nemesis takes it at its word.
 
-// grace is the time for a node to learn what corosync or a check has found, before LAB_SLACK.
-const grace = 3 * time.Second
+const (
+	// grace is the time for a node to learn what corosync or a check has found, before LAB_SLACK.
+	grace = 3 * time.Second
+	// recentWrite is the greatest age of the last acknowledged write of a database that counts as serving.
+	recentWrite = 2 * time.Second
+	// watchdogAllowance is the time from a new ring to a takeover by fence_qdisk, with the default timeouts.
+	watchdogAllowance = 35 * time.Second
+)
 
 type oracleState struct {
 	// injectedAt is the time of the last fault.
 	injectedAt time.Time
 	// unseen: the command that was to show a fault to the cluster has not got that far.
 	unseen atomic.Bool
-	// lost is the node that was crashed on the judge's word.
+	// lost is the node that the action "lose" has crashed.
 	lost string
+	// promises has one for each loss that status was asked about.
+	promises []*promise
 	// lie is set when haobox status has concealed an outage for too long.
 	lie atomic.Pointer[final]
 }
@@ -65,7 +78,7 @@ func (r *round) knowable(node string, missed map[string]bool) error {
 }
 
 // lose asks the judge for the time of the step, while the round's faults last. If it names a node, that one crashes
-// and stays off. All services that were started must then run on the others, with no repair and no operator.
+// and stays off. Otherwise any member does, to see whether the judge was too cautious.
 func (r *round) lose(s step) error {
 	console, missed := r.console(), map[string]bool{}
 	// A command that waits for the repair would be a new fault afterwards, so the judge is not asked then.
@@ -75,30 +88,37 @@ func (r *round) lose(s step) error {
 	}
 	rank, _ := strconv.Atoi(s.arg(aRank))
 	var p page
-	if err := r.until(s.pause, func() (err error) {
+	err := r.until(s.pause, func() (err error) {
 		r.sleep(again - look)
 		if p, err = r.page(console); err == nil && p.victim(rank, r.keep) == "" {
 			return errors.New("no node can be lost")
 		}
 		return err
-	}); err != nil {
+	})
+	members := r.survey().members[console]
+	if onlyFinal(err) != nil || err != nil && (r.keep != "" || len(members) < 2) {
 		return onlyFinal(err)
 	}
-	r.lost = p.victim(rank, r.keep)
-	r.keepOff(r.lost)
-	if r.away = append(r.away, r.lost); s.arg(aCrash) == "hang" {
-		r.hang(r.lost)
-	} else {
-		r.logoff(r.lost)
+	if r.lost = p.victim(rank, r.keep); r.lost == "" {
+		r.lost = members[rank%len(members)]
 	}
-	started := slices.DeleteFunc(p.in("started"), func(s string) bool {
-		return !slices.Contains(r.conf.services(), s)
-	})
-	if err := r.until(r.limit,
-		func() error { return r.twice(func() error { return r.survived(started) }) }); err != nil {
-		return fmt.Errorf("%s said that %s can be lost, but then %w", console, r.lost, err)
+	r.hold(r.ask([]string{console}, whatif.NodeLoss, r.lost), whatif.NodeLoss, []string{r.lost}).gradual = true
+	r.takeOut(r.lost, s.arg(aCrash))
+	return r.awaitOutcome()
+}
+
+// takeOut ends a node, which stays off until the repair.
+func (r *round) takeOut(node, how string) {
+	r.keepOff(node)
+	r.away = append(r.away, node)
+	switch how {
+	case "hang":
+		r.hang(node)
+	case "shutdown":
+		r.lab.do("shutdown", node)
+	default:
+		r.logoff(node)
 	}
-	return nil
 }
 
 func onlyFinal(err error) error {
@@ -108,16 +128,168 @@ func onlyFinal(err error) error {
 	return nil
 }
 
-// survived wants each of the services to answer from a node that has noticed the loss and has quorum.
-func (r *round) survived(services []string) error {
-	owners := r.lab.clients()
-	for _, name := range services {
-		if owners[name] == "" || owners[name] == r.lost {
-			return fmt.Errorf("%s does not answer", name)
+// survey looks at the clients and the machines. It starts no process.
+func (r *round) survey() scene {
+	now := scene{at: time.Now(), owners: r.served(), boots: map[string]string{}, members: map[string][]string{},
+		changes: map[string]int{}}
+	for _, n := range r.shape.nodes() {
+		_, now.boots[n] = r.lab.state(n)
+		if s, err := r.lab.status(n); err == nil && s.Quorate {
+			now.members[n] = slices.DeleteFunc(r.shape.nodes(), s.misses)
 		}
-		if s, err := r.lab.status(owners[name]); err != nil || !s.Quorate || !s.misses(r.lost) {
-			return fmt.Errorf("%s, which runs %s, has no quorum without it", owners[name], name)
+	}
+	watch, addresses := r.lab.read("watch.log"), r.conf.addresses()
+	if r.shape.database {
+		addresses[database] = []string{r.lab.network + databaseHost}
+	}
+	for service, all := range addresses {
+		now.changes[service] = strings.Count(watch, " ip "+all[0]+":")
+	}
+	return now
+}
+
+// served returns the node of each service that serves its clients. A database has to acknowledge writes.
+func (r *round) served() map[string]string {
+	if !r.shape.database {
+		return r.lab.clients()
+	}
+	if acknowledgedSince(r.lab.tail("rows"), atAddress, time.Now().Add(-recentWrite)) != nil {
+		return nil
+	}
+	return map[string]string{database: readParts(r.lab.read("watch.log"))[r.lab.network+databaseHost]}
+}
+
+// promisesOf returns the page of a node, and writes its promises into the log. One that does not answer has none.
+func (r *round) promisesOf(node string) page {
+	p, err := r.page(node)
+	var text strings.Builder
+	for _, a := range p.Promises {
+		fmt.Fprintln(&text, "   ", a.Sentence())
+	}
+	r.lab.log(node+" promises", text.String(), err)
+	return p
+}
+
+// logPromises is for a fault that no promise is about. Only the first of a round waits for the answer, because the
+// others have to come on time.
+func (r *round) logPromises() {
+	switch {
+	case r.oracle && r.injectedAt.IsZero():
+		r.promisesOf(r.console())
+	case r.oracle:
+		go r.promisesOf(r.console())
+	}
+}
+
+// ask returns the boldest answer that those of some nodes give which have quorum. See page.answer for the name.
+func (r *round) ask(nodes []string, kind whatif.Kind, name string) *promise {
+	p := &promise{before: r.survey(), verdict: noPromise}
+	pages := make([]page, len(nodes))
+	var all sync.WaitGroup
+	for i, n := range nodes {
+		if p.before.members[n] != nil {
+			all.Go(func() { pages[i] = r.promisesOf(n) })
 		}
+	}
+	all.Wait()
+	for i, page := range pages {
+		if a, found := page.answer(kind, name); found && !p.Survives {
+			p.Answer, p.from = a, nodes[i]
+			p.services = slices.DeleteFunc(page.in("started"), func(s string) bool {
+				return s != database && !slices.Contains(r.conf.services(), s)
+			})
+		}
+	}
+	return p
+}
+
+// expect asks all nodes about the loss that is to come.
+func (r *round) expect(kind whatif.Kind, nodes []string, name string) *promise {
+	return r.hold(r.ask(r.shape.nodes(), kind, name), kind, nodes)
+}
+
+// hold makes a promise the one that awaitOutcome judges. Only the nodes that it gives up may lose their power.
+func (r *round) hold(p *promise, kind whatif.Kind, nodes []string) *promise {
+	p.Event.Kind, p.Event.Nodes = kind, nodes
+	r.promises = append(r.promises, p)
+	switch {
+	case !r.shape.hasSites():
+		r.doom(nodes...)
+	case p.binds() && !p.EitherSide:
+		r.doom(without(r.shape.nodes(), p.Survivors)...)
+	default:
+		r.doom(r.shape.nodes()...)
+	}
+	return p
+}
+
+// isSurvivor reports whether the last promise counts on a node.
+func (r *round) isSurvivor(node string) bool {
+	if len(r.promises) == 0 {
+		return false
+	}
+	return slices.Contains(slices.Concat(r.promises[len(r.promises)-1].sides(r.shape.nodes())...), node)
+}
+
+// voidPromise notes that a second fault has come before the outcome of a loss.
+func (r *round) voidPromise() {
+	if len(r.promises) > 0 {
+		r.promises[len(r.promises)-1].void = true
+		r.doom(r.shape.nodes()...)
+	}
+}
+
+// awaitOutcome judges the last promise while all faults last, and with no help from the operator.
+func (r *round) awaitOutcome() error {
+	if len(r.promises) == 0 {
+		return nil
+	}
+	p, limit := r.promises[len(r.promises)-1], r.limit
+	if !p.binds() {
+		limit = r.takeoverLimit()
+	}
+	err := r.until(limit, func() error {
+		r.sleep(again - look)
+		return r.twice(func() error { return r.survived(p) })
+	})
+	if onlyFinal(err) != nil {
+		return err
+	}
+	var rows error
+	if r.served()[database] != "" { // No commit may be lost, whatever was promised.
+		rows = r.checkRows(p.before.at)
+	}
+	err = cmp.Or(rows, err)
+	p.verdict = p.judge(err == nil)
+	r.lab.log("outcome: "+p.String(), "", err)
+	if p.verdict == broken {
+		return fmt.Errorf("%s said that the cluster %s, but then %w", p.from, p.Clause(), err)
+	}
+	return rows
+}
+
+// takeoverLimit is how long the nemesis waits for an outcome that is better than promised.
+func (r *round) takeoverLimit() time.Duration {
+	if r.shape.hasSites() {
+		return r.ringLimit() + watchdogAllowance
+	}
+	return r.ringLimit() + restartAllowance
+}
+
+// survived also waits for the end of the fencing between sites, because a survivor may be reset until then.
+func (r *round) survived(p *promise) error {
+	now, nodes := r.survey(), r.shape.nodes()
+	if !r.shape.hasSites() {
+		excused := slices.DeleteFunc(without(nodes, p.Event.Nodes), func(n string) bool {
+			return !r.doomed[n] && !r.touched(n)
+		})
+		return p.survived(now, nodes, excused)
+	}
+	if err := p.survived(now, nodes, nil); err != nil {
+		return err
+	}
+	if text, _ := r.lab.ask(r.member(""), toolLimit, "fence_tool ls"); !noVictims.MatchString(text) {
+		return errors.New("the fencing has not ended")
 	}
 	return nil
 }

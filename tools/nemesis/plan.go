@@ -15,41 +15,62 @@ import (
 
 // A shape is a kind of cluster: "3" has three nodes, "2q" two and a quorum disk, "3d" three and a database.
 // That has the layout of Debian's packages; in "3r" it has RHEL's.
+// With an "m" it has min_copies=2. "2+1" and "2+1d" have two nodes in one site, and one in another.
 type shape struct {
-	count                 int
-	qdisk, database, rhel bool
+	count                            int
+	qdisk, database, rhel, twoCopies bool
+	// inA is the number of nodes in site A, or 0 without sites.
+	inA int
 }
 
-func parseShape(text string) (shape, error) {
-	digits, rhel := strings.CutSuffix(text, "r")
-	digits, database := strings.CutSuffix(digits, "d")
-	database = database || rhel
-	digits, qdisk := strings.CutSuffix(digits, "q")
-	n, err := strconv.Atoi(digits)
-	if err != nil || n < 2 || n > 8 { // the lab has nine services, and one is kept for add-service
-		return shape{}, fmt.Errorf("%q is not a cluster: write 2 to 8, and a q after it for a quorum disk", text)
+var shapeName = regexp.MustCompile(`^([1-8])(?:\+([1-8])|(q))?([drm]?)$`)
+
+func parseShape(text string) (s shape, err error) {
+	if m := shapeName.FindStringSubmatch(text); m != nil {
+		s = shape{qdisk: m[2]+m[3] != "", database: m[4] != "", rhel: m[4] == "r", twoCopies: m[4] == "m"}
+		s.count, _ = strconv.Atoi(m[1])
+		if inB, _ := strconv.Atoi(m[2]); inB > 0 {
+			s.inA, s.count = s.count, s.count+inB
+		}
 	}
-	if database && n > len(roles) {
-		return shape{}, fmt.Errorf("%q is not a cluster: one with a database has two or three nodes", text)
+	if s.count < 2 || s.count > 8 { // the lab has nine services, and one is kept for add-service
+		return s, fmt.Errorf("%q is not a cluster: write 2 to 8, with a q for a quorum disk, or 2+1 for sites", text)
 	}
-	return shape{n, qdisk, database, rhel}, nil
+	if s.database && s.count > len(roles) && !s.hasSites() {
+		return s, fmt.Errorf("%q is not a cluster: one with a database has two or three nodes", text)
+	}
+	return s, nil
 }
 
 func (s shape) String() string {
 	text := fmt.Sprint(s.count)
-	if s.qdisk {
+	if s.hasSites() {
+		text = fmt.Sprint(s.inA, "+", s.count-s.inA)
+	} else if s.qdisk {
 		text += "q"
 	}
-	if s.rhel {
+	switch {
+	case s.rhel:
 		text += "r"
-	} else if s.database {
+	case s.twoCopies:
+		text += "m"
+	case s.database:
 		text += "d"
 	}
 	return text
 }
 
-func (s shape) nodes() []string    { return names("n", s.count) }
-func (s shape) services() []string { return names("s", s.count) }
+func (s shape) nodes() []string { return names("n", s.count) }
+
+func (s shape) services() []string {
+	switch {
+	case s.database:
+		return []string{database}
+	case s.hasSites():
+		return names("s", siteServices)
+	}
+	return names("s", s.count)
+}
 
 func names(letter string, count int) (all []string) {
 	for k := range count {
@@ -98,7 +119,7 @@ func (p plan) String() string {
 }
 
 var (
-	headOfLine = regexp.MustCompile(`^(\w+)(?: on (\S+))?: (.*)$`)
+	headOfLine = regexp.MustCompile(`^([\w+]+)(?: on (\S+))?: (.*)$`)
 	stepOfLine = regexp.MustCompile(`^\s*([^+]+) \+([0-9.]+)`)
 )
 
@@ -115,7 +136,7 @@ func parsePlan(line string, cluster shape) (plan, error) {
 		}
 	}
 	stranger := func(n string) bool { return !slices.Contains(p.shape.nodes(), n) }
-	if p.owners != nil && (len(p.owners) != p.shape.count || slices.ContainsFunc(p.owners, stranger)) {
+	if p.owners != nil && (len(p.owners) != len(p.shape.services()) || slices.ContainsFunc(p.owners, stranger)) {
 		return p, errors.New(`name one node for each service after "on"`)
 	}
 	for rest != "" || p.steps == nil {
@@ -136,7 +157,8 @@ func parseStep(words []string, seconds string, cluster shape) (s step, err error
 	if s.action, s.args = find(words[0]), words[1:]; s.action == nil {
 		return s, fmt.Errorf("there is no action %s; nemesis -h lists them", words[0])
 	}
-	if (cluster.database || s.is(needsDatabase|identity)) && !s.suits(cluster) {
+	if (cluster.database || s.is(needsDatabase|needsSites|identity)) && !s.suits(cluster) ||
+		cluster.hasSites() && s.inject == nil {
 		return s, fmt.Errorf("%s cannot happen to the cluster %s", s.name, cluster)
 	}
 	if len(s.args) != len(s.takes) {
@@ -154,69 +176,58 @@ func parseStep(words []string, seconds string, cluster shape) (s step, err error
 
 // The kinds of arguments.
 const (
-	aNode    = 'N' // something happens to this node
-	aPeer    = 'P' // another node, which has a part in it
-	aTarget  = 'T' // where a service is to go
-	aCaller  = 'A' // where an operation is called
-	aService = 'S'
-	aChange  = 'C' // one of badChanges
-	aRank    = 'R' // which of the nodes that the judge names, counted round and round
-	aCrash   = 'H' // how that node is lost
-	anOutage = 'O' // one of outages
-	aLength  = 'L' // one of lengths
-	aMoment  = 'M' // so many snapshots ago
-	aFile    = 'F' // a path, or a rank for pickFile
-	aDamage  = 'D' // one of damages
-	aSequel  = 'E' // what happens to the node after the damage
-	aPlace   = 'G' // where a copy boots
-	aBarrier = 'B' // one of barriers
-	aStarter = 'W' // one of starters
-	aTable   = 'K' // one of tables
+	aNode      = 'N' // something happens to this node
+	aPeer      = 'P' // another node, which has a part in it
+	aTarget    = 'T' // where a service is to go
+	aCaller    = 'A' // where an operation is called
+	aService   = 'S'
+	aChange    = 'C' // one of badChanges
+	aRank      = 'R' // which of the nodes that the judge names, counted round and round
+	aCrash     = 'H' // how that node is lost
+	anOutage   = 'O' // one of outages
+	aLength    = 'L' // one of lengths
+	aMoment    = 'M' // so many snapshots ago
+	aFile      = 'F' // a path, or a rank for pickFile
+	aDamage    = 'D' // one of damages
+	aSequel    = 'E' // what happens to the node after the damage
+	aPlace     = 'G' // where a copy boots
+	aBarrier   = 'B' // one of barriers
+	aStarter   = 'W' // one of starters
+	aTable     = 'K' // one of tables
+	aSite      = 'X'
+	aPart      = 'I' // one of parts
+	aCut       = 'U' // one of cuts
+	aPathState = 'Z' // one of pathStates
 )
 
-func choices(kind byte, cluster shape) []string {
-	if cluster.database {
-		return databaseChoices(kind, cluster)
-	}
-	switch kind {
-	case aService:
-		return cluster.services()
-	case aChange:
-		return badChanges
-	case aLength:
-		return lengths
-	case aRank:
-		return names("", cluster.count)
-	case aMoment:
-		return []string{"0", "1", "2", "3", "5", "8", "13", "21", "34", "55"}
-	case aFile:
-		return names("", 120)
-	case aDamage:
-		return damages
-	case aSequel:
-		return []string{"reboot", "restart"}
-	case aPlace:
-		return []string{"other-guest", "other-zvm"}
-	case aBarrier:
-		return slices.Sorted(maps.Keys(barriers))
-	case aCrash:
-		return []string{"logoff", "hang"}
-	}
-	return cluster.nodes()
+// fixedChoices has the arguments that are the same in every cluster.
+var fixedChoices = map[byte][]string{
+	aChange: badChanges, aLength: lengths, aFile: names("", 120), aDamage: damages,
+	anOutage: outages, aStarter: starters, aTable: tables,
+	aSite: siteNames, aPart: parts, aCut: cuts, aPathState: pathStates,
+	aMoment:  {"0", "1", "2", "3", "5", "8", "13", "21", "34", "55"},
+	aSequel:  {"reboot", "restart"},
+	aPlace:   {"other-guest", "other-zvm"},
+	aBarrier: slices.Sorted(maps.Keys(barriers)),
+	aCrash:   {"logoff", "hang"},
 }
 
-func databaseChoices(kind byte, cluster shape) []string {
-	switch kind {
-	case aService:
-		return []string{database}
-	case anOutage:
-		return outages
-	case aStarter:
-		return starters
-	case aTable:
-		return tables
+func choices(kind byte, cluster shape) []string {
+	switch {
+	case kind == aCrash && cluster.hasSites():
+		return append([]string{"shutdown"}, fixedChoices[kind]...)
+	case fixedChoices[kind] != nil:
+		return fixedChoices[kind]
+	case kind == aService:
+		return cluster.services()
+	case kind == aRank:
+		return names("", cluster.count)
+	case cluster.database && cluster.hasSites():
+		return append(cluster.nodes(), roles[:2]...)
+	case cluster.database:
+		return roles[:cluster.count]
 	}
-	return roles[:cluster.count]
+	return cluster.nodes()
 }
 
 // A planner draws rounds.
@@ -228,7 +239,9 @@ type planner struct {
 	bag []*action
 	// operations are those of operationActions that are drawn.
 	operations []*action
-	oracle     bool
+	// stories is the bag of a cluster with sites.
+	stories []story
+	oracle  bool
 }
 
 // How often a round has a second action, how often the oracle is asked where that is fair, and how often the advice
@@ -240,7 +253,7 @@ const operationEvery = 5
 
 // newPlanner takes the actions of only, or else all but the optional ones, and those of with.
 func newPlanner(cluster shape, o options) (planner, error) {
-	p := planner{shape: cluster, keep: o.keep, oracle: o.oracle && !cluster.database}
+	p := planner{shape: cluster, keep: o.keep, oracle: o.oracle}
 	for _, name := range slices.Concat(o.only, o.with) {
 		if find(name) == nil {
 			return p, fmt.Errorf("there is no action %s; nemesis -h lists them", name)
@@ -260,7 +273,10 @@ func newPlanner(cluster shape, o options) (planner, error) {
 			p.bag = append(p.bag, slices.Repeat([]*action{a}, a.weight)...)
 		}
 	}
-	if len(p.bag)+len(p.operations) == 0 {
+	if cluster.hasSites() {
+		p = planner{shape: cluster, stories: storiesFor(cluster, o.only)}
+	}
+	if len(p.bag)+len(p.operations)+len(p.stories) == 0 {
 		return p, fmt.Errorf("none of these actions can be drawn for the cluster %s", cluster)
 	}
 	return p, nil
@@ -269,6 +285,10 @@ func newPlanner(cluster shape, o options) (planner, error) {
 // plan draws a round. The same seed and number always give the same one.
 func (p planner) plan(seed, number int) plan {
 	random := rand.New(rand.NewPCG(uint64(seed), uint64(number)))
+	if p.stories != nil {
+		round, _ := p.stories[random.IntN(len(p.stories))].draw(p.shape, random) // storiesFor has tried it.
+		return round
+	}
 	if len(p.bag) == 0 || len(p.operations) > 0 && number%operationEvery == 0 {
 		return p.operationRound(random)
 	}
@@ -287,11 +307,13 @@ func (p planner) plan(seed, number int) plan {
 	if p.shape.database { // the faults are to follow each other quickly
 		steps[len(steps)-1].pause /= 2
 	}
-	if lose := p.step(find("lose"), random); random.IntN(100) < askOracle && p.oracle && !round.has(hidden) {
+	fair := p.oracle && !round.has(hidden|needsDatabase)
+	if lose := p.step(find("lose"), random); random.IntN(100) < askOracle && fair {
 		// The oracle is asked early, and for as long as the faults would have lasted.
 		lose.pause, steps[len(steps)-1].pause = steps[len(steps)-1].pause, 0
 		round.steps = append(round.steps, lose)
-	} else if random.IntN(100) < heedAdvice && p.oracle && round.has(stalls) && !round.has(gray|harmless) {
+	} else if random.IntN(100) < heedAdvice && p.oracle && round.has(stalls) && !round.has(gray|harmless) &&
+		!p.shape.database {
 		round.steps = append(round.steps, step{action: find("advice")})
 	}
 	return round

@@ -30,8 +30,8 @@ func mustParse(t *testing.T, line string) plan {
 func TestPlan_LineIsTheRound(t *testing.T) {
 	t.Parallel()
 	o := options{oracle: true, with: []string{"change"}}
-	again := drawn(t, shape{5, true, false, false}, o)
-	for i, p := range drawn(t, shape{5, true, false, false}, o) {
+	again := drawn(t, shape{count: 5, qdisk: true}, o)
+	for i, p := range drawn(t, shape{count: 5, qdisk: true}, o) {
 		if p.String() != again[i].String() {
 			t.Fatalf("round %d is %q, and then %q", i, p, again[i])
 		}
@@ -59,18 +59,18 @@ func TestPlan_Actions(t *testing.T) {
 		{"everything", shape{count: 3, qdisk: true}, options{oracle: true, with: optionals}, func(a *action) bool {
 			return !a.is(needsDatabase | identity)
 		}},
-		{"no disk, no oracle", shape{3, false, false, false}, options{}, func(a *action) bool {
+		{"no disk, no oracle", shape{count: 3}, options{}, func(a *action) bool {
 			return !a.is(needsDisk|needsDatabase|optional) && a.name != "lose" && a.name != "advice"
 		}},
-		{"a database", shape{3, true, true, false}, options{oracle: true}, func(a *action) bool {
-			return a.name != "lose" && !a.is(spoils|gray|needsScripts|identity) &&
+		{"a database", shape{count: 3, qdisk: true, database: true}, options{oracle: true}, func(a *action) bool {
+			return !a.is(spoils|gray|needsScripts|identity) &&
 				!slices.Contains(serviceActions, a) && !slices.Contains(configActions, a)
 		}},
 		{"identity", shape{count: 2, qdisk: true}, options{only: expandGroups([]string{"identity"})},
 			func(a *action) bool { return a.is(identity) }},
 		{"only a database", shape{count: 2, database: true}, options{only: expandGroups([]string{"database"})},
 			func(a *action) bool { return a.is(needsDatabase) && !a.is(calls|needsThree) }},
-		{"only one", shape{2, false, false, false}, options{only: []string{"hang"}}, func(a *action) bool {
+		{"only one", shape{count: 2}, options{only: []string{"hang"}}, func(a *action) bool {
 			return a.name == "hang"
 		}},
 	} {
@@ -79,7 +79,7 @@ func TestPlan_Actions(t *testing.T) {
 			count.add(&round{plan: p}, 0, false)
 		}
 		for _, a := range actions {
-			if got := count.actions[a.name] > 0; got != c.drawn(a) {
+			if got := count.actions[a.name] > 0; got != (c.drawn(a) && !a.is(needsSites)) {
 				t.Errorf("%s: %s was drawn %d times", c.name, a.name, count.actions[a.name])
 			}
 		}
@@ -93,7 +93,7 @@ func TestPlan_Actions(t *testing.T) {
 
 func TestPlan_IsFair(t *testing.T) {
 	t.Parallel()
-	for _, cluster := range []shape{{2, true, false, false}, {3, false, false, false}, {2, false, true, false}} {
+	for _, cluster := range []shape{{count: 2, qdisk: true}, {count: 3}, {count: 2, database: true}} {
 		for _, p := range drawn(t, cluster, options{oracle: true, keep: "n1", with: []string{"change"}}) {
 			for i, s := range p.steps {
 				switch {

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 const (
@@ -41,6 +43,8 @@ type cluster struct {
 	played, acknowledged int
 	// snapshots counts those of each node.
 	snapshots int
+	// oldDisk is the quorum disk as it was before the previous round.
+	oldDisk []byte
 	// usage is that of the node that is kept, since the lab was booted.
 	usage usage
 }
@@ -88,6 +92,8 @@ type round struct {
 	databaseState
 	// moved is the length of the watcher's log before the last move.
 	moved int
+	// lostParts are those of a site that is lost piece by piece.
+	lostParts []string
 	oracleState
 	grayState
 	identityState
@@ -158,6 +164,9 @@ func (r *round) twice(condition func() error) error {
 
 // play gives the reason of a stop, or nil.
 func (r *round) play() error {
+	if r.shape.hasSites() {
+		return r.playSites()
+	}
 	if r.shape.database {
 		return r.playDatabase()
 	}
@@ -201,7 +210,7 @@ func (r *round) play() error {
 
 // arrange puts the services where the plan has them, or notes in the plan where they are.
 func (r *round) arrange() error {
-	now := r.lab.clients()
+	now := r.served()
 	if r.owners == nil {
 		for _, s := range r.shape.services() {
 			r.owners = append(r.owners, now[s])
@@ -211,9 +220,14 @@ func (r *round) arrange() error {
 		}
 		return nil
 	}
+	return r.place(r.owners)
+}
+
+// place moves each service to its node.
+func (r *round) place(owners []string) error {
 	for i, s := range r.shape.services() {
-		if now[s] != r.owners[i] {
-			if err := r.move(s, r.owners[i]); err != nil {
+		if r.served()[s] != owners[i] {
+			if err := r.move(s, owners[i]); err != nil {
 				return err
 			}
 		}
@@ -222,6 +236,16 @@ func (r *round) arrange() error {
 }
 
 func (r *round) injectFaults() error {
+	if r.shape.hasSites() {
+		return r.tell()
+	}
+	if s := r.steps[0]; r.oracle && len(r.steps) == 1 && s.is(fatal) {
+		r.keepOff(s.node())
+		r.away = append(r.away, s.node())
+		r.expect(whatif.NodeLoss, []string{s.node()}, s.node())
+		s.inject(r, s)
+		return r.awaitOutcome()
+	}
 	for _, s := range r.steps {
 		if s.inject == nil {
 			if err := r.lose(s); err != nil {
@@ -229,6 +253,7 @@ func (r *round) injectFaults() error {
 			}
 			continue
 		}
+		r.logPromises()
 		missed, off := len(r.missed), r.hitsNothing(s)
 		s.inject(r, s)
 		if off && len(r.missed) == missed {
@@ -256,11 +281,7 @@ func (r *round) repair() {
 	r.lab.remove("shared/ctl/*")
 	r.zvm("member", "ZVM1", "up")
 	r.zvm("unfault")
-	for _, n := range r.shape.nodes() {
-		if state, _ := r.lab.state(n); state == "frozen" && !r.panicked[n] {
-			r.lab.do("thaw", n)
-		}
-	}
+	r.thaw()
 	for _, s := range r.stalled {
 		r.signal(s.node(), "CONT", s.unit())
 	}
@@ -268,6 +289,14 @@ func (r *round) repair() {
 		mend()
 	}
 	r.repaired = time.Now()
+}
+
+func (r *round) thaw() {
+	for _, n := range r.shape.nodes() {
+		if r.lab.is(n, "frozen") && !r.panicked[n] {
+			r.lab.do("thaw", n)
+		}
+	}
 }
 
 // recover waits until the cluster is well with the round's configuration, and then with the first one.
@@ -362,7 +391,7 @@ func (r *round) move(service, node string) error {
 	_, err := r.lab.exec(node, moveLimit, "clusvcadm -r "+service+" -m "+node)
 	if err == nil {
 		err = r.until(moveLimit*r.lab.slack, func() error {
-			if owner := r.lab.clients()[service]; owner != node {
+			if owner := r.served()[service]; owner != node {
 				return fmt.Errorf("clients find it on %q", owner)
 			}
 			return r.quiet()

@@ -45,13 +45,17 @@ var storageActions = []*action{
 		r.start(r.primary, "timeout 5 psql -X -U postgres -c 'select pg_switch_wal()'")
 	}},
 	{"full-record", "N", 2, needsDatabase | needsPerson, func(r *round, s step) { r.fill(s.node(), recordDisk) }},
-	// The standby still streams into the file of WAL that it has, and cannot make the one of a new timeline.
 	{"failed-promotion", "", 3, needsDatabase | needsPerson, func(r *round, _ step) {
-		r.onDisks(r.standby, "chmod u-w srv/pg/pg_wal")
-		r.mend = append(r.mend, func() { r.onDisks(r.standby, "chmod u+w srv/*/pg_wal") })
+		r.blockPromotion()
 		r.operator("clusvcadm -r " + database + " -m " + r.standby)
 		r.sleep(again)
 	}},
+}
+
+// blockPromotion lets the standby stream into the file of WAL that it has, but not make the one of a new timeline.
+func (r *round) blockPromotion() {
+	r.onDisks(r.standby, "chmod u-w srv/pg/pg_wal")
+	r.mend = append(r.mend, func() { r.onDisks(r.standby, "chmod u+w srv/*/pg_wal") })
 }
 
 // onDisks runs a line of shell in the folder below which the disks of a node are mounted.

@@ -27,22 +27,28 @@ func (c counts) describe(what string) string {
 
 // A tally counts what was played.
 type tally struct {
-	rounds, stops, lost int
-	took                time.Duration
+	rounds, stops int
+	took          time.Duration
 	// These count by action.
 	actions, missed, faults counts
 	// These count the faults and the acknowledged rows by shape.
 	clusters, rows counts
+	// outcomes counts the verdicts. A round without a loss counts as one without a promise.
+	outcomes counts
+	// shapes counts the rounds.
+	shapes counts
 }
 
 func newTally() tally {
-	return tally{actions: counts{}, missed: counts{}, faults: counts{}, clusters: counts{}, rows: counts{}}
+	return tally{actions: counts{}, missed: counts{}, faults: counts{}, clusters: counts{}, rows: counts{},
+		outcomes: counts{}, shapes: counts{}}
 }
 
 // faults lists the actions of a round that are no commands, and were not missed.
 func (r *round) faults() (names []string) {
+	commands := slices.Concat(operatorActions, configActions, operationActions)
 	for _, s := range r.steps {
-		if !slices.Contains(slices.Concat(operatorActions, configActions, operationActions), s.action) {
+		if !slices.Contains(commands, s.action) && !s.is(benign) {
 			names = append(names, s.name)
 		}
 	}
@@ -68,8 +74,12 @@ func (t *tally) add(r *round, took time.Duration, stop bool) {
 		t.faults[name]++
 		t.clusters[r.shape.String()]++
 	}
-	if r.lost != "" {
-		t.lost++
+	t.shapes[r.shape.String()]++
+	for _, p := range r.promises {
+		t.outcomes[string(p.verdict)]++
+	}
+	if r.promises == nil {
+		t.outcomes[string(noPromise)]++
 	}
 	if stop {
 		t.stops++
@@ -79,6 +89,7 @@ func (t *tally) add(r *round, took time.Duration, stop bool) {
 func (t tally) String() string {
 	return t.actions.describe("actions") + t.missed.describe("missed") + t.faults.describe("faults") +
 		t.clusters.describe("faults by cluster") + t.rows.describe("acknowledged rows") +
-		fmt.Sprintf("nemesis: %d rounds, %d stops, %d nodes lost on the judge's word, %.0f s a round\n",
-			t.rounds, t.stops, t.lost, t.took.Seconds()/float64(max(t.rounds, 1)))
+		t.shapes.describe("rounds by cluster") + t.outcomes.describe("outcomes") +
+		fmt.Sprintf("nemesis: %d rounds, %d stops, %d promises kept, %.0f s a round\n",
+			t.rounds, t.stops, t.outcomes[string(kept)], t.took.Seconds()/float64(max(t.rounds, 1)))
 }

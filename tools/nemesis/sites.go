@@ -1,0 +1,359 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/whatif"
+)
+
+// A cluster such as "2+1" is stretched over the sites A and B. Each has a z/VM system of its own. The clients and the
+// quorum disk are at a third place, and fence_qdisk is the second method. Its rounds are the stories of stories.go.
+
+const (
+	// siteServices is the number of scripts in such a cluster: enough for one in each site.
+	siteServices = 2
+	// diskInUse is more than qdiskd uses of its disk, and diskHeader is what only mkqdisk writes, in bytes.
+	diskInUse, diskHeader = 256 << 10, 512
+)
+
+var (
+	siteNames = []string{"A", "B"}
+	smapiPort = map[string]int{"A": 44444, "B": 44445}
+	// parts are those of a site that is lost piece by piece.
+	parts = []string{"link", "smapi", "path", "nodes"}
+	// cuts say which frames the link loses.
+	cuts = []string{"all", "from-A", "from-B", "corosync"}
+	// pathStates are those of "lab path".
+	pathStates = []string{"fail", "hang", "late", "ok"}
+)
+
+func (s shape) hasSites() bool { return s.inA > 0 }
+
+func (s shape) nodesOf(site string) []string {
+	if site == "A" {
+		return s.nodes()[:s.inA]
+	}
+	return s.nodes()[s.inA:]
+}
+
+func (s shape) siteOf(node string) string {
+	if slices.Contains(s.nodesOf("A"), node) {
+		return "A"
+	}
+	return "B"
+}
+
+func otherSite(site string) string { return without(siteNames, []string{site})[0] }
+
+// withSites gives each node its site, its z/VM and the second fence method.
+func (c conf) withSites(cluster shape) conf {
+	for _, n := range cluster.nodes() {
+		site := cluster.siteOf(n)
+		c = c.replace(`(port="`+guest(n)+`")/></method></fence>`, fmt.Sprintf(`$1 ipport="%d"/></method>`+
+			`<method name="disk"><device name="QD"/></method></fence><attribute name="site" value="%s"/>`,
+			smapiPort[site], site))
+	}
+	return c.replace(`<fencedevices>`, `$0<fencedevice name="QD" agent="fence_qdisk"/>`).
+		replace(`<quorumd`, `$0 site="C"`)
+}
+
+// prepareSites describes the two z/VM systems, and returns the variables for "lab up".
+func (l *lab) prepareSites(cluster shape) []string {
+	text := "systems:"
+	for i, site := range siteNames {
+		text += fmt.Sprintf("\n"+`- {name: ZVM%d, listen: "tcp:%s.1:%d", authorize: "CMANAGER:%s", guests: [%s]}`,
+			i+1, l.network, smapiPort[site], password, guest(strings.Join(cluster.nodesOf(site), ", ")))
+	}
+	l.write("zvm.yaml", text)
+	return []string{"LAB_ZVM=" + l.dir + "/zvm.yaml", "LAB_WATCHDOG=1", "LAB_PATHS=1", "LAB_HTTP=", "SERVICES="}
+}
+
+var siteActions = []*action{
+	// Before each of these, status is asked whether the cluster survives it.
+	{"lose-site", "X", 0, needsSites | asks, func(r *round, s step) {
+		r.expect(whatif.SiteLoss, r.site(s), s.arg(aSite))
+		r.destroy(r.site(s)...)
+		r.cutLink("all")
+	}},
+	{"lose-zvm", "X", 0, needsSites | asks, func(r *round, s step) {
+		r.expect(whatif.HostLoss, r.site(s), r.site(s)[0])
+		r.hideZVM(s.arg(aSite), r.shape.nodes())
+		r.destroy(r.site(s)...)
+	}},
+	{"lose-part", "XI", 0, needsSites | asks, (*round).losePart},
+	{"freeze-site", "X", 0, needsSites | asks, func(r *round, s step) {
+		r.expect(whatif.SiteLoss, r.site(s), s.arg(aSite))
+		r.cutLink("all")
+		for _, n := range r.site(s) {
+			r.hang(n)
+		}
+	}},
+	{"cut-link", "U", 0, needsSites | asks, func(r *round, s step) {
+		p := r.expect(whatif.LinkLoss, r.shape.nodesOf("A"), "")
+		r.cutLink(s.arg(aCut))
+		if p.binds() && !p.EitherSide { // The watcher wants the others to be reset before their services move.
+			for _, n := range without(r.shape.nodes(), p.Survivors) {
+				r.lab.write(n+"/failed", "")
+			}
+		}
+	}},
+	{"lose-master", "H", 0, needsSites | asks, attempt((*round).loseMaster)},
+	// These are no faults.
+	{"outcome", "", 0, needsSites | asks | benign, checked(func(r *round, _ step) error { return r.awaitOutcome() })},
+	{"gather", "X", 0, needsSites | needsScripts | benign, checked(func(r *round, s step) error {
+		return r.place(slices.Repeat(r.site(s)[:1], siteServices))
+	})},
+	{"heal", "", 0, needsSites | benign | voids, func(r *round, _ step) {
+		r.lab.do("heal")
+		r.thaw()
+	}},
+	{"boot-site", "X", 0, needsSites, func(r *round, s step) {
+		for _, n := range r.site(s) {
+			r.switchOn(n)
+		}
+	}},
+	{"start-alone", "", 0, needsSites | benign, checked((*round).startAlone)},
+	// These make a loss harder, or must do no harm by themselves.
+	{"path", "XZ", 0, needsSites | harmless, func(r *round, s step) { r.setPaths(r.site(s), s.arg(aPathState)) }},
+	{"blank-disk", "", 0, needsSites | harmless, attempt(func(r *round, _ step) error {
+		r.mend = append(r.mend, func() { r.lab.log("a new label", "", r.lab.writeDisk(r.oldDisk[:diskHeader])) })
+		return r.lab.writeDisk(make([]byte, diskInUse))
+	})},
+	{"old-disk", "", 0, needsSites | harmless, attempt(func(r *round, _ step) error {
+		return r.lab.writeDisk(r.oldDisk)
+	})},
+	{"cut-replication", "", 0, needsSites | needsDatabase | harmless, func(r *round, _ step) {
+		r.mustHeal = true
+		for _, match := range []string{"tcp sport 5432", "tcp dport 5432"} {
+			r.lab.separate(r.shape.nodesOf("A"), r.shape.nodesOf("B"), match)
+		}
+	}},
+	{"no-pledge", "N", 0, needsSites, func(r *round, s step) { r.stopQdiskd(s.node()) }},
+	{"no-watchdog", "N", 0, needsSites, func(r *round, s step) {
+		r.lab.write(s.node()+"/no-watchdog", "")
+		r.mend = append(r.mend, func() { r.lab.remove(s.node() + "/no-watchdog") })
+		r.stopQdiskd(s.node())
+		r.on(s.node(), startQdiskd)
+	}},
+	{"hang-stops", "", 0, needsSites | needsScripts, func(r *round, _ step) {
+		for _, service := range r.shape.services() {
+			r.lab.write("shared/ctl/"+service+".stop", "hang")
+			r.mayFail[service] = true
+		}
+	}},
+	{"no-capacity", "X", 0, needsSites | needsScripts, func(r *round, s step) {
+		r.configure(r.conf.replace(`<clusternode name="n\d"`, `$0 capacity="memory=8"`).
+			replace(`(name="(`+strings.Join(r.site(s), "|")+`)" capacity="memory)=8`, `$1=1`).
+			replace(`<service name="s\d"`, `$0 uses="memory=1"`))
+	}},
+	{"no-subnet", "X", 0, needsSites | needsScripts, func(r *round, s step) {
+		const swap = "ip address add %[1]s/%[2]d dev eth0 && ip address del %[1]s/%[3]d dev eth0"
+		for _, n := range r.site(s) { // The smaller subnet has the nodes and z/VM, but no service.
+			r.on(n, fmt.Sprintf(swap, r.lab.address(n), 27, 24))
+			r.mend = append(r.mend, func() { r.on(n, fmt.Sprintf(swap, r.lab.address(n), 24, 27)) })
+		}
+	}},
+	{"lost-archive", "", 0, needsSites | needsDatabase, func(r *round, _ step) {
+		r.lab.write("shared/ctl/archive", "")
+	}},
+	// These hit the survivors after status was asked.
+	{"read-only-disk", "", 0, needsSites | needsScripts | voids, func(r *round, _ step) {
+		disk := strings.TrimSpace(r.lab.read("dev/data"))
+		r.lab.host("blockdev", "--setro", disk)
+		r.mend = append(r.mend, func() { r.lab.host("blockdev", "--setrw", disk) })
+	}},
+	{"no-promotion", "", 0, needsSites | needsDatabase | needsPerson | voids, func(r *round, _ step) {
+		r.blockPromotion()
+	}},
+	{"damaged-wal", "N", 0, needsSites | needsDatabase | needsPerson | voids, func(r *round, s step) {
+		r.onDisks(s.node(), `shred -n 0 -z "$(ls -t srv/pg/pg_wal/0*[0-9A-F] | head -n 1)"`)
+	}},
+}
+
+const startQdiskd = "systemctl reset-failed haobox-qdiskd; systemctl start --no-block haobox-qdiskd"
+
+func (r *round) stopQdiskd(node string) {
+	r.on(node, "systemctl stop haobox-qdiskd")
+	r.mend = append(r.mend, func() { r.on(node, startQdiskd) })
+}
+
+// site returns the nodes of the step's site.
+func (r *round) site(s step) []string { return r.shape.nodesOf(s.arg(aSite)) }
+
+// destroy cuts the power of nodes, which no fence agent can switch on again.
+func (r *round) destroy(nodes ...string) {
+	r.cutPower(nodes...)
+	for _, n := range nodes {
+		r.keepOff(n)
+	}
+}
+
+// hideZVM lets some nodes get no answer from the z/VM of a site.
+func (r *round) hideZVM(site string, from []string) {
+	r.mustHeal = true
+	r.lab.drop("input", fmt.Sprintf("iifname %s tcp dport %d", ports(from), smapiPort[site]))
+	r.lab.drop("output", fmt.Sprintf("oifname %s tcp sport %d", ports(from), smapiPort[site]))
+}
+
+func (r *round) cutLink(cut string) {
+	r.mustHeal = true
+	a, b := r.shape.nodesOf("A"), r.shape.nodesOf("B")
+	switch cut {
+	case "corosync":
+		r.lab.separate(a, b, barriers["ring"])
+		return
+	case "all":
+		r.lab.separate(a, b, "")
+	case "from-A":
+		r.lab.drop("forward", between(a, b))
+	case "from-B":
+		r.lab.drop("forward", between(b, a))
+	}
+	r.hideZVM("A", b)
+	r.hideZVM("B", a)
+}
+
+func (r *round) setPaths(nodes []string, state string) {
+	for _, n := range nodes {
+		r.lab.do("path", n, state)
+	}
+	if state != "ok" {
+		r.mend = append(r.mend, func() { r.setPaths(nodes, "ok") })
+	}
+}
+
+// losePart holds the cluster to what it said about the site before the first part was lost. There is one exception:
+// a site that wins the cut resets the other one, and its own loss is then a second disaster.
+func (r *round) losePart(s step) {
+	site, nodes := s.arg(aSite), r.site(s)
+	if r.lostParts == nil {
+		r.expect(whatif.SiteLoss, nodes, site).gradual = true
+	}
+	switch s.arg(aPart) {
+	case "link":
+		if len(without(r.lostParts, []string{"smapi"})) == 0 {
+			link := r.ask(r.shape.nodes(), whatif.LinkLoss, "")
+			if link.EitherSide || slices.Contains(link.Survivors, nodes[0]) {
+				r.voidPromise()
+			}
+		}
+		r.cutLink("all")
+	case "smapi":
+		r.hideZVM(site, r.shape.nodes())
+	case "path":
+		r.setPaths(nodes, "fail")
+	case "nodes":
+		r.destroy(nodes...)
+	}
+	r.lostParts = append(r.lostParts, s.arg(aPart))
+}
+
+func (r *round) loseMaster(s step) error {
+	var master []string
+	if err := r.until(patience, func() error {
+		master = slices.DeleteFunc(r.shape.nodes(), func(n string) bool { return !r.isDiskMaster(n) })
+		if len(master) != 1 {
+			return fmt.Errorf("the disk has the masters %v", master)
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	r.expect(whatif.NodeLoss, master, master[0])
+	r.takeOut(master[0], s.arg(aCrash))
+	return nil
+}
+
+// startAlone wants the command to be refused on a node that has lost a cut, and has booted again.
+func (r *round) startAlone(step) error {
+	members := r.survey().members
+	losers := slices.DeleteFunc(r.shape.nodes(), func(n string) bool { return members[n] != nil })
+	if len(members) == 0 || len(losers) == 0 || !r.lab.is(losers[0], "on") {
+		r.missed = append(r.missed, "start-alone")
+		return nil
+	}
+	out, err := r.lab.exec(losers[0], commandLimit, "haobox start --alone --yes 2>&1")
+	if err == nil || !strings.Contains(out, "quorum disk") {
+		return fmt.Errorf("the other site is alive, and haobox start --alone says on %s: %q", losers[0], out)
+	}
+	return nil
+}
+
+func (l *lab) writeDisk(data []byte) error {
+	f, err := os.OpenFile(l.dir+"/quorum.img", os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	return errors.Join(err, f.Close())
+}
+
+// playSites is play for a cluster with sites.
+func (r *round) playSites() error {
+	disk := []byte(r.lab.read("quorum.img")[:diskInUse])
+	if r.oldDisk == nil {
+		r.oldDisk = disk
+	}
+	defer func() { r.oldDisk = disk }()
+	if err := cmp.Or(r.arrange(), r.until(r.limit, r.promisesAll)); err != nil {
+		return fmt.Errorf("beforehand %w", err)
+	}
+	if r.shape.database {
+		return r.playDatabase()
+	}
+	r.lab.remove("n?/expendable")
+	r.watchFrom, r.powerFrom = len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
+	err := r.injectFaults()
+	if err == nil {
+		r.repair()
+		err = r.recover()
+	}
+	return cmp.Or(r.safe(), err)
+}
+
+// promisesAll wants a healthy cluster to promise everything. A status that promised nothing would pass every round.
+func (r *round) promisesAll() error {
+	p, err := r.page("n1")
+	for _, a := range p.Promises {
+		tooFewCopies := r.shape.twoCopies && len(a.Survivors) == 1
+		if !a.Survives && !tooFewCopies {
+			r.sleep(again)
+			return errors.New("the cluster " + a.Clause())
+		}
+	}
+	return err
+}
+
+// tell is injectFaults for a story.
+func (r *round) tell() error {
+	before := r.survey()
+	for _, s := range r.steps {
+		if !s.is(asks | benign) {
+			r.logPromises()
+		}
+		if s.is(voids) || !s.is(needsSites) && r.isSurvivor(s.node()) {
+			r.voidPromise()
+		}
+		s.inject(r, s)
+		if r.failure != nil {
+			return r.failure
+		}
+		r.injectedAt = time.Now()
+		r.sleep(s.pause)
+	}
+	if slices.ContainsFunc(r.steps, func(s step) bool { return !s.is(harmless) }) {
+		return nil
+	}
+	for service, changes := range r.survey().changes {
+		if changes != before.changes[service] {
+			return fmt.Errorf("%s was interrupted for a harmless fault", service)
+		}
+	}
+	return nil
+}
