@@ -136,21 +136,26 @@ func (l *lab) isStarting(node string) bool {
 
 // separate drops the frames between two sets of machines that match an expression of nft, until "lab heal".
 func (l *lab) separate(some, others []string, match string) {
-	l.drop("forward", between(some, others)+" "+match, between(others, some)+" "+match)
+	l.filter(dropped(some, others, match), dropped(others, some, match))
 }
 
-// drop adds rules at a hook of the switch, which is also the machine of z/VM.
-func (l *lab) drop(hook string, matches ...string) {
-	script := fmt.Sprintf("add table bridge lab; add chain bridge lab at_%s { type filter hook %[1]s priority 0; }",
-		hook)
-	for _, match := range matches {
-		script += fmt.Sprintf("; add rule bridge lab at_%s %s drop", hook, match)
-	}
-	l.host("nsenter", "--net=/run/netns/"+l.name, "nft", script)
+// filter adds rules to the switch, all in the same moment.
+func (l *lab) filter(rules ...string) {
+	l.host("nsenter", "--net=/run/netns/"+l.name, "nft", "add table bridge lab; "+strings.Join(rules, "; "))
 }
 
-func ports(machines []string) string   { return "{ v" + strings.Join(machines, ", v") + " }" }
-func between(from, to []string) string { return "iifname " + ports(from) + " oifname " + ports(to) }
+// dropAt returns a rule for a hook of the switch, which is also the machine of z/VM.
+func dropAt(hook, match string) string {
+	return fmt.Sprintf("add chain bridge lab at_%s { type filter hook %[1]s priority 0; }; "+
+		"add rule bridge lab at_%[1]s %s drop", hook, match)
+}
+
+// dropped returns the rule for one direction between two sets of machines.
+func dropped(from, to []string, match string) string {
+	return dropAt("forward", "iifname "+ports(from)+" oifname "+ports(to)+" "+match)
+}
+
+func ports(machines []string) string { return "{ v" + strings.Join(machines, ", v") + " }" }
 
 // recorded gives the process of a record, if it still runs. The record has its number and its start time, field 22 of
 // stat.

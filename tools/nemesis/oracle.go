@@ -173,11 +173,12 @@ func (r *round) promisesOf(node string) page {
 // logPromises is for a fault that no promise is about. Only the first of a round waits for the answer, because the
 // others have to come on time.
 func (r *round) logPromises() {
+	note := func() { r.promisesOf(cmp.Or(r.member(""), "n1")) }
 	switch {
 	case r.oracle && r.injectedAt.IsZero():
-		r.promisesOf(r.console())
+		note()
 	case r.oracle:
-		go r.promisesOf(r.console())
+		go note()
 	}
 }
 

@@ -78,12 +78,12 @@ var siteActions = []*action{
 	// Before each of these, status is asked whether the cluster survives it.
 	{"lose-site", "X", 0, needsSites | asks, func(r *round, s step) {
 		r.expect(whatif.SiteLoss, r.site(s), s.arg(aSite))
-		r.destroy(r.site(s)...)
 		r.cutLink("all")
+		r.destroy(r.site(s)...)
 	}},
 	{"lose-zvm", "X", 0, needsSites | asks, func(r *round, s step) {
 		r.expect(whatif.HostLoss, r.site(s), r.site(s)[0])
-		r.hideZVM(s.arg(aSite), r.shape.nodes())
+		r.hideZVM(s.arg(aSite))
 		r.destroy(r.site(s)...)
 	}},
 	{"lose-part", "XI", 0, needsSites | asks, (*round).losePart},
@@ -194,29 +194,32 @@ func (r *round) destroy(nodes ...string) {
 	}
 }
 
-// hideZVM lets some nodes get no answer from the z/VM of a site.
-func (r *round) hideZVM(site string, from []string) {
+// silentZVM returns the rules by which some nodes get no answer from the z/VM of a site.
+func silentZVM(site string, nodes []string) string {
+	return dropAt("input", fmt.Sprintf("iifname %s tcp dport %d", ports(nodes), smapiPort[site])) + "; " +
+		dropAt("output", fmt.Sprintf("oifname %s tcp sport %d", ports(nodes), smapiPort[site]))
+}
+
+func (r *round) hideZVM(site string) {
 	r.mustHeal = true
-	r.lab.drop("input", fmt.Sprintf("iifname %s tcp dport %d", ports(from), smapiPort[site]))
-	r.lab.drop("output", fmt.Sprintf("oifname %s tcp sport %d", ports(from), smapiPort[site]))
+	r.lab.filter(silentZVM(site, r.shape.nodes()))
 }
 
 func (r *round) cutLink(cut string) {
 	r.mustHeal = true
 	a, b := r.shape.nodesOf("A"), r.shape.nodesOf("B")
-	switch cut {
-	case "corosync":
+	if cut == "corosync" {
 		r.lab.separate(a, b, barriers["ring"])
 		return
-	case "all":
-		r.lab.separate(a, b, "")
-	case "from-A":
-		r.lab.drop("forward", between(a, b))
-	case "from-B":
-		r.lab.drop("forward", between(b, a))
 	}
-	r.hideZVM("A", b)
-	r.hideZVM("B", a)
+	rules := []string{silentZVM("A", b), silentZVM("B", a)}
+	if cut != "from-B" {
+		rules = append(rules, dropped(a, b, ""))
+	}
+	if cut != "from-A" {
+		rules = append(rules, dropped(b, a, ""))
+	}
+	r.lab.filter(rules...)
 }
 
 func (r *round) setPaths(nodes []string, state string) {
@@ -245,7 +248,7 @@ func (r *round) losePart(s step) {
 		}
 		r.cutLink("all")
 	case "smapi":
-		r.hideZVM(site, r.shape.nodes())
+		r.hideZVM(site)
 	case "path":
 		r.setPaths(nodes, "fail")
 	case "nodes":

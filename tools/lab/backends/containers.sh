@@ -424,6 +424,7 @@ build() {
 disk() {
 	truncate -s "$2M" "$LAB_DIR/$1.img"
 	losetup --show -f "$LAB_DIR/$1.img" >"$LAB_DIR/dev/$1" || die "no loop device for $1"
+	blockdev --setrw "$(cat "$LAB_DIR/dev/$1")" # The flag outlives a lab that was interrupted.
 }
 
 up() {
