@@ -141,6 +141,9 @@ func (d *Watchdog) Timeout() time.Duration { return d.timeout }
 // Software reports whether the watchdog is softdog, which does nothing when the kernel hangs.
 func (d *Watchdog) Software() bool { return d.software }
 
+// Fd returns the file descriptor of the device.
+func (d *Watchdog) Fd() uintptr { return d.f.Fd() }
+
 // Feed restarts the watchdog's timer.
 func (d *Watchdog) Feed() error {
 	if _, err := d.f.Write([]byte{0}); err != nil {
@@ -152,6 +155,8 @@ func (d *Watchdog) Feed() error {
 // Stop disarms the watchdog ("magic close") and closes it. A device with
 // NoWayOut ignores that without an error, and takes the machine down later.
 func (d *Watchdog) Stop() error {
+	// The magic close waits for the last copy of the descriptor. This call acts at once, if the driver knows it.
+	_ = unix.IoctlSetPointerInt(int(d.Fd()), unix.WDIOC_SETOPTIONS, unix.WDIOS_DISABLECARD)
 	_, err := d.f.Write([]byte("V"))
 	if cerr := d.f.Close(); err == nil {
 		err = cerr

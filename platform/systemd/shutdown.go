@@ -104,8 +104,12 @@ func (c *conn) ordered(ctx context.Context, unit, property string) ([]string, er
 
 // Release ends the Hold of a unit, if there is one.
 func (Manager) Release(ctx context.Context, unit string) error {
-	if err := job(ctx, "stop", holdName(unit), unordered,
-		(*dbus.Conn).StopUnitContext); !isSystemdError(err, "NoSuchUnit") {
+	return stopTransient(ctx, holdName(unit))
+}
+
+// stopTransient stops a unit that may not exist, without waiting for other jobs.
+func stopTransient(ctx context.Context, unit string) error {
+	if err := job(ctx, "stop", unit, unordered, (*dbus.Conn).StopUnitContext); !isSystemdError(err, "NoSuchUnit") {
 		return err
 	}
 	return nil
